@@ -6,22 +6,21 @@ import (
 	"slices"
 )
 
-// Cell is the unit that is stored, replicated and repaired: the versions of a key, its counter
-// totals, and the fields of a collection. A Cell never changes once it is
-// built; it carries its own encoding, which its values alias. A nil *Cell is
-// the cell that was never written.
+// Cell is the state of one key, and the unit that is stored, replicated and repaired: its
+// versions, its counter contributions, and the fields of a collection. doc.go has a picture. A
+// Cell is immutable. It carries its own encoding, which its values alias. A nil *Cell is the
+// cell that was never written.
 type Cell struct {
-	Versions      []Version      // sorted by dot, none in another's past
+	Versions      []Version      // the siblings: sorted by dot, none in another's causal past
 	Contributions []Contribution // sorted by actor
-	*Collection                  // nil: the key is a string, and has not lately been anything else
+	*Collection                  // nil: the key is a string, and has not recently been anything else
 
 	enc    []byte
 	digest uint64
 }
 
-// NewCell builds a cell, taking ownership of both slices. It sorts them but
-// does not merge: the caller vouches that no version is in another's past.
-// It returns nil for no versions and no totals.
+// NewCell builds a cell, taking ownership of both slices. It sorts them but does not merge: the
+// caller vouches that no version is in another's causal past. It returns nil if both are empty.
 func NewCell(versions []Version, contributions []Contribution) *Cell {
 	if len(versions) == 0 && len(contributions) == 0 {
 		return nil
@@ -33,8 +32,8 @@ func NewCell(versions []Version, contributions []Contribution) *Cell {
 	return c
 }
 
-// singleCell is a cell and room for its only version: nearly every cell has one,
-// and then takes one allocation.
+// singleCell holds a cell and its only version in one allocation. Nearly every cell has one
+// version.
 type singleCell struct {
 	Cell
 	one [1]Version
@@ -56,9 +55,9 @@ func (c *Cell) Bytes() []byte {
 	return c.enc
 }
 
-// Digest returns the hash that replicas compare: over dots, pasts, times,
-// flags, expiries and totals, not over values, so that it is the same before
-// and after an expired value's bytes are dropped. It is 0 for nil.
+// Digest returns the hash that replicas compare, or 0 for nil. It covers dots, causal pasts,
+// times, flags, expiries and contributions. It does not cover values, so it stays the same when
+// an expired value's bytes are dropped.
 func (c *Cell) Digest() uint64 {
 	if c == nil {
 		return 0
@@ -66,10 +65,10 @@ func (c *Cell) Digest() uint64 {
 	return c.digest
 }
 
-// Merge returns every version of a and b whose dot is in no other version's
-// past, and for each actor the higher total. It is commutative, associative
-// and idempotent (invariant: convergent merge). Where the answer is a or b, that pointer is
-// returned.
+// Merge is the join of the semilattice. It returns every version of a and b whose dot is in no
+// other version's causal past, each actor's later contribution, and the merged fields. It is
+// commutative, associative and idempotent (invariant: convergent merge). If the result equals a
+// or b, that pointer is returned.
 func Merge(a, b *Cell) *Cell {
 	switch {
 	case a == nil:
@@ -97,8 +96,8 @@ func Merge(a, b *Cell) *Cell {
 	return NewCell(versions, contributions)
 }
 
-// union returns the items of two lists, both sorted by compare. Of two that are equal by it, join
-// makes one. It may return one of the lists.
+// union merges two lists that are sorted by compare, and combines equal items with join. It may
+// return one of the lists.
 func union[T any](a, b []T, compare func(x, y *T) int, join func(x, y T) T) []T {
 	if len(a) == 0 {
 		return b
@@ -130,7 +129,7 @@ func mergeVersions(a, b []Version) []Version {
 	return slices.DeleteFunc(slices.Clone(all), func(v Version) bool { return covered(v.Dot, a) || covered(v.Dot, b) })
 }
 
-// covered reports whether d is in the past of any of vs.
+// covered reports whether d is in the causal past of any of vs.
 func covered(d Dot, vs []Version) bool {
 	for i := range vs {
 		if vs[i].Past.Contains(d) {
@@ -154,8 +153,7 @@ func sameCopy(v, w Version) bool {
 	return v.Dot == w.Dot && (v.Value == nil) == (w.Value == nil) && v.Time == w.Time && v.Expiry == w.Expiry && bytes.Equal(v.Value, w.Value)
 }
 
-// Highest returns the highest counter among the dots of a that the cell shows, 0 if it shows
-// none.
+// Highest returns a's highest counter in the cell's clocks, or 0.
 func (c *Cell) Highest(a Actor) uint64 {
 	if c == nil {
 		return 0
@@ -171,8 +169,8 @@ func (c *Cell) Highest(a Actor) uint64 {
 	return h
 }
 
-// Context returns what a reader of the cell has seen: every version's clock,
-// tombstones included, and the totals.
+// Context returns the causal context of a reader of the cell: every version's clock, tombstones
+// included, and the contributions.
 func (c *Cell) Context() Context {
 	if c == nil {
 		return Context{}
@@ -214,7 +212,8 @@ func (c *Cell) Stripped() *Cell {
 	return NewCell(vs, c.Contributions)
 }
 
-// MergeAll merges cells, half by half: one by one, each field of a collection would be copied again and again.
+// MergeAll merges cells pairwise, as a tree. Merging them one by one would copy each field of a
+// collection again and again.
 func MergeAll(cells []*Cell) *Cell {
 	switch n := len(cells); n {
 	case 0:

@@ -5,15 +5,15 @@ import (
 	"time"
 )
 
-// Timestamp is a hybrid logical clock reading (Kulkarni et al., 2014): 48 bits
-// of Unix milliseconds above 16 bits of logic.
+// Timestamp is a hybrid logical clock reading (Kulkarni et al., 2014): 48 bits of Unix
+// milliseconds above a 16-bit logical counter.
 type Timestamp uint64
 
 // logicBits is the width of a Timestamp's logical part.
 const logicBits = 16
 
-// MaxTimestamp is above what a node accepts from others: beyond the year 6400 its clock would soon have no
-// timestamps left.
+// MaxTimestamp bounds the timestamps that a node accepts from others. Beyond it, after the year
+// 6400, the clock would soon overflow.
 const MaxTimestamp = Timestamp(1) << 63
 
 // TimestampAt returns the first timestamp of the millisecond ms.

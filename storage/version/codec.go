@@ -17,11 +17,11 @@ import (
 //	└────────┴────────┴──────────┴───────────────┴────────────────┘
 //	meta     actors n, n × (id 8, incarnation)             sorted
 //	         versions n, n × version                       sorted by dot
-//	         totals n, n × (actor, count, i sum, base)     sorted by actor
+//	         contributions n, n × (actor, count, i sum, base)  sorted by actor
 //	version  actor, counter, time 8, flags 1, expiry
 //	         pairs n, n × (actor, base, ranges n, n × (gap, length), time 8)
 //	         seen n, n × (actor, count, i sum)
-//	base     0, or 1 + actor, counter; where the total began above 0: the same,
+//	base     0, or 1 + actor, counter; where the sum began above 0: the same,
 //	         its first number higher by actors + 1, and from
 //	values   for each version: 0 where there is none, or 1 + length, bytes
 //
@@ -59,8 +59,8 @@ func (c *Cell) encodedSize() int {
 	return size
 }
 
-// encodeIn is encode in the memory behind buf, which is empty, if there is enough. loose: the names and values of
-// fields stay where they are, and nothing is counted.
+// encodeIn is encode into the capacity of the empty buf, if that is enough. With loose, the
+// names and values of fields do not alias the encoding, and the fields are not counted.
 func (c *Cell) encodeIn(buf []byte, loose bool) {
 	format := c.format()
 	e := encoder{buf: append(buf, make([]byte, offsetMeta)...), compact: format != formatCell, loose: loose}
@@ -96,7 +96,8 @@ func (c *Cell) encodeIn(buf []byte, loose bool) {
 	actorTables.Put(table)
 }
 
-// sizeOf is about how many bytes a past takes with its actors. A long one has several of each node.
+// sizeOf estimates the encoded size of a dot set with its actors. A long set has several actors
+// per node.
 func sizeOf(p DotSet) int { return min(24*len(p), 4*len(p)+80) }
 
 // values appends the versions' values, then points each at its copy. That has to wait until the
@@ -145,19 +146,20 @@ func (c *Cell) collectActors(e *encoder) {
 	}
 }
 
-// actorTableSize is the size of the first table of actors. Most cells need no larger one. It is a variable
-// beside the encoder or decoder: if it were inside, these would go to the heap with it.
+// actorTableSize is the initial size of the actor table, which is enough for most cells. The
+// table is not a field of the encoder or decoder, because these would then escape to the heap
+// with it.
 const actorTableSize = 8
 
-// actorTables are such tables, which are used again: every write makes cells, and every message brings some.
+// actorTables pools the actor tables: every write and every message encodes or decodes cells.
 var actorTables = sync.Pool{New: func() any { return new([actorTableSize]Actor) }}
 
 // encoder appends the parts that cells and contexts share.
 type encoder struct {
 	buf     []byte
 	actors  []Actor
-	compact bool // clocks are those of a collection (past_codec.go)
-	loose   bool // fields do not take the encoding's memory
+	compact bool // use the compact dot sets of collections (dotset_codec.go)
+	loose   bool // fields do not alias the encoding
 }
 
 func (e *encoder) addPast(p DotSet) {
@@ -229,7 +231,7 @@ func (e *encoder) past(p DotSet) {
 	}
 }
 
-// ranges appends those of a pair that come after its base.
+// ranges appends a pair's Extra.
 func (e *encoder) ranges(p *Pair) {
 	end := p.Base
 	for _, r := range p.Extra {

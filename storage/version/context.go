@@ -11,18 +11,19 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// Context is what a reader saw: exactly the dots of all versions' clocks, and
-// the counter totals. The zero Context has seen nothing.
+// Context is a causal context: exactly the dots that a reader has seen, and the counter
+// contributions. A write with that context replaces what the reader saw, and nothing else. The
+// zero Context has seen nothing.
 type Context struct {
 	Past    DotSet
 	Totals  []SeenContribution // sorted by actor
-	Missing DotSet             // of Past, what the reader of a collection had not seen in all fields
+	Missing DotSet             // the dots of Past that the reader of a collection had not observed in all fields
 }
 
 // has reports whether the reader has seen a write in all fields that it touched.
 func (x *Context) has(d Dot) bool { return x.Past.Contains(d) && !x.Missing.Contains(d) }
 
-// HasObserved reports whether the cell was told of every write that a reader has seen.
+// HasObserved reports whether the cell has observed every write in a context.
 func (c *Cell) HasObserved(x *Context) bool { return len(x.Past.Without(c.observed())) == 0 }
 
 // With returns the context of a writer that has seen x and written d at t.
@@ -39,15 +40,15 @@ func (x Context) Union(y Context) Context {
 	return u
 }
 
-// FillGaps returns the context of a reader of a whole cell. It is for cells that hold, themselves
-// or in the past of their versions, each write that d's actor ever made to them, up to d. So
-// the reader has seen all these writes, and the counters between them belong to no write: they
-// were left out because the slot's floor had risen. Adding them to the context changes nothing,
-// but makes it one range. Without them, the clock of an actor that leaves counters out before
-// each write has a range for each of its writes.
+// FillGaps returns x with all counters of d's actor up to d.
 //
-// Only the replica of d's actor can know that a cell is like this, and only for its own
-// counters. A gap in the counters of others may be a write that is on its way.
+// Counters are skipped when a slot's floor rises. Such gaps belong to no write, so filling them
+// changes no merge, but it collapses the actor's counters into one range. Otherwise an actor
+// that skips counters before each write would have a range per write.
+//
+// It is only correct for the context of a whole cell that holds, itself or in its causal past,
+// every write that d's actor ever made to it. Only that actor's replica can know this, and only
+// for its own counters: a gap in another actor's counters may be a write in flight.
 func (x Context) FillGaps(d Dot) Context {
 	if i, ok := x.Past.find(d.Actor); ok && len(x.Past[i].Extra) > 0 {
 		x.Past = slices.Clone(x.Past)
@@ -64,7 +65,7 @@ func (x Context) FillGaps(d Dot) Context {
 //
 // with actors, pairs and seen as in a cell, and as checksum the XXH64 of all
 // before it and of the key: a token fits its key only. The format is 1. That of a collection is 2: it
-// has actors and pairs as in past_codec.go, and what is missing follows what was seen.
+// has actors and pairs as in dotset_codec.go, and what is missing follows what was seen.
 const (
 	formatContext = 1
 	formatPartial = 2

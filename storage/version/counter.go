@@ -7,29 +7,34 @@ import (
 	"strconv"
 )
 
-// SeenContribution is how much of one actor's increments a writer had seen.
+// SeenContribution is how much of one actor's contribution a writer had seen.
 type SeenContribution struct {
 	Actor Actor
 	Count uint64 // increments
 	Sum   int64  // their sum, modulo 2^64
 }
 
-// Contribution is everything one actor has added to a cell since the cell began. It only grows: a
-// counter is reset by a version whose writer has seen the total.
+// Contribution is one actor's entry in a PN-counter. Where the textbook counter keeps two sums
+// that only grow, this keeps one signed sum, and a count that only grows and orders its states.
+// Only the actor changes its entry, so a merge takes the higher count (invariant: exactly-once
+// increments).
+//
+// A contribution is never reset. A SET or DEL instead records the contributions that it has
+// seen (observed reset), and a read adds only the rest to the version's value.
 type Contribution struct {
 	Actor Actor
 	Count uint64 // increments
 	Sum   int64  // their sum, modulo 2^64
 	Base  Dot    // the version that the last increment was applied on
-	// From is the count after which Sum began anew, because the increments before it were
-	// collected with their cell (invariant: unique dots), or deleted. A writer that has seen no more than From
-	// has seen nothing of Sum. 0: Sum began with the first increment.
+	// From is the count at which Sum restarted, because the earlier increments were deleted, or
+	// collected with their cell (invariant: unique dots). A writer that has seen no more than
+	// From has seen nothing of Sum. 0: Sum began with the first increment.
 	From uint64
 }
 
-// unseenIncrements returns what the totals hold beyond what v's writer had seen, and whether there is
-// anything. Increments that were deleted with a dead version of the cell count for no version:
-// those that its writer had seen, and, if it has expired, those that were applied on it or on
+// unseenIncrements returns the sum of the increments that v's writer had not seen, and whether
+// there are any. Increments that were deleted by a dead sibling count for no version: those
+// that its writer had seen and, if it has expired, those that were applied on it or on
 // something older.
 func (c *Cell) unseenIncrements(v *Version, now int64) (sum int64, any bool) {
 	for i := range c.Contributions {
@@ -54,7 +59,7 @@ func (c *Cell) unseenIncrements(v *Version, now int64) (sum int64, any bool) {
 	return sum, any
 }
 
-// expiredWith reports whether v has expired, and the total's increments with it.
+// expiredWith reports whether v has expired, and the contribution's increments with it.
 func (v *Version) expiredWith(t *Contribution, now int64) bool {
 	return v.Flags&Tombstone == 0 && v.expired(now) && (t.Base == v.Dot || v.Past.Contains(t.Base))
 }
@@ -97,12 +102,12 @@ func formatInteger(n int64) []byte {
 	return strconv.AppendInt(make([]byte, 0, maxIntegerLen), n, 10)
 }
 
-// Increment adds by to the cell's number for m.Actor. On an absent or expired cell it first
-// writes a version that holds 0. If the cell has several versions and some are dead, it first
-// writes one that holds the present number: other increments have been deleted with the dead
-// ones. It returns the cell afterwards, the smallest cell that carries the increment, and the
-// number that a plain read now answers. It fails with [ErrNotInteger] or [ErrOverflow] and
-// changes nothing.
+// Increment adds by to m.Actor's contribution. It returns the new cell, the delta, and the
+// number that a plain read now returns. It fails with [ErrNotInteger] or [ErrOverflow].
+//
+// On an absent or expired cell it first writes a version that holds 0. If the cell has dead
+// siblings, it first writes a version that holds the present number, because the dead siblings
+// have deleted some increments.
 func (c *Cell) Increment(m Mint, by int64) (next, delta *Cell, number int64, err error) {
 	s, ok := c.Winner(m.Now)
 	if !ok {
@@ -142,25 +147,28 @@ func (c *Cell) withContributions(contributions []Contribution) *Cell {
 	return newCollectionCell(slices.Clone(c.Versions), contributions, c.Fields, c.Missing)
 }
 
-// hasDeadSibling reports whether a dead version is among several, and there are increments.
+// hasDeadSibling reports whether the cell has increments and several versions, of which one is
+// dead.
 func (c *Cell) hasDeadSibling(now int64) bool {
 	return len(c.Contributions) > 0 && len(c.Versions) > 1 && slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Dead(now) })
 }
 
-// wasReset reports whether the writer of a version that is dead now had seen all of a total. This
-// leaves out increments that were applied on a version that has expired since: another node may
-// have prolonged that version.
+// wasReset reports whether the writer of a version that is dead now had seen all of a
+// contribution. That excludes increments on a version that has expired since: another node may
+// have extended that version's expiry.
 func (c *Cell) wasReset(t *Contribution, now int64) bool {
 	return c != nil && slices.ContainsFunc(c.Versions, func(v Version) bool {
 		return v.Dead(now) && findSeen(v.Seen, t.Actor).Count >= t.Count
 	})
 }
 
-// nextContribution returns m.Actor's total after one more increment, applied on base; was is the cell
-// before base was written. If the cell holds a total, that goes on. If it holds none, its count
-// begins above the floor: increments counted up to the floor were collected with their cell. If
-// all of the total was buried, its sum begins anew: the dead version that shows this may be
-// replaced now, and a node that never knew it must not add the old sum again.
+// nextContribution returns m.Actor's contribution after one more increment, applied on base.
+// was is the cell before base was written.
+//
+// An existing contribution continues. A new one starts its count above the floor, because
+// increments up to the floor were collected with their cell. If the whole contribution was
+// reset, its sum restarts: the dead version that records the reset may be replaced now, and a
+// node that never saw that version must not add the old sum again.
 func (c *Cell) nextContribution(m Mint, by int64, base Dot, was *Cell) Contribution {
 	own := Contribution{Actor: m.Actor}
 	if held := c.contributionOf(m.Actor); held != nil {
@@ -201,13 +209,13 @@ func mergeContributions(a, b []Contribution) []Contribution {
 	})
 }
 
-// compareContributions orders two totals of one actor: by count, and then by the other fields, which
-// differ only after damage.
+// compareContributions orders two contributions of one actor: by count, and then by the other
+// fields, which differ only after corruption.
 func compareContributions(a, b Contribution) int {
 	return cmp.Or(cmp.Compare(a.Count, b.Count), cmp.Compare(a.Sum, b.Sum), a.Base.Compare(b.Base), cmp.Compare(a.From, b.From))
 }
 
-// IncrementCount returns how many increments of a the cell shows.
+// IncrementCount returns the highest count of a's increments that the cell records.
 func (c *Cell) IncrementCount(a Actor) uint64 {
 	if c == nil {
 		return 0
@@ -236,5 +244,5 @@ func (c *Cell) HasFirstIncrement() bool {
 	return slices.ContainsFunc(c.Contributions, func(t Contribution) bool { return t.Count == t.From+1 })
 }
 
-// hasContributions reports whether increments matter to the cell, which have no dots of their own.
+// hasContributions reports whether the cell has increments, which have no dots of their own.
 func (c *Cell) hasContributions() bool { return c != nil && len(c.Contributions) > 0 }

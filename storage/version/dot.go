@@ -5,8 +5,8 @@ import (
 	"fmt"
 )
 
-// Actor names one minter of dots: a data directory between two unclean stops. ID is 64 random
-// bits made with the data directory, Inc counts its unclean stops and the calls of
+// Actor identifies one source of dots: a data directory in one incarnation. ID is 64 random
+// bits, chosen when the directory is created. Inc counts its unclean stops and the calls of
 // Store.NextIncarnation. A restored or emptied directory gets a new ID.
 type Actor struct {
 	ID  uint64
@@ -29,8 +29,7 @@ func (a Actor) String() string {
 	return fmt.Sprintf("%016x/%d", a.ID, a.Inc)
 }
 
-// Dot is the name of one write to one cell. Counters start at 1; the zero Dot
-// names no write.
+// Dot identifies one write to one cell. Counters start at 1; the zero Dot identifies no write.
 type Dot struct {
 	Actor   Actor
 	Counter uint64

@@ -10,11 +10,10 @@ import (
 // Range is the counters Lo to Hi, both included; Lo ≤ Hi.
 type Range struct{ Lo, Hi uint64 }
 
-// Pair is one actor's share of a past: the counters 1 to Base, and those of
-// Extra, which is sorted, without overlaps or neighbours, each Lo > Base+1.
-// Extra is nearly always empty: the pair is then the paper's (actor, counter).
-// Time is the newest timestamp among the actor's dots in the past; it decides
-// which pair is the oldest when a clock is cut (paper, 4.4).
+// Pair is one actor's counters in a dot set: 1 to Base, and those in Extra. Extra is sorted,
+// without overlapping or adjacent ranges, and each Lo > Base+1. It is nearly always empty: the
+// pair is then the Dynamo paper's (actor, counter). Time is the newest timestamp among the
+// actor's dots; it decides which pair is dropped first when a clock is truncated (paper, 4.4).
 type Pair struct {
 	Actor Actor
 	Base  uint64
@@ -50,8 +49,8 @@ func (p Pair) contains(counter uint64) bool {
 	return false
 }
 
-// DotSet is an exact set of dots, one Pair an actor, sorted by actor. A Past is
-// a value: no function of this package changes one that it was given.
+// DotSet is an exact set of dots: a version vector with exceptions. It has one Pair per actor,
+// sorted by actor. No function of this package modifies a DotSet that it was given.
 type DotSet []Pair
 
 func (p DotSet) find(a Actor) (int, bool) {
@@ -81,7 +80,7 @@ func (p DotSet) Highest(a Actor) uint64 {
 	return 0
 }
 
-// Latest returns when the newest write was made; 0: that is not known.
+// Latest returns the timestamp of the newest write, or 0 if that is unknown.
 func (p DotSet) Latest() (t Timestamp) {
 	for i := range p {
 		t = max(t, p[i].Time)
@@ -161,7 +160,7 @@ func (p DotSet) Without(q DotSet) DotSet {
 	return out
 }
 
-// withoutPair returns what a has more than b, a pair of the same actor.
+// withoutPair returns the counters of a that are not in b, a pair of the same actor.
 func withoutPair(a, b Pair) Pair {
 	left := Pair{Actor: a.Actor, Time: a.Time}
 	if a.Highest() <= b.Base {
@@ -194,14 +193,14 @@ func (p Pair) ranges() []Range {
 	return append([]Range{{1, p.Base}}, p.Extra...)
 }
 
-// truncate returns p with its oldest pairs taken off until limit are left. A pair for which keep
+// truncate returns p without its oldest pairs, so that limit are left. A pair for which keep
 // returns true stays, so the limit may be exceeded.
 func (p DotSet) truncate(limit int, keep func(Pair) bool) DotSet {
 	if len(p) <= limit {
 		return p
 	}
 	var buf [16]Timestamp
-	times := buf[:0] // of those that may go
+	times := buf[:0] // of the pairs that may be dropped
 	for i := range p {
 		if !keep(p[i]) {
 			times = append(times, p[i].Time)
@@ -214,7 +213,7 @@ func (p DotSet) truncate(limit int, keep func(Pair) bool) DotSet {
 	slices.Sort(times)
 	newest := times[over-1]
 	older, _ := slices.BinarySearch(times, newest)
-	over -= older // so many go of those that are as old as the newest one that goes
+	over -= older // how many pairs with the time newest are dropped
 	return slices.DeleteFunc(slices.Clone(p), func(pair Pair) bool {
 		if pair.Time > newest || keep(pair) {
 			return false

@@ -9,25 +9,27 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// This file encodes the clocks of collections. The clock of a string is cut when it has too many pairs.
-// That of a collection says exactly what is settled in its fields, so it keeps all of them: one for each
-// unclean stop of each node that writes to it. So each has to take few bytes: nearly always its base.
+// This file encodes the dot sets of collections compactly. A string's clock is truncated when
+// it has too many pairs. A collection's clock says exactly which writes its fields have
+// observed, so it keeps every pair: one for each unclean stop of each node that writes to it.
+// Each pair must therefore be small, and nearly always is only its base.
 //
 //	actors  n, and for each node: id 8, and for each of its incarnations:
-//	        2 × how many are left out before it, + 1 if another one follows      sorted
+//	        2 × how many are skipped before it, + 1 if another one follows       sorted
 //	past    2 × pairs, + 1 if all of them have times; and for each node:
 //	        its first actor, how many more pairs it has, its pairs, time 8 of the last one
-//	pair    base; or where that does not say it all:
-//	        0, incarnations left out before it, ranges n, base, n × (gap, length)
+//	pair    base; or if that is not all:
+//	        0, incarnations skipped before it, ranges n, base, n × (gap, length)
 //	        and time 8, if all have times
 //
-// A set of dots is a past without times. Its first number is odd where it is the same as one that comes
-// earlier: field_codec.go says which.
+// "dots" is a past without times. An odd first number refers to an earlier dot set in the same
+// cell instead: field_codec.go says which.
 //
-// Of the actors in a past, the table has only the first of each node.
+// The actor table lists only each node's first actor in a past.
 
-// dropOldTimes returns p as the clock of a collection has it. The times only tell which pairs are cut first if
-// the key becomes a string. So each node has one for its newest incarnation; the others are older.
+// dropOldTimes returns p as a collection stores it: with a time only for each node's newest
+// incarnation. Times only decide which pairs are truncated first if the key becomes a string,
+// and earlier incarnations are older anyway.
 func (p DotSet) dropOldTimes() DotSet {
 	if !p.olderHas(isTime) {
 		return p
@@ -41,11 +43,11 @@ func (p DotSet) dropOldTimes() DotSet {
 	return p
 }
 
-// lacksOldTimes reports whether p comes from a collection in which a node had several incarnations. Those of
-// strings have no pair without a time.
+// lacksOldTimes reports whether dropOldTimes has removed a time from p. A string's pairs all
+// have times.
 func (p DotSet) lacksOldTimes() bool { return p.olderHas(func(t Timestamp) bool { return !isTime(t) }) }
 
-// olderHas reports whether a pair that is not the last one of its node has such a time.
+// olderHas reports whether such is true of the time of any pair but its node's last.
 func (p DotSet) olderHas(such func(Timestamp) bool) bool {
 	for i := 1; i < len(p); i++ {
 		if p[i-1].Actor.ID == p[i].Actor.ID && such(p[i-1].Time) {
@@ -105,8 +107,8 @@ func (d *decoder) nodeTable() {
 	d.Check(first)
 }
 
-// later returns the incarnation of a node that comes after some others, from next on. Then next is the
-// one after it.
+// later returns the actor of node id whose incarnation is *next + leftOut, and advances *next
+// past it.
 func (d *decoder) later(id uint64, next *uint64, leftOut uint64) Actor {
 	d.Check(leftOut <= math.MaxUint32 && *next+leftOut <= math.MaxUint32)
 	if d.Bad {
@@ -175,7 +177,7 @@ func (d *decoder) clock() DotSet {
 	return p
 }
 
-// dots reads a past without times, or else the odd number that stands for another one.
+// dots reads a past without times, or else the odd number that refers to another dot set.
 func (d *decoder) dots() (p DotSet, other uint64) {
 	n := d.Uint()
 	if n%2 == 1 {
@@ -184,8 +186,8 @@ func (d *decoder) dots() (p DotSet, other uint64) {
 	return d.nodes(n/2, false, false), 0
 }
 
-// nodes reads n pairs, each of which takes a byte at least. The last one of a node has a time if timed
-// is true, the others if all is.
+// nodes reads n pairs, each of which takes at least a byte. With timed, each node's last pair
+// has a time; with all, every pair has.
 func (d *decoder) nodes(n uint64, timed, all bool) DotSet {
 	if d.Check(n <= uint64(len(d.Rest))); d.Bad || n == 0 {
 		return nil
@@ -221,7 +223,7 @@ func (d *decoder) incarnation(id uint64, next *uint64, first bool) (p Pair) {
 	return p
 }
 
-// Append appends the length of the encoding of a set of dots, and that encoding.
+// Append appends the set's encoding, prefixed with its length.
 func (p DotSet) Append(dst []byte) []byte {
 	at := len(dst)
 	dst = p.encodeIn(dst)
@@ -239,7 +241,8 @@ func (p DotSet) encodeIn(dst []byte) []byte {
 	return e.buf
 }
 
-// DecodeDotSet reads what [DotSet.Encode] has returned. It fails with [ErrCorrupt].
+// DecodeDotSet reads what [DotSet.Append] has written after the length. It fails with
+// [ErrCorrupt].
 func DecodeDotSet(b []byte) (DotSet, error) {
 	table := actorTables.Get().(*[actorTableSize]Actor)
 	defer actorTables.Put(table)

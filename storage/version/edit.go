@@ -5,15 +5,15 @@ import (
 	"slices"
 )
 
-// Edit is what a command changes of a collection. If the key is nothing, or something else, it
-// becomes a collection that has only what the edit sets.
+// Edit is a command's change to a collection. If the key is absent or of another kind, it
+// becomes a collection with only the fields that the edit sets.
 type Edit struct {
 	Kind    Kind
 	Changes []FieldChange // each name once
 	Push    *Push         // elements that are added to a list; nil: none
-	// Replace: everything that the key was is gone.
+	// Replace removes everything that the key held before.
 	Replace bool
-	// Expires: the collection is given another end, in Unix ms; 0: it has none.
+	// Expires sets the collection's expiry to Expiry, in Unix ms; 0: none.
 	Expires bool
 	Expiry  int64
 }
@@ -21,19 +21,19 @@ type Edit struct {
 // FieldChange is what an edit does to one field. Without a value, it removes the field.
 type FieldChange struct {
 	Name, Value []byte // the value is copied
-	// Context is what a client has seen of the field ([Cell.FieldContext]), and all that the change
-	// replaces of it; nil: everything here. It does not go with Add.
+	// Context is what a client has seen of the field ([Cell.FieldContext]): the change replaces
+	// only that. nil: all that this replica holds. It cannot be combined with Add.
 	Context *Context
-	// Add: By is added to the field's number instead. The field must have one, or not exist.
+	// Add increments the field by By instead. The field must hold a number, or not exist.
 	Add bool
 	By  int64
-	// Unless: the change is left out if this actor makes the edit.
+	// Unless names an actor for which the change is skipped.
 	Unless Actor
 }
 
-// Edit changes a collection. Results and errors are those of [Cell.Put]. What a client has seen
-// of the key when it names nothing else is everything here. An edit that leaves no field deletes
-// the key.
+// Edit applies an edit under a new dot. Results and errors are those of [Cell.Put]. A change
+// without a context replaces all that this cell holds of its field. An edit that leaves no
+// field deletes the key.
 func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 	was, alive := c.View(m.Now)
 	if alive = alive && was.Kind == e.Kind && !e.Replace; !alive {
@@ -67,7 +67,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 		}
 	}
 	partial := alive || c.hasExpired(m.Now)
-	var observed DotSet // that the changes say of their fields
+	var observed DotSet // what the changed fields claim to have observed
 	if partial {
 		observed = v.Past.Without(known.Missing)
 	}
@@ -93,7 +93,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 	case quick && len(next.enc) <= maxFullStateBytes && next.counters == 0:
 		delta = next
 	case partial:
-		// It has settled only its own dot in the other fields.
+		// In the fields that it does not name, the delta has observed only its own dot.
 		delta = newEdited(v, Collection{Fields: changes, Missing: v.Past, IsDelta: true})
 	default:
 		delta = c.replaceAll(v, changes, known.Missing, Write{})
@@ -107,7 +107,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 	return next, delta, dot, nil
 }
 
-// changesBy returns the changes that an actor makes.
+// changesBy returns the changes that are not skipped for an actor.
 func (e *Edit) changesBy(a Actor) []FieldChange {
 	unless := func(c FieldChange) bool { return c.Unless == a && a != (Actor{}) }
 	if !slices.ContainsFunc(e.Changes, unless) {
@@ -116,7 +116,8 @@ func (e *Edit) changesBy(a Actor) []FieldChange {
 	return slices.DeleteFunc(slices.Clone(e.Changes), unless)
 }
 
-// changeField returns what v makes of a field. settled is what its writer had seen in all fields.
+// changeField returns the delta of one field for the write v. observed is what v's writer had
+// observed in all fields.
 func (c *Cell) changeField(k Kind, change *FieldChange, v *Version, observed DotSet, gen Generation, partial bool) Field {
 	f := newField(k, change.Name)
 	had := Field{}
@@ -128,13 +129,13 @@ func (c *Cell) changeField(k Kind, change *FieldChange, v *Version, observed Dot
 		if past = x.Past; partial {
 			seen = x.Totals
 		} else {
-			seen = unionSeen(seen, x.Totals) // v replaces all that the key was
+			seen = unionSeen(seen, x.Totals) // v replaces the whole key
 		}
 	}
 	switch {
 	case change.Add:
 		if f = increment(f, had, v, change.By, gen); len(f.Live) == 0 {
-			return f // a number that is added to another one replaces nothing
+			return f // an increment of an existing number replaces nothing
 		}
 	case change.Value != nil:
 		f = set(f, v, change.Value)
@@ -151,7 +152,8 @@ func set(f Field, v *Version, value []byte) Field {
 	return f
 }
 
-// removed returns what is left of a field that v removes, whose writer had seen what was added to it.
+// removed returns what is left of a field that v removes: nothing, or for a counter a marker
+// with the contributions that v's writer had seen.
 func removed(seen []SeenContribution, v *Version) []FieldVersion {
 	if len(seen) == 0 {
 		return nil
@@ -159,15 +161,15 @@ func removed(seen []SeenContribution, v *Version) []FieldVersion {
 	return []FieldVersion{{Dot: v.Dot, Time: v.Time, Seen: seen, Removed: true}}
 }
 
-// Fields that expired with an earlier life are hidden until tombstone collection drops them. That has to wait for
-// some quiet, and some collections are written all the time. So each write also removes a few that
-// have been hidden for so long that nobody can have given them more time in the meantime.
+// Fields of an expired generation stay hidden until tombstone collection drops them. That needs
+// a quiet key, and some collections are written all the time. So each write also removes a few
+// fields that expired so long ago that no replica can have extended their generation meanwhile.
 const (
 	removeExpiredAfter = 3_600_000 // ms
 	maxRemovedExpired  = 64
 )
 
-// removeExpired appends the removal of such fields, of a life that began before begin, to the changes.
+// removeExpired appends to changes the removal of such fields, which were written before begin.
 func (c *Cell) removeExpired(changes []Field, v *Version, observed DotSet, begin Timestamp, now int64) []Field {
 	if begin == 0 {
 		return changes
@@ -191,9 +193,10 @@ func (c *Cell) removeExpired(changes []Field, v *Version, observed DotSet, begin
 	return changes
 }
 
-// replaceAll returns the cell that removes every version that its writer had seen, and then makes the
-// changes. It also names fields that it does not change: those that say more than the cell of what is settled
-// there, and those with versions of which it does not say so (pages.go). w says what the writer had seen of numbers.
+// replaceAll returns a cell that removes everything that v's writer had seen, and then applies
+// changes. It also names some unchanged fields: counters, fields that have observed more than
+// the cell, and fields with versions that the cell does not claim to have observed
+// (transfer.go). w says which increments the writer had seen.
 func (c *Cell) replaceAll(v Version, changes []Field, missing DotSet, w Write) *Cell {
 	remove := func(f Field, seen []SeenContribution) {
 		at, found := search(changes, &f)
@@ -223,7 +226,7 @@ func (c *Cell) replaceAll(v Version, changes []Field, missing DotSet, w Write) *
 	return newEdited(v, Collection{Fields: slices.DeleteFunc(changes, func(f Field) bool { return f.empty() }), Missing: missing})
 }
 
-// seenOf returns what the writer had seen that was added to a field.
+// seenOf returns the contributions to a field that the writer had seen.
 func (w *Write) seenOf(f *Field) []SeenContribution {
 	if w.Context == nil {
 		return f.seen()
@@ -231,14 +234,14 @@ func (w *Write) seenOf(f *Field) []SeenContribution {
 	if known := w.CounterFields.field(f); known != nil {
 		return known.seen()
 	}
-	// The context has no sums. So a tally counts as seen if its last increment was.
+	// The context has no sums, so a contribution counts as seen if its last increment was.
 	known := Field{Live: slices.Clone(f.Live), Contributions: slices.Clone(f.Contributions)}
 	known.Live = slices.DeleteFunc(known.Live, func(v FieldVersion) bool { return !w.Context.has(v.Dot) })
 	known.Contributions = slices.DeleteFunc(known.Contributions, func(t FieldContribution) bool { return !w.Context.has(Dot{t.Actor, t.Last}) })
 	return known.seen()
 }
 
-// Numbers returns those of the cell's fields to which increments matter, as a cell; nil: there are none.
+// Numbers returns a cell with only the counter fields, or nil if there are none.
 func (c *Cell) Numbers() *Cell {
 	var fields []Field
 	for _, f := range c.fields() {
@@ -250,8 +253,8 @@ func (c *Cell) Numbers() *Cell {
 	return newCollectionCell(nil, nil, fields, nil)
 }
 
-// replaceCollection is the end of Put for a key that is a collection, or was one: v replaces all of it.
-// missing is what its writer had not seen in all fields.
+// replaceCollection returns Put's delta for a key that is or was a collection: v replaces all
+// of it. missing is the dots that v's writer had not observed in all fields.
 func (c *Cell) replaceCollection(m Mint, v Version, missing DotSet, w Write) (delta *Cell) {
 	var changes []Field
 	if gen, ok := c.lastGeneration(m.Now); ok {
@@ -260,7 +263,7 @@ func (c *Cell) replaceCollection(m Mint, v Version, missing DotSet, w Write) (de
 	return c.replaceAll(v, changes, missing, w)
 }
 
-// field returns the cell's field of f's name; nil: there is none.
+// field returns the cell's field with f's name, or nil.
 func (c *Cell) field(f *Field) *Field {
 	if c == nil || c.Collection == nil {
 		return nil
@@ -273,7 +276,7 @@ func (c *Cell) field(f *Field) *Field {
 	return nil
 }
 
-// expiry returns the field that has the lifetime; it may be empty.
+// expiry returns the field that holds the [Generation]. It may be empty.
 func (c *Cell) expiry() *Field {
 	if f := c.fields(); len(f) > 0 && bytes.Equal(f[0].Name, expiryName) {
 		return &f[0]

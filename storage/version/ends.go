@@ -10,41 +10,43 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// Nearly all that people do with a list or a stream is at its ends. So the head of a large one also has the elements that are there,
-// as long as it is in memory: to push, to pop, and to read a few at an end takes no other row.
+// Nearly all commands on a list or stream work at its ends. So the head of a large one caches
+// the elements at both ends while it is in memory: a push, a pop, or a short read at an end
+// needs no other row.
 
 const (
-	// EndCacheLen is how many elements a head has of each end, at least.
+	// EndCacheLen is the minimum number of elements that a head caches per end.
 	EndCacheLen = 16
-	// EndCacheRefill is how many it is given when pops have taken these.
+	// EndCacheRefill is how many elements are loaded when pops have emptied an end's cache.
 	EndCacheRefill = 8 * EndCacheLen
-	// maxCachedElement is from how many bytes on an element is left out, and those behind it.
+	// An element of more than maxCachedElement bytes ends the cache: neither it nor those
+	// further in are cached.
 	maxCachedElement = 1 << 10
 )
 
-// end is one end of a large list or stream: what is shown there in its present life.
+// end describes the visible elements at one end of a large list or stream.
 type end struct {
-	// No element lies beyond this place; nil: that is not known. It is stored, so that nobody has to look for the first
-	// element behind a million that were popped.
+	// No element lies beyond the position bound; nil: unknown. It is stored, so that finding
+	// the first element does not scan past a million popped ones.
 	bound []byte
 	cache endCache // not stored
 }
 
-// ends are the left one and the right one.
+// ends are the left end, side 0, and the right end, side 1.
 type ends [2]end
 
-// covers reports whether it is known what is in the place of a name.
+// covers reports whether the end knows if there is an element of that name.
 func (e *end) covers(name []byte, side int) bool {
 	return e.bound != nil && (outside(name[1:], e.bound, side) || e.cache.n > 0 && !outside(e.cache.name(e.cache.n-1), name, side))
 }
 
-// isAffectedBy reports whether a change in the place of a name concerns this end.
+// isAffectedBy reports whether a change to the element of that name changes this end.
 func (e *end) isAffectedBy(name []byte, side int) bool {
 	return e.covers(name, side) || bytes.Equal(name[1:], e.bound)
 }
 
-// applyChanges returns the end after some elements have changed, which are sorted. The collection showed n before, and its life
-// begins at begin.
+// applyChanges returns the end after the sorted elements in changed have changed. The
+// collection had n visible elements before, and its generation begins at begin.
 func (e end) applyChanges(changed []Field, side, n int, begin Timestamp) end {
 	nth := func(i int) *Field { return &changed[side*(len(changed)-1)+(1-2*side)*i] } // from the outside
 	reached := 0
@@ -52,16 +54,16 @@ func (e end) applyChanges(changed []Field, side, n int, begin Timestamp) end {
 		reached++
 	}
 	if reached == 0 {
-		return e // as nearly always for one of the two
+		return e // as nearly always for one of the two ends
 	}
-	// The elements up to the innermost change are taken off, and then put back, with the changes between them.
+	// Pop the elements up to the innermost change, and push them back merged with the changes.
 	was := e.cache
 	off, found := was.search(nth(reached-1).Name, side)
 	if found {
 		off++
 	}
 	e.cache = was.drop(off)
-	var outermost []byte // of those that are put there
+	var outermost []byte // of the pushed elements
 	for off+reached > 0 {
 		var f *Field
 		if reached == 0 || off > 0 && outside(nth(reached-1).Name, was.name(off-1), side) {
@@ -84,7 +86,8 @@ func (e end) applyChanges(changed []Field, side, n int, begin Timestamp) end {
 	return e
 }
 
-// updateEnds has the ends follow some fields that have changed, which are sorted and counted already. was is the collection before.
+// updateEnds applies changed fields, which are sorted and already counted, to both ends. was is
+// the collection before the change.
 func (c *Collection) updateEnds(changed []Field, was *Collection, begin Timestamp) {
 	k, some := List, ofKind(changed, List)
 	entries := ofKind(changed, Stream)
@@ -96,11 +99,11 @@ func (c *Collection) updateEnds(changed []Field, was *Collection, begin Timestam
 	}
 	n, other := int(was.of(k).elements()), List+Stream-k
 	if c.ends == nil && n > 0 || was.of(other).fields+c.of(other).fields > 0 || k == List && len(entries) > 0 {
-		c.ends = nil // they are not known, or it has been both lately
+		c.ends = nil // the ends are unknown, or the key has recently been both a list and a stream
 		return
 	}
 	for len(some) > 0 && !some[len(some)-1].IsElement() {
-		some = some[:len(some)-1] // a stream's other fields come behind its entries
+		some = some[:len(some)-1] // a stream's metadata sorts after its entries
 	}
 	var now ends
 	switch {
@@ -117,13 +120,13 @@ func (c *Cell) HasEnds() bool {
 	return c.IsLarge() && c.Kind().isOrdered() && (c.of(List).fields == 0 || c.of(Stream).fields == 0)
 }
 
-// IsAtEnd reports whether the head of a large list or stream tells what is in the place of an element, so that its row need not
-// be read.
+// IsAtEnd reports whether a head's end caches tell if an element exists, so that its row need
+// not be read.
 func (c *Cell) IsAtEnd(f *Field) bool {
 	return c.ends != nil && f.IsElement() && (c.ends[0].covers(f.Name, 0) || c.ends[1].covers(f.Name, 1)) && !c.HasExpiredFields()
 }
 
-// EndCacheLen returns such an element; nil: there is none in its place.
+// AtEnd returns an element for which IsAtEnd is true, or nil if it does not exist.
 func (c *Cell) AtEnd(f *Field) *Field {
 	for side := range c.ends {
 		if e := &c.ends[side]; e.cache.n > 0 && !outside(f.Name[1:], e.bound, side) && e.covers(f.Name, side) {
@@ -135,8 +138,7 @@ func (c *Cell) AtEnd(f *Field) *Field {
 	return nil
 }
 
-// HasRanks reports whether all elements of a part are at the ends that the head of a large list has. Then it needs no others
-// to be looked at.
+// HasRanks reports whether a list's end caches hold all elements that p selects.
 func (c *Cell) HasRanks(p Projection) bool {
 	if c.ends == nil || p.Find != nil || p.Complement || c.Kind() != List {
 		return false
@@ -145,13 +147,13 @@ func (c *Cell) HasRanks(p Projection) bool {
 	return !slices.ContainsFunc(p.Ranks, func(r Ranks) bool { return !c.ends.cover(r.of(n), n) })
 }
 
-// cover reports whether some of n elements are all at the ends.
+// cover reports whether the end caches hold an interval of a list of n elements.
 func (e *ends) cover(s Interval, n int) bool {
-	from, to := e[0].cache.n, n-e[1].cache.n // those between the two
+	from, to := e[0].cache.n, n-e[1].cache.n // the uncached middle
 	return max(from, s.At) >= min(to, s.At+s.N)
 }
 
-// nearest returns the end that has the i-th of n elements, and which one it is there.
+// nearest returns the cache that holds the i-th of n elements, and the element's index in it.
 func (e *ends) nearest(i, n int) (endCache, int) {
 	if i < e[0].cache.n {
 		return e[0].cache, i
@@ -159,7 +161,8 @@ func (e *ends) nearest(i, n int) (endCache, int) {
 	return e[1].cache, n - 1 - i
 }
 
-// LacksEnd reports whether the head of a large list or stream should be given an end: the left one, 0, or the right one, 1.
+// LacksEnd reports whether the head of a large list or stream needs the end on a side loaded: 0
+// is left, and 1 is right.
 func (c *Cell) LacksEnd(side int) bool {
 	if !c.HasEnds() || c.NumElements() == 0 {
 		return false
@@ -167,7 +170,8 @@ func (c *Cell) LacksEnd(side int) bool {
 	return c.ends == nil || c.ends[side].bound == nil || c.ends[side].cache.n == 0 && c.bytes/int(c.of(c.Kind()).fields) < maxCachedElement/2
 }
 
-// EndBounds returns the places between which all elements lie that a large list or stream shows; nil: that is not known.
+// EndBounds returns two positions between which all visible elements lie, or nil if they are
+// unknown.
 func (c *Cell) EndBounds() (first, last []byte) {
 	if c.ends == nil {
 		return nil, nil
@@ -175,7 +179,8 @@ func (c *Cell) EndBounds() (first, last []byte) {
 	return c.ends[0].bound, c.ends[1].bound
 }
 
-// ElementPositions returns what the rows of a large list's or stream's elements end with: [from, to).
+// ElementPositions returns the range of positions [from, to) of a list's elements or a stream's
+// entries.
 func (c *Cell) ElementPositions() (from, to []byte) {
 	k := c.Kind()
 	if k == Stream {
@@ -184,7 +189,7 @@ func (c *Cell) ElementPositions() (from, to []byte) {
 	return []byte{byte(k)}, []byte{byte(k) + 1}
 }
 
-// VisiblePositions is ElementPositions for those elements that are shown.
+// VisiblePositions is ElementPositions narrowed to the visible elements.
 func (c *Cell) VisiblePositions() (from, to []byte) {
 	from, to = c.ElementPositions()
 	if first, last := c.EndBounds(); last != nil {
@@ -194,7 +199,7 @@ func (c *Cell) VisiblePositions() (from, to []byte) {
 	return from, to
 }
 
-// WithEnd returns the head with one of its ends: the elements that it shows there, the outermost first.
+// WithEnd returns the head with one end set to fields: its visible elements, outermost first.
 func (c *Cell) WithEnd(side int, fields []Field) *Cell {
 	var now ends
 	if c.ends != nil {
@@ -208,20 +213,20 @@ func (c *Cell) WithEnd(side int, fields []Field) *Cell {
 	return next
 }
 
-// withEndsFrom returns the head with its ends, if these are all of its fields.
+// withEndsFrom returns the head with both ends filled from fields, which are all of its fields.
 func (c *Cell) withEndsFrom(fields []Field) *Cell {
 	if !c.HasEnds() || c.HasExpiredFields() {
 		return c
 	}
 	fields = ofKind(fields, c.Kind())
-	fields = fields[:min(len(fields), c.NumElements())] // a stream's other fields come behind them
+	fields = fields[:min(len(fields), c.NumElements())] // a stream's metadata sorts after its entries
 	n := min(len(fields), EndCacheLen)
 	right := slices.Clone(fields[len(fields)-n:])
 	slices.Reverse(right)
 	return c.WithEnd(0, fields[:n]).WithEnd(1, right)
 }
 
-// EndBytes is about how much memory the ends take.
+// EndBytes estimates the memory of the end caches.
 func (c *Collection) EndBytes() int {
 	if c.ends == nil {
 		return 0
@@ -229,7 +234,7 @@ func (c *Collection) EndBytes() int {
 	return 128 + len(c.ends[0].cache.buf) + len(c.ends[1].cache.buf)
 }
 
-// ends appends where the ends are.
+// ends appends the bounds of both ends.
 func (e *encoder) ends(c *Collection) {
 	first, last := (&Cell{Collection: c}).EndBounds()
 	e.buf = codec.AppendBytes(codec.AppendBytes(e.buf, first), last)
@@ -243,36 +248,39 @@ func (d *decoder) ends() *ends {
 	return &ends{{bound: first}, {bound: last}}
 }
 
-// endCache is the elements at one end of a large list or stream, without a gap. They are counted from the outermost one.
+// endCache is a run of consecutive elements at one end of a large list or stream, indexed from
+// the outermost.
 //
-// They lie side by side in one piece of memory, which has no pointers: to read ten of them touches little
-// memory, and the garbage collector looks at none. A pop makes the run shorter. A push appends to it in place,
-// behind all that any other cell sees of the same memory. So a near is a value, as everything in a cell is.
+// The elements are packed into one buffer without pointers, so reading ten of them touches
+// little memory, and the garbage collector scans none. It is a persistent stack: a pop shortens
+// the run, and a push appends in place, beyond what any other cell sees of the same buffer. So
+// an endCache is immutable, like everything in a cell.
 //
-//	buf     n × element, the outermost last; free space; n × where an element ends 2, the outermost first
-//	element actor's id 8, incarnation 4, counter 8, time 8, the name's length 2, name, value
+//	buf     n × element, outermost last; free space; n × end offset 2, outermost first
+//	element actor's id 8, incarnation 4, counter 8, time 8, name's length 2, name, value
 type endCache struct {
 	buf  []byte
 	n    int
-	used *atomic.Int32 // how many elements were put into buf, by whichever cell
+	used *atomic.Int32 // how many elements any cell has pushed into buf
 }
 
 const (
 	cachedHeaderBytes = 30
 	// maxEndCacheBytes bounds the elements that are read for an end. With it, and with maxCachedElement, buf stays below 64 KiB.
 	maxEndCacheBytes = 24 << 10
-	// keptBytes: when the free space is used up, so much of the outermost elements is kept, and EndCacheLen of them at least.
+	// When buf is full, the outermost keptBytes move to a new buffer, and at least EndCacheLen
+	// elements.
 	keptBytes = 2 << 10
 )
 
-// isCacheable reports whether an element can be kept at an end: it is short, and has no siblings.
+// isCacheable reports whether an element fits an end cache: it is short, and has no siblings.
 func (f *Field) isCacheable() bool {
 	return len(f.Live) == 1 && f.Live[0].Value != nil && !f.isCounter() && f.size() <= maxCachedElement
 }
 
 func (f *Field) cachedBytes() int { return cachedHeaderBytes + len(f.Name) + len(f.Live[0].Value) }
 
-// newEndCache returns the elements, of which the outermost one is the first, as far as they can be kept.
+// newEndCache caches as many of fields as it can. The outermost element comes first.
 func newEndCache(fields []Field) endCache {
 	n, size := 0, 0
 	for ; n < len(fields) && fields[n].isCacheable() && size < maxEndCacheBytes; n++ {
@@ -321,7 +329,8 @@ func (e endCache) field(i int) *Field {
 	return &f.fields[0]
 }
 
-// outside reports whether one name lies nearer than another one to an end: the left one, 0, or the right one, 1.
+// outside reports whether name lies further out than other on a side: 0 is left, and 1 is
+// right.
 func outside(name, other []byte, side int) bool {
 	if side == 1 {
 		name, other = other, name
@@ -329,9 +338,10 @@ func outside(name, other []byte, side int) bool {
 	return bytes.Compare(name, other) < 0
 }
 
-// search returns how many elements lie outside of a name, and whether the next one has it.
+// search returns how many elements lie further out than name, and whether the next one has that
+// name.
 func (e endCache) search(name []byte, side int) (i int, found bool) {
-	if e.n > 0 && outside(e.name(0), name, side) { // else it is as for nearly every push and pop
+	if e.n > 0 && outside(e.name(0), name, side) { // else i is 0, as for nearly every push and pop
 		i = sort.Search(e.n, func(i int) bool { return !outside(e.name(i), name, side) })
 	}
 	return i, i < e.n && bytes.Equal(e.name(i), name)
@@ -345,7 +355,8 @@ func (e endCache) drop(n int) endCache {
 	return e
 }
 
-// push returns the elements with a new outermost one. If that cannot be kept, none is.
+// push returns the cache with a new outermost element. If that is not cacheable, the result is
+// empty.
 func (e endCache) push(f *Field) endCache {
 	if !f.isCacheable() {
 		return endCache{}
@@ -367,7 +378,8 @@ func (e endCache) push(f *Field) endCache {
 	return e
 }
 
-// reallocate returns the outermost elements in memory of their own, with room for one of a size, and for as many again.
+// reallocate copies the outermost elements to a new buffer, sized for one more element of the
+// given size, times two.
 func (e endCache) reallocate(size int) endCache {
 	n, end := min(e.n, EndCacheLen), e.offset(e.n)
 	for n < e.n && end-e.offset(e.n-n) < keptBytes {

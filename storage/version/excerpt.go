@@ -2,10 +2,11 @@ package version
 
 import "bytes"
 
-// An excerpt is the cell of a long string with only some pages of its value, or none. It has the versions and the digest of the
-// whole cell. Like the head of a large collection it is only to be looked at: it must not be merged, stored or sent.
+// An excerpt is the cell of a long string with only some pages of its value, or none. It has
+// the versions and the digest of the whole cell. Like the head of a large collection it is only
+// to be read: it must not be merged, stored or sent.
 
-// PageBytes is the unit in which excerpts have a value.
+// PageBytes is the size of a page of an excerpt.
 const PageBytes = 16 << 10
 
 // ByteRange returns which bytes [from, to) a command needs of a string of some length.
@@ -25,11 +26,12 @@ func (c *Cell) Outline() *Cell {
 	}
 	v := c.Versions[0]
 	v.Value, v.length = nil, uint32(len(v.Value))
-	// The value comes last. Without it the encoding is cut short, so no decoder would take it for a cell.
+	// The value comes last. Without it the encoding is truncated, so no decoder would accept it
+	// as a cell.
 	return &Cell{Versions: []Version{v}, enc: bytes.Clone(c.enc[:len(c.enc)-int(v.length)]), digest: c.digest}
 }
 
-// WithPages returns an outline with the bytes of its value from the start of a page on.
+// WithPages returns an outline with the bytes pages, which begin at page number first.
 func (c *Cell) WithPages(first int, pages []byte) *Cell {
 	next := &singleCell{Cell: *c, one: [1]Version{c.Versions[0]}}
 	next.Versions = next.one[:]
@@ -37,7 +39,8 @@ func (c *Cell) WithPages(first int, pages []byte) *Cell {
 	return &next.Cell
 }
 
-// Extent returns where the bytes of an excerpt begin in the whole value, and the length of that. Of other cells both are 0.
+// Extent returns the offset of an excerpt's bytes in the whole value, and the whole value's
+// length. For other cells both are 0.
 func (c *Cell) Extent() (offset, length int) {
 	if !c.IsExcerpt() {
 		return 0, 0

@@ -6,14 +6,14 @@ import (
 	"slices"
 )
 
-// This file is what clients need who want to see all versions of a field, and to merge them.
+// This file serves clients that read all siblings of a field, and resolve them themselves.
 
-// FieldContext returns what a reader of one field has seen of it: the dots that are settled there,
-// and what was added.
+// FieldContext returns the causal context of a reader of one field: the dots that the field has
+// observed, and its contributions.
 func (c *Cell) FieldContext(k Kind, name []byte) Context {
 	x := Context{Past: c.observed()}
 	if k == String {
-		return x // what is settled in the fields of all kinds
+		return x // what the fields of all kinds have observed
 	}
 	f := newField(k, name)
 	if had := c.field(&f); had != nil {
@@ -22,8 +22,8 @@ func (c *Cell) FieldContext(k Kind, name []byte) Context {
 	return x
 }
 
-// NewestKind returns of which kind the newest version of the key is, also if it is a collection that
-// has no field any more. It is String if that is not known.
+// NewestKind returns the kind of the key's newest version, even if that is a collection without
+// fields. It is String if the kind is unknown.
 func (c *Cell) NewestKind() Kind {
 	if v := c.newest(); v != nil {
 		return v.Kind()
@@ -31,8 +31,8 @@ func (c *Cell) NewestKind() Kind {
 	return String
 }
 
-// Siblings returns the versions of a field that are alive, by dot. To their values is added what
-// their writers had not seen. If only increments are left, they are one version.
+// Siblings returns a field's live versions, sorted by dot. Each value includes the increments
+// that its writer had not seen. If only increments are left, they form one version.
 func (v View) Siblings(name []byte) (out []FieldVersion) {
 	f := v.field(name)
 	if f == nil {
@@ -51,8 +51,8 @@ func (v View) Siblings(name []byte) (out []FieldVersion) {
 	return out
 }
 
-// FieldVersions returns a cell whose versions have the dots of a field's, without their values; nil:
-// there is no field.
+// FieldVersions returns a cell with one version, without a value, for each dot in a field. It
+// is nil if there is no such field.
 func (c *Cell) FieldVersions(name []byte) *Cell {
 	var versions []Version
 	for _, f := range (Projection{Names: [][]byte{name}}).Fields() {
@@ -69,8 +69,8 @@ func (c *Cell) FieldVersions(name []byte) *Cell {
 	return NewCell(slices.CompactFunc(versions, func(v, w Version) bool { return v.Dot == w.Dot }), nil)
 }
 
-// checkSiblings returns the error of an edit that makes more siblings than most; 0: there may be any
-// number. was is the cell before it.
+// checkSiblings fails if an edit has raised a field's siblings above limit; 0 means no limit.
+// was is the cell before the edit.
 func (c *Cell) checkSiblings(was *Cell, e Edit, limit int) error {
 	for i := range e.Changes {
 		if e.Changes[i].Context == nil || limit == 0 {

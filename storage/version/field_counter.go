@@ -5,18 +5,18 @@ import (
 	"slices"
 )
 
-// FieldContribution is what one actor has added to a field, as long as nobody has written the field anew after
-// it. A version of the field records the tallies that its writer had seen. So concurrent increments
-// add up, and none is lost to a concurrent write, or counted twice.
+// FieldContribution is one actor's entry in the PN-counter of a field, as a [Contribution] is
+// for a string. A version of the field records the contributions that its writer had seen. So
+// concurrent increments add up, and none is lost to a concurrent write, or counted twice.
 //
-// Totals do the same for strings. A tally is simpler: each write to a collection has a dot, so it is
-// counted by the dots' counters, and these never begin anew.
+// It is simpler than a Contribution: each write to a collection has a dot, so the dots'
+// counters order its states, and these never restart.
 //
-// In each life of the collection an actor begins another tally. Nobody sees the one before, unless other
-// nodes have given that life more time: so one is kept, and older ones are forgotten.
+// An actor starts a new contribution in each generation. The previous one is invisible unless
+// another node has extended its generation, so that one is kept, and older ones are dropped.
 type FieldContribution struct {
 	Actor Actor
-	From  uint64 // the counter of the dot before the first increment: Sum began after it
+	From  uint64 // the counter just before the first increment's dot
 	Last  uint64 // the counter of the last increment's dot
 	Sum   int64  // modulo 2^64
 	Time  Timestamp
@@ -26,7 +26,7 @@ func (t *FieldContribution) compare(u *FieldContribution) int {
 	return cmp.Or(t.Actor.Compare(u.Actor), cmp.Compare(t.From, u.From))
 }
 
-// keptContributions is how many of an actor are kept, the last ones.
+// keptContributions is how many of an actor's latest contributions are kept.
 const keptContributions = 2
 
 func mergeFieldContributions(a, b []FieldContribution) []FieldContribution {
@@ -44,19 +44,20 @@ func mergeFieldContributions(a, b []FieldContribution) []FieldContribution {
 	return all
 }
 
-// HasIncrementsBy reports whether the cell has increments of a, or may have: of a head it is only known whether a
-// has written to it.
+// HasIncrementsBy reports whether the cell may have increments by a. For a head with counter
+// fields, any write by a counts.
 func (c *Cell) HasIncrementsBy(a Actor) bool {
 	return c.IncrementCount(a) > 0 || c.IsLarge() && c.counters > 0 && c.Highest(a) > 0 || slices.ContainsFunc(c.fields(), func(f Field) bool {
 		return slices.ContainsFunc(f.Contributions, func(t FieldContribution) bool { return t.Actor == a })
 	})
 }
 
-// HasCounterFields reports whether the cell is a collection with fields to which increments matter.
+// HasCounterFields reports whether the cell is a collection with counter fields.
 func (c *Cell) HasCounterFields() bool { return c.IsCollection() && c.counters > 0 }
 
-// seen returns the field's tallies as a version records them, and those that its versions have
-// recorded: they may not be here yet. Whoever has seen an actor's last tally has seen all of them.
+// seen returns the field's contributions as a new version records them. It includes those that
+// the field's versions have recorded, which may not have arrived yet. Seeing an actor's last
+// contribution implies the earlier ones.
 func (f *Field) seen() []SeenContribution {
 	var own []SeenContribution
 	for _, t := range f.Contributions {
@@ -68,9 +69,8 @@ func (f *Field) seen() []SeenContribution {
 	return unionSeen(own, f.lastSeen())
 }
 
-// unseenIncrements returns what was added to the field beyond what the writer of v had seen, and whether
-// anything was. Increments that were removed do not count, nor do those of an earlier life of the
-// collection.
+// unseenIncrements returns the sum of the increments that v's writer had not seen, and whether
+// there are any. Removed increments do not count, nor do those of an earlier generation.
 func (f *Field) unseenIncrements(v *FieldVersion, l Generation) (sum int64, any bool) {
 	for _, t := range f.Contributions {
 		seen := findSeen(v.Seen, t.Actor)
@@ -90,7 +90,7 @@ func (f *Field) unseenIncrements(v *FieldVersion, l Generation) (sum int64, any 
 	return sum, any
 }
 
-// value returns what plain commands see of the field in a life of its collection.
+// value returns what plain commands see of the field in a generation.
 func (f *Field) value(l Generation) (value []byte, ok bool) {
 	v := f.newest(l)
 	if len(f.Contributions) == 0 {
@@ -109,7 +109,8 @@ func (f *Field) value(l Generation) (value []byte, ok bool) {
 	return formatInteger(sum), true
 }
 
-// valueWithIncrements returns the value of one version, with what was added to it.
+// valueWithIncrements returns a version's value plus the increments that its writer had not
+// seen.
 func (f *Field) valueWithIncrements(v *FieldVersion, l Generation) []byte {
 	if sum, more := f.unseenIncrements(v, l); more {
 		if own, isNumber := ParseInteger(v.Value); isNumber {
@@ -122,12 +123,12 @@ func (f *Field) valueWithIncrements(v *FieldVersion, l Generation) []byte {
 	return v.Value
 }
 
-// isCounter reports whether tallies matter to the field.
+// isCounter reports whether the field has contributions, or a version that refers to some.
 func (f *Field) isCounter() bool {
 	return len(f.Contributions) > 0 || slices.ContainsFunc(f.Live, func(v FieldVersion) bool { return v.Removed || len(v.Seen) > 0 })
 }
 
-// visibleIn reports whether value finds anything in a life that begins then.
+// visibleIn reports whether the field has a value in the generation that begins at begin.
 func (f *Field) visibleIn(begin Timestamp) bool {
 	l := Generation{Begin: begin}
 	if f.newest(l) != nil {
@@ -137,7 +138,7 @@ func (f *Field) visibleIn(begin Timestamp) bool {
 	return added
 }
 
-// Alive reports whether value finds anything, at least in the first life.
+// Alive reports whether the field has a value if expiry is ignored.
 func (f *Field) Alive() bool {
 	if slices.ContainsFunc(f.Live, func(v FieldVersion) bool { return !v.Removed }) {
 		return true
@@ -146,7 +147,8 @@ func (f *Field) Alive() bool {
 	return added
 }
 
-// lastSeen returns what is recorded in versions that are hidden: they took it with them.
+// lastSeen returns the contributions that the field's versions have seen. If these versions are
+// hidden, so are the contributions.
 func (f *Field) lastSeen() (seen []SeenContribution) {
 	for i := range f.Live {
 		seen = unionSeen(seen, f.Live[i].Seen)
@@ -154,8 +156,8 @@ func (f *Field) lastSeen() (seen []SeenContribution) {
 	return seen
 }
 
-// increment returns the change of a field that adds to it. had is the field as it was; it has a
-// number, or there is none.
+// increment returns the delta of an increment of a field. had is the field's present state: a
+// number, or nothing.
 func increment(f, had Field, v *Version, by int64, l Generation) Field {
 	if _, ok := had.value(l); !ok {
 		f = set(f, v, []byte{'0'})

@@ -5,17 +5,17 @@ import (
 	"slices"
 )
 
-// kindCount is what is live of the fields of one kind. A collection nearly always has one; there are more if
-// the key has been of several kinds lately.
+// kindCount counts the live fields of one kind. A collection nearly always has one kind; it has
+// more if the key has recently changed its type.
 type kindCount struct {
 	kind           Kind
 	fields         int32
-	visible        int32     // in the life that Collection.begin tells
-	metadata       int32     // of these, those of a stream that are not its entries
+	visible        int32     // in the generation of Collection.begin
+	metadata       int32     // of the visible fields, those of a stream that are not entries
 	oldest, latest Timestamp // of their versions
 }
 
-// of returns what is live of a kind.
+// of returns the count of a kind.
 func (c *Collection) of(k Kind) kindCount {
 	for i := range c.kinds {
 		if c.kinds[i].kind == k {
@@ -25,7 +25,7 @@ func (c *Collection) of(k Kind) kindCount {
 	return kindCount{kind: k}
 }
 
-// countOf returns the count of a kind, to be changed. No other cell may have the same counts.
+// countOf returns the count of a kind for modification. No other cell may share c's counts.
 func (c *Collection) countOf(k Kind) *kindCount {
 	at := 0
 	for at < len(c.kinds) && c.kinds[at].kind < k {
@@ -37,12 +37,12 @@ func (c *Collection) countOf(k Kind) *kindCount {
 	return &c.kinds[at]
 }
 
-// hasExpiry reports whether the collection has a lifetime: it expires, or did so once.
+// hasExpiry reports whether the collection has an expiry field: it expires, or once did.
 func (c *Collection) hasExpiry() bool {
 	return len(c.Fields) > 0 && c.Fields[0].Name[0] == 0 && c.Fields[0].Alive()
 }
 
-// add counts a field of the kind that comes.
+// add counts a new field.
 func (k *kindCount) add(f *Field, begin Timestamp) {
 	oldest, latest := f.times()
 	if k.fields == 0 || oldest < k.oldest {
@@ -54,10 +54,10 @@ func (k *kindCount) add(f *Field, begin Timestamp) {
 	}
 }
 
-// elements returns how many elements of a list, or entries of a stream, are shown.
+// elements returns how many elements of a list, or entries of a stream, are visible.
 func (k kindCount) elements() int32 { return max(0, k.visible-k.metadata) }
 
-// recount notes what is live of each kind, and what the fields take.
+// recount computes the counts and the size from all fields.
 func (c *Collection) recount() {
 	c.kinds, c.dead, c.counters, c.bytes = c.kinds[:0], 0, 0, 0
 	begin, _ := c.begin()
@@ -66,7 +66,8 @@ func (c *Collection) recount() {
 	}
 }
 
-// toggleField notes that a field comes, by 1, or goes, by -1, where the life begins then.
+// toggleField adds a field to the aggregates if by is 1, and removes it if by is -1. The
+// generation begins at begin.
 func (c *Collection) toggleField(f *Field, by int32, begin Timestamp) {
 	c.sum ^= f.sum()
 	c.countField(f, by, begin)
@@ -74,7 +75,7 @@ func (c *Collection) toggleField(f *Field, by int32, begin Timestamp) {
 
 func (c *Collection) countField(f *Field, by int32, begin Timestamp) {
 	if len(f.Live)+len(f.Contributions) == 0 {
-		return // it only says what is settled
+		return // the field has only a Past
 	}
 	c.bytes += int(by) * f.size()
 	if f.isCounter() {
@@ -85,7 +86,7 @@ func (c *Collection) countField(f *Field, by int32, begin Timestamp) {
 		if f.isCounter() {
 			c.dead += by
 		}
-	case f.Name[0] == 0: // the lifetime
+	case f.Name[0] == 0: // the expiry
 	case by > 0:
 		c.countOf(Kind(f.Name[0])).add(f, begin)
 	default:
@@ -97,15 +98,15 @@ func (c *Collection) countField(f *Field, by int32, begin Timestamp) {
 	}
 }
 
-// format3Kinds are those that a head of format 3 counts: the lifetime, hashes and sets.
+// format3Kinds bounds the kinds that a head of format 3 counts: the expiry, hashes and sets.
 const format3Kinds = Set + 1
 
-// fitsFormat3 reports whether format 3 has room for all counts.
+// fitsFormat3 reports whether format 3 can hold all counts.
 func (c *Collection) fitsFormat3() bool {
 	return !slices.ContainsFunc(c.kinds, func(k kindCount) bool { return k.kind >= format3Kinds && k.fields > 0 })
 }
 
-// counts appends what is known of the fields if not all of them follow.
+// counts appends the aggregates of a head.
 func (e *encoder) counts(c *Collection) {
 	if c.fitsFormat3() {
 		var gen kindCount
@@ -142,7 +143,7 @@ func (e *encoder) kindCount(k kindCount) {
 	}
 }
 
-// counts reads them; old says that the format is 3.
+// counts reads the aggregates of a head. old says that the format is 3.
 func (d *decoder) counts(c *Collection, old bool) {
 	if old {
 		d.kindCount(String)
@@ -177,5 +178,5 @@ func (d *decoder) kindCount(k Kind) kindCount {
 	return kindCount{kind: k}
 }
 
-// number reads how many fields there are of some kind.
+// number reads a count of fields.
 func (d *decoder) number() int32 { return int32(d.UpTo(math.MaxInt32)) }

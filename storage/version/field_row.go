@@ -16,7 +16,7 @@ type fieldCell struct {
 	fields     [1]Field
 }
 
-// FieldCell returns the cell that a field's row holds; nil: the field needs none.
+// FieldCell returns the cell to store in a field's row, or nil if the field needs no row.
 func FieldCell(f Field) *Cell {
 	if f.Past = nil; f.empty() {
 		return nil
@@ -30,8 +30,8 @@ func FieldCell(f Field) *Cell {
 // fieldMeta is how long the meta of such a cell is: five times "none", and the sum.
 const fieldMeta = 5 + 8
 
-// DecodeField returns the field of such a cell, which aliases b. Whoever walks many rows needs no more of them, and so
-// makes no cell. It fails with [ErrCorrupt].
+// DecodeField returns the field in such a cell, aliasing b. It builds no cell, which makes
+// walks over many rows cheaper. It fails with [ErrCorrupt].
 func DecodeField(b []byte) (Field, error) {
 	if len(b) < offsetMeta+fieldMeta || b[0] != formatCollection || binary.LittleEndian.Uint32(b[offsetLength:]) != fieldMeta {
 		return Field{}, fmt.Errorf("%w: it holds no field", ErrCorrupt)
@@ -39,7 +39,7 @@ func DecodeField(b []byte) (Field, error) {
 	table := actorTables.Get().(*[actorTableSize]Actor)
 	defer actorTables.Put(table)
 	d := decoder{Reader: codec.Read(b[offsetMeta+fieldMeta:]), actors: table[:0], compact: true}
-	d.Check(d.Uint() == 0) // rows
+	d.Check(d.Uint() == 0) // the row set
 	d.actorTable()
 	d.Check(d.Uint() == 1)
 	f := d.name()
@@ -55,7 +55,8 @@ func (c *fieldCell) setField(f Field) {
 	c.collection.Fields, c.Collection = c.fields[:], &c.collection
 }
 
-// FieldArena makes cells of fields that are only needed until they are stored, in memory that it uses again.
+// FieldArena allocates field cells that are needed only until they are stored, and reuses their
+// memory.
 type FieldArena struct {
 	cells [][]fieldCell // of arenaChunk each
 	n     int           // cells in use
@@ -86,13 +87,13 @@ func (r *FieldArena) Cell(f Field) *Cell {
 	}
 	at := len(r.buf)
 	c.encodeIn(r.buf[at:at:cap(r.buf)], true)
-	if len(c.enc) <= cap(r.buf)-at { // or else it went elsewhere
+	if len(c.enc) <= cap(r.buf)-at { // else the encoding has outgrown buf
 		r.buf = r.buf[:at+len(c.enc)]
 	}
 	return &c.Cell
 }
 
-// Reset ends the use of all cells.
+// Reset frees all cells.
 func (r *FieldArena) Reset() {
 	if r.n > maxArenaCells {
 		r.cells = nil

@@ -6,24 +6,25 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// Generation is the expiry of a collection: the value of a field of its own, so that it merges like
-// all others. An expired collection keeps its fields, as another replica may have given it more
-// time. So a write to it begins a new life instead of removing them.
+// Generation is the lifetime of a collection with an expiry. It is stored as the value of a
+// reserved field, so it merges like any other. An expired collection keeps its fields, because
+// another replica may have extended the expiry. A write to it therefore starts a new
+// generation, which hides the old fields instead of removing them (invariant: deterministic
+// expiry).
 type Generation struct {
-	Begin Timestamp // what was written before is hidden
+	Begin Timestamp // fields written earlier are hidden
 	End   int64     // Unix ms from which everything is hidden; 0: never
 }
 
-// expiryMargin is how long, in ms, after the end of a collection something must have been written to
-// be shown although its writer had not heard of that end. What was written earlier may come from
-// before the end, on a node whose clock was ahead.
+// expiryMargin is how long, in ms, after a collection's expiry a field must have been written
+// to be visible although its writer did not know of that expiry. An earlier field may have been
+// written before the expiry, on a node whose clock was ahead.
 const expiryMargin = 10_000
 
-// GenerationOf returns the present life of a collection from the field that has it, and whether that
-// is one that somebody has written down; now is the Unix time in ms. Siblings that have ended do not
-// count. Of the others, the earliest beginning and the latest end count: nobody who wrote them had
-// seen the others, and so none may hide what another one shows. If all have ended, a new life has
-// begun by itself.
+// GenerationOf returns a collection's generation at the Unix time now, in ms, given its expiry
+// field. Siblings that have ended do not count. Among the others, the earliest Begin and the
+// latest End win: their writers had not seen each other, so none may hide what another shows.
+// If all siblings have ended, alive is false, and gen is the implicit generation that follows.
 func GenerationOf(expiry *Field, now int64) (gen Generation, alive bool) {
 	for i := range expiry.Live {
 		l := generationIn(expiry.Live[i].Value)
@@ -45,9 +46,10 @@ func GenerationOf(expiry *Field, now int64) (gen Generation, alive bool) {
 	return gen, true
 }
 
-// implicitBegin returns when the life begins that follows by itself on all that the expiry names. Their ends are
-// times of wall clocks. Timestamps may be ahead of these for long, if one clock was wrong for a moment. So
-// the next life also begins after the present one was last noted.
+// implicitBegin returns the Begin of the generation that follows when all siblings of the
+// expiry have ended. Their Ends are wall clock times, and timestamps can stay ahead of those
+// for long if one clock was briefly wrong. So the next generation also begins after the last
+// write to the expiry.
 func implicitBegin(expiry *Field) (begin Timestamp) {
 	for i := range expiry.Live {
 		v := &expiry.Live[i]
@@ -56,7 +58,7 @@ func implicitBegin(expiry *Field) (begin Timestamp) {
 	return begin + TimestampAt(expiryMargin)
 }
 
-// begin returns the beginning of the collection's life; ok is false if siblings disagree about it.
+// begin returns the Begin of the stored generation. ok is false if siblings disagree about it.
 func (c *Collection) begin() (begin Timestamp, ok bool) {
 	if len(c.Fields) == 0 || c.Fields[0].Name[0] != 0 {
 		return 0, true
@@ -64,7 +66,7 @@ func (c *Collection) begin() (begin Timestamp, ok bool) {
 	return beginOf(&c.Fields[0])
 }
 
-// SameGeneration reports whether two collections are in a life that began at the same time.
+// SameGeneration reports whether the generations of two collections have the same Begin.
 func (c *Cell) SameGeneration(d *Cell) bool {
 	mine, agreed := c.begin()
 	its, too := d.begin()
@@ -82,31 +84,33 @@ func beginOf(expiry *Field) (begin Timestamp, ok bool) {
 	return begin, true
 }
 
-// Contains reports whether a version was written in this life.
+// Contains reports whether a version was written in this generation.
 func (l Generation) Contains(v *FieldVersion) bool { return v.Time >= l.Begin }
 
-// nextGeneration returns what a write has to set the expiry to, if note is true. EXPIRE and PERSIST
-// set it to the present life with another end, instead. shows says that the collection shows fields.
+// nextGeneration returns the generation of a write, and whether the write has to store it in
+// the expiry field. EXPIRE and PERSIST store it with another End. shows says that the
+// collection has visible fields.
 func nextGeneration(expiry *Field, m Mint, shows bool) (gen Generation, write bool) {
 	gen, alive := GenerationOf(expiry, m.Now)
 	switch {
 	case shows:
-		// As long as siblings disagree about the beginning, the collection cannot be cut. And what is
-		// written in this life must not look like a part of the next one.
+		// While siblings disagree about Begin, the collection cannot be split. And a write in
+		// this generation must not look like part of the next one.
 		_, agreed := beginOf(expiry)
 		return gen, !agreed || gen.End != 0 && m.Time >= implicitBegin(expiry)
 	case !alive:
-		// What others have written since then, who had not heard of the end, is a part of it, too.
-		return Generation{Begin: min(max(m.Time, TimestampAt(m.Now)), gen.Begin)}, true // a write may be dated back
+		// Later writes by others, which did not know of the expiry, belong to the new
+		// generation too.
+		return Generation{Begin: min(max(m.Time, TimestampAt(m.Now)), gen.Begin)}, true // a write may be backdated
 	}
-	// A new collection keeps the beginning, even if it is 0: another replica may have begun a new life,
-	// which would hide what this write had not seen.
+	// A new collection keeps Begin, even if it is 0: another replica may have started a new
+	// generation, which would hide fields that this write had not seen.
 	return Generation{Begin: gen.Begin}, len(expiry.Live) > 0
 }
 
-// lastGeneration returns what a DEL leaves of the expiry, as does whatever else replaces the whole key: all
-// of it. If others write to the collection in the meantime, what they have written ends with it. ok is
-// false if there is none.
+// lastGeneration returns the generation that a DEL, or any write that replaces the whole key,
+// leaves in the expiry field. Concurrent writes to the collection then still expire with it. ok
+// is false if there is no expiry.
 func (c *Cell) lastGeneration(now int64) (gen Generation, ok bool) {
 	expiry := c.expiry()
 	gen, alive := GenerationOf(expiry, now)
@@ -114,7 +118,7 @@ func (c *Cell) lastGeneration(now int64) (gen Generation, ok bool) {
 		return gen, len(expiry.Live) > 0
 	}
 	if _, shows := c.View(now); shows {
-		return gen, true // the next life has begun by itself
+		return gen, true // the implicit next generation has begun
 	}
 	gen = generationIn(expiry.Live[0].Value)
 	for _, v := range expiry.Live[1:] {
@@ -124,12 +128,12 @@ func (c *Cell) lastGeneration(now int64) (gen Generation, ok bool) {
 	return gen, true
 }
 
-// value returns the lifetime as the value of a field.
+// value encodes the generation as the value of the expiry field.
 func (l Generation) value() []byte {
 	return binary.AppendUvarint(binary.AppendUvarint(nil, uint64(l.End)), uint64(l.Begin))
 }
 
-// generationIn reads what value returned. Cells with anything else are refused when they are decoded.
+// generationIn decodes what value has returned. DecodeCell refuses cells with anything else.
 func generationIn(b []byte) Generation {
 	l, _ := parseGeneration(b)
 	return l

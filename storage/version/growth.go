@@ -2,8 +2,9 @@ package version
 
 import "bytes"
 
-// GrowsWith reports whether w, merged into c, may bring something that takes space: a value that c does
-// not have, or an increment. Deletes bring none, nor does another expiry of the same value, nor what consumers of a stream do.
+// GrowsWith reports whether merging w may make c need more space: w has a value that c lacks,
+// or an increment. Deletes, a new expiry for the same value, and a stream's metadata do not
+// count. A full disk accepts only cells for which it is false.
 func (c *Cell) GrowsWith(w *Cell) bool {
 	if c == nil {
 		c = &Cell{}
@@ -30,7 +31,7 @@ func (c *Cell) GrowsWith(w *Cell) bool {
 		if at, found := search(fields, &f); found {
 			mine = fields[at]
 		}
-		if Kind(f.Name[0]) != String && f.isStreamMetadata() == 0 && mine.growsWith(&f) { // else it is the collection's end, or little
+		if Kind(f.Name[0]) != String && f.isStreamMetadata() == 0 && mine.growsWith(&f) { // else it is the expiry, or small
 			return true
 		}
 	}
@@ -71,7 +72,7 @@ func (f *Field) hasValue(value []byte) bool {
 	return false
 }
 
-// hasContribution reports whether the field has all that a tally says.
+// hasContribution reports whether the field has t, or a later state of it.
 func (f *Field) hasContribution(t *FieldContribution) bool {
 	for i := range f.Contributions {
 		if mine := &f.Contributions[i]; mine.compare(t) == 0 && mine.Last >= t.Last {

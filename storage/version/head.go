@@ -5,20 +5,22 @@ import (
 	"slices"
 )
 
-// This file is about collections that are too large to be written as a whole whenever a field
-// changes. A replica stores their fields in rows of their own, and in the key's row the head: all
-// that a cell has, but for the fields. A head has the same digest as the whole cell. It never leaves
-// the replica. To merge a write into it takes only the fields that the write names.
+// This file handles collections that are too large to rewrite whenever a field changes. A
+// replica splits such a cell: each field gets a row of its own, and the key's row keeps the
+// head, which is the cell without its fields. Merging a delta into a head needs only the fields
+// that the delta names to be loaded into it.
 //
-// A replica cuts cells, and joins them again, as it likes.
+// A head has the same digest as the whole cell, so each replica may split and join cells as it
+// likes. A head never stands in for the cell on another replica.
 
-// summaryRowSet is the number of rows of a cell that says how many fields there are, and has none.
+// summaryRowSet is the RowSet of a summary: a cell that has the counts of its fields, but no
+// rows.
 const summaryRowSet = 1
 
-// IsCollection reports whether the cell has more than versions and totals.
+// IsCollection reports whether the cell has a [Collection].
 func (c *Cell) IsCollection() bool { return c != nil && c.Collection != nil }
 
-// Kind returns what the newest version makes the key.
+// Kind returns the key's kind according to its newest version.
 func (c *Cell) Kind() Kind {
 	if c == nil {
 		return String
@@ -38,15 +40,17 @@ func (c *Cell) Size() int {
 	return len(c.Bytes()) + length
 }
 
-// IsLarge reports whether the cell is a head. Of its fields it has only those that were given to it.
+// IsLarge reports whether the cell is a head. A head has only the fields that were loaded into
+// it.
 func (c *Cell) IsLarge() bool { return c != nil && c.Collection != nil && c.RowSet > summaryRowSet }
 
-// IsHead reports whether bytes that DecodeCell reads are those of a head.
+// IsHead reports whether an encoded cell is a head.
 func IsHead(encoded []byte) bool {
 	return len(encoded) > 0 && (encoded[0] == formatHead || encoded[0] == formatCounted)
 }
 
-// AppendPosition appends to dst what the field's row ends with. Rows are in the order of fields.
+// AppendPosition appends the field's position to dst: the suffix of its row. Positions sort
+// like fields.
 func (f *Field) AppendPosition(dst []byte) []byte {
 	if Kind(f.Name[0]).isOrdered() {
 		return append(dst, f.Name...)
@@ -54,20 +58,21 @@ func (f *Field) AppendPosition(dst []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(append(dst, f.Name[0]), f.hash), f.Name[1:]...)
 }
 
-// IsElement reports whether the field is an element of a list, or an entry of a stream: these are found by where they are.
+// IsElement reports whether the field is a list's element or a stream's entry. These are read
+// by position, not by name.
 func (f *Field) IsElement() bool { return IsElement(f.Name) }
 
-// IsElement reports that of what the field's row ends with.
+// IsElement is [Field.IsElement] for a position.
 func IsElement(position []byte) bool {
 	k := Kind(position[0])
 	return k == List || k == Stream && position[1] == EntryName
 }
 
-// EntryName is what the names of a stream's entries begin with. Behind them come the fields of its groups, and others that are
-// no entries. So a stream is one kind of key, and one kind of fields, whatever it has.
+// EntryName is the first byte of the names of a stream's entries. The stream's metadata, such
+// as its consumer groups, sorts after them. So all of a stream's fields are of one kind.
 const EntryName = 0
 
-// isStreamMetadata returns 1 if the field is one of these others.
+// isStreamMetadata returns 1 if the field belongs to a stream and is not an entry, and else 0.
 func (f *Field) isStreamMetadata() int32 {
 	if Kind(f.Name[0]) == Stream && f.Name[1] != EntryName {
 		return 1
@@ -75,8 +80,8 @@ func (f *Field) isStreamMetadata() int32 {
 	return 0
 }
 
-// AppendStart appends to dst the least place of a field of a kind from a cursor on. After the last cursor
-// that is the next kind's.
+// AppendStart appends to dst the lowest position of a kind's fields from a cursor on. Beyond
+// the last cursor, that is the start of the next kind.
 func AppendStart(dst []byte, k Kind, cursor uint64) []byte {
 	if cursor > LastCursor {
 		return append(dst, byte(k)+1)
@@ -84,7 +89,7 @@ func AppendStart(dst []byte, k Kind, cursor uint64) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, byte(k)), cursor<<(64-cursorBits))
 }
 
-// Whole returns the whole cell of a head that was given all of its fields.
+// Whole returns the whole cell of a head into which all fields were loaded.
 func (c *Cell) Whole() *Cell {
 	if !c.IsLarge() {
 		return c
@@ -92,8 +97,8 @@ func (c *Cell) Whole() *Cell {
 	return c.Join(c.Loaded())
 }
 
-// FieldDelta returns what the cell says of these fields, which are sorted, and of those that it was given as a head.
-// It says nothing of the rest, and can be merged.
+// FieldDelta returns a delta with the cell's state of the given sorted fields, and of the
+// fields loaded into a head. Unlike a head, it can be merged.
 func (c *Cell) FieldDelta(fields []Field) *Cell {
 	for i, f := range fields {
 		fields[i] = f.blank()
@@ -104,10 +109,10 @@ func (c *Cell) FieldDelta(fields []Field) *Cell {
 	return c.deltaOf(union(append(c.expiries(), c.loaded...), fields, compareFields, func(f, _ Field) Field { return f }))
 }
 
-// LookupField returns what the cell has of a field, or was given as a head; nil: nothing.
+// LookupField returns the cell's own or loaded field with f's name, or nil.
 func (c *Cell) LookupField(f *Field) *Field { return c.field(f) }
 
-// WithoutLoaded returns the head without the fields that it was given.
+// WithoutLoaded returns the head without its loaded fields.
 func (c *Cell) WithoutLoaded() *Cell {
 	if !c.IsLarge() || c.loaded == nil && c.intervals == nil && c.result == nil {
 		return c
@@ -115,21 +120,21 @@ func (c *Cell) WithoutLoaded() *Cell {
 	return c.cloneHead()
 }
 
-// NeedsAll reports whether the head has to be joined with its fields before an edit at the Unix time
-// now, in ms, or, where e is nil, before a write that replaces all that its writer has seen (nil: everything
-// here). Until then it has those fields that the edit changes.
+// NeedsAll reports whether the head must be joined with all of its fields before the edit e at
+// the Unix time now, in ms. A nil e stands for a write that replaces what its context seen
+// covers; a nil seen covers everything. The fields that e changes are already loaded.
 func (c *Cell) NeedsAll(now int64, e *Edit, seen *Context) bool {
 	return c.IsLarge() && (c.VisibleCountUnknown(now) || c.needsFieldNames() && c.replacedBy(now, e) ||
 		seen != nil && !c.isCoveredBy(seen.Past.Without(seen.Missing)))
 }
 
-// needsFieldNames reports whether a write that replaces the head has to name fields: numbers, and those of which
-// only they say what is settled.
+// needsFieldNames reports whether a write that replaces the head has to name single fields:
+// counters, and fields with a Past of their own.
 func (c *Cell) needsFieldNames() bool {
 	return c.counters > 0 || slices.ContainsFunc(c.Fields, func(f Field) bool { return len(f.Past) > 0 })
 }
 
-// replacedBy reports whether an edit leaves nothing of what the key is. nil: a write that always does.
+// replacedBy reports whether an edit removes all that the key holds. A nil edit always does.
 func (c *Cell) replacedBy(now int64, e *Edit) bool {
 	if e == nil || e.Replace {
 		return true
@@ -138,17 +143,17 @@ func (c *Cell) replacedBy(now int64, e *Edit) bool {
 	return !alive || was.Kind != e.Kind || was.emptiedBy(e.Changes)
 }
 
-// HasExpiredFields reports whether fields that expired with an earlier life are still here.
+// HasExpiredFields reports whether fields of an earlier generation are still stored.
 func (c *Cell) HasExpiredFields() bool {
 	return slices.ContainsFunc(c.kinds, func(k kindCount) bool { return k.fields > k.visible })
 }
 
-// HasInvisibleRows reports whether rows of fields that nobody sees are among those of the others: expired ones, or
-// removed numbers. Whoever looks at a few fields may then meet none that is alive.
+// HasInvisibleRows reports whether some field rows are invisible: expired fields, or removed
+// counters. A sample of rows may then contain no visible field.
 func (c *Cell) HasInvisibleRows() bool { return c.dead > 0 || c.HasExpiredFields() }
 
-// VisibleCountUnknown reports whether some fields of a collection are shown and others are hidden, and it is not
-// known how many. Then all of them have to be looked at.
+// VisibleCountUnknown reports whether some fields may be visible and others expired, and the
+// counts do not tell how many. A command then has to load all fields.
 func (c *Cell) VisibleCountUnknown(now int64) bool {
 	gen, _ := GenerationOf(c.expiry(), now)
 	if begin, agreed := c.begin(); gen.Begin == 0 || agreed && begin == gen.Begin {
@@ -158,23 +163,23 @@ func (c *Cell) VisibleCountUnknown(now int64) bool {
 	return shows
 }
 
-// Sorted sorts fields, and leaves each of them once.
+// Sorted sorts fields in place, and removes duplicates.
 func Sorted(fields []Field) []Field {
 	slices.SortFunc(fields, func(f, g Field) int { return compareFields(&f, &g) })
 	return slices.CompactFunc(fields, func(f, g Field) bool { return compareFields(&f, &g) == 0 })
 }
 
-// CanSplit reports whether Cut works on the cell.
+// CanSplit reports whether Split works on the cell.
 func (c *Cell) CanSplit() bool {
 	if c.Collection == nil || c.RowSet > 0 {
 		return false
 	}
-	_, agreed := c.begin() // or else it would take all fields to know which ones are hidden
+	_, agreed := c.begin() // else it takes all fields to tell which are visible
 	return agreed
 }
 
-// Split returns the head of a cell, and the fields that are to be stored beside it, in the rows with
-// the given number, which is above 1.
+// Split returns a cell's head, and the fields to store in the row set with the given number,
+// which is above 1.
 func (c *Cell) Split(rows uint32) (head *Cell, fields []Field) {
 	coll := *c.Collection
 	coll.RowSet, coll.Fields = rows, nil
@@ -196,14 +201,13 @@ func (c *Cell) Split(rows uint32) (head *Cell, fields []Field) {
 	return head.withEndsFrom(fields), fields
 }
 
-// Join returns the whole cell. fields are all that are stored beside the head, sorted.
+// Join returns the whole cell of a head. fields are all fields of its row set, sorted.
 func (c *Cell) Join(fields []Field) *Cell {
 	return newCollectionCell(slices.Clone(c.Versions), c.Contributions, withPasts(c.Fields, fields), c.Missing)
 }
 
-// With returns the head with some of the fields that are stored beside it, sorted. Whoever merges
-// something into it, or runs a command on it, has to give it the fields that this names. A field
-// that is not stored is left out, and one that comes twice counts once.
+// With returns the head with the given sorted fields loaded. Before a merge or a command, the
+// caller must load all stored fields that it names. Duplicates count once.
 func (c *Cell) With(fields []Field) *Cell {
 	next := c.cloneHead()
 	fields = slices.CompactFunc(fields, func(f, g Field) bool { return compareFields(&f, &g) == 0 })
@@ -217,7 +221,7 @@ func (c *Cell) With(fields []Field) *Cell {
 	return next
 }
 
-// cloneHead returns a copy of a head, without what it was given, to which something else can be given.
+// cloneHead returns a shallow copy of a head with nothing loaded.
 func (c *Cell) cloneHead() *Cell {
 	next := &struct {
 		Cell
@@ -228,7 +232,7 @@ func (c *Cell) cloneHead() *Cell {
 	return &next.Cell
 }
 
-// withPasts joins what a head says of fields with what is stored of them, which has no past.
+// withPasts adds the Pasts that a head records to stored fields, which have none.
 func withPasts(headFields, stored []Field) []Field {
 	return union(headFields, stored, compareFields, func(f, g Field) Field {
 		g.Past = f.Past
@@ -245,7 +249,7 @@ func (c *Collection) hasFields() bool {
 	return slices.ContainsFunc(c.kinds, func(k kindCount) bool { return k.fields > 0 })
 }
 
-// expiries returns the field that has the lifetime, if there is one.
+// expiries returns the expiry field as a list of at most one.
 func (c *Cell) expiries() []Field {
 	if e := c.expiry(); !e.empty() {
 		return []Field{*e}
@@ -253,8 +257,8 @@ func (c *Cell) expiries() []Field {
 	return nil
 }
 
-// mergeSummaries is Merge where one of the cells only says how many fields there are. Where neither
-// has all that the other one has, the higher number counts.
+// mergeSummaries is Merge where one cell is a summary. If each has writes that the other lacks,
+// the higher count wins.
 func mergeSummaries(a, b *Cell) *Cell {
 	mine, theirs := a.observed(), b.observed()
 	if len(theirs.Without(mine)) > 0 && len(mine.Without(theirs)) == 0 {
@@ -283,7 +287,8 @@ func mergeSummaries(a, b *Cell) *Cell {
 	return c
 }
 
-// headFields returns the field that has the lifetime, and of the others only what is settled there.
+// headFields returns the fields as a head keeps them: the expiry, and of the others only their
+// Pasts.
 func (c *Cell) headFields() (fields []Field) {
 	for _, f := range c.fields() {
 		switch {
@@ -296,18 +301,19 @@ func (c *Cell) headFields() (fields []Field) {
 	return fields
 }
 
-// Loaded returns the fields that the head was given, as they are to be stored after what was merged
-// into it. An empty one has no row any more.
+// Loaded returns the head's loaded fields as they are to be stored after a merge. An empty
+// field's row is to be deleted.
 func (c *Cell) Loaded() []Field { return withoutPasts(slices.Clone(c.loaded)) }
 
-// Unload takes these fields from a head that nobody else has.
+// Unload is Loaded, but takes the fields out of the head. The caller must be the head's only
+// user.
 func (c *Cell) Unload() []Field {
 	fields := c.loaded
 	c.loaded, c.intervals, c.result = nil, nil, nil
 	return withoutPasts(fields)
 }
 
-// withoutPasts leaves to the head what it says of fields.
+// withoutPasts clears the fields' Pasts, which the head stores.
 func withoutPasts(fields []Field) []Field {
 	for i := range fields {
 		fields[i].Past = nil
@@ -315,7 +321,7 @@ func withoutPasts(fields []Field) []Field {
 	return fields
 }
 
-// HasFields reports whether the key has fields of any kind, which may be hidden.
+// HasFields reports whether the key has live fields of any kind, including expired ones.
 func (c *Cell) HasFields() bool {
 	return c != nil && c.Collection != nil && c.hasFields()
 }

@@ -2,11 +2,12 @@ package version
 
 import "slices"
 
-// This file merges cells into heads. It leaves the fields to mergeFields, as every merge does, and keeps what the head says of
-// all of them together.
+// This file merges cells into heads. mergeFields merges the loaded fields, as in every merge;
+// this file keeps the head's aggregates up to date.
 
-// FieldsToMerge returns the fields that a merge of d into the head needs. all is true if it needs every
-// one, and the head has to be joined with them before. The fields are not to be changed.
+// FieldsToMerge returns the fields that must be loaded into the head before d is merged. If all
+// is true, the head must be joined with all of its fields instead. The caller must not modify
+// the result.
 func (c *Cell) FieldsToMerge(d *Cell) (fields []Field, all bool) {
 	if d == nil {
 		return nil, false
@@ -17,27 +18,28 @@ func (c *Cell) FieldsToMerge(d *Cell) (fields []Field, all bool) {
 	return c.fieldsToMergeSlow(d)
 }
 
-// mergesByName reports whether d is one write, which changes some fields and not the lifetime, and the head has settled another
-// one, and says nothing of single fields. Then a merge needs what d names, whatever else the two know.
+// mergesByName reports the common case in which a merge needs exactly the fields that d names:
+// d is one write that does not touch the expiry, and the head has another single version and no
+// per-field state.
 func (c *Cell) mergesByName(d *Cell) bool {
 	return len(c.Fields)+len(c.Missing) == 0 && len(c.Versions) == 1 && d.isOneWrite() && d.Versions[0].Dot != c.Versions[0].Dot &&
 		len(d.Fields) > 0 && d.Fields[0].Name[0] != 0
 }
 
-// fieldsToMergeSlow is Names for any two cells.
+// fieldsToMergeSlow is FieldsToMerge for any two cells.
 func (c *Cell) fieldsToMergeSlow(d *Cell) (fields []Field, all bool) {
 	mine, theirs := c.observed(), d.observed()
 	if c.isCoveredBy(theirs) {
-		return nil, c.counters > 0 // all that the head has is replaced, or d has it too
+		return nil, c.counters > 0 // d has, or has removed, every field of the head
 	}
 	_, _, known := c.generationWith(d, mine, theirs)
 	isNew := len(theirs.Without(mine)) > 0
 	return c.touchedFields(d, theirs), !known || !d.isDelta() && isNew && len(theirs.Without(theirs.Without(c.clock()))) > 0
 }
 
-// generationWith returns the expiry of the head merged with d's, and when the life begins then. known is
-// false if it takes all fields to tell which ones that hides: it is the same life, or a new one that
-// hides all.
+// generationWith returns the merged expiry field of the head and d, and its Begin. known is
+// true if the generation stays the same, or a new one hides all fields. Otherwise it takes all
+// fields to tell which are visible.
 func (c *Cell) generationWith(d *Cell, mine, theirs DotSet) (expiry []Field, begin Timestamp, known bool) {
 	expiry = mergeFields(c.expiries(), d.expiries(), mine, theirs, mine.Union(theirs))
 	if len(expiry) > 0 {
@@ -50,13 +52,15 @@ func (c *Cell) generationWith(d *Cell, mine, theirs DotSet) (expiry []Field, beg
 	return expiry, begin, begin == was || hidesAll
 }
 
-// isCoveredBy reports whether all writes that the head knows of are settled, in whichever of its fields.
+// isCoveredBy reports whether observed contains every dot that any field of the head has
+// observed.
 func (c *Cell) isCoveredBy(observed DotSet) bool {
 	return len(c.observed().Without(observed)) == 0 && !slices.ContainsFunc(c.Fields, func(f Field) bool { return len(f.Past.Without(observed)) > 0 })
 }
 
-// touchedFields returns the fields that d has, which has settled theirs, and empty ones for those that it
-// may have removed: where the head knows only of single fields that a write of theirs is settled there.
+// touchedFields returns the fields that a merge with d may change, given that d has observed
+// theirs: d's own fields, and blanks for the head's fields whose Past overlaps theirs, which d
+// may have removed.
 func (c *Cell) touchedFields(d *Cell, theirs DotSet) []Field {
 	var known []Field
 	for _, f := range c.Fields {
@@ -68,14 +72,14 @@ func (c *Cell) touchedFields(d *Cell, theirs DotSet) []Field {
 	return union(fields, known, compareFields, func(f, _ Field) Field { return f })
 }
 
-// mutableCopy returns what a head says of its fields, without those that it was given, to be changed.
+// mutableCopy returns a copy of a head's Collection with its own counts and nothing loaded.
 func (c *Collection) mutableCopy() Collection {
 	coll := *c
 	coll.loaded, coll.intervals, coll.result, coll.kinds = nil, nil, nil, slices.Clone(c.kinds)
 	return coll
 }
 
-// mergeIntoHead is Merge of a head, which has been given the fields that d names.
+// mergeIntoHead is Merge for a head into which the FieldsToMerge are loaded.
 func (c *Cell) mergeIntoHead(d *Cell) *Cell {
 	if next, ok := c.applyNextEditToHead(d); ok {
 		return next
@@ -84,7 +88,7 @@ func (c *Cell) mergeIntoHead(d *Cell) *Cell {
 	all := mine.Union(theirs)
 	versions := mergeVersions(c.Versions, d.Versions)
 	if c.isCoveredBy(theirs) {
-		// d has seen all that is here. So it has every field that is left.
+		// d has observed everything in the head, so it holds every field that survives.
 		missing := (&Cell{Versions: versions}).clock().Without(all)
 		next := newCollectionCell(versions, mergeContributions(c.Contributions, d.Contributions), mergeFields(c.expiries(), d.fields(), nil, theirs, all), missing)
 		if next.digest == c.digest {
@@ -94,7 +98,7 @@ func (c *Cell) mergeIntoHead(d *Cell) *Cell {
 	}
 	coll := c.mutableCopy()
 	coll.Missing, coll.Fields = (&Cell{Versions: versions}).clock().Without(all), nil
-	// A reader may have given it more fields than d names.
+	// A reader may have loaded more fields than d names.
 	touched := union(c.touchedFields(d, theirs), c.loaded, compareFields, func(f, _ Field) Field { return f })
 	for _, f := range c.Fields {
 		if _, found := search(touched, &f); f.Name[0] != 0 && !found {
@@ -122,7 +126,7 @@ func (c *Cell) mergeIntoHead(d *Cell) *Cell {
 	return c.newHead(versions, mergeContributions(c.Contributions, d.Contributions), coll, loaded).orWhole()
 }
 
-// lookupFields returns what the cell has of some fields; those that it does not have are empty.
+// lookupFields returns the cell's state of each of fields; a field that it lacks is blank.
 func (c *Cell) lookupFields(fields []Field) []Field {
 	out := make([]Field, len(fields))
 	for i := range fields {
@@ -134,8 +138,9 @@ func (c *Cell) lookupFields(fields []Field) []Field {
 	return out
 }
 
-// replaceFields notes that some fields were merged, which the head had as had: sorted, and with an empty one for each that it did
-// not have. It returns what they are now. Those of which nothing is left are empty.
+// replaceFields updates the aggregates and the ends for a merge that has turned the fields had
+// into merged. had is sorted, with a blank for each field that did not exist. It returns the
+// new state of each field in had; a removed one is blank.
 func (c *Collection) replaceFields(had, merged []Field, begin Timestamp) []Field {
 	now, was := make([]Field, len(had)), Collection{kinds: slices.Clone(c.kinds)}
 	for i := range had {
@@ -154,7 +159,7 @@ func (c *Collection) replaceFields(had, merged []Field, begin Timestamp) []Field
 	return now
 }
 
-// newHead returns the head as a merge has left it.
+// newHead builds the head that a merge has produced, or returns c if nothing has changed.
 func (c *Cell) newHead(versions []Version, contributions []Contribution, coll Collection, loaded []Field) *Cell {
 	slices.SortFunc(coll.Fields, func(f, g Field) int { return compareFields(&f, &g) })
 	next := &Cell{Versions: versions, Contributions: contributions, Collection: &coll}
@@ -165,7 +170,7 @@ func (c *Cell) newHead(versions []Version, contributions []Contribution, coll Co
 	return next
 }
 
-// orWhole returns the cell that a head is without any field in a row of its own: it has no use for them then.
+// orWhole turns a head without field rows back into an ordinary cell.
 func (c *Cell) orWhole() *Cell {
 	if c.isEmpty() {
 		return newCollectionCell(slices.Clone(c.Versions), c.Contributions, c.Fields, c.Missing)

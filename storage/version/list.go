@@ -7,20 +7,22 @@ import (
 	"github.com/dynaring/dynaring/storage/listpos"
 )
 
-// The elements of a list are fields, whose names are their places (package listpos). So whatever holds for fields holds
-// for them: what two sides push at the same time is there afterwards, in the same order on every node, and a removal
-// names the elements that its writer has seen.
+// A list is a sequence CRDT with dense position identifiers, as in Logoot: each element is a
+// field whose name is its position (package listpos). So elements merge like any fields.
+// Concurrent pushes all survive, in the same order on every node, and a removal affects only
+// the elements that its writer has seen.
 
 // Push adds elements to a list.
 type Push struct {
-	Values [][]byte // one after the other; they are copied
-	// Left: each is put before the first element, or before Pivot.
+	Values [][]byte // pushed in this order; they are copied
+	// Left puts each value before the first element, or before Pivot.
 	Left bool
-	// Pivot is the place of the element beside which they are put; nil: they come to an end of the list.
+	// Pivot is the position of the element next to which the values go; nil: an end of the
+	// list.
 	Pivot []byte
 }
 
-// changes returns the push as changes of fields. list is what the list is now.
+// changes returns the push as field changes, given the present list.
 func (p *Push) changes(m Mint, list View) []FieldChange {
 	maker := m.Actor.ID ^ uint64(m.Actor.Inc)<<32
 	from, to, toIsNewer := list.neighbours(p)
@@ -47,8 +49,8 @@ func (p *Push) changes(m Mint, list View) []FieldChange {
 	return changes
 }
 
-// neighbours returns the places of the elements between which a push puts the next one, and which of them is newer; nil:
-// there is none on that side.
+// neighbours returns the positions between which a push inserts its first value, and which of
+// the two is newer. A position is nil if there is no element on that side.
 func (v View) neighbours(p *Push) (from, to []byte, toIsNewer bool) {
 	at := len(v.fields)
 	switch {
@@ -76,14 +78,14 @@ func (v View) neighbours(p *Push) (from, to []byte, toIsNewer bool) {
 	return from, to, toIsNewer
 }
 
-// Ranks are the elements from the one place to the other of a list, both included. Negative ones are counted from the
-// end, which is -1.
+// Ranks is a range of indexes as clients give it: both ends are included, and negative indexes
+// count from the end, which is -1.
 type Ranks struct{ From, To int }
 
-// Interval is N elements of a list from the At-th on.
+// Interval is N consecutive elements from index At on.
 type Interval struct{ At, N int }
 
-// fromStart returns which of n elements a rank is.
+// fromStart resolves a possibly negative index into n elements.
 func fromStart(rank, n int) int {
 	if rank < 0 {
 		return rank + n
@@ -91,7 +93,7 @@ func fromStart(rank, n int) int {
 	return rank
 }
 
-// of returns which of n elements the ranks are.
+// of clamps the range to n elements.
 func (r Ranks) of(n int) Interval {
 	from, to := max(fromStart(r.From, n), 0), min(fromStart(r.To, n), n-1)
 	if from > to {
@@ -100,7 +102,7 @@ func (r Ranks) of(n int) Interval {
 	return Interval{from, to - from + 1}
 }
 
-// Stretches returns which elements of a list with n of them the ranks are: in order, each once.
+// Stretches resolves ranges against n elements. The result is sorted and without overlaps.
 func Stretches(ranks []Ranks, n int) (out []Interval) {
 	for _, r := range ranks {
 		if s := r.of(n); s.N > 0 {
@@ -119,22 +121,24 @@ func Stretches(ranks []Ranks, n int) (out []Interval) {
 	return out
 }
 
-// NumElements returns how many elements a large list shows, or how many entries a large stream.
+// NumElements returns how many elements of a large list, or entries of a large stream, are
+// visible.
 func (c *Cell) NumElements() int { return int(c.of(c.Kind()).elements()) }
 
-// VisibleValue returns the value of an element, unless it is hidden because it was written in an earlier life of the list.
+// VisibleValue returns a field's value, unless the field belongs to an earlier generation.
 func (c *Cell) VisibleValue(f *Field) (value []byte, ok bool) {
 	begin, _ := c.begin()
 	return f.value(Generation{Begin: begin})
 }
 
-// isVisible reports whether an element is shown.
+// isVisible reports whether a field has a value in the stored generation.
 func (c *Cell) isVisible(f *Field) bool {
 	_, ok := c.VisibleValue(f)
 	return ok
 }
 
-// WithExpired returns the head of a list with some more elements, if they are hidden: a writer who meets them removes them.
+// WithExpired returns a list's head with the expired ones among fields loaded too, so that an
+// edit removes them.
 func (c *Cell) WithExpired(fields []Field) *Cell {
 	fields = slices.DeleteFunc(fields, func(f Field) bool { return c.isVisible(&f) })
 	if len(fields) == 0 {
@@ -146,7 +150,7 @@ func (c *Cell) WithExpired(fields []Field) *Cell {
 	return &next
 }
 
-// Elements returns which elements of a list are wanted.
+// Elements returns the intervals of a list that p needs loaded.
 func (c *Cell) Elements(p Projection) []Interval {
 	n := c.NumElements()
 	wanted := Stretches(p.Ranks, n)
@@ -163,7 +167,7 @@ func count(all []Interval) (n int) {
 	return n
 }
 
-// between returns the stretches that are left of n elements.
+// between returns the complement of some intervals among n elements.
 func between(all []Interval, n int) (out []Interval) {
 	at := 0
 	for _, s := range append(slices.Clip(all), Interval{At: n}) {
@@ -175,7 +179,8 @@ func between(all []Interval, n int) (out []Interval) {
 	return out
 }
 
-// AtEnds returns the head of a list with the elements in some stretches, if they are all at its ends; nil: they are not.
+// AtEnds returns a list's head with the wanted elements loaded from its end caches, or nil if
+// some are not cached.
 func (c *Cell) AtEnds(wanted []Interval) *Cell {
 	n := c.NumElements()
 	if c.ends == nil || slices.ContainsFunc(wanted, func(s Interval) bool { return !c.ends.cover(s, n) }) {
@@ -191,14 +196,15 @@ func (c *Cell) AtEnds(wanted []Interval) *Cell {
 	return c.WithElements(wanted, fields)
 }
 
-// WithElements returns the head of a list with the elements in some stretches.
+// WithElements returns a list's head with fields loaded as the elements of the wanted
+// intervals.
 func (c *Cell) WithElements(wanted []Interval, fields []Field) *Cell {
 	next := c.With(fields)
 	next.intervals = wanted
 	return next
 }
 
-// element returns the i-th element that a view of a large list shows.
+// element returns the loaded element at index i of a large list.
 func (v View) element(i int) *Field {
 	at := 0
 	for _, s := range v.intervals {
@@ -210,8 +216,7 @@ func (v View) element(i int) *Field {
 	return nil
 }
 
-// Known returns the numbers of the elements that are at hand, from the left or from the right: of a large list, those
-// that were asked for.
+// Known yields the indexes of the loaded elements, from the left or back from the right.
 func (v View) Known(back bool) iter.Seq[int] {
 	known := v.intervals
 	if known == nil {

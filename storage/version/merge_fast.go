@@ -5,16 +5,18 @@ import (
 	"slices"
 )
 
-// Most merges of collections are of a write, and a cell that is what the writer had seen: on the
-// replica that makes it, and then on each of the others. This file is Merge for these, and for
-// nothing else: it has no sets of dots to compute.
+// This file has the fast paths of Merge for collections. In most merges, a write meets exactly
+// the state that its writer had seen: first on the replica that mints it, and then on each of
+// the others. That case needs no arithmetic on dot sets. Each fast path must give the same
+// result as the general merge, or decline.
 
-// maxFullStateBytes: of a collection that is no longer than this, a write is sent as the whole cell. Replicas
-// that have what the writer had seen take it as it is, and others learn what they have missed.
+// For a collection of up to maxFullStateBytes, the delta of a write is the whole cell. Replicas
+// that had the writer's state adopt it as it is, and the others catch up on what they have
+// missed.
 const maxFullStateBytes = 512
 
-// applyNextEdit returns the cell after the write d, which is an edit, if the writer of d had seen just what
-// c is; ok is false if it had not, or if there is more to look at.
+// applyNextEdit merges the delta d if its writer had seen exactly c. ok is false if the fast
+// path does not apply.
 func (c *Cell) applyNextEdit(d *Cell) (next *Cell, ok bool) {
 	if !d.isEdit() {
 		return nil, false
@@ -22,15 +24,16 @@ func (c *Cell) applyNextEdit(d *Cell) (next *Cell, ok bool) {
 	return c.afterEdit(&d.Versions[0], d.Fields)
 }
 
-// isEdit reports whether the cell is such a write.
+// isEdit reports whether the cell is the delta of one edit, without string increments.
 func (c *Cell) isEdit() bool { return c.isOneWrite() && len(c.Contributions) == 0 }
 
-// isOneWrite reports whether the cell is an edit that has settled nothing but itself in other fields than its own.
+// isOneWrite reports whether the cell is the delta of one edit: outside its own fields it has
+// observed only its own dot.
 func (c *Cell) isOneWrite() bool {
 	return c.isDelta() && len(c.Versions) == 1 && sameDots(c.Missing, c.Versions[0].Past)
 }
 
-// applyNextEditToHead is succeed for a head, which has been given the fields that d names.
+// applyNextEditToHead is applyNextEdit for a head into which d's fields are loaded.
 func (c *Cell) applyNextEditToHead(d *Cell) (next *Cell, ok bool) {
 	if !d.isEdit() || len(c.Versions) != 1 || len(c.Contributions)+len(c.Missing) > 0 || len(c.Fields) > len(c.expiries()) {
 		return nil, false
@@ -64,8 +67,8 @@ func (c *Cell) applyNextEditToHead(d *Cell) (next *Cell, ok bool) {
 	return &e.Cell, true
 }
 
-// applyChange returns what becomes of a field, which may be nil, if v changes it. ok is false unless the writer of v had seen all
-// versions of the field, and either replaces them or only adds to their number.
+// applyChange returns the field f, which may be nil, after v's change. ok is false unless v's
+// writer had seen all versions of f, and either replaces or only increments them.
 func (f *Field) applyChange(change *Field, v *Version) (next Field, ok bool) {
 	next, replaces := *change, sameDots(change.Past, v.Past)
 	next.Past = nil
@@ -76,7 +79,7 @@ func (f *Field) applyChange(change *Field, v *Version) (next Field, ok bool) {
 		return next, true
 	}
 	for i := range f.Live {
-		if !v.Past.Contains(f.Live[i].Dot) { // it has come with another replica's fields (pages.go)
+		if !v.Past.Contains(f.Live[i].Dot) { // the version came from a running transfer (transfer.go)
 			return next, false
 		}
 	}
@@ -86,8 +89,7 @@ func (f *Field) applyChange(change *Field, v *Version) (next Field, ok bool) {
 	return next, len(f.Past) == 0
 }
 
-// afterEdit is succeed for the edit v, which has settled nothing but itself in other fields than those that
-// it changes.
+// afterEdit is applyNextEdit for a delta that is given as its version and its fields.
 func (c *Cell) afterEdit(v *Version, changes []Field) (next *Cell, ok bool) {
 	if !c.isSeenBy(v) {
 		return nil, false
@@ -116,8 +118,8 @@ func (c *Cell) afterEdit(v *Version, changes []Field) (next *Cell, ok bool) {
 	return newEdited(*v, Collection{Fields: append(fields, left...)}), true
 }
 
-// afterSet is afterEdit for the edit v of somebody who had seen just what c is, if it does nothing but give
-// another value to its only field, known. nil: it does more, or is not to be sent as the whole cell.
+// afterSet is afterEdit for an edit that only overwrites known, the cell's only field. It
+// returns nil if the edit does more, or if the result is too large to be its own delta.
 func (c *Cell) afterSet(v *Version, known *Field, change *FieldChange) *Cell {
 	if known == nil || len(c.Fields) > 1 || !c.isSimple() || c.counters > 0 || change.Value == nil || change.Context != nil ||
 		len(c.enc)-len(known.Live[0].Value)+len(change.Value) > maxFullStateBytes {
@@ -129,8 +131,8 @@ func (c *Cell) afterSet(v *Version, known *Field, change *FieldChange) *Cell {
 	return newEdited(*v, Collection{Fields: f.fields[:], owned: true})
 }
 
-// isReplacedBy reports whether the merge of c with d is d: the writer of d had seen all that c is, and
-// d is the whole cell after that write.
+// isReplacedBy reports whether Merge(c, d) is d, because d is the whole cell after one write
+// whose writer had seen exactly c.
 func (c *Cell) isReplacedBy(d *Cell) bool {
 	if !d.isSimple() || !c.isSeenBy(&d.Versions[0]) || c.counters+d.counters > 0 {
 		return false
@@ -151,21 +153,21 @@ func (c *Cell) isReplacedBy(d *Cell) bool {
 	return true
 }
 
-// sameFieldVersion reports whether two versions of a field that is no number are the same.
+// sameFieldVersion compares two versions of a field that is not a counter.
 func sameFieldVersion(v, w FieldVersion) bool {
 	return v.Dot == w.Dot && v.Time == w.Time && (v.Value == nil) == (w.Value == nil) && bytes.Equal(v.Value, w.Value)
 }
 
-// isSeenBy reports whether the writer of v had seen all writes to the cell, and no others, and the cell
-// knows what each of them did to every field.
+// isSeenBy reports whether v's writer had seen exactly the cell's writes, and all fields have
+// observed them.
 func (c *Cell) isSeenBy(v *Version) bool {
 	return c.isSimple() && isClock(v.Past, &c.Versions[0]) && !v.Past.Contains(v.Dot)
 }
 
 func (c *Cell) isSimple() bool { return c.Collection != nil && c.simple }
 
-// looksSimple reports whether the cell is one version of a collection, whose fields are all here,
-// and the version's clock says all that is settled.
+// looksSimple reports whether the cell is a whole collection with one version, whose clock is
+// exactly what all fields have observed.
 func (c *Cell) looksSimple() bool {
 	if c.RowSet > 0 || c.IsDelta || len(c.Versions) != 1 || len(c.Contributions)+len(c.Missing) > 0 {
 		return false
@@ -196,16 +198,17 @@ func isClock(p DotSet, v *Version) bool {
 		return false
 	}
 	if was := v.Past[at : len(v.Past)-len(left)]; v.Dot.Counter != was.Highest(v.Dot.Actor)+1 || had && len(was[0].Extra) > 0 {
-		now = was.With(v.Dot, 0)[0] // rarely: the actor has left out some counters
+		now = was.With(v.Dot, 0)[0] // rare: the actor has skipped counters
 	}
 	return sameDots(p[at:at+1], DotSet{now})
 }
 
-// manyFields is from how many fields on a merge asks whether it can take a cell as it is, and need not copy them.
+// From manyFields fields on, a merge first checks whether it can adopt a cell without copying
+// it.
 const manyFields = 1024
 
-// Supersedes reports whether the whole collection c was written by somebody who had seen all of the older cell old,
-// which may be a head. Then the merge of both is c. It may be false although that is so.
+// Supersedes reports whether the whole collection c has observed everything in old, which may
+// be a head, so that Merge(old, c) is c. It may return false although that holds.
 func (c *Cell) Supersedes(old *Cell) bool {
 	if !c.IsCollection() || c.RowSet > 0 || c.IsDelta || len(old.Contributions) > 0 {
 		return false

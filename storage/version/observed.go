@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// deltaOf returns a cell that says what c does of these fields, and nothing of the rest.
+// deltaOf returns a delta with c's state of the given fields.
 func (c *Cell) deltaOf(fields []Field) *Cell {
 	observed := c.observed()
 	for i := range fields {
@@ -18,7 +18,8 @@ func (c *Cell) deltaOf(fields []Field) *Cell {
 	return newDelta(slices.Clone(c.Versions), c.Contributions, fields, c.clock())
 }
 
-// Settled returns the writes whose effects a cell has, whatever they changed. nil: it is no collection.
+// Settled returns the dots that all fields of a collection have observed (field.go). It is nil
+// if the cell is no collection.
 func (c *Cell) Settled() DotSet {
 	if !c.IsCollection() {
 		return nil
@@ -26,8 +27,8 @@ func (c *Cell) Settled() DotSet {
 	return c.observed()
 }
 
-// KnownDots returns all writes of which a collection may have something; nil: it is no collection, or has
-// increments, which have no dots.
+// KnownDots returns the dots that any field of a collection may have observed. It is nil if the
+// cell is no collection, or has string increments, which have no dots.
 func (c *Cell) KnownDots() DotSet {
 	if !c.IsCollection() || c.hasContributions() {
 		return nil
@@ -44,18 +45,19 @@ func (c *Cell) WrittenAfter(ms int64) bool {
 	return slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Time.Millis() > ms })
 }
 
-// HasUnobserved reports whether c may have something that a cell which has settled those writes has not.
+// HasUnobserved reports whether c may have something that a cell which has observed the given
+// dots lacks.
 func (c *Cell) HasUnobserved(observed DotSet) bool {
 	return c.hasContributions() || len(c.observed().Without(observed)) > 0 ||
 		slices.ContainsFunc(c.fields(), func(f Field) bool { return len(f.Past.Without(observed)) > 0 })
 }
 
-// Fingerprint returns a hash of which writes the cell has. It is another one after each write, and after a
-// write that was missing has arrived, if only in one field.
+// Fingerprint returns a hash of which writes the cell has. It changes with each write, and when
+// a missing write arrives, even in only one field.
 //
-// Cells that have the same writes may have different digests: what is left of removed numbers depends
-// on the order in which the writes came. Their marks are the same. So are those of a whole cell and of
-// one that was made without the fields, from heads or summaries.
+// Cells with the same writes may have different digests, because what is left of removed
+// counters depends on the order in which the writes arrived. Their fingerprints are equal. So
+// are the fingerprints of a whole cell and of its head or summary.
 func (c *Cell) Fingerprint() uint64 {
 	if c == nil {
 		return 0
@@ -87,10 +89,10 @@ func (c *Cell) clock() (p DotSet) {
 	return p
 }
 
-// observed returns the dots that are settled in all fields.
+// observed returns the dots that all fields have observed.
 func (c *Cell) observed() DotSet {
 	if c == nil || c.Collection == nil {
-		return c.clock() // whoever writes a string, or deletes a key, removes all fields
+		return c.clock() // writing a string, or deleting the key, removes all fields
 	}
 	return c.clock().Without(c.Missing)
 }

@@ -5,41 +5,42 @@ import (
 	"slices"
 )
 
-// Projection says what a command needs to load of a collection: whatever else there is costs it nothing. The
-// zero Part is the whole cell.
+// Projection selects what a command needs loaded of a large collection or a long string; the
+// rest costs the command nothing. The zero Projection selects the whole cell.
 type Projection struct {
 	Kind  Kind // String: the fields may be of any kind
 	Names [][]byte
-	// Head: no fields are needed, only what the key is, its string if it is one, how many fields there are,
-	// and when they expire.
+	// Head selects no fields: only the key's kind, its value if it is a string, the number of
+	// fields, and the expiry.
 	Head bool
-	// Lazy, with Head: the command decides from the head what else it loads. A collection without a head is needed whole.
+	// Lazy, with Head, means that the command decides from the head what else to load. A
+	// collection that is not split is loaded whole.
 	Lazy bool
-	// Bytes: of a string, only these are needed, so the cell may be an excerpt; nil: all are.
+	// Bytes selects bytes of a string, so the cell may be an excerpt; nil: all bytes.
 	Bytes ByteRange
-	// Count: so many fields are needed of those that come from the cursor From on, and then from
-	// the first one on.
+	// Count fields are selected from the cursor From on, wrapping around at the end.
 	From       uint64
 	Count      int
-	MinVisible int // and more, until so many of them are shown
+	MinVisible int // and more, until this many of them are visible
 
-	// Ranks: these elements of a list, or members of a sorted set, are needed; or, if Others is set and these are fewer,
-	// all others of the list.
+	// Ranks selects elements of a list, or members of a sorted set, by index. With Complement,
+	// it selects all other elements of the list if those are fewer.
 	Ranks      []Ranks
 	Complement bool
-	// Find: the elements of a list are needed that are equal to one; nil: none.
+	// Find selects the elements of a list that equal a value.
 	Find *Find
 
-	// Of a sorted set: the members between these bounds are needed,
+	// These select members of a sorted set by score or name.
 	Among  []Among
 	Around *Around
-	// and the rank of one.
+	// RankOf asks for the rank of a member.
 	RankOf []byte
 
-	// DryRun: what it looks at is needed. It is called with a view of the collection that may change then.
+	// DryRun selects whatever it reads from the view. It may be called more than once, each
+	// time with a later state of the collection.
 	DryRun func(View)
 
-	// Limit: the reader does not want more bytes than this loaded of a large collection; 0: no limit.
+	// Limit bounds the bytes that a reader loads of a large collection; 0: no limit.
 	Limit int
 }
 
@@ -47,39 +48,37 @@ type Projection struct {
 type Find struct {
 	Value  []byte
 	Back   bool // from the right end
-	Most   int  // as many as are needed; 0: all
-	Look   int  // as many as are looked at; 0: all
-	Beside bool // their neighbours are needed, too
+	Most   int  // stop after this many matches; 0: no limit
+	Look   int  // stop after this many elements; 0: no limit
+	Beside bool // also load the first match's neighbours
 }
 
-// SelectsElements reports whether the part is elements of a list.
+// SelectsElements reports whether p selects elements of a list.
 func (p Projection) SelectsElements() bool { return len(p.Ranks) > 0 || p.Find != nil }
 
-// SelectsMembers reports whether the part is members of a sorted set in their order.
+// SelectsMembers reports whether p selects members of a sorted set by their order.
 func (p Projection) SelectsMembers() bool {
 	return len(p.Ranks)+len(p.Among) > 0 || p.Around != nil || p.RankOf != nil
 }
 
-// IsWhole reports whether it is the whole cell.
+// IsWhole reports whether p selects the whole cell.
 func (p Projection) IsWhole() bool {
 	return len(p.Names) == 0 && p.DryRun == nil && !p.SelectsElements() && !p.SelectsMembers() && !p.Head && p.Count == 0
 }
 
-// Meets reports whether writes may change what a command sees that needs the part.
+// Meets reports whether merging writes may change what p selects.
 func (p Projection) Meets(writes *Cell) bool {
 	return len(p.Names) == 0 || !writes.isDelta() || slices.ContainsFunc(writes.Fields, func(f Field) bool {
 		return f.Name[0] == 0 || slices.ContainsFunc(p.Names, func(name []byte) bool { return bytes.Equal(name, f.Name[1:]) })
 	})
 }
 
-// This file supports readers that bound how much of a large collection they load (Projection.Limit).
-
-// FieldOverhead is about what a loaded field and its part of a reply take in memory, beside
+// FieldOverhead estimates the memory that a loaded field and its share of a reply take, besides
 // the field's name and value.
 const FieldOverhead = 256
 
-// OverLimit returns the head, marked to say that the part that was asked for is not loaded
-// because it is larger than its limit.
+// OverLimit returns the head, marked to say that its projection was not loaded because it
+// exceeds Projection.Limit.
 func (c *Cell) OverLimit() *Cell {
 	next := c.cloneHead()
 	next.overLimit = true
@@ -89,7 +88,7 @@ func (c *Cell) OverLimit() *Cell {
 // IsOverLimit reports whether OverLimit has made the cell. No command may run on such a cell.
 func (c *Cell) IsOverLimit() bool { return c != nil && c.Collection != nil && c.overLimit }
 
-// Footprint returns about how much memory the cell takes, with the fields that a head was given.
+// Footprint estimates the cell's memory, including a head's loaded fields.
 func (c *Cell) Footprint() int {
 	n := len(c.Bytes())
 	if c.IsExcerpt() {
@@ -117,11 +116,11 @@ func footprintOf(members []Member) (n int) {
 	return n
 }
 
-// Fields returns the fields of a part, without their versions. They are sorted, and each comes once.
+// Fields returns blank fields for p.Names, sorted and without duplicates.
 func (p Projection) Fields() []Field {
 	kinds := []Kind{p.Kind}
 	if p.Kind == String {
-		kinds = []Kind{Hash, Set, SortedSet} // elements of other kinds have no names that clients give them
+		kinds = []Kind{Hash, Set, SortedSet} // the fields of other kinds have no client-given names
 	}
 	out := make([]Field, 0, len(p.Names)*len(kinds))
 	for _, k := range kinds {

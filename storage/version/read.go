@@ -11,9 +11,9 @@ type Sibling struct {
 	Value   []byte
 }
 
-// Winner returns what a plain GET answers at the Unix time now, in ms: the version with the
-// highest timestamp. ok is false if that version is dead, and no concurrent increment survives
-// it.
+// Winner resolves siblings by last writer wins. It returns what a plain GET answers at the Unix
+// time now, in ms: the version with the highest timestamp. ok is false if that version is dead,
+// and no concurrent increment survives it.
 func (c *Cell) Winner(now int64) (s Sibling, ok bool) {
 	v := c.newest()
 	if v == nil {
@@ -63,13 +63,13 @@ func (c *Cell) nextEnd(after int64) int64 {
 	return next
 }
 
-// newest returns the version that plain reads show; nil: there is no cell.
+// newest returns the version that plain reads use, or nil for a nil cell.
 func (c *Cell) newest() *Version {
 	if c == nil {
 		return nil
 	}
 	if len(c.Versions) == 0 {
-		return &Version{Flags: Tombstone} // only totals are known: their versions have not arrived yet
+		return &Version{Flags: Tombstone} // only contributions have arrived, and no version yet
 	}
 	best := &c.Versions[0]
 	for i := 1; i < len(c.Versions); i++ {
@@ -83,8 +83,8 @@ func (c *Cell) newest() *Version {
 	return best
 }
 
-// Shadows returns the time of the version that plain reads show in place of the one that write carries, although
-// its writer had not seen it; 0 if there is none.
+// Shadows returns the timestamp of a concurrent version in c that wins against the version in
+// write, or 0 if there is none.
 func (c *Cell) Shadows(write *Cell) Timestamp {
 	if write == nil || len(write.Versions) == 0 {
 		return 0

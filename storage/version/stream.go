@@ -9,26 +9,29 @@ import (
 	"sort"
 )
 
-// This file is how commands look at the fields of a stream: by their names, and in the order of these.
+// This file is how commands read a stream: field by field, by name or in the order of the
+// names.
 
 // Source reads the fields of a large collection.
 type Source interface {
-	// Has returns what is stored of a field; nil: nothing.
+	// Has returns the stored field with f's name, or nil.
 	Has(f *Field) *Field
-	// Walk calls fn with the fields from one name up to another, which is left out, or back, until it returns false.
+	// Walk calls fn with the fields whose names are in [from, to), in order or backwards, until
+	// fn returns false.
 	Walk(from, to []byte, back bool, fn func(f *Field) bool)
 }
 
-// WithSource returns the same view for somebody who looks at fields that are not at hand: these are read from a source.
+// WithSource returns the view with its fields read from s, for a head into which they are not
+// loaded.
 func (v View) WithSource(s Source) View {
 	v.source = s
 	return v
 }
 
-// Shown are the versions of a field that a view shows: nearly always one. The newest one is the first.
+// Shown is the visible versions of a field, newest first. There is nearly always one.
 type Shown []FieldVersion
 
-// Value returns the newest value; nil: there is none.
+// Value returns the newest value, or nil.
 func (s Shown) Value() []byte {
 	if len(s) == 0 {
 		return nil
@@ -53,7 +56,7 @@ func (v View) visibleVersions(f *Field) Shown {
 	return out
 }
 
-// Look returns what is shown of a field.
+// Look returns the visible versions of a field.
 func (v View) Look(name []byte) Shown {
 	f := newField(v.Kind, name)
 	if v.source != nil {
@@ -68,8 +71,8 @@ func (v View) Look(name []byte) Shown {
 	return nil
 }
 
-// Walk calls fn with the fields of an ordered collection from one name up to another, which is left out, or back, until it
-// returns false.
+// Walk calls fn with the visible fields of a list or stream whose names are in [from, to), in
+// order or backwards, until fn returns false.
 func (v View) Walk(from, to []byte, back bool, fn func(name []byte, s Shown) bool) {
 	visit := func(f *Field) bool {
 		s := v.visibleVersions(f)
@@ -101,7 +104,8 @@ func (v View) before(name []byte) int {
 // NumEntries returns how many entries a stream has.
 func (v View) NumEntries() int { return v.n - v.metadata }
 
-// Taken returns the writes whose effects are here, but for those of an actor that come after one which is missing.
+// Taken returns the dots that the collection has observed, for each actor only up to the first
+// that is missing.
 func (v View) Taken() DotSet {
 	if !v.cell.IsCollection() {
 		return nil
@@ -122,8 +126,9 @@ func (v View) Taken() DotSet {
 	return out
 }
 
-// WalkEnds begins a walk over the elements of a large list or stream: with those that the head has, of which no row has to be
-// read. Names are as in [Source.Walk]. It returns what is left to walk, or that nothing is.
+// WalkEnds starts a walk over a large list or stream with the elements in the head's end
+// caches. The arguments are those of [Source.Walk]. It returns the range that is left to read
+// from rows, or done.
 func (c *Cell) WalkEnds(from, to []byte, back bool, fn func(f *Field) bool) (restFrom, restTo []byte, done bool) {
 	first, behind := c.ElementPositions()
 	if !c.HasEnds() || c.ends == nil || c.HasExpiredFields() || bytes.Compare(from, first) < 0 || bytes.Compare(to, behind) > 0 {
@@ -167,14 +172,15 @@ func (c *Cell) WalkEnds(from, to []byte, back bool, fn func(f *Field) bool) (res
 	return from, to, false
 }
 
-// Index describes a secondary index: the fields of a stream whose names begin with a prefix, by a key that is a part of their
-// values. A replica keeps such an index for a large stream ([IndexSource]). In a small one the fields are simply walked.
+// Index describes a secondary index over the stream fields whose names begin with Prefix, keyed
+// by a part of their values. A replica maintains it for a large stream ([IndexSource]). In a
+// small stream the fields are simply walked.
 type Index struct {
 	Prefix []byte // not all 0xff. It identifies the index: one prefix always has the same Key
 	Key    func(value []byte) []byte
 }
 
-// End returns the first name behind all that have the prefix.
+// End returns the first name after all names with the prefix.
 func (x Index) End() []byte {
 	end := bytes.Clone(x.Prefix)
 	for end[len(end)-1] == 0xff {

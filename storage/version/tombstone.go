@@ -5,7 +5,8 @@ import (
 	"slices"
 )
 
-// MayHaveDeadFields reports whether fields of the collection may be dead, or die, while others live.
+// MayHaveDeadFields reports whether some fields of the collection may be dead, or may die,
+// while others live.
 func (c *Collection) MayHaveDeadFields() bool {
 	kinds := int32(0)
 	for _, k := range c.kinds {
@@ -14,9 +15,9 @@ func (c *Collection) MayHaveDeadFields() bool {
 	return c.dead > 0 || kinds > 1 || kinds == 1 && c.hasExpiry()
 }
 
-// HasDead reports whether something in the cell is dead at the Unix time now, in ms, and can only
-// be seen again if it is still alive elsewhere: all of it, or fields that are hidden because the
-// key has expired, or has become something else, since they were written.
+// HasDead reports whether tombstone collection has anything to remove at the Unix time now, in
+// ms: the whole cell is a tombstone or has expired, or it has removed counters, or fields that
+// are hidden because the key has since expired or changed its type.
 func (c *Cell) HasDead(now int64) bool {
 	if len(c.Siblings(now)) == 0 {
 		return true
@@ -29,8 +30,9 @@ func (c *Cell) HasDead(now int64) bool {
 	})
 }
 
-// WithoutDead returns the cell without what is dead, nil for nothing. It is for cells of which
-// every owner has the same copy, while nobody has another one: all of them do the same (invariant: no resurrection).
+// WithoutDead returns the cell after tombstone collection, or nil if nothing is left. It is
+// only safe if every owner has the same copy, no other copy exists, and all owners do the same
+// (invariant: no resurrection).
 func (c *Cell) WithoutDead(now int64) *Cell {
 	switch {
 	case len(c.Siblings(now)) == 0:
@@ -54,7 +56,7 @@ func (c *Cell) WithoutDead(now int64) *Cell {
 	return newCollectionCell(slices.Clone(c.Versions), c.Contributions, fields, c.Missing)
 }
 
-// hiddenBefore returns the time before which fields of a kind were written that nobody sees any more.
+// hiddenBefore returns the timestamp before which the fields of a kind are invisible.
 func (c *Cell) hiddenBefore(k Kind, now int64) Timestamp {
 	gen, _ := GenerationOf(c.expiry(), now)
 	if c.newest().Kind() != k && !slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Kind() == k }) {

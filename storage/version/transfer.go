@@ -2,15 +2,18 @@ package version
 
 import "slices"
 
-// A replica takes in another one's large collection in place, a few neighbouring fields at a time, while both go on being
-// written. Each field merges as always. But a head cannot say what is settled in a stretch of fields. So it says nothing of
-// what it takes in before it has all of it (FinishTransfer). Until then it has versions of fields whose writes it does not say
-// are settled, as if these were still on their way. Where a version is live, its write always counts as settled.
+// This file merges a peer's large collection in place, one span of fields at a time, while both
+// sides keep writing. Each field merges as always. But a head cannot record that only a span of
+// its fields has observed some dots, so it claims none of the peer's dots until the transfer is
+// complete ([Cell.FinishTransfer]). Until then it has field versions whose dots it has not
+// observed, as if those writes were still in flight. A field always counts as having observed
+// its own live versions.
 
-// Span is the fields behind After, up to Last; nil: no field bounds it on that side. The lifetime is in none.
+// Span is the fields in (After, Last]; nil means unbounded on that side. No span contains the
+// expiry.
 type Span struct{ After, Last *Field }
 
-// partition returns which of some fields, which are sorted, lie in the span, and which ones before and behind it.
+// partition splits sorted fields into those before the span, in it, and after it.
 func (s Span) partition(fields []Field) (before, in, behind []Field) {
 	from, to := 0, len(fields)
 	switch {
@@ -33,13 +36,13 @@ func upTo(fields []Field, last *Field) int {
 	return at
 }
 
-// Of returns those of some fields, which are sorted, that lie in the span.
+// Of returns those of the sorted fields that lie in the span.
 func (s Span) Of(fields []Field) []Field {
 	_, in, _ := s.partition(fields)
 	return in
 }
 
-// KeyDelta returns what a cell says of the key: what it is, and when it expires. It says nothing of any other field.
+// KeyDelta returns a delta with only the cell's versions and expiry.
 func (c *Cell) KeyDelta() *Cell {
 	gen := namedField(expiryName)
 	if known := c.expiry(); !known.empty() {
@@ -48,8 +51,9 @@ func (c *Cell) KeyDelta() *Cell {
 	return c.deltaOf([]Field{gen})
 }
 
-// MergeSpan returns the head after another replica's fields in a span were merged into it. theirs is the other one's head, as
-// it is or was before; mine and others are all fields that are stored in the span, here and there.
+// MergeSpan returns the head after merging a peer's fields in a span. theirs is the peer's
+// head, now or earlier. mine and others are all stored fields in the span, here and at the
+// peer.
 func (c *Cell) MergeSpan(theirs *Cell, s Span, mine, others []Field) *Cell {
 	before, headFields, behind := s.partition(c.Fields)
 	others = withPasts(s.Of(theirs.Fields), others)
@@ -73,8 +77,8 @@ func (c *Cell) MergeSpan(theirs *Cell, s Span, mine, others []Field) *Cell {
 	return next
 }
 
-// FinishTransfer returns a head that has taken in all fields of another replica, which had the head theirs when that began:
-// whatever was settled there is settled here.
+// FinishTransfer returns the head once all spans are merged. theirs is the peer's head when the
+// transfer began: the result has observed all that theirs had.
 func (c *Cell) FinishTransfer(theirs *Cell) *Cell {
 	observed := c.observed().Union(theirs.observed())
 	versions := mergeVersions(c.Versions, theirs.Versions)
@@ -87,8 +91,9 @@ func (c *Cell) FinishTransfer(theirs *Cell) *Cell {
 	return c.newHead(versions, mergeContributions(c.Contributions, theirs.Contributions), coll, nil).orWhole()
 }
 
-// FilterLate returns what is to be merged of a cell that comes to a head while this takes in another replica's fields, up to last
-// so far: versions that were replaced there stay away. The head has been given the fields that the cell names.
+// FilterLate returns d without the field versions that the peer had already replaced, among the
+// fields up to last that a running transfer has merged. Otherwise a late write would bring them
+// back. The fields that d names are loaded into the head c.
 func (c *Cell) FilterLate(d, theirs *Cell, last *Field) *Cell {
 	if c.isCoveredBy(d.observed()) {
 		return d

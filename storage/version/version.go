@@ -6,16 +6,17 @@ type Flags uint8
 // Tombstone marks a version without a value: a delete.
 const Tombstone Flags = 1
 
-// Version is one write's result: a sibling while nothing has replaced it.
+// Version is the result of one write. Dot and Past are its dotted version vector. It stays in
+// the cell, as a sibling, until a write that has seen it replaces it.
 type Version struct {
 	Dot    Dot
-	Past   DotSet    // the dots that the writer had seen, Dot not among them
+	Past   DotSet    // the causal past: the dots that the writer had seen, without Dot
 	Time   Timestamp // when the write was coordinated
 	Flags  Flags
 	page   uint16             // in an excerpt: where Value begins, in pages
 	length uint32             // in an excerpt: of the whole value; else 0
 	Expiry int64              // Unix ms from which the version is a tombstone; 0: never
-	Seen   []SeenContribution // counter totals that the writer had seen, sorted by actor
+	Seen   []SeenContribution // the counter contributions that the writer had seen, sorted by actor
 	Value  []byte             // nil in a tombstone, or where it was dropped
 }
 
@@ -30,7 +31,7 @@ func (v *Version) expired(now int64) bool { return v.Expiry != 0 && now >= v.Exp
 // Clock returns the version's vector clock: its past and its dot.
 func (v *Version) Clock() DotSet { return v.Past.With(v.Dot, v.Time) }
 
-// newer orders versions for plain reads: by time, ties by dot.
+// newer is the last-writer-wins order: by timestamp, and then by dot.
 func (v *Version) newer(w *Version) bool {
 	if v.Time != w.Time {
 		return v.Time > w.Time

@@ -7,20 +7,20 @@ import (
 	"sort"
 )
 
-// View is what plain commands see of a collection: the fields that are alive, each with its newest
-// value. It is valid for the time that it was made for.
+// View is what plain commands see of a collection: the visible fields, each with its newest
+// value. It is valid only for the time that it was made for.
 type View struct {
 	Kind       Kind
 	generation Generation
 	fields     []Field // of the kind
 	n          int
-	metadata   int // of these, those of a stream that are not its entries
+	metadata   int // of the n fields, those of a stream that are not entries
 	cell       *Cell
-	source     Source // of the fields, if these are not at hand
+	source     Source // if not nil, fields are read from it
 
 	intervals []Interval // of a large list: which elements are in fields; nil: all of them
 	ends      *ends
-	result    *QueryResult // of a large sorted set; nil: all of it is here
+	result    *QueryResult // of a large sorted set or stream; nil: all fields are loaded
 }
 
 // View returns what plain commands see of the key at the Unix time now, in ms. ok is false if it
@@ -73,9 +73,10 @@ func ofKind(fields []Field, k Kind) []Field {
 	return fields[from:to]
 }
 
-// survivor returns the version that the key still has although the newest one, best, deletes it:
-// the delete had not seen what was added to a collection at the same time. If its writer had missed
-// an addition, and seen a later one, then no version of the collection is left, but the field is.
+// survivor applies add-wins to the whole key. best is the newest version, a tombstone; survivor
+// returns the version that plain reads use if the delete had not seen some additions to the
+// collection. If its writer missed one addition and saw a later one, a field survives without
+// any version of the collection, and survivor makes one up.
 func (c *Cell) survivor(best *Version) *Version {
 	for i := range c.Versions {
 		v := &c.Versions[i]
@@ -94,8 +95,8 @@ func (c *Cell) survivor(best *Version) *Version {
 // Len returns the number of fields.
 func (v View) Len() int { return v.n }
 
-// Loaded returns the view of those fields that are at hand: of a large collection they may be a part, and
-// some of them hidden.
+// Loaded returns the view of only the loaded fields: its Len counts the visible ones among
+// them.
 func (v View) Loaded() View {
 	v.n = 0
 	for range v.All() {
@@ -115,10 +116,10 @@ func (v View) Get(name []byte) (value []byte, ok bool) {
 	return nil, false
 }
 
-// maxStackName is how long a name may be that is looked for without an allocation.
+// maxStackName is the longest name that is looked up without an allocation.
 const maxStackName = 128
 
-// field returns a field, which may be hidden; nil: there is none.
+// field returns a field, visible or not, or nil.
 func (v View) field(name []byte) *Field {
 	var buf [maxStackName]byte
 	f := namedField(append(append(buf[:0], byte(v.Kind)), name...))
@@ -129,7 +130,7 @@ func (v View) field(name []byte) *Field {
 	return &v.fields[at]
 }
 
-// All returns the fields and their values, in an order of their own that is the same everywhere.
+// All yields the fields and their values, in an order that is the same on every node.
 func (v View) All() iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
 		for i := range v.fields {
@@ -140,7 +141,8 @@ func (v View) All() iter.Seq2[[]byte, []byte] {
 	}
 }
 
-// At returns the i-th field of All, and its value. Of a large list it has to be one that was asked for.
+// At returns the i-th field of All, and its value. For a large list, that element must be
+// loaded.
 func (v View) At(i int) (name, value []byte) {
 	if v.intervals != nil {
 		f := v.element(i)
@@ -165,7 +167,7 @@ func (v View) At(i int) (name, value []byte) {
 	return name, value
 }
 
-// Dense returns the same view, of which At is fast. It copies the fields if some are hidden.
+// Dense returns the view with a constant-time At. It copies the fields if some are invisible.
 func (v View) Dense() View {
 	if v.n < len(v.fields) {
 		hidden := func(f Field) bool {
@@ -190,11 +192,12 @@ const (
 
 func (f *Field) cursor() uint64 { return f.hash >> (64 - cursorBits) }
 
-// Scan calls fn with about count fields, from a cursor on, which is 0 at first. It returns the next
-// cursor, or 0 at the end. Fields that are there all the time are all found, once at least.
+// Scan calls fn with about count fields from a cursor on, which is 0 at first. It returns the
+// next cursor, or 0 at the end. A field that exists during the whole scan is returned at least
+// once.
 //
-// A page ends at a multiple of CursorStep, unless more than ScanAhead fields lie between two multiples: that takes names
-// which were chosen for their hashes.
+// A page ends at a multiple of CursorStep, unless more than ScanAhead fields lie between two
+// multiples: that takes names which were chosen for their hashes.
 func (v View) Scan(cursor uint64, count int, fn func(name, value []byte)) (next uint64) {
 	at, _ := slices.BinarySearchFunc(v.fields, cursor, func(f Field, cursor uint64) int { return cmp.Compare(f.cursor(), cursor) })
 	for n := 0; at < len(v.fields); at++ {
@@ -233,12 +236,12 @@ func (c *Collection) end(k Kind) (end int64) {
 		}
 	}
 	if last < Forever && fields.latest >= implicitBegin(&c.Fields[0]) {
-		return Forever // it was written after the last end
+		return Forever // a field was written after the last generation ended
 	}
 	return end
 }
 
-// hasExpired reports whether the key is a collection whose time is over.
+// hasExpired reports whether the key is a collection that has expired.
 func (c *Cell) hasExpired(now int64) bool {
 	if c == nil || c.Collection == nil {
 		return false
@@ -249,11 +252,12 @@ func (c *Cell) hasExpired(now int64) bool {
 	return k != String && c.of(k).fields > 0 && !alive && !shows
 }
 
-// emptiedBy reports whether the changes leave no field. What a client removes with a context of its
-// own may have siblings. If it has none, the collection stays, as one without fields: that is no key.
+// emptiedBy reports whether the changes remove every field. A removal with a client's own
+// context never counts, because the field may have siblings. If it has none, the collection
+// stays without fields, which reads as an absent key.
 func (v View) emptiedBy(changes []FieldChange) bool {
 	if v.Kind == Stream {
-		return false // there are streams without entries
+		return false // a stream may have no entries
 	}
 	removed := 0
 	for i := range changes {
@@ -267,5 +271,5 @@ func (v View) emptiedBy(changes []FieldChange) bool {
 	return removed == v.n
 }
 
-// ValueOf returns the value that the view shows of a field that the caller has read itself.
+// ValueOf returns the visible value of a field that the caller has read itself.
 func (v View) ValueOf(f *Field) (value []byte, ok bool) { return f.value(v.generation) }

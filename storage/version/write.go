@@ -6,19 +6,21 @@ import (
 	"slices"
 )
 
-// Mint is what a coordinator's replica brings to a write.
+// Mint is what the coordinating replica supplies to a write: the actor, the bounds for the new
+// dot, and the time.
 type Mint struct {
 	Actor Actor
-	// HighWater is the highest dot that this replica has minted for the cell, as its row records
-	// it. Actor's counters go on from there. If there is no record (the zero Dot), they begin
-	// above Floor. So do counts of increments if the cell has none of Actor's (invariant: unique dots).
-	// If the record is of another actor, they begin at 1: the row has been here since then, so
-	// Actor would have left a record if it had ever minted for the cell. A pair that begins at 1
-	// takes fewest bytes, and a collection keeps one for each incarnation.
+	// HighWater is the row's high-water mark: the highest dot that this replica has minted for
+	// the cell. Actor's counters continue from it (invariant: unique dots).
+	//
+	// Without a mark (the zero Dot) they begin above Floor, as does the count of a new
+	// contribution. If the mark is another actor's, they begin at 1: the row has existed since,
+	// so Actor would have left a mark had it ever minted for the cell. A pair that begins at 1
+	// is the smallest, and a collection keeps one per incarnation.
 	HighWater Dot
 	Floor     uint64
-	// FillGaps: a reader of the whole cell has seen each write that Minted's actor ever made to
-	// it, up to Minted. See [Context.FillGaps].
+	// FillGaps says that the cell covers every write that HighWater's actor ever made to it, up
+	// to HighWater. See [Context.FillGaps].
 	FillGaps    bool
 	Time        Timestamp // of the write
 	Now         int64     // Unix ms: decides what has expired
@@ -31,13 +33,12 @@ type Write struct {
 	Tombstone     bool
 	Value         []byte   // copied
 	Expiry        int64    // Unix ms; 0: never
-	Context       *Context // what the writer had seen; nil: everything in the cell
-	CounterFields *Cell    // with a context of a collection: its [Cell.Numbers] as the writer had seen them, if known
+	Context       *Context // the writer's causal context; nil: everything in the cell
+	CounterFields *Cell    // with a collection's context: its counter fields as the writer had seen them, if known
 }
 
-// Put writes to the cell: it returns the cell afterwards, the smallest cell
-// that carries the write to another replica, and the write's dot. It fails
-// with [ErrTooManySiblings] and changes nothing.
+// Put writes a value or a tombstone under a new dot. It returns the new cell, the delta that
+// carries the write to other replicas, and the dot. It fails with [ErrTooManySiblings].
 func (c *Cell) Put(m Mint, w Write) (next, delta *Cell, dot Dot, err error) {
 	var seen Context
 	if w.Context != nil {
@@ -68,7 +69,8 @@ func (c *Cell) Put(m Mint, w Write) (next, delta *Cell, dot Dot, err error) {
 	return next, delta, dot, nil
 }
 
-// next returns the dot of a new write; highest is m.Actor's highest counter in what is written to.
+// next returns the dot of a new write. highest is m.Actor's highest counter in the cell and the
+// context.
 func (m Mint) next(highest uint64) (Dot, error) {
 	switch {
 	case m.HighWater.IsZero():

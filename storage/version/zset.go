@@ -10,7 +10,7 @@ import (
 	"strconv"
 )
 
-// Member is one of a sorted set.
+// Member is a member of a sorted set.
 type Member struct {
 	Name  []byte
 	Score float64
@@ -27,8 +27,8 @@ func (m Member) compare(o Member) int {
 	return bytes.Compare(m.Name, o.Name)
 }
 
-// ParseScore reads the value of a sorted set's field. It takes all that commands write: whole numbers, fractions,
-// infinite ones. -0 is 0.
+// ParseScore reads the value of a sorted set's field: an integer, a fraction or an infinity. -0
+// is 0.
 func ParseScore(value []byte) (score float64, ok bool) {
 	if n, whole := ParseInteger(value); whole {
 		return float64(n), true
@@ -43,10 +43,10 @@ func ParseScore(value []byte) (score float64, ok bool) {
 	return score, true
 }
 
-// maxExactInteger is the least whole number from which on a score may be the sum of others and not have all digits.
+// maxExactInteger is the magnitude from which a float64 sum of integers may lose digits.
 const maxExactInteger = 1 << 53
 
-// Whole returns a score as a whole number, if it is one and can be added to without loss.
+// Whole returns a score as an integer, if it is one that can be incremented exactly.
 func Whole(score float64) (n int64, ok bool) {
 	if score != math.Trunc(score) || math.Abs(score) >= maxExactInteger {
 		return 0, false
@@ -54,7 +54,8 @@ func Whole(score float64) (n int64, ok bool) {
 	return int64(score), true
 }
 
-// FormatScore returns the value of a field that has a score. Whole numbers are whole there, too: so increments add up.
+// FormatScore returns the field value for a score. Integers are formatted as integers, so that
+// a counter can add to them.
 func FormatScore(score float64) []byte {
 	if n, ok := Whole(score); ok {
 		return formatInteger(n)
@@ -68,21 +69,22 @@ func FormatScore(score float64) []byte {
 	return strconv.AppendFloat(nil, score, 'g', -1, 64)
 }
 
-// scoreIn is ParseScore where every value has to have a place: what is no score counts as 0.
+// scoreIn is ParseScore with 0 for a malformed value, because every member needs a position.
 func scoreIn(value []byte) float64 {
 	score, _ := ParseScore(value)
 	return score
 }
 
-// Members of sorted sets have a second place, by their scores. These places come after those of all fields.
+// Each member of a sorted set also has a score position, for its order row. Score positions
+// sort after the positions of all fields.
 const (
-	// FirstOrder is the least byte with which such a place begins.
+	// FirstOrder is the lowest first byte of a score position.
 	FirstOrder = 0x40
 	inOrder    = FirstOrder | byte(SortedSet)
 )
 
-// AppendScorePosition appends to dst the place by its score of a member of the large sorted set whose head is c; nil: f is not shown, or
-// is no member.
+// AppendScorePosition appends to dst the score position of f in the sorted set whose head is c.
+// It returns nil if f is invisible, or no member.
 func (c *Cell) AppendScorePosition(dst []byte, f *Field) []byte {
 	if Kind(f.Name[0]) != SortedSet {
 		return nil
@@ -94,8 +96,8 @@ func (c *Cell) AppendScorePosition(dst []byte, f *Field) []byte {
 	return Member{f.Name[1:], scoreIn(value)}.appendScorePosition(dst)
 }
 
-// appendScorePosition appends to dst the place of a sorted set's member by its score: the order of these places, as bytes, is that
-// of the members.
+// appendScorePosition appends a member's score position to dst. Score positions sort bytewise
+// in the order of the members.
 func (m Member) appendScorePosition(dst []byte) []byte {
 	return append(appendScore(append(dst, inOrder), m.Score), m.Name...)
 }
@@ -104,11 +106,11 @@ func appendScore(dst []byte, score float64) []byte {
 	return binary.BigEndian.AppendUint64(dst, orderOf(score))
 }
 
-// orderOf returns a number for a score: they have the same order, and neighbours have neighbours.
+// orderOf maps a score to an integer, preserving order and adjacency.
 func orderOf(score float64) uint64 {
 	bits := math.Float64bits(score)
 	if score == 0 {
-		bits = 0 // that of -0 is another one
+		bits = 0 // -0 has other bits
 	}
 	if bits>>63 == 0 {
 		return bits | 1<<63
@@ -116,13 +118,14 @@ func orderOf(score float64) uint64 {
 	return ^bits
 }
 
-// Positions returns between which places by their scores all members lie that are meant: [from, to). If the bounds are
-// names, it takes the first member to know which score all of them have.
+// Positions returns the score positions [from, to) of the members in the range. If the bounds
+// are names, all members are taken to have the score of first.
 func (a *Among) Positions(first Member) (from, to []byte) {
 	return a.From.position(a.ByName, first.Score, false), a.To.position(a.ByName, first.Score, true)
 }
 
-// position returns the least place that is not below a lower bound, or that is above an upper one.
+// position returns the lowest score position that is not below a lower bound, or that is above
+// an upper one.
 func (b *Bound) position(byName bool, score float64, upper bool) []byte {
 	switch {
 	case b.None && upper:
@@ -139,20 +142,22 @@ func (b *Bound) position(byName bool, score float64, upper bool) []byte {
 	return appendScore([]byte{inOrder}, b.Score)
 }
 
-// FirstPosition returns a place by the score before which no member of a large sorted set lies. It is stored, so that nobody has
-// to look for the first member behind a million that were removed.
+// FirstPosition returns a lower bound for the score positions of a large sorted set. It is
+// stored, so that finding the first member does not scan past a million removed ones.
 func (c *Cell) FirstPosition() []byte {
-	if first, _ := c.EndBounds(); len(first) > 0 && first[0] == inOrder { // else it is that of a list which the key has been
+	if first, _ := c.EndBounds(); len(first) > 0 && first[0] == inOrder { // else the bound is from when the key was a list
 		return first
 	}
 	return []byte{inOrder}
 }
 
-// MaxFirstPosition is how many bytes of that place a head keeps: every write stores the head again, and a member may be as large as a
-// value. A prefix of the place is a lower bound, too.
+// MaxFirstPosition is how many bytes of that bound a head keeps: every write stores the head
+// again, and a member may be as large as a value. A prefix of a lower bound is a lower bound
+// too.
 const MaxFirstPosition = 1 << 10
 
-// WithFirstPosition returns the head with another such place. If the key has lately been a list or a stream, too, the ends are theirs.
+// WithFirstPosition returns the head with another lower bound. It does nothing while the key
+// still has list or stream fields, which need the ends for themselves.
 func (c *Cell) WithFirstPosition(position []byte) *Cell {
 	if c.of(List).fields+c.of(Stream).fields > 0 {
 		return c
@@ -164,7 +169,7 @@ func (c *Cell) WithFirstPosition(position []byte) *Cell {
 	return &next
 }
 
-// ParseScorePosition returns the member that has a place by its score.
+// ParseScorePosition returns the member at a score position.
 func ParseScorePosition(position []byte) (m Member, ok bool) {
 	if len(position) < 1+8 || position[0] != inOrder {
 		return m, false
@@ -178,47 +183,49 @@ func ParseScorePosition(position []byte) (m Member, ok bool) {
 	return Member{position[1+8:], math.Float64frombits(bits)}, true
 }
 
-// Members are those of a sorted set, in the order of their scores. Of a large set they know what was asked for.
+// Members gives access to a sorted set by score. For a large set it can only answer the queries
+// of the projection that was loaded.
 type Members struct {
 	view   View
-	sorted []Member // nil: that took no sorting yet
+	sorted []Member // nil: not sorted yet
 	result *QueryResult
 }
 
-// Bound is one end of a stretch of scores or of names.
+// Bound is one end of a range of scores or names.
 type Bound struct {
 	Score float64 // may be infinite
 	Name  []byte
-	Open  bool // the bound itself is not meant
+	Open  bool // the bound is exclusive
 	None  bool // there is no bound
 }
 
-// Among are the members of a sorted set between two bounds.
+// Among is a query for the members of a sorted set between two bounds.
 type Among struct {
 	From, To   Bound // the lower one comes first, also with Back
 	ByName     bool  // the bounds are names, and all members have the same score; else they are scores
 	Back       bool  // from the highest to the lowest
-	Skip, Most int   // the first ones are left out, and no more are needed; Most 0: all
-	Count      bool  // nothing is needed but how many there are
+	Skip, Most int   // as OFFSET and LIMIT; a limit of 0: all
+	Count      bool  // only the number of members is needed
 }
 
-// Around are the members among some bounds that follow from the score of one of them; none if that is not there.
+// Around is a query whose ranges depend on the score of the member Name. It finds nothing if
+// that member does not exist.
 type Around struct {
 	Name  []byte
 	Among func(score float64) []Among
 }
 
-// QueryResult is what a replica has found of a large sorted set or stream: the answer to the questions of a part.
+// QueryResult holds the answers to a projection's queries on a large sorted set or stream.
 type QueryResult struct {
 	Intervals []Interval    // of Projection.Ranks
-	Members   []Member      // in them
-	Ranges    []RangeResult // one for each of Projection.Among or Projection.Around
-	Rank      int           // of Projection.RankOf; negative: it is not there
+	Members   []Member      // in Intervals
+	Ranges    []RangeResult // one for each range of the projection
+	Rank      int           // of Projection.RankOf; negative: no such member
 
 	Counts map[string][]KeyCount // of the indexes that Projection.DryRun has counted, by their prefixes
 }
 
-// RangeResult are the members between two bounds, or how many they are.
+// RangeResult is the members in a range, or their number.
 type RangeResult struct {
 	Among
 	Members []Member
@@ -228,17 +235,17 @@ type RangeResult struct {
 // IsSortedSet reports whether the cell is the head of a large sorted set.
 func (c *Cell) IsSortedSet() bool { return c.IsLarge() && c.Kind() == SortedSet }
 
-// NumMembers returns how many members a large sorted set shows.
+// NumMembers returns how many members of a large sorted set are visible.
 func (c *Cell) NumMembers() int { return int(c.of(SortedSet).visible) }
 
-// WithResult returns the head with the answer to the questions of a part.
+// WithResult returns the head with the answers to a projection's queries.
 func (c *Cell) WithResult(f *QueryResult) *Cell {
 	next, coll := *c, *c.Collection
 	coll.result, next.Collection = f, &coll
 	return &next
 }
 
-// Fields returns the names of all members that were found, as fields.
+// Fields returns a blank field for each member in the result.
 func (f *QueryResult) Fields() []Field {
 	all := slices.Clip(f.Members)
 	for i := range f.Ranges {
@@ -254,10 +261,10 @@ func (f *QueryResult) Fields() []Field {
 // Members returns the members of a sorted set in their order.
 func (v View) Members() Members { return Members{view: v, result: v.result} }
 
-// Len returns how many there are.
+// Len returns the number of members.
 func (m *Members) Len() int { return m.view.n }
 
-// At returns the i-th one from the lowest score on.
+// At returns the member of rank i.
 func (m *Members) At(i int) Member {
 	if m.result == nil {
 		return m.all()[i]
@@ -273,7 +280,7 @@ func (m *Members) At(i int) Member {
 	return m.result.Members[at]
 }
 
-// all returns the members of a set that is here as a whole.
+// all returns the sorted members of a set that is loaded whole.
 func (m *Members) all() []Member {
 	if m.sorted == nil {
 		m.sorted = make([]Member, 0, m.view.n)
@@ -288,7 +295,7 @@ func (m *Members) all() []Member {
 // SortMembers sorts members by their scores, and those with the same score by their names.
 func SortMembers(all []Member) { slices.SortFunc(all, Member.compare) }
 
-// Rank returns how many members come before one.
+// Rank returns a member's rank.
 func (m *Members) Rank(name []byte) (rank int, ok bool) {
 	if m.result != nil {
 		return max(0, m.result.Rank), m.result.Rank >= 0
@@ -306,7 +313,7 @@ func (m *Members) Rank(name []byte) (rank int, ok bool) {
 	return rank, true
 }
 
-// Among returns those between two bounds.
+// Among returns the members in a range.
 func (m *Members) Among(a *Among) []Member {
 	if m.result != nil {
 		return m.result.of(a).Members
@@ -321,7 +328,7 @@ func (m *Members) Among(a *Among) []Member {
 	return all
 }
 
-// Count returns how many there are between two bounds, whatever limit there is.
+// Count returns the number of members in a range, ignoring its offset and limit.
 func (m *Members) Count(a *Among) int {
 	if m.result != nil {
 		return m.result.of(a).N
@@ -329,7 +336,7 @@ func (m *Members) Count(a *Among) int {
 	return len(a.within(m.all()))
 }
 
-// of returns the answer to one question.
+// of returns the result for a range.
 func (f *QueryResult) of(a *Among) *RangeResult {
 	for i := range f.Ranges {
 		if f.Ranges[i].Among.equals(a) {
@@ -348,7 +355,7 @@ func (b *Bound) equals(c *Bound) bool {
 	return b.Score == c.Score && bytes.Equal(b.Name, c.Name) && b.Open == c.Open && b.None == c.None
 }
 
-// within returns those of some members that lie between the bounds.
+// within returns those of the sorted members that lie in the range.
 func (a *Among) within(all []Member) []Member {
 	from := sort.Search(len(all), func(i int) bool { return a.From.None || a.From.precedes(&all[i], a.ByName) })
 	to := sort.Search(len(all), func(i int) bool { return !a.To.None && a.To.exceeds(&all[i], a.ByName) })
