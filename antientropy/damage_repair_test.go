@@ -7,7 +7,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/damage"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
@@ -46,7 +46,7 @@ func valueOf(t *testing.T, counter uint64, value string) *version.Cell {
 
 // checkDamage checks a node's statistics of damaged rows. A row may be counted twice if it is
 // read while it is being repaired.
-func checkDamage(t *testing.T, m *testNode, found uint64, want replica.DamageStats) {
+func checkDamage(t *testing.T, m *testNode, found uint64, want damage.Stats) {
 	t.Helper()
 	got := m.DamageStats()
 	if want.Found = got.Found; got != want || got.Found < found {
@@ -81,7 +81,7 @@ func TestMend(t *testing.T) {
 				t.Fatalf("%q is not mended", k.Key)
 			}
 		}
-		checkDamage(t, n, 100, replica.DamageStats{Mended: 100})
+		checkDamage(t, n, 100, damage.Stats{Mended: 100})
 		if inc := n.store.Actor().Inc; inc == 0 || inc > 4 {
 			t.Errorf("100 rows have cost %d incarnations", inc)
 		}
@@ -156,7 +156,7 @@ func TestDamageRepairOfLostCells(t *testing.T) {
 		if !n.has(both, c) || !o.nodes[1].has(both, c) {
 			t.Error("two damaged rows are not mended from the third")
 		}
-		checkDamage(t, n, 2, replica.DamageStats{Mended: 1, Lost: 1})
+		checkDamage(t, n, 2, damage.Stats{Mended: 1, Lost: 1})
 		if l := n.Damaged(true); len(l) != 1 || !slices.Equal(l[0].Key, lost.Key) {
 			t.Errorf("%v are lost", l)
 		}

@@ -267,12 +267,6 @@ func (r *Replica) DiskHangs(extra time.Duration) bool {
 	return hung
 }
 
-// Snapshot and DamageStats are the types that the replica's methods of the same names return.
-type (
-	Snapshot    = collection.Snapshot
-	DamageStats = damage.Stats
-)
-
 // Moment returns a timestamp that is later than any that this node has seen.
 func (r *Replica) Moment() version.Timestamp { return r.clock.Now() }
 

@@ -7,7 +7,6 @@ import (
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/storage/version"
 )
 
 // rowKey returns the cache key of k's cell, or of its hint for o. It appends the row to *rows,
@@ -181,12 +180,6 @@ func (b *ApplyBatch) run(g *group, n int) error {
 		}
 	}
 	return err
-}
-
-// isStale is [Replica.IsStale] for a batch that has waited in queues, where a later inspection
-// of its cells may have overtaken it. A sent of 0 means that no peer sent the batch.
-func (g *group) isStale(sent version.Timestamp) bool {
-	return sent != 0 && tooOld(sent, max(g.now, g.r.clock.Last().Millis()))
 }
 
 func (b *ApplyBatch) end(err error) {

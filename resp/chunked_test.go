@@ -14,7 +14,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/output"
@@ -27,7 +27,9 @@ const spoolMemory = 1 << 20
 const mebibyte = 1 << 20
 
 // Snapshot is never needed: the fake keeps all cells whole.
-func (n *fakeNode) Snapshot(wire.Key) (*replica.Snapshot, error) { return nil, errors.ErrUnsupported }
+func (n *fakeNode) Snapshot(wire.Key) (*collection.Snapshot, error) {
+	return nil, errors.ErrUnsupported
+}
 
 // An MGET beyond the limit is refused when a small part of it has been built, whether it is
 // planned at once or in pieces, and whichever node has the value.

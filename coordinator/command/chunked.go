@@ -8,7 +8,7 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -44,14 +44,14 @@ type Sequence struct {
 // collection's head, and through a [version.Source].
 type Snapshot struct {
 	version.View
-	Rows *replica.Snapshot
+	Rows *collection.Snapshot
 }
 
 // chunked is a Chunked that is produced on this node.
 type chunked struct {
 	proto int
 	plan  func() (Sequence, error) // may be slow, so it runs in WriteTo
-	rows  *replica.Snapshot        // the source of the parts; nil if they are in memory
+	rows  *collection.Snapshot     // the source of the parts; nil if they are in memory
 }
 
 // WriteTo implements [Chunked].
@@ -87,7 +87,7 @@ func (c *chunked) Close() error {
 type chunkEncoder struct {
 	w       io.Writer
 	proto   int
-	rows    *replica.Snapshot // may be nil; once it has failed, nothing more is written
+	rows    *collection.Snapshot // may be nil; once it has failed, nothing more is written
 	buf     []byte
 	written int64
 	err     error
@@ -207,7 +207,7 @@ func (inMemory) Close() error { return nil }
 
 // ReadSnapshot is Read for a projection that exceeds LoadLimit. It takes ownership of the
 // snapshot. The reply is in c.Chunked, unless the key has meanwhile shrunk or changed its type.
-func (c *Call) ReadSnapshot(s *replica.Snapshot, proto int) {
+func (c *Call) ReadSnapshot(s *collection.Snapshot, proto int) {
 	reply := &chunked{proto: proto, rows: s}
 	c.Chunked = reply // from here on the pipeline closes the snapshot, also after a panic
 	cell := s.Head()

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/changefeed"
+	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -490,6 +490,6 @@ func (d *readDriver) queueRepairs(g *readGroup, it *readItem, at int) {
 }
 
 // Snapshot returns a key as the local replica holds it now.
-func (q *Quorums) Snapshot(key wire.Key) (*replica.Snapshot, error) {
+func (q *Quorums) Snapshot(key wire.Key) (*collection.Snapshot, error) {
 	return q.replica.Snapshot(key)
 }
