@@ -98,9 +98,9 @@ func (d *delivery) missingAt(ctx context.Context, node string, cells []wire.Keye
 
 // appendMissing is missingAt for at most maxInspect cells. It appends to out.
 func (d *delivery) appendMissing(ctx context.Context, node string, cells, out []wire.KeyedCell) ([]wire.KeyedCell, error) {
-	asks := make([]wire.Ask, len(cells))
+	asks := make([]wire.Query, len(cells))
 	for i := range cells {
-		asks[i] = wire.Ask{Key: cells[i].Key, Digest: cells[i].Cell.Digest()}
+		asks[i] = wire.Query{Key: cells[i].Key, Digest: cells[i].Cell.Digest()}
 	}
 	body, err := ask(ctx, d.peers, node, wire.KindInspect, wire.AppendQueries(nil, asks))
 	if err != nil {
@@ -128,7 +128,7 @@ func (d *delivery) pushCells(ctx context.Context, node string, cells []wire.Keye
 			if !isHead(kc) {
 				continue
 			}
-			if _, err := ask(ctx, d.peers, node, wire.KindPull, wire.AppendQueries(nil, []wire.Ask{{Key: kc.Key}})); err != nil {
+			if _, err := ask(ctx, d.peers, node, wire.KindPull, wire.AppendQueries(nil, []wire.Query{{Key: kc.Key}})); err != nil {
 				return err
 			}
 		}

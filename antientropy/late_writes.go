@@ -81,7 +81,7 @@ func replayCommands(kc wire.KeyedCell, since, now int64) [][]string {
 // at their current positions.
 func replayStream(key string, v version.View) (commands [][]string) {
 	for name := range v.All() {
-		value := v.Look(name)
+		value := v.Lookup(name)
 		switch {
 		case stream.IsEntry(name):
 			args := []string{"XADD", key, stream.IDOf(name).String()}

@@ -196,8 +196,8 @@ func (r *remoteTree) ask(ctx context.Context, kind uint8, body []byte) ([]byte, 
 }
 
 // readCell fetches one cell.
-func (r *remoteTree) readCell(ctx context.Context, a wire.Ask, stripped bool) (wire.Answer, error) {
-	body, err := r.ask(ctx, wire.KindRead, wire.AppendRead(nil, []wire.Ask{a}, stripped))
+func (r *remoteTree) readCell(ctx context.Context, a wire.Query, stripped bool) (wire.Answer, error) {
+	body, err := r.ask(ctx, wire.KindRead, wire.AppendRead(nil, []wire.Query{a}, stripped))
 	if err != nil {
 		return wire.Answer{}, err
 	}

@@ -54,7 +54,7 @@ func (e *Exchange) pullCollection(ctx context.Context, from *remoteTree, k wire.
 // page.
 func (e *Exchange) pullInOneMessage(ctx context.Context, from *remoteTree, k wire.Key) error {
 	read := time.Now()
-	theirs, err := from.readCell(ctx, wire.Ask{Key: k}, false)
+	theirs, err := from.readCell(ctx, wire.Query{Key: k}, false)
 	if err != nil || theirs.Cell == nil {
 		return err
 	}
@@ -69,7 +69,7 @@ func (e *Exchange) waitForInFlightWrite(ctx context.Context, from *remoteTree, k
 		if err != nil {
 			return false, err
 		}
-		theirs, err := from.readCell(ctx, wire.Ask{Key: k, Digest: mine.Digest()}, true)
+		theirs, err := from.readCell(ctx, wire.Query{Key: k, Digest: mine.Digest()}, true)
 		if err != nil || theirs.Status == wire.Same {
 			return err == nil, err
 		}

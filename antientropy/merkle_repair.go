@@ -77,15 +77,15 @@ func (r *repairer) repair(ctx context.Context, keys []wire.Key) (sure bool, err 
 
 // readLocal reads the local cells (only the heads of large collections), and builds the
 // requests for the peer. It skips unreadable cells: the DamageRepairer replaces them.
-func (r *repairer) readLocal(keys []wire.Key) (asks []wire.Ask, cells []*version.Cell) {
+func (r *repairer) readLocal(keys []wire.Key) (asks []wire.Query, cells []*version.Cell) {
 	for _, k := range keys {
 		c, err := r.local.Head(k)
 		if err != nil {
 			continue
 		}
-		ask := wire.Ask{Key: k, Digest: c.Digest(), Exchange: true}
+		ask := wire.Query{Key: k, Digest: c.Digest(), Exchange: true}
 		if c.IsLarge() {
-			ask.Observed = c.Settled()
+			ask.Observed = c.Observed()
 		}
 		asks, cells = append(asks, ask), append(cells, c)
 	}

@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy/tombstone"
-	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/damage"
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -65,7 +65,7 @@ type Status struct {
 	LastFull        map[string]time.Time // by other owner: when all shared slots were last in sync
 	Exchange        ExchangeStatus
 	Scrub           ScrubStatus
-	Damage          replica.DamageStats
+	Damage          damage.Stats
 	Tombstones      tombstone.Status `json:"Collect"`
 	Handoff         HandoffStatus
 	ReturnedStrays  StraysStatus `json:"Returned"`

@@ -100,12 +100,12 @@ func TestReadWiped(t *testing.T) {
 		}
 		// The owner still answers reads without values, and reads that ask it as a
 		// stand-in.
-		body := wire.AppendStandInRead(nil, []wire.Ask{{Key: key("k")}})
+		body := wire.AppendStandInRead(nil, []wire.Query{{Key: key("k")}})
 		if wiped.RefuseUnowned(wire.KindRead, body, answer(func(peer.Reply) {})) {
 			t.Fatal("a stand-in is refused")
 		}
 		for _, stripped := range []bool{true, false} {
-			body := wire.AppendRead(nil, []wire.Ask{{Key: key("k")}}, stripped)
+			body := wire.AppendRead(nil, []wire.Query{{Key: key("k")}}, stripped)
 			if refused := wiped.RefuseUnowned(wire.KindRead, body, answer(func(peer.Reply) {})); refused == stripped {
 				t.Fatal(stripped)
 			}

@@ -305,7 +305,7 @@ func key(name string) wire.Key {
 
 // holds is what the node's own replica has of a key; keeps includes hints.
 func (n *node) holds(name string) *version.Cell { return n.cell(n.replica.Get(key(name))) }
-func (n *node) keeps(name string) *version.Cell { return n.cell(n.replica.Held(key(name))) }
+func (n *node) keeps(name string) *version.Cell { return n.cell(n.replica.GetWithHints(key(name))) }
 
 func (n *node) cell(c *version.Cell, err error) *version.Cell {
 	n.rig.t.Helper()
@@ -318,7 +318,7 @@ func (n *node) cell(c *version.Cell, err error) *version.Cell {
 // decide is an operation that makes one change, which follows from the cell and the time.
 type decide func(cur *version.Cell, now int64) (replica.Change, error)
 
-func (d decide) Run(tx *replica.Tx) error {
+func (d decide) Run(tx *replica.CellTx) error {
 	c, err := d(tx.Cell(), tx.Now())
 	if err != nil || c.Kind == 0 { // it leaves the cell as it is
 		return err
@@ -329,7 +329,7 @@ func (d decide) Run(tx *replica.Tx) error {
 // always is an operation that makes the same change whatever the cell is.
 type always replica.Change
 
-func (c *always) Run(tx *replica.Tx) error { return tx.Change(replica.Change(*c)) }
+func (c *always) Run(tx *replica.CellTx) error { return tx.Change(replica.Change(*c)) }
 
 // changeOf returns the change of an update whose operation is always, to be looked at or altered.
 func changeOf(u replica.Update) *replica.Change { return (*replica.Change)(u.Operation.(*always)) }

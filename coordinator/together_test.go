@@ -62,7 +62,7 @@ func (r *rig) pipelines(together bool) func(n *node, commands ...string) []comma
 
 func (r *rig) world(n *node, table *command.Table) *command.Env {
 	return &command.Env{
-		Databases: 16, Commands: table, Now: time.Now, Log: slog.New(slog.DiscardHandler), LocalCell: n.replica.Held,
+		Databases: 16, Commands: table, Now: time.Now, Log: slog.New(slog.DiscardHandler), LocalCell: n.replica.GetWithHints,
 		MaxKey: 1 << 10, MaxValue: func() int { return 1 << 20 }, Owners: func() int { return 3 }, Take: n.Take, Side: n.Side,
 		Gate:      rigGate{r},
 		ActorName: func(version.Actor) string { return "" },

@@ -239,7 +239,7 @@ func TestWriteScattered(t *testing.T) {
 // untouched is an operation that leaves the cell as it is.
 type untouched struct{}
 
-func (untouched) Run(*replica.Tx) error { return nil }
+func (untouched) Run(*replica.CellTx) error { return nil }
 
 // A write that is larger than a frame should be goes in several. Only all of them together
 // are an ack.

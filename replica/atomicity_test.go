@@ -57,7 +57,7 @@ func TestBatchIsSeenAsAWhole(t *testing.T) {
 				written <- nil
 			}()
 			seen := func(k wire.Key) string {
-				c, err := g.Held(k)
+				c, err := g.GetWithHints(k)
 				if err != nil {
 					t.Error(err)
 				}

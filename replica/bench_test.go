@@ -181,10 +181,10 @@ func BenchmarkServeRead(b *testing.B) {
 	}
 	bodies := make([][]byte, benchKeys/benchBatch)
 	for i := range bodies {
-		asks := make([]wire.Ask, benchBatch)
+		asks := make([]wire.Query, benchBatch)
 		for n := range asks {
 			k := keyNames[i*benchBatch+n]
-			asks[n] = wire.Ask{Key: k, Digest: g.get(k).Digest()}
+			asks[n] = wire.Query{Key: k, Digest: g.get(k).Digest()}
 		}
 		bodies[i] = wire.AppendRead(nil, asks, false)
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/replica/damage"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
@@ -49,7 +50,7 @@ func TestDamagedRowIsNotAbsent(t *testing.T) {
 	defer func() { g.close() }()
 	ctx := context.Background()
 	_, errGet := g.Get(k)
-	_, errHeld := g.Held(k)
+	_, errHeld := g.GetWithHints(k)
 	_, errScan := g.Scan(ctx, wire.ScanRequest{First: 5, Last: 5})
 	counted, errCount := g.Count(ctx, wire.CountRequest{Ranges: []wire.SlotRange{{First: 5, Last: 5}}, Now: g.now()})
 	ops, err := g.update(put(k, "new"), incr(k, 1), put(other, "new"))
@@ -72,7 +73,7 @@ func TestDamagedRowIsNotAbsent(t *testing.T) {
 	if l, err := g.List(ctx, 5, 1<<merkle.LeavesPerSlot-1, nil, 0); err != nil || len(l.Items) != 1 {
 		t.Errorf("listed %+v, %v", l, err)
 	}
-	if s := g.DamageStats(); s != (DamageStats{Found: 1, Now: 1}) || !g.DamagedIn(5) || g.DamagedIn(6) {
+	if s := g.DamageStats(); s != (damage.Stats{Found: 1, Now: 1}) || !g.DamagedIn(5) || g.DamagedIn(6) {
 		t.Errorf("%+v", s)
 	}
 	if a := g.store.Actor(); a.Inc != 0 {
@@ -81,7 +82,7 @@ func TestDamagedRowIsNotAbsent(t *testing.T) {
 	if _, err := g.Repair(ctx, []SlotRepair{{Slot: 5, Cells: []wire.KeyedCell{{Key: k, Cell: f.cell}}, Read: time.Now()}}); err != nil || g.value(k) != "theirs" {
 		t.Errorf("mended: %v", err)
 	}
-	if s := g.DamageStats(); s != (DamageStats{Found: 1, Mended: 1}) || g.DamagedIn(5) {
+	if s := g.DamageStats(); s != (damage.Stats{Found: 1, Mended: 1}) || g.DamagedIn(5) {
 		t.Errorf("%+v", s)
 	}
 	g.checkTree()
@@ -194,7 +195,7 @@ func TestLostCell(t *testing.T) {
 	if err != nil || errCount != nil || len(page.Cells) != 1 || n[0].Live != 1 {
 		t.Errorf("%d cells, %v; %d keys, %v", len(page.Cells), err, n, errCount)
 	}
-	if s := g.DamageStats(); s != (DamageStats{Found: 1, Lost: 1}) || g.DamagedIn(5) {
+	if s := g.DamageStats(); s != (damage.Stats{Found: 1, Lost: 1}) || g.DamagedIn(5) {
 		t.Errorf("%+v", s)
 	}
 	g.checkTree()
@@ -202,7 +203,7 @@ func TestLostCell(t *testing.T) {
 	if err != nil || ops[0].Err != nil || g.value(k) != "new" || ops[0].Dot.Actor.Inc == 0 {
 		t.Errorf("written anew: %+v, %v", ops[0], err)
 	}
-	if s := g.DamageStats(); s != (DamageStats{Found: 1}) {
+	if s := g.DamageStats(); s != (damage.Stats{Found: 1}) {
 		t.Errorf("%+v", s)
 	}
 	g.checkTree()
@@ -261,7 +262,7 @@ func TestDamagedHintIsGivenUp(t *testing.T) {
 				}
 				switch found {
 				case "read":
-					if c, err := g.Held(k); c != nil || err != nil {
+					if c, err := g.GetWithHints(k); c != nil || err != nil {
 						t.Errorf("held: %v, %v", c, err)
 					}
 				case "page":
@@ -285,7 +286,7 @@ func TestDamagedHintIsGivenUp(t *testing.T) {
 				if len(s) != 1 || s[0].Cells != 1 || s[0].Bytes != want || !s[0].Full || len(g.kept(t, "n2", 0)) != 1 {
 					t.Errorf("%+v", s)
 				}
-				if d := g.DamageStats(); d != (DamageStats{Found: 1, Hints: 1}) {
+				if d := g.DamageStats(); d != (damage.Stats{Found: 1, Hints: 1}) {
 					t.Errorf("%+v", d)
 				}
 				if err := g.hint("n2", false, wire.KeyedCell{Key: k, Cell: f.cell}); err != nil || g.HintStats()[0].Cells != 2 {

@@ -50,7 +50,7 @@
 //
 // A hint is a cell that is kept for hinted handoff, in a row that names its owner. It is merged,
 // cached and synced like the replica's own cells, but it is not in the Merkle tree, raises no floor,
-// and Get never returns it. [Replica.Held] and peers' reads return the own cell merged with its
+// and Get never returns it. [Replica.GetWithHints] and peers' reads return the own cell merged with its
 // hints.
 //
 // # Deleting cells

@@ -45,7 +45,7 @@ type group struct {
 	keysPerSlot    *perSlot           // see evictMultiKeySlots
 	staged         []*staged          // offered by the present task
 	adopted        []*staged          // staged collections whose heads are pending
-	tx             Tx                 // of the present operation
+	tx             CellTx             // of the present operation
 
 	// isTxn marks a transaction's private group (prepare.go). Such a group is never stored, and
 	// never changes the cache.

@@ -71,7 +71,7 @@ func (g *rig) every(t rapid.TB, owner string) []wire.KeyedCell {
 
 func (g *rig) held(t rapid.TB, k wire.Key) *version.Cell {
 	t.Helper()
-	c, err := g.Held(k)
+	c, err := g.GetWithHints(k)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -99,7 +99,7 @@ func (m hintModel) check(t *rapid.T, g *rig) {
 		if n := g.PendingHints(keyOf(k)); n != pending {
 			t.Fatalf("key %d has hints for %d owners, want %d", k, n, pending)
 		}
-		answer := g.read(t, []wire.Ask{{Key: keyOf(k)}}, false)[0]
+		answer := g.read(t, []wire.Query{{Key: keyOf(k)}}, false)[0]
 		if !bytes.Equal(answer.Cell.Bytes(), want.Bytes()) {
 			t.Fatalf("key %d: a peer is told %v, want %v", k, answer.Cell, want)
 		}
@@ -330,7 +330,7 @@ func TestHeldWithoutHints(t *testing.T) {
 		t.Fatal(err)
 	}
 	hits := g.cache.Stats().Hits
-	if n := testing.AllocsPerRun(100, func() { _, _ = g.Held(keyOf(1)) }) - testing.AllocsPerRun(100, func() { _, _ = g.Get(keyOf(1)) }); n != 0 {
+	if n := testing.AllocsPerRun(100, func() { _, _ = g.GetWithHints(keyOf(1)) }) - testing.AllocsPerRun(100, func() { _, _ = g.Get(keyOf(1)) }); n != 0 {
 		t.Errorf("%v allocations more than Get", n)
 	}
 	if s := g.cache.Stats(); s.Hits-hits != 202 {

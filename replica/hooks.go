@@ -18,10 +18,10 @@ type hooks struct {
 // slotHook is called with the slot of each stored row.
 type slotHook = func(slot uint16)
 
-// Watch sets a hook that is called with the slot of each stored row, own cell or hint, from any
+// OnSlotChange sets a hook that is called with the slot of each stored row, own cell or hint, from any
 // source, as soon as readers see the row. fn must not block. A nil fn removes the hook, which
 // then costs nothing.
-func (r *Replica) Watch(fn func(slot uint16)) {
+func (r *Replica) OnSlotChange(fn func(slot uint16)) {
 	if fn == nil {
 		r.hooks.onSlot.Store(nil)
 		return

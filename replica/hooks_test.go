@@ -39,7 +39,7 @@ func TestWatch(t *testing.T) {
 		t.Fatal(err)
 	}
 	hears("nobody watches")
-	g.Watch(watch)
+	g.OnSlotChange(watch)
 	ups, err := g.update(put(a, "v"), put(b, "v"))
 	if err != nil {
 		t.Fatal(err)
@@ -55,7 +55,7 @@ func TestWatch(t *testing.T) {
 		}
 		hears("a cell from elsewhere, for "+owner, 3)
 	}
-	g.Watch(nil)
+	g.OnSlotChange(nil)
 	if _, err := g.update(put(a, "w")); err != nil {
 		t.Fatal(err)
 	}

@@ -30,11 +30,11 @@ type listWork struct {
 	found []string
 }
 
-func (w *listWork) Run(tx *Tx) error {
+func (w *listWork) Run(tx *CellTx) error {
 	e := version.Edit{Kind: version.List, Push: w.push}
 	v, ok := tx.Cell().View(tx.Now())
 	w.found = nil
-	for _, s := range version.Stretches(w.ranks, v.Len()) {
+	for _, s := range version.Intervals(w.ranks, v.Len()) {
 		for i := s.At; ok && i < s.At+s.N; i++ {
 			place, value := v.At(i)
 			w.found = append(w.found, string(value))

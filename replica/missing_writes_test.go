@@ -62,7 +62,7 @@ func TestRecentWrites(t *testing.T) {
 					continue
 				}
 				asked++
-				writes, now, ok := both[1-i].MissingWrites(k, head.Settled())
+				writes, now, ok := both[1-i].MissingWrites(k, head.Observed())
 				if !ok {
 					continue
 				}

@@ -13,10 +13,10 @@ import (
 // This file runs one operation in a group: it loads the operation's projection, and mints its
 // change.
 
-// Tx is an operation's access to its one cell; a transaction over several keys is a [Txn]. The
+// CellTx is an operation's access to its one cell; a transaction over several keys is a [Txn]. The
 // operation sees the changes of earlier operations, and its own change goes into the same
 // storage batch.
-type Tx struct {
+type CellTx struct {
 	g    *group
 	cell *version.Cell // with the operation's projection loaded
 	from *version.Cell // the pending cell that cell was loaded from
@@ -27,27 +27,27 @@ type Tx struct {
 
 // Retain returns a copy of tx for a later operation of the same batch. tx itself is valid only
 // until its operation's Run returns.
-func (tx *Tx) Retain() *Tx {
+func (tx *CellTx) Retain() *CellTx {
 	t := *tx
 	t.mayBeStale = true
 	return &t
 }
 
 // Now returns the Unix time in ms.
-func (tx *Tx) Now() int64 { return tx.g.now }
+func (tx *CellTx) Now() int64 { return tx.g.now }
 
 // Cell returns the current cell, or nil if it was never written.
-func (tx *Tx) Cell() *version.Cell { return tx.cell }
+func (tx *CellTx) Cell() *version.Cell { return tx.cell }
 
 // Load replaces the operation's lazy projection by p, and loads it. Cell then returns the
 // result.
-func (tx *Tx) Load(p version.Projection) error {
+func (tx *CellTx) Load(p version.Projection) error {
 	tx.u.Projection, tx.cell = p, nil
 	return tx.loadCell()
 }
 
 // Change changes the cell. An operation may call it once at most.
-func (tx *Tx) Change(c Change) error {
+func (tx *CellTx) Change(c Change) error {
 	g, u := tx.g, tx.u
 	if c.Kind == Merge {
 		return g.mergeOwnWrite(u, c.Cell)
@@ -91,7 +91,7 @@ func (tx *Tx) Change(c Change) error {
 }
 
 // loadCell sets tx.cell to the current cell, with the operation's projection loaded.
-func (tx *Tx) loadCell() error {
+func (tx *CellTx) loadCell() error {
 	g, u := tx.g, tx.u
 	if u.Projection.Bytes != nil && tx.cell == nil && tx.loadExcerpt() {
 		return nil
@@ -111,16 +111,16 @@ func (tx *Tx) loadCell() error {
 }
 
 // Number returns the result of an Incr.
-func (tx *Tx) Number() int64 { return tx.u.Number }
+func (tx *CellTx) Number() int64 { return tx.u.Number }
 
 // Written returns the version that a Put, a Delete or an Edit has made.
-func (tx *Tx) Written() *version.Version { return &tx.u.Delta.Versions[0] }
+func (tx *CellTx) Written() *version.Version { return &tx.u.Delta.Versions[0] }
 
 // runUpdate runs one operation and fills in its outcome.
 func (g *group) runUpdate(u *Update) {
 	u.Next, u.Delta, u.Dot, u.Number, u.Err = nil, nil, version.Dot{}, 0, nil
 	g.clientID, u.Events = u.By, nil
-	g.tx = Tx{g: g, u: u}
+	g.tx = CellTx{g: g, u: u}
 	err := g.admitUpdate(u)
 	if err == nil {
 		err = g.tx.loadCell()
@@ -176,7 +176,7 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 // loadExcerpt sets tx.cell to an excerpt if the key is a long string that the group has not
 // loaded, and reports whether it did. If the operation then changes the key, the whole cell is
 // loaded after all.
-func (tx *Tx) loadExcerpt() bool {
+func (tx *CellTx) loadExcerpt() bool {
 	g, u := tx.g, tx.u
 	if _, p := g.findPending(u.row); p != nil || g.r.cache.Outline(u.row) == nil {
 		return false
@@ -189,10 +189,10 @@ func (tx *Tx) loadExcerpt() bool {
 }
 
 // Next returns the cell after the change.
-func (tx *Tx) Next() *version.Cell { return tx.u.Next }
+func (tx *CellTx) Next() *version.Cell { return tx.u.Next }
 
 // Emit queues a keyspace event, to be published when the change is stored.
-func (tx *Tx) Emit(e wire.Event) {
+func (tx *CellTx) Emit(e wire.Event) {
 	e.Key.Key = bytes.Clone(e.Key.Key)
 	tx.u.Events = append(tx.u.Events, e)
 }

@@ -58,13 +58,13 @@ func (r forPeers) WriteCommitRecordForPeer(record wire.CommitRecord, sent versio
 	r.WriteCommitRecord(&CommitRecordBatch{CommitRecord: record, sent: sent, Done: func(err error) { reply.Send(nil, err) }})
 }
 
-func (r forPeers) InspectForPeer(queries []wire.Ask, reply serve.Reply) {
+func (r forPeers) InspectForPeer(queries []wire.Query, reply serve.Reply) {
 	b := &InspectBatch{Queries: queries}
 	b.Done = func(err error) { reply.Send(wire.AppendInspected(nil, b.Found), err) }
 	r.submitAsync(r.prepareInspect(b), &b.batchRows)
 }
 
-func (r forPeers) CollectForPeer(queries []wire.Ask, reply serve.Reply) {
+func (r forPeers) CollectForPeer(queries []wire.Query, reply serve.Reply) {
 	b := &CollectBatch{Queries: queries}
 	b.Done = func(err error) { reply.Send(wire.AppendCollected(nil, b.Collected), err) }
 	r.submitAsync(r.prepareCollect(b), &b.batchRows)
@@ -92,7 +92,7 @@ func (r forPeers) PinSlots(slots []uint16) (unpin func()) {
 	}
 }
 
-func (r forPeers) AnswerQuery(q wire.Ask, stripped, onlyCached bool) (a wire.Answer, known bool, err error) {
+func (r forPeers) AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.Answer, known bool, err error) {
 	var cell *version.Cell
 	if onlyCached {
 		cell, known = r.cachedWithHints(q.Key)
@@ -116,7 +116,7 @@ func (r forPeers) AnswerQuery(q wire.Ask, stripped, onlyCached bool) (a wire.Ans
 	}
 	if q.Observed != nil {
 		if writes, now, ok := r.MissingWrites(q.Key, q.Observed); ok {
-			return wire.Answer{Status: wire.Delta, Cell: writes, Observed: now.Settled()}, true, nil
+			return wire.Answer{Status: wire.Delta, Cell: writes, Observed: now.Observed()}, true, nil
 		}
 	}
 	switch {
@@ -132,7 +132,7 @@ func (r forPeers) AnswerQuery(q wire.Ask, stripped, onlyCached bool) (a wire.Ans
 		if err != nil || !cell.IsLarge() {
 			return answerWith(cell), true, err
 		}
-		return wire.Answer{Status: wire.Delta, Cell: cell.FieldDelta(fields), Observed: cell.Settled()}, true, nil
+		return wire.Answer{Status: wire.Delta, Cell: cell.FieldDelta(fields), Observed: cell.Observed()}, true, nil
 	}
 	cell, err = r.collections.Whole(q.Key)
 	return answerWith(cell), true, err
@@ -147,7 +147,7 @@ func answerWith(cell *version.Cell) wire.Answer {
 
 // hasSameString reports whether the cache shows that this replica has exactly the peer's version of
 // a long string, and no hint that could add to it.
-func (r forPeers) hasSameString(q *wire.Ask) bool {
+func (r forPeers) hasSameString(q *wire.Query) bool {
 	if r.hasHints(q.Key.Slot) {
 		return false
 	}

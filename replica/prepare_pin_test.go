@@ -12,7 +12,7 @@ import (
 // observe is an operation that only looks at its cell.
 type observe func(*version.Cell)
 
-func (o observe) Run(tx *Tx) error {
+func (o observe) Run(tx *CellTx) error {
 	o(tx.Cell())
 	return nil
 }

@@ -131,7 +131,7 @@ func TestTrialOfSortedSet(t *testing.T) {
 			at, score := n-1-some.Draw(t, "at"), version.Bound{Score: float64(some.Draw(t, "from"))}
 			p := version.Projection{
 				Ranks: []version.Ranks{{From: at, To: at + 3}}, RankOf: fmt.Append(nil, at),
-				Among: []version.Among{{From: score, To: version.Bound{None: true}, Count: true}, {From: version.Bound{None: true}, To: score, Back: true, Most: 2}},
+				Ranges: []version.MemberRange{{From: score, To: version.Bound{None: true}, Count: true}, {From: version.Bound{None: true}, To: score, Back: true, Limit: 2}},
 			}
 			part, whole := &asked{Projection: p}, &asked{Projection: p}
 			g.step(turn, Update{Key: k, Projection: p, Operation: part})

@@ -82,7 +82,7 @@ func (r *Replica) PullCollection(ctx context.Context, k wire.Key, fetchPage func
 		return ErrNotLarge
 	}
 	if mine, err := r.Head(k); err != nil || mine.Digest() == page.Head.Digest() ||
-		mine.IsLarge() && !page.Head.HasUnobserved(mine.Settled()) && mine.HasUnobserved(page.Head.Settled()) {
+		mine.IsLarge() && !page.Head.HasUnobserved(mine.Observed()) && mine.HasUnobserved(page.Head.Observed()) {
 		return err // the peer has nothing new
 	}
 	t.theirs = page.Head

@@ -59,8 +59,8 @@ func (r *Replica) Snapshot(k wire.Key) (*collection.Snapshot, error) {
 	return r.collections.Snapshot(k)
 }
 
-// Held returns all that this replica knows of a cell: its own copy, merged with its hints.
-func (r *Replica) Held(k wire.Key) (*version.Cell, error) {
+// GetWithHints returns all that this replica knows of a cell: its own copy, merged with its hints.
+func (r *Replica) GetWithHints(k wire.Key) (*version.Cell, error) {
 	cell, err := r.headWithHints(k)
 	if err == nil && cell.IsLarge() {
 		return r.collections.Whole(k)
@@ -68,7 +68,7 @@ func (r *Replica) Held(k wire.Key) (*version.Cell, error) {
 	return cell, err
 }
 
-// Digest returns the digest of what [Replica.Held] returns, 0 for no cell, and the cell's
+// Digest returns the digest of what [Replica.GetWithHints] returns, 0 for no cell, and the cell's
 // [version.Cell.KnownDots]. It never reads the store: known is false if it would have to.
 func (r *Replica) Digest(k wire.Key) (digest uint64, dots version.DotSet, known bool) {
 	cell, known := r.cachedWithHints(k)
@@ -183,7 +183,7 @@ func (r *Replica) hasHints(slot uint16) bool {
 	return slices.ContainsFunc(r.hints.All(), func(o *hint.Owner) bool { return o.Has(slot) })
 }
 
-// headWithHints is [Replica.Held], but returns only the head of a large collection without hints.
+// headWithHints is [Replica.GetWithHints], but returns only the head of a large collection without hints.
 func (r *Replica) headWithHints(k wire.Key) (*version.Cell, error) {
 	cell, err := r.get(nil, k)
 	for _, o := range r.hints.All() {

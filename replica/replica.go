@@ -267,11 +267,11 @@ func (r *Replica) DiskHangs(extra time.Duration) bool {
 	return hung
 }
 
-// Moment returns a timestamp that is later than any that this node has seen.
-func (r *Replica) Moment() version.Timestamp { return r.clock.Now() }
+// Timestamp returns a timestamp that is later than any that this node has seen.
+func (r *Replica) Timestamp() version.Timestamp { return r.clock.Now() }
 
-// After makes every later write newer than t.
-func (r *Replica) After(t version.Timestamp) { r.clock.Observe(t) }
+// ObserveTimestamp makes every later write newer than t.
+func (r *Replica) ObserveTimestamp(t version.Timestamp) { r.clock.Observe(t) }
 
 // Stats are a replica's gauges, marked "now", and its counters since New.
 type Stats struct {

@@ -204,7 +204,7 @@ func eachMode(t *testing.T, fn func(t *testing.T, mode storage.Durability)) {
 // decide is an operation that makes one change, which depends on the cell and the time.
 type decide func(cur *version.Cell, now int64) (Change, error)
 
-func (d decide) Run(tx *Tx) error {
+func (d decide) Run(tx *CellTx) error {
 	c, err := d(tx.Cell(), tx.Now())
 	if err != nil || c.Kind == 0 { // it leaves the cell as it is
 		return err
@@ -251,7 +251,7 @@ var idle = decide(func(*version.Cell, int64) (Change, error) { return Change{}, 
 // always is an operation that makes the same change whatever the cell is.
 type always Change
 
-func (c *always) Run(tx *Tx) error { return tx.Change(Change(*c)) }
+func (c *always) Run(tx *CellTx) error { return tx.Change(Change(*c)) }
 
 // changeOf returns the change of an update whose operation is always, to be looked at or altered.
 func changeOf(u Update) *Change { return (*Change)(u.Operation.(*always)) }

@@ -13,7 +13,7 @@ import (
 // buggy panics after it has changed its cell.
 type buggy struct{}
 
-func (buggy) Run(tx *Tx) error {
+func (buggy) Run(tx *CellTx) error {
 	tx.Change(Change{Kind: Put, Value: []byte("half")})
 	panic("planted")
 }

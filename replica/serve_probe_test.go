@@ -75,7 +75,7 @@ func TestProbe(t *testing.T) {
 			if answered > 0 {
 				t.Errorf("%d of %d answered while the disk hangs", answered, len(asked))
 			}
-			if r := g.ask(wire.KindRead, wire.AppendRead(nil, []wire.Ask{{Key: keyOf(1)}}, false)); r.err != "" {
+			if r := g.ask(wire.KindRead, wire.AppendRead(nil, []wire.Query{{Key: keyOf(1)}}, false)); r.err != "" {
 				t.Errorf("reads have to wait: %+v", r)
 			}
 			fs.syncs.Store(nil)

@@ -49,7 +49,7 @@ func (g *rig) ask(kind uint8, body []byte) answered {
 }
 
 // read asks for keys and returns the answers.
-func (g *rig) read(t rapid.TB, asks []wire.Ask, stripped bool) []wire.Answer {
+func (g *rig) read(t rapid.TB, asks []wire.Query, stripped bool) []wire.Answer {
 	t.Helper()
 	r := g.ask(wire.KindRead, wire.AppendRead(nil, asks, stripped))
 	if r.err != "" {
@@ -81,8 +81,8 @@ func TestServeApplyAndRead(t *testing.T) {
 				model[string(kc.Key.Key)] = version.Merge(model[string(kc.Key.Key)], kc.Cell)
 			}
 		}
-		asks := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) wire.Ask {
-			a := wire.Ask{Key: keyOf(rapid.IntRange(0, 7).Draw(t, "key"))}
+		asks := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) wire.Query {
+			a := wire.Query{Key: keyOf(rapid.IntRange(0, 7).Draw(t, "key"))}
 			if rapid.Bool().Draw(t, "known") {
 				a.Digest = model[string(a.Key.Key)].Digest()
 			}
@@ -122,13 +122,13 @@ func TestServeReadInline(t *testing.T) {
 		}
 		resume := g.pause(Options{})
 		a := newAnswers()
-		g.Serve(wire.KindRead, wire.AppendRead(nil, []wire.Ask{{Key: keyOf(1)}}, false), 0, a)
+		g.Serve(wire.KindRead, wire.AppendRead(nil, []wire.Query{{Key: keyOf(1)}}, false), 0, a)
 		if len(a.ch) != 0 || g.Stats().Jobs != 1 {
 			t.Error("a cold cell was read by the handler")
 		}
 		_ = g.get(keyOf(1))
 		a = newAnswers()
-		g.Serve(wire.KindRead, wire.AppendRead(nil, []wire.Ask{{Key: keyOf(1)}}, false), 0, a)
+		g.Serve(wire.KindRead, wire.AppendRead(nil, []wire.Query{{Key: keyOf(1)}}, false), 0, a)
 		if len(a.ch) != 1 {
 			t.Error("a hot cell was not answered at once")
 		}
@@ -143,7 +143,7 @@ func TestServeLater(t *testing.T) {
 	g := startRig(t, storage.Options{Durability: storage.Interval}, Options{})
 	defer g.close()
 	const n = 5
-	asks := make([]wire.Ask, n)
+	asks := make([]wire.Query, n)
 	value := strings.Repeat("x", serve.MaxAnswerBytes/3)
 	for i := range asks {
 		asks[i].Key = keyOf(i)
@@ -153,7 +153,7 @@ func TestServeLater(t *testing.T) {
 	}
 	rounds := 0
 	for ; len(asks) > 0; rounds++ {
-		var later []wire.Ask
+		var later []wire.Query
 		for i, a := range g.read(t, asks, false) {
 			switch {
 			case a.Status == wire.Deferred:
@@ -212,11 +212,11 @@ func TestServeRefuses(t *testing.T) {
 		g.halt()
 		expect("after the end", g.ask(wire.KindApply, apply()), wire.CodeClosed)
 		expect("after the end", g.ask(wire.KindScan, wire.AppendScan(nil, wire.ScanRequest{})), wire.CodeOverloaded)
-		expect("after the end", g.ask(wire.KindRead, wire.AppendRead(nil, []wire.Ask{{Key: keyOf(2)}}, false)), 0)
+		expect("after the end", g.ask(wire.KindRead, wire.AppendRead(nil, []wire.Query{{Key: keyOf(2)}}, false)), 0)
 		if err := g.store.Close(); err != nil {
 			t.Fatal(err)
 		}
-		expect("without a store", g.ask(wire.KindRead, wire.AppendRead(nil, []wire.Ask{{Key: keyOf(1)}}, false)), wire.CodeClosed)
+		expect("without a store", g.ask(wire.KindRead, wire.AppendRead(nil, []wire.Query{{Key: keyOf(1)}}, false)), wire.CodeClosed)
 	})
 }
 
@@ -265,7 +265,7 @@ func TestOverPeers(t *testing.T) {
 		if _, err := call(wire.KindApply, wire.AppendApply(nil, []wire.KeyedCell{{Key: k, Cell: f.cell}})); err != nil {
 			t.Fatal(err)
 		}
-		body, err := call(wire.KindRead, wire.AppendRead(nil, []wire.Ask{{Key: k}}, false))
+		body, err := call(wire.KindRead, wire.AppendRead(nil, []wire.Query{{Key: k}}, false))
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -23,7 +23,7 @@ const settleTime = wire.MaxMessageAge + wire.OpLifetime
 // inspect asks a running replica about k, as a peer does.
 func (g *rig) inspect(t rapid.TB, k wire.Key) wire.Inspected {
 	t.Helper()
-	r := g.ask(wire.KindInspect, wire.AppendQueries(nil, []wire.Ask{{Key: k}}))
+	r := g.ask(wire.KindInspect, wire.AppendQueries(nil, []wire.Query{{Key: k}}))
 	if r.err != "" {
 		t.Fatal(r.err)
 	}
@@ -37,7 +37,7 @@ func (g *rig) inspect(t rapid.TB, k wire.Key) wire.Inspected {
 // collect asks for the cell of k with this digest to be dropped.
 func (g *rig) collect(t rapid.TB, k wire.Key, digest uint64) bool {
 	t.Helper()
-	r := g.ask(wire.KindCollect, wire.AppendQueries(nil, []wire.Ask{{Key: k, Digest: digest}}))
+	r := g.ask(wire.KindCollect, wire.AppendQueries(nil, []wire.Query{{Key: k, Digest: digest}}))
 	if r.err != "" {
 		t.Fatal(r.err)
 	}
@@ -150,7 +150,7 @@ func TestRecentWithinGroup(t *testing.T) {
 			ended := make(chan error, 2)
 			end := func(err error) { ended <- err }
 			queue(end)
-			b := &InspectBatch{Queries: []wire.Ask{{Key: k}}, Done: end}
+			b := &InspectBatch{Queries: []wire.Query{{Key: k}}, Done: end}
 			g.Inspect(b)
 			resume()
 			if err := errors.Join(<-ended, <-ended); err != nil || !b.Found[0].Recent || g.Stats().Groups != 1 {
@@ -188,8 +188,8 @@ func TestInspectWaits(t *testing.T) {
 	resume := g.pause(Options{})
 	ended := make(chan error, 3)
 	end := func(err error) { ended <- err }
-	first, last := &InspectBatch{Queries: []wire.Ask{{Key: k}}, Done: end}, &InspectBatch{Queries: []wire.Ask{{Key: k}}, Done: end}
-	collect := &CollectBatch{Queries: []wire.Ask{{Key: k}}, Done: end}
+	first, last := &InspectBatch{Queries: []wire.Query{{Key: k}}, Done: end}, &InspectBatch{Queries: []wire.Query{{Key: k}}, Done: end}
+	collect := &CollectBatch{Queries: []wire.Query{{Key: k}}, Done: end}
 	g.Inspect(first)
 	g.Apply(&ApplyBatch{Cells: []wire.KeyedCell{{Key: k, Cell: f.cell}}})
 	g.Apply(&ApplyBatch{Cells: []wire.KeyedCell{{Key: k, Cell: f.cell}}, For: "n2"})

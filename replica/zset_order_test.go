@@ -86,7 +86,7 @@ type asked struct {
 	said  string
 }
 
-func (a *asked) Run(tx *Tx) error {
+func (a *asked) Run(tx *CellTx) error {
 	a.said = a.ask(tx.Cell(), tx.Now())
 	return nil
 }
@@ -100,7 +100,7 @@ func (a *asked) ask(c *version.Cell, now int64) string {
 	m := v.Members()
 	var s strings.Builder
 	fmt.Fprint(&s, m.Len(), " members")
-	for _, of := range version.Stretches(a.Ranks, m.Len()) {
+	for _, of := range version.Intervals(a.Ranks, m.Len()) {
 		for i := of.At; i < of.At+of.N; i++ {
 			fmt.Fprintf(&s, "; %d is %v", i, textOf(m.At(i)))
 		}
@@ -109,11 +109,11 @@ func (a *asked) ask(c *version.Cell, now int64) string {
 		n, ok := m.Rank(a.RankOf)
 		fmt.Fprintf(&s, "; %.20s has rank %d (%v)", a.RankOf, n, ok)
 	}
-	among := a.Among
+	among := a.Ranges
 	if a.Around != nil {
 		if value, ok := v.Get(a.Around.Name); ok {
 			score, _ := version.ParseScore(value)
-			among = a.Around.Among(score)
+			among = a.Around.Ranges(score)
 		}
 	}
 	for i := range among {
@@ -122,14 +122,14 @@ func (a *asked) ask(c *version.Cell, now int64) string {
 			continue
 		}
 		fmt.Fprintf(&s, "; %s are", nameOf(&among[i]))
-		for _, m := range m.Among(&among[i]) {
+		for _, m := range m.InRange(&among[i]) {
 			fmt.Fprint(&s, " ", textOf(m))
 		}
 	}
 	return s.String()
 }
 
-func nameOf(a *version.Among) string {
+func nameOf(a *version.MemberRange) string {
 	b := *a
 	b.From.Name, b.To.Name = nil, nil
 	return fmt.Sprintf("among %+v", b)
@@ -201,8 +201,8 @@ func (w *scoreWorld) question() (ask, whole Update) {
 		score, _ := version.ParseScore(w.score())
 		return version.Bound{Score: score, Name: memberName(w.one("name", 150)), Open: w.one("open", 2) == 0, None: w.one("none", 5) == 0}
 	}
-	among := func() version.Among {
-		return version.Among{From: bound(), To: bound(), Back: w.one("back", 2) == 0, Skip: w.one("skip", 3), Most: w.one("most", 3), Count: w.one("count", 3) == 0}
+	among := func() version.MemberRange {
+		return version.MemberRange{From: bound(), To: bound(), Back: w.one("back", 2) == 0, Skip: w.one("skip", 3), Limit: w.one("most", 3), Count: w.one("count", 3) == 0}
 	}
 	switch w.one("question", 5) {
 	case 0:
@@ -211,12 +211,12 @@ func (w *scoreWorld) question() (ask, whole Update) {
 		p.RankOf = memberName(w.one("rank of", 150))
 	case 2:
 		a := among()
-		p.Around = &version.Around{Name: memberName(w.one("around", 150)), Among: func(score float64) []version.Among {
+		p.Around = &version.RangesAround{Name: memberName(w.one("around", 150)), Ranges: func(score float64) []version.MemberRange {
 			a.From = version.Bound{Score: score}
-			return []version.Among{a}
+			return []version.MemberRange{a}
 		}}
 	default:
-		p.Among = []version.Among{among(), among()}
+		p.Ranges = []version.MemberRange{among(), among()}
 	}
 	return Update{Key: keyOf(1), Projection: p, Operation: &asked{Projection: p}}, Update{Key: keyOf(1), Operation: &asked{Projection: p, whole: true}}
 }
@@ -368,7 +368,7 @@ func TestOrderIsMended(t *testing.T) {
 		t.Fatal(err)
 	}
 	row := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)
-	some := version.Among{From: version.Bound{Score: 3}, To: version.Bound{Score: 9}}
+	some := version.MemberRange{From: version.Bound{Score: 3}, To: version.Bound{Score: 9}}
 	from, to := some.Positions(version.Member{})
 	b := mine.store.NewBatch()
 	b.DeleteRange(rowkey.AppendField(nil, row, head.RowSet, from), rowkey.AppendField(nil, row, head.RowSet, to))

@@ -61,9 +61,9 @@ func TestRanksOfMembers(t *testing.T) {
 			case 1:
 				return version.Projection{RankOf: fmt.Append(nil, at)}
 			case 2:
-				return version.Projection{Among: []version.Among{{From: from, To: to, Count: true}}}
+				return version.Projection{Ranges: []version.MemberRange{{From: from, To: to, Count: true}}}
 			}
-			return version.Projection{Among: []version.Among{{From: from, To: to, Back: w.one("back", 2) == 0, Skip: w.one("skip", n), Most: 5}}}
+			return version.Projection{Ranges: []version.MemberRange{{From: from, To: to, Back: w.one("back", 2) == 0, Skip: w.one("skip", n), Limit: 5}}}
 		}
 		for range 1 + w.one("groups", 4) {
 			var ops []Update
@@ -250,10 +250,10 @@ func BenchmarkMembers(b *testing.B) {
 				{"ZREVRANGE 0 9", func(int) version.Projection { return version.Projection{Ranks: []version.Ranks{{From: -10, To: -1}}} }},
 				{"ZRANK", func(i int) version.Projection { return version.Projection{RankOf: fmt.Append(nil, i)} }},
 				{"ZRANGEBYSCORE", func(i int) version.Projection {
-					return version.Projection{Among: []version.Among{{From: version.Bound{Score: float64(i)}, To: version.Bound{None: true}, Most: 1}}}
+					return version.Projection{Ranges: []version.MemberRange{{From: version.Bound{Score: float64(i)}, To: version.Bound{None: true}, Limit: 1}}}
 				}},
 				{"ZCOUNT", func(i int) version.Projection {
-					return version.Projection{Among: []version.Among{{From: version.Bound{Score: float64(i)}, To: version.Bound{None: true}, Count: true}}}
+					return version.Projection{Ranges: []version.MemberRange{{From: version.Bound{Score: float64(i)}, To: version.Bound{None: true}, Count: true}}}
 				}},
 			} {
 				b.Run(fmt.Sprint(n, " busy=", busy, " ", q.name), func(b *testing.B) {

@@ -26,7 +26,7 @@ const (
 )
 
 // candidate is a dead cell: its key, and its digest on the first owner.
-type candidate = wire.Ask
+type candidate = wire.Query
 
 // judgeAnswer returns the verdict that follows from one member's answer, and the reason if it
 // is refused.

@@ -69,7 +69,7 @@ func New(opts Options, router *route.Router, r *replica.Replica) *Queues {
 	w := &Queues{opts: opts, router: router, peers: router.Peers(), replica: r}
 	w.nodeID, w.due = rand.Uint64(), make(chan struct{}, 1)
 	w.mu.slots, w.failed = map[uint16]struct{}{}, map[string]uint64{}
-	w.clients.Clock, w.clients.Route = w.replica.Moment, w.leaderOf
+	w.clients.Clock, w.clients.Route = w.replica.Timestamp, w.leaderOf
 	return w
 }
 
@@ -87,7 +87,7 @@ func (w *Queues) leaderOf(slot uint16) string {
 
 // Arrive returns the ticket of a client that arrives now, and may have to wait.
 func (w *Queues) Arrive() waitq.Ticket {
-	return waitq.Ticket{Since: w.replica.Moment(), Node: w.nodeID}
+	return waitq.Ticket{Since: w.replica.Timestamp(), Node: w.nodeID}
 }
 
 // Stay queues a client at some of its places, or keeps it queued after a wakeup that has found
@@ -168,7 +168,7 @@ func (w *Queues) Run(ctx context.Context) {
 	timer := time.NewTimer(tick)
 	timer.Stop()
 	defer timer.Stop()
-	defer w.replica.Watch(nil)
+	defer w.replica.OnSlotChange(nil)
 	for ticking := false; ; {
 		select {
 		case <-w.due:
@@ -189,7 +189,7 @@ func (w *Queues) Run(ctx context.Context) {
 		w.left = nil
 		leads := w.HasWaiters()
 		if !leads {
-			w.replica.Watch(nil)
+			w.replica.OnSlotChange(nil)
 		}
 		if !ticking && (leads || w.clients.Waiting() > 0) {
 			timer.Reset(tick)
@@ -241,13 +241,13 @@ func (w *Queues) checkKeys(keys []waitq.Key) {
 	if len(keys) == 0 {
 		return
 	}
-	w.replica.Watch(w.slotChanged) // before the keys are read, so that no change is missed
+	w.replica.OnSlotChange(w.slotChanged) // before the keys are read, so that no change is missed
 	wakeups := map[string][]waitq.Wakeup{}
 	for _, k := range keys {
 		key := wire.Key{Slot: k.Slot, DB: k.DB, Key: []byte(k.Name)}
 		cell, err := w.replica.Head(key)
 		if err == nil && !cell.IsLarge() {
-			cell, err = w.replica.Held(key)
+			cell, err = w.replica.GetWithHints(key)
 		}
 		if err != nil {
 			continue // the key's writer gets the error

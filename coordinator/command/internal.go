@@ -132,7 +132,7 @@ func restamp(tx *Tx, c *Call) Reply {
 func Restamped(cell *version.Cell, dot version.Dot) (c replica.Change, ok bool) {
 	for i := 0; cell != nil && i < len(cell.Versions); i++ {
 		if v := &cell.Versions[i]; v.Dot == dot && v.Kind() == version.String {
-			c = replica.Change{Kind: replica.Put, Value: v.Value, Expiry: v.Expiry, Context: &version.Context{Past: v.Clock(), Totals: v.Seen}}
+			c = replica.Change{Kind: replica.Put, Value: v.Value, Expiry: v.Expiry, Context: &version.Context{Past: v.Clock(), Seen: v.Seen}}
 			if v.Flags&version.Tombstone != 0 {
 				c.Kind = replica.Delete
 			}
@@ -153,7 +153,7 @@ func (c *Call) parseContextAt(arg int) error {
 // contextArgs encodes what a deletion has seen: a causal context, and the counters in the
 // cell's fields.
 func contextArgs(seen []byte, cell *version.Cell) [][]byte {
-	if numbers := cell.Numbers(); numbers != nil {
+	if numbers := cell.CounterFields(); numbers != nil {
 		return [][]byte{seen, numbers.Bytes()}
 	}
 	return [][]byte{seen}

@@ -201,7 +201,7 @@ func (tx *Tx) Err() error { return tx.err }
 // Written returns the version that the command's change has created.
 func (tx *Tx) Written() *version.Version { return tx.access.Written() }
 
-// CellAccess is exclusive access to a key's cell, for one command. *replica.Tx implements it.
+// CellAccess is exclusive access to a key's cell, for one command. *replica.CellTx implements it.
 type CellAccess interface {
 	Now() int64 // Unix ms
 	Cell() *version.Cell

@@ -191,7 +191,7 @@ func (sc *Scanner) handedOff(expiry wire.Change) bool {
 	if r := sc.router.Ring(); r == nil || r.Lookup(expiry.Key.Slot).Role(sc.router.Self()) == ring.Owner {
 		return false
 	}
-	cell, err := sc.replica.Held(expiry.Key)
+	cell, err := sc.replica.GetWithHints(expiry.Key)
 	return err == nil && cell == nil
 }
 

@@ -92,10 +92,10 @@ const quietMillis = 1000
 // request returns what a node is asked about an item. here says that this node is an owner. A
 // small collection that was written after recent, in Unix ms, is compared by its clock as well
 // as its digest.
-func (it *readItem) request(here bool, recent int64) wire.Ask {
-	a := wire.Ask{Key: it.key, Digest: it.local.Digest()}
+func (it *readItem) request(here bool, recent int64) wire.Query {
+	a := wire.Query{Key: it.key, Digest: it.local.Digest()}
 	if it.local.IsLarge() || it.local.IsCollection() && it.local.WrittenAfter(recent) {
-		a.Observed = it.local.Settled()
+		a.Observed = it.local.Observed()
 	}
 	if !here || it.diverged {
 		a.Names = it.projection.Names

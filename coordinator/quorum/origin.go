@@ -37,7 +37,7 @@ func (d *writeDriver) coversOrigin(p *ring.Preference, u int) bool {
 		return false
 	}
 	own, err := d.q.replica.Head(d.keys.keys[u].key)
-	return err == nil && (own.Digest() == held.Digest || len(held.Seen) > 0 && len(held.Seen.Without(own.Settled())) == 0)
+	return err == nil && (own.Digest() == held.Digest || len(held.Seen) > 0 && len(held.Seen.Without(own.Observed())) == 0)
 }
 
 // originWait bounds the wait for copies beyond the quorum, as does half of the request's time.

@@ -100,7 +100,7 @@ func (d *readDriver) repairLocal(ctx context.Context) {
 	for n := range d.items {
 		switch it := &d.items[n]; {
 		case !it.behind || it.err != nil:
-		case it.local.IsLarge() && it.projection.Meets(it.missing):
+		case it.local.IsLarge() && it.projection.AffectedBy(it.missing):
 			again, missing = append(again, it), append(missing, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing})
 		case it.monotonic:
 			missing = append(missing, wire.KeyedCell{Key: cloneKey(it.key), Cell: it.missing})
@@ -134,7 +134,7 @@ type readDriver struct {
 	loaded      int        // bytes read from the local replica, counted against ReadBudget
 	buf         []byte     // a request; encoded says which one
 	encoded     encoded
-	asks        []wire.Ask
+	asks        []wire.Query
 	answers     []wire.Answer
 
 	awaitedRepairs []repair // of other owners, for monotonic reads
@@ -236,7 +236,7 @@ func (q *Quorums) newPoll(v *route.View, p *ring.Preference, need int, origin st
 	return poll{self: q.router.Self(), origin: origin, tally: t, owners: owners, proxied: proxied, targets: targets, fallbacks: p.Fallbacks()}
 }
 
-// askBytes is the size of a wire.Ask without its key.
+// askBytes is the size of a wire.Query without its key.
 const askBytes = 20
 
 // run reads all items, and returns when each has its outcome or the time is over.

@@ -98,7 +98,7 @@ func (q *Quorums) appendHinted(cells []wire.KeyedCell, key wire.Key) []wire.Keye
 	if err != nil {
 		return cells
 	}
-	held, err := q.replica.Held(key)
+	held, err := q.replica.GetWithHints(key)
 	if err != nil || held.Digest() == own.Digest() {
 		return cells
 	}

@@ -112,7 +112,7 @@ func TestCatchUpWaitsForBusyReplica(t *testing.T) {
 // slowPut is a write that keeps its lane busy for so long.
 type slowPut time.Duration
 
-func (p slowPut) Run(tx *replica.Tx) error {
+func (p slowPut) Run(tx *replica.CellTx) error {
 	time.Sleep(time.Duration(p))
 	return tx.Change(replica.Change{Kind: replica.Put, Value: []byte("w")})
 }

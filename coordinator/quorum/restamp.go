@@ -66,7 +66,7 @@ func (q *Quorums) restamp(writes []blindWrite, shadowed []wire.Shadowed) (again 
 			latest = bySlot[w.key.Slot]
 		}
 		if latest > 0 {
-			q.replica.After(latest)
+			q.replica.ObserveTimestamp(latest)
 			again = append(again, w.index)
 		}
 	}
@@ -132,7 +132,7 @@ func (q *Quorums) RestampRequests(cells []wire.KeyedCell, isBlind func(wire.Key)
 		}
 	}
 	again := q.restamp(blind, shadowed)
-	now := q.replica.Moment()
+	now := q.replica.Timestamp()
 	for _, i := range again {
 		requests = append(requests, command.RestampRequest(&cells[i], now))
 	}
@@ -146,7 +146,7 @@ type restampOp struct {
 }
 
 // Run does nothing if the value was replaced meanwhile.
-func (r *restampOp) Run(tx *replica.Tx) error {
+func (r *restampOp) Run(tx *replica.CellTx) error {
 	change, ok := command.Restamped(tx.Cell(), r.dot)
 	if !ok {
 		return nil

@@ -64,7 +64,7 @@ func (d *readDriver) readLocalHints(g *readGroup) bool {
 		it := &d.items[n]
 		own, err := d.q.replica.Get(it.key)
 		if err == nil {
-			it.withHints, err = d.q.replica.Held(it.key)
+			it.withHints, err = d.q.replica.GetWithHints(it.key)
 		}
 		if err != nil {
 			d.q.log.Warn("the local replica cannot be read", "err", err)

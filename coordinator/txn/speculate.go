@@ -237,7 +237,7 @@ func (m *Manager) newScratch(writes []wire.KeyedCell) *quorum.Lock {
 // merge is the operation that merges a cell.
 type merge struct{ cell *version.Cell }
 
-func (op merge) Run(tx *replica.Tx) error {
+func (op merge) Run(tx *replica.CellTx) error {
 	return tx.Change(replica.Change{Kind: replica.Merge, Cell: op.cell})
 }
 

@@ -22,7 +22,7 @@ func minLoadedBytes(head *version.Cell, p *version.Projection, now int64) int {
 		return min(p.Count, v.Len()) * (head.Size()/v.Len() + version.FieldOverhead)
 	}
 	fields := len(p.Names)
-	for _, s := range version.Stretches(p.Ranks, v.Len()) {
+	for _, s := range version.Intervals(p.Ranks, v.Len()) {
 		fields += s.N
 	}
 	return fields * version.FieldOverhead

@@ -233,7 +233,7 @@ func (l *Loader) findElements(f *version.Find) (*version.Cell, error) {
 }
 
 func (s *valueSearch) visitRow(row, value []byte, damaged error) (more bool, err error) {
-	afterMatch := s.Beside && s.matches > 0
+	afterMatch := s.Neighbours && s.matches > 0
 	if damaged != nil || afterMatch || s.head.HasInvisibleRows() || bytes.Contains(value, s.Value) {
 		f, err := DecodeField(row, value, damaged)
 		if err != nil {
@@ -247,7 +247,7 @@ func (s *valueSearch) visitRow(row, value []byte, damaged error) (more bool, err
 			s.addElement(f, s.scanned)
 			return false, nil
 		case bytes.Equal(visible, s.Value):
-			if s.matches++; s.Beside && s.scanned > 0 {
+			if s.matches++; s.Neighbours && s.scanned > 0 {
 				prev, err := DecodeField(s.prevRow, s.prevValue, nil)
 				if err != nil {
 					return false, err
@@ -257,10 +257,10 @@ func (s *valueSearch) visitRow(row, value []byte, damaged error) (more bool, err
 			s.addElement(f, s.scanned)
 		}
 	}
-	if s.scanned++; s.Beside {
+	if s.scanned++; s.Neighbours {
 		s.prevRow, s.prevValue = append(s.prevRow[:0], row...), append(s.prevValue[:0], value...)
 	}
-	return (s.Look == 0 || s.scanned < s.Look) && (s.Beside || s.Most == 0 || s.matches < s.Most), nil
+	return (s.MaxScanned == 0 || s.scanned < s.MaxScanned) && (s.Neighbours || s.MaxMatches == 0 || s.matches < s.MaxMatches), nil
 }
 
 // addElement adds the i-th scanned element to the result.

@@ -78,8 +78,8 @@ func (s *Snapshot) recordError(err error) {
 	}
 }
 
-// Has implements [version.Source].
-func (s *Snapshot) Has(f *version.Field) *version.Field {
+// LoadField implements [version.Source].
+func (s *Snapshot) LoadField(f *version.Field) *version.Field {
 	f, err := fieldOf(s.l.Rows.Field(s.l.Row, s.l.Head.RowSet, f))
 	s.recordError(err)
 	return f
@@ -142,7 +142,7 @@ func (s *Snapshot) MembersFrom(at int, back bool) iter.Seq[version.Member] {
 			return
 		}
 		bound := version.Bound{Name: first[0].Name}
-		rest := version.Among{From: bound, To: version.Bound{None: true}, ByName: true}
+		rest := version.MemberRange{From: bound, To: version.Bound{None: true}, ByName: true}
 		if back {
 			rest.From, rest.To, rest.Back = rest.To, bound, true
 		}
@@ -151,7 +151,7 @@ func (s *Snapshot) MembersFrom(at int, back bool) iter.Seq[version.Member] {
 }
 
 // MembersAmong returns the members of a sorted set between two bounds.
-func (s *Snapshot) MembersAmong(a *version.Among) iter.Seq[version.Member] {
+func (s *Snapshot) MembersAmong(a *version.MemberRange) iter.Seq[version.Member] {
 	return func(yield func(version.Member) bool) {
 		first, err := s.order(s.l.Rows.Walk).membersAt(0, 1)
 		if s.recordError(err); err == nil {
@@ -161,7 +161,7 @@ func (s *Snapshot) MembersAmong(a *version.Among) iter.Seq[version.Member] {
 }
 
 // walkMembers yields the members in a range. Bounds that are names take the score of like.
-func (s *Snapshot) walkMembers(a *version.Among, like version.Member, yield func(version.Member) bool) {
+func (s *Snapshot) walkMembers(a *version.MemberRange, like version.Member, yield func(version.Member) bool) {
 	from, to := a.Positions(like)
 	skip, found := a.Skip, 0
 	s.recordError(s.order(s.walkPaged).walkPositions(from, to, a.Back, func(position []byte) bool {
@@ -171,7 +171,7 @@ func (s *Snapshot) walkMembers(a *version.Among, like version.Member, yield func
 		}
 		found++
 		m, _ := version.ParseScorePosition(position)
-		return yield(m) && found != a.Most
+		return yield(m) && found != a.Limit
 	}))
 }
 

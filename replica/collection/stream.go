@@ -43,8 +43,8 @@ func (l *Loader) loadByDryRun(p *version.Projection) (*version.Cell, error) {
 	return found, nil
 }
 
-// Has implements [version.Source].
-func (d *dryRun) Has(f *version.Field) *version.Field {
+// LoadField implements [version.Source].
+func (d *dryRun) LoadField(f *version.Field) *version.Field {
 	switch {
 	case d.err != nil:
 		return nil

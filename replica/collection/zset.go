@@ -24,7 +24,7 @@ type scoreOrder struct {
 }
 
 // All members' score positions lie in [allFrom, allTo).
-var allFrom, allTo = (&version.Among{From: version.Bound{None: true}, To: version.Bound{None: true}}).Positions(version.Member{})
+var allFrom, allTo = (&version.MemberRange{From: version.Bound{None: true}, To: version.Bound{None: true}}).Positions(version.Member{})
 
 func (l *Loader) scoreOrder(rows overlay.Walker) *scoreOrder {
 	return &scoreOrder{Loader: l, rows: rows, prefix: RowPrefix(l.Row, l.Head.RowSet), name: OrderPrefix(l.Row, l.Head.RowSet), index: &l.Indexes.ranks}
@@ -62,7 +62,7 @@ func (l *Loader) loadMembers(p *version.Projection) (*version.Cell, error) {
 
 // runQueries answers p's queries. It also returns the fields of the members that p names.
 func (o *scoreOrder) runQueries(p *version.Projection) (result *version.QueryResult, named []version.Field, err error) {
-	result = &version.QueryResult{Intervals: version.Stretches(p.Ranks, o.Head.NumMembers()), Rank: -1}
+	result = &version.QueryResult{Intervals: version.Intervals(p.Ranks, o.Head.NumMembers()), Rank: -1}
 	for _, s := range result.Intervals {
 		some, err := o.membersAt(s.At, s.N)
 		if err != nil {
@@ -80,14 +80,14 @@ func (o *scoreOrder) runQueries(p *version.Projection) (result *version.QueryRes
 			return nil, nil, err
 		}
 	}
-	ranges := p.Among
+	ranges := p.Ranges
 	if p.Around != nil {
 		m, position, err := o.lookupMember(p.Around.Name)
 		if err != nil {
 			return nil, nil, err
 		}
 		if center, ok := version.ParseScorePosition(position); ok {
-			named, ranges = append(named, *m), p.Around.Among(center.Score)
+			named, ranges = append(named, *m), p.Around.Ranges(center.Score)
 		}
 	}
 	for _, a := range ranges {
@@ -170,8 +170,8 @@ func (o *scoreOrder) rankOf(position []byte) (n int, err error) {
 }
 
 // membersInRange returns the members between two bounds, or their number.
-func (o *scoreOrder) membersInRange(a version.Among) (f version.RangeResult, err error) {
-	f.Among = a
+func (o *scoreOrder) membersInRange(a version.MemberRange) (f version.RangeResult, err error) {
+	f.MemberRange = a
 	var first version.Member
 	if a.ByName && o.Head.NumMembers() > 0 {
 		some, err := o.membersAt(0, 1)
@@ -195,7 +195,7 @@ func (o *scoreOrder) membersInRange(a version.Among) (f version.RangeResult, err
 			return true
 		}
 		f.Members = append(f.Members, memberAt(position))
-		return a.Most == 0 || len(f.Members) < a.Most
+		return a.Limit == 0 || len(f.Members) < a.Limit
 	})
 	return f, err
 }
@@ -211,8 +211,8 @@ func (o *scoreOrder) rangeByRank(f *version.RangeResult, from, to []byte) error 
 		return err
 	}
 	n := f.N - f.Skip
-	if f.Most > 0 {
-		n = min(n, f.Most)
+	if f.Limit > 0 {
+		n = min(n, f.Limit)
 	}
 	if n <= 0 {
 		return nil

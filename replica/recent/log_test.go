@@ -34,7 +34,7 @@ func (h *hash) edit(t *testing.T, size int) Change {
 
 // lacks returns how many fields the log tells somebody who has a head; -1: it does not know.
 func (h *hash) lacks(l *Log, head *version.Cell) int {
-	writes, now, ok := l.Since(h.row, h.id, head.Settled())
+	writes, now, ok := l.Since(h.row, h.id, head.Observed())
 	if !ok || now.Digest() != h.head.Digest() {
 		return -1
 	}
@@ -69,7 +69,7 @@ func TestGaps(t *testing.T) {
 			if l.Add([]Change{h.edit(t, 1)}); h.lacks(l, first) != -1 || h.lacks(l, later) != 1 {
 				t.Errorf("it tells %d writes across the gap, and %d of 1 behind it", h.lacks(l, first), h.lacks(l, later))
 			}
-			if _, _, ok := l.Since([]byte("c"), h.id, later.Settled()); ok {
+			if _, _, ok := l.Since([]byte("c"), h.id, later.Observed()); ok {
 				t.Error("it tells the writes to another key with the same hash")
 			}
 		})

@@ -20,12 +20,12 @@ import (
 type Replica interface {
 	// AnswerQuery answers one query of a KindRead request. With onlyCached it does not read the store:
 	// known is false if it would have to.
-	AnswerQuery(q wire.Ask, stripped, onlyCached bool) (a wire.Answer, known bool, err error)
+	AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.Answer, known bool, err error)
 	// ApplyForPeer merges cells. If owner is not empty, they are hints for that owner.
 	ApplyForPeer(cells []wire.KeyedCell, owner string, must bool, sent version.Timestamp, reply Reply)
 	WriteCommitRecordForPeer(record wire.CommitRecord, sent version.Timestamp, reply Reply)
-	InspectForPeer(queries []wire.Ask, reply Reply)
-	CollectForPeer(queries []wire.Ask, reply Reply)
+	InspectForPeer(queries []wire.Query, reply Reply)
+	CollectForPeer(queries []wire.Query, reply Reply)
 	// PinSlots keeps tombstone collection out of slots until unpin is called.
 	PinSlots(slots []uint16) (unpin func())
 	// IsStale reports whether a message is too old to be accepted.

@@ -32,14 +32,14 @@ type Inspected struct {
 
 // AppendQueries appends a KindInspect or KindCollect request to dst. KindInspect ignores the
 // digests; KindCollect drops only cells that still have them.
-func AppendQueries(dst []byte, queries []Ask) []byte {
-	return appendList(dst, queries, func(dst []byte, a *Ask) []byte { return appendHash(appendKey(dst, &a.Key), &a.Digest) })
+func AppendQueries(dst []byte, queries []Query) []byte {
+	return appendList(dst, queries, func(dst []byte, a *Query) []byte { return appendHash(appendKey(dst, &a.Key), &a.Digest) })
 }
 
 // DecodeQueries reads a KindInspect or KindCollect request. The queries do not alias body.
-func DecodeQueries(body []byte) ([]Ask, error) {
+func DecodeQueries(body []byte) ([]Query, error) {
 	r := reader{Reader: codec.Read(bytes.Clone(body))}
-	queries := list(&r, minQueryBytes, func() Ask { return Ask{Key: r.key(), Digest: r.Uint64()} })
+	queries := list(&r, minQueryBytes, func() Query { return Query{Key: r.key(), Digest: r.Uint64()} })
 	return queries, r.end("cells to inspect or collect")
 }
 

@@ -24,8 +24,8 @@ const (
 	minQueryBytes   = minKeyBytes + 8
 )
 
-// Ask is the request for one cell.
-type Ask struct {
+// Query is the request for one cell.
+type Query struct {
 	Key    Key
 	Digest uint64 // of the requester's copy; 0: it has none
 	// Observed is the dots that the requester's copy of a collection has observed. A replica
@@ -42,13 +42,13 @@ type Ask struct {
 }
 
 // IsUpToDate reports whether the requester has everything that a replica's cell has.
-func (a *Ask) IsUpToDate(cell *version.Cell) bool {
+func (a *Query) IsUpToDate(cell *version.Cell) bool {
 	return cell.Digest() == a.Digest || a.Observed != nil && !a.Exchange && cell != nil && !cell.HasUnobserved(a.Observed)
 }
 
 // IsBehind reports whether a replica's cell has everything that the requester has, and more.
-func (a *Ask) IsBehind(cell *version.Cell) bool {
-	observed := cell.Settled()
+func (a *Query) IsBehind(cell *version.Cell) bool {
+	observed := cell.Observed()
 	return len(a.Observed.Without(observed)) == 0 && len(observed.Without(a.Observed)) > 0
 }
 
@@ -89,15 +89,15 @@ func (a *Answer) IsAhead() bool { return a.Status == Delta && a.Cell == nil && a
 
 // AppendRead appends a KindRead request to dst. With stripped, cells come
 // without their values, under the same digest.
-func AppendRead(dst []byte, queries []Ask, stripped bool) []byte {
+func AppendRead(dst []byte, queries []Query, stripped bool) []byte {
 	return appendRead(dst, queries, flagIf(stripped, flagStripped))
 }
 
-func appendRead(dst []byte, queries []Ask, flags byte) []byte {
-	if !slices.ContainsFunc(queries, func(a Ask) bool { return a.Observed != nil || a.Exchange || a.ForCommand || a.Names != nil }) {
+func appendRead(dst []byte, queries []Query, flags byte) []byte {
+	if !slices.ContainsFunc(queries, func(a Query) bool { return a.Observed != nil || a.Exchange || a.ForCommand || a.Names != nil }) {
 		return AppendQueries(append(dst, flags), queries)
 	}
-	return appendList(append(dst, flags|flagCollections), queries, func(dst []byte, a *Ask) []byte {
+	return appendList(append(dst, flags|flagCollections), queries, func(dst []byte, a *Query) []byte {
 		dst = append(appendHash(appendKey(dst, &a.Key), &a.Digest), flagIf(a.Exchange, flagExchange)|flagIf(a.ForCommand, flagExchange|flagForCommand))
 		dst = appendList(dst, a.Names, func(dst []byte, name *[]byte) []byte { return codec.AppendBytes(dst, *name) })
 		return appendDotSet(dst, a.Observed)
@@ -106,12 +106,12 @@ func appendRead(dst []byte, queries []Ask, flags byte) []byte {
 
 // AppendStandInRead appends a KindRead request to dst that asks a fallback for
 // what it keeps in place of owners that do not answer.
-func AppendStandInRead(dst []byte, queries []Ask) []byte {
+func AppendStandInRead(dst []byte, queries []Query) []byte {
 	return appendRead(dst, queries, flagStandIn)
 }
 
-// StandsIn reports whether a KindRead request asks for what a fallback keeps.
-func StandsIn(body []byte) bool { return len(body) > 0 && body[0]&flagStandIn != 0 }
+// IsStandInRead reports whether a KindRead request asks for what a fallback keeps.
+func IsStandInRead(body []byte) bool { return len(body) > 0 && body[0]&flagStandIn != 0 }
 
 // AsOwnerRead returns the same request as one that asks an owner.
 func AsOwnerRead(body []byte) []byte {
@@ -141,12 +141,12 @@ func ParseRead(body []byte) ReadRequest {
 
 // Next returns the next query, which aliases the request. ok is false at the end and at the
 // first malformed query: End tells which.
-func (q *ReadRequest) Next() (a Ask, ok bool) {
+func (q *ReadRequest) Next() (a Query, ok bool) {
 	if q.n == 0 {
-		return Ask{}, false
+		return Query{}, false
 	}
 	q.n--
-	a = Ask{Key: q.key(), Digest: q.Uint64()}
+	a = Query{Key: q.key(), Digest: q.Uint64()}
 	if q.collections {
 		flags := q.Byte()
 		q.Check(flags&^(flagExchange|flagForCommand) == 0)
@@ -164,9 +164,9 @@ func (q *ReadRequest) End() error { return q.end("cells to read") }
 func (q *ReadRequest) BeginAnswer(dst []byte) []byte { return binary.AppendUvarint(dst, uint64(q.n)) }
 
 // DecodeRead reads a KindRead request. The queries alias body.
-func DecodeRead(body []byte) (queries []Ask, stripped bool, err error) {
+func DecodeRead(body []byte) (queries []Query, stripped bool, err error) {
 	q := ParseRead(body)
-	queries = make([]Ask, 0, q.n)
+	queries = make([]Query, 0, q.n)
 	for a, ok := q.Next(); ok; a, ok = q.Next() {
 		queries = append(queries, a)
 	}

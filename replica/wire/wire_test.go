@@ -146,12 +146,12 @@ func decodeCollected(body []byte, n int) ([]bool, error) {
 
 func TestCollectRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		asks := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Ask {
-			return Ask{Key: drawKey(t), Digest: rapid.Uint64().Draw(t, "digest")}
+		asks := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Query {
+			return Query{Key: drawKey(t), Digest: rapid.Uint64().Draw(t, "digest")}
 		}), 0, 8).Draw(t, "asks")
 		for _, body := range [][]byte{AppendQueries(nil, asks), AppendQueries(nil, asks)} {
 			got := scribbled(t, body, DecodeQueries)
-			if !slices.EqualFunc(got, asks, func(a, b Ask) bool { return a.Digest == b.Digest && sameKey(a.Key, b.Key) }) {
+			if !slices.EqualFunc(got, asks, func(a, b Query) bool { return a.Digest == b.Digest && sameKey(a.Key, b.Key) }) {
 				t.Fatalf("got %v, want %v", got, asks)
 			}
 		}
@@ -175,8 +175,8 @@ func sameDots(p, q version.DotSet) bool { return len(p.Without(q)) == 0 && len(q
 
 func TestReadRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		asks := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Ask {
-			a := Ask{Key: drawKey(t), Digest: rapid.Uint64().Draw(t, "digest")}
+		asks := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Query {
+			a := Query{Key: drawKey(t), Digest: rapid.Uint64().Draw(t, "digest")}
 			a.Exchange = rapid.Bool().Draw(t, "both")
 			a.ForCommand = !a.Exchange && rapid.Bool().Draw(t, "runs")
 			for range rapid.IntRange(0, 2).Draw(t, "names") {
@@ -189,7 +189,7 @@ func TestReadRoundTrip(t *testing.T) {
 		}), 0, 8).Draw(t, "asks")
 		stripped := rapid.Bool().Draw(t, "stripped")
 		got, gotStripped, err := DecodeRead(AppendRead(nil, asks, stripped))
-		same := slices.EqualFunc(got, asks, func(a, b Ask) bool {
+		same := slices.EqualFunc(got, asks, func(a, b Query) bool {
 			return a.Digest == b.Digest && sameKey(a.Key, b.Key) && a.Exchange == b.Exchange && a.ForCommand == b.ForCommand && sameDots(a.Observed, b.Observed) &&
 				slices.EqualFunc(a.Names, b.Names, bytes.Equal)
 		})

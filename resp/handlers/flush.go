@@ -83,7 +83,7 @@ func deleteCells(c *dispatch.Caller, cells []wire.KeyedCell) error {
 		commands[i] = command.Request{DB: key.DB, Args: [][]byte{[]byte(command.Wipe), key.Key, token}}
 		if cells[i].Cell.HasCounterFields() {
 			counted = append(counted, command.Request{DB: key.DB, Args: [][]byte{[]byte("del"), key.Key}})
-			if cells[i].Cell.Numbers() != nil { // a stand-in holds increments for an owner that is down
+			if cells[i].Cell.CounterFields() != nil { // a stand-in holds increments for an owner that is down
 				kept = append(kept, command.Request{DB: key.DB, Args: command.DropArgs(key.Key, token, cells[i].Cell)})
 			}
 		}

@@ -176,7 +176,7 @@ func (c *Cell) Context() Context {
 		return Context{}
 	}
 	if len(c.Versions) == 1 && len(c.Contributions) == 0 && c.Collection == nil {
-		return Context{Past: c.Versions[0].Clock(), Totals: c.Versions[0].Seen}
+		return Context{Past: c.Versions[0].Clock(), Seen: c.Versions[0].Seen}
 	}
 	var x Context
 	if c.Collection != nil {
@@ -184,14 +184,14 @@ func (c *Cell) Context() Context {
 	}
 	for i := range c.Versions {
 		x.Past = x.Past.Union(c.Versions[i].Clock())
-		x.Totals = unionSeen(x.Totals, c.Versions[i].Seen)
+		x.Seen = unionSeen(x.Seen, c.Versions[i].Seen)
 	}
 	if len(c.Contributions) > 0 {
 		own := make([]SeenContribution, len(c.Contributions))
 		for i, t := range c.Contributions {
 			own[i] = SeenContribution{Actor: t.Actor, Count: t.Count, Sum: t.Sum}
 		}
-		x.Totals = unionSeen(x.Totals, own)
+		x.Seen = unionSeen(x.Seen, own)
 	}
 	return x
 }

@@ -16,7 +16,7 @@ import (
 // zero Context has seen nothing.
 type Context struct {
 	Past    DotSet
-	Totals  []SeenContribution // sorted by actor
+	Seen    []SeenContribution // sorted by actor
 	Missing DotSet             // the dots of Past that the reader of a collection had not observed in all fields
 }
 
@@ -28,12 +28,12 @@ func (c *Cell) HasObserved(x *Context) bool { return len(x.Past.Without(c.observ
 
 // With returns the context of a writer that has seen x and written d at t.
 func (x Context) With(d Dot, t Timestamp) Context {
-	return Context{Past: x.Past.With(d, t), Totals: x.Totals, Missing: x.Missing}
+	return Context{Past: x.Past.With(d, t), Seen: x.Seen, Missing: x.Missing}
 }
 
 // Union returns the context of a reader that has seen both.
 func (x Context) Union(y Context) Context {
-	u := Context{Past: x.Past.Union(y.Past), Totals: unionSeen(x.Totals, y.Totals)}
+	u := Context{Past: x.Past.Union(y.Past), Seen: unionSeen(x.Seen, y.Seen)}
 	if len(x.Missing)+len(y.Missing) > 0 {
 		u.Missing = u.Past.Without(x.Past.Without(x.Missing)).Without(y.Past.Without(y.Missing))
 	}
@@ -84,10 +84,10 @@ func (x Context) Token(key []byte) string {
 	}
 	e.addPast(x.Past)
 	e.addPast(x.Missing)
-	e.addSeen(x.Totals)
+	e.addSeen(x.Seen)
 	e.actorTable()
 	e.past(x.Past)
-	e.seen(x.Totals)
+	e.seen(x.Seen)
 	if e.compact {
 		e.dots(x.Missing)
 	}
@@ -114,7 +114,7 @@ func ParseContext(token string, key []byte) (Context, error) {
 	}
 	d := decoder{Reader: codec.Read(body[1:]), compact: b[0] == formatPartial}
 	d.actorTable()
-	x := Context{Past: d.past(), Totals: d.seen()}
+	x := Context{Past: d.past(), Seen: d.seen()}
 	if d.compact {
 		var other uint64
 		x.Missing, other = d.dots()

@@ -216,7 +216,7 @@ func (w *countWorld) written(i int, next *Cell, sent countCopy, dot Dot) {
 	}
 	w.highest[i] = dot.Counter
 	w.network = append(w.network, sent)
-	w.reads = append(w.reads, countRead{next.Context(), next.FieldContext(Hash, []byte("n")), next.Numbers(), r.history})
+	w.reads = append(w.reads, countRead{next.Context(), next.FieldContext(Hash, []byte("n")), next.CounterFields(), r.history})
 	w.check(*r)
 }
 

@@ -27,8 +27,8 @@ type FieldChange struct {
 	// Add increments the field by By instead. The field must hold a number, or not exist.
 	Add bool
 	By  int64
-	// Unless names an actor for which the change is skipped.
-	Unless Actor
+	// SkipFor names an actor for which the change is skipped.
+	SkipFor Actor
 }
 
 // Edit applies an edit under a new dot. Results and errors are those of [Cell.Put]. A change
@@ -56,7 +56,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 		return nil, nil, Dot{}, err
 	}
 	known := c.Context()
-	v := Version{Dot: dot, Past: known.Past.dropOldTimes(), Time: m.Time, Flags: e.Kind.flags(), Seen: known.Totals}
+	v := Version{Dot: dot, Past: known.Past.dropOldTimes(), Time: m.Time, Flags: e.Kind.flags(), Seen: known.Seen}
 	gen, write := nextGeneration(c.expiry(), m, alive)
 	if e.Expires {
 		gen.End, write = e.Expiry, true
@@ -109,7 +109,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 
 // changesBy returns the changes that are not skipped for an actor.
 func (e *Edit) changesBy(a Actor) []FieldChange {
-	unless := func(c FieldChange) bool { return c.Unless == a && a != (Actor{}) }
+	unless := func(c FieldChange) bool { return c.SkipFor == a && a != (Actor{}) }
 	if !slices.ContainsFunc(e.Changes, unless) {
 		return e.Changes
 	}
@@ -127,9 +127,9 @@ func (c *Cell) changeField(k Kind, change *FieldChange, v *Version, observed Dot
 	past, seen := had.observed(observed), had.seen()
 	if x := change.Context; x != nil {
 		if past = x.Past; partial {
-			seen = x.Totals
+			seen = x.Seen
 		} else {
-			seen = unionSeen(seen, x.Totals) // v replaces the whole key
+			seen = unionSeen(seen, x.Seen) // v replaces the whole key
 		}
 	}
 	switch {
@@ -241,8 +241,8 @@ func (w *Write) seenOf(f *Field) []SeenContribution {
 	return known.seen()
 }
 
-// Numbers returns a cell with only the counter fields, or nil if there are none.
-func (c *Cell) Numbers() *Cell {
+// CounterFields returns a cell with only the counter fields, or nil if there are none.
+func (c *Cell) CounterFields() *Cell {
 	var fields []Field
 	for _, f := range c.fields() {
 		if f.isCounter() {

@@ -17,7 +17,7 @@ func (c *Cell) FieldContext(k Kind, name []byte) Context {
 	}
 	f := newField(k, name)
 	if had := c.field(&f); had != nil {
-		x.Past, x.Totals = had.observed(x.Past), had.seen()
+		x.Past, x.Seen = had.observed(x.Past), had.seen()
 	}
 	return x
 }

@@ -70,7 +70,7 @@ func TestExpiredCountsAreCollected(t *testing.T) {
 // them.
 func TestDeleteOfSeenCounts(t *testing.T) {
 	c := editedBy(t, nil, 0, 1, Edit{Changes: []FieldChange{adds("old", 7), {Name: []byte("f"), Value: []byte("x")}}})
-	w := Write{Tombstone: true, CounterFields: c.Numbers()}
+	w := Write{Tombstone: true, CounterFields: c.CounterFields()}
 	seen := c.Context()
 	w.Context = &seen
 	later := editedBy(t, c, 0, 2, Edit{Changes: []FieldChange{adds("new", 5), adds("old", 1), {Name: []byte("g"), Value: []byte("y")}}})
@@ -125,7 +125,7 @@ func TestDeleteOfCountsElsewhere(t *testing.T) {
 	base := editedBy(t, nil, 0, 1, Edit{Changes: []FieldChange{{Name: []byte("n"), Value: []byte("5")}, {Name: []byte("f"), Value: []byte("x")}}})
 	more := editedBy(t, base, 1, 2, Edit{Changes: []FieldChange{adds("n", 3)}})
 	seen := more.Context()
-	w := Write{Tombstone: true, Context: &seen, CounterFields: more.Numbers()}
+	w := Write{Tombstone: true, Context: &seen, CounterFields: more.CounterFields()}
 	for name, at := range map[string]*Cell{"nil": nil, "base": base, "more": more} {
 		next, deletion, _, err := at.Put(Mint{Actor: actorOf(2), Time: TimestampAt(4), Now: 4}, w)
 		if err != nil {
@@ -148,7 +148,7 @@ func TestOldDeleteAfterTheEnd(t *testing.T) {
 	if _, ok := c.View(60_001); ok {
 		t.Fatal("alive")
 	}
-	next, _, _, err := c.Put(Mint{Actor: actorOf(0), Time: seen.Past.Latest() + 1, Now: 60_001}, Write{Tombstone: true, Context: &seen, CounterFields: c.Numbers()})
+	next, _, _, err := c.Put(Mint{Actor: actorOf(0), Time: seen.Past.Latest() + 1, Now: 60_001}, Write{Tombstone: true, Context: &seen, CounterFields: c.CounterFields()})
 	if err != nil {
 		t.Fatal(err)
 	}

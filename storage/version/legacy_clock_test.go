@@ -87,7 +87,7 @@ func TestClockOfManyStops(t *testing.T) {
 	x := next.FieldContext(Hash, []byte("field1"))
 	for what, n := range map[string]int{
 		"the key's row": head(next), "a write": len(delta.Bytes()), "a read of a field": len(Projection{Kind: Hash, Names: [][]byte{[]byte("field1")}}.of(next).Bytes()),
-		"what a reader has": len(next.Settled().encodeIn(nil)), "the deleted key": len(deleted.Bytes()), "a client's context": len(x.Token(nil)) * 3 / 4,
+		"what a reader has": len(next.Observed().encodeIn(nil)), "the deleted key": len(deleted.Bytes()), "a client's context": len(x.Token(nil)) * 3 / 4,
 	} {
 		t.Logf("%s takes %d bytes", what, n)
 		if n > maxClock {

@@ -102,8 +102,8 @@ func (r Ranks) of(n int) Interval {
 	return Interval{from, to - from + 1}
 }
 
-// Stretches resolves ranges against n elements. The result is sorted and without overlaps.
-func Stretches(ranks []Ranks, n int) (out []Interval) {
+// Intervals resolves ranges against n elements. The result is sorted and without overlaps.
+func Intervals(ranks []Ranks, n int) (out []Interval) {
 	for _, r := range ranks {
 		if s := r.of(n); s.N > 0 {
 			out = append(out, s)
@@ -153,7 +153,7 @@ func (c *Cell) WithExpired(fields []Field) *Cell {
 // Elements returns the intervals of a list that p needs loaded.
 func (c *Cell) Elements(p Projection) []Interval {
 	n := c.NumElements()
-	wanted := Stretches(p.Ranks, n)
+	wanted := Intervals(p.Ranks, n)
 	if p.Complement && 2*count(wanted) > n {
 		return between(wanted, n)
 	}
@@ -216,8 +216,8 @@ func (v View) element(i int) *Field {
 	return nil
 }
 
-// Known yields the indexes of the loaded elements, from the left or back from the right.
-func (v View) Known(back bool) iter.Seq[int] {
+// LoadedIndexes yields the indexes of the loaded elements, from the left or back from the right.
+func (v View) LoadedIndexes(back bool) iter.Seq[int] {
 	known := v.intervals
 	if known == nil {
 		known = []Interval{{0, v.n}}

@@ -18,9 +18,9 @@ func (c *Cell) deltaOf(fields []Field) *Cell {
 	return newDelta(slices.Clone(c.Versions), c.Contributions, fields, c.clock())
 }
 
-// Settled returns the dots that all fields of a collection have observed (field.go). It is nil
+// Observed returns the dots that all fields of a collection have observed (field.go). It is nil
 // if the cell is no collection.
-func (c *Cell) Settled() DotSet {
+func (c *Cell) Observed() DotSet {
 	if !c.IsCollection() {
 		return nil
 	}

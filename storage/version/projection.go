@@ -31,8 +31,8 @@ type Projection struct {
 	Find *Find
 
 	// These select members of a sorted set by score or name.
-	Among  []Among
-	Around *Around
+	Ranges []MemberRange
+	Around *RangesAround
 	// RankOf asks for the rank of a member.
 	RankOf []byte
 
@@ -46,11 +46,11 @@ type Projection struct {
 
 // Find is a search for elements of a list.
 type Find struct {
-	Value  []byte
-	Back   bool // from the right end
-	Most   int  // stop after this many matches; 0: no limit
-	Look   int  // stop after this many elements; 0: no limit
-	Beside bool // also load the first match's neighbours
+	Value      []byte
+	Back       bool // from the right end
+	MaxMatches int  // stop after this many matches; 0: no limit
+	MaxScanned int  // stop after this many elements; 0: no limit
+	Neighbours bool // also load the first match's neighbours
 }
 
 // SelectsElements reports whether p selects elements of a list.
@@ -58,7 +58,7 @@ func (p Projection) SelectsElements() bool { return len(p.Ranks) > 0 || p.Find !
 
 // SelectsMembers reports whether p selects members of a sorted set by their order.
 func (p Projection) SelectsMembers() bool {
-	return len(p.Ranks)+len(p.Among) > 0 || p.Around != nil || p.RankOf != nil
+	return len(p.Ranks)+len(p.Ranges) > 0 || p.Around != nil || p.RankOf != nil
 }
 
 // IsWhole reports whether p selects the whole cell.
@@ -66,8 +66,8 @@ func (p Projection) IsWhole() bool {
 	return len(p.Names) == 0 && p.DryRun == nil && !p.SelectsElements() && !p.SelectsMembers() && !p.Head && p.Count == 0
 }
 
-// Meets reports whether merging writes may change what p selects.
-func (p Projection) Meets(writes *Cell) bool {
+// AffectedBy reports whether merging writes may change what p selects.
+func (p Projection) AffectedBy(writes *Cell) bool {
 	return len(p.Names) == 0 || !writes.isDelta() || slices.ContainsFunc(writes.Fields, func(f Field) bool {
 		return f.Name[0] == 0 || slices.ContainsFunc(p.Names, func(name []byte) bool { return bytes.Equal(name, f.Name[1:]) })
 	})

@@ -14,8 +14,8 @@ import (
 
 // Source reads the fields of a large collection.
 type Source interface {
-	// Has returns the stored field with f's name, or nil.
-	Has(f *Field) *Field
+	// LoadField returns the stored field with f's name, or nil.
+	LoadField(f *Field) *Field
 	// Walk calls fn with the fields whose names are in [from, to), in order or backwards, until
 	// fn returns false.
 	Walk(from, to []byte, back bool, fn func(f *Field) bool)
@@ -28,18 +28,18 @@ func (v View) WithSource(s Source) View {
 	return v
 }
 
-// Shown is the visible versions of a field, newest first. There is nearly always one.
-type Shown []FieldVersion
+// Visible is the visible versions of a field, newest first. There is nearly always one.
+type Visible []FieldVersion
 
 // Value returns the newest value, or nil.
-func (s Shown) Value() []byte {
+func (s Visible) Value() []byte {
 	if len(s) == 0 {
 		return nil
 	}
 	return s[0].Value
 }
 
-func (v View) visibleVersions(f *Field) Shown {
+func (v View) visibleVersions(f *Field) Visible {
 	best := f.newest(v.generation)
 	switch {
 	case best == nil:
@@ -47,7 +47,7 @@ func (v View) visibleVersions(f *Field) Shown {
 	case len(f.Live) == 1:
 		return f.Live
 	}
-	out := Shown{*best}
+	out := Visible{*best}
 	for i := range f.Live {
 		if w := &f.Live[i]; w != best && !w.Removed && v.generation.Contains(w) {
 			out = append(out, *w)
@@ -56,11 +56,11 @@ func (v View) visibleVersions(f *Field) Shown {
 	return out
 }
 
-// Look returns the visible versions of a field.
-func (v View) Look(name []byte) Shown {
+// Lookup returns the visible versions of a field.
+func (v View) Lookup(name []byte) Visible {
 	f := newField(v.Kind, name)
 	if v.source != nil {
-		if known := v.source.Has(&f); known != nil {
+		if known := v.source.LoadField(&f); known != nil {
 			return v.visibleVersions(known)
 		}
 		return nil
@@ -73,7 +73,7 @@ func (v View) Look(name []byte) Shown {
 
 // Walk calls fn with the visible fields of a list or stream whose names are in [from, to), in
 // order or backwards, until fn returns false.
-func (v View) Walk(from, to []byte, back bool, fn func(name []byte, s Shown) bool) {
+func (v View) Walk(from, to []byte, back bool, fn func(name []byte, s Visible) bool) {
 	visit := func(f *Field) bool {
 		s := v.visibleVersions(f)
 		return s == nil || fn(f.Name[1:], s)
@@ -104,9 +104,9 @@ func (v View) before(name []byte) int {
 // NumEntries returns how many entries a stream has.
 func (v View) NumEntries() int { return v.n - v.metadata }
 
-// Taken returns the dots that the collection has observed, for each actor only up to the first
+// ContiguousDots returns the dots that the collection has observed, for each actor only up to the first
 // that is missing.
-func (v View) Taken() DotSet {
+func (v View) ContiguousDots() DotSet {
 	if !v.cell.IsCollection() {
 		return nil
 	}
@@ -214,7 +214,7 @@ func (v View) Counts(x Index) []KeyCount {
 		return v.result.Counts[string(x.Prefix)]
 	}
 	counts := map[string]*KeyCount{}
-	v.Walk(x.Prefix, x.End(), false, func(name []byte, s Shown) bool {
+	v.Walk(x.Prefix, x.End(), false, func(name []byte, s Visible) bool {
 		key := x.Key(s.Value())
 		c := counts[string(key)]
 		if c == nil {
@@ -232,17 +232,17 @@ func (v View) Counts(x Index) []KeyCount {
 }
 
 // WalkKey is Walk over those fields of an index that have a key.
-func (v View) WalkKey(x Index, key, from, to []byte, fn func(name []byte, s Shown) bool) {
+func (v View) WalkKey(x Index, key, from, to []byte, fn func(name []byte, s Visible) bool) {
 	indexes, ok := v.source.(IndexSource)
 	if !ok {
-		v.Walk(from, to, false, func(name []byte, s Shown) bool { return !bytes.Equal(x.Key(s.Value()), key) || fn(name, s) })
+		v.Walk(from, to, false, func(name []byte, s Visible) bool { return !bytes.Equal(x.Key(s.Value()), key) || fn(name, s) })
 		return
 	}
 	for name := range indexes.Names(x, key, from) {
 		if bytes.Compare(name, to) >= 0 {
 			return
 		}
-		if s := v.Look(name); s != nil && !fn(name, s) {
+		if s := v.Lookup(name); s != nil && !fn(name, s) {
 			return
 		}
 	}
@@ -250,9 +250,9 @@ func (v View) WalkKey(x Index, key, from, to []byte, fn func(name []byte, s Show
 
 // WalkFirst calls fn with at least the first n fields of each key of an index, those of one key in order. Unless the view has an
 // IndexSource, all come in order.
-func (v View) WalkFirst(x Index, n int, fn func(name []byte, s Shown)) {
+func (v View) WalkFirst(x Index, n int, fn func(name []byte, s Visible)) {
 	if _, ok := v.source.(IndexSource); !ok {
-		v.Walk(x.Prefix, x.End(), false, func(name []byte, s Shown) bool {
+		v.Walk(x.Prefix, x.End(), false, func(name []byte, s Visible) bool {
 			fn(name, s)
 			return true
 		})
@@ -260,7 +260,7 @@ func (v View) WalkFirst(x Index, n int, fn func(name []byte, s Shown)) {
 	}
 	for _, c := range v.Counts(x) {
 		left := n
-		v.WalkKey(x, c.Key, c.First, x.End(), func(name []byte, s Shown) bool {
+		v.WalkKey(x, c.Key, c.First, x.End(), func(name []byte, s Visible) bool {
 			fn(name, s)
 			left--
 			return left > 0

@@ -17,7 +17,7 @@ type twice struct {
 	cut   cut
 }
 
-// ready returns what the second replica runs a change on (replica.Tx).
+// ready returns what the second replica runs a change on (replica.CellTx).
 func (s *twice) ready(p Projection, now int64, e *Edit, seen *Context) *Cell {
 	c := s.cut.head
 	if !c.IsLarge() {
@@ -201,7 +201,7 @@ func TestCutAndWhole(t *testing.T) {
 				w.log = append(w.log, fmt.Sprintf("%d sends %d", i, len(w.network)))
 				w.network = append(w.network, w.replicas[i].whole)
 				w.seen = append(w.seen, w.replicas[i].whole.Context())
-				w.numbers = append(w.numbers, w.replicas[i].whole.Numbers())
+				w.numbers = append(w.numbers, w.replicas[i].whole.CounterFields())
 			case do == 10 && len(w.network) > 1 && w.one("later", 2) == 0:
 				a, b := w.one("message", len(w.network)), w.one("message", len(w.network))
 				w.log = append(w.log, fmt.Sprintf("%d and %d go together as %d", a, b, len(w.network)))

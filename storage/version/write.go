@@ -49,7 +49,7 @@ func (c *Cell) Put(m Mint, w Write) (next, delta *Cell, dot Dot, err error) {
 	if dot, err = m.next(max(c.Highest(m.Actor), seen.Past.Highest(m.Actor))); err != nil {
 		return nil, nil, Dot{}, err
 	}
-	v := Version{Dot: dot, Past: seen.Past, Time: m.Time, Expiry: w.Expiry, Seen: seen.Totals}
+	v := Version{Dot: dot, Past: seen.Past, Time: m.Time, Expiry: w.Expiry, Seen: seen.Seen}
 	if w.Tombstone {
 		v.Flags, v.Expiry = Tombstone, 0
 	} else if v.Value = w.Value; v.Value == nil {

@@ -46,8 +46,8 @@ func ParseScore(value []byte) (score float64, ok bool) {
 // maxExactInteger is the magnitude from which a float64 sum of integers may lose digits.
 const maxExactInteger = 1 << 53
 
-// Whole returns a score as an integer, if it is one that can be incremented exactly.
-func Whole(score float64) (n int64, ok bool) {
+// ScoreAsInteger returns a score as an integer, if it is one that can be incremented exactly.
+func ScoreAsInteger(score float64) (n int64, ok bool) {
 	if score != math.Trunc(score) || math.Abs(score) >= maxExactInteger {
 		return 0, false
 	}
@@ -57,7 +57,7 @@ func Whole(score float64) (n int64, ok bool) {
 // FormatScore returns the field value for a score. Integers are formatted as integers, so that
 // a counter can add to them.
 func FormatScore(score float64) []byte {
-	if n, ok := Whole(score); ok {
+	if n, ok := ScoreAsInteger(score); ok {
 		return formatInteger(n)
 	}
 	switch {
@@ -120,7 +120,7 @@ func orderOf(score float64) uint64 {
 
 // Positions returns the score positions [from, to) of the members in the range. If the bounds
 // are names, all members are taken to have the score of first.
-func (a *Among) Positions(first Member) (from, to []byte) {
+func (a *MemberRange) Positions(first Member) (from, to []byte) {
 	return a.From.position(a.ByName, first.Score, false), a.To.position(a.ByName, first.Score, true)
 }
 
@@ -199,20 +199,20 @@ type Bound struct {
 	None  bool // there is no bound
 }
 
-// Among is a query for the members of a sorted set between two bounds.
-type Among struct {
-	From, To   Bound // the lower one comes first, also with Back
-	ByName     bool  // the bounds are names, and all members have the same score; else they are scores
-	Back       bool  // from the highest to the lowest
-	Skip, Most int   // as OFFSET and LIMIT; a limit of 0: all
-	Count      bool  // only the number of members is needed
+// MemberRange is a query for the members of a sorted set between two bounds.
+type MemberRange struct {
+	From, To    Bound // the lower one comes first, also with Back
+	ByName      bool  // the bounds are names, and all members have the same score; else they are scores
+	Back        bool  // from the highest to the lowest
+	Skip, Limit int   // as OFFSET and LIMIT; a limit of 0: all
+	Count       bool  // only the number of members is needed
 }
 
-// Around is a query whose ranges depend on the score of the member Name. It finds nothing if
+// RangesAround is a query whose ranges depend on the score of the member Name. It finds nothing if
 // that member does not exist.
-type Around struct {
-	Name  []byte
-	Among func(score float64) []Among
+type RangesAround struct {
+	Name   []byte
+	Ranges func(score float64) []MemberRange
 }
 
 // QueryResult holds the answers to a projection's queries on a large sorted set or stream.
@@ -227,7 +227,7 @@ type QueryResult struct {
 
 // RangeResult is the members in a range, or their number.
 type RangeResult struct {
-	Among
+	MemberRange
 	Members []Member
 	N       int
 }
@@ -313,8 +313,8 @@ func (m *Members) Rank(name []byte) (rank int, ok bool) {
 	return rank, true
 }
 
-// Among returns the members in a range.
-func (m *Members) Among(a *Among) []Member {
+// InRange returns the members in a range.
+func (m *Members) InRange(a *MemberRange) []Member {
 	if m.result != nil {
 		return m.result.of(a).Members
 	}
@@ -322,14 +322,14 @@ func (m *Members) Among(a *Among) []Member {
 	if a.Back {
 		slices.Reverse(all)
 	}
-	if all = all[min(a.Skip, len(all)):]; a.Most > 0 {
-		all = all[:min(a.Most, len(all))]
+	if all = all[min(a.Skip, len(all)):]; a.Limit > 0 {
+		all = all[:min(a.Limit, len(all))]
 	}
 	return all
 }
 
 // Count returns the number of members in a range, ignoring its offset and limit.
-func (m *Members) Count(a *Among) int {
+func (m *Members) Count(a *MemberRange) int {
 	if m.result != nil {
 		return m.result.of(a).N
 	}
@@ -337,18 +337,18 @@ func (m *Members) Count(a *Among) int {
 }
 
 // of returns the result for a range.
-func (f *QueryResult) of(a *Among) *RangeResult {
+func (f *QueryResult) of(a *MemberRange) *RangeResult {
 	for i := range f.Ranges {
-		if f.Ranges[i].Among.equals(a) {
+		if f.Ranges[i].MemberRange.equals(a) {
 			return &f.Ranges[i]
 		}
 	}
 	return &RangeResult{}
 }
 
-func (a *Among) equals(b *Among) bool {
+func (a *MemberRange) equals(b *MemberRange) bool {
 	return a.From.equals(&b.From) && a.To.equals(&b.To) &&
-		a.ByName == b.ByName && a.Back == b.Back && a.Skip == b.Skip && a.Most == b.Most && a.Count == b.Count
+		a.ByName == b.ByName && a.Back == b.Back && a.Skip == b.Skip && a.Limit == b.Limit && a.Count == b.Count
 }
 
 func (b *Bound) equals(c *Bound) bool {
@@ -356,7 +356,7 @@ func (b *Bound) equals(c *Bound) bool {
 }
 
 // within returns those of the sorted members that lie in the range.
-func (a *Among) within(all []Member) []Member {
+func (a *MemberRange) within(all []Member) []Member {
 	from := sort.Search(len(all), func(i int) bool { return a.From.None || a.From.precedes(&all[i], a.ByName) })
 	to := sort.Search(len(all), func(i int) bool { return !a.To.None && a.To.exceeds(&all[i], a.ByName) })
 	return all[from:max(from, to)]

@@ -45,14 +45,14 @@ func TestOrderOfMembers(t *testing.T) {
 }
 
 // drawAmong returns bounds, and which of some members they mean, one by one.
-func drawAmong(t *rapid.T, sorted []Member) (a Among, want []Member) {
+func drawAmong(t *rapid.T, sorted []Member) (a MemberRange, want []Member) {
 	bound := func() (b Bound) {
 		b.Score, _ = drawScore(t)
 		b.Name = rapid.SliceOfN(rapid.ByteRange('a', 'd'), 0, 2).Draw(t, "bound")
 		b.Open, b.None = rapid.Bool().Draw(t, "open"), rapid.IntRange(0, 4).Draw(t, "none") == 0
 		return b
 	}
-	a = Among{From: bound(), To: bound(), Back: rapid.Bool().Draw(t, "back"), Skip: rapid.IntRange(0, 3).Draw(t, "skip"), Most: rapid.IntRange(0, 3).Draw(t, "most")}
+	a = MemberRange{From: bound(), To: bound(), Back: rapid.Bool().Draw(t, "back"), Skip: rapid.IntRange(0, 3).Draw(t, "skip"), Limit: rapid.IntRange(0, 3).Draw(t, "most")}
 	a.ByName = !slices.ContainsFunc(sorted, func(m Member) bool { return m.Score != sorted[0].Score })
 	for _, m := range sorted {
 		from, to := 0, 0
@@ -136,10 +136,10 @@ func TestMembers(t *testing.T) {
 			slices.Reverse(some)
 		}
 		some = some[min(a.Skip, len(some)):]
-		if a.Most > 0 {
-			some = some[:min(a.Most, len(some))]
+		if a.Limit > 0 {
+			some = some[:min(a.Limit, len(some))]
 		}
-		if got := m.Among(&a); !slices.EqualFunc(got, some, func(a, b Member) bool { return a.compare(b) == 0 }) {
+		if got := m.InRange(&a); !slices.EqualFunc(got, some, func(a, b Member) bool { return a.compare(b) == 0 }) {
 			t.Fatalf("of %v there are %v among %+v, not %v", want, got, a, some)
 		}
 	})

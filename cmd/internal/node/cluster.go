@@ -23,7 +23,7 @@ type cluster struct{ n *Node }
 // Local returns the cell as this node's replica holds it.
 func (c cluster) Local(key wire.Key) (*version.Cell, error) {
 	c.n.feed.WeakRead(key.Slot)
-	return c.n.replica.Held(key)
+	return c.n.replica.GetWithHints(key)
 }
 
 // Seen returns the causal context to give a reader for whom the cell is the key's complete

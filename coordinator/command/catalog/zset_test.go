@@ -90,7 +90,7 @@ func describe(p version.Projection) string {
 		return "head"
 	case len(p.Ranks) > 0:
 		return fmt.Sprint("ranks ", p.Ranks)
-	case len(p.Among) > 0:
+	case len(p.Ranges) > 0:
 		return "among"
 	case p.RankOf != nil:
 		return "rank"

@@ -295,10 +295,10 @@ func (s *geoQuery) check() error {
 }
 
 // scoreRanges returns score ranges that cover the area, and some of its surroundings.
-func (s *geoQuery) scoreRanges() (all []version.Among) {
+func (s *geoQuery) scoreRanges() (all []version.MemberRange) {
 	area := s.area(s.center)
 	for _, r := range area.Scores() {
-		all = append(all, version.Among{From: version.Bound{Score: r.Min}, To: version.Bound{Score: r.Max, Open: true}})
+		all = append(all, version.MemberRange{From: version.Bound{Score: r.Min}, To: version.Bound{Score: r.Max, Open: true}})
 	}
 	return all
 }
@@ -310,7 +310,7 @@ func geoSearchProjection(c *command.Call) version.Projection {
 		member = name
 		return geo.Position{}, true
 	})
-	around := func(score float64) []version.Among {
+	around := func(score float64) []version.MemberRange {
 		if err != nil {
 			return nil
 		}
@@ -319,11 +319,11 @@ func geoSearchProjection(c *command.Call) version.Projection {
 	}
 	switch {
 	case s.from == fromMember:
-		return version.Projection{Around: &version.Around{Name: member, Among: around}}
+		return version.Projection{Around: &version.RangesAround{Name: member, Ranges: around}}
 	case err != nil:
 		return version.Projection{Head: true}
 	}
-	return version.Projection{Among: s.scoreRanges()}
+	return version.Projection{Ranges: s.scoreRanges()}
 }
 
 // nearby is a member in the area.
@@ -357,7 +357,7 @@ func runSearch(tx *command.Tx, c *command.Call) (s geoQuery, found []nearby, err
 func (s *geoQuery) membersInArea(m version.Members) (found []nearby) {
 	area := s.area(s.center)
 	for _, a := range s.scoreRanges() {
-		for _, member := range m.Among(&a) {
+		for _, member := range m.InRange(&a) {
 			at := geo.At(member.Score)
 			meters, ok := area.Distance(at)
 			if !ok {

@@ -350,7 +350,7 @@ func lTrim(tx *command.Tx, c *command.Call) command.Reply {
 		return command.OK()
 	}
 	var places [][]byte
-	for _, s := range version.Stretches(trimmedRanks(c), v.Len()) {
+	for _, s := range version.Intervals(trimmedRanks(c), v.Len()) {
 		for i := s.At; i < s.At+s.N; i++ {
 			place, _ := v.At(i)
 			places = append(places, place)
@@ -388,7 +388,7 @@ func lInsert(tx *command.Tx, c *command.Call) command.Reply {
 func equalTo(v version.View, wanted []byte, left bool, most int64) iter.Seq2[int, []byte] {
 	return func(yield func(int, []byte) bool) {
 		v := v.Dense()
-		for i := range v.Known(!left) {
+		for i := range v.LoadedIndexes(!left) {
 			passed := i
 			if !left {
 				passed = v.Len() - 1 - i
@@ -519,18 +519,18 @@ func trimmedRanks(c *command.Call) (ranks []version.Ranks) {
 }
 
 func findPivot(c *command.Call) *version.Find {
-	return &version.Find{Value: c.Args[3], Most: 1, Beside: true}
+	return &version.Find{Value: c.Args[3], MaxMatches: 1, Neighbours: true}
 }
 
 func findRemoved(c *command.Call) *version.Find {
-	return &version.Find{Value: c.Args[3], Back: c.Amount < 0, Most: findLimit(max(c.Amount, -c.Amount))}
+	return &version.Find{Value: c.Args[3], Back: c.Amount < 0, MaxMatches: findLimit(max(c.Amount, -c.Amount))}
 }
 
 func findPositions(c *command.Call) *version.Find {
 	o, _ := parsePosOptions(c.Args[3:]) // validated by Parse
-	f := &version.Find{Value: c.Args[2], Back: o.rank < 0, Look: findLimit(o.maxLen)}
+	f := &version.Find{Value: c.Args[2], Back: o.rank < 0, MaxScanned: findLimit(o.maxLen)}
 	if rank := max(o.rank, -o.rank); o.count != 0 && o.count < math.MaxInt32 && rank < math.MaxInt32 {
-		f.Most = findLimit(rank - 1 + max(o.count, 1))
+		f.MaxMatches = findLimit(rank - 1 + max(o.count, 1))
 	}
 	return f
 }

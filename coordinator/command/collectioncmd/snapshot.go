@@ -38,7 +38,7 @@ func memberNames(f command.Snapshot) iter.Seq[command.Reply] {
 // snapshotField is [version.View.Get] for a snapshot.
 func snapshotField(f command.Snapshot, name []byte) (value []byte, ok bool) {
 	wanted := version.Projection{Kind: f.Kind, Names: [][]byte{name}}.Fields()
-	if field := f.Rows.Has(&wanted[0]); field != nil {
+	if field := f.Rows.LoadField(&wanted[0]); field != nil {
 		return f.ValueOf(field)
 	}
 	return nil, false
@@ -141,7 +141,7 @@ func (r *zRangeArgs) inSnapshot(f command.Snapshot) (found iter.Seq[version.Memb
 		}
 		return found, n
 	}
-	stretches := version.Stretches(r.ranks[:], f.Len())
+	stretches := version.Intervals(r.ranks[:], f.Len())
 	if len(stretches) == 0 {
 		return nil, 0
 	}

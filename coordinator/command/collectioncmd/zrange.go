@@ -174,9 +174,9 @@ var rangeForms = map[string]rangeForm{
 type zRangeArgs struct {
 	rangeForm
 	withScores bool
-	ranks      [1]version.Ranks // ascending ranks, if the range is by rank
-	among      version.Among    // otherwise
-	isEmpty    bool             // the bounds alone make the range empty
+	ranks      [1]version.Ranks    // ascending ranks, if the range is by rank
+	among      version.MemberRange // otherwise
+	isEmpty    bool                // the bounds alone make the range empty
 }
 
 func parseZRange(c *command.Call) error {
@@ -209,7 +209,7 @@ func parseZRangeArgs(c *command.Call) (r zRangeArgs, err error) {
 	if r.by == byName {
 		bound = nameBound
 	}
-	a := version.Among{ByName: r.by == byName, Back: r.back, Skip: int(offset), Most: int(max(limit, 0)), Count: r.counts}
+	a := version.MemberRange{ByName: r.by == byName, Back: r.back, Skip: int(offset), Limit: int(max(limit, 0)), Count: r.counts}
 	if a.From, err = bound(first); err == nil {
 		a.To, err = bound(last)
 	}
@@ -268,7 +268,7 @@ func zRangeProjection(c *command.Call) version.Projection {
 	case r.by == byRank:
 		return version.Projection{Ranks: r.ranks[:]}
 	default:
-		return version.Projection{Among: []version.Among{r.among}}
+		return version.Projection{Ranges: []version.MemberRange{r.among}}
 	}
 }
 
@@ -278,9 +278,9 @@ func (r *zRangeArgs) membersIn(m version.Members) (found []version.Member) {
 	case r.isEmpty:
 		return nil
 	case r.by != byRank:
-		return m.Among(&r.among)
+		return m.InRange(&r.among)
 	}
-	for _, s := range version.Stretches(r.ranks[:], m.Len()) {
+	for _, s := range version.Intervals(r.ranks[:], m.Len()) {
 		for i := range s.N {
 			at := s.At + i
 			if r.back {

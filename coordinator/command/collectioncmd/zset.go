@@ -268,7 +268,7 @@ func incrScore(tx *command.Tx, c *command.Call, pair [][]byte) command.Reply {
 // Otherwise the caller stores the sum.
 func integerIncrement(old, by float64) (n int64, ok bool) {
 	for _, number := range []float64{old, old + by, by} {
-		if n, ok = version.Whole(number); !ok {
+		if n, ok = version.ScoreAsInteger(number); !ok {
 			return 0, false
 		}
 	}

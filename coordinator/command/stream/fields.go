@@ -90,7 +90,7 @@ func (s State) Value() []byte {
 
 // DecodeState decodes the state. Siblings from a network partition merge by the maximum of each
 // field.
-func DecodeState(all version.Shown) (s State) {
+func DecodeState(all version.Visible) (s State) {
 	for i := range all {
 		r := codec.Read(all[i].Value)
 		last, deleted := idIn(r.Take(idSize)), idIn(r.Take(idSize))

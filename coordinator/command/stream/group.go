@@ -160,7 +160,7 @@ const minMark = idSize + 3
 
 // DecodeGroup decodes a group. Siblings from a network partition merge by the union of their
 // marks.
-func DecodeGroup(all version.Shown) (g Group) {
+func DecodeGroup(all version.Visible) (g Group) {
 	g.Read = Unknown
 	for i := range all {
 		r := codec.Read(all[i].Value)

@@ -30,7 +30,7 @@ func dryRun(look func(s streamView)) version.Projection {
 // entry is a stream entry with its sibling versions. Shown is nil for a missing entry.
 type entry struct {
 	id stream.ID
-	version.Shown
+	version.Visible
 }
 
 func (e *entry) decoded() stream.Entry { return stream.DecodeEntry(e.Value()) }
@@ -47,7 +47,7 @@ func (s streamView) eachEntry(from, to stream.ID, back bool, fn func(e entry) bo
 		return
 	}
 	first, behind := stream.Entries(from, to)
-	s.Walk(first, behind, back, func(name []byte, v version.Shown) bool { return fn(entry{stream.IDOf(name), v}) })
+	s.Walk(first, behind, back, func(name []byte, v version.Visible) bool { return fn(entry{stream.IDOf(name), v}) })
 }
 
 // edgeEntry returns the first or the last entry.
@@ -64,7 +64,7 @@ func (s streamView) entryByID(id stream.ID) entry {
 	if s.NumEntries() == 0 {
 		return entry{}
 	}
-	return entry{id, s.Look(stream.EntryKey(id))}
+	return entry{id, s.Lookup(stream.EntryKey(id))}
 }
 
 // state returns the stream's last ID and counters, and its last entry.
@@ -72,8 +72,8 @@ func (s streamView) state() (now stream.State, last entry) {
 	if s.Len() == 0 {
 		return now, last
 	}
-	now, last = stream.DecodeState(s.Look(stream.StateKey)), s.edgeEntry(true)
-	if last.Shown != nil && last.id.Compare(now.Last) > 0 {
+	now, last = stream.DecodeState(s.Lookup(stream.StateKey)), s.edgeEntry(true)
+	if last.Visible != nil && last.id.Compare(now.Last) > 0 {
 		now.Last, now.Added = last.id, last.decoded().Number
 	}
 	return now, last
@@ -111,7 +111,7 @@ func stateProjection(*command.Call) version.Projection {
 func (s streamView) runs() func() []stream.Run {
 	return sync.OnceValue(func() (all []stream.Run) {
 		from, to := stream.Runs()
-		s.Walk(from, to, false, func(name []byte, v version.Shown) bool {
+		s.Walk(from, to, false, func(name []byte, v version.Visible) bool {
 			for i := range v {
 				all = append(all, stream.Run{ID: stream.IDOf(name), By: v[i].Dot})
 			}
@@ -137,16 +137,16 @@ func EntryProjection(id stream.ID) version.Projection {
 }
 
 // EntrySiblings returns the concurrent versions of one entry; nil if there is no such entry.
-func EntrySiblings(tx *command.Tx, id stream.ID) version.Shown {
-	return streamOf(tx).entryByID(id).Shown
+func EntrySiblings(tx *command.Tx, id stream.ID) version.Visible {
+	return streamOf(tx).entryByID(id).Visible
 }
 
 // group returns the versions of a group's field; nil: there is no such group.
-func (s streamView) group(name []byte) version.Shown {
+func (s streamView) group(name []byte) version.Visible {
 	if s.Len() == 0 {
 		return nil
 	}
-	return s.Look(stream.GroupKey(name))
+	return s.Lookup(stream.GroupKey(name))
 }
 
 // extent returns the stream's length and bounds, and its last entry.
@@ -161,9 +161,9 @@ func (s streamView) extent() (x stream.Extent, last entry) {
 // groupMark returns the mark of a group that has read all entries up to an ID that are known
 // here.
 func (s streamView) groupMark(id stream.ID, last entry) stream.Mark {
-	m := stream.Mark{ID: id, Known: s.Taken()}
-	if last.Shown != nil {
-		m.Top = last.Shown[0].Dot
+	m := stream.Mark{ID: id, Known: s.ContiguousDots()}
+	if last.Visible != nil {
+		m.Top = last.Visible[0].Dot
 	}
 	return m
 }
@@ -172,7 +172,7 @@ func (s streamView) groupMark(id stream.ID, last entry) stream.Mark {
 // consumer if it is new.
 func (s streamView) touchConsumer(group, consumer []byte, now int64) version.FieldChange {
 	key := stream.ConsumerKey(group, consumer)
-	s.Look(key)
+	s.Lookup(key)
 	return version.FieldChange{Name: key, Value: stream.Seen(now)}
 }
 
@@ -182,7 +182,7 @@ func (s streamView) eachPending(group []byte, i interval, fn func(id stream.ID, 
 		return
 	}
 	from, to := stream.PendingOf(group, i.from, i.to)
-	s.Walk(from, to, false, func(name []byte, v version.Shown) bool {
+	s.Walk(from, to, false, func(name []byte, v version.Visible) bool {
 		return fn(stream.IDOf(name), stream.DecodePending(v.Value()))
 	})
 }
@@ -193,7 +193,7 @@ func (s streamView) eachPendingOf(group, consumer []byte, i interval, fn func(id
 		return
 	}
 	from, to := stream.PendingOf(group, i.from, i.to)
-	s.WalkKey(stream.ByConsumer(group), consumer, from, to, func(name []byte, v version.Shown) bool {
+	s.WalkKey(stream.ByConsumer(group), consumer, from, to, func(name []byte, v version.Visible) bool {
 		return fn(stream.IDOf(name), stream.DecodePending(v.Value()))
 	})
 }

@@ -15,9 +15,9 @@ func Dump(v version.View) *rdb.StreamData {
 		d.Entries = append(d.Entries, rdb.Entry{ID: rdb.ID(e.id), Pairs: e.decoded().Pairs()})
 		return true
 	})
-	known, runs := s.Taken(), s.runs()
+	known, runs := s.ContiguousDots(), s.runs()
 	from, to := stream.Groups()
-	s.Walk(from, to, false, func(name []byte, v version.Shown) bool {
+	s.Walk(from, to, false, func(name []byte, v version.Visible) bool {
 		g := stream.DecodeGroup(v)
 		g = g.Copied(known, runs)
 		d.Groups = append(d.Groups, s.dumpedGroup(name[1:], g))
@@ -37,12 +37,12 @@ func (s streamView) dumpedGroup(name []byte, of stream.Group) rdb.Group {
 		return n
 	}
 	from, to := stream.Consumers(name)
-	s.Walk(from, to, false, func(key []byte, v version.Shown) bool {
+	s.Walk(from, to, false, func(key []byte, v version.Visible) bool {
 		consumer(stream.ConsumerOf(name, key), stream.SeenAt(v.Value()))
 		return true
 	})
 	from, to = stream.PendingOf(name, stream.ID{}, stream.Last)
-	s.Walk(from, to, false, func(key []byte, v version.Shown) bool {
+	s.Walk(from, to, false, func(key []byte, v version.Visible) bool {
 		p := stream.DecodePending(v.Value())
 		g.Pending = append(g.Pending, rdb.Pending{
 			ID: rdb.ID(stream.IDOf(key)), Consumer: consumer(p.Consumer, p.Time), Delivered: p.Time, Times: uint64(p.Count),
@@ -81,10 +81,10 @@ func Restore(d *rdb.StreamData) []version.FieldChange {
 // Copy returns the changes that fill an empty stream with a copy of v.
 func Copy(v version.View) (changes []version.FieldChange) {
 	s := streamView{v}
-	known, runs := s.Taken(), s.runs()
+	known, runs := s.ContiguousDots(), s.runs()
 	changes = append(changes, version.FieldChange{Name: stream.RunKey(stream.ID{}), Value: []byte{}})
 	for name := range s.All() {
-		value := s.Look(name)
+		value := s.Lookup(name)
 		c := version.FieldChange{Name: name, Value: value.Value()}
 		switch {
 		case stream.IsRun(name):

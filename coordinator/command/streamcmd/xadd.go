@@ -181,8 +181,8 @@ func xAdd(tx *command.Tx, c *command.Call) command.Reply {
 // unless this node added the last entry too.
 func appendRunStart(changes []version.FieldChange, id stream.ID, last entry) []version.FieldChange {
 	c := version.FieldChange{Name: stream.RunKey(id), Value: []byte{}}
-	if last.Shown != nil {
-		c.Unless = last.Shown[0].Dot.Actor
+	if last.Visible != nil {
+		c.SkipFor = last.Visible[0].Dot.Actor
 	}
 	return append(changes, c)
 }
@@ -214,7 +214,7 @@ func xDel(tx *command.Tx, c *command.Call) command.Reply {
 	now, _ := s.state()
 	e, done := version.Edit{Kind: version.Stream}, map[stream.ID]bool{}
 	for _, id := range ids {
-		if s.entryByID(id).Shown != nil && !done[id] {
+		if s.entryByID(id).Visible != nil && !done[id] {
 			done[id], now.MaxDeleted = true, now.MaxDeleted.Max(id)
 			e.Changes = append(e.Changes, version.FieldChange{Name: stream.EntryKey(id)})
 		}
@@ -273,7 +273,7 @@ func xSetID(tx *command.Tx, c *command.Call) command.Reply {
 	}
 	now, last := s.state()
 	switch {
-	case last.Shown != nil && w.last.Compare(last.id) < 0:
+	case last.Visible != nil && w.last.Compare(last.id) < 0:
 		return tx.Fail(errSetSmaller)
 	case w.added >= 0 && int64(s.NumEntries()) > w.added:
 		return tx.Fail(errSetAdded)

@@ -123,7 +123,7 @@ func groupProjection(c *command.Call) version.Projection {
 		s.state()
 		s.group(c.Args[3])
 		if len(c.Args) > 4 {
-			s.Look(stream.ConsumerKey(c.Args[3], c.Args[4]))
+			s.Lookup(stream.ConsumerKey(c.Args[3], c.Args[4]))
 		}
 	})
 }
@@ -176,7 +176,7 @@ func xGroupSet(tx *command.Tx, c *command.Call) command.Reply {
 
 // removeAll returns the changes that remove all fields with names in [from, to).
 func (s streamView) removeAll(from, to []byte) (changes []version.FieldChange) {
-	s.Walk(from, to, false, func(name []byte, _ version.Shown) bool {
+	s.Walk(from, to, false, func(name []byte, _ version.Visible) bool {
 		changes = append(changes, version.FieldChange{Name: name})
 		return true
 	})
@@ -215,7 +215,7 @@ func xGroupDestroy(tx *command.Tx, c *command.Call) command.Reply {
 
 // findConsumer returns the consumer that an XGROUP subcommand names; nil if there is none. It
 // fails the command if the stream or the group is missing.
-func findConsumer(tx *command.Tx, c *command.Call) (s streamView, known version.Shown) {
+func findConsumer(tx *command.Tx, c *command.Call) (s streamView, known version.Visible) {
 	s = streamOf(tx)
 	switch {
 	case tx.Err() != nil:
@@ -224,7 +224,7 @@ func findConsumer(tx *command.Tx, c *command.Call) (s streamView, known version.
 	case s.group(c.Args[3]) == nil:
 		tx.Fail(errNoGroup(c.Args))
 	default:
-		known = s.Look(stream.ConsumerKey(c.Args[3], c.Args[4]))
+		known = s.Lookup(stream.ConsumerKey(c.Args[3], c.Args[4]))
 	}
 	return s, known
 }
@@ -244,7 +244,7 @@ func xGroupCreateConsumer(tx *command.Tx, c *command.Call) command.Reply {
 
 func delConsumerProjection(c *command.Call) version.Projection {
 	return dryRun(func(s streamView) {
-		if s.group(c.Args[3]) != nil && s.Look(stream.ConsumerKey(c.Args[3], c.Args[4])) != nil {
+		if s.group(c.Args[3]) != nil && s.Lookup(stream.ConsumerKey(c.Args[3], c.Args[4])) != nil {
 			s.removePending(c.Args[3], c.Args[4])
 		}
 	})
@@ -275,7 +275,7 @@ func ackProjection(c *command.Call) version.Projection {
 	return dryRun(func(s streamView) {
 		s.group(c.Args[2])
 		for _, id := range ids {
-			s.Look(stream.PendingKey(c.Args[2], id))
+			s.Lookup(stream.PendingKey(c.Args[2], id))
 		}
 	})
 }
@@ -292,7 +292,7 @@ func xAck(tx *command.Tx, c *command.Call) command.Reply {
 	}
 	e, done := version.Edit{Kind: version.Stream}, map[stream.ID]bool{}
 	for _, id := range ids {
-		if key := stream.PendingKey(c.Args[2], id); !done[id] && s.Look(key) != nil {
+		if key := stream.PendingKey(c.Args[2], id); !done[id] && s.Lookup(key) != nil {
 			done[id] = true
 			e.Changes = append(e.Changes, version.FieldChange{Name: key})
 		}

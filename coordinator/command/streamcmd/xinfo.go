@@ -132,7 +132,7 @@ type namedGroup struct {
 // groups returns all groups, in the order of their names.
 func (s streamView) groups() (all []namedGroup) {
 	from, to := stream.Groups()
-	s.Walk(from, to, false, func(name []byte, v version.Shown) bool {
+	s.Walk(from, to, false, func(name []byte, v version.Visible) bool {
 		all = append(all, namedGroup{stream.DecodeGroup(v), name[1:]})
 		return true
 	})
@@ -159,7 +159,7 @@ type consumer struct {
 // consumer; all if count is negative.
 func (s streamView) consumers(group []byte, count int64) (all []consumer, pending []command.Reply, n int64) {
 	from, to := stream.Consumers(group)
-	s.Walk(from, to, false, func(name []byte, v version.Shown) bool {
+	s.Walk(from, to, false, func(name []byte, v version.Visible) bool {
 		all = append(all, consumer{name: stream.ConsumerOf(group, name), seen: stream.SeenAt(v.Value())})
 		return true
 	})
@@ -170,7 +170,7 @@ func (s streamView) consumers(group []byte, count int64) (all []consumer, pendin
 	for _, c := range s.Counts(index) {
 		at, found := find(c.Key)
 		if !found { // deleted on the other side of a network partition
-			all = slices.Insert(all, at, consumer{name: c.Key, seen: stream.DecodePending(s.Look(c.First).Value()).Time})
+			all = slices.Insert(all, at, consumer{name: c.Key, seen: stream.DecodePending(s.Lookup(c.First).Value()).Time})
 		}
 		all[at].n = int64(c.N)
 		n += int64(c.N)
@@ -181,7 +181,7 @@ func (s streamView) consumers(group []byte, count int64) (all []consumer, pendin
 	if count < 0 {
 		count = n
 	}
-	s.WalkFirst(index, int(min(count, n)), func(name []byte, v version.Shown) { // the group's first entries are among these
+	s.WalkFirst(index, int(min(count, n)), func(name []byte, v version.Visible) { // the group's first entries are among these
 		id, p := stream.IDOf(name), stream.DecodePending(v.Value())
 		if int64(len(pending)) < count {
 			pending = append(pending, command.Array(command.Bulk(id.Text()), command.Bulk(p.Consumer), command.Int(p.Time), command.Int(p.Count)))

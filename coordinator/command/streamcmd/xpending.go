@@ -263,15 +263,15 @@ func (w *claimArgs) claimByID(s streamView, c *command.Call) (list []command.Rep
 	changed := map[stream.ID]int{} // index in changes: an ID may be repeated
 	for _, id := range w.ids {
 		key := stream.PendingKey(c.Args[2], id)
-		v, e := s.Look(key), s.entryByID(id)
+		v, e := s.Lookup(key), s.entryByID(id)
 		at, again := changed[id]
 		p := stream.Pending{Count: 1}
 		switch {
-		case e.Shown == nil && v != nil && !again:
+		case e.Visible == nil && v != nil && !again:
 			changed[id] = len(changes)
 			changes = append(changes, version.FieldChange{Name: key})
 			continue
-		case e.Shown == nil, v == nil && !w.force:
+		case e.Visible == nil, v == nil && !w.force:
 			continue
 		case again:
 			p = stream.DecodePending(changes[at].Value)
@@ -371,7 +371,7 @@ func (w *claimArgs) claimByScan(s streamView, c *command.Call) (reply command.Re
 		}
 		looks--
 		e := s.entryByID(id)
-		if e.Shown == nil {
+		if e.Visible == nil {
 			changes = append(changes, version.FieldChange{Name: stream.PendingKey(c.Args[2], id)})
 			gone = append(gone, command.Bulk(id.Text()))
 			left--
@@ -411,7 +411,7 @@ func storeClaims(tx *command.Tx, s streamView, c *command.Call, changes []versio
 		return
 	}
 	key := stream.ConsumerKey(c.Args[2], c.Args[3])
-	if slices.ContainsFunc(changes, func(f version.FieldChange) bool { return bytes.Equal(f.Name, key) }) && s.Look(key) == nil {
+	if slices.ContainsFunc(changes, func(f version.FieldChange) bool { return bytes.Equal(f.Name, key) }) && s.Lookup(key) == nil {
 		tx.ExtraEvent = "xgroup-createconsumer"
 	}
 	tx.Edit(version.Edit{Kind: version.Stream, Changes: changes})

@@ -157,7 +157,7 @@ func (r *reader) readNew(s streamView, now int64) (list []command.Reply, changes
 		return nil, nil
 	}
 	g := stream.DecodeGroup(known)
-	from, ok := g.Begin(s.Taken(), s.runs()).Next()
+	from, ok := g.Begin(s.ContiguousDots(), s.runs()).Next()
 	if !ok {
 		return nil, nil
 	}
@@ -168,7 +168,7 @@ func (r *reader) readNew(s streamView, now int64) (list []command.Reply, changes
 		switch {
 		case full && e.id.Compare(top) > 0:
 			return false
-		case g.Has(e.id, e.Shown[0].Dot):
+		case g.Has(e.id, e.Visible[0].Dot):
 			return true
 		case full:
 			late = true // a late entry is left for the next read
@@ -182,10 +182,10 @@ func (r *reader) readNew(s streamView, now int64) (list []command.Reply, changes
 		}
 		if list = append(list, e.reply()); !r.NoAck {
 			key, p := stream.PendingKey(r.Group, e.id), stream.Pending{Consumer: r.Consumer, Time: now, Count: 1}
-			s.Look(key)
+			s.Lookup(key)
 			changes = append(changes, version.FieldChange{Name: key, Value: p.Value()})
 		}
-		given = append(given, e.Shown[0].Dot)
+		given = append(given, e.Visible[0].Dot)
 		reached, full = e.id, int64(len(list)) == r.Count
 		return true
 	})
@@ -213,7 +213,7 @@ func (r *reader) readPending(s streamView, from stream.ID, now int64) (list []co
 	list = []command.Reply{}
 	changes = append(changes, s.touchConsumer(r.Group, r.Consumer, now))
 	s.eachPendingOf(r.Group, r.Consumer, interval{from, stream.Last}, func(id stream.ID, p stream.Pending) bool {
-		if e := s.entryByID(id); e.Shown == nil { // the entry was deleted
+		if e := s.entryByID(id); e.Visible == nil { // the entry was deleted
 			list = append(list, command.Array(command.Bulk(id.Text()), command.NullArray()))
 		} else {
 			p.Time, p.Count = now, p.Count+1
@@ -255,7 +255,7 @@ func newReader(c *command.Call) reader {
 
 // newConsumerEvent is for XREADGROUP, which causes a keyspace event only if it names a new consumer.
 func newConsumerEvent(c *command.Call, key int) string {
-	if streamOf(c.Tx(key)).Look(stream.ConsumerKey(c.Args[2], c.Args[3])) == nil {
+	if streamOf(c.Tx(key)).Lookup(stream.ConsumerKey(c.Args[2], c.Args[3])) == nil {
 		return "xgroup-createconsumer"
 	}
 	return ""

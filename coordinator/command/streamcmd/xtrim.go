@@ -179,13 +179,13 @@ const runRetention = 3_600_000
 // oldRuns returns the names of the runs that are obsolete once first is the stream's first
 // entry.
 func (s streamView) oldRuns(first entry) (names [][]byte) {
-	if first.Shown == nil {
+	if first.Visible == nil {
 		return nil
 	}
 	last := map[version.Actor][]byte{}
 	from, to := stream.Runs()
-	s.Walk(from, to, false, func(name []byte, v version.Shown) bool {
-		if stream.IDOf(name).Compare(first.id) > 0 || v[0].Time.Millis() > first.Shown[0].Time.Millis()-runRetention {
+	s.Walk(from, to, false, func(name []byte, v version.Visible) bool {
+		if stream.IDOf(name).Compare(first.id) > 0 || v[0].Time.Millis() > first.Visible[0].Time.Millis()-runRetention {
 			return false
 		}
 		by := v[0].Dot.Actor

@@ -54,7 +54,7 @@ func (e *Explainer) localHolding(key wire.Key, part version.Projection) (holding
 	if err != nil {
 		return holding{}, err
 	}
-	held, err := e.replica.Held(key)
+	held, err := e.replica.GetWithHints(key)
 	if err != nil {
 		return holding{}, err
 	}
@@ -67,7 +67,7 @@ func (e *Explainer) localHolding(key wire.Key, part version.Projection) (holding
 // job is a queued request of another node.
 type job struct {
 	req *peer.Request
-	ask wire.Ask
+	ask wire.Query
 }
 
 // Serve queues another node's request for Run. It runs on the connection's reader, which must
@@ -125,7 +125,7 @@ func (e *Explainer) Explain(ctx context.Context, key wire.Key, field []byte) (an
 	p := v.Ring.Lookup(key.Slot)
 	names := slices.Concat(p.Owners, p.Coming, p.Fallbacks())
 	ask := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == e.mesh.Self || !e.mesh.Up(v, name) })
-	answers := e.mesh.Ask(ctx, ask, wire.KindStatus, wire.AppendRead(nil, []wire.Ask{{Key: key, Names: part.Names}}, true), askTimeout)
+	answers := e.mesh.Ask(ctx, ask, wire.KindStatus, wire.AppendRead(nil, []wire.Query{{Key: key, Names: part.Names}}, true), askTimeout)
 	replicas := []any{}
 	for _, name := range names {
 		var h holding
