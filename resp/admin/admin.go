@@ -5,10 +5,8 @@ import (
 	"crypto/rand"
 	"encoding/hex"
 	"log/slog"
-	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
@@ -79,6 +77,3 @@ func New(o Options) (*Admin, error) {
 	a.memory.read()
 	return a, a.configure()
 }
-
-// Settings returns the server's settings, which CONFIG SET replaces, for resp.Options.
-func (a *Admin) Settings() *atomic.Pointer[dispatch.Settings] { return &a.config.now }

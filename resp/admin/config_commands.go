@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -134,3 +135,6 @@ func configResetStat(c *dispatch.Caller, _ [][]byte) any {
 	c.Server.ResetStats()
 	return proto.OK
 }
+
+// Settings returns the server's settings, which CONFIG SET replaces, for resp.Options.
+func (a *Admin) Settings() *atomic.Pointer[dispatch.Settings] { return &a.config.now }

@@ -5,11 +5,10 @@ package admin
 import (
 	"fmt"
 	"syscall"
-
-	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
-func (*Admin) infoCPU(*dispatch.Caller) []Field {
+// cpuFields returns the CPU time of the process, for INFO.
+func cpuFields() []Field {
 	var self, children syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &self) != nil || syscall.Getrusage(syscall.RUSAGE_CHILDREN, &children) != nil {
 		return nil

@@ -7,7 +7,7 @@
 //	config.go   CONFIG's parameters and their values: config_params.go lists them,
 //	            config_check.go validates new values, settings.go turns them into
 //	            dispatch.Settings, and config_effect.go logs those that have no effect
-//	info.go     INFO's sections; info_fields.go has their fields, keyspace.go counts keys
+//	info.go     INFO's sections; info_fields.go has their fields
 //	members.go  DCLUSTER and DEXPLAIN, which the node answers
 //	latency.go  LATENCY; graph.go draws its samples
 //

@@ -170,4 +170,6 @@ func (a *Admin) infoLatencyStats(c *dispatch.Caller) (out []Field) {
 	return out
 }
 
+func (*Admin) infoCPU(*dispatch.Caller) []Field { return cpuFields() }
+
 func (*Admin) infoCluster(*dispatch.Caller) []Field { return []Field{line("cluster_enabled", 1)} }

@@ -2,7 +2,7 @@
 // interpreter for the register code that package compiler generates. It has no library functions.
 //
 //	value.go     values and their conversions
-//	table.go     tables; rehash.go: how they grow
+//	table.go     tables, and how they grow
 //	code.go      instructions and function prototypes
 //	machine.go   the state of one script: cancellation and the memory limit
 //	census.go    measures the reachable memory, and clears weak tables
@@ -11,7 +11,7 @@
 //	execute.go   the interpreter loop, with the common case of each instruction
 //	operate.go   the other cases: coercions and metamethods
 //	errors.go    raising and catching errors, and their texts
-//	args.go      argument checks for native functions; buffer.go: their output
+//	native.go    argument checks and output buffers for native functions
 //
 // Calls between Lua functions use no Go stack, and coroutines use no goroutines: Lua 5.1 cannot
 // yield across a native function. Only a native function or a metamethod that calls Lua again nests
