@@ -109,7 +109,8 @@ func TestTimeoutsAreCoalesced(t *testing.T) {
 	})
 }
 
-// A worker that comes again right after a coalesced timeout shares its probe, and still finds what is there, or comes later.
+// A worker that comes again right after a coalesced timeout shares its probe, and still finds
+// what is there, or comes later.
 func TestIdleWorkerMissesNothing(t *testing.T) {
 	blocked(t, func(t *testing.T, n *fakeNode, a, b *talker) {
 		n.server.Counters.Waiting.Add(minCoalescing)

@@ -25,7 +25,8 @@ const (
 	idleGrace = 2 * time.Millisecond
 	// lingerTimeout is how long a client may take to notice that its connection has ended.
 	lingerTimeout = 250 * time.Millisecond
-	// After a protocol error, input is discarded until the client pauses for discardPause, and for maxDiscard at most.
+	// After a protocol error, input is discarded until the client pauses for discardPause, and
+	// for maxDiscard at most.
 	discardPause = time.Second
 	maxDiscard   = 30 * time.Second
 	// The most bytes that are discarded from a client that has authenticated, and from one that
@@ -84,8 +85,8 @@ func (c *conn) endsAfter(b *batch) bool {
 	return draining && !greeting && !c.session.Subscribed && !c.session.Monitor && c.inputDrained()
 }
 
-// linger lets the client read its last replies if the server ends the connection while the client may still be
-// sending: because the server stops, or after a protocol error.
+// linger lets the client read its last replies if the server ends the connection while the
+// client may still be sending: because the server stops, or after a protocol error.
 func (c *conn) linger() {
 	stopping := func() bool { _, draining := c.draining(); return draining }
 	most := discardBytesUnauth
@@ -97,10 +98,10 @@ func (c *conn) linger() {
 	}
 }
 
-// discardInput is a lingering close: it closes a socket for writing, then reads and drops what the client still
-// sends. Closing a socket with unread input resets the connection, so that the client's send fails and it never
-// reads the reply. discardInput returns when the client closes or pauses, after most bytes or maxDiscard,
-// or soon once stopping reports true.
+// discardInput is a lingering close: it closes a socket for writing, then reads and drops what
+// the client still sends. Closing a socket with unread input resets the connection, so that the
+// client's send fails and it never reads the reply. discardInput returns when the client closes
+// or pauses, after most bytes or maxDiscard, or soon once stopping reports true.
 func discardInput(socket net.Conn, most int, stopping func() bool) {
 	if half, ok := socket.(interface{ CloseWrite() error }); !ok || half.CloseWrite() != nil {
 		return

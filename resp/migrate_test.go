@@ -189,7 +189,8 @@ func TestMigrateWhileOthersWrite(t *testing.T) {
 	}
 }
 
-// Nobody waits for a large key. What they do to it meanwhile reaches the other server, or the client is told that it has not.
+// Nobody waits for a large key. What they do to it meanwhile reaches the other server, or the
+// client is told that it has not.
 func TestMigrateLargeWhileOthersWrite(t *testing.T) {
 	t.Parallel()
 	for meanwhile, want := range map[string]string{"set a y": "+OK", "del a": "-" + errMigrateGone} {

@@ -36,8 +36,8 @@ func TestLastCommandIsAnswered(t *testing.T) {
 	})
 }
 
-// TestRedirectBeforeStop: commands of the cluster view's clients that have begun are completed. Then the
-// clients are redirected to other nodes, until they send nothing more.
+// TestRedirectBeforeStop: commands of the cluster view's clients that have begun are completed.
+// Then the clients are redirected to other nodes, until they send nothing more.
 func TestRedirectBeforeStop(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newFake(t, 3, Options{}).nodes[0]

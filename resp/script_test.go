@@ -44,7 +44,8 @@ func TestWhoRunsScript(t *testing.T) {
 	}
 }
 
-// A script that the machine has held up once goes on sharing transactions. One that is slow by itself does not.
+// A script that the machine has held up once goes on sharing transactions. One that is slow by
+// itself does not.
 func TestOnlySlowScriptsRunAlone(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {

@@ -160,8 +160,9 @@ func (s *Server) ReceiveBroadcast(message []byte) (answer []byte) {
 	return broadcast.Receive(message, s.Hub, s.scripts)
 }
 
-// HandleChanges handles changes from the change feed of some node: it invalidates what clients have cached,
-// and publishes keyspace notifications. It never waits, and keeps nothing of the batch.
+// HandleChanges handles changes from the change feed of some node: it invalidates what clients
+// have cached, and publishes keyspace notifications. It never waits, and keeps nothing of the
+// batch.
 func (s *Server) HandleChanges(changes *wire.ChangeBatch) {
 	if changes.All != 0 {
 		s.Tracker.InvalidateAll(changes.All, changes.By)

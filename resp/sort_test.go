@@ -6,7 +6,8 @@ import (
 	"testing"
 )
 
-// TestSortsLikeRedis sorts lists, sets and sorted sets by their elements, by other keys and by fields of hashes.
+// TestSortsLikeRedis sorts lists, sets and sorted sets by their elements, by other keys and by
+// fields of hashes.
 func TestSortsLikeRedis(t *testing.T) {
 	t.Parallel()
 	likeRedis(t, 8000, func(random *rand.Rand) []string {
@@ -36,7 +37,8 @@ func TestSortsLikeRedis(t *testing.T) {
 			from = pick(random, "s", "z")
 		}
 		args := []string{pick(random, "sort", "sort", "sort_ro"), from}
-		// Elements of equal weight stay in their order, but that of a set is open. Only a sorted set can stay as it is.
+		// Elements of equal weight stay in their order, but that of a set is open. Only a
+		// sorted set can stay as it is.
 		by, alpha := random.IntN(2) == 0, random.IntN(2) == 0
 		alpha = alpha && !(by && isSet)
 		if by {

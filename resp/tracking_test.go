@@ -60,7 +60,8 @@ func TestChangeDuringRead(t *testing.T) {
 	}
 }
 
-// changeDuring sends a pipeline, has k change while its first read runs, and checks what the client gets.
+// changeDuring sends a pipeline, has k change while its first read runs, and checks what the
+// client gets.
 func changeDuring(t *testing.T, before []string, pipeline string, own bool, want ...string) {
 	synctest.Test(t, func(t *testing.T) {
 		ls, c, stop := serveAll(t, 1, Options{})
@@ -97,7 +98,8 @@ func TestMessageAfterHandshake(t *testing.T) {
 	changeDuring(t, []string{"CLIENT TRACKING ON BCAST"}, "HELLO 3\r\nGET x\r\n", false, "%", "_", invalidate("k"))
 }
 
-// A write that has failed may take effect after the client has read the key again. So NOLOOP does not hold for it.
+// A write that has failed may take effect after the client has read the key again. So NOLOOP
+// does not hold for it.
 func TestNoLoopAfterError(t *testing.T) {
 	noloop := []string{"HELLO 3", "CLIENT TRACKING ON NOLOOP"}
 	changeDuring(t, noloop, "GET k\r\n", true, "_")

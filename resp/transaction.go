@@ -18,8 +18,9 @@ import (
 // errNotRun answers the commands of a MULTI that come after a part that has failed.
 const errNotRun = command.Fault("ERR an earlier part of the transaction failed: this command was not run")
 
-// runMulti runs the commands of a MULTI, and appends the reply to EXEC. They are one transaction, unless
-// a command on the whole keyspace divides them: that one cannot hold locks on all slots.
+// runMulti runs the commands of a MULTI, and appends the reply to EXEC. They are one
+// transaction, unless a command on the whole keyspace divides them: that one cannot hold locks
+// on all slots.
 func (b *batch) runMulti(commands []dispatch.Invocation, watched []txn.Watched) any {
 	part := commands[:firstDivider(commands)]
 	steps, err := b.commit(part, watched)

@@ -99,7 +99,8 @@ func checkBufferLimit(old, text string) (string, error) {
 // include the classes m and n. K and E are not classes, but say where events go.
 const eventClasses = "g$lshzxetd"
 
-// checkEvents returns the classes in the order in which Redis shows them, except that it leaves out n behind A: see shownEvents.
+// checkEvents returns the classes in the order in which Redis shows them, except that it leaves
+// out n behind A: see shownEvents.
 func checkEvents(_, text string) (string, error) {
 	for _, c := range text {
 		if !strings.ContainsRune(eventClasses+"AnKEm", c) {

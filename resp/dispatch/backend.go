@@ -79,6 +79,7 @@ type ChangeFeed interface {
 	Subscribe(wanted wire.Subscription)
 	// Events returns the classes of keyspace events that any node has subscribers for.
 	Events() wire.Events
-	// Report sends changes to all servers. The channel is closed when they have got them; nil: they have.
+	// Report sends changes to all servers. The channel is closed when they have got them; nil:
+	// they have.
 	Report(*wire.ChangeBatch) (delivered <-chan struct{})
 }

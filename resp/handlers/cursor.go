@@ -33,15 +33,16 @@ const (
 type cursorFormat uint
 
 const (
-	// shortCursor has 46 bits, so it has at most the 14 digits that Lua prints of a number. The start of a slot is the
-	// slot's number.
+	// shortCursor has 46 bits, so it has at most the 14 digits that Lua prints of a number. The
+	// start of a slot is the slot's number.
 	shortCursor cursorFormat = 32
 	// longCursor has 53 bits. It is the format of peer version 3, and is handed out until all
 	// members understand short cursors. The start of a slot has the hash 0.
 	longCursor cursorFormat = 39
 )
 
-// hash returns the hash of a position in a slot. No cursor with that hash is the start of a slot, in either format.
+// hash returns the hash of a position in a slot. No cursor with that hash is the start of a
+// slot, in either format.
 func (f cursorFormat) hash(after []byte) uint64 {
 	hash := xxhash.Sum64(after) & (1<<f - 1)
 	if f == shortCursor && hash < ring.Slots {
@@ -61,7 +62,8 @@ func (f cursorFormat) encode(at keyspace.Position) uint64 {
 	return uint64(at.Slot) << f
 }
 
-// decode takes a cursor apart. The hash is 0 at the start of a slot; ok is false for a number that is no cursor of this format.
+// decode takes a cursor apart. The hash is 0 at the start of a slot; ok is false for a number
+// that is no cursor of this format.
 func (f cursorFormat) decode(cursor uint64) (slot uint16, hash uint64, ok bool) {
 	if f == shortCursor && cursor < ring.Slots {
 		return uint16(cursor), 0, true

@@ -40,8 +40,8 @@ func (h *Hub) EstimateSubscribers(kind output.ChannelKind, channel []byte, view 
 	return local + remote
 }
 
-// Respond implements [broadcast.Responder]: it delivers a message that was published on another node, or
-// answers a question about this node's subscriptions.
+// Respond implements [broadcast.Responder]: it delivers a message that was published on another
+// node, or answers a question about this node's subscriptions.
 func (h *Hub) Respond(op broadcast.Op, parts [][]byte) (answer []byte) {
 	switch op {
 	case broadcast.Publish, broadcast.ShardPublish:

@@ -152,7 +152,8 @@ func (s *Runner) longestFunction() (parts [][]byte) {
 	return append([][]byte{age, []byte(found.name)}, found.args...)
 }
 
-// runningFunction is what FUNCTION STATS shows of the function that has been running for the longest time.
+// runningFunction is what FUNCTION STATS shows of the function that has been running for the
+// longest time.
 func (s *Runner) runningFunction(c *dispatch.Caller) any {
 	var found [][]byte
 	c.AskNodes(s, []byte{broadcast.RunningFunction}, func(parts [][]byte) {

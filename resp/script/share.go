@@ -25,7 +25,8 @@ import (
 // share. Otherwise the transaction aborts, and each script runs alone (run.go).
 
 const (
-	// maxShared is how many scripts share a transaction. Together they may hold as much memory as one by itself.
+	// maxShared is how many scripts share a transaction. Together they may hold as much memory
+	// as one by itself.
 	maxShared = 64
 	// sharedTimeout is how long the scripts wait for their slot locks, and then how long they
 	// may run.

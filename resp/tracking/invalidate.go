@@ -149,7 +149,8 @@ func (b *batchState) filterReads(m invalidation) (some invalidation, ok bool) {
 	return some, some.keys != nil
 }
 
-// invalidations are messages in order. They name each key once, and the keys of one prefix in one message.
+// invalidations are messages in order. They name each key once, and the keys of one prefix in
+// one message.
 type invalidations struct {
 	all      []invalidation
 	keys     map[string]bool
