@@ -8,9 +8,8 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// Who has seen one of the writes that a batch makes to a slot also sees the others: they may be a
-// transaction's. This goes for the coordinator's writes, for those that it sends to other owners, and for
-// hints.
+// A reader that sees one of a batch's writes to a slot also sees the others: they may be one
+// transaction. This holds for coordinated writes, replicated writes and hints.
 func TestBatchIsSeenAsAWhole(t *testing.T) {
 	t.Parallel()
 	const keys, rounds = 600, 40

@@ -15,7 +15,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// record has a replica keep a record, or forget it, and waits.
+// record writes or deletes a commit record, and waits.
 func (g *rig) record(b CommitRecordBatch) error {
 	done := make(chan error, 1)
 	b.Done = func(err error) { done <- err }
@@ -23,8 +23,8 @@ func (g *rig) record(b CommitRecordBatch) error {
 	return <-done
 }
 
-// A record is there until it is forgotten, also after a restart. While it is there, and for a while after it, nothing
-// is collected in its slots.
+// A commit record stays until it is deleted, also across a restart. While it exists, and for a
+// while afterwards, no tombstone is collected in its slots.
 func TestCommitRecord(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewMem()
@@ -71,7 +71,7 @@ func TestCommitRecord(t *testing.T) {
 	})
 }
 
-// A record that comes too late is refused, and counts no longer.
+// A commit record that arrives too late is refused, and pins no slot.
 func TestLateCommitRecord(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
 	defer g.close()
@@ -85,7 +85,7 @@ func TestLateCommitRecord(t *testing.T) {
 	}
 }
 
-// A damaged record is given up: other nodes keep it too.
+// A damaged commit record is deleted at the start: other nodes have copies.
 func TestDamagedCommitRecord(t *testing.T) {
 	fs := vfs.NewMem()
 	g := startRig(t, storage.Options{FS: fs}, Options{})

@@ -20,8 +20,7 @@ func (g *rig) count(t testing.TB) wire.KeyCount {
 }
 
 // TestExpiredKeysAreNoticed: a count leaves out expired keys at once if they are few, and
-// otherwise once their slots have been looked at. If the clock is set back, they count
-// again.
+// otherwise after their slots' recount. If the clock is set back, they count again.
 func TestExpiredKeysAreNoticed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		const each = scan.MaxCountedRows // one slot has too many rows to be read by a count

@@ -35,8 +35,7 @@ func damaged(t rapid.TB, fs vfs.FS, g *rig, rows ...[]byte) *rig {
 
 func rowOf(k wire.Key) []byte { return rowkey.AppendCell(nil, k.Slot, k.DB, k.Key) }
 
-// A damaged row is an error for those who read or write it, is reported once, and does not
-// affect other rows.
+// A damaged row fails its reads and writes, is reported once, and does not affect other rows.
 func TestDamagedRowIsNotAbsent(t *testing.T) {
 	fs := vfs.NewMem()
 	g := startRig(t, storage.Options{FS: fs}, Options{})
@@ -88,7 +87,7 @@ func TestDamagedRowIsNotAbsent(t *testing.T) {
 	g.checkTree()
 }
 
-// A scan does not pass over a slot because all keys of it that can be read have expired.
+// A scan does not skip a slot just because all of its readable keys have expired.
 func TestDamagedRowIsLookedFor(t *testing.T) {
 	fs := vfs.NewMem()
 	g := startRig(t, storage.Options{FS: fs}, Options{})
@@ -100,7 +99,7 @@ func TestDamagedRowIsLookedFor(t *testing.T) {
 	}
 	g = damaged(t, fs, g, rowOf(k))
 	defer g.close()
-	for sure := false; !sure; time.Sleep(time.Millisecond) { // until the slot has been looked at
+	for sure := false; !sure; time.Sleep(time.Millisecond) { // until the slot has been recounted
 		_, sure = g.Keys(5, g.now(), 0)
 	}
 	if p, err := g.Scan(t.Context(), wire.ScanRequest{First: 5, Last: 5, DBs: wire.OnlyDB(0), Live: g.now()}); !errors.Is(err, storage.ErrDamaged) {
@@ -169,8 +168,7 @@ func TestMendedRowsMintNewDots(t *testing.T) {
 	})
 }
 
-// A cell that nobody holds stays an error for readers until it is written again, and does
-// not block anything else.
+// A lost cell fails reads until it is written again, and blocks nothing else.
 func TestLostCell(t *testing.T) {
 	fs := vfs.NewMem()
 	g := startRig(t, storage.Options{FS: fs}, Options{})
@@ -214,7 +212,7 @@ func TestLostCell(t *testing.T) {
 	g.scrub(5)
 }
 
-// Cells that were read too long ago are not put back: they may have been dropped since.
+// A repair that was read too long ago is refused: tombstones may have been collected since.
 func TestMendIsStale(t *testing.T) {
 	fs := vfs.NewMem()
 	g := startRig(t, storage.Options{FS: fs}, Options{})
@@ -269,7 +267,7 @@ func TestDamagedHintIsGivenUp(t *testing.T) {
 					if page, err := g.Hints(t.Context(), "n2", nil, 0); err != nil || len(page.Cells) != 1 {
 						t.Errorf("%d hints, %v", len(page.Cells), err)
 					}
-				case "write": // without Apply's look at the row, after which the damage may be gone before the write
+				case "write": // without Apply's prefetch, after which the damaged hint may be dropped before the write
 					done := make(chan error, 1)
 					w, err := g.prepareApply(&ApplyBatch{For: "n2", Cells: []wire.KeyedCell{{Key: k, Cell: f.cell}}, Done: func(err error) { done <- err }})
 					if err != nil {

@@ -14,8 +14,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// On a full disk commands that free space are carried out, and what other owners have deleted is
-// deleted here too. A batch that also adds something is refused as a whole: it may move a value.
+// On a full disk, commands that free space run, and replicated deletes are applied. A batch
+// that also adds something is refused as a whole: it may move a value.
 func TestDeletesOnFullDisk(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := &faultyFS{FS: vfs.NewMem()}

@@ -8,8 +8,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// A node counts in a key that it keeps for others, gives them the cell, drops it, and counts there again
-// without a look at the owners: they add both counts up.
+// A node increments a stray, hands it to the owners, drops it, and increments the key again
+// without reading from them. The owners add up both contributions.
 func TestCountAfterDrop(t *testing.T) {
 	field := []byte("n")
 	for what, count := range map[string]func(k wire.Key, by int64) Update{

@@ -10,11 +10,11 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// minFiltered is how many rows the smallest filter is made for.
+// minFiltered is the capacity of the smallest filter.
 const minFiltered = 1024
 
-// A row that the store has is never reported as absent, however its filter was made: from
-// the first rows of a slot on, by reading all of them, or anew while rows are written.
+// A Bloom filter has no false negatives, however it was built: from a slot's first rows on,
+// from a scan, or again while rows are written.
 func TestFiltersMissNothing(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		fs := vfs.NewMem()
@@ -93,8 +93,8 @@ func TestFiltersKnowMost(t *testing.T) {
 	}
 }
 
-// A slot whose filter has room is not read again: a large hash that is written at once asks for a new
-// filter many times.
+// A slot whose filter has headroom is not scanned again: writing a large hash at once requests
+// a rebuild many times.
 func TestFiltersAreMadeOnce(t *testing.T) {
 	g := startRig(t, storage.Options{FS: vfs.NewMem()}, Options{Lanes: 2})
 	defer g.close()

@@ -14,8 +14,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// forgetful returns two successors of c, written by other nodes whose clocks have room for
-// only one pair. The second replaces the first, and its clock no longer has actor.
+// forgetful returns two successors of c, written by other nodes that truncate clocks to one
+// pair. The second replaces the first, and its clock no longer has actor.
 func forgetful(t *testing.T, c *version.Cell, actor version.Actor) (first, second *version.Cell) {
 	a, b := newForeign(7, 1), newForeign(8, 1)
 	a.cell = c
@@ -94,8 +94,8 @@ func TestRecordWithinGroup(t *testing.T) {
 	g.close()
 }
 
-// history is a random life of a few keys. This node and two others write and exchange them;
-// the clocks of the others are cut; this node is stopped and crashes.
+// history is a random run on a few keys. This node and two others write and exchange them; the
+// others truncate their clocks; this node is stopped and crashes.
 type history struct {
 	t       *rapid.T
 	g       *rig

@@ -89,8 +89,8 @@ func TestClocksStaySmall(t *testing.T) {
 	}
 }
 
-// format2 is a data directory written by the program before it had records, after a hundred
-// rounds of what TestClocksStaySmall does.
+// format2 is a data directory in the format without high-water marks, after a hundred rounds of
+// what TestClocksStaySmall does.
 func format2(t *testing.T) vfs.FS {
 	t.Helper()
 	fs := vfs.NewMem()
@@ -168,8 +168,8 @@ func TestOldGapsHeal(t *testing.T) {
 	}
 }
 
-// TestOldContextsHeal: so have the clocks that DPUT writes, if the reader got its context
-// from an owner that holds the cell that was read.
+// TestOldContextsHeal: the clocks that DPUT writes have one range per actor too, if the reader
+// got its context from an owner that holds the cell that was read.
 func TestOldContextsHeal(t *testing.T) {
 	g := startRig(t, storage.Options{FS: format2(t)}, Options{})
 	defer g.close()
@@ -192,7 +192,7 @@ func TestOldContextsHeal(t *testing.T) {
 	}
 }
 
-// ownership is the life of one key at a node that is sometimes an owner and sometimes not.
+// ownership is the history of one key at a node that is sometimes an owner and sometimes not.
 // There are two other owners, neither of which ever has all writes of the key.
 type ownership struct {
 	t      *rapid.T

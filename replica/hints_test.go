@@ -127,9 +127,9 @@ func (m hintModel) check(t *rapid.T, g *rig) {
 	}
 }
 
-// TestHintsMerge: hints merge only with other hints for the same owner. Whoever reads the
-// replica gets its own cell and all hints. A drop removes exactly the cells that it names.
-// Hints and their account survive a restart.
+// TestHintsMerge: hints merge only with other hints for the same owner. A read of the replica
+// returns its own cell merged with all hints. A drop removes exactly the cells that it names.
+// Hints and their accounts survive a restart.
 func TestHintsMerge(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		fs := vfs.NewMem()

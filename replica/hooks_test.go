@@ -11,7 +11,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Whoever watches hears of everything that is stored, once readers find it, whatever has brought it.
+// The slot hook is called for every stored row, from any source, once readers see the row.
 func TestWatch(t *testing.T) {
 	t.Parallel()
 	g := startRig(t, storage.Options{}, Options{Lanes: 2, MinTableBytes: 1})
@@ -62,7 +62,8 @@ func TestWatch(t *testing.T) {
 	hears("nobody watches any more")
 }
 
-// Whoever reports hears of every key that is stored, and who has written it is answered only after that.
+// The change hook is called for every stored key, and the writer is answered only after the
+// hook's channel is closed.
 func TestReport(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []storage.Durability{storage.Interval, storage.One, storage.Always} {

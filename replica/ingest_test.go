@@ -73,8 +73,8 @@ func (o *owned) all() (out []wire.KeyedCell) {
 	return out
 }
 
-// TestTakeInMerges: taking in tables while others write to the same keys has the same result
-// as merging all cells, in any order. No reader ever sees an older cell than before. The rig
+// TestTakeInMerges: ingesting tables while others write to the same keys has the same result as
+// merging all cells, in any order. No reader ever sees an older cell than before. The rig
 // checks the leaves, the counts and the cache when it ends, and again after a restart.
 func TestTakeInMerges(t *testing.T) {
 	t.Parallel()
@@ -171,8 +171,8 @@ func taken(t testing.TB, n, size int) (o owned, p *wire.Rows) {
 	return o, from.handOver(0, 9, nil)
 }
 
-// TestTableWithNewRow: a row that is written after its table was built is found when the
-// table is linked, and the table is not taken in.
+// TestTableWithNewRow: a row that is written after its table was built is a conflict when the
+// table is linked, and the table is not ingested.
 func TestTableWithNewRow(t *testing.T) {
 	t.Parallel()
 	o, p := taken(t, 50, 10)

@@ -98,8 +98,8 @@ func (m hashModel) check(t *rapid.T, g *rig, k wire.Key, log []string) {
 	}
 }
 
-// A hash is what was made of it, however many changes come together, whether it is cut or not, and
-// after any start. Another replica that gets the writes, or the whole, has the same.
+// A hash matches its model however its changes are batched, whether it is split or not, and
+// after any restart. So does another replica that gets the deltas, or the whole cell.
 func TestLargeHashes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		fs, other := vfs.NewMem(), startRig(t, storage.Options{}, Options{Lanes: 1})

@@ -12,7 +12,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// killable is a node that can be killed: it goes on with what the disk had synced.
+// killable is a node that can be killed: it restarts with what the disk had synced.
 type killable struct {
 	*rig
 	fs *vfs.MemFS

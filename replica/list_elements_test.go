@@ -22,7 +22,7 @@ import (
 
 // listWork is an operation on a list: it removes or sets the elements of some ranks, and pushes.
 type listWork struct {
-	ranks []version.Ranks // of those that it needs
+	ranks []version.Ranks // the elements that it needs
 	set   []byte          // what they become; nil: they are removed
 	push  *version.Push
 	pivot bool // the push goes beside the first of them
@@ -51,8 +51,8 @@ func (w *listWork) Run(tx *CellTx) error {
 	return tx.Change(Change{Kind: Edit, Edit: &e})
 }
 
-// A large list is what Redis would have after the same commands: in groups, after restarts with an empty cache, and
-// wherever one looks.
+// A large list is what Redis would have after the same commands: within groups, after restarts
+// with an empty cache, and at any index.
 func TestLargeList(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -217,14 +217,14 @@ func TestMiddleOfLongList(t *testing.T) {
 	}
 }
 
-// processorTime returns how much of it this process has taken, whatever else runs on the machine.
+// processorTime returns this process's CPU time, which does not depend on the machine's load.
 func processorTime() time.Duration {
 	var u syscall.Rusage
 	_ = syscall.Getrusage(syscall.RUSAGE_SELF, &u)
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// benchUpdates carries out updates in batches of 16.
+// benchUpdates runs updates in batches of 16.
 func benchUpdates(b *testing.B, g *rig, next func(i int) Update) {
 	ended := make(chan error, 1)
 	u := &UpdateBatch{Ops: make([]Update, benchBatch), Durable: func(err error) { ended <- err }}
@@ -277,7 +277,8 @@ func BenchmarkList(b *testing.B) {
 	}
 }
 
-// A large list that has expired is written anew, and its old elements go, a few with each write.
+// A large list that has expired is written again, and each write removes a few of its old
+// elements.
 func TestListOfSeveralLives(t *testing.T) {
 	t.Parallel()
 	var now atomic.Int64

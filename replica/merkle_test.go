@@ -35,7 +35,7 @@ func (g *rig) found() map[uint16]merkle.Summary {
 	return all
 }
 
-// checkTree compares what is kept with what the rows say.
+// checkTree compares the Merkle tree with the rows.
 func (g *rig) checkTree() {
 	g.t.Helper()
 	if g.store.WriteError() != nil {
@@ -129,8 +129,9 @@ func (l *life) stop() {
 	}
 }
 
-// TestTreeIsWhatTheRowsSay: the hash tree matches the rows after any mix of writes, merges and drops,
-// clean stops, crashes that lose what was not synced, and other numbers of lanes.
+// TestTreeIsWhatTheRowsSay: the Merkle tree matches the rows after any mix of writes, merges
+// and drops, clean stops, crashes that lose unsynced writes, and changes in the number of
+// lanes.
 func TestTreeIsWhatTheRowsSay(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		l := &life{t: t, fs: vfs.NewCrashableMem()}

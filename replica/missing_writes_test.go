@@ -12,9 +12,9 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Two replicas that exchange only the writes that one of them lacks end up as if they had exchanged the
-// whole collections, whatever they have missed before. If a replica does not remember enough, it says
-// so.
+// Two replicas that exchange only the missing deltas end up as if they had exchanged whole
+// collections, whatever they have missed before. If a replica's log does not reach back far
+// enough, it says so.
 func TestRecentWrites(t *testing.T) {
 	told, asked := 0, 0
 	checkUntil(t, func() bool { return told > 0 && told < asked }, func(t *rapid.T) {

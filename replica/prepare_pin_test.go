@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// observe is an operation that only looks at its cell.
+// observe is an operation that only reads its cell.
 type observe func(*version.Cell)
 
 func (o observe) Run(tx *CellTx) error {
@@ -17,8 +17,9 @@ func (o observe) Run(tx *CellTx) error {
 	return nil
 }
 
-// A transaction reads a few bytes of a long string without loading it, and still goes on with that value when another replica's
-// write has replaced it. A transaction that never ends does not keep the store from closing.
+// A transaction reads a few bytes of a long string without loading it, and keeps seeing that
+// value after another replica's write has replaced it. A transaction that never ends does not
+// keep the store from closing.
 func TestTransactionPinsLongString(t *testing.T) {
 	t.Parallel()
 	g := startRig(t, storage.Options{}, Options{CacheBytes: 1 << 20})

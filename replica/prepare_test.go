@@ -12,7 +12,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// step tries operations as one step of a turn.
+// step prepares operations as one step of a transaction.
 func (g *rig) step(turn *Txn, ops ...Update) {
 	g.t.Helper()
 	b, wait := waited(ops)
@@ -28,7 +28,8 @@ func (g *rig) step(turn *Txn, ops ...Update) {
 	}
 }
 
-// commit stores a turn, and checks that another replica, which had the same cell, gets the same from the turn's deltas.
+// commit commits a transaction, and checks that its deltas give the same result on another
+// replica that had the same cell.
 func (g *rig) commit(turn *Txn, k wire.Key) *version.Cell {
 	g.t.Helper()
 	other := g.get(k)
@@ -85,7 +86,7 @@ func TestTrialOfList(t *testing.T) {
 				t.Fatalf("from rank %d on are %v, want %v", at, w.found, found)
 			}
 		}
-		whole := &listWork{ranks: []version.Ranks{{From: 0, To: 0}}} // it runs beside the lane
+		whole := &listWork{ranks: []version.Ranks{{From: 0, To: 0}}} // it runs off the lane
 		if g.step(turn, Update{Key: k, Operation: whole}); whole.found[0] != want[0] {
 			t.Fatalf("the first element is %s, want %s", whole.found[0], want[0])
 		}
@@ -143,7 +144,7 @@ func TestTrialOfSortedSet(t *testing.T) {
 	})
 }
 
-// A scratch turn keeps nobody waiting, and leaves nothing behind.
+// A scratch transaction blocks nobody, and leaves nothing behind.
 func TestScratch(t *testing.T) {
 	t.Parallel()
 	g := startRig(t, storage.Options{}, Options{})

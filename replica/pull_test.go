@@ -18,7 +18,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// pagesOf asks a replica for pages of a collection, of about most bytes. Before each one it calls meanwhile.
+// pagesOf fetches pages of about most bytes of a collection from a replica. It calls meanwhile
+// before each page.
 func pagesOf(g *rig, k wire.Key, most int, meanwhile func()) func(context.Context, uint32, []byte) (wire.FieldsPage, error) {
 	return func(ctx context.Context, rows uint32, after []byte) (wire.FieldsPage, error) {
 		meanwhile()
@@ -30,12 +31,12 @@ func pagesOf(g *rig, k wire.Key, most int, meanwhile func()) func(context.Contex
 	}
 }
 
-// errStopped ends the taking in of a collection.
+// errStopped interrupts a pull.
 var errStopped = errors.New("stopped")
 
-// A replica that takes in another one's large collection page by page, while both are being written, loses nothing of
-// either, wherever it stops. If it gets to the end, it has all that the other one had at the beginning, and nothing that was
-// replaced there, although old writes arrive late.
+// A replica that pulls a peer's large collection while both are being written loses nothing of
+// either, wherever the pull stops. If it completes, the replica has all that the peer had at
+// the beginning, and nothing that the peer had replaced, even if old writes arrive late.
 func TestTakePages(t *testing.T) {
 	done, ended := 0, map[string]int{}
 	checkUntil(t, func() bool { return done > 0 }, func(t *rapid.T) {
@@ -48,7 +49,7 @@ func TestTakePages(t *testing.T) {
 		}
 		mine, theirs, shadow := all[0], all[1], all[2]
 		var log []string
-		var late []*version.Cell // writes to theirs that are on their way
+		var late []*version.Cell // writes to theirs that are in flight
 		arrive := func(c *version.Cell) {
 			if err := errors.Join(mine.apply(wire.KeyedCell{Key: k, Cell: c}), shadow.apply(wire.KeyedCell{Key: k, Cell: c})); err != nil {
 				t.Fatal(err)
@@ -159,7 +160,8 @@ func checkRows(t *rapid.T, g *rig, k wire.Key) {
 	}
 }
 
-// What the release before has left of a collection that it was taking in is gone after the next start.
+// A row set without a head, which an older release has left behind, is gone after the next
+// start.
 func TestForgetAbsorbed(t *testing.T) {
 	fs, k := vfs.NewMem(), keyOf(1)
 	g := startRig(t, storage.Options{FS: fs}, Options{})
@@ -182,8 +184,8 @@ func TestForgetAbsorbed(t *testing.T) {
 	}
 }
 
-// A page may be newer than the head before it. A field that came so, and is removed here before the write
-// itself arrives, stays removed on both replicas.
+// A page may be newer than the peer's head. A field from such a page that is removed here,
+// before its write arrives, stays removed on both replicas.
 func TestRemoveWhatAPageBrought(t *testing.T) {
 	k, names := keyOf(1), manyNames(1000)
 	mine, theirs := startRig(t, storage.Options{}, Options{Lanes: 1}), startRig(t, storage.Options{}, Options{Lanes: 1})
@@ -228,7 +230,8 @@ func TestRemoveWhatAPageBrought(t *testing.T) {
 	}
 }
 
-// What was replaced or removed before a collection is taken in does not come back with an old write that arrives meanwhile.
+// What was replaced or removed before a pull does not come back with an old write that arrives
+// during the pull.
 func TestLateWhileTakingPages(t *testing.T) {
 	k, names := keyOf(1), manyNames(1000)
 	mine, theirs := startRig(t, storage.Options{}, Options{Lanes: 1}), startRig(t, storage.Options{}, Options{Lanes: 1})

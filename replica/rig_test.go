@@ -86,7 +86,7 @@ func (g *rig) close() {
 	}
 }
 
-// update carries out ops as one batch and waits until they are durable.
+// update runs ops as one batch and waits until they are durable.
 func (g *rig) update(ops ...Update) ([]Update, error) {
 	b, wait := waited(ops)
 	g.Update(b)
@@ -256,8 +256,8 @@ func (c *always) Run(tx *CellTx) error { return tx.Change(Change(*c)) }
 // changeOf returns the change of an update whose operation is always, to be looked at or altered.
 func changeOf(u Update) *Change { return (*Change)(u.Operation.(*always)) }
 
-// checkUntil checks a property as rapid.Check does, and goes on until shown returns true: a short run
-// may not have come to what the test is about.
+// checkUntil is rapid.Check, repeated until shown returns true: a short run may not reach the
+// case that the test is about.
 func checkUntil(t *testing.T, shown func() bool, property func(*rapid.T)) {
 	t.Helper()
 	for range 20 {

@@ -8,7 +8,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// BenchmarkScanOverDeadKeys passes over the deleted keys of one slot.
+// BenchmarkScanOverDeadKeys skips the deleted keys of one slot.
 func BenchmarkScanOverDeadKeys(b *testing.B) {
 	g := startRig(b, storage.Options{Durability: storage.Interval}, Options{})
 	defer g.close()

@@ -117,8 +117,8 @@ func TestScan(t *testing.T) {
 	})
 }
 
-// TestScanOfLiveKeys: a page of live keys passes over so many dead ones at most, and over slots without
-// keys for nothing. All of that is the same whether keys were deleted or have expired.
+// TestScanOfLiveKeys: a page of live keys skips a bounded number of dead cells, and skips slots
+// without keys for free. It makes no difference whether keys were deleted or have expired.
 func TestScanOfLiveKeys(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := startRig(t, storage.Options{Durability: storage.Interval}, Options{})

@@ -33,7 +33,7 @@ func (g *rig) write(k wire.Key, value []byte) {
 	}
 }
 
-// spoil changes what is kept of a slot.
+// spoil corrupts a slot's summary in the Merkle tree.
 func (g *rig) spoil(slot uint16, change func(*merkle.Summary)) {
 	g.t.Helper()
 	err := g.inLane(slot, func(l *lane) error {
@@ -63,8 +63,8 @@ func inSlot(slot uint16, i int) wire.Key {
 	return wire.Key{Slot: slot, Key: fmt.Appendf(nil, "k%d", i)}
 }
 
-// TestScrubMends: Scrub mends whatever has happened to a slot behind the replica's back,
-// both at once and after a restart. Nothing else changes, and a second Scrub finds no fault.
+// TestScrubMends: Scrub repairs whatever has happened to a slot behind the replica's back, both
+// at once and after a restart. Nothing else changes, and a second Scrub finds no fault.
 func TestScrubMends(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		fs := vfs.NewMem()

@@ -137,8 +137,8 @@ func TestServeReadInline(t *testing.T) {
 	})
 }
 
-// TestServeLater: an answer that is full says so, and asking again for the rest comes to an
-// end.
+// TestServeLater: an answer that is full defers the remaining cells, and asking again for those
+// terminates.
 func TestServeLater(t *testing.T) {
 	g := startRig(t, storage.Options{Durability: storage.Interval}, Options{})
 	defer g.close()

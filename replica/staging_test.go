@@ -14,7 +14,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// edit has another replica carry out an update's edit, and returns the delta.
+// edit runs an update's edit on another replica, and returns the delta.
 func (f *foreign) edit(t *testing.T, u Update) wire.KeyedCell {
 	t.Helper()
 	next, delta, _, err := f.cell.Edit(f.mint(), *changeOf(u).Edit)
@@ -25,7 +25,7 @@ func (f *foreign) edit(t *testing.T, u Update) wire.KeyedCell {
 	return wire.KeyedCell{Key: u.Key, Cell: delta}
 }
 
-// leftovers returns how many rows are beside the cells of a key's slot, and how many markers there are.
+// leftovers returns the number of field rows in a key's slot, and of staging markers.
 func (g *rig) leftovers(k wire.Key) (rows, markers int) {
 	from, to := rowkey.FieldSlotRows(k.Slot)
 	if err := g.store.Scan(context.Background(), from, to, 0, func([]byte, []byte, error) (bool, error) { rows++; return true, nil }); err != nil {
@@ -69,7 +69,8 @@ func TestStaging(t *testing.T) {
 	}
 }
 
-// Staged rows go if no head comes: when the lane has stored something else, and at the start after a crash.
+// Staged rows are deleted if no head follows: when the lane has stored something else, and at
+// the start after a crash.
 func TestStagedRowsAreNotLeftBehind(t *testing.T) {
 	t.Parallel()
 	fs := vfs.NewCrashableMem()
@@ -92,7 +93,8 @@ func TestStagedRowsAreNotLeftBehind(t *testing.T) {
 	}
 }
 
-// A large message is refused if it is old on arrival, and else stored. Either way its slot is free afterwards.
+// A large message is refused if it is stale on arrival, and else stored. Either way its slot is
+// unpinned afterwards.
 func TestLargeMessage(t *testing.T) {
 	t.Parallel()
 	g := startRig(t, storage.Options{}, Options{})

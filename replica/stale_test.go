@@ -10,8 +10,8 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// Cells that are older than OpLifetime when their turn comes are refused, even if they were
-// queued in time.
+// Cells that are older than OpLifetime when their lane gets to them are refused, even if they
+// were queued in time.
 func TestOldReadsAreRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := startRig(t, storage.Options{}, Options{})
@@ -46,8 +46,8 @@ func TestOldReadsAreRefused(t *testing.T) {
 	})
 }
 
-// Cells that a peer sent in time are also refused if they then waited too long: a later
-// question about them may have been answered before them.
+// Cells that a peer sent in time are refused too if they then waited too long: a later
+// inspection may have overtaken them.
 func TestOldMessagesAreRefusedWhenTheirTurnComes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := startRig(t, storage.Options{}, Options{})

@@ -53,7 +53,7 @@ func TestSlowDiskHoldsNothingUp(t *testing.T) {
 	})
 }
 
-// The bytes under way are bounded, however slow the disk is.
+// The bytes of pending commits are bounded, however slow the disk is.
 func TestFlightsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r commitQueue

@@ -17,7 +17,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// settleTime is how long hints must not have changed before it is certain what is held of a slot.
+// settleTime is package hint's quiet period.
 const settleTime = wire.MaxMessageAge + wire.OpLifetime
 
 // inspect asks a running replica about k, as a peer does.

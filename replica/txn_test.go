@@ -16,14 +16,14 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// keep stores what a turn has tried.
+// keep commits a transaction and waits.
 func keep(turn *Txn) error {
 	done := make(chan error, 2)
 	turn.Commit(func() { done <- nil }, func(err error) { done <- err })
 	return errors.Join(<-done, <-done)
 }
 
-// transact tries out ops in a turn, in steps of one, and returns what they have made.
+// transact prepares ops in a transaction, one per step, and returns their writes.
 func (g *rig) transact(turn *Txn, ops ...Update) []wire.KeyedCell {
 	g.t.Helper()
 	for i := range ops {
@@ -37,8 +37,8 @@ func (g *rig) transact(turn *Txn, ops ...Update) []wire.KeyedCell {
 	return turn.Writes()
 }
 
-// A transaction's operations run one after the other with all other updates of the same slots, and what it
-// decides not to do never happened. No dot is minted twice, even if what was tried is stored much later.
+// A transaction is serialized with all other updates of its slots, and an aborted one has no
+// effect. No dot is minted twice, even if prepared writes are stored much later.
 func TestTurn(t *testing.T) {
 	const keys, clients, rounds = 3, 4, 12
 	late := 0
@@ -46,7 +46,7 @@ func TestTurn(t *testing.T) {
 		g := startRig(t, storage.Options{}, Options{Lanes: rapid.IntRange(1, 3).Draw(t, "lanes")})
 		defer g.close()
 		seed := rapid.Uint64().Draw(t, "seed")
-		var one, mu sync.Mutex // a node has one turn at a time here
+		var one, mu sync.Mutex // one transaction at a time
 		want, counts, made := map[string]bool{}, [keys]int64{}, map[string][]*version.Cell{}
 		note := func(stored bool, token string, cells ...wire.KeyedCell) {
 			mu.Lock()
@@ -81,9 +81,9 @@ func TestTurn(t *testing.T) {
 					turn := g.NewTxn()
 					cells := g.transact(turn, appendTo(keyOf(k), token), incr(keyOf(k+keys), 1), appendTo(keyOf(k), "+;"))
 					switch fate := rng.IntN(6); {
-					case fate == 0: // never decided
+					case fate == 0: // aborted
 						cells = nil
-					case fate == 1 && i == rounds-1: // decided, but this node hears of it much later
+					case fate == 1 && i == rounds-1: // committed, but this node learns that much later
 						late++
 						after = append(after, cells[:len(cells):len(cells)]...)
 						count(k)
@@ -135,7 +135,7 @@ func TestTurn(t *testing.T) {
 	})
 }
 
-// Whoever waits for a turn when the replica stops is refused.
+// Updates that wait for a slot lock when the replica stops are refused.
 func TestTurnAtStop(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
 	turn := g.NewTxn()
@@ -158,7 +158,7 @@ func newCell(t *testing.T, value string) *version.Cell {
 	return f.cell
 }
 
-// The row of a key says which dots its node has minted in a turn, as it does for any other write.
+// A transaction raises a row's high-water mark as any other write does.
 func TestTurnNotesItsDots(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
 	defer g.close()

@@ -21,8 +21,9 @@ func setMember(k wire.Key, name, score []byte) Update {
 	}
 }
 
-// Long members with one score are in the order of their names, also on a replica that has got them page by page. The
-// head, which every write stores, stays small although the first member is long.
+// Long members with one score are in the order of their names, also on a replica that has
+// pulled them. The head, which every write stores, stays small although the first member is
+// long.
 func TestLongMembers(t *testing.T) {
 	t.Parallel()
 	const n = 12

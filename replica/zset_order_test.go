@@ -22,7 +22,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// checkOrders checks of all large sorted sets that the rows of their order say what those of their members show.
+// checkOrders checks that the order rows of all large sorted sets match their visible members.
 func (g *rig) checkOrders() {
 	g.t.Helper()
 	if g.store.WriteError() != nil {
@@ -39,7 +39,7 @@ func (g *rig) checkOrders() {
 			return true, nil
 		}
 		if damaged != nil {
-			return true, nil // that is for others to check
+			return true, nil // other checks cover that
 		}
 		if name == nil || !bytes.HasPrefix(row, name) { // the next collection
 			cell, _ = rowkey.CellOfField(row)
@@ -79,7 +79,7 @@ func (g *rig) checkOrders() {
 	}
 }
 
-// asked are the questions about members of a sorted set, and their answers as text.
+// asked is a set of queries on a sorted set, with their answers as text.
 type asked struct {
 	version.Projection
 	whole bool // all of the set is read to answer them
@@ -91,7 +91,7 @@ func (a *asked) Run(tx *CellTx) error {
 	return nil
 }
 
-// ask returns what a cell answers.
+// ask runs the queries on a cell.
 func (a *asked) ask(c *version.Cell, now int64) string {
 	v, ok := c.View(now)
 	if !ok || v.Kind != version.SortedSet {
@@ -194,7 +194,7 @@ func (w *scoreWorld) change() Update {
 	return u
 }
 
-// question returns some questions, and the same ones to the whole set.
+// question returns some queries: once with their projection, and once on the whole set.
 func (w *scoreWorld) question() (ask, whole Update) {
 	var p version.Projection
 	bound := func() version.Bound {
@@ -221,7 +221,7 @@ func (w *scoreWorld) question() (ask, whole Update) {
 	return Update{Key: keyOf(1), Projection: p, Operation: &asked{Projection: p}}, Update{Key: keyOf(1), Operation: &asked{Projection: p, whole: true}}
 }
 
-// work has a replica carry out a group of writes and questions.
+// work runs a group of writes and queries on a replica.
 func (w *scoreWorld) work(g *rig) (made []*version.Cell) {
 	var ops []Update
 	for range 1 + w.one("ops", 5) {
@@ -269,8 +269,8 @@ func (w *scoreWorld) start(i int) {
 	w.on[i] = startRig(w.T, storage.Options{FS: w.fs[i]}, w.o)
 }
 
-// The order of a sorted set is that of the members which it shows, whatever is written, merged, lost in a crash, or
-// expires; and the answers that go by it are those of the whole set.
+// A sorted set's order rows match its visible members, whatever is written, merged, lost in a
+// crash, or expires. Queries through the order give the same answers as on the whole set.
 func TestOrderOfMembers(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -296,7 +296,7 @@ func TestOrderOfMembers(t *testing.T) {
 			case 0:
 				w.now.Add(int64(w.one("time", 3)) * 10_000)
 			case 1:
-				w.now.Add(2 * 3_600_000) // what is hidden is forgotten
+				w.now.Add(2 * 3_600_000) // so that edits remove the expired fields
 			case 2:
 				w.log = append(w.log, "the other one gets everything")
 				w.merge(w.on[1-side], w.on[side].get(keyOf(1)))
@@ -332,8 +332,7 @@ func (w *scoreWorld) merge(g *rig, c *version.Cell) {
 	}
 }
 
-// A sorted set that is taken in from another replica has its order, and one whose order is wrong gets it back from the
-// scrubber.
+// A pulled sorted set has its order rows, and a scrub rebuilds an order that is wrong.
 func TestOrderIsMended(t *testing.T) {
 	t.Parallel()
 	theirs, mine := startRig(t, storage.Options{}, Options{}), startRig(t, storage.Options{}, Options{})
@@ -375,7 +374,7 @@ func TestOrderIsMended(t *testing.T) {
 	if err := mine.store.Write(b); err != nil {
 		t.Fatal(err)
 	}
-	mine.indexes.Ranks().Forget(collection.OrderPrefix(row, head.RowSet)) // it holds them in memory
+	mine.indexes.Ranks().Forget(collection.OrderPrefix(row, head.RowSet)) // the index caches the positions
 	if _, err := mine.GetProjection(k, ask.Projection); !errors.Is(err, storage.ErrDamaged) {
 		t.Fatalf("members are missing, and a reader gets %v", err)
 	}

@@ -95,7 +95,8 @@ func TestRanksOfMembers(t *testing.T) {
 	})
 }
 
-// A writer finds the members that others of its group have put before the first one, also where the index holds their places.
+// A writer finds the members that earlier operations of its group have put before the first
+// one, also if the index caches the positions.
 func TestFirstMembersOfGroup(t *testing.T) {
 	t.Parallel()
 	g := startRig(t, storage.Options{}, Options{})
@@ -127,8 +128,8 @@ func TestFirstMembersOfGroup(t *testing.T) {
 	}
 }
 
-// Readers see the members of one moment, and no earlier one than before, while others write: the set is a queue of which
-// the first member goes whenever a new one comes.
+// Readers see the members of one state, and never an earlier state than before, while others
+// write. The set is a queue: each new member removes the first one.
 func TestMembersWhileWritten(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{500, 5000} {

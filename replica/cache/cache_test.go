@@ -140,7 +140,7 @@ func TestCacheStaleFill(t *testing.T) {
 	}
 }
 
-// shelf is a store made of atomics, with a cache in front of it.
+// shelf is a fake store made of atomics, with a cache in front of it.
 type shelf struct {
 	*Cache
 	cells []*version.Cell // cells[n-1] has number n
@@ -194,9 +194,9 @@ func (s *shelf) write(t *testing.T, rng *rand.Rand, l, lanes int) {
 	}
 }
 
-// TestCacheCoherence runs lanes and readers with so little room that rows are evicted all
-// the time. A reader never sees the number of a row go down, nor one that the store does not
-// have yet.
+// TestCacheCoherence runs lanes and readers on a cache so small that rows are evicted all the
+// time. A reader never sees a row's number go down, nor a number that the store does not have
+// yet.
 func TestCacheCoherence(t *testing.T) {
 	const lanes, readers, rounds = 2, 4, 4000
 	s := &shelf{Cache: New(200 << 10)}

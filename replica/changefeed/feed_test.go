@@ -23,7 +23,7 @@ type node struct {
 	*Feed
 	net   *network
 	name  string
-	old   bool // it is of the release before wire.VersionReport
+	old   bool // it speaks peer version 3
 	wants wire.Subscription
 	heard []string // keys, names of events, and "all"
 	fn    func(*wire.ChangeBatch) (heard <-chan struct{})
@@ -59,7 +59,7 @@ func (a *answer) Speaks(peer.Version) bool { return a.current }
 func (a *answer) Reply(body []byte)        { a.done(peer.Reply{Body: body}) }
 func (a *answer) Fail(peer.Code, string)   { a.done(peer.Reply{Err: peer.ErrUnreachable}) }
 
-// start returns running nodes, and what ends them.
+// start returns running nodes, and a function that stops them.
 func start(names ...string) (*network, func()) {
 	net := &network{nodes: map[string]*node{}, lost: map[string]bool{}}
 	ctx, stop := context.WithCancel(context.Background())
@@ -106,7 +106,7 @@ func (n *node) store(key string) time.Duration {
 	return n.report(wire.Change{Key: wire.Key{Key: []byte(key)}})
 }
 
-// report reports a change, and returns how long it takes until all followers have answered.
+// report reports a change, and returns how long it takes until all subscribers have answered.
 func (n *node) report(c wire.Change) time.Duration {
 	var fn func(*wire.ChangeBatch) (heard <-chan struct{})
 	n.set(func() { fn = n.fn })
@@ -172,7 +172,8 @@ func TestFollow(t *testing.T) {
 	})
 }
 
-// A node that a client's node has lost for a moment has answered its writers, and says so later.
+// A member that has dropped a subscriber, and acknowledged writes without it, says so at the
+// next heartbeat.
 func TestOnlyNewsLost(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, stop := start("a", "b")

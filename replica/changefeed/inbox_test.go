@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// following runs test with the owners a, b and c, and with d, which follows them.
+// following runs test with the owners a, b and c, and with their subscriber d.
 func following(t *testing.T, prepare func(c *node), test func(t *testing.T, a, b, c, d *node)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -121,7 +121,7 @@ func TestSloppyReadEndsDeduplication(t *testing.T) {
 	}
 }
 
-// A node of the last release does not say when it serves weak reads, and its reports have no digests.
+// A version 3 peer does not flag weak reads, and its reports have no digests.
 func TestOlderNode(t *testing.T) {
 	following(t, func(c *node) { c.old = true }, func(t *testing.T, a, b, c, d *node) {
 		replicate(1, a, b, c)
@@ -141,7 +141,7 @@ func TestRestartForgetsVotes(t *testing.T) {
 	})
 }
 
-// A state that gives way to newer ones is announced first, and its report is answered.
+// A state that is evicted by newer ones is announced first, and its report is answered.
 func TestStatesAreBounded(t *testing.T) {
 	t.Parallel()
 	d := deduper{up: func(string) bool { return true }}

@@ -25,7 +25,7 @@ const (
 type modelReplica struct {
 	name      string
 	has       writes
-	copies    []writes // on their way to it
+	copies    []writes // in flight to it
 	reports   []modelReport
 	weakUntil time.Time
 	down      bool
@@ -42,7 +42,7 @@ type modelCache struct {
 	before      writes // that had been made when it was read
 }
 
-// model is the owners of a key, one follower with its deduper, and two clients.
+// model is the owners of a key, one subscriber with its deduper, and two clients.
 type model struct {
 	t        *rapid.T
 	faults   bool
@@ -84,7 +84,8 @@ func (m *model) store(r *modelReplica, some writes, source wire.Source, by uint6
 	r.has, r.reports = r.has|some, append(r.reports, report)
 }
 
-// write makes a write at r. The other owners get it alone, as a collection's, or with all that r has, as a string's.
+// write makes a write at r. The other owners get it as a delta, as for a collection, or with
+// r's whole state, as for a string.
 func (m *model) write(r *modelReplica, by uint64) {
 	w := writes(1) << m.count
 	m.count, m.made = m.count+1, m.made|w
@@ -187,7 +188,7 @@ func (m *model) deliver() {
 	}
 }
 
-// drain delivers all that is on its way.
+// drain delivers everything that is in flight.
 func (m *model) drain() {
 	for _, r := range m.replicas {
 		for len(r.copies)+len(r.reports) > 0 {
@@ -225,7 +226,8 @@ func (m *model) holds(w writes, weakToo bool) {
 	}
 }
 
-// settle delivers everything, and checks that clients have all that a read of their kind is now certain to find.
+// settle delivers everything, and checks that each client's cache has all that its kind of read
+// is now certain to find.
 func (m *model) settle() {
 	m.drain()
 	if m.wait(maxDelay); m.acked != m.made {

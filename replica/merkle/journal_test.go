@@ -18,8 +18,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// unkept puts the cells of keys first to last-1 into a store without changing its leaves,
-// like the programs from before there were leaves.
+// unkept puts the cells of keys first to last-1 into a store without updating its leaves, as in
+// a data directory that has no Merkle tree.
 func unkept(t testing.TB, fs vfs.FS, first, last int) {
 	t.Helper()
 	s, err := storage.Open(storage.Options{Dir: "data", FS: fs})
@@ -33,8 +33,8 @@ func unkept(t testing.TB, fs vfs.FS, first, last int) {
 	must(t, errors.Join(s.Write(b), s.Sync(), s.Close()))
 }
 
-// marked reports whether the store says that leaves are kept, and how many rows
-// it has of them and of the journal.
+// marked reports whether the store has the mark of valid leaves, and how many rows of leaves
+// and of the journal it has.
 func marked(t testing.TB, s *storage.Store) (marked bool, leaves, journal int) {
 	t.Helper()
 	from, to := rowkey.LeavesRows()
@@ -165,7 +165,7 @@ func TestCrashInACheckpoint(t *testing.T) {
 	})
 }
 
-// The journal is cut without being asked once it has grown, and is empty then.
+// The journal is truncated automatically once it has grown, and is empty then.
 func TestJournalIsCut(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -235,7 +235,8 @@ func TestRefusedBatchLeavesLeaves(t *testing.T) {
 	})
 }
 
-// The leaves are built again, whichever of their rows is damaged, or of a program that did not count keys.
+// The leaves are rebuilt if any of their rows is damaged, or is in the format without key
+// counts.
 func TestDamagedLeavesAreBuilt(t *testing.T) {
 	t.Parallel()
 	for name, row := range map[string][]byte{

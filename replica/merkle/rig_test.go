@@ -138,7 +138,7 @@ func (g *rig) writeIn(w *Writer, one write) error {
 	return err
 }
 
-// sumsIn computes the sums from the rows, without the code under test.
+// sumsIn computes the summaries from the rows, without the code under test.
 func sumsIn(t rapid.TB, store *storage.Store) map[uint16]Summary {
 	t.Helper()
 	all := map[uint16]Summary{}
@@ -184,8 +184,8 @@ func sumsIn(t rapid.TB, store *storage.Store) map[uint16]Summary {
 	return all
 }
 
-// check compares what is kept with what the rows say, for all slots or, if all is false, for those
-// that hold something or should.
+// check compares the tree with the rows: for all slots or, if all is false, for those that hold
+// something or should.
 func (g *rig) check(all bool) {
 	g.t.Helper()
 	if g.store.WriteError() != nil {

@@ -80,8 +80,8 @@ func (l *life) stop() {
 	}
 }
 
-// The tree matches the rows after any mix of writes, with checkpoints and looks at any moment, clean
-// stops, crashes that lose what was not synced, and other numbers of lanes.
+// The tree matches the rows after any mix of writes, checkpoints and recounts at any moment,
+// clean stops, crashes that lose unsynced writes, and changes in the number of lanes.
 func TestTreeIsWhatTheRowsSay(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

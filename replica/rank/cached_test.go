@@ -10,12 +10,13 @@ import (
 	"pgregory.net/rapid"
 )
 
-// held is a collection that changes, with readers who hold what they had to look up.
+// heldWorld is a collection that changes, with readers that cache the positions that they had
+// to read.
 type heldWorld struct {
 	*rapid.T
 	x      Index
 	states [][][]byte // each sorted
-	late   []func()   // what somebody has looked up, and not told yet
+	late   []func()   // reads whose results have not reached the index yet
 }
 
 var heldName = []byte("set")
@@ -26,7 +27,7 @@ func (w *heldWorld) place(name string) []byte {
 	return binary.BigEndian.AppendUint16(nil, uint16(w.one(name, 12000)))
 }
 
-// between returns the places of a state in [from, to).
+// between returns the positions of a state in [from, to).
 func between(all [][]byte, from, to []byte) [][]byte {
 	end := len(all)
 	if to != nil {
@@ -58,7 +59,7 @@ func (w *heldWorld) change() {
 	w.states = append(w.states, next)
 }
 
-// read reads a few places as a replica does: it looks up what is missing, and tells the index now or later.
+// read reads a few positions as a replica does: it reads the gaps, and fills them now or later.
 func (w *heldWorld) read(back bool) {
 	now := len(w.states) - 1
 	all, from, to := w.states[now], w.place("from"), w.place("to")
@@ -95,7 +96,8 @@ func (w *heldWorld) read(back bool) {
 	w.Fatal("it does not hold what it is given")
 }
 
-// What the index holds are the places of the collection as it is, whatever is written while others look something up.
+// The cached positions are those of the present collection, whatever is written while readers
+// fill gaps.
 func TestHeld(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -128,7 +130,7 @@ func TestHeld(t *testing.T) {
 	})
 }
 
-// check checks what the index says of numbers and places, and that it counts right what it holds.
+// check checks the index's ranks and positions, and its count of cached bytes.
 func (w *heldWorld) check() {
 	now := len(w.states) - 1
 	all, p := w.states[now], w.place("near")
@@ -151,7 +153,7 @@ func (w *heldWorld) check() {
 	}
 }
 
-// The index counts a long place, and keeps no copy of it.
+// The index counts a long position, but keeps no copy of it.
 func TestLongPlacesAreNotKept(t *testing.T) {
 	t.Parallel()
 	var x Index

@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Whatever is written while others walk, what the index says of the present state is true; and it always knows that,
-// once somebody was interested.
+// Whatever is written during walks, the index's answers for the present state are right, and
+// once it tracks a collection it always has that state.
 func TestIndex(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

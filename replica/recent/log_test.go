@@ -6,7 +6,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// hash is a large hash whose writes a log remembers.
+// hash is a large hash whose writes are logged.
 type hash struct {
 	row  []byte
 	id   uint64
@@ -32,7 +32,8 @@ func (h *hash) edit(t *testing.T, size int) Change {
 	return c
 }
 
-// lacks returns how many fields the log tells somebody who has a head; -1: it does not know.
+// lacks returns how many fields the log returns for a replica that has head; -1: the log cannot
+// tell.
 func (h *hash) lacks(l *Log, head *version.Cell) int {
 	writes, now, ok := l.Since(h.row, h.id, head.Observed())
 	if !ok || now.Digest() != h.head.Digest() {
@@ -41,7 +42,7 @@ func (h *hash) lacks(l *Log, head *version.Cell) int {
 	return writes.NumFields()
 }
 
-// The log tells all writes since a state, or that it does not know them: never some of them.
+// The log returns all writes since a state, or says that it cannot: never only some of them.
 func TestGaps(t *testing.T) {
 	t.Parallel()
 	for name, between := range map[string]func(*testing.T, *Log, *hash){

@@ -131,7 +131,7 @@ func TestHintRoundTrip(t *testing.T) {
 	}
 }
 
-// decodeCollected reads the answer to a KindCollect request of n asks.
+// decodeCollected reads the answer to a KindCollect request of n queries.
 func decodeCollected(body []byte, n int) ([]bool, error) {
 	r := reader{Reader: codec.Read(body)}
 	gone := make([]bool, r.Count(1))
@@ -263,7 +263,7 @@ func sameListing(a, b Listing) bool {
 	})
 }
 
-// TestHashesRoundTrip and lists of them.
+// Merkle hashes and listings survive encoding.
 func TestHashesRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		deep := rapid.Bool().Draw(t, "deep")

@@ -16,7 +16,7 @@ import (
 // Adding to a missing number has two effects, as it sets the number to 0 first.
 type countEffect struct {
 	effectID
-	life    int   // of the hash, in which it was written
+	life    int   // the hash's generation in which it was written
 	amount  int64 // that is set or added
 	removes bool
 	time    Timestamp
@@ -52,7 +52,7 @@ func (h countHistory) seen() map[effectID]bool {
 	return all
 }
 
-// latest returns the values and removals of a life that nobody has replaced.
+// latest returns the values and removals of a generation that nobody has replaced.
 func (h countHistory) latest(life int) countHistory {
 	latest := maps.Clone(h)
 	for _, e := range h {
@@ -64,8 +64,8 @@ func (h countHistory) latest(life int) countHistory {
 	return latest
 }
 
-// number returns what the hash must show in a life: the newest value, and every increment that neither
-// the writer of that value, nor anyone who removed the number, had seen.
+// number returns what the hash must show in a generation: the newest value, plus every
+// increment that neither that value's writer nor any remover had seen.
 func (h countHistory) number(life int) (n int64, exists bool) {
 	latest := h.latest(life)
 	var newest *countEffect
@@ -106,8 +106,8 @@ type countRead struct {
 	history    countHistory
 }
 
-// countWorld is a hash at three replicas that count in one of its fields. It expires and begins anew
-// several times.
+// countWorld is a hash at three replicas that increment one of its fields. It goes through
+// several generations.
 type countWorld struct {
 	*rapid.T
 	replicas    [3]countCopy
@@ -115,7 +115,7 @@ type countWorld struct {
 	network     []countCopy
 	reads       []countRead
 	life, lives int
-	now, end    int64 // Unix ms; the last life has no end
+	now, end    int64 // Unix ms; the last generation never expires
 	writes      int
 	log         []string
 }
@@ -153,7 +153,7 @@ func (w *countWorld) mint(i int) Mint {
 func (w *countWorld) edit(i int, e Edit, read *countRead) {
 	r, m := w.replicas[i], w.mint(i)
 	seen := map[effectID]bool{}
-	if _, alive := r.cell.View(w.now); read == nil || !alive { // a hash that begins anew replaces all there was
+	if _, alive := r.cell.View(w.now); read == nil || !alive { // a new generation replaces everything
 		seen = r.history.seen()
 	}
 	if read != nil {
@@ -174,7 +174,7 @@ func (w *countWorld) edit(i int, e Edit, read *countRead) {
 			made.note(sets)
 		}
 		made.note(countEffect{effectID: effectID{dot, true}, life: w.life, amount: c.By})
-		for id, earlier := range r.history { // the replica sends the sum of all its increments in this life
+		for id, earlier := range r.history { // the replica sends the sum of all its increments in this generation
 			if id.adds && id.dot.Actor == dot.Actor && earlier.life == w.life {
 				made[id] = earlier
 			}
@@ -236,11 +236,12 @@ func (w *countWorld) change(i int) {
 		n.Value = []byte("100")
 	case 1: // without a value, the number is removed
 	case 2:
-		replace = w.isLast() // of the whole hash; this would remove its end, too
+		replace = w.isLast() // of the whole hash; this would remove its expiry too
 	default:
 		n.Add, n.By = true, int64(do)
 	}
-	// A hash without fields is deleted, and its end with it. Only the last life may end like that.
+	// A hash without fields is deleted, and its expiry with it. Only the last generation may
+	// end like that.
 	keeps := !w.isLast() || w.one("another field", 2) == 0
 	var read *countRead
 	if !n.Add && !replace && (keeps || n.Value != nil) {
@@ -270,7 +271,7 @@ func (w *countWorld) step() {
 	case do < 6:
 		w.change(i)
 	case do == 6:
-		if w.isLast() { // a delete would remove the end of an earlier life
+		if w.isLast() { // a delete would remove the expiry of an earlier generation
 			w.delete(i, w.read())
 		}
 	case do < 9:
@@ -289,7 +290,7 @@ func (w *countWorld) step() {
 	}
 }
 
-// begin starts a life of the hash. All replicas hear of it before they write.
+// begin starts a generation. All replicas receive it before they write.
 func (w *countWorld) begin() {
 	e := Edit{Changes: []FieldChange{anotherField}}
 	if !w.isLast() {
@@ -306,7 +307,8 @@ func (w *countWorld) begin() {
 	}
 }
 
-// expire waits for the end of a life, and sometimes for longer than expiryMargin after it.
+// expire waits for the end of a generation, and sometimes for longer than expiryMargin after
+// it.
 func (w *countWorld) expire() {
 	w.now = w.end + int64(w.one("later", 3))*7_000
 	if w.one("collect", 2) == 0 {
@@ -314,7 +316,7 @@ func (w *countWorld) expire() {
 	}
 }
 
-// everything returns what all replicas and messages are together.
+// everything returns the merge of all replicas and messages.
 func (w *countWorld) everything() (all countCopy) {
 	for _, c := range slices.Concat(w.replicas[:], w.network) {
 		all = all.merge(c)
@@ -333,8 +335,8 @@ func (w *countWorld) collect() {
 	w.note("all replicas are the same at %d, and collect what is dead", w.now)
 }
 
-// checkMerges merges messages at random: a cut copy must stay the same as a whole one. Once it has
-// everything, it must be the same as want, which was merged in another order.
+// checkMerges merges messages at random: a split copy must stay equal to a whole one. Once it
+// has everything, it must equal want, which was merged in another order.
 func (w *countWorld) checkMerges(want *Cell) {
 	var whole *Cell
 	stored := cut{}
@@ -354,8 +356,9 @@ func (w *countWorld) checkMerges(want *Cell) {
 	}
 }
 
-// Replicas count in a field of a hash that expires and begins anew. Whatever they miss or hear late, each
-// shows exactly what was counted in the present life, as far as it knows.
+// Replicas increment a field of a hash that goes through several generations. Whatever they
+// miss or receive late, each shows exactly the increments of the present generation that it
+// knows.
 func TestCountsOverLives(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &countWorld{T: t, now: 1_000}

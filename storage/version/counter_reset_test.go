@@ -6,8 +6,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Law 9: an INCR on a deleted counter takes the tombstone's place. What the tombstone had
-// deleted stays deleted all the same, also on nodes that never knew of the tombstone.
+// Invariant: exactly-once increments. An INCR on a deleted counter replaces the tombstone. The
+// increments that the tombstone had deleted stay deleted, also on nodes that never saw the
+// tombstone.
 func TestCountingAgainBringsNothingBack(t *testing.T) {
 	at := func(m Mint, ms int64) Mint { m.Time, m.Now = TimestampAt(ms), ms; return m }
 	counted := incr(t, nil, at(n1, 10), 3, 3)
@@ -26,8 +27,8 @@ func TestCountingAgainBringsNothingBack(t *testing.T) {
 	}
 }
 
-// Law 9: a node counts on a key that has expired there, while another node has given the key
-// more time. What was counted before is not lost.
+// Invariant: exactly-once increments. A node increments a key that has expired there, while
+// another node has extended the expiry. The earlier increments are not lost.
 func TestCountingAgainLosesNothing(t *testing.T) {
 	at := func(m Mint, ms int64) Mint { m.Time, m.Now = TimestampAt(ms), ms; return m }
 	limited := must(t)((*Cell)(nil).Put(at(n1, 10), Write{Value: []byte("1"), Expiry: 20}))
@@ -38,8 +39,8 @@ func TestCountingAgainLosesNothing(t *testing.T) {
 	wantWinner(t, Merge(again, longer), 200, "111")
 }
 
-// Law 9: one node counts and deletes, others write the same key.
-// Each increment has a digit of its own, so that the number says which are in it.
+// Invariant: exactly-once increments. One node increments and deletes, and others write the
+// same key. Each increment has a digit of its own, so the number shows which ones it includes.
 func TestWhatIsCounted(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var cells [3]*Cell

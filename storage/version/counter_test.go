@@ -74,7 +74,8 @@ func TestIncrementsExpireWithTheirBase(t *testing.T) {
 	wantWinner(t, Merge(again, other), 1001, "1")
 }
 
-// Law 8: dropping an expired version's bytes changes neither digest nor merge.
+// Invariant: deterministic expiry. Dropping an expired version's bytes changes neither digest
+// nor merge.
 func TestDroppedValue(t *testing.T) {
 	c := must(t)((*Cell)(nil).Put(n1, Write{Value: []byte("v"), Expiry: 1000}))
 	dropped := c.Stripped()
@@ -104,7 +105,7 @@ func TestIncrementErrorsChangeNothing(t *testing.T) {
 	}
 }
 
-// Law 3: counters of dots and counts of increments start above the floor.
+// Invariant: unique dots. Counters of dots and counts of increments start above the floor.
 func TestFloor(t *testing.T) {
 	m := n1
 	m.Floor = 7
@@ -117,7 +118,7 @@ func TestFloor(t *testing.T) {
 	}
 }
 
-// Law 3: dots and increments are counted separately.
+// Invariant: unique dots. Dots and increments are counted separately.
 func TestCountsAndDotsApart(t *testing.T) {
 	c := incr(t, nil, n1, 1, 1)
 	for n := int64(2); n < 10; n++ {
@@ -129,8 +130,8 @@ func TestCountsAndDotsApart(t *testing.T) {
 	}
 }
 
-// Law 3: a reader who saw a counter before it was deleted and collected, and
-// writes with what it saw then, takes nothing off what was counted since.
+// Invariant: unique dots. A write with a context from before a counter was deleted and
+// collected removes none of the later increments.
 func TestContextFromBeforeCollection(t *testing.T) {
 	old := incr(t, incr(t, nil, n1, 20, 20), n1, 30, 50)
 	seen := old.Context()
@@ -176,9 +177,9 @@ func TestTooManySiblings(t *testing.T) {
 	must(t)(c.Put(m, Write{Value: []byte("merged")}))
 }
 
-// Law 9: increments that were deleted, or have expired, do not come back through a node that
-// never knew of them: neither by a write that it made meanwhile, nor by one that it made after
-// the cell was collected there and not yet here.
+// Invariant: exactly-once increments. Deleted or expired increments do not come back through a
+// node that never saw them: neither by a write that it made meanwhile, nor by one that it made
+// after the cell was collected there and not yet here.
 func TestDeletedIncrementsStayDeleted(t *testing.T) {
 	const late = 10_000
 	counted := incr(t, nil, n1, 3, 3)
@@ -204,7 +205,7 @@ func TestDeletedIncrementsStayDeleted(t *testing.T) {
 	}
 }
 
-// An INCR of a deleted key also carries the removal of the numbers that were fields of it.
+// An INCR of a deleted key also carries the removal of the key's former counter fields.
 func TestIncrementAfterHashOfNumbers(t *testing.T) {
 	hash, _, _, err := (*Cell)(nil).Edit(Mint{Actor: actorOf(0), Time: 1}, Edit{Kind: Hash, Changes: []FieldChange{{Name: []byte("n"), Add: true, By: 1}}})
 	if err != nil {

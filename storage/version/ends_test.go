@@ -68,8 +68,8 @@ func (l *cutList) take(next *Cell) {
 	l.head.ends = next.ends // as long as it is in memory
 }
 
-// The head of a large list knows its ends, whatever is written to it and merged into it: so pushes come where they
-// belong, and what is read at the ends is what the whole list has there.
+// The head of a large list keeps its ends right, whatever is written to it and merged into it.
+// So pushes land where they belong, and reads at the ends match the whole list.
 func TestEndsOfLists(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -170,7 +170,8 @@ func checkEnds(t *rapid.T, head, whole *Cell) {
 	}
 }
 
-// A key that two sides have made a sorted set and a list has the list's ends, whatever is said of the first member.
+// A key that was concurrently made a sorted set and a list has the list's ends, whatever the
+// sorted set's first position is.
 func TestEndsOfListThatIsSortedSet(t *testing.T) {
 	t.Parallel()
 	set, _, _, _ := (*Cell)(nil).Edit(Mint{Actor: actorOf(0), Time: 1}, Edit{Kind: SortedSet, Changes: []FieldChange{{Name: []byte("m"), Value: []byte("1")}}})

@@ -90,8 +90,8 @@ func TestConcurrentIncrements(t *testing.T) {
 	})
 }
 
-// A replica hears that a number was removed, is given another one, and then hears of the first one's
-// increments. They do not count.
+// A replica receives the removal of a counter, then a new counter, and then the first counter's
+// increments. These do not count.
 func TestIncrementsArriveAfterTheirEnd(t *testing.T) {
 	edit := func(c *Cell, actor int, at Timestamp, n FieldChange) (next, delta *Cell) {
 		n.Name = []byte("n")

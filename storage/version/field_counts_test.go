@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A head says how many fields there are of each kind, also of kinds that format 3 has no room for.
+// A head counts the fields of each kind, also of kinds that format 3 cannot hold.
 func TestCountsOfAnyKind(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

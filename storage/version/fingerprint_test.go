@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// someWrite makes one of the writes that leave most behind: to strings, numbers, and fields that are
-// numbers.
+// someWrite makes one of the writes that leave the most metadata: to strings, counters, and
+// counter fields.
 func (c *Cell) someWrite(t *rapid.T, m Mint) (next, delta *Cell) {
 	shown, ok := c.Winner(m.Now)
 	var err error
@@ -46,8 +46,8 @@ func (c *Cell) shown() map[string]string {
 	return out
 }
 
-// A key's mark tells whether a client would see something else now. Whoever merges heads, or cells
-// without their fields, gets the mark of the whole cell.
+// A key's fingerprint changes whenever a client would see something else. Merging heads or
+// summaries gives the fingerprint of the whole cell.
 func TestMarks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		replicas, network := make([]*Cell, 3), []*Cell{nil}

@@ -27,7 +27,7 @@ func adds(name string, by int64) FieldChange {
 	return FieldChange{Name: []byte(name), Add: true, By: by}
 }
 
-// What was counted in one life of a hash does not count in the next one, whoever has missed what.
+// Increments of one generation do not count in the next, whichever replica has missed what.
 func TestCountsOfAnEarlierLife(t *testing.T) {
 	var c [2]*Cell
 	for i := range c {
@@ -66,8 +66,8 @@ func TestExpiredCountsAreCollected(t *testing.T) {
 	}
 }
 
-// A delete with a context takes just those increments that its writer had seen, also at a replica that lacks
-// them.
+// A delete with a context removes exactly the increments that its writer had seen, also at a
+// replica that lacks them.
 func TestDeleteOfSeenCounts(t *testing.T) {
 	c := editedBy(t, nil, 0, 1, Edit{Changes: []FieldChange{adds("old", 7), {Name: []byte("f"), Value: []byte("x")}}})
 	w := Write{Tombstone: true, CounterFields: c.CounterFields()}
@@ -91,7 +91,7 @@ func TestDeleteOfSeenCounts(t *testing.T) {
 	}
 }
 
-// A replica that has a hash whole, and one that has it cut, become the same by a string that replaces it.
+// A whole hash and a split one become equal when a string replaces them.
 func TestReplacedWholeAndCut(t *testing.T) {
 	first := editedBy(t, nil, 0, 1, Edit{Changes: []FieldChange{{Name: []byte("f"), Value: []byte("x")}}})
 	seen, field := first.Context(), first.FieldContext(Hash, []byte("f"))
@@ -106,8 +106,8 @@ func TestReplacedWholeAndCut(t *testing.T) {
 	}
 }
 
-// After two sides of a cut have begun different lives of a hash, the next write to any field makes them one:
-// else it could never be stored in parts again.
+// After two sides of a network partition have begun different generations of a hash, the next
+// write to any field unifies them. Otherwise the hash could never be split again.
 func TestDifferentLivesAreJoined(t *testing.T) {
 	c := editedBy(t, nil, 0, 1_000, Edit{Changes: []FieldChange{adds("n", 1)}, Expires: true, Expiry: 60_000})
 	one := []FieldChange{{Name: []byte("f"), Value: []byte("x")}}
@@ -120,7 +120,8 @@ func TestDifferentLivesAreJoined(t *testing.T) {
 	}
 }
 
-// A delete at a replica that has a field, but not what was added to it, takes that too if its writer had seen it.
+// A delete at a replica that has a field, but not its increments, removes these too if its
+// writer had seen them.
 func TestDeleteOfCountsElsewhere(t *testing.T) {
 	base := editedBy(t, nil, 0, 1, Edit{Changes: []FieldChange{{Name: []byte("n"), Value: []byte("5")}, {Name: []byte("f"), Value: []byte("x")}}})
 	more := editedBy(t, base, 1, 2, Edit{Changes: []FieldChange{adds("n", 3)}})
@@ -140,7 +141,7 @@ func TestDeleteOfCountsElsewhere(t *testing.T) {
 	}
 }
 
-// A delete that is dated back, as that of a RENAME, does not show again what has expired.
+// A backdated delete, as that of a RENAME, does not make expired fields visible again.
 func TestOldDeleteAfterTheEnd(t *testing.T) {
 	c := editedBy(t, nil, 0, 1_000, Edit{Changes: []FieldChange{{Name: []byte("f"), Value: []byte("x")}}, Expires: true, Expiry: 60_000})
 	seen := c.Context()
@@ -157,7 +158,7 @@ func TestOldDeleteAfterTheEnd(t *testing.T) {
 	}
 }
 
-// A delete leaves the end of a hash that its writer had not seen.
+// A delete keeps an expiry that its writer had not seen.
 func TestDeleteKeepsUnseenEnd(t *testing.T) {
 	c := editedBy(t, nil, 0, 1_000, Edit{Changes: []FieldChange{{Name: []byte("f"), Value: []byte("x")}}})
 	seen := c.Context()
@@ -171,7 +172,8 @@ func TestDeleteKeepsUnseenEnd(t *testing.T) {
 	}
 }
 
-// A field that is set with an old context after its key was deleted does not bring back what was counted.
+// Setting a field with an old context, after its key was deleted, does not bring back the
+// increments.
 func TestOldContextAfterDelete(t *testing.T) {
 	none := (*Cell)(nil).FieldContext(Hash, []byte("n"))
 	c := editedBy(t, nil, 0, 1, Edit{Changes: []FieldChange{adds("n", 2)}})
@@ -185,7 +187,8 @@ func TestOldContextAfterDelete(t *testing.T) {
 	}
 }
 
-// What one side writes long after the end of a hash, of which it has not heard, stays, whatever the other side does.
+// What one side writes long after an expiry that it does not know of survives, whatever the
+// other side does.
 func TestWritesAfterAnUnknownEnd(t *testing.T) {
 	edit := func(c *Cell, i int, now int64, e Edit) *Cell {
 		e.Kind = Hash
@@ -197,7 +200,7 @@ func TestWritesAfterAnUnknownEnd(t *testing.T) {
 	}
 	set := func(name string) Edit { return Edit{Changes: []FieldChange{{Name: []byte(name), Value: []byte("x")}}} }
 	base := edit(nil, 0, 1000, set("old"))
-	one := edit(base, 1, 2000, Edit{Expires: true, Expiry: 3000}) // only this side hears of it
+	one := edit(base, 1, 2000, Edit{Expires: true, Expiry: 3000}) // only this side knows of the expiry
 	const later = 100_000
 	show := func(name string, all *Cell, want string) {
 		v, _ := all.View(later + 5000)

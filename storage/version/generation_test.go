@@ -11,8 +11,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// expiring is a hash with an expiry at several replicas. First comes the time before its end, then
-// the time after it.
+// expiring is a hash with an expiry at several replicas. A run has two phases: before the
+// expiry, and after it.
 type expiring struct {
 	choose   func(n int) int
 	replicas []*expiringCopy
@@ -136,8 +136,9 @@ func (m *expiring) each(f func(r *expiringCopy, v *FieldVersion, shown bool)) {
 	}
 }
 
-// What was written before the end of a collection is never shown after it, however late it
-// arrives. What was written later is shown in the end. What is hidden is dead once all agree.
+// What was written before a collection expired is never visible afterwards, however late it
+// arrives. What was written later becomes visible eventually. Hidden fields are collectable
+// once all replicas agree.
 func TestExpiredCollectionsStayExpired(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 600 {
@@ -166,8 +167,8 @@ func TestExpiredCollectionsStayExpired(t *testing.T) {
 	}
 }
 
-// If one replica has given a collection more time, then nothing is hidden in the end, although
-// others have begun a new life in the meantime.
+// If one replica has extended a collection's expiry, nothing is hidden eventually, although
+// others have begun a new generation meanwhile.
 func TestMoreTimeIsNotForgotten(t *testing.T) {
 	random := rand.New(rand.NewPCG(1, 2))
 	for range 600 {
@@ -190,7 +191,7 @@ func TestMoreTimeIsNotForgotten(t *testing.T) {
 	}
 }
 
-// What is written long after the end, by a replica that has not heard of the end, is not lost.
+// A write long after the expiry, by a replica that does not know of the expiry, is not lost.
 func TestLateWritesOutliveTheEnd(t *testing.T) {
 	edit := func(c *Cell, i int, now int64, e Edit) (next, delta *Cell) {
 		e.Kind = Hash
@@ -217,8 +218,8 @@ func TestLateWritesOutliveTheEnd(t *testing.T) {
 	}
 }
 
-// A collection ends when it should, also if timestamps are ahead of wall clocks because one of these was
-// wrong for a moment.
+// A collection expires on time, even if timestamps are ahead of wall clocks because one clock
+// was briefly wrong.
 func TestEndAfterClockWasAhead(t *testing.T) {
 	const end = 5000
 	for name, ahead := range map[string]func(now int64) int64{
@@ -262,7 +263,8 @@ func TestEndAfterClockWasAhead(t *testing.T) {
 	}
 }
 
-// What others write while a key is deleted keeps the end that it had, or that they give it.
+// What others write concurrently with a delete keeps the key's expiry, or the one that they
+// set.
 func TestDeleteLeavesTheEnd(t *testing.T) {
 	const first, second = 50_000, 90_000
 	write := func(c *Cell, i int, now int64, e Edit) *Cell {
@@ -310,7 +312,7 @@ func TestDeleteLeavesTheEnd(t *testing.T) {
 	}
 }
 
-// The end tells beforehand when nothing is shown any more.
+// End predicts when nothing is visible any more.
 func TestLifetimeEnd(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var all *Cell
@@ -344,7 +346,7 @@ func FuzzLifetime(f *testing.F) {
 	})
 }
 
-// A collection that is cut lives and dies as a whole one does.
+// A split collection expires as a whole one does.
 func TestCutCollectionsExpire(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	for range 600 {

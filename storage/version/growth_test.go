@@ -6,7 +6,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A write takes room exactly if it brings a value, or counts. What is known already brings nothing.
+// A write needs space exactly if it brings a value or an increment. A write that is already
+// known needs none.
 func TestEnlarges(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(t)

@@ -11,11 +11,11 @@ import (
 	"pgregory.net/rapid"
 )
 
-// cut is a collection as a replica stores it: a head, and fields beside it.
+// cut is a split collection as a replica stores it: a head, and its fields.
 type cut struct {
 	head   *Cell
 	fields map[string]Field
-	rows   int // another number whenever it is cut anew
+	rows   int // a new number for each split
 }
 
 func (s *cut) some(of []Field) (out []Field) {
@@ -35,7 +35,7 @@ func (s *cut) whole() *Cell {
 	return s.head.Join(s.some(slices.Collect(maps.Values(s.fields))))
 }
 
-// store keeps what a merge has returned, and cuts it if it can be.
+// store stores the result of a merge, and splits it if possible.
 func (s *cut) store(c *Cell) {
 	switch {
 	case c.IsLarge():
@@ -70,7 +70,7 @@ func (s *cut) merge(d *Cell) {
 	s.store(Merge(c, d).State())
 }
 
-// A collection that is cut merges as a whole one does, and has the same digest.
+// A split collection merges as a whole one does, and has the same digest.
 func TestCutCollections(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newFieldWorld(t)
@@ -109,7 +109,7 @@ func TestCutCollections(t *testing.T) {
 	})
 }
 
-// What a merge into the head of a large collection needs is told quickly for another node's next write, as nearly all are.
+// FieldsToMerge takes its fast path for another node's next write, which is the usual case.
 func TestNextWriteNeedsItsFields(t *testing.T) {
 	edit := func(c *Cell, m Mint, name string) (next, delta *Cell) {
 		next, delta, _, err := c.Edit(m, Edit{Kind: Hash, Changes: []FieldChange{{Name: []byte(name), Value: []byte("v")}}})
@@ -132,8 +132,8 @@ func TestNextWriteNeedsItsFields(t *testing.T) {
 	}
 }
 
-// A read of one field of a large collection that meets a delete elsewhere neither misses what was
-// written at the same time, nor says that it is gone.
+// A read of one field of a large collection that meets a delete elsewhere neither misses a
+// concurrent write, nor claims that it was removed.
 func TestPartOfCutMeetsDelete(t *testing.T) {
 	set := func(c *Cell, m Mint, names ...string) *Cell {
 		e := Edit{Kind: Hash}
@@ -167,8 +167,8 @@ func TestPartOfCutMeetsDelete(t *testing.T) {
 	}
 }
 
-// Whoever needs no fields of a key learns its string from another replica, even if fields are left there
-// that the string's writer had not seen.
+// A reader that needs no fields still gets the key's string from another replica, even if
+// fields survive there that the string's writer had not seen.
 func TestHeadHasTheString(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newFieldWorld(t)
@@ -198,8 +198,8 @@ func TestHeadHasTheString(t *testing.T) {
 	})
 }
 
-// Writes that go together to a replica with a large collection, and of which it has some, cost no look at
-// all of its fields.
+// A batch of deltas, of which a replica already has some, does not make it load all fields of a
+// large collection.
 func TestWritesTogether(t *testing.T) {
 	var c *Cell
 	edit := func(names ...string) (delta *Cell) {

@@ -86,7 +86,7 @@ func (w *world) put(t *rapid.T, i int, wr Write) {
 	w.replicas[i] = next
 }
 
-// Law 1: merge is commutative, associative and idempotent, to the byte.
+// Invariant: convergent merge. Merge is commutative, associative and idempotent, to the byte.
 func TestMergeLaws(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(t)
@@ -106,8 +106,8 @@ func TestMergeLaws(t *testing.T) {
 	})
 }
 
-// Laws 1 and 4: after everything has met, exactly the writes that no other
-// write had seen are left.
+// Invariants: convergent merge, no lost writes. After all cells are merged, exactly the writes
+// that no other write had seen are left.
 func TestMergeKeepsWhatNobodyReplaced(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(t)
@@ -188,7 +188,7 @@ func TestCodecRoundTrip(t *testing.T) {
 	})
 }
 
-// Pasts against a plain set of dots.
+// DotSet against a plain set of dots.
 func TestPastIsASet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		draw := func(name string) (DotSet, map[Dot]bool) {
@@ -217,8 +217,8 @@ func TestPastIsASet(t *testing.T) {
 	})
 }
 
-// Law 3: when other actors cut clocks, a cell forgets how far an actor has come. The record of
-// its row does not.
+// Invariant: unique dots. When other actors truncate clocks, a cell forgets how far an actor
+// has come. Its row's high-water mark does not.
 func TestDotsNeverRepeatUnderCuts(t *testing.T) {
 	sank := false
 	checkUntil(t, func() bool { return sank }, func(t *rapid.T) {
@@ -256,10 +256,10 @@ func ranges(p DotSet) (n int) {
 	return n
 }
 
-// Laws 1 and 3: replicas of a cell whose counters jump by whatever floor they have write to all
-// of it, to what a reader has seen of it, or to nothing. If a writer has seen the whole cell,
-// its clock has a single range for the replica's actor. A clock never holds a write that its
-// writer has not seen.
+// Invariants: convergent merge, unique dots. Replicas whose counters jump with their floors
+// write with the context of the whole cell, of an earlier read, or of nothing. If a writer has
+// seen the whole cell, its clock has a single range for the replica's actor. A clock never
+// holds a write that its writer has not seen.
 func TestWholeClocks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const actors = 3
@@ -311,8 +311,8 @@ func TestWholeClocks(t *testing.T) {
 	})
 }
 
-// Law 9: increments from anywhere add up, and repeated exchange counts nothing
-// twice.
+// Invariant: exactly-once increments. Increments from anywhere add up, and repeated exchange
+// counts nothing twice.
 func TestIncrementsAddUp(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const nodes = 3
@@ -343,7 +343,7 @@ func TestIncrementsAddUp(t *testing.T) {
 	})
 }
 
-// Law 8: End tells beforehand when a plain read stops finding a key.
+// Invariant: deterministic expiry. End predicts when a plain read stops finding a key.
 func TestEnd(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		cells := make([]*Cell, 3)

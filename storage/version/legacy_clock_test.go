@@ -121,8 +121,8 @@ func somePast(t *rapid.T) (p DotSet) {
 	return p
 }
 
-// Whatever the clocks of a collection are, a cell that was decoded is the same, to the byte, and so is
-// all that is made of it.
+// Whatever a collection's clocks are, decoding gives the same cell, to the byte, and so does
+// everything derived from it.
 func TestPastsOfCollections(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p, q := somePast(t), somePast(t)
@@ -159,7 +159,8 @@ func TestPastsOfCollections(t *testing.T) {
 
 func samePair(a, b Pair) bool { return sameDots(DotSet{a}, DotSet{b}) && a.Time == b.Time }
 
-// What a write to a hash costs that three nodes write, each of which was killed some times before.
+// The cost of a write to a hash that three nodes write, each of which was killed several times
+// before.
 func BenchmarkOldClock(b *testing.B) {
 	for _, n := range []int{1, 2, 100} {
 		var c *Cell
@@ -188,7 +189,7 @@ func BenchmarkOldClock(b *testing.B) {
 	}
 }
 
-// The pairs that are cut are the oldest ones, of equal ones the first.
+// Truncation drops the oldest pairs, and among equally old ones the first.
 func TestCutTakesTheOldest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p, limit, kept := somePast(t), rapid.IntRange(0, 12).Draw(t, "limit"), rapid.Uint64().Draw(t, "kept")

@@ -65,8 +65,8 @@ func TestListOrder(t *testing.T) {
 	})
 }
 
-// What two sides push is there afterwards, in one order everywhere; what one side has popped is gone, and comes back for
-// nobody.
+// Concurrent pushes all survive, in the same order everywhere. An element that one side has
+// popped is gone on all replicas.
 func TestListsOfTwoSides(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -106,7 +106,7 @@ func TestListsOfTwoSides(t *testing.T) {
 	})
 }
 
-// The elements of one push begin alike, and have one dot: the digest tells them apart all the same.
+// The elements of one push share a prefix and a dot. The digest still tells them apart.
 func TestListDigest(t *testing.T) {
 	t.Parallel()
 	digest := func(n int) uint64 {

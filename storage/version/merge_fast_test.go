@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// quickly merges two cells as succeed.go does, if it does.
+// quickly merges two cells by a fast path, if one applies.
 func quickly(a, b *Cell) (*Cell, bool) {
 	if a.isReplacedBy(b) {
 		return b, true
@@ -17,8 +17,8 @@ func quickly(a, b *Cell) (*Cell, bool) {
 	return a.applyNextEdit(b)
 }
 
-// Where a quick way merges two cells, it does what mergeFully does. The cells are what replicas hold,
-// what they send each other, and parts of that.
+// Where a fast path applies, it gives the result of mergeFully. The cells are replicas' states,
+// their deltas, and field deltas.
 func TestQuickMerges(t *testing.T) {
 	whole, partly, rest := 0, 0, 0
 	rapid.Check(t, func(t *rapid.T) {
@@ -104,8 +104,8 @@ func sameCell(a, b *Cell) bool {
 		})
 }
 
-// A write to the only field of a hash has a way of its own (afterSet). It makes what mergeFully makes of
-// the cell and the write.
+// A write to a hash's only field has its own fast path (afterSet). It gives the result of
+// mergeFully.
 func TestOnlyField(t *testing.T) {
 	quick, slow := 0, 0
 	rapid.Check(t, func(t *rapid.T) {
@@ -179,7 +179,7 @@ func TestQuickMergesOfAnything(t *testing.T) {
 			}
 			return newEdited(v, Collection{Fields: Sorted(fields), Missing: missing, IsDelta: len(missing) > 0})
 		}
-		for range 8 { // one pair in about fifteen has a quick way
+		for range 8 { // about one pair in fifteen has a fast path
 			a := make(past("past"))
 			b := make(a.clock())
 			if got, ok := quickly(a, b); ok {
@@ -194,8 +194,8 @@ func TestQuickMergesOfAnything(t *testing.T) {
 	}
 }
 
-// A replica that is taking in another one's fields has versions that its clock does not name yet. A write whose writer had seen
-// just that clock does not replace them.
+// During a transfer, a replica has field versions that its clock does not cover yet. A write
+// whose writer had seen only that clock does not replace them.
 func TestNextWriteKeepsWhatIsTakenIn(t *testing.T) {
 	t.Parallel()
 	set := func(c *Cell, actor int, value string) (next, delta *Cell) {

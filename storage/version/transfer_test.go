@@ -11,21 +11,22 @@ import (
 	"pgregory.net/rapid"
 )
 
-// paged is a hash at a replica that takes in those of others in place, field by field, while everybody writes.
+// paged is a hash at a replica that pulls other replicas' copies in place, field by field,
+// while all of them write.
 type paged struct {
-	twice                  // whole: what it answers for, and must not lose
-	at    map[string]*Cell // of each field, all that the replica has heard of it
+	twice                  // whole: what the replica must not lose
+	at    map[string]*Cell // for each field, all that the replica has received of it
 
-	theirs *Cell // the head of the one that it takes in; nil: none
-	answer *Cell // what that one answered for then
+	theirs *Cell // the head of the peer being pulled; nil: none
+	answer *Cell // what that peer had to keep at the time
 	from   int
-	rows   [2]int // of both when that began
+	rows   [2]int // both row sets when the pull began
 	last   *Field
 
 	checked int // the rows
 }
 
-// told is what one replica tells others.
+// told is a message between replicas.
 type told struct{ cell, answer *Cell }
 
 var pagedFields = strings.Split("abcdefgh", "")
@@ -38,7 +39,7 @@ type pagedWorld struct {
 	done     int
 }
 
-// hears notes something that a replica is told of all fields.
+// hears records a message that covers all fields.
 func (r *paged) hears(d told) {
 	r.whole = Merge(r.whole, d.answer).State()
 	for _, name := range pagedFields {
@@ -46,7 +47,7 @@ func (r *paged) hears(d told) {
 	}
 }
 
-// forget ends the taking in: nobody knows any more how far it has come.
+// forget abandons the pull and its progress.
 func (r *paged) forget() {
 	r.theirs, r.last = nil, nil
 	for _, name := range pagedFields {
@@ -102,7 +103,7 @@ func (w *pagedWorld) write(i int) {
 	w.network = append(w.network, told{delta, delta})
 }
 
-// takeIn has a replica take in a few fields of another one.
+// takeIn has a replica pull a few fields from another one.
 func (w *pagedWorld) takeIn(i int) {
 	r := w.replicas[i]
 	if r.theirs == nil {
@@ -121,7 +122,7 @@ func (w *pagedWorld) takeIn(i int) {
 		r.rows = [2]int{r.cut.rows, other.cut.rows}
 	}
 	other := w.replicas[r.from]
-	if r.rows != [2]int{r.cut.rows, other.cut.rows} { // it begins anew
+	if r.rows != [2]int{r.cut.rows, other.cut.rows} { // the pull restarts
 		r.forget()
 		return
 	}
@@ -161,7 +162,7 @@ func (w *pagedWorld) check(i int) {
 	if r.cut.head.Digest() != got.Digest() {
 		w.fail("the digests differ")
 	}
-	if r.checked != r.cut.rows { // it was cut anew, and what was only taken in may be gone
+	if r.checked != r.cut.rows { // it was split again, and fields that were only pulled may be gone
 		r.forget()
 		r.checked = r.cut.rows
 	}
@@ -181,8 +182,9 @@ func (w *pagedWorld) check(i int) {
 	}
 }
 
-// A replica that takes in another one's hash in place has in each field what it has heard of it, from whomever, whatever
-// else is written meanwhile, and however late it comes. It may stop anywhere. If it does not, it has all of it.
+// A replica that pulls a peer's hash in place has, in each field, all that it has received from
+// anywhere, whatever else is written meanwhile and however late that arrives. The pull may stop
+// anywhere. If it completes, the replica has the peer's whole hash.
 func TestTakeIn(t *testing.T) {
 	done := 0
 	checkUntil(t, func() bool { return done > 0 }, func(t *rapid.T) {
@@ -221,7 +223,8 @@ func TestTakeIn(t *testing.T) {
 	})
 }
 
-// Half of a hash was taken in by a replica that had none. What it writes or hears then, it does to these fields, too.
+// A replica without a copy has pulled half of a hash. Its later writes and merges apply to
+// these fields too.
 func TestHalfTakenIn(t *testing.T) {
 	edit := func(c *Cell, actor int, e Edit) (next, delta *Cell) {
 		e.Kind = Hash
@@ -271,7 +274,8 @@ func TestHalfTakenIn(t *testing.T) {
 	check("and there, with what only that one had,", Merge(other, deleted), 4)
 }
 
-// checkUntil checks a property until it has shown what the test is about.
+// checkUntil is rapid.Check, repeated until the run has reached the case that the test is
+// about.
 func checkUntil(t *testing.T, shown func() bool, property func(*rapid.T)) {
 	t.Helper()
 	for range 20 {

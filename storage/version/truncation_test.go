@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// twice is a key as one replica has it that stores it whole, and another one that cuts it whenever
-// it can. Both get the same.
+// twice is a key on two replicas that get the same writes: one stores it whole, and the other
+// splits it whenever it can.
 type twice struct {
 	whole *Cell
 	cut   cut
@@ -29,7 +29,7 @@ func (s *twice) ready(p Projection, now int64, e *Edit, seen *Context) *Cell {
 	return c
 }
 
-// reader returns what someone gets who reads a part of the key.
+// reader returns what a reader of a projection gets.
 func (s *twice) reader(p Projection, now int64) *Cell {
 	c := s.cut.head
 	if !c.IsLarge() {
@@ -156,8 +156,8 @@ func (w *twiceWorld) check(r *twice) {
 	}
 }
 
-// read reads a field at one replica, which has the collection cut, and asks another one. What it repairs
-// loses nothing.
+// read reads a field at a replica that has split the collection, and asks another one. The read
+// repair loses nothing.
 func (w *twiceWorld) read() {
 	a, b := &w.replicas[w.one("at", len(w.replicas))], &w.replicas[w.one("asks", len(w.replicas))]
 	v, ok := a.whole.View(w.now)
@@ -181,7 +181,7 @@ func (w *twiceWorld) read() {
 	}
 }
 
-// Whatever is done to a collection, a replica that has cut it does the same as one that has not.
+// Whatever is done to a collection, a replica that has split it behaves as one that has not.
 func TestCutAndWhole(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &twiceWorld{T: t, replicas: make([]twice, rapid.IntRange(1, 3).Draw(t, "replicas")), now: 1}

@@ -61,8 +61,9 @@ func TestScanFindsWhatStays(t *testing.T) {
 	})
 }
 
-// TestAtIsLikeAll: At and Dense show the fields in the order of All, those of an ended life not, and
-// numbers that were added to while others removed them.
+// TestAtIsLikeAll: At and Dense return the fields in the order of All. They skip fields of an
+// expired generation, and include counters that were incremented concurrently with their
+// removal.
 func TestAtIsLikeAll(t *testing.T) {
 	var c *Cell
 	edit := func(now int64, e Edit) {
@@ -76,7 +77,7 @@ func TestAtIsLikeAll(t *testing.T) {
 	edit(10, Edit{Kind: Set, Changes: []FieldChange{field("a"), field("b"), field("c"), field("d")}, Expires: true, Expiry: 20})
 	edit(30, Edit{Kind: Set, Changes: []FieldChange{field("e"), field("b"), field("f")}})
 	edit(31, Edit{Kind: Set, Changes: []FieldChange{{Name: []byte("n"), Add: true, By: 1}}})
-	// Somebody who had seen the number, and no increment of the other node, removes it.
+	// A writer that had seen the counter, but none of the other node's increments, removes it.
 	removed, _, _, err := c.Edit(Mint{Actor: Actor{ID: 2}, Time: TimestampAt(32), Now: 32}, Edit{Kind: Set, Changes: []FieldChange{{Name: []byte("n")}}})
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ func drawScore(t *rapid.T) (score float64, text []byte) {
 	return score, strconv.AppendFloat(nil, score, rapid.SampledFrom([]byte("gf")).Draw(t, "format"), -1, 64)
 }
 
-// The places of members by their scores are in the order of the members, and say which they are.
+// Score positions sort like their members, and decode to them.
 func TestOrderOfMembers(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -44,7 +44,7 @@ func TestOrderOfMembers(t *testing.T) {
 	}
 }
 
-// drawAmong returns bounds, and which of some members they mean, one by one.
+// drawAmong returns a range, and the members in it, found one by one.
 func drawAmong(t *rapid.T, sorted []Member) (a MemberRange, want []Member) {
 	bound := func() (b Bound) {
 		b.Score, _ = drawScore(t)
@@ -78,7 +78,7 @@ func cmpFloats(a, b float64) int {
 	return 0
 }
 
-// What a view tells of a sorted set is what one gets by looking at all of its members.
+// A view's answers about a sorted set match a scan of all its members.
 func TestMembers(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
