@@ -10,7 +10,7 @@ import (
 
 // A reader that sees one of a batch's writes to a slot also sees the others: they may be one
 // transaction. This holds for coordinated writes, replicated writes and hints.
-func TestBatchIsSeenAsAWhole(t *testing.T) {
+func TestBatchIsAtomicPerSlot(t *testing.T) {
 	t.Parallel()
 	const keys, rounds = 600, 40
 	all := make([]wire.Key, keys)

@@ -43,7 +43,7 @@ func TestCommitRecord(t *testing.T) {
 		time.Sleep(time.Hour)
 		g = startRig(t, storage.Options{FS: fs}, Options{Lanes: 1})
 		defer g.close()
-		time.Sleep(2 * settleTime)
+		time.Sleep(2 * quietPeriod)
 		ok := slices.Equal(g.ClaimStaleCommitRecords(time.Second), []wire.TxnID{kept.ID})
 		old, err := g.CommitRecord(kept.ID)
 		if err != nil || !ok || old.ID != kept.ID || len(old.Cells) != 2 || old.Cells[1].Cell.Digest() != cells[1].Cell.Digest() {
@@ -64,7 +64,7 @@ func TestCommitRecord(t *testing.T) {
 		if ids := g.ClaimStaleCommitRecords(0); len(ids) > 0 {
 			t.Error("deleted, but found", ids)
 		}
-		time.Sleep(settleTime)
+		time.Sleep(quietPeriod)
 		if a := g.inspect(t, keyOf(2)); a.Recent {
 			t.Error("forgotten long ago:", a)
 		}

@@ -88,7 +88,7 @@ func TestDamagedRowIsNotAbsent(t *testing.T) {
 }
 
 // A scan does not skip a slot just because all of its readable keys have expired.
-func TestDamagedRowIsLookedFor(t *testing.T) {
+func TestScanDoesNotSkipDamagedSlot(t *testing.T) {
 	fs := vfs.NewMem()
 	g := startRig(t, storage.Options{FS: fs}, Options{})
 	k := inSlot(5, 1)
@@ -114,7 +114,7 @@ func TestDamagedRowIsLookedFor(t *testing.T) {
 
 // No dot is used twice, whatever the other owners hold of the damaged cell. Increments come
 // back as far as the other owners know them.
-func TestMendedRowsMintNewDots(t *testing.T) {
+func TestRepairedRowsMintNewDots(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		fs := vfs.NewMem()
 		g := startRig(t, storage.Options{FS: fs}, Options{})
@@ -213,7 +213,7 @@ func TestLostCell(t *testing.T) {
 }
 
 // A repair that was read too long ago is refused: tombstones may have been collected since.
-func TestMendIsStale(t *testing.T) {
+func TestStaleRepairIsRefused(t *testing.T) {
 	fs := vfs.NewMem()
 	g := startRig(t, storage.Options{FS: fs}, Options{})
 	k := inSlot(5, 1)
@@ -235,7 +235,7 @@ func TestMendIsStale(t *testing.T) {
 
 // A damaged hint is deleted, its owner is marked, and all other hints stay as they were,
 // whether a start or a later access finds the damage.
-func TestDamagedHintIsGivenUp(t *testing.T) {
+func TestDamagedHintIsDropped(t *testing.T) {
 	for _, found := range []string{"start", "read", "page", "write"} {
 		t.Run(found, func(t *testing.T) {
 			synctest.Test(t, func(t *testing.T) {
@@ -295,8 +295,8 @@ func TestDamagedHintIsGivenUp(t *testing.T) {
 	}
 }
 
-// TestUnfit: a replica that could not read the store at its start refuses all work.
-func TestUnfit(t *testing.T) {
+// TestUnreadableStoreRefusesWork: a replica that could not read the store at its start refuses all work.
+func TestUnreadableStoreRefusesWork(t *testing.T) {
 	s, err := storage.Open(storage.Options{Dir: "data", FS: vfs.NewMem()})
 	if err != nil {
 		t.Fatal(err)

@@ -356,8 +356,8 @@ func TestClose(t *testing.T) {
 	})
 }
 
-// TestJoin: a batch that several lanes share ends once, whatever the order of the lanes.
-func TestJoin(t *testing.T) {
+// TestFanIn: a batch that several lanes share ends once, whatever the order of the lanes.
+func TestFanIn(t *testing.T) {
 	full, failed := errors.New("full"), errors.New("failed")
 	for _, c := range []struct {
 		name    string

@@ -15,7 +15,7 @@ const minFiltered = 1024
 
 // A Bloom filter has no false negatives, however it was built: from a slot's first rows on,
 // from a scan, or again while rows are written.
-func TestFiltersMissNothing(t *testing.T) {
+func TestFiltersHaveNoFalseNegatives(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		fs := vfs.NewMem()
 		g := startRig(t, storage.Options{FS: fs}, Options{Lanes: 2, CacheBytes: -1})
@@ -61,7 +61,7 @@ func TestFiltersMissNothing(t *testing.T) {
 }
 
 // The filters recognise most absent rows, from the beginning and after a restart.
-func TestFiltersKnowMost(t *testing.T) {
+func TestFiltersRuleOutMostAbsentRows(t *testing.T) {
 	const rows = 10 * minFiltered
 	fs := vfs.NewMem()
 	g := startRig(t, storage.Options{FS: fs}, Options{})
@@ -95,7 +95,7 @@ func TestFiltersKnowMost(t *testing.T) {
 
 // A slot whose filter has headroom is not scanned again: writing a large hash at once requests
 // a rebuild many times.
-func TestFiltersAreMadeOnce(t *testing.T) {
+func TestFiltersAreBuiltOnce(t *testing.T) {
 	g := startRig(t, storage.Options{FS: vfs.NewMem()}, Options{Lanes: 2})
 	defer g.close()
 	k := inSlot(1, 1)

@@ -28,9 +28,9 @@ func forgetful(t *testing.T, c *version.Cell, actor version.Actor) (first, secon
 	return a.cell, b.cell
 }
 
-// TestRecord: if the clocks of other nodes have forgotten this actor, its counters continue
+// TestHighWaterMark: if the clocks of other nodes have forgotten this actor, its counters continue
 // where they were, even after a clean stop. Other rows are not affected.
-func TestRecord(t *testing.T) {
+func TestHighWaterMark(t *testing.T) {
 	fs := vfs.NewMem()
 	g := startRig(t, storage.Options{FS: fs}, Options{})
 	k := keyOf(1)
@@ -69,9 +69,9 @@ func TestRecord(t *testing.T) {
 	}
 }
 
-// TestRecordWithinGroup tests the same within one group: the cell forgets this actor just
+// TestHighWaterMarkWithinGroup tests the same within one group: the cell forgets this actor just
 // before the next dot is minted.
-func TestRecordWithinGroup(t *testing.T) {
+func TestHighWaterMarkWithinGroup(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
 	k := keyOf(1)
 	before, err := g.update(put(k, "mine"), put(k, "mine"))

@@ -317,8 +317,8 @@ func TestOldestHint(t *testing.T) {
 	}
 }
 
-// TestHeldWithoutHints: a replica that keeps no hints pays nothing for them.
-func TestHeldWithoutHints(t *testing.T) {
+// TestGetWithHintsIsFreeWithoutHints: a replica that keeps no hints pays nothing for them.
+func TestGetWithHintsIsFreeWithoutHints(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
 	defer g.close()
 	f := newForeign(7, 0)

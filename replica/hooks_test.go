@@ -12,7 +12,7 @@ import (
 )
 
 // The slot hook is called for every stored row, from any source, once readers see the row.
-func TestWatch(t *testing.T) {
+func TestSlotHook(t *testing.T) {
 	t.Parallel()
 	g := startRig(t, storage.Options{}, Options{Lanes: 2, MinTableBytes: 1})
 	defer g.close()
@@ -64,7 +64,7 @@ func TestWatch(t *testing.T) {
 
 // The change hook is called for every stored key, and the writer is answered only after the
 // hook's channel is closed.
-func TestReport(t *testing.T) {
+func TestChangeHook(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []storage.Durability{storage.Interval, storage.One, storage.Always} {
 		g := startRig(t, storage.Options{Durability: mode}, Options{Lanes: 1, MinTableBytes: 1})

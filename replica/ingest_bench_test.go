@@ -12,9 +12,9 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// BenchmarkTakeIn hands rows of 4 KB from one replica to another, on disk. It reports the
+// BenchmarkIngest hands rows of 4 KB from one replica to another, on disk. It reports the
 // bytes per second of both sides together.
-func BenchmarkTakeIn(b *testing.B) {
+func BenchmarkIngest(b *testing.B) {
 	const keys, size = 20_000, 4 << 10
 	from := startRig(b, storage.Options{FS: vfs.Default, Dir: b.TempDir(), Durability: storage.Interval, MemTableBytes: 8 << 20}, Options{})
 	defer from.close()

@@ -73,10 +73,10 @@ func (o *owned) all() (out []wire.KeyedCell) {
 	return out
 }
 
-// TestTakeInMerges: ingesting tables while others write to the same keys has the same result as
+// TestIngestMerges: ingesting tables while others write to the same keys has the same result as
 // merging all cells, in any order. No reader ever sees an older cell than before. The rig
 // checks the leaves, the counts and the cache when it ends, and again after a restart.
-func TestTakeInMerges(t *testing.T) {
+func TestIngestMerges(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		from := startRig(t, storage.Options{}, Options{})
@@ -203,9 +203,9 @@ func TestTableWithNewRow(t *testing.T) {
 	}
 }
 
-// TestTakeInIsNotTooOld: rows that were read too long ago are refused, whether they come in
+// TestIngestRefusesStaleRows: rows that were read too long ago are refused, whether they come in
 // as a table or are merged.
-func TestTakeInIsNotTooOld(t *testing.T) {
+func TestIngestRefusesStaleRows(t *testing.T) {
 	t.Parallel()
 	_, p := taken(t, 50, 10)
 	synctest.Test(t, func(t *testing.T) {
@@ -224,8 +224,8 @@ func TestTakeInIsNotTooOld(t *testing.T) {
 	})
 }
 
-// TestTakeInIsChecked: a row that differs from what its source had is refused.
-func TestTakeInIsChecked(t *testing.T) {
+// TestIngestVerifiesChecksums: a row that differs from what its source had is refused.
+func TestIngestVerifiesChecksums(t *testing.T) {
 	t.Parallel()
 	g := startRig(t, storage.Options{}, Options{MinTableBytes: 1})
 	defer g.close()
@@ -238,9 +238,9 @@ func TestTakeInIsChecked(t *testing.T) {
 	}
 }
 
-// TestCrashInTakeIn: after a crash at any moment while tables and writes come in, the next
+// TestCrashDuringIngest: after a crash at any moment while tables and writes come in, the next
 // start has leaves that match its rows, and everything that was acknowledged.
-func TestCrashInTakeIn(t *testing.T) {
+func TestCrashDuringIngest(t *testing.T) {
 	t.Parallel()
 	eachMode(t, func(t *testing.T, mode storage.Durability) {
 		o, p := taken(t, 200, 2000)

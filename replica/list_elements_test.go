@@ -279,7 +279,7 @@ func BenchmarkList(b *testing.B) {
 
 // A large list that has expired is written again, and each write removes a few of its old
 // elements.
-func TestListOfSeveralLives(t *testing.T) {
+func TestListOfSeveralGenerations(t *testing.T) {
 	t.Parallel()
 	var now atomic.Int64
 	now.Store(time.Now().UnixMilli())

@@ -66,9 +66,9 @@ func (g *rig) remove(k wire.Key) {
 	}
 }
 
-// life is a replica under random work. It is stopped, crashed and started again with other
+// randomRun is a replica under random work. It is stopped, crashed and started again with other
 // numbers of lanes.
-type life struct {
+type randomRun struct {
 	t  *rapid.T
 	g  *rig
 	fs *vfs.MemFS
@@ -79,13 +79,13 @@ func lifeKey(i int) wire.Key {
 	return wire.Key{Slot: uint16(i % 3), DB: uint8(i % 2), Key: fmt.Appendf(nil, "k%d", i)}
 }
 
-func (l *life) start() {
+func (l *randomRun) start() {
 	l.so.FS = l.fs
 	l.g = startRig(l.t, l.so, Options{Lanes: rapid.IntRange(1, 3).Draw(l.t, "lanes")})
 	l.g.checkTree()
 }
 
-func (l *life) step() {
+func (l *randomRun) step() {
 	t, g := l.t, l.g
 	i := rapid.IntRange(0, 9).Draw(t, "key")
 	k := lifeKey(i)
@@ -113,13 +113,13 @@ func (l *life) step() {
 	}
 }
 
-func (l *life) update(ops ...Update) {
+func (l *randomRun) update(ops ...Update) {
 	if _, err := l.g.update(ops...); err != nil {
 		l.t.Fatal(err)
 	}
 }
 
-func (l *life) stop() {
+func (l *randomRun) stop() {
 	clone := l.fs.CrashClone(vfs.CrashCloneCfg{
 		UnsyncedDataPercent: rapid.SampledFrom([]int{0, 30, 100}).Draw(l.t, "percent"), RNG: rand.New(rand.NewPCG(1, 2)),
 	})
@@ -129,12 +129,12 @@ func (l *life) stop() {
 	}
 }
 
-// TestTreeIsWhatTheRowsSay: the Merkle tree matches the rows after any mix of writes, merges
+// TestMerkleTreeMatchesRows: the Merkle tree matches the rows after any mix of writes, merges
 // and drops, clean stops, crashes that lose unsynced writes, and changes in the number of
 // lanes.
-func TestTreeIsWhatTheRowsSay(t *testing.T) {
+func TestMerkleTreeMatchesRows(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		l := &life{t: t, fs: vfs.NewCrashableMem()}
+		l := &randomRun{t: t, fs: vfs.NewCrashableMem()}
 		l.so.Durability = storage.Durability(rapid.IntRange(0, 2).Draw(t, "mode"))
 		for range rapid.IntRange(1, 4).Draw(t, "lives") {
 			l.start()

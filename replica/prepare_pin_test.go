@@ -38,12 +38,12 @@ func TestTransactionPinsLongString(t *testing.T) {
 	var seen *version.Cell
 	read := Update{Key: k, Projection: version.Projection{Head: true, Bytes: version.NoBytes}, Operation: observe(func(c *version.Cell) { seen = c })}
 	replace("a")
-	turn := g.NewTxn()
-	if g.transact(turn, read); !seen.IsExcerpt() {
+	txn := g.NewTxn()
+	if g.transact(txn, read); !seen.IsExcerpt() {
 		t.Fatal("the transaction has loaded the string")
 	}
 	replace("b")
-	if g.transact(turn, read); seen.IsExcerpt() || seen.Versions[0].Value[0] != 'a' {
+	if g.transact(txn, read); seen.IsExcerpt() || seen.Versions[0].Value[0] != 'a' {
 		t.Fatal("the transaction sees another value than at first")
 	}
 }

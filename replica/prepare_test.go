@@ -13,10 +13,10 @@ import (
 )
 
 // step prepares operations as one step of a transaction.
-func (g *rig) step(turn *Txn, ops ...Update) {
+func (g *rig) step(txn *Txn, ops ...Update) {
 	g.t.Helper()
 	b, wait := waited(ops)
-	b.Txn = turn
+	b.Txn = txn
 	g.Update(b)
 	if err := wait(); err != nil {
 		g.t.Fatal(err)
@@ -30,16 +30,16 @@ func (g *rig) step(turn *Txn, ops ...Update) {
 
 // commit commits a transaction, and checks that its deltas give the same result on another
 // replica that had the same cell.
-func (g *rig) commit(turn *Txn, k wire.Key) *version.Cell {
+func (g *rig) commit(txn *Txn, k wire.Key) *version.Cell {
 	g.t.Helper()
 	other := g.get(k)
-	for _, kc := range turn.Writes() {
+	for _, kc := range txn.Writes() {
 		other = version.Merge(other, kc.Cell).State()
 	}
-	if err := keep(turn); err != nil {
+	if err := commitAndWait(txn); err != nil {
 		g.t.Fatal(err)
 	}
-	if err := turn.Close(false); err != nil {
+	if err := txn.Close(false); err != nil {
 		g.t.Fatal(err)
 	}
 	stored := g.get(k)
@@ -50,12 +50,12 @@ func (g *rig) commit(turn *Txn, k wire.Key) *version.Cell {
 }
 
 // A transaction reads its own writes to a long list, at any rank, whether it has found the list or made it.
-func TestTrialOfList(t *testing.T) {
+func TestTxnReadsOwnListWrites(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		g := startRig(t, storage.Options{}, Options{})
 		defer g.close()
-		k, turn := keyOf(1), g.NewTxn()
+		k, txn := keyOf(1), g.NewTxn()
 		var want []string
 		push := func(n int) Update {
 			p := &version.Push{}
@@ -70,7 +70,7 @@ func TestTrialOfList(t *testing.T) {
 				t.Fatal(err)
 			}
 		} else {
-			g.step(turn, push(4000))
+			g.step(txn, push(4000))
 		}
 		for range 12 {
 			at := rapid.IntRange(0, len(want)-60).Draw(t, "at")
@@ -81,17 +81,17 @@ func TestTrialOfList(t *testing.T) {
 			w := &listWork{ranks: []version.Ranks{{From: at, To: at + n - 1}}}
 			found := slices.Clone(want[at : at+n])
 			want = slices.Delete(want, at, at+n)
-			g.step(turn, Update{Key: k, Projection: version.Projection{Ranks: w.ranks}, Operation: w}, push(rapid.IntRange(1, 200).Draw(t, "pushed")))
+			g.step(txn, Update{Key: k, Projection: version.Projection{Ranks: w.ranks}, Operation: w}, push(rapid.IntRange(1, 200).Draw(t, "pushed")))
 			if !slices.Equal(w.found, found) {
 				t.Fatalf("from rank %d on are %v, want %v", at, w.found, found)
 			}
 		}
 		whole := &listWork{ranks: []version.Ranks{{From: 0, To: 0}}} // it runs off the lane
-		if g.step(turn, Update{Key: k, Operation: whole}); whole.found[0] != want[0] {
+		if g.step(txn, Update{Key: k, Operation: whole}); whole.found[0] != want[0] {
 			t.Fatalf("the first element is %s, want %s", whole.found[0], want[0])
 		}
 		var got []string
-		v, _ := g.commit(turn, k).View(g.now())
+		v, _ := g.commit(txn, k).View(g.now())
 		for _, value := range v.All() {
 			got = append(got, string(value))
 		}
@@ -102,16 +102,16 @@ func TestTrialOfList(t *testing.T) {
 }
 
 // A transaction reads its own writes to a sorted set, also if another replica's write is merged between its steps.
-func TestTrialOfSortedSet(t *testing.T) {
+func TestTxnReadsOwnSortedSetWrites(t *testing.T) {
 	t.Parallel()
 	const n = 2500
 	rapid.Check(t, func(t *rapid.T) {
 		g := startRig(t, storage.Options{}, Options{})
 		defer g.close()
-		k, turn, some := keyOf(1), g.NewTxn(), rapid.IntRange(0, n-1)
+		k, txn, some := keyOf(1), g.NewTxn(), rapid.IntRange(0, n-1)
 		stored := rapid.Bool().Draw(t, "stored")
 		if !stored {
-			g.step(turn, addMembers(k, n))
+			g.step(txn, addMembers(k, n))
 		} else if _, err := g.update(addMembers(k, n)); err != nil {
 			t.Fatal(err)
 		}
@@ -122,7 +122,7 @@ func TestTrialOfSortedSet(t *testing.T) {
 			for range rapid.IntRange(1, 40).Draw(t, "changes") {
 				ops = append(ops, setScore(k, some.Draw(t, "member"), some.Draw(t, "score")-n/4))
 			}
-			g.step(turn, ops...)
+			g.step(txn, ops...)
 			if stored && rapid.Bool().Draw(t, "concurrent write") {
 				next, delta, _, err := other.cell.Edit(other.mint(), *changeOf(setScore(k, n+round, round)).Edit)
 				if other.cell = next; err != nil || g.apply(wire.KeyedCell{Key: k, Cell: delta}) != nil {
@@ -135,12 +135,12 @@ func TestTrialOfSortedSet(t *testing.T) {
 				Ranges: []version.MemberRange{{From: score, To: version.Bound{None: true}, Count: true}, {From: version.Bound{None: true}, To: score, Back: true, Limit: 2}},
 			}
 			part, whole := &asked{Projection: p}, &asked{Projection: p}
-			g.step(turn, Update{Key: k, Projection: p, Operation: part})
-			if g.step(turn, Update{Key: k, Operation: whole}); part.said != whole.said {
+			g.step(txn, Update{Key: k, Projection: p, Operation: part})
+			if g.step(txn, Update{Key: k, Operation: whole}); part.said != whole.said {
 				t.Fatalf("the transaction finds\n%s\nand the whole set says\n%s", part.said, whole.said)
 			}
 		}
-		g.commit(turn, k)
+		g.commit(txn, k)
 	})
 }
 
@@ -155,6 +155,6 @@ func TestScratch(t *testing.T) {
 		t.Fatal(err)
 	}
 	if err := scratch.Close(false); err != nil || g.value(keyOf(1)) != "real" || g.get(keyOf(2)) != nil {
-		t.Errorf("after the scratch turn (%v) the keys are %v and %v", err, g.get(keyOf(1)), g.get(keyOf(2)))
+		t.Errorf("after the scratch txn (%v) the keys are %v and %v", err, g.get(keyOf(1)), g.get(keyOf(2)))
 	}
 }

@@ -37,7 +37,7 @@ var errStopped = errors.New("stopped")
 // A replica that pulls a peer's large collection while both are being written loses nothing of
 // either, wherever the pull stops. If it completes, the replica has all that the peer had at
 // the beginning, and nothing that the peer had replaced, even if old writes arrive late.
-func TestTakePages(t *testing.T) {
+func TestPullCollection(t *testing.T) {
 	done, ended := 0, map[string]int{}
 	checkUntil(t, func() bool { return done > 0 }, func(t *rapid.T) {
 		k := keyOf(1)
@@ -162,7 +162,7 @@ func checkRows(t *rapid.T, g *rig, k wire.Key) {
 
 // A row set without a head, which an older release has left behind, is gone after the next
 // start.
-func TestForgetAbsorbed(t *testing.T) {
+func TestLegacyHeadlessRowsAreDeleted(t *testing.T) {
 	fs, k := vfs.NewMem(), keyOf(1)
 	g := startRig(t, storage.Options{FS: fs}, Options{})
 	row := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)
@@ -232,7 +232,7 @@ func TestRemoveWhatAPageBrought(t *testing.T) {
 
 // What was replaced or removed before a pull does not come back with an old write that arrives
 // during the pull.
-func TestLateWhileTakingPages(t *testing.T) {
+func TestLateWriteDuringPull(t *testing.T) {
 	k, names := keyOf(1), manyNames(1000)
 	mine, theirs := startRig(t, storage.Options{}, Options{Lanes: 1}), startRig(t, storage.Options{}, Options{Lanes: 1})
 	defer mine.close()

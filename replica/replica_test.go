@@ -330,9 +330,9 @@ func TestCoherence(t *testing.T) {
 	}
 }
 
-// TestApplyWritesOnlyNews: a cell that is equal to the local one, or dominated by it, causes
+// TestRedundantApplyWritesNothing: a cell that is equal to the local one, or dominated by it, causes
 // no write.
-func TestApplyWritesOnlyNews(t *testing.T) {
+func TestRedundantApplyWritesNothing(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
 	defer g.close()
 	f := newForeign(5, 0)

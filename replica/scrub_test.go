@@ -63,9 +63,9 @@ func inSlot(slot uint16, i int) wire.Key {
 	return wire.Key{Slot: slot, Key: fmt.Appendf(nil, "k%d", i)}
 }
 
-// TestScrubMends: Scrub repairs whatever has happened to a slot behind the replica's back, both
+// TestScrubRepairs: Scrub repairs whatever has happened to a slot behind the replica's back, both
 // at once and after a restart. Nothing else changes, and a second Scrub finds no fault.
-func TestScrubMends(t *testing.T) {
+func TestScrubRepairs(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		fs := vfs.NewMem()
 		o := Options{Lanes: 2, CacheBytes: rapid.SampledFrom([]int64{-1, 4 << 20}).Draw(t, "cache")}
@@ -170,9 +170,9 @@ func TestScrubKeepsWhatIsCached(t *testing.T) {
 	}
 }
 
-// TestScrubLeavesRoom: a cell whose row was lost is accepted again from another node,
+// TestScrubbedCellIsAcceptedAgain: a cell whose row was lost is accepted again from another node,
 // although it was here before. Then its leaf is the same as before.
-func TestScrubLeavesRoom(t *testing.T) {
+func TestScrubbedCellIsAcceptedAgain(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
 	defer g.close()
 	k := inSlot(5, 1)

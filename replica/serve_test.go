@@ -137,9 +137,9 @@ func TestServeReadInline(t *testing.T) {
 	})
 }
 
-// TestServeLater: an answer that is full defers the remaining cells, and asking again for those
+// TestServeDefersFullAnswer: an answer that is full defers the remaining cells, and asking again for those
 // terminates.
-func TestServeLater(t *testing.T) {
+func TestServeDefersFullAnswer(t *testing.T) {
 	g := startRig(t, storage.Options{Durability: storage.Interval}, Options{})
 	defer g.close()
 	const n = 5

@@ -48,7 +48,7 @@ func TestOldReadsAreRefused(t *testing.T) {
 
 // Cells that a peer sent in time are refused too if they then waited too long: a later
 // inspection may have overtaken them.
-func TestOldMessagesAreRefusedWhenTheirTurnComes(t *testing.T) {
+func TestMessagesThatAgeInTheQueueAreRefused(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		g := startRig(t, storage.Options{}, Options{})
 		defer func() { g.close() }()

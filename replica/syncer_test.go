@@ -54,7 +54,7 @@ func TestSlowDiskHoldsNothingUp(t *testing.T) {
 }
 
 // The bytes of pending commits are bounded, however slow the disk is.
-func TestFlightsAreBounded(t *testing.T) {
+func TestPendingCommitsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var r commitQueue
 		r.init()

@@ -17,8 +17,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// settleTime is package hint's quiet period.
-const settleTime = wire.MaxMessageAge + wire.OpLifetime
+// quietPeriod is package hint's quiet period.
+const quietPeriod = wire.MaxMessageAge + wire.OpLifetime
 
 // inspect asks a running replica about k, as a peer does.
 func (g *rig) inspect(t rapid.TB, k wire.Key) wire.Inspected {
@@ -108,7 +108,7 @@ func TestInspectHints(t *testing.T) {
 			}
 		}
 		expect("at the start", k, false, true)
-		time.Sleep(settleTime)
+		time.Sleep(quietPeriod)
 		expect("after a while", k, false, false)
 		f := newForeign(7, 0)
 		f.put(t, "v")
@@ -118,18 +118,18 @@ func TestInspectHints(t *testing.T) {
 		expect("hinted", k, true, true)
 		expect("the slot", other, false, true)
 		expect("another slot", keyOf(2), false, false)
-		time.Sleep(settleTime)
+		time.Sleep(quietPeriod)
 		expect("hinted long ago", k, true, false)
 		g.close()
 		g = startRig(t, storage.Options{FS: fs}, Options{Lanes: 2})
 		expect("restarted", k, true, true)
-		time.Sleep(settleTime)
+		time.Sleep(quietPeriod)
 		expect("restarted a while ago", k, true, false)
 		if n, err := g.drop("n2", wire.KeyedCell{Key: k, Cell: f.cell}); n != 1 || err != nil {
 			t.Fatal(n, err)
 		}
 		expect("delivered", k, false, true)
-		time.Sleep(settleTime)
+		time.Sleep(quietPeriod)
 		expect("delivered long ago", k, false, false)
 		g.close()
 	})
@@ -146,7 +146,7 @@ func TestRecentWithinGroup(t *testing.T) {
 		behind := func(what string, queue func(done func(error))) {
 			t.Helper()
 			resume := g.pause(Options{})
-			time.Sleep(settleTime)
+			time.Sleep(quietPeriod)
 			ended := make(chan error, 2)
 			end := func(err error) { ended <- err }
 			queue(end)
@@ -168,7 +168,7 @@ func TestRecentWithinGroup(t *testing.T) {
 		if _, err := group.merge(o, g.cache.Key(o.AppendRow(nil, &k)), &cells[0]); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(settleTime) // the disk takes its time
+		time.Sleep(quietPeriod) // the disk takes its time
 		group.publish(true)
 		if !g.hints.Recent(k.Slot, g.Uptime()) {
 			t.Error("stored just now, but not recently")

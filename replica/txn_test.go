@@ -16,30 +16,30 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// keep commits a transaction and waits.
-func keep(turn *Txn) error {
+// commitAndWait commits a transaction and waits.
+func commitAndWait(txn *Txn) error {
 	done := make(chan error, 2)
-	turn.Commit(func() { done <- nil }, func(err error) { done <- err })
+	txn.Commit(func() { done <- nil }, func(err error) { done <- err })
 	return errors.Join(<-done, <-done)
 }
 
 // transact prepares ops in a transaction, one per step, and returns their writes.
-func (g *rig) transact(turn *Txn, ops ...Update) []wire.KeyedCell {
+func (g *rig) transact(txn *Txn, ops ...Update) []wire.KeyedCell {
 	g.t.Helper()
 	for i := range ops {
 		b, wait := waited(ops[i : i+1])
-		b.Txn = turn
+		b.Txn = txn
 		g.Update(b)
 		if err := wait(); err != nil || b.Ops[0].Err != nil {
 			g.t.Fatal(err, b.Ops[0].Err)
 		}
 	}
-	return turn.Writes()
+	return txn.Writes()
 }
 
 // A transaction is serialized with all other updates of its slots, and an aborted one has no
 // effect. No dot is minted twice, even if prepared writes are stored much later.
-func TestTurn(t *testing.T) {
+func TestTxnIsSerializable(t *testing.T) {
 	const keys, clients, rounds = 3, 4, 12
 	late := 0
 	checkUntil(t, func() bool { return late > 0 }, func(t *rapid.T) {
@@ -78,8 +78,8 @@ func TestTurn(t *testing.T) {
 						continue
 					}
 					one.Lock()
-					turn := g.NewTxn()
-					cells := g.transact(turn, appendTo(keyOf(k), token), incr(keyOf(k+keys), 1), appendTo(keyOf(k), "+;"))
+					txn := g.NewTxn()
+					cells := g.transact(txn, appendTo(keyOf(k), token), incr(keyOf(k+keys), 1), appendTo(keyOf(k), "+;"))
 					switch fate := rng.IntN(6); {
 					case fate == 0: // aborted
 						cells = nil
@@ -87,23 +87,23 @@ func TestTurn(t *testing.T) {
 						late++
 						after = append(after, cells[:len(cells):len(cells)]...)
 						count(k)
-						if err := turn.Close(true); err != nil {
+						if err := txn.Close(true); err != nil {
 							t.Error(err)
 						}
-						turn = nil
+						txn = nil
 					default:
-						if err := keep(turn); err != nil {
+						if err := commitAndWait(txn); err != nil {
 							t.Error(err)
 						}
 						count(k)
 					}
-					if turn != nil {
-						if err := turn.Close(false); err != nil {
+					if txn != nil {
+						if err := txn.Close(false); err != nil {
 							t.Error(err)
 						}
 					}
 					one.Unlock()
-					note(cells != nil && turn != nil, fmt.Sprint(k, ":", token), cells...)
+					note(cells != nil && txn != nil, fmt.Sprint(k, ":", token), cells...)
 				}
 			})
 		}
@@ -136,10 +136,10 @@ func TestTurn(t *testing.T) {
 }
 
 // Updates that wait for a slot lock when the replica stops are refused.
-func TestTurnAtStop(t *testing.T) {
+func TestLockWaitersAreRefusedAtStop(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
-	turn := g.NewTxn()
-	g.transact(turn, put(keyOf(1), "a"))
+	txn := g.NewTxn()
+	g.transact(txn, put(keyOf(1), "a"))
 	b, wait := waited([]Update{put(keyOf(1), "b")})
 	g.Update(b)
 	if err := g.apply(wire.KeyedCell{Key: keyOf(1), Cell: newCell(t, "c")}); err != nil {
@@ -147,7 +147,7 @@ func TestTurnAtStop(t *testing.T) {
 	}
 	g.stop()
 	if err := wait(); err == nil {
-		t.Error("the update was carried out in another's turn")
+		t.Error("the update was carried out in another's txn")
 	}
 	g.close()
 }
@@ -159,11 +159,11 @@ func newCell(t *testing.T, value string) *version.Cell {
 }
 
 // A transaction raises a row's high-water mark as any other write does.
-func TestTurnNotesItsDots(t *testing.T) {
+func TestTxnRaisesHighWaterMark(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
 	defer g.close()
-	turn := g.NewTxn()
-	made := g.transact(turn, put(keyOf(1), "a"), put(keyOf(1), "b"))
+	txn := g.NewTxn()
+	made := g.transact(txn, put(keyOf(1), "a"), put(keyOf(1), "b"))
 	record := func() storage.HighWater {
 		_, m, err := g.store.GetCell(rowkey.AppendCell(nil, keyOf(1).Slot, 0, keyOf(1).Key))
 		if err != nil {
@@ -174,10 +174,10 @@ func TestTurnNotesItsDots(t *testing.T) {
 	if m := record(); m.Counter != 0 || len(made) != 2 {
 		t.Fatalf("tried out only, but recorded: %v %v", m, made)
 	}
-	if err := keep(turn); err != nil {
+	if err := commitAndWait(txn); err != nil {
 		t.Fatal(err)
 	}
-	if err := turn.Close(false); err != nil {
+	if err := txn.Close(false); err != nil {
 		t.Fatal(err)
 	}
 	if m := record(); m.Counter != 2 || m.Incarnation != g.store.Actor().Inc {

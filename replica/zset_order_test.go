@@ -333,7 +333,7 @@ func (w *scoreWorld) merge(g *rig, c *version.Cell) {
 }
 
 // A pulled sorted set has its order rows, and a scrub rebuilds an order that is wrong.
-func TestOrderIsMended(t *testing.T) {
+func TestOrderIsRebuilt(t *testing.T) {
 	t.Parallel()
 	theirs, mine := startRig(t, storage.Options{}, Options{}), startRig(t, storage.Options{}, Options{})
 	defer mine.close()

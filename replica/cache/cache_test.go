@@ -140,15 +140,15 @@ func TestCacheStaleFill(t *testing.T) {
 	}
 }
 
-// shelf is a fake store made of atomics, with a cache in front of it.
-type shelf struct {
+// fakeStore is a fake store made of atomics, with a cache in front of it.
+type fakeStore struct {
 	*Cache
 	cells []*version.Cell // cells[n-1] has number n
 	rows  [300]atomic.Uint64
 	high  [300]atomic.Uint64 // the highest number that was read
 }
 
-func (s *shelf) at(n uint64) *version.Cell {
+func (s *fakeStore) at(n uint64) *version.Cell {
 	if n == 0 {
 		return nil
 	}
@@ -156,7 +156,7 @@ func (s *shelf) at(n uint64) *version.Cell {
 }
 
 // read reads a row as a replica does.
-func (s *shelf) read(i int) uint64 {
+func (s *fakeStore) read(i int) uint64 {
 	k := s.testKey(i)
 	cell, ok, ticket := s.Get(k)
 	if ok {
@@ -169,7 +169,7 @@ func (s *shelf) read(i int) uint64 {
 }
 
 // write raises the numbers of a few of lane l's rows as a lane does, and sometimes fails.
-func (s *shelf) write(t *testing.T, rng *rand.Rand, l, lanes int) {
+func (s *fakeStore) write(t *testing.T, rng *rand.Rand, l, lanes int) {
 	group := map[int]uint64{}
 	for range 1 + rng.IntN(4) {
 		i := rng.IntN(len(s.rows)/lanes)*lanes + l
@@ -199,7 +199,7 @@ func (s *shelf) write(t *testing.T, rng *rand.Rand, l, lanes int) {
 // yet.
 func TestCacheCoherence(t *testing.T) {
 	const lanes, readers, rounds = 2, 4, 4000
-	s := &shelf{Cache: New(200 << 10)}
+	s := &fakeStore{Cache: New(200 << 10)}
 	for i := range rounds {
 		s.cells = append(s.cells, numbered(t, uint64(i+1), 200))
 	}

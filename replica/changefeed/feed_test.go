@@ -129,7 +129,7 @@ func (n *node) hears(t *testing.T, what string, want ...string) {
 	})
 }
 
-func TestFollow(t *testing.T) {
+func TestSubscription(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, stop := start("a", "b", "c")
 		defer stop()
@@ -174,7 +174,7 @@ func TestFollow(t *testing.T) {
 
 // A member that has dropped a subscriber, and acknowledged writes without it, says so at the
 // next heartbeat.
-func TestOnlyNewsLost(t *testing.T) {
+func TestLostReportInvalidates(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		net, stop := start("a", "b")
 		defer stop()

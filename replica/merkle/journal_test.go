@@ -18,9 +18,9 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// unkept puts the cells of keys first to last-1 into a store without updating its leaves, as in
+// writeWithoutLeaves puts the cells of keys first to last-1 into a store without updating its leaves, as in
 // a data directory that has no Merkle tree.
-func unkept(t testing.TB, fs vfs.FS, first, last int) {
+func writeWithoutLeaves(t testing.TB, fs vfs.FS, first, last int) {
 	t.Helper()
 	s, err := storage.Open(storage.Options{Dir: "data", FS: fs})
 	must(t, err)
@@ -60,7 +60,7 @@ func marked(t testing.TB, s *storage.Store) (marked bool, leaves, journal int) {
 func TestLeavesAreBuiltOnce(t *testing.T) {
 	t.Parallel()
 	fs := vfs.NewMem()
-	unkept(t, fs, 0, 2000)
+	writeWithoutLeaves(t, fs, 0, 2000)
 	g := start(t, storage.Options{FS: fs}, 1)
 	if g.Slot(placeOf(9).slot).Cells == 0 {
 		t.Error("nothing was built")
@@ -72,7 +72,7 @@ func TestLeavesAreBuiltOnce(t *testing.T) {
 	g.close()
 
 	// A cell that is written behind the tree's back shows that the next start does not read cells.
-	unkept(t, fs, 2000, 2001)
+	writeWithoutLeaves(t, fs, 2000, 2001)
 	slot := placeOf(2000).slot
 	g = open(t, storage.Options{FS: fs}, 1)
 	if g.Slot(slot).Cells != sumsIn(t, g.store)[slot].Cells-1 {
@@ -119,7 +119,7 @@ func crashes(t *testing.T, mem *vfs.MemFS, every int, do func(fs vfs.FS), each f
 func TestCrashWhileLeavesAreBuilt(t *testing.T) {
 	t.Parallel()
 	mem := vfs.NewCrashableMem()
-	unkept(t, mem, 0, 1000)
+	writeWithoutLeaves(t, mem, 0, 1000)
 	built := 0
 	crashes(t, mem, 4, func(fs vfs.FS) {
 		start(t, storage.Options{FS: fs}, 1).close()
@@ -166,7 +166,7 @@ func TestCrashInACheckpoint(t *testing.T) {
 }
 
 // The journal is truncated automatically once it has grown, and is empty then.
-func TestJournalIsCut(t *testing.T) {
+func TestJournalIsTruncated(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		g := start(t, storage.Options{FS: vfs.NewMem()}, 1)
@@ -204,7 +204,7 @@ func TestRefusedBatchLeavesLeaves(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
-		unkept(t, mem, 0, 10)
+		writeWithoutLeaves(t, mem, 0, 10)
 		fs, began := &fullFS{FS: mem}, time.Now()
 		g := start(t, storage.Options{FS: fs, MinFreeBytes: 1 << 20}, 1)
 		before := g.RangeHash(0, storage.Slots-1)

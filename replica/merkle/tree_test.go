@@ -17,16 +17,16 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// life is a tree under random work. It is stopped, crashed and started again with other
+// randomRun is a tree under random work. It is stopped, crashed and started again with other
 // numbers of lanes.
-type life struct {
+type randomRun struct {
 	t  *rapid.T
 	g  *rig
 	fs *vfs.MemFS
 	so storage.Options
 }
 
-func (l *life) start() {
+func (l *randomRun) start() {
 	l.so.FS = l.fs
 	l.g = start(l.t, l.so, rapid.IntRange(1, 3).Draw(l.t, "lanes"))
 }
@@ -48,7 +48,7 @@ func drawWrites(t *rapid.T) []write {
 	}), 1, 4).Draw(t, "writes")
 }
 
-func (l *life) step() {
+func (l *randomRun) step() {
 	t, g := l.t, l.g
 	var beside sync.WaitGroup
 	switch rapid.IntRange(0, 3).Draw(t, "beside") {
@@ -70,7 +70,7 @@ func (l *life) step() {
 	beside.Wait()
 }
 
-func (l *life) stop() {
+func (l *randomRun) stop() {
 	clone := l.fs.CrashClone(vfs.CrashCloneCfg{
 		UnsyncedDataPercent: rapid.SampledFrom([]int{0, 30, 100}).Draw(l.t, "percent"), RNG: rand.New(rand.NewPCG(1, 2)),
 	})
@@ -82,10 +82,10 @@ func (l *life) stop() {
 
 // The tree matches the rows after any mix of writes, checkpoints and recounts at any moment,
 // clean stops, crashes that lose unsynced writes, and changes in the number of lanes.
-func TestTreeIsWhatTheRowsSay(t *testing.T) {
+func TestTreeMatchesRows(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		l := &life{t: t, fs: vfs.NewCrashableMem()}
+		l := &randomRun{t: t, fs: vfs.NewCrashableMem()}
 		for range rapid.IntRange(1, 4).Draw(t, "lives") {
 			l.start()
 			for range rapid.IntRange(0, 5).Draw(t, "steps") {

@@ -10,9 +10,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// heldWorld is a collection that changes, with readers that cache the positions that they had
+// cacheWorld is a collection that changes, with readers that cache the positions that they had
 // to read.
-type heldWorld struct {
+type cacheWorld struct {
 	*rapid.T
 	x      Index
 	states [][][]byte // each sorted
@@ -21,9 +21,9 @@ type heldWorld struct {
 
 var heldName = []byte("set")
 
-func (w *heldWorld) one(name string, n int) int { return rapid.IntRange(0, n-1).Draw(w.T, name) }
+func (w *cacheWorld) one(name string, n int) int { return rapid.IntRange(0, n-1).Draw(w.T, name) }
 
-func (w *heldWorld) place(name string) []byte {
+func (w *cacheWorld) place(name string) []byte {
 	return binary.BigEndian.AppendUint16(nil, uint16(w.one(name, 12000)))
 }
 
@@ -36,7 +36,7 @@ func between(all [][]byte, from, to []byte) [][]byte {
 	return all[min(positions(all).before(from), end):end]
 }
 
-func (w *heldWorld) change() {
+func (w *cacheWorld) change() {
 	now := len(w.states) - 1
 	c, next := Change{Was: uint64(now), Now: uint64(now + 1)}, slices.Clone(w.states[now])
 	if w.one("queue", 3) == 0 {
@@ -60,7 +60,7 @@ func (w *heldWorld) change() {
 }
 
 // read reads a few positions as a replica does: it reads the gaps, and fills them now or later.
-func (w *heldWorld) read(back bool) {
+func (w *cacheWorld) read(back bool) {
 	now := len(w.states) - 1
 	all, from, to := w.states[now], w.place("from"), w.place("to")
 	want := slices.Clone(between(all, from, to))
@@ -98,10 +98,10 @@ func (w *heldWorld) read(back bool) {
 
 // The cached positions are those of the present collection, whatever is written while readers
 // fill gaps.
-func TestHeld(t *testing.T) {
+func TestCachedPositions(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		w := &heldWorld{T: t, states: [][][]byte{nil}}
+		w := &cacheWorld{T: t, states: [][][]byte{nil}}
 		for i := range w.one("places", 4000) {
 			w.states[0] = append(w.states[0], binary.BigEndian.AppendUint16(nil, uint16(3*i)))
 		}
@@ -131,7 +131,7 @@ func TestHeld(t *testing.T) {
 }
 
 // check checks the index's ranks and positions, and its count of cached bytes.
-func (w *heldWorld) check() {
+func (w *cacheWorld) check() {
 	now := len(w.states) - 1
 	all, p := w.states[now], w.place("near")
 	from, before, ok := w.x.SeekPosition(heldName, uint64(now), p)
@@ -154,7 +154,7 @@ func (w *heldWorld) check() {
 }
 
 // The index counts a long position, but keeps no copy of it.
-func TestLongPlacesAreNotKept(t *testing.T) {
+func TestLongPositionsAreNotCached(t *testing.T) {
 	t.Parallel()
 	var x Index
 	x.Track(heldName, 1, 1)

@@ -339,7 +339,7 @@ func (w *countWorld) collect() {
 // has everything, it must equal want, which was merged in another order.
 func (w *countWorld) checkMerges(want *Cell) {
 	var whole *Cell
-	stored := cut{}
+	stored := splitCell{}
 	for range w.network {
 		d := w.network[w.one("cell", len(w.network))].cell
 		whole = Merge(whole, d).State()
@@ -359,7 +359,7 @@ func (w *countWorld) checkMerges(want *Cell) {
 // Replicas increment a field of a hash that goes through several generations. Whatever they
 // miss or receive late, each shows exactly the increments of the present generation that it
 // knows.
-func TestCountsOverLives(t *testing.T) {
+func TestCountersAcrossGenerations(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &countWorld{T: t, now: 1_000}
 		w.lives = 1 + w.one("lives", 4)

@@ -11,14 +11,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-// cutList is a large list as a replica has it: the head, and its elements in rows of their own.
-type cutList struct {
+// splitList is a large list as a replica has it: the head, and its elements in rows of their own.
+type splitList struct {
 	head *Cell
 	rows []Field
 }
 
 // give returns the head with its ends, and the fields that a merge of d needs.
-func (l *cutList) give(d *Cell) *Cell {
+func (l *splitList) give(d *Cell) *Cell {
 	head := l.head
 	if !head.IsLarge() {
 		return head
@@ -46,7 +46,7 @@ func (l *cutList) give(d *Cell) *Cell {
 }
 
 // take stores what a merge has made.
-func (l *cutList) take(next *Cell) {
+func (l *splitList) take(next *Cell) {
 	if !next.IsLarge() {
 		if l.head, l.rows = next, nil; next.NumFields() > 2 {
 			l.head, l.rows = next.Split(2)
@@ -74,7 +74,7 @@ func TestEndsOfLists(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		whole, _, _, _ := (*Cell)(nil).Edit(Mint{Actor: actorOf(0), Time: 1, Now: 1}, Edit{Kind: List, Push: &Push{Values: make([][]byte, 3)}})
-		l := &cutList{}
+		l := &splitList{}
 		l.take(whole)
 		other := whole // on another replica
 		var before [][2]*Cell

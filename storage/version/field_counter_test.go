@@ -79,7 +79,7 @@ func TestConcurrentIncrements(t *testing.T) {
 		check(all)
 
 		var whole *Cell
-		stored := cut{}
+		stored := splitCell{}
 		for range cells {
 			d := cells[rapid.IntRange(0, len(cells)-1).Draw(t, "cell")]
 			whole = Merge(whole, d).State()

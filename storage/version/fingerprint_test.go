@@ -48,7 +48,7 @@ func (c *Cell) shown() map[string]string {
 
 // A key's fingerprint changes whenever a client would see something else. Merging heads or
 // summaries gives the fingerprint of the whole cell.
-func TestMarks(t *testing.T) {
+func TestFingerprint(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		replicas, network := make([]*Cell, 3), []*Cell{nil}
 		marked := map[uint64]*Cell{}

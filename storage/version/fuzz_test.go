@@ -91,7 +91,7 @@ func FuzzParseContext(f *testing.F) {
 	})
 }
 
-func FuzzDecodePast(f *testing.F) {
+func FuzzDecodeDotSet(f *testing.F) {
 	f.Add(DotSet{{Actor: Actor{1, 0}, Base: 5}, {Actor: Actor{1, 1}, Base: 300}, {Actor: Actor{1, 9}, Extra: []Range{{7, 8}}}}.encodeIn(nil))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p, err := DecodeDotSet(b)

@@ -28,7 +28,7 @@ func adds(name string, by int64) FieldChange {
 }
 
 // Increments of one generation do not count in the next, whichever replica has missed what.
-func TestCountsOfAnEarlierLife(t *testing.T) {
+func TestIncrementsOfEarlierGeneration(t *testing.T) {
 	var c [2]*Cell
 	for i := range c {
 		c[i] = editedBy(t, nil, i, 1_000, Edit{Changes: []FieldChange{adds("n", 100)}, Expires: true, Expiry: 60_000})
@@ -92,7 +92,7 @@ func TestDeleteOfSeenCounts(t *testing.T) {
 }
 
 // A whole hash and a split one become equal when a string replaces them.
-func TestReplacedWholeAndCut(t *testing.T) {
+func TestReplacedWholeAndSplit(t *testing.T) {
 	first := editedBy(t, nil, 0, 1, Edit{Changes: []FieldChange{{Name: []byte("f"), Value: []byte("x")}}})
 	seen, field := first.Context(), first.FieldContext(Hash, []byte("f"))
 	c := editedBy(t, first, 1, 2, Edit{Changes: []FieldChange{{Name: []byte("f"), Value: []byte("y"), Context: &field}}})
@@ -108,7 +108,7 @@ func TestReplacedWholeAndCut(t *testing.T) {
 
 // After two sides of a network partition have begun different generations of a hash, the next
 // write to any field unifies them. Otherwise the hash could never be split again.
-func TestDifferentLivesAreJoined(t *testing.T) {
+func TestConcurrentGenerationsAreUnified(t *testing.T) {
 	c := editedBy(t, nil, 0, 1_000, Edit{Changes: []FieldChange{adds("n", 1)}, Expires: true, Expiry: 60_000})
 	one := []FieldChange{{Name: []byte("f"), Value: []byte("x")}}
 	c = Merge(editedBy(t, c, 0, 61_000, Edit{Changes: one}), editedBy(t, c, 1, 62_000, Edit{Changes: one}))

@@ -313,7 +313,7 @@ func TestDeleteLeavesTheEnd(t *testing.T) {
 }
 
 // End predicts when nothing is visible any more.
-func TestLifetimeEnd(t *testing.T) {
+func TestGenerationEnd(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var all *Cell
 		for i := range rapid.IntRange(1, 4).Draw(t, "siblings") {
@@ -335,7 +335,7 @@ func TestLifetimeEnd(t *testing.T) {
 	})
 }
 
-func FuzzLifetime(f *testing.F) {
+func FuzzGeneration(f *testing.F) {
 	f.Add(Generation{Begin: 1 << 60, End: 1 << 40}.value())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		if l, ok := parseGeneration(b); ok {
@@ -347,14 +347,14 @@ func FuzzLifetime(f *testing.F) {
 }
 
 // A split collection expires as a whole one does.
-func TestCutCollectionsExpire(t *testing.T) {
+func TestSplitCollectionsExpire(t *testing.T) {
 	random := rand.New(rand.NewPCG(3, 4))
 	for range 600 {
 		m := newExpiring(random.IntN)
 		m.before()
 		m.after(func() {})
 		var whole *Cell
-		stored := cut{}
+		stored := splitCell{}
 		now := int64(1)
 		for range random.IntN(40) {
 			d := m.network[random.IntN(len(m.network))]
@@ -375,7 +375,7 @@ func TestCutCollectionsExpire(t *testing.T) {
 // A hash that is written all the time, and expires again and again, does not keep all that it ever had.
 func TestExpiredFieldsAreForgotten(t *testing.T) {
 	var c *Cell
-	stored, most := cut{}, 0
+	stored, most := splitCell{}, 0
 	for minute := range int64(300) {
 		now := 1_000_000_000 + minute*60_000
 		for i := range 5 {

@@ -8,7 +8,7 @@ import (
 
 // A write needs space exactly if it brings a value or an increment. A write that is already
 // known needs none.
-func TestEnlarges(t *testing.T) {
+func TestGrowsWith(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newWorld(t)
 		c := w.replicas[0]
@@ -34,7 +34,7 @@ func TestEnlarges(t *testing.T) {
 }
 
 // The same for the fields of a hash.
-func TestFieldsEnlarge(t *testing.T) {
+func TestFieldsGrowWith(t *testing.T) {
 	m := Mint{Actor: Actor{ID: 9}, Time: 1 << 40, Now: 1}
 	edit := func(c *Cell, changes ...FieldChange) (next, delta *Cell) {
 		t.Helper()

@@ -11,14 +11,14 @@ import (
 	"pgregory.net/rapid"
 )
 
-// cut is a split collection as a replica stores it: a head, and its fields.
-type cut struct {
+// splitCell is a split collection as a replica stores it: a head, and its fields.
+type splitCell struct {
 	head   *Cell
 	fields map[string]Field
 	rows   int // a new number for each split
 }
 
-func (s *cut) some(of []Field) (out []Field) {
+func (s *splitCell) some(of []Field) (out []Field) {
 	for _, f := range of {
 		if g, ok := s.fields[string(f.Name)]; ok {
 			out = append(out, g)
@@ -28,7 +28,7 @@ func (s *cut) some(of []Field) (out []Field) {
 	return out
 }
 
-func (s *cut) whole() *Cell {
+func (s *splitCell) whole() *Cell {
 	if !s.head.IsLarge() {
 		return s.head
 	}
@@ -36,7 +36,7 @@ func (s *cut) whole() *Cell {
 }
 
 // store stores the result of a merge, and splits it if possible.
-func (s *cut) store(c *Cell) {
+func (s *splitCell) store(c *Cell) {
 	switch {
 	case c.IsLarge():
 		for _, f := range c.Loaded() {
@@ -59,7 +59,7 @@ func (s *cut) store(c *Cell) {
 	}
 }
 
-func (s *cut) merge(d *Cell) {
+func (s *splitCell) merge(d *Cell) {
 	c := s.head
 	if c.IsLarge() {
 		names, all := c.FieldsToMerge(d)
@@ -71,11 +71,11 @@ func (s *cut) merge(d *Cell) {
 }
 
 // A split collection merges as a whole one does, and has the same digest.
-func TestCutCollections(t *testing.T) {
+func TestSplitCollections(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newFieldWorld(t)
 		var whole *Cell
-		stored := cut{}
+		stored := splitCell{}
 		for range rapid.IntRange(1, 12).Draw(t, "merges") {
 			if len(w.network) == 0 {
 				break
@@ -123,7 +123,7 @@ func TestNextWriteNeedsItsFields(t *testing.T) {
 		whole, _ = edit(whole, Mint{Actor: actorOf(1), Time: 2, Now: 1}, fmt.Sprint("b", i))
 	}
 	_, delta := edit(whole, Mint{Actor: actorOf(2), Time: 3, Now: 1}, "a")
-	var stored cut
+	var stored splitCell
 	if stored.store(whole.State()); !stored.head.mergesByName(delta) {
 		t.Fatalf("%+v into %+v", delta, stored.head)
 	}
@@ -134,7 +134,7 @@ func TestNextWriteNeedsItsFields(t *testing.T) {
 
 // A read of one field of a large collection that meets a delete elsewhere neither misses a
 // concurrent write, nor claims that it was removed.
-func TestPartOfCutMeetsDelete(t *testing.T) {
+func TestFieldReadMeetsDelete(t *testing.T) {
 	set := func(c *Cell, m Mint, names ...string) *Cell {
 		e := Edit{Kind: Hash}
 		for _, name := range names {
@@ -154,7 +154,7 @@ func TestPartOfCutMeetsDelete(t *testing.T) {
 	whole := set(old, Mint{Actor: actorOf(0), Time: 3}, "f")
 	p := Projection{Kind: Hash, Names: [][]byte{[]byte("f")}}
 	head, fields := whole.Split(2)
-	stored := cut{head: head, fields: map[string]Field{}}
+	stored := splitCell{head: head, fields: map[string]Field{}}
 	for _, f := range fields {
 		stored.fields[string(f.Name)] = f
 	}
@@ -200,7 +200,7 @@ func TestHeadHasTheString(t *testing.T) {
 
 // A batch of deltas, of which a replica already has some, does not make it load all fields of a
 // large collection.
-func TestWritesTogether(t *testing.T) {
+func TestBatchOfDeltasLoadsFewFields(t *testing.T) {
 	var c *Cell
 	edit := func(names ...string) (delta *Cell) {
 		e := Edit{Kind: Hash}

@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// quickly merges two cells by a fast path, if one applies.
-func quickly(a, b *Cell) (*Cell, bool) {
+// mergeFast merges two cells by a fast path, if one applies.
+func mergeFast(a, b *Cell) (*Cell, bool) {
 	if a.isReplacedBy(b) {
 		return b, true
 	}
@@ -19,7 +19,7 @@ func quickly(a, b *Cell) (*Cell, bool) {
 
 // Where a fast path applies, it gives the result of mergeFully. The cells are replicas' states,
 // their deltas, and field deltas.
-func TestQuickMerges(t *testing.T) {
+func TestFastMerges(t *testing.T) {
 	whole, partly, rest := 0, 0, 0
 	rapid.Check(t, func(t *rapid.T) {
 		one := func(name string, n int) int { return rapid.IntRange(0, n-1).Draw(t, name) }
@@ -30,7 +30,7 @@ func TestQuickMerges(t *testing.T) {
 				return Merge(a, b)
 			}
 			want := mergeFully(a, b)
-			got, ok := quickly(a, b)
+			got, ok := mergeFast(a, b)
 			switch {
 			case !ok:
 				rest++
@@ -144,7 +144,7 @@ func TestOnlyField(t *testing.T) {
 }
 
 // The same is true of cells that no replica makes, but a damaged one might send.
-func TestQuickMergesOfAnything(t *testing.T) {
+func TestFastMergesOfAnything(t *testing.T) {
 	tried := 0
 	rapid.Check(t, func(t *rapid.T) {
 		one := func(name string, n int) int { return rapid.IntRange(0, n-1).Draw(t, name) }
@@ -182,7 +182,7 @@ func TestQuickMergesOfAnything(t *testing.T) {
 		for range 8 { // about one pair in fifteen has a fast path
 			a := make(past("past"))
 			b := make(a.clock())
-			if got, ok := quickly(a, b); ok {
+			if got, ok := mergeFast(a, b); ok {
 				if tried++; !sameCell(got, mergeFully(a, b)) {
 					t.Fatalf("%+v %+v\nand\n%+v %+v", a, a.Collection, b, b.Collection)
 				}
@@ -196,7 +196,7 @@ func TestQuickMergesOfAnything(t *testing.T) {
 
 // During a transfer, a replica has field versions that its clock does not cover yet. A write
 // whose writer had seen only that clock does not replace them.
-func TestNextWriteKeepsWhatIsTakenIn(t *testing.T) {
+func TestNextWriteKeepsPulledFields(t *testing.T) {
 	t.Parallel()
 	set := func(c *Cell, actor int, value string) (next, delta *Cell) {
 		changes := []FieldChange{{Name: []byte("f"), Value: []byte(value)}}
@@ -212,7 +212,7 @@ func TestNextWriteKeepsWhatIsTakenIn(t *testing.T) {
 	old, _ := set(nil, 0, "old")
 	other, _ := set(old, 1, "taken in")
 	_, write := set(old, 2, "written")
-	var mine, theirs cut
+	var mine, theirs splitCell
 	mine.store(old)
 	theirs.store(other)
 	mine.store(mine.head.MergeSpan(theirs.head, Span{}, mine.some(old.Fields), theirs.some(old.Fields)))

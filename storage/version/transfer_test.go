@@ -133,7 +133,7 @@ func (w *pagedWorld) takeIn(i int) {
 			return
 		}
 	}
-	all := func(c *cut) []Field { return s.Of(c.some(slices.Collect(maps.Values(c.fields)))) }
+	all := func(c *splitCell) []Field { return s.Of(c.some(slices.Collect(maps.Values(c.fields)))) }
 	r.cut.store(r.cut.head.MergeSpan(r.theirs, s, all(&r.cut), all(&other.cut)))
 	for _, name := range pagedFields {
 		if f := s.Of([]Field{newField(Hash, []byte(name))}); len(f) > 0 {
@@ -185,7 +185,7 @@ func (w *pagedWorld) check(i int) {
 // A replica that pulls a peer's hash in place has, in each field, all that it has received from
 // anywhere, whatever else is written meanwhile and however late that arrives. The pull may stop
 // anywhere. If it completes, the replica has the peer's whole hash.
-func TestTakeIn(t *testing.T) {
+func TestTransfer(t *testing.T) {
 	done := 0
 	checkUntil(t, func() bool { return done > 0 }, func(t *rapid.T) {
 		w := &pagedWorld{twiceWorld: &twiceWorld{T: t, now: 1}}
@@ -225,7 +225,7 @@ func TestTakeIn(t *testing.T) {
 
 // A replica without a copy has pulled half of a hash. Its later writes and merges apply to
 // these fields too.
-func TestHalfTakenIn(t *testing.T) {
+func TestPartialTransfer(t *testing.T) {
 	edit := func(c *Cell, actor int, e Edit) (next, delta *Cell) {
 		e.Kind = Hash
 		next, delta, _, err := c.Edit(Mint{Actor: actorOf(actor), Time: Timestamp(c.Highest(actorOf(actor)) + 1), Now: 1}, e)

@@ -44,8 +44,8 @@ func TestOrderOfMembers(t *testing.T) {
 	}
 }
 
-// drawAmong returns a range, and the members in it, found one by one.
-func drawAmong(t *rapid.T, sorted []Member) (a MemberRange, want []Member) {
+// drawRange returns a range, and the members in it, found one by one.
+func drawRange(t *rapid.T, sorted []Member) (a MemberRange, want []Member) {
 	bound := func() (b Bound) {
 		b.Score, _ = drawScore(t)
 		b.Name = rapid.SliceOfN(rapid.ByteRange('a', 'd'), 0, 2).Draw(t, "bound")
@@ -120,7 +120,7 @@ func TestMembers(t *testing.T) {
 		if _, ok := m.Rank([]byte("e")); ok {
 			t.Fatal("a member has a rank that is not there")
 		}
-		a, some := drawAmong(t, want)
+		a, some := drawRange(t, want)
 		if n := m.Count(&a); n != len(some) {
 			t.Fatalf("of %v there are %d among %+v, not %d", want, n, a, len(some))
 		}

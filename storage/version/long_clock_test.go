@@ -96,9 +96,9 @@ func TestClockOfManyStops(t *testing.T) {
 	}
 }
 
-// somePast returns a clock with whatever can be in one: holes, actors that are not there, and all
+// someDotSet returns a clock with whatever can be in one: holes, actors that are not there, and all
 // counters and times.
-func somePast(t *rapid.T) (p DotSet) {
+func someDotSet(t *rapid.T) (p DotSet) {
 	counter := rapid.OneOf(rapid.Uint64Range(1, 5), rapid.Uint64Range(1, maxCounter/16))
 	for range rapid.IntRange(0, 3).Draw(t, "nodes") {
 		a := Actor{ID: rapid.OneOf(rapid.Uint64Range(0, 2), rapid.Uint64()).Draw(t, "id"), Inc: rapid.OneOf(rapid.Uint32Range(0, 2), rapid.Uint32()).Draw(t, "first")}
@@ -123,9 +123,9 @@ func somePast(t *rapid.T) (p DotSet) {
 
 // Whatever a collection's clocks are, decoding gives the same cell, to the byte, and so does
 // everything derived from it.
-func TestPastsOfCollections(t *testing.T) {
+func TestDotSetsOfCollections(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		p, q := somePast(t), somePast(t)
+		p, q := someDotSet(t), someDotSet(t)
 		if read, err := DecodeDotSet(p.encodeIn(nil)); err != nil || !sameDots(read, p) || len(read) != len(p) {
 			t.Fatalf("%v is read as %v, %v", p, read, err)
 		}
@@ -190,9 +190,9 @@ func BenchmarkOldClock(b *testing.B) {
 }
 
 // Truncation drops the oldest pairs, and among equally old ones the first.
-func TestCutTakesTheOldest(t *testing.T) {
+func TestTruncationDropsTheOldest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		p, limit, kept := somePast(t), rapid.IntRange(0, 12).Draw(t, "limit"), rapid.Uint64().Draw(t, "kept")
+		p, limit, kept := someDotSet(t), rapid.IntRange(0, 12).Draw(t, "limit"), rapid.Uint64().Draw(t, "kept")
 		keep := func(pair Pair) bool { return (pair.Highest()+uint64(pair.Actor.Inc))&kept&1 == 1 }
 		want := slices.Clone(p)
 		for len(want) > limit {

@@ -189,7 +189,7 @@ func TestCodecRoundTrip(t *testing.T) {
 }
 
 // DotSet against a plain set of dots.
-func TestPastIsASet(t *testing.T) {
+func TestDotSetIsASet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		draw := func(name string) (DotSet, map[Dot]bool) {
 			var p DotSet
@@ -219,7 +219,7 @@ func TestPastIsASet(t *testing.T) {
 
 // Invariant: unique dots. When other actors truncate clocks, a cell forgets how far an actor
 // has come. Its row's high-water mark does not.
-func TestDotsNeverRepeatUnderCuts(t *testing.T) {
+func TestDotsNeverRepeatUnderTruncation(t *testing.T) {
 	sank := false
 	checkUntil(t, func() bool { return sank }, func(t *rapid.T) {
 		const actors = 4

@@ -14,7 +14,7 @@ import (
 // splits it whenever it can.
 type twice struct {
 	whole *Cell
-	cut   cut
+	cut   splitCell
 }
 
 // ready returns what the second replica runs a change on (replica.CellTx).
@@ -182,7 +182,7 @@ func (w *twiceWorld) read() {
 }
 
 // Whatever is done to a collection, a replica that has split it behaves as one that has not.
-func TestCutAndWhole(t *testing.T) {
+func TestSplitMatchesWhole(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := &twiceWorld{T: t, replicas: make([]twice, rapid.IntRange(1, 3).Draw(t, "replicas")), now: 1}
 		for range rapid.IntRange(0, 25).Draw(t, "steps") {

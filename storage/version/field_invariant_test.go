@@ -339,7 +339,7 @@ func TestCollectionsMergeLaws(t *testing.T) {
 
 // A replica that has missed one addition, and has a later one, deletes the key. The missed
 // addition survives (add wins).
-func TestDeleteOfAPart(t *testing.T) {
+func TestDeleteSparesUnseenAddition(t *testing.T) {
 	set := func(c *Cell, m Mint, name string) (next, delta *Cell) {
 		next, delta, _, err := c.Edit(m, Edit{Kind: Set, Changes: []FieldChange{{Name: []byte(name), Value: []byte{}}}})
 		if err != nil {
@@ -366,7 +366,7 @@ func TestDeleteOfAPart(t *testing.T) {
 
 // After merging a field delta, a cell matches the whole source cell in those fields, and has
 // lost nothing in the others.
-func TestParts(t *testing.T) {
+func TestFieldDeltas(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newFieldWorld(t)
 		a, b := w.replicas[0].cell.State(), w.replicas[len(w.replicas)-1].cell.State()
