@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -53,7 +54,10 @@ type lockState struct {
 // refusal.
 type lockHolder struct {
 	quorum.Lock
+	coordinator string // "" is this node
+
 	preparing    bool // a message is being handled, so the lease cannot expire
+	probing      bool // expireIfOrphaned is running
 	resolving    bool // the lease has expired, and this node is looking for the commit record
 	ending       bool // the commit or the abort has begun
 	abortPending bool // it aborts as soon as the prepare has returned
@@ -69,7 +73,7 @@ type lockHolder struct {
 
 // lockSlots acquires the locks that a message asks for, and waits for them for at most
 // lockWait. If the result is Granted, the caller must call endPrepare.
-func (p *Participant) lockSlots(m *Message) (*lockHolder, locktable.State) {
+func (p *Participant) lockSlots(node string, m *Message) (*lockHolder, locktable.State) {
 	t, woken := &p.locks, make(chan struct{}, 1)
 	t.mu.Lock()
 	if t.released[m.ID] || t.releasedEarlier[m.ID] || (t.draining || p.opts.Serving != nil && !p.opts.Serving()) && t.holders[m.ID] == nil {
@@ -108,7 +112,7 @@ func (p *Participant) lockSlots(m *Message) (*lockHolder, locktable.State) {
 	case l != nil && l.preparing:
 		return nil, locktable.Waiting // a duplicate, or a poll by callWithCommands
 	case l == nil:
-		l = &lockHolder{Lock: quorum.Lock{Txn: p.replica.NewTxn()}}
+		l = &lockHolder{Lock: quorum.Lock{Txn: p.replica.NewTxn()}, coordinator: node}
 		if t.holders == nil {
 			t.holders = map[wire.TxnID]*lockHolder{}
 		}
@@ -161,12 +165,37 @@ func (p *Participant) expireLeases() {
 		l := t.holders[id]
 		if l == nil {
 			t.table.Release(id)
-		} else if !l.preparing && !l.resolving && !l.ending {
+		} else if l.isIdle() {
 			l.resolving = true
 			t.jobs.Go(func() { p.resolveInDoubt(id, l) })
 		}
 	}
+	for id, l := range t.holders {
+		if l.coordinator != "" && !l.probing && l.isIdle() && !p.peers.Up(l.coordinator) && p.peers.Presence(l.coordinator) == peer.Gone {
+			l.probing = true
+			t.jobs.Go(func() { p.expireIfOrphaned(id, l) })
+		}
+	}
 }
+
+// expireIfOrphaned ends a lease early if the coordinator's process has ended: no member has a
+// connection to it, and all have applied what it had sent. Its commit record can no longer appear.
+func (p *Participant) expireIfOrphaned(id wire.TxnID, l *lockHolder) {
+	orphaned := !p.isRunning(l.coordinator)
+	if orphaned {
+		p.barrier(0)
+	}
+	t := &p.locks
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if l.probing = false; orphaned && l.isIdle() {
+		l.resolving = true
+		t.jobs.Go(func() { p.resolveInDoubt(id, l) })
+	}
+}
+
+// isIdle reports whether the transaction waits for its coordinator's next message.
+func (l *lockHolder) isIdle() bool { return !l.preparing && !l.resolving && !l.ending }
 
 // unlockSlots releases a transaction's locks. The caller has set l.ending. inDoubt is as in
 // abortPrepared.

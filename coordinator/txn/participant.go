@@ -142,7 +142,7 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 	if refusal := p.locks.refusalFor(m); refusal != "" {
 		return Response{State: StateRefused, Reason: refusal}
 	}
-	l, state := p.lockSlots(m)
+	l, state := p.lockSlots(node, m)
 	if state != locktable.Granted {
 		return Response{State: state}
 	}
