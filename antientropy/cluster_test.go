@@ -231,7 +231,7 @@ func (o *testCluster) awaitInSync(within time.Duration) {
 			if m.stop != nil {
 				var s Status
 				m.exchange.FillStatus(&s)
-				open, lag = open+s.Unstepped, max(lag, s.Lag)
+				open, lag = open+s.Unsynced, max(lag, s.Lag)
 			}
 		}
 		if open == 0 {

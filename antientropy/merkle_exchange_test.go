@@ -101,7 +101,7 @@ func TestReturningPeerIsUnsynced(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		var s Status
-		if n1.exchange.FillStatus(&s); s.Unstepped == 0 {
+		if n1.exchange.FillStatus(&s); s.Unsynced == 0 {
 			t.Error("n3 is back, and n1 takes all slots for in step")
 		}
 	})
@@ -130,8 +130,8 @@ func TestOwnersConvergeAfterAnAbsence(t *testing.T) {
 		o.scatter(random, keys)
 		time.Sleep(10 * time.Second)
 		var s Status
-		if o.nodes[1].exchange.FillStatus(&s); s.Unstepped == 0 || s.Lag < 5*time.Second {
-			t.Errorf("cut off, with %d pairs out of step for %v", s.Unstepped, s.Lag)
+		if o.nodes[1].exchange.FillStatus(&s); s.Unsynced == 0 || s.Lag < 5*time.Second {
+			t.Errorf("cut off, with %d pairs out of step for %v", s.Unsynced, s.Lag)
 		}
 		o.net.Heal()
 		o.awaitInSync(10 * time.Second)

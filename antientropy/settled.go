@@ -79,8 +79,8 @@ func (s *Status) unsettledReasons() []string {
 	if s.Pending > 0 {
 		say("has taken over %d of %s", s.Pulled, count(int64(s.Pending), "slot"))
 	}
-	if s.Unstepped > 0 {
-		say("is not known to be in step: %s with another owner, for up to %v", count(int64(s.Unstepped), "slot"), s.Lag.Round(time.Millisecond))
+	if s.Unsynced > 0 {
+		say("is not known to be in step: %s with another owner, for up to %v", count(int64(s.Unsynced), "slot"), s.Lag.Round(time.Millisecond))
 	}
 	return out
 }

@@ -38,7 +38,7 @@ func TestUnsettled(t *testing.T) {
 			[]string{"n2 has 2 damaged rows that the other owners have not replaced yet"}},
 		"strays":     {func(s *Status) { s.Strays = 3 }, []string{"n2 holds 3 cells of other nodes' slots"}},
 		"a takeover": {func(s *Status) { s.Pending, s.Pulled = 64, 8 }, []string{"n2 has taken over 8 of 64 slots"}},
-		"differences": {func(s *Status) { s.Unstepped, s.Lag = 1, 1500*time.Millisecond },
+		"differences": {func(s *Status) { s.Unsynced, s.Lag = 1, 1500*time.Millisecond },
 			[]string{"n2 is not known to be in step: 1 slot with another owner, for up to 1.5s"}},
 		"sight": {func(s *Status) { s.Peers["n3"] = false }, []string{"n2 does not see n3"}},
 		"releases too far apart": {func(s *Status) {

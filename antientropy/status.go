@@ -40,7 +40,7 @@ type Status struct {
 	Hints     []hint.Stats  // kept for others
 	Records   int           `json:",omitempty"` // commit records: transactions that may not be fully applied yet
 	Strays    int           // cells in slots of others
-	Unstepped int           `json:"Unstepped"` // (slot, other owner) pairs not known to be in sync since the slot's last change
+	Unsynced  int           `json:"Unstepped"` // (slot, other owner) pairs not known to be in sync since the slot's last change
 	Lag       time.Duration // for how long the oldest of those has been so
 	Pending   int           `json:"Coming"` // slots of which this node is a pending owner
 	Pulled    int           // of those, received so far
@@ -128,7 +128,7 @@ func (e *Exchange) FillStatus(s *Status) {
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	e.updateSchedule(now) // a peer that has only just come back may lack writes
-	s.Unstepped, s.Lag = e.schedule.countUnsynced(now, e.store)
+	s.Unsynced, s.Lag = e.schedule.countUnsynced(now, e.store)
 	s.Resyncs = e.schedule.resyncs(s.Peers)
 	for name, p := range e.schedule.plans {
 		if p.fullySynced != never {

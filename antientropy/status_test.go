@@ -16,7 +16,7 @@ func TestStatusCodec(t *testing.T) {
 	s := Status{
 		Node: "n1", Peers: map[string]bool{"n2": true, "n3": false},
 		Hints:  []hint.Stats{{Owner: "n3", Cells: 3, Bytes: 99, Oldest: 1700000000000, Full: true, Stored: 5, Dropped: 2}},
-		Strays: 1, Unstepped: 7, Lag: 90 * time.Second, Pending: 64, Pulled: 32,
+		Strays: 1, Unsynced: 7, Lag: 90 * time.Second, Pending: 64, Pulled: 32,
 		LastFull:        map[string]time.Time{"n2": time.Unix(1700000000, 5).UTC()},
 		Exchange:        ExchangeStatus{Compared: 1, Differed: 2, Sent: 3, Received: 4, Bytes: 5},
 		Scrub:           ScrubStatus{Slots: 9, LeavesWrong: 1, RowsDamaged: 2, Last: time.Unix(1700000001, 0).UTC()},

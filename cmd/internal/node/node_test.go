@@ -123,7 +123,7 @@ func TestStatus(t *testing.T) {
 	}
 	s := n.status.Local()
 	got, err := antientropy.DecodeStatus(s.Encode())
-	if err != nil || got.Node != "n1" || got.Unstepped != 0 || got.Pending != 0 || len(got.Peers) != 0 || got.BackgroundShare <= 0 {
+	if err != nil || got.Node != "n1" || got.Unsynced != 0 || got.Pending != 0 || len(got.Peers) != 0 || got.BackgroundShare <= 0 {
 		t.Errorf("status %+v, %v", got, err)
 	}
 	resp, err := http.Get("http://" + n.ports.HTTP.Addr().String() + "/metrics")

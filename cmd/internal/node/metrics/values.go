@@ -46,7 +46,7 @@ func (m *Collector) values(s *antientropy.Status) []value {
 		total("transaction_runs", work.TxnAttempts, "Attempts of these transactions, retries included."),
 		total("panics", m.Panics.Count(), "Panics in clients' commands that were contained. Each is a bug: the log has its stack."),
 		now("takeover_slots", float64(s.Pending-s.Pulled), "Slots of which this node is a pending owner, and whose data it does not hold yet."),
-		now("unstepped", float64(s.Unstepped), "Pairs of a slot and another owner not known to be in sync since its last change."),
+		now("unstepped", float64(s.Unsynced), "Pairs of a slot and another owner not known to be in sync since its last change."),
 		now("strays", float64(s.Strays), "Cells in slots of other nodes."),
 		now("background_share", s.BackgroundShare, "Share of its maximum rate that background work is granted now."),
 		total("exchange_slots", s.Exchange.Compared, "Slots compared with other owners."),

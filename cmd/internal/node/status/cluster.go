@@ -151,7 +151,7 @@ func memberValues(s *antientropy.Status, answered bool, has share) proto.Map {
 		"oldest-hint", oldest, // ms
 		"strays", s.Strays, // cells that it holds although other nodes own their slots
 		"stray-rate", int64(math.Ceil(s.ReturnedStrays.Rate)), // strays returned to their owners per second
-		"unstepped", s.Unstepped, // pairs of a changed slot and a co-owner that are not known to be in sync
+		"unstepped", s.Unsynced, // pairs of a changed slot and a co-owner that are not known to be in sync
 		"lag", s.Lag.Milliseconds(), // age of the oldest such pair
 		"last-full", lastFull(s, has.with),
 		"collected", int64(s.Tombstones.Collected),

@@ -50,7 +50,7 @@ func TestDescribe(t *testing.T) {
 	s := antientropy.Status{
 		Node: "n1", Now: 5000, Peers: map[string]bool{"n3": true}, DownReasons: map[string]string{"n2": antientropy.PeerConnecting},
 		Hints:  []hint.Stats{{Owner: "n2", Cells: 3, Bytes: 99, Oldest: 3500}, {Owner: "n3", Stored: 7}},
-		Strays: 1, Unstepped: 2, Lag: 700 * time.Millisecond, Pending: 4, Pulled: 3, Condition: "noquorum", Reason: "n2 cannot be reached",
+		Strays: 1, Unsynced: 2, Lag: 700 * time.Millisecond, Pending: 4, Pulled: 3, Condition: "noquorum", Reason: "n2 cannot be reached",
 		LastFull: map[string]time.Time{"n2": full, "n3": full.Add(time.Second)},
 		Resyncs:  map[string]antientropy.Resync{"n2": {Slots: 8, Done: 4}}, Reads: []uint64{9994, 5, 0, 1},
 	}
