@@ -211,7 +211,7 @@ func hintReceivers(r *ring.Ring, owner string, slot uint16) []string {
 	case ring.Owner, ring.Pending:
 		return []string{owner}
 	}
-	return slices.Concat(p.Owners, p.Coming)
+	return slices.Concat(p.Owners, p.Pending)
 }
 
 // errUnreachable: a receiver of some hints is down.

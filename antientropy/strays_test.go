@@ -134,7 +134,7 @@ func TestStraysWaitForTheRing(t *testing.T) {
 		o.join().start()
 		coming := func(c wire.KeyedCell) bool {
 			p := o.View().Ring.Lookup(c.Key.Slot)
-			return slices.Contains(p.Coming, "n5") && slices.Contains(p.Fallbacks(), holder.name)
+			return slices.Contains(p.Pending, "n5") && slices.Contains(p.Fallbacks(), holder.name)
 		}
 		if !slices.ContainsFunc(cells, coming) {
 			t.Fatal("no cell is in a slot that n5 is coming to")

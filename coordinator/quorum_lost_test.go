@@ -24,7 +24,7 @@ func TestPendingOwnersStandIn(t *testing.T) {
 			r.setDown(gone, true)
 		}
 		table := replay(t, events)
-		if p := table.Lookup(key("k").Slot); len(p.Owners) != 1 || len(p.Coming) != 2 || len(p.Fallbacks()) != 0 {
+		if p := table.Lookup(key("k").Slot); len(p.Owners) != 1 || len(p.Pending) != 2 || len(p.Fallbacks()) != 0 {
 			t.Fatalf("%+v", p)
 		}
 		if _, err := r.nodes[owners[0]].set("k", "before"); err != nil {

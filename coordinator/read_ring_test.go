@@ -46,7 +46,7 @@ func TestReadAtPendingOwner(t *testing.T) {
 		names := []string{"n1", "n2", "n3"}
 		table := replay(t, foundation(3, names...))
 		p := table.Lookup(key("k").Slot)
-		if len(p.Owners) != 1 || len(p.Coming) != 2 {
+		if len(p.Owners) != 1 || len(p.Pending) != 2 {
 			t.Fatal(p)
 		}
 		for _, n := range r.nodes {
@@ -56,7 +56,7 @@ func TestReadAtPendingOwner(t *testing.T) {
 			t.Fatal(err)
 		}
 		r.count(wire.KindRead)
-		coming := r.nodes[p.Coming[0]]
+		coming := r.nodes[p.Pending[0]]
 		if c, err := coming.read("k", 3); text(c) != "v" || err != nil {
 			t.Fatal(text(c), err)
 		}

@@ -146,7 +146,7 @@ func TestWriteComing(t *testing.T) {
 		table := replay(t, events)
 		name := ""
 		for i := 0; name == ""; i++ {
-			if p := table.Lookup(key(fmt.Sprint("k", i)).Slot); len(p.Coming) == 1 {
+			if p := table.Lookup(key(fmt.Sprint("k", i)).Slot); len(p.Pending) == 1 {
 				name = fmt.Sprint("k", i)
 			}
 		}

@@ -56,7 +56,7 @@ func (b *builder) preference(a *arc) uint16 {
 		b.few[string(b.key)] = i
 	}
 	p := Preference{
-		Owners: b.names(b.owners), Coming: b.names(b.pending), Set: b.setNumber(a.groups), Width: width,
+		Owners: b.names(b.owners), Pending: b.names(b.pending), Set: b.setNumber(a.groups), Width: width,
 		order: b.circle, partition: b.ring.Partition(a.lo),
 	}
 	if len(a.groups) > 1 {

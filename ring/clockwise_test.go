@@ -51,7 +51,7 @@ func TestClockwiseRingsNeverChange(t *testing.T) {
 			fmt.Fprintln(hash, s.Range, struct {
 				Owners, Coming, Fallbacks []string
 				Set, Width                int
-			}{p.Owners, p.Coming, p.Fallbacks(), p.Set, p.Width})
+			}{p.Owners, p.Pending, p.Fallbacks(), p.Set, p.Width})
 		}
 		for _, m := range r.Members() {
 			fmt.Fprintln(hash, struct {

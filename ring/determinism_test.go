@@ -159,7 +159,7 @@ func writeRing(to io.Writer, r *Ring) {
 	for _, s := range r.Ranges() {
 		p := s.Preference
 		b = appendRanges(b, []Range{s.Range})
-		names(p.Owners, p.Coming, p.Fallbacks())
+		names(p.Owners, p.Pending, p.Fallbacks())
 		b = binary.AppendUvarint(b, uint64(p.Width))
 		for _, g := range p.Groups {
 			names(g.Owners)

@@ -75,14 +75,14 @@ func (p *Preference) lists() *lazyLists {
 	}
 	l := p.cached.Load()
 	if l == nil {
-		l = &lazyLists{fallbacks: p.order.clockwiseFrom(p.partition, p.Owners, p.Coming)}
+		l = &lazyLists{fallbacks: p.order.clockwiseFrom(p.partition, p.Owners, p.Pending)}
 		switch {
-		case len(p.Coming) == 0:
+		case len(p.Pending) == 0:
 			l.standIns = l.fallbacks
 		case len(p.Owners) < p.Width:
-			l.standIns = slices.Concat(p.Coming, l.fallbacks)
+			l.standIns = slices.Concat(p.Pending, l.fallbacks)
 		default:
-			l.standIns = slices.Concat(l.fallbacks, p.Coming)
+			l.standIns = slices.Concat(l.fallbacks, p.Pending)
 		}
 		p.cached.Store(l)
 	}

@@ -139,8 +139,8 @@ func (g *golden) print() string {
 	for _, s := range g.ring.Ranges() {
 		p := s.Preference
 		fmt.Fprintf(&b, "%v: %s", s.Range, strings.Join(p.Owners, " "))
-		if len(p.Coming) > 0 {
-			fmt.Fprintf(&b, " + %s", strings.Join(p.Coming, " "))
+		if len(p.Pending) > 0 {
+			fmt.Fprintf(&b, " + %s", strings.Join(p.Pending, " "))
 		}
 		if len(p.Fallbacks()) > 0 {
 			fmt.Fprintf(&b, " | %s", strings.Join(p.Fallbacks(), " "))

@@ -35,8 +35,8 @@ func (r Role) String() string {
 // Preference is a slot's preference list (Dynamo, SOSP 2007, section 4.3). It is immutable, and
 // shared by slots and readers.
 type Preference struct {
-	Owners []string // clockwise; the first is the slot leader
-	Coming []string // clockwise
+	Owners  []string // clockwise; the first is the slot leader
+	Pending []string // clockwise
 
 	// Set is equal for two preferences of one ring exactly if they have the same set of owners,
 	// the same set of pending owners and the same Groups.
@@ -83,14 +83,14 @@ func (p *Preference) QuorumGroups() []Group {
 }
 
 // Changing reports whether the slot has pending owners, or is in a handover.
-func (p *Preference) Changing() bool { return len(p.Coming) > 0 || p.Groups != nil }
+func (p *Preference) Changing() bool { return len(p.Pending) > 0 || p.Groups != nil }
 
 // Role returns what the node is to the slot.
 func (p *Preference) Role(name string) Role {
 	switch {
 	case slices.Contains(p.Owners, name):
 		return Owner
-	case slices.Contains(p.Coming, name):
+	case slices.Contains(p.Pending, name):
 		return Pending
 	case name != "" && p.order != nil && slices.Contains(p.order.names, name):
 		return Fallback

@@ -44,7 +44,7 @@ func checkRing(t interface {
 			t.Fatalf("slot %d has another preference than %v", s.Range.Hi, s.Range)
 		}
 		checkMembers(t, r, s)
-		if len(p.Owners) == 0 || len(p.Coming) > n {
+		if len(p.Owners) == 0 || len(p.Pending) > n {
 			t.Fatalf("slots %v of %d members: %+v", s.Range, len(r.Members()), p)
 		}
 		if p.Groups == nil && len(p.Owners) > p.Width || p.Groups != nil && len(p.Groups) < 2 {
@@ -53,7 +53,7 @@ func checkRing(t interface {
 		if !p.Changing() && !due(s.Range.Lo) && (len(p.Owners) != n || p.Width != n) {
 			t.Fatalf("slots %v: nothing is changing, and there are %d owners of %d, want %d", s.Range, len(p.Owners), p.Width, n)
 		}
-		key := fmt.Sprint(slices.Sorted(slices.Values(p.Owners)), slices.Sorted(slices.Values(p.Coming)))
+		key := fmt.Sprint(slices.Sorted(slices.Values(p.Owners)), slices.Sorted(slices.Values(p.Pending)))
 		for _, g := range p.Groups {
 			key += fmt.Sprint(slices.Sorted(slices.Values(g.Owners)), g.Width)
 			if len(g.Owners) == 0 || len(g.Owners) > g.Width || g.Width > p.Width {
@@ -88,7 +88,7 @@ func checkMembers(t interface {
 	t.Helper()
 	p := s.Preference
 	all := map[string]int{}
-	for _, name := range slices.Concat(p.Owners, p.Coming, p.Fallbacks()) {
+	for _, name := range slices.Concat(p.Owners, p.Pending, p.Fallbacks()) {
 		all[name]++
 	}
 	for _, m := range r.Members() {

@@ -33,7 +33,7 @@ func (d *writeDriver) admit(ctx context.Context, given route.Limits, writes []Wr
 		}
 		d.q.router.AwaitReachable(ctx, p, (*ring.Preference).StandIns, d.q.router.WriteQuorum(writes[from-1].W, p.Width))
 		d.claims.add(d.q, p.Owners, cost, given.Forwarded())
-		d.claims.add(d.q, p.Coming, cost, given.Forwarded())
+		d.claims.add(d.q, p.Pending, cost, given.Forwarded())
 	}
 	d.claims.admit(ctx, &d.Driver, given)
 }

@@ -21,7 +21,7 @@ import (
 //   - The slot has lost its quorum (route.QuorumLost). Then reads ask pending owners too.
 func (q *Quorums) writeFallbacks(p *ring.Preference, need int) []string {
 	reading := q.router.ReadQuorum(0, p.Width)
-	if len(p.Coming) == 0 || !route.QuorumLost(p, reading) && q.router.CountReachable(need, p.Owners, p.Fallbacks()) >= need {
+	if len(p.Pending) == 0 || !route.QuorumLost(p, reading) && q.router.CountReachable(need, p.Owners, p.Fallbacks()) >= need {
 		return p.Fallbacks()
 	}
 	return p.StandIns()
@@ -33,8 +33,8 @@ func (q *Quorums) readFallbacks(p *ring.Preference, need int) []string {
 	switch {
 	case !route.QuorumLost(p, need):
 		return p.Fallbacks()
-	case q.router.CountReachable(need, p.Owners, p.Coming) >= need:
-		return p.Coming
+	case q.router.CountReachable(need, p.Owners, p.Pending) >= need:
+		return p.Pending
 	}
 	return p.StandIns()
 }

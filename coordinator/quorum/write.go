@@ -304,7 +304,7 @@ func (d *writeDriver) groupFor(v *route.View, p *ring.Preference, need int, writ
 	for i, o := range d.nodes {
 		g.legs = append(g.legs, leg{node: o, owner: o, proxied: i >= direct})
 	}
-	for _, o := range p.Coming {
+	for _, o := range p.Pending {
 		switch {
 		case o == writer:
 		case (o == self || q.peers.Up(o)) && len(d.nodes) < route.MaxOwners-1:
@@ -321,8 +321,8 @@ func (d *writeDriver) groupFor(v *route.View, p *ring.Preference, need int, writ
 	}
 	// W may count an owner that has lost its data and is pending again (ring.Preference.Width).
 	// If W exceeds the present owners, a fallback covers for such an owner.
-	for i := 0; i < need-len(p.Owners) && i < len(p.Coming); i++ {
-		g.addMissingOwner(p.Coming[i])
+	for i := 0; i < need-len(p.Owners) && i < len(p.Pending); i++ {
+		g.addMissingOwner(p.Pending[i])
 	}
 	g.allOwnersUp = owner && len(g.legs) == 1+len(d.nodes)
 	d.initTally(g, p, need, present)

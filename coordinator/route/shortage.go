@@ -71,10 +71,10 @@ func (rt *Router) Shortage() error {
 		}
 		e.In[s.Range] = lost
 		e.Slots += s.Range.Len()
-		for _, n := range slices.Concat(s.Preference.Owners, s.Preference.Coming) {
+		for _, n := range slices.Concat(s.Preference.Owners, s.Preference.Pending) {
 			e.Transient = e.Transient && all.of[n] > Degraded
 		}
-		for _, n := range s.Preference.Coming {
+		for _, n := range s.Preference.Pending {
 			if op != "write" && all.of[n] != Unreachable && !slices.Contains(e.Pending, n) {
 				e.Pending = append(e.Pending, n)
 			}
@@ -124,7 +124,7 @@ func (a *clusterHealth) missingQuorum(p *ring.Preference, r, w int) (op string, 
 			store++
 		}
 	}
-	for _, n := range p.Coming { // pending owners may lack cells, so reads do not count them
+	for _, n := range p.Pending { // pending owners may lack cells, so reads do not count them
 		if a.of[n] == Unreachable {
 			continue
 		}

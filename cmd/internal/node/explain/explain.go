@@ -123,7 +123,7 @@ func (e *Explainer) Explain(ctx context.Context, key wire.Key, field []byte) (an
 		return nil, route.ErrLoading
 	}
 	p := v.Ring.Lookup(key.Slot)
-	names := slices.Concat(p.Owners, p.Coming, p.Fallbacks())
+	names := slices.Concat(p.Owners, p.Pending, p.Fallbacks())
 	ask := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == e.mesh.Self || !e.mesh.Up(v, name) })
 	answers := e.mesh.Ask(ctx, ask, wire.KindStatus, wire.AppendRead(nil, []wire.Query{{Key: key, Names: part.Names}}, true), askTimeout)
 	replicas := []any{}

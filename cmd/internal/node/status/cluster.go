@@ -93,7 +93,7 @@ func sharesOf(r *ring.Ring) map[string]share {
 			}
 			all[name] = of
 		}
-		for _, name := range p.Coming {
+		for _, name := range p.Pending {
 			of := all[name]
 			of.pending += s.Range.Len()
 			all[name] = of
