@@ -199,6 +199,7 @@ func TestStandInThatIsNotConnectedYet(t *testing.T) {
 func TestRivalsWithDifferentRings(t *testing.T) {
 	for _, pair := range [][2]string{{"n1", "n2"}, {"n2", "n3"}} {
 		bubble(t, 3, Options{}, func(r *rig) {
+			r.nodes["n1"].setView(route.View{Ring: settledRing(t, 3, "n1")})
 			r.popAtAll(func() {
 				for name, n := range r.nodes {
 					n.setView(route.View{Ring: settledRing(t, 3, slices.Compact([]string{"n1", name})...), Alive: map[string]bool{name: true}})
