@@ -71,7 +71,7 @@ func (t *twoPhase) waitForLock(ctx context.Context, l *leader) error {
 		switch err := t.send(l, kind); {
 		case err != errLocked:
 			return err
-		case time.Since(t.began) >= MaxWait || ctx.Err() != nil:
+		case time.Since(t.began) >= maxLockWait || ctx.Err() != nil:
 			return route.ErrBusy
 		}
 	}
@@ -154,7 +154,7 @@ func (t *twoPhase) unlock(l *leader) {
 		return
 	}
 	done := make(chan struct{})
-	t.m.peers.Call(l.node, peer.Foreground, wire.KindTxn, abort.Append(nil), time.Now().Add(LockLease), func(peer.Reply) { close(done) })
+	t.m.peers.Call(l.node, peer.Foreground, wire.KindTxn, abort.append(nil), time.Now().Add(LockLease), func(peer.Reply) { close(done) })
 	if t.lease.refusal() != "" {
 		<-done
 	}

@@ -13,9 +13,9 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// MaxWait bounds how long a transaction waits for its locks. The transactions ahead of it may
+// maxLockWait bounds how long a transaction waits for its locks. The transactions ahead of it may
 // be large.
-const MaxWait = 20 * time.Second
+const maxLockWait = 20 * time.Second
 
 // Call sends a message to a participant ("" is this node) and waits for the response.
 func (p *Participant) Call(node string, m *Message) (a Response, err error) {
@@ -26,7 +26,7 @@ func (p *Participant) Call(node string, m *Message) (a Response, err error) {
 		return p.callWithCommands(node, m)
 	}
 	done := make(chan error, 1)
-	p.CallAsync(node, m, func(answer Response, err error) {
+	p.callAsync(node, m, func(answer Response, err error) {
 		a = answer
 		done <- err
 	})
@@ -34,9 +34,9 @@ func (p *Participant) Call(node string, m *Message) (a Response, err error) {
 	return a, err
 }
 
-// CallAsync sends a message without commands to another node. done must not block.
-func (p *Participant) CallAsync(node string, m *Message, done func(Response, error)) {
-	p.peers.Call(node, peer.Foreground, wire.KindTxn, m.Append(nil), time.Now().Add(lockWait+m.Timeout), func(r peer.Reply) {
+// callAsync sends a message without commands to another node. done must not block.
+func (p *Participant) callAsync(node string, m *Message, done func(Response, error)) {
+	p.peers.Call(node, peer.Foreground, wire.KindTxn, m.append(nil), time.Now().Add(lockWait+m.Timeout), func(r peer.Reply) {
 		if r.Err != nil {
 			done(Response{}, r.Err)
 		} else {
@@ -59,7 +59,7 @@ func (p *Participant) callWithCommands(node string, m *Message) (Response, error
 	p.forwarder.Annotate(node, &m.Exec, all)
 	m.Timeout += route.TransferTime(size)
 	replies := make(chan peer.Reply, 1)
-	p.peers.Call(node, peer.Foreground, wire.KindTxn, m.Append(make([]byte, 0, 64+2*len(m.Slots)+size)), time.Now().Add(MaxWait), func(r peer.Reply) {
+	p.peers.Call(node, peer.Foreground, wire.KindTxn, m.append(make([]byte, 0, 64+2*len(m.Slots)+size)), time.Now().Add(maxLockWait), func(r peer.Reply) {
 		r.Body = bytes.Clone(r.Body) // decoded on the caller's goroutine, so the connection can go on reading
 		replies <- r
 	})

@@ -55,7 +55,7 @@ func (t *twoPhase) storeWrites(ctx context.Context, record *wire.CommitRecord, i
 		return nil, ErrRetry
 	}
 	need := t.m.router.WriteQuorum(t.opts.W, len(t.m.router.Ring().Members()))
-	others := t.m.RecordHolders(t.remoteLeaders(), need)
+	others := t.m.recordHolders(t.remoteLeaders(), need)
 	if got := 1 + len(others); got < need {
 		return nil, &route.NoQuorumError{Op: "write", Need: need, Got: got}
 	}
@@ -64,22 +64,22 @@ func (t *twoPhase) storeWrites(ctx context.Context, record *wire.CommitRecord, i
 		t.lease.beginCopy()
 	}
 	timeout := t.commitTimeout(record.Cells)
-	var copies *RecordCopies
+	var copies *recordCopies
 	if t.needsRecord(record.Cells, independent) {
 		holders := t.m.placeOwnCopy(others, need, len(t.opts.Watch) > 0)
-		if copies = t.m.ReplicateRecord(record, holders, need, time.Now().Add(timeout)); !copies.HasQuorum() {
+		if copies = t.m.replicateRecord(record, holders, need, time.Now().Add(timeout)); !copies.reachedQuorum() {
 			return nil, ErrUncertain // the nodes that hold the record recover the transaction
 		}
 	}
 	replicated := t.m.quorums.Replicate(ctx, t.opts.W, t.commitRequests(timeout))
-	if !replicated.OK && !t.m.StoreWrites(ctx, record.Cells, t.opts.W) { // a leader is lost: any owner will do
+	if !replicated.OK && !t.m.storeCommitted(ctx, record.Cells, t.opts.W) { // a leader is lost: any owner will do
 		return nil, ErrUncertain
 	}
 	if copies != nil {
-		t.m.Go(func() {
+		t.m.locks.jobs.Go(func() {
 			<-replicated.Idle
-			time.Sleep(RecordDeleteInterval - time.Duration(time.Now().UnixNano())%RecordDeleteInterval)
-			copies.Delete()
+			time.Sleep(recordDeleteInterval - time.Duration(time.Now().UnixNano())%recordDeleteInterval)
+			copies.deleteAll()
 		})
 	}
 	return replicated.Shadowed, nil
@@ -88,7 +88,7 @@ func (t *twoPhase) storeWrites(ctx context.Context, record *wire.CommitRecord, i
 // holdsLocks reports whether all locks will outlast the commit. It renews the leases if one is short, or
 // if a node has reconnected: a leader that has restarted has forgotten its locks.
 func (t *twoPhase) holdsLocks() bool {
-	if t.connects == t.m.Connects() && t.lease.lasts(t.leaders, commitMargin) {
+	if t.epoch == t.m.lockEpoch() && t.lease.lasts(t.leaders, commitMargin) {
 		return true
 	}
 	t.lease.renew()
@@ -146,7 +146,7 @@ func (t *twoPhase) commitAt(l *leader, timeout time.Duration, done func(error)) 
 	if l.node == "" {
 		t.m.CommitPrepared(msg.ID, msg.Mark, func(r Response) { answered(r, nil) })
 	} else {
-		t.m.CallAsync(l.node, msg, answered)
+		t.m.callAsync(l.node, msg, answered)
 	}
 }
 
@@ -157,5 +157,5 @@ var errLockLost = errors.New("the leader no longer holds the transaction's locks
 // and may win.
 func (t *twoPhase) restamp(ctx context.Context, cells []wire.KeyedCell, shadowed []wire.Shadowed) bool {
 	requests := t.m.quorums.RestampRequests(cells, func(k wire.Key) bool { return t.blind[quorum.KeyIDOf(k)] }, shadowed)
-	return len(requests) == 0 || t.m.RunInternal(ctx, requests, forward.Command{Class: command.RMW}, t.opts.W) // the leaders have the writes
+	return len(requests) == 0 || t.m.runInternal(ctx, requests, forward.Command{Class: command.RMW}, t.opts.W) // the leaders have the writes
 }

@@ -23,17 +23,17 @@ const (
 	staleRecordAge = 3 * time.Second
 	// recoverTimeout bounds the wait for a recovery.
 	recoverTimeout = 3 * time.Second
-	// RecordDeleteInterval aligns the deletions of records in time, so that their messages
+	// recordDeleteInterval aligns the deletions of records in time, so that their messages
 	// share network writes.
-	RecordDeleteInterval = 20 * time.Millisecond
+	recordDeleteInterval = 20 * time.Millisecond
 	// recoverInterval is how often a node looks for stale records.
 	recoverInterval = time.Second
 	// maxRecoveries bounds how many records a node recovers at a time.
 	maxRecoveries = 8
 )
 
-// RecordCopies tracks which nodes store a commit record.
-type RecordCopies struct {
+// recordCopies tracks which nodes store a commit record.
+type recordCopies struct {
 	p         *Participant
 	id        wire.TxnID
 	hasQuorum bool
@@ -43,10 +43,10 @@ type RecordCopies struct {
 	deleted bool     // Delete was called
 }
 
-// RecordHolders returns the other nodes that can store a commit record, in order of preference.
+// recordHolders returns the other nodes that can store a commit record, in order of preference.
 // answered come first: they have just responded. If there are too few for a quorum of need, it
 // waits briefly, as their messages may only be late.
-func (p *Participant) RecordHolders(answered []string, need int) []string {
+func (p *Participant) recordHolders(answered []string, need int) []string {
 	for began := time.Now(); ; time.Sleep(route.PollInterval) {
 		v, nodes := p.router.View(), slices.Clone(answered)
 		for _, least := range []route.Health{route.Healthy, route.Suspected, route.Degraded} {
@@ -81,11 +81,11 @@ func (p *Participant) placeOwnCopy(others []string, need int, watched bool) []st
 	return slices.Insert(others, at, "")
 }
 
-// ReplicateRecord stores a commit record on need of nodes, the earlier ones if possible. Unless this
-// node is the first, it stores its copy only after another node has acknowledged one. ReplicateRecord
+// replicateRecord stores a commit record on need of nodes, the earlier ones if possible. Unless this
+// node is the first, it stores its copy only after another node has acknowledged one. replicateRecord
 // returns when the quorum is reached, when that has become impossible, or at the deadline.
-func (p *Participant) ReplicateRecord(r *wire.CommitRecord, nodes []string, need int, until time.Time) *RecordCopies {
-	c := &RecordCopies{p: p, id: r.ID}
+func (p *Participant) replicateRecord(r *wire.CommitRecord, nodes []string, need int, until time.Time) *recordCopies {
+	c := &recordCopies{p: p, id: r.ID}
 	body, mayStore := wire.AppendCommitRecord(nil, r), nodes[0] == ""
 	var ownCopy *replica.CommitRecordBatch // asked for, but not yet queued
 	storeOwnCopy := func() {
@@ -121,9 +121,9 @@ func (p *Participant) ReplicateRecord(r *wire.CommitRecord, nodes []string, need
 
 // rereplicateRecord restores the write quorum of a record that is being recovered: its
 // coordinator may have failed before W nodes had it.
-func (p *Participant) rereplicateRecord(r *wire.CommitRecord) *RecordCopies {
+func (p *Participant) rereplicateRecord(r *wire.CommitRecord) *recordCopies {
 	need := p.router.WriteQuorum(0, len(p.router.Ring().Members()))
-	return p.ReplicateRecord(r, p.placeOwnCopy(p.RecordHolders(nil, need), need, false), need, time.Now().Add(p.router.Timeout()+bulkTime(r.Cells)))
+	return p.replicateRecord(r, p.placeOwnCopy(p.recordHolders(nil, need), need, false), need, time.Now().Add(p.router.Timeout()+bulkTime(r.Cells)))
 }
 
 // bulkTime returns the extra time that very large collections among cells need to reach another
@@ -136,7 +136,7 @@ func bulkTime(cells []wire.KeyedCell) time.Duration {
 }
 
 // addHolder notes another node's acknowledgement, which may arrive after Delete.
-func (c *RecordCopies) addHolder(node string) {
+func (c *recordCopies) addHolder(node string) {
 	c.mu.Lock()
 	c.remote = append(c.remote, node)
 	deleted := c.deleted
@@ -146,12 +146,12 @@ func (c *RecordCopies) addHolder(node string) {
 	}
 }
 
-// HasQuorum reports whether enough nodes have acknowledged the record.
-func (c *RecordCopies) HasQuorum() bool { return c.hasQuorum }
+// reachedQuorum reports whether enough nodes have acknowledged the record.
+func (c *recordCopies) reachedQuorum() bool { return c.hasQuorum }
 
-// Delete removes the record from all its holders, in the background. The caller has stored the
+// deleteAll removes the record from all its holders, in the background. The caller has stored the
 // transaction's writes.
-func (c *RecordCopies) Delete() {
+func (c *recordCopies) deleteAll() {
 	c.mu.Lock()
 	c.deleted = true
 	nodes := slices.Clone(c.remote)
@@ -162,7 +162,7 @@ func (c *RecordCopies) Delete() {
 	}
 }
 
-func (c *RecordCopies) deleteAt(node string) {
+func (c *recordCopies) deleteAt(node string) {
 	body := wire.AppendCommitRecord(nil, &wire.CommitRecord{ID: c.id})
 	c.p.peers.Call(node, peer.Foreground, wire.KindCommitRecord, body, time.Now().Add(c.p.router.Timeout()), func(peer.Reply) {})
 }

@@ -107,7 +107,7 @@ func Run(ctx context.Context, cluster Cluster, o Options, body func(*Txn) error)
 			t.opts.exact, began = true, time.Now()
 		case err != ErrRetry:
 			return err
-		case time.Since(began) >= MaxWait || ctx.Err() != nil:
+		case time.Since(began) >= maxLockWait || ctx.Err() != nil:
 			return route.ErrBusy
 		default:
 			time.Sleep(time.Millisecond)

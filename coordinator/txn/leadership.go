@@ -39,7 +39,7 @@ type leaderState struct {
 
 	lastHandover atomic.Int64 // when it last acquired a slot that a rival may have led, Unix ms
 	lastCommit   atomic.Int64 // when it last committed as a participant, Unix ms
-	epoch        atomic.Int64 // see Participant.Connects
+	epoch        atomic.Int64 // see Participant.lockEpoch
 
 	mu           sync.Mutex
 	earlierRings []earlierRing
@@ -82,9 +82,9 @@ func (p *Participant) PeerConnected() {
 	p.leading.ResignAll(time.Now().UnixMilli())
 }
 
-// Connects returns a counter that grows whenever a participant may have lost its locks. If it has
+// lockEpoch returns a counter that grows whenever a participant may have lost its locks. If it has
 // changed since a transaction began, the coordinator renews the leases before it commits.
-func (p *Participant) Connects() int64 { return p.leading.epoch.Load() }
+func (p *Participant) lockEpoch() int64 { return p.leading.epoch.Load() }
 
 // leadLockedSlots acquires the leadership of slots until the transaction l ends, and reports
 // whether it has. It hardly waits for a takeover, whose recovery may need the locks that the

@@ -48,7 +48,7 @@ func (s *lease) extend(node string, sent time.Time) {
 	if s.timer == nil {
 		first := LockLease / 4
 		if !s.copyBegan.IsZero() { // the writes that wait must get ErrCopying well before their deadline
-			first = 3 * LeaseCheckInterval / 2
+			first = 3 * leaseCheckInterval / 2
 		}
 		s.timer = time.AfterFunc(first, s.renewPeriodically)
 	}
@@ -84,7 +84,7 @@ func (s *lease) refusal() command.Fault {
 	switch {
 	case cmp.Or(s.copyBegan, time.Now()).Sub(s.began) >= s.busy.After && s.busy.Reply != "":
 		return s.busy.Reply
-	case s.refusesInCopy && !s.copyBegan.IsZero() && time.Since(s.copyBegan) > LeaseCheckInterval:
+	case s.refusesInCopy && !s.copyBegan.IsZero() && time.Since(s.copyBegan) > leaseCheckInterval:
 		return ErrCopying
 	}
 	return ""
@@ -101,7 +101,7 @@ func (s *lease) beginCopy() {
 func (s *lease) endCopy() {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if took := time.Since(s.copyBegan); took > LeaseCheckInterval {
+	if took := time.Since(s.copyBegan); took > leaseCheckInterval {
 		s.began = s.began.Add(took)
 	}
 	s.copyBegan = time.Time{}

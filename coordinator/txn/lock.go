@@ -25,8 +25,8 @@ const (
 	LockLease = 2 * time.Second
 	// lockWait is how long a lock request is queued before it is answered with Waiting.
 	lockWait = 500 * time.Millisecond
-	// LeaseCheckInterval is how often a participant looks for expired leases.
-	LeaseCheckInterval = 100 * time.Millisecond
+	// leaseCheckInterval is how often a participant looks for expired leases.
+	leaseCheckInterval = 100 * time.Millisecond
 	// maxMessages bounds the messages that a participant handles or queues at a time.
 	maxMessages = 4096
 )
@@ -88,7 +88,7 @@ func (p *Participant) lockSlots(node string, m *Message) (*lockHolder, locktable
 	}
 	if !t.checkScheduled {
 		t.checkScheduled = true
-		time.AfterFunc(LeaseCheckInterval, p.expireLeases)
+		time.AfterFunc(leaseCheckInterval, p.expireLeases)
 	}
 	t.mu.Unlock()
 	if state == locktable.Waiting {
@@ -160,7 +160,7 @@ func (p *Participant) expireLeases() {
 	if t.checkScheduled = !t.closed && t.table.Len() > 0; !t.checkScheduled {
 		return
 	}
-	time.AfterFunc(LeaseCheckInterval, p.expireLeases)
+	time.AfterFunc(leaseCheckInterval, p.expireLeases)
 	for _, id := range t.table.Expired(time.Now()) {
 		l := t.holders[id]
 		if l == nil {

@@ -79,8 +79,8 @@ type Response struct {
 //	          stateHasLed, stateNeverLed: each rival as bytes; else: the reason
 var errBadMessage = errors.New("malformed transaction message")
 
-// Append appends the encoded message to dst.
-func (m *Message) Append(dst []byte) []byte {
+// append appends the encoded message to dst.
+func (m *Message) append(dst []byte) []byte {
 	dst = binary.AppendUvarint(append(append(dst, m.ID[:]...), byte(m.Kind)), m.Mark)
 	dst = binary.AppendUvarint(dst, uint64(len(m.Slots)))
 	for _, slot := range m.Slots {

@@ -60,10 +60,7 @@ func (p *Participant) Run(ctx context.Context) {
 	recovery.Wait()
 }
 
-// Go runs job in the background. Run waits for it before it returns.
-func (p *Participant) Go(job func()) { p.locks.jobs.Go(job) }
-
-// spawn is Go for a job that may begin during shutdown, or after it.
+// spawn runs job in the background. Run waits for it, unless shutdown is already that far.
 func (p *Participant) spawn(job func()) {
 	p.locks.mu.Lock()
 	defer p.locks.mu.Unlock()

@@ -63,10 +63,10 @@ func (p *Participant) recoverRecord(ctx context.Context, id wire.TxnID) {
 	switch {
 	case err != nil:
 		p.log.Error("deleting a damaged commit record: other nodes have copies", "err", err)
-		(&RecordCopies{p: p, id: id}).Delete()
+		(&recordCopies{p: p, id: id}).deleteAll()
 	case len(r.Cells) > 0: // else it was deleted just now
-		if copies := p.rereplicateRecord(&r); copies.HasQuorum() && p.StoreWrites(ctx, r.Cells, 0) {
-			copies.Delete()
+		if copies := p.rereplicateRecord(&r); copies.reachedQuorum() && p.storeCommitted(ctx, r.Cells, 0) {
+			copies.deleteAll()
 		}
 	}
 }
@@ -124,7 +124,7 @@ func (p *Participant) resolveInDoubt(id wire.TxnID, l *lockHolder) {
 	}
 	defer p.commits.Begin().End()
 	p.CommitPrepared(id, 0, func(Response) {})
-	p.StoreWrites(context.Background(), l.writes, 0) // if this fails, the record's holders try again
+	p.storeCommitted(context.Background(), l.writes, 0) // if this fails, the record's holders try again
 }
 
 // isCommitted reports whether a transaction's commit record contains the prepared writes, and is
@@ -139,22 +139,22 @@ func (p *Participant) isCommitted(id wire.TxnID, prepared []wire.KeyedCell) bool
 			return false
 		}
 	}
-	return p.rereplicateRecord(r).HasQuorum()
+	return p.rereplicateRecord(r).reachedQuorum()
 }
 
-// StoreWrites stores a committed transaction's cells as ordinary writes, each on w owners or
+// storeCommitted stores a committed transaction's cells as ordinary writes, each on w owners or
 // their fallbacks, and reports whether all succeeded. It is idempotent.
-func (p *Participant) StoreWrites(ctx context.Context, cells []wire.KeyedCell, w int) bool {
+func (p *Participant) storeCommitted(ctx context.Context, cells []wire.KeyedCell, w int) bool {
 	parts := make([]command.Request, len(cells))
 	for i := range cells {
 		parts[i] = command.StoreCellRequest(&cells[i])
 	}
-	return p.RunInternal(ctx, parts, forward.Command{Class: command.Blind, InTxn: true}, w)
+	return p.runInternal(ctx, parts, forward.Command{Class: command.Blind, InTxn: true}, w)
 }
 
-// RunInternal routes and runs internal commands, and reports whether all answered OK. like is
+// runInternal routes and runs internal commands, and reports whether all answered OK. like is
 // the template for everything but their arguments.
-func (p *Participant) RunInternal(ctx context.Context, commands []command.Request, like forward.Command, w int) bool {
+func (p *Participant) runInternal(ctx context.Context, commands []command.Request, like forward.Command, w int) bool {
 	groups := map[string][]forward.Command{}
 	for _, req := range commands {
 		like.Key = wire.Key{Slot: ring.Slot(req.Args[1]), DB: req.DB, Key: req.Args[1]}

@@ -87,7 +87,7 @@ func NewManager(p *Participant, maxBytes int) *Manager {
 func (m *Manager) Begin(o Options) TwoPhase {
 	m.Attempts.Add(uint64(1 + o.Merged))
 	t := &twoPhase{
-		m: m, opts: o, began: time.Now(), connects: m.Connects(),
+		m: m, opts: o, began: time.Now(), epoch: m.lockEpoch(),
 		leaderOf: make(map[uint16]*leader, len(o.Slots)), blind: map[quorum.KeyID]bool{},
 	}
 	t.lease = t.newLease()
@@ -102,7 +102,7 @@ type twoPhase struct {
 	m        *Manager
 	opts     Options
 	began    time.Time
-	connects int64 // of the participant, when the attempt began
+	epoch    int64 // of the participant, when the attempt began
 	lease    *lease
 	leaders  []*leader // in lock order: by name
 	leaderOf map[uint16]*leader
