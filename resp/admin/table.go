@@ -13,7 +13,8 @@ import (
 // errReplicaOf refuses to make the node a replica of another: every node takes writes.
 const errReplicaOf = fault("ERR REPLICAOF not allowed in cluster mode.")
 
-// errReplConf answers the first words of a redis-server, or a tool, that wants a copy of all keys.
+// errReplConf answers the replication handshake of a redis-server, or of a tool that acts as
+// one.
 const errReplConf = fault("ERR a redis-server cannot be a replica of this node: copy keys with DUMP and RESTORE, or with MIGRATE")
 
 // Commands returns the commands of this package, for resp.Options.
@@ -622,7 +623,7 @@ type fault = command.Fault
 
 func faultf(format string, args ...any) fault { return fault(fmt.Sprintf(format, args...)) }
 
-// quote returns the beginning of a client's word, as errors show it.
+// quote returns the beginning of an argument, for an error message.
 func quote(word []byte) string {
 	const most = 128
 	return command.Quote(word[:min(most, len(word))])

@@ -48,7 +48,7 @@ func infoOf(r *dispatch.Command) []any {
 	}
 }
 
-// setOf returns a set of words: of simple strings, or of others.
+// setOf returns a set of simple strings or of bulk strings, depending on T.
 func setOf[T ~string](words []string) proto.Set {
 	set := make(proto.Set, len(words))
 	for i, w := range words {

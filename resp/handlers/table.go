@@ -20,7 +20,7 @@ func Commands(o Options) []dispatch.Command {
 	return slices.Concat(connectionCommands(), serverCommands(o), keyspaceCommands(), slotCommands(), pubsubCommands())
 }
 
-// connectionCommands are the commands about the client's own connection and about others.
+// connectionCommands are the commands that inspect or control client connections.
 func connectionCommands() []dispatch.Command {
 	return []dispatch.Command{
 		{
@@ -234,7 +234,7 @@ func connectionCommands() []dispatch.Command {
 	}
 }
 
-// serverCommands are the commands about the whole server, and about all keys.
+// serverCommands are COMMAND, and the commands on the server as a whole.
 func serverCommands(o Options) []dispatch.Command {
 	return []dispatch.Command{
 		{

@@ -272,7 +272,8 @@ func slotCommands() []dispatch.Command {
 	}
 }
 
-// pubsubCommands are MONITOR, and the commands of publish/subscribe. Messages are never stored.
+// pubsubCommands are the commands that publish, or inspect subscriptions. SUBSCRIBE and its
+// variants change the connection's mode, and are in package resp.
 func pubsubCommands() []dispatch.Command {
 	return []dispatch.Command{
 		{

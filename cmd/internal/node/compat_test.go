@@ -24,7 +24,7 @@ const referencePage = "../../../docs/reference/commands.md"
 // maxReferenceBytes keeps the page short enough to read.
 const maxReferenceBytes = 32_000
 
-// scriptsOf is where the scripts are that are sent to a real redis-server and to dynaring.
+// scriptsOf is the directory of the scripts that run against both a redis-server and dynaring.
 const scriptsOf = "../../../resp/testdata/redis"
 
 // elsewhere are the commands that no script can send, and the tests that send them.
