@@ -144,12 +144,12 @@ func TestOldNodeCannotJoin(t *testing.T) {
 // A node that speaks no protocol version in common with the cluster is told to upgrade one release at a time.
 func TestTooOldNodeIsRefused(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2)
-	old := c.n(2)
-	old.program, c.nodes = binaryOf(t, beforeLists), c.nodes[:1]
+	c := newCluster(t, 3, "--n", "2")
+	old := c.n(3)
+	old.program, c.nodes = binaryOf(t, beforeLists), c.nodes[:2]
 	c.found()
 	old.start()
-	wantEnd(t, old, 1, "upgrade n2 one release at a time")
+	wantEnd(t, old, 1, "upgrade n3 one release at a time")
 }
 
 // oldNodeCannotJoin checks that after a command, new members have to speak a version.
