@@ -16,8 +16,9 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// RENAME of a very long list is one transaction beyond the limit for other writes. All owners get the list, and no
-// lane writes its elements. Who writes to the slot meanwhile waits, and comes after it.
+// RENAME of a very long list is one transaction, beyond the limit for other writes. All owners
+// get the list, and no lane writes its elements. A concurrent write to the slot waits, and
+// comes after it.
 func TestRenameOfLongList(t *testing.T) {
 	t.Parallel()
 	const elements = 50_000
@@ -71,7 +72,8 @@ func TestRenameOfLongList(t *testing.T) {
 	}
 }
 
-// A step that takes longer than usual is waited for while its leader runs it, and is not begun again.
+// A prepare that takes longer than usual is waited for while its leader runs it, and is not
+// begun again.
 func TestSlowStep(t *testing.T) {
 	t.Parallel()
 	bubble(t, 3, Options{}, func(r *rig) {

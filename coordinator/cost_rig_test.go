@@ -47,7 +47,7 @@ type meteredCluster struct {
 	worlds map[*node]*command.Env
 	sent   atomic.Uint64
 
-	lastRelease atomic.Bool // commands are told that a member is of the last release
+	lastRelease atomic.Bool // commands are told that a member speaks only the previous peer version
 }
 
 // meteredCache is the size of each node's cache of cells.

@@ -7,14 +7,14 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 )
 
-// This file bounds the memory that a batch of reads takes. Nobody knows how large the values are
-// before they are read. So each node reads until it holds ReadBudget bytes, and defers the reads
-// after that. The caller sends the replies that it has, and then resumes the rest.
+// This file bounds the memory that a batch of reads takes. The sizes of values are unknown
+// until they are read. So each node reads until it holds quorum.ReadBudget bytes, and defers
+// the remaining reads. The caller sends the replies that it has, and then resumes the rest.
 //
 // A read is never deferred past a later write to its slot, which it would then see.
 
-// RunBounded is Run within a bound of memory, for a caller that answers the calls in their order.
-// A read may end with ErrDeferred, or have its reply in Chunked.
+// RunBounded is Run in bounded memory, for a caller that answers the calls in their order. A
+// read may end with quorum.ErrDeferred, or have its reply in Chunked.
 func (p *Pipeline) RunBounded(ctx context.Context) {
 	var written quorum.SlotSet
 	for i := len(p.Calls) - 1; i >= 0; i-- {
@@ -34,7 +34,7 @@ func (p *Pipeline) Resume(ctx context.Context) {
 	defer func() { p.Calls = all }()
 	var again []command.Call
 	var places []int
-	for i, held := 0, 0; i < len(all) && held <= quorum.ReadBudget/4; i++ { // replies further on wait in memory already
+	for i, held := 0, 0; i < len(all) && held <= quorum.ReadBudget/4; i++ { // held: bytes of later replies that are in memory already
 		switch c := &all[i]; {
 		case c.Err == quorum.ErrDeferred:
 			c.Release()
@@ -57,7 +57,7 @@ func (p *Pipeline) Resume(ctx context.Context) {
 	p.Run(ctx)
 }
 
-// answerRead carries out a call on what was read for it.
+// answerRead runs a call on the cell that was read for it.
 func (p *Pipeline) answerRead(c *command.Call, op *quorum.Read) {
 	switch {
 	case op.Err != nil:
@@ -66,7 +66,7 @@ func (p *Pipeline) answerRead(c *command.Call, op *quorum.Read) {
 		c.ReadChunked(op.Cell, p.Proto)
 	case c.Name == command.Cell:
 		c.Err = command.ErrLargeCopy
-	default: // the local replica has merged what the quorum knew, so its present state is no older
+	default: // the local replica has merged the quorum's writes, so its snapshot is no older
 		s, err := p.Quorums.Snapshot(c.Key)
 		if c.Err = err; err == nil {
 			c.ReadSnapshot(s, p.Proto)

@@ -8,11 +8,9 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 )
 
-// This file has the reads of commands that run in bounded memory ([command.External]). No calls may
-// be planned for any of them.
-
-// Open runs reads whose replies are aggregates, and returns all of these as chunked ones. The caller
-// has to close them, also where Open fails.
+// Open runs reads whose replies are aggregates, and returns each reply as a chunked one.
+// Commands that run in bounded memory ([command.External]), such as SORT, read their keys in
+// this way. The caller has to close the replies, even if Open fails. No calls may be planned.
 func (p *Pipeline) Open(ctx context.Context, reads []command.Request) (replies []command.Chunked, err error) {
 	defer p.Reset()
 	for some := range slices.Chunk(reads, MaxCalls) {

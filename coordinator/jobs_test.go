@@ -15,8 +15,8 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// Fifty workers take a job's number from a queue, and then write to that job's own key, whose slot nobody could foresee.
-// Hardly any of them has to begin anew.
+// Fifty workers pop a job's number from a queue, and then write to that job's own key, whose
+// slot they could not declare. Hardly any of their transactions is retried.
 func TestJobsOfOneQueue(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		r.transactions()

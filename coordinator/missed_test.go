@@ -13,8 +13,9 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// An owner that has missed an increment and a deletion deletes what a client has seen elsewhere. It has to
-// ask others first: else it would not say that the increment is gone, and that would be there again.
+// An owner that has missed an increment and a deletion deletes what a client has seen
+// elsewhere. It has to read the key first: otherwise its tombstone would not cover the
+// increment, which would come back.
 func TestDeletionOfWhatWasMissed(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		change := func(node string, c replica.Change, seen *version.Context) {

@@ -17,12 +17,12 @@ import (
 // Commands on one key that a node has refused keep their order wherever they are rerouted, and
 // a transaction's commands stay together.
 func TestOrderAfterRefusal(t *testing.T) {
-	for _, together := range []bool{false, true} {
+	for _, inTxn := range []bool{false, true} {
 		for _, commands := range [][]string{
 			{"DEL k", "SET k v"}, {"SET k v", "APPEND k +", "GET k"}, {"INCR k", "SET k v", "APPEND k +"},
 		} {
 			bubble(t, 5, Options{}, func(r *rig) {
-				run := r.pipelines(together)
+				run := r.pipelines(inTxn)
 				out, p := r.outsider("k")
 				for _, n := range []*node{out, r.nodes[p.Owners[1]], r.nodes[p.Owners[2]]} {
 					run(n, "SET k old")
@@ -50,7 +50,7 @@ func TestOrderAfterRefusal(t *testing.T) {
 						want = "$1\r\nv\r\n"
 					}
 					if got := string(run(n, "GET k")[0].Reply.Append(nil, 2)); got != want {
-						t.Errorf("%q at %s, together: %v: %q", commands, n.name, together, got)
+						t.Errorf("%q at %s, together: %v: %q", commands, n.name, inTxn, got)
 					}
 				}
 			})

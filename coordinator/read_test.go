@@ -18,7 +18,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// read reads one key at the coordinator itself, passing nothing on.
+// read reads one key with this node as the coordinator, without forwarding.
 func (n *node) read(name string, r int) (*version.Cell, error) {
 	reads := []quorum.Read{{Key: key(name), R: r}}
 	n.Read(context.Background(), quorum.Request{}, reads)
@@ -155,8 +155,8 @@ func TestReadBound(t *testing.T) {
 	})
 }
 
-// A process that was held up until its time was over still gives the nodes that it asks
-// then some time.
+// A process that was paused beyond a read's deadline still gives the nodes that it then asks
+// some time.
 func TestReadHeldUp(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		out, p := r.outsider("k")

@@ -36,7 +36,7 @@ type rig struct {
 	durability storage.Durability // likewise
 	noCache    bool               // likewise: every read is one of the store
 
-	mixed bool                     // commands are told that not all members are of this release
+	mixed bool                     // commands are told that some member speaks only the oldest peer version
 	ahead map[string]time.Duration // how far each node's own clock is; nil: they share one
 
 	mu   sync.Mutex
@@ -99,7 +99,7 @@ func bubble(t *testing.T, n int, opts Options, test func(r *rig)) {
 	bubbleLimited(t, n, opts, 0, test)
 }
 
-// bubbleBoth is bubble, and once more as while some node is of the release before.
+// bubbleBoth is bubble, and once more with rig.mixed set.
 func bubbleBoth(t *testing.T, n int, test func(r *rig)) {
 	bubble(t, n, Options{}, test)
 	synctest.Test(t, func(t *testing.T) { withRig(t, n, Options{}, &rig{mixed: true}, test) })

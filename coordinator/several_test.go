@@ -178,7 +178,8 @@ func TestMoveMemberOnce(t *testing.T) {
 	})
 }
 
-// What is written to a key while it is renamed to another slot is there or here afterwards.
+// A write to a key that is being renamed to another slot ends up in the old key or in the new
+// one.
 func TestRenameUnderWrites(t *testing.T) {
 	bubbleBoth(t, 5, func(r *rig) {
 		do := r.client()

@@ -4,36 +4,36 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 )
 
-// Stats are a coordinator's numbers, counts since New.
+// Stats are a coordinator's counters since New.
 type Stats struct {
 	Reads     uint64                        // keys read
-	Diverged  [quorum.SiblingBuckets]uint64 // of them, those that had 2, 3 … versions, or quorum.SiblingBuckets + 1 and more
+	Diverged  [quorum.SiblingBuckets]uint64 // of those, keys with 2, 3, and 4 or more siblings
 	Writes    uint64                        // operations given to the local replica
-	NoQuorum  uint64                        // groups of a batch that found too few owners
-	Uncertain uint64                        // operations that ended in *UncertainError
-	Hedges    uint64                        // further owners asked because one was late
+	NoQuorum  uint64                        // groups of a batch that found too few nodes
+	Uncertain uint64                        // operations that ended in *route.UncertainError
+	Hedges    uint64                        // hedged reads: further owners asked because one was late
 
-	TxnAttempts uint64 // runs of transactions over several slots, scripts included
-	TxnCommits  uint64 // of them, those that have taken effect
+	TxnAttempts uint64 // attempts of two-phase commits, scripts included
+	TxnCommits  uint64 // of those, the committed ones
 
-	Stragglers    uint64 // acks of writes that came after the answer
-	Missed        uint64 // batches of cells that neither an owner nor a fallback for it is known to have stored
+	Stragglers    uint64 // acknowledgements of writes that came after the reply
+	Missed        uint64 // copies that neither their owner nor a fallback is known to have stored
 	HintsSent     uint64 // batches of cells sent to fallbacks
-	HintsFailed   uint64 // of them, those that the fallback did not keep
-	LateCovered   uint64 // of them, those for a node that was late
-	StandIns      uint64 // operations carried out in place of owners that cannot be reached
-	Degraded      int    // nodes that are passed over now, because they cannot store
-	TimesDegraded uint64 // how often a node was passed over
+	HintsFailed   uint64 // of those, batches that the fallback did not store
+	LateCovered   uint64 // of those, batches for an owner that was late
+	StandIns      uint64 // operations run as a stand-in for unreachable owners
+	Degraded      int    // nodes that are degraded now, because they cannot store
+	TimesDegraded uint64 // how often a node became degraded
 
-	RepairsQueued  uint64 // cells
+	RepairsQueued  uint64 // read repairs, in cells
 	RepairsDone    uint64
 	RepairsFailed  uint64
 	RepairsDropped uint64 // because too many were queued, or they had become too old
 
-	Forwarded    uint64 // commands passed on to another node
-	Rerouted     uint64 // of them, passed on once more
-	Served       uint64 // commands that others passed on to this node
-	ServeRefused uint64 // frames of them refused because too many were queued
+	Forwarded    uint64 // commands forwarded to another node
+	Rerouted     uint64 // of those, commands sent to a further node
+	Served       uint64 // commands that other nodes forwarded to this one
+	ServeRefused uint64 // frames of those, refused because too many were queued
 }
 
 // Stats reads the numbers. Each is right by itself, but they are not all of one moment.

@@ -27,8 +27,8 @@ func (r *rig) transactions() func(n *node, commands ...string) []command.Call {
 	return r.pipelines(true)
 }
 
-// pipelines is transactions for pipelines if together is false.
-func (r *rig) pipelines(together bool) func(n *node, commands ...string) []command.Call {
+// pipelines is transactions, but runs plain pipelines unless inTxn is set.
+func (r *rig) pipelines(inTxn bool) func(n *node, commands ...string) []command.Call {
 	table, err := catalog.NewTable()
 	if err != nil {
 		r.t.Fatal(err)
@@ -49,7 +49,7 @@ func (r *rig) pipelines(together bool) func(n *node, commands ...string) []comma
 				r.t.Fatal(err)
 			}
 		}
-		if !together {
+		if !inTxn {
 			p.Run(context.Background())
 		} else if err := p.RunAtomic(context.Background()); err != nil {
 			for i := range p.Calls {
@@ -70,7 +70,7 @@ func (r *rig) world(n *node, table *command.Table) *command.Env {
 	}
 }
 
-// rigGate takes a mixed cluster for one with nodes of the oldest version.
+// rigGate reports a mixed cluster as having nodes of the oldest peer version.
 type rigGate struct{ r *rig }
 
 func (g rigGate) Upgraded(peer.Version) bool { return !g.r.mixed }
@@ -213,8 +213,8 @@ func TestWatchedKeyIsTheSameEverywhere(t *testing.T) {
 	}
 }
 
-// A transaction that has reached no other node yet may be lost with this one. What others get of it with a
-// later write is therefore all of it.
+// A transaction that has reached no other node yet may be lost with this one. So a later write
+// brings other nodes all of it, as a piggyback.
 func TestNobodyGetsHalfATransaction(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		owners := r.list("{t}").Owners

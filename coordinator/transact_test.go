@@ -96,7 +96,7 @@ func TestTransfers(t *testing.T) {
 	}
 }
 
-// atRest checks that no node has a turn or keeps a record.
+// atRest checks that no node holds a slot lock or a commit record.
 func (r *rig) atRest() {
 	r.t.Helper()
 	for _, n := range r.nodes {
@@ -117,7 +117,8 @@ func (c counted) Begin(o txn.Options) txn.TwoPhase {
 	return c.Coordinator.Begin(o)
 }
 
-// Clients that all use one hot key, and one key of their own, wait for their turns: hardly any of them begins anew.
+// Clients that all use one hot key, and one key of their own, queue for the lock: hardly any
+// transaction is retried.
 func TestHotKey(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		r.transactions()
@@ -159,7 +160,7 @@ func TestHotKey(t *testing.T) {
 	})
 }
 
-// A transaction on several slots whose watched key has changed does nothing, wherever that key is.
+// A cross-slot transaction whose watched key has changed does nothing, wherever that key is.
 func TestWatchOverSlots(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		run := r.transactions()
@@ -222,7 +223,8 @@ func TestSetDuringATransaction(t *testing.T) {
 	}
 }
 
-// Nobody sees a part of a transaction as long as too few nodes keep its record. If they do later, all of it takes effect.
+// No part of a transaction is visible while too few nodes hold its commit record. If enough do
+// later, all of it takes effect.
 func TestNoPartBeforeTheRecord(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		run := r.transactions()
@@ -331,7 +333,7 @@ func TestReadingWithoutQuorum(t *testing.T) {
 	})
 }
 
-// A step that comes once more, after the next one, is not tried again.
+// A prepare message that is delivered again, after the next one, is not run again.
 func TestOldStepComesAgain(t *testing.T) {
 	bubble(t, 1, Options{}, func(r *rig) {
 		r.transactions()
@@ -353,7 +355,8 @@ func TestOldStepComesAgain(t *testing.T) {
 	})
 }
 
-// A script may catch the error of a command that could not be tried. Its transaction begins again all the same.
+// A script may catch the error of a command that could not be prepared. Its transaction is
+// retried all the same.
 func TestCaughtFailureIsNotDecided(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		do, n := r.client(), r.nodes["n1"]

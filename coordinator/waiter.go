@@ -10,15 +10,15 @@ import (
 	"github.com/dynaring/dynaring/coordinator/waitq"
 )
 
-// Lines are where clients wait for keys. *Coordinator has them.
+// Lines is the wait queues of blocked clients; *Coordinator implements it.
 type Lines interface {
-	// Arrive returns the ticket of a client that comes now, and may have to wait.
+	// Arrive returns the ticket of a client that arrives now, and may have to wait.
 	Arrive() waitq.Ticket
-	// Stay has a client wait in some of its places. Where it was called, and has found nothing, it goes on waiting.
-	// The news of an idle client may wait a moment for that of others.
+	// Stay queues a client at some of its places, or keeps it queued after a wakeup that has
+	// found nothing. An idle client's update may wait a moment for others, to share a message.
 	Stay(c *waitq.Client, places []int, idle bool)
-	// Leave ends the waiting of a client. It may still be woken for a moment. told is closed when nothing is left to
-	// the client any more.
+	// Leave removes a client from all queues. It may still be woken for a moment. The channel
+	// is closed once no element is reserved for the client any more.
 	Leave(c *waitq.Client, idle bool) (told <-chan struct{})
 	// Pops returns the pops of this node's waiting clients.
 	Pops() *Pops
@@ -26,8 +26,8 @@ type Lines interface {
 	Probes() *Probes
 }
 
-// Waiter is a client that waits until a command finds something. Whoever has made it calls Try at once, and then
-// whenever the client is woken, and Leave in the end.
+// Waiter is a client that is blocked in a command, such as BLPOP. Its creator calls Try at
+// once, again whenever the client is woken, and Leave in the end.
 type Waiter struct {
 	// Idle may be set before the first Try if the client's last wait has just timed out, and before Leave if this one has.
 	// That call then takes a few milliseconds longer, and shares its messages with other idle clients.
@@ -37,14 +37,14 @@ type Waiter struct {
 	cmd    *command.Command
 	client waitq.Client
 	wait   *command.Blocking
-	queued bool // in a line, or in several
-	served bool // it has taken an element
+	queued bool // it is in at least one wait queue
+	served bool // it has popped an element
 
 	mu    sync.Mutex
-	woken []int // in which places it may find something
+	woken []int // the places at which it may find something
 }
 
-// NewWaiter returns the waiter of a command. It calls wake when Try may find something, on a goroutine where wake
+// NewWaiter returns the Waiter of a command. wake is called when Try may find something, and
 // must not block.
 func NewWaiter(lines Lines, cmd *command.Command, wait *command.Blocking, wake func()) *Waiter {
 	w := &Waiter{queues: lines, cmd: cmd, wait: wait, woken: make([]int, wait.Keys())}
@@ -61,17 +61,17 @@ func NewWaiter(lines Lines, cmd *command.Command, wait *command.Blocking, wake f
 	return w
 }
 
-// maxLeaveWait is how long a client may wait until nothing is left to it any more.
+// maxLeaveWait bounds the wait in Leave.
 const maxLeaveWait = 100 * time.Millisecond
 
-// Leave ends the waiting. It returns when nothing is left to the client any more: else its next command would leave that,
-// too, and take what comes after it.
+// Leave ends the wait. It returns once no element is reserved for the client any more:
+// otherwise the client's next command would skip that element, and pop the one after it.
 func (w *Waiter) Leave(ctx context.Context) {
 	if !w.queued {
 		return
 	}
 	told := w.queues.Leave(&w.client, w.Idle)
-	if w.served && len(w.client.Places) == 1 { // who keeps the line knows
+	if w.served && len(w.client.Places) == 1 { // the leader knows: it has served the client
 		return
 	}
 	ctx, cancel := context.WithTimeout(ctx, maxLeaveWait)
@@ -82,7 +82,7 @@ func (w *Waiter) Leave(ctx context.Context) {
 	}
 }
 
-// takeWoken returns what is to be tried, in the order of the command's keys.
+// takeWoken returns and clears the places to try, in the order of the command's keys.
 func (w *Waiter) takeWoken() []int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
@@ -92,8 +92,8 @@ func (w *Waiter) takeWoken() []int {
 	return slices.Compact(called)
 }
 
-// Try carries the command out where it may find something, as any command of the client. ok is false if there is
-// nothing, so that the client has to wait. No calls may be planned.
+// Try runs the command on the keys that may have something, like any other command of the
+// client. ok is false if they have nothing: the client is then queued. No calls may be planned.
 func (w *Waiter) Try(ctx context.Context, p *Pipeline) (reply command.Reply, ok bool, err error) {
 	defer func() { w.Idle = false }()
 	called := w.takeWoken()
@@ -133,7 +133,7 @@ func (w *Waiter) popFirst(ctx context.Context, p *Pipeline, keys []int, probe bo
 	}
 	for _, i := range keys {
 		t := w.wait.Attempt(i, w.client.Ticket)
-		if w.cmd.Name == "blmove" || w.cmd.Name == "brpoplpush" { // what they get is kept in another list
+		if w.cmd.Name == "blmove" || w.cmd.Name == "brpoplpush" { // the element is safe in the destination list, even if its reply is lost
 			reply, err = decoded(p.MultiKey(ctx, w.cmd, t.Request))
 		} else {
 			reply, err = decoded(w.queues.Pops().run(ctx, p, w.cmd, &t))
@@ -171,12 +171,12 @@ func (w *Waiter) readAll(ctx context.Context, p *Pipeline, all []int) (reply com
 		w.wait.SetLast(i, last[at].Bytes())
 	}
 	if reply, err = w.readStreams(ctx, p, byClass, w.wait.NonBlocking); err == nil && reply.IsNothing() && questions != nil {
-		_, _ = w.probeStreams(ctx, p, all, questions) // if it fails or finds an entry, the line calls the client
+		_, _ = w.probeStreams(ctx, p, all, questions) // if it fails or finds an entry, the leader wakes the client
 	}
 	return reply, err
 }
 
-// readChanged reads the streams to which the client was called, until one has something.
+// readChanged reads the streams for which the client was woken, until one has something.
 func (w *Waiter) readChanged(ctx context.Context, p *Pipeline, called []int) (reply command.Reply, err error) {
 	// The leader wakes the client once for each change, and may be the only node that has it yet.
 	for _, i := range called {
@@ -204,7 +204,7 @@ func (w *Waiter) readStreams(ctx context.Context, p *Pipeline, where placement, 
 	return reply, err
 }
 
-// Told returns what the client is told of the reply that Try has got.
+// Told converts the reply of Try into the reply for the client.
 func (w *Waiter) Told(got *command.Reply) command.Reply {
 	if w.wait.ReadsStreams() {
 		return *got
@@ -212,10 +212,10 @@ func (w *Waiter) Told(got *command.Reply) command.Reply {
 	return got.ClientReply()
 }
 
-// GiveBack puts back what Try has got, as the client cannot be told.
+// GiveBack pushes back an element that Try has popped, because its reply cannot be delivered.
 func (w *Waiter) GiveBack(ctx context.Context, p *Pipeline, got *command.Reply) error {
 	if w.wait.ReadsStreams() {
-		return nil // what a consumer has got is pending
+		return nil // a consumer's entries stay in its pending list
 	}
 	words, ok := command.GiveBackRequest(w.client.Places[0].Key.DB, got)
 	if !ok {

@@ -2,27 +2,26 @@ package coordinator
 
 import "hash/maphash"
 
-// scheduler gives calls their waves: calls on different keys share one, those
-// on the same key keep their order. The groups of a wave run side by side, each
-// in its own order, so calls on one key share a wave if they are in the same
-// group, or if neither writes.
+// scheduler divides a pipeline's calls into waves, which run one after the other, so that calls
+// on one key keep their order. The groups of a wave run concurrently, each in its own order. So
+// two calls on one key share a wave if they are in the same group, or if neither writes.
 //
-// It is a hash table of the keys' hashes. Two keys with the same hash wait for each other,
-// which does no harm.
+// The scheduler is an open-addressing table of the keys' hashes. Two keys with the same hash
+// are ordered like one key, which does no harm.
 type scheduler struct {
-	last  int32 // wave
+	last  int32 // the highest wave so far
 	seed  maphash.Seed
 	slots []scheduled
 	used  int
-	age   uint32 // entries of another age are free
+	age   uint32 // incremented by reset; entries of another age are free
 }
 
-// scheduled is where the calls on a key are.
+// scheduled is the wave and group of the last call on a key.
 type scheduled struct {
 	hash  uint64
 	age   uint32
 	wave  int32
-	group int32 // mixed: several, and none writes
+	group int32 // mixed: several groups, none of which writes
 	wrote bool
 }
 
@@ -37,7 +36,7 @@ func (s *scheduler) reset() {
 	}
 }
 
-// place returns the wave of the next call.
+// place returns the wave of the next call, which is on key and runs in group.
 func (s *scheduler) place(key []byte, group int32, writes bool) int32 {
 	if s.slots == nil {
 		s.slots, s.seed, s.age = make([]scheduled, 64), maphash.MakeSeed(), 1

@@ -131,7 +131,7 @@ func TestWriteFailsFast(t *testing.T) {
 	})
 }
 
-// Owners to come are written to; their acks do not count.
+// Pending owners are written to, but their acks do not count.
 func TestWriteComing(t *testing.T) {
 	bubble(t, 4, Options{}, func(r *rig) {
 		// n4 joins a settled cluster of three.
@@ -356,9 +356,9 @@ func TestWriteStragglers(t *testing.T) {
 	})
 }
 
-// A write that a node has passed on reaches its own replica before its client goes on: here
-// its SET replaces a counter whose INCR it has passed on. Where that copy is late, the
-// client does not wait for long.
+// A forwarded write reaches its origin's replica before the client goes on: here the origin's
+// SET replaces a counter whose INCR it has forwarded. If that copy is late, the client does not
+// wait for long.
 func TestSenderHasItsWrites(t *testing.T) {
 	for _, tc := range []struct {
 		delay  time.Duration
