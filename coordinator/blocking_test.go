@@ -43,7 +43,7 @@ func (r *rig) waitAs(n *node, line string, idle bool) *waiting {
 	for w := range strings.FieldsSeq(line) {
 		args = append(args, []byte(w))
 	}
-	world, cmd := r.world(n, table), table.Find(args)
+	world, cmd := r.env(n, table), table.Find(args)
 	wait, err := world.ParseBlocking(cmd, command.Request{Args: args})
 	if err != nil {
 		r.t.Fatal(err)
@@ -217,7 +217,7 @@ func TestGiveBack(t *testing.T) {
 		do, n := r.client(), r.nodes["n1"]
 		do(n, "RPUSH jobs a b c")
 		table, _ := catalog.NewTable()
-		p := &Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: proto.RESP2}
+		p := &Pipeline{Quorums: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
 		do(n, "ZADD due 1 a inf b 2.5 c")
 		for _, line := range []string{
 			"BLPOP jobs 0", "BRPOP jobs 0", "BLMPOP 0 1 jobs LEFT COUNT 2", "BLMPOP 0 2 none jobs RIGHT COUNT 9",

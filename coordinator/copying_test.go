@@ -47,7 +47,7 @@ func TestRenameOfLongList(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: proto.RESP2}
+			p := Pipeline{Quorums: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
 			words := command.Request{Args: [][]byte{[]byte("rename"), []byte("{q}wait"), []byte(to)}}
 			if _, err := p.MultiKey(context.Background(), table.Named("rename"), words); err != nil {
 				t.Fatal("RENAME has failed:", err)
@@ -74,7 +74,7 @@ func TestRenameOfLongList(t *testing.T) {
 
 // A prepare that takes longer than usual is waited for while its leader runs it, and is not
 // begun again.
-func TestSlowStep(t *testing.T) {
+func TestSlowPrepare(t *testing.T) {
 	t.Parallel()
 	bubble(t, 3, Options{}, func(r *rig) {
 		r.transactions()

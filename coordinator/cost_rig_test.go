@@ -42,10 +42,10 @@ var effortNames = [effortKinds]string{"rows read", "bytes read", "bytes between 
 // those of the process, so a test that counts them must not be parallel.
 type meteredCluster struct {
 	*rig
-	t      *testing.T
-	table  *command.Table
-	worlds map[*node]*command.Env
-	sent   atomic.Uint64
+	t     *testing.T
+	table *command.Table
+	envs  map[*node]*command.Env
+	sent  atomic.Uint64
 
 	lastRelease atomic.Bool // commands are told that a member speaks only the previous peer version
 }
@@ -81,7 +81,7 @@ func newMeteredCluster(t *testing.T) *meteredCluster {
 		t.Fatal(err)
 	}
 	r := &rig{t: t, nodes: map[string]*node{}, clock: version.NewClock(nil), names: []string{"n1", "n2", "n3"}}
-	c := &meteredCluster{rig: r, t: t, table: table, worlds: map[*node]*command.Env{}}
+	c := &meteredCluster{rig: r, t: t, table: table, envs: map[*node]*command.Env{}}
 	for _, name := range r.names {
 		store, err := storage.Open(storage.Options{Dir: "data", FS: vfs.NewMem(), Durability: storage.Interval})
 		if err != nil {
@@ -90,10 +90,10 @@ func newMeteredCluster(t *testing.T) *meteredCluster {
 		n := &node{rig: r, name: name, store: store, view: route.View{Ring: settledRing(t, 3, r.names...)}}
 		n.replica = replica.New(replica.Options{Store: store, Clock: r.clock, CacheBytes: meteredCache})
 		n.Coordinator = New(Options{Self: name}, n.replica, meteredPeers{direct{r.nodes, name}, &c.sent}, n)
-		r.nodes[name], c.worlds[n] = n, r.world(n, table)
-		c.worlds[n].MaxValue = func() int { return 64 << 20 }
-		c.worlds[n].Gate = releaseGate{c.worlds[n].Gate, &c.lastRelease}
-		n.SetExecutor(NewRunner(n.Coordinator, c.worlds[n]).Execute)
+		r.nodes[name], c.envs[n] = n, r.env(n, table)
+		c.envs[n].MaxValue = func() int { return 64 << 20 }
+		c.envs[n].Gate = releaseGate{c.envs[n].Gate, &c.lastRelease}
+		n.SetExecutor(NewRunner(n.Coordinator, c.envs[n]).Execute)
 	}
 	ctx, stop := context.WithCancel(context.Background())
 	for _, n := range r.nodes {
@@ -162,7 +162,7 @@ func (c *meteredCluster) must(reply command.Reply, err error) command.Reply {
 
 // try runs a command by itself or, with inMulti, as a transaction. A blocking command does not wait.
 func (c *meteredCluster) try(n *node, args [][]byte, inMulti bool) (reply command.Reply, err error) {
-	p := &Pipeline{Quorums: n.Coordinator, Env: c.worlds[n], Proto: proto.RESP2}
+	p := &Pipeline{Quorums: n.Coordinator, Env: c.envs[n], Proto: proto.RESP2}
 	cmd, words := c.table.Find(args), command.Request{Args: args}
 	if cmd == nil {
 		return reply, fmt.Errorf("%.40q is no command on keys", args)

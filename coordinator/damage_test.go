@@ -148,7 +148,7 @@ func TestWriteAroundDamage(t *testing.T) {
 			t.Fatalf("it is written here: %v", w[0].Err)
 		}
 		time.Sleep(time.Second)
-		if first.Stats().Degraded+out.Stats().Degraded != 0 || out.Passed(first.name) {
+		if first.Stats().Degraded+out.Stats().Degraded != 0 || out.Degraded(first.name) {
 			t.Error("a node with a damaged row is passed over for all others")
 		}
 		c := r.nodes[p.Owners[1]].holds("k")

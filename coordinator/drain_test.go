@@ -42,7 +42,7 @@ func TestDrainWrites(t *testing.T) {
 			t.Error(err)
 		}
 		now := time.Now()
-		if first := <-ended; now.Before(first) || now.Sub(first) > outlastEvery {
+		if first := <-ended; now.Before(first) || now.Sub(first) > drainPoll {
 			t.Errorf("it returns %v after the write", now.Sub(first))
 		}
 		if second := <-ended; second.Before(now) {

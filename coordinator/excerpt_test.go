@@ -58,7 +58,7 @@ func TestExcerptsAnswerAsWholeValue(t *testing.T) {
 // onCell returns what a command answers of a cell.
 func (c *meteredCluster) onCell(n *node, text string, cell *version.Cell) command.Reply {
 	args := argsOf(text)
-	calls, err := c.worlds[n].Calls(nil, c.table.Find(args), command.Request{Args: args}, time.Now().UnixMilli())
+	calls, err := c.envs[n].Calls(nil, c.table.Find(args), command.Request{Args: args}, time.Now().UnixMilli())
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -148,7 +148,7 @@ func TestForwardRead(t *testing.T) {
 			if v, err := out.get("k"); v != "v" || err != nil {
 				t.Fatal(what, v, err)
 			}
-			if took := time.Since(began); took > 2*lateUnknown+20*time.Millisecond {
+			if took := time.Since(began); took > 2*defaultHedgeDelay+20*time.Millisecond {
 				t.Fatal(what, took)
 			}
 		})
@@ -269,17 +269,17 @@ func TestBusyOwnerIsWaitedFor(t *testing.T) {
 			end := time.Now().Add(route.DefaultTimeout)
 			run(ctx, quorum.Request{Limits: route.Limits{StartBy: end, Deadline: end, Last: time.Now().Add(wire.MaxBusy)}}, x)
 		})
-		if v, err := out.incr("k"); v != "1" || err != nil || out.Passed(owner.name) {
-			t.Fatal(v, err, out.Passed(owner.name))
+		if v, err := out.incr("k"); v != "1" || err != nil || out.Degraded(owner.name) {
+			t.Fatal(v, err, out.Degraded(owner.name))
 		}
 		took = wire.MaxBusy + route.DefaultTimeout // its answer comes late
-		if v, err := out.incr("k"); v != "2" || err != nil || out.Passed(owner.name) {
-			t.Fatal(v, err, out.Passed(owner.name))
+		if v, err := out.incr("k"); v != "2" || err != nil || out.Degraded(owner.name) {
+			t.Fatal(v, err, out.Degraded(owner.name))
 		}
 		took = wire.MaxForwarded + route.DefaultTimeout // too late, but its disk is healthy
 		var uncertain *route.UncertainError
-		if v, err := out.incr("k"); !errors.As(err, &uncertain) || out.Passed(owner.name) {
-			t.Fatal(v, err, out.Passed(owner.name))
+		if v, err := out.incr("k"); !errors.As(err, &uncertain) || out.Degraded(owner.name) {
+			t.Fatal(v, err, out.Degraded(owner.name))
 		}
 		owner.SetExecutor(run)
 		time.Sleep(wire.MaxBusy)
@@ -288,10 +288,10 @@ func TestBusyOwnerIsWaitedFor(t *testing.T) {
 		began := time.Now()
 		reply, err := out.incr("k")
 		var lost *route.UncertainError // or the owner itself says so
-		if took := time.Since(began); !errors.As(err, &lost) && !strings.HasPrefix(reply, "UNCERTAIN") || took > route.DefaultTimeout+explainEvery {
+		if took := time.Since(began); !errors.As(err, &lost) && !strings.HasPrefix(reply, "UNCERTAIN") || took > route.DefaultTimeout+reportDelayEvery {
 			t.Fatalf("%s, %v after %v", reply, err, took)
 		}
-		if !out.Passed(owner.name) {
+		if !out.Degraded(owner.name) {
 			t.Error("its disk hangs, and it is not passed over")
 		}
 	})

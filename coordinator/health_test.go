@@ -24,7 +24,7 @@ func TestOwnPauseBlamesNobody(t *testing.T) {
 			owners := r.list("k").Owners
 			n := r.nodes[owners[0]]
 			n.Observe(owners[1], wire.KindApply, time.Now().Add(-time.Minute), peer.ErrTimeout)
-			if n.Passed(owners[1]) == paused {
+			if n.Degraded(owners[1]) == paused {
 				t.Errorf("paused: %v, and the peer is passed over: %v", paused, paused)
 			}
 		})
@@ -44,7 +44,7 @@ func TestHangingDiskDegradesNode(t *testing.T) {
 			t.Fatal(w[0].Err)
 		}
 		time.Sleep(route.DefaultTimeout)
-		if s := n.Stats(); !n.Passed(sick) || s.Degraded != 1 {
+		if s := n.Stats(); !n.Degraded(sick) || s.Degraded != 1 {
 			t.Fatalf("%+v", s)
 		}
 		r.count(wire.KindApply)
@@ -62,12 +62,12 @@ func TestHangingDiskDegradesNode(t *testing.T) {
 			t.Fatal(v, err)
 		}
 		time.Sleep(time.Second)
-		if !n.Passed(sick) {
+		if !n.Degraded(sick) {
 			t.Fatal("its disk still hangs")
 		}
 		r.setSync(sick, 0)
 		time.Sleep(5 * time.Second)
-		if n.Passed(sick) || n.Stats().Degraded != 0 {
+		if n.Degraded(sick) || n.Stats().Degraded != 0 {
 			t.Fatal("it is still passed over")
 		}
 		if text(r.nodes[sick].holds("k")) != "v" {
@@ -92,12 +92,12 @@ func TestDegradedStaysSoWhileDown(t *testing.T) {
 		r.setDown(sick, true)
 		time.Sleep(5 * probeEvery)
 		r.setDown(sick, false)
-		if !n.Passed(sick) {
+		if !n.Degraded(sick) {
 			t.Fatal("it is used, though its disk hangs")
 		}
 		r.setSync(sick, 0)
 		time.Sleep(5 * time.Second)
-		if n.Passed(sick) {
+		if n.Degraded(sick) {
 			t.Fatal("it is still passed over")
 		}
 	})
@@ -113,8 +113,8 @@ func TestSlowCoordinatorIsDegraded(t *testing.T) {
 		if reply, err := n.incr("k"); err != nil || !strings.HasPrefix(reply, "UNCERTAIN") {
 			t.Fatalf("a coordinator whose disk hangs answers %q, %v", reply, err)
 		}
-		if !n.Passed(sick.name) || !sick.Passed(sick.name) {
-			t.Fatal("it is not passed over", n.Passed(sick.name), sick.Passed(sick.name))
+		if !n.Degraded(sick.name) || !sick.Degraded(sick.name) {
+			t.Fatal("it is not passed over", n.Degraded(sick.name), sick.Degraded(sick.name))
 		}
 		if to, err := sick.Route(key("k").Slot, command.RMW); to == "" || err != nil {
 			t.Fatal("it goes on by itself", to, err)
@@ -144,13 +144,13 @@ func TestFullDiskIsRoutedAround(t *testing.T) {
 		if v, err := out.incr("k"); v != "1" || err != nil {
 			t.Fatal(v, err)
 		}
-		if s := out.Stats(); s.Rerouted != 1 || !out.Passed(first.name) {
+		if s := out.Stats(); s.Rerouted != 1 || !out.Degraded(first.name) {
 			t.Fatalf("%+v", s)
 		}
 		if v, err := out.incr("k"); v != "2" || err != nil || out.Stats().Rerouted != 1 {
 			t.Fatal(v, err, out.Stats().Rerouted)
 		}
-		if v, err := first.incr("k"); v != "3" || err != nil || !first.Passed(first.name) {
+		if v, err := first.incr("k"); v != "3" || err != nil || !first.Degraded(first.name) {
 			t.Fatal(v, err)
 		}
 		if v, err := first.set("{k}blind", "v"); v != "OK" || err != nil {

@@ -68,7 +68,7 @@ func TestReadBesideWrite(t *testing.T) {
 		fate     fate
 	}{
 		{[]string{"SET k new", "GET k"}, 1, "$3\r\nnew\r\n", fate{delay: route.DefaultTimeout / 4}},
-		{[]string{"GET k", "SET k new"}, 0, "$3\r\nold\r\n", fate{delay: lateUnknown * 6 / 10}},
+		{[]string{"GET k", "SET k new"}, 0, "$3\r\nold\r\n", fate{delay: defaultHedgeDelay * 6 / 10}},
 		{[]string{"GET k", "SET k new"}, 0, "", fate{cut: true}}, // it cannot be known any more
 	} {
 		bubble(t, 5, Options{}, func(r *rig) {
@@ -138,7 +138,7 @@ func (r *rig) prefer(n *node, p *ring.Preference, order []string) {
 			r.t.Fatalf("%s does not come to prefer %v", n.name, order)
 		}
 		for i, owner := range order {
-			sent := time.Now().Add(-lateUnknown << (2 * i))
+			sent := time.Now().Add(-defaultHedgeDelay << (2 * i))
 			n.Observe(owner, wire.KindExec, sent, nil)
 			n.Observe(owner, wire.KindRead, sent, nil)
 		}

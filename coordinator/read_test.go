@@ -157,7 +157,7 @@ func TestReadBound(t *testing.T) {
 
 // A process that was paused beyond a read's deadline still gives the nodes that it then asks
 // some time.
-func TestReadHeldUp(t *testing.T) {
+func TestReadAfterPause(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		out, p := r.outsider("k")
 		if _, err := r.nodes[p.Owners[0]].set("k", "v"); err != nil {

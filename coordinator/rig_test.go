@@ -334,5 +334,5 @@ func (c *always) Run(tx *replica.CellTx) error { return tx.Change(replica.Change
 // changeOf returns the change of an update whose operation is always, to be looked at or altered.
 func changeOf(u replica.Update) *replica.Change { return (*replica.Change)(u.Operation.(*always)) }
 
-// Passed reports whether this node passes another one over, because it failed to store something.
-func (c *Coordinator) Passed(node string) bool { return c.IsDegraded(c.PeerName(node)) }
+// Degraded reports whether this node passes another one over, because it failed to store something.
+func (c *Coordinator) Degraded(node string) bool { return c.IsDegraded(c.PeerName(node)) }

@@ -153,7 +153,7 @@ func TestLateOwnerIsCovered(t *testing.T) {
 		if w[0].Err != nil {
 			t.Fatal(w[0].Err)
 		}
-		if took := time.Since(began); took > lateUnknown+5*time.Millisecond {
+		if took := time.Since(began); took > defaultHedgeDelay+5*time.Millisecond {
 			t.Fatalf("took %v", took)
 		}
 		time.Sleep(time.Second)
@@ -357,7 +357,7 @@ func TestOwnCopyIsCovered(t *testing.T) {
 		if w := n.write(op); w[0].Err != nil {
 			t.Fatal(w[0].Err)
 		}
-		if took := time.Since(began); took > lateUnknown+5*time.Millisecond {
+		if took := time.Since(began); took > defaultHedgeDelay+5*time.Millisecond {
 			t.Fatalf("took %v", took)
 		}
 		if got := r.hintsFor(n.name); !slices.Equal(got, p.Fallbacks()[:1]) {

@@ -64,7 +64,7 @@ func TestStuckOwnerGivesBack(t *testing.T) {
 		if got := do(out, "APPEND k 0"); got != ":2" {
 			t.Error(got)
 		}
-		if !out.Passed(first.name) {
+		if !out.Degraded(first.name) {
 			t.Error("its disk hangs, and it is not passed over")
 		}
 	})

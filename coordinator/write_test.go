@@ -132,7 +132,7 @@ func TestWriteFailsFast(t *testing.T) {
 }
 
 // Pending owners are written to, but their acks do not count.
-func TestWriteComing(t *testing.T) {
+func TestWriteToPendingOwner(t *testing.T) {
 	bubble(t, 4, Options{}, func(r *rig) {
 		// n4 joins a settled cluster of three.
 		names := []string{"n1", "n2", "n3", "n4"}
@@ -274,7 +274,7 @@ func TestWriteLarge(t *testing.T) {
 
 // A read-modify-write sees what R owners hold, and brings its own replica up
 // to date first.
-func TestCheckFirst(t *testing.T) {
+func TestReadFirst(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		r.leaveBehind("n1", "k", "41", "n2", "n3")
 		r.setDown("n3", true)
@@ -294,7 +294,7 @@ func TestCheckFirst(t *testing.T) {
 
 // If R owners cannot be read first, nothing is stored; a blind write of the
 // same batch is not affected.
-func TestCheckFirstNoQuorum(t *testing.T) {
+func TestReadFirstNoQuorum(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == wire.KindRead} })
 		op := incr("k")
@@ -359,12 +359,12 @@ func TestWriteStragglers(t *testing.T) {
 // A forwarded write reaches its origin's replica before the client goes on: here the origin's
 // SET replaces a counter whose INCR it has forwarded. If that copy is late, the client does not
 // wait for long.
-func TestSenderHasItsWrites(t *testing.T) {
+func TestOriginHasItsWrites(t *testing.T) {
 	for _, tc := range []struct {
 		delay  time.Duration
 		within time.Duration
 		last   string // what an INCR after the SET answers
-	}{{20 * time.Millisecond, 60 * time.Millisecond, "6"}, {time.Second, senderWait + 20*time.Millisecond, "7"}} {
+	}{{20 * time.Millisecond, 60 * time.Millisecond, "6"}, {time.Second, originWait + 20*time.Millisecond, "7"}} {
 		bubble(t, 3, Options{Timeout: time.Second}, func(r *rig) {
 			p := r.list("k")
 			first, other := r.nodes[p.Owners[0]], r.nodes[p.Owners[2]]

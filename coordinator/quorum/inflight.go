@@ -53,10 +53,6 @@ func (s *InFlight) advance() []*Generation {
 // drainPoll is how often Drain checks whether the operations have ended.
 const drainPoll = 5 * time.Millisecond
 
-// DrainWrites returns once all writes that began before it are over. From then on no write is
-// acknowledged by an older ring than the present one. It fails if ctx ends first.
-func (q *Quorums) DrainWrites(ctx context.Context) error { return q.writesInFlight.Drain(ctx) }
-
 // Drain returns once all operations that began before the call have ended. It does not hold up
 // later ones. It fails if ctx ends first.
 func (s *InFlight) Drain(ctx context.Context) error {

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"context"
 	"log/slog"
 	"sync"
 	"sync/atomic"
@@ -134,3 +135,7 @@ type Write struct {
 	// *UncertainError. route.NotStarted tells whether another node may run the write.
 	Err error
 }
+
+// DrainWrites returns once all writes that began before it are over. From then on no write is
+// acknowledged by an older ring than the present one. It fails if ctx ends first.
+func (q *Quorums) DrainWrites(ctx context.Context) error { return q.writesInFlight.Drain(ctx) }

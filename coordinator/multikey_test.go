@@ -31,7 +31,7 @@ func (r *rig) client() func(n *node, line string) string {
 		r.t.Fatal(err)
 	}
 	return func(n *node, line string) string {
-		p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: proto.RESP2}
+		p := Pipeline{Quorums: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
 		var args [][]byte
 		db, rest, ok := strings.Cut(line, ": ")
 		if !ok {
@@ -67,7 +67,7 @@ func (r *rig) client() func(n *node, line string) string {
 
 // While many clients move values between the keys of one slot, no value is lost, and none is
 // there twice.
-func TestSeveralInOneSlot(t *testing.T) {
+func TestMultiKeyInOneSlot(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		do, n1 := r.client(), r.nodes["n1"]
 		const values, places = 5, 10
@@ -102,7 +102,7 @@ func TestSeveralInOneSlot(t *testing.T) {
 }
 
 // Of several clients that set keys which do not exist, or move a value there, one succeeds.
-func TestSeveralExclude(t *testing.T) {
+func TestMultiKeyCommandsExcludeEachOther(t *testing.T) {
 	for _, c := range []struct{ what, line string }{
 		{"one slot", "MSETNX {s}a CLIENT {s}b CLIENT"},
 		{"several slots", "RENAMENX CLIENT dst"},
@@ -239,7 +239,7 @@ func TestRenameUnderWrites(t *testing.T) {
 
 // A command that answers NOQUORUM has changed nothing, whenever the other nodes cannot be
 // reached. One that is done in part says so.
-func TestSeveralIsHonest(t *testing.T) {
+func TestMultiKeyErrorsAreTrue(t *testing.T) {
 	for _, keys := range [][2]string{{"{s}a", "{s}b"}, {"a", "b"}} {
 		told := map[string]bool{}
 		for down := range 8 {
@@ -281,7 +281,7 @@ func TestSeveralIsHonest(t *testing.T) {
 }
 
 // What is too large for a transaction is moved without one, but an element of a list stays: it might be lost, or taken twice.
-func TestSeveralBeyondTheLimit(t *testing.T) {
+func TestMultiKeyBeyondTheLimit(t *testing.T) {
 	bubble(t, 3, Options{MaxTxnBytes: 500}, func(r *rig) {
 		do, long := r.client(), strings.Repeat("x", 1000)
 		for _, step := range [][2]string{

@@ -35,7 +35,7 @@ func (r *rig) pipelines(inTxn bool) func(n *node, commands ...string) []command.
 	}
 	worlds := map[*node]*command.Env{}
 	for _, n := range r.nodes {
-		worlds[n] = r.world(n, table)
+		worlds[n] = r.env(n, table)
 		n.SetExecutor(NewRunner(n.Coordinator, worlds[n]).Execute)
 	}
 	return func(n *node, commands ...string) []command.Call {
@@ -60,7 +60,7 @@ func (r *rig) pipelines(inTxn bool) func(n *node, commands ...string) []command.
 	}
 }
 
-func (r *rig) world(n *node, table *command.Table) *command.Env {
+func (r *rig) env(n *node, table *command.Table) *command.Env {
 	return &command.Env{
 		Databases: 16, Commands: table, Now: time.Now, Log: slog.New(slog.DiscardHandler), LocalCell: n.replica.GetWithHints,
 		MaxKey: 1 << 10, MaxValue: func() int { return 1 << 20 }, Owners: func() int { return 3 }, Take: n.Take, Side: n.Side,
@@ -167,7 +167,7 @@ func TestTransactionOnChangedKey(t *testing.T) {
 
 // watched returns the state of a key for WATCH, as one of its owners finds it with another one's help.
 func (r *rig) watched(n *node, table *command.Table, name string) string {
-	calls, err := r.world(n, table).Calls(nil, table.Named(command.Watch), command.Request{Args: [][]byte{[]byte(command.Watch), []byte(name)}}, time.Now().UnixMilli())
+	calls, err := r.env(n, table).Calls(nil, table.Named(command.Watch), command.Request{Args: [][]byte{[]byte(command.Watch), []byte(name)}}, time.Now().UnixMilli())
 	if err != nil {
 		r.t.Fatal(err)
 	}

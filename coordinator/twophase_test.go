@@ -131,7 +131,7 @@ func TestHotKey(t *testing.T) {
 		var wg sync.WaitGroup
 		for c := range clients {
 			n := r.nodes[r.names[c%3]]
-			p := Pipeline{Quorums: counted{n.Coordinator, &runs}, Env: r.world(n, table), Proto: proto.RESP2}
+			p := Pipeline{Quorums: counted{n.Coordinator, &runs}, Env: r.env(n, table), Proto: proto.RESP2}
 			wg.Go(func() {
 				for range rounds {
 					for _, k := range []string{"hot", fmt.Sprint("own", c)} {
@@ -161,7 +161,7 @@ func TestHotKey(t *testing.T) {
 }
 
 // A cross-slot transaction whose watched key has changed does nothing, wherever that key is.
-func TestWatchOverSlots(t *testing.T) {
+func TestWatchAcrossSlots(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		run := r.transactions()
 		for i, n := range []string{"n1", "n5"} {
@@ -334,7 +334,7 @@ func TestReadingWithoutQuorum(t *testing.T) {
 }
 
 // A prepare message that is delivered again, after the next one, is not run again.
-func TestOldStepComesAgain(t *testing.T) {
+func TestDuplicatePrepare(t *testing.T) {
 	bubble(t, 1, Options{}, func(r *rig) {
 		r.transactions()
 		n := r.nodes["n1"]
@@ -357,7 +357,7 @@ func TestOldStepComesAgain(t *testing.T) {
 
 // A script may catch the error of a command that could not be prepared. Its transaction is
 // retried all the same.
-func TestCaughtFailureIsNotDecided(t *testing.T) {
+func TestCaughtFailureIsNotCommitted(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		do, n := r.client(), r.nodes["n1"]
 		table, err := catalog.NewTable()
@@ -365,7 +365,7 @@ func TestCaughtFailureIsNotDecided(t *testing.T) {
 			t.Fatal(err)
 		}
 		incr := func(after time.Duration, keys ...string) {
-			p := Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: proto.RESP2}
+			p := Pipeline{Quorums: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
 			err := p.Transact(context.Background(), txn.Options{}, func(*txn.Txn) error {
 				for _, k := range keys {
 					_, _ = p.Ask(context.Background(), command.Request{Args: argsOf("incr " + k)})
