@@ -53,7 +53,7 @@ func (r *rig) inOrder(n *node, lines ...string) {
 		words.Args[0] = bytes.ToLower(words.Args[0])
 		all = append(all, words)
 	}
-	p := Pipeline{Quorums: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
+	p := Pipeline{Cluster: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
 	if _, err := p.Ask(context.Background(), all...); err != nil {
 		r.t.Errorf("at %s, %q: %v", n.name, lines, err)
 	}

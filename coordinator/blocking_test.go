@@ -50,7 +50,7 @@ func (r *rig) waitAs(n *node, line string, idle bool) *waiting {
 	}
 	ctx, leave := context.WithCancel(context.Background())
 	c := &waiting{at: n, woken: make(chan struct{}, 1), leave: leave, gone: make(chan struct{})}
-	p := &Pipeline{Quorums: n.Coordinator, Env: world, Proto: proto.RESP2}
+	p := &Pipeline{Cluster: n.Coordinator, Env: world, Proto: proto.RESP2}
 	w := NewWaiter(n, cmd, &wait, func() {
 		select {
 		case c.woken <- struct{}{}:
@@ -73,7 +73,7 @@ func (r *rig) waitAs(n *node, line string, idle bool) *waiting {
 				return
 			}
 			if ok {
-				told := w.Told(&reply)
+				told := w.ClientReply(&reply)
 				c.got, c.after = strings.Join(strings.Fields(string(told.Append(nil, proto.RESP2))), " "), time.Since(began)
 				return
 			}
@@ -217,7 +217,7 @@ func TestGiveBack(t *testing.T) {
 		do, n := r.client(), r.nodes["n1"]
 		do(n, "RPUSH jobs a b c")
 		table, _ := catalog.NewTable()
-		p := &Pipeline{Quorums: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
+		p := &Pipeline{Cluster: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
 		do(n, "ZADD due 1 a inf b 2.5 c")
 		for _, line := range []string{
 			"BLPOP jobs 0", "BRPOP jobs 0", "BLMPOP 0 1 jobs LEFT COUNT 2", "BLMPOP 0 2 none jobs RIGHT COUNT 9",

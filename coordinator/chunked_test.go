@@ -35,7 +35,7 @@ func (r *rig) reader() *reader {
 }
 
 func (r *reader) plan(n *node, protocol int, lines ...string) *Pipeline {
-	p := &Pipeline{Quorums: n.Coordinator, Env: r.env(n, r.table), Proto: protocol}
+	p := &Pipeline{Cluster: n.Coordinator, Env: r.env(n, r.table), Proto: protocol}
 	for _, line := range lines {
 		args := bytes.Fields([]byte(line))
 		if _, err := p.Add(r.table.Find(args), command.Request{Args: args}, time.Now().UnixMilli()); err != nil {

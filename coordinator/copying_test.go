@@ -47,7 +47,7 @@ func TestRenameOfLongList(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			p := Pipeline{Quorums: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
+			p := Pipeline{Cluster: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
 			words := command.Request{Args: [][]byte{[]byte("rename"), []byte("{q}wait"), []byte(to)}}
 			if _, err := p.MultiKey(context.Background(), table.Named("rename"), words); err != nil {
 				t.Fatal("RENAME has failed:", err)

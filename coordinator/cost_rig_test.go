@@ -162,7 +162,7 @@ func (c *meteredCluster) must(reply command.Reply, err error) command.Reply {
 
 // try runs a command by itself or, with inMulti, as a transaction. A blocking command does not wait.
 func (c *meteredCluster) try(n *node, args [][]byte, inMulti bool) (reply command.Reply, err error) {
-	p := &Pipeline{Quorums: n.Coordinator, Env: c.envs[n], Proto: proto.RESP2}
+	p := &Pipeline{Cluster: n.Coordinator, Env: c.envs[n], Proto: proto.RESP2}
 	cmd, words := c.table.Find(args), command.Request{Args: args}
 	if cmd == nil {
 		return reply, fmt.Errorf("%.40q is no command on keys", args)

@@ -159,7 +159,7 @@ func newCostKeys(c *meteredCluster, size int) *costKeys {
 func (k *costKeys) fillStream() {
 	n := k.nodes["n1"]
 	for from := 1; from <= k.size; from += smallSize {
-		p := Pipeline{Quorums: n.Coordinator, Env: k.envs[n], Proto: proto.RESP2}
+		p := Pipeline{Cluster: n.Coordinator, Env: k.envs[n], Proto: proto.RESP2}
 		start := k.expand("XADD $stream")
 		for id := from; id < from+smallSize; id++ {
 			args := slices.Concat(start, argsOf(fmt.Sprint(id, " field value")))

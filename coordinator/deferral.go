@@ -67,7 +67,7 @@ func (p *Pipeline) answerRead(c *command.Call, op *quorum.Read) {
 	case c.Name == command.Cell:
 		c.Err = command.ErrLargeCopy
 	default: // the local replica has merged the quorum's writes, so its snapshot is no older
-		s, err := p.Quorums.Snapshot(c.Key)
+		s, err := p.Cluster.Snapshot(c.Key)
 		if c.Err = err; err == nil {
 			c.ReadSnapshot(s, p.Proto)
 		}

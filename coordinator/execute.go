@@ -18,20 +18,20 @@ const errNotOneKey = command.Fault("ERR the node that runs this command does not
 // Runner runs the commands that other nodes forward, and those that a transaction prepares on this
 // node. Its methods may be called from any goroutine.
 type Runner struct {
-	quorums   Quorums
+	cluster   Cluster
 	env       *command.Env
 	pipelines sync.Pool // not global: the synctest bubble of a test must share nothing
 }
 
 // NewRunner returns a Runner.
-func NewRunner(q Quorums, env *command.Env) *Runner { return &Runner{quorums: q, env: env} }
+func NewRunner(q Cluster, env *command.Env) *Runner { return &Runner{cluster: q, env: env} }
 
 // Execute is a [forward.Executor]. It never forwards a command again: one that this node may not
 // coordinate comes back as not started.
 func (r *Runner) Execute(ctx context.Context, req quorum.Request, x *forward.Exec) {
 	p, _ := r.pipelines.Get().(*Pipeline)
 	if p == nil {
-		p = &Pipeline{Quorums: r.quorums, Env: r.env}
+		p = &Pipeline{Cluster: r.cluster, Env: r.env}
 	}
 	p.request = req
 	p.Proto, p.R, p.W, p.By = proto.RESP2, x.R, x.W, x.By

@@ -40,7 +40,7 @@ func TestJobsOfOneQueue(t *testing.T) {
 		}
 		pipeline := func(i int) *Pipeline {
 			n := r.nodes[r.names[i%3]]
-			return &Pipeline{Quorums: counted{n.Coordinator, &runs}, Env: r.env(n, table), Proto: proto.RESP2}
+			return &Pipeline{Cluster: counted{n.Coordinator, &runs}, Env: r.env(n, table), Proto: proto.RESP2}
 		}
 		for i := range jobs {
 			if _, err := call(pipeline(0), "rpush", "queue", fmt.Sprint(i)); err != nil {

@@ -31,7 +31,7 @@ func (r *rig) client() func(n *node, line string) string {
 		r.t.Fatal(err)
 	}
 	return func(n *node, line string) string {
-		p := Pipeline{Quorums: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
+		p := Pipeline{Cluster: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
 		var args [][]byte
 		db, rest, ok := strings.Cut(line, ": ")
 		if !ok {

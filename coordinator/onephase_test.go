@@ -39,7 +39,7 @@ func (r *rig) pipelines(inTxn bool) func(n *node, commands ...string) []command.
 		n.SetExecutor(NewRunner(n.Coordinator, worlds[n]).Execute)
 	}
 	return func(n *node, commands ...string) []command.Call {
-		p := Pipeline{Quorums: n.Coordinator, Env: worlds[n], Proto: proto.RESP2}
+		p := Pipeline{Cluster: n.Coordinator, Env: worlds[n], Proto: proto.RESP2}
 		for _, c := range commands {
 			var args [][]byte
 			for _, w := range strings.Fields(c) {

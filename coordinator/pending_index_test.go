@@ -71,7 +71,7 @@ func TestPendingIndexAgreesWithList(t *testing.T) {
 
 // rollBack runs commands in a transaction that does not commit.
 func (c *meteredCluster) rollBack(n *node, commands ...string) {
-	p, rolledBack := &Pipeline{Quorums: n.Coordinator, Env: c.envs[n], Proto: proto.RESP2}, errors.New("rolled back")
+	p, rolledBack := &Pipeline{Cluster: n.Coordinator, Env: c.envs[n], Proto: proto.RESP2}, errors.New("rolled back")
 	err := p.Transact(context.Background(), txn.Options{}, func(*txn.Txn) error {
 		for _, text := range commands {
 			if _, err := p.Ask(context.Background(), command.Request{Args: argsOf(text)}); err != nil {

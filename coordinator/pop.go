@@ -30,10 +30,10 @@ type Pops struct{ batcher batcher.Batcher[popKey, *pop] }
 
 // NewPops returns a Pops with none under way.
 func NewPops() *Pops {
-	return &Pops{batcher.Batcher[popKey, *pop]{Most: maxPops, Patience: popPatience}}
+	return &Pops{batcher.Batcher[popKey, *pop]{MaxSize: maxPops, MaxWait: popPatience}}
 }
 
-// Pops implements [Lines].
+// Pops implements [WaitQueues].
 func (c *Coordinator) Pops() *Pops { return c.pops }
 
 // popKey is what pops must have in common to share a transaction.
@@ -53,7 +53,7 @@ type pop struct {
 
 // run makes one attempt of a blocking pop. No calls may be planned.
 func (s *Pops) run(ctx context.Context, p *Pipeline, cmd *command.Command, a *command.Attempt) (command.Reply, error) {
-	if leader, _ := p.Quorums.Route(a.Key.Slot, command.RMW); leader != "" {
+	if leader, _ := p.Cluster.Route(a.Key.Slot, command.RMW); leader != "" {
 		own := &pop{cmd: cmd, req: a.Request, err: errPopAlone} // it stays so if another client's popAll panics
 		s.batcher.Do(popKey{a.Key, p.Proto, p.R, p.W, p.By}, own, 1, func(all []*pop) { popAll(ctx, p, all) })
 		if own.err != errPopAlone && own.err != txn.ErrTooLarge {

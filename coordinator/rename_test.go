@@ -21,7 +21,7 @@ func renamePaused(t *testing.T, r *rig, n *node, src, dst string, between func()
 	if err != nil {
 		t.Fatal(err)
 	}
-	p := Pipeline{Quorums: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
+	p := Pipeline{Cluster: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
 	args := [][]byte{[]byte("RENAME"), []byte(src), []byte(dst)}
 	cmd := table.Find(args)
 	if cmd.InOneSlot(args) {

@@ -30,7 +30,7 @@ func (r *rig) script(n *node, body func(call caller)) (runs int) {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	p := Pipeline{Quorums: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
+	p := Pipeline{Cluster: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
 	err = p.Transact(context.Background(), txn.Options{}, func(*txn.Txn) (failed error) {
 		runs++
 		body(func(format string, args ...any) string {

@@ -76,7 +76,7 @@ func (r *rig) watcher(n *node) *watcher {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	return &watcher{r: r, values: map[string]int{}, Pipeline: Pipeline{Quorums: n.Coordinator, Env: r.world(n, table), Proto: proto.RESP2}}
+	return &watcher{r: r, values: map[string]int{}, Pipeline: Pipeline{Cluster: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}}
 }
 
 func requestOf(args ...string) (req command.Request) {

@@ -26,7 +26,7 @@ func (p *Pipeline) Transact(ctx context.Context, o txn.Options, body func(*txn.T
 	}
 	o.Session = txn.Session{Env: p.Env, Proto: p.Proto, R: p.R, W: p.W, By: p.By, Executor: (*executor)(p)}
 	defer func() { p.txn = nil }()
-	return txn.Run(ctx, p.Quorums, o, func(t *txn.Txn) error {
+	return txn.Run(ctx, p.Cluster, o, func(t *txn.Txn) error {
 		if p.txn = nil; t.IsAtomic() { // in the fallback, what body nests commits by itself
 			p.txn = t
 		}

@@ -131,7 +131,7 @@ func TestHotKey(t *testing.T) {
 		var wg sync.WaitGroup
 		for c := range clients {
 			n := r.nodes[r.names[c%3]]
-			p := Pipeline{Quorums: counted{n.Coordinator, &runs}, Env: r.env(n, table), Proto: proto.RESP2}
+			p := Pipeline{Cluster: counted{n.Coordinator, &runs}, Env: r.env(n, table), Proto: proto.RESP2}
 			wg.Go(func() {
 				for range rounds {
 					for _, k := range []string{"hot", fmt.Sprint("own", c)} {
@@ -365,7 +365,7 @@ func TestCaughtFailureIsNotCommitted(t *testing.T) {
 			t.Fatal(err)
 		}
 		incr := func(after time.Duration, keys ...string) {
-			p := Pipeline{Quorums: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
+			p := Pipeline{Cluster: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
 			err := p.Transact(context.Background(), txn.Options{}, func(*txn.Txn) error {
 				for _, k := range keys {
 					_, _ = p.Ask(context.Background(), command.Request{Args: argsOf("incr " + k)})

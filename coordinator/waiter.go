@@ -10,13 +10,13 @@ import (
 	"github.com/dynaring/dynaring/coordinator/waitq"
 )
 
-// Lines is the wait queues of blocked clients; *Coordinator implements it.
-type Lines interface {
-	// Arrive returns the ticket of a client that arrives now, and may have to wait.
-	Arrive() waitq.Ticket
-	// Stay queues a client at some of its places, or keeps it queued after a wakeup that has
+// WaitQueues is the wait queues of blocked clients; *Coordinator implements it.
+type WaitQueues interface {
+	// NewTicket returns the ticket of a client that arrives now, and may have to wait.
+	NewTicket() waitq.Ticket
+	// Join queues a client at some of its places, or keeps it queued after a wakeup that has
 	// found nothing. An idle client's update may wait a moment for others, to share a message.
-	Stay(c *waitq.Client, places []int, idle bool)
+	Join(c *waitq.Client, places []int, idle bool)
 	// Leave removes a client from all queues. It may still be woken for a moment. The channel
 	// is closed once no element is reserved for the client any more.
 	Leave(c *waitq.Client, idle bool) (told <-chan struct{})
@@ -33,7 +33,7 @@ type Waiter struct {
 	// That call then takes a few milliseconds longer, and shares its messages with other idle clients.
 	Idle bool
 
-	queues Lines
+	queues WaitQueues
 	cmd    *command.Command
 	client waitq.Client
 	wait   *command.Blocking
@@ -46,9 +46,9 @@ type Waiter struct {
 
 // NewWaiter returns the Waiter of a command. wake is called when Try may find something, and
 // must not block.
-func NewWaiter(lines Lines, cmd *command.Command, wait *command.Blocking, wake func()) *Waiter {
+func NewWaiter(lines WaitQueues, cmd *command.Command, wait *command.Blocking, wake func()) *Waiter {
 	w := &Waiter{queues: lines, cmd: cmd, wait: wait, woken: make([]int, wait.Keys())}
-	w.client.Ticket, w.client.Places = lines.Arrive(), wait.Places()
+	w.client.Ticket, w.client.Places = lines.NewTicket(), wait.Places()
 	for i := range w.woken {
 		w.woken[i] = i
 	}
@@ -111,7 +111,7 @@ func (w *Waiter) Try(ctx context.Context, p *Pipeline) (reply command.Reply, ok 
 		w.served = err == nil && !w.wait.ReadsStreams()
 		return reply, true, err
 	}
-	w.queues.Stay(&w.client, called, w.Idle)
+	w.queues.Join(&w.client, called, w.Idle)
 	w.queued = true
 	return reply, false, nil
 }
@@ -204,8 +204,8 @@ func (w *Waiter) readStreams(ctx context.Context, p *Pipeline, where placement, 
 	return reply, err
 }
 
-// Told converts the reply of Try into the reply for the client.
-func (w *Waiter) Told(got *command.Reply) command.Reply {
+// ClientReply converts the reply of Try into the reply for the client.
+func (w *Waiter) ClientReply(got *command.Reply) command.Reply {
 	if w.wait.ReadsStreams() {
 		return *got
 	}

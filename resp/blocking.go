@@ -104,7 +104,7 @@ func (b *batch) tryBlocked(w *blockedClient, woken bool) {
 		}
 		b.ss.Closed = true
 	case ok:
-		w.reply, w.done = b.encoded(w.Told(&reply)), true
+		w.reply, w.done = b.encoded(w.ClientReply(&reply)), true
 	}
 }
 

@@ -25,9 +25,9 @@ func newFakeWaitQueues(c *fakeCluster) *fakeWaitQueues {
 	return l
 }
 
-func (l *fakeWaitQueues) Arrive() waitq.Ticket { return waitq.Ticket{Since: l.c.clock.Now()} }
+func (l *fakeWaitQueues) NewTicket() waitq.Ticket { return waitq.Ticket{Since: l.c.clock.Now()} }
 
-func (l *fakeWaitQueues) Stay(c *waitq.Client, places []int, _ bool) {
+func (l *fakeWaitQueues) Join(c *waitq.Client, places []int, _ bool) {
 	l.do(func() {
 		for _, i := range places {
 			l.clientSide.Join(c, i)

@@ -112,7 +112,7 @@ func (b *batch) valueSizes(keys [][]byte, most int) (sum int, err error) {
 	const framing = len("$12345\r\n\r\n")
 	env := *b.Keys.Env
 	env.Missed = nil // the command itself reports the keys that it misses
-	p := coordinator.Pipeline{Quorums: b.Keys.Quorums, Env: &env, Proto: b.Proto, R: b.ss.R}
+	p := coordinator.Pipeline{Cluster: b.Keys.Cluster, Env: &env, Proto: b.Proto, R: b.ss.R}
 	strlen, name := env.Commands.Named("strlen"), []byte("strlen")
 	for some := range slices.Chunk(keys, coordinator.MaxCalls) {
 		p.Reset()

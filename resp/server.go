@@ -114,7 +114,7 @@ func (s *Server) getBatch(ctx context.Context, ss *connState) *batch {
 	b, _ := s.batches.Get().(*batch)
 	if b == nil {
 		b = &batch{s: s}
-		b.Server, b.Keys.Quorums, b.Batch = &s.Server, s.Backend, b
+		b.Server, b.Keys.Cluster, b.Batch = &s.Server, s.Backend, b
 	}
 	if b.Keys.Env = s.env; ss.View == topology.ClusterView {
 		b.Keys.Env = s.clusterEnv

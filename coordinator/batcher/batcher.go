@@ -8,8 +8,8 @@ import (
 
 // Batcher batches work of type T, with one queue for each key. It may be used concurrently.
 type Batcher[K comparable, T any] struct {
-	Most     int           // the largest total size of a batch, unless one request is larger by itself
-	Patience time.Duration // how long requests wait for the running batch; then each runs by itself
+	MaxSize int           // the largest total size of a batch, unless one request is larger by itself
+	MaxWait time.Duration // how long requests wait for the running batch; then each runs by itself
 
 	mu     sync.Mutex
 	queues map[K]*queue[T]
@@ -60,7 +60,7 @@ func (b *Batcher[K, T]) awaitBatch(key K, r *request[T]) ([]*request[T], *queue[
 	}
 	r.ready = make(chan []*request[T], 1)
 	q.waiting = append(q.waiting, r)
-	timer := time.NewTimer(b.Patience - time.Since(q.since))
+	timer := time.NewTimer(b.MaxWait - time.Since(q.since))
 	defer timer.Stop()
 	b.mu.Unlock()
 	select {
@@ -103,7 +103,7 @@ func (b *Batcher[K, T]) finishBatch(key K, q *queue[T], done []*request[T]) {
 	}
 	n := 1
 	for size := q.waiting[0].size; n < len(q.waiting); n++ {
-		if size += q.waiting[n].size; size > b.Most {
+		if size += q.waiting[n].size; size > b.MaxSize {
 			break
 		}
 	}

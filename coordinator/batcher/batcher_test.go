@@ -26,7 +26,7 @@ func TestBatches(t *testing.T) {
 	} {
 		synctest.Test(t, func(t *testing.T) {
 			const patience = 100 * time.Millisecond
-			s, began := Batcher[rune, int]{Most: 4, Patience: patience}, time.Now()
+			s, began := Batcher[rune, int]{MaxSize: 4, MaxWait: patience}, time.Now()
 			var mu sync.Mutex
 			var batches [][]int
 			done := make([]bool, len(c.keys))

@@ -85,14 +85,14 @@ func (w *Queues) leaderOf(slot uint16) string {
 	return node
 }
 
-// Arrive returns the ticket of a client that arrives now, and may have to wait.
-func (w *Queues) Arrive() waitq.Ticket {
+// NewTicket returns the ticket of a client that arrives now, and may have to wait.
+func (w *Queues) NewTicket() waitq.Ticket {
 	return waitq.Ticket{Since: w.replica.Timestamp(), Node: w.nodeID}
 }
 
-// Stay queues a client at some of its places, or keeps it queued after a wakeup that has found
+// Join queues a client at some of its places, or keeps it queued after a wakeup that has found
 // nothing. An idle client's update may wait for coalesceWindow.
-func (w *Queues) Stay(client *waitq.Client, places []int, idle bool) {
+func (w *Queues) Join(client *waitq.Client, places []int, idle bool) {
 	w.schedule(idle, func() {
 		for _, i := range places {
 			w.clients.Join(client, i)

@@ -157,9 +157,9 @@ func (a *Blocking) Attempt(i int, ticket waitq.Ticket) Attempt {
 	case a.ReadsStreams():
 		args = a.readOne(i)
 	case w.OneKey == nil:
-		args = w.withTicket(args, ticket.Word())
+		args = w.withTicket(args, ticket.Arg())
 	default:
-		args = w.withTicket(w.OneKey(args, a.keys[i]), ticket.Word())
+		args = w.withTicket(w.OneKey(args, a.keys[i]), ticket.Arg())
 	}
 	return Attempt{Request: Request{a.NonBlocking.DB, args}, Key: a.key(i)}
 }

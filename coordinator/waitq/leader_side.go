@@ -262,7 +262,7 @@ func (l *LeaderSide) Take(k Key, t Ticket, want Want, n int) (skip, most int) {
 			skip += int(w.Most)
 		}
 	}
-	if n <= 0 || skip > MaxCalled {
+	if n <= 0 || skip > MaxReserved {
 		return 0, 0
 	}
 	if at, found := q.find(t); found {

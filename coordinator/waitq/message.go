@@ -34,8 +34,8 @@ func (t Ticket) Compare(o Ticket) int {
 // ticketLen is the length of a ticket as an argument of a command.
 const ticketLen = 16
 
-// Word returns the ticket as an argument of a command.
-func (t Ticket) Word() []byte {
+// Arg returns the ticket as an argument of a command.
+func (t Ticket) Arg() []byte {
 	b := binary.BigEndian.AppendUint64(make([]byte, 0, ticketLen), uint64(t.Since))
 	return binary.BigEndian.AppendUint64(b, t.Node)
 }

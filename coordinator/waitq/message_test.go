@@ -52,7 +52,7 @@ func TestTicketIsAWord(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		ticket := drawTicket(t)
-		if got, err := ParseTicket(ticket.Word()); err != nil || got != ticket {
+		if got, err := ParseTicket(ticket.Arg()); err != nil || got != ticket {
 			t.Fatalf("%v is read as %v, %v", ticket, got, err)
 		}
 	})

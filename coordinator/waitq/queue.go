@@ -73,9 +73,9 @@ func (q *queue) clearWoken(w *waiter) {
 	}
 }
 
-// MaxCalled bounds the elements of one key that are reserved at a time. So woken clients pop
+// MaxReserved bounds the elements of one key that are reserved at a time. So woken clients pop
 // from among the first elements of a list, however long it is.
-const MaxCalled = 32
+const MaxReserved = 32
 
 // wakeConsumers wakes the clients that pop, longest waiting first, until all elements are
 // reserved. A client that has found nothing is not woken again before something changes.
@@ -83,7 +83,7 @@ func (q *queue) wakeConsumers(wake func(*waiter)) {
 	if q.state.Kind == version.Stream {
 		return
 	}
-	for i, n := 0, min(q.state.Len, MaxCalled); i < len(q.waiting) && q.reserved < n; i++ {
+	for i, n := 0, min(q.state.Len, MaxReserved); i < len(q.waiting) && q.reserved < n; i++ {
 		if w := &q.waiting[i]; !w.woken && !w.served && w.Kind == q.state.Kind && w.tried <= q.changes {
 			w.tried = q.changes + 1
 			q.reserved += int(w.Most)

@@ -18,8 +18,8 @@ import (
 // Backend runs commands on keys, and scans the keyspace of the whole cluster. It is implemented
 // by *coordinator.Coordinator, whose methods say more.
 type Backend interface {
-	coordinator.Quorums
-	coordinator.Lines
+	coordinator.Cluster
+	coordinator.WaitQueues
 	// Take returns how much a blocked client may pop of a key that this node leads
 	// ([waitq.LeaderSide.Take]).
 	Take(k waitq.Key, t waitq.Ticket, want waitq.Want, n int) (skip, most int)

@@ -104,7 +104,7 @@ func uncommittedKeyDelta(c *dispatch.Caller) (n int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	others := coordinator.Pipeline{Quorums: c.Keys.Quorums, Env: c.Keys.Env, Proto: c.Proto, R: c.Session.R}
+	others := coordinator.Pipeline{Cluster: c.Keys.Cluster, Env: c.Keys.Env, Proto: c.Proto, R: c.Session.R}
 	before, err := others.Ask(c.Context, exist...)
 	for i := range before {
 		n += now[i].Int() - before[i].Int()

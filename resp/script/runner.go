@@ -37,7 +37,7 @@ type Runner struct {
 func New(server *dispatch.Server, memory int) *Runner {
 	return &Runner{
 		engine: lua.New(memory), sharedEngine: lua.New(memory / maxShared),
-		batcher: batcher.Batcher[batchKey, *clientJobs]{Most: maxShared, Patience: sharedTimeout},
+		batcher: batcher.Batcher[batchKey, *clientJobs]{MaxSize: maxShared, MaxWait: sharedTimeout},
 		server:  server, Timeout: maxScript, running: map[*running]bool{},
 	}
 }

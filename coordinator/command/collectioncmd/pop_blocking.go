@@ -156,7 +156,7 @@ func numKeys(arg []byte) int64 {
 // reserved for earlier clients.
 func blockedRanks(c *command.Call) []version.Ranks {
 	want := c.BlockPolicy.Want(c.Args)
-	return ranksFromEnd(!want.Last, int64(want.Most)+waitq.MaxCalled)
+	return ranksFromEnd(!want.Last, int64(want.Most)+waitq.MaxReserved)
 }
 
 // popListShare pops the client's share of a list: see [command.BlockingPop].
