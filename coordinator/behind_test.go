@@ -59,7 +59,8 @@ func (r *rig) inOrder(n *node, lines ...string) {
 	}
 }
 
-// An owner that has missed writes to a large hash, and is read at once, answers all commands as the others do.
+// An owner that has missed writes to a large hash, and is read at once, answers all commands as
+// the others do.
 func TestMissedWritesToLargeHash(t *testing.T) {
 	t.Parallel()
 	bubble(t, 3, Options{}, func(r *rig) {
@@ -74,7 +75,8 @@ func TestMissedWritesToLargeHash(t *testing.T) {
 	})
 }
 
-// 800 fields with such values are more than one message should have, and 300 more than a replica remembers.
+// 800 fields with such values are more than one message should have, and 300 more than a
+// replica remembers.
 var oldValue, newValue = strings.Repeat("o", 2000), strings.Repeat("n", 2000)
 
 // An owner that has missed more writes than its peers remember forwards the key's commands,

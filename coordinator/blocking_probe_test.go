@@ -88,7 +88,8 @@ func TestIdleWorkersShareMessages(t *testing.T) {
 	}
 }
 
-// However a write and the arrival of a worker interleave, at whichever nodes and with slow messages, the worker gets the job.
+// However a write and the arrival of a worker interleave, at whichever nodes and with slow
+// messages, the worker gets the job.
 func TestProbesLoseNoWakeUp(t *testing.T) {
 	for _, nodes := range []int{3, 5} {
 		bubble(t, nodes, Options{}, func(r *rig) {

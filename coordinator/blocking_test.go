@@ -87,8 +87,8 @@ func (r *rig) waitAs(n *node, line string, idle bool) *waiting {
 	return c
 }
 
-// Clients at all nodes get the elements in the order in which they came, within milliseconds of a push through any
-// node.
+// Clients at all nodes get the elements in the order in which they came, within milliseconds of
+// a push through any node.
 func TestWaitQueueIsFair(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		do := r.client()
@@ -290,7 +290,8 @@ func TestWaitCostsLittle(t *testing.T) {
 	})
 }
 
-// Whenever the key's leader dies during the pop of another node's client, the client gets the element, and nobody else does.
+// Whenever the key's leader dies during the pop of another node's client, the client gets the
+// element, and nobody else does.
 func TestPopWhileTheLeaderDies(t *testing.T) {
 	for _, c := range []struct{ fill, pop, want, count string }{
 		{"RPUSH jobs a b", "BLPOP jobs 0", "*2 $4 jobs $1 a", "LLEN jobs"},
@@ -332,7 +333,8 @@ func TestPopWhileTheLeaderDies(t *testing.T) {
 	}
 }
 
-// Clients of one node that pop at another leader at the same time share transactions, and each gets an element of its own.
+// Clients of one node that pop at another leader at the same time share transactions, and each
+// gets an element of its own.
 func TestPopsShareTransactions(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		const clients = 30

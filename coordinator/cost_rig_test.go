@@ -38,8 +38,9 @@ const (
 
 var effortNames = [effortKinds]string{"rows read", "bytes read", "bytes between nodes", "allocations", "bytes allocated"}
 
-// meteredCluster is three nodes with stores in memory, whose work is counted. It lives in a synctest bubble. Allocations are
-// those of the process, so a test that counts them must not be parallel.
+// meteredCluster is three nodes with stores in memory, whose work is counted. It lives in a
+// synctest bubble. Allocations are those of the process, so a test that counts them must not be
+// parallel.
 type meteredCluster struct {
 	*rig
 	t     *testing.T
@@ -146,7 +147,8 @@ func argsOf(text string) (args [][]byte) {
 	return args
 }
 
-// do runs a command through a node as a client's connection would, and fails the test if the reply is an error.
+// do runs a command through a node as a client's connection would, and fails the test if the
+// reply is an error.
 func (c *meteredCluster) do(n *node, text string) command.Reply {
 	c.t.Helper()
 	return c.must(c.try(n, argsOf(text), false))
@@ -219,7 +221,8 @@ func (c *meteredCluster) expect(n *node, inMulti bool, text string, want []strin
 	}
 }
 
-// members returns the words of members from one number up to another, each behind its number if it is scored.
+// members returns the words of members from one number up to another, each behind its number if
+// it is scored.
 func members(from, to int, scored bool) string {
 	var b strings.Builder
 	for i := from; i < to; i++ {

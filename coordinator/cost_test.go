@@ -16,7 +16,8 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// This file proves for the whole table of commands that cost follows the request. The cases are in testdata/cost.txt.
+// This file proves for the whole table of commands that cost follows the request. The cases are
+// in testdata/cost.txt.
 
 // The sizes of the keys, in elements. Strings have stringBytes for each element.
 const (
@@ -25,7 +26,8 @@ const (
 	stringBytes = 400
 )
 
-// costExceptions are the commands that cost the size of a key although Redis's do not. docs/guide/types.md repeats the list.
+// costExceptions are the commands that cost the size of a key although Redis's do not.
+// docs/guide/types.md repeats the list.
 var costExceptions = map[string][]string{
 	"moving or copying a key": {"rename", "renamenx", "move", "copy"},
 	"changing a large string": {
@@ -48,8 +50,8 @@ var growths = map[string]growth{
 	"linear":   {factor: 250, onlyAllocations: true},
 }
 
-// slack is bounded work that only a large key has, such as the walk from the nearest mark of the rank index. It is far below
-// the work for all elements of the large key.
+// slack is bounded work that only a large key has, such as the walk from the nearest mark of
+// the rank index. It is far below the work for all elements of the large key.
 var slack = effort{rowsRead: 1500, bytesRead: 128 << 10, bytesSent: 16 << 10, allocations: 3000, bytesAllocated: 512 << 10}
 
 // costCase is a line of testdata/cost.txt.
@@ -155,7 +157,8 @@ func newCostKeys(c *meteredCluster, size int) *costKeys {
 	return k
 }
 
-// fillStream makes a stream whose last entry is pending for the consumer "healthy", and all others for "stuck".
+// fillStream makes a stream whose last entry is pending for the consumer "healthy", and all
+// others for "stuck".
 func (k *costKeys) fillStream() {
 	n := k.nodes["n1"]
 	for from := 1; from <= k.size; from += smallSize {
@@ -193,8 +196,9 @@ func (k *costKeys) cheapest(c *costCase, n *node, inMulti bool) (least effort) {
 	return least
 }
 
-// Each command costs about the same on a small key and on one that is a hundred times as large, unless its reply or Redis's own
-// complexity grows with the key. That holds through the key's leader, through other nodes, and in a transaction.
+// Each command costs about the same on a small key and on one that is a hundred times as large,
+// unless its reply or Redis's own complexity grows with the key. That holds through the key's
+// leader, through other nodes, and in a transaction.
 func TestCostFollowsRequest(t *testing.T) {
 	cases := readCostCases(t)
 	synctest.Test(t, func(t *testing.T) {

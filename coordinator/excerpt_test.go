@@ -13,8 +13,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Questions about a string that is too long for the cache are answered from its outline and its pages as from the whole value,
-// and pages of an earlier value are never used.
+// Questions about a string that is too long for the cache are answered from its outline and its
+// pages as from the whole value, and pages of an earlier value are never used.
 func TestExcerptsAnswerAsWholeValue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
@@ -66,7 +66,8 @@ func (c *meteredCluster) onCell(n *node, text string, cell *version.Cell) comman
 	return c.must(calls[0].Reply, calls[0].Err)
 }
 
-// Where owners differ, an outline does not stand in for the value: the read shows the newest, and repairs with all of its bytes.
+// Where owners differ, an outline does not stand in for the value: the read shows the newest,
+// and repairs with all of its bytes.
 func TestOutlineIsNeverMerged(t *testing.T) {
 	t.Parallel()
 	for _, reader := range []string{"n1", "n3"} { // has the newest value; has the one before

@@ -18,7 +18,8 @@ func elementsOf(reply string) (all []string) {
 	return all
 }
 
-// Workers that take jobs from one list, each to a list of its own in another slot, get each job once, in order.
+// Workers that take jobs from one list, each to a list of its own in another slot, get each job
+// once, in order.
 func TestWorkersShareJobs(t *testing.T) {
 	t.Parallel()
 	bubble(t, 5, Options{}, func(r *rig) {

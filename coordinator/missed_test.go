@@ -45,7 +45,8 @@ func TestDeletionOfWhatWasMissed(t *testing.T) {
 	})
 }
 
-// A scan at an owner that has missed removals and additions finds all that was there before, and still is.
+// A scan at an owner that has missed removals and additions finds all that was there before,
+// and still is.
 func TestScanOfWhatChanged(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		do := r.client()

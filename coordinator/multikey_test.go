@@ -280,7 +280,8 @@ func TestMultiKeyErrorsAreTrue(t *testing.T) {
 	}
 }
 
-// What is too large for a transaction is moved without one, but an element of a list stays: it might be lost, or taken twice.
+// What is too large for a transaction is moved without one, but an element of a list stays: it
+// might be lost, or taken twice.
 func TestMultiKeyBeyondTheLimit(t *testing.T) {
 	bubble(t, 3, Options{MaxTxnBytes: 500}, func(r *rig) {
 		do, long := r.client(), strings.Repeat("x", 1000)

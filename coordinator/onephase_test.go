@@ -179,8 +179,8 @@ func (r *rig) watched(n *node, table *command.Table, name string) string {
 	return string(calls[0].Reply.Bytes())
 }
 
-// Whichever owners are asked, a key that nobody writes to has not changed, even if one of them has missed
-// a write.
+// Whichever owners are asked, a key that nobody writes to has not changed, even if one of them
+// has missed a write.
 func TestWatchedKeyIsTheSameEverywhere(t *testing.T) {
 	table, err := catalog.NewTable()
 	if err != nil {

@@ -17,8 +17,9 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// The answers about single consumers, which come from an index, agree on all nodes with the whole list of pending entries, which
-// does not: whatever was written, rolled back, or has expired.
+// The answers about single consumers, which come from an index, agree on all nodes with the
+// whole list of pending entries, which does not: whatever was written, rolled back, or has
+// expired.
 func TestPendingIndexAgreesWithList(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

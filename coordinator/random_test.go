@@ -10,7 +10,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 )
 
-// Random members are as many as were asked for, and different, also where nearly all rows are of members that have expired.
+// Random members are as many as were asked for, and different, also where nearly all rows are
+// of members that have expired.
 func TestRandomCountsAreExact(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -14,8 +14,8 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// renamePaused is RENAME between slots, with something done between its reads and its writes. It returns
-// false if it has found no key.
+// renamePaused is RENAME between slots, with something done between its reads and its writes.
+// It returns false if it has found no key.
 func renamePaused(t *testing.T, r *rig, n *node, src, dst string, between func()) bool {
 	table, err := catalog.NewTable()
 	if err != nil {

@@ -280,8 +280,8 @@ func sampleCell(t rapid.TB, value string, dead bool) *version.Cell {
 	return c
 }
 
-// What a scan costs depends on the keys that are there, and not on how many were deleted, also if an owner
-// has missed that, or is away. No deleted key is named.
+// What a scan costs depends on the keys that are there, and not on how many were deleted, also
+// if an owner has missed that, or is away. No deleted key is named.
 func TestScanOverDeadKeys(t *testing.T) {
 	for _, slots := range []string{"many slots", "one slot"} {
 		t.Run(slots, func(t *testing.T) {
@@ -324,8 +324,8 @@ func TestScanOverDeadKeys(t *testing.T) {
 	}
 }
 
-// A page of a scan asks each owner for dead keys only once, however many there are up to the next live key,
-// also while an owner is away. The pages together miss no key.
+// A page of a scan asks each owner for dead keys only once, however many there are up to the
+// next live key, also while an owner is away. The pages together miss no key.
 func TestPageOverDeadKeys(t *testing.T) {
 	t.Parallel()
 	bubble(t, 3, Options{}, func(r *rig) {

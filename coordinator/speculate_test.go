@@ -22,8 +22,8 @@ type caller func(format string, args ...any) string
 // exactCalls is how many calls of a script the engine never predicts.
 const exactCalls = 64
 
-// script runs body as resp runs a Lua script: as a transaction with one step for each call. It returns how often body
-// has run.
+// script runs body as resp runs a Lua script: as a transaction with one step for each call. It
+// returns how often body has run.
 func (r *rig) script(n *node, body func(call caller)) (runs int) {
 	r.t.Helper()
 	table, err := catalog.NewTable()
@@ -73,7 +73,8 @@ func (r *rig) follower(name string) *node {
 	return r.nodes[r.nodes["n1"].View().Ring.Lookup(key(name).Slot).Owners[1]]
 }
 
-// A long script needs few round trips, whichever nodes lead its keys, and runs once if its replies are predictable.
+// A long script needs few round trips, whichever nodes lead its keys, and runs once if its
+// replies are predictable.
 func TestLongScriptIsBatched(t *testing.T) {
 	t.Parallel()
 	bubble(t, 3, Options{}, func(r *rig) {
@@ -96,7 +97,8 @@ func TestLongScriptIsBatched(t *testing.T) {
 	})
 }
 
-// A script's outcome follows from the leaders' replies alone, however wrong the predictions of its node are.
+// A script's outcome follows from the leaders' replies alone, however wrong the predictions of
+// its node are.
 func TestWrongPredictions(t *testing.T) {
 	t.Parallel()
 	for _, test := range []struct {
@@ -181,8 +183,8 @@ func (r *rig) work() (w work) {
 	return w
 }
 
-// Four times the calls in a script, or the commands in a MULTI, cost about four times as much, not sixteen. It counts
-// the allocations of the whole process, so it is not parallel.
+// Four times the calls in a script, or the commands in a MULTI, cost about four times as much,
+// not sixteen. It counts the allocations of the whole process, so it is not parallel.
 func TestTransactionsAreLinear(t *testing.T) {
 	for name, loop := range map[string][2]string{ // what fills the key, and the calls
 		"hash":           {"", "HSET k # #; HGET k #"},

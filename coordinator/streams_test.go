@@ -62,7 +62,8 @@ func TestGroupAcrossPartition(t *testing.T) {
 	}
 }
 
-// While all nodes work, consumers at all of them get each entry once, and wait for those that are to come.
+// While all nodes work, consumers at all of them get each entry once, and wait for those that
+// are to come.
 func TestConsumersShareEntries(t *testing.T) {
 	t.Parallel()
 	bubble(t, 5, Options{}, func(r *rig) {

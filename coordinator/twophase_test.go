@@ -40,8 +40,8 @@ func (r *rig) number(n *node, name string) int {
 	return i
 }
 
-// Transfers between accounts in several slots, by many clients of all nodes, keep the sum, and every transaction
-// that reads all accounts sees it.
+// Transfers between accounts in several slots, by many clients of all nodes, keep the sum, and
+// every transaction that reads all accounts sees it.
 func TestTransfers(t *testing.T) {
 	for _, nodes := range []int{1, 3, 5} {
 		t.Run(fmt.Sprint(nodes), func(t *testing.T) {
@@ -183,8 +183,9 @@ func TestWatchAcrossSlots(t *testing.T) {
 	})
 }
 
-// A SET that is acknowledged while a transaction is under way comes after it, or else the transaction sees it: it is
-// never lost to what the transaction does to the value that it has read before.
+// A SET that is acknowledged while a transaction is under way comes after it, or else the
+// transaction sees it: it is never lost to what the transaction does to the value that it has
+// read before.
 func TestSetDuringATransaction(t *testing.T) {
 	for _, last := range []string{"del k", "set k script", "getdel k", "expire k 100"} {
 		bubble(t, 3, Options{}, func(r *rig) {
@@ -250,8 +251,8 @@ func TestNoPartBeforeTheRecord(t *testing.T) {
 	})
 }
 
-// Whatever becomes of the messages between nodes, each transaction takes effect as a whole or not at all, and those
-// that were acknowledged do.
+// Whatever becomes of the messages between nodes, each transaction takes effect as a whole or
+// not at all, and those that were acknowledged do.
 func TestTransactionsAmongFaults(t *testing.T) {
 	kinds := []uint8{wire.KindTxn, wire.KindCommitRecord, wire.KindApply, wire.KindExec, wire.KindRead}
 	for round := range 30 {

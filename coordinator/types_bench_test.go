@@ -85,8 +85,9 @@ func benchCluster(b *testing.B) func(lines ...string) []command.Call {
 	}
 }
 
-// BenchmarkTypes compares commands on lists of 1 to 1,000 elements, and on sorted sets of as many members, with those on
-// strings, and XADD to long streams, of which the second one trims: pipelines of 16, of which each command has a key of its own.
+// BenchmarkTypes compares commands on lists of 1 to 1,000 elements, and on sorted sets of as
+// many members, with those on strings, and XADD to long streams, of which the second one trims:
+// pipelines of 16, of which each command has a key of its own.
 func BenchmarkTypes(b *testing.B) {
 	const keys, most = 200, 1000
 	run := benchCluster(b)

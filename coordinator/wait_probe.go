@@ -10,9 +10,10 @@ import (
 	"github.com/dynaring/dynaring/coordinator/waitq"
 )
 
-// This file is how a blocking command finds out cheaply that it has to wait. An idle worker sends the same command every few
-// seconds. If its keys had nothing the last time, a probe (one batch of quorum reads of the keys' heads) comes first, and
-// the command itself runs only where the probe finds a change. A worker with a backlog in a single key sends no probe.
+// This file is how a blocking command finds out cheaply that it has to wait. An idle worker
+// sends the same command every few seconds. If its keys had nothing the last time, a probe (one
+// batch of quorum reads of the keys' heads) comes first, and the command itself runs only where
+// the probe finds a change. A worker with a backlog in a single key sends no probe.
 
 const (
 	// maxEmptyKeys bounds the entries of emptyKeys. Beyond it the cache begins anew.
@@ -33,8 +34,8 @@ type Probes struct {
 	batches map[int]*probeBatch // by R: the batch that clients may still join
 }
 
-// probeBatch is one probe for several idle clients. It is sent after the last of them has joined, so each client
-// sees all writes that were acknowledged before its command.
+// probeBatch is one probe for several idle clients. It is sent after the last of them has
+// joined, so each client sees all writes that were acknowledged before its command.
 type probeBatch struct {
 	index   map[waitq.Key]int // of each key in asks
 	asks    []command.Request
@@ -42,7 +43,8 @@ type probeBatch struct {
 	answers []waitq.Fingerprint // nil: the probe has failed
 }
 
-// probeInBatch returns the fingerprints of all of a client's keys, from a batch; nil if the batch has failed.
+// probeInBatch returns the fingerprints of all of a client's keys, from a batch; nil if the
+// batch has failed.
 func (s *Probes) probeInBatch(ctx context.Context, p *Pipeline, w *Waiter) (own []waitq.Fingerprint) {
 	b, at, leads := s.join(p.R, w)
 	if leads {
@@ -58,7 +60,8 @@ func (s *Probes) probeInBatch(ctx context.Context, p *Pipeline, w *Waiter) (own 
 	return own
 }
 
-// join adds a client's keys to the open batch, and returns where they are in it. The first client has to send the batch.
+// join adds a client's keys to the open batch, and returns where they are in it. The first
+// client has to send the batch.
 func (s *Probes) join(r int, w *Waiter) (b *probeBatch, at []int, first bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -190,8 +193,8 @@ func (w *Waiter) askExists(i int) command.Request {
 	return command.Request{DB: k.DB, Args: [][]byte{[]byte("exists"), []byte(k.Name)}}
 }
 
-// stillDrained reports whether probes show that none of the client's streams has anything. It sends none if the command
-// itself is the cheaper way to find out.
+// stillDrained reports whether probes show that none of the client's streams has anything. It
+// sends none if the command itself is the cheaper way to find out.
 func (w *Waiter) stillDrained(ctx context.Context, p *Pipeline, all []int, questions []command.ProbeID) (bool, error) {
 	known := w.queues.Probes().empty.lookup(questions)
 	if len(known) == 0 {
@@ -215,7 +218,8 @@ func (w *Waiter) stillDrained(ctx context.Context, p *Pipeline, all []int, quest
 	return w.probeStreams(ctx, p, changed, questions)
 }
 
-// probeStreams reports whether some streams have nothing for the client, and remembers the states of those that have not.
+// probeStreams reports whether some streams have nothing for the client, and remembers the
+// states of those that have not.
 func (w *Waiter) probeStreams(ctx context.Context, p *Pipeline, keys []int, questions []command.ProbeID) (drained bool, err error) {
 	answers, err := askEach(ctx, p, keys, w.wait.ProbeStream)
 	drained = err == nil

@@ -29,8 +29,9 @@ type WaitQueues interface {
 // Waiter is a client that is blocked in a command, such as BLPOP. Its creator calls Try at
 // once, again whenever the client is woken, and Leave in the end.
 type Waiter struct {
-	// Idle may be set before the first Try if the client's last wait has just timed out, and before Leave if this one has.
-	// That call then takes a few milliseconds longer, and shares its messages with other idle clients.
+	// Idle may be set before the first Try if the client's last wait has just timed out, and
+	// before Leave if this one has. That call then takes a few milliseconds longer, and shares
+	// its messages with other idle clients.
 	Idle bool
 
 	queues WaitQueues
@@ -126,7 +127,8 @@ func (w *Waiter) popOnly(ctx context.Context, p *Pipeline, key []int) (command.R
 	return reply, err
 }
 
-// popFirst tries keys one after the other, until one has something. With probe, it tries only those that exist.
+// popFirst tries keys one after the other, until one has something. With probe, it tries only
+// those that exist.
 func (w *Waiter) popFirst(ctx context.Context, p *Pipeline, keys []int, probe bool) (reply command.Reply, err error) {
 	if probe {
 		keys, err = w.existingKeys(ctx, p, keys)

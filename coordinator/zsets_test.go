@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// Workers at all nodes that take the lowest member get each member once, and in the order of the scores. So they do where
-// the set is large, and where they name keys of several slots.
+// Workers at all nodes that take the lowest member get each member once, and in the order of
+// the scores. So they do where the set is large, and where they name keys of several slots.
 func TestWorkersTakeMembers(t *testing.T) {
 	t.Parallel()
 	for _, length := range []int{1, 300} {

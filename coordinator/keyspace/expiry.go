@@ -185,8 +185,8 @@ func (sc *Scanner) reportExpired(expired []wire.Change) {
 	sc.opts.Feed.Report(&n)
 }
 
-// handedOff reports whether an expiry is that of a hint, or of a key of a former slot, that this node no longer holds. The owners
-// may have had a later write since.
+// handedOff reports whether an expiry is that of a hint, or of a key of a former slot, that
+// this node no longer holds. The owners may have had a later write since.
 func (sc *Scanner) handedOff(expiry wire.Change) bool {
 	if r := sc.router.Ring(); r == nil || r.Lookup(expiry.Key.Slot).Role(sc.router.Self()) == ring.Owner {
 		return false

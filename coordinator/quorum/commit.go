@@ -53,8 +53,9 @@ func (q *Quorums) Replicate(ctx context.Context, w int, prepared []Prepared) Rep
 	}
 	legs := d.startCommit(extra)
 	if staged {
-		// A leader unlocks its slots once it has stored its copy. The writes that have waited for the locks
-		// must not reach the other owners while those still stage the collection that is written to.
+		// A leader unlocks its slots once it has stored its copy. The writes that have waited
+		// for the locks must not reach the other owners while those still stage the collection
+		// that is written to.
 		for _, l := range legs {
 			l.deadline = d.Last
 		}
@@ -100,7 +101,8 @@ func (d *writeDriver) startCommit(extra time.Duration) []*writeLeg {
 		group := &d.groups[g]
 		d.appendFrames(group, group.cells)
 		size += len(group.body)
-		// No quorum does without the leader, whose replica the next lock holder reads. So no hint helps either.
+		// No quorum does without the leader, whose replica the next lock holder reads. So no
+		// hint helps either.
 		group.tally.required, group.legs[0].covered = bit(0), true
 		if group.legs[0].owner == "" { // the ring has changed: it is no owner, and stands in for none
 			group.tally.voters &^= bit(0)
@@ -209,8 +211,8 @@ func (d *writeDriver) applyLocally(legs []*writeLeg) {
 	d.q.replica.Apply(b)
 }
 
-// awaitLegs waits until the nodes of legs have answered or are down, or the time is over. The time limits
-// of the request then begin anew.
+// awaitLegs waits until the nodes of legs have answered or are down, or the time is over. The
+// time limits of the request then begin anew.
 func (d *writeDriver) awaitLegs(ctx context.Context, legs []*writeLeg) {
 	isOpen := func(l *writeLeg) bool {
 		d.Mu.Lock()

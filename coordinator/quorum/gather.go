@@ -23,9 +23,9 @@ type Round[T any] struct {
 	// having answered peer.ErrUnreachable.
 	Up func(node string) bool
 
-	// Ask puts the question to Nodes[i], and sees to it that done is called once, on any goroutine.
-	// done never blocks, and may be called after the round is over. While Ask blocks, no further node is
-	// asked.
+	// Ask puts the question to Nodes[i], and sees to it that done is called once, on any
+	// goroutine. done never blocks, and may be called after the round is over. While Ask
+	// blocks, no further node is asked.
 	Ask func(i int, done func(T, error))
 	// Answer, if set, is given each answer on the goroutine of Gather. It reports whether the round is
 	// over.
@@ -79,7 +79,8 @@ func (g *gatherer[T]) isOver() bool {
 	if g.Need == 0 {
 		return g.stopped || g.acks+g.failures == len(g.Nodes)
 	}
-	// A round that cannot succeed is still begun: the caller may want as many nodes reached as possible.
+	// A round that cannot succeed is still begun: the caller may want as many nodes reached as
+	// possible.
 	return g.stopped || g.acks >= g.Need || g.asked == len(g.Nodes) && len(g.Nodes)-g.failures < g.Need
 }
 

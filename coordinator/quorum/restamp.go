@@ -116,10 +116,10 @@ func (q *Quorums) rewrite(ctx context.Context, req *Request, writes []Write, ind
 	}
 }
 
-// RestampRequests returns the commands that restamp a committed transaction's shadowed writes. The caller
-// has the slot leaders run them. cells are the transaction's writes, in order, and isBlind reports
-// whether its first use of a key was a blind write. If it has read the key first, the other write was
-// concurrent, and may come after it.
+// RestampRequests returns the commands that restamp a committed transaction's shadowed writes.
+// The caller has the slot leaders run them. cells are the transaction's writes, in order, and
+// isBlind reports whether its first use of a key was a blind write. If it has read the key
+// first, the other write was concurrent, and may come after it.
 func (q *Quorums) RestampRequests(cells []wire.KeyedCell, isBlind func(wire.Key) bool, shadowed []wire.Shadowed) (requests []command.Request) {
 	if len(shadowed) == 0 {
 		return nil

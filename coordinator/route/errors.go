@@ -92,8 +92,8 @@ type UncertainError struct {
 	Why    string // the reason that a node gave for refusing; "": none did
 }
 
-// Error says how many replicas are known to hold the write, its dot, and which nodes are at fault. It gives
-// no count of 0, which would read as "not stored".
+// Error says how many replicas are known to hold the write, its dot, and which nodes are at
+// fault. It gives no count of 0, which would read as "not stored".
 func (e *UncertainError) Error() string {
 	text := fmt.Sprintf("stored on %d of %d", e.K, e.W)
 	if e.K == 0 {

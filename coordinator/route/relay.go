@@ -38,8 +38,9 @@ func (rt *Router) RelayRead(asker string, body []byte, from Answerer, answerLoca
 // relayShare: the owner gets one eighth of a request's time limit.
 const relayShare = 8
 
-// relayTarget returns an owner that can answer a read in this node's place, "" if there is none. Each fallback
-// chooses another owner, so that a node that asks several fallbacks gets the answers of several owners.
+// relayTarget returns an owner that can answer a read in this node's place, "" if there is
+// none. Each fallback chooses another owner, so that a node that asks several fallbacks gets
+// the answers of several owners.
 func (rt *Router) relayTarget(asker string, body []byte) string {
 	v := rt.View()
 	asks, _, err := wire.DecodeRead(body)

@@ -19,8 +19,8 @@ const (
 	modelLists = 2
 )
 
-// model is the whole cluster. Its lists are always the same for all nodes: how they are stored is not at stake
-// here. But a node may notice late that a list has changed.
+// model is the whole cluster. Its lists are always the same for all nodes: how they are stored
+// is not at stake here. But a node may notice late that a list has changed.
 type model struct {
 	t     rapid.TB
 	now   version.Timestamp
@@ -354,8 +354,8 @@ func (m *model) isTidy() {
 	}
 }
 
-// Without failures, clients at all nodes get the elements in the order in which they came, however late and in
-// which order they are woken.
+// Without failures, clients at all nodes get the elements in the order in which they came,
+// however late and in which order they are woken.
 func TestFirstComeFirstServed(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -2,8 +2,8 @@ package waitq
 
 import "github.com/dynaring/dynaring/storage/version"
 
-// Fingerprint identifies what a key holds at some time. It changes when the key is written, and when it expires.
-// The zero Fingerprint is that of no state: it means "unknown".
+// Fingerprint identifies what a key holds at some time. It changes when the key is written, and
+// when it expires. The zero Fingerprint is that of no state: it means "unknown".
 type Fingerprint uint64
 
 // Absent is the fingerprint of a key that does not exist, was deleted or has expired.
