@@ -20,8 +20,11 @@ import (
 // versionCopying is the peer version from which an origin retries a write that gets ErrCopying.
 const versionCopying peer.Version = 4
 
+// maxCopyWait is how long a write waits for a bulk copy in its slot.
+const maxCopyWait = time.Minute
+
 // MaxCopyPolls is how often a write that gets ErrCopying is retried, every [route.PollInterval].
-const MaxCopyPolls = int(time.Minute / route.PollInterval)
+const MaxCopyPolls = int(maxCopyWait / route.PollInterval)
 
 // copiesKey reports whether a call reads all of its key, to make another key of it.
 func copiesKey(c *command.Call) bool {
