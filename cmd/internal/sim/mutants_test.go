@@ -11,20 +11,20 @@ import (
 	"testing"
 )
 
-var simMutants = flag.String("sim.mutants", "", "which of testdata/mutations to try: a part of their names, or all")
+var simMutants = flag.String("sim.mutants", "", "which of testdata/mutations to try: a substring of their names, or all")
 
-// mutation is the code broken on purpose: a patch whose head says
+// mutation is a patch that plants one bug. Its header has three lines:
 //
-//	what: what is wrong then, in words
-//	law: the law that it breaks
-//	caught by: the command that fails
-type mutation struct{ name, path, what, law, caughtBy string }
+//	what: the bug, in words
+//	invariant: the names of the invariants that the bug breaks
+//	caught by: the test command that must fail
+type mutation struct{ name, path, what, invariant, caughtBy string }
 
 func mutations(t *testing.T) (root string, all []mutation) {
 	t.Helper()
 	out, err := exec.Command("git", "rev-parse", "--show-toplevel").Output()
 	if err != nil {
-		t.Skipf("patches are applied by git, in its work tree: %v", err)
+		t.Skipf("applying the patches needs a git work tree: %v", err)
 	}
 	paths, err := filepath.Glob("testdata/mutations/*.patch")
 	if err != nil || len(paths) == 0 {
@@ -39,9 +39,9 @@ func mutations(t *testing.T) (root string, all []mutation) {
 		if m.path, err = filepath.Abs(path); err != nil {
 			t.Fatal(err)
 		}
-		head, _, _ := strings.Cut(string(text), "\ndiff ")
-		for key, field := range map[string]*string{"what": &m.what, "law": &m.law, "caught by": &m.caughtBy} {
-			if found := regexp.MustCompile(`(?m)^` + key + `: (.+)$`).FindStringSubmatch(head); found != nil {
+		header, _, _ := strings.Cut(string(text), "\ndiff ")
+		for key, field := range map[string]*string{"what": &m.what, "invariant": &m.invariant, "caught by": &m.caughtBy} {
+			if found := regexp.MustCompile(`(?m)^` + key + `: (.+)$`).FindStringSubmatch(header); found != nil {
 				*field = found[1]
 			} else {
 				t.Errorf("%s does not begin with a line %q", path, key+": …")
@@ -62,8 +62,8 @@ func TestMutationsApply(t *testing.T) {
 	}
 }
 
-// TestMutants applies each mutation to a copy of the tree, and demands that the
-// command which its head names then fails, and does not without it.
+// TestMutants applies each mutation to a copy of the tree. The command in the mutation's header
+// must pass without the patch and fail with it.
 func TestMutants(t *testing.T) {
 	if *simMutants == "" {
 		t.Skip("takes long: see `make mutants`")
@@ -73,17 +73,17 @@ func TestMutants(t *testing.T) {
 	if out, err := run(root, "sh", "-c", `git ls-files -co --exclude-standard | while read -r f; do [ ! -e "$f" ] || echo "$f"; done | xargs -d "\n" cp --parents -t "$0"`, tree); err != nil {
 		t.Fatalf("copying the tree: %v\n%s", err, out)
 	}
-	sound := map[string]bool{} // commands that succeed on the code as it is
+	passes := map[string]bool{} // commands that succeed on the unpatched code
 	for _, m := range all {
 		if *simMutants != "all" && !strings.Contains(m.name, *simMutants) {
 			continue
 		}
 		t.Run(m.name, func(t *testing.T) {
-			if !sound[m.caughtBy] {
+			if !passes[m.caughtBy] {
 				if out, err := run(tree, "sh", "-c", m.caughtBy); err != nil {
 					t.Fatalf("fails without the mutation: %v\n%s", err, tail(out))
 				}
-				sound[m.caughtBy] = true
+				passes[m.caughtBy] = true
 			}
 			if out, err := run(tree, "git", "apply", m.path); err != nil {
 				t.Fatalf("%v\n%s", err, out)
@@ -115,9 +115,9 @@ func run(dir, name string, args ...string) (string, error) {
 }
 
 func tail(out string) string {
-	const most = 3000
-	if len(out) > most {
-		out = "…" + out[len(out)-most:]
+	const limit = 3000
+	if len(out) > limit {
+		out = "…" + out[len(out)-limit:]
 	}
 	return out
 }
