@@ -148,6 +148,7 @@ func (r *Reader) loadLive(row []byte, head *version.Cell, p *version.Projection,
 			found, err = l.namedFields(named, budgetOf(p))
 		}
 		if err != nil {
+			r.Damage.Note(err)
 			return nil, err
 		}
 		if p.Count == 0 && len(found) == len(named) {
