@@ -151,8 +151,9 @@ func (d *deduper) addVote(s *state, key wire.Key, v vote) {
 	}
 }
 
-// isComplete reports whether s needs no further vote. A write needs a majority, and the report of its origin, which names the
-// client. An expiry needs all owners, as each goes by its own clock.
+// isComplete reports whether s needs no further vote. A write needs a majority, and the report
+// of its origin, which names the client. An expiry needs all owners, as each goes by its own
+// clock.
 func (d *deduper) isComplete(s *state) bool {
 	if len(s.votes) < Majority(len(s.owners)) {
 		return false

@@ -147,7 +147,8 @@ func (m *model) announce() {
 	}
 }
 
-// acknowledge checks that no client keeps what it has read before the write, or, if nothing fails, anything older than the write.
+// acknowledge checks that no client keeps what it has read before the write, or, if nothing
+// fails, anything older than the write.
 func (m *model) acknowledge(w writes) {
 	m.acked |= w
 	m.caches[writer].has |= w & m.own

@@ -35,7 +35,8 @@ func (f *Feed) WeakRead(slot uint16) {
 // invalidate their clients' whole caches, and for a while they announce every report.
 func (f *Feed) SloppyRead() { f.reads.sloppyUntil.Store(int64(f.reads.now() + readMemory)) }
 
-// readLog remembers the reads of this node that may have returned a value older than an announced change. Times count from start.
+// readLog remembers the reads of this node that may have returned a value older than an
+// announced change. Times count from start.
 type readLog struct {
 	start       time.Time
 	sloppyUntil atomic.Int64

@@ -191,7 +191,7 @@ func (l *Loader) namedFields(wanted []version.Field, budget *loadBudget) (found 
 	return found, nil
 }
 
-// visiblePage returns the page that p selects. It grows the page until p.Shown of its fields are
+// visiblePage returns the page that p selects. It grows the page until p.MinVisible of its fields are
 // visible, or the page holds all fields.
 func (l *Loader) visiblePage(p version.Projection) ([]version.Field, error) {
 	for ; ; p.Count *= 4 {

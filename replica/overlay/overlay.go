@@ -81,7 +81,7 @@ func (o *Overlay) Changes() iter.Seq[*Change] {
 	}
 }
 
-// position is a place among the changes. index may be the length of the block.
+// position is an index among the changes. index may be the length of the block.
 type position struct{ block, index int }
 
 // find returns the position at which a row is, or would be inserted. The overlay must not be empty.

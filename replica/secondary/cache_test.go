@@ -69,8 +69,9 @@ func (s state) check(t rapid.TB, got *Snapshot) {
 	}
 }
 
-// Whatever is written, committed or rolled back, a snapshot is that of the state that was asked for, and never changes. Once it
-// was built, the committed state and the pending one always have theirs.
+// Whatever is written, committed or rolled back, a snapshot is that of the state that was asked
+// for, and never changes. Once it was built, the committed state and the pending one always
+// have theirs.
 func TestSnapshotsFollowWrites(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {

@@ -1,10 +1,13 @@
-// Package secondary keeps secondary indexes of large streams in memory: the pending entries of a consumer group, by consumer. With
-// them, a question about one consumer does not read the entries of the others.
+// Package secondary keeps secondary indexes of large streams in memory: the pending entries of a
+// consumer group, by consumer. With them, a query about one consumer does not read the entries of
+// the others.
 //
-// An index is built by the first command that needs it, and from then on follows the writes to its stream. It is multi-versioned:
-// each [Snapshot] is an immutable copy-on-write B-tree, and belongs to one state of the stream, which is named by its digest. So a
-// reader of the store, a lane and an uncommitted transaction each find the index of exactly the state that they see, or none.
+// An index is built by the first command that needs it, and from then on follows the writes to its
+// stream. It is multi-versioned: each [Snapshot] is an immutable copy-on-write B-tree for one state
+// of the stream, which is named by its digest. So a reader of the store, a lane and an uncommitted
+// transaction each find the index of exactly the state that they see, or none.
 //
-// Nothing is stored, and memory is bounded: an index that was evicted, or lost with a restart, is built again. The package does no
-// I/O, and must never return a snapshot for another state than the one that was asked for.
+// Nothing is stored, and memory is bounded: an index that was evicted, or lost in a restart, is
+// rebuilt. The package does no I/O, and must never return a snapshot of another state than the one
+// that was asked for.
 package secondary

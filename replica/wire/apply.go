@@ -90,8 +90,8 @@ func DecodeApply(body []byte) ([]KeyedCell, error) {
 	return cells, r.end("cells to apply")
 }
 
-// SlotsOfCells returns the slots of the cells in a KindApply or KindCommitRecord request, with repetitions, and decodes no cell.
-// It returns nil for any other request, or a malformed one.
+// SlotsOfCells returns the slots of the cells in a KindApply or KindCommitRecord request, with
+// repetitions, and decodes no cell. It returns nil for any other request, or a malformed one.
 func SlotsOfCells(kind uint8, body []byte) []uint16 {
 	r := reader{Reader: codec.Read(body)}
 	switch kind {

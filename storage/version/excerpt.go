@@ -18,8 +18,8 @@ func NoBytes(int) (from, to int) { return 0, 0 }
 // IsExcerpt reports whether the cell is an excerpt.
 func (c *Cell) IsExcerpt() bool { return c != nil && len(c.Versions) == 1 && c.Versions[0].length > 0 }
 
-// Outline returns the excerpt without any page. It shares no bytes with the cell, and is nil unless the cell is one string of more
-// than a page, without siblings or increments.
+// Outline returns the excerpt without any page. It shares no bytes with the cell, and is nil
+// unless the cell is one string of more than a page, without siblings or increments.
 func (c *Cell) Outline() *Cell {
 	if c == nil || c.IsExcerpt() || c.Collection != nil || len(c.Contributions) > 0 || len(c.Versions) != 1 || len(c.Versions[0].Value) <= PageBytes {
 		return nil

@@ -248,8 +248,8 @@ func (v View) WalkKey(x Index, key, from, to []byte, fn func(name []byte, s Visi
 	}
 }
 
-// WalkFirst calls fn with at least the first n fields of each key of an index, those of one key in order. Unless the view has an
-// IndexSource, all come in order.
+// WalkFirst calls fn with at least the first n fields of each key of an index, those of one key
+// in order. Unless the view has an IndexSource, all come in order.
 func (v View) WalkFirst(x Index, n int, fn func(name []byte, s Visible)) {
 	if _, ok := v.source.(IndexSource); !ok {
 		v.Walk(x.Prefix, x.End(), false, func(name []byte, s Visible) bool {
