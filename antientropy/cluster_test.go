@@ -23,8 +23,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// testCluster is the nodes n1, n2, … of one ring: each a replica and an Exchange, over an
-// in-memory network. They get requests only from each other.
+// testCluster is the nodes n1, n2, … of one ring. Each node has a replica and an Exchange, on
+// an in-memory network. There are no clients.
 type testCluster struct {
 	t     rapid.TB
 	net   *memnet.Network
@@ -48,7 +48,7 @@ type testNode struct {
 	peers       *peer.Peers
 	exchange    *Exchange
 	limit       int64         // the hint limit for each other node; 0: the default
-	wire        atomic.Int64  // bytes written to connections that it has dialled, and read
+	wire        atomic.Int64  // bytes sent and received on the connections that it has dialled
 	stop        func()        // nil: not running
 	historySalt atomic.Uint64 // not 0: it reports another ring history than the other nodes
 }
@@ -82,7 +82,7 @@ func (o *testCluster) join() *testNode {
 	return m
 }
 
-// allReady makes all pending owners owners.
+// allReady promotes every pending owner to owner.
 func (o *testCluster) allReady() {
 	for _, m := range o.nodes {
 		for _, a := range o.View().Ring.PendingOf(m.name) {
@@ -244,7 +244,7 @@ func (o *testCluster) awaitInSync(within time.Duration) {
 	}
 }
 
-// checkConverged checks that all owners of a slot hold the same.
+// checkConverged checks that all owners of a slot hold the same cells.
 func (o *testCluster) checkConverged() {
 	o.t.Helper()
 	r := o.View().Ring
@@ -282,7 +282,7 @@ func (o *testCluster) wire() (n int64) {
 	return n
 }
 
-// meter counts what goes through a connection.
+// meter counts the bytes that a connection sends and receives.
 type meter struct {
 	net.Conn
 	bytes *atomic.Int64
@@ -300,7 +300,7 @@ func (m *meter) Write(b []byte) (int, error) {
 	return n, err
 }
 
-// minter writes versions as some node's coordinator would.
+// minter creates versions as a coordinator would.
 type minter struct {
 	actor version.Actor
 	clock *version.Clock
@@ -321,7 +321,7 @@ func (m *minter) write(t rapid.TB, cur *version.Cell, w version.Write) *version.
 	return next
 }
 
-// edit returns the cell that carries an edit of cur to others.
+// edit applies an edit to cur, and returns the delta that would be replicated.
 func (m *minter) edit(t rapid.TB, cur *version.Cell, e version.Edit) *version.Cell {
 	_, delta, dot, err := cur.Edit(m.mint(), e)
 	if err != nil {

@@ -15,7 +15,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// damage changes a bit of a node's rows of some keys, while it does not run.
+// damage flips a bit in the rows of some keys. The node must be stopped.
 func (m *testNode) damage(keys ...wire.Key) {
 	m.all.t.Helper()
 	m.halt()
@@ -32,7 +32,7 @@ func (m *testNode) runDamageRepair(w int) (stop func()) {
 	return background(NewDamageRepairer(DamageRepairerOptions{Self: m.name, W: w}, m.Replica, m.peers, m.all).Run)
 }
 
-// valueOf is a cell that was written by an actor that is none of the nodes.
+// valueOf returns a cell written by an actor outside the cluster.
 func valueOf(t *testing.T, counter uint64, value string) *version.Cell {
 	t.Helper()
 	c, _, _, err := (*version.Cell)(nil).Put(
@@ -55,7 +55,7 @@ func checkDamage(t *testing.T, m *testNode, found uint64, want damage.Stats) {
 }
 
 // As soon as a damaged row is found, the merged cells of the other owners replace it.
-// Afterwards all owners hold the same.
+// Afterwards all owners have converged.
 func TestMend(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := startCluster(t, 3)
@@ -91,8 +91,8 @@ func TestMend(t *testing.T) {
 	})
 }
 
-// As long as too few owners answer to know all that was acknowledged here, the
-// row stays damaged: one of them may be the only one that has it.
+// A row stays damaged until enough owners answer to cover every write that this node has
+// acknowledged: a missing owner may hold the only other copy.
 func TestDamageRepairNeedsEnoughOwners(t *testing.T) {
 	for _, tc := range []struct {
 		w, down int

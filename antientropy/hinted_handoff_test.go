@@ -16,7 +16,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// background runs something until the returned function is called.
+// background calls run in a goroutine, until the returned function is called.
 func background(run func(context.Context) error) (stop func()) {
 	ctx, cancel := context.WithCancel(context.Background())
 	var done sync.WaitGroup
@@ -71,7 +71,7 @@ func (m *testNode) has(k wire.Key, want *version.Cell) bool {
 type tap struct {
 	Peers
 	mu   sync.Mutex
-	call func(to string, kind uint8, body []byte) error // comes first; its error ends a call
+	call func(to string, kind uint8, body []byte) error // runs before each call; an error fails the call
 	seen []uint8
 }
 

@@ -123,8 +123,8 @@ func compareCells(t rapid.TB, mine, theirs *fakeTree, slots []uint16) (stepped, 
 	return stepped, unsure
 }
 
-// However two replicas differ: after a comparison they are equal, each slot has exactly one
-// outcome, and no equal cell was repaired.
+// However two replicas differ, they are equal after a comparison. Each slot has exactly one
+// outcome, and no equal cell is repaired.
 func TestCompareMakesTheSlotsTheSame(t *testing.T) {
 	keys := rapid.StringMatching("[a-d]{1,3}")
 	rapid.Check(t, func(t *rapid.T) {

@@ -68,7 +68,7 @@ func TestKeysAreOrderedAsRows(t *testing.T) {
 	})
 }
 
-// Two listings, cut into pages anyhow, give exactly the keys that differ.
+// The diff of two listings is exactly the keys that differ, wherever their pages end.
 func TestDiffListings(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		digests := rapid.MapOfN(rapid.ByteRange(0, 40), rapid.Uint64Range(1, 3), 0, 40)

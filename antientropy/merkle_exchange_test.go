@@ -14,8 +14,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// scatter gives some of the owners of keys some versions of them: successors, siblings and
-// deletes. It returns the cells to which all owners must converge.
+// scatter spreads random versions of keys (successors, siblings and deletes) over random
+// owners. It returns the cells to which all owners must converge.
 func (o *testCluster) scatter(random *rand.Rand, keys int) map[string]*version.Cell {
 	minters := []*minter{newMinter(101), newMinter(102)}
 	want := map[string]*version.Cell{}
@@ -69,8 +69,8 @@ func (o *testCluster) checkHeld(want map[string]*version.Cell, keys int) {
 	}
 }
 
-// Whichever versions of a key its owners hold at first: after a while, and without any request,
-// each owner holds all of them, and knows that the others do too.
+// Whichever versions of a key its owners start with, anti-entropy alone makes them converge,
+// and each owner then reports that it is in sync.
 func TestOwnersConverge(t *testing.T) {
 	const keys = 200
 	for nodes, seeds := range map[int]uint64{2: 1, 3: 2, 5: 1} {
@@ -177,7 +177,7 @@ func TestExchangeCostsWhatDiffers(t *testing.T) {
 			t.Errorf("%d bytes were moved", moved)
 		}
 
-		// Without a change time to point at it, all slots have to be compared.
+		// No recent change time points at the slot, so all slots have to be compared.
 		before, sent = o.total(), o.wire()
 		if err := o.nodes[1].exchange.compareNow(); err != nil {
 			t.Error(err)
@@ -310,7 +310,7 @@ func (o *testCluster) load(cells int) {
 	}
 }
 
-// compareNow makes a KindCompare request of a node's own.
+// compareNow requests a full comparison, as a KindCompare message does.
 func (e *Exchange) compareNow() error {
 	a := answered{make(chan error, 1)}
 	e.serveCompare(a)

@@ -75,7 +75,7 @@ func wantRounds(t *testing.T, got, want map[string][]uint16) {
 
 func TestScheduleComparesEverythingWithAPeerThatComesUp(t *testing.T) {
 	d := newScheduleRig(map[string][]uint16{"n2": {1, 2}, "n3": {2, 5}})
-	wantRounds(t, d.rounds(), nil) // nobody can be reached
+	wantRounds(t, d.rounds(), nil) // all peers are down
 	if d.open() != 4 {
 		t.Errorf("%d pairs open before anything was compared", d.open())
 	}
@@ -98,8 +98,8 @@ func TestScheduleComparesEverythingWithAPeerThatComesUp(t *testing.T) {
 	wantRounds(t, d.rounds(), map[string][]uint16{"n2": {1, 2}})
 }
 
-// Until everything has been compared with a peer that is back, it may lack writes,
-// although little has changed lately.
+// A returning peer counts as resyncing until all slots have been compared with it, even if few
+// of them have changed lately.
 func TestScheduleReportsResyncs(t *testing.T) {
 	d := newScheduleRig(map[string][]uint16{"n2": {1, 2}})
 	up := map[string]bool{} // as the node knows it
@@ -163,7 +163,7 @@ func TestScheduleWaitsForQuiet(t *testing.T) {
 	if d.now-began > maxCompareDelay {
 		t.Errorf("it took %v", d.now-began)
 	}
-	// The compare does not cover a change that was made in the moment when it began.
+	// A comparison does not cover a change made at the instant when it began.
 	if d.open() != 1 {
 		t.Error("in step with a change as late as the compare")
 	}
@@ -249,7 +249,7 @@ func TestScheduleUnsureIsAskedAgain(t *testing.T) {
 	wantRounds(t, d.rounds(), map[string][]uint16{"n2": {2}})
 }
 
-// If slots stay shared when the ring changes, what is known of them is kept.
+// A ring change keeps the sync state of the slots that two nodes still share.
 func TestScheduleFollowsTheRing(t *testing.T) {
 	d := newScheduleRig(map[string][]uint16{"n2": {1, 3, 5}, "n3": {1}})
 	d.setPeerUp(d.now, "n2", true)
@@ -293,9 +293,11 @@ func TestScheduleIsRoundRobin(t *testing.T) {
 	}
 }
 
-// Whatever happens: a pair counts as in sync only if a comparison found it so that began after
-// its slot's last change and after the peer's last return; a peer has one round at a time; and
-// once all is quiet and the peers are up, everything is in sync within bounded time.
+// The schedule's invariants, under random events:
+//   - A pair is in sync only if a comparison found it so, and that comparison began after
+//     the slot's last change and after the peer's last return.
+//   - A peer has one round at a time.
+//   - Once writes stop and the peers are up, every pair is in sync within bounded time.
 func TestScheduleInvariants(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		shared := map[string][]uint16{"n2": {1, 2, 100}, "n3": {2, 100, 300}}
@@ -416,7 +418,8 @@ func TestScheduleGoesOnWhereARoundFailed(t *testing.T) {
 	}
 }
 
-// Of two nodes that compare with each other, one begins in the middle.
+// When two nodes compare with each other, one starts in the middle of the slots, so that they
+// do not duplicate work.
 func TestScheduleBeginsWhereTheOtherDoesNot(t *testing.T) {
 	for self, want := range map[string]uint16{"n1": 0, "n3": 300} {
 		s := newSchedule(self)

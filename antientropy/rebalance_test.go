@@ -59,8 +59,7 @@ func TestSourcesInEachGroup(t *testing.T) {
 	}
 }
 
-// watched are peers that call scan before they send a scan. If it returns an error, the scan
-// fails with that error.
+// watched wraps Peers, and calls scan before it sends a scan. An error fails the scan.
 type watched struct {
 	Peers
 	scan func(to string) error
@@ -98,8 +97,8 @@ func (m *testNode) rebalance(t *testing.T, scan func(to string) error) *Rebalanc
 	return take
 }
 
-// A joiner comes to hold all that any of the owners holds, although it pulls each range from
-// one owner only, and although some cells change after they were pulled.
+// A joiner ends up with every cell that any owner holds, although it pulls each range from one
+// owner only, and although some cells change after they were pulled.
 func TestRebalancerPullsEverything(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := startCluster(t, 3)
@@ -198,8 +197,8 @@ func TestRebalancerWaitsForOwners(t *testing.T) {
 	})
 }
 
-// alone is a membership in which the gossip takes all other members for dead, so that they need
-// not confirm anything.
+// alone is a membership in which gossip considers all other members dead, so that they need not
+// confirm anything.
 type alone struct{ *testCluster }
 
 func (a alone) View() *gossip.View {
@@ -208,7 +207,7 @@ func (a alone) View() *gossip.View {
 	return &v
 }
 
-// returning are peers of which one is down until another one is called.
+// returning wraps Peers: one peer is down until another peer is called.
 type returning struct {
 	name string
 	back atomic.Bool
@@ -226,7 +225,7 @@ func (p *returning) Call(_ string, _ peer.Class, _ uint8, _ []byte, _ time.Time,
 func TestBarrierWaitsForMissedMember(t *testing.T) {
 	o := newCluster(t, 4)
 	v := &gossip.View{Ring: o.View().Ring, Alive: map[string]bool{"n1": true, "n3": true, "n4": true}}
-	peers := &returning{name: "n2"} // looked at first, before anybody is called
+	peers := &returning{name: "n2"} // checked first, before any call
 	if all, err := broadcastHistory(t.Context(), peers, v, "n1", nil); all || err != nil {
 		t.Errorf("n2 was away when all were told: everybody %v, %v", all, err)
 	}

@@ -56,7 +56,7 @@ func TestDropRestoredData(t *testing.T) {
 			}
 		}
 
-		// Where nobody else has anything, a copy is all there is.
+		// If no other node holds data, the restored data is the only copy, and stays.
 		bare := &testCluster{t: t, changed: make(chan struct{})}
 		bare.Add(ring.Event{Kind: ring.Found, Config: &ring.Config{Cluster: 7, N: 3, Placement: ring.PlacementEqual, Partitions: 64}})
 		if err := DropRestoredData(context.Background(), bare.View().Ring, m.name, m.Replica); err != nil {

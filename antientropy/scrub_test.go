@@ -14,7 +14,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// fakeSlots is a Scrubbable with so many cells in each slot, some of them damaged.
+// fakeSlots is a Scrubbable with a fixed number of cells in each slot, some of them damaged.
 type fakeSlots struct {
 	cells   uint32
 	checked map[uint16]int

@@ -11,7 +11,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// A status arrives as it was sent.
+// A status survives an encoding round trip.
 func TestStatusCodec(t *testing.T) {
 	s := Status{
 		Node: "n1", Peers: map[string]bool{"n2": true, "n3": false},

@@ -60,8 +60,8 @@ func TestStraysAreReturned(t *testing.T) {
 	})
 }
 
-// Cells that the owners hold already are not sent to them. But the owners have to put these
-// cells on disk before they are dropped here.
+// Cells that the owners already hold are not sent. But the owners must sync these cells to disk
+// before the holder drops them.
 func TestStraysThatOwnersHoldAreNotSent(t *testing.T) {
 	startStrays(t, func(t *testing.T, o *testCluster, holder *testNode, cells []wire.KeyedCell, net *tap, _ *Strays) {
 		for _, c := range cells {
@@ -110,8 +110,8 @@ func TestStraysStayUntilAllOwnersHaveThem(t *testing.T) {
 	})
 }
 
-// An owner that knows another ring may know of a new owner, which took over before the strays
-// came. The strays must stay until the new owner has them too.
+// An owner with a different ring may know of a new owner, which took over before the strays
+// arrived. The strays must stay until the new owner has them too.
 func TestStraysStayUntilOwnersKnowTheSameRing(t *testing.T) {
 	startStrays(t, func(t *testing.T, o *testCluster, holder *testNode, cells []wire.KeyedCell, _ *tap, s *Strays) {
 		o.node("n2").historySalt.Store(1)

@@ -16,7 +16,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// startCollect starts nodes that all collect.
+// startCollect starts a cluster in which every node runs a Collector.
 func startCollect(t *testing.T, nodes int, test func(t *testing.T, o *testCluster, by map[string]*tombstone.Collector)) {
 	synctest.Test(t, func(t *testing.T) {
 		o := startCluster(t, nodes)
@@ -32,7 +32,7 @@ func startCollect(t *testing.T, nodes int, test func(t *testing.T, o *testCluste
 	})
 }
 
-// cells returns how many cells there are on all nodes that run.
+// cells counts the cells on all running nodes.
 func (o *testCluster) cells() (n int) {
 	for _, m := range o.nodes {
 		for slot := range uint16(storage.Slots) {
@@ -69,12 +69,12 @@ func collected(by map[string]*tombstone.Collector) (n uint64) {
 	return n
 }
 
-// awaitCollected waits until so many cells were collected, or until within has passed.
+// awaitCollected waits until the given number of cells was collected, or within has passed.
 func awaitCollected(by map[string]*tombstone.Collector, cells uint64, within time.Duration) {
 	for end := time.Now().Add(within); collected(by) < cells && time.Now().Before(end); {
 		time.Sleep(time.Second)
 	}
-	time.Sleep(time.Second) // for what goes with it
+	time.Sleep(time.Second) // let the other owners drop theirs
 }
 
 // blockedFor is long enough for several certificates, if nothing held them up.
@@ -214,7 +214,7 @@ func TestCollectionWaitsForHints(t *testing.T) {
 	})
 }
 
-// If the ring changes, everything begins anew, with the new member asked too.
+// A ring change restarts certification, which now includes the new member.
 func TestCollectionBeginsAnewWithANewRing(t *testing.T) {
 	startCollect(t, 3, func(t *testing.T, o *testCluster, by map[string]*tombstone.Collector) {
 		o.putTombstones(50)

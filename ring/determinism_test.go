@@ -43,7 +43,7 @@ func TestOwnersStayTheSame(t *testing.T) {
 }
 
 // life is a cluster with a random history. The events depend only on its seed and on the rings,
-// not on any library that may change.
+// not on a library's generator, which may change.
 type life struct {
 	rnd    *rand.Rand
 	state  *state
@@ -65,7 +65,7 @@ func (l *life) add(e Event) {
 	l.state.apply(&e)
 }
 
-// live has members join, then things happen, and returns a hash of all rings between.
+// live has members join, applies random changes, and returns a hash of all intermediate rings.
 func (l *life) live(members, steps int) uint64 {
 	for range members {
 		l.join("")
@@ -100,7 +100,7 @@ func (l *life) join(name string) {
 	l.add(Event{Kind: Join, Name: name, Actor: uint64(len(l.events) + 1000), Weight: 1 + l.rnd.IntN(4)/3, Zone: zone})
 }
 
-// settle has members do their work, up to a number of events.
+// settle has members announce their progress, in at most the given number of events.
 func (l *life) settle(r *Ring, most int) {
 	for ; most > 0; most-- {
 		due := r.outstandingEvents()
@@ -116,7 +116,7 @@ func (l *life) settle(r *Ring, most int) {
 	}
 }
 
-// change has an operator ask for something.
+// change adds a random membership change.
 func (l *life) change(r *Ring) {
 	one := func() Member { return r.Members()[l.rnd.IntN(len(r.Members()))] }
 	e := Event{Name: one().Name, By: one().Actor, Least: l.rnd.IntN(4)}
@@ -145,7 +145,7 @@ func (l *life) change(r *Ring) {
 	l.add(e)
 }
 
-// writeRing writes all that a ring says.
+// writeRing writes everything observable about a ring.
 func writeRing(to io.Writer, r *Ring) {
 	var b []byte
 	names := func(lists ...[]string) {

@@ -19,7 +19,7 @@ func TestForecast(t *testing.T) {
 		for i := range fresh {
 			c.join(fmt.Sprint("n", i+1), rapid.IntRange(1, 3).Draw(t, "weight"), rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "zone"))
 		}
-		for range rapid.IntRange(0, 5).Draw(t, "done") { // the rest is still to come
+		for range rapid.IntRange(0, 5).Draw(t, "done") { // the remaining work is pending
 			if e, due := c.due(); due {
 				c.add(e)
 			}
@@ -61,7 +61,7 @@ func TestForecast(t *testing.T) {
 	})
 }
 
-// What a dead member had comes from others that hold it.
+// A dead member's data is transferred from the live owners.
 func TestTransfersComeFromLiveOwners(t *testing.T) {
 	c := settledMembers(t, 4)
 	then, err := Forecast(mustHistory(t, c.events...), Event{Kind: Remove, Name: "n2", By: c.actor("n1")})

@@ -8,8 +8,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// asked returns a change that an operator asks a member of one side for. ok is false if
-// that member refuses it, as gossip.Change does: it knows only its own side.
+// asked draws a change that an operator requests on one side of a network partition. ok is
+// false if gossip.Change would refuse it, knowing only that side.
 func (c *cluster) asked(t *rapid.T, fresh *int) (e Event, ok bool) {
 	members := rapid.SampledFrom(c.ring.Members())
 	m, to := members.Draw(t, "name"), fmt.Sprint("n", rapid.IntRange(1, 9).Draw(t, "to"))
@@ -30,9 +30,8 @@ func (c *cluster) asked(t *rapid.T, fresh *int) (e Event, ok bool) {
 	}
 }
 
-// Members are asked to leave, and are replaced, on two sides that do not hear of each
-// other, for a moment or for hours. Neither side lets fewer than N members stay, and so
-// both together must not either.
+// Members leave and are replaced on both sides of a network partition, short or long. Neither
+// side lets fewer than N members stay, and the merged history must not either.
 func TestTwoSidesLeaveEnoughMembers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c, fresh := settledMembers(t, rapid.IntRange(3, 6).Draw(t, "members")), 10
@@ -46,7 +45,7 @@ func TestTwoSidesLeaveEnoughMembers(t *testing.T) {
 				}
 			}
 			sides[i] = s.events[before:]
-			for k := range sides[i] { // their times are any: clocks differ
+			for k := range sides[i] { // arbitrary times: clocks differ
 				sides[i][k].Time = c.events[before-1].Time + 1 + sides[i][k].Time%1000
 			}
 		}

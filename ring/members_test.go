@@ -39,7 +39,7 @@ func (c *cluster) change(by string, e Event) {
 	c.add(e)
 }
 
-// drawChange returns what an operator may ask any member for.
+// drawChange draws a random membership change.
 func (c *cluster) drawChange(t *rapid.T, fresh *int) Event {
 	members := rapid.SampledFrom(c.ring.Members())
 	e := Event{Name: members.Draw(t, "name").Name, By: members.Draw(t, "by").Actor, Weight: 1}
@@ -79,9 +79,8 @@ func (g Group) same(o Group) bool {
 	return g.Width == o.Width && slices.Equal(slices.Sorted(slices.Values(g.Owners)), slices.Sorted(slices.Values(o.Owners)))
 }
 
-// Two members whose histories differ by one event have a group in common for every slot, so
-// each quorum of the one meets each quorum of the other. Only the loss of a node changes
-// existing groups.
+// If two members' histories differ by one event, they have a group in common for every slot, so
+// their quorums intersect. Only the loss of a node changes existing groups.
 func TestOneStepApartQuorumsMeet(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c, fresh := settledUnder(t, rapid.SampledFrom(Placements).Draw(t, "placement"), rapid.IntRange(1, 5).Draw(t, "members")), 10
@@ -121,9 +120,9 @@ func (c *cluster) arrived() {
 	}
 }
 
-// Two sides of a network partition change the members, and move data, each by itself. When
-// they meet, slots that both have handed over have the new owners of both sides, except
-// removed members; and somebody is left.
+// Both sides of a network partition change the membership and move data. After the merge, slots
+// that both sides have handed over have the new owners of both, except removed members, and at
+// least one member is left.
 func TestTwoSidesKeepTheirOwners(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c, fresh := settledUnder(t, rapid.SampledFrom(Placements).Draw(t, "placement"), rapid.IntRange(2, 5).Draw(t, "members")), 10
@@ -175,9 +174,9 @@ func TestTwoSidesKeepTheirOwners(t *testing.T) {
 	})
 }
 
-// checkKept checks that the groups to which a side has handed slots over, with its events
-// from first on, still exist after it has heard of the other side's events: nobody there
-// can have replaced them. Only a group with no member left is gone.
+// checkKept checks that the groups to which a side has handed slots over, in its events from
+// first on, survive the merge with the other side's events, which cannot have replaced them.
+// Only a group with no member left is gone.
 func checkKept(t *rapid.T, side []Event, first int, both []Event) {
 	own, all := played(side), played(both)
 	for i := range all.arcs {
@@ -219,8 +218,7 @@ func mustMerge(t rapid.TB, a, b []Event) *History {
 	return h
 }
 
-// A node that was removed decides nothing any more, even if it has not heard of its
-// removal.
+// A removed node's later changes are ignored, even if it has not heard of its removal.
 func TestARemovedNodeRemovesNobody(t *testing.T) {
 	c := settledMembers(t, 4)
 	c.change("n1", Event{Kind: Remove, Name: "n2"})
@@ -237,7 +235,7 @@ func TestARemovedNodeRemovesNobody(t *testing.T) {
 
 // A joiner that is removed before it has finished leaves the owners as they were.
 func TestAJoinerLeavesNoTrace(t *testing.T) {
-	for steps := range 4 { // it comes, is ready, is handed slots over, and waits
+	for steps := range 4 { // it joins, is ready, gets slots handed over, and waits
 		c := settledMembers(t, 4)
 		before := c.ring
 		c.join("n5", 1, "")
@@ -349,7 +347,7 @@ func TestReplacementCancelled(t *testing.T) {
 	}
 }
 
-// What a leave leads to is known before anything moves.
+// Forecast predicts the result of a leave before any data moves.
 func TestForecastOfALeave(t *testing.T) {
 	c := settledMembers(t, 4)
 	h := mustHistory(t, c.events...)

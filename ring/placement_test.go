@@ -47,8 +47,7 @@ func (g *grower) liveMembers() (out []int16) {
 	return out
 }
 
-// moved returns how many replicas came to another member by the last change, and
-// how many came to m.
+// moved returns how many replicas the last change moved, and how many of them went to m.
 func (g *grower) moved(m int16) (all, to int) {
 	for p, was := range g.before {
 		for _, o := range g.owners(p) {
@@ -72,8 +71,8 @@ func (g *grower) load(m int16) (n int) {
 	return n
 }
 
-// checkEven checks the promises for members of equal weight, without zones:
-// everybody owns as much as the others, and leads as much, to within one partition.
+// checkEven checks the balance of members of equal weight, without zones: all own and lead the
+// same number of ring partitions, to within one.
 func (g *grower) checkEven(t rapid.TB) {
 	t.Helper()
 	members := g.liveMembers()
@@ -102,9 +101,9 @@ func (g *grower) checkEven(t rapid.TB) {
 	}
 }
 
-// Members of equal weight own the same and lead the same, however many there are and in
-// whatever order they came and went. A change moves only what it has to: what the new
-// member gets, or what the old ones had.
+// Members of equal weight own and lead equal shares, however many there are, and in whatever
+// order they joined and left. A change moves the minimum: what the new member gets, or what the
+// leaving members had.
 func TestEvenAtEverySize(t *testing.T) {
 	t.Parallel()
 	for _, n := range []int{1, 2, 3, 5} {
@@ -257,9 +256,8 @@ func TestAnyChangeOfALayout(t *testing.T) {
 	})
 }
 
-// A joiner that is removed before it has anything leaves no trace: its places go
-// back to those who still hold the data. (Where weights or zones differ, a few may
-// go elsewhere.)
+// A joiner that is removed before it holds any data leaves no trace: its places go back to the
+// members that still hold the data. (If weights or zones differ, a few may go elsewhere.)
 func TestAJoinerIsUndone(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -278,8 +276,8 @@ func TestAJoinerIsUndone(t *testing.T) {
 	})
 }
 
-// Thirds do not add up to one: three members of a zone that has to have every partition
-// must not get one partition too few.
+// Rounded thirds do not add up to one. Three members of a zone that needs every ring partition
+// must not end up one short.
 func TestThirdsOfAZone(t *testing.T) {
 	t.Parallel()
 	g := newGrower(5, 2)
@@ -292,8 +290,8 @@ func TestThirdsOfAZone(t *testing.T) {
 	g.checkLayout(t)
 }
 
-// If a member is down, the others take over evenly: none leads much more than its part of
-// all partitions.
+// If a member is down, the others take over evenly: none leads much more than its share of the
+// ring partitions.
 func TestFailuresAreShared(t *testing.T) {
 	t.Parallel()
 	g := newGrower(3, 1024)

@@ -10,8 +10,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// A Replayer gives the same as a replay of all events, whatever histories it gets one after
-// the other, of growing clusters or not.
+// A Replayer's incremental result equals a full replay, for any sequence of histories, whether
+// or not each extends the one before.
 func TestReplayerIsReplay(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		events := drawEvents(t)

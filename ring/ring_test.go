@@ -187,8 +187,8 @@ func (c *cluster) loads() map[string]int {
 	return out
 }
 
-// Without zones and weights: tokens are even within one, replicas within about
-// one token's worth (which is N), and a join gives only to the joiner.
+// Without zones and weights, token counts are even to within one, and replica counts to within
+// about one token's worth (which is N). A join moves data only to the joiner.
 func TestPlacementIsEven(t *testing.T) {
 	for _, n := range []int{1, 2, 3, 4, 5} {
 		for _, q := range []int{64, 256} {
@@ -348,7 +348,7 @@ func TestPartition(t *testing.T) {
 	}
 }
 
-// The history of fifty members that came one after the other, all settled.
+// grown returns the history of a settled cluster whose members joined one after the other.
 func grown(b *testing.B, members, partitions int) *History {
 	events := []Event{found(3, partitions)}
 	events[0].Config.Layout = LayoutEven

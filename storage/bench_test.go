@@ -104,7 +104,7 @@ func BenchmarkApply(b *testing.B) {
 	}
 }
 
-// BenchmarkApplySyncParallel: many synced batches under way share their syncs.
+// BenchmarkApplySyncParallel: concurrent synced batches share their syncs (group commit).
 func BenchmarkApplySyncParallel(b *testing.B) {
 	s := opened(b, Options{Dir: b.TempDir()})
 	value := bytes.Repeat([]byte("v"), 100)

@@ -18,8 +18,8 @@ import (
 )
 
 // The crash model: batch n (from 1 on) writes its number into several rows, and as its slot's
-// floor. So the state after the first n batches is known for every n, and a state found on a
-// disk tells its n, or that it fits no n.
+// floor. So the state after the first n batches is known for every n, and a state found on disk
+// either identifies its n or is corrupt.
 
 const modelRows = 7
 
@@ -61,7 +61,8 @@ func modelState(n int) (rows map[string]int, floors [modelRows]uint64) {
 	return rows, floors
 }
 
-// found returns how many batches s holds. It fails unless they are the first ones, each whole.
+// found returns how many batches s holds. It fails unless they are a prefix of all batches, and
+// each is complete.
 func found(t testing.TB, s *Store) int {
 	t.Helper()
 	got := map[string]int{}
@@ -88,14 +89,13 @@ func found(t testing.TB, s *Store) int {
 	return got["seq"]
 }
 
-// crash returns what a crash now may leave.
+// crash returns a file system state that a crash at this moment could leave.
 func crash(fs *vfs.MemFS, rng *rand.Rand) *vfs.MemFS {
 	percent := []int{0, 0, 10, 50, 90, 100}[rng.IntN(6)]
 	return fs.CrashClone(vfs.CrashCloneCfg{UnsyncedDataPercent: percent, RNG: rng})
 }
 
-// A mode is what a node does with its batches: which it asks to be synced, and
-// what it takes as acknowledged durably.
+// A mode is a durability setting: which batches a node syncs, and which it counts as durable.
 var modes = map[string]struct {
 	sync     func(n int, rng *rand.Rand) bool
 	interval bool // Sync now and then
@@ -105,8 +105,8 @@ var modes = map[string]struct {
 	"interval": {sync: func(int, *rand.Rand) bool { return false }, interval: true},
 }
 
-// After a crash a store holds the first n batches, whole, for an n no smaller
-// than what was synced and no larger than what was applied; time and again.
+// After each of many crashes, a store holds exactly the first n batches, where n is at least
+// the number synced and at most the number applied.
 func TestCrashKeepsPrefix(t *testing.T) {
 	for name, mode := range modes {
 		t.Run(name, func(t *testing.T) {
@@ -155,8 +155,8 @@ func TestCrashKeepsPrefix(t *testing.T) {
 	}
 }
 
-// The same while writers commit and their syncs are under way, waited for by
-// others: nothing that Wait has answered for is lost.
+// The same with concurrent writers and syncs in flight: no batch for which Wait has returned
+// success is lost.
 func TestCrashUnderConcurrentCommits(t *testing.T) {
 	for seed := range 5 {
 		rng := rand.New(rand.NewPCG(uint64(seed), 0))
@@ -204,8 +204,8 @@ func TestCrashUnderConcurrentCommits(t *testing.T) {
 	}
 }
 
-// life opens a store, applies batches and closes it; minted is called with the actor and the
-// number of batches so far, before each is applied.
+// life opens a store, applies batches and closes it. Before each batch it calls minted with the
+// actor and the number of batches so far.
 func life(fs vfs.FS, batches *int, minted func(version.Actor, int)) error {
 	s, err := Open(small(fs))
 	if err != nil {
@@ -225,8 +225,8 @@ func life(fs vfs.FS, batches *int, minted func(version.Actor, int)) error {
 	return s.Close()
 }
 
-// A crash at any file system operation of a store's first and second life: it opens again, and
-// if it goes on under the same actor, it has forgotten nothing that this actor minted (invariant: unique dots).
+// A crash at any file system operation of a store's first two runs: the store reopens, and if
+// it keeps its actor, it has lost nothing that this actor minted (invariant: unique dots).
 func TestCrashAtEveryOperation(t *testing.T) {
 	for at, done := 0, false; !done; at++ {
 		rng := rand.New(rand.NewPCG(uint64(at), 3))

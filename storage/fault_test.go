@@ -19,8 +19,7 @@ import (
 
 var errIO = errors.New("injected: input/output error")
 
-// faultyFS fails changes of the disk: the one with number at, and if forever is set all that
-// follow.
+// faultyFS fails the write operation with number at, and all later ones if forever is set.
 type faultyFS struct {
 	at      int64
 	forever bool
@@ -44,9 +43,8 @@ func (f *faultyFS) wrap(fs vfs.FS) vfs.FS {
 	}))
 }
 
-// load applies batches, some waited for, until one is refused; it returns how
-// many Wait has acknowledged as synced, counting only an unbroken run from the
-// first, and how many were applied.
+// load applies batches until one is refused, and waits for some of them. It returns the length
+// of the prefix that Wait has acknowledged as synced, and how many batches were applied.
 func load(s *Store, from, count int, sync func(n int) bool) (durable, applied int, err error) {
 	durable, applied = from, from
 	for n := from + 1; n <= from+count; n++ {
@@ -79,9 +77,9 @@ func closeBefore(t *testing.T, s *Store, limit time.Duration) error {
 	}
 }
 
-// Whatever change of the disk fails, once or from then on: nothing panics or
-// hangs, nothing that was acknowledged as synced is lost, even by a crash right
-// after, and once the store has failed it says so to everybody, once to OnFatal.
+// Whichever disk operation fails, once or from then on, nothing panics or hangs. No synced
+// batch is lost, even in a crash right afterwards. A failed store returns the error to every
+// caller, and calls OnFatal once.
 func TestEveryFailureOfTheDisk(t *testing.T) {
 	reached := true
 	for at := int64(0); reached; at += 1 + at/40 { // every one at first, then samples
@@ -96,7 +94,7 @@ func TestEveryFailureOfTheDisk(t *testing.T) {
 	}
 }
 
-// failAt is one life of a store on a faulty disk.
+// failAt opens, loads and closes a store on a faulty disk.
 func failAt(t *testing.T, faulty *faultyFS) {
 	mem := vfs.NewCrashableMem()
 	o := small(faulty.wrap(mem))
@@ -143,14 +141,14 @@ func failAt(t *testing.T, faulty *faultyFS) {
 	}
 }
 
-// Writers that wait for a flush when the disk fails are let go.
+// Writers that are stalled on a flush are released when the disk fails.
 func TestStalledWritersAreReleased(t *testing.T) {
 	stalled := make(chan struct{})
 	s := open(t, small(errorfs.Wrap(vfs.NewMem(), errorfs.InjectorFunc(func(op errorfs.Op) error {
 		if !strings.HasSuffix(op.Path, ".sst") || op.Kind != errorfs.OpFileWrite {
 			return nil
 		}
-		<-stalled // the flush is slow, until everybody waits for it; then it fails
+		<-stalled // the flush blocks until all writers wait for it, and then fails
 		return errIO
 	}))))
 	go func() {
@@ -183,8 +181,8 @@ func TestStalledWritersAreReleased(t *testing.T) {
 	}
 }
 
-// A commit whose sync fails is told so, and so is every one behind it; the text
-// says where, what and what to do.
+// A failed sync fails its commit and all later ones. The error says where, what happened and
+// what to do.
 func TestFailedSync(t *testing.T) {
 	faulty := &faultyFS{at: 5, err: syscall.EIO, match: func(op errorfs.Op) bool {
 		return strings.HasSuffix(op.Path, ".log") && (op.Kind == errorfs.OpFileSync || op.Kind == errorfs.OpFileSyncData)
@@ -268,7 +266,7 @@ func TestDamagedTable(t *testing.T) {
 	}
 	s, err = Open(small(mem))
 	if err != nil {
-		return // found as early as that
+		return // detected already at Open
 	}
 	_, err = s.Get(row("k1"))
 	if err == nil || !pebble.IsCorruptionError(err) && !errors.Is(err, ErrFailed) {

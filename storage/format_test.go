@@ -99,7 +99,7 @@ func constantsIn(block *ast.GenDecl, pkg string) (found []string) {
 	return found
 }
 
-// Whoever adds to what can be stored has to say which format brings it.
+// Every stored constant must be listed with the format that introduced it.
 func TestFormatCoversWhatIsStored(t *testing.T) {
 	t.Parallel()
 	text, err := os.ReadFile("testdata/formats")

@@ -19,8 +19,8 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 )
 
-// A disk that is full for a while is waited out: commits under way take long,
-// new ones are refused with what to do, and then everything goes on.
+// The store survives a temporarily full disk: commits in flight block, new ones are refused
+// with advice, and then everything continues.
 func TestDiskFullIsWaitedOut(t *testing.T) {
 	for kind, no := range map[string]error{".log": syscall.ENOSPC, ".sst": syscall.EDQUOT, "MANIFEST": syscall.ENOSPC} {
 		t.Run(kind, func(t *testing.T) {
@@ -77,8 +77,8 @@ func TestDiskFullIsWaitedOut(t *testing.T) {
 	}
 }
 
-// A quota may be used up while the disk has much room. Whatever is being written then goes on once the
-// quota allows it, and meanwhile the store does not waver.
+// A quota may be used up while the disk has plenty of space. Blocked writes continue once the
+// quota allows it, and meanwhile the store does not flap between full and writable.
 func TestQuotaIsWaitedOut(t *testing.T) {
 	for _, kind := range []string{".log", ".sst", "MANIFEST"} {
 		t.Run(kind, func(t *testing.T) {
@@ -175,7 +175,8 @@ func TestCloseOnFullDisk(t *testing.T) {
 	})
 }
 
-// Below the reserve batches are refused, and taken again by themselves.
+// Below the minimum of free space, batches are refused. They are accepted again as soon as
+// there is space.
 func TestMinFreeBytes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
@@ -222,7 +223,8 @@ func TestMinFreeBytes(t *testing.T) {
 	})
 }
 
-// The last free space is divided: what adds something is refused first, then what frees space.
+// The last free space is rationed: batches that add data are refused first, and those that free
+// space last.
 func TestReserveIsDivided(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
@@ -231,7 +233,7 @@ func TestReserveIsDivided(t *testing.T) {
 		s := opened(t, o)
 		for _, c := range []struct {
 			free       uint64
-			adds, gone bool // whether they are taken
+			adds, gone bool // whether they are accepted
 		}{{80 << 20, true, true}, {79 << 20, false, true}, {40 << 20, false, true}, {39 << 20, false, false}, {80 << 20, true, true}} {
 			mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: c.free, TotalBytes: 1 << 40})
 			s.space.check()
@@ -284,7 +286,8 @@ func TestCompactionsGiveWay(t *testing.T) {
 	want(t, s, fmt.Sprint("k", keys-1), string(value))
 }
 
-// Pebble begins a compaction again as soon as it has failed. One that has found no room waits first.
+// Pebble retries a failed compaction at once. After running out of space, a compaction backs
+// off first.
 func TestCompactionsWaitForRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
@@ -312,7 +315,8 @@ func TestCompactionsWaitForRoom(t *testing.T) {
 	})
 }
 
-// Too many open files are waited out, too, and where files cannot be linked they are copied.
+// The store also waits out a lack of file descriptors, and copies files where it cannot link
+// them.
 func TestOutOfFileDescriptors(t *testing.T) {
 	var short, links atomic.Int64
 	mem := vfs.NewMem()
@@ -343,8 +347,8 @@ func TestOutOfFileDescriptors(t *testing.T) {
 	}
 }
 
-// A directory on a disk without any room can be opened and read, and is not changed. Once there is
-// room, it can be opened as usual.
+// A directory on a completely full disk opens read-only, and is not changed. Once there is
+// space, it opens as usual.
 func TestOpenWithoutRoom(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()

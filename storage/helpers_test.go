@@ -13,7 +13,7 @@ import (
 
 const testDir = "data"
 
-// small are options under which a few hundred kilobytes make Pebble flush.
+// small returns options under which a few hundred kilobytes make Pebble flush.
 func small(fs vfs.FS) Options {
 	return Options{Dir: testDir, FS: fs, CacheBytes: 1 << 20, MemTableBytes: minMemTableBytes}
 }

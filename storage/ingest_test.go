@@ -71,9 +71,9 @@ func leftover(t testing.TB, fs vfs.FS) (names []string) {
 	return names
 }
 
-// A crash at any operation leaves all rows of tables that are ingested together, or none. If it
-// leaves them, it leaves everything applied before them too. After Ingest has returned, they
-// always stay.
+// Tables that are ingested together are atomic under a crash at any operation. If their rows
+// survive, so does everything applied before them. After Ingest has returned, they always
+// survive.
 func TestCrashWhileTablesGoIn(t *testing.T) {
 	t.Parallel()
 	const rows, rounds = 20, 3
@@ -174,7 +174,7 @@ func TestFailuresDuringIngest(t *testing.T) {
 	}
 }
 
-// A disk without room takes no tables, and the store goes on.
+// Ingest is refused on a full disk, and the store continues.
 func TestNoTablesOnAFullDisk(t *testing.T) {
 	t.Parallel()
 	mem := vfs.NewMem()

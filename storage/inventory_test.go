@@ -168,7 +168,7 @@ func TestInventoryFollowsPebble(t *testing.T) {
 	}
 }
 
-// Writes pay nothing for the inventory, and a check of it looks at the open files alone.
+// The inventory adds no cost to writes, and a check examines only the open files.
 func TestInventoryCost(t *testing.T) {
 	t.Parallel()
 	var looks atomic.Int64

@@ -27,7 +27,7 @@ var someRow = rapid.Custom(func(t *rapid.T) []byte {
 	return longRowOf(rapid.SampledFrom([]string{"a", "\xff"}).Draw(t, "fill"), maxPlace-rapid.IntRange(0, 1).Draw(t, "less"), ending)
 })
 
-// Long rows behave as any others, also while the format is raised beneath them.
+// Long rows behave like other rows, even while the format is being raised.
 func TestLongRowsAreLikeOthers(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {

@@ -23,7 +23,7 @@ type smallDisk struct {
 	taken map[string]int // by path
 }
 
-// take gives n bytes to a file.
+// take allocates n bytes to a file.
 func (d *smallDisk) take(path string, n int) error {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -35,7 +35,7 @@ func (d *smallDisk) take(path string, n int) error {
 	return nil
 }
 
-// leave has somebody else take all but n bytes of what is free.
+// leave has another program use up all but n bytes of the free space.
 func (d *smallDisk) leave(n int) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
@@ -161,8 +161,9 @@ func TestReserveIsKept(t *testing.T) {
 	}
 }
 
-// A disk is filled to the last row that is taken, perhaps by others to the last byte, too. Then every delete is stored,
-// rows come back, and no row is lost. Whatever compactions do, half of the reserve is never theirs.
+// The store fills a disk until it refuses rows, and another program may take the last bytes.
+// Every delete is still stored, writes are accepted again, and no row is lost. Compactions
+// never use more than half of the reserve.
 func TestFullDiskIsEmptied(t *testing.T) {
 	t.Parallel()
 	for _, others := range []bool{false, true} {

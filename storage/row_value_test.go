@@ -35,8 +35,8 @@ func drawMinted(t *rapid.T) (m HighWater) {
 	return m
 }
 
-// A stored value comes back as it was. A change of any one bit in it or in its row is noticed,
-// and so is a missing end.
+// A stored value survives a round trip. The checksum detects any flipped bit in the value or
+// its row key, and truncation.
 func TestChecksumSeesEveryBit(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		slot, db, key := drawKey(t, "cell")

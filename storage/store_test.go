@@ -287,7 +287,7 @@ func TestForeignDirectories(t *testing.T) {
 			if names, _ := fs.List(testDir); len(names) != 2 { // the file and the lock
 				t.Fatalf("a refused directory was changed: %v", names)
 			}
-			_, err = Open(small(fs)) // its lock was let go
+			_, err = Open(small(fs)) // its lock was released
 			if !errors.Is(err, c.err) {
 				t.Fatal(err)
 			}
@@ -328,7 +328,7 @@ func TestCheckpoint(t *testing.T) {
 	if c.Actor() != actor {
 		t.Fatalf("the copy's actor went from %v to %v", actor, c.Actor())
 	}
-	// A copy that was broken off is not mistaken for data.
+	// An interrupted copy is not mistaken for data.
 	closeStore(t, c)
 	if err := fs.Remove("copy/" + formatFile); err != nil {
 		t.Fatal(err)
@@ -349,8 +349,8 @@ func TestDurability(t *testing.T) {
 	}
 }
 
-// Run ends with its context, and syncs once a second what was not synced; all
-// of it in virtual time, in a bubble where a lock across I/O would hang.
+// Run syncs unsynced batches once a second, and ends with its context. The test runs in a
+// synctest bubble, where a lock held across I/O would hang.
 func TestRunInBubble(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		fs := vfs.NewCrashableMem()
@@ -384,7 +384,7 @@ func TestRunInBubble(t *testing.T) {
 	})
 }
 
-// A range is removed whole, and nothing beside it.
+// DeleteRange removes the entire range, and nothing outside it.
 func TestDeleteRange(t *testing.T) {
 	s := opened(t, small(vfs.NewMem()))
 	b := s.NewBatch()

@@ -11,8 +11,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Over any time, the budget grants what the rate allows, give or take one piece and the burst.
-// It never stops granting.
+// Over any interval, the token bucket grants what the rate allows, give or take one request and
+// the burst. It never stops granting.
 func TestBudgetGrantsItsRate(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const ceilingRate = 64 << 20
@@ -45,8 +45,8 @@ func TestBudgetGrantsItsRate(t *testing.T) {
 	})
 }
 
-// Slow reads halve what background work gets, down to the least rate. Quick reads raise it
-// again step by step.
+// Slow reads halve the rate of background work, down to the minimum. Fast reads raise it again
+// step by step.
 func TestPacerFollowsReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		var p99, probe atomic.Int64
@@ -60,7 +60,7 @@ func TestPacerFollowsReads(t *testing.T) {
 		done := make(chan error, 1)
 		go func() { done <- p.Run(ctx) }()
 
-		time.Sleep(time.Minute + decideEvery/2) // between two looks
+		time.Sleep(time.Minute + decideEvery/2) // between two decisions
 		if p.Granted() != 1 {
 			t.Errorf("an idle node grants %v", p.Granted())
 		}
@@ -74,7 +74,7 @@ func TestPacerFollowsReads(t *testing.T) {
 			t.Errorf("a busy node grants %v", g)
 		}
 		p99.Store(int64(time.Millisecond))
-		probe.Store(int64(time.Second)) // not asked where there are reads
+		probe.Store(int64(time.Second)) // the probe is unused while clients read
 		time.Sleep(2 * decideEvery)
 		if g := p.Granted(); g != float64(floorRate+2*stepRate)/ceilingRate {
 			t.Errorf("two quick looks grant %v", g)
@@ -84,7 +84,7 @@ func TestPacerFollowsReads(t *testing.T) {
 		if g := p.Granted(); g != 1 {
 			t.Errorf("a node without any work grants %v", g)
 		}
-		work := func() { // in the background alone
+		work := func() { // only background work, no reads
 			for range 200 {
 				if err := p.Wait(ctx, 1); err != nil {
 					t.Fatal(err)

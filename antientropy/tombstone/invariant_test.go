@@ -13,7 +13,7 @@ import (
 
 // This file runs random schedules on the model, and checks the invariant: no resurrection.
 
-// step does one thing that may happen, and returns what.
+// step takes one random step of the model, and returns its description.
 func (w *world) step() string {
 	what := rapid.SampledFrom([]string{
 		"repair", "hand off", "send", "deliver", "repeat", "lose", "wait", "restart", "inspect", "nothing", "nothing",
@@ -62,8 +62,7 @@ func (w *world) step() string {
 	return what
 }
 
-// scene is a cell that is written, deleted everywhere and collected, with
-// anything in between.
+// scene writes a cell, deletes it everywhere and collects it, with random steps in between.
 func (w *world) scene() {
 	w.write(w.any("coordinator"), false, w.sometimes)
 	w.randomSteps(6)
@@ -98,7 +97,7 @@ func (w *world) randomSteps(n int) {
 	}
 }
 
-// stepAll does to all nodes or messages what step does to one, as if there were no faults.
+// stepAll applies one kind of step to all nodes or messages, without faults.
 func (w *world) stepAll(what string) {
 	switch what {
 	case "restart all":
@@ -129,7 +128,7 @@ func (w *world) stepAll(what string) {
 	}
 }
 
-// heal ends all faults and lets everything take its course.
+// heal ends all faults and runs the model until it is quiet.
 func (w *world) heal() {
 	for range 12 {
 		w.stepAll("restart all")
@@ -150,8 +149,8 @@ func (w *world) heal() {
 	}
 }
 
-// What was deleted stays deleted, whatever order messages, crashes, late hints and repairs come
-// in; and once faults end, dead cells are collected.
+// Deleted data stays deleted under any order of messages, crashes, late hints and repairs. Once
+// faults end, dead cells are collected.
 func TestNoResurrection(t *testing.T) {
 	gone := 0
 	for range 10 { // a short run may collect nothing
@@ -216,8 +215,8 @@ func TestCollectionWaitsForLateHints(t *testing.T) {
 	}
 }
 
-// While the cluster's clock stands still, because a wall clock was set back, the age of
-// messages is not known, so nothing is certified a second time.
+// While the hybrid clock stands still, because a wall clock was set back, the age of messages
+// is unknown. So no second certificate is issued.
 func TestCollectionWaitsForTheClock(t *testing.T) {
 	c := newWaitlist()
 	cells := []candidate{{Key: wire.Key{Key: []byte("k")}, Digest: 7}}

@@ -14,25 +14,25 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// world models a cluster for one cell and its collection: what its nodes have on disk, in
-// memory and in messages. Data in memory lives for OpLifetime, messages for MaxMessageAge, and
-// within that they may be sent, lost, repeated and delivered in any order. The members do not
-// answer to a certificate at the same moment.
+// world is a model of tombstone collection for one cell: what each node has on disk, in memory
+// and in flight. Data in memory lives for OpLifetime, and messages for MaxMessageAge. Within
+// these limits they may be sent, lost, duplicated and reordered. The members answer a
+// certificate request at different moments.
 type world struct {
-	t      *rapid.T // nil where nothing is drawn
+	t      *rapid.T // nil in tests without random choices
 	fail   func(format string, args ...any)
 	now    time.Duration
 	ring   *ring.Ring
 	nodes  []*modelNode
 	ops    []*op
 	mail   []*message
-	wiped  version.DotSet // what any version's writer had seen
+	wiped  version.DotSet // the union of the causal contexts of all writes
 	writes int
 
 	state *waitlist // of the first owner
 	asked map[string][]wire.Inspected
 	cells []candidate // being certified
-	again bool        // for the second time
+	again bool        // this is the second certificate
 
 	gone int // cells collected
 }
@@ -44,7 +44,7 @@ type modelNode struct {
 	owner   bool
 	up      bool
 	started time.Duration
-	touched time.Duration // when a hint, or another node's cell, last came or went
+	touched time.Duration // when it last stored or dropped a hint or a stray
 	own     *version.Cell
 	hints   map[string]*version.Cell
 	minted  uint64
@@ -53,13 +53,13 @@ type modelNode struct {
 // op is data in a node's memory that it may send.
 type op struct {
 	from, to *modelNode
-	hint     string // for whom; "": the receiver's own
+	hint     string // the hint's owner; "": not a hint
 	cell     *version.Cell
 	born     time.Duration
-	drop     *drop // what is dropped when the receiver has it
+	drop     *drop // what the sender drops once the receiver has the data
 }
 
-// drop is what a handoff, or strays, drop when all receivers have it.
+// drop is a hint or a stray that its holder drops once all receivers have it.
 type drop struct {
 	at      *modelNode
 	hint    string
@@ -99,7 +99,7 @@ func (w *world) any(label string) *modelNode {
 func (w *world) owners() []*modelNode { return w.nodes[:3] }
 
 // write has a node coordinate a write. The node stores the write, and keeps it in memory to
-// send it to the other owners, and to a fallback as a hint for those that hinted selects.
+// replicate it. Owners that hinted selects get it through a hint on a fallback.
 func (w *world) write(n *modelNode, tombstone bool, hinted func(owner *modelNode) bool) {
 	if !n.up || w.writes >= maxWrites {
 		return
@@ -127,15 +127,15 @@ func (w *world) write(n *modelNode, tombstone bool, hinted func(owner *modelNode
 
 func (w *world) sometimes(*modelNode) bool { return rapid.Bool().Draw(w.t, "hinted") }
 
-// repair has a node read a cell, its own or, as a reader at R does, another's,
-// to send it to an owner, or to keep it, a little later.
+// repair models read repair and anti-entropy: a node reads a cell from a replica, possibly its
+// own, and later sends it to an owner, possibly itself.
 func (w *world) repair(n, from, to *modelNode) {
 	if n.up && from.up && from.own != nil && to.owner {
 		w.ops = append(w.ops, &op{from: n, to: to, cell: from.own, born: w.now})
 	}
 }
 
-// handOff has a node read a hint, or a cell that is not its own, to deliver it.
+// handOff has a node read a hint or a stray in order to deliver it.
 func (w *world) handOff(n *modelNode) {
 	if !n.up {
 		return
@@ -205,7 +205,7 @@ func (w *world) deliver(l *message) {
 
 func dead(c *version.Cell, now time.Duration) bool { return len(c.Siblings(now.Milliseconds())) == 0 }
 
-// store merges what arrived, and drops what its sender keeps for it.
+// store merges the data that arrived, and drops the sender's hint or stray.
 func (w *world) store(o *op) {
 	n := o.to
 	if o.hint != "" {
@@ -230,7 +230,7 @@ func (w *world) store(o *op) {
 	}
 }
 
-// crash ends a node, and what it has in memory.
+// crash ends a node, which loses its memory.
 func (w *world) crash(n *modelNode) {
 	n.up = false
 	w.ops = slices.DeleteFunc(w.ops, func(o *op) bool { return o.from == n })
@@ -245,7 +245,7 @@ func (w *world) restart(n *modelNode) {
 	}
 }
 
-// inspect has a member answer to a certificate that is being made.
+// inspect has a member answer the certificate request in progress.
 func (w *world) inspect(n *modelNode) {
 	if w.asked == nil || !n.up {
 		return
@@ -273,7 +273,7 @@ func (w *world) inspect(n *modelNode) {
 
 func (w *world) moment() moment { return moment{up: w.now, clock: w.now.Milliseconds()} }
 
-// collect has the first owner begin a certificate, if there is one to make.
+// collect has the first owner begin a certificate, if one is due.
 func (w *world) collect() {
 	n := w.nodes[0]
 	if !n.up || w.asked != nil {
@@ -310,8 +310,8 @@ func (w *world) allVersions() (c *version.Cell) {
 	return c
 }
 
-// check fails if a version that was replaced or deleted is still somewhere, or on its way, but
-// the version that replaced it is not.
+// check fails if a replaced or deleted version survives on a node or in flight, while the
+// version that replaced it does not.
 func (w *world) check(after string) {
 	c := w.allVersions()
 	if c == nil {
@@ -324,7 +324,7 @@ func (w *world) check(after string) {
 	}
 }
 
-// settledRing is a ring of members that have all taken over what they own.
+// settledRing returns a ring without pending owners.
 func settledRing(t rapid.TB, n int, names ...string) *ring.Ring {
 	return settledHistory(t, n, names...).ring
 }

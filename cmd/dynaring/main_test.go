@@ -15,8 +15,8 @@ import (
 )
 
 func TestMain(m *testing.M) {
-	// `local` starts its nodes as this very program: under test, too, that must
-	// be a node, and never the tests once more.
+	// `local` starts its nodes by running this binary. In a test binary, that must start a
+	// node, and not the tests again.
 	if len(os.Args) > 1 && os.Args[1] == "serve" {
 		main()
 		return

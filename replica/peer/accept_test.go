@@ -41,7 +41,7 @@ func TestAcceptGoesOnAfterAnError(t *testing.T) {
 	})
 }
 
-// Strangers can open only a limited number of connections, and cannot block others.
+// Unauthenticated connections are limited in number, and cannot block other peers.
 func TestConnectionsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
@@ -57,7 +57,7 @@ func TestConnectionsAreBounded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		closedByNow(t, c) // one more than may introduce themselves
+		closedByNow(t, c) // one more than the limit on handshakes
 		time.Sleep(connectTimeout)
 		synctest.Wait()
 		for i := range maxInbound {

@@ -35,7 +35,7 @@ func TestDelayed(t *testing.T) {
 						}
 					}
 					r.Reply(nil)
-					r.Delayed(c.why) // too late, and nothing to worry about
+					r.Delayed(c.why) // arrives too late, and is ignored
 				}()
 			}, func(o *Options) {
 				o.DeadlineExtension = func(uint8) DeadlineExtension { return DeadlineExtension{Max: most} }
@@ -86,7 +86,7 @@ func TestBusyIsNotBroken(t *testing.T) {
 		if o := <-stuck; o.err != ErrTimeout || o.at.Sub(began) > deadline*time.Millisecond+2*sweepEvery {
 			t.Errorf("%v after %v", o.err, o.at.Sub(began))
 		}
-		late := start(t, a, "b", "x", deadline) // busy with others for longer than it may be
+		late := start(t, a, "b", "x", deadline) // busy with other calls for longer than the extension allows
 		for range 25 {
 			start(t, a, "b", "y", 60_000)
 		}
@@ -99,13 +99,13 @@ func TestBusyIsNotBroken(t *testing.T) {
 	})
 }
 
-// A suspected peer is given up soon, unless its answers were slow already: then it may only be
-// overloaded.
+// Calls to a suspected peer fail early, unless its replies were slow already: then it may only
+// be overloaded.
 func TestSilentPeerIsGivenUp(t *testing.T) {
 	const suspect, idle = 500 * time.Millisecond, time.Second
 	for _, c := range []struct{ took, after time.Duration }{
 		{time.Millisecond, suspect},
-		{60 * time.Millisecond, suspect}, // a machine with other work is no reason to be late
+		{60 * time.Millisecond, suspect}, // a loaded machine does not extend the wait
 		{160 * time.Millisecond, 800 * time.Millisecond},
 		{2 * time.Second, idle},
 	} {
@@ -130,8 +130,8 @@ func TestSilentPeerIsGivenUp(t *testing.T) {
 	}
 }
 
-// A call ends at its deadline also if the peer has answered another one before it fell silent,
-// whenever it is asked again.
+// A call ends at its deadline even if the peer answered another call before it fell silent,
+// whenever the second call is made.
 func TestPeerThatFallsSilentIsGivenUpInTime(t *testing.T) {
 	const deadline = 500 // ms
 	for _, askedAgain := range []time.Duration{90 * time.Millisecond, 300 * time.Millisecond, time.Second} {
@@ -161,7 +161,8 @@ func TestPeerThatFallsSilentIsGivenUpInTime(t *testing.T) {
 	}
 }
 
-// A peer is also given up if it was frozen lately: that does not make it a slow one.
+// Calls to a peer fail early even if the peer was frozen recently: a freeze does not count as
+// slowness.
 func TestPeerThatWasFrozenIsGivenUp(t *testing.T) {
 	const suspect, idle = 500 * time.Millisecond, time.Second
 	synctest.Test(t, func(t *testing.T) {

@@ -92,9 +92,9 @@ func TestSlowIsNotSilent(t *testing.T) {
 	})
 }
 
-// This holds however late the sweeper runs. A peer is never suspected before it has been
-// silent for as long as it may be, nor before the sweeper has checked often enough in that
-// time, and never later than a few checks after that.
+// However late the sweeper runs, a peer is suspected only after the full silence limit, and
+// only after the sweeper has checked often enough in that time. It is suspected at most a few
+// checks later.
 func TestSilenceCounts(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := New(Options{Self: Identity{Name: "a"}}, nil)
@@ -136,8 +136,8 @@ func TestSilenceCounts(t *testing.T) {
 	})
 }
 
-// On an overloaded machine, a peer is silent for long now and then. Once that is known, the
-// peer is suspected later. After a long time without such silence, the usual limit applies
+// On an overloaded machine, a peer is sometimes silent for long. The failure detector adapts,
+// and suspects the peer later. After a long time without such silence, the usual limit applies
 // again.
 func TestSuspicionAdaptsToPingDelay(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -256,7 +256,7 @@ func TestFrozenPeerIsSilent(t *testing.T) {
 	})
 }
 
-// A peer has left from its goodbye until it is connected again.
+// A peer counts as having left from its goodbye until it reconnects.
 func TestLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()

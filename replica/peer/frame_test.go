@@ -66,8 +66,8 @@ func readAll(conn net.Conn, maxFrame int) (got []frame, err error) {
 	return got, l.read()
 }
 
-// What is appended is read again, in order, however the network cuts it up and
-// whether or not it fits into the reader's buffer.
+// Frames are read back in order, however the network fragments them, and whether or not they
+// fit into the reader's buffer.
 func TestFramesSurviveAnyChunking(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		want := rapid.SliceOfN(rapid.Custom(drawFrame), 0, 20).Draw(t, "frames")
@@ -97,7 +97,7 @@ func TestFramesSurviveAnyChunking(t *testing.T) {
 	})
 }
 
-// Any changed bit behind the length is noticed.
+// A flipped bit anywhere after the length is detected.
 func TestDamageIsNoticed(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		b := appendFrame(nil, drawFrame(t))
@@ -129,7 +129,7 @@ func TestFrameLimits(t *testing.T) {
 	}
 }
 
-// A length that promises much does not make the reader allocate it.
+// The reader does not allocate a large length before the bytes arrive.
 func TestLengthIsNotTrusted(t *testing.T) {
 	b := appendFrame(nil, frame{typ: frameRequest, id: 1})
 	binary.LittleEndian.PutUint32(b, 1<<30)
@@ -201,7 +201,7 @@ func FuzzFrames(f *testing.F) {
 	f.Add([]byte{0xff, 0xff, 0xff, 0xff, 0, 0, 0, 0})
 	f.Add([]byte{11, 0, 0, 0, 0, 0, 0, 0, 1, 1, 0, 0, 0, 0, 0, 0, 0, 0, 0})
 	f.Fuzz(func(t *testing.T, b []byte) {
-		// Make the checksums right, or nothing would get past them.
+		// Correct the checksums, or no input would get past them.
 		b = bytes.Clone(b)
 		for rest := b; ; {
 			n, err := frameSize(rest, 1<<12)

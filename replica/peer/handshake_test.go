@@ -168,7 +168,7 @@ func TestHandshakeWithAnotherVersion(t *testing.T) {
 	if !errors.Is(err, ErrWrongVersion) {
 		t.Errorf("acceptor: %v", err)
 	}
-	// What the acceptor answers says its own version in its head.
+	// The acceptor's reply has its own version in the header.
 	_, _, err = readMessage(bytes.NewReader([]byte("DYNp\x02\x03\x00\x00")), msgHello)
 	if !errors.Is(err, ErrWrongVersion) {
 		t.Errorf("dialler: %v", err)
@@ -196,7 +196,7 @@ func TestProofsAreBound(t *testing.T) {
 	})
 }
 
-// Nobody gets in by sending a dialler's messages back to it.
+// A reflection attack fails: echoing a dialler's messages does not authenticate.
 func TestReflectionIsRefused(t *testing.T) {
 	o := Options{Self: Identity{Name: "a"}, Secrets: knows("secret")}.withDefaults()
 	a, b := net.Pipe()
@@ -252,8 +252,8 @@ type stream struct {
 func (s stream) Read(b []byte) (int, error)  { return s.Reader.Read(b) }
 func (s stream) Write(b []byte) (int, error) { return len(b), nil }
 
-// FuzzHandshake feeds bytes to both ends: neither panics, and without the
-// secret nobody gets in.
+// FuzzHandshake feeds bytes to both ends: neither panics, and no input authenticates without
+// the secret.
 func FuzzHandshake(f *testing.F) {
 	good := hello{secret: true, self: Identity{Cluster: 1, Name: "b"}, whom: "a"}
 	plain := hello{self: Identity{Cluster: 1, Name: "b"}, whom: "a"}

@@ -124,8 +124,8 @@ func closedByNow(t *testing.T, c net.Conn) {
 	}
 }
 
-// A peer that keeps sending requests but never reads the replies is held back, and then
-// given up, within bounded memory.
+// A peer that keeps sending requests but never reads the replies gets backpressure, and is then
+// disconnected. Memory stays bounded.
 func TestRepliesThatNobodyReads(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()

@@ -100,7 +100,7 @@ func (n *network) cut() {
 	}
 }
 
-// freeze makes every read wait: whoever writes finds nobody who takes it.
+// freeze blocks every read, and so every write too.
 func (n *network) freeze() (thaw func()) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
@@ -242,8 +242,8 @@ type outcome struct {
 	delay Delay
 }
 
-// start makes a call with a deadline in so many ms and returns where its
-// outcome will be. A second outcome fails the test.
+// start makes a call with a deadline in milliseconds, and returns a channel for its outcome. A
+// second outcome fails the test.
 func start(t testing.TB, p *Peers, to string, body string, ms int) <-chan outcome {
 	got := make(chan outcome, 1)
 	deadline := time.Now().Add(time.Duration(ms) * time.Millisecond)

@@ -146,7 +146,7 @@ func TestLossInTheMiddle(t *testing.T) {
 			t.Errorf("%+v", o)
 		}
 		for range 50 {
-			(<-held).Reply(nil) // to nobody
+			(<-held).Reply(nil) // the caller is gone
 		}
 		time.Sleep(backoffMin)
 		synctest.Wait()
@@ -200,7 +200,7 @@ func TestSilenceIsNoticed(t *testing.T) {
 			t.Errorf("an idle connection did not last, or was pinged too often: %+v", s)
 		}
 		n.freeze()
-		n.listen("a").Close() // nobody comes back
+		n.listen("a").Close() // prevents a reconnect
 		n.listen("b").Close()
 		time.Sleep(deadAfter + 2*keepAliveEvery)
 		synctest.Wait()

@@ -45,7 +45,7 @@ func waitUp(t testing.TB, p *Peers, name string) {
 	}
 }
 
-// A small call allocates nothing but, now and then, room for requests.
+// A small call allocates nothing, except for an occasional batch of requests.
 func TestCallsHardlyAllocate(t *testing.T) {
 	a := overTCP(t, nil)
 	waitUp(t, a, "b")
@@ -66,8 +66,8 @@ func TestCallsHardlyAllocate(t *testing.T) {
 	}
 }
 
-// What a caller keeps of a reply stays as it was, whatever comes after it, until the
-// caller gives its page back.
+// A reply that the caller keeps is not overwritten by later replies until the caller recycles
+// its page.
 func TestKeep(t *testing.T) {
 	a := overTCP(t, nil)
 	waitUp(t, a, "b")

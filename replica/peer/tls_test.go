@@ -92,7 +92,7 @@ func TestTLS(t *testing.T) {
 	}
 }
 
-// Ways to make a certificate that other nodes refuse, and what is said about it.
+// flaws are ways to make a certificate that peers refuse, with the expected messages.
 var flaws = map[string]struct {
 	change func(*x509.Certificate)
 	says   string
@@ -105,8 +105,8 @@ var flaws = map[string]struct {
 	"for servers":  {func(c *x509.Certificate) { c.ExtKeyUsage = c.ExtKeyUsage[:1] }, "extendedKeyUsage=serverAuth,clientAuth"},
 }
 
-// What CheckCertificate says of a certificate is what happens when nodes connect: either they do, or
-// one of them refuses it, and both say why.
+// CheckCertificate predicts what happens when nodes connect: either they connect, or one
+// refuses the certificate and both report why.
 func TestFlawedCertificates(t *testing.T) {
 	t.Parallel()
 	all, other := newAuthority(t, "all"), newAuthority(t, "other")
@@ -165,8 +165,7 @@ func TestBothSayWhyThereIsNoTLS(t *testing.T) {
 	}
 }
 
-// A certificate that is replaced is used for the next connections, and does not end those that are
-// there.
+// A renewed certificate is used for new connections, and existing connections stay open.
 func TestRenewedCertificate(t *testing.T) {
 	t.Parallel()
 	all := newAuthority(t, "all")

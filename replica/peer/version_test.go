@@ -81,8 +81,8 @@ func TestFirstVersionSaysNothing(t *testing.T) {
 	}
 }
 
-// Both the node that asks and the one that answers know what the other understands,
-// whichever of them dialled. They notice when the other is replaced.
+// Caller and handler both know the other's protocol version, whichever of them dialled. They
+// notice when the other is replaced.
 func TestBothEndsKnowTheVersion(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// cluster is members whose own clocks are ahead of the true time by so much.
+// cluster is a set of members whose local clocks have given offsets from the true time.
 type cluster struct {
 	ahead  []time.Duration
 	clocks []*Clock
@@ -23,7 +23,8 @@ func newCluster(ahead []time.Duration) *cluster {
 	return c
 }
 
-// compare has the i-th member hear all others, with so much travel time, and compare its clock.
+// compare has the i-th member sample all other clocks, with the given network delay, and
+// correct its own.
 func (c *cluster) compare(i int, travel time.Duration) Verdict {
 	var members []string
 	for j, other := range c.clocks {
@@ -70,7 +71,8 @@ func TestMajorityCorrectsTheRest(t *testing.T) {
 	})
 }
 
-// Alone, and where there is no time that most members have, nobody's clock is changed; but all know that.
+// A single node, or a cluster in which no majority agrees on the time, corrects no clock. Every
+// member knows that this is so.
 func TestNoMajorityNoCorrection(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		for _, ahead := range [][]time.Duration{{time.Hour}, {0, time.Hour}, {0, 0, time.Hour, time.Hour}} {

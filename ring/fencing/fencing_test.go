@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Everything that is encoded is read again as it was.
+// Every message and record survives an encoding round trip.
 func TestEncodings(t *testing.T) {
 	start := rapid.Custom(func(t *rapid.T) Start { return Start(rapid.Uint64Min(1).Draw(t, "start")) })
 	starts := rapid.Custom(func(t *rapid.T) History { return rapid.SliceOfN(start, 1, MaxOwn).Draw(t, "starts") })
@@ -43,7 +43,7 @@ func TestHistoryIsBounded(t *testing.T) {
 	}
 }
 
-// No bytes panic a decoder, and what is read is what they say.
+// No input makes a decoder panic, and what is decoded matches the input.
 func FuzzDecode(f *testing.F) {
 	f.Add(Record{"127.0.0.1:6379", History{1, 2}}.Encode())
 	f.Add(Claim{Start: 1, After: 2, Addr: "a", DryRun: true}.Encode())
@@ -73,15 +73,15 @@ func FuzzDecode(f *testing.F) {
 	})
 }
 
-// A member that cannot write down its start, as its disk is full, has none yet. Later it is not taken
-// for an old copy.
+// A member whose disk is full cannot record its start, and so has none yet. Later it is not
+// mistaken for a stale copy.
 func TestMemberWithoutStart(t *testing.T) {
 	nobody := func(Holder) bool { return false }
 	a, b := Registry(nil).CheckPeer(7, nil, "addr", nobody)
 	if a.Refused {
 		t.Fatalf("refused: %+v", a)
 	}
-	p := History{}.With(1).With(2) // the first was killed before it met anybody
+	p := History{}.With(1).With(2) // the first start was killed before it contacted any member
 	if a, _ = b.AnswerClaim(7, Claim{Start: p.Current(), After: p.Previous(), Addr: "addr"}, nobody); p.Judge(a) != Accepted {
 		t.Errorf("its claim is judged %v: %+v", p.Judge(a), a)
 	}

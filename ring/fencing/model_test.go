@@ -9,12 +9,13 @@ import (
 	"pgregory.net/rapid"
 )
 
-// This file runs the protocol on a model: directories that are copied and set back, processes
-// on them that start in any order, cut off from each other, and members that forget.
+// This file runs the fencing protocol on a model. Data directories are copied and rolled back,
+// processes start on them in any order, the network is partitioned, and members lose their
+// state.
 
 // modelDir is a data directory.
 type modelDir struct {
-	member int    // the place in the cluster that it is for
+	member int    // the member that it belongs to
 	actor  uint64 // 0: it was never used
 	past   History
 	inc    int // of the actor
@@ -22,8 +23,8 @@ type modelDir struct {
 	clean  bool
 	book   Registry
 	used   bool        // by a process
-	addr   int         // of the last one
-	holds  map[dot]int // who wrote what it has: each write has a number
+	addr   int         // of the last process
+	holds  map[dot]int // the writes that it holds; each write has a unique number
 }
 
 func (d *modelDir) copy() *modelDir {
@@ -37,12 +38,12 @@ func (d *modelDir) copy() *modelDir {
 type modelProcess struct {
 	dir      *modelDir
 	addr     int
-	settled  bool            // it may mint under the incarnation that it has
+	settled  bool            // it may mint dots under its current incarnation
 	moved    bool            // since the directory's last start
 	wrote    bool            // it has been written to
 	confirms map[uint64]bool // actors of members that have met this start after an earlier one
-	insists  bool            // it goes on although its directory is an old copy
-	other    Start           // the process that acts as the same member, as it was told last
+	insists  bool            // it continues although its directory is a stale copy
+	other    Start           // the last reported rival: another process that acts as the same member
 }
 
 func (p *modelProcess) start() Start { return p.dir.past.Current() }
@@ -58,7 +59,7 @@ type model struct {
 	dirs    []*modelDir
 	running []*modelProcess
 	cut     map[[2]int]bool // between addresses
-	fresh   int             // for what is random in a node
+	fresh   int             // the source of a node's random numbers
 	honest  bool
 }
 
@@ -186,8 +187,8 @@ func (m *model) contact(p, q *modelProcess) {
 	}
 }
 
-// yield ends processes that have been told that another one acts as their member. They wait a
-// while first, as that one may just have ended.
+// yield ends the processes that were told of a rival for their member. They wait a while first,
+// because the rival may just have ended.
 func (m *model) yield() {
 	for _, p := range slices.Clone(m.running) {
 		other := p.other
@@ -201,7 +202,7 @@ func (m *model) yield() {
 	}
 }
 
-// exchange makes p and q hold the same.
+// exchange runs anti-entropy between p and q.
 func (m *model) exchange(p, q *modelProcess) {
 	for d, write := range p.dir.holds {
 		if other, ok := q.dir.holds[d]; ok && other != write {
@@ -236,8 +237,8 @@ func (m *model) acceptedBy(p *modelProcess) int {
 	return n
 }
 
-// mint makes a dot. If not all others have confirmed the start, another process may have gone on
-// from the same state of the directory, so the incarnation has to be a new one.
+// mint mints a dot. Unless all other members have confirmed the start, another process may have
+// continued from the same state of the directory, so the incarnation has to be new.
 func (m *model) mint(p *modelProcess) {
 	confirmed := !p.moved
 	for member, actor := range m.members {
@@ -252,13 +253,13 @@ func (m *model) mint(p *modelProcess) {
 }
 
 const (
-	addrs   = 5 // there are so many addresses
+	addrs   = 5 // the number of addresses
 	maxDirs = 8
 )
 
 func draw(t *rapid.T, what string, from int) int { return rapid.IntRange(0, from-1).Draw(t, what) }
 
-// step does something at random.
+// step takes one random step.
 func (m *model) step(t *rapid.T) {
 	process := func(what string) *modelProcess {
 		if len(m.running) == 0 {
@@ -291,7 +292,7 @@ func (m *model) step(t *rapid.T) {
 	case 8:
 		a, b := draw(t, "a", addrs), draw(t, "b", addrs)
 		m.cut[[2]int{min(a, b), max(a, b)}] = draw(t, "cut", 2) == 0
-	case 9: // a copy, which may also stand for the directory before it is set back
+	case 9: // a copy, which also models a backup for a later rollback
 		if len(m.dirs) < maxDirs {
 			m.dirs = append(m.dirs, dir.copy())
 		}
@@ -315,8 +316,8 @@ func newModel(t rapid.TB, members int, honest bool) *model {
 	return m
 }
 
-// No two writes get the same dot where they can meet, and when all can reach each other, one process is left of each member
-// that had some.
+// No two writes that can meet get the same dot. Once the network heals, exactly one process is
+// left of each member that had any.
 func TestOneProcessPerMember(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(t, 2+draw(t, "members", 2), false)
@@ -343,7 +344,8 @@ func TestOneProcessPerMember(t *testing.T) {
 	})
 }
 
-// Where nobody copies a directory, no node is ever kept out, whatever fails and wherever it moves.
+// If no directory is copied, no node is ever fenced off, whatever fails and wherever nodes
+// move.
 func TestRestartsAndMovesAreAccepted(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(t, 2+draw(t, "members", 2), true)
@@ -368,7 +370,7 @@ func (m *model) life(first int, dirs ...*modelDir) {
 	}
 }
 
-// What people do with copies, step by step. The model fails if writes get lost.
+// Common uses of copied directories, step by step. The model fails if a write is lost.
 func TestCopies(t *testing.T) {
 	for name, run := range map[string]func(m *model, d []*modelDir){
 		"one directory is set back": func(m *model, d []*modelDir) {

@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// Changes that would do harm, or make no sense, are refused in words that say why.
+// Harmful or meaningless membership changes are refused, with the reason.
 func TestChangesThatAreRefused(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		n1 := b.start(1, b.options(1))
@@ -32,7 +32,7 @@ func TestChangesThatAreRefused(t *testing.T) {
 		refused("cannot remove itself", Change{Kind: ring.Remove, Name: "n1"})
 		refused("by itself", Change{Kind: ring.Replace, Name: "n2", To: "n2"})
 		refused("n3 is a member already", Change{Kind: ring.Replace, Name: "n2", To: "n3"})
-		for _, to := range []string{"n9", "n2"} { // it is to be replaced, then it is not
+		for _, to := range []string{"n9", "n2"} { // a replacement is planned, then cancelled
 			if err := n1.Change(Change{Kind: ring.Replace, Name: "n2", To: to}); err != nil {
 				t.Errorf("replace n2 by %s: %v", to, err)
 			}
@@ -50,7 +50,7 @@ func TestChangesThatAreRefused(t *testing.T) {
 	})
 }
 
-// Of two dead nodes, none is removed if nobody could stand in for the other.
+// If two nodes are dead, neither is removed unless some node can stand in for the other.
 func TestRemoveWhereAnotherIsDown(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		var nodes []*node

@@ -54,7 +54,7 @@ func host(i int) string { return fmt.Sprintf("10.0.%d.%d", i/256, i%256) }
 
 func gossipAddr(i int) string { return host(i) + ":8379" }
 
-// bubble is a cluster on a network in memory, in a synctest bubble.
+// bubble is a cluster on an in-memory network, in a synctest bubble.
 type bubble struct {
 	t   *testing.T
 	net *memnet.Network
@@ -135,14 +135,14 @@ func (n *node) stop() {
 	}
 }
 
-// crash ends the node without a word to the others.
+// crash ends the node without notifying its peers.
 func (n *node) crash() {
 	n.host.Kill(false)
 	n.cancel()
 	<-n.ended
 }
 
-// fails waits for a node that must not run, and returns why.
+// fails waits for a node that is expected to fail, and returns its error.
 func (n *node) fails() error {
 	n.t.Helper()
 	select {
@@ -179,8 +179,8 @@ func within(t *testing.T, limit time.Duration, what string, ok func() bool) time
 	return time.Since(start)
 }
 
-// agree reports whether all nodes have the same history, which holds all of
-// them, and see each other alive, at their addresses.
+// agree reports whether all nodes have the same history, are all members in it, and see each
+// other alive at the right addresses.
 func agree(nodes ...*node) bool {
 	for _, n := range nodes {
 		v := n.View()

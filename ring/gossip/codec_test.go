@@ -113,7 +113,7 @@ func FuzzMeta(f *testing.F) {
 		}
 		again, err := m.Encode()
 		if err != nil {
-			return // a longer form of what another program wrote shorter
+			return // a non-canonical encoding
 		}
 		if back, err := DecodeMeta(again); err != nil || back != m {
 			t.Fatalf("read %+v, wrote and read %+v, %v", m, back, err)

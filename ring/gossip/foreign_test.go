@@ -6,9 +6,9 @@ import (
 	"time"
 )
 
-// Two clusters are started again at each other's addresses, as containers may be. They never mix. When
-// each node is started with a --join that lists its own cluster, one after the other, both clusters are
-// whole again, and nothing is left to report.
+// Two clusters restart at each other's addresses, as containers may. They never merge. After a
+// rolling restart with the right --join, both clusters are complete again, and report no
+// problem.
 func TestSwappedAddresses(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		named := func(name string, actor, at int, seeds ...int) Options {

@@ -7,8 +7,8 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// Copies that are forked with the same word belong to one cluster with the same members, and to
-// another one than the originals and than those of another word.
+// Copies forked with the same word form one cluster with the same members. It is distinct from
+// the original cluster, and from forks with another word.
 func TestFork(t *testing.T) {
 	original, err := ring.NewHistory(
 		ring.Event{ID: 1, Time: 1, Kind: ring.Found, Config: &ring.Config{Cluster: 7, N: 3, Placement: ring.PlacementEqual, Partitions: 16}},

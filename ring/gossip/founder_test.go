@@ -84,8 +84,8 @@ func TestInitWithOtherSettings(t *testing.T) {
 	})
 }
 
-// The cluster of an unfinished init may have been decided on. With other settings, another
-// init founds nothing and tells the operator why. With the same settings it goes on.
+// The proposal of an unfinished init may already have been chosen. Another init with different
+// settings founds nothing, and tells the operator why. With the same settings it completes.
 func TestInitAfterOneWithOtherSettings(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		nodes := b.all(3)
@@ -123,7 +123,8 @@ func TestInitAfterOneWithOtherSettings(t *testing.T) {
 	})
 }
 
-// Whatever is cut, whoever dies, and whoever is asked: there is one cluster in the end.
+// Whatever links are cut, whichever nodes die and whichever get the init, exactly one cluster
+// results.
 func TestInitThroughFaults(t *testing.T) {
 	for seed := range uint64(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
@@ -159,7 +160,7 @@ func TestInitThroughFaults(t *testing.T) {
 	}
 }
 
-// Nobody votes for a cluster that it could not join.
+// No node votes for a cluster that it could not join.
 func TestVoteOnNonsense(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		n1 := b.start(1, b.options(1, 1))
@@ -241,8 +242,8 @@ func TestWipedMemberIsContacted(t *testing.T) {
 	})
 }
 
-// A node that is started alone founds a cluster at once. If another cluster has a member of
-// its name, it has lost its disk, and ends. If not, it goes on.
+// A node that starts without seeds founds a cluster at once. If another cluster has a member of
+// its name, the node must have lost its disk, and it exits. Otherwise it continues.
 func TestAloneAfterLosingTheDisk(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		n1, n2 := b.start(1, b.options(1)), b.start(2, b.options(2, 1))

@@ -49,7 +49,7 @@ func TestLiveness(t *testing.T) {
 	})
 }
 
-// A node restarts right after a crash, before anybody noticed.
+// A node restarts right after a crash, before the crash is detected.
 func TestQuickRestart(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		n1, n2, n3 := b.three()
@@ -104,8 +104,8 @@ func TestLongNetworkPartition(t *testing.T) {
 	})
 }
 
-// Everybody was down; each restarts alone, serves at once, and finds the
-// others whenever they come.
+// After all nodes were down, each restarts by itself, serves at once, and finds the others when
+// they return.
 func TestAllRestart(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		n1, n2, n3 := b.three()
@@ -126,7 +126,7 @@ func TestAllRestart(t *testing.T) {
 	})
 }
 
-// A lossy, slow network: nobody is lost for long, and all events arrive.
+// On a lossy, slow network, no member is considered dead for long, and all events arrive.
 func TestLossyNetwork(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		for i := 1; i <= 5; i++ {
@@ -223,8 +223,7 @@ func TestMergeFromPeers(t *testing.T) {
 	})
 }
 
-// An event that the store fails to take has no effect. Events from other nodes are tried
-// again.
+// An event that cannot be stored has no effect. Events from other nodes are retried.
 func TestStoreFails(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		n1, n2, n3 := b.three()
@@ -252,8 +251,8 @@ func TestStoreFails(t *testing.T) {
 	})
 }
 
-// With the same secret nodes find each other; with another one, or none, they
-// end and say so.
+// Nodes with the same secret find each other. A node with another secret, or none, exits and
+// says why.
 func TestSecret(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		with := func(i int, secret string, seeds ...int) Options {

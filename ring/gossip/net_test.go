@@ -105,8 +105,8 @@ func TestAddressInUse(t *testing.T) {
 	}
 }
 
-// Nothing is left running. A bubble would not end in that case, but on real sockets nobody
-// would notice.
+// No goroutine leaks. A synctest bubble would detect a leak, but on real sockets it would go
+// unnoticed.
 func TestNothingIsLeft(t *testing.T) {
 	before := runtime.NumGoroutine()
 	n1 := run(t, netOptions(1))
@@ -114,7 +114,7 @@ func TestNothingIsLeft(t *testing.T) {
 	n2.mustJoin()
 	within(t, 10*time.Second, "two agree", func() bool { return agree(n1, n2) })
 	stopAll(n1, n2)
-	time.Sleep(20 * time.Millisecond) // for whoever has ended but not left yet
+	time.Sleep(20 * time.Millisecond) // let finished goroutines exit
 	if after := runtime.NumGoroutine(); after > before {
 		buf := make([]byte, 1<<20)
 		t.Errorf("%d goroutines before, %d after:\n%s", before, after, buf[:runtime.Stack(buf, true)])

@@ -11,8 +11,8 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// However many members are lost, all others together do not try more of them at a time than
-// the nodes of a small cluster do, and in the end each lost member is tried.
+// However many members are lost, the whole cluster makes no more reconnect attempts at a time
+// than a small cluster does. Every lost member is tried eventually.
 func TestReconnectIsBoundedAndFair(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) { // no time passes
 		const members = 512

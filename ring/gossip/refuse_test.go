@@ -68,8 +68,8 @@ func TestTokensAlone(t *testing.T) {
 	}
 }
 
-// A new node that cannot work with a member of the cluster ends, and leaves no trace. One
-// that can joins, and then everybody knows which versions it speaks.
+// A new node that is incompatible with a member exits, and leaves no trace. A compatible node
+// joins, and then all members know which versions it speaks.
 func TestIncompatibleJoiner(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		speaking := func(i int, oldest, newest uint8, seeds ...int) Options {
@@ -197,7 +197,7 @@ func TestTwoFounders(t *testing.T) {
 	})
 }
 
-// Nobody takes the name of a node that is alive.
+// A new node cannot take the name of a live member.
 func TestNameTaken(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		n1, n2, n3 := b.three()
@@ -335,7 +335,7 @@ func TestJoinersWait(t *testing.T) {
 				t.Errorf("got %v before the join", err)
 			}
 		}
-		n1 := b.start(1, b.options(1, 1)) // told of itself only
+		n1 := b.start(1, b.options(1, 1)) // its only seed is itself
 		if err := n1.Init(b.t.Context()); err != nil {
 			t.Fatal(err)
 		}

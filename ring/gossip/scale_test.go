@@ -66,7 +66,7 @@ func heap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// processor returns the processor time that this process has taken.
+// processor returns the CPU time that this process has used.
 func processor() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
@@ -75,7 +75,7 @@ func processor() time.Duration {
 	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }
 
-// A ring alone: how much its history and its slot table take, and how long a replay takes.
+// The ring without gossip: the size of its history and slot table, and the time of a replay.
 func TestScaleOfARing(t *testing.T) {
 	members := *scaleMembers
 	before, began := heap(), processor()
@@ -104,10 +104,9 @@ func TestScaleOfARing(t *testing.T) {
 	t.Logf("one more joins: %v", (processor() - began).Round(10*time.Microsecond))
 }
 
-// A large cluster: real gossip and real rings, on a network in memory under virtual
-// time, so that what a processor has to do takes none. All members start at once with
-// what they knew of each other, one more joins, and the network is cut in halves for a
-// minute. Each time all have to agree soon after.
+// A large cluster with real gossip and real rings, on an in-memory network. Time is virtual, so
+// computation takes none. All members restart at once, one more joins, and the network is split
+// in halves for a minute. After each step all members must soon agree.
 func TestScale(t *testing.T) {
 	members := *scaleMembers
 	began := time.Now()

@@ -9,8 +9,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// After each change exactly the secrets that were asked for are known, and the first one is used,
-// whatever was known before. Somebody reads the keys all the while, as memberlist does.
+// After each change the keyring holds exactly the given secrets, with the first as primary,
+// whatever it held before. A goroutine reads the keys concurrently, as memberlist does.
 func TestSetSecrets(t *testing.T) {
 	secret := rapid.SampledFrom([]string{"a", "b", "c", "d"})
 	rapid.Check(t, func(t *rapid.T) {

@@ -7,7 +7,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// What was written is read, and of what is cut short nothing is made up.
+// Values survive a round trip, and truncated input yields no invented values.
 func TestReader(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		text, n, i := rapid.SliceOfN(rapid.Byte(), 0, 300).Draw(t, "text"), rapid.Uint64().Draw(t, "n"), rapid.Int64().Draw(t, "i")
@@ -29,7 +29,7 @@ func TestReader(t *testing.T) {
 	})
 }
 
-// A number beyond what there are bytes for, or beyond a limit, is refused.
+// A count beyond the remaining bytes, or a number beyond its limit, is refused.
 func TestBounds(t *testing.T) {
 	for name, read := range map[string]func(r *Reader){
 		"count": func(r *Reader) { r.Count(2) },

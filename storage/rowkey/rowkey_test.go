@@ -127,7 +127,7 @@ func TestHintRows(t *testing.T) {
 	})
 }
 
-// What is parsed is left alone by later appends to the parts.
+// Appending to a parsed part does not overwrite the row.
 func TestParseRowDoesNotShareCapacity(t *testing.T) {
 	row := AppendCell(nil, 7, 3, []byte("key"))
 	before := slices.Clone(row)
@@ -178,8 +178,8 @@ func FuzzParseRow(f *testing.F) {
 	})
 }
 
-// Rows of leaves and of journals come back as they were written, sort with
-// what they name, and lie in their ranges, where nothing else does.
+// The rows of Merkle leaves and of journals survive a round trip, sort like what they name, and
+// lie in ranges that hold no other rows.
 func TestLeavesRows(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		slots := rapid.Uint16Range(0, numSlots-1)

@@ -20,11 +20,11 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// aware is a cluster-aware client, which finds the nodes itself. It works until the
-// test's end.
+// aware is a cluster-aware client, which discovers the nodes itself. It lives until the test
+// ends.
 type aware struct {
 	name    string
-	workers int // how many use it at the same time
+	workers int // how many workers share it
 	do      func(args ...any) (any, error)
 }
 
@@ -118,7 +118,7 @@ func redisCLI(cli, port string, args []any) (any, error) {
 	return reply, nil
 }
 
-// unmarshal reads JSON. It returns whole numbers as a Redis client does.
+// unmarshal reads JSON. It returns integers in the type that a Redis client uses.
 func unmarshal(data []byte, into *any) error {
 	d := json.NewDecoder(strings.NewReader(string(data)))
 	d.UseNumber()
@@ -142,8 +142,8 @@ func whole(v any) any {
 	return v
 }
 
-// shell is a program that executes the commands that it is given through a client of its
-// language: see testdata/clients/js/shell.mjs.
+// shell is a child process that runs commands through another language's client library: see
+// testdata/clients/js/shell.mjs.
 type shell struct {
 	in io.Writer
 
@@ -193,7 +193,7 @@ func shellAware(t *testing.T, name string, workers int, program []string) *aware
 	return &aware{name, workers, s.ask}
 }
 
-// read passes answers on until there are no more.
+// read dispatches the process's answers until its output ends.
 func (s *shell) read(out io.Reader) {
 	lines := bufio.NewScanner(out)
 	lines.Buffer(nil, 1<<20)

@@ -83,7 +83,7 @@ func (s *server) database(db int) *redis.Client {
 	return client
 }
 
-// proxyTo returns the URL of a TCP proxy before a node.
+// proxyTo returns the URL of a TCP proxy in front of a node.
 func proxyTo(t *testing.T, s *server) string {
 	t.Helper()
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
@@ -119,8 +119,8 @@ func wantFailure(t *testing.T, what string, o outcome, texts ...string) {
 	}
 }
 
-// TestBackup: the manual's backup has all databases and the functions, and brings them back. When
-// the cluster cannot be read, there is no backup, and the script says so.
+// TestBackup: the manual's backup script saves and restores all databases and the functions. If
+// the cluster cannot be read, the script fails and leaves no backup.
 func TestBackup(t *testing.T) {
 	t.Parallel()
 	tools, c, ctx := saveCopyTools(t), startCluster(t, 3), t.Context()

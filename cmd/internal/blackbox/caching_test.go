@@ -12,13 +12,14 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// TestClientsThatCache: rueidis caches what it reads through one node, while others write through all of them. It never shows a
-// value that is older than what was acknowledged, except for a moment when a node is killed.
+// TestClientsThatCache: rueidis caches what it reads from one node, while other clients write
+// through all nodes. It never returns a value older than the last acknowledged one, except
+// briefly when a node is killed.
 func TestClientsThatCache(t *testing.T) {
 	t.Parallel()
 	const (
 		keys   = 8
-		caught = time.Second // how long an old value may be shown after something has failed
+		caught = time.Second // how long a stale value may be returned after a failure
 	)
 	c := startCluster(t, 3)
 	ctx := context.Background()

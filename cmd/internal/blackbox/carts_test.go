@@ -20,24 +20,24 @@ const (
 	cartDown = time.Second     // for how long a node is dead
 )
 
-// customer fills a cart, which is a set, and a profile, which is a hash. The cart has the members
-// old:0 … when it begins. Round n puts new:n into it, and takes old:n out. Then it sets the profile's
-// fields f(n % fields) and last to n, and adds 1 to visits. A large customer does so with many members
-// and fields in each round. So the number of rounds tells what is to be there.
+// customer fills a cart, which is a set, and a profile, which is a hash. The cart starts with
+// the members old:0 …. Round n adds new:n and removes old:n. Then it sets the profile's
+// fields f(n % fields) and last to n, and adds 1 to visits. A large customer does this with
+// many members and fields in each round. So the number of rounds determines the expected state.
 type customer struct {
 	name              string
 	step, old, fields int
-	ask               func(args ...any) error // nil: it is a program
+	ask               func(args ...any) error // nil: an external program shops
 
 	rounds   int
-	repeated int // increments that may count twice; -1: any, as the client repeats them by itself
+	repeated int // increments that may count twice; -1: any number, as the client retries by itself
 }
 
 func newCustomer(name string, ask func(args ...any) error) *customer {
 	return &customer{name: name, step: 1, old: 1000, fields: 10, ask: ask, repeated: -1}
 }
 
-// goCustomers are those whose clients are in Go. One of them has a large cart.
+// goCustomers returns the customers that use Go clients. One of them has a large cart.
 func goCustomers(t *testing.T, c *cluster) []*customer {
 	t.Helper()
 	ctx := context.Background()
@@ -98,7 +98,7 @@ func (u *customer) shop(until time.Time) error {
 	return nil
 }
 
-// run has a program shop, which prints the number of its rounds.
+// run starts an external program that shops, and reads the number of rounds that it prints.
 func (u *customer) run(command []string) error {
 	out, err := exec.Command(command[0], command[1:]...).CombinedOutput()
 	if err != nil {
@@ -108,8 +108,8 @@ func (u *customer) run(command []string) error {
 	return err
 }
 
-// TestCartsSurviveNodes: sets and hashes, small and large ones, are filled through several clients
-// while one node after the other is killed and comes back. At the end every node has all of them.
+// TestCartsSurviveNodes: several clients fill small and large sets and hashes, while the nodes
+// are killed and restarted one after the other. At the end every node has all the data.
 func TestCartsSurviveNodes(t *testing.T) {
 	t.Parallel()
 	clients := filepath.Join(root, "testdata", "clients")

@@ -98,8 +98,8 @@ func TestCertificates(t *testing.T) {
 	n3.wantReady("apart", "refuses the certificate of")
 }
 
-// TestAuthorityChanges: a cluster changes to certificates of another authority, as the documents say,
-// while it serves.
+// TestAuthorityChanges: a cluster rotates to a new certificate authority, as the manual says,
+// without downtime.
 func TestAuthorityChanges(t *testing.T) {
 	t.Parallel()
 	dir, other := makeCertificates(t), makeCertificates(t)
@@ -116,7 +116,7 @@ func TestAuthorityChanges(t *testing.T) {
 			s.reload("new connections to other nodes use the new certificates")
 			s.do("SET", "k", i)
 		}
-		n := c.nodes[i] // its connections are made anew
+		n := c.nodes[i] // it reconnects
 		n.terminate()
 		n.start()
 		c.waitReady()

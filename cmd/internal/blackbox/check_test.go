@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// truth is what a settled cluster holds, by key: a register's value if there
-// is one, a counter's number, a cart's items over all siblings.
+// truth is the final state of a settled cluster, by key: a register's value if it has one, a
+// counter's number, or a cart's items over all siblings.
 type truth map[string][]string
 
 // check returns what in a history, sorted by start, breaks a promise. ends is what was left
@@ -71,7 +71,7 @@ func (c *checker) report(ops []op, format string, args ...any) {
 	c.broken = append(c.broken, text)
 }
 
-// known: each value that is read was written before, or was just being written.
+// known checks that each value read was written before or during the read.
 func (c *checker) known(what string, values []string, at time.Duration) {
 	for _, v := range values {
 		switch w, ok := c.writers[v]; {
@@ -85,7 +85,7 @@ func (c *checker) known(what string, values []string, at time.Duration) {
 	}
 }
 
-// never is the time of the reads at the end.
+// never is the timestamp of the final reads.
 const never = time.Duration(1<<63 - 1)
 
 func (c *checker) end(values []string) {
@@ -156,8 +156,8 @@ func (c *checker) cart(end []string) {
 	}
 }
 
-// forgiving returns a history in which the requests that were acknowledged between from and
-// to are uncertain: all nodes died just after they had acknowledged them from memory.
+// forgiving marks the requests that were acknowledged between from and to as uncertain: all
+// nodes died just after they had acknowledged them from memory.
 func forgiving(ops []op, from, to time.Duration) []op {
 	out := slices.Clone(ops)
 	for i := range out {

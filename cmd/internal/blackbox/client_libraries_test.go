@@ -19,10 +19,11 @@ import (
 	"github.com/redis/rueidis/rueidiscompat"
 )
 
-// togetherRounds is how often each client does everything.
+// togetherRounds is how many rounds each client runs.
 const togetherRounds = 5
 
-// countScript counts in two hash slots. With its client's name in it, the server does not know it at first.
+// countScript increments keys in two hash slots. It includes its client's name, so that the
+// first EVALSHA misses.
 const countScript = "-- %s\nredis.call('INCR', KEYS[2]) return redis.call('INCR', KEYS[1])"
 
 // clientsTogether has all client libraries increment the same three counters concurrently,
@@ -70,10 +71,10 @@ func clientsTogether(t *testing.T, c *cluster) {
 	}
 }
 
-// counter is what a client in Go does.
+// counter is the operations of one Go client library.
 type counter struct {
 	pipeline func(n int) ([]string, error)     // the replies to SET and GET
-	watched  func() (done bool, err error)     // not done: somebody else has changed the key
+	watched  func() (done bool, err error)     // not done: another client has changed the key
 	scripted func() (int64, error)             // what the script returns
 	get      func(key string) (int, error)     // 0 if it is not there
 	set      func(key string, value int) error // under the lock

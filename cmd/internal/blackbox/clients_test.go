@@ -17,14 +17,15 @@ import (
 )
 
 const (
-	clientTime = 12 * time.Second // that clients write and read
-	clientKill = 3 * time.Second  // after which a node is killed
-	clientDown = 4 * time.Second  // for how long
+	clientTime = 12 * time.Second // how long clients write and read
+	clientKill = 3 * time.Second  // when a node is killed
+	clientDown = 4 * time.Second  // how long it stays down
 )
 
-// TestClientsSurviveANode: every client, unmodified, writes and reads through one node, and as
-// a cluster client if it can be one, while another node is killed and comes back. The client's
-// own retries keep all errors from the application. So does BullMQ, which does each job at least once.
+// TestClientsSurviveANode: every client library, unmodified, writes and reads through one node,
+// and in cluster mode if it has one, while another node is killed and restarts. The library's
+// own retries hide all errors from the application. The same holds for BullMQ, which runs each
+// job at least once.
 func TestClientsSurviveANode(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -77,7 +78,8 @@ func TestClientsSurviveANode(t *testing.T) {
 	c.waitReady()
 }
 
-// clientPrograms are the programs with one name for the clients of other languages, by client.
+// clientPrograms returns the command line of the named test program for each client library
+// that is not in Go.
 func clientPrograms(t *testing.T, program string) map[string][]string {
 	t.Helper()
 	at := func(folder, extension string) string {
@@ -182,7 +184,7 @@ func rueidisRounds(ctx context.Context, o rueidis.ClientOption, p string) (int, 
 	bg := context.WithoutCancel(ctx)
 	return rounds(ctx, func(n int) error {
 		k := fmt.Sprintf("%s:%d", p, n%500)
-		// This client repeats a write only if it is told that it may.
+		// This client retries a write only if the command is marked as retryable.
 		set := func() rueidis.Completed { return r.B().Set().Key(k).Value(strconv.Itoa(n)).Build().ToRetryable() }
 		if err := r.Do(bg, set()).Error(); err != nil {
 			return err

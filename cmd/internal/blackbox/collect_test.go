@@ -28,8 +28,8 @@ func (s *server) infoNumber(field string) (int64, error) {
 
 func goneKey(i int) string { return fmt.Sprintf("gone:%d", i) }
 
-// writeAndLose writes so many values, from that one on: every other expires soon,
-// the rest is deleted at another node.
+// writeAndLose writes count values, numbered from first. Every second one expires soon, and the
+// rest are deleted through another node.
 func writeAndLose(s, other *server, first, count int, value string) error {
 	ctx, cancel := context.WithTimeout(context.Background(), patience)
 	defer cancel()
@@ -52,15 +52,15 @@ func writeAndLose(s, other *server, first, count int, value string) error {
 	return err
 }
 
-// TestDeletesGiveSpaceBack: a load deletes its keys, or lets them expire. Then the store gets
-// back to its size: no cell is left of these keys, and the disk holds little more than the
-// live ones. Deleted keys stay deleted after a restart of every node.
+// TestDeletesGiveSpaceBack: a load deletes its keys, or lets them expire. Then the store
+// shrinks again: no cell is left of these keys, and the disk holds little more than the live
+// ones. Deleted keys stay deleted after a restart of every node.
 func TestDeletesGiveSpaceBack(t *testing.T) {
 	t.Parallel()
 	const (
 		kept = 200
 		gone = 6000
-		many = 50 // written together
+		many = 50 // keys per batch
 		size = 2 << 10
 	)
 	c := startCluster(t, 3, "--durability", "interval")
@@ -96,7 +96,7 @@ func TestDeletesGiveSpaceBack(t *testing.T) {
 		s.start()
 	}
 	c.waitReady()
-	// Opened anew, without logs that were written full and are kept for reuse.
+	// After a restart, the directory has no full logs that Pebble keeps for reuse.
 	const live, most = kept * size, kept*size + gone*size/4
 	for _, s := range c.nodes {
 		eventually(t, s.name+" takes little more than what is there", func() error {

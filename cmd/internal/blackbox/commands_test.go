@@ -33,8 +33,8 @@ func TestRedisCLI(t *testing.T) {
 	})
 }
 
-// TestClientLibraries runs the clients' own programs, all beside each other on one cluster. commands.py and commands.mjs
-// exercise the main commands through each node.
+// TestClientLibraries runs the test programs of all client libraries concurrently on one
+// cluster. commands.py and commands.mjs exercise the main commands through each node.
 func TestClientLibraries(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -53,8 +53,8 @@ func TestClientLibraries(t *testing.T) {
 	})
 }
 
-// TestSocketIO runs several Socket.IO servers with the Redis adapter. When they ask each
-// other something, they wait for as many answers as PUBSUB NUMSUB counts.
+// TestSocketIO runs several Socket.IO servers with the Redis adapter. A server that queries the
+// others waits for as many answers as PUBSUB NUMSUB counts.
 func TestSocketIO(t *testing.T) {
 	t.Parallel()
 	node := needClient(t, "node", "--input-type=module", "-e", "import '@socket.io/redis-adapter'")

@@ -13,7 +13,7 @@ import (
 	"time"
 )
 
-// copyDir copies a data directory as people do.
+// copyDir copies a data directory as an operator would.
 func copyDir(t *testing.T, from, to string) {
 	t.Helper()
 	if out, err := exec.Command("cp", "-a", from, to).CombinedOutput(); err != nil {
@@ -156,8 +156,9 @@ func (s *server) copyOf(args ...string) *server {
 	return c
 }
 
-// wantWaits fails the test unless s waits for other, which has the same identity, to end, and
-// tells its clients so at once. When asked to stop, s stops without having changed anything.
+// wantWaits checks that s waits for other, which has the same identity, to end, and that s
+// tells its clients so at once. When asked to stop, s must exit without having changed
+// anything.
 func (s *server) wantWaits(other *server) {
 	s.t.Helper()
 	before := contents(s.t, s.dataDir())

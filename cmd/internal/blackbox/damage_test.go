@@ -12,7 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// The data on a disk that gets damaged: enough for tables of many blocks.
+// The size of the data that gets damaged: enough for tables of many blocks.
 const (
 	damageKeys  = 3000
 	damageBytes = 1000
@@ -80,7 +80,7 @@ func TestDamagedDisk(t *testing.T) {
 	}
 }
 
-// damage flips bits in the middle of each of a node's files of that kind.
+// damage flips bits in the middle of each of the node's files that match pattern.
 func (s *server) damage(pattern string) {
 	s.t.Helper()
 	middle := func(size int64) int64 { return size / 2 }
@@ -90,7 +90,7 @@ func (s *server) damage(pattern string) {
 	}
 }
 
-// damageEnd flips bits near the end of the newest of a node's files of that kind.
+// damageEnd flips bits near the end of the node's newest file that matches pattern.
 func (s *server) damageEnd(pattern string) {
 	s.t.Helper()
 	name := slices.Max(s.files(pattern))
@@ -99,7 +99,7 @@ func (s *server) damageEnd(pattern string) {
 	}
 }
 
-// files returns the node's files of that kind; there are some.
+// files returns the node's files that match pattern. There must be at least one.
 func (s *server) files(pattern string) []string {
 	s.t.Helper()
 	files, err := filepath.Glob(filepath.Join(s.dataDir(), pattern))

@@ -47,9 +47,8 @@ func TestSlowDisk(t *testing.T) {
 	}
 }
 
-// TestFailingDisk: a sync fails with an error of the disk. The node cannot know
-// what the disk holds, refuses everything and ends; started again, it has all
-// that it has acknowledged.
+// TestFailingDisk: a sync fails with an I/O error. The node cannot know what the disk holds, so
+// it refuses all requests and exits. After a restart it has every write that it acknowledged.
 func TestFailingDisk(t *testing.T) {
 	t.Parallel()
 	for _, durability := range []string{"always", "one", "interval"} {

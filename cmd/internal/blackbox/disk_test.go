@@ -53,7 +53,7 @@ const (
 	diskNeed = 48 << 20 // --min-free-disk
 )
 
-// startSmallDisk runs so many nodes, the last with a disk of diskSize.
+// startSmallDisk runs a cluster whose last node has a disk of diskSize.
 func startSmallDisk(t *testing.T, nodes int, args ...string) *labCluster {
 	t.Helper()
 	c := newLab(t, nodes, args...)
@@ -68,8 +68,7 @@ func startSmallDisk(t *testing.T, nodes int, args ...string) *labCluster {
 	return c
 }
 
-// fill leaves so many bytes free on the node's disk, and returns the file that takes the
-// rest.
+// fill fills the node's disk until leave bytes are free, and returns the filler file.
 func (s *server) fill(leave uint64) (filler string) {
 	s.t.Helper()
 	filler = filepath.Join(s.dataDir(), "filler")
@@ -94,8 +93,8 @@ func (s *server) fill(leave uint64) (filler string) {
 	return filler
 }
 
-// TestFullDisk: a node whose disk has less free than --min-free-disk refuses writes, and takes
-// them again when there is room. Meanwhile the other nodes serve the cluster.
+// TestFullDisk: a node with less free space than --min-free-disk refuses writes, and accepts
+// them again when space is freed. Meanwhile the other nodes serve the cluster.
 func TestFullDisk(t *testing.T) {
 	t.Parallel()
 	c := startSmallDisk(t, 3, "--min-free-disk", "48MiB")
@@ -161,9 +160,8 @@ func TestDeletesWithoutRoom(t *testing.T) {
 	}
 }
 
-// TestNoRoomAtAll: a disk fills to the last byte without a warning. Whether the node goes on
-// or ends, it acknowledges no write that it cannot keep, and it comes back with all that it
-// has acknowledged.
+// TestNoRoomAtAll: a disk suddenly fills to the last byte. Whether the node continues or exits,
+// it acknowledges no write that it cannot store, and it restarts with every acknowledged write.
 func TestNoRoomAtAll(t *testing.T) {
 	t.Parallel()
 	c := startSmallDisk(t, 3, "--min-free-disk", "0")

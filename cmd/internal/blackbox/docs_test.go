@@ -12,8 +12,8 @@ import (
 	"testing"
 )
 
-// block is a fenced block of a document, and its output as the document shows it: the block
-// of text after it.
+// block is a fenced code block of a document, with its expected output: the text block after
+// it.
 type block struct {
 	line           int
 	language, code string
@@ -57,8 +57,8 @@ func manualPage(t *testing.T, path string) string {
 	return string(text)
 }
 
-// terminal makes redis-cli print as it does on a terminal, but not where its
-// output is taken by a script.
+// terminal makes redis-cli format replies as on a terminal, unless a script captures its
+// output.
 const terminal = `set -e
 redis-cli() { if [ -f /dev/stdout ]; then command redis-cli --no-raw "$@"; else command redis-cli "$@"; fi; }
 `
@@ -128,8 +128,8 @@ var (
 	numbering = regexp.MustCompile(`^ *(\d+\) +)*`)
 )
 
-// normalised leaves out what differs from run to run: contexts, which the
-// documents cut short with …, and the order of siblings with its numbers.
+// normalised removes what differs from run to run: contexts, which the documents abbreviate
+// with …, and the order and numbering of siblings.
 func normalised(text string) string {
 	var lines []string
 	for line := range strings.Lines(text) {

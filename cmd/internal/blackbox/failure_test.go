@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// TestOneOfThreeKilled: with W = R = 2 a cluster of three does not notice the
-// death of one, and gets it back without an operator.
+// TestOneOfThreeKilled: with W = R = 2, clients of a three-node cluster do not notice the death
+// of one node, which later rejoins without an operator.
 func TestOneOfThreeKilled(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -140,8 +140,8 @@ func TestDataSurvives(t *testing.T) {
 	wantSiblings(t, c.n(2), "clock2", "v [(n1/1,1)]")
 }
 
-// TestSettledAfterAllWereKilled: a node was dead while the others took writes, and then these
-// were killed as well. When `cluster settled` says so, the node has all these writes.
+// TestSettledAfterAllWereKilled: a node is dead while the others accept writes, and then they
+// are killed as well. Once `cluster settled` succeeds, the node has all these writes.
 func TestSettledAfterAllWereKilled(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -204,8 +204,8 @@ func TestIncrementsAreUnique(t *testing.T) {
 	}
 }
 
-// TestStopUnderLoad: a clean stop finishes what it has begun, and nothing that
-// was acknowledged by anybody is lost.
+// TestStopUnderLoad: a clean stop finishes the requests in flight, and no acknowledged write is
+// lost.
 func TestStopUnderLoad(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)

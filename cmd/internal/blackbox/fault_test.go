@@ -16,14 +16,13 @@ const (
 
 // Durations of the faults.
 const (
-	calm  = time.Second     // before and after
+	calm  = time.Second     // before and after a fault
 	short = 5 * time.Second // a fault
 	long  = 7 * time.Second // a fault that outlasts every message
 )
 
-// judge fails the test unless 99.9 % of the requests to some nodes, in a part of the history,
-// were answered within bound. It returns these requests, without those that a stall of the
-// machine delayed.
+// judge fails the test unless 99.9 % of a period's requests to the given nodes were answered
+// within bound. It returns these requests, except those that a stall of the machine delayed.
 func (l *load) judge(p period, nodes []string) []op {
 	l.t.Helper()
 	all := p.of(l.h.sorted(), nodes)
@@ -41,7 +40,7 @@ func (l *load) judge(p period, nodes []string) []op {
 	return ops
 }
 
-// none fails the test if there are such requests.
+// none fails the test if any of the requests matches the predicate.
 func (l *load) none(p period, what string, ops []op, such func(op) bool) {
 	l.t.Helper()
 	ops = slices.DeleteFunc(slices.Clone(ops), func(o op) bool { return !such(o) })
@@ -50,7 +49,7 @@ func (l *load) none(p period, what string, ops []op, such func(op) bool) {
 	}
 }
 
-// failed reports whether a request was not done.
+// failed reports whether a request returned an error.
 func (o op) failed() bool { return o.err != "" }
 
 // blind reports whether a request is a blind write, for which its coordinator alone decides
@@ -169,6 +168,6 @@ func allKilled(t *testing.T, durability string, wiped, forgets bool) {
 	c.audit(ops)
 }
 
-// syncedWithin is how long it takes at most until a write that was acknowledged from memory is
-// synced: a second, and the time of a sync.
+// syncedWithin bounds the time until a write that was acknowledged from memory is synced: one
+// second, plus the sync itself.
 const syncedWithin = 1500 * time.Millisecond

@@ -10,8 +10,8 @@ import (
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
-// TestFidelity runs the same scripts, in both protocols, on a cluster of three nodes, which
-// take turns, and on a real redis-server. It compares the answers.
+// TestFidelity runs the same scripts, in both protocols, round-robin on a cluster of three
+// nodes and on a real redis-server. It compares the replies.
 func TestFidelity(t *testing.T) {
 	t.Parallel()
 	scripts, err := fidelity.Load(filepath.Join("..", "..", "..", "resp", "testdata", "redis"))

@@ -7,15 +7,15 @@ import (
 )
 
 const (
-	// memoryDisk is a file system in memory, which Linux has mounted.
+	// memoryDisk is the tmpfs that Linux mounts by default.
 	memoryDisk = "/dev/shm"
-	// memoryFree is what it must have free: containers are given little of it.
+	// memoryFree is the free space that memoryDisk needs. In containers it often has less.
 	memoryFree = 4 << 30
 )
 
-// nodeFolder returns a folder for a node, which is deleted after the test. If many tests run,
-// the folder is in memory, if there is room. There too, the data of a killed process is kept,
-// and no test waits for the syncs of others.
+// nodeFolder returns a temporary folder for a node. While many tests run, it is on a tmpfs if
+// that has enough space: the data still survives a killed process, and no test waits for
+// another test's syncs.
 func nodeFolder(t *testing.T) string {
 	t.Helper()
 	if !thisMachine.crowded() {

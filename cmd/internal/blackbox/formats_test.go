@@ -44,7 +44,7 @@ const (
 	in2100       = 4102444800000 // Unix ms: the start of 2100
 )
 
-// store writes a little of everything.
+// store writes some keys of each type that the release supports.
 func (s *server) store(has features) {
 	s.t.Helper()
 	for i := range storedKeys {
@@ -78,7 +78,8 @@ func (s *server) store(has features) {
 	}
 }
 
-// storedLong is a member that a node of format 3 takes with a higher --max-key, and stores in a key of that length.
+// storedLong is a member that a node of format 3 accepts with a higher --max-key, and stores
+// under an untruncated key.
 func storedLong(i int) string { return fmt.Sprint(longMember, i) }
 
 func (s *server) storeLists() {
@@ -224,7 +225,8 @@ func (s *server) hasNewestFormat() error {
 	return err
 }
 
-// TestEarlierReleasesRefuseTheFormat: they say that they cannot read what this program has stored, and leave it as it is.
+// TestEarlierReleasesRefuseTheFormat: earlier releases report that they cannot read this
+// program's data directory, and leave it unchanged.
 func TestEarlierReleasesRefuseTheFormat(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, "n1", freePorts(t, 1))

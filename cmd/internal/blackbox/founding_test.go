@@ -148,7 +148,7 @@ func TestInvalidSettingsFailStartup(t *testing.T) {
 	}
 }
 
-// TestTwoClustersMeet: a machine of a cluster is set up anew, with another name and a wrong
+// TestTwoClustersMeet: a machine of a cluster is reinstalled with another name and a wrong
 // --join, and founds a cluster of its own. Both clusters report this, and say what to do.
 func TestTwoClustersMeet(t *testing.T) {
 	t.Parallel()
@@ -194,8 +194,9 @@ func TestTwoClustersMeet(t *testing.T) {
 	}
 }
 
-// TestSingleNode: a node that is started with only an address serves at once, alone. Others can
-// join it. Such a node says that it is in a cluster already if it is told to join another one.
+// TestSingleNode: a node that is started with only an address serves at once, as a one-node
+// cluster that others can join. If it is later told to join another cluster, it reports that it
+// is in a cluster already.
 func TestSingleNode(t *testing.T) {
 	t.Parallel()
 	first := freePorts(t, 3)

@@ -26,8 +26,8 @@ func (c *cluster) says(function, word string) error {
 	return nil
 }
 
-// Every node knows at once what was loaded or deleted at another node. A node that was down
-// knows it before it answers its first client, even if it has lost its disk.
+// Every node sees at once a library that was loaded or deleted at another node. A node that was
+// down catches up before it answers its first client, even if it has lost its disk.
 func TestFunctionsAreKnown(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -67,7 +67,8 @@ func TestFunctionsAreKnown(t *testing.T) {
 	check("kept", "")
 }
 
-// Of clients that load different libraries with the same name at the same moment, one succeeds.
+// If several clients concurrently load different libraries with the same name, exactly one
+// succeeds.
 func TestOneLibraryOfEachName(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)

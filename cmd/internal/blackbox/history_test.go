@@ -13,12 +13,12 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// kind is what a client of the load did.
+// kind is the type of an operation.
 type kind uint8
 
-// The kinds. Registers have one writer each, and see sets, dels and gets. Counters see incrs.
-// All clients write to carts, which see adds: a read of all siblings, and a write of all items
-// in them with one more.
+// The kinds of operation. A register has one writer, and gets set, del and get. A counter gets
+// incr. All clients write to carts with add: a read of all siblings, then a write of their
+// items plus a new one.
 const (
 	set kind = iota
 	del
@@ -50,8 +50,8 @@ type op struct {
 	start, end time.Duration
 	fate       fate
 	err        string   // why it is not acked
-	saw        []string // a get's value, if any; a look's items
-	versions   int      // a look's siblings
+	saw        []string // a get's value, if any; a cart's items
+	versions   int      // how many siblings a read of a cart saw
 }
 
 func (o op) String() string {
@@ -66,7 +66,7 @@ func (o op) String() string {
 	return s
 }
 
-// conclude returns what an error of go-redis says about the request.
+// conclude returns the outcome that a go-redis error implies for the request.
 func conclude(err error) (fate, string) {
 	var said redis.Error
 	var op *net.OpError
@@ -84,8 +84,8 @@ func conclude(err error) (fate, string) {
 	return uncertain, err.Error()
 }
 
-// lost reports whether an error says that the node does not answer, so that a
-// client goes to another one.
+// lost reports whether an error means that the node is unreachable, so that a client fails
+// over.
 func lost(err error) bool {
 	var network net.Error
 	return errors.As(err, &network) || errors.Is(err, io.EOF) ||
@@ -130,7 +130,7 @@ func (h *history) count() int {
 type period struct {
 	name       string
 	start, end time.Duration
-	whole      time.Duration // when the fault was complete, if it did not come at once
+	whole      time.Duration // when the fault took full effect, if that was not at once
 }
 
 // of returns the requests that began in the period, at one of the nodes.
@@ -144,7 +144,7 @@ func (p period) of(ops []op, nodes []string) []op {
 	return out
 }
 
-// percentile returns the duration within which so many of 1000 requests were answered.
+// percentile returns the latency within which of1000 in 1000 requests were answered.
 func percentile(ops []op, of1000 int) time.Duration {
 	if len(ops) == 0 {
 		return 0

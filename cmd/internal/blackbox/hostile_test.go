@@ -11,7 +11,7 @@ import (
 	"time"
 )
 
-// enough is more bytes than a node may take from a stranger before it refuses.
+// enough is more bytes than a node may accept from a client before it refuses the input.
 const enough = 8 << 20
 
 // TestHostileBytes: whatever a client sends, at worst its own connection ends.

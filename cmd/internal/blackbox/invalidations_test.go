@@ -45,7 +45,8 @@ func (c *counting) count(key string) int {
 	return c.told[key]
 }
 
-// TestOneInvalidation: rueidis is told once of each write through any node, and under NOLOOP not of its own.
+// TestOneInvalidation: rueidis gets one invalidation for each write through any node, and under
+// NOLOOP none for its own writes.
 func TestOneInvalidation(t *testing.T) {
 	t.Parallel()
 	for _, nodes := range []int{3, 5} {

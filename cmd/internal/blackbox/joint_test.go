@@ -11,17 +11,17 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
-// inTurn is what a client sends to one node, and the answers. % stands for a key of its own. The last
-// command of each line only reads.
+// inTurn lists sequences of commands that a client sends to one node, with the expected
+// replies. % stands for the sequence's own key. The last command of each sequence only reads.
 var inTurn = [][][2]string{
 	{{"SET % 1", "OK"}, {"DEL %", "1"}, {"GET %", "<nil>"}},
 	{{"SET % 5", "OK"}, {"INCR %", "6"}, {"DEL %", "1"}, {"GET %", "<nil>"}},
 	{{"HSET % a 1 b 2", "2"}, {"HDEL % a", "1"}, {"HKEYS %", "[b]"}},
 }
 
-// TestDeletedBetweenTwoHalves: the owner that runs a client's DELs cannot reach the owners that run its
-// SETs, but the node that the client talks to, the hub, reaches all. What is deleted there is gone at
-// once, and stays so after the cut.
+// TestDeletedBetweenTwoHalves: the owner that runs a client's DELs cannot reach the owners that
+// run its SETs, but the client's own node, the hub, reaches all of them. A key deleted through
+// the hub is gone at once, and stays deleted after the network partition heals.
 func TestDeletedBetweenTwoHalves(t *testing.T) {
 	t.Parallel()
 	c := startLab(t, 5)
@@ -34,7 +34,7 @@ func TestDeletedBetweenTwoHalves(t *testing.T) {
 		tries++
 		key := fmt.Sprint("{k}:try", tries)
 		hub.do("SET", key, 1)
-		hub.do("SET", fmt.Sprint("any", tries), 1) // shows how fast the others are
+		hub.do("SET", fmt.Sprint("any", tries), 1) // lets the hub measure the owners' latencies
 		if _, now := hub.dget(key); strings.Contains(fmt.Sprint(now), first.name) {
 			return fmt.Errorf("%s has run it: %v", first.name, now)
 		}
@@ -43,10 +43,10 @@ func TestDeletedBetweenTwoHalves(t *testing.T) {
 	c.lab.Heal()
 
 	c.lab.Between([]*netlab.Host{first.on, by[4].on}, []*netlab.Host{by[1].on, by[2].on}, netlab.Condition{Cut: true})
-	l := newLoad(t, c, loadLongest, nil) // only watches the machine
+	l := newLoad(t, c, loadLongest, nil) // only records stalls of the machine
 	last := map[string][2]string{}       // by key: the command that only reads, and its answer
 	var wrong []op
-	for round, begun := 0, l.h.since(); l.h.since() < begun+3*calm; round++ { // at first nobody knows of the cut
+	for round, begun := 0, l.h.since(); l.h.since() < begun+3*calm; round++ { // at first no node has detected the cut
 		for i, commands := range inTurn {
 			key, start := fmt.Sprintf("{k}:%d:%d", round, i), l.h.since()
 			var err error
@@ -83,7 +83,8 @@ func (c *labCluster) preference(key string) (by []*server) {
 	return by
 }
 
-// wrongAnswer sends a command with a key in the place of %, and returns an error if the answer is another one.
+// wrongAnswer sends a command, with key in place of %, and returns an error if the reply is not
+// the expected one.
 func (s *server) wrongAnswer(command [2]string, key string) error {
 	var args []any
 	for _, arg := range strings.Fields(strings.ReplaceAll(command[0], "%", key)) {

@@ -7,8 +7,8 @@ import (
 	"time"
 )
 
-// asked is do for commands that may be repeated: on a busy machine, a command may take longer
-// than a request's bound.
+// asked is like do, but retries: on a busy machine, a command may exceed the request timeout.
+// The command must be idempotent.
 func (s *server) asked(args ...any) (reply any) {
 	s.t.Helper()
 	eventually(s.t, fmt.Sprintf("%s answers %v", s.name, args[0]), func() (err error) {
@@ -18,7 +18,7 @@ func (s *server) asked(args ...any) (reply any) {
 	return reply
 }
 
-// fill writes keys 0 to n-1, through every live node in turn.
+// fill writes keys 0 to n-1, round-robin through the live nodes.
 func (c *cluster) fill(n int) {
 	c.t.Helper()
 	for from := 0; from < n; from += 500 {
@@ -49,8 +49,8 @@ func TestFlushAll(t *testing.T) {
 	c.n(3).kill()
 	c.n(1).asked("SET", "unseen by n3", "v")
 	began := time.Now()
-	// It takes as long as there are keys: with all other tests on two processors longer than
-	// the three seconds that the client waits by itself.
+	// FLUSHALL takes time in proportion to the keys. On a loaded machine that exceeds the
+	// client's default timeout of three seconds.
 	if err := c.n(2).rdb().WithTimeout(patience).FlushAll(t.Context()).Err(); err != nil {
 		t.Fatalf("FLUSHALL answers %v", err)
 	}
@@ -112,9 +112,9 @@ func TestFlushAll(t *testing.T) {
 	})
 }
 
-// TestScanWhileNodesComeAndGo: a SCAN whose every call goes to another node
-// returns every key that is there from start to end, while a node dies, one
-// joins, and the first comes back; also in a slot of many keys.
+// TestScanWhileNodesComeAndGo: a SCAN that sends each call to a different node returns every
+// key that exists throughout, while a node dies, another joins, and the first returns. This
+// also holds in a slot of many keys.
 func TestScanWhileNodesComeAndGo(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)

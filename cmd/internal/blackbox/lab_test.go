@@ -17,8 +17,8 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
-// labCluster is a cluster whose nodes are hosts of a lab, each in a network
-// namespace of its own, with its clients on one more.
+// labCluster is a cluster in a netlab. Each node has a network namespace of its own, and the
+// clients share another.
 type labCluster struct {
 	*cluster
 	lab *netlab.Lab
@@ -61,7 +61,7 @@ func newLab(t *testing.T, n int, args ...string) *labCluster {
 	return c
 }
 
-// openLab makes a lab, when the machine has room, that runs until the test's end.
+// openLab waits for the test scheduler, and opens a lab that runs until the test ends.
 func openLab(t *testing.T, hosts int) *netlab.Lab {
 	t.Helper()
 	schedule(t, few)
@@ -96,7 +96,7 @@ func (c *labCluster) hosts(numbers ...int) []*netlab.Host {
 	return out
 }
 
-// others returns the names of all nodes except those.
+// others returns the names of all nodes except the given ones.
 func (c *labCluster) others(than ...*server) []string {
 	var out []string
 	for _, s := range c.nodes {
@@ -119,7 +119,7 @@ func (s *server) signal(sig syscall.Signal) {
 	}
 }
 
-// wipe loses the data directory of a node that has ended.
+// wipe deletes the data directory of a stopped node.
 func (c *cluster) wipe(s *server) {
 	c.t.Helper()
 	if err := os.RemoveAll(s.dataDir()); err != nil {
@@ -127,8 +127,8 @@ func (c *cluster) wipe(s *server) {
 	}
 }
 
-// settle waits until the cluster says that all replicas hold the same and that nothing is left
-// to be handed over. It logs the last reason for which it has waited.
+// settle waits until the cluster reports that all replicas have converged and no handoff is
+// pending. It logs the last reason for waiting.
 func (c *labCluster) settle() {
 	c.t.Helper()
 	begun := time.Now()
@@ -164,7 +164,7 @@ func (s *server) settled() error {
 	return nil
 }
 
-// replica is what DEXPLAIN tells of one.
+// replica is one replica in a DEXPLAIN reply.
 type replica struct {
 	name, role, state, digest string
 	hints                     string
@@ -188,8 +188,8 @@ func (s *server) explain(key string) []replica {
 	return out
 }
 
-// wantInStep fails the test unless all owners of each key hold the same, and
-// nobody keeps a hint of it.
+// wantInStep fails the test unless the owners of each key have converged, and no node keeps a
+// hint of it.
 func (c *labCluster) wantInStep(keys []string) {
 	c.t.Helper()
 	n, _ := asMap(c.n(1).do("DCLUSTER", "STATUS"))["n"].(int64)

@@ -13,8 +13,8 @@ import (
 // At the default of 64 MiB, the test needs a quiet machine and some GiB of memory.
 var maxValueMiB = flag.Int("max-value-mib", 1, "--max-value in TestLargestValues")
 
-// TestLargestValues: a string and a member of exactly --max-value, and a list that is larger, cross a cluster whole, and what DUMP
-// gives of them RESTORE and MIGRATE take.
+// TestLargestValues: a string and a member of exactly --max-value, and a list that is larger,
+// are replicated intact. RESTORE and MIGRATE accept their DUMP payloads.
 func TestLargestValues(t *testing.T) {
 	t.Parallel()
 	maxValue := *maxValueMiB << 20

@@ -25,8 +25,8 @@ const (
 	clientPatience = time.Second
 )
 
-// load is clients that write and read at a bounded rate. Each of them uses one node as long as
-// the node answers.
+// load is a set of clients that write and read at a bounded rate. Each client stays with one
+// node as long as that node answers.
 type load struct {
 	t    *testing.T
 	c    *labCluster
@@ -40,7 +40,7 @@ type load struct {
 	request func(*worker)
 	stalls  stallWatch // of the machine
 
-	turn sync.RWMutex // each request holds it for reading, and rest for writing
+	turn sync.RWMutex // each request holds the read lock; rest takes the write lock
 }
 
 // startLoad runs a load of all kinds of requests until it is stopped, at the
@@ -74,7 +74,7 @@ func newLoad(t *testing.T, c *labCluster, longest time.Duration, request func(*w
 	return l
 }
 
-// add starts a worker that pauses so long between two requests.
+// add starts a worker that sleeps for pause between requests.
 func (l *load) add(through client, pause time.Duration) {
 	w := &worker{load: l, number: l.workers, client: through, rng: rand.New(rand.NewPCG(1, uint64(l.workers)))}
 	l.workers++
@@ -100,7 +100,7 @@ func (l *load) during(name string, d time.Duration) period {
 	l.t.Helper()
 	p := period{name: name, start: l.h.since()}
 	count := l.h.count()
-	time.Sleep(d) // the load is what happens in it
+	time.Sleep(d) // the load runs meanwhile
 	eventually(l.t, name+": a request is answered", func() error {
 		if l.h.count() == count {
 			return fmt.Errorf("none of %d is new", count)
@@ -113,19 +113,20 @@ func (l *load) during(name string, d time.Duration) period {
 
 // client is what a worker sends its requests through.
 type client interface {
-	// where names the node that is asked next, or the client if it finds that itself.
+	// where names the node that gets the next request, or the client library if that chooses
+	// the node.
 	where() string
 	// ask sends a command, and returns what an application gets from the client.
 	ask(args ...any) (reply any, err error)
 	close()
 }
 
-// plain is a client of one node. It goes to the next node when this one does not answer.
+// plain is a client of one node. It fails over to the next node when its node does not answer.
 type plain struct {
 	nodes   []*server
 	clients []*redis.Client
 	at      int
-	insists bool // repeats a command at the next node if the first one has stored nothing
+	insists bool // retries a command at the next node if the first one has stored nothing
 }
 
 func newPlain(nodes []*server, first int) *plain {
@@ -143,7 +144,7 @@ func (p *plain) where() string { return p.nodes[p.at].name }
 
 func (p *plain) ask(args ...any) (reply any, err error) {
 	for range p.nodes {
-		// Not the load's own context: a request that was sent is waited for.
+		// Not the load's own context: a request in flight must finish when the load ends.
 		reply, err = p.clients[p.at].Do(context.Background(), args...).Result()
 		if !lost(err) {
 			break
@@ -205,7 +206,7 @@ func (w *worker) mixed() {
 	}
 }
 
-// journal makes a request of any kind. Some requests write keys that no other one replaces.
+// journal makes a random request. Some requests write keys that are never overwritten.
 func (w *worker) journal() {
 	if w.rng.IntN(8) > 0 {
 		w.mixed()
@@ -297,7 +298,7 @@ func (c *labCluster) audit(ops []op) {
 	}
 }
 
-// truth reads keys through a node.
+// truth reads the final state of keys through a node.
 func (s *server) truth(keys []string) truth {
 	s.t.Helper()
 	out := truth{}

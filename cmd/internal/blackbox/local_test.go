@@ -148,7 +148,8 @@ func TestLocal(t *testing.T) {
 	l.terminate()
 }
 
-// TestLocalChildrenDieWithTheirParent: even where it had no chance to stop them.
+// TestLocalChildrenDieWithTheirParent: the nodes exit even if the supervisor had no chance to
+// stop them.
 func TestLocalChildrenDieWithTheirParent(t *testing.T) {
 	t.Parallel()
 	l := startLocal(t)
@@ -193,7 +194,7 @@ func TestStopSignals(t *testing.T) {
 	lonely.terminate()
 }
 
-// TestPortInUse is told in a line that names the flag's address.
+// TestPortInUse: a port that is in use is reported in one line that names the flag's address.
 func TestPortInUse(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1)

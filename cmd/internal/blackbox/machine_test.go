@@ -12,7 +12,7 @@ import (
 	"time"
 )
 
-// company is how many other tests may run beside a test while its nodes run.
+// company is a scheduling class: how many other tests may run while a test's nodes run.
 type company int
 
 const (
@@ -42,7 +42,7 @@ func (c company) most() int {
 // sequential. CPU-bound tests must not be listed here: they would all run at the same time, and
 // starve each other's nodes.
 var longest = []string{
-	// These tolerate many other tests.
+	// These tolerate many concurrent tests.
 	"TestFidelity", "TestDeletesGiveSpaceBack", "TestDocuments",
 	// These tolerate few. The last one has many clients: it starts when the upgrades end.
 	"TestUpgrade", "TestCutOff", "TestPartitions", "TestClientsFailOver", "TestRollingRestart",
@@ -58,11 +58,11 @@ func rank(name string) int {
 	return len(longest)
 }
 
-// machine is the scheduler that all tests share. At any time it runs only tests of one company,
-// until none of them is left.
+// machine is the scheduler that all tests share. It runs the tests of one class at a time,
+// until none of that class is left.
 type machine struct {
 	mu      sync.Mutex
-	left    *sync.Cond // when a test has ended, or waits no longer
+	left    *sync.Cond // signalled when a test ends or leaves the queue
 	owners  company
 	waiting [few + 1][]int  // their ranks, in order
 	running map[string]bool // by the tests' names
@@ -88,7 +88,7 @@ func schedule(t *testing.T, c company) {
 	entered := time.Now()
 	t.Cleanup(func() {
 		thisMachine.leave(t.Name())
-		if !testing.Verbose() { // shows that it goes on
+		if !testing.Verbose() { // shows progress
 			fmt.Printf("%s: done after %v\n", t.Name(), time.Since(entered).Round(100*time.Millisecond))
 		}
 	})
@@ -115,7 +115,7 @@ func (m *machine) enter(name string, c company) bool {
 	}
 	m.waiting[c] = m.waiting[c][1:]
 	m.running[name] = true
-	m.left.Broadcast() // there may be room for the next in line too
+	m.left.Broadcast() // the next test in the queue may fit too
 	return true
 }
 
@@ -149,8 +149,8 @@ func (m *machine) leave(name string) {
 	m.left.Broadcast()
 }
 
-// boundByMachine makes package testing run all tests that are ready at once, unless -parallel
-// says how many. This is no problem, as tests with nodes wait for the machine.
+// boundByMachine lifts package testing's limit on parallel tests, unless -parallel is set. The
+// scheduler limits the tests that run nodes.
 func boundByMachine() error {
 	flag.Parse()
 	given := false
@@ -161,7 +161,7 @@ func boundByMachine() error {
 	return flag.Set("test.parallel", "1000")
 }
 
-// TestMachine: tests of the two kinds of company never run together.
+// TestMachine: tests of different scheduling classes never run at the same time.
 func TestMachine(t *testing.T) {
 	t.Parallel()
 	m := newMachine()

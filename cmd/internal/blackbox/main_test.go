@@ -82,7 +82,7 @@ func needClient(t *testing.T, path string, probe ...string) string {
 	return ""
 }
 
-// probes holds a func() error for each probe of a client, by its words.
+// probes caches a func() error for each check that a client is installed, by command line.
 var probes sync.Map
 
 // probeOnce runs a program, unless it has been run with these arguments before: to load a

@@ -9,12 +9,13 @@ import (
 	"time"
 )
 
-// TestClientsThroughChanges: clients of one node after the other and all cluster-aware
-// clients write and read while a cluster grows from three nodes to six, loses one, which
-// is replaced, has a living one replaced, restarts every node in turn, and shrinks to
-// three. Only requests on their way to the killed node may fail, and no acknowledged write
-// is lost. Under -short, and for the placements that are seldom used, it does each of these
-// things once, and replaces no living node.
+// TestClientsThroughChanges: failover clients and all cluster-aware clients write and read
+// while the membership changes. The cluster grows from three nodes to six, replaces a dead node
+// and a live one, does a rolling restart, and shrinks to three. Only requests in flight to the
+// killed node may fail, and no acknowledged write is lost.
+//
+// Under -short, and for the seldom used placements, each change happens once, and no live node
+// is replaced.
 func TestClientsThroughChanges(t *testing.T) {
 	t.Parallel()
 	t.Run("equal", func(t *testing.T) { testChanges(t, "equal", testing.Short()) })
@@ -55,7 +56,7 @@ type changes struct {
 	load *load
 	more []*server // besides those that stay
 
-	killed, noted time.Duration // when a node was killed, and when all knew
+	killed, noted time.Duration // when a node was killed, and when all members had detected it
 }
 
 const (
@@ -86,8 +87,8 @@ func startChanges(t *testing.T, placement string) *changes {
 	return c
 }
 
-// quickly returns flags with which slots change hands as quickly as by default, unless -race
-// slows the nodes down.
+// quickly returns flags that make slot handovers as fast as by default, unless -race slows the
+// nodes down.
 func quickly() []string {
 	if raceEnabled {
 		return nil
@@ -95,14 +96,14 @@ func quickly() []string {
 	return []string{"--timeout", "500ms"}
 }
 
-// add starts a new node that joins through one of those that stay.
+// add starts a new node that joins through one of the permanent nodes.
 func (c *changes) add(name string, through int) {
 	s := newServer(c.t, name, freePorts(c.t, 1), append(quickly(), "--join", c.n(through).gossipAddr())...)
 	s.start()
 	c.more = append(c.more, s)
 }
 
-// pick returns a node that does not stay.
+// pick returns the named node, which is not one of the permanent three.
 func (c *changes) pick(name string) *server {
 	return c.more[slices.IndexFunc(c.more, func(s *server) bool { return s.name == name })]
 }
@@ -112,8 +113,8 @@ func (c *changes) drop(s *server) {
 	c.more = slices.DeleteFunc(c.more, func(o *server) bool { return o == s })
 }
 
-// complete waits until the members own all that they are to own, and lead some of these
-// slots, according to what each node tells clients.
+// complete waits until every member owns its share and leads some of these slots, according to
+// the slot table of each node.
 func (c *changes) complete(what string) {
 	c.t.Helper()
 	all := slices.Concat(c.nodes, c.more)
@@ -135,8 +136,8 @@ func (c *changes) join(names ...string) {
 	c.complete(fmt.Sprint(names, " have joined"))
 }
 
-// lose kills a node for good, and makes another one take its place. If the first one comes
-// back after all, it learns that it is no member any more.
+// lose kills a node for good, and replaces it with another. If the killed node returns after
+// all, it learns that it was removed.
 func (c *changes) lose(name, heir string) {
 	c.t.Helper()
 	s := c.pick(name)
@@ -188,7 +189,7 @@ func (c *changes) restart(s *server) {
 	c.complete(s.name + " was restarted")
 }
 
-// judge ends the load, and fails the test unless all went well.
+// judge ends the load, and fails the test on an unexcused error or a lost write.
 func (c *changes) judge() {
 	c.t.Helper()
 	c.load.end()

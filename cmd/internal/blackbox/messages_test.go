@@ -77,8 +77,8 @@ func TestDataDirectoryGone(t *testing.T) {
 	n1.wantStatus(3, "To do: n3 is down") // the old failure is forgotten
 }
 
-// TestFrozenNodeMessages: nobody is told to start a node that is only frozen, and after its thaw
-// the node blames itself, and not the others.
+// TestFrozenNodeMessages: the operator is not told to start a node that is only frozen. After
+// the thaw, the node reports its own pause instead of blaming its peers.
 func TestFrozenNodeMessages(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)

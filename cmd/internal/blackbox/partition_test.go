@@ -48,8 +48,7 @@ func TestPartitions(t *testing.T) {
 	c.audit(l.h.sorted())
 }
 
-// TestSlowNetwork: delays of 10 to 20 ms and a packet of a hundred lost,
-// between all nodes.
+// TestSlowNetwork: delays of 10 to 20 ms and 1 % packet loss between all nodes.
 func TestSlowNetwork(t *testing.T) {
 	t.Parallel()
 	c := startLab(t, 3, "--durability", "one")
@@ -83,9 +82,9 @@ func cutTime(t *testing.T) time.Duration {
 	return d
 }
 
-// TestCutOff: for a long time, a node is cut off from the others, but not from its clients.
-// Meanwhile it dies and comes back, so that the others' connections to it stay half open. It
-// refuses writes that it cannot keep, and joins the others again by itself.
+// TestCutOff: a node is cut off from its peers for a long time, but not from its clients.
+// Meanwhile it is killed and restarted, which leaves the peers' connections half open. It
+// refuses writes that cannot reach a quorum, and rejoins by itself.
 func TestCutOff(t *testing.T) {
 	t.Parallel()
 	c := startLab(t, 3)

@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// derivedPorts are the distances of a node's ports from the port that it is given. All of them
-// stay below the ports that the kernel hands out to clients.
+// derivedPorts are the offsets of a node's ports from its base port. All of them stay below the
+// kernel's ephemeral range.
 var derivedPorts = []int{0, 1000, 2000, 3000, 10000}
 
 // portBands are where bands of ports begin. Nodes are given the first portsOfBand ports of a
@@ -17,14 +17,14 @@ var portBands = []int{10000, 15000}
 
 const (
 	portsOfBand = 1000
-	// guardOffset is the distance from a node's port to its guard. The test that listens on
-	// the guard has the port, and no other test on this machine may use it.
+	// guardOffset is the offset from a node's port to its guard port, which acts as a
+	// machine-wide lock: the test that listens on the guard owns the node's port.
 	guardOffset = 4000
 	portTries   = 1000
 )
 
-// freePorts returns the first of n neighbouring ports for nodes, when the machine
-// has room for them. They are the test's own until it ends.
+// freePorts waits for the test scheduler, reserves n consecutive node ports until the test
+// ends, and returns the first.
 func freePorts(t *testing.T, n int) int {
 	t.Helper()
 	schedule(t, many)
@@ -63,7 +63,7 @@ func release(guards []net.Listener) {
 	}
 }
 
-// unused reports whether nobody listens where a node with that port would.
+// unused reports whether all ports of a node with that base port are free.
 func unused(port int) bool {
 	for _, offset := range derivedPorts {
 		addr := loopback(port + offset)

@@ -14,7 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// hangUp sends SIGHUP, and waits until the node's log says a text once more.
+// hangUp sends SIGHUP, and waits until text appears in the node's log once more.
 func (s *server) hangUp(text string) {
 	s.t.Helper()
 	before := strings.Count(s.log(), text)

@@ -14,7 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// published is a message of the test's: who published it, and its number there.
+// published is a test message: its publisher and its sequence number.
 type published struct {
 	from   string
 	number int
@@ -90,8 +90,8 @@ func (s *subscriber) has(n int, publishers ...string) error {
 // this long may lack some of them.
 const countsWithin = 100 * time.Millisecond
 
-// publish publishes the numbers from..to at all nodes at the same time, and returns the longest
-// time that one message took. Each message must reach at least so many receivers.
+// publish publishes the numbers from..to at all nodes concurrently, and returns the longest
+// latency. Each message must reach at least the given number of receivers.
 func publish(t *testing.T, nodes []*server, from, to, receivers int) (longest time.Duration) {
 	t.Helper()
 	var mu sync.Mutex
@@ -152,7 +152,7 @@ func TestPublishSubscribe(t *testing.T) {
 		t.Errorf("PUBSUB NUMPAT: %v", got)
 	}
 
-	// n3 dies while n1 and n2 publish on.
+	// n3 dies while n1 and n2 keep publishing.
 	killed := make(chan struct{})
 	go func() {
 		defer close(killed)
@@ -190,8 +190,8 @@ func TestPublishWithAFrozenNode(t *testing.T) {
 	done.Wait()
 }
 
-// TestSlowSubscriber: a subscriber that does not read is cut off and logged,
-// once it has 32 MiB to read; publishers and other subscribers do not notice.
+// TestSlowSubscriber: a subscriber that does not read is disconnected and logged once its
+// backlog reaches 32 MiB. Publishers and other subscribers are unaffected.
 func TestSlowSubscriber(t *testing.T) {
 	t.Parallel()
 	schedule(t, few)

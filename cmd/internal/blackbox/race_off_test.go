@@ -2,7 +2,7 @@
 
 package blackbox
 
-// raceEnabled makes the processes under test watch for races too.
+// raceEnabled builds the processes under test with the race detector too.
 const (
 	raceEnabled = false
 	raceSlows   = 1

@@ -2,8 +2,8 @@
 
 package blackbox
 
-// raceEnabled makes the processes under test watch for races too.
+// raceEnabled builds the processes under test with the race detector too.
 const (
 	raceEnabled = true
-	raceSlows   = 3 // times, what nodes do
+	raceSlows   = 3 // the factor by which nodes are slower
 )

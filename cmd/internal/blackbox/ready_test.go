@@ -12,7 +12,7 @@ import (
 	"testing"
 )
 
-// asked is what a node's HTTP port answered about it.
+// asked is a node's reply to an HTTP probe.
 type asked struct {
 	code           int
 	Status, Reason string
@@ -41,8 +41,8 @@ func (s *server) wantReady(status, reason string) {
 	s.wantReadyCode(code, status, reason)
 }
 
-// wantReadyCode is wantReady where the code does not follow from the status: a node that waits for others
-// to be started is ready for that.
+// wantReadyCode is wantReady with an explicit HTTP code, for a status that does not imply one:
+// a node that waits for its peers to start reports ready, so that they are started.
 func (s *server) wantReadyCode(code int, status, reason string) {
 	s.t.Helper()
 	eventually(s.t, fmt.Sprintf("%s says that it is %s", s.name, status), func() error {
@@ -57,8 +57,8 @@ func (s *server) wantReadyCode(code int, status, reason string) {
 	}
 }
 
-// wantClusterState waits until tools for a Redis Cluster, at either port, find it in a state: ok or
-// fail.
+// wantClusterState waits until both ports report a cluster state, ok or fail, to Redis Cluster
+// tools.
 func (s *server) wantClusterState(state string) {
 	s.t.Helper()
 	covered := map[string]string{"ok": "[OK] All 16384 slots covered.", "fail": "[ERR] Not all 16384 slots are covered by nodes."}[state]
@@ -88,8 +88,8 @@ func (s *server) wantStatus(code int, line string) {
 	})
 }
 
-// TestReady: /ready says no, with the reason, while clients would be told errors, and
-// the status says what to do.
+// TestReady: /ready fails, with the reason, whenever clients would get errors, and the status
+// says what to do.
 func TestReady(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
@@ -115,7 +115,7 @@ func TestReady(t *testing.T) {
 	}
 	c.n(1).wantClusterState("fail")
 
-	// Its disk has less free than it is told to leave.
+	// Its disk has less free space than --min-free-disk.
 	c.n(2).args = append(c.n(2).args, "--min-free-disk", "1000000000GiB")
 	c.n(2).start()
 	c.n(2).wantReady("disk-full", "free some space")
@@ -173,7 +173,7 @@ func TestStartInOrder(t *testing.T) {
 	}
 	start(c.n(1), http.StatusOK, "loading")
 	start(c.n(2), http.StatusOK, "loading")
-	start(c.n(3), http.StatusServiceUnavailable, "loading") // now nobody but the operator is missing
+	start(c.n(3), http.StatusServiceUnavailable, "loading") // only the operator's init is missing now
 	c.n(1).do("DCLUSTER", "INIT")
 	c.waitReady()
 	for _, s := range c.nodes {

@@ -11,7 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// waitingClient returns a client that waits for its replies also on a busy machine.
+// waitingClient returns a client whose timeout is long enough for a busy machine.
 func (s *server) waitingClient() *redis.Client {
 	o := s.options()
 	o.ReadTimeout = patience

@@ -12,8 +12,9 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// Workers at all nodes take a job's number from a list, and count up that job's own key, which their script has not
-// declared. A node is killed in the middle. No job is lost; a job is done twice only if its answer was uncertain.
+// Workers at all nodes run a script that pops a job number from a list, and increments that
+// job's key, which is undeclared. A node is killed meanwhile. No job is lost, and a job runs
+// twice only if its reply was uncertain.
 func TestScriptsAmongKills(t *testing.T) {
 	t.Parallel()
 	schedule(t, few)

@@ -37,14 +37,14 @@ func (s *server) configure(text string) {
 	}
 }
 
-// reload sends a SIGHUP, and waits until the node's log says a text once more.
+// reload sends SIGHUP, and waits until a text appears in the node's log once more.
 func (s *server) reload(says string) {
 	s.t.Helper()
 	before := strings.Count(s.log(), says)
 	var asked time.Time
 	eventually(s.t, s.name+" has read its settings again", func() error {
 		if strings.Count(s.log(), says) == before {
-			if time.Since(asked) > 5*time.Second { // again, as it may not have known yet how the others are
+			if time.Since(asked) > 5*time.Second { // retry: the node may not have known its peers' state yet
 				asked = time.Now()
 				if err := s.cmd.Process.Signal(syscall.SIGHUP); err != nil {
 					s.t.Fatal(err)
@@ -56,8 +56,8 @@ func (s *server) reload(says string) {
 	})
 }
 
-// TestSecretRotation: a cluster changes its secret, as the documents say, while clients read and write.
-// One node is down for a part of it. Nobody notices.
+// TestSecretRotation: a cluster rotates its secret, as the manual says, while clients read and
+// write. One node is down for part of the rotation. Clients notice nothing.
 func TestSecretRotation(t *testing.T) {
 	t.Parallel()
 	const changed = "the cluster secrets have changed"

@@ -31,7 +31,7 @@ type server struct {
 	pass string // the password that its clients give
 	env  []string
 
-	program string // that it runs
+	program string // the binary that it runs
 
 	on   *netlab.Host // where it runs; nil: on this machine
 	from *netlab.Host // where its clients are; nil: on this machine
@@ -41,8 +41,8 @@ type server struct {
 	client *redis.Client
 }
 
-// busyBound is the --timeout of nodes on loopback, where other tests may leave
-// little of the machine: the default is 500 ms. A longer one delays their start.
+// busyBound is the --timeout of nodes on loopback, which share the machine with other tests.
+// The default is 500 ms. A longer timeout would delay their start.
 const busyBound = "2s"
 
 // newServer describes a node on a port; start runs it.
@@ -53,7 +53,7 @@ func newServer(t *testing.T, name string, port int, args ...string) *server {
 	return s
 }
 
-// describe says what the process is started with.
+// describe sets the process's command line.
 func (s *server) describe(args []string) {
 	s.program = binary
 	s.args = append([]string{
@@ -127,7 +127,7 @@ func (s *server) wait() int {
 	}
 }
 
-// kill ends the process without a chance to do anything, and waits.
+// kill sends SIGKILL, and waits for the process to end.
 func (s *server) kill() {
 	s.t.Helper()
 	_ = s.cmd.Process.Kill()
@@ -163,8 +163,8 @@ func (s *server) rdb() *redis.Client {
 	return s.client
 }
 
-// options returns the options of a client that repeats no command, and that connects from where
-// the node's clients are.
+// options returns the options of a client that never retries, and that dials from the clients'
+// host.
 func (s *server) options() *redis.Options {
 	o := &redis.Options{Addr: s.addr(), Password: s.pass, MaxRetries: -1, DialerRetries: 1}
 	if s.from != nil {

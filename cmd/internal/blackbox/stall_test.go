@@ -9,8 +9,8 @@ import (
 	"time"
 )
 
-// A machine that is busy with something else delays nodes and clients alike. Requests that took
-// long then say nothing about the nodes.
+// A stall of the machine delays nodes and clients alike, so requests that overlap one say
+// nothing about the nodes' latency.
 const (
 	watchEvery = 10 * time.Millisecond
 	// longStall is how late a timer of the test may be before this counts as a stall.
@@ -68,7 +68,7 @@ func (w *stallWatch) note(begun, now, limit time.Duration) {
 	w.found = append(w.found, period{start: begun, end: now + aftermath})
 }
 
-// undisturbed returns the requests that no stall fell into.
+// undisturbed returns the requests that overlap no stall.
 func (w *stallWatch) undisturbed(ops []op) []op {
 	w.mu.Lock()
 	defer w.mu.Unlock()

@@ -14,8 +14,8 @@ import (
 	"github.com/gomodule/redigo/redis"
 )
 
-// The load of TestSteadyUnderLoad: far more requests are outstanding than the nodes can do
-// within the time of a request.
+// The load of TestSteadyUnderLoad: far more requests are in flight than the nodes can serve
+// within the request timeout.
 const (
 	steadyClients  = 600
 	steadyPipeline = 50
@@ -24,9 +24,10 @@ const (
 	steadyRace = 10
 )
 
-// TestSteadyUnderLoad: many clients with long pipelines load new keys as fast as the nodes take
-// them, while other programs use the processors. This takes long, but nothing fails, and no node
-// takes another one for broken. The test needs the whole machine, so it runs alone.
+// TestSteadyUnderLoad: many clients with long pipelines write new keys as fast as the nodes
+// accept them, while other work competes for the CPU. Backpressure slows the clients down, but
+// no request fails, and no node marks a peer as degraded. The test needs the whole machine, so
+// it runs alone.
 func TestSteadyUnderLoad(t *testing.T) {
 	for _, k := range []struct {
 		name, durability string

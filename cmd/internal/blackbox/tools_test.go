@@ -15,10 +15,10 @@ import (
 // complaint matches what a tool prints when it finds something missing.
 var complaint = regexp.MustCompile(`(?i)error|warning|could not|unable|fail|\[ERR\]|MOVED`)
 
-// noComplaint is a line of redis-cli --pipe that looks like one.
+// noComplaint is a harmless line of redis-cli --pipe that complaint would match.
 const noComplaint = "errors: 0, replies: "
 
-// tool is one call of a program of Redis's, and what it has to print.
+// tool is one invocation of a Redis tool, and its expected output.
 type tool struct {
 	stdin  string
 	args   []string
@@ -110,7 +110,7 @@ func TestTools(t *testing.T) {
 	stat(t, node(1, "--stat", "-i", "0.01"))
 }
 
-// scanned checks that redis-cli --scan prints so many keys, each of them once.
+// scanned checks that redis-cli --scan prints the given number of keys, each once.
 func scanned(t *testing.T, args []string, keys int) {
 	t.Helper()
 	lines := strings.Fields(tool{args: args}.run(t))
@@ -120,7 +120,7 @@ func scanned(t *testing.T, args []string, keys int) {
 	}
 }
 
-// stat has redis-cli --stat, which does not end by itself, print for a while.
+// stat runs redis-cli --stat for a while, and then kills it.
 func stat(t *testing.T, args []string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), patience)

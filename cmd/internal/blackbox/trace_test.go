@@ -11,16 +11,16 @@ import (
 	"time"
 )
 
-// What strace does to the system calls with which a node syncs its disk.
+// The faults that strace injects into a node's sync system calls.
 const (
 	syncCalls = "fsync,fdatasync,sync_file_range"
-	// slowSync holds each of them up for 1.5 s, three times a request's bound.
+	// slowSync delays each sync by 1.5 s, three times the request timeout.
 	slowSync = "delay_enter=1500000"
 	// failedSync fails them as a disk with a bad block does.
 	failedSync = "error=EIO"
 )
 
-// trace is a strace at work on a node.
+// trace is an strace process attached to a node.
 type trace struct {
 	s      *server
 	cmd    *exec.Cmd
@@ -28,8 +28,8 @@ type trace struct {
 	exited chan struct{}
 }
 
-// inject does something to a node's syncs until the trace is ended. It skips
-// the test, and says why, where processes may not be traced.
+// inject injects a fault into a node's syncs until the trace ends. It skips the test, and says
+// why, where ptrace is not allowed.
 func (s *server) inject(what string) *trace {
 	s.t.Helper()
 	path := needClient(s.t, "strace", "-V")
@@ -75,8 +75,7 @@ func (r *trace) waitAttached() {
 	})
 }
 
-// untraced returns an error that counts the threads of a process that nobody
-// traces, if there are any.
+// untraced returns an error that counts a process's untraced threads, if it has any.
 func untraced(pid int) error {
 	tasks, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", pid))
 	free := slices.DeleteFunc(tasks, func(task string) bool {

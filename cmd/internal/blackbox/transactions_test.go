@@ -58,7 +58,7 @@ func TestTransactions(t *testing.T) {
 	}
 }
 
-// Where EXEC says that a watched key has changed, it has changed nothing, on no slot.
+// If EXEC aborts because a watched key has changed, it has written nothing in any slot.
 func TestTransactionsOnSeveralSlots(t *testing.T) {
 	t.Parallel()
 	schedule(t, few)

@@ -103,8 +103,8 @@ func (c *cluster) readSums(pairs int) {
 	}
 }
 
-// moveElements makes lists and sets of one element, and moves each to another slot, until ctx ends. It returns the numbers of
-// those that it has certainly made.
+// moveElements creates one-element lists and sets, and moves each element to another slot,
+// until ctx ends. It returns the numbers of the collections that certainly were created.
 func (c *cluster) moveElements(ctx context.Context) (made []int) {
 	for n := 0; ctx.Err() == nil; n++ {
 		client := redis.NewClient(c.n(n%3 + 1).options())
@@ -124,7 +124,7 @@ func (c *cluster) number(key string) (n int) {
 	return n
 }
 
-// transfer moves an amount, unless somebody else has changed the accounts.
+// transfer moves an amount, unless another client has changed the accounts.
 func transfer(client *redis.Client, i int) error {
 	ctx, cancel := context.WithTimeout(context.Background(), 10*time.Second)
 	defer cancel()

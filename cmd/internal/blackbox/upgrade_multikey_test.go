@@ -5,7 +5,8 @@ import (
 	"strings"
 )
 
-// several: commands on keys of several slots work through every node, whichever releases have the keys.
+// several checks that cross-slot commands work through every node, whichever releases own the
+// keys.
 func (u *upgrade) several() {
 	u.t.Helper()
 	for _, s := range u.nodes {
@@ -28,7 +29,8 @@ func (u *upgrade) several() {
 // longMember is longer than a key may be.
 var longMember = strings.Repeat("m", 100_000)
 
-// longMembers: every node refuses them until the last one is upgraded. Then all nodes show them.
+// longMembers checks that every node refuses long members until the last node is upgraded, and
+// that all nodes return them afterwards.
 func (u *upgrade) longMembers() {
 	u.t.Helper()
 	for _, s := range u.nodes {

@@ -20,8 +20,9 @@ type upgrade struct {
 	load *load
 
 	spare bool // there are more nodes than owners of a key: fallbacks keep hints
-	step  int  // how often the versions were checked together
-	// there is what the hashes hold, by key; each has a set of the same names beside it.
+	step  int  // how often interoperation has been checked
+	// there is the expected content of the hashes, by key. Each hash has a companion set with
+	// the names of its fields.
 	there map[string]map[string]string
 }
 
@@ -107,8 +108,7 @@ func (u *upgrade) restart(s *server, stop, away func()) {
 	u.together()
 }
 
-// together checks that the nodes work together, whatever their versions, while the
-// load rests.
+// together pauses the load and checks that the nodes interoperate, whatever their versions.
 func (u *upgrade) together() {
 	u.t.Helper()
 	u.step++
@@ -191,7 +191,7 @@ func (u *upgrade) messages() {
 	}
 }
 
-// sizes: every node counts the keys that there are.
+// sizes checks that every node reports the right number of keys.
 func (u *upgrade) sizes() {
 	u.t.Helper()
 	keys := len(u.n(1).do("KEYS", "*").([]any))
@@ -293,7 +293,7 @@ func (u *upgrade) lists() {
 	}
 }
 
-// unchanged: what was written before the upgrade began is there.
+// unchanged checks that the data from before the upgrade is intact.
 func (u *upgrade) unchanged() {
 	u.t.Helper()
 	for _, s := range u.nodes {
@@ -367,8 +367,8 @@ func TestUpgrade(t *testing.T) {
 			eventually(t, s.name+" has raised its format", s.hasNewestFormat)
 		}
 	})
-	// The other way round, where fallbacks keep hints. In between the cluster stays
-	// mixed, and a node of either release loses its disk.
+	// The reverse order, in a cluster whose fallbacks keep hints. Midway the cluster stays
+	// mixed, and a node of each release loses its disk.
 	t.Run("from the last to the first", func(t *testing.T) {
 		t.Parallel()
 		u := startUpgrade(t, previous, "--n", "2")

@@ -57,8 +57,8 @@ func TestVersionsSeen(t *testing.T) {
 	c.audit(ops)
 }
 
-// shop adds an item to a cart. Most often it is the worker's own, and rarely one that others use
-// too. So siblings come from failures and, rarely, from writers at the same time.
+// shop adds an item to a cart, usually the worker's own, and rarely a shared one. So siblings
+// come from failures and, rarely, from concurrent writers.
 func (w *worker) shop() {
 	owner := w.number
 	if w.rng.IntN(100) == 0 {
@@ -68,8 +68,8 @@ func (w *worker) shop() {
 	w.add(fmt.Sprintf("cart:%d:%d:%d", visit, owner, w.rng.IntN(shopCarts/loadWorkers)))
 }
 
-// someFault begins a fault of one of five nodes, or between them, and returns
-// what ends it.
+// someFault starts a random node or network fault in a cluster of five, and returns a function
+// that heals it.
 func (c *labCluster) someFault(rng *rand.Rand) (name string, heal func()) {
 	i := 1 + rng.IntN(len(c.nodes))
 	victim, rest := c.n(i), c.hosts()
@@ -152,7 +152,8 @@ func TestTooOldNodeIsRefused(t *testing.T) {
 	wantEnd(t, old, 1, "upgrade n3 one release at a time")
 }
 
-// oldNodeCannotJoin checks that after a command, new members have to speak a version.
+// oldNodeCannotJoin checks that a command raises the protocol version that new members must
+// speak.
 func oldNodeCannotJoin(t *testing.T, program, version string, command ...any) {
 	c := newCluster(t, 3, "--n", "2")
 	old := c.n(3)

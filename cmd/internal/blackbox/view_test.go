@@ -16,8 +16,7 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// clusterClient is a client that knows of clusters, and starts at a node's
-// plain view.
+// clusterClient returns a cluster-aware client whose seed address is a node's plain view.
 func clusterClient(t *testing.T, s *server, protocol int) *redis.ClusterClient {
 	rdb := redis.NewClusterClient(&redis.ClusterOptions{
 		Addrs: []string{s.addr()}, Protocol: protocol,
@@ -64,7 +63,7 @@ func TestClusterClient(t *testing.T) {
 	}
 }
 
-// clusterClientKeys does all kinds of things to many keys, which it leaves.
+// clusterClientKeys runs many kinds of commands on many keys, and leaves the keys in place.
 func clusterClientKeys(t *testing.T, rdb *redis.ClusterClient) {
 	ctx := t.Context()
 	for i := range 200 {
@@ -177,11 +176,11 @@ func TestClusterClientThroughFailure(t *testing.T) {
 	})
 }
 
-// worked is how much each writer must have done for a test to mean anything.
+// worked is the minimum number of writes per writer for a test to be meaningful.
 const worked = 100
 
-// whileWorking does something while a client writes and reads, which must not fail. At the end
-// it reads all keys again.
+// whileWorking runs do while a client writes and reads without errors. At the end it reads all
+// keys again.
 func whileWorking(t *testing.T, rdb *redis.ClusterClient, do func()) {
 	t.Helper()
 	stop := make(chan struct{})
@@ -238,8 +237,8 @@ func writeAndRead(t *testing.T, rdb *redis.ClusterClient, w int, done *atomic.In
 	}
 }
 
-// ledBy returns nil if all slots have a master, and the node shows another one as a master of
-// slots, or does not, as wanted.
+// ledBy returns nil if, in the slot table of s, every slot has a master, and other is a master
+// exactly if leads is true.
 func ledBy(s, other *server, leads bool) error {
 	reply, err := s.try("CLUSTER", "SLOTS")
 	if err != nil {
@@ -299,7 +298,7 @@ func TestMoved(t *testing.T) {
 	}
 }
 
-// movedTo reads MOVED slot host:port.
+// movedTo parses "MOVED slot host:port".
 func movedTo(err error) (addr string, ok bool) {
 	words := strings.Fields(err.Error())
 	if len(words) != 3 || words[0] != "MOVED" {

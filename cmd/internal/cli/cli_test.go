@@ -6,8 +6,8 @@ import (
 	"testing"
 )
 
-// Variables that have our prefix but belong to no flag are refused, except for those that
-// other programs make for a service of this name.
+// Environment variables with our prefix that match no flag are refused, except those that other
+// programs set for a service of this name.
 func TestUnknownVariables(t *testing.T) {
 	known := []string{"DYNARING_N", "DYNARING_DATA_DIR"}
 	fine := []string{"PATH=/bin", "DYNARING_N=3", "DYNARING_DATA_DIR=d", "DYNARING=x", "DYNARING_TEST_CLIENTS=required",

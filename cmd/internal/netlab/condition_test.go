@@ -8,8 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestWire: what arrives does so in order, never before its delay, and no
-// faster than the rate.
+// TestWire: packets arrive in order, never before their delay, and no faster than the rate.
 func TestWire(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		rng := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "seed"), 0))

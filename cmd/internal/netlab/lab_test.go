@@ -75,7 +75,7 @@ func echo(t *testing.T, h *Host) (addr string) {
 // patience is the longest time that a packet may take if it is not cut.
 const patience = 10 * time.Second
 
-// ask sends a line and waits so long for its echo.
+// ask sends a line and waits up to wait for its echo.
 func ask(conn net.Conn, text string, wait time.Duration) (took time.Duration, err error) {
 	begun := time.Now()
 	_ = conn.SetDeadline(begun.Add(wait))
@@ -140,7 +140,7 @@ func TestLab(t *testing.T) {
 	}
 }
 
-// TestHostsCommands run in the host, whose only way out is the switch.
+// TestHostsCommands: commands run inside the host, whose only route is to the switch.
 func TestHostsCommands(t *testing.T) {
 	l := open(t, 1)
 	h := l.Hosts[0]

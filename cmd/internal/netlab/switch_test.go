@@ -92,7 +92,7 @@ func TestSwitch(t *testing.T) {
 		time.Sleep(time.Nanosecond)
 		want(b, "at once", "later")
 
-		// No packet overtakes one that is under way, and a cut loses packets under way.
+		// Packets are not reordered, and a cut drops the packets in flight.
 		a.send(1, "slow")
 		time.Sleep(time.Second / 2)
 		l.Heal()
@@ -118,7 +118,7 @@ func TestSwitch(t *testing.T) {
 	})
 }
 
-// TestTransitIsBounded: a host that is far away does not fill the memory.
+// TestTransitIsBounded: packets in flight to a high-latency host take bounded memory.
 func TestTransitIsBounded(t *testing.T) {
 	tr := newTransit()
 	for i := range maxTransit + 10 {

@@ -27,7 +27,7 @@ const maxReferenceBytes = 32_000
 // scriptsOf is the directory of the scripts that run against both a redis-server and dynaring.
 const scriptsOf = "../../../resp/testdata/redis"
 
-// elsewhere are the commands that no script can send, and the tests that send them.
+// elsewhere maps the commands that no script can send to the tests that send them.
 var elsewhere = map[string]string{
 	"command":         "TestTableLikeRedis, a command at a time",
 	"waitaof":         "TestWaitAOF: Redis has it since 7.2",

@@ -14,8 +14,8 @@ import (
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
-// otherServers are the programs that values are exchanged with: redis-server and valkey-server, or those that
-// DYNARING_TEST_SERVERS lists as PATH lists folders.
+// otherServers returns the servers that values are exchanged with: redis-server and
+// valkey-server, or those in DYNARING_TEST_SERVERS, a list in the format of PATH.
 func otherServers() []string {
 	if list := os.Getenv("DYNARING_TEST_SERVERS"); list != "" {
 		return filepath.SplitList(list)
@@ -29,7 +29,7 @@ func startServer(t *testing.T, program string) fidelity.Dial {
 	if err != nil {
 		t.Skip(err)
 	}
-	dir, err := os.MkdirTemp("", "server") // the test's own is too long for a socket
+	dir, err := os.MkdirTemp("", "server") // the test's own directory is too long for a socket path
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -61,7 +61,7 @@ var exchangedValues = []exchanged{
 	},
 }
 
-// edgeStrings lie around each size at which some encoding changes.
+// edgeStrings returns strings with lengths around each boundary between encodings.
 func edgeStrings() (all []string) {
 	edges := []int{1, 63, 125, 253, 4095, 8192, 16378, 16383, 65536}
 	if !testing.Short() {

@@ -68,8 +68,9 @@ func TestEventsLikeRedis(t *testing.T) {
 	}
 }
 
-// eventsDiffer reports whether a command may be a SET of a value whose time is over (see docs/guide/notifications.md), or an MSETNX that names
-// a key twice: here that is one change.
+// eventsDiffer reports whether a command's events may differ from Redis's: a SET whose expiry
+// is in the past (see docs/guide/notifications.md), or an MSETNX that names a key twice, which
+// is one change here.
 func eventsDiffer(words []string) bool {
 	name := strings.ToLower(words[0])
 	return name == "msetnx" && len(words) > 3 && slices.Contains(words[2:], words[1]) ||
@@ -136,7 +137,7 @@ func listenTo(t *testing.T, dial fidelity.Dial) *listening {
 	return l
 }
 
-// send has a command carried out. Other tests compare the replies.
+// send runs a command and ignores its reply. Other tests compare the replies.
 func (l *listening) send(step fidelity.Step) {
 	var words []any
 	for _, w := range step.Args {
@@ -153,7 +154,8 @@ func (l *listening) untilNow() []string {
 	return l.next(-1)
 }
 
-// next returns so many events, or those before the answer to a PING. They are sorted by their keys, and those of one key as they came.
+// next returns n events, or those that precede the reply to a PING. They are sorted by key, and
+// in order of arrival within a key.
 func (l *listening) next(n int) (events []string) {
 	var heard []*redis.Message
 	for len(heard) != n {

@@ -8,8 +8,8 @@ import (
 	"testing"
 )
 
-// TestPositionsLikeRedis sends random commands on a few sorted sets of positions. Some have so many that each has a
-// row of its own.
+// TestPositionsLikeRedis sends random commands on a few geo sets. Some sets are so large that
+// each member has a row of its own.
 func TestPositionsLikeRedis(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{0, 150, 300} {
@@ -20,7 +20,7 @@ func TestPositionsLikeRedis(t *testing.T) {
 	}
 }
 
-// positions draws commands.
+// positions generates random geo commands.
 type positions struct {
 	*rand.Rand
 	size int // how many members there may be beside the first ten
@@ -40,7 +40,7 @@ func (g positions) member() string {
 	return strconv.Itoa(g.IntN(12))
 }
 
-// position returns one of a town, of the country around it, or of the world.
+// position returns random coordinates in a town, in the country around it, or anywhere.
 func (g positions) position() []string {
 	wide := []float64{0.01, 2, 170}[g.IntN(3)]
 	longitude, latitude := 13.4+wide*(2*g.Float64()-1), 42.5+min(wide, 42)*(2*g.Float64()-1)
@@ -56,7 +56,7 @@ func (g positions) size2() string {
 
 func (g positions) unit() string { return g.of("km", "km", "km", "KM", "mi", "ft", "m") }
 
-// options returns words that say what a search answers.
+// options returns random options that shape the reply to a search.
 func (g positions) options(stores bool) (words []string) {
 	for _, w := range []string{"WITHDIST", "WITHCOORD", "withhash"} {
 		if g.IntN(3) == 0 && !stores {

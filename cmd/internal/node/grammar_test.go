@@ -22,7 +22,8 @@ var (
 	likeFor  = flag.Duration("like.for", 0, "comparisons of random commands with Redis: new seeds for so long, instead of the fixed ones")
 )
 
-// likeScripts is how many scripts are made from fixed seeds, likeSteps how many steps each has.
+// likeScripts is how many scripts are generated from fixed seeds, and likeSteps how many steps
+// each has.
 const likeScripts, likeSteps = 150, 30
 
 // unlike are the commands whose replies naturally differ from Redis's, or that would make
@@ -55,7 +56,8 @@ func TestCommandsLikeRedis(t *testing.T) {
 	compareRandom(t, real, ours, likeScripts, g.script)
 }
 
-// compareRandom compares the replies to so many scripts, which are made from seeds.
+// compareRandom generates the given number of scripts from seeds, and compares the replies of
+// both servers.
 func compareRandom(t *testing.T, real, ours fidelity.Dial, scripts uint64, from func(seed uint64) *fidelity.Script) {
 	for seed := range seeds(scripts) {
 		script := from(seed)
@@ -79,7 +81,7 @@ func compareRandom(t *testing.T, real, ours fidelity.Dial, scripts uint64, from 
 	}
 }
 
-// seeds yields so many fixed seeds, or those that the flags ask for.
+// seeds yields the given number of fixed seeds, or those that the flags ask for.
 func seeds(fixed uint64) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		switch until := time.Now().Add(*likeFor); {
@@ -95,7 +97,7 @@ func seeds(fixed uint64) iter.Seq[uint64] {
 	}
 }
 
-// grammar makes commands.
+// grammar generates random commands from the command table.
 type grammar struct {
 	*rand.Rand
 	server *resp.Server
@@ -334,7 +336,7 @@ func (g *grammar) key(r *spec.Info) string {
 	return g.of([]string{"k0", "k1", "k2", "k3", "{k}4"})
 }
 
-// spoil changes a command at random, so that it is probably wrong.
+// spoil mutates a command at random, so that it is probably invalid.
 func (g *grammar) spoil(words []string) []string {
 	at := 1 + g.IntN(max(1, len(words)-1))
 	at = min(at, len(words)-1)

@@ -16,7 +16,7 @@ import (
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
-// portTo returns a TCP port behind which a server is; with secure, it talks TLS.
+// portTo returns a TCP port that proxies to a server, with TLS if secure is set.
 func portTo(t *testing.T, dial fidelity.Dial, secure *tls.Config) string {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	if err != nil {
@@ -49,7 +49,7 @@ func portTo(t *testing.T, dial fidelity.Dial, secure *tls.Config) string {
 	return port
 }
 
-// say returns the reply to an inline command. Other than ask, it leaves the keys.
+// say returns the reply to an inline command. Unlike ask, it does not flush the keys.
 func say(t *testing.T, dial fidelity.Dial, line string) string {
 	t.Helper()
 	c, err := dial()
@@ -124,7 +124,7 @@ func TestMigrate(t *testing.T) {
 	}
 }
 
-// A script moves what it has written itself, and no longer has it.
+// MIGRATE in a script moves a key that the script has just written, and the key is then gone.
 func TestMigrateInScript(t *testing.T) {
 	t.Parallel()
 	_, ours := runServing(t)
@@ -141,7 +141,7 @@ func TestMigrateInScript(t *testing.T) {
 	)
 }
 
-// Keys move that are too large to be read in a transaction.
+// MIGRATE moves keys that are too large to be read in a transaction.
 func TestMigrateLarge(t *testing.T) {
 	if testing.Short() {
 		t.Skip("it moves 70 MB")
@@ -163,7 +163,8 @@ func TestMigrateLarge(t *testing.T) {
 	)
 }
 
-// With tls-cluster a key goes only to a server that the authority vouches for, and never without TLS.
+// With tls-cluster, MIGRATE sends a key only over TLS, and only to a server whose certificate
+// the authority has signed.
 func TestMigrateWithTLS(t *testing.T) {
 	t.Parallel()
 	_, ours := runServing(t)

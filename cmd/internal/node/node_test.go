@@ -17,8 +17,8 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// runAlone runs a node that founds a cluster, on any ports, until the test
-// ends. password is clients' password.
+// runAlone runs a one-node cluster on any ports until the test ends. Clients must give
+// password.
 func runAlone(t *testing.T, password string) *Node {
 	cfg := config.Default()
 	cfg.Name, cfg.RequirePass = "n1", password
@@ -30,7 +30,7 @@ func runWith(t *testing.T, cfg config.Config) *Node { return launcher{}.run(t, c
 
 // launcher starts the nodes of a test.
 type launcher struct {
-	log     *slog.Logger // if there is one, nodes contain panics, and the test has to look for them
+	log     *slog.Logger // if set, nodes recover from panics and log them here
 	prepare func(*Node)  // called before a node runs; optional
 }
 
@@ -115,7 +115,7 @@ func TestBothPortsAnswer(t *testing.T) {
 	}
 }
 
-// A node answers what it knows about itself, and has it among its metrics.
+// A node reports its own status, and exposes it in its metrics.
 func TestStatus(t *testing.T) {
 	n := runAlone(t, "")
 	if !await(t.Context(), n.ready) {
@@ -142,8 +142,8 @@ func TestStatus(t *testing.T) {
 	}
 }
 
-// A node that stops is not ready, so that it gets no new clients, but it is healthy, so that
-// nobody restarts it.
+// A stopping node is not ready, so that it gets no new clients. It is still healthy, so that no
+// supervisor restarts it.
 func TestStoppingIsNotReady(t *testing.T) {
 	n := runAlone(t, "")
 	ask := func(path string) (int, string) {

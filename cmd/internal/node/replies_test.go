@@ -29,7 +29,8 @@ func argsOf(line string) (args []any) {
 	return args
 }
 
-// fillKey sends a command with some words for each number from one up to another. In them, %[1]d is the number.
+// fillKey sends one command: begin, then the format each for every number in a range. In each,
+// %[1]d is the number.
 func fillKey(t *testing.T, c *redis.Client, begin, each string, from, to int) {
 	t.Helper()
 	for from < to {
@@ -118,7 +119,7 @@ func liveBytes() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// It measures the whole heap, so it runs beside no other test.
+// This test measures the whole heap, so it must not run in parallel.
 func TestLargeRepliesTakeLittleMemory(t *testing.T) {
 	const elements, size = 12_000, 2000
 	const most = 12 << 20 // half of a reply: the caches, the unread replies, and what a command holds
@@ -147,7 +148,7 @@ func TestLargeRepliesTakeLittleMemory(t *testing.T) {
 		if first, err := in.ReadString('\n'); err != nil || first[0] != '*' {
 			t.Fatal(line, first, err)
 		}
-		if err := c.Ping(t.Context()).Err(); err != nil { // nobody waits for the client that does not read
+		if err := c.Ping(t.Context()).Err(); err != nil { // the client that does not read blocks no other client
 			t.Fatal(err)
 		}
 		if held := liveBytes() - before; held > most {
@@ -157,7 +158,7 @@ func TestLargeRepliesTakeLittleMemory(t *testing.T) {
 			t.Errorf("%s: %d bytes, %v", line, got, err)
 		}
 		rows := n.store.Metrics().RowsRead - read
-		for tries := 0; rows > 2*elements && tries < 2; tries++ { // the counter includes background work, which passes over a key once
+		for tries := 0; rows > 2*elements && tries < 2; tries++ { // the counter includes background work, which scans a key once
 			read = n.store.Metrics().RowsRead
 			if err := c.Do(t.Context(), argsOf(line)...).Err(); err != nil {
 				t.Fatal(line, err)

@@ -22,12 +22,13 @@ end
 if #replies > 1 then return replies end
 return replies[1]`
 
-// loadCallsAll makes it a function.
+// loadCallsAll loads callsAll as a function.
 var loadCallsAll = stepOf("function", "load", "replace",
 	"#!lua name=random\nlocal function all(keys, args) "+callsAll+" end\nredis.register_function('all', all)\n"+
 		"redis.register_function{function_name='reads', callback=all, flags={'no-writes'}}")
 
-// withMaps are commands that answer maps in RESP3. Of these a script makes tables, which have no order.
+// withMaps are the commands that reply with maps in RESP3. A script converts maps to Lua
+// tables, which have no order.
 const withMaps = "xinfo xread xreadgroup lcs acl command"
 
 // TestScriptsLikeRedis has Lua scripts, functions and transactions send random commands, on a real redis-server and on a node.
@@ -40,7 +41,7 @@ func TestScriptsLikeRedis(t *testing.T) {
 		for steps := g.someSteps(seed); len(steps) > 0; {
 			n := 1 + g.IntN(min(5, len(steps)))
 			if i := slices.IndexFunc(steps[:n], func(s fidelity.Step) bool { return s.Near || s.Groups > 0 }); i >= 0 {
-				n = max(i, 1) // its reply is not compared to the letter, so it has to be the whole reply
+				n = max(i, 1) // its reply is compared approximately, so it has to be the whole reply
 			}
 			if g.theme != nil && n > 1 && g.one(4) {
 				s.Steps = slices.Concat(s.Steps, []fidelity.Step{stepOf("multi"), g.inScript(steps[:1])}[:1+g.IntN(2)], steps[1:n], []fidelity.Step{stepOf("exec")})
@@ -74,7 +75,8 @@ func streamSteps(random *rand.Rand, n int) (steps []fidelity.Step) {
 	return steps
 }
 
-// inScript returns a step that has a script or function call the commands of others. It declares some keys, needed or not.
+// inScript wraps steps in one step that runs them in a script or function. It declares some
+// random keys, needed or not.
 func (g *grammar) inScript(steps []fidelity.Step) fidelity.Step {
 	words := []string{"eval", "local args = ARGV " + callsAll}
 	switch g.IntN(12) {

@@ -24,7 +24,8 @@ const comparedSessions, unrestrictedRounds = 40, 12
 // sessionPatience is how long a session may take before it counts as hung.
 const sessionPatience = 2 * time.Minute
 
-// TestSessionsLikeRedis sends random sessions to a real redis-server and to three nodes in turn.
+// TestSessionsLikeRedis sends random sessions to a real redis-server, and round-robin to three
+// nodes.
 func TestSessionsLikeRedis(t *testing.T) {
 	t.Parallel()
 	var log errorLog

@@ -11,7 +11,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/streamcmd"
 )
 
-// Random commands on streams are answered as by Redis: on short ones, and on long ones, whose entries have rows of their own.
+// Random stream commands get the same replies as from Redis, on short streams and on long ones,
+// whose entries have rows of their own.
 func TestStreamsLikeRedis(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{1, 100} {
@@ -36,7 +37,7 @@ func (s *streamCommands) some(most int) string { return strconv.Itoa(s.IntN(most
 
 func (s *streamCommands) key() string { return s.of("{x}1", "{x}1", "{x}1", "{x}1", "{x}2", "other") }
 
-// id returns one that an entry may have: nearly always a late one.
+// id returns a plausible entry ID, nearly always a recent one.
 func (s *streamCommands) id() string {
 	n := max(1, s.last-s.IntN(20))
 	if s.IntN(4) == 0 {
@@ -246,7 +247,7 @@ func (s *streamCommands) onAny() []string {
 	return s.add()
 }
 
-// An XTRIM of more entries than one write removes removes them all.
+// XTRIM removes all the entries that it should, even if that takes several writes.
 func TestTrimsLongStream(t *testing.T) {
 	t.Parallel()
 	_, dial := runServing(t)

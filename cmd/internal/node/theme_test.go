@@ -9,9 +9,9 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 )
 
-// Half of the random scripts have a theme: a group of commands, and commands on keys of all kinds
-// between them. They are longer, and have fewer keys and mistakes, so that what one command leaves
-// behind matters to the next ones.
+// Half of the random scripts have a theme: one group of commands, mixed with generic key
+// commands. These scripts are longer, and have fewer keys and mistakes, so that each command's
+// effect matters to the next ones.
 
 // likeThemes are the groups that may be a theme.
 var likeThemes = []string{"hash", "set", "list", "sorted-set", "geo", "stream"}
@@ -24,13 +24,14 @@ const likeThemeSteps = 100
 const themesHave = `set get del unlink exists touch type expire pexpire expireat persist ttl pttl expiretime
 rename renamenx copy object|encoding`
 
-// likeDegrees are coordinates and distances. So the members of a theme are near each other, or far.
+// likeDegrees are coordinates and distances that put members both near to and far from each
+// other.
 var likeDegrees = []string{"0", "0.001", "0.5", "1", "-1", "13.361389", "60", "100", "250", "180", "85.05112878", "-85.05112878", "x"}
 
 // likeFields are names of fields.
 var likeFields = []string{"a", "a", "b", "b", "c", "", "10", "\x00\xff\r\n"}
 
-// likeShort are the values of a theme: those of likeTexts that are not long when they are added to.
+// likeShort are the values of a theme: the likeTexts that stay short when they are appended to.
 var likeShort = slices.DeleteFunc(slices.Clone(likeTexts), func(s string) bool { return strings.Contains(s, "e") && len(s) > 4 })
 
 // themeOf returns the commands of a theme. Half of them are those of the group.

@@ -18,8 +18,8 @@ func TestSortedSetsLikeRedis(t *testing.T) {
 	})
 }
 
-// onSortedSets returns a command. The sets have up to so many members, whose names end alike. Only one of them has a single
-// score, as commands by name need it.
+// onSortedSets returns a random command. The sets have up to most members, whose names share
+// the suffix end. In one set all scores are equal, as lexicographic ranges require.
 func onSortedSets(random *rand.Rand, most int, end string) []string {
 	of := func(words ...string) string { return words[random.IntN(len(words))] }
 	number := func(n int) string { return strconv.Itoa(random.IntN(n)) }

@@ -39,8 +39,8 @@ func startHost(t *testing.T, pkg string) *host {
 	return h
 }
 
-// TestWorld: all of the Go runtime's randomness follows from the order, and sleeping takes no
-// real time.
+// TestWorld: the order determines all randomness in the Go runtime, and sleeping takes no real
+// time.
 func TestWorld(t *testing.T) {
 	t.Setenv("DYNARING_SECRET", "of the machine")
 	h := startHost(t, "./testdata/guest")
@@ -73,13 +73,13 @@ func TestWorld(t *testing.T) {
 	}
 }
 
-// cheap skips all runs but those that take seconds, if they are short as well. Of
-// so many tries one is as good as certain to be cheap.
+// cheap holds the flags that skip all but the quick runs. The number of tries makes it almost
+// certain that one seed is quick.
 const (
 	cheap = "-sim.cost=20m"
 	tries = 100
-	// telling is how many lines a history needs to be meaningful: in so short a round, clients
-	// may hardly get to run.
+	// telling is the minimum length of a meaningful history, in lines: in a very short run,
+	// clients may hardly be scheduled.
 	telling = 100
 )
 

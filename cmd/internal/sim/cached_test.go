@@ -45,7 +45,7 @@ func (c *caching) run(ctx context.Context) {
 }
 
 func (c *caching) serve(conn io.ReadWriter) {
-	asked := make(chan string, len(c.keys)) // whose replies are to come
+	asked := make(chan string, len(c.keys)) // keys whose replies are pending
 	ended := make(chan struct{})
 	defer func() { <-ended }()
 	defer close(asked)
@@ -146,11 +146,11 @@ func readReply(in *bufio.Reader) (any, error) {
 	return line[1:], nil
 }
 
-// No client keeps using a stale cached value once a newer one was acknowledged, whichever nodes
-// reader and writer use: not at all without faults, for at most a second during a fault, and
-// never in the end.
+// No client keeps a stale cached value after a newer one was acknowledged, whichever nodes the
+// reader and the writer use. Without faults a value is never stale. During a fault it may be
+// stale for at most a second.
 func TestCachedValuesAreForgotten(t *testing.T) {
-	const messages = 3 * time.Millisecond // until a client has what was sent to it
+	const messages = 3 * time.Millisecond // the time until a client receives what was sent to it
 	var keys []string
 	for i := range 6 {
 		keys = append(keys, fmt.Sprint("key", i))

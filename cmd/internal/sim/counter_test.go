@@ -5,7 +5,7 @@ import (
 	"testing"
 )
 
-// A SET replaces a counter that a client has made just before, whichever nodes it asks.
+// A SET replaces a counter that the client has just incremented, whichever nodes it uses.
 func TestSetAfterIncrement(t *testing.T) {
 	nodes := []string{"n1", "n2", "n3"}
 	inCluster(t, nodes, func(c *Cluster, ask func(string, ...string) (any, error)) {

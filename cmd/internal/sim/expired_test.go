@@ -47,7 +47,7 @@ func TestLargeAfterExpiry(t *testing.T) {
 	})
 }
 
-// A node's clock was wrong for a moment: what expires later still does.
+// A node's clock was briefly wrong. Keys that are due afterwards still expire.
 func TestExpiryAfterWrongClock(t *testing.T) {
 	inCluster(t, []string{"n1", "n2", "n3"}, func(c *Cluster, ask func(string, ...string) (any, error)) {
 		do := func(at, line string) string {

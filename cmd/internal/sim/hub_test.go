@@ -83,7 +83,7 @@ func TestOneNodeJoinsTwoHalves(t *testing.T) {
 				t.Errorf("round %d:\n%q, not\n%q", round, got, want)
 			}
 			if round == rounds/2 {
-				time.Sleep(10 * time.Second) // now all know of the cut
+				time.Sleep(10 * time.Second) // by now every node has detected the cut
 			}
 		}
 		if got := do("FLUSHALL", "") + do("DBSIZE", ""); got != "OK(integer) 0" {

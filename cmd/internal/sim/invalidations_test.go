@@ -77,7 +77,7 @@ func (k *tracker) do(commands ...string) (reply any) {
 	return reply
 }
 
-// take returns what the client has been told since the last call, sorted.
+// take returns the invalidations received since the last call, sorted.
 func (k *tracker) take() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -94,7 +94,7 @@ func (k *tracker) was(what string, want ...string) {
 	}
 }
 
-// quiet is longer than any report waits.
+// quiet is longer than any invalidation is delayed.
 const quiet = 300 * time.Millisecond
 
 // trackedChanges are commands, and the keys that they change. # stands for a prefix.
@@ -214,7 +214,7 @@ func changeAll(t *testing.T, c *Cluster, writes, reads string, modes ...string) 
 				writer.do(command)
 			}
 			readAll()
-			time.Sleep(20 * time.Millisecond) // whatever comes later spoils a later count
+			time.Sleep(20 * time.Millisecond) // a later invalidation would fail the next count
 			what, keys := fmt.Sprintf("%.40s at %s with %q", change.commands, writes, mode), strings.Fields(strings.ReplaceAll(change.keys, "#", prefix))
 			for i, k := range all {
 				k.was(fmt.Sprint(what, ", client ", i), keys...)
@@ -247,7 +247,8 @@ func changeAll(t *testing.T, c *Cluster, writes, reads string, modes ...string) 
 	}
 }
 
-// Under NOLOOP a pipeline of writes and reads of one key tells its client nothing, and the key is still tracked afterwards.
+// Under NOLOOP, a pipeline of writes and reads of one key sends its client no invalidation, and
+// the key is still tracked afterwards.
 func TestOwnPipelineUnderNoLoop(t *testing.T) {
 	names := []string{"n1", "n2", "n3", "n4", "n5"}
 	inCluster(t, names, func(c *Cluster, ask func(string, ...string) (any, error)) {

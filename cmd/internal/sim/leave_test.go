@@ -11,8 +11,8 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
-// inCluster runs a test in a cluster of nodes that are ready. ask asks one of them as a
-// client does, over a connection of its own.
+// inCluster runs a test against a ready cluster. ask sends a command to a node, over a new
+// connection.
 func inCluster(t *testing.T, names []string, test func(c *Cluster, ask func(at string, words ...string) (any, error))) {
 	cryptotest.SetGlobalRandom(t, 1)
 	synctest.Test(t, func(t *testing.T) {
@@ -103,8 +103,8 @@ func TestRemovedNodeDoesNotServe(t *testing.T) {
 	})
 }
 
-// Two of five nodes die, and are removed by force. Clients can read and write all keys that
-// the others hold at once, before these have taken over the slots of the dead nodes.
+// Two of five nodes die, and are removed by force. Clients can at once read and write all keys
+// that the survivors hold, before the dead nodes' slots are rebalanced.
 func TestAvailableAfterForcedRemoval(t *testing.T) {
 	inCluster(t, []string{"n1", "n2", "n3", "n4", "n5"}, func(c *Cluster, ask func(string, ...string) (any, error)) {
 		const keys = 100

@@ -8,8 +8,9 @@ import (
 	"time"
 )
 
-// A node that has missed writes, and has not been repaired yet, reads and changes a collection
-// as if it had seen them. In the lines, % stands for the key, and @ for a key of another slot.
+// A node that has missed writes, and has not been repaired yet, must read and change a
+// collection as if it had seen them. In these commands, % stands for the key, and @ for a key
+// in another slot.
 var missed = []struct{ before, away, after string }{
 	// Commands on the whole key, mixed with commands on its fields.
 	{"HSET % a 1 b 1", "HSET % old 1", "MULTI; DEL %; HSET % x 1"},
@@ -22,14 +23,14 @@ var missed = []struct{ before, away, after string }{
 	{"HSET % LONG", "HSET % old 1", "MULTI; DEL %; HSET % x 1"},
 	{"HSET @ n 1; HSET % a 1 b 1", "HSET % old 1", "RENAME @ %"},
 	{"SADD @ n 1; SADD % a b", "SADD % old", "SUNIONSTORE % @"},
-	// The last elements that the node knows.
+	// Removing the last elements that the node knows of.
 	{"SADD % a c; EXPIRE % 1000", "SADD % b", "SREM % a c; EXISTS %"},
 	{"HSET % a 1; EXPIRE % 1000", "HSET % b 1", "HDEL % a; HSET % c 1"},
 	{"SADD % a b", "SADD % old", "SPOP % 100"},
 	{"HSET % a 1 b 1 d 1; EXPIRE % 1000", "HDEL % b d", "HDEL % a; HSET % c 1"},
 	{"HSET % a 1 b 1 d 1", "HDEL % b d", "MULTI; HDEL % a; SADD % m"},
 	{"SADD % a b d; SADD %z y; EXPIRE % 1000", "SREM % b d", "MULTI; SMOVE % %z a; SMOVE %z % y"},
-	// The key has gone, or become something else.
+	// The key was deleted, or has changed its type.
 	{"HSET % a 1 b 1; EXPIRE % 1000", "DEL %", "SADD % m; TYPE %"},
 	{"HINCRBY % a 1; HINCRBY % b 1", "DEL %", "SADD % m; TYPE %"},
 	{"HINCRBY % a 1", "FLUSHALL", "SADD % m; TYPE %"},

@@ -31,12 +31,12 @@ var (
 	shortSeeds = []uint64{2, 17, 59, 24, 47, 53}
 )
 
-// hang is a run's limit in real time: a bubble in which a goroutine waits with a lock held
-// stops for ever. Fifty nodes on a busy machine take minutes.
+// hang is a run's limit in real time. A synctest bubble stops for ever if a goroutine waits
+// with a lock held. Fifty nodes on a busy machine take minutes.
 const hang = 10 * time.Minute
 
-// watch ends the program and prints all stacks if a run hangs, unless stop is called before
-// that. what names the run. It works only outside of bubbles.
+// watch is a watchdog: unless stop is called in time, it prints all stacks and ends the
+// program. what names the run. It works only outside a synctest bubble.
 func watch(what string) (stop func() bool) {
 	return time.AfterFunc(hang, func() {
 		debug.SetTraceback("all")
@@ -78,8 +78,7 @@ func TestRandom(t *testing.T) {
 	}
 }
 
-// costs estimates how much work a run is, as the time in which one node does as much
-// background work.
+// costs estimates the work of a run, in units of one node's running time.
 func (r Run) costs() time.Duration {
 	idle := time.Duration(r.Nodes*r.Rounds) * (r.Length + r.Pause)
 	joins := time.Duration(r.Nodes*r.Nodes) * time.Minute

@@ -87,8 +87,8 @@ func TestScenario(t *testing.T) {
 	})
 }
 
-// longest are run only by make test-long. One takes minutes, and shorter scenarios and random
-// runs show the same as the others.
+// longest are run only by make test-long. One of them takes minutes. Shorter scenarios and
+// random runs cover the same as the rest.
 var longest = []string{"fifty", "frozen", "refill", "restorejoin", "tworestores"}
 
 // long are scenarios in which background work goes on for a long time.
@@ -104,8 +104,8 @@ type scenario struct {
 	waiting  map[string]chan string // replies to clients that wait
 	contexts map[string]string
 	loads    int
-	since    int           // operations before the last load
-	loaded   chan struct{} // closed when it has ended
+	since    int           // the number of operations before the last load
+	loaded   chan struct{} // closed when the load has ended
 	closed   bool
 }
 
@@ -254,7 +254,7 @@ func (s *scenario) make(t *testing.T, d *datadriven.TestData, listed bool) error
 	return nil
 }
 
-// after plans a fault of the network.
+// after schedules a network fault.
 func (s *scenario) after(d *datadriven.TestData) error {
 	wait, err := time.ParseDuration(d.CmdArgs[0].Key)
 	if err != nil || len(d.CmdArgs) < 2 || faults[d.CmdArgs[1].Key].of != ofHosts {
@@ -333,8 +333,8 @@ func (s *scenario) load(t *testing.T, d *datadriven.TestData) {
 	}
 }
 
-// blame waits for the load's end and shows the requests that failed or took too long, except
-// those to the nodes in done, which suffered a fault.
+// blame waits for the load to end, and shows the requests that failed or took too long. It
+// omits requests to the nodes in done, which suffered a fault.
 func (s *scenario) blame(done []datadriven.CmdArg) string {
 	<-s.loaded
 	s.cluster.Reap()
@@ -361,7 +361,7 @@ func (s *scenario) blame(done []datadriven.CmdArg) string {
 
 func (s *scenario) check() (string, error) {
 	if s.loaded != nil {
-		<-s.loaded // else the owners differ by what is on its way
+		<-s.loaded // or writes in flight would make the owners differ
 	}
 	if err := errors.Join(s.cluster.Repair(), s.cluster.AwaitSettled()); err != nil {
 		return "", err

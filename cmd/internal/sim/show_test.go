@@ -134,7 +134,7 @@ func showCell(r *ring.Ring, cell *version.Cell) string {
 func showFields(fields []version.Field) string {
 	var words []string
 	for _, f := range fields {
-		if len(f.Live) == 0 || version.Kind(f.Name[0]) == version.String { // its lifetime
+		if len(f.Live) == 0 || version.Kind(f.Name[0]) == version.String { // the collection's generation
 			continue
 		}
 		var values []string
@@ -145,7 +145,7 @@ func showFields(fields []version.Field) string {
 		switch version.Kind(f.Name[0]) {
 		case version.Hash:
 			word += "=" + strings.Join(values, "|")
-		case version.List: // its name is its place
+		case version.List: // the field's name is the element's position
 			word = strings.Join(values, "|")
 		}
 		words = append(words, word)
@@ -160,8 +160,8 @@ func someOrNo(n int) string {
 	return "no"
 }
 
-// stores counts what is on all disks. After a load, whose clients do not do
-// exactly the same in every run, it tells only whether there is something.
+// stores counts the cells on all disks. After a load, which differs from run to run, it shows
+// only whether there are any.
 func (s *scenario) stores() (string, error) {
 	loaded := s.loads > 0
 	var out strings.Builder

@@ -18,17 +18,17 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 )
 
-// bank is clients whose transactions are on keys of several slots.
+// bank is a set of clients that run cross-slot transactions.
 type bank struct {
 	t    *testing.T
 	c    *Cluster
 	calm bool // no node fails or stops
-	one  bool // no node fails: transactions run one after the other
+	one  bool // no node fails, so transactions are serializable
 
 	mu       sync.Mutex
 	outcomes map[string]Outcome // of transfers, by their names
-	counted  int                // times that a client was told that its number was written
-	unsure   int                // times that the outcome was uncertain
+	counted  int                // acknowledged increments
+	unsure   int                // increments whose outcome was uncertain
 }
 
 const (
@@ -36,7 +36,7 @@ const (
 	elements = 12
 )
 
-// outcome returns what a reply says of a transaction.
+// outcome classifies the reply to a transaction.
 func outcome(reply any, err error) Outcome {
 	var said redis.Error
 	switch {
@@ -50,7 +50,7 @@ func outcome(reply any, err error) Outcome {
 	return Uncertain
 }
 
-// transact carries out a transaction.
+// transact runs commands between MULTI and EXEC.
 func transact(client *Client, lines ...string) (any, Outcome) {
 	commands := [][]string{{"MULTI"}}
 	for _, line := range lines {
@@ -225,7 +225,9 @@ func runBank(t *testing.T, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 5))
 	b := &bank{t: t, calm: seed%8 == 0, one: seed%8 == 0 || seed%8 == 3, outcomes: map[string]Outcome{}}
 	disks, slowest := rng.IntN(2) == 0, 10*time.Millisecond
-	if disks { // a full disk regains space: that syncs with Pebble's locks held, so virtual time would stop
+	// No sync delay with disk faults: a disk that regains space syncs with Pebble's locks held,
+	// which would stop virtual time.
+	if disks {
 		slowest = 0
 	}
 	b.c = NewCluster(Options{Seed: seed, SyncLow: slowest / 10, SyncHigh: slowest, Configure: func(_ string, cfg *config.Config) {

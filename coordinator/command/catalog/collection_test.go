@@ -171,8 +171,8 @@ func TestRandomFieldsAreUniform(t *testing.T) {
 	}
 }
 
-// TestScanOfALargeHash: a hash that Redis would keep in a table is scanned in steps, and every field
-// that stays is found.
+// TestScanOfALargeHash: a hash that Redis would encode as a hashtable is scanned in steps, and
+// every field that exists throughout is returned.
 func TestScanOfALargeHash(t *testing.T) {
 	k := newKey(t, 10, 1<<20)
 	const fields = 1000
@@ -196,7 +196,7 @@ func TestScanOfALargeHash(t *testing.T) {
 			}
 			seen[string(list[i].Bytes())]++
 		}
-		if cursor = string(r.List()[0].Bytes()); calls == 3 { // what is left is small, and comes as a whole
+		if cursor = string(r.List()[0].Bytes()); calls == 3 { // the rest is small, and comes in one reply
 			k.do(del...)
 		}
 	}

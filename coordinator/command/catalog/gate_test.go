@@ -15,7 +15,8 @@ type testGate struct{ speaks, required peer.Version }
 func (g *testGate) Upgraded(v peer.Version) bool { return v <= g.speaks }
 func (g *testGate) Require(v peer.Version)       { g.required = max(g.required, v) }
 
-// Names that are longer than a key wait for the end of the upgrade, and then keep older nodes out.
+// Names longer than a key are refused until all members are upgraded. Their first use then
+// keeps older nodes from joining.
 func TestLongNamesNeedAllMembers(t *testing.T) {
 	t.Parallel()
 	const long = "12345678901"

@@ -22,7 +22,7 @@ func TestScoresOfTwoSides(t *testing.T) {
 		{"ZINCRBY k 2 m", "ZADD k 0.5 m", "2.5"},
 		{"ZINCRBY k 2 m", "ZADD k inf m", "inf"},
 		{"ZINCRBY k 2 m", "ZINCRBY k 0.5 m", "3.5"},
-		{"ZINCRBY k 0.25 m", "ZINCRBY k 0.5 m", "1.5"}, // fractions are set
+		{"ZINCRBY k 0.25 m", "ZINCRBY k 0.5 m", "1.5"}, // fractional increments are last-writer-wins
 		{"ZREM k m", "ZADD k 5 m", "5"},
 		{"ZADD k 5 m", "ZREM k m", "5"},
 		{"ZADD k 5 m", "DEL k", "5"},

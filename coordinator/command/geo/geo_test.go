@@ -12,15 +12,15 @@ var (
 	catania = Position{15.087269, 37.502669}
 )
 
-// east is where the last column of cells ends, nearly. As in Redis, 180 degrees are a column by themselves, whose scores
-// have more bits than fit into a float, and which a search finds only from there.
+// east is just short of the end of the last column of cells. As in Redis, longitude 180 is a
+// column of its own: its scores do not fit into a float, and only a search from there finds it.
 const east = 179.999999
 
 func drawPosition(t *rapid.T) Position {
 	return Position{rapid.Float64Range(-180, east).Draw(t, "longitude"), rapid.Float64Range(-85.05112878, 85.05112878).Draw(t, "latitude")}
 }
 
-// What is known of two towns.
+// Known reference values for two towns.
 func TestTowns(t *testing.T) {
 	for _, c := range []struct {
 		town  Position
@@ -36,7 +36,8 @@ func TestTowns(t *testing.T) {
 	}
 }
 
-// A score stands for a position that is as near as a cell is wide, and has the same score.
+// A score decodes to a position within one cell of the original, which encodes to the same
+// score.
 func TestScores(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p := drawPosition(t)
@@ -53,7 +54,7 @@ func TestScores(t *testing.T) {
 	})
 }
 
-// The haversine is the same as what the angle between two vectors gives.
+// The haversine distance equals the distance from the angle between two vectors.
 func TestDistance(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		a, b := drawPosition(t), drawPosition(t)
@@ -78,7 +79,8 @@ func drawArea(t *rapid.T, center Position, most float64) Area {
 	return Box(center, size("width"), size("height"))
 }
 
-// Whatever is in an area that keeps away from the poles has one of its scores, exactly once.
+// Every position in an area away from the poles falls into exactly one of the area's score
+// ranges.
 func TestScoresOfArea(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		center := drawPosition(t)

@@ -8,7 +8,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// exactSine is Taylor's series with 200 bits.
+// exactSine computes the Taylor series with 200 bits of precision.
 func exactSine(x *big.Float) *big.Float {
 	number := func(x float64) *big.Float { return new(big.Float).SetPrec(200).SetFloat64(x) }
 	sum, term := number(0), number(1)
@@ -22,13 +22,13 @@ func exactSine(x *big.Float) *big.Float {
 	return sum
 }
 
-// off returns by how much of its last digit a float differs from what it should be.
+// off returns the error of got, in units in the last place (ULP).
 func off(got float64, want *big.Float) float64 {
 	diff, _ := new(big.Float).Sub(new(big.Float).SetPrec(200).SetFloat64(got), want).Float64()
 	return math.Abs(diff) / (math.Nextafter(math.Abs(got), math.Inf(1)) - math.Abs(got))
 }
 
-// No result is further off than rounding makes it, which is a half.
+// Every result is correctly rounded: its error is at most half a ULP.
 func TestSines(t *testing.T) {
 	const most = 0.501
 	exactly := func(x float64) *big.Float { return new(big.Float).SetPrec(200).SetFloat64(x) }
@@ -41,7 +41,7 @@ func TestSines(t *testing.T) {
 		if d := off(cos(x), exactSine(new(big.Float).Add(exactly(x), quarter))); d > most {
 			t.Errorf("the cosine of %v is off by %v", x, d)
 		}
-		// Of the arc sine, look at the sines half a digit before and behind it.
+		// Check the arc sine through the sines half a ULP below and above it.
 		s := rapid.Float64Range(0, 1).Draw(t, "sine")
 		y := asin(s)
 		half := exactly((math.Nextafter(y, 2) - y) * most)

@@ -19,8 +19,8 @@ func regs(t rapid.TB, s *Sketch) (r Registers) {
 	return r
 }
 
-// TestSparseAndDenseAgree: whatever is raised in whatever order, both forms
-// hold the same registers.
+// TestSparseAndDenseAgree: after any sequence of updates, both encodings hold the same
+// registers.
 func TestSparseAndDenseAgree(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		sparse, dense := New(), New()
@@ -58,7 +58,8 @@ func draw(t *rapid.T, name string) *Sketch {
 	return s
 }
 
-// TestMergeIsASemilattice, and counts what either has seen.
+// TestMergeIsASemilattice checks the semilattice laws, and that a merged sketch counts the
+// union.
 func TestMergeIsASemilattice(t *testing.T) {
 	merged := func(t *rapid.T, s ...*Sketch) Registers {
 		out := New()

@@ -60,7 +60,7 @@ func text(v Value) string {
 	return b.String()
 }
 
-// What a redis-server has written is read.
+// Payloads written by a real redis-server are parsed.
 func TestRedis(t *testing.T) {
 	datadriven.RunTest(t, "testdata/redis/payloads", func(t *testing.T, d *datadriven.TestData) string {
 		payload, err := hex.DecodeString(d.Input)
@@ -110,13 +110,13 @@ func same(a, b Value) bool {
 		(a.Kind != Stream || fmt.Sprintf("%v", *a.Stream) == fmt.Sprintf("%v", *b.Stream))
 }
 
-// size is what a limit bounds.
+// size is the measure of a value that the limit applies to.
 func size(v Value) int {
 	n, _ := v.Size()
 	return n
 }
 
-// A value is read as it was written, if the limit allows it.
+// A value survives a round trip, if it is within the limit.
 func TestRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v := drawValue(t)
@@ -132,7 +132,7 @@ func TestRoundTrip(t *testing.T) {
 	})
 }
 
-// sized is a listpack or a ziplist: its size comes first.
+// sized builds a listpack or a ziplist by prefixing its size.
 func sized(s string) string {
 	return string(binary.LittleEndian.AppendUint32(nil, uint32(len(s)+4))) + s
 }
@@ -195,7 +195,7 @@ var bad = []string{
 	"\x01", "\x01\x00", "\x01\x02\x01a", "\x0e\x00", "\x0e\x01", "\x12\x00", "\x12\x01", "\x12\x01\x01", "\x12\x01\x03\x01a", "\x12\x01\xc0\x01\x01a",
 	"\x0e\x01" + packed(0, sized("\x0a\x00\x00\x00\x00\x00\xff"))[1:], // only empty nodes
 	"\x12\x01" + packed(2, sized("\x00\x00\xff")),
-	"\x12\x02\x01\x01a" + packed(2, sized("\x02\x00\x07\x01\xff")), // another number in the second node
+	"\x12\x02\x01\x01a" + packed(2, sized("\x02\x00\x07\x01\xff")), // a wrong count in the second node
 
 	"\x03", "\x03\x00", "\x03\x01\x01a", "\x03\x01\x01a\xfd", "\x03\x01\x01a\x01x", "\x03\x01\x01a\x00", "\x03\x02\x01a\x011\x01a\x012",
 	"\x05\x00", "\x05\x01\x01a\x00", "\x05\x01\x01a\x00\x00\x00\x00\x00\x00\xf8\x7f", // no number
@@ -210,10 +210,10 @@ var bad = []string{
 	packed(typeSetIntset, "\x02\x00\x00\x00\x02\x00\x00\x00\x07\x00\x07\x00"),
 
 	packed(typeSetListpack, sized("\x00\x00\xff")),
-	packed(typeSetListpack, "\x08\x00\x00\x00\x01\x00\x07\x01\xff"),      // another size
-	packed(typeSetListpack, sized("\x02\x00\x07\x01\xff")),               // another number
-	packed(typeSetListpack, sized("\x01\x00\x07\x01")),                   // no end
-	packed(typeSetListpack, sized("\x01\x00\x07\x01\xff\x07\x01\xff")),   // an end too early
+	packed(typeSetListpack, "\x08\x00\x00\x00\x01\x00\x07\x01\xff"),      // a wrong size
+	packed(typeSetListpack, sized("\x02\x00\x07\x01\xff")),               // a wrong count
+	packed(typeSetListpack, sized("\x01\x00\x07\x01")),                   // no terminator
+	packed(typeSetListpack, sized("\x01\x00\x07\x01\xff\x07\x01\xff")),   // a terminator too early
 	packed(typeSetListpack, sized("\x01\x00\xf5\x01\xff")),               // no such entry
 	packed(typeSetListpack, sized("\x02\x00\x07\x01\x817\x02\xff")),      // a member twice
 	packed(typeHashListpack, sized("\x01\x00\x07\x01\xff")),              // no value
@@ -314,7 +314,7 @@ func TestChecksum(t *testing.T) {
 	}
 }
 
-// FuzzParse reads any bytes as a value. What it makes of them is a value that can be written.
+// FuzzParse parses arbitrary bytes. Any value that it accepts can be encoded again.
 func FuzzParse(f *testing.F) {
 	for _, c := range good {
 		f.Add([]byte(c.body), uint16(10))

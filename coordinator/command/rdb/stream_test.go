@@ -45,7 +45,7 @@ func drawStream(t *rapid.T) *StreamData {
 	return s
 }
 
-// A stream is read as it was written, if the limit allows it.
+// A stream survives a round trip, if it is within the limit.
 func TestStreamRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		v := Value{Kind: Stream, Stream: drawStream(t)}
@@ -84,7 +84,8 @@ func streamBody(kind byte) string {
 		"\x01" + "\x01c" + "\x07\x00\x00\x00\x00\x00\x00\x00" + active + "\x01" + two + end
 }
 
-// All forms in which Redis has written streams are read. Of those of Redis 5 and 6 some is not known.
+// Every stream encoding that Redis has used is parsed. That of Redis 5 and 6 lacks some
+// metadata.
 func TestStreamForms(t *testing.T) {
 	const want = `stream last {1 2}, deleted {0 0}, added %d, entries {1 1}["a" "x"] {1 2}["b" "7"]
 group "g" {1 2} read %d, pending [{ID:{Ms:1 Seq:2} Consumer:0 Delivered:9 Times:3}], "c" seen 7`
@@ -94,7 +95,7 @@ group "g" {1 2} read %d, pending [{ID:{Ms:1 Seq:2} Consumer:0 Delivered:9 Times:
 		if want := fmt.Sprintf(want, numbers...); err != nil || text(v) != want {
 			t.Errorf("%d: %s, %v", kind, text(v), err)
 		}
-		for i := 1; i < len(body); i++ { // what is cut off
+		for i := 1; i < len(body); i++ { // truncated payloads
 			if _, err := Parse(seal(body[:i]), limit); err != ErrFormat {
 				t.Errorf("%d, %d bytes: %v", kind, i, err)
 			}
@@ -102,13 +103,13 @@ group "g" {1 2} read %d, pending [{ID:{Ms:1 Seq:2} Consumer:0 Delivered:9 Times:
 	}
 }
 
-// What contradicts itself is refused.
+// Inconsistent streams are refused.
 func TestBadStreams(t *testing.T) {
 	good := streamBody(typeStream2)
 	for _, c := range []struct{ old, new string }{
 		{"\x01\x10", "\x01\x11"}, // an id that is too long
 		{"\x02\x01\x00\x01\x01\x01\x81a", "\x01\x01\x00\x01\x01\x01\x81a"},                 // fewer entries than follow
-		{"\x02\x01\x02\x01\x01\x00\x00\x05", "\x03\x01\x02\x01\x01\x00\x00\x05"},           // another number of entries
+		{"\x02\x01\x02\x01\x01\x00\x00\x05", "\x03\x01\x02\x01\x01\x00\x00\x05"},           // a wrong number of entries
 		{"\x02\x01\x02\x01\x01\x00\x00\x05", "\x02\x01\x01\x01\x01\x00\x00\x05"},           // a last id below an entry's
 		{"\x00\x01\x00\x01\x01\x01\x01\x01\x81b", "\x00\x01\x00\x01\x00\x01\x01\x01\x81b"}, // an id twice
 		{"\x01\x01c", "\x00\x01c"}, // no consumer has the pending entry

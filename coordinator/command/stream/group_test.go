@@ -6,7 +6,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// One write makes all of a restored or copied stream. What its node has written to the key before is no late entry.
+// A restored or copied stream is created by one write. Its node's earlier writes to the key
+// must not count as late entries.
 func TestCopiedGroupKeepsItsPlace(t *testing.T) {
 	t.Parallel()
 	by := version.Dot{Actor: version.Actor{ID: 1}, Counter: 3}

@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// Data that is held arrives when it is released, an hour later, although the sender has
-// closed the connection and the receiver would have given it up. Data on a connection that is
-// opened meanwhile does not wait.
+// Held data arrives when it is released, an hour later, although the sender has closed the
+// connection and the receiver would have timed out. A connection that is opened meanwhile is
+// not held.
 func TestHeldFramesArriveAfterNewerOnes(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New(1, low, high)

@@ -85,8 +85,8 @@ func TestCrashBehindACut(t *testing.T) {
 	})
 }
 
-// More packets than a transport has room for are lost. A dial that waits behind a cut ends
-// with its transport.
+// Packets beyond a transport's queue are dropped. A dial that waits behind a cut ends with its
+// transport.
 func TestTransport(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := New(1, low, high)

@@ -201,7 +201,8 @@ func TestQuoted(t *testing.T) {
 	}
 }
 
-// The line that adds a node to a local cluster is one that serve takes, for ports that are free.
+// The printed command that adds a node to a local cluster is valid for serve, and uses free
+// ports.
 func TestWelcomeSaysHowANodeIsAdded(t *testing.T) {
 	o := options{nodes: 3, port: 7001, dir: "data"}
 	o.serve.Register(flag.NewFlagSet("", flag.ContinueOnError))
@@ -270,13 +271,13 @@ func TestChildEnvHidesOurOwnSettings(t *testing.T) {
 	}
 }
 
-// Where another program has one of the ports, no node is started: with two
-// clusters on the same ports, nodes of the one would join the other.
+// If another program uses one of the ports, no node is started: with two clusters on the same
+// ports, nodes would join the wrong cluster.
 func TestLocalWantsItsPortsFree(t *testing.T) {
 	var s settings.Settings
 	s.Register(flag.NewFlagSet("", flag.ContinueOnError))
-	// Below the ports that the kernel hands out, so that nobody gets one of
-	// the derived ports meanwhile.
+	// Below the ephemeral range, so that no connection takes one of the derived ports
+	// meanwhile.
 	port := 11000
 	for ; ; port += 7 {
 		configs, err := options{nodes: 3, port: port - 1, serve: s}.configs()

@@ -12,7 +12,8 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 )
 
-// A node that starts again in its process has the settings that were reloaded since its first start.
+// A node that restarts within its process keeps the settings that were reloaded since its first
+// start.
 func TestReloadLasts(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()

@@ -90,7 +90,7 @@ timeout = "2s"
 	}
 }
 
-// With fewer copies than the default quorums, the quorums become smaller by themselves.
+// If N is smaller than the default quorums, R and W shrink with it.
 func TestQuorumsThatNobodySetFollowN(t *testing.T) {
 	for _, c := range []struct {
 		args       []string

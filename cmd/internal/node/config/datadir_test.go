@@ -7,8 +7,8 @@ import (
 	"testing"
 )
 
-// A node that is told neither its name nor its directory finds the data that are there. The name
-// of the host counts only if there are none.
+// A node that is given neither a name nor a directory finds its existing data. The host name is
+// used only if there is no data.
 func TestUsualDataDir(t *testing.T) {
 	t.Chdir(t.TempDir())
 	host, err := HostName()

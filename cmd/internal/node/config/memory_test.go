@@ -6,7 +6,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// The caches are as large as they can be in so much memory.
+// The caches are as large as the available memory allows.
 func TestCacheFitsIntoMemory(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		memory := rapid.Int64Range(1<<20, 1<<40).Draw(t, "memory")

@@ -1,5 +1,5 @@
-// Package guest is what the replayer's own tests run: everything in Go that
-// differs from run to run.
+// Package guest is the program that the replayer's own tests run. It uses every source of
+// nondeterminism in Go.
 package guest
 
 import (
@@ -15,7 +15,7 @@ import (
 	"time"
 )
 
-// TestDraw writes to /history what it was given.
+// TestDraw writes the nondeterministic values that it observes to /history.
 func TestDraw(t *testing.T) {
 	begin := time.Now()
 	time.Sleep(time.Hour)
@@ -67,7 +67,7 @@ func turns(n int) (order []int) {
 	return order
 }
 
-// TestStuck waits for what never comes, and is ended by a timer.
+// TestStuck blocks for ever, until a timer ends it.
 func TestStuck(t *testing.T) {
 	time.AfterFunc(24*time.Hour, func() { panic("stuck") })
 	<-make(chan int)
