@@ -201,7 +201,7 @@ func (l *lockHolder) isIdle() bool { return !l.preparing && !l.resolving && !l.e
 // abortPrepared.
 func (p *Participant) unlockSlots(id wire.TxnID, l *lockHolder, inDoubt bool) {
 	if err := l.Close(inDoubt); err != nil {
-		p.log.Error("this node cannot store the end of a transaction'm turn", "err", err)
+		p.log.Error("cannot start a new incarnation after aborting an in-doubt transaction", "err", err)
 	}
 	t := &p.locks
 	t.mu.Lock()

@@ -99,7 +99,7 @@ func (p *Participant) Recover() {
 func (p *Participant) localRecord(id wire.TxnID) []wire.KeyedCell {
 	r, err := p.replica.CommitRecord(id)
 	if err != nil {
-		p.log.Error("a transaction'm record cannot be read", "err", err)
+		p.log.Error("cannot read a commit record", "err", err)
 	}
 	return r.Cells
 }
