@@ -52,6 +52,7 @@ type leaderState struct {
 type absence struct {
 	node   string
 	until  time.Time // it is not asked before then
+	down   bool      // its connection is down; else a request has timed out
 	cutOff bool      // a takeover has gone ahead although the node's process may be running
 }
 
@@ -117,27 +118,27 @@ func (p *Participant) leadSlots(r *ring.Ring, slots []uint16, forRivals, forTake
 		if now.Sub(began)-waited >= forRivals {
 			return 0, false
 		}
-		t := l.takeover.Load()
-		if !t.isComplete() {
+		claim := l.BeginClaim(self, slots, now.UnixMilli())
+		granted, down := p.requestLeadership(self, r, slots, &named)
+		if t := l.takeover.Load(); granted && !t.isComplete() {
+			now = time.Now()
 			if !p.awaitTakeover(t, forTakeovers-waited) {
+				l.FinishClaim(claim, false, now.UnixMilli())
 				return 0, false
 			}
 			waited += time.Since(now)
-			continue
 		}
-		claim := l.BeginClaim(self, slots, now.UnixMilli())
-		granted := p.requestLeadership(self, r, slots, &named)
-		now = time.Now()
-		if l.FinishClaim(claim, granted && l.takeover.Load() == t, now.UnixMilli()) {
+		granted = granted && !slices.ContainsFunc(down, p.peers.Up) // a rival that is back has to be asked
+		if now = time.Now(); l.FinishClaim(claim, granted, now.UnixMilli()) {
 			return now.UnixMilli(), true
 		}
 	}
 }
 
 // requestLeadership requests slots from all rivals, and reports whether each one has granted them
-// or is absent. A rival that names further rivals has not granted them yet: those are added to
-// named, for the next attempt.
-func (p *Participant) requestLeadership(self leadership.Candidate, r *ring.Ring, slots []uint16, named *[]string) (granted bool) {
+// or is absent. down are the absent rivals that were not connected. If a rival names further
+// rivals, those are added to named, for the next attempt.
+func (p *Participant) requestLeadership(self leadership.Candidate, r *ring.Ring, slots []uint16, named *[]string) (granted bool, down []string) {
 	l, slots := &p.leading, slices.Clone(slots)
 	rivals := appendNew(l.rivals(r, slots), *named...)
 	ask := slices.DeleteFunc(slices.Clone(rivals), func(node string) bool { return node == self.Node || l.isPaused(node) })
@@ -149,7 +150,18 @@ func (p *Participant) requestLeadership(self leadership.Candidate, r *ring.Ring,
 		}
 		return p.Call(node, m)
 	}, func(node string, a Response, err error) bool {
-		granted = p.isGranted(node, a, err) && granted
+		switch {
+		case !p.peers.Up(node): // also if it has answered: PeerConnected is then still to come
+			l.markAbsent(node, true)
+			down, granted = append(down, node), granted && (err != nil || a.grantsLeadership())
+		case err == nil:
+			granted = granted && a.grantsLeadership()
+		case errors.Is(err, peer.ErrTimeout) || errors.Is(err, peer.ErrOverloaded):
+			l.markAbsent(node, false)
+		default: // the node refuses for now, or the connection is just breaking
+			granted = false
+			time.Sleep(route.PollInterval)
+		}
 		neverLed = neverLed && err == nil && a.State == stateNeverLed
 		for _, rival := range a.rivals {
 			if rival != self.Node && !slices.Contains(rivals, rival) {
@@ -161,23 +173,11 @@ func (p *Participant) requestLeadership(self leadership.Candidate, r *ring.Ring,
 	if !neverLed || l.absent.Load() != nil {
 		l.lastHandover.Store(time.Now().UnixMilli())
 	}
-	return granted
+	return granted, down
 }
 
-// isGranted reports whether a rival's response lets this node lead. A rival that does not respond
-// is marked as absent.
-func (p *Participant) isGranted(node string, a Response, err error) bool {
-	switch {
-	case route.CodeOf(err) != 0:
-		time.Sleep(route.PollInterval)
-		return false
-	case errors.Is(err, peer.ErrTimeout):
-		p.leading.markAbsent(node, route.LongOutage)
-		return true
-	case err != nil || !p.peers.Up(node): // a grant before PeerConnected does not count
-		p.leading.markAbsent(node, 0)
-	}
-	return err != nil || a.State == locktable.Granted || a.State == stateHasLed || a.State == stateNeverLed
+func (a *Response) grantsLeadership() bool {
+	return a.State == locktable.Granted || a.State == stateHasLed || a.State == stateNeverLed
 }
 
 // grantLeadership answers a rival's request as soon as this node's updates of the slots are over,
@@ -273,7 +273,7 @@ func (l *leaderState) noteRival(node string, r *ring.Ring, slots []uint16) {
 		}
 		l.outsiders[node] = time.Now().Add(wire.MaxMessageAge)
 	}
-	if slices.ContainsFunc(l.absences(), func(a absence) bool { return a.node == node && !a.cutOff }) {
+	if slices.ContainsFunc(l.absences(), func(a absence) bool { return a.node == node && a.down && !a.cutOff }) {
 		l.requireTakeover() // the node has restarted since the last one
 	}
 }
@@ -290,20 +290,22 @@ func (l *leaderState) isPaused(node string) bool {
 	return slices.ContainsFunc(l.absences(), func(a absence) bool { return a.node == node && time.Now().Before(a.until) })
 }
 
-// markAbsent records that a rival could not be asked, and is not to be asked during pause. A new
-// absence requires a takeover.
-func (l *leaderState) markAbsent(node string, pause time.Duration) {
+// markAbsent records that a rival could not be asked. If it has gone down, that requires a takeover.
+// If it is up, it is stalled, and is skipped for a while.
+func (l *leaderState) markAbsent(node string, down bool) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	all := slices.Clone(l.absences())
 	at := slices.IndexFunc(all, func(a absence) bool { return a.node == node })
-	isNew := at < 0
-	if isNew {
+	if at < 0 {
 		at, all = len(all), append(all, absence{node: node})
 	}
-	all[at].until = time.Now().Add(pause)
+	a, wasDown := &all[at], all[at].down
+	if a.down = down; !down {
+		a.until = time.Now().Add(route.LongOutage)
+	}
 	l.absent.Store(&all)
-	if isNew {
+	if down && !wasDown {
 		l.requireTakeover()
 	}
 }
