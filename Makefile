@@ -19,13 +19,13 @@ BENCH := cmd/internal/bench
 
 # Real clients must be there: the tests that need them fail instead of skipping.
 export DYNARING_TEST_CLIENTS ?= required
-# Every run checks the same cases, so that no change fails for what another one
-# did. `make laws` and `make soak` look for new ones.
+# Property tests use a fixed seed, so that no change fails on a bug that an earlier change
+# brought in. `make laws` and `make soak` try new seeds.
 export RAPID_SEED ?= 1
 
-# All that `make test` builds, and the tests in turn, is built alike, so that each package is
-# compiled once: without its folder's name, so that the build cache serves every checkout, and
-# without what only debuggers need.
+# `make test`, and the tests that build programs, use the same flags, so that each package is
+# compiled once. Paths are trimmed, so that the build cache serves every checkout, and debug
+# information is left out.
 checks layers lint test-bench units smoke test-faults sim blackbox: export GOFLAGS := $(shell go env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 
 .PHONY: help
@@ -74,12 +74,12 @@ lint: ## gofmt, go vet, staticcheck
 layers: ## Check that arrows between packages point down
 	go test -vet=off -count=1 ./cmd/internal/layers
 
-# -short leaves out what is for test-long. It would also make four of five checks of
-# each property, which are quick: hence 500 for 100.
+# -short skips the tests of test-long. It also divides the checks of each property by five,
+# although they are quick: so 500 gives the usual 100.
 SHORT := RAPID_CHECKS=500 go test -short -vet=off
-# Compilers and tests make much garbage and keep little: to collect it less often saves time.
+# Compilers and tests allocate much and keep little, so rarer garbage collection saves time.
 ROOMY := GOGC=400 GOMEMLIMIT=2GiB
-# Packages start in the order in which they are first named: one of these must not be left alone at the end.
+# Packages start in the order in which they are first named. These are slow, and must not start last.
 LONGEST := ./cmd/internal/node ./coordinator ./replica
 # What `make test` runs of the two slow packages. test-faults skips exactly these, so a new test cannot be left out.
 SMOKE_SIM := ^TestMutationsApply$$|^TestScenario$$/^(figure3|crash|partition|sloppy|join|wipe|transactions|queues)$$
@@ -106,7 +106,7 @@ sim: ## All simulations: whole clusters in one process, with faults
 
 .PHONY: blackbox
 blackbox: deps ## All tests with real processes and clients
-	cd cmd/internal/blackbox && $(SHORT) -count=1 -timeout 40m # from its folder it tells what is done
+	cd cmd/internal/blackbox && $(SHORT) -count=1 -timeout 40m # run from its folder, it prints progress
 
 .PHONY: race
 race: ## go test -race, without the real processes; few cases of each property, make laws has more
@@ -146,7 +146,7 @@ fuzz: ## Random sessions for SESSIONTIME (5m), against three nodes and redis-ser
 benchtool: ## Build bin/bench, which runs single benchmarks: see bin/bench -help
 	go -C $(BENCH) build -o $(CURDIR)/bin/bench .
 
-# A further module, so that bench builds without etcd.
+# A module of its own, so that bench builds without etcd.
 ETCD := go -C $(BENCH)/etcdload build -o $(CURDIR)/bin
 
 .PHONY: peers

@@ -238,7 +238,7 @@ func (o *testCluster) awaitInSync(within time.Duration) {
 			return
 		}
 		if time.Now().After(end) {
-			o.t.Fatalf("%d pairs are not in step after %v, the oldest for %v", open, within, lag)
+			o.t.Fatalf("%d pairs are not in sync after %v, the oldest for %v", open, within, lag)
 		}
 		time.Sleep(200 * time.Millisecond)
 	}

@@ -78,7 +78,7 @@ func TestMend(t *testing.T) {
 		time.Sleep(5 * time.Second)
 		for _, k := range keys {
 			if !n.has(k, version.Merge(older, newer)) {
-				t.Fatalf("%q is not mended", k.Key)
+				t.Fatalf("%q is not repaired", k.Key)
 			}
 		}
 		checkDamage(t, n, 100, damage.Stats{Mended: 100})
@@ -120,7 +120,7 @@ func TestDamageRepairNeedsEnoughOwners(t *testing.T) {
 			}
 			time.Sleep(time.Minute)
 			if !n.has(k, c) {
-				t.Errorf("W = %d, %d were down: it is not mended", tc.w, tc.down)
+				t.Errorf("W = %d, %d were down: it is not repaired", tc.w, tc.down)
 			}
 		})
 	}
@@ -154,7 +154,7 @@ func TestDamageRepairOfLostCells(t *testing.T) {
 		_, _ = n.Get(lost)
 		time.Sleep(10 * time.Second)
 		if !n.has(both, c) || !o.nodes[1].has(both, c) {
-			t.Error("two damaged rows are not mended from the third")
+			t.Error("two damaged rows are not repaired from the third")
 		}
 		checkDamage(t, n, 2, damage.Stats{Mended: 1, Lost: 1})
 		if l := n.Damaged(true); len(l) != 1 || !slices.Equal(l[0].Key, lost.Key) {

@@ -240,7 +240,7 @@ func TestHintsSurviveACrash(t *testing.T) {
 		defer background(h.Run)()
 		time.Sleep(3 * time.Second)
 		if keeper.numHints() > 0 || !o.node("n1").has(keys[0], cell) {
-			t.Errorf("after the keeper's restart %d hints are left, and the owner has it: %v", keeper.numHints(), o.node("n1").has(keys[0], cell))
+			t.Errorf("after the holder's restart %d hints are left, and the owner has it: %v", keeper.numHints(), o.node("n1").has(keys[0], cell))
 		}
 	})
 }

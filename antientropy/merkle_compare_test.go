@@ -157,7 +157,7 @@ func TestCompareMakesTheSlotsTheSame(t *testing.T) {
 		}
 		stepped, unsure := compareCells(t, sides[0], sides[1], slots)
 		if !slices.Equal(stepped, slots) || len(unsure) > 0 {
-			t.Fatalf("of %v, %v are said to be in step, %v not", slots, stepped, unsure)
+			t.Fatalf("of %v, %v are said to be in sync, %v not", slots, stepped, unsure)
 		}
 		for _, slot := range slots {
 			if !maps.Equal(sides[0].slots[slot], sides[1].slots[slot]) {
@@ -183,7 +183,7 @@ func TestCompareCostsWhatDiffers(t *testing.T) {
 	}
 	sides[1].slots[9999]["b"] = 7
 	if stepped, _ := compareCells(t, sides[0], sides[1], all); len(stepped) != len(all) {
-		t.Errorf("%d slots in step", len(stepped))
+		t.Errorf("%d slots in sync", len(stepped))
 	}
 	if got := sides[1].asked; got != len(all)/chunkSlots+chunkSlots+merkle.LeavesPerSlot {
 		t.Errorf("%d hashes asked for", got)
@@ -230,7 +230,7 @@ func TestCompareGoesOnAfterASlotFails(t *testing.T) {
 	}
 	all := appendSlots(nil, wire.SlotRange{Last: 149})
 	if err := c.run(context.Background(), all); err != nil || len(stepped) != 147 || len(failed) != 3 {
-		t.Errorf("%v, with %d slots in step and %v failed", err, len(stepped), failed)
+		t.Errorf("%v, with %d slots in sync and %v failed", err, len(stepped), failed)
 	}
 	failed = nil
 	if err := c.run(context.Background(), appendSlots(nil, wire.SlotRange{Last: 199})); err == nil {

@@ -102,7 +102,7 @@ func TestReturningPeerIsUnsynced(t *testing.T) {
 		}
 		var s Status
 		if n1.exchange.FillStatus(&s); s.Unsynced == 0 {
-			t.Error("n3 is back, and n1 takes all slots for in step")
+			t.Error("n3 is back, and n1 takes all slots for in sync")
 		}
 	})
 }

@@ -165,7 +165,7 @@ func TestScheduleWaitsForQuiet(t *testing.T) {
 	}
 	// A comparison does not cover a change made at the instant when it began.
 	if d.open() != 1 {
-		t.Error("in step with a change as late as the compare")
+		t.Error("in sync with a change as late as the compare")
 	}
 }
 
@@ -286,10 +286,10 @@ func TestScheduleIsRoundRobin(t *testing.T) {
 		d.finishRound(d.now, r, nil)
 	}
 	if want := []string{"n2", "n3", "n4", "n2", "n3", "n4", "n2", "n3", "n4"}; !slices.Equal(turns, want) {
-		t.Errorf("turns %v", turns)
+		t.Errorf("order of peers %v", turns)
 	}
 	if d.scan(d.now, d); d.open() != 0 {
-		t.Errorf("%d pairs open after all turns", d.open())
+		t.Errorf("%d pairs open after all rounds", d.open())
 	}
 }
 
@@ -330,7 +330,7 @@ func TestScheduleInvariants(t *testing.T) {
 				}
 			}
 			if got := d.open(); got < n || got != all {
-				t.Fatalf("%d pairs open, %d by looking at each, %d at least are not in step", got, all, n)
+				t.Fatalf("%d pairs open, %d by looking at each, %d at least are not in sync", got, all, n)
 			}
 		}
 		finish := func(peer string, outcome int) {

@@ -90,7 +90,7 @@ func (m *testNode) rebalance(t *testing.T, scan func(to string) error) *Rebalanc
 		time.Sleep(10 * time.Millisecond)
 	}
 	if ctx.Err() != nil {
-		t.Errorf("%s has not taken over what it is coming to: %+v", m.name, take.Progress())
+		t.Errorf("%s has not taken over its pending slots: %+v", m.name, take.Progress())
 	}
 	cancel()
 	run.Wait()

@@ -52,10 +52,10 @@ type Status struct {
 	// Certificate says what to do about this node's certificate if it expires soon.
 	Certificate string `json:",omitempty"`
 
-	// Disk says for how long this node's disk has not answered, and what to do, if it hangs.
+	// Disk is set while this node's disk hangs: it says for how long, and what to do.
 	Disk string `json:",omitempty"`
 
-	// Clock says by how much this node's clock is off, and what to do, if it is.
+	// Clock is set while this node's clock is skewed: it says by how much, and what to do.
 	Clock string `json:",omitempty"`
 
 	// Reads are the keys that this node has read for clients, by how many versions they
@@ -104,8 +104,7 @@ func (s *Status) Encode() []byte {
 	return b
 }
 
-// DecodeStatus reads what Encode wrote. What a newer version has added is
-// skipped.
+// DecodeStatus parses the output of Encode. It ignores fields that a newer version has added.
 func DecodeStatus(b []byte) (s Status, err error) {
 	if err := json.Unmarshal(b, &s); err != nil {
 		return Status{}, fmt.Errorf("%w: a node's status: %w", wire.ErrMalformed, err)

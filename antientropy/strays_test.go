@@ -137,13 +137,13 @@ func TestStraysWaitForTheRing(t *testing.T) {
 			return slices.Contains(p.Pending, "n5") && slices.Contains(p.Fallbacks(), holder.name)
 		}
 		if !slices.ContainsFunc(cells, coming) {
-			t.Fatal("no cell is in a slot that n5 is coming to")
+			t.Fatal("no cell is in a pending slot of n5")
 		}
 		holder.put(cells...)
 		time.Sleep(30 * time.Second)
 		for _, c := range cells {
 			if got := !holder.has(c.Key, nil); got != coming(c) {
-				t.Fatalf("%s is here: %v; its slot has an owner to come: %v", c.Key.Key, got, coming(c))
+				t.Fatalf("%s is here: %v; its slot has a pending owner: %v", c.Key.Key, got, coming(c))
 			}
 		}
 		o.allReady()

@@ -208,8 +208,8 @@ func (b *balancer) moveGreedily() {
 		}
 	}
 	// The loop visits ring partitions in a scattered order, in which i is the position. A ring
-	// partition without an offer never has one again: it does not change, and nobody gets more
-	// than its target.
+	// partition without an offer never has one again: it does not change, and no member gets
+	// more than its target.
 	const scatter = 0x9e3779b9
 	q := b.partitions()
 	open := make([]int, q)

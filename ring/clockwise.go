@@ -45,8 +45,8 @@ func (l *clockwise) dealRoundRobin() {
 	}
 }
 
-// shares returns the tokens that each member should have, in shareUnits: by weight, but at
-// most every N-th token, because a preference list cannot use more. If there are at least N
+// shares returns the tokens that each member should have, scaled by shareUnit: by weight, but
+// at most every N-th token, because a preference list cannot use more. If there are at least N
 // zones, the same limit holds for each zone.
 func (l *clockwise) shares() []int {
 	total := len(l.tokens) * shareUnit
@@ -163,7 +163,7 @@ const (
 )
 
 // bestIn returns the place from lo up to hi, around the ring, where the joiner fits best:
-// lowest cost, then most tokens still to give, then nearest to at. It returns -1 if nobody
+// lowest cost, then most tokens still to give, then nearest to at. It returns -1 if no member
 // there has a token to give.
 func (l *clockwise) bestIn(lo, hi, at int, joiner int16, quota []int) int {
 	q := len(l.tokens)

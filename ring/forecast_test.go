@@ -39,7 +39,7 @@ func TestForecast(t *testing.T) {
 		for _, r := range []*Ring{before, after} {
 			for _, m := range r.Members() {
 				if r.Changing() || m.Leaving {
-					t.Fatalf("the outlook is still changing, or %s has not left", m.Name)
+					t.Fatalf("the forecast is still changing, or %s has not left", m.Name)
 				}
 			}
 		}

@@ -16,7 +16,7 @@ import (
 //
 //	found n=<n> partitions=<q>
 //	join <name> [actor=<a>] [weight=<w>] [zone=<z>]
-//	ready <name> [since=<id>] [slots=<lo>-<hi>]   all it is coming to, by default
+//	ready <name> [since=<id>] [slots=<lo>-<hi>]   all its pending slots, by default
 //	leave|remove <name> by=<name>
 //	replace <old> <new> by=<name>
 //	set <name> by=<name> [weight=<w>] [zone=<z>]

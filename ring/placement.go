@@ -33,7 +33,7 @@ type memberLoad struct {
 	first  int // ring partitions of which it is the first owner
 }
 
-// nobody fills the places that stay empty if there are fewer members than n.
+// noMember fills the places that stay empty if there are fewer members than n.
 const nobody = -1
 
 // maxMembers bounds the members of a ring; further joins are ignored.

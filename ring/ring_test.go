@@ -72,7 +72,7 @@ func checkRing(t interface {
 		for _, a := range r.PendingOf(m.Name) {
 			for slot := int(a.Range.Lo); slot <= int(a.Range.Hi); slot++ {
 				if r.Lookup(uint16(slot)) != r.Lookup(a.Range.Lo) || r.Lookup(uint16(slot)).Role(m.Name) != Pending {
-					t.Fatalf("%s: not all of %v has it coming the same way", m.Name, a.Range)
+					t.Fatalf("%s: its assignment differs within %v", m.Name, a.Range)
 				}
 			}
 		}

@@ -4,9 +4,9 @@ package ring
 // partitions times the sum of all weights (2^20) stay below 2^63.
 const shareUnit = 1 << 24
 
-// targets returns how many ring partitions each member should own: by weight, but nobody more
-// than all of them, and so that the owners of each span as many zones as possible. Targets are
-// rounded towards what the members own now.
+// targets returns how many ring partitions each member should own: by weight, but at most all
+// of them, and so that the owners of each span as many zones as possible. Targets are rounded
+// towards what the members own now.
 func (l *layout) targets(shares []int) []int {
 	zones := make([]int, l.zoneEnd())
 	now, near := make([]int, len(l.members)), make([]int, len(zones))
@@ -76,7 +76,7 @@ func (l *layout) zoneEnd() (end int) {
 	return end
 }
 
-// shares returns the exact shares, in shareUnits, that targets rounds.
+// shares returns the exact shares that targets rounds, scaled by shareUnit.
 func (l *layout) shares() []int {
 	all := l.partitions() * shareUnit
 	weights, zones := make([]int, len(l.members)), make([]int, l.zoneEnd())
@@ -137,7 +137,7 @@ func (l *layout) shares() []int {
 	return out
 }
 
-// apportion divides total by weight, with nobody getting more than most.
+// apportion divides total by weight, and caps each share at most.
 func apportion(total int, weights []int, most int) []int {
 	out := make([]int, len(weights))
 	left, sum := total, 0

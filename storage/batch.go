@@ -163,7 +163,7 @@ func (s *Store) Apply(b *Batch, sync bool) (Commit, error) {
 	s.written.Add(int64(b.Size()))
 	s.garbage.Add(s.counts.add(b.garbage))
 	for _, f := range b.floors {
-		s.raiseFloor(f) // first: nobody may see the batch and the old floor
+		s.raiseFloor(f) // first: no reader may see the batch with the old floor
 	}
 	var err error
 	if sync {

@@ -361,7 +361,7 @@ func (f *guardFile) SyncTo(length int64) (full bool, err error) {
 // sync runs one sync and never a second for the same data: see guardFS.
 func (f *guardFile) sync(op func() error) error {
 	begin, short := time.Now(), failWhenFull
-	if f.policy == abortWhenFull { // nobody reads the table yet, and it is removed
+	if f.policy == abortWhenFull { // the table has no reader yet, and is removed
 		short = abortWhenFull
 	}
 	if f.meter {
@@ -392,7 +392,7 @@ type syncMeter struct {
 	count atomic.Uint64
 	total atomic.Int64 // nanoseconds
 	last  atomic.Int64 // nanoseconds
-	began atomic.Int64 // Unix nanoseconds, of the sync that is under way; 0: none is
+	began atomic.Int64 // Unix nanoseconds, of the sync in progress; 0: none
 }
 
 func (m *syncMeter) add(d time.Duration) {

@@ -154,7 +154,7 @@ func (s *Store) readLong(it *pebble.Iterator, row []byte) ([]byte, error) {
 }
 
 // keyBounds returns the bounds of the keys under which the rows in [from, to) are stored. A long bound
-// is widened to take in its whole stem.
+// is widened to cover its whole stem.
 func keyBounds(from, to []byte) (lower, upper []byte) {
 	lower, _ = cutLong(from)
 	upper, suffix := cutLong(to)
@@ -168,7 +168,7 @@ func keyBounds(from, to []byte) (lower, upper []byte) {
 	return lower, upper
 }
 
-// filterRange returns a Visit that passes on only the rows in [from, to), and damaged rows,
+// filterRange returns a Visit that sees only the rows in [from, to), and damaged rows,
 // whose position is unknown.
 func filterRange(from, to []byte, fn Visit) Visit {
 	return func(row, value []byte, damaged error) (bool, error) {

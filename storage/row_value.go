@@ -106,7 +106,7 @@ type DamagedRowError struct {
 	why   string
 }
 
-// DamagedRow returns the error for a row with an invalid value of so many bytes. why is the
+// DamagedRow returns the error for a row with an invalid value of the given size. why is the
 // reason. DamagedRow copies row.
 func DamagedRow(row []byte, bytes int, why string) *DamagedRowError {
 	return &DamagedRowError{Row: append([]byte(nil), row...), Bytes: bytes, why: why}

@@ -9,8 +9,9 @@ import (
 // Limiter is what background work asks before each piece of work, so that it yields to client
 // requests. *Pacer implements it.
 type Limiter interface {
-	// Wait returns when work that moves so many bytes may proceed, or with ctx's error if ctx
-	// ends first. Client requests cannot starve it: some progress is always granted.
+	// Wait returns when work that moves the given number of bytes may proceed, or with ctx's
+	// error if ctx ends first. Client requests cannot starve it: some progress is always
+	// granted.
 	Wait(ctx context.Context, bytes int) error
 }
 
@@ -129,8 +130,8 @@ func (p *Pacer) adaptRate(busy bool) {
 	p.budget.adaptRate(time.Since(p.epoch), busy)
 }
 
-// Wait grants work that moves so many bytes, at once unless the budget is overdrawn. The work
-// itself may overdraw the budget: then the next call waits.
+// Wait admits work that moves the given number of bytes, at once unless the budget is
+// overdrawn. The work itself may overdraw the budget: then the next call waits.
 func (p *Pacer) Wait(ctx context.Context, bytes int) error {
 	for !p.opts.Steady || p.opts.MaxRate > 0 {
 		delay := p.spend(bytes)

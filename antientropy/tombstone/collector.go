@@ -121,7 +121,7 @@ func (s blockers) Error() string {
 	return strings.Join(out, "; ")
 }
 
-// orNil returns s as an error, nil if it names nobody.
+// orNil returns s as an error, or nil if s names no member.
 func (s blockers) orNil() error {
 	if len(s) == 0 {
 		return nil
@@ -223,7 +223,7 @@ func (c *Collector) collectDue(ctx context.Context, v *gossip.View) error {
 			return err
 		}
 		if c.views.View().History != v.History {
-			return nil // the next round begins anew
+			return nil // the next round starts over
 		}
 		sure := c.waiting.completeOldest(cert, c.now())
 		c.recordRefusals(cert, cells)

@@ -92,8 +92,8 @@ func addsSeveral(e *version.Edit) bool {
 	return e.Kind != version.Stream && len(e.Changes) > 1 // XADD adds one entry, whatever else it changes
 }
 
-// StoreResult replaces the key by the result of a ...STORE command, which has n elements of so
-// many bytes in all, and answers n. An empty result deletes the key.
+// StoreResult replaces the key by the result of a ...STORE command, which has n elements of the
+// given total size, and answers n. An empty result deletes the key.
 func (tx *Tx) StoreResult(e version.Edit, n, bytes int) (Reply, error) {
 	if err := tx.CheckLimits(&e, bytes); err != nil {
 		return Reply{}, err

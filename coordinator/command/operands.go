@@ -8,7 +8,7 @@ import "github.com/dynaring/dynaring/storage/version"
 
 const (
 	// probeRatio is how many times larger than the driver an operand must be to be probed: one
-	// probe costs about as much as scanning so many rows.
+	// probe costs about as much as scanning this many rows.
 	probeRatio = 4
 	// maxProbeBytes limits the size of a driver that is used for probing, because its members
 	// may have to go to another node in one request.

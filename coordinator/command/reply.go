@@ -27,7 +27,7 @@ const (
 	simple
 	failure // its text begins with its code
 	array
-	mapping // keys and values by turns
+	mapping // alternating keys and values
 	pairs   // the same, as an array of pairs
 	keyed   // the same, but RESP2 has the pairs, and RESP3 a map
 	members // of a set

@@ -10,7 +10,7 @@ import (
 )
 
 // accept serves the connections that other nodes open, until ctx ends and the listener is
-// closed. It returns an error if somebody else closed the listener.
+// closed. It returns an error if the listener was closed before ctx ended.
 func (p *Peers) accept(ctx context.Context, wg *sync.WaitGroup) error {
 	handshakes := make(chan struct{}, maxHandshakes)
 	pause := backoffMin

@@ -60,7 +60,7 @@ var (
 type HandshakeError struct {
 	Reason error
 	Detail string // what was found and what to do about it
-	Remote bool   // the other end refused, this is what it said
+	Remote bool   // the other end refused, and this is its reason
 }
 
 func (e *HandshakeError) Error() string {

@@ -299,7 +299,7 @@ func (l *link) send(f frame) (end uint64) {
 
 func (l *link) stamp() version.Timestamp { return l.opt.Clock.Now() }
 
-// signal wakes whoever waits on a channel of capacity 1, now or next.
+// signal wakes the current or next waiter on a channel of capacity 1.
 func signal(c chan struct{}) {
 	select {
 	case c <- struct{}{}:

@@ -54,7 +54,7 @@ const (
 const (
 	readBuffer       = 128 << 10              // bytes; larger frames are read into a buffer of their own
 	writeChunk       = 1 << 20                // bytes handed to one Write
-	busyExtension    = 300 * time.Millisecond // a peer that says it is busy gets so much more time
+	busyExtension    = 300 * time.Millisecond // the extra time for a peer that reports that it is busy
 	writeTimeout     = 4 * time.Second
 	connectTimeout   = 3 * time.Second // dial and handshake
 	drainTimeout     = time.Second     // shutdown waits so long for requests being served

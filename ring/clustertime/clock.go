@@ -10,8 +10,8 @@ import (
 const (
 	// Slack is the clock skew that is tolerated without a correction.
 	Slack = 2 * time.Second
-	// slewRatio: a small correction is applied at one second in so many, so that time never
-	// runs backwards.
+	// slewRatio is how many seconds it takes to apply one second of a small correction. Slewing
+	// keeps time from running backwards.
 	slewRatio = 10
 	// stepThreshold is the size from which a correction is applied at once, because slewing
 	// would take too long.

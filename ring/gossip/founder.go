@@ -156,7 +156,7 @@ func (f *founder) runBallot(ctx context.Context, above *ballot) error {
 	if err != nil {
 		return err
 	}
-	q.proposal = proposal{own, f.g.opts.Self.Actor} // nobody accepts it yet
+	q.proposal = proposal{own, f.g.opts.Self.Actor} // no node is asked to accept it yet
 	p := f.pollSeeds(ctx)
 	f.askAll(ctx, p, q)
 	if m := p.member(); m != nil {
@@ -390,7 +390,7 @@ var (
 	errNoReply = errors.New("it took the question and did not answer: is its --cluster-secret the same, and its version?")
 	// errNoRoute: the connection was neither accepted nor refused.
 	errNoRoute = errors.New("no connection in time: is the address right, and does a firewall let gossip through?")
-	// errRefused: nobody listens there.
+	// errRefused: nothing listens at the address.
 	errRefused = errors.New("connection refused: the node has not been started yet, or listens at another address")
 )
 

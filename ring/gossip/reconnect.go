@@ -22,7 +22,7 @@ const (
 	largeCluster         = 32                     // members: with more of them, each tries fewer, and less often
 	unknownSeedEvery     = 30 * time.Second       // before a seed is tried again that is no member
 	announcePeriod       = 10 * time.Second       // for so long after a start, the node announces itself to other members
-	announceOneIn        = 5                      // one check in so many does so, above largeCluster members
+	announceOneIn        = 5                      // above largeCluster members, only one in this many checks does so
 	updateLimit          = 500 * time.Millisecond
 	accidentalClusterAge = 10 * time.Minute // a younger single-node cluster yields to one that has a member of its name
 )

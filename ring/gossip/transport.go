@@ -156,7 +156,7 @@ func (l *transport) Shutdown() error {
 	l.conns = map[*stream]struct{}{}
 	l.mu.Unlock()
 	for s := range conns {
-		s.Conn.Close() // whoever uses it gets an error and closes it
+		s.Conn.Close() // its user gets an error and closes it
 	}
 	return err
 }

@@ -30,7 +30,7 @@ func New(fsys vfs.FS, dir string, isVital func(name string) bool) *Inventory {
 	return &Inventory{fs: fsys, dir: dir, isVital: isVital, files: map[string]uint64{}}
 }
 
-// Scan adds the files that exist already. Nobody may be changing the directory.
+// Scan adds the files that exist already. The directory must not change meanwhile.
 func (v *Inventory) Scan() error {
 	names, err := v.fs.List(v.dir)
 	for _, name := range names {

@@ -55,7 +55,7 @@ type respServers struct {
 	wait    bool // WAIT for a replica after each pipeline of writes
 }
 
-// keys tells a client what to ask for.
+// keys chooses the keys that a client requests.
 type keys struct {
 	next func() int
 	more func() bool

@@ -17,7 +17,7 @@ import (
 // A steady load has a fixed rate that leaves the machine spare capacity.
 const (
 	steadyClients = 8
-	steadyWrites  = 4 // one request in so many is a write
+	steadyWrites  = 4 // the number of requests per write
 )
 
 // steadyLoad is clients that send requests at a steady rate.

@@ -30,7 +30,8 @@ func TestScriptsInPipelines(t *testing.T) {
 		"return redis.call('COPY', KEYS[1], ARGV[1] .. 'x', 'REPLACE') + redis.call('DEL', ARGV[1])",
 		"redis.call('INCR', ARGV[1]) return redis.call('GET', KEYS[1] .. 'x')",
 		"redis.call('INCR', KEYS[1]) error('after a write')",
-		// These are not plain. As that is remembered, each has a text of its own.
+		// These cannot share a transaction. A node remembers that by script, so each use gets a
+		// unique text.
 		"redis.call('INCR', KEYS[1]) return redis.call('LLEN', KEYS[1]) --",
 		"redis.call('SELECT', 0) redis.setresp(3) return redis.call('GET', KEYS[1]) --",
 		"return #string.rep('x', 5000000) + redis.call('INCR', KEYS[1]) --",

@@ -64,7 +64,7 @@ func TestSteadyUnderLoad(t *testing.T) {
 			clients.Wait()
 			for _, s := range c.nodes {
 				if passed, err := s.infoNumber("dynaring_passed_over_total"); passed != 0 || err != nil {
-					t.Errorf("%s passed others over %d times, %v", s.name, passed, err)
+					t.Errorf("%s marked peers as degraded %d times, %v", s.name, passed, err)
 				}
 			}
 			if n := c.n(1).do("DBSIZE"); n != keys {

@@ -229,7 +229,7 @@ func TestInfoLikeRedis(t *testing.T) {
 			}
 			next := slices.Index(got[at:], name)
 			if next < 0 {
-				t.Errorf("INFO %s: %s is not there, or before its turn", args, name)
+				t.Errorf("INFO %s: %s is missing, or out of order", args, name)
 				continue
 			}
 			at += next

@@ -142,7 +142,7 @@ func (k *worker) move() {
 	k.session.Use(k.cluster.Node(name))
 }
 
-// remember keeps the contexts of what was acknowledged, and what is in collections.
+// remember records the contexts of acknowledged operations, and the elements of collections.
 func (k *worker) remember(o *Op) {
 	if o.Outcome == Acked && (o.Kind == SMembers || o.Kind == HGetAll) {
 		k.elements[o.Key] = o.Values

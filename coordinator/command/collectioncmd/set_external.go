@@ -8,7 +8,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// mergeRatio limits a merge to sets that are at most so many times larger than the largest
+// mergeRatio limits a merge to sets that are at most this many times larger than the largest
 // possible result. Beyond that, probing a set for single members is cheaper.
 const mergeRatio = 32
 

@@ -149,8 +149,8 @@ func (r *Registers) Merge(s *Sketch) error {
 	return nil
 }
 
-// Merge raises the sketch's registers to those of others. It becomes dense if one of the others
-// is.
+// Merge raises each register to its maximum over all sketches. The result is dense if any of
+// the sketches is.
 func (s *Sketch) Merge(others ...*Sketch) error {
 	var r Registers
 	dense := false

@@ -104,8 +104,8 @@ const (
 )
 
 // ttl returns the handler of TTL, EXPIRETIME and their millisecond forms. It answers the
-// remaining time, or with unix the time of expiry, in units of so many ms: -1 without an
-// expiry, -2 without the key.
+// remaining time, or with unix the time of expiry: -1 without an expiry, -2 without the key.
+// The reply's unit is given in milliseconds.
 func ttl(unit int64, unix bool) func(*command.Tx, *command.Call) command.Reply {
 	return func(tx *command.Tx, c *command.Call) command.Reply {
 		if !tx.Exists() {

@@ -26,7 +26,7 @@ func (id ID) compare(o ID) int { return cmp.Or(cmp.Compare(id.Ms, o.Ms), cmp.Com
 // Entry is one entry of a stream.
 type Entry struct {
 	ID
-	Pairs [][]byte // names and values by turns; at least one pair
+	Pairs [][]byte // alternating names and values; at least one pair
 }
 
 // Group is a consumer group.
@@ -68,7 +68,7 @@ const (
 	entrySameFields = 2 // its names are those of the node
 )
 
-// A listpack node is closed at so many entries or bytes, as in Redis's default configuration.
+// The limits of a listpack node, in entries and bytes, as in Redis's default configuration.
 const (
 	nodeEntries = 100
 	nodeBytes   = 4096

@@ -57,7 +57,7 @@ func appendLength(dst []byte, n int) []byte {
 	return binary.BigEndian.AppendUint64(append(dst, 0x81), uint64(n))
 }
 
-// str reads a string, of at most so many bytes.
+// str reads a string of at most the given length.
 func (r *reader) str(most uint64) (s []byte) {
 	n, form := r.length()
 	switch form {
@@ -81,7 +81,7 @@ func (r *reader) str(most uint64) (s []byte) {
 	return s
 }
 
-// signed reads an integer of so many bytes.
+// signed reads a signed integer of the given width in bytes.
 func (r *reader) signed(width int) int64 {
 	var b [8]byte // the number is in the highest bytes, so that shifting it down keeps its sign
 	copy(b[8-width:], r.Take(width))

@@ -9,7 +9,7 @@ import (
 
 // The fields of a stream, by their names:
 //
-//	0 id                      an entry: how many were ever added, with it; then names and values by turns
+//	0 id                      an entry: how many were ever added, with it; then name, value, name, …
 //	1                         what the entries do not say of the stream (State)
 //	2 id                      a node has begun to add entries, from this id on (Run)
 //	3 group                   a consumer group (Group)
@@ -47,7 +47,7 @@ type Entry struct {
 	pairs  []byte
 }
 
-// AppendEntry encodes an entry, which has names and values by turns.
+// AppendEntry encodes an entry, given as alternating names and values.
 func AppendEntry(dst []byte, number uint64, pairs [][]byte) []byte {
 	dst = binary.AppendUvarint(dst, number)
 	for _, word := range pairs {
@@ -56,13 +56,13 @@ func AppendEntry(dst []byte, number uint64, pairs [][]byte) []byte {
 	return dst
 }
 
-// DecodeEntry reads an entry. Of damaged ones it reads what it can.
+// DecodeEntry parses an entry. Of a damaged entry it returns as much as it can parse.
 func DecodeEntry(value []byte) Entry {
 	r := codec.Read(value)
 	return Entry{Number: r.Uint(), pairs: r.Rest}
 }
 
-// Pairs returns the names and values, by turns.
+// Pairs returns the entry's alternating names and values.
 func (e Entry) Pairs() (all [][]byte) {
 	for r := codec.Read(e.pairs); len(r.Rest) > 0; {
 		if word := r.Bytes(); !r.Bad {

@@ -114,7 +114,8 @@ func Parse(word []byte, missing uint64) (id ID, err error) {
 	return id, err
 }
 
-// parseNumber takes what Redis takes, which reads numbers by C's strtoull: spaces and a sign may come first.
+// parseNumber accepts the same numbers as Redis, which uses C's strtoull: spaces and a sign may
+// come first.
 func parseNumber(word []byte) (uint64, error) {
 	text := string(bytes.TrimLeft(word, " \t\n\v\f\r"))
 	minus := len(text) > 0 && text[0] == '-'

@@ -12,7 +12,7 @@ import (
 const (
 	// backlog is how many connections wait to be accepted; more are refused.
 	backlog = 512
-	// dialLimit is when a dial that nobody answers gives up by itself.
+	// dialLimit is the timeout of an unanswered dial.
 	dialLimit = 2 * time.Minute
 )
 
@@ -84,7 +84,7 @@ func (l *listener) Accept() (net.Conn, error) {
 	return nil, &net.OpError{Op: "accept", Net: "tcp", Addr: l.Addr(), Err: net.ErrClosed}
 }
 
-// Close implements net.Listener. Connections that nobody accepted are reset.
+// Close implements net.Listener. Connections that were not accepted are reset.
 func (l *listener) Close() error {
 	l.host.net.mu.Lock()
 	defer l.host.net.mu.Unlock()

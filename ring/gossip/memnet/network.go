@@ -194,8 +194,8 @@ func (n *Network) SetLoss(a, b string, loss, double float64) {
 	})
 }
 
-// Reset breaks every connection between two hosts: both ends are told, and
-// what was under way is lost.
+// Reset breaks every connection between two hosts: both ends get an error, and data in flight
+// is lost.
 func (n *Network) Reset(a, b string) {
 	n.update(func() {
 		now := time.Now()
@@ -244,8 +244,8 @@ type Host struct {
 	gossips   map[int]*Transport
 }
 
-// Host returns a new running host. One of the same IP that was there before is
-// dead from now on, and whoever is still connected with it learns so.
+// Host returns a new running host. An earlier host with the same IP is killed, and its
+// connections are reset.
 func (n *Network) Host(name, ip string) *Host {
 	h := &Host{net: n, name: name, ip: ip, listeners: make(map[int]*listener), gossips: make(map[int]*Transport)}
 	n.update(func() {

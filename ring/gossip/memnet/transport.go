@@ -95,7 +95,7 @@ func (t *Transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	return now, nil
 }
 
-// deliver hands a packet over, unless the way is cut by now or nobody is there.
+// deliver delivers a packet, unless the link is cut by now or nothing listens at the address.
 func (t *Transport) deliver(data []byte, ip string, port int) {
 	n := t.host.net
 	n.mu.Lock()

@@ -161,8 +161,7 @@ func (o options) randomValue() string {
 	return string(value)
 }
 
-// increment reads a counter, and writes it unless somebody else did so meanwhile: etcd
-// has no command for it.
+// increment does a compare-and-swap on a counter, because etcd has no increment command.
 func increment(ctx context.Context, c *clientv3.Client, key string) error {
 	for {
 		reply, err := c.Get(ctx, key)

@@ -57,7 +57,7 @@ func (s status) unreachableFrom(m []pair) (by []string) {
 	return by
 }
 
-// seenUp reports whether somebody sees a member up.
+// seenUp reports whether any node sees a member up.
 func (s status) seenUp(m []pair) bool {
 	return get(m, "state") == "up" || slices.ContainsFunc(observations(m), func(s observation) bool { return s.state == "up" })
 }

@@ -28,7 +28,7 @@ type watcher struct {
 	states  map[string]*nodeState
 }
 
-// nodeState is what the user was told last about a node.
+// nodeState is the last state of a node that was reported to the user.
 type nodeState struct {
 	starts int64 // how often it had been started when it was last up
 	bad    int   // consecutive failed checks

@@ -175,7 +175,7 @@ func (v *size) Set(s string) error {
 // cacheSize is the size of the caches, or UnsetCache.
 type cacheSize int64
 
-// UnsetCache says that nobody has set --cache.
+// UnsetCache is the value of --cache when it is not set.
 const UnsetCache = math.MinInt64
 
 func (v *cacheSize) String() string {
