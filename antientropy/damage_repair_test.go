@@ -96,7 +96,7 @@ func TestMend(t *testing.T) {
 func TestDamageRepairNeedsEnoughOwners(t *testing.T) {
 	for _, tc := range []struct {
 		w, down int
-		mends   bool
+		repairs bool
 	}{{2, 0, true}, {2, 1, false}, {3, 1, true}, {1, 1, false}} {
 		synctest.Test(t, func(t *testing.T) {
 			o := startCluster(t, 3)
@@ -112,7 +112,7 @@ func TestDamageRepairNeedsEnoughOwners(t *testing.T) {
 			defer n.runDamageRepair(tc.w)()
 			_, _ = n.Get(k)
 			time.Sleep(time.Minute)
-			if _, err := n.Get(k); (err == nil) != tc.mends || n.DamageStats().Lost > 0 {
+			if _, err := n.Get(k); (err == nil) != tc.repairs || n.DamageStats().Lost > 0 {
 				t.Errorf("W = %d, %d down: %v, %+v", tc.w, tc.down, err, n.DamageStats())
 			}
 			for i := range tc.down {

@@ -108,43 +108,43 @@ func (p *tap) count(kind uint8) (n int) {
 
 // startHandoff starts a cluster in which n1 is down, and a Handoff on a node that does not own
 // some of n1's keys.
-func startHandoff(t *testing.T, test func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, net *tap, h *Handoff)) {
+func startHandoff(t *testing.T, test func(t *testing.T, o *testCluster, holder *testNode, keys []wire.Key, net *tap, h *Handoff)) {
 	synctest.Test(t, func(t *testing.T) {
 		o := startCluster(t, 4)
 		defer o.close()
-		keeper := o.node("n4")
+		holder := o.node("n4")
 		keys := o.keysOf(600, func(p *preference) bool { // more than a page
 			return slices.Contains(p.owners, "n1") && slices.Contains(p.fallbacks, "n4")
 		})
 		o.node("n1").halt()
 		time.Sleep(time.Second)
-		net := &tap{Peers: keeper.peers}
-		h := NewHandoff(HandoffOptions{Self: keeper.name, SyncReceivers: true}, keeper.Replica, net, o)
+		net := &tap{Peers: holder.peers}
+		h := NewHandoff(HandoffOptions{Self: holder.name, SyncReceivers: true}, holder.Replica, net, o)
 		defer background(h.Run)()
-		test(t, o, keeper, keys, net, h)
+		test(t, o, holder, keys, net, h)
 	})
 }
 
 func TestHintsAreDeliveredWhenTheirOwnerReturns(t *testing.T) {
-	startHandoff(t, func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, net *tap, h *Handoff) {
+	startHandoff(t, func(t *testing.T, o *testCluster, holder *testNode, keys []wire.Key, net *tap, h *Handoff) {
 		w := newMinter(101)
 		var cells []wire.KeyedCell
 		for _, k := range keys {
 			cells = append(cells, wire.KeyedCell{Key: k, Cell: w.write(o.t, nil, version.Write{Value: []byte("v")})})
 		}
-		keeper.storeHints("n1", cells...)
+		holder.storeHints("n1", cells...)
 		time.Sleep(time.Minute)
-		if keeper.numHints() != int64(len(keys)) || net.count(wire.KindApply) > 0 {
-			t.Fatalf("%d of %d hints are left with their owner away", keeper.numHints(), len(keys))
+		if holder.numHints() != int64(len(keys)) || net.count(wire.KindApply) > 0 {
+			t.Fatalf("%d of %d hints are left with their owner away", holder.numHints(), len(keys))
 		}
 		n1 := o.node("n1")
 		n1.start()
-		for !keeper.peers.Up("n1") {
+		for !holder.peers.Up("n1") {
 			time.Sleep(time.Millisecond)
 		}
 		time.Sleep(time.Second)
-		if keeper.numHints() > 0 {
-			t.Errorf("a second after the owner's return %d hints are left", keeper.numHints())
+		if holder.numHints() > 0 {
+			t.Errorf("a second after the owner's return %d hints are left", holder.numHints())
 		}
 		for _, c := range cells {
 			if !n1.has(c.Key, c.Cell) {
@@ -164,17 +164,17 @@ func TestHintsAreDeliveredWhenTheirOwnerReturns(t *testing.T) {
 // If a hint changes in flight, the owner has acknowledged an older version. So the hint stays,
 // and is sent again.
 func TestHintChangedInFlightIsResent(t *testing.T) {
-	startHandoff(t, func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, net *tap, _ *Handoff) {
+	startHandoff(t, func(t *testing.T, o *testCluster, holder *testNode, keys []wire.Key, net *tap, _ *Handoff) {
 		w := newMinter(101)
 		old := w.write(o.t, nil, version.Write{Value: []byte("old")})
 		next := w.write(o.t, old, version.Write{Value: []byte("new")})
-		keeper.storeHints("n1", wire.KeyedCell{Key: keys[0], Cell: old})
+		holder.storeHints("n1", wire.KeyedCell{Key: keys[0], Cell: old})
 		changed := make(chan struct{})
 		var once sync.Once
 		net.set(func(_ string, kind uint8, _ []byte) error {
 			if kind == wire.KindApply {
 				once.Do(func() {
-					keeper.storeHints("n1", wire.KeyedCell{Key: keys[0], Cell: next})
+					holder.storeHints("n1", wire.KeyedCell{Key: keys[0], Cell: next})
 					close(changed)
 				})
 			}
@@ -184,8 +184,8 @@ func TestHintChangedInFlightIsResent(t *testing.T) {
 		n1.start()
 		<-changed
 		time.Sleep(time.Second)
-		if keeper.numHints() > 0 || !n1.has(keys[0], next) {
-			t.Errorf("%d hints are left, the owner has the newer write: %v", keeper.numHints(), n1.has(keys[0], next))
+		if holder.numHints() > 0 || !n1.has(keys[0], next) {
+			t.Errorf("%d hints are left, the owner has the newer write: %v", holder.numHints(), n1.has(keys[0], next))
 		}
 		if net.count(wire.KindApply) != 2 {
 			t.Errorf("it was sent %d times", net.count(wire.KindApply))
@@ -195,9 +195,9 @@ func TestHintChangedInFlightIsResent(t *testing.T) {
 
 // A hint is not dropped before the owner has acknowledged it, however many attempts that takes.
 func TestHintsStayUntilTheyAreAcknowledged(t *testing.T) {
-	startHandoff(t, func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, net *tap, h *Handoff) {
+	startHandoff(t, func(t *testing.T, o *testCluster, holder *testNode, keys []wire.Key, net *tap, h *Handoff) {
 		cell := newMinter(101).write(o.t, nil, version.Write{Value: []byte("v")})
-		keeper.storeHints("n1", wire.KeyedCell{Key: keys[0], Cell: cell})
+		holder.storeHints("n1", wire.KeyedCell{Key: keys[0], Cell: cell})
 		for _, failing := range []uint8{wire.KindApply, wire.KindProbe} {
 			net.set(func(_ string, kind uint8, _ []byte) error {
 				if kind == failing {
@@ -208,7 +208,7 @@ func TestHintsStayUntilTheyAreAcknowledged(t *testing.T) {
 			o.node("n1").halt()
 			o.node("n1").start()
 			time.Sleep(30 * time.Second)
-			if keeper.numHints() != 1 {
+			if holder.numHints() != 1 {
 				t.Fatalf("with failing calls of kind %d the hint is gone", failing)
 			}
 			if s := h.Status().Owners["n1"]; s.LastError == "" || s.LastErrorAt.IsZero() {
@@ -220,7 +220,7 @@ func TestHintsStayUntilTheyAreAcknowledged(t *testing.T) {
 		}
 		net.set(nil)
 		time.Sleep(handoffBackoffMax + time.Second)
-		if keeper.numHints() > 0 || !o.node("n1").has(keys[0], cell) {
+		if holder.numHints() > 0 || !o.node("n1").has(keys[0], cell) {
 			t.Error("the hint did not get through in the end")
 		}
 	})
@@ -229,18 +229,18 @@ func TestHintsStayUntilTheyAreAcknowledged(t *testing.T) {
 // If the node that keeps hints crashes, at any moment, no hint is lost: each is on its disk
 // until the owner has it.
 func TestHintsSurviveACrash(t *testing.T) {
-	startHandoff(t, func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, net *tap, _ *Handoff) {
+	startHandoff(t, func(t *testing.T, o *testCluster, holder *testNode, keys []wire.Key, net *tap, _ *Handoff) {
 		cell := newMinter(101).write(o.t, nil, version.Write{Value: []byte("v")})
-		keeper.storeHints("n1", wire.KeyedCell{Key: keys[0], Cell: cell})
-		keeper.halt()
+		holder.storeHints("n1", wire.KeyedCell{Key: keys[0], Cell: cell})
+		holder.halt()
 		o.node("n1").start()
 		time.Sleep(time.Second)
-		keeper.start()
-		h := NewHandoff(HandoffOptions{Self: keeper.name}, keeper.Replica, keeper.peers, o)
+		holder.start()
+		h := NewHandoff(HandoffOptions{Self: holder.name}, holder.Replica, holder.peers, o)
 		defer background(h.Run)()
 		time.Sleep(3 * time.Second)
-		if keeper.numHints() > 0 || !o.node("n1").has(keys[0], cell) {
-			t.Errorf("after the holder's restart %d hints are left, and the owner has it: %v", keeper.numHints(), o.node("n1").has(keys[0], cell))
+		if holder.numHints() > 0 || !o.node("n1").has(keys[0], cell) {
+			t.Errorf("after the holder's restart %d hints are left, and the owner has it: %v", holder.numHints(), o.node("n1").has(keys[0], cell))
 		}
 	})
 }
@@ -248,26 +248,26 @@ func TestHintsSurviveACrash(t *testing.T) {
 // Hints for a node that does not own the slot, or is no member, go to all current owners once
 // these are all up. The named node gets nothing.
 func TestHintsFollowTheRing(t *testing.T) {
-	startHandoff(t, func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, net *tap, _ *Handoff) {
+	startHandoff(t, func(t *testing.T, o *testCluster, holder *testNode, keys []wire.Key, net *tap, _ *Handoff) {
 		cell := newMinter(101).write(o.t, nil, version.Write{Value: []byte("v")})
 		kc := wire.KeyedCell{Key: keys[0], Cell: cell}
-		keeper.storeHints("n4", kc) // itself, which is no owner
-		keeper.storeHints("long-gone", kc)
+		holder.storeHints("n4", kc) // itself, which is no owner
+		holder.storeHints("long-gone", kc)
 		time.Sleep(30 * time.Second)
-		if keeper.numHints() != 2 {
-			t.Fatalf("%d of 2 hints are left with one owner away", keeper.numHints())
+		if holder.numHints() != 2 {
+			t.Fatalf("%d of 2 hints are left with one owner away", holder.numHints())
 		}
 		o.node("n1").start()
 		time.Sleep(handoffBackoffMax + time.Second)
-		if keeper.numHints() > 0 {
-			t.Errorf("%d hints are left", keeper.numHints())
+		if holder.numHints() > 0 {
+			t.Errorf("%d hints are left", holder.numHints())
 		}
 		for _, name := range o.View().Ring.Lookup(kc.Key.Slot).Owners {
 			if !o.node(name).has(kc.Key, cell) {
 				t.Errorf("%s does not have the cell", name)
 			}
 		}
-		if !keeper.has(kc.Key, nil) {
+		if !holder.has(kc.Key, nil) {
 			t.Error("who does not own the slot has taken the cell for its own")
 		}
 	})
@@ -276,22 +276,22 @@ func TestHintsFollowTheRing(t *testing.T) {
 // An owner whose hints were refused at the limit is asked for a full comparison, until one
 // succeeds.
 func TestOwnerOfTooManyHintsComparesEverything(t *testing.T) {
-	startHandoff(t, func(t *testing.T, o *testCluster, keeper *testNode, keys []wire.Key, _ *tap, _ *Handoff) {
-		keeper.halt()
-		keeper.limit = 1
-		keeper.start()
-		net := &tap{Peers: keeper.peers}
+	startHandoff(t, func(t *testing.T, o *testCluster, holder *testNode, keys []wire.Key, _ *tap, _ *Handoff) {
+		holder.halt()
+		holder.limit = 1
+		holder.start()
+		net := &tap{Peers: holder.peers}
 		full := func() bool {
-			return slices.ContainsFunc(keeper.HintStats(), func(h hint.Stats) bool { return h.Full })
+			return slices.ContainsFunc(holder.HintStats(), func(h hint.Stats) bool { return h.Full })
 		}
 		w := newMinter(101)
 		for _, k := range keys[:3] {
 			refused := make(chan error, 1)
 			cell := w.write(o.t, nil, version.Write{Value: []byte("v")})
-			keeper.Apply(&replica.ApplyBatch{For: "n1", Cells: []wire.KeyedCell{{Key: k, Cell: cell}}, Done: func(err error) { refused <- err }})
+			holder.Apply(&replica.ApplyBatch{For: "n1", Cells: []wire.KeyedCell{{Key: k, Cell: cell}}, Done: func(err error) { refused <- err }})
 			<-refused
 		}
-		h := NewHandoff(HandoffOptions{Self: keeper.name}, keeper.Replica, net, o)
+		h := NewHandoff(HandoffOptions{Self: holder.name}, holder.Replica, net, o)
 		defer background(h.Run)()
 		time.Sleep(time.Minute)
 		if net.count(wire.KindCompare) > 0 {

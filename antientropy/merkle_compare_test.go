@@ -82,7 +82,7 @@ func (c *fakeTree) list(_ context.Context, slot, set uint16, after []byte) (wire
 
 // compareCells compares two trees; repair gives both the higher digest of each cell. It returns
 // the outcomes of the slots.
-func compareCells(t rapid.TB, mine, theirs *fakeTree, slots []uint16) (stepped, unsure []uint16) {
+func compareCells(t rapid.TB, mine, theirs *fakeTree, slots []uint16) (synced, unsure []uint16) {
 	var mu sync.Mutex
 	say := func(to *[]uint16) func([]uint16) {
 		return func(slots []uint16) {
@@ -93,7 +93,7 @@ func compareCells(t rapid.TB, mine, theirs *fakeTree, slots []uint16) (stepped, 
 	}
 	c := comparison{
 		local: mine, remote: theirs, differed: func(uint16) {},
-		outcome: outcome{say(&stepped), say(&unsure), func(_ uint16, err error) error { return err }},
+		outcome: outcome{say(&synced), say(&unsure), func(_ uint16, err error) error { return err }},
 		repair: func(_ context.Context, keys []wire.Key) (bool, error) {
 			mine.mu.Lock()
 			defer mine.mu.Unlock()
@@ -118,9 +118,9 @@ func compareCells(t rapid.TB, mine, theirs *fakeTree, slots []uint16) (stepped, 
 	if err := c.run(context.Background(), slots); err != nil {
 		t.Fatal(err)
 	}
-	slices.Sort(stepped)
+	slices.Sort(synced)
 	slices.Sort(unsure)
-	return stepped, unsure
+	return synced, unsure
 }
 
 // However two replicas differ, they are equal after a comparison. Each slot has exactly one
@@ -155,9 +155,9 @@ func TestCompareMakesTheSlotsTheSame(t *testing.T) {
 				}
 			}
 		}
-		stepped, unsure := compareCells(t, sides[0], sides[1], slots)
-		if !slices.Equal(stepped, slots) || len(unsure) > 0 {
-			t.Fatalf("of %v, %v are said to be in sync, %v not", slots, stepped, unsure)
+		synced, unsure := compareCells(t, sides[0], sides[1], slots)
+		if !slices.Equal(synced, slots) || len(unsure) > 0 {
+			t.Fatalf("of %v, %v are said to be in sync, %v not", slots, synced, unsure)
 		}
 		for _, slot := range slots {
 			if !maps.Equal(sides[0].slots[slot], sides[1].slots[slot]) {
@@ -182,8 +182,8 @@ func TestCompareCostsWhatDiffers(t *testing.T) {
 		}
 	}
 	sides[1].slots[9999]["b"] = 7
-	if stepped, _ := compareCells(t, sides[0], sides[1], all); len(stepped) != len(all) {
-		t.Errorf("%d slots in sync", len(stepped))
+	if synced, _ := compareCells(t, sides[0], sides[1], all); len(synced) != len(all) {
+		t.Errorf("%d slots in sync", len(synced))
 	}
 	if got := sides[1].asked; got != len(all)/chunkSlots+chunkSlots+merkle.LeavesPerSlot {
 		t.Errorf("%d hashes asked for", got)
@@ -203,7 +203,7 @@ func TestCompareGoesOnAfterASlotFails(t *testing.T) {
 		}
 	}
 	var mu sync.Mutex
-	var stepped, failed []uint16
+	var synced, failed []uint16
 	c := comparison{
 		local: sides[0], remote: sides[1], differed: func(uint16) {},
 		repair: func(_ context.Context, keys []wire.Key) (bool, error) {
@@ -216,7 +216,7 @@ func TestCompareGoesOnAfterASlotFails(t *testing.T) {
 			synced: func(slots []uint16) {
 				mu.Lock()
 				defer mu.Unlock()
-				stepped = append(stepped, slots...)
+				synced = append(synced, slots...)
 			},
 			failed: func(slot uint16, err error) error {
 				mu.Lock()
@@ -229,8 +229,8 @@ func TestCompareGoesOnAfterASlotFails(t *testing.T) {
 		},
 	}
 	all := appendSlots(nil, wire.SlotRange{Last: 149})
-	if err := c.run(context.Background(), all); err != nil || len(stepped) != 147 || len(failed) != 3 {
-		t.Errorf("%v, with %d slots in sync and %v failed", err, len(stepped), failed)
+	if err := c.run(context.Background(), all); err != nil || len(synced) != 147 || len(failed) != 3 {
+		t.Errorf("%v, with %d slots in sync and %v failed", err, len(synced), failed)
 	}
 	failed = nil
 	if err := c.run(context.Background(), appendSlots(nil, wire.SlotRange{Last: 199})); err == nil {

@@ -273,7 +273,7 @@ func TestScheduleIsRoundRobin(t *testing.T) {
 	for name := range shared {
 		d.setPeerUp(d.now, name, true)
 	}
-	var turns []string
+	var order []string
 	for range 9 {
 		d.now += time.Millisecond
 		d.scan(d.now, d)
@@ -281,12 +281,12 @@ func TestScheduleIsRoundRobin(t *testing.T) {
 		if !ok || len(r.slots) != maxRoundSlots {
 			t.Fatalf("a round of %d slots", len(r.slots))
 		}
-		turns = append(turns, r.peer)
+		order = append(order, r.peer)
 		d.markSynced(r, r.slots)
 		d.finishRound(d.now, r, nil)
 	}
-	if want := []string{"n2", "n3", "n4", "n2", "n3", "n4", "n2", "n3", "n4"}; !slices.Equal(turns, want) {
-		t.Errorf("order of peers %v", turns)
+	if want := []string{"n2", "n3", "n4", "n2", "n3", "n4", "n2", "n3", "n4"}; !slices.Equal(order, want) {
+		t.Errorf("order of peers %v", order)
 	}
 	if d.scan(d.now, d); d.open() != 0 {
 		t.Errorf("%d pairs open after all rounds", d.open())

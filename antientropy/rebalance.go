@@ -87,8 +87,8 @@ func (rb *Rebalancer) Progress() Progress { return rb.progress.snapshot(time.Now
 
 // PulledSlots returns how many slots of the pending ranges, which must be sorted, this node has
 // received.
-func (rb *Rebalancer) PulledSlots(coming []ring.Assignment) int {
-	return rb.progress.countPulled(coming)
+func (rb *Rebalancer) PulledSlots(assigned []ring.Assignment) int {
+	return rb.progress.countPulled(assigned)
 }
 
 // Run takes over whatever the ring assigns to this node, until ctx ends. Failures are retried.
@@ -98,8 +98,8 @@ func (rb *Rebalancer) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
 	wg.Go(func() { rb.onViewChange(ctx, rb.advanceHandover) })
 	rb.onViewChange(ctx, func(ctx context.Context, v *gossip.View) error {
-		if coming := v.Ring.PendingOf(rb.opts.Self); len(coming) > 0 {
-			return rb.transferSlots(ctx, coming)
+		if assigned := v.Ring.PendingOf(rb.opts.Self); len(assigned) > 0 {
+			return rb.transferSlots(ctx, assigned)
 		}
 		return nil
 	})
@@ -133,19 +133,19 @@ func (rb *Rebalancer) onViewChange(ctx context.Context, do func(context.Context,
 
 // transferSlots first makes sure that new writes are sent here too. Then it pulls the existing
 // data, compares it with the current owners, and announces that the node is ready.
-func (rb *Rebalancer) transferSlots(ctx context.Context, coming []ring.Assignment) error {
+func (rb *Rebalancer) transferSlots(ctx context.Context, assigned []ring.Assignment) error {
 	if err := rb.awaitRingBarrier(ctx); err != nil {
 		return err
 	}
-	rb.prunePositions(coming)
-	rb.progress.begin(coming)
-	if err := forEachRange(ctx, coming, rb.pullRange); err != nil {
+	rb.prunePositions(assigned)
+	rb.progress.begin(assigned)
+	if err := forEachRange(ctx, assigned, rb.pullRange); err != nil {
 		return err
 	}
-	if err := forEachRange(ctx, coming, rb.compareRange); err != nil {
+	if err := forEachRange(ctx, assigned, rb.compareRange); err != nil {
 		return err
 	}
-	if err := rb.announceReady(coming); err != nil {
+	if err := rb.announceReady(assigned); err != nil {
 		return err
 	}
 	p := rb.Progress()
@@ -174,9 +174,9 @@ func (rb *Rebalancer) awaitRingBarrier(ctx context.Context) error {
 }
 
 // announceReady appends one Ready event for each event that made this node a pending owner.
-func (rb *Rebalancer) announceReady(coming []ring.Assignment) error {
+func (rb *Rebalancer) announceReady(assigned []ring.Assignment) error {
 	bySince := map[ring.EventID][]ring.Range{}
-	for _, a := range coming {
+	for _, a := range assigned {
 		bySince[a.Since] = append(bySince[a.Since], a.Range)
 	}
 	for since, slots := range bySince {

@@ -31,12 +31,12 @@ type progress struct {
 }
 
 // begin sets the pending ranges. Ranges that were pending before keep their progress.
-func (p *progress) begin(coming []ring.Assignment) {
+func (p *progress) begin(assigned []ring.Assignment) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	before := p.pulled
 	p.slots, p.pulled = 0, map[ring.Assignment]int{}
-	for _, a := range coming {
+	for _, a := range assigned {
 		p.slots += a.Range.Len()
 		p.pulled[a] = before[a]
 	}
@@ -62,11 +62,11 @@ func (p *progress) countPage(cells, bytes int, now time.Time) {
 
 // countPulled returns how many slots of these sorted ranges have been received. The ring may
 // have changed since begin, so some of the ranges given there may no longer count.
-func (p *progress) countPulled(coming []ring.Assignment) int {
+func (p *progress) countPulled(assigned []ring.Assignment) int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	n, pulled := 0, slices.SortedFunc(maps.Keys(p.pulled), func(a, b ring.Assignment) int { return int(a.Range.Lo) - int(b.Range.Lo) })
-	for _, a := range coming {
+	for _, a := range assigned {
 		for len(pulled) > 0 && pulled[0].Range.Hi < a.Range.Lo {
 			pulled = pulled[1:]
 		}

@@ -12,16 +12,16 @@ import (
 // the transfer begins again.
 func TestProgress(t *testing.T) {
 	var p progress
-	coming := []ring.Assignment{{Range: ring.Range{Lo: 0, Hi: 99}, Since: 1}, {Range: ring.Range{Lo: 200, Hi: 299}, Since: 1}}
+	assigned := []ring.Assignment{{Range: ring.Range{Lo: 0, Hi: 99}, Since: 1}, {Range: ring.Range{Lo: 200, Hi: 299}, Since: 1}}
 	now := time.Unix(1_700_000_000, 0)
 	if got := p.snapshot(now); got != (Progress{}) {
 		t.Errorf("before anything: %+v", got)
 	}
-	p.begin(coming)
+	p.begin(assigned)
 	near := func(got, want float64) bool { return math.Abs(got-want) < want/5 }
 	for i := 1; i <= 200; i++ { // 10 slots and 1000 bytes a second
 		now = now.Add(100 * time.Millisecond)
-		a := coming[(i-1)/100]
+		a := assigned[(i-1)/100]
 		p.advanceTo(a, int(a.Range.Lo)+(i-1)%100+1, now)
 		p.countPage(1, 100, now)
 		got := p.snapshot(now)
@@ -34,7 +34,7 @@ func TestProgress(t *testing.T) {
 		}
 		if i == 50 {
 			p.advanceTo(a, 10, now) // another owner, from the beginning
-			p.begin(coming)
+			p.begin(assigned)
 		}
 	}
 	p.begin(nil)
@@ -56,8 +56,8 @@ func TestProgressCountsOnlyPendingSlots(t *testing.T) {
 	p.advanceTo(a, 100, now)
 	p.advanceTo(b, 150, now)
 	for _, c := range []struct {
-		coming []ring.Assignment
-		want   int
+		assigned []ring.Assignment
+		want     int
 	}{
 		{nil, 0},
 		{[]ring.Assignment{a, b}, 150},
@@ -66,8 +66,8 @@ func TestProgressCountsOnlyPendingSlots(t *testing.T) {
 		{[]ring.Assignment{at(50, 120, 1), at(121, 170, 1), at(300, 400, 1)}, 100},
 		{[]ring.Assignment{at(0, 99, 2), b}, 50},
 	} {
-		if got := p.countPulled(c.coming); got != c.want {
-			t.Errorf("%v: %d slots are held, want %d", c.coming, got, c.want)
+		if got := p.countPulled(c.assigned); got != c.want {
+			t.Errorf("%v: %d slots are held, want %d", c.assigned, got, c.want)
 		}
 	}
 }

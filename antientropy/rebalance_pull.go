@@ -44,11 +44,11 @@ func (rb *Rebalancer) setPosition(s source, p position) {
 }
 
 // prunePositions drops the positions of assignments that no longer exist.
-func (rb *Rebalancer) prunePositions(coming []ring.Assignment) {
+func (rb *Rebalancer) prunePositions(assigned []ring.Assignment) {
 	rb.mu.Lock()
 	defer rb.mu.Unlock()
 	maps.DeleteFunc(rb.positions, func(s source, _ position) bool {
-		return !slices.Contains(coming, ring.Assignment{Range: s.slots, Since: s.assignment})
+		return !slices.Contains(assigned, ring.Assignment{Range: s.slots, Since: s.assignment})
 	})
 }
 
@@ -79,10 +79,10 @@ func enoughSources(p *ring.Preference, w int, owners []string) bool {
 }
 
 // forEachRange calls do for each assignment, at most pullers at a time.
-func forEachRange(ctx context.Context, coming []ring.Assignment, do func(context.Context, ring.Assignment) error) error {
+func forEachRange(ctx context.Context, assigned []ring.Assignment, do func(context.Context, ring.Assignment) error) error {
 	g, ctx := errgroup.WithContext(ctx)
 	g.SetLimit(pullers)
-	for _, a := range coming {
+	for _, a := range assigned {
 		g.Go(func() error { return do(ctx, a) })
 	}
 	return g.Wait()

@@ -132,18 +132,18 @@ func TestStraysStayUntilOwnersKnowTheSameRing(t *testing.T) {
 func TestStraysWaitForTheRing(t *testing.T) {
 	startStrays(t, func(t *testing.T, o *testCluster, holder *testNode, cells []wire.KeyedCell, net *tap, s *Strays) {
 		o.join().start()
-		coming := func(c wire.KeyedCell) bool {
+		isPending := func(c wire.KeyedCell) bool {
 			p := o.View().Ring.Lookup(c.Key.Slot)
 			return slices.Contains(p.Pending, "n5") && slices.Contains(p.Fallbacks(), holder.name)
 		}
-		if !slices.ContainsFunc(cells, coming) {
+		if !slices.ContainsFunc(cells, isPending) {
 			t.Fatal("no cell is in a pending slot of n5")
 		}
 		holder.put(cells...)
 		time.Sleep(30 * time.Second)
 		for _, c := range cells {
-			if got := !holder.has(c.Key, nil); got != coming(c) {
-				t.Fatalf("%s is here: %v; its slot has a pending owner: %v", c.Key.Key, got, coming(c))
+			if got := !holder.has(c.Key, nil); got != isPending(c) {
+				t.Fatalf("%s is here: %v; its slot has a pending owner: %v", c.Key.Key, got, isPending(c))
 			}
 		}
 		o.allReady()

@@ -88,8 +88,8 @@ func (a *arc) owners(dst []int16) (owners []int16, width int) {
 
 func (b *builder) setNumber(groups []group) int {
 	var members [MaxN]int16
-	var room [128]byte
-	key := room[:0]
+	var scratch [128]byte
+	key := scratch[:0]
 	sorted := func(l []int16) []int16 {
 		l = append(members[:0], l...)
 		slices.Sort(l)

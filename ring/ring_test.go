@@ -367,11 +367,11 @@ func grown(b *testing.B, members, partitions int) *History {
 			continue
 		}
 		var slots []Range
-		coming := r.PendingOf(fmt.Sprintf("n%02d", i))
-		for _, a := range coming {
+		assigned := r.PendingOf(fmt.Sprintf("n%02d", i))
+		for _, a := range assigned {
 			slots = append(slots, a.Range)
 		}
-		add(Event{Kind: Ready, Name: fmt.Sprintf("n%02d", i), Since: coming[0].Since, Slots: JoinRanges(slots)})
+		add(Event{Kind: Ready, Name: fmt.Sprintf("n%02d", i), Since: assigned[0].Since, Slots: JoinRanges(slots)})
 	}
 	return mustHistory(b, events...)
 }

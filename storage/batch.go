@@ -55,8 +55,8 @@ func (b *Batch) SetCell(row, value []byte, m HighWater) {
 		b.setLong(row, value)
 		return
 	}
-	var room [maxTail]byte
-	tail := room[:0]
+	var scratch [maxTail]byte
+	tail := scratch[:0]
 	if row[0] == rowkey.KindCell {
 		tail = m.appendTail(tail)
 	}

@@ -12,7 +12,7 @@ const (
 	// reserveFile is the prefix of the reserve's file names. Pebble and older programs ignore
 	// these files.
 	reserveFile = "RESERVE"
-	// The reserve has so many parts, and so many of them are in files.
+	// Of the reserve's reserveParts equal parts, reserveFiles are held in files.
 	reserveParts, reserveFiles = 8, 7
 	// maxReserve bounds the reserve. A larger --min-free-disk is meant for other programs.
 	maxReserve = 128 << 20

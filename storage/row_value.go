@@ -60,8 +60,8 @@ const ChecksumOverhead = 1 + checksumBytes
 // AppendChecksummed appends to dst the stored form of a cell without a high-water mark. This form is
 // the same on every node, so nodes send it to each other.
 func AppendChecksummed(dst, row, value []byte) []byte {
-	var room [maxTail]byte
-	tail := HighWater{}.appendTail(room[:0])
+	var scratch [maxTail]byte
+	tail := HighWater{}.appendTail(scratch[:0])
 	n := len(value) + len(tail) + checksumBytes
 	dst = slices.Grow(dst, n)
 	encodeValue(dst[len(dst):len(dst)+n], row, value, tail)

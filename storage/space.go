@@ -159,15 +159,15 @@ func (w *space) consume(n int) {
 // mayCompact reports whether a compaction may write n bytes.
 func (w *space) mayCompact(n int) bool {
 	beside, known := w.available()
-	free, lent, half := int64(beside+w.reserve.held.Load()), w.compactionBytes.Load(), int64(w.reserveBytes()/2)
-	deletes := min(half, free+lent-half) // what is left of their half
+	free, compacting, half := int64(beside+w.reserve.held.Load()), w.compactionBytes.Load(), int64(w.reserveBytes()/2)
+	deletes := min(half, free+compacting-half) // what is left of their half
 	return !known || free-int64(n) >= max(deletes, half/8)
 }
 
 // tableRemoved records that a table of n bytes was removed.
 func (w *space) tableRemoved(n int64) {
-	for lent := w.compactionBytes.Load(); lent > 0 && !w.compactionBytes.CompareAndSwap(lent, max(0, lent-n)); {
-		lent = w.compactionBytes.Load()
+	for compacting := w.compactionBytes.Load(); compacting > 0 && !w.compactionBytes.CompareAndSwap(compacting, max(0, compacting-n)); {
+		compacting = w.compactionBytes.Load()
 	}
 }
 

@@ -112,7 +112,7 @@ type eventSink interface {
 // publishEvents queues in to the events for the command's change to its n-th key.
 func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 	wanted := c.Env.wantedEvents()
-	turn, ok := tx.access.(eventSink)
+	sink, ok := tx.access.(eventSink)
 	if wanted == 0 || !ok || !tx.wrote || tx.NoEvent || tx.err != nil || c.Name == Wipe || c.Name == StoreCell {
 		return
 	}
@@ -126,9 +126,9 @@ func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 	}
 	name, class := c.eventName(n), c.eventClass
 	if class == 0 { // an internal command
-		class = kindEvents[turn.Next().Kind()]
+		class = kindEvents[sink.Next().Kind()]
 	}
-	before, after := tx.Exists(), turn.Next().End() > tx.Now
+	before, after := tx.Exists(), sink.Next().End() > tx.Now
 	switch {
 	case after && (!before || slices.Contains(recreatingEvents, name)):
 		tell(eventNew, "new")

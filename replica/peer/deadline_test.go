@@ -58,15 +58,15 @@ func TestDelayed(t *testing.T) {
 func TestBusyIsNotBroken(t *testing.T) {
 	const each, idle, calls, deadline = 200 * time.Millisecond, 250 * time.Millisecond, 12, 500 // ms
 	synctest.Test(t, func(t *testing.T) {
-		turn := make(chan *Request, 100)
+		queue := make(chan *Request, 100)
 		n := newNetwork()
-		a, _ := n.pair(t, nil, func(r *Request) { turn <- r }, func(o *Options) {
+		a, _ := n.pair(t, nil, func(r *Request) { queue <- r }, func(o *Options) {
 			o.DeadlineExtension = func(uint8) DeadlineExtension { return DeadlineExtension{Max: 20 * each, Idle: idle} }
 		})
 		work := func(n int) {
 			for range n {
 				time.Sleep(each)
-				(<-turn).Reply(nil)
+				(<-queue).Reply(nil)
 			}
 		}
 		var got []<-chan outcome
@@ -90,8 +90,8 @@ func TestBusyIsNotBroken(t *testing.T) {
 		for range 25 {
 			start(t, a, "b", "y", 60_000)
 		}
-		<-turn
-		<-turn // neither is ever answered
+		<-queue
+		<-queue // neither is ever answered
 		work(25)
 		if o := <-late; o.err != ErrTimeout {
 			t.Errorf("it was waited for too long: %v", o.err)

@@ -69,7 +69,7 @@ func (p *Peers) keepConnected(ctx context.Context, r *remote, class Class) {
 	pause := backoffMin
 	timer := time.NewTimer(0)
 	defer timer.Stop()
-	news := dialLog{log: p.opt.Logger.With("peer", r.name, "addr", r.addr), quiet: class != Foreground}
+	failLog := dialLog{log: p.opt.Logger.With("peer", r.name, "addr", r.addr), quiet: class != Foreground}
 	for {
 		began := p.now()
 		connected, err := p.connect(ctx, r, class)
@@ -80,7 +80,7 @@ func (p *Peers) keepConnected(ctx context.Context, r *remote, class Class) {
 		lane.mu.dials++
 		lane.mu.lastErr = err
 		lane.mu.Unlock()
-		news.recordFailure(connected, err, time.Duration(p.now()))
+		failLog.recordFailure(connected, err, time.Duration(p.now()))
 		if connected && p.now()-began > int64(backoffMax) {
 			pause = backoffMin
 		}

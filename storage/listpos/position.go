@@ -40,10 +40,10 @@ func Between(a, b []byte, bIsNewer bool, writer uint64) (pos []byte) {
 	for at := 0; ; at += size {
 		lo, low := blockAt(a, at, 0)
 		hi, high := blockAt(b, at, math.MaxUint64)
-		if room := hi - lo; room > 1 {
-			step := room / 2
-			if room > 1<<60 && room <= 1<<63 {
-				step = 1 << (bits.Len64(room) / 2)
+		if gap := hi - lo; gap > 1 {
+			step := gap / 2
+			if gap > 1<<60 && gap <= 1<<63 {
+				step = 1 << (bits.Len64(gap) / 2)
 			}
 			if bIsNewer {
 				return appendTo(pos, hi-step, writer)

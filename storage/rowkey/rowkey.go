@@ -217,7 +217,7 @@ func DBRows(slot uint16, db uint8) (from, to []byte) {
 // has another one. place is the field's sort key. The order rows are a secondary index of a
 // sorted set by score; they hold nothing that the fields do not, and sort after all of them.
 // All rows of a collection are neighbours. Package storage truncates rows with very long places
-// (long_keys.go).
+// (storage/long_keys.go).
 
 const KindField = 'e'
 

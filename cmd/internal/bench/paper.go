@@ -46,12 +46,12 @@ func drawFigures(ctx context.Context, o options) error {
 		}
 		names, clients = append(names, "`"+mode+"`"), append(clients, c.client)
 	}
-	rows, turns, err := measureInterleaved(ctx, int(o.figures/figuresRound), figuresRound, names, clients)
+	rows, byRound, err := measureInterleaved(ctx, int(o.figures/figuresRound), figuresRound, names, clients)
 	if err != nil {
 		return err
 	}
 	printTable(os.Stdout, rows, o.markdown)
-	return saveFigures(o.charts, turns[0], turns[1])
+	return saveFigures(o.charts, byRound[0], byRound[1])
 }
 
 func saveFigures(folder string, always, one []measured) error {
@@ -75,8 +75,8 @@ func saveFigure(name string, curves ...curve) error {
 	p.Legend.Padding = vg.Millimeter
 	for i, c := range curves {
 		var points plotter.XYs
-		for turn, m := range c.from {
-			points = append(points, plotter.XY{X: (time.Duration(turn) * figuresRound).Minutes(), Y: c.of(m).Seconds() * 1000})
+		for round, m := range c.from {
+			points = append(points, plotter.XY{X: (time.Duration(round) * figuresRound).Minutes(), Y: c.of(m).Seconds() * 1000})
 		}
 		line, err := plotter.NewLine(points)
 		if err != nil {
@@ -111,12 +111,12 @@ func compareRoutes(ctx context.Context, o options) error {
 	if err := fill(ctx, c.addr, steadyKeys, steadyValue); err != nil {
 		return err
 	}
-	rows, turns, err := measureInterleaved(ctx, o.rounds, routesRound, []string{"server-driven", "client-driven"},
+	rows, byRound, err := measureInterleaved(ctx, o.rounds, routesRound, []string{"server-driven", "client-driven"},
 		[]func(client int) redis.UniversalClient{c.client, c.clusterClient})
 	if err != nil {
 		return err
 	}
-	server, client := sum(turns[0]), sum(turns[1])
+	server, client := sum(byRound[0]), sum(byRound[1])
 	ratio := []string{"ratio"}
 	for _, of := range latencies {
 		ratio = append(ratio, fmt.Sprintf("%.2f", of(client).Seconds()/of(server).Seconds()))

@@ -138,24 +138,24 @@ var latencies = []func(measured) time.Duration{
 // measureInterleaved loads the candidates alternately, each for length, so that drift in the
 // machine's speed affects them alike. It returns a table, and each candidate's measurement of
 // each round.
-func measureInterleaved(ctx context.Context, rounds int, length time.Duration, names []string, connect []func(client int) redis.UniversalClient) (rows [][]string, turns [][]measured, err error) {
-	turns = make([][]measured, len(names))
+func measureInterleaved(ctx context.Context, rounds int, length time.Duration, names []string, connect []func(client int) redis.UniversalClient) (rows [][]string, byRound [][]measured, err error) {
+	byRound = make([][]measured, len(names))
 	for round := range rounds {
 		for i, name := range names {
 			load := steadyLoad{connect: connect[i], keys: steadyKeys, value: steadyValue, rate: steadyRate}
-			turn := load.measure(ctx, func() error { time.Sleep(length); return ctx.Err() })
-			if turn.err != nil {
-				return nil, nil, turn.err
+			m := load.measure(ctx, func() error { time.Sleep(length); return ctx.Err() })
+			if m.err != nil {
+				return nil, nil, m.err
 			}
-			fmt.Fprintf(os.Stderr, "round %d, %s\n", round+1, strings.Join(latencyRow(name, turn), " | "))
-			turns[i] = append(turns[i], turn)
+			fmt.Fprintf(os.Stderr, "round %d, %s\n", round+1, strings.Join(latencyRow(name, m), " | "))
+			byRound[i] = append(byRound[i], m)
 		}
 	}
 	rows = [][]string{{"", "reads, average", "reads, p99.9", "writes, average", "writes, p99.9", "failed"}}
 	for i, name := range names {
-		rows = append(rows, latencyRow(name, sum(turns[i])))
+		rows = append(rows, latencyRow(name, sum(byRound[i])))
 	}
-	return rows, turns, nil
+	return rows, byRound, nil
 }
 
 func latencyRow(name string, m measured) []string {

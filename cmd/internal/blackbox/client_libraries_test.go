@@ -42,7 +42,7 @@ func clientsTogether(t *testing.T, c *cluster) {
 		})
 	}
 	t.Run("clients", func(t *testing.T) { // ends when all have ended
-		for name, program := range clientPrograms(t, "together") {
+		for name, program := range clientPrograms(t, "counters") {
 			run(t, name, func(t *testing.T, s *server) {
 				runProgram(t, append(program, strconv.Itoa(togetherRounds), strconv.Itoa(s.port))...)
 			})

@@ -47,7 +47,7 @@ func TestClientLibraries(t *testing.T) {
 	}
 	commands("Python", "/usr/bin/python3", "-c", "import redis", "py/commands.py")
 	commands("JavaScript", "node", "--input-type=module", "-e", "import 'ioredis'", "js/commands.mjs")
-	t.Run("together", func(t *testing.T) {
+	t.Run("counters", func(t *testing.T) {
 		t.Parallel()
 		clientsTogether(t, c)
 	})

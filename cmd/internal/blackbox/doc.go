@@ -2,7 +2,7 @@
 // real clients in Go, JavaScript, Python, PHP, Ruby and C. The tests see a node as its users
 // do, through its ports, its exit code and its log, and must never import the node's code.
 //
-// Tests run in parallel, scheduled by machine_test.go. A new test begins with t.Parallel(), and
+// Tests run in parallel, scheduled by scheduler_test.go. A new test begins with t.Parallel(), and
 // starts its nodes in one of two ways:
 //
 //   - startCluster runs them on loopback, on ports of their own, beside many other tests. Such a

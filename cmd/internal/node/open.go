@@ -233,7 +233,7 @@ func (n *Node) newFeed() *changefeed.Feed {
 	return changefeed.New(changefeed.Options{
 		Self: n.cfg.Name, Peers: &n.mesh.Peers, Owners: n.stableOwners, SetHook: n.watchChanges,
 		Others:  func() []string { return n.mesh.Others(n.mesh.Gossip.View().Ring) },
-		Deliver: func(news *wire.ChangeBatch) { n.resp.HandleChanges(news) },
+		Deliver: func(changes *wire.ChangeBatch) { n.resp.HandleChanges(changes) },
 		Wants:   func() wire.Subscription { return n.resp.Wants() },
 	})
 }
@@ -257,8 +257,8 @@ func (n *Node) watchChanges(fn func(*wire.ChangeBatch) (heard <-chan struct{})) 
 		n.replica.OnChanges(nil)
 		return
 	}
-	n.replica.OnChanges(func(news *wire.ChangeBatch) <-chan struct{} {
-		n.coordinator.NoteExpiry(news)
-		return fn(news)
+	n.replica.OnChanges(func(changes *wire.ChangeBatch) <-chan struct{} {
+		n.coordinator.NoteExpiry(changes)
+		return fn(changes)
 	})
 }

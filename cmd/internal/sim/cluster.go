@@ -380,8 +380,8 @@ func Members(from *memnet.Host, addr string) ([]Member, error) {
 		f := fields(m)
 		name, _ := f["name"].(string)
 		slots, _ := f["slots"].(int64)
-		coming, _ := f["coming"].(int64)
-		members = append(members, Member{name, f["state"] == "up", slots, coming})
+		pending, _ := f["coming"].(int64)
+		members = append(members, Member{name, f["state"] == "up", slots, pending})
 	}
 	if len(members) == 0 {
 		return nil, fmt.Errorf("DCLUSTER STATUS without members: %s", FormatReply(reply, nil))

@@ -77,8 +77,8 @@ func (s *Sketch) raiseSparse(index int, rank uint8) (changed, done bool, err err
 	if held >= rank {
 		return false, true, nil
 	}
-	var room [5]byte
-	parts := appendRun(room[:0], held, index-first)
+	var scratch [5]byte
+	parts := appendRun(scratch[:0], held, index-first)
 	parts = appendRun(parts, rank, 1)
 	parts = appendRun(parts, held, first+n-1-index)
 	if more := len(parts) - size; more > 0 && len(s.b)+more > maxSparse {

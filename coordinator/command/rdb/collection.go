@@ -43,7 +43,7 @@ func appendStrings(dst []byte, all [][]byte) []byte {
 func (r *reader) value() (Value, error) {
 	switch t := r.Byte(); t {
 	case typeString:
-		return Value{String: r.str(r.room)}, nil
+		return Value{String: r.str(r.remaining)}, nil
 	case typeList:
 		return r.list(r.table(1)), nil
 	case typeListZiplist:
@@ -116,10 +116,10 @@ func (r *reader) list(all iter.Seq[[]byte]) Value {
 
 // take charges n bytes to the size limit, and reports whether they fit.
 func (r *reader) take(n int) bool {
-	if !r.fits(uint64(n), r.room) {
+	if !r.fits(uint64(n), r.remaining) {
 		return false
 	}
-	r.room -= uint64(n)
+	r.remaining -= uint64(n)
 	return true
 }
 
@@ -197,7 +197,7 @@ func (r *reader) number() uint64 {
 func (r *reader) table(group uint64) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		for range r.number() * group {
-			if s := r.str(r.room); r.Bad || !yield(s) {
+			if s := r.str(r.remaining); r.Bad || !yield(s) {
 				return
 			}
 		}
@@ -226,7 +226,7 @@ const (
 func (r *reader) node(yield func([]byte) bool) {
 	switch n, form := r.length(); {
 	case form == 0 && n == nodePlain:
-		yield(r.str(r.room))
+		yield(r.str(r.remaining))
 	case form == 0 && n == nodePacked:
 		r.inside(r.listpack)(yield)
 	default:
@@ -281,7 +281,7 @@ func (r *reader) float(text []byte) float64 {
 func (r *reader) scored(score func() float64) iter.Seq2[[]byte, float64] {
 	return func(yield func([]byte, float64) bool) {
 		for range r.number() {
-			member := r.str(r.room)
+			member := r.str(r.remaining)
 			if s := score(); r.Bad || !yield(member, s) {
 				return
 			}

@@ -16,7 +16,7 @@ func (r *reader) inside(encoding iter.Seq[[]byte]) iter.Seq[[]byte] {
 	return func(yield func([]byte) bool) {
 		// No encoding spends much more on a string than the overhead that is charged for it. So
 		// a longer wrapper, which a few bytes of LZF could stand for, is not decompressed.
-		s := r.str(r.room + r.room/4 + 64)
+		s := r.str(r.remaining + r.remaining/4 + 64)
 		if !r.Bad {
 			after := r.Rest
 			r.Rest = s
@@ -98,8 +98,8 @@ func (r *reader) backLength(n int) {
 		r.Check(bytes.Equal(r.Take(backLengthSize(n)), bytes.Repeat([]byte{0xff}, backLengthSize(n))))
 		return
 	}
-	var room [5]byte
-	want := appendBackLength(room[:0], n)
+	var scratch [5]byte
+	want := appendBackLength(scratch[:0], n)
 	r.Check(bytes.Equal(r.Take(len(want)), want))
 }
 

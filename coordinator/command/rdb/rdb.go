@@ -118,9 +118,9 @@ func Parse(payload []byte, limit int) (Value, error) {
 		return Value{}, ErrChecksum
 	}
 	r := reader{
-		Reader:  codec.Read(payload[:len(payload)-footerSize]),
-		version: binary.LittleEndian.Uint16(payload[len(payload)-footerSize:]),
-		room:    uint64(limit),
+		Reader:    codec.Read(payload[:len(payload)-footerSize]),
+		version:   binary.LittleEndian.Uint16(payload[len(payload)-footerSize:]),
+		remaining: uint64(limit),
 	}
 	v, err := r.value()
 	switch {
@@ -137,10 +137,10 @@ func Parse(payload []byte, limit int) (Value, error) {
 // reader decodes a payload.
 type reader struct {
 	codec.Reader
-	version uint16
-	room    uint64 // what is left of the size limit
-	excess  uint64 // set with Bad: by how much a string exceeded the limit
-	refusal error  // set with Bad: the content that cannot be restored
+	version   uint16
+	remaining uint64 // what is left of the size limit
+	excess    uint64 // set with Bad: by how much a string exceeded the limit
+	refusal   error  // set with Bad: the content that cannot be restored
 }
 
 // refuse stops decoding a payload that is well-formed so far.

@@ -247,7 +247,7 @@ func (r *reader) idempotence() {
 	r.count() // for how many seconds ids are kept
 	r.count() // and how many
 	for n := r.number(); n > 0 && !r.Bad; n-- {
-		r.str(r.room) // the producer
+		r.str(r.remaining) // the producer
 		if r.number() > 0 {
 			r.refuse(ErrIdempotent)
 		}
@@ -274,7 +274,7 @@ func (r *reader) entriesOf(s *StreamData, first ID) {
 	all := number() + number() // live and deleted entries
 	for n := number(); n > 0 && !r.Bad; n-- {
 		names = append(names, word())
-		r.fits(uint64(len(names))*overhead, r.room)
+		r.fits(uint64(len(names))*overhead, r.remaining)
 	}
 	for number(); all > 0 && !r.Bad; all-- {
 		flags := number()
@@ -346,7 +346,7 @@ func (r *reader) group(kind byte) (g Group) {
 
 // name reads the name of a group or a consumer.
 func (r *reader) name() []byte {
-	s := r.str(r.room)
+	s := r.str(r.remaining)
 	r.take(len(s) + overhead)
 	return s
 }

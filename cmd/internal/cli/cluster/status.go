@@ -79,8 +79,8 @@ func (s status) serving(want int) error {
 			continue
 		}
 		up++
-		if coming := get(m, "coming"); coming != "" && coming != "0" {
-			return fmt.Errorf("%s has yet to take over %s slots", get(m, "name"), coming)
+		if pending := get(m, "coming"); pending != "" && pending != "0" {
+			return fmt.Errorf("%s has yet to take over %s slots", get(m, "name"), pending)
 		}
 	}
 	if up < want {

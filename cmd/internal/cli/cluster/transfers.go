@@ -24,8 +24,8 @@ func (s status) transfers() []transfer {
 		if get(m, "state") != "up" {
 			continue
 		}
-		if coming := parseNumber(get(m, "coming")); coming > 0 {
-			out = append(out, slotTransfer(m, coming))
+		if pending := parseNumber(get(m, "coming")); pending > 0 {
+			out = append(out, slotTransfer(m, pending))
 		}
 		if h, ok := s.hintedHandoff(get(m, "name")); ok {
 			out = append(out, h)
@@ -38,9 +38,9 @@ func (s status) transfers() []transfer {
 // may lack writes of the other.
 func (s status) resyncs() (out []transfer) {
 	found := map[link][2]int64{} // slots that are compared, and all slots
-	coming := map[string]bool{}  // pending owners, which slotTransfer describes already
+	pending := map[string]bool{} // pending owners, which slotTransfer describes already
 	for _, m := range s.members {
-		coming[get(m, "name")] = parseNumber(get(m, "coming")) > 0
+		pending[get(m, "name")] = parseNumber(get(m, "coming")) > 0
 	}
 	for _, m := range s.members {
 		with, err := records(field(m, resyncsField))
@@ -49,7 +49,7 @@ func (s status) resyncs() (out []transfer) {
 		}
 		for _, r := range with {
 			b := newLink(get(m, "name"), get(r, "with"))
-			if coming[b.a] || coming[b.b] {
+			if pending[b.a] || pending[b.b] {
 				continue
 			}
 			n := found[b]
@@ -71,12 +71,12 @@ func (s status) resyncs() (out []transfer) {
 }
 
 // slotTransfer describes a pending owner's progress.
-func slotTransfer(m []pair, coming int64) transfer {
+func slotTransfer(m []pair, pending int64) transfer {
 	pulled := parseNumber(get(m, "pulled"))
-	if pulled >= coming {
-		return transfer{node: get(m, "name"), what: "compares with the present owners the " + plural(int(coming), "slot") + " that it takes over", done: -1}
+	if pulled >= pending {
+		return transfer{node: get(m, "name"), what: "compares with the present owners the " + plural(int(pending), "slot") + " that it takes over", done: -1}
 	}
-	t := transfer{node: get(m, "name"), what: "takes over " + plural(int(coming), "slot"), done: float64(pulled) / float64(coming), left: milliseconds(m, "pull-left")}
+	t := transfer{node: get(m, "name"), what: "takes over " + plural(int(pending), "slot"), done: float64(pulled) / float64(pending), left: milliseconds(m, "pull-left")}
 	if rate := parseNumber(get(m, "pull-rate")); rate > 0 {
 		t.rate = formatBytes(rate) + "/s"
 	}

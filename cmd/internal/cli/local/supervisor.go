@@ -166,10 +166,10 @@ func (f *supervisor) handleExit(c *child, now time.Time) {
 	if last := lastLines(c.log, 1); last != "" && state.Exited() {
 		why += ": " + last
 	}
-	news := why != c.why
+	isNewReason := why != c.why
 	c.why = why
 	switch again := f.scheduleRestart(c, now); {
-	case again && news:
+	case again && isNewReason:
 		f.say("%s has died (%s) and is started again", c.name, why)
 		return
 	case again:

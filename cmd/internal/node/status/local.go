@@ -59,13 +59,13 @@ func (r *Reporter) Local() antientropy.Status {
 		}
 	}
 	s.DownReasons, s.Silent, s.Failures = r.Mesh.PeerStates(v, s.Peers, r.Now()), r.Mesh.Peers.Silent(v.Alive), r.Failures.All()
-	coming := v.Ring.PendingOf(r.Mesh.Self)
-	for _, a := range coming {
+	assigned := v.Ring.PendingOf(r.Mesh.Self)
+	for _, a := range assigned {
 		s.Pending += a.Range.Len()
 	}
 	if s.Pending > 0 {
 		s.Rebalance = b.Takeover.Progress()
-		s.Pulled = b.Takeover.PulledSlots(coming)
+		s.Pulled = b.Takeover.PulledSlots(assigned)
 	}
 	b.Exchange.FillStatus(&s)
 	s.Strays, s.Tombstones = b.Strays.Count(), b.Collect.Status()

@@ -1,5 +1,5 @@
-/* hiredis's part of clientsTogether in together_test.go, which says what each client does.
- * usage: together ROUNDS PORT */
+/* hiredis's part of incrementWithAllClients: see client_libraries_test.go.
+ * usage: counters ROUNDS PORT */
 #include <hiredis/hiredis.h>
 #include <stdarg.h>
 #include <stdio.h>

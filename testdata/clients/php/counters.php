@@ -1,6 +1,6 @@
 <?php
-// phpredis's part of clientsTogether in together_test.go, which says what each client does.
-// usage: php together.php ROUNDS PORT
+// phpredis's part of incrementWithAllClients: see client_libraries_test.go.
+// usage: php counters.php ROUNDS PORT
 
 function check(bool $right, string $what, $got) {
     if (!$right) {

@@ -1,6 +1,6 @@
-"""redis-py's part of clientsTogether in together_test.go, which says what each client does.
+"""redis-py's part of incrementWithAllClients: see client_libraries_test.go.
 
-usage: together.py ROUNDS PORT
+usage: counters.py ROUNDS PORT
 """
 
 import sys

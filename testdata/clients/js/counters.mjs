@@ -1,5 +1,5 @@
-// The parts of ioredis and node-redis in clientsTogether in together_test.go, which says what each client does.
-// usage: node together.mjs ioredis|node-redis ROUNDS PORT
+// The parts of ioredis and node-redis in incrementWithAllClients: see client_libraries_test.go.
+// usage: node counters.mjs ioredis|node-redis ROUNDS PORT
 import assert from "node:assert/strict";
 import { setTimeout as sleep } from "node:timers/promises";
 import Redis from "ioredis";

@@ -1,5 +1,5 @@
-# ruby-redis's part of clientsTogether in together_test.go, which says what each client does.
-# usage: ruby together.rb ROUNDS PORT
+# ruby-redis's part of incrementWithAllClients: see client_libraries_test.go.
+# usage: ruby counters.rb ROUNDS PORT
 require "digest"
 require "redis"
 
