@@ -125,7 +125,7 @@ func compareCells(t rapid.TB, mine, theirs *fakeTree, slots []uint16) (synced, u
 
 // However two replicas differ, they are equal after a comparison. Each slot has exactly one
 // outcome, and no equal cell is repaired.
-func TestCompareMakesTheSlotsTheSame(t *testing.T) {
+func TestCompareConverges(t *testing.T) {
 	keys := rapid.StringMatching("[a-d]{1,3}")
 	rapid.Check(t, func(t *rapid.T) {
 		slots := slotSets.Draw(t, "compared")

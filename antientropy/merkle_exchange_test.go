@@ -252,7 +252,7 @@ func TestExchangeOfLargeCollections(t *testing.T) {
 }
 
 // Owners that have each recreated a large collection after it expired converge, too.
-func TestExchangeOfDifferentLifetimes(t *testing.T) {
+func TestExchangeOfDifferentGenerations(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := startCluster(t, 2)
 		defer o.close()

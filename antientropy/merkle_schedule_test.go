@@ -169,7 +169,7 @@ func TestScheduleWaitsForQuiet(t *testing.T) {
 	}
 }
 
-func TestScheduleComparesEverythingNowAndThen(t *testing.T) {
+func TestScheduleComparesEverythingPeriodically(t *testing.T) {
 	d := newScheduleRig(map[string][]uint16{"n2": {1, 2}})
 	d.setPeerUp(d.now, "n2", true)
 	d.rounds()
@@ -403,7 +403,7 @@ func TestScheduleInvariants(t *testing.T) {
 }
 
 // Slots that a failed round did not reach come first in the next round.
-func TestScheduleGoesOnWhereARoundFailed(t *testing.T) {
+func TestScheduleResumesAFailedRound(t *testing.T) {
 	d := newScheduleRig(map[string][]uint16{"n2": {1, 100, 200, 201}})
 	d.setPeerUp(d.now, "n2", true)
 	d.scan(d.now, d)
@@ -420,7 +420,7 @@ func TestScheduleGoesOnWhereARoundFailed(t *testing.T) {
 
 // When two nodes compare with each other, one starts in the middle of the slots, so that they
 // do not duplicate work.
-func TestScheduleBeginsWhereTheOtherDoesNot(t *testing.T) {
+func TestScheduleStaggersPeers(t *testing.T) {
 	for self, want := range map[string]uint16{"n1": 0, "n3": 300} {
 		s := newSchedule(self)
 		s.setShared(0, map[string][]uint16{"n2": {0, 1, 100, 300, 301, 400}})

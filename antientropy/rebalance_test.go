@@ -59,13 +59,13 @@ func TestSourcesInEachGroup(t *testing.T) {
 	}
 }
 
-// watched wraps Peers, and calls scan before it sends a scan. An error fails the scan.
-type watched struct {
+// scanHookPeers wraps Peers, and calls scan before it sends a scan. An error fails the scan.
+type scanHookPeers struct {
 	Peers
 	scan func(to string) error
 }
 
-func (w watched) Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
+func (w scanHookPeers) Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
 	if kind == wire.KindScan || kind == wire.KindRows {
 		if err := w.scan(to); err != nil {
 			done(peer.Reply{Err: err})
@@ -77,7 +77,7 @@ func (w watched) Call(to string, class peer.Class, kind uint8, body []byte, dead
 
 // rebalance runs a node's Rebalancer until it owns all its pending slots.
 func (m *testNode) rebalance(t *testing.T, scan func(to string) error) *Rebalancer {
-	take := NewRebalancer(RebalancerOptions{Self: m.name, W: 2, MaxRequestTime: time.Second}, m.Replica, watched{m.peers, scan}, m.all, m.exchange)
+	take := NewRebalancer(RebalancerOptions{Self: m.name, W: 2, MaxRequestTime: time.Second}, m.Replica, scanHookPeers{m.peers, scan}, m.all, m.exchange)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	var run sync.WaitGroup
@@ -181,7 +181,7 @@ func TestRebalancerWaitsForOwners(t *testing.T) {
 		o.net.Cut("n4", "n2")
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
-		take := NewRebalancer(RebalancerOptions{Self: "n4", W: 2, MaxRequestTime: time.Second}, n4.Replica, n4.peers, alone{o}, n4.exchange)
+		take := NewRebalancer(RebalancerOptions{Self: "n4", W: 2, MaxRequestTime: time.Second}, n4.Replica, n4.peers, allOthersDead{o}, n4.exchange)
 		if err := take.Run(ctx); err != nil {
 			t.Error(err)
 		}
@@ -197,25 +197,25 @@ func TestRebalancerWaitsForOwners(t *testing.T) {
 	})
 }
 
-// alone is a membership in which gossip considers all other members dead, so that they need not
+// allOthersDead is a membership in which gossip considers all other members dead, so that they need not
 // confirm anything.
-type alone struct{ *testCluster }
+type allOthersDead struct{ *testCluster }
 
-func (a alone) View() *gossip.View {
+func (a allOthersDead) View() *gossip.View {
 	v := *a.testCluster.View()
 	v.Alive = nil
 	return &v
 }
 
-// returning wraps Peers: one peer is down until another peer is called.
-type returning struct {
+// returningPeers wraps Peers: one peer is down until another peer is called.
+type returningPeers struct {
 	name string
 	back atomic.Bool
 }
 
-func (p *returning) Up(name string) bool { return name != p.name || p.back.Load() }
+func (p *returningPeers) Up(name string) bool { return name != p.name || p.back.Load() }
 
-func (p *returning) Call(_ string, _ peer.Class, _ uint8, _ []byte, _ time.Time, done func(peer.Reply)) {
+func (p *returningPeers) Call(_ string, _ peer.Class, _ uint8, _ []byte, _ time.Time, done func(peer.Reply)) {
 	p.back.Store(true)
 	done(peer.Reply{})
 }
@@ -225,7 +225,7 @@ func (p *returning) Call(_ string, _ peer.Class, _ uint8, _ []byte, _ time.Time,
 func TestBarrierWaitsForMissedMember(t *testing.T) {
 	o := newCluster(t, 4)
 	v := &gossip.View{Ring: o.View().Ring, Alive: map[string]bool{"n1": true, "n3": true, "n4": true}}
-	peers := &returning{name: "n2"} // checked first, before any call
+	peers := &returningPeers{name: "n2"} // checked first, before any call
 	if all, err := broadcastHistory(t.Context(), peers, v, "n1", nil); all || err != nil {
 		t.Errorf("n2 was away when all were told: everybody %v, %v", all, err)
 	}

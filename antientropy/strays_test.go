@@ -31,8 +31,8 @@ func startStrays(t *testing.T, test func(t *testing.T, o *testCluster, holder *t
 	})
 }
 
-// owned checks that all owners hold the cells, and the holder none of them.
-func (o *testCluster) owned(holder *testNode, cells []wire.KeyedCell) {
+// checkReturned checks that all owners hold the cells, and the holder none of them.
+func (o *testCluster) checkReturned(holder *testNode, cells []wire.KeyedCell) {
 	o.t.Helper()
 	for _, c := range cells {
 		for _, name := range o.View().Ring.Lookup(c.Key.Slot).Owners {
@@ -53,7 +53,7 @@ func TestStraysAreReturned(t *testing.T) {
 			t.Errorf("%d strays are counted, want %d", s.Count(), len(cells))
 		}
 		time.Sleep(5 * time.Second)
-		o.owned(holder, cells)
+		o.checkReturned(holder, cells)
 		if st := s.Status(); s.Count() != 0 || st.Cells != uint64(len(cells)) || st.Rate == 0 || st.LastError != "" {
 			t.Errorf("%d strays are left, and the status says %+v", s.Count(), st)
 		}
@@ -71,7 +71,7 @@ func TestStraysThatOwnersHoldAreNotSent(t *testing.T) {
 		}
 		holder.put(cells...)
 		time.Sleep(5 * time.Second)
-		o.owned(holder, cells)
+		o.checkReturned(holder, cells)
 		if net.count(wire.KindApply) > 0 || net.count(wire.KindProbe) == 0 {
 			t.Errorf("%d messages with cells, %d probes", net.count(wire.KindApply), net.count(wire.KindProbe))
 		}
@@ -106,7 +106,7 @@ func TestStraysStayUntilAllOwnersHaveThem(t *testing.T) {
 		}
 		o.node("n2").start()
 		time.Sleep(straysBackoffMax + 5*time.Second)
-		o.owned(holder, cells)
+		o.checkReturned(holder, cells)
 	})
 }
 
@@ -124,7 +124,7 @@ func TestStraysStayUntilOwnersKnowTheSameRing(t *testing.T) {
 		}
 		o.node("n2").historySalt.Store(0)
 		time.Sleep(straysBackoffMax + 5*time.Second)
-		o.owned(holder, cells)
+		o.checkReturned(holder, cells)
 	})
 }
 
@@ -148,7 +148,7 @@ func TestStraysWaitForTheRing(t *testing.T) {
 		}
 		o.allReady()
 		time.Sleep(10 * time.Second)
-		o.owned(holder, cells)
+		o.checkReturned(holder, cells)
 	})
 }
 

@@ -215,7 +215,7 @@ func TestCollectionWaitsForHints(t *testing.T) {
 }
 
 // A ring change restarts certification, which now includes the new member.
-func TestCollectionBeginsAnewWithANewRing(t *testing.T) {
+func TestRingChangeRestartsCollection(t *testing.T) {
 	startCollect(t, 3, func(t *testing.T, o *testCluster, by map[string]*tombstone.Collector) {
 		o.putTombstones(50)
 		time.Sleep(tombstone.SafetyDelay - time.Second)

@@ -45,7 +45,7 @@ func (l *layout) assignToAll() {
 	}
 	for p := range l.partitions() {
 		places := l.places(p)
-		owners := slices.DeleteFunc(places, func(m int16) bool { return m == nobody || !l.has(m) })
+		owners := slices.DeleteFunc(places, func(m int16) bool { return m == noMember || !l.has(m) })
 		for m := range l.members {
 			if !l.has(int16(m)) {
 				continue
@@ -56,7 +56,7 @@ func (l *layout) assignToAll() {
 			}
 		}
 		for i := len(owners); i < l.n; i++ {
-			places[i] = nobody
+			places[i] = noMember
 		}
 		if len(owners) > 0 {
 			l.members[owners[0]].first++

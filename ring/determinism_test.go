@@ -36,15 +36,15 @@ func TestOwnersStayTheSame(t *testing.T) {
 		}
 		var b strings.Builder
 		for seed := range lives {
-			fmt.Fprintf(&b, "%016x\n", newLife(c, uint64(seed)).live(members, steps))
+			fmt.Fprintf(&b, "%016x\n", newLife(c, uint64(seed)).hashRandomHistory(members, steps))
 		}
 		return b.String()
 	})
 }
 
-// life is a cluster with a random history. The events depend only on its seed and on the rings,
+// randomCluster is a cluster with a random history. The events depend only on its seed and on the rings,
 // not on a library's generator, which may change.
-type life struct {
+type randomCluster struct {
 	rnd    *rand.Rand
 	state  *state
 	events []Event
@@ -53,20 +53,20 @@ type life struct {
 	zoned  bool
 }
 
-func newLife(c Config, seed uint64) *life {
-	l := &life{rnd: rand.New(rand.NewPCG(seed, 1)), state: newState(c), hash: xxhash.New(), zoned: seed%2 == 1}
+func newLife(c Config, seed uint64) *randomCluster {
+	l := &randomCluster{rnd: rand.New(rand.NewPCG(seed, 1)), state: newState(c), hash: xxhash.New(), zoned: seed%2 == 1}
 	l.events = []Event{{ID: 1, Time: 1, Kind: Found, Config: &c}}
 	return l
 }
 
-func (l *life) add(e Event) {
+func (l *randomCluster) add(e Event) {
 	e.ID, e.Time = EventID(len(l.events)+1), version.Timestamp(len(l.events)+1)
 	l.events = append(l.events, e)
 	l.state.apply(&e)
 }
 
-// live has members join, applies random changes, and returns a hash of all intermediate rings.
-func (l *life) live(members, steps int) uint64 {
+// hashRandomHistory has members join, applies random changes, and returns a hash of all intermediate rings.
+func (l *randomCluster) hashRandomHistory(members, steps int) uint64 {
 	for range members {
 		l.join("")
 		if l.rnd.IntN(3) > 0 {
@@ -88,7 +88,7 @@ func (l *life) live(members, steps int) uint64 {
 	return l.hash.Sum64()
 }
 
-func (l *life) join(name string) {
+func (l *randomCluster) join(name string) {
 	if name == "" {
 		l.names++
 		name = fmt.Sprint("n", l.names)
@@ -101,7 +101,7 @@ func (l *life) join(name string) {
 }
 
 // settle has members announce their progress, in at most the given number of events.
-func (l *life) settle(r *Ring, most int) {
+func (l *randomCluster) settle(r *Ring, most int) {
 	for ; most > 0; most-- {
 		due := r.outstandingEvents()
 		if len(due) == 0 {
@@ -117,7 +117,7 @@ func (l *life) settle(r *Ring, most int) {
 }
 
 // change adds a random membership change.
-func (l *life) change(r *Ring) {
+func (l *randomCluster) change(r *Ring) {
 	one := func() Member { return r.Members()[l.rnd.IntN(len(r.Members()))] }
 	e := Event{Name: one().Name, By: one().Actor, Least: l.rnd.IntN(4)}
 	for range l.rnd.IntN(3) {

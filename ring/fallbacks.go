@@ -19,7 +19,7 @@ func (s *state) fallbackOrder() *fallbackOrder {
 	c := &fallbackOrder{names: make([]string, len(s.members)), leads: make([]int16, s.layout.partitions())}
 	led := make([]bool, len(s.members))
 	for p := range c.leads {
-		if c.leads[p] = s.layout.places(p)[0]; c.leads[p] != nobody {
+		if c.leads[p] = s.layout.places(p)[0]; c.leads[p] != noMember {
 			led[c.leads[p]] = true
 		}
 	}

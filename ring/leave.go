@@ -90,17 +90,17 @@ func (l *layout) skipAway(away []int16) {
 			if slices.Contains(holders, from) {
 				continue
 			}
-			to := int16(nobody)
+			to := int16(noMember)
 			for m := range l.members {
 				m := int16(m)
 				if !l.has(m) || slices.Contains(away, m) || !b.canTransfer(p, i, m) {
 					continue
 				}
-				if to == nobody || b.betterTaker(m, to, holders) {
+				if to == noMember || b.betterTaker(m, to, holders) {
 					to = m
 				}
 			}
-			if to != nobody {
+			if to != noMember {
 				b.transfer(p, i, to)
 			}
 		}

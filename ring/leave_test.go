@@ -8,9 +8,9 @@ import (
 	"pgregory.net/rapid"
 )
 
-// asked draws a change that an operator requests on one side of a network partition. ok is
+// drawAllowedChange draws a change that an operator requests on one side of a network partition. ok is
 // false if gossip.Change would refuse it, knowing only that side.
-func (c *cluster) asked(t *rapid.T, fresh *int) (e Event, ok bool) {
+func (c *cluster) drawAllowedChange(t *rapid.T, fresh *int) (e Event, ok bool) {
 	members := rapid.SampledFrom(c.ring.Members())
 	m, to := members.Draw(t, "name"), fmt.Sprint("n", rapid.IntRange(1, 9).Draw(t, "to"))
 	e = Event{Name: m.Name, By: members.Draw(t, "by").Actor, Weight: 1}
@@ -40,7 +40,7 @@ func TestTwoSidesLeaveEnoughMembers(t *testing.T) {
 		for i := range sides {
 			s := &cluster{t: t, events: slices.Clone(c.events), ring: c.ring, last: uint64(i * 1000)}
 			for range rapid.IntRange(1, 4).Draw(t, "steps") {
-				if e, ok := s.asked(t, &fresh); ok {
+				if e, ok := s.drawAllowedChange(t, &fresh); ok {
 					s.add(e)
 				}
 			}
@@ -63,7 +63,7 @@ func TestTwoSidesLeaveEnoughMembers(t *testing.T) {
 		}
 		both.events = slices.Clone(both.events)
 		both.allReady()
-		both.arrived()
+		both.checkSettled()
 	})
 }
 
@@ -84,7 +84,7 @@ func TestLeavesAtTheSameMoment(t *testing.T) {
 				t.Errorf("%v of n3, first=%v: %d members stay: %+v", other.Kind, first, n, c.ring.Members())
 			}
 			c.allReady()
-			c.arrived()
+			c.checkSettled()
 		}
 	}
 }

@@ -104,13 +104,13 @@ func TestOneStepApartQuorumsMeet(t *testing.T) {
 			}
 		}
 		c.allReady()
-		c.arrived()
+		c.checkSettled()
 	})
 }
 
-// arrived checks that all members that were leaving are gone, and that the slots have the
+// checkSettled checks that all members that were leaving are gone, and that the slots have the
 // owners of the layout.
-func (c *cluster) arrived() {
+func (c *cluster) checkSettled() {
 	for _, m := range c.ring.Members() {
 		for _, s := range c.ring.Ranges() {
 			if m.Leaving && s.Preference.Role(m.Name) != None {
@@ -170,7 +170,7 @@ func TestTwoSidesKeepTheirOwners(t *testing.T) {
 		both := &cluster{t: t, events: slices.Clone(h.Events()), ring: r}
 		both.last = 1 << 33
 		both.allReady()
-		both.arrived()
+		both.checkSettled()
 	})
 }
 
@@ -178,7 +178,7 @@ func TestTwoSidesKeepTheirOwners(t *testing.T) {
 // first on, survive the merge with the other side's events, which cannot have replaced them.
 // Only a group with no member left is gone.
 func checkKept(t *rapid.T, side []Event, first int, both []Event) {
-	own, all := played(side), played(both)
+	own, all := replayedState(side), replayedState(both)
 	for i := range all.arcs {
 		now := &all.arcs[i]
 		for _, g := range own.arcs[own.arcAt(now.lo)].groups {
@@ -194,8 +194,8 @@ func checkKept(t *rapid.T, side []Event, first int, both []Event) {
 	}
 }
 
-// played returns the state after a replay of events.
-func played(events []Event) *state {
+// replayedState returns the state after a replay of events.
+func replayedState(events []Event) *state {
 	s := newState(*events[0].Config)
 	for i := range events[1:] {
 		s.apply(&events[1+i])
@@ -311,7 +311,7 @@ func TestReplaceDuringHandover(t *testing.T) {
 			}
 			c.add(e)
 		}
-		c.arrived()
+		c.checkSettled()
 	}
 }
 

@@ -34,7 +34,7 @@ type memberLoad struct {
 }
 
 // noMember fills the places that stay empty if there are fewer members than n.
-const nobody = -1
+const noMember = -1
 
 // maxMembers bounds the members of a ring; further joins are ignored.
 const maxMembers = 1024
@@ -42,7 +42,7 @@ const maxMembers = 1024
 func newLayout(c Config) *layout {
 	l := &layout{n: c.N, table: make([]int16, c.Partitions*c.N)}
 	for i := range l.table {
-		l.table[i] = nobody
+		l.table[i] = noMember
 	}
 	switch {
 	case c.Placement == PlacementTokens || c.Placement == PlacementFixed:
@@ -160,7 +160,7 @@ func (l *layout) tokens(m int16) int { return l.members[m].first }
 // valid until the next change.
 func (l *layout) owners(p int) []int16 {
 	places := l.places(p)
-	if i := slices.Index(places, nobody); i >= 0 {
+	if i := slices.Index(places, noMember); i >= 0 {
 		return places[:i:i]
 	}
 	return places

@@ -9,17 +9,17 @@ import (
 	"pgregory.net/rapid"
 )
 
-// grower is a layout and the last change that it went through.
-type grower struct {
+// trackedLayout is a layout and the last change that it went through.
+type trackedLayout struct {
 	*layout
 	before [][]int16 // partition → its owners before that
 }
 
-func newGrower(n, partitions int) *grower {
-	return &grower{layout: newLayout(Config{N: n, Partitions: partitions, Layout: LayoutEven})}
+func newGrower(n, partitions int) *trackedLayout {
+	return &trackedLayout{layout: newLayout(Config{N: n, Partitions: partitions, Layout: LayoutEven})}
 }
 
-func (g *grower) change(do func(l *layout)) {
+func (g *trackedLayout) change(do func(l *layout)) {
 	g.before = g.before[:0]
 	for p := range g.partitions() {
 		g.before = append(g.before, slices.Clone(g.owners(p)))
@@ -28,7 +28,7 @@ func (g *grower) change(do func(l *layout)) {
 }
 
 // join adds a member under the lowest free number.
-func (g *grower) join(weight, zone int) (m int16) {
+func (g *trackedLayout) join(weight, zone int) (m int16) {
 	for g.has(m) {
 		m++
 	}
@@ -36,9 +36,9 @@ func (g *grower) join(weight, zone int) (m int16) {
 	return m
 }
 
-func (g *grower) leave(members ...int16) { g.change(func(l *layout) { l.remove(members...) }) }
+func (g *trackedLayout) leave(members ...int16) { g.change(func(l *layout) { l.remove(members...) }) }
 
-func (g *grower) liveMembers() (out []int16) {
+func (g *trackedLayout) liveMembers() (out []int16) {
 	for m := range g.members {
 		if g.has(int16(m)) {
 			out = append(out, int16(m))
@@ -48,7 +48,7 @@ func (g *grower) liveMembers() (out []int16) {
 }
 
 // moved returns how many replicas the last change moved, and how many of them went to m.
-func (g *grower) moved(m int16) (all, to int) {
+func (g *trackedLayout) moved(m int16) (all, to int) {
 	for p, was := range g.before {
 		for _, o := range g.owners(p) {
 			if !slices.Contains(was, o) {
@@ -62,7 +62,7 @@ func (g *grower) moved(m int16) (all, to int) {
 	return all, to
 }
 
-func (g *grower) load(m int16) (n int) {
+func (g *trackedLayout) load(m int16) (n int) {
 	for p := range g.partitions() {
 		if slices.Contains(g.owners(p), m) {
 			n++
@@ -73,7 +73,7 @@ func (g *grower) load(m int16) (n int) {
 
 // checkEven checks the balance of members of equal weight, without zones: all own and lead the
 // same number of ring partitions, to within one.
-func (g *grower) checkEven(t rapid.TB) {
+func (g *trackedLayout) checkEven(t rapid.TB) {
 	t.Helper()
 	members := g.liveMembers()
 	if len(members) == 0 {
@@ -130,7 +130,7 @@ func TestEvenAtEverySize(t *testing.T) {
 	}
 }
 
-func (g *grower) checkJoin(t *testing.T) {
+func (g *trackedLayout) checkJoin(t *testing.T) {
 	t.Helper()
 	m := g.join(1, 0)
 	g.checkEven(t)
@@ -139,7 +139,7 @@ func (g *grower) checkJoin(t *testing.T) {
 	}
 }
 
-func (g *grower) checkLeave(t *testing.T, rnd *rand.Rand, n int) {
+func (g *trackedLayout) checkLeave(t *testing.T, rnd *rand.Rand, n int) {
 	t.Helper()
 	members := g.liveMembers()
 	rnd.Shuffle(len(members), func(i, j int) { members[i], members[j] = members[j], members[i] })
@@ -149,13 +149,13 @@ func (g *grower) checkLeave(t *testing.T, rnd *rand.Rand, n int) {
 	}
 	g.leave(members[:n]...)
 	g.checkEven(t)
-	if all, _ := g.moved(nobody); all > had {
+	if all, _ := g.moved(noMember); all > had {
 		t.Errorf("%d members: %d replicas moved, those who left had %d", g.size(), all, had)
 	}
 }
 
 // checkOwners checks what holds under every placement.
-func (g *grower) checkOwners(t rapid.TB) {
+func (g *trackedLayout) checkOwners(t rapid.TB) {
 	t.Helper()
 	members := g.liveMembers()
 	live := map[int]bool{}
@@ -188,7 +188,7 @@ func (g *grower) checkOwners(t rapid.TB) {
 }
 
 // checkLayout checks what holds under placement equal.
-func (g *grower) checkLayout(t rapid.TB) {
+func (g *trackedLayout) checkLayout(t rapid.TB) {
 	t.Helper()
 	g.checkOwners(t)
 	members := g.liveMembers()

@@ -19,7 +19,7 @@ func TestReplayerIsReplay(t *testing.T) {
 			l := newLife(Config{
 				Cluster: testCluster, N: 3, Placement: rapid.SampledFrom(Placements).Draw(t, "placement"), Partitions: 16, Tokens: 4, Layout: LayoutEven,
 			}, rapid.Uint64().Draw(t, "seed"))
-			l.live(4, 20)
+			l.hashRandomHistory(4, 20)
 			events = l.events
 		}
 		rnd := rand.New(rand.NewPCG(rapid.Uint64().Draw(t, "order"), 1))

@@ -348,8 +348,8 @@ func TestPartition(t *testing.T) {
 	}
 }
 
-// grown returns the history of a settled cluster whose members joined one after the other.
-func grown(b *testing.B, members, partitions int) *History {
+// grownHistory returns the history of a settled cluster whose members joined one after the other.
+func grownHistory(b *testing.B, members, partitions int) *History {
 	events := []Event{found(3, partitions)}
 	events[0].Config.Layout = LayoutEven
 	var replayer Replayer
@@ -378,7 +378,7 @@ func grown(b *testing.B, members, partitions int) *History {
 
 func BenchmarkReplay(b *testing.B) {
 	for _, q := range []int{256, Slots} {
-		h := grown(b, 50, q)
+		h := grownHistory(b, 50, q)
 		b.Run(fmt.Sprintf("members=50/partitions=%d", q), func(b *testing.B) {
 			for b.Loop() {
 				mustReplay(b, h)
@@ -390,7 +390,7 @@ func BenchmarkReplay(b *testing.B) {
 // One more event, as nodes usually get them: another member joins.
 func BenchmarkReplayer(b *testing.B) {
 	for _, q := range []int{256, Slots} {
-		h := grown(b, 100, q)
+		h := grownHistory(b, 100, q)
 		more, err := h.With(Event{ID: 1 << 20, Time: 1 << 20, Kind: Join, Name: "one more", Actor: 1 << 20, Weight: 1})
 		if err != nil {
 			b.Fatal(err)
@@ -426,7 +426,7 @@ func BenchmarkReplayThousandJoins(b *testing.B) {
 }
 
 func BenchmarkLookup(b *testing.B) {
-	r := mustReplay(b, grown(b, 5, 256))
+	r := mustReplay(b, grownHistory(b, 5, 256))
 	slot := uint16(0)
 	for b.Loop() {
 		slot = (slot + 77) % Slots

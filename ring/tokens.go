@@ -108,7 +108,7 @@ func (w *tokenRing) fillTable(l *layout) {
 		places := l.places(p)
 		owners := pickOwners(places[:0], order, l.n, l.zonesOf(order), func(m int16) int { return l.members[m].zone })
 		for i := len(owners); i < len(places); i++ {
-			places[i] = nobody
+			places[i] = noMember
 		}
 		for i, m := range owners {
 			l.members[m].load++

@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// walker returns a layout of a placement with tokens.
-func walker(t *rapid.T) *grower {
+// drawTokenLayout returns a layout of a placement with tokens.
+func drawTokenLayout(t *rapid.T) *trackedLayout {
 	c := Config{
 		N:          rapid.IntRange(1, 5).Draw(t, "n"),
 		Placement:  rapid.SampledFrom([]string{PlacementTokens, PlacementFixed}).Draw(t, "placement"),
@@ -18,7 +18,7 @@ func walker(t *rapid.T) *grower {
 	}
 	l := newLayout(c)
 	l.seed = func(m int16) uint64 { return uint64(m) + 7 }
-	return &grower{layout: l}
+	return &trackedLayout{layout: l}
 }
 
 // The owners of a ring partition are distinct members in as many zones as there are, and the
@@ -26,7 +26,7 @@ func walker(t *rapid.T) *grower {
 func TestAnyChangeOfATokenRing(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		g := walker(t)
+		g := drawTokenLayout(t)
 		for range rapid.IntRange(1, 20).Draw(t, "changes") {
 			what := rapid.SampledFrom([]string{"join", "join", "leave", "replace", "set"}).Draw(t, "what")
 			if g.size() == 0 {
@@ -56,7 +56,7 @@ func TestAnyChangeOfATokenRing(t *testing.T) {
 func TestTokensStayWhereTheyAre(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		g := walker(t)
+		g := drawTokenLayout(t)
 		for range rapid.IntRange(1, 12).Draw(t, "members") {
 			g.join(rapid.IntRange(1, 3).Draw(t, "weight"), 0)
 		}

@@ -61,9 +61,9 @@ func modelState(n int) (rows map[string]int, floors [modelRows]uint64) {
 	return rows, floors
 }
 
-// found returns how many batches s holds. It fails unless they are a prefix of all batches, and
+// checkPrefix returns how many batches s holds. It fails unless they are a prefix of all batches, and
 // each is complete.
-func found(t testing.TB, s *Store) int {
+func checkPrefix(t testing.TB, s *Store) int {
 	t.Helper()
 	got := map[string]int{}
 	err := s.Scan(t.Context(), rowkey.AppendSlotStart(nil, 0), rowkey.AppendSlotStart(nil, Slots), 0, func(r, value []byte, _ error) (bool, error) {
@@ -139,7 +139,7 @@ func TestCrashKeepsPrefix(t *testing.T) {
 					crashed := crash(fs, rng)
 					closeStore(t, s)
 					fs, s = crashed, open(t, small(crashed))
-					n := found(t, s)
+					n := checkPrefix(t, s)
 					if n < durable || n > applied {
 						t.Fatalf("seed %d: %d batches applied, %d synced, %d found", seed, applied, durable, n)
 					}
@@ -194,7 +194,7 @@ func TestCrashUnderConcurrentCommits(t *testing.T) {
 			before := durable
 			mu.Unlock()
 			crashed := open(t, small(crash(fs, rng)))
-			if n := found(t, crashed); n < before {
+			if n := checkPrefix(t, crashed); n < before {
 				t.Fatalf("seed %d: %d batches were synced, %d found", seed, before, n)
 			}
 			closeStore(t, crashed)
@@ -204,9 +204,9 @@ func TestCrashUnderConcurrentCommits(t *testing.T) {
 	}
 }
 
-// life opens a store, applies batches and closes it. Before each batch it calls minted with the
+// runOnce opens a store, applies batches and closes it. Before each batch it calls minted with the
 // actor and the number of batches so far.
-func life(fs vfs.FS, batches *int, minted func(version.Actor, int)) error {
+func runOnce(fs vfs.FS, batches *int, minted func(version.Actor, int)) error {
 	s, err := Open(small(fs))
 	if err != nil {
 		return err
@@ -248,7 +248,7 @@ func TestCrashAtEveryOperation(t *testing.T) {
 			return nil
 		})
 		for range 2 {
-			err := life(errorfs.Wrap(mem, hook), &batches, func(a version.Actor, n int) {
+			err := runOnce(errorfs.Wrap(mem, hook), &batches, func(a version.Actor, n int) {
 				mu.Lock()
 				defer mu.Unlock()
 				minted[a] = n
@@ -267,7 +267,7 @@ func TestCrashAtEveryOperation(t *testing.T) {
 		if err != nil {
 			t.Fatalf("after a crash at operation %d: %v", at, err)
 		}
-		if n := found(t, s); n < atCrash[s.Actor()] {
+		if n := checkPrefix(t, s); n < atCrash[s.Actor()] {
 			t.Fatalf("crash at operation %d: %v goes on, but has minted %d and remembers %d", at, s.Actor(), atCrash[s.Actor()], n)
 		}
 		closeStore(t, s)

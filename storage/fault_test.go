@@ -131,7 +131,7 @@ func failAt(t *testing.T, faulty *faultyFS) {
 	}
 	for _, disk := range []*vfs.MemFS{crashed, mem} {
 		again := open(t, small(disk))
-		if n := found(t, again); n < durable {
+		if n := checkPrefix(t, again); n < durable {
 			t.Errorf("%d batches acknowledged, %d found", durable, n)
 		}
 		if failed && again.Actor() == s.Actor() {
@@ -210,7 +210,7 @@ func TestFailedSync(t *testing.T) {
 		t.Fatal(err)
 	}
 	again := opened(t, small(mem))
-	if n := found(t, again); n < durable {
+	if n := checkPrefix(t, again); n < durable {
 		t.Fatalf("%d acknowledged, %d found", durable, n)
 	}
 }
@@ -233,7 +233,7 @@ func TestFatalf(t *testing.T) {
 	}
 	disk := o.FS.(*vfs.MemFS)
 	_ = closeBefore(t, s, 10*time.Second)
-	if n := found(t, opened(t, small(disk))); n != 20 {
+	if n := checkPrefix(t, opened(t, small(disk))); n != 20 {
 		t.Fatalf("20 acknowledged, %d found", n)
 	}
 }

@@ -67,7 +67,7 @@ func TestDiskFullIsWaitedOut(t *testing.T) {
 					t.Fatal(err)
 				}
 				crashed := opened(t, small(mem.CrashClone(vfs.CrashCloneCfg{})))
-				if got := found(t, crashed); got != n {
+				if got := checkPrefix(t, crashed); got != n {
 					t.Fatalf("%d applied and synced, %d found", n, got)
 				}
 				closeStore(t, crashed)
@@ -288,7 +288,7 @@ func TestCompactionsGiveWay(t *testing.T) {
 
 // Pebble retries a failed compaction at once. After running out of space, a compaction backs
 // off first.
-func TestCompactionsWaitForRoom(t *testing.T) {
+func TestCompactionsBackOffWithoutSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
 		var begun atomic.Int64

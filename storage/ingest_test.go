@@ -175,7 +175,7 @@ func TestFailuresDuringIngest(t *testing.T) {
 }
 
 // Ingest is refused on a full disk, and the store continues.
-func TestNoTablesOnAFullDisk(t *testing.T) {
+func TestIngestOnFullDisk(t *testing.T) {
 	t.Parallel()
 	mem := vfs.NewMem()
 	mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1, TotalBytes: 2, UsedBytes: 1})

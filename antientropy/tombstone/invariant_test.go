@@ -14,7 +14,7 @@ import (
 // This file runs random schedules on the model, and checks the invariant: no resurrection.
 
 // step takes one random step of the model, and returns its description.
-func (w *world) step() string {
+func (w *model) step() string {
 	what := rapid.SampledFrom([]string{
 		"repair", "hand off", "send", "deliver", "repeat", "lose", "wait", "restart", "inspect", "nothing", "nothing",
 		"hand off twice", "hand off twice", "hand off twice", "send all", "deliver all", "deliver hints", "deliver hints", "deliver hints",
@@ -62,8 +62,8 @@ func (w *world) step() string {
 	return what
 }
 
-// scene writes a cell, deletes it everywhere and collects it, with random steps in between.
-func (w *world) scene() {
+// runScenario writes a cell, deletes it everywhere and collects it, with random steps in between.
+func (w *model) runScenario() {
 	w.write(w.any("coordinator"), false, w.sometimes)
 	w.randomSteps(6)
 	w.stepAll("restart all")
@@ -91,14 +91,14 @@ func (w *world) scene() {
 }
 
 // randomSteps takes up to n random steps.
-func (w *world) randomSteps(n int) {
+func (w *model) randomSteps(n int) {
 	for range rapid.IntRange(0, n).Draw(w.t, "steps") {
 		w.check(w.step())
 	}
 }
 
 // stepAll applies one kind of step to all nodes or messages, without faults.
-func (w *world) stepAll(what string) {
+func (w *model) stepAll(what string) {
 	switch what {
 	case "restart all":
 		for _, n := range w.nodes {
@@ -129,7 +129,7 @@ func (w *world) stepAll(what string) {
 }
 
 // heal ends all faults and runs the model until it is quiet.
-func (w *world) heal() {
+func (w *model) heal() {
 	for range 12 {
 		w.stepAll("restart all")
 		w.stepAll("hand all off")
@@ -157,7 +157,7 @@ func TestNoResurrection(t *testing.T) {
 		rapid.Check(t, func(t *rapid.T) {
 			w := newWorld(t)
 			for range rapid.IntRange(1, 3).Draw(t, "scenes") {
-				w.scene()
+				w.runScenario()
 			}
 			gone += w.gone
 			w.heal()

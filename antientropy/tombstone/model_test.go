@@ -14,20 +14,20 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// world is a model of tombstone collection for one cell: what each node has on disk, in memory
+// model is a model of tombstone collection for one cell: what each node has on disk, in memory
 // and in flight. Data in memory lives for OpLifetime, and messages for MaxMessageAge. Within
 // these limits they may be sent, lost, duplicated and reordered. The members answer a
 // certificate request at different moments.
-type world struct {
-	t      *rapid.T // nil in tests without random choices
-	fail   func(format string, args ...any)
-	now    time.Duration
-	ring   *ring.Ring
-	nodes  []*modelNode
-	ops    []*op
-	mail   []*message
-	wiped  version.DotSet // the union of the causal contexts of all writes
-	writes int
+type model struct {
+	t           *rapid.T // nil in tests without random choices
+	fail        func(format string, args ...any)
+	now         time.Duration
+	ring        *ring.Ring
+	nodes       []*modelNode
+	ops         []*op
+	mail        []*message
+	overwritten version.DotSet // the union of the causal contexts of all writes
+	writes      int
 
 	state *waitlist // of the first owner
 	asked map[string][]wire.Inspected
@@ -80,8 +80,8 @@ const (
 	maxWrites = 12
 )
 
-func newWorld(t rapid.TB) *world {
-	w := &world{fail: t.Fatalf, now: time.Hour, state: newWaitlist(), ring: settledRing(t, 3, "n1", "n2", "n3", "n4")}
+func newWorld(t rapid.TB) *model {
+	w := &model{fail: t.Fatalf, now: time.Hour, state: newWaitlist(), ring: settledRing(t, 3, "n1", "n2", "n3", "n4")}
 	w.t, _ = t.(*rapid.T)
 	p := w.ring.Lookup(modelSlot)
 	for i, name := range slices.Concat(p.Owners, p.Fallbacks()) {
@@ -92,15 +92,15 @@ func newWorld(t rapid.TB) *world {
 	return w
 }
 
-func (w *world) any(label string) *modelNode {
+func (w *model) any(label string) *modelNode {
 	return rapid.SampledFrom(w.nodes).Draw(w.t, label)
 }
 
-func (w *world) owners() []*modelNode { return w.nodes[:3] }
+func (w *model) owners() []*modelNode { return w.nodes[:3] }
 
 // write has a node coordinate a write. The node stores the write, and keeps it in memory to
 // replicate it. Owners that hinted selects get it through a hint on a fallback.
-func (w *world) write(n *modelNode, tombstone bool, hinted func(owner *modelNode) bool) {
+func (w *model) write(n *modelNode, tombstone bool, hinted func(owner *modelNode) bool) {
 	if !n.up || w.writes >= maxWrites {
 		return
 	}
@@ -111,7 +111,7 @@ func (w *world) write(n *modelNode, tombstone bool, hinted func(owner *modelNode
 		w.fail("a write: %v", err)
 	}
 	n.own, n.minted = next, dot.Counter
-	w.wiped = w.wiped.Union(delta.Versions[0].Past)
+	w.overwritten = w.overwritten.Union(delta.Versions[0].Past)
 	for _, o := range w.owners() {
 		if o == n {
 			continue
@@ -125,18 +125,18 @@ func (w *world) write(n *modelNode, tombstone bool, hinted func(owner *modelNode
 	}
 }
 
-func (w *world) sometimes(*modelNode) bool { return rapid.Bool().Draw(w.t, "hinted") }
+func (w *model) sometimes(*modelNode) bool { return rapid.Bool().Draw(w.t, "hinted") }
 
 // repair models read repair and anti-entropy: a node reads a cell from a replica, possibly its
 // own, and later sends it to an owner, possibly itself.
-func (w *world) repair(n, from, to *modelNode) {
+func (w *model) repair(n, from, to *modelNode) {
 	if n.up && from.up && from.own != nil && to.owner {
 		w.ops = append(w.ops, &op{from: n, to: to, cell: from.own, born: w.now})
 	}
 }
 
 // handOff has a node read a hint or a stray in order to deliver it.
-func (w *world) handOff(n *modelNode) {
+func (w *model) handOff(n *modelNode) {
 	if !n.up {
 		return
 	}
@@ -157,7 +157,7 @@ func (w *world) handOff(n *modelNode) {
 }
 
 // handOffTwice sends each message twice. The first is late, the second arrives at once.
-func (w *world) handOffTwice(n *modelNode) {
+func (w *model) handOffTwice(n *modelNode) {
 	w.handOff(n)
 	for _, o := range slices.Clone(w.ops) {
 		if o.drop != nil {
@@ -169,14 +169,14 @@ func (w *world) handOffTwice(n *modelNode) {
 	}
 }
 
-func (w *world) deliverLater(d *drop, n, to *modelNode) {
+func (w *model) deliverLater(d *drop, n, to *modelNode) {
 	d.waiting[to] = true
 	w.ops = append(w.ops, &op{from: n, to: to, cell: d.cell, born: w.now, drop: d})
 }
 
 // send sends a copy of data in memory. If the receiver is the sender itself, it stores the data
 // at once.
-func (w *world) send(o *op) {
+func (w *model) send(o *op) {
 	switch {
 	case !o.from.up || w.now-o.born > wire.OpLifetime:
 		w.forget(o)
@@ -187,10 +187,10 @@ func (w *world) send(o *op) {
 	}
 }
 
-func (w *world) forget(o *op) { w.ops = slices.DeleteFunc(w.ops, func(x *op) bool { return x == o }) }
+func (w *model) forget(o *op) { w.ops = slices.DeleteFunc(w.ops, func(x *op) bool { return x == o }) }
 
 // deliver has a message arrive. Its answer always gets back if the sender still waits for it.
-func (w *world) deliver(l *message) {
+func (w *model) deliver(l *message) {
 	switch {
 	case !l.to.up:
 	case l.cell == nil:
@@ -206,7 +206,7 @@ func (w *world) deliver(l *message) {
 func dead(c *version.Cell, now time.Duration) bool { return len(c.Siblings(now.Milliseconds())) == 0 }
 
 // store merges the data that arrived, and drops the sender's hint or stray.
-func (w *world) store(o *op) {
+func (w *model) store(o *op) {
 	n := o.to
 	if o.hint != "" {
 		n.hints[o.hint] = version.Merge(n.hints[o.hint], o.cell)
@@ -231,7 +231,7 @@ func (w *world) store(o *op) {
 }
 
 // crash ends a node, which loses its memory.
-func (w *world) crash(n *modelNode) {
+func (w *model) crash(n *modelNode) {
 	n.up = false
 	w.ops = slices.DeleteFunc(w.ops, func(o *op) bool { return o.from == n })
 	if n == w.nodes[0] {
@@ -239,14 +239,14 @@ func (w *world) crash(n *modelNode) {
 	}
 }
 
-func (w *world) restart(n *modelNode) {
+func (w *model) restart(n *modelNode) {
 	if !n.up {
 		n.up, n.started, n.touched = true, w.now, 0 // it forgets when it was touched
 	}
 }
 
 // inspect has a member answer the certificate request in progress.
-func (w *world) inspect(n *modelNode) {
+func (w *model) inspect(n *modelNode) {
 	if w.asked == nil || !n.up {
 		return
 	}
@@ -271,10 +271,10 @@ func (w *world) inspect(n *modelNode) {
 	}
 }
 
-func (w *world) moment() moment { return moment{up: w.now, clock: w.now.Milliseconds()} }
+func (w *model) moment() moment { return moment{up: w.now, clock: w.now.Milliseconds()} }
 
 // collect has the first owner begin a certificate, if one is due.
-func (w *world) collect() {
+func (w *model) collect() {
 	n := w.nodes[0]
 	if !n.up || w.asked != nil {
 		return
@@ -290,7 +290,7 @@ func (w *world) collect() {
 }
 
 // allVersions merges all that any node holds or may yet receive.
-func (w *world) allVersions() (c *version.Cell) {
+func (w *model) allVersions() (c *version.Cell) {
 	for _, n := range w.nodes {
 		c = version.Merge(c, n.own)
 		for _, h := range n.hints {
@@ -312,13 +312,13 @@ func (w *world) allVersions() (c *version.Cell) {
 
 // check fails if a replaced or deleted version survives on a node or in flight, while the
 // version that replaced it does not.
-func (w *world) check(after string) {
+func (w *model) check(after string) {
 	c := w.allVersions()
 	if c == nil {
 		return
 	}
 	for i := range c.Versions {
-		if w.wiped.Contains(c.Versions[i].Dot) {
+		if w.overwritten.Contains(c.Versions[i].Dot) {
 			w.fail("after %s at %v: %v is back, which was replaced", after, w.now, c.Versions[i].Dot)
 		}
 	}

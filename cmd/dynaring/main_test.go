@@ -62,7 +62,7 @@ func TestConfigurationDocument(t *testing.T) {
 }
 
 // If no node answers, the command fails without a verdict.
-func TestStatusOfNobody(t *testing.T) {
+func TestStatusOfUnreachableNode(t *testing.T) {
 	var stdout, stderr bytes.Buffer
 	if code := run(context.Background(), []string{"cluster", "status", "-a", "127.0.0.1:1"}, &stdout, &stderr); code != 1 || stdout.Len() > 0 {
 		t.Errorf("exit code %d, stdout %q, stderr %q", code, stdout.String(), stderr.String())

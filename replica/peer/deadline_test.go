@@ -8,7 +8,7 @@ import (
 
 // A call waits as long as its peer says that it is busy, but no longer than its
 // DeadlineExtension allows.
-func TestDelayed(t *testing.T) {
+func TestBusyPeerExtendsDeadline(t *testing.T) {
 	const deadline, most = 500, 3 * time.Second // ms
 	synctest.Test(t, func(t *testing.T) {
 		for _, c := range []struct {

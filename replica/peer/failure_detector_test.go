@@ -257,7 +257,7 @@ func TestFrozenPeerIsSilent(t *testing.T) {
 }
 
 // A peer counts as having left from its goodbye until it reconnects.
-func TestLeft(t *testing.T) {
+func TestGoodbyeMarksPeerAsLeft(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
 		a, _ := n.node(t, "a", nil)

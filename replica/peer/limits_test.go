@@ -77,7 +77,7 @@ func TestTooMuchQueued(t *testing.T) {
 
 // The largest frame passes, though it is more than may be queued. A larger reply is
 // reported as lost, because its request was run.
-func TestLargest(t *testing.T) {
+func TestLargestFrame(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
 		extra := 0
@@ -126,7 +126,7 @@ func closedByNow(t *testing.T, c net.Conn) {
 
 // A peer that keeps sending requests but never reads the replies gets backpressure, and is then
 // disconnected. Memory stays bounded.
-func TestRepliesThatNobodyReads(t *testing.T) {
+func TestUnreadRepliesAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
 		const limit = 64 << 10

@@ -78,7 +78,7 @@ func TestUnknownPeerIsUnreachableAtOnce(t *testing.T) {
 	}
 }
 
-func TestClockTravels(t *testing.T) {
+func TestCallsCarryTheClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
 		ahead := version.NewClock(func() time.Time { return time.Now().Add(time.Hour) })

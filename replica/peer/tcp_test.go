@@ -24,13 +24,13 @@ func overTCP(t testing.TB, with func(a, b *Options)) (a *Peers) {
 	return a
 }
 
-// patience is how long a test in real time waits for what must happen: long
+// waitTimeout is how long a test in real time waits for what must happen: long
 // enough for a machine that is busy with other things.
-const patience = time.Minute
+const waitTimeout = time.Minute
 
 // eventually waits until cond holds and reports whether it did.
 func eventually(cond func() bool) bool {
-	for end := time.Now().Add(patience); !cond(); time.Sleep(time.Millisecond) {
+	for end := time.Now().Add(waitTimeout); !cond(); time.Sleep(time.Millisecond) {
 		if time.Now().After(end) {
 			return false
 		}
@@ -53,7 +53,7 @@ func TestCallsHardlyAllocate(t *testing.T) {
 	done := func(r Reply) { got <- r.Err }
 	body := make([]byte, 100)
 	allocs := testing.AllocsPerRun(2000, func() {
-		a.Call("b", Foreground, 1, body, time.Now().Add(patience), done)
+		a.Call("b", Foreground, 1, body, time.Now().Add(waitTimeout), done)
 		if err := <-got; err != nil {
 			t.Error(err)
 		}
@@ -68,7 +68,7 @@ func TestCallsHardlyAllocate(t *testing.T) {
 
 // A reply that the caller keeps is not overwritten by later replies until the caller recycles
 // its page.
-func TestKeep(t *testing.T) {
+func TestKeptReplyIsNotOverwritten(t *testing.T) {
 	a := overTCP(t, nil)
 	waitUp(t, a, "b")
 	type answer struct {
@@ -79,7 +79,7 @@ func TestKeep(t *testing.T) {
 	sizes := []int{10, 2 * readBuffer, pageSize * 3 / 4, 100, 2*pageSize + 1, pageSize - maxOverhead, 1000}
 	for i, size := range append(sizes, append(sizes, sizes...)...) {
 		done := make(chan answer, 1)
-		a.Call("b", Foreground, 1, bytes.Repeat([]byte{byte(i)}, size), time.Now().Add(patience), func(r Reply) {
+		a.Call("b", Foreground, 1, bytes.Repeat([]byte{byte(i)}, size), time.Now().Add(waitTimeout), func(r Reply) {
 			if r.Err != nil {
 				t.Error(r.Err)
 			}

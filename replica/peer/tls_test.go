@@ -86,7 +86,7 @@ func TestTLS(t *testing.T) {
 	waitUp(t, a, "b")
 	body := strings.Repeat("x", 2*writeChunk+1)
 	for range 3 {
-		if o := <-start(t, a, "b", body, int(patience/time.Millisecond)); o.err != nil || o.body != body {
+		if o := <-start(t, a, "b", body, int(waitTimeout/time.Millisecond)); o.err != nil || o.body != body {
 			t.Fatalf("%d bytes, %v", len(o.body), o.err)
 		}
 	}
@@ -186,7 +186,7 @@ func TestRenewedCertificate(t *testing.T) {
 	waitUp(t, a, "b")
 	before := dialledStats(t, a, "b", Foreground) // on a busy machine, earlier dials may have timed out
 	b.Store(now(3))
-	if o := <-start(t, a, "b", "still there", int(patience/time.Millisecond)); o.err != nil || dialledStats(t, a, "b", Foreground).Dials != before.Dials {
+	if o := <-start(t, a, "b", "still there", int(waitTimeout/time.Millisecond)); o.err != nil || dialledStats(t, a, "b", Foreground).Dials != before.Dials {
 		t.Errorf("the connection did not go on: %v", o.err)
 	}
 	a.SetPeers(nil)

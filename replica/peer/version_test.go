@@ -72,7 +72,7 @@ func TestVersionNegotiation(t *testing.T) {
 }
 
 // A node of the first version sends no range: its hello is the same as ever.
-func TestFirstVersionSaysNothing(t *testing.T) {
+func TestFirstVersionSendsNoRange(t *testing.T) {
 	for range 100 {
 		h := hello{nonce: newNonce(firstVersion, 0)}
 		if h.speaks() != firstVersion {

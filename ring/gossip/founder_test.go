@@ -161,7 +161,7 @@ func TestInitThroughFaults(t *testing.T) {
 }
 
 // No node votes for a cluster that it could not join.
-func TestVoteOnNonsense(t *testing.T) {
+func TestInvalidProposalGetsNoVote(t *testing.T) {
 	inBubble(t, func(b *bubble) {
 		n1 := b.start(1, b.options(1, 1))
 		within(t, time.Second, "it runs", n1.running.Load)

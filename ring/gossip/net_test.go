@@ -107,7 +107,7 @@ func TestAddressInUse(t *testing.T) {
 
 // No goroutine leaks. A synctest bubble would detect a leak, but on real sockets it would go
 // unnoticed.
-func TestNothingIsLeft(t *testing.T) {
+func TestNoGoroutineLeaks(t *testing.T) {
 	before := runtime.NumGoroutine()
 	n1 := run(t, netOptions(1))
 	n2 := run(t, netOptions(2, gossipAddrOf(t, n1)))

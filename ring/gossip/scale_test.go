@@ -18,9 +18,9 @@ var (
 	scalePartitions = flag.Int("gossip.partitions", 256, "and into how many partitions their ring is divided")
 )
 
-// grown returns the history of members that joined one after the other, each as soon as
+// grownHistory returns the history of members that joined one after the other, each as soon as
 // the one before it had its share.
-func grown(t *testing.T, members, partitions int) (h *ring.History, replayer ring.Replayer) {
+func grownHistory(t *testing.T, members, partitions int) (h *ring.History, replayer ring.Replayer) {
 	var r *ring.Ring
 	last := uint64(0)
 	add := func(e ring.Event) {
@@ -66,8 +66,8 @@ func heap() int64 {
 	return int64(m.HeapAlloc)
 }
 
-// processor returns the CPU time that this process has used.
-func processor() time.Duration {
+// cpuTime returns the CPU time that this process has used.
+func cpuTime() time.Duration {
 	var u syscall.Rusage
 	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
 		return 0
@@ -78,17 +78,17 @@ func processor() time.Duration {
 // The ring without gossip: the size of its history and slot table, and the time of a replay.
 func TestScaleOfARing(t *testing.T) {
 	members := *scaleMembers
-	before, began := heap(), processor()
-	h, replayer := grown(t, members, *scalePartitions)
+	before, began := heap(), cpuTime()
+	h, replayer := grownHistory(t, members, *scalePartitions)
 	t.Logf("%d members that joined one after the other, %d partitions: %d events of %d kB, each replayed in %v",
-		members, *scalePartitions, h.Len(), len(h.Encoded())>>10, ((processor() - began) / time.Duration(h.Len())).Round(time.Microsecond))
+		members, *scalePartitions, h.Len(), len(h.Encoded())>>10, ((cpuTime() - began) / time.Duration(h.Len())).Round(time.Microsecond))
 	t.Logf("memory of the history, the slot table and the replayer: %d kB", (heap()-before)>>10)
-	began = processor()
+	began = cpuTime()
 	r, err := ring.Replay(h)
 	if err != nil {
 		t.Fatal(err)
 	}
-	t.Logf("all events replayed: %v", (processor() - began).Round(time.Millisecond))
+	t.Logf("all events replayed: %v", (cpuTime() - began).Round(time.Millisecond))
 	before = heap()
 	runtime.KeepAlive(r)
 	r = nil
@@ -97,11 +97,11 @@ func TestScaleOfARing(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	began = processor()
+	began = cpuTime()
 	if r, err = replayer.Replay(more); err != nil || len(r.PendingOf("one more")) == 0 {
 		t.Fatalf("one more joins, and has nothing to get, or %v", err)
 	}
-	t.Logf("one more joins: %v", (processor() - began).Round(10*time.Microsecond))
+	t.Logf("one more joins: %v", (cpuTime() - began).Round(10*time.Microsecond))
 }
 
 // A large cluster with real gossip and real rings, on an in-memory network. Time is virtual, so
@@ -110,7 +110,7 @@ func TestScaleOfARing(t *testing.T) {
 func TestScale(t *testing.T) {
 	members := *scaleMembers
 	began := time.Now()
-	history, replayed := grown(t, members, *scalePartitions)
+	history, replayed := grownHistory(t, members, *scalePartitions)
 	t.Logf("history of %d members: %d events, %d bytes, made in %v", members, history.Len(), len(history.Encoded()), time.Since(began).Round(time.Millisecond))
 	before := heap()
 	inBubble(t, func(b *bubble) {
@@ -168,7 +168,7 @@ func TestScale(t *testing.T) {
 // report waits until all nodes agree, and prints how long that took and how much was sent.
 func (b *bubble) report(what string, nodes []*node, limit time.Duration) {
 	b.t.Helper()
-	sent, began := b.net.Sent(), processor()
+	sent, began := b.net.Sent(), cpuTime()
 	at := 0 // the first that may not agree yet
 	took := within(b.t, limit, what, func() bool {
 		want := nodes[len(nodes)-1].View().History.Digest()
@@ -181,5 +181,5 @@ func (b *bubble) report(what string, nodes []*node, limit time.Duration) {
 		return true
 	})
 	b.t.Logf("%s: after %v; each has sent %d kB (%v of processor time)", what,
-		took.Round(10*time.Millisecond), (b.net.Sent()-sent)/int64(len(nodes))>>10, (processor() - began).Round(time.Millisecond))
+		took.Round(10*time.Millisecond), (b.net.Sent()-sent)/int64(len(nodes))>>10, (cpuTime() - began).Round(time.Millisecond))
 }

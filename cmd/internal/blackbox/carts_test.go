@@ -63,9 +63,9 @@ func goCustomers(t *testing.T, c *cluster) []*customer {
 	})}
 }
 
-// insist retries a command until it succeeds, and returns how often it failed.
-func (u *customer) insist(args ...any) (failed int, err error) {
-	for until := time.Now().Add(patience); ; failed++ {
+// retry retries a command until it succeeds, and returns how often it failed.
+func (u *customer) retry(args ...any) (failed int, err error) {
+	for until := time.Now().Add(waitTimeout); ; failed++ {
 		if err = u.ask(args...); err == nil || time.Now().After(until) {
 			return failed, err
 		}
@@ -82,11 +82,11 @@ func (u *customer) shop(until time.Time) error {
 			set = append(set, fmt.Sprint("f", i%u.fields), n)
 		}
 		for _, args := range [][]any{in, out, set} {
-			if _, err := u.insist(args...); err != nil {
+			if _, err := u.retry(args...); err != nil {
 				return err
 			}
 		}
-		failed, err := u.insist("HINCRBY", "profile:"+u.name, "visits", 1)
+		failed, err := u.retry("HINCRBY", "profile:"+u.name, "visits", 1)
 		if err != nil {
 			return err
 		}

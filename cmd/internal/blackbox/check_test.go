@@ -9,9 +9,9 @@ import (
 	"time"
 )
 
-// truth is the final state of a settled cluster, by key: a register's value if it has one, a
+// finalState is the final state of a settled cluster, by key: a register's value if it has one, a
 // counter's number, or a cart's items over all siblings.
-type truth map[string][]string
+type finalState map[string][]string
 
 // check returns what in a history, sorted by start, breaks a promise. ends is what was left
 // at the end, as each of some nodes reports it.
@@ -23,7 +23,7 @@ type truth map[string][]string
 //   - A cart holds every acknowledged item.
 //   - No key holds, and no read has shown, a value that nobody has written, or
 //     whose writer was told that it was not stored.
-func check(ops []op, ends ...truth) []string {
+func check(ops []op, ends ...finalState) []string {
 	var broken []string
 	for key, ops := range byKey(ops) {
 		c := &checker{key: key, ops: ops, writers: map[string]op{}}
@@ -31,7 +31,7 @@ func check(ops []op, ends ...truth) []string {
 			c.writers[o.value] = o
 		}
 		for _, o := range ops {
-			if o.fate == acked {
+			if o.outcome == acked {
 				c.known(o.String(), o.saw, o.end)
 			}
 		}
@@ -77,7 +77,7 @@ func (c *checker) known(what string, values []string, at time.Duration) {
 		switch w, ok := c.writers[v]; {
 		case !ok:
 			c.report(c.ops, "%s shows %q, which nobody has written", what, v)
-		case w.fate == refused:
+		case w.outcome == refused:
 			c.report([]op{w}, "%s shows %q, whose writer was told that nothing was stored", what, v)
 		case w.start > at:
 			c.report([]op{w}, "%s shows %q before it was written", what, v)
@@ -93,7 +93,7 @@ func (c *checker) end(values []string) {
 	case incr:
 		c.counter(values)
 		return
-	case look, add:
+	case cartRead, add:
 		c.cart(values)
 	default:
 		c.register(values)
@@ -104,10 +104,10 @@ func (c *checker) end(values []string) {
 func (c *checker) register(end []string) {
 	allowed := []string{""} // nothing
 	for _, o := range c.ops {
-		if o.kind == get || o.fate == refused {
+		if o.kind == get || o.outcome == refused {
 			continue
 		}
-		if o.fate == acked {
+		if o.outcome == acked {
 			// An uncertain write may still take effect, however old it is.
 			allowed = slices.DeleteFunc(allowed, func(v string) bool { return !isUncertain(c.ops, v) })
 		}
@@ -121,14 +121,14 @@ func (c *checker) register(end []string) {
 // isUncertain reports whether an uncertain write wrote the value; "" stands for a delete.
 func isUncertain(ops []op, value string) bool {
 	return slices.ContainsFunc(ops, func(o op) bool {
-		return o.fate == uncertain && o.value == value && (o.kind == set || o.kind == del)
+		return o.outcome == uncertain && o.value == value && (o.kind == set || o.kind == del)
 	})
 }
 
 func (c *checker) counter(end []string) {
 	low, high := 0, 0
 	for _, o := range c.ops {
-		switch o.fate {
+		switch o.outcome {
 		case acked:
 			low, high = low+1, high+1
 		case uncertain:
@@ -150,39 +150,39 @@ func (c *checker) cart(end []string) {
 		kept[item] = true
 	}
 	for i, o := range c.ops {
-		if o.kind == add && o.fate == acked && !kept[o.value] {
+		if o.kind == add && o.outcome == acked && !kept[o.value] {
 			c.report(c.ops[i:i+1], "%s has lost the item %q at the end", c.key, o.value)
 		}
 	}
 }
 
-// forgiving marks the requests that were acknowledged between from and to as uncertain: all
+// withUncertainAcks marks the requests that were acknowledged between from and to as uncertain: all
 // nodes died just after they had acknowledged them from memory.
-func forgiving(ops []op, from, to time.Duration) []op {
+func withUncertainAcks(ops []op, from, to time.Duration) []op {
 	out := slices.Clone(ops)
 	for i := range out {
-		if out[i].fate == acked && out[i].end >= from && out[i].start <= to {
-			out[i].fate = uncertain
+		if out[i].outcome == acked && out[i].end >= from && out[i].start <= to {
+			out[i].outcome = uncertain
 		}
 	}
 	return out
 }
 
-// twice returns a history in which clients may have retried the requests that were in flight
+// withRetries returns a history in which clients may have retried the requests that were in flight
 // when a node died, as some clients do. Such a request ran once or twice, and the second time
 // there was nothing left to delete.
-func twice(ops []op, from, to time.Duration) []op {
+func withRetries(ops []op, from, to time.Duration) []op {
 	out := slices.Clone(ops)
 	for i, o := range ops {
 		if o.end < from || o.start > to {
 			continue
 		}
 		switch {
-		case o.kind == incr && o.fate == acked:
-			o.fate = uncertain
+		case o.kind == incr && o.outcome == acked:
+			o.outcome = uncertain
 			out = append(out, o)
 		case o.kind == del && o.err == "":
-			out[i].fate = uncertain
+			out[i].outcome = uncertain
 		}
 	}
 	return out
@@ -192,37 +192,37 @@ func twice(ops []op, from, to time.Duration) []op {
 func TestCheck(t *testing.T) {
 	t.Parallel()
 	at := time.Duration(0)
-	do := func(k kind, key, value string, f fate, saw ...string) op {
+	do := func(k kind, key, value string, f opOutcome, saw ...string) op {
 		at += 2
-		return op{kind: k, key: key, value: value, start: at, end: at + 1, fate: f, saw: saw}
+		return op{kind: k, key: key, value: value, start: at, end: at + 1, outcome: f, saw: saw}
 	}
 	for _, c := range []struct {
 		name string
 		ops  []op
-		end  truth
+		end  finalState
 		want string // in the violations; "" if there is none
 	}{
-		{"kept", []op{do(set, "r", "1", acked), do(set, "r", "2", acked), do(get, "r", "", acked, "2")}, truth{"r": {"2"}}, ""},
+		{"kept", []op{do(set, "r", "1", acked), do(set, "r", "2", acked), do(get, "r", "", acked, "2")}, finalState{"r": {"2"}}, ""},
 		{"never written", []op{do(get, "r", "", acked)}, nil, ""},
 		{"lost", []op{do(set, "r", "1", acked)}, nil, "not one of"},
-		{"an older one is back", []op{do(set, "r", "1", acked), do(set, "r", "2", acked)}, truth{"r": {"1"}}, "not one of"},
-		{"a deleted one is back", []op{do(set, "r", "1", acked), do(del, "r", "", acked)}, truth{"r": {"1"}}, "not one of"},
+		{"an older one is back", []op{do(set, "r", "1", acked), do(set, "r", "2", acked)}, finalState{"r": {"1"}}, "not one of"},
+		{"a deleted one is back", []op{do(set, "r", "1", acked), do(del, "r", "", acked)}, finalState{"r": {"1"}}, "not one of"},
 		{"deleted", []op{do(set, "r", "1", acked), do(del, "r", "", acked)}, nil, ""},
-		{"perhaps deleted", []op{do(set, "r", "1", acked), do(del, "r", "", uncertain)}, truth{"r": {"1"}}, ""},
-		{"an uncertain one took effect late", []op{do(set, "r", "1", uncertain), do(set, "r", "2", acked)}, truth{"r": {"1"}}, ""},
+		{"perhaps deleted", []op{do(set, "r", "1", acked), do(del, "r", "", uncertain)}, finalState{"r": {"1"}}, ""},
+		{"an uncertain one took effect late", []op{do(set, "r", "1", uncertain), do(set, "r", "2", acked)}, finalState{"r": {"1"}}, ""},
 		{"an uncertain delete took effect late", []op{do(del, "r", "", uncertain), do(set, "r", "2", acked)}, nil, ""},
-		{"an uncertain one hides no loss", []op{do(set, "r", "1", acked), do(set, "r", "2", acked), do(set, "r", "3", uncertain)}, truth{"r": {"1"}}, "not one of"},
-		{"refused and there", []op{do(set, "r", "1", acked), do(set, "r", "2", refused)}, truth{"r": {"2"}}, "nothing was stored"},
+		{"an uncertain one hides no loss", []op{do(set, "r", "1", acked), do(set, "r", "2", acked), do(set, "r", "3", uncertain)}, finalState{"r": {"1"}}, "not one of"},
+		{"refused and there", []op{do(set, "r", "1", acked), do(set, "r", "2", refused)}, finalState{"r": {"2"}}, "nothing was stored"},
 		{"read though refused", []op{do(set, "r", "1", refused), do(get, "r", "", acked, "1")}, nil, "nothing was stored"},
 		{"out of nowhere", []op{do(get, "r", "", acked, "9")}, nil, "nobody has written"},
-		{"from the future", []op{do(get, "r", "", acked, "7"), do(set, "r", "7", acked)}, truth{"r": {"7"}}, "before it was written"},
-		{"counted", []op{do(incr, "c", "", acked), do(incr, "c", "", uncertain), do(incr, "c", "", refused)}, truth{"c": {"2"}}, ""},
-		{"one lost", []op{do(incr, "c", "", acked), do(incr, "c", "", acked)}, truth{"c": {"1"}}, "not between 2 and 2"},
-		{"one counted twice", []op{do(incr, "c", "", acked)}, truth{"c": {"2"}}, "not between 1 and 1"},
+		{"from the future", []op{do(get, "r", "", acked, "7"), do(set, "r", "7", acked)}, finalState{"r": {"7"}}, "before it was written"},
+		{"counted", []op{do(incr, "c", "", acked), do(incr, "c", "", uncertain), do(incr, "c", "", refused)}, finalState{"c": {"2"}}, ""},
+		{"one lost", []op{do(incr, "c", "", acked), do(incr, "c", "", acked)}, finalState{"c": {"1"}}, "not between 2 and 2"},
+		{"one counted twice", []op{do(incr, "c", "", acked)}, finalState{"c": {"2"}}, "not between 1 and 1"},
 		{"a counter lost", []op{do(incr, "c", "", acked)}, nil, "not between 1 and 1"},
-		{"a cart", []op{do(add, "k", "a", acked), do(add, "k", "b", uncertain), do(look, "k", "", acked, "a", "b")}, truth{"k": {"a"}}, ""},
-		{"an item lost", []op{do(add, "k", "a", acked), do(add, "k", "b", acked)}, truth{"k": {"b"}}, "lost the item"},
-		{"an item refused and there", []op{do(add, "k", "a", refused)}, truth{"k": {"a"}}, "nothing was stored"},
+		{"a cart", []op{do(add, "k", "a", acked), do(add, "k", "b", uncertain), do(cartRead, "k", "", acked, "a", "b")}, finalState{"k": {"a"}}, ""},
+		{"an item lost", []op{do(add, "k", "a", acked), do(add, "k", "b", acked)}, finalState{"k": {"b"}}, "lost the item"},
+		{"an item refused and there", []op{do(add, "k", "a", refused)}, finalState{"k": {"a"}}, "nothing was stored"},
 	} {
 		switch broken := check(c.ops, c.end); {
 		case c.want == "" && len(broken) > 0:
@@ -233,16 +233,16 @@ func TestCheck(t *testing.T) {
 	}
 	counted := []op{do(incr, "c", "", acked), do(incr, "c", "", acked)}
 	for n, want := range []int{2: 0, 3: 0, 4: 1} {
-		if broken := check(twice(counted, counted[1].start, counted[1].end), truth{"c": {strconv.Itoa(n)}}); n > 1 && len(broken) != want {
+		if broken := check(withRetries(counted, counted[1].start, counted[1].end), finalState{"c": {strconv.Itoa(n)}}); n > 1 && len(broken) != want {
 			t.Errorf("one of two increments was perhaps sent twice, and %d are counted: %q", n, broken)
 		}
 	}
 	deleted := []op{do(set, "r", "1", acked), do(del, "r", "", refused)}
-	if broken := check(twice(deleted, deleted[1].start, deleted[1].end), nil); len(broken) > 0 {
+	if broken := check(withRetries(deleted, deleted[1].start, deleted[1].end), nil); len(broken) > 0 {
 		t.Errorf("what was perhaps deleted twice: %q", broken)
 	}
 	ops := []op{do(set, "r", "1", acked), do(set, "r", "2", acked)}
-	if broken := check(forgiving(ops, ops[1].start, ops[1].end), truth{"r": {"1"}}); len(broken) > 0 {
+	if broken := check(withUncertainAcks(ops, ops[1].start, ops[1].end), finalState{"r": {"1"}}); len(broken) > 0 {
 		t.Errorf("a write that may be lost: %q", broken)
 	}
 }

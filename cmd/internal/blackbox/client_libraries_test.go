@@ -19,19 +19,19 @@ import (
 	"github.com/redis/rueidis/rueidiscompat"
 )
 
-// togetherRounds is how many rounds each client runs.
-const togetherRounds = 5
+// counterRounds is how many rounds each client runs.
+const counterRounds = 5
 
 // countScript increments keys in two hash slots. It includes its client's name, so that the
 // first EVALSHA misses.
 const countScript = "-- %s\nredis.call('INCR', KEYS[2]) return redis.call('INCR', KEYS[1])"
 
-// clientsTogether has all client libraries increment the same three counters concurrently,
+// incrementWithAllClients has all client libraries increment the same three counters concurrently,
 // through different nodes: one by a transaction on a watched key, one by EVALSHA, one under a
 // lock. Each library uses its own helpers where it has them. No increment may be lost.
 // Pipelines, transactions and scripts span several hash slots; the latter two also increment a
 // key of the client's own.
-func clientsTogether(t *testing.T, c *cluster) {
+func incrementWithAllClients(t *testing.T, c *cluster) {
 	var clients []string
 	run := func(t *testing.T, name string, work func(t *testing.T, s *server)) {
 		s := c.nodes[len(clients)%len(c.nodes)]
@@ -44,7 +44,7 @@ func clientsTogether(t *testing.T, c *cluster) {
 	t.Run("clients", func(t *testing.T) { // ends when all have ended
 		for name, program := range clientPrograms(t, "counters") {
 			run(t, name, func(t *testing.T, s *server) {
-				runProgram(t, append(program, strconv.Itoa(togetherRounds), strconv.Itoa(s.port))...)
+				runProgram(t, append(program, strconv.Itoa(counterRounds), strconv.Itoa(s.port))...)
 			})
 		}
 		for name, open := range map[string]func(*testing.T, string) counter{
@@ -57,11 +57,11 @@ func clientsTogether(t *testing.T, c *cluster) {
 			})
 		}
 	})
-	counts := map[string]int{"locked": len(clients) * togetherRounds}
+	counts := map[string]int{"locked": len(clients) * counterRounds}
 	for _, key := range []string{"watched", "scripted"} {
-		counts[key] = len(clients) * togetherRounds
+		counts[key] = len(clients) * counterRounds
 		for _, name := range clients {
-			counts[key+":"+name] = togetherRounds
+			counts[key+":"+name] = counterRounds
 		}
 	}
 	for key, want := range counts {
@@ -83,8 +83,8 @@ type counter struct {
 
 func (c counter) rounds(ctx context.Context) error {
 	lock := redsync.New(c.locks).NewMutex("lock", redsync.WithExpiry(time.Minute),
-		redsync.WithTries(int(patience/pollEvery)), redsync.WithRetryDelay(pollEvery))
-	for n := range togetherRounds {
+		redsync.WithTries(int(waitTimeout/pollEvery)), redsync.WithRetryDelay(pollEvery))
+	for n := range counterRounds {
 		replies, err := c.pipeline(n)
 		for i, reply := range replies {
 			if want := []string{"OK", strconv.Itoa(n)}[i%2]; reply != want {

@@ -20,21 +20,21 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// aware is a cluster-aware client, which discovers the nodes itself. It lives until the test
+// awareClient is a cluster-aware client, which discovers the nodes itself. It lives until the test
 // ends.
-type aware struct {
+type awareClient struct {
 	name    string
 	workers int // how many workers share it
 	do      func(args ...any) (any, error)
 }
 
-func (a *aware) where() string                { return a.name }
-func (a *aware) ask(args ...any) (any, error) { return a.do(args...) }
-func (a *aware) close()                       {}
+func (a *awareClient) where() string                { return a.name }
+func (a *awareClient) ask(args ...any) (any, error) { return a.do(args...) }
+func (a *awareClient) close()                       {}
 
 // awareClients returns all cluster-aware clients, set up as docs/guide/clients.md shows. They may
 // start at any of the nodes.
-func awareClients(t *testing.T, nodes []*server) []*aware {
+func awareClients(t *testing.T, nodes []*server) []*awareClient {
 	t.Helper()
 	var addrs, ports []string
 	for _, s := range nodes {
@@ -47,7 +47,7 @@ func awareClients(t *testing.T, nodes []*server) []*aware {
 	node := needClient(t, "node", "--input-type=module", "-e", "import 'ioredis'; import 'redis'")
 	python := needClient(t, "/usr/bin/python3", "-c", "import redis.cluster")
 	php := needClient(t, "php", "-r", "new Redis();")
-	return []*aware{
+	return []*awareClient{
 		goRedisAware(t, addrs),
 		rueidisAware(t, addrs),
 		shellAware(t, "ioredis", workersOfOne, slices.Concat([]string{node, at("js", "shell.mjs"), "ioredis"}, ports)),
@@ -58,23 +58,23 @@ func awareClients(t *testing.T, nodes []*server) []*aware {
 	}
 }
 
-func goRedisAware(t *testing.T, addrs []string) *aware {
+func goRedisAware(t *testing.T, addrs []string) *awareClient {
 	r := redis.NewClusterClient(&redis.ClusterOptions{
 		Addrs: addrs, ClusterStateReloadInterval: time.Second, MinRetryBackoff: 500 * time.Millisecond,
 	})
 	t.Cleanup(func() { r.Close() })
-	return &aware{"go-redis", workersOfOne, func(args ...any) (any, error) {
+	return &awareClient{"go-redis", workersOfOne, func(args ...any) (any, error) {
 		return r.Do(context.Background(), args...).Result()
 	}}
 }
 
-func rueidisAware(t *testing.T, addrs []string) *aware {
+func rueidisAware(t *testing.T, addrs []string) *awareClient {
 	r, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: addrs, DisableCache: true})
 	if err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(r.Close)
-	return &aware{"rueidis", workersOfOne, func(args ...any) (any, error) {
+	return &awareClient{"rueidis", workersOfOne, func(args ...any) (any, error) {
 		command := r.B().Arbitrary(fmt.Sprint(args[0])).Keys(fmt.Sprint(args[1]))
 		for _, arg := range args[2:] {
 			command = command.Args(fmt.Sprint(arg))
@@ -89,9 +89,9 @@ func rueidisAware(t *testing.T, addrs []string) *aware {
 
 // redisCLIAware runs redis-cli -c for each command, as a script does. Where no node
 // answers at one port it tries the next.
-func redisCLIAware(t *testing.T, ports []string) *aware {
+func redisCLIAware(t *testing.T, ports []string) *awareClient {
 	cli := needClient(t, "redis-cli", "--version")
-	return &aware{"redis-cli", 1, func(args ...any) (reply any, err error) {
+	return &awareClient{"redis-cli", 1, func(args ...any) (reply any, err error) {
 		for _, port := range ports {
 			reply, err = redisCLI(cli, port, args)
 			if err == nil || !strings.Contains(err.Error(), "Could not connect to Redis at 127.0.0.1:"+port) {
@@ -125,18 +125,18 @@ func unmarshal(data []byte, into *any) error {
 	if err := d.Decode(into); err != nil {
 		return err
 	}
-	*into = whole(*into)
+	*into = withIntegers(*into)
 	return nil
 }
 
-func whole(v any) any {
+func withIntegers(v any) any {
 	switch v := v.(type) {
 	case json.Number:
 		n, _ := v.Int64()
 		return n
 	case []any:
 		for i := range v {
-			v[i] = whole(v[i])
+			v[i] = withIntegers(v[i])
 		}
 	}
 	return v
@@ -155,10 +155,10 @@ type shell struct {
 
 var (
 	errShellEnded = errors.New("the client's program has ended")
-	errNoAnswer   = fmt.Errorf("no answer after %v", patience)
+	errNoAnswer   = fmt.Errorf("no answer after %v", waitTimeout)
 )
 
-func shellAware(t *testing.T, name string, workers int, program []string) *aware {
+func shellAware(t *testing.T, name string, workers int, program []string) *awareClient {
 	t.Helper()
 	cmd := exec.Command(program[0], program[1:]...)
 	in, err := cmd.StdinPipe()
@@ -190,7 +190,7 @@ func shellAware(t *testing.T, name string, workers int, program []string) *aware
 			t.Logf("%s has printed:\n%s", name, log.String()[max(0, log.Len()-shownLog):])
 		}
 	})
-	return &aware{name, workers, s.ask}
+	return &awareClient{name, workers, s.ask}
 }
 
 // read dispatches the process's answers until its output ends.
@@ -249,7 +249,7 @@ func (s *shell) ask(args ...any) (any, error) {
 			return nil, errors.New(fmt.Sprint(parts[1]))
 		}
 		return parts[0], nil
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		return nil, errNoAnswer
 	}
 }

@@ -343,7 +343,7 @@ func TestRedisClusterTools(t *testing.T) {
 // mustRun runs a program and returns what it printed, which must hold a text.
 func mustRun(t *testing.T, wanted string, program ...string) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	out, err := exec.CommandContext(ctx, program[0], program[1:]...).CombinedOutput()
 	if err != nil || !strings.Contains(string(out), wanted) {

@@ -49,7 +49,7 @@ func TestClientLibraries(t *testing.T) {
 	commands("JavaScript", "node", "--input-type=module", "-e", "import 'ioredis'", "js/commands.mjs")
 	t.Run("counters", func(t *testing.T) {
 		t.Parallel()
-		clientsTogether(t, c)
+		incrementWithAllClients(t, c)
 	})
 }
 

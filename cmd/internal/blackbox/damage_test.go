@@ -49,7 +49,7 @@ func TestDamagedDisk(t *testing.T) {
 			n3 := c.n(3)
 			for i := range damageKeys / damageBatch {
 				eventually(t, "many SET", func() error { // the machine may be busy
-					_, err := c.n(1).many(i*damageBatch, func(key int) []any { return []any{"SET", damageKey(key), damageValue(key)} })
+					_, err := c.n(1).pipelineBatch(i*damageBatch, func(key int) []any { return []any{"SET", damageKey(key), damageValue(key)} })
 					return err
 				})
 			}
@@ -146,22 +146,22 @@ func (s *server) readUntilItEnds() {
 			if !s.alive() {
 				return nil
 			}
-			got, _ := s.many(first, func(i int) []any { return []any{"GET", damageKey(i)} })
+			got, _ := s.pipelineBatch(first, func(i int) []any { return []any{"GET", damageKey(i)} })
 			for i, cmd := range got {
 				if v, err := cmd.Result(); (err == nil || err == redis.Nil) && v != damageValue(first+i) {
 					s.t.Fatalf("%s answers %q for %s", s.name, v, damageKey(first+i))
 				}
 			}
-			_, _ = s.many(first, func(i int) []any { return []any{"DGET", damageKey(i), "LOCAL"} })
+			_, _ = s.pipelineBatch(first, func(i int) []any { return []any{"DGET", damageKey(i), "LOCAL"} })
 		}
 		return fmt.Errorf("it is alive after %d rounds of reads", round)
 	})
 }
 
-// many sends a command for each of damageBatch keys in one pipeline. It returns the
+// pipelineBatch sends a command for each of damageBatch keys in one pipeline. It returns the
 // answers, and the first error among them.
-func (s *server) many(first int, command func(key int) []any) ([]*redis.Cmd, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func (s *server) pipelineBatch(first int, command func(key int) []any) ([]*redis.Cmd, error) {
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	cmds := make([]*redis.Cmd, damageBatch)
 	_, err := s.rdb().Pipelined(ctx, func(pipe redis.Pipeliner) error {
@@ -178,7 +178,7 @@ func (s *server) many(first int, command func(key int) []any) ([]*redis.Cmd, err
 func (s *server) wantAllLocal() {
 	s.t.Helper()
 	for first := 0; first < damageKeys; first += damageBatch {
-		got, err := s.many(first, func(i int) []any { return []any{"DGET", damageKey(i), "LOCAL"} })
+		got, err := s.pipelineBatch(first, func(i int) []any { return []any{"DGET", damageKey(i), "LOCAL"} })
 		if err != nil {
 			s.t.Fatalf("%s: DGET LOCAL: %v", s.name, err)
 		}

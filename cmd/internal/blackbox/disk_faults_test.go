@@ -33,11 +33,11 @@ func TestSlowDisk(t *testing.T) {
 			p := l.during("the disk of n3 is slow", short)
 			// It takes a while until the node is traced. Then each other node has to detect the
 			// slowness itself, from a request that it has forwarded.
-			p.start, p.whole = begun, p.start+time.Second
+			p.start, p.inEffect = begun, p.start+time.Second
 			slow.end()
 			l.during("the disk of n3 is well again", 2*calm)
 			l.end()
-			l.smooth(p, c.others(c.n(3)))
+			l.wantUnaffected(p, c.others(c.n(3)))
 			if !c.n(3).alive() {
 				t.Error("n3 has ended, though its disk was only slow")
 			}
@@ -66,12 +66,12 @@ func TestFailingDisk(t *testing.T) {
 				t.Errorf("n3 ended with exit code %d, want one that says that it failed", code)
 			}
 			p := l.during("n3 has ended", 2*calm)
-			p.start, p.whole = begun, p.start
+			p.start, p.inEffect = begun, p.start
 			wantLastLogLine(t, c.n(3), c.n(3).dataDir(), "input/output error", "sync")
 			c.n(3).start()
 			l.during("n3 is back", 2*calm)
 			l.end()
-			l.smooth(p, c.others(c.n(3)))
+			l.wantUnaffected(p, c.others(c.n(3)))
 			c.settle()
 			c.audit(l.h.sorted())
 		})

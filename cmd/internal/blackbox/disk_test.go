@@ -25,7 +25,7 @@ func TestNodeWiped(t *testing.T) {
 	p.end = l.during("n3 is refilled", 2*calm).end
 	p.start = begun
 	l.end()
-	l.smooth(p, c.others(c.n(3)))
+	l.wantUnaffected(p, c.others(c.n(3)))
 	c.settle()
 	c.audit(l.h.sorted())
 }
@@ -109,7 +109,7 @@ func TestFullDisk(t *testing.T) {
 	}
 	l.during("there is room again", 2*calm)
 	l.end()
-	l.smooth(p, c.others(c.n(3)))
+	l.wantUnaffected(p, c.others(c.n(3)))
 	if !c.n(3).alive() {
 		t.Error("n3 has ended, though it was only short of room")
 	}
@@ -184,7 +184,7 @@ func TestNoRoomAtAll(t *testing.T) {
 	c.n(3).start()
 	l.during("there is room again", 2*calm)
 	l.end()
-	l.smooth(p, c.others(c.n(3)))
+	l.wantUnaffected(p, c.others(c.n(3)))
 	c.settle()
 	c.audit(l.h.sorted())
 }
@@ -201,7 +201,7 @@ func TestRollingRestart(t *testing.T) {
 		s.start()
 		c.waitReady()
 		p.end = l.h.since()
-		l.smooth(p, c.others(s))
+		l.wantUnaffected(p, c.others(s))
 	}
 	l.end()
 	c.settle()

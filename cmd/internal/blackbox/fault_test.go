@@ -8,9 +8,9 @@ import (
 )
 
 const (
-	// bound is the nodes' --timeout, within which every request is answered.
-	bound = 500 * time.Millisecond
-	// slack is how much more than bound a client may measure on a busy machine.
+	// requestTimeout is the nodes' --timeout, within which every request is answered.
+	requestTimeout = 500 * time.Millisecond
+	// slack is how much more than requestTimeout a client may measure on a busy machine.
 	slack = 50 * time.Millisecond
 )
 
@@ -21,9 +21,9 @@ const (
 	long  = 7 * time.Second // a fault that outlasts every message
 )
 
-// judge fails the test unless 99.9 % of a period's requests to the given nodes were answered
-// within bound. It returns these requests, except those that a stall of the machine delayed.
-func (l *load) judge(p period, nodes []string) []op {
+// checkLatency fails the test unless 99.9 % of a period's requests to the given nodes were answered
+// within requestTimeout. It returns these requests, except those that a stall of the machine delayed.
+func (l *load) checkLatency(p period, nodes []string) []op {
 	l.t.Helper()
 	all := p.of(l.h.sorted(), nodes)
 	ops := l.stalls.undisturbed(all)
@@ -34,14 +34,14 @@ func (l *load) judge(p period, nodes []string) []op {
 		l.t.Logf("%s: NOT JUDGED: the machine or its disk stood still in most requests: it is too busy to tell", p.name)
 		return nil
 	}
-	if p999 > bound+slack {
-		l.t.Errorf("%s: the 99.9th percentile is %v, over the bound of %v", p.name, p999, bound)
+	if p999 > requestTimeout+slack {
+		l.t.Errorf("%s: the 99.9th percentile is %v, over the bound of %v", p.name, p999, requestTimeout)
 	}
 	return ops
 }
 
-// none fails the test if any of the requests matches the predicate.
-func (l *load) none(p period, what string, ops []op, such func(op) bool) {
+// wantNone fails the test if any of the requests matches the predicate.
+func (l *load) wantNone(p period, what string, ops []op, such func(op) bool) {
 	l.t.Helper()
 	ops = slices.DeleteFunc(slices.Clone(ops), func(o op) bool { return !such(o) })
 	if len(ops) > 0 {
@@ -56,13 +56,13 @@ func (o op) failed() bool { return o.err != "" }
 // where it is stored.
 func (o op) blind() bool { return o.kind == set || o.kind == add }
 
-// smooth fails the test unless requests to the surviving nodes are unaffected: no blind write
+// wantUnaffected fails the test unless requests to the surviving nodes are unaffected: no blind write
 // may fail at any time, and no request after the first second.
-func (l *load) smooth(p period, nodes []string) {
+func (l *load) wantUnaffected(p period, nodes []string) {
 	l.t.Helper()
-	ops, whole := l.judge(p, nodes), max(p.start, p.whole)
-	l.none(p, "a blind write failed", ops, func(o op) bool { return o.blind() && o.failed() })
-	l.none(p, "something failed after the first second", ops, func(o op) bool {
+	ops, whole := l.checkLatency(p, nodes), max(p.start, p.inEffect)
+	l.wantNone(p, "a blind write failed", ops, func(o op) bool { return o.blind() && o.failed() })
+	l.wantNone(p, "something failed after the first second", ops, func(o op) bool {
 		return o.start > whole+time.Second && o.failed()
 	})
 }
@@ -87,7 +87,7 @@ func TestNodeKilled(t *testing.T) {
 			c.n(3).start()
 			l.during("n3 is back", calm)
 			l.end()
-			l.smooth(p, c.others(c.n(3)))
+			l.wantUnaffected(p, c.others(c.n(3)))
 			c.settle()
 			c.audit(l.h.sorted())
 		})
@@ -108,7 +108,7 @@ func TestNodeFrozen(t *testing.T) {
 	c.n(3).thaw()
 	l.during("n3 thaws", calm)
 	l.end()
-	l.smooth(p, c.others(c.n(3)))
+	l.wantUnaffected(p, c.others(c.n(3)))
 	c.settle()
 	c.audit(l.h.sorted())
 }
@@ -163,7 +163,7 @@ func allKilled(t *testing.T, durability string, wiped, forgets bool) {
 	c.settle()
 	ops := l.h.sorted()
 	if forgets {
-		ops = forgiving(ops, killed-syncedWithin, never)
+		ops = withUncertainAcks(ops, killed-syncedWithin, never)
 	}
 	c.audit(ops)
 }

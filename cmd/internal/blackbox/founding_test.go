@@ -16,8 +16,8 @@ func (s *server) clusterID() string {
 	return fmt.Sprint(asMap(s.do("DCLUSTER", "STATUS"))["cluster"])
 }
 
-// waits returns nil if the node is new, answers LOADING and says what to do.
-func (s *server) waits() error {
+// isAwaitingInit returns nil if the node is new, answers LOADING and says what to do.
+func (s *server) isAwaitingInit() error {
 	for _, command := range [][]any{{"GET", "k"}, {"DCLUSTER", "STATUS"}} {
 		_, err := s.try(command...)
 		if err == nil || !strings.HasPrefix(err.Error(), "LOADING ") || !strings.Contains(err.Error(), "dynaring cluster init -a ") {
@@ -63,7 +63,7 @@ func TestInitAtOnce(t *testing.T) {
 	}
 	const taking = "ready to accept commands"
 	for _, s := range c.nodes {
-		eventually(t, s.name+" waits", s.waits)
+		eventually(t, s.name+" waits", s.isAwaitingInit)
 		if strings.Contains(s.log(), taking) {
 			t.Errorf("%s answers LOADING, and its log says %q", s.name, taking)
 		}
@@ -101,7 +101,7 @@ func TestInitWithoutAll(t *testing.T) {
 	t.Parallel()
 	c := newCluster(t, 3)
 	c.n(1).start()
-	eventually(t, "n1 waits", c.n(1).waits)
+	eventually(t, "n1 waits", c.n(1).isAwaitingInit)
 	o := dynaring(t, "cluster", "init", "-a", c.n(1).addr())
 	if o.code != 1 || !strings.Contains(o.stderr, "1 of the 3 nodes in --join agreed, it takes 2") || !strings.Contains(o.stderr, c.n(3).gossipAddr()) {
 		t.Errorf("alone: %v", o)
@@ -129,7 +129,7 @@ func TestInvalidSettingsFailStartup(t *testing.T) {
 	first := freePorts(t, 4)
 	waiting := newServer(t, "n1", first, "--join", loopback(first+1000), "--cluster-secret", "s3cret")
 	waiting.start()
-	eventually(t, "n1 waits", waiting.waits)
+	eventually(t, "n1 waits", waiting.isAwaitingInit)
 	for i, c := range []struct {
 		name, join, secret, want string
 	}{
@@ -143,7 +143,7 @@ func TestInvalidSettingsFailStartup(t *testing.T) {
 			t.Errorf("exit code %d, and %q, want %q", code, last, c.want)
 		}
 	}
-	if err := waiting.waits(); err != nil {
+	if err := waiting.isAwaitingInit(); err != nil {
 		t.Error(err)
 	}
 }
@@ -165,7 +165,7 @@ func TestTwoClustersMeet(t *testing.T) {
 	})
 	for _, s := range c.nodes {
 		eventually(t, s.name+" tells of the other cluster", func() error {
-			a, err := s.ask("/health")
+			a, err := s.probe("/health")
 			if err != nil || a.code != http.StatusOK || !strings.Contains(fmt.Sprint(a.Apart), "two clusters have met") {
 				return fmt.Errorf("/health answers %v, %v", a, err)
 			}

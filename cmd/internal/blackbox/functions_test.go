@@ -14,8 +14,8 @@ func library(name, function, word string) string {
 	return fmt.Sprintf("#!lua name=%s\nredis.register_function('%s', function() return '%s' end)", name, function, word)
 }
 
-// says returns nil if a function returns a word at every node; "" stands for no function.
-func (c *cluster) says(function, word string) error {
+// functionReturns returns nil if a function returns a word at every node; "" stands for no function.
+func (c *cluster) functionReturns(function, word string) error {
 	for _, n := range c.nodes {
 		got, err := n.try("FCALL", function, 0)
 		if word == "" && err != nil && err.Error() == "ERR Function not found" || word != "" && got == word {
@@ -33,7 +33,7 @@ func TestFunctionsAreKnown(t *testing.T) {
 	c := startCluster(t, 3)
 	check := func(function, word string) {
 		t.Helper()
-		if err := c.says(function, word); err != nil {
+		if err := c.functionReturns(function, word); err != nil {
 			t.Error(err)
 		}
 	}
@@ -89,7 +89,7 @@ func TestOneLibraryOfEachName(t *testing.T) {
 				t.Errorf("%s: %v, after %s has succeeded", c.nodes[i].name, err, won)
 			}
 		}
-		if err := c.says(name, won); err != nil {
+		if err := c.functionReturns(name, won); err != nil {
 			t.Error(err)
 		}
 	}
@@ -118,6 +118,6 @@ func TestFunctionsAcrossPartition(t *testing.T) {
 	load(c.n(1), "DELETE", "old")
 	c.lab.Heal()
 	for function, word := range map[string]string{"both": "n1", "three": "n3", "old": ""} {
-		eventually(t, "all know the same", func() error { return c.says(function, word) })
+		eventually(t, "all know the same", func() error { return c.functionReturns(function, word) })
 	}
 }

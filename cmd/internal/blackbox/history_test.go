@@ -24,22 +24,22 @@ const (
 	del
 	get
 	incr
-	look // the read of an add
+	cartRead // the read of an add
 	add
 )
 
 func (k kind) String() string { return [...]string{"SET", "DEL", "GET", "INCR", "DGET", "DPUT"}[k] }
 
-// fate is what a client may conclude from a reply.
-type fate uint8
+// opOutcome is what a client may conclude from a reply.
+type opOutcome uint8
 
 const (
-	acked     fate = iota
-	refused        // it did not happen and never will
-	uncertain      // it may have happened, or may yet
+	acked     opOutcome = iota
+	refused             // it did not happen and never will
+	uncertain           // it may have happened, or may yet
 )
 
-func (f fate) String() string { return [...]string{"acked", "refused", "uncertain"}[f] }
+func (f opOutcome) String() string { return [...]string{"acked", "refused", "uncertain"}[f] }
 
 // op is one request and its outcome. Times count from the start of the history.
 type op struct {
@@ -48,7 +48,7 @@ type op struct {
 	kind       kind
 	key, value string // a set's value, an add's item: unique
 	start, end time.Duration
-	fate       fate
+	outcome    opOutcome
 	err        string   // why it is not acked
 	saw        []string // a get's value, if any; a cart's items
 	versions   int      // how many siblings a read of a cart saw
@@ -56,7 +56,7 @@ type op struct {
 
 func (o op) String() string {
 	s := fmt.Sprintf("%v-%v w%d@%s %v %s %s -> %v", o.start.Round(time.Millisecond), o.end.Round(time.Millisecond),
-		o.writer, o.node, o.kind, o.key, o.value, o.fate)
+		o.writer, o.node, o.kind, o.key, o.value, o.outcome)
 	switch {
 	case o.err != "":
 		s += " " + o.err
@@ -66,8 +66,8 @@ func (o op) String() string {
 	return s
 }
 
-// conclude returns the outcome that a go-redis error implies for the request.
-func conclude(err error) (fate, string) {
+// outcomeOf returns the outcome that a go-redis error implies for the request.
+func outcomeOf(err error) (opOutcome, string) {
 	var said redis.Error
 	var op *net.OpError
 	switch {
@@ -84,9 +84,9 @@ func conclude(err error) (fate, string) {
 	return uncertain, err.Error()
 }
 
-// lost reports whether an error means that the node is unreachable, so that a client fails
+// isUnreachable reports whether an error means that the node is unreachable, so that a client fails
 // over.
-func lost(err error) bool {
+func isUnreachable(err error) bool {
 	var network net.Error
 	return errors.As(err, &network) || errors.Is(err, io.EOF) ||
 		err != nil && (strings.HasPrefix(err.Error(), "LOADING ") || strings.Contains(err.Error(), "shutting down"))
@@ -130,7 +130,7 @@ func (h *history) count() int {
 type period struct {
 	name       string
 	start, end time.Duration
-	whole      time.Duration // when the fault took full effect, if that was not at once
+	inEffect   time.Duration // when the fault took full effect, if that was not at once
 }
 
 // of returns the requests that began in the period, at one of the nodes.
@@ -157,11 +157,11 @@ func percentile(ops []op, of1000 int) time.Duration {
 	return took[min(len(took)*of1000/1000, len(took)-1)]
 }
 
-// tally counts requests by kind and fate, for a test's log.
+// tally counts requests by kind and outcome, for a test's log.
 func tally(ops []op) string {
 	counts := map[string]int{}
 	for _, o := range ops {
-		counts[fmt.Sprintf("%v %v", o.kind, o.fate)]++
+		counts[fmt.Sprintf("%v %v", o.kind, o.outcome)]++
 	}
 	var parts []string
 	for what, n := range counts {

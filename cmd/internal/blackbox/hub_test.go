@@ -11,9 +11,9 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
-// inTurn lists sequences of commands that a client sends to one node, with the expected
+// commandSequences lists sequences of commands that a client sends to one node, with the expected
 // replies. % stands for the sequence's own key. The last command of each sequence only reads.
-var inTurn = [][][2]string{
+var commandSequences = [][][2]string{
 	{{"SET % 1", "OK"}, {"DEL %", "1"}, {"GET %", "<nil>"}},
 	{{"SET % 5", "OK"}, {"INCR %", "6"}, {"DEL %", "1"}, {"GET %", "<nil>"}},
 	{{"HSET % a 1 b 2", "2"}, {"HDEL % a", "1"}, {"HKEYS %", "[b]"}},
@@ -47,7 +47,7 @@ func TestDeletedBetweenTwoHalves(t *testing.T) {
 	last := map[string][2]string{}       // by key: the command that only reads, and its answer
 	var wrong []op
 	for round, begun := 0, l.h.since(); l.h.since() < begun+3*calm; round++ { // at first no node has detected the cut
-		for i, commands := range inTurn {
+		for i, commands := range commandSequences {
 			key, start := fmt.Sprintf("{k}:%d:%d", round, i), l.h.since()
 			var err error
 			for _, command := range commands {

@@ -11,15 +11,15 @@ import (
 	"github.com/redis/rueidis"
 )
 
-// counting is a rueidis client that counts its invalidations, by key.
-type counting struct {
+// countingClient is a rueidis client that counts its invalidations, by key.
+type countingClient struct {
 	rueidis.Client
 	mu   sync.Mutex
 	told map[string]int
 }
 
-func newCounting(t *testing.T, n *server, tracking ...string) *counting {
-	c := &counting{told: map[string]int{}}
+func newCounting(t *testing.T, n *server, tracking ...string) *countingClient {
+	c := &countingClient{told: map[string]int{}}
 	var err error
 	c.Client, err = rueidis.NewClient(rueidis.ClientOption{
 		InitAddress: []string{n.addr()}, ForceSingleClient: true, PipelineMultiplex: -1, AlwaysPipelining: true, ClientTrackingOptions: tracking,
@@ -39,7 +39,7 @@ func newCounting(t *testing.T, n *server, tracking ...string) *counting {
 	return c
 }
 
-func (c *counting) count(key string) int {
+func (c *countingClient) count(key string) int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return c.told[key]
@@ -55,7 +55,7 @@ func TestOneInvalidation(t *testing.T) {
 			const writes = 100
 			c, ctx := startCluster(t, nodes), context.Background()
 			reader, listener := newCounting(t, c.n(1), "OPTIN"), newCounting(t, c.n(2), "BCAST", "PREFIX", "k:")
-			writers := map[int]*counting{}
+			writers := map[int]*countingClient{}
 			for i, n := range c.nodes {
 				writers[i] = newCounting(t, n, "BCAST", "PREFIX", fmt.Sprintf("k:%d:", i), "NOLOOP")
 			}

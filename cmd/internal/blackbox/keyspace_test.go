@@ -7,9 +7,9 @@ import (
 	"time"
 )
 
-// asked is like do, but retries: on a busy machine, a command may exceed the request timeout.
+// doWithRetry is like do, but retries: on a busy machine, a command may exceed the request timeout.
 // The command must be idempotent.
-func (s *server) asked(args ...any) (reply any) {
+func (s *server) doWithRetry(args ...any) (reply any) {
 	s.t.Helper()
 	eventually(s.t, fmt.Sprintf("%s answers %v", s.name, args[0]), func() (err error) {
 		reply, err = s.try(args...)
@@ -31,7 +31,7 @@ func (c *cluster) fill(n int) {
 				args = append(args, key(i), "v")
 			}
 			if len(args) > 1 {
-				s.asked(args...)
+				s.doWithRetry(args...)
 			}
 		}
 	}
@@ -45,19 +45,19 @@ func TestFlushAll(t *testing.T) {
 	c := startCluster(t, 3)
 	const keys = 20_000
 	c.fill(keys)
-	c.n(2).asked("SET", "{tag}expiring", "v", "EX", 100)
+	c.n(2).doWithRetry("SET", "{tag}expiring", "v", "EX", 100)
 	c.n(3).kill()
-	c.n(1).asked("SET", "unseen by n3", "v")
+	c.n(1).doWithRetry("SET", "unseen by n3", "v")
 	began := time.Now()
 	// FLUSHALL takes time in proportion to the keys. On a loaded machine that exceeds the
 	// client's default timeout of three seconds.
-	if err := c.n(2).rdb().WithTimeout(patience).FlushAll(t.Context()).Err(); err != nil {
+	if err := c.n(2).rdb().WithTimeout(waitTimeout).FlushAll(t.Context()).Err(); err != nil {
 		t.Fatalf("FLUSHALL answers %v", err)
 	}
 	t.Logf("%d keys gone in %v", keys, time.Since(began))
 	gone := func(s *server) {
 		t.Helper()
-		if got := s.asked("KEYS", "*").([]any); len(got) != 0 {
+		if got := s.doWithRetry("KEYS", "*").([]any); len(got) != 0 {
 			t.Errorf("%s: %d keys are left: %.80v", s.name, len(got), got)
 		}
 		for from := 0; from < keys; from += 1000 {
@@ -65,7 +65,7 @@ func TestFlushAll(t *testing.T) {
 			for i := from; i < from+1000; i++ {
 				args = append(args, key(i))
 			}
-			if got := s.asked(args...); got != int64(0) {
+			if got := s.doWithRetry(args...); got != int64(0) {
 				t.Errorf("%s: of keys %d and on, %v are there", s.name, from, got)
 			}
 		}
@@ -78,13 +78,13 @@ func TestFlushAll(t *testing.T) {
 		gone(s)
 	}
 	eventually(t, "n3 counts no keys", func() error {
-		if got := c.n(3).asked("DBSIZE"); got != int64(0) {
+		if got := c.n(3).doWithRetry("DBSIZE"); got != int64(0) {
 			return fmt.Errorf("DBSIZE is %v", got)
 		}
 		return nil
 	})
-	c.n(1).asked("SET", "again", "v")
-	if got := c.n(3).asked("KEYS", "*").([]any); len(got) != 1 {
+	c.n(1).doWithRetry("SET", "again", "v")
+	if got := c.n(3).doWithRetry("KEYS", "*").([]any); len(got) != 1 {
 		t.Errorf("KEYS: %v", got)
 	}
 
@@ -125,7 +125,7 @@ func TestScanWhileNodesComeAndGo(t *testing.T) {
 		for i := from; i < from+500; i++ {
 			args = append(args, fmt.Sprintf("{tag}%d", i), "v")
 		}
-		c.n(1).asked(args...)
+		c.n(1).doWithRetry(args...)
 	}
 	acts := []func(){
 		func() { c.n(2).kill() },

@@ -188,9 +188,9 @@ func (s *server) explain(key string) []replica {
 	return out
 }
 
-// wantInStep fails the test unless the owners of each key have converged, and no node keeps a
+// wantConverged fails the test unless the owners of each key have converged, and no node keeps a
 // hint of it.
-func (c *labCluster) wantInStep(keys []string) {
+func (c *labCluster) wantConverged(keys []string) {
 	c.t.Helper()
 	n, _ := asMap(c.n(1).do("DCLUSTER", "STATUS"))["n"].(int64)
 	for _, key := range keys {

@@ -20,9 +20,9 @@ const (
 	loadKeys    = 8                     // registers of each worker, counters, and carts
 	loadLongest = 4 * time.Minute
 
-	// clientPatience is how long a client waits for an answer. A node answers within its
+	// clientTimeout is how long a client waits for an answer. A node answers within its
 	// --timeout of 500 ms, if at all.
-	clientPatience = time.Second
+	clientTimeout = time.Second
 )
 
 // load is a set of clients that write and read at a bounded rate. Each client stays with one
@@ -40,7 +40,7 @@ type load struct {
 	request func(*worker)
 	stalls  stallWatch // of the machine
 
-	turn sync.RWMutex // each request holds the read lock; rest takes the write lock
+	paused sync.RWMutex // each request holds the read lock; whilePaused takes the write lock
 }
 
 // startLoad runs a load of all kinds of requests until it is stopped, at the
@@ -53,7 +53,7 @@ func startLoad(t *testing.T, c *labCluster) *load {
 func startWork(t *testing.T, c *labCluster, longest time.Duration, request func(*worker)) *load {
 	l := newLoad(t, c, longest, request)
 	for i := range loadWorkers {
-		l.add(newPlain(c.nodes, i), loadPause)
+		l.add(newFailoverClient(c.nodes, i), loadPause)
 	}
 	return l
 }
@@ -87,10 +87,10 @@ func (l *load) end() {
 	l.done.Wait()
 }
 
-// rest runs f while no request is in flight.
-func (l *load) rest(f func()) {
-	l.turn.Lock()
-	defer l.turn.Unlock()
+// whilePaused runs f while no request is in flight.
+func (l *load) whilePaused(f func()) {
+	l.paused.Lock()
+	defer l.paused.Unlock()
 	f()
 }
 
@@ -121,43 +121,43 @@ type client interface {
 	close()
 }
 
-// plain is a client of one node. It fails over to the next node when its node does not answer.
-type plain struct {
+// failoverClient is a client of one node. It fails over to the next node when its node does not answer.
+type failoverClient struct {
 	nodes   []*server
 	clients []*redis.Client
 	at      int
-	insists bool // retries a command at the next node if the first one has stored nothing
+	retries bool // retries a command at the next node if the first one has stored nothing
 }
 
-func newPlain(nodes []*server, first int) *plain {
-	p := &plain{nodes: slices.Clone(nodes), at: first % len(nodes)}
+func newFailoverClient(nodes []*server, first int) *failoverClient {
+	p := &failoverClient{nodes: slices.Clone(nodes), at: first % len(nodes)}
 	for _, s := range nodes {
 		o := s.options()
 		o.PoolSize = 1
-		o.DialTimeout, o.ReadTimeout, o.WriteTimeout = clientPatience, clientPatience, clientPatience
+		o.DialTimeout, o.ReadTimeout, o.WriteTimeout = clientTimeout, clientTimeout, clientTimeout
 		p.clients = append(p.clients, redis.NewClient(o))
 	}
 	return p
 }
 
-func (p *plain) where() string { return p.nodes[p.at].name }
+func (p *failoverClient) where() string { return p.nodes[p.at].name }
 
-func (p *plain) ask(args ...any) (reply any, err error) {
+func (p *failoverClient) ask(args ...any) (reply any, err error) {
 	for range p.nodes {
 		// Not the load's own context: a request in flight must finish when the load ends.
 		reply, err = p.clients[p.at].Do(context.Background(), args...).Result()
-		if !lost(err) {
+		if !isUnreachable(err) {
 			break
 		}
 		p.at = (p.at + 1) % len(p.clients)
-		if fate, _ := conclude(err); !p.insists || fate != refused {
+		if fate, _ := outcomeOf(err); !p.retries || fate != refused {
 			break
 		}
 	}
 	return reply, err
 }
 
-func (p *plain) close() {
+func (p *failoverClient) close() {
 	for _, c := range p.clients {
 		c.Close()
 	}
@@ -181,9 +181,9 @@ func (w *worker) run(ctx context.Context, pause time.Duration) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
-			w.turn.RLock()
+			w.paused.RLock()
 			w.load.request(w)
-			w.turn.RUnlock()
+			w.paused.RUnlock()
 		}
 	}
 }
@@ -227,12 +227,12 @@ func (w *worker) ask(o op, read func(*op, any), args ...any) (op, bool) {
 	o.start = w.h.since()
 	reply, err := w.client.ask(args...)
 	o.end = w.h.since()
-	o.fate, o.err = conclude(err)
-	if o.fate == acked {
+	o.outcome, o.err = outcomeOf(err)
+	if o.outcome == acked {
 		read(&o, reply)
 	}
 	w.h.add(o)
-	return o, o.fate == acked
+	return o, o.outcome == acked
 }
 
 func (w *worker) do(o op) {
@@ -245,7 +245,7 @@ func (w *worker) do(o op) {
 		case o.kind == get && reply != nil:
 			o.saw = []string{fmt.Sprint(reply)}
 		case o.kind == del && reply == int64(0):
-			o.fate = refused // it saw nothing, and deleted nothing
+			o.outcome = refused // it saw nothing, and deleted nothing
 		}
 	}, args...)
 }
@@ -254,7 +254,7 @@ func (w *worker) do(o op) {
 // items in them together with the new one.
 func (w *worker) add(key string) {
 	var token string
-	seen, ok := w.ask(op{kind: look, key: key}, func(o *op, reply any) {
+	seen, ok := w.ask(op{kind: cartRead, key: key}, func(o *op, reply any) {
 		parts := reply.([]any)
 		token, _ = parts[0].(string)
 		o.saw, o.versions = items(parts[1].([]any))
@@ -288,20 +288,20 @@ func (c *labCluster) audit(ops []op) {
 		keys = append(keys, key)
 	}
 	slices.Sort(keys)
-	c.wantInStep(keys)
-	var ends []truth
+	c.wantConverged(keys)
+	var ends []finalState
 	for _, s := range c.nodes {
-		ends = append(ends, s.truth(keys))
+		ends = append(ends, s.readFinalState(keys))
 	}
 	for _, broken := range check(ops, ends...) {
 		c.t.Error(broken)
 	}
 }
 
-// truth reads the final state of keys through a node.
-func (s *server) truth(keys []string) truth {
+// readFinalState reads the final state of keys through a node.
+func (s *server) readFinalState(keys []string) finalState {
 	s.t.Helper()
-	out := truth{}
+	out := finalState{}
 	for _, key := range keys {
 		if strings.HasPrefix(key, "cart:") {
 			out[key], _ = items(s.do("DGET", key).([]any)[1].([]any))

@@ -19,7 +19,7 @@ func startLocal(t *testing.T, args ...string) localCluster {
 	t.Helper()
 	port := freePorts(t, 3)
 	s := newServer(t, "local", port)
-	s.args = append([]string{"local", "--port", strconv.Itoa(port), "--dir", s.dataDir(), "--timeout", busyBound}, args...)
+	s.args = append([]string{"local", "--port", strconv.Itoa(port), "--dir", s.dataDir(), "--timeout", loopbackTimeout}, args...)
 	l := localCluster{s}
 	t.Cleanup(l.checkLogs)
 	s.start()

@@ -35,7 +35,7 @@ func runTests(m *testing.M) int {
 	dir, err := os.MkdirTemp("", "blackbox-")
 	if err == nil {
 		defer os.RemoveAll(dir)
-		err = errors.Join(boundByMachine(), build(dir))
+		err = errors.Join(liftParallelLimit(), build(dir))
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "blackbox:", err)
@@ -100,8 +100,8 @@ func probeOnce(program string, args []string) error {
 }
 
 const (
-	// patience bounds every wait for something that must happen.
-	patience = raceSlows * 60 * time.Second
+	// waitTimeout bounds every wait for something that must happen.
+	waitTimeout = raceSlows * 60 * time.Second
 	// pollEvery is the pause between the first checks of a wait. Later pauses are a tenth of
 	// the time waited so far, up to pollMost: each check costs time that other tests need.
 	pollEvery = 20 * time.Millisecond
@@ -118,8 +118,8 @@ func eventually(t *testing.T, what string, check func() error) {
 			return
 		}
 		waited := time.Since(begun)
-		if waited > patience {
-			t.Fatalf("%s: not after %v: %v", what, patience, err)
+		if waited > waitTimeout {
+			t.Fatalf("%s: not after %v: %v", what, waitTimeout, err)
 		}
 		time.Sleep(min(max(pollEvery, waited/10), pollMost))
 	}

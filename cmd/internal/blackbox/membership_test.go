@@ -47,7 +47,7 @@ func testChanges(t *testing.T, placement string, quick bool) {
 		c.leave("n8")
 	}
 	wantRefused(t, "keeps 3 copies", "leave", "n1", "-a", c.n(2).addr(), "--yes")
-	c.judge()
+	c.checkHistory()
 }
 
 // changes is a cluster whose members change under load. Its first three nodes stay.
@@ -56,7 +56,7 @@ type changes struct {
 	load *load
 	more []*server // besides those that stay
 
-	killed, noted time.Duration // when a node was killed, and when all members had detected it
+	killed, detected time.Duration // when a node was killed, and when all members had detected it
 }
 
 const (
@@ -66,7 +66,7 @@ const (
 )
 
 func startChanges(t *testing.T, placement string) *changes {
-	c := &changes{labCluster: &labCluster{cluster: startCluster(t, 3, append(quickly(), "--placement", placement)...)}}
+	c := &changes{labCluster: &labCluster{cluster: startCluster(t, 3, append(fastHandoverFlags(), "--placement", placement)...)}}
 	c.fill(500)
 	c.load = newLoad(t, c.labCluster, changesLongest, (*worker).journal)
 	pause := 50 * time.Millisecond // of each worker: they are many
@@ -74,8 +74,8 @@ func startChanges(t *testing.T, placement string) *changes {
 		pause *= 6
 	}
 	for i := range c.nodes {
-		p := newPlain(c.nodes, i)
-		p.insists = true
+		p := newFailoverClient(c.nodes, i)
+		p.retries = true
 		c.load.add(p, pause)
 	}
 	for _, a := range awareClients(t, c.nodes) {
@@ -87,9 +87,9 @@ func startChanges(t *testing.T, placement string) *changes {
 	return c
 }
 
-// quickly returns flags that make slot handovers as fast as by default, unless -race slows the
+// fastHandoverFlags returns flags that make slot handovers as fast as by default, unless -race slows the
 // nodes down.
-func quickly() []string {
+func fastHandoverFlags() []string {
 	if raceEnabled {
 		return nil
 	}
@@ -98,7 +98,7 @@ func quickly() []string {
 
 // add starts a new node that joins through one of the permanent nodes.
 func (c *changes) add(name string, through int) {
-	s := newServer(c.t, name, freePorts(c.t, 1), append(quickly(), "--join", c.n(through).gossipAddr())...)
+	s := newServer(c.t, name, freePorts(c.t, 1), append(fastHandoverFlags(), "--join", c.n(through).gossipAddr())...)
 	s.start()
 	c.more = append(c.more, s)
 }
@@ -143,7 +143,7 @@ func (c *changes) lose(name, heir string) {
 	s := c.pick(name)
 	c.killed = c.load.h.since()
 	s.kill()
-	c.noted = c.load.h.since() + deadBy
+	c.detected = c.load.h.since() + deadBy
 	wantRefused(c.t, "n1 is alive", "remove", "n1", "-a", c.n(2).addr(), "--yes")
 	c.load.during(name+" is dead", calm)
 	c.n(2).change("replace", name, heir)
@@ -189,16 +189,16 @@ func (c *changes) restart(s *server) {
 	c.complete(s.name + " was restarted")
 }
 
-// judge ends the load, and fails the test on an unexcused error or a lost write.
-func (c *changes) judge() {
+// checkHistory ends the load, and fails the test on an unexcused error or a lost write.
+func (c *changes) checkHistory() {
 	c.t.Helper()
 	c.load.end()
 	c.settle()
 	ops := c.load.h.sorted()
-	c.load.none(period{name: "all the time"}, "clients were told an error", c.load.stalls.undisturbed(ops), func(o op) bool {
+	c.load.wantNone(period{name: "all the time"}, "clients were told an error", c.load.stalls.undisturbed(ops), func(o op) bool {
 		return o.failed() && !c.excused(o)
 	})
-	c.audit(twice(ops, c.killed, c.noted))
+	c.audit(withRetries(ops, c.killed, c.detected))
 }
 
 // excused reports whether a request may have failed because a node was killed, or its
@@ -207,11 +207,11 @@ func (c *changes) excused(o op) bool {
 	if strings.Contains(o.err, "cannot pickle '_thread.lock'") {
 		return true // redis-py before 4.4, when a node that it knows from the beginning has stopped
 	}
-	until := c.noted
+	until := c.detected
 	if strings.Contains(o.err, "Disconnects client") {
 		until = c.killed + dropsBy
 	}
-	return o.fate == uncertain && o.end > c.killed && o.start < until
+	return o.outcome == uncertain && o.end > c.killed && o.start < until
 }
 
 const (

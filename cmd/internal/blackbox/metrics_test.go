@@ -18,7 +18,7 @@ type scrape struct{ types, values map[string]string }
 
 func (s *server) metrics() scrape {
 	s.t.Helper()
-	client := http.Client{Timeout: patience}
+	client := http.Client{Timeout: waitTimeout}
 	reply, err := client.Get("http://" + net.JoinHostPort(s.host, strconv.Itoa(s.port+2000)) + "/metrics")
 	if err != nil {
 		s.t.Fatal(err)

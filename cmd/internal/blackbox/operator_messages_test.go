@@ -40,7 +40,7 @@ func TestDataDirectoryGone(t *testing.T) {
 	}
 	n3.wantLogged("waits to be stopped")
 	for _, path := range []string{"/health", "/ready"} {
-		if a, err := n3.ask(path); err != nil || a.code != http.StatusServiceUnavailable || a.Status != "failed" || !strings.Contains(a.Reason, why) {
+		if a, err := n3.probe(path); err != nil || a.code != http.StatusServiceUnavailable || a.Status != "failed" || !strings.Contains(a.Reason, why) {
 			t.Errorf("%s says %+v, %v", path, a, err)
 		}
 	}

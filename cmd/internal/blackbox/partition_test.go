@@ -9,12 +9,12 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
-// writable fails the test if a blind write at one of the nodes fails after the first second of
+// wantWritable fails the test if a blind write at one of the nodes fails after the first second of
 // a fault, or if answers are late.
-func (l *load) writable(p period, nodes []string) {
+func (l *load) wantWritable(p period, nodes []string) {
 	l.t.Helper()
 	p.start = min(p.start+time.Second, p.end)
-	l.none(p, "a blind write failed", l.judge(p, nodes), func(o op) bool { return o.blind() && o.failed() })
+	l.wantNone(p, "a blind write failed", l.checkLatency(p, nodes), func(o op) bool { return o.blind() && o.failed() })
 }
 
 // TestPartitions: each of five nodes can always reach at least one other, so that every write
@@ -42,7 +42,7 @@ func TestPartitions(t *testing.T) {
 	}
 	l.end()
 	for _, p := range faults {
-		l.writable(p, c.others())
+		l.wantWritable(p, c.others())
 	}
 	c.settle()
 	c.audit(l.h.sorted())
@@ -58,7 +58,7 @@ func TestSlowNetwork(t *testing.T) {
 	p := l.during("a slow network that loses packets", short)
 	c.lab.Heal()
 	l.end()
-	ops := l.judge(p, c.others())
+	ops := l.checkLatency(p, c.others())
 	failed := slices.DeleteFunc(slices.Clone(ops), func(o op) bool { return !o.failed() })
 	if len(failed) > len(ops)/50 {
 		t.Errorf("%d of %d requests failed, the first of them %v", len(failed), len(ops), failed[0])
@@ -100,9 +100,9 @@ func TestCutOff(t *testing.T) {
 	c.lab.Heal()
 	l.during("n3 is back", calm)
 	l.end()
-	l.smooth(p, c.others(c.n(3)))
+	l.wantUnaffected(p, c.others(c.n(3)))
 	for _, o := range p.of(l.h.sorted(), []string{"n3"}) {
-		if o.kind != look && o.kind != get && o.fate == acked {
+		if o.kind != cartRead && o.kind != get && o.outcome == acked {
 			t.Errorf("acknowledged by a node alone: %v", o)
 		}
 	}

@@ -254,10 +254,10 @@ func TestSlowSubscriber(t *testing.T) {
 		if err != nil {
 			t.Errorf("the other subscriber: %v", err)
 		}
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		t.Errorf("the other subscriber has %d of %d messages", read.Load(), messages)
 	}
-	slow.SetReadDeadline(time.Now().Add(patience))
+	slow.SetReadDeadline(time.Now().Add(waitTimeout))
 	if n, err := io.Copy(io.Discard, slow); err != nil && !strings.Contains(err.Error(), "reset") || n > 40<<20 {
 		t.Errorf("the slow subscriber still read %d bytes, %v", n, err)
 	}

@@ -12,16 +12,16 @@ import (
 	"testing"
 )
 
-// asked is a node's reply to an HTTP probe.
-type asked struct {
+// probeReply is a node's reply to an HTTP probe.
+type probeReply struct {
 	code           int
 	Status, Reason string
 	Apart          map[string]string
 }
 
-// ask gets /health or /ready.
-func (s *server) ask(path string) (a asked, err error) {
-	client := http.Client{Timeout: patience}
+// probe gets /health or /ready.
+func (s *server) probe(path string) (a probeReply, err error) {
+	client := http.Client{Timeout: waitTimeout}
 	reply, err := client.Get("http://" + net.JoinHostPort(s.host, strconv.Itoa(s.port+2000)) + path)
 	if err != nil {
 		return a, err
@@ -46,13 +46,13 @@ func (s *server) wantReady(status, reason string) {
 func (s *server) wantReadyCode(code int, status, reason string) {
 	s.t.Helper()
 	eventually(s.t, fmt.Sprintf("%s says that it is %s", s.name, status), func() error {
-		a, err := s.ask("/ready")
+		a, err := s.probe("/ready")
 		if err == nil && (a.code != code || a.Status != status || !strings.Contains(a.Reason, reason)) {
 			err = fmt.Errorf("it says %+v", a)
 		}
 		return err
 	})
-	if a, err := s.ask("/health"); err != nil || a.code != http.StatusOK {
+	if a, err := s.probe("/health"); err != nil || a.code != http.StatusOK {
 		s.t.Errorf("%s: /health says %+v, %v: a node that cannot serve is not to be restarted for it", s.name, a, err)
 	}
 }
@@ -121,7 +121,7 @@ func TestReady(t *testing.T) {
 	c.n(2).wantReady("disk-full", "free some space")
 	eventually(t, "n1 knows, once it has written, that n2 cannot store", func() error {
 		_, _ = c.n(1).try("SET", "k", "v")
-		a, err := c.n(1).ask("/ready")
+		a, err := c.n(1).probe("/ready")
 		if err == nil && !strings.HasPrefix(a.Reason, "n3 cannot be reached, n2 cannot store") {
 			err = fmt.Errorf("it says %+v", a)
 		}
@@ -164,7 +164,7 @@ func TestStartInOrder(t *testing.T) {
 		t.Helper()
 		s.start()
 		eventually(t, fmt.Sprintf("/ready of %s answers %d, %s", s.name, code, status), func() error {
-			a, err := s.ask("/ready")
+			a, err := s.probe("/ready")
 			if err == nil && (a.code != code || a.Status != status) {
 				err = fmt.Errorf("it says %+v", a)
 			}

@@ -12,20 +12,20 @@ import (
 	"time"
 )
 
-// company is a scheduling class: how many other tests may run while a test's nodes run.
-type company int
+// schedClass is a scheduling class: how many other tests may run while a test's nodes run.
+type schedClass int
 
 const (
 	// many other tests: the test polls for the expected state, however long a busy machine
 	// takes.
-	many company = iota
+	many schedClass = iota
 	// few other tests, all of this kind: the test makes assertions about latency.
 	few
 )
 
 // most returns how many tests of this kind run at the same time. Under -race, nodes need
 // several times as much CPU.
-func (c company) most() int {
+func (c schedClass) most() int {
 	switch {
 	case c == few && raceEnabled:
 		return 1
@@ -58,28 +58,28 @@ func rank(name string) int {
 	return len(longest)
 }
 
-// machine is the scheduler that all tests share. It runs the tests of one class at a time,
+// scheduler is the scheduler that all tests share. It runs the tests of one class at a time,
 // until none of that class is left.
-type machine struct {
+type scheduler struct {
 	mu      sync.Mutex
 	left    *sync.Cond // signalled when a test ends or leaves the queue
-	owners  company
+	owners  schedClass
 	waiting [few + 1][]int  // their ranks, in order
 	running map[string]bool // by the tests' names
 }
 
-func newMachine() *machine {
-	m := &machine{running: map[string]bool{}}
+func newScheduler() *scheduler {
+	m := &scheduler{running: map[string]bool{}}
 	m.left = sync.NewCond(&m.mu)
 	return m
 }
 
-var thisMachine = newMachine()
+var thisMachine = newScheduler()
 
 // schedule waits until the scheduler admits the test, and holds its place until the test ends.
 // Every test with nodes needs it: a lab calls it with few, and a cluster on loopback with many.
 // A test calls it itself, first of all, only if it asserts latencies on loopback.
-func schedule(t *testing.T, c company) {
+func schedule(t *testing.T, c schedClass) {
 	t.Helper()
 	begun := time.Now()
 	if !thisMachine.enter(t.Name(), c) {
@@ -99,7 +99,7 @@ func schedule(t *testing.T, c company) {
 
 // enter waits for admission. It returns false at once if the test, or its parent, is admitted
 // already.
-func (m *machine) enter(name string, c company) bool {
+func (m *scheduler) enter(name string, c schedClass) bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	for whole := name; whole != ""; whole = whole[:max(0, strings.LastIndexByte(whole, '/'))] {
@@ -110,7 +110,7 @@ func (m *machine) enter(name string, c company) bool {
 	r := rank(name)
 	m.waiting[c] = append(m.waiting[c], r)
 	slices.Sort(m.waiting[c])
-	for !m.hasRoom(c) || m.waiting[c][0] < r {
+	for !m.hasCapacity(c) || m.waiting[c][0] < r {
 		m.left.Wait()
 	}
 	m.waiting[c] = m.waiting[c][1:]
@@ -119,7 +119,7 @@ func (m *machine) enter(name string, c company) bool {
 	return true
 }
 
-func (m *machine) hasRoom(c company) bool {
+func (m *scheduler) hasCapacity(c schedClass) bool {
 	if len(m.running) == 0 && len(m.waiting[m.owners]) == 0 {
 		m.owners = c
 	}
@@ -127,7 +127,7 @@ func (m *machine) hasRoom(c company) bool {
 }
 
 // crowded reports whether the machine is running tests that tolerate many others.
-func (m *machine) crowded() bool {
+func (m *scheduler) crowded() bool {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	return m.owners == many
@@ -142,16 +142,16 @@ func longOnly(t *testing.T) {
 	}
 }
 
-func (m *machine) leave(name string) {
+func (m *scheduler) leave(name string) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	delete(m.running, name)
 	m.left.Broadcast()
 }
 
-// boundByMachine lifts package testing's limit on parallel tests, unless -parallel is set. The
+// liftParallelLimit lifts package testing's limit on parallel tests, unless -parallel is set. The
 // scheduler limits the tests that run nodes.
-func boundByMachine() error {
+func liftParallelLimit() error {
 	flag.Parse()
 	given := false
 	flag.Visit(func(f *flag.Flag) { given = given || f.Name == "test.parallel" })
@@ -161,16 +161,16 @@ func boundByMachine() error {
 	return flag.Set("test.parallel", "1000")
 }
 
-// TestMachine: tests of different scheduling classes never run at the same time.
-func TestMachine(t *testing.T) {
+// TestSchedulerSeparatesClasses: tests of different scheduling classes never run at the same time.
+func TestSchedulerSeparatesClasses(t *testing.T) {
 	t.Parallel()
-	m := newMachine()
+	m := newScheduler()
 	var all sync.WaitGroup
 	var mu sync.Mutex
 	var now [few + 1]int
 	for i := range 200 {
 		all.Go(func() {
-			c, name := company(i%2), string(rune('A'+i))
+			c, name := schedClass(i%2), string(rune('A'+i))
 			if !m.enter(name, c) {
 				t.Errorf("test %d has room before it entered", i)
 			}
@@ -197,7 +197,7 @@ func TestMachine(t *testing.T) {
 func TestLongestFirst(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		m := newMachine()
+		m := newScheduler()
 		for i := range many.most() {
 			m.enter(fmt.Sprint(i), many)
 		}

@@ -14,7 +14,7 @@ import (
 // waitingClient returns a client whose timeout is long enough for a busy machine.
 func (s *server) waitingClient() *redis.Client {
 	o := s.options()
-	o.ReadTimeout = patience
+	o.ReadTimeout = waitTimeout
 	return redis.NewClient(o)
 }
 
@@ -99,7 +99,7 @@ func TestScriptsOnOneKey(t *testing.T) {
 	}
 	heard := map[string]bool{}
 	for range clients * rounds {
-		got, err := sub.ReceiveTimeout(t.Context(), patience)
+		got, err := sub.ReceiveTimeout(t.Context(), waitTimeout)
 		if err != nil {
 			t.Fatal(err)
 		}

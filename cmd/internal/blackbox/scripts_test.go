@@ -270,12 +270,12 @@ func TestBusyScripts(t *testing.T) {
 }
 
 // A script that has written cannot be killed, as in Redis. One that takes too much memory is ended, and leaves nothing.
-func TestScriptThatTakesTooMuch(t *testing.T) {
+func TestScriptMemoryLimit(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 1, "--redis-config", "busy-reply-threshold 1")
 	const eats = "redis.call('SET', KEYS[1], 1) for i = 1, 2e8 do end local s = 'x' while true do s = s .. s end"
 	o := c.n(1).options()
-	o.ReadTimeout = patience
+	o.ReadTimeout = waitTimeout
 	client := redis.NewClient(o)
 	defer client.Close()
 	for unkillable := false; !unkillable; {

@@ -41,15 +41,15 @@ type server struct {
 	client *redis.Client
 }
 
-// busyBound is the --timeout of nodes on loopback, which share the machine with other tests.
+// loopbackTimeout is the --timeout of nodes on loopback, which share the machine with other tests.
 // The default is 500 ms. A longer timeout would delay their start.
-const busyBound = "2s"
+const loopbackTimeout = "2s"
 
 // newServer describes a node on a port; start runs it.
 func newServer(t *testing.T, name string, port int, args ...string) *server {
 	t.Helper()
 	s := &server{t: t, name: name, host: "127.0.0.1", port: port, dir: nodeFolder(t)}
-	s.describe(append([]string{"--timeout", busyBound}, args...))
+	s.describe(append([]string{"--timeout", loopbackTimeout}, args...))
 	return s
 }
 
@@ -121,8 +121,8 @@ func (s *server) wait() int {
 	select {
 	case <-s.exited:
 		return s.cmd.ProcessState.ExitCode()
-	case <-time.After(patience):
-		s.t.Fatalf("%s has not ended after %v", s.name, patience)
+	case <-time.After(waitTimeout):
+		s.t.Fatalf("%s has not ended after %v", s.name, waitTimeout)
 		return 0
 	}
 }
@@ -185,7 +185,7 @@ func (s *server) do(args ...any) any {
 
 // try runs one command; a null reply is nil without an error.
 func (s *server) try(args ...any) (any, error) {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	v, err := s.rdb().Do(ctx, args...).Result()
 	if errors.Is(err, redis.Nil) {
@@ -248,7 +248,7 @@ type outcome struct {
 // dynaring runs the binary to its end.
 func dynaring(t *testing.T, args ...string) outcome {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, binary, args...)
 	cmd.Dir = t.TempDir()

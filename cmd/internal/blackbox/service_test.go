@@ -36,7 +36,7 @@ func newSupervisor(t *testing.T) *supervisor {
 func (s *supervisor) want(text string) {
 	s.t.Helper()
 	buf := make([]byte, 1<<10)
-	_ = s.conn.SetReadDeadline(time.Now().Add(patience))
+	_ = s.conn.SetReadDeadline(time.Now().Add(waitTimeout))
 	if n, err := s.conn.Read(buf); err != nil || !strings.HasPrefix(string(buf[:n]), text) {
 		s.t.Fatalf("the service says %q, %v, want %s", buf[:n], err, text)
 	}

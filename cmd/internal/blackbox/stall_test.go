@@ -33,7 +33,7 @@ func (w *stallWatch) timers(ctx context.Context, since func() time.Duration) {
 	for ctx.Err() == nil {
 		begun := since()
 		time.Sleep(watchEvery)
-		w.note(begun, since(), watchEvery+longStall)
+		w.record(begun, since(), watchEvery+longStall)
 	}
 }
 
@@ -52,14 +52,14 @@ func (w *stallWatch) disk(ctx context.Context, folder string, since func() time.
 		if err := f.Sync(); err != nil {
 			return err
 		}
-		w.note(begun, since(), longSync)
+		w.record(begun, since(), longSync)
 		time.Sleep(syncEvery)
 	}
 	return nil
 }
 
-// note records a stall if the time from begun to now is at least limit.
-func (w *stallWatch) note(begun, now, limit time.Duration) {
+// record records a stall if the time from begun to now is at least limit.
+func (w *stallWatch) record(begun, now, limit time.Duration) {
 	if now-begun < limit {
 		return
 	}
@@ -80,8 +80,8 @@ func (w *stallWatch) undisturbed(ops []op) []op {
 func TestStallWatch(t *testing.T) {
 	t.Parallel()
 	var w stallWatch
-	w.note(0, longStall-1, longStall)
-	w.note(time.Second, time.Second+longStall, longStall)
+	w.record(0, longStall-1, longStall)
+	w.record(time.Second, time.Second+longStall, longStall)
 	ops := []op{
 		{key: "before", start: 0, end: time.Second},
 		{key: "into it", start: time.Second - 1, end: time.Second + 1},

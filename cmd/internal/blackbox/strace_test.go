@@ -93,7 +93,7 @@ func (r *trace) end() {
 	_ = r.cmd.Process.Signal(syscall.SIGTERM)
 	select {
 	case <-r.exited:
-	case <-time.After(patience):
+	case <-time.After(waitTimeout):
 		_ = r.cmd.Process.Kill()
 		<-r.exited
 		r.s.t.Errorf("strace does not let go of %s", r.s.name)

@@ -28,10 +28,10 @@ func (s *server) infoNumber(field string) (int64, error) {
 
 func goneKey(i int) string { return fmt.Sprintf("gone:%d", i) }
 
-// writeAndLose writes count values, numbered from first. Every second one expires soon, and the
+// writeAndDelete writes count values, numbered from first. Every second one expires soon, and the
 // rest are deleted through another node.
-func writeAndLose(s, other *server, first, count int, value string) error {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+func writeAndDelete(s, other *server, first, count int, value string) error {
+	ctx, cancel := context.WithTimeout(context.Background(), waitTimeout)
 	defer cancel()
 	_, err := s.rdb().Pipelined(ctx, func(pipe redis.Pipeliner) error {
 		for i := first; i < first+count; i += 2 {
@@ -72,7 +72,7 @@ func TestDeletesGiveSpaceBack(t *testing.T) {
 	for at, s := range c.nodes {
 		clients.Go(func() {
 			for i := at * many; i < gone; i += len(c.nodes) * many {
-				if err := writeAndLose(s, c.n(1+(at+1)%3), i, many, value); err != nil {
+				if err := writeAndDelete(s, c.n(1+(at+1)%3), i, many, value); err != nil {
 					t.Errorf("%s and more: %v", goneKey(i), err)
 					return
 				}

@@ -28,7 +28,7 @@ type tool struct {
 // run runs the tool to its end and returns what it printed.
 func (u tool) run(t *testing.T) string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, u.args[0], u.args[1:]...)
 	cmd.Stdin = strings.NewReader(u.stdin)
@@ -123,7 +123,7 @@ func scanned(t *testing.T, args []string, keys int) {
 // stat runs redis-cli --stat for a while, and then kills it.
 func stat(t *testing.T, args []string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), patience)
+	ctx, cancel := context.WithTimeout(t.Context(), waitTimeout)
 	defer cancel()
 	cmd := exec.CommandContext(ctx, args[0], args[1:]...)
 	out, err := cmd.StdoutPipe()

@@ -59,7 +59,7 @@ func TestTransactions(t *testing.T) {
 }
 
 // If EXEC aborts because a watched key has changed, it has written nothing in any slot.
-func TestTransactionsOnSeveralSlots(t *testing.T) {
+func TestCrossSlotTransactions(t *testing.T) {
 	t.Parallel()
 	schedule(t, few)
 	c := startCluster(t, 3)

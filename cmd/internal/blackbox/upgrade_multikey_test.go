@@ -5,9 +5,9 @@ import (
 	"strings"
 )
 
-// several checks that cross-slot commands work through every node, whichever releases own the
+// checkCrossSlot checks that cross-slot commands work through every node, whichever releases own the
 // keys.
-func (u *upgrade) several() {
+func (u *upgrade) checkCrossSlot() {
 	u.t.Helper()
 	for _, s := range u.nodes {
 		for _, step := range [][2]string{

@@ -21,9 +21,9 @@ type upgrade struct {
 
 	spare bool // there are more nodes than owners of a key: fallbacks keep hints
 	step  int  // how often interoperation has been checked
-	// there is the expected content of the hashes, by key. Each hash has a companion set with
+	// hashes is the expected content of the hashes, by key. Each hash has a companion set with
 	// the names of its fields.
-	there map[string]map[string]string
+	hashes map[string]map[string]string
 }
 
 // upgradeKeys is how many keys there are before the upgrade.
@@ -43,9 +43,9 @@ func startUpgrade(t *testing.T, previous string, args ...string) *upgrade {
 	}
 	c.found()
 	c.fill(upgradeKeys)
-	u := &upgrade{labCluster: &labCluster{cluster: c}, t: t, there: map[string]map[string]string{}}
+	u := &upgrade{labCluster: &labCluster{cluster: c}, t: t, hashes: map[string]map[string]string{}}
 	for hash, of := range upgradeFields {
-		u.there[hash] = map[string]string{}
+		u.hashes[hash] = map[string]string{}
 		for i := range of.fields {
 			u.add(c.n(1+i%3), hash, fmt.Sprint("f", i), strings.Repeat("v", of.bytes))
 		}
@@ -102,17 +102,17 @@ func (u *upgrade) restart(s *server, stop, away func()) {
 	u.load.during(s.name+" is back", calm/2)
 	p.end = u.load.h.since()
 	ops := u.load.stalls.undisturbed(p.of(u.load.h.sorted(), u.others(s)))
-	u.load.none(p, "clients of other nodes were told an error", ops, func(o op) bool {
-		return o.failed() && (o.fate != uncertain || o.start > gone+noticed)
+	u.load.wantNone(p, "clients of other nodes were told an error", ops, func(o op) bool {
+		return o.failed() && (o.outcome != uncertain || o.start > gone+noticed)
 	})
-	u.together()
+	u.checkInterop()
 }
 
-// together pauses the load and checks that the nodes interoperate, whatever their versions.
-func (u *upgrade) together() {
+// checkInterop pauses the load and checks that the nodes interoperate, whatever their versions.
+func (u *upgrade) checkInterop() {
 	u.t.Helper()
 	u.step++
-	u.load.rest(func() {
+	u.load.whilePaused(func() {
 		u.siblings(fmt.Sprint("siblings:", u.step))
 		u.counts(fmt.Sprint("count:", u.step))
 		u.messages()
@@ -123,7 +123,7 @@ func (u *upgrade) together() {
 		u.collections()
 		u.lists()
 		u.longMembers()
-		u.several()
+		u.checkCrossSlot()
 		u.audit(u.load.h.sorted())
 	})
 }
@@ -226,7 +226,7 @@ func (u *upgrade) databases() {
 // add adds a field to a hash, and its name to the set beside it.
 func (u *upgrade) add(s *server, hash, field, value string) {
 	u.t.Helper()
-	u.there[hash][field] = value
+	u.hashes[hash][field] = value
 	if h, m := s.do("HSET", hash, field, value), s.do("SADD", "names of "+hash, field); h != int64(1) || m != int64(1) {
 		u.t.Errorf("%s: %s is added to %s: HSET %v, SADD %v", s.name, field, hash, h, m)
 	}
@@ -235,7 +235,7 @@ func (u *upgrade) add(s *server, hash, field, value string) {
 // collections: each node adds to hashes and sets and removes from them, and all nodes show the same.
 func (u *upgrade) collections() {
 	u.t.Helper()
-	for hash, there := range u.there {
+	for hash, there := range u.hashes {
 		for i, s := range u.nodes {
 			u.add(s, hash, fmt.Sprint(s.name, " in step ", u.step), "v")
 			field := fmt.Sprint("f", u.step*len(u.nodes)+i)
@@ -307,8 +307,8 @@ func (u *upgrade) unchanged() {
 	}
 }
 
-// spoken returns the highest version that all nodes speak, as the first node reports it.
-func (u *upgrade) spoken() int64 {
+// commonVersion returns the highest version that all nodes speak, as the first node reports it.
+func (u *upgrade) commonVersion() int64 {
 	u.t.Helper()
 	return asMap(u.n(1).do("DCLUSTER", "STATUS"))["protocol"].(int64)
 }
@@ -341,11 +341,11 @@ func TestUpgrade(t *testing.T) {
 	t.Run("from the first to the last", func(t *testing.T) {
 		t.Parallel()
 		u := startUpgrade(t, previous)
-		before := u.spoken()
+		before := u.commonVersion()
 		u.replace(u.n(1))
 		u.rollBack(u.n(1), previous)
 		for _, s := range u.nodes {
-			if got := u.spoken(); got != before {
+			if got := u.commonVersion(); got != before {
 				t.Errorf("before %s is replaced, all speak version %d, want %d", s.name, got, before)
 			}
 			u.replace(s)
@@ -358,7 +358,7 @@ func TestUpgrade(t *testing.T) {
 		t.Logf("under load, caught up after %v", time.Since(begun).Round(time.Millisecond))
 		eventually(t, "all speak what the new release does", func() error {
 			members, err := u.n(1).members()
-			if spoken := fmt.Sprint(u.spoken()); err != nil || !strings.HasSuffix(members["n3"]["protocol"], spoken) {
+			if spoken := fmt.Sprint(u.commonVersion()); err != nil || !strings.HasSuffix(members["n3"]["protocol"], spoken) {
 				return fmt.Errorf("all speak %s, and n3 %s: %v", spoken, members["n3"]["protocol"], err)
 			}
 			return nil

@@ -111,8 +111,8 @@ func versionsSeen(ops []op) string {
 	total, failed := 0, 0
 	for _, o := range ops {
 		switch {
-		case o.kind != look:
-		case o.fate != acked:
+		case o.kind != cartRead:
+		case o.outcome != acked:
 			failed++
 		case o.versions > 0: // a cart that was there
 			counts[min(o.versions, len(counts)-1)]++

@@ -47,7 +47,7 @@ func (c cluster) Quorum() (n, r, w int) {
 
 // Expired returns how many expired keys were collected on this node's initiative. Each
 // key counts on one node of the cluster only.
-func (c cluster) Expired() int64 { return int64(c.n.workers.Collect.Status().Expired) }
+func (c cluster) Expired() int64 { return int64(c.n.workers.Collector.Status().Expired) }
 
 // Members returns how many nodes are members.
 func (c cluster) Members() int {

@@ -27,16 +27,16 @@ const maxReferenceBytes = 32_000
 // scriptsOf is the directory of the scripts that run against both a redis-server and dynaring.
 const scriptsOf = "../../../resp/testdata/redis"
 
-// elsewhere maps the commands that no script can send to the tests that send them.
-var elsewhere = map[string]string{
+// testedElsewhere maps the commands that no script can send to the tests that send them.
+var testedElsewhere = map[string]string{
 	"command":         "TestTableLikeRedis, a command at a time",
 	"waitaof":         "TestWaitAOF: Redis has it since 7.2",
 	"client|no-touch": "TestTranscripts: Redis has it since 7.2",
 	"client|setinfo":  "TestTranscripts: Redis has it since 7.2",
 }
 
-// missing are the commands of Redis that a node does not know, each with the reason. There may be no others.
-var missing = map[string]string{
+// unsupportedCommands are the commands of Redis that a node does not know, each with the reason. There may be no others.
+var unsupportedCommands = map[string]string{
 	"failover":   "every node takes writes, so there is no master to replace",
 	"sync":       "no node has a log of all writes for a replica to follow: [copy the keys](../guide/moving-from-redis.md#copy-the-keys)",
 	"psync":      "as SYNC",
@@ -67,7 +67,7 @@ func TestCommandReference(t *testing.T) {
 	}
 }
 
-// TestKnowsEveryRedisCommand: a node knows every command of a real redis-server, but those in missing.
+// TestKnowsEveryRedisCommand: a node knows every command of a real redis-server, but unsupportedCommands.
 func TestKnowsEveryRedisCommand(t *testing.T) {
 	n, _ := runServing(t)
 	ours, theirs := n.resp.Commands(), ask(t, startRedis(t), "COMMAND LIST")
@@ -77,7 +77,7 @@ func TestKnowsEveryRedisCommand(t *testing.T) {
 	for _, reply := range theirs.List() {
 		name := string(reply.Bytes())
 		known := slices.ContainsFunc(ours, func(c dispatch.Known) bool { return c.Name == name })
-		if why := missing[name]; known == (why != "") {
+		if why := unsupportedCommands[name]; known == (why != "") {
 			t.Errorf("%s: known: %v, why not: %q", name, known, why)
 		}
 	}
@@ -102,7 +102,7 @@ func TestScriptsSendEveryCommand(t *testing.T) {
 		}
 	}
 	for _, c := range n.resp.Commands() {
-		if _, other := elsewhere[c.Name]; other == sent[c.Name] && c.Since != spec.Own {
+		if _, other := testedElsewhere[c.Name]; other == sent[c.Name] && c.Since != spec.Own {
 			t.Errorf("%s: sent by a script: %v, by another test: %v", c.Name, sent[c.Name], other)
 		}
 	}
@@ -140,8 +140,8 @@ func commandReference(commands []dispatch.Known, scripts []fidelity.Script) []by
 		writeGroup(&page, groups[group])
 	}
 	page.WriteString("\n## Missing\n\nThese answer as unknown commands.\n\n")
-	for _, name := range slices.Sorted(maps.Keys(missing)) {
-		fmt.Fprintf(&page, "- %s: %s\n", strings.ToUpper(name), missing[name])
+	for _, name := range slices.Sorted(maps.Keys(unsupportedCommands)) {
+		fmt.Fprintf(&page, "- %s: %s\n", strings.ToUpper(name), unsupportedCommands[name])
 	}
 	writeDifferences(&page, scripts)
 	return page.Bytes()

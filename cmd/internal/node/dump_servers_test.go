@@ -104,9 +104,9 @@ func TestValuesOfOtherServers(t *testing.T) {
 			_, ours := runServing(t)
 			exchangeAll(t, theirs, ours)
 			for _, name := range []string{"hash-max-listpack-value", "zset-max-listpack-value", "set-max-listpack-value"} {
-				tell(t, theirs, []string{"CONFIG", "SET", name, "3000000"}) // Redis 7.0 refuses the last
+				sendAll(t, theirs, []string{"CONFIG", "SET", name, "3000000"}) // Redis 7.0 refuses the last
 			}
-			tell(t, theirs, []string{"CONFIG", "SET", "list-max-listpack-size", "-5", "rdbcompression", "no"})
+			sendAll(t, theirs, []string{"CONFIG", "SET", "list-max-listpack-size", "-5", "rdbcompression", "no"})
 			exchangeAll(t, theirs, ours)
 		})
 	}
@@ -117,9 +117,9 @@ func exchangeAll(t *testing.T, theirs, ours fidelity.Dial) {
 		for _, v := range exchangedValues {
 			writes, reads, dump := withString(v.writes, s), withString(v.reads, s), [][]string{{"DUMP", "k"}}
 			restore := func(to fidelity.Dial, payload command.Reply) []command.Reply {
-				return tell(t, to, slices.Concat([][]string{{"RESTORE", "k", "0", string(payload.Bytes())}}, dump, reads)...)
+				return sendAll(t, to, slices.Concat([][]string{{"RESTORE", "k", "0", string(payload.Bytes())}}, dump, reads)...)
 			}
-			want := tell(t, theirs, slices.Concat(writes, dump, reads)...)[len(writes):]
+			want := sendAll(t, theirs, slices.Concat(writes, dump, reads)...)[len(writes):]
 			here := restore(ours, want[0])
 			back := restore(theirs, here[1])
 			if disputed := v.writes[0][0] == 'X' && (len(s) == 16378 || len(s) == 2097146); disputed &&

@@ -45,11 +45,11 @@ func TestRedisRestores(t *testing.T) {
 		case "LRANGE":
 			read, group = []string{c[0], "k", "0", "-1"}, len(c)
 		}
-		first := tell(t, ours, write, []string{"DUMP", "k"}, read)
+		first := sendAll(t, ours, write, []string{"DUMP", "k"}, read)
 		want := elements(first[2], group)
 		for range 2 { // there, and back
 			for _, dial := range []fidelity.Dial{real, ours} {
-				again := tell(t, dial, []string{"RESTORE", "k", "0", string(first[1].Bytes())}, []string{"DUMP", "k"}, read)
+				again := sendAll(t, dial, []string{"RESTORE", "k", "0", string(first[1].Bytes())}, []string{"DUMP", "k"}, read)
 				if got := elements(again[2], group); !slices.Equal(got, want) {
 					t.Errorf("%.60q: restored as %.60q", write, got)
 				}
@@ -59,8 +59,8 @@ func TestRedisRestores(t *testing.T) {
 	}
 }
 
-// tell sends commands to a server whose keyspace is empty, and returns the replies.
-func tell(t *testing.T, dial fidelity.Dial, commands ...[]string) (out []command.Reply) {
+// sendAll sends commands to a server whose keyspace is empty, and returns the replies.
+func sendAll(t *testing.T, dial fidelity.Dial, commands ...[]string) (out []command.Reply) {
 	t.Helper()
 	s := &fidelity.Script{File: "test"}
 	for i, words := range commands {
@@ -121,9 +121,9 @@ func TestRedisRestoresFunctions(t *testing.T) {
 		return out
 	}
 	for _, pair := range [][2]fidelity.Dial{{ours, real}, {real, ours}} {
-		first := tell(t, pair[0], flush, load("a", 0), load("b", 3000), dump, list)
+		first := sendAll(t, pair[0], flush, load("a", 0), load("b", 3000), dump, list)
 		restore := []string{"FUNCTION", "RESTORE", string(first[3].Bytes())}
-		again := tell(t, pair[1], flush, restore, list, []string{"FCALL", "a", "0"}, restore, append(restore, "REPLACE"), append(restore, "FLUSH"))
+		again := sendAll(t, pair[1], flush, restore, list, []string{"FCALL", "a", "0"}, restore, append(restore, "REPLACE"), append(restore, "FLUSH"))
 		if got, want := sorted(again[2]), sorted(first[4]); len(want) != 2 || !slices.Equal(got, want) {
 			t.Errorf("restored as %.200q, want %.200q", got, want)
 		}
@@ -149,10 +149,10 @@ func TestRedisRestoresStreams(t *testing.T) {
 	}...)
 	for _, more := range [][]string{{"XLEN", "k"}, {"XTRIM", "k", "MAXLEN", "0"}} {
 		commands = append(commands, more)
-		replies := tell(t, real, append(commands, []string{"XINFO", "STREAM", "k", "FULL", "COUNT", "0"}, []string{"DUMP", "k"})...)
+		replies := sendAll(t, real, append(commands, []string{"XINFO", "STREAM", "k", "FULL", "COUNT", "0"}, []string{"DUMP", "k"})...)
 		want, payload := replies[len(commands)], replies[len(commands)+1]
-		copied := tell(t, ours, []string{"RESTORE", "k", "0", string(payload.Bytes())}, []string{"COPY", "k", "l"}, []string{"DUMP", "l"})
-		back := tell(t, real, []string{"RESTORE", "k", "0", string(copied[2].Bytes())}, []string{"XINFO", "STREAM", "k", "FULL", "COUNT", "0"})
+		copied := sendAll(t, ours, []string{"RESTORE", "k", "0", string(payload.Bytes())}, []string{"COPY", "k", "l"}, []string{"DUMP", "l"})
+		back := sendAll(t, real, []string{"RESTORE", "k", "0", string(copied[2].Bytes())}, []string{"XINFO", "STREAM", "k", "FULL", "COUNT", "0"})
 		if a, b := string(want.Append(nil, 2)), string(back[1].Append(nil, 2)); a != b || back[1].List() == nil {
 			t.Errorf("%s\nwant %s", fidelity.Clip([]byte(b)), fidelity.Clip([]byte(a)))
 		}

@@ -26,7 +26,7 @@ func TestEventsLikeRedis(t *testing.T) {
 	t.Parallel()
 	n, nodes := runThree(t)
 	real := listenTo(t, startRedis(t))
-	var ours []*listening
+	var ours []*eventListener
 	for _, dial := range nodes {
 		ours = append(ours, listenTo(t, dial))
 	}
@@ -98,9 +98,9 @@ func (l launcher) runThree(t *testing.T) (nodes []*Node, all []fidelity.Dial) {
 		all = append(all, func() (net.Conn, error) { return net.Dial("tcp", n.ports.Plain[0].Addr().String()) })
 	}
 	for i, n := range nodes { // a node that has not learned of a join yet also reports settled
-		for began := time.Now(); !reachesTwo(n) || !strings.Contains(say(t, all[i], "DCLUSTER SETTLED"), ":1"); time.Sleep(50 * time.Millisecond) {
+		for began := time.Now(); !reachesTwo(n) || !strings.Contains(sendInline(t, all[i], "DCLUSTER SETTLED"), ":1"); time.Sleep(50 * time.Millisecond) {
 			if time.Since(began) > time.Minute {
-				t.Fatal(say(t, all[i], "DCLUSTER SETTLED"))
+				t.Fatal(sendInline(t, all[i], "DCLUSTER SETTLED"))
 			}
 		}
 	}
@@ -111,18 +111,18 @@ func reachesTwo(n *Node) bool {
 	return len(slices.DeleteFunc(n.mesh.Others(n.mesh.View().Ring), func(name string) bool { return !n.mesh.Peers.Up(name) })) == 2
 }
 
-// listening is a client of a server, and a subscriber to its events.
-type listening struct {
+// eventListener is a client of a server, and a subscriber to its events.
+type eventListener struct {
 	t      *testing.T
 	client *redis.Client
 	sub    *redis.PubSub
 }
 
-// eventPatience is how long an event may take.
-const eventPatience = 10 * time.Second
+// eventTimeout is how long an event may take.
+const eventTimeout = 10 * time.Second
 
-func listenTo(t *testing.T, dial fidelity.Dial) *listening {
-	l := &listening{t: t, client: redis.NewClient(&redis.Options{
+func listenTo(t *testing.T, dial fidelity.Dial) *eventListener {
+	l := &eventListener{t: t, client: redis.NewClient(&redis.Options{
 		Dialer: func(context.Context, string, string) (net.Conn, error) { return dial() }, Protocol: 2, MaxRetries: -1, ReadTimeout: time.Minute,
 	})}
 	t.Cleanup(func() { l.client.Close() })
@@ -138,7 +138,7 @@ func listenTo(t *testing.T, dial fidelity.Dial) *listening {
 }
 
 // send runs a command and ignores its reply. Other tests compare the replies.
-func (l *listening) send(step fidelity.Step) {
+func (l *eventListener) send(step fidelity.Step) {
 	var words []any
 	for _, w := range step.Args {
 		words = append(words, w)
@@ -147,7 +147,7 @@ func (l *listening) send(step fidelity.Step) {
 }
 
 // untilNow returns the events that the server has sent.
-func (l *listening) untilNow() []string {
+func (l *eventListener) untilNow() []string {
 	if err := l.sub.Ping(l.t.Context()); err != nil {
 		l.t.Fatal(err)
 	}
@@ -156,10 +156,10 @@ func (l *listening) untilNow() []string {
 
 // next returns n events, or those that precede the reply to a PING. They are sorted by key, and
 // in order of arrival within a key.
-func (l *listening) next(n int) (events []string) {
+func (l *eventListener) next(n int) (events []string) {
 	var heard []*redis.Message
 	for len(heard) != n {
-		got, _ := l.sub.ReceiveTimeout(l.t.Context(), eventPatience)
+		got, _ := l.sub.ReceiveTimeout(l.t.Context(), eventTimeout)
 		m, ok := got.(*redis.Message)
 		if !ok {
 			break

@@ -14,23 +14,23 @@ func TestPositionsLikeRedis(t *testing.T) {
 	t.Parallel()
 	for _, size := range []int{0, 150, 300} {
 		randomLikeRedis(t, func(random *rand.Rand) []string {
-			g := positions{random, size}
+			g := geoCommands{random, size}
 			return g.command()
 		})
 	}
 }
 
-// positions generates random geo commands.
-type positions struct {
+// geoCommands generates random geo commands.
+type geoCommands struct {
 	*rand.Rand
 	size int // how many members there may be beside the first ten
 }
 
-func (g positions) of(words ...string) string { return words[g.IntN(len(words))] }
+func (g geoCommands) of(words ...string) string { return words[g.IntN(len(words))] }
 
-func (g positions) key() string { return g.of("{g}1", "{g}1", "{g}1", "{g}2", "other", "string") }
+func (g geoCommands) key() string { return g.of("{g}1", "{g}1", "{g}1", "{g}2", "other", "string") }
 
-func (g positions) member() string {
+func (g geoCommands) member() string {
 	if g.IntN(40) == 0 {
 		return "no position"
 	}
@@ -41,7 +41,7 @@ func (g positions) member() string {
 }
 
 // position returns random coordinates in a town, in the country around it, or anywhere.
-func (g positions) position() []string {
+func (g geoCommands) position() []string {
 	wide := []float64{0.01, 2, 170}[g.IntN(3)]
 	longitude, latitude := 13.4+wide*(2*g.Float64()-1), 42.5+min(wide, 42)*(2*g.Float64()-1)
 	if g.IntN(30) == 0 {
@@ -50,14 +50,14 @@ func (g positions) position() []string {
 	return []string{fmt.Sprintf("%.9f", longitude), fmt.Sprintf("%.9f", latitude)}
 }
 
-func (g positions) size2() string {
+func (g geoCommands) size2() string {
 	return fmt.Sprintf("%.3f", []float64{0.5, 50, 500, 5000}[g.IntN(4)]*g.Float64())
 }
 
-func (g positions) unit() string { return g.of("km", "km", "km", "KM", "mi", "ft", "m") }
+func (g geoCommands) unit() string { return g.of("km", "km", "km", "KM", "mi", "ft", "m") }
 
 // options returns random options that shape the reply to a search.
-func (g positions) options(stores bool) (words []string) {
+func (g geoCommands) options(stores bool) (words []string) {
 	for _, w := range []string{"WITHDIST", "WITHCOORD", "withhash"} {
 		if g.IntN(3) == 0 && !stores {
 			words = append(words, w)
@@ -76,7 +76,7 @@ func (g positions) options(stores bool) (words []string) {
 }
 
 // search returns what follows the keys of GEOSEARCH.
-func (g positions) search(stores bool) (words []string) {
+func (g geoCommands) search(stores bool) (words []string) {
 	if g.IntN(2) == 0 {
 		words = []string{"FROMMEMBER", g.member()}
 	} else {
@@ -90,7 +90,7 @@ func (g positions) search(stores bool) (words []string) {
 	return append(words, g.options(stores)...)
 }
 
-func (g positions) command() []string {
+func (g geoCommands) command() []string {
 	switch g.IntN(20) {
 	case 0, 1, 2, 3:
 		words := []string{"geoadd", g.key()}

@@ -26,9 +26,9 @@ var (
 // each has.
 const likeScripts, likeSteps = 150, 30
 
-// unlike are the commands whose replies naturally differ from Redis's, or that would make
+// incomparableCommands are the commands whose replies naturally differ from Redis's, or that would make
 // redis-server end, wait or fork. The scripts in testdata/redis send them instead.
-const unlike = `acl|cat acl|genpass acl|log acl|setuser asking bgrewriteaof bgsave client|id client|info client|kill
+const incomparableCommands = `acl|cat acl|genpass acl|log acl|setuser asking bgrewriteaof bgsave client|id client|info client|kill
 client|list client|no-touch client|pause client|reply client|setinfo client|tracking cluster command|count
 command|docs command|info command|list config|get config|rewrite config|set dbsize debug dump eval eval_ro info keys lastsave
 latency|doctor latency|histogram lolwut memory|doctor memory|malloc-stats memory|stats memory|usage migrate
@@ -36,12 +36,12 @@ module|load module|loadex monitor object|encoding object|idletime
 object|freq object|refcount randomkey readonly readwrite replconf replicaof save scan script|debug script|load
 shutdown slaveof slowlog|get slowlog|len swapdb time wait waitaof`
 
-// waiting are the commands that may wait for ever.
-const waiting = "blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin"
+// blockingCommands are the commands that may wait for ever.
+const blockingCommands = "blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin"
 
-// nearly are the commands whose replies contain a time to live, and so are compared
+// approximateCommands are the commands whose replies contain a time to live, and so are compared
 // approximately.
-const nearly = "ttl pttl expiretime pexpiretime"
+const approximateCommands = "ttl pttl expiretime pexpiretime"
 
 // subscribing are the commands that a subscriber may still send in RESP2.
 const subscribing = "subscribe unsubscribe psubscribe punsubscribe ssubscribe sunsubscribe ping quit reset"
@@ -178,12 +178,12 @@ func (g *grammar) command() (words []string, near bool) {
 			}
 		}
 		if g.one(4) && !among(subscribing, r.Name) && (g.theme == nil || g.one(4)) {
-			words = g.spoil(words)
+			words = g.mutate(words)
 		}
 		words[0] = g.cased(words[0])
 		if !g.avoided(words) {
 			g.queues = g.queues || strings.EqualFold(words[0], "multi")
-			return words, among(nearly, r.Name)
+			return words, among(approximateCommands, r.Name)
 		}
 	}
 }
@@ -193,7 +193,7 @@ func among(s, w string) bool { return slices.Contains(strings.Fields(s), w) }
 
 func isUnlike(r *spec.Info) bool {
 	container, _, _ := strings.Cut(r.Name, "|")
-	return among(unlike, r.Name) || among(unlike, container)
+	return among(incomparableCommands, r.Name) || among(incomparableCommands, container)
 }
 
 // avoided reports whether the reply to a command is known to differ from Redis's. spoil may
@@ -207,7 +207,7 @@ func (g *grammar) avoided(words []string) bool {
 	switch {
 	case r == nil:
 		return false
-	case among(waiting, r.Name), r.Name == "command" && len(words) == 1, isUnlike(r) && !g.isTheme(r), isByChance(words):
+	case among(blockingCommands, r.Name), r.Name == "command" && len(words) == 1, isUnlike(r) && !g.isTheme(r), isNondeterministic(words):
 		return true
 	case strings.HasSuffix(r.Name, "|help") && len(words) == 2, r.Name == "command|docs", r.Name == "command|info":
 		return true // our own prose; TestTableLikeRedis compares the facts
@@ -336,8 +336,8 @@ func (g *grammar) key(r *spec.Info) string {
 	return g.of([]string{"k0", "k1", "k2", "k3", "{k}4"})
 }
 
-// spoil mutates a command at random, so that it is probably invalid.
-func (g *grammar) spoil(words []string) []string {
+// mutate mutates a command at random, so that it is probably invalid.
+func (g *grammar) mutate(words []string) []string {
 	at := 1 + g.IntN(max(1, len(words)-1))
 	at = min(at, len(words)-1)
 	another := g.of(g.tokens)

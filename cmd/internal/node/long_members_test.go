@@ -45,7 +45,7 @@ func TestLongNames(t *testing.T) {
 		commands = append(commands, strings.Fields(strings.ReplaceAll(line, "#", stem)))
 	}
 	_, ours := runServing(t)
-	got, want := tell(t, ours, commands...), tell(t, startRedis(t), commands...)
+	got, want := sendAll(t, ours, commands...), sendAll(t, startRedis(t), commands...)
 	short := func(r command.Reply) string { return strings.ReplaceAll(string(r.Append(nil, 2)), stem, "#") }
 	for i := range commands {
 		if short(got[i]) != short(want[i]) {

@@ -49,8 +49,8 @@ func portTo(t *testing.T, dial fidelity.Dial, secure *tls.Config) string {
 	return port
 }
 
-// say returns the reply to an inline command. Unlike ask, it does not flush the keys.
-func say(t *testing.T, dial fidelity.Dial, line string) string {
+// sendInline returns the reply to an inline command. Unlike ask, it does not flush the keys.
+func sendInline(t *testing.T, dial fidelity.Dial, line string) string {
 	t.Helper()
 	c, err := dial()
 	if err != nil {
@@ -71,10 +71,10 @@ type exchange struct {
 	line, want string
 }
 
-func converse(t *testing.T, all ...exchange) {
+func checkExchanges(t *testing.T, all ...exchange) {
 	t.Helper()
 	for _, e := range all {
-		if got := say(t, e.at, e.line); !strings.HasPrefix(got, e.want) {
+		if got := sendInline(t, e.at, e.line); !strings.HasPrefix(got, e.want) {
 			t.Fatalf("%s: %q, and not %q", e.line, got, e.want)
 		}
 	}
@@ -89,9 +89,9 @@ func TestMigrate(t *testing.T) {
 	for _, c := range []struct{ from, to fidelity.Dial }{{ours, real}, {real, ours}, {ours, other}} {
 		began := time.Now()
 		for _, line := range []string{"FLUSHALL", "SET s x EX 1000", "RPUSH l a b a", "HSET h f v", "ZADD z 1.5 a", "SADD m a", "XADD x 1-1 n v"} {
-			say(t, c.from, line)
+			sendInline(t, c.from, line)
 		}
-		say(t, c.to, "FLUSHALL")
+		sendInline(t, c.to, "FLUSHALL")
 		port := portTo(t, c.to, nil)
 		for _, step := range []struct{ options, want, left string }{
 			{"COPY", "+OK", ":6"},
@@ -99,8 +99,8 @@ func TestMigrate(t *testing.T) {
 			{"REPLACE", "+OK", ":0"},
 			{"", "+NOKEY", ":0"},
 		} {
-			got := say(t, c.from, `MIGRATE 127.0.0.1 `+port+` "" 0 5000 `+step.options+` KEYS s l h z m x none`)
-			if left := say(t, c.from, "DBSIZE"); got != step.want || left != step.left {
+			got := sendInline(t, c.from, `MIGRATE 127.0.0.1 `+port+` "" 0 5000 `+step.options+` KEYS s l h z m x none`)
+			if left := sendInline(t, c.from, "DBSIZE"); got != step.want || left != step.left {
 				t.Errorf("%q: %s, %s keys are left", step.options, got, left)
 			}
 		}
@@ -108,7 +108,7 @@ func TestMigrate(t *testing.T) {
 			"GET s": "x", "LRANGE l 0 -1": "a b a", "HGETALL h": "f v", "ZRANGE z 0 -1 WITHSCORES": "a 1.5", "SMEMBERS m": "a", "XRANGE x - +": "1-1 n v", "EXPIRETIME l": ":-1",
 		} {
 			var words []string
-			for _, w := range strings.Split(say(t, c.to, line), "\r\n") {
+			for _, w := range strings.Split(sendInline(t, c.to, line), "\r\n") {
 				if w[0] != '*' && w[0] != '$' {
 					words = append(words, w)
 				}
@@ -117,7 +117,7 @@ func TestMigrate(t *testing.T) {
 				t.Errorf("%s: %s", line, got)
 			}
 		}
-		ttl, _ := strconv.Atoi(say(t, c.to, "TTL s")[1:])
+		ttl, _ := strconv.Atoi(sendInline(t, c.to, "TTL s")[1:])
 		if ttl > 1000 || ttl < 999-int(time.Since(began).Seconds()) {
 			t.Errorf("s lives for %d s", ttl)
 		}
@@ -131,7 +131,7 @@ func TestMigrateInScript(t *testing.T) {
 	real := startRedis(t)
 	script := `EVAL "redis.call('APPEND', 'a', 'y') local r = redis.call('MIGRATE', '127.0.0.1', ` + portTo(t, real, nil) +
 		`, '', 0, 5000, ARGV[1], 'KEYS', 'a', 'b') return r.ok .. redis.call('EXISTS', 'a', 'b')" 0 `
-	converse(t,
+	checkExchanges(t,
 		exchange{ours, "MSET a x b x", "+OK"},
 		exchange{ours, script + "COPY", "-ERR in a script MIGRATE needs REPLACE"},
 		exchange{real, "DBSIZE", ":0"},
@@ -150,10 +150,10 @@ func TestMigrateLarge(t *testing.T) {
 	_, ours := runServing(t)
 	real := startRedis(t)
 	for range 7 {
-		converse(t, exchange{ours, `EVAL "for i = 1, 10 do redis.call('RPUSH', 'l', string.rep('x', 1e6)) end return 1" 0`, ":1"})
+		checkExchanges(t, exchange{ours, `EVAL "for i = 1, 10 do redis.call('RPUSH', 'l', string.rep('x', 1e6)) end return 1" 0`, ":1"})
 	}
 	migrate := "MIGRATE 127.0.0.1 " + portTo(t, real, nil) + " l 0 60000 "
-	converse(t,
+	checkExchanges(t,
 		exchange{ours, migrate + "COPY", "+OK"},
 		exchange{real, "LPUSH l other", ":71"},
 		exchange{ours, migrate, "-ERR Target instance replied with error: BUSYKEY"},
@@ -182,7 +182,7 @@ func TestMigrateWithTLS(t *testing.T) {
 		t.Fatal(err)
 	}
 	migrate := "MIGRATE 127.0.0.1 " + portTo(t, real, trusted.TLSConfig()) + " a 0 10000"
-	converse(t,
+	checkExchanges(t,
 		exchange{ours, "SET a x", "+OK"},
 		exchange{ours, "CONFIG SET tls-cluster yes tls-ca-cert-file " + other.CA, "+OK"},
 		exchange{ours, migrate, "-IOERR error or timeout connecting to the client with TLS"},

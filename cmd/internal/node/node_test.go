@@ -17,9 +17,9 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// runAlone runs a one-node cluster on any ports until the test ends. Clients must give
+// runSingleNode runs a one-node cluster on any ports until the test ends. Clients must give
 // password.
-func runAlone(t *testing.T, password string) *Node {
+func runSingleNode(t *testing.T, password string) *Node {
 	cfg := config.Default()
 	cfg.Name, cfg.RequirePass = "n1", password
 	return runWith(t, cfg)
@@ -97,7 +97,7 @@ func TestShutdownEndsLast(t *testing.T) {
 
 // Both ports for clients answer.
 func TestBothPortsAnswer(t *testing.T) {
-	n := runAlone(t, "")
+	n := runSingleNode(t, "")
 	for name, ln := range map[string]net.Listener{"plain": n.ports.Plain[0], "cluster": n.ports.Cluster[0]} {
 		c, err := net.Dial("tcp", ln.Addr().String())
 		if err != nil {
@@ -117,7 +117,7 @@ func TestBothPortsAnswer(t *testing.T) {
 
 // A node reports its own status, and exposes it in its metrics.
 func TestStatus(t *testing.T) {
-	n := runAlone(t, "")
+	n := runSingleNode(t, "")
 	if !await(t.Context(), n.ready) {
 		t.Fatal("it does not serve")
 	}
@@ -145,7 +145,7 @@ func TestStatus(t *testing.T) {
 // A stopping node is not ready, so that it gets no new clients. It is still healthy, so that no
 // supervisor restarts it.
 func TestStoppingIsNotReady(t *testing.T) {
-	n := runAlone(t, "")
+	n := runSingleNode(t, "")
 	ask := func(path string) (int, string) {
 		t.Helper()
 		reply, err := http.Get("http://" + n.ports.HTTP.Addr().String() + path)

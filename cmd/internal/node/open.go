@@ -148,7 +148,7 @@ func (n *Node) openOperations() {
 	n.slots = slottable.New(&n.mesh, n.coordinator)
 	n.explainer = explain.New(&n.mesh, n.replica)
 	n.health = &health.Checker{
-		Mesh: &n.mesh, Store: n.store, Coordinator: n.coordinator, Phase: &n.phase, Draining: n.workers.Departure.Idle,
+		Mesh: &n.mesh, Store: n.store, Coordinator: n.coordinator, Phase: &n.phase, Draining: n.workers.Decommission.Idle,
 		Join: n.cfg.Join, Dial: n.deps.Dial,
 	}
 	n.status = &status.Reporter{

@@ -81,9 +81,9 @@ func TestPanicsAreContained(t *testing.T) {
 	}
 	const script = `redis.call('SET', '{a}1', 'half') redis.call('SET', '{b}1', 'half') `
 	for _, key := range []string{"{a}bug", "{b}bug"} {
-		say(t, dials[0], "SET "+key+" x")
+		sendInline(t, dials[0], "SET "+key+" x")
 	}
-	say(t, dials[0], `RPUSH "{b}list bug" x`)
+	sendInline(t, dials[0], `RPUSH "{b}list bug" x`)
 	for name, c := range map[string]struct {
 		multi    bool
 		commands [][]any
@@ -129,7 +129,7 @@ func TestPanicsAreContained(t *testing.T) {
 			t.Errorf("%d clients of %s still wait", waiting, n.cfg.Name)
 		}
 	}
-	if reply := say(t, dials[0], `LLEN "{b}list bug"`); reply != ":1" {
+	if reply := sendInline(t, dials[0], `LLEN "{b}list bug"`); reply != ":1" {
 		t.Errorf("the list has a length of %s after pops that have failed", reply)
 	}
 	lines, stacks := strings.Count(log.String(), "level=ERROR"), strings.Count(log.String(), "panic=planted stack=")

@@ -37,7 +37,7 @@ func startRedisFor(t *testing.T, needs fidelity.Needs) fidelity.Dial {
 func runServing(t *testing.T) (*Node, fidelity.Dial) { return runServingFor(t, fidelity.Needs{}) }
 
 func runServingFor(t *testing.T, needs fidelity.Needs) (*Node, fidelity.Dial) {
-	n := runAlone(t, needs.Password)
+	n := runSingleNode(t, needs.Password)
 	if !await(t.Context(), n.ready) {
 		t.Fatal("it does not serve")
 	}

@@ -177,7 +177,7 @@ func (g *sessionGenerator) comparable(seed uint64) *fidelity.Script {
 			words := next()
 			step := stepOf(words...)
 			c := g.server.Find(step.Args)
-			if groupsOf(words) == 0 && (c == nil || !among(changesState+" "+nearly+" "+functionListings, c.Name)) && !isOneOf(changesState, step) {
+			if groupsOf(words) == 0 && (c == nil || !among(changesState+" "+approximateCommands+" "+functionListings, c.Name)) && !isOneOf(changesState, step) {
 				return step
 			}
 		}
@@ -199,7 +199,7 @@ func (g *sessionGenerator) unrestricted(seed uint64, targetHost, targetPort stri
 		func() []string { return streams.next(g.Rand) },
 		func() []string { return onLongList(g.Rand) },
 		func() []string { return onSortedSets(g.Rand, 400, strings.Repeat("x", 50)) },
-		positions{g.Rand, 300}.command,
+		geoCommands{g.Rand, 300}.command,
 	}[g.IntN(4)]
 	g.next = func() fidelity.Step {
 		for {
@@ -263,7 +263,7 @@ func (g *sessionGenerator) onTypedKeys(c *spec.Info) []string {
 	defer func() { g.values = nil }()
 	words := append(strings.Split(c.Name, "|"), g.args(c, c.Arguments)...)
 	if g.one(8) {
-		return g.spoil(words)
+		return g.mutate(words)
 	}
 	return words
 }

@@ -21,8 +21,8 @@ import (
 // How many seeds the short runs have. With -like.for they go on with new ones.
 const comparedSessions, unrestrictedRounds = 40, 12
 
-// sessionPatience is how long a session may take before it counts as hung.
-const sessionPatience = 2 * time.Minute
+// sessionTimeout is how long a session may take before it counts as hung.
+const sessionTimeout = 2 * time.Minute
 
 // TestSessionsLikeRedis sends random sessions to a real redis-server, and round-robin to three
 // nodes.
@@ -31,7 +31,7 @@ func TestSessionsLikeRedis(t *testing.T) {
 	var log errorLog
 	nodes, dials := launcher{log: log.logger()}.runThree(t)
 	real, g := startRedis(t), &sessionGenerator{grammar: newGrammar(nodes[0].resp)}
-	say(t, real, "CONFIG SET hz 500") // so that it notices timeouts at once
+	sendInline(t, real, "CONFIG SET hz 500") // so that it notices timeouts at once
 	for seed := range seeds(comparedSessions) {
 		session := g.comparable(seed)
 		diffs, err := fidelity.Compare(real, dials[seed%3], session, 2+int(seed/3%2))
@@ -73,7 +73,7 @@ func TestNoSessionEndsANode(t *testing.T) {
 			})
 		}
 		sessions.Wait()
-		if reply := say(t, dials[seed%3], "DEL k0 k1 k2 k3 {k}4 {x}1 other list:small"); !strings.HasPrefix(reply, ":") {
+		if reply := sendInline(t, dials[seed%3], "DEL k0 k1 k2 k3 {k}4 {x}1 other list:small"); !strings.HasPrefix(reply, ":") {
 			t.Errorf("-like.seed %d: DEL answers %s", seed, reply)
 		}
 		if t.Failed() || log.String() != "" {
@@ -94,7 +94,7 @@ func runSession(ctx context.Context, addr string, steps []fidelity.Step) error {
 	defer c.Close()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	c.SetDeadline(time.Now().Add(sessionPatience))
+	c.SetDeadline(time.Now().Add(sessionTimeout))
 	replies := bufio.NewReader(c)
 	io.WriteString(c, "CLIENT ID\r\n")
 	id, err := fidelity.ReadReply(replies)

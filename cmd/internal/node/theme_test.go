@@ -69,10 +69,10 @@ func groupsOf(words []string) int {
 	return 0
 }
 
-// isByChance reports whether a command's result is nondeterministic: it returns some elements
+// isNondeterministic reports whether a command's result is nondeterministic: it returns some elements
 // of many (in Redis, a scan does so if the hash was ever large), or a key expires very soon.
 // Lexicographic ranges are unspecified in Redis if the members have different scores.
-func isByChance(words []string) bool {
+func isNondeterministic(words []string) bool {
 	name := strings.ToLower(words[0])
 	if n, err := strconv.Atoi(words[min(2, len(words)-1)]); among("expire pexpire setex psetex", name) && err == nil && n > 0 && n < 100000 {
 		return true

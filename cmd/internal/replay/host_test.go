@@ -39,9 +39,9 @@ func startHost(t *testing.T, pkg string) *host {
 	return h
 }
 
-// TestWorld: the order determines all randomness in the Go runtime, and sleeping takes no real
+// TestRuntimeIsDeterministic: the order determines all randomness in the Go runtime, and sleeping takes no real
 // time.
-func TestWorld(t *testing.T) {
+func TestRuntimeIsDeterministic(t *testing.T) {
 	t.Setenv("DYNARING_SECRET", "of the machine")
 	h := startHost(t, "./testdata/guest")
 	run := func(order uint64, test string) execution {
@@ -78,9 +78,9 @@ func TestWorld(t *testing.T) {
 const (
 	cheap = "-sim.cost=20m"
 	tries = 100
-	// telling is the minimum length of a meaningful history, in lines: in a very short run,
+	// minHistoryLines is the minimum length of a meaningful history, in lines: in a very short run,
 	// clients may hardly be scheduled.
-	telling = 100
+	minHistoryLines = 100
 )
 
 // TestReplay runs the simulator: its output, the history and the nodes' logs are identical in
@@ -96,7 +96,7 @@ func replaySound(t *testing.T, h *host) {
 	o := options{seed: *firstSeed, orders: 1, times: 2, log: filepath.Join(t.TempDir(), "history")}
 	short := "-sim.length=1s"
 	var history []byte
-	for n := 0; n < telling; o.seed++ {
+	for n := 0; n < minHistoryLines; o.seed++ {
 		said, err := o.firstCheap(t, h, short)
 		if err != nil {
 			t.Fatalf("%s%v", said, err)

@@ -20,15 +20,15 @@ import (
 
 // bank is a set of clients that run cross-slot transactions.
 type bank struct {
-	t    *testing.T
-	c    *Cluster
-	calm bool // no node fails or stops
-	one  bool // no node fails, so transactions are serializable
+	t            *testing.T
+	c            *Cluster
+	calm         bool // no node fails or stops
+	serializable bool // no node fails, so transactions are serializable
 
-	mu       sync.Mutex
-	outcomes map[string]Outcome // of transfers, by their names
-	counted  int                // acknowledged increments
-	unsure   int                // increments whose outcome was uncertain
+	mu        sync.Mutex
+	outcomes  map[string]Outcome // of transfers, by their names
+	counted   int                // acknowledged increments
+	uncertain int                // increments whose outcome was uncertain
 }
 
 const (
@@ -113,7 +113,7 @@ func (b *bank) do(client *Client, name string, rng *rand.Rand) {
 		case Acked:
 			b.counted++
 		case Uncertain:
-			b.unsure++
+			b.uncertain++
 		}
 	default:
 		_, did := transact(client, fmt.Sprintf("INCRBY a%d %d", from, -by), fmt.Sprintf("SADD s%d %s", from, name),
@@ -189,14 +189,14 @@ func (b *bank) check(client *Client) {
 	}
 	for what, all := range map[string][]string{"lists": lists, "sets": sets} {
 		slices.Sort(all)
-		if b.one && len(all) != elements || len(slices.Compact(all)) != elements { // two sides of a network partition may move one element to two places
+		if b.serializable && len(all) != elements || len(slices.Compact(all)) != elements { // two sides of a network partition may move one element to two places
 			b.t.Errorf("the %s have %v", what, all)
 		}
 	}
-	if n, _ := strconv.Atoi(fmt.Sprint(ask("GET n"))); b.one && (n < b.counted || n > b.counted+b.unsure) {
+	if n, _ := strconv.Atoi(fmt.Sprint(ask("GET n"))); b.serializable && (n < b.counted || n > b.counted+b.uncertain) {
 		b.t.Errorf("%d times somebody counted, and the number is %d", b.counted, n)
 	}
-	b.t.Logf("transfers: %v; counted %d, unsure %d", count, b.counted, b.unsure)
+	b.t.Logf("transfers: %v; counted %d, unsure %d", count, b.counted, b.uncertain)
 }
 
 // Cross-slot transactions are atomic, whatever happens to the nodes. While no node fails they
@@ -214,7 +214,7 @@ func TestBank(t *testing.T) {
 	}
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
-			defer watch("the bank")()
+			defer startWatchdog("the bank")()
 			cryptotest.SetGlobalRandom(t, seed)
 			synctest.Test(t, func(t *testing.T) { runBank(t, seed) })
 		})
@@ -223,7 +223,7 @@ func TestBank(t *testing.T) {
 
 func runBank(t *testing.T, seed uint64) {
 	rng := rand.New(rand.NewPCG(seed, 5))
-	b := &bank{t: t, calm: seed%8 == 0, one: seed%8 == 0 || seed%8 == 3, outcomes: map[string]Outcome{}}
+	b := &bank{t: t, calm: seed%8 == 0, serializable: seed%8 == 0 || seed%8 == 3, outcomes: map[string]Outcome{}}
 	disks, slowest := rng.IntN(2) == 0, 10*time.Millisecond
 	// No sync delay with disk faults: a disk that regains space syncs with Pebble's locks held,
 	// which would stop virtual time.
@@ -269,7 +269,7 @@ func runBank(t *testing.T, seed uint64) {
 	var steps []Step
 	switch {
 	case b.calm:
-	case b.one:
+	case b.serializable:
 		b.restart(length)
 	default:
 		steps = Plan(rng, b.c.Names(), names, length, dense, Chaos{Disks: disks, Held: rng.IntN(2) == 0})

@@ -50,10 +50,10 @@ func TestCheck(t *testing.T) {
 	})
 }
 
-// TestWritable judges writes that failed, from histories in testdata/reach. The
+// TestWriteAvailabilityCheck judges writes that failed, from histories in testdata/reach. The
 // first line names the nodes, lines that begin with @ are faults, at so many
 // ms, the others operations of TestCheck by client c and, after "at", a node.
-func TestWritable(t *testing.T) {
+func TestWriteAvailabilityCheck(t *testing.T) {
 	datadriven.Walk(t, "testdata/reach", func(t *testing.T, path string) {
 		datadriven.RunTest(t, path, func(t *testing.T, d *datadriven.TestData) string {
 			var steps []Step

@@ -16,9 +16,9 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 )
 
-// caching is a client that caches what it reads, by CLIENT TRACKING in RESP3. If it loses its node, it forgets
+// cachingClient is a client that caches what it reads, by CLIENT TRACKING in RESP3. If it loses its node, it forgets
 // everything and connects again.
-type caching struct {
+type cachingClient struct {
 	host *memnet.Host
 	addr func() string
 	keys []string
@@ -29,7 +29,7 @@ type caching struct {
 }
 
 // run reads all keys that are not cached, again and again, until ctx ends.
-func (c *caching) run(ctx context.Context) {
+func (c *cachingClient) run(ctx context.Context) {
 	for ctx.Err() == nil {
 		if conn, err := c.host.Dial(ctx, c.addr()); err == nil {
 			stop := context.AfterFunc(ctx, func() { conn.Close() })
@@ -44,7 +44,7 @@ func (c *caching) run(ctx context.Context) {
 	}
 }
 
-func (c *caching) serve(conn io.ReadWriter) {
+func (c *cachingClient) serve(conn io.ReadWriter) {
 	asked := make(chan string, len(c.keys)) // keys whose replies are pending
 	ended := make(chan struct{})
 	defer func() { <-ended }()
@@ -107,7 +107,7 @@ func contains(all []string, one string) bool {
 }
 
 // held returns what is cached.
-func (c *caching) held() map[string]int {
+func (c *cachingClient) held() map[string]int {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	return maps.Clone(c.cached)
@@ -161,9 +161,9 @@ func TestCachedValuesAreForgotten(t *testing.T) {
 		var all sync.WaitGroup
 		defer all.Wait()
 		defer stop()
-		var clients []*caching
+		var clients []*cachingClient
 		for i, name := range names {
-			client := &caching{
+			client := &cachingClient{
 				host: c.Net.Host("caching"+name, fmt.Sprintf("127.0.7.%d", i+1)), addr: func() string { return c.Node(name).Addr() },
 				keys: keys, cached: map[string]int{},
 			}

@@ -10,9 +10,9 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 )
 
-// answering starts a host that answers every connection with the given bytes,
+// startFakeServer starts a host that answers every connection with the given bytes,
 // once it has read something; nil: hangs up.
-func answering(t *testing.T, n *memnet.Network, answer []byte) (addr string, stop func()) {
+func startFakeServer(t *testing.T, n *memnet.Network, answer []byte) (addr string, stop func()) {
 	t.Helper()
 	l, err := n.Host("n1", "127.0.0.1").Listen("127.0.0.1:6379")
 	if err != nil {
@@ -59,7 +59,7 @@ func TestClient(t *testing.T) {
 			if tc.answer == "" {
 				answer = nil
 			}
-			addr, stop := answering(t, n, answer)
+			addr, stop := startFakeServer(t, n, answer)
 			defer stop()
 			c := NewClient(n.Host("c1", "127.0.1.1"), addr, time.Second)
 			defer c.Close()

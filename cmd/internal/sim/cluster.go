@@ -348,8 +348,8 @@ func (c *Cluster) ready(host *memnet.Host) error {
 			if m.Up && c.nodes[m.Name].Running() {
 				up++
 			}
-			if m.Coming > 0 {
-				return fmt.Errorf("%s sees %s as pending owner of %d slots", name, m.Name, m.Coming)
+			if m.Pending > 0 {
+				return fmt.Errorf("%s sees %s as pending owner of %d slots", name, m.Name, m.Pending)
 			}
 		}
 		if up < running {
@@ -361,9 +361,9 @@ func (c *Cluster) ready(host *memnet.Host) error {
 
 // Member is a line of DCLUSTER STATUS.
 type Member struct {
-	Name          string
-	Up            bool
-	Slots, Coming int64
+	Name           string
+	Up             bool
+	Slots, Pending int64
 }
 
 // Members asks a node how it sees the cluster.

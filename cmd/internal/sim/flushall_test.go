@@ -9,7 +9,7 @@ import (
 )
 
 // FLUSHALL also deletes a key that only an unreachable owner and its fallback hold.
-func TestFlushedHints(t *testing.T) {
+func TestFlushAllDeletesHints(t *testing.T) {
 	names := []string{"n1", "n2", "n3", "n4", "n5"}
 	for _, write := range []string{"HINCRBY % f 5", "HSET % f 5", "SADD % f", "INCRBY % 5"} {
 		inCluster(t, names, func(c *Cluster, ask func(string, ...string) (any, error)) {

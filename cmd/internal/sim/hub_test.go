@@ -8,8 +8,8 @@ import (
 	"time"
 )
 
-// throughOne is what a client sends to one node, where % stands for the key. The last line only reads.
-var throughOne = []string{
+// hubCommands is what a client sends to one node, where % stands for the key. The last line only reads.
+var hubCommands = []string{
 	"SET % 1; DEL %; EXISTS %",
 	"SET % 1; GETDEL %; EXISTS %",
 	"SET % 1; DEL %; SET % 2 NX; GET %",
@@ -53,7 +53,7 @@ func TestOneNodeJoinsTwoHalves(t *testing.T) {
 		}
 		// run does everything with keys of its own, and returns the answers. In the end it only reads.
 		run := func(when string, end bool) (answers []string) {
-			for i, lines := range throughOne {
+			for i, lines := range hubCommands {
 				all := strings.Split(lines, "; ")
 				if end {
 					all = all[len(all)-1:]
@@ -103,9 +103,9 @@ func TestOneNodeJoinsTwoHalves(t *testing.T) {
 			t.Errorf("in the end:\n%q, not\n%q", got, left)
 		}
 		for round := range rounds {
-			for i := range throughOne {
+			for i := range hubCommands {
 				if got := do("EXISTS % %x", fmt.Sprintf("{%d.%d}", round, i)); got != "(integer) 0" {
-					t.Errorf("%q is there again after FLUSHALL", throughOne[i])
+					t.Errorf("%q is there again after FLUSHALL", hubCommands[i])
 				}
 			}
 		}

@@ -19,8 +19,8 @@ type tracker struct {
 	conn    net.Conn
 	replies chan any
 
-	mu   sync.Mutex
-	told []string // keys; "*" is all
+	mu          sync.Mutex
+	invalidated []string // keys; "*" is all
 }
 
 // trackers numbers their hosts.
@@ -60,7 +60,7 @@ func (k *tracker) note(keys any) {
 		list = []any{"*"}
 	}
 	for _, key := range list {
-		k.told = append(k.told, key.(string))
+		k.invalidated = append(k.invalidated, key.(string))
 	}
 }
 
@@ -77,19 +77,19 @@ func (k *tracker) do(commands ...string) (reply any) {
 	return reply
 }
 
-// take returns the invalidations received since the last call, sorted.
-func (k *tracker) take() []string {
+// takeInvalidations returns the invalidations received since the last call, sorted.
+func (k *tracker) takeInvalidations() []string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	told := k.told
-	k.told = nil
+	told := k.invalidated
+	k.invalidated = nil
 	slices.Sort(told)
 	return told
 }
 
 func (k *tracker) was(what string, want ...string) {
 	k.t.Helper()
-	if got := k.take(); !slices.Equal(got, want) {
+	if got := k.takeInvalidations(); !slices.Equal(got, want) {
 		k.t.Errorf("%s: told %q, not %q", what, got, want)
 	}
 }
@@ -123,7 +123,7 @@ var trackedChanges = []struct{ commands, keys string }{
 
 // Each change causes one invalidation in each mode, and none for its own client under NOLOOP, whichever nodes clients use. Clients
 // read again right after each change, while some owner still lacks it.
-func TestOneInvalidationForOneChange(t *testing.T) {
+func TestOneInvalidationPerChange(t *testing.T) {
 	for _, names := range [][]string{{"n1"}, {"n1", "n2", "n3"}, {"n1", "n2", "n3", "n4", "n5"}} {
 		t.Run(fmt.Sprint(len(names), " nodes"), func(t *testing.T) {
 			inCluster(t, names, func(c *Cluster, _ func(string, ...string) (any, error)) {
@@ -179,7 +179,7 @@ func TestInvalidationsWithOlderNode(t *testing.T) {
 			writer.do("SET k v")
 			time.Sleep(quiet)
 			for j, k := range all {
-				if told := k.take(); len(told) == 0 || len(told) < len(names) && i != j {
+				if told := k.takeInvalidations(); len(told) == 0 || len(told) < len(names) && i != j {
 					t.Errorf("a client of %s is told %q of a write at %s", names[j], told, names[i])
 				}
 			}
@@ -234,7 +234,7 @@ func changeAll(t *testing.T, c *Cluster, writes, reads string, modes ...string) 
 		writer.do(read)
 		readAll()
 		time.Sleep(quiet)
-		writer.take()
+		writer.takeInvalidations()
 		listener.was("a key that is going to expire", a)
 		time.Sleep(2 * quiet)
 		for i, k := range append(all, writer) {
@@ -289,13 +289,13 @@ func TestOldValueReadAgain(t *testing.T) {
 					if got := fmt.Sprint(k.do(read)); !strings.Contains(got, "old") {
 						t.Fatalf("n3 does not lag: %s", got)
 					}
-					k.take()
-					for began := time.Now(); len(listener.take()) == 0; time.Sleep(quiet) {
+					k.takeInvalidations()
+					for began := time.Now(); len(listener.takeInvalidations()) == 0; time.Sleep(quiet) {
 						if time.Since(began) > 5*time.Minute {
 							t.Fatal("a client that hears of all keys is not told again")
 						}
 					}
-					if time.Sleep(quiet); len(k.take()) == 0 {
+					if time.Sleep(quiet); len(k.takeInvalidations()) == 0 {
 						t.Error("the client that has read the old value is not told again")
 					}
 					if got := fmt.Sprint(k.do(read)); !strings.Contains(got, "new") {

@@ -38,8 +38,8 @@ func inCluster(t *testing.T, names []string, test func(c *Cluster, ask func(at s
 	})
 }
 
-// ended waits until a node has ended because it is no member any more.
-func (c *Cluster) ended(t *testing.T, name string, meanwhile func()) {
+// awaitRemoved waits until a node has ended because it is no member any more.
+func (c *Cluster) awaitRemoved(t *testing.T, name string, meanwhile func()) {
 	t.Helper()
 	for began := time.Now(); ; meanwhile() {
 		var gone *gossip.RemovedError
@@ -67,7 +67,7 @@ func TestLeavingIsQuick(t *testing.T) {
 		if _, err := ask("n1", "DCLUSTER", "LEAVE", "n4"); err != nil {
 			t.Fatal(err)
 		}
-		c.ended(t, "n4", func() { time.Sleep(10 * time.Millisecond) })
+		c.awaitRemoved(t, "n4", func() { time.Sleep(10 * time.Millisecond) })
 		took := time.Since(began)
 		t.Log("it took", took)
 		if took > 5*time.Second {
@@ -94,7 +94,7 @@ func TestRemovedNodeDoesNotServe(t *testing.T) {
 		if err := c.Start("n4"); err != nil {
 			t.Fatal(err)
 		}
-		c.ended(t, "n4", func() {
+		c.awaitRemoved(t, "n4", func() {
 			if got, err := ask("n4", "DGET", "k", "LOCAL"); err == nil {
 				t.Errorf("it answers %v", got)
 			}

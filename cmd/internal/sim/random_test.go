@@ -35,9 +35,9 @@ var (
 // with a lock held. Fifty nodes on a busy machine take minutes.
 const hang = 10 * time.Minute
 
-// watch is a watchdog: unless stop is called in time, it prints all stacks and ends the
+// startWatchdog is a watchdog: unless stop is called in time, it prints all stacks and ends the
 // program. what names the run. It works only outside a synctest bubble.
-func watch(what string) (stop func() bool) {
+func startWatchdog(what string) (stop func() bool) {
 	return time.AfterFunc(hang, func() {
 		debug.SetTraceback("all")
 		panic(what + " hangs")
@@ -97,7 +97,7 @@ func randomRun(t *testing.T, r Run) map[string]int {
 	if *simCost != 0 && r.costs() > *simCost {
 		t.Skipf("costs %v, more than %v", r.costs(), *simCost)
 	}
-	defer watch(r.String())()
+	defer startWatchdog(r.String())()
 	cryptotest.SetGlobalRandom(t, r.Seed)
 	log := new(Log)
 	var res Result
@@ -119,14 +119,14 @@ func randomRun(t *testing.T, r Run) map[string]int {
 		saveLog(t, log, res)
 	}
 	if len(res.Broken) > 0 {
-		t.Errorf("%s\n%s\nfaults:\n%s", again(r.Seed), strings.Join(someOf(res.Broken), "\n"), lines(res.Steps))
+		t.Errorf("%s\n%s\nfaults:\n%s", replayHint(r.Seed), strings.Join(dropSimilar(res.Broken), "\n"), lines(res.Steps))
 	}
 	return res.Changes
 }
 
-// again says how to repeat the run of a seed. Natively, goroutines interleave in any order.
+// replayHint says how to repeat the run of a seed. Natively, goroutines interleave in any order.
 // Only under cmd/internal/replay does a seed always give the same execution.
-func again(seed uint64) string {
+func replayHint(seed uint64) string {
 	if *simAgain != "" {
 		return *simAgain
 	}
@@ -138,8 +138,8 @@ func again(seed uint64) string {
 // maxAlike is how many similar violations are shown.
 const maxAlike = 3
 
-// someOf leaves out violations that are similar to maxAlike others.
-func someOf(broken []string) (some []string) {
+// dropSimilar leaves out violations that are similar to maxAlike others.
+func dropSimilar(broken []string) (some []string) {
 	alike, more := map[string]int{}, 0
 	for _, b := range broken {
 		kind := b

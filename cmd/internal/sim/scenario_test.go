@@ -77,7 +77,7 @@ func TestScenario(t *testing.T) {
 		if testing.Short() && slices.Contains(longest, name) {
 			t.Skip("left to make test-long")
 		}
-		defer watch(path)()
+		defer startWatchdog(path)()
 		cryptotest.SetGlobalRandom(t, 1)
 		synctest.Test(t, func(t *testing.T) {
 			s := &scenario{contexts: make(map[string]string), sessions: make(map[string]*Client), waiting: make(map[string]chan string)}

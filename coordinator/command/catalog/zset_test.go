@@ -11,7 +11,7 @@ import (
 
 // Concurrent changes of one member, on two sides of a network partition. The member begins with the
 // score 1, and the first side's clock is behind.
-func TestScoresOfTwoSides(t *testing.T) {
+func TestConcurrentScoresMerge(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ one, other, want string }{
 		{"ZADD k 2 m", "ZADD k 3 m", "3"},
@@ -59,7 +59,7 @@ func TestScoresOfTwoSides(t *testing.T) {
 }
 
 // The projection of a range loads only that range, and nothing if it is empty.
-func TestPartsOfSortedSets(t *testing.T) {
+func TestProjectionsOfSortedSets(t *testing.T) {
 	t.Parallel()
 	k := newKey(t, 10, 100)
 	for line, want := range map[string]string{

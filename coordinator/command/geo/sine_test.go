@@ -22,8 +22,8 @@ func exactSine(x *big.Float) *big.Float {
 	return sum
 }
 
-// off returns the error of got, in units in the last place (ULP).
-func off(got float64, want *big.Float) float64 {
+// ulpError returns the error of got, in units in the last place (ULP).
+func ulpError(got float64, want *big.Float) float64 {
 	diff, _ := new(big.Float).Sub(new(big.Float).SetPrec(200).SetFloat64(got), want).Float64()
 	return math.Abs(diff) / (math.Nextafter(math.Abs(got), math.Inf(1)) - math.Abs(got))
 }
@@ -35,10 +35,10 @@ func TestSines(t *testing.T) {
 	quarter, _ := new(big.Float).SetPrec(200).SetString("1.57079632679489661923132169163975144209858469968755291")
 	rapid.Check(t, func(t *rapid.T) {
 		x := rapid.Float64Range(-3.1415, 3.1415).Draw(t, "angle")
-		if d := off(sin(x), exactSine(exactly(x))); d > most {
+		if d := ulpError(sin(x), exactSine(exactly(x))); d > most {
 			t.Errorf("the sine of %v is off by %v", x, d)
 		}
-		if d := off(cos(x), exactSine(new(big.Float).Add(exactly(x), quarter))); d > most {
+		if d := ulpError(cos(x), exactSine(new(big.Float).Add(exactly(x), quarter))); d > most {
 			t.Errorf("the cosine of %v is off by %v", x, d)
 		}
 		// Check the arc sine through the sines half a ULP below and above it.

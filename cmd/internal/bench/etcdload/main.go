@@ -98,7 +98,7 @@ func (o options) measure(ctx context.Context, connections []*clientv3.Client) (a
 			var times []time.Duration
 			for time.Since(began) < o.length {
 				sent := time.Now()
-				if failed, err := o.together(ctx, c); err != nil {
+				if failed, err := o.sendPipeline(ctx, c); err != nil {
 					mu.Lock()
 					a.Failed += failed
 					a.Error = err.Error()
@@ -116,8 +116,8 @@ func (o options) measure(ctx context.Context, connections []*clientv3.Client) (a
 	return a
 }
 
-// together sends the requests of a pipeline, and waits for all answers.
-func (o options) together(ctx context.Context, c *clientv3.Client) (failed int, err error) {
+// sendPipeline sends the requests of a pipeline, and waits for all answers.
+func (o options) sendPipeline(ctx context.Context, c *clientv3.Client) (failed int, err error) {
 	errs := make([]error, o.pipeline)
 	var others sync.WaitGroup
 	for i := range errs[1:] {

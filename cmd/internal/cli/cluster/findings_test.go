@@ -6,9 +6,9 @@ import (
 	"testing"
 )
 
-// three returns the status of three healthy members, with some changes. Each change is a
+// threeMembers returns the status of three healthy members, with some changes. Each change is a
 // member, a field and its value.
-func three(t *testing.T, changes ...any) status {
+func threeMembers(t *testing.T, changes ...any) status {
 	t.Helper()
 	s := status{about: []pair{{"n", int64(3)}, {"w", int64(2)}}}
 	for _, name := range []string{"n1", "n2", "n3"} {
@@ -37,8 +37,8 @@ func three(t *testing.T, changes ...any) status {
 	return s
 }
 
-// and adds a message about incompatible members.
-func (s status) and(why string) status {
+// withIncompatible adds a message about incompatible members.
+func (s status) withIncompatible(why string) status {
 	s.incompatible = append(s.incompatible, why)
 	return s
 }
@@ -51,9 +51,9 @@ func seenBy(words ...any) (out []any) {
 	return out
 }
 
-// reunions returns a member's resyncs: for each peer its name, the slots, and how many are
+// resyncsOf returns a member's resyncs: for each peer its name, the slots, and how many are
 // done.
-func reunions(words ...any) (out []any) {
+func resyncsOf(words ...any) (out []any) {
 	for i := 0; i < len(words); i += 3 {
 		out = append(out, []any{"with", words[i], "slots", int64(words[i+1].(int)), "done", int64(words[i+2].(int))})
 	}
@@ -71,62 +71,62 @@ func TestFindings(t *testing.T) {
 		line string   // the prefix of the headline
 		more []string // the further findings, in order
 	}{
-		"well":       {three(t), healthy, "All is well: 3 nodes, 3 copies of every key", nil},
-		"one of two": {status{about: []pair{{"n", int64(3)}}, members: three(t).members[:1]}, healthy, "All is well: 1 node, 1 copy of every key; with 2 more nodes there would be 3", nil},
-		"down": {three(t, "n2", "state", "down", "n2", "seen-by", unseen, "n2", "condition", nil, "n1", "hints-for", kept(9000), "n1", "lag", int64(99_000)),
+		"well":       {threeMembers(t), healthy, "All is well: 3 nodes, 3 copies of every key", nil},
+		"one of two": {status{about: []pair{{"n", int64(3)}}, members: threeMembers(t).members[:1]}, healthy, "All is well: 1 node, 1 copy of every key; with 2 more nodes there would be 3", nil},
+		"down": {threeMembers(t, "n2", "state", "down", "n2", "seen-by", unseen, "n2", "condition", nil, "n1", "hints-for", kept(9000), "n1", "lag", int64(99_000)),
 			actionNeeded, "To do: n2 is down: start it again with its flags; if its disk is lost, with an empty --data-dir; if it is gone for good: dynaring cluster replace n2 NEW --yes", nil},
-		"frozen": {three(t, "n2", "state", "down", "n2", "seen-by", unseen, "n2", "condition", nil, "n2", "silent", "yes"),
+		"frozen": {threeMembers(t, "n2", "state", "down", "n2", "seen-by", unseen, "n2", "condition", nil, "n2", "silent", "yes"),
 			actionNeeded, "To do: n2 does not answer, and may still be running: see whether its process is frozen", nil},
-		"frozen a moment ago": {three(t, "n2", "state", "down", "n2", "condition", nil), converging, "Nothing to do but wait: n2 has not answered just now", nil},
-		"failed": {three(t, "n2", "state", "down", "n2", "seen-by", unseen, "n2", "condition", nil, "n2", "failure", "its disk is gone"),
+		"frozen a moment ago": {threeMembers(t, "n2", "state", "down", "n2", "condition", nil), converging, "Nothing to do but wait: n2 has not answered just now", nil},
+		"failed": {threeMembers(t, "n2", "state", "down", "n2", "seen-by", unseen, "n2", "condition", nil, "n2", "failure", "its disk is gone"),
 			actionNeeded, "To do: n2 has failed: its disk is gone", nil},
-		"its disk hangs": {three(t, "n2", "disk", "the disk of n2 has not answered"), actionNeeded, "To do: the disk of n2 has not answered", nil},
-		"to be replaced": {three(t, "n2", "heir", "n7"), actionNeeded, "To do: n7 is to take the place of n2: start it with --join", nil},
-		"too many down": {three(t, "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen, "n3", "state", "down", "n3", "condition", nil, "n3", "seen-by", []any{[]any{"n1", "down"}}, "n1", "condition", "noquorum", "n1", "reason", "too few"),
+		"its disk hangs": {threeMembers(t, "n2", "disk", "the disk of n2 has not answered"), actionNeeded, "To do: the disk of n2 has not answered", nil},
+		"to be replaced": {threeMembers(t, "n2", "heir", "n7"), actionNeeded, "To do: n7 is to take the place of n2: start it with --join", nil},
+		"too many down": {threeMembers(t, "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen, "n3", "state", "down", "n3", "condition", nil, "n3", "seen-by", []any{[]any{"n1", "down"}}, "n1", "condition", "noquorum", "n1", "reason", "too few"),
 			actionNeeded, "Outage: n1 cannot serve every key: too few", []string{"n2, n3 are down: start them again with their flags; one that has lost its disk, with an empty --data-dir; if one is gone for good: dynaring cluster replace NAME NEW --yes"}},
-		"too many lack data": {three(t, "n1", "condition", "taking-over", "n1", "reason", "soon", "n3", "condition", "taking-over", "n3", "reason", "soon", "n2", "coming", int64(100)),
+		"too many lack data": {threeMembers(t, "n1", "condition", "taking-over", "n1", "reason", "soon", "n3", "condition", "taking-over", "n3", "reason", "soon", "n2", "coming", int64(100)),
 			converging, "Outage, and nothing to do but wait: n1, n3 cannot serve every key yet: soon", []string{"n2 takes over 100 slots: 0%"}},
-		"too many lack data, and the other is full": {three(t, "n1", "condition", "taking-over", "n1", "reason", "soon", "n3", "condition", "disk-full", "n3", "reason", "free some space"),
+		"too many lack data, and the other is full": {threeMembers(t, "n1", "condition", "taking-over", "n1", "reason", "soon", "n3", "condition", "disk-full", "n3", "reason", "free some space"),
 			actionNeeded, "Outage: n1 cannot serve every key yet: soon", []string{"n3 cannot serve every key: free some space"}},
-		"two gone": {three(t, "n2", "state", "down", "n2", "leaving", "yes", "n2", "condition", nil, "n2", "seen-by", unseen, "n3", "state", "down", "n3", "leaving", "yes", "n3", "condition", nil, "n3", "seen-by", []any{[]any{"n1", "down"}}, "n1", "coming", int64(64)), actionNeeded,
+		"two gone": {threeMembers(t, "n2", "state", "down", "n2", "leaving", "yes", "n2", "condition", nil, "n2", "seen-by", unseen, "n3", "state", "down", "n3", "leaving", "yes", "n3", "condition", nil, "n3", "seen-by", []any{[]any{"n1", "down"}}, "n1", "coming", int64(64)), actionNeeded,
 			"To do: n2, n3 are leaving, and are down: what only they have cannot be taken over", []string{"n1 takes over 64 slots: 0%"}},
-		"cut":  {three(t, "n2", "state", "down", "n2", "seen-by", []any{[]any{"n1", "down"}, []any{"n3", "up"}}), actionNeeded, "To do: n2 does not answer n1, though", nil},
-		"full": {three(t, "n2", "condition", "disk-full", "n2", "reason", "free some space"), actionNeeded, "To do: n2 cannot serve every key: free some space", nil},
-		"lost": {three(t, "n2", "lost", int64(4)), actionNeeded, "To do: n2 has 4 damaged keys", nil},
-		"joining": {three(t, "n3", "coming", int64(100), "n3", "pulled", int64(45), "n3", "pull-rate", int64(3<<20), "n3", "pull-left", int64(90_000)),
+		"cut":  {threeMembers(t, "n2", "state", "down", "n2", "seen-by", []any{[]any{"n1", "down"}, []any{"n3", "up"}}), actionNeeded, "To do: n2 does not answer n1, though", nil},
+		"full": {threeMembers(t, "n2", "condition", "disk-full", "n2", "reason", "free some space"), actionNeeded, "To do: n2 cannot serve every key: free some space", nil},
+		"lost": {threeMembers(t, "n2", "lost", int64(4)), actionNeeded, "To do: n2 has 4 damaged keys", nil},
+		"joining": {threeMembers(t, "n3", "coming", int64(100), "n3", "pulled", int64(45), "n3", "pull-rate", int64(3<<20), "n3", "pull-left", int64(90_000)),
 			converging, "Nothing to do but wait: n3 takes over 100 slots: 45%, 3.0 MiB/s, about 1m30s left", nil},
-		"joining, and one is down": {three(t, "n3", "coming", int64(100), "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen), actionNeeded, "To do: n2 is down", []string{"n3 takes over 100 slots: 0%"}},
-		"leaving":                  {three(t, "n3", "leaving", "yes"), converging, "Nothing to do but wait: n3 is leaving", nil},
-		"comparing":                {three(t, "n3", "coming", int64(100), "n3", "pulled", int64(100)), converging, "Nothing to do but wait: n3 compares with the present owners", nil},
-		"back":                     {three(t, "n1", "hints-for", kept(9000), "n3", "hints-for", kept(10)), converging, "Nothing to do but wait: n2 is given 600 writes that it has missed: 200/s, about 3s left", nil},
-		"just back":                {three(t, "n1", "hints-for", kept(10)), healthy, "All is well", nil},
-		"strays":                   {three(t, "n1", "strays", int64(4000), "n1", "stray-rate", int64(800)), converging, "Nothing to do but wait: n1 returns 4000 keys that other nodes own: 800/s, about 5s left", nil},
-		"behind":                   {three(t, "n1", "lag", int64(99_000)), converging, "Nothing to do but wait: n1 compares", nil},
-		"dead, and to be replaced": {three(t, "n2", "heir", "n7", "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen),
+		"joining, and one is down": {threeMembers(t, "n3", "coming", int64(100), "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen), actionNeeded, "To do: n2 is down", []string{"n3 takes over 100 slots: 0%"}},
+		"leaving":                  {threeMembers(t, "n3", "leaving", "yes"), converging, "Nothing to do but wait: n3 is leaving", nil},
+		"comparing":                {threeMembers(t, "n3", "coming", int64(100), "n3", "pulled", int64(100)), converging, "Nothing to do but wait: n3 compares with the present owners", nil},
+		"back":                     {threeMembers(t, "n1", "hints-for", kept(9000), "n3", "hints-for", kept(10)), converging, "Nothing to do but wait: n2 is given 600 writes that it has missed: 200/s, about 3s left", nil},
+		"just back":                {threeMembers(t, "n1", "hints-for", kept(10)), healthy, "All is well", nil},
+		"strays":                   {threeMembers(t, "n1", "strays", int64(4000), "n1", "stray-rate", int64(800)), converging, "Nothing to do but wait: n1 returns 4000 keys that other nodes own: 800/s, about 5s left", nil},
+		"behind":                   {threeMembers(t, "n1", "lag", int64(99_000)), converging, "Nothing to do but wait: n1 compares", nil},
+		"dead, and to be replaced": {threeMembers(t, "n2", "heir", "n7", "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen),
 			actionNeeded, "To do: n7 is to take the place of n2: start it with --join", nil},
-		"dead, and being replaced": {three(t, "n2", "leaving", "yes", "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen, "n3", "coming", int64(100)),
+		"dead, and being replaced": {threeMembers(t, "n2", "leaving", "yes", "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen, "n3", "coming", int64(100)),
 			converging, "Nothing to do but wait: n2 is leaving, and is down: the others take over", []string{"n3 takes over 100 slots: 0%"}},
-		"died while it was leaving, and nothing moves": {three(t, "n2", "leaving", "yes", "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen),
+		"died while it was leaving, and nothing moves": {threeMembers(t, "n2", "leaving", "yes", "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen),
 			actionNeeded, "To do: n2 is down: start it again", nil},
-		"has just started, and is asked": {three(t, "n1", "state", "down", "n1", "condition", nil, "n1", "seen-by", seenBy("n3", "connecting"), "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", seenBy("n3", "connecting")),
+		"has just started, and is asked": {threeMembers(t, "n1", "state", "down", "n1", "condition", nil, "n1", "seen-by", seenBy("n3", "connecting"), "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", seenBy("n3", "connecting")),
 			converging, "Nothing to do but wait: n3 is connecting to n1, n2", nil},
-		"has just started, and another is asked": {three(t, "n1", "seen-by", seenBy("n2", "up", "n3", "connecting"), "n3", "state", "down", "n3", "seen-by", seenBy("n1", "down", "n2", "up")),
+		"has just started, and another is asked": {threeMembers(t, "n1", "seen-by", seenBy("n2", "up", "n3", "connecting"), "n3", "state", "down", "n3", "seen-by", seenBy("n1", "down", "n2", "up")),
 			converging, "Nothing to do but wait: n1 is connecting to n3", nil},
-		"has just joined": {three(t, "n3", "state", "down", "n3", "condition", nil, "n3", "seen-by", seenBy("n1", "connecting", "n2", "connecting")),
+		"has just joined": {threeMembers(t, "n3", "state", "down", "n3", "condition", nil, "n3", "seen-by", seenBy("n1", "connecting", "n2", "connecting")),
 			converging, "Nothing to do but wait: n3 is connecting to n1, n2", nil},
-		"is down, and who has just started is asked": {three(t, "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", seenBy("n1", "down", "n3", "connecting")),
+		"is down, and who has just started is asked": {threeMembers(t, "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", seenBy("n1", "down", "n3", "connecting")),
 			actionNeeded, "To do: n2 is down", nil},
-		"back, and not caught up": {three(t, "n3", "reunions", reunions("n1", 100, 50, "n2", 100, 0), "n1", "reunions", reunions("n3", 100, 70)),
+		"back, and not caught up": {threeMembers(t, "n3", "reunions", resyncsOf("n1", 100, 50, "n2", 100, 0), "n1", "reunions", resyncsOf("n3", 100, 70)),
 			converging, "Nothing to do but wait: n3 compares its data with n1, n2, in case it has missed something: 40%", nil},
-		"without the secret": {three(t, "n3", "state", "down", "n3", "condition", nil, "n3", "seen-by", seenBy("n1", "other-secret", "n2", "other-secret")),
+		"without the secret": {threeMembers(t, "n3", "state", "down", "n3", "condition", nil, "n3", "seen-by", seenBy("n1", "other-secret", "n2", "other-secret")),
 			actionNeeded, "To do: n3 has another --cluster-secret than n1, n2, or none: start it again with theirs", nil},
-		"without the secret, and is asked": {three(t, "n1", "state", "down", "n1", "condition", nil, "n1", "seen-by", seenBy("n3", "other-secret"), "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", seenBy("n3", "other-secret")),
+		"without the secret, and is asked": {threeMembers(t, "n1", "state", "down", "n1", "condition", nil, "n1", "seen-by", seenBy("n3", "other-secret"), "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", seenBy("n3", "other-secret")),
 			actionNeeded, "To do: n3 has another --cluster-secret than n1, n2, or none", nil},
-		"its certificate is refused": {three(t, "n3", "state", "down", "n3", "condition", nil, "n3", "seen-by", seenBy("n1", "apart", "n2", "apart")).and("n1 refuses the certificate of n3"),
+		"its certificate is refused": {threeMembers(t, "n3", "state", "down", "n3", "condition", nil, "n3", "seen-by", seenBy("n1", "apart", "n2", "apart")).withIncompatible("n1 refuses the certificate of n3"),
 			actionNeeded, "To do: n1 refuses the certificate of n3", nil},
-		"its certificate expires": {three(t, "n2", "certificate", "the certificate of n2 expires"), actionNeeded, "To do: the certificate of n2 expires", nil},
-		"clocks are apart":        {three(t, "n1", "clock", "the clocks are 1h apart", "n2", "clock", "the clocks are 1h apart"), actionNeeded, "To do: the clocks are 1h apart", nil},
-		"starting":                {three(t, "n1", "condition", "loading", "n1", "reason", "soon"), converging, "Nothing to do but wait: n1 takes no commands: soon", nil},
+		"its certificate expires": {threeMembers(t, "n2", "certificate", "the certificate of n2 expires"), actionNeeded, "To do: the certificate of n2 expires", nil},
+		"clocks are apart":        {threeMembers(t, "n1", "clock", "the clocks are 1h apart", "n2", "clock", "the clocks are 1h apart"), actionNeeded, "To do: the clocks are 1h apart", nil},
+		"starting":                {threeMembers(t, "n1", "condition", "loading", "n1", "reason", "soon"), converging, "Nothing to do but wait: n1 takes no commands: soon", nil},
 	} {
 		t.Run(name, func(t *testing.T) {
 			found := c.s.findings(false)
@@ -149,8 +149,8 @@ func TestFindings(t *testing.T) {
 func TestSuggestionsNameTheNode(t *testing.T) {
 	dead := []any{"n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", seenBy("n1", "down", "n3", "down")}
 	for want, s := range map[string]status{
-		"dynaring cluster replace n2 NEW -a 10.0.0.1:7001 --yes": three(t, dead...),
-		"dynaring cluster leave n3 -a 10.0.0.1:7001 --yes":       three(t, append(dead, "n2", "coming", int64(9), "n3", "leaving", "yes")...),
+		"dynaring cluster replace n2 NEW -a 10.0.0.1:7001 --yes": threeMembers(t, dead...),
+		"dynaring cluster leave n3 -a 10.0.0.1:7001 --yes":       threeMembers(t, append(dead, "n2", "coming", int64(9), "n3", "leaving", "yes")...),
 	} {
 		s.asked = "10.0.0.1:7001"
 		var lines []string

@@ -78,7 +78,7 @@ func TestPrintPlanThatMovesLittle(t *testing.T) {
 }
 
 // Flags may come before, between and after the positional arguments.
-func TestWordsFirst(t *testing.T) {
+func TestFlagsAmongArguments(t *testing.T) {
 	for _, line := range [][]string{{"join", "n4", "--zone", "b"}, {"join", "--zone", "b", "n4"}, {"--zone", "b", "join", "n4"}} {
 		fs := flag.NewFlagSet("", flag.ContinueOnError)
 		zone := fs.String("zone", "", "")

@@ -39,7 +39,7 @@ func (r refusal) Error() string { return string(r) }
 func (refusal) RedisError()     {}
 
 // Writes after the command has begun do not count, older ones do.
-func TestBehind(t *testing.T) {
+func TestSettledIgnoresNewerWrites(t *testing.T) {
 	member := func(change ...any) []pair {
 		m, err := pairs([]any{"name", "n1", "state", "up", "coming", int64(0), "hints", int64(3), "oldest-hint", int64(900),
 			"strays", int64(0), "unstepped", int64(7), "lag", int64(999), "seen-by", []any{[]any{"n2", "up"}}})
@@ -67,7 +67,7 @@ func TestBehind(t *testing.T) {
 		{member("strays", int64(2)), "n1 holds 2 cells of other nodes' slots"},
 		{member("coming", int64(64)), "n1 has yet to take over 64 slots"},
 		{member("lag", int64(-1)), "n1 does not answer"},
-		{append(member(), pair{resyncsField, reunions("n2", 4, 1)}), "n1 compares its data with n2, in case it has missed something"},
+		{append(member(), pair{resyncsField, resyncsOf("n2", 4, 1)}), "n1 compares its data with n2, in case it has missed something"},
 		{member("state", "down"), "n1 is down"},
 		{member("seen-by", []any{[]any{"n2", "down"}}), "n1 is not seen by n2"},
 	} {

@@ -317,7 +317,7 @@ func TestLocalWantsItsPortsFree(t *testing.T) {
 }
 
 // A cache of 0 bytes is a mistake, and does not mean the default size.
-func TestCacheOfNothing(t *testing.T) {
+func TestZeroCacheIsRefused(t *testing.T) {
 	o := options{nodes: 3, port: 7001, dir: "data"}
 	fs := flag.NewFlagSet("", flag.ContinueOnError)
 	o.serve.Register(fs)

@@ -91,7 +91,7 @@ timeout = "2s"
 }
 
 // If N is smaller than the default quorums, R and W shrink with it.
-func TestQuorumsThatNobodySetFollowN(t *testing.T) {
+func TestDefaultQuorumsFollowN(t *testing.T) {
 	for _, c := range []struct {
 		args       []string
 		n, r, w    int

@@ -28,9 +28,9 @@ func TestSmallestLimit(t *testing.T) {
 	}
 }
 
-// TestUsualCache: the nodes of a machine share the cache that one node would get, and each gets
+// TestDefaultCache: the nodes of a machine share the cache that one node would get, and each gets
 // a minimum. In a small container the caches shrink to fit, or startup warns.
-func TestUsualCache(t *testing.T) {
+func TestDefaultCache(t *testing.T) {
 	const MiB = 1 << 20
 	for _, c := range []struct {
 		memory, cache int64 // in MiB
@@ -51,8 +51,8 @@ func TestUsualCache(t *testing.T) {
 	}
 }
 
-// TestCacheOfNothing: a cache of 0 bytes is a mistake, and does not mean the usual size.
-func TestCacheOfNothing(t *testing.T) {
+// TestZeroCacheIsRefused: a cache of 0 bytes is a mistake, and does not mean the usual size.
+func TestZeroCacheIsRefused(t *testing.T) {
 	if s, err := parseServe(t, "", "--cache", "0"); err == nil && s.Node.Validate() == nil {
 		t.Errorf("serve takes %d bytes", s.Node.CacheBytes)
 	}

@@ -33,15 +33,15 @@ type Options struct {
 // Workers are a node's anti-entropy and rebalancing workers, which make the owners of a slot
 // converge. One pacer throttles all of them in favour of client requests.
 type Workers struct {
-	Pacer     *pace.Pacer
-	Exchange  *antientropy.Exchange
-	Scrubber  *antientropy.Scrubber
-	Mender    *antientropy.DamageRepairer
-	Takeover  *antientropy.Rebalancer
-	Handoff   *antientropy.Handoff
-	Strays    *antientropy.Strays
-	Collect   *tombstone.Collector
-	Departure *antientropy.Decommission
+	Pacer          *pace.Pacer
+	Exchange       *antientropy.Exchange
+	Scrubber       *antientropy.Scrubber
+	DamageRepairer *antientropy.DamageRepairer
+	Rebalancer     *antientropy.Rebalancer
+	Handoff        *antientropy.Handoff
+	Strays         *antientropy.Strays
+	Collector      *tombstone.Collector
+	Decommission   *antientropy.Decommission
 }
 
 // New makes the workers.
@@ -59,10 +59,10 @@ func New(o Options) *Workers {
 		Self: self, Pace: b.Pacer, Logger: o.Logger.With("part", "exchange"),
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Scrubber = antientropy.NewScrubber(o.Replica, b.Pacer, b.Exchange.CompareSoon, o.Logger.With("part", "scrub"))
-	b.Mender = antientropy.NewDamageRepairer(antientropy.DamageRepairerOptions{
+	b.DamageRepairer = antientropy.NewDamageRepairer(antientropy.DamageRepairerOptions{
 		Self: self, W: o.Config.W, Pace: b.Pacer, Logger: o.Logger.With("part", "mend"),
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
-	b.Takeover = antientropy.NewRebalancer(antientropy.RebalancerOptions{
+	b.Rebalancer = antientropy.NewRebalancer(antientropy.RebalancerOptions{
 		Self: self, W: o.Config.W, MaxRequestTime: settle, AwaitOldWrites: o.Coordinator.DrainWrites, Pace: b.Pacer, Logger: o.Logger.With("part", "takeover"),
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip, b.Exchange)
 	b.Handoff = antientropy.NewHandoff(antientropy.HandoffOptions{
@@ -71,10 +71,10 @@ func New(o Options) *Workers {
 	b.Strays = antientropy.NewStrays(antientropy.StraysOptions{
 		Self: self, Pace: b.Pacer, MaxRequestTime: settle, SyncReceivers: probe,
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
-	b.Collect = tombstone.NewCollector(tombstone.Options{
+	b.Collector = tombstone.NewCollector(tombstone.Options{
 		Self: self, Clock: o.Clock, Pace: b.Pacer,
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
-	b.Departure = antientropy.NewDecommission(antientropy.DecommissionOptions{
+	b.Decommission = antientropy.NewDecommission(antientropy.DecommissionOptions{
 		Self: self, Clock: o.Clock, Logger: o.Logger.With("part", "members"), Clients: o.Clients,
 	}, o.Replica, b.Strays, &o.Mesh.Peers, o.Mesh.Gossip)
 	return b
@@ -91,8 +91,8 @@ func probeDisk(ctx context.Context, r *replica.Replica) error {
 func (b *Workers) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, run := range []func(context.Context) error{
-		b.Pacer.Run, b.Exchange.Run, b.Takeover.Run, b.Handoff.Run, b.Strays.Run, b.Collect.Run, b.Scrubber.Run,
-		b.Mender.Run, b.Departure.Run,
+		b.Pacer.Run, b.Exchange.Run, b.Rebalancer.Run, b.Handoff.Run, b.Strays.Run, b.Collector.Run, b.Scrubber.Run,
+		b.DamageRepairer.Run, b.Decommission.Run,
 	} {
 		g.Go(func() error { return run(ctx) })
 	}

@@ -26,20 +26,20 @@ func someFiles(t *testing.T) Files {
 	return Files{filepath.Join(dir, "n1.pem"), filepath.Join(dir, "n1.key"), filepath.Join(dir, "ca.pem"), "127.0.0.1"}
 }
 
-// noted is a log that can be read while it is written.
-type noted struct {
+// logBuffer is a log that can be read while it is written.
+type logBuffer struct {
 	mu sync.Mutex
 	b  bytes.Buffer
 }
 
-func (l *noted) Write(b []byte) (int, error) {
+func (l *logBuffer) Write(b []byte) (int, error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.b.Write(b)
 }
 
 // take returns what was logged since the last take.
-func (l *noted) take() string {
+func (l *logBuffer) take() string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	defer l.b.Reset()
@@ -53,7 +53,7 @@ func TestCertificatesAreReloaded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		now := time.Now()
 		writeCertificate(t, f, now.Add(-time.Hour), now.Add(100*time.Hour))
-		var log noted
+		var log logBuffer
 		c, err := New("n1", f, slog.New(slog.NewTextHandler(&log, nil)))
 		if err != nil {
 			t.Fatal(err)

@@ -9,7 +9,7 @@ import (
 
 // A node that is given neither a name nor a directory finds its existing data. The host name is
 // used only if there is no data.
-func TestUsualDataDir(t *testing.T) {
+func TestDefaultDataDir(t *testing.T) {
 	t.Chdir(t.TempDir())
 	host, err := HostName()
 	if err != nil {

@@ -18,7 +18,7 @@ func field(name string, value any) admin.Field {
 // Info returns what this node adds to INFO.
 func (m *Collector) Info() []admin.Section {
 	v := m.Status.Mesh.View()
-	stats, p := m.Status.Coordinator.Stats(), m.Status.Workers.Takeover.Progress()
+	stats, p := m.Status.Coordinator.Stats(), m.Status.Workers.Rebalancer.Progress()
 	st := m.Status.Local()
 	s := admin.Section{Name: "Dynaring", Fields: []admin.Field{
 		field("node", m.Status.Mesh.Self),

@@ -64,11 +64,11 @@ func (r *Reporter) Local() antientropy.Status {
 		s.Pending += a.Range.Len()
 	}
 	if s.Pending > 0 {
-		s.Rebalance = b.Takeover.Progress()
-		s.Pulled = b.Takeover.PulledSlots(assigned)
+		s.Rebalance = b.Rebalancer.Progress()
+		s.Pulled = b.Rebalancer.PulledSlots(assigned)
 	}
 	b.Exchange.FillStatus(&s)
-	s.Strays, s.Tombstones = b.Strays.Count(), b.Collect.Status()
+	s.Strays, s.Tombstones = b.Strays.Count(), b.Collector.Status()
 	s.Handoff, s.ReturnedStrays = b.Handoff.Status(), b.Strays.Status()
 	return s
 }
