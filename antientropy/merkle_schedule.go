@@ -217,7 +217,7 @@ func (s *schedule) forEachPair(r round, slots []uint16, do func(*pair, *block)) 
 		if len(rest) == 0 {
 			slots = slots[1:]
 		}
-		// Most slots come in the order of the pairs: they need no search of their own.
+		// Most slots come in the order of the pairs, and need no binary search.
 		for i := 0; i < len(rest) && len(slots) > 0 && rest[i].slot == slots[0]; i++ {
 			do(&rest[i], &p.blocks[at])
 			slots = slots[1:]
@@ -361,8 +361,8 @@ func (p *peerPlan) buildBlocks() {
 	}
 }
 
-// find returns the slot's pair, nil if it is not shared, and the index of its
-// block, or of where that would be.
+// find returns the slot's pair, or nil if the slot is not shared, and the index of the block in
+// which the slot belongs.
 func (p *peerPlan) find(slot uint16) (*pair, int) {
 	rest, at := p.pairsFrom(slot)
 	if len(rest) == 0 {

@@ -13,9 +13,10 @@ import (
 // until all writes that only old owners acknowledge have ended. Then they compare once more and
 // confirm the handover, which releases the old owners.
 
-// advanceHandover takes the first step that is due. It announces that this node is back, if the
-// ring went on without it; or it begins the handovers that are this node's to begin; or it
-// confirms those that wait for this node.
+// advanceHandover takes the first of these steps that is due:
+//   - announce that this node is back, if the ring changed without it;
+//   - begin the handovers that this node is responsible for;
+//   - confirm the handovers that wait for this node.
 func (rb *Rebalancer) advanceHandover(ctx context.Context, v *gossip.View) error {
 	if back, ok := v.Ring.BackEvent(rb.opts.Self); ok {
 		return rb.members.Add(back)

@@ -135,8 +135,9 @@ func (a *arc) addGroup(g group) {
 	a.pending = slices.DeleteFunc(slices.Clone(a.pending), func(c pendingOwner) bool { return a.owns(c.member) })
 }
 
-// ready applies a member's Ready event. From a pending owner it means that it holds the arc's
-// slots; during a handover, that it is in sync with the old owners.
+// ready applies a member's Ready event. From a pending owner, the event means that the member
+// holds the arc's slots. During a handover, it means that the member is in sync with the old
+// owners.
 func (a *arc) ready(m int16, e *Event, staged bool) {
 	for i, c := range a.pending {
 		if c.member == m && c.since == e.Since {

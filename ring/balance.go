@@ -355,9 +355,9 @@ func (l *layout) augmentingPath(over []int, takers func(p, i int, near []int16) 
 	return nil
 }
 
-// moveAlongPaths moves what moveGreedily could not, because the members that own too few
-// already own all that is on offer. As long as possible, it passes on only ring partitions that
-// their owners got in this very change, so that no more data moves.
+// moveAlongPaths finishes the balancing where moveGreedily is stuck, because the members below
+// their targets already own every ring partition on offer. As long as possible, it reassigns
+// only ring partitions that moved in this very change, so that no extra data moves.
 func (b *balancer) moveAlongPaths() {
 	free := true
 	takers := func(p, i int, near []int16) []int16 {

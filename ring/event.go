@@ -24,7 +24,7 @@ const (
 	Found    Kind = 1 // the cluster was founded, with Config
 	Join     Kind = 2 // the node Name joined with Actor, Weight and Zone
 	Ready    Kind = 3 // the pending owner Name holds Slots, which were assigned by the event Since
-	Leave    Kind = 4 // Name gives its slots to the others, and goes
+	Leave    Kind = 4 // Name hands its slots to the other members, and leaves
 	Remove   Kind = 5 // Name is gone, and so is the data that it held
 	Replace  Kind = 6 // To takes over the slots of Name, which leaves; To == Name cancels that
 	Set      Kind = 7 // Name has Weight and Zone from now on
@@ -113,7 +113,7 @@ type Range struct{ Lo, Hi uint16 }
 // Len returns the number of slots.
 func (r Range) Len() int { return int(r.Hi) - int(r.Lo) + 1 }
 
-// Contains reports whether a slot is one of them.
+// Contains reports whether a slot is in the range.
 func (r Range) Contains(slot uint16) bool { return r.Lo <= slot && slot <= r.Hi }
 
 // String prints "lo-hi", or "lo" for a single slot.
@@ -155,8 +155,8 @@ type Event struct {
 	Extra []byte
 }
 
-// Move is one step of a handover: it gives slots a further group of owners. The groups that it
-// replaces stay until all owners that it waits for are in sync with them.
+// Move is one step of a handover: it adds a group of owners to some slots. The groups that it
+// replaces stay until all awaited owners are in sync with them.
 type Move struct {
 	Slots    []Range   // as Event.Slots
 	Owners   []uint64  // their actors, clockwise, 1 to MaxN

@@ -3,7 +3,7 @@ package ring
 import "slices"
 
 // balanceFirstOwners spreads the role of first owner as evenly as the ring partitions: each
-// member is first in one in n of those that it owns. No data moves for that.
+// member is first owner of 1/n of the ring partitions that it owns. This moves no data.
 func (l *layout) balanceFirstOwners() {
 	per := min(l.n, l.size())
 	over := make([]int, len(l.members))

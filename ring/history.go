@@ -122,8 +122,7 @@ func (h *History) commonPrefix(o *History) (events, size int) {
 	return events, size
 }
 
-// mergeEvents returns the union of a and b, and whether it equals a, and whether it equals
-// b.
+// mergeEvents returns the union of a and b, and whether the union equals a and b, respectively.
 func mergeEvents(a, b []Event) (out []Event, isA, isB bool) {
 	out = make([]Event, 0, max(len(a), len(b)))
 	isA, isB = true, true

@@ -86,8 +86,8 @@ func (l *layout) redistribute() {
 	}
 }
 
-// away reports whether a member is marked as down: no change gives it what it does not hold
-// yet.
+// away reports whether a member is marked as down. No change assigns such a member data that it
+// does not hold yet.
 func (l *layout) away(m int16) bool { return l.tokenRing != nil && l.tokenRing.away[m] }
 
 // remove gives the members' shares to the others.

@@ -68,9 +68,8 @@ func (r *Replayer) latest() (*state, int) {
 	return k.state.clone(), k.events
 }
 
-// addCheckpoint adds a checkpoint, and thins out the older ones. It keeps only the oldest of
-// those that are up to 63 events older, of those that are up to 4095 older, and of all others:
-// never more than four in all.
+// addCheckpoint adds a checkpoint, and thins out the older ones, so that at most four remain.
+// It keeps the oldest checkpoint of each age class: up to 63 events old, up to 4095, and older.
 func (r *Replayer) addCheckpoint(k checkpoint) {
 	if n := len(r.checkpoints); n > 0 && r.checkpoints[n-1].events == k.events {
 		return

@@ -8,7 +8,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Role is what a node is to a slot.
+// Role is a node's role for a slot.
 type Role uint8
 
 // The roles.
@@ -60,8 +60,8 @@ type Group struct {
 	Width  int // as Preference.Width
 }
 
-// Enough returns how many of the Owners have to be asked so that, whichever they are, they
-// include want(width) owners of each group.
+// Enough returns how many of the Owners must be asked so that any subset of that size includes
+// want(width) owners of each group.
 func (p *Preference) Enough(want func(width int) int) int {
 	if p.Groups == nil {
 		return min(len(p.Owners), want(p.Width))
@@ -85,7 +85,7 @@ func (p *Preference) QuorumGroups() []Group {
 // Changing reports whether the slot has pending owners, or is in a handover.
 func (p *Preference) Changing() bool { return len(p.Pending) > 0 || p.Groups != nil }
 
-// Role returns what the node is to the slot.
+// Role returns the node's role for the slot.
 func (p *Preference) Role(name string) Role {
 	switch {
 	case slices.Contains(p.Owners, name):

@@ -110,8 +110,8 @@ func (s *Store) Actor() version.Actor {
 	return version.Actor{ID: s.actorID, Inc: s.incarnation.Load()}
 }
 
-// LegacyActor is the last actor that wrote rows without high-water marks (format 2). The cells
-// of those rows show all dots that it minted there while it was in use.
+// LegacyActor is the last actor that wrote rows without high-water marks (format 2). The cell
+// of such a row shows every dot that this actor minted for it.
 func (s *Store) LegacyActor() version.Actor {
 	return version.Actor{ID: s.actorID, Inc: s.legacyInc}
 }

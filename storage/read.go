@@ -12,9 +12,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Get returns row's value, a copy that is the caller's; nil, nil if there is no
-// such row (an empty value is not nil). A row that is not what was written is a
-// *DamagedRowError.
+// Get returns a copy of row's value, or nil, nil if the row does not exist (an empty value is
+// not nil). A corrupt row yields a *DamagedRowError.
 func (s *Store) Get(row []byte) ([]byte, error) {
 	value, _, err := s.GetCell(row)
 	return value, err

@@ -98,8 +98,7 @@ func decodeValue(row, stored []byte) (value []byte, m HighWater, err error) {
 	return cutHighWater(row, value)
 }
 
-// DamagedRowError says that one row is not what was written. Other rows are not affected. It
-// matches ErrDamaged.
+// DamagedRowError reports one corrupt row. Other rows are not affected. It matches ErrDamaged.
 type DamagedRowError struct {
 	Row   []byte
 	Bytes int // of the value, as it is now

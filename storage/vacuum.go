@@ -58,7 +58,7 @@ func newVacuum(s *Store, period time.Duration) *vacuum {
 
 func (v *vacuum) total() int64 { return sum(v.counts.replaced[:]) + sum(v.counts.shrunk[:]) }
 
-// round compacts what is worth it, for a limited time.
+// round compacts the regions with enough garbage, for a limited time.
 func (v *vacuum) round(ctx context.Context, now time.Time) error {
 	if now.Before(v.next) {
 		return nil

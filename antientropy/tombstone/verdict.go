@@ -110,7 +110,7 @@ type batch struct {
 	since moment
 }
 
-// Bounds of the candidates that wait. Those that do not fit are found again later.
+// Limits of the waitlist. A later scan finds the candidates that do not fit.
 const (
 	maxWaitingCells = 1 << 16
 	maxWaitingBytes = 16 << 20

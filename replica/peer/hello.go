@@ -113,9 +113,9 @@ func decodeHello(b []byte) (hello, error) {
 	return h, nil
 }
 
-// readMessage reads one message that must be of type want and returns it
-// whole, and its body. It reads not a byte further. A refusal is returned as
-// the error it carries.
+// readMessage reads one message, which must be of type want, and returns the entire message and
+// its body. It never reads beyond the message. A refusal is returned as the error that it
+// carries.
 func readMessage(r io.Reader, want byte) (whole, body []byte, err error) {
 	var head [headLen]byte
 	if _, err := io.ReadFull(r, head[:]); err != nil {

@@ -72,7 +72,7 @@ const (
 	maxInFlightLimit = 1 << slotBits
 )
 
-// Options of a [Peers]. Zero values mean what is said beside them.
+// Options of a [Peers]. Each field's comment gives the meaning of its zero value.
 type Options struct {
 	Self     Identity
 	Listener net.Listener // closed when Run returns; nil: nothing is accepted
@@ -118,7 +118,7 @@ type Options struct {
 // of Suspect or, if its answers were slow lately, of up to Idle.
 type DeadlineExtension struct{ Max, Idle, Suspect time.Duration }
 
-// withDefaults fills in what was left out.
+// withDefaults fills in the options that are not set.
 func (o Options) withDefaults() Options {
 	if o.Dial == nil {
 		var d net.Dialer

@@ -47,7 +47,7 @@ type Delay uint8
 
 const (
 	NoDelay   Delay = iota // no reason was given
-	Busy                   // there is much to do, but the work goes on
+	Busy                   // the peer is loaded, but makes progress
 	DiskHangs              // the answer waits for a disk that hangs
 )
 

@@ -166,8 +166,8 @@ const (
 	Silent
 )
 
-// Presence returns what is known of a peer's process. Unlike Up, it tells a peer that has ended
-// from one that this node has not connected to yet.
+// Presence returns the known state of a peer's process. Unlike Up, it distinguishes a peer that
+// has ended from a peer that this node has not connected to yet.
 func (p *Peers) Presence(name string) Presence {
 	var dialled Stats
 	if r := (*p.table.Load())[name]; r != nil {

@@ -38,7 +38,7 @@ type sample struct {
 	indirect bool          // reported by another member
 }
 
-// correction is what is added to the own clock.
+// correction is the offset that is added to the local clock.
 type correction struct {
 	from, to time.Duration
 	since    time.Duration // on the monotonic clock

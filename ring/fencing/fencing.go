@@ -12,8 +12,9 @@ import (
 // Start identifies one start of a node on its data directory: 64 random bits, 0 for none.
 type Start uint64
 
-// maxStarts is how many starts a directory keeps. A member that has seen none of them takes the
-// directory for an old copy. So it must be more than a node has while another one is down.
+// maxStarts is how many starts a directory remembers. A member that has seen none of them
+// considers the directory a stale copy. So maxStarts must exceed the number of times that a
+// node restarts while a peer is down.
 const maxStarts = 4096
 
 // History holds the starts of a data directory, the present one last.
@@ -183,10 +184,10 @@ func (p History) Judge(a Answer) Verdict {
 // after a network partition, the one with the lower start goes on.
 func MustYield(own, other Start, friends int) bool { return friends == 0 || own > other }
 
-// MustRejoinEmpty reports whether a node that starts on an old copy must rejoin as if it had lost its
-// disk. older is how many of the other members say that it is an old copy. If a majority does,
-// the node drops its data, which they may have deleted since. If only a few do, they may be the
-// ones that are wrong: then the node keeps everything, and deleted keys may come back.
+// MustRejoinEmpty reports whether a node that starts on a stale copy must rejoin as if it had
+// lost its disk. older is how many of the other members report the copy as stale. If a majority
+// does, the node drops its data, because the cluster may have deleted keys since. A minority
+// may itself be wrong: then the node keeps its data, and deleted keys may be resurrected.
 func MustRejoinEmpty(older, others int) bool { return 2*older > others }
 
 // Encode returns the encoding: (actor 8, start 8, before 8, address)…, by actor.

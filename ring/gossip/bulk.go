@@ -36,8 +36,8 @@ func (c *bulkSender) run(ctx context.Context) error {
 }
 
 // pickReceivers returns the members that a big event is sent to: all other members, or a few at
-// random if there are many. Each receiver passes the event on in the same way, so hardly any
-// member is left out; those that are get it by push/pull.
+// random if there are many. Each receiver relays the event in the same way, so hardly any
+// member is missed. Push/pull reaches the rest.
 func pickReceivers(others []memberlist.Address) []memberlist.Address {
 	if len(others) <= largeCluster {
 		return others

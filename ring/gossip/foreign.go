@@ -13,8 +13,8 @@ import (
 )
 
 const (
-	// foreignTTL is how long another cluster is reported after it was last heard of. While one
-	// of the two looks for its nodes at the other's addresses, it does so more often than that.
+	// foreignTTL is how long a foreign cluster is reported after its last contact. A cluster
+	// that looks for its nodes at another cluster's addresses retries more often than this.
 	foreignTTL = 3 * reconnectMax
 	// foreignTries is how many nodes of another cluster are tried at a time.
 	foreignTries = 3

@@ -136,10 +136,14 @@ func (j *joiner) reconnect(ctx context.Context) error {
 	}
 }
 
-// dueAddrs returns the addresses to dial now. These are members that are down, and seeds if no
-// other member is alive or the seed is no member: it may be in another cluster, or be new and
-// not know this one. Of many lost members it returns only a few, different ones each time: all
-// members look for them, and one that answers tells about all.
+// dueAddrs returns the addresses to dial now:
+//   - members that are down;
+//   - all seeds, if no other member is alive;
+//   - seeds that are not members: they may be in another cluster, or be new and unaware of
+//     this one.
+//
+// If many members are lost, it returns only a few, different ones each time. That is enough,
+// because all members search, and one answer lists all.
 func (j *joiner) dueAddrs(v *View, retries map[string]retry) []string {
 	if v == j.complete {
 		return nil

@@ -2,8 +2,8 @@ package codec
 
 import "encoding/binary"
 
-// Reader reads one part after the other. The first error makes it Bad and empties Rest, so that
-// everything after it reads as zero.
+// Reader decodes values in sequence. Errors are sticky: the first one sets Bad and empties
+// Rest, so that every later value reads as zero.
 type Reader struct {
 	Rest []byte
 	Bad  bool

@@ -339,7 +339,7 @@ func InMainDB(row []byte) bool {
 	return IsCell(row) && len(row) > HeaderLen && inMainDB(row[HeaderLen:])
 }
 
-// AppendLeavesMark appends the row that says that leaves are kept to dst. It
+// AppendLeavesMark appends to dst the marker row which says that Merkle leaves are stored. It
 // sorts before all rows of leaves.
 func AppendLeavesMark(dst []byte) []byte { return append(dst, kindLeaves) }
 

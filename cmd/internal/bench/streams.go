@@ -24,7 +24,8 @@ func init() {
 	requests["XADD MAXLEN ~"] = request{"XADD trimmed:# MAXLEN ~ " + strconv.Itoa(streamsKept) + " * field @", streamsMany}
 }
 
-// compareStreams compares XADD with INCR, one that trims with one that does not, and the middle of a long stream with GET.
+// compareStreams compares XADD with INCR, XADD with and without trimming, and a read from the
+// middle of a long stream with GET.
 func compareStreams(ctx context.Context, o options) error {
 	c := &cluster{options: o, port: streamsPort}
 	defer c.stop()

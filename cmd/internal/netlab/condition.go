@@ -21,7 +21,7 @@ type wire struct {
 	arrived time.Duration // when the last of them arrives
 }
 
-// send returns when a packet of that size arrives, unless it is lost.
+// send returns the arrival time of a packet of the given size, unless the packet is lost.
 func (w *wire) send(c Condition, now time.Duration, size int, rng *rand.Rand) (at time.Duration, ok bool) {
 	if c.Cut || c.Loss > 0 && rng.Float64() < c.Loss {
 		return 0, false

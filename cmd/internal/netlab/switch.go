@@ -29,7 +29,7 @@ type fabric struct {
 	conditions map[way]Condition
 }
 
-// way is from one host to another.
+// way is the one-way link from one host to another.
 type way struct{ from, to int }
 
 func newFabric(ports []port, seed uint64) *fabric {
@@ -71,7 +71,7 @@ func (f *fabric) run(ctx context.Context) error {
 	return errors.Join(errs...)
 }
 
-// maxPacket is what a TUN device may hand over at once.
+// maxPacket is the largest packet that a TUN device may return.
 const maxPacket = 1 << 16
 
 // read receives a host's packets until its port is told to stop.

@@ -87,8 +87,8 @@ func portModule(ctx context.Context, module, files, to string) error {
 	})
 }
 
-// goCommand runs the go command with env added to the environment, and returns
-// what it prints. An error holds what it says.
+// goCommand runs the go command with env added to the environment, and returns its output. An
+// error includes the command's message.
 func goCommand(ctx context.Context, env []string, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, "go", args...)
 	cmd.Env = append(os.Environ(), env...)

@@ -121,7 +121,7 @@ func describeCell(cell *version.Cell) string {
 	return strings.Join(words, ", ")
 }
 
-// dead reports whether nothing of a cell is alive, so that it may be collected.
+// dead reports whether a cell has no live data, so that it may be collected.
 func dead(cell *version.Cell, now int64) bool { return len(cell.Siblings(now)) == 0 }
 
 // checkUniqueDots checks that all versions with the same dot are equal (invariant: unique

@@ -22,8 +22,8 @@ type sibling struct {
 	ends bool
 }
 
-// siblings checks that every acknowledged sibling write has a dot of its own, and that the
-// context in its answer is the given one with this dot added, and nothing else.
+// siblings checks that every acknowledged sibling write has a unique dot, and that the context
+// in its reply is exactly the given context plus this dot.
 func (c *checker) siblings(ops []*Op) []*sibling {
 	var all []*sibling
 	minted := make(map[version.Dot]*Op)

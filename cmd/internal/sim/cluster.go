@@ -64,8 +64,8 @@ type Options struct {
 	Listed int
 }
 
-// Cluster is a number of nodes, each with a host and a disk of its own. Its
-// methods are for one goroutine of its bubble, apart from Names and Node.
+// Cluster is a set of simulated nodes, each with its own host and disk. Except for Names and
+// Node, its methods must be called from one goroutine of its synctest bubble.
 type Cluster struct {
 	Net *memnet.Network
 	Log *Log
@@ -88,7 +88,7 @@ type Node struct {
 
 	ip      string
 	join    []string     // of a copy: the addresses of the other copies
-	skew    atomic.Int64 // ns that its wall clock is ahead
+	skew    atomic.Int64 // the offset of its wall clock, in ns
 	speaks  peer.Range   // its peer protocol versions; zero: those of this program
 	starts  int
 	gone    bool         // it is no member any more, and has stopped

@@ -194,7 +194,7 @@ func (o *Op) settled() time.Duration {
 	return never
 }
 
-// History is what all clients did, in the order in which they were answered.
+// History records the operations of all clients, in the order of their replies.
 type History struct {
 	begin time.Time
 

@@ -58,8 +58,7 @@ func ReadDisks(c *Cluster) (Holdings, error) {
 	return all, nil
 }
 
-// readDisk reads a copy of a disk, so that the mark of the clean stop stays on the disk
-// itself.
+// readDisk reads a copy of a disk, so that the original keeps its clean-stop marker.
 func readDisk(d *memdisk.Disk) (contents *Contents, err error) {
 	s, err := storage.Open(storage.Options{Dir: memdisk.DataDir, FS: d.Image(), CacheBytes: 1 << 20})
 	if err != nil {

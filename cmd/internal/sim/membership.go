@@ -36,7 +36,7 @@ func (c *Cluster) Reap() {
 	}
 }
 
-// forget drops a node from those that are started, asked and read.
+// forget removes a node from the simulation: it is no longer started, queried or audited.
 func (c *Cluster) forget(n *Node) {
 	c.mu.Lock()
 	defer c.mu.Unlock()

@@ -144,7 +144,7 @@ func (r Run) rules(settled ...time.Duration) Rules {
 	return rules
 }
 
-// String prints what the run is made of.
+// String prints the run's parameters.
 func (r Run) String() string {
 	return fmt.Sprintf("seed %d: %d nodes, N/R/W %d/%d/%d, %s, %s, %d×%v, pause %v, linger %v, %d clients, %d keys, fresh=%v, values +%d, calm=%v, older=%v, chaos=%+v, sync≤%v",
 		r.Seed, r.Nodes, r.N, r.R, r.W, r.Durability, r.Placement, r.Rounds, r.Length, r.Pause, r.Linger,

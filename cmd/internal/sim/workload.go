@@ -11,8 +11,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Workload is clients that write and read at random, each on its own host and
-// on any node.
+// Workload is a set of clients that write and read at random. Each has its own host, and may
+// use any node.
 type Workload struct {
 	Seed               uint64
 	Clients            int

@@ -146,7 +146,7 @@ const (
 	byName
 )
 
-// rangeForm is what a command's name implies about its range.
+// rangeForm is the properties of a range that follow from the command's name.
 type rangeForm struct {
 	by     rangeOrder
 	back   bool // descending: the first bound is the upper one

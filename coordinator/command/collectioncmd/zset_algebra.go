@@ -180,7 +180,7 @@ func parseCombineArgs(c *command.Call) (o combineArgs, err error) {
 	return o, nil
 }
 
-// weighted is a set, and what its scores are multiplied by.
+// weighted is an input set and its weight.
 type weighted struct {
 	command.Operand
 	weight float64

@@ -70,9 +70,9 @@ func (a *Area) step() int {
 // around are the cell of the center and its neighbors, in the order in which Redis searches them.
 var around = [...]struct{ east, north int }{{0, 0}, {0, 1}, {0, -1}, {1, 0}, {-1, 0}, {1, 1}, {-1, 1}, {1, -1}, {-1, -1}}
 
-// Scores returns the scores of all positions in the area, and of others around it. These are the cells that
-// Redis searches, in its order, so that unsorted replies have it too. As there, an area that reaches
-// over a pole may miss some positions.
+// Scores returns score ranges that cover the area, and some positions around it. These are the
+// cells that Redis searches, in the same order, so that unsorted replies match Redis's. As in
+// Redis, an area that reaches over a pole may miss some positions.
 func (a *Area) Scores() (all []Range) {
 	b := a.bounds()
 	c := cellOf(a.Center, a.step())

@@ -12,10 +12,10 @@ import (
 // RDB versions. Every version is accepted, because a type code never changes its encoding.
 // Redis and Valkey agree on the type codes up to 21, and disagree on the later ones.
 const (
-	written = 6  // all Redis from 2.6 on read it, and the oldest of them read no other
+	written = 6  // every Redis from 2.6 on reads this version, and the oldest read no other
 	streams = 10 // Redis 7.0, which is the first to know what we write of a stream
 	redis88 = 14 // Redis 8.8; Valkey refuses the versions from 12 to 79
-	valkey  = 80 // the first one of Valkey's own
+	valkey  = 80 // the first version specific to Valkey
 )
 
 const footerSize = 2 + 8

@@ -8,7 +8,7 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// First bytes of a string that is not a length and its bytes.
+// The first bytes of the special string encodings.
 const (
 	special   = 0xc0
 	int8Form  = special

@@ -41,7 +41,7 @@ func IDOf(name []byte) ID { return idIn(name) }
 // IsEntry reports whether a field is an entry.
 func IsEntry(name []byte) bool { return name[0] == entryName }
 
-// Entry is what is stored of an entry.
+// Entry is the stored form of a stream entry.
 type Entry struct {
 	Number uint64 // how many entries were ever added to the stream, up to this one
 	pairs  []byte

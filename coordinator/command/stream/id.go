@@ -29,7 +29,7 @@ func (id ID) Max(o ID) ID {
 	return id
 }
 
-// Next returns the id after one; ok is false if there is none.
+// Next returns the next higher ID; ok is false if there is none.
 func (id ID) Next() (next ID, ok bool) {
 	switch {
 	case id.Seq < math.MaxUint64:
@@ -40,7 +40,7 @@ func (id ID) Next() (next ID, ok bool) {
 	return ID{}, false
 }
 
-// Before returns the id before one; ok is false if there is none.
+// Before returns the next lower ID; ok is false if there is none.
 func (id ID) Before() (before ID, ok bool) {
 	switch {
 	case id.Seq > 0:

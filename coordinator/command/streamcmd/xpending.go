@@ -52,7 +52,7 @@ var pendingCommands = []command.Command{
 
 const errClaimCount = command.Fault("ERR COUNT must be > 0")
 
-// errNoKeyGroup answers a command on a group that is not there.
+// errNoKeyGroup is the error for a consumer group that does not exist.
 func errNoKeyGroup(args [][]byte) command.Fault {
 	return command.Fault(fmt.Sprintf("NOGROUP No such key '%s' or consumer group '%s'", cString(args[1]), cString(args[2])))
 }

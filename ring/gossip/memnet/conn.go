@@ -280,7 +280,7 @@ func (c *Conn) dropLocked() {
 	delete(c.net.mu.conns, c)
 }
 
-// resetLocked lets this end learn that the other one is gone.
+// resetLocked delivers a connection reset to this end.
 func (c *Conn) resetLocked(now time.Time) {
 	if c.brokenAt.IsZero() {
 		l := c.net.linkLocked(c.remote.name, c.local.name)

@@ -149,8 +149,8 @@ func (h *Host) dial(ctx context.Context, ip string, port int) (*Conn, error) {
 	return c, nil
 }
 
-// awaitPath waits until the host of ip can be reached (or can answer), and then
-// as long as it takes to get there.
+// awaitPath waits until the path to the host of ip (or back from it) is open, and then for the
+// path's delay.
 func (h *Host) awaitPath(ctx context.Context, ip string, there bool) error {
 	for {
 		ready, delay, changed, until, err := h.checkPath(ip, there)

@@ -257,9 +257,8 @@ func (n *Network) Host(name, ip string) *Host {
 	return h
 }
 
-// Kill ends the host at once, as it stands: what it has not sent is never
-// sent. Others find their connections reset, or, if silent, hear nothing until
-// a new host has its IP.
+// Kill ends the host at once, and drops its unsent data. Its peers' connections are reset. If
+// silent is set, the peers notice nothing until a new host has its IP.
 func (h *Host) Kill(silent bool) { h.net.update(func() { h.net.killLocked(h, silent) }) }
 
 func (n *Network) killLocked(h *Host, silent bool) {
