@@ -285,3 +285,29 @@ func TestFrameLimitFollowsTheVersion(t *testing.T) {
 		}
 	}
 }
+
+// Replies that are larger than the queue's limit are not dropped because of other replies, nor are
+// small replies because of them.
+func TestLargeAndSmallRepliesShareAQueue(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork()
+		sizes := []int{100, 30 << 10, 100, 30 << 10, 100}
+		held := make(chan *Request, len(sizes))
+		a, _ := n.pair(t, nil, func(r *Request) { held <- r }, func(o *Options) { o.MaxQueued, o.MaxFrame = 10<<10, 100<<10 })
+		var got []<-chan outcome
+		for range sizes {
+			got = append(got, start(t, a, "b", "", 3000))
+		}
+		synctest.Wait()
+		thaw := n.freeze()
+		for _, size := range sizes {
+			(<-held).Reply(make([]byte, size))
+		}
+		thaw()
+		for i, c := range got {
+			if o := <-c; o.err != nil {
+				t.Errorf("reply %d: %v", i, o.err)
+			}
+		}
+	})
+}

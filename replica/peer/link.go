@@ -53,13 +53,14 @@ type link struct {
 
 	mu struct {
 		sync.Mutex
-		out      []byte // frames to be written, without checksums
-		spare    []byte // the buffer that out is swapped with
-		writing  int    // bytes that the flusher holds
-		flushing bool   // the flusher is at work, or has been woken
-		waiting  bool   // the reader waits on resume
-		draining bool   // shutting down: nothing new, close when all is answered
-		parting  bool   // the accepting end has said goodbye
+		out      []byte       // frames to be written, without checksums
+		spare    []byte       // the buffer that out is swapped with
+		writing  int          // bytes that the flusher holds
+		large    []largeFrame // among the queued frames, in order
+		flushing bool         // the flusher is at work, or has been woken
+		waiting  bool         // the reader waits on resume
+		draining bool         // shutting down: nothing new, close when all is answered
+		parting  bool         // the accepting end has said goodbye
 		bye      version.Timestamp
 		err      error     // why the link failed; nothing is queued any more
 		calls    callTable // dialled: requests in flight
@@ -146,6 +147,9 @@ func (l *link) enqueue(f frame) (wake bool) {
 	}
 	l.mu.out = appendFrame(l.mu.out, f)
 	l.mu.queued += uint64(len(l.mu.out) - before)
+	if l.isLarge(len(f.body)) {
+		l.mu.large = append(l.mu.large, largeFrame{l.mu.queued, len(l.mu.out) - before})
+	}
 	l.mu.framesOut++
 	if l.accepted && len(l.mu.out)+l.mu.writing > l.opt.MaxQueued/4 {
 		l.backpressure.Store(true)
@@ -155,11 +159,40 @@ func (l *link) enqueue(f frame) (wake bool) {
 	return wake
 }
 
-// queueFull reports whether a body of n bytes exceeds the limit of the queue; the mutex is
-// held. A single frame is always allowed, or the largest could never be sent.
+// largeFrame is a queued frame whose body would fill much of the queue by itself.
+type largeFrame struct {
+	end  uint64 // the link's count of queued bytes behind the frame
+	size int
+}
+
+func (l *link) isLarge(body int) bool { return body > l.opt.MaxQueued/4 }
+
+// queueFull reports whether a body of n bytes exceeds the limit of the queue; the mutex is held.
+//
+// Large frames have a budget of their own, so that small frames and a large one never crowd each
+// other out, and one large frame is always allowed. Replies get the larger budget: a dropped reply
+// leaves its request in doubt, and backpressure already limits how many there are.
 func (l *link) queueFull(n int) bool {
-	queued := len(l.mu.out) + l.mu.writing
-	return queued > 0 && queued+maxOverhead+n > l.opt.MaxQueued
+	queued, large := len(l.mu.out)+l.mu.writing, l.largeBytesQueued()
+	switch {
+	case !l.isLarge(n):
+		return queued-large+maxOverhead+n > l.opt.MaxQueued
+	case l.accepted:
+		return large > 0 && large+n > max(l.opt.MaxQueued, l.opt.MaxFrame)
+	}
+	return large > 0 && large+n > l.opt.MaxQueued
+}
+
+// largeBytesQueued returns how many bytes of large frames are not written yet; the mutex is held.
+func (l *link) largeBytesQueued() (n int) {
+	written := l.mu.queued - uint64(len(l.mu.out)+l.mu.writing)
+	for len(l.mu.large) > 0 && l.mu.large[0].end <= written {
+		l.mu.large = l.mu.large[1:]
+	}
+	for _, f := range l.mu.large {
+		n += int(min(uint64(f.size), f.end-written))
+	}
+	return n
 }
 
 // waitForBackpressure blocks the reader while the other end does not read its replies.

@@ -106,7 +106,7 @@ type Options struct {
 	DeadlineExtension func(kind uint8) DeadlineExtension
 
 	MaxFrame    int // bytes of one message; 0: MaxFrame. The same on every node.
-	MaxQueued   int // bytes waiting to be written to one connection; 0: 64 MiB
+	MaxQueued   int // bytes of small frames waiting to be written to one connection; 0: 64 MiB
 	MaxInFlight int // requests without a reply on one connection; 0: 65536
 }
 
