@@ -125,7 +125,8 @@ func TestLatencyEvents(t *testing.T) {
 	n.do(ss, words("SET a 1"))
 	const first = 1700000000
 	want := map[string]stats.LatencyEvent{
-		stats.EventCommand: {[]stats.LatencySample{{first, 20}, {first + 5, 50}}, 50}, stats.EventFastCommand: {[]stats.LatencySample{{first, 20}}, 20},
+		stats.EventCommand:     {Samples: []stats.LatencySample{{At: first, Millis: 20}, {At: first + 5, Millis: 50}}, Worst: 50},
+		stats.EventFastCommand: {Samples: []stats.LatencySample{{At: first, Millis: 20}}, Worst: 20},
 	}
 	if got := events.All(); !reflect.DeepEqual(got, want) {
 		t.Errorf("%v\nwant %v", got, want)

@@ -282,7 +282,9 @@ func TestSlowSubscriber(t *testing.T) {
 // larger than the soft limit.
 func TestLargeMessages(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		l, _, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.SubscriberLimit = output.Limit{1 << 20, 1 << 10, time.Minute} })})
+		l, _, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) {
+			s.SubscriberLimit = output.Limit{Hard: 1 << 20, Soft: 1 << 10, SoftFor: time.Minute}
+		})})
 		sub, pub := newTalker(t, l.dial("127.0.0.1")), newTalker(t, l.dial("127.0.0.1"))
 		sub.say("SUBSCRIBE x")
 		text := strings.Repeat("m", 10<<10)
@@ -303,7 +305,9 @@ func TestLargeMessages(t *testing.T) {
 // it would be cut off. Its next commands wait until it reads.
 func TestRepliesLeaveRoomForMessages(t *testing.T) {
 	const room = 1 << 20
-	t.Run("soft", func(t *testing.T) { testRoomForMessages(t, room, output.Limit{4 * room, room, time.Minute}) })
+	t.Run("soft", func(t *testing.T) {
+		testRoomForMessages(t, room, output.Limit{Hard: 4 * room, Soft: room, SoftFor: time.Minute})
+	})
 	t.Run("hard", func(t *testing.T) { testRoomForMessages(t, room, output.Limit{Hard: 2 * room}) })
 }
 

@@ -11,7 +11,7 @@ import (
 // with returns Redis's settings, but with some changed.
 func with(change func(*dispatch.Settings)) *atomic.Pointer[dispatch.Settings] {
 	s := &dispatch.Settings{
-		MaxClients: 10000, MaxValue: 64 << 20, SubscriberLimit: output.Limit{32 << 20, 8 << 20, time.Minute}, TotalOutputLimit: 128 << 20,
+		MaxClients: 10000, MaxValue: 64 << 20, SubscriberLimit: output.Limit{Hard: 32 << 20, Soft: 8 << 20, SoftFor: time.Minute}, TotalOutputLimit: 128 << 20,
 		SlowerThan: 10 * time.Millisecond, SlowLogLength: 128, DenialLogLength: 128, Histograms: true,
 	}
 	change(s)

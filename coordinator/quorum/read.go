@@ -444,7 +444,7 @@ func (d *readDriver) resolveGroup(g *readGroup) {
 		for _, l := range g.answers {
 			if !l.same {
 				if newer = version.Merge(newer, l.got[at].Cell); l.got[at].IsAhead() {
-					it.err = &route.BehindError{l.Node}
+					it.err = &route.BehindError{Node: l.Node}
 				}
 			}
 		}
