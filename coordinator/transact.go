@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/txn"
 )
 
@@ -24,7 +25,7 @@ func (p *Pipeline) Transact(ctx context.Context, o txn.Options, body func(*txn.T
 		}
 		return nil
 	}
-	o.Session = txn.Session{Env: p.Env, Proto: p.Proto, R: p.R, W: p.W, By: p.By, Executor: (*executor)(p)}
+	o.Session = txn.Session{Env: p.Env, W: p.W, Executor: (*executor)(p)}
 	defer func() { p.txn = nil }()
 	return txn.Run(ctx, p.Cluster, o, func(t *txn.Txn) error {
 		if p.txn = nil; t.IsAtomic() { // in the fallback, what body nests commits by itself
@@ -48,6 +49,10 @@ func (p *Pipeline) RunAtomic(ctx context.Context) error {
 
 // executor is the [txn.Executor] of a Pipeline.
 type executor Pipeline
+
+func (e *executor) NewExec() forward.Exec {
+	return forward.Exec{Proto: e.Proto, R: e.R, W: e.W, By: e.By}
+}
 
 func (e *executor) RunSingle(ctx context.Context, calls []command.Call) {
 	p := (*Pipeline)(e)

@@ -159,7 +159,7 @@ func (b *batch) deferredStep(c dispatch.Invocation) step {
 // executePlanned runs the planned calls by exec, and appends their commands to steps, with the replies.
 func (b *batch) executePlanned(steps []step, exec func([]command.Call) error) ([]step, error) {
 	defer b.Reset()
-	if err := exec(b.Keys.Calls); err != nil {
+	if err := exec(b.Pipeline().Calls); err != nil {
 		return nil, err
 	}
 	replies := make([]command.Reply, len(b.steps))

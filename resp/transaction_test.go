@@ -51,3 +51,16 @@ func TestDividedMultiReportsEachPart(t *testing.T) {
 		}
 	}
 }
+
+// A script's calls are answered in the script's protocol, whichever the client speaks.
+func TestScriptChoosesItsProtocol(t *testing.T) {
+	const script = `local a = type(redis.call('get', 'k')) redis.setresp(3) return a .. ' ' .. type(redis.call('get', 'k'))`
+	for _, hello := range []string{"HELLO 2", "HELLO 3"} {
+		n := newFake(t, 2, Options{}).nodes[0]
+		client := n.client()
+		n.do(client, words(hello))
+		if got := n.do(client, [][]byte{[]byte("EVAL"), []byte(script), []byte("0")}); string(got) != "$11\r\nboolean nil\r\n" {
+			t.Errorf("after %s: %q", hello, got)
+		}
+	}
+}

@@ -38,16 +38,17 @@ type Cluster interface {
 
 // Session is the client that a transaction runs for.
 type Session struct {
-	Env   *command.Env
-	Proto int    // RESP version of the replies
-	R, W  int    // 0: the node's own
-	By    uint64 // the client, as in [replica.Update]
+	Env *command.Env
+	W   int // of the commit; 0: the node's own
 	// Executor runs the calls that need no message to another node.
 	Executor Executor
 }
 
 // Executor runs a client's calls, and fills in each Reply or Err.
 type Executor interface {
+	// NewExec returns a frame without commands that has the client's present protocol and quorums. A
+	// script may change them from one call to the next.
+	NewExec() forward.Exec
 	// RunAsLeader runs calls on slots that this node leads. It applies those on one slot in one step
 	// of the slot's lane, and replicates their writes. The calls are sorted by slot.
 	RunAsLeader(ctx context.Context, calls []*command.Call)

@@ -200,8 +200,8 @@ func (t *Txn) checkWatches(calls []*command.Call) error {
 // execOf returns calls in the form in which they travel to a slot leader. A multi-key command has a
 // call for each key, and its last call stands for all of them.
 func (t *Txn) execOf(calls []*command.Call) forward.Exec {
-	o := &t.opts
-	x := forward.Exec{Proto: o.Proto, R: o.R, W: o.W, By: o.By, Commands: make([]forward.Command, 0, len(calls))}
+	x := t.opts.Executor.NewExec()
+	x.Commands = make([]forward.Command, 0, len(calls))
 	for _, c := range calls {
 		if c.More == 0 {
 			x.Commands = append(x.Commands, forward.Command{Slot: c.Key.Slot, DB: c.DB, Class: command.RMW, Args: c.Args, InTxn: true, Key: c.Key})
