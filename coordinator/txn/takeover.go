@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring"
 )
 
 // This file is failover. A leader that has crashed cannot grant its slots, and cannot say what it
@@ -82,25 +83,32 @@ func (p *Participant) awaitTakeover(t *takeover, timeout time.Duration) bool {
 }
 
 // awaitDisconnect waits until each absent rival is reachable again, is gone for all members, or
-// counts as cut off.
+// counts as cut off. It does not wait for a former member, which this node will never connect to.
 func (p *Participant) awaitDisconnect() {
-	began := time.Now()
-	for _, a := range slices.Clone(p.leading.absences()) {
-		for !a.cutOff && !p.peers.Up(a.node) {
-			if p.peers.Presence(a.node) == peer.Silent {
-				p.leading.markCutOff(a.node)
+	l, began := &p.leading, time.Now()
+	for _, a := range l.absences() {
+		for !a.cutOff && !p.peers.Up(a.node) && !l.hasLeft(a.node) {
+			if p.peers.Presence(a.node) == peer.Silent || time.Since(began) >= disconnectTimeout {
+				l.markCutOff(a.node)
 				break
 			}
 			if !p.isRunning(a.node) {
 				break
 			}
-			if time.Since(began) >= disconnectTimeout {
-				p.leading.markCutOff(a.node)
-				break
-			}
 			time.Sleep(disconnectPoll)
 		}
 	}
+}
+
+// hasLeft reports whether a node is a member of a recent ring, but not of the current one.
+func (l *leaderState) hasLeft(node string) bool {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	isMember := func(r *ring.Ring) bool {
+		_, ok := r.Member(node)
+		return ok
+	}
+	return slices.ContainsFunc(l.earlierRings, func(e earlierRing) bool { return isMember(e.Ring) }) && !isMember(l.ring.Load())
 }
 
 // isRunning reports whether any reachable member, this node included, has a connection to a node.

@@ -159,7 +159,7 @@ type Presence uint8
 const (
 	// Running: a connection to or from the peer is open, or the first attempt to connect is not over.
 	Running Presence = iota
-	// Gone: no connection is left, and the peer's port refuses new ones. Every request that the
+	// Gone: no connection is left, and new ones are refused or not wanted. Every request that the
 	// peer has sent was handed to the Handler, or never will be.
 	Gone
 	// Silent: the peer neither answers nor refuses, as in Stats.Silent.
@@ -170,13 +170,14 @@ const (
 // has ended from a peer that this node has not connected to yet.
 func (p *Peers) Presence(name string) Presence {
 	var dialled Stats
-	if r := (*p.table.Load())[name]; r != nil {
+	r := (*p.table.Load())[name]
+	if r != nil {
 		r.conns[Foreground].describe(&dialled)
 	}
 	switch {
 	case dialled.Silent:
 		return Silent
-	case dialled.Dials == 0 || slices.ContainsFunc(p.links(nil), func(l *link) bool { return l.remoteID.Name == name }):
+	case r != nil && dialled.Dials == 0 || slices.ContainsFunc(p.links(nil), func(l *link) bool { return l.remoteID.Name == name }):
 		return Running
 	}
 	return Gone
