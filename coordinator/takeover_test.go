@@ -241,7 +241,7 @@ func TestTakeoverWaitsForCommits(t *testing.T) {
 
 // The leader has committed, but the coordinator's copies for the other owners are slow. The leader
 // hands the slot over only when they have arrived.
-func TestHandoverWaitsForCommits(t *testing.T) {
+func TestGrantWaitsForCommits(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		r.transactions()
 		leader, second, third := r.ownersOf("{t}")

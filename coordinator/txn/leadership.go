@@ -37,9 +37,9 @@ type leaderState struct {
 	absent   atomic.Pointer[[]absence] // copy-on-write; nil: none
 	takeover atomic.Pointer[takeover]  // must be complete before any slot is acquired; nil: none
 
-	lastHandover atomic.Int64 // when it last acquired a slot that a rival may have led, Unix ms
-	lastCommit   atomic.Int64 // when it last committed as a participant, Unix ms
-	epoch        atomic.Int64 // see Participant.lockEpoch
+	lastChange atomic.Int64 // when it last acquired a slot that a rival may have led, Unix ms
+	lastCommit atomic.Int64 // when it last committed as a participant, Unix ms
+	epoch      atomic.Int64 // see Participant.lockEpoch
 
 	mu           sync.Mutex
 	earlierRings []earlierRing
@@ -72,7 +72,7 @@ func (p *Participant) ReleaseLeadership(slots []uint16) { p.leading.Exit(slots) 
 
 // LeaderChanged implements [quorum.Leadership].
 func (p *Participant) LeaderChanged(since int64) bool {
-	return time.Now().UnixMilli()-min(since, p.leading.lastHandover.Load()) < wire.MaxMessageAge.Milliseconds()
+	return time.Now().UnixMilli()-min(since, p.leading.lastChange.Load()) < wire.MaxMessageAge.Milliseconds()
 }
 
 // PeerConnected reports a new connection to a peer. The peer may have led this node's slots in the
@@ -171,7 +171,7 @@ func (p *Participant) requestLeadership(self leadership.Candidate, r *ring.Ring,
 		return true
 	})
 	if !neverLed || l.absent.Load() != nil {
-		l.lastHandover.Store(time.Now().UnixMilli())
+		l.lastChange.Store(time.Now().UnixMilli())
 	}
 	return granted, down
 }

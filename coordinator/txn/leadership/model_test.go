@@ -10,7 +10,7 @@ import (
 // This file models how package txn uses the Table on one slot (leadership.go and takeover.go there),
 // while nodes crash and restart, or while a new cluster grows. Each call of has guards one clause.
 
-var clauses = []string{"await-disconnect", "takeover-barrier", "handover-barrier", "outsiders", "named-rivals"}
+var clauses = []string{"await-disconnect", "takeover-barrier", "grant-barrier", "outsiders", "named-rivals"}
 
 var slot = []uint16{0}
 
@@ -134,7 +134,7 @@ func (c *cluster) request(p, rival *process, self Candidate, respond func(grante
 			if !slices.Contains(rival.owners, p.node) && c.has("outsiders") {
 				rival.outsiders = append(rival.outsiders, p.node)
 			}
-			rival.Request(self, slot, c.now, func() { c.barrier("handover-barrier", func() { granted = true }) })
+			rival.Request(self, slot, c.now, func() { c.barrier("grant-barrier", func() { granted = true }) })
 			return false
 		default:
 			return false
