@@ -1,6 +1,8 @@
 package peer
 
 import (
+	"context"
+	"net"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -185,6 +187,36 @@ func TestPeerThatWasFrozenIsGivenUp(t *testing.T) {
 			time.Sleep(3 * time.Second)
 			thaw()
 			time.Sleep(time.Second)
+		}
+	})
+}
+
+// slowConn reads 64 KiB every 100 ms.
+type slowConn struct{ net.Conn }
+
+func (c slowConn) Read(b []byte) (int, error) {
+	n, err := c.Conn.Read(b[:min(len(b), 64<<10)])
+	if n > 1<<10 {
+		time.Sleep(100 * time.Millisecond)
+	}
+	return n, err
+}
+
+// A call does not time out while its large reply is arriving.
+func TestLargeReplyExtendsDeadline(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork()
+		a, _ := n.pair(t, nil, func(r *Request) { r.Reply(make([]byte, 1<<20)) }, func(o *Options) {
+			o.DeadlineExtension = func(uint8) DeadlineExtension { return DeadlineExtension{Max: 3 * time.Second} }
+			dial := o.Dial
+			o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+				conn, err := dial(ctx, addr)
+				return slowConn{conn}, err
+			}
+		})
+		began := time.Now()
+		if o := <-start(t, a, "b", "", 500); o.err != nil || time.Since(began) < time.Second {
+			t.Errorf("%v after %v", o.err, time.Since(began))
 		}
 	})
 }

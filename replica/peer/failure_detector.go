@@ -241,6 +241,9 @@ func (l *link) deadlineExtension(c *call, now int64) int64 {
 	if c.delay == DiskHangs {
 		return 0
 	}
+	if l.inLargeFrame.Load() && now-l.lastHeard.Load() < int64(busyExtension) {
+		return int64(sweepEvery) // its reply may be that frame, or behind it
+	}
 	kind := c.kind % latencyKinds
 	if p.Suspect > 0 && l.suspect.Load() {
 		most := min(max(int64(p.Suspect), slowerBy*l.activity.took[kind]), int64(p.Idle))

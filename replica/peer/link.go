@@ -43,7 +43,8 @@ type link struct {
 
 	framesIn, bytesIn atomic.Uint64
 
-	answers [latencyKinds]atomic.Uint32 // dialled: how many came, by the kind of request
+	inLargeFrame atomic.Bool                 // the reader is receiving a frame that is larger than its buffer
+	answers      [latencyKinds]atomic.Uint32 // dialled: how many came, by the kind of request
 
 	silence  silenceTimer  // dialled: used only by the sweeper
 	activity replyActivity // likewise
@@ -250,6 +251,8 @@ func (l *link) read() error {
 // readLarge reads and handles a frame of size bytes, which begins with have.
 // Memory grows with what arrives, not with what the length claims.
 func (l *link) readLarge(have []byte, size int) error {
+	l.inLargeFrame.Store(true)
+	defer l.inLargeFrame.Store(false)
 	page := NewPage()
 	frame := append(page.Bytes, have...)
 	for len(frame) < size {

@@ -111,8 +111,8 @@ type Options struct {
 }
 
 // DeadlineExtension says how long a request is waited for beyond its deadline. The wait lasts up to Max
-// after the request was sent, while the peer says that it is busy ([Request.Delayed]) or has
-// answered another request of the kind within Idle.
+// after the request was sent, while the peer says that it is busy ([Request.Delayed]), is sending a
+// large reply, or has answered another request of the kind within Idle.
 //
 // Suspect, if set, applies to a peer that may be down. Such a peer is given up after a silence
 // of Suspect or, if its answers were slow lately, of up to Idle.
