@@ -69,6 +69,9 @@ func (t *Txn) Finish(calls []command.Call) error {
 		// One SET is atomic by itself. Any owner may run it, so it does not fail with the slot's leader.
 		t.opts.Executor.RunSingle(t.ctx, calls)
 		return nil
+	case !slices.ContainsFunc(all, func(c *command.Call) bool { return !c.Local }): // reads of this node's replica
+		t.opts.Executor.RunSingle(t.ctx, calls)
+		return nil
 	case fits && (t.split || !t.copiesBulk(all) && (len(t.opts.Watch) == 0 || writesOneValue(calls))):
 		t.commitSlots(all)
 		return t.checkWatches(all)
