@@ -99,8 +99,8 @@ func (b *batch) add(req *proto.Request) {
 	// Transactions, which coordinator/txn commits. EXEC is among the handlers below.
 	case row.IsScript && !b.hooked:
 		b.gatherScript(row, args)
-	case isCrossSlotWrite(row, args):
-		b.runNow(row, args, func(_ *dispatch.Caller, args [][]byte) any { return b.writeAcrossSlots(row, args) })
+	case needsTransaction(row, args):
+		b.runNow(row, args, func(_ *dispatch.Caller, args [][]byte) any { return b.writeAtomically(row, args) })
 	case on != nil && on.MayBlock(args):
 		b.beginWait(row, args)
 	case row.IsScript, on != nil && row.Run != nil: // or a multi-key command, such as RENAME

@@ -3,7 +3,9 @@ package resp
 import (
 	"slices"
 
+	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
@@ -65,7 +67,7 @@ func firstDivider(commands []dispatch.Invocation) int {
 func failedSteps(commands []dispatch.Invocation, err error) []step {
 	steps := make([]step, len(commands))
 	for i, c := range commands {
-		steps[i] = step{row: c.Command, args: c.Args, err: err}
+		steps[i] = step{row: c.Command, args: c.Args, err: err, rejected: true}
 	}
 	return steps
 }
@@ -178,7 +180,9 @@ func (b *batch) executePlanned(steps []step, exec func([]command.Call) error) ([
 func (b *batch) answerCommitted(steps []step) {
 	if b.hooked && !b.ss.Monitor {
 		for i := range steps {
-			b.feedMonitors(steps[i].row, steps[i].db, steps[i].args)
+			if st := &steps[i]; !st.rejected {
+				b.feedMonitors(st.row, st.db, st.args)
+			}
 		}
 	}
 	b.steps = append(b.steps, steps...)
@@ -220,21 +224,26 @@ func (b *batch) runAfterCommit() {
 	}
 }
 
-// maxAtomicKeys is how many keys a cross-slot write changes atomically. More are written in
-// pieces.
+// maxAtomicKeys is how many keys a command such as MSET changes atomically. More are written in pieces.
 const maxAtomicKeys = 1 << 16
 
-// isCrossSlotWrite reports whether a command, such as MSET or DEL, writes keys of several slots
-// with one call for each key. A transaction makes it atomic.
-func isCrossSlotWrite(r *dispatch.Command, args [][]byte) bool {
+// needsTransaction reports whether a command that has one call for each key, such as MSET or DEL, needs
+// a transaction to be atomic. It does not if its keys are in one slot and it is small: then its calls
+// are one batch of the slot's lane anyway, and need no leader.
+func needsTransaction(r *dispatch.Command, args [][]byte) bool {
 	if r.OnKeys == nil || r.OnKeys.Merge == command.MergeNone || r.OnKeys.Class == command.Reading || len(args) <= r.FirstKey+r.KeyStep {
 		return false
 	}
-	return !r.OnKeys.InOneSlot(args) && len(args)/r.KeyStep <= maxAtomicKeys
+	size := 0
+	for _, a := range args {
+		size += len(a)
+	}
+	small := len(args) <= coordinator.MaxCalls && size < route.SoftFrameBytes/2
+	return !(small && r.OnKeys.InOneSlot(args)) && len(args)/r.KeyStep <= maxAtomicKeys
 }
 
-// writeAcrossSlots runs a cross-slot write as a transaction.
-func (b *batch) writeAcrossSlots(r *dispatch.Command, args [][]byte) any {
+// writeAtomically runs a cross-slot write as a transaction.
+func (b *batch) writeAtomically(r *dispatch.Command, args [][]byte) any {
 	p := b.Pipeline()
 	defer p.Reset()
 	_, err := p.Add(r.OnKeys, command.Request{DB: b.ss.DB, Args: args}, b.Now)

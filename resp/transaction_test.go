@@ -1,10 +1,12 @@
 package resp
 
 import (
+	"bytes"
 	"fmt"
 	"strings"
 	"testing"
 
+	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -62,5 +64,26 @@ func TestScriptChoosesItsProtocol(t *testing.T) {
 		if got := n.do(client, [][]byte{[]byte("EVAL"), []byte(script), []byte("0")}); string(got) != "$11\r\nboolean nil\r\n" {
 			t.Errorf("after %s: %q", hello, got)
 		}
+	}
+}
+
+// An MSET of many keys in one slot is one batch of writes: in pieces, readers could see a part of it.
+func TestLargeMSetInOneSlotIsAtomic(t *testing.T) {
+	n := newFake(t, 1, Options{}).nodes[0]
+	mset := words("MSET")
+	for i := range 3 * coordinator.MaxCalls {
+		mset = append(mset, fmt.Appendf(nil, "{t}%d", i), []byte("v"))
+	}
+	if got := n.do(n.client(), mset); string(got) != "+OK\r\n" || n.calls.writes != 1 {
+		t.Errorf("%q after %d batches", got, n.calls.writes)
+	}
+}
+
+// A MULTI of LOCAL reads needs no other node.
+func TestLocalReadsInMultiStayLocal(t *testing.T) {
+	n := newFake(t, 2, Options{}).nodes[0]
+	n.owner = func(uint16, command.Class) string { return "" }
+	if got := n.do(n.client(), words("MULTI"), words("DGET k LOCAL"), words("EXEC")); bytes.Contains(got, []byte("NOQUORUM")) {
+		t.Errorf("%q", got)
 	}
 }
