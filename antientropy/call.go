@@ -22,8 +22,8 @@ type Peers interface {
 // callTimeout bounds one request to another node.
 const callTimeout = 5 * time.Second
 
-// ask calls another node and waits for its reply.
-func ask(ctx context.Context, peers Peers, node string, kind uint8, body []byte) ([]byte, error) {
+// callNode calls another node and waits for its reply.
+func callNode(ctx context.Context, peers Peers, node string, kind uint8, body []byte) ([]byte, error) {
 	timeout := callTimeout
 	if kind == wire.KindCompare || kind == wire.KindPull {
 		timeout += compareWait
@@ -69,7 +69,7 @@ type Views interface{ View() *gossip.View }
 
 // hasSameHistory reports whether a node has the same ring history as v.
 func hasSameHistory(ctx context.Context, peers Peers, v *gossip.View, node string) (bool, error) {
-	body, err := ask(ctx, peers, node, wire.KindHistory, nil)
+	body, err := callNode(ctx, peers, node, wire.KindHistory, nil)
 	return err == nil && len(body) == 8 && binary.LittleEndian.Uint64(body) == v.History.Digest(), err
 }
 
@@ -90,7 +90,7 @@ func broadcastHistory(ctx context.Context, peers Peers, v *gossip.View, self str
 			continue
 		}
 		g.Go(func() error {
-			_, err := ask(ctx, peers, name, wire.KindHistory, history)
+			_, err := callNode(ctx, peers, name, wire.KindHistory, history)
 			return err
 		})
 	}

@@ -188,7 +188,7 @@ func (m *DamageRepairer) fetchFrom(ctx context.Context, owner string, k wire.Key
 	}
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
-	body, err := ask(ctx, m.peers, owner, wire.KindRead, wire.AppendRead(nil, []wire.Query{{Key: k}}, false))
+	body, err := callNode(ctx, m.peers, owner, wire.KindRead, wire.AppendRead(nil, []wire.Query{{Key: k}}, false))
 	var remote *peer.RemoteError
 	if errors.As(err, &remote) && remote.Code == wire.CodeDamaged {
 		return nil, nil // its copy is damaged too: it has nothing to add

@@ -40,7 +40,7 @@ type shipment struct {
 
 // deliverAndDrop sends a shipment to all its receivers. It drops the cells here only if all
 // have acknowledged and still then returns true.
-func (d *delivery) deliverAndDrop(ctx context.Context, p shipment, still func() bool) error {
+func (d *delivery) deliverAndDrop(ctx context.Context, p shipment, ringUnchanged func() bool) error {
 	g, gctx := errgroup.WithContext(ctx)
 	for _, node := range p.to {
 		g.Go(func() error { return d.sendTo(gctx, node, &p) })
@@ -48,7 +48,7 @@ func (d *delivery) deliverAndDrop(ctx context.Context, p shipment, still func() 
 	if err := g.Wait(); err != nil {
 		return err
 	}
-	if !still() {
+	if !ringUnchanged() {
 		return errRingChanged
 	}
 	return dropCells(ctx, d.store, p.owner, p.cells) // cells that changed meanwhile stay
@@ -78,7 +78,7 @@ func (d *delivery) sendTo(ctx context.Context, node string, p *shipment) error {
 	if !probe {
 		return nil
 	}
-	_, err := ask(ctx, d.peers, node, wire.KindProbe, nil)
+	_, err := callNode(ctx, d.peers, node, wire.KindProbe, nil)
 	return err
 }
 
@@ -102,7 +102,7 @@ func (d *delivery) appendMissing(ctx context.Context, node string, cells, out []
 	for i := range cells {
 		asks[i] = wire.Query{Key: cells[i].Key, Digest: cells[i].Cell.Digest()}
 	}
-	body, err := ask(ctx, d.peers, node, wire.KindInspect, wire.AppendQueries(nil, asks))
+	body, err := callNode(ctx, d.peers, node, wire.KindInspect, wire.AppendQueries(nil, asks))
 	if err != nil {
 		return nil, err
 	}
@@ -128,7 +128,7 @@ func (d *delivery) pushCells(ctx context.Context, node string, cells []wire.Keye
 			if !isHead(kc) {
 				continue
 			}
-			if _, err := ask(ctx, d.peers, node, wire.KindPull, wire.AppendQueries(nil, []wire.Query{{Key: kc.Key}})); err != nil {
+			if _, err := callNode(ctx, d.peers, node, wire.KindPull, wire.AppendQueries(nil, []wire.Query{{Key: kc.Key}})); err != nil {
 				return err
 			}
 		}

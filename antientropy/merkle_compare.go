@@ -76,18 +76,18 @@ func (c *comparison) run(ctx context.Context, slots []uint16) error {
 // compareRanges compares the hashes of slot ranges. exact are single slots that differ. wide
 // are all slots of the longer ranges that differ somewhere.
 func (c *comparison) compareRanges(ctx context.Context, ranges []wire.SlotRange) (exact, wide []uint16, err error) {
-	theirs, err := c.remote.hashes(ctx, ranges)
+	remote, err := c.remote.hashes(ctx, ranges)
 	if err != nil {
 		return nil, nil, err
 	}
-	mine, err := c.local.hashes(ctx, ranges)
+	local, err := c.local.hashes(ctx, ranges)
 	if err != nil {
 		return nil, nil, err
 	}
 	var same []uint16
 	for i, r := range ranges {
 		switch {
-		case mine[i] == theirs[i]:
+		case local[i] == remote[i]:
 			same = appendSlots(same, r)
 		case r.First == r.Last:
 			exact = append(exact, r.First)
@@ -102,18 +102,18 @@ func (c *comparison) compareRanges(ctx context.Context, ranges []wire.SlotRange)
 // compareLeaves compares the leaf hashes of slots that differ.
 func (c *comparison) compareLeaves(ctx context.Context, slots []uint16) error {
 	for part := range slices.Chunk(slots, maxLeafSlots) {
-		theirs, err := c.remote.leaves(ctx, part)
+		remote, err := c.remote.leaves(ctx, part)
 		if err != nil {
 			return err
 		}
-		mine, err := c.local.leaves(ctx, part)
+		local, err := c.local.leaves(ctx, part)
 		if err != nil {
 			return err
 		}
 		g, gctx := errgroup.WithContext(ctx)
 		g.SetLimit(compareWorkers)
 		for i, slot := range part {
-			if set := differingLeaves(&mine[i], &theirs[i]); set != 0 {
+			if set := differingLeaves(&local[i], &remote[i]); set != 0 {
 				g.Go(func() error {
 					if err := c.compareKeys(gctx, slot, set); err != nil {
 						return c.failed(slot, err)
@@ -135,18 +135,18 @@ func (c *comparison) compareLeaves(ctx context.Context, slots []uint16) error {
 // differing cells repaired.
 func (c *comparison) compareKeys(ctx context.Context, slot, set uint16) error {
 	c.differed(slot)
-	var mine, theirs listing
+	var local, remote listing
 	var keys []wire.Key
 	allSure := true
-	for !mine.ended() || !theirs.ended() || len(keys) > 0 {
-		if err := fetchNextPage(ctx, &theirs, c.remote, slot, set); err != nil {
+	for !local.ended() || !remote.ended() || len(keys) > 0 {
+		if err := fetchNextPage(ctx, &remote, c.remote, slot, set); err != nil {
 			return err
 		}
-		if err := fetchNextPage(ctx, &mine, c.local, slot, set); err != nil {
+		if err := fetchNextPage(ctx, &local, c.local, slot, set); err != nil {
 			return err
 		}
-		keys = diffListings(keys, &mine, &theirs)
-		ended := mine.ended() && theirs.ended()
+		keys = diffListings(keys, &local, &remote)
+		ended := local.ended() && remote.ended()
 		for len(keys) >= maxRepair || ended && len(keys) > 0 {
 			n := min(len(keys), maxRepair)
 			sure, err := c.repair(ctx, keys[:n])
@@ -188,7 +188,7 @@ type remoteTree struct {
 }
 
 func (r *remoteTree) ask(ctx context.Context, kind uint8, body []byte) ([]byte, error) {
-	answer, err := ask(ctx, r.peers, r.name, kind, body)
+	answer, err := callNode(ctx, r.peers, r.name, kind, body)
 	if err != nil {
 		return nil, err
 	}

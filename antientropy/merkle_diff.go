@@ -45,9 +45,9 @@ func appendSlots(dst []uint16, r wire.SlotRange) []uint16 {
 type leaves = [merkle.LeavesPerSlot]uint64
 
 // differingLeaves returns the leaves that differ, as a bit set.
-func differingLeaves(mine, theirs *leaves) (set uint16) {
-	for i := range mine {
-		if mine[i] != theirs[i] {
+func differingLeaves(local, remote *leaves) (set uint16) {
+	for i := range local {
+		if local[i] != remote[i] {
 			set |= 1 << i
 		}
 	}
@@ -73,27 +73,27 @@ func (l *listing) ended() bool { return len(l.items) == 0 && l.done }
 
 // diffListings merges two sorted listings as far as both have been fetched, consuming them. It
 // appends to dst the keys whose digests differ, or that only one side has.
-func diffListings(dst []wire.Key, mine, theirs *listing) []wire.Key {
-	for !mine.needsPage() && !theirs.needsPage() && !(mine.ended() && theirs.ended()) {
+func diffListings(dst []wire.Key, local, remote *listing) []wire.Key {
+	for !local.needsPage() && !remote.needsPage() && !(local.ended() && remote.ended()) {
 		order := 0
 		switch {
-		case mine.ended():
+		case local.ended():
 			order = 1
-		case theirs.ended():
+		case remote.ended():
 			order = -1
 		default:
-			order = wire.CompareKeys(mine.items[0].Key, theirs.items[0].Key)
+			order = wire.CompareKeys(local.items[0].Key, remote.items[0].Key)
 		}
 		switch {
 		case order < 0:
-			dst, mine.items = append(dst, mine.items[0].Key), mine.items[1:]
+			dst, local.items = append(dst, local.items[0].Key), local.items[1:]
 		case order > 0:
-			dst, theirs.items = append(dst, theirs.items[0].Key), theirs.items[1:]
+			dst, remote.items = append(dst, remote.items[0].Key), remote.items[1:]
 		default:
-			if mine.items[0].Digest != theirs.items[0].Digest {
-				dst = append(dst, mine.items[0].Key)
+			if local.items[0].Digest != remote.items[0].Digest {
+				dst = append(dst, local.items[0].Key)
 			}
-			mine.items, theirs.items = mine.items[1:], theirs.items[1:]
+			local.items, remote.items = local.items[1:], remote.items[1:]
 		}
 	}
 	return dst

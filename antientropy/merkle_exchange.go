@@ -157,7 +157,7 @@ func (e *Exchange) dueRounds() []round {
 	defer e.mu.Unlock()
 	e.updateSchedule(now)
 	if e.schedule.stale || now-e.scanned >= scanEvery && (writes != e.writes || !e.schedule.idle(now)) {
-		e.schedule.scan(now, e.store)
+		e.schedule.findDueSlots(now, e.store)
 		e.scanned, e.writes = now, writes
 	}
 	var out []round
@@ -223,15 +223,15 @@ func (e *Exchange) recordOutcome(r round, slots []uint16, as func(round, []uint1
 
 // compareSlots compares slots with a peer, and repairs both sides.
 func (e *Exchange) compareSlots(ctx context.Context, name string, slots []uint16, out outcome) error {
-	theirs := &remoteTree{name: name, peers: e.peers, limiter: e.opts.Pace, bytes: &e.counts.bytes}
+	remote := &remoteTree{name: name, peers: e.peers, limiter: e.opts.Pace, bytes: &e.counts.bytes}
 	by := delivery{self: e.opts.Self, peers: e.peers}
-	r := repairer{local: e.store, peer: theirs, counts: &e.counts,
-		pull: func(ctx context.Context, k wire.Key) error { return e.pullCollection(ctx, theirs, k) },
+	r := repairer{local: e.store, peer: remote, counts: &e.counts,
+		pull: func(ctx context.Context, k wire.Key) error { return e.pullCollection(ctx, remote, k) },
 		push: func(ctx context.Context, cells []wire.KeyedCell, read time.Time) error {
 			return by.pushCells(ctx, name, cells, read)
 		}}
 	c := comparison{
-		local: localTree{e.store}, remote: theirs, repair: r.repair, outcome: out,
+		local: localTree{e.store}, remote: remote, repair: r.repairCells, outcome: out,
 		differed: func(uint16) { e.counts.differed.Add(1) },
 	}
 	return c.run(ctx, slots)

@@ -335,7 +335,7 @@ func TestCompareOnRequest(t *testing.T) {
 		var before, after Status
 		o.nodes[0].exchange.FillStatus(&before)
 		time.Sleep(time.Minute)
-		if _, err := ask(context.Background(), o.nodes[1].peers, "n1", wire.KindCompare, nil); err != nil {
+		if _, err := callNode(context.Background(), o.nodes[1].peers, "n1", wire.KindCompare, nil); err != nil {
 			t.Error(err)
 		}
 		o.nodes[0].exchange.FillStatus(&after)

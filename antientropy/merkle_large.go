@@ -54,29 +54,29 @@ func (e *Exchange) pullCollection(ctx context.Context, from *remoteTree, k wire.
 // page.
 func (e *Exchange) pullInOneMessage(ctx context.Context, from *remoteTree, k wire.Key) error {
 	read := time.Now()
-	theirs, err := from.readCell(ctx, wire.Query{Key: k}, false)
-	if err != nil || theirs.Cell == nil {
+	remote, err := from.readCell(ctx, wire.Query{Key: k}, false)
+	if err != nil || remote.Cell == nil {
 		return err
 	}
-	return applyCells(ctx, e.store, []wire.KeyedCell{{Key: k, Cell: theirs.Cell}}, read)
+	return applyCells(ctx, e.store, []wire.KeyedCell{{Key: k, Cell: remote.Cell}}, read)
 }
 
 // waitForInFlightWrite reports whether the local collection equals the peer's. If the peer's
 // was written recently, it waits a while for that write to arrive.
 func (e *Exchange) waitForInFlightWrite(ctx context.Context, from *remoteTree, k wire.Key) (here bool, err error) {
 	for n := time.Duration(0); ; n++ {
-		mine, err := e.store.Head(k)
+		local, err := e.store.Head(k)
 		if err != nil {
 			return false, err
 		}
-		theirs, err := from.readCell(ctx, wire.Query{Key: k, Digest: mine.Digest()}, true)
-		if err != nil || theirs.Status == wire.Same {
+		remote, err := from.readCell(ctx, wire.Query{Key: k, Digest: local.Digest()}, true)
+		if err != nil || remote.Status == wire.Same {
 			return err == nil, err
 		}
 		if n == inFlightWait/inFlightPoll {
 			e.lastFutileWait.Store(time.Now().UnixNano())
 		}
-		written := theirs.Cell.Context().Past.Latest()
+		written := remote.Cell.Context().Past.Latest()
 		if time.Now().UnixMilli()-written.Millis() > inFlightWait.Milliseconds() || time.Since(time.Unix(0, e.lastFutileWait.Load())) < inFlightBackoff {
 			return false, nil
 		}

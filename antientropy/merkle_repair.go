@@ -33,13 +33,13 @@ type repairer struct {
 	counts *exchangeCounts
 }
 
-// repair fetches the peer's cells whose digests differ from the local ones, merges them here,
+// repairCells fetches the peer's cells whose digests differ from the local ones, merges them here,
 // and sends the peer what it lacks. For large collections only the missing writes are
 // exchanged, as long as the other side still has them as deltas.
 //
 // sure is false if some cells turn out to be equal, because then a listing or this answer was
 // stale. It is also false after a large collection was pulled, which takes long.
-func (r *repairer) repair(ctx context.Context, keys []wire.Key) (sure bool, err error) {
+func (r *repairer) repairCells(ctx context.Context, keys []wire.Key) (sure bool, err error) {
 	sure = true
 	for len(keys) > 0 {
 		read := time.Now()
@@ -125,30 +125,30 @@ type repairPlan struct {
 }
 
 // add plans the repair of one cell, from the local copy and the peer's answer.
-func (p *repairPlan) add(k wire.Key, mine *version.Cell, theirs wire.Answer) (err error) {
+func (p *repairPlan) add(k wire.Key, local *version.Cell, remote wire.Answer) (err error) {
 	switch {
-	case theirs.Status == wire.Same || theirs.Status == wire.Absent && mine == nil:
+	case remote.Status == wire.Same || remote.Status == wire.Absent && local == nil:
 		p.same = true
 		return nil
-	case theirs.Status == wire.Delta:
-		p.addWrites(k, mine, theirs)
+	case remote.Status == wire.Delta:
+		p.addWrites(k, local, remote)
 		return nil
-	case mine.IsLarge() && mine.Size() >= wire.MinPagedBytes:
-		if theirs.Cell != nil {
-			p.toLocal = append(p.toLocal, wire.KeyedCell{Key: k, Cell: theirs.Cell})
+	case local.IsLarge() && local.Size() >= wire.MinPagedBytes:
+		if remote.Cell != nil {
+			p.toLocal = append(p.toLocal, wire.KeyedCell{Key: k, Cell: remote.Cell})
 		}
-		p.toRemote = append(p.toRemote, wire.KeyedCell{Key: k, Cell: mine})
+		p.toRemote = append(p.toRemote, wire.KeyedCell{Key: k, Cell: local})
 		return nil
-	case mine.IsLarge():
-		if mine, err = p.local.Get(k); err != nil {
+	case local.IsLarge():
+		if local, err = p.local.Get(k); err != nil {
 			return err
 		}
 	}
-	merged := version.Merge(mine, theirs.Cell)
-	if merged.Digest() != mine.Digest() {
+	merged := version.Merge(local, remote.Cell)
+	if merged.Digest() != local.Digest() {
 		p.toLocal = append(p.toLocal, wire.KeyedCell{Key: k, Cell: merged})
 	}
-	if merged.Digest() != theirs.Cell.Digest() {
+	if merged.Digest() != remote.Cell.Digest() {
 		p.toRemote = append(p.toRemote, wire.KeyedCell{Key: k, Cell: merged})
 	}
 	return nil
@@ -156,20 +156,20 @@ func (p *repairPlan) add(k wire.Key, mine *version.Cell, theirs wire.Answer) (er
 
 // addWrites plans the repair of a large collection for which the peer has sent only the writes
 // that this node lacks.
-func (p *repairPlan) addWrites(k wire.Key, mine *version.Cell, theirs wire.Answer) {
-	if theirs.Observed == nil {
+func (p *repairPlan) addWrites(k wire.Key, local *version.Cell, remote wire.Answer) {
+	if remote.Observed == nil {
 		p.pull = append(p.pull, k)
 		return
 	}
-	if theirs.Cell != nil {
-		p.toLocal = append(p.toLocal, wire.KeyedCell{Key: k, Cell: theirs.Cell})
+	if remote.Cell != nil {
+		p.toLocal = append(p.toLocal, wire.KeyedCell{Key: k, Cell: remote.Cell})
 	}
-	switch writes, _, ok := p.local.MissingWrites(k, theirs.Observed); {
+	switch writes, _, ok := p.local.MissingWrites(k, remote.Observed); {
 	case !ok:
-		p.toRemote = append(p.toRemote, wire.KeyedCell{Key: k, Cell: mine})
+		p.toRemote = append(p.toRemote, wire.KeyedCell{Key: k, Cell: local})
 	case writes != nil:
 		p.toRemote = append(p.toRemote, wire.KeyedCell{Key: k, Cell: writes})
-	case theirs.Cell == nil: // neither lacks a write, and yet they differ
-		p.pull, p.toRemote = append(p.pull, k), append(p.toRemote, wire.KeyedCell{Key: k, Cell: mine})
+	case remote.Cell == nil: // neither lacks a write, and yet they differ
+		p.pull, p.toRemote = append(p.pull, k), append(p.toRemote, wire.KeyedCell{Key: k, Cell: local})
 	}
 }

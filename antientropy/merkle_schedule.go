@@ -131,8 +131,8 @@ func (s *schedule) requestSlot(now time.Duration, slot uint16) {
 	s.stale = true
 }
 
-// scan finds the slots that are due now.
-func (s *schedule) scan(now time.Duration, slots changes) {
+// findDueSlots finds the slots that are due now.
+func (s *schedule) findDueSlots(now time.Duration, slots changes) {
 	s.stale = false
 	for _, p := range s.plans {
 		p.due, p.unsynced, p.more = p.due[:0], 0, false

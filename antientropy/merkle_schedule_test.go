@@ -47,7 +47,7 @@ func (d *scheduleRig) change(slots ...uint16) {
 func (d *scheduleRig) rounds() map[string][]uint16 {
 	out := map[string][]uint16{}
 	for {
-		d.scan(d.now, d)
+		d.findDueSlots(d.now, d)
 		r, ok := d.nextRound(d.now)
 		if !ok {
 			for _, slots := range out {
@@ -215,7 +215,7 @@ func TestScheduleBacksOff(t *testing.T) {
 	failed := errors.New("failed")
 	var pauses []time.Duration
 	for last := d.now; len(pauses) < 10; d.now += 50 * time.Millisecond {
-		d.scan(d.now, d)
+		d.findDueSlots(d.now, d)
 		if r, ok := d.nextRound(d.now); ok {
 			pauses = append(pauses, d.now-last)
 			last = d.now
@@ -235,7 +235,7 @@ func TestScheduleBacksOff(t *testing.T) {
 func TestScheduleUnsureIsAskedAgain(t *testing.T) {
 	d := newScheduleRig(map[string][]uint16{"n2": {1, 2}})
 	d.setPeerUp(d.now, "n2", true)
-	d.scan(d.now, d)
+	d.findDueSlots(d.now, d)
 	r, _ := d.nextRound(d.now)
 	d.markSynced(r, []uint16{1})
 	d.markUnsure(r, []uint16{2})
@@ -276,7 +276,7 @@ func TestScheduleIsRoundRobin(t *testing.T) {
 	var order []string
 	for range 9 {
 		d.now += time.Millisecond
-		d.scan(d.now, d)
+		d.findDueSlots(d.now, d)
 		r, ok := d.nextRound(d.now)
 		if !ok || len(r.slots) != maxRoundSlots {
 			t.Fatalf("a round of %d slots", len(r.slots))
@@ -288,7 +288,7 @@ func TestScheduleIsRoundRobin(t *testing.T) {
 	if want := []string{"n2", "n3", "n4", "n2", "n3", "n4", "n2", "n3", "n4"}; !slices.Equal(order, want) {
 		t.Errorf("order of peers %v", order)
 	}
-	if d.scan(d.now, d); d.open() != 0 {
+	if d.findDueSlots(d.now, d); d.open() != 0 {
 		t.Errorf("%d pairs open after all rounds", d.open())
 	}
 }
@@ -354,7 +354,7 @@ func TestScheduleInvariants(t *testing.T) {
 			d.finishRound(d.now, r, err)
 		}
 		begin := func() {
-			d.scan(d.now, d)
+			d.findDueSlots(d.now, d)
 			for r, ok := d.nextRound(d.now); ok; r, ok = d.nextRound(d.now) {
 				if _, busy := running[r.peer]; busy || !up[r.peer] {
 					t.Fatalf("a round with %s, which is busy or down", r.peer)
@@ -396,7 +396,7 @@ func TestScheduleInvariants(t *testing.T) {
 				finish(name, 0)
 			}
 		}
-		if d.scan(d.now, d); d.open() != 0 || !d.idle(d.now) {
+		if d.findDueSlots(d.now, d); d.open() != 0 || !d.idle(d.now) {
 			t.Fatalf("%d pairs open when all was quiet", d.open())
 		}
 	})
@@ -406,13 +406,13 @@ func TestScheduleInvariants(t *testing.T) {
 func TestScheduleResumesAFailedRound(t *testing.T) {
 	d := newScheduleRig(map[string][]uint16{"n2": {1, 100, 200, 201}})
 	d.setPeerUp(d.now, "n2", true)
-	d.scan(d.now, d)
+	d.findDueSlots(d.now, d)
 	r, _ := d.nextRound(d.now)
 	d.markSynced(r, []uint16{1})
 	d.markUnsure(r, []uint16{100})
 	d.finishRound(d.now, r, errors.New("failed"))
 	d.now += retryPair
-	d.scan(d.now, d)
+	d.findDueSlots(d.now, d)
 	if r, _ := d.nextRound(d.now); !slices.Equal(r.slots, []uint16{200, 201, 100}) {
 		t.Errorf("the next round is %v", r.slots)
 	}
@@ -425,7 +425,7 @@ func TestScheduleStaggersPeers(t *testing.T) {
 		s := newSchedule(self)
 		s.setShared(0, map[string][]uint16{"n2": {0, 1, 100, 300, 301, 400}})
 		s.setPeerUp(0, "n2", true)
-		s.scan(0, newScheduleRig(nil))
+		s.findDueSlots(0, newScheduleRig(nil))
 		if r, _ := s.nextRound(0); len(r.slots) != 6 || r.slots[0] != want {
 			t.Errorf("%s begins with %v", self, r.slots)
 		}

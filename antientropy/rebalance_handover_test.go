@@ -91,7 +91,7 @@ func TestAJoinerThatWasDownAsksForItsShare(t *testing.T) {
 		o.scatter(rand.New(rand.NewPCG(1, 1)), 100)
 		n5 := o.join()
 		o.away = n5.name
-		o.Add(ring.Event{Kind: ring.Leave, Name: "n2", By: 1, Away: []uint64{5}})
+		o.Add(ring.Event{Kind: ring.Leave, Name: "n2", By: 1, Down: []uint64{5}})
 		o.handOver(t)
 		if owned := o.View().Ring.Owned(); owned["n2"] > 0 || owned["n5"] > 0 {
 			t.Errorf("n2 has left, n5 has not run yet, and they own %v", owned)

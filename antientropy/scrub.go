@@ -75,7 +75,7 @@ func (s *Scrubber) Run(ctx context.Context) error {
 		if s.limiter.Wait(ctx, scrubRow*cells) != nil {
 			return nil
 		}
-		s.scrub(ctx, slot)
+		s.scrubSlot(ctx, slot)
 		pause := time.Duration(cells) * time.Second / scrubCells
 		if pace.Sleep(ctx, min(max(pause, scrubFastest), scrubSlowest)) != nil {
 			return nil
@@ -84,7 +84,7 @@ func (s *Scrubber) Run(ctx context.Context) error {
 	return nil
 }
 
-func (s *Scrubber) scrub(ctx context.Context, slot uint16) {
+func (s *Scrubber) scrubSlot(ctx context.Context, slot uint16) {
 	found, err := s.replica.Scrub(ctx, slot)
 	if err != nil {
 		if ctx.Err() == nil {

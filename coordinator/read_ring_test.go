@@ -100,7 +100,7 @@ func TestReadWiped(t *testing.T) {
 		}
 		// The owner still answers reads without values, and reads that ask it as a
 		// stand-in.
-		body := wire.AppendStandInRead(nil, []wire.Query{{Key: key("k")}})
+		body := wire.AppendFallbackRead(nil, []wire.Query{{Key: key("k")}})
 		if wiped.RefuseUnowned(wire.KindRead, body, answer(func(peer.Reply) {})) {
 			t.Fatal("a stand-in is refused")
 		}

@@ -24,9 +24,9 @@ import (
 )
 
 // hint keeps cells for owner and waits.
-func (g *rig) hint(owner string, must bool, cells ...wire.KeyedCell) error {
+func (g *rig) hint(owner string, ignoreHintLimit bool, cells ...wire.KeyedCell) error {
 	done := make(chan error, 1)
-	g.Apply(&ApplyBatch{For: owner, Must: must, Cells: cells, Done: func(err error) { done <- err; close(done) }})
+	g.Apply(&ApplyBatch{For: owner, IgnoreHintLimit: ignoreHintLimit, Cells: cells, Done: func(err error) { done <- err; close(done) }})
 	return <-done
 }
 

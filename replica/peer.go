@@ -39,8 +39,8 @@ func errorCode(err error) peer.Code {
 	return wire.CodeFailed
 }
 
-func (r forPeers) ApplyForPeer(cells []wire.KeyedCell, owner string, must bool, sent version.Timestamp, reply serve.Reply) {
-	b := &ApplyBatch{Cells: cells, For: owner, Must: must, sent: sent}
+func (r forPeers) ApplyForPeer(cells []wire.KeyedCell, owner string, ignoreHintLimit bool, sent version.Timestamp, reply serve.Reply) {
+	b := &ApplyBatch{Cells: cells, For: owner, IgnoreHintLimit: ignoreHintLimit, sent: sent}
 	b.Done = func(err error) {
 		reply.Send(wire.AppendApplied(nil, time.Duration(b.syncTime.Load()), b.Shadowed), err)
 	}

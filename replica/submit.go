@@ -58,7 +58,7 @@ func (r *Replica) Apply(b *ApplyBatch) {
 func (r *Replica) prepareApply(b *ApplyBatch) (w work, err error) {
 	b.owner = nil
 	if b.For != "" {
-		if b.owner, err = r.hints.Admit(b.For, b.Must); err != nil {
+		if b.owner, err = r.hints.Admit(b.For, b.IgnoreHintLimit); err != nil {
 			return w, err
 		}
 	}

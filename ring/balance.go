@@ -44,8 +44,8 @@ func (l *layout) assignToAll() {
 		l.members[m].load, l.members[m].first = 0, 0
 	}
 	for p := range l.partitions() {
-		places := l.places(p)
-		owners := slices.DeleteFunc(places, func(m int16) bool { return m == noMember || !l.has(m) })
+		positions := l.positions(p)
+		owners := slices.DeleteFunc(positions, func(m int16) bool { return m == noMember || !l.has(m) })
 		for m := range l.members {
 			if !l.has(int16(m)) {
 				continue
@@ -56,7 +56,7 @@ func (l *layout) assignToAll() {
 			}
 		}
 		for i := len(owners); i < l.n; i++ {
-			places[i] = noMember
+			positions[i] = noMember
 		}
 		if len(owners) > 0 {
 			l.members[owners[0]].first++
@@ -80,9 +80,9 @@ func newBalancer(l *layout) *balancer {
 	b.spread = min(len(zones), l.n)
 	b.shared = make([]int16, b.ranks*b.ranks)
 	for p := range l.partitions() {
-		places := l.places(p)
-		for i, m := range places {
-			for _, o := range places[:i] {
+		positions := l.positions(p)
+		for i, m := range positions {
+			for _, o := range positions[:i] {
 				*b.share(m, o)++
 				*b.share(o, m)++
 			}
@@ -95,9 +95,9 @@ func (b *balancer) share(m, o int16) *int16 { return &b.shared[int(b.rank[m])*b.
 
 // transfer moves ring partition p from its i-th owner to m.
 func (b *balancer) transfer(p, i int, m int16) {
-	places := b.places(p)
-	from := places[i]
-	for k, o := range places {
+	positions := b.positions(p)
+	from := positions[i]
+	for k, o := range positions {
 		if k != i {
 			*b.share(from, o)--
 			*b.share(o, from)--
@@ -105,7 +105,7 @@ func (b *balancer) transfer(p, i int, m int16) {
 			*b.share(o, m)++
 		}
 	}
-	places[i] = m
+	positions[i] = m
 	b.surplus[from]--
 	b.surplus[m]++
 	b.members[from].load--
@@ -119,9 +119,9 @@ func (b *balancer) transfer(p, i int, m int16) {
 // canTransfer reports whether the i-th owner of p can give it to m: m must not own it already,
 // and the owners must not span fewer zones than before.
 func (b *balancer) canTransfer(p, i int, m int16) bool {
-	places := b.places(p)
-	return !slices.Contains(places, m) &&
-		(b.spread == 1 || b.zonesWith(p, i, m) >= b.zonesWith(p, i, places[i]))
+	positions := b.positions(p)
+	return !slices.Contains(positions, m) &&
+		(b.spread == 1 || b.zonesWith(p, i, m) >= b.zonesWith(p, i, positions[i]))
 }
 
 // zonesWith returns in how many zones the owners of p are if the i-th is m. An owner that
@@ -129,7 +129,7 @@ func (b *balancer) canTransfer(p, i int, m int16) bool {
 func (b *balancer) zonesWith(p, i int, m int16) int {
 	var zones [MaxN]int
 	n := 0
-	for k, o := range b.places(p) {
+	for k, o := range b.positions(p) {
 		if k == i {
 			o = m
 		}
@@ -152,7 +152,7 @@ func (b *balancer) returnToHolders(shares []int) {
 		return
 	}
 	for p := range b.partitions() {
-		for i, from := range b.places(p) {
+		for i, from := range b.positions(p) {
 			if b.has(from) {
 				continue
 			}
@@ -173,23 +173,23 @@ func (b *balancer) spreadOverZones() {
 		return
 	}
 	for p := range b.partitions() {
-		places := b.places(p)
-		for zones := b.zonesWith(p, 0, places[0]); zones < b.spread; zones++ {
-			place, to, best := -1, int16(0), 0
+		positions := b.positions(p)
+		for zones := b.zonesWith(p, 0, positions[0]); zones < b.spread; zones++ {
+			position, to, best := -1, int16(0), 0
 			for m, s := range b.members {
-				if s.weight == 0 || slices.ContainsFunc(places, func(o int16) bool { return b.members[o].zone == s.zone }) {
+				if s.weight == 0 || slices.ContainsFunc(positions, func(o int16) bool { return b.members[o].zone == s.zone }) {
 					continue
 				}
-				for i, o := range places {
-					if evens := b.surplus[o] - b.surplus[m]; (place < 0 || evens > best) && b.zonesWith(p, i, int16(m)) > zones {
-						place, to, best = i, int16(m), evens
+				for i, o := range positions {
+					if evens := b.surplus[o] - b.surplus[m]; (position < 0 || evens > best) && b.zonesWith(p, i, int16(m)) > zones {
+						position, to, best = i, int16(m), evens
 					}
 				}
 			}
-			if place < 0 {
+			if position < 0 {
 				break
 			}
-			b.transfer(p, place, to)
+			b.transfer(p, position, to)
 		}
 	}
 }
@@ -259,21 +259,21 @@ type offer struct {
 
 // bestOffer returns the cheapest offer of a ring partition, if there is one.
 func (b *balancer) bestOffer(p int, needy []int16) (best offer, ok bool) {
-	places := b.places(p)
-	for i, from := range places {
+	positions := b.positions(p)
+	for i, from := range positions {
 		if b.surplus[from] <= 0 {
 			continue
 		}
 		left := !b.has(from)
 		shares, leads := 0, false
 		if !left {
-			shares, leads = b.sharedWith(from, places, i), b.firstOwnerSurplus(from) > 0
+			shares, leads = b.sharedWith(from, positions, i), b.firstOwnerSurplus(from) > 0
 		}
 		for _, to := range needy {
 			if !b.canTransfer(p, i, to) {
 				continue
 			}
-			cost := 2 * (b.sharedWith(to, places, i) - shares)
+			cost := 2 * (b.sharedWith(to, positions, i) - shares)
 			if !left && (i == 0) != (leads && b.firstOwnerSurplus(to) < 0) {
 				cost++
 			}
@@ -361,7 +361,7 @@ func (l *layout) augmentingPath(over []int, takers func(p, i int, near []int16) 
 func (b *balancer) moveAlongPaths() {
 	free := true
 	takers := func(p, i int, near []int16) []int16 {
-		m := b.places(p)[i]
+		m := b.positions(p)[i]
 		if free && b.has(m) && slices.Contains(b.before[p*b.n:(p+1)*b.n], m) {
 			return nil
 		}

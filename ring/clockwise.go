@@ -222,10 +222,10 @@ func (l *clockwise) improve(joiner int16, from map[int]int16) (better bool) {
 // clockwise from its token, in new zones as far as there are any.
 func (l *clockwise) fillTable(to *layout) {
 	for p, m := range l.tokens {
-		to.places(p)[0] = m
+		to.positions(p)[0] = m
 	}
 	to.forEachOrder(func(p int, order []int16) {
-		pickOwners(to.places(p)[:0], order, l.n, l.nzones, func(m int16) int { return l.zones[m] })
+		pickOwners(to.positions(p)[:0], order, l.n, l.nzones, func(m int16) int { return l.zones[m] })
 	})
 	for m := range to.members {
 		to.members[m].load, to.members[m].first = 0, l.count[m]

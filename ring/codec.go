@@ -80,8 +80,8 @@ func appendBody(dst []byte, e *Event) []byte {
 		case Set:
 			dst = codec.AppendBytes(binary.AppendUvarint(dst, uint64(e.Weight)), e.Zone)
 		default:
-			dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(e.Least)), uint64(len(e.Away)))
-			for _, a := range e.Away {
+			dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(e.MinMembers)), uint64(len(e.Down)))
+			for _, a := range e.Down {
 				dst = binary.LittleEndian.AppendUint64(dst, a)
 			}
 		}
@@ -208,9 +208,9 @@ func (d *decoder) event() (e Event) {
 		case Set:
 			e.Weight, e.Zone = body.uvarint(MaxWeight), body.string(MaxZone)
 		default:
-			e.Least = body.uvarint(maxMembers)
+			e.MinMembers = body.uvarint(maxMembers)
 			for n := body.uvarint(maxMembers); n > 0 && !body.Bad; n-- {
-				e.Away = append(e.Away, body.Uint64())
+				e.Down = append(e.Down, body.Uint64())
 			}
 		}
 	case Handover:

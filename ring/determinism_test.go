@@ -119,9 +119,9 @@ func (l *randomCluster) settle(r *Ring, most int) {
 // change adds a random membership change.
 func (l *randomCluster) change(r *Ring) {
 	one := func() Member { return r.Members()[l.rnd.IntN(len(r.Members()))] }
-	e := Event{Name: one().Name, By: one().Actor, Least: l.rnd.IntN(4)}
+	e := Event{Name: one().Name, By: one().Actor, MinMembers: l.rnd.IntN(4)}
 	for range l.rnd.IntN(3) {
-		e.Away = append(e.Away, one().Actor)
+		e.Down = append(e.Down, one().Actor)
 	}
 	switch l.rnd.IntN(8) {
 	case 0, 1, 2:

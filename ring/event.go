@@ -143,8 +143,8 @@ type Event struct {
 	// Leave, Remove: a Leave is ignored, or cancelled later, if fewer members than Least
 	// would stay. Members that are Away get none of the slots that others have to take
 	// over.
-	Least int
-	Away  []uint64 // actors
+	MinMembers int
+	Down       []uint64 // actors
 
 	Moves []Move  // Handover
 	Since EventID // Ready: the Since of the assignments that it ends
@@ -203,8 +203,8 @@ func (e *Event) Validate() error {
 	case Ready:
 		return validateRanges(e.Slots)
 	case Leave, Remove, Replace, Set:
-		if e.Least < 0 || e.Least > maxMembers || len(e.Away) > maxMembers {
-			return fmt.Errorf("%w: %v of %q with %d members to stay and %d away, must be at most %d", ErrBadEvent, e.Kind, e.Name, e.Least, len(e.Away), maxMembers)
+		if e.MinMembers < 0 || e.MinMembers > maxMembers || len(e.Down) > maxMembers {
+			return fmt.Errorf("%w: %v of %q with %d members to stay and %d away, must be at most %d", ErrBadEvent, e.Kind, e.Name, e.MinMembers, len(e.Down), maxMembers)
 		}
 		if e.Name == "" || e.By == 0 || e.Kind == Replace && e.To == "" || e.Kind == Set && (e.Weight < 1 || e.Weight > MaxWeight) {
 			return fmt.Errorf("%w: %v of %q by %016x is not complete", ErrBadEvent, e.Kind, e.Name, e.By)

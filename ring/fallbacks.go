@@ -19,7 +19,7 @@ func (s *state) fallbackOrder() *fallbackOrder {
 	c := &fallbackOrder{names: make([]string, len(s.members)), leads: make([]int16, s.layout.partitions())}
 	led := make([]bool, len(s.members))
 	for p := range c.leads {
-		if c.leads[p] = s.layout.places(p)[0]; c.leads[p] != noMember {
+		if c.leads[p] = s.layout.positions(p)[0]; c.leads[p] != noMember {
 			led[c.leads[p]] = true
 		}
 	}
@@ -67,7 +67,7 @@ func (c *fallbackOrder) clockwiseFrom(partition int, but ...[]string) []string {
 }
 
 // lazyLists are the lists of a preference that are built on first use.
-type lazyLists struct{ fallbacks, standIns []string }
+type lazyLists struct{ fallbacks, hintHolders []string }
 
 func (p *Preference) lists() *lazyLists {
 	if p.cached == nil { // p belongs to no ring
@@ -78,11 +78,11 @@ func (p *Preference) lists() *lazyLists {
 		l = &lazyLists{fallbacks: p.order.clockwiseFrom(p.partition, p.Owners, p.Pending)}
 		switch {
 		case len(p.Pending) == 0:
-			l.standIns = l.fallbacks
+			l.hintHolders = l.fallbacks
 		case len(p.Owners) < p.Width:
-			l.standIns = slices.Concat(p.Pending, l.fallbacks)
+			l.hintHolders = slices.Concat(p.Pending, l.fallbacks)
 		default:
-			l.standIns = slices.Concat(l.fallbacks, p.Pending)
+			l.hintHolders = slices.Concat(l.fallbacks, p.Pending)
 		}
 		p.cached.Store(l)
 	}
@@ -92,11 +92,11 @@ func (p *Preference) lists() *lazyLists {
 // Fallbacks returns, clockwise, all members that are not owners, pending owners or leaving.
 func (p *Preference) Fallbacks() []string { return p.lists().fallbacks }
 
-// StandIns returns the nodes that may keep hints for an owner, in order of preference: the
+// HintHolders returns the nodes that may keep hints for an owner, in order of preference: the
 // Fallbacks, and then the pending owners, which are used only if there would be no quorum
 // without them. If owners were lost, the pending owners come first, because they replace those
 // owners.
-func (p *Preference) StandIns() []string { return p.lists().standIns }
+func (p *Preference) HintHolders() []string { return p.lists().hintHolders }
 
 // allocLists gives each preference a place to cache its lists.
 func (r *Ring) allocLists() {

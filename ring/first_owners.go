@@ -26,12 +26,12 @@ func (l *layout) balanceFirstOwners() {
 // that have it too rarely, as long as there are both.
 func (l *layout) moveFirstOwners(over []int) {
 	pass := func(p, i int) {
-		places := l.places(p)
-		over[places[0]]--
-		over[places[i]]++
-		l.members[places[0]].first--
-		l.members[places[i]].first++
-		places[0], places[i] = places[i], places[0]
+		positions := l.positions(p)
+		over[positions[0]]--
+		over[positions[i]]++
+		l.members[positions[0]].first--
+		l.members[positions[i]].first++
+		positions[0], positions[i] = positions[i], positions[0]
 	}
 	for p := range l.partitions() {
 		owners := l.owners(p)
@@ -53,7 +53,7 @@ func (l *layout) moveFirstOwners(over []int) {
 			return
 		}
 		for _, h := range path {
-			pass(h.p, slices.Index(l.places(h.p), h.to))
+			pass(h.p, slices.Index(l.positions(h.p), h.to))
 		}
 	}
 }
@@ -67,13 +67,13 @@ func (l *layout) balanceSecondOwners() {
 	// A linked list: m leads last[m], before[last[m]] and so on, each less 1.
 	last, before := make([]int, len(l.members)), make([]int, l.partitions())
 	for p := range before {
-		m := l.places(p)[0]
+		m := l.positions(p)[0]
 		last[m], before[p] = p+1, last[m]
 	}
 	seconds := make([]int, len(l.members))
 	for _, end := range last {
 		for p := end; p > 0; p = before[p-1] {
-			seconds[l.places(p - 1)[1]]++
+			seconds[l.positions(p - 1)[1]]++
 		}
 		for p := end; p > 0; p = before[p-1] {
 			owners := l.owners(p - 1)
@@ -86,7 +86,7 @@ func (l *layout) balanceSecondOwners() {
 			}
 		}
 		for p := end; p > 0; p = before[p-1] {
-			seconds[l.places(p - 1)[1]] = 0
+			seconds[l.positions(p - 1)[1]] = 0
 		}
 	}
 }

@@ -86,7 +86,7 @@ type Transfer struct {
 
 // Transfers returns what moves between two rings, sorted by the nodes' names. A node that is down
 // sends nothing: another owner of the same slots does, or From is "" if there is none.
-func Transfers(before, after *Ring, away map[string]bool) []Transfer {
+func Transfers(before, after *Ring, down map[string]bool) []Transfer {
 	counts := map[[2]string]int{}
 	next := 0 // round-robin among the owners that send for nodes that are down
 	for slot := 0; slot < Slots; {
@@ -101,8 +101,8 @@ func Transfers(before, after *Ring, away map[string]bool) []Transfer {
 			if i < len(givers) {
 				from = givers[i]
 			}
-			if away[from] {
-				if there := slices.DeleteFunc(slices.Clone(a.Owners), func(o string) bool { return away[o] }); len(there) > 0 {
+			if down[from] {
+				if there := slices.DeleteFunc(slices.Clone(a.Owners), func(o string) bool { return down[o] }); len(there) > 0 {
 					from = there[next%len(there)]
 					next++
 				} else {

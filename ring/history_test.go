@@ -69,9 +69,9 @@ func drawEvents(t *rapid.T) []Event {
 		case Leave, Remove, Replace, Set:
 			e.Name, e.By = names.Draw(t, "name"), rapid.Uint64Range(1, 12).Draw(t, "by")
 			if e.Kind == Leave || e.Kind == Remove {
-				e.Least = rapid.IntRange(0, 3).Draw(t, "least")
+				e.MinMembers = rapid.IntRange(0, 3).Draw(t, "least")
 				if away := rapid.SliceOfN(rapid.Uint64Range(1, 12), 0, 2).Draw(t, "away"); len(away) > 0 {
-					e.Away = away
+					e.Down = away
 				}
 			}
 			if e.Kind == Replace {

@@ -8,33 +8,33 @@ import "slices"
 
 // leaver is a member that was asked to leave, and how many members have to stay if it does.
 type leaver struct {
-	member int16
-	least  int
+	member     int16
+	minMembers int
 }
 
 // leave gives a member's slots to the other members, unless too few would stay. If it is
 // repeated, members that are down by now get nothing, and others take over in their place.
 func (s *state) leave(m int16, e *Event) {
 	if !s.members[m].Leaving {
-		if s.layout.size() <= max(e.Least, 1) {
+		if s.layout.size() <= max(e.MinMembers, 1) {
 			return
 		}
 		s.members[m].Leaving = true
 		s.layout.remove(m)
 	}
 	s.leavers = slices.DeleteFunc(s.leavers, func(p leaver) bool { return p.member == m })
-	s.leavers = append(s.leavers, leaver{m, e.Least})
-	s.skipAway(e)
+	s.leavers = append(s.leavers, leaver{m, e.MinMembers})
+	s.skipDownMembers(e)
 	s.retarget(e.ID)
 }
 
 // cancelLeaves cancels the leaving of members, the last ones first, while fewer than least
 // stay.
-func (s *state) cancelLeaves(least int) {
-	for i := len(s.leavers) - 1; i >= 0 && s.layout.size() < least; i-- {
+func (s *state) cancelLeaves(minMembers int) {
+	for i := len(s.leavers) - 1; i >= 0 && s.layout.size() < minMembers; i-- {
 		p := s.leavers[i]
 		m := &s.members[p.member]
-		if !m.Leaving || m.Replaced || p.least <= s.layout.size() {
+		if !m.Leaving || m.Replaced || p.minMembers <= s.layout.size() {
 			continue
 		}
 		m.Leaving = false
@@ -42,23 +42,23 @@ func (s *state) cancelLeaves(least int) {
 	}
 }
 
-// skipAway reassigns what this event, or an earlier one, gave to members that are down.
+// skipDownMembers reassigns what this event, or an earlier one, gave to members that are down.
 // Otherwise nothing would move before they are back.
-func (s *state) skipAway(e *Event) {
-	var away []int16
-	for _, id := range e.Away {
+func (s *state) skipDownMembers(e *Event) {
+	var down []int16
+	for _, id := range e.Down {
 		if m := s.memberByActor(id); m >= 0 {
-			away = append(away, m)
+			down = append(down, m)
 		}
 	}
-	if len(away) == 0 {
+	if len(down) == 0 {
 		return
 	}
-	s.layout.skipAway(away)
+	s.layout.skipDownMembers(down)
 	size := Slots / s.config.Partitions
 	for i := range s.arcs {
 		a := &s.arcs[i]
-		for _, m := range away {
+		for _, m := range down {
 			if !slices.Contains(s.layout.owners(int(a.lo)/size), m) {
 				a.stopWaitingFor(m)
 			}
@@ -66,15 +66,15 @@ func (s *state) skipAway(e *Event) {
 	}
 }
 
-// skipAway takes places from members that are down, if they do not hold the data yet. It gives
+// skipDownMembers takes places from members that are down, if they do not hold the data yet. It gives
 // them first to members that hold the data, then to those furthest below their targets.
-func (l *layout) skipAway(away []int16) {
+func (l *layout) skipDownMembers(down []int16) {
 	if l.size() <= l.n || l.holders == nil {
 		return
 	}
-	l.skipped = append(l.skipped, away...)
+	l.skipped = append(l.skipped, down...)
 	if l.tokenRing != nil {
-		l.tokenRing.skipAway(l, away)
+		l.tokenRing.skipDownMembers(l, down)
 		return
 	}
 	b := newBalancer(l)
@@ -82,8 +82,8 @@ func (l *layout) skipAway(away []int16) {
 		b.surplus[m] = l.members[m].load - target
 	}
 	for p := range l.partitions() {
-		for i, from := range l.places(p) {
-			if !slices.Contains(away, from) {
+		for i, from := range l.positions(p) {
+			if !slices.Contains(down, from) {
 				continue
 			}
 			holders := l.holders(p)
@@ -93,7 +93,7 @@ func (l *layout) skipAway(away []int16) {
 			to := int16(noMember)
 			for m := range l.members {
 				m := int16(m)
-				if !l.has(m) || slices.Contains(away, m) || !b.canTransfer(p, i, m) {
+				if !l.has(m) || slices.Contains(down, m) || !b.canTransfer(p, i, m) {
 					continue
 				}
 				if to == noMember || b.betterTaker(m, to, holders) {
@@ -123,7 +123,7 @@ func (r *Ring) BackEvent(name string) (Event, bool) {
 	switch {
 	case m.lacksShare: // rebalancing gives it its share, and moves nothing else
 		return Event{Kind: Set, Name: name, By: m.Actor, Weight: m.Weight, Zone: m.Zone}, true
-	case m.away: // the next change counts on it again
+	case m.markedDown: // the next change counts on it again
 		return Event{Kind: Ready, Name: name}, true
 	}
 	return Event{}, false

@@ -25,7 +25,7 @@ func (c *cluster) drawAllowedChange(t *rapid.T, fresh *int) (e Event, ok bool) {
 		e.Kind, e.To = Replace, to
 		return e, !taken && !m.Leaving
 	default:
-		e.Kind, e.Least = Leave, n
+		e.Kind, e.MinMembers = Leave, n
 		return e, !m.Leaving && c.ring.Staying() > n
 	}
 }
@@ -70,10 +70,10 @@ func TestTwoSidesLeaveEnoughMembers(t *testing.T) {
 // If two members are asked to leave at the same moment, only the first one leaves. The
 // other one stays, and so it does if another member is removed at that moment.
 func TestLeavesAtTheSameMoment(t *testing.T) {
-	for _, other := range []Event{{Kind: Leave, Name: "n3", Least: 3}, {Kind: Remove, Name: "n3", Least: 3}} {
+	for _, other := range []Event{{Kind: Leave, Name: "n3", MinMembers: 3}, {Kind: Remove, Name: "n3", MinMembers: 3}} {
 		for _, first := range []bool{true, false} {
 			c := settledMembers(t, 4)
-			events := []Event{other, {Kind: Leave, Name: "n4", Least: 3}}
+			events := []Event{other, {Kind: Leave, Name: "n4", MinMembers: 3}}
 			if !first {
 				slices.Reverse(events)
 			}
@@ -111,9 +111,9 @@ func TestNobodyIsReplacedByAMember(t *testing.T) {
 func TestLeaveSkipsDownMembers(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := settledUnder(t, rapid.SampledFrom(Placements).Draw(t, "placement"), rapid.IntRange(5, 8).Draw(t, "members"))
-		away := []uint64{c.actor("n4")}
+		down := []uint64{c.actor("n4")}
 		if rapid.Bool().Draw(t, "at once") {
-			c.change("n1", Event{Kind: Leave, Name: "n5", Away: away})
+			c.change("n1", Event{Kind: Leave, Name: "n5", Down: down})
 		} else {
 			c.change("n1", Event{Kind: Leave, Name: "n5"})
 			for range rapid.IntRange(0, 6).Draw(t, "steps") {
@@ -121,7 +121,7 @@ func TestLeaveSkipsDownMembers(t *testing.T) {
 					c.add(e)
 				}
 			}
-			c.change("n1", Event{Kind: Leave, Name: "n5", Away: away})
+			c.change("n1", Event{Kind: Leave, Name: "n5", Down: down})
 		}
 		then := rapid.SampledFrom([]Kind{0, Join, Set}).Draw(t, "then")
 		switch then {
@@ -150,9 +150,9 @@ func TestLeaveSkipsDownMembers(t *testing.T) {
 }
 
 // readyBut has all members except one do their work, as far as possible.
-func (c *cluster) readyBut(away string) {
+func (c *cluster) readyBut(down string) {
 	for {
-		e, ok := c.dueBut(away)
+		e, ok := c.dueBut(down)
 		if !ok {
 			return
 		}
@@ -168,7 +168,7 @@ func TestAJoinerThatWasAwayGetsItsShare(t *testing.T) {
 		placement := rapid.SampledFrom(Placements).Draw(t, "placement")
 		c := settledUnder(t, placement, 5)
 		c.join("n6", 1, "")
-		c.change("n1", Event{Kind: Leave, Name: "n2", Away: []uint64{c.actor("n6")}})
+		c.change("n1", Event{Kind: Leave, Name: "n2", Down: []uint64{c.actor("n6")}})
 		if rapid.Bool().Draw(t, "late") {
 			c.readyBut("n6")
 			if n := c.ring.Owned()["n2"]; n > 0 {
@@ -202,11 +202,11 @@ func TestAJoinerThatWasAwayGetsItsShare(t *testing.T) {
 func TestReturnedMemberCountsAgain(t *testing.T) {
 	for _, placement := range []string{PlacementTokens, PlacementFixed} {
 		var rings []*Ring
-		for _, away := range []bool{true, false} {
+		for _, down := range []bool{true, false} {
 			c := settledUnder(t, placement, 7)
 			e := Event{Kind: Leave, Name: "n5"}
-			if away {
-				e.Away = []uint64{c.actor("n4")}
+			if down {
+				e.Down = []uint64{c.actor("n4")}
 			}
 			c.change("n1", e)
 			c.allReady()
@@ -215,7 +215,7 @@ func TestReturnedMemberCountsAgain(t *testing.T) {
 			rings = append(rings, c.ring)
 		}
 		if moved := Transfers(rings[0], rings[1], nil); len(moved) > 0 {
-			t.Errorf("%s: n4 was away, and had it not been these would have moved: %+v", placement, moved)
+			t.Errorf("%s: n4 was down, and being up would have moved: %+v", placement, moved)
 		}
 	}
 }

@@ -44,7 +44,7 @@ func (c *cluster) drawChange(t *rapid.T, fresh *int) Event {
 	members := rapid.SampledFrom(c.ring.Members())
 	e := Event{Name: members.Draw(t, "name").Name, By: members.Draw(t, "by").Actor, Weight: 1}
 	if rapid.Bool().Draw(t, "away") {
-		e.Away = []uint64{members.Draw(t, "who").Actor}
+		e.Down = []uint64{members.Draw(t, "who").Actor}
 	}
 	switch rapid.IntRange(0, 6).Draw(t, "kind") {
 	case 0, 1:
@@ -58,10 +58,10 @@ func (c *cluster) drawChange(t *rapid.T, fresh *int) Event {
 	case 4:
 		e.Kind = Remove
 	case 5:
-		e.Away = nil
+		e.Down = nil
 		e.Kind, e.To = Replace, fmt.Sprint("n", rapid.IntRange(1, *fresh+1).Draw(t, "to"))
 	case 6:
-		e.Away = nil
+		e.Down = nil
 		e.Kind, e.Weight, e.Zone = Set, rapid.IntRange(1, 3).Draw(t, "weight"), rapid.SampledFrom([]string{"", "a"}).Draw(t, "zone")
 	}
 	return e

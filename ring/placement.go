@@ -75,7 +75,7 @@ func (l *layout) register(m int16, weight, zone int) {
 
 // redistribute gives all members their shares, after the members have changed.
 func (l *layout) redistribute() {
-	l.skipped = slices.DeleteFunc(l.skipped, func(m int16) bool { return !l.away(m) })
+	l.skipped = slices.DeleteFunc(l.skipped, func(m int16) bool { return !l.isDown(m) })
 	switch {
 	case l.tokenRing != nil:
 		l.tokenRing.fillTable(l)
@@ -86,9 +86,9 @@ func (l *layout) redistribute() {
 	}
 }
 
-// away reports whether a member is marked as down. No change assigns such a member data that it
+// isDown reports whether a member is marked as down. No change assigns such a member data that it
 // does not hold yet.
-func (l *layout) away(m int16) bool { return l.tokenRing != nil && l.tokenRing.away[m] }
+func (l *layout) isDown(m int16) bool { return l.tokenRing != nil && l.tokenRing.down[m] }
 
 // remove gives the members' shares to the others.
 func (l *layout) remove(members ...int16) {
@@ -136,7 +136,7 @@ func (l *layout) set(m int16, weight, zone int) {
 // it its share. Nothing moves before that.
 func (l *layout) markBack(m int16) {
 	if l.tokenRing != nil {
-		delete(l.tokenRing.away, m)
+		delete(l.tokenRing.down, m)
 	}
 }
 
@@ -159,14 +159,14 @@ func (l *layout) tokens(m int16) int { return l.members[m].first }
 // owners returns who owns a ring partition, its first owner first. It is not to be changed, and
 // valid until the next change.
 func (l *layout) owners(p int) []int16 {
-	places := l.places(p)
-	if i := slices.Index(places, noMember); i >= 0 {
-		return places[:i:i]
+	positions := l.positions(p)
+	if i := slices.Index(positions, noMember); i >= 0 {
+		return positions[:i:i]
 	}
-	return places
+	return positions
 }
 
-func (l *layout) places(p int) []int16 { return l.table[p*l.n : (p+1)*l.n : (p+1)*l.n] }
+func (l *layout) positions(p int) []int16 { return l.table[p*l.n : (p+1)*l.n : (p+1)*l.n] }
 
 func (l *layout) partitions() int { return len(l.table) / l.n }
 
@@ -185,7 +185,7 @@ func (l *layout) forEachOrder(fn func(p int, order []int16)) {
 	}
 	size := l.size()
 	for p := 0; p < q && len(order) < size; p++ {
-		meet(l.places(p)[0])
+		meet(l.positions(p)[0])
 	}
 	for m := range l.members {
 		if l.has(int16(m)) {
@@ -196,9 +196,9 @@ func (l *layout) forEachOrder(fn func(p int, order []int16)) {
 	// front.
 	for p := q - 1; p >= 0; p-- {
 		if size > 0 {
-			i := slices.Index(order, l.places(p)[0])
+			i := slices.Index(order, l.positions(p)[0])
 			copy(order[1:], order[:i])
-			order[0] = l.places(p)[0]
+			order[0] = l.positions(p)[0]
 		}
 		fn(p, order)
 	}

@@ -185,8 +185,8 @@ func (s *state) remove(m int16, e *Event) {
 	s.removed[s.members[m].Actor] = Removal{Name: e.Name, By: s.members[s.memberByActor(e.By)].Name, Time: e.Time}
 	s.members[m] = Member{}
 	maps.DeleteFunc(s.successors, func(_, old string) bool { return old == e.Name })
-	s.cancelLeaves(e.Least)
-	s.skipAway(e)
+	s.cancelLeaves(e.MinMembers)
+	s.skipDownMembers(e)
 	s.dropMember(m)
 	s.retarget(e.ID)
 }
@@ -347,7 +347,7 @@ func (s *state) ring() *Ring {
 		}
 		if s.layout.has(int16(i)) {
 			m.Tokens, m.Successor = s.layout.tokens(int16(i)), successorOf[m.Name]
-			m.lacksShare, m.away = s.layout.lacksShare(int16(i)), s.layout.away(int16(i))
+			m.lacksShare, m.markedDown = s.layout.lacksShare(int16(i)), s.layout.isDown(int16(i))
 		}
 		r.members = append(r.members, m)
 	}

@@ -105,7 +105,7 @@ func (l *layout) clone() *layout {
 	}
 	if l.tokenRing != nil {
 		w := *l.tokenRing
-		w.tokens, w.met, w.away = slices.Clone(w.tokens), nil, maps.Clone(w.away)
+		w.tokens, w.met, w.down = slices.Clone(w.tokens), nil, maps.Clone(w.down)
 		c.tokenRing = &w
 	}
 	return &c

@@ -111,8 +111,8 @@ type Member struct {
 	// and does not have to be alive for that.
 	Leaving, Replaced bool
 
-	seed             EventID // places its tokens: its first Join's id, or the seed of whom it replaced
-	lacksShare, away bool    // see Ring.BackEvent
+	seed                   EventID // places its tokens: its first Join's id, or the seed of whom it replaced
+	lacksShare, markedDown bool    // see Ring.BackEvent
 }
 
 // Removal records the end of an actor's membership.

@@ -152,13 +152,13 @@ func (c *cluster) allReady() {
 func (c *cluster) due() (Event, bool) { return c.dueBut("") }
 
 // dueBut is like due, but one member is away.
-func (c *cluster) dueBut(away string) (Event, bool) {
+func (c *cluster) dueBut(down string) (Event, bool) {
 	for _, m := range c.ring.Members() {
-		if e, ok := c.ring.BackEvent(m.Name); ok && m.Name != away {
+		if e, ok := c.ring.BackEvent(m.Name); ok && m.Name != down {
 			return e, true
 		}
 		tasks := slices.Concat(c.ring.PendingOf(m.Name), c.ring.Confirming(m.Name))
-		if len(tasks) == 0 || m.Name == away {
+		if len(tasks) == 0 || m.Name == down {
 			continue
 		}
 		e := Event{Kind: Ready, Name: m.Name, Since: tasks[0].Since}

@@ -18,7 +18,7 @@ type tokenRing struct {
 	met       []int   // member → the walk that met it last
 	walks     int
 
-	away map[int16]bool // members that get nothing they do not hold yet: see skipAway
+	down map[int16]bool // members that get nothing they do not hold yet: see skipDownMembers
 }
 
 // token is one of the 2^32 positions on the ring.
@@ -64,7 +64,7 @@ func mix64(x uint64) uint64 {
 }
 
 func (w *tokenRing) remove(m int16) {
-	delete(w.away, m)
+	delete(w.down, m)
 	w.tokens = slices.DeleteFunc(w.tokens, func(t token) bool { return t.member == m })
 }
 
@@ -98,17 +98,17 @@ func (w *tokenRing) fillTable(l *layout) {
 			next++
 		}
 		var holders []int16
-		if len(w.away) > 0 && l.holders != nil {
+		if len(w.down) > 0 && l.holders != nil {
 			holders = l.holders(p)
 		}
-		order = w.walkFrom(order[:0], next, l, func(m int16) bool { return w.away[m] && !slices.Contains(holders, m) })
+		order = w.walkFrom(order[:0], next, l, func(m int16) bool { return w.down[m] && !slices.Contains(holders, m) })
 		if len(order) < min(l.n, l.size()) {
 			order = w.walkFrom(order[:0], next, l, func(int16) bool { return false })
 		}
-		places := l.places(p)
-		owners := pickOwners(places[:0], order, l.n, l.zonesOf(order), func(m int16) int { return l.members[m].zone })
-		for i := len(owners); i < len(places); i++ {
-			places[i] = noMember
+		positions := l.positions(p)
+		owners := pickOwners(positions[:0], order, l.n, l.zonesOf(order), func(m int16) int { return l.members[m].zone })
+		for i := len(owners); i < len(positions); i++ {
+			positions[i] = noMember
 		}
 		for i, m := range owners {
 			l.members[m].load++
@@ -140,14 +140,14 @@ func (w *tokenRing) walkFrom(order []int16, from int, l *layout, skip func(m int
 	return order
 }
 
-// skipAway gives members no further ring partitions while they are down. Other members get what
+// skipDownMembers gives members no further ring partitions while they are down. Other members get what
 // these were meant to get.
-func (w *tokenRing) skipAway(l *layout, away []int16) {
-	if w.away == nil {
-		w.away = map[int16]bool{}
+func (w *tokenRing) skipDownMembers(l *layout, down []int16) {
+	if w.down == nil {
+		w.down = map[int16]bool{}
 	}
-	for _, m := range away {
-		w.away[m] = true
+	for _, m := range down {
+		w.down[m] = true
 	}
 	w.fillTable(l)
 }

@@ -42,9 +42,9 @@ const (
 	// BatchCells and batchBytes bound the candidates of one certificate.
 	BatchCells = 256
 	batchBytes = 1 << 20
-	// fenceValidity is how long one fence serves for second certificates. It is far below
+	// barrierValidity is how long one fence serves for second certificates. It is far below
 	// SafetyDelay, so the fence is always later than the first certificate.
-	fenceValidity = 2 * time.Second
+	barrierValidity = 2 * time.Second
 )
 
 // Collector drops tombstones and expired versions in the slots whose first owner this node is.
@@ -59,7 +59,7 @@ type Collector struct {
 	scanner      scanner
 	waiting      *waitlist
 	pending      []candidate // found, not certified yet
-	fenced       moment      // when the last fence that succeeded began
+	lastBarrier  moment      // when the last fence that succeeded began
 	blockedSince map[string]time.Time
 	refused      refusals
 
@@ -135,7 +135,7 @@ func (c *Collector) runRound(ctx context.Context, v *gossip.View) error {
 	if c.waiting.history != v.History {
 		c.waiting.resetOnRingChange(v.History)
 		c.scanner.reset()
-		c.pending, c.fenced, c.refused = nil, moment{}, refusals{}
+		c.pending, c.lastBarrier, c.refused = nil, moment{}, refusals{}
 	}
 	if down := c.unreachable(v); down != nil {
 		// Members that cannot be reached matter only if there is something to collect.
@@ -153,7 +153,7 @@ func (c *Collector) runRound(ctx context.Context, v *gossip.View) error {
 	if err := c.collectDue(ctx, v); err != nil {
 		return err
 	}
-	return c.certifyNew(ctx, v)
+	return c.confirmNewCandidates(ctx, v)
 }
 
 // now returns the present moment.
@@ -174,8 +174,8 @@ func (c *Collector) unreachable(v *gossip.View) error {
 	return down.orNil()
 }
 
-// certifyNew finds candidates and obtains their first certificate.
-func (c *Collector) certifyNew(ctx context.Context, v *gossip.View) error {
+// confirmNewCandidates finds candidates and obtains their first certificate.
+func (c *Collector) confirmNewCandidates(ctx context.Context, v *gossip.View) error {
 	for c.waiting.hasRoom() {
 		cells := c.pending
 		if c.pending = nil; cells == nil {
@@ -184,13 +184,13 @@ func (c *Collector) certifyNew(ctx context.Context, v *gossip.View) error {
 				return err
 			}
 		}
-		cert, err := c.certify(ctx, v, cells)
+		conf, err := c.confirmCandidates(ctx, v, cells)
 		if err != nil {
 			c.pending = cells
 			return err
 		}
-		c.waiting.add(slices.Concat(cert.withVerdict(cells, certain), cert.withVerdict(cells, young)), c.now())
-		c.recordRefusals(cert, cells)
+		c.waiting.add(slices.Concat(conf.withVerdict(cells, certain), conf.withVerdict(cells, notQuietYet)), c.now())
+		c.recordRefusals(conf, cells)
 		if err := c.opts.Pace.Wait(ctx, askBytes(cells)); err != nil {
 			return err
 		}
@@ -212,21 +212,21 @@ func (c *Collector) collectDue(ctx context.Context, v *gossip.View) error {
 		if !ok {
 			return nil
 		}
-		if now := c.now(); c.fenced == (moment{}) || now.up-c.fenced.up > fenceValidity {
-			if err := c.fence(ctx, v); err != nil {
+		if now := c.now(); c.lastBarrier == (moment{}) || now.up-c.lastBarrier.up > barrierValidity {
+			if err := c.runBarrier(ctx, v); err != nil {
 				return err
 			}
-			c.fenced = now
+			c.lastBarrier = now
 		}
-		cert, err := c.certify(ctx, v, cells)
+		conf, err := c.confirmCandidates(ctx, v, cells)
 		if err != nil {
 			return err
 		}
 		if c.views.View().History != v.History {
 			return nil // the next round starts over
 		}
-		sure := c.waiting.completeOldest(cert, c.now())
-		c.recordRefusals(cert, cells)
+		sure := c.waiting.completeOldest(conf, c.now())
+		c.recordRefusals(conf, cells)
 		if err := c.dropOnOwners(ctx, v.Ring, sure); err != nil {
 			return err
 		}
@@ -237,10 +237,10 @@ func (c *Collector) collectDue(ctx context.Context, v *gossip.View) error {
 }
 
 // recordRefusals records refused candidates, and schedules another scan of their slots.
-func (c *Collector) recordRefusals(cert certificate, cells []candidate) {
-	lost := cert.withVerdict(cells, refused)
+func (c *Collector) recordRefusals(conf confirmation, cells []candidate) {
+	lost := conf.withVerdict(cells, refused)
 	c.scanner.retryLater(lost, c.store.Uptime())
-	c.refused.record(cells, &cert, c.store.Uptime(), time.Now())
+	c.refused.record(cells, &conf, c.store.Uptime(), time.Now())
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	c.status.Refused += uint64(len(lost))

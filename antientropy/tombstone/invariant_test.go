@@ -75,11 +75,11 @@ func (w *model) runScenario() {
 			}
 		}
 	}
-	for range rapid.IntRange(2, 4).Draw(w.t, "certificates") {
+	for range rapid.IntRange(2, 4).Draw(w.t, "confirmations") {
 		if rapid.Bool().Draw(w.t, "all are up") {
 			w.stepAll("restart all")
 		}
-		w.stepAll("certify")
+		w.stepAll("confirm")
 		for range rapid.IntRange(1, 2).Draw(w.t, "waits") {
 			w.now += rapid.SampledFrom([]time.Duration{time.Second, 4900 * time.Millisecond, 5100 * time.Millisecond}).Draw(w.t, "wait")
 			w.check("waiting")
@@ -120,7 +120,7 @@ func (w *model) stepAll(what string) {
 		for _, n := range w.nodes {
 			w.handOff(n)
 		}
-	case "certify":
+	case "confirm":
 		w.collect()
 		for _, n := range w.nodes {
 			w.inspect(n)
@@ -143,7 +143,7 @@ func (w *model) heal() {
 		w.stepAll("send all")
 		w.ops = nil
 		w.stepAll("deliver all")
-		w.stepAll("certify")
+		w.stepAll("confirm")
 		w.check("healing")
 		w.now += SafetyDelay / 2
 	}
@@ -188,16 +188,16 @@ func TestCollectionWaitsForLateHints(t *testing.T) {
 			n.own = first.own
 		}
 		w.ops = nil
-		certify := func(gone int) {
+		confirm := func(gone int) {
 			t.Helper()
-			w.stepAll("certify")
+			w.stepAll("confirm")
 			w.stepAll("deliver collects")
-			w.check("a certificate")
+			w.check("a confirmation")
 			if w.gone != gone {
 				t.Errorf("with a restart %v: %d cells collected, want %d", restarts, w.gone, gone)
 			}
 		}
-		certify(0)
+		confirm(0)
 		w.now += 4900 * time.Millisecond
 		w.stepAll("deliver hints")
 		w.now += 4900 * time.Millisecond
@@ -207,11 +207,11 @@ func TestCollectionWaitsForLateHints(t *testing.T) {
 			w.restart(fallback)
 		}
 		w.now += time.Second
-		certify(0)
+		confirm(0)
 		w.now += 4 * time.Second
 		w.stepAll("deliver all") // the hint's first message, which is young enough to be accepted
 		w.now += SafetyDelay - 4*time.Second
-		certify(3)
+		confirm(3)
 	}
 }
 

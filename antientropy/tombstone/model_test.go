@@ -258,13 +258,13 @@ func (w *model) inspect(n *modelNode) {
 	if len(w.asked) < len(w.nodes) {
 		return
 	}
-	cert := newCertificate(w.ring, w.cells, w.asked)
+	conf := newConfirmation(w.ring, w.cells, w.asked)
 	w.asked = nil
 	if !w.again {
-		w.state.add(slices.Concat(cert.withVerdict(w.cells, certain), cert.withVerdict(w.cells, young)), w.moment())
+		w.state.add(slices.Concat(conf.withVerdict(w.cells, certain), conf.withVerdict(w.cells, notQuietYet)), w.moment())
 		return
 	}
-	for _, c := range w.state.completeOldest(cert, w.moment()) {
+	for _, c := range w.state.completeOldest(conf, w.moment()) {
 		for _, o := range w.owners() {
 			w.mail = append(w.mail, &message{op: op{from: w.nodes[0], to: o}, sent: w.now, digest: c.Digest})
 		}

@@ -60,8 +60,8 @@ func forEachNode(nodes iter.Seq[string], do func(node string) error) error {
 	return failed.orNil()
 }
 
-// certify asks all members what they hold of the cells, and returns the resulting certificate.
-func (c *Collector) certify(ctx context.Context, v *gossip.View, cells []candidate) (certificate, error) {
+// confirmCandidates asks all members what they hold of the cells, and returns the resulting certificate.
+func (c *Collector) confirmCandidates(ctx context.Context, v *gossip.View, cells []candidate) (confirmation, error) {
 	var mu sync.Mutex
 	found := map[string][]wire.Inspected{}
 	keep := func(node string, answers []wire.Inspected) {
@@ -82,17 +82,17 @@ func (c *Collector) certify(ctx context.Context, v *gossip.View, cells []candida
 		return err
 	})
 	if err != nil {
-		return certificate{}, err
+		return confirmation{}, err
 	}
-	return newCertificate(v.Ring, cells, found), nil
+	return newConfirmation(v.Ring, cells, found), nil
 }
 
 // errHistory: a member has another ring history than this node.
 var errHistory = errors.New("knows another history of the ring")
 
-// fence makes sure that all members have the same ring history, so that no member is left out,
+// runBarrier makes sure that all members have the same ring history, so that no member is left out,
 // and that they have synced their logs.
-func (c *Collector) fence(ctx context.Context, v *gossip.View) error {
+func (c *Collector) runBarrier(ctx context.Context, v *gossip.View) error {
 	nothing := func() error { return nil }
 	err := c.askAll(ctx, v, wire.KindHistory, nil, nothing, func(_ string, body []byte) error {
 		if len(body) != 8 || binary.LittleEndian.Uint64(body) != v.History.Digest() {

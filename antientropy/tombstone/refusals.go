@@ -42,18 +42,18 @@ type slotRefusals struct {
 }
 
 // record stores the refusals of a certificate. They replace earlier ones for the same slots.
-func (s *refusals) record(cells []candidate, cert *certificate, at time.Duration, now time.Time) {
+func (s *refusals) record(cells []candidate, conf *confirmation, at time.Duration, now time.Time) {
 	if s.slots == nil {
 		s.slots, s.since = map[uint16]slotRefusals{}, map[refusal]time.Time{}
 	}
 	for i := range cells {
 		delete(s.slots, cells[i].Key.Slot)
 	}
-	for i, v := range cert.verdicts {
+	for i, v := range conf.verdicts {
 		if v != refused {
 			continue
 		}
-		slot, why := cells[i].Key.Slot, cert.refusals[i]
+		slot, why := cells[i].Key.Slot, conf.refusals[i]
 		of, ok := s.slots[slot]
 		if !ok {
 			of = slotRefusals{at: at, cells: map[refusal]int{}}

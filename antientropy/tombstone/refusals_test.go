@@ -20,7 +20,7 @@ func TestRefusals(t *testing.T) {
 		return out
 	}
 	take := func(at time.Duration, slots []candidate, why ...refusal) {
-		c := certificate{verdicts: make([]verdict, len(slots)), refusals: why}
+		c := confirmation{verdicts: make([]verdict, len(slots)), refusals: why}
 		for i, w := range why {
 			if w.why == noRefusal {
 				c.verdicts[i] = certain

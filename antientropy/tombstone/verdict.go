@@ -20,9 +20,9 @@ const SafetyDelay = wire.MaxMessageAge + wire.OpLifetime
 type verdict uint8
 
 const (
-	refused verdict = iota // some member holds something else, or may
-	young                  // no member does, but hints have come or gone recently
-	certain                // no member does, and nothing can be in flight
+	refused     verdict = iota // some member holds something else, or may
+	notQuietYet                // no member does, but hints have come or gone recently
+	certain                    // no member does, and nothing can be in flight
 )
 
 // candidate is a dead cell: its key, and its digest on the first owner.
@@ -41,21 +41,21 @@ func judgeAnswer(owner bool, want uint64, a wire.Inspected) (verdict, reason) {
 	case !a.Dead:
 		return refused, notDead
 	case a.Recent:
-		return young, noRefusal
+		return notQuietYet, noRefusal
 	}
 	return certain, noRefusal
 }
 
-// certificate is the result of asking all members about a batch of candidates.
-type certificate struct {
+// confirmation is the result of asking all members about a batch of candidates.
+type confirmation struct {
 	verdicts []verdict // by candidate
 	refusals []refusal // by candidate: the first member that refused it, and why
 }
 
-// newCertificate combines the answers of all members of the ring. found has one answer for each
+// newConfirmation combines the answers of all members of the ring. found has one answer for each
 // member and candidate.
-func newCertificate(r *ring.Ring, cells []candidate, found map[string][]wire.Inspected) certificate {
-	c := certificate{verdicts: make([]verdict, len(cells)), refusals: make([]refusal, len(cells))}
+func newConfirmation(r *ring.Ring, cells []candidate, found map[string][]wire.Inspected) confirmation {
+	c := confirmation{verdicts: make([]verdict, len(cells)), refusals: make([]refusal, len(cells))}
 	for i := range cells {
 		owners := r.Lookup(cells[i].Key.Slot).Owners
 		v := certain
@@ -77,7 +77,7 @@ func newCertificate(r *ring.Ring, cells []candidate, found map[string][]wire.Ins
 }
 
 // withVerdict returns the candidates that have the verdict.
-func (c *certificate) withVerdict(cells []candidate, v verdict) (out []candidate) {
+func (c *confirmation) withVerdict(cells []candidate, v verdict) (out []candidate) {
 	for i := range cells {
 		if c.verdicts[i] == v {
 			out = append(out, cells[i])
@@ -166,10 +166,10 @@ func (c *waitlist) due(now moment) (cells []candidate, ok, stuck bool) {
 // completeOldest applies the second certificate to the oldest batch, and returns the candidates
 // that may be dropped. Candidates that are still young wait again, as if this was their first
 // certificate.
-func (c *waitlist) completeOldest(cert certificate, now moment) []candidate {
+func (c *waitlist) completeOldest(conf confirmation, now moment) []candidate {
 	cells := c.batches[0].cells
 	c.batches = c.batches[1:]
 	c.count(cells, -1)
-	c.add(cert.withVerdict(cells, young), now)
-	return cert.withVerdict(cells, certain)
+	c.add(conf.withVerdict(cells, notQuietYet), now)
+	return conf.withVerdict(cells, certain)
 }

@@ -218,7 +218,7 @@ func DecodeExec(b []byte, x *Exec, args *[][]byte) (left time.Duration, err erro
 	if x.By = 0; len(d.Rest) > 0 {
 		x.By = d.Uint64()
 	}
-	for x.Unreachable = x.Unreachable[:0]; len(d.Rest) > 0 && len(x.Unreachable) < route.MaxOwners; {
+	for x.Unreachable = x.Unreachable[:0]; len(d.Rest) > 0 && len(x.Unreachable) < route.MaxNodesPerRequest; {
 		x.Unreachable = append(x.Unreachable, string(d.Bytes()))
 	}
 	if !d.Done() || n == 0 || micros > uint64(route.MaxTimeLeft.Microseconds()) {
@@ -298,7 +298,7 @@ func eachReply(b []byte, n int, fn func(i int, st status, body []byte)) error {
 }
 
 // readSmall reads a quorum or a protocol number.
-func readSmall(r *codec.Reader) int { return r.UpTo(route.MaxOwners) }
+func readSmall(r *codec.Reader) int { return r.UpTo(route.MaxNodesPerRequest) }
 
 // readCount reads the length of a list: at most limit elements, each of at least size bytes.
 func readCount(r *codec.Reader, limit, size int) int {

@@ -335,7 +335,7 @@ func (fw *Forwarder) unreachableOwners(dst []string, x *Exec, index []int32, to 
 			break
 		}
 		for _, o := range v.Ring.Lookup(x.Commands[i].Slot).Owners {
-			if o != fw.router.Self() && o != to && !fw.peers.Up(o) && len(dst) < route.MaxOwners && !slices.Contains(dst, o) && v.IsAlive(o) {
+			if o != fw.router.Self() && o != to && !fw.peers.Up(o) && len(dst) < route.MaxNodesPerRequest && !slices.Contains(dst, o) && v.IsAlive(o) {
 				dst = append(dst, o)
 			}
 		}

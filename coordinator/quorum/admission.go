@@ -31,7 +31,7 @@ func (d *writeDriver) admit(ctx context.Context, given route.Limits, writes []Wr
 			}
 			cost += 1 + w.Bytes/costBytes
 		}
-		d.q.router.AwaitReachable(ctx, p, (*ring.Preference).StandIns, d.q.router.WriteQuorum(writes[from-1].W, p.Width))
+		d.q.router.AwaitReachable(ctx, p, (*ring.Preference).HintHolders, d.q.router.WriteQuorum(writes[from-1].W, p.Width))
 		d.claims.add(d.q, p.Owners, cost, given.Forwarded())
 		d.claims.add(d.q, p.Pending, cost, given.Forwarded())
 	}

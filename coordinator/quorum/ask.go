@@ -76,12 +76,12 @@ func (d *readDriver) encodeRequest(l *readLeg) {
 	d.encoded = whole
 	d.asks = d.asks[:0]
 	for _, at := range l.asked {
-		d.asks = append(d.asks, d.items[g.items[at]].request(g.selfIsOwner(), d.began.UnixMilli()-quietMillis))
+		d.asks = append(d.asks, d.items[g.items[at]].buildQuery(g.selfIsOwner(), d.began.UnixMilli()-quietMillis))
 	}
 	if l.owner {
 		d.buf = wire.AppendRead(d.buf[:0], d.asks, false)
 	} else {
-		d.buf = wire.AppendStandInRead(d.buf[:0], d.asks)
+		d.buf = wire.AppendFallbackRead(d.buf[:0], d.asks)
 	}
 }
 
@@ -89,10 +89,10 @@ func (d *readDriver) encodeRequest(l *readLeg) {
 // long, so its digest is sent without its clock, which costs more.
 const quietMillis = 1000
 
-// request returns what a node is asked about an item. here says that this node is an owner. A
+// buildQuery returns what a node is asked about an item. here says that this node is an owner. A
 // small collection that was written after recent, in Unix ms, is compared by its clock as well
 // as its digest.
-func (it *readItem) request(here bool, recent int64) wire.Query {
+func (it *readItem) buildQuery(here bool, recent int64) wire.Query {
 	a := wire.Query{Key: it.key, Digest: it.local.Digest()}
 	if it.local.IsLarge() || it.local.IsCollection() && it.local.WrittenAfter(recent) {
 		a.Observed = it.local.Observed()

@@ -205,7 +205,7 @@ func answerAll(legs []*writeLeg, r peer.Reply) {
 func (d *writeDriver) applyLocally(legs []*writeLeg) {
 	b := &replica.ApplyBatch{Cells: d.cellsOf(legs)}
 	if l := legs[0]; l.kind() == wire.KindHint {
-		b.For, b.Must = l.owner, l.force
+		b.For, b.IgnoreHintLimit = l.owner, l.force
 	}
 	b.Done = func(err error) { answerAll(legs, peer.Reply{Body: wire.AppendApplied(nil, 0, b.Shadowed), Err: err}) }
 	d.q.replica.Apply(b)

@@ -140,7 +140,7 @@ func (k *copies) askFallback(owner string, now time.Time, o peerState) bool {
 		return false
 	}
 	pos := 0
-	for pos == 0 && k.next < len(k.fallbacks) && len(k.legs) < route.MaxOwners {
+	for pos == 0 && k.next < len(k.fallbacks) && len(k.legs) < route.MaxNodesPerRequest {
 		n := k.fallbacks[k.next]
 		k.next++
 		health := o.Health(n)

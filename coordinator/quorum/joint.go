@@ -23,7 +23,7 @@ type ownerGroup struct {
 // jointVotes returns the votes of a set of voters, to be compared with t.need. The group that
 // is furthest from its quorum decides.
 func (t *tally) jointVotes(set uint64) int {
-	least := len(*t.groups) * route.MaxOwners
+	least := len(*t.groups) * route.MaxNodesPerRequest
 	for _, g := range *t.groups {
 		n := bits.OnesCount64(set & (g.members | t.fallbacks))
 		if t.loose {

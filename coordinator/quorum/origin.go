@@ -25,7 +25,7 @@ import (
 // so that node's digest can count as its answer to a read. That does not hold while a slot
 // changes owners, or if a fallback may hold a hint.
 func OriginCounts(p *ring.Preference, node string) bool {
-	return len(p.Groups) == 0 && len(p.StandIns()) == 0 && slices.Contains(p.Owners, node)
+	return len(p.Groups) == 0 && len(p.HintHolders()) == 0 && slices.Contains(p.Owners, node)
 }
 
 // coversOrigin reports whether the local replica has every write to a key that the origin had.

@@ -68,7 +68,7 @@ func (p *poll) addFallbacks(o peerState) {
 	for _, last := range [...]bool{false, true} {
 		for _, n := range p.fallbacks {
 			health := o.Health(n)
-			if n != p.self && health != route.Unreachable && (health == route.Degraded) == last && len(p.targets) < route.MaxOwners-1 {
+			if n != p.self && health != route.Unreachable && (health == route.Degraded) == last && len(p.targets) < route.MaxNodesPerRequest-1 {
 				p.targets = append(p.targets, n)
 				p.tally.addFallback(len(p.targets))
 			}

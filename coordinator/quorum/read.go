@@ -256,7 +256,7 @@ func (d *readDriver) run(ctx context.Context, within route.Limits) {
 			d.Deadline = d.AtLeast(timeout, now)
 		}
 		if d.groups[g].tooFewOwners {
-			d.useStandIns(&d.groups[g])
+			d.startSloppy(&d.groups[g])
 		}
 		d.advance(g, now)
 	}
@@ -469,8 +469,8 @@ func (d *readDriver) resolveGroup(g *readGroup) {
 // queueRepairs queues a read repair for each other owner that lacks a part of the answer, and
 // marks the item if the local replica does. Fallbacks are not repaired: they only hold hints.
 func (d *readDriver) queueRepairs(g *readGroup, it *readItem, at int) {
-	mine := g.selfIsOwner() && g.tally.succeeded&bit(0) != 0 || !g.selfIsOwner() && d.beforeWrite
-	it.missing, it.behind = it.cell, mine && it.local.Digest() != it.cell.Digest()
+	repairSelf := g.selfIsOwner() && g.tally.succeeded&bit(0) != 0 || !g.selfIsOwner() && d.beforeWrite
+	it.missing, it.behind = it.cell, repairSelf && it.local.Digest() != it.cell.Digest()
 	for _, l := range g.answers {
 		held := it.local
 		switch status := l.got[at].Status; {

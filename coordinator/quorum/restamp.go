@@ -49,9 +49,9 @@ type blindWrite struct {
 	withSlot bool
 }
 
-// restamp returns the indexes of the writes that replicas have reported as shadowed. It advances this
+// findShadowed returns the indexes of the writes that replicas have reported as shadowed. It advances this
 // node's clock past the shadowing writes, so that the caller can store them again with a later time.
-func (q *Quorums) restamp(writes []blindWrite, shadowed []wire.Shadowed) (again []int) {
+func (q *Quorums) findShadowed(writes []blindWrite, shadowed []wire.Shadowed) (again []int) {
 	if len(writes) == 0 {
 		return nil
 	}
@@ -90,8 +90,8 @@ func (d *writeDriver) blindWrites(writes []Write) (blind []blindWrite, shadowed 
 	return blind, slices.Clone(d.shadowed)
 }
 
-// rewrite stores the writes with these indexes again, with the time of now.
-func (q *Quorums) rewrite(ctx context.Context, req *Request, writes []Write, indexes []int) {
+// restampWrites stores the writes with these indexes again, with the time of now.
+func (q *Quorums) restampWrites(ctx context.Context, req *Request, writes []Write, indexes []int) {
 	again, times := make([]Write, len(indexes)), map[uint16]*version.Timestamp{}
 	for i, at := range indexes {
 		w, u := &writes[at], &writes[at].Update
@@ -131,7 +131,7 @@ func (q *Quorums) RestampRequests(cells []wire.KeyedCell, isBlind func(wire.Key)
 			seen[id], blind = true, append(blind, blindWrite{index: i, key: kc.Key})
 		}
 	}
-	again := q.restamp(blind, shadowed)
+	again := q.findShadowed(blind, shadowed)
 	now := q.replica.Timestamp()
 	for _, i := range again {
 		requests = append(requests, command.RestampRequest(&cells[i], now))

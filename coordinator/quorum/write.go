@@ -80,8 +80,8 @@ func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 	blind, shadowed := d.blindWrites(writes)
 	d.releaseLeadership()
 	d.Leave()
-	if again := q.restamp(blind, shadowed); len(again) > 0 {
-		q.rewrite(ctx, &req, writes, again)
+	if again := q.findShadowed(blind, shadowed); len(again) > 0 {
+		q.restampWrites(ctx, &req, writes, again)
 	}
 }
 
@@ -248,7 +248,7 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 	if g := &d.groups[n]; g.reached < need {
 		q.Counters.NoQuorum.Add(1)
 		if call, ok := u.Operation.(*command.Call); ok && call.Class == command.Reading { // a read in a transaction
-			return &route.NoQuorumError{Op: "turn", Need: need, Got: g.reached}
+			return &route.NoQuorumError{Op: "transaction", Need: need, Got: g.reached}
 		}
 		return &route.NoQuorumError{Op: "write", Need: need, Got: g.reached}
 	}
@@ -300,14 +300,14 @@ func (d *writeDriver) groupFor(v *route.View, p *ring.Preference, need int, writ
 	d.nodes = q.router.AppendReachable(d.nodes, v, others)
 	direct := len(d.nodes)
 	d.nodes = q.router.AppendProxied(d.nodes, g.origin, others)
-	present := len(d.nodes)
+	current := len(d.nodes)
 	for i, o := range d.nodes {
 		g.legs = append(g.legs, leg{node: o, owner: o, proxied: i >= direct})
 	}
 	for _, o := range p.Pending {
 		switch {
 		case o == writer:
-		case (o == self || q.peers.Up(o)) && len(d.nodes) < route.MaxOwners-1:
+		case (o == self || q.peers.Up(o)) && len(d.nodes) < route.MaxNodesPerRequest-1:
 			d.nodes = append(d.nodes, o)
 			g.legs = append(g.legs, leg{node: o})
 		default:
@@ -315,7 +315,7 @@ func (d *writeDriver) groupFor(v *route.View, p *ring.Preference, need int, writ
 		}
 	}
 	for _, o := range others {
-		if !slices.Contains(d.nodes[:present], o) {
+		if !slices.Contains(d.nodes[:current], o) {
 			g.addMissingOwner(o)
 		}
 	}
@@ -325,20 +325,20 @@ func (d *writeDriver) groupFor(v *route.View, p *ring.Preference, need int, writ
 		g.addMissingOwner(p.Pending[i])
 	}
 	g.allOwnersUp = owner && len(g.legs) == 1+len(d.nodes)
-	d.initTally(g, p, need, present)
+	d.initTally(g, p, need, current)
 	return len(d.groups) - 1
 }
 
 // initTally makes a group's tally, in which the writer and the first present of d.nodes vote,
 // and counts the reachable nodes.
-func (d *writeDriver) initTally(g *writeGroup, p *ring.Preference, need, present int) {
+func (d *writeDriver) initTally(g *writeGroup, p *ring.Preference, need, current int) {
 	q, writer := d.q, g.legs[0].node
-	g.tally = newTally(need, bit(1+present)-1)
-	g.tally.groups, g.tally.loose = jointGroups(p, need, writer, d.nodes[:present]), true
+	g.tally = newTally(need, bit(1+current)-1)
+	g.tally.groups, g.tally.loose = jointGroups(p, need, writer, d.nodes[:current]), true
 	if q.replica.OnlyCoordinatorSyncs() {
 		g.tally.required = bit(0)
 	}
-	g.awaited = d.awaitedOrigin(d.nodes[:present], need)
+	g.awaited = d.awaitedOrigin(d.nodes[:current], need)
 	if len(g.fallbacks) > 0 {
 		g.hedgeDelays = q.router.AppendHedgeDelays(g.hedgeDelays, wire.KindApply, q.router.PeerName(writer))
 		g.hedgeDelays = q.router.AppendHedgeDelays(g.hedgeDelays, wire.KindApply, d.nodes...)
@@ -346,7 +346,7 @@ func (d *writeDriver) initTally(g *writeGroup, p *ring.Preference, need, present
 			d.firstHedge = late
 		}
 	}
-	if g.reached = 1 + present; g.reached < need {
+	if g.reached = 1 + current; g.reached < need {
 		g.reached = q.router.CountReachable(need, p.Owners, g.fallbacks)
 	}
 }

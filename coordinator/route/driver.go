@@ -39,11 +39,11 @@ type Call struct {
 }
 
 // Init prepares a new Driver, which outer embeds. The last Release resets outer, and puts it into pool.
-func (d *Driver) Init(whole interface{ Reset() }, pool *sync.Pool) {
+func (d *Driver) Init(outer interface{ Reset() }, pool *sync.Pool) {
 	d.wake = make(chan struct{}, 1)
 	d.timer = time.NewTimer(time.Hour)
 	d.timer.Stop()
-	d.outer, d.pool = whole, pool
+	d.outer, d.pool = outer, pool
 	d.refs.Store(1)
 }
 

@@ -46,7 +46,7 @@ func RefusedLocally(err error) bool {
 // NoQuorumError says that too few nodes could be reached. For a write, nothing was stored. For
 // a read, fewer than Need replicas answered, or no owner did and the fallbacks hold nothing.
 type NoQuorumError struct {
-	Op   string // "read", "write", "check" (the read before a write), "turn" (locking or preparing), "route", "scan" or "count"
+	Op   string // "read", "write", "check" (the read before a write), "transaction" (locking or preparing), "route", "scan" or "count"
 	Need int    // nodes needed
 	Got  int    // nodes that could be reached, or answered
 	// Unknown: no owner answered a read or a check. The fallbacks hold nothing of the key, but
@@ -60,9 +60,9 @@ func (e *NoQuorumError) Error() string {
 	switch {
 	case e.Op == "write":
 		return fmt.Sprintf("%d of the %d nodes needed for the write can be reached: nothing was stored, try again", e.Got, e.Need)
-	case e.Op == "turn" && e.Why != "":
+	case e.Op == "transaction" && e.Why != "":
 		return e.Why
-	case e.Op == "turn":
+	case e.Op == "transaction":
 		return fmt.Sprintf("%d of the %d nodes needed can be reached: nothing was done, try again", e.Got, e.Need)
 	case e.Op == "check" && e.Unknown:
 		return "no owner of the key answered, and the others keep nothing of it: nothing was stored, try again"

@@ -15,7 +15,7 @@ func TestErrorTexts(t *testing.T) {
 		text string
 	}{
 		{&NoQuorumError{Op: "write", Need: 2, Got: 1}, "1 of the 2 nodes needed for the write can be reached: nothing was stored, try again"},
-		{&NoQuorumError{Op: "turn", Need: 2, Got: 1}, "1 of the 2 nodes needed can be reached: nothing was done, try again"},
+		{&NoQuorumError{Op: "transaction", Need: 2, Got: 1}, "1 of the 2 nodes needed can be reached: nothing was done, try again"},
 		{&NoQuorumError{Op: "check", Need: 2, Got: 1}, "1 of the 2 nodes that have to be read before the write answered: nothing was stored, try again"},
 		{&NoQuorumError{Op: "route", Need: 1, Got: 0}, "no node that could run the command can be reached: nothing was started, try again"},
 		{&NoQuorumError{Op: "read", Need: 2, Got: 1}, "1 of the 2 nodes needed for the read answered, try again"},

@@ -68,7 +68,7 @@ func pickLeader(p *ring.Preference, owners []string, health func(node string) He
 	if ok {
 		return node, false, true
 	}
-	for _, n := range p.StandIns() {
+	for _, n := range p.HintHolders() {
 		if health(n) > Degraded {
 			return n, true, true
 		}

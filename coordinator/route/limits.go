@@ -105,11 +105,11 @@ const (
 	LongOutage = time.Second
 )
 
-// AwaitReachable waits, for at most ReconnectGrace, until need of a slot's owners and standIns
+// AwaitReachable waits, for at most ReconnectGrace, until need of a slot's owners and hintHolders
 // can be reached. It does not wait once the shortage has lasted for LongOutage.
-func (rt *Router) AwaitReachable(ctx context.Context, p *ring.Preference, standIns func(*ring.Preference) []string, need int) {
+func (rt *Router) AwaitReachable(ctx context.Context, p *ring.Preference, hintHolders func(*ring.Preference) []string, need int) {
 	for began := time.Now(); ; {
-		if rt.CountReachable(need, p.Owners) >= need || rt.CountReachable(need, p.Owners, standIns(p)) >= need {
+		if rt.CountReachable(need, p.Owners) >= need || rt.CountReachable(need, p.Owners, hintHolders(p)) >= need {
 			if rt.shortSince.Load() != 0 {
 				rt.shortSince.Store(0)
 			}

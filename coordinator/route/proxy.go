@@ -58,7 +58,7 @@ func (rt *Router) AppendProxied(dst []string, origin string, nodes []string) []s
 		return dst
 	}
 	for _, n := range nodes {
-		if len(dst) < MaxOwners-1 && !slices.Contains(dst, n) && rt.CanProxy(origin, n) {
+		if len(dst) < MaxNodesPerRequest-1 && !slices.Contains(dst, n) && rt.CanProxy(origin, n) {
 			dst = append(dst, n)
 		}
 	}

@@ -33,7 +33,7 @@ func (rt *Router) answersFor(r *ring.Ring, kind uint8, body []byte) bool {
 	switch kind {
 	case wire.KindRead:
 		asks, stripped, err := wire.DecodeRead(body)
-		return err != nil || stripped || wire.IsStandInRead(body) || !slices.ContainsFunc(asks, func(a wire.Query) bool {
+		return err != nil || stripped || wire.IsFallbackRead(body) || !slices.ContainsFunc(asks, func(a wire.Query) bool {
 			return !slices.Contains(r.Lookup(a.Key.Slot).Owners, rt.opts.Self)
 		})
 	case wire.KindScan:

@@ -76,11 +76,11 @@ func (v *View) IsAlive(node string) bool {
 }
 
 // AppendReachable appends to dst those of nodes that can be called, suspected and degraded ones
-// last. It leaves one of the MaxOwners positions for this node.
+// last. It leaves one of the MaxNodesPerRequest positions for this node.
 func (rt *Router) AppendReachable(dst []string, v *View, nodes []string) []string {
 	last := 0
 	for _, n := range nodes {
-		if !rt.peers.Up(n) || len(dst) == MaxOwners-1 {
+		if !rt.peers.Up(n) || len(dst) == MaxNodesPerRequest-1 {
 			continue
 		}
 		if v.IsAlive(n) && !rt.IsDegraded(n) {
@@ -212,5 +212,5 @@ func (rt *Router) Side(slot uint16) int {
 	if at := slices.Index(p.Owners, rt.opts.Self); at >= 0 {
 		return at
 	}
-	return len(p.Owners) + max(0, slices.Index(p.StandIns(), rt.opts.Self))
+	return len(p.Owners) + max(0, slices.Index(p.HintHolders(), rt.opts.Self))
 }

@@ -45,9 +45,9 @@ const (
 // frame. It is far below any transport's limit, and far above what one pipeline needs.
 const SoftFrameBytes = 1 << 20
 
-// MaxOwners is the most nodes that one request can involve: owners, pending owners and
+// MaxNodesPerRequest is the most nodes that one request can involve: owners, pending owners and
 // fallbacks. The N of a cluster is far below it.
-const MaxOwners = 64
+const MaxNodesPerRequest = 64
 
 // Options configure a Router.
 type Options struct {

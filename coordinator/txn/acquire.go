@@ -40,11 +40,11 @@ func (t *twoPhase) lockSlots(ctx context.Context) error {
 	// Contention is rare, so first try-lock at all leaders at once.
 	now := time.Now()
 	if len(t.leaders) > 1 && now.UnixNano()-t.m.contendedAt.Load() > int64(contentionMemory)*int64(1+t.opts.Merged) {
-		if err := forEach(t.leaders, func(l *leader) error { return t.send(l, MsgTryLock) }); err != errLocked {
+		if err := forEach(t.leaders, func(l *leader) error { return t.sendPrepare(l, MsgTryLock) }); err != errLocked {
 			return err
 		}
 		t.m.contendedAt.Store(now.UnixNano())
-		t.restart()
+		t.restartLocking()
 	}
 	for _, l := range t.leaders {
 		if err := t.waitForLock(ctx, l); err != nil {
@@ -54,8 +54,8 @@ func (t *twoPhase) lockSlots(ctx context.Context) error {
 	return nil
 }
 
-// restart releases all locks, and continues under a new id: a leader never locks twice for one id.
-func (t *twoPhase) restart() {
+// restartLocking releases all locks, and continues under a new id: a leader never locks twice for one id.
+func (t *twoPhase) restartLocking() {
 	t.Abort()
 	if t.lease = t.newLease(); t.copies {
 		t.lease.beginCopy()
@@ -68,7 +68,7 @@ func (t *twoPhase) restart() {
 // waitForLock queues for a leader's locks until it has them.
 func (t *twoPhase) waitForLock(ctx context.Context, l *leader) error {
 	for kind := MsgLock; ; kind = MsgContinue {
-		switch err := t.send(l, kind); {
+		switch err := t.sendPrepare(l, kind); {
 		case err != errLocked:
 			return err
 		case time.Since(t.began) >= maxLockWait || ctx.Err() != nil:
@@ -81,9 +81,9 @@ func (t *twoPhase) waitForLock(ctx context.Context, l *leader) error {
 func (t *twoPhase) tryLockMore() error {
 	err := forEach(t.leadersWhere(func(l *leader) bool { return l.locked < len(l.slots) }), func(l *leader) error {
 		if l.locked > 0 {
-			return t.send(l, MsgContinue)
+			return t.sendPrepare(l, MsgContinue)
 		}
-		return t.send(l, MsgTryLock)
+		return t.sendPrepare(l, MsgTryLock)
 	})
 	if err == errLocked {
 		return ErrRetry
@@ -94,7 +94,7 @@ func (t *twoPhase) tryLockMore() error {
 // prepareRest has a leader prepare the commands that did not fit into the lock request.
 func (t *twoPhase) prepareRest(l *leader) error {
 	for l.prepared < len(l.exec.Commands) {
-		switch err := t.send(l, MsgContinue); {
+		switch err := t.sendPrepare(l, MsgContinue); {
 		case err == errLocked: // a duplicate of an earlier message is being handled
 			return ErrRetry
 		case err != nil:
@@ -104,9 +104,9 @@ func (t *twoPhase) prepareRest(l *leader) error {
 	return nil
 }
 
-// send asks a leader to lock its remaining slots, and to prepare as many of its remaining commands as
+// sendPrepare asks a leader to lock its remaining slots, and to prepare as many of its remaining commands as
 // fit into a message.
-func (t *twoPhase) send(l *leader, kind MessageKind) error {
+func (t *twoPhase) sendPrepare(l *leader, kind MessageKind) error {
 	now := time.Now()
 	msg := &Message{ID: t.lease.id, Kind: kind, Mark: l.messages + 1, Slots: l.slots[l.locked:], Exec: l.exec, Timeout: t.m.router.Timeout()}
 	rest := l.exec.Commands[l.prepared:]
@@ -123,7 +123,7 @@ func (t *twoPhase) send(l *leader, kind MessageKind) error {
 	case r.State == StateRefused:
 		return command.Fault(r.Reason)
 	case r.State == StateFailed:
-		return &route.NoQuorumError{Op: "turn", Need: 1, Why: r.Reason}
+		return &route.NoQuorumError{Op: "transaction", Need: 1, Why: r.Reason}
 	case r.State != locktable.Granted:
 		return ErrRetry
 	default:
@@ -139,14 +139,14 @@ func (t *twoPhase) Abort() {
 	t.lease.stop()
 	for _, l := range t.leaders {
 		if l.asked {
-			t.unlock(l)
+			t.abortAtLeader(l)
 		}
 	}
 }
 
-// unlock has a leader release its locks and drop what it has prepared. It waits for the answer only if
+// abortAtLeader has a leader release its locks and drop what it has prepared. It waits for the answer only if
 // the leader refuses other writers because of these locks: the same client's next command must not be.
-func (t *twoPhase) unlock(l *leader) {
+func (t *twoPhase) abortAtLeader(l *leader) {
 	l.asked = false
 	abort := &Message{ID: t.lease.id, Kind: MsgAbort}
 	if l.node == "" {

@@ -40,7 +40,7 @@ func (t *twoPhase) Commit(ctx context.Context, independent bool) error {
 func (t *twoPhase) commitWrites(ctx context.Context, record *wire.CommitRecord, independent bool) error {
 	defer panics.Escalate() // from here on a panic cannot be undone by an abort
 	shadowed, err := t.storeWrites(ctx, record, independent)
-	if err == nil && !t.restamp(ctx, record.Cells, shadowed) {
+	if err == nil && !t.restampWrites(ctx, record.Cells, shadowed) {
 		return ErrUncertain
 	}
 	return err
@@ -126,7 +126,7 @@ func (t *twoPhase) commitRequests(timeout time.Duration) []quorum.Prepared {
 	all := make([]quorum.Prepared, 0, len(t.leaders))
 	for _, l := range t.leaders {
 		if len(l.writes) == 0 {
-			t.unlock(l)
+			t.abortAtLeader(l)
 			continue
 		}
 		all = append(all, quorum.Prepared{Leader: l.node, Cells: l.writes, Commit: func(done func(error)) { t.commitAt(l, timeout, done) }})
@@ -152,10 +152,10 @@ func (t *twoPhase) commitAt(l *leader, timeout time.Duration, done func(error)) 
 
 var errLockLost = errors.New("the leader no longer holds the transaction's locks")
 
-// restamp gives blind writes a later timestamp where a replica shows an older write in their place, and
+// restampWrites gives blind writes a later timestamp where a replica shows an older write in their place, and
 // reports whether that has succeeded. If the transaction has read the key, the other write is concurrent
 // and may win.
-func (t *twoPhase) restamp(ctx context.Context, cells []wire.KeyedCell, shadowed []wire.Shadowed) bool {
+func (t *twoPhase) restampWrites(ctx context.Context, cells []wire.KeyedCell, shadowed []wire.Shadowed) bool {
 	requests := t.m.quorums.RestampRequests(cells, func(k wire.Key) bool { return t.blind[quorum.KeyIDOf(k)] }, shadowed)
 	return len(requests) == 0 || t.m.runInternal(ctx, requests, forward.Command{Class: command.RMW}, t.opts.W) // the leaders have the writes
 }

@@ -201,7 +201,7 @@ func (p *Participant) grantLeadership(node string, m *Message, from route.Answer
 		case hasLed && time.Now().UnixMilli()-l.lastCommit.Load() < wire.MaxMessageAge.Milliseconds():
 			// A coordinator may still be sending the other owners what was committed here.
 			p.spawn(func() {
-				p.barrier(0)
+				p.runBarrier(0)
 				respond(stateHasLed)
 			})
 		case hasLed || p.replica.Uptime() < wire.MaxMessageAge: // it may have, before its restart

@@ -71,9 +71,9 @@ type lockHolder struct {
 	writes       []wire.KeyedCell // of all prepares
 }
 
-// lockSlots acquires the locks that a message asks for, and waits for them for at most
+// grantLocks acquires the locks that a message asks for, and waits for them for at most
 // lockWait. If the result is Granted, the caller must call endPrepare.
-func (p *Participant) lockSlots(node string, m *Message) (*lockHolder, locktable.State) {
+func (p *Participant) grantLocks(node string, m *Message) (*lockHolder, locktable.State) {
 	t, woken := &p.locks, make(chan struct{}, 1)
 	t.mu.Lock()
 	if t.released[m.ID] || t.releasedEarlier[m.ID] || (t.draining || p.opts.Serving != nil && !p.opts.Serving()) && t.holders[m.ID] == nil {
@@ -183,7 +183,7 @@ func (p *Participant) expireLeases() {
 func (p *Participant) expireIfOrphaned(id wire.TxnID, l *lockHolder) {
 	orphaned := !p.isRunning(l.coordinator)
 	if orphaned {
-		p.barrier(0)
+		p.runBarrier(0)
 	}
 	t := &p.locks
 	t.mu.Lock()
@@ -197,9 +197,9 @@ func (p *Participant) expireIfOrphaned(id wire.TxnID, l *lockHolder) {
 // isIdle reports whether the transaction waits for its coordinator's next message.
 func (l *lockHolder) isIdle() bool { return !l.preparing && !l.resolving && !l.ending }
 
-// unlockSlots releases a transaction's locks. The caller has set l.ending. inDoubt is as in
+// releaseLocks releases a transaction's locks. The caller has set l.ending. inDoubt is as in
 // abortPrepared.
-func (p *Participant) unlockSlots(id wire.TxnID, l *lockHolder, inDoubt bool) {
+func (p *Participant) releaseLocks(id wire.TxnID, l *lockHolder, inDoubt bool) {
 	if err := l.Close(inDoubt); err != nil {
 		p.log.Error("cannot start a new incarnation after aborting an in-doubt transaction", "err", err)
 	}

@@ -139,7 +139,7 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 	if refusal := p.locks.refusalFor(m); refusal != "" {
 		return Response{State: StateRefused, Reason: refusal}
 	}
-	l, state := p.lockSlots(node, m)
+	l, state := p.grantLocks(node, m)
 	if state != locktable.Granted {
 		return Response{State: state}
 	}

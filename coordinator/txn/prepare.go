@@ -57,7 +57,7 @@ func failureReason(err error) string {
 	case !errors.As(err, &none):
 		return "no node can run it now: " + err.Error()
 	case none.Op == "write":
-		none = &route.NoQuorumError{Op: "turn", Need: none.Need, Got: none.Got}
+		none = &route.NoQuorumError{Op: "transaction", Need: none.Need, Got: none.Got}
 	}
 	return none.Error()
 }
@@ -107,9 +107,9 @@ func (p *Participant) CommitPrepared(id wire.TxnID, sum uint64, done func(Respon
 	}
 	l.Commit(func() {
 		if l.HoldsLocks() {
-			t.jobs.Go(func() { p.unlockSlots(id, l, false) })
+			t.jobs.Go(func() { p.releaseLocks(id, l, false) })
 		} else {
-			p.unlockSlots(id, l, false)
+			p.releaseLocks(id, l, false)
 		}
 	}, func(err error) {
 		if err == nil {
@@ -117,7 +117,7 @@ func (p *Participant) CommitPrepared(id wire.TxnID, sum uint64, done func(Respon
 			return
 		}
 		t.jobs.Go(func() {
-			p.unlockSlots(id, l, true)
+			p.releaseLocks(id, l, true)
 			over(Response{State: StateFailed, Reason: err.Error()})
 		})
 	})
@@ -152,7 +152,7 @@ func (p *Participant) abortPrepared(id wire.TxnID, inDoubt bool) {
 	}
 	t.mu.Unlock()
 	if l != nil {
-		p.unlockSlots(id, l, inDoubt)
+		p.releaseLocks(id, l, inDoubt)
 		p.leading.Exit(l.ledSlots)
 	}
 }

@@ -72,17 +72,17 @@ func (s *speculation) Prepare(ctx context.Context, x *Batch) error {
 	switch {
 	case s.ended != nil:
 	case s.next < len(s.log):
-		s.ended = s.replay(x)
+		s.ended = s.replayBatch(x)
 	case s.exact:
 		return s.twoPhase.Prepare(ctx, x)
 	default:
-		s.ended = s.extend(ctx, x)
+		s.ended = s.appendBatch(ctx, x)
 	}
 	return s.ended
 }
 
-// replay answers a batch from the log.
-func (s *speculation) replay(x *Batch) error {
+// replayBatch answers a batch from the log.
+func (s *speculation) replayBatch(x *Batch) error {
 	was := s.log[s.next]
 	if !sameOptions(x, was) || !slices.EqualFunc(x.Commands, was.Commands, func(a, b forward.Command) bool {
 		return a.DB == b.DB && slices.EqualFunc(a.Args, b.Args, bytes.Equal)
@@ -98,21 +98,21 @@ func sameOptions(x, y *Batch) bool {
 	return x.Proto == y.Proto && x.R == y.R && x.W == y.W && x.By == y.By
 }
 
-// extend adds a batch to the log, and gives it predicted replies or real ones.
-func (s *speculation) extend(ctx context.Context, x *Batch) error {
+// appendBatch adds a batch to the log, and gives it predicted replies or real ones.
+func (s *speculation) appendBatch(ctx context.Context, x *Batch) error {
 	if len(s.log) == exactBatches && s.size+s.copied < maxSeedBytes {
 		s.scratch = s.m.newScratch(s.allWrites())
 	}
 	if s.scratch != nil && slices.ContainsFunc(x.uses, s.m.copiesLocalBulk) {
 		s.dropScratch() // to copy twice would cost more than all round trips
 	}
-	predicted := s.scratch != nil && s.m.predict(s.scratch, &x.Exec)
+	predicted := s.scratch != nil && s.m.predictReplies(s.scratch, &x.Exec)
 	s.log, s.next = append(s.log, x), s.next+1
 	s.unsent.commands, s.unsent.bytes = s.unsent.commands+len(x.Commands), s.unsent.bytes+bytesOf(x)
 	if predicted && s.unsent.commands < min(len(s.log)/2, forward.SoftCommands) && s.unsent.bytes < route.SoftFrameBytes {
 		return nil
 	}
-	if err := s.send(ctx, len(s.log)-1); err != nil {
+	if err := s.sendBatches(ctx, len(s.log)-1); err != nil {
 		return err
 	}
 	over := s.logBytes > maxLogBytes || s.scratch == nil && len(s.log) > exactBatches
@@ -132,8 +132,8 @@ func bytesOf(x *Batch) (n int) {
 	return n
 }
 
-// send has the leaders prepare all batches that they have not got yet. The run has seen the predictions of those before seen.
-func (s *speculation) send(ctx context.Context, seen int) error {
+// sendBatches has the leaders prepare all batches that they have not got yet. The run has seen the predictions of those before seen.
+func (s *speculation) sendBatches(ctx context.Context, seen int) error {
 	for s.unsent = (volume{}); s.sent < len(s.log); {
 		batches := s.log[s.sent:]
 		if n := slices.IndexFunc(batches, func(x *Batch) bool { return !sameOptions(x, batches[0]) }); n > 0 {
@@ -180,7 +180,7 @@ func (s *speculation) Verify(ctx context.Context) (replay bool, err error) {
 	case s.next < len(s.log):
 		return false, errDiverged // the replay has ended early
 	}
-	if err := s.send(ctx, len(s.log)); err != nil || !s.wrong {
+	if err := s.sendBatches(ctx, len(s.log)); err != nil || !s.wrong {
 		return false, err
 	}
 	s.next, s.wrong, s.ended, s.replayAt = 0, false, nil, replayGrowth*len(s.log)
@@ -241,9 +241,9 @@ func (op merge) Run(tx *replica.CellTx) error {
 	return tx.Change(replica.Change{Kind: replica.Merge, Cell: op.cell})
 }
 
-// predict runs those commands of x on a scratch copy whose slots this node owns, and reports whether all commands
+// predictReplies runs those commands of x on a scratch copy whose slots this node owns, and reports whether all commands
 // have replies now.
-func (m *Manager) predict(scratch *quorum.Lock, x *forward.Exec) bool {
+func (m *Manager) predictReplies(scratch *quorum.Lock, x *forward.Exec) bool {
 	own, isForeign := x, func(cmd forward.Command) bool { return !m.router.Owns(cmd.Slot) }
 	if slices.ContainsFunc(x.Commands, isForeign) {
 		own = &forward.Exec{Proto: x.Proto, R: x.R, W: x.W, Commands: slices.DeleteFunc(slices.Clone(x.Commands), isForeign)}

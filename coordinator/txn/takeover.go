@@ -68,7 +68,7 @@ func (p *Participant) awaitTakeover(t *takeover, timeout time.Duration) bool {
 		p.spawn(func() {
 			defer close(t.done)
 			p.awaitDisconnect()
-			p.barrier(afterFailure)
+			p.runBarrier(afterFailure)
 			p.Recover()
 		})
 	})
@@ -128,8 +128,8 @@ func (p *Participant) answerIsRunning(node string) Response {
 	return Response{}
 }
 
-// barrier returns when all reachable members have passed awaitCommits.
-func (p *Participant) barrier(mark uint64) {
+// runBarrier returns when all reachable members have passed awaitCommits.
+func (p *Participant) runBarrier(mark uint64) {
 	p.broadcast(&Message{Kind: msgBarrier, Mark: mark, Timeout: barrierTimeout}, func(Response) bool { return true })
 }
 

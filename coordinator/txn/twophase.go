@@ -187,7 +187,7 @@ func (t *twoPhase) prepare(ctx context.Context, b *Batch) error {
 		t.lease.beginCopy()
 		defer func() { t.lease.endCopy() }() // lockSlots may replace the lease
 	}
-	if err := t.distribute(b); err != nil {
+	if err := t.distributeBatch(b); err != nil {
 		return err
 	}
 	err := t.lockSlots(ctx)
@@ -219,8 +219,8 @@ func (t *twoPhase) countWrite(write *version.Cell) {
 	}
 }
 
-// distribute gives each leader its share of a batch.
-func (t *twoPhase) distribute(b *Batch) error {
+// distributeBatch gives each leader its share of a batch.
+func (t *twoPhase) distributeBatch(b *Batch) error {
 	router := t.m.router
 	v, self := router.View(), router.Self()
 	for _, slot := range t.opts.Slots {

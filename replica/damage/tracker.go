@@ -107,11 +107,12 @@ func (t *Tracker) Forget(row string) {
 	t.size.Store(int64(len(t.rows)))
 }
 
-// ForgetSlot forgets the damaged cell rows of a slot, except those in still. Entries for field rows stay.
-func (t *Tracker) ForgetSlot(slot uint16, still map[string]bool) {
+// ForgetSlot forgets the damaged cell rows of a slot, except those in stillDamaged.
+// Entries for field rows stay.
+func (t *Tracker) ForgetSlot(slot uint16, stillDamaged map[string]bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	maps.DeleteFunc(t.rows, func(row string, e *entry) bool { return !e.hint && !e.field && e.slot == slot && !still[row] })
+	maps.DeleteFunc(t.rows, func(row string, e *entry) bool { return !e.hint && !e.field && e.slot == slot && !stillDamaged[row] })
 	t.size.Store(int64(len(t.rows)))
 }
 

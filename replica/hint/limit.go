@@ -84,13 +84,13 @@ func (a *Accounts) loadHint(row, value []byte, damaged error, now int64) error {
 }
 
 // Admit returns the account of an owner for which a hint is about to be stored, or ErrFull.
-// With must, the limit does not apply.
-func (a *Accounts) Admit(owner string, must bool) (*Owner, error) {
+// With ignoreHintLimit, the limit does not apply.
+func (a *Accounts) Admit(owner string, ignoreHintLimit bool) (*Owner, error) {
 	o := a.Owner(owner)
 	switch {
 	case o == nil:
 		return nil, fmt.Errorf("%w: it keeps some for %d others", ErrFull, maxOwners)
-	case must || a.limit == 0 || o.bytes.Load() < a.limit:
+	case ignoreHintLimit || a.limit == 0 || o.bytes.Load() < a.limit:
 		return o, nil
 	}
 	a.setFull(o, true)

@@ -22,7 +22,7 @@ type Replica interface {
 	// known is false if it would have to.
 	AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.Answer, known bool, err error)
 	// ApplyForPeer merges cells. If owner is not empty, they are hints for that owner.
-	ApplyForPeer(cells []wire.KeyedCell, owner string, must bool, sent version.Timestamp, reply Reply)
+	ApplyForPeer(cells []wire.KeyedCell, owner string, ignoreHintLimit bool, sent version.Timestamp, reply Reply)
 	WriteCommitRecordForPeer(record wire.CommitRecord, sent version.Timestamp, reply Reply)
 	InspectForPeer(queries []wire.Query, reply Reply)
 	CollectForPeer(queries []wire.Query, reply Reply)

@@ -46,9 +46,9 @@ func (s *Server) decodeWrite(kind uint8, body []byte, sent version.Timestamp, re
 			s.o.Replica.WriteCommitRecordForPeer(record, sent, reply)
 		}
 	case wire.KindHint:
-		owner, must, cells, malformed := wire.DecodeHint(body)
+		owner, ignoreHintLimit, cells, malformed := wire.DecodeHint(body)
 		if err = malformed; err == nil {
-			s.o.Replica.ApplyForPeer(cells, owner, must, sent, reply)
+			s.o.Replica.ApplyForPeer(cells, owner, ignoreHintLimit, sent, reply)
 		}
 	default:
 		var cells []wire.KeyedCell

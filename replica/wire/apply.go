@@ -189,19 +189,19 @@ func DecodeCommitRecord(body []byte) (r CommitRecord, err error) {
 //
 //	request  flags 1 (1: even beyond the hint limit), bytes owner, n, n × (key, cell)
 const (
-	flagMust     = 1
-	maxOwnerName = 255
+	flagIgnoreHintLimit = 1
+	maxOwnerName        = 255
 )
 
 // AppendHinted appends a KindHint request to dst that carries the cells of a
 // KindApply request.
-func AppendHinted(dst []byte, owner string, must bool, applied []byte) []byte {
-	dst = codec.AppendBytes(append(dst, flagIf(must, flagMust)), owner)
+func AppendHinted(dst []byte, owner string, ignoreHintLimit bool, applied []byte) []byte {
+	dst = codec.AppendBytes(append(dst, flagIf(ignoreHintLimit, flagIgnoreHintLimit)), owner)
 	return append(dst, applied[appliedHeader:]...)
 }
 
 // DecodeHint reads a KindHint request. The cells do not alias body.
-func DecodeHint(body []byte) (owner string, must bool, cells []KeyedCell, err error) {
+func DecodeHint(body []byte) (owner string, ignoreHintLimit bool, cells []KeyedCell, err error) {
 	shared := len(body) <= maxSharedFrame
 	if shared {
 		body = bytes.Clone(body)
@@ -209,7 +209,7 @@ func DecodeHint(body []byte) (owner string, must bool, cells []KeyedCell, err er
 	r := reader{Reader: codec.Read(body)}
 	flags := r.Byte()
 	name := r.Bytes()
-	r.Check(flags&^flagMust == 0 && len(name) > 0 && len(name) <= maxOwnerName)
+	r.Check(flags&^flagIgnoreHintLimit == 0 && len(name) > 0 && len(name) <= maxOwnerName)
 	cells = r.cells(shared)
-	return string(name), flags == flagMust, cells, r.end("hints to keep")
+	return string(name), flags == flagIgnoreHintLimit, cells, r.end("hints to keep")
 }

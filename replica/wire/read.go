@@ -17,7 +17,7 @@ import (
 //	answer   n, n × (status 1, and if it is Found: cell; if it is Delta: cell, bytes observed)
 const (
 	flagStripped    = 1
-	flagStandIn     = 2
+	flagFallback    = 2
 	flagCollections = 4
 	flagExchange    = 32
 	flagForCommand  = 16
@@ -104,19 +104,19 @@ func appendRead(dst []byte, queries []Query, flags byte) []byte {
 	})
 }
 
-// AppendStandInRead appends a KindRead request to dst that asks a fallback for
+// AppendFallbackRead appends a KindRead request to dst that asks a fallback for
 // what it keeps in place of owners that do not answer.
-func AppendStandInRead(dst []byte, queries []Query) []byte {
-	return appendRead(dst, queries, flagStandIn)
+func AppendFallbackRead(dst []byte, queries []Query) []byte {
+	return appendRead(dst, queries, flagFallback)
 }
 
-// IsStandInRead reports whether a KindRead request asks for what a fallback keeps.
-func IsStandInRead(body []byte) bool { return len(body) > 0 && body[0]&flagStandIn != 0 }
+// IsFallbackRead reports whether a KindRead request asks for what a fallback keeps.
+func IsFallbackRead(body []byte) bool { return len(body) > 0 && body[0]&flagFallback != 0 }
 
 // AsOwnerRead returns the same request as one that asks an owner.
 func AsOwnerRead(body []byte) []byte {
 	out := bytes.Clone(body)
-	out[0] &^= flagStandIn
+	out[0] &^= flagFallback
 	return out
 }
 
@@ -133,7 +133,7 @@ type ReadRequest struct {
 func ParseRead(body []byte) ReadRequest {
 	q := ReadRequest{reader: reader{Reader: codec.Read(body)}}
 	flags := q.Byte()
-	q.Check(flags&^(flagStripped|flagStandIn|flagCollections) == 0)
+	q.Check(flags&^(flagStripped|flagFallback|flagCollections) == 0)
 	q.Stripped, q.collections = flags&flagStripped != 0, flags&flagCollections != 0
 	q.n = q.Count(minQueryBytes)
 	return q

@@ -314,7 +314,7 @@ func (f *Framer) takeBatch() []Request {
 // buildRequests fills reqs. raw is the batch's bytes. A small batch is copied; a large one
 // keeps the buffer, and the framer takes a new buffer.
 func (f *Framer) buildRequests(raw []byte) {
-	if len(raw) < handOverSize {
+	if len(raw) < zeroCopySize {
 		raw = bytes.Clone(raw)
 	} else {
 		rest := f.buf[f.r+len(raw) : f.w]

@@ -107,10 +107,10 @@ func (loop *stateLoop) checkChange(c *Change, e *ring.Event) error {
 // event has to carry this, because another member may be making a concurrent change.
 func (loop *stateLoop) addPreconditions(c *Change, e *ring.Event, v *View) {
 	if !c.Force {
-		e.Least = v.Ring.Config().N
+		e.MinMembers = v.Ring.Config().N
 	}
 	for _, m := range downMembers(v, c.Name) {
-		e.Away = append(e.Away, m.Actor)
+		e.Down = append(e.Down, m.Actor)
 	}
 }
 
@@ -136,7 +136,7 @@ func (loop *stateLoop) checkEnoughStay(c *Change, v *View) error {
 // checkReceiversUp refuses a Leave that would have to wait for members that are down.
 func (loop *stateLoop) checkReceiversUp(c *Change, e *ring.Event, v *View) error {
 	n := v.Ring.Config().N
-	if up := v.Ring.Staying() - 1 - len(e.Away); len(e.Away) == 0 || up >= n || c.Force {
+	if up := v.Ring.Staying() - 1 - len(e.Down); len(e.Down) == 0 || up >= n || c.Force {
 		return nil
 	}
 	var down []string

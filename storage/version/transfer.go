@@ -51,22 +51,22 @@ func (c *Cell) KeyDelta() *Cell {
 	return c.deltaOf([]Field{gen})
 }
 
-// MergeSpan returns the head after merging a peer's fields in a span. theirs is the peer's
-// head, now or earlier. mine and others are all stored fields in the span, here and at the
+// MergeSpan returns the head after merging a peer's fields in a span. peerHead is the peer's
+// head, now or earlier. localFields and peerFields are all stored fields in the span, here and at the
 // peer.
-func (c *Cell) MergeSpan(theirs *Cell, s Span, mine, others []Field) *Cell {
+func (c *Cell) MergeSpan(peerHead *Cell, s Span, localFields, peerFields []Field) *Cell {
 	before, headFields, behind := s.partition(c.Fields)
-	others = withPasts(s.Of(theirs.Fields), others)
-	had := slices.Clone(others)
+	peerFields = withPasts(s.Of(peerHead.Fields), peerFields)
+	had := slices.Clone(peerFields)
 	for i := range had {
 		had[i] = had[i].blank()
 	}
-	had = union(withPasts(headFields, mine), had, compareFields, func(f, _ Field) Field { return f })
+	had = union(withPasts(headFields, localFields), had, compareFields, func(f, _ Field) Field { return f })
 	observed := c.observed()
 	coll := c.mutableCopy()
 	coll.Fields = slices.Concat(before, behind)
 	begin, _ := c.begin()
-	loaded := coll.replaceFields(had, mergeFields(had, others, observed, theirs.observed(), observed), begin)
+	loaded := coll.replaceFields(had, mergeFields(had, peerFields, observed, peerHead.observed(), observed), begin)
 	next := c.newHead(slices.Clone(c.Versions), c.Contributions, coll, loaded)
 	if next != c { // nearly all fields are the same on both sides
 		next.loaded = slices.DeleteFunc(loaded, func(f Field) bool {
@@ -77,28 +77,28 @@ func (c *Cell) MergeSpan(theirs *Cell, s Span, mine, others []Field) *Cell {
 	return next
 }
 
-// FinishTransfer returns the head once all spans are merged. theirs is the peer's head when the
-// transfer began: the result has observed all that theirs had.
-func (c *Cell) FinishTransfer(theirs *Cell) *Cell {
-	observed := c.observed().Union(theirs.observed())
-	versions := mergeVersions(c.Versions, theirs.Versions)
+// FinishTransfer returns the head once all spans are merged. peerHead is the peer's head when the
+// transfer began: the result has observed all that peerHead had.
+func (c *Cell) FinishTransfer(peerHead *Cell) *Cell {
+	observed := c.observed().Union(peerHead.observed())
+	versions := mergeVersions(c.Versions, peerHead.Versions)
 	coll := c.mutableCopy()
 	coll.Missing = (&Cell{Versions: versions}).clock().Without(observed)
 	coll.Fields = slices.Clone(c.Fields)
 	for i := range coll.Fields {
 		coll.Fields[i].Past = coll.Fields[i].Past.Without(observed)
 	}
-	return c.newHead(versions, mergeContributions(c.Contributions, theirs.Contributions), coll, nil).orWhole()
+	return c.newHead(versions, mergeContributions(c.Contributions, peerHead.Contributions), coll, nil).orWhole()
 }
 
 // FilterLate returns d without the field versions that the peer had already replaced, among the
 // fields up to last that a running transfer has merged. Otherwise a late write would bring them
 // back. The fields that d names are loaded into the head c.
-func (c *Cell) FilterLate(d, theirs *Cell, last *Field) *Cell {
+func (c *Cell) FilterLate(d, peerHead *Cell, last *Field) *Cell {
 	if c.isCoveredBy(d.observed()) {
 		return d
 	}
-	observed, late := theirs.observed(), false
+	observed, late := peerHead.observed(), false
 	fields := slices.Clone(d.fields())
 	done := Span{Last: last}.Of(fields)
 	for i := range done {

@@ -24,7 +24,7 @@ func (q *Quorums) writeFallbacks(p *ring.Preference, need int) []string {
 	if len(p.Pending) == 0 || !route.QuorumLost(p, reading) && q.router.CountReachable(need, p.Owners, p.Fallbacks()) >= need {
 		return p.Fallbacks()
 	}
-	return p.StandIns()
+	return p.HintHolders()
 }
 
 // readFallbacks returns the nodes that answer a read if the owners are too few: the fallbacks
@@ -36,12 +36,12 @@ func (q *Quorums) readFallbacks(p *ring.Preference, need int) []string {
 	case q.router.CountReachable(need, p.Owners, p.Pending) >= need:
 		return p.Pending
 	}
-	return p.StandIns()
+	return p.HintHolders()
 }
 
-// useStandIns makes a group's quorum sloppy from the start, because too few owners can be
+// startSloppy makes a group's quorum sloppy from the start, because too few owners can be
 // reached. If this node is no owner, it is a stand-in itself, and its hints count as an answer.
-func (d *readDriver) useStandIns(g *readGroup) {
+func (d *readDriver) startSloppy(g *readGroup) {
 	if p := d.ring.Lookup(d.items[g.items[0]].key.Slot); route.QuorumLost(p, g.tally.need) && bits.OnesCount64(g.owners) == len(p.Owners) {
 		g.fallbacks, g.tally.required = d.q.readFallbacks(p, g.tally.need), g.owners
 	}
