@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
@@ -249,6 +250,27 @@ func TestEveryCommandHasCostCase(t *testing.T) {
 	for _, cmd := range table.Rows {
 		if !cmd.Internal && !slices.Contains(covered, cmd.Name) {
 			t.Errorf("%s has no case in testdata/cost.txt", cmd.Name)
+		}
+	}
+}
+
+// The manual prints the Cost of each row, so a row may claim a constant cost only if its cases are
+// measured against that claim. The manual lists the costExceptions separately.
+func TestCostClassesMatchCases(t *testing.T) {
+	t.Parallel()
+	table, err := catalog.NewTable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	exceptions := slices.Concat(slices.Collect(maps.Values(costExceptions))...)
+	for _, c := range readCostCases(t) {
+		cmd := table.Find(argsOf(c.command))
+		if cmd == nil || slices.Contains(exceptions, cmd.Name) {
+			continue
+		}
+		if cmd.Cost == spec.Constant && c.growth == growths["linear"] {
+			t.Errorf("%s has Cost: spec.Constant, but its case %q is under [linear] in testdata/cost.txt: "+
+				"move the case to [constant], or correct the row's Cost", cmd.Name, c.command)
 		}
 	}
 }

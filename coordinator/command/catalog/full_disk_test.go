@@ -20,10 +20,18 @@ func TestFullDiskAllows(t *testing.T) {
 			allowed = append(allowed, c.Name)
 		}
 	}
-	slices.Sort(allowed)
 	const want = "blmpop blpop brpop bzmpop bzpopmax bzpopmin ddel del expire expireat getdel getex hdel lmpop lpop lrem ltrim persist " +
 		"pexpire pexpireat rpop spop srem unlink xack xautoclaim xclaim xdel xgroup|delconsumer xgroup|destroy xgroup|setid xreadgroup xtrim zmpop zpopmax zpopmin zrem zremrangebylex zremrangebyrank zremrangebyscore"
-	if got := strings.Join(allowed, " "); got != want {
-		t.Errorf("allowed: %s", got)
+	listed := strings.Fields(want)
+	for _, name := range allowed {
+		if !slices.Contains(listed, name) {
+			t.Errorf(`%s would run on a full disk. If it can add data, add "denyoom" to the Flags of its row; `+
+				"if it only frees space, list it in this test", name)
+		}
+	}
+	for _, name := range listed {
+		if !slices.Contains(allowed, name) {
+			t.Errorf(`%s is listed in this test, but would not run on a full disk: does its row have the flag "denyoom"?`, name)
+		}
 	}
 }
