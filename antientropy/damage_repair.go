@@ -43,12 +43,10 @@ type DamageRepairerOptions struct {
 }
 
 // DamageRepairer replaces damaged rows with the other owners' copies, as soon as the replica
-// reports them.
-//
-// It needs answers from enough owners to find each write that this node may have acknowledged
-// as part of a quorum. An owner whose own row is damaged counts as an answer without a cell. If
-// all owners have answered and none holds the cell, the cell is lost: reading the row stays an
-// error until the key is written again.
+// reports the damage. It needs answers from enough owners to find each write that this node may
+// have acknowledged as part of a quorum. An owner whose own row is damaged counts as an answer
+// without a cell. If all owners have answered and none holds the cell, the cell is lost:
+// reading the row stays an error until the key is written again.
 type DamageRepairer struct {
 	opts  DamageRepairerOptions
 	store *replica.Replica

@@ -40,7 +40,7 @@ type Decommission struct {
 	peers   Peers
 	members Merger
 
-	idleSince atomic.Int64 // since when only clients need this node, Unix ns; 0: it still has data or slots
+	idleSince atomic.Int64 // when the node began to wait only for its clients, Unix ns; 0: it still has data or slots
 }
 
 // PendingWork is what a replica still has to deliver or finish. *replica.Replica implements it.

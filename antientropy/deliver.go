@@ -39,7 +39,7 @@ type shipment struct {
 }
 
 // deliverAndDrop sends a shipment to all its receivers. It drops the cells here only if all
-// have acknowledged and still then returns true.
+// receivers have acknowledged, and ringUnchanged() is true after that.
 func (d *delivery) deliverAndDrop(ctx context.Context, p shipment, ringUnchanged func() bool) error {
 	g, gctx := errgroup.WithContext(ctx)
 	for _, node := range p.to {
@@ -69,7 +69,7 @@ func (d *delivery) sendTo(ctx context.Context, node string, p *shipment) error {
 		if cells, err = d.missingAt(ctx, node, p.cells); err != nil {
 			return err
 		}
-		// What the receiver had already may be in its memory only.
+		// The cells that the receiver already had may not be on its disk yet.
 		probe = probe || len(cells) < len(p.cells)
 	}
 	if err := d.pushCells(ctx, node, cells, p.readAt); err != nil {

@@ -61,7 +61,7 @@ type Handoff struct {
 type recipient struct {
 	busy     bool
 	up       bool          // at the last poll
-	failures int           // in a row
+	failures int           // consecutive failed deliveries
 	retryAt  time.Time     // no delivery before this
 	routed   *ring.History // under this history, all remaining hints wait for the owner itself
 	drained  bool          // a full pass has succeeded since the owner came up

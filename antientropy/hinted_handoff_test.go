@@ -245,13 +245,13 @@ func TestHintsSurviveACrash(t *testing.T) {
 	})
 }
 
-// Hints for a node that does not own the slot, or is no member, go to all current owners once
+// Hints for a node that does not own the slot, or is not a member, go to all current owners once
 // these are all up. The named node gets nothing.
 func TestHintsFollowTheRing(t *testing.T) {
 	startHandoff(t, func(t *testing.T, o *testCluster, holder *testNode, keys []wire.Key, net *tap, _ *Handoff) {
 		cell := newMinter(101).write(o.t, nil, version.Write{Value: []byte("v")})
 		kc := wire.KeyedCell{Key: keys[0], Cell: cell}
-		holder.storeHints("n4", kc) // itself, which is no owner
+		holder.storeHints("n4", kc) // itself, which is not an owner
 		holder.storeHints("long-gone", kc)
 		time.Sleep(30 * time.Second)
 		if holder.numHints() != 2 {

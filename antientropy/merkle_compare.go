@@ -73,8 +73,8 @@ func (c *comparison) run(ctx context.Context, slots []uint16) error {
 	return nil
 }
 
-// compareRanges compares the hashes of slot ranges. exact are single slots that differ. wide
-// are all slots of the longer ranges that differ somewhere.
+// compareRanges compares the hashes of slot ranges. It returns in exact the ranges of one slot
+// that differ, and in wide all slots of the longer ranges that differ.
 func (c *comparison) compareRanges(ctx context.Context, ranges []wire.SlotRange) (exact, wide []uint16, err error) {
 	remote, err := c.remote.hashes(ctx, ranges)
 	if err != nil {

@@ -234,7 +234,7 @@ func TestCompareGoesOnAfterASlotFails(t *testing.T) {
 	}
 	failed = nil
 	if err := c.run(context.Background(), appendSlots(nil, wire.SlotRange{Last: 199})); err == nil {
-		t.Error("what was failed for good is no error")
+		t.Error("what was failed for good is not an error")
 	}
 }
 

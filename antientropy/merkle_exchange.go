@@ -21,7 +21,7 @@ const (
 	pollEvery = 100 * time.Millisecond
 	// scanEvery is how often the schedule looks for changed slots.
 	scanEvery = 250 * time.Millisecond
-	// maxRounds bounds the peers that are compared with at once.
+	// maxRounds bounds how many peers this node compares with at once.
 	maxRounds = 3
 	// maxFailed is how many single slots may fail before the whole round fails.
 	maxFailed = 8

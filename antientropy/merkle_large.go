@@ -24,8 +24,8 @@ type pullRequest struct {
 }
 
 // A large collection that was written a moment ago is not pulled at once: the write may still
-// be in flight, and may be all that this node lacks. After one futile wait, as on a node that
-// was down, there is no waiting for inFlightBackoff.
+// be in flight, and may be all that this node lacks. If such a wait times out, as on a node
+// that was down, later pulls do not wait for the next inFlightBackoff.
 const (
 	inFlightWait    = 5 * time.Second
 	inFlightPoll    = 100 * time.Millisecond

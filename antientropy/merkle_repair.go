@@ -169,7 +169,7 @@ func (p *repairPlan) addWrites(k wire.Key, local *version.Cell, remote wire.Answ
 		p.toRemote = append(p.toRemote, wire.KeyedCell{Key: k, Cell: local})
 	case writes != nil:
 		p.toRemote = append(p.toRemote, wire.KeyedCell{Key: k, Cell: writes})
-	case remote.Cell == nil: // neither lacks a write, and yet they differ
+	case remote.Cell == nil: // the digests differ although neither replica lacks a write
 		p.pull, p.toRemote = append(p.pull, k), append(p.toRemote, wire.KeyedCell{Key: k, Cell: local})
 	}
 }

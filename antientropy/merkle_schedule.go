@@ -90,8 +90,8 @@ func (s *schedule) setShared(now time.Duration, shared map[string][]uint16) {
 		}
 		p.buildBlocks()
 		if p.from = 0; s.self > name {
-			// The peer compares with this node as well. One of the two begins in the middle, so
-			// that they do not do the same work at the same time.
+			// The peer runs the same comparison. One of the two nodes begins in the middle of
+			// the slots, so that they do not do the same work at the same time.
 			p.from = len(p.blocks) / 2
 		}
 	}

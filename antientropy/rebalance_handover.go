@@ -7,11 +7,12 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
-// This file is the second half of rebalancing. When all pending owners of a slot hold its data,
-// one of them begins the handover. From then on operations need a joint quorum: one among the
-// old owners and one among the new. The new owners wait until every live member knows that, and
-// until all writes that only old owners acknowledge have ended. Then they compare once more and
-// confirm the handover, which releases the old owners.
+// This file is the handover, the last phase of rebalancing: the joint quorum that moves a slot
+// from its old owners to its new ones. When all pending owners of a slot hold its data, one of
+// them begins the handover. From then on operations need two quorums: one among the old owners
+// and one among the new. The new owners wait until every live member knows of the handover, and
+// until all writes that only old owners acknowledge have ended. Then they compare their
+// replicas once more and confirm the handover, which releases the old owners.
 
 // advanceHandover takes the first of these steps that is due:
 //   - announce that this node is back, if the ring changed without it;

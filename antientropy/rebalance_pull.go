@@ -61,8 +61,9 @@ func sourcesNeeded(p *ring.Preference, w int) int {
 
 func sourcesForWidth(width, w int) int { return max(1, width-min(w, width)+1) }
 
-// enoughSources reports whether these owners are enough in each group of owners. They may be
-// fewer than sourcesNeeded, which has to be enough whichever owners are asked.
+// enoughSources reports whether these particular owners cover every acknowledged write, in each
+// group of owners. That may take fewer than sourcesNeeded, which holds for any choice of
+// owners.
 func enoughSources(p *ring.Preference, w int, owners []string) bool {
 	for _, g := range p.QuorumGroups() {
 		n := 0
@@ -207,8 +208,8 @@ func (rb *Rebalancer) fetchRows(ctx context.Context, s source, after []byte) (p 
 }
 
 // compareRange brings this node in sync with the current owners of the range. It compares with
-// all reachable owners, and fails if those are too few. So this node gets what only one owner
-// has, and writes that missed it after their row was pulled.
+// all reachable owners, and fails if too few are reachable. The comparison finds cells that the
+// pulled owner lacked, and writes that did not reach this node after their row was pulled.
 func (rb *Rebalancer) compareRange(ctx context.Context, a ring.Assignment) error {
 	p := rb.members.View().Ring.Lookup(a.Range.Lo)
 	slots := appendSlots(nil, wire.SlotRange{First: a.Range.Lo, Last: a.Range.Hi})

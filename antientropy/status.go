@@ -46,7 +46,8 @@ type Status struct {
 	Pulled    int           // of those, received so far
 	Rebalance Progress      `json:"Takeover"` // zero if there is nothing to pull
 
-	// Condition is one word: ok, or why the node cannot serve. Reason says the same for people.
+	// Condition is one word: ok, or why the node cannot serve. Reason explains it in a
+	// sentence.
 	Condition, Reason string `json:",omitempty"`
 
 	// Certificate says what to do about this node's certificate if it expires soon.

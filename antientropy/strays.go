@@ -92,7 +92,7 @@ func (s *Strays) Status() StraysStatus {
 	return s.status
 }
 
-// Count returns the number of strays. It returns 0 if this node is no member, because it cannot
+// Count returns the number of strays. It returns 0 if this node is not a member, because it cannot
 // tell then.
 func (s *Strays) Count() (n int) {
 	v := s.views.View()

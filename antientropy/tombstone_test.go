@@ -77,7 +77,7 @@ func awaitCollected(by map[string]*tombstone.Collector, cells uint64, within tim
 	time.Sleep(time.Second) // let the other owners drop theirs
 }
 
-// blockedFor is long enough for several certificates, if nothing held them up.
+// blockedFor is long enough for several confirmations, if nothing held them up.
 const blockedFor = 4 * tombstone.SafetyDelay
 
 func heldUp(by map[string]*tombstone.Collector) (all string) {
@@ -214,7 +214,7 @@ func TestCollectionWaitsForHints(t *testing.T) {
 	})
 }
 
-// A ring change restarts certification, which now includes the new member.
+// A ring change restarts confirmation, which now includes the new member.
 func TestRingChangeRestartsCollection(t *testing.T) {
 	startCollect(t, 3, func(t *testing.T, o *testCluster, by map[string]*tombstone.Collector) {
 		o.putTombstones(50)
@@ -231,7 +231,7 @@ func TestRingChangeRestartsCollection(t *testing.T) {
 	})
 }
 
-// A slot may have more dead cells than fit into one certificate or one page.
+// A slot may have more dead cells than fit into one confirmation or one page.
 func TestCollectionOfOneFullSlot(t *testing.T) {
 	startCollect(t, 3, func(t *testing.T, o *testCluster, by map[string]*tombstone.Collector) {
 		const keys = 3 * tombstone.BatchCells

@@ -63,7 +63,7 @@ func TestOverload(t *testing.T) {
 			t.Errorf("%d writes failed", n)
 		}
 		if took := time.Since(began); took < clients/2*each/3 {
-			t.Errorf("it took %v: that is no overload", took)
+			t.Errorf("it took %v: that is not overload", took)
 		}
 		for _, n := range r.nodes {
 			if s := n.Stats(); s.TimesDegraded+s.Uncertain+s.NoQuorum > 0 {

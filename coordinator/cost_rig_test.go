@@ -167,7 +167,7 @@ func (c *meteredCluster) try(n *node, args [][]byte, inMulti bool) (reply comman
 	p := &Pipeline{Cluster: n.Coordinator, Env: c.envs[n], Proto: proto.RESP2}
 	cmd, words := c.table.Find(args), command.Request{Args: args}
 	if cmd == nil {
-		return reply, fmt.Errorf("%.40q is no command on keys", args)
+		return reply, fmt.Errorf("%.40q is not a command on keys", args)
 	}
 	if cmd.Blocks() && cmd.Kind != version.Stream {
 		wait, err := p.Env.ParseBlocking(cmd, words)

@@ -23,7 +23,7 @@ func uncached(t *testing.T, n int, test func(r *rig)) {
 	synctest.Test(t, func(t *testing.T) { withRig(t, n, Options{}, &rig{noCache: true}, test) })
 }
 
-// damage replaces a node's row of a key by bytes that are no cell.
+// damage replaces a node's row of a key by bytes that are not a cell.
 func (n *node) damage(name string) {
 	n.rig.t.Helper()
 	k := key(name)

@@ -12,7 +12,7 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// errNotOneKey answers a forwarded command that is no command on one key here.
+// errNotOneKey answers a forwarded command that is not a command on one key here.
 const errNotOneKey = command.Fault("ERR the node that runs this command does not know it as one on a key: are all nodes of the same release?")
 
 // Runner runs the commands that other nodes forward, and those that a transaction prepares on this

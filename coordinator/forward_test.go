@@ -86,7 +86,7 @@ func TestForwardHere(t *testing.T) {
 	})
 }
 
-// A node that is no present owner, by its own ring, starts nothing, and says
+// A node that is not a current owner, by its own ring, starts nothing, and says
 // so.
 func TestForwardNotOwner(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {

@@ -145,7 +145,7 @@ func TestAnIncrementAfterAHint(t *testing.T) {
 	})
 }
 
-// The origin still holds a hint for the first owner, from when it was no owner itself. The only
+// The origin still holds a hint for the first owner, from when it was not an owner itself. The only
 // other copy is on a node that is down.
 func TestAnIncrementOfWhatIsOnlyAHint(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {

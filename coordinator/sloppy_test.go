@@ -136,7 +136,7 @@ func TestCoverIsCovered(t *testing.T) {
 	})
 }
 
-// An owner that is late is covered while the caller waits. It is no error if the owner
+// An owner that is late is covered while the caller waits. It is not an error if the owner
 // answers after that.
 func TestLateOwnerIsCovered(t *testing.T) {
 	bubble(t, 6, Options{}, func(r *rig) {

@@ -308,7 +308,7 @@ func TestReadFirstNoQuorum(t *testing.T) {
 	})
 }
 
-// Only a present owner mints.
+// Only a current owner mints.
 func TestWriteNotOwner(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		p := r.nodes["n1"].View().Ring.Lookup(key("k").Slot)

@@ -31,8 +31,8 @@ type group struct {
 	orphans        [][2][]byte           // field rows of lost heads: deleted before any row is written
 	dirty          int                   // how many pending rows differ from the store
 	updated        bool                  // the group has writes that this node coordinates
-	clientID       uint64                // Update.By of the present operation
-	firstRead      version.Timestamp     // when the transaction first read the present key; 0: no transaction
+	clientID       uint64                // Update.By of the current operation
+	firstRead      version.Timestamp     // when the transaction first read the current key; 0: no transaction
 	records        []*CommitRecordBatch  // commit records to write or delete
 	logEntries     []recent.Change       // for the log of recent writes
 	headsChanged   bool                  // a large collection has been written
@@ -43,9 +43,9 @@ type group struct {
 	diskFull       error              // not nil: only writes that free space are accepted
 	arena          version.FieldArena // for the cells of elements
 	keysPerSlot    *perSlot           // see evictMultiKeySlots
-	staged         []*staged          // offered by the present task
+	staged         []*staged          // offered by the current task
 	adopted        []*staged          // staged collections whose heads are pending
-	tx             CellTx             // of the present operation
+	tx             CellTx             // of the current operation
 
 	// isTxn marks a transaction's private group (prepare.go). Such a group is never stored, and
 	// never changes the cache.

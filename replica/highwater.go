@@ -14,7 +14,7 @@ import (
 //
 //   - A row that came from another node has no mark. This node may have had the key before and
 //     dropped it, so counters begin above the floor, which covers every dot of a dropped row.
-//   - A mark of an earlier incarnation proves that the present incarnation has minted nothing for
+//   - A mark of an earlier incarnation proves that the current incarnation has minted nothing for
 //     the key, because the row was not dropped in between. So counters begin at 1.
 //   - A copied data directory continues under a new actor, which has minted nothing yet. So the old
 //     actor's marks are upper bounds for the new actor too.

@@ -92,6 +92,7 @@ func (r forPeers) PinSlots(slots []uint16) (unpin func()) {
 	}
 }
 
+// AnswerQuery answers one query of a peer's read. With stripped, it leaves out the cell's values.
 func (r forPeers) AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.Answer, known bool, err error) {
 	var cell *version.Cell
 	if onlyCached {
@@ -145,8 +146,9 @@ func answerWith(cell *version.Cell) wire.Answer {
 	return wire.Answer{Status: wire.Found, Cell: cell}
 }
 
-// hasSameString reports whether the cache shows that this replica has exactly the peer's version of
-// a long string, and no hint that could add to it.
+// hasSameString reports whether this replica has exactly the peer's version of a long string,
+// and no hint that could add to it. It reads only the cached outline: the cell without its
+// value.
 func (r forPeers) hasSameString(q *wire.Query) bool {
 	if r.hasHints(q.Key.Slot) {
 		return false

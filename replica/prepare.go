@@ -29,7 +29,7 @@ type txnKey struct {
 	firstRead version.Timestamp // when the transaction first saw the key
 	now       int64             // firstRead in Unix ms: the key's frozen clock, so it cannot expire between two commands
 	deltas    []*Update         // the writes of earlier steps, if the stored cell is a head (see loadKey)
-	step      []*version.Cell   // the writes of the present step
+	step      []*version.Cell   // the writes of the current step
 	pin       *pin              // not nil: a long string of which only excerpts were read at first
 }
 

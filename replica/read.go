@@ -112,7 +112,7 @@ func (r *Replica) MissingWrites(k wire.Key, observed version.DotSet) (delta, now
 const maxGaps = 8
 
 // ReadContext returns the causal context of a reader that has read c as the whole cell of k. This node must
-// be a present owner of the slot. If c is also what this replica holds, the gaps in this node's own
+// be a current owner of the slot. If c is also what this replica holds, the gaps in this node's own
 // counters are not missed writes (see Update.Owner), so they are filled if there are many. DPUT uses
 // the context as its clock, so the gaps then disappear from the cell too.
 func (r *Replica) ReadContext(k wire.Key, c *version.Cell) version.Context {

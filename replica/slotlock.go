@@ -11,8 +11,8 @@ import (
 type slotLocks struct {
 	holders   map[uint16]*Txn
 	blocked   []work // updates that wait for a lock
-	unblocked []work // updates to run or reject after the present group
-	steps     []work // transaction steps: they run after the present group, to see it stored
+	unblocked []work // updates to run or reject after the current group
+	steps     []work // transaction steps: they run after the current group, to see it stored
 
 	spare     []*group       // of finished transactions
 	bulkSteps sync.WaitGroup // steps that run off the lane

@@ -3,11 +3,12 @@ package ring
 import "slices"
 
 // arc is a run of neighbouring slots of one ring partition that have changed together. It is
-// the state machine of a handover, whose steps are in docs/design/anti-entropy.md. Copies of an
-// arc share the contents of its slices, so these are never changed in place.
+// the state machine of a handover: the last phase of rebalancing, in which a quorum must hold
+// among both the old and the new owners (antientropy/rebalance_handover.go has the steps).
+// Copies of an arc share the contents of its slices, so the slices are never changed in place.
 type arc struct {
 	lo, hi  uint16
-	groups  []group        // the present owners; a quorum has to hold in each group
+	groups  []group        // the current owners; a quorum has to hold in each group
 	target  []int16        // the owners that it should have; shared by arcs, never changed
 	pending []pendingOwner // members of target that are in no group, in target's order
 }
@@ -18,7 +19,7 @@ type group struct {
 	owners   []int16 // clockwise
 	width    int     // how many owners there were before any was removed, or lost its data
 	replaces []EventID
-	waits    []int16 // owners that have not confirmed it; until all have, what it replaces stays
+	waits    []int16 // owners that have not confirmed the group; the replaced groups stay until all have
 }
 
 // pendingOwner is a member that an event has assigned an arc to, and that does not own it yet.
@@ -70,9 +71,9 @@ func (a *arc) setTarget(target []int16, event EventID, staged bool) {
 	a.adoptTargetIfFree(event, staged)
 }
 
-// adoptTargetIfFree makes the target the owners if no member has to do anything for that: only
-// their order changes, or no owner is left who could hold anything. If the change is not
-// staged, it also does so as soon as all pending owners are ready.
+// adoptTargetIfFree makes the target the owners at once if no data has to move: only the order
+// of the owners changes, or no owner is left that could hold data. Without handovers (staged is
+// false), it also does so as soon as all pending owners are ready.
 func (a *arc) adoptTargetIfFree(event EventID, staged bool) {
 	switch {
 	case len(a.groups) == 0 || !staged && !a.stillPulling():

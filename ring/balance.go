@@ -38,7 +38,7 @@ func (l *layout) balance() {
 }
 
 // assignToAll makes all members owners of all ring partitions. Current owners keep their
-// places.
+// positions in the preference lists.
 func (l *layout) assignToAll() {
 	for m := range l.members {
 		l.members[m].load, l.members[m].first = 0, 0
@@ -124,8 +124,8 @@ func (b *balancer) canTransfer(p, i int, m int16) bool {
 		(b.spread == 1 || b.zonesWith(p, i, m) >= b.zonesWith(p, i, positions[i]))
 }
 
-// zonesWith returns in how many zones the owners of p are if the i-th is m. An owner that
-// has left counts as a zone of its own, because its place can still go to any zone.
+// zonesWith returns how many zones the owners of p span if the i-th owner is m. An owner that
+// has left counts as a zone of its own, because its position can still go to any zone.
 func (b *balancer) zonesWith(p, i int, m int16) int {
 	var zones [MaxN]int
 	n := 0
@@ -145,8 +145,8 @@ func (b *balancer) zonesWith(p, i int, m int16) int {
 	return min(n, b.spread)
 }
 
-// returnToHolders gives the places of members that left to members that still hold the data, as
-// far as their shares allow.
+// returnToHolders gives the positions of members that left to members that still hold the data,
+// as far as their shares allow.
 func (b *balancer) returnToHolders(shares []int) {
 	if b.holders == nil {
 		return
@@ -249,8 +249,9 @@ func (b *balancer) moveGreedily() {
 }
 
 // offer is a possible move: the i-th owner of p gives p to a member. Its cost is the growth of
-// the sum of squares of balancer.shared. If costs are equal, first places go from members that
-// have too many to those that have too few, so that other members keep theirs.
+// the sum of squares of balancer.shared. Among equal costs, the best offer moves the role of
+// first owner from a member that has it too often to one that has it too rarely, so that no
+// other member's role has to change.
 type offer struct {
 	p, i int
 	to   int16

@@ -47,7 +47,7 @@ func (b *builder) preference(a *arc) uint16 {
 			others--
 		}
 	}
-	few := others <= 1 // so few have only one order
+	few := others <= 1 // fewer than two fallbacks have only one order
 	if i, ok := b.few[string(b.key)]; ok && few {
 		return i
 	}

@@ -19,11 +19,11 @@ import (
 //	found    [cluster 8B LE][u n][s placement, layout][u partitions][u tokens]
 //	join     [s name][actor 8B LE][u weight][s zone]
 //	ready    [s name][since 8B LE][ranges]
-//	leave    [s name][by 8B LE][u least][u away][actor 8B LE]…
+//	leave    [s name][by 8B LE][u min members][u down][actor 8B LE]…
 //	remove   the same
 //	replace  [s name][by 8B LE][s to]
 //	set      [s name][by 8B LE][u weight][s zone]
-//	handover [s name][moves]                         codec_moves.go
+//	handover [s name][moves]                         see below
 //	ranges   [u ranges][u gap, u length-1]…
 //
 // A range's gap counts from the last one's end. What is left of a body after

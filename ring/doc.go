@@ -1,6 +1,5 @@
 // Package ring is consistent hashing: it turns a cluster's membership history into its slot
-// table, which says for each slot who owns it, who is about to own it, and who stands in for an
-// owner.
+// table, which names each slot's owners, pending owners and fallbacks.
 //
 // Membership is a grow-only set of events ([History]), a CRDT: merging two histories is set
 // union, so membership needs no leader and has no conflicts. Sorted by (time, id), the events
@@ -8,9 +7,9 @@
 // preference list. The same history gives the same ring on every node (invariant: deterministic
 // ring).
 //
-// replay.go applies the events; placement.go chooses the owners that each ring partition should
-// have; arc.go tracks the handover from the current owners to those. docs/design/ring.md has
-// the reasons.
+// replay.go applies the events. placement.go chooses the target owners of each ring partition.
+// arc.go tracks the handover, the joint quorum that leads from the current owners to the target
+// owners. docs/design/ring.md has the reasons.
 //
 // The package is pure: it must never read a clock, a disk or a socket, or start a goroutine. A
 // [History] and a [Ring] are immutable. Only a [Replayer] keeps state, as a cache. Liveness

@@ -140,9 +140,8 @@ type Event struct {
 	To     string // Replace: the node that takes over its slots
 	By     uint64 // Leave, Remove, Replace, Set: the actor of the member that issued it
 
-	// Leave, Remove: a Leave is ignored, or cancelled later, if fewer members than Least
-	// would stay. Members that are Away get none of the slots that others have to take
-	// over.
+	// Leave, Remove: a Leave is ignored, or cancelled later, if fewer than MinMembers members
+	// would stay. The members in Down get none of the slots that are reassigned.
 	MinMembers int
 	Down       []uint64 // actors
 

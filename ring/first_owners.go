@@ -58,8 +58,8 @@ func (l *layout) moveFirstOwners(over []int) {
 	}
 }
 
-// balanceSecondOwners spreads the second places among the ring partitions that one member
-// leads, because the second owner leads while that member is down.
+// balanceSecondOwners spreads the role of second owner among the ring partitions that one
+// member leads, because the second owner leads while that member is down.
 func (l *layout) balanceSecondOwners() {
 	if min(l.n, l.size()) < 3 {
 		return

@@ -12,8 +12,8 @@ type leaver struct {
 	minMembers int
 }
 
-// leave gives a member's slots to the other members, unless too few would stay. If it is
-// repeated, members that are down by now get nothing, and others take over in their place.
+// leave gives a member's slots to the other members, unless too few would stay. A repeated
+// leave reassigns the slots that went to members that are now down.
 func (s *state) leave(m int16, e *Event) {
 	if !s.members[m].Leaving {
 		if s.layout.size() <= max(e.MinMembers, 1) {
@@ -28,8 +28,7 @@ func (s *state) leave(m int16, e *Event) {
 	s.retarget(e.ID)
 }
 
-// cancelLeaves cancels the leaving of members, the last ones first, while fewer than least
-// stay.
+// cancelLeaves cancels leaves, the latest first, while fewer than minMembers members stay.
 func (s *state) cancelLeaves(minMembers int) {
 	for i := len(s.leavers) - 1; i >= 0 && s.layout.size() < minMembers; i-- {
 		p := s.leavers[i]
@@ -42,8 +41,8 @@ func (s *state) cancelLeaves(minMembers int) {
 	}
 }
 
-// skipDownMembers reassigns what this event, or an earlier one, gave to members that are down.
-// Otherwise nothing would move before they are back.
+// skipDownMembers reassigns the slots that this event, or an earlier one, gave to members that
+// are down. Otherwise no data would move before these members are back.
 func (s *state) skipDownMembers(e *Event) {
 	var down []int16
 	for _, id := range e.Down {
@@ -66,8 +65,8 @@ func (s *state) skipDownMembers(e *Event) {
 	}
 }
 
-// skipDownMembers takes places from members that are down, if they do not hold the data yet. It gives
-// them first to members that hold the data, then to those furthest below their targets.
+// skipDownMembers takes ring partitions from members that are down and do not hold the data
+// yet. It prefers new owners that hold the data, and then those furthest below their targets.
 func (l *layout) skipDownMembers(down []int16) {
 	if l.size() <= l.n || l.holders == nil {
 		return
@@ -109,21 +108,21 @@ func (l *layout) skipDownMembers(down []int16) {
 }
 
 // lacksShare reports whether a member has less than half of its share, because it was skipped
-// while it was down. A member that has more waits for the next change: otherwise, what others
-// have got by now would move a second time.
+// while it was down. A member with more than half waits for the next ring change: otherwise the
+// data that other members have received by now would move a second time.
 func (l *layout) lacksShare(m int16) bool {
 	return slices.Contains(l.skipped, m) && l.has(m) && 2*l.members[m].load*shareUnit < l.shares()[m]
 }
 
-// BackEvent returns the event with which a member that was down when others left announces that it
-// is back. Without this event it may own nothing, because no other change may follow. There is
-// no such event if nothing was reassigned in its place.
+// BackEvent returns the event with which a member announces that it is back, if it was down
+// when other members left. Without this event the member might own nothing for good, because no
+// other ring change may follow. There is no such event if the member was not skipped.
 func (r *Ring) BackEvent(name string) (Event, bool) {
 	m, _ := r.Member(name)
 	switch {
 	case m.lacksShare: // rebalancing gives it its share, and moves nothing else
 		return Event{Kind: Set, Name: name, By: m.Actor, Weight: m.Weight, Zone: m.Zone}, true
-	case m.markedDown: // the next change counts on it again
+	case m.markedDown: // the next ring change may assign it slots again
 		return Event{Kind: Ready, Name: name}, true
 	}
 	return Event{}, false

@@ -28,7 +28,7 @@ func settledUnder(t rapid.TB, placement string, n int) *cluster {
 func (c *cluster) actor(name string) uint64 {
 	m, ok := c.ring.Member(name)
 	if !ok {
-		c.t.Fatalf("%s is no member", name)
+		c.t.Fatalf("%s is not a member", name)
 	}
 	return m.Actor
 }

@@ -8,7 +8,7 @@ import "slices"
 // gets the same result (invariant: deterministic ring). docs/design/ring.md says how and why.
 type layout struct {
 	n       int
-	table   []int16      // n places for each ring partition, its first owner first
+	table   []int16      // n positions for each ring partition: its preference list, the first owner first
 	members []memberLoad // by the members' numbers
 
 	// clockwise is not nil in a cluster that was founded with LayoutClockwise, as long as it
@@ -33,7 +33,7 @@ type memberLoad struct {
 	first  int // ring partitions of which it is the first owner
 }
 
-// noMember fills the places that stay empty if there are fewer members than n.
+// noMember fills the positions that stay empty if there are fewer members than n.
 const noMember = -1
 
 // maxMembers bounds the members of a ring; further joins are ignored.
@@ -90,7 +90,7 @@ func (l *layout) redistribute() {
 // does not hold yet.
 func (l *layout) isDown(m int16) bool { return l.tokenRing != nil && l.tokenRing.down[m] }
 
-// remove gives the members' shares to the others.
+// remove gives a member's share to the other members.
 func (l *layout) remove(members ...int16) {
 	l.clockwise = nil
 	for _, m := range members {
@@ -102,7 +102,7 @@ func (l *layout) remove(members ...int16) {
 	l.redistribute()
 }
 
-// replace gives the places of one member to a new one, with its weight and zone.
+// replace gives the positions of one member to a new member, with the same weight and zone.
 func (l *layout) replace(old, new int16) {
 	l.clockwise = nil
 	for len(l.members) <= int(new) {

@@ -205,7 +205,8 @@ func (s *state) replace(old int16, e *Event) {
 	}
 }
 
-// installSuccessor gives a new member the places of another one in the layout.
+// installSuccessor gives a new member the positions in the layout of the member that it
+// replaces.
 func (s *state) installSuccessor(old, successor int16) {
 	s.layout.replace(old, successor)
 	from, to := &s.members[old], &s.members[successor]
@@ -259,9 +260,9 @@ func (s *state) ready(e *Event) {
 	s.forEachArc(e.Slots, func(a *arc) { a.ready(m, e, s.staged) })
 }
 
-// handover gives slots a further group of owners. Owners that are no longer members are left
-// out. The rest count whatever the other side of a network partition has done to these slots,
-// because they hold data.
+// handover applies a Handover event: it gives slots a further group of owners. Owners that are
+// no longer members are left out. The remaining owners hold data, so they count even if the
+// other side of a network partition has changed these slots too.
 func (s *state) handover(e *Event) {
 	for i := range e.Moves {
 		move := &e.Moves[i]

@@ -16,7 +16,7 @@ const (
 	None     Role = iota
 	Owner         // answers reads and writes of the slot, and counts in quorums
 	Pending       // a pending owner: gets the slot's writes, but serves no reads and counts in no quorum
-	Fallback      // stands in for an owner that cannot be reached
+	Fallback      // holds hints for an owner that cannot be reached
 )
 
 // String prints the role's name, as DEXPLAIN does.
@@ -111,7 +111,7 @@ type Member struct {
 	// and does not have to be alive for that.
 	Leaving, Replaced bool
 
-	seed                   EventID // places its tokens: its first Join's id, or the seed of whom it replaced
+	seed                   EventID // decides its tokens: the id of its first Join, or the replaced member's seed
 	lacksShare, markedDown bool    // see Ring.BackEvent
 }
 
@@ -208,9 +208,9 @@ func (r *Ring) PendingOf(name string) []Assignment {
 	return r.pending[name]
 }
 
-// Confirming returns the ranges that are being handed over to a group with this node, and that
-// wait for it to announce, with a [Ready] event of the same Since, that it is in sync with the
-// old owners. Otherwise it is like [Ring.PendingOf].
+// Confirming returns the ranges whose handover waits for this node: the node has to announce,
+// with a [Ready] event of the same Since, that it is in sync with the old owners. Otherwise
+// Confirming is like [Ring.PendingOf].
 func (r *Ring) Confirming(name string) []Assignment {
 	if r == nil {
 		return nil

@@ -48,7 +48,7 @@ func checkRing(t interface {
 			t.Fatalf("slots %v of %d members: %+v", s.Range, len(r.Members()), p)
 		}
 		if p.Groups == nil && len(p.Owners) > p.Width || p.Groups != nil && len(p.Groups) < 2 {
-			t.Fatalf("slots %v: %+v is no quorum", s.Range, p)
+			t.Fatalf("slots %v: %+v is not a quorum", s.Range, p)
 		}
 		if !p.Changing() && !due(s.Range.Lo) && (len(p.Owners) != n || p.Width != n) {
 			t.Fatalf("slots %v: nothing is changing, and there are %d owners of %d, want %d", s.Range, len(p.Owners), p.Width, n)
@@ -98,7 +98,7 @@ func checkMembers(t interface {
 		delete(all, m.Name)
 	}
 	if len(all) > 0 {
-		t.Fatalf("slots %v: %+v has %v, who are no members", s.Range, p, all)
+		t.Fatalf("slots %v: %+v has %v, who are not members", s.Range, p, all)
 	}
 }
 

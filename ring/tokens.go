@@ -18,7 +18,7 @@ type tokenRing struct {
 	met       []int   // member → the walk that met it last
 	walks     int
 
-	down map[int16]bool // members that get nothing they do not hold yet: see skipDownMembers
+	down map[int16]bool // members that are assigned no data that they lack: see skipDownMembers
 }
 
 // token is one of the 2^32 positions on the ring.
@@ -140,8 +140,8 @@ func (w *tokenRing) walkFrom(order []int16, from int, l *layout, skip func(m int
 	return order
 }
 
-// skipDownMembers gives members no further ring partitions while they are down. Other members get what
-// these were meant to get.
+// skipDownMembers gives members no further ring partitions while they are down. These ring
+// partitions go to other members instead.
 func (w *tokenRing) skipDownMembers(l *layout, down []int16) {
 	if w.down == nil {
 		w.down = map[int16]bool{}

@@ -39,11 +39,11 @@ const (
 	callLimit = 5 * time.Second
 	// collectPoll is how often a Collector checks for work.
 	collectPoll = 500 * time.Millisecond
-	// BatchCells and batchBytes bound the candidates of one certificate.
+	// BatchCells and batchBytes bound the candidates of one confirmation.
 	BatchCells = 256
 	batchBytes = 1 << 20
-	// barrierValidity is how long one fence serves for second certificates. It is far below
-	// SafetyDelay, so the fence is always later than the first certificate.
+	// barrierValidity is how long one barrier serves for second confirmations. It is far below
+	// SafetyDelay, so the barrier is always later than the first confirmation.
 	barrierValidity = 2 * time.Second
 )
 
@@ -58,8 +58,8 @@ type Collector struct {
 	// Only Run uses these.
 	scanner      scanner
 	waiting      *waitlist
-	pending      []candidate // found, not certified yet
-	lastBarrier  moment      // when the last fence that succeeded began
+	pending      []candidate // found, not confirmed yet
+	lastBarrier  moment      // when the last barrier that succeeded began
 	blockedSince map[string]time.Time
 	refused      refusals
 
@@ -72,12 +72,12 @@ type Status struct {
 	Collected uint64 // cells, since the start
 	Expired   uint64 // how many of those had expired
 	Refused   uint64 // candidates that some member refused
-	Waiting   int    // cells that every member has certified once
+	Waiting   int    // cells that every member has confirmed once
 	// HeldUp says which members block collection, why and since when; "" if none does.
 	HeldUp string
 }
 
-// NewCollector returns a Collect that does nothing before Run.
+// NewCollector returns a Collector that does nothing before Run.
 func NewCollector(o Options, store *replica.Replica, peers Peers, views Views) *Collector {
 	o.Pace = cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{})
 	o.Clock = cmp.Or(o.Clock, version.NewClock(nil))
@@ -129,8 +129,8 @@ func (s blockers) orNil() error {
 	return s
 }
 
-// runRound does what can be done now: the second certificates that are due, then first
-// certificates while the waitlist has room.
+// runRound does what can be done now: the second confirmations that are due, then first
+// confirmations while the waitlist has room.
 func (c *Collector) runRound(ctx context.Context, v *gossip.View) error {
 	if c.waiting.history != v.History {
 		c.waiting.resetOnRingChange(v.History)
@@ -156,7 +156,7 @@ func (c *Collector) runRound(ctx context.Context, v *gossip.View) error {
 	return c.confirmNewCandidates(ctx, v)
 }
 
-// now returns the present moment.
+// now returns the current moment.
 func (c *Collector) now() moment {
 	return moment{up: c.store.Uptime(), clock: c.opts.Clock.Now().Millis()}
 }
@@ -174,7 +174,7 @@ func (c *Collector) unreachable(v *gossip.View) error {
 	return down.orNil()
 }
 
-// confirmNewCandidates finds candidates and obtains their first certificate.
+// confirmNewCandidates finds candidates and obtains their first confirmation.
 func (c *Collector) confirmNewCandidates(ctx context.Context, v *gossip.View) error {
 	for c.waiting.hasRoom() {
 		cells := c.pending
@@ -201,7 +201,7 @@ func (c *Collector) confirmNewCandidates(ctx context.Context, v *gossip.View) er
 // errClock: the hybrid clock, which measures the age of messages, does not advance.
 var errClock = errors.New("sees the cluster's clock stand still: some node's wall clock was set back")
 
-// collectDue obtains the second certificate of the candidates that are due, and drops those
+// collectDue obtains the second confirmation of the candidates that are due, and drops those
 // that are certain.
 func (c *Collector) collectDue(ctx context.Context, v *gossip.View) error {
 	for {

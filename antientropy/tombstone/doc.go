@@ -5,11 +5,11 @@
 // first owner of a slot runs this protocol (collector.go):
 //
 //  1. Scan its own cells for dead ones, the candidates (scan.go).
-//  2. First certificate: every owner holds the same dead cell, and no member has a stray copy or
+//  2. First confirmation: every owner holds the same dead cell, and no member has a stray copy or
 //     a hint of it (protocol.go asks, verdict.go judges).
 //  3. Wait for [SafetyDelay], after which older messages are refused.
-//  4. Fence: all members have the same ring history, and have synced their logs.
-//  5. Second certificate: as the first, and no hint of the slot has come or gone recently.
+//  4. Barrier: all members have the same ring history, and have synced their logs.
+//  5. Second confirmation: as the first, and no hint of the slot has come or gone recently.
 //  6. Every owner drops the cell if it is still unchanged.
 //
 // docs/design/anti-entropy.md has the proof, and invariant_test.go checks it on a model.

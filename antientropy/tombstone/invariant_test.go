@@ -176,7 +176,7 @@ func TestNoResurrection(t *testing.T) {
 	}
 }
 
-// A hint arrives after the first certificate and is delivered before the second. A second copy
+// A hint arrives after the first confirmation and is delivered before the second. A second copy
 // of it may still be on its way to the owner, so collection has to wait.
 func TestCollectionWaitsForLateHints(t *testing.T) {
 	for _, restarts := range []bool{false, true} {
@@ -216,7 +216,7 @@ func TestCollectionWaitsForLateHints(t *testing.T) {
 }
 
 // While the hybrid clock stands still, because a wall clock was set back, the age of messages
-// is unknown. So no second certificate is issued.
+// is unknown. So no second confirmation is issued.
 func TestCollectionWaitsForTheClock(t *testing.T) {
 	c := newWaitlist()
 	cells := []candidate{{Key: wire.Key{Key: []byte("k")}, Digest: 7}}

@@ -17,7 +17,7 @@ import (
 // model is a model of tombstone collection for one cell: what each node has on disk, in memory
 // and in flight. Data in memory lives for OpLifetime, and messages for MaxMessageAge. Within
 // these limits they may be sent, lost, duplicated and reordered. The members answer a
-// certificate request at different moments.
+// confirmation request at different moments.
 type model struct {
 	t           *rapid.T // nil in tests without random choices
 	fail        func(format string, args ...any)
@@ -31,8 +31,8 @@ type model struct {
 
 	state *waitlist // of the first owner
 	asked map[string][]wire.Inspected
-	cells []candidate // being certified
-	again bool        // this is the second certificate
+	cells []candidate // being confirmed
+	again bool        // this is the second confirmation
 
 	gone int // cells collected
 }
@@ -245,7 +245,7 @@ func (w *model) restart(n *modelNode) {
 	}
 }
 
-// inspect has a member answer the certificate request in progress.
+// inspect has a member answer the confirmation request in progress.
 func (w *model) inspect(n *modelNode) {
 	if w.asked == nil || !n.up {
 		return
@@ -273,7 +273,7 @@ func (w *model) inspect(n *modelNode) {
 
 func (w *model) moment() moment { return moment{up: w.now, clock: w.now.Milliseconds()} }
 
-// collect has the first owner begin a certificate, if one is due.
+// collect has the first owner begin a confirmation, if one is due.
 func (w *model) collect() {
 	n := w.nodes[0]
 	if !n.up || w.asked != nil {

@@ -60,7 +60,7 @@ func forEachNode(nodes iter.Seq[string], do func(node string) error) error {
 	return failed.orNil()
 }
 
-// confirmCandidates asks all members what they hold of the cells, and returns the resulting certificate.
+// confirmCandidates asks all members what they hold of the cells, and returns the resulting confirmation.
 func (c *Collector) confirmCandidates(ctx context.Context, v *gossip.View, cells []candidate) (confirmation, error) {
 	var mu sync.Mutex
 	found := map[string][]wire.Inspected{}
@@ -106,8 +106,9 @@ func (c *Collector) runBarrier(ctx context.Context, v *gossip.View) error {
 	return c.askAll(ctx, v, wire.KindProbe, nil, c.store.Sync, func(string, []byte) error { return nil })
 }
 
-// dropOnOwners has every owner, this node included, drop cells that are certain. If an owner
-// keeps one, anti-entropy restores it on the others, and a later scan finds it again.
+// dropOnOwners has every owner, this node included, drop the cells whose verdict is certain. If
+// an owner keeps such a cell, anti-entropy restores it on the other owners, and a later scan
+// finds it again.
 func (c *Collector) dropOnOwners(ctx context.Context, r *ring.Ring, cells []candidate) error {
 	byOwner := map[string][]candidate{}
 	for _, cell := range cells {

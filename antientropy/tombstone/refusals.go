@@ -29,7 +29,7 @@ const (
 // differences are gone by then.
 const refusalShown = 20 * time.Second
 
-// refusals records why candidates were refused in the last certificate of each slot. It is
+// refusals records why candidates were refused in the last confirmation of each slot. It is
 // pure: the caller passes in the time.
 type refusals struct {
 	slots map[uint16]slotRefusals
@@ -37,11 +37,11 @@ type refusals struct {
 }
 
 type slotRefusals struct {
-	at    time.Duration // of the certificate, in the store's uptime
+	at    time.Duration // of the confirmation, in the store's uptime
 	cells map[refusal]int
 }
 
-// record stores the refusals of a certificate. They replace earlier ones for the same slots.
+// record stores the refusals of a confirmation. They replace earlier ones for the same slots.
 func (s *refusals) record(cells []candidate, conf *confirmation, at time.Duration, now time.Time) {
 	if s.slots == nil {
 		s.slots, s.since = map[uint16]slotRefusals{}, map[refusal]time.Time{}

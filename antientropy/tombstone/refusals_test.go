@@ -8,7 +8,7 @@ import (
 )
 
 // Refusals are reported by member and reason once they have lasted long enough, and until the
-// slot's next certificate or scan says otherwise.
+// slot's next confirmation or scan says otherwise.
 func TestRefusals(t *testing.T) {
 	begun := time.Date(2026, 1, 2, 3, 4, 5, 0, time.UTC)
 	var s refusals

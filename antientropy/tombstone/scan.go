@@ -70,8 +70,8 @@ func (f *scanner) retryLater(cells []candidate, now time.Duration) {
 	}
 }
 
-// isOutdated reports whether a certificate for cells of a slot, made at then, is out of date:
-// the slot has been scanned since, or nothing in it can be dead.
+// isOutdated reports whether a confirmation that was made at the time then, for cells of a
+// slot, is out of date: the slot has been scanned since, or none of its cells can be dead.
 func (f *scanner) isOutdated(slot uint16, then time.Duration) bool {
 	return f.slots[slot].last > then || f.store.Slot(slot).Collectable == 0
 }
@@ -103,7 +103,7 @@ func collectsSlot(r *ring.Ring, slot uint16, self string) bool {
 	return len(p.Owners) > 0 && p.Owners[0] == self && !p.Changing()
 }
 
-// findDead returns dead cells for one certificate. It returns none if there are none, or none
+// findDead returns dead cells for one confirmation. It returns none if there are none, or none
 // within its scanBudget. It skips slots with waiting candidates, which it would find twice.
 func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16]int) ([]candidate, error) {
 	var found []candidate

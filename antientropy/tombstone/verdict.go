@@ -11,7 +11,7 @@ import (
 // This file is the pure part of tombstone collection: which answers prove that a dead cell can
 // be dropped, and when.
 
-// SafetyDelay is the least time between the first certificate of a cell and the second. After
+// SafetyDelay is the least time between the first confirmation of a cell and the second. After
 // it, whatever was in memory or in flight at the first one has arrived, or will be refused as
 // too old.
 const SafetyDelay = wire.MaxMessageAge + wire.OpLifetime
@@ -20,9 +20,9 @@ const SafetyDelay = wire.MaxMessageAge + wire.OpLifetime
 type verdict uint8
 
 const (
-	refused     verdict = iota // some member holds something else, or may
-	notQuietYet                // no member does, but hints have come or gone recently
-	certain                    // no member does, and nothing can be in flight
+	refused     verdict = iota // a member may hold another version
+	notQuietYet                // no member does, but hints have moved recently
+	certain                    // no member does, and no version can be in flight
 )
 
 // candidate is a dead cell: its key, and its digest on the first owner.
@@ -94,17 +94,17 @@ type moment struct {
 	clock int64 // ms
 }
 
-// waitlist holds the candidates that have their first certificate, until the second is due. It
+// waitlist holds the candidates that have their first confirmation, until the second is due. It
 // is pure: the caller passes in the time.
 type waitlist struct {
-	history *ring.History // the ring history under which they were certified
+	history *ring.History // the ring history under which they were confirmed
 	batches []batch       // the oldest first
 	cells   int
 	bytes   int
 	slots   map[uint16]int // how many candidates wait in each slot
 }
 
-// batch holds candidates that were certified at one moment.
+// batch holds candidates that were confirmed at one moment.
 type batch struct {
 	cells []candidate
 	since moment
@@ -119,7 +119,7 @@ const (
 func newWaitlist() *waitlist { return &waitlist{slots: map[uint16]int{}} }
 
 // resetOnRingChange empties the waitlist when the ring has changed, because other members may
-// have to certify now.
+// have to confirm now.
 func (c *waitlist) resetOnRingChange(h *ring.History) {
 	if c.history != h {
 		*c = waitlist{history: h, slots: map[uint16]int{}}
@@ -129,8 +129,8 @@ func (c *waitlist) resetOnRingChange(h *ring.History) {
 // hasRoom reports whether another batch may wait.
 func (c *waitlist) hasRoom() bool { return c.cells < maxWaitingCells && c.bytes < maxWaitingBytes }
 
-// add starts the wait of candidates that no member has refused. Young ones may wait too: they
-// must be certain only in the second certificate.
+// add starts the wait of candidates that no member has refused. That includes those with the
+// verdict notQuietYet: only the second confirmation has to be certain.
 func (c *waitlist) add(cells []candidate, now moment) {
 	if len(cells) == 0 {
 		return
@@ -163,9 +163,9 @@ func (c *waitlist) due(now moment) (cells []candidate, ok, stuck bool) {
 	return b.cells, true, false
 }
 
-// completeOldest applies the second certificate to the oldest batch, and returns the candidates
-// that may be dropped. Candidates that are still young wait again, as if this was their first
-// certificate.
+// completeOldest applies the second confirmation to the oldest batch, and returns the
+// candidates that may be dropped. Candidates with the verdict notQuietYet wait again, as if
+// this were their first confirmation.
 func (c *waitlist) completeOldest(conf confirmation, now moment) []candidate {
 	cells := c.batches[0].cells
 	c.batches = c.batches[1:]

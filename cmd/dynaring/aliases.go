@@ -25,7 +25,7 @@ func translateAliases(args []string) []string {
 	case args[0] == "--version" || args[0] == "-v":
 		return append([]string{"version"}, args[1:]...)
 	case len(args) > 1 && args[0] == "serve" && !strings.HasPrefix(args[1], "-"):
-		return append([]string{"serve", "--config"}, args[1:]...) // as of redis-server
+		return append([]string{"serve", "--config"}, args[1:]...) // as redis-server does
 	}
 	return args
 }

@@ -6,7 +6,7 @@
 //	expiry.go  notifications of keys that expire
 //
 // Any node can run them. Each slot is read from R of its owners, so that no acknowledged write is
-// missed, but slots are read one after another: the result is no snapshot.
+// missed, but slots are read one after another: the result is not a snapshot.
 //
 // The package never writes a cell, and never takes a fallback's word that a key does not exist.
 package keyspace

@@ -25,7 +25,7 @@ const (
 // Sweep calls handle with every cell of some databases, in ranges of slots (none: in all
 // slots), that has a live copy on a reachable node. FLUSHDB is built on it. Cells come page by
 // page, merged from their copies, without values, and possibly more than once. Hints and strays
-// come first, and then the cells of all present owners that answer, at least R: so a cell that
+// come first, and then the cells of all current owners that answer, at least R: so a cell that
 // is handed off meanwhile is not missed. A copy counts as alive for replica.ClockMargin after
 // its expiry, because of clock skew.
 //

@@ -43,7 +43,7 @@ type claim struct {
 	node string
 	flow *route.Window
 	cost int
-	legs int32 // unanswered legs, plus 1 until all are sent; 0: the claim is released
+	legs int32 // legs (requests to the node) without an answer, plus 1 until all are sent; 0: released
 }
 
 // claims are a batch's claims, one for each node that gets copies.

@@ -14,12 +14,12 @@ import (
 // This file is the I/O of a quorum read: it sends the digests of the local cells to the nodes
 // that poll.go chooses, and decodes their answers.
 
-// readLeg is one group's request to one node.
+// readLeg is one leg of a quorum read: one group's request to one node.
 type readLeg struct {
 	route.Call
 	group   int
 	pos     int
-	owner   bool // a present owner; else a fallback
+	owner   bool // a current owner; else a fallback
 	proxied bool // sent through the read's origin
 
 	asked []int32       // the group's items that the request in flight asks for
@@ -55,8 +55,8 @@ func (d *readDriver) sendLeg(l *readLeg, now time.Time) {
 	d.q.peers.Call(l.Node, peer.Foreground, wire.KindRead, d.buf, deadline, l.Done)
 }
 
-// encoded identifies the request in a readDriver's buffer, so that it is encoded once for all
-// nodes: that of a whole group, to owners or to fallbacks.
+// encoded says which request is in a readDriver's buffer, so that a group's request is encoded
+// only once for all owners, and once for all fallbacks.
 type encoded struct {
 	group int // -1: something else
 	owner bool
@@ -85,13 +85,13 @@ func (d *readDriver) encodeRequest(l *readLeg) {
 	}
 }
 
-// quietMillis: replicas nearly always agree on a small collection that was not written for so
-// long, so its digest is sent without its clock, which costs more.
+// quietMillis is the age from which a small collection is compared by its digest alone.
+// Replicas nearly always agree on it by then, and sending its clock costs more.
 const quietMillis = 1000
 
-// buildQuery returns what a node is asked about an item. here says that this node is an owner. A
-// small collection that was written after recent, in Unix ms, is compared by its clock as well
-// as its digest.
+// buildQuery returns the query for an item. here says that this node is an owner. A small
+// collection that was written after the time recent, in Unix ms, is compared by its clock as
+// well as its digest.
 func (it *readItem) buildQuery(here bool, recent int64) wire.Query {
 	a := wire.Query{Key: it.key, Digest: it.local.Digest()}
 	if it.local.IsLarge() || it.local.IsCollection() && it.local.WrittenAfter(recent) {
@@ -146,7 +146,7 @@ func (d *readDriver) collectAnswers() {
 		case l.Err == nil:
 			g.answers = append(g.answers, l)
 		case g.askedTwice&bit(l.pos) != 0:
-			g.askedTwice &^= bit(l.pos) // the other of the direct and the proxied request may still be answered
+			g.askedTwice &^= bit(l.pos) // the node was asked both directly and by proxy: the other request may still succeed
 			continue
 		case route.CodeOf(l.Err) == 0 && g.retryProxied(bit(l.pos), now, d.q.router):
 			d.sendRequests(l.group, now)

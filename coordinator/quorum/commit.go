@@ -26,7 +26,7 @@ type Replicated struct {
 	// OK: the cells of each slot are stored at its leader, and at W nodes in all. If not, any of the
 	// cells may be stored, and the caller has to write all of them again.
 	OK bool
-	// Shadowed are the keys of which a replica shows another write: see RestampRequests.
+	// Shadowed are the keys in which an older write hides the new one: see RestampRequests.
 	Shadowed []wire.Shadowed
 	// Idle is closed once every owner has stored its copy or failed to, and so has every fallback that
 	// was asked in an owner's place.
@@ -53,9 +53,9 @@ func (q *Quorums) Replicate(ctx context.Context, w int, prepared []Prepared) Rep
 	}
 	legs := d.startCommit(extra)
 	if staged {
-		// A leader unlocks its slots once it has stored its copy. The writes that have waited
-		// for the locks must not reach the other owners while those still stage the collection
-		// that is written to.
+		// A leader unlocks its slots once it has stored its copy. Writes that have waited for
+		// these locks must not reach the other owners while they are still staging the rows of
+		// the same collection.
 		for _, l := range legs {
 			l.deadline = d.Last
 		}
@@ -101,10 +101,10 @@ func (d *writeDriver) startCommit(extra time.Duration) []*writeLeg {
 		group := &d.groups[g]
 		d.appendFrames(group, group.cells)
 		size += len(group.body)
-		// No quorum does without the leader, whose replica the next lock holder reads. So no
-		// hint helps either.
+		// Every quorum must include the leader, because the next lock holder reads the leader's
+		// replica. So a hint cannot replace the leader's copy.
 		group.tally.required, group.legs[0].covered = bit(0), true
-		if group.legs[0].owner == "" { // the ring has changed: it is no owner, and stands in for none
+		if group.legs[0].owner == "" { // the ring has changed: the leader is not an owner, and covers for none
 			group.tally.voters &^= bit(0)
 		}
 	}

@@ -36,7 +36,7 @@ type copies struct {
 	result       outcome
 }
 
-// leg is one copy on its way to one node.
+// leg is one node's part of a quorum write: one copy on its way to that node.
 type leg struct {
 	node    string    // "": none, because the owner is unreachable
 	owner   string    // that the copy is for; "": a pending owner, for which no fallback covers

@@ -23,7 +23,7 @@ type Round[T any] struct {
 	// having answered peer.ErrUnreachable.
 	Up func(node string) bool
 
-	// Ask puts the question to Nodes[i], and sees to it that done is called once, on any
+	// Ask sends the request to Nodes[i], and must arrange for done to be called once, on any
 	// goroutine. done never blocks, and may be called after the round is over. While Ask
 	// blocks, no further node is asked.
 	Ask func(i int, done func(T, error))
@@ -84,7 +84,7 @@ func (g *gatherer[T]) isOver() bool {
 	return g.stopped || g.acks >= g.Need || g.asked == len(g.Nodes) && len(g.Nodes)-g.failures < g.Need
 }
 
-// askNodes asks further nodes until enough have answered well or still may.
+// askNodes asks further nodes until enough have succeeded, or still may.
 func (g *gatherer[T]) askNodes() {
 	for g.asked < len(g.Nodes) && (g.Need == 0 || g.asked-g.failures < g.Need+g.hedges) {
 		i, answers := g.asked, g.answers

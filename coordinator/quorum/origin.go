@@ -29,8 +29,8 @@ func OriginCounts(p *ring.Preference, node string) bool {
 }
 
 // coversOrigin reports whether the local replica has every write to a key that the origin had.
-// Then it has every acknowledged write: at most one owner lacks such a write, so one of these
-// two has it.
+// If so, it has every acknowledged write: at most one owner lacks such a write, so either the
+// origin or this node has it.
 func (d *writeDriver) coversOrigin(p *ring.Preference, u int) bool {
 	held := d.states[u].origin
 	if !held.Known || !OriginCounts(p, d.origin) {
@@ -44,7 +44,7 @@ func (d *writeDriver) coversOrigin(p *ring.Preference, u int) bool {
 const originWait = 100 * time.Millisecond
 
 // awaitedOrigin returns the origin's position, as a set. The set is empty if the origin is no
-// present owner or is degraded, or if W is 1.
+// current owner or is degraded, or if W is 1.
 func (d *writeDriver) awaitedOrigin(owners []string, need int) uint64 {
 	i := slices.Index(owners, d.origin)
 	if i < 0 || need < 2 || d.q.router.IsDegraded(d.origin) {

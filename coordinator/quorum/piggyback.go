@@ -10,10 +10,10 @@ import (
 )
 
 // This file keeps a one-slot transaction atomic while it has no quorum. If this node dies then,
-// the transaction is lost as a whole, unless other replicas have received a later write that
-// builds on a part of it: they would keep that part alone. So until a quorum has the
-// transaction, its cells are piggybacked on later writes to the slot. That lasts for
-// piggybackFor, by when they are on this node's disk in every durability mode.
+// the transaction should be lost as a whole. But other replicas may have received a later write
+// that builds on a part of the transaction, and would keep only that part. So until a quorum
+// has the transaction, its cells are piggybacked on later writes to the slot. That lasts for
+// piggybackFor, after which the cells are on this node's disk in every durability mode.
 
 // maxPiggybackBytes bounds the cells that are piggybacked for one slot. More would hold up
 // nodes that have just reconnected. A larger transaction reaches them by anti-entropy.

@@ -19,7 +19,7 @@ type poll struct {
 	self       string
 	origin     string   // of a forwarded read, which can serve as a proxy; "": none
 	tally      tally    // position 0 is this node, i+1 is targets[i]
-	owners     uint64   // positions of present owners
+	owners     uint64   // positions of current owners
 	proxied    uint64   // owners that are asked through the origin
 	askedTwice uint64   // proxied owners whose direct request is still in flight too
 	targets    []string // the other reachable nodes, in the order in which they are asked: owners, then fallbacks
@@ -30,7 +30,7 @@ type poll struct {
 	result     outcome
 }
 
-// selfIsOwner reports whether this node is a present owner.
+// selfIsOwner reports whether this node is a current owner.
 func (p *poll) selfIsOwner() bool { return p.owners&bit(0) != 0 }
 
 // askNext asks the next target, if there is one.
@@ -93,8 +93,8 @@ func (p *poll) advance(settled bool, now time.Time, o peerState) {
 	}
 }
 
-// hedge asks one more node when one is late, and fallbacks from the time half on. It returns
-// when to call it again, at the latest at next.
+// hedge asks one more node when an answer is late. Once the time half has passed, it asks
+// fallbacks too. It returns when to call it again, at the latest at next.
 func (p *poll) hedge(now, half, next time.Time, o peerState) time.Time {
 	if p.result != pending {
 		return next

@@ -118,8 +118,8 @@ type Write struct {
 	// that was acknowledged before it began, whatever the clocks say (restamp.go). Other writes
 	// keep their timestamps.
 	Restamp bool
-	// StandIn lets this node run the write although it is no present owner, because the origin
-	// can reach none.
+	// StandIn lets this node run the write although it is not a current owner, because the
+	// origin can reach no owner.
 	StandIn bool
 	// OriginState is what the origin held of the key. It counts as the origin's answer if the
 	// key is read first (origin.go).
@@ -137,5 +137,5 @@ type Write struct {
 }
 
 // DrainWrites returns once all writes that began before it are over. From then on no write is
-// acknowledged by an older ring than the present one. It fails if ctx ends first.
+// acknowledged by an older ring than the current one. It fails if ctx ends first.
 func (q *Quorums) DrainWrites(ctx context.Context) error { return q.writesInFlight.Drain(ctx) }

@@ -16,7 +16,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Read reads the cells at R and fills in each outcome. If this node is a present owner, its
+// Read reads the cells at R and fills in each outcome. If this node is a current owner, its
 // replica answers first, and R-1 other owners are sent digests to compare. If the replicas
 // differ, the answer is their merge, and stale owners get a read repair in the background. If
 // fewer than R owners can be reached or answer, fallbacks are asked for their hints.
@@ -146,7 +146,7 @@ type readItem struct {
 	projection version.Projection // the fields that are read
 	tag        int                // the caller's index
 	local      *version.Cell      // what this node's replica holds, if it votes
-	withHints  *version.Cell      // local merged with this node's hints, if it stands in
+	withHints  *version.Cell      // local merged with this node's hints, if this node is not an owner
 	cell       *version.Cell      // the answer
 	behind     bool               // the local replica lacks a part of the answer, and has to be repaired
 	missing    *version.Cell      // what repairs it

@@ -13,19 +13,12 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file keeps last-writer-wins in real-time order despite clock skew. A SET does not read
-// its key first, so its node may not know of the previous SET. If that node's clock is behind,
-// the new value gets the earlier timestamp and is shadowed: reads would go on showing the old
-// value. But write quorums overlap, so one of the nodes that acknowledge the new value holds
-// the old one, and reports its timestamp. The SET is then restamped, that is, stored again with
-// a later timestamp, before the client gets its answer.
-//
-// Once is enough: a write that shadows the restamped one is concurrent with it, and either may
-// win.
+// One restamp is enough: a write that shadows the restamped write is concurrent with it, and
+// either may win.
 
-// readSlotsTogether has all keys of a transaction's slot read first if any of them is.
-// Otherwise only some would be restamped, and reads could show a mix of this transaction and
-// another one.
+// readSlotsTogether applies a rule for transactions: if one key of a slot needs a quorum read,
+// all keys of that slot are read. Otherwise only some keys would be restamped, and reads could
+// show a mix of this transaction and another one.
 func (d *writeDriver) readSlotsTogether(writes []Write) {
 	if !writes[0].InTxn {
 		return
@@ -44,13 +37,14 @@ func (d *writeDriver) readSlotsTogether(writes []Write) {
 type blindWrite struct {
 	index int // the caller's
 	key   wire.Key
-	// withSlot: it is restamped if any key of its slot is shadowed, as a one-slot transaction's writes
-	// are.
+	// withSlot: the write is restamped if any key of its slot is shadowed. That holds for the
+	// writes of a one-slot transaction.
 	withSlot bool
 }
 
-// findShadowed returns the indexes of the writes that replicas have reported as shadowed. It advances this
-// node's clock past the shadowing writes, so that the caller can store them again with a later time.
+// findShadowed returns the indexes of the writes that replicas have reported as shadowed. It
+// also advances this node's clock past the shadowing writes, so that a restamp gets a later
+// timestamp.
 func (q *Quorums) findShadowed(writes []blindWrite, shadowed []wire.Shadowed) (again []int) {
 	if len(writes) == 0 {
 		return nil
@@ -73,7 +67,8 @@ func (q *Quorums) findShadowed(writes []blindWrite, shadowed []wire.Shadowed) (a
 	return again
 }
 
-// blindWrites returns the arguments of restamp for a batch; nothing if no write is shadowed.
+// blindWrites returns the arguments of findShadowed for a batch; nothing if no write is
+// shadowed.
 func (d *writeDriver) blindWrites(writes []Write) (blind []blindWrite, shadowed []wire.Shadowed) {
 	d.Mu.Lock()
 	defer d.Mu.Unlock()
@@ -90,7 +85,7 @@ func (d *writeDriver) blindWrites(writes []Write) (blind []blindWrite, shadowed 
 	return blind, slices.Clone(d.shadowed)
 }
 
-// restampWrites stores the writes with these indexes again, with the time of now.
+// restampWrites stores the writes with these indexes again, with the current timestamp.
 func (q *Quorums) restampWrites(ctx context.Context, req *Request, writes []Write, indexes []int) {
 	again, times := make([]Write, len(indexes)), map[uint16]*version.Timestamp{}
 	for i, at := range indexes {
@@ -110,16 +105,16 @@ func (q *Quorums) restampWrites(ctx context.Context, req *Request, writes []Writ
 	for i, at := range indexes {
 		w, err := &writes[at], again[i].Err
 		if uncertain := (*route.UncertainError)(nil); err != nil && !errors.As(err, &uncertain) {
-			err = &route.UncertainError{W: q.router.WriteQuorum(w.W, math.MaxInt), Dot: w.Update.Dot} // stored, but not shown
+			err = &route.UncertainError{W: q.router.WriteQuorum(w.W, math.MaxInt), Dot: w.Update.Dot} // stored, but an older write may still hide it
 		}
 		w.Err = err
 	}
 }
 
 // RestampRequests returns the commands that restamp a committed transaction's shadowed writes.
-// The caller has the slot leaders run them. cells are the transaction's writes, in order, and
-// isBlind reports whether its first use of a key was a blind write. If it has read the key
-// first, the other write was concurrent, and may come after it.
+// The caller has the slot leaders run the commands. cells are the transaction's writes, in
+// order. isBlind reports whether the transaction wrote a key without reading it first. If it
+// did read the key, the shadowing write was concurrent, and may win.
 func (q *Quorums) RestampRequests(cells []wire.KeyedCell, isBlind func(wire.Key) bool, shadowed []wire.Shadowed) (requests []command.Request) {
 	if len(shadowed) == 0 {
 		return nil

@@ -8,9 +8,9 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// This file chooses the nodes that stand in for owners in a sloppy quorum (Dynamo, section
-// 4.6). A fallback's hint is as good as an owner's copy. But if a fallback holds nothing, an
-// owner may still hold a cell.
+// This file chooses the nodes that replace unreachable owners in a sloppy quorum (Dynamo,
+// section 4.6). A fallback's hint is as good as an owner's copy. But a fallback's empty answer
+// does not prove that the key is absent.
 
 // writeFallbacks returns the nodes that may store a write at W = need in place of owners.
 // Normally these are the preference list's fallbacks. Pending owners are among them in two
@@ -40,7 +40,7 @@ func (q *Quorums) readFallbacks(p *ring.Preference, need int) []string {
 }
 
 // startSloppy makes a group's quorum sloppy from the start, because too few owners can be
-// reached. If this node is no owner, it is a stand-in itself, and its hints count as an answer.
+// reached. If this node is not an owner, its own hints count as an answer.
 func (d *readDriver) startSloppy(g *readGroup) {
 	if p := d.ring.Lookup(d.items[g.items[0]].key.Slot); route.QuorumLost(p, g.tally.need) && bits.OnesCount64(g.owners) == len(p.Owners) {
 		g.fallbacks, g.tally.required = d.q.readFallbacks(p, g.tally.need), g.owners
@@ -75,8 +75,8 @@ func (d *readDriver) readLocalHints(g *readGroup) bool {
 	return true
 }
 
-// ownerAnswered reports whether a present owner has answered: only owners can say that there is
-// no cell.
+// ownerAnswered reports whether a current owner has answered. Only an owner's answer proves
+// that a key is absent.
 func (g *readGroup) ownerAnswered() bool { return g.tally.succeeded&g.owners != 0 }
 
 // conclusive reports whether a group's answers decide each of its items: an owner has answered,

@@ -12,7 +12,7 @@ const (
 )
 
 // tally counts the votes of one request. It is a pure value. Nodes are positions, 0 to
-// route.MaxNodesPerRequest-1, and sets of nodes are bit masks. Only present owners vote, and fallbacks
+// route.MaxNodesPerRequest-1, and sets of nodes are bit masks. Only current owners vote, and fallbacks
 // once they are added. Other nodes may be asked, but their answers change nothing. A node's
 // first answer is the one that counts.
 type tally struct {

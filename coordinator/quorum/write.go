@@ -16,12 +16,12 @@ import (
 )
 
 // Write applies the operations to the local replica, in order, and replicates the results to
-// the other owners, present and pending. It fills in each outcome: stored on W nodes, which
+// the other owners, current and pending. It fills in each outcome: stored on W nodes, which
 // need not include this one, or why not. For an owner that is down, late or fails, a fallback
 // stores a hint, which counts like the owner's copy. That goes on in the background after Write
 // has returned.
 //
-// A node that is no present owner runs a write only as a stand-in: if it can reach no owner, or
+// A node that is not a current owner runs a write only as a stand-in: if it can reach no owner, or
 // the write's origin can reach none.
 //
 // A write first waits for admission at all of its owners (admission.go). From then on Write
@@ -125,7 +125,7 @@ type writeDriver struct {
 	ops        []place    // of the batch's operations
 	states     []keyState // by index in keys
 	groups     []writeGroup
-	nodes      []string // scratch for groupFor: the other reachable nodes, present owners first
+	nodes      []string // scratch for groupFor: the other reachable nodes, current owners first
 	batch      replica.UpdateBatch
 	cells      []wire.KeyedCell
 	deltas     []delta
@@ -177,7 +177,7 @@ type keyState struct {
 type writeGroup struct {
 	copies      // guarded by writeDriver.Mu from run on
 	set         int
-	owner       bool // the writer is a present owner; else it is a stand-in
+	owner       bool // the writer is a current owner; else it is a stand-in
 	allOwnersUp bool // no fallback is needed yet, so keys with other fallbacks may join
 	lostPending int  // pending owners that cannot be reached
 	reached     int  // nodes that can be reached, counted at least up to W
@@ -273,7 +273,7 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 }
 
 // groupFor returns the index of the group for cells of p's slots at W = need. writer is the node that
-// has made the cells: this node, except in a commit. owner says whether the writer is a present owner.
+// has made the cells: this node, except in a commit. owner says whether the writer is a current owner.
 func (d *writeDriver) groupFor(v *route.View, p *ring.Preference, need int, writer string, owner bool) int {
 	q, self := d.q, d.q.router.Self()
 	for i := range d.groups {
@@ -320,7 +320,7 @@ func (d *writeDriver) groupFor(v *route.View, p *ring.Preference, need int, writ
 		}
 	}
 	// W may count an owner that has lost its data and is pending again (ring.Preference.Width).
-	// If W exceeds the present owners, a fallback covers for such an owner.
+	// If W exceeds the current owners, a fallback covers for such an owner.
 	for i := 0; i < need-len(p.Owners) && i < len(p.Pending); i++ {
 		g.addMissingOwner(p.Pending[i])
 	}
@@ -329,8 +329,8 @@ func (d *writeDriver) groupFor(v *route.View, p *ring.Preference, need int, writ
 	return len(d.groups) - 1
 }
 
-// initTally makes a group's tally, in which the writer and the first present of d.nodes vote,
-// and counts the reachable nodes.
+// initTally makes a group's tally, and counts the reachable nodes. The voters are the writer
+// and the current owners, d.nodes[:current].
 func (d *writeDriver) initTally(g *writeGroup, p *ring.Preference, need, current int) {
 	q, writer := d.q, g.legs[0].node
 	g.tally = newTally(need, bit(1+current)-1)
@@ -351,9 +351,9 @@ func (d *writeDriver) initTally(g *writeGroup, p *ring.Preference, need, current
 	}
 }
 
-// readFirstError returns the error of reading a write's key first, if that keeps the write from
-// running. If the error sends a key's writes to another node, it holds for all of them, so that
-// they keep their order.
+// readFirstError returns the error of the quorum read before a write, if that error keeps the
+// write from running. An error that reroutes one write to another node applies to all writes of
+// the key, so that they keep their order.
 func (d *writeDriver) readFirstError(w *Write, pl place) error {
 	if err := d.states[pl.key].err; err != nil && (w.ReadFirst || route.NotStarted(err)) {
 		return err

@@ -48,7 +48,7 @@ type Window struct {
 	baseRTT    baseRTT
 }
 
-// baseRTT is the shortest recent response time of a node. That much is spent on the network
+// baseRTT is the shortest recent response time of a node: the network's share, which is spent
 // even if the node is idle.
 type baseRTT struct {
 	least, before time.Duration // the minimum of this period, and of the previous one
@@ -112,9 +112,9 @@ func (f *Window) admitOrQueue(d *Driver, cost int) bool {
 }
 
 // Admit waits until the window has room for work of a cost, or until waiting is useless: the
-// node is stuck, ctx has ended, or given says that it is too late. The work counts as in flight
-// either way, and the caller checks its own limits. Admit sleeps on d, which must not be in use
-// yet.
+// node is stuck, ctx has ended, or the time limits in given have passed. The work counts as in
+// flight either way, and the caller checks its own limits. Admit sleeps on d, which must not be
+// in use yet.
 func (f *Window) Admit(ctx context.Context, d *Driver, cost int, given Limits) {
 	for in := f.admitOrQueue(d, cost); !in; {
 		late := d.Sleep(ctx, time.Now().Add(stuckAfter))

@@ -15,7 +15,7 @@ import (
 var (
 	// ErrLoading: the node does not know the ring yet; try again shortly.
 	ErrLoading = errors.New("this node is not a member of a cluster yet, try again shortly. If there is no cluster, found it, once, on any one node: dynaring cluster init -a HOST:PORT")
-	// ErrNotOwner: this node is not a present owner of the key, so the write's origin has
+	// ErrNotOwner: this node is not a current owner of the key, so the write's origin has
 	// another ring. The write was not started here, and the origin tries another owner.
 	ErrNotOwner = errors.New("this node is not a present owner of the key: nothing was started here")
 	// ErrBusy: the request's time was over before it was admitted.
@@ -46,9 +46,11 @@ func RefusedLocally(err error) bool {
 // NoQuorumError says that too few nodes could be reached. For a write, nothing was stored. For
 // a read, fewer than Need replicas answered, or no owner did and the fallbacks hold nothing.
 type NoQuorumError struct {
-	Op   string // "read", "write", "check" (the read before a write), "transaction" (locking or preparing), "route", "scan" or "count"
-	Need int    // nodes needed
-	Got  int    // nodes that could be reached, or answered
+	// Op is what failed: "read", "write", "check" (the read before a write), "transaction" (locking
+	// or preparing), "route", "scan" or "count".
+	Op   string
+	Need int // nodes needed
+	Got  int // nodes that could be reached, or answered
 	// Unknown: no owner answered a read or a check. The fallbacks hold nothing of the key, but
 	// it may exist.
 	Unknown bool

@@ -9,11 +9,12 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// RefuseUnowned fails a read, scan or count of slots that this node is no present owner of, and
-// reports whether it did. A peer with an older ring may ask for cells that this node has handed
-// over, or not received yet, and would conclude that they do not exist. Two kinds of read are
-// let through: those without values, which count for no quorum and show what a pending owner
-// holds, and those that ask a stand-in, whose "absent" is not trusted. It never blocks.
+// RefuseUnowned fails a read, scan or count of slots of which this node is not a current owner,
+// and reports whether it did. A peer with an older ring may ask for cells that this node has
+// given up, or not received yet, and would conclude that they do not exist. It never blocks.
+//
+// Two kinds of read are let through. A read without values counts for no quorum, and shows what
+// a pending owner holds. A fallback read is safe because the asker does not trust its "absent".
 func (rt *Router) RefuseUnowned(kind uint8, body []byte, from Answerer) bool {
 	r := rt.Ring()
 	if r == nil {
@@ -27,7 +28,7 @@ func (rt *Router) RefuseUnowned(kind uint8, body []byte, from Answerer) bool {
 	return true
 }
 
-// answersFor reports whether this node is a present owner of all slots that a request is
+// answersFor reports whether this node is a current owner of all slots that a request is
 // about. A malformed request is left to the replica.
 func (rt *Router) answersFor(r *ring.Ring, kind uint8, body []byte) bool {
 	switch kind {
@@ -50,7 +51,7 @@ func (rt *Router) answersFor(r *ring.Ring, kind uint8, body []byte) bool {
 	}
 }
 
-// ownsAll reports whether a node is a present owner of all slots of a range.
+// ownsAll reports whether a node is a current owner of all slots of a range.
 func ownsAll(r *ring.Ring, node string, first, last uint16) bool {
 	var owned *ring.Preference
 	for slot := int(first); slot <= int(last); slot++ {

@@ -9,13 +9,13 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// RelayRead has an owner answer a read that asks this node as a fallback, and reports whether
-// it does. It does if this node holds nothing of the keys, and reaches an owner other than the
-// asker. If that owner does not answer in time, answerLocally is called. body must stay valid.
-// RelayRead never blocks.
+// RelayRead relays a fallback read to an owner, and reports whether it does. It does if this
+// node holds nothing of the keys, and reaches an owner other than the asker. If that owner does
+// not answer in time, answerLocally is called. body must stay valid. RelayRead never blocks.
 //
-// After a network partition, a node may reach a fallback again before it reaches the other
-// owners. Without an owner's answer it would take its own stale copy for the current state.
+// After a network partition, the asker may reach a fallback again before it reaches the other
+// owners. Without an owner's answer, the asker would mistake its own stale copy for the current
+// state.
 func (rt *Router) RelayRead(asker string, body []byte, from Answerer, answerLocally func()) bool {
 	owner := rt.relayTarget(asker, body)
 	if owner == "" {

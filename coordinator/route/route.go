@@ -20,7 +20,7 @@ const (
 
 // Route returns the node that should run a command on a key of the slot; "" is this node.
 //
-// Reads and blind writes stay here if this node is a present owner, and otherwise go to the
+// Reads and blind writes stay here if this node is a current owner, and otherwise go to the
 // fastest owner. A read-modify-write goes to the slot's Leader. If no owner can be reached, the
 // first reachable node of the preference list's StandIns runs the command. Route fails with
 // *NoQuorumError if there is none, and with ErrLoading.
@@ -64,7 +64,7 @@ func (rt *Router) chooseNode(v *View, p *ring.Preference, class command.Class, t
 	return rt.PeerName(node), standIn, nil
 }
 
-// MayStandIn reports whether this node, which is no present owner, may run a write as a
+// MayStandIn reports whether this node, which is not a current owner, may run a write as a
 // stand-in. requested says that the write's origin asks for that.
 func (rt *Router) MayStandIn(v *View, p *ring.Preference, requested bool) bool {
 	return p.Role(rt.opts.Self) != ring.None && (requested || !rt.ownerReachable(v, p))
@@ -100,7 +100,7 @@ type rankings struct {
 	sets map[int]*ranking
 }
 
-// RankedOwners returns the present owners of p without this node, in the order in which to ask
+// RankedOwners returns the current owners of p without this node, in the order in which to ask
 // them. The slice is not to be changed.
 func (rt *Router) RankedOwners(r *ring.Ring, p *ring.Preference) []string {
 	now, h := time.Now(), &rt.rankings
@@ -184,7 +184,7 @@ func (k *ranking) update(order []string, means []time.Duration, now time.Time) {
 // what was acknowledged before the loss, if a copy is left, and all that was written after it.
 func QuorumLost(p *ring.Preference, need int) bool { return p.Groups == nil && len(p.Owners) < need }
 
-// NeedsStandIn reports whether node has to run a command as a stand-in: it is no owner, and no
+// NeedsStandIn reports whether node has to run a command as a stand-in: it is not an owner, and no
 // owner can be reached.
 func (rt *Router) NeedsStandIn(v *View, slot uint16, node string) bool {
 	if v.Ring == nil {
@@ -194,7 +194,7 @@ func (rt *Router) NeedsStandIn(v *View, slot uint16, node string) bool {
 	return !slices.Contains(p.Owners, node) && !rt.ownerReachable(v, p)
 }
 
-// Owns reports whether this node is a present owner of a slot.
+// Owns reports whether this node is a current owner of a slot.
 func (rt *Router) Owns(slot uint16) bool {
 	r := rt.Ring()
 	return r != nil && slices.Contains(r.Lookup(slot).Owners, rt.opts.Self)

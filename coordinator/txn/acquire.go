@@ -21,8 +21,9 @@ import (
 // and each leader grants all of its slots at once. Any request out of that order is a try-lock.
 
 const (
-	// contentionMemory is for how long a node locks in order, once a try-lock has failed. Merged
-	// transactions multiply it: they conflict more often, and have more to lose.
+	// contentionMemory is for how long a node locks in order, once a try-lock has failed. A
+	// transaction that several scripts or pops share (Options.Merged) multiplies this time by
+	// their number: it conflicts more often, and loses more work when it does.
 	contentionMemory = 50 * time.Millisecond
 	// maxMessageCommands bounds the commands of a message, so that the leader's lane gets to its other
 	// slots in between.
@@ -54,7 +55,8 @@ func (t *twoPhase) lockSlots(ctx context.Context) error {
 	return nil
 }
 
-// restartLocking releases all locks, and continues under a new id: a leader never locks twice for one id.
+// restartLocking releases all locks, and continues under a new id, because a leader never locks
+// twice for one id.
 func (t *twoPhase) restartLocking() {
 	t.Abort()
 	if t.lease = t.newLease(); t.copies {
@@ -104,8 +106,8 @@ func (t *twoPhase) prepareRest(l *leader) error {
 	return nil
 }
 
-// sendPrepare asks a leader to lock its remaining slots, and to prepare as many of its remaining commands as
-// fit into a message.
+// sendPrepare asks a leader to lock its remaining slots, and to prepare as many of its
+// remaining commands as fit into a message.
 func (t *twoPhase) sendPrepare(l *leader, kind MessageKind) error {
 	now := time.Now()
 	msg := &Message{ID: t.lease.id, Kind: kind, Mark: l.messages + 1, Slots: l.slots[l.locked:], Exec: l.exec, Timeout: t.m.router.Timeout()}
@@ -144,8 +146,9 @@ func (t *twoPhase) Abort() {
 	}
 }
 
-// abortAtLeader has a leader release its locks and drop what it has prepared. It waits for the answer only if
-// the leader refuses other writers because of these locks: the same client's next command must not be.
+// abortAtLeader has a leader release its locks and drop what it has prepared. It waits for the
+// answer only if the leader is refusing other writers because of these locks, or this client's
+// next command could be refused too.
 func (t *twoPhase) abortAtLeader(l *leader) {
 	l.asked = false
 	abort := &Message{ID: t.lease.id, Kind: MsgAbort}

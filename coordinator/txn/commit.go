@@ -105,9 +105,12 @@ func (t *twoPhase) remoteLeaders() []string {
 	return nodes
 }
 
-// needsRecord reports whether the commit needs a commit record to be atomic. It does not if every owner
-// gets all writes that belong together in one short message. A transaction with WATCH always needs one:
-// if its writes have reached a single owner, a takeover finds them only through the record.
+// needsRecord reports whether the commit needs a commit record to be atomic. It does not if
+// every owner gets all writes that belong together in one short message. That is so if the
+// writes are in one slot, or if they are independent: they come from merged scripts
+// (Options.Merged), none of which spans two slots. A transaction with WATCH always needs a
+// record: if its writes have reached a single owner, a takeover finds them only through the
+// record.
 func (t *twoPhase) needsRecord(cells []wire.KeyedCell, independent bool) bool {
 	crossSlot := slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool { return kc.Key.Slot != cells[0].Key.Slot })
 	return crossSlot && !independent || len(t.opts.Watch) > 0 || t.size+t.copied > route.SoftFrameBytes
@@ -152,9 +155,9 @@ func (t *twoPhase) commitAt(l *leader, timeout time.Duration, done func(error)) 
 
 var errLockLost = errors.New("the leader no longer holds the transaction's locks")
 
-// restampWrites gives blind writes a later timestamp where a replica shows an older write in their place, and
-// reports whether that has succeeded. If the transaction has read the key, the other write is concurrent
-// and may win.
+// restampWrites gives blind writes a later timestamp where an older write hides them on a
+// replica, and reports whether that has succeeded. If the transaction has read the key, the
+// other write is concurrent and may win.
 func (t *twoPhase) restampWrites(ctx context.Context, cells []wire.KeyedCell, shadowed []wire.Shadowed) bool {
 	requests := t.m.quorums.RestampRequests(cells, func(k wire.Key) bool { return t.blind[quorum.KeyIDOf(k)] }, shadowed)
 	return len(requests) == 0 || t.m.runInternal(ctx, requests, forward.Command{Class: command.RMW}, t.opts.W) // the leaders have the writes

@@ -23,6 +23,11 @@ const (
 	staleRecordAge = 3 * time.Second
 	// recoverTimeout bounds the wait for a recovery.
 	recoverTimeout = 3 * time.Second
+	// urgentRecordAge replaces staleRecordAge when a node waits for the recovery. It is negative
+	// because a new record's age starts below 0, by the time that its writes may take to be stored
+	// (wire.StoreTime, which grows with their size). So it selects every record, except those
+	// whose writes may take longer than that node waits.
+	urgentRecordAge = -recoverTimeout
 	// recordDeleteInterval aligns the deletions of records in time, so that their messages
 	// share network writes.
 	recordDeleteInterval = 20 * time.Millisecond

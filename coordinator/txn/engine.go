@@ -46,7 +46,7 @@ type Session struct {
 
 // Executor runs a client's calls, and fills in each Reply or Err.
 type Executor interface {
-	// NewExec returns a frame without commands that has the client's present protocol and quorums. A
+	// NewExec returns a frame without commands that has the client's current protocol and quorums. A
 	// script may change them from one call to the next.
 	NewExec() forward.Exec
 	// RunAsLeader runs calls on slots that this node leads. It applies those on one slot in one step
@@ -69,7 +69,9 @@ type Options struct {
 	AllowSplit bool
 	// Busy says when other writers stop waiting for the transaction's locks.
 	Busy BusyPolicy
-	// Merged is how many further scripts or pops share the transaction. The metrics count each.
+	// Merged is how many further scripts or pops share the transaction. A node merges those
+	// that are waiting at the same time, much like a group commit, to save messages
+	// (resp/script/share.go, coordinator/pop.go). The metrics count each of them.
 	Merged int
 
 	exact bool // no reply is predicted (speculate.go)

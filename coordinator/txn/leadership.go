@@ -263,7 +263,7 @@ func (l *leaderState) rivals(r *ring.Ring, slots []uint16) (nodes []string) {
 }
 
 // noteRival records that a node requests slots. Whoever acquires the slots next has to ask that
-// node, even if it is no owner in r, or was absent until now.
+// node, even if it is not an owner in r, or was absent until now.
 func (l *leaderState) noteRival(node string, r *ring.Ring, slots []uint16) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

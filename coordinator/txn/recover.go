@@ -29,7 +29,7 @@ func (p *Participant) runRecovery(ctx context.Context) {
 		case <-tick.C:
 			p.recoverRecords(ctx, staleRecordAge)
 		case done := <-p.recoverNow:
-			p.recoverRecords(ctx, -recoverTimeout) // all but those too large to be stored in time
+			p.recoverRecords(ctx, urgentRecordAge)
 			close(done)
 		case <-ctx.Done():
 			return
@@ -143,7 +143,8 @@ func (p *Participant) isCommitted(id wire.TxnID, prepared []wire.KeyedCell) bool
 }
 
 // storeCommitted stores a committed transaction's cells as ordinary writes, each on w owners or
-// their fallbacks, and reports whether all succeeded. It is idempotent.
+// their fallbacks (0: the node's configured W), and reports whether all succeeded. It is
+// idempotent.
 func (p *Participant) storeCommitted(ctx context.Context, cells []wire.KeyedCell, w int) bool {
 	parts := make([]command.Request, len(cells))
 	for i := range cells {

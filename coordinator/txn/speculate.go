@@ -56,13 +56,13 @@ type speculation struct {
 
 	log      []*Batch // all batches so far, with their replies
 	logBytes int
-	next     int    // the batch that the present run makes next; less than len(log) during a replay
+	next     int    // the batch that the current run makes next; less than len(log) during a replay
 	sent     int    // batches before this one have the leaders' replies
 	unsent   volume // of the others
 
-	wrong    bool  // the present run has seen a wrong prediction
+	wrong    bool  // the current run has seen a wrong prediction
 	replayAt int   // the length of the log at which such a run is ended early
-	ended    error // why the present run cannot go on
+	ended    error // why the current run cannot go on
 	exact    bool  // speculation is over, and the log is dropped
 }
 
@@ -132,7 +132,9 @@ func bytesOf(x *Batch) (n int) {
 	return n
 }
 
-// sendBatches has the leaders prepare all batches that they have not got yet. The run has seen the predictions of those before seen.
+// sendBatches has the leaders prepare all batches that they have not received yet. The
+// transaction's function has already seen the predicted replies of the batches before the index
+// seen.
 func (s *speculation) sendBatches(ctx context.Context, seen int) error {
 	for s.unsent = (volume{}); s.sent < len(s.log); {
 		batches := s.log[s.sent:]
@@ -241,8 +243,8 @@ func (op merge) Run(tx *replica.CellTx) error {
 	return tx.Change(replica.Change{Kind: replica.Merge, Cell: op.cell})
 }
 
-// predictReplies runs those commands of x on a scratch copy whose slots this node owns, and reports whether all commands
-// have replies now.
+// predictReplies runs the commands of x whose slots this node owns, on a scratch copy. It
+// reports whether all commands have replies now.
 func (m *Manager) predictReplies(scratch *quorum.Lock, x *forward.Exec) bool {
 	own, isForeign := x, func(cmd forward.Command) bool { return !m.router.Owns(cmd.Slot) }
 	if slices.ContainsFunc(x.Commands, isForeign) {

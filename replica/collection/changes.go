@@ -22,7 +22,7 @@ type Changes struct {
 	// into the storage batch: a pending cell for each would take several times their memory.
 	split        []version.Field
 	splitHead    *version.Cell // nil: the batch has not split the collection
-	staged       bool          // the store has the rows of split already
+	staged       bool          // the rows of split were written to the store ahead of the batch (replica/staging.go)
 	splitInField bool          // fields holds the rows of split
 	splitInOrder bool          // order holds the order rows of split, or they are void
 
@@ -33,7 +33,7 @@ type Changes struct {
 	RemovedElements int
 
 	order        overlay.Overlay
-	moves        []orderMove // of the present operation, not in order yet
+	moves        []orderMove // of the current operation, not in order yet
 	orderCleared bool        // the stored order rows are deleted
 }
 

@@ -190,10 +190,10 @@ type orderCheck struct {
 	snapshot *storage.Snapshot
 	seed     maphash.Seed
 
-	// The present collection:
+	// The current collection:
 	prefix []byte
 	row    []byte
-	head   *version.Cell // nil: it is no sorted set, or cannot be checked
+	head   *version.Cell // nil: it is not a sorted set, or cannot be checked
 	sum    uint64        // XOR of the hashes of the actual and the expected order rows; 0 if they match
 
 	misordered [][]byte

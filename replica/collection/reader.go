@@ -46,7 +46,7 @@ func (r *Reader) loader(row []byte, head *version.Cell, rows Rows) Loader {
 
 func rowOf(k wire.Key) []byte { return rowkey.AppendCell(nil, k.Slot, k.DB, k.Key) }
 
-// inSnapshot runs load on a snapshot of a key. If the key is no large collection in the snapshot,
+// inSnapshot runs load on a snapshot of a key. If the key is not a large collection in the snapshot,
 // inSnapshot returns the key's cell instead.
 func (r *Reader) inSnapshot(row []byte, load func(*Loader) (*version.Cell, error)) (_ *version.Cell, err error) {
 	snapshot, err := r.Store.Snapshot()

@@ -84,7 +84,7 @@ func (w *Writer) Update(row []byte, slot uint16, was, now *version.Cell) {
 type Item struct {
 	hash        uint64 // of its row
 	item        uint64
-	end         int64 // when the key ends ([version.Cell.End]); 0: the row is no key, or dead
+	end         int64 // when the key ends ([version.Cell.End]); 0: the row is not a key, or dead
 	collectable bool
 	other       bool // the cell is in a database other than 0
 }

@@ -96,7 +96,7 @@ func (w *cacheWorld) read(back bool) {
 	w.Fatal("it does not hold what it is given")
 }
 
-// The cached positions are those of the present collection, whatever is written while readers
+// The cached positions are those of the current collection, whatever is written while readers
 // fill gaps.
 func TestCachedPositions(t *testing.T) {
 	t.Parallel()

@@ -9,7 +9,7 @@ import (
 	"pgregory.net/rapid"
 )
 
-// Whatever is written during walks, the index's answers for the present state are right, and
+// Whatever is written during walks, the index's answers for the current state are right, and
 // once it tracks a collection it always has that state.
 func TestIndex(t *testing.T) {
 	t.Parallel()

@@ -9,7 +9,7 @@ import (
 )
 
 // KindCount asks how many keys of some slot ranges are alive, or only for the hashes of the
-// ranges. Only present owners of all the slots answer it.
+// ranges. Only current owners of all the slots answer it.
 //
 //	request  flags 1 (1: only hashes, 2: of other databases than 0), now, n, n × (first slot 2, last
 //	         slot 2), and with flag 2: database 1, 0 for all others

@@ -63,7 +63,7 @@ const (
 	// CodeLoading is a code of the coordinator: it cannot run commands, or answer for slots,
 	// yet. Nothing was started.
 	CodeLoading = CodeOthers + 16
-	// CodeNotOwner means that the node, by its view, is not a present owner of a requested
+	// CodeNotOwner means that the node, by its view, is not a current owner of a requested
 	// slot. So a cell that it does not hold may still exist.
 	CodeNotOwner = CodeLoading + 1
 	// CodeNoAnswer means that a proxied request got no answer from its target.

@@ -204,7 +204,7 @@ func DecodeRows(body []byte, first, last uint16) (*Rows, error) {
 //	request  key, row set, position after
 //	answer   row set, head: bytes, in the first page; n × cell; an empty cell; more 1
 //
-// The row set is 0 in the first request. If it is 0 in the answer, the key is no large
+// The row set is 0 in the first request. If it is 0 in the answer, the key is not a large
 // collection, or has been replaced since the earlier pages.
 
 // FieldsPage is a page of the fields of a large collection.

@@ -174,7 +174,7 @@ func checkDefrag(_, text string) (string, error) {
 	return text, nil
 }
 
-// clampHz moves hz into Redis's bounds. As in Redis, that is no error.
+// clampHz moves hz into Redis's bounds. As in Redis, that is not an error.
 func clampHz(_, text string) (string, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	return strconv.FormatInt(min(max(n, 1), 500), 10), err

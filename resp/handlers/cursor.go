@@ -63,7 +63,7 @@ func (f cursorFormat) encode(at keyspace.Position) uint64 {
 }
 
 // decode takes a cursor apart. The hash is 0 at the start of a slot; ok is false for a number
-// that is no cursor of this format.
+// that is not a cursor of this format.
 func (f cursorFormat) decode(cursor uint64) (slot uint16, hash uint64, ok bool) {
 	if f == shortCursor && cursor < ring.Slots {
 		return uint16(cursor), 0, true

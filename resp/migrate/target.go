@@ -178,7 +178,7 @@ func (t *target) send(othersWait bool) (replies []error, err error) {
 		case line[0] == '-':
 			replies = append(replies, command.Fault("ERR Target instance replied with error: "+command.Quote(line[1:])))
 		default:
-			return replies, errReading // it is no server that knows RESTORE
+			return replies, errReading // it is not a server that knows RESTORE
 		}
 	}
 	return replies, nil

@@ -10,7 +10,7 @@ import (
 
 // sender does non-blocking writes to a socket.
 type sender struct {
-	raw syscall.RawConn           // nil: the connection is no socket, and takes nothing here
+	raw syscall.RawConn           // nil: the connection is not a socket, and takes nothing here
 	try func(socket uintptr) bool // made only once, to save an allocation for each write
 
 	p   []byte // what try writes

@@ -66,7 +66,7 @@ func checkShown(t *rapid.T, table *SlotTable) {
 		if !slices.Equal(r.Nodes, all.Nodes) {
 			less++
 			if r.Len() != 1 || count(r.Nodes, func(n int) bool { return !slices.Contains(all.Nodes, n) }) > 0 {
-				t.Fatalf("%+v is no slot of %+v with less followers", r, all)
+				t.Fatalf("%+v is not a slot of %+v with less followers", r, all)
 			}
 		}
 		for s := int(r.Lo); s <= int(r.Hi); s++ {

@@ -17,7 +17,7 @@ type Start uint64
 // node restarts while a peer is down.
 const maxStarts = 4096
 
-// History holds the starts of a data directory, the present one last.
+// History holds the starts of a data directory, the current one last.
 type History []Start
 
 // With returns p with one more start.
@@ -25,10 +25,10 @@ func (p History) With(s Start) History {
 	return append(slices.Clone(p[max(0, len(p)+1-maxStarts):]), s)
 }
 
-// Current returns the present start.
+// Current returns the current start.
 func (p History) Current() Start { return p.before(1) }
 
-// Previous returns the start before the present one.
+// Previous returns the start before the current one.
 func (p History) Previous() Start { return p.before(2) }
 
 func (p History) before(n int) Start {

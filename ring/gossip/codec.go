@@ -20,7 +20,7 @@ import (
 //
 //	[format 3][cluster 8B LE][the history's digest 8B LE][address]
 //
-// Format 2 is a vote.
+// Format 2 is a Paxos message (paxos.go).
 const (
 	stateFormat  = 1
 	digestFormat = 3

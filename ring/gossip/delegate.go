@@ -240,10 +240,10 @@ func (d *delegate) NotifyMerge(peers []*memberlist.Node) error {
 	return nil
 }
 
-// isDuplicate reports whether a node that the remote side takes for alive is another process
-// than the one that is alive here under the same name. If the node has only moved, this ends as
-// soon as all members have noticed. Otherwise one side runs on copies of data directories, and
-// its events, such as the removal of a member, must not reach the other side.
+// isDuplicate reports whether the remote side lists, as alive, a different process under the
+// name of a member that is alive here. If the member has only moved, this ends as soon as all
+// members have noticed. Otherwise one side runs on copies of data directories, and its events,
+// such as the removal of a member, must not reach the other side.
 func isDuplicate(v *View, p *memberlist.Node, m *Meta) bool {
 	known := v.Members[p.Name]
 	return v.Alive[p.Name] && known.Start != 0 && m.Start != 0 && known.Start != m.Start &&

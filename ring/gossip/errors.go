@@ -107,7 +107,7 @@ func (e *SecretError) Error() string {
 	return fmt.Sprintf("the node at %s has another --cluster-secret than this one, or only one of them has any: start both with the same", e.Addr)
 }
 
-// PortError: a --join address is no gossip port.
+// PortError: a --join address is not a gossip port.
 type PortError struct{ Addr, Speaks string }
 
 func (e *PortError) Error() string {

@@ -16,7 +16,7 @@ const forkKey = "gossip/fork"
 // Fork moves a copied store into a new cluster, whose id is derived from the old id and a word.
 // The same word gives the same id, so the copies of all nodes find each other again, and never
 // talk to the originals. Fork is idempotent. It returns the new cluster, and fails if the node
-// was no member of any.
+// was not a member of any.
 func Fork(store Store, word string) (cluster uint64, err error) {
 	h, err := StoredHistory(store)
 	if err != nil {

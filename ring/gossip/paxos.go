@@ -76,8 +76,8 @@ func (p *poll) member() *vote {
 	return nil
 }
 
-// granted counts the nodes that agreed, and those that would be enough. A node that
-// is listed under two addresses counts once.
+// granted returns how many nodes have agreed, and how many make a majority. A node that is
+// listed under two addresses counts once.
 func (p *poll) granted() (agreed, enough int) {
 	nodes, yes := map[uint64]bool{}, map[uint64]bool{}
 	for _, a := range p.answers {

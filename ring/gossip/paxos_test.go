@@ -109,7 +109,7 @@ func TestPollCountsNodes(t *testing.T) {
 	p.answers["b"] = vote{actor: 2, granted: true}
 	p.silent["c"] = errors.New("gone")
 	if !p.hasMajority() || !p.done() || p.member() != nil {
-		t.Error("two of three are no majority")
+		t.Error("two of three are not a majority")
 	}
 	p.answers["c"] = vote{actor: 3, cluster: 9}
 	if m := p.member(); m == nil || m.actor != 3 {

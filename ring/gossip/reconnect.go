@@ -17,10 +17,10 @@ import (
 const (
 	reconnectEvery       = 500 * time.Millisecond // between two checks for members that are not alive
 	reconnectMin         = 500 * time.Millisecond // before such a member is tried again, at first
-	reconnectMax         = 4 * time.Second        // and later
+	reconnectMax         = 4 * time.Second        // the longest backoff for such a member
 	reconnectFanout      = 8                      // addresses tried at once, and members in one check
 	largeCluster         = 32                     // members: with more of them, each tries fewer, and less often
-	unknownSeedEvery     = 30 * time.Second       // before a seed is tried again that is no member
+	unknownSeedEvery     = 30 * time.Second       // between two tries of a seed that is not a member
 	announcePeriod       = 10 * time.Second       // for so long after a start, the node announces itself to other members
 	announceOneIn        = 5                      // above largeCluster members, only one in this many checks does so
 	updateLimit          = 500 * time.Millisecond
@@ -196,9 +196,10 @@ func (j *joiner) appendIfDue(addr string, longest time.Duration, retries map[str
 	return append(out, addr)
 }
 
-// anyAlive returns the address of one other live member. After a restart at a new address,
-// other members first take this node for alive at the old one. They accept the new address only
-// after they have declared the node dead, so they have to be told repeatedly.
+// anyAlive returns the address of one other live member. After this node restarts at a new
+// address, other members first believe it to be alive at the old address. They accept the new
+// address only after they have declared the node dead, so the node has to announce it
+// repeatedly.
 func (j *joiner) anyAlive(v *View) []string {
 	for name, alive := range v.Alive { // in random order
 		if addr := v.Members[name].GossipAddr; alive && addr != "" && name != j.g.opts.Self.Name {

@@ -19,8 +19,8 @@ func (g *Gossip) SetSecrets(secret []byte, accepted ...[]byte) {
 	if g.keys == nil {
 		return
 	}
-	// Keyring removes keys in an array that memberlist may just be reading. That is safe for the last
-	// key. What cannot be decrypted in this moment is sent again.
+	// Keyring removes keys in place, from an array that memberlist may be reading. That is safe
+	// for the last key. A message that cannot be decrypted at this moment is sent again.
 	keep := func(n int) {
 		for all := g.keys.GetKeys(); len(all) > n; all = g.keys.GetKeys() {
 			_ = g.keys.RemoveKey(all[len(all)-1]) // it only refuses the first one

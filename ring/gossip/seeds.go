@@ -15,7 +15,7 @@ import (
 // How a new node looks for its cluster, and how often it logs meanwhile.
 const (
 	seedMin         = 250 * time.Millisecond // between two rounds of all seeds, at first
-	seedMax         = 2 * time.Second        // and later
+	seedMax         = 2 * time.Second        // the longest backoff between two rounds
 	nameGrace       = 10 * time.Second       // for a name to become free: a dead node is noticed earlier
 	logAfter        = 2 * time.Second        // nothing is logged of a cluster that is found at once
 	logChangedEvery = time.Minute            // between two log lines that differ

@@ -110,7 +110,8 @@ func (loop *stateLoop) processInbox() error {
 	return loop.checkStillMember()
 }
 
-// storeFailed reports whether h can be merged: if so, only the store can have refused it.
+// storeFailed reports whether a failed merge of h was the store's fault, that is, whether h
+// itself can be merged.
 func (loop *stateLoop) storeFailed(h *ring.History) bool {
 	next, err := loop.history.Merge(h)
 	if err == nil {
@@ -212,7 +213,7 @@ func (loop *stateLoop) commit(h *ring.History) error {
 	return nil
 }
 
-// logLostDisks logs the members that have another data directory in the next ring than in the present one.
+// logLostDisks logs the members that have another data directory in the next ring than in the current one.
 func (loop *stateLoop) logLostDisks(next *ring.Ring) {
 	for _, was := range loop.ring.Members() {
 		if now, ok := next.Member(was.Name); ok && now.Actor != was.Actor && was.Name != loop.g.self.Name {

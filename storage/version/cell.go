@@ -140,8 +140,8 @@ func covered(d Dot, vs []Version) bool {
 }
 
 // preferred decides between two different copies of one version. They should differ only if one
-// has dropped its value. The order is total all the same, so that the result of a merge depends
-// only on its input, whatever a damaged node sends.
+// has dropped its value. The order is still total, so that the result of a merge depends only
+// on its input, whatever a damaged node sends.
 func preferred(v, w *Version) bool {
 	if (v.Value == nil) != (w.Value == nil) {
 		return v.Value != nil

@@ -106,7 +106,7 @@ func formatInteger(n int64) []byte {
 // number that a plain read now returns. It fails with [ErrNotInteger] or [ErrOverflow].
 //
 // On an absent or expired cell it first writes a version that holds 0. If the cell has dead
-// siblings, it first writes a version that holds the present number, because the dead siblings
+// siblings, it first writes a version that holds the current number, because the dead siblings
 // have deleted some increments.
 func (c *Cell) Increment(m Mint, by int64) (next, delta *Cell, number int64, err error) {
 	s, ok := c.Winner(m.Now)

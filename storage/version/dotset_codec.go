@@ -47,7 +47,8 @@ func (p DotSet) dropOldTimes() DotSet {
 // have times.
 func (p DotSet) lacksOldTimes() bool { return p.olderHas(func(t Timestamp) bool { return !isTime(t) }) }
 
-// olderHas reports whether such is true of the time of any pair but its node's last.
+// olderHas reports whether the predicate such holds for the time of any pair that is not the
+// last pair of its node.
 func (p DotSet) olderHas(such func(Timestamp) bool) bool {
 	for i := 1; i < len(p); i++ {
 		if p[i-1].Actor.ID == p[i].Actor.ID && such(p[i-1].Time) {
@@ -250,7 +251,7 @@ func DecodeDotSet(b []byte) (DotSet, error) {
 	d.actorTable()
 	p, other := d.dots()
 	if !d.Done() || other != 0 {
-		return nil, fmt.Errorf("%w: this is no set of dots", ErrCorrupt)
+		return nil, fmt.Errorf("%w: this is not a set of dots", ErrCorrupt)
 	}
 	return p, nil
 }

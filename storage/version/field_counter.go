@@ -156,7 +156,7 @@ func (f *Field) lastSeen() (seen []SeenContribution) {
 	return seen
 }
 
-// increment returns the delta of an increment of a field. had is the field's present state: a
+// increment returns the delta of an increment of a field. had is the field's current state: a
 // number, or nothing.
 func increment(f, had Field, v *Version, by int64, l Generation) Field {
 	if _, ok := had.value(l); !ok {

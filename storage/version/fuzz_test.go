@@ -103,7 +103,7 @@ func FuzzDecodeDotSet(f *testing.F) {
 		}
 		for i := range p {
 			if i > 0 && p[i-1].Actor.Compare(p[i].Actor) >= 0 || !p.Contains(Dot{p[i].Actor, p[i].Highest()}) {
-				t.Fatalf("%v is no past", p)
+				t.Fatalf("%v is not a past", p)
 			}
 		}
 	})

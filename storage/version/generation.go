@@ -16,9 +16,10 @@ type Generation struct {
 	End   int64     // Unix ms from which everything is hidden; 0: never
 }
 
-// expiryMargin is how long, in ms, after a collection's expiry a field must have been written
-// to be visible although its writer did not know of that expiry. An earlier field may have been
-// written before the expiry, on a node whose clock was ahead.
+// expiryMargin is a margin for clock skew, in ms. If a field's writer did not know of the
+// collection's expiry, the field is visible only if it was written at least this long after the
+// expiry. An earlier field may have been written before the expiry, on a node whose clock was
+// ahead.
 const expiryMargin = 10_000
 
 // GenerationOf returns a collection's generation at the Unix time now, in ms, given its expiry

@@ -232,7 +232,8 @@ func (c *Cell) cloneHead() *Cell {
 	return &next.Cell
 }
 
-// withPasts adds the Pasts that a head records to stored fields, which have none.
+// withPasts adds to stored fields their Field.Past: the extra dots that each has observed. The
+// head records these, and the fields' rows do not.
 func withPasts(headFields, stored []Field) []Field {
 	return union(headFields, stored, compareFields, func(f, g Field) Field {
 		g.Past = f.Past

@@ -58,9 +58,9 @@ func (c *Cell) isCoveredBy(observed DotSet) bool {
 	return len(c.observed().Without(observed)) == 0 && !slices.ContainsFunc(c.Fields, func(f Field) bool { return len(f.Past.Without(observed)) > 0 })
 }
 
-// touchedFields returns the fields that a merge with d may change, given that d has observed
-// theirs: d's own fields, and blanks for the head's fields whose Past overlaps theirs, which d
-// may have removed.
+// touchedFields returns the fields that a merge with d may change: d's own fields, and blanks
+// for the fields of the head that d may have removed, because their Past overlaps theirs, the
+// dots that d has observed.
 func (c *Cell) touchedFields(d *Cell, theirs DotSet) []Field {
 	var known []Field
 	for _, f := range c.Fields {

@@ -22,7 +22,7 @@ type Push struct {
 	Pivot []byte
 }
 
-// changes returns the push as field changes, given the present list.
+// changes returns the push as field changes, given the current list.
 func (p *Push) changes(m Mint, list View) []FieldChange {
 	maker := m.Actor.ID ^ uint64(m.Actor.Inc)<<32
 	from, to, toIsNewer := list.neighbours(p)

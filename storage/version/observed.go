@@ -19,7 +19,7 @@ func (c *Cell) deltaOf(fields []Field) *Cell {
 }
 
 // Observed returns the dots that all fields of a collection have observed (field.go). It is nil
-// if the cell is no collection.
+// if the cell is not a collection.
 func (c *Cell) Observed() DotSet {
 	if !c.IsCollection() {
 		return nil
@@ -28,7 +28,7 @@ func (c *Cell) Observed() DotSet {
 }
 
 // KnownDots returns the dots that any field of a collection may have observed. It is nil if the
-// cell is no collection, or has string increments, which have no dots.
+// cell is not a collection, or has string increments, which have no dots.
 func (c *Cell) KnownDots() DotSet {
 	if !c.IsCollection() || c.hasContributions() {
 		return nil

@@ -51,9 +51,8 @@ func (c *Cell) KeyDelta() *Cell {
 	return c.deltaOf([]Field{gen})
 }
 
-// MergeSpan returns the head after merging a peer's fields in a span. peerHead is the peer's
-// head, now or earlier. localFields and peerFields are all stored fields in the span, here and at the
-// peer.
+// MergeSpan returns the head after merging a peer's fields in a span. peerHead may be current
+// or older. localFields and peerFields are all stored fields in the span.
 func (c *Cell) MergeSpan(peerHead *Cell, s Span, localFields, peerFields []Field) *Cell {
 	before, headFields, behind := s.partition(c.Fields)
 	peerFields = withPasts(s.Of(peerHead.Fields), peerFields)
@@ -77,8 +76,8 @@ func (c *Cell) MergeSpan(peerHead *Cell, s Span, localFields, peerFields []Field
 	return next
 }
 
-// FinishTransfer returns the head once all spans are merged. peerHead is the peer's head when the
-// transfer began: the result has observed all that peerHead had.
+// FinishTransfer returns the head once all spans are merged. peerHead is the peer's head when
+// the transfer began: the result has observed every dot that peerHead had observed.
 func (c *Cell) FinishTransfer(peerHead *Cell) *Cell {
 	observed := c.observed().Union(peerHead.observed())
 	versions := mergeVersions(c.Versions, peerHead.Versions)
@@ -92,8 +91,8 @@ func (c *Cell) FinishTransfer(peerHead *Cell) *Cell {
 }
 
 // FilterLate returns d without the field versions that the peer had already replaced, among the
-// fields up to last that a running transfer has merged. Otherwise a late write would bring them
-// back. The fields that d names are loaded into the head c.
+// fields up to last that a running transfer has merged. Otherwise a late write would resurrect
+// these versions. The fields that d names must be loaded into the head c.
 func (c *Cell) FilterLate(d, peerHead *Cell, last *Field) *Cell {
 	if c.isCoveredBy(d.observed()) {
 		return d

@@ -24,7 +24,7 @@ type View struct {
 }
 
 // View returns what plain commands see of the key at the Unix time now, in ms. ok is false if it
-// is no collection, or has no field.
+// is not a collection, or has no field.
 func (c *Cell) View(now int64) (v View, ok bool) {
 	if c == nil || c.Collection == nil {
 		return v, false

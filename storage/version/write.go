@@ -13,10 +13,11 @@ type Mint struct {
 	// HighWater is the row's high-water mark: the highest dot that this replica has minted for
 	// the cell. Actor's counters continue from it (invariant: unique dots).
 	//
-	// Without a mark (the zero Dot) they begin above Floor, as does the count of a new
-	// contribution. If the mark is another actor's, they begin at 1: the row has existed since,
-	// so Actor would have left a mark had it ever minted for the cell. A pair that begins at 1
-	// is the smallest, and a collection keeps one per incarnation.
+	// Without a mark (the zero Dot) the counters begin above Floor, as does the count of a new
+	// contribution. If the mark is another actor's, they begin at 1: the row has existed since
+	// that mark, so Actor would have left its own mark had it ever minted for the cell. A pair
+	// that begins at 1 has the shortest encoding, and a collection keeps one pair per
+	// incarnation.
 	HighWater Dot
 	Floor     uint64
 	// FillGaps says that the cell covers every write that HighWater's actor ever made to it, up

@@ -64,7 +64,7 @@ func TestPrinted(t *testing.T) {
 	for d := xml.NewDecoder(&chart); ; {
 		if _, err := d.Token(); err != nil {
 			if !errors.Is(err, io.EOF) {
-				t.Errorf("the SVG is no XML: %v", err)
+				t.Errorf("the SVG is not valid XML: %v", err)
 			}
 			return
 		}

@@ -92,7 +92,7 @@ func saveFigure(name string, curves ...curve) error {
 }
 
 // The settings for comparing two ways to route requests: more nodes than owners, so that a
-// random node mostly is no owner of the key.
+// random node mostly is not an owner of the key.
 const (
 	routesPort  = 7600
 	routesNodes = 6

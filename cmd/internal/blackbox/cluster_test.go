@@ -140,13 +140,13 @@ func (s *server) dget(key string, args ...any) (context string, siblings []sibli
 	reply := s.do(append([]any{"DGET", key, "WITHCLOCKS"}, args...)...)
 	parts, ok := reply.([]any)
 	if !ok || len(parts) != 2 {
-		s.t.Fatalf("DGET %s: %v is no array of two", key, reply)
+		s.t.Fatalf("DGET %s: %v is not an array of two", key, reply)
 	}
 	context, _ = parts[0].(string)
 	for _, item := range parts[1].([]any) {
 		four, ok := item.([]any)
 		if !ok || len(four) != 4 {
-			s.t.Fatalf("DGET %s WITHCLOCKS: %v is no array of four", key, item)
+			s.t.Fatalf("DGET %s WITHCLOCKS: %v is not an array of four", key, item)
 		}
 		var pairs []string
 		for _, p := range four[1].([]any) {
@@ -155,7 +155,7 @@ func (s *server) dget(key string, args ...any) (context string, siblings []sibli
 		}
 		ms, ok := four[2].(int64)
 		if !ok || ms < 1_600_000_000_000 {
-			s.t.Fatalf("DGET %s: %v is no time in ms", key, four[2])
+			s.t.Fatalf("DGET %s: %v is not a time in ms", key, four[2])
 		}
 		siblings = append(siblings, sibling{
 			value: four[0].(string),

@@ -108,7 +108,7 @@ func (c *changes) pick(name string) *server {
 	return c.more[slices.IndexFunc(c.more, func(s *server) bool { return s.name == name })]
 }
 
-// drop forgets a node that is no member any more.
+// drop forgets a node that is not a member any more.
 func (c *changes) drop(s *server) {
 	c.more = slices.DeleteFunc(c.more, func(o *server) bool { return o == s })
 }

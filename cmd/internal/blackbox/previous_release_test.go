@@ -76,7 +76,7 @@ func previousCommit(t *testing.T) string {
 	for line := range strings.Lines(string(text)) {
 		if line = strings.TrimSpace(line); line != "" && !strings.HasPrefix(line, "#") {
 			if len(line) != 40 {
-				t.Fatalf("%s: %q is no full commit id", previousFile, line)
+				t.Fatalf("%s: %q is not a full commit id", previousFile, line)
 			}
 			return line
 		}

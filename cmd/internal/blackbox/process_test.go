@@ -66,7 +66,7 @@ func TestHangUp(t *testing.T) {
 	want("loglevel", "debug")
 
 	write("log-level = \"error\"\nredis-config = [\"slowlog-max-len 7\"]\n")
-	_ = s.cmd.Process.Signal(syscall.SIGHUP) // what the log says of it is no error, and so left out
+	_ = s.cmd.Process.Signal(syscall.SIGHUP) // what the log says of it is not an error, and so left out
 	eventually(t, "a new line of the file counts", func() error {
 		if got := fmt.Sprint(s.do("CONFIG", "GET", "slowlog-max-len")); got != "map[slowlog-max-len:7]" {
 			return errors.New(got)

@@ -22,7 +22,7 @@ func EnvName(flagName string) string {
 	return EnvPrefix + "_" + strings.ToUpper(strings.ReplaceAll(flagName, "-", "_"))
 }
 
-// foreignVariables matches variables that have our prefix but are no flags: those of this project's
+// foreignVariables matches variables that have our prefix but are not flags: those of this project's
 // tests, and those that Docker and Kubernetes make for a service called dynaring.
 var foreignVariables = regexp.MustCompile(`^` + EnvPrefix + `_(TEST_.*|(.*_)?(SERVICE_HOST|SERVICE_PORT(_.*)?|PORT(_\d+_(TCP|UDP|SCTP)(_(PROTO|PORT|ADDR))?)?))$`)
 

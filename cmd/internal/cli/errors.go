@@ -21,7 +21,7 @@ var rewordings = []struct {
 	{regexp.MustCompile(`^open (.*): no such file or directory$`), "there is no file $1"},
 	{regexp.MustCompile(`^open (.*): permission denied$`), "this user may not read $1: start as its owner, or as root"},
 	{regexp.MustCompile(`NOAUTH Authentication required\.?`), "a password is needed: give it as DYNARING_PASS, or with --pass"},
-	{regexp.MustCompile(`(?i)ERR unknown command '?DCLUSTER.*`), "this is no node of dynaring: name one with -a HOST:PORT"},
+	{regexp.MustCompile(`(?i)ERR unknown command '?DCLUSTER.*`), "this is not a dynaring node: name one with -a HOST:PORT"},
 	{regexp.MustCompile(`: (EOF|redis: can't parse .*|read: connection reset by peer)$`), ": no answer to a client: is this the port of a node's --addr?"},
 	{regexp.MustCompile(`^` + regexp.QuoteMeta(DefaultNode) + `: .*connection refused$`),
 		"nobody answers at " + DefaultNode + ", which is asked unless -a HOST:PORT names another node"},

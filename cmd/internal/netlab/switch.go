@@ -133,7 +133,7 @@ const (
 	destinationAt = 16
 )
 
-// destination returns which of the hosts a packet is for; false if it is no IPv4 packet to
+// destination returns which of the hosts a packet is for; false if it is not an IPv4 packet to
 // one of them.
 func destination(p []byte, hosts int) (int, bool) {
 	if len(p) < headerSize || p[0]>>4 != 4 {

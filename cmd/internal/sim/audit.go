@@ -59,7 +59,7 @@ func (c *checker) converged(disks Holdings, now int64) {
 		case owner != "":
 			c.report(fmt.Sprintf("%s still has a hint of %s for %s: %s", node, key, owner, describeCell(cell)))
 		case p.Role(node) != ring.Owner && p.Role(node) != ring.Pending:
-			c.report(fmt.Sprintf("%s has %s, of which it is no owner: %s", node, key, describeCell(cell)))
+			c.report(fmt.Sprintf("%s has %s, of which it is not an owner: %s", node, key, describeCell(cell)))
 		}
 	})
 }

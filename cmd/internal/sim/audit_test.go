@@ -69,7 +69,7 @@ func judge(t *testing.T, disks Holdings, ops []*Op) {
 		"different":         {func(h Holdings) { h[owners[2]].Cells["k"] = old }, "the owners of k differ"},
 		"lost":              {func(h Holdings) { every(h, func(c Cells) { delete(c, "k") }) }, "no disk holds"},
 		"a hint":            {func(h Holdings) { h[other].Hints = map[string]Cells{owners[0]: {"k": old}} }, "still has a hint"},
-		"a stray":           {func(h Holdings) { h[other].Cells["k"] = h[owners[0]].Cells["k"] }, "of which it is no owner"},
+		"a stray":           {func(h Holdings) { h[other].Cells["k"] = h[owners[0]].Cells["k"] }, "of which it is not an owner"},
 		"another history":   {func(h Holdings) { h[other].History, _ = ring.NewHistory() }, "different histories"},
 		"wrong leaves":      {func(h Holdings) { h[other].Wrong = []string{"slot 7"} }, "keeps wrong leaves"},
 		"half collected":    {func(h Holdings) { delete(h[r.Lookup(ring.Slot([]byte("dead"))).Owners[1]].Cells, "dead") }, ""},

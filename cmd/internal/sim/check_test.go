@@ -93,7 +93,7 @@ func parseOp(line string) (*Op, error) {
 	asked, told, ok := strings.Cut(line, " -> ")
 	words := strings.Fields(asked)
 	if !ok || len(words) < 3 {
-		return nil, fmt.Errorf("%q is no operation", line)
+		return nil, fmt.Errorf("%q is not an operation", line)
 	}
 	o := &Op{Client: "c", Node: "n", Key: words[2], R: 2, W: 2}
 	var start, end int64

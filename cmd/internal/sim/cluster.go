@@ -91,7 +91,7 @@ type Node struct {
 	skew    atomic.Int64 // the offset of its wall clock, in ns
 	speaks  peer.Range   // its peer protocol versions; zero: those of this program
 	starts  int
-	gone    bool         // it is no member any more, and has stopped
+	gone    bool         // it is not a member any more, and has stopped
 	host    *memnet.Host // of the last start
 	cancel  context.CancelFunc
 	stopped chan error // receives the result of Run; nil if the node is not running

@@ -38,7 +38,7 @@ func inCluster(t *testing.T, names []string, test func(c *Cluster, ask func(at s
 	})
 }
 
-// awaitRemoved waits until a node has ended because it is no member any more.
+// awaitRemoved waits until a node has ended because it is not a member any more.
 func (c *Cluster) awaitRemoved(t *testing.T, name string, meanwhile func()) {
 	t.Helper()
 	for began := time.Now(); ; meanwhile() {

@@ -15,7 +15,7 @@ import (
 
 // This file is about membership changes. A node stops by itself when it is no longer a member.
 
-// Reap forgets nodes that have stopped because they are no members any more.
+// Reap forgets nodes that have stopped because they are not members any more.
 func (c *Cluster) Reap() {
 	for _, name := range c.Names() {
 		n := c.nodes[name]
@@ -74,7 +74,7 @@ func changes(seed uint64, length time.Duration, nodes []string, faults []Step, c
 		at := memnet.Between(rng, 0, length/3)
 		step(at, "crash %s", dead)
 		ask(at+changeEvery, removeTries, "remove %s", dead)
-		step(at+(removeTries+2)*changeEvery, "start %s", dead) // it learns that it is no member any more
+		step(at+(removeTries+2)*changeEvery, "start %s", dead) // it learns that it is not a member any more
 	}
 	for i, kind := range rng.Perm(4)[:2+rng.IntN(3)] {
 		name, at := nodes[i%len(nodes)], memnet.Between(rng, 0, length)

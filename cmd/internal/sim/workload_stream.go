@@ -58,7 +58,7 @@ func (o *Op) parseStream(reply []any) bool {
 func entryIn(reply any) (id stream.ID, words []any, err error) {
 	parts, _ := reply.([]any)
 	if len(parts) < 2 {
-		return id, nil, fmt.Errorf("%s is no entry", FormatReply(reply, nil))
+		return id, nil, fmt.Errorf("%s is not an entry", FormatReply(reply, nil))
 	}
 	words, _ = parts[1].([]any)
 	id, err = stream.Parse([]byte(fmt.Sprint(parts[0])), 0)

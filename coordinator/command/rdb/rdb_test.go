@@ -200,7 +200,7 @@ var bad = []string{
 	"\x03", "\x03\x00", "\x03\x01\x01a", "\x03\x01\x01a\xfd", "\x03\x01\x01a\x01x", "\x03\x01\x01a\x00", "\x03\x02\x01a\x011\x01a\x012",
 	"\x05\x00", "\x05\x01\x01a\x00", "\x05\x01\x01a\x00\x00\x00\x00\x00\x00\xf8\x7f", // no number
 	packed(typeSortedPack, sized("\x01\x00\x81a\x02\xff")),                        // no score
-	packed(typeSortedPack, sized("\x02\x00\x81a\x02\x81b\x02\xff")),               // a score that is no number
+	packed(typeSortedPack, sized("\x02\x00\x81a\x02\x81b\x02\xff")),               // a score that is not a number
 	packed(typeSortedPack, sized("\x04\x00\x07\x01\x07\x01\x07\x01\x08\x01\xff")), // a member twice
 
 	packed(typeSetIntset, ""),

@@ -96,7 +96,7 @@ func (last ID) Beside(side int) (next ID, ok bool) {
 func First(ms uint64, side int) ID { return ID{ms, uint64(side) << sideBits} }
 
 // ErrID reports a malformed ID.
-var ErrID = errors.New("this is no id of a stream")
+var ErrID = errors.New("this is not a stream ID")
 
 // maxID is the longest text of an ID that is accepted, in bytes.
 const maxID = 127

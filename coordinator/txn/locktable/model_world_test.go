@@ -18,7 +18,7 @@ const (
 	quorum   = 2         // of three owners
 	ms       = time.Millisecond
 	maxAge   = 5 * time.Second  // older messages are refused
-	quietFor = 10 * time.Second // between the two certificates of a tombstone
+	quietFor = 10 * time.Second // between the two confirmations of a tombstone
 )
 
 func slotOf(key int) uint16 { return uint16(key / 2) }
@@ -302,7 +302,7 @@ func (n *node) antiEntropy() {
 	}
 }
 
-// collect drops a key's tombstone once all nodes have certified it twice.
+// collect drops a key's tombstone once all nodes have confirmed it twice.
 func (w *world) collect(key int, first cell) {
 	now := w.owners[slotOf(key)][0].cells[key]
 	certain, quiet := now.live == 0, now == first

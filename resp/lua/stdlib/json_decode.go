@@ -284,7 +284,7 @@ func (d *jsonDecoder) hex4(at int) int {
 	return n
 }
 
-// appendUTF8 also writes what is no valid character.
+// appendUTF8 also writes what is not a valid character.
 func appendUTF8(b []byte, c int) []byte {
 	switch {
 	case c <= 0x7f:

@@ -31,7 +31,7 @@ func TestTableIsAMap(t *testing.T) {
 					model[key.String()] = Int(i)
 				}
 				if n := table.Len(); n > 0 && table.At(n).IsNil() || !table.At(n+1).IsNil() {
-					t.Fatalf("%d is no border", n)
+					t.Fatalf("%d is not a border", n)
 				}
 			}
 			for key, value := th.Next(table, Nil); !key.IsNil(); key, value = th.Next(table, key) {

@@ -58,7 +58,7 @@ type change struct {
 	args       []string
 	options    string // at least one of these flags is needed
 	flags      func(*flag.FlagSet)
-	gone       bool  // the command waits until the node is no member any more
+	gone       bool  // the command waits until the node is not a member any more
 	cancel     *bool // true: --cancel was given, and the last of args may be missing
 }
 

@@ -172,6 +172,6 @@ func TestBars(t *testing.T) {
 		t.Error(m.line(true))
 	}
 	if isTerminal(&bytes.Buffer{}) {
-		t.Error("a buffer is no terminal")
+		t.Error("a buffer is not a terminal")
 	}
 }

@@ -335,7 +335,7 @@ func TestPerNodeFlagsExist(t *testing.T) {
 	s.Register(fs)
 	for _, name := range perNode {
 		if fs.Lookup(name) == nil {
-			t.Errorf("perNode names --%s, which is no flag of serve", name)
+			t.Errorf("perNode names --%s, which is not a flag of serve", name)
 		}
 	}
 }

@@ -70,7 +70,7 @@ func differsFromFlag(fs *flag.FlagSet, name, value string) bool {
 var dataFile = regexp.MustCompile(`^(REDIS\d{4}|VALKEY\d{3}|(#TS:\d+\r\n)?\*\d+\r\n\$\d+\r\n|file \S+ seq \d+ type )`)
 
 var (
-	errDataFile = errors.New("it holds the data of a Redis, which a node cannot load, and is no configuration file: " +
+	errDataFile = errors.New("it holds the data of a Redis, which a node cannot load, and is not a configuration file: " +
 		"start redis-server with it, and copy the keys as docs/guide/moving-from-redis.md shows")
 	errBinary    = errors.New("it is a binary file, and no configuration file (TOML or redis.conf)")
 	errDirectory = errors.New("it is a directory, and no configuration file: a node's data directory is given with --data-dir")
@@ -122,7 +122,7 @@ func isRedisConf(file string, text []byte) bool {
 func parseTOML(r io.Reader, set func(name, value string) error) error {
 	var lines map[string]any
 	if _, err := toml.NewDecoder(r).Decode(&lines); err != nil {
-		return fmt.Errorf("the config file is no TOML: %w", err)
+		return fmt.Errorf("the config file is not valid TOML: %w", err)
 	}
 	for name, value := range lines {
 		values, ok := value.([]any)

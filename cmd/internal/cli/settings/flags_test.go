@@ -22,7 +22,7 @@ func TestEveryFlagOfServeHasItsPlaceInTheHelp(t *testing.T) {
 	for _, g := range Groups {
 		for _, name := range g.Flags {
 			if fs.Lookup(name) == nil {
-				t.Errorf("group %q names --%s, which is no flag", g.Title, name)
+				t.Errorf("group %q names --%s, which is not a flag", g.Title, name)
 			}
 			grouped[name]++
 		}

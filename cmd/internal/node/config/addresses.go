@@ -16,7 +16,7 @@ func splitAddr(flag, addr string) (host string, port int, err error) {
 	}
 	port, err = strconv.Atoi(text)
 	if err != nil || port < 0 || port > 65535 {
-		return "", 0, fmt.Errorf("--%s %q: %q is no port number", flag, addr, text)
+		return "", 0, fmt.Errorf("--%s %q: %q is not a port number", flag, addr, text)
 	}
 	return host, port, nil
 }
@@ -28,7 +28,7 @@ func derive(flag, host string, port, offset int) (string, error) {
 		offset = 0 // any port
 	}
 	if port+offset > 65535 {
-		return "", fmt.Errorf("--%s would be --addr's port %d + %d, which is no port: set --%s", flag, port, offset, flag)
+		return "", fmt.Errorf("--%s would be --addr's port %d + %d, which is not a port: set --%s", flag, port, offset, flag)
 	}
 	return net.JoinHostPort(host, strconv.Itoa(port+offset)), nil
 }

@@ -53,7 +53,7 @@ func TestCompleteDerivesWhatIsNotSet(t *testing.T) {
 func TestValidateNamesWhatToChange(t *testing.T) {
 	for want, change := range map[string]func(*Config){
 		"--addr":                  func(c *Config) { c.Addr = "6379" },
-		"is no port number":       func(c *Config) { c.Addr = "127.0.0.1:port" },
+		"is not a port number":    func(c *Config) { c.Addr = "127.0.0.1:port" },
 		"set --peer-addr":         func(c *Config) { c.Addr = "127.0.0.1:56000" },
 		"collide":                 func(c *Config) { c.HTTPAddr = c.Addr },
 		"--name":                  func(c *Config) { c.Name = "a,b" },
