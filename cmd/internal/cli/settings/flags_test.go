@@ -117,7 +117,7 @@ func TestDefaultQuorumsFollowN(t *testing.T) {
 
 func TestConfigFileMistakesAreNamed(t *testing.T) {
 	for file, want := range map[string]string{
-		"n = ":                "no TOML",
+		"n = ":                "not valid TOML",
 		"nn = 3":              `"nn" not defined`,
 		"n = \"many\"":        `"n"`,
 		"[ring]\nn = 3":       "ring: write a string",
