@@ -72,8 +72,8 @@ var dataFile = regexp.MustCompile(`^(REDIS\d{4}|VALKEY\d{3}|(#TS:\d+\r\n)?\*\d+\
 var (
 	errDataFile = errors.New("it holds the data of a Redis, which a node cannot load, and is not a configuration file: " +
 		"start redis-server with it, and copy the keys as docs/guide/moving-from-redis.md shows")
-	errBinary    = errors.New("it is a binary file, and no configuration file (TOML or redis.conf)")
-	errDirectory = errors.New("it is a directory, and no configuration file: a node's data directory is given with --data-dir")
+	errBinary    = errors.New("it is a binary file, not a configuration file (TOML or redis.conf)")
+	errDirectory = errors.New("it is a directory, not a configuration file: a node's data directory is given with --data-dir")
 )
 
 // readText reads a file as editors save it: in UTF-8, or in UTF-16 with a byte order mark.
