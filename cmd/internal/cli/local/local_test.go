@@ -83,7 +83,7 @@ func TestSupervisorRestartsCrashedNodes(t *testing.T) {
 		"n2 has died (exit status 3: no such thing) and is started again\n",
 		fmt.Sprintf("n2 has died %d times in a row", restartLimit+1),
 		"a line\nno such thing\n", "start n2\n",
-		"n3 was asked to stop, and has. This starts it again, on its own: SHUTDOWN stops it then, not Ctrl-C here.\n  start n3\n",
+		"n3 has stopped, as it was asked to. To restart it, run this in another terminal (then stop it with SHUTDOWN):\n  start n3\n",
 		"n4 has died (signal: killed) and is started again\n",
 		"n6 has stopped, as its data directory is gone.",
 	} {

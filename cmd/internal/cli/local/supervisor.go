@@ -151,7 +151,7 @@ func (f *supervisor) handleExit(c *child, now time.Time) {
 			f.say("%s has left the cluster", c.name)
 			return
 		}
-		f.say("%s was asked to stop, and has. This starts it again, on its own: SHUTDOWN stops it then, not Ctrl-C here.\n  %s", c.name, c.manualCommand)
+		f.say("%s has stopped, as it was asked to. To restart it, run this in another terminal (then stop it with SHUTDOWN):\n  %s", c.name, c.manualCommand)
 		return
 	}
 	if state.ExitCode() == serve.ExitDataGone { // a restart would create an empty directory
