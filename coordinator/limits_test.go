@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/replica/wire"
 )
 
 // slotCallLimit is how many calls fit into a one-phase commit.
@@ -82,4 +83,32 @@ func TestLargeReadsAreAnsweredAlike(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A transaction that writes megabytes to one slot has a commit record, without which a crash of its
+// leader could leave a part of it.
+func TestLargeOneSlotTransactionHasARecord(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		run, n := r.transactions(), r.nodes["n1"]
+		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == wire.KindCommitRecord} })
+		push := "RPUSH {t}l " + strings.Repeat("x", 1000)
+		if failed := failures(run(n, push, push)); len(failed) > 0 {
+			t.Errorf("a small transaction needs no record: %v", failed)
+		}
+		if failed := failures(run(n, slices.Repeat([]string{push}, 2000)...)); failed[txn.ErrUncertain.Error()] != 2000 {
+			t.Errorf("a large transaction commits without its record: %v", failed)
+		}
+	})
+}
+
+// In the fallback, a slot's later commands do not run once its earlier ones are in doubt.
+func TestFallbackStopsAfterAFailure(t *testing.T) {
+	bubble(t, 3, Options{MaxTxnBytes: 1 << 10}, func(r *rig) {
+		run := r.transactions()
+		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == wire.KindApply} })
+		calls := run(r.nodes["n1"], append([]string{"INCR other"}, slices.Repeat([]string{"INCR {t}n"}, slotCallLimit+1)...)...)
+		if err := calls[len(calls)-1].Failed(); err == nil || !strings.HasSuffix(err.Error(), "this command was not run") {
+			t.Errorf("the last command: %v", err)
+		}
+	})
 }

@@ -76,10 +76,15 @@ type rigGate struct{ r *rig }
 func (g rigGate) Upgraded(peer.Version) bool { return !g.r.mixed }
 func (rigGate) Require(peer.Version)         {}
 
-// However large a transaction's part on a slot is, it travels in one frame, and is carried
-// out and stored at once everywhere: nobody sees half of it.
+// However large a transaction's part on a slot is, it reaches each owner in one frame, and is stored
+// at once everywhere: nobody sees half of it. Over --whole-limit it is forwarded in one frame too.
 func TestLargeTransaction(t *testing.T) {
-	bubble(t, 5, Options{}, func(r *rig) {
+	t.Run("two-phase commit", func(t *testing.T) { testLargeTransaction(t, Options{}, 0) })
+	t.Run("one-phase commit", func(t *testing.T) { testLargeTransaction(t, Options{MaxTxnBytes: 1 << 20}, 1) })
+}
+
+func testLargeTransaction(t *testing.T, opts Options, forwards int) {
+	bubble(t, 5, opts, func(r *rig) {
 		run := r.transactions()
 		out, p := r.outsider("{t}")
 		const keys = 3 * MaxCalls
@@ -113,8 +118,8 @@ func TestLargeTransaction(t *testing.T) {
 				}
 			}
 		}
-		if n := r.count(wire.KindExec); n != 1 {
-			t.Errorf("it was passed on in %d frames", n)
+		if n := r.count(wire.KindExec); n != forwards {
+			t.Errorf("it was forwarded in %d frames", n)
 		}
 		if n := r.count(wire.KindApply); n != 2 {
 			t.Errorf("it was sent to the other owners in %d frames", n)

@@ -93,7 +93,7 @@ type BusyPolicy struct {
 // Run runs body as a transaction, and commits it unless body or one of its calls aborts it. It is
 // the only entry to the engine, and the only place that chooses a protocol:
 //
-//   - One-phase commit, if body's only calls are those of [Txn.Finish], on one slot. With WATCH
+//   - One-phase commit, if body's only calls are those of [Txn.Finish], on one slot, and small. With WATCH
 //     they must also write no more than one value.
 //   - Two-phase commit otherwise.
 //   - The fallback, a one-phase commit for each slot, where two-phase commit has failed with

@@ -3,8 +3,11 @@ package txn
 import (
 	"fmt"
 	"slices"
+	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file is the fallback for a transaction that is too large for two-phase commit: a one-phase
@@ -14,6 +17,16 @@ import (
 // errTooManyCalls refuses a transaction on one slot that is too large for both kinds of commit. To
 // split it would break the promise that one slot's transaction is atomic, whatever its size.
 var errTooManyCalls = command.Fault(fmt.Sprintf("ERR the transaction has more than %d commands on keys of one hash slot: nothing was done to them", maxSlotCalls))
+
+const errEarlierPiece = command.Fault("ERR earlier commands of the transaction on this hash slot failed: this command was not run")
+
+// isClusterError reports whether a call has failed because of nodes, and not by an error of its own such
+// as WRONGTYPE. Another node's errors arrive as text.
+func isClusterError(err error) bool {
+	text, _ := route.Fault(err, version.Actor.String)
+	code, _, _ := strings.Cut(text, " ")
+	return code == "UNCERTAIN" || code == "NOQUORUM" || code == "LOADING" || code == "BUSY" || code == "TRYAGAIN"
+}
 
 // execSplit commits calls slot by slot.
 //
@@ -43,7 +56,7 @@ func (t *Txn) execSplit(calls []*command.Call) error {
 }
 
 // commitInPieces is commitSlots for any number of calls on a slot. Beyond maxSlotCalls, a slot has
-// several commits, one after the other, until one finds that a watched key has changed.
+// several commits, one after the other, until one fails.
 func (t *Txn) commitInPieces(calls []*command.Call) {
 	for len(calls) > 0 {
 		var now, later []*command.Call
@@ -57,8 +70,8 @@ func (t *Txn) commitInPieces(calls []*command.Call) {
 		t.commitSlots(now)
 		refused := map[uint16]error{}
 		for _, c := range now {
-			if isWatchCheck(c) && c.Failed() != nil {
-				refused[c.Key.Slot] = c.Failed()
+			if err := c.Failed(); err != nil && (isWatchCheck(c) || isClusterError(err)) {
+				refused[c.Key.Slot] = errEarlierPiece
 			}
 		}
 		calls = slices.DeleteFunc(later, func(c *command.Call) bool {

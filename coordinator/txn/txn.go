@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -72,13 +73,33 @@ func (t *Txn) Finish(calls []command.Call) error {
 	case !slices.ContainsFunc(all, func(c *command.Call) bool { return !c.Local }): // reads of this node's replica
 		t.opts.Executor.RunSingle(t.ctx, calls)
 		return nil
-	case fits && (t.split || !t.copiesBulk(all) && (len(t.opts.Watch) == 0 || writesOneValue(calls))):
+	case fits && (t.split || t.suitsOnePhase(all, calls)):
 		t.commitSlots(all)
 		return t.checkWatches(all)
 	case t.split:
 		return t.Abort(errTooManyCalls)
 	}
 	return t.exec(all)
+}
+
+// suitsOnePhase reports whether a transaction on one slot can do without locks and a commit record. all
+// are its calls behind the checks of the watched keys.
+func (t *Txn) suitsOnePhase(all []*command.Call, calls []command.Call) bool {
+	return !t.copiesBulk(all) && !writesMuch(calls) && (len(t.opts.Watch) == 0 || writesOneValue(calls))
+}
+
+// writesMuch reports whether several calls together write more than a short message holds. While such
+// a message is under way, repair may bring a replica a part of the writes. If the leader crashes then,
+// only a commit record brings the rest.
+func writesMuch(calls []command.Call) bool {
+	const overhead = 64 // about what a write takes in a message besides its arguments
+	size, writes := 0, 0
+	for i := range calls {
+		if c := &calls[i]; c.Class != command.Reading {
+			size, writes = size+overhead+c.Size(), writes+1
+		}
+	}
+	return writes > 1 && size > route.SoftFrameBytes
 }
 
 // writesOneValue reports whether calls write at most one string, or one element of a collection.
