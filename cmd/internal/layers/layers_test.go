@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"go/ast"
+	"go/build"
 	"go/parser"
 	"go/token"
 	"go/types"
@@ -170,6 +171,19 @@ func list(t *testing.T) (root string, pkgs []pkg) {
 	}
 }
 
+// listWithBench also returns the benchmarks. They are a module of their own, so they cannot import
+// dynaring's packages, and have no layer.
+func listWithBench(t *testing.T) []pkg {
+	t.Helper()
+	const name = "cmd/internal/bench"
+	root, pkgs := list(t)
+	bench, err := build.ImportDir(filepath.Join(root, name), 0)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return append(pkgs, pkg{Dir: bench.Dir, ImportPath: module + "/" + name, GoFiles: bench.GoFiles, TestGoFiles: bench.TestGoFiles})
+}
+
 // line returns the layer that a package is on, counted from the top.
 func line(name string) int {
 	return slices.IndexFunc(lines, func(l []string) bool { return slices.Contains(l, name) })
@@ -250,8 +264,7 @@ func TestPurePackagesStayPure(t *testing.T) {
 }
 
 func TestEveryPackageSaysWhatItIsFor(t *testing.T) {
-	_, pkgs := list(t)
-	for _, p := range pkgs {
+	for _, p := range listWithBench(t) {
 		tree, err := parser.ParseFile(token.NewFileSet(), filepath.Join(p.Dir, "doc.go"), nil, parser.ParseComments)
 		if err != nil {
 			t.Errorf("%s: %v", p.name(), err)
@@ -271,8 +284,7 @@ const (
 )
 
 func TestPackagesAndTypesStaySmall(t *testing.T) {
-	_, pkgs := list(t)
-	for _, p := range pkgs {
+	for _, p := range listWithBench(t) {
 		if p.name() == "storage/version" {
 			continue
 		}
@@ -310,8 +322,7 @@ func receivers(t *testing.T, path string) map[string]bool {
 }
 
 func TestNoUnfinishedWork(t *testing.T) {
-	_, pkgs := list(t)
-	for _, p := range pkgs {
+	for _, p := range listWithBench(t) {
 		for _, file := range slices.Concat(p.GoFiles, p.TestGoFiles, p.XTestGoFiles) {
 			text, err := os.ReadFile(filepath.Join(p.Dir, file))
 			if err != nil {
