@@ -34,8 +34,8 @@ type Command struct {
 	DB    uint8 // the client's
 	Class command.Class
 	Args  [][]byte // with its name
-	// StandIn: the origin can reach no present owner, so the receiver runs the command although
-	// it is no owner. Set by Forward.
+	// StandIn: the origin can reach no current owner, so the receiver runs the command although
+	// it is not an owner. Set by Forward.
 	StandIn bool
 	// InTxn: the command is part of a transaction, whose commands on one slot share a frame.
 	InTxn bool
