@@ -162,8 +162,8 @@ func (s *Server) StartRedirecting() {
 	s.redirecting.Store(true)
 	until := time.Now().Add(s.opts.Drain)
 	for _, c := range s.Clients.All() {
-		turn := c.Epoch.Load()
-		for turn%2 == 1 && c.Epoch.Load() == turn && time.Now().Before(until) {
+		epoch := c.Epoch.Load()
+		for epoch%2 == 1 && c.Epoch.Load() == epoch && time.Now().Before(until) {
 			time.Sleep(redirectPoll / 10)
 		}
 	}
@@ -172,11 +172,11 @@ func (s *Server) StartRedirecting() {
 // awaitRedirects waits until the listener's clients have found the other nodes.
 func (l *listener) awaitRedirects() {
 	begun, quiet := time.Now(), time.Now()
-	clients, turns := l.activity()
+	clients, epochs := l.activity()
 	for clients > 0 && time.Since(quiet) < redirectQuiet && time.Since(begun) < maxRedirectWait {
 		time.Sleep(redirectPoll)
-		before := turns
-		if clients, turns = l.activity(); turns != before {
+		before := epochs
+		if clients, epochs = l.activity(); epochs != before {
 			quiet = time.Now()
 		}
 	}
@@ -184,11 +184,11 @@ func (l *listener) awaitRedirects() {
 
 // activity returns how many clients there are, and a number that changes when a client comes,
 // goes, or sends a command.
-func (l *listener) activity() (clients int, turns uint64) {
+func (l *listener) activity() (clients int, epochs uint64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for c := range l.mu.conns {
-		turns += uint64(c.session.ID) + c.session.Epoch.Load()
+		epochs += uint64(c.session.ID) + c.session.Epoch.Load()
 	}
-	return len(l.mu.conns), turns
+	return len(l.mu.conns), epochs
 }

@@ -37,7 +37,7 @@ func (l *link) call(kind uint8, body []byte, stamp version.Timestamp, now, deadl
 	f := frame{typ: frameRequest, kind: kind, clock: stamp, body: body}
 	l.mu.Lock()
 	switch {
-	case l.mu.err != nil || l.mu.draining || l.mu.parting:
+	case l.mu.err != nil || l.mu.draining || l.mu.goodbye:
 		l.mu.Unlock()
 		return ErrUnreachable
 	case l.mu.calls.n >= l.opt.MaxInFlight || l.queueFull(len(body)):
@@ -114,7 +114,7 @@ func (l *link) receiveReply(f frame, at int64) error {
 func (l *link) receiveGoodbye() error {
 	l.leaving.Store(true)
 	l.mu.Lock()
-	l.mu.parting = true
+	l.mu.goodbye = true
 	l.mu.Unlock()
 	return l.checkGoodbyeDone()
 }
@@ -123,7 +123,7 @@ func (l *link) receiveGoodbye() error {
 func (l *link) checkGoodbyeDone() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	if l.mu.parting && l.mu.calls.n == 0 {
+	if l.mu.goodbye && l.mu.calls.n == 0 {
 		return errLeft
 	}
 	return nil

@@ -61,11 +61,11 @@ func (l *link) swapBuffers() ([]byte, error) {
 	if l.mu.err != nil {
 		return nil, l.mu.err
 	}
-	if len(l.mu.out) == 0 && l.mu.draining && l.mu.serving == 0 && !l.mu.parting {
+	if len(l.mu.out) == 0 && l.mu.draining && l.mu.serving == 0 && !l.mu.goodbye {
 		if !l.accepted {
 			return nil, errStopped
 		}
-		l.mu.parting = true
+		l.mu.goodbye = true
 		l.enqueue(frame{typ: frameGoodbye, clock: l.mu.bye})
 	}
 	if len(l.mu.out) == 0 {

@@ -61,7 +61,7 @@ type link struct {
 		flushing bool         // the flusher is at work, or has been woken
 		waiting  bool         // the reader waits on resume
 		draining bool         // shutting down: nothing new, close when all is answered
-		parting  bool         // the accepting end has said goodbye
+		goodbye  bool         // the accepting end has said goodbye
 		bye      version.Timestamp
 		err      error     // why the link failed; nothing is queued any more
 		calls    callTable // dialled: requests in flight

@@ -87,7 +87,7 @@ func CheckStartup(ctx context.Context, o CheckOptions) (Startup, error) {
 	return s, err
 }
 
-// askMembers presents a trial claim to the other members, and reports whether any answered.
+// askMembers presents a tentative claim to the other members, and reports whether any answered.
 func (c *check) askMembers(s *Startup, dir dirState) (answered bool, err error) {
 	if len(dir.others) == 0 {
 		return false, nil
