@@ -2,6 +2,7 @@ package resp
 
 import (
 	"slices"
+	"strconv"
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -81,8 +82,10 @@ func (b *batch) commit(commands []dispatch.Invocation, watched []txn.Watched) (s
 	if slices.ContainsFunc(commands, func(c dispatch.Invocation) bool { return c.Command.IsScript }) {
 		o.Busy = script.BusyPolicy(&b.Caller, false)
 	}
-	db := b.ss.DB
+	db, protocol := b.ss.DB, b.Proto
+	defer func() { b.Proto = protocol }() // a queued HELLO changes it again when it is answered
 	rollBack := func() {
+		b.Proto = protocol
 		b.Reset()
 		b.ss.SelectDB(db)
 		b.afterCommit = nil
@@ -125,6 +128,14 @@ func (b *batch) execute(t *txn.Txn, commands []dispatch.Invocation, execLast fun
 		switch {
 		case c.Command.Name == "select": // at once: the commands after it are planned for that database
 			b.steps = append(b.steps, st.withValue(selectDB(b, c.Args)))
+		case c.Command.Name == "hello" && len(c.Args) > 1: // slot leaders encode the later replies in its protocol
+			if steps, err = b.executePlanned(steps, t.Exec); err != nil {
+				return nil, err
+			}
+			if v, _ := strconv.Atoi(string(c.Args[1])); v == proto.RESP2 || v == proto.RESP3 {
+				b.Proto = v
+			}
+			b.steps = append(b.steps, b.deferredStep(c))
 		case needsEarlierReplies(c):
 			if steps, err = b.executePlanned(steps, t.Exec); err != nil {
 				return nil, err

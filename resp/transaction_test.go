@@ -87,3 +87,13 @@ func TestLocalReadsInMultiStayLocal(t *testing.T) {
 		t.Errorf("%q", got)
 	}
 }
+
+// HELLO inside MULTI changes the protocol of the later replies, whichever node leads the keys.
+func TestHelloInMulti(t *testing.T) {
+	for _, n := range newFake(t, 2, Options{}).nodes {
+		got := string(n.do(n.client(), words("MULTI"), words("GET k"), words("HELLO 3"), words("GET k"), words("EXEC")))
+		if !strings.Contains(got, "*3\r\n$-1\r\n%") || !strings.HasSuffix(got, "_\r\n") {
+			t.Errorf("through %s: %q", n.name, got)
+		}
+	}
+}
