@@ -100,7 +100,7 @@ func (rt *Router) ServeProxy(body []byte, sent version.Timestamp, from Answerer)
 	r, ok := decodeProxy(body)
 	switch {
 	case !ok:
-		from.Fail(wire.CodeMalformed, "a request that is to be passed on cannot be read")
+		from.Fail(wire.CodeMalformed, "a request to be proxied cannot be read")
 		return
 	case r.to == rt.opts.Self || !rt.peers.Up(r.to):
 		from.Fail(wire.CodeNoAnswer, r.to+" cannot be reached from here either")
