@@ -29,6 +29,9 @@ func drawMeta(t *rapid.T) Meta {
 	for _, a := range m.addrs() {
 		*a = addr.Draw(t, "addr")
 	}
+	for _, a := range m.optionalAddrs() {
+		*a = addr.Draw(t, "optional addr")
+	}
 	return m
 }
 
@@ -48,15 +51,18 @@ func TestMetaRoundTrip(t *testing.T) {
 	})
 }
 
-// Metadata without protocol versions counts as version 1.
+// Older metadata lack the last fields. Without protocol versions they count as version 1.
 func TestMetaWithoutVersions(t *testing.T) {
 	m := Meta{Name: "n1", Actor: 1, Cluster: 2, PeerAddr: "10.0.0.1:17379", Oldest: 1, Newest: 1}
 	b, err := m.Encode()
 	if err != nil {
 		t.Fatal(err)
 	}
-	if back, err := DecodeMeta(b[:len(b)-10]); err != nil || back != m {
-		t.Errorf("read %+v, %v", back, err)
+	const optionalAddrs, versionsAndStart = 4, 10
+	for _, missing := range []int{optionalAddrs, optionalAddrs + versionsAndStart} {
+		if back, err := DecodeMeta(b[:len(b)-missing]); err != nil || back != m {
+			t.Errorf("without the last %d bytes: read %+v, %v", missing, back, err)
+		}
 	}
 }
 
@@ -66,6 +72,9 @@ func TestMetaIsCompact(t *testing.T) {
 	m := Meta{Name: "n1", Actor: 1, Cluster: 2, Version: "v0.1.0-123-gabcdef"}
 	for i, a := range m.addrs() {
 		*a = joinAddr(host, uint16(7000+i))
+	}
+	for i, a := range m.optionalAddrs() {
+		*a = joinAddr(host, uint16(8000+i))
 	}
 	b, err := m.Encode()
 	if err != nil {

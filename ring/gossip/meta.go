@@ -23,6 +23,9 @@ type Meta struct {
 	HTTPAddr    string // metrics and console
 	Version     string // of the program
 
+	TLSAddr, TLSClusterAddr       string // the two views, over TLS
+	SentinelAddr, TLSSentinelAddr string
+
 	// Oldest and Newest are the versions of the protocol between nodes that it
 	// speaks.
 	Oldest, Newest uint8
@@ -39,13 +42,14 @@ var ErrBadMeta = errors.New("bad node metadata")
 // A Meta's encoding. s is a uvarint length and that many bytes.
 //
 //	[format 1][actor 8B LE][cluster 8B LE][s name][s version]
-//	[u hosts][s host]…  [address]×5  [oldest 1B][newest 1B][start 8B LE]
+//	[u hosts][s host]…  [address]×5  [oldest 1B][newest 1B][start 8B LE]  [address]×4
 //	address  [0]                       none
 //	         [1][s text]               not host:port
 //	         [2+i][port 2B BE]         the i-th host
 //
-// Bytes after these fields belong to a later format, and are skipped. The last three fields may
-// be missing, in old data directories and from nodes that are too old to join.
+// Bytes after these fields belong to a later format, and are skipped. Nodes of peer version 3 end
+// after start, and skip the rest: so the last four addresses add no host to the list. In old data
+// directories, and from nodes that are too old to join, the fields from oldest on may be missing.
 const metaFormat = 1
 
 const (
@@ -58,6 +62,11 @@ func (m *Meta) addrs() [5]*string {
 	return [5]*string{&m.Addr, &m.ClusterAddr, &m.PeerAddr, &m.GossipAddr, &m.HTTPAddr}
 }
 
+// optionalAddrs are the addresses that peer version 4 has added.
+func (m *Meta) optionalAddrs() [4]*string {
+	return [4]*string{&m.TLSAddr, &m.TLSClusterAddr, &m.SentinelAddr, &m.TLSSentinelAddr}
+}
+
 // Encode returns the metadata's encoding; an error says that it is too long.
 func (m Meta) Encode() ([]byte, error) {
 	dst := []byte{metaFormat}
@@ -66,32 +75,39 @@ func (m Meta) Encode() ([]byte, error) {
 	dst = codec.AppendBytes(dst, m.Name)
 	dst = codec.AppendBytes(dst, m.Version)
 	var hosts []string
-	var tail []byte
 	for _, a := range m.addrs() {
-		host, port, ok := splitAddr(*a)
-		switch {
-		case *a == "":
-			tail = append(tail, addrNone)
-		case !ok:
-			tail = codec.AppendBytes(append(tail, addrText), *a)
-		default:
-			i := slices.Index(hosts, host)
-			if i < 0 {
-				i, hosts = len(hosts), append(hosts, host)
-			}
-			tail = binary.BigEndian.AppendUint16(append(tail, addrHost+byte(i)), port)
+		if host, _, ok := splitAddr(*a); ok && !slices.Contains(hosts, host) {
+			hosts = append(hosts, host)
 		}
 	}
 	dst = append(dst, byte(len(hosts)))
 	for _, h := range hosts {
 		dst = codec.AppendBytes(dst, h)
 	}
-	dst = append(append(dst, tail...), m.Oldest, m.Newest)
-	dst = binary.LittleEndian.AppendUint64(dst, m.Start)
+	for _, a := range m.addrs() {
+		dst = appendAddr(dst, *a, hosts)
+	}
+	dst = binary.LittleEndian.AppendUint64(append(dst, m.Oldest, m.Newest), m.Start)
+	for _, a := range m.optionalAddrs() {
+		dst = appendAddr(dst, *a, hosts)
+	}
 	if len(dst) > MaxMeta {
 		return nil, fmt.Errorf("%w: name and addresses take %d bytes, at most %d can be sent: use shorter host names", ErrBadMeta, len(dst), MaxMeta)
 	}
 	return dst, nil
+}
+
+// appendAddr appends an address, in the short form if its host is one of hosts.
+func appendAddr(dst []byte, addr string, hosts []string) []byte {
+	host, port, ok := splitAddr(addr)
+	switch i := slices.Index(hosts, host); {
+	case addr == "":
+		return append(dst, addrNone)
+	case !ok || i < 0:
+		return codec.AppendBytes(append(dst, addrText), addr)
+	default:
+		return binary.BigEndian.AppendUint16(append(dst, addrHost+byte(i)), port)
+	}
 }
 
 // splitAddr takes host:port apart; ok is false unless joining them again gives
@@ -129,18 +145,7 @@ func DecodeMeta(b []byte) (Meta, error) {
 		hosts[i] = d.string()
 	}
 	for _, a := range m.addrs() {
-		switch kind := d.Byte(); kind {
-		case addrNone:
-		case addrText:
-			*a = d.string()
-		default:
-			port := d.Take(2)
-			if i := int(kind - addrHost); i < len(hosts) && port != nil {
-				*a = joinAddr(hosts[i], binary.BigEndian.Uint16(port))
-			} else {
-				d.Check(false)
-			}
-		}
+		*a = d.addr(hosts)
 	}
 	m.Oldest, m.Newest = 1, 1
 	if len(d.Rest) > 0 {
@@ -148,6 +153,11 @@ func DecodeMeta(b []byte) (Meta, error) {
 	}
 	if len(d.Rest) > 0 {
 		m.Start = d.Uint64()
+	}
+	if len(d.Rest) > 0 {
+		for _, a := range m.optionalAddrs() {
+			*a = d.addr(hosts)
+		}
 	}
 	if d.Bad {
 		return Meta{}, fmt.Errorf("%w: damaged", ErrBadMeta)
@@ -159,3 +169,19 @@ func DecodeMeta(b []byte) (Meta, error) {
 type decoder struct{ codec.Reader }
 
 func (d *decoder) string() string { return string(d.Bytes()) }
+
+// addr reads what appendAddr wrote.
+func (d *decoder) addr(hosts []string) string {
+	switch kind := d.Byte(); kind {
+	case addrNone:
+		return ""
+	case addrText:
+		return d.string()
+	default:
+		i, port := int(kind-addrHost), d.Take(2)
+		if d.Check(i < len(hosts)); d.Bad {
+			return ""
+		}
+		return joinAddr(hosts[i], binary.BigEndian.Uint16(port))
+	}
+}
