@@ -96,7 +96,7 @@ var lines = [][]string{
 
 	// Membership and placement.
 	{"ring/gossip"},
-	{"ring", "ring/clustertime", "ring/fencing", "ring/gossip/memnet"},
+	{"ring", "ring/clustertime", "ring/fencing", "ring/gossip/memnet", "ring/preauth"},
 
 	// Storage, and the encoder of replies.
 	{"storage"},
