@@ -24,6 +24,7 @@ type conn struct {
 	ctx     context.Context // of its commands
 	session *connState
 	framer  proto.Framer
+	pending *pendingLogin // nil once the client has authenticated: see admission.go
 
 	batch       []proto.Request // the commands to be carried out next
 	protocolErr error           // the protocol error that follows these commands; nothing is read after it
@@ -33,10 +34,19 @@ type conn struct {
 	drainUntil atomic.Int64 // Unix ns until which a stopping server waits for the client; 0: not set
 }
 
+// tlsConn is a connection of a TLS port, such as a [tls.Conn].
+type tlsConn interface {
+	HandshakeContext(context.Context) error
+	NetConn() net.Conn
+}
+
 // run serves the client until the client or the server ends the connection. A panic ends
 // the connection too, without an error reply: the client may have got half of another reply.
 func (c *conn) run() {
 	c.s.opts.Panics.Catch(func() {
+		if secure, ok := c.Conn.(tlsConn); ok && !c.acceptTLS(secure) {
+			return
+		}
 		for c.readBatch() == nil && c.serve() {
 		}
 	})
@@ -46,6 +56,24 @@ func (c *conn) run() {
 	c.Close()
 }
 
+// acceptTLS runs the handshake, and reports whether the client is to be served.
+func (c *conn) acceptTLS(secure tlsConn) bool {
+	ticket := c.s.admission.handshakes.Admit(c.pending.socket)
+	err := secure.HandshakeContext(context.Background()) // the limiter or the drain interrupts it
+	if !ticket.Release() || err != nil {
+		c.s.Log.Debug("a client's TLS handshake failed", "addr", c.session.Addr, "err", err)
+		return false
+	}
+	if c.s.refuseClient(c.Conn) {
+		return false
+	}
+	if c.session.Authenticated && !c.finishLogin() {
+		writeRefusal(c.Conn, errMaxClients)
+		return false
+	}
+	return true
+}
+
 // readBatch waits for a batch of whole commands. While a client has not authenticated, a
 // batch is one command: if that is AUTH, the next command has higher limits.
 func (c *conn) readBatch() error {
@@ -53,6 +81,9 @@ func (c *conn) readBatch() error {
 		limit := maxBatch
 		if !c.session.Authenticated {
 			limit = 1
+		}
+		if c.pending != nil {
+			c.limitPendingMemory()
 		}
 		c.batch, c.protocolErr = c.framer.Next(limit, !c.session.Authenticated)
 		if len(c.batch) > 0 || c.protocolErr != nil {
@@ -100,6 +131,12 @@ func (c *conn) runBatch() bool {
 		b.endWait(w)
 	}
 	ran := b.run(c.batch)
+	if c.pending != nil {
+		c.pending.replied += b.sent + len(b.buf)
+		if c.session.Authenticated && !c.finishLogin() {
+			b.buf, c.session.Closed = proto.AppendError(b.buf[:0], string(errMaxClients)), true
+		}
+	}
 	waits := c.session.blocked != nil
 	if c.protocolErr != nil && !c.session.Closed && !waits {
 		b.buf = proto.AppendError(b.buf, c.protocolErr.Error())

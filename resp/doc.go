@@ -4,6 +4,7 @@
 // A command passes through these files:
 //
 //	listener.go     accepts clients: client limit, protected mode
+//	admission.go    bounds the connections that have not authenticated yet
 //	conn.go         reads a batch of whole commands from a client
 //	batch.go        chooses each command's path (single keys, a transaction, or a handler), and
 //	                answers the commands in order

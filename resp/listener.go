@@ -87,25 +87,45 @@ func (l *listener) accept() (*conn, error) {
 			time.Sleep(acceptPause)
 			continue
 		}
-		if no := l.refusal(c); no != "" {
-			l.s.Counters.Rejected.Add(1)
-			c.SetWriteDeadline(time.Now().Add(refusalTimeout))
-			c.Write(proto.AppendError(nil, string(no)))
+		_, secure := c.(tlsConn) // it cannot be told of a refusal before its handshake
+		if !secure && l.s.refuseClient(c) {
 			c.Close()
 			continue
 		}
-		if own := l.addConn(c); own != nil {
-			return own, nil
+		own := l.addConn(c)
+		switch {
+		case own == nil:
+			c.Close() // the listener was closed meanwhile
+			continue
+		case secure || !own.session.Authenticated:
+			own.beginLogin()
+		default:
+			l.s.admission.clients.Add(1)
 		}
-		c.Close() // the listener was closed meanwhile
+		return own, nil
 	}
 }
 
+// refuseClient reports whether a new client is refused, and if so tells it why.
+func (s *Server) refuseClient(c net.Conn) bool {
+	no := s.refusal(c)
+	if no != "" {
+		s.Counters.Rejected.Add(1)
+		writeRefusal(c, no)
+	}
+	return no != ""
+}
+
+func writeRefusal(c net.Conn, why command.Fault) {
+	c.SetWriteDeadline(time.Now().Add(refusalTimeout))
+	c.Write(proto.AppendError(nil, string(why)))
+}
+
 // refusal returns the error with which a client is refused, or "".
-func (l *listener) refusal(c net.Conn) command.Fault {
-	set := l.s.Settings()
+func (s *Server) refusal(c net.Conn) command.Fault {
+	set := s.Settings()
 	switch {
-	case l.s.Counters.Clients.Load() >= min(set.MaxClients, int64(l.s.opts.MaxClients)):
+	case s.admission.clients.Load() >= s.clientLimit():
 		return errMaxClients
 	case set.Password == "" && !set.Unprotected && !loopback(c.RemoteAddr()):
 		return protectedMode
@@ -140,6 +160,7 @@ func (l *listener) addConn(socket net.Conn) *conn {
 
 // removeConn is called when a client's connection has ended.
 func (l *listener) removeConn(c *conn) {
+	c.releasePlace()
 	l.s.Counters.Clients.Add(-1)
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -34,6 +34,7 @@ type Server struct {
 	lastID      atomic.Int64 // of clients
 	redirecting atomic.Bool  // see StartRedirecting
 	held        heldSockets
+	admission   *admission
 
 	batches sync.Pool // not global, because a synctest bubble must share nothing with other tests
 }
@@ -57,6 +58,7 @@ func New(o Options) (*Server, error) {
 		set := s.Settings()
 		return output.Limits{Subscriber: set.SubscriberLimit, Normal: set.NormalLimit, Total: set.TotalOutputLimit}
 	}}
+	s.admission = newAdmission(&s.opts)
 	s.scripts = script.New(&s.Server, o.ScriptMemory)
 	onKeys, err := catalog.NewTable()
 	if err != nil {
