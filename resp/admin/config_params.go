@@ -155,6 +155,7 @@ func parameters() []*parameter {
 		number64("tcp-keepalive", 300, 0, math.MaxInt32),
 		number64("timeout", 0, 0, math.MaxInt32),
 		choice("tls-auth-clients", "yes", "no, yes, optional"),
+		choice("tls-auth-clients-user", "off", "CN, off"), // Valkey's
 		anyText("tls-ca-cert-dir", ""),
 		anyText("tls-ca-cert-file", ""),
 		anyText("tls-cert-file", ""),

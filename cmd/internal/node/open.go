@@ -73,7 +73,7 @@ func (n *Node) openStore(ctx context.Context) error {
 		Dir: n.cfg.DataDir, FS: n.deps.FS, CacheBytes: n.cfg.CacheBytes / 2, Durability: durability,
 		Reclaim: n.deps.Reclaim, MinFreeBytes: uint64(n.cfg.MinFreeDisk), Logger: n.log.With("part", "storage"), OnFatal: n.fail,
 	}
-	addr := n.ports.Advertised(n.ports.Plain[0])
+	addr := n.ports.Main()
 	startup, err := identity.CheckStartup(ctx, identity.CheckOptions{
 		Storage: o, Addr: addr, PeerAddr: n.ports.Advertised(n.ports.Peer), Lock: n.hostLock,
 		PeerOptions: n.peerOptions, AnswerClients: n.answerLoading, Logger: n.log,
@@ -211,14 +211,10 @@ func (n *Node) newGossip() (*gossip.Gossip, error) {
 // meta returns what the node announces by gossip. Its addresses consist of the advertised host
 // and the ports that were really opened.
 func (n *Node) meta() gossip.Meta {
-	l := &n.ports
-	return gossip.Meta{
-		GossipAddr: n.cfg.AdvertisedGossip(),
-		Name:       n.cfg.Name, Actor: n.store.Actor().ID, Addr: n.ports.Advertised(l.Plain[0]), ClusterAddr: n.ports.Advertised(l.Cluster[0]),
-		PeerAddr: n.ports.Advertised(l.Peer), HTTPAddr: n.ports.Advertised(l.HTTP), Version: n.cfg.Version,
-		Start:  uint64(n.fence.Start()),
-		Oldest: uint8(n.deps.Speaks.Oldest), Newest: uint8(n.deps.Speaks.Newest),
-	}
+	m := n.ports.Meta()
+	m.Name, m.Actor, m.Version, m.GossipAddr = n.cfg.Name, n.store.Actor().ID, n.cfg.Version, n.cfg.AdvertisedGossip()
+	m.Start, m.Oldest, m.Newest = uint64(n.fence.Start()), uint8(n.deps.Speaks.Oldest), uint8(n.deps.Speaks.Newest)
+	return m
 }
 
 // views gives the coordinator the current ring and the live members.

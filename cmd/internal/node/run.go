@@ -67,7 +67,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 // holdHostLock holds this member's lock on this machine while the node runs.
 func (n *Node) holdHostLock(ctx context.Context) error {
 	if await(ctx, n.mesh.Gossip.Joined()) {
-		n.hostLock.Hold(ctx, n.mesh.View().History.Cluster(), n.cfg.Name, n.ports.Advertised(n.ports.Plain[0]))
+		n.hostLock.Hold(ctx, n.mesh.View().History.Cluster(), n.cfg.Name, n.ports.Main())
 	}
 	return nil
 }

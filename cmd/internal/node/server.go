@@ -1,13 +1,14 @@
 package node
 
 import (
-	"cmp"
 	"net"
 	"os"
+	"slices"
 	"strconv"
 	"strings"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/ports"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/resp/output"
@@ -38,15 +39,14 @@ func (n *Node) newServer() (*resp.Server, error) {
 // at startup.
 func (n *Node) startParameters() map[string]string {
 	var hosts []string
-	for _, ln := range n.ports.Plain {
-		if host, _, err := net.SplitHostPort(ln.Addr().String()); err == nil { // else a Unix socket
+	for _, ln := range n.ports.PlainView() {
+		if host, _, err := net.SplitHostPort(ln.Addr().String()); err == nil && !slices.Contains(hosts, host) { // a Unix socket has no host
 			hosts = append(hosts, host)
 		}
 	}
-	_, port, _ := net.SplitHostPort(n.ports.Plain[0].Addr().String())
-	_, clusterPort, _ := net.SplitHostPort(n.ports.Cluster[0].Addr().String())
 	start := map[string]string{
-		"bind": strings.Join(hosts, " "), "port": cmp.Or(port, "0"), "dir": n.cfg.DataDir, "cluster-port": cmp.Or(clusterPort, "0"),
+		"bind": strings.Join(hosts, " "), "port": ports.Port(n.ports.Plain), "tls-port": ports.Port(n.ports.TLS),
+		"dir": n.cfg.DataDir, "cluster-port": ports.Port(n.ports.ClusterView()),
 		"databases": strconv.Itoa(n.cfg.Databases), "unixsocket": n.cfg.UnixSocket,
 		"unixsocketperm":    strconv.FormatUint(uint64(n.cfg.UnixSocketPerm), 8),
 		"maxmemory-clients": strconv.FormatInt(n.cfg.CacheBytes, 10),

@@ -45,10 +45,10 @@ func (n *Node) serveRESP(ctx context.Context) error {
 		}
 		return nil
 	})
-	g.Go(func() error { return n.serveAt(ctx, n.ports.Plain, topology.PlainView) })
+	g.Go(func() error { return n.serveAt(ctx, n.ports.PlainView(), topology.PlainView) })
 	g.Go(func() error {
 		if await(ctx, n.mesh.Gossip.Joined()) { // until then clients are told LOADING
-			n.log.Info("ready to accept commands", "addr", n.ports.Plain[0].Addr(), "cluster-addr", n.ports.Cluster[0].Addr())
+			n.log.Info("ready to accept commands", n.ports.LogAttrs()...)
 		}
 		<-ctx.Done()
 		if n.slots.Drain() {
@@ -86,7 +86,7 @@ func (n *Node) serveClusterView(ctx context.Context) error {
 		ctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		defer context.AfterFunc(view.alone, cancel)()
-		return n.serveAt(ctx, n.ports.Cluster, topology.ClusterView)
+		return n.serveAt(ctx, n.ports.ClusterView(), topology.ClusterView)
 	case <-ctx.Done():
 		return nil
 	}
@@ -99,7 +99,7 @@ const waitingText = "this node has to wait for others before it opens its data d
 // ctx ends. Afterwards clients queue in the listeners again.
 func (n *Node) answerLoading(ctx context.Context, name string) {
 	var servers sync.WaitGroup
-	for _, ln := range slices.Concat(n.ports.Plain, n.ports.Cluster) {
+	for _, ln := range slices.Concat(n.ports.PlainView(), n.ports.ClusterView()) {
 		servers.Go(func() { resp.ServeUnavailable(ctx, ln, "LOADING "+waitingText) })
 	}
 	if n.ports.HTTP != nil {
@@ -121,9 +121,13 @@ const goneText = "ERR this node's data directory failed: it was removed, replace
 func (n *Node) refuseClients(ctx context.Context, why error) {
 	n.log.Error("this node serves nothing, and waits to be stopped", "reason", why)
 	n.deps.Notify("STATUS=" + why.Error())
-	if ln, err := n.deps.Listen(n.ports.Plain[0].Addr().String()); err == nil { // else clients are refused by the system
-		defer ln.Close()
-		resp.ServeUnavailable(ctx, ln, goneText)
+	var servers sync.WaitGroup
+	for _, ln := range n.ports.Reopen(n.deps.Listen) { // at the other ports, clients are refused by the system
+		servers.Go(func() {
+			defer ln.Close()
+			resp.ServeUnavailable(ctx, ln, goneText)
+		})
 	}
+	servers.Wait()
 	<-ctx.Done()
 }

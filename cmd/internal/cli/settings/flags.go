@@ -3,9 +3,12 @@ package settings
 import (
 	"flag"
 	"log/slog"
+	"slices"
+	"strings"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/resp/admin"
 )
 
 // Settings are the values of the flags of `serve`.
@@ -17,10 +20,12 @@ type Settings struct {
 
 // Groups arranges the help; every flag of serve is in one group.
 var Groups = []cli.FlagGroup{
-	{Title: "Who and where", Flags: []string{"name", "addr", "cluster-addr", "peer-addr", "gossip-addr", "http-addr", "advertise-host", "unixsocket", "unixsocketperm", "data-dir"}},
+	{Title: "Who and where", Flags: []string{"name", "addr", "cluster-addr", "peer-addr", "gossip-addr", "http-addr", "sentinel-addr", "advertise-host", "unixsocket", "unixsocketperm", "data-dir"}},
 	{Title: "The cluster (n, placement, partitions and tokens are fixed when it is founded)", Flags: []string{"join", "n", "r", "w", "placement", "partitions", "tokens", "weight", "zone"}},
 	{Title: "Data", Flags: []string{"durability", "clock-max", "cache", "min-free-disk", "hint-limit", "whole-limit", "background-p99", "background-rate"}},
 	{Title: "Safety", Flags: []string{"requirepass", "protected-mode", "cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca"}},
+	{Title: "TLS for clients", Flags: []string{"tls-addr", "tls-cluster-addr", "tls-sentinel-addr", "tls-cert-file", "tls-key-file", "tls-key-file-pass",
+		"tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-auth-clients-user"}},
 	{Title: "Limits (beyond them: a clear error)", Flags: []string{"timeout", "max-clients", "max-value", "max-key", "max-siblings", "databases"}},
 	{Title: "The process", Flags: []string{"config", "log-level", "redis-config"}},
 }
@@ -31,11 +36,12 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	c := &s.Node
 	fs.StringVar(&c.Name, "name", c.Name, "`NAME` unique in the cluster (default: the one that its data have,\nelse the host name)")
 	c.Also = []string{"[::1]:6379"}
-	fs.Var(addresses{&c.Addr, &c.Also}, "addr", "`HOST:PORT,…` for Redis clients: any command for any key; the other\nnodes are told the first one")
+	fs.Var(addresses{&c.Addr, &c.Also}, "addr", "`HOST:PORT,…` for Redis clients: any command for any key; the other\nnodes are told the first one; off: only --tls-addr")
 	fs.StringVar(&c.ClusterAddr, "cluster-addr", "", "`HOST:PORT` for cluster-aware clients: the node is one member\nof a Redis Cluster (default: --addr's port + 3000)")
 	fs.StringVar(&c.PeerAddr, "peer-addr", "", "`HOST:PORT` for the other nodes (default: --addr's port + 10000)")
 	fs.StringVar(&c.GossipAddr, "gossip-addr", "", "`HOST:PORT` for membership, TCP and UDP\n(default: --addr's port + 1000)")
 	fs.StringVar(&c.HTTPAddr, "http-addr", "", "`HOST:PORT` for metrics and health, or off\n(default: --addr's port + 2000)")
+	fs.Var(addresses{&c.SentinelAddr, &c.SentinelAlso}, "sentinel-addr", "`HOST:PORT,…` for clients that ask a Sentinel for their server")
 	fs.StringVar(&c.AdvertiseHost, "advertise-host", "", "`HOST` the host that other nodes connect to (default: --addr's host)")
 	fs.StringVar(&c.UnixSocket, "unixsocket", "", "`FILE` a Unix socket for clients on this machine, beside --addr")
 	fs.Var((*permissions)(&c.UnixSocketPerm), "unixsocketperm", "`MODE` its permissions, such as 770 (default: by the umask)")
@@ -69,6 +75,8 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.StringVar(&c.TLSKey, "tls-key", "", "`FILE` PEM: its key")
 	fs.StringVar(&c.TLSCA, "tls-ca", "", "`FILE` PEM: the authority of all nodes' certificates")
 
+	registerClientTLS(fs, c)
+
 	fs.Var((*period)(&c.Timeout), "timeout", "`TIME` bound of one request, as in 500ms or 2s")
 	fs.Var((*cli.Number)(&c.MaxClients), "max-clients", "`NUMBER` client connections")
 	fs.Var((*size)(&c.MaxValue), "max-value", "`SIZE` a value, field or member")
@@ -81,6 +89,21 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.TextVar(&c.LogLevel, "log-level", slog.LevelInfo, "`LEVEL` of the log: debug, info, warn or error")
 }
 
+// registerClientTLS defines the flags of TLS for clients.
+func registerClientTLS(fs *flag.FlagSet, c *config.Config) {
+	fs.Var(addresses{&c.TLSAddr, &c.TLSAlso}, "tls-addr", "`HOST:PORT,…` as --addr, over TLS")
+	fs.StringVar(&c.TLSClusterAddr, "tls-cluster-addr", "", "`HOST:PORT` as --cluster-addr, over TLS, or off\n(default: --tls-addr's port + 3000)")
+	fs.Var(addresses{&c.TLSSentinelAddr, &c.TLSSentinelAlso}, "tls-sentinel-addr", "`HOST:PORT,…` as --sentinel-addr, over TLS")
+	certs := &c.ClientCerts
+	fs.StringVar(&certs.CertFile, "tls-cert-file", "", "`FILE` PEM: the certificate that clients are shown, and its chain")
+	fs.StringVar(&certs.KeyFile, "tls-key-file", "", "`FILE` PEM: its key")
+	fs.StringVar(&certs.KeyFilePass, "tls-key-file-pass", "", "`PASSWORD` of the key, if that is encrypted")
+	fs.StringVar(&certs.CACertFile, "tls-ca-cert-file", "", "`FILE` PEM: the authorities of clients' certificates")
+	fs.StringVar(&certs.CACertDir, "tls-ca-cert-dir", "", "`DIR` of such files")
+	fs.Var(oneOf{&certs.AuthClients, []string{"yes", "no", "optional"}}, "tls-auth-clients", "`yes|no|optional` whether clients need a certificate")
+	fs.Var(oneOf{&certs.AuthClientsUser, []string{"CN", "off"}}, "tls-auth-clients-user", "`CN|off` log a client in as the user that the common name\nof its certificate names")
+}
+
 // Resolve records which flags were set, on the command line, in the environment or in the file,
 // and derives the dependent defaults: quorums are capped at N, and the cache size follows the
 // machine's memory.
@@ -88,6 +111,10 @@ func (s *Settings) Resolve(fs *flag.FlagSet) {
 	c := &s.Node
 	c.Explicit = map[string]bool{}
 	fs.Visit(func(f *flag.Flag) { c.Explicit[f.Name] = true })
+	c.RedisConfig = slices.DeleteFunc(slices.Clone(c.RedisConfig), func(p admin.Parameter) bool {
+		name := strings.ToLower(p.Name) // --redis-config may stand in for a flag of TLS for clients
+		return isClientTLSFlag(name) && (c.Explicit[name] || fs.Set(name, p.Value) == nil)
+	})
 	if c.CacheBytes == UnsetCache {
 		c.CacheBytes = DefaultCache(AvailableMemory(), 1)
 	}
@@ -109,4 +136,12 @@ const RedisConfigFlag = "redis-config"
 var parameterFlags = map[string]string{
 	"requirepass": "requirepass", "maxclients": "max-clients", "loglevel": "log-level",
 	"protected-mode": "protected-mode", "proto-max-bulk-len": "max-value",
+	"tls-cert-file": "tls-cert-file", "tls-key-file": "tls-key-file", "tls-key-file-pass": "tls-key-file-pass",
+	"tls-ca-cert-file": "tls-ca-cert-file", "tls-ca-cert-dir": "tls-ca-cert-dir",
+	"tls-auth-clients": "tls-auth-clients", "tls-auth-clients-user": "tls-auth-clients-user",
+}
+
+// isClientTLSFlag reports whether a parameter of CONFIG is also a flag of TLS for clients.
+func isClientTLSFlag(name string) bool {
+	return strings.HasPrefix(name, "tls-") && parameterFlags[name] != ""
 }

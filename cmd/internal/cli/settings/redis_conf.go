@@ -123,7 +123,9 @@ func (c *redisConf) setParameter(l redisLine, name string) {
 func misspelt(name string) string {
 	matter := []string{"appendfsync", "appendonly", "bind", "databases", "include", "port", "dir"}
 	for parameter := range parameterFlags {
-		matter = append(matter, parameter)
+		if !isClientTLSFlag(parameter) { // Valkey has more with similar names
+			matter = append(matter, parameter)
+		}
 	}
 	return cli.Suggest(name, matter, "")
 }

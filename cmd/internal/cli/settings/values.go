@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io/fs"
 	"math"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
@@ -32,6 +33,28 @@ func (v *yesNo) Set(s string) error {
 	default:
 		return errors.New("use yes or no")
 	}
+	return nil
+}
+
+// oneOf is a flag whose value is one of some words, in upper or lower case.
+type oneOf struct {
+	value *string
+	words []string
+}
+
+func (v oneOf) String() string {
+	if v.value == nil {
+		return ""
+	}
+	return *v.value
+}
+
+func (v oneOf) Set(s string) error {
+	i := slices.IndexFunc(v.words, func(word string) bool { return strings.EqualFold(word, s) })
+	if i < 0 {
+		return errors.New("use one of " + strings.Join(v.words, ", "))
+	}
+	*v.value = v.words[i]
 	return nil
 }
 
@@ -125,6 +148,9 @@ func (v addresses) String() string {
 }
 
 func (v addresses) Set(s string) error {
+	if s == "" && *v.first == "" {
+		return nil // an empty variable of the environment, for a port that is off by default
+	}
 	var all list
 	if err := all.Set(s); err != nil || len(all) == 0 {
 		return errors.New("write it as host:port")
@@ -204,7 +230,7 @@ func (v *parameters) Set(s string) error {
 	if !ok {
 		return fmt.Errorf(`write it as in redis.conf: "slowlog-max-len 1000"`)
 	}
-	if flag := parameterFlags[strings.ToLower(name)]; flag != "" {
+	if flag := parameterFlags[strings.ToLower(name)]; flag != "" && !isClientTLSFlag(flag) {
 		return fmt.Errorf("set --%s instead", flag)
 	}
 	value = strings.TrimSpace(value)

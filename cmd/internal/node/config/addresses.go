@@ -21,34 +21,20 @@ func splitAddr(flag, addr string) (host string, port int, err error) {
 	return host, port, nil
 }
 
-// derive returns the default address of a flag: an address of --addr, with offset added to its
-// port.
-func derive(flag, host string, port, offset int) (string, error) {
+// derive returns the default address of a flag: the address of another one, with offset added to
+// its port.
+func derive(flag string, from Listener, offset int) (string, error) {
+	host, port, err := splitAddr(from.Flag, from.Addr)
+	if err != nil {
+		return "", err
+	}
 	if port == 0 {
 		offset = 0 // any port
 	}
 	if port+offset > 65535 {
-		return "", fmt.Errorf("--%s would be --addr's port %d + %d, which is not a port: set --%s", flag, port, offset, flag)
+		return "", fmt.Errorf("--%s would be --%s's port %d + %d, which is not a port: set --%s", flag, from.Flag, port, offset, flag)
 	}
 	return net.JoinHostPort(host, strconv.Itoa(port+offset)), nil
-}
-
-// localV6 returns the IPv6 loopback address with a port.
-func localV6(port int) string { return net.JoinHostPort("::1", strconv.Itoa(port)) }
-
-// clusterAddrsFor returns the cluster-view addresses that correspond to Also.
-func (c Config) clusterAddrsFor() (all []string, err error) {
-	for _, addr := range c.Also {
-		host, port, err := splitAddr("addr", addr)
-		if err == nil {
-			addr, err = derive("cluster-addr", host, port, clusterPortOffset)
-		}
-		if err != nil {
-			return nil, err
-		}
-		all = append(all, addr)
-	}
-	return all, nil
 }
 
 // Listener is one address that the node listens on, and its flag.
@@ -56,18 +42,11 @@ type Listener struct{ Flag, Addr string }
 
 // Listeners returns every address that the node listens on.
 func (c Config) Listeners() []Listener {
-	ls := []Listener{
-		{"addr", c.Addr},
-		{"cluster-addr", c.ClusterAddr},
-		{"peer-addr", c.PeerAddr},
-		{"gossip-addr", c.GossipAddr},
+	var ls []Listener
+	for _, p := range c.clientPorts() {
+		ls = append(ls, p.listeners()...)
 	}
-	for _, addr := range c.Also {
-		ls = append(ls, Listener{"addr", addr})
-	}
-	for _, addr := range c.ClusterAlso {
-		ls = append(ls, Listener{"cluster-addr", addr})
-	}
+	ls = append(ls, Listener{"peer-addr", c.PeerAddr}, Listener{"gossip-addr", c.GossipAddr})
 	if c.HTTPAddr != HTTPOff {
 		ls = append(ls, Listener{"http-addr", c.HTTPAddr})
 	}
@@ -76,8 +55,10 @@ func (c Config) Listeners() []Listener {
 
 func (c Config) validateAddresses() error {
 	var m errorList
-	if len(c.Also) >= maxAddrs {
-		m.add("--addr has %d addresses, at most %d are allowed", len(c.Also)+1, maxAddrs)
+	for _, p := range c.clientPorts() {
+		if n := len(p.listeners()); n > maxAddrs {
+			m.add("--%s has %d addresses, at most %d are allowed", p.flag, n, maxAddrs)
+		}
 	}
 	taken := map[int][]Listener{}
 	for _, l := range c.Listeners() {
@@ -100,10 +81,11 @@ func (c Config) validateAddresses() error {
 			m.add("--join %q: name the gossip port of a member (its RESP port + %d)", seed, gossipPortOffset)
 		}
 	}
-	if host, _, _ := net.SplitHostPort(c.Addr); wildcard(c.AdvertiseHost) && !wildcard(host) {
+	main := c.mainListener()
+	if host, _, _ := net.SplitHostPort(main.Addr); wildcard(c.AdvertiseHost) && !wildcard(host) {
 		m.add("--advertise-host %s is not an address at which other nodes could reach this one: name one of its addresses", c.AdvertiseHost)
 	} else if wildcard(c.AdvertiseHost) {
-		m.add("--addr %s listens on every interface, so the other nodes cannot be told where this one is: set --advertise-host", c.Addr)
+		m.add("--%s %s listens on every interface, so the other nodes cannot be told where this one is: set --advertise-host", main.Flag, main.Addr)
 	}
 	if strings.ContainsAny(c.AdvertiseHost, " ,/") {
 		m.add("--advertise-host %q: name one host, without a port", c.AdvertiseHost)
@@ -114,7 +96,7 @@ func (c Config) validateAddresses() error {
 // AdvertisedGossip returns the gossip address to advertise; "" if the listening address will
 // do.
 func (c Config) AdvertisedGossip() string {
-	host, _, _ := net.SplitHostPort(c.Addr)
+	host, _, _ := net.SplitHostPort(c.MainAddr())
 	gossip, port, _ := net.SplitHostPort(c.GossipAddr)
 	if c.AdvertiseHost == host && !wildcard(gossip) {
 		return ""

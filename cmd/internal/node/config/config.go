@@ -20,7 +20,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// Offsets of the derived ports from the port of Config.Addr.
+// Offsets of the derived ports from the port of Config.MainAddr.
 const (
 	gossipPortOffset  = 1000
 	httpPortOffset    = 2000
@@ -28,18 +28,27 @@ const (
 	peerPortOffset    = 10000
 )
 
+// Off as an address for clients or for HTTP means that the port is not opened.
+const Off = "off"
+
 // HTTPOff as Config.HTTPAddr means that no HTTP is served.
-const HTTPOff = "off"
+const HTTPOff = Off
 
 // Config holds the settings of `dynaring serve`, one field per flag. Start from [Default];
 // [Config.Complete] fills in the derived values.
 type Config struct {
 	Name string // unique in the cluster; "": the name stored in the data directory, else the host name
 
-	Addr        string   // RESP, plain view: host:port
+	Addr        string   // RESP, plain view: host:port, or Off
 	Also        []string // further addresses of the plain view
 	ClusterAddr string   // RESP, cluster view; default: Addr's port + 3000
 	ClusterAlso []string // further addresses of the cluster view; default: from Also, likewise
+
+	// The same views over TLS, and the ports for clients of Sentinel. "" or Off: none, except
+	// that TLSClusterAddr derives from TLSAddr as ClusterAddr does from Addr.
+	TLSAddr, TLSClusterAddr, SentinelAddr, TLSSentinelAddr string
+	TLSAlso, TLSClusterAlso, SentinelAlso, TLSSentinelAlso []string
+	ClientCerts                                            ClientCerts
 
 	PeerAddr      string // internal protocol; default: Addr's port + 10000
 	GossipAddr    string // memberlist, TCP and UDP; default: Addr's port + 1000
@@ -118,6 +127,7 @@ const (
 func Default() Config {
 	return Config{
 		Addr:           "127.0.0.1:6379",
+		ClientCerts:    ClientCerts{AuthClients: "yes", AuthClientsUser: "off"},
 		N:              3,
 		R:              2,
 		W:              2,
@@ -145,27 +155,22 @@ func Default() Config {
 }
 
 // Complete returns the config with the derived values filled in: the addresses that follow from
-// Addr, the advertised host and the data directory. A missing name stays empty, because it may
+// MainAddr, the advertised host and the data directory. A missing name stays empty, because it may
 // be stored in that directory.
 func (c Config) Complete() (Config, error) {
-	host, port, err := splitAddr("addr", c.Addr)
-	if err != nil {
+	if err := c.completeClientPorts(); err != nil {
 		return c, err
 	}
-	if host == "localhost" && port > 0 && !slices.Contains(c.Also, localV6(port)) {
-		c.Also = append(slices.Clone(c.Also), localV6(port)) // clients resolve localhost to either address
-	}
-	if c.ClusterAddr == "" {
-		if c.ClusterAlso, err = c.clusterAddrsFor(); err != nil {
-			return c, err
-		}
+	main := c.mainListener()
+	host, _, err := splitAddr(main.Flag, main.Addr)
+	if err != nil {
+		return c, err
 	}
 	for _, d := range []struct {
 		flag   string
 		field  *string
 		offset int
 	}{
-		{"cluster-addr", &c.ClusterAddr, clusterPortOffset},
 		{"peer-addr", &c.PeerAddr, peerPortOffset},
 		{"gossip-addr", &c.GossipAddr, gossipPortOffset},
 		{"http-addr", &c.HTTPAddr, httpPortOffset},
@@ -173,7 +178,7 @@ func (c Config) Complete() (Config, error) {
 		if *d.field != "" {
 			continue
 		}
-		if *d.field, err = derive(d.flag, host, port, d.offset); err != nil {
+		if *d.field, err = derive(d.flag, main, d.offset); err != nil {
 			return c, err
 		}
 	}
@@ -316,13 +321,13 @@ func (c Config) Parameters() []admin.Parameter {
 	if !c.ProtectedMode {
 		protected = "no"
 	}
-	return []admin.Parameter{
+	return append([]admin.Parameter{
 		{Name: "loglevel", Value: admin.LevelName(c.LogLevel)},
 		{Name: "maxclients", Value: strconv.Itoa(c.MaxClients)},
 		{Name: "proto-max-bulk-len", Value: strconv.FormatInt(c.MaxValue, 10)},
 		{Name: "protected-mode", Value: protected},
 		{Name: "requirepass", Value: c.RequirePass},
-	}
+	}, c.ClientCerts.parameters()...)
 }
 
 // RingConfig returns the configuration of the ring for a cluster that this node founds.

@@ -79,7 +79,7 @@ func (c Config) CheckReachable(log *slog.Logger) error {
 	if err := c.reachable(find, ownAddresses); err != nil {
 		return err
 	}
-	host, _, _ := net.SplitHostPort(c.Addr)
+	host, _, _ := net.SplitHostPort(c.MainAddr())
 	if ips := find(host); net.ParseIP(host) == nil && host != "localhost" && len(ips) > 0 && ips[0].IsLoopback() {
 		log.Warn(fmt.Sprintf("%s resolves to the loopback address %s, so clients on other machines cannot connect: to allow them, set --addr to an address that this machine has in the network%s",
 			host, ips[0], AddressHint()))

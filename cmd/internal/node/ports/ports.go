@@ -1,6 +1,7 @@
 package ports
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -10,20 +11,29 @@ import (
 	"syscall"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/ring/gossip"
 )
 
-// Set holds a node's open listeners. Plain and Cluster are those of the two client views; the
-// first of each is advertised, and the last of Plain may be a Unix socket.
+// Set holds a node's open listeners. Each kind of port for clients has none or several, of which
+// the first is advertised.
 type Set struct {
-	Plain, Cluster []net.Listener
-	Peer, HTTP     net.Listener
+	Plain, Cluster, Sentinel     []net.Listener
+	TLS, TLSCluster, TLSSentinel []net.Listener // the same over TLS
+	Unix                         []net.Listener // the plain view again; at most one
+	Peer, HTTP                   net.Listener
 
-	host string // advertised to other nodes
+	host, tlsHost string // advertised to other nodes, and to clients that use TLS
 }
+
+// PlainView returns all listeners of the plain view.
+func (l *Set) PlainView() []net.Listener { return slices.Concat(l.Plain, l.TLS, l.Unix) }
+
+// ClusterView returns all listeners of the cluster view.
+func (l *Set) ClusterView() []net.Listener { return slices.Concat(l.Cluster, l.TLSCluster) }
 
 // Close closes all listeners.
 func (l *Set) Close() {
-	for _, ln := range append(slices.Concat(l.Plain, l.Cluster), l.Peer, l.HTTP) {
+	for _, ln := range append(slices.Concat(l.PlainView(), l.ClusterView(), l.Sentinel, l.TLSSentinel), l.Peer, l.HTTP) {
 		if ln != nil {
 			ln.Close()
 		}
@@ -32,9 +42,9 @@ func (l *Set) Close() {
 
 // Open opens the configured ports with listen. After an error, the caller must still close the result.
 func Open(cfg config.Config, listen func(addr string) (net.Listener, error), log *slog.Logger) (l Set, err error) {
-	l.host = cfg.AdvertiseHost
+	l.host, l.tlsHost = cfg.AdvertiseHost, cfg.TLSHost()
 	open := func(flag, addr string, further bool) net.Listener {
-		if err != nil || addr == config.HTTPOff {
+		if err != nil {
 			return nil
 		}
 		ln, e := listen(addr)
@@ -53,6 +63,9 @@ func Open(cfg config.Config, listen func(addr string) (net.Listener, error), log
 		return ln
 	}
 	several := func(flag, first string, also []string) (all []net.Listener) {
+		if !config.IsOn(first) {
+			return nil
+		}
 		for i, addr := range append([]string{first}, also...) {
 			if ln := open(flag, addr, i > 0); ln != nil {
 				all = append(all, ln)
@@ -62,15 +75,50 @@ func Open(cfg config.Config, listen func(addr string) (net.Listener, error), log
 	}
 	l.Plain = several("addr", cfg.Addr, cfg.Also)
 	l.Cluster = several("cluster-addr", cfg.ClusterAddr, cfg.ClusterAlso)
+	l.Sentinel = several("sentinel-addr", cfg.SentinelAddr, cfg.SentinelAlso)
+	l.TLS = several("tls-addr", cfg.TLSAddr, cfg.TLSAlso)
+	l.TLSCluster = several("tls-cluster-addr", cfg.TLSClusterAddr, cfg.TLSClusterAlso)
+	l.TLSSentinel = several("tls-sentinel-addr", cfg.TLSSentinelAddr, cfg.TLSSentinelAlso)
 	l.Peer = open("peer-addr", cfg.PeerAddr, false)
-	l.HTTP = open("http-addr", cfg.HTTPAddr, false)
+	if cfg.HTTPAddr != config.Off {
+		l.HTTP = open("http-addr", cfg.HTTPAddr, false)
+	}
 	if err == nil && cfg.UnixSocket != "" {
 		socket, e := listenUnix(cfg.UnixSocket, cfg.UnixSocketPerm)
 		if err = e; err == nil {
-			l.Plain = append(l.Plain, socket)
+			l.Unix = []net.Listener{socket}
 		}
 	}
 	return l, err
+}
+
+// Reopen opens the advertised ports of the plain view again after Close, as far as it can.
+func (l *Set) Reopen(listen func(addr string) (net.Listener, error)) (open []net.Listener) {
+	for _, was := range [][]net.Listener{l.Plain, l.TLS} {
+		if len(was) == 0 {
+			continue
+		}
+		if ln, err := listen(was[0].Addr().String()); err == nil {
+			open = append(open, ln)
+		}
+	}
+	return open
+}
+
+// LogAttrs returns the flag and the first address of each kind of port for clients that is open.
+func (l *Set) LogAttrs() (attrs []any) {
+	add := func(flag string, all []net.Listener) {
+		if len(all) > 0 {
+			attrs = append(attrs, flag, all[0].Addr())
+		}
+	}
+	add("addr", l.Plain)
+	add("cluster-addr", l.Cluster)
+	add("sentinel-addr", l.Sentinel)
+	add("tls-addr", l.TLS)
+	add("tls-cluster-addr", l.TLSCluster)
+	add("tls-sentinel-addr", l.TLSSentinel)
+	return attrs
 }
 
 // NoLocalV6 reports whether a listen error means only that this machine has no [::1].
@@ -80,13 +128,37 @@ func NoLocalV6(addr string, err error) bool {
 
 // Advertised returns a listener's address for other nodes and clients: the advertised host, and
 // the port that was really opened.
-func (l *Set) Advertised(ln net.Listener) string {
-	if ln == nil {
+func (l *Set) Advertised(ln net.Listener) string { return advertised(l.host, ln) }
+
+// Main returns the advertised address by which the node is known: see [config.Config.MainAddr].
+func (l *Set) Main() string {
+	return cmp.Or(advertised(l.host, l.Plain...), advertised(l.tlsHost, l.TLS...))
+}
+
+// Meta returns the advertised addresses of all listeners, as gossip announces them.
+func (l *Set) Meta() gossip.Meta {
+	return gossip.Meta{
+		Addr: advertised(l.host, l.Plain...), TLSAddr: advertised(l.tlsHost, l.TLS...),
+		ClusterAddr: advertised(l.host, l.Cluster...), TLSClusterAddr: advertised(l.tlsHost, l.TLSCluster...),
+		SentinelAddr: advertised(l.host, l.Sentinel...), TLSSentinelAddr: advertised(l.tlsHost, l.TLSSentinel...),
+		PeerAddr: l.Advertised(l.Peer), HTTPAddr: l.Advertised(l.HTTP),
+	}
+}
+
+// advertised returns host with the port of the first listener; "" if there is none.
+func advertised(host string, all ...net.Listener) string {
+	if len(all) == 0 || all[0] == nil {
 		return ""
 	}
-	_, port, err := net.SplitHostPort(ln.Addr().String())
+	_, port, err := net.SplitHostPort(all[0].Addr().String())
 	if err != nil {
-		return ln.Addr().String()
+		return all[0].Addr().String()
 	}
-	return net.JoinHostPort(l.host, port)
+	return net.JoinHostPort(host, port)
+}
+
+// Port returns the port of the first of some listeners; "0" if there is none.
+func Port(all []net.Listener) string {
+	_, port, _ := net.SplitHostPort(advertised("", all...))
+	return cmp.Or(port, "0")
 }

@@ -121,6 +121,7 @@ func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map
 		"name", m.Name, "state", r.Mesh.State(v, m.Name), "actor", fmt.Sprintf("%016x", m.Actor), "zone", m.Zone, "weight", m.Weight,
 		"slots", has.owned, "coming", has.pending, "leaving", yesIf(m.Leaving), "heir", m.Successor,
 		"addr", meta.Addr, "cluster-addr", meta.ClusterAddr, "peer-addr", meta.PeerAddr, "gossip-addr", meta.GossipAddr, "http-addr", meta.HTTPAddr,
+		"tls-addr", meta.TLSAddr, "tls-cluster-addr", meta.TLSClusterAddr, "sentinel-addr", meta.SentinelAddr, "tls-sentinel-addr", meta.TLSSentinelAddr,
 		"version", meta.Version, "protocol", upgrade.VersionsOf(meta).String(),
 	}, memberValues(&s, answered, has), proto.Map{
 		"seen-by", seen, "hints-for", hints, "reunions", reunions, "silent", yesIf(silent), "failure", failure,

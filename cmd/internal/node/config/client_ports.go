@@ -1,0 +1,108 @@
+package config
+
+import (
+	"errors"
+	"net"
+	"slices"
+)
+
+// clientPort is a flag with the addresses of one kind of port for clients.
+type clientPort struct {
+	flag  string
+	first *string // advertised
+	also  *[]string
+}
+
+// The kinds of ports for clients, as indexes of what clientPorts returns.
+const (
+	plainPort = iota
+	clusterPort
+	sentinelPort
+	tlsPort
+	tlsClusterPort
+	tlsSentinelPort
+)
+
+func (c *Config) clientPorts() []clientPort {
+	return []clientPort{
+		plainPort:       {"addr", &c.Addr, &c.Also},
+		clusterPort:     {"cluster-addr", &c.ClusterAddr, &c.ClusterAlso},
+		sentinelPort:    {"sentinel-addr", &c.SentinelAddr, &c.SentinelAlso},
+		tlsPort:         {"tls-addr", &c.TLSAddr, &c.TLSAlso},
+		tlsClusterPort:  {"tls-cluster-addr", &c.TLSClusterAddr, &c.TLSClusterAlso},
+		tlsSentinelPort: {"tls-sentinel-addr", &c.TLSSentinelAddr, &c.TLSSentinelAlso},
+	}
+}
+
+// IsOn reports whether an address for clients names a port to open.
+func IsOn(addr string) bool { return addr != "" && addr != Off }
+
+// listeners returns all addresses of the flag, the advertised one first; none if it is off.
+func (p clientPort) listeners() (all []Listener) {
+	if !IsOn(*p.first) {
+		return nil
+	}
+	for _, addr := range append([]string{*p.first}, *p.also...) {
+		all = append(all, Listener{p.flag, addr})
+	}
+	return all
+}
+
+// addLocalV6 adds [::1] to an address on localhost, which clients resolve to either address.
+func (p clientPort) addLocalV6() {
+	host, port, _ := net.SplitHostPort(*p.first)
+	if v6 := net.JoinHostPort("::1", port); host == "localhost" && port != "0" && !slices.Contains(*p.also, v6) {
+		*p.also = append(slices.Clone(*p.also), v6)
+	}
+}
+
+// deriveFrom gives a cluster view without an address one for each address of its plain view.
+func (p clientPort) deriveFrom(plain clientPort) error {
+	if *p.first != "" || !IsOn(*plain.first) {
+		return nil
+	}
+	var all []string
+	for _, l := range plain.listeners() {
+		addr, err := derive(p.flag, l, clusterPortOffset)
+		if err != nil {
+			return err
+		}
+		all = append(all, addr)
+	}
+	*p.first, *p.also = all[0], append([]string(nil), all[1:]...)
+	return nil
+}
+
+// completeClientPorts fills in the addresses for clients that follow from others.
+func (c *Config) completeClientPorts() error {
+	if c.Addr == Off && !IsOn(c.TLSAddr) {
+		return errors.New("--addr is off, and --tls-addr is not set: a node needs one of them, also beside a Unix socket")
+	}
+	ports := c.clientPorts()
+	for _, kind := range []int{plainPort, sentinelPort, tlsPort, tlsSentinelPort} {
+		ports[kind].addLocalV6()
+	}
+	return errors.Join(ports[clusterPort].deriveFrom(ports[plainPort]), ports[tlsClusterPort].deriveFrom(ports[tlsPort]))
+}
+
+// MainAddr returns the address by which the node is known, and from which the default ports for
+// other nodes derive: Addr, or TLSAddr if that is off.
+func (c Config) MainAddr() string { return c.mainListener().Addr }
+
+func (c Config) mainListener() Listener {
+	if c.Addr == Off {
+		return Listener{"tls-addr", c.TLSAddr}
+	}
+	return Listener{"addr", c.Addr}
+}
+
+// TLSHost returns the host to which clients that use TLS are sent. That is the advertised host,
+// unless TLSAddr names another one than MainAddr does and no third one is advertised: plain ports
+// are often kept on loopback.
+func (c Config) TLSHost() string {
+	main, _, _ := net.SplitHostPort(c.MainAddr())
+	if host, _, _ := net.SplitHostPort(c.TLSAddr); c.AdvertiseHost == main && !wildcard(host) {
+		return host
+	}
+	return c.AdvertiseHost
+}
