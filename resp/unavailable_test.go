@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"net"
 	"strings"
+	"sync"
 	"testing"
+	"time"
 )
 
 // Clients of a node that waits get one error for each command, however large it is. Afterwards the same
@@ -51,4 +53,28 @@ func TestServeUnavailable(t *testing.T) {
 	} else {
 		served.Close()
 	}
+}
+
+// Idle connections do not keep a client from being told why the node does not serve.
+func TestServeUnavailableEvictsIdleConnections(t *testing.T) {
+	t.Parallel()
+	ln, err := net.Listen("tcp", "127.0.0.1:0")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer ln.Close()
+	ctx, end := context.WithCancel(t.Context())
+	var server sync.WaitGroup
+	defer server.Wait()
+	defer end()
+	server.Go(func() { ServeUnavailable(ctx, ln, "LOADING wait") })
+	var last net.Conn
+	for range 2 * maxUnavailableClients {
+		if last, err = net.Dial("tcp", ln.Addr().String()); err != nil {
+			t.Fatal(err)
+		}
+		defer last.Close()
+	}
+	last.SetDeadline(time.Now().Add(time.Minute))
+	wantReply(t, last, "PING", "-LOADING wait")
 }
