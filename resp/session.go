@@ -149,7 +149,7 @@ func authenticate(b *batch, args [][]byte, user string, password []byte) bool {
 		return true
 	}
 	b.s.Denials.Add(stats.Denial{
-		Command: string(args[0]), User: user, At: b.Now, ClientInfo: strings.TrimSuffix(b.Describe(b.ss.Client), "\n"),
+		Reason: stats.DeniedLogin, Context: stats.AtTopLevel, Object: string(args[0]), User: user, At: b.Now, ClientInfo: strings.TrimSuffix(b.Describe(b.ss.Client), "\n"),
 	}, settings.DenialLogLength)
 	return false
 }

@@ -135,7 +135,7 @@ func (a *Admin) aclLog(c *dispatch.Caller, args [][]byte) any {
 	entries, now := []any{}, a.opts.Now().UnixMilli()
 	for _, e := range c.Server.Denials.Latest(max(n, 0)) {
 		entries = append(entries, proto.Map{
-			"count", e.Count, "reason", "auth", "context", "toplevel", "object", e.Command, "username", e.User,
+			"count", e.Count, "reason", e.Reason.String(), "context", string(e.Context), "object", e.Object, "username", e.User,
 			"age-seconds", float64(now-e.At) / float64(time.Second/time.Millisecond), "client-info", e.ClientInfo,
 		})
 	}

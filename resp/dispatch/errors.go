@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -25,6 +26,7 @@ const (
 )
 
 func errUnknownCommand(args [][]byte) command.Fault {
+	args = stats.Redact(args) // AUTH or CONFIG may be disabled
 	var b strings.Builder
 	fmt.Fprintf(&b, "ERR unknown command '%s', with args beginning with: ", Quote(args[0], MaxQuoted))
 	for n, i := 0, 1; i < len(args) && n < quotedArgs; i++ {

@@ -66,6 +66,7 @@ func (s *Server) Stats() stats.Snapshot {
 	all, subscribed := s.Counters.Snapshot(s.Now().UnixMilli()), s.Hub.Sizes()
 	all.Channels, all.Patterns, all.ShardChannels = subscribed[output.Channel], subscribed[output.Pattern], subscribed[output.ShardChannel]
 	all.Tracking, all.Tracked, all.Items, all.Prefixes = s.Tracker.Sizes()
+	all.Denied = s.Denials.Counts()
 	return all
 }
 
@@ -73,6 +74,7 @@ func (s *Server) Stats() stats.Snapshot {
 func (s *Server) ResetStats() {
 	s.Counters.Reset()
 	s.Errors.Reset()
+	s.Denials.ResetCounts()
 	for r := range s.Table.All() {
 		r.Meter.Reset()
 	}

@@ -29,7 +29,7 @@ type Settings struct {
 
 	SlowerThan       time.Duration // the slow log takes commands from this duration on; negative: none
 	SlowLogLength    int64         // most entries of the slow log
-	DenialLogLength  int64         // most entries of the log of failed authentications
+	DenialLogLength  int64         // most entries of ACL LOG
 	LatencyThreshold time.Duration // the latency monitor takes latencies from this one on; 0: none
 	Histograms       bool          // keep a histogram of each command's latency
 }

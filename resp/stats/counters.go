@@ -13,6 +13,8 @@ type Snapshot struct {
 	Reads, Writes         int64 // of sockets
 	Unread                int64 // bytes in the clients' output queues now
 
+	Denied [DenialReasons]int64 // failed logins, and commands without permission
+
 	// Rates of the last 1.6 seconds.
 	CommandsPerSecond, InPerSecond, OutPerSecond float64
 
@@ -65,7 +67,7 @@ func (c *Counters) AddBatch(now, commands, failed, hits, misses int64) {
 	}
 }
 
-// Snapshot returns the counts; those of subscriptions and tracking are left at 0. now is in Unix ms.
+// Snapshot returns the counts; those of subscriptions, tracking and denials are left at 0. now is in Unix ms.
 func (c *Counters) Snapshot(now int64) Snapshot {
 	commands, in, out := c.rates.perSecond(c, now)
 	return Snapshot{

@@ -2,36 +2,74 @@ package stats
 
 import (
 	"slices"
+	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// Bounds of the log of failed authentications. All but maxDeniedName are as in Redis.
+// Bounds of ACL LOG. All but MaxDenialText are as in Redis.
 const (
-	denialWindow   = time.Minute         // longest time between two failures that share an entry
-	denialLookback = 10                  // how many of the latest entries a new failure may join
-	maxDeniedName  = proto.MaxBulkUnauth // bytes of a user's name
+	denialWindow   = time.Minute // longest time between two denials that share an entry
+	denialLookback = 10          // how many of the latest entries a new denial may join
+
+	// MaxDenialText is how many bytes an entry keeps of each of its texts.
+	MaxDenialText = proto.MaxBulkUnauth
 )
 
-// Denials is the log of failed authentications.
-type Denials struct{ boundedLog[Denial] }
+// DenialReason says what a client was denied.
+type DenialReason uint8
 
-// Denial is an entry of the log: failures with the same command for the same user.
-type Denial struct {
-	Count         int64
-	Command, User string
-	At            int64  // Unix ms, of the last failure
-	ClientInfo    string // of the last failure, as CLIENT INFO shows it
+// The reasons for a denial.
+const (
+	DeniedLogin DenialReason = iota
+	DeniedCommand
+	DeniedKey
+	DeniedChannel
+	DenialReasons
+)
+
+// String returns the reason as ACL LOG names it.
+func (r DenialReason) String() string {
+	return [DenialReasons]string{"auth", "command", "key", "channel"}[r]
 }
 
-// Add logs a failure, and drops the oldest entries beyond most.
+// DenialContext says where a denied command stood, in the words of ACL LOG.
+type DenialContext string
+
+// The contexts of a denial.
+const (
+	AtTopLevel DenialContext = "toplevel"
+	InMulti    DenialContext = "multi"
+	InScript   DenialContext = "lua"
+)
+
+// Denials is ACL LOG: the failed logins, and the commands that users had no permission for.
+type Denials struct {
+	boundedLog[Denial]
+	counts [DenialReasons]atomic.Int64 // ACL LOG RESET leaves them
+}
+
+// Denial is an entry of the log: denials that differ only in their time and their client.
+type Denial struct {
+	Count      int64
+	Reason     DenialReason
+	Context    DenialContext
+	Object     string // the command, key or channel
+	User       string
+	At         int64  // Unix ms, of the last denial
+	ClientInfo string // of the last denial, as CLIENT INFO shows it
+}
+
+// Add counts and logs a denial, and drops the oldest entries beyond most.
 func (d *Denials) Add(e Denial, most int64) {
-	e.Count, e.User = 1, e.User[:min(len(e.User), maxDeniedName)]
+	d.counts[e.Reason].Add(1)
+	e.Count, e.Object, e.User, e.ClientInfo = 1, clipText(e.Object), clipText(e.User), clipText(e.ClientInfo)
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	for i := len(d.mu.entries) - 1; i >= max(0, len(d.mu.entries)-denialLookback); i-- {
-		if old := d.mu.entries[i]; old.Command == e.Command && old.User == e.User && e.At-old.At <= denialWindow.Milliseconds() {
+		if old := &d.mu.entries[i]; e.repeats(old) {
 			e.Count += old.Count
 			d.mu.entries = slices.Delete(d.mu.entries, i, i+1)
 			break
@@ -39,4 +77,32 @@ func (d *Denials) Add(e Denial, most int64) {
 	}
 	d.mu.entries = append(d.mu.entries, e)
 	d.trim(most)
+}
+
+func (e *Denial) repeats(old *Denial) bool {
+	return e.Reason == old.Reason && e.Context == old.Context && e.Object == old.Object && e.User == old.User &&
+		e.At-old.At <= denialWindow.Milliseconds()
+}
+
+// clipText shortens a text to MaxDenialText, as a copy that does not pin the rest.
+func clipText(text string) string {
+	if len(text) <= MaxDenialText {
+		return text
+	}
+	return strings.Clone(text[:MaxDenialText])
+}
+
+// Counts returns how many denials there were for each reason.
+func (d *Denials) Counts() (n [DenialReasons]int64) {
+	for reason := range n {
+		n[reason] = d.counts[reason].Load()
+	}
+	return n
+}
+
+// ResetCounts sets the counts to 0, and keeps the entries.
+func (d *Denials) ResetCounts() {
+	for reason := range d.counts {
+		d.counts[reason].Store(0)
+	}
 }
