@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/stats"
 )
 
 // The fields of each section have Redis's names and order. Fields about things that do not
@@ -195,6 +196,10 @@ func (a *Admin) infoStats(c *dispatch.Caller) []Field {
 			line("total_error_replies", s.Errors), line("dump_payload_sanitizations", 0),
 			line("total_reads_processed", s.Reads), line("total_writes_processed", s.Writes)},
 		zeros("io_threaded_reads_processed", "io_threaded_writes_processed", "reply_buffer_shrinks", "reply_buffer_expands"),
+		[]Field{ // as in Redis 7.2
+			line("acl_access_denied_auth", s.Denied[stats.DeniedLogin]), line("acl_access_denied_cmd", s.Denied[stats.DeniedCommand]),
+			line("acl_access_denied_key", s.Denied[stats.DeniedKey]), line("acl_access_denied_channel", s.Denied[stats.DeniedChannel]),
+		},
 	)
 }
 
