@@ -396,7 +396,7 @@ func (a *Admin) Commands() []dispatch.Command {
 			Spec: spec.Spec{
 				Name: "dexplain", Group: "generic", Since: spec.Own, Arity: -2, Flags: "readonly",
 				Syntax:  "key [FIELD field]",
-				Keys:    spec.Keys{spec.Key(1, "RO")},
+				Keys:    spec.Keys{spec.Key(1, "RO access")},
 				Summary: "Show a key's owners and what each replica holds", Cost: spec.AllNodes,
 			},
 			Run: a.dexplain,
@@ -409,14 +409,16 @@ func (a *Admin) Commands() []dispatch.Command {
 		},
 		{
 			Spec: spec.Spec{
-				Name: "dcluster|status", Group: "cluster", Since: spec.Own, Arity: 2, Flags: "loading stale",
+				Name: "dcluster|status", Group: "cluster", Since: spec.Own, Arity: 2,
+				Flags: "loading stale", ACL: "admin dangerous",
 				Summary: "Show the cluster's settings and its members", Cost: spec.AllNodes,
 			},
 			Run: askNode(a.opts.Node.Status),
 		},
 		{
 			Spec: spec.Spec{
-				Name: "dcluster|history", Group: "cluster", Since: spec.Own, Arity: 2, Flags: "loading stale",
+				Name: "dcluster|history", Group: "cluster", Since: spec.Own, Arity: 2,
+				Flags: "loading stale", ACL: "admin dangerous",
 				Summary: "List the events that made the ring, oldest first", Cost: spec.Local,
 			},
 			Run: askNode(a.opts.Node.History),
@@ -430,14 +432,16 @@ func (a *Admin) Commands() []dispatch.Command {
 		},
 		{
 			Spec: spec.Spec{
-				Name: "dcluster|settled", Group: "cluster", Since: spec.Own, Arity: 2, Flags: "loading stale",
+				Name: "dcluster|settled", Group: "cluster", Since: spec.Own, Arity: 2,
+				Flags: "loading stale", ACL: "admin dangerous",
 				Summary: "Tell whether all replicas agree, and if not why", Cost: spec.AllNodes,
 			},
 			Run: askNode(a.opts.Node.Settled),
 		},
 		{
 			Spec: spec.Spec{
-				Name: "dcluster|plan", Group: "cluster", Since: spec.Own, Arity: -4, Flags: "loading stale",
+				Name: "dcluster|plan", Group: "cluster", Since: spec.Own, Arity: -4,
+				Flags: "loading stale", ACL: "admin dangerous",
 				Syntax:  "change=(JOIN | LEAVE | REMOVE | REPLACE | SET) name [new] [WEIGHT weight:int] [ZONE zone]",
 				Summary: "Preview what a membership change would move", Cost: spec.Local,
 			},
@@ -445,7 +449,8 @@ func (a *Admin) Commands() []dispatch.Command {
 		},
 		{
 			Spec: spec.Spec{
-				Name: "dcluster|help", Group: "cluster", Since: spec.Own, Arity: 2, Flags: "loading stale",
+				Name: "dcluster|help", Group: "cluster", Since: spec.Own, Arity: 2,
+				Flags: "loading stale", ACL: "admin dangerous",
 				Summary: "List the subcommands", Cost: spec.Local,
 			},
 			Run: dispatch.Help,
