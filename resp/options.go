@@ -40,6 +40,9 @@ type Options struct {
 	// Commands are added to the built-in ones. Package admin supplies them.
 	Commands []dispatch.Command
 
+	// Renames rename or disable commands, in this order.
+	Renames []dispatch.Rename
+
 	// Settings may be replaced at any time. Required.
 	Settings *atomic.Pointer[dispatch.Settings]
 

@@ -70,6 +70,11 @@ func New(o Options) (*Server, error) {
 	); err != nil {
 		return nil, err
 	}
+	for _, rename := range o.Renames {
+		if err := s.Table.Rename(rename); err != nil {
+			return nil, err
+		}
+	}
 	s.env = &command.Env{
 		Commands: onKeys, Now: o.Now, Log: o.Logger, LocalCell: o.Cluster.Local, MaxKey: o.MaxKey,
 		MaxValue:  func() int { return s.Settings().MaxValue },

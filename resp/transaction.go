@@ -231,7 +231,7 @@ func (b *batch) runAfterCommit() {
 	after := b.afterCommit
 	b.afterCommit = nil
 	for _, args := range after {
-		b.call(b.s.Table.Find(args), args)
+		b.call(b.s.Table.FindInternal(args), args)
 	}
 }
 

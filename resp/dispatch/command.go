@@ -40,6 +40,10 @@ type Command struct {
 	Cacheable                  bool // a client may cache its reply
 	Queued                     bool // queued until EXEC if it comes after MULTI
 	Meter                      *stats.Meter
+
+	// Set by Table.Rename.
+	Disabled bool // clients cannot use it
+	renamed  bool
 }
 
 // Handler runs a command. args begin with the command's name. The reply is a Go value:
@@ -65,7 +69,7 @@ func Always(reply any) Handler { return func(*Caller, [][]byte) any { return rep
 
 // Help handles the HELP subcommand of any container. The text is derived from the subcommands' rows.
 func Help(c *Caller, args [][]byte) any {
-	container := c.Server.Table.Named(args[0], nil)
+	container := c.Server.Table.FindInternal(args[:1])
 	var subcommands []*spec.Info
 	for _, sub := range container.Subcommands {
 		subcommands = append(subcommands, sub.Info)

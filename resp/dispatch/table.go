@@ -1,19 +1,29 @@
 package dispatch
 
 import (
+	"cmp"
 	"fmt"
 	"iter"
+	"maps"
 	"slices"
+	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 )
 
-// Table is every command by its lower-case name, and in order.
+// Table is every command by its lower-case name, and in order. Clients know a command by its own
+// name unless [Table.Rename] has changed that. The server itself, and the rules of users, always
+// use its own name.
 type Table struct {
-	Rows    []*Command          // without subcommands
-	byName  map[string]*Command // subcommands too, by their full names
-	longest int
+	Rows []*Command // that clients can use, without subcommands
+
+	all          []*Command          // Rows, and those that are disabled
+	byName       map[string]*Command // subcommands too, by their full names
+	byClientName map[string]*Command // likewise, but renamed and without those that are disabled
 }
+
+// maxName is how many bytes the name of a command may have, including that of a subcommand.
+const maxName = 256
 
 // NewTable makes the table. Rows of subcommands have to follow that of their container.
 func NewTable(groups ...[]Command) (*Table, error) {
@@ -30,9 +40,8 @@ func NewTable(groups ...[]Command) (*Table, error) {
 		}
 		r.complete()
 		t.byName[r.Name] = r
-		t.longest = max(t.longest, len(r.Name))
 		if r.Info.Container == "" {
-			t.Rows = append(t.Rows, r)
+			t.all = append(t.all, r)
 			continue
 		}
 		container := t.byName[r.Info.Container]
@@ -41,38 +50,82 @@ func NewTable(groups ...[]Command) (*Table, error) {
 		}
 		container.Subcommands = append(container.Subcommands, r)
 	}
+	t.Rows, t.byClientName = slices.Clone(t.all), maps.Clone(t.byName)
 	return t, nil
 }
 
-// Find returns the row of a command or subcommand, nil if there is none.
-func (t *Table) Find(args [][]byte) *Command {
-	r := t.Named(args[0], nil)
+// Rename is a line rename-command of redis.conf.
+type Rename struct {
+	From string // the name that clients use so far
+	To   string // "": the command is disabled
+}
+
+// Rename changes the name under which clients and their scripts know a command, with all its
+// subcommands. It must be called before the table is in use.
+func (t *Table) Rename(rename Rename) error {
+	r, to := t.Find([][]byte{[]byte(rename.From)}), string(command.AppendLower(nil, []byte(rename.To)))
+	switch {
+	case r == nil:
+		return fmt.Errorf("rename-command %s: there is no such command, or it is renamed already", rename.From)
+	case len(to) > maxName/2 || strings.Contains(to, "|"):
+		return fmt.Errorf("rename-command %s: the new name must have at most %d bytes, and no |", rename.From, maxName/2)
+	case t.byClientName[to] != nil && t.byClientName[to] != r:
+		return fmt.Errorf("rename-command %s: another command has the new name", rename.From)
+	}
+	for _, row := range withSubcommands(r) {
+		maps.DeleteFunc(t.byClientName, func(_ string, other *Command) bool { return other == row })
+		row.Disabled, row.renamed = to == "", true
+		if !row.Disabled {
+			t.byClientName[to+strings.TrimPrefix(row.Name, r.Name)] = row
+		}
+	}
+	t.Rows = slices.DeleteFunc(t.Rows, func(row *Command) bool { return row.Disabled })
+	return nil
+}
+
+// Find returns the row of a client's command or subcommand, nil if there is none.
+func (t *Table) Find(args [][]byte) *Command { return findRow(t.byClientName, args) }
+
+// FindInternal is Find for a command under its own name, such as one that has passed Lookup. It
+// also finds those that are disabled.
+func (t *Table) FindInternal(args [][]byte) *Command { return findRow(t.byName, args) }
+
+// Named returns the row that clients know by a name, such as "GET" or "client|id".
+func (t *Table) Named(name []byte) *Command { return namedRow(t.byClientName, name, nil) }
+
+func findRow(rows map[string]*Command, args [][]byte) *Command {
+	r := namedRow(rows, args[0], nil)
 	switch {
 	case r == nil || r.Info.Container != "":
 		return nil
 	case r.Subcommands == nil || len(args) < 2:
 		return r
 	}
-	return t.Named(args[0], args[1])
+	return namedRow(rows, args[0], args[1])
 }
 
-// Named returns the row with a name, or with a name and a subcommand, in upper or lower case.
-func (t *Table) Named(name, sub []byte) *Command {
-	var room [64]byte
-	if len(name)+1+len(sub) > min(t.longest+1, len(room)) {
+// namedRow returns the row with a name, or with a name and a subcommand, in upper or lower case.
+func namedRow(rows map[string]*Command, name, sub []byte) *Command {
+	if len(name)+1+len(sub) > maxName {
 		return nil
 	}
+	var room [64]byte
 	lower := command.AppendLower(room[:0], name)
 	if sub != nil {
 		lower = command.AppendLower(append(lower, '|'), sub)
 	}
-	return t.byName[string(lower)]
+	return rows[string(lower)]
 }
 
 // Lookup finds the row of a command and checks its arity. Its errors are Redis's. If
-// the command exists, Lookup returns the row together with the error.
+// the command exists, Lookup returns the row together with the error. If it was renamed,
+// Lookup puts its own name into args: handlers and other nodes know no other, and no log is to
+// show the new one.
 func (t *Table) Lookup(args [][]byte) (*Command, error) {
 	r := t.Find(args)
+	if r != nil && r.renamed {
+		args[0] = []byte(cmp.Or(r.Info.Container, r.Name))
+	}
 	switch {
 	case r == nil && t.Find(args[:1]) != nil:
 		return nil, errUnknownSubcommand(args)
@@ -86,11 +139,11 @@ func (t *Table) Lookup(args [][]byte) (*Command, error) {
 	return r, nil
 }
 
-// All yields all commands. Subcommands follow their container.
+// All yields all commands, also those that are disabled. Subcommands follow their container.
 func (t *Table) All() iter.Seq[*Command] {
 	return func(yield func(*Command) bool) {
-		for _, row := range t.Rows {
-			for _, r := range append([]*Command{row}, row.Subcommands...) {
+		for _, row := range t.all {
+			for _, r := range withSubcommands(row) {
 				if !yield(r) {
 					return
 				}
@@ -98,3 +151,5 @@ func (t *Table) All() iter.Seq[*Command] {
 		}
 	}
 }
+
+func withSubcommands(r *Command) []*Command { return append([]*Command{r}, r.Subcommands...) }

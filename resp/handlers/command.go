@@ -29,7 +29,7 @@ func commandInfo(c *dispatch.Caller, args [][]byte) any {
 	}
 	all := make([]any, len(args)-2)
 	for i, name := range args[2:] {
-		if r := c.Server.Table.Named(name, nil); r != nil {
+		if r := c.Server.Table.Named(name); r != nil {
 			all[i] = infoOf(r)
 		}
 	}
@@ -93,7 +93,7 @@ func commandList(c *dispatch.Caller, args [][]byte) any {
 	}
 	names := []string{}
 	for r := range c.Server.Table.All() {
-		if wants(r) {
+		if wants(r) && !r.Disabled {
 			names = append(names, r.Name)
 		}
 	}

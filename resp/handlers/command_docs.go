@@ -12,7 +12,7 @@ func commandDocs(c *dispatch.Caller, args [][]byte) any {
 	if len(args) > 2 {
 		rows = nil
 		for _, name := range args[2:] {
-			if r := c.Server.Table.Named(name, nil); r != nil {
+			if r := c.Server.Table.Named(name); r != nil {
 				rows = append(rows, r)
 			}
 		}

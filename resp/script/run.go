@@ -69,7 +69,7 @@ type scriptRun struct {
 
 // runCommand handles EVAL, FCALL and their variants.
 func (s *Runner) runCommand(c *dispatch.Caller, args [][]byte) any {
-	j, err := s.Prepare(c, s.server.Table.Find(args), args)
+	j, err := s.Prepare(c, s.server.Table.FindInternal(args), args)
 	if err != nil {
 		return err
 	}
