@@ -7,12 +7,13 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/dynaring/dynaring/ring/preauth"
 )
 
 // accept serves the connections that other nodes open, until ctx ends and the listener is
 // closed. It returns an error if the listener was closed before ctx ended.
 func (p *Peers) accept(ctx context.Context, wg *sync.WaitGroup) error {
-	handshakes := make(chan struct{}, maxHandshakes)
 	pause := backoffMin
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -37,23 +38,18 @@ func (p *Peers) accept(ctx context.Context, wg *sync.WaitGroup) error {
 			continue
 		}
 		pause = backoffMin
-		select {
-		case handshakes <- struct{}{}:
-		default:
-			conn.Close() // it will try again
-			continue
-		}
-		wg.Go(func() { p.serveInbound(ctx, conn, handshakes) })
+		ticket := p.preauth.Admit(conn)
+		wg.Go(func() { p.serveInbound(ctx, conn, ticket) })
 	}
 }
 
 // serveInbound runs the handshake on an accepted connection, and serves it until it ends.
-func (p *Peers) serveInbound(ctx context.Context, raw net.Conn, handshakes <-chan struct{}) {
+func (p *Peers) serveInbound(ctx context.Context, raw net.Conn, ticket *preauth.Ticket) {
 	conn := raw
 	var who hello
 	var v Version
 	err := withHandshakeTimeout(ctx, raw, func() (err error) {
-		if conn, err = p.opt.wrapTLS(ctx, raw, "", "the node at "+hostOf(raw.RemoteAddr())); err == nil {
+		if conn, err = p.opt.acceptTLS(ctx, raw); err == nil {
 			who, v, err = serverHandshake(conn, &p.opt)
 		}
 		if err != nil {
@@ -61,7 +57,14 @@ func (p *Peers) serveInbound(ctx context.Context, raw net.Conn, handshakes <-cha
 		}
 		return err
 	})
-	<-handshakes
+	if !ticket.Release() {
+		return // the limiter has closed it
+	}
+	if err == nil && who.upgrade {
+		if err = p.acceptUpgrade(conn, who); err == nil {
+			return
+		}
+	}
 	if err != nil {
 		raw.Close()
 		p.logRefused(raw.RemoteAddr(), err)
@@ -85,12 +88,16 @@ func (p *Peers) serveInbound(ctx context.Context, raw net.Conn, handshakes <-cha
 func discardInput(conn net.Conn) { _, _ = io.CopyN(io.Discard, conn, maxDiscard) }
 
 // logRefused logs that a connection was not accepted, each reason once a minute for each host.
-// Anybody can open connections, so it also logs at most once a second.
+// Anybody can open connections, so it also logs at most once in refusalInterval.
 func (p *Peers) logRefused(from net.Addr, err error) {
+	if isRoutine(err) {
+		p.opt.Logger.Debug("a connection ended before its handshake", "from", from, "error", err)
+		return
+	}
 	now, what := p.now(), hostOf(from)+err.Error()
 	p.mu.Lock()
 	last, known := p.mu.refusals[what]
-	loud := (!known || now-last >= int64(time.Minute)) && (p.mu.refused == 0 || now-p.mu.refused >= int64(time.Second))
+	loud := (!known || now-last >= int64(time.Minute)) && (p.mu.refused == 0 || now-p.mu.refused >= int64(refusalInterval))
 	if loud {
 		if len(p.mu.refusals) >= maxRefusals || p.mu.refusals == nil {
 			p.mu.refusals = map[string]int64{}
@@ -102,6 +109,22 @@ func (p *Peers) logRefused(from net.Addr, err error) {
 		p.opt.Logger.Warn("refused a peer's connection", "from", from, "error", err)
 	}
 }
+
+// isRoutine reports whether a failed handshake is no reason for a warning. Health checks and
+// port probes hang up or stay silent. A node in transition tries TLS first; if only one end uses
+// TLS for good, the diallers of both warn.
+func isRoutine(err error) bool {
+	var refused *HandshakeError
+	if errors.As(err, &refused) {
+		return refused == errUnexpectedTLS
+	}
+	var network *net.OpError // also a TLS alert, whose Op is "remote error"
+	return errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, context.Canceled) ||
+		errors.As(err, &network) && (network.Op == "read" || network.Op == "write")
+}
+
+// PreauthStats counts the accepted connections that have not authenticated.
+func (p *Peers) PreauthStats() preauth.Stats { return p.preauth.Stats() }
 
 // hostOf returns an address without its port, which differs for every connection.
 func hostOf(a net.Addr) string {

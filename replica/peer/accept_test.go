@@ -46,20 +46,23 @@ func TestConnectionsAreBounded(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
 		b, _ := n.node(t, "b", nil)
+		var idle []net.Conn
 		for range maxHandshakes {
 			c, err := n.dial(t.Context(), "b")
 			if err != nil {
 				t.Fatal(err)
 			}
 			defer c.Close()
+			idle = append(idle, c)
 		}
-		c, err := n.dial(t.Context(), "b")
-		if err != nil {
-			t.Fatal(err)
+		n.raw(t, "b", "n0", Bulk) // a peer gets in, at the cost of the oldest
+		closedByNow(t, idle[0])
+		if s := b.PreauthStats(); s.Pending != maxHandshakes-1 || s.Evicted != 1 {
+			t.Errorf("%+v", s)
 		}
-		closedByNow(t, c) // one more than the limit on handshakes
 		time.Sleep(connectTimeout)
 		synctest.Wait()
+		closedByNow(t, idle[maxHandshakes-1])
 		for i := range maxInbound {
 			n.raw(t, "b", fmt.Sprint("n", i), Bulk)
 		}

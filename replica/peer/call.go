@@ -76,6 +76,8 @@ func (l *link) receiveReply(f frame, at int64) error {
 	switch f.typ {
 	case framePong:
 		return nil
+	case frameUpgrade:
+		return errUpgraded
 	case frameGoodbye:
 		return l.receiveGoodbye()
 	case frameDelay:

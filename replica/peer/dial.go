@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"math/rand/v2"
+	"net"
 	"sync"
 	"time"
 )
@@ -98,40 +99,32 @@ func (p *Peers) keepConnected(ctx context.Context, r *remote, class Class) {
 // connect dials, runs the handshake, and serves the connection until it ends. It returns
 // whether the connection was established, and why it ended.
 func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, error) {
-	dctx, cancel := context.WithTimeout(ctx, connectTimeout)
-	defer cancel()
-	raw, err := p.opt.Dial(dctx, r.addr)
-	if err != nil {
-		return false, err
-	}
-	conn := raw
 	var who Identity
 	var v Version
-	err = withHandshakeTimeout(dctx, raw, func() (err error) {
-		if conn, err = p.opt.wrapTLS(dctx, raw, r.addr, r.name); err != nil {
-			return err
-		}
-		if who, v, err = clientHandshake(conn, &p.opt, r.name, class); err != nil {
-			err = p.opt.explainTLS(err, r.name)
-		}
+	conn, err := p.opt.dial(ctx, p.opt.TLS(), r.name, r.addr, func(conn net.Conn) (err error) {
+		who, v, err = clientHandshake(conn, &p.opt, hello{class: class, whom: r.name})
 		return err
 	})
 	if err != nil {
-		raw.Close()
 		return false, err
 	}
 	l := newLink(conn, who, class, &p.opt, p.now)
 	l.version, l.receive, l.latency = v, l.receiveReply, &r.latency
 	if !p.register(l) {
-		raw.Close()
+		socketOf(conn).Close()
 		return false, errStopped
 	}
 	defer p.unregister(l)
-	var met sync.WaitGroup
-	defer met.Wait()
+	var helpers sync.WaitGroup
+	defer helpers.Wait()
+	if l.isPlain() && v >= versionUpgrade {
+		uctx, cancel := context.WithCancel(ctx)
+		defer cancel()
+		helpers.Go(func() { p.keepUpgrading(uctx, l, r.addr) })
+	}
 	if p.opt.OnConnect != nil && class == Foreground {
 		l.unverified.Store(true)
-		met.Go(func() { p.runOnConnect(l) })
+		helpers.Go(func() { p.runOnConnect(l) })
 	}
 	lane := &r.conns[class]
 	lane.connected(l)
@@ -140,7 +133,7 @@ func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, erro
 		l.fail(errRemoved)
 	}
 	if class == Foreground {
-		p.opt.Logger.Info("connected to another node", "peer", r.name, "addr", r.addr, "version", v)
+		p.opt.Logger.Info("connected to another node", "peer", r.name, "addr", r.addr, "version", v, "tls", isTLS(conn))
 	}
 	return true, l.run()
 }

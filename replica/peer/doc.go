@@ -23,5 +23,6 @@
 // an HMAC-SHA256 challenge in both directions. The secret itself never travels. The challenge
 // authenticates who opened the connection; it does not encrypt or sign what follows, which is
 // what [Options].TLS is for. Then come frames, drawn in frame.go, each with the sender's hybrid
-// clock and a checksum.
+// clock and a checksum. No frame is read before the handshake has succeeded, and until then
+// package preauth bounds a connection. A plain connection can be upgraded to TLS (upgrade.go).
 package peer

@@ -61,6 +61,8 @@ type HandshakeError struct {
 	Reason error
 	Detail string // what was found and what to do about it
 	Remote bool   // the other end refused, and this is its reason
+
+	plainPeer bool // this end uses TLS, and the other has no certificates
 }
 
 func (e *HandshakeError) Error() string {
@@ -89,4 +91,5 @@ var (
 	errLeft     = errors.New("peer has shut down")
 	errRemoved  = errors.New("peer was removed or its address changed")
 	errReplaced = errors.New("peer opened a newer connection")
+	errPlain    = errors.New("the connection has no TLS, which this node now requires")
 )

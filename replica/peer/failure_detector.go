@@ -44,8 +44,10 @@ func (p *Peers) sweep(ctx context.Context) {
 			// their connections must not fail yet.
 			punctual := now-kept < 2*int64(keepAliveEvery)
 			kept = now
+			t := p.opt.TLS()
 			for _, l := range links {
 				l.keepAlive(now, punctual)
+				l.enforceTLS(t)
 			}
 		}
 		if p.sweeping.Load() {

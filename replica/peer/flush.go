@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"net"
 	"runtime"
 	"time"
 )
@@ -34,9 +35,17 @@ func (y *Yielder) Yield() {
 // flush writes what is queued, until the link fails.
 func (l *link) flush() {
 	var others Yielder
+	conn := l.conn
 	for range l.wake {
 		for {
 			others.Yield()
+			if secure := l.upgrade.conn.Load(); secure != nil && conn == l.conn {
+				if err := l.endPlainOutput(); err != nil {
+					l.fail(err)
+					return
+				}
+				conn = secure
+			}
 			buf, err := l.swapBuffers()
 			if err != nil {
 				l.fail(err)
@@ -45,7 +54,7 @@ func (l *link) flush() {
 			if buf == nil {
 				break
 			}
-			if err := l.write(buf); err != nil {
+			if err := l.write(conn, buf); err != nil {
 				l.fail(err)
 				return
 			}
@@ -82,15 +91,15 @@ func (l *link) swapBuffers() ([]byte, error) {
 
 // write writes frames. Each chunk has its own deadline: a slow peer may take long over a large
 // frame, but one that reads nothing times out.
-func (l *link) write(buf []byte) error {
+func (l *link) write(conn net.Conn, buf []byte) error {
 	addChecksums(buf)
 	for rest := buf; len(rest) > 0; {
 		chunk := rest[:min(len(rest), writeChunk)]
 		rest = rest[len(chunk):]
-		if err := l.conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
+		if err := conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
 			return err
 		}
-		if _, err := l.conn.Write(chunk); err != nil {
+		if _, err := conn.Write(chunk); err != nil {
 			return err
 		}
 		l.lastWrote.Store(l.now())

@@ -20,7 +20,7 @@ import (
 //	18  id       uvarint  of the request, chosen by the dialler; 0 in pings and pongs
 //	    body     …
 //
-// Requests and pings travel from the dialler, everything else to it.
+// Requests and pings travel from the dialler, frameUpgrade both ways, and everything else to it.
 const (
 	frameRequest = 1 + iota
 	frameReply   // the handler's reply
@@ -31,6 +31,7 @@ const (
 	framePong
 	frameGoodbye // no further request is run
 	frameDelay   // why a request's answer takes long
+	frameUpgrade // the sender's next frame comes over the TLS connection (upgrade.go)
 	frameTypes
 )
 

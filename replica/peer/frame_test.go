@@ -63,7 +63,7 @@ func readAll(conn net.Conn, maxFrame int) (got []frame, err error) {
 		got = append(got, f)
 		return nil
 	}
-	return got, l.read()
+	return got, l.read(conn)
 }
 
 // Frames are read back in order, however the network fragments them, and whether or not they

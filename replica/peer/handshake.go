@@ -30,18 +30,24 @@ func prove(secret []byte, label string, dialler, acceptor []byte) []byte {
 	return m.Sum(nil)
 }
 
-// clientHandshake runs the dialler's side of the handshake with the node called whom. It
-// returns the identity of the other end, and the version to speak.
-func clientHandshake(conn net.Conn, o *Options, whom string, class Class) (Identity, Version, error) {
-	secret := o.secrets()[0]
-	mine := hello{class: class, secret: len(secret) > 0, self: o.Self, nonce: newNonce(o.Speaks, o.Self.Start), whom: whom}
+// greeting is what the dialler knows once the hellos have been exchanged.
+type greeting struct {
+	ours, theirs []byte // the two hellos, which the proofs cover
+	who          Identity
+	version      Version
+}
+
+// exchangeHellos runs the first half of the dialler's handshake, and checks the acceptor's hello.
+// mine has the class, the acceptor's name and the upgrade flag.
+func exchangeHellos(conn net.Conn, o *Options, mine hello) (greeting, error) {
+	mine.secret, mine.self, mine.nonce = len(o.secrets()[0]) > 0, o.Self, newNonce(o.Speaks, o.Self.Start)
 	ours := mine.encode()
 	if _, err := conn.Write(ours); err != nil {
-		return Identity{}, 0, fmt.Errorf("handshake: %w", err)
+		return greeting{}, fmt.Errorf("handshake: %w", err)
 	}
 	theirs, body, err := readMessage(conn, msgHello)
 	if err != nil {
-		return Identity{}, 0, refuse(conn, err)
+		return greeting{}, refuse(conn, err)
 	}
 	h, err := decodeHello(body)
 	var v Version
@@ -50,25 +56,36 @@ func clientHandshake(conn net.Conn, o *Options, whom string, class Class) (Ident
 	}
 	switch {
 	case err != nil:
-	case h.self.Name != whom:
-		err = &HandshakeError{Reason: ErrWrongName, Detail: fmt.Sprintf("expected %q, found %q", whom, h.self.Name)}
-	case h.class != class:
+	case h.self.Name != mine.whom:
+		err = &HandshakeError{Reason: ErrWrongName, Detail: fmt.Sprintf("expected %q, found %q", mine.whom, h.self.Name)}
+	case h.class != mine.class:
 		err = &HandshakeError{Reason: ErrNotPeer, Detail: "another class in its hello"}
 	}
 	if err != nil {
-		return Identity{}, 0, refuse(conn, err)
+		return greeting{}, refuse(conn, err)
 	}
-	if _, err := conn.Write(message(msgProof, prove(secret, labelDialler, ours, theirs))); err != nil {
+	return greeting{ours, theirs, h.self, v}, nil
+}
+
+// clientHandshake runs the dialler's side of the handshake; mine is as for exchangeHellos. It
+// returns the identity of the other end, and the version to speak.
+func clientHandshake(conn net.Conn, o *Options, mine hello) (Identity, Version, error) {
+	g, err := exchangeHellos(conn, o, mine)
+	if err != nil {
+		return Identity{}, 0, err
+	}
+	secret := o.secrets()[0]
+	if _, err := conn.Write(message(msgProof, prove(secret, labelDialler, g.ours, g.theirs))); err != nil {
 		return Identity{}, 0, fmt.Errorf("handshake: %w", err)
 	}
 	_, proof, err := readMessage(conn, msgProof)
 	if err != nil {
 		return Identity{}, 0, err
 	}
-	if !hmac.Equal(proof, prove(secret, labelAcceptor, ours, theirs)) {
+	if !hmac.Equal(proof, prove(secret, labelAcceptor, g.ours, g.theirs)) {
 		return Identity{}, 0, &HandshakeError{Reason: ErrWrongSecret, Detail: "its proof does not match --cluster-secret"}
 	}
-	return h.self, v, nil
+	return g.who, g.version, nil
 }
 
 // serverHandshake runs the acceptor's side of the handshake. It returns the other end's hello,
@@ -172,16 +189,18 @@ func withHandshakeTimeout(ctx context.Context, conn net.Conn, handshake func() e
 // cluster, same name. Without an answer before ctx ends, the result is false.
 func DuplicateAt(ctx context.Context, o Options, addr string) bool {
 	o = o.withDefaults()
-	conn, err := o.Dial(ctx, addr)
-	if err != nil {
-		return false
-	}
-	defer conn.Close()
-	return errors.Is(withHandshakeTimeout(ctx, conn, func() error {
-		c, err := o.wrapTLS(ctx, conn, addr, o.Self.Name)
-		if err == nil {
-			_, _, err = clientHandshake(c, &o, o.Self.Name, Foreground)
-		}
+	return errors.Is(o.probe(ctx, o.TLS(), o.Self.Name, addr), ErrDuplicateNode)
+}
+
+// probe reports whether the node whom at addr answers a hello. It does not complete the handshake,
+// because the new connection would replace the one that is in use.
+func (o *Options) probe(ctx context.Context, t TLS, whom, addr string) error {
+	conn, err := o.dial(ctx, t, whom, addr, func(conn net.Conn) error {
+		_, err := exchangeHellos(conn, o, hello{whom: whom})
 		return err
-	}), ErrDuplicateNode)
+	})
+	if err == nil {
+		socketOf(conn).Close()
+	}
+	return err
 }

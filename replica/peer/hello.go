@@ -17,7 +17,7 @@ import (
 // hello:
 //
 //	0   class    u8
-//	1   flags    u8   1: a secret is set
+//	1   flags    u8   1: a secret is set; 2: upgrades a plain connection (upgrade.go)
 //	2   cluster  u64
 //	10  actor    u64
 //	18  nonce    32 bytes, the last of which say what it speaks: see version.go
@@ -48,7 +48,8 @@ const (
 	maxName  = 255
 	maxHello = 50 + 2*(1+maxName)
 
-	flagSecret = 1
+	flagSecret  = 1
+	flagUpgrade = 2
 
 	tlsHandshake = 22 // the first byte of a TLS connection; its version, 3.x, follows
 )
@@ -58,11 +59,12 @@ var reasons = [...]error{ErrNotPeer, ErrWrongVersion, ErrWrongCluster, ErrWrongN
 
 // hello is the first message of each end.
 type hello struct {
-	class  Class
-	secret bool
-	self   Identity
-	nonce  [nonceLen]byte
-	whom   string
+	class   Class
+	secret  bool
+	upgrade bool
+	self    Identity
+	nonce   [nonceLen]byte
+	whom    string
 }
 
 // message returns a whole handshake message.
@@ -80,6 +82,9 @@ func (h *hello) encode() []byte {
 	if h.secret {
 		flags |= flagSecret
 	}
+	if h.upgrade {
+		flags |= flagUpgrade
+	}
 	b = append(b, byte(h.class), flags)
 	b = binary.LittleEndian.AppendUint64(b, h.self.Cluster)
 	b = binary.LittleEndian.AppendUint64(b, h.self.Actor)
@@ -92,10 +97,10 @@ func (h *hello) encode() []byte {
 // decodeHello decodes the body of a hello.
 func decodeHello(b []byte) (hello, error) {
 	bad := &HandshakeError{Reason: ErrNotPeer, Detail: "malformed hello"}
-	if len(b) < 50 || b[1]&^flagSecret != 0 || b[0] >= classes {
+	if len(b) < 50 || b[1]&^(flagSecret|flagUpgrade) != 0 || b[0] >= classes {
 		return hello{}, bad
 	}
-	h := hello{class: Class(b[0]), secret: b[1]&flagSecret != 0}
+	h := hello{class: Class(b[0]), secret: b[1]&flagSecret != 0, upgrade: b[1]&flagUpgrade != 0}
 	h.self.Cluster = binary.LittleEndian.Uint64(b[2:])
 	h.self.Actor = binary.LittleEndian.Uint64(b[10:])
 	copy(h.nonce[:], b[18:])
@@ -122,14 +127,15 @@ func readMessage(r io.Reader, want byte) (whole, body []byte, err error) {
 		return nil, nil, fmt.Errorf("handshake: %w", err)
 	}
 	if head[0] == tlsHandshake && head[1] == 3 {
-		return nil, nil, &HandshakeError{Reason: ErrTLS, Detail: "the other end uses TLS, and this node does not: " + allOrNone}
+		return nil, nil, errUnexpectedTLS
 	}
 	if string(head[:4]) != magic {
 		return nil, nil, &HandshakeError{Reason: ErrNotPeer, Detail: "is it another service's port?"}
 	}
-	// Read to the end before judging, or else closing the connection could
-	// reset it before the other end has read why.
-	whole = make([]byte, headLen+int(binary.LittleEndian.Uint16(head[6:])))
+	// Read to the end before judging, or else closing the connection could reset it before the
+	// other end has read why. No valid message is longer than a hello.
+	length := int(binary.LittleEndian.Uint16(head[6:]))
+	whole = make([]byte, headLen+min(length, maxHello))
 	copy(whole, head[:])
 	body = whole[headLen:]
 	if _, err := io.ReadFull(r, body); err != nil {
@@ -139,7 +145,7 @@ func readMessage(r io.Reader, want byte) (whole, body []byte, err error) {
 	case head[4] != handshakeForm:
 		return nil, nil, &HandshakeError{Reason: ErrWrongVersion,
 			Detail: fmt.Sprintf("its handshake has form %d, this node's %d; upgrade the older one, one release after the other", head[4], handshakeForm)}
-	case head[5] != want && head[5] != msgRefusal:
+	case head[5] != want && head[5] != msgRefusal, length > maxHello:
 		return nil, nil, &HandshakeError{Reason: ErrNotPeer, Detail: "unexpected handshake message"}
 	}
 	if head[5] == msgRefusal {

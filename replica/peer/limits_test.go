@@ -107,7 +107,7 @@ func (n *network) raw(t *testing.T, to, name string, class Class) net.Conn {
 		t.Fatal(err)
 	}
 	o := Options{Self: Identity{Cluster: 1, Name: name, Actor: uint64(name[0])}}.withDefaults()
-	if _, _, err := clientHandshake(c, &o, to, class); err != nil {
+	if _, _, err := clientHandshake(c, &o, hello{class: class, whom: to}); err != nil {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { c.Close() })

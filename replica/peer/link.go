@@ -1,7 +1,6 @@
 package peer
 
 import (
-	"crypto/tls"
 	"io"
 	"net"
 	"sync"
@@ -13,7 +12,7 @@ import (
 // link is one open connection, dialled or accepted. It has two goroutines: the reader, on which
 // run is called, and the flusher. An error on either ends both, through fail.
 type link struct {
-	conn     net.Conn
+	conn     net.Conn // on which the link began
 	remoteID Identity // the other end, as authenticated by the handshake
 	class    Class
 	version  Version // what both ends speak
@@ -42,6 +41,8 @@ type link struct {
 	unverified   atomic.Bool  // dialled: Options.OnConnect has not returned yet
 
 	framesIn, bytesIn atomic.Uint64
+
+	upgrade upgrade // of a link that began in plain text
 
 	inLargeFrame atomic.Bool                 // the reader is receiving a frame that is larger than its buffer
 	answers      [latencyKinds]atomic.Uint32 // dialled: how many came, by the kind of request
@@ -79,6 +80,7 @@ func newLink(conn net.Conn, who Identity, class Class, opt *Options, now func() 
 		conn: conn, remoteID: who, class: class, opt: opt, now: now, since: now(),
 		wake: make(chan struct{}, 1), resume: make(chan struct{}, 1),
 	}
+	l.upgrade.due = make(chan struct{}, 1)
 	l.lastHeard.Store(l.since)
 	l.lastWrote.Store(l.since)
 	return l
@@ -88,8 +90,17 @@ func newLink(conn net.Conn, who Identity, class Class, opt *Options, now func() 
 func (l *link) run() error {
 	var flusher sync.WaitGroup
 	flusher.Go(l.flush)
-	l.fail(l.read())
+	err := l.read(l.conn)
+	if err == errUpgraded {
+		err = l.readUpgraded()
+	}
+	l.fail(err)
 	flusher.Wait()
+	return l.failure()
+}
+
+// failure returns why the link has failed, or nil.
+func (l *link) failure() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.mu.err
@@ -111,11 +122,10 @@ func (l *link) fail(err error) {
 
 	l.suspect.Store(true)
 	// Close what is beneath TLS: TLS's own Close writes, and could wait for a frozen peer.
-	conn := l.conn
-	if t, ok := conn.(*tls.Conn); ok {
-		conn = t.NetConn()
+	socketOf(l.conn).Close()
+	if secure := l.upgrade.conn.Load(); secure != nil {
+		socketOf(secure).Close()
 	}
-	conn.Close()
 	signal(l.wake)
 	signal(l.resume)
 	for _, c := range inFlight {
@@ -210,13 +220,13 @@ func (l *link) waitForBackpressure() error {
 	}
 }
 
-// read handles frames until the connection fails.
-func (l *link) read() error {
+// read handles frames until the connection fails, or ends with a frameUpgrade.
+func (l *link) read(conn net.Conn) error {
 	buf := make([]byte, readBuffer)
 	r, w := 0, 0
 	for {
 		l.reading.Store(l.now())
-		n, err := l.conn.Read(buf[w:])
+		n, err := conn.Read(buf[w:])
 		l.reading.Store(0)
 		at := l.recordArrival(n)
 		w += n
@@ -238,7 +248,7 @@ func (l *link) read() error {
 			return err
 		}
 		if size > len(buf) {
-			if err := l.readLarge(buf[r:w], size); err != nil {
+			if err := l.readLarge(conn, buf[r:w], size); err != nil {
 				return err
 			}
 			r = w
@@ -250,7 +260,7 @@ func (l *link) read() error {
 
 // readLarge reads and handles a frame of size bytes, which begins with have.
 // Memory grows with what arrives, not with what the length claims.
-func (l *link) readLarge(have []byte, size int) error {
+func (l *link) readLarge(conn net.Conn, have []byte, size int) error {
 	l.inLargeFrame.Store(true)
 	defer l.inLargeFrame.Store(false)
 	page := NewPage()
@@ -260,7 +270,7 @@ func (l *link) readLarge(have []byte, size int) error {
 			frame = append(make([]byte, 0, min(size, 2*cap(frame))), frame...)
 		}
 		l.reading.Store(l.now())
-		n, err := l.conn.Read(frame[len(frame):min(size, cap(frame))])
+		n, err := conn.Read(frame[len(frame):min(size, cap(frame))])
 		l.reading.Store(0)
 		l.recordArrival(n)
 		frame = frame[:len(frame)+n]

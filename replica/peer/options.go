@@ -2,7 +2,6 @@ package peer
 
 import (
 	"context"
-	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -64,7 +63,8 @@ const (
 	keepAliveEvery   = 2 * time.Second       // a connection quiet for so long is pinged
 	deadAfter        = 5 * time.Second       // and closed when quiet for so long
 	maxWait          = time.Minute           // bound of a call without a deadline
-	maxHandshakes    = 128                   // being accepted at once
+	maxHandshakes    = 256                   // being accepted at once
+	refusalInterval  = 10 * time.Second      // the least time between two warnings of refusals
 	maxRefusals      = 256                   // refusals remembered, so as not to log them again
 	maxDiscard       = 64 << 10              // bytes read from a refused peer, within connectTimeout
 	maxInbound       = 1024                  // accepted connections
@@ -93,10 +93,9 @@ type Options struct {
 	// Newest.
 	Speaks Range
 
-	// TLS, if not nil, returns the configuration for each new connection, dialled or accepted.
-	// To verify both ends, it needs Certificates, RootCAs, ClientCAs and ClientAuth. An empty
-	// ServerName is taken from the address dialled.
-	TLS func() *tls.Config
+	// TLS returns the settings for each new connection, dialled or accepted; nil: no TLS. They
+	// may change while the node runs: see upgrade.go for the connections that are open then.
+	TLS func() TLS
 
 	Clock  *version.Clock // sent in every frame, and advanced by every frame; nil: a new one
 	Logger *slog.Logger   // nil: discard
@@ -108,6 +107,9 @@ type Options struct {
 	MaxFrame    int // bytes of one message; 0: MaxFrame. The same on every node.
 	MaxQueued   int // bytes of small frames waiting to be written to one connection; 0: 64 MiB
 	MaxInFlight int // requests without a reply on one connection; 0: 65536
+
+	// MaxPreauth lowers the limit on connections that have not authenticated; 0: maxHandshakes.
+	MaxPreauth int
 }
 
 // DeadlineExtension says how long a request is waited for beyond its deadline. The wait lasts up to Max
@@ -126,6 +128,9 @@ func (o Options) withDefaults() Options {
 			return d.DialContext(ctx, "tcp", addr)
 		}
 	}
+	if o.TLS == nil {
+		o.TLS = func() TLS { return TLS{} }
+	}
 	if o.Clock == nil {
 		o.Clock = version.NewClock(nil)
 	}
@@ -143,6 +148,9 @@ func (o Options) withDefaults() Options {
 	}
 	if o.MaxInFlight == 0 {
 		o.MaxInFlight = 1 << 16
+	}
+	if o.MaxPreauth == 0 || o.MaxPreauth > maxHandshakes {
+		o.MaxPreauth = maxHandshakes
 	}
 	return o
 }

@@ -9,6 +9,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/dynaring/dynaring/ring/preauth"
 )
 
 // Peers is this node's end of its connections to all other nodes. All methods
@@ -18,6 +20,7 @@ type Peers struct {
 	opt     Options
 	handler Handler
 	epoch   time.Time // what link times count from
+	preauth *preauth.Limiter
 
 	table       atomic.Pointer[map[string]*remote] // by name; replaced whole by SetPeers
 	changed     chan struct{}                      // capacity 1: table was replaced
@@ -66,6 +69,7 @@ func New(o Options, h Handler) *Peers {
 		opt: o.withDefaults(), handler: h, epoch: time.Now(),
 		changed: make(chan struct{}, 1), wakeSweeper: make(chan struct{}, 1),
 	}
+	p.preauth = preauth.New(preauth.Options{Port: "peer", Timeout: connectTimeout, Max: p.opt.MaxPreauth, Logger: p.opt.Logger})
 	p.table.Store(&map[string]*remote{})
 	p.mu.links = make(map[*link]struct{})
 	return p

@@ -101,6 +101,8 @@ func (l *link) receiveRequest(f frame, _ int64) error {
 	case framePing:
 		l.send(frame{typ: framePong})
 		return nil
+	case frameUpgrade:
+		return errUpgraded
 	case frameRequest:
 	default:
 		return &ProtocolError{fmt.Sprintf("frame of type %d from the dialling end", f.typ)}

@@ -22,6 +22,10 @@ type Stats struct {
 	Version   Version       // that both ends speak; 0 while not connected
 	Suspect   bool          // connected, but not Up
 	For       time.Duration // connected for so long
+	Plain     bool          // connected without TLS
+
+	// UpgradeError: dialled and Plain, although both nodes have certificates. It says why.
+	UpgradeError string
 
 	InFlight    int // dialled: calls without a reply; accepted: requests being served
 	QueuedBytes int // to be written
@@ -142,6 +146,9 @@ func cmpBool(a, b bool) int {
 func (l *link) describe(s *Stats) {
 	s.Actor, s.Version = l.remoteID.Actor, l.version
 	s.Connected, s.Suspect = true, l.suspect.Load() || l.leaving.Load()
+	if s.Plain = l.isPlain(); s.Plain {
+		s.UpgradeError, _ = l.upgrade.refusal.Load().(string)
+	}
 	s.For = time.Duration(l.now() - l.since)
 	s.FramesIn, s.BytesIn = l.framesIn.Load(), l.bytesIn.Load()
 	l.mu.Lock()

@@ -68,12 +68,12 @@ func (a *authority) sign(t *testing.T, with ...func(*x509.Certificate)) tls.Cert
 }
 
 // mutual returns a node's TLS settings.
-func mutual(own tls.Certificate, authorities *x509.CertPool) func() *tls.Config {
+func mutual(own tls.Certificate, authorities *x509.CertPool) func() TLS {
 	c := &tls.Config{
 		Certificates: []tls.Certificate{own}, RootCAs: authorities, ClientCAs: authorities,
 		ClientAuth: tls.RequireAndVerifyClientCert, MinVersion: tls.VersionTLS13,
 	}
-	return func() *tls.Config { return c }
+	return func() TLS { return TLS{Config: c} }
 }
 
 func TestTLS(t *testing.T) {
@@ -141,7 +141,7 @@ func TestBothSayWhyThereIsNoTLS(t *testing.T) {
 	all, other := newAuthority(t, "all"), newAuthority(t, "other")
 	good := mutual(all.sign(t), all.pool)
 	for name, c := range map[string]struct {
-		a, b func() *tls.Config
+		a, b func() TLS
 		want string
 	}{
 		"the dialler refuses":       {good, mutual(other.sign(t), all.pool), `a refuses the certificate of b: it was signed by "CN=other"`},
@@ -171,18 +171,18 @@ func TestRenewedCertificate(t *testing.T) {
 	all := newAuthority(t, "all")
 	var shown atomic.Int64 // serial number of the newest certificate that b has shown
 	dialler := mutual(all.sign(t), all.pool)
-	dialler().VerifyConnection = func(s tls.ConnectionState) error {
+	dialler().Config.VerifyConnection = func(s tls.ConnectionState) error {
 		if serial := s.PeerCertificates[0].SerialNumber.Int64(); serial == 3 || shown.Load() == 0 { // an old handshake may end late
 			shown.Store(serial)
 		}
 		return nil
 	}
 	now := func(serial int64) *tls.Config {
-		return mutual(all.sign(t, func(c *x509.Certificate) { c.SerialNumber = big.NewInt(serial) }), all.pool)()
+		return mutual(all.sign(t, func(c *x509.Certificate) { c.SerialNumber = big.NewInt(serial) }), all.pool)().Config
 	}
 	var b atomic.Pointer[tls.Config]
 	b.Store(now(2))
-	a := overTCP(t, func(ao, bo *Options) { ao.TLS, bo.TLS = dialler, b.Load })
+	a := overTCP(t, func(ao, bo *Options) { ao.TLS, bo.TLS = dialler, func() TLS { return TLS{Config: b.Load()} } })
 	waitUp(t, a, "b")
 	before := dialledStats(t, a, "b", Foreground) // on a busy machine, earlier dials may have timed out
 	b.Store(now(3))

@@ -3,18 +3,18 @@
 package peer
 
 import (
-	"crypto/tls"
 	"net"
 	"syscall"
 )
 
 // hasUnread reports whether bytes have arrived that the reader has not read yet.
-func (l *link) hasUnread() (some bool) {
-	conn := l.conn
-	if t, ok := conn.(*tls.Conn); ok {
-		conn = t.NetConn()
-	}
-	tcp, ok := conn.(*net.TCPConn)
+func (l *link) hasUnread() bool {
+	secure := l.upgrade.conn.Load()
+	return isReadable(l.conn) || secure != nil && isReadable(secure)
+}
+
+func isReadable(conn net.Conn) (some bool) {
+	tcp, ok := socketOf(conn).(*net.TCPConn)
 	if !ok {
 		return false
 	}

@@ -49,7 +49,7 @@ func (n *Node) peerOptions(self peer.Identity) peer.Options {
 	o := peer.Options{Self: self, Dial: n.deps.Dial, Speaks: n.deps.Speaks,
 		Secrets: func() [][]byte { return *n.secrets.Load() }}
 	if n.certs != nil {
-		o.TLS = n.certs.TLSConfig
+		o.TLS = func() peer.TLS { return peer.TLS{Config: n.certs.TLSConfig()} }
 	}
 	return o
 }
