@@ -60,6 +60,7 @@ var lines = [][]string{
 	{"resp/lua/compiler", "resp/pubsub", "resp/tracking"},
 	{"resp/lua/syntax", "resp/lua/vm", "resp/output"},
 	{"resp/broadcast", "resp/fidelity", "resp/lua/number", "resp/scriptstore", "resp/stats", "resp/topology"},
+	{"resp/acl"},
 
 	// Anti-entropy.
 	{"antientropy"},
@@ -112,7 +113,7 @@ var outside = []string{"cmd/internal/blackbox", "cmd/internal/layers", "cmd/inte
 var pure = []string{
 	"coordinator/command/geo", "coordinator/command/hyperloglog", "coordinator/command/rdb", "coordinator/command/spec",
 	"coordinator/command/stream", "coordinator/txn/leadership", "coordinator/txn/locktable", "coordinator/waitq",
-	"resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "resp/proto", "resp/scriptstore",
+	"resp/acl", "resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "resp/proto", "resp/scriptstore",
 	"ring", "ring/clustertime", "ring/fencing", "storage/codec", "storage/listpos", "storage/rowkey", "storage/version",
 }
 

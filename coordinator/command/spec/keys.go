@@ -24,11 +24,18 @@ type KeySpec struct {
 	Step    int // from one key to the next; 0: the positions are unknown to clients
 	Limit   int // 2: only the first half of the remaining arguments are keys
 
-	find func(args [][]byte) int
+	find      func(args [][]byte) int
+	accessFor func(args [][]byte) string
 }
 
 // Key is one key at a fixed position.
 func Key(at int, access string) KeySpec { return KeySpec{Access: access, Index: at, Step: 1} }
+
+// VariableKey is one key at a fixed position, to which the command does less with some options than
+// access says. accessFor returns the flags for given arguments.
+func VariableKey(at int, access string, accessFor func(args [][]byte) string) KeySpec {
+	return KeySpec{Access: access + " variable_flags", Index: at, Step: 1, accessFor: accessFor}
+}
 
 // KeyRange is every step-th argument from first to last. A negative last counts from the end: -1 is
 // the last argument.
@@ -58,6 +65,14 @@ func KeysAfter(keyword string, from, limit int, access string) KeySpec {
 // one key, or 0; it is nil for keys that are not arguments at all, as those of SORT's BY.
 func UnknownKeys(find func(args [][]byte) int, access string) KeySpec {
 	return KeySpec{Access: access, find: find}
+}
+
+// AccessFor returns what the command does to the keys if it has these arguments.
+func (k *KeySpec) AccessFor(args [][]byte) string {
+	if k.accessFor != nil {
+		return k.accessFor(args)
+	}
+	return k.Access
 }
 
 // Unknown reports whether clients cannot locate the keys.

@@ -13,7 +13,7 @@ var bitFieldCommands = []command.Command{
 			Syntax: "key [operation=(GET (encoding offset:int) | write=([OVERFLOW (WRAP | SAT | FAIL)] " +
 				"write_operation=(SET (encoding offset:int value:int) | " +
 				"INCRBY (encoding offset:int increment:int))))...]",
-			Keys:    spec.Keys{spec.Key(1, "RW access update variable_flags")},
+			Keys:    spec.Keys{spec.VariableKey(1, "RW access update", bitFieldAccess)},
 			Summary: "Read and change integers packed in a string", Cost: spec.ValueSize,
 			CostNote: "with GET alone, only with the bytes read",
 		},
@@ -209,6 +209,21 @@ func getFields(tx *command.Tx, ops []fieldOp) command.Reply {
 		ops[i].at = v.Bit(ops[i].at)
 	}
 	return runFields(ops, v.Bytes)
+}
+
+// bitFieldAccess returns the key flags of BITFIELD, which changes nothing if it has only GETs.
+func bitFieldAccess(args [][]byte) string {
+	for ops := args[2:]; len(ops) > 0; {
+		switch {
+		case command.Is(ops[0], "GET") && len(ops) > 2:
+			ops = ops[3:]
+		case command.Is(ops[0], "OVERFLOW") && len(ops) > 1:
+			ops = ops[2:]
+		default:
+			return "RW access update"
+		}
+	}
+	return "RO access"
 }
 
 func parseBitField(c *command.Call) error {

@@ -22,7 +22,7 @@ var stringCommands = []command.Command{
 			Syntax: "key value condition=[NX | XX]@2.6.12 [GET]@6.2.0 " +
 				"expiration=[EX seconds:int@2.6.12 | PX milliseconds:int@2.6.12 | " +
 				"EXAT unix-time-seconds:time@6.2.0 | PXAT unix-time-milliseconds:time@6.2.0 | KEEPTTL@6.0.0]",
-			Keys:    spec.Keys{spec.Key(1, "RW access update variable_flags")},
+			Keys:    spec.Keys{spec.VariableKey(1, "RW access update", setAccess)},
 			Summary: "Write a string, with conditions or an expiry", Cost: spec.ValueSize,
 		},
 		NeedsBytes: setBytes, Parse: parseSet, Handler: set,
@@ -155,6 +155,16 @@ func mget(tx *command.Tx, _ *command.Call) command.Reply {
 func strLen(tx *command.Tx, _ *command.Call) command.Reply {
 	v, _ := tx.Excerpt()
 	return command.Int(v.Length)
+}
+
+// setAccess returns the key flags of SET, which reads the key only with the option GET.
+func setAccess(args [][]byte) string {
+	for _, option := range args[3:] {
+		if command.Is(option, "GET") {
+			return "RW access update"
+		}
+	}
+	return "OW update"
 }
 
 // parseSet reads SET's options. Without NX, XX, GET and KEEPTTL the write is

@@ -1,0 +1,215 @@
+package acl
+
+import (
+	"encoding/hex"
+	"slices"
+	"strings"
+
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+)
+
+// Description is a user as ACL GETUSER shows it.
+type Description struct {
+	Flags     []string
+	Passwords []string              // SHA-256 hashes, in hex
+	Selectors []SelectorDescription // the root selector first
+}
+
+// SelectorDescription is the rules that make up a selector.
+type SelectorDescription struct {
+	Commands, Keys, Channels []string
+}
+
+// Describe returns rules that give a new user the same passwords and permissions.
+func (c *Catalog) Describe(u *User) Description {
+	d := Description{Flags: []string{"off"}, Passwords: []string{}}
+	if u.Enabled() {
+		d.Flags[0] = "on"
+	}
+	for _, f := range []struct {
+		flag userFlags
+		name string
+	}{{noPassword, "nopass"}, {skipSanitize, "skip-sanitize-payload"}, {sanitize, "sanitize-payload"}} {
+		if u.flags&f.flag != 0 {
+			d.Flags = append(d.Flags, f.name)
+		}
+	}
+	for _, hash := range u.passwords {
+		d.Passwords = append(d.Passwords, hex.EncodeToString(hash[:]))
+	}
+	for i := range u.selectors {
+		s := &u.selectors[i]
+		d.Selectors = append(d.Selectors, SelectorDescription{c.describeCommands(&s.commands), s.describeKeys(), s.describeChannels()})
+	}
+	return d
+}
+
+// FormatLine returns the user's line in ACL LIST and in an ACL file.
+func (c *Catalog) FormatLine(u *User) string {
+	d := c.Describe(u)
+	words := append([]string{"user", u.name}, d.Flags...)
+	for _, hash := range d.Passwords {
+		words = append(words, "#"+hash)
+	}
+	words = append(words, d.Selectors[0].rules()...)
+	for _, s := range d.Selectors[1:] {
+		rules := s.rules()
+		for i := range rules {
+			rules[i] = quoteInSelector(rules[i])
+		}
+		words = append(words, "("+strings.Join(rules, " ")+")")
+	}
+	return strings.Join(words, " ")
+}
+
+// rules returns the selector's rules in a form that does not depend on acl-pubsub-default.
+func (s SelectorDescription) rules() []string {
+	if slices.Equal(s.Channels, []string{"&*"}) {
+		return slices.Concat(s.Keys, s.Channels, s.Commands)
+	}
+	return slices.Concat(s.Keys, []string{"resetchannels"}, s.Channels, s.Commands)
+}
+
+var quoteEscaper = strings.NewReplacer(`\`, `\\`, `"`, `\"`)
+
+// quoteInSelector quotes a rule that would otherwise end its selector, or begin a quotation.
+func quoteInSelector(rule string) string {
+	if strings.ContainsAny(rule, `"'`) || strings.HasSuffix(rule, ")") {
+		return `"` + quoteEscaper.Replace(rule) + `"`
+	}
+	return rule
+}
+
+// Differences returns the names of the users that only one of the tables has, or whose lines differ.
+func (c *Catalog) Differences(a, b *Users) (names []string) {
+	for u := range a.All() {
+		if other := b.Lookup(u.name); other == nil || !u.Equal(other) && c.FormatLine(u) != c.FormatLine(other) {
+			names = append(names, u.name)
+		}
+	}
+	for u := range b.All() {
+		if a.Lookup(u.name) == nil {
+			names = append(names, u.name)
+		}
+	}
+	slices.Sort(names)
+	return names
+}
+
+func (s *selector) describeKeys() (rules []string) {
+	if s.allKeys {
+		return []string{"~*"}
+	}
+	prefixes := [...]string{mayRead: "%R~", mayWrite: "%W~", mayRead | mayWrite: "~"}
+	for _, k := range s.keys {
+		rules = append(rules, prefixes[k.gives]+string(k.pattern))
+	}
+	if i := slices.Index(rules, "~*"); i >= 0 && i < len(rules)-1 {
+		rules[i] = "%RW~*" // no pattern may follow "~*"
+	}
+	return rules
+}
+
+func (s *selector) describeChannels() (rules []string) {
+	if s.allChannels {
+		return []string{"&*"}
+	}
+	for _, pattern := range s.channels {
+		rules = append(rules, "&"+string(pattern))
+	}
+	return rules
+}
+
+// describeCommands describes the allowed commands as Redis 7.0 does, whichever rules have led to
+// them: all or none, then the categories that fit best, then single commands that are still wrong.
+func (c *Catalog) describeCommands(actual *commandRules) []string {
+	described := commandRules{all: actual.all}
+	if len(actual.rules) > 0 {
+		described.rules = c.coverWithCategories(actual)
+		described.buildIndex()
+		described.rules = slices.Concat(described.rules, c.correctCommands(&described, actual), c.unknownRules(actual))
+	}
+	words := []string{commandRule{actual.all, "@all"}.String()}
+	for _, rule := range described.rules {
+		words = append(words, rule.String())
+	}
+	return words
+}
+
+// coverWithCategories is a greedy set cover of the exceptions to +@all or -@all. A category
+// qualifies if most of its commands are exceptions that are not yet covered. The one with the fewest
+// other commands wins, and then the larger one. Only Redis's commands count, so that the choice is
+// Redis's.
+func (c *Catalog) coverWithCategories(actual *commandRules) (rules []commandRule) {
+	var uncovered []*Command
+	size := make([]int, len(categories))
+	for _, cmd := range c.commands {
+		if cmd.info.Since == spec.Own {
+			continue
+		}
+		cmd.categories.count(size)
+		if allowed, _ := actual.decide(cmd); allowed != actual.all {
+			uncovered = append(uncovered, cmd)
+		}
+	}
+	for {
+		hits, best := make([]int, len(categories)), -1
+		for _, cmd := range uncovered {
+			cmd.categories.count(hits)
+		}
+		misses := func(i int) int { return size[i] - hits[i] }
+		for i := range categories {
+			if hits[i] > misses(i) && (best < 0 || misses(i) < misses(best) || misses(i) == misses(best) && hits[i] > hits[best]) {
+				best = i
+			}
+		}
+		if best < 0 {
+			return rules
+		}
+		rules = append(rules, commandRule{!actual.all, "@" + categories[best]})
+		uncovered = slices.DeleteFunc(uncovered, func(cmd *Command) bool {
+			return cmd.categories&(1<<best) != 0 || cmd.container != nil && cmd.container.categories&(1<<best) != 0
+		})
+	}
+}
+
+// count adds one to the counter of each category in the set.
+func (s categorySet) count(counters []int) {
+	for i := range counters {
+		counters[i] += int(s >> i & 1)
+	}
+}
+
+// correctCommands returns the rules about single commands that turn described into actual.
+func (c *Catalog) correctCommands(described, actual *commandRules) (rules []commandRule) {
+	corrected := make(map[*Command]bool)
+	for _, cmd := range c.commands {
+		want, position := actual.decide(cmd)
+		have, ok := corrected[cmd.container]
+		if !ok {
+			have, _ = described.decide(cmd)
+		}
+		if have != want {
+			rules, corrected[cmd] = append(rules, commandRule{want, cmd.info.Name}), want
+		}
+		for _, first := range actual.firstArgs[cmd.info.Name] {
+			if !want && !cmd.info.HasSubcommands && first.position > position {
+				rules = append(rules, actual.rules[first.position-1])
+			}
+		}
+	}
+	return rules
+}
+
+// unknownRules returns the rules that a later release has stored about its new commands. A
+// description without them would, once it is loaded, allow what they forbid.
+func (c *Catalog) unknownRules(actual *commandRules) (rules []commandRule) {
+	for _, rule := range actual.rules {
+		category, isCategory := strings.CutPrefix(rule.name, "@")
+		name, _, _ := strings.Cut(rule.name, "|")
+		if !(isCategory && categoryNamed(category) != 0 || c.byName[rule.name] != nil || c.takesFirstArg(name)) {
+			rules = append(rules, rule)
+		}
+	}
+	return rules
+}

@@ -1,0 +1,16 @@
+// Package acl is the access control model of Redis 7.0: users, the rules that change them, and the
+// checks of a password and of a command.
+//
+// A [User] has passwords and one or more selectors. A selector allows some commands on some keys
+// and channels, and a command may run if one selector allows all of it. [Users] is a table of
+// users, which always has the user "default". Both are immutable, so connections read them without
+// a lock, and a change that fails leaves nothing behind. A [Parser] applies rules, from ACL SETUSER
+// or from the lines of a file.
+//
+// A selector keeps its command rules, not the set of commands that they allow. "+@read" therefore
+// covers the reads that a later release adds, and a node passes on rules about commands that it
+// does not know. Only parsing and describing need the node's [Catalog] of commands.
+//
+// The package must never keep a password, only its SHA-256 hash, and never put either into an
+// error. It does no I/O, and a check does not allocate.
+package acl

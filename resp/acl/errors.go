@@ -1,0 +1,70 @@
+package acl
+
+import (
+	"fmt"
+	"strings"
+)
+
+// refusal says why a rule or a name is refused. Where Redis refuses the same, the text is Redis's.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
+const (
+	errSyntax         = refusal("Syntax error")
+	errUnknownName    = refusal("Unknown command or category name in ACL")
+	errSubcommandArg  = refusal("Allowing first-arg of a subcommand is not supported")
+	errNoSuchPassword = refusal("The password you are trying to remove from the user does not exist")
+	errHash           = refusal("The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters")
+	errSpaceInName    = refusal("Usernames can't contain spaces or null characters")
+	errEmptyName      = refusal("Usernames can't be empty")
+	errAfterAllKeys   = refusal("Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. " +
+		"Try 'resetkeys' to start with an empty list of patterns")
+	errAfterAllChannels = refusal("Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not have any effect. " +
+		"Try 'resetchannels' to start with an empty list of channels")
+	errUnmatched = refusal("Unmatched parenthesis in acl selector")
+)
+
+// What a user must not exceed.
+var (
+	errLongName      = fmt.Errorf("a username can have at most %d bytes", MaxNameBytes)
+	errLargeUser     = fmt.Errorf("the rules of a user can take at most %d KiB: use fewer or shorter patterns", MaxUserBytes>>10)
+	errManyPasswords = fmt.Errorf("a user can have at most %d passwords: remove some, or all with 'resetpass'", MaxPasswords)
+	errManySelectors = fmt.Errorf("a user can have at most %d selectors: remove them with 'clearselectors'", MaxSelectors)
+	errManyRules     = fmt.Errorf("a selector can have at most %d patterns and command rules: use wildcards or categories", MaxRules)
+)
+
+// ruleError is the first rule that could not be applied.
+type ruleError struct {
+	index int    // among the rules as they were given
+	rule  string // without secrets
+	err   error
+}
+
+func newRuleError(index int, rule string, err error) *ruleError {
+	return &ruleError{index, redact(rule), err}
+}
+
+// Error returns the text of ACL SETUSER's reply.
+func (e *ruleError) Error() string {
+	if e.err == errUnmatched {
+		return fmt.Sprintf("%v starting at '%s'.", e.err, e.rule)
+	}
+	return fmt.Sprintf("Error in ACL SETUSER modifier '%s': %v", e.rule, e.err)
+}
+
+// maxQuotedBytes is how much of a rule an error repeats.
+const maxQuotedBytes = 512
+
+// redact cuts a rule off where a password or a hash may begin: at any word that begins with one of
+// their signs, as when a client sends several rules as one argument, or a password in a selector.
+func redact(rule string) string {
+	rule, _, _ = strings.Cut(rule[:min(len(rule), maxQuotedBytes)], "\x00")
+	for i := range len(rule) {
+		beginsWord := i == 0 || strings.IndexByte(separators+`("',`, rule[i-1]) >= 0
+		if beginsWord && strings.IndexByte("><#!", rule[i]) >= 0 {
+			return rule[:i+1] + "(redacted)"
+		}
+	}
+	return rule
+}
