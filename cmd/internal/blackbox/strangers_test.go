@@ -1,0 +1,94 @@
+package blackbox
+
+import (
+	"bufio"
+	"strings"
+	"testing"
+	"time"
+)
+
+// startGuarded starts a node with a password, and with far fewer places for clients than a flood
+// has connections.
+func startGuarded(t *testing.T, args ...string) *server {
+	t.Helper()
+	s := newServer(t, "n1", freePorts(t, 1), append([]string{"--requirepass", "secret", "--max-clients", "10"}, args...)...)
+	s.pass = "secret"
+	s.start()
+	eventually(t, "n1 serves", func() error { return s.sees(1) })
+	return s
+}
+
+// What a node may need for itself and all strangers on its client ports.
+const (
+	strangersFiles  = 8192 + 100
+	strangersMemory = 400 // MiB
+)
+
+// TestStrangersOnClientPorts: whatever ten thousand connections do without logging in, clients go
+// on, and the node's memory and file descriptors stay bounded.
+func TestStrangersOnClientPorts(t *testing.T) {
+	t.Parallel()
+	s := startGuarded(t)
+	argument := "$16384\r\n" + strings.Repeat("x", 16384) + "\r\n"
+	for _, c := range []struct {
+		name, addr string
+		n          int
+		first      string
+		trickle    string // sent one byte at a time
+	}{
+		{"idle, then slow", s.addr(), floodSize, "", "*2\r\n$"},
+		{"half a command", s.clusterAddr(), floodSize, "*2\r\n$4\r\nAUTH\r\n$16000\r\nxxxx", ""},
+		{"huge lengths", s.addr(), floodSize, "*2\r\n$4\r\nAUTH\r\n$536870912\r\n", ""},
+		{"the largest command", s.addr(), floodSize / 4, "*10\r\n" + strings.Repeat(argument, 9), ""},
+		{"an endless line", s.addr(), floodSize / 4, strings.Repeat("x ", 30_000), ""},
+		{"replies never read", s.addr(), floodSize / 20, strings.Repeat("HELLO\r\nRESET\r\nGET k\r\n", 3000), ""},
+	} {
+		t.Log(c.name)
+		options := s.options()
+		options.Addr = c.addr
+		stop := keepWorking(t, options)
+		f := openFlood(t, c.addr, c.n, c.first)
+		for _, b := range c.trickle {
+			f.send(string(b))
+		}
+		stop()
+		s.wantBounded(strangersFiles, strangersMemory)
+		f.end()
+	}
+	if n := strings.Count(s.log(), "have not authenticated"); n == 0 || n > 10 {
+		t.Errorf("the log has %d warnings", n)
+	}
+}
+
+// TestStrangersAndFewFiles: a flood does not use up the file descriptors of a node that has few.
+func TestStrangersAndFewFiles(t *testing.T) {
+	t.Parallel()
+	s := newServer(t, "n1", freePorts(t, 1), "--requirepass", "secret")
+	s.pass = "secret"
+	s.program, s.args = "sh", append([]string{"-c", `ulimit -n 4096 && exec "$0" "$@"`, binary}, s.args...)
+	s.start()
+	eventually(t, "n1 serves", func() error { return s.sees(1) })
+	stop := keepWorking(t, s.options())
+	openFlood(t, s.addr(), floodSize, "")
+	stop()
+	s.wantBounded(3000, strangersMemory)
+	if strings.Contains(s.log(), "too many open files") {
+		t.Error("the node has run out of file descriptors")
+	}
+}
+
+// TestBurstOfLogins: thousands of clients that connect at once, and then log in, all get in.
+func TestBurstOfLogins(t *testing.T) {
+	t.Parallel()
+	s := startGuarded(t, "--max-clients", "10000")
+	burst := openFlood(t, s.addr(), 8000, "")
+	for _, c := range burst.conns {
+		_ = c.SetDeadline(time.Now().Add(waitTimeout))
+		_, _ = c.Write([]byte("AUTH secret\r\n")) // a failure shows in the reply
+	}
+	for i, c := range burst.conns {
+		if got, err := bufio.NewReader(c).ReadString('\n'); got != "+OK\r\n" {
+			t.Fatalf("client %d: %q, %v", i, got, err)
+		}
+	}
+}
