@@ -2,6 +2,7 @@ package resp
 
 import (
 	"net"
+	"runtime"
 	"sync/atomic"
 	"time"
 
@@ -115,10 +116,13 @@ func (c *conn) finishLogin() bool {
 	return true
 }
 
-// limitPendingMemory is called before a pending connection reads or runs more. It closes this
+// limitPending is called before a pending connection reads or runs more. It closes this
 // connection, or an older one, if they hold too much memory.
-func (c *conn) limitPendingMemory() {
+func (c *conn) limitPending() {
 	p := c.pending
+	if p.replied > 0 {
+		runtime.Gosched() // a pipeline of errors never blocks, and would use up its time slice
+	}
 	if waiting, _ := c.session.Out.Backlog(); waiting > maxPendingBacklog {
 		p.socket.Close()
 	} else if p.bulky == nil && max(p.replied, c.framer.Buffered()+c.framer.Free()) > bulkyBytes {

@@ -83,7 +83,7 @@ func (c *conn) readBatch() error {
 			limit = 1
 		}
 		if c.pending != nil {
-			c.limitPendingMemory()
+			c.limitPending()
 		}
 		c.batch, c.protocolErr = c.framer.Next(limit, !c.session.Authenticated)
 		if len(c.batch) > 0 || c.protocolErr != nil {
