@@ -104,8 +104,8 @@ func (s *selector) describeKeys() (rules []string) {
 	for _, k := range s.keys {
 		rules = append(rules, prefixes[k.gives]+string(k.pattern))
 	}
-	if i := slices.Index(rules, "~*"); i >= 0 && i < len(rules)-1 {
-		rules[i] = "%RW~*" // no pattern may follow "~*"
+	if i := slices.Index(rules, "~*"); i >= 0 && len(rules) > 1 {
+		rules[i] = "%RW~*" // "~*" would drop the patterns before it, and refuse those after it
 	}
 	return rules
 }

@@ -53,18 +53,17 @@ func (e *ruleError) Error() string {
 	return fmt.Sprintf("Error in ACL SETUSER modifier '%s': %v", e.rule, e.err)
 }
 
+func (e *ruleError) Unwrap() error { return e.err }
+
 // maxQuotedBytes is how much of a rule an error repeats.
 const maxQuotedBytes = 512
 
-// redact cuts a rule off where a password or a hash may begin: at any word that begins with one of
-// their signs, as when a client sends several rules as one argument, or a password in a selector.
+// redact cuts a rule off where a password or a hash may begin. That may be in its middle, as when a
+// client sends several rules as one argument, or a password in a selector.
 func redact(rule string) string {
 	rule, _, _ = strings.Cut(rule[:min(len(rule), maxQuotedBytes)], "\x00")
-	for i := range len(rule) {
-		beginsWord := i == 0 || strings.IndexByte(separators+`("',`, rule[i-1]) >= 0
-		if beginsWord && strings.IndexByte("><#!", rule[i]) >= 0 {
-			return rule[:i+1] + "(redacted)"
-		}
+	if i := strings.IndexAny(rule, "><#!"); i >= 0 {
+		return rule[:i+1] + "(redacted)"
 	}
 	return rule
 }
