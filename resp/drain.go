@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/topology"
 )
 
 // Draining: how a stopping server ends its connections without losing a command.
@@ -52,6 +53,17 @@ func (c *conn) drain(now time.Time) {
 	}
 	c.drainUntil.Store(now.Add(wait).UnixNano())
 	c.Conn.SetReadDeadline(now.Add(wait))
+}
+
+// DrainClients ends the TCP connections of the plain view as a stopping server does, but goes on
+// accepting new ones. It does not wait.
+func (s *Server) DrainClients() {
+	now := time.Now()
+	for _, c := range s.Clients.All() {
+		if _, tcp := c.Socket.RemoteAddr().(*net.TCPAddr); tcp && c.View == topology.PlainView {
+			c.Drain(now)
+		}
+	}
 }
 
 // applyDrainDeadline sets a short deadline for the next read if the server stops.

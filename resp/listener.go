@@ -145,6 +145,7 @@ func (l *listener) addConn(socket net.Conn) *conn {
 	c := &conn{Conn: socket, s: l.s, ctx: l.ctx, framer: proto.NewFramer(l.s.Settings().MaxValue)}
 	c.session = l.s.newSession(socket.RemoteAddr().String(), socket.LocalAddr().String())
 	c.session.Socket, c.session.View = socket, l.view
+	c.session.Drain = c.drain
 	c.session.Out.Attach(socket)
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -43,6 +43,7 @@ const (
 	KindReport                        // KindChanges with digests
 	KindChunk                         // the next chunk of a large reply to a forwarded read
 	KindWaitSeen                      // KindWait, with the states in which readers have seen their streams
+	KindHeartbeat                     // how ready the sender is for clients (package readiness)
 )
 
 // VersionChunks brought KindChunk.

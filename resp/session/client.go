@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 	"syscall"
+	"time"
 
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/pubsub"
@@ -23,6 +24,7 @@ type Client struct {
 	Gone            chan struct{} // closed by Kill
 	Out             *output.Outbox
 	Cache           *tracking.Client
+	Drain           func(now time.Time) // ends the connection after its next reply, or soon
 
 	// The connection's goroutine updates these, once for each batch of commands.
 	Epoch       atomic.Uint64          // counts the starts and ends of batches: odd during one

@@ -42,7 +42,7 @@ var lines = [][]string{
 	{"cmd/internal/node"},
 	{"cmd/internal/node/metrics"},
 	{"cmd/internal/node/status"},
-	{"cmd/internal/node/background", "cmd/internal/node/identity", "cmd/internal/node/ports"},
+	{"cmd/internal/node/background", "cmd/internal/node/identity", "cmd/internal/node/ports", "cmd/internal/node/readiness"},
 	{"cmd/internal/node/config", "cmd/internal/node/httpapi"},
 	{
 		"cmd/internal/node/certs", "cmd/internal/node/clocksync", "cmd/internal/node/explain",
@@ -54,7 +54,7 @@ var lines = [][]string{
 	// The Redis protocol.
 	{"resp/admin"},
 	{"resp"},
-	{"resp/handlers", "resp/migrate", "resp/script"},
+	{"resp/handlers", "resp/migrate", "resp/script", "resp/sentinel"},
 	{"resp/dispatch", "resp/lua"},
 	{"resp/lua/stdlib", "resp/session"},
 	{"resp/lua/compiler", "resp/pubsub", "resp/tracking"},

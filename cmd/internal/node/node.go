@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/cmd/internal/node/metrics"
 	"github.com/dynaring/dynaring/cmd/internal/node/ports"
+	"github.com/dynaring/dynaring/cmd/internal/node/readiness"
 	"github.com/dynaring/dynaring/cmd/internal/node/scriptsync"
 	"github.com/dynaring/dynaring/cmd/internal/node/slottable"
 	"github.com/dynaring/dynaring/cmd/internal/node/status"
@@ -27,6 +28,7 @@ import (
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/resp/sentinel"
 	"github.com/dynaring/dynaring/ring/clustertime"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -56,6 +58,7 @@ type Node struct {
 	workers     *background.Workers
 	resp        *resp.Server
 	admin       *admin.Admin
+	sentinel    *sentinel.Server
 
 	// Protocols between members.
 	hostLock   *identity.HostLock
@@ -64,6 +67,7 @@ type Node struct {
 	membership *membership.Manager
 	scripts    *scriptsync.Syncer
 	clockSync  *clocksync.Syncer
+	readiness  *readiness.Monitor // nil: the node has no Sentinel port
 
 	// What clients and operators see of the node.
 	slots     *slottable.Builder

@@ -171,6 +171,7 @@ func (n *Node) openServer() (err error) {
 		return err
 	}
 	n.coordinator.SetExecutor(coordinator.NewRunner(n.coordinator, n.resp.Env()).Execute)
+	n.openSentinel()
 	return nil
 }
 

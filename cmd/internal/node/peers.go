@@ -90,6 +90,8 @@ func (n *Node) servePeer(req *peer.Request) {
 		n.fence.Serve(req)
 	case req.Kind == wire.KindClock:
 		n.clockSync.Serve(req)
+	case req.Kind == wire.KindHeartbeat:
+		n.readiness.Serve(req)
 	case req.Kind == wire.KindFailure:
 		n.failures.Serve(req, n.log)
 	case req.Kind == wire.KindStatus && len(req.Body) > 0: // about one key

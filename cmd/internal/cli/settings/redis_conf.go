@@ -143,7 +143,7 @@ var unsupportedLines = map[string]unsupported{
 	"loadmodule":     {"", "modules cannot be loaded here: remove the line"},
 	"rename-command": {"", "commands keep their names here: remove the line"},
 	"replicaof":      {"join", "nodes have no master: name the nodes of the cluster with --join"},
-	"sentinel":       {"", "there is no Sentinel here, as there is no master: this is not the redis.conf of a server"},
+	"sentinel":       {"", "this is the file of a Sentinel, not of a server: every node is its own Sentinel, with --sentinel-addr and --sentinel-name"},
 	"tls-port": {"", "clients' connections cannot be encrypted yet: remove the line, and let a program such as stunnel " +
 		"accept them"},
 	"user": {"requirepass", "there is one user here, default, who may do everything: give it a password with requirepass, or --requirepass"},

@@ -48,7 +48,9 @@ type Config struct {
 	// that TLSClusterAddr derives from TLSAddr as ClusterAddr does from Addr.
 	TLSAddr, TLSClusterAddr, SentinelAddr, TLSSentinelAddr string
 	TLSAlso, TLSClusterAlso, SentinelAlso, TLSSentinelAlso []string
-	ClientCerts                                            ClientCerts
+
+	SentinelNames []string // of the master; none: DefaultSentinelName
+	ClientCerts   ClientCerts
 
 	PeerAddr      string // internal protocol; default: Addr's port + 10000
 	GossipAddr    string // memberlist, TCP and UDP; default: Addr's port + 1000
@@ -183,6 +185,9 @@ func (c Config) Complete() (Config, error) {
 		}
 	}
 	c.AdvertiseHost = cmp.Or(c.AdvertiseHost, host)
+	if len(c.SentinelNames) == 0 {
+		c.SentinelNames = []string{DefaultSentinelName}
+	}
 	if c.DataDir == "" {
 		c.DataDir, err = defaultDataDir(c.Name)
 	}
@@ -199,6 +204,7 @@ func (c Config) Validate() error {
 	return errors.Join(
 		c.validateName(),
 		c.validateAddresses(),
+		c.validateSentinel(),
 		c.validateRing(),
 		c.validateLimits(),
 		c.validateSecurity(),

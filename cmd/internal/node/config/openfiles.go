@@ -25,6 +25,7 @@ func (c *Config) FitOpenFiles(limit int, log *slog.Logger) (tables, clients int)
 		return maxTables, 0
 	}
 	tables, clients = divideFiles(limit)
+	clients = max(1, clients-c.SentinelConns(limit))
 	if c.MaxClients > clients {
 		log.Warn("fewer clients than --max-clients can connect: the process may not open enough files (ulimit -n, LimitNOFILE)",
 			"clients", clients, "max-clients", c.MaxClients, "open-files", limit)

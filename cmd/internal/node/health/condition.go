@@ -105,6 +105,14 @@ func (h *Checker) Condition() Condition {
 // Healthy reports whether a restart would not help, which holds unless the disk has failed.
 func (c Condition) Healthy() bool { return c.Status != conditionFailed }
 
+// Rebalancing reports whether the node only waits, for a moment, for slots to change their owners.
+func (c Condition) Rebalancing() bool { return c.Status == conditionTakingOver }
+
+// ServesInPart reports whether the node runs, but lacks disk space or a quorum for some slots.
+func (c Condition) ServesInPart() bool {
+	return c.Status == conditionFull || c.Status == conditionNoQuorum
+}
+
 // Loading returns the condition of a node that cannot open its data directory yet.
 func Loading(node, reason string) Condition {
 	return Condition{Node: node, Status: conditionLoading, Reason: reason}

@@ -153,7 +153,7 @@ func slotNodes(v *gossip.View, health []route.Health) []topology.SlotNode {
 		host, port := hostPort(meta.ClusterAddr)
 		_, peer := hostPort(meta.PeerAddr)
 		nodes = append(nodes, topology.SlotNode{
-			Name: m.Name, ID: nodeID(v.Ring.Config().Cluster, m.Actor), Host: host, Port: port, PeerPort: peer,
+			Name: m.Name, ID: NodeID(v.Ring.Config().Cluster, m.Actor), Host: host, Port: port, PeerPort: peer,
 			Up: health[i] == route.Healthy || health[i] == route.Degraded, Epoch: joins[m.Name],
 		})
 	}
@@ -173,9 +173,9 @@ func joinOrder(h *ring.History) map[string]int {
 	return order
 }
 
-// nodeID returns a member's id in the form that Redis Cluster uses. It derives from the data
+// NodeID returns a member's id in the form that Redis Cluster uses. It derives from the data
 // directory's actor, so it survives a restart.
-func nodeID(cluster, actor uint64) string {
+func NodeID(cluster, actor uint64) string {
 	b := binary.BigEndian.AppendUint64(nil, cluster)
 	sum := sha1.Sum(binary.BigEndian.AppendUint64(b, actor))
 	return hex.EncodeToString(sum[:])

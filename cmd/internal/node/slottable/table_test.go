@@ -119,10 +119,10 @@ func replay(t rapid.TB, events []ring.Event) (*ring.History, *ring.Ring) {
 
 // A node keeps its id as long as its data directory, and no two have the same.
 func TestNodeID(t *testing.T) {
-	if a, b := nodeID(1, 2), nodeID(1, 2); a != b || len(a) != 40 {
+	if a, b := NodeID(1, 2), NodeID(1, 2); a != b || len(a) != 40 {
 		t.Errorf("%s and %s", a, b)
 	}
-	if nodeID(1, 2) == nodeID(2, 1) || nodeID(1, 2) == nodeID(1, 3) {
+	if NodeID(1, 2) == NodeID(2, 1) || NodeID(1, 2) == NodeID(1, 3) {
 		t.Error("two nodes have one id")
 	}
 }

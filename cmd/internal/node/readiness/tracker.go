@@ -1,0 +1,119 @@
+package readiness
+
+import (
+	"slices"
+	"time"
+)
+
+// Level says how well a node can serve clients. Higher is better. The values are part of the peer
+// protocol.
+type Level uint8
+
+// The levels. Sentinels name the nodes of the highest level that any node has, but never a node
+// that is Out.
+const (
+	// Out: the node is starting, stopping, or cut off from most others.
+	Out Level = iota
+	// Impaired: some commands fail. That may be so at every node, as when all owners of a slot are
+	// down, and must not take the other slots from the clients.
+	Impaired
+	// Ready: the node serves all slots.
+	Ready
+)
+
+// Time is counted in rounds of heartbeats, so that a pause of this process blames no other node.
+const (
+	roundTime = 250 * time.Millisecond
+	// silentRounds without a heartbeat make a peer Out.
+	silentRounds = 6
+	// confirmRounds is how long this node's own level must be lower before it says so. A busy
+	// machine suspects its peers for a moment, which is no reason to move clients.
+	confirmRounds = 3
+	// disconnectRounds is how long a node that has dropped out keeps ending connections: until
+	// the other Sentinels have surely stopped naming it. Whoever connects later means this node.
+	disconnectRounds = 2 * silentRounds
+)
+
+// heartbeat is what a node says of itself: [level 1B][1 if inUse, else 0].
+type heartbeat struct {
+	level Level
+	inUse bool // a client has asked some Sentinel of the cluster for the master
+}
+
+func (h heartbeat) encode() []byte {
+	if h.inUse {
+		return []byte{byte(h.level), 1}
+	}
+	return []byte{byte(h.level), 0}
+}
+
+// decodeHeartbeat skips further bytes, which belong to a later release.
+func decodeHeartbeat(b []byte) (h heartbeat, ok bool) {
+	if len(b) < 2 {
+		return h, false
+	}
+	return heartbeat{min(Level(b[0]), Ready), b[1]&1 != 0}, true
+}
+
+// tracker holds the levels of a node and its peers.
+type tracker struct {
+	self  string
+	own   heartbeat
+	peers map[string]lastHeard
+
+	round           int
+	lowerFor        int // rounds for which the observed level has been below own.level
+	disconnectUntil int // a round
+}
+
+type lastHeard struct {
+	level Level
+	round int
+}
+
+// beginRound takes the level at which the node observes itself.
+func (t *tracker) beginRound(observed Level) {
+	t.round++
+	if t.lowerFor++; observed >= t.own.level || t.lowerFor >= confirmRounds {
+		t.own.level, t.lowerFor = observed, 0
+	}
+	for name, heard := range t.peers {
+		if t.round-heard.round > silentRounds {
+			delete(t.peers, name)
+		}
+	}
+}
+
+// hear records a peer's heartbeat.
+func (t *tracker) hear(name string, h heartbeat) {
+	t.peers[name] = lastHeard{h.level, t.round}
+	t.own.inUse = t.own.inUse || h.inUse
+}
+
+// ready returns the nodes that Sentinels name, sorted.
+func (t *tracker) ready() (names []string) {
+	best := Impaired
+	add := func(name string, level Level) {
+		if level > best {
+			best, names = level, nil
+		}
+		if level == best {
+			names = append(names, name)
+		}
+	}
+	add(t.self, t.own.level)
+	for name, heard := range t.peers {
+		add(name, heard.level)
+	}
+	slices.Sort(names)
+	return names
+}
+
+// endRound reports whether the node has to end its clients' connections now.
+func (t *tracker) endRound() (disconnect bool) {
+	if slices.Contains(t.ready(), t.self) {
+		t.disconnectUntil = t.round + disconnectRounds
+		return false
+	}
+	return t.own.inUse && t.round <= t.disconnectUntil
+}

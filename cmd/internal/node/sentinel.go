@@ -1,0 +1,53 @@
+package node
+
+import (
+	"context"
+	"crypto/subtle"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/readiness"
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/sentinel"
+)
+
+// openSentinel builds the Sentinel and its source of ready nodes, if the node has a port for it.
+func (n *Node) openSentinel() {
+	if len(n.ports.Sentinel)+len(n.ports.TLSSentinel) == 0 {
+		return
+	}
+	log := n.log.With("part", "sentinel")
+	n.sentinel = sentinel.New(sentinel.Options{
+		Names: n.cfg.SentinelNames, Version: resp.RedisVersion, CheckPassword: n.checkPassword,
+		MaxConns: n.cfg.SentinelConns(n.deps.OpenFiles), Logger: log, Panics: n.panics,
+	})
+	n.readiness = readiness.New(readiness.Options{
+		Mesh: &n.mesh, Sentinel: n.sentinel, Health: n.health, DisconnectClients: n.resp.DrainClients, Logger: log,
+	})
+}
+
+// serveSentinel serves the Sentinel ports until ctx ends.
+func (n *Node) serveSentinel(ctx context.Context) error {
+	if n.sentinel == nil {
+		return nil
+	}
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return n.readiness.Run(ctx) })
+	for _, ln := range n.ports.Sentinel {
+		g.Go(func() error { return n.sentinel.Serve(ctx, ln, false) })
+	}
+	for _, ln := range n.ports.TLSSentinel {
+		g.Go(func() error { return n.sentinel.Serve(ctx, ln, true) })
+	}
+	return g.Wait()
+}
+
+// checkPassword checks what a client has sent to a Sentinel port.
+func (n *Node) checkPassword(_ context.Context, _, user string, password []byte) error {
+	want := n.resp.Settings().Password
+	if user == "default" && (want == "" || subtle.ConstantTimeCompare(password, []byte(want)) == 1) {
+		return nil
+	}
+	return command.Fault("WRONGPASS invalid username-password pair or user is disabled.")
+}

@@ -1,0 +1,108 @@
+package sentinel
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/replica/panics"
+	"github.com/dynaring/dynaring/ring/preauth"
+)
+
+// Limits of the Sentinel port. A login gains nothing here, so they hold for all connections.
+const (
+	// idleTimeout is how long a client without a subscription may take to send a command.
+	idleTimeout = 30 * time.Second
+	// maxLifetime ends even a subscriber's connection. Client libraries subscribe again.
+	maxLifetime  = 24 * time.Hour
+	writeTimeout = time.Second
+	// maxSubscriptions is how many channels and patterns a client may subscribe to.
+	maxSubscriptions = 32
+	maxChannel       = 128 // bytes of a channel or pattern
+
+	acceptPause = 10 * time.Millisecond // after a failed accept: there may be too many open files
+)
+
+// Options configure a Server.
+type Options struct {
+	// Names are the master's names in SENTINEL MASTERS and in events. Commands that take a name
+	// accept any.
+	Names []string
+	// Version is the version of Redis that clients are told.
+	Version string
+	// CheckPassword returns the error for a client at addr that sends a wrong password.
+	CheckPassword func(ctx context.Context, addr, user string, password []byte) error
+	// MaxConns is how many clients may be connected. Beyond it, the oldest connection of the
+	// address that has most is closed.
+	MaxConns int
+
+	Logger *slog.Logger
+	Panics *panics.Guard // recovers panics of connections; nil: they end the process
+}
+
+// Server is a node's Sentinel. Its methods may be called from any goroutine.
+type Server struct {
+	opts    Options
+	limiter *preauth.Limiter
+	current atomic.Pointer[snapshot]
+	lastID  atomic.Int64 // of clients
+	asked   atomic.Bool
+}
+
+// snapshot is a view, and the signal that it is out of date.
+type snapshot struct {
+	View
+	replaced chan struct{}
+}
+
+// New returns a server that knows no ready node yet.
+func New(o Options) *Server {
+	s := &Server{opts: o, limiter: preauth.New(preauth.Options{Port: "sentinel", Timeout: maxLifetime, Max: o.MaxConns, Logger: o.Logger})}
+	s.current.Store(&snapshot{replaced: make(chan struct{})})
+	return s
+}
+
+// Update replaces the view, and tells subscribers whose master is no longer ready. It never waits.
+func (s *Server) Update(v View) {
+	if !v.equal(&s.current.Load().View) {
+		close(s.current.Swap(&snapshot{v, make(chan struct{})}).replaced)
+	}
+}
+
+// Asked reports whether this Sentinel has ever named a master.
+func (s *Server) Asked() bool { return s.asked.Load() }
+
+// Stats returns the counts of connections.
+func (s *Server) Stats() preauth.Stats { return s.limiter.Stats() }
+
+// Serve serves the clients of a listener until ctx ends. Then it closes the listener and the
+// connections. byTLS says that the listener's connections use TLS. It may be called for several
+// listeners.
+func (s *Server) Serve(ctx context.Context, ln net.Listener, byTLS bool) error {
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	context.AfterFunc(ctx, func() { ln.Close() })
+	for {
+		socket, err := ln.Accept()
+		switch {
+		case err == nil:
+			ticket := s.limiter.Admit(socket)
+			clients.Go(func() {
+				defer ticket.Release()
+				s.opts.Panics.Catch(func() { newConn(s, socket, byTLS).serve(ctx) })
+			})
+		case ctx.Err() != nil:
+			return nil
+		case errors.Is(err, net.ErrClosed):
+			return err
+		default:
+			time.Sleep(acceptPause)
+		}
+	}
+}
