@@ -1,6 +1,7 @@
 package resp
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator"
@@ -13,8 +14,6 @@ import (
 	"github.com/dynaring/dynaring/resp/session"
 	"github.com/dynaring/dynaring/resp/topology"
 )
-
-const errNoAuth = command.Fault("NOAUTH Authentication required.")
 
 // batch runs a client's pipeline; a single command is a batch of one. It plans commands on
 // single keys as calls, one for each key, until there are enough of them or a command of
@@ -86,6 +85,7 @@ func (b *batch) run(reqs []proto.Request) (n int) {
 		}
 	}
 	b.flush()
+	b.ss.CatchUp(b.s.Logins) // a login or a subscription may have raced with a change to the users
 	return n
 }
 
@@ -137,8 +137,8 @@ func (b *batch) admit(req *proto.Request) *dispatch.Command {
 		return nil
 	}
 	row, err := b.s.Table.Lookup(req.Args)
-	if err == nil && !b.ss.Authenticated && !row.NoAuth {
-		err = errNoAuth
+	if b.ss.unrestrictedIn != b.s.Logins.Current() && row != nil && row.Takes(len(req.Args)) {
+		err = cmp.Or(b.authorize(row, req.Args), err)
 	}
 	if err == nil && b.ss.View == topology.ClusterView {
 		if row.KeyRanges != nil {
@@ -161,6 +161,8 @@ func (b *batch) admit(req *proto.Request) *dispatch.Command {
 		}
 	}
 	switch {
+	case err != nil && b.ss.Closed: // the client's login has ended
+		return nil
 	case err != nil && row != nil && row.Name == "exec":
 		err = b.abortMulti(err)
 	case b.ss.multi != nil && (err != nil || row.Queued):

@@ -90,15 +90,15 @@ func (b *batch) beginWait(r *dispatch.Command, args [][]byte) {
 }
 
 // tryBlocked makes one attempt at a blocking command, and sets the reply if it succeeds or
-// fails. If the client was woken and has disconnected meanwhile, what the attempt has popped is
-// put back.
+// fails. If the client was woken, and has disconnected or lost its login meanwhile, what the
+// attempt has popped is put back.
 func (b *batch) tryBlocked(w *blockedClient, woken bool) {
 	p := b.Pipeline()
 	reply, ok, err := w.Try(b.Context, p)
 	switch {
 	case err != nil:
 		w.reply, w.done = err, true
-	case ok && woken && output.HungUp(b.ss.Socket):
+	case ok && woken && (output.HungUp(b.ss.Socket) || !b.ss.CatchUp(b.s.Logins)):
 		if err := w.GiveBack(b.Context, p, &reply); err != nil {
 			b.s.Log.Error("cannot put back what was popped for a blocked client that has disconnected", "err", err)
 		}
@@ -177,7 +177,11 @@ func (c *conn) awaitUnblock(w *blockedClient) bool {
 			if b.hooked {
 				b.s.Pause.Wait(b.Context, b.ss.Gone, w.command.Writes)
 			}
-			b.tryBlocked(w, true)
+			if err := b.authorize(w.command, w.args); err != nil {
+				w.reply, w.done = err, true
+			} else {
+				b.tryBlocked(w, true)
+			}
 			c.s.putBatch(b)
 			if c.session.Closed {
 				return false

@@ -111,7 +111,7 @@ func (c *conn) readBatch() error {
 func (c *conn) serve() bool {
 	goesOn := c.runBatch()
 	for w := c.session.blocked; w != nil; w = c.session.blocked {
-		if !c.awaitUnblock(w) {
+		if c.session.Closed || !c.awaitUnblock(w) {
 			return false
 		}
 		goesOn = c.runBatch()

@@ -8,6 +8,7 @@
 //	conn.go         reads a batch of whole commands from a client
 //	batch.go        chooses each command's path (single keys, a transaction, or a handler), and
 //	                answers the commands in order
+//	permission.go   checks each command against the permissions of the client's user
 //	redirect.go     MOVED and CROSSSLOT on the cluster view
 //	hooks.go        extra steps for subscribers, monitors, client-side caching and CLIENT PAUSE
 //	transaction.go  runs the commands of a MULTI or a script in a transaction; scripts.go gathers
@@ -32,6 +33,7 @@
 // parts of the server:
 //
 //	proto           the protocol: framing of commands, encoding of replies
+//	login           authentication, and the rate limit of failed logins
 //	session         the state of a connection, and the list of clients
 //	output          a client's output queue, with backpressure
 //	pubsub          publish/subscribe, keyspace notifications, MONITOR

@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/stats"
 )
 
 // Hooks are the steps before and after each command that only few clients need. They are off
@@ -42,6 +43,9 @@ func (b *batch) beforeCommand(r *dispatch.Command, args [][]byte) error {
 		b.sendReplies()
 		b.s.Pause.Wait(b.Context, b.ss.Gone, b.mayWrite(r, args))
 		b.hooked = b.needsHooks()
+		if err := b.authorize(r, args); err != nil {
+			return err
+		}
 	}
 	if b.ss.Tracking && (b.ss.multi == nil || !r.Queued) {
 		b.TrackReads(r, args)
@@ -70,7 +74,16 @@ func (b *batch) feedMonitors(r *dispatch.Command, db uint8, args [][]byte) {
 		b.flush()
 		b.sendReplies()
 	}
-	b.s.Monitors.Feed(b.s.Now(), db, b.ss.Addr, args)
+	b.s.Monitors.Feed(b.s.Now(), db, b.ss.Addr, b.loggable(r, args))
+}
+
+// loggable returns what MONITOR and the slow log may see of a command. They hide the passwords of
+// other commands themselves.
+func (b *batch) loggable(r *dispatch.Command, args [][]byte) [][]byte {
+	if r.IsScript && b.ScriptSawSecret {
+		return stats.RedactAll(args)
+	}
+	return args
 }
 
 // advanceCaching decides whether CLIENT CACHING applies to this command. It applies to the next

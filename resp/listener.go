@@ -127,7 +127,7 @@ func (s *Server) refusal(c net.Conn) command.Fault {
 	switch {
 	case s.admission.clients.Load() >= s.clientLimit():
 		return errMaxClients
-	case set.Password == "" && !set.Unprotected && !loopback(c.RemoteAddr()):
+	case !set.Unprotected && !loopback(c.RemoteAddr()) && s.Logins.Users().Default().NoPassword():
 		return protectedMode
 	}
 	return ""

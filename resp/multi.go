@@ -141,9 +141,12 @@ func execMulti(b *batch, _ [][]byte) any {
 	case b.ss.View == topology.ClusterView && len(slotsOf(t.commands)) > 1:
 		return command.ErrCrossSlot
 	}
+	b.authorizeQueued(t.commands)
 	if b.ss.Tracking {
-		for i := range t.commands {
-			b.TrackReads(t.commands[i].Command, t.commands[i].Args)
+		for _, c := range t.commands {
+			if c.Denied == nil {
+				b.TrackReads(c.Command, c.Args)
+			}
 		}
 	}
 	// The reply is not streamed if CLIENT REPLY drops it, which is done as a whole, or if
@@ -152,6 +155,7 @@ func execMulti(b *batch, _ [][]byte) any {
 	if mute != session.ReplyOn || b.ss.Subscribed || b.ss.Monitor || b.ss.Tracking {
 		b.out, b.ss.ReplyMode = nil, session.ReplyOn
 	}
-	defer func() { b.out, b.ss.ReplyMode = out, mute }()
+	b.ss.executing = true
+	defer func() { b.out, b.ss.ReplyMode, b.ss.executing = out, mute, false }()
 	return b.runMulti(t.commands, keys)
 }

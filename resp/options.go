@@ -37,6 +37,9 @@ type Options struct {
 
 	Feed dispatch.ChangeFeed // required
 
+	// Users is the cluster's table of users; nil: a table of this server alone, in memory.
+	Users dispatch.UserTable
+
 	// Commands are added to the built-in ones. Package admin supplies them.
 	Commands []dispatch.Command
 

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/resp/broadcast"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/handlers"
+	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/migrate"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/pubsub"
@@ -50,6 +51,13 @@ func New(o Options) (*Server, error) {
 		CurrentSettings: o.Settings, Started: o.Now(), TempFile: o.TempFile, MaxReply: maxReply,
 		Hub: pubsub.NewHub(o.Cluster),
 	}}
+	if s.Users = o.Users; s.Users == nil {
+		s.Users = dispatch.NewLocalUsers(s.UsersChanged)
+	}
+	s.Logins = login.New(login.Options{
+		Users: s.Users.Users, RequirePass: func() string { return s.Settings().Password }, LogDenial: s.LogDenial,
+	})
+	s.UsersChanged()
 	s.Tracker = tracking.New(tracking.Options{
 		Client: s.Clients.Cache, Clients: s.Clients.Caches, Subscribe: o.Feed.Subscribe,
 		MaxKeys: func() int { return int(s.Settings().TrackedKeys) },
@@ -136,7 +144,7 @@ func (s *Server) getBatch(ctx context.Context, ss *connState) *batch {
 func (s *Server) putBatch(b *batch) {
 	b.Context, b.ss, b.Session, b.out, b.Command = nil, nil, nil, nil, nil
 	b.failed, b.sent, b.Keys.Found, b.Keys.Missed = 0, 0, 0, 0
-	b.buf = b.buf[:0]
+	b.buf, b.ScriptSawSecret = b.buf[:0], false
 	if cap(b.buf) > maxKeptBuffer {
 		b.buf = nil
 	}
@@ -149,9 +157,16 @@ func (s *Server) putBatch(b *batch) {
 // newSession returns the state of a client that has just connected.
 func (s *Server) newSession(addr, local string) *connState {
 	client := &session.Client{ID: s.lastID.Add(1), Addr: addr, LocalAddr: local, ConnectedAt: s.Now().UnixMilli()}
-	ss := session.New(client, &s.outboxes, s.Log)
-	ss.Authenticated = s.Settings().Password == ""
-	return &connState{Session: ss}
+	ss := &connState{Session: session.New(client, &s.outboxes, s.Log)}
+	s.logInAnonymously(ss)
+	return ss
+}
+
+// logInAnonymously logs a client in as the default user, if that needs no password.
+func (s *Server) logInAnonymously(ss *connState) {
+	if l, ok := s.Logins.Anonymous(); ok {
+		ss.LogIn(l)
+	}
 }
 
 // stopPushes ends a client's MONITOR, subscriptions and tracking, without confirmations.
@@ -164,6 +179,9 @@ func (s *Server) stopPushes(c *session.Client) {
 // ReceiveBroadcast handles a message that another node has sent ([broadcast.Peers]), and returns the
 // answer. It never waits, and keeps nothing of the message.
 func (s *Server) ReceiveBroadcast(message []byte) (answer []byte) {
+	if !s.LoginsConfirmed() { // subscribers may not be entitled to messages
+		return broadcast.Receive(message, s.scripts)
+	}
 	return broadcast.Receive(message, s.Hub, s.scripts)
 }
 
@@ -171,6 +189,9 @@ func (s *Server) ReceiveBroadcast(message []byte) (answer []byte) {
 // have cached, and publishes keyspace notifications. It never waits, and keeps nothing of the
 // batch.
 func (s *Server) HandleChanges(changes *wire.ChangeBatch) {
+	if !s.LoginsConfirmed() { // no client has read a key yet, and none may learn their names
+		return
+	}
 	if changes.All != 0 {
 		s.Tracker.InvalidateAll(changes.All, changes.By)
 	}

@@ -1,14 +1,14 @@
 package resp
 
 import (
-	"crypto/subtle"
 	"fmt"
-	"strings"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/session"
 	"github.com/dynaring/dynaring/resp/stats"
@@ -17,7 +17,6 @@ import (
 
 // Errors in the words of Redis 7.
 const (
-	errWrongPass   = command.Fault("WRONGPASS invalid username-password pair or user is disabled.")
 	errNoPassword  = command.Fault("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
 	errNoProto     = command.Fault("NOPROTO unsupported protocol version")
 	errProtoNumber = command.Fault("ERR Protocol version is not an integer or out of range")
@@ -29,13 +28,19 @@ const (
 type connState struct {
 	*session.Session
 
-	holdSocket bool // the session is closed, but the socket stays open: see dispatch.HangUpLast
-	window     int  // how many commands may run together; 0: initialBatchLimit
+	// unrestrictedIn is the table in which the client's user may do everything. While it is the
+	// current one, commands need no check.
+	unrestrictedIn *login.Table
 
-	multi    *multiQueue // since MULTI; nil: none
-	watched  []txn.Watched
-	blocked  *blockedClient // nil: the client is not blocked
-	timedOut time.Time      // when its last wait timed out, if that timeout was coalesced
+	loginFailed bool // its last attempt to log in
+	holdSocket  bool // the session is closed, but the socket stays open: see dispatch.HangUpLast
+	window      int  // how many commands may run together; 0: initialBatchLimit
+
+	multi     *multiQueue // since MULTI; nil: none
+	executing bool        // EXEC is running the queued commands
+	watched   []txn.Watched
+	blocked   *blockedClient // nil: the client is not blocked
+	timedOut  time.Time      // when its last wait timed out, if that timeout was coalesced
 }
 
 // batchLimit returns how many commands may run together. There is a limit because the values
@@ -58,8 +63,9 @@ func (ss *connState) adaptBatchLimit(commands, size int) {
 func reset(b *batch, _ [][]byte) any {
 	b.s.stopPushes(b.ss.Client)
 	b.ss.endMulti()
-	b.ss.Reset(b.s.Settings().Password == "")
+	b.ss.Reset()
 	*b.ss = connState{Session: b.ss.Session}
+	b.s.logInAnonymously(b.ss)
 	setProtocol(b, proto.RESP2)
 	return proto.Simple("RESET")
 }
@@ -77,16 +83,18 @@ func selectDB(b *batch, args [][]byte) any {
 }
 
 func auth(b *batch, args [][]byte) any {
+	user := []byte(acl.DefaultName)
 	switch {
 	case len(args) > 3:
 		return command.ErrSyntax
-	case len(args) == 2 && b.s.Settings().Password == "":
+	case len(args) == 3:
+		user = args[1]
+	case b.s.Logins.Users().Default().NoPassword():
 		return errNoPassword
-	case len(args) == 2 && !authenticate(b, args, session.DefaultUser, args[1]),
-		len(args) == 3 && !authenticate(b, args, string(args[1]), args[2]):
-		return errWrongPass
 	}
-	b.ss.Authenticated = true
+	if err := authenticate(b, args[0], user, args[len(args)-1]); err != nil {
+		return err
+	}
 	return proto.OK
 }
 
@@ -107,10 +115,9 @@ func hello(b *batch, args [][]byte) any {
 	for i := 2; i < len(args); i++ {
 		switch more := len(args) - 1 - i; {
 		case command.Is(args[i], "AUTH") && more >= 2:
-			if !authenticate(b, args, string(args[i+1]), args[i+2]) {
-				return errWrongPass
+			if err := authenticate(b, args[0], args[i+1], args[i+2]); err != nil {
+				return err
 			}
-			b.ss.Authenticated = true
 			i += 2
 		case command.Is(args[i], "SETNAME") && more >= 1:
 			i++
@@ -118,7 +125,7 @@ func hello(b *batch, args [][]byte) any {
 				return err
 			}
 		default:
-			return command.Fault(fmt.Sprintf("ERR Syntax error in HELLO option '%s'", command.Quote(args[i])))
+			return command.Fault(fmt.Sprintf("ERR Syntax error in HELLO option '%s'", command.Quote(stats.Redact(args)[i])))
 		}
 	}
 	if !b.ss.Authenticated {
@@ -140,16 +147,24 @@ func setProtocol(b *batch, protocol int) {
 	b.modeChanged()
 }
 
-// authenticate checks the user and the password that a client has given in a command, and logs a
-// failure. There is only one user.
-func authenticate(b *batch, args [][]byte, user string, password []byte) bool {
-	settings := b.s.Settings()
-	want := settings.Password
-	if user == session.DefaultUser && (want == "" || subtle.ConstantTimeCompare(password, []byte(want)) == 1) {
-		return true
+// authenticate logs the client in with the credentials that it has given in the named command.
+// After a failure the client keeps the login that it had.
+func authenticate(b *batch, name, user, password []byte) error {
+	if b.ss.loginFailed { // this attempt may wait, and earlier replies must not wait with it
+		b.sendReplies()
 	}
-	b.s.Denials.Add(stats.Denial{
-		Reason: stats.DeniedLogin, Context: stats.AtTopLevel, Object: string(args[0]), User: user, At: b.Now, ClientInfo: strings.TrimSuffix(b.Describe(b.ss.Client), "\n"),
-	}, settings.DenialLogLength)
-	return false
+	if b.ss.Closed {
+		return errClientGone
+	}
+	l, err := b.s.Logins.ByPassword(b.Context, login.Attempt{
+		User: user, Password: password, Addr: b.ss.Addr, Gone: b.ss.Gone,
+		Command: string(name), Context: b.denialContext(), ClientInfo: b.ClientInfo,
+	})
+	if b.ss.loginFailed = err != nil; err != nil {
+		b.lap() // the delay is no work, and does not belong in the slow log
+		return err
+	}
+	b.ss.LogIn(l)
+	b.ss.unrestrictedIn = nil
+	return nil
 }

@@ -80,5 +80,5 @@ func eventOf(steps []step) string {
 // slowEntry returns the slow log's entry for a command. more is how many commands of its pipeline ran
 // with it and have no entry of their own.
 func (b *batch) slowEntry(st *step, took time.Duration, more int) stats.SlowEntry {
-	return stats.SlowEntry{At: b.lapStart.Unix(), Took: took, Args: stats.Abbreviate(st.args, more), Addr: b.ss.Addr, Name: b.ss.Name}
+	return stats.SlowEntry{At: b.lapStart.Unix(), Took: took, Args: stats.Abbreviate(b.loggable(st.row, st.args), more), Addr: b.ss.Addr, Name: b.ss.Name}
 }

@@ -54,7 +54,8 @@ func (b *batch) runMulti(commands []dispatch.Invocation, watched []txn.Watched) 
 // lock in advance: DBSIZE, SCAN, FLUSHALL, MIGRATE.
 func dividesMulti(c dispatch.Invocation) bool {
 	r := c.Command
-	return r.OnKeys == nil && !r.IsScript && (len(r.KeyRanges) > 0 || r.InCategory("@keyspace") || r.HasFlag("write"))
+	return c.Denied == nil && r.OnKeys == nil && !r.IsScript &&
+		(len(r.KeyRanges) > 0 || r.InCategory("@keyspace") || r.HasFlag("write"))
 }
 
 // firstDivider returns the index of the first command that divides a MULTI, or else len(commands).
@@ -126,6 +127,8 @@ func (b *batch) execute(t *txn.Txn, commands []dispatch.Invocation, execLast fun
 	for _, c := range commands {
 		st := step{row: c.Command, args: c.Args}
 		switch {
+		case c.Denied != nil:
+			b.steps = append(b.steps, step{row: c.Command, err: c.Denied, rejected: true})
 		case c.Command.Name == "select": // at once: the commands after it are planned for that database
 			b.steps = append(b.steps, st.withValue(selectDB(b, c.Args)))
 		case c.Command.Name == "hello" && len(c.Args) > 1: // slot leaders encode the later replies in its protocol

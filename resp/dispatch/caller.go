@@ -29,6 +29,10 @@ type Caller struct {
 	// by key.
 	Flushing bool
 
+	// ScriptSawSecret is set once a script of this batch has called a command with a password, which
+	// must have come from the script's text or arguments. No log may show these.
+	ScriptSawSecret bool
+
 	Batch Batch
 }
 
@@ -48,6 +52,7 @@ type Batch interface {
 type Invocation struct {
 	Command *Command
 	Args    [][]byte
+	Denied  error // if set, the command is not run, and this is its reply
 }
 
 // Pipeline returns Keys, set up with the session's protocol, quorums and writer id.

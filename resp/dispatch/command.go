@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/stats"
 )
@@ -40,6 +41,7 @@ type Command struct {
 	Cacheable                  bool // a client may cache its reply
 	Queued                     bool // queued until EXEC if it comes after MULTI
 	Meter                      *stats.Meter
+	Permission                 *acl.Command // what [acl.User.Check] takes
 
 	// Set by Table.Rename.
 	Disabled bool // clients cannot use it
@@ -135,13 +137,13 @@ func (r *Command) complete() {
 // Takes reports whether a command may have n arguments, its name included.
 func (r *Command) Takes(n int) bool { return command.Takes(r.Arity, n) }
 
-// Keys yields the position of each key in args, and what the command does to it.
-func (r *Command) Keys(args [][]byte) iter.Seq2[int, string] {
-	return func(yield func(at int, access string) bool) {
+// Keys yields the position of each key in args, and its specification.
+func (r *Command) Keys(args [][]byte) iter.Seq2[int, *spec.KeySpec] {
+	return func(yield func(int, *spec.KeySpec) bool) {
 		for i := range r.KeyRanges {
 			first, last, step := r.KeyRanges[i].Range(args)
 			for at := first; at <= last; at += step {
-				if !yield(at, r.KeyRanges[i].Access) {
+				if !yield(at, r.KeyRanges[i].KeySpec) {
 					return
 				}
 			}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/pubsub"
 	"github.com/dynaring/dynaring/resp/session"
@@ -21,6 +22,7 @@ type Server struct {
 	Backend Backend
 	Cluster Cluster
 	Feed    ChangeFeed
+	Users   UserTable
 	Log     *slog.Logger
 	Now     func() time.Time // the wall clock
 
@@ -32,6 +34,7 @@ type Server struct {
 	MaxReply        int // bytes of a reply that is put together in memory
 
 	// Clients.
+	Logins   *login.Authenticator
 	Clients  session.Registry
 	Pause    session.Pause
 	Hub      *pubsub.Hub
@@ -44,6 +47,8 @@ type Server struct {
 	SlowLog  stats.SlowLog
 	Latency  stats.LatencyEvents
 	Denials  stats.Denials
+
+	loginsConfirmed atomic.Bool
 }
 
 // Settings returns the current settings.
@@ -51,6 +56,7 @@ func (s *Server) Settings() *Settings { return s.CurrentSettings.Load() }
 
 // SettingsChanged applies settings that an administrator has changed.
 func (s *Server) SettingsChanged() {
+	s.Logins.Refresh()
 	s.Tracker.Trim()
 	s.Feed.Subscribe(s.Wants())
 }

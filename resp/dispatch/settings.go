@@ -10,8 +10,8 @@ import (
 // Settings are what an administrator may change while the server runs. A Settings value is
 // immutable: a change replaces it as a whole.
 type Settings struct {
-	Password string // of the one user, "default"; "": none
-	// Unprotected serves clients from beyond loopback although there is no password.
+	Password string // requirepass: this node's own for the default user; "": none
+	// Unprotected serves clients from beyond loopback although the default user needs no password.
 	Unprotected bool
 
 	MaxClients  int64         // connected at a time

@@ -9,13 +9,15 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/acl"
 )
 
 // Table is every command by its lower-case name, and in order. Clients know a command by its own
 // name unless [Table.Rename] has changed that. The server itself, and the rules of users, always
 // use its own name.
 type Table struct {
-	Rows []*Command // that clients can use, without subcommands
+	Rows    []*Command   // that clients can use, without subcommands
+	Catalog *acl.Catalog // all commands, as the rules of users name them
 
 	all          []*Command          // Rows, and those that are disabled
 	byName       map[string]*Command // subcommands too, by their full names
@@ -27,7 +29,7 @@ const maxName = 256
 
 // NewTable makes the table. Rows of subcommands have to follow that of their container.
 func NewTable(groups ...[]Command) (*Table, error) {
-	t := &Table{byName: make(map[string]*Command)}
+	t := &Table{Catalog: new(acl.Catalog), byName: make(map[string]*Command)}
 	rows := slices.Concat(groups...)
 	for i := range rows {
 		r := &rows[i]
@@ -42,13 +44,12 @@ func NewTable(groups ...[]Command) (*Table, error) {
 		t.byName[r.Name] = r
 		if r.Info.Container == "" {
 			t.all = append(t.all, r)
-			continue
-		}
-		container := t.byName[r.Info.Container]
-		if container == nil {
+		} else if container := t.byName[r.Info.Container]; container != nil {
+			container.Subcommands = append(container.Subcommands, r)
+		} else {
 			return nil, fmt.Errorf("resp: the command %s comes before its container", r.Name)
 		}
-		container.Subcommands = append(container.Subcommands, r)
+		r.Permission = t.Catalog.Add(r.Info, r.FindKeys)
 	}
 	t.Rows, t.byClientName = slices.Clone(t.all), maps.Clone(t.byName)
 	return t, nil

@@ -5,6 +5,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/proto"
@@ -104,7 +105,7 @@ func clientKill(c *dispatch.Caller, args [][]byte) any {
 		return proto.OK
 	}
 	var f killFilter
-	if err := f.parse(args[2:]); err != nil {
+	if err := f.parse(args[2:], c.Server.Logins.Users()); err != nil {
 		return err
 	}
 	return killClients(c, &f)
@@ -113,12 +114,12 @@ func clientKill(c *dispatch.Caller, args [][]byte) any {
 // killFilter selects the connections that CLIENT KILL ends.
 type killFilter struct {
 	id          int64  // 0: any
-	typ         string // "": any
+	typ, user   string // "": any
 	addr, local []byte // nil: any
 	me          bool   // the client's own connection too
 }
 
-func (f *killFilter) parse(args [][]byte) (err error) {
+func (f *killFilter) parse(args [][]byte, users *acl.Users) (err error) {
 	for ; len(args) > 0; args = args[2:] {
 		if len(args) < 2 {
 			return command.ErrSyntax
@@ -137,7 +138,7 @@ func (f *killFilter) parse(args [][]byte) (err error) {
 		case command.Is(args[0], "LADDR"):
 			f.local = value
 		case command.Is(args[0], "USER"):
-			if string(value) != session.DefaultUser {
+			if f.user = string(value); users.Lookup(f.user) == nil {
 				return command.Fault(fmt.Sprintf("ERR No such user '%s'", command.Quote(value)))
 			}
 		case command.Is(args[0], "SKIPME") && (command.Is(value, "YES") || command.Is(value, "NO")):
@@ -152,6 +153,7 @@ func (f *killFilter) parse(args [][]byte) (err error) {
 func (f *killFilter) matches(cl *session.Client) bool {
 	return (f.id == 0 || cl.ID == f.id) &&
 		(f.typ == "" || hasType(cl, f.typ)) &&
+		(f.user == "" || cl.UserName() == f.user) &&
 		(f.addr == nil || string(f.addr) == cl.Addr) &&
 		(f.local == nil || string(f.local) == cl.LocalAddr)
 }

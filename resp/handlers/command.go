@@ -117,45 +117,12 @@ func keysOf(c *dispatch.Caller, args [][]byte, flags bool) any {
 		return command.Fault("ERR Invalid arguments specified for command") // as for PFMERGE without sources
 	}
 	var keys []any
-	for at, access := range r.Keys(args) {
+	for at, k := range r.Keys(args) {
 		if flags {
-			keys = append(keys, []any{args[at], setOf[proto.Simple](strings.Fields(accessOf(r, access, args)))})
+			keys = append(keys, []any{args[at], setOf[proto.Simple](strings.Fields(k.AccessFor(args)))})
 		} else {
 			keys = append(keys, args[at])
 		}
 	}
 	return keys
-}
-
-// accessOf returns the flags that say what a command does to its key. For SET and BITFIELD
-// they depend on the options.
-func accessOf(r *dispatch.Command, access string, args [][]byte) string {
-	const replaces, changes = "OW update", "RW access update"
-	switch {
-	case !strings.Contains(access, "variable_flags"):
-		return access
-	case r.Name == "bitfield" && onlyGets(args[2:]):
-		return "RO access"
-	case r.Name == "bitfield":
-		return changes
-	case slices.ContainsFunc(args[3:], func(a []byte) bool { return command.Is(a, "GET") }):
-		return changes
-	default:
-		return replaces
-	}
-}
-
-// onlyGets reports whether a BITFIELD with these operations changes nothing.
-func onlyGets(ops [][]byte) bool {
-	for len(ops) > 0 {
-		switch {
-		case command.Is(ops[0], "GET") && len(ops) > 2:
-			ops = ops[3:]
-		case command.Is(ops[0], "OVERFLOW") && len(ops) > 1:
-			ops = ops[2:]
-		default:
-			return false
-		}
-	}
-	return true
 }

@@ -9,10 +9,12 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/lua"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
@@ -38,6 +40,7 @@ type program struct {
 // Job is a client's command that runs a program, with its outcome.
 type Job struct {
 	program
+	user       *acl.User // of the job's client, which in a shared transaction is not the Caller's
 	Command    *dispatch.Command
 	Args       [][]byte
 	keys, rest [][]byte // parts of Args
@@ -95,6 +98,7 @@ func (s *Runner) Prepare(c *dispatch.Caller, r *dispatch.Command, args [][]byte)
 		return nil, err
 	}
 	j.Command, j.Args, j.protocol, j.readOnly = r, args, c.Proto, readOnly || j.Has("no-writes")
+	j.user = c.Session.User
 	for _, k := range j.keys {
 		j.slots = append(j.slots, ring.Slot(k))
 	}
@@ -179,6 +183,7 @@ func BusyPolicy(c *dispatch.Caller, function bool) (busy txn.BusyPolicy) {
 func (r *scriptRun) Do(protocol int, args [][]byte) []byte {
 	c := r.c
 	c.Proto = protocol
+	c.ScriptSawSecret = c.ScriptSawSecret || stats.HasSecret(args)
 	row, reply := r.resolveCall(args)
 	if reply != nil {
 		return reply
@@ -236,6 +241,10 @@ func (r *scriptRun) lookupCommand(args [][]byte) (*dispatch.Command, error) {
 		return nil, command.Fault("ERR Wrong number of args calling Redis command from script")
 	case row.HasFlag("noscript") || row.Run == nil && row.Start == nil && row.OnKeys == nil || row.WhileSubscribed && row.Name != "ping":
 		return nil, command.Fault("ERR This Redis command is not allowed from script")
+	}
+	switch denied := r.checkPermission(row, args); {
+	case denied != nil:
+		return nil, denied
 	case err != nil:
 		return nil, err
 	case r.readOnly && row.Writes:
@@ -245,6 +254,20 @@ func (r *scriptRun) lookupCommand(args [][]byte) (*dispatch.Command, error) {
 		return nil, command.Fault("ERR " + string(args[0]) + " command is not allowed with BLOCK option from scripts")
 	}
 	return row, nil
+}
+
+// checkPermission returns an error if the job's user may not run a command.
+func (r *scriptRun) checkPermission(row *dispatch.Command, args [][]byte) error {
+	if why := r.c.CheckPermission(r.user, row, args, stats.InScript); why != acl.Allowed {
+		return "ERR The user executing the script " + lackedPermissions[why]
+	}
+	return r.user.CheckSort(row.Permission, args)
+}
+
+var lackedPermissions = [...]command.Fault{
+	acl.DeniedCommand: "can't run this command or subcommand",
+	acl.DeniedKey:     "can't access at least one of the keys mentioned in the command arguments",
+	acl.DeniedChannel: "can't publish to the channel mentioned in the command",
 }
 
 // checkKeys returns an error if a program may not use a command's keys. On the cluster view
@@ -271,10 +294,14 @@ func (r *scriptRun) checkKeys(row *dispatch.Command, args [][]byte) error {
 	return nil
 }
 
-// Allows is redis.acl_check_cmd: there is only one user, who may do everything.
+// Allows is redis.acl_check_cmd. Arguments that the command lacks count as empty.
 func (r *scriptRun) Allows(args [][]byte) (allowed, known bool) {
-	known = r.s.server.Table.Find(args) != nil
-	return known, known
+	row := r.s.server.Table.Find(args)
+	if row == nil {
+		return false, false
+	}
+	missing := max(row.Arity, -row.Arity, len(args)) - len(args)
+	return r.user.Check(row.Permission, append(args, make([][]byte, missing)...)).Reason == acl.Allowed, true
 }
 
 // Log is redis.log.

@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -241,6 +242,10 @@ func (r *sharedRun) calls(yield func(dispatch.Invocation) bool) {
 
 // Do is redis.call.
 func (r *sharedRun) Do(protocol int, args [][]byte) []byte {
+	if r.needsOwnCaller(args) {
+		r.cancel(errCannotShare)
+		return abortedReply
+	}
 	row, reply := r.resolveCall(args)
 	switch {
 	case reply != nil:
@@ -253,6 +258,19 @@ func (r *sharedRun) Do(protocol int, args [][]byte) []byte {
 		r.yield = nil
 	}
 	return abortedReply
+}
+
+// needsOwnCaller reports whether a call has to be recorded for the script's own client, which a shared
+// transaction does not have at hand: the call has a password, or is denied and goes to ACL LOG.
+func (r *sharedRun) needsOwnCaller(args [][]byte) bool {
+	if stats.HasSecret(args) {
+		return true
+	}
+	if r.user.Unrestricted() {
+		return false
+	}
+	allowed, known := r.Allows(args)
+	return known && !allowed
 }
 
 // isShareable reports whether a command uses no keys but those that it names, and changes nothing else.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/session"
@@ -179,7 +180,7 @@ func (c *conn) auth(ctx context.Context, args [][]byte) any {
 	if len(args) > 3 {
 		return command.ErrSyntax
 	}
-	user := session.DefaultUser
+	user := acl.DefaultName
 	if len(args) == 3 {
 		user = string(args[1])
 	}

@@ -7,6 +7,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/pubsub"
 	"github.com/dynaring/dynaring/resp/topology"
@@ -34,9 +35,14 @@ type Client struct {
 	Queued      atomic.Int64           // 1 + the commands queued since MULTI; 0: no MULTI
 	input       atomic.Uint64          // see SetInput
 
+	// ChangingUsers is set while the client waits for its own change to the users. If it has to be
+	// disconnected meanwhile, it does that itself, after the reply.
+	ChangingUsers atomic.Bool
+
 	mu struct {
 		sync.Mutex
 		profile Profile
+		login   login.Login
 		killed  bool
 	}
 }

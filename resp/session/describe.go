@@ -25,7 +25,7 @@ func (c *Client) Describe(now int64, lastCommand *string) string {
 		"qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=%s cmd=%s user=%s redir=%d resp=%d",
 		c.ID, c.Addr, c.LocalAddr, c.FD(), p.Name, (now-c.ConnectedAt)/1000, (now-c.LastActive.Load())/1000, c.flags(p, subs), p.DB,
 		subs[output.Channel], subs[output.Pattern], subs[output.ShardChannel], c.Queued.Load()-1,
-		read, room, pieces, waiting, read+room+waiting, events, cmd, DefaultUser, c.Cache.Redirect(), p.Protocol)
+		read, room, pieces, waiting, read+room+waiting, events, cmd, c.UserName(), c.Cache.Redirect(), p.Protocol)
 	if p.Library != [2]string{} {
 		line += " lib-name=" + p.Library[0] + " lib-ver=" + p.Library[1]
 	}

@@ -4,6 +4,8 @@ import (
 	"log/slog"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/topology"
@@ -12,19 +14,19 @@ import (
 
 const errClientName = command.Fault("ERR Client names cannot contain spaces, newlines or special characters.")
 
-// DefaultUser is the name of the only user.
-const DefaultUser = "default"
-
 // Session is the state of a client's connection. Only the connection's goroutine uses it.
 type Session struct {
 	*Client
 	Profile // after a change, call PublishProfile
 
 	Authenticated bool
-	R, W          int  // the quorums that DQUORUM has set; 0: the node's
-	Closed        bool // the connection is to end, as after QUIT: later commands are not served
-	Subscribed    bool // the client has a subscription of any kind
-	ReplyMode     ReplyMode
+	User          *acl.User    // nil until the client has logged in
+	Users         *login.Table // that User is up to date with: see CatchUp
+
+	R, W       int  // the quorums that DQUORUM has set; 0: the node's
+	Closed     bool // the connection is to end, as after QUIT: later commands are not served
+	Subscribed bool // the client has a subscription of any kind
+	ReplyMode  ReplyMode
 
 	// KnownSlots is the slot table that the client is believed to have. It is kept only for
 	// libraries that need a MOVED to learn that a node is gone; else it is nil.
@@ -80,10 +82,11 @@ func (s *Session) SetName(name []byte) error {
 	return nil
 }
 
-// Reset returns the session to its initial state, as RESET does.
-func (s *Session) Reset(authenticated bool) {
+// Reset returns the session to its initial state, as RESET does, and logs the client out.
+func (s *Session) Reset() {
+	s.setLogin(login.Login{})
 	*s = Session{
-		Client: s.Client, Authenticated: authenticated,
+		Client:  s.Client,
 		Profile: Profile{Protocol: proto.RESP2, Library: s.Library, NoEvict: s.NoEvict, NoTouch: s.NoTouch},
 	}
 }

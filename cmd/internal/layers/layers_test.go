@@ -33,7 +33,6 @@ var lines = [][]string{
 		"cmd/internal/blackbox", "cmd/internal/cli/cluster", "cmd/internal/cli/settings",
 		"cmd/internal/cli/simulate", "cmd/internal/sim",
 	},
-	{"cmd/internal/cli/connect"},
 	{
 		"cmd/internal/balance", "cmd/internal/cli", "cmd/internal/cli/fork", "cmd/internal/layers",
 		"cmd/internal/netlab", "cmd/internal/replay", "cmd/internal/sim/memdisk",
@@ -58,7 +57,7 @@ var lines = [][]string{
 	{"resp/handlers", "resp/migrate", "resp/script", "resp/sentinel"},
 	{"resp/dispatch", "resp/lua"},
 	{"resp/lua/stdlib", "resp/session"},
-	{"resp/lua/compiler", "resp/pubsub", "resp/tracking"},
+	{"resp/login", "resp/lua/compiler", "resp/pubsub", "resp/tracking"},
 	{"resp/lua/syntax", "resp/lua/vm", "resp/output"},
 	{"resp/broadcast", "resp/fidelity", "resp/lua/number", "resp/scriptstore", "resp/stats", "resp/topology"},
 	{"resp/acl"},

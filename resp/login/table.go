@@ -1,0 +1,89 @@
+package login
+
+import (
+	"crypto/sha256"
+
+	"github.com/dynaring/dynaring/resp/acl"
+)
+
+// Table is the users that are in force on this node: the cluster's, with requirepass added to the
+// default user. It never changes.
+type Table struct {
+	*acl.Users
+	// Learnt is false while a starting node has not yet learnt the cluster's users. Logins are
+	// provisional until then.
+	Learnt bool
+
+	cluster     *acl.Users
+	requirePass string
+}
+
+// Login is a successful login. The zero value is none.
+type Login struct {
+	User *acl.User // as of the table that has made or renewed the login
+
+	provisional *credentials // kept to be checked again; nil once the cluster's users accept them
+}
+
+// credentials are what a client has shown.
+type credentials struct {
+	kind        credentialsKind
+	hash        [sha256.Size]byte // of its password
+	requirePass string            // the node's at that time, as a later one does not end logins
+}
+
+type credentialsKind uint8
+
+const (
+	noCredentials credentialsKind = iota
+	byPassword
+	byCertificate
+)
+
+// admit reports whether the credentials are good for a user, who may be nil.
+func (c *credentials) admit(u *acl.User) bool {
+	if c.kind == byPassword {
+		return u.AcceptsHash(c.hash)
+	}
+	return u != nil && u.Enabled() && (c.kind == byCertificate || u.NoPassword())
+}
+
+func (t *Table) logIn(name string, c credentials) (Login, bool) {
+	u := t.Lookup(name)
+	switch {
+	case !c.admit(u):
+		return Login{}, false
+	case t.Learnt:
+		return Login{User: u}, true
+	}
+	c.requirePass = t.requirePass
+	return Login{User: u, provisional: &c}, true
+}
+
+// Renew returns a login with its user's permissions in this table, or false if the login has ended:
+// its user was deleted, even if another has the name now, or it was provisional and this table would
+// not have given it. As in Redis, a login does not end because its user is disabled or loses the
+// password.
+func (t *Table) Renew(l Login) (Login, bool) {
+	name := l.User.Name()
+	u := t.Lookup(name)
+	switch {
+	case l.provisional == nil && (u == nil || u.ID() != l.User.ID()):
+		return Login{}, false
+	case l.provisional == nil:
+		return Login{User: u}, true
+	case !l.provisional.admit(t.userWith(name, l.provisional.requirePass)):
+		return Login{}, false
+	case t.Learnt:
+		return Login{User: u}, true
+	}
+	return Login{User: u, provisional: l.provisional}, true
+}
+
+// userWith returns a user as it would be with another requirepass; nil if there is none.
+func (t *Table) userWith(name, requirePass string) *acl.User {
+	if name == acl.DefaultName && requirePass != "" {
+		return t.cluster.Default().WithPassword(requirePass)
+	}
+	return t.cluster.Lookup(name)
+}
