@@ -120,11 +120,15 @@ func (t *Users) deleteUsers(del func(*User) bool) *Users {
 	return newUsers(t.deletions+1, kept)
 }
 
-// ReplaceAll returns the successor of t that has exactly the users of another table, as after ACL
-// LOAD. Users that both tables have keep their IDs.
+// ReplaceAll returns the successor of t that has exactly the users of another table. Users that
+// both tables have keep their IDs.
 func (t *Users) ReplaceAll(other *Users) *Users {
 	return t.deleteUsers(func(u *User) bool { return other.Lookup(u.name) == nil }).replaceUsers(other.sorted)
 }
+
+// RecreateAll is ReplaceAll as ACL LOAD does it: all users but the default user are deleted first,
+// which ends their connections.
+func (t *Users) RecreateAll(other *Users) *Users { return t.ReplaceAll(initial).ReplaceAll(other) }
 
 // WithRequirePass returns the table as it holds on a node with the setting requirepass: the default
 // user has this password too, and is not "nopass". An empty password changes nothing.

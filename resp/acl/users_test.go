@@ -17,8 +17,8 @@ func TestIDChangesOnlyByDeletion(t *testing.T) {
 	if again.Lookup("u").ID() == id || again.Equal(first) {
 		t.Error("a new user has the ID of the deleted one")
 	}
-	if loaded := first.ReplaceAll(Initial()).ReplaceAll(first); loaded.Lookup("u").ID() == id {
-		t.Error("a user who was missing from a file has kept the ID")
+	if loaded := first.RecreateAll(first); loaded.Lookup("u").ID() == id || loaded.Default().ID() != first.Default().ID() {
+		t.Error("ACL LOAD must renew all IDs but that of the default user")
 	}
 	reset, _ := testParser.SetUser(again, "u", "reset")
 	for _, later := range []*Users{reset, again.ReplaceAll(first), again.WithRequirePass("a")} {
