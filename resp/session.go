@@ -1,7 +1,6 @@
 package resp
 
 import (
-	"fmt"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator"
@@ -11,15 +10,12 @@ import (
 	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/session"
-	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
 // Errors in the words of Redis 7.
 const (
 	errNoPassword  = command.Fault("ERR AUTH <password> called without any password configured for the default user. Are you sure your configuration is correct?")
-	errNoProto     = command.Fault("NOPROTO unsupported protocol version")
-	errProtoNumber = command.Fault("ERR Protocol version is not an integer or out of range")
 	errHelloNoAuth = command.Fault("NOAUTH HELLO must be called with the client already authenticated, otherwise the HELLO AUTH <user> <pass> option can be used to authenticate the client and select the RESP protocol version at the same time")
 )
 
@@ -101,32 +97,11 @@ func auth(b *batch, args [][]byte) any {
 // hello negotiates the protocol, authenticates and names the connection. If a later option
 // fails, the connection stays authenticated and keeps its new name, as in Redis.
 func hello(b *batch, args [][]byte) any {
-	protocol := b.ss.Protocol
-	if len(args) > 1 {
-		n, err := command.ParseInt(args[1])
-		switch {
-		case err != nil:
-			return errProtoNumber
-		case n != proto.RESP2 && n != proto.RESP3:
-			return errNoProto
-		}
-		protocol = int(n)
-	}
-	for i := 2; i < len(args); i++ {
-		switch more := len(args) - 1 - i; {
-		case command.Is(args[i], "AUTH") && more >= 2:
-			if err := authenticate(b, args[0], args[i+1], args[i+2]); err != nil {
-				return err
-			}
-			i += 2
-		case command.Is(args[i], "SETNAME") && more >= 1:
-			i++
-			if err := b.ss.SetName(args[i]); err != nil {
-				return err
-			}
-		default:
-			return command.Fault(fmt.Sprintf("ERR Syntax error in HELLO option '%s'", command.Quote(stats.Redact(args)[i])))
-		}
+	protocol, err := session.ParseHello(args, b.ss.Protocol, func(user string, password []byte) error {
+		return authenticate(b, args[0], []byte(user), password)
+	}, b.ss.SetName)
+	if err != nil {
+		return err
 	}
 	if !b.ss.Authenticated {
 		return errHelloNoAuth

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/stats"
 )
 
 // Errors in the words of Redis 7.
@@ -37,7 +38,7 @@ func ParseHello(args [][]byte, current int, auth func(user string, password []by
 			i++
 			err = setName(args[i])
 		default:
-			err = command.Fault(fmt.Sprintf("ERR Syntax error in HELLO option '%s'", command.Quote(args[i])))
+			err = command.Fault(fmt.Sprintf("ERR Syntax error in HELLO option '%s'", command.Quote(stats.Redact(args)[i])))
 		}
 	}
 	return protocol, err

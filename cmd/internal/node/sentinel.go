@@ -2,13 +2,12 @@ package node
 
 import (
 	"context"
-	"crypto/subtle"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/readiness"
-	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/sentinel"
 )
 
@@ -44,10 +43,7 @@ func (n *Node) serveSentinel(ctx context.Context) error {
 }
 
 // checkPassword checks what a client has sent to a Sentinel port.
-func (n *Node) checkPassword(_ context.Context, _, user string, password []byte) error {
-	want := n.resp.Settings().Password
-	if user == "default" && (want == "" || subtle.ConstantTimeCompare(password, []byte(want)) == 1) {
-		return nil
-	}
-	return command.Fault("WRONGPASS invalid username-password pair or user is disabled.")
+func (n *Node) checkPassword(ctx context.Context, addr, user string, password []byte) error {
+	_, err := n.resp.Logins.ByPassword(ctx, login.Attempt{User: []byte(user), Password: password, Addr: addr, Command: "AUTH"})
+	return err
 }
