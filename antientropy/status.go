@@ -53,6 +53,11 @@ type Status struct {
 	// Certificate says what to do about this node's certificate if it expires soon.
 	Certificate string `json:",omitempty"`
 
+	// PeerTLS says that this node has certificates for TLS between nodes, and PlainPeers which
+	// peers are connected without TLS all the same. TLSTransition is --peer-tls-transition.
+	PeerTLS, TLSTransition bool     `json:",omitempty"`
+	PlainPeers             []string `json:",omitempty"`
+
 	// Disk is set while this node's disk hangs: it says for how long, and what to do.
 	Disk string `json:",omitempty"`
 

@@ -197,7 +197,7 @@ func (p *Peers) ProbeTLS(ctx context.Context, t TLS) error {
 	probes.Wait()
 	for i, err := range errs {
 		if err != nil {
-			return fmt.Errorf("it would lose %s: %s", names[i], cmp.Or(incompatibility(err), err.Error()))
+			return fmt.Errorf("this node would lose %s: %s", names[i], cmp.Or(incompatibility(err), err.Error()))
 		}
 	}
 	return nil

@@ -214,7 +214,7 @@ func TestProbeTLS(t *testing.T) {
 	if err := errors.Join(a.ProbeTLS(t.Context(), TLS{}), a.ProbeTLS(t.Context(), TLS{config, true})); err != nil {
 		t.Error(err)
 	}
-	if err := a.ProbeTLS(t.Context(), TLS{Config: config}); err == nil || !strings.Contains(err.Error(), "it would lose b: a uses TLS, and b does not") {
+	if err := a.ProbeTLS(t.Context(), TLS{Config: config}); err == nil || !strings.Contains(err.Error(), "would lose b: a uses TLS, and b does not") {
 		t.Errorf("requiring TLS: %v", err)
 	}
 	if after := dialledStats(t, a, "b", Foreground); !after.Connected || after.Dials != before.Dials {

@@ -43,7 +43,7 @@ var lines = [][]string{
 	{"cmd/internal/node/metrics"},
 	{"cmd/internal/node/status"},
 	{"cmd/internal/node/background", "cmd/internal/node/identity", "cmd/internal/node/ports", "cmd/internal/node/readiness"},
-	{"cmd/internal/node/config", "cmd/internal/node/httpapi"},
+	{"cmd/internal/node/config", "cmd/internal/node/httpapi", "cmd/internal/node/peertls"},
 	{
 		"cmd/internal/node/certs", "cmd/internal/node/clocksync", "cmd/internal/node/explain",
 		"cmd/internal/node/health", "cmd/internal/node/membership", "cmd/internal/node/scriptsync",

@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/background"
-	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/clocksync"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/explain"
@@ -16,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/membership"
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/cmd/internal/node/metrics"
+	"github.com/dynaring/dynaring/cmd/internal/node/peertls"
 	"github.com/dynaring/dynaring/cmd/internal/node/ports"
 	"github.com/dynaring/dynaring/cmd/internal/node/readiness"
 	"github.com/dynaring/dynaring/cmd/internal/node/scriptsync"
@@ -42,7 +42,7 @@ type Node struct {
 
 	// Ports and credentials.
 	ports      ports.Set
-	certs      *certs.Reloader // nil: no TLS between nodes
+	peerTLS    *peertls.Policy
 	secrets    atomic.Pointer[[][]byte]
 	maxClients int // as the limit of open files allows; 0: no limit
 

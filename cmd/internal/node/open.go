@@ -5,7 +5,6 @@ import (
 	"fmt"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/background"
-	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/clocksync"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/explain"
@@ -13,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 	"github.com/dynaring/dynaring/cmd/internal/node/membership"
 	"github.com/dynaring/dynaring/cmd/internal/node/metrics"
+	"github.com/dynaring/dynaring/cmd/internal/node/peertls"
 	"github.com/dynaring/dynaring/cmd/internal/node/ports"
 	"github.com/dynaring/dynaring/cmd/internal/node/scriptsync"
 	"github.com/dynaring/dynaring/cmd/internal/node/slottable"
@@ -50,7 +50,8 @@ func (n *Node) open(ctx context.Context) error {
 func (n *Node) openPorts() (err error) {
 	secrets := n.cfg.Secrets()
 	n.secrets.Store(&secrets)
-	if n.certs, err = certs.New(n.cfg.Name, n.cfg.TLSFiles(), n.log.With("part", "certificates")); err != nil {
+	n.peerTLS, err = peertls.New(n.cfg.Name, n.cfg.TLSFiles(), n.cfg.PeerTLSTransition, &n.mesh.Peers, n.log.With("part", "certificates"))
+	if err != nil {
 		return err
 	}
 	if err = n.cfg.CheckReachable(n.log); err != nil {
@@ -89,7 +90,7 @@ func (n *Node) openStore(ctx context.Context) error {
 		if n.cfg.Name, err = identity.NodeName(n.store, startup.Name, n.log); err != nil {
 			return err
 		}
-		n.certs.SetNodeName(n.cfg.Name)
+		n.peerTLS.SetNodeName(n.cfg.Name)
 	}
 	n.log.Info("starting", "name", n.cfg.Name, "data-dir", n.cfg.DataDir)
 	n.mesh.Self = n.cfg.Name
@@ -153,7 +154,7 @@ func (n *Node) openOperations() {
 	}
 	n.status = &status.Reporter{
 		Mesh: &n.mesh, Store: n.store, Replica: n.replica, Coordinator: n.coordinator, Workers: n.workers, Health: n.health,
-		Failures: &n.failures, Certs: n.certs, Clock: n.clockSync, Now: n.deps.Now, R: n.cfg.R, W: n.cfg.W,
+		Failures: &n.failures, PeerTLS: n.peerTLS, Clock: n.clockSync, Now: n.deps.Now, R: n.cfg.R, W: n.cfg.W,
 	}
 	n.metrics = &metrics.Collector{
 		Status: n.status, Pauses: &n.pauses, Panics: n.panics, Durability: n.cfg.Durability,

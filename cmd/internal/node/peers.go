@@ -7,6 +7,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/coordinator/route"
@@ -29,11 +30,9 @@ func (n *Node) runPeers(ctx context.Context) error {
 		Start: uint64(n.fence.Start()),
 	})
 	o.DeadlineExtension, o.Listener, o.OnConnect, o.Clock = wire.Patience, n.ports.Peer, n.greet, n.clock
-	o.Logger = n.log.With("part", "peers")
+	o.MaxPreauth, o.Logger = config.PreauthFiles(n.deps.OpenFiles), n.log.With("part", "peers")
 	g, ctx := errgroup.WithContext(ctx)
-	if n.certs != nil {
-		g.Go(func() error { return n.certs.Run(ctx) })
-	}
+	g.Go(func() error { return n.peerTLS.Run(ctx) })
 	p := peer.New(o, n.servePeer)
 	n.mesh.Peers.Set(p)
 	g.Go(func() error { return p.Run(ctx) })
@@ -46,12 +45,8 @@ func (n *Node) runPeers(ctx context.Context) error {
 
 // peerOptions returns the options for connecting to other nodes as self.
 func (n *Node) peerOptions(self peer.Identity) peer.Options {
-	o := peer.Options{Self: self, Dial: n.deps.Dial, Speaks: n.deps.Speaks,
+	return peer.Options{Self: self, Dial: n.deps.Dial, Speaks: n.deps.Speaks, TLS: n.peerTLS.TLS,
 		Secrets: func() [][]byte { return *n.secrets.Load() }}
-	if n.certs != nil {
-		o.TLS = func() peer.TLS { return peer.TLS{Config: n.certs.TLSConfig()} }
-	}
-	return o
 }
 
 // greet is the handshake with a peer that this node has just connected to. The connection carries

@@ -2,6 +2,7 @@ package node
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"slices"
 
@@ -26,7 +27,7 @@ func (n *Node) Reload(last, next config.Config) error {
 	}
 	files := next.TLSFiles()
 	files.Host = n.cfg.AdvertiseHost
-	return errors.Join(append(errs, n.certs.Reload(files), n.reloadSecrets(next.Secrets()))...)
+	return errors.Join(append(errs, n.peerTLS.Reload(context.Background(), files, next.PeerTLSTransition), n.reloadSecrets(next.Secrets()))...)
 }
 
 // reloadSecrets switches to new cluster secrets, unless that would cut the node off from its

@@ -167,6 +167,9 @@ func (a commands) showStatus(ctx context.Context, client *redis.Client, brief bo
 	for _, f := range found[min(1, len(found)):] {
 		fmt.Fprintln(a.Stdout, "  and: "+f.text)
 	}
+	for _, note := range s.tlsNotes() {
+		fmt.Fprintln(a.Stdout, "  note: "+note)
+	}
 	v := found.severity()
 	if brief {
 		return v, nil

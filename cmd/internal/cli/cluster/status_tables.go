@@ -15,7 +15,8 @@ const unknown = "-1"
 var convergenceFields = []string{"hints", "hint-bytes", "oldest-hint", "strays", "unstepped", "lag", "last-full", "collected", "lost", "held-up"}
 
 // findingFields are shown as findings above the tables, and not as columns.
-var findingFields = []string{"certificate", "clock", "disk", "condition", "reason", "silent", "failure", "pulled", "pull-rate", "pull-left", "stray-rate"}
+var findingFields = []string{"certificate", "clock", "disk", "condition", "reason", "silent", "failure", "pulled", "pull-rate", "pull-left", "stray-rate",
+	"peer-tls-transition", "plain-peers"}
 
 // nested fields have tables of their own.
 const (

@@ -21,7 +21,7 @@ import (
 
 // reloadable are the flags that SIGHUP applies. All others need a restart.
 var reloadable = []string{"log-level", "requirepass", "protected-mode", "max-clients", "max-value", settings.RedisConfigFlag,
-	"cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca"}
+	"cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca", "peer-tls-transition"}
 
 // flagValues returns the value of each flag as text.
 func flagValues(fs *flag.FlagSet) map[string]string {

@@ -91,6 +91,8 @@ type Config struct {
 	TLSKey        string
 	TLSCA         string
 
+	PeerTLSTransition bool // a node with these files also works with peers that have none
+
 	Timeout     time.Duration // of one request
 	MaxClients  int           // client connections
 	MaxValue    int64         // bytes of a value

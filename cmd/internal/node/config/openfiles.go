@@ -10,7 +10,12 @@ const (
 	tableShare       = 4    // but at most one file in tableShare
 	nodeShare        = 8
 	minReservedFiles = 64
+	preauthShare     = 32 // within nodeShare: for strangers on the peer port, and again on the gossip port
 )
+
+// PreauthFiles returns how many of the process's open files (0: no limit) the connections that
+// have not authenticated may take on one port between nodes.
+func PreauthFiles(limit int) int { return (max(limit, 0) + preauthShare - 1) / preauthShare }
 
 // divideFiles returns how many of n files are for tables, and how many for clients.
 func divideFiles(n int) (tables, clients int) {

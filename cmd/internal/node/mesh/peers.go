@@ -1,11 +1,13 @@
 package mesh
 
 import (
+	"context"
 	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring/preauth"
 )
 
 // Peers stands for the peer connections, which can be opened only when the node knows its
@@ -67,6 +69,22 @@ func (l *Peers) Stats() []peer.Stats {
 		return p.Stats()
 	}
 	return nil
+}
+
+// ProbeTLS reports whether other TLS settings would work: see [peer.Peers.ProbeTLS].
+func (l *Peers) ProbeTLS(ctx context.Context, t peer.TLS) error {
+	if p := l.now.Load(); p != nil {
+		return p.ProbeTLS(ctx, t)
+	}
+	return nil
+}
+
+// PreauthStats counts the connections to the peer port that have not authenticated.
+func (l *Peers) PreauthStats() preauth.Stats {
+	if p := l.now.Load(); p != nil {
+		return p.PreauthStats()
+	}
+	return preauth.Stats{}
 }
 
 // Sent returns what was sent to other nodes since the start.

@@ -73,6 +73,7 @@ func (m *Collector) Collect(out chan<- prometheus.Metric) {
 	counter("pauses_total", "How often this process did not run for a second or more.", pauses)
 	send(prometheus.CounterValue, "paused_seconds_total", "Total length of this process's pauses.", paused.Seconds())
 	m.collectPeers(out)
+	m.collectPeerTLS(out, gauge)
 	m.collectBatches(counter)
 	gauge("ready", "Whether the node can serve every key, as /ready says.", oneIf(m.Status.Health.Condition().Err() == nil))
 	v := m.Status.Mesh.View()
@@ -109,6 +110,18 @@ func (m *Collector) collectPeers(out chan<- prometheus.Metric) {
 		send(queued, float64(s.QueuedBytes))
 		send(oldTimeouts, float64(s.Timeouts))
 		out <- prometheus.MustNewConstMetric(timeouts, prometheus.CounterValue, float64(s.AllTimeouts), s.Name, s.Class.String())
+	}
+}
+
+// collectPeerTLS sends, for each other member, whether it is connected without TLS.
+func (m *Collector) collectPeerTLS(out chan<- prometheus.Metric, gauge func(name, help string, v float64)) {
+	s := m.Status.PeerTLS.Status()
+	gauge("peer_tls_transition", "Whether --peer-tls-transition is on.", oneIf(s.Transition))
+	plain := prometheus.NewDesc("dynaring_peer_plain", "Whether a connection to or from the peer has no TLS.", []string{"peer"}, nil)
+	for name := range m.Status.Mesh.View().Members {
+		if name != m.Status.Mesh.Self {
+			out <- prometheus.MustNewConstMetric(plain, prometheus.GaugeValue, oneIf(slices.Contains(s.Plain, name)), name)
+		}
 	}
 }
 

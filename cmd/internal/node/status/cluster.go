@@ -168,6 +168,9 @@ func memberValues(s *antientropy.Status, answered bool, has share) proto.Map {
 		"condition", s.Condition, // "ok", or one word why it cannot serve
 		"reason", s.Reason, // the same as a text for people
 		"disk", s.Disk, // warning of a hung sync
+		"peer-tls", yesIf(s.PeerTLS),
+		"peer-tls-transition", yesIf(s.TLSTransition),
+		"plain-peers", strings.Join(s.PlainPeers, ","),
 	}
 	for i := 1; !answered && i < len(values); i += 2 {
 		if _, text := values[i].(string); text {

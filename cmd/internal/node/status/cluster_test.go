@@ -94,6 +94,9 @@ clock:
 condition: noquorum
 reason: n2 cannot be reached
 disk: 
+peer-tls: 
+peer-tls-transition: 
+plain-peers: 
 seen-by: [[n3 down]]
 hints-for: [[owner n2 cells 3 bytes 99 age 1500 rate 0.2]]
 reunions: [[with n2 slots 8 done 4]]
@@ -121,6 +124,9 @@ clock: <nil>
 condition: <nil>
 reason: <nil>
 disk: <nil>
+peer-tls: <nil>
+peer-tls-transition: <nil>
+plain-peers: <nil>
 seen-by: [[n1 connecting] [n3 down]]
 hints-for: {}
 reunions: {}

@@ -8,10 +8,10 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/cmd/internal/node/background"
-	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/clocksync"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/cmd/internal/node/peertls"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -28,7 +28,7 @@ type Reporter struct {
 	Workers     *background.Workers
 	Health      *health.Checker
 	Failures    *health.FailureReports
-	Certs       *certs.Reloader // nil: no TLS
+	PeerTLS     *peertls.Policy
 	Clock       *clocksync.Syncer
 	Now         func() time.Time
 	R, W        int // this node's quorums
@@ -47,7 +47,11 @@ func (r *Reporter) Local() antientropy.Status {
 	}
 	s.Reads = ReadsByVersions(r.Coordinator.Stats())
 	maps.Copy(s.Incompatible, r.Mesh.OtherClusters())
-	s.Certificate, s.Clock, s.Disk = r.Certs.Warning(), r.Clock.Warning(), diskWarning(r.Mesh.Self, r.Store.SyncPending())
+	secure := r.PeerTLS.Status()
+	if s.PeerTLS, s.TLSTransition = secure.Enabled, secure.Transition; secure.Enabled {
+		s.PlainPeers = secure.Plain
+	}
+	s.Certificate, s.Clock, s.Disk = secure.Warning, r.Clock.Warning(), diskWarning(r.Mesh.Self, r.Store.SyncPending())
 	c := r.Health.Condition()
 	s.Condition, s.Reason = c.Status, c.Reason
 	if v.Ring == nil {
