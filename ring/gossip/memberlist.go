@@ -13,6 +13,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/dynaring/dynaring/ring/gossip/transport"
 )
 
 // Memberlist's timings. A node that dies silently is noticed after 1.5 to 2.5 s: until it is
@@ -37,14 +39,14 @@ const (
 )
 
 // listen opens the transport and fills in this node's gossip address.
-func (g *Gossip) listen(ctx context.Context) (*transport, *memberlist.Config, error) {
+func (g *Gossip) listen(ctx context.Context) (*transport.Transport, *memberlist.Config, error) {
 	if t := g.opts.Transport; t != nil {
 		ip, port, err := t.FinalAdvertiseAddr("", 0)
 		if err != nil {
 			return nil, nil, fmt.Errorf("gossip has no address: %w", err)
 		}
 		g.self.GossipAddr = withPort(g.self.GossipAddr, ip.String(), port)
-		return newTransport(t, nil), g.config(ip, port), nil
+		return g.wrapTransport(t, nil), g.config(ip, port), nil
 	}
 	host, port, _ := splitAddr(g.opts.Bind)
 	bind, err := resolve(ctx, host)
@@ -69,7 +71,11 @@ func (g *Gossip) listen(ctx context.Context) (*transport, *memberlist.Config, er
 		advertised = t.GetAutoBindPort()
 	}
 	g.self.GossipAddr = withPort(g.self.GossipAddr, advertise.String(), advertised)
-	return newTransport(t, &net.Dialer{}), g.config(net.IP(advertise.AsSlice()), advertised), nil
+	return g.wrapTransport(t, &net.Dialer{}), g.config(net.IP(advertise.AsSlice()), advertised), nil
+}
+
+func (g *Gossip) wrapTransport(t memberlist.Transport, dialer *net.Dialer) *transport.Transport {
+	return transport.Start(t, transport.Options{Dialer: dialer, Encrypted: g.keys != nil, Limiter: g.preauth})
 }
 
 // withPort keeps the host of addr, where it has one, and fills in the port.
@@ -170,7 +176,7 @@ func (g *Gossip) config(ip net.IP, port int) *memberlist.Config {
 
 // shutdown announces the leave if goodbye is set, and stops memberlist. It returns when nothing
 // of memberlist runs any more: its Shutdown alone does not wait for a running probe.
-func (g *Gossip) shutdown(m *memberlist.Memberlist, l *transport, goodbye bool) {
+func (g *Gossip) shutdown(m *memberlist.Memberlist, l *transport.Transport, goodbye bool) {
 	if goodbye && isListedAlive(m, g.self.Name, nil) {
 		if err := m.Leave(leaveTimeout); err != nil {
 			g.log.Debug("cannot announce the shutdown", "err", err)
@@ -179,7 +185,7 @@ func (g *Gossip) shutdown(m *memberlist.Memberlist, l *transport, goodbye bool) 
 	if err := m.Shutdown(); err != nil {
 		g.log.Debug("memberlist's shutdown", "err", err)
 	}
-	l.open.Wait()
+	l.AwaitStreams()
 	if g.inbox.sawOthers() {
 		time.Sleep(probeInterval * time.Duration(1+m.GetHealthScore()))
 	}

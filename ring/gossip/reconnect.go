@@ -11,6 +11,8 @@ import (
 
 	"github.com/hashicorp/memberlist"
 	"golang.org/x/sync/errgroup"
+
+	"github.com/dynaring/dynaring/ring/gossip/transport"
 )
 
 // How often other nodes are dialled.
@@ -32,7 +34,7 @@ const (
 type joiner struct {
 	g        *Gossip
 	list     *memberlist.Memberlist
-	link     *transport
+	link     *transport.Transport
 	delegate *delegate
 	founder  *founder
 	reported map[uint64]time.Time // other clusters, by when they were logged

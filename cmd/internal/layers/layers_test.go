@@ -97,6 +97,7 @@ var lines = [][]string{
 
 	// Membership and placement.
 	{"ring/gossip"},
+	{"ring/gossip/transport"},
 	{"ring", "ring/clustertime", "ring/fencing", "ring/gossip/memnet", "ring/preauth"},
 
 	// Storage, and the encoder of replies.
