@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/aclcmd"
 	"github.com/dynaring/dynaring/resp/broadcast"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/handlers"
@@ -73,7 +74,8 @@ func New(o Options) (*Server, error) {
 		return nil, err
 	}
 	if s.Table, err = dispatch.NewTable(
-		sessionCommands(), handlers.Commands(handlers.Options{OnDisk: o.OnDisk, AllOnDisk: o.AllOnDisk}), o.Commands,
+		sessionCommands(), handlers.Commands(handlers.Options{OnDisk: o.OnDisk, AllOnDisk: o.AllOnDisk}),
+		aclcmd.Commands(), o.Commands,
 		keyCommands(onKeys), []dispatch.Command{migrate.Command(o.Dial)}, transactionCommands(), s.scripts.Commands(),
 	); err != nil {
 		return nil, err

@@ -37,7 +37,7 @@ var (
 )
 
 func catalogOf(specs ...spec.Spec) *Catalog {
-	c := new(Catalog)
+	c := &Catalog{byName: make(map[string]*Command)}
 	for _, s := range specs {
 		s.Arity, s.Summary, s.Cost = -1, "A command", spec.Local
 		if s.Since == "" {

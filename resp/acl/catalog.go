@@ -20,11 +20,29 @@ func categoryNamed(name string) categorySet {
 	return 0
 }
 
-// Catalog is the commands that rules may name. The zero value is empty. It must be complete before
-// it is shared.
+// Catalog is the commands that rules may name. It must be complete before it is shared.
 type Catalog struct {
 	commands []*Command // subcommands come after their container
 	byName   map[string]*Command
+}
+
+// absent are the commands of Redis that no node has, with their categories. Rules may name them, so
+// that the users of a redis-server can be taken over as they are.
+var absent = []spec.Info{
+	{Spec: spec.Spec{Name: "failover"}, Categories: []string{"@admin", "@slow", "@dangerous"}},
+	{Spec: spec.Spec{Name: "psync"}, Categories: []string{"@admin", "@slow", "@dangerous"}},
+	{Spec: spec.Spec{Name: "sync"}, Categories: []string{"@admin", "@slow", "@dangerous"}},
+	{Spec: spec.Spec{Name: "pfdebug"}, Categories: []string{"@write", "@hyperloglog", "@admin", "@slow", "@dangerous"}},
+	{Spec: spec.Spec{Name: "pfselftest"}, Categories: []string{"@hyperloglog", "@admin", "@slow", "@dangerous"}},
+}
+
+// NewCatalog returns a catalog to which a node's commands are still to be added.
+func NewCatalog() *Catalog {
+	c := &Catalog{byName: make(map[string]*Command)}
+	for i := range absent {
+		c.Add(&absent[i], nil)
+	}
+	return c
 }
 
 // Command is a command or subcommand, prepared for [User.Check].
@@ -79,9 +97,6 @@ func (c *Catalog) Add(info *spec.Info, findKeys KeyFinder) *Command {
 		if k.Access != "not_key" && (findKeys == nil || cmd.keys == nil) {
 			cmd.keys = append(cmd.keys, keyAccess{k, permissionFor(k.Access), strings.Contains(k.Access, "variable_flags")})
 		}
-	}
-	if c.byName == nil {
-		c.byName = make(map[string]*Command)
 	}
 	c.commands, c.byName[info.Name] = append(c.commands, cmd), cmd
 	return cmd

@@ -138,13 +138,13 @@ func (c *Catalog) describeCommands(actual *commandRules) []string {
 
 // coverWithCategories is a greedy set cover of the exceptions to +@all or -@all. A category
 // qualifies if most of its commands are exceptions that are not yet covered. The one with the fewest
-// other commands wins, and then the larger one. Only Redis's commands count, so that the choice is
-// Redis's.
+// other commands wins, and then the larger one. Only the commands of Redis 7.0 count, so that
+// the choice is the same as there.
 func (c *Catalog) coverWithCategories(actual *commandRules) (rules []commandRule) {
 	var uncovered []*Command
 	size := make([]int, len(categories))
 	for _, cmd := range c.commands {
-		if cmd.info.Since == spec.Own {
+		if cmd.info.Since == spec.Own || cmd.info.Since >= "7.2" {
 			continue
 		}
 		cmd.categories.count(size)

@@ -1,4 +1,4 @@
-// Package admin implements the commands for administrators: settings (CONFIG, ACL), statistics
+// Package admin implements the commands for administrators: settings (CONFIG), statistics
 // (INFO, MEMORY, SLOWLOG, LATENCY), persistence (SAVE), membership (DCLUSTER), and the replicas
 // of a key (DEXPLAIN). The node passes its rows to the server, which does not import this
 // package.

@@ -49,7 +49,8 @@ func newSettings(value func(name string) string) (*dispatch.Settings, error) {
 	}
 	s := &dispatch.Settings{
 		Password: value("requirepass"), Unprotected: value("protected-mode") == no,
-		MaxClients: number("maxclients"), MaxValue: int(min(number("proto-max-bulk-len"), proto.MaxBulk)),
+		AllChannels: value("acl-pubsub-default") == "allchannels",
+		MaxClients:  number("maxclients"), MaxValue: int(min(number("proto-max-bulk-len"), proto.MaxBulk)),
 		IdleTimeout:   time.Duration(number("timeout")) * time.Second,
 		BusyThreshold: atMost(number("busy-reply-threshold"), time.Millisecond),
 		SlowerThan:    atMost(number("slowlog-log-slower-than"), time.Microsecond), SlowLogLength: number("slowlog-max-len"),

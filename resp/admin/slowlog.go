@@ -13,7 +13,7 @@ func slowlogGet(c *dispatch.Caller, args [][]byte) any {
 	if len(args) > 3 {
 		return dispatch.ErrSubcommand(args)
 	}
-	n, err := optionalNumber(args, byDefault)
+	n, err := dispatch.OptionalNumber(args, byDefault)
 	if err != nil || n < -1 {
 		return errCount
 	}

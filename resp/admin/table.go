@@ -284,68 +284,6 @@ func (a *Admin) Commands() []dispatch.Command {
 		},
 		{
 			Spec: spec.Spec{
-				Name: "acl", Group: "server", Since: "6.0.0", Arity: -2, HasSubcommands: true,
-				Summary: "Inspect access control",
-			},
-		},
-		{
-			Spec: spec.Spec{
-				Name: "acl|cat", Group: "server", Since: "6.0.0", Arity: -2, Flags: "noscript loading stale",
-				Syntax:  "[categoryname]",
-				Summary: "Name the categories, or the commands in one", Cost: spec.Local,
-			},
-			Run: aclCat,
-		},
-		{
-			Spec: spec.Spec{
-				Name: "acl|deluser", Group: "server", Since: "6.0.0", Arity: -3, Flags: "admin noscript loading stale",
-				Syntax:  "username...",
-				Summary: "Try to remove users", Cost: spec.Local,
-				Differs: "there is one user, default",
-			},
-			Run: aclDelUser,
-		},
-		{
-			Spec: spec.Spec{
-				Name: "acl|dryrun", Group: "server", Since: "7.0.0", Arity: -4, Flags: "admin noscript loading stale",
-				Syntax:  "username command [arg...]",
-				Summary: "Check whether a user may send a command", Cost: spec.Local,
-			},
-			Run: aclDryRun,
-		},
-		{
-			Spec: spec.Spec{
-				Name: "acl|genpass", Group: "server", Since: "6.0.0", Arity: -2, Flags: "noscript loading stale",
-				Syntax:  "[bits:int]",
-				Summary: "Make a random password", Cost: spec.Local,
-			},
-			Run: aclGenPass,
-		},
-		{
-			Spec: spec.Spec{
-				Name: "acl|getuser", Group: "server", Since: "6.0.0", Arity: 3, Flags: "admin noscript loading stale",
-				Syntax:  "username",
-				Summary: "Describe a user", Cost: spec.Local,
-			},
-			Run: a.aclGetUser,
-		},
-		{
-			Spec: spec.Spec{
-				Name: "acl|help", Group: "server", Since: "6.0.0", Arity: 2, Flags: "loading stale",
-				Summary: "List the subcommands", Cost: spec.Local,
-			},
-			Run: dispatch.Help,
-		},
-		{
-			Spec: spec.Spec{
-				Name: "acl|list", Group: "server", Since: "6.0.0", Arity: 2, Flags: "admin noscript loading stale",
-				Summary: "Show each user as a rule line", Cost: spec.Local,
-				Differs: "there is one user, default",
-			},
-			Run: a.aclList,
-		},
-		{
-			Spec: spec.Spec{
 				Name: "acl|load", Group: "server", Since: "6.0.0", Arity: 2, Flags: "admin noscript loading stale",
 				Summary: "Refused: there is no ACL file", Cost: spec.Local,
 				Differs: "no ACL file",
@@ -354,43 +292,11 @@ func (a *Admin) Commands() []dispatch.Command {
 		},
 		{
 			Spec: spec.Spec{
-				Name: "acl|log", Group: "server", Since: "6.0.0", Arity: -2, Flags: "admin noscript loading stale",
-				Syntax:  "operation=[count:int | RESET]",
-				Summary: "Show or clear the log of denials", Cost: spec.Local,
-				Differs: "only failed logins",
-			},
-			Run: a.aclLog,
-		},
-		{
-			Spec: spec.Spec{
 				Name: "acl|save", Group: "server", Since: "6.0.0", Arity: 2, Flags: "admin noscript loading stale",
 				Summary: "Refused: there is no ACL file", Cost: spec.Local,
 				Differs: "no ACL file",
 			},
 			Run: dispatch.Always(errACLFile),
-		},
-		{
-			Spec: spec.Spec{
-				Name: "acl|setuser", Group: "server", Since: "6.0.0", Arity: -3, Flags: "admin noscript loading stale",
-				Syntax:  "username [rule...]",
-				Summary: "Refused: users cannot be changed", Cost: spec.Local,
-				Differs: "there is one user, default",
-			},
-			Run: dispatch.Always(errOneUser),
-		},
-		{
-			Spec: spec.Spec{
-				Name: "acl|users", Group: "server", Since: "6.0.0", Arity: 2, Flags: "admin noscript loading stale",
-				Summary: "Name the users", Cost: spec.Local,
-			},
-			Run: dispatch.Always([]string{theUser}),
-		},
-		{
-			Spec: spec.Spec{
-				Name: "acl|whoami", Group: "server", Since: "6.0.0", Arity: 2, Flags: "noscript loading stale",
-				Summary: "Name this connection's user", Cost: spec.Local,
-			},
-			Run: dispatch.Always(theUser),
 		},
 		{
 			Spec: spec.Spec{
@@ -610,17 +516,6 @@ func (a *Admin) Commands() []dispatch.Command {
 func (a *Admin) time(*dispatch.Caller, [][]byte) any {
 	now := a.opts.Now()
 	return []string{strconv.FormatInt(now.Unix(), 10), strconv.Itoa(now.Nanosecond() / int(time.Microsecond))}
-}
-
-// optionalNumber returns the number that may follow a subcommand.
-func optionalNumber(args [][]byte, byDefault int64) (int64, error) {
-	switch len(args) {
-	case 2:
-		return byDefault, nil
-	case 3:
-		return command.ParseInt(args[2])
-	}
-	return 0, dispatch.ErrSubcommand(args)
 }
 
 // fault is an error whose text is sent to clients as it is.

@@ -48,6 +48,17 @@ func ErrSubcommand(args [][]byte) command.Fault {
 		Quote(args[1], MaxQuoted), strings.ToUpper(Quote(args[0], MaxQuoted))))
 }
 
+// OptionalNumber returns the number that may follow a subcommand.
+func OptionalNumber(args [][]byte, byDefault int64) (int64, error) {
+	switch len(args) {
+	case 2:
+		return byDefault, nil
+	case 3:
+		return command.ParseInt(args[2])
+	}
+	return 0, ErrSubcommand(args)
+}
+
 // Quote returns the first n bytes of a client's argument for an error text, but, like Redis,
 // nothing after a zero byte.
 func Quote(b []byte, n int) string { return command.Quote(b[:min(n, len(b))]) }

@@ -13,6 +13,7 @@ type Settings struct {
 	Password string // requirepass: this node's own for the default user; "": none
 	// Unprotected serves clients from beyond loopback although the default user needs no password.
 	Unprotected bool
+	AllChannels bool // acl-pubsub-default: new users and selectors get all channels
 
 	MaxClients  int64         // connected at a time
 	MaxValue    int           // bytes of an argument; at most 512 MiB

@@ -29,7 +29,7 @@ const maxName = 256
 
 // NewTable makes the table. Rows of subcommands have to follow that of their container.
 func NewTable(groups ...[]Command) (*Table, error) {
-	t := &Table{Catalog: new(acl.Catalog), byName: make(map[string]*Command)}
+	t := &Table{Catalog: acl.NewCatalog(), byName: make(map[string]*Command)}
 	rows := slices.Concat(groups...)
 	for i := range rows {
 		r := &rows[i]

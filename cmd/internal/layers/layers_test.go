@@ -54,7 +54,7 @@ var lines = [][]string{
 	// The Redis protocol.
 	{"resp/admin"},
 	{"resp"},
-	{"resp/handlers", "resp/migrate", "resp/script", "resp/sentinel"},
+	{"resp/aclcmd", "resp/handlers", "resp/migrate", "resp/script", "resp/sentinel"},
 	{"resp/dispatch", "resp/lua"},
 	{"resp/lua/stdlib", "resp/session"},
 	{"resp/login", "resp/lua/compiler", "resp/pubsub", "resp/tracking"},

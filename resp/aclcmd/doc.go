@@ -1,0 +1,11 @@
+// Package aclcmd implements the subcommands of ACL: those that change the cluster's users, show
+// them, and show what they were denied. Package acl has the rules. ACL LOAD and ACL SAVE need the
+// node's files, and so are in package admin.
+//
+// A change waits for a majority of the members. Like every command without keys, it runs after the
+// commit if it is queued in a MULTI: once, however often the transaction is retried, and with no
+// slot locked.
+//
+// The package must never write a node's requirepass to the cluster's table. It shows the users as
+// they hold on this node, with that password, and changes them as the cluster has them, without it.
+package aclcmd
