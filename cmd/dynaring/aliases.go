@@ -26,6 +26,20 @@ func translateAliases(args []string) []string {
 		return append([]string{"version"}, args[1:]...)
 	case len(args) > 1 && args[0] == "serve" && !strings.HasPrefix(args[1], "-"):
 		return append([]string{"serve", "--config"}, args[1:]...) // as redis-server does
+	case args[0] == "cluster":
+		return translateURLFlag(args)
+	}
+	return args
+}
+
+// translateURLFlag replaces redis-cli's -u with -a. A flag of its own would also be a variable
+// of the environment, and could then overrule the command line's -a.
+func translateURLFlag(args []string) []string {
+	args = slices.Clone(args)
+	for i, arg := range args {
+		if arg == "-u" && args[i-1] != "--pass" {
+			args[i] = "-" + cli.AddrFlag
+		}
 	}
 	return args
 }

@@ -24,19 +24,22 @@ func TestUnknownVariables(t *testing.T) {
 	}
 }
 
-// An error of a node is printed with the flag that helps.
-func TestExplainNamesTheFlagThatHelps(t *testing.T) {
-	for said, want := range map[string]string{
-		"n1:7001: NOAUTH Authentication required.":                                            "n1:7001: a password is needed: give it as DYNARING_PASS, or with --pass",
-		"127.0.0.1:6379: dial tcp 127.0.0.1:6379: connect: connection refused":                "nobody answers at 127.0.0.1:6379, which is asked unless -a HOST:PORT names another node",
-		"127.0.0.1:6379: ERR unknown command 'DCLUSTER', with args beginning with: 'STATUS' ": "127.0.0.1:6379: this is not a dynaring node: name one with -a HOST:PORT",
-		"127.0.0.1:8001: EOF": "127.0.0.1:8001: no answer to a client: is this the port of a node's --addr?",
-		"127.0.0.1:7001: dial tcp 127.0.0.1:7001: connect: connection refused": "127.0.0.1:7001: connection refused: no node runs there; ask another one with -a HOST:PORT",
-		"h:7001: read tcp 10.0.0.1:50000->10.0.0.2:7001: i/o timeout":          "h:7001: no answer (i/o timeout): the node may be frozen, its machine down, or the network cut; ask another one with -a HOST:PORT",
-		"h:7001: dial tcp 10.0.0.2:7001: connect: no route to host":            "h:7001: no answer (no route to host): the node may be frozen, its machine down, or the network cut; ask another one with -a HOST:PORT",
+// A URL that is quoted as a mistake loses its password.
+func TestExplainHidesThePasswordOfAURL(t *testing.T) {
+	for _, err := range []error{
+		NoArgs([]string{"rediss://app:s3 cr@t@host:1"}),
+		errors.New("flag provided but not defined: -uredis://:s3cret@host:1"),
 	} {
-		if got := Explain(errors.New(said)); got != want {
-			t.Errorf("got %s, want %s", got, want)
+		if got := Explain(err); strings.Contains(got, "s3") || !strings.Contains(got, "://…@host:1") {
+			t.Errorf("got %s", got)
+		}
+	}
+}
+
+func TestShellQuote(t *testing.T) {
+	for word, want := range map[string]string{"a/b-c.d_1:2,3=4": "a/b-c.d_1:2,3=4", "": "''", "a b": "'a b'", "it's": `'it'\''s'`} {
+		if got := ShellQuote(word); got != want {
+			t.Errorf("%q is written as %s, want %s", word, got, want)
 		}
 	}
 }

@@ -8,15 +8,13 @@ import (
 	"io"
 	"strconv"
 	"strings"
+	"unicode"
 
 	"github.com/peterbourgon/ff/v3/ffcli"
 )
 
 // AddrFlag is -a, as in other tools that talk to a server.
 const AddrFlag = "a"
-
-// DefaultNode is the node that is asked without -a.
-const DefaultNode = "127.0.0.1:6379"
 
 // Output is where a command prints.
 type Output struct{ Stdout, Stderr io.Writer }
@@ -64,6 +62,17 @@ func NoArgs(args []string) error {
 		return fmt.Errorf("%q is not understood: flags start with --, and nothing else is expected", args[0])
 	}
 	return nil
+}
+
+// ShellQuote quotes a word for a shell, if it needs that.
+func ShellQuote(word string) string {
+	special := func(r rune) bool {
+		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_-./:,=", r)
+	}
+	if word != "" && strings.IndexFunc(word, special) < 0 {
+		return word
+	}
+	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
 }
 
 // Number is a flag of a whole number.

@@ -8,8 +8,7 @@ import (
 )
 
 // rewordings replace the texts of libraries. Errors about bad values are made to begin with the
-// flag, variable or line as the user wrote it. Errors from talking to a node are made to name
-// the flag that helps.
+// flag, variable or line as the user wrote it.
 var rewordings = []struct {
 	pattern *regexp.Regexp
 	better  string
@@ -20,15 +19,7 @@ var rewordings = []struct {
 	{regexp.MustCompile(`config file flag (".*") not defined in flag set`), "there is no flag $1"},
 	{regexp.MustCompile(`^open (.*): no such file or directory$`), "there is no file $1"},
 	{regexp.MustCompile(`^open (.*): permission denied$`), "this user may not read $1: start as its owner, or as root"},
-	{regexp.MustCompile(`NOAUTH Authentication required\.?`), "a password is needed: give it as DYNARING_PASS, or with --pass"},
-	{regexp.MustCompile(`(?i)ERR unknown command '?DCLUSTER.*`), "this is not a dynaring node: name one with -a HOST:PORT"},
-	{regexp.MustCompile(`: (EOF|redis: can't parse .*|read: connection reset by peer)$`), ": no answer to a client: is this the port of a node's --addr?"},
-	{regexp.MustCompile(`^` + regexp.QuoteMeta(DefaultNode) + `: .*connection refused$`),
-		"nobody answers at " + DefaultNode + ", which is asked unless -a HOST:PORT names another node"},
-	{regexp.MustCompile(`^(\S+): dial tcp \S+: connect: connection refused$`),
-		"$1: connection refused: no node runs there; ask another one with -a HOST:PORT"},
-	{regexp.MustCompile(`^(\S+:\d+): (?:(?:dial|read|write) tcp .*: )?(?:connect: )?(i/o timeout|context deadline exceeded|no route to host|network is unreachable)$`),
-		"$1: no answer ($2): the node may be frozen, its machine down, or the network cut; ask another one with -a HOST:PORT"},
+	{regexp.MustCompile(`(?i)((?:"|--)\w*rediss?://)(?s:.*)@`), "$1…@"}, // a URL in the wrong place, with a password
 }
 
 // Explain returns the text of an error for a person at a terminal. Every line of a joined

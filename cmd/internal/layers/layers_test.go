@@ -33,6 +33,7 @@ var lines = [][]string{
 		"cmd/internal/blackbox", "cmd/internal/cli/cluster", "cmd/internal/cli/settings",
 		"cmd/internal/cli/simulate", "cmd/internal/sim",
 	},
+	{"cmd/internal/cli/connect"},
 	{
 		"cmd/internal/balance", "cmd/internal/cli", "cmd/internal/cli/fork", "cmd/internal/layers",
 		"cmd/internal/netlab", "cmd/internal/replay", "cmd/internal/sim/memdisk",

@@ -65,7 +65,7 @@ type change struct {
 func (a commands) changeCommand(c change) *ffcli.Command {
 	var yes bool
 	var wait time.Duration
-	command, t := nodeCommand(c.name, strings.Join(c.args, " ")+c.options+" [-a HOST:PORT] --yes", c.help)
+	command, node := nodeCommand(c.name, strings.Join(c.args, " ")+c.options+" [-a HOST:PORT] --yes", c.help)
 	fs := command.FlagSet
 	fs.BoolVar(&yes, "yes", false, "do it")
 	c.flags(fs)
@@ -77,20 +77,24 @@ func (a commands) changeCommand(c change) *ffcli.Command {
 		if err != nil {
 			return err
 		}
-		client := dial(t.addr, t.pass)
+		t, err := node.Target()
+		if err != nil {
+			return err
+		}
+		client := t.Client(adminTimeout)
 		defer client.Close()
 		if !yes {
 			if err := a.plan(ctx, client, words); err != nil {
-				return t.withAddr(err)
+				return t.Explain(err)
 			}
 			return errNotConfirmed
 		}
 		if err := client.Do(ctx, append([]any{"DCLUSTER"}, words...)...).Err(); err != nil {
-			return t.withAddr(err)
+			return t.Explain(err)
 		}
 		if c.gone && wait > 0 {
 			client.Close() // a node that leaves waits for its clients
-			return a.awaitDeparture(ctx, *t, names[0], time.Now().Add(wait))
+			return a.awaitDeparture(ctx, t, names[0], time.Now().Add(wait))
 		}
 		fmt.Fprintln(a.Stdout, "done: "+c.next(names))
 		return nil

@@ -22,10 +22,10 @@ const (
 
 // outcome returns the command's result: err if set, nil if healthy, else the severity as an
 // exit code.
-func (v severity) outcome(addr string, err error) error {
+func (v severity) outcome(err error) error {
 	switch {
 	case err != nil:
-		return fmt.Errorf("%s: %w", addr, err)
+		return err
 	case v == healthy:
 		return nil
 	}
@@ -282,7 +282,7 @@ func (s status) removalCommand(name string, down int) string {
 
 // command returns the command line of a membership change, addressed to the node that was
 // asked.
-func (s status) command(words string) string { return changeCommandLine(s.asked, words) }
+func (s status) command(words string) string { return changeCommandLine(s.connection, words) }
 
 // headline says in a line whether all is well, and, if not, what to do.
 func (s status) headline(found findings) string {

@@ -152,7 +152,7 @@ func TestSuggestionsNameTheNode(t *testing.T) {
 		"dynaring cluster replace n2 NEW -a 10.0.0.1:7001 --yes": threeMembers(t, dead...),
 		"dynaring cluster leave n3 -a 10.0.0.1:7001 --yes":       threeMembers(t, append(dead, "n2", "coming", int64(9), "n3", "leaving", "yes")...),
 	} {
-		s.asked = "10.0.0.1:7001"
+		s.connection = " -a 10.0.0.1:7001"
 		var lines []string
 		for _, f := range s.findings(false) {
 			lines = append(lines, f.text)

@@ -2,6 +2,7 @@ package cluster
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strings"
@@ -9,7 +10,7 @@ import (
 
 	"github.com/peterbourgon/ff/v3/ffcli"
 
-	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 )
 
 // initTimeout bounds the founding of a cluster. A node gives up earlier than that.
@@ -17,37 +18,37 @@ const initTimeout = 20 * time.Second
 
 // initCommand founds a cluster.
 func (a commands) initCommand() *ffcli.Command {
-	c, t := nodeCommand("init", "[-a HOST:PORT]", "Found a new cluster, once, when its nodes are started.")
+	c, node := nodeCommand("init", "[-a HOST:PORT]", "Found a new cluster, once, when its nodes are started.")
 	c.LongHelp = `Start all nodes with the same --join, which lists them; then say this once, to any one
 of them. More than half of the listed nodes have to run; the others join when they
 are started. Where there is a cluster already, it says so and changes nothing: it does
 no harm to repeat it.
 
 A node that has lost its disk needs no init. It joins its cluster by itself.`
-	c.Exec = func(ctx context.Context, args []string) error {
-		if err := cli.NoArgs(args); err != nil {
-			return err
-		}
-		return t.withAddr(initCluster(ctx, *t, a.Stdout))
-	}
+	c.Exec = withTarget(node, func(ctx context.Context, t connect.Target) error {
+		return t.Explain(initCluster(ctx, t, a.Stdout))
+	})
 	return c
 }
 
 // initCluster asks a node to found the cluster, and prints its answer.
-func initCluster(ctx context.Context, t target, w io.Writer) error {
-	client := dialFor(t.addr, t.pass, initTimeout)
+func initCluster(ctx context.Context, t connect.Target, w io.Writer) error {
+	client := t.Client(initTimeout)
 	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, initTimeout)
 	defer cancel()
 	said, err := client.Do(ctx, "DCLUSTER", "INIT").Text()
 	if err != nil {
-		return fmt.Errorf("%s", strings.TrimPrefix(err.Error(), "ERR "))
+		if why, ok := strings.CutPrefix(err.Error(), "ERR "); ok {
+			return errors.New(why)
+		}
+		return err
 	}
 	fmt.Fprintln(w, said)
 	return nil
 }
 
-// Init founds a cluster through the node at addr, unless the cluster exists.
-func Init(ctx context.Context, addr, password string) error {
-	return initCluster(ctx, target{addr, password}, io.Discard)
+// Init founds a cluster through the node t, unless the cluster exists.
+func Init(ctx context.Context, t connect.Target) error {
+	return initCluster(ctx, t, io.Discard)
 }

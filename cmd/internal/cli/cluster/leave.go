@@ -6,6 +6,8 @@ import (
 	"net"
 	"slices"
 	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 )
 
 // This file makes `cluster leave` wait until the node has left, and its ports are free.
@@ -19,7 +21,7 @@ const (
 
 // awaitDeparture waits until a node has left and stopped. An error ends only the wait, not the
 // departure.
-func (a commands) awaitDeparture(ctx context.Context, t target, name string, until time.Time) error {
+func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name string, until time.Time) error {
 	fmt.Fprintf(a.Stdout, "%s is leaving: the others take over what it owns\n", name)
 	var last status
 	var ports []string // the node's
@@ -27,7 +29,7 @@ func (a commands) awaitDeparture(ctx context.Context, t target, name string, unt
 	for time.Now().Before(until) {
 		s, err := last.refresh(ctx, t, name)
 		if err != nil {
-			return fmt.Errorf("%s goes on leaving, but %s does not answer: ask another node with dynaring cluster status: %w", name, t.addr, err)
+			return fmt.Errorf("%s goes on leaving, but %s does not answer: ask another node with dynaring cluster status: %w", name, t, err)
 		}
 		at := slices.IndexFunc(s.members, func(m []pair) bool { return get(m, "name") == name })
 		if at < 0 {
@@ -42,7 +44,7 @@ func (a commands) awaitDeparture(ctx context.Context, t target, name string, unt
 		if isDown(m) && !findingFields {
 			findingFields = true
 			fmt.Fprintf(a.Stdout, "%s is down: the others take over what it owned, but it is a member until it is started again and leaves by itself. If it is gone for good: %s\n",
-				name, changeCommandLine(t.addr, "remove "+name))
+				name, changeCommandLine(t.Args(), "remove "+name))
 		}
 		last, ports = s, portsOf(m)
 		select {
@@ -55,18 +57,22 @@ func (a commands) awaitDeparture(ctx context.Context, t target, name string, unt
 }
 
 // refresh fetches the status again. It opens a new connection each time, because a leaving node
-// waits for its clients to disconnect. If the node at t.addr no longer answers, as it may be
+// waits for its clients to disconnect. If the node t no longer answers, as it may be
 // the leaving one, refresh asks the other members.
-func (s status) refresh(ctx context.Context, t target, leaving string) (status, error) {
-	addrs := []string{t.addr}
+func (s status) refresh(ctx context.Context, t connect.Target, leaving string) (status, error) {
+	addrs := []string{t.Addr()}
+	addrField := "addr"
+	if t.UsesTLS() {
+		addrField = "tls-addr"
+	}
 	for _, m := range s.members {
-		if get(m, "name") != leaving && get(m, "state") == "up" {
-			addrs = append(addrs, get(m, "addr"))
+		if get(m, "name") != leaving && get(m, "state") == "up" && get(m, addrField) != "" {
+			addrs = append(addrs, get(m, addrField))
 		}
 	}
 	var failed error
 	for _, addr := range addrs {
-		client := dial(addr, t.pass)
+		client := t.At(addr).Client(adminTimeout)
 		now, err := fetchStatus(ctx, client)
 		client.Close()
 		if err == nil {
@@ -82,7 +88,10 @@ func (s status) refresh(ctx context.Context, t target, leaving string) (status, 
 // portsOf returns the addresses on which a member listens. Those that it closes last are at
 // the end.
 func portsOf(m []pair) (ports []string) {
-	for _, key := range []string{"addr", "http-addr", "cluster-addr", "gossip-addr", "peer-addr"} {
+	for _, key := range []string{
+		"addr", "tls-addr", "sentinel-addr", "tls-sentinel-addr", "http-addr", "cluster-addr", "tls-cluster-addr",
+		"gossip-addr", "peer-addr",
+	} {
 		if addr := get(m, key); addr != "" {
 			ports = append(ports, addr)
 		}

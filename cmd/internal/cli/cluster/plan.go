@@ -18,7 +18,7 @@ func (a commands) planCommand() *ffcli.Command {
 	var weight weightFlag
 	var zone string
 	var force bool
-	c, t := nodeCommand("plan", "join|leave|remove|set NAME, or replace OLD NEW [-a HOST:PORT]",
+	c, node := nodeCommand("plan", "join|leave|remove|set NAME, or replace OLD NEW [-a HOST:PORT]",
 		"Show what a change of the members would move, and change nothing.")
 	fs := c.FlagSet
 	fs.Var(&weight, "weight", "`NUMBER` with join and set: its share of the slots, beside the others'")
@@ -37,10 +37,14 @@ func (a commands) planCommand() *ffcli.Command {
 			words = append(words, n)
 		}
 		words = append(words, optionWords(fs)...)
-		client := dial(t.addr, t.pass)
+		t, err := node.Target()
+		if err != nil {
+			return err
+		}
+		client := t.Client(adminTimeout)
 		defer client.Close()
 		if err := a.plan(ctx, client, words); err != nil {
-			return t.withAddr(err)
+			return t.Explain(err)
 		}
 		fmt.Fprintln(a.Stdout, "Nothing was changed.")
 		return nil

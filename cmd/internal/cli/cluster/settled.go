@@ -11,7 +11,7 @@ import (
 	"github.com/peterbourgon/ff/v3/ffcli"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 )
 
 // settledEvery is how often a cluster is asked whether it has settled.
@@ -24,14 +24,11 @@ var errUnsettled = errors.New("the cluster has not settled")
 func (a commands) settledCommand() *ffcli.Command {
 	var wait time.Duration
 	var busy bool
-	c, t := nodeCommand("settled", "[-a HOST:PORT] [--wait 30s] [--busy]", "Wait until all replicas have converged.")
+	c, node := nodeCommand("settled", "[-a HOST:PORT] [--wait 30s] [--busy]", "Wait until all replicas have converged.")
 	c.FlagSet.DurationVar(&wait, "wait", 0, "`DURATION` how long to wait for it; 0s: ask once")
 	c.FlagSet.BoolVar(&busy, "busy", false, "clients keep writing: wait only for what was written before now")
-	c.Exec = func(ctx context.Context, args []string) error {
-		if err := cli.NoArgs(args); err != nil {
-			return err
-		}
-		client := dial(t.addr, t.pass)
+	c.Exec = withTarget(node, func(ctx context.Context, t connect.Target) error {
+		client := t.Client(adminTimeout)
 		defer client.Close()
 		ask := settled
 		if busy {
@@ -39,7 +36,7 @@ func (a commands) settledCommand() *ffcli.Command {
 		}
 		reasons, err := awaitSettled(ctx, client, ask, time.Now().Add(wait))
 		if err != nil {
-			return t.withAddr(err)
+			return t.Explain(err)
 		}
 		if len(reasons) > 0 && !busy {
 			reasons = append(reasons, "if clients are writing, add --busy")
@@ -49,7 +46,7 @@ func (a commands) settledCommand() *ffcli.Command {
 		}
 		fmt.Fprintln(a.Stdout, "settled")
 		return nil
-	}
+	})
 	return c
 }
 
@@ -75,7 +72,7 @@ func awaitSettled(ctx context.Context, client *redis.Client, ask settledCheck, u
 // connection, or it is not a member yet.
 func starting(err error) bool {
 	var said redis.Error
-	return !errors.As(err, &said) || redis.HasErrorPrefix(err, "LOADING")
+	return !errors.As(err, &said) && !connect.IsTLSMismatch(err) || redis.HasErrorPrefix(err, "LOADING")
 }
 
 // settledCheck asks a node once, and returns the reasons why the cluster has not converged.

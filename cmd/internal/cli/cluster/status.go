@@ -12,12 +12,12 @@ import (
 	"github.com/peterbourgon/ff/v3/ffcli"
 	"github.com/redis/go-redis/v9"
 
-	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 )
 
 // status is a node's answer to DCLUSTER STATUS.
 type status struct {
-	asked        string // the address of that node
+	connection   string // the flags by which a printed command reaches that node
 	about        []pair
 	members      [][]pair
 	incompatible []any // messages about members that cannot work together
@@ -39,7 +39,7 @@ func fetchStatus(ctx context.Context, client *redis.Client) (status, error) {
 	if err != nil {
 		return status{}, err
 	}
-	s := status{asked: client.Options().Addr}
+	var s status
 	for _, p := range entries {
 		switch p.key {
 		case membersKey:
@@ -55,10 +55,10 @@ func fetchStatus(ctx context.Context, client *redis.Client) (status, error) {
 	return s, nil
 }
 
-// CheckServing returns nil if the node at addr sees at least the given number of members up, none of
+// CheckServing returns nil if the node t sees at least the given number of members up, none of
 // them a pending owner. With 0, it checks only that the node belongs to a cluster.
-func CheckServing(ctx context.Context, addr, password string, members int) error {
-	client := dial(addr, password) // a new client: an old one remembers a refused connection for a second
+func CheckServing(ctx context.Context, t connect.Target, members int) error {
+	client := t.Client(adminTimeout) // a new client: an old one remembers a refused connection for a second
 	defer client.Close()
 	s, err := fetchStatus(ctx, client)
 	if err != nil || members == 0 {
@@ -98,7 +98,7 @@ const (
 
 func (a commands) statusCommand() *ffcli.Command {
 	var watch bool
-	c, t := nodeCommand("status", "[-a HOST:PORT] [--watch]", "Say whether all is well and what to do, and show the members.")
+	c, node := nodeCommand("status", "[-a HOST:PORT] [--watch]", "Say whether all is well and what to do, and show the members.")
 	c.FlagSet.BoolVar(&watch, "watch", false, "while data moves, show how far it is, every second")
 	c.LongHelp = `The first line says whether all is well, and if not, what to do. So does the exit
 code:
@@ -106,30 +106,25 @@ code:
   1  the node could not be asked
   2  nothing to do but wait: data is on its way to where it belongs
   3  something is to be done`
-	c.Exec = func(ctx context.Context, args []string) error {
-		if err := cli.NoArgs(args); err != nil {
-			return err
-		}
+	c.Exec = withTarget(node, func(ctx context.Context, t connect.Target) error {
 		if watch {
-			return a.watchStatus(ctx, *t)
+			return a.watchStatus(ctx, t)
 		}
-		client := dial(t.addr, t.pass)
-		defer client.Close()
-		v, err := a.showStatus(ctx, client, false)
-		return v.outcome(t.addr, err)
-	}
+		v, err := a.showStatus(ctx, t, false)
+		return v.outcome(t.Explain(err))
+	})
 	return c
 }
 
 // watchStatus shows a status every second until there is nothing to wait for. If a node is
 // down or does not answer, it waits for startTime, as the node may just be starting.
-func (a commands) watchStatus(ctx context.Context, t target) error {
+func (a commands) watchStatus(ctx context.Context, t connect.Target) error {
 	var trouble time.Time // since when action seems needed; zero: it does not
 	for {
-		client := dial(t.addr, t.pass) // a new client: an old one remembers a refused connection for a second
-		v, err := a.showStatus(ctx, client, true)
-		client.Close()
+		v, err := a.showStatus(ctx, t, true)
 		switch {
+		case connect.IsDenied(err) || connect.IsTLSMismatch(err):
+			return t.Explain(err)
 		case err == nil && v == healthy:
 			return nil
 		case err == nil && v == converging:
@@ -137,10 +132,10 @@ func (a commands) watchStatus(ctx context.Context, t target) error {
 		case trouble.IsZero():
 			trouble = time.Now()
 			if err != nil {
-				fmt.Fprintf(a.Stdout, "Waiting for %s: %v\n", t.addr, err)
+				fmt.Fprintf(a.Stdout, "Waiting for %s: %v\n", t, err)
 			}
 		case time.Since(trouble) >= startTime:
-			return v.outcome(t.addr, err)
+			return v.outcome(t.Explain(err))
 		}
 		select {
 		case <-time.After(statusEvery):
@@ -151,13 +146,16 @@ func (a commands) watchStatus(ctx context.Context, t target) error {
 }
 
 // showStatus fetches the status once and prints it: in full or, if brief, only the findings.
-func (a commands) showStatus(ctx context.Context, client *redis.Client, brief bool) (severity, error) {
+func (a commands) showStatus(ctx context.Context, t connect.Target, brief bool) (severity, error) {
+	client := t.Client(adminTimeout) // a new client: an old one remembers a refused connection for a second
+	defer client.Close()
 	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 	defer cancel()
 	s, err := fetchStatus(ctx, client)
 	if err != nil {
 		return healthy, err
 	}
+	s.connection = t.Args()
 	screen := isTerminal(a.Stdout)
 	found := s.findings(screen)
 	if brief && screen {
@@ -213,17 +211,14 @@ func (s status) print(w io.Writer) error {
 }
 
 func (a commands) historyCommand() *ffcli.Command {
-	c, t := nodeCommand("history", "[-a HOST:PORT]", "Show the membership history.")
-	c.Exec = func(ctx context.Context, args []string) error {
-		if err := cli.NoArgs(args); err != nil {
-			return err
-		}
-		client := dial(t.addr, t.pass)
+	c, node := nodeCommand("history", "[-a HOST:PORT]", "Show the membership history.")
+	c.Exec = withTarget(node, func(ctx context.Context, t connect.Target) error {
+		client := t.Client(adminTimeout)
 		defer client.Close()
 		ctx, cancel := context.WithTimeout(ctx, adminTimeout)
 		defer cancel()
-		return t.withAddr(printHistory(ctx, client, a.Stdout))
-	}
+		return t.Explain(printHistory(ctx, client, a.Stdout))
+	})
 	return c
 }
 

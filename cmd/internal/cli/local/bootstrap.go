@@ -18,16 +18,16 @@ import (
 
 // initIfNew founds the cluster if all its nodes are new. If one of them has a cluster
 // already, the others join it: a node whose folder was emptied must not found another one.
-func initIfNew(ctx context.Context, configs []config.Config, running func(name string) bool) error {
+func (w *watcher) initIfNew(ctx context.Context) error {
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
 	for {
 		isNew := 0
-		for _, c := range configs {
-			if !running(c.Name) {
+		for _, c := range w.configs {
+			if !w.nodes.supervised(c.Name) {
 				return nil // awaitReady reports it
 			}
-			err := cluster.CheckServing(ctx, c.Addr, c.RequirePass, 0)
+			err := w.checkServing(ctx, c, 0)
 			if err == nil {
 				return nil
 			}
@@ -35,8 +35,8 @@ func initIfNew(ctx context.Context, configs []config.Config, running func(name s
 				isNew++
 			}
 		}
-		if isNew == len(configs) {
-			return cluster.Init(ctx, configs[0].Addr, configs[0].RequirePass)
+		if isNew == len(w.configs) {
+			return cluster.Init(ctx, w.target)
 		}
 		select {
 		case <-ctx.Done():

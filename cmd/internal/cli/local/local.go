@@ -1,11 +1,11 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
 	"fmt"
-	"net"
 	"os"
 	"path/filepath"
 	"slices"
@@ -13,15 +13,14 @@ import (
 	"strings"
 	"sync"
 	"time"
-	"unicode"
 
 	"github.com/peterbourgon/ff/v3/ffcli"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/cli/serve"
 	"github.com/dynaring/dynaring/cmd/internal/cli/settings"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
-	"github.com/dynaring/dynaring/cmd/internal/node/ports"
 )
 
 // options are the values of the flags of `local`.
@@ -29,8 +28,11 @@ type options struct {
 	nodes  int
 	port   int
 	dir    string
+	tls    bool
 	serve  settings.Settings
 	passed []string // environment lines of the flags that go to every node
+
+	sentinelOffset int // of a node's Sentinel port from its port for clients; 0: the preferred one
 }
 
 const (
@@ -48,6 +50,7 @@ const (
 // perNode are the flags of serve that local sets for each node itself.
 var perNode = []string{
 	"name", "addr", "cluster-addr", "peer-addr", "gossip-addr", "http-addr",
+	"sentinel-addr", "tls-addr", "tls-cluster-addr", "tls-sentinel-addr",
 	"advertise-host", "unixsocket", "unixsocketperm", "join", "data-dir", "weight", "zone",
 }
 
@@ -62,6 +65,7 @@ func Command(out cli.Output) *ffcli.Command {
 	fs.Var((*cli.Number)(&o.nodes), "nodes", "`NUMBER` nodes, named n1, n2, …")
 	fs.Var((*cli.Number)(&o.port), "port", "`PORT` n1's port for Redis clients; the others follow")
 	fs.StringVar(&o.dir, "dir", "dynaring-data", "`DIR` where the data is, one folder a node, and the logs")
+	fs.BoolVar(&o.tls, "tls", false, "serve clients, Sentinel and the other nodes by TLS only, with\ncertificates that are made in DIR/tls; --tls-auth-clients is optional")
 	serveFlags := flag.NewFlagSet("", flag.ContinueOnError)
 	o.serve.Register(serveFlags)
 	serveFlags.VisitAll(func(f *flag.Flag) {
@@ -69,22 +73,27 @@ func Command(out cli.Output) *ffcli.Command {
 			fs.Var(f.Value, f.Name, f.Usage)
 		}
 	})
-	groups := append([]cli.FlagGroup{{Title: "This cluster", Flags: []string{"nodes", "port", "dir"}}}, settings.Groups[1:]...)
+	groups := append([]cli.FlagGroup{{Title: "This cluster", Flags: []string{"nodes", "port", "dir", "tls"}}}, settings.Groups[1:]...)
 	return &ffcli.Command{
 		Name:       "local",
-		ShortUsage: "dynaring local [--nodes 3] [--port 7001] [flags of serve]",
+		ShortUsage: "dynaring local [--nodes 3] [--port 7001] [--tls] [flags of serve]",
 		ShortHelp:  "Run a cluster on this machine, one process a node.",
 		LongHelp: `Starts the nodes, waits until the cluster answers, says how to connect, and later
 what goes wrong. A node that dies is started again; one that is asked to stop stays
 away. Each node's log is a file in --dir. Ctrl-C stops them all cleanly; started
 again on the same --dir, they go on with their data. Flags of serve are passed on to
-every node.`,
+every node. Each node also answers as a Sentinel, at its port + 11000 if that is free.`,
 		FlagSet:   fs,
 		Options:   o.serve.Sources(fs),
 		UsageFunc: func(c *ffcli.Command) string { return cli.UsageText(c, groups) },
 		Exec: func(ctx context.Context, args []string) error {
 			if err := cli.NoArgs(args); err != nil {
 				return err
+			}
+			if o.tls {
+				if err := o.useOwnCertificates(fs); err != nil {
+					return err
+				}
 			}
 			fs.Visit(func(f *flag.Flag) {
 				if serveFlags.Lookup(f.Name) != nil && f.Name != "config" {
@@ -107,11 +116,7 @@ func (o options) configs() ([]config.Config, error) {
 	var all []config.Config
 	var gossip []string
 	for i := range o.nodes {
-		c := o.serve.Node
-		c.Name = fmt.Sprintf("n%d", i+1)
-		c.Addr, c.Also = loopbackAddrs(o.port + i)
-		c.DataDir = filepath.Join(o.dir, c.Name)
-		c, err := c.Complete()
+		c, err := o.node(i).Complete()
 		if err != nil {
 			return nil, err
 		}
@@ -126,30 +131,53 @@ func (o options) configs() ([]config.Config, error) {
 	return all, nil
 }
 
-// loopbackAddrs returns the IPv4 and IPv6 loopback addresses of a port: clients resolve
-// localhost to either.
-func loopbackAddrs(port int) (addr string, also []string) {
-	text := strconv.Itoa(port)
-	return net.JoinHostPort(host, text), []string{net.JoinHostPort("::1", text)}
+// node returns the settings of the node with index i, without the derived ones.
+func (o options) node(i int) config.Config {
+	c := o.serve.Node
+	c.Name = fmt.Sprintf("n%d", i+1)
+	c.DataDir = filepath.Join(o.dir, c.Name)
+	sentinelPort := o.port + i + cmp.Or(o.sentinelOffset, sentinelOffsets[0])
+	if o.tls {
+		c.Addr, c.Also = config.Off, nil
+		c.TLSAddr, c.TLSAlso = loopbackAddrs(o.port + i)
+		c.TLSSentinelAddr, c.TLSSentinelAlso = loopbackAddrs(sentinelPort)
+	} else {
+		c.Addr, c.Also = loopbackAddrs(o.port + i)
+		c.SentinelAddr, c.SentinelAlso = loopbackAddrs(sentinelPort)
+	}
+	return c
 }
 
-// checkPortsFree returns an error that names the first address that is in use already. No node
-// may be started then: if another cluster has these ports, the new nodes would join it.
-func checkPortsFree(configs []config.Config) error {
-	for _, c := range configs {
-		_, port, _ := net.SplitHostPort(c.Addr)
-		for _, at := range c.Listeners() {
-			l, err := net.Listen("tcp", at.Addr)
-			if ports.NoLocalV6(at.Addr, err) {
-				continue
-			}
-			if err != nil {
-				return fmt.Errorf("%s's --%s: %w: does another cluster run on this machine, or a node that was started by hand? Stop it, for example with redis-cli -p %s SHUTDOWN, or choose another --port", c.Name, at.Flag, err, port)
-			}
-			l.Close()
-		}
+// login returns the connection flags that reach the nodes as the default user.
+func (o options) login() connect.Flags {
+	f := connect.Flags{Password: o.serve.Node.RequirePass}
+	if !o.tls {
+		return f
 	}
-	return nil
+	files := certificatesIn(o.dir)
+	f.TLS, f.CACert = true, files.authority.cert
+	if o.serve.Node.ClientCerts.AuthClients == "yes" {
+		f.Cert, f.Key = files.client.cert, files.client.key
+	}
+	return f
+}
+
+// useOwnCertificates makes the certificates of --tls, and sets the flags of serve that name them.
+func (o options) useOwnCertificates(fs *flag.FlagSet) error {
+	given := map[string]bool{}
+	fs.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	files := certificatesIn(o.dir)
+	var errs []error
+	for _, f := range files.flags() {
+		if given[f[0]] {
+			return fmt.Errorf("--tls makes its own certificates: leave out --%s, or start the nodes with dynaring serve", f[0])
+		}
+		errs = append(errs, fs.Set(f[0], f[1]))
+	}
+	if !given["tls-auth-clients"] {
+		errs = append(errs, fs.Set("tls-auth-clients", "optional"))
+	}
+	return errors.Join(append(errs, files.ensure(time.Now()))...)
 }
 
 // serveArgs returns the command line of one node. Every flag that differs
@@ -159,8 +187,11 @@ func serveArgs(c config.Config) []string {
 	return []string{
 		"serve",
 		"--name=" + c.Name,
-		"--addr=" + addrList(c),
-		"--cluster-addr=", // as --addr says
+		"--addr=" + addrList(c.Addr, c.Also),
+		"--tls-addr=" + addrList(c.TLSAddr, c.TLSAlso),
+		"--cluster-addr=", "--tls-cluster-addr=", // as the two above say
+		"--sentinel-addr=" + addrList(c.SentinelAddr, c.SentinelAlso),
+		"--tls-sentinel-addr=" + addrList(c.TLSSentinelAddr, c.TLSSentinelAlso),
 		"--peer-addr=" + c.PeerAddr,
 		"--gossip-addr=" + c.GossipAddr,
 		"--http-addr=" + c.HTTPAddr,
@@ -175,9 +206,6 @@ func serveArgs(c config.Config) []string {
 		"--config=",
 	}
 }
-
-// addrList returns the value of a node's --addr.
-func addrList(c config.Config) string { return strings.Join(append([]string{c.Addr}, c.Also...), ",") }
 
 // childEnv returns a node's environment: that of this process, with its settings replaced by
 // those in passed. Settings go through the environment because passwords must not appear in the
@@ -197,9 +225,15 @@ func (o options) child(c config.Config) *child {
 		if placeholder, ok := secretFlags[name]; ok {
 			value = placeholder
 		}
-		words[i] = name + "=" + shellQuote(value)
+		words[i] = name + "=" + cli.ShellQuote(value)
 	}
-	words = append(words, os.Args[0], "serve", "--name", c.Name, "--addr", addrList(c), "--data-dir", shellQuote(c.DataDir), "--join", strings.Join(c.Join, ","))
+	words = append(words, os.Args[0], "serve", "--name", c.Name, "--addr", addrList(c.Addr, c.Also))
+	if o.tls {
+		words = append(words, "--tls-addr", addrList(c.TLSAddr, c.TLSAlso), "--tls-sentinel-addr", addrList(c.TLSSentinelAddr, c.TLSSentinelAlso))
+	} else {
+		words = append(words, "--sentinel-addr", addrList(c.SentinelAddr, c.SentinelAlso))
+	}
+	words = append(words, "--data-dir", cli.ShellQuote(c.DataDir), "--join", strings.Join(c.Join, ","))
 	return &child{
 		name: c.Name, args: serveArgs(c), env: childEnv(os.Environ(), o.passed),
 		log: filepath.Join(o.dir, c.Name+".log"), manualCommand: strings.Join(words, " "),
@@ -209,22 +243,19 @@ func (o options) child(c config.Config) *child {
 // secretFlags are the environment variables of settings whose values are not printed, and what is printed instead.
 var secretFlags = map[string]string{
 	cli.EnvName("requirepass"): "PASSWORD", cli.EnvName("cluster-secret"): "SECRET", cli.EnvName("cluster-secret-also"): "SECRET",
-}
-
-// shellQuote quotes a word for a shell, if it needs that.
-func shellQuote(word string) string {
-	special := func(r rune) bool {
-		return !unicode.IsLetter(r) && !unicode.IsDigit(r) && !strings.ContainsRune("_-./:,=", r)
-	}
-	if word != "" && strings.IndexFunc(word, special) < 0 {
-		return word
-	}
-	return "'" + strings.ReplaceAll(word, "'", `'\''`) + "'"
+	cli.EnvName("tls-key-file-pass"): "PASSWORD",
 }
 
 // run runs the cluster until a signal stops it, or no node is left.
 func (a runner) run(ctx context.Context, o options) error {
+	o.sentinelOffset = o.freeSentinelOffset()
 	configs, err := o.configs()
+	if err != nil {
+		return err
+	}
+	login := o.login()
+	login.Node = configs[0].MainAddr()
+	target, err := login.Target()
 	if err != nil {
 		return err
 	}
@@ -247,7 +278,7 @@ func (a runner) run(ctx context.Context, o options) error {
 			return errors.Join(err, nodes.stop(stopTimeout))
 		}
 	}
-	return a.supervise(ctx, nodes, &watcher{configs: configs, nodes: nodes, say: say}, later, o)
+	return a.supervise(ctx, nodes, &watcher{configs: configs, target: target, nodes: nodes, say: say}, later, o)
 }
 
 // supervise keeps the nodes running until ctx ends, and meanwhile reports how they are.
@@ -257,7 +288,7 @@ func (a runner) supervise(ctx context.Context, nodes *supervisor, w *watcher, la
 	done.Go(func() {
 		err := w.awaitReady(watching)
 		if watching.Err() == nil {
-			a.printWelcome(w.configs, o, err)
+			a.printWelcome(w.configs, o, w.denied, err)
 		}
 		w.say = later
 		w.watch(watching)

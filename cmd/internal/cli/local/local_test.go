@@ -193,14 +193,6 @@ func TestLastLinesAndFullLogs(t *testing.T) {
 	}
 }
 
-func TestQuoted(t *testing.T) {
-	for word, want := range map[string]string{"a/b-c.d_1:2,3=4": "a/b-c.d_1:2,3=4", "": "''", "a b": "'a b'", "it's": `'it'\''s'`} {
-		if got := shellQuote(word); got != want {
-			t.Errorf("%q is written as %s, want %s", word, got, want)
-		}
-	}
-}
-
 // The printed command that adds a node to a local cluster is valid for serve, and uses free
 // ports.
 func TestWelcomeSaysHowANodeIsAdded(t *testing.T) {
@@ -211,7 +203,7 @@ func TestWelcomeSaysHowANodeIsAdded(t *testing.T) {
 		t.Fatal(err)
 	}
 	var out bytes.Buffer
-	runner{Stdout: &out}.printWelcome(configs, o, nil)
+	runner{Stdout: &out}.printWelcome(configs, o, false, nil)
 	_, line, _ := strings.Cut(out.String(), "Add a node:")
 	line, _, _ = strings.Cut(line, "\n")
 	_, args, ok := strings.Cut(line, " serve ")
@@ -337,5 +329,24 @@ func TestPerNodeFlagsExist(t *testing.T) {
 		if fs.Lookup(name) == nil {
 			t.Errorf("perNode names --%s, which is not a flag of serve", name)
 		}
+	}
+}
+
+// A --port is not refused because its Sentinel ports are too high, or in use.
+func TestSentinelPortsGiveWay(t *testing.T) {
+	t.Parallel()
+	high := options{nodes: 3, port: 55533, dir: "d"}
+	high.serve.Node, high.sentinelOffset = config.Default(), high.freeSentinelOffset()
+	if _, err := high.configs(); err != nil {
+		t.Error(err)
+	}
+	taken, err := net.Listen("tcp", net.JoinHostPort(host, "0"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer taken.Close()
+	o := options{nodes: 3, port: taken.Addr().(*net.TCPAddr).Port - sentinelOffsets[0] - 1}
+	if o.freeSentinelOffset() == sentinelOffsets[0] {
+		t.Errorf("n2 is given the port of %s", taken.Addr())
 	}
 }

@@ -1,6 +1,7 @@
 package local
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/cluster"
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
 )
@@ -23,6 +25,8 @@ const (
 // watcher polls the nodes' readiness and reports changes to the user.
 type watcher struct {
 	configs []config.Config
+	target  connect.Target // n1, as the default user
+	denied  bool           // that user may not ask for the status, so only /ready is asked
 	nodes   *supervisor
 	say     func(format string, args ...any)
 	states  map[string]*nodeState
@@ -41,7 +45,7 @@ func (w *watcher) awaitReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	w.states = map[string]*nodeState{}
-	if err := initIfNew(ctx, w.configs, w.nodes.supervised); err != nil {
+	if err := w.initIfNew(ctx); err != nil {
 		return err
 	}
 	tick := time.NewTicker(pollEvery)
@@ -57,9 +61,9 @@ func (w *watcher) awaitReady(ctx context.Context) error {
 				continue
 			}
 			w.states[c.Name] = &nodeState{starts: w.nodes.started(c.Name)}
-			w.say("  %s is up: %s", c.Name, c.Addr)
+			w.say("  %s is up: %s", c.Name, c.MainAddr())
 		}
-		missing, gone := notReady(ctx, w.configs, w.nodes.supervised)
+		missing, gone := w.notReady(ctx)
 		if len(missing) == 0 {
 			missing = unready
 		}
@@ -134,6 +138,7 @@ func askReady(ctx context.Context, c config.Config) error {
 	if err := json.NewDecoder(reply.Body).Decode(&said); err != nil {
 		return fmt.Errorf("unexpected answer to /ready: %w", err)
 	}
+	said.Reason = cmp.Or(said.Reason, said.Status) // under --http-auth, only users are told the reason
 	return said.Err()
 }
 
@@ -147,15 +152,28 @@ func notReadyError(missing []string, gone bool) error {
 
 // notReady lists the nodes that cannot be used yet, each with the reason. gone means that
 // waiting will not help.
-func notReady(ctx context.Context, configs []config.Config, running func(name string) bool) (missing []string, gone bool) {
-	for _, c := range configs {
-		if !running(c.Name) {
+func (w *watcher) notReady(ctx context.Context) (missing []string, gone bool) {
+	for _, c := range w.configs {
+		if !w.nodes.supervised(c.Name) {
 			missing, gone = append(missing, c.Name+" is not running"), true
 			continue
 		}
-		if err := cluster.CheckServing(ctx, c.Addr, c.RequirePass, len(configs)); err != nil {
+		if err := w.checkServing(ctx, c, len(w.configs)); err != nil {
 			missing = append(missing, fmt.Sprintf("%s: %v", c.Name, err))
 		}
 	}
 	return missing, gone
+}
+
+// checkServing is [cluster.CheckServing] for one node. Once the default user has been denied, it
+// returns nil without asking: each attempt would count as a failed login.
+func (w *watcher) checkServing(ctx context.Context, c config.Config, members int) error {
+	if w.denied {
+		return nil
+	}
+	err := cluster.CheckServing(ctx, w.target.At(c.MainAddr()), members)
+	if w.denied = connect.IsDenied(err); w.denied {
+		return nil
+	}
+	return err
 }

@@ -1,31 +1,41 @@
 package local
 
 import (
+	"cmp"
 	"fmt"
 	"os"
 	"path/filepath"
 	"strings"
 
+	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 )
 
-// printWelcome says how to connect and what to try.
-func (a runner) printWelcome(configs []config.Config, o options, err error) {
+// printWelcome says how to connect and what to try. needsUser means that the default user may not
+// do all that.
+func (a runner) printWelcome(configs []config.Config, o options, needsUser bool, err error) {
 	var b strings.Builder
 	if err != nil {
 		fmt.Fprintf(&b, "\n%v\n", err)
 	} else {
 		fmt.Fprintf(&b, "\nThe cluster is ready: %d nodes, every key on %d of them.\n", len(configs), min(o.serve.Node.N, len(configs)))
 	}
-	cli, pass := fmt.Sprintf("redis-cli -p %d", o.port), ""
-	if o.serve.Node.RequirePass != "" {
-		cli, pass = cli+" -a PASSWORD", " --pass PASSWORD"
+	login := o.login()
+	if needsUser {
+		login.User = "USER"
 	}
-	next := configs[0]
-	next.Name = fmt.Sprintf("n%d", len(configs)+1)
-	next.Addr, next.Also = loopbackAddrs(o.port + len(configs))
-	next.DataDir = filepath.Join(o.dir, next.Name)
-	last := strings.Replace(cli, fmt.Sprint(o.port), fmt.Sprint(o.port+len(configs)-1), 1)
+	clientFlags, ourFlags := login.Options(), login.Options()
+	if needsUser || login.Password != "" {
+		clientFlags, ourFlags = clientFlags+" -a PASSWORD", ourFlags+" --pass PASSWORD"
+	}
+	client := func(addr string) string { return "redis-cli -p " + portOf(addr) + clientFlags }
+	var sentinels []string
+	for _, c := range configs {
+		sentinels = append(sentinels, cmp.Or(c.SentinelAddr, c.TLSSentinelAddr))
+	}
+	first, last := configs[0], configs[len(configs)-1]
+	added := o.node(len(configs))
+	added.Join = first.Join
 	fmt.Fprintf(&b, `
 Any node takes any command:
   %[1]s SET greeting hello
@@ -36,12 +46,17 @@ Two writers that know nothing of each other leave siblings:
   %[2]s DPUT cart bread
   %[1]s DGET cart             a context, and both values
   %[1]s DPUT cart "milk,bread" CONTEXT "$(%[1]s DGET cart | head -n 1)"
-
-See how it is:    %[4]s cluster status -a %[3]s
-What nodes log:   tail -f %[5]s
-Add a node:       %[6]s
+`, client(first.MainAddr()), client(last.MainAddr()))
+	fmt.Fprintf(&b, `
+Clients of Sentinel find a node at %s:
+  %s SENTINEL GET-MASTER-ADDR-BY-NAME mymaster
+`, strings.Join(sentinels, ", "), client(sentinels[0]))
+	fmt.Fprintf(&b, `
+See how it is:    %s cluster status -a %s
+What nodes log:   tail -f %s
+Add a node:       %s
 Ctrl-C stops the cluster.
 
-`, cli, last, configs[0].Addr+pass, os.Args[0], shellQuote(filepath.Join(o.dir, configs[0].Name+".log")), o.child(next).manualCommand)
+`, os.Args[0], first.MainAddr()+ourFlags, cli.ShellQuote(filepath.Join(o.dir, first.Name+".log")), o.child(added).manualCommand)
 	fmt.Fprint(a.Stdout, b.String())
 }
