@@ -65,7 +65,7 @@ func differences(s *Script, proto int, want, got [][]byte) (out []string) {
 
 // ours are the parts of replies that differ for every connection or machine, and what replaces
 // them before replies are compared: HELLO's id, the head of a line of MONITOR, the addresses,
-// times and buffer sizes in CLIENT LIST, and the times of stream consumers.
+// times and buffer sizes in CLIENT LIST, and the times in ACL LOG and of stream consumers.
 var ours = []struct {
 	is *regexp.Regexp
 	as []byte
@@ -74,6 +74,7 @@ var ours = []struct {
 	{regexp.MustCompile(`(?m)^\+\d+\.\d{6} \[(\d+) [^\]]*\] `), []byte("+0.0 $1 ")},
 	{regexp.MustCompile(`[$=]\d+\r\n(txt:)?id=\d+`), []byte("${1}id=")},
 	{regexp.MustCompile(`id=\d* addr=\S* laddr=\S* fd=-?\d+`), nil},
+	{regexp.MustCompile(`(age-seconds\r\n[$,])(\d+\r\n)?[\d.e-]+`), []byte("$1")},
 	{regexp.MustCompile(`age=\d+ idle=\d+`), nil},
 	{regexp.MustCompile(`((?:seen-time|idle|radix-tree-keys|radix-tree-nodes)\r\n):\d+`), []byte("$1:")},
 	{regexp.MustCompile(`(\*4\r\n\$\d+\r\n\d+-\d+\r\n\$\d+\r\n\w*\r\n):\d+`), []byte("$1:")},
