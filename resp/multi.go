@@ -134,7 +134,8 @@ func execMulti(b *batch, _ [][]byte) any {
 	if t == nil {
 		return command.Fault("ERR EXEC without MULTI")
 	}
-	b.ss.endMulti()
+	b.ss.multi, b.ss.watched = nil, nil
+	defer b.ss.endMulti() // until then CLIENT LIST and ACL LOG show the client inside MULTI
 	switch {
 	case t.broken:
 		return errExecAbort
@@ -155,7 +156,6 @@ func execMulti(b *batch, _ [][]byte) any {
 	if mute != session.ReplyOn || b.ss.Subscribed || b.ss.Monitor || b.ss.Tracking {
 		b.out, b.ss.ReplyMode = nil, session.ReplyOn
 	}
-	b.ss.executing = true
-	defer func() { b.out, b.ss.ReplyMode, b.ss.executing = out, mute, false }()
+	defer func() { b.out, b.ss.ReplyMode = out, mute }()
 	return b.runMulti(t.commands, keys)
 }

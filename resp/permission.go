@@ -59,7 +59,7 @@ func servedWithoutUsers(r *dispatch.Command) bool {
 
 // denialContext says whether the client is between MULTI and the end of EXEC.
 func (b *batch) denialContext() stats.DenialContext {
-	if b.ss.multi != nil || b.ss.executing {
+	if b.ss.Queued.Load() > 0 {
 		return stats.InMulti
 	}
 	return stats.AtTopLevel

@@ -32,11 +32,10 @@ type connState struct {
 	holdSocket  bool // the session is closed, but the socket stays open: see dispatch.HangUpLast
 	window      int  // how many commands may run together; 0: initialBatchLimit
 
-	multi     *multiQueue // since MULTI; nil: none
-	executing bool        // EXEC is running the queued commands
-	watched   []txn.Watched
-	blocked   *blockedClient // nil: the client is not blocked
-	timedOut  time.Time      // when its last wait timed out, if that timeout was coalesced
+	multi    *multiQueue // since MULTI; nil: none
+	watched  []txn.Watched
+	blocked  *blockedClient // nil: the client is not blocked
+	timedOut time.Time      // when its last wait timed out, if that timeout was coalesced
 }
 
 // batchLimit returns how many commands may run together. There is a limit because the values
