@@ -17,6 +17,7 @@ need openssl openssl version
 need redis-server redis-server --version
 need python3 /usr/bin/python3 --version
 need python3-redis /usr/bin/python3 -c 'import redis'
+need python3-celery /usr/bin/python3 -c 'import celery'
 need nodejs node --version
 need npm npm --version
 need strace strace -V
@@ -25,6 +26,7 @@ need libc6-dev test -e /usr/include/stdlib.h
 need libhiredis-dev test -e /usr/include/hiredis/hiredis.h
 need php-cli php --version
 need php-redis php -r 'new Redis();'
+need php-predis test -e /usr/share/php/Predis/Autoloader.php
 need ruby ruby --version
 need ruby-redis ruby -e 'require "redis"'
 
