@@ -1,17 +1,17 @@
 package transport
 
 import (
-	"bytes"
 	"encoding/binary"
 	"errors"
-	"fmt"
 	"io"
+	"net"
 )
 
 const (
 	maxPacket  = 4 << 10  // bytes; nodes send up to 1,400
 	maxMessage = 20 << 20 // bytes in a stream, as in memberlist: room for the largest history
 	maxNodes   = 4096     // listed in a push/pull
+	chunkSize  = 4 << 10  // bytes that are allocated at a time
 )
 
 // The first byte of memberlist's messages, as far as the types matter here:
@@ -77,22 +77,22 @@ func isUncompressed(b []byte) bool {
 
 // readMessage reads the message with which a stream begins. Memory grows with what arrives, not
 // with what the lengths claim.
-func readMessage(from io.Reader) ([]byte, error) {
+func readMessage(from io.Reader) (net.Buffers, error) {
 	r := messageReader{from: from}
 	switch r.readUint(1) {
 	case typeEncrypted:
 		length := r.readUint(4)
 		r.check(length > 0 && r.readUint(1) == cipherGCM)
-		r.read(length - 1)
+		r.readPayload(length - 1)
 	case typePushPull:
 		header := r.readMap()
 		r.check(header["Nodes"] <= maxNodes)
 		for i := uint64(0); i < header["Nodes"] && r.err == nil; i++ {
 			r.readMap()
 		}
-		r.read(header["UserStateLen"])
+		r.readPayload(header["UserStateLen"])
 	case typeUser:
-		r.read(r.readMap()["UserMsgLen"])
+		r.readPayload(r.readMap()["UserMsgLen"])
 	case typePing:
 		r.readMap()
 	default:
@@ -101,13 +101,15 @@ func readMessage(from io.Reader) ([]byte, error) {
 	if r.err != nil {
 		return nil, r.err
 	}
-	return r.message.Bytes(), nil
+	return r.message, nil
 }
 
-// messageReader collects a message. After the first error it reads nothing more.
+// messageReader collects a message in chunks, which unlike a growing buffer take hardly more
+// memory than has arrived. After the first error it reads nothing more.
 type messageReader struct {
 	from    io.Reader
-	message bytes.Buffer
+	message net.Buffers
+	size    uint64
 	err     error
 }
 
@@ -117,19 +119,29 @@ func (r *messageReader) check(ok bool) {
 	}
 }
 
-// read appends n bytes to the message, and returns them; nil after an error.
+// read appends n bytes, at most chunkSize, to the message, and returns them; nil after an error.
 func (r *messageReader) read(n uint64) []byte {
-	at := r.message.Len()
-	if r.err == nil && n > uint64(maxMessage-at) {
-		r.err = fmt.Errorf("%w: it has more than %d bytes", errMalformed, maxMessage)
-	}
-	if r.err == nil {
-		_, r.err = io.CopyN(&r.message, r.from, int64(n))
-	}
-	if r.err != nil {
+	if r.check(r.size+n <= maxMessage); r.err != nil {
 		return nil
 	}
-	return r.message.Bytes()[at:]
+	last := len(r.message) - 1
+	if last < 0 || uint64(len(r.message[last]))+n > chunkSize {
+		r.message, last = append(r.message, make([]byte, 0, chunkSize)), last+1
+	}
+	at := len(r.message[last])
+	r.message[last], r.size = r.message[last][:at+int(n)], r.size+n
+	if _, r.err = io.ReadFull(r.from, r.message[last][at:]); r.err != nil {
+		return nil
+	}
+	return r.message[last][at:]
+}
+
+// readPayload appends any number of bytes to the message.
+func (r *messageReader) readPayload(n uint64) {
+	r.check(n <= maxMessage)
+	for ; n > 0 && r.err == nil; n -= min(n, chunkSize) {
+		r.read(min(n, chunkSize))
+	}
 }
 
 // readUint reads a big-endian number of size bytes.
@@ -165,7 +177,7 @@ func (r *messageReader) readValue() uint64 {
 	case head&0xe0 == 0xa0: // fixstr
 		r.read(head & 0x1f)
 	case head >= 0xd9 && head <= 0xdb: // str 8 to 32
-		r.read(r.readUint(1 << (head - 0xd9)))
+		r.readPayload(r.readUint(1 << (head - 0xd9)))
 	default:
 		r.check(head == 0xc0 || head == 0xc2 || head == 0xc3) // nil, false, true
 	}

@@ -2,7 +2,6 @@ package transport
 
 import (
 	"bufio"
-	"bytes"
 	"net"
 	"sync"
 
@@ -105,14 +104,15 @@ func (s *stream) Close() error {
 // incoming is a stream that somebody else has opened. It carries one message.
 type incoming struct {
 	*stream
-	message *bytes.Reader // nil before the first Read
+	received bool
+	message  net.Buffers // what Read has not returned yet
 }
 
 // Read waits for the whole message before it returns any of it. Memberlist has set a deadline.
-func (in *incoming) Read(b []byte) (int, error) {
-	if in.message == nil {
-		message, err := readMessage(bufio.NewReader(chargedReader{in.stream}))
-		if in.message = bytes.NewReader(message); err != nil {
+func (in *incoming) Read(b []byte) (n int, err error) {
+	if !in.received {
+		in.received = true
+		if in.message, err = readMessage(bufio.NewReader(chargedReader{in.stream})); err != nil {
 			return 0, err
 		}
 	}

@@ -213,7 +213,7 @@ func FuzzMemberlist(f *testing.F) {
 	f.Add([]byte("\x08\x81\xaaUserMsgLen\x02hi"))
 	f.Add([]byte("\x07\x01\x00\x09\x00\x81\xa5SeqNo\x01"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		if message, err := readMessage(bytes.NewReader(data)); err == nil && !bytes.HasPrefix(data, message) {
+		if message, err := readMessage(bytes.NewReader(data)); err == nil && !bytes.HasPrefix(data, bytes.Join(message, nil)) {
 			t.Errorf("read %q", message)
 		}
 		synctest.Test(t, func(t *testing.T) {
