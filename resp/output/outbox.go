@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/stats"
+	"github.com/dynaring/dynaring/resp/tlsconn"
 )
 
 const (
@@ -35,7 +36,7 @@ type Outbox struct {
 	opts    *Options
 	socket  net.Conn                        // nil until Attach
 	evicted func(waiting int, limit string) // see New
-	direct  *sender                         // writes to the client's socket without waiting
+	direct  func([]byte) (int, error)       // writes to the client's socket without waiting
 	wrote   chan struct{}                   // tells the connection's goroutine that the queue has become shorter
 	writer  sync.WaitGroup                  // the goroutine that writes the queue, if there is one
 	mu      struct {
@@ -74,7 +75,14 @@ func New(opts *Options, evicted func(waiting int, limit string)) *Outbox {
 }
 
 // Attach gives the outbox its socket. It must be called before anything is sent.
-func (o *Outbox) Attach(socket net.Conn) { o.socket, o.direct = socket, newSender(socket) }
+func (o *Outbox) Attach(socket net.Conn) {
+	o.socket = socket
+	if secure, ok := socket.(*tlsconn.Conn); ok {
+		o.direct = secure.TryWrite
+	} else {
+		o.direct = newSender(socket).write
+	}
+}
 
 // Wait waits for the goroutine that writes the queue. Call it after Drain.
 func (o *Outbox) Wait() { o.writer.Wait() }
@@ -86,7 +94,7 @@ func (o *Outbox) Send(p []byte) (free []byte, err error) {
 		o.awaitCapacity()
 		return o.queueReplies(p)
 	}
-	n, err := o.direct.write(p)
+	n, err := o.direct(p)
 	o.opts.Counters.AddWrite(n)
 	if err == nil && n < len(p) {
 		n, err = o.writeWhileFast(p, n)
@@ -204,6 +212,9 @@ func (o *Outbox) writeQueue() {
 		pieces, size := o.nextWrite()
 		if size == 0 {
 			return
+		}
+		if _, secure := o.socket.(*tlsconn.Conn); secure && len(pieces) > 1 {
+			pieces = net.Buffers{bytes.Join(pieces, nil)} // else each piece takes a record and a system call
 		}
 		n, err := pieces.WriteTo(o.socket)
 		o.opts.Counters.AddWrite(int(n))

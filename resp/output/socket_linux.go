@@ -6,6 +6,8 @@ import (
 	"syscall"
 
 	"golang.org/x/sys/unix"
+
+	"github.com/dynaring/dynaring/resp/tlsconn"
 )
 
 // sender does non-blocking writes to a socket.
@@ -56,6 +58,9 @@ func unacknowledged(c net.Conn) (n int) {
 
 // HasInput reports whether a connection has received bytes that were not read yet.
 func HasInput(c net.Conn) (yes bool) {
+	if secure, ok := c.(*tlsconn.Conn); ok {
+		return secure.HasInput()
+	}
 	control(c, func(fd int) {
 		var b [1]byte
 		n, _, err := syscall.Recvfrom(fd, b[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
@@ -66,6 +71,9 @@ func HasInput(c net.Conn) (yes bool) {
 
 // HungUp reports whether the other end has closed a connection, as far as is known.
 func HungUp(c net.Conn) (yes bool) {
+	if secure, ok := c.(*tlsconn.Conn); ok {
+		return secure.HungUp()
+	}
 	control(c, func(fd int) {
 		var b [1]byte
 		n, _, err := syscall.Recvfrom(fd, b[:], syscall.MSG_PEEK|syscall.MSG_DONTWAIT)
@@ -81,7 +89,7 @@ func Cork(c net.Conn) {
 }
 
 func control(c net.Conn, do func(fd int)) {
-	if tcp, ok := c.(*net.TCPConn); ok {
+	if tcp, ok := tlsconn.Socket(c).(*net.TCPConn); ok {
 		if raw, err := tcp.SyscallConn(); err == nil {
 			raw.Control(func(fd uintptr) { do(int(fd)) })
 		}

@@ -60,7 +60,7 @@ var lines = [][]string{
 	{"resp/lua/stdlib", "resp/session"},
 	{"resp/login", "resp/lua/compiler", "resp/pubsub", "resp/tracking"},
 	{"resp/lua/syntax", "resp/lua/vm", "resp/output"},
-	{"resp/broadcast", "resp/fidelity", "resp/lua/number", "resp/scriptstore", "resp/stats", "resp/topology"},
+	{"resp/broadcast", "resp/fidelity", "resp/lua/number", "resp/scriptstore", "resp/stats", "resp/tlsconn", "resp/topology"},
 	{"resp/acl"},
 
 	// Anti-entropy.
