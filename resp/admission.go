@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/resp/session"
+	"github.com/dynaring/dynaring/resp/tlsconn"
 	"github.com/dynaring/dynaring/ring/preauth"
 )
 
@@ -77,7 +78,7 @@ type pendingLogin struct {
 
 // evictable is a client's connection as the limiters see it.
 type evictable struct {
-	net.Conn // below any TLS, whose Close may wait for the client
+	net.Conn // below any TLS
 	client   *session.Client
 }
 
@@ -96,10 +97,7 @@ func (p *pendingLogin) releaseTickets() bool {
 
 // beginLogin makes a new connection pending. It may wait for room: see [preauth.Limiter.Admit].
 func (c *conn) beginLogin() {
-	socket := evictable{c.Conn, c.session.Client}
-	if secure, ok := c.Conn.(tlsConn); ok {
-		socket.Conn = secure.NetConn()
-	}
+	socket := evictable{tlsconn.Socket(c.Conn), c.session.Client}
 	c.pending = &pendingLogin{socket: socket, ticket: c.s.admission.pending.Admit(socket)}
 }
 

@@ -52,6 +52,7 @@ func parseTable(t *testing.T, text string) *topology.SlotTable {
 				if _, err := fmt.Sscan(port, &n.Port); err != nil {
 					t.Fatal(err)
 				}
+				n.PlainPort = n.Port
 			}
 			place[w[0]], nodes = i, append(nodes, n)
 			continue

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/tlsconn"
 )
 
 // conn is a client's connection. It reads a batch of whole commands, carries the batch out, and
@@ -34,17 +35,11 @@ type conn struct {
 	drainUntil atomic.Int64 // Unix ns until which a stopping server waits for the client; 0: not set
 }
 
-// tlsConn is a connection of a TLS port, such as a [tls.Conn].
-type tlsConn interface {
-	HandshakeContext(context.Context) error
-	NetConn() net.Conn
-}
-
 // run serves the client until the client or the server ends the connection. A panic ends
 // the connection too, without an error reply: the client may have got half of another reply.
 func (c *conn) run() {
 	c.s.opts.Panics.Catch(func() {
-		if secure, ok := c.Conn.(tlsConn); ok && !c.acceptTLS(secure) {
+		if secure, ok := c.Conn.(*tlsconn.Conn); ok && !c.acceptTLS(secure) {
 			return
 		}
 		for c.readBatch() == nil && c.serve() {
@@ -53,13 +48,16 @@ func (c *conn) run() {
 	if w := c.session.blocked; w != nil {
 		c.s.opts.Panics.Catch(func() { c.abandonWait(w) })
 	}
+	if c.protocolErr == proto.ErrTLS && !c.session.TLS {
+		c.s.tlsFailures.ReportTLSOnPlainPort(c.Conn)
+	}
 	c.Close()
 }
 
 // acceptTLS runs the handshake, and reports whether the client is to be served.
-func (c *conn) acceptTLS(secure tlsConn) bool {
+func (c *conn) acceptTLS(secure *tlsconn.Conn) bool {
 	ticket := c.s.admission.handshakes.Admit(c.pending.socket)
-	err := secure.HandshakeContext(context.Background()) // the limiter or the drain interrupts it
+	err := secure.Handshake() // the limiter or the drain interrupts it
 	if !ticket.Release() || err != nil {
 		c.s.Log.Debug("a client's TLS handshake failed", "addr", c.session.Addr, "err", err)
 		return false
@@ -67,11 +65,23 @@ func (c *conn) acceptTLS(secure tlsConn) bool {
 	if c.s.refuseClient(c.Conn) {
 		return false
 	}
+	c.logInByCertificate(secure.CommonName())
 	if c.session.Authenticated && !c.finishLogin() {
 		writeRefusal(c.Conn, errMaxClients)
 		return false
 	}
 	return true
+}
+
+// logInByCertificate logs the client in as the user that its verified certificate names, if
+// tls-auth-clients-user says so. Without such a user it stays what any new client is.
+func (c *conn) logInByCertificate(name string) {
+	if name == "" || !c.s.Settings().CertificateUser {
+		return
+	}
+	if l, ok := c.s.Logins.ByCertificate(name, c.session.Addr); ok {
+		c.session.LogIn(l)
+	}
 }
 
 // readBatch waits for a batch of whole commands. While a client has not authenticated, a

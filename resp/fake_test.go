@@ -474,7 +474,7 @@ func (n *fakeNode) Slots() *topology.SlotTable {
 			self = i
 		}
 		nodes = append(nodes, topology.SlotNode{
-			Name: m.name, ID: fmt.Sprintf("%040x", i+1), Host: "10.0.0.1", Port: 9000 + i, PeerPort: 16000 + i,
+			Name: m.name, ID: fmt.Sprintf("%040x", i+1), Host: "10.0.0.1", Port: 9000 + i, PlainPort: 9000 + i, PeerPort: 16000 + i,
 			Up: !m.down, Epoch: i + 1,
 		})
 	}

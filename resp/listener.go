@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/tlsconn"
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
@@ -87,7 +88,7 @@ func (l *listener) accept() (*conn, error) {
 			time.Sleep(acceptPause)
 			continue
 		}
-		_, secure := c.(tlsConn) // it cannot be told of a refusal before its handshake
+		_, secure := c.(*tlsconn.Conn) // it cannot be told of a refusal before its handshake
 		if !secure && l.s.refuseClient(c) {
 			c.Close()
 			continue
@@ -146,6 +147,7 @@ func (l *listener) addConn(socket net.Conn) *conn {
 	c.session = l.s.newSession(socket.RemoteAddr().String(), socket.LocalAddr().String())
 	c.session.Socket, c.session.View = socket, l.view
 	c.session.Drain = c.drain
+	_, c.session.TLS = socket.(*tlsconn.Conn)
 	c.session.Out.Attach(socket)
 	l.mu.Lock()
 	defer l.mu.Unlock()

@@ -31,7 +31,7 @@ func redirect(b *batch, r *dispatch.Command, args [][]byte) error {
 	if owns && b.ss.KnownSlots == nil {
 		return nil
 	}
-	t := b.s.Cluster.Slots()
+	t := b.SlotTable()
 	if t == nil {
 		return nil // the node is loading: the command itself will fail with that error
 	}

@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/resp/pubsub"
 	"github.com/dynaring/dynaring/resp/script"
 	"github.com/dynaring/dynaring/resp/session"
+	"github.com/dynaring/dynaring/resp/tlsconn"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/resp/tracking"
 )
@@ -37,6 +38,7 @@ type Server struct {
 	redirecting atomic.Bool  // see StartRedirecting
 	held        heldSockets
 	admission   *admission
+	tlsFailures *tlsconn.FailureLog
 
 	batches sync.Pool // not global, because a synctest bubble must share nothing with other tests
 }
@@ -67,7 +69,7 @@ func New(o Options) (*Server, error) {
 		set := s.Settings()
 		return output.Limits{Subscriber: set.SubscriberLimit, Normal: set.NormalLimit, Total: set.TotalOutputLimit}
 	}}
-	s.admission = newAdmission(&s.opts)
+	s.admission, s.tlsFailures = newAdmission(&s.opts), tlsconn.NewFailureLog(o.Logger)
 	s.scripts = script.New(&s.Server, o.ScriptMemory)
 	onKeys, err := catalog.NewTable()
 	if err != nil {

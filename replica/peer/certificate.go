@@ -25,7 +25,7 @@ func CheckCertificate(own tls.Certificate, authorities *x509.CertPool, host stri
 	var errs []error
 	wrong := func(err error) {
 		if err != nil {
-			errs = append(errs, errors.New(describeFlaw(leaf, err)))
+			errs = append(errs, errors.New(DescribeFlaw(leaf, err)))
 		}
 	}
 	verify := func(use x509.ExtKeyUsage) (chains [][]*x509.Certificate, err error) {
@@ -52,9 +52,9 @@ func ExpiresFirst(chain []*x509.Certificate) *x509.Certificate { return slices.M
 
 func byEnd(a, b *x509.Certificate) int { return a.NotAfter.Compare(b.NotAfter) }
 
-// describeFlaw says why a node refuses a certificate, and what to do about it, as the end of a
+// DescribeFlaw says why a node refuses a certificate, and what to do about it, as the end of a
 // sentence about the certificate.
-func describeFlaw(c *x509.Certificate, err error) string {
+func DescribeFlaw(c *x509.Certificate, err error) string {
 	var host x509.HostnameError
 	var invalid x509.CertificateInvalidError
 	var stranger x509.UnknownAuthorityError

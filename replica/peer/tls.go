@@ -139,7 +139,7 @@ func (o *Options) explainTLS(err error, whom string) error {
 	detail := ""
 	switch {
 	case errors.As(err, &bad):
-		detail = fmt.Sprintf("%s refuses the certificate of %s: it %s", o.Self.Name, whom, describeFlaw(bad.UnverifiedCertificates[0], bad.Err))
+		detail = fmt.Sprintf("%s refuses the certificate of %s: it %s", o.Self.Name, whom, DescribeFlaw(bad.UnverifiedCertificates[0], bad.Err))
 	case isPlainPeer(err):
 		detail = fmt.Sprintf("%s uses TLS, and %s does not: %s", o.Self.Name, whom, allOrNone)
 	case errors.As(err, &alert) && alert.Op == "remote error" && strings.Contains(alert.Err.Error(), "certificate"):

@@ -3,6 +3,7 @@ package admin
 import (
 	"cmp"
 	"crypto/rand"
+	"crypto/tls"
 	"encoding/hex"
 	"log/slog"
 	"time"
@@ -21,6 +22,12 @@ type Options struct {
 	Start      map[string]string
 	Parameters []Parameter
 	Process    Process
+
+	// ReloadTLS gives the TLS ports new settings, and reads their files again. If it fails, the
+	// ports go on as before. nil: no port speaks TLS.
+	ReloadTLS func(TLSSettings) error
+	// DialTLS returns a configuration for MIGRATE, which needs it after tls-cluster yes.
+	DialTLS func(TLSSettings) (*tls.Config, error)
 
 	Now    func() time.Time // the wall clock
 	Logger *slog.Logger     // nil: discard

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"crypto/tls"
 	"fmt"
 	"maps"
 	"slices"
@@ -129,7 +130,10 @@ type config struct {
 	all    []*parameter
 	now    atomic.Pointer[dispatch.Settings] // derived from the values
 
-	syncsEveryWrite bool // Process.SyncsEveryWrite
+	syncsEveryWrite bool   // Process.SyncsEveryWrite
+	servesTLS       bool   // some port speaks TLS
+	tlsPort         string // the value of tls-port that is true
+	dialTLS         func(TLSSettings) (*tls.Config, error)
 
 	mu struct {
 		sync.Mutex
@@ -140,8 +144,11 @@ type config struct {
 
 // newConfig returns the config at the start: Redis's defaults, changed by the values in
 // start.
-func newConfig(start map[string]string) (*config, error) {
-	c := &config{all: parameters(), byName: map[string]*parameter{}}
+func newConfig(start map[string]string, o *Options) (*config, error) {
+	c := &config{
+		all: parameters(), byName: map[string]*parameter{},
+		syncsEveryWrite: o.Process.SyncsEveryWrite, servesTLS: o.ReloadTLS != nil, dialTLS: o.DialTLS,
+	}
 	c.mu.values, c.mu.set = map[*parameter]string{}, map[*parameter]bool{}
 	for _, p := range c.all {
 		c.byName[p.name] = p
@@ -157,7 +164,8 @@ func newConfig(start map[string]string) (*config, error) {
 		}
 		c.mu.values[p] = value
 	}
-	now, err := newSettings(c.value)
+	c.tlsPort = c.value("tls-port")
+	now, err := c.newSettings()
 	c.now.Store(now)
 	return c, err
 }
@@ -173,8 +181,8 @@ func (c *config) named(name string) string {
 }
 
 // set sets all of the parameters or none. It returns those that it has set for the first time,
-// or to a new value.
-func (c *config) set(list []Parameter) (news []*parameter, err error) {
+// or to a new value. If the TLS ports use one of them, reloadTLS has to succeed, unless it is nil.
+func (c *config) set(list []Parameter, reloadTLS func(TLSSettings) error) (news []*parameter, err error) {
 	params := make([]*parameter, len(list))
 	seen := map[*parameter]bool{}
 	for i, s := range list {
@@ -203,7 +211,12 @@ func (c *config) set(list []Parameter) (news []*parameter, err error) {
 		}
 		c.mu.values[p] = value
 	}
-	now, err := newSettings(c.value)
+	now, err := c.newSettings()
+	if i := slices.IndexFunc(params, isOfTLSPorts); err == nil && i >= 0 && reloadTLS != nil {
+		if err = reloadTLS(newTLSSettings(c.value)); err != nil {
+			err = &tlsError{list[i].Name, err}
+		}
+	}
 	if err != nil {
 		c.mu.values = old
 		return nil, err
@@ -212,6 +225,13 @@ func (c *config) set(list []Parameter) (news []*parameter, err error) {
 	maps.Copy(c.mu.set, seen)
 	c.now.Store(now)
 	return news, nil
+}
+
+// tlsError says why the TLS ports could not take a parameter. It may describe any file of the
+// machine, so it is for the log and not for clients.
+type tlsError struct {
+	parameter string
+	error
 }
 
 func errConfigSet(name string, why error) fault {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -20,13 +21,14 @@ func (a *Admin) configure() (err error) {
 	if level := a.opts.Process.Level; level != nil {
 		start["loglevel"] = LevelName(level.Level())
 	}
-	if a.config, err = newConfig(start); err != nil {
+	if a.config, err = newConfig(start, &a.opts); err != nil {
 		return err
 	}
-	a.config.syncsEveryWrite = a.opts.Process.SyncsEveryWrite
-	var all []*parameter
+	all := slices.DeleteFunc(slices.Clone(a.config.all), func(p *parameter) bool { // these have flags
+		return !isOfTLSPorts(p) || a.config.named(p.name) == p.byDefault
+	})
 	for _, p := range a.opts.Parameters {
-		news, err := a.set([]Parameter{p})
+		news, err := a.set([]Parameter{p}, nil) // the TLS ports have begun with these values
 		if err != nil {
 			return fmt.Errorf("parameter %q: %w", p.Name+" "+p.Value, err)
 		}
@@ -39,15 +41,15 @@ func (a *Admin) configure() (err error) {
 // Set sets all of the parameters or none, as CONFIG SET does, and logs which have no effect. A
 // value that is set again is not logged again: applications do that on every connection.
 func (a *Admin) Set(list []Parameter) error {
-	news, err := a.set(list)
+	news, err := a.set(list, a.opts.ReloadTLS)
 	a.config.logIgnored(a.opts.Logger, news)
 	return err
 }
 
 // set is config.set, and also sets the level of the log.
-func (a *Admin) set(list []Parameter) (news []*parameter, err error) {
+func (a *Admin) set(list []Parameter, reloadTLS func(TLSSettings) error) (news []*parameter, err error) {
 	before := a.config.named("loglevel")
-	if news, err = a.config.set(list); err != nil {
+	if news, err = a.config.set(list, reloadTLS); err != nil {
 		return nil, err
 	}
 	if now := a.config.named("loglevel"); now != before && a.opts.Process.Level != nil {
@@ -95,11 +97,15 @@ func (a *Admin) configSet(c *dispatch.Caller, args [][]byte) any {
 	for pair := range slices.Chunk(args[2:], 2) {
 		list = append(list, Parameter{string(pair[0]), string(pair[1])})
 	}
-	if slices.ContainsFunc(list, opensTLSPort) {
-		return errConfigSet("tls-port", fault(noClientTLS))
+	if slices.ContainsFunc(list, a.config.changesTLSPort) {
+		return errConfigSet("tls-port", fault(fixedTLSPort))
 	}
 	password := a.config.named("requirepass")
-	if err := a.Set(list); err != nil {
+	err := a.Set(list)
+	if bad, ok := errors.AsType[*tlsError](err); ok {
+		a.opts.Logger.Warn("CONFIG SET cannot change TLS: keeping the previous certificates and settings", "err", bad.error)
+		return errConfigSet(bad.parameter, fault("Unable to update TLS configuration. Check server logs."))
+	} else if err != nil {
 		return err
 	}
 	if a.config.named("requirepass") != password {
@@ -110,12 +116,12 @@ func (a *Admin) configSet(c *dispatch.Caller, args [][]byte) any {
 	return proto.OK
 }
 
-// opensTLSPort reports whether p asks for a TLS port. A client that asks for one is refused, as
-// it would go on to rely on encryption. In the node's own settings it only causes a warning, so
-// that the node still starts.
-func opensTLSPort(p Parameter) bool {
+// changesTLSPort reports whether p asks to open, move or close the TLS port. A client that asks is
+// refused, as it would go on to rely on that. In the node's own settings it only causes a warning,
+// so that the node still starts.
+func (c *config) changesTLSPort(p Parameter) bool {
 	port, err := strconv.ParseUint(p.Value, 10, 16)
-	return strings.EqualFold(p.Name, "tls-port") && err == nil && port != 0
+	return strings.EqualFold(p.Name, "tls-port") && err == nil && strconv.FormatUint(port, 10) != c.tlsPort
 }
 
 // configRewrite writes the parameters that CONFIG SET changed to the configuration file.

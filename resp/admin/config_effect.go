@@ -21,8 +21,16 @@ var effective = []string{
 	"proto-max-bulk-len", "requirepass", "slowlog-log-slower-than", "slowlog-max-len", "timeout", "tls-cluster", "tracking-table-max-keys",
 }
 
-// migrateFiles are the parameters that are effective while tls-cluster is yes.
-var migrateFiles = []string{"tls-ca-cert-file", "tls-cert-file", "tls-key-file", "tls-client-cert-file", "tls-client-key-file"}
+// Parameters of TLS that are effective while a port speaks TLS, and while tls-cluster is yes.
+var (
+	sharedTLSFiles = []string{"tls-ca-cert-file", "tls-ca-cert-dir", "tls-cert-file", "tls-key-file", "tls-key-file-pass"}
+	ofTLSPorts     = slices.Concat(sharedTLSFiles, []string{
+		"tls-auth-clients", "tls-auth-clients-user", "tls-protocols", "tls-ciphers", "tls-session-caching", "tls-session-cache-timeout",
+	})
+	ofMigrate = slices.Concat(sharedTLSFiles, []string{"tls-client-cert-file", "tls-client-key-file", "tls-client-key-file-pass"})
+)
+
+func isOfTLSPorts(p *parameter) bool { return slices.Contains(ofTLSPorts, p.name) }
 
 // safeguard is a group of parameters that promise something which this server does not do.
 type safeguard struct {
@@ -33,7 +41,10 @@ type safeguard struct {
 	unmet func(c *config, p *parameter) bool
 }
 
-const noClientTLS = "clients' connections are not encrypted: let a proxy such as stunnel accept TLS"
+const (
+	noClientTLS  = "clients' connections are not encrypted: start the node with --tls-addr"
+	fixedTLSPort = "that port is not encrypted or opened while the node runs: start it with --tls-addr, or with tls-port in its redis.conf"
+)
 
 // safeguards are searched in order.
 var safeguards = []safeguard{
@@ -55,11 +66,16 @@ var safeguards = []safeguard{
 	{names: "cluster-link-sendbuf-limit repl-backlog-*", warning: "--hint-limit bounds what is kept for other nodes"},
 	{names: "propagation-error-behavior replica-ignore-disk-write-errors", warning: "a node whose disk fails always stops"},
 
-	{names: "tls-port", warning: noClientTLS},
+	{names: "tls-port", warning: fixedTLSPort, unmet: func(c *config, p *parameter) bool { return c.named(p.name) != c.tlsPort }},
 	{names: "tls-cluster", warning: "it encrypts MIGRATE alone: traffic between nodes is encrypted by --tls-cert, --tls-key and --tls-ca"},
-	{names: strings.Join(migrateFiles, " "), warning: "only MIGRATE uses it, after tls-cluster yes; " + noClientTLS, unmet: isUnusedFile},
 	{names: "tls-replication", warning: "traffic between nodes is encrypted by --tls-cert, --tls-key and --tls-ca"},
-	{names: "tls-*", warning: "MIGRATE and the nodes use Go's defaults for TLS; " + noClientTLS},
+	{names: "tls-client-*", warning: "only MIGRATE uses it, after tls-cluster yes", unmet: isSetInVain},
+	{names: strings.Join(sharedTLSFiles, " "), warning: "only MIGRATE uses it, after tls-cluster yes; " + noClientTLS, unmet: isSetInVain},
+	{names: "tls-ciphersuites", warning: "Go always offers AES-128-GCM, AES-256-GCM and ChaCha20-Poly1305 in TLS 1.3"},
+	{names: "tls-dh-params-file", warning: "Go exchanges keys only on elliptic curves, which need no such file"},
+	{names: "tls-prefer-server-ciphers", warning: "Go chooses the cipher suite by its own order, and by the hardware of both ends"},
+	{names: "tls-session-cache-size", warning: "sessions are resumed by tickets, which take no memory on the node"},
+	{names: "tls-*", warning: noClientTLS, unmet: isSetInVain},
 	{names: "masterauth masteruser", warning: "nodes authenticate each other by --cluster-secret"},
 	{names: "bind-source-addr socket-mark-id", warning: "outgoing connections are unmarked, and the routing table chooses their source address"},
 	{names: "cluster-announce-* replica-announce-*", warning: "--advertise-host says where others reach this node"},
@@ -93,7 +109,9 @@ func syncsTooRarely(c *config, p *parameter) bool {
 	return c.named(p.name) == "always" && !c.syncsEveryWrite
 }
 
-func isUnusedFile(c *config, p *parameter) bool { return c.named(p.name) != "" && !c.takesEffect(p) }
+func isSetInVain(c *config, p *parameter) bool {
+	return c.named(p.name) != p.byDefault && !c.takesEffect(p)
+}
 
 // safeguardOf returns the safeguard that a parameter belongs to, or nil.
 func safeguardOf(name string) *safeguard {
@@ -119,7 +137,8 @@ func (c *config) warning(p *parameter) string {
 
 // takesEffect reports whether the server acts on p now.
 func (c *config) takesEffect(p *parameter) bool {
-	return slices.Contains(effective, p.name) || c.named("tls-cluster") == yes && slices.Contains(migrateFiles, p.name)
+	return slices.Contains(effective, p.name) || c.servesTLS && isOfTLSPorts(p) ||
+		c.named("tls-cluster") == yes && slices.Contains(ofMigrate, p.name)
 }
 
 // logIgnored logs which of the parameters, which have just been set, have no effect. It logs no

@@ -125,7 +125,7 @@ func TestSafeguardWarnings(t *testing.T) {
 func TestTLSPortIsRefused(t *testing.T) {
 	t.Parallel()
 	s := serve(t, topology.PlainView, Options{})
-	s.expect("CONFIG SET timeout 100 TLS-port 7443", "-ERR CONFIG SET failed (possibly related to argument 'tls-port') - "+noClientTLS+"\r\n")
+	s.expect("CONFIG SET timeout 100 TLS-port 7443", "-ERR CONFIG SET failed (possibly related to argument 'tls-port') - "+fixedTLSPort+"\r\n")
 	s.expect("CONFIG GET timeout", "*2\r\n$7\r\ntimeout\r\n$1\r\n0\r\n")
 	s.expect("CONFIG SET tls-port 0", "+OK\r\n")
 }

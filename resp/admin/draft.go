@@ -6,7 +6,7 @@ type Draft struct{ config *config }
 
 // NewDraft returns a draft with Redis's defaults.
 func NewDraft() (*Draft, error) {
-	c, err := newConfig(nil)
+	c, err := newConfig(nil, new(Options))
 	return &Draft{c}, err
 }
 
@@ -36,6 +36,9 @@ func (d *Draft) Set(name, value string) error {
 
 // Value returns the value of a parameter.
 func (d *Draft) Value(name string) string { return d.config.named(name) }
+
+// TLS returns the values of the parameters for TLS.
+func (d *Draft) TLS() TLSSettings { return newTLSSettings(d.config.named) }
 
 // Changed returns the parameters that were set.
 func (d *Draft) Changed() []Parameter { return d.config.changed() }

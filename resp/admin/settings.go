@@ -1,7 +1,7 @@
 package admin
 
 import (
-	"cmp"
+	"crypto/tls"
 	"fmt"
 	"log/slog"
 	"math"
@@ -37,8 +37,9 @@ func LevelName(l slog.Level) string {
 }
 
 // newSettings makes the server's settings from the values of the parameters, each of which has
-// been checked already.
-func newSettings(value func(name string) string) (*dispatch.Settings, error) {
+// been checked already. The mutex is held.
+func (c *config) newSettings() (*dispatch.Settings, error) {
+	value := c.value
 	var err error
 	number := func(name string) int64 {
 		n, e := strconv.ParseInt(value(name), 10, 64)
@@ -59,11 +60,10 @@ func newSettings(value func(name string) string) (*dispatch.Settings, error) {
 		Histograms:       value("latency-tracking") == yes,
 		TotalOutputLimit: clientMemory(value("maxmemory-clients"), value("maxmemory")),
 	}
+	secure := newTLSSettings(value)
+	s.CertificateUser = c.servesTLS && secure.CertificateUser
 	if value("tls-cluster") == yes {
-		s.MigrateTLS = &dispatch.TLSFiles{
-			CA:   value("tls-ca-cert-file"),
-			Cert: cmp.Or(value("tls-client-cert-file"), value("tls-cert-file")), Key: cmp.Or(value("tls-client-key-file"), value("tls-key-file")),
-		}
+		s.MigrateTLS = func() (*tls.Config, error) { return c.dialTLS(secure) }
 	}
 	if err == nil {
 		s.SubscriberLimit, err = outputLimit(value("client-output-buffer-limit"), "pubsub")
@@ -72,6 +72,33 @@ func newSettings(value func(name string) string) (*dispatch.Settings, error) {
 		s.NormalLimit, err = outputLimit(value("client-output-buffer-limit"), "normal")
 	}
 	return s, err
+}
+
+// TLSSettings are the values of the parameters whose names begin with tls-.
+type TLSSettings struct {
+	Server, Client     KeyFiles // for the TLS ports, and for MIGRATE if that has its own
+	CAFile, CADir      string
+	AuthClients        string // "yes", "no" or "optional"
+	CertificateUser    bool   // tls-auth-clients-user is CN
+	Protocols, Ciphers string // as OpenSSL takes them; "": the defaults
+	SessionCaching     bool
+	SessionTimeout     time.Duration // 0: no limit
+}
+
+// KeyFiles are the paths of a certificate and its key, and the passphrase of the key.
+type KeyFiles struct{ Cert, Key, Passphrase string }
+
+// newTLSSettings is to TLS what newSettings is to the server.
+func newTLSSettings(value func(name string) string) TLSSettings {
+	seconds, _ := strconv.ParseInt(value("tls-session-cache-timeout"), 10, 64)
+	return TLSSettings{
+		Server: KeyFiles{value("tls-cert-file"), value("tls-key-file"), value("tls-key-file-pass")},
+		Client: KeyFiles{value("tls-client-cert-file"), value("tls-client-key-file"), value("tls-client-key-file-pass")},
+		CAFile: value("tls-ca-cert-file"), CADir: value("tls-ca-cert-dir"),
+		AuthClients: value("tls-auth-clients"), CertificateUser: value("tls-auth-clients-user") == "CN",
+		Protocols: value("tls-protocols"), Ciphers: value("tls-ciphers"),
+		SessionCaching: value("tls-session-caching") == yes, SessionTimeout: atMost(seconds, time.Second),
+	}
 }
 
 // atMost returns n units, or the longest possible Duration if that is less.

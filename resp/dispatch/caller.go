@@ -94,12 +94,15 @@ func (c *Caller) Value(key []byte) ([]byte, error) {
 	return v[0].Bytes(), nil
 }
 
+// SlotTable returns the slot table as the client is shown it; nil before the node is a member.
+func (c *Caller) SlotTable() *topology.SlotTable { return c.Server.Cluster.Slots().For(c.Session.TLS) }
+
 // LedSlots returns the slots that commands without a key are about; nil means all.
 func (c *Caller) LedSlots() []ring.Range {
 	if c.Session.View == topology.PlainView {
 		return nil
 	}
-	t := c.Server.Cluster.Slots()
+	t := c.SlotTable()
 	if t == nil {
 		return nil
 	}

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"crypto/tls"
 	"time"
 
 	"github.com/dynaring/dynaring/replica/wire"
@@ -26,17 +27,14 @@ type Settings struct {
 	TrackedKeys   int64         // most keys in the tracking table; 0: no limit
 	BusyThreshold time.Duration // after which a script makes others get BUSY; 0: never
 	Events        wire.Events   // what notify-keyspace-events says
-	MigrateTLS    *TLSFiles     // nil: MIGRATE uses no TLS
+
+	CertificateUser bool // a client is logged in as the user that its certificate names
+	// MigrateTLS returns a new configuration for a connection of MIGRATE; nil: MIGRATE uses no TLS.
+	MigrateTLS func() (*tls.Config, error)
 
 	SlowerThan       time.Duration // the slow log takes commands from this duration on; negative: none
 	SlowLogLength    int64         // most entries of the slow log
 	DenialLogLength  int64         // most entries of ACL LOG
 	LatencyThreshold time.Duration // the latency monitor takes latencies from this one on; 0: none
 	Histograms       bool          // keep a histogram of each command's latency
-}
-
-// TLSFiles are the PEM files with which MIGRATE connects over TLS.
-type TLSFiles struct {
-	CA        string // authorities that may sign the target's certificate; "": those of the system
-	Cert, Key string // this node's client certificate; "": none
 }

@@ -146,6 +146,6 @@ const needsMovedPrefix = "node-redis"
 // gone, the server sends the client one MOVED, so that it reloads the table.
 func trackKnownSlots(c *dispatch.Caller) {
 	if c.Session.View == topology.ClusterView && strings.HasPrefix(c.Session.Library[0], needsMovedPrefix) {
-		c.Session.KnownSlots = c.Server.Cluster.Slots()
+		c.Session.KnownSlots = c.SlotTable()
 	}
 }

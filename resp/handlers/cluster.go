@@ -22,7 +22,7 @@ const (
 // onSlots returns the handler of a command that needs the slot table.
 func onSlots(run func(c *dispatch.Caller, t *topology.SlotTable, args [][]byte) any) dispatch.Handler {
 	return func(c *dispatch.Caller, args [][]byte) any {
-		if t := c.Server.Cluster.Slots(); t != nil {
+		if t := c.SlotTable(); t != nil {
 			return run(c, t, args)
 		}
 		return route.ErrLoading
@@ -70,7 +70,14 @@ func shardNode(n *topology.SlotNode, role string) proto.Map {
 	if !n.Up {
 		health = "fail"
 	}
-	return proto.Map{"id", n.ID, "port", n.Port, "ip", n.Host, "endpoint", n.Host, "role", role, "replication-offset", 0, "health", health}
+	node := proto.Map{"id", n.ID}
+	if n.PlainPort != 0 {
+		node = append(node, "port", n.PlainPort)
+	}
+	if n.TLSPort != 0 {
+		node = append(node, "tls-port", n.TLSPort)
+	}
+	return append(node, "ip", n.Host, "endpoint", n.Host, "role", role, "replication-offset", 0, "health", health)
 }
 
 // clusterNodes answers a line for every member: each is shown as the master of

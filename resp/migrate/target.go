@@ -5,11 +5,8 @@ import (
 	"bytes"
 	"context"
 	"crypto/tls"
-	"crypto/x509"
 	"errors"
-	"fmt"
 	"net"
-	"os"
 	"strconv"
 	"syscall"
 	"time"
@@ -47,7 +44,7 @@ func connect(ctx context.Context, s *dispatch.Server, dial Dialer, host, port []
 	if len(host) == 0 || bytes.IndexByte(host, 0) >= 0 {
 		return nil, errConnecting // an empty host would mean this machine
 	}
-	secure, err := tlsConfig(s.Settings().MigrateTLS, string(host))
+	secure, err := tlsConfig(s.Settings(), string(host))
 	if err != nil {
 		s.Log.Warn("MIGRATE cannot use the files of tls-ca-cert-file, tls-cert-file and tls-key-file", "err", err)
 		return nil, errTLSFiles
@@ -75,28 +72,16 @@ func connect(ctx context.Context, s *dispatch.Server, dial Dialer, host, port []
 	return t, nil
 }
 
-// tlsConfig reads the files, so a new certificate needs no restart. If f is nil, there is no TLS.
-func tlsConfig(f *dispatch.TLSFiles, host string) (*tls.Config, error) {
-	if f == nil {
+// tlsConfig returns the configuration for a connection to host; nil: there is no TLS.
+func tlsConfig(s *dispatch.Settings, host string) (*tls.Config, error) {
+	if s.MigrateTLS == nil {
 		return nil, nil
 	}
-	c := &tls.Config{ServerName: host}
-	if f.CA != "" {
-		text, err := os.ReadFile(f.CA)
-		if err != nil {
-			return nil, err
-		}
-		if c.RootCAs = x509.NewCertPool(); !c.RootCAs.AppendCertsFromPEM(text) {
-			return nil, fmt.Errorf("%s holds no PEM certificate", f.CA)
-		}
+	c, err := s.MigrateTLS()
+	if err != nil {
+		return nil, err
 	}
-	if f.Cert != "" {
-		own, err := tls.LoadX509KeyPair(f.Cert, f.Key)
-		if err != nil {
-			return nil, err
-		}
-		c.Certificates = []tls.Certificate{own}
-	}
+	c.ServerName = host
 	return c, nil
 }
 

@@ -22,6 +22,13 @@ type protocolError string
 
 func (e protocolError) Error() string { return "ERR Protocol error: " + string(e) }
 
+// ErrTLS ends the connection of a client that begins a TLS handshake. Taken as the start of an
+// inline command, it would leave both ends waiting.
+const ErrTLS = protocolError("this port does not speak TLS")
+
+// tlsHandshake begins a TLS record of the type handshake, in any version.
+const tlsHandshake = "\x16\x03"
+
 // Framer cuts a client's bytes into whole commands. It checks every length when it
 // reads the header, takes more memory only as bytes arrive, and skips a command that is
 // beyond the limits without keeping it. It does no I/O: its owner reads from the socket
@@ -279,6 +286,9 @@ func (f *Framer) beginArgument(n int) {
 }
 
 func (f *Framer) inlineCommand() (more bool, err error) {
+	if bytes.HasPrefix(f.buf[f.r+f.pos:f.w], []byte(tlsHandshake)) {
+		return false, ErrTLS
+	}
 	line, ok, tooBig := f.line('\n', 0)
 	switch {
 	case tooBig:

@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/pubsub"
+	"github.com/dynaring/dynaring/resp/tlsconn"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/resp/tracking"
 )
@@ -22,6 +23,7 @@ type Client struct {
 	Socket          net.Conn      // nil in tests that need no socket
 	ConnectedAt     int64         // Unix ms
 	View            topology.View // of its listener
+	TLS             bool          // it has come by a TLS port
 	Gone            chan struct{} // closed by Kill
 	Out             *output.Outbox
 	Cache           *tracking.Client
@@ -100,7 +102,7 @@ func (c *Client) publish(p Profile) {
 // FD returns the connection's file descriptor, -1 if it has none.
 func (c *Client) FD() int {
 	fd := -1
-	if s, ok := c.Socket.(syscall.Conn); ok {
+	if s, ok := tlsconn.Socket(c.Socket).(syscall.Conn); ok {
 		if raw, err := s.SyscallConn(); err == nil {
 			raw.Control(func(n uintptr) { fd = int(n) }) // not called if the socket is closed
 		}

@@ -1,6 +1,7 @@
 package topology
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 
@@ -14,16 +15,23 @@ type SlotTable struct {
 	Self   int        // this node's index in Nodes
 	Ranges []SlotRange
 
+	// Plain and TLS are the tables for clients of these ports; nil: this one will do. They name only
+	// nodes with a port of the same kind, so their leaders may be stand-ins for the real ones.
+	Plain, TLS *SlotTable
+
 	at    [ring.Slots]uint16 // index in Ranges, by slot
 	shown []SlotRange        // as CLUSTER SLOTS has them
 }
 
 // SlotNode is a member as Redis Cluster's clients know it.
 type SlotNode struct {
-	Name     string
-	ID       string // 40 hex digits, the same for as long as the node keeps its data directory
-	Host     string // "": not known, since this node has not heard of it yet; it is not up
-	Port     int    // of its cluster view
+	Name string
+	ID   string // 40 hex digits, the same for as long as the node keeps its data directory
+	Host string // "": this node has not heard of it yet, or it has no port for the table's clients
+	Port int    // of its cluster view, for the table's clients
+	// PlainPort and TLSPort are the ports of its cluster view at Host; 0: none.
+	PlainPort, TLSPort int
+
 	PeerPort int
 	Up       bool
 	Epoch    int // 1 for the first node that joined, 2 for the second …
@@ -53,6 +61,17 @@ func NewSlotTable(nodes []SlotNode, self int, ranges []SlotRange) *SlotTable {
 	}
 	t.shown = t.leadersFirst()
 	return t
+}
+
+// For returns the table for a client that has come by TLS, or has not. t may be nil.
+func (t *SlotTable) For(tls bool) *SlotTable {
+	switch {
+	case t == nil:
+		return nil
+	case tls:
+		return cmp.Or(t.TLS, t)
+	}
+	return cmp.Or(t.Plain, t)
 }
 
 // leadersFirst orders the ranges so that every leader appears as a leader before it appears as

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/background"
+	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/clocksync"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/explain"
@@ -41,10 +42,11 @@ type Node struct {
 	log  *slog.Logger
 
 	// Ports and credentials.
-	ports      ports.Set
-	peerTLS    *peertls.Policy
-	secrets    atomic.Pointer[[][]byte]
-	maxClients int // as the limit of open files allows; 0: no limit
+	ports       ports.Set
+	peerTLS     *peertls.Policy
+	clientCerts *certs.Reloader // nil: no port speaks TLS to clients
+	secrets     atomic.Pointer[[][]byte]
+	maxClients  int // as the limit of open files allows; 0: no limit
 
 	// The data path, from the bottom up.
 	clusterTime *clustertime.Clock

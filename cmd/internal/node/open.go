@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/background"
+	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/clocksync"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/explain"
@@ -57,7 +58,15 @@ func (n *Node) openPorts() (err error) {
 	if err = n.cfg.CheckReachable(n.log); err != nil {
 		return err
 	}
-	n.ports, err = ports.Open(n.cfg, n.deps.Listen, n.log)
+	files, err := n.cfg.ClientTLSFiles()
+	if err != nil {
+		return err
+	}
+	if n.clientCerts, err = certs.New(n.cfg.Name, files, n.log.With("part", "certificates")); err != nil {
+		return err
+	}
+	certs.WarnOfSharedAuthority(n.clientCerts, n.peerTLS.Certs())
+	n.ports, err = ports.Open(n.cfg, n.deps.Listen, n.clientCerts.TLSConfig, n.log)
 	return err
 }
 
@@ -91,6 +100,7 @@ func (n *Node) openStore(ctx context.Context) error {
 			return err
 		}
 		n.peerTLS.SetNodeName(n.cfg.Name)
+		n.clientCerts.SetNodeName(n.cfg.Name)
 	}
 	n.log.Info("starting", "name", n.cfg.Name, "data-dir", n.cfg.DataDir)
 	n.mesh.Self = n.cfg.Name
@@ -154,7 +164,7 @@ func (n *Node) openOperations() {
 	}
 	n.status = &status.Reporter{
 		Mesh: &n.mesh, Store: n.store, Replica: n.replica, Coordinator: n.coordinator, Workers: n.workers, Health: n.health,
-		Failures: &n.failures, PeerTLS: n.peerTLS, Clock: n.clockSync, Now: n.deps.Now, R: n.cfg.R, W: n.cfg.W,
+		Failures: &n.failures, PeerTLS: n.peerTLS, ClientCerts: n.clientCerts, Clock: n.clockSync, Now: n.deps.Now, R: n.cfg.R, W: n.cfg.W,
 	}
 	n.metrics = &metrics.Collector{
 		Status: n.status, Pauses: &n.pauses, Panics: n.panics, Durability: n.cfg.Durability,

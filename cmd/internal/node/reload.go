@@ -6,6 +6,7 @@ import (
 	"errors"
 	"slices"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/resp/admin"
 )
@@ -16,18 +17,26 @@ import (
 // with itself.
 func (n *Node) Reload(last, next config.Config) error {
 	var errs []error
-	before := append(last.Parameters(), last.RedisConfig...)
-	for _, p := range append(next.Parameters(), next.RedisConfig...) {
-		if !slices.Contains(before, p) {
-			errs = append(errs, n.admin.Set([]admin.Parameter{p}))
-		}
+	for _, together := range next.ChangedParameters(last) {
+		errs = append(errs, n.admin.Set(together))
 	}
+	errs = append(errs, n.clientCerts.Refresh())
 	if level := n.deps.Process.Level; level != nil && next.LogLevel != last.LogLevel {
 		level.Set(next.LogLevel) // CONFIG's loglevel has no word for some levels
 	}
 	files := next.TLSFiles()
 	files.Host = n.cfg.AdvertiseHost
 	return errors.Join(append(errs, n.peerTLS.Reload(context.Background(), files, next.PeerTLSTransition), n.reloadSecrets(next.Secrets()))...)
+}
+
+// clientTLSReloader returns what CONFIG SET calls to change the TLS ports; nil if there are none.
+func (n *Node) clientTLSReloader() func(admin.TLSSettings) error {
+	if n.clientCerts == nil {
+		return nil
+	}
+	return func(s admin.TLSSettings) error {
+		return n.clientCerts.Reload(certs.ClientFiles{TLSSettings: s, Host: n.cfg.TLSHost()})
+	}
 }
 
 // reloadSecrets switches to new cluster secrets, unless that would cut the node off from its

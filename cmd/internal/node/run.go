@@ -31,6 +31,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	}
 	s := newStack()
 	s.start("pauses", func(ctx context.Context) error { return n.pauses.Run(ctx, n.log) })
+	s.start("certificates", n.clientCerts.Run)
 	s.start("storage", n.store.Run)
 	s.start("host lock", n.holdHostLock)
 	s.start("replica", n.replica.Run)

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/ports"
 	"github.com/dynaring/dynaring/resp"
@@ -20,7 +21,7 @@ func (n *Node) newServer() (*resp.Server, error) {
 	log := n.log.With("part", "resp")
 	a, err := admin.New(admin.Options{
 		Node: cluster{n}, Version: n.cfg.Version, Start: n.startParameters(), Parameters: n.cfg.RedisConfig, Process: n.process(),
-		Now: n.deps.Now, Logger: log,
+		ReloadTLS: n.clientTLSReloader(), DialTLS: certs.DialConfig, Now: n.deps.Now, Logger: log,
 	})
 	if err != nil {
 		return nil, err

@@ -98,6 +98,8 @@ func (c *redisConf) addLine(l redisLine) {
 		if l.value() != "no" {
 			c.note("the line activedefrag has no effect here")
 		}
+	case name == "tls-auth-clients-user" && !slices.Contains([]string{"cn", "off"}, strings.ToLower(l.value())):
+		c.note("the line tls-auth-clients-user has no effect: only the CN of a certificate can name a user here")
 	case name != "" && settable:
 		c.setParameter(l, name)
 	case name != "": // it means nothing, or has a flag
@@ -144,9 +146,7 @@ var unsupportedLines = map[string]unsupported{
 	"rename-command": {"", "commands keep their names here: remove the line"},
 	"replicaof":      {"join", "nodes have no master: name the nodes of the cluster with --join"},
 	"sentinel":       {"", "this is the file of a Sentinel, not of a server: every node is its own Sentinel, with --sentinel-addr and --sentinel-name"},
-	"tls-port": {"", "clients' connections cannot be encrypted yet: remove the line, and let a program such as stunnel " +
-		"accept them"},
-	"user": {"requirepass", "there is one user here, default, who may do everything: give it a password with requirepass, or --requirepass"},
+	"user":           {"requirepass", "there is one user here, default, who may do everything: give it a password with requirepass, or --requirepass"},
 }
 
 // enables reports whether a line is effective and turns its feature on. name is the canonical
@@ -181,12 +181,14 @@ func (c *redisConf) setFlag(l redisLine, flag, value string) {
 
 // applyAddresses sets the address flags. Without a bind line, Redis listens on all interfaces.
 func (c *redisConf) applyAddresses() {
+	bind, port, tlsPort := c.last["bind"], cmp.Or(c.last["port"].value(), "6379"), c.draft.Value("tls-port")
 	if c.given["addr"] {
-		c.noteOverridden(c.last["bind"], "addr") // the line may have restricted access
+		c.noteOverridden(bind, "addr") // the line may have restricted access
+		c.applyTLSPort(tlsPort, c.givenHosts())
 		return
 	}
-	bind, port := c.last["bind"], cmp.Or(c.last["port"].value(), "6379")
-	if n, err := strconv.Atoi(port); err != nil || n < 1 || n > 65535 {
+	onlyTLS := port == "0" && (tlsPort != "0" || c.given["tls-addr"])
+	if n, err := strconv.Atoi(port); !onlyTLS && (err != nil || n < 1 || n > 65535) {
 		c.errs.add(c.last["port"].at, "port %s: a node needs a TCP port, 1 to 65535, also beside a Unix socket: change the line, or set --addr", port)
 		return
 	}
@@ -195,19 +197,57 @@ func (c *redisConf) applyAddresses() {
 		c.errs.add(bind.at, "bind %s: name an address of this machine, or set --addr", bind.value())
 		return
 	}
+	c.applyTLSPort(tlsPort, hosts)
+	if !onlyTLS {
+		c.setFlag(bind, "addr", joinAddrs(hosts, port))
+		c.keepNodePortsLocal(hosts[0], c.last["port"], port)
+		return
+	}
+	c.setFlag(c.last["port"], "addr", config.Off)
+	if !c.given["tls-addr"] {
+		c.keepNodePortsLocal(hosts[0], c.last["tls-port"], tlsPort)
+	}
+}
+
+// applyTLSPort sets --tls-addr, if the file asks for a TLS port.
+func (c *redisConf) applyTLSPort(port string, hosts []string) {
+	if port != "0" {
+		c.setFlag(c.last["tls-port"], "tls-addr", joinAddrs(hosts, port))
+	}
+}
+
+// givenHosts returns the hosts of --addr, or those of the bind line if --addr is off.
+func (c *redisConf) givenHosts() (hosts []string) {
+	for addr := range strings.SplitSeq(c.flags.Lookup("addr").Value.String(), ",") {
+		if host, _, err := net.SplitHostPort(addr); err == nil && !slices.Contains(hosts, host) {
+			hosts = append(hosts, host)
+		}
+	}
+	if hosts == nil {
+		return bindHosts(c.last["bind"])
+	}
+	return hosts
+}
+
+// joinAddrs returns a port at several hosts, as a flag takes it.
+func joinAddrs(hosts []string, port string) string {
 	var all []string
 	for _, host := range hosts {
 		all = append(all, net.JoinHostPort(host, port))
 	}
-	c.setFlag(bind, "addr", strings.Join(all, ","))
-	host, ip := hosts[0], net.ParseIP(hosts[0])
+	return strings.Join(all, ",")
+}
+
+// keepNodePortsLocal puts the ports that are not for clients on loopback if the node is a single
+// one: only clients need to reach it from other machines. They do at host and port, which l sets.
+func (c *redisConf) keepNodePortsLocal(host string, l redisLine, port string) {
+	ip := net.ParseIP(host)
 	if c.given["join"] || c.given["cluster-secret"] || host == "localhost" || ip != nil && ip.IsLoopback() {
 		return
 	}
-	// A single node: only clients need to reach it from other machines.
 	alone, err := config.Config{Name: "alone", Addr: net.JoinHostPort(loopbackHost, port)}.Complete()
 	if err != nil {
-		c.errs.add(c.last["port"].at, "port %s: %w", port, err)
+		c.errs.add(l.at, "%s %s: %w", l.name, port, err)
 		return
 	}
 	var implied redisLine // no line sets these, so overriding them needs no warning
@@ -283,7 +323,9 @@ func (c *redisConf) applyParameters() (others []admin.Parameter) {
 	for _, p := range c.draft.Changed() {
 		switch flag := parameterFlags[p.Name]; flag {
 		case "":
-			others = append(others, p)
+			if p.Name != "tls-port" { // applyAddresses has set a flag
+				others = append(others, p)
+			}
 		case "log-level":
 			c.setFlag(c.last[p.Name], flag, admin.LevelOf(p.Value).String())
 		default:
@@ -355,6 +397,8 @@ func RedisAdvice(name string) string {
 	switch parameter, settable := draft.Find(name); {
 	case parameterFlags[parameter] != "":
 		return "did you mean --" + parameterFlags[parameter] + "?"
+	case parameter == "tls-port":
+		return "did you mean --tls-addr?"
 	case settable:
 		return fmt.Sprintf("write it as --%s %q", RedisConfigFlag, name+" VALUE")
 	case unsupportedLines[parameter].why != "":

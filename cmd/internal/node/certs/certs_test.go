@@ -58,6 +58,9 @@ func TestCertificatesAreReloaded(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
+		if got := log.take(); !strings.Contains(got, "expires=2000-01-05T04:00:00Z") {
+			t.Errorf("at the start it logs %q", got)
+		}
 		go c.Run(t.Context())
 		serial := func() int64 { return c.TLSConfig().Certificates[0].Leaf.SerialNumber.Int64() }
 		first := serial()

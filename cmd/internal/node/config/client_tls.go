@@ -1,6 +1,12 @@
 package config
 
-import "github.com/dynaring/dynaring/resp/admin"
+import (
+	"fmt"
+	"strings"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/certs"
+	"github.com/dynaring/dynaring/resp/admin"
+)
 
 // ClientCerts are the settings of TLS for clients that have flags. Each is the parameter of Redis
 // with the same name, after "tls-"; the other such parameters are in Config.RedisConfig.
@@ -26,4 +32,35 @@ func (c ClientCerts) parameters() []admin.Parameter {
 // ServesTLS reports whether any port speaks TLS to clients, so that the node needs ClientCerts.
 func (c Config) ServesTLS() bool {
 	return IsOn(c.TLSAddr) || IsOn(c.TLSClusterAddr) || IsOn(c.TLSSentinelAddr)
+}
+
+// ClientTLSFiles returns the settings of the ports that speak TLS to clients.
+func (c Config) ClientTLSFiles() (certs.ClientFiles, error) {
+	if !c.ServesTLS() {
+		return certs.ClientFiles{Off: true}, nil
+	}
+	draft, err := admin.NewDraft()
+	if err != nil {
+		return certs.ClientFiles{}, err
+	}
+	for _, p := range append(c.ClientCerts.parameters(), c.RedisConfig...) {
+		if name, _ := draft.Find(strings.ToLower(p.Name)); strings.HasPrefix(name, "tls-") {
+			if err := draft.Set(name, p.Value); err != nil {
+				return certs.ClientFiles{}, fmt.Errorf("%s %s: %w", name, p.Value, err)
+			}
+		}
+	}
+	f := certs.ClientFiles{TLSSettings: draft.TLS()}
+	if host := c.TLSHost(); !wildcard(host) {
+		f.Host = host
+	}
+	return f, nil
+}
+
+func (c Config) validateClientTLS() error {
+	f, err := c.ClientTLSFiles()
+	if err != nil {
+		return err
+	}
+	return f.Validate()
 }

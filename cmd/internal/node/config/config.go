@@ -210,6 +210,7 @@ func (c Config) Validate() error {
 		c.validateRing(),
 		c.validateLimits(),
 		c.validateSecurity(),
+		c.validateClientTLS(),
 	)
 }
 
@@ -336,6 +337,28 @@ func (c Config) Parameters() []admin.Parameter {
 		{Name: "protected-mode", Value: protected},
 		{Name: "requirepass", Value: c.RequirePass},
 	}, c.ClientCerts.parameters()...)
+}
+
+// ChangedParameters returns the parameters of CONFIG that differ from those in last, grouped as
+// they have to be set: those for TLS together, because a certificate needs its key, and every other
+// one alone.
+func (c Config) ChangedParameters(last Config) (groups [][]admin.Parameter) {
+	before := append(last.Parameters(), last.RedisConfig...)
+	var forTLS []admin.Parameter
+	for _, p := range append(c.Parameters(), c.RedisConfig...) {
+		switch {
+		case slices.Contains(before, p):
+		case strings.HasPrefix(strings.ToLower(p.Name), "tls-"):
+			repeated := func(q admin.Parameter) bool { return strings.EqualFold(q.Name, p.Name) }
+			forTLS = append(slices.DeleteFunc(forTLS, repeated), p)
+		default:
+			groups = append(groups, []admin.Parameter{p})
+		}
+	}
+	if forTLS != nil {
+		groups = append(groups, forTLS)
+	}
+	return groups
 }
 
 // RingConfig returns the configuration of the ring for a cluster that this node founds.

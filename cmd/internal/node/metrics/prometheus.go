@@ -2,8 +2,10 @@ package metrics
 
 import (
 	"maps"
+	"math"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -74,6 +76,7 @@ func (m *Collector) Collect(out chan<- prometheus.Metric) {
 	send(prometheus.CounterValue, "paused_seconds_total", "Total length of this process's pauses.", paused.Seconds())
 	m.collectPeers(out)
 	m.collectPeerTLS(out, gauge)
+	m.collectExpiry(out)
 	m.collectBatches(counter)
 	gauge("ready", "Whether the node can serve every key, as /ready says.", oneIf(m.Status.Health.Condition().Err() == nil))
 	v := m.Status.Mesh.View()
@@ -110,6 +113,19 @@ func (m *Collector) collectPeers(out chan<- prometheus.Metric) {
 		send(queued, float64(s.QueuedBytes))
 		send(oldTimeouts, float64(s.Timeouts))
 		out <- prometheus.MustNewConstMetric(timeouts, prometheus.CounterValue, float64(s.AllTimeouts), s.Name, s.Class.String())
+	}
+}
+
+// collectExpiry sends when the node's certificates expire: without TLS, never.
+func (m *Collector) collectExpiry(out chan<- prometheus.Metric) {
+	desc := prometheus.NewDesc("dynaring_certificate_expiry_timestamp_seconds",
+		"When the first certificate of the chain expires that is shown to clients, or to peers.", []string{"for"}, nil)
+	for use, at := range map[string]time.Time{"clients": m.Status.ClientCerts.Expires(), "peers": m.Status.PeerTLS.Certs().Expires()} {
+		seconds := math.Inf(1) // so that no alert fires
+		if !at.IsZero() {
+			seconds = float64(at.Unix())
+		}
+		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, seconds, use)
 	}
 }
 

@@ -69,6 +69,9 @@ func (p *Policy) SetNodeName(node string) {
 // TLS returns the settings for the next connection.
 func (p *Policy) TLS() peer.TLS { return p.now.Load().tls() }
 
+// Certs returns the current certificates; nil without TLS.
+func (p *Policy) Certs() *certs.Reloader { return p.now.Load().certs }
+
 // Reload reads the certificates again, and switches TLS and the transition on or off, unless the
 // node would lose a peer by that. It must not be called concurrently with itself.
 func (p *Policy) Reload(ctx context.Context, files certs.Files, transition bool) (err error) {

@@ -2,6 +2,7 @@ package ports
 
 import (
 	"cmp"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"log/slog"
@@ -11,6 +12,7 @@ import (
 	"syscall"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/resp/tlsconn"
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
@@ -18,7 +20,7 @@ import (
 // the first is advertised.
 type Set struct {
 	Plain, Cluster, Sentinel     []net.Listener
-	TLS, TLSCluster, TLSSentinel []net.Listener // the same over TLS
+	TLS, TLSCluster, TLSSentinel []net.Listener // the same over TLS: see package tlsconn
 	Unix                         []net.Listener // the plain view again; at most one
 	Peer, HTTP                   net.Listener
 
@@ -40,8 +42,9 @@ func (l *Set) Close() {
 	}
 }
 
-// Open opens the configured ports with listen. After an error, the caller must still close the result.
-func Open(cfg config.Config, listen func(addr string) (net.Listener, error), log *slog.Logger) (l Set, err error) {
+// Open opens the configured ports with listen. Those for TLS use what tlsConfig returns for each
+// connection. After an error, the caller must still close the result.
+func Open(cfg config.Config, listen func(addr string) (net.Listener, error), tlsConfig func() *tls.Config, log *slog.Logger) (l Set, err error) {
 	l.host, l.tlsHost = cfg.AdvertiseHost, cfg.TLSHost()
 	open := func(flag, addr string, further bool) net.Listener {
 		if err != nil {
@@ -79,6 +82,11 @@ func Open(cfg config.Config, listen func(addr string) (net.Listener, error), log
 	l.TLS = several("tls-addr", cfg.TLSAddr, cfg.TLSAlso)
 	l.TLSCluster = several("tls-cluster-addr", cfg.TLSClusterAddr, cfg.TLSClusterAlso)
 	l.TLSSentinel = several("tls-sentinel-addr", cfg.TLSSentinelAddr, cfg.TLSSentinelAlso)
+	for _, all := range [][]net.Listener{l.TLS, l.TLSCluster, l.TLSSentinel} {
+		for i, ln := range all {
+			all[i] = tlsconn.NewListener(ln, tlsConfig, log.With("part", "tls"))
+		}
+	}
 	l.Peer = open("peer-addr", cfg.PeerAddr, false)
 	if cfg.HTTPAddr != config.Off {
 		l.HTTP = open("http-addr", cfg.HTTPAddr, false)
@@ -98,9 +106,14 @@ func (l *Set) Reopen(listen func(addr string) (net.Listener, error)) (open []net
 		if len(was) == 0 {
 			continue
 		}
-		if ln, err := listen(was[0].Addr().String()); err == nil {
-			open = append(open, ln)
+		ln, err := listen(was[0].Addr().String())
+		if err != nil {
+			continue
 		}
+		if secure, ok := was[0].(*tlsconn.Listener); ok {
+			ln = secure.On(ln)
+		}
+		open = append(open, ln)
 	}
 	return open
 }

@@ -98,23 +98,47 @@ func (b *Builder) Drain() bool {
 	self := slices.IndexFunc(v.Ring.Members(), func(m ring.Member) bool { return m.Name == b.mesh.Self })
 	health[self] = route.Unreachable
 	table := newSlotTable(v, b.mesh.Self, health, nil)
-	if len(table.Led(self)) > 0 {
-		return false
+	for _, t := range []*topology.SlotTable{table, table.Plain, table.TLS} {
+		if t != nil && len(t.Led(self)) > 0 {
+			return false
+		}
 	}
 	b.draining.Store(table)
 	return true
 }
 
-// newSlotTable builds the slot table that the member self serves. Slots without a possible
-// leader are assigned to self, which can tell clients why they are unavailable. short names the
-// slots that lack a quorum; nil: none does.
+// newSlotTable builds the slot table that the member self serves, with a variant for each kind of
+// port at which it serves the cluster view. short names the slots that lack a quorum; nil: none does.
 func newSlotTable(v *gossip.View, self string, health []route.Health, short *route.ShortageError) *topology.SlotTable {
+	variant := func(addr func(gossip.Meta) string) *topology.SlotTable {
+		if addr(v.Members[self]) == "" {
+			return nil
+		}
+		nodes, usable := slotNodes(v, health, addr), slices.Clone(health)
+		for i, n := range nodes {
+			if n.Host == "" {
+				usable[i] = route.Unreachable
+			}
+		}
+		return assignSlots(v, self, nodes, health, usable, short)
+	}
+	t := assignSlots(v, self, slotNodes(v, health, plainAddr), health, health, short)
+	t.Plain, t.TLS = variant(plainAddr), variant(tlsAddr)
+	return t
+}
+
+func plainAddr(m gossip.Meta) string { return m.ClusterAddr }
+func tlsAddr(m gossip.Meta) string   { return m.TLSClusterAddr }
+
+// assignSlots makes a table of the nodes. usable is their health for its clients, who cannot reach
+// a node without a port of their kind. Slots without a possible leader are assigned to self, which
+// proxies their commands, or can tell clients why they are unavailable.
+func assignSlots(v *gossip.View, self string, nodes []topology.SlotNode, health, usable []route.Health, short *route.ShortageError) *topology.SlotTable {
 	index := map[string]int{}
 	for i, m := range v.Ring.Members() {
 		index[m.Name] = i
 	}
-	healthOf := func(name string) route.Health { return health[index[name]] }
-	nodes := slotNodes(v, health)
+	healthOf := func(name string) route.Health { return usable[index[name]] }
 	var ranges []topology.SlotRange
 	for _, s := range v.Ring.Ranges() {
 		leader, ok := route.Leader(s.Preference, healthOf)
@@ -125,7 +149,7 @@ func newSlotTable(v *gossip.View, self string, health []route.Health, short *rou
 		if short != nil {
 			lost, some := short.In[s.Range]
 			r.Degraded = some
-			if away := slices.IndexFunc(s.Preference.Owners, func(o string) bool { return healthOf(o) == route.Unreachable }); lost && away >= 0 {
+			if away := slices.IndexFunc(s.Preference.Owners, func(o string) bool { return health[index[o]] == route.Unreachable }); lost && away >= 0 {
 				r.Lost = &nodes[index[s.Preference.Owners[away]]]
 			}
 		}
@@ -144,16 +168,17 @@ func newSlotTable(v *gossip.View, self string, health []route.Health, short *rou
 	return topology.NewSlotTable(nodes, index[self], ranges)
 }
 
-// slotNodes describes the members, apart from their slot ranges.
-func slotNodes(v *gossip.View, health []route.Health) []topology.SlotNode {
+// slotNodes describes the members, apart from their slot ranges. addr selects their addresses.
+func slotNodes(v *gossip.View, health []route.Health, addr func(gossip.Meta) string) []topology.SlotNode {
 	joins := joinOrder(v.History)
 	var nodes []topology.SlotNode
 	for i, m := range v.Ring.Members() {
 		meta := v.Members[m.Name]
-		host, port := hostPort(meta.ClusterAddr)
+		host, port := hostPort(addr(meta))
 		_, peer := hostPort(meta.PeerAddr)
 		nodes = append(nodes, topology.SlotNode{
 			Name: m.Name, ID: NodeID(v.Ring.Config().Cluster, m.Actor), Host: host, Port: port, PeerPort: peer,
+			PlainPort: portAt(host, meta.ClusterAddr), TLSPort: portAt(host, meta.TLSClusterAddr),
 			Up: health[i] == route.Healthy || health[i] == route.Degraded, Epoch: joins[m.Name],
 		})
 	}
@@ -179,6 +204,14 @@ func NodeID(cluster, actor uint64) string {
 	b := binary.BigEndian.AppendUint64(nil, cluster)
 	sum := sha1.Sum(binary.BigEndian.AppendUint64(b, actor))
 	return hex.EncodeToString(sum[:])
+}
+
+// portAt returns the port of an address; 0 if that is of another host.
+func portAt(host, addr string) int {
+	if h, port := hostPort(addr); h == host {
+		return port
+	}
+	return 0
 }
 
 // hostPort splits an address. The address of a member that this node has never heard of is

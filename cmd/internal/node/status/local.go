@@ -4,10 +4,12 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"strings"
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/cmd/internal/node/background"
+	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/clocksync"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
@@ -29,6 +31,7 @@ type Reporter struct {
 	Health      *health.Checker
 	Failures    *health.FailureReports
 	PeerTLS     *peertls.Policy
+	ClientCerts *certs.Reloader // nil: no port speaks TLS to clients
 	Clock       *clocksync.Syncer
 	Now         func() time.Time
 	R, W        int // this node's quorums
@@ -51,7 +54,8 @@ func (r *Reporter) Local() antientropy.Status {
 	if s.PeerTLS, s.TLSTransition = secure.Enabled, secure.Transition; secure.Enabled {
 		s.PlainPeers = secure.Plain
 	}
-	s.Certificate, s.Clock, s.Disk = secure.Warning, r.Clock.Warning(), diskWarning(r.Mesh.Self, r.Store.SyncPending())
+	s.Certificate = strings.Trim(secure.Warning+"; "+r.ClientCerts.Warning(), "; ")
+	s.Clock, s.Disk = r.Clock.Warning(), diskWarning(r.Mesh.Self, r.Store.SyncPending())
 	c := r.Health.Condition()
 	s.Condition, s.Reason = c.Status, c.Reason
 	if v.Ring == nil {
