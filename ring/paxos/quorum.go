@@ -1,0 +1,62 @@
+package paxos
+
+import "slices"
+
+// Membership is a proposer's view of the cluster. It may be out of date.
+type Membership struct {
+	Members []uint64 // actors, sorted
+	// Joined reports whether an actor has ever been a member. One that has, and is not in
+	// Members, is gone for good: it was removed, or its node has lost its disk.
+	Joined func(actor uint64) bool
+}
+
+// IsQuorum reports whether some actors may choose the version after a value with these voters.
+//
+// They have to be a majority of the voters, so that any two quorums intersect, and a majority of
+// the members, so that the next voters hold the value. All members together are a quorum too:
+// they include every voter that is left. That is the only quorum for the first version, and once
+// half of the voters are gone for good.
+//
+// answered has the actors, each with whether its vote counts in a majority.
+func (m Membership) IsQuorum(voters []uint64, answered map[uint64]bool) bool {
+	if isMajority(voters, answered) && isMajority(m.Members, answered) {
+		return true
+	}
+	for _, actor := range m.Members {
+		if _, ok := answered[actor]; !ok {
+			return false
+		}
+	}
+	return !m.isBehind(voters)
+}
+
+func isMajority(of []uint64, votes map[uint64]bool) bool {
+	n := 0
+	for _, actor := range of {
+		if votes[actor] {
+			n++
+		}
+	}
+	return n > len(of)/2
+}
+
+// isBehind reports whether a voter has joined without this view knowing.
+func (m Membership) isBehind(voters []uint64) bool {
+	return slices.ContainsFunc(voters, func(actor uint64) bool {
+		_, member := slices.BinarySearch(m.Members, actor)
+		return !member && !m.Joined(actor)
+	})
+}
+
+// nextVoters returns the voters of a value that follows one with these voters.
+func (m Membership) nextVoters(voters []uint64) []uint64 {
+	if m.isBehind(voters) {
+		return voters
+	}
+	return m.Members
+}
+
+// isCurrent reports whether a new value would keep these voters.
+func (m Membership) isCurrent(voters []uint64) bool {
+	return slices.Equal(voters, m.nextVoters(voters))
+}
