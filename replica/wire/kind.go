@@ -44,7 +44,11 @@ const (
 	KindChunk                         // the next chunk of a large reply to a forwarded read
 	KindWaitSeen                      // KindWait, with the states in which readers have seen their streams
 	KindHeartbeat                     // how ready the sender is for clients (package readiness)
+	KindUsers                         // Paxos on the cluster's users (package paxos)
 )
+
+// VersionUsers brought KindUsers.
+const VersionUsers peer.Version = 4
 
 // VersionChunks brought KindChunk.
 const VersionChunks peer.Version = 4

@@ -43,6 +43,8 @@ var lines = [][]string{
 	{"cmd/internal/node"},
 	{"cmd/internal/node/metrics"},
 	{"cmd/internal/node/status"},
+	{"cmd/internal/node/users"},
+	{"cmd/internal/node/register"},
 	{"cmd/internal/node/background", "cmd/internal/node/identity", "cmd/internal/node/ports", "cmd/internal/node/readiness"},
 	{"cmd/internal/node/config", "cmd/internal/node/httpapi", "cmd/internal/node/peertls"},
 	{
@@ -99,7 +101,7 @@ var lines = [][]string{
 	// Membership and placement.
 	{"ring/gossip"},
 	{"ring/gossip/transport"},
-	{"ring", "ring/clustertime", "ring/fencing", "ring/gossip/memnet", "ring/preauth"},
+	{"ring", "ring/clustertime", "ring/fencing", "ring/gossip/memnet", "ring/paxos", "ring/preauth"},
 
 	// Storage, and the encoder of replies.
 	{"storage"},
@@ -116,7 +118,7 @@ var pure = []string{
 	"coordinator/command/geo", "coordinator/command/hyperloglog", "coordinator/command/rdb", "coordinator/command/spec",
 	"coordinator/command/stream", "coordinator/txn/leadership", "coordinator/txn/locktable", "coordinator/waitq",
 	"resp/acl", "resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "resp/proto", "resp/scriptstore",
-	"ring", "ring/clustertime", "ring/fencing", "storage/codec", "storage/listpos", "storage/rowkey", "storage/version",
+	"ring", "ring/clustertime", "ring/fencing", "ring/paxos", "storage/codec", "storage/listpos", "storage/rowkey", "storage/version",
 }
 
 // impure are the standard packages whose import gives a pure package away.

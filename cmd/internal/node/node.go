@@ -23,6 +23,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/slottable"
 	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/cmd/internal/node/upgrade"
+	"github.com/dynaring/dynaring/cmd/internal/node/users"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/changefeed"
@@ -68,6 +69,7 @@ type Node struct {
 	gate       *upgrade.Gate
 	membership *membership.Manager
 	scripts    *scriptsync.Syncer
+	users      *users.Table
 	clockSync  *clocksync.Syncer
 	readiness  *readiness.Monitor // nil: the node has no Sentinel port
 

@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/slottable"
 	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/cmd/internal/node/upgrade"
+	"github.com/dynaring/dynaring/cmd/internal/node/users"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
@@ -135,6 +136,9 @@ func (n *Node) openLayers() (err error) {
 		IsOnlyCopy: soleInstance, Panics: n.panics,
 	})
 	n.gate = upgrade.NewGate(&n.mesh, n.deps.Speaks)
+	if err = n.openUsers(); err != nil {
+		return err
+	}
 	if n.mesh.Gossip, err = n.newGossip(); err != nil {
 		n.saveLateWrites(err)
 		return err
@@ -153,6 +157,23 @@ func (n *Node) openLayers() (err error) {
 	return nil
 }
 
+// openUsers loads the users that this node last knew.
+func (n *Node) openUsers() error {
+	joining, err := identity.IsJoining(n.store)
+	if err != nil {
+		return err
+	}
+	n.users, err = users.Open(users.Options{
+		Joining: joining, Store: n.store, Mesh: &n.mesh, Gate: n.gate, Logger: n.log.With("part", "users"),
+		OnChange: func() {
+			if n.resp != nil { // else the server reads the users when it is made
+				n.resp.UsersChanged()
+			}
+		},
+	})
+	return err
+}
+
 // openOperations builds the components that observe and administer the node.
 func (n *Node) openOperations() {
 	n.clockSync = clocksync.New(n.clusterTime, &n.mesh, n.log)
@@ -160,7 +181,7 @@ func (n *Node) openOperations() {
 	n.explainer = explain.New(&n.mesh, n.replica)
 	n.health = &health.Checker{
 		Mesh: &n.mesh, Store: n.store, Coordinator: n.coordinator, Phase: &n.phase, Draining: n.workers.Decommission.Idle,
-		Join: n.cfg.Join, Dial: n.deps.Dial,
+		Join: n.cfg.Join, Dial: n.deps.Dial, LoadingUsers: n.users.Loading,
 	}
 	n.status = &status.Reporter{
 		Mesh: &n.mesh, Store: n.store, Replica: n.replica, Coordinator: n.coordinator, Workers: n.workers, Health: n.health,

@@ -39,6 +39,7 @@ func (n *Node) runPeers(ctx context.Context) error {
 	g.Go(func() error { return n.mesh.TrackAddresses(ctx, p) })
 	g.Go(func() error { return n.clockSync.Run(ctx) })
 	g.Go(func() error { return n.scripts.Run(ctx) })
+	g.Go(func() error { return n.users.Register.Run(ctx) })
 	g.Go(func() error { return n.explainer.Run(ctx) })
 	return g.Wait()
 }
@@ -51,7 +52,7 @@ func (n *Node) peerOptions(self peer.Identity) peer.Options {
 
 // greet is the handshake with a peer that this node has just connected to. The connection carries
 // no other requests until it has succeeded.
-func (n *Node) greet(who peer.Identity, _ peer.Version, ask mesh.AskFunc) error {
+func (n *Node) greet(who peer.Identity, v peer.Version, ask mesh.AskFunc) error {
 	defer n.coordinator.PeerConnected()
 	n.failures.Forget(who.Name)
 	if n.fence.Start() != 0 {
@@ -63,7 +64,10 @@ func (n *Node) greet(who peer.Identity, _ peer.Version, ask mesh.AskFunc) error 
 	if err := n.scripts.Pull(ask); err != nil { // its Run tries again
 		n.log.Debug("cannot synchronize scripts and functions", "with", who.Name, "err", err)
 	}
-	return n.membership.PullHistory(ask)
+	if err := n.membership.PullHistory(ask); err != nil {
+		return err
+	}
+	return n.users.Register.Pull(v, ask)
 }
 
 // servePeer dispatches a peer's request. It runs on the connection's reader, and must not
@@ -98,6 +102,8 @@ func (n *Node) servePeer(req *peer.Request) {
 		n.workers.Exchange.Serve(req)
 	case req.Kind == wire.KindScriptStore:
 		go n.scripts.Serve(req, bytes.Clone(req.Body))
+	case req.Kind == wire.KindUsers:
+		n.users.Register.Serve(req)
 	case req.Kind == wire.KindBroadcast:
 		req.Reply(n.resp.ReceiveBroadcast(req.Body))
 	default:

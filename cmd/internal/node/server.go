@@ -28,7 +28,7 @@ func (n *Node) newServer() (*resp.Server, error) {
 	}
 	n.admin = a
 	return resp.New(resp.Options{
-		Backend: n.coordinator, Cluster: cluster{n}, Feed: n.feed, Commands: a.Commands(), Settings: a.Settings(),
+		Backend: n.coordinator, Users: n.users, Cluster: cluster{n}, Feed: n.feed, Commands: a.Commands(), Settings: a.Settings(),
 		MaxClients: n.maxClients, MaxKey: int(n.cfg.MaxKey), Databases: n.cfg.Databases, ScriptMemory: config.ScriptMemory(n.cfg.CacheBytes),
 		OnDisk: n.cfg.Durability != storage.Interval.String(), AllOnDisk: n.cfg.Durability == storage.Always.String(),
 		TempFile: func() (output.TempFile, error) { return n.store.TempFile() },

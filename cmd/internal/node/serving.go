@@ -47,7 +47,7 @@ func (n *Node) serveRESP(ctx context.Context) error {
 	})
 	g.Go(func() error { return n.serveAt(ctx, n.ports.PlainView(), topology.PlainView) })
 	g.Go(func() error {
-		if await(ctx, n.mesh.Gossip.Joined()) { // until then clients are told LOADING
+		if await(ctx, n.mesh.Gossip.Joined()) && await(ctx, n.users.Learnt()) { // until then clients are told LOADING
 			n.log.Info("ready to accept commands", n.ports.LogAttrs()...)
 		}
 		<-ctx.Done()

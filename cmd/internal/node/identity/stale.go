@@ -36,6 +36,15 @@ func HasStaleData(store *storage.Store) (bool, error) {
 	return len(mark) > 0, err
 }
 
+// IsJoining reports whether the directory has yet to join a cluster: it is new, or a stale copy.
+func IsJoining(store *storage.Store) (bool, error) {
+	if stale, err := HasStaleData(store); err != nil || stale {
+		return stale, err
+	}
+	h, err := gossip.StoredHistory(store)
+	return err == nil && h.Len() == 0, err
+}
+
 // Seeds returns the addresses through which the node finds its cluster. For a stale copy they
 // include the members that the copy knows: otherwise a node without --join would found a
 // cluster of its own.

@@ -1,12 +1,10 @@
 package scriptsync
 
 import (
-	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
 	"log/slog"
-	"math/rand/v2"
 	"sync/atomic"
 	"time"
 
@@ -19,7 +17,7 @@ import (
 )
 
 const (
-	// pullEvery is how often a node pulls from a random member.
+	// pullEvery is how often a node pulls from another member.
 	pullEvery = time.Second
 	// requestTimeout bounds a push or a pull. The client that made a change waits this long at
 	// most for the other nodes.
@@ -197,35 +195,12 @@ func (s *Syncer) Pull(ask mesh.AskFunc) error {
 	return nil
 }
 
-// Run pulls from a random member periodically, until ctx ends.
+// Run pulls from the other members periodically, until ctx ends.
 func (s *Syncer) Run(ctx context.Context) error {
-	tick := time.NewTicker(pullEvery)
-	defer tick.Stop()
-	for {
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return nil
-		}
-		others := s.opt.Mesh.Others(s.opt.Mesh.View().Ring)
-		if len(others) == 0 {
-			continue
-		}
-		name := others[rand.IntN(len(others))]
-		if !s.opt.Mesh.Peers.Up(name) {
-			continue
-		}
-		err := s.Pull(func(kind uint8, body []byte) ([]byte, error) {
-			answer := make(chan peer.Reply, 1)
-			s.opt.Mesh.Peers.Call(name, peer.Bulk, kind, body, time.Now().Add(requestTimeout), func(r peer.Reply) {
-				r.Body = bytes.Clone(r.Body)
-				answer <- r
-			})
-			r := <-answer
-			return r.Body, r.Err
-		})
-		if err != nil {
+	s.opt.Mesh.PullPeriodically(ctx, pullEvery, func(name string) {
+		if err := s.Pull(s.opt.Mesh.Asker(name, peer.Bulk, requestTimeout)); err != nil {
 			s.opt.Logger.Debug("cannot synchronize scripts and functions", "with", name, "err", err)
 		}
-	}
+	})
+	return nil
 }

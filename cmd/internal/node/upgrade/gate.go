@@ -4,13 +4,11 @@ import (
 	"context"
 	"fmt"
 	"log/slog"
-	"slices"
 	"sync/atomic"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/storage"
 )
@@ -43,12 +41,17 @@ func (g *Gate) CheckCompatible(m gossip.Meta) error {
 // Upgraded reports whether all members speak a version. Members that have been down since this
 // node joined do not count, because their release is unknown here. If such a member is older,
 // it receives the data that it cannot hold once it is upgraded.
-func (g *Gate) Upgraded(version peer.Version) bool {
+func (g *Gate) Upgraded(version peer.Version) bool { return len(g.OlderMembers(version)) == 0 }
+
+// OlderMembers returns the names of the members that are known not to speak a version.
+func (g *Gate) OlderMembers(version peer.Version) (names []string) {
 	v := g.mesh.View()
-	return v.Ring == nil || !slices.ContainsFunc(v.Ring.Members(), func(m ring.Member) bool {
-		meta, heard := v.Members[m.Name]
-		return heard && VersionsOf(meta).Newest < version
-	})
+	for _, m := range v.Ring.Members() {
+		if meta, heard := v.Members[m.Name]; heard && VersionsOf(meta).Newest < version {
+			names = append(names, m.Name)
+		}
+	}
+	return names
 }
 
 // Require bars nodes that do not speak a version from joining. They could not take over their

@@ -1,0 +1,124 @@
+package register
+
+import (
+	"errors"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/paxos"
+)
+
+const (
+	// pullEvery is how often a node compares its value with another member's. It bounds the lag
+	// of a node that the proposer cannot reach.
+	pullEvery = 250 * time.Millisecond
+	// requestTimeout bounds a request, which includes a sync of the receiver's disk.
+	requestTimeout = 2 * time.Second
+)
+
+// Serve answers another node's request. It does not block.
+func (r *Register) Serve(req *peer.Request) {
+	q, err := paxos.DecodeRequest(req.Body)
+	if err != nil {
+		req.Fail(wire.CodeMalformed, err.Error())
+		return
+	}
+	go func() { // the disk must not hold up the connection's reader
+		if reply, err := r.answer(q); err != nil {
+			req.Fail(wire.CodeFailed, err.Error())
+		} else {
+			req.Reply(reply.Encode())
+		}
+	}()
+}
+
+// answer applies a request to this node's acceptor. It returns a vote only when that is on disk.
+func (r *Register) answer(q paxos.Request) (reply paxos.Reply, err error) {
+	learnt := r.update(func(a *paxos.Acceptor) { reply = a.Answer(r.actor, q) })
+	if reply.Granted {
+		return reply, r.save()
+	}
+	if learnt {
+		r.saveLearnt()
+	}
+	return reply, nil
+}
+
+// learn adopts what a reply says about the chosen value.
+func (r *Register) learn(reply paxos.Reply) {
+	if r.update(func(a *paxos.Acceptor) { a.LearnFrom(reply) }) {
+		r.saveLearnt()
+	}
+}
+
+// exchange sends a request to a peer, and learns from the reply. If the peer is behind, it
+// repeats the request with chosen, which is the value of the request's stamp.
+func (r *Register) exchange(ask mesh.AskFunc, q paxos.Request, chosen paxos.Value) (paxos.Reply, error) {
+	body, err := ask(r.opt.Kind, q.Encode())
+	if err != nil {
+		return paxos.Reply{}, err
+	}
+	reply, err := paxos.DecodeReply(body)
+	if err != nil {
+		return paxos.Reply{}, err
+	}
+	if reply.Stamp.Before(q.Stamp) && q.Chosen.Version == 0 {
+		q.Chosen = chosen
+		return r.exchange(ask, q, chosen)
+	}
+	r.learn(reply)
+	return reply, nil
+}
+
+// Pull compares values with a peer that this node has just connected to. It fails only if the
+// connection does.
+func (r *Register) Pull(v peer.Version, ask mesh.AskFunc) error {
+	if v < r.opt.Since { // the register has no data while such a node is a member
+		r.learn(paxos.Reply{Informed: true})
+		return nil
+	}
+	a := r.snapshot()
+	_, err := r.exchange(ask, a.NewRequest(paxos.Learn), a.Chosen)
+	if refusal := (*peer.RemoteError)(nil); errors.As(err, &refusal) {
+		return nil
+	}
+	return err
+}
+
+// pullFrom compares values with a connected member.
+func (r *Register) pullFrom(name string) {
+	if !r.opt.Mesh.Peers.Speaks(name, r.opt.Since) {
+		return
+	}
+	if err := r.Pull(r.opt.Since, r.opt.Mesh.Asker(name, peer.Foreground, requestTimeout)); err != nil {
+		r.opt.Logger.Debug("cannot compare a replicated register", "register", r.opt.Name, "with", name, "err", err)
+	}
+}
+
+// answer is a member's reply to a broadcast.
+type answer struct {
+	name  string
+	reply paxos.Reply
+	err   error
+}
+
+// broadcast sends a request to some members, which may include this node. The result gets one
+// answer for each of them, and need not be read.
+func (r *Register) broadcast(names []string, q paxos.Request, chosen paxos.Value) <-chan answer {
+	answers := make(chan answer, len(names))
+	for _, name := range names {
+		go func() {
+			a := answer{name: name}
+			if name == r.opt.Mesh.Self {
+				a.reply, a.err = r.answer(q)
+				r.saveLearnt()
+			} else {
+				a.reply, a.err = r.exchange(r.opt.Mesh.Asker(name, peer.Foreground, requestTimeout), q, chosen)
+			}
+			answers <- a
+		}()
+	}
+	return answers
+}

@@ -1,0 +1,175 @@
+package register
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"slices"
+	"sync"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/cmd/internal/node/upgrade"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/paxos"
+	"github.com/dynaring/dynaring/storage"
+)
+
+// Options configure a [Register].
+type Options struct {
+	Name  string       // in the keys of its rows
+	Kind  uint8        // of its requests
+	Since peer.Version // that brought Kind. Once the register has data, older nodes cannot join.
+	// Joining: the data directory is new or a stale copy, so what it holds says nothing about
+	// the cluster.
+	Joining bool
+	// OnChange is called, with no lock held, after the result of Current has changed.
+	OnChange func()
+	// Replacement returns the data to go on with if no member has an undamaged copy; nil: none.
+	Replacement func() []byte
+
+	Store  *storage.Store
+	Mesh   *mesh.Mesh
+	Gate   *upgrade.Gate
+	Logger *slog.Logger
+}
+
+// Register is this node's part of a replicated register.
+type Register struct {
+	opt   Options
+	actor uint64
+
+	mu       sync.Mutex
+	acceptor paxos.Acceptor // may be ahead of the disk
+
+	saving chan struct{}  // a mutex for stored, held across a disk write
+	stored paxos.Acceptor // what the disk holds
+
+	proposing chan struct{} // a mutex that keeps this node's rounds from competing
+	voted     chan struct{} // tells Run that the acceptor may need a round
+}
+
+// Open loads a register from disk.
+func Open(o Options) (*Register, error) {
+	r := &Register{
+		opt: o, actor: o.Store.Actor().ID,
+		saving: make(chan struct{}, 1), proposing: make(chan struct{}, 1), voted: make(chan struct{}, 1),
+	}
+	var rows paxos.Rows
+	var err error
+	for i := range rows {
+		if rows[i], err = o.Store.GetMeta(r.rowKey(i)); err != nil {
+			return nil, err
+		}
+	}
+	if r.acceptor, err = paxos.DecodeAcceptor(rows); err != nil {
+		o.Logger.Warn("a replicated register in the data directory is damaged: it will be fetched from the other nodes", "register", o.Name)
+	} else {
+		r.stored = r.acceptor
+	}
+	r.acceptor.Uninformed = r.acceptor.Uninformed || o.Joining
+	r.barOlderNodes(r.acceptor.Chosen.Data)
+	return r, r.save()
+}
+
+func (r *Register) rowKey(i int) string { return fmt.Sprintf("register/%s/%d", r.opt.Name, i) }
+
+// Current returns the latest value that this node knows to be chosen. The value must not be used
+// unless informed is true: until then the node has not heard from the cluster.
+func (r *Register) Current() (v paxos.Value, informed bool) {
+	a := r.snapshot()
+	return a.Chosen, !a.Uninformed
+}
+
+// Settled reports whether this node knows of no round that has yet to run.
+func (r *Register) Settled() bool { return !r.needsRound() }
+
+func (r *Register) snapshot() paxos.Acceptor {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return r.acceptor
+}
+
+// update changes the acceptor in memory, and reports whether it has learnt something. A chosen
+// value holds at once, even if the disk hangs.
+func (r *Register) update(change func(*paxos.Acceptor)) (learnt bool) {
+	r.mu.Lock()
+	before := r.acceptor
+	change(&r.acceptor)
+	after := r.acceptor
+	r.mu.Unlock()
+	learnt = before.Chosen.Stamp() != after.Chosen.Stamp() || before.Uninformed != after.Uninformed
+	if learnt {
+		r.barOlderNodes(after.Chosen.Data)
+		r.opt.OnChange()
+	}
+	if learnt || before.Accepted != after.Accepted {
+		select {
+		case r.voted <- struct{}{}:
+		default:
+		}
+	}
+	return learnt
+}
+
+// barOlderNodes keeps nodes that do not know the register from joining, once it has data.
+func (r *Register) barOlderNodes(data []byte) {
+	if len(data) > 0 {
+		r.opt.Gate.Require(r.opt.Since)
+	}
+}
+
+// save returns when the acceptor as it is now, or a later state of it, is on disk.
+func (r *Register) save() error {
+	r.saving <- struct{}{}
+	defer func() { <-r.saving }()
+	a := r.snapshot()
+	rows := a.ChangedRows(&r.stored)
+	if !slices.ContainsFunc(rows[:], func(row []byte) bool { return row != nil }) {
+		return nil
+	}
+	b := r.opt.Store.NewBatch()
+	b.MarkFreesSpace() // allowed on a full disk: the rows replace others
+	for i, row := range rows {
+		if row != nil {
+			b.SetMeta(r.rowKey(i), row)
+		}
+	}
+	c, err := r.opt.Store.Apply(b, true)
+	if err == nil {
+		err = c.Wait()
+	}
+	if err == nil {
+		r.stored = a
+	}
+	return err
+}
+
+// saveLearnt saves the acceptor where no vote depends on that. After a failure the next save
+// includes what was missed.
+func (r *Register) saveLearnt() {
+	if err := r.save(); err != nil && !errors.Is(err, storage.ErrClosed) {
+		r.opt.Logger.Debug("cannot store a replicated register", "register", r.opt.Name, "err", err)
+	}
+}
+
+// Run keeps the register current, until ctx ends. The node must be a member.
+func (r *Register) Run(ctx context.Context) error {
+	if r.IsFounder() {
+		r.learn(paxos.Reply{Informed: true})
+	}
+	var pulls sync.WaitGroup
+	defer pulls.Wait()
+	pulls.Go(func() { r.opt.Mesh.PullPeriodically(ctx, pullEvery, r.pullFrom) })
+	r.runNeededRounds(ctx)
+	return nil
+}
+
+// IsFounder reports whether this data directory was the first to join the cluster, and is
+// undamaged. It then needs no other node to inform it.
+func (r *Register) IsFounder() bool {
+	events := r.opt.Mesh.View().History.Events()
+	first := slices.IndexFunc(events, func(e ring.Event) bool { return e.Kind == ring.Join })
+	return first >= 0 && events[first].Actor == r.actor && !r.snapshot().Amnesiac
+}

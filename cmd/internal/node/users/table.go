@@ -1,0 +1,248 @@
+package users
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"strings"
+	"sync"
+	"sync/atomic"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/cmd/internal/node/register"
+	"github.com/dynaring/dynaring/cmd/internal/node/upgrade"
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/storage"
+)
+
+// Options configure a [Table].
+type Options struct {
+	Joining  bool   // the data directory is new, or a stale copy
+	OnChange func() // is called, with no lock held, after the result of Users has changed
+
+	Store  *storage.Store
+	Mesh   *mesh.Mesh
+	Gate   *upgrade.Gate
+	Logger *slog.Logger
+}
+
+// Table is this node's copy of the cluster's users.
+type Table struct {
+	// Register has to be run, to serve its requests, and to pull from each new peer.
+	Register *register.Register
+
+	opt    Options
+	learnt chan struct{} // closed once now.learnt is true
+	now    atomic.Pointer[snapshot]
+
+	mu      sync.Mutex // orders the changes of now, and guards initial
+	initial *acl.Users
+}
+
+// snapshot is the table at one time.
+type snapshot struct {
+	users   *acl.Users
+	version uint64 // 0: never changed, and users is the initial table
+	learnt  bool
+}
+
+// Open loads the users that this node last knew.
+func Open(o Options) (t *Table, err error) {
+	t = &Table{opt: o, learnt: make(chan struct{}), initial: acl.Initial()}
+	t.Register, err = register.Open(register.Options{
+		Name: "users", Kind: wire.KindUsers, Since: wire.VersionUsers, Joining: o.Joining,
+		OnChange: t.refresh, Replacement: t.encodeInitial,
+		Store: o.Store, Mesh: o.Mesh, Gate: o.Gate, Logger: o.Logger,
+	})
+	if err != nil {
+		return nil, fmt.Errorf("the users in the data directory: %w", err)
+	}
+	t.now.Store(&snapshot{users: t.initial})
+	t.load()
+	return t, nil
+}
+
+// Users returns the table in force, and whether this node has learnt it from the cluster.
+func (t *Table) Users() (table *acl.Users, learnt bool) {
+	s := t.now.Load()
+	return s.users, s.learnt
+}
+
+// Loading reports whether the node is a member that has not learnt the users.
+func (t *Table) Loading() bool {
+	s := t.now.Load()
+	if s.learnt || t.opt.Mesh.View().Ring == nil {
+		return false
+	}
+	return s.version > 0 || !t.Register.IsFounder() // a founder serves from the moment it has joined
+}
+
+// Learnt returns a channel that is closed once the node has learnt the users.
+func (t *Table) Learnt() <-chan struct{} { return t.learnt }
+
+// Version counts the changes that have led to the table in force.
+func (t *Table) Version() uint64 { return t.now.Load().version }
+
+// Changed reports whether the cluster's users have ever been changed, as far as this node knows.
+func (t *Table) Changed() bool { return t.Version() > 0 }
+
+// SetInitial sets the users that are in force on this node while the cluster's have never been
+// changed. The first change at this node starts from them.
+func (t *Table) SetInitial(users *acl.Users) {
+	t.mu.Lock()
+	t.initial = t.initial.ReplaceAll(users)
+	t.mu.Unlock()
+	t.refresh()
+}
+
+func (t *Table) initialUsers() *acl.Users {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.initial
+}
+
+// encodeInitial returns the initial table as the register's data; nil if none was set.
+func (t *Table) encodeInitial() []byte {
+	if initial := t.initialUsers(); !initial.Equal(acl.Initial()) {
+		return initial.Encode()
+	}
+	return nil
+}
+
+// refresh puts the register's value in force.
+func (t *Table) refresh() {
+	before, after := t.load()
+	if after.version != before.version {
+		t.logChange(before.users, after)
+	}
+	if after != before {
+		t.opt.OnChange()
+	}
+}
+
+// load updates the snapshot. If the value cannot be read, the node counts as not having learnt it.
+func (t *Table) load() (before, after snapshot) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	before = *t.now.Load()
+	v, informed := t.Register.Current()
+	after = snapshot{users: before.users, version: v.Revision, learnt: informed}
+	if len(v.Data) == 0 {
+		after.users = t.initial
+	} else if users, err := acl.Decode(v.Data, before.users); err != nil {
+		t.opt.Logger.Error("cannot read the cluster's users: this node serves no data", "err", err)
+		after.learnt = false
+	} else if !users.Equal(before.users) {
+		after.users = users
+	}
+	t.now.Store(&after)
+	select {
+	case <-t.learnt:
+	default:
+		if after.learnt {
+			close(t.learnt)
+		}
+	}
+	return before, after
+}
+
+// maxLoggedNames bounds the names in the log line of a change.
+const maxLoggedNames = 10
+
+func (t *Table) logChange(before *acl.Users, after snapshot) {
+	t.opt.Logger.Info("the cluster's users have changed", "version", after.version, "users", after.users.Len(),
+		"set", listNames(after.users, func(u *acl.User) bool { old := before.Lookup(u.Name()); return old == nil || !old.Equal(u) }),
+		"deleted", listNames(before, func(u *acl.User) bool { return after.users.Lookup(u.Name()) == nil }))
+}
+
+// listNames returns the names of the first users that match.
+func listNames(users *acl.Users, match func(*acl.User) bool) string {
+	var names []string
+	for u := range users.All() {
+		if !match(u) {
+			continue
+		}
+		if len(names) == maxLoggedNames {
+			return strings.Join(names, ",") + ",..."
+		}
+		names = append(names, fmt.Sprintf("%.64s", u.Name()))
+	}
+	return strings.Join(names, ",")
+}
+
+// ChangeUsers replaces the cluster's users by what change makes of the latest table. change may be
+// called several times. Its error is returned as it is; others are a [command.Fault].
+func (t *Table) ChangeUsers(ctx context.Context, change func(*acl.Users) (*acl.Users, error)) error {
+	err := t.Register.Change(ctx, func(data []byte) (_ []byte, err error) {
+		latest := t.initialUsers()
+		if len(data) > 0 {
+			if latest, err = acl.Decode(data, t.now.Load().users); err != nil {
+				return nil, err
+			}
+		}
+		next, err := change(latest)
+		if err != nil {
+			return nil, err
+		}
+		if len(data) == 0 && next.Equal(latest) && latest.Equal(acl.Initial()) {
+			return nil, nil // still never changed
+		}
+		return next.Encode(), nil
+	})
+	if err != nil {
+		return t.explain(err)
+	}
+	t.load() // another goroutine may have learnt the value, and not put it in force yet
+	t.opt.OnChange()
+	return nil
+}
+
+// errSeeded ends a Seed that comes too late.
+var errSeeded = errors.New("the cluster's users have been changed before")
+
+// Seed makes the initial table the cluster's, unless the cluster's users have ever been changed.
+func (t *Table) Seed(ctx context.Context) error {
+	err := t.Register.Change(ctx, func(data []byte) ([]byte, error) {
+		if len(data) > 0 {
+			return nil, errSeeded
+		}
+		return t.encodeInitial(), nil
+	})
+	if t.refresh(); err == nil || errors.Is(err, errSeeded) {
+		return nil
+	}
+	return t.explain(err)
+}
+
+// ErrOldMembers is wrapped by the error of a change while nodes of the previous release are members.
+var ErrOldMembers = errors.New("upgrade the others first")
+
+// oldMembersError is both a [command.Fault] and [ErrOldMembers].
+type oldMembersError struct{ command.Fault }
+
+func (e oldMembersError) Unwrap() []error { return []error{e.Fault, ErrOldMembers} }
+
+// explain turns an error of the register into a reply.
+func (t *Table) explain(err error) error {
+	var older *register.OlderMembersError
+	var noQuorum *register.NoQuorumError
+	var inDoubt *register.InDoubtError
+	switch {
+	case errors.As(err, &inDoubt):
+		return command.Fault(fmt.Sprintf("UNCERTAIN the change to the users may yet take effect: %v. Repeat it to be sure", err))
+	case errors.As(err, &noQuorum), errors.Is(err, register.ErrContended):
+		return command.Fault(fmt.Sprintf("NOQUORUM the users were not changed: %v", err))
+	case errors.As(err, &older):
+		return oldMembersError{command.Fault(fmt.Sprintf(
+			"ERR users cannot be changed while nodes of the previous release, which would not enforce them, are members (%s): %v",
+			strings.Join(older.Names, ", "), ErrOldMembers))}
+	case errors.Is(err, register.ErrNotMember) && t.opt.Mesh.View().Ring == nil:
+		return command.Fault(fmt.Sprintf("LOADING users belong to the cluster, and this node has none yet: %v", t.opt.Mesh.LoadingError()))
+	case errors.Is(err, register.ErrNotMember):
+		return command.Fault("ERR the users were not changed: this node has left the cluster, ask another one")
+	}
+	return err
+}
