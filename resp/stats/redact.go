@@ -103,17 +103,10 @@ func hideCredentials(args [][]byte, n int, options ...string) int {
 	return n
 }
 
+// hideInConfigSet hides the later parameters too: they could be further words of the password.
 func hideInConfigSet(args [][]byte) {
-	for i := 2; i+1 < len(args); i++ {
-		switch {
-		case command.OneOf(args[i], secretParameters...) < 0:
-		case len(args)%2 == 0 && i%2 == 0:
-			i++
-			args[i] = redacted
-		default:
-			hideAll(args[i+1:])
-			return
-		}
+	if i := slices.IndexFunc(args, func(arg []byte) bool { return command.OneOf(arg, secretParameters...) >= 0 }); i >= 0 {
+		hideAll(args[i+1:])
 	}
 }
 

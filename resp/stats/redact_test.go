@@ -14,7 +14,7 @@ func TestRedact(t *testing.T) {
 		"MIGRATE h 1 k 0 0 AUTH2 user secret COPY": "MIGRATE h 1 k 0 0 AUTH2 # # COPY",
 		"MIGRATE h 1 k 0 0 KEYS auth k":            "MIGRATE h 1 k 0 0 KEYS auth k",
 		"config set hz 10 RequirePass secret":      "config set hz 10 RequirePass #",
-		"config set masterauth secret hz 10":       "config set masterauth # hz 10",
+		"config set masterauth secret hz 10":       "config set masterauth # # #",
 		"config set hz requirepass secret":         "config set hz requirepass #",
 		"config set requirepass two words":         "config set requirepass # #",
 		"HELLO AUTH user secret":                   "HELLO AUTH # #",
