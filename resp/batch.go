@@ -137,8 +137,8 @@ func (b *batch) admit(req *proto.Request) *dispatch.Command {
 		return nil
 	}
 	row, err := b.s.Table.Lookup(req.Args)
-	if b.ss.unrestrictedIn != b.s.Logins.Current() && row != nil && row.Takes(len(req.Args)) {
-		err = cmp.Or(b.authorize(row, req.Args), err)
+	if b.ss.UnrestrictedIn != b.s.Logins.Current() && row != nil && row.Takes(len(req.Args)) {
+		err = cmp.Or(b.Authorize(row, req.Args), err)
 	}
 	if err == nil && b.ss.View == topology.ClusterView {
 		if row.KeyRanges != nil {

@@ -177,7 +177,7 @@ func (c *conn) awaitUnblock(w *blockedClient) bool {
 			if b.hooked {
 				b.s.Pause.Wait(b.Context, b.ss.Gone, w.command.Writes)
 			}
-			if err := b.authorize(w.command, w.args); err != nil {
+			if err := b.Authorize(w.command, w.args); err != nil {
 				w.reply, w.done = err, true
 			} else {
 				b.tryBlocked(w, true)

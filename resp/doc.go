@@ -8,7 +8,6 @@
 //	conn.go         reads a batch of whole commands from a client
 //	batch.go        chooses each command's path (single keys, a transaction, or a handler), and
 //	                answers the commands in order
-//	permission.go   checks each command against the permissions of the client's user
 //	redirect.go     MOVED and CROSSSLOT on the cluster view
 //	hooks.go        extra steps for subscribers, monitors, client-side caching and CLIENT PAUSE
 //	transaction.go  runs the commands of a MULTI or a script in a transaction; scripts.go gathers

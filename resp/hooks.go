@@ -43,7 +43,7 @@ func (b *batch) beforeCommand(r *dispatch.Command, args [][]byte) error {
 		b.sendReplies()
 		b.s.Pause.Wait(b.Context, b.ss.Gone, b.mayWrite(r, args))
 		b.hooked = b.needsHooks()
-		if err := b.authorize(r, args); err != nil {
+		if err := b.Authorize(r, args); err != nil {
 			return err
 		}
 	}

@@ -34,10 +34,7 @@ type multiQueue struct {
 	broken   bool // a command was refused, so EXEC will fail
 }
 
-const (
-	errExecAbort = command.Fault("EXECABORT Transaction discarded because of previous errors.")
-	errNoMulti   = command.Fault("ERR Command not allowed inside a transaction")
-)
+const errExecAbort = command.Fault("EXECABORT Transaction discarded because of previous errors.")
 
 func multi(b *batch, _ [][]byte) any {
 	if b.ss.multi != nil {
@@ -74,7 +71,7 @@ func (b *batch) queueInMulti(r *dispatch.Command, args [][]byte, refused error) 
 // add adds a command to the transaction.
 func (t *multiQueue) add(r *dispatch.Command, args [][]byte, most int) error {
 	if r.HasFlag("no_multi") || r.WhileSubscribed && r.Name != "ping" || r.Name == "monitor" {
-		return errNoMulti
+		return dispatch.ErrNotInMulti
 	}
 	size := 0
 	for _, a := range args {
@@ -142,7 +139,7 @@ func execMulti(b *batch, _ [][]byte) any {
 	case b.ss.View == topology.ClusterView && len(slotsOf(t.commands)) > 1:
 		return command.ErrCrossSlot
 	}
-	b.authorizeQueued(t.commands)
+	b.AuthorizeQueued(t.commands)
 	if b.ss.Tracking {
 		for _, c := range t.commands {
 			if c.Denied == nil {

@@ -162,15 +162,8 @@ func (s *Server) putBatch(b *batch) {
 func (s *Server) newSession(addr, local string) *connState {
 	client := &session.Client{ID: s.lastID.Add(1), Addr: addr, LocalAddr: local, ConnectedAt: s.Now().UnixMilli()}
 	ss := &connState{Session: session.New(client, &s.outboxes, s.Log)}
-	s.logInAnonymously(ss)
+	ss.LogInAnonymously(s.Logins)
 	return ss
-}
-
-// logInAnonymously logs a client in as the default user, if that needs no password.
-func (s *Server) logInAnonymously(ss *connState) {
-	if l, ok := s.Logins.Anonymous(); ok {
-		ss.LogIn(l)
-	}
 }
 
 // stopPushes ends a client's MONITOR, subscriptions and tracking, without confirmations.

@@ -24,10 +24,6 @@ const (
 type connState struct {
 	*session.Session
 
-	// unrestrictedIn is the table in which the client's user may do everything. While it is the
-	// current one, commands need no check.
-	unrestrictedIn *login.Table
-
 	loginFailed bool // its last attempt to log in
 	holdSocket  bool // the session is closed, but the socket stays open: see dispatch.HangUpLast
 	window      int  // how many commands may run together; 0: initialBatchLimit
@@ -60,7 +56,7 @@ func reset(b *batch, _ [][]byte) any {
 	b.ss.endMulti()
 	b.ss.Reset()
 	*b.ss = connState{Session: b.ss.Session}
-	b.s.logInAnonymously(b.ss)
+	b.ss.LogInAnonymously(b.s.Logins)
 	setProtocol(b, proto.RESP2)
 	return proto.Simple("RESET")
 }
@@ -132,13 +128,12 @@ func authenticate(b *batch, name, user, password []byte) error {
 	}
 	l, err := b.s.Logins.ByPassword(b.Context, login.Attempt{
 		User: user, Password: password, Addr: b.ss.Addr, Gone: b.ss.Gone,
-		Command: string(name), Context: b.denialContext(), ClientInfo: b.ClientInfo,
+		Command: string(name), Context: b.DenialContext(), ClientInfo: b.ClientInfo,
 	})
 	if b.ss.loginFailed = err != nil; err != nil {
 		b.lap() // the delay is no work, and does not belong in the slow log
 		return err
 	}
 	b.ss.LogIn(l)
-	b.ss.unrestrictedIn = nil
 	return nil
 }

@@ -2,7 +2,6 @@ package dispatch
 
 import (
 	"context"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -98,23 +97,3 @@ func (c *Caller) WhileChangingUsers(change func() error) error {
 	}
 	return err
 }
-
-// CheckPermission returns what a user lacks to run a command, and logs a denial. args must fit the
-// command's arity.
-func (c *Caller) CheckPermission(u *acl.User, r *Command, args [][]byte, where stats.DenialContext) acl.Reason {
-	v := u.Check(r.Permission, args)
-	if v.Reason != acl.Allowed {
-		c.Server.LogDenial(stats.Denial{
-			Reason: denialReasons[v.Reason], Context: where,
-			Object: v.Object(r.Permission, args), User: u.Name(), ClientInfo: c.ClientInfo(),
-		})
-	}
-	return v.Reason
-}
-
-var denialReasons = [...]stats.DenialReason{
-	acl.DeniedCommand: stats.DeniedCommand, acl.DeniedKey: stats.DeniedKey, acl.DeniedChannel: stats.DeniedChannel,
-}
-
-// ClientInfo describes the client for ACL LOG.
-func (c *Caller) ClientInfo() string { return strings.TrimSuffix(c.Describe(c.Session.Client), "\n") }

@@ -242,7 +242,7 @@ func (r *scriptRun) lookupCommand(args [][]byte) (*dispatch.Command, error) {
 	case row.HasFlag("noscript") || row.Run == nil && row.Start == nil && row.OnKeys == nil || row.WhileSubscribed && row.Name != "ping":
 		return nil, command.Fault("ERR This Redis command is not allowed from script")
 	}
-	switch denied := r.checkPermission(row, args); {
+	switch denied := r.c.AuthorizeCall(r.user, row, args); {
 	case denied != nil:
 		return nil, denied
 	case err != nil:
@@ -254,20 +254,6 @@ func (r *scriptRun) lookupCommand(args [][]byte) (*dispatch.Command, error) {
 		return nil, command.Fault("ERR " + string(args[0]) + " command is not allowed with BLOCK option from scripts")
 	}
 	return row, nil
-}
-
-// checkPermission returns an error if the job's user may not run a command.
-func (r *scriptRun) checkPermission(row *dispatch.Command, args [][]byte) error {
-	if why := r.c.CheckPermission(r.user, row, args, stats.InScript); why != acl.Allowed {
-		return "ERR The user executing the script " + lackedPermissions[why]
-	}
-	return r.user.CheckSort(row.Permission, args)
-}
-
-var lackedPermissions = [...]command.Fault{
-	acl.DeniedCommand: "can't run this command or subcommand",
-	acl.DeniedKey:     "can't access at least one of the keys mentioned in the command arguments",
-	acl.DeniedChannel: "can't publish to the channel mentioned in the command",
 }
 
 // checkKeys returns an error if a program may not use a command's keys. On the cluster view

@@ -13,7 +13,14 @@ import (
 // LogIn makes a login the session's.
 func (s *Session) LogIn(l login.Login) {
 	s.setLogin(l)
-	s.Authenticated, s.User, s.Users = true, l.User, nil
+	s.Authenticated, s.User, s.Users, s.UnrestrictedIn = true, l.User, nil, nil
+}
+
+// LogInAnonymously logs the client in as the default user, if that needs no password.
+func (s *Session) LogInAnonymously(logins *login.Authenticator) {
+	if l, ok := logins.Anonymous(); ok {
+		s.LogIn(l)
+	}
 }
 
 func (c *Client) setLogin(l login.Login) {

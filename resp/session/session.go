@@ -22,6 +22,9 @@ type Session struct {
 	Authenticated bool
 	User          *acl.User    // nil until the client has logged in
 	Users         *login.Table // that User is up to date with: see CatchUp
+	// UnrestrictedIn is a table in which User may do everything. While it is the current one,
+	// commands need no check.
+	UnrestrictedIn *login.Table
 
 	R, W       int  // the quorums that DQUORUM has set; 0: the node's
 	Closed     bool // the connection is to end, as after QUIT: later commands are not served
