@@ -21,7 +21,8 @@ const (
 	loginTimeout = 30 * time.Second
 	// maxPending is how many connections may be pending, and minPending how many may be even if
 	// clients have all their file descriptors.
-	maxPending, minPending = 8192, 16
+	maxPending = 8192
+	minPending = 16
 
 	// A TLS handshake takes more memory than an idle connection, so its limits are lower.
 	handshakeTimeout = 10 * time.Second
@@ -53,10 +54,6 @@ func newAdmission(o *Options) *admission {
 	})
 	return a
 }
-
-// Preauth returns the limiter of the connections that have not authenticated. Other servers for
-// the same clients share it, because they share the file descriptors.
-func (s *Server) Preauth() *preauth.Limiter { return s.admission.pending }
 
 // PreauthStats returns the counters of the connections that have not authenticated.
 func (s *Server) PreauthStats() preauth.Stats {

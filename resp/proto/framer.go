@@ -43,6 +43,7 @@ type Framer struct {
 
 	buf  []byte
 	r, w int
+	lean bool // the client has not authenticated: buf grows only if one command needs it
 
 	// The command being read.
 	start   int    // its first byte
@@ -110,7 +111,7 @@ func (f *Framer) grow() {
 // Wrote tells the framer that n bytes were read into Space.
 func (f *Framer) Wrote(n int) {
 	f.w += n
-	if f.w == len(f.buf) && len(f.buf) < readBufferMax {
+	if f.w == len(f.buf) && len(f.buf) < readBufferMax && !f.lean {
 		// The client sends more than fits: read more at a time from now on.
 		f.grow()
 	}
@@ -122,6 +123,7 @@ func (f *Framer) Wrote(n int) {
 // served the commands that are returned with it.
 func (f *Framer) Next(limit int, unauth bool) ([]Request, error) {
 	var err error
+	f.lean = unauth
 	for len(f.done) < limit && f.r+f.pos < f.w {
 		more, e := f.step(unauth)
 		if e != nil {

@@ -87,3 +87,21 @@ func TestTooManyArguments(t *testing.T) {
 		t.Fatalf("%q, %v", reqs, err)
 	}
 }
+
+// A pipeline makes the buffer grow only once the client has authenticated.
+func TestBufferStaysSmallBeforeLogin(t *testing.T) {
+	t.Parallel()
+	for unauth, want := range map[bool]int{true: readBufferMin, false: readBufferMax} {
+		f := NewFramer(100)
+		for rest := strings.Repeat("PING\r\n", readBufferMax); rest != ""; {
+			if got, _ := f.Next(1, unauth); len(got) == 0 {
+				n := copy(f.Space(), rest)
+				f.Wrote(n)
+				rest = rest[n:]
+			}
+		}
+		if got := f.Buffered() + f.Free(); got != want {
+			t.Errorf("unauthenticated %v: the buffer has %d bytes, want %d", unauth, got, want)
+		}
+	}
+}

@@ -15,6 +15,8 @@ import (
 	"github.com/dynaring/dynaring/resp/session"
 )
 
+const errLongCommand = command.Fault("ERR Protocol error: the command is too long for a Sentinel port")
+
 // conn is a client's connection. One goroutine serves its commands. From the first subscription
 // on, a second one sends events.
 type conn struct {
@@ -60,6 +62,9 @@ func (c *conn) serve(ctx context.Context) {
 	c.socket.SetDeadline(time.Now().Add(idleTimeout))
 	for {
 		requests, err := framer.Next(1, true)
+		if len(requests) == 0 && framer.Buffered() >= maxCommand {
+			err = errLongCommand
+		}
 		switch {
 		case len(requests) > 0:
 			if !c.serveCommand(ctx, requests[0]) {

@@ -23,6 +23,8 @@ const (
 	// maxSubscriptions is how many channels and patterns a client may subscribe to.
 	maxSubscriptions = 32
 	maxChannel       = 128 // bytes of a channel or pattern
+	// maxCommand is how many bytes of one command are buffered.
+	maxCommand = 8 << 10
 
 	acceptPause = 10 * time.Millisecond // after a failed accept: there may be too many open files
 )

@@ -180,3 +180,15 @@ func TestSubscriptionsAreLimited(t *testing.T) {
 		}
 	})
 }
+
+func TestLongCommandEndsTheConnection(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newFixture(t).connect()
+		go io.WriteString(c, strings.Repeat("PING\r\n", maxCommand)+"PING "+strings.Repeat("x", maxCommand))
+		got, _ := io.ReadAll(c.in)
+		if rest, ok := strings.CutPrefix(string(got), strings.Repeat("+PONG\r\n", maxCommand)); !ok || rest != "-"+string(errLongCommand)+"\r\n" {
+			t.Errorf("the replies end with %q", got[max(0, len(got)-100):])
+		}
+	})
+}

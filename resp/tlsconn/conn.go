@@ -64,6 +64,10 @@ func (c *Conn) CommonName() string {
 	return ""
 }
 
+// HasCertificate reports whether the client has shown a certificate that was verified. Call it
+// after Handshake.
+func (c *Conn) HasCertificate() bool { return len(c.tls.ConnectionState().VerifiedChains) > 0 }
+
 // NetConn returns the socket.
 func (c *Conn) NetConn() net.Conn { return c.Conn }
 

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/explain"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
+	"github.com/dynaring/dynaring/cmd/internal/node/httpapi"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 	"github.com/dynaring/dynaring/cmd/internal/node/membership"
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
@@ -62,6 +63,7 @@ type Node struct {
 	resp        *resp.Server
 	admin       *admin.Admin
 	sentinel    *sentinel.Server
+	http        *httpapi.Server
 
 	// Protocols between members.
 	hostLock   *identity.HostLock

@@ -67,6 +67,7 @@ func (n *Node) openPorts() (err error) {
 		return err
 	}
 	certs.WarnOfSharedAuthority(n.clientCerts, n.peerTLS.Certs())
+	n.http = n.newHTTP()
 	n.ports, err = ports.Open(n.cfg, n.deps.Listen, n.clientCerts.TLSConfig, n.log)
 	return err
 }
@@ -189,7 +190,7 @@ func (n *Node) openOperations() {
 	}
 	n.metrics = &metrics.Collector{
 		Status: n.status, Pauses: &n.pauses, Panics: n.panics, Durability: n.cfg.Durability,
-		RESPStats: func() stats.Snapshot { return n.resp.Stats() },
+		RESPStats: func() stats.Snapshot { return n.resp.Stats() }, PreauthStats: n.preauthStats,
 	}
 	n.membership = membership.New(membership.Options{
 		Mesh: &n.mesh, Coordinator: n.coordinator, Actor: n.store.Actor().ID, Join: n.cfg.Join, W: n.cfg.W,

@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
-	"github.com/dynaring/dynaring/cmd/internal/node/httpapi"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 	"github.com/dynaring/dynaring/cmd/internal/node/membership"
 	"github.com/dynaring/dynaring/storage"
@@ -27,7 +26,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	probes := newStack() // outlasts all other parts, so that /ready can say why the node stops
 	defer func() { err = errors.Join(err, probes.stop()) }()
 	if n.ports.HTTP != nil {
-		probes.start("http", func(ctx context.Context) error { return httpapi.Serve(ctx, n.ports.HTTP, n.health, n.metrics) })
+		probes.start("http", n.serveHTTP)
 	}
 	s := newStack()
 	s.start("pauses", func(ctx context.Context) error { return n.pauses.Run(ctx, n.log) })

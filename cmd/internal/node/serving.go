@@ -10,7 +10,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
-	"github.com/dynaring/dynaring/cmd/internal/node/httpapi"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/topology"
@@ -103,7 +102,7 @@ func (n *Node) answerLoading(ctx context.Context, name string) {
 		servers.Go(func() { resp.ServeUnavailable(ctx, ln, "LOADING "+waitingText) })
 	}
 	if n.ports.HTTP != nil {
-		servers.Go(func() { httpapi.ServeLoading(ctx, n.ports.HTTP, health.Loading(name, waitingText), n.log) })
+		servers.Go(func() { n.http.ServeLoading(ctx, n.ports.HTTP, health.Loading(name, waitingText)) })
 	}
 	servers.Wait()
 }

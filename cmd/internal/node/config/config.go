@@ -84,6 +84,7 @@ type Config struct {
 
 	RequirePass   string // password of clients; "" for none
 	ProtectedMode bool   // without a password, serve loopback clients only
+	HTTPAuth      bool   // the HTTP port has the clients' users and TLS
 
 	ClusterSecret string // shared by the members; required unless the node listens only on loopback
 	SecretAlso    string // a second secret that is accepted during a rotation

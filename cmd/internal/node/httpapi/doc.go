@@ -6,5 +6,10 @@
 //	               first start of other nodes; else 503 with the reason
 //	/debug/pprof/  Go's profiles
 //
-// It must never serve keys or change anything: the port has no authentication.
+// With --http-auth, a request needs the permissions of a user (access.go). /health and /ready
+// answer everybody, but tell strangers only the status. conn.go bounds the connections, and lets
+// TLS and the plain text of probes share the port.
+//
+// It must never serve keys or the command line, or change anything: by default the port has no
+// authentication.
 package httpapi

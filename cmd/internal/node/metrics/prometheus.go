@@ -15,14 +15,18 @@ import (
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/resp/stats"
+	"github.com/dynaring/dynaring/ring/preauth"
 )
 
 // Collector reads the counters of all layers at each scrape, or INFO.
 type Collector struct {
-	Status     *status.Reporter
-	Pauses     *health.PauseMonitor
-	Panics     *panics.Guard
-	RESPStats  func() stats.Snapshot
+	Status    *status.Reporter
+	Pauses    *health.PauseMonitor
+	Panics    *panics.Guard
+	RESPStats func() stats.Snapshot
+
+	PreauthStats func() map[string]preauth.Stats // by port
+
 	Durability string // the value of --durability
 }
 
@@ -74,6 +78,7 @@ func (m *Collector) Collect(out chan<- prometheus.Metric) {
 	pauses, paused := m.Pauses.Stats()
 	counter("pauses_total", "How often this process did not run for a second or more.", pauses)
 	send(prometheus.CounterValue, "paused_seconds_total", "Total length of this process's pauses.", paused.Seconds())
+	m.collectPreauth(out)
 	m.collectPeers(out)
 	m.collectPeerTLS(out, gauge)
 	m.collectExpiry(out)
@@ -91,6 +96,19 @@ func oneIf(so bool) float64 {
 		return 1
 	}
 	return 0
+}
+
+// collectPreauth sends, for each port, the counters of the connections that have not authenticated.
+func (m *Collector) collectPreauth(out chan<- prometheus.Metric) {
+	labels := []string{"port"}
+	pending := prometheus.NewDesc("dynaring_unauthenticated_connections", "Connections that have not authenticated.", labels, nil)
+	timedOut := prometheus.NewDesc("dynaring_unauthenticated_timeouts_total", "Connections closed because they did not authenticate in time.", labels, nil)
+	evicted := prometheus.NewDesc("dynaring_unauthenticated_evictions_total", "Unauthenticated connections closed to make room.", labels, nil)
+	for port, s := range m.PreauthStats() {
+		out <- prometheus.MustNewConstMetric(pending, prometheus.GaugeValue, float64(s.Pending), port)
+		out <- prometheus.MustNewConstMetric(timedOut, prometheus.CounterValue, float64(s.TimedOut), port)
+		out <- prometheus.MustNewConstMetric(evicted, prometheus.CounterValue, float64(s.Evicted), port)
+	}
 }
 
 // collectPeers sends what is known of each connection that this node dialled.
