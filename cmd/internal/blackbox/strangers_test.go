@@ -2,9 +2,16 @@ package blackbox
 
 import (
 	"bufio"
+	"crypto/tls"
+	"errors"
+	"net"
+	"net/http"
 	"strings"
+	"sync"
 	"testing"
 	"time"
+
+	"github.com/redis/go-redis/v9"
 )
 
 // startGuarded starts a node with a password, and with far fewer places for clients than a flood
@@ -90,5 +97,76 @@ func TestBurstOfLogins(t *testing.T) {
 		if got, err := bufio.NewReader(c).ReadString('\n'); got != "+OK\r\n" {
 			t.Fatalf("client %d: %q, %v", i, got, err)
 		}
+	}
+}
+
+// clientHello returns the first record of a TLS client.
+func clientHello(t *testing.T, config *tls.Config) string {
+	t.Helper()
+	near, far := net.Pipe()
+	var client sync.WaitGroup
+	defer client.Wait()
+	defer far.Close()
+	client.Go(func() { _ = tls.Client(near, config).Handshake() }) // it gets no answer
+	record := make([]byte, 16<<10)
+	n, err := far.Read(record)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return string(record[:n])
+}
+
+// TestStrangersOnOtherPorts is TestStrangersOnClientPorts for the TLS, HTTP and Sentinel ports. A
+// client of the flooded port is served during the flood, behind the connections that are queued.
+func TestStrangersOnOtherPorts(t *testing.T) {
+	t.Parallel()
+	s, config := startOnAllPorts(t)
+	hello := clientHello(t, config)
+	// A record of 16 KiB that begins a ClientHello of 64 KiB, and most of a second record.
+	longHello := "\x16\x03\x01\x40\x00\x01\x00\xff\xff" + strings.Repeat("x", 16380) + "\x16\x03\x01\x40\x00" + strings.Repeat("x", 16000)
+
+	secure := s.options()
+	secure.Addr, secure.TLSConfig = loopback(s.port+1), config
+	ping := func(addr string, config *tls.Config) func() error {
+		return func() error {
+			c := redis.NewClient(&redis.Options{
+				Addr: addr, Password: s.pass, TLSConfig: config, MaxRetries: -1, DialerRetries: 1,
+				DialTimeout: waitTimeout, ReadTimeout: waitTimeout,
+			})
+			defer c.Close()
+			return c.Ping(t.Context()).Err()
+		}
+	}
+	scrape := func() error {
+		status, body, err := httpCaller{"https://default:secret@" + s.httpAddr(), config}.get("/metrics")
+		if err == nil && status != http.StatusOK {
+			err = errors.New(body)
+		}
+		return err
+	}
+	sentinel, tlsSentinel := loopback(s.port+2), loopback(s.port+3)
+	for _, c := range []struct {
+		name, addr string
+		n          int
+		first      string
+		client     func() error
+	}{
+		{"TLS: half a record", secure.Addr, floodSize, hello[:100], ping(secure.Addr, config)},
+		{"TLS: silence after the hello", secure.Addr, floodSize / 2, hello, ping(secure.Addr, config)},
+		{"TLS: a long hello", secure.Addr, floodSize / 2, longHello, ping(secure.Addr, config)},
+		{"HTTP: endless headers", s.httpAddr(), floodSize, "GET /ready HTTP/1.1\r\nCookie: " + strings.Repeat("x", 8000), scrape},
+		{"Sentinel: half a command", sentinel, floodSize, "*2\r\n$4\r\nAUTH\r\n$16000\r\nxxxx", ping(sentinel, nil)},
+		{"Sentinel: half a record", tlsSentinel, floodSize / 4, hello[:100], ping(tlsSentinel, config)},
+	} {
+		t.Log(c.name)
+		stop := keepWorking(t, secure)
+		f := openFlood(t, c.addr, c.n, c.first)
+		f.send("x")
+		if err := c.client(); err != nil {
+			t.Errorf("%s: a client got %v", c.name, err)
+		}
+		stop()
+		s.wantBounded(strangersFiles, 2*strangersMemory)
+		f.end()
 	}
 }
