@@ -27,12 +27,12 @@ func documented(t *testing.T, path, text string) string {
 	return ""
 }
 
-// makeCertificates runs the commands of docs/operate/security.md in a new folder. n1 and n2 are at an IP address, n3 has a
+// makeCertificates runs the commands of docs/operate/tls.md in a new folder. n1 and n2 are at an IP address, n3 has a
 // host name.
 func makeCertificates(t *testing.T) (dir string) {
 	t.Helper()
 	needClient(t, "openssl", "version")
-	code := documented(t, "docs/operate/security.md", "openssl req -x509")
+	code := documented(t, "docs/operate/tls.md", "CN=my cluster")
 	code = regexp.MustCompile(`10\.0\.0\.\d`).ReplaceAllString(code, "127.0.0.1")
 	code = strings.ReplaceAll(code, "n3.example.com", "localhost")
 	dir = t.TempDir()

@@ -87,7 +87,7 @@ func (p *Policy) Reload(ctx context.Context, files certs.Files, transition bool)
 	}
 	if next.certs != now.certs || next.tls().Required() { // merely allowing plain text loses nobody
 		if err := p.peers.ProbeTLS(ctx, next.tls()); err != nil {
-			return fmt.Errorf("TLS between nodes stays as it was, or %w. docs/operate/security.md has the steps", err)
+			return fmt.Errorf("TLS between nodes stays as it was, or %w. docs/operate/tls.md has the steps", err)
 		}
 	}
 	p.now.Store(next)
