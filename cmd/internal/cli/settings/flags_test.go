@@ -31,7 +31,8 @@ func TestEveryFlagOfServeHasItsPlaceInTheHelp(t *testing.T) {
 		if grouped[f.Name] != 1 {
 			t.Errorf("--%s is in %d groups of the help, want 1", f.Name, grouped[f.Name])
 		}
-		if arg, text := flag.UnquoteUsage(f); !strings.HasPrefix(text, arg+" ") {
+		// Only a switch has no argument: for any other flag, UnquoteUsage falls back on its type.
+		if arg, text := flag.UnquoteUsage(f); arg != "" && !strings.HasPrefix(text, arg+" ") {
 			t.Errorf("--%s: its usage does not begin with the argument in backquotes", f.Name)
 		}
 	})
