@@ -7,6 +7,7 @@ import (
 	"io"
 	"net"
 	"os"
+	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -131,6 +132,24 @@ func TestPermissionsHoldAtEveryNode(t *testing.T) {
 	c.n(1).do("RPUSH", "app:jobs", "job")
 	if got := c.n(2).do("LPOP", "app:jobs"); got != "job" {
 		t.Errorf("the element for the deleted user's clients is %v", got)
+	}
+}
+
+func TestRenamesOfFileAndFlagAddUp(t *testing.T) {
+	t.Parallel()
+	conf := filepath.Join(t.TempDir(), "redis.conf")
+	if err := os.WriteFile(conf, []byte("rename-command FLUSHALL \"\"\nrename-command CONFIG hidden\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	s := startCluster(t, 1, "--config", conf, "--rename-command", `KEYS,DEBUG ""`).n(1)
+	c := dialInline(t, s, "hidden SET slowlog-max-len 5", "hidden REWRITE", "FLUSHDB", "ACL SETUSER ann +@all -flushall -config|set")
+	for _, line := range []string{"FLUSHALL", "CONFIG GET hz", "KEYS *", "DEBUG HELP"} {
+		if got := c.ask(line); !strings.HasPrefix(got, "-ERR unknown command") {
+			t.Errorf("%s: %q", line, got)
+		}
+	}
+	if text, err := os.ReadFile(conf); err != nil || strings.Count(string(text), "rename-command") != 2 {
+		t.Errorf("CONFIG REWRITE has left %q, %v", text, err)
 	}
 }
 

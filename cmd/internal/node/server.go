@@ -32,7 +32,7 @@ func (n *Node) newServer() (*resp.Server, error) {
 		MaxClients: n.maxClients, MaxKey: int(n.cfg.MaxKey), Databases: n.cfg.Databases, ScriptMemory: config.ScriptMemory(n.cfg.CacheBytes),
 		OnDisk: n.cfg.Durability != storage.Interval.String(), AllOnDisk: n.cfg.Durability == storage.Always.String(),
 		TempFile: func() (output.TempFile, error) { return n.store.TempFile() },
-		Dial:     n.deps.Dial, Now: n.deps.Now, Logger: log, Panics: n.panics,
+		Renames:  n.cfg.Renames, Dial: n.deps.Dial, Now: n.deps.Now, Logger: log, Panics: n.panics,
 	})
 }
 

@@ -29,6 +29,7 @@ type redisConf struct {
 	draft *admin.Draft
 	// last holds the effective lines: as in Redis, the last one of each parameter.
 	last    map[string]redisLine
+	renames renames
 	unknown []string
 	notes   []string // warnings about behaviour that differs from Redis
 	errs    errorList
@@ -46,6 +47,7 @@ func (s *Settings) applyRedisConf(fs *flag.FlagSet, text []byte, set func(flag, 
 	c.applyAddresses()
 	c.applyDataDir()
 	s.Node.RedisConfig = append(c.applyParameters(), s.Node.RedisConfig...)
+	s.Node.Renames = append(c.renames, s.Node.Renames...)
 	c.noteIgnored()
 	s.Notes = c.notes
 	if len(c.errs) > 0 { // also report what validation would refuse next
@@ -94,6 +96,8 @@ func (c *redisConf) addLine(l redisLine) {
 	case refused && c.enables(l, name):
 		c.note("the line %s has no effect: %s", l.name, r.why)
 	case refused:
+	case l.name == renameFlag:
+		c.addRename(l)
 	case name == "activedefrag": // CONFIG SET refuses yes, as a Redis without its own allocator does
 		if l.value() != "no" {
 			c.note("the line activedefrag has no effect here")
@@ -123,7 +127,7 @@ func (c *redisConf) setParameter(l redisLine, name string) {
 
 // misspelt suggests the supported parameter that a name may be a typo of.
 func misspelt(name string) string {
-	matter := []string{"appendfsync", "appendonly", "bind", "databases", "include", "port", "dir"}
+	matter := []string{"appendfsync", "appendonly", "bind", "databases", "include", "port", "dir", renameFlag}
 	for parameter := range parameterFlags {
 		if !isClientTLSFlag(parameter) { // Valkey has more with similar names
 			matter = append(matter, parameter)
@@ -142,11 +146,10 @@ var unsupportedLines = map[string]unsupported{
 	"aclfile": {"requirepass", "there is one user here, default: give it a password with requirepass, or --requirepass"},
 	"cluster-enabled": {"join", "name the nodes of the cluster with --join, and found it with dynaring cluster init; " +
 		"cluster-aware clients connect to --cluster-addr"},
-	"loadmodule":     {"", "modules cannot be loaded here: remove the line"},
-	"rename-command": {"", "commands keep their names here: remove the line"},
-	"replicaof":      {"join", "nodes have no master: name the nodes of the cluster with --join"},
-	"sentinel":       {"", "this is the file of a Sentinel, not of a server: every node is its own Sentinel, with --sentinel-addr and --sentinel-name"},
-	"user":           {"requirepass", "there is one user here, default, who may do everything: give it a password with requirepass, or --requirepass"},
+	"loadmodule": {"", "modules cannot be loaded here: remove the line"},
+	"replicaof":  {"join", "nodes have no master: name the nodes of the cluster with --join"},
+	"sentinel":   {"", "this is the file of a Sentinel, not of a server: every node is its own Sentinel, with --sentinel-addr and --sentinel-name"},
+	"user":       {"requirepass", "there is one user here, default, who may do everything: give it a password with requirepass, or --requirepass"},
 }
 
 // enables reports whether a line is effective and turns its feature on. name is the canonical

@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage"
 )
@@ -102,6 +103,8 @@ type Config struct {
 	Databases   int           // how many databases clients of the plain view can select
 
 	LogLevel slog.Level
+	// Renames are the commands that clients know by another name, or not at all.
+	Renames []dispatch.Rename
 	// RedisConfig holds parameters that the node sets when it starts, as CONFIG SET does.
 	RedisConfig []admin.Parameter
 
