@@ -28,6 +28,12 @@ const (
 	handshakeTimeout = 10 * time.Second
 	maxHandshakes    = 4096
 
+	// On a small machine the limits are what fits into maxmemory-clients at these sizes, but at
+	// least minAffordable.
+	pendingMemory   = 16 << 10
+	handshakeMemory = 64 << 10
+	minAffordable   = 1024
+
 	// A pending connection is bulky once it has needed more than bulkyBytes for its input, or for
 	// all its replies. No login needs that, and only maxBulky such connections are kept.
 	bulkyBytes = 8 << 10
@@ -44,14 +50,22 @@ type admission struct {
 }
 
 func newAdmission(o *Options) *admission {
-	a := &admission{
-		handshakes: preauth.New(preauth.Options{Port: "client", Timeout: handshakeTimeout, Max: maxHandshakes, Logger: o.Logger}),
-		bulky:      preauth.New(preauth.Options{Port: "client", Timeout: loginTimeout, Max: maxBulky, Logger: o.Logger}),
+	a := new(admission)
+	affordable := func(bytesEach int64) int {
+		return int(min(maxPending, max(minAffordable, o.Settings.Load().TotalOutputLimit/bytesEach)))
 	}
 	a.pending = preauth.New(preauth.Options{
 		Port: "client", Timeout: loginTimeout, Max: maxPending, Logger: o.Logger,
-		Available: func() int { return max(minPending, o.MaxClients-int(a.clients.Load())) },
+		Available: func() int {
+			files := max(minPending, o.MaxClients-int(a.clients.Load()))
+			return min(files, affordable(pendingMemory))
+		},
 	})
+	a.handshakes = preauth.New(preauth.Options{
+		Port: "client", Timeout: handshakeTimeout, Max: maxHandshakes, Logger: o.Logger,
+		Available: func() int { return affordable(handshakeMemory) },
+	})
+	a.bulky = preauth.New(preauth.Options{Port: "client", Timeout: loginTimeout, Max: maxBulky, Logger: o.Logger})
 	return a
 }
 

@@ -2,6 +2,8 @@ package resp
 
 import (
 	"bufio"
+	"context"
+	"crypto/tls"
 	"fmt"
 	"io"
 	"net"
@@ -11,6 +13,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/tlsconn"
+	"github.com/dynaring/dynaring/resp/topology"
 )
 
 // withPassword returns the options of a server whose password is "secret".
@@ -171,4 +175,43 @@ func TestStrangerThatDoesNotReadIsClosed(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestFewerStrangersOnASmallMachine(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const fit = minAffordable + 100
+		l, n, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) {
+			s.Password, s.TotalOutputLimit = "secret", fit*pendingMemory
+		})})
+		defer stop()
+		for range fit + 100 {
+			l.dial("192.0.2.1")
+		}
+		synctest.Wait()
+		if s := n.server.PreauthStats(); s.Pending != fit || s.Evicted != 100 {
+			t.Errorf("%+v", s)
+		}
+	})
+}
+
+// A stalled handshake ends early, and takes no client's place, also where no password is needed.
+func TestStalledHandshake(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		plain, n, stop := begin(t, Options{Settings: with(func(s *dispatch.Settings) { s.MaxClients = 1 })})
+		defer stop()
+		l := newPipeListener()
+		ctx, cancel := context.WithCancel(t.Context())
+		defer cancel()
+		go n.server.Serve(ctx, tlsconn.NewListener(l, func() *tls.Config { return new(tls.Config) }, n.server.Log), topology.PlainView)
+		c, begun := l.dial("127.0.0.1"), time.Now()
+		io.WriteString(c, "\x16\x03\x01\x02\x00\x01")
+		wantReply(t, plain.dial("127.0.0.1"), "PING", "+PONG")
+		io.Copy(io.Discard, c)
+		synctest.Wait()
+		if took, s := time.Since(begun), n.server.PreauthStats(); took != handshakeTimeout || s.TimedOut != 1 || s.Pending != 0 {
+			t.Errorf("closed after %v: %+v", took, s)
+		}
+	})
 }
