@@ -74,6 +74,13 @@ func ParseXReadArgs(args [][]byte) (r XReadArgs, err error) {
 	return r, nil
 }
 
+// FirstStream returns the position of the first key of an XREAD or XREADGROUP, or 0 if the
+// arguments before it are wrong. A group or a consumer may be named "streams".
+func FirstStream(args [][]byte) int {
+	r, _ := ParseXReadArgs(args)
+	return r.keysAt
+}
+
 func (r *XReadArgs) oneKeyArgs(args [][]byte, i int) [][]byte {
 	one := append(slices.Clone(args[:r.keysAt]), r.Keys[i], r.IDs[i])
 	one[0] = AppendLower(nil, args[0])

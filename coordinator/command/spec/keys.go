@@ -61,6 +61,13 @@ func KeysAfter(keyword string, from, limit int, access string) KeySpec {
 	return KeySpec{Access: access, Index: from, Keyword: keyword, LastKey: -1, Step: 1, Limit: limit}
 }
 
+// LocatedBy returns keys after a keyword that an earlier argument may happen to equal. find is the
+// command's own parser: it returns the position of the first key, or 0 to search for the keyword.
+func LocatedBy(find func(args [][]byte) int, k KeySpec) KeySpec {
+	k.find = find
+	return k
+}
+
 // UnknownKeys are keys that only the command's own parser can locate. find returns the position of
 // one key, or 0; it is nil for keys that are not arguments at all, as those of SORT's BY.
 func UnknownKeys(find func(args [][]byte) int, access string) KeySpec {
@@ -108,13 +115,11 @@ func (k *KeySpec) Range(args [][]byte) (first, last, step int) {
 		}
 		return first, first - 1, 1
 	case k.Keyword != "":
-		for i := max(k.Index, 1); i < len(args)-1; i++ {
-			if len(args[i]) == len(k.Keyword) && strings.EqualFold(string(args[i]), k.Keyword) {
-				if first, last = i+1, i+1; !k.Optional() {
-					last = i + (len(args)-first)/max(k.Limit, 1)
-				}
-				return first, last, 1
+		if first = k.afterKeyword(args); first > 0 {
+			if last = first; !k.Optional() {
+				last = first - 1 + (len(args)-first)/max(k.Limit, 1)
 			}
+			return first, last, 1
 		}
 	case k.find != nil:
 		if at := k.find(args); at > 0 {
@@ -122,6 +127,21 @@ func (k *KeySpec) Range(args [][]byte) (first, last, step int) {
 		}
 	}
 	return 1, 0, 1
+}
+
+// afterKeyword returns the position of the argument after the keyword, or 0.
+func (k *KeySpec) afterKeyword(args [][]byte) int {
+	if k.find != nil {
+		if at := k.find(args); at > 0 {
+			return at
+		}
+	}
+	for i := max(k.Index, 1); i < len(args)-1; i++ {
+		if len(args[i]) == len(k.Keyword) && strings.EqualFold(string(args[i]), k.Keyword) {
+			return i + 1
+		}
+	}
+	return 0
 }
 
 // atoi reads a number of keys as Redis does, with C's atoi: it ignores what follows the digits, and

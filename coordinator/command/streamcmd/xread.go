@@ -29,7 +29,7 @@ var readCommands = []command.Command{
 			Name: "xreadgroup", Group: "stream", Since: "5.0.0", Arity: -7, Flags: "write blocking",
 			Syntax: "GROUP (group consumer) [COUNT count:int] [BLOCK milliseconds:int] [NOACK] " +
 				"STREAMS streams=(key... id...)",
-			Keys:    spec.Keys{spec.KeysAfter("STREAMS", 4, 2, "RO access")},
+			Keys:    spec.Keys{spec.LocatedBy(command.FirstStream, spec.KeysAfter("STREAMS", 4, 2, "RO access"))},
 			Summary: "XREAD as a consumer of a group", Cost: spec.PerItem,
 		},
 		Class: command.RMW, Kind: version.Stream, Needs: xReadProjection, Parse: parseXRead, BlockPolicy: command.BlockOnStreams,
