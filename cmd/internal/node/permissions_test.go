@@ -261,6 +261,8 @@ func (g *ruleGenerator) checksDiffer(words []string) bool {
 		return false
 	case r.Name == "pfmerge":
 		return len(args) == 2
+	case r.Name == "migrate": // a key beside an empty list of keys
+		return words[3] != "" && strings.EqualFold(words[len(words)-1], "keys")
 	case among("sort sort_ro xread xreadgroup", r.Name):
 		return r.OnKeys.Parse(&command.Call{Env: new(command.Env), Request: command.Request{Args: args}}) != nil
 	}
