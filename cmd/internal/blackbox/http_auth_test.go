@@ -76,6 +76,19 @@ func TestHTTPAuth(t *testing.T) {
 	as("prometheus:scrape@").want(t, "/metrics", http.StatusUnauthorized, "WRONGPASS")
 }
 
+// TestHTTPAuthBeforeUsersAreKnown: a node that has not joined yet lets nobody in, as the cluster's
+// default user may have a password. Probes work.
+func TestHTTPAuthBeforeUsersAreKnown(t *testing.T) {
+	t.Parallel()
+	port := freePorts(t, 2)
+	s := newServer(t, "n1", port, "--http-auth", "--join", loopback(port+1))
+	s.start()
+	s.wantReady("loading", "")
+	anybody := httpCaller{base: "http://" + s.httpAddr()}
+	anybody.want(t, "/ready", http.StatusServiceUnavailable, `{"status":"loading"}`)
+	anybody.want(t, "/metrics", http.StatusServiceUnavailable, "users")
+}
+
 // TestHTTPWithoutAuth: without the setting, a password for clients closes no route, and no route
 // shows it.
 func TestHTTPWithoutAuth(t *testing.T) {
