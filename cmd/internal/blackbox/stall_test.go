@@ -1,6 +1,7 @@
 package blackbox
 
 import (
+	"cmp"
 	"context"
 	"os"
 	"slices"
@@ -75,6 +76,28 @@ func (w *stallWatch) undisturbed(ops []op) []op {
 	return slices.DeleteFunc(slices.Clone(ops), func(o op) bool {
 		return slices.ContainsFunc(w.found, func(p period) bool { return o.start < p.end && p.start < o.end })
 	})
+}
+
+// stalledDuring returns how much of a period is covered by stalls.
+func (w *stallWatch) stalledDuring(p period) (stalled time.Duration) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	slices.SortFunc(w.found, func(a, b period) int { return cmp.Compare(a.start, b.start) })
+	for _, stall := range w.found {
+		if start, end := max(stall.start, p.start), min(stall.end, p.end); start < end {
+			stalled += end - start
+			p.start = end // stalls may overlap
+		}
+	}
+	return stalled
+}
+
+func TestStalledDuring(t *testing.T) {
+	t.Parallel()
+	w := stallWatch{found: []period{{start: 8, end: 20}, {start: 3, end: 5}, {start: 0, end: 4}, {start: 30, end: 40}}}
+	if got := w.stalledDuring(period{start: 2, end: 10}); got != 5 {
+		t.Errorf("%d, want 5: from 2 to 5, and from 8 to 10", got)
+	}
 }
 
 func TestStallWatch(t *testing.T) {

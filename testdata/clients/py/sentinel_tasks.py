@@ -1,0 +1,75 @@
+"""Celery's part of TestSentinelFailover: see sentinel_test.go. It forks into a worker and a
+process that sends tasks.
+
+usage: sentinel_tasks.py SETTINGS
+"""
+
+import itertools
+import json
+import os
+import ssl
+import sys
+import time
+
+from celery import Celery, bootsteps
+from celery.worker.consumer import Consumer
+
+settings = json.loads(sys.argv[1])
+login = f"{settings['username']}:{settings['password']}"
+urls = [f"sentinel://{login}@{each['host']}:{each['port']}" for each in settings["sentinels"]]
+tls = {"ssl_ca_certs": settings["ca"], "ssl_cert_reqs": ssl.CERT_REQUIRED} if settings["ca"] else {}
+
+app = Celery("tasks", broker=";".join(urls))
+app.conf.update(
+    broker_use_ssl=tls,
+    broker_transport_options={
+        "master_name": "mymaster",
+        "global_keyprefix": settings["key"],
+        "socket_timeout": 1,
+        "sentinel_kwargs": {"socket_timeout": 0.2, "retry": None, "ssl": bool(tls), **tls},
+    },
+    broker_channel_error_retry=True,
+    task_acks_late=True,
+    worker_redirect_stdouts=False,
+)
+
+
+class Ping(bootsteps.StartStopStep):
+    """A worker waits for tasks without a time-out. A PING that fails makes it reconnect."""
+
+    requires = ("celery.worker.consumer.connection:Connection",)
+
+    def start(self, c: Consumer) -> None:
+        c.connection_errors += c.channel_errors  # Celery 5.2 has no broker_channel_error_retry
+        self.timer = c.timer.call_repeatedly(0.5, c.connection.channel().client.ping)
+
+    def stop(self, c: Consumer) -> None:
+        self.timer.cancel()
+
+
+app.steps["consumer"].add(Ping)
+
+
+def report(line: str) -> None:
+    """Writes a line in one piece: both processes share the output."""
+    os.write(1, f"{line}\n".encode())
+
+
+@app.task(name="work")
+def work(n: int) -> None:
+    report(f"done {n}")
+
+
+def send_tasks() -> None:
+    for n in itertools.count():
+        try:
+            work.delay(n)
+            report(f"acked {n}")
+        except Exception as error:  # kombu's and redis-py's have no other base in common
+            report(f"failed {error!r}")
+        time.sleep(0.1)
+
+
+if os.fork() == 0:
+    send_tasks()
+app.worker_main(["--quiet", "worker", "--concurrency=1", "--without-mingle", "--without-gossip", "--without-heartbeat"])
