@@ -22,7 +22,7 @@ func expectReplies(t *testing.T, n *fakeNode, ss *connState, lines ...string) {
 
 func TestDisabledCommandIsUnknownEverywhere(t *testing.T) {
 	t.Parallel()
-	n := newFake(t, 1, Options{Renames: []dispatch.Rename{{From: "FLUSHALL"}, {From: "client"}, {From: "auth"}}}).nodes[0]
+	n := newFake(t, 1, Options{Renames: []dispatch.Rename{{From: "FLUSHALL"}, {From: "client"}, {From: "auth"}, {From: "PSYNC"}}}).nodes[0]
 	ss := n.client()
 	expectReplies(t, n, ss,
 		"SET k v",

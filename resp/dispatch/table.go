@@ -61,11 +61,17 @@ type Rename struct {
 	To   string // "": the command is disabled
 }
 
+// onlyInRedis are the commands of Redis that have no row. A hardened redis.conf may well name them,
+// whereas any other unknown name is a typo that would leave a command open.
+var onlyInRedis = []string{"failover", "pfdebug", "pfselftest", "psync", "sync"}
+
 // Rename changes the name under which clients and their scripts know a command, with all its
 // subcommands. It must be called before the table is in use.
 func (t *Table) Rename(rename Rename) error {
 	r, to := t.Find([][]byte{[]byte(rename.From)}), string(command.AppendLower(nil, []byte(rename.To)))
 	switch {
+	case r == nil && slices.Contains(onlyInRedis, strings.ToLower(rename.From)):
+		return nil
 	case r == nil:
 		return fmt.Errorf("rename-command %s: there is no such command, or it is renamed already", rename.From)
 	case len(to) > maxName/2 || strings.Contains(to, "|"):
