@@ -32,6 +32,9 @@ func (c *Caller) Authorize(r *Command, args [][]byte) error {
 	if !ss.CatchUp(c.Server.Logins) {
 		return errLoginEnded
 	}
+	if ss.Users.Learnt && !c.Server.LoginsConfirmed() {
+		c.Server.UsersChanged() // at once, or this client could miss messages and invalidations
+	}
 	where := c.DenialContext()
 	switch {
 	case r.NoAuth:
