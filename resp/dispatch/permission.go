@@ -39,6 +39,8 @@ func (c *Caller) Authorize(r *Command, args [][]byte) error {
 	switch {
 	case r.NoAuth:
 		return nil
+	case r.Refused != "" && r.Info.Container == "module": // Redis refuses these whoever asks
+		return r.Refused
 	case !ss.Authenticated:
 		return errNoAuth
 	case !ss.Users.Learnt && c.Server.Users.Loading() && !servedWithoutUsers(r):
