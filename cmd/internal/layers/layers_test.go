@@ -52,7 +52,7 @@ var lines = [][]string{
 		"cmd/internal/node/health", "cmd/internal/node/membership", "cmd/internal/node/scriptsync",
 		"cmd/internal/node/slottable", "cmd/internal/node/upgrade",
 	},
-	{"cmd/internal/node/certs/certstest", "cmd/internal/node/mesh"},
+	{"cmd/internal/node/atomicfile", "cmd/internal/node/certs/certstest", "cmd/internal/node/mesh"},
 
 	// The Redis protocol.
 	{"resp/admin"},

@@ -11,10 +11,10 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"github.com/BurntSushi/toml"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/atomicfile"
 	"github.com/dynaring/dynaring/resp/admin"
 )
 
@@ -38,10 +38,6 @@ func rewriteFile(file string, start, changed []admin.Parameter) error {
 	if err != nil {
 		return err
 	}
-	info, err := os.Stat(file)
-	if err != nil {
-		return err
-	}
 	text, err := readText(bytes.NewReader(old))
 	if err == nil && isRedisConf(file, text) {
 		text, err = rewriteRedis(file, text, changed)
@@ -51,30 +47,7 @@ func rewriteFile(file string, start, changed []admin.Parameter) error {
 	if err != nil {
 		return fmt.Errorf("%s: %w", file, err)
 	}
-	next := file + ".rewrite"
-	defer os.Remove(next)
-	if err := writeSynced(next, text, info.Mode().Perm()); err != nil {
-		return err
-	}
-	if was, ok := info.Sys().(*syscall.Stat_t); ok { // only root may chown; any other user owns the file already
-		_ = os.Chown(next, int(was.Uid), int(was.Gid))
-	}
-	return os.Rename(next, file)
-}
-
-func writeSynced(file string, text []byte, mode os.FileMode) error {
-	f, err := os.OpenFile(file, os.O_WRONLY|os.O_CREATE|os.O_TRUNC, mode)
-	if err != nil {
-		return err
-	}
-	_, err = f.Write(text)
-	if err == nil {
-		err = f.Sync()
-	}
-	if e := f.Close(); err == nil {
-		err = e
-	}
-	return err
+	return atomicfile.Replace(file, text)
 }
 
 // rewriteTOML returns the configuration file old with the changed parameters. start holds the
