@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/panics"
+	"github.com/dynaring/dynaring/resp/aclcmd"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/lua"
 	"github.com/dynaring/dynaring/resp/output"
@@ -39,6 +40,8 @@ type Options struct {
 
 	// Users is the cluster's table of users; nil: a table of this server alone, in memory.
 	Users dispatch.UserTable
+	// ACLFile is what ACL LOAD and ACL SAVE use; nil: there is none.
+	ACLFile aclcmd.File
 
 	// Commands are added to the built-in ones. Package admin supplies them.
 	Commands []dispatch.Command

@@ -77,7 +77,7 @@ func New(o Options) (*Server, error) {
 	}
 	if s.Table, err = dispatch.NewTable(
 		sessionCommands(), handlers.Commands(handlers.Options{OnDisk: o.OnDisk, AllOnDisk: o.AllOnDisk}),
-		aclcmd.Commands(), o.Commands,
+		aclcmd.Commands(o.ACLFile), o.Commands,
 		keyCommands(onKeys), []dispatch.Command{migrate.Command(o.Dial)}, transactionCommands(), s.scripts.Commands(),
 	); err != nil {
 		return nil, err

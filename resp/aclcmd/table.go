@@ -5,8 +5,8 @@ import (
 	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
-// Commands returns the rows of ACL and its subcommands.
-func Commands() []dispatch.Command {
+// Commands returns the rows of ACL and its subcommands. file is nil without an ACL file.
+func Commands(file File) []dispatch.Command {
 	const forAdmins, forAll = "admin noscript loading stale", "noscript loading stale"
 	return []dispatch.Command{
 		{
@@ -72,11 +72,26 @@ func Commands() []dispatch.Command {
 		},
 		{
 			Spec: spec.Spec{
+				Name: "acl|load", Group: "server", Since: "6.0.0", Arity: 2, Flags: forAdmins,
+				Summary: "Replace all users with those of this node's ACL file", Cost: spec.AllNodes,
+				Differs: "on all nodes; needs a majority",
+			},
+			Run: fileCommands{file}.load,
+		},
+		{
+			Spec: spec.Spec{
 				Name: "acl|log", Group: "server", Since: "6.0.0", Arity: -2, Flags: forAdmins,
 				Syntax:  "operation=[count:int | RESET]",
 				Summary: "Show or clear this node's log of denials", Cost: spec.Local,
 			},
 			Run: showLog,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "acl|save", Group: "server", Since: "6.0.0", Arity: 2, Flags: forAdmins,
+				Summary: "Write the users to this node's ACL file", Cost: spec.Local,
+			},
+			Run: fileCommands{file}.save,
 		},
 		{
 			Spec: spec.Spec{

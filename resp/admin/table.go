@@ -284,22 +284,6 @@ func (a *Admin) Commands() []dispatch.Command {
 		},
 		{
 			Spec: spec.Spec{
-				Name: "acl|load", Group: "server", Since: "6.0.0", Arity: 2, Flags: "admin noscript loading stale",
-				Summary: "Refused: there is no ACL file", Cost: spec.Local,
-				Differs: "no ACL file",
-			},
-			Run: dispatch.Always(errACLFile),
-		},
-		{
-			Spec: spec.Spec{
-				Name: "acl|save", Group: "server", Since: "6.0.0", Arity: 2, Flags: "admin noscript loading stale",
-				Summary: "Refused: there is no ACL file", Cost: spec.Local,
-				Differs: "no ACL file",
-			},
-			Run: dispatch.Always(errACLFile),
-		},
-		{
-			Spec: spec.Spec{
 				Name: "dexplain", Group: "generic", Since: spec.Own, Arity: -2, Flags: "readonly",
 				Syntax:  "key [FIELD field]",
 				Keys:    spec.Keys{spec.Key(1, "RO access")},

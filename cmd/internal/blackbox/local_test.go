@@ -17,7 +17,7 @@ type localCluster struct {
 
 func startLocal(t *testing.T, args ...string) localCluster {
 	t.Helper()
-	port := freePorts(t, 3)
+	port := freePorts(t, 4) // one for a node that is added
 	s := newServer(t, "local", port)
 	s.args = append([]string{"local", "--port", strconv.Itoa(port), "--dir", s.dataDir(), "--timeout", loopbackTimeout}, args...)
 	l := localCluster{s}
@@ -95,6 +95,7 @@ func TestLocal(t *testing.T) {
 	for _, line := range []string{
 		fmt.Sprintf("redis-cli -p %d SET greeting hello", l.port),
 		fmt.Sprintf("redis-cli -p %d DPUT cart bread", l.port+2),
+		"SENTINEL GET-MASTER-ADDR-BY-NAME mymaster",
 		"n1 is up", "n2 is up", "n3 is up",
 	} {
 		if !strings.Contains(l.log(), line) {

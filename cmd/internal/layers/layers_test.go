@@ -50,7 +50,7 @@ var lines = [][]string{
 	{
 		"cmd/internal/node/certs", "cmd/internal/node/clocksync", "cmd/internal/node/explain",
 		"cmd/internal/node/health", "cmd/internal/node/membership", "cmd/internal/node/scriptsync",
-		"cmd/internal/node/slottable", "cmd/internal/node/upgrade",
+		"cmd/internal/node/slottable", "cmd/internal/node/upgrade", "cmd/internal/node/userfile",
 	},
 	{"cmd/internal/node/atomicfile", "cmd/internal/node/certs/certstest", "cmd/internal/node/mesh"},
 

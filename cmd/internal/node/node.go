@@ -24,6 +24,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/slottable"
 	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/cmd/internal/node/upgrade"
+	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
 	"github.com/dynaring/dynaring/cmd/internal/node/users"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/replica"
@@ -72,6 +73,7 @@ type Node struct {
 	membership *membership.Manager
 	scripts    *scriptsync.Syncer
 	users      *users.Table
+	userFile   *userfile.Loader
 	clockSync  *clocksync.Syncer
 	readiness  *readiness.Monitor // nil: the node has no Sentinel port
 

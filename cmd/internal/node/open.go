@@ -205,7 +205,7 @@ func (n *Node) openServer() (err error) {
 	}
 	n.coordinator.SetExecutor(coordinator.NewRunner(n.coordinator, n.resp.Env()).Execute)
 	n.openSentinel()
-	return nil
+	return n.userFile.Open()
 }
 
 func (n *Node) newGossip() (*gossip.Gossip, error) {

@@ -20,7 +20,7 @@ func (n *Node) Reload(last, next config.Config) error {
 	for _, together := range next.ChangedParameters(last) {
 		errs = append(errs, n.admin.Set(together))
 	}
-	errs = append(errs, n.clientCerts.Refresh())
+	errs = append(errs, n.clientCerts.Refresh(), n.userFile.Reload(context.Background(), next.Users))
 	if level := n.deps.Process.Level; level != nil && next.LogLevel != last.LogLevel {
 		level.Set(next.LogLevel) // CONFIG's loglevel has no word for some levels
 	}

@@ -10,7 +10,10 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/ports"
+	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/resp/aclcmd"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/storage"
@@ -27,13 +30,23 @@ func (n *Node) newServer() (*resp.Server, error) {
 		return nil, err
 	}
 	n.admin = a
+	n.userFile = userfile.New(userfile.Options{Source: n.cfg.Users, Table: n.users, Parser: n.aclParser, Logger: n.log.With("part", "users")})
+	var aclFile aclcmd.File
+	if n.cfg.Users.File != "" {
+		aclFile = n.userFile
+	}
 	return resp.New(resp.Options{
-		Backend: n.coordinator, Users: n.users, Cluster: cluster{n}, Feed: n.feed, Commands: a.Commands(), Settings: a.Settings(),
+		Backend: n.coordinator, Users: n.users, ACLFile: aclFile, Cluster: cluster{n}, Feed: n.feed, Commands: a.Commands(), Settings: a.Settings(),
 		MaxClients: n.maxClients, MaxKey: int(n.cfg.MaxKey), Databases: n.cfg.Databases, ScriptMemory: config.ScriptMemory(n.cfg.CacheBytes),
 		OnDisk: n.cfg.Durability != storage.Interval.String(), AllOnDisk: n.cfg.Durability == storage.Always.String(),
 		TempFile: func() (output.TempFile, error) { return n.store.TempFile() },
 		Renames:  n.cfg.Renames, Dial: n.deps.Dial, Now: n.deps.Now, Logger: log, Panics: n.panics,
 	})
+}
+
+// aclParser returns a parser for the server's commands and its current acl-pubsub-default.
+func (n *Node) aclParser() acl.Parser {
+	return acl.Parser{Commands: n.resp.Table.Catalog, AllChannels: n.resp.Settings().AllChannels}
 }
 
 // startParameters returns the initial values of the parameters of CONFIG. Some can be set only
@@ -47,7 +60,7 @@ func (n *Node) startParameters() map[string]string {
 	}
 	start := map[string]string{
 		"bind": strings.Join(hosts, " "), "port": ports.Port(n.ports.Plain), "tls-port": ports.Port(n.ports.TLS),
-		"dir": n.cfg.DataDir, "cluster-port": ports.Port(n.ports.ClusterView()),
+		"dir": n.cfg.DataDir, "aclfile": n.cfg.Users.File, "cluster-port": ports.Port(n.ports.ClusterView()),
 		"databases": strconv.Itoa(n.cfg.Databases), "unixsocket": n.cfg.UnixSocket,
 		"unixsocketperm":    strconv.FormatUint(uint64(n.cfg.UnixSocketPerm), 8),
 		"maxmemory-clients": strconv.FormatInt(n.cfg.CacheBytes, 10),

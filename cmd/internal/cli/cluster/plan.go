@@ -69,6 +69,9 @@ func optionWords(fs *flag.FlagSet) (words []any) {
 // arguments.
 func parseInterspersed(fs *flag.FlagSet, args []string) (words []string, err error) {
 	for len(args) > 0 {
+		if strings.Contains(args[0], "://") { // a node's error would quote its password
+			return nil, errors.New("give a URL with -a, and a member by its name")
+		}
 		words = append(words, args[0])
 		if err := fs.Parse(args[1:]); err != nil {
 			return nil, err

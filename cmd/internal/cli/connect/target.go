@@ -36,6 +36,12 @@ func (t Target) At(addr string) Target {
 	return t
 }
 
+// WithoutLogin returns the same node for a client that stays anonymous.
+func (t Target) WithoutLogin() Target {
+	t.flags.User, t.flags.Password = "", ""
+	return t
+}
+
 // Args returns the flags by which a printed command reaches the node, each after a blank. The
 // password is left out.
 func (t Target) Args() string {

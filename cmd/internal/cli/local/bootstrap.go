@@ -46,6 +46,13 @@ func (w *watcher) initIfNew(ctx context.Context) error {
 	}
 }
 
+// foundsItself reports whether n1 is to be started without --join, once, so that it founds the
+// cluster alone. That is for a new cluster with users, who may not allow initIfNew to log in.
+func foundsItself(configs []config.Config) bool {
+	users := configs[0].Users
+	return (users.File != "" || len(users.Lines) > 0) && !slices.ContainsFunc(configs, hasData)
+}
+
 // nodeFolder matches the names of the nodes' folders.
 var nodeFolder = regexp.MustCompile(`^n[1-9][0-9]*$`)
 

@@ -243,7 +243,7 @@ func (o options) child(c config.Config) *child {
 // secretFlags are the environment variables of settings whose values are not printed, and what is printed instead.
 var secretFlags = map[string]string{
 	cli.EnvName("requirepass"): "PASSWORD", cli.EnvName("cluster-secret"): "SECRET", cli.EnvName("cluster-secret-also"): "SECRET",
-	cli.EnvName("tls-key-file-pass"): "PASSWORD",
+	cli.EnvName("tls-key-file-pass"): "PASSWORD", cli.EnvName(settings.UserFlag): "RULES",
 }
 
 // run runs the cluster until a signal stops it, or no node is left.
@@ -273,12 +273,17 @@ func (a runner) run(ctx context.Context, o options) error {
 	ctx, stop := serve.UntilSignal(ctx, func(string) { say("\nStopping the nodes. The same command starts them again, with their data.") })
 	defer stop()
 	say("Starting %d nodes. Their data and their logs are in %s.\n", len(configs), o.dir)
-	for _, c := range configs {
-		if err := nodes.start(o.child(c)); err != nil {
+	w := &watcher{configs: configs, target: target, nodes: nodes, say: say, selfFounding: foundsItself(configs)}
+	for i, c := range configs {
+		child := o.child(c)
+		if i == 0 && w.selfFounding {
+			child.firstArgs = []string{"--join="}
+		}
+		if err := nodes.start(child); err != nil {
 			return errors.Join(err, nodes.stop(stopTimeout))
 		}
 	}
-	return a.supervise(ctx, nodes, &watcher{configs: configs, target: target, nodes: nodes, say: say}, later, o)
+	return a.supervise(ctx, nodes, w, later, o)
 }
 
 // supervise keeps the nodes running until ctx ends, and meanwhile reports how they are.

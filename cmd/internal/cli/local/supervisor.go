@@ -44,8 +44,9 @@ type supervisor struct {
 type child struct {
 	name          string
 	args, env     []string
-	log           string // the file that its process prints to
-	manualCommand string // the command line that starts it without `local`
+	firstArgs     []string // added to args for the first start
+	log           string   // the file that its process prints to
+	manualCommand string   // the command line that starts it without `local`
 
 	cmd     *exec.Cmd
 	began   time.Time
@@ -75,14 +76,14 @@ func (f *supervisor) launch(c *child) error {
 		return err
 	}
 	defer log.Close()
-	c.cmd = exec.Command(f.exe, c.args...)
+	c.cmd = exec.Command(f.exe, slices.Concat(c.args, c.firstArgs)...)
 	c.cmd.Env = c.env
 	c.cmd.Stdout, c.cmd.Stderr = log, log
 	c.cmd.SysProcAttr = childAttr()
 	if err := c.cmd.Start(); err != nil {
 		return fmt.Errorf("cannot start %s: %w", c.name, err)
 	}
-	c.began, c.due = time.Now(), time.Time{}
+	c.began, c.due, c.firstArgs = time.Now(), time.Time{}, nil
 	c.starts.Add(1)
 	c.alive.Store(true)
 	f.waits.Go(func() {

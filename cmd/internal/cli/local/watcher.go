@@ -24,12 +24,13 @@ const (
 
 // watcher polls the nodes' readiness and reports changes to the user.
 type watcher struct {
-	configs []config.Config
-	target  connect.Target // n1, as the default user
-	denied  bool           // that user may not ask for the status, so only /ready is asked
-	nodes   *supervisor
-	say     func(format string, args ...any)
-	states  map[string]*nodeState
+	configs      []config.Config
+	target       connect.Target // n1, as the default user
+	denied       bool           // that user may not ask for the status, so only /ready is asked
+	nodes        *supervisor
+	say          func(format string, args ...any)
+	selfFounding bool // see foundsItself
+	states       map[string]*nodeState
 }
 
 // nodeState is the last state of a node that was reported to the user.
@@ -45,8 +46,10 @@ func (w *watcher) awaitReady(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, readyTimeout)
 	defer cancel()
 	w.states = map[string]*nodeState{}
-	if err := w.initIfNew(ctx); err != nil {
-		return err
+	if !w.selfFounding {
+		if err := w.initIfNew(ctx); err != nil {
+			return err
+		}
 	}
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
@@ -56,7 +59,7 @@ func (w *watcher) awaitReady(ctx context.Context) error {
 			if w.states[c.Name] != nil {
 				continue
 			}
-			if err := askReady(ctx, c); err != nil {
+			if err := w.askUsable(ctx, c); err != nil {
 				unready = append(unready, fmt.Sprintf("%s: %v", c.Name, err))
 				continue
 			}
@@ -119,6 +122,24 @@ func (w *watcher) reportChange(name string, starts int64, err error) {
 		s.told = true
 		w.say("%s cannot serve: %v", name, err)
 	}
+}
+
+// askUsable returns why the commands of the welcome text would fail on a node, nil if they work.
+func (w *watcher) askUsable(ctx context.Context, c config.Config) error {
+	if err := askReady(ctx, c); err != nil {
+		return err
+	}
+	sentinel := w.target.At(cmp.Or(c.SentinelAddr, c.TLSSentinelAddr)).WithoutLogin().Client(watchEvery)
+	defer sentinel.Close()
+	said, err := sentinel.Do(ctx, "SENTINEL", "CKQUORUM", c.SentinelNames[0]).Text()
+	if err != nil {
+		return fmt.Errorf("its Sentinel: %w", err)
+	}
+	ready := 0
+	if _, err := fmt.Sscanf(said, "OK %d", &ready); err != nil || ready < len(w.configs) {
+		return fmt.Errorf("its Sentinel knows %d of %d nodes as ready", ready, len(w.configs))
+	}
+	return nil
 }
 
 // askReady returns why a node cannot serve, nil if it can.

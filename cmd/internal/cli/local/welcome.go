@@ -49,8 +49,8 @@ Two writers that know nothing of each other leave siblings:
 `, client(first.MainAddr()), client(last.MainAddr()))
 	fmt.Fprintf(&b, `
 Clients of Sentinel find a node at %s:
-  %s SENTINEL GET-MASTER-ADDR-BY-NAME mymaster
-`, strings.Join(sentinels, ", "), client(sentinels[0]))
+  %s SENTINEL GET-MASTER-ADDR-BY-NAME %s
+`, strings.Join(sentinels, ", "), client(sentinels[0]), cli.ShellQuote(first.SentinelNames[0]))
 	fmt.Fprintf(&b, `
 See how it is:    %s cluster status -a %s
 What nodes log:   tail -f %s

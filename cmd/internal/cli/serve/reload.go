@@ -20,7 +20,7 @@ import (
 )
 
 // reloadable are the flags that SIGHUP applies. All others need a restart.
-var reloadable = []string{"log-level", "requirepass", "protected-mode", "max-clients", "max-value", settings.RedisConfigFlag,
+var reloadable = []string{"log-level", "requirepass", "protected-mode", "max-clients", "max-value", settings.RedisConfigFlag, settings.UserFlag,
 	"cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca",
 	"tls-cert-file", "tls-key-file", "tls-key-file-pass", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-auth-clients-user", "peer-tls-transition"}
 
@@ -99,6 +99,8 @@ func (r *reloader) reload() {
 	switch err := r.node.Reload(r.last, next.Node); {
 	case err != nil:
 		r.log.Error("SIGHUP: not everything could be reloaded: " + cli.Explain(err))
+	case next.File == "" && next.Node.Users.File != "":
+		r.log.Info("SIGHUP: the aclfile was reloaded", "file", next.Node.Users.File)
 	case next.File == "":
 		r.log.Info("SIGHUP: there is no --config to reload; certificates are reloaded automatically")
 	default:

@@ -138,7 +138,7 @@ func parseTOML(r io.Reader, set func(name, value string) error) error {
 				return fmt.Errorf("config file: %s: write a string, a number, true or false, or a list of strings", name)
 			}
 		}
-		if name != RedisConfigFlag { // its lines may have commas
+		if name != RedisConfigFlag && name != UserFlag { // their lines may have commas
 			texts = []string{strings.Join(texts, ",")}
 		}
 		for _, text := range texts {

@@ -30,6 +30,7 @@ type redisConf struct {
 	// last holds the effective lines: as in Redis, the last one of each parameter.
 	last    map[string]redisLine
 	renames renames
+	users   []redisLine
 	unknown []string
 	notes   []string // warnings about behaviour that differs from Redis
 	errs    errorList
@@ -48,6 +49,7 @@ func (s *Settings) applyRedisConf(fs *flag.FlagSet, text []byte, set func(flag, 
 	c.applyDataDir()
 	s.Node.RedisConfig = append(c.applyParameters(), s.Node.RedisConfig...)
 	s.Node.Renames = append(c.renames, s.Node.Renames...)
+	c.applyUsers(&s.Node.Users)
 	c.noteIgnored()
 	s.Notes = c.notes
 	if len(c.errs) > 0 { // also report what validation would refuse next
@@ -96,6 +98,10 @@ func (c *redisConf) addLine(l redisLine) {
 	case refused && c.enables(l, name):
 		c.note("the line %s has no effect: %s", l.name, r.why)
 	case refused:
+	case l.name == "user":
+		c.users = append(c.users, l)
+	case strings.ContainsAny(l.name, "<>"): // a password, which the error below would quote
+		c.errs.add(l.at, "this is no parameter: all rules of a user belong on one line")
 	case l.name == renameFlag:
 		c.addRename(l)
 	case name == "activedefrag": // CONFIG SET refuses yes, as a Redis without its own allocator does
@@ -143,33 +149,20 @@ type unsupported struct {
 }
 
 var unsupportedLines = map[string]unsupported{
-	"aclfile": {"requirepass", "there is one user here, default: give it a password with requirepass, or --requirepass"},
 	"cluster-enabled": {"join", "name the nodes of the cluster with --join, and found it with dynaring cluster init; " +
 		"cluster-aware clients connect to --cluster-addr"},
 	"loadmodule": {"", "modules cannot be loaded here: remove the line"},
 	"replicaof":  {"join", "nodes have no master: name the nodes of the cluster with --join"},
 	"sentinel":   {"", "this is the file of a Sentinel, not of a server: every node is its own Sentinel, with --sentinel-addr and --sentinel-name"},
-	"user":       {"requirepass", "there is one user here, default, who may do everything: give it a password with requirepass, or --requirepass"},
 }
 
 // enables reports whether a line is effective and turns its feature on. name is the canonical
 // name of the parameter, if it is one.
 func (c *redisConf) enables(l redisLine, name string) bool {
-	if name != "" && c.last[name].at != l.at || l.name == "user" && c.isDefaultUser(l) {
+	if name != "" && c.last[name].at != l.at {
 		return false
 	}
 	return !slices.Contains([]string{"", "0", "no", "no one"}, strings.ToLower(l.value()))
-}
-
-var allPermissions = regexp.MustCompile(`^ on (nopass |(skip-)?sanitize-payload |#[0-9a-f]{64} |~\* |&\* )*\+@all $`)
-
-// isDefaultUser reports whether a `user` line only describes the default user with all
-// permissions. Redis's CONFIG REWRITE appends such a line to every file; the password is then
-// also in requirepass.
-func (c *redisConf) isDefaultUser(l redisLine) bool {
-	rules := " " + strings.Join(l.words[1:], " ") + " "
-	return l.words[0] == "default" && allPermissions.MatchString(rules) &&
-		(strings.Contains(rules, " nopass ") || c.last["requirepass"].value() != "")
 }
 
 // setFlag sets a flag as a line says.
@@ -351,7 +344,7 @@ func (c *redisConf) applyParameters() (others []admin.Parameter) {
 }
 
 // startupParameters can be set only at startup, and become flags.
-var startupParameters = []string{"bind", "port", "dir", "databases", "unixsocket", "unixsocketperm"}
+var startupParameters = []string{"aclfile", "bind", "port", "dir", "databases", "unixsocket", "unixsocketperm"}
 
 // noteIgnored warns of the ineffective lines that the node never sees. The node logs the other
 // ineffective lines itself, as it does for CONFIG SET.
@@ -400,6 +393,8 @@ func RedisAdvice(name string) string {
 	switch parameter, settable := draft.Find(name); {
 	case parameterFlags[parameter] != "":
 		return "did you mean --" + parameterFlags[parameter] + "?"
+	case name == "user":
+		return "did you mean --" + UserFlag + "?"
 	case parameter == "tls-port":
 		return "did you mean --tls-addr?"
 	case settable:

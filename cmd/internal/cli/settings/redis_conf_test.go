@@ -42,6 +42,9 @@ func whatServeReads(dir string, args []string) string {
 	for _, p := range s.Node.RedisConfig {
 		fmt.Fprintf(&out, "%s %q\n", p.Name, p.Value)
 	}
+	for _, l := range s.Node.Users.Lines {
+		fmt.Fprintf(&out, "%s:%d: user %s\n", l.File, l.Number, l.Words[1])
+	}
 	for _, note := range s.Notes {
 		fmt.Fprintln(&out, "warning:", note)
 	}

@@ -14,9 +14,11 @@ import (
 
 // redisLine is a line of a redis.conf.
 type redisLine struct {
-	at    string   // FILE:NUMBER
-	name  string   // of the parameter, in lower case
-	words []string // its values
+	file   string
+	number int
+	at     string   // FILE:NUMBER
+	name   string   // of the parameter, in lower case
+	words  []string // its values
 }
 
 // value returns the words as CONFIG SET takes them.
@@ -66,7 +68,7 @@ func (r *redisLines) read(file string, text []byte) {
 			r.errs.add(at, "a quote is not closed, or not followed by a blank")
 			continue
 		}
-		l := redisLine{at: at, name: strings.ToLower(string(words[0]))}
+		l := redisLine{file: file, number: number, at: at, name: strings.ToLower(string(words[0]))}
 		for _, w := range words[1:] {
 			l.words = append(l.words, string(w))
 		}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
+	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/admin"
@@ -86,6 +87,8 @@ type Config struct {
 	RequirePass   string // password of clients; "" for none
 	ProtectedMode bool   // without a password, serve loopback clients only
 	HTTPAuth      bool   // the HTTP port has the clients' users and TLS
+
+	Users userfile.Source // that seed the cluster's
 
 	ClusterSecret string // shared by the members; required unless the node listens only on loopback
 	SecretAlso    string // a second secret that is accepted during a rotation
@@ -214,6 +217,7 @@ func (c Config) Validate() error {
 		c.validateRing(),
 		c.validateLimits(),
 		c.validateSecurity(),
+		c.Users.Validate(),
 		c.validateClientTLS(),
 	)
 }

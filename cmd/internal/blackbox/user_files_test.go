@@ -1,0 +1,165 @@
+package blackbox
+
+import (
+	"crypto/sha256"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// saveText writes a file that a node reads.
+func saveText(t *testing.T, file, text string) {
+	t.Helper()
+	if err := os.WriteFile(file, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// awaitLogin waits until AUTH with a user and a password answers want.
+func (s *server) awaitLogin(user, password, want string) {
+	s.t.Helper()
+	eventually(s.t, fmt.Sprintf("%s answers %s to %s", s.name, want, user), func() error {
+		client := redis.NewClient(&redis.Options{Addr: s.addr(), MaxRetries: -1, DialerRetries: 1})
+		defer client.Close()
+		if got := fmt.Sprint(client.Do(s.t.Context(), "AUTH", user, password).Result()); !strings.Contains(got, want) {
+			return fmt.Errorf("it answers %s", got)
+		}
+		return nil
+	})
+}
+
+// awaitLogged waits until the node's log has a text.
+func (s *server) awaitLogged(text string) {
+	s.t.Helper()
+	eventually(s.t, s.name+"'s log", func() error { return localCluster{s}.says(text) })
+}
+
+// TestACLFile follows three nodes, each with its own copy of an ACL file: the seed, a restart with
+// an outdated file, ACL SAVE and ACL LOAD, and the way back in after a lock-out.
+func TestACLFile(t *testing.T) {
+	t.Parallel()
+	const users = "\ufeff# saved on Windows\r\nuser ann on >s3cret-a ~* +@all\r\nuser bob on >s3cret-b ~* +@all\r\n"
+	c := newCluster(t, 3, "--aclfile", "users.acl", "--requirepass", "s3cret-node")
+	file := func(i int) string { return filepath.Join(c.n(i).dir, "users.acl") }
+	for i := range c.nodes {
+		saveText(t, file(i+1), users)
+	}
+	c.found()
+	c.n(1).do("ACL", "DELUSER", "bob")
+	c.n(2).awaitLogin("bob", "s3cret-b", "WRONGPASS")
+
+	c.n(2).terminate()
+	if err := os.RemoveAll(c.n(2).dataDir()); err != nil {
+		t.Fatal(err)
+	}
+	before := strings.Count(c.n(2).log(), "users=bob\n")
+	c.n(2).start()
+	c.waitReady()
+	eventually(t, "n2 warns that its file has bob", func() error {
+		if strings.Count(c.n(2).log(), "users=bob\n") == before {
+			return os.ErrNotExist
+		}
+		return nil
+	})
+	c.n(2).hangUp("SIGHUP: the")
+	c.n(2).awaitLogin("bob", "s3cret-b", "WRONGPASS")
+
+	c.n(1).do("ACL", "SAVE")
+	saved, err := os.ReadFile(file(1))
+	hash := func(password string) string { return fmt.Sprintf("#%x", sha256.Sum256([]byte(password))) }
+	if text := string(saved); err != nil || !strings.Contains(text, hash("s3cret-a")) || strings.Count(text, "#") != 1 || strings.Contains(text, "bob") {
+		t.Errorf("ACL SAVE has written %q, %v", text, err)
+	}
+	saveText(t, file(1), "user cy on >s3cret-c +@all\nuser dee on >s3cret d\n")
+	if _, err := c.n(1).try("ACL", "LOAD"); !strings.HasPrefix(fmt.Sprint(err), "ERR users.acl:2: ") {
+		t.Errorf("ACL LOAD of a wrong file: %v", err)
+	}
+	c.n(1).awaitLogin("ann", "s3cret-a", "OK")
+	saveText(t, file(1), "user default off\nuser cy on >s3cret-c +ping\n")
+	c.n(1).do("ACL", "LOAD")
+	c.n(3).awaitLogin("cy", "s3cret-c", "OK")
+	c.n(3).awaitLogin("ann", "s3cret-a", "WRONGPASS")
+
+	saveText(t, file(3), users+"user rescue on >s3cret-r +@all")
+	c.n(3).hangUp("SIGHUP: changed the cluster's users")
+	c.n(1).awaitLogin("rescue", "s3cret-r", "OK")
+	c.n(1).awaitLogin("bob", "s3cret-b", "WRONGPASS")
+	for _, s := range c.nodes {
+		if strings.Contains(s.log(), "s3cret") {
+			t.Errorf("%s has logged a password", s.name)
+		}
+	}
+}
+
+// TestDifferentFilesSeedOnce: of nodes that start together with different users, one seeds the
+// cluster, and the others say so.
+func TestDifferentFilesSeedOnce(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3)
+	for _, s := range c.nodes {
+		s.args = append(s.args, "--acl-user", s.name+" on nopass")
+	}
+	c.found()
+	eventually(t, "the nodes agree, and two have warned", func() error {
+		lists, warned := map[string]bool{}, 0
+		for _, s := range c.nodes {
+			lists[fmt.Sprint(s.try("ACL", "USERS"))] = true
+			warned += strings.Count(s.log(), "the cluster wins")
+		}
+		if len(lists) != 1 || warned != 2 {
+			return fmt.Errorf("%v, %d warnings", lists, warned)
+		}
+		return nil
+	})
+}
+
+// TestUserLinesOfRedisConf: the line that Redis generates for the default user neither keeps an old
+// requirepass valid nor ends a lock-out by itself, but writing it anew does.
+func TestUserLinesOfRedisConf(t *testing.T) {
+	t.Parallel()
+	s := newServer(t, "n1", freePorts(t, 1), "--config", "redis.conf")
+	file := filepath.Join(s.dir, "redis.conf")
+	generated := fmt.Sprintf("user default on #%x ~* &* +@all\n", sha256.Sum256([]byte("old")))
+	saveText(t, file, generated+"requirepass old\n")
+	s.start()
+	s.wantReady("ok", "")
+	saveText(t, file, generated+"requirepass new\n")
+	s.hangUp("SIGHUP: the settings were reloaded")
+	s.awaitLogin("default", "old", "WRONGPASS")
+
+	s.pass = "new"
+	s.do("ACL", "SETUSER", "default", "off")
+	s.hangUp("SIGHUP: the settings were reloaded")
+	s.awaitLogin("default", "new", "WRONGPASS")
+	saveText(t, file, "user default on nopass ~* &* +@all\nrequirepass new\n")
+	s.hangUp("SIGHUP: the settings were reloaded")
+	s.awaitLogin("default", "new", "OK")
+}
+
+// TestSeedWaitsForTheUpgrade: the users of a file hold on their own node while a node of the
+// previous release is a member, and on all once that is upgraded.
+func TestSeedWaitsForTheUpgrade(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2)
+	c.n(1).program, c.n(2).program = previousBinary(t), previousBinary(t)
+	c.found()
+	c.n(1).terminate()
+	c.n(1).program, c.n(1).args = binary, append(c.n(1).args, "--acl-user", "ann on >a +@all")
+	c.n(1).start()
+	c.n(1).awaitLogged("the users of the file hold only on this node")
+	c.n(1).awaitLogin("ann", "a", "OK")
+	c.n(2).terminate()
+	c.n(2).program = binary
+	c.n(2).start()
+	c.n(1).awaitLogged("the cluster's users are seeded")
+	eventually(t, "n2 knows ann", func() error {
+		if got := fmt.Sprint(c.n(2).try("ACL", "USERS")); !strings.Contains(got, "[ann default]") {
+			return fmt.Errorf("it answers %s", got)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,96 @@
+package settings
+
+import (
+	"crypto/sha256"
+	"flag"
+	"fmt"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
+	"github.com/dynaring/dynaring/resp/acl"
+)
+
+// UserFlag is the flag for a user line of a redis.conf. It is not called user, because the
+// environment's DYNARING_USER is the user that other subcommands log in as.
+const UserFlag = "acl-user"
+
+func registerUsers(fs *flag.FlagSet, s *userfile.Source) {
+	fs.StringVar(&s.File, "aclfile", "", "`FILE` of users, as in Redis: it seeds the cluster's users once;\nlater, ACL LOAD and SIGHUP apply it")
+	fs.Var((*userLines)(&s.Lines), UserFlag, "`RULES` a user in place of that file, as in \"app on #HASH ~* +@all\"\n(may be repeated)")
+}
+
+// userLines is a flag that may be repeated. Each line of a value is a user's name and rules. Set
+// accepts anything, because the error of a flag would quote the password.
+type userLines []acl.Line
+
+func (v *userLines) String() string {
+	lines := make([]string, len(*v))
+	for i, l := range *v {
+		lines[i] = strings.Join(l.Words[1:], " ")
+	}
+	return strings.Join(lines, "\n")
+}
+
+func (v *userLines) Set(s string) error {
+	for _, l := range acl.SplitLines("--"+UserFlag, s) {
+		l.Number, l.Words = len(*v)+1, append([]string{"user"}, l.Words...)
+		*v = append(*v, l)
+	}
+	return nil
+}
+
+// applyUsers takes the aclfile and the user lines of a redis.conf, unless a flag defines users.
+func (c *redisConf) applyUsers(s *userfile.Source) {
+	file := c.last["aclfile"]
+	for _, flag := range []string{"aclfile", UserFlag} {
+		if c.given[flag] {
+			c.noteOverridden(file, flag)
+		}
+	}
+	if c.given[UserFlag] {
+		c.noteOverridden(c.last["user"], UserFlag)
+		return
+	}
+	if path := file.value(); path != "" && !c.given["aclfile"] {
+		if !filepath.IsAbs(path) { // Redis opens it after changing to its dir
+			path = filepath.Join(c.last["dir"].value(), path)
+		}
+		c.setFlag(file, "aclfile", path)
+	}
+	s.Optional = c.given["requirepass"] && !c.given["aclfile"]
+	if password := c.last["requirepass"].value(); password != "" {
+		s.RequirePassHash = fmt.Sprintf("#%x", sha256.Sum256([]byte(password)))
+	}
+	lines := c.users
+	if len(lines) > 0 && !slices.ContainsFunc(lines, func(l redisLine) bool { return !c.isGenerated(l) }) {
+		if s.File != "" {
+			return
+		}
+		s.Generated, lines = true, lines[len(lines)-1:]
+		c.noteOtherPassword(lines[0], s.RequirePassHash)
+	}
+	for _, l := range lines {
+		s.Lines = append(s.Lines, acl.Line{File: l.file, Number: l.number, Words: append([]string{l.name}, l.words...)})
+	}
+}
+
+var allPermissions = regexp.MustCompile(`^ on (nopass |(skip-)?sanitize-payload |#[0-9a-f]{64} |~\* |&\* )*\+@all $`)
+
+// isGenerated reports whether a user line only describes the default user with all permissions.
+// Redis's CONFIG REWRITE appends such a line to every file; the password is then also in
+// requirepass.
+func (c *redisConf) isGenerated(l redisLine) bool {
+	rules := " " + strings.Join(l.words[1:], " ") + " "
+	return l.words[0] == acl.DefaultName && allPermissions.MatchString(rules) &&
+		(strings.Contains(rules, " nopass ") || c.last["requirepass"].value() != "")
+}
+
+// noteOtherPassword warns of a generated line that has a password besides requirepass.
+func (c *redisConf) noteOtherPassword(l redisLine, requirePassHash string) {
+	if slices.ContainsFunc(l.words, func(rule string) bool { return strings.HasPrefix(rule, "#") && rule != requirePassHash }) {
+		c.note("the line user default has no effect: its password is not that of requirepass, which holds")
+	}
+}

@@ -1,0 +1,56 @@
+package aclcmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/proto"
+)
+
+// File is a node's ACL file.
+type File interface {
+	// Load replaces all users with those of the file, or changes nothing. An error that is no
+	// [command.Fault] is about the file, and contains no password.
+	Load(ctx context.Context) error
+	// Save replaces the file with the cluster's users.
+	Save() error
+}
+
+const (
+	errNoFile = command.Fault("ERR This Redis instance is not configured to use an ACL file. You may want to specify users " +
+		"via the ACL SETUSER command and then issue a CONFIG REWRITE (assuming you have a Redis configuration file set) " +
+		"in order to store users in the Redis configuration.")
+	errSave       = command.Fault("ERR There was an error trying to save the ACLs. Please check the server logs for more information")
+	nothingLoaded = "WARNING: ACL errors detected, no change to the previously active ACL rules was performed"
+)
+
+// fileCommands serves ACL LOAD and ACL SAVE.
+type fileCommands struct{ file File }
+
+func (f fileCommands) load(c *dispatch.Caller, _ [][]byte) any {
+	if f.file == nil {
+		return errNoFile
+	}
+	err := c.WhileChangingUsers(func() error { return f.file.Load(c.Context) })
+	if err == nil {
+		return proto.OK
+	}
+	if _, ok := errors.AsType[command.Fault](err); ok || c.Context.Err() != nil {
+		return err
+	}
+	return dispatch.Refusal{Err: fmt.Errorf("%w. %s", err, nothingLoaded)}
+}
+
+func (f fileCommands) save(c *dispatch.Caller, _ [][]byte) any {
+	if f.file == nil {
+		return errNoFile
+	}
+	if err := f.file.Save(); err != nil {
+		c.Server.Log.Warn("ACL SAVE has failed: the node has to be able to write in the directory of its aclfile", "err", err)
+		return errSave
+	}
+	return proto.OK
+}
