@@ -31,6 +31,9 @@ func Unsettled(members []string, found map[string]Status) []string {
 		if s.History != found[first].History {
 			say("%s knows another history of the ring than %s", name, first)
 		}
+		if s.UsersVersion != found[first].UsersVersion {
+			say("%s knows another version of the users than %s", name, first)
+		}
 		for _, other := range members {
 			switch {
 			case other == name || s.Peers[other]:
@@ -69,6 +72,9 @@ func (s *Status) unsettledReasons() []string {
 	}
 	if s.Records > 0 {
 		say("has to finish %s", count(int64(s.Records), "transaction"))
+	}
+	if s.UsersUnsettled {
+		say("waits for a vote on the users")
 	}
 	if s.Strays > 0 {
 		say("holds %s of other nodes' slots", count(int64(s.Strays), "cell"))

@@ -58,6 +58,11 @@ type Status struct {
 	PeerTLS, TLSTransition bool     `json:",omitempty"`
 	PlainPeers             []string `json:",omitempty"`
 
+	// UsersVersion counts the changes to users that the node knows. UsersUnsettled: the members
+	// have yet to vote on the users, for example because one of them is new.
+	UsersVersion   uint64 `json:",omitempty"`
+	UsersUnsettled bool   `json:",omitempty"`
+
 	// Disk is set while this node's disk hangs: it says for how long, and what to do.
 	Disk string `json:",omitempty"`
 

@@ -186,7 +186,7 @@ func (n *Node) openOperations() {
 	}
 	n.status = &status.Reporter{
 		Mesh: &n.mesh, Store: n.store, Replica: n.replica, Coordinator: n.coordinator, Workers: n.workers, Health: n.health,
-		Failures: &n.failures, PeerTLS: n.peerTLS, ClientCerts: n.clientCerts, Clock: n.clockSync, Now: n.deps.Now, R: n.cfg.R, W: n.cfg.W,
+		Users: n.users, Failures: &n.failures, PeerTLS: n.peerTLS, ClientCerts: n.clientCerts, Clock: n.clockSync, Now: n.deps.Now, R: n.cfg.R, W: n.cfg.W,
 	}
 	n.metrics = &metrics.Collector{
 		Status: n.status, Pauses: &n.pauses, Panics: n.panics, Durability: n.cfg.Durability,

@@ -113,8 +113,8 @@ func randomRun(t *testing.T, r Run) map[string]int {
 	for _, o := range res.Ops {
 		outcomes[o.Outcome]++
 	}
-	t.Logf("%v: %d faults, members changed: %v, %d ok, %d failed, %d uncertain, in %v", r, len(res.Steps), res.Changes,
-		outcomes[Acked], outcomes[Failed], outcomes[Uncertain], time.Since(begin).Round(time.Millisecond))
+	t.Logf("%v: %d faults, members changed: %v, %d ok, %d failed, %d uncertain, %d changes to users, in %v", r, len(res.Steps), res.Changes,
+		outcomes[Acked], outcomes[Failed], outcomes[Uncertain], res.Users.Acked(), time.Since(begin).Round(time.Millisecond))
 	if *simLog != "" {
 		saveLog(t, log, res)
 	}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"sync"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
@@ -18,6 +19,7 @@ type Result struct {
 	Broken []string
 	// Changes counts the membership changes that took effect, by kind.
 	Changes map[string]int
+	Users   *UserHistory
 }
 
 // Do executes the run, within a bubble. It fails if the cluster could not be run to the end.
@@ -39,12 +41,16 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	}
 	h := NewHistory()
 	r.Load.Known = make(map[string]map[string][]version.Context)
+	res.Users = &UserHistory{clock: h, calm: r.Calm && r.Older == 0 && len(r.Chaos.Join) == 0 && !r.Chaos.Change}
 	var settled []time.Duration
 	for round := range r.Rounds {
-		steps, err := r.runWithFaults(c, h, round)
+		steps, err := r.runWithFaults(c, h, res.Users, round)
 		res.Steps = append(res.Steps, steps...)
 		if err == nil {
 			err = c.Repair()
+		}
+		if err == nil {
+			err = res.Users.listAll(c)
 		}
 		if err == nil {
 			err = c.AwaitSettled()
@@ -72,6 +78,7 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	}
 	res.Broken = append(res.Broken, Check(rules, res.Ops)...)
 	res.Broken = append(res.Broken, r.writable(res)...)
+	res.Broken = append(res.Broken, res.Users.check()...)
 	return res, err
 }
 
@@ -85,6 +92,12 @@ func (r Run) writable(res Result) []string {
 	return c.violations
 }
 
+// changesUsers reports whether users are changed in the run. They would keep an older node from
+// joining, and a stale copy that is not recognized has forgotten its votes.
+func (r Run) changesUsers() bool {
+	return !r.Chaos.Rollback && (r.Older == 0 || len(r.Chaos.Join) == 0 && !r.Chaos.Change)
+}
+
 // names returns the nodes that are there from the beginning.
 func (r Run) names() []string {
 	names := make([]string, r.Nodes)
@@ -95,7 +108,7 @@ func (r Run) names() []string {
 }
 
 // runWithFaults runs the workload and the faults concurrently. It returns the faults.
-func (r Run) runWithFaults(c *Cluster, h *History, round int) (done []Step, err error) {
+func (r Run) runWithFaults(c *Cluster, h *History, users *UserHistory, round int) (done []Step, err error) {
 	rng := rand.New(rand.NewPCG(r.Seed, 1+uint64(round)))
 	chaos := r.Chaos
 	if round > 0 {
@@ -121,12 +134,12 @@ func (r Run) runWithFaults(c *Cluster, h *History, round int) (done []Step, err 
 	defer cancel()
 	load := r.Load
 	load.Round, load.Wanes = round, round < r.Rounds-1
-	ended := make(chan struct{})
-	go func() {
-		defer close(ended)
-		load.Run(ctx, c, h)
-	}()
-	defer func() { <-ended }()
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	clients.Go(func() { load.Run(ctx, c, h) })
+	if r.changesUsers() {
+		clients.Go(func() { users.run(ctx, c, r.Seed+uint64(round), r.Length) })
+	}
 	begin := h.Since()
 	for _, s := range steps {
 		time.Sleep(begin + s.At - h.Since())

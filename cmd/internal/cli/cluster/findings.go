@@ -214,6 +214,9 @@ func (s status) addCondition(m []pair, out *findings) {
 			out.do("%s", why) // several members may report the same clock skew
 		}
 	}
+	if n := get(m, "users-lag"); parseNumber(n) > 0 {
+		out.wait("%s has yet to learn the latest changes to the users (%s)", name, n)
+	}
 	if isNewlySilent(m) {
 		out.wait("%s has not answered just now, and may be frozen or overloaded: ask again", name)
 	}

@@ -33,6 +33,7 @@ func (v *value) text() string { return strconv.FormatFloat(math.Round(v.n*100)/1
 func (m *Collector) values(s *antientropy.Status) []value {
 	cells, mortal := m.Status.Replica.Cells()
 	disk, work := m.Status.Store.Metrics(), m.Status.Coordinator.Stats()
+	users, _ := m.Status.Users.Users()
 	now := func(name string, v float64, help string) value { return value{name: name, n: v, help: help} }
 	total := func(name string, v uint64, help string) value {
 		return value{name: name, n: float64(v), total: true, help: help}
@@ -45,6 +46,8 @@ func (m *Collector) values(s *antientropy.Status) []value {
 		total("transactions", work.TxnCommits, "Committed scripts, cross-slot transactions, and blocking pops at other slot leaders."),
 		total("transaction_runs", work.TxnAttempts, "Attempts of these transactions, retries included."),
 		total("panics", m.Panics.Count(), "Panics in clients' commands that were contained. Each is a bug: the log has its stack."),
+		now("users", float64(users.Len()), "Users in force on this node."),
+		now("users_version", float64(s.UsersVersion), "Changes to the cluster's users that this node knows."),
 		now("takeover_slots", float64(s.Pending-s.Pulled), "Slots of which this node is a pending owner, and whose data it does not hold yet."),
 		now("unstepped", float64(s.Unsynced), "Pairs of a slot and another owner not known to be in sync since its last change."),
 		now("strays", float64(s.Strays), "Cells in slots of other nodes."),

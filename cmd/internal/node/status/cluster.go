@@ -115,7 +115,10 @@ func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map
 	if answered {
 		hints, reunions = hintsFor(&s), resyncsOf(&s)
 	}
-	meta := v.Members[m.Name]
+	meta, usersLag := v.Members[m.Name], int64(-1)
+	if answered {
+		usersLag = int64(latestUsersVersion(found) - s.UsersVersion)
+	}
 	silent, failure := whyAbsent(m.Name, found)
 	return slices.Concat(proto.Map{
 		"name", m.Name, "state", r.Mesh.State(v, m.Name), "actor", fmt.Sprintf("%016x", m.Actor), "zone", m.Zone, "weight", m.Weight,
@@ -124,8 +127,15 @@ func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map
 		"tls-addr", meta.TLSAddr, "tls-cluster-addr", meta.TLSClusterAddr, "sentinel-addr", meta.SentinelAddr, "tls-sentinel-addr", meta.TLSSentinelAddr,
 		"version", meta.Version, "protocol", upgrade.VersionsOf(meta).String(),
 	}, memberValues(&s, answered, has), proto.Map{
-		"seen-by", seen, "hints-for", hints, "reunions", reunions, "silent", yesIf(silent), "failure", failure,
+		"seen-by", seen, "hints-for", hints, "reunions", reunions, "silent", yesIf(silent), "failure", failure, "users-lag", usersLag,
 	})
+}
+
+func latestUsersVersion(found map[string]antientropy.Status) (latest uint64) {
+	for _, s := range found {
+		latest = max(latest, s.UsersVersion)
+	}
+	return latest
 }
 
 // whyAbsent returns what the other members know about a member that did not answer: whether it

@@ -55,7 +55,7 @@ func TestDescribe(t *testing.T) {
 		Resyncs:  map[string]antientropy.Resync{"n2": {Slots: 8, Done: 4}}, Reads: []uint64{9994, 5, 0, 1},
 	}
 	s.Handoff.Owners = map[string]antientropy.DeliveredHints{"n2": {Rate: 0.25}}
-	found := map[string]antientropy.Status{"n1": s, "n3": {Reads: []uint64{10000}}}
+	found := map[string]antientropy.Status{"n1": s, "n3": {Reads: []uint64{10000}, UsersVersion: 2}}
 	members := v.Ring.Members()
 	has := share{owned: 10, pending: 5, with: map[string]bool{"n2": true, "n3": true}}
 	expect(t, "n1, which answers", lines(c.describe(v, &members[0], has, found)), `
@@ -102,6 +102,7 @@ hints-for: [[owner n2 cells 3 bytes 99 age 1500 rate 0.2]]
 reunions: [[with n2 slots 8 done 4]]
 silent: 
 failure: 
+users-lag: 2
 `)
 	silent := lines(c.describe(v, &members[1], has, found))
 	expect(t, "n2, which does not", silent[strings.Index(silent, "hints:"):], `
@@ -132,6 +133,7 @@ hints-for: {}
 reunions: {}
 silent: 
 failure: 
+users-lag: -1
 `)
 	expect(t, "versions", divergence(found)+"\n", "1: 99.97%, 2: 0.025%, 4: 0.005%\n")
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/cmd/internal/node/peertls"
+	"github.com/dynaring/dynaring/cmd/internal/node/users"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -33,6 +34,7 @@ type Reporter struct {
 	PeerTLS     *peertls.Policy
 	ClientCerts *certs.Reloader // nil: no port speaks TLS to clients
 	Clock       *clocksync.Syncer
+	Users       *users.Table
 	Now         func() time.Time
 	R, W        int // this node's quorums
 }
@@ -61,6 +63,7 @@ func (r *Reporter) Local() antientropy.Status {
 	if v.Ring == nil {
 		return s
 	}
+	s.UsersVersion, s.UsersUnsettled = r.Users.Version(), !r.Users.Register.Settled()
 	for _, m := range v.Ring.Members() {
 		if m.Name != r.Mesh.Self {
 			s.Peers[m.Name] = v.Alive[m.Name] && r.Mesh.Peers.Up(m.Name)

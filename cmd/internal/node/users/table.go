@@ -192,10 +192,17 @@ func (t *Table) ChangeUsers(ctx context.Context, change func(*acl.Users) (*acl.U
 		}
 		return next.Encode(), nil
 	})
+	if older := (*register.OlderMembersError)(nil); errors.As(err, &older) {
+		// Nobody can change the users now, so this node's table is the latest.
+		latest, _ := t.Users()
+		if next, err := change(latest); err != nil || next == latest {
+			return err
+		}
+	}
 	if err != nil {
 		return t.explain(err)
 	}
-	t.load() // another goroutine may have learnt the value, and not put it in force yet
+	t.refresh() // another goroutine may have learnt the value, and not put it in force yet
 	t.opt.OnChange()
 	return nil
 }
