@@ -15,6 +15,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/paxos"
 )
 
 // Bounds of founding a cluster.
@@ -127,7 +128,7 @@ func (f *founder) propose(ctx, node context.Context) error {
 	case <-ctx.Done():
 		return errContested
 	}
-	var above ballot
+	var above paxos.Ballot
 	for {
 		select {
 		case <-f.g.joined:
@@ -143,7 +144,7 @@ func (f *founder) propose(ctx, node context.Context) error {
 
 // runBallot runs both Paxos phases once with all listed nodes. If it is refused, above is set
 // to the ballot that the next attempt has to exceed.
-func (f *founder) runBallot(ctx context.Context, above *ballot) error {
+func (f *founder) runBallot(ctx context.Context, above *paxos.Ballot) error {
 	q := vote{kind: votePromise, from: f.listen, name: f.g.opts.Self.Name}
 	err := f.g.onLoop(func(loop *stateLoop) (err error) {
 		q.ballot, err = loop.nextBallot(*above)
@@ -209,8 +210,8 @@ func (p *poll) unreachable() (out []string) {
 	return out
 }
 
-func (f *founder) refusalError(p *poll, own, above ballot) error {
-	if own.before(above) {
+func (f *founder) refusalError(p *poll, own, above paxos.Ballot) error {
+	if own.Before(above) {
 		return errContested
 	}
 	f.g.explainSilence(p.silent)
@@ -364,9 +365,9 @@ func (loop *stateLoop) persistVoter(v voter) error {
 
 // nextBallot returns a ballot that this node has never used, higher than those that it knows
 // of.
-func (loop *stateLoop) nextBallot(above ballot) (ballot, error) {
+func (loop *stateLoop) nextBallot(above paxos.Ballot) (paxos.Ballot, error) {
 	next := loop.voter
-	next.promised = ballot{max(next.promised.round, above.round) + 1, loop.g.self.Actor}
+	next.promised = paxos.Ballot{Round: max(next.promised.Round, above.Round) + 1, Proposer: loop.g.self.Actor}
 	return next.promised, loop.persistVoter(next)
 }
 

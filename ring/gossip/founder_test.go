@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/paxos"
 )
 
 // all starts n new nodes that know of each other and of themselves.
@@ -95,7 +96,7 @@ func TestInitAfterOneWithOtherSettings(t *testing.T) {
 			t.Fatal(err)
 		}
 		// The others died after their promise, before they were asked to accept.
-		q := vote{kind: voteAccept, ballot: ballot{1, nodes[0].opts.Self.Actor}, voter: voter{proposal: proposal{own, nodes[0].opts.Self.Actor}}}
+		q := vote{kind: voteAccept, ballot: paxos.Ballot{Round: 1, Proposer: nodes[0].opts.Self.Actor}, voter: voter{proposal: proposal{own, nodes[0].opts.Self.Actor}}}
 		if err := nodes[0].onLoop(func(k *stateLoop) error { _, err := k.vote(&q); return err }); err != nil {
 			t.Fatal(err)
 		}
@@ -167,7 +168,7 @@ func TestInvalidProposalGetsNoVote(t *testing.T) {
 		within(t, time.Second, "it runs", n1.running.Load)
 		event := foundingEvent(t, 9)
 		event.Events()[0].Config.Partitions = 7
-		q := vote{kind: voteAccept, ballot: ballot{9, 9}}
+		q := vote{kind: voteAccept, ballot: paxos.Ballot{Round: 9, Proposer: 9}}
 		q.event = event
 		if err := n1.onLoop(func(k *stateLoop) error { _, err := k.vote(&q); return err }); !errors.Is(err, ring.ErrBadConfig) {
 			t.Errorf("got %v", err)

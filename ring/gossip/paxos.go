@@ -6,6 +6,7 @@ import (
 	"fmt"
 
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/paxos"
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
@@ -14,13 +15,6 @@ import (
 // asks all to accept an event. A majority has to agree each time. Any two majorities share a
 // node, which passes on what was accepted before. So a second event is never chosen, whoever
 // proposes, however often, and whatever is lost or crashes in between.
-
-// ballot numbers an attempt to found the cluster.
-type ballot struct{ round, actor uint64 }
-
-func (b ballot) before(o ballot) bool {
-	return b.round < o.round || b.round == o.round && b.actor < o.actor
-}
 
 // proposal is a founding event and its author.
 type proposal struct {
@@ -31,15 +25,15 @@ type proposal struct {
 // voter is the state of a Paxos acceptor: what a new node has promised and accepted. It is
 // stored before any reply is sent.
 type voter struct {
-	promised ballot // older ballots are refused
-	accepted ballot // of the proposal, if there is one
+	promised paxos.Ballot // older ballots are refused
+	accepted paxos.Ballot // of the proposal, if there is one
 	proposal
 }
 
 // answer returns the acceptor's reply to a request, and whether its state has changed.
 func (v *voter) answer(q *vote) (a vote, changed bool) {
 	a = vote{kind: q.kind + voteAnswer, ballot: q.ballot, to: q.to}
-	if !q.ballot.before(v.promised) {
+	if !q.ballot.Before(v.promised) {
 		a.granted, changed = true, v.promised != q.ballot
 		v.promised = q.ballot
 		if q.kind == voteAccept {
@@ -97,10 +91,10 @@ func (p *poll) hasMajority() bool {
 }
 
 // highestPromise returns the highest ballot that any node has promised.
-func (p *poll) highestPromise() ballot {
-	var top ballot
+func (p *poll) highestPromise() paxos.Ballot {
+	var top paxos.Ballot
 	for _, a := range p.answers {
-		if top.before(a.promised) {
+		if top.Before(a.promised) {
 			top = a.promised
 		}
 	}
@@ -110,9 +104,9 @@ func (p *poll) highestPromise() ballot {
 // choose returns the proposal to accept after a majority has promised: the one that was
 // accepted last, or own if there is none.
 func (p *poll) choose(own proposal) proposal {
-	var top ballot
+	var top paxos.Ballot
 	for _, a := range p.answers {
-		if a.event != nil && top.before(a.accepted) {
+		if a.event != nil && top.Before(a.accepted) {
 			top, own = a.accepted, a.proposal
 		}
 	}
@@ -145,7 +139,7 @@ const (
 // vote is a Paxos request or reply.
 type vote struct {
 	kind   byte
-	ballot ballot
+	ballot paxos.Ballot
 	to     string // the acceptor's address, as the proposer knows it
 	from   string // request: the gossip address for the reply
 	name   string // of the sender
@@ -179,15 +173,10 @@ const (
 // errBadVote: bytes that are not a vote's encoding.
 var errBadVote = errors.New("bad vote encoding")
 
-func (b ballot) append(dst []byte) []byte {
-	dst = binary.LittleEndian.AppendUint64(dst, b.round)
-	return binary.LittleEndian.AppendUint64(dst, b.actor)
-}
-
-func (d *decoder) ballot() ballot { return ballot{d.Uint64(), d.Uint64()} }
+func (d *decoder) ballot() paxos.Ballot { return paxos.ReadBallot(&d.Reader) }
 
 func (v *voter) append(dst []byte) []byte {
-	dst = v.accepted.append(v.promised.append(dst))
+	dst = v.accepted.Append(v.promised.Append(dst))
 	dst = binary.LittleEndian.AppendUint64(dst, v.author)
 	return append(dst, v.event.Encoded()...)
 }
@@ -210,7 +199,7 @@ func decodeVoter(b []byte) (v voter, err error) {
 }
 
 func (v *vote) encode() []byte {
-	dst := v.ballot.append([]byte{voteFormat, v.kind})
+	dst := v.ballot.Append([]byte{voteFormat, v.kind})
 	dst = codec.AppendBytes(codec.AppendBytes(codec.AppendBytes(dst, v.to), v.from), v.name)
 	flags := byte(0)
 	if v.granted {

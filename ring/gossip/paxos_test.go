@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/paxos"
 )
 
 // foundingEvent returns a founding event of a cluster.
@@ -63,7 +64,7 @@ func TestOneFoundingEvent(t *testing.T) {
 		e := paxosModel{voters: make([]voter, rapid.IntRange(1, 5).Draw(t, "nodes")), decided: map[uint64]bool{}}
 		// Candidates with a majority of promises, which have not asked to accept yet.
 		type candidate struct {
-			ballot ballot
+			ballot paxos.Ballot
 			chosen proposal
 		}
 		var under []candidate
@@ -84,9 +85,9 @@ func TestOneFoundingEvent(t *testing.T) {
 				}
 			default:
 				// Candidates know nothing of each other, so they may use the same rounds.
-				b := ballot{uint64(rapid.IntRange(1, 6).Draw(t, "round")), uint64(1000 + i)}
+				b := paxos.Ballot{Round: uint64(rapid.IntRange(1, 6).Draw(t, "round")), Proposer: uint64(1000 + i)}
 				if p := e.ask(t, vote{kind: votePromise, ballot: b}); p.hasMajority() {
-					under = append(under, candidate{b, p.choose(proposal{foundingEvent(t, b.actor), b.actor})})
+					under = append(under, candidate{b, p.choose(proposal{foundingEvent(t, b.Proposer), b.Proposer})})
 				}
 			}
 			if len(e.decided) > 1 {
@@ -118,10 +119,10 @@ func TestPollCountsNodes(t *testing.T) {
 }
 
 func FuzzVote(f *testing.F) {
-	v := vote{kind: voteAccept, ballot: ballot{1, 2}, to: "10.0.0.1:7379", from: "10.0.0.2:7379"}
+	v := vote{kind: voteAccept, ballot: paxos.Ballot{Round: 1, Proposer: 2}, to: "10.0.0.1:7379", from: "10.0.0.2:7379"}
 	v.proposal = proposal{foundingEvent(f, 9), 2}
 	f.Add(v.encode())
-	v.kind, v.granted, v.actor, v.name, v.promised, v.accepted = voteAccept+voteAnswer, true, 1, "n1", ballot{3, 4}, ballot{1, 2}
+	v.kind, v.granted, v.actor, v.name, v.promised, v.accepted = voteAccept+voteAnswer, true, 1, "n1", paxos.Ballot{Round: 3, Proposer: 4}, paxos.Ballot{Round: 1, Proposer: 2}
 	f.Add(v.encode())
 	f.Add((&vote{kind: votePromise}).encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
