@@ -73,6 +73,10 @@ cluster-addr:
 peer-addr: 
 gossip-addr: 
 http-addr: 
+tls-addr: 
+tls-cluster-addr: 
+sentinel-addr: 
+tls-sentinel-addr: 
 version: 0.1.0
 protocol: 1-2
 hints: 3
