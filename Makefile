@@ -174,6 +174,7 @@ bench: deps peers build benchtool ## Compare with Redis and etcd, and all else i
 	bin/bench -space 200
 	bin/bench -figures $(FIGURES) -charts docs/images
 	go test ./antientropy -run '^$$' -bench Million
+	bin/bench -rounds $(ROUNDS) -tls
 
 .PHONY: scale
 scale: ## Rings and gossip of a cluster of MEMBERS (1000), as in docs/design/ring.md: takes 20 GB, and half an hour

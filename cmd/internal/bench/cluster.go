@@ -20,10 +20,13 @@ type cluster struct {
 	options
 	port  int      // the first port that it uses
 	args  []string // extra flags for every node
+	tls   bool     // the nodes have TLS ports too
 	nodes []*exec.Cmd
 }
 
 func (c *cluster) addr(i int) string { return "127.0.0.1:" + strconv.Itoa(c.port+i) }
+
+func (c *cluster) tlsAddr(i int) string { return c.addr(i + 40) }
 
 func (c *cluster) data(i int) string { return filepath.Join(c.dir, fmt.Sprintf("n%d", i+1)) }
 
@@ -31,6 +34,9 @@ func (c *cluster) data(i int) string { return filepath.Join(c.dir, fmt.Sprintf("
 func (c *cluster) start(i int) (err error) {
 	args := []string{"serve", "--name", fmt.Sprintf("n%d", i+1), "--data-dir", c.data(i), "--durability", "interval",
 		"--addr", c.addr(i), "--gossip-addr", c.addr(i + 10), "--cluster-addr", c.addr(i + 20), "--peer-addr", c.addr(i + 30), "--http-addr", "off"}
+	if c.tls {
+		args = append(args, "--tls-addr", c.tlsAddr(i), "--tls-cluster-addr", "off")
+	}
 	for n := range initialNodes {
 		args = append(args, "--join", c.addr(n+10))
 	}

@@ -3,6 +3,7 @@ package main
 import (
 	"bufio"
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"io"
@@ -52,7 +53,8 @@ type loadResult struct {
 type respServers struct {
 	addrs   []string
 	clients int
-	wait    bool // WAIT for a replica after each pipeline of writes
+	wait    bool        // WAIT for a replica after each pipeline of writes
+	tls     *tls.Config // nil: the ports are plain
 }
 
 // keys chooses the keys that a client requests.
@@ -128,6 +130,9 @@ func (s respServers) run(l load, of func(client int) keys) (sum loadResult, err 
 			conn, err := net.Dial("tcp", s.addrs[i%len(s.addrs)])
 			if err != nil {
 				return err
+			}
+			if s.tls != nil {
+				conn = tls.Client(conn, s.tls)
 			}
 			defer conn.Close()
 			conn.SetDeadline(began.Add(loadLimit))

@@ -30,6 +30,7 @@ type options struct {
 	collections  bool
 	lists        bool
 	scores       bool
+	tls          bool
 	streams      bool
 	passed       int
 	scripts      bool
@@ -60,6 +61,7 @@ func main() {
 	flag.BoolVar(&o.lists, "lists", false, "measure instead lists, compared with strings")
 	flag.BoolVar(&o.scores, "scores", false, "measure instead sorted sets, compared with strings")
 	flag.BoolVar(&o.streams, "streams", false, "measure instead streams, compared with strings")
+	flag.BoolVar(&o.tls, "tls", false, "measure instead GET and SET over TLS, compared with plain connections")
 	flag.IntVar(&o.passed, "passed", 0, "measure instead queues and a stream that so many elements have passed, compared with new ones")
 	flag.BoolVar(&o.scripts, "scripts", false, "measure instead scripts, compared with the same commands alone, and workers that take jobs from a queue by a script")
 	flag.IntVar(&o.calls, "calls", 0, "measure instead scripts and MULTIs of up to so many calls, and the bulk operations of BullMQ and Bull")
@@ -103,6 +105,8 @@ func run(ctx context.Context, o options) error {
 		return compareScores(ctx, o)
 	case o.streams:
 		return compareStreams(ctx, o)
+	case o.tls:
+		return compareTLS(ctx, o)
 	case o.passed > 0:
 		return compareChurned(ctx, o)
 	case o.scripts:
