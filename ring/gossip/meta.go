@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"encoding/binary"
 	"errors"
 	"fmt"
@@ -32,6 +33,10 @@ type Meta struct {
 
 	Start uint64 // identifies this start of the node (package fencing)
 }
+
+// MainAddr returns the address by which a node is known: that of its plain view, over TLS if it has
+// no other.
+func (m Meta) MainAddr() string { return cmp.Or(m.Addr, m.TLSAddr) }
 
 // MaxMeta is the longest encoding that memberlist carries.
 const MaxMeta = 512

@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -246,9 +247,10 @@ func (s *seedFinder) describe(states []seedResult, err error) string {
 	if err != nil {
 		return fmt.Sprintf("%s cannot join the cluster yet: %v", self.Name, err)
 	}
+	target := cmp.Or(self.Addr, "rediss://"+self.TLSAddr)
 	if len(s.g.listed) == 0 {
 		return fmt.Sprintf("%s is new, and was started without --join. To take it into a cluster, or back into the one whose disk it has lost, "+
-			"start it with --join and the addresses of the others. To found a cluster with it: dynaring cluster init -a %s", self.Name, self.Addr)
+			"start it with --join and the addresses of the others. To found a cluster with it: dynaring cluster init -a %s", self.Name, target)
 	}
 	var seen []string
 	for _, state := range states {
@@ -261,7 +263,7 @@ func (s *seedFinder) describe(states []seedResult, err error) string {
 		seen = []string{"nobody else"}
 	}
 	return fmt.Sprintf("%s is new, and joins its cluster as soon as a member answers. Asked so far: %s."+
-		howToFound+"%s", self.Name, strings.Join(seen, ", "), self.Addr)
+		howToFound+"%s", self.Name, strings.Join(seen, ", "), target)
 }
 
 // Waiting says what a new node waits for, and what can be done about it; "" once it is

@@ -240,7 +240,7 @@ func (s *Fence) restartAsStale() error {
 }
 
 // addrOf returns where clients reach a member.
-func (s *Fence) addrOf(name string) string { return s.opt.Mesh.View().Members[name].Addr }
+func (s *Fence) addrOf(name string) string { return s.opt.Mesh.View().Members[name].MainAddr() }
 
 // presentClaim sends a claim to a member. If the member knows a different start that is also in
 // this directory's history, it repeats the claim as a successor of that start.

@@ -144,9 +144,7 @@ func NoLocalV6(addr string, err error) bool {
 func (l *Set) Advertised(ln net.Listener) string { return advertised(l.host, ln) }
 
 // Main returns the advertised address by which the node is known: see [config.Config.MainAddr].
-func (l *Set) Main() string {
-	return cmp.Or(advertised(l.host, l.Plain...), advertised(l.tlsHost, l.TLS...))
-}
+func (l *Set) Main() string { return l.Meta().MainAddr() }
 
 // Meta returns the advertised addresses of all listeners, as gossip announces them.
 func (l *Set) Meta() gossip.Meta {
