@@ -17,6 +17,9 @@ import (
 const (
 	errSlot       = command.Fault("ERR Invalid slot")
 	errSlotNumber = command.Fault("ERR Invalid slot or number of keys")
+	// errNoClusterPort takes the place of an address that no client could use.
+	errNoClusterPort = command.Fault("ERR no reachable node has a port for cluster clients that connect as this one does: " +
+		"see --cluster-addr, and --tls-cluster-addr for TLS")
 )
 
 // onSlots returns the handler of a command that needs the slot table.
@@ -37,6 +40,9 @@ func clusterSlots(_ *dispatch.Caller, t *topology.SlotTable, _ [][]byte) any {
 		shown := []any{int(r.Lo), int(r.Hi)}
 		for _, at := range r.Nodes {
 			n := &t.Nodes[at]
+			if n.Host == "" && at == t.Self {
+				return errNoClusterPort
+			}
 			shown = append(shown, []any{n.Host, n.Port, n.ID, proto.Map{}})
 		}
 		all[i] = shown

@@ -98,8 +98,8 @@ func (b *Builder) Drain() bool {
 	self := slices.IndexFunc(v.Ring.Members(), func(m ring.Member) bool { return m.Name == b.mesh.Self })
 	health[self] = route.Unreachable
 	table := newSlotTable(v, b.mesh.Self, health, nil)
-	for _, t := range []*topology.SlotTable{table, table.Plain, table.TLS} {
-		if t != nil && len(t.Led(self)) > 0 {
+	for _, t := range []*topology.SlotTable{table.For(false), table.For(true)} {
+		if hasPort := t.Nodes[self].Host != ""; hasPort && len(t.Led(self)) > 0 {
 			return false
 		}
 	}
@@ -107,13 +107,10 @@ func (b *Builder) Drain() bool {
 	return true
 }
 
-// newSlotTable builds the slot table that the member self serves, with a variant for each kind of
-// port at which it serves the cluster view. short names the slots that lack a quorum; nil: none does.
+// newSlotTable builds the slot table that the member self serves, with its variants for plain and
+// TLS clients. short names the slots that lack a quorum; nil: none does.
 func newSlotTable(v *gossip.View, self string, health []route.Health, short *route.ShortageError) *topology.SlotTable {
 	variant := func(addr func(gossip.Meta) string) *topology.SlotTable {
-		if addr(v.Members[self]) == "" {
-			return nil
-		}
 		nodes, usable := slotNodes(v, health, addr), slices.Clone(health)
 		for i, n := range nodes {
 			if n.Host == "" {
@@ -123,7 +120,10 @@ func newSlotTable(v *gossip.View, self string, health []route.Health, short *rou
 		return assignSlots(v, self, nodes, health, usable, short)
 	}
 	t := assignSlots(v, self, slotNodes(v, health, plainAddr), health, health, short)
-	t.Plain, t.TLS = variant(plainAddr), variant(tlsAddr)
+	t.TLS = variant(tlsAddr)
+	if slices.ContainsFunc(t.Nodes, func(n topology.SlotNode) bool { return n.Host == "" }) {
+		t.Plain = variant(plainAddr)
+	}
 	return t
 }
 

@@ -50,6 +50,51 @@ func TestSlotTableCoversAllSlots(t *testing.T) {
 	})
 }
 
+// Clients are sent only to ports of their kind, and to an owner where one has such a port. All nodes
+// that have one agree, so that no client is redirected in a circle.
+func TestSlotTablesByKindOfPort(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		v := drawView(t)
+		members := v.Ring.Members()
+		for i, m := range members {
+			plain, secure := fmt.Sprintf("10.0.0.%d:1", i), fmt.Sprintf("10.0.0.%d:2", i)
+			v.Members[m.Name] = rapid.SampledFrom([]gossip.Meta{
+				{ClusterAddr: plain}, {TLSClusterAddr: secure}, {ClusterAddr: plain, TLSClusterAddr: secure},
+			}).Draw(t, "ports")
+		}
+		overTLS, addr := false, plainAddr
+		if rapid.Bool().Draw(t, "TLS") {
+			overTLS, addr = true, tlsAddr
+		}
+		hasPort := func(name string) bool { return addr(v.Members[name]) != "" }
+		healthy := slices.Repeat([]route.Health{route.Healthy}, len(members))
+		leaders := map[uint16]string{}
+		for _, self := range members {
+			if !hasPort(self.Name) {
+				continue
+			}
+			table := newSlotTable(v, self.Name, healthy, nil).For(overTLS)
+			for _, r := range table.Shown() {
+				for _, i := range r.Nodes {
+					if n := &table.Nodes[i]; n.Addr() != addr(v.Members[n.Name]) {
+						t.Fatalf("%s is shown at %s, and has %+v", n.Name, n.Addr(), v.Members[n.Name])
+					}
+				}
+			}
+			for _, r := range v.Ring.Ranges() {
+				leader, owners := table.Leader(r.Range.Lo).Name, r.Preference.Owners
+				if slices.ContainsFunc(owners, hasPort) && !slices.Contains(owners, leader) {
+					t.Fatalf("%s leads the slots of %v", leader, owners)
+				}
+				if other, ok := leaders[r.Range.Lo]; ok && leader != other && leader != self.Name {
+					t.Fatalf("%s sends clients to %s, and another node to %s", self.Name, leader, other)
+				}
+				leaders[r.Range.Lo] = leader
+			}
+		}
+	})
+}
+
 // checkRange fails the test unless nodes are those that the table must show for the slots of
 // the preference.
 func checkRange(t *rapid.T, table *topology.SlotTable, nodes []int, p *ring.Preference, states []route.Health) {
