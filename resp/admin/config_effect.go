@@ -137,7 +137,8 @@ func (c *config) warning(p *parameter) string {
 
 // takesEffect reports whether the server acts on p now.
 func (c *config) takesEffect(p *parameter) bool {
-	return slices.Contains(effective, p.name) || c.servesTLS && isOfTLSPorts(p) ||
+	return slices.Contains(effective, p.name) ||
+		c.servesTLS && (isOfTLSPorts(p) || p.name == "tls-port") ||
 		c.named("tls-cluster") == yes && slices.Contains(ofMigrate, p.name)
 }
 

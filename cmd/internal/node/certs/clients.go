@@ -126,8 +126,8 @@ func (f ClientFiles) parse(c contents) (*loaded, error) {
 	}
 	if t.tls.ClientAuth != tls.NoClientCert {
 		if len(authorities) == 0 {
-			return nil, fmt.Errorf("--tls-auth-clients is %s (yes by default, as in Redis), so clients are asked for certificates: "+
-				"name their authority with --tls-ca-cert-file, or set --tls-auth-clients no", f.AuthClients)
+			return nil, errors.New("clients are asked for certificates, which is the default as in Redis: " +
+				"name their authority with --tls-ca-cert-file, or set --tls-auth-clients no")
 		}
 		t.authorities, t.tls.ClientCAs = authorities, newPool(authorities)
 		t.doubts = append(t.doubts, doubtsAboutAuthorities(authorities)...)
