@@ -92,8 +92,7 @@ func failOver(t *testing.T, libraries []sentinelLibrary, fault nodeFault) map[st
 
 	comeback := period{name: "the node returns", start: l.h.since()}
 	fault.end(c, victim)
-	c.waitReady()
-	c.waitUntilNamed(survivor, func(s *server) bool { return s == victim })
+	c.waitForSentinels(len(c.nodes))
 	apps.waitForProgress("after the node's return")
 	comeback.end = l.h.since()
 
