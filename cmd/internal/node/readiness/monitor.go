@@ -163,6 +163,7 @@ func (m *Monitor) view(ready []string) (v sentinel.View) {
 	if cluster.Ring == nil {
 		return v
 	}
+	selfReady := slices.Contains(ready, m.opts.Mesh.Self)
 	for _, member := range cluster.Ring.Members() {
 		meta := cluster.Members[member.Name]
 		n := sentinel.Node{
@@ -178,7 +179,9 @@ func (m *Monitor) view(ready []string) (v sentinel.View) {
 		default:
 			v.Peers = append(v.Peers, n)
 		}
-		if slices.Contains(ready, n.Name) {
+		// A node that is cut off would see its peers fall silent one after the other, and move
+		// its subscribers from each to the next.
+		if slices.Contains(ready, n.Name) && (selfReady || m.opts.Mesh.Up(cluster, n.Name)) {
 			v.Ready = append(v.Ready, n)
 		}
 	}

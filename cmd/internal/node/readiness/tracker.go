@@ -77,6 +77,9 @@ func (t *tracker) beginRound(observed Level) {
 	if t.lowerFor++; observed >= t.own.level || t.lowerFor >= confirmRounds {
 		t.own.level, t.lowerFor = observed, 0
 	}
+	if t.lowerFor > 0 {
+		return // this node may be the one that is cut off, so silence blames no peer yet
+	}
 	for name, heard := range t.peers {
 		if t.round-heard.round > silentRounds {
 			delete(t.peers, name)

@@ -118,3 +118,19 @@ func TestSentinelsAgree(t *testing.T) {
 		}
 	})
 }
+
+// A node that is cut off must not conclude that it is the only one left.
+func TestCutOffNodeNeverNamesOnlyItself(t *testing.T) {
+	t.Parallel()
+	for noticedAfter := range silentRounds + 1 {
+		c := newCluster()
+		c.cut["n1"] = true
+		c.run(noticedAfter)
+		c.observed["n1"] = Out
+		for range 2 * silentRounds {
+			if c.run(1); slices.Equal(c.nodes["n1"].ready(), []string{"n1"}) {
+				t.Errorf("having noticed the cut after %d rounds, n1 names itself to all clients", noticedAfter)
+			}
+		}
+	}
+}
