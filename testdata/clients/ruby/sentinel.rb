@@ -6,7 +6,8 @@ require "redis"
 
 $stdout.sync = true
 settings = JSON.parse(ARGV[0], symbolize_names: true)
-options = { url: "redis://mymaster", sentinels: settings[:sentinels], timeout: 1, password: settings[:password] }
+sentinels = settings[:sentinels].map { |each| each.merge(timeout: 0.2) }
+options = { url: "redis://mymaster", sentinels: sentinels, timeout: 1, password: settings[:password] }
 options.update(username: settings[:username]) unless settings[:username].empty?
 options.update(ssl: true, ssl_params: { ca_file: settings[:ca] }) unless settings[:ca].empty?
 
