@@ -78,6 +78,9 @@ func (s *Server) Update(v View) {
 // Asked reports whether this Sentinel has ever named a master.
 func (s *Server) Asked() bool { return s.asked.Load() }
 
+// ReadyNodes returns among how many nodes this Sentinel spreads its clients.
+func (s *Server) ReadyNodes() int { return len(s.current.Load().Ready) }
+
 // Stats returns the counts of connections.
 func (s *Server) Stats() preauth.Stats { return s.limiter.Stats() }
 

@@ -19,6 +19,9 @@ type scrape struct{ types, values map[string]string }
 func (s *server) metrics() scrape {
 	s.t.Helper()
 	client := http.Client{Timeout: waitTimeout}
+	if s.from != nil {
+		client.Transport = &http.Transport{DialContext: s.from.DialContext, DisableKeepAlives: true}
+	}
 	reply, err := client.Get("http://" + net.JoinHostPort(s.host, strconv.Itoa(s.port+2000)) + "/metrics")
 	if err != nil {
 		s.t.Fatal(err)

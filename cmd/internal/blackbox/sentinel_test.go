@@ -121,6 +121,9 @@ func TestSentinelSpreadsClients(t *testing.T) {
 
 	c.n(3).kill()
 	c.waitForSentinels(2)
+	if got := c.n(1).metrics().values["dynaring_sentinel_ready_nodes"]; got != "2" {
+		t.Errorf("dynaring_sentinel_ready_nodes is %q, want 2", got)
+	}
 	for i, addr := range c.agreedMasters(sources, c.n(1), c.n(2)) {
 		if moved, mustMove := addr != before[i], before[i] == c.n(3).addr(); moved != mustMove {
 			t.Errorf("without n3, client %d is sent to %s, before to %s", i, addr, before[i])

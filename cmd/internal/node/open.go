@@ -191,6 +191,7 @@ func (n *Node) openOperations() {
 	n.metrics = &metrics.Collector{
 		Status: n.status, Pauses: &n.pauses, Panics: n.panics, Durability: n.cfg.Durability,
 		RESPStats: func() stats.Snapshot { return n.resp.Stats() }, PreauthStats: n.preauthStats,
+		SentinelNodes: n.sentinelNodes,
 	}
 	n.membership = membership.New(membership.Options{
 		Mesh: &n.mesh, Coordinator: n.coordinator, Actor: n.store.Actor().ID, Join: n.cfg.Join, W: n.cfg.W,

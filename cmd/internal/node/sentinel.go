@@ -26,6 +26,14 @@ func (n *Node) openSentinel() {
 	})
 }
 
+// sentinelNodes returns how many nodes the Sentinel names to clients; 0 without a Sentinel port.
+func (n *Node) sentinelNodes() int {
+	if n.sentinel == nil {
+		return 0
+	}
+	return n.sentinel.ReadyNodes()
+}
+
 // serveSentinel serves the Sentinel ports until ctx ends.
 func (n *Node) serveSentinel(ctx context.Context) error {
 	if n.sentinel == nil {

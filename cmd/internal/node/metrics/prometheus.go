@@ -25,7 +25,8 @@ type Collector struct {
 	Panics    *panics.Guard
 	RESPStats func() stats.Snapshot
 
-	PreauthStats func() map[string]preauth.Stats // by port
+	PreauthStats  func() map[string]preauth.Stats // by port
+	SentinelNodes func() int
 
 	Durability string // the value of --durability
 }
@@ -84,6 +85,7 @@ func (m *Collector) Collect(out chan<- prometheus.Metric) {
 	m.collectExpiry(out)
 	m.collectBatches(counter)
 	gauge("ready", "Whether the node can serve every key, as /ready says.", oneIf(m.Status.Health.Condition().Err() == nil))
+	gauge("sentinel_ready_nodes", "Nodes that this node's Sentinel names to clients.", float64(m.SentinelNodes()))
 	v := m.Status.Mesh.View()
 	gauge("members", "Members of the cluster.", float64(len(v.Members)))
 	gauge("members_alive", "Members that the gossip believes to be alive.", float64(v.NumAlive()))
