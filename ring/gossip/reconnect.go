@@ -51,7 +51,10 @@ func (j *joiner) run(ctx context.Context) error {
 			return err
 		}
 	}
-	return j.reconnect(ctx)
+	group, ctx := errgroup.WithContext(ctx)
+	group.Go(func() error { j.announceRequiredVersion(ctx); return nil })
+	group.Go(func() error { return j.reconnect(ctx) })
+	return group.Wait()
 }
 
 // dial exchanges all state with the node at an address. It returns the address that the

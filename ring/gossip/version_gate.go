@@ -1,5 +1,7 @@
 package gossip
 
+import "context"
+
 // raiseRequiredVersion is gossip's half of the version gate. It raises [Meta.Oldest] of this node to
 // [Options.RequiredVersion], or to the highest Oldest of any member, so the requirement spreads
 // and is persisted with the members' metadata. A joining node that cannot speak that version
@@ -17,13 +19,27 @@ func (j *joiner) raiseRequiredVersion() {
 		return
 	}
 	if err := j.g.onLoop(func(loop *stateLoop) error {
-		loop.g.self.Oldest = oldest
+		loop.g.self.Oldest = max(loop.g.self.Oldest, oldest)
 		return loop.publishSelf()
 	}); err != nil {
 		j.g.log.Debug("cannot announce the required protocol version", "err", err)
 		return
 	}
 	j.g.log.Info("the cluster now requires a newer protocol version: nodes of older releases can no longer join", "version", oldest)
+}
+
+// announceRequiredVersion announces a new requirement at once, until ctx ends. An older node could
+// join until the next check for lost members, which may take seconds.
+func (j *joiner) announceRequiredVersion(ctx context.Context) {
+	for {
+		select {
+		case <-j.g.opts.RequiredVersionRaised:
+			j.raiseRequiredVersion()
+			j.announce()
+		case <-ctx.Done():
+			return
+		}
+	}
 }
 
 // Speaks reports whether every member, by its last known metadata, understands this version

@@ -226,7 +226,8 @@ func (n *Node) newGossip() (*gossip.Gossip, error) {
 			Partitions: n.cfg.Explicit["partitions"], Weight: n.cfg.Explicit["weight"], Zone: n.cfg.Explicit["zone"],
 		},
 		MaxPreauth: config.PreauthFiles(n.deps.OpenFiles),
-		Left:       n.mesh.Peers.Left, CheckCompatible: n.gate.CheckCompatible, RequiredVersion: n.gate.RequiredVersion, Bind: n.cfg.GossipAddr, Store: n.store, Clock: n.clock, Logger: n.log.With("part", "gossip"),
+		Left:       n.mesh.Peers.Left, CheckCompatible: n.gate.CheckCompatible, RequiredVersion: n.gate.RequiredVersion, RequiredVersionRaised: n.gate.Raised(),
+		Bind: n.cfg.GossipAddr, Store: n.store, Clock: n.clock, Logger: n.log.With("part", "gossip"),
 	}
 	if n.cfg.Explicit["tokens"] {
 		o.Explicit.Tokens = n.cfg.Tokens

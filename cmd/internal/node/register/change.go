@@ -80,7 +80,7 @@ func (r *Register) Change(ctx context.Context, change func(data []byte) ([]byte,
 	err := r.propose(ctx, began, change)
 	<-r.proposing
 	if err == nil {
-		r.announce(ctx)
+		r.announce(context.WithoutCancel(ctx)) // also if the client has gone
 	}
 	return err
 }

@@ -113,7 +113,7 @@ func (r *Register) broadcast(names []string, q paxos.Request, chosen paxos.Value
 			a := answer{name: name}
 			if name == r.opt.Mesh.Self {
 				a.reply, a.err = r.answer(q)
-				r.saveLearnt()
+				r.saveLearnt() // a value that this node has committed itself
 			} else {
 				a.reply, a.err = r.exchange(r.opt.Mesh.Asker(name, peer.Foreground, requestTimeout), q, chosen)
 			}

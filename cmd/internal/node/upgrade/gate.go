@@ -18,10 +18,13 @@ type Gate struct {
 	mesh     *mesh.Mesh
 	speaks   peer.Range
 	required atomic.Uint32 // the version that new members must speak: see Require
+	raised   chan struct{}
 }
 
 // NewGate returns the gate of a node that speaks the given versions.
-func NewGate(m *mesh.Mesh, speaks peer.Range) *Gate { return &Gate{mesh: m, speaks: speaks} }
+func NewGate(m *mesh.Mesh, speaks peer.Range) *Gate {
+	return &Gate{mesh: m, speaks: speaks, raised: make(chan struct{}, 1)}
+}
 
 // VersionsOf returns the protocol versions that a node announces.
 func VersionsOf(m gossip.Meta) peer.Range {
@@ -57,10 +60,18 @@ func (g *Gate) OlderMembers(version peer.Version) (names []string) {
 // Require bars nodes that do not speak a version from joining. They could not take over their
 // share of the data, and would disable that version's features for the whole cluster.
 func (g *Gate) Require(version peer.Version) {
-	for was := g.required.Load(); was < uint32(version) && !g.required.CompareAndSwap(was, uint32(version)); {
-		was = g.required.Load()
+	for was := g.required.Load(); was < uint32(version); was = g.required.Load() {
+		if g.required.CompareAndSwap(was, uint32(version)) {
+			select {
+			case g.raised <- struct{}{}:
+			default:
+			}
+		}
 	}
 }
+
+// Raised returns a channel that receives a value when RequiredVersion has risen.
+func (g *Gate) Raised() <-chan struct{} { return g.raised }
 
 // RequiredVersion returns the version that new members have to speak. Gossip spreads it, and keeps it across restarts.
 func (g *Gate) RequiredVersion() uint8 { return uint8(g.required.Load()) }

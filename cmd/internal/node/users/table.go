@@ -1,6 +1,7 @@
 package users
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"fmt"
@@ -45,8 +46,17 @@ type Table struct {
 // snapshot is the table at one time.
 type snapshot struct {
 	users   *acl.Users
+	data    []byte // of the register, if users was decoded from it
 	version uint64 // 0: never changed, and users is the initial table
 	learnt  bool
+}
+
+// decode reads the register's data, and reuses what has not changed since the snapshot.
+func (s *snapshot) decode(data []byte) (*acl.Users, error) {
+	if bytes.Equal(data, s.data) {
+		return s.users, nil
+	}
+	return acl.Decode(data, s.users)
 }
 
 // Open loads the users that this node last knew.
@@ -118,7 +128,7 @@ func (t *Table) refresh() {
 	if after.version != before.version {
 		t.logChange(before.users, after)
 	}
-	if after != before {
+	if after.users != before.users || after.learnt != before.learnt {
 		t.opt.OnChange()
 	}
 }
@@ -132,11 +142,11 @@ func (t *Table) load() (before, after snapshot) {
 	after = snapshot{users: before.users, version: v.Revision, learnt: informed}
 	if len(v.Data) == 0 {
 		after.users = t.initial
-	} else if users, err := acl.Decode(v.Data, before.users); err != nil {
+	} else if users, err := before.decode(v.Data); err != nil {
 		t.opt.Logger.Error("cannot read the cluster's users: this node serves no data", "err", err)
 		after.learnt = false
-	} else if !users.Equal(before.users) {
-		after.users = users
+	} else {
+		after.users, after.data = users, v.Data
 	}
 	t.now.Store(&after)
 	select {
@@ -149,37 +159,13 @@ func (t *Table) load() (before, after snapshot) {
 	return before, after
 }
 
-// maxLoggedNames bounds the names in the log line of a change.
-const maxLoggedNames = 10
-
-func (t *Table) logChange(before *acl.Users, after snapshot) {
-	t.opt.Logger.Info("the cluster's users have changed", "version", after.version, "users", after.users.Len(),
-		"set", listNames(after.users, func(u *acl.User) bool { old := before.Lookup(u.Name()); return old == nil || !old.Equal(u) }),
-		"deleted", listNames(before, func(u *acl.User) bool { return after.users.Lookup(u.Name()) == nil }))
-}
-
-// listNames returns the names of the first users that match.
-func listNames(users *acl.Users, match func(*acl.User) bool) string {
-	var names []string
-	for u := range users.All() {
-		if !match(u) {
-			continue
-		}
-		if len(names) == maxLoggedNames {
-			return strings.Join(names, ",") + ",..."
-		}
-		names = append(names, fmt.Sprintf("%.64s", u.Name()))
-	}
-	return strings.Join(names, ",")
-}
-
 // ChangeUsers replaces the cluster's users by what change makes of the latest table. change may be
 // called several times. Its error is returned as it is; others are a [command.Fault].
 func (t *Table) ChangeUsers(ctx context.Context, change func(*acl.Users) (*acl.Users, error)) error {
 	err := t.Register.Change(ctx, func(data []byte) (_ []byte, err error) {
 		latest := t.initialUsers()
 		if len(data) > 0 {
-			if latest, err = acl.Decode(data, t.now.Load().users); err != nil {
+			if latest, err = t.now.Load().decode(data); err != nil {
 				return nil, err
 			}
 		}

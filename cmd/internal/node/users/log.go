@@ -1,0 +1,46 @@
+package users
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dynaring/dynaring/resp/acl"
+)
+
+// maxLoggedNames bounds the names in the log line of a change.
+const maxLoggedNames = 10
+
+func (t *Table) logChange(before *acl.Users, after snapshot) {
+	set, deleted := diffUsers(before, after.users)
+	t.opt.Logger.Info("the cluster's users have changed", "version", after.version, "users", after.users.Len(),
+		"set", listNames(set), "deleted", listNames(deleted))
+}
+
+// diffUsers returns the names of the users that are new or changed, and of those that are gone.
+func diffUsers(before, after *acl.Users) (set, deleted []string) {
+	old := slices.Collect(before.All()) // sorted by name, as after.All is
+	for u := range after.All() {
+		for ; len(old) > 0 && old[0].Name() < u.Name(); old = old[1:] {
+			deleted = append(deleted, old[0].Name())
+		}
+		existed := len(old) > 0 && old[0].Name() == u.Name()
+		if !existed || !old[0].Equal(u) {
+			set = append(set, u.Name())
+		}
+		if existed {
+			old = old[1:]
+		}
+	}
+	for _, u := range old {
+		deleted = append(deleted, u.Name())
+	}
+	return set, deleted
+}
+
+func listNames(names []string) string {
+	if len(names) > maxLoggedNames {
+		return fmt.Sprintf("%s and %d more", listNames(names[:maxLoggedNames]), len(names)-maxLoggedNames)
+	}
+	return strings.Join(names, ",")
+}
