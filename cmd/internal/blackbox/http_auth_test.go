@@ -125,11 +125,11 @@ func startOnAllPorts(t *testing.T, args ...string) (*server, *tls.Config) {
 	config.RootCAs.AppendCertsFromPEM(authority)
 
 	port := freePorts(t, 4)
-	s := newServer(t, "n1", port, append([]string{
-		"--requirepass", "secret", "--max-clients", "10", "--http-auth", "--tls-addr", loopback(port + 1),
-		"--sentinel-addr", loopback(port + 2), "--tls-sentinel-addr", loopback(port + 3),
+	s := newServer(t, "n1", port, append(guarded(
+		"--http-auth", "--tls-addr", loopback(port+1),
+		"--sentinel-addr", loopback(port+2), "--tls-sentinel-addr", loopback(port+3),
 		"--tls-cert-file", file("node.crt"), "--tls-key-file", file("node.key"), "--tls-ca-cert-file", file("ca.crt"),
-	}, args...)...)
+	), args...)...)
 	s.pass = "secret"
 	s.start()
 	s.wantReady("ok", "")

@@ -14,11 +14,15 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// startGuarded starts a node with a password, and with far fewer places for clients than a flood
-// has connections.
+// guarded returns the flags of a node with a password, and with far fewer places for clients than a
+// flood has connections. --cache makes the node's memory independent of the machine's.
+func guarded(more ...string) []string {
+	return append([]string{"--requirepass", "secret", "--max-clients", "10", "--cache", "128MiB"}, more...)
+}
+
 func startGuarded(t *testing.T, args ...string) *server {
 	t.Helper()
-	s := newServer(t, "n1", freePorts(t, 1), append([]string{"--requirepass", "secret", "--max-clients", "10"}, args...)...)
+	s := newServer(t, "n1", freePorts(t, 1), guarded(args...)...)
 	s.pass = "secret"
 	s.start()
 	eventually(t, "n1 serves", func() error { return s.sees(1) })
@@ -28,7 +32,7 @@ func startGuarded(t *testing.T, args ...string) *server {
 // What a node may need for itself and all strangers on its client ports.
 const (
 	strangersFiles  = 8192 + 100
-	strangersMemory = 400 // MiB
+	strangersMemory = 500 // MiB
 )
 
 // TestStrangersOnClientPorts: whatever ten thousand connections do without logging in, clients go
@@ -120,6 +124,9 @@ func clientHello(t *testing.T, config *tls.Config) string {
 // client of the flooded port is served during the flood, behind the connections that are queued.
 func TestStrangersOnOtherPorts(t *testing.T) {
 	t.Parallel()
+	if testing.Short() {
+		t.Skip("thousands of TLS handshakes take over ten seconds of CPU")
+	}
 	s, config := startOnAllPorts(t)
 	hello := clientHello(t, config)
 	// A record of 16 KiB that begins a ClientHello of 64 KiB, and most of a second record.
@@ -166,7 +173,7 @@ func TestStrangersOnOtherPorts(t *testing.T) {
 			t.Errorf("%s: a client got %v", c.name, err)
 		}
 		stop()
-		s.wantBounded(strangersFiles, 2*strangersMemory)
+		s.wantBounded(strangersFiles, strangersMemory)
 		f.end()
 	}
 }
