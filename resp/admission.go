@@ -24,8 +24,9 @@ const (
 	maxPending = 8192
 	minPending = 16
 
-	// A TLS handshake takes more memory than an idle connection, so its limits are lower.
-	handshakeTimeout = 10 * time.Second
+	// A TLS handshake takes more memory than an idle connection, so its limits are lower. Its
+	// timeout leaves room for a busy client that begins thousands of handshakes at once.
+	handshakeTimeout = 20 * time.Second
 	maxHandshakes    = 4096
 
 	// On a small machine the limits are what fits into maxmemory-clients at these sizes, but at
