@@ -2,6 +2,7 @@ package acl
 
 import (
 	"encoding/hex"
+	"math/bits"
 	"slices"
 	"strings"
 
@@ -26,20 +27,22 @@ func (c *Catalog) Describe(u *User) Description {
 	if u.Enabled() {
 		d.Flags[0] = "on"
 	}
-	for _, f := range []struct {
-		flag userFlags
-		name string
-	}{{noPassword, "nopass"}, {skipSanitize, "skip-sanitize-payload"}, {sanitize, "sanitize-payload"}} {
-		if u.flags&f.flag != 0 {
-			d.Flags = append(d.Flags, f.name)
-		}
+	if u.NoPassword() {
+		d.Flags = append(d.Flags, "nopass")
+	}
+	if u.flags&skipSanitize != 0 {
+		d.Flags = append(d.Flags, "skip-sanitize-payload")
+	} else if u.flags&sanitize != 0 {
+		d.Flags = append(d.Flags, "sanitize-payload")
 	}
 	for _, hash := range u.passwords {
 		d.Passwords = append(d.Passwords, hex.EncodeToString(hash[:]))
 	}
 	for i := range u.selectors {
 		s := &u.selectors[i]
-		d.Selectors = append(d.Selectors, SelectorDescription{c.describeCommands(&s.commands), s.describeKeys(), s.describeChannels()})
+		d.Selectors = append(d.Selectors, SelectorDescription{
+			Commands: c.describeCommands(&s.commands), Keys: s.describeKeys(), Channels: s.describeChannels(),
+		})
 	}
 	return d
 }
@@ -136,10 +139,8 @@ func (c *Catalog) describeCommands(actual *commandRules) []string {
 	return words
 }
 
-// coverWithCategories is a greedy set cover of the exceptions to +@all or -@all. A category
-// qualifies if most of its commands are exceptions that are not yet covered. The one with the fewest
-// other commands wins, and then the larger one. Only the commands of Redis 7.0 count, so that
-// the choice is the same as there.
+// coverWithCategories is a greedy set cover of the exceptions to +@all or -@all. Only the commands
+// of Redis 7.0 count, so that the choice is the same as there.
 func (c *Catalog) coverWithCategories(actual *commandRules) (rules []commandRule) {
 	var uncovered []*Command
 	size := make([]int, len(categories))
@@ -153,16 +154,11 @@ func (c *Catalog) coverWithCategories(actual *commandRules) (rules []commandRule
 		}
 	}
 	for {
-		hits, best := make([]int, len(categories)), -1
+		hits := make([]int, len(categories))
 		for _, cmd := range uncovered {
 			cmd.categories.count(hits)
 		}
-		misses := func(i int) int { return size[i] - hits[i] }
-		for i := range categories {
-			if hits[i] > misses(i) && (best < 0 || misses(i) < misses(best) || misses(i) == misses(best) && hits[i] > hits[best]) {
-				best = i
-			}
-		}
+		best := bestCategory(hits, size)
 		if best < 0 {
 			return rules
 		}
@@ -173,10 +169,23 @@ func (c *Catalog) coverWithCategories(actual *commandRules) (rules []commandRule
 	}
 }
 
+// bestCategory returns the index of the category to use next, or -1. hits are its commands that are
+// still to be covered, and must be the majority. The fewest misses win, and then the most hits.
+func bestCategory(hits, size []int) int {
+	best, fewest := -1, 0
+	for i := range hits {
+		misses := size[i] - hits[i]
+		if hits[i] > misses && (best < 0 || misses < fewest || misses == fewest && hits[i] > hits[best]) {
+			best, fewest = i, misses
+		}
+	}
+	return best
+}
+
 // count adds one to the counter of each category in the set.
 func (s categorySet) count(counters []int) {
-	for i := range counters {
-		counters[i] += int(s >> i & 1)
+	for rest := uint64(s); rest != 0; rest &= rest - 1 {
+		counters[bits.TrailingZeros64(rest)]++
 	}
 }
 
@@ -207,7 +216,8 @@ func (c *Catalog) unknownRules(actual *commandRules) (rules []commandRule) {
 	for _, rule := range actual.rules {
 		category, isCategory := strings.CutPrefix(rule.name, "@")
 		name, _, _ := strings.Cut(rule.name, "|")
-		if !(isCategory && categoryNamed(category) != 0 || c.byName[rule.name] != nil || c.takesFirstArg(name)) {
+		known := isCategory && categoryNamed(category) != 0 || c.byName[rule.name] != nil || c.takesFirstArg(name)
+		if !known {
 			rules = append(rules, rule)
 		}
 	}

@@ -14,24 +14,26 @@ const (
 	errSyntax         = refusal("Syntax error")
 	errUnknownName    = refusal("Unknown command or category name in ACL")
 	errSubcommandArg  = refusal("Allowing first-arg of a subcommand is not supported")
-	errNoSuchPassword = refusal("The password you are trying to remove from the user does not exist")
-	errHash           = refusal("The password hash must be exactly 64 characters and contain only lowercase hexadecimal characters")
+	errUnmatched      = refusal("Unmatched parenthesis in acl selector")
 	errSpaceInName    = refusal("Usernames can't contain spaces or null characters")
 	errEmptyName      = refusal("Usernames can't be empty")
-	errAfterAllKeys   = refusal("Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid and does not have any effect. " +
-		"Try 'resetkeys' to start with an empty list of patterns")
-	errAfterAllChannels = refusal("Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid and does not have any effect. " +
-		"Try 'resetchannels' to start with an empty list of channels")
-	errUnmatched = refusal("Unmatched parenthesis in acl selector")
+	errNoSuchPassword = refusal("The password you are trying to remove from the user does not exist")
+
+	errHash = refusal("The password hash must be exactly 64 characters and contain only lowercase " +
+		"hexadecimal characters")
+	errAfterAllKeys = refusal("Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid " +
+		"and does not have any effect. Try 'resetkeys' to start with an empty list of patterns")
+	errAfterAllChannels = refusal("Adding a pattern after the * pattern (or the 'allchannels' flag) is not valid " +
+		"and does not have any effect. Try 'resetchannels' to start with an empty list of channels")
 )
 
-// What a user must not exceed.
+// Errors for a user beyond a limit.
 var (
 	errLongName      = fmt.Errorf("a username can have at most %d bytes", MaxNameBytes)
-	errLargeUser     = fmt.Errorf("the rules of a user can take at most %d KiB: use fewer or shorter patterns", MaxUserBytes>>10)
-	errManyPasswords = fmt.Errorf("a user can have at most %d passwords: remove some, or all with 'resetpass'", MaxPasswords)
-	errManySelectors = fmt.Errorf("a user can have at most %d selectors: remove them with 'clearselectors'", MaxSelectors)
-	errManyRules     = fmt.Errorf("a selector can have at most %d patterns and command rules: use wildcards or categories", MaxRules)
+	errLargeUser     = fmt.Errorf("a user's rules can take at most %d KiB: shorten them", MaxUserBytes>>10)
+	errManyPasswords = fmt.Errorf("a user can have at most %d passwords: remove some", MaxPasswords)
+	errManySelectors = fmt.Errorf("a user can have at most %d selectors: begin with 'clearselectors'", MaxSelectors)
+	errManyRules     = fmt.Errorf("at most %d patterns and command rules are allowed: use wildcards", MaxRules)
 )
 
 // ruleError is the first rule that could not be applied.

@@ -38,15 +38,13 @@ func (p Parser) ParseLines(lines []Line) (*Users, error) {
 	var errs []error
 	defined := make(map[string]Line)
 	for _, line := range lines {
-		u, err := p.parseLine(line.Words)
-		if err == nil {
-			if first, twice := defined[u.name]; twice {
-				err = fmt.Errorf("Duplicate user '%s' found, first defined at %s:%d", u.name, first.File, first.Number) //lint:ignore ST1005 Redis's text
-			}
-		}
+		u, err := p.parseLine(line.Words, defined)
 		if err == nil {
 			users, defined[u.name] = append(users, u), line
-		} else if errs = append(errs, fmt.Errorf("%s:%d: %w", line.File, line.Number, err)); len(errs) == maxLineErrors {
+			continue
+		}
+		errs = append(errs, fmt.Errorf("%s:%d: %w", line.File, line.Number, err))
+		if len(errs) == maxLineErrors {
 			break
 		}
 	}
@@ -61,9 +59,13 @@ const errNoUserLine = refusal("the line should start with user keyword followed 
 // parseLine returns the user that a line defines. Its error goes to logs, so it gives a wrong rule's
 // number and not its text, which may be a password without its ">", or the rest of one with a space.
 // Only an unknown command is named, unless it directly follows a password.
-func (p Parser) parseLine(words []string) (*User, error) {
+func (p Parser) parseLine(words []string, defined map[string]Line) (*User, error) {
 	if len(words) < 2 || !equalFold(words[0], "user") {
 		return nil, errNoUserLine
+	}
+	if first, twice := defined[words[1]]; twice {
+		return nil, refusal(fmt.Sprintf("Duplicate user '%s' found, first defined at %s:%d",
+			words[1], first.File, first.Number))
 	}
 	rules := words[2:]
 	u, err := p.applyRules(nil, words[1], rules)

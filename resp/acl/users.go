@@ -1,7 +1,6 @@
 package acl
 
 import (
-	"errors"
 	"fmt"
 	"iter"
 	"slices"
@@ -16,7 +15,7 @@ const (
 
 // Errors of changes to a table.
 var (
-	ErrRemoveDefault = errors.New("The 'default' user cannot be removed") //lint:ignore ST1005 Redis's text
+	ErrRemoveDefault = error(refusal("The 'default' user cannot be removed"))
 	ErrTooManyUsers  = fmt.Errorf("there can be at most %d users: delete some with ACL DELUSER", MaxUsers)
 	ErrTableTooLarge = fmt.Errorf("all users together can take at most %d MiB: delete users, or shorten their rules",
 		MaxTableBytes>>20)
