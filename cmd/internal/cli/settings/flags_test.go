@@ -2,10 +2,12 @@ package settings
 
 import (
 	"bytes"
+	"errors"
 	"flag"
 	"maps"
 	"os"
 	"path/filepath"
+	"reflect"
 	"slices"
 	"strings"
 	"testing"
@@ -148,5 +150,21 @@ func TestSizesPrintAsTheyAreRead(t *testing.T) {
 		if new(size).Set(text) == nil {
 			t.Errorf("%q is taken for a size", text)
 		}
+	}
+}
+
+// dynaring local hands each flag to its nodes as one text, so repeated flags have to survive that.
+func TestRepeatedFlagsAsOneText(t *testing.T) {
+	t.Parallel()
+	var given, passed Settings
+	from, to := flag.NewFlagSet("", flag.ContinueOnError), flag.NewFlagSet("", flag.ContinueOnError)
+	given.Register(from)
+	passed.Register(to)
+	err := from.Parse([]string{
+		"--redis-config", `save ""`, "--redis-config", "timeout 9", "--acl-user", "ann on >a,b", "--acl-user", "bob off",
+	})
+	from.Visit(func(f *flag.Flag) { err = errors.Join(err, to.Set(f.Name, f.Value.String())) })
+	if err != nil || !reflect.DeepEqual(given.Node, passed.Node) {
+		t.Errorf("got %v and %v, %v", passed.Node.RedisConfig, passed.Node.Users, err)
 	}
 }

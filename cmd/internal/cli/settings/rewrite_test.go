@@ -57,7 +57,7 @@ func TestRewrittenFileIsRead(t *testing.T) {
 		}
 		return nil
 	})
-	if got := read.String(); err != nil || got != "timeout 300; save 10 5" {
+	if got := read.String(); err != nil || got != `timeout "300"`+"\n"+`save "10 5"` {
 		t.Errorf("%s, %v", got, err)
 	}
 	if info, err := os.Stat(file); err != nil || info.Mode().Perm() != 0o600 {

@@ -213,19 +213,28 @@ func (v *cacheSize) String() string {
 
 func (v *cacheSize) Set(s string) error { return (*size)(v).Set(s) }
 
-// parameters is a flag that may be repeated. Each value is a parameter, written as a line
-// of redis.conf.
+// parameters is a flag that may be repeated. Each line of a value is a parameter, written as in
+// redis.conf.
 type parameters []admin.Parameter
 
 func (v *parameters) String() string {
 	lines := make([]string, len(*v))
 	for i, p := range *v {
-		lines[i] = p.Name + " " + p.Value
+		lines[i] = p.Name + " " + strconv.Quote(p.Value)
 	}
-	return strings.Join(lines, "; ")
+	return strings.Join(lines, "\n")
 }
 
 func (v *parameters) Set(s string) error {
+	for line := range strings.SplitSeq(strings.TrimSpace(s), "\n") {
+		if err := v.addLine(line); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (v *parameters) addLine(s string) error {
 	name, value, ok := strings.Cut(strings.TrimSpace(s), " ")
 	if !ok {
 		return fmt.Errorf(`write it as in redis.conf: "slowlog-max-len 1000"`)
