@@ -42,6 +42,10 @@ func TestLocalWithTLSAndUsers(t *testing.T) {
 	paste(`redis-cli .* SENTINEL .*`, "127.0.0.1")
 	paste(`\S+ cluster status .*`, "TLS-ADDR")
 
+	if log, _ := os.ReadFile(filepath.Join(l.dataDir(), "n1.log")); strings.Contains(string(log), "part=certificates") {
+		t.Errorf("n1 warns of its certificates:\n%s", log)
+	}
+
 	file := func(name string) string { return filepath.Join(l.dataDir(), "tls", name) }
 	ca, cert := " --cacert "+file("ca.crt"), " --cert "+file("client.crt")+" --key "+file("client.key")
 	ops := "rediss://ops:s3%2Fcret@" + l.addr()

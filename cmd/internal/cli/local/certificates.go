@@ -30,15 +30,16 @@ const (
 // keyPair names the files of a certificate and its key.
 type keyPair struct{ cert, key string }
 
-// certificates are the files of `local --tls`. All nodes share one certificate, as they share
-// their host, so a node that is added later needs no new one.
-type certificates struct{ authority, node, client keyPair }
+// certificates are the files of `local --tls`. All nodes share their certificates, as they share
+// their host, so a node that is added later needs no new ones. Traffic between nodes has an
+// authority of its own, so that no client can pass for a node.
+type certificates struct{ authority, node, client, peerAuthority, peer keyPair }
 
 func certificatesIn(dir string) certificates {
 	pair := func(name string) keyPair {
 		return keyPair{filepath.Join(dir, "tls", name+".crt"), filepath.Join(dir, "tls", name+".key")}
 	}
-	return certificates{pair("ca"), pair("node"), pair("client")}
+	return certificates{pair("ca"), pair("node"), pair("client"), pair("peer-ca"), pair("peer")}
 }
 
 // ensure issues each certificate that is missing, damaged or about to expire, and keeps the
@@ -47,24 +48,32 @@ func (c certificates) ensure(now time.Time) error {
 	if err := os.MkdirAll(filepath.Dir(c.authority.cert), 0o755); err != nil {
 		return fmt.Errorf("no folder for the certificates: %w", err)
 	}
-	authority, err := c.authority.ensure(now, nil, &x509.Certificate{
-		Subject: pkix.Name{CommonName: "dynaring local authority"}, NotAfter: now.Add(authorityLifetime),
-		IsCA: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
-	})
-	if err != nil {
+	authority, err := c.authority.ensure(now, nil, authorityTemplate("dynaring local authority", now))
+	peerAuthority, peerErr := c.peerAuthority.ensure(now, nil, authorityTemplate("dynaring local peer authority", now))
+	if err := errors.Join(err, peerErr); err != nil {
 		return err
 	}
-	_, nodeErr := c.node.ensure(now, authority, &x509.Certificate{
-		Subject: pkix.Name{CommonName: "dynaring local node"}, NotAfter: now.Add(leafLifetime),
+	const asServer, asClient = x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth
+	_, nodeErr := c.node.ensure(now, authority, leafTemplate("dynaring local node", now, asServer, asClient)) // a client in MIGRATE
+	_, clientErr := c.client.ensure(now, authority, leafTemplate("client", now, asClient))
+	_, peerErr = c.peer.ensure(now, peerAuthority, leafTemplate("dynaring local peer", now, asServer, asClient))
+	return errors.Join(nodeErr, clientErr, peerErr)
+}
+
+func authorityTemplate(name string, now time.Time) *x509.Certificate {
+	return &x509.Certificate{
+		Subject: pkix.Name{CommonName: name}, NotAfter: now.Add(authorityLifetime),
+		IsCA: true, MaxPathLenZero: true, KeyUsage: x509.KeyUsageCertSign,
+	}
+}
+
+// leafTemplate describes a certificate for this machine's loopback addresses.
+func leafTemplate(name string, now time.Time, usages ...x509.ExtKeyUsage) *x509.Certificate {
+	return &x509.Certificate{
+		Subject: pkix.Name{CommonName: name}, NotAfter: now.Add(leafLifetime),
 		DNSNames: []string{"localhost"}, IPAddresses: []net.IP{net.ParseIP(host), net.IPv6loopback},
-		KeyUsage:    x509.KeyUsageDigitalSignature,
-		ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageServerAuth, x509.ExtKeyUsageClientAuth},
-	})
-	_, clientErr := c.client.ensure(now, authority, &x509.Certificate{
-		Subject: pkix.Name{CommonName: "client"}, NotAfter: now.Add(leafLifetime),
-		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: []x509.ExtKeyUsage{x509.ExtKeyUsageClientAuth},
-	})
-	return errors.Join(nodeErr, clientErr)
+		KeyUsage: x509.KeyUsageDigitalSignature, ExtKeyUsage: usages,
+	}
 }
 
 // ensure returns the pair's certificate, which it first issues from template if need be. A nil
@@ -118,6 +127,6 @@ func writePEM(file, kind string, der []byte, mode os.FileMode) error {
 func (c certificates) flags() [][2]string {
 	return [][2]string{
 		{"tls-cert-file", c.node.cert}, {"tls-key-file", c.node.key}, {"tls-ca-cert-file", c.authority.cert},
-		{"tls-cert", c.node.cert}, {"tls-key", c.node.key}, {"tls-ca", c.authority.cert},
+		{"tls-cert", c.peer.cert}, {"tls-key", c.peer.key}, {"tls-ca", c.peerAuthority.cert},
 	}
 }

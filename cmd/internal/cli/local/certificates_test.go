@@ -46,7 +46,7 @@ func TestCertificatesAreKeptOrRenewed(t *testing.T) {
 		t.Fatal(err)
 	}
 	ensure(now, "ca.crt", "node.crt", "client.crt")
-	if err := (certs.Files{Cert: c.node.cert, Key: c.node.key, CA: c.authority.cert, Host: host}).Validate(); err != nil {
+	if err := (certs.Files{Cert: c.peer.cert, Key: c.peer.key, CA: c.peerAuthority.cert, Host: host}).Validate(); err != nil {
 		t.Error(err)
 	}
 }

@@ -166,6 +166,9 @@ func (o options) login() connect.Flags {
 func (o options) useOwnCertificates(fs *flag.FlagSet) error {
 	given := map[string]bool{}
 	fs.Visit(func(f *flag.Flag) { given[f.Name] = true })
+	for _, p := range o.serve.Node.RedisConfig {
+		given[strings.ToLower(p.Name)] = true
+	}
 	files := certificatesIn(o.dir)
 	var errs []error
 	for _, f := range files.flags() {
