@@ -3,7 +3,7 @@ package aclcmd
 import (
 	"context"
 	"errors"
-	"fmt"
+	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -41,7 +41,7 @@ func (f fileCommands) load(c *dispatch.Caller, _ [][]byte) any {
 	if _, ok := errors.AsType[command.Fault](err); ok || c.Context.Err() != nil {
 		return err
 	}
-	return dispatch.Refusal{Err: fmt.Errorf("%w. %s", err, nothingLoaded)}
+	return command.Fault("ERR " + strings.ReplaceAll(err.Error(), "\n", ". ") + ". " + nothingLoaded)
 }
 
 func (f fileCommands) save(c *dispatch.Caller, _ [][]byte) any {
