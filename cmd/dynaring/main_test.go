@@ -55,7 +55,11 @@ func TestConfigurationDocument(t *testing.T) {
 			t.Errorf("--%s has no row", f.Name)
 			return
 		}
-		if !strings.Contains(strings.ToLower(string(row[1])), strings.ToLower(f.DefValue)) {
+		want := strings.ToLower(f.DefValue)
+		if want == "false" {
+			want = "off"
+		}
+		if !strings.Contains(strings.ToLower(string(row[1])), want) {
 			t.Errorf("--%s: the row says default %q, it is %s", f.Name, row[1], f.DefValue)
 		}
 	})
