@@ -42,7 +42,7 @@ func TestLocalWithTLSAndUsers(t *testing.T) {
 	paste(`redis-cli .* SENTINEL .*`, "127.0.0.1")
 	paste(`\S+ cluster status .*`, "TLS-ADDR")
 
-	if log, _ := os.ReadFile(filepath.Join(l.dataDir(), "n1.log")); strings.Contains(string(log), "part=certificates") {
+	if log, _ := os.ReadFile(filepath.Join(l.dataDir(), "n1.log")); regexp.MustCompile(`WARN.*part=certificates`).Match(log) {
 		t.Errorf("n1 warns of its certificates:\n%s", log)
 	}
 
