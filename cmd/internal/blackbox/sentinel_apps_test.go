@@ -129,6 +129,8 @@ func startSentinelApp(l *load, library sentinelLibrary, settings sentinelSetting
 	// With a process group of its own, the processes that it forks can be killed with it.
 	cmd := exec.Command("setsid", slices.Concat(library.command, []string{string(encoded)})...)
 	cmd.Dir, cmd.Stdout, cmd.Stderr = t.TempDir(), input, input
+	// Python would parse all of the system's certificates for each connection.
+	cmd.Env = append(os.Environ(), "SSL_CERT_FILE="+os.DevNull)
 	started := make(chan error, 1)
 	var running sync.WaitGroup
 	running.Go(func() {
