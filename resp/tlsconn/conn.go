@@ -40,6 +40,7 @@ func Server(socket net.Conn, config *tls.Config, failures *FailureLog) *Conn {
 	}
 	c.tls = tls.Server(&c.transport, config)
 	c.handshake = sync.OnceValue(func() error {
+		defer c.transport.permit.release()
 		err := c.tls.Handshake()
 		if isPlainText(err) {
 			c.transport.tryWrite([]byte(plainTextReply)) // best effort: the log says it too

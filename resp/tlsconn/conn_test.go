@@ -14,6 +14,8 @@ import (
 	"net"
 	"os"
 	"strings"
+	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 )
@@ -239,4 +241,50 @@ func TestHandshakeIsBounded(t *testing.T) {
 	if err := server.Handshake(); !errors.Is(err, errLongHandshake) {
 		t.Errorf("the handshake ends with %v", err)
 	}
+}
+
+// Handshakes that have failed, have succeeded or wait for their client hold no permit, and no more
+// compute at a time than there are permits.
+func TestHandshakesShareTheProcessors(t *testing.T) {
+	t.Parallel()
+	p := openPort(t)
+	permits := cap(p.ln.computing)
+	var computing atomic.Int32
+	config := p.ln.config()
+	config.GetConfigForClient = func(*tls.ClientHelloInfo) (*tls.Config, error) {
+		defer computing.Add(-1)
+		if n := int(computing.Add(1)); n > permits {
+			t.Errorf("%d handshakes compute at once, with %d permits", n, permits)
+		}
+		time.Sleep(10 * time.Millisecond)
+		return nil, nil
+	}
+	var stalled, finishing sync.WaitGroup
+	t.Cleanup(stalled.Wait)
+	for range permits + 1 {
+		server, socket := p.dial()
+		io.WriteString(socket, "\x16\x03\x01")
+		stalled.Go(func() { server.Handshake() })
+
+		broken, socket := p.dial()
+		io.WriteString(socket, "PING\r\n")
+		if broken.Handshake() == nil {
+			t.Error("plain text passes as a handshake")
+		}
+	}
+	var servers []*Conn
+	for range 3 * permits {
+		server, socket := p.dial()
+		servers = append(servers, server)
+		finishing.Go(func() { tls.Client(socket, &tls.Config{InsecureSkipVerify: true}).Handshake() })
+	}
+	for _, server := range servers {
+		finishing.Go(func() {
+			if err := server.Handshake(); err != nil {
+				t.Error(err)
+			}
+		})
+	}
+	finishing.Wait()
+	eventually(t, "all permits are back", func() bool { return len(p.ln.computing) == 0 })
 }

@@ -37,6 +37,8 @@ type transport struct {
 	raw         syscall.RawConn // nil: the connection has no file descriptor
 	established atomic.Bool     // the handshake has succeeded
 
+	permit permit // of the handshake, from a read to the next read or write
+
 	// For the reading goroutine.
 	handshakeBytes int
 	polling        bool // Read must not wait
@@ -54,7 +56,10 @@ func (t *transport) Read(p []byte) (n int, err error) {
 		if t.handshakeBytes == maxHandshakeBytes {
 			return 0, errLongHandshake
 		}
-		n, err = t.Conn.Read(p[:min(len(p), maxHandshakeBytes-t.handshakeBytes)])
+		t.permit.release()
+		if n, err = t.Conn.Read(p[:min(len(p), maxHandshakeBytes-t.handshakeBytes)]); n > 0 {
+			t.permit.acquire()
+		}
 		t.handshakeBytes += n
 	case !t.polling:
 		n, err = t.Conn.Read(p)
@@ -69,6 +74,7 @@ func (t *transport) Read(p []byte) (n int, err error) {
 
 func (t *transport) Write(p []byte) (int, error) {
 	if !t.established.Load() {
+		t.permit.release()
 		return t.Conn.Write(p)
 	}
 	t.mu.Lock()
