@@ -82,7 +82,10 @@ func (c *Conn) Read(p []byte) (n int, err error) {
 	} else if n, err = c.decrypt(p); n == 0 {
 		return 0, err
 	}
-	return n + c.poll(p[n:]), nil
+	if !c.transport.gotOneRecord {
+		n += c.poll(p[n:])
+	}
+	return n, nil
 }
 
 // decrypt reads from at most one record, and remembers an error that ends the input.

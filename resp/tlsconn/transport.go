@@ -3,6 +3,7 @@ package tlsconn
 import (
 	"bytes"
 	"cmp"
+	"encoding/binary"
 	"errors"
 	"io"
 	"net"
@@ -43,6 +44,7 @@ type transport struct {
 	handshakeBytes int
 	polling        bool // Read must not wait
 	mayHaveMore    bool // else the socket was empty after the last read, and polling skips it
+	gotOneRecord   bool // the last read has brought one whole record, so polling would find nothing
 
 	mu struct {
 		sync.Mutex
@@ -69,7 +71,15 @@ func (t *transport) Read(p []byte) (n int, err error) {
 		err = os.ErrDeadlineExceeded
 	}
 	t.mayHaveMore = n == len(p)
+	t.gotOneRecord = !t.mayHaveMore && looksLikeOneRecord(p[:n])
 	return n, err
+}
+
+// looksLikeOneRecord reports whether b is as long as its header says. The middle of a record may
+// look so by chance, which only puts the next record into the next batch.
+func looksLikeOneRecord(b []byte) bool {
+	const header = 5 // type, version, length
+	return len(b) >= header && len(b) == header+int(binary.BigEndian.Uint16(b[3:]))
 }
 
 func (t *transport) Write(p []byte) (int, error) {
