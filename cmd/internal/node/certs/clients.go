@@ -2,6 +2,9 @@ package certs
 
 import (
 	"cmp"
+	"crypto/ecdsa"
+	"crypto/elliptic"
+	"crypto/rsa"
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
@@ -38,6 +41,8 @@ func (f ClientFiles) isOff() bool { return f.Off }
 
 const caDirSetting = "--tls-ca-cert-dir"
 
+func caFile(s admin.TLSSettings) file { return file{"--tls-ca-cert-file", s.CAFile} }
+
 func (f ClientFiles) files() (cert, key file) {
 	return file{"--tls-cert-file", f.Server.Cert}, file{"--tls-key-file", f.Server.Key}
 }
@@ -53,7 +58,7 @@ func (f ClientFiles) read() (contents, error) {
 // readWithAuthorities reads some files, and those of tls-ca-cert-file and tls-ca-cert-dir.
 func readWithAuthorities(s admin.TLSSettings, files ...file) (contents, error) {
 	if s.CAFile != "" {
-		files = append(files, file{"--tls-ca-cert-file", s.CAFile})
+		files = append(files, caFile(s))
 	}
 	all, err := readFiles(files...)
 	if s.CADir == "" || err != nil {
@@ -75,7 +80,7 @@ func readWithAuthorities(s admin.TLSSettings, files ...file) (contents, error) {
 // parseAuthorities returns the certificates of tls-ca-cert-file and tls-ca-cert-dir.
 func parseAuthorities(s admin.TLSSettings, c contents) (all []*x509.Certificate, err error) {
 	if s.CAFile != "" {
-		ca := file{"--tls-ca-cert-file", s.CAFile}
+		ca := caFile(s)
 		if all, err = c.certificates(ca); err == nil {
 			err = c.checkComplete(ca)
 		}
@@ -131,6 +136,7 @@ func (f ClientFiles) parse(c contents) (*loaded, error) {
 		}
 		t.authorities, t.tls.ClientCAs = authorities, newPool(authorities)
 		t.doubts = append(t.doubts, doubtsAboutAuthorities(authorities)...)
+		t.doubts = append(t.doubts, doubtsAboutSkipped(f.TLSSettings, c)...)
 	}
 	limitSessions(t.tls, f.TLSSettings)
 	doubts, err := limitProtocols(t.tls, f.TLSSettings)
@@ -167,8 +173,21 @@ func flawOfServer(leaf *x509.Certificate, now time.Time) string {
 		return "is not valid before " + leaf.NotBefore.UTC().Format(minute) + ": is a clock wrong?"
 	case !isForServers(leaf):
 		return "is not for servers: make a new one with extendedKeyUsage=serverAuth"
+	case !isKeyForTLS(leaf.PublicKey):
+		return "has a key that is too short for TLS: " + otherKey
 	}
 	return ""
+}
+
+// isKeyForTLS reports false for the keys that crypto/x509 reads, and crypto/tls cannot sign with.
+func isKeyForTLS(public any) bool {
+	switch key := public.(type) {
+	case *rsa.PublicKey:
+		return key.N.BitLen() >= 1024
+	case *ecdsa.PublicKey:
+		return key.Curve != elliptic.P224()
+	}
+	return true
 }
 
 // withRoot adds the authority that has signed the end of a chain, if it is among those given. The
@@ -210,6 +229,17 @@ func doubtsAboutAuthorities(all []*x509.Certificate) []string {
 		return nil
 	}
 	return []string{"every authority of --tls-ca-cert-file and --tls-ca-cert-dir has expired, so all certificates of clients are refused"}
+}
+
+// doubtsAboutSkipped warns of the first certificate in tls-ca-cert-file that cannot be parsed.
+func doubtsAboutSkipped(s admin.TLSSettings, c contents) []string {
+	ca := caFile(s)
+	for i, block := range c.blocks(ca, "CERTIFICATE") {
+		if _, err := x509.ParseCertificate(block.Bytes); err != nil {
+			return []string{fmt.Sprintf("certificate %d in %s is not trusted: %v", i+1, ca, withRemedy(err))}
+		}
+	}
+	return nil
 }
 
 // DialConfig returns the configuration with which MIGRATE connects to another server. It reads the

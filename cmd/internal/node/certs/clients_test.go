@@ -69,6 +69,11 @@ func (id *identity) certPEM() []byte { return encode("CERTIFICATE", id.cert.Raw)
 func (id *identity) keyDER() []byte  { return must(x509.MarshalPKCS8PrivateKey(id.key)) }
 func (id *identity) keyPEM() []byte  { return encode("PRIVATE KEY", id.keyDER()) }
 
+// trustedPEM returns the certificate with OpenSSL's trust settings behind it.
+func (id *identity) trustedPEM() []byte {
+	return encode("TRUSTED CERTIFICATE", slices.Concat(id.cert.Raw, []byte{0x30, 0}))
+}
+
 func write(path string, parts ...[]byte) {
 	if err := os.WriteFile(path, slices.Concat(parts...), 0o600); err != nil {
 		panic(err)
@@ -167,6 +172,9 @@ func TestMistakesInClientFiles(t *testing.T) {
 		"is not for servers":              func(s *setup) { s.renew(onlyForClients) },
 		"expired on":                      func(s *setup) { s.renew(func(c *x509.Certificate) { c.NotAfter = c.NotBefore }) },
 		"is a clock wrong":                func(s *setup) { s.renew(func(c *x509.Certificate) { c.NotBefore = c.NotAfter }) },
+		"for the certificate's key":       func(s *setup) { s.Protocols, s.Ciphers = "TLSv1.2", "aRSA" },
+		"drop the trust settings":         func(s *setup) { write(s.CAFile, s.ca.trustedPEM()) },
+		"of a kind that Go lacks":         func(s *setup) { write(s.Server.Key, encode("PRIVATE KEY", []byte{0x30, 0})) },
 		"use TLSv1, ":                     func(s *setup) { s.Protocols = "SSLv3" },
 		"leaves no cipher suite":          func(s *setup) { s.Protocols, s.Ciphers = "TLSv1.2", "RC4-MD5" },
 	} {
@@ -184,6 +192,7 @@ func TestDoubtsAboutClientFiles(t *testing.T) {
 		"subjectAltName=DNS:db.example": func(s *setup) { s.Host = "db.example" },
 		"is out of order":               func(s *setup) { write(s.Server.Cert, s.node.certPEM(), issue(nil, "other").certPEM()) },
 		"-user has no effect":           func(s *setup) { s.AuthClients, s.CertificateUser = "no", true },
+		"certificate 2 in":              func(s *setup) { write(s.CAFile, s.ca.certPEM(), s.ca.trustedPEM()) },
 		"skips a version":               func(s *setup) { s.Protocols = "TLSv1.1 TLSv1.3" },
 		"is ignored: RC4-MD5":           func(s *setup) { s.Ciphers = "HIGH:RC4-MD5" },
 		"clients need TLS 1.3":          func(s *setup) { s.Ciphers = "HIGH:!ECDHE" },

@@ -118,9 +118,30 @@ func (c contents) certificates(f file) (all []*x509.Certificate, err error) {
 	case len(all) > 0:
 		return all, nil
 	case err != nil:
-		return nil, fmt.Errorf("%s: %w", f, err)
+		return nil, fmt.Errorf("%s: %w", f, withRemedy(err))
 	}
 	return nil, c.errWrongFormat(f, "certificate", "x509")
+}
+
+const otherKey = "make a new certificate, with a key of RSA (2048 bits or more, not RSA-PSS), P-256, P-384, P-521 or Ed25519"
+
+// remedies say what to do about files that OpenSSL reads and Go does not, by a part of Go's error.
+var remedies = []struct{ cause, remedy string }{
+	{"trailing data", "if it is a TRUSTED CERTIFICATE, drop the trust settings with openssl x509 -in FILE -out FILE.pem"},
+	{"negative serial number", "RFC 5280 forbids that: make a new certificate"},
+	{"elliptic curve", otherKey},
+	{"invalid ECDSA parameters", otherKey},
+	{"failed to parse private key", "it is damaged, or of a kind that Go lacks: " + otherKey},
+}
+
+// withRemedy adds what to do to an error of crypto/x509 or crypto/tls, which have no types for these.
+func withRemedy(err error) error {
+	for _, r := range remedies {
+		if strings.Contains(err.Error(), r.cause) {
+			return fmt.Errorf("%w: %s", err, r.remedy)
+		}
+	}
+	return err
 }
 
 // errWrongFormat says what a file holds in place of a PEM block. tool is the command of openssl
@@ -173,7 +194,7 @@ func (c contents) keyPair(cert, key file, pass string) (tls.Certificate, error) 
 // explainMismatch says why a key cannot be used with a chain.
 func explainMismatch(chain []*x509.Certificate, keyText []byte, err error) error {
 	if !strings.Contains(err.Error(), "does not match") { // crypto/tls has no type for it
-		return err
+		return withRemedy(err)
 	}
 	for i, cert := range chain {
 		if _, err := tls.X509KeyPair(pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: cert.Raw}), keyText); err == nil {

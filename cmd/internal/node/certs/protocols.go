@@ -2,6 +2,7 @@ package certs
 
 import (
 	"crypto/tls"
+	"crypto/x509"
 	"fmt"
 	"slices"
 	"strings"
@@ -17,8 +18,8 @@ var versions = map[string]uint16{
 	"tlsv1": tls.VersionTLS10, "tlsv1.1": tls.VersionTLS11, "tlsv1.2": tls.VersionTLS12, "tlsv1.3": tls.VersionTLS13,
 }
 
-// limitProtocols applies tls-protocols and tls-ciphers. Where Go cannot do exactly what they say,
-// it allows less, and returns a warning.
+// limitProtocols applies tls-protocols and tls-ciphers to c, which has its certificate. Where Go
+// cannot do exactly what they say, it allows less, and returns a warning.
 func limitProtocols(c *tls.Config, s admin.TLSSettings) (warnings []string, err error) {
 	allowed, err := parseVersions(s.Protocols)
 	if err != nil {
@@ -38,14 +39,16 @@ func limitProtocols(c *tls.Config, s admin.TLSSettings) (warnings []string, err 
 	if c.CipherSuites, unknown = parseCiphers(s.Ciphers); len(unknown) > 0 {
 		warnings = append(warnings, "tls-ciphers names what Go does not offer, which is ignored: "+strings.Join(unknown, ", "))
 	}
+	isRSA := c.Certificates[0].Leaf.PublicKeyAlgorithm == x509.RSA
+	fitsKey := func(id uint16) bool { return strings.HasPrefix(suites[id], byRSA) == isRSA }
 	switch {
-	case len(c.CipherSuites) > 0:
+	case slices.ContainsFunc(c.CipherSuites, fitsKey):
 		return warnings, nil
 	case c.MaxVersion < tls.VersionTLS13:
-		return nil, fmt.Errorf("tls-ciphers %q leaves no cipher suite that Go offers: add ECDHE+AESGCM, or allow TLSv1.3 in tls-protocols", s.Ciphers)
+		return nil, fmt.Errorf("tls-ciphers %q leaves no cipher suite that Go offers for the certificate's key: add ECDHE+AESGCM, or allow TLSv1.3 in tls-protocols", s.Ciphers)
 	}
 	c.MinVersion = tls.VersionTLS13
-	return append(warnings, "tls-ciphers leaves no cipher suite that Go offers, so clients need TLS 1.3: add ECDHE+AESGCM"), nil
+	return append(warnings, "tls-ciphers leaves no cipher suite that Go offers for the certificate's key, so clients need TLS 1.3: add ECDHE+AESGCM"), nil
 }
 
 // parseVersions returns the versions that a value of tls-protocols allows.
