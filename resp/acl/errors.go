@@ -30,6 +30,7 @@ const (
 // Errors for a user beyond a limit.
 var (
 	errLongName      = fmt.Errorf("a username can have at most %d bytes", MaxNameBytes)
+	errLongPattern   = fmt.Errorf("a pattern can have at most %d bytes: end it with *", MaxPatternBytes)
 	errLargeUser     = fmt.Errorf("a user's rules can take at most %d KiB: shorten them", MaxUserBytes>>10)
 	errManyPasswords = fmt.Errorf("a user can have at most %d passwords: remove some", MaxPasswords)
 	errManySelectors = fmt.Errorf("a user can have at most %d selectors: begin with 'clearselectors'", MaxSelectors)
@@ -58,7 +59,7 @@ func (e *ruleError) Error() string {
 func (e *ruleError) Unwrap() error { return e.err }
 
 // maxQuotedBytes is how much of a rule an error repeats.
-const maxQuotedBytes = 512
+const maxQuotedBytes = 256
 
 // redact cuts a rule off where a password or a hash may begin. That may be in its middle, as when a
 // client sends several rules as one argument, or a password in a selector.

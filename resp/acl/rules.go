@@ -1,7 +1,6 @@
 package acl
 
 import (
-	"bytes"
 	"crypto/sha256"
 	"encoding/hex"
 	"slices"
@@ -17,6 +16,10 @@ const (
 	MaxSelectors = 256       // besides the root selector
 	MaxRules     = 4096      // key patterns, channel patterns and command rules of one selector
 	MaxUserBytes = 256 << 10 // of the stored form
+
+	// MaxPatternBytes bounds a check: matching takes up to one step for each pair of a byte of
+	// the pattern and a byte of the key or channel.
+	MaxPatternBytes = 512
 )
 
 // separators cannot be part of a name or a pattern, as they end a word in a file.
@@ -223,8 +226,11 @@ func (s *selector) addKeyPattern(rule string) error {
 	case "", "%rw", "%wr":
 		gives = mayRead | mayWrite
 	}
-	if gives == 0 || strings.ContainsAny(pattern, separators) {
+	if gives == 0 {
 		return errSyntax
+	}
+	if err := checkPattern(pattern); err != nil {
+		return err
 	}
 	if i := slices.IndexFunc(s.keys, func(k keyPattern) bool { return string(k.pattern) == pattern }); i >= 0 {
 		s.keys[i].gives |= gives
@@ -234,14 +240,25 @@ func (s *selector) addKeyPattern(rule string) error {
 	return nil
 }
 
-func (s *selector) addChannelPattern(text string) error {
-	switch pattern := []byte(text); {
-	case s.allChannels:
+func (s *selector) addChannelPattern(pattern string) error {
+	if s.allChannels {
 		return errAfterAllChannels
-	case strings.ContainsAny(text, separators):
+	}
+	if err := checkPattern(pattern); err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(s.channels, func(old []byte) bool { return string(old) == pattern }) {
+		s.channels = append(s.channels, []byte(pattern))
+	}
+	return nil
+}
+
+func checkPattern(pattern string) error {
+	switch {
+	case strings.ContainsAny(pattern, separators):
 		return errSyntax
-	case !slices.ContainsFunc(s.channels, func(old []byte) bool { return bytes.Equal(old, pattern) }):
-		s.channels = append(s.channels, pattern)
+	case len(pattern) > MaxPatternBytes:
+		return errLongPattern
 	}
 	return nil
 }

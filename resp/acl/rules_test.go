@@ -51,7 +51,7 @@ func TestWrongRules(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
 		rules []string
-		want  refusal
+		want  error
 	}{
 		{[]string{"maybe"}, errSyntax},
 		{[]string{"~a b"}, errSyntax},
@@ -71,6 +71,8 @@ func TestWrongRules(t *testing.T) {
 		{[]string{"+config|get|port"}, errSubcommandArg},
 		{[]string{"~*", "~a"}, errAfterAllKeys},
 		{[]string{"&*", "&a"}, errAfterAllChannels},
+		{[]string{"~*" + strings.Repeat("a", MaxPatternBytes)}, errLongPattern},
+		{[]string{"&*" + strings.Repeat("a", MaxPatternBytes)}, errLongPattern},
 		{[]string{"<a"}, errNoSuchPassword},
 		{[]string{"#" + strings.ToUpper(hashOfA)}, errHash},
 		{[]string{"!" + hashOfA[2:]}, errHash},
@@ -118,7 +120,7 @@ func TestLimitsOfAUser(t *testing.T) {
 		{"~%d", MaxRules, errManyRules},
 		{"&%d", MaxRules, errManyRules},
 		{"+get|%d", MaxRules, errManyRules},
-		{"~%0100000d", MaxUserBytes / 100000, errLargeUser},
+		{"+get|%0100000d", MaxUserBytes / 100000, errLargeUser},
 	} {
 		var rules []string
 		for i := range c.most {

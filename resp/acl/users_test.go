@@ -63,7 +63,7 @@ func TestLimitsOfATable(t *testing.T) {
 		t.Errorf("got %v", err)
 	}
 	for i := 0; err == nil; i++ {
-		full, err = testParser.SetUser(full, fmt.Sprint("application-", i), "~"+strings.Repeat("k", MaxUserBytes/2))
+		full, err = testParser.SetUser(full, fmt.Sprint("application-", i), "+get|"+strings.Repeat("k", MaxUserBytes/2))
 	}
 	if !errors.Is(err, ErrTableTooLarge) {
 		t.Errorf("got %v", err)
