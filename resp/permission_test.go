@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/stats"
 )
 
@@ -171,13 +172,13 @@ type startingUsers struct {
 	loading atomic.Bool
 }
 
-func (u *startingUsers) Loading() bool { return u.loading.Load() }
-
-func (u *startingUsers) Users() (*acl.Users, bool) {
+func (u *startingUsers) Users() (*acl.Users, login.State) {
 	if t := u.learnt.Load(); t != nil {
-		return t, true
+		return t, login.Current
+	} else if u.loading.Load() {
+		return u.before, login.Loading
 	}
-	return u.before, false
+	return u.before, login.Unjoined
 }
 
 func tableOf(t *testing.T, lines ...string) *acl.Users {
@@ -223,6 +224,30 @@ func TestProvisionalLoginsAreJudgedAgain(t *testing.T) {
 		users.learnt.Store(learnt)
 		n.server.UsersChanged()
 		idle.expect("GET k", "$1")
+	})
+}
+
+// Nothing that a client begins or sets on a node without a cluster gives it access to one.
+func TestUnjoinedNodeServesOnlyItself(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		users := &startingUsers{before: acl.Initial()}
+		l, n, stop := begin(t, Options{Users: users})
+		defer stop()
+		c := connect(t, l, "MULTI")
+		c.expect("SET k v", "-LOADING")
+		c.expect("EXEC", "-EXECABORT")
+		for _, command := range []string{"EVAL return 0", "SCRIPT LOAD return", "BLPOP k 0", "PUBLISH c m", "MONITOR", "FLUSHALL", "AUTH app pw", "AUTH pw"} {
+			c.expect(command, "-LOADING")
+		}
+		c.expect("CLIENT PAUSE 1000000 WRITE", "+OK")
+
+		users.learnt.Store(tableOf(t, "default >secret"))
+		n.server.UsersChanged()
+		c.expectEnd("the stranger")
+		if n.server.Pause.Active() {
+			t.Error("the stranger's pause goes on")
+		}
 	})
 }
 

@@ -176,7 +176,7 @@ func (s *Server) stopPushes(c *session.Client) {
 // ReceiveBroadcast handles a message that another node has sent ([broadcast.Peers]), and returns the
 // answer. It never waits, and keeps nothing of the message.
 func (s *Server) ReceiveBroadcast(message []byte) (answer []byte) {
-	if !s.LoginsConfirmed() { // subscribers may not be entitled to messages
+	if !s.UsersApplied() { // subscribers may not be entitled to messages
 		return broadcast.Receive(message, s.scripts)
 	}
 	return broadcast.Receive(message, s.Hub, s.scripts)
@@ -186,7 +186,7 @@ func (s *Server) ReceiveBroadcast(message []byte) (answer []byte) {
 // have cached, and publishes keyspace notifications. It never waits, and keeps nothing of the
 // batch.
 func (s *Server) HandleChanges(changes *wire.ChangeBatch) {
-	if !s.LoginsConfirmed() { // no client has read a key yet, and none may learn their names
+	if !s.UsersApplied() { // no client has read a key yet, and none may learn their names
 		return
 	}
 	if changes.All != 0 {

@@ -75,12 +75,15 @@ func selectDB(b *batch, args [][]byte) any {
 
 func auth(b *batch, args [][]byte) any {
 	user := []byte(acl.DefaultName)
-	switch {
+	switch users := b.s.Logins.Refresh(); {
 	case len(args) > 3:
 		return command.ErrSyntax
 	case len(args) == 3:
 		user = args[1]
-	case b.s.Logins.Users().Default().NoPassword():
+	case !users.Default().NoPassword():
+	case !users.State.Learnt(): // the cluster's default user may have a password
+		return login.ErrLoading
+	default:
 		return errNoPassword
 	}
 	if err := authenticate(b, args[0], user, args[len(args)-1]); err != nil {

@@ -17,7 +17,7 @@ import (
 func setUser(c *dispatch.Caller, args [][]byte) any {
 	p := acl.Parser{Commands: c.Server.Table.Catalog, AllChannels: c.Server.Settings().AllChannels}
 	name, rules := string(args[2]), asStrings(args[3:])
-	err := c.ChangeUsers(func(old *acl.Users) (*acl.Users, error) {
+	err := c.ChangeUsers(args, func(old *acl.Users) (*acl.Users, error) {
 		changed, err := p.SetUser(old, name, rules...)
 		if err != nil {
 			return nil, dispatch.Refusal{Err: err}
@@ -37,7 +37,7 @@ func deleteUsers(c *dispatch.Caller, args [][]byte) any {
 	if slices.Contains(names, acl.DefaultName) {
 		return dispatch.Refusal{Err: acl.ErrRemoveDefault}
 	}
-	err := c.ChangeUsers(func(old *acl.Users) (*acl.Users, error) {
+	err := c.ChangeUsers(args, func(old *acl.Users) (*acl.Users, error) {
 		changed, err := old.Without(names...)
 		if err == nil {
 			deleted = old.Len() - changed.Len()

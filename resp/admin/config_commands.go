@@ -46,6 +46,25 @@ func (a *Admin) Set(list []Parameter) error {
 	return err
 }
 
+// setRevertibly is Set, and returns how to restore the previous values; nil if they are the same.
+func (a *Admin) setRevertibly(list []Parameter) (revert func(), err error) {
+	var previous []Parameter
+	for _, p := range list {
+		name := strings.ToLower(p.Name)
+		previous = append(previous, Parameter{name, a.config.named(name)})
+	}
+	if err := a.Set(list); err != nil {
+		return nil, err
+	}
+	if !slices.ContainsFunc(previous, func(p Parameter) bool { return p.Value != a.config.named(p.Name) }) {
+		return nil, nil
+	}
+	return func() {
+		_, err := a.set(previous, a.opts.ReloadTLS)
+		a.opts.Logger.Warn("reverting a CONFIG SET that the cluster's users would not have allowed", "parameter", previous[0].Name, "restored", err == nil)
+	}, nil
+}
+
 // set is config.set, and also sets the level of the log.
 func (a *Admin) set(list []Parameter, reloadTLS func(TLSSettings) error) (news []*parameter, err error) {
 	before := a.config.named("loglevel")
@@ -101,7 +120,7 @@ func (a *Admin) configSet(c *dispatch.Caller, args [][]byte) any {
 		return errConfigSet("tls-port", fault(fixedTLSPort))
 	}
 	password := a.config.named("requirepass")
-	err := a.Set(list)
+	err := c.SetRevertibly(args, func() (revert func(), err error) { return a.setRevertibly(list) })
 	if bad, ok := errors.AsType[*tlsError](err); ok {
 		a.opts.Logger.Warn("CONFIG SET cannot change TLS: keeping the previous certificates and settings", "err", bad.error)
 		return errConfigSet(bad.parameter, fault("Unable to update TLS configuration. Check server logs."))

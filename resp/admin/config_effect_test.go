@@ -145,6 +145,7 @@ func TestPasswordOfOneNode(t *testing.T) {
 	t.Parallel()
 	a, log := logged(t, Options{})
 	caller := &dispatch.Caller{Server: &serve(t, topology.PlainView, Options{}).server.Server, Session: &session.Session{Client: &session.Client{}}}
+	caller.Session.LogInAnonymously(caller.Server.Logins)
 	if reply := a.configSet(caller, bytes.Fields([]byte("CONFIG SET requirepass hunter2"))); reply != proto.OK {
 		t.Fatal(reply)
 	}

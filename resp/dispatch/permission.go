@@ -1,10 +1,13 @@
 package dispatch
 
 import (
+	"slices"
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/stats"
 )
 
@@ -16,23 +19,22 @@ import (
 // ErrNotInMulti refuses a command that cannot be queued.
 const ErrNotInMulti = command.Fault("ERR Command not allowed inside a transaction")
 
-const (
-	errNoAuth       = command.Fault("NOAUTH Authentication required.")
-	errLoginEnded   = command.Fault("ERR the connection is closed, because its user has changed")
-	errUsersLoading = command.Fault("LOADING this node has not yet learnt the cluster's users from the other nodes")
-)
+const errNoAuth = command.Fault("NOAUTH Authentication required.")
 
 // Authorize returns an error unless the client may send a command, whose args fit its arity. It
 // closes the session if the client's login has ended.
 func (c *Caller) Authorize(r *Command, args [][]byte) error {
 	ss := c.Session
+	if !c.Server.UsersApplied() {
+		c.Server.Logins.Refresh() // the node may just have joined
+	}
 	if !ss.Authenticated {
 		ss.LogInAnonymously(c.Server.Logins) // the default user may no longer need a password
 	}
 	if !ss.CatchUp(c.Server.Logins) {
-		return errLoginEnded
+		return login.ErrEnded
 	}
-	if ss.Users.Learnt && !c.Server.LoginsConfirmed() {
+	if ss.Users.State.Learnt() && !c.Server.UsersApplied() {
 		c.Server.UsersChanged() // at once, or this client could miss messages and invalidations
 	}
 	where := c.DenialContext()
@@ -43,9 +45,11 @@ func (c *Caller) Authorize(r *Command, args [][]byte) error {
 		return r.Refused
 	case !ss.Authenticated:
 		return errNoAuth
-	case !ss.Users.Learnt && c.Server.Users.Loading() && !servedWithoutUsers(r):
-		return errUsersLoading
-	case ss.Users.Learnt && ss.User.Unrestricted():
+	case ss.Users.State == login.Unjoined && !servedWhileUnjoined(r):
+		return route.ErrLoading
+	case ss.Users.State == login.Loading && !servedWhileLoading(r):
+		return login.ErrLoading
+	case ss.Users.State.Learnt() && ss.User.Unrestricted():
 		ss.UnrestrictedIn = ss.Users
 		return nil
 	case where == stats.InMulti && r.HasFlag("no_multi"):
@@ -109,11 +113,26 @@ func (c *Caller) DenialContext() stats.DenialContext {
 // ClientInfo describes the client for ACL LOG.
 func (c *Caller) ClientInfo() string { return strings.TrimSuffix(c.Describe(c.Session.Client), "\n") }
 
-// servedWithoutUsers reports whether a command touches neither data nor other clients, and is needed
-// to connect to a node, to find out what is wrong with it, or to stop it.
-func servedWithoutUsers(r *Command) bool {
-	return r.Group == "connection" && !r.HasFlag("admin") || r.Name == "info" || r.Name == "shutdown" ||
-		r.Info.Container == "dcluster" && r.HasFlag("loading")
+// servedWhileLoading reports whether a command touches neither data nor other clients, and is needed
+// to connect to a node, to find out what is wrong with it, or to stop it. MULTI is among them, so
+// that the commands after it never run outside a transaction.
+func servedWhileLoading(r *Command) bool {
+	return r.Group == "connection" && !r.HasFlag("admin") || r.Info.Container == "dcluster" && r.HasFlag("loading") ||
+		slices.Contains([]string{"info", "shutdown", "multi", "exec", "discard"}, r.Name) || strings.HasSuffix(r.Name, "|help")
+}
+
+// servedWhileUnjoined reports whether a command has no effect that could outlast the client's login
+// when the node joins a cluster: it touches no data, script or other node, and what it sets is
+// reverted ([Caller.SetRevertibly]). Subscribers get no message until then.
+func servedWhileUnjoined(r *Command) bool {
+	switch r.Name {
+	case "debug", "monitor", "config|rewrite", "acl|setuser", "acl|deluser", "acl|load", "acl|save":
+		return false
+	case "cluster|keyslot", "readonly", "readwrite", "asking", "unwatch":
+		return true
+	}
+	return servedWhileLoading(r) || r.Group == "connection" || strings.HasSuffix(r.Name, "subscribe") ||
+		r.Group == "server" && !r.HasFlag("write") && !r.HasFlag("readonly")
 }
 
 // errNoPermission returns Redis's reply to a denied command.

@@ -48,7 +48,7 @@ type Server struct {
 	Latency  stats.LatencyEvents
 	Denials  stats.Denials
 
-	loginsConfirmed atomic.Bool
+	usersApplied atomic.Bool
 }
 
 // Settings returns the current settings.

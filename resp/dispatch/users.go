@@ -1,23 +1,22 @@
 package dispatch
 
 import (
+	"bytes"
 	"context"
 	"sync"
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/stats"
 )
 
 // UserTable is the cluster's table of users. Whoever implements it calls [Server.UsersChanged] after
-// each change to what Users returns.
+// each change to what Users returns, except to a state in which the users are not learnt.
 type UserTable interface {
-	// Users returns the table, and whether this node has learnt it from the cluster yet. It never
-	// waits, and returns the same pointer until the table changes.
-	Users() (table *acl.Users, learnt bool)
-	// Loading reports whether the node can reach the cluster's data although it has not learnt its
-	// users. It must then serve hardly any command.
-	Loading() bool
+	// Users returns the table, and what this node knows of the cluster's. It never waits, and
+	// returns the same pointer until the table changes.
+	Users() (*acl.Users, login.State)
 	// ChangeUsers replaces the table by what change makes of it, unless that returns an error. It
 	// may call change more than once. When it returns nil, UsersChanged has been called.
 	ChangeUsers(ctx context.Context, change func(*acl.Users) (*acl.Users, error)) error
@@ -39,10 +38,7 @@ func NewLocalUsers(changed func()) *LocalUsers {
 }
 
 // Users implements [UserTable].
-func (l *LocalUsers) Users() (table *acl.Users, learnt bool) { return l.table.Load(), true }
-
-// Loading implements [UserTable].
-func (l *LocalUsers) Loading() bool { return false }
+func (l *LocalUsers) Users() (*acl.Users, login.State) { return l.table.Load(), login.Current }
 
 // ChangeUsers implements [UserTable].
 func (l *LocalUsers) ChangeUsers(_ context.Context, change func(*acl.Users) (*acl.Users, error)) error {
@@ -68,13 +64,14 @@ func (s *Server) UsersChanged() {
 			c.Kill()
 		}
 	}
-	if t.Learnt {
-		s.loginsConfirmed.Store(true)
+	if t.State.Learnt() {
+		s.usersApplied.Store(true)
 	}
 }
 
-// LoginsConfirmed reports whether no connection has a provisional login any more.
-func (s *Server) LoginsConfirmed() bool { return s.loginsConfirmed.Load() }
+// UsersApplied reports whether the node has learnt the cluster's users, and has ended the
+// connections that they do not allow.
+func (s *Server) UsersApplied() bool { return s.usersApplied.Load() }
 
 // LogDenial counts a denial, and writes it to ACL LOG with the current time.
 func (s *Server) LogDenial(d stats.Denial) {
@@ -82,9 +79,38 @@ func (s *Server) LogDenial(d stats.Denial) {
 	s.Denials.Add(d, s.Settings().DenialLogLength)
 }
 
-// ChangeUsers changes the cluster's users on behalf of the client: see [UserTable].
-func (c *Caller) ChangeUsers(change func(*acl.Users) (*acl.Users, error)) error {
-	return c.WhileChangingUsers(func() error { return c.Server.Users.ChangeUsers(c.Context, change) })
+// ChangeUsers changes the cluster's users for the client's command in args: see [UserTable]. The
+// table that is changed must permit that: the client may have waited for a majority that has deleted
+// its user.
+func (c *Caller) ChangeUsers(args [][]byte, change func(*acl.Users) (*acl.Users, error)) error {
+	l, permit := c.Session.Login(), c.permitCommand(args)
+	return c.WhileChangingUsers(func() error {
+		return c.Server.Users.ChangeUsers(c.Context, func(latest *acl.Users) (*acl.Users, error) {
+			if err := c.Server.Logins.Permit(l, latest, permit); err != nil {
+				return nil, err
+			}
+			return change(latest)
+		})
+	})
+}
+
+// SetRevertibly changes a setting of the node for the client's command in args: see
+// [login.Authenticator.SetRevertibly].
+func (c *Caller) SetRevertibly(args [][]byte, set func() (revert func(), err error)) error {
+	return c.Server.Logins.SetRevertibly(c.Session.Login(), c.permitCommand(args), set)
+}
+
+// permitCommand returns a function that returns an error unless a user may run the command in args,
+// which has neither keys nor channels.
+func (c *Caller) permitCommand(args [][]byte) func(*acl.User) error {
+	r := c.Server.Table.FindInternal(args)
+	words := bytes.Split([]byte(r.Name), []byte("|")) // the function may outlive args
+	return func(u *acl.User) error {
+		if why := u.Check(r.Permission, words).Reason; why != acl.Allowed {
+			return errNoPermission(r, why)
+		}
+		return nil
+	}
 }
 
 // WhileChangingUsers calls a function that changes the users. If the change ends the client's own

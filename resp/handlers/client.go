@@ -102,7 +102,13 @@ func clientPause(c *dispatch.Caller, args [][]byte) any {
 	case ms < 0:
 		return errNegative
 	}
-	c.Server.Pause.Begin(time.Now(), time.Duration(min(ms, session.MaxPause.Milliseconds()))*time.Millisecond, all)
+	err = c.SetRevertibly(args, func() (revert func(), err error) {
+		c.Server.Pause.Begin(time.Now(), time.Duration(min(ms, session.MaxPause.Milliseconds()))*time.Millisecond, all)
+		return c.Server.Pause.End, nil
+	})
+	if err != nil {
+		return err
+	}
 	return proto.OK
 }
 

@@ -19,12 +19,17 @@ const (
 	ErrWrongPass = command.Fault("WRONGPASS invalid username-password pair or user is disabled.")
 	// ErrThrottled does not say whether the password was right.
 	ErrThrottled = command.Fault("ERR too many failed logins from this address: try again in a few seconds")
+	// ErrLoading takes the place of ErrWrongPass while the cluster may have users that the node
+	// does not know. Clients give up after a wrong password, but retry after this.
+	ErrLoading = command.Fault("LOADING this node has not yet learnt the cluster's users from the other nodes")
+	// ErrEnded means that a login is no longer good.
+	ErrEnded = command.Fault("ERR the connection is closed, because its user has changed")
 )
 
 // Options configure an Authenticator. All are required.
 type Options struct {
-	// Users returns the cluster's users as this node has them, and whether it has learnt them yet.
-	Users func() (table *acl.Users, learnt bool)
+	// Users returns the cluster's users as this node has them, and what it knows of them.
+	Users func() (*acl.Users, State)
 	// RequirePass returns the node's own password for the default user, or "".
 	RequirePass func() string
 	// LogDenial counts a failure, and writes it to ACL LOG.
@@ -36,13 +41,15 @@ type Authenticator struct {
 	opts     Options
 	throttle throttle
 
-	refreshing sync.Mutex // orders the stores to table, so that an older one never wins
+	refreshing sync.Mutex // orders the stores to table, so that an older one never wins; guards undos
 	table      atomic.Pointer[Table]
+	undos      []undo
 }
 
 // New returns an authenticator.
 func New(o Options) *Authenticator {
 	a := &Authenticator{opts: o, throttle: throttle{seed: maphash.MakeSeed()}}
+	a.table.Store(new(Table))
 	a.Refresh()
 	return a
 }
@@ -55,12 +62,20 @@ func (a *Authenticator) Current() *Table { return a.table.Load() }
 func (a *Authenticator) Refresh() *Table {
 	a.refreshing.Lock()
 	defer a.refreshing.Unlock()
-	cluster, learnt := a.opts.Users()
-	password := a.opts.RequirePass()
-	if t := a.Current(); t == nil || t.cluster != cluster || t.Learnt != learnt || t.requirePass != password {
-		a.table.Store(&Table{Users: cluster.WithRequirePass(password), Learnt: learnt, cluster: cluster, requirePass: password})
+	return a.refresh()
+}
+
+func (a *Authenticator) refresh() *Table {
+	cluster, state := a.opts.Users()
+	password, t := a.opts.RequirePass(), a.Current()
+	if t.cluster == cluster && t.State == state && t.requirePass == password {
+		return t
 	}
-	return a.Current()
+	if t = newTable(cluster, state, password, t.reverts); a.revertDenied(t) {
+		t = newTable(cluster, state, a.opts.RequirePass(), t.reverts+1)
+	}
+	a.table.Store(t)
+	return t
 }
 
 // Users returns the users that are in force on this node.
@@ -87,7 +102,11 @@ type Attempt struct {
 // ByPassword logs a client in. After several failures from the client's address, it takes up to
 // two seconds to return an error, unless ctx ends.
 func (a *Authenticator) ByPassword(ctx context.Context, at Attempt) (Login, error) {
-	l, right := a.Refresh().logIn(string(at.User), credentials{kind: byPassword, hash: sha256.Sum256(at.Password)})
+	t := a.Refresh()
+	l, right := t.logIn(string(at.User), credentials{kind: byPassword, hash: sha256.Sum256(at.Password)})
+	if !t.State.Learnt() && t.Lookup(string(at.User)) == nil { // there is no password to guess
+		return Login{}, ErrLoading
+	}
 	delay, full := a.throttle.judge(sourceOf(at.Addr, at.User), a.throttle.fingerprint(at.User, at.Password), right, time.Now())
 	if right && !full {
 		return l, nil
@@ -100,10 +119,13 @@ func (a *Authenticator) ByPassword(ctx context.Context, at Attempt) (Login, erro
 		case <-ctx.Done():
 		}
 	}
-	if full {
+	switch {
+	case full:
 		return Login{}, ErrThrottled
+	case t.State.Learnt(), t.State == Unjoined && t.requirePass != "" && string(at.User) == acl.DefaultName:
+		return Login{}, ErrWrongPass
 	}
-	return Login{}, ErrWrongPass
+	return Login{}, ErrLoading
 }
 
 // ByCertificate logs in a client from addr whose verified certificate names a user. It returns

@@ -10,19 +10,22 @@ import (
 // default user. It never changes.
 type Table struct {
 	*acl.Users
-	// Learnt is false while a starting node has not yet learnt the cluster's users. Logins are
-	// provisional until then.
-	Learnt bool
+	State State
 
 	cluster     *acl.Users
 	requirePass string
+	reverts     int // how often provisional settings were reverted, which ends all provisional logins
+}
+
+func newTable(cluster *acl.Users, state State, requirePass string, reverts int) *Table {
+	return &Table{Users: cluster.WithRequirePass(requirePass), State: state, cluster: cluster, requirePass: requirePass, reverts: reverts}
 }
 
 // Login is a successful login. The zero value is none.
 type Login struct {
 	User *acl.User // as of the table that has made or renewed the login
 
-	provisional *credentials // kept to be checked again; nil once the cluster's users accept them
+	provisional *credentials // kept to be checked again; nil once a Current table accepts them
 }
 
 // credentials are what a client has shown.
@@ -30,6 +33,7 @@ type credentials struct {
 	kind        credentialsKind
 	hash        [sha256.Size]byte // of its password
 	requirePass string            // the node's at that time, as a later one does not end logins
+	reverts     int               // of the table at that time
 }
 
 type credentialsKind uint8
@@ -53,10 +57,10 @@ func (t *Table) logIn(name string, c credentials) (Login, bool) {
 	switch {
 	case !c.admit(u):
 		return Login{}, false
-	case t.Learnt:
+	case t.State == Current:
 		return Login{User: u}, true
 	}
-	c.requirePass = t.requirePass
+	c.requirePass, c.reverts = t.requirePass, t.reverts
 	return Login{User: u, provisional: &c}, true
 }
 
@@ -72,9 +76,9 @@ func (t *Table) Renew(l Login) (Login, bool) {
 		return Login{}, false
 	case l.provisional == nil:
 		return Login{User: u}, true
-	case !l.provisional.admit(t.userWith(name, l.provisional.requirePass)):
+	case l.provisional.reverts != t.reverts, !l.provisional.admit(t.userWith(name, l.provisional.requirePass)):
 		return Login{}, false
-	case t.Learnt:
+	case t.State == Current:
 		return Login{User: u}, true
 	}
 	return Login{User: u, provisional: l.provisional}, true

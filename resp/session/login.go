@@ -29,6 +29,13 @@ func (c *Client) setLogin(l login.Login) {
 	c.mu.login = l
 }
 
+// Login returns the client's login; the zero value if it has none.
+func (c *Client) Login() login.Login {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.login
+}
+
 // UserName returns the name of the client's user. As in Redis, that is the default user until the
 // client logs in.
 func (c *Client) UserName() string {

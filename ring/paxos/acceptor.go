@@ -52,8 +52,10 @@ type Acceptor struct {
 	Promised, Accepted Ballot
 	Proposal           Value
 
-	// Uninformed: the node is new, or has lost its state, and no informed node has told it the
-	// chosen value yet. Chosen must not be used.
+	// Uninformed: the node is new, or has lost its state, so Chosen must not be used. That ends with
+	// a [Survey] or a round of its own, as one node alone may have missed a change. It also ends
+	// when an informed node knows of no data: a cluster that does not use the register must not
+	// depend on a quorum.
 	Uninformed bool
 	// Amnesiac: the node has lost votes, and kept its actor. It counts in no majority until a
 	// proposal of its own is chosen, which ends every instance that it may have voted in.
@@ -78,12 +80,12 @@ func (a *Acceptor) Answer(actor uint64, q Request) Reply {
 	case q.Stamp != r.Stamp, q.Kind == Learn, q.Ballot.Before(a.Promised):
 	case q.Kind == Prepare:
 		a.Promised = q.Ballot
-		r.Granted, r.Accepted, r.Proposal = true, a.Accepted, a.Proposal
+		r.Granted, r.Proposal = true, a.Proposal
 	case q.Kind == Accept:
 		a.Promised, a.Accepted, a.Proposal = q.Ballot, q.Ballot, q.Proposal
 		r.Granted = true
 	}
-	r.Promised = a.Promised
+	r.Promised, r.Accepted = a.Promised, a.Accepted
 	return r
 }
 
@@ -95,15 +97,17 @@ func (a *Acceptor) learn(theirs Stamp, v Value, informed bool) {
 	if a.Chosen.Stamp().Before(v.Stamp()) {
 		*a = Acceptor{Chosen: v, Uninformed: a.Uninformed, Amnesiac: a.Amnesiac}
 	}
-	if informed && !a.Chosen.Stamp().Before(theirs) {
+	if informed && len(a.Chosen.Data) == 0 && !a.Chosen.Stamp().Before(theirs) {
 		a.Uninformed = false
 	}
 }
 
 // Commit adopts the value of a round that this node has led, and that a quorum has accepted.
 func (a *Acceptor) Commit(r *Round) {
-	a.learn(r.proposal.Stamp(), r.proposal, r.isOwn())
-	a.Amnesiac = a.Amnesiac && !r.isOwn()
+	a.learn(r.proposal.Stamp(), r.proposal, false)
+	if r.isOwn() {
+		a.Uninformed, a.Amnesiac = false, false
+	}
 }
 
 // NeedsRound reports whether the node should propose although it has nothing to change: to learn

@@ -37,6 +37,20 @@ func TestQuorum(t *testing.T) {
 	}
 }
 
+func TestSurvey(t *testing.T) {
+	t.Parallel()
+	m := Membership{Members: []uint64{1, 3, 4}, Joined: func(uint64) bool { return true }}
+	s, voters := Survey{}, []uint64{1, 2, 3} // 4 has replaced 2
+	for _, r := range []Reply{{Actor: 4}, {Actor: 3}, {Actor: 1, Amnesiac: true}, {Actor: 1, Accepted: Ballot{Round: 1}}} {
+		if s.Add(r); s.IsComplete(m, voters) || s.IsComplete(m, nil) {
+			t.Fatalf("complete after %+v, but 1 and 2 may have chosen a later value", r)
+		}
+	}
+	if s.Add(Reply{Actor: 1}); !s.IsComplete(m, voters) || !s.IsComplete(m, nil) {
+		t.Error("incomplete, although all members have answered")
+	}
+}
+
 // A proposer finds its change among the latest MaxRecent versions, and never takes an older one
 // for not applied.
 func TestOutcomeOfAnOldProposal(t *testing.T) {

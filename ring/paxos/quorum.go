@@ -60,3 +60,24 @@ func (m Membership) nextVoters(voters []uint64) []uint64 {
 func (m Membership) isCurrent(voters []uint64) bool {
 	return slices.Equal(voters, m.nextVoters(voters))
 }
+
+// Survey is a quorum read: the actors that have answered a node since its start, and held no
+// proposal. The node has learnt their values.
+type Survey map[uint64]bool
+
+// Add counts a reply that the node has learnt from.
+func (s Survey) Add(r Reply) {
+	if !r.Amnesiac && r.Accepted == (Ballot{}) {
+		s[r.Actor] = true
+	}
+}
+
+// IsComplete reports whether the actors intersect every quorum of these voters. If they are the
+// voters of the node's chosen value, no later value was chosen before the node's start.
+func (s Survey) IsComplete(m Membership, voters []uint64) bool {
+	silent := map[uint64]bool{}
+	for _, actor := range voters {
+		silent[actor] = !s[actor]
+	}
+	return len(voters) > 0 && !isMajority(voters, silent) || m.IsQuorum(voters, s)
+}

@@ -182,7 +182,7 @@ func (n *Node) openOperations() {
 	n.explainer = explain.New(&n.mesh, n.replica)
 	n.health = &health.Checker{
 		Mesh: &n.mesh, Store: n.store, Coordinator: n.coordinator, Phase: &n.phase, Draining: n.workers.Decommission.Idle,
-		Join: n.cfg.Join, Dial: n.deps.Dial, LoadingUsers: n.users.Loading,
+		Join: n.cfg.Join, Dial: n.deps.Dial, Users: n.users.Users,
 	}
 	n.status = &status.Reporter{
 		Mesh: &n.mesh, Store: n.store, Replica: n.replica, Coordinator: n.coordinator, Workers: n.workers, Health: n.health,

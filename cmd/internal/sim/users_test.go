@@ -23,6 +23,7 @@ func TestRandomUsers(t *testing.T) {
 			r.Nodes, r.Length, r.Pace, r.Rounds, r.Pause, r.Linger = min(r.Nodes, 7), 15*time.Second, dense, min(r.Rounds, 2), 0, 0
 			r.Load.MinThink, r.Load.MaxThink, r.Load.Hub = time.Second, 2*time.Second, ""
 			r.Older, r.Chaos.Rollback = 0, false
+			r.Chaos.Disks = false // compacting a full disk that is slow and nearly idle stops virtual time
 			randomRun(t, r)
 		})
 	}
@@ -70,9 +71,7 @@ func (c *Cluster) wantNoAnonymousAccess(t *testing.T, name string, d time.Durati
 	for began := time.Now(); time.Since(began) < d; time.Sleep(10 * time.Millisecond) {
 		for _, command := range [][]string{{"DGET", "k", "LOCAL"}, {"SET", "k", "v"}} {
 			reply, err := client.Do(command...)
-			if err == nil && FormatReply(reply, nil) == "[(nil) []]" { // it has not joined, and holds nothing
-				continue
-			} else if err == nil {
+			if err == nil {
 				t.Fatalf("%s answers %v with %v", name, command, reply)
 			}
 			code, _, _ := strings.Cut(err.Error(), " ")

@@ -16,6 +16,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -60,10 +62,9 @@ type Checker struct {
 	Phase       *Phase
 	// Draining reports whether the node has left the cluster and only waits for its clients.
 	Draining func() bool
-	// LoadingUsers reports whether the node has joined, and has not learnt the cluster's users.
-	LoadingUsers func() bool
-	Join         []string // the addresses of --join
-	Dial         func(ctx context.Context, addr string) (net.Conn, error)
+	Users    func() (*acl.Users, login.State)
+	Join     []string // the addresses of --join
+	Dial     func(ctx context.Context, addr string) (net.Conn, error)
 }
 
 // Condition returns whether the node can serve clients, and if not, why. It uses only local
@@ -77,6 +78,7 @@ func (h *Checker) Condition() Condition {
 		return c
 	}
 	otherSecret := h.Mesh.WithOtherSecret()
+	_, users := h.Users()
 	err := h.Store.WriteError()
 	short, shortage := h.Coordinator.Shortage(), (*route.ShortageError)(nil)
 	switch {
@@ -92,8 +94,8 @@ func (h *Checker) Condition() Condition {
 		return not(conditionIncompatible, strings.Join(slices.Sorted(maps.Values(incompatible)), "; "))
 	case len(otherSecret) > 0 && !h.Mesh.AnyPeerUp():
 		return not(conditionSecret, fmt.Sprintf("%s has another --cluster-secret than %s, or none: start it again with theirs", h.Mesh.Self, strings.Join(otherSecret, ", ")))
-	case h.LoadingUsers():
-		return not(conditionLoading, "the node has yet to learn the cluster's users from another member")
+	case users == login.Loading:
+		return not(conditionLoading, "the node has yet to learn the cluster's users from the other members")
 	case err != nil:
 		return not(conditionFull, err.Error())
 	case errors.As(short, &shortage) && shortage.Transient:

@@ -96,7 +96,7 @@ func (a access) identifyUser(r *http.Request) (*acl.User, refusal) {
 		return nil, needsTLS
 	case secure != nil && c.config.ClientAuth == tls.RequireAndVerifyClientCert && !secure.HasCertificate():
 		return nil, needsCert
-	case !table.Learnt:
+	case !table.State.Learnt():
 		return nil, loading
 	case !a.clients.Settings().Unprotected && table.Default().NoPassword() && !isLoopback(r.RemoteAddr):
 		return nil, protected

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/paxos"
 )
 
@@ -219,7 +220,7 @@ func (r *Register) announce(ctx context.Context) {
 // needsRound reports whether the acceptor needs a round, and the cluster can run one.
 func (r *Register) needsRound() bool {
 	a := r.snapshot()
-	return r.opt.Gate.Upgraded(r.opt.Since) && a.NeedsRound(r.viewCluster().Membership)
+	return r.opt.Gate.Upgraded(r.opt.Since) && a.NeedsRound(viewMembership(r.opt.Mesh.View()))
 }
 
 // runNeededRounds runs the rounds that no client asks for, until ctx ends: see
@@ -279,18 +280,25 @@ type cluster struct {
 func (r *Register) viewCluster() cluster {
 	m := r.opt.Mesh
 	v := m.View()
-	c := cluster{reachableActors: map[uint64]bool{}}
+	c := cluster{Membership: viewMembership(v), reachableActors: map[uint64]bool{}}
 	for _, member := range v.Ring.Members() {
-		c.names, c.Members = append(c.names, member.Name), append(c.Members, member.Actor)
+		c.names = append(c.names, member.Name)
 		if member.Name == m.Self || m.Peers.Up(member.Name) && m.Peers.Speaks(member.Name, r.opt.Since) {
 			c.reachable, c.reachableActors[member.Actor] = append(c.reachable, member.Name), true
 		}
 	}
-	slices.Sort(c.Members)
-	c.Joined = func(actor uint64) bool {
+	return c
+}
+
+func viewMembership(v *gossip.View) (m paxos.Membership) {
+	for _, member := range v.Ring.Members() {
+		m.Members = append(m.Members, member.Actor)
+	}
+	slices.Sort(m.Members)
+	m.Joined = func(actor uint64) bool {
 		return slices.ContainsFunc(v.History.Events(), func(e ring.Event) bool { return e.Kind == ring.Join && e.Actor == actor })
 	}
-	return c
+	return m
 }
 
 // noQuorum returns the error of a phase in which only some members took part.

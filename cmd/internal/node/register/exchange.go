@@ -48,7 +48,12 @@ func (r *Register) answer(q paxos.Request) (reply paxos.Reply, err error) {
 
 // learn adopts what a reply says about the chosen value.
 func (r *Register) learn(reply paxos.Reply) {
-	if r.update(func(a *paxos.Acceptor) { a.LearnFrom(reply) }) {
+	learnt := r.update(func(a *paxos.Acceptor) {
+		if a.LearnFrom(reply); r.survey != nil {
+			r.survey.Add(reply)
+		}
+	})
+	if learnt {
 		r.saveLearnt()
 	}
 }
@@ -76,7 +81,9 @@ func (r *Register) exchange(ask mesh.AskFunc, q paxos.Request, chosen paxos.Valu
 // connection does.
 func (r *Register) Pull(v peer.Version, ask mesh.AskFunc) error {
 	if v < r.opt.Since { // the register has no data while such a node is a member
-		r.learn(paxos.Reply{Informed: true})
+		if r.update(func(*paxos.Acceptor) { r.endSurvey() }) {
+			r.saveLearnt()
+		}
 		return nil
 	}
 	a := r.snapshot()

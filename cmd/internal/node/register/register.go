@@ -24,7 +24,7 @@ type Options struct {
 	// Joining: the data directory is new or a stale copy, so what it holds says nothing about
 	// the cluster.
 	Joining bool
-	// OnChange is called, with no lock held, after the result of Current has changed.
+	// OnChange is called, with no lock held, after the result of Copy has changed.
 	OnChange func()
 	// Replacement returns the data to go on with if no member has an undamaged copy; nil: none.
 	Replacement func() []byte
@@ -42,6 +42,7 @@ type Register struct {
 
 	mu       sync.Mutex
 	acceptor paxos.Acceptor // may be ahead of the disk
+	survey   paxos.Survey   // nil once it is complete
 
 	saving chan struct{}  // a mutex for stored, held across a disk write
 	stored paxos.Acceptor // what the disk holds
@@ -53,7 +54,7 @@ type Register struct {
 // Open loads a register from disk.
 func Open(o Options) (*Register, error) {
 	r := &Register{
-		opt: o, actor: o.Store.Actor().ID,
+		opt: o, actor: o.Store.Actor().ID, survey: paxos.Survey{},
 		saving: make(chan struct{}, 1), proposing: make(chan struct{}, 1), voted: make(chan struct{}, 1),
 	}
 	var rows paxos.Rows
@@ -75,11 +76,20 @@ func Open(o Options) (*Register, error) {
 
 func (r *Register) rowKey(i int) string { return fmt.Sprintf("register/%s/%d", r.opt.Name, i) }
 
-// Current returns the latest value that this node knows to be chosen. The value must not be used
-// unless informed is true: until then the node has not heard from the cluster.
-func (r *Register) Current() (v paxos.Value, informed bool) {
-	a := r.snapshot()
-	return a.Chosen, !a.Uninformed
+// Copy is what a node knows of a register.
+type Copy struct {
+	paxos.Value // the latest that is known to be chosen
+	// Uninformed: the value must not be used, because the node has yet to hear from the cluster.
+	Uninformed bool
+	// Surveyed: the value includes every change that was acknowledged before the node's start.
+	Surveyed bool
+}
+
+// Copy returns what this node knows now.
+func (r *Register) Copy() Copy {
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	return Copy{r.acceptor.Chosen, r.acceptor.Uninformed, r.survey == nil}
 }
 
 // Settled reports whether this node knows of no round that has yet to run.
@@ -95,11 +105,12 @@ func (r *Register) snapshot() paxos.Acceptor {
 // value holds at once, even if the disk hangs.
 func (r *Register) update(change func(*paxos.Acceptor)) (learnt bool) {
 	r.mu.Lock()
-	before := r.acceptor
+	before, surveying := r.acceptor, r.survey != nil
 	change(&r.acceptor)
-	after := r.acceptor
+	r.checkSurvey()
+	after, surveyEnded := r.acceptor, surveying && r.survey == nil
 	r.mu.Unlock()
-	learnt = before.Chosen.Stamp() != after.Chosen.Stamp() || before.Uninformed != after.Uninformed
+	learnt = before.Chosen.Stamp() != after.Chosen.Stamp() || before.Uninformed != after.Uninformed || surveyEnded
 	if learnt {
 		r.barOlderNodes(after.Chosen.Data)
 		r.opt.OnChange()
@@ -112,6 +123,21 @@ func (r *Register) update(change func(*paxos.Acceptor)) (learnt bool) {
 	}
 	return learnt
 }
+
+// checkSurvey ends the survey if it is complete, this node's own votes included. mu is held.
+func (r *Register) checkSurvey() {
+	if r.survey == nil {
+		return
+	}
+	a := &r.acceptor
+	r.survey.Add(a.Answer(r.actor, a.NewRequest(paxos.Learn)))
+	if r.survey.IsComplete(viewMembership(r.opt.Mesh.View()), a.Chosen.Voters) {
+		r.endSurvey()
+	}
+}
+
+// endSurvey records that the node has the latest value. mu is held.
+func (r *Register) endSurvey() { r.survey, r.acceptor.Uninformed = nil, false }
 
 // barOlderNodes keeps nodes that do not know the register from joining, once it has data.
 func (r *Register) barOlderNodes(data []byte) {
@@ -156,9 +182,9 @@ func (r *Register) saveLearnt() {
 
 // Run keeps the register current, until ctx ends. The node must be a member.
 func (r *Register) Run(ctx context.Context) error {
-	if r.IsFounder() {
-		r.learn(paxos.Reply{Informed: true})
-	}
+	founder := r.IsFounder()
+	r.update(func(a *paxos.Acceptor) { a.Uninformed = a.Uninformed && !founder }) // a single node's survey ends here
+	r.saveLearnt()
 	var pulls sync.WaitGroup
 	defer pulls.Wait()
 	pulls.Go(func() { r.opt.Mesh.PullPeriodically(ctx, pullEvery, r.pullFrom) })

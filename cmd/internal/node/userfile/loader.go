@@ -12,11 +12,12 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/atomicfile"
 	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/resp/login"
 )
 
 // Table is the cluster's table of users.
 type Table interface {
-	Users() (table *acl.Users, learnt bool)
+	Users() (*acl.Users, login.State)
 	// Learnt is closed once this node knows the cluster's users.
 	Learnt() <-chan struct{}
 	// Changed reports whether they have ever been changed, as far as this node knows.
@@ -89,8 +90,8 @@ func (l *Loader) Load(ctx context.Context) error {
 func (l *Loader) Save() error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	users, learnt := l.table.Users()
-	if !learnt {
+	users, state := l.table.Users()
+	if !state.Learnt() {
 		return errors.New("this node has not learnt the cluster's users yet")
 	}
 	var text strings.Builder

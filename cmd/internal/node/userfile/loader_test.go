@@ -18,6 +18,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/resp/login"
 )
 
 // table is a Table in memory, which refuses changes while refusing is set.
@@ -27,8 +28,8 @@ type table struct {
 	refusing atomic.Bool
 }
 
-func (t *table) Users() (*acl.Users, bool) { return t.users.Load(), true }
-func (t *table) Changed() bool             { return t.changed.Load() }
+func (t *table) Users() (*acl.Users, login.State) { return t.users.Load(), login.Current }
+func (t *table) Changed() bool                    { return t.changed.Load() }
 
 func (t *table) Learnt() <-chan struct{} {
 	learnt := make(chan struct{})

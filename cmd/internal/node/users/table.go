@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -36,7 +37,7 @@ type Table struct {
 	Register *register.Register
 
 	opt    Options
-	learnt chan struct{} // closed once now.learnt is true
+	learnt chan struct{} // closed once the users are learnt
 	now    atomic.Pointer[snapshot]
 
 	mu      sync.Mutex // orders the changes of now, and guards initial
@@ -46,9 +47,9 @@ type Table struct {
 // snapshot is the table at one time.
 type snapshot struct {
 	users   *acl.Users
-	data    []byte // of the register, if users was decoded from it
-	version uint64 // 0: never changed, and users is the initial table
-	learnt  bool
+	data    []byte      // of the register, if users was decoded from it
+	version uint64      // 0: never changed, and users is the initial table
+	state   login.State // Loading also stands for Unjoined
 }
 
 // decode reads the register's data, and reuses what has not changed since the snapshot.
@@ -75,19 +76,18 @@ func Open(o Options) (t *Table, err error) {
 	return t, nil
 }
 
-// Users returns the table in force, and whether this node has learnt it from the cluster.
-func (t *Table) Users() (table *acl.Users, learnt bool) {
+// Users returns the table in force, and what this node knows of the cluster's.
+func (t *Table) Users() (*acl.Users, login.State) {
 	s := t.now.Load()
-	return s.users, s.learnt
-}
-
-// Loading reports whether the node is a member that has not learnt the users.
-func (t *Table) Loading() bool {
-	s := t.now.Load()
-	if s.learnt || t.opt.Mesh.View().Ring == nil {
-		return false
+	switch {
+	case s.state.Learnt():
+		return s.users, s.state
+	case t.opt.Mesh.View().Ring == nil:
+		return s.users, login.Unjoined
+	case s.version == 0 && t.Register.IsFounder(): // it serves from the moment that it has joined
+		return s.users, login.LastKnown
 	}
-	return s.version > 0 || !t.Register.IsFounder() // a founder serves from the moment it has joined
+	return s.users, login.Loading
 }
 
 // Learnt returns a channel that is closed once the node has learnt the users.
@@ -128,7 +128,7 @@ func (t *Table) refresh() {
 	if after.version != before.version {
 		t.logChange(before.users, after)
 	}
-	if after.users != before.users || after.learnt != before.learnt {
+	if after.users != before.users || after.state != before.state {
 		t.opt.OnChange()
 	}
 }
@@ -138,13 +138,18 @@ func (t *Table) load() (before, after snapshot) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	before = *t.now.Load()
-	v, informed := t.Register.Current()
-	after = snapshot{users: before.users, version: v.Revision, learnt: informed}
+	v := t.Register.Copy()
+	after = snapshot{users: before.users, version: v.Revision, state: login.LastKnown}
+	if v.Uninformed {
+		after.state = login.Loading
+	} else if v.Surveyed {
+		after.state = login.Current
+	}
 	if len(v.Data) == 0 {
 		after.users = t.initial
 	} else if users, err := before.decode(v.Data); err != nil {
 		t.opt.Logger.Error("cannot read the cluster's users: this node serves no data", "err", err)
-		after.learnt = false
+		after.state = login.Loading
 	} else {
 		after.users, after.data = users, v.Data
 	}
@@ -152,7 +157,7 @@ func (t *Table) load() (before, after snapshot) {
 	select {
 	case <-t.learnt:
 	default:
-		if after.learnt {
+		if after.state.Learnt() {
 			close(t.learnt)
 		}
 	}
