@@ -50,8 +50,8 @@ func (s *Settings) noteOverrides(fs *flag.FlagSet, set func(name, value string) 
 	fs.Visit(func(f *flag.Flag) { given[f.Name] = true })
 	return func(name, value string) error {
 		if given[name] && differsFromFlag(fs, name, value) {
-			s.Notes = append(s.Notes, "the line "+name+" has no effect: the command line, or "+cli.EnvPrefix+"_"+
-				strings.ToUpper(strings.ReplaceAll(name, "-", "_"))+" in the environment, says something else")
+			s.Notes = append(s.Notes, "the line "+name+" has no effect: the command line, or "+
+				envName(name)+" in the environment, says something else")
 		}
 		return set(name, value)
 	}

@@ -89,7 +89,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.Var((*cli.Number)(&c.MaxSiblings), "max-siblings", "`NUMBER` versions that a write may leave in a key")
 	fs.Var((*cli.Number)(&c.Databases), "databases", "`NUMBER` databases that clients can SELECT, from 0 on; the same on\nall nodes. Cluster-aware clients have database 0 only")
 
-	fs.StringVar(&s.File, "config", "", "`FILE` a redis.conf, or TOML: every flag may be a line of it,\nwithout the --")
+	fs.StringVar(&s.File, "config", "", "`FILE` TOML, in which every flag may be a key; or a redis.conf:\nRedis's lines, and the flags for Sentinel, TLS for clients,\nusers, --http-auth and --peer-tls-transition")
 	fs.Var((*parameters)(&c.RedisConfig), RedisConfigFlag, "`LINE` of redis.conf: a parameter of CONFIG SET that has no flag\n(may be repeated)")
 	fs.TextVar(&c.LogLevel, "log-level", slog.LevelInfo, "`LEVEL` of the log: debug, info, warn or error")
 }

@@ -46,6 +46,7 @@ func (s *Settings) applyRedisConf(fs *flag.FlagSet, text []byte, set func(flag, 
 	}
 	c.flags, c.set = fs, set
 	c.applyAddresses()
+	c.applyLineFlags()
 	c.applyDataDir()
 	s.Node.RedisConfig = append(c.applyParameters(), s.Node.RedisConfig...)
 	s.Node.Renames = append(c.renames, s.Node.Renames...)
@@ -69,7 +70,11 @@ func readRedisConf(file string, text []byte, given map[string]bool) (*redisConf,
 	var lines redisLines
 	lines.read(file, text)
 	c := &redisConf{given: given, draft: draft, last: map[string]redisLine{}, errs: lines.errs}
-	for _, l := range lines.all {
+	for i, l := range lines.all {
+		if l.name == UserFlag { // its rules may be quoted as one word, as the flag's are
+			l.name, l.words = "user", strings.Split(l.value(), " ")
+			lines.all[i] = l
+		}
 		name, _ := c.draft.Find(l.name)
 		c.last[cmp.Or(name, l.name)] = l
 	}
@@ -112,7 +117,7 @@ func (c *redisConf) addLine(l redisLine) {
 		c.note("the line tls-auth-clients-user has no effect: only the CN of a certificate can name a user here")
 	case name != "" && settable:
 		c.setParameter(l, name)
-	case name != "": // it means nothing, or has a flag
+	case name != "", slices.Contains(lineFlags, l.name): // it means nothing, or has a flag
 	case misspelt(l.name) != "" || !plainName.MatchString(l.name):
 		c.errs.add(l.at, "Redis has no parameter %q%s", l.name, misspelt(l.name))
 	default:
@@ -183,7 +188,8 @@ func (c *redisConf) applyAddresses() {
 		c.applyTLSPort(tlsPort, c.givenHosts())
 		return
 	}
-	onlyTLS := port == "0" && (tlsPort != "0" || c.given["tls-addr"])
+	hasTLSAddr := c.given["tls-addr"] || c.last["tls-addr"].at != ""
+	onlyTLS := port == "0" && (tlsPort != "0" || hasTLSAddr)
 	if n, err := strconv.Atoi(port); !onlyTLS && (err != nil || n < 1 || n > 65535) {
 		c.errs.add(c.last["port"].at, "port %s: a node needs a TCP port, 1 to 65535, also beside a Unix socket: change the line, or set --addr", port)
 		return
@@ -200,14 +206,18 @@ func (c *redisConf) applyAddresses() {
 		return
 	}
 	c.setFlag(c.last["port"], "addr", config.Off)
-	if !c.given["tls-addr"] {
+	if !hasTLSAddr {
 		c.keepNodePortsLocal(hosts[0], c.last["tls-port"], tlsPort)
 	}
 }
 
 // applyTLSPort sets --tls-addr, if the file asks for a TLS port.
 func (c *redisConf) applyTLSPort(port string, hosts []string) {
-	if port != "0" {
+	switch {
+	case port == "0":
+	case c.last["tls-addr"].at != "":
+		c.note("the line tls-port has no effect: the file has tls-addr too")
+	default:
 		c.setFlag(c.last["tls-port"], "tls-addr", joinAddrs(hosts, port))
 	}
 }
@@ -365,9 +375,7 @@ func (c *redisConf) noteIgnored() {
 	if len(inert) > 0 {
 		c.note("these lines have no effect here: %s", strings.Join(inert, ", "))
 	}
-	if len(c.unknown) > 0 {
-		c.note("these lines are not known here, and do nothing: %s", strings.Join(c.unknown, ", "))
-	}
+	c.noteUnknown()
 }
 
 // note adds a warning for the log, once.

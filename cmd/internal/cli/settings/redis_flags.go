@@ -1,0 +1,62 @@
+package settings
+
+import (
+	"flag"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli"
+)
+
+// lineFlags are the flags that Redis lacks and that may be lines of a redis.conf, as UserFlag may.
+// The other flags must stay without effect there, because running nodes may have such lines:
+// if data-dir took effect, an upgraded node would start with an empty database.
+var lineFlags = []string{
+	"http-auth", "peer-tls-transition", "sentinel-addr", "sentinel-name",
+	"tls-addr", "tls-cluster-addr", "tls-sentinel-addr",
+}
+
+// applyLineFlags sets the flags of lineFlags that the file has.
+func (c *redisConf) applyLineFlags() {
+	for _, name := range lineFlags {
+		l, ok := c.last[name]
+		if !ok {
+			continue
+		}
+		if value, err := flagValue(c.flags.Lookup(name), l); err != nil {
+			c.errs.add(l.at, "%s %s: %w", l.name, l.value(), err)
+		} else {
+			c.setFlag(l, name, value)
+		}
+	}
+}
+
+// flagValue returns the value of a line as its flag takes it: a switch as true or false, a list
+// with commas.
+func flagValue(f *flag.Flag, l redisLine) (string, error) {
+	if _, isSwitch := f.Value.(interface{ IsBoolFlag() bool }); isSwitch {
+		var on yesNo
+		err := on.Set(l.value())
+		return strconv.FormatBool(bool(on)), err
+	}
+	return strings.Join(strings.Fields(strings.ReplaceAll(l.value(), ",", " ")), ","), nil
+}
+
+// noteUnknown warns of the lines that are neither parameters of Redis nor in lineFlags.
+func (c *redisConf) noteUnknown() {
+	isFlag := func(name string) bool { return c.flags.Lookup(name) != nil }
+	for _, name := range c.unknown {
+		if isFlag(name) {
+			c.note("the line %s has no effect in a redis.conf: use --%s or %s, or a TOML file", name, name, envName(name))
+		}
+	}
+	if others := slices.DeleteFunc(slices.Clone(c.unknown), isFlag); len(others) > 0 {
+		c.note("these lines are not known here, and do nothing: %s", strings.Join(others, ", "))
+	}
+}
+
+// envName returns the environment variable of a flag.
+func envName(flag string) string {
+	return cli.EnvPrefix + "_" + strings.ToUpper(strings.ReplaceAll(flag, "-", "_"))
+}
