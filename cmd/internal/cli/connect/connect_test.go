@@ -191,3 +191,28 @@ func TestConnecting(t *testing.T) {
 		}
 	}
 }
+
+func TestRefusedConnectionShowsTheReason(t *testing.T) {
+	t.Parallel()
+	for _, reason := range []string{"DENIED Redis is running in protected mode", "ERR max number of clients reached"} {
+		ln, err := net.Listen("tcp", "127.0.0.1:0")
+		if err != nil {
+			t.Fatal(err)
+		}
+		var server sync.WaitGroup
+		server.Go(func() {
+			for c, err := ln.Accept(); err == nil; c, err = ln.Accept() {
+				fmt.Fprintf(c, "-%s\r\n", reason)
+				c.Close()
+			}
+		})
+		target := Target{flags: Flags{Node: ln.Addr().String(), User: "admin", Password: "right"}}
+		client := target.Client(time.Minute)
+		if err := target.Explain(client.Ping(t.Context()).Err()); err == nil || !strings.HasSuffix(err.Error(), reason) {
+			t.Errorf("got %v, want %s", err, reason)
+		}
+		client.Close()
+		ln.Close()
+		server.Wait()
+	}
+}

@@ -55,7 +55,7 @@ func (t Target) Args() string {
 // retry, and waits for a reply for at most timeout.
 func (t Target) Client(timeout time.Duration) *redis.Client {
 	redis.SetLogger(discardLogger{})
-	return redis.NewClient(&redis.Options{
+	client := redis.NewClient(&redis.Options{
 		Addr:            t.Addr(),
 		Dialer:          t.dial,
 		OnConnect:       t.logIn,
@@ -67,6 +67,8 @@ func (t Target) Client(timeout time.Duration) *redis.Client {
 		DialTimeout:     dialTimeout,
 		ReadTimeout:     timeout,
 	})
+	client.AddHook(refusalHook{})
+	return client
 }
 
 func (t Target) dial(ctx context.Context, network, addr string) (net.Conn, error) {
