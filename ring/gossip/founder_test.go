@@ -266,3 +266,15 @@ func TestAloneAfterLosingTheDisk(t *testing.T) {
 		stopAll(other, n2)
 	})
 }
+
+func TestNodeWithoutPlainPortNamesItsTLSAddress(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		opts := b.options(1, 1, 2)
+		opts.Self.Addr, opts.Self.TLSAddr = "", "n1:6380"
+		n := b.start(1, opts)
+		time.Sleep(3 * time.Second)
+		if text := n.Waiting(); !strings.HasSuffix(text, "dynaring cluster init -a n1:6380 --tls") {
+			t.Errorf("it waits for %q", text)
+		}
+	})
+}

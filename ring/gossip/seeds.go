@@ -247,7 +247,7 @@ func (s *seedFinder) describe(states []seedResult, err error) string {
 	if err != nil {
 		return fmt.Sprintf("%s cannot join the cluster yet: %v", self.Name, err)
 	}
-	target := cmp.Or(self.Addr, "rediss://"+self.TLSAddr)
+	target := cmp.Or(self.Addr, self.TLSAddr+" --tls")
 	if len(s.g.listed) == 0 {
 		return fmt.Sprintf("%s is new, and was started without --join. To take it into a cluster, or back into the one whose disk it has lost, "+
 			"start it with --join and the addresses of the others. To found a cluster with it: dynaring cluster init -a %s", self.Name, target)
