@@ -353,3 +353,11 @@ func TestQuorumsReachTheBackend(t *testing.T) {
 	check("INCR a", -1, 3)
 	check("DGET a R 2", 2, -1)
 }
+
+func TestSentinelCommandNamesTheSentinelPort(t *testing.T) {
+	t.Parallel()
+	n := newFake(t, 1, Options{}).nodes[0]
+	expectReplies(t, n, n.client(),
+		"sentinel masters => -ERR unknown command 'sentinel', with args beginning with: 'masters' ",
+		"SENTINEL masters => --sentinel-addr")
+}

@@ -34,6 +34,9 @@ func errUnknownCommand(args [][]byte) command.Fault {
 		b.WriteString(arg)
 		n += len(arg)
 	}
+	if strings.EqualFold(string(args[0]), "sentinel") {
+		b.WriteString("(this is a data port: clients of Sentinel connect to the node's --sentinel-addr)")
+	}
 	return command.Fault(b.String())
 }
 
