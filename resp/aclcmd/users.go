@@ -27,7 +27,18 @@ func setUser(c *dispatch.Caller, args [][]byte) any {
 	if err != nil {
 		return err
 	}
+	if name == acl.DefaultName && slices.ContainsFunc(rules, removesPassword) &&
+		c.Server.Settings().Password != "" && c.Server.Logins.Users().Default().Enabled() {
+		c.Server.Log.Warn("ACL SETUSER default does not remove --requirepass, which stays valid at every node that has it: " +
+			"change that setting, or turn the default user off")
+	}
 	return proto.OK
+}
+
+// removesPassword reports whether a rule takes passwords from a user.
+func removesPassword(rule string) bool {
+	return strings.HasPrefix(rule, "<") || strings.HasPrefix(rule, "!") ||
+		slices.Contains([]string{"nopass", "resetpass", "reset"}, strings.ToLower(rule))
 }
 
 // deleteUsers asks the majority even for a user whom this node does not know: another node may
