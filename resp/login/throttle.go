@@ -2,12 +2,13 @@ package login
 
 import (
 	"hash/maphash"
-	"net/netip"
 	"slices"
 	"sync"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynaring/dynaring/ring/preauth"
 )
 
 // Failed logins are rate-limited by a leaky bucket for each source. A delay alone would not do:
@@ -35,24 +36,17 @@ const (
 	userGroups = 16
 	// maxBuckets bounds the memory. Beyond it, the buckets that were not used for longest are dropped.
 	maxBuckets = 1 << 15
-	// ipv6SiteBits is the prefix by which IPv6 clients are told apart: one machine may own all of it.
-	ipv6SiteBits = 64
 )
 
 // source is who shares a bucket.
 type source struct {
-	addr  netip.Addr // zero for a Unix socket
+	host  string
 	group uint8
 }
 
 // sourceOf returns the source of a login as user from addr, which is "host:port".
 func sourceOf(addr string, user []byte) source {
-	hostPort, _ := netip.ParseAddrPort(addr)
-	ip := hostPort.Addr().Unmap()
-	if ip.Is6() {
-		ip = netip.PrefixFrom(ip, ipv6SiteBits).Masked().Addr()
-	}
-	return source{ip, uint8(xxhash.Sum64(user) % userGroups)}
+	return source{preauth.SourceOf(addr), uint8(xxhash.Sum64(user) % userGroups)}
 }
 
 // leakyBucket is the time at which a bucket will be empty.

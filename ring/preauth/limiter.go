@@ -2,6 +2,7 @@ package preauth
 
 import (
 	"container/list"
+	"fmt"
 	"log/slog"
 	"net"
 	"sync"
@@ -110,7 +111,7 @@ func (l *Limiter) tryAdmit(conn net.Conn, limit int, waited time.Duration) (tick
 	if l.mu.stats.Pending < int64(limit) {
 		t := &Ticket{limiter: l, conn: conn, admitted: time.Now()}
 		t.timer = time.AfterFunc(l.opts.Timeout, t.expire)
-		l.mu.sources.add(sourceOf(conn.RemoteAddr()), t)
+		l.mu.sources.add(SourceOf(fmt.Sprint(conn.RemoteAddr())), t)
 		l.mu.stats.Pending++
 		return t, nil
 	}
@@ -143,7 +144,7 @@ func (l *Limiter) warnOfEviction(victim *Ticket, limit int) {
 	l.mu.Unlock()
 	if due {
 		l.opts.Logger.Warn("too many connections have not authenticated: closing the oldest",
-			"port", l.opts.Port, "from", sourceOf(victim.conn.RemoteAddr()), "limit", limit, "closed", evicted)
+			"port", l.opts.Port, "from", SourceOf(fmt.Sprint(victim.conn.RemoteAddr())), "limit", limit, "closed", evicted)
 	}
 }
 

@@ -183,7 +183,7 @@ func TestSourceOf(t *testing.T) {
 		from("fe80::1%eth0").addr:             "fe80::/64",
 		&net.UnixAddr{Net: "unix", Name: "@"}: "unix",
 	} {
-		if got := sourceOf(addr); got != want {
+		if got := SourceOf(addr.String()); got != want {
 			t.Errorf("%v: %q, want %q", addr, got, want)
 		}
 	}

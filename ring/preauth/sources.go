@@ -10,16 +10,16 @@ import (
 // ipv6SourceBits is the prefix that counts as one source: a host usually has a whole /64.
 const ipv6SourceBits = 64
 
-// sourceOf returns the part of an address that a stranger cannot vary at will.
-func sourceOf(addr net.Addr) string {
-	if addr == nil {
-		return ""
-	}
-	host, _, err := net.SplitHostPort(addr.String())
+// SourceOf returns the part of a client's address, HOST:PORT, that a stranger cannot vary at will.
+func SourceOf(addr string) string {
+	host, _, err := net.SplitHostPort(addr)
 	if err != nil {
-		return addr.Network() // all clients of a Unix socket are one source
+		return "unix" // all clients of a Unix socket are one source
 	}
-	if ip, err := netip.ParseAddr(host); err == nil && ip.Is6() {
+	switch ip, _ := netip.ParseAddr(host); {
+	case ip.Is4In6():
+		return ip.Unmap().String()
+	case ip.Is6():
 		return netip.PrefixFrom(ip, ipv6SourceBits).Masked().String()
 	}
 	return host
