@@ -21,7 +21,8 @@ const protectedMode = command.Fault("DENIED Redis is running in protected mode b
 	"In this mode connections are only accepted from the loopback interface. " +
 	"If you want to connect from external computers you may adopt one of the following solutions: " +
 	"1) Start dynaring with --requirepass and authenticate. " +
-	"2) Start it with --protected-mode no, if you are SURE that it is not publicly accessible from internet.")
+	"2) If you have other users, turn the default user off from the loopback interface: ACL SETUSER default reset. " +
+	"3) Start dynaring with --protected-mode no, if you are SURE that it is not publicly accessible from internet.")
 
 // listener accepts or refuses clients, and drains their connections when the server stops.
 type listener struct {
@@ -124,21 +125,13 @@ func writeRefusal(c net.Conn, why command.Fault) {
 
 // refusal returns the error with which a client is refused, or "".
 func (s *Server) refusal(c net.Conn) command.Fault {
-	set := s.Settings()
 	switch {
 	case s.admission.clients.Load() >= s.clientLimit():
 		return errMaxClients
-	case !set.Unprotected && !loopback(c.RemoteAddr()) && s.Logins.Users().Default().NoPassword():
+	case s.Settings().ProtectsFrom(c.RemoteAddr(), s.Logins.Users()):
 		return protectedMode
 	}
 	return ""
-}
-
-// loopback reports whether an address is on this machine. Addresses other than TCP, such as
-// Unix sockets, always are.
-func loopback(a net.Addr) bool {
-	tcp, ok := a.(*net.TCPAddr)
-	return !ok || tcp.IP.IsLoopback()
 }
 
 // addConn makes the conn of an accepted client; nil if the listener has been closed meanwhile.

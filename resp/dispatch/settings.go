@@ -2,9 +2,11 @@ package dispatch
 
 import (
 	"crypto/tls"
+	"net"
 	"time"
 
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/output"
 )
 
@@ -37,4 +39,11 @@ type Settings struct {
 	DenialLogLength  int64         // most entries of ACL LOG
 	LatencyThreshold time.Duration // the latency monitor takes latencies from this one on; 0: none
 	Histograms       bool          // keep a histogram of each command's latency
+}
+
+// ProtectsFrom reports whether protected mode refuses a client: one from another machine, while
+// the default user needs no password. Addresses other than TCP, such as Unix sockets, are local.
+func (s *Settings) ProtectsFrom(client net.Addr, users *acl.Users) bool {
+	tcp, ok := client.(*net.TCPAddr)
+	return !s.Unprotected && ok && !tcp.IP.IsLoopback() && users.Default().NoPassword()
 }
