@@ -20,7 +20,8 @@ func secretRounds(t *testing.T) (rounds []string) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	for _, m := range regexp.MustCompile("(?s) *```toml\n(.*?)```").FindAllStringSubmatch(string(doc), -1) {
+	_, section, _ := strings.Cut(string(doc), "## Rotate the cluster secret")
+	for _, m := range regexp.MustCompile("(?s) *```toml\n(.*?)```").FindAllStringSubmatch(section, -1) {
 		rounds = append(rounds, m[1])
 	}
 	if len(rounds) != 3 {
