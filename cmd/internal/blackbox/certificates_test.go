@@ -52,7 +52,7 @@ func sh(t *testing.T, dir, code string) {
 // withCertificates gives each node the certificate of its name.
 func (c *cluster) withCertificates(dir string) {
 	for _, s := range c.nodes {
-		s.args = append(s.args, "--tls-ca", dir+"/ca.pem", "--tls-cert", dir+"/"+s.name+".pem", "--tls-key", dir+"/"+s.name+".key")
+		s.args = append(s.args, "--tls-ca", dir+"/peer-ca.pem", "--tls-cert", dir+"/"+s.name+".pem", "--tls-key", dir+"/"+s.name+".key")
 	}
 	c.n(3).args = append(c.n(3).args, "--advertise-host", "localhost")
 }
@@ -79,7 +79,7 @@ func TestCertificates(t *testing.T) {
 	}
 
 	other := makeCertificates(t)
-	n3.args = append(n3.args, "--advertise-host", "localhost", "--tls-ca", other+"/ca.pem", "--tls-cert", other+"/n3.pem", "--tls-key", other+"/n3.key")
+	n3.args = append(n3.args, "--advertise-host", "localhost", "--tls-ca", other+"/peer-ca.pem", "--tls-cert", other+"/n3.pem", "--tls-key", other+"/n3.key")
 	n3.start()
 	for _, s := range c.nodes {
 		eventually(t, s.name+" says why", func() error {
@@ -107,9 +107,9 @@ func TestAuthorityChanges(t *testing.T) {
 	c.withCertificates(dir)
 	c.found()
 	for i, step := range []string{
-		"cat %[1]s/ca.pem %[2]s/ca.pem > both.pem; mv both.pem %[1]s/ca.pem",
+		"cat %[1]s/peer-ca.pem %[2]s/peer-ca.pem > both.pem; mv both.pem %[1]s/peer-ca.pem",
 		"cp %[2]s/n?.pem %[2]s/n?.key %[1]s",
-		"cp %[2]s/ca.pem %[1]s",
+		"cp %[2]s/peer-ca.pem %[1]s",
 	} {
 		sh(t, dir, fmt.Sprintf(step, dir, other))
 		for _, s := range c.nodes {

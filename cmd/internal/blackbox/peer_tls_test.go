@@ -19,7 +19,7 @@ type peerTLS struct {
 func (s *server) configureTLS(p peerTLS) {
 	text := ""
 	if p.certificates != "" {
-		text = fmt.Sprintf("tls-ca = '%[1]s/ca.pem'\ntls-cert = '%[1]s/n1.pem'\ntls-key = '%[1]s/n1.key'\n", p.certificates)
+		text = fmt.Sprintf("tls-ca = '%[1]s/peer-ca.pem'\ntls-cert = '%[1]s/n1.pem'\ntls-key = '%[1]s/n1.key'\n", p.certificates)
 	}
 	if p.transition {
 		text += "peer-tls-transition = true\n"
