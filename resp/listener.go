@@ -21,7 +21,8 @@ const protectedMode = command.Fault("DENIED Redis is running in protected mode b
 	"In this mode connections are only accepted from the loopback interface. " +
 	"If you want to connect from external computers you may adopt one of the following solutions: " +
 	"1) Start dynaring with --requirepass and authenticate. " +
-	"2) If you have other users, turn the default user off from the loopback interface: ACL SETUSER default reset. " +
+	"2) If you have other users, turn the default user off: add 'user default off' to their file, " +
+	"or send ACL SETUSER default reset from the loopback interface. " +
 	"3) Start dynaring with --protected-mode no, if you are SURE that it is not publicly accessible from internet.")
 
 // listener accepts or refuses clients, and drains their connections when the server stops.
