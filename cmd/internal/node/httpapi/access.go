@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"net/netip"
 
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -98,7 +97,7 @@ func (a access) identifyUser(r *http.Request) (*acl.User, refusal) {
 		return nil, needsCert
 	case !table.State.Learnt():
 		return nil, loading
-	case !a.clients.Settings().Unprotected && table.Default().NoPassword() && !isLoopback(r.RemoteAddr):
+	case a.clients.Settings().ProtectsFrom(c.RemoteAddr(), table.Users):
 		return nil, protected
 	}
 	if name, password, ok := r.BasicAuth(); ok {
@@ -121,9 +120,4 @@ func (a access) identifyUser(r *http.Request) (*acl.User, refusal) {
 		return l.User, refusal{}
 	}
 	return nil, needsLogin
-}
-
-func isLoopback(addr string) bool {
-	hostPort, err := netip.ParseAddrPort(addr)
-	return err == nil && hostPort.Addr().IsLoopback()
 }
