@@ -13,6 +13,7 @@ import time
 
 from celery import Celery, bootsteps
 from celery.worker.consumer import Consumer
+from redis import Redis
 
 settings = json.loads(sys.argv[1])
 login = f"{settings['username']}:{settings['password']}"
@@ -41,7 +42,9 @@ class Ping(bootsteps.StartStopStep):
 
     def start(self, c: Consumer) -> None:
         c.connection_errors += c.channel_errors  # Celery 5.2 has no broker_channel_error_retry
-        self.timer = c.timer.call_repeatedly(0.5, c.connection.channel().client.ping)
+        # Not the channel's own client: when that reconnects, the worker stops polling for tasks.
+        client = Redis(connection_pool=c.connection.channel().pool)
+        self.timer = c.timer.call_repeatedly(0.5, client.ping)
 
     def stop(self, c: Consumer) -> None:
         self.timer.cancel()
