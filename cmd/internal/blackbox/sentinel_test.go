@@ -22,7 +22,7 @@ import (
 const (
 	// failoverTime is how soon a Sentinel client works again after its node has failed.
 	failoverTime = 5 * time.Second
-	// returnPause is the longest pause that a client may see when a node returns.
+	// returnPause is the longest pause that a client may see when a stopped node returns.
 	returnPause = time.Second
 )
 
@@ -40,6 +40,9 @@ var sentinelUser = []any{"app", "on", ">secret", "~app:*", "~{app:*", "&*", "+@a
 type nodeFault struct {
 	name       string
 	begin, end func(c *labCluster, s *server)
+	// clean says that the node leaves no in-doubt transaction. Otherwise writes may wait for
+	// recovery when it returns (docs/design/transactions.md), beyond the clients' time-outs.
+	clean bool
 }
 
 func nodeFaults() []nodeFault {
@@ -49,18 +52,19 @@ func nodeFaults() []nodeFault {
 		c.lab.Between([]*netlab.Host{s.on}, hosts, netlab.Condition{Cut: true})
 	}
 	return []nodeFault{
-		{"killed", func(_ *labCluster, s *server) { s.kill() }, restart},
-		{"stopped", func(_ *labCluster, s *server) { s.signal(syscall.SIGTERM) }, restart},
-		{"frozen", func(_ *labCluster, s *server) { s.freeze() }, func(_ *labCluster, s *server) { s.thaw() }},
-		{"cut_from_peers", func(c *labCluster, s *server) { cutFrom(c, s, c.hosts(1, 2, 3)) }, heal},
-		{"cut_from_all", func(c *labCluster, s *server) { cutFrom(c, s, c.lab.Hosts) }, heal},
+		{name: "killed", begin: func(_ *labCluster, s *server) { s.kill() }, end: restart},
+		{name: "stopped", begin: func(_ *labCluster, s *server) { s.signal(syscall.SIGTERM) }, end: restart, clean: true},
+		{name: "frozen", begin: func(_ *labCluster, s *server) { s.freeze() }, end: func(_ *labCluster, s *server) { s.thaw() }},
+		{name: "cut_from_peers", begin: func(c *labCluster, s *server) { cutFrom(c, s, c.hosts(1, 2, 3)) }, end: heal},
+		{name: "cut_from_all", begin: func(c *labCluster, s *server) { cutFrom(c, s, c.lab.Hosts) }, end: heal},
 	}
 }
 
 // TestSentinelFailover: eight client libraries find a node through Sentinel, each once in plain
 // text and once with TLS and a restricted user. That node, which is also the first Sentinel of
 // their lists, fails. Every client works again within failoverTime, no acknowledged write is
-// lost, and the node's return disturbs no client. With -v, the test prints the pauses as a table.
+// lost, and no client notices the return of a node that was stopped. With -v, the test prints the
+// pauses as a table.
 func TestSentinelFailover(t *testing.T) {
 	t.Parallel()
 	schedule(t, few)
@@ -99,8 +103,12 @@ func failOver(t *testing.T, libraries []sentinelLibrary, fault nodeFault) map[st
 	pauses := map[string]time.Duration{}
 	for _, app := range apps {
 		pauses[app.name] = app.wantPausesWithin(outage, failoverTime+app.blocks)
-		app.wantPausesWithin(comeback, returnPause)
-		app.wantNoErrors(comeback)
+		if fault.clean {
+			app.wantPausesWithin(comeback, returnPause)
+			app.wantNoErrors(comeback)
+		} else if pause := app.wantPausesWithin(comeback, failoverTime+app.blocks); pause > returnPause {
+			t.Logf("%s pauses for %v when the node returns", app.name, pause)
+		}
 		app.wantNothingLost(survivor)
 	}
 	return pauses
