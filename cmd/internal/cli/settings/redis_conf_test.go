@@ -148,7 +148,7 @@ func TestRewriteRedisConf(t *testing.T) {
 		var lines redisLines
 		lines.read("redis.conf", text)
 		if len(lines.all) != 1 || lines.all[0].value() != want {
-			t.Fatalf("%q is read as %q", text, lines.all)
+			t.Fatalf("%q is read as %v", text, lines.all)
 		}
 	})
 }
