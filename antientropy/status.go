@@ -60,7 +60,9 @@ type Status struct {
 
 	// UsersVersion counts the changes to users that the node knows. UsersUnsettled: the members
 	// have yet to vote on the users, for example because one of them is new.
+	// UsersStale: since its start, the node has reached too few members to know of all changes.
 	UsersVersion   uint64 `json:",omitempty"`
+	UsersStale     bool   `json:",omitempty"`
 	UsersUnsettled bool   `json:",omitempty"`
 
 	// Disk is set while this node's disk hangs: it says for how long, and what to do.

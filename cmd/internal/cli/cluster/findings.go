@@ -214,6 +214,9 @@ func (s status) addCondition(m []pair, out *findings) {
 			out.do("%s", why) // several members may report the same clock skew
 		}
 	}
+	if get(m, "users-stale") != "" {
+		out.wait("%s goes by the users that it last knew, until it reaches half of the members", name)
+	}
 	if n := get(m, "users-lag"); parseNumber(n) > 0 {
 		out.wait("%s has yet to learn the latest changes to the users (%s); a node of the previous release never does, and must be upgraded", name, n)
 	}

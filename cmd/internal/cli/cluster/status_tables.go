@@ -16,7 +16,7 @@ var convergenceFields = []string{"hints", "hint-bytes", "oldest-hint", "strays",
 
 // findingFields are shown as findings above the tables, and not as columns.
 var findingFields = []string{"certificate", "clock", "disk", "condition", "reason", "silent", "failure", "pulled", "pull-rate", "pull-left", "stray-rate",
-	"peer-tls-transition", "plain-peers", "users-lag"}
+	"peer-tls-transition", "plain-peers", "users-lag", "users-stale"}
 
 // nested fields have tables of their own.
 const (

@@ -127,7 +127,8 @@ func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map
 		"tls-addr", meta.TLSAddr, "tls-cluster-addr", meta.TLSClusterAddr, "sentinel-addr", meta.SentinelAddr, "tls-sentinel-addr", meta.TLSSentinelAddr,
 		"version", meta.Version, "protocol", upgrade.VersionsOf(meta).String(),
 	}, memberValues(&s, answered, has), proto.Map{
-		"seen-by", seen, "hints-for", hints, "reunions", reunions, "silent", yesIf(silent), "failure", failure, "users-lag", usersLag,
+		"seen-by", seen, "hints-for", hints, "reunions", reunions, "silent", yesIf(silent), "failure", failure,
+		"users-lag", usersLag, "users-stale", yesIf(s.UsersStale),
 	})
 }
 

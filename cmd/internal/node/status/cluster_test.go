@@ -107,6 +107,7 @@ reunions: [[with n2 slots 8 done 4]]
 silent: 
 failure: 
 users-lag: 2
+users-stale: 
 `)
 	silent := lines(c.describe(v, &members[1], has, found))
 	expect(t, "n2, which does not", silent[strings.Index(silent, "hints:"):], `
@@ -138,6 +139,7 @@ reunions: {}
 silent: 
 failure: 
 users-lag: -1
+users-stale: 
 `)
 	expect(t, "versions", divergence(found)+"\n", "1: 99.97%, 2: 0.025%, 4: 0.005%\n")
 }

@@ -64,6 +64,7 @@ func (r *Reporter) Local() antientropy.Status {
 		return s
 	}
 	s.UsersVersion, s.UsersUnsettled = r.Users.Version(), !r.Users.Register.Settled()
+	s.UsersStale = s.UsersVersion > 0 && !r.Users.Register.Copy().Surveyed
 	for _, m := range v.Ring.Members() {
 		if m.Name != r.Mesh.Self {
 			s.Peers[m.Name] = v.Alive[m.Name] && r.Mesh.Peers.Up(m.Name)

@@ -11,8 +11,11 @@ import (
 // maxLoggedNames bounds the names in the log line of a change.
 const maxLoggedNames = 10
 
-func (t *Table) logChange(before *acl.Users, after snapshot) {
-	set, deleted := diffUsers(before, after.users)
+func (t *Table) logChange(before, after snapshot) {
+	if before.version == 0 { // a file's users are new to the cluster
+		before.users = acl.Initial()
+	}
+	set, deleted := diffUsers(before.users, after.users)
 	t.opt.Logger.Info("the cluster's users have changed", "version", after.version, "users", after.users.Len(),
 		"set", listNames(set), "deleted", listNames(deleted))
 }

@@ -126,7 +126,7 @@ func (t *Table) encodeInitial() []byte {
 func (t *Table) refresh() {
 	before, after := t.load()
 	if after.version != before.version {
-		t.logChange(before.users, after)
+		t.logChange(before, after)
 	}
 	if after.users != before.users || after.state != before.state {
 		t.opt.OnChange()
