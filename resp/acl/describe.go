@@ -2,6 +2,7 @@ package acl
 
 import (
 	"encoding/hex"
+	"fmt"
 	"math/bits"
 	"slices"
 	"strings"
@@ -222,4 +223,15 @@ func (c *Catalog) unknownRules(actual *commandRules) (rules []commandRule) {
 		}
 	}
 	return rules
+}
+
+// maxListedNames is how many users a message names.
+const maxListedNames = 10
+
+// ListNames returns the names of some users for a log message.
+func ListNames(names []string) string {
+	if len(names) > maxListedNames {
+		return fmt.Sprintf("%s and %d more", ListNames(names[:maxListedNames]), len(names)-maxListedNames)
+	}
+	return strings.Join(names, ",")
 }

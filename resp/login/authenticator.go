@@ -71,8 +71,8 @@ func (a *Authenticator) refresh() *Table {
 	if t.cluster == cluster && t.State == state && t.requirePass == password {
 		return t
 	}
-	if t = newTable(cluster, state, password, t.reverts); a.revertDenied(t) {
-		t = newTable(cluster, state, a.opts.RequirePass(), t.reverts+1)
+	if t = newTable(cluster, state, t.rescue, password, t.reverts); a.revertDenied(t) {
+		t = newTable(cluster, state, t.rescue, a.opts.RequirePass(), t.reverts+1)
 	}
 	a.table.Store(t)
 	return t
@@ -104,7 +104,7 @@ type Attempt struct {
 func (a *Authenticator) ByPassword(ctx context.Context, at Attempt) (Login, error) {
 	t := a.Refresh()
 	l, right := t.logIn(string(at.User), credentials{kind: byPassword, hash: sha256.Sum256(at.Password)})
-	if !t.State.Learnt() && t.Lookup(string(at.User)) == nil { // there is no password to guess
+	if !t.State.Learnt() && t.Lookup(string(at.User)) == nil && (t.rescue == nil || string(at.User) != RescueUser) { // there is no password to guess
 		return Login{}, ErrLoading
 	}
 	delay, full := a.throttle.judge(sourceOf(at.Addr, at.User), a.throttle.fingerprint(at.User, at.Password), right, time.Now())

@@ -13,12 +13,16 @@ type Table struct {
 	State State
 
 	cluster     *acl.Users
+	rescue      *acl.User // see SetRescuePassword; nil: none
 	requirePass string
 	reverts     int // how often provisional settings were reverted, which ends all provisional logins
 }
 
-func newTable(cluster *acl.Users, state State, requirePass string, reverts int) *Table {
-	return &Table{Users: cluster.WithRequirePass(requirePass), State: state, cluster: cluster, requirePass: requirePass, reverts: reverts}
+func newTable(cluster *acl.Users, state State, rescue *acl.User, requirePass string, reverts int) *Table {
+	return &Table{
+		Users: cluster.WithRequirePass(requirePass), State: state,
+		cluster: cluster, rescue: rescue, requirePass: requirePass, reverts: reverts,
+	}
 }
 
 // Login is a successful login. The zero value is none.
@@ -26,6 +30,7 @@ type Login struct {
 	User *acl.User // as of the table that has made or renewed the login
 
 	provisional *credentials // kept to be checked again; nil once a Current table accepts them
+	isRescue    bool
 }
 
 // credentials are what a client has shown.
@@ -53,6 +58,9 @@ func (c *credentials) admit(u *acl.User) bool {
 }
 
 func (t *Table) logIn(name string, c credentials) (Login, bool) {
+	if name == RescueUser && c.kind == byPassword && c.admit(t.rescue) {
+		return Login{User: t.rescue, isRescue: true}, true
+	}
 	u := t.Lookup(name)
 	switch {
 	case !c.admit(u):
@@ -72,6 +80,10 @@ func (t *Table) Renew(l Login) (Login, bool) {
 	name := l.User.Name()
 	u := t.Lookup(name)
 	switch {
+	case l.isRescue && l.User == t.rescue:
+		return l, true
+	case l.isRescue:
+		return Login{}, false
 	case l.provisional == nil && (u == nil || u.ID() != l.User.ID()):
 		return Login{}, false
 	case l.provisional == nil:

@@ -75,6 +75,6 @@ func (a *Authenticator) revertDenied(t *Table) bool {
 // Permit checks a login against a table of the cluster that this node may not go by yet.
 func (a *Authenticator) Permit(l Login, cluster *acl.Users, permit func(*acl.User) error) error {
 	t := a.Current()
-	_, err := newTable(cluster, Current, t.requirePass, t.reverts).permitIn(l, permit)
+	_, err := newTable(cluster, Current, t.rescue, t.requirePass, t.reverts).permitIn(l, permit)
 	return err
 }

@@ -12,6 +12,7 @@ var redacted = []byte("(redacted)")
 // secretParameters are the parameters of CONFIG SET whose values no log may show.
 var secretParameters = []string{
 	"REQUIREPASS", "MASTERAUTH", "MASTERUSER", "PRIMARYAUTH", "PRIMARYUSER", "TLS-KEY-FILE-PASS", "TLS-CLIENT-KEY-FILE-PASS",
+	"CLUSTER-SECRET", "CLUSTER-SECRET-ALSO", "RESCUE-PASSWORD", "ACL-USER", "USER", // refused, but tried
 }
 
 // Redact returns a command's arguments without user names and passwords, for the slow log, for

@@ -39,7 +39,7 @@ func (s *server) awaitLogged(text string) {
 }
 
 // TestACLFile follows three nodes, each with its own copy of an ACL file: the seed, a restart with
-// an outdated file, ACL SAVE and ACL LOAD, and the way back in after a lock-out.
+// an outdated file, SIGHUP, ACL SAVE and ACL LOAD.
 func TestACLFile(t *testing.T) {
 	t.Parallel()
 	const users = "\ufeff# saved on Windows\r\nuser ann on >s3cret-a ~* +@all\r\nuser bob on >s3cret-b ~* +@all\r\n"
@@ -65,7 +65,8 @@ func TestACLFile(t *testing.T) {
 		}
 		return nil
 	})
-	c.n(2).hangUp("SIGHUP: the")
+	saveText(t, file(2), "user bob on >s3cret-b\n")
+	c.n(2).hangUp("users=ann,bob\n")
 	c.n(2).awaitLogin("bob", "s3cret-b", "WRONGPASS")
 
 	c.n(1).do("ACL", "SAVE")
@@ -74,6 +75,7 @@ func TestACLFile(t *testing.T) {
 	if text := string(saved); err != nil || !strings.Contains(text, hash("s3cret-a")) || strings.Count(text, "#") != 1 || strings.Contains(text, "bob") {
 		t.Errorf("ACL SAVE has written %q, %v", text, err)
 	}
+	c.n(1).awaitLogged("ACL SAVE has written the default user as nopass")
 	saveText(t, file(1), "user cy on >s3cret-c +@all\nuser dee on >s3cret d\n")
 	if _, err := c.n(1).try("ACL", "LOAD"); !strings.HasPrefix(fmt.Sprint(err), "ERR users.acl:2: ") {
 		t.Errorf("ACL LOAD of a wrong file: %v", err)
@@ -83,11 +85,6 @@ func TestACLFile(t *testing.T) {
 	c.n(1).do("ACL", "LOAD")
 	c.n(3).awaitLogin("cy", "s3cret-c", "OK")
 	c.n(3).awaitLogin("ann", "s3cret-a", "WRONGPASS")
-
-	saveText(t, file(3), users+"user rescue on >s3cret-r +@all")
-	c.n(3).hangUp("SIGHUP: changed the cluster's users")
-	c.n(1).awaitLogin("rescue", "s3cret-r", "OK")
-	c.n(1).awaitLogin("bob", "s3cret-b", "WRONGPASS")
 	for _, s := range c.nodes {
 		if strings.Contains(s.log(), "s3cret") {
 			t.Errorf("%s has logged a password", s.name)
@@ -117,8 +114,8 @@ func TestDifferentFilesSeedOnce(t *testing.T) {
 	})
 }
 
-// TestUserLinesOfRedisConf: the line that Redis generates for the default user neither keeps an old
-// requirepass valid nor ends a lock-out by itself, but writing it anew does.
+// TestUserLinesOfRedisConf: the line that Redis generates for the default user does not keep an old
+// requirepass valid. A rescue password ends a lock-out, and leaves nothing behind.
 func TestUserLinesOfRedisConf(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, "n1", freePorts(t, 1), "--config", "redis.conf")
@@ -133,11 +130,31 @@ func TestUserLinesOfRedisConf(t *testing.T) {
 
 	s.pass = "new"
 	s.do("ACL", "SETUSER", "default", "off")
-	s.hangUp("SIGHUP: the settings were reloaded")
 	s.awaitLogin("default", "new", "WRONGPASS")
-	saveText(t, file, "user default on nopass ~* &* +@all\nrequirepass new\n")
+	saveText(t, file, "user ops on >o +@all\nrescue-password s3cret\n")
 	s.hangUp("SIGHUP: the settings were reloaded")
-	s.awaitLogin("default", "new", "OK")
+	s.awaitLogin("ops", "o", "WRONGPASS")
+	s.awaitLogin("rescue", "guess", "WRONGPASS")
+	client := redis.NewClient(&redis.Options{Addr: s.addr(), Username: "rescue", Password: "s3cret", MaxRetries: -1})
+	defer client.Close()
+	rescue := client.Conn()
+	defer rescue.Close()
+	if err := rescue.Do(t.Context(), "ACL", "LOAD").Err(); err != nil {
+		t.Fatal(err)
+	}
+	s.awaitLogin("ops", "o", "OK")
+	if got := fmt.Sprint(rescue.Do(t.Context(), "ACL", "USERS").Result()); got != "[default ops] <nil>" {
+		t.Errorf("ACL USERS answers %s", got)
+	}
+	saveText(t, file, "user ops on >o +@all\n")
+	s.hangUp("SIGHUP: the settings were reloaded")
+	s.awaitLogin("rescue", "s3cret", "WRONGPASS")
+	if err := rescue.Ping(t.Context()).Err(); err == nil {
+		t.Error("the connection of rescue is still open")
+	}
+	if log := s.log(); strings.Contains(log, "s3cret") || !strings.Contains(log, "--rescue-password is set") {
+		t.Error("the log has the password, or no warning")
+	}
 }
 
 // TestSeedWaitsForTheUpgrade: the users of a file hold on their own node while a node of the

@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/background"
@@ -206,7 +207,7 @@ func (n *Node) openServer() (err error) {
 	}
 	n.coordinator.SetExecutor(coordinator.NewRunner(n.coordinator, n.resp.Env()).Execute)
 	n.openSentinel()
-	return n.userFile.Open()
+	return errors.Join(n.userFile.Open(), n.setRescuePassword(n.cfg.RescuePassword))
 }
 
 func (n *Node) newGossip() (*gossip.Gossip, error) {

@@ -20,13 +20,22 @@ func (n *Node) Reload(last, next config.Config) error {
 	for _, together := range next.ChangedParameters(last) {
 		errs = append(errs, n.admin.Set(together))
 	}
-	errs = append(errs, n.clientCerts.Refresh(), n.userFile.Reload(context.Background(), next.Users))
+	errs = append(errs, n.clientCerts.Refresh(), n.userFile.Reload(next.Users), n.setRescuePassword(next.RescuePassword))
 	if level := n.deps.Process.Level; level != nil && next.LogLevel != last.LogLevel {
 		level.Set(next.LogLevel) // CONFIG's loglevel has no word for some levels
 	}
 	files := next.TLSFiles()
 	files.Host = n.cfg.AdvertiseHost
 	return errors.Join(append(errs, n.peerTLS.Reload(context.Background(), files, next.PeerTLSTransition), n.reloadSecrets(next.Secrets()))...)
+}
+
+// setRescuePassword applies --rescue-password, and ends the connections of an earlier one.
+func (n *Node) setRescuePassword(password string) error {
+	if password != "" {
+		n.log.Warn("--rescue-password is set, so the user rescue may do everything at this node: remove it once you are back in")
+	}
+	defer n.resp.UsersChanged()
+	return n.resp.Logins.SetRescuePassword(password)
 }
 
 // clientTLSReloader returns what CONFIG SET calls to change the TLS ports; nil if there are none.

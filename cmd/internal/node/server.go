@@ -13,7 +13,6 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/acl"
-	"github.com/dynaring/dynaring/resp/aclcmd"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/storage"
@@ -31,12 +30,8 @@ func (n *Node) newServer() (*resp.Server, error) {
 	}
 	n.admin = a
 	n.userFile = userfile.New(userfile.Options{Source: n.cfg.Users, Table: n.users, Parser: n.aclParser, Logger: n.log.With("part", "users")})
-	var aclFile aclcmd.File
-	if n.cfg.Users.File != "" {
-		aclFile = n.userFile
-	}
 	return resp.New(resp.Options{
-		Backend: n.coordinator, Users: n.users, ACLFile: aclFile, Cluster: cluster{n}, Feed: n.feed, Commands: a.Commands(), Settings: a.Settings(),
+		Backend: n.coordinator, Users: n.users, ACLFile: n.userFile, Cluster: cluster{n}, Feed: n.feed, Commands: a.Commands(), Settings: a.Settings(),
 		MaxClients: n.maxClients, MaxKey: int(n.cfg.MaxKey), Databases: n.cfg.Databases, ScriptMemory: config.ScriptMemory(n.cfg.CacheBytes),
 		OnDisk: n.cfg.Durability != storage.Interval.String(), AllOnDisk: n.cfg.Durability == storage.Always.String(),
 		TempFile: func() (output.TempFile, error) { return n.store.TempFile() },

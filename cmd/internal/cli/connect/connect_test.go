@@ -97,6 +97,7 @@ func TestExplainNamesTheFlagThatHelps(t *testing.T) {
 		{"n1:7001", refusal("NOAUTH Authentication required."), "n1:7001: a password is needed: give it as DYNARING_PASS, or with --pass"},
 		{DefaultNode, dialing(syscall.ECONNREFUSED), "nobody answers at 127.0.0.1:6379, which is asked unless -a HOST:PORT names another node"},
 		{DefaultNode, refusal("ERR unknown command 'DCLUSTER', with args beginning with: 'STATUS' "), "127.0.0.1:6379: this is not a dynaring node: name one with -a HOST:PORT"},
+		{"h:18001", refusal("ERR unknown command 'DCLUSTER': this is a Sentinel port."), "h:18001: this is a node's Sentinel port"},
 		{"h:8001", io.EOF, "h:8001: no answer to a client: is this the port of a node's --addr?"},
 		{"h:7001", dialing(syscall.ECONNREFUSED), "h:7001: connection refused: no node runs there; ask another one with -a HOST:PORT"},
 		{"h:7001", &net.OpError{Op: "read", Err: os.ErrDeadlineExceeded}, "h:7001: no answer (i/o timeout): the node may be frozen, its machine down, or the network cut; ask another one with -a HOST:PORT"},

@@ -247,6 +247,7 @@ func (o options) child(c config.Config) *child {
 var secretFlags = map[string]string{
 	cli.EnvName("requirepass"): "PASSWORD", cli.EnvName("cluster-secret"): "SECRET", cli.EnvName("cluster-secret-also"): "SECRET",
 	cli.EnvName("tls-key-file-pass"): "PASSWORD", cli.EnvName(settings.UserFlag): "RULES",
+	cli.EnvName(settings.RescueFlag): "PASSWORD",
 }
 
 // run runs the cluster until a signal stops it, or no node is left.

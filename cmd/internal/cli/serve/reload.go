@@ -17,10 +17,11 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
+	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
 )
 
 // reloadable are the flags that SIGHUP applies. All others need a restart.
-var reloadable = []string{"log-level", "requirepass", "protected-mode", "max-clients", "max-value", settings.RedisConfigFlag, settings.UserFlag,
+var reloadable = []string{"log-level", "requirepass", "protected-mode", "max-clients", "max-value", settings.RedisConfigFlag, settings.UserFlag, settings.RescueFlag,
 	"cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca",
 	"tls-cert-file", "tls-key-file", "tls-key-file-pass", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-auth-clients-user", "peer-tls-transition"}
 
@@ -84,7 +85,9 @@ func (r *reloader) reload() {
 	err := ff.Parse(fs, r.args, next.Sources(fs)...)
 	if err == nil {
 		next.Resolve(fs)
-		err = next.Node.Validate()
+		others := next.Node
+		others.Users = userfile.Source{} // a mistake in the users must not hold up a certificate, or a rescue
+		err = others.Validate()
 	}
 	if err != nil {
 		r.log.Error("SIGHUP: invalid configuration, keeping the current settings: " + cli.Explain(err))
@@ -99,8 +102,6 @@ func (r *reloader) reload() {
 	switch err := r.node.Reload(r.last, next.Node); {
 	case err != nil:
 		r.log.Error("SIGHUP: not everything could be reloaded: " + cli.Explain(err))
-	case next.File == "" && next.Node.Users.File != "":
-		r.log.Info("SIGHUP: the aclfile was reloaded", "file", next.Node.Users.File)
 	case next.File == "":
 		r.log.Info("SIGHUP: there is no --config to reload; certificates are reloaded automatically")
 	default:

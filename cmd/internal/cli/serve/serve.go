@@ -46,8 +46,7 @@ FILE, which --config may name, too: a TOML file (data-dir = "…"), or the redis
 of a Redis. The command line wins over the environment, the environment over the file.
 
 SIGTERM, SIGINT or a client's SHUTDOWN stops the node cleanly; a second SIGTERM or SIGINT
-stops it at once. SIGHUP makes it read the configuration file again, and apply the
-users that have changed in that file or in the aclfile.`,
+stops it at once. SIGHUP makes it read the configuration file again.`,
 		FlagSet:   fs,
 		Options:   s.Sources(fs),
 		UsageFunc: func(c *ffcli.Command) string { return cli.UsageText(c, settings.Groups) },

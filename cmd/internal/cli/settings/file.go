@@ -117,12 +117,32 @@ func isRedisConf(file string, text []byte) bool {
 	return false
 }
 
+// secretSetting matches the names of settings whose values are, or may contain, a secret.
+var secretSetting = regexp.MustCompile(`(?i)pass|secret|auth|user|` + RedisConfigFlag)
+
+// withoutSecret replaces an error of the TOML parser, which quotes the text, if that may be a secret.
+func withoutSecret(err error, text []byte) error {
+	bad, ok := errors.AsType[toml.ParseError](err)
+	if !ok {
+		return err
+	}
+	lines := bytes.Split(text, []byte("\n"))
+	if at := bad.Position.Line; secretSetting.MatchString(bad.LastKey) || at >= 1 && at <= len(lines) && secretSetting.Match(lines[at-1]) {
+		return fmt.Errorf(`line %d: write each key once, as key = "value", with \\ for \ and \" for "`, at)
+	}
+	return err
+}
+
 // parseTOML reads a flat TOML file: each key a flag, each value a string, a
 // number, a boolean or a list of strings.
 func parseTOML(r io.Reader, set func(name, value string) error) error {
+	text, err := io.ReadAll(r)
+	if err != nil {
+		return err
+	}
 	var lines map[string]any
-	if _, err := toml.NewDecoder(r).Decode(&lines); err != nil {
-		return fmt.Errorf("the config file is not valid TOML: %w", err)
+	if err := toml.Unmarshal(text, &lines); err != nil {
+		return fmt.Errorf("the config file is not valid TOML: %w", withoutSecret(err, text))
 	}
 	for name, value := range lines {
 		values, ok := value.([]any)

@@ -23,7 +23,7 @@ var Groups = []cli.FlagGroup{
 	{Title: "Who and where", Flags: []string{"name", "addr", "cluster-addr", "peer-addr", "gossip-addr", "http-addr", "sentinel-addr", "sentinel-name", "advertise-host", "unixsocket", "unixsocketperm", "data-dir"}},
 	{Title: "The cluster (n, placement, partitions and tokens are fixed when it is founded)", Flags: []string{"join", "n", "r", "w", "placement", "partitions", "tokens", "weight", "zone"}},
 	{Title: "Data", Flags: []string{"durability", "clock-max", "cache", "min-free-disk", "hint-limit", "whole-limit", "background-p99", "background-rate"}},
-	{Title: "Safety", Flags: []string{"requirepass", "aclfile", UserFlag, "protected-mode", renameFlag, "http-auth", "cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca", "peer-tls-transition"}},
+	{Title: "Safety", Flags: []string{"requirepass", "aclfile", UserFlag, RescueFlag, "protected-mode", renameFlag, "http-auth", "cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca", "peer-tls-transition"}},
 	{Title: "TLS for clients", Flags: []string{"tls-addr", "tls-cluster-addr", "tls-sentinel-addr", "tls-cert-file", "tls-key-file", "tls-key-file-pass",
 		"tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-auth-clients-user"}},
 	{Title: "Limits (beyond them: a clear error)", Flags: []string{"timeout", "max-clients", "max-value", "max-key", "max-siblings", "databases"}},
@@ -69,7 +69,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.Var(orOff{(*size)(&c.BackgroundRate), "write a size as 100MiB, or off"}, "background-rate", "`SIZE` that repairs and transfers move a second at most, or off")
 
 	fs.StringVar(&c.RequirePass, "requirepass", "", "`PASSWORD` the password that clients must give")
-	registerUsers(fs, &c.Users)
+	registerUsers(fs, c)
 	fs.Var((*yesNo)(&c.ProtectedMode), "protected-mode", "`yes|no` without a password, serve this machine's clients only")
 	fs.Var((*renames)(&c.Renames), renameFlag, "`COMMAND,…` to be disabled; \"COMMAND NEW\" renames one\n(may be repeated)")
 	fs.BoolVar(&c.HTTPAuth, "http-auth", false, "put metrics and profiles behind the clients' users and TLS")

@@ -103,6 +103,7 @@ func (c *redisConf) addLine(l redisLine) {
 	case refused && c.enables(l, name):
 		c.note("the line %s has no effect: %s", l.name, r.why)
 	case refused:
+	case l.name == RescueFlag: // see applyUsers
 	case l.name == "user":
 		c.users = append(c.users, l)
 	case strings.ContainsAny(l.name, "<>"): // a password, which the error below would quote

@@ -72,7 +72,9 @@ func (r *redisLines) read(file string, text []byte) {
 		for _, w := range words[1:] {
 			l.words = append(l.words, string(w))
 		}
-		switch {
+		switch name, _, hasEquals := strings.Cut(l.name, "="); {
+		case hasEquals: // what follows may be a password
+			r.errs.add(at, "write a blank in place of the = after %s", name)
 		case len(l.words) == 0:
 			r.errs.add(at, "%s has no value", l.name)
 		case l.name == "include":

@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
 	"github.com/dynaring/dynaring/resp/acl"
 )
@@ -17,8 +18,13 @@ import (
 // environment's DYNARING_USER is the user that other subcommands log in as.
 const UserFlag = "acl-user"
 
-func registerUsers(fs *flag.FlagSet, s *userfile.Source) {
-	fs.StringVar(&s.File, "aclfile", "", "`FILE` of users, as in Redis: it seeds the cluster's users once;\nlater, ACL LOAD and SIGHUP apply it")
+// RescueFlag is the flag, and the line of a redis.conf, that ends a lock-out.
+const RescueFlag = "rescue-password"
+
+func registerUsers(fs *flag.FlagSet, c *config.Config) {
+	s := &c.Users
+	fs.StringVar(&c.RescuePassword, RescueFlag, "", "`PASSWORD` after a lock-out: lets the user rescue do everything\nat this node")
+	fs.StringVar(&s.File, "aclfile", "", "`FILE` of users, as in Redis: it seeds the cluster's users once;\nlater, only ACL LOAD applies it")
 	fs.Var((*userLines)(&s.Lines), UserFlag, "`RULES` a user in place of that file, as in \"app on #HASH ~* +@all\"\n(may be repeated)")
 }
 
@@ -44,6 +50,9 @@ func (v *userLines) Set(s string) error {
 
 // applyUsers takes the aclfile and the user lines of a redis.conf, unless a flag defines users.
 func (c *redisConf) applyUsers(s *userfile.Source) {
+	if l, ok := c.last[RescueFlag]; ok {
+		c.setFlag(l, RescueFlag, l.value())
+	}
 	file := c.last["aclfile"]
 	for _, flag := range []string{"aclfile", UserFlag} {
 		if c.given[flag] {
@@ -64,15 +73,11 @@ func (c *redisConf) applyUsers(s *userfile.Source) {
 	if password := c.last["requirepass"].value(); password != "" {
 		s.RequirePassHash = fmt.Sprintf("#%x", sha256.Sum256([]byte(password)))
 	}
-	lines := c.users
-	if len(lines) > 0 && !slices.ContainsFunc(lines, func(l redisLine) bool { return !c.isGenerated(l) }) {
-		if s.File != "" {
-			return
-		}
-		s.Generated, lines = true, lines[len(lines)-1:]
-		c.noteOtherPassword(lines[0], s.RequirePassHash)
+	if len(c.users) > 0 && !slices.ContainsFunc(c.users, func(l redisLine) bool { return !c.isGenerated(l) }) {
+		c.noteOtherPassword(c.last["user"], s.RequirePassHash)
+		return
 	}
-	for _, l := range lines {
+	for _, l := range c.users {
 		s.Lines = append(s.Lines, acl.Line{File: l.file, Number: l.number, Words: append([]string{l.name}, l.words...)})
 	}
 }
@@ -80,8 +85,8 @@ func (c *redisConf) applyUsers(s *userfile.Source) {
 var allPermissions = regexp.MustCompile(`^ on (nopass |(skip-)?sanitize-payload |#[0-9a-f]{64} |~\* |&\* )*\+@all $`)
 
 // isGenerated reports whether a user line only describes the default user with all permissions.
-// Redis's CONFIG REWRITE appends such a line to every file; the password is then also in
-// requirepass.
+// Redis's CONFIG REWRITE appends such a line to every file. It repeats requirepass, perhaps an old
+// one, and is ignored if it is the only user line.
 func (c *redisConf) isGenerated(l redisLine) bool {
 	rules := " " + strings.Join(l.words[1:], " ") + " "
 	return l.words[0] == acl.DefaultName && allPermissions.MatchString(rules) &&

@@ -88,7 +88,8 @@ type Config struct {
 	ProtectedMode bool   // without a password, serve loopback clients only
 	HTTPAuth      bool   // the HTTP port has the clients' users and TLS
 
-	Users userfile.Source // that seed the cluster's
+	Users          userfile.Source // that seed the cluster's
+	RescuePassword string          // of a user of this node alone, who may do everything; "": none
 
 	ClusterSecret string // shared by the members; required unless the node listens only on loopback
 	SecretAlso    string // a second secret that is accepted during a rotation

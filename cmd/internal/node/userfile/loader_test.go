@@ -18,6 +18,7 @@ import (
 	"golang.org/x/text/encoding/unicode"
 
 	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/resp/aclcmd"
 	"github.com/dynaring/dynaring/resp/login"
 )
 
@@ -140,30 +141,23 @@ func TestEmptyFileDoesNotSeed(t *testing.T) {
 	})
 }
 
-func TestOnlyChangedLinesAreApplied(t *testing.T) {
+// Neither a start nor a SIGHUP changes users that have been seeded; both warn.
+func TestTheClusterWins(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, "user ann on >1\nuser bob on >1\nuser cy on >1\nuser default on >1")
-	r.must(r.open().Run(t.Context()))
-	r.delete("ann")
+	r := newRig(t, "user ann on >1")
 	l := r.open()
-	if r.must(l.Run(t.Context())); !strings.Contains(r.log.String(), "users=ann\n") {
-		t.Errorf("no warning names ann:\n%s", &r.log)
+	r.write("user ann on >1\nuser bob on >1")
+	r.must(l.Reload(r.source))
+	r.must(l.Run(t.Context()))
+	r.delete("ann")
+	l = r.open()
+	r.must(l.Run(t.Context()))
+	r.write("user ann on >1\nuser bob on >2")
+	r.must(l.Reload(r.source))
+	r.wantLogins("bob:1 default:123")
+	if log := r.log.String(); !strings.Contains(log, "users=ann\n") || !strings.Contains(log, "users=ann,bob\n") {
+		t.Errorf("log:\n%s", log)
 	}
-	r.parser.AllChannels = true
-	r.write(fmt.Sprintf("user bob on >2\nuser ann #%x on\nuser dee on >3", sha256.Sum256([]byte("1"))))
-	r.refusing.Store(true)
-	if err := l.Reload(t.Context(), r.source); err == nil || !strings.Contains(err.Error(), "(bob, cy, dee): no majority") {
-		t.Errorf("got %v", err)
-	}
-	r.refusing.Store(false)
-	r.must(l.Reload(t.Context(), r.source))
-	r.wantLogins("bob:2 dee:3 default:1")
-
-	r.write("user default on nopass ~* &* +@all")
-	r.must(l.Reload(t.Context(), Source{File: "another"}))
-	r.wantLogins("bob:2 dee:3 default:1")
-	r.must(l.Reload(t.Context(), r.source))
-	r.wantLogins("default:123")
 }
 
 func TestLoadAndSave(t *testing.T) {
@@ -183,21 +177,23 @@ func TestLoadAndSave(t *testing.T) {
 		t.Errorf("saved %s", text)
 	}
 	r.delete("cy")
-	r.must(l.Reload(t.Context(), r.source))
-	r.wantLogins("bob:2 default:123")
 	r.must(l.Load(t.Context()))
 	r.wantLogins("bob:2 cy:3 default:123")
 }
 
-// The hash of requirepass never enters the cluster's users, not even after requirepass has changed.
-func TestRequirePassStaysWithTheNode(t *testing.T) {
+// ACL LOAD takes user lines too, but never the hash of requirepass.
+func TestLoadOfUserLines(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, "")
-	hash := fmt.Sprintf("#%x", sha256.Sum256([]byte("1")))
-	r.source = Source{Lines: acl.SplitLines("redis.conf", "user default on >2 "+hash), RequirePassHash: hash}
+	r.source = Source{}
 	l := r.open()
-	r.source.RequirePassHash = fmt.Sprintf("#%x", sha256.Sum256([]byte("3")))
-	r.must(l.Reload(t.Context(), r.source))
+	r.delete("nobody")
+	if err := l.Load(t.Context()); !errors.Is(err, aclcmd.ErrNoFile) {
+		t.Errorf("without lines: %v", err)
+	}
+	hash := fmt.Sprintf("#%x", sha256.Sum256([]byte("1")))
+	r.must(l.Reload(Source{Lines: acl.SplitLines("redis.conf", "user default on >2 "+hash), RequirePassHash: hash}))
+	r.must(l.Load(t.Context()))
 	r.wantLogins("default:2")
 }
 

@@ -52,20 +52,18 @@ func (l *Loader) hasSeed() bool {
 	return len(l.parser().Commands.Differences(users, acl.Initial())) > 0
 }
 
-// warnOfDifferences names the users that are not as the file says. An ACL file stands for all
-// users, lines of the configuration only for those that they name.
+// warnOfDifferences names the users that are not as the file says.
 func (l *Loader) warnOfDifferences() {
-	l.mu.Lock()
-	defer l.mu.Unlock()
+	source, inFile := l.lastRead()
 	users, _ := l.table.Users()
-	names := l.parser().Commands.Differences(l.last.users, users)
-	advice := "ACL SAVE writes the cluster's users to the file, ACL LOAD does the reverse"
-	if l.source.File == "" {
-		named := l.last.names()
-		names = slices.DeleteFunc(names, func(name string) bool { return !named[name] })
-		advice = "to apply a line, change it while the node runs and send SIGHUP; else remove it while the node is stopped"
+	names := slices.DeleteFunc(l.parser().Commands.Differences(inFile, users), func(name string) bool { return !source.covers(name) })
+	if len(names) == 0 {
+		return
 	}
-	if len(names) > 0 && !l.source.Generated {
-		l.log.Warn("the cluster's users differ from the file, and the cluster wins: "+advice, "file", l.source.name(), "users", listNames(names))
+	advice := "ACL LOAD replaces them all with the file's, ACL SAVE does the reverse"
+	if source.File == "" {
+		advice = "ACL LOAD replaces them all with the file's; else remove its lines"
 	}
+	l.log.Warn("the cluster's users differ from the file, and the cluster wins: "+advice+". If you are locked out, set --rescue-password",
+		"file", source.name(), "users", acl.ListNames(names))
 }

@@ -27,10 +27,6 @@ type Source struct {
 	// RequirePassHash is the rule "#HASH" for the requirepass of a redis.conf. Redis's CONFIG REWRITE
 	// repeats it in the default user's line, where it is ignored: requirepass stays with the node.
 	RequirePassHash string
-	// Generated means that Lines is only the line for an unrestricted default user, which Redis's
-	// CONFIG REWRITE appends to every file. It repeats requirepass, perhaps an old one, so it counts
-	// only when an operator has changed it and sends SIGHUP.
-	Generated bool
 	// Optional means that the node starts without these users if they cannot be read. That holds for
 	// a redis.conf beside the flag --requirepass, which releases without users accepted.
 	Optional bool
@@ -53,44 +49,36 @@ func (s Source) name() string {
 	return s.File
 }
 
-// definition is the lines of a source at one moment, and their users.
-type definition struct {
-	lines []acl.Line
-	users *acl.Users // with the default user, even if no line names it
-}
-
-// names returns the users that have a line.
-func (d definition) names() map[string]bool {
-	names := make(map[string]bool, len(d.lines))
-	for _, l := range d.lines {
-		names[l.Words[1]] = true
+// read returns the users that the source defines, with the default user even if no line names it.
+func (s Source) read(p acl.Parser) (*acl.Users, error) {
+	if s.File == "" {
+		return p.ParseLines(s.withoutRequirePass())
 	}
-	return names
-}
-
-func (s Source) read(p acl.Parser) (d definition, err error) {
-	d.lines = s.Lines
-	if s.File != "" && len(s.Lines) > 0 {
-		return d, fmt.Errorf("%s:%d: users are defined both here and in the aclfile %s: move this user into that file, or set no aclfile",
+	if len(s.Lines) > 0 {
+		return nil, fmt.Errorf("%s:%d: users are defined both here and in the aclfile %s: move this user into that file, or set no aclfile",
 			s.Lines[0].File, s.Lines[0].Number, s.File)
 	}
-	if s.File != "" {
-		if d.lines, err = readLines(s.File); err != nil {
-			return d, err
-		}
+	lines, err := readLines(s.File)
+	if err != nil {
+		return nil, err
 	}
-	d.users, err = p.ParseLines(s.withoutRequirePass(d.lines))
-	return d, err
+	return p.ParseLines(lines)
 }
 
-func (s Source) withoutRequirePass(lines []acl.Line) []acl.Line {
-	lines = slices.Clone(lines)
+func (s Source) withoutRequirePass() []acl.Line {
+	lines := slices.Clone(s.Lines)
 	for i, l := range lines {
 		if s.RequirePassHash != "" && len(l.Words) > 1 && l.Words[1] == acl.DefaultName {
 			lines[i].Words = slices.DeleteFunc(slices.Clone(l.Words), func(rule string) bool { return rule == s.RequirePassHash })
 		}
 	}
 	return lines
+}
+
+// covers reports whether the source says anything about a user. An ACL file stands for all users,
+// lines of the configuration only for those that they name.
+func (s Source) covers(name string) bool {
+	return s.File != "" || slices.ContainsFunc(s.Lines, func(l acl.Line) bool { return l.Words[1] == name })
 }
 
 var (

@@ -1,15 +1,10 @@
 package users
 
 import (
-	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/dynaring/dynaring/resp/acl"
 )
-
-// maxLoggedNames bounds the names in the log line of a change.
-const maxLoggedNames = 10
 
 func (t *Table) logChange(before, after snapshot) {
 	if before.version == 0 { // a file's users are new to the cluster
@@ -17,7 +12,7 @@ func (t *Table) logChange(before, after snapshot) {
 	}
 	set, deleted := diffUsers(before.users, after.users)
 	t.opt.Logger.Info("the cluster's users have changed", "version", after.version, "users", after.users.Len(),
-		"set", listNames(set), "deleted", listNames(deleted))
+		"set", acl.ListNames(set), "deleted", acl.ListNames(deleted))
 }
 
 // diffUsers returns the names of the users that are new or changed, and of those that are gone.
@@ -39,11 +34,4 @@ func diffUsers(before, after *acl.Users) (set, deleted []string) {
 		deleted = append(deleted, u.Name())
 	}
 	return set, deleted
-}
-
-func listNames(names []string) string {
-	if len(names) > maxLoggedNames {
-		return fmt.Sprintf("%s and %d more", listNames(names[:maxLoggedNames]), len(names)-maxLoggedNames)
-	}
-	return strings.Join(names, ",")
 }
