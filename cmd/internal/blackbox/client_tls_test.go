@@ -180,6 +180,7 @@ func TestTLSBesidePlainPorts(t *testing.T) {
 func namesOnly(t *testing.T, rdb *redis.Client, addrs []string) error {
 	ctx := t.Context()
 	slots, nodes, moved := map[string]bool{}, map[string]bool{}, map[string]bool{addrs[0]: true}
+	//lint:ignore SA1019 clients still send CLUSTER SLOTS
 	for _, r := range rdb.ClusterSlots(ctx).Val() {
 		for _, n := range r.Nodes {
 			slots[n.Addr] = true

@@ -218,7 +218,7 @@ func (s status) addCondition(m []pair, out *findings) {
 		out.wait("%s goes by the users that it last knew, until it reaches half of the members", name)
 	}
 	if n := get(m, "users-lag"); parseNumber(n) > 0 {
-		out.wait("%s has yet to learn the latest changes to the users (%s); a node of the previous release never does, and must be upgraded", name, n)
+		out.wait("%s has yet to learn the latest changes to the users: it lacks %s. A node of the previous release never does, and must be upgraded", name, n)
 	}
 	if isNewlySilent(m) {
 		out.wait("%s has not answered just now, and may be frozen or overloaded: ask again", name)

@@ -82,7 +82,7 @@ func TestFindings(t *testing.T) {
 			actionNeeded, "To do: n2 has failed: its disk is gone", nil},
 		"its disk hangs":         {threeMembers(t, "n2", "disk", "the disk of n2 has not answered"), actionNeeded, "To do: the disk of n2 has not answered", nil},
 		"its users may be stale": {threeMembers(t, "n2", "users-stale", "yes"), converging, "Nothing to do but wait: n2 goes by the users that it last knew", nil},
-		"its users lag":          {threeMembers(t, "n2", "users-lag", int64(2)), converging, "Nothing to do but wait: n2 has yet to learn the latest changes to the users (2)", nil},
+		"its users lag":          {threeMembers(t, "n2", "users-lag", int64(2)), converging, "Nothing to do but wait: n2 has yet to learn the latest changes to the users: it lacks 2", nil},
 		"to be replaced":         {threeMembers(t, "n2", "heir", "n7"), actionNeeded, "To do: n7 is to take the place of n2: start it with --join", nil},
 		"too many down": {threeMembers(t, "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen, "n3", "state", "down", "n3", "condition", nil, "n3", "seen-by", []any{[]any{"n1", "down"}}, "n1", "condition", "noquorum", "n1", "reason", "too few"),
 			actionNeeded, "Outage: n1 cannot serve every key: too few", []string{"n2, n3 are down: start them again with their flags; one that has lost its disk, with an empty --data-dir; if one is gone for good: dynaring cluster replace NAME NEW --yes"}},
