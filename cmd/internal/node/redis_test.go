@@ -210,7 +210,7 @@ func TestParametersLikeRedis(t *testing.T) {
 		}
 	}
 	for name := range ours {
-		if _, ok := real[name]; !ok {
+		if _, ok := real[name]; !ok && name != "tls-auth-clients-user" { // of Valkey 9
 			t.Errorf("Redis has no %s", name)
 		}
 	}
