@@ -113,7 +113,7 @@ func TestAuthorityChanges(t *testing.T) {
 	} {
 		sh(t, dir, fmt.Sprintf(step, dir, other))
 		for _, s := range c.nodes {
-			s.reload("new connections to other nodes use the new certificates")
+			s.reload("new connections with other nodes use the new certificates")
 			s.do("SET", "k", i)
 		}
 		n := c.nodes[i] // it reconnects
