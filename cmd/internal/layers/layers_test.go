@@ -63,7 +63,7 @@ var lines = [][]string{
 	{"resp/login", "resp/lua/compiler", "resp/pubsub", "resp/tracking"},
 	{"resp/lua/syntax", "resp/lua/vm", "resp/output"},
 	{"resp/broadcast", "resp/fidelity", "resp/lua/number", "resp/scriptstore", "resp/stats", "resp/tlsconn", "resp/topology"},
-	{"resp/acl"},
+	{"resp/acl", "resp/rdbsync"},
 
 	// Anti-entropy.
 	{"antientropy"},

@@ -1,0 +1,117 @@
+package rdbsync
+
+import (
+	"bufio"
+	"bytes"
+	"errors"
+	"fmt"
+	"io"
+	"strings"
+)
+
+const (
+	request = "*3\r\n$8\r\nREPLCONF\r\n$4\r\ncapa\r\n$3\r\neof\r\n" +
+		"*3\r\n$8\r\nREPLCONF\r\n$8\r\nrdb-only\r\n$1\r\n1\r\n"
+	requestSync = "*1\r\n$4\r\nSYNC\r\n"
+
+	bufferBytes = 256 << 10
+	// heldBack is how many of the bytes received may belong to a mark or a trailer.
+	heldBack = maxReason + 2*markLen
+)
+
+// ServerError is the text of an error reply, such as "NOQUORUM ...", or the reason that the
+// server gave for a transfer that it could not finish.
+type ServerError string
+
+// Error returns the server's text.
+func (e ServerError) Error() string { return string(e) }
+
+// Fetch asks a server for its RDB file. conn must be authenticated, and is of no further use
+// afterwards. The caller sets its deadlines, and closes it.
+//
+// The reader yields exactly the file, and [io.EOF] only if the server has sent all of it.
+// Otherwise its error is a [ServerError], the connection's error, or [io.ErrUnexpectedEOF].
+func Fetch(conn io.ReadWriter) (io.Reader, error) {
+	in := bufio.NewReaderSize(conn, bufferBytes)
+	if _, err := io.WriteString(conn, request); err != nil {
+		return nil, err
+	}
+	for range 2 {
+		if _, err := readReply(in); err != nil {
+			return nil, err
+		}
+	}
+	if _, err := io.WriteString(conn, requestSync); err != nil {
+		return nil, err
+	}
+	line, err := readReply(in)
+	if err != nil {
+		return nil, err
+	}
+	mark, ok := strings.CutPrefix(line, header)
+	if !ok || len(mark) != markLen {
+		return nil, fmt.Errorf("the server answered SYNC with %.60q, and not as dynaring does", line)
+	}
+	return &receiver{in: in, mark: []byte(mark)}, nil
+}
+
+// readReply returns the next line that is not empty: empty lines keep the connection alive.
+func readReply(in *bufio.Reader) (string, error) {
+	for {
+		line, err := in.ReadSlice('\n')
+		if errors.Is(err, io.EOF) {
+			err = io.ErrUnexpectedEOF
+		}
+		switch line = bytes.TrimRight(line, "\r\n"); {
+		case err != nil:
+			return "", err
+		case len(line) == 0:
+		case line[0] == '-':
+			return "", ServerError(line[1:])
+		default:
+			return string(line), nil
+		}
+	}
+}
+
+// receiver reads the file of a transfer.
+type receiver struct {
+	in    *bufio.Reader
+	mark  []byte
+	ready int   // how many of the buffered bytes are known to belong to the file
+	err   error // what follows them; nil: not known yet
+}
+
+// Read implements [io.Reader].
+func (r *receiver) Read(p []byte) (int, error) {
+	for r.ready == 0 {
+		if r.err != nil {
+			return 0, r.err
+		}
+		r.receiveMore()
+	}
+	n, _ := r.in.Read(p[:min(len(p), r.ready)]) // from the buffer, so it cannot fail
+	r.ready -= n
+	return n, nil
+}
+
+// receiveMore waits for more bytes, and finds out how many of those buffered belong to the file.
+func (r *receiver) receiveMore() {
+	_, err := r.in.Peek(r.in.Buffered() + 1)
+	got, _ := r.in.Peek(r.in.Buffered())
+	switch {
+	case bytes.HasSuffix(got, r.mark):
+		r.ready, r.err = len(got)-markLen, io.EOF
+	case err == nil:
+		r.ready = max(0, len(got)-heldBack)
+	default:
+		if errors.Is(err, io.EOF) {
+			err = io.ErrUnexpectedEOF
+		}
+		file, reason, aborted := bytes.Cut(got, trailerStart(r.mark))
+		if aborted {
+			err = ServerError(bytes.TrimRight(reason, "\r\n"))
+		}
+		r.ready, r.err = len(file), err
+	}
+}
