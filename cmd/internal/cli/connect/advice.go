@@ -29,12 +29,12 @@ func (t Target) Explain(err error) error {
 	if err == nil {
 		return nil
 	}
-	if t.Addr() == DefaultNode && errors.Is(err, syscall.ECONNREFUSED) {
+	if t.Addr() == DefaultNode && t.flags.side == "" && errors.Is(err, syscall.ECONNREFUSED) {
 		return errors.New("nobody answers at " + DefaultNode + ", which is asked unless -a HOST:PORT names another node")
 	}
 	for _, advise := range []func(error) string{t.replyAdvice, t.tlsAdvice, t.networkAdvice} {
 		if advice := advise(err); advice != "" {
-			return fmt.Errorf("%s: %s", t, advice)
+			return t.flags.side.rewordError(fmt.Errorf("%s: %s", t, advice))
 		}
 	}
 	return fmt.Errorf("%s: %w", t, err)
@@ -150,8 +150,9 @@ func (t Target) verificationAdvice(e *tls.CertificateVerificationError) string {
 	return "the node's certificate is refused: " + e.Err.Error()
 }
 
+const askAnother = "ask another one with -a HOST:PORT"
+
 func (t Target) networkAdvice(err error) string {
-	const askAnother = "ask another one with -a HOST:PORT"
 	hungUp := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||
 		strings.HasPrefix(err.Error(), "redis: can't parse")
 	timeout, ok := errors.AsType[net.Error](err)

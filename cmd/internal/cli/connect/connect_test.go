@@ -4,6 +4,7 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"errors"
+	"flag"
 	"fmt"
 	"io"
 	"net"
@@ -215,5 +216,23 @@ func TestRefusedConnectionShowsTheReason(t *testing.T) {
 		client.Close()
 		ln.Close()
 		server.Wait()
+	}
+}
+
+func TestSideNamesItsOwnFlags(t *testing.T) {
+	t.Parallel()
+	var from Flags
+	fs := flag.NewFlagSet("copy", flag.ContinueOnError)
+	Side("from").Register(fs, &from)
+	if err := fs.Parse([]string{"--from-user", "ann"}); err != nil {
+		t.Fatal(err)
+	}
+	target, err := from.Target()
+	if err != nil {
+		t.Fatal(err)
+	}
+	got := target.Explain(ReplyError("WRONGPASS invalid username-password pair")).Error()
+	if want := "give it as DYNARING_FROM_PASS, or with --from-pass"; !strings.Contains(got, want) {
+		t.Errorf("got %q, want %q in it", got, want)
 	}
 }

@@ -26,6 +26,7 @@ type Flags struct {
 	Node             string // HOST:PORT, the path of a Unix socket, or a URL
 	User, Password   string
 	fallbackPassword string // from REDISCLI_AUTH
+	side             Side   // "" in a command with one server
 
 	TLS               bool // each of the fields below implies it
 	CACert, Cert, Key string
@@ -52,7 +53,7 @@ func (f *Flags) Register(fs *flag.FlagSet) {
 func (f Flags) Target() (Target, error) {
 	f, err := f.expandNode()
 	if err != nil {
-		return Target{}, err
+		return Target{}, f.side.rewordError(err)
 	}
 	f.Password = cmp.Or(f.Password, f.fallbackPassword)
 	f.TLS = f.TLS || f.Insecure || cmp.Or(f.CACert, f.Cert, f.Key, f.ServerName) != ""
@@ -60,7 +61,7 @@ func (f Flags) Target() (Target, error) {
 	if f.TLS {
 		t.tls, err = f.tlsConfig()
 	}
-	return t, err
+	return t, f.side.rewordError(err)
 }
 
 // Options returns all flags but the node and the password, quoted for a shell, each after a

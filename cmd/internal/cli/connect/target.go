@@ -54,8 +54,20 @@ func (t Target) Args() string {
 // Client returns a client with one connection, which it opens when it is first used. It does not
 // retry, and waits for a reply for at most timeout.
 func (t Target) Client(timeout time.Duration) *redis.Client {
+	return NewClient(t.ClientOptions(timeout))
+}
+
+// NewClient returns a client with options that [Target.ClientOptions] has made.
+func NewClient(options *redis.Options) *redis.Client {
 	redis.SetLogger(discardLogger{})
-	client := redis.NewClient(&redis.Options{
+	client := redis.NewClient(options)
+	client.AddHook(refusalHook{})
+	return client
+}
+
+// ClientOptions returns the options of [Target.Client], for callers that change some.
+func (t Target) ClientOptions(timeout time.Duration) *redis.Options {
+	return &redis.Options{
 		Addr:            t.Addr(),
 		Dialer:          t.dial,
 		OnConnect:       t.logIn,
@@ -66,9 +78,7 @@ func (t Target) Client(timeout time.Duration) *redis.Client {
 		PoolSize:        1,
 		DialTimeout:     dialTimeout,
 		ReadTimeout:     timeout,
-	})
-	client.AddHook(refusalHook{})
-	return client
+	}
 }
 
 func (t Target) dial(ctx context.Context, network, addr string) (net.Conn, error) {
@@ -92,10 +102,7 @@ func (t Target) dial(ctx context.Context, network, addr string) (net.Conn, error
 // logIn sends one AUTH. The client library's own login would try a wrong password twice, and
 // would stay the default user if the named user has no password.
 func (t Target) logIn(ctx context.Context, conn *redis.Conn) error {
-	if t.flags.User == "" && t.flags.Password == "" {
-		return nil
-	}
-	return conn.AuthACL(ctx, t.userName(), t.flags.Password).Err()
+	return t.authenticate(func(args ...any) error { return conn.Do(ctx, args...).Err() })
 }
 
 func (t Target) userName() string { return cmp.Or(t.flags.User, "default") }
