@@ -274,7 +274,7 @@ func (a runner) run(ctx context.Context, o options) error {
 	later := func(format string, args ...any) { say(time.Now().Format(time.TimeOnly)+"  "+format, args...) }
 	nodes := newSupervisor(exe, later)
 	nodes.hangups, nodes.terminalGone = serve.Hangups()
-	ctx, stop := serve.UntilSignal(ctx, func(string) { say("\nStopping the nodes. The same command starts them again, with their data.") })
+	ctx, stop := cli.UntilSignal(ctx, func(string) { say("\nStopping the nodes. The same command starts them again, with their data.") })
 	defer stop()
 	say("Starting %d nodes. Their data and their logs are in %s.\n", len(configs), o.dir)
 	w := &watcher{configs: configs, target: target, nodes: nodes, say: say, selfFounding: foundsItself(configs)}

@@ -72,7 +72,7 @@ func (a server) serve(ctx context.Context, s settings.Settings, flags map[string
 	if advice := settings.MemoryWarning(settings.AvailableMemory(), s.Node.CacheBytes); advice != "" {
 		log.Warn(advice)
 	}
-	ctx, stop := UntilSignal(ctx, func(text string) { log.Info(text) })
+	ctx, stop := cli.UntilSignal(ctx, func(text string) { log.Info(text) })
 	defer stop()
 	hangup, _ := Hangups()
 	reload := &reloader{args: a.args, log: log, notify: notify(log), last: s.Node, notes: s.Notes, values: flags}
