@@ -26,7 +26,7 @@ func translateAliases(args []string) []string {
 		return append([]string{"version"}, args[1:]...)
 	case len(args) > 1 && args[0] == "serve" && !strings.HasPrefix(args[1], "-"):
 		return append([]string{"serve", "--config"}, args[1:]...) // as redis-server does
-	case args[0] == "cluster":
+	case slices.Contains([]string{"cluster", "backup", "restore"}, args[0]):
 		return translateURLFlag(args)
 	}
 	return args
@@ -42,6 +42,44 @@ func translateURLFlag(args []string) []string {
 		}
 	}
 	return args
+}
+
+// takeFlagsAnywhere lists the commands whose flags may follow their other arguments.
+var takeFlagsAnywhere = []string{"backup", "restore", "copy"}
+
+// moveFlagsFirst reorders the arguments of such a command, because package flag stops at the
+// first one that is not a flag.
+func moveFlagsFirst(root *ffcli.Command, args []string) []string {
+	i := slices.IndexFunc(root.Subcommands, func(c *ffcli.Command) bool { return len(args) > 0 && c.Name == args[0] })
+	if i < 0 || !slices.Contains(takeFlagsAnywhere, args[0]) {
+		return args
+	}
+	flags, others := []string{args[0]}, []string{"--"}
+	for rest := args[1:]; len(rest) > 0; rest = rest[1:] {
+		switch arg := rest[0]; {
+		case arg == "--":
+			return slices.Concat(flags, others, rest[1:])
+		case arg == "-" || !strings.HasPrefix(arg, "-"):
+			others = append(others, arg)
+		case !takesValue(root.Subcommands[i].FlagSet, arg):
+			flags = append(flags, arg)
+		case len(rest) == 1:
+			return append(flags, arg) // package flag says that the value is missing
+		default:
+			flags, rest = append(flags, arg, rest[1]), rest[1:]
+		}
+	}
+	return slices.Concat(flags, others)
+}
+
+// takesValue reports whether the argument after a flag is its value.
+func takesValue(fs *flag.FlagSet, arg string) bool {
+	f := fs.Lookup(strings.TrimLeft(arg, "-")) // nil for --name=value
+	if f == nil {
+		return false
+	}
+	boolean, ok := f.Value.(interface{ IsBoolFlag() bool })
+	return !ok || !boolean.IsBoolFlag()
 }
 
 // redisNames maps parameters of redis-server to our flags, where these have other names.

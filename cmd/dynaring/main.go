@@ -34,7 +34,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 	root := rootCommand(cli.Output{Stdout: stdout, Stderr: stderr}, args)
 	cli.Prepare(root, &usage)
 	cli.RejectUnknownVariables(root)
-	err := root.ParseAndRun(ctx, args)
+	err := root.ParseAndRun(ctx, moveFlagsFirst(root, args))
 	switch {
 	case err == nil:
 		return 0
