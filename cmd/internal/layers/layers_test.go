@@ -33,7 +33,7 @@ var lines = [][]string{
 		"cmd/internal/blackbox", "cmd/internal/cli/cluster", "cmd/internal/cli/settings",
 		"cmd/internal/cli/simulate", "cmd/internal/sim",
 	},
-	{"cmd/internal/cli/connect"},
+	{"cmd/internal/cli/connect", "cmd/internal/cli/progress"},
 	{
 		"cmd/internal/balance", "cmd/internal/cli", "cmd/internal/cli/fork", "cmd/internal/layers",
 		"cmd/internal/netlab", "cmd/internal/replay", "cmd/internal/sim/memdisk",
@@ -53,6 +53,8 @@ var lines = [][]string{
 		"cmd/internal/node/slottable", "cmd/internal/node/upgrade", "cmd/internal/node/userfile",
 	},
 	{"cmd/internal/node/atomicfile", "cmd/internal/node/certs/certstest", "cmd/internal/node/mesh"},
+	{"cmd/internal/destination"},
+	{"cmd/internal/stall"},
 
 	// The Redis protocol.
 	{"resp/admin"},

@@ -153,8 +153,8 @@ func (t Target) verificationAdvice(e *tls.CertificateVerificationError) string {
 const askAnother = "ask another one with -a HOST:PORT"
 
 func (t Target) networkAdvice(err error) string {
-	hungUp := errors.Is(err, io.EOF) || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||
-		strings.HasPrefix(err.Error(), "redis: can't parse")
+	hungUp := errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) || errors.Is(err, syscall.ECONNRESET) ||
+		errors.Is(err, syscall.EPIPE) || strings.HasPrefix(err.Error(), "redis: can't parse")
 	timeout, ok := errors.AsType[net.Error](err)
 	switch {
 	case errors.Is(err, syscall.ECONNREFUSED):

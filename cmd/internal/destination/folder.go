@@ -1,0 +1,83 @@
+package destination
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+)
+
+// Folder is a directory, or a prefix in an S3 bucket.
+type Folder struct{ store store }
+
+// store is what directories and buckets have in common. Its errors name the place.
+type store interface {
+	path(name string) string
+	create(ctx context.Context, name string) (Upload, error)
+	open(ctx context.Context, name string) (_ io.ReadCloser, size int64, _ error)
+	list(ctx context.Context) ([]Backup, error)
+	remove(ctx context.Context, name string) error
+}
+
+// Upload is a backup that is being written. Nothing appears under its name before Commit.
+type Upload interface {
+	io.Writer
+	// Commit makes the backup durable under its name, in place of an older file of that name. It
+	// fails if a write has failed.
+	Commit() error
+	// Abort removes what was written. It does nothing after a successful Commit, so defer it.
+	Abort()
+}
+
+// Path returns the path or URL of a file in the folder.
+func (f *Folder) Path(name string) string { return f.store.path(name) }
+
+func (f *Folder) String() string { return f.Path("") }
+
+// Create begins a backup, which is gzipped if its name ends in .gz. ctx bounds the whole upload.
+func (f *Folder) Create(ctx context.Context, name string) (Upload, error) {
+	u, err := f.store.create(ctx, name)
+	if err != nil || !strings.HasSuffix(name, gzipSuffix) {
+		return u, err
+	}
+	return newGzipUpload(u), nil
+}
+
+// Open returns a file's bytes as they are stored, and their number; 0 for a pipe.
+func (f *Folder) Open(ctx context.Context, name string) (_ io.ReadCloser, size int64, _ error) {
+	return f.store.open(ctx, name)
+}
+
+// List returns the backups of all clusters, oldest first. Files with other names are left out.
+func (f *Folder) List(ctx context.Context) ([]Backup, error) {
+	backups, err := f.store.list(ctx)
+	slices.SortFunc(backups, func(a, b Backup) int {
+		return cmp.Or(a.Time.Compare(b.Time), strings.Compare(a.Name, b.Name))
+	})
+	return backups, err
+}
+
+// Newest returns the name of the newest backup. It does not choose between clusters: restoring
+// another cluster's data is worse than an error.
+func (f *Folder) Newest(ctx context.Context) (string, error) {
+	backups, err := f.List(ctx)
+	if err != nil {
+		return "", err
+	}
+	if len(backups) == 0 {
+		return "", fmt.Errorf("%s holds no backup with a name like dynaring-CLUSTER-TIME.rdb: name a file", f)
+	}
+	newest := backups[len(backups)-1]
+	for _, other := range slices.Backward(backups) {
+		if other.Cluster != newest.Cluster {
+			return "", fmt.Errorf("%s holds backups of several clusters: name one, such as %s or %s",
+				f, f.Path(newest.Name), f.Path(other.Name))
+		}
+	}
+	return newest.Name, nil
+}
+
+// Delete removes a backup. One that is gone already is no error.
+func (f *Folder) Delete(ctx context.Context, name string) error { return f.store.remove(ctx, name) }

@@ -1,0 +1,106 @@
+package destination
+
+import (
+	"context"
+	"crypto/tls"
+	"errors"
+	"fmt"
+	"io"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+)
+
+var errBucketName = errors.New("write s3://BUCKET or s3://BUCKET/PREFIX: " +
+	"the server's address goes in --s3-endpoint, and keys in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+
+// bucket is a store under a prefix of an S3 bucket.
+type bucket struct {
+	client *minio.Core
+	name   string
+	prefix string // empty, or ends in a slash
+}
+
+// newBucket takes BUCKET/PREFIX.
+func newBucket(location string, o S3Options) (*bucket, error) {
+	name, prefix, _ := strings.Cut(location, "/")
+	if s3utils.CheckValidBucketName(name) != nil || strings.Contains(name, ":") {
+		return nil, errBucketName
+	}
+	if prefix = strings.Trim(prefix, "/"); prefix != "" {
+		prefix += "/"
+	}
+	client, err := o.newClient()
+	return &bucket{client: client, name: name, prefix: prefix}, err
+}
+
+func (b *bucket) path(name string) string { return "s3://" + b.name + "/" + b.prefix + name }
+
+func (b *bucket) open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
+	body, info, _, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
+	return body, info.Size, b.explain(name, err)
+}
+
+func (b *bucket) list(ctx context.Context) ([]Backup, error) {
+	var backups []Backup
+	for object := range b.client.ListObjectsIter(ctx, b.name, minio.ListObjectsOptions{Prefix: b.prefix}) {
+		if object.Err != nil {
+			return nil, b.explain("", object.Err)
+		}
+		if backup, ok := parseName(strings.TrimPrefix(object.Key, b.prefix)); ok {
+			backup.Size = object.Size
+			backups = append(backups, backup)
+		}
+	}
+	return backups, ctx.Err() // the iterator just ends with its context
+}
+
+func (b *bucket) remove(ctx context.Context, name string) error {
+	return b.explain(name, b.client.RemoveObject(ctx, b.name, b.prefix+name, minio.RemoveObjectOptions{}))
+}
+
+// s3Advice says what to do about the error codes of S3. The server's own message is not shown
+// for these, because it may quote a credential.
+var s3Advice = map[string]string{
+	"NoSuchBucket":                 "there is no such bucket: create it, or correct its name",
+	"NoSuchKey":                    "there is no such object",
+	"InvalidAccessKeyId":           "the access key is unknown: check AWS_ACCESS_KEY_ID, and the endpoint",
+	"SignatureDoesNotMatch":        "the secret key is wrong: check AWS_SECRET_ACCESS_KEY",
+	"ExpiredToken":                 "the credentials have expired: renew them",
+	"InvalidToken":                 "the session token is wrong: check AWS_SESSION_TOKEN",
+	"AccessDenied":                 "access is denied: check the credentials, and what they may do in this bucket",
+	"AuthorizationHeaderMalformed": "the region or the access key is wrong: check --s3-region and AWS_ACCESS_KEY_ID",
+	"PermanentRedirect":            "the bucket is in another region: name it with --s3-region",
+	"RequestTimeTooSkewed":         "this machine's clock is wrong: check NTP",
+}
+
+// explain rewords an error about an object to say what to do; nil stays nil.
+func (b *bucket) explain(name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	place := fmt.Sprintf("%s at %s", b.path(name), b.client.EndpointURL())
+	if reply, ok := errors.AsType[minio.ErrorResponse](err); ok {
+		return fmt.Errorf("%s: %s", place, replyAdvice(reply))
+	}
+	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
+		return fmt.Errorf("%s: %w: name its authority's certificate in AWS_CA_BUNDLE", place, errors.Unwrap(err))
+	}
+	if errors.Is(err, http.ErrSchemeMismatch) {
+		return fmt.Errorf("%s: the server does not speak TLS: write its endpoint with http://", place)
+	}
+	if failed, ok := errors.AsType[*url.Error](err); ok && !errors.Is(err, context.Canceled) {
+		return fmt.Errorf("%s: no answer from an S3 server (%w): check --s3-endpoint or AWS_ENDPOINT_URL", place, failed.Err)
+	}
+	return fmt.Errorf("%s: %w", place, err)
+}
+
+func replyAdvice(reply minio.ErrorResponse) string {
+	if advice, ok := s3Advice[reply.Code]; ok {
+		return fmt.Sprintf("%s (%s)", advice, reply.Code)
+	}
+	return fmt.Sprintf("the server answers with status %d, %.50q: %.200q", reply.StatusCode, reply.Code, reply.Message)
+}

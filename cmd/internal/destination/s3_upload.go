@@ -1,0 +1,129 @@
+package destination
+
+import (
+	"bytes"
+	"context"
+	"crypto/md5"
+	"encoding/base64"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/minio/minio-go/v7"
+	"golang.org/x/sync/errgroup"
+)
+
+// S3 takes at most maxParts parts, and a backup's size is not known in advance. So parts start
+// small, and double every partsPerSize parts up to maxPartSize: that adds up to 867 GiB.
+const (
+	maxParts     = 10_000
+	minPartSize  = 8 << 20
+	maxPartSize  = 128 << 20
+	partsPerSize = 1000
+
+	abortTimeout = 10 * time.Second
+)
+
+var errTooLarge = errors.New("the backup is too large for S3: gzip it, or save it to a folder")
+
+// partSize returns the size of the part that follows n others.
+func partSize(n int) int { return min(minPartSize<<(n/partsPerSize), maxPartSize) }
+
+// multipartUpload holds two parts in memory: it fills one while it sends the other.
+type multipartUpload struct {
+	ctx      context.Context
+	cancel   context.CancelFunc
+	bucket   *bucket
+	name, id string
+
+	filling, sending []byte
+	started          int                  // parts
+	sender           errgroup.Group       // keeps the first error
+	sent             []minio.CompletePart // belongs to the sender while it runs
+	committed        bool
+}
+
+func (b *bucket) create(ctx context.Context, name string) (Upload, error) {
+	id, err := b.client.NewMultipartUpload(ctx, b.name, b.prefix+name, minio.PutObjectOptions{})
+	if err == nil && id == "" {
+		err = errors.New("the answer is not that of an S3 server: check --s3-endpoint or AWS_ENDPOINT_URL")
+	}
+	if err != nil {
+		return nil, b.explain(name, err)
+	}
+	ctx, cancel := context.WithCancel(ctx)
+	return &multipartUpload{ctx: ctx, cancel: cancel, bucket: b, name: name, id: id}, nil
+}
+
+func (u *multipartUpload) key() string { return u.bucket.prefix + u.name }
+
+func (u *multipartUpload) Write(p []byte) (written int, _ error) {
+	for written < len(p) {
+		if len(u.filling) == partSize(u.started) {
+			if err := u.startPart(); err != nil {
+				return written, err
+			}
+		}
+		size := partSize(u.started)
+		if cap(u.filling) < size {
+			u.filling = make([]byte, 0, size)
+		}
+		n := min(len(p)-written, size-len(u.filling))
+		u.filling = append(u.filling, p[written:written+n]...)
+		written += n
+	}
+	return written, nil
+}
+
+// startPart waits for the part before, and begins to send the one that was being filled.
+func (u *multipartUpload) startPart() error {
+	if err := u.sender.Wait(); err != nil {
+		return err
+	}
+	if u.started == maxParts {
+		return errTooLarge
+	}
+	u.started++
+	u.filling, u.sending = u.sending[:0], u.filling
+	number, data := u.started, u.sending
+	u.sender.Go(func() error { return u.sendPart(number, data) })
+	return nil
+}
+
+// sendPart has the server check the part's MD5, which all S3 servers can, and which buckets with
+// object lock demand.
+func (u *multipartUpload) sendPart(number int, data []byte) error {
+	sum := md5.Sum(data)
+	options := minio.PutObjectPartOptions{Md5Base64: base64.StdEncoding.EncodeToString(sum[:]), DisableContentSha256: true}
+	part, err := u.bucket.client.PutObjectPart(u.ctx, u.bucket.name, u.key(), u.id, number,
+		bytes.NewReader(data), int64(len(data)), options)
+	if err != nil {
+		return fmt.Errorf("part %d of %w", number, u.bucket.explain(u.name, err))
+	}
+	u.sent = append(u.sent, minio.CompletePart{PartNumber: number, ETag: part.ETag})
+	return nil
+}
+
+func (u *multipartUpload) Commit() error {
+	if err := u.startPart(); err != nil {
+		return err
+	}
+	if err := u.sender.Wait(); err != nil {
+		return err
+	}
+	_, err := u.bucket.client.CompleteMultipartUpload(u.ctx, u.bucket.name, u.key(), u.id, u.sent, minio.PutObjectOptions{})
+	u.committed = err == nil
+	return u.bucket.explain(u.name, err)
+}
+
+func (u *multipartUpload) Abort() {
+	u.cancel()
+	_ = u.sender.Wait() // a part that is still on its way could outlive the abort
+	if u.committed {
+		return
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(u.ctx), abortTimeout)
+	defer cancel()
+	// If this fails too, the parts stay invisible, until the bucket's lifecycle rule removes them.
+	_ = u.bucket.client.AbortMultipartUpload(ctx, u.bucket.name, u.key(), u.id)
+}
