@@ -13,7 +13,8 @@
 //	                                      │ cache, Applied
 //	                                      └▶ syncer ─ fsync ─▶ Durable
 //
-// Only bulk ingestion bypasses the lanes, and pauses them while it does.
+// Only bulk ingestion bypasses the lanes, and pauses them while it does. A cluster-wide snapshot pauses
+// them too ([Replica.PauseLanes]).
 //
 // Reads need no lane: [Replica.Get] answers from a cache of immutable cells, or else from the store.
 //

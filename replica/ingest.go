@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"fmt"
 	"runtime"
@@ -195,7 +196,6 @@ func (ig *ingester) mergeBatch(rows []incomingRow, read time.Time) error {
 type ingester struct {
 	r        *Replica
 	minTable int           // Options.MinTableBytes
-	linking  chan struct{} // a lock: holds a token while a goroutine links tables
 	cells    atomic.Uint64 // ingested so far
 
 	mu      sync.Mutex
@@ -219,8 +219,8 @@ func (ig *ingester) drain() (all []*ingestJob) {
 // all waiting tables, as in a group commit.
 func (ig *ingester) linkTable(t *ingestJob) {
 	ig.enqueue(t)
-	ig.linking <- struct{}{}
-	defer func() { <-ig.linking }()
+	ig.r.pausing <- struct{}{}
+	defer func() { <-ig.r.pausing }()
 	if all := ig.drain(); len(all) > 0 { // else another goroutine has handled t
 		ig.linkAll(all)
 	}
@@ -237,37 +237,21 @@ func (ig *ingester) linkAll(all []*ingestJob) {
 	}
 }
 
-// withLanesPaused runs fn while the lanes of all rows are paused between two groups. The caller
-// must hold ig.linking: two callers could deadlock on each other's lanes.
+// withLanesPaused runs fn while the lanes of all rows are paused between two groups. The pause waits
+// for its turn in each queue, so that a series of tables cannot starve clients.
 func (ig *ingester) withLanesPaused(all []*ingestJob, fn func() error) error {
-	affected := make([]bool, len(ig.r.lanes))
+	var affected []*lane
 	for _, t := range all {
 		for i := range t.rows {
-			affected[ig.r.laneIndex(t.rows[i].slot)] = true
-		}
-	}
-	paused, resume, n := make(chan error, len(ig.r.lanes)), make(chan struct{}), 0
-	defer close(resume)
-	for at, ok := range affected {
-		if !ok {
-			continue
-		}
-		n++
-		ig.r.pushToLane(at, work{ops: 1, visit: func(_ *lane, err error) {
-			paused <- err
-			if err == nil {
-				<-resume
+			if l := ig.r.lanes[ig.r.laneIndex(t.rows[i].slot)]; !slices.Contains(affected, l) {
+				affected = append(affected, l)
 			}
-		}})
-	}
-	var failed error
-	for range n {
-		if err := <-paused; err != nil {
-			failed = err
 		}
 	}
-	if failed != nil {
-		return failed
+	ctx, resume := context.WithCancel(context.Background())
+	defer resume()
+	if err := pauseLanes(ctx, affected, (*queue).push); err != nil {
+		return err
 	}
 	return fn()
 }

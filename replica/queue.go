@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"slices"
 	"sync"
 
 	"github.com/dynaring/dynaring/storage/version"
@@ -50,6 +51,20 @@ func (q *queue) push(w work) bool {
 	if len(q.works) == 1 {
 		q.notEmpty.Signal()
 	}
+	return true
+}
+
+// pushFront puts w before all queued work, and never blocks. It returns false once q is closed.
+func (q *queue) pushFront(w work) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	if q.closed {
+		return false
+	}
+	q.works = slices.Insert(q.works, 0, w)
+	q.ops += w.ops
+	q.bytes += w.bytes
+	q.notEmpty.Signal()
 	return true
 }
 

@@ -88,6 +88,7 @@ type Replica struct {
 	server        *serve.Server
 
 	lanes   []*lane
+	pausing chan struct{} // a lock: holds a token while somebody may pause lanes
 	cache   *cache.Cache
 	filters *filter.Filters
 	hints   *hint.Accounts
@@ -133,13 +134,14 @@ func New(o Options) *Replica {
 		puller:      puller{running: make(chan struct{}, 1)},
 		isOnlyCopy:  o.IsOnlyCopy,
 		confirming:  make(chan struct{}, 1),
+		pausing:     make(chan struct{}, 1),
 	}
 	r.actorConfirmed.Store(o.IsOnlyCopy == nil)
 	if o.Now != nil {
 		r.now = func() int64 { return o.Now().UnixMilli() }
 	}
 	r.stager, r.damage = stager{r}, damage.NewTracker(o.Logger)
-	r.ingester = ingester{r: r, minTable: cmp.Or(o.MinTableBytes, DefaultMinTableBytes), linking: make(chan struct{}, 1)}
+	r.ingester = ingester{r: r, minTable: cmp.Or(o.MinTableBytes, DefaultMinTableBytes)}
 	r.collections = &collection.Reader{Store: o.Store, Cache: rowCache{r}, Indexes: &r.indexes, Damage: r.damage, Now: func() int64 { return r.now() }}
 	inLane := func(slot uint16, do func() error) error { return r.inLane(slot, func(*lane) error { return do() }) }
 	maintainer, err := merkle.Open(context.Background(), merkle.Options{
@@ -223,6 +225,10 @@ func (r *Replica) OnlyCoordinatorSyncs() bool { return r.durability == storage.O
 
 // Sync puts all acknowledged writes on disk, in every durability mode.
 func (r *Replica) Sync() error { return r.store.Probe() }
+
+// SnapshotStore returns the store as it is now. It matches the Merkle tree only while the lanes are
+// paused.
+func (r *Replica) SnapshotStore() (*storage.Snapshot, error) { return r.store.Snapshot() }
 
 // IsStale reports whether a message with the sender's timestamp sent is too old to be accepted.
 func (r *Replica) IsStale(sent version.Timestamp) bool {

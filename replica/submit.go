@@ -206,3 +206,50 @@ func (r *Replica) AwaitQueued(ctx context.Context) error {
 	}
 	return nil
 }
+
+// ReservePause waits for the exclusive right to call [Replica.PauseLanes], which lasts until release
+// is called. Meanwhile no table is ingested, but clients are not held up.
+func (r *Replica) ReservePause(ctx context.Context) (release func(), err error) {
+	select {
+	case r.pausing <- struct{}{}:
+		return func() { <-r.pausing }, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// PauseLanes stops every lane after its current group, and returns when all have stopped. They resume
+// when ctx ends, and not before. Until then no cell, hint or commit record changes.
+func (r *Replica) PauseLanes(ctx context.Context) error {
+	return pauseLanes(ctx, r.lanes, (*queue).pushFront)
+}
+
+// pauseLanes is PauseLanes for some lanes, with the pause queued by push. The caller must hold
+// Replica.pausing: two callers could deadlock on each other's lanes.
+func pauseLanes(ctx context.Context, lanes []*lane, push func(*queue, work) bool) error {
+	paused := make(chan error, len(lanes))
+	pause := work{
+		ops: maxGroupOps, // it ends its group, so that later work reads the clock after the pause
+		visit: func(_ *lane, err error) {
+			if paused <- err; err == nil {
+				<-ctx.Done()
+			}
+		},
+	}
+	for _, l := range lanes {
+		if !push(&l.queue, pause) {
+			return ErrClosed
+		}
+	}
+	for range lanes {
+		select {
+		case err := <-paused:
+			if err != nil {
+				return err
+			}
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+	return nil
+}

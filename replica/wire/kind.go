@@ -45,10 +45,14 @@ const (
 	KindWaitSeen                      // KindWait, with the states in which readers have seen their streams
 	KindHeartbeat                     // how ready the sender is for clients (package readiness)
 	KindUsers                         // Paxos on the cluster's users (package paxos)
+	KindSnapshot                      // a step of a cluster-wide snapshot (package snapshot)
 )
 
 // VersionUsers brought KindUsers.
 const VersionUsers peer.Version = 4
+
+// VersionSnapshot brought KindSnapshot.
+const VersionSnapshot peer.Version = 4
 
 // VersionChunks brought KindChunk.
 const VersionChunks peer.Version = 4
