@@ -1,0 +1,91 @@
+package snapshot
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dynaring/dynaring/ring"
+)
+
+// maxNamedRanges bounds the ranges of slots in the text of a NoQuorumError.
+const maxNamedRanges = 8
+
+// Absence is a member that takes no part in a snapshot.
+type Absence struct{ Member, Reason string }
+
+func describeAbsences(missing []Absence) string {
+	all := make([]string, len(missing))
+	for i, a := range missing {
+		all[i] = fmt.Sprintf("%s (%s)", a.Member, a.Reason)
+	}
+	return strings.Join(all, ", ")
+}
+
+// Consistent reports whether the snapshot has all members, and so shows the cluster at one instant.
+func (s *Snapshot) Consistent() bool { return len(s.Missing) == 0 }
+
+// Promise says in one line what the snapshot guarantees.
+func (s *Snapshot) Promise() string {
+	return describePromise(s.Missing, s.service.router.WriteQuorum(0, s.Ring.Config().N))
+}
+
+// describePromise is Promise for a cluster whose writes are acknowledged by w nodes. Those may be
+// fallbacks, so a read quorum of owners alone does not prove that every write was seen.
+func describePromise(missing []Absence, w int) string {
+	if len(missing) == 0 {
+		return "one moment: it has every write acknowledged before it began, and no transaction in part"
+	}
+	writes := "it has every write acknowledged before it began"
+	if len(missing) >= w {
+		writes = "it has what a quorum read returns, and lacks writes that only missing members hold"
+	}
+	return fmt.Sprintf("without %s: %s, but a transaction that was not yet acknowledged may be in it in part",
+		describeAbsences(missing), writes)
+}
+
+// NoQuorumError says that too many owners of some slots are missing for a snapshot.
+type NoQuorumError struct {
+	Slots   []ring.Range
+	Missing []Absence
+}
+
+func (e *NoQuorumError) Error() string {
+	slots, named := 0, []string{}
+	for i, r := range e.Slots {
+		if slots += r.Len(); i < maxNamedRanges {
+			named = append(named, r.String())
+		}
+	}
+	ranges := strings.Join(named, ", ")
+	if more := len(e.Slots) - len(named); more > 0 {
+		ranges += fmt.Sprintf(" and %d more ranges", more)
+	}
+	return fmt.Sprintf("%d slots (%s) have no read quorum without %s: start or upgrade these members, and try again",
+		slots, ranges, describeAbsences(e.Missing))
+}
+
+// slotsWithoutQuorum returns the slots that lack their read quorum because of the missing members. An
+// owner that was removed with its data is not held against a snapshot: waiting would not bring it back.
+func slotsWithoutQuorum(r *ring.Ring, missing []Absence, readQuorum func(width int) int) (short []ring.Range) {
+	lacksQuorum := func(g ring.Group) bool {
+		present := len(g.Owners)
+		for _, a := range missing {
+			if slices.Contains(g.Owners, a.Member) {
+				present--
+			}
+		}
+		return present < len(g.Owners) && present < readQuorum(g.Width)
+	}
+	for _, segment := range r.Ranges() {
+		if !slices.ContainsFunc(segment.Preference.QuorumGroups(), lacksQuorum) {
+			continue
+		}
+		if last := len(short) - 1; last >= 0 && short[last].Hi+1 == segment.Range.Lo {
+			short[last].Hi = segment.Range.Hi
+		} else {
+			short = append(short, segment.Range)
+		}
+	}
+	return short
+}
