@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/cli/cluster"
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy"
 	"github.com/dynaring/dynaring/cmd/internal/cli/fork"
 	"github.com/dynaring/dynaring/cmd/internal/cli/local"
 	"github.com/dynaring/dynaring/cmd/internal/cli/serve"
@@ -55,6 +56,7 @@ func rootCommand(out cli.Output, args []string) *ffcli.Command {
 		serve.Command(out.Stderr, args, currentVersion()),
 		local.Command(out),
 		cluster.Command(out),
+		dbcopy.Command(out),
 		cli.Group("dynaring ring", "Compare ways to assign the ring to nodes.", simulate.Command(out.Stdout)),
 		fork.Command(out.Stdout),
 		versionCommand(out.Stdout),

@@ -33,6 +33,10 @@ var lines = [][]string{
 		"cmd/internal/blackbox", "cmd/internal/cli/cluster", "cmd/internal/cli/settings",
 		"cmd/internal/cli/simulate", "cmd/internal/sim",
 	},
+	{"cmd/internal/cli/dbcopy"},
+	{"cmd/internal/cli/dbcopy/psync"},
+	{"cmd/internal/cli/dbcopy/job"},
+	{"cmd/internal/cli/dbcopy/endpoint"},
 	{"cmd/internal/cli/connect", "cmd/internal/cli/progress"},
 	{
 		"cmd/internal/balance", "cmd/internal/cli", "cmd/internal/cli/fork", "cmd/internal/layers",

@@ -1,0 +1,146 @@
+package dbcopy
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
+)
+
+const (
+	// probeTTL removes the probe of a run that is killed.
+	probeTTL = 10 * time.Second
+	// maxBookkeepingKeys is more than a run keeps: its lease, and a checkpoint for each master.
+	maxBookkeepingKeys = 1024
+)
+
+// inspectEnds connects to both ends, and refuses a pair that cannot be copied.
+func inspectEnds(ctx context.Context, o options) (from, to endpoint.Endpoint, err error) {
+	if from, err = inspectEnd(ctx, o.from); err != nil {
+		return from, to, err
+	}
+	if to, err = inspectEnd(ctx, o.to); err != nil {
+		return from, to, err
+	}
+	if from.Shares(to.IDs) {
+		return from, to, sameDatabaseError(from, to)
+	}
+	if to.Replica && !to.Cluster {
+		return from, to, fmt.Errorf("%s is a replica: name its master, or run REPLICAOF NO ONE there", to)
+	}
+	return from, to, nil
+}
+
+func inspectEnd(ctx context.Context, flags connect.Flags) (endpoint.Endpoint, error) {
+	target, err := flags.Target()
+	if err != nil {
+		return endpoint.Endpoint{}, err
+	}
+	e, err := endpoint.Inspect(ctx, target)
+	return e, target.Explain(err)
+}
+
+func sameDatabaseError(from, to endpoint.Endpoint) error {
+	return fmt.Errorf("%s and %s are the same database (one server, one cluster, or a master and its replica): "+
+		"a copy onto itself is refused", from, to)
+}
+
+// probeSameDatabase sees through a proxy that answers INFO itself: it writes a key to the target,
+// and looks for it in the source.
+func probeSameDatabase(ctx context.Context, from, to endpoint.Endpoint) error {
+	source, target := from.Open(0), to.Open(0)
+	defer source.Close()
+	defer target.Close()
+	probe := job.BookkeepingPrefix + "probe:" + rand.Text()
+	if err := target.Set(ctx, probe, "", probeTTL).Err(); err != nil {
+		return to.Explain(err)
+	}
+	// A user that may only replicate cannot look. Its server is no proxy, so INFO has told.
+	found, _ := source.Exists(ctx, probe).Result()
+	if err := target.Del(ctx, probe).Err(); err != nil {
+		return to.Explain(err)
+	}
+	if found > 0 {
+		return sameDatabaseError(from, to)
+	}
+	return nil
+}
+
+// claimTarget takes the lease of a target that is empty, or holds an earlier run from the source.
+func claimTarget(ctx context.Context, j *job.Job) error {
+	lease, err := job.OpenLease(ctx, j.From, j.To)
+	if err != nil {
+		return j.To.Explain(err)
+	}
+	previous, resumed := lease.Previous()
+	if !resumed || !j.From.Continues(previous.SourceIDs) {
+		used, err := describeKeys(ctx, j.To)
+		if err != nil {
+			return j.To.Explain(err)
+		}
+		restarted := previous.Source == j.From.Addr()
+		if resumed = restarted && j.Replace; used != "" && !resumed {
+			return usedTargetError(j, previous, used)
+		}
+	}
+	if err := lease.Acquire(ctx); errors.Is(err, job.ErrOtherRun) {
+		return err
+	} else if err != nil {
+		return j.To.Explain(err)
+	}
+	j.Lease, j.Resumed, j.Replace = lease, resumed, true
+	return nil
+}
+
+func usedTargetError(j *job.Job, previous job.Holder, used string) error {
+	switch previous.Source {
+	case "":
+		return fmt.Errorf("%s is not empty (%s): --follow needs an empty target, or its own earlier run; "+
+			"empty it with FLUSHALL, or copy once without --follow", j.To, used)
+	case j.From.Addr():
+		return fmt.Errorf("%s holds a copy of %s, which has restarted since or is another server: "+
+			"add --replace to replace all keys of the target (%s)", j.To, j.From, used)
+	}
+	return fmt.Errorf("%s is not empty (%s), and holds a copy of another source, %s: empty it with FLUSHALL",
+		j.To, used, progress.Escape(previous.Source))
+}
+
+// describeKeys says where an endpoint has keys besides the bookkeeping; "" if nowhere.
+func describeKeys(ctx context.Context, e endpoint.Endpoint) (string, error) {
+	counts, err := e.KeyCounts(ctx)
+	if err != nil {
+		return "", err
+	}
+	for _, db := range slices.Sorted(maps.Keys(counts)) {
+		own, err := countBookkeeping(ctx, e, db, counts[db])
+		if err != nil {
+			return "", err
+		}
+		if n := counts[db] - own; n > 0 {
+			return fmt.Sprintf("%s in database %d", progress.Count(n, "key"), db), nil
+		}
+	}
+	return "", nil
+}
+
+// countBookkeeping looks only into a database that is small enough to have nothing else.
+func countBookkeeping(ctx context.Context, e endpoint.Endpoint, db int, size int64) (int64, error) {
+	if size > maxBookkeepingKeys {
+		return 0, nil
+	}
+	client := e.Open(db)
+	defer client.Close()
+	if e.Cluster {
+		return client.Exists(ctx, job.LeaseKey).Result()
+	}
+	keys, err := client.Keys(ctx, job.BookkeepingPrefix+"*").Result()
+	return int64(len(keys)), err
+}

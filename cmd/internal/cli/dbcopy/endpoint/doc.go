@@ -1,0 +1,5 @@
+// Package endpoint finds out what is at one end of a copy (Redis, Valkey or dynaring, one server or
+// a cluster), and opens clients that fit it.
+//
+// It must never write to the server.
+package endpoint

@@ -1,0 +1,42 @@
+package endpoint
+
+import (
+	"context"
+	"errors"
+	"io"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+)
+
+// transientReplies begin the error replies of a server that may soon answer otherwise.
+var transientReplies = []string{
+	"LOADING", "BUSY ", "TRYAGAIN", "MASTERDOWN", "NOMASTERLINK", "CLUSTERDOWN", "MOVED", "ASK ",
+	"NOQUORUM", "UNCERTAIN", "max number of clients",
+}
+
+// IsTransient reports whether err is a lost connection, or a reply that is worth a retry.
+func IsTransient(err error) bool {
+	if err == nil || connect.IsTLSMismatch(err) {
+		return false
+	}
+	_, network := errors.AsType[*net.OpError](err)
+	return network || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+		errors.Is(err, context.DeadlineExceeded) ||
+		slices.ContainsFunc(transientReplies, func(prefix string) bool { return redis.HasErrorPrefix(err, prefix) })
+}
+
+// IsReply reports whether err is an error reply, rather than a failure of the connection.
+func IsReply(err error) bool {
+	_, ok := errors.AsType[redis.Error](err)
+	return ok
+}
+
+// IsNoSuchDatabase reports whether SELECT has failed for another reason than a passing one.
+func IsNoSuchDatabase(err error) bool {
+	return IsReply(err) && (strings.Contains(err.Error(), "DB index") || strings.Contains(strings.ToLower(err.Error()), "select"))
+}

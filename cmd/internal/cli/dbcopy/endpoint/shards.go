@@ -1,0 +1,65 @@
+package endpoint
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/ring"
+)
+
+// Shard is a server that has a part of the keys, or all.
+type Shard struct {
+	connect.Target
+	Slots string // as in "0-5460 9000-9000"; "" if the server has all keys
+}
+
+// Shards returns the masters of a cluster in the order of their slots, or else the server itself.
+func (e Endpoint) Shards(ctx context.Context) ([]Shard, error) {
+	if !e.Cluster {
+		return []Shard{{Target: e.Target}}, nil
+	}
+	client := e.Client(ReplyTimeout)
+	defer client.Close()
+	ranges, err := client.ClusterSlots(ctx).Result()
+	if err != nil {
+		return nil, err
+	}
+	return groupByMaster(e.Target, ranges)
+}
+
+func groupByMaster(asked connect.Target, ranges []redis.ClusterSlot) ([]Shard, error) {
+	slices.SortFunc(ranges, func(a, b redis.ClusterSlot) int { return a.Start - b.Start })
+	var shards []Shard
+	covered := 0
+	for _, r := range ranges {
+		if len(r.Nodes) == 0 {
+			continue
+		}
+		addr := reachableAddr(asked, r.Nodes[0].Addr)
+		i := slices.IndexFunc(shards, func(s Shard) bool { return s.Addr() == addr })
+		if i < 0 {
+			i, shards = len(shards), append(shards, Shard{Target: asked.At(addr)})
+		}
+		shards[i].Slots = strings.TrimSpace(fmt.Sprintf("%s %d-%d", shards[i].Slots, r.Start, r.End))
+		covered += r.End - r.Start + 1
+	}
+	if covered < ring.Slots {
+		return nil, connect.ReplyError(fmt.Sprintf("CLUSTERDOWN %d hash slots have no master", ring.Slots-covered))
+	}
+	return shards, nil
+}
+
+// reachableAddr completes an address of CLUSTER SLOTS: no host means that of the node asked.
+func reachableAddr(asked connect.Target, addr string) string {
+	if host, port, err := net.SplitHostPort(addr); err == nil && host == "" {
+		host, _, _ = net.SplitHostPort(asked.Addr())
+		return net.JoinHostPort(host, port)
+	}
+	return addr
+}

@@ -1,0 +1,27 @@
+package job
+
+import (
+	"strings"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
+)
+
+// Job is one run of `dynaring copy`.
+type Job struct {
+	From, To endpoint.Endpoint
+	Follow   bool
+	Replace  bool   // keys of the target may be overwritten
+	Resumed  bool   // the target holds an earlier run, so it may have keys that the source has deleted
+	SpoolDir string // where the replication stream waits for the target
+
+	Status *Status
+	Lease  *Lease // nil unless Follow
+}
+
+// BookkeepingPrefix begins the names of the keys that a copy keeps in its target.
+const BookkeepingPrefix = "dynaring:copy:"
+
+// IsBookkeeping reports whether a key is a copy's own. Such keys are neither copied nor compared.
+func IsBookkeeping[Key string | []byte](key Key) bool {
+	return len(key) >= len(BookkeepingPrefix) && strings.HasPrefix(string(key[:len(BookkeepingPrefix)]), BookkeepingPrefix)
+}

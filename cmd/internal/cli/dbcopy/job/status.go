@@ -1,0 +1,181 @@
+package job
+
+import (
+	"context"
+	"fmt"
+	"sync"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
+)
+
+const (
+	// quietPeriod is how long the source must have had no write before the two count as equal.
+	quietPeriod = time.Second
+	// maxSilence is how old the last proof of equality may be.
+	maxSilence = 3 * time.Second
+	// statusInterval is the time between two looks at the lag.
+	statusInterval = 50 * time.Millisecond
+	// maxNamedFailures is how many keys that are not copied get a line each.
+	maxNamedFailures = 1000
+)
+
+// Status collects what a method reports, and tells the user. It is safe for concurrent use.
+type Status struct {
+	meter *progress.Meter
+
+	mu     sync.Mutex
+	state  State
+	failed map[failedKey]bool // those that have been named
+}
+
+type failedKey struct {
+	db   int
+	name string
+}
+
+// State is what is known about a copy at one time.
+type State struct {
+	Copied, Changes, Failures int64
+
+	InPass    bool      // all keys are being copied
+	SyncedAt  time.Time // the target has all that the source had then; zero during the first pass
+	ChangedAt time.Time // when a change was last applied
+}
+
+// IsEqual reports whether the target has caught up with a source that nobody writes to.
+func (s State) IsEqual(now time.Time) bool {
+	return s.isQuiet(now) && s.Failures == 0
+}
+
+func (s State) isQuiet(now time.Time) bool {
+	return !s.InPass && now.Sub(s.SyncedAt) < maxSilence && s.SyncedAt.Sub(s.ChangedAt) >= quietPeriod
+}
+
+// Describe returns the state in a few words.
+func (s State) Describe(now time.Time) string {
+	lag := "lag " + progress.Duration(now.Sub(s.SyncedAt))
+	switch {
+	case s.InPass || s.SyncedAt.IsZero():
+		return "not all keys are copied yet"
+	case s.Failures > 0:
+		return fmt.Sprintf("%s, %s not copied", lag, progress.Count(s.Failures, "key"))
+	case s.IsEqual(now):
+		return "equal"
+	case now.Sub(s.SyncedAt) < maxSilence:
+		return lag + ", the source is being written to"
+	}
+	return lag
+}
+
+// NewStatus returns a status that is shown by meter.
+func NewStatus(meter *progress.Meter) *Status {
+	return &Status{meter: meter, failed: make(map[failedKey]bool)}
+}
+
+// Meter returns the progress bar, for work that does not copy keys.
+func (s *Status) Meter() *progress.Meter { return s.meter }
+
+// Notef prints a line.
+func (s *Status) Notef(format string, args ...any) { s.meter.Printf(format, args...) }
+
+// Begin starts a pass over all keys, of which there are about total.
+func (s *Status) Begin(label string, total int64) {
+	s.update(func(state *State) { state.InPass, state.Copied = true, 0 })
+	s.meter.Begin(label, progress.Keys)
+	s.meter.SetTotal(total)
+}
+
+// Advance counts keys of the pass.
+func (s *Status) Advance(keys int) {
+	s.update(func(state *State) { state.Copied += int64(keys) })
+	s.meter.Add(int64(keys))
+}
+
+// End ends the pass.
+func (s *Status) End() {
+	s.update(func(state *State) { state.InPass, state.ChangedAt = false, time.Now() })
+	s.meter.Begin("following", progress.Keys)
+}
+
+// Changed counts writes that the target has got. The deletion of an expired key is not one.
+func (s *Status) Changed(writes int) {
+	s.update(func(state *State) { state.Changes, state.ChangedAt = state.Changes+int64(writes), time.Now() })
+	s.meter.Add(int64(writes))
+}
+
+// Synced says that the target has all that the source had at a time. A method that follows calls
+// it several times a second, also while nothing changes.
+func (s *Status) Synced(asOf time.Time) {
+	s.update(func(state *State) { state.SyncedAt = asOf })
+}
+
+// Fail names a key that is not copied.
+func (s *Status) Fail(db int, key []byte, err error) {
+	id, report := failedKey{db, string(key)}, false
+	s.update(func(state *State) {
+		if s.failed[id] {
+			return
+		}
+		state.Failures++
+		if report = len(s.failed) < maxNamedFailures; report {
+			s.failed[id] = true
+		}
+	})
+	if report {
+		s.Notef("NOT copied: %s in database %d: %v", progress.Quote(key), db, err)
+	}
+}
+
+// ForgetFailures is for a method that starts again with all keys.
+func (s *Status) ForgetFailures() {
+	s.update(func(state *State) {
+		state.Failures = 0
+		clear(s.failed)
+	})
+}
+
+func (s *Status) update(change func(*State)) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	change(&s.state)
+}
+
+// State returns the present state.
+func (s *Status) State() State {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.state
+}
+
+// AwaitQuiet returns once the target has all that the source had at since or later, and nobody
+// writes to the source.
+func (s *Status) AwaitQuiet(ctx context.Context, since time.Time) error {
+	for {
+		if state := s.State(); state.isQuiet(time.Now()) && !state.SyncedAt.Before(since) {
+			return nil
+		}
+		if err := Sleep(ctx, statusInterval); err != nil {
+			return err
+		}
+	}
+}
+
+// Show keeps the lag up to date, and says when the two become equal or cease to be, until ctx ends.
+func (s *Status) Show(ctx context.Context) {
+	for wasEqual := false; Sleep(ctx, statusInterval) == nil; {
+		now, state := time.Now(), s.State()
+		if !state.InPass && !state.SyncedAt.IsZero() {
+			s.meter.SetStatus(state.Describe(now))
+		}
+		switch equal := state.IsEqual(now); {
+		case equal && !wasEqual:
+			s.Notef("%s source and target are EQUAL: if the writers are stopped, press Ctrl-C and switch", now.Format(time.TimeOnly))
+		case wasEqual && !equal:
+			s.Notef("%s the target is BEHIND again: %s", now.Format(time.TimeOnly), state.Describe(now))
+		default:
+			continue
+		}
+		wasEqual = !wasEqual
+	}
+}

@@ -1,0 +1,150 @@
+package dbcopy
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
+)
+
+const (
+	// drainTimeout is how long the target may take to catch up after Ctrl-C.
+	drainTimeout = 4 * time.Second
+	// releaseTimeout bounds giving up the lease, which otherwise costs the next run a short wait.
+	releaseTimeout = 2 * time.Second
+)
+
+// outcome is how a run has ended.
+type outcome struct {
+	state    job.State
+	complete bool  // the target has all that the source had at the end
+	err      error // what has ended the run, unless that was a signal
+}
+
+func run(ctx context.Context, o options, out cli.Output) error {
+	meter := progress.Start(out.Stderr, "connecting", progress.Keys)
+	defer meter.Stop()
+	ctx, stop := cli.UntilSignal(ctx, func(line string) { meter.Printf("%s", line) })
+	defer stop()
+
+	j, err := prepareJob(ctx, o, job.NewStatus(meter))
+	if err != nil {
+		return err
+	}
+	j.Status.Notef("copying from %s at %s to %s at %s", j.From.Kind(), j.From, j.To.Kind(), j.To)
+	work := copyOnce
+	if j.Follow {
+		work = follow
+	}
+	result := work(ctx, j, o)
+	printSummary(out.Stderr, j, result, meter.Stop())
+	if result.err == nil && !result.complete {
+		return cli.ExitCode(1)
+	}
+	return result.err
+}
+
+func prepareJob(ctx context.Context, o options, status *job.Status) (*job.Job, error) {
+	from, to, err := inspectEnds(ctx, o)
+	if err != nil {
+		return nil, err
+	}
+	if err := probeSameDatabase(ctx, from, to); err != nil {
+		return nil, err
+	}
+	j := &job.Job{From: from, To: to, Follow: o.follow, Replace: o.replace, SpoolDir: o.spoolDir, Status: status}
+	if j.Follow {
+		return j, claimTarget(ctx, j)
+	}
+	return j, nil
+}
+
+func copyOnce(ctx context.Context, j *job.Job, o options) outcome {
+	err := copyByMethod(ctx, j, o.method)
+	state := j.Status.State()
+	if ctx.Err() != nil {
+		return outcome{state: state}
+	}
+	return outcome{state: state, complete: err == nil && state.Failures == 0, err: err}
+}
+
+// follow copies until interrupted ends, and then lets the target catch up for a moment.
+func follow(interrupted context.Context, j *job.Job, o options) outcome {
+	running, stop := context.WithCancel(context.WithoutCancel(interrupted))
+	defer stop()
+	group, ctx := errgroup.WithContext(running)
+	group.Go(func() error { return copyByMethod(ctx, j, o.method) })
+	group.Go(func() error { return j.Lease.Keep(ctx) })
+	group.Go(func() error { j.Status.Show(ctx); return nil })
+
+	var result outcome
+	select {
+	case <-interrupted.Done():
+		result.complete = drain(ctx, j.Status)
+	case <-ctx.Done():
+	}
+	result.state = j.Status.State()
+	failed := ctx.Err() != nil
+	stop()
+	if err := group.Wait(); failed {
+		result.err = err
+	}
+	releaseLease(j)
+	return result
+}
+
+// drain reports whether the two are equal, by what the source says from now on.
+func drain(ctx context.Context, status *job.Status) bool {
+	if status.State().InPass {
+		return false
+	}
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	return status.AwaitQuiet(ctx, time.Now()) == nil && status.State().Failures == 0
+}
+
+func releaseLease(j *job.Job) {
+	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
+	defer cancel()
+	if err := j.Lease.Release(ctx); err != nil && !errors.Is(err, job.ErrOtherRun) {
+		j.Status.Notef("the lease is not released, so the next run waits a moment: %v", j.To.Explain(err))
+	}
+}
+
+func printSummary(w io.Writer, j *job.Job, result outcome, took time.Duration) {
+	state := result.state
+	rows := []string{"copied", progress.Count(state.Copied, "key")}
+	if j.Follow {
+		rows = append(rows, "followed", progress.Count(state.Changes, "write"))
+	}
+	if state.Failures > 0 {
+		rows = append(rows, "not copied", progress.Count(state.Failures, "key"))
+	}
+	rows = append(rows, "time", progress.Duration(took))
+	if j.Follow {
+		rows = append(rows, "bookkeeping", fmt.Sprintf(
+			"%s* in database %d of the target lets the same command resume; it expires in %d days, or delete it",
+			job.BookkeepingPrefix, j.Lease.DB, job.BookkeepingTTL/(24*time.Hour)))
+	}
+	progress.Summary(w, headline(j.Follow, result), rows...)
+}
+
+func headline(following bool, result outcome) string {
+	switch {
+	case result.complete && following:
+		return "The target has caught up: source and target are equal."
+	case result.complete:
+		return "The copy is complete."
+	case following && !result.state.InPass && !result.state.SyncedAt.IsZero():
+		return fmt.Sprintf("The target has NOT caught up (%s): it has the source's writes up to %s.",
+			result.state.Describe(time.Now()), result.state.SyncedAt.Format(time.TimeOnly))
+	}
+	return "The copy is INCOMPLETE."
+}
