@@ -86,6 +86,7 @@ var lines = [][]string{
 		"coordinator/route",
 	},
 	{"coordinator/command"},
+	{"coordinator/command/rdb/rdbfile"},
 	{
 		"coordinator/batcher", "coordinator/command/geo", "coordinator/command/hyperloglog",
 		"coordinator/command/rdb", "coordinator/command/spec", "coordinator/command/stream",

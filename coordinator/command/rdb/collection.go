@@ -9,33 +9,37 @@ import (
 
 // Types of values. Redis up to 2.4 wrote zipmaps, up to 6.2 ziplists.
 const (
-	typeString       = 0
-	typeList         = 1
-	typeSet          = 2
-	typeSorted       = 3 // of Redis up to 3.2, and what we write
-	typeHash         = 4
-	typeSortedBinary = 5
-	typeModule       = 6
-	typeModule2      = 7
-	typeHashZipmap   = 9
-	typeListZiplist  = 10
-	typeSetIntset    = 11
-	typeSortedZip    = 12
-	typeHashZiplist  = 13
-	typeListZiplists = 14 // of Redis 3.2 to 6.2
-	typeHashListpack = 16
-	typeSortedPack   = 17
-	typeListNodes    = 18
-	typeSetListpack  = 20
-	typeHashExpiring = 22  // of Valkey, and up to 24 of Redis: a hash with fields that expire
-	typeHashTimed    = 25  // of Redis: a hash that has, or had, fields that expire
-	typeArray        = 28  // of Redis
-	markModuleData   = 243 // of Redis, before the type
+	typeString        = 0
+	typeList          = 1
+	typeSet           = 2
+	typeSorted        = 3 // of Redis up to 3.2, and what we write
+	typeHash          = 4
+	typeSortedBinary  = 5
+	typeModule        = 6
+	typeModule2       = 7
+	typeHashZipmap    = 9
+	typeListZiplist   = 10
+	typeSetIntset     = 11
+	typeSortedZip     = 12
+	typeHashZiplist   = 13
+	typeListZiplists  = 14 // of Redis 3.2 to 6.2
+	typeHashListpack  = 16
+	typeSortedPack    = 17
+	typeListNodes     = 18
+	typeSetListpack   = 20
+	typeHashExpiring  = 22 // of Valkey, and up to 24 of Redis: a hash with fields that expire
+	typeHashPackRC    = 23 // of the release candidates of Redis 7.4
+	typeHashMetadata  = 24
+	typeHashTimed     = 25 // of Redis: a hash that has, or had, fields that expire
+	typeArray         = 28 // of Redis
+	typeTemplatePack  = 30 // of Redis 8.10, in files only: a hash whose field names are in a template
+	typeTemplateTable = 32
+	markModuleData    = 243 // of Redis, before the type
 )
 
 func appendStrings(dst []byte, all [][]byte) []byte {
 	for _, s := range all {
-		dst = appendString(dst, s)
+		dst = AppendString(dst, s)
 	}
 	return dst
 }
@@ -94,9 +98,9 @@ func (r *reader) newer(t byte) (Value, error) {
 	case t == typeHashExpiring, redis && t > typeHashExpiring && t < typeHashTimed:
 		return Value{}, ErrExpiringFields
 	case redis && t == typeArray:
-		return Value{}, unsupported("an array")
+		return Value{}, errArray
 	case redis && t == markModuleData:
-		return Value{}, unsupported("a key with data of a Redis module")
+		return Value{}, ErrKeyMetadata
 	}
 	return Value{}, unsupported(fmt.Sprintf("a value of the unknown type %d", t))
 }

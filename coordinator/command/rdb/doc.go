@@ -1,5 +1,6 @@
 // Package rdb serialises one value in the form of Redis's DUMP and RESTORE
-// (https://redis.io/commands/dump). It is pure.
+// (https://redis.io/commands/dump). It is pure. For the values of an RDB file (package rdbfile),
+// which may exceed memory, an [Encoder] takes a value in pages, and a [Scanner] cuts it into pieces.
 //
 //	type 1, the value, version 2 (little endian), CRC64 8 (of all before it)
 //

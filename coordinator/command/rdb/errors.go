@@ -28,14 +28,25 @@ func unsupported(what string) Unsupported {
 	return Unsupported(what + ", which cannot be restored here")
 }
 
-// moduleError names a module's type. Its id has nine letters of six bits each, and ten bits of a version.
+// What only Redis can hold.
+var (
+	errArray = unsupported("an array")
+	// ErrKeyMetadata is the error for a key to which a module has attached data.
+	ErrKeyMetadata = unsupported("a key with data of a Redis module")
+)
+
 func moduleError(id uint64) error {
+	return unsupported(fmt.Sprintf("a value of a Redis module (%s)", ModuleName(id)))
+}
+
+// ModuleName names a module's type. Its id has nine letters of six bits each, and ten bits of a version.
+func ModuleName(id uint64) string {
 	const letters = "ABCDEFGHIJKLMNOPQRSTUVWXYZabcdefghijklmnopqrstuvwxyz0123456789-_"
 	var name [9]byte
 	for i := range name {
 		name[i] = letters[id>>(58-6*i)&63]
 	}
-	return unsupported(fmt.Sprintf("a value of a Redis module (%s)", name[:]))
+	return string(name[:])
 }
 
 // SizeError is the error for a value that exceeds the caller's limit.

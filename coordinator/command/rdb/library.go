@@ -24,7 +24,7 @@ var ErrLibrary = errors.New("failed loading the given functions payload")
 func AppendLibraries(dst []byte, texts []string) []byte {
 	from := len(dst)
 	for _, text := range texts {
-		dst = appendString(append(dst, libraryMark), []byte(text))
+		dst = AppendString(append(dst, libraryMark), []byte(text))
 	}
 	return appendFooter(dst, from, librariesWritten)
 }
@@ -56,10 +56,10 @@ func ParseLibraries(payload []byte, limit int) (texts []string, err error) {
 // appendFooter ends the payload that begins at from.
 func appendFooter(dst []byte, from int, version uint16) []byte {
 	dst = binary.LittleEndian.AppendUint16(dst, version)
-	return binary.LittleEndian.AppendUint64(dst, checksum(dst[from:]))
+	return binary.LittleEndian.AppendUint64(dst, Checksum(0, dst[from:]))
 }
 
 // checkFooter reports whether a payload's checksum is right.
 func checkFooter(payload []byte) bool {
-	return len(payload) >= footerSize && binary.LittleEndian.Uint64(payload[len(payload)-8:]) == checksum(payload[:len(payload)-8])
+	return len(payload) >= footerSize && binary.LittleEndian.Uint64(payload[len(payload)-8:]) == Checksum(0, payload[:len(payload)-8])
 }

@@ -1,6 +1,7 @@
 package rdb
 
 import (
+	"bytes"
 	"encoding/binary"
 	"math"
 	"math/bits"
@@ -12,6 +13,7 @@ type pack struct {
 	n int    // how many
 
 	ambiguous bool // servers disagree on the back-length of an entry
+	redis7    bool // write the back-length of such an entry in the form of Redis 7
 }
 
 func (p *pack) strings(all [][]byte) {
@@ -52,7 +54,12 @@ func (p *pack) number(n uint64) {
 // ends appends the back-length of the entry that begins at from.
 func (p *pack) ends(from int) {
 	n := len(p.b) - from
-	p.b, p.ambiguous = appendBackLength(p.b, n), p.ambiguous || isAmbiguous(n)
+	p.ambiguous = p.ambiguous || isAmbiguous(n)
+	if p.redis7 && isAmbiguous(n) {
+		p.b = append(append(p.b, 0), bytes.Repeat([]byte{0xff}, backLengthSize(n))...)
+	} else {
+		p.b = appendBackLength(p.b, n)
+	}
 	p.n++
 }
 

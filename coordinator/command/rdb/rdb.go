@@ -3,8 +3,6 @@ package rdb
 import (
 	"cmp"
 	"encoding/binary"
-	"hash/crc64"
-	"math"
 
 	"github.com/dynaring/dynaring/storage/codec"
 )
@@ -32,6 +30,13 @@ const (
 	SortedSet
 	Stream
 )
+
+// Type returns the type code with which values of the kind are written.
+func (k Kind) Type() byte {
+	return [...]byte{
+		String: typeString, Set: typeSet, Hash: typeHash, List: typeList, SortedSet: typeSorted, Stream: typeStream2,
+	}[k]
+}
 
 // Value is what a payload holds. Only the fields of its Kind are set.
 type Value struct {
@@ -81,34 +86,44 @@ func (v *Value) Size() (size, longest int) {
 // HoldsString reports whether a payload is that of a string.
 func HoldsString(payload []byte) bool { return len(payload) > 0 && payload[0] == typeString }
 
-// jones is the polynomial of Redis's checksums, bits reversed.
-var jones = crc64.MakeTable(0x95ac9329ac4bc9b5)
-
-// checksum is a CRC without the inversions that Go's has at both ends.
-func checksum(b []byte) uint64 { return ^crc64.Update(math.MaxUint64, jones, b) }
+// Len returns the number of a collection's elements, fields or entries.
+func (v *Value) Len() int {
+	if v.Stream != nil {
+		return len(v.Stream.Entries)
+	}
+	return len(v.Members) + len(v.Pairs)/2 + len(v.Elements)
+}
 
 // Append appends the payload of a value. Redis refuses an empty collection.
 func Append(dst []byte, v Value) []byte {
 	from := len(dst)
-	switch v.Kind {
-	case String:
-		dst = appendString(append(dst, typeString), v.String)
-	case Set:
-		dst = appendStrings(appendLength(append(dst, typeSet), len(v.Members)), v.Members)
-	case Hash:
-		dst = appendStrings(appendLength(append(dst, typeHash), len(v.Pairs)/2), v.Pairs)
-	case List:
-		dst = appendStrings(appendLength(append(dst, typeList), len(v.Elements)), v.Elements)
-	case SortedSet:
-		dst = appendLength(append(dst, typeSorted), len(v.Members))
-		for i, member := range v.Members {
-			dst = appendScore(appendString(dst, member), v.Scores[i])
-		}
-	case Stream:
+	if v.Kind == Stream {
 		dst, version := appendStream(dst, v.Stream)
 		return appendFooter(dst, from, version)
 	}
-	return appendFooter(dst, from, written)
+	dst = append(dst, v.Kind.Type())
+	if v.Kind != String {
+		dst = appendLength(dst, v.Len())
+	}
+	return appendFooter(appendElements(dst, &v), from, written)
+}
+
+// appendElements appends a string, or what follows the count of a collection other than a stream.
+func appendElements(dst []byte, v *Value) []byte {
+	switch v.Kind {
+	case String:
+		return AppendString(dst, v.String)
+	case Set:
+		return appendStrings(dst, v.Members)
+	case Hash:
+		return appendStrings(dst, v.Pairs)
+	case List:
+		return appendStrings(dst, v.Elements)
+	}
+	for i, member := range v.Members {
+		dst = appendScore(AppendString(dst, member), v.Scores[i])
+	}
+	return dst
 }
 
 // Parse decodes a payload, unless its [Value.Size] exceeds limit. The value may share the
@@ -123,11 +138,17 @@ func Parse(payload []byte, limit int) (Value, error) {
 		remaining: uint64(limit),
 	}
 	v, err := r.value()
+	if r.excess > 0 && err == nil && r.refusal == nil {
+		return Value{}, &SizeError{Size: uint64(limit) + r.excess, AtLeast: v.Kind != String}
+	}
+	return r.result(v, err)
+}
+
+// result returns a value that was read, or the reason why it is invalid.
+func (r *reader) result(v Value, err error) (Value, error) {
 	switch {
 	case err != nil || r.refusal != nil:
 		return Value{}, cmp.Or(err, r.refusal)
-	case r.excess > 0:
-		return Value{}, &SizeError{Size: uint64(limit) + r.excess, AtLeast: v.Kind != String}
 	case r.Bad:
 		return Value{}, ErrFormat
 	}
@@ -141,6 +162,7 @@ type reader struct {
 	remaining uint64 // what is left of the size limit
 	excess    uint64 // set with Bad: by how much a string exceeded the limit
 	refusal   error  // set with Bad: the content that cannot be restored
+	seen      streamPosition
 }
 
 // refuse stops decoding a payload that is well-formed so far.

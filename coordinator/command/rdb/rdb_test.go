@@ -22,7 +22,7 @@ func seal(body string) []byte { return sealAs(10, body) }
 
 func sealAs(version uint16, body string) []byte {
 	b := binary.LittleEndian.AppendUint16([]byte(body), version)
-	return binary.LittleEndian.AppendUint64(b, checksum(b))
+	return binary.LittleEndian.AppendUint64(b, Checksum(0, b))
 }
 
 // text shows a value. Of a long string it shows the beginning and the length.

@@ -102,8 +102,13 @@ func appendStream(dst []byte, s *StreamData) (_ []byte, version uint16) {
 	if len(s.Entries) > 0 {
 		begin = s.Entries[0].ID
 	}
-	for _, n := range []uint64{uint64(len(s.Entries)), s.Last.Ms, s.Last.Seq, begin.Ms, begin.Seq, s.MaxDeleted.Ms, s.MaxDeleted.Seq, s.Added} {
-		dst = appendNumber(dst, n)
+	return appendMetadata(dst, s, len(s.Entries), begin, kind), version
+}
+
+// appendMetadata appends what follows the nodes of a stream with so many entries, from begin on.
+func appendMetadata(dst []byte, s *StreamData, entries int, begin ID, kind byte) []byte {
+	for _, n := range []uint64{uint64(entries), s.Last.Ms, s.Last.Seq, begin.Ms, begin.Seq, s.MaxDeleted.Ms, s.MaxDeleted.Seq, s.Added} {
+		dst = AppendNumber(dst, n)
 	}
 	dst = appendLength(dst, len(s.Groups))
 	for i := range s.Groups {
@@ -111,21 +116,21 @@ func appendStream(dst []byte, s *StreamData) (_ []byte, version uint16) {
 	}
 	if kind >= typeStream4 {
 		for _, n := range []uint64{idempotentSeconds, idempotentIDs, 0, 0, 0} {
-			dst = appendNumber(dst, n)
+			dst = AppendNumber(dst, n)
 		}
 	}
-	return dst, version
+	return dst
 }
 
 func appendGroup(dst []byte, g *Group, kind byte) []byte {
 	dst = appendRaw(dst, g.Name)
 	for _, n := range []uint64{g.Last.Ms, g.Last.Seq, uint64(g.Read), uint64(len(g.Pending))} {
-		dst = appendNumber(dst, n)
+		dst = AppendNumber(dst, n)
 	}
 	of := make([][]ID, len(g.Consumers))
 	for _, p := range g.Pending {
 		dst = binary.LittleEndian.AppendUint64(appendID(dst, p.ID), uint64(p.Delivered))
-		dst = appendNumber(dst, p.Times)
+		dst = AppendNumber(dst, p.Times)
 		of[p.Consumer] = append(of[p.Consumer], p.ID)
 	}
 	dst = appendLength(dst, len(g.Consumers))
@@ -152,8 +157,8 @@ func appendID(dst []byte, id ID) []byte {
 // appendRaw appends a string that is written as it is, even if it looks like a number.
 func appendRaw(dst, s []byte) []byte { return append(appendLength(dst, len(s)), s...) }
 
-// appendNumber appends a number in the form of a length.
-func appendNumber(dst []byte, n uint64) []byte {
+// AppendNumber appends a number in the form of a length.
+func AppendNumber(dst []byte, n uint64) []byte {
 	if n < 1<<32 {
 		return appendLength(dst, int(n))
 	}
@@ -163,24 +168,29 @@ func appendNumber(dst []byte, n uint64) []byte {
 // packNode packs the first entries into one listpack node, and returns how many it took. The
 // node begins with the first entry's field names, which most other entries share.
 func packNode(all []Entry) (p pack, n int) {
-	var names [][]byte
-	for i := 0; i < len(all[0].Pairs); i += 2 {
-		names = append(names, all[0].Pairs[i])
-	}
 	for size := 0; n < len(all) && n < nodeEntries && (n == 0 || size < nodeBytes); n++ {
 		for _, word := range all[n].Pairs {
 			size += len(word)
 		}
+	}
+	names := p.beginNode(n, all[0])
+	for _, e := range all[:n] {
+		p.entry(e, all[0].ID, names)
+	}
+	return p, n
+}
+
+// beginNode appends the header of a node with n entries, and returns a copy of its field names.
+func (p *pack) beginNode(n int, first Entry) (names [][]byte) {
+	for i := 0; i < len(first.Pairs); i += 2 {
+		names = append(names, bytes.Clone(first.Pairs[i]))
 	}
 	p.number(uint64(n))
 	p.number(0) // deleted entries
 	p.number(uint64(len(names)))
 	p.strings(names)
 	p.number(0)
-	for _, e := range all[:n] {
-		p.entry(e, all[0].ID, names)
-	}
-	return p, n
+	return names
 }
 
 // entry appends an entry. Its ID is encoded relative to the node's.
@@ -207,8 +217,21 @@ func (p *pack) entry(e Entry, first ID, names [][]byte) {
 	p.number(uint64(p.n - before)) // for readers that go backwards
 }
 
+// streamPosition is how far the entries of a stream have been decoded.
+type streamPosition struct {
+	entries uint64
+	last    ID
+}
+
 // stream reads a stream.
 func (r *reader) stream(kind byte) Value {
+	s := r.streamNodes()
+	r.metadata(s, kind)
+	return Value{Kind: Stream, Stream: s}
+}
+
+// streamNodes reads a count, and that many nodes.
+func (r *reader) streamNodes() *StreamData {
 	s := &StreamData{}
 	for range r.number() {
 		n, form := r.length()
@@ -217,15 +240,20 @@ func (r *reader) stream(kind byte) Value {
 			r.entriesOf(s, first)
 		}
 	}
+	return s
+}
+
+// metadata reads what follows the nodes of a stream.
+func (r *reader) metadata(s *StreamData, kind byte) {
 	n := r.count()
-	r.Check(n == uint64(len(s.Entries)))
+	r.Check(n == r.seen.entries)
 	s.Last, s.Added = r.lengths(), n
 	if kind != typeStream {
 		r.lengths() // the first id
 		s.MaxDeleted, s.Added = r.lengths(), r.count()
 	}
 	r.Check(s.Added >= n)
-	r.Check(len(s.Entries) == 0 || s.Entries[len(s.Entries)-1].compare(s.Last) <= 0)
+	r.Check(r.seen.last.compare(s.Last) <= 0)
 	names := map[string]bool{}
 	for range r.number() {
 		g := r.group(kind)
@@ -238,7 +266,6 @@ func (r *reader) stream(kind byte) Value {
 	if kind >= typeStream4 {
 		r.idempotence()
 	}
-	return Value{Kind: Stream, Stream: s}
 }
 
 // idempotence reads what a stream keeps for XADD IDMP. Settings and statistics are dropped, but the ids that a
@@ -297,7 +324,8 @@ func (r *reader) entriesOf(s *StreamData, first ID) {
 		}
 		number() // the entry's length in listpack items
 		if flags&entryDeleted == 0 && !r.Bad && r.take(size) {
-			r.Check(len(s.Entries) == 0 || s.Entries[len(s.Entries)-1].compare(e.ID) < 0)
+			r.Check(r.seen.entries == 0 || r.seen.last.compare(e.ID) < 0)
+			r.seen = streamPosition{r.seen.entries + 1, e.ID}
 			s.Entries = append(s.Entries, e)
 		}
 	}

@@ -19,7 +19,8 @@ const (
 
 const maxIntegerDigits = 11 // of what is tried as an integer
 
-func appendString(dst, s []byte) []byte {
+// AppendString appends a string with its length, or as an integer if it is one.
+func AppendString(dst, s []byte) []byte {
 	if n, ok := integer(s); ok {
 		return appendInteger(dst, n)
 	}
@@ -28,7 +29,7 @@ func appendString(dst, s []byte) []byte {
 
 // integer parses a string that can be encoded as a 32-bit integer.
 func integer(value []byte) (int32, bool) {
-	if len(value) > maxIntegerDigits {
+	if len(value) == 0 || len(value) > maxIntegerDigits || value[0] > '9' {
 		return 0, false
 	}
 	n, err := strconv.ParseInt(string(value), 10, 32)

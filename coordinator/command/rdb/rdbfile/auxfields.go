@@ -1,0 +1,93 @@
+package rdbfile
+
+import (
+	"bytes"
+	"cmp"
+	"encoding/binary"
+	"encoding/json"
+	"strconv"
+	"time"
+)
+
+// The limits of Header.Aux. Fields beyond them are ignored, as Redis 6's cached scripts.
+const (
+	maxAuxFields = 64
+	maxAuxSize   = 256
+)
+
+// auxState is what AUX fields have said, and the Reader has yet to return or verify.
+type auxState struct {
+	isBackup bool      // a Writer has written the file, so it has a checksum and a trailer
+	keys     int64     // the trailer's count
+	users    []byte    // for a record of their own
+	siblings []Sibling // of the next key
+}
+
+// readAux consumes an AUX field.
+func (r *Reader) readAux() {
+	name := string(r.s.Bytes())
+	value, h := r.s.Bytes(), &r.summary.Header
+	if r.s.Err() != nil {
+		return
+	}
+	switch name {
+	case auxSibling:
+		if b := r.binaryAux(name, value, 8); b != nil {
+			r.aux.siblings = append(r.aux.siblings, Sibling{Value: b[8:], Expiry: int64(binary.LittleEndian.Uint64(b))})
+		}
+	case auxUsers:
+		r.aux.users = r.binaryAux(name, value, 0)
+	case auxPromise:
+		if r.summary.Promise = (Promise{}); json.Unmarshal(value, &r.summary.Promise) != nil {
+			r.s.Fail(damaged("the field %s is not JSON", name))
+		}
+	case auxCluster:
+		h.Cluster, h.Server, r.aux.isBackup = string(value), "dynaring", true
+	case auxEstimate:
+		h.Keys = auxNumber(value)
+	case auxKeys:
+		r.aux.keys = auxNumber(value)
+	case auxTime:
+		h.Time = time.UnixMilli(auxNumber(value))
+	case auxCreated:
+		h.Time = time.Unix(auxNumber(value), 0)
+	case auxRedisVersion:
+		h.Server = cmp.Or(h.Server, "Redis "+printable(value))
+	case auxValkeyVersion:
+		h.Server = "Valkey " + printable(value)
+	default:
+		if len(h.Aux) < maxAuxFields && len(name)+len(value) <= maxAuxSize {
+			h.Aux[name] = string(value)
+		}
+	}
+}
+
+// binaryAux returns a copy of what follows the binaryMark, or nil unless that has atLeast bytes.
+func (r *Reader) binaryAux(name string, value []byte, atLeast int) []byte {
+	if len(value) <= atLeast || value[0] != binaryMark {
+		r.s.Fail(damaged("the field %s is malformed", name))
+		return nil
+	}
+	return bytes.Clone(value[1:])
+}
+
+// takeUsers makes the record of users that were read, and reports whether there are any.
+func (r *Reader) takeUsers() bool {
+	if r.aux.users == nil {
+		return false
+	}
+	r.record, r.aux.users = Record{Type: UsersRecord, Data: r.aux.users}, nil
+	return true
+}
+
+// auxNumber parses a field's value. Like Redis, it reads anything but a number as 0.
+func auxNumber(value []byte) int64 {
+	n, _ := strconv.ParseInt(string(value), 10, 64)
+	return n
+}
+
+// printable makes a file's text safe for a terminal.
+func printable(text []byte) string {
+	quoted := strconv.Quote(string(text[:min(len(text), maxQuoted)]))
+	return quoted[1 : len(quoted)-1]
+}

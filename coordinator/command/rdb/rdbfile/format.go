@@ -1,0 +1,94 @@
+package rdbfile
+
+import "time"
+
+// RDB versions.
+const (
+	versionChecksum = 5  // the first with a checksum
+	versionWritten  = 10 // Redis 7.0
+	versionRedis    = 15 // the newest that is read: Redis 8.10
+	versionValkey   = 80 // Valkey 9.0 and 9.1
+
+	magicSize = 9 // the server's name and the version
+)
+
+// Opcodes. Any other byte in their place is the type of a value.
+const (
+	opHashTemplate  = 242 // of Redis
+	opKeyMetadata   = 243 // of Redis: what modules have attached to the next key
+	opSlotImport    = 243 // of Valkey: a slot migration in progress
+	opSlotInfo      = 244
+	opFunction      = 245
+	opFunctionRC    = 246 // of the release candidates of Redis 7.0
+	opModuleAux     = 247
+	opIdle          = 248
+	opFrequency     = 249
+	opAux           = 250
+	opResizeDB      = 251
+	opExpiry        = 252
+	opExpirySeconds = 253
+	opSelectDB      = 254
+	opEOF           = 255
+)
+
+// AUX fields of Redis and Valkey.
+const (
+	auxRedisVersion  = "redis-ver"
+	auxValkeyVersion = "valkey-ver"
+	auxBits          = "redis-bits"
+	auxCreated       = "ctime"        // Unix seconds
+	auxPreamble      = "aof-preamble" // 1: commands follow the checksum
+)
+
+// AUX fields of dynaring. Redis logs their names at its debug level. redis-check-rdb prints their
+// values up to the first zero byte, so those with users' data begin with one (binaryMark).
+const (
+	// In the header:
+	auxCluster  = "dynaring-cluster"
+	auxTime     = "dynaring-time"           // Unix ms
+	auxEstimate = "dynaring-estimated-keys" // for progress
+	auxPromise  = "dynaring-promise"        // JSON; again in the trailer if it was weakened
+
+	// Anywhere:
+	auxUsers   = "dynaring-users"   // binaryMark, and the encoding of package acl
+	auxSibling = "dynaring-sibling" // of the next key: binaryMark, expiry 8, value
+
+	// In the trailer:
+	auxKeys = "dynaring-keys" // the exact number
+
+	binaryMark = 0
+)
+
+// Header is what the AUX fields at the start of a file say.
+type Header struct {
+	Cluster string // empty unless the file is a backup of dynaring
+	Time    time.Time
+	Keys    int64 // an estimate; 0 if unknown
+	Promise Promise
+
+	// A Writer ignores these.
+	Version int
+	Server  string            // as "Redis 7.0.15"; empty before Redis 3.2
+	Aux     map[string]string // the short fields of other servers, as repl-stream-db
+}
+
+// Promise is the consistency that a backup guarantees.
+type Promise struct {
+	Moment  bool     `json:"moment"`            // it is a snapshot of one moment
+	Missing []string `json:"missing,omitempty"` // the members that were not read
+	Reason  string   `json:"reason,omitempty"`  // why it is not of one moment
+}
+
+// Key is what a file says about a key besides its value.
+type Key struct {
+	DB       int
+	Name     []byte
+	Expiry   int64     // Unix ms; 0: none
+	Siblings []Sibling // oldest first, without the version that GET returns, which is the value
+}
+
+// Sibling is a concurrent version of a string.
+type Sibling struct {
+	Value  []byte
+	Expiry int64 // Unix ms; 0: none
+}
