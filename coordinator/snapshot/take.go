@@ -1,10 +1,13 @@
 package snapshot
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
+	"strings"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/quorum"
@@ -17,8 +20,8 @@ import (
 const (
 	// TakeTimeout is the time after which Take begins no further try.
 	TakeTimeout = 20 * time.Second
-	// absenceGrace is how long Take insists on a member that does not answer: it may only be late.
-	absenceGrace = 2 * time.Second
+	// absenceGrace is how long a member must be unreachable for Take to go on without it.
+	absenceGrace = 1500 * time.Millisecond
 	// The wait between two tries doubles from minBackoff to maxBackoff, plus jitter. It lets the
 	// clients catch up that a failed pause has delayed.
 	minBackoff = 250 * time.Millisecond
@@ -46,17 +49,17 @@ type Snapshot struct {
 	service *Service
 }
 
-// Take takes a snapshot of all members or, if some do not answer or are too old, of the others. It fails
+// Take takes a snapshot of all members or, if some are unreachable or too old, of the others. It fails
 // with a *NoQuorumError if those lack the read quorum of a slot, and with ErrTooMany. Whatever else
 // goes wrong, it tries again until TakeTimeout.
 func (s *Service) Take(ctx context.Context) (*Snapshot, error) {
-	began := time.Now()
+	began, absent := time.Now(), absences{}
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		snap := &Snapshot{ID: ID(rand.Uint64()), Ring: s.router.Ring(), service: s}
 		if len(snap.Ring.Members()) == 0 {
 			return nil, route.ErrLoading
 		}
-		err := snap.try(ctx, time.Since(began) >= absenceGrace)
+		err := snap.runSteps(ctx, absent)
 		if err == nil {
 			return snap, nil
 		}
@@ -81,9 +84,24 @@ func isFinal(err error) bool {
 	return noQuorum || errors.Is(err, ErrTooMany) || errors.Is(err, errStopping)
 }
 
-// try runs the three steps once. skipSilent lets it leave out members that do not answer.
-func (s *Snapshot) try(ctx context.Context, skipSilent bool) error {
-	if err := s.prepareMembers(ctx, skipSilent); err != nil {
+// absences says since when members have been unreachable in every try.
+type absences map[string]time.Time
+
+// noteAnswer records a member's answer to stepPrepare, and reports whether absenceGrace is over for it.
+func (a absences) noteAnswer(member string, err error) (giveUp bool) {
+	if !errors.Is(err, peer.ErrUnreachable) {
+		delete(a, member)
+		return false
+	}
+	if _, known := a[member]; !known {
+		a[member] = time.Now()
+	}
+	return time.Since(a[member]) >= absenceGrace
+}
+
+// runSteps is one try.
+func (s *Snapshot) runSteps(ctx context.Context, absent absences) error {
+	if err := s.prepareMembers(ctx, absent); err != nil {
 		return err
 	}
 	readQuorum := func(width int) int { return s.service.router.ReadQuorum(0, width) }
@@ -99,63 +117,49 @@ func (s *Snapshot) try(ctx context.Context, skipSilent bool) error {
 
 // prepareMembers runs stepPrepare, and sorts the members into Members and Missing. It prepares the first
 // member before the others, so that concurrent organisers queue there and do not deadlock.
-func (s *Snapshot) prepareMembers(ctx context.Context, skipSilent bool) error {
-	for left := s.Ring.Names(); len(left) > 0; {
+func (s *Snapshot) prepareMembers(ctx context.Context, absent absences) (failure error) {
+	for left := s.Ring.Names(); len(left) > 0 && ctx.Err() == nil; {
 		names := left
-		if len(s.Members) == 0 {
+		if len(s.Members) == 0 && failure == nil {
 			names = left[:1]
 		}
 		left = left[len(names):]
-		answers := make([]error, len(names))
-		s.askMembers(ctx, names, message{step: stepPrepare, id: s.ID}, func(i int, err error) (stop bool) {
-			answers[i] = err
-			return false
-		})
-		if ctx.Err() != nil {
-			return ctx.Err()
-		}
-		for i, err := range answers {
-			switch name := names[i]; {
+		s.askMembers(ctx, names, message{step: stepPrepare, id: s.ID}, func(name string, err error) (stop bool) {
+			switch giveUp := absent.noteAnswer(name, err); {
 			case err == nil:
 				s.Members = append(s.Members, name)
 			case errors.Is(err, errOldRelease):
 				s.Missing = append(s.Missing, Absence{name, err.Error()})
-			case skipSilent && isSilence(err):
+			case giveUp:
 				s.Missing = append(s.Missing, Absence{name, "it does not answer"})
-				s.notifyMembers(names[i:i+1], stepRelease)
-			default:
-				return fmt.Errorf("%s: %w", name, err)
+			case failure == nil:
+				failure = fmt.Errorf("%s: %w", name, err)
 			}
-		}
+			return false
+		})
 	}
-	return nil
-}
-
-// isSilence reports whether a call has failed because its member is down, stopping or cut off.
-func isSilence(err error) bool {
-	return errors.Is(err, peer.ErrUnreachable) || errors.Is(err, peer.ErrLost) || errors.Is(err, peer.ErrTimeout)
+	slices.Sort(s.Members)
+	slices.SortFunc(s.Missing, func(a, b Absence) int { return strings.Compare(a.Member, b.Member) })
+	return cmp.Or(ctx.Err(), failure)
 }
 
 // runStep returns when all members have done a step, or as soon as one has failed to.
 func (s *Snapshot) runStep(ctx context.Context, m message) (failure error) {
-	s.askMembers(ctx, s.Members, m, func(i int, err error) (stop bool) {
+	s.askMembers(ctx, s.Members, m, func(name string, err error) (stop bool) {
 		if errors.Is(err, ErrExpired) && m.step == stepResume {
 			err = errPauseOver
 		}
 		if err != nil {
-			failure = fmt.Errorf("%s: %w", s.Members[i], err)
+			failure = fmt.Errorf("%s: %w", name, err)
 		}
 		return err != nil
 	})
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	return failure
+	return cmp.Or(ctx.Err(), failure)
 }
 
 // askMembers sends m to members, and passes each one's outcome to answer, unless answer stops it or ctx
 // ends.
-func (s *Snapshot) askMembers(ctx context.Context, names []string, m message, answer func(i int, err error) (stop bool)) {
+func (s *Snapshot) askMembers(ctx context.Context, names []string, m message, answer func(string, error) (stop bool)) {
 	router := s.service.router
 	quorum.Gather(ctx, quorum.Round[struct{}]{
 		Nodes: names,
@@ -163,7 +167,7 @@ func (s *Snapshot) askMembers(ctx context.Context, names []string, m message, an
 		Ask: func(i int, done func(struct{}, error)) {
 			s.service.callMember(names[i], m, func(err error) { done(struct{}{}, err) })
 		},
-		Answer: func(i int, _ struct{}, err error) bool { return answer(i, err) },
+		Answer: func(i int, _ struct{}, err error) bool { return answer(names[i], err) },
 	})
 }
 
