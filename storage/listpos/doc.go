@@ -10,4 +10,5 @@
 //
 // The block of a pushed element is the middle of the range plus the time of the push for the
 // right end, and minus that time for the left end. The writer's id makes positions unique.
+// A list that replaces its key takes a hash of its elements for both, so that a retry is idempotent.
 package listpos

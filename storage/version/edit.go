@@ -40,7 +40,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 		was = View{}
 	}
 	if e.Push != nil {
-		e.Changes = append(slices.Clip(e.Changes), e.Push.changes(m, was)...)
+		e.Changes = append(slices.Clip(e.Changes), e.Push.changes(m, was, e.Replace)...)
 	}
 	if alive && was.emptiedBy(e.Changes) || e.Replace && len(e.Changes) == 0 {
 		return c.Put(m, Write{Tombstone: true})

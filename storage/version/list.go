@@ -1,8 +1,11 @@
 package version
 
 import (
+	"encoding/binary"
 	"iter"
 	"slices"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynaring/dynaring/storage/listpos"
 )
@@ -23,8 +26,11 @@ type Push struct {
 }
 
 // changes returns the push as field changes, given the current list.
-func (p *Push) changes(m Mint, list View) []FieldChange {
-	maker := m.Actor.ID ^ uint64(m.Actor.Inc)<<32
+func (p *Push) changes(m Mint, list View, replaces bool) []FieldChange {
+	time, maker := uint64(m.Time), m.Actor.ID^uint64(m.Actor.Inc)<<32
+	if replaces {
+		time, maker = p.originByContent()
+	}
 	from, to, toIsNewer := list.neighbours(p)
 	changes := make([]FieldChange, len(p.Values))
 	for i, value := range p.Values {
@@ -33,9 +39,9 @@ func (p *Push) changes(m Mint, list View) []FieldChange {
 		case from != nil && to != nil:
 			at = listpos.Between(from, to, toIsNewer, maker)
 		case p.Left:
-			at = listpos.Left(to, uint64(m.Time), maker)
+			at = listpos.Left(to, time, maker)
 		default:
-			at = listpos.Right(from, uint64(m.Time), maker)
+			at = listpos.Right(from, time, maker)
 		}
 		if changes[i] = (FieldChange{Name: at, Value: value}); value == nil {
 			changes[i].Value = []byte{}
@@ -47,6 +53,21 @@ func (p *Push) changes(m Mint, list View) []FieldChange {
 		}
 	}
 	return changes
+}
+
+// originByContent returns the time and the writer for the positions of a whole new list. They
+// are a hash of its elements, so that a RESTORE or RENAME that is repeated at another node after
+// UNCERTAIN merges with the first attempt, instead of doubling the list. The time is long past, and
+// far from that of any other content, so that different lists do not interleave.
+func (p *Push) originByContent() (time, writer uint64) {
+	h := xxhash.New()
+	var length [8]byte
+	for _, value := range p.Values {
+		binary.BigEndian.PutUint64(length[:], uint64(len(value)))
+		_, _ = h.Write(length[:]) // a hash never fails
+		_, _ = h.Write(value)
+	}
+	return h.Sum64() >> logicBits, h.Sum64()
 }
 
 // neighbours returns the positions between which a push inserts its first value, and which of

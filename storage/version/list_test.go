@@ -117,3 +117,28 @@ func TestListDigest(t *testing.T) {
 		t.Error("two elements look like four")
 	}
 }
+
+// A replacement that is repeated at another node, which has not seen the first, does not double
+// the list. Replacements with other contents both survive, one behind the other.
+func TestConcurrentReplacementsOfAList(t *testing.T) {
+	t.Parallel()
+	replacement := func(actor int, values ...string) *Cell {
+		e := Edit{Kind: List, Replace: true, Push: &Push{}}
+		for _, v := range values {
+			e.Push.Values = append(e.Push.Values, []byte(v))
+		}
+		next, _, _, err := (*Cell)(nil).Edit(Mint{Actor: actorOf(actor), Time: Timestamp(1 + actor), Now: 1}, e)
+		if err != nil {
+			t.Fatal(err)
+		}
+		return next
+	}
+	first := replacement(0, "a", "b", "a")
+	if got := elements(Merge(first, replacement(1, "a", "b", "a"))); !slices.Equal(got, []string{"a", "b", "a"}) {
+		t.Errorf("the same list twice merges to %q", got)
+	}
+	got := elements(Merge(first, replacement(1, "x", "y")))
+	if !slices.Equal(got, []string{"a", "b", "a", "x", "y"}) && !slices.Equal(got, []string{"x", "y", "a", "b", "a"}) {
+		t.Errorf("two lists merge to %q", got)
+	}
+}
