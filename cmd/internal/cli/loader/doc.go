@@ -1,0 +1,17 @@
+// Package loader writes keys to a dynaring cluster, a Redis or a Valkey, as an ordinary client.
+// It serves the commands restore and copy.
+//
+// Each hash slot belongs to one writer, which has a connection to the slot's leader and pipelines
+// RESTORE commands over it. So the writes of one key stay in order. Callers wait while the queued
+// writes exceed a memory budget.
+//
+// Every write is idempotent. After a lost connection, NOQUORUM or UNCERTAIN, a writer repeats it,
+// if need be at another member.
+//
+// A large collection is first spooled, then built piece by piece under a temporary name in the
+// same hash slot, and renamed. A piece is never sent twice, because a push is not idempotent: a
+// retry starts over under a new name. The temporary key expires if the process dies.
+//
+// The package must never overwrite a key unless told to, show a part of a key under its name, or
+// drop a key without counting it.
+package loader

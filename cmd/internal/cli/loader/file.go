@@ -1,0 +1,79 @@
+package loader
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"io"
+	"iter"
+
+	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
+)
+
+// Load writes the keys and libraries of an RDB file, and flushes. If the file is damaged, the keys
+// before the damage are written.
+func (l *Loader) Load(ctx context.Context, r *rdbfile.Reader) error {
+	for {
+		record, err := r.Next()
+		if err == nil {
+			err = l.LoadRecord(ctx, record, r.Pieces())
+		}
+		if err == io.EOF {
+			return l.Flush(ctx)
+		}
+		if err != nil {
+			return cmp.Or(l.Flush(ctx), err)
+		}
+	}
+}
+
+// LoadRecord queues one record of an RDB file. It skips a key that has expired. pieces is the
+// record's value.
+func (l *Loader) LoadRecord(ctx context.Context, r *rdbfile.Record, pieces iter.Seq2[rdb.Value, error]) error {
+	switch {
+	case r.Type == rdbfile.KeyRecord:
+		return l.loadKey(ctx, r, pieces)
+	case r.Type == rdbfile.FunctionRecord && l.opts.SkipFunctions:
+	case r.Type == rdbfile.FunctionRecord && r.Unsupported != nil:
+		l.tally.countFailure(Failure{Library: true, Err: r.Unsupported})
+	case r.Type == rdbfile.FunctionRecord:
+		return l.PutFunctions(ctx, []string{string(r.Data)})
+	case r.Type == rdbfile.UsersRecord && l.opts.OnUsers != nil:
+		l.opts.OnUsers(r.Data)
+	}
+	return nil
+}
+
+func (l *Loader) loadKey(ctx context.Context, r *rdbfile.Record, pieces iter.Seq2[rdb.Value, error]) error {
+	if l.opts.Selects != nil && !l.opts.Selects(r.DB, r.Name) {
+		l.tally.countKey(filtered)
+		return nil
+	}
+	key := Key{DB: r.DB, Name: bytes.Clone(r.Name), Expiry: r.Expiry, Payload: bytes.Clone(r.Payload)}
+	for _, s := range r.Siblings {
+		if !l.hasPassed(s.Expiry) {
+			key.Siblings = append(key.Siblings, rdbfile.Sibling{Value: bytes.Clone(s.Value), Expiry: s.Expiry})
+		}
+	}
+	err := r.Unsupported
+	switch last := len(key.Siblings) - 1; {
+	case l.hasPassed(key.Expiry) && last < 0:
+		l.tally.countKey(expired)
+		return nil
+	case l.hasPassed(key.Expiry): // the next older sibling is what GET returns now
+		key.Payload = rdb.Append(nil, rdb.Value{String: key.Siblings[last].Value})
+		key.Expiry, key.Siblings = key.Siblings[last].Expiry, key.Siblings[:last]
+		return l.Put(ctx, key)
+	case key.Payload != nil && (err == nil || !l.servers.dynaring): // Redis may know the type
+		return l.Put(ctx, key)
+	case err == nil:
+		if err = l.PutPieces(ctx, key, pieces); err == nil || !rdbfile.Skipped(err) {
+			return err
+		}
+	}
+	l.tally.countFailure(Failure{DB: key.DB, Key: key.Name, Err: err})
+	return nil
+}
+
+func (l *Loader) hasPassed(expiry int64) bool { return expiry != 0 && expiry <= l.Now().UnixMilli() }

@@ -1,0 +1,235 @@
+package loader
+
+import (
+	"bytes"
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/ring"
+)
+
+const (
+	temporaryPrefix = "dynaring:loading:"
+	// temporarySeconds is the time to live of a temporary key. Each piece renews it.
+	temporarySeconds = 120
+	cleanupTimeout   = time.Second
+)
+
+var errTemporaryChanged = refusal{errors.New("its temporary key has expired, or another client has changed it: try again")}
+
+// IsTemporary reports whether a key is one in which a loader builds a large value.
+func IsTemporary(key []byte) bool { return bytes.HasPrefix(key, []byte(temporaryPrefix)) }
+
+// temporaryName returns an unused name in a hash slot. It searches for one, because not every key
+// can be put in a hash tag.
+func temporaryName(slot uint16) string {
+	prefix := []byte(temporaryPrefix + rand.Text() + ":")
+	prefix = slices.Grow(prefix, 16)
+	for n := int64(0); ; n++ {
+		if name := strconv.AppendInt(prefix, n, 36); ring.Slot(name) == slot {
+			return string(name)
+		}
+	}
+}
+
+func (wr *writer) equalsLarge(ctx context.Context, w *write) (bool, error) {
+	var found Digest
+	for piece, err := range ReadPieces(ctx, wr.link.conn, w.Name) {
+		if err != nil || piece.Kind != w.spool.kind {
+			return false, err
+		}
+		found.Add(piece)
+		wr.link.allowBytes(maxBatchBytes)
+	}
+	return found.Sum() == w.spool.digest.Sum(), nil
+}
+
+// storeLarge builds a collection under a new temporary name, and renames it.
+func (wr *writer) storeLarge(ctx context.Context, w *write) error {
+	b := builder{link: wr.link, name: temporaryName(ring.Slot(w.Name)), spool: w.spool, now: wr.Now}
+	err := b.build(ctx)
+	if err == nil {
+		err = b.rename(ctx, &w.Key, wr.opts.Replace)
+	}
+	if err != nil {
+		wr.removeTemporary(ctx, w.DB, b.name)
+	}
+	return err
+}
+
+// removeTemporary deletes a key at the first member that answers quickly. It works after an
+// interrupt too. If it fails, the key expires.
+func (wr *writer) removeTemporary(ctx context.Context, db int, name string) {
+	for _, addr := range wr.link.addrs {
+		k := link{target: wr.link.target.At(addr)}
+		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
+		err := k.try(ctx, db, func() error { return k.conn.Del(ctx, name).Err() })
+		cancel()
+		if k.disconnect(); err == nil {
+			return
+		}
+	}
+}
+
+// builder is one attempt to fill a temporary key.
+type builder struct {
+	link   *link
+	name   string
+	spool  *spool
+	now    func() time.Time
+	exists bool
+	length int64 // that the key must have by now
+}
+
+func (b *builder) build(ctx context.Context) error {
+	if b.spool.kind == rdb.Stream {
+		if err := b.create(ctx, emptyStream(b.spool)); err != nil {
+			return err
+		}
+	}
+	for piece, err := range b.spool.pieces() {
+		switch {
+		case err != nil:
+		case b.exists:
+			err = b.extend(ctx, piece)
+		default:
+			err = b.create(ctx, piece)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	if b.spool.kind == rdb.Stream {
+		if err := b.setStreamPositions(ctx); err != nil {
+			return err
+		}
+	}
+	length, err := b.link.conn.Do(ctx, collectionCommands[b.spool.kind].length, b.name).Int64()
+	if err == nil && length != b.length {
+		return errTemporaryChanged
+	}
+	return err
+}
+
+// create uses RESTORE, so that the key never exists without an expiry.
+func (b *builder) create(ctx context.Context, v rdb.Value) error {
+	payload := rdb.Append(nil, v)
+	b.exists, b.length = true, int64(countElements(v))
+	b.link.allowBytes(int64(len(payload)))
+	return b.link.conn.Do(ctx, "restore", b.name, temporarySeconds*1000, payload).Err()
+}
+
+var collectionCommands = map[rdb.Kind]struct{ add, length string }{
+	rdb.Hash:      {"hset", "hlen"},
+	rdb.List:      {"rpush", "llen"},
+	rdb.Set:       {"sadd", "scard"},
+	rdb.SortedSet: {"zadd", "zcard"},
+	rdb.Stream:    {"xadd", "xlen"},
+}
+
+func (b *builder) extend(ctx context.Context, v rdb.Value) error {
+	size, _ := v.Size()
+	b.link.allowBytes(int64(size))
+	pipe := b.link.conn.Pipeline()
+	var added *redis.Cmd
+	if v.Kind == rdb.Stream {
+		for _, e := range v.Stream.Entries {
+			pipe.Do(ctx, appendArgs([]any{"xadd", b.name, formatID(e.ID)}, e.Pairs)...)
+		}
+	} else {
+		added = pipe.Do(ctx, appendElements([]any{collectionCommands[v.Kind].add, b.name}, v)...)
+	}
+	pipe.Expire(ctx, b.name, temporarySeconds*time.Second)
+	if err := firstError(pipe.Exec(ctx)); err != nil {
+		return err
+	}
+	n := int64(countElements(v))
+	if v.Kind != rdb.Stream && v.Kind != rdb.List {
+		n, _ = added.Int64() // HSCAN and its kin may return a member twice
+	}
+	b.length += n
+	return nil
+}
+
+func appendElements(args []any, v rdb.Value) []any {
+	if v.Kind != rdb.SortedSet {
+		return appendArgs(appendArgs(appendArgs(args, v.Pairs), v.Elements), v.Members)
+	}
+	for i, member := range v.Members {
+		args = append(args, strconv.FormatFloat(v.Scores[i], 'g', -1, 64), member)
+	}
+	return args
+}
+
+func appendArgs(args []any, words [][]byte) []any {
+	for _, w := range words {
+		args = append(args, w)
+	}
+	return args
+}
+
+func formatID(id rdb.ID) string { return fmt.Sprintf("%d-%d", id.Ms, id.Seq) }
+
+// emptyStream returns the stream before its entries are added. It has the groups already, because
+// only RESTORE can make an entry pending that has been deleted since.
+func emptyStream(s *spool) rdb.Value {
+	empty := &rdb.StreamData{Groups: slices.Clone(s.stream.Groups)}
+	empty.Added = s.stream.Added - min(s.stream.Added, uint64(s.elements))
+	for i := range empty.Groups {
+		empty.Groups[i].Read = -1
+	}
+	return rdb.Value{Kind: rdb.Stream, Stream: empty}
+}
+
+// setStreamPositions restores the counters of a stream, and how far each group has read.
+func (b *builder) setStreamPositions(ctx context.Context) error {
+	s := &b.spool.stream
+	return firstError(b.link.conn.Pipelined(ctx, func(pipe redis.Pipeliner) error {
+		pipe.Do(ctx, "xsetid", b.name, formatID(s.Last), "entriesadded", s.Added, "maxdeletedid", formatID(s.MaxDeleted))
+		for _, g := range s.Groups {
+			pipe.Do(ctx, "xgroup", "setid", b.name, g.Name, formatID(g.Last), "entriesread", max(g.Read, -1))
+		}
+		return nil
+	}))
+}
+
+// rename gives the temporary key its expiry and its name, in one transaction.
+func (b *builder) rename(ctx context.Context, key *Key, replace bool) error {
+	const bytesPerElement = 64 // a server's work, in terms of transfer
+	b.link.allowBytes(b.spool.bytes + bytesPerElement*b.length)
+	command := "renamenx"
+	if replace {
+		command = "rename"
+	}
+	var renamed *redis.Cmd
+	err := firstError(b.link.conn.TxPipelined(ctx, func(tx redis.Pipeliner) error {
+		if key.Expiry == 0 {
+			tx.Do(ctx, "persist", b.name)
+		} else {
+			tx.Do(ctx, "pexpireat", b.name, key.Expiry)
+		}
+		renamed = tx.Do(ctx, command, b.name, key.Name)
+		tx.Do(ctx, "del", b.name)
+		return nil
+	}))
+	switch missing := redis.HasErrorPrefix(err, "no such key"); {
+	case missing && key.Expiry != 0 && key.Expiry <= b.now().UnixMilli():
+		if replace {
+			return b.link.conn.Do(ctx, "del", key.Name).Err()
+		}
+		return nil
+	case missing:
+		return errTemporaryChanged
+	case err == nil && renamed.Val() == int64(0):
+		return refusal{ErrExists}
+	}
+	return err
+}

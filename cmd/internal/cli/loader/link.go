@@ -1,0 +1,206 @@
+package loader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+)
+
+const (
+	// replyTimeout is how long a server may take for a pipeline before it counts as frozen. Large
+	// pipelines get more time, at minBytesPerSecond.
+	replyTimeout      = 10 * time.Second
+	minBytesPerSecond = 256 << 10
+
+	maxOutageSeconds = 60 // without progress at any member, before the loader gives up
+	minBackoff       = 20 * time.Millisecond
+	maxBackoff       = time.Second
+	triesPerServer   = 3 // of a server that answers, but with transient errors
+)
+
+var errTimeout = fmt.Errorf("the reply is overdue: %w", context.DeadlineExceeded)
+
+// link is one connection, which moves on to the next address when its server fails. It is for
+// one goroutine.
+type link struct {
+	target connect.Target // the current server
+	addrs  []string
+	at     int
+
+	client   *redis.Client // nil while disconnected
+	conn     *redis.Conn
+	db       int
+	watchdog *time.Timer
+	failing  time.Time // since when attempts fail; zero after progress
+}
+
+// retry runs attempt on a connection that has selected db, until its error is not transient. The
+// attempt must be idempotent. The result is nil, a refusal, or a final error.
+func (k *link) retry(ctx context.Context, db int, attempt func() error) error {
+	k.noteProgress()
+	for tries := 1; ; tries++ {
+		err := k.try(ctx, db, attempt)
+		switch {
+		case err == nil || isRefusal(err):
+			return err
+		case ctx.Err() != nil:
+			return context.Cause(ctx)
+		case !IsTransient(err):
+			return k.target.Explain(err)
+		case k.failing.IsZero():
+			k.failing, tries = time.Now(), 1
+		case time.Since(k.failing) > maxOutageSeconds*time.Second:
+			return fmt.Errorf("giving up after %d seconds without progress: %w", maxOutageSeconds, k.target.Explain(err))
+		}
+		if addr, moved := redis.IsMovedError(err); moved {
+			k.moveTo(bracketHost(addr))
+		} else if !isReply(err) || tries%triesPerServer == 0 {
+			k.at = (k.at + 1) % len(k.addrs)
+			k.moveTo(k.addrs[k.at])
+		}
+		select {
+		case <-time.After(min(minBackoff<<min(tries-1, 10), maxBackoff)):
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		}
+	}
+}
+
+// noteProgress tells retry that a failing attempt has achieved something.
+func (k *link) noteProgress() { k.failing = time.Time{} }
+
+// try runs one attempt. The client library cannot interrupt a read, so a timeout or the end of
+// ctx closes the connection.
+func (k *link) try(ctx context.Context, db int, attempt func() error) error {
+	if k.client == nil {
+		k.client = k.target.Client(-1)
+		k.conn, k.db = k.client.Conn(), 0
+	}
+	client := k.client
+	abort := func() { client.Close() }
+	defer context.AfterFunc(ctx, abort)()
+	k.watchdog = time.AfterFunc(replyTimeout, abort)
+	err := k.selectDatabase(ctx, db)
+	if err == nil {
+		err = attempt()
+	}
+	if !k.watchdog.Stop() {
+		k.disconnect()
+		if err != nil && !isRefusal(err) {
+			return errTimeout
+		}
+	}
+	return err
+}
+
+// allowBytes restarts the watchdog, for an exchange of n bytes.
+func (k *link) allowBytes(n int64) {
+	if k.watchdog.Stop() {
+		k.watchdog.Reset(replyTimeout + time.Duration(n/minBytesPerSecond)*time.Second)
+	}
+}
+
+// selectDatabase waits for the reply: writes that were pipelined behind a failed SELECT would go
+// to the wrong database.
+func (k *link) selectDatabase(ctx context.Context, db int) error {
+	if db == k.db {
+		return nil
+	}
+	err := k.conn.Select(ctx, db).Err()
+	switch {
+	case err == nil:
+		k.db = db
+	case isRefusal(err):
+		return &databaseError{db, err.Error()}
+	}
+	return err
+}
+
+func (k *link) moveTo(addr string) {
+	k.disconnect()
+	k.target = k.target.At(addr)
+}
+
+func (k *link) disconnect() {
+	if k.client != nil {
+		k.conn.Close()
+		k.client.Close()
+		k.client, k.conn = nil, nil
+	}
+}
+
+// databaseError is the final error for a database that cannot be selected.
+type databaseError struct {
+	db    int
+	reply string
+}
+
+func (e *databaseError) Error() string {
+	advice := fmt.Sprintf("start its nodes with --databases %d", e.db+1)
+	if strings.Contains(e.reply, "cluster mode") {
+		advice = "a port for cluster clients has only database 0"
+	}
+	return fmt.Sprintf("there is no database %d (%s): %s", e.db, e.reply, advice)
+}
+
+// refusal is the failure of one key that the loader itself has found.
+type refusal struct{ error }
+
+func (r refusal) Unwrap() error { return r.error }
+
+// Error replies, by how they begin. Any other concerns only its key.
+var (
+	transientReplies = []string{
+		"NOQUORUM", "UNCERTAIN", "LOADING", "TRYAGAIN", "BUSY ", "MOVED", "ASK ", "CLUSTERDOWN", "MASTERDOWN",
+		"ERR this node", "ERR max number of clients",
+	}
+	finalReplies = []string{
+		"NOAUTH", "WRONGPASS", "READONLY", "OOM", "MISCONF", "NOREPLICAS",
+		"ERR nothing was stored: disk full", "ERR unknown command",
+	}
+)
+
+func isReply(err error) bool {
+	_, ok := errors.AsType[redis.Error](err)
+	return ok
+}
+
+func isReplyOf(err error, beginnings []string) bool {
+	text := strings.TrimPrefix(err.Error(), "EXECABORT Transaction discarded because of: ")
+	return isReply(err) && slices.ContainsFunc(beginnings, func(b string) bool { return strings.HasPrefix(text, b) })
+}
+
+// IsTransient reports whether a command may succeed if it is sent again. It may also have taken
+// effect already.
+func IsTransient(err error) bool {
+	_, refused := errors.AsType[refusal](err)
+	_, noDatabase := errors.AsType[*databaseError](err)
+	switch {
+	case err == nil || refused || noDatabase:
+		return false
+	case errors.Is(err, redis.TxFailedErr):
+		return true
+	case isReply(err):
+		return isReplyOf(err, transientReplies)
+	}
+	return !connect.IsTLSMismatch(err)
+}
+
+// isRefusal reports whether an error concerns one key, so that the others can go on.
+func isRefusal(err error) bool {
+	if _, ok := errors.AsType[refusal](err); ok {
+		return true
+	}
+	if !isReply(err) || IsTransient(err) || isReplyOf(err, finalReplies) {
+		return false
+	}
+	commandDenied := redis.HasErrorPrefix(err, "NOPERM") && strings.HasSuffix(err.Error(), "' command")
+	return !commandDenied
+}

@@ -1,0 +1,247 @@
+package loader
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"iter"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/coordinator/command/rdb"
+)
+
+// pageSize is how many elements one command reads.
+const pageSize = 512
+
+// Client sends commands in RESP2. The clients and connections of go-redis implement it.
+type Client interface {
+	Do(ctx context.Context, args ...any) *redis.Cmd
+}
+
+// ReadPieces reads a key of any size, page by page. A key that does not exist has no pieces. The
+// last piece of a stream has its counters and groups. The pieces are no snapshot: if the key
+// changes meanwhile, elements may be missing or come twice.
+func ReadPieces(ctx context.Context, c Client, key []byte) iter.Seq2[rdb.Value, error] {
+	return func(yield func(rdb.Value, error) bool) {
+		r := pieceReader{client: c, key: key, yield: func(v rdb.Value) bool { return yield(v, nil) }}
+		if err := r.readKey(ctx); err != nil {
+			yield(rdb.Value{}, err)
+		}
+	}
+}
+
+// pieceReader reads one key. Its methods return nil as soon as yield returns false.
+type pieceReader struct {
+	client Client
+	key    []byte
+	yield  func(rdb.Value) bool
+}
+
+func (r *pieceReader) readKey(ctx context.Context) error {
+	kind, err := r.client.Do(ctx, "type", r.key).Text()
+	if err != nil {
+		return err
+	}
+	switch kind {
+	case "none":
+		return nil
+	case "string":
+		return r.readString(ctx)
+	case "list":
+		return r.readList(ctx)
+	case "hash":
+		return r.scanMembers(ctx, "hscan", rdb.Hash)
+	case "set":
+		return r.scanMembers(ctx, "sscan", rdb.Set)
+	case "zset":
+		return r.scanMembers(ctx, "zscan", rdb.SortedSet)
+	case "stream":
+		return r.readStream(ctx)
+	}
+	return refusal{fmt.Errorf("a value of the type %s cannot be read in pieces", kind)}
+}
+
+func (r *pieceReader) readString(ctx context.Context) error {
+	text, err := r.client.Do(ctx, "get", r.key).Text()
+	if err == nil {
+		r.yield(rdb.Value{String: []byte(text)})
+	}
+	if errors.Is(err, redis.Nil) {
+		return nil
+	}
+	return err
+}
+
+func (r *pieceReader) readList(ctx context.Context) error {
+	for from := 0; ; from += pageSize {
+		page, err := r.client.Do(ctx, "lrange", r.key, from, from+pageSize-1).Slice()
+		if len(page) == 0 || !r.yield(rdb.Value{Kind: rdb.List, Elements: stringsOf(page)}) {
+			return err
+		}
+	}
+}
+
+func (r *pieceReader) scanMembers(ctx context.Context, command string, kind rdb.Kind) error {
+	for cursor := any("0"); ; {
+		reply, err := r.client.Do(ctx, command, r.key, cursor, "count", pageSize).Slice()
+		if err != nil {
+			return err
+		}
+		if len(reply) != 2 {
+			return fmt.Errorf("unexpected reply to %s", command)
+		}
+		v, err := valueOfPage(kind, stringsOf(reply[1]))
+		if cursor = reply[0]; err != nil || countElements(v) > 0 && !r.yield(v) || cursor == "0" {
+			return err
+		}
+	}
+}
+
+func valueOfPage(kind rdb.Kind, words [][]byte) (rdb.Value, error) {
+	v := rdb.Value{Kind: kind}
+	switch kind {
+	case rdb.Hash:
+		v.Pairs = words
+	case rdb.Set:
+		v.Members = words
+	case rdb.SortedSet:
+		for i := 0; i+1 < len(words); i += 2 {
+			score, err := strconv.ParseFloat(string(words[i+1]), 64)
+			if err != nil {
+				return v, err
+			}
+			v.Members, v.Scores = append(v.Members, words[i]), append(v.Scores, score)
+		}
+	}
+	return v, nil
+}
+
+func (r *pieceReader) readStream(ctx context.Context) error {
+	for from := "-"; ; {
+		rows, err := r.readRows(ctx, 2, "xrange", r.key, from, "+", "count", pageSize)
+		if err != nil {
+			return err
+		}
+		page := &rdb.StreamData{}
+		for _, row := range rows {
+			page.Entries = append(page.Entries, rdb.Entry{ID: idOf(row[0]), Pairs: stringsOf(row[1])})
+		}
+		last := len(rows) < pageSize
+		if last {
+			if err := r.readStreamState(ctx, page); err != nil {
+				return err
+			}
+		}
+		if !r.yield(rdb.Value{Kind: rdb.Stream, Stream: page}) || last {
+			return nil
+		}
+		from = "(" + formatID(page.Entries[pageSize-1].ID)
+	}
+}
+
+func (r *pieceReader) readStreamState(ctx context.Context, s *rdb.StreamData) error {
+	reply, err := r.client.Do(ctx, "xinfo", "stream", r.key).Result()
+	if err != nil {
+		return err
+	}
+	info := fieldsOf(reply)
+	s.Last, s.MaxDeleted = idOf(info["last-generated-id"]), idOf(info["max-deleted-entry-id"])
+	s.Added = uint64(max(intOf(info["entries-added"]), intOf(info["length"]))) // Redis 6 does not count
+	groups, err := r.client.Do(ctx, "xinfo", "groups", r.key).Slice()
+	if err != nil {
+		return err
+	}
+	for _, reply := range groups {
+		info := fieldsOf(reply)
+		g := rdb.Group{Name: bytesOf(info["name"]), Last: idOf(info["last-delivered-id"]), Read: -1}
+		if n, known := info["entries-read"].(int64); known {
+			g.Read = n
+		}
+		if err := r.readGroup(ctx, &g); err != nil {
+			return err
+		}
+		s.Groups = append(s.Groups, g)
+	}
+	return nil
+}
+
+// readGroup adds the consumers and the pending entries to a group.
+func (r *pieceReader) readGroup(ctx context.Context, g *rdb.Group) error {
+	index := map[string]int{}
+	consumer := func(name []byte, idle any) int {
+		if _, known := index[string(name)]; !known {
+			index[string(name)] = len(g.Consumers)
+			g.Consumers = append(g.Consumers, rdb.Consumer{Name: name, Seen: idleSince(idle)})
+		}
+		return index[string(name)]
+	}
+	consumers, err := r.client.Do(ctx, "xinfo", "consumers", r.key, g.Name).Slice()
+	if err != nil {
+		return err
+	}
+	for _, reply := range consumers {
+		info := fieldsOf(reply)
+		consumer(bytesOf(info["name"]), info["idle"])
+	}
+	for from := "-"; ; {
+		rows, err := r.readRows(ctx, 4, "xpending", r.key, g.Name, from, "+", pageSize)
+		for _, row := range rows {
+			g.Pending = append(g.Pending, rdb.Pending{
+				ID: idOf(row[0]), Consumer: consumer(bytesOf(row[1]), row[2]),
+				Delivered: idleSince(row[2]), Times: uint64(intOf(row[3])),
+			})
+		}
+		if len(rows) < pageSize {
+			return err
+		}
+		from = "(" + formatID(g.Pending[len(g.Pending)-1].ID)
+	}
+}
+
+// readRows sends a command whose reply is an array of arrays with width items.
+func (r *pieceReader) readRows(ctx context.Context, width int, args ...any) ([][]any, error) {
+	reply, err := r.client.Do(ctx, args...).Slice()
+	rows := make([][]any, len(reply))
+	for i := range reply {
+		rows[i], _ = reply[i].([]any)
+	}
+	if slices.ContainsFunc(rows, func(row []any) bool { return len(row) < width }) {
+		return nil, fmt.Errorf("unexpected reply to %s", args[0])
+	}
+	return rows, err
+}
+
+func idleSince(idle any) int64 { return time.Now().UnixMilli() - intOf(idle) }
+
+func intOf(reply any) int64 {
+	n, _ := reply.(int64)
+	return n
+}
+
+func bytesOf(reply any) []byte {
+	s, _ := reply.(string)
+	return []byte(s)
+}
+
+func stringsOf(reply any) [][]byte {
+	items, _ := reply.([]any)
+	words := make([][]byte, len(items))
+	for i, item := range items {
+		words[i] = bytesOf(item)
+	}
+	return words
+}
+
+// idOf returns 0-0 for a field that the server does not have.
+func idOf(reply any) (id rdb.ID) {
+	text, _ := reply.(string)
+	ms, seq, _ := strings.Cut(text, "-")
+	id.Ms, _ = strconv.ParseUint(ms, 10, 64)
+	id.Seq, _ = strconv.ParseUint(seq, 10, 64)
+	return id
+}

@@ -1,0 +1,198 @@
+package loader
+
+import (
+	"context"
+	"net"
+	"slices"
+	"strconv"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/ring"
+)
+
+const (
+	writersPerServer = 2 // while one waits for its replies, the server works for the other
+	maxPieceBytes    = 256 << 10
+	probeTimeout     = 2 * time.Second // for a member to say who it is
+)
+
+// servers is what the loader knows about its target. It does not change: writers find their way
+// after a failure by trying the next address, and by MOVED.
+type servers struct {
+	target      connect.Target
+	dynaring    bool
+	sharded     bool     // a Redis Cluster
+	addrs       []string // the reachable members; at least one
+	leaders     [ring.Slots]uint16
+	pieceBytes  int
+	clockOffset time.Duration // the target's clock minus ours
+}
+
+// discoverServers asks the target what it is. The user may lack the permission for any of the
+// questions; the loader then writes through the one address that it was given.
+func discoverServers(ctx context.Context, target connect.Target) (*servers, error) {
+	client := target.Client(replyTimeout)
+	defer client.Close()
+	defer context.AfterFunc(ctx, func() { client.Close() })()
+	if err := client.Ping(ctx).Err(); err != nil && !redis.HasErrorPrefix(err, "NOPERM") && !redis.IsLoadingError(err) {
+		return nil, target.Explain(err)
+	}
+	s := &servers{target: target, pieceBytes: maxPieceBytes}
+	if now, err := client.Time(ctx).Result(); err == nil {
+		s.clockOffset = time.Until(now)
+	}
+	const maxValue = "proto-max-bulk-len"
+	if n, err := strconv.Atoi(client.ConfigGet(ctx, maxValue).Val()[maxValue]); err == nil {
+		s.pieceBytes = min(maxPieceBytes, n/2)
+	}
+	// DGET without a key fails either way, but unlike INFO it needs no permission to tell.
+	err := client.Do(ctx, "DGET").Err()
+	s.dynaring = err != nil && !strings.Contains(err.Error(), "unknown command")
+	nodes := parseClusterNodes(client.ClusterNodes(ctx).Val())
+	if s.dynaring {
+		s.assignSlots(nodes, probeMembers(ctx, target, memberAddrs(ctx, client, target.UsesTLS())))
+	} else if s.sharded = len(nodes) > 0; s.sharded {
+		s.assignSlots(nodes, probeMembers(ctx, target, masterAddrs(nodes)))
+	}
+	if len(s.addrs) == 0 {
+		s.addrs = []string{target.Addr()}
+	}
+	return s, ctx.Err()
+}
+
+// clusterNode is a line of CLUSTER NODES.
+type clusterNode struct {
+	id, addr string
+	slots    []string // such as "5" and "10-20"
+}
+
+func parseClusterNodes(text string) (nodes []clusterNode) {
+	const firstSlotField = 8
+	for line := range strings.Lines(text) {
+		if f := strings.Fields(line); len(f) >= firstSlotField {
+			addr, _, _ := strings.Cut(f[1], "@")
+			nodes = append(nodes, clusterNode{id: f[0], addr: addr, slots: f[firstSlotField:]})
+		}
+	}
+	return nodes
+}
+
+func masterAddrs(nodes []clusterNode) (addrs []string) {
+	for _, n := range nodes {
+		if len(n.slots) > 0 {
+			addrs = append(addrs, bracketHost(n.addr))
+		}
+	}
+	return addrs
+}
+
+// bracketHost converts an address of Redis Cluster, which leaves IPv6 hosts bare.
+func bracketHost(addr string) string {
+	i := strings.LastIndexByte(addr, ':')
+	return net.JoinHostPort(strings.Trim(addr[:max(i, 0)], "[]"), addr[i+1:])
+}
+
+// memberAddrs returns the addresses at which the members of a dynaring cluster serve all keys.
+func memberAddrs(ctx context.Context, client *redis.Client, tls bool) (addrs []string) {
+	field := "addr"
+	if tls {
+		field = "tls-addr"
+	}
+	members, _ := fieldsOf(client.Do(ctx, "DCLUSTER", "STATUS").Val())["members"].([]any)
+	for _, m := range members {
+		if addr, _ := fieldsOf(m)[field].(string); addr != "" {
+			addrs = append(addrs, addr)
+		}
+	}
+	return addrs
+}
+
+// fieldsOf reads a map reply, which in RESP2 is alternating names and values.
+func fieldsOf(reply any) map[string]any {
+	items, _ := reply.([]any)
+	fields := map[string]any{}
+	for i := 0; i+1 < len(items); i += 2 {
+		name, _ := items[i].(string)
+		fields[name] = items[i+1]
+	}
+	return fields
+}
+
+// probeMembers returns the addresses that answer, by the node ID that they answer with. Behind
+// address translation, a member's address may lead nowhere, or to an unrelated server.
+func probeMembers(ctx context.Context, target connect.Target, addrs []string) map[string]string {
+	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
+	defer cancel()
+	ids := make([]string, len(addrs))
+	var probes sync.WaitGroup
+	for i, addr := range addrs {
+		probes.Go(func() {
+			client := target.At(addr).Client(probeTimeout)
+			defer client.Close()
+			ids[i] = client.ClusterMyID(ctx).Val()
+		})
+	}
+	probes.Wait()
+	byID := map[string]string{}
+	for i, id := range ids {
+		byID[id] = addrs[i]
+	}
+	return byID
+}
+
+// assignSlots gives each slot to its leader. The slots of a leader that cannot be reached are
+// spread over the other members, which forward them.
+func (s *servers) assignSlots(nodes []clusterNode, addrByID map[string]string) {
+	nodes = slices.DeleteFunc(nodes, func(n clusterNode) bool { return addrByID[n.id] == "" })
+	if len(nodes) == 0 {
+		return
+	}
+	for slot := range s.leaders {
+		s.leaders[slot] = uint16(slot / writersPerServer % len(nodes))
+	}
+	for i, n := range nodes {
+		s.addrs = append(s.addrs, addrByID[n.id])
+		for _, r := range n.slots {
+			first, last := parseSlotRange(r)
+			for slot := first; slot <= min(last, ring.Slots-1); slot++ {
+				s.leaders[slot] = uint16(i)
+			}
+		}
+	}
+}
+
+// parseSlotRange returns an empty range for anything else, such as a slot that is migrating.
+func parseSlotRange(text string) (first, last int) {
+	from, to, isRange := strings.Cut(text, "-")
+	if !isRange {
+		to = from
+	}
+	first, err := strconv.Atoi(from)
+	if err != nil {
+		return 0, -1
+	}
+	last, _ = strconv.Atoi(to)
+	return first, last
+}
+
+func (s *servers) writerCount() int { return len(s.addrs) * writersPerServer }
+
+func (s *servers) writerOf(slot uint16) int {
+	return int(s.leaders[slot])*writersPerServer + int(slot)%writersPerServer
+}
+
+// linkFor returns a link that begins at a writer's own server. The address that the user gave is
+// among its fallbacks, because it may be a load balancer that knows newer members.
+func (s *servers) linkFor(writer int) *link {
+	home := writer / writersPerServer
+	addrs := slices.Concat(s.addrs[home:], s.addrs[:home])
+	if !slices.Contains(addrs, s.target.Addr()) {
+		addrs = append(addrs, s.target.Addr())
+	}
+	return &link{target: s.target.At(addrs[0]), addrs: addrs}
+}

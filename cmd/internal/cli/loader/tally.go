@@ -1,0 +1,77 @@
+package loader
+
+import (
+	"errors"
+	"sync"
+)
+
+// outcome is what has become of a key that has not failed.
+type outcome int
+
+const (
+	written outcome = iota
+	replaced
+	deleted
+	equal
+	expired
+	filtered
+)
+
+// tally counts outcomes, and reports them to the callbacks. These run under its mutex, so that
+// they need none.
+type tally struct {
+	opts Options
+
+	mu     sync.Mutex
+	counts Counts
+}
+
+func (t *tally) snapshot() Counts {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.counts
+}
+
+func (t *tally) countKey(o outcome) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	c := &t.counts
+	*[...]*int64{
+		written: &c.Written, replaced: &c.Replaced, deleted: &c.Deleted,
+		equal: &c.Equal, expired: &c.Expired, filtered: &c.Filtered,
+	}[o]++
+	if t.opts.OnKeys != nil {
+		t.opts.OnKeys(1)
+	}
+}
+
+func (t *tally) countLibrary() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.counts.Libraries++
+}
+
+func (t *tally) countDroppedSiblings() {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	t.counts.SiblingsDropped++
+}
+
+func (t *tally) countFailure(f Failure) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	switch {
+	case f.Library:
+		t.counts.LibrariesFailed++
+	case errors.Is(f.Err, ErrExists):
+		t.counts.Existing++
+	default:
+		t.counts.Failed++
+	}
+	if t.opts.OnFailure != nil {
+		t.opts.OnFailure(f)
+	}
+	if t.opts.OnKeys != nil && !f.Library {
+		t.opts.OnKeys(1)
+	}
+}
