@@ -7,6 +7,7 @@ import (
 	"encoding/base64"
 	"errors"
 	"fmt"
+	"strings"
 	"time"
 
 	"github.com/minio/minio-go/v7"
@@ -22,6 +23,10 @@ const (
 	partsPerSize = 1000
 
 	abortTimeout = 10 * time.Second
+
+	// uploadAbandonedAfter is the age at which an unfinished upload counts as left by a killed
+	// process.
+	uploadAbandonedAfter = 7 * 24 * time.Hour
 )
 
 var errTooLarge = errors.New("the backup is too large for S3: gzip it, or save it to a folder")
@@ -51,8 +56,23 @@ func (b *bucket) create(ctx context.Context, name string) (Upload, error) {
 	if err != nil {
 		return nil, b.explain(name, err)
 	}
+	b.abortAbandoned(ctx)
 	ctx, cancel := context.WithCancel(ctx)
 	return &multipartUpload{ctx: ctx, cancel: cancel, bucket: b, name: name, id: id}, nil
+}
+
+// abortAbandoned frees the parts of backups whose writers were killed: they are invisible, but
+// billed. A failure here is no reason to make no backup.
+func (b *bucket) abortAbandoned(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, abortTimeout)
+	defer cancel()
+	page, _ := b.client.ListMultipartUploads(ctx, b.name, b.prefix, "", "", "/", 0)
+	for _, upload := range page.Uploads {
+		backup, ours := parseName(strings.TrimPrefix(upload.Key, b.prefix))
+		if ours && time.Since(backup.Time) > uploadAbandonedAfter {
+			_ = b.client.AbortMultipartUpload(ctx, b.name, upload.Key, upload.UploadID)
+		}
+	}
 }
 
 func (u *multipartUpload) key() string { return u.bucket.prefix + u.name }
@@ -124,6 +144,6 @@ func (u *multipartUpload) Abort() {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(u.ctx), abortTimeout)
 	defer cancel()
-	// If this fails too, the parts stay invisible, until the bucket's lifecycle rule removes them.
+	// If this fails too, the parts stay invisible, and are left to abortAbandoned.
 	_ = u.bucket.client.AbortMultipartUpload(ctx, u.bucket.name, u.key(), u.id)
 }
