@@ -13,6 +13,7 @@ import (
 	"github.com/peterbourgon/ff/v3/ffcli"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/cmd/internal/cli/backup"
 	"github.com/dynaring/dynaring/cmd/internal/cli/cluster"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy"
 	"github.com/dynaring/dynaring/cmd/internal/cli/fork"
@@ -56,6 +57,7 @@ func rootCommand(out cli.Output, args []string) *ffcli.Command {
 		serve.Command(out.Stderr, args, currentVersion()),
 		local.Command(out),
 		cluster.Command(out),
+		backup.Command(out, args),
 		dbcopy.Command(out),
 		cli.Group("dynaring ring", "Compare ways to assign the ring to nodes.", simulate.Command(out.Stdout)),
 		fork.Command(out.Stdout),

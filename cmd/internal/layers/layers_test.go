@@ -30,7 +30,7 @@ var lines = [][]string{
 	{"cmd/internal/cli/local"},
 	{"cmd/internal/cli/serve"},
 	{
-		"cmd/internal/blackbox", "cmd/internal/cli/cluster", "cmd/internal/cli/settings",
+		"cmd/internal/blackbox", "cmd/internal/cli/backup", "cmd/internal/cli/cluster", "cmd/internal/cli/settings",
 		"cmd/internal/cli/simulate", "cmd/internal/sim",
 	},
 	{"cmd/internal/cli/dbcopy"},

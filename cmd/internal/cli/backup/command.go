@@ -1,0 +1,109 @@
+package backup
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"os/signal"
+	"regexp"
+	"slices"
+	"syscall"
+
+	"github.com/peterbourgon/ff/v3"
+	"github.com/peterbourgon/ff/v3/ffcli"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/cmd/internal/destination"
+)
+
+// standardStream is the target that stands for standard output, or for standard input.
+const standardStream = "-"
+
+const help = `The cluster keeps serving. The backup is an RDB file, which dynaring restore,
+redis-server 7.0 and Valkey load. It gets its name only when it is whole. TARGET is one of:
+
+  FILE                   replaced if it exists; gzipped if it ends in .gz
+  FOLDER/                a new file, named after the cluster and the time
+  s3://BUCKET/PREFIX     the same in S3; one object if it ends in .rdb or .gz
+  -                      standard output
+
+  dynaring backup backups/ -a 127.0.0.1:7001            make a backup
+  dynaring backup backups/ -a 127.0.0.1:7001 --verify   make one, and read it back
+  dynaring backup backups/ --verify                     only read the newest back
+
+The exit code is 0 if all that was asked for is done, and 1 otherwise.`
+
+var (
+	errNoTarget = errors.New("name one file, folder, s3://BUCKET/PREFIX, or - for standard output: " +
+		"dynaring backup backups/ -a HOST:PORT")
+	errNodeInEnvironment = errors.New("--verify makes a new backup only with -a on the command line: " +
+		"add -a, or unset DYNARING_A to verify an existing backup")
+	errInterrupted = errors.New("interrupted by a signal")
+)
+
+// command holds the flags.
+type command struct {
+	cli.Output
+	node         connect.Flags
+	s3           destination.S3Options
+	verify, gzip bool
+}
+
+// Command returns `dynaring backup`. commandLine is the program's arguments.
+func Command(out cli.Output, commandLine []string) *ffcli.Command {
+	c := &command{Output: out}
+	fs := flag.NewFlagSet("dynaring backup", flag.ContinueOnError)
+	c.node.Register(fs)
+	c.s3.Register(fs)
+	fs.BoolVar(&c.verify, "verify", false, "read the backup back; without -a, read an existing one and make none")
+	fs.BoolVar(&c.gzip, "gzip", false, "gzip the new file in a folder or prefix")
+	groups := []cli.FlagGroup{{Title: "Backup", Flags: []string{"verify", "gzip"}}, connect.Group, {Title: "S3", Flags: destination.S3Flags}}
+	return &ffcli.Command{
+		Name: "backup", ShortUsage: "dynaring backup TARGET [-a HOST:PORT] [--verify]",
+		ShortHelp: "Save a cluster to a file, a folder or S3, or verify a backup.", LongHelp: help,
+		FlagSet: fs, Options: []ff.Option{ff.WithEnvVarPrefix(cli.EnvPrefix)},
+		UsageFunc: func(c *ffcli.Command) string { return cli.UsageText(c, groups) },
+		Exec: func(ctx context.Context, args []string) error {
+			if len(args) != 1 {
+				return errNoTarget
+			}
+			ctx, stop := untilSignal(ctx)
+			defer stop()
+			switch {
+			case !c.verify || slices.ContainsFunc(commandLine, nodeFlag.MatchString):
+				return c.makeBackup(ctx, args[0])
+			case isSet(fs, cli.AddrFlag):
+				// One guess would replace the file that was to be verified, the other make no backup.
+				return errNodeInEnvironment
+			}
+			return c.verifyExisting(ctx, args[0])
+		},
+	}
+}
+
+var nodeFlag = regexp.MustCompile(`^--?` + cli.AddrFlag + `($|=)`)
+
+func isSet(fs *flag.FlagSet, name string) (set bool) {
+	fs.Visit(func(f *flag.Flag) { set = set || f.Name == name })
+	return set
+}
+
+// untilSignal is [cli.UntilSignal] that also ends when the terminal is closed, except under nohup.
+func untilSignal(ctx context.Context) (_ context.Context, stop func()) {
+	ctx, stop = cli.UntilSignal(ctx, func(string) {})
+	if signal.Ignored(syscall.SIGHUP) {
+		return ctx, stop
+	}
+	ctx, stopHangups := signal.NotifyContext(ctx, syscall.SIGHUP)
+	return ctx, func() { stopHangups(); stop() }
+}
+
+// failure returns the error that ends the command. After a signal, err is only its consequence.
+func failure(ctx context.Context, outcome string, err error) error {
+	if ctx.Err() != nil {
+		err = errInterrupted
+	}
+	return fmt.Errorf("%s: %w", outcome, err)
+}

@@ -1,0 +1,121 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"net"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+)
+
+const (
+	// maxAttempts bounds how often a backup begins.
+	maxAttempts = 4
+	// retryDelay gives the members time to notice that one of them is gone.
+	retryDelay = time.Second
+
+	statusTimeout = 5 * time.Second
+)
+
+// saveWithFailover tries first, and then the other members. A member that has answered with an
+// error gets another turn, since the cause may have been another member's death.
+func (s *saver) saveWithFailover(ctx context.Context, first connect.Target) error {
+	cluster, others, err := askMembers(ctx, first)
+	if err != nil {
+		return first.Explain(err)
+	}
+	queue := append([]connect.Target{first}, others...)
+	var refusal error // the cluster's last word, which says more than a dead member's silence
+	for attempt := 1; ; attempt++ {
+		node := queue[0]
+		queue = queue[1:]
+		err := s.saveFrom(ctx, node, cluster)
+		failed, ok := errors.AsType[nodeError](err)
+		if !ok {
+			return err
+		}
+		err = failed.explain(node)
+		if _, answered := errors.AsType[connect.ReplyError](failed.error); answered {
+			queue, refusal = append(queue, node), err
+		}
+		switch {
+		case failed.midway && s.output.stdout != nil:
+			return fmt.Errorf("%w; discard what went to standard output", err)
+		case ctx.Err() != nil, !failed.isTemporary():
+			return err
+		case attempt == maxAttempts, len(queue) == 0:
+			return cmp.Or(refusal, err)
+		}
+		s.meter.Printf("%v. Starting over at %s.", err, queue[0])
+		select {
+		case <-time.After(retryDelay):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// isTemporary reports whether another attempt can end differently.
+func (e nodeError) isTemporary() bool {
+	reply, _ := errors.AsType[connect.ReplyError](e.error)
+	return e.midway || !connect.IsDenied(e.error) && !strings.HasPrefix(string(reply), "ERR ")
+}
+
+func (e nodeError) explain(node connect.Target) error {
+	_, network := errors.AsType[net.Error](e.error)
+	switch {
+	case redis.HasErrorPrefix(e.error, "a redis-server cannot be a replica of this node"):
+		return fmt.Errorf("%s runs a release of dynaring that cannot make backups: upgrade all members first", node)
+	case redis.HasErrorPrefix(e.error, "NOPERM"):
+		return fmt.Errorf("%s: %w. A backup needs a user with %s", node, e.error, permissions)
+	case e.midway && (network || errors.Is(e.error, io.ErrUnexpectedEOF)):
+		return fmt.Errorf("%s has died, frozen or lost its network during the transfer (%w)", node, e.error)
+	}
+	return node.Explain(e.error)
+}
+
+// permissions are the ACL rules that a backup needs.
+const permissions = "+sync +replconf"
+
+// askMembers returns the id of a node's cluster, and the other members that are up. A node that
+// does not tell may still send a backup, so only errors that rule that out are returned.
+func askMembers(ctx context.Context, node connect.Target) (cluster string, others []connect.Target, _ error) {
+	client := node.Client(statusTimeout)
+	defer client.Close()
+	defer context.AfterFunc(ctx, func() { client.Close() })()
+	reply, err := client.Do(ctx, "DCLUSTER", "STATUS").Result()
+	if redis.HasErrorPrefix(err, "unknown command") || redis.HasErrorPrefix(err, "WRONGPASS") || redis.HasErrorPrefix(err, "NOAUTH") {
+		return "", nil, err
+	}
+	status, addrField := fields(reply), "addr"
+	if node.UsesTLS() {
+		addrField = "tls-addr"
+	}
+	members, _ := status["members"].([]any)
+	for _, entry := range members {
+		member := fields(entry)
+		addr, _ := member[addrField].(string)
+		if addr != "" && member["name"] != status["self"] && member["state"] == "up" {
+			others = append(others, node.At(addr))
+		}
+	}
+	cluster, _ = status["cluster"].(string)
+	return cluster, others, nil
+}
+
+// fields reads a map reply, which in RESP2 is alternating keys and values.
+func fields(reply any) map[string]any {
+	items, _ := reply.([]any)
+	m := map[string]any{}
+	for ; len(items) >= 2; items = items[2:] {
+		m[fmt.Sprint(items[0])] = items[1]
+	}
+	return m
+}
