@@ -238,7 +238,8 @@ func (ig *ingester) linkAll(all []*ingestJob) {
 }
 
 // withLanesPaused runs fn while the lanes of all rows are paused between two groups. The pause waits
-// for its turn in each queue, so that a series of tables cannot starve clients.
+// for its turn in each queue, so that a series of tables cannot starve clients. The caller must hold
+// Replica.pausing.
 func (ig *ingester) withLanesPaused(all []*ingestJob, fn func() error) error {
 	var affected []*lane
 	for _, t := range all {
@@ -248,9 +249,9 @@ func (ig *ingester) withLanesPaused(all []*ingestJob, fn func() error) error {
 			}
 		}
 	}
-	ctx, resume := context.WithCancel(context.Background())
-	defer resume()
-	if err := pauseLanes(ctx, affected, (*queue).push); err != nil {
+	resume := make(chan struct{})
+	defer close(resume)
+	if err := visitLanes(context.Background(), affected, (*queue).push, func() { <-resume }); err != nil {
 		return err
 	}
 	return fn()

@@ -207,43 +207,50 @@ func (r *Replica) AwaitQueued(ctx context.Context) error {
 	return nil
 }
 
-// ReservePause waits for the exclusive right to call [Replica.PauseLanes], which lasts until release
-// is called. Meanwhile no table is ingested, but clients are not held up.
+// ReservePause waits for the exclusive right to call [Replica.PauseLanes], and then until every lane has
+// ended its current group, which may be a very large one. Until release is called no table is ingested,
+// but clients are not held up.
 func (r *Replica) ReservePause(ctx context.Context) (release func(), err error) {
 	select {
 	case r.pausing <- struct{}{}:
-		return func() { <-r.pausing }, nil
 	case <-ctx.Done():
 		return nil, ctx.Err()
 	}
+	release = func() { <-r.pausing }
+	if err := visitLanes(ctx, r.lanes, (*queue).pushFront, func() {}); err != nil {
+		release()
+		return nil, err
+	}
+	return release, nil
 }
 
 // PauseLanes stops every lane after its current group, and returns when all have stopped. They resume
-// when ctx ends, and not before. Until then no cell, hint or commit record changes.
+// when ctx ends, and not before. Until then no cell, hint or commit record changes. The caller must have
+// reserved the pause: two callers could deadlock on each other's lanes.
 func (r *Replica) PauseLanes(ctx context.Context) error {
-	return pauseLanes(ctx, r.lanes, (*queue).pushFront)
+	return visitLanes(ctx, r.lanes, (*queue).pushFront, func() { <-ctx.Done() })
 }
 
-// pauseLanes is PauseLanes for some lanes, with the pause queued by push. The caller must hold
-// Replica.pausing: two callers could deadlock on each other's lanes.
-func pauseLanes(ctx context.Context, lanes []*lane, push func(*queue, work) bool) error {
-	paused := make(chan error, len(lanes))
-	pause := work{
-		ops: maxGroupOps, // it ends its group, so that later work reads the clock after the pause
+// visitLanes has each lane call stay between two groups, and returns when all have begun to. push queues
+// the visits.
+func visitLanes(ctx context.Context, lanes []*lane, push func(*queue, work) bool, stay func()) error {
+	arrived := make(chan error, len(lanes))
+	visit := work{
+		ops: maxGroupOps, // it ends its group, so that later work reads the clock after the visit
 		visit: func(_ *lane, err error) {
-			if paused <- err; err == nil {
-				<-ctx.Done()
+			if arrived <- err; err == nil {
+				stay()
 			}
 		},
 	}
 	for _, l := range lanes {
-		if !push(&l.queue, pause) {
+		if !push(&l.queue, visit) {
 			return ErrClosed
 		}
 	}
 	for range lanes {
 		select {
-		case err := <-paused:
+		case err := <-arrived:
 			if err != nil {
 				return err
 			}

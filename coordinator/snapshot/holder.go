@@ -99,10 +99,6 @@ func (h *holder) reservePause() (end func(), err error) {
 	if end, err = h.replica.ReservePause(ctx); err != nil {
 		return nil, errBusy
 	}
-	if h.replica.AwaitQueued(ctx) != nil {
-		end()
-		return nil, errBusy
-	}
 	return end, nil
 }
 
