@@ -33,15 +33,14 @@ func (s *Snapshot) Promise() string {
 // describePromise is Promise for a cluster whose writes are acknowledged by w nodes. Those may be
 // fallbacks, so a read quorum of owners alone does not prove that every write was seen.
 func describePromise(missing []Absence, w int) string {
-	if len(missing) == 0 {
+	switch without := "without " + describeAbsences(missing); {
+	case len(missing) == 0:
 		return "one moment: it has every write acknowledged before it began, and no transaction in part"
+	case len(missing) < w:
+		return without + ": it has every write acknowledged before it began, but may have a part of a transaction that was under way"
+	default:
+		return without + ": it has what a quorum read returns, but lacks writes that only missing members hold, and may have transactions in part"
 	}
-	writes := "it has every write acknowledged before it began"
-	if len(missing) >= w {
-		writes = "it has what a quorum read returns, and lacks writes that only missing members hold"
-	}
-	return fmt.Sprintf("without %s: %s, but a transaction that was not yet acknowledged may be in it in part",
-		describeAbsences(missing), writes)
 }
 
 // NoQuorumError says that too many owners of some slots are missing for a snapshot.
