@@ -43,7 +43,7 @@ func (tx *Tx) Cell() *version.Cell { return tx.cell }
 // false if there is no key.
 func (tx *Tx) Kind() (k version.Kind, ok bool) {
 	if !tx.resolved {
-		tx.winner, tx.found = winner(tx.cell, tx.Now)
+		tx.winner, tx.found = Winner(tx.cell, tx.Now)
 		tx.resolved = true
 	}
 	if !tx.found {
@@ -167,10 +167,10 @@ func ExpiryOf(s version.Sibling, now int64) int64 {
 	return s.Version.Expiry
 }
 
-// winner returns the sibling that plain reads see: the newest (last writer wins). If that is a
+// Winner returns the sibling that plain reads see: the newest (last writer wins). If that is a
 // HyperLogLog, the other HyperLogLog siblings are merged into it, as a CRDT, so that
 // concurrently added elements all count.
-func winner(c *version.Cell, now int64) (version.Sibling, bool) {
+func Winner(c *version.Cell, now int64) (version.Sibling, bool) {
 	s, ok := c.Winner(now)
 	if !ok || len(c.Versions) == 1 || !hyperloglog.Is(s.Value) {
 		return s, ok

@@ -71,28 +71,55 @@ func errLargePayload(size, limit int) error {
 }
 
 func dumpValue(tx *command.Tx) (v rdb.Value) {
-	k, _ := tx.Kind()
-	switch k {
-	case version.String:
+	if k, _ := tx.Kind(); k == version.String {
 		v.String, _ = tx.Get()
 		return v
-	case version.Stream:
-		return rdb.Value{Kind: rdb.Stream, Stream: streamcmd.Dump(tx.View())}
 	}
-	for name, value := range tx.View().All() {
-		switch k {
-		case version.Hash:
-			v.Kind, v.Pairs = rdb.Hash, append(v.Pairs, name, value)
-		case version.Set:
-			v.Kind, v.Members = rdb.Set, append(v.Members, name)
-		case version.List:
-			v.Kind, v.Elements = rdb.List, append(v.Elements, value)
-		case version.SortedSet:
-			score, _ := version.ParseScore(value)
-			v.Kind, v.Members, v.Scores = rdb.SortedSet, append(v.Members, name), append(v.Scores, score)
-		}
+	return DumpCollection(tx.View())
+}
+
+// DumpCollection converts a fully loaded collection to the value of a DUMP payload.
+func DumpCollection(view version.View) rdb.Value {
+	v := DumpWithoutElements(view)
+	for name, value := range view.All() {
+		DumpElement(&v, name, value)
 	}
 	return v
+}
+
+// DumpWithoutElements returns an empty value of a collection's kind. That of a stream has
+// everything but its entries.
+func DumpWithoutElements(view version.View) rdb.Value {
+	switch view.Kind {
+	case version.Hash:
+		return rdb.Value{Kind: rdb.Hash}
+	case version.Set:
+		return rdb.Value{Kind: rdb.Set}
+	case version.List:
+		return rdb.Value{Kind: rdb.List}
+	case version.SortedSet:
+		return rdb.Value{Kind: rdb.SortedSet}
+	}
+	return rdb.Value{Kind: rdb.Stream, Stream: streamcmd.DumpMetadata(view)}
+}
+
+// DumpElement appends a visible field of a collection to v, unless it is a stream's metadata.
+func DumpElement(v *rdb.Value, name, value []byte) {
+	switch v.Kind {
+	case rdb.Hash:
+		v.Pairs = append(v.Pairs, name, value)
+	case rdb.Set:
+		v.Members = append(v.Members, name)
+	case rdb.List:
+		v.Elements = append(v.Elements, value)
+	case rdb.SortedSet:
+		score, _ := version.ParseScore(value)
+		v.Members, v.Scores = append(v.Members, name), append(v.Scores, score)
+	case rdb.Stream:
+		if name[0] == version.EntryName {
+			v.Stream.Entries = append(v.Stream.Entries, streamcmd.DumpEntry(name, value))
+		}
+	}
 }
 
 // putRestored replaces the key by the value of a payload.

@@ -6,15 +6,16 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Dump converts a fully loaded stream to the value of a DUMP payload.
-func Dump(v version.View) *rdb.StreamData {
+// DumpEntry converts the field of an entry for a DUMP payload.
+func DumpEntry(name, value []byte) rdb.Entry {
+	return rdb.Entry{ID: rdb.ID(stream.IDOf(name)), Pairs: stream.DecodeEntry(value).Pairs()}
+}
+
+// DumpMetadata converts a stream, without its entries, for a DUMP payload.
+func DumpMetadata(v version.View) *rdb.StreamData {
 	s := streamView{v}
 	now, _ := s.state()
 	d := &rdb.StreamData{Last: rdb.ID(now.Last), MaxDeleted: rdb.ID(now.MaxDeleted), Added: now.Added}
-	s.eachEntry(stream.ID{}, stream.Last, false, func(e entry) bool {
-		d.Entries = append(d.Entries, rdb.Entry{ID: rdb.ID(e.id), Pairs: e.decoded().Pairs()})
-		return true
-	})
 	known, runs := s.ContiguousDots(), s.runs()
 	from, to := stream.Groups()
 	s.Walk(from, to, false, func(name []byte, v version.Visible) bool {
