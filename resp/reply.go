@@ -1,6 +1,8 @@
 package resp
 
 import (
+	"io"
+
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -101,6 +103,7 @@ type partialReply struct {
 	b       *batch
 	start   int  // the batch's offset at its beginning
 	holding bool // pushes are kept back, as they must not land inside the reply
+	eager   bool // see Unbuffered
 }
 
 func (b *batch) beginPartial() partialReply { return partialReply{b: b, start: b.offset()} }
@@ -114,13 +117,19 @@ func (p *partialReply) Write(piece []byte) (int, error) {
 	return len(piece), p.send()
 }
 
+// Unbuffered implements [dispatch.Unbuffered].
+func (p *partialReply) Unbuffered() io.Writer {
+	p.eager = true
+	return p
+}
+
 // send sends what there is of the reply, if that is allowed and worth a write.
 func (p *partialReply) send() error {
 	b := p.b
 	switch {
 	case b.ss.Closed:
 		return errClientGone
-	case !b.mayStream || b.out == nil || len(b.buf) < flushThreshold:
+	case !b.mayStream || b.out == nil || len(b.buf) < flushThreshold && !p.eager:
 	case b.ss.ReplyMode != session.ReplyOn:
 		b.buf = b.buf[:p.start-b.sent+1] // the first byte tells whether it was an error
 	default:
@@ -128,7 +137,9 @@ func (p *partialReply) send() error {
 			p.holding = true
 			b.out.HoldPushes()
 		}
-		b.sendReplies()
+		if b.sendReplies(); p.eager {
+			b.out.AwaitSent()
+		}
 	}
 	return nil
 }

@@ -64,10 +64,20 @@ func (e *NoQuorumError) Error() string {
 		slots, ranges, describeAbsences(e.Missing))
 }
 
-// slotsWithoutQuorum returns the slots that lack their read quorum because of the missing members. An
-// owner that was removed with its data is not held against a snapshot: waiting would not bring it back.
-func slotsWithoutQuorum(r *ring.Ring, missing []Absence, readQuorum func(width int) int) (short []ring.Range) {
-	lacksQuorum := func(g ring.Group) bool {
+// HasQuorum reports whether a slot keeps its read quorum if some of the Members cannot be read.
+func (s *Snapshot) HasQuorum(slot uint16, unread []string) bool {
+	missing := slices.Clone(s.Missing)
+	for _, name := range unread {
+		missing = append(missing, Absence{Member: name})
+	}
+	readQuorum := func(width int) int { return s.service.router.ReadQuorum(0, width) }
+	return !lacksQuorum(s.Ring.Lookup(slot), missing, readQuorum)
+}
+
+// lacksQuorum reports whether slots lack their read quorum because of the missing members. An owner
+// that was removed with its data is not held against a snapshot: waiting would not bring it back.
+func lacksQuorum(p *ring.Preference, missing []Absence, readQuorum func(width int) int) bool {
+	return slices.ContainsFunc(p.QuorumGroups(), func(g ring.Group) bool {
 		present := len(g.Owners)
 		for _, a := range missing {
 			if slices.Contains(g.Owners, a.Member) {
@@ -75,9 +85,13 @@ func slotsWithoutQuorum(r *ring.Ring, missing []Absence, readQuorum func(width i
 			}
 		}
 		return present < len(g.Owners) && present < readQuorum(g.Width)
-	}
+	})
+}
+
+// slotsWithoutQuorum returns all slots for which lacksQuorum holds.
+func slotsWithoutQuorum(r *ring.Ring, missing []Absence, readQuorum func(width int) int) (short []ring.Range) {
 	for _, segment := range r.Ranges() {
-		if !slices.ContainsFunc(segment.Preference.QuorumGroups(), lacksQuorum) {
+		if !lacksQuorum(segment.Preference, missing, readQuorum) {
 			continue
 		}
 		if last := len(short) - 1; last >= 0 && short[last].Hi+1 == segment.Range.Lo {

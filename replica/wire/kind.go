@@ -46,12 +46,13 @@ const (
 	KindHeartbeat                     // how ready the sender is for clients (package readiness)
 	KindUsers                         // Paxos on the cluster's users (package paxos)
 	KindSnapshot                      // a step of a cluster-wide snapshot (package snapshot)
+	KindExport                        // a page of the rows in such a snapshot (package export)
 )
 
 // VersionUsers brought KindUsers.
 const VersionUsers peer.Version = 4
 
-// VersionSnapshot brought KindSnapshot.
+// VersionSnapshot brought KindSnapshot and KindExport.
 const VersionSnapshot peer.Version = 4
 
 // VersionChunks brought KindChunk.

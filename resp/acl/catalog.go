@@ -31,7 +31,6 @@ type Catalog struct {
 var absent = []spec.Info{
 	{Spec: spec.Spec{Name: "failover"}, Categories: []string{"@admin", "@slow", "@dangerous"}},
 	{Spec: spec.Spec{Name: "psync"}, Categories: []string{"@admin", "@slow", "@dangerous"}},
-	{Spec: spec.Spec{Name: "sync"}, Categories: []string{"@admin", "@slow", "@dangerous"}},
 	{Spec: spec.Spec{Name: "pfdebug"}, Categories: []string{"@write", "@hyperloglog", "@admin", "@slow", "@dangerous"}},
 	{Spec: spec.Spec{Name: "pfselftest"}, Categories: []string{"@hyperloglog", "@admin", "@slow", "@dangerous"}},
 }

@@ -78,10 +78,8 @@ func (u *User) CheckSort(cmd *Command, args [][]byte) error {
 	if u.unrestricted || cmd.info.Name != "sort" && cmd.info.Name != "sort_ro" {
 		return nil
 	}
-	for i := range u.selectors {
-		if s := &u.selectors[i]; s.readsAllKeys() && s.check(cmd, args).Reason == Allowed {
-			return nil
-		}
+	if u.ReadsAllKeysWith(cmd, args) {
+		return nil
 	}
 	for i := 2; i < len(args)-1; i++ {
 		switch option := args[i]; {
@@ -94,6 +92,16 @@ func (u *User) CheckSort(cmd *Command, args [][]byte) error {
 		}
 	}
 	return nil
+}
+
+// ReadsAllKeysWith reports whether one selector allows both a command and reading all keys.
+func (u *User) ReadsAllKeysWith(cmd *Command, args [][]byte) bool {
+	for i := range u.selectors {
+		if s := &u.selectors[i]; s.readsAllKeys() && s.check(cmd, args).Reason == Allowed {
+			return true
+		}
+	}
+	return false
 }
 
 func (s *selector) check(cmd *Command, args [][]byte) Verdict {

@@ -13,8 +13,9 @@ import (
 
 // Options configure an Admin.
 type Options struct {
-	Node    Node
-	Version string // of dynaring
+	Node     Node
+	Exporter Exporter
+	Version  string // of dynaring
 
 	// Start has the initial values of CONFIG's parameters, including the immutable ones, such
 	// as port and dir. All others have Redis's defaults. Parameters are then applied as if by

@@ -13,10 +13,6 @@ import (
 // errReplicaOf refuses to make the node a replica of another: every node takes writes.
 const errReplicaOf = fault("ERR REPLICAOF not allowed in cluster mode.")
 
-// errReplConf answers the replication handshake of a redis-server, or of a tool that acts as
-// one.
-const errReplConf = fault("ERR a redis-server cannot be a replica of this node: copy keys with DUMP and RESTORE, or with MIGRATE")
-
 // Commands returns the commands of this package, for resp.Options.
 func (a *Admin) Commands() []dispatch.Command {
 	return []dispatch.Command{
@@ -411,10 +407,19 @@ func (a *Admin) Commands() []dispatch.Command {
 			Spec: spec.Spec{
 				Name: "replconf", Group: "server", Since: "3.0.0", Arity: -1,
 				Flags: "admin noscript loading stale allow_busy", System: true,
-				Summary: "Refused: Redis cannot replicate a node", Cost: spec.Local,
-				Differs: "always an error",
+				Summary: "Set options of SYNC", Cost: spec.Local,
+				Differs: "only those of redis-cli --rdb",
 			},
-			Run: dispatch.Always(errReplConf),
+			Run: replConf,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "sync", Group: "server", Since: "1.0.0", Arity: 1,
+				Flags:   "admin noscript no_async_loading no_multi",
+				Summary: "Send the cluster as an RDB file", Cost: spec.AllKeys,
+				Differs: "not to replicas; needs %R~*",
+			},
+			Run: a.sync,
 		},
 		{
 			Spec: spec.Spec{

@@ -1,6 +1,7 @@
 package dispatch
 
 import (
+	"io"
 	"iter"
 	"slices"
 
@@ -65,6 +66,15 @@ type (
 	// HangUpLast is HangUp, but the socket stays open until the node has stopped.
 	HangUpLast struct{}
 )
+
+// Unbuffered returns the writer that a [command.Chunked] is given, changed so that each Write
+// returns only when the socket has taken it. A slow client then costs no memory.
+func Unbuffered(w io.Writer) io.Writer {
+	if buffered, ok := w.(interface{ Unbuffered() io.Writer }); ok {
+		return buffered.Unbuffered()
+	}
+	return w
+}
 
 // Always returns a handler that always gives the same reply.
 func Always(reply any) Handler { return func(*Caller, [][]byte) any { return reply } }

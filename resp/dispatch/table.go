@@ -63,7 +63,7 @@ type Rename struct {
 
 // onlyInRedis are the commands of Redis that have no row. A hardened redis.conf may well name them,
 // whereas any other unknown name is a typo that would leave a command open.
-var onlyInRedis = []string{"failover", "pfdebug", "pfselftest", "psync", "sync"}
+var onlyInRedis = []string{"failover", "pfdebug", "pfselftest", "psync"}
 
 // Rename changes the name under which clients and their scripts know a command, with all its
 // subcommands. It must be called before the table is in use.

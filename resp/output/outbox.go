@@ -281,8 +281,11 @@ func (o *Outbox) Drain() {
 	o.mu.Lock()
 	o.mu.ending = true
 	o.mu.Unlock()
-	o.await(func() bool { return !o.mu.writing })
+	o.AwaitSent()
 }
+
+// AwaitSent waits until everything is sent, except pushes that are held, or the client is evicted.
+func (o *Outbox) AwaitSent() { o.await(func() bool { return !o.mu.writing }) }
 
 // Backlog returns the bytes that wait and the number of pieces. Any goroutine may call it.
 func (o *Outbox) Backlog() (waiting, pieces int) {

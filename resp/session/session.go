@@ -38,6 +38,15 @@ type Session struct {
 	Tracking    bool // CLIENT TRACKING is on
 	CachingNext bool // CLIENT CACHING applies to the next command
 	CachingNow  bool // CLIENT CACHING applies to the current command
+
+	Sync SyncOptions
+}
+
+// SyncOptions are what REPLCONF has said about the client's SYNC.
+type SyncOptions struct {
+	EndMark       bool // capa eof: the file may end with a mark instead of beginning with its length
+	FileOnly      bool // rdb-only: the client is no replica, and wants no writes after the file
+	FunctionsOnly bool // rdb-filter-only functions
 }
 
 // ReplyMode says which replies a client does not want, as set by CLIENT REPLY.

@@ -30,6 +30,7 @@ const scriptsOf = "../../../resp/testdata/redis"
 // testedElsewhere maps the commands that no script can send to the tests that send them.
 var testedElsewhere = map[string]string{
 	"command":         "TestTableLikeRedis, a command at a time",
+	"sync":            "TestSync",
 	"waitaof":         "TestWaitAOF: Redis has it since 7.2",
 	"client|no-touch": "TestTranscripts: Redis has it since 7.2",
 	"client|setinfo":  "TestTranscripts: Redis has it since 7.2",
@@ -38,8 +39,7 @@ var testedElsewhere = map[string]string{
 // unsupportedCommands are the commands of Redis that a node does not know, each with the reason. There may be no others.
 var unsupportedCommands = map[string]string{
 	"failover":   "every node takes writes, so there is no master to replace",
-	"sync":       "no node has a log of all writes for a replica to follow: [copy the keys](../guide/moving-from-redis.md#copy-the-keys)",
-	"psync":      "as SYNC",
+	"psync":      "no node has a log of all writes for a replica to follow",
 	"pfdebug":    "only for Redis's own tests",
 	"pfselftest": "only for Redis's own tests",
 }

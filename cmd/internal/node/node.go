@@ -27,6 +27,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
 	"github.com/dynaring/dynaring/cmd/internal/node/users"
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/export"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/panics"
@@ -61,6 +62,7 @@ type Node struct {
 	feed        *changefeed.Feed
 	coordinator *coordinator.Coordinator
 	workers     *background.Workers
+	exporter    *export.Exporter
 	resp        *resp.Server
 	admin       *admin.Admin
 	sentinel    *sentinel.Server

@@ -156,6 +156,7 @@ func (n *Node) openLayers() (err error) {
 		Config: n.cfg, Replica: n.replica, Coordinator: n.coordinator, Mesh: &n.mesh, Clock: n.clock, Logger: n.log,
 		Clients: func() int { return int(n.resp.Stats().Clients) },
 	})
+	n.exporter = n.newExporter()
 	return nil
 }
 

@@ -41,6 +41,7 @@ func (n *Node) runPeers(ctx context.Context) error {
 	g.Go(func() error { return n.scripts.Run(ctx) })
 	g.Go(func() error { return n.users.Register.Run(ctx) })
 	g.Go(func() error { return n.explainer.Run(ctx) })
+	g.Go(func() error { return n.exporter.Run(ctx) })
 	return g.Wait()
 }
 
@@ -81,6 +82,8 @@ func (n *Node) servePeer(req *peer.Request) {
 		req.Fail(wire.CodeLoading, route.ErrLoading.Error())
 	case req.Kind == wire.KindExec:
 		n.coordinator.ServeExec(req)
+	case req.Kind == wire.KindExport:
+		n.exporter.Serve(req.Body, req)
 	case req.Kind == wire.KindHistory:
 		n.membership.ServeHistory(req)
 	case req.Kind == wire.KindGreet:

@@ -53,6 +53,8 @@ const (
 	auxUsers   = "dynaring-users"   // binaryMark, and the encoding of package acl
 	auxSibling = "dynaring-sibling" // of the next key: binaryMark, expiry 8, value
 
+	auxKeepAlive = "dynaring-keepalive" // empty, between any two keys
+
 	// In the trailer:
 	auxKeys = "dynaring-keys" // the exact number
 

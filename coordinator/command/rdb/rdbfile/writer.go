@@ -141,6 +141,15 @@ func (w *Writer) EndKey() error {
 	return w.flushIfFull()
 }
 
+// KeepAlive writes an AUX field without a meaning, and flushes. It tells a reader at the other end
+// of a connection that the next key is still being worked on.
+func (w *Writer) KeepAlive() error {
+	if w.ready(false) {
+		w.appendAux(auxKeepAlive, nil)
+	}
+	return w.Flush()
+}
+
 // Weaken replaces the header's promise with one in the trailer.
 func (w *Writer) Weaken(p Promise) { w.weakened = &p }
 

@@ -1,0 +1,171 @@
+package export
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"log/slog"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/snapshot"
+	"github.com/dynaring/dynaring/replica/peer"
+)
+
+// Options configure an Exporter. All are required.
+type Options struct {
+	Self      string
+	Snapshots *snapshot.Service
+	Peers     peer.Caller
+
+	// Cluster returns the cluster's id, as operators see it.
+	Cluster func() string
+	// Functions returns the code of the function libraries, and Users the encoded users. Neither is
+	// part of the snapshot: they are read from this node just after it was taken.
+	Functions func() []string
+	Users     func() []byte
+
+	// Pace delays work that has read some bytes, for the sake of clients, at most until ctx ends.
+	Pace func(ctx context.Context, bytes int) error
+	// Damaged is told of this member's damaged rows, so that they are repaired.
+	Damaged  func(error)
+	TempFile func() (TempFile, error)
+	Now      func() time.Time
+	Logger   *slog.Logger
+}
+
+// Exporter exports the cluster, and serves the exports of other nodes. It is safe for
+// concurrent use.
+type Exporter struct {
+	opts Options
+	jobs chan job
+}
+
+// New returns an Exporter. Other nodes' requests are answered while Run runs.
+func New(o Options) *Exporter { return &Exporter{opts: o, jobs: make(chan job, maxQueued)} }
+
+// Contents says what a file has besides the functions.
+type Contents struct{ Keys, Users bool }
+
+// Summary describes a complete file.
+type Summary struct {
+	Time        time.Time // of the snapshot
+	Keys, Bytes int64
+	OneMoment   bool
+	Missing     []string // the members because of which the file is not one moment
+	Promise     string   // what the file guarantees, in one line
+}
+
+// Export writes the whole cluster to w, as an RDB file. It writes nothing before it has a
+// snapshot with a read quorum of every slot. If it fails later, the file lacks its end. A failure
+// of the cluster is a [command.Fault] or [route.ErrLoading].
+//
+// The members hold their snapshots until Export returns, so w must not block for ever.
+func (e *Exporter) Export(ctx context.Context, w io.Writer) (Summary, error) {
+	return e.ExportOnly(ctx, w, Contents{Keys: true, Users: true})
+}
+
+// ExportOnly is Export for a part of the cluster's data.
+func (e *Exporter) ExportOnly(ctx context.Context, w io.Writer, contents Contents) (Summary, error) {
+	counted := &countingWriter{w: w}
+	if !contents.Keys {
+		now := e.opts.Now()
+		err := e.beginFile(counted, rdbfile.Header{Time: now}, contents).Close()
+		return Summary{Time: now, Bytes: counted.n}, err
+	}
+	snap, err := e.opts.Snapshots.Take(ctx)
+	if err != nil {
+		return Summary{}, asFault(err, "TRYAGAIN")
+	}
+	defer snap.Release()
+	var renewal sync.WaitGroup
+	defer renewal.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	renewal.Go(func() { snap.KeepAlive(ctx) })
+
+	summary, err := e.writeSnapshot(ctx, counted, snap, contents)
+	if err != nil && counted.err == nil {
+		err = asFault(err, "ERR")
+	}
+	summary.Bytes = counted.n
+	return summary, err
+}
+
+func (e *Exporter) writeSnapshot(ctx context.Context, w io.Writer, snap *snapshot.Snapshot, contents Contents) (Summary, error) {
+	g := &merger{plan: e.newPlan(snap), tempFile: e.opts.TempFile, now: snap.Time.UnixMilli(), next: slotStart(0)}
+	tick := time.NewTicker(keepAliveInterval)
+	defer tick.Stop()
+	g.keepAlive = tick.C
+	if err := g.surveyMembers(ctx); err != nil {
+		return Summary{}, err
+	}
+	g.out = e.beginFile(w, rdbfile.Header{Time: snap.Time, Keys: g.estimateKeys(), Promise: g.promise()}, contents)
+	if err := g.out.Flush(); err != nil {
+		return Summary{}, err
+	}
+	if err := g.writeKeys(ctx); err != nil {
+		return Summary{}, err
+	}
+	promise := g.promise()
+	g.out.Weaken(promise)
+	if err := g.out.Close(); err != nil {
+		return Summary{}, err
+	}
+	return Summary{Time: snap.Time, Keys: g.out.Keys(), OneMoment: promise.Moment, Missing: promise.Missing, Promise: promise.Reason}, nil
+}
+
+// newPlan returns the plan of an export that has read nothing yet.
+func (e *Exporter) newPlan(snap *snapshot.Snapshot) plan {
+	p := plan{snapshot: snap, log: e.opts.Logger, missing: slices.Clone(snap.Missing)}
+	// Each node prefers itself, and then the members that follow it, so that concurrent exports
+	// spread their load.
+	self := max(slices.Index(snap.Members, e.opts.Self), 0)
+	for _, name := range slices.Concat(snap.Members[self:], snap.Members[:self]) {
+		p.members = append(p.members, &member{name: name, id: snap.ID, exporter: e})
+	}
+	return p
+}
+
+// beginFile writes all that comes before the keys. The writer keeps its first error.
+func (e *Exporter) beginFile(w io.Writer, header rdbfile.Header, contents Contents) *rdbfile.Writer {
+	header.Cluster = e.opts.Cluster()
+	out := rdbfile.NewWriter(w, header)
+	if contents.Users {
+		_ = out.WriteUsers(e.opts.Users())
+	}
+	for _, code := range e.opts.Functions() {
+		_ = out.WriteFunction(code)
+	}
+	return out
+}
+
+// asFault makes an error fit for a client, with the given code unless there is a better one.
+func asFault(err error, code string) error {
+	_, isFault := errors.AsType[command.Fault](err)
+	if isFault || errors.Is(err, route.ErrLoading) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+		return err
+	}
+	if _, ok := errors.AsType[*snapshot.NoQuorumError](err); ok {
+		code = "NOQUORUM"
+	}
+	return command.Fault(fmt.Sprintf("%s %v", code, err))
+}
+
+// countingWriter counts the bytes written, and remembers a failure.
+type countingWriter struct {
+	w   io.Writer
+	n   int64
+	err error
+}
+
+func (c *countingWriter) Write(p []byte) (n int, err error) {
+	n, c.err = c.w.Write(p)
+	c.n += int64(n)
+	return n, c.err
+}

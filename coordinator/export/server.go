@@ -1,0 +1,161 @@
+package export
+
+import (
+	"bytes"
+	"context"
+	"runtime"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/snapshot"
+	"github.com/dynaring/dynaring/replica/collection"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+const (
+	// pageBytes bounds a page of rows. A large collection of up to this size travels as one row.
+	pageBytes = 256 << 10
+	// maxQueued bounds the queue of other nodes' requests. An export sends one at a time.
+	maxQueued = 4 * snapshot.MaxOpen
+	// maxPaceDelay bounds the delay of a page for the sake of clients: a backup has to end on a busy
+	// cluster too, and its snapshots hold disk space until then.
+	maxPaceDelay = 100 * time.Millisecond
+	// yieldEvery is after how many rows a goroutine lets those run that serve clients.
+	yieldEvery = 64
+)
+
+// job is a queued request of another node.
+type job struct {
+	*request
+	from route.Answerer
+}
+
+// Serve queues another node's request of wire.KindExport for Run. It never blocks.
+func (e *Exporter) Serve(body []byte, from route.Answerer) {
+	q, err := decodeRequest(bytes.Clone(body))
+	if err != nil {
+		from.Fail(wire.CodeMalformed, err.Error())
+		return
+	}
+	select {
+	case e.jobs <- job{q, from}:
+	default:
+		from.Fail(wire.CodeOverloaded, "too many backups are reading this node")
+	}
+}
+
+// Run answers other nodes' requests until ctx ends.
+func (e *Exporter) Run(ctx context.Context) error {
+	var workers sync.WaitGroup
+	for range snapshot.MaxOpen {
+		workers.Go(func() { e.answerJobs(ctx) })
+	}
+	workers.Wait()
+	return nil
+}
+
+func (e *Exporter) answerJobs(ctx context.Context) {
+	for {
+		select {
+		case j := <-e.jobs:
+			if reply, err := e.answerRequest(ctx, j.request); err != nil {
+				j.from.Fail(wire.CodeFailed, err.Error())
+			} else {
+				j.from.Reply(reply)
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// answerRequest reads this member's snapshot, for this node's export or another's.
+func (e *Exporter) answerRequest(ctx context.Context, q *request) (reply []byte, err error) {
+	err = e.opts.Snapshots.Read(ctx, q.id, func(ctx context.Context, local *snapshot.Local) (err error) {
+		if len(q.spans) == 0 {
+			reply, err = readInventory(ctx, local)
+		} else {
+			reply, err = e.readPage(ctx, local.Rows, q)
+		}
+		return err
+	})
+	paced, cancel := context.WithTimeout(ctx, maxPaceDelay)
+	defer cancel()
+	_ = e.opts.Pace(paced, len(reply)) // fails only if the delay is over
+	return reply, err
+}
+
+func readInventory(ctx context.Context, local *snapshot.Local) ([]byte, error) {
+	v := new(inventory)
+	for slot, s := range local.Slots {
+		v.hashes[slot], v.keys[slot] = s.Hash, s.Keys+s.OtherDBs
+	}
+	for from, to := rowkey.HintRows(""); ; {
+		owner := ""
+		err := local.Rows.Scan(ctx, from, to, 1, func(row, _ []byte, _ error) (_ bool, err error) {
+			owner, _, _, _, err = rowkey.ParseHint(row)
+			return false, err
+		})
+		if err != nil || owner == "" {
+			return v.encode(), err
+		}
+		v.hintOwners = append(v.hintOwners, owner)
+		_, from = rowkey.HintRows(owner)
+	}
+}
+
+// readPage returns the first page of the rows that q asks for.
+func (e *Exporter) readPage(ctx context.Context, rows *storage.Snapshot, q *request) ([]byte, error) {
+	page := append(make([]byte, 0, q.maxBytes+q.maxBytes/16), byteOf(false))
+	n, full := 0, false
+	visit := func(key, value []byte, damaged error) (_ bool, err error) {
+		if damaged == nil && rowkey.IsCell(key) && version.IsHead(value) {
+			if value, damaged = joinIfSmall(rows, key, value); damaged != nil && !storage.IsDamagedRow(damaged) {
+				return false, damaged
+			}
+		}
+		if full = n > 0 && len(page)+len(key)+len(value) > q.maxBytes; full {
+			return false, nil
+		}
+		if damaged != nil {
+			e.opts.Damaged(damaged)
+		}
+		page = appendRow(page, row{position: key[len(q.prefix):], value: value, damaged: damaged != nil})
+		if n++; n%yieldEvery == 0 {
+			runtime.Gosched()
+		}
+		return true, nil
+	}
+	scan := rows.Scan
+	if q.back {
+		scan = rows.ScanBack
+	}
+	for i := 0; i < len(q.spans) && !full; i++ {
+		s := q.spans[i]
+		if err := scan(ctx, slices.Concat(q.prefix, s.from), slices.Concat(q.prefix, s.to), 0, visit); err != nil {
+			return nil, err
+		}
+	}
+	page[0] = byteOf(full)
+	return page, nil
+}
+
+// joinIfSmall returns the whole cell of an encoded head, or the head if the cell would not fit
+// into a page. Reading the fields separately takes several requests.
+func joinIfSmall(rows *storage.Snapshot, key, encoded []byte) ([]byte, error) {
+	head, err := storage.DecodeCell(key, encoded, nil)
+	if err != nil {
+		return nil, err
+	}
+	if head.Size() > pageBytes {
+		return encoded, nil
+	}
+	loader := collection.Loader{Row: key, Head: head, Stored: head, Rows: collection.StoredRows{From: rows}}
+	whole, err := loader.Whole()
+	return whole.Bytes(), err
+}
