@@ -92,12 +92,12 @@ func isSet(fs *flag.FlagSet, name string) (set bool) {
 
 // untilSignal is [cli.UntilSignal] that also ends when the terminal is closed, except under nohup.
 func untilSignal(ctx context.Context) (_ context.Context, stop func()) {
-	ctx, stop = cli.UntilSignal(ctx, func(string) {})
+	ctx, stopSignals := cli.UntilSignal(ctx, func(string) {})
 	if signal.Ignored(syscall.SIGHUP) {
-		return ctx, stop
+		return ctx, stopSignals
 	}
 	ctx, stopHangups := signal.NotifyContext(ctx, syscall.SIGHUP)
-	return ctx, func() { stopHangups(); stop() }
+	return ctx, func() { stopHangups(); stopSignals() }
 }
 
 // failure returns the error that ends the command. After a signal, err is only its consequence.
