@@ -3,6 +3,7 @@ package rdb
 import (
 	"cmp"
 	"encoding/binary"
+	"slices"
 
 	"github.com/dynaring/dynaring/storage/codec"
 )
@@ -85,6 +86,11 @@ func (v *Value) Size() (size, longest int) {
 
 // HoldsString reports whether a payload is that of a string.
 func HoldsString(payload []byte) bool { return len(payload) > 0 && payload[0] == typeString }
+
+// HoldsStream reports whether a payload is that of a stream.
+func HoldsStream(payload []byte) bool {
+	return len(payload) > 0 && slices.Contains([]byte{typeStream, typeStream2, typeStream3, typeStream4, typeStream5}, payload[0])
+}
 
 // Len returns the number of a collection's elements, fields or entries.
 func (v *Value) Len() int {

@@ -34,9 +34,10 @@ Each flag can be in the environment: --from-pass as DYNARING_FROM_PASS.`
 
 // options are the values of the flags.
 type options struct {
-	from, to         connect.Flags
-	follow, replace  bool
-	method, spoolDir string
+	from, to           connect.Flags
+	follow, replace    bool
+	verify, verifyOnly bool
+	method, spoolDir   string
 }
 
 // Command returns `dynaring copy`.
@@ -46,6 +47,8 @@ func Command(out cli.Output) *ffcli.Command {
 	fromSide.Register(fs, &o.from)
 	toSide.Register(fs, &o.to)
 	fs.BoolVar(&o.follow, "follow", false, "go on copying changes until Ctrl-C; TO must be empty, or hold an\nearlier run from the same source")
+	fs.BoolVar(&o.verify, "verify", false, "compare the types, values and expiries of all keys: after the copy,\nor while following")
+	fs.BoolVar(&o.verifyOnly, "verify-only", false, "compare, and copy nothing")
 	fs.BoolVar(&o.replace, "replace", false, "overwrite keys that TO has already")
 	fs.StringVar(&o.method, "method", methodAuto, "`NAME` psync (as a replica), scan, or auto: psync where it works")
 	fs.StringVar(&o.spoolDir, "spool-dir", os.TempDir(), "`DIR` where psync keeps the snapshot and the writes that wait")
@@ -77,6 +80,8 @@ func (o *options) takeArguments(args []string) error {
 		return errors.New("all databases are copied, each to the same number: leave the database out of the URL")
 	case !slices.Contains([]string{methodAuto, methodPSYNC, methodScan}, o.method):
 		return fmt.Errorf("--method %q: write auto, psync or scan", o.method)
+	case o.verifyOnly && (o.follow || o.replace):
+		return errors.New("--verify-only copies nothing: with --follow or --replace, write --verify")
 	case slices.ContainsFunc(args, isSnapshotFile):
 		return errors.New("copy works between servers: for a file, use dynaring restore or dynaring backup")
 	}

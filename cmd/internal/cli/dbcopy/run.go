@@ -5,12 +5,14 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/verify"
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
 )
 
@@ -26,6 +28,8 @@ type outcome struct {
 	state    job.State
 	complete bool  // the target has all that the source had at the end
 	err      error // what has ended the run, unless that was a signal
+
+	verified *verify.Result // nil unless all keys were compared
 }
 
 func run(ctx context.Context, o options, out cli.Output) error {
@@ -34,6 +38,9 @@ func run(ctx context.Context, o options, out cli.Output) error {
 	ctx, stop := cli.UntilSignal(ctx, func(line string) { meter.Printf("%s", line) })
 	defer stop()
 
+	if o.verifyOnly {
+		return verifyOnly(ctx, o, job.NewStatus(meter), out.Stderr)
+	}
 	j, err := prepareJob(ctx, o, job.NewStatus(meter))
 	if err != nil {
 		return err
@@ -72,7 +79,12 @@ func copyOnce(ctx context.Context, j *job.Job, o options) outcome {
 	if ctx.Err() != nil {
 		return outcome{state: state}
 	}
-	return outcome{state: state, complete: err == nil && state.Failures == 0, err: err}
+	result := outcome{state: state, complete: err == nil && state.Failures == 0, err: err}
+	if o.verify && err == nil {
+		result.verified, result.err = compareOnce(ctx, j)
+		result.complete = result.complete && result.err == nil && result.verified.Count() == 0
+	}
+	return result
 }
 
 // follow copies until interrupted ends, and then lets the target catch up for a moment.
@@ -80,6 +92,11 @@ func follow(interrupted context.Context, j *job.Job, o options) outcome {
 	running, stop := context.WithCancel(context.WithoutCancel(interrupted))
 	defer stop()
 	group, ctx := errgroup.WithContext(running)
+	var verified atomic.Pointer[verify.Result]
+	if o.verify {
+		j.Status.SetUnverified("not yet verified")
+		group.Go(func() error { return compareWhileFollowing(ctx, j, &verified) })
+	}
 	group.Go(func() error { return copyByMethod(ctx, j, o.method) })
 	group.Go(func() error { return j.Lease.Keep(ctx) })
 	group.Go(func() error { j.Status.Show(ctx); return nil })
@@ -90,7 +107,7 @@ func follow(interrupted context.Context, j *job.Job, o options) outcome {
 		result.complete = drain(ctx, j.Status)
 	case <-ctx.Done():
 	}
-	result.state = j.Status.State()
+	result.state, result.verified = j.Status.State(), verified.Load()
 	failed := ctx.Err() != nil
 	stop()
 	if err := group.Wait(); failed {
@@ -107,7 +124,7 @@ func drain(ctx context.Context, status *job.Status) bool {
 	}
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	return status.AwaitQuiet(ctx, time.Now()) == nil && status.State().Failures == 0
+	return status.AwaitEqual(ctx, time.Now()) == nil
 }
 
 func releaseLease(j *job.Job) {
@@ -127,6 +144,7 @@ func printSummary(w io.Writer, j *job.Job, result outcome, took time.Duration) {
 	if state.Failures > 0 {
 		rows = append(rows, "not copied", progress.Count(state.Failures, "key"))
 	}
+	rows = append(rows, verificationRows(result.verified)...)
 	rows = append(rows, "time", progress.Duration(took))
 	if j.Follow {
 		rows = append(rows, "bookkeeping", fmt.Sprintf(
@@ -142,6 +160,8 @@ func headline(following bool, result outcome) string {
 		return "The target has caught up: source and target are equal."
 	case result.complete:
 		return "The copy is complete."
+	case result.verified != nil && result.verified.Count() > 0:
+		return differHeadline
 	case following && !result.state.InPass && !result.state.SyncedAt.IsZero():
 		return fmt.Sprintf("The target has NOT caught up (%s): it has the source's writes up to %s.",
 			result.state.Describe(time.Now()), result.state.SyncedAt.Format(time.TimeOnly))

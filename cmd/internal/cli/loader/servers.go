@@ -55,7 +55,7 @@ func discoverServers(ctx context.Context, target connect.Target) (*servers, erro
 	s.dynaring = err != nil && !strings.Contains(err.Error(), "unknown command")
 	nodes := parseClusterNodes(client.ClusterNodes(ctx).Val())
 	if s.dynaring {
-		s.assignSlots(nodes, probeMembers(ctx, target, memberAddrs(ctx, client, target.UsesTLS())))
+		s.assignSlots(nodes, probeMembers(ctx, target, MemberAddrs(ctx, client, target.UsesTLS())))
 	} else if s.sharded = len(nodes) > 0; s.sharded {
 		s.assignSlots(nodes, probeMembers(ctx, target, masterAddrs(nodes)))
 	}
@@ -97,8 +97,8 @@ func bracketHost(addr string) string {
 	return net.JoinHostPort(strings.Trim(addr[:max(i, 0)], "[]"), addr[i+1:])
 }
 
-// memberAddrs returns the addresses at which the members of a dynaring cluster serve all keys.
-func memberAddrs(ctx context.Context, client *redis.Client, tls bool) (addrs []string) {
+// MemberAddrs returns the addresses at which the members of a dynaring cluster serve all keys.
+func MemberAddrs(ctx context.Context, client *redis.Client, tls bool) (addrs []string) {
 	field := "addr"
 	if tls {
 		field = "tls-addr"

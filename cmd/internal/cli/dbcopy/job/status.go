@@ -41,11 +41,13 @@ type State struct {
 	InPass    bool      // all keys are being copied
 	SyncedAt  time.Time // the target has all that the source had then; zero during the first pass
 	ChangedAt time.Time // when a change was last applied
+
+	Unverified string // why a comparison that was asked for has not confirmed the copy
 }
 
 // IsEqual reports whether the target has caught up with a source that nobody writes to.
 func (s State) IsEqual(now time.Time) bool {
-	return s.isQuiet(now) && s.Failures == 0
+	return s.isQuiet(now) && s.Failures == 0 && s.Unverified == ""
 }
 
 func (s State) isQuiet(now time.Time) bool {
@@ -60,6 +62,8 @@ func (s State) Describe(now time.Time) string {
 		return "not all keys are copied yet"
 	case s.Failures > 0:
 		return fmt.Sprintf("%s, %s not copied", lag, progress.Count(s.Failures, "key"))
+	case s.Unverified != "":
+		return lag + ", " + s.Unverified
 	case s.IsEqual(now):
 		return "equal"
 	case now.Sub(s.SyncedAt) < maxSilence:
@@ -110,6 +114,11 @@ func (s *Status) Synced(asOf time.Time) {
 	s.update(func(state *State) { state.SyncedAt = asOf })
 }
 
+// SetUnverified keeps the two from counting as equal, until the reason is "".
+func (s *Status) SetUnverified(reason string) {
+	s.update(func(state *State) { state.Unverified = reason })
+}
+
 // Fail names a key that is not copied.
 func (s *Status) Fail(db int, key []byte, err error) {
 	id, report := failedKey{db, string(key)}, false
@@ -151,8 +160,22 @@ func (s *Status) State() State {
 // AwaitQuiet returns once the target has all that the source had at since or later, and nobody
 // writes to the source.
 func (s *Status) AwaitQuiet(ctx context.Context, since time.Time) error {
+	return s.await(ctx, since, State.isQuiet)
+}
+
+// AwaitSynced is AwaitQuiet for a source that may be written to.
+func (s *Status) AwaitSynced(ctx context.Context, since time.Time) error {
+	return s.await(ctx, since, func(state State, _ time.Time) bool { return !state.InPass })
+}
+
+// AwaitEqual is AwaitQuiet, and also waits until no key is failed or unverified.
+func (s *Status) AwaitEqual(ctx context.Context, since time.Time) error {
+	return s.await(ctx, since, State.IsEqual)
+}
+
+func (s *Status) await(ctx context.Context, since time.Time, holds func(State, time.Time) bool) error {
 	for {
-		if state := s.State(); state.isQuiet(time.Now()) && !state.SyncedAt.Before(since) {
+		if state := s.State(); holds(state, time.Now()) && !state.SyncedAt.Before(since) {
 			return nil
 		}
 		if err := Sleep(ctx, statusInterval); err != nil {

@@ -1,0 +1,155 @@
+package changes
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/keys"
+)
+
+var (
+	errSettingChanged = fmt.Errorf("%w: somebody has changed %s", keys.ErrOutdated, eventSetting)
+	errNoCommandStats = errors.New("the reply is empty")
+)
+
+// Watcher collects the changes of a database. It is not safe for concurrent use, and of no use
+// after an error.
+type Watcher struct {
+	source  *keys.Reader
+	masters []*master
+	changed set
+	groups  *groups
+}
+
+// master is what is watched at one shard.
+type master struct {
+	*subscription
+	client     *redis.Client
+	configured bool   // the subscription relies on a setting that CONFIG GET shows
+	calls      *calls // at the last Sync; nil for dynaring, which announces every change
+}
+
+// Watch subscribes to the changes of source. Every write after its return will be reported.
+func Watch(ctx context.Context, source *keys.Reader, settings *Settings) (*Watcher, error) {
+	w := &Watcher{source: source, changed: set{limit: maxSetBytes}, groups: newGroups()}
+	for i, shard := range source.Shards {
+		m := &master{client: source.Masters()[i]}
+		var err error
+		if source.Endpoint.Product == endpoint.Dynaring {
+			m.subscription, err = subscribe(ctx, shard.Target, (*subscription).subscribeToInvalidations)
+		} else {
+			err = m.watchRedis(ctx, shard.Target, settings)
+		}
+		if err != nil {
+			w.Close()
+			return nil, fmt.Errorf("subscribing to the changes of %s: %w", shard.Target, err)
+		}
+		w.masters = append(w.masters, m)
+		go m.listen(&w.changed)
+	}
+	return w, nil
+}
+
+// watchRedis subscribes in the first way that the server allows.
+func (m *master) watchRedis(ctx context.Context, server connect.Target, settings *Settings) error {
+	calls, err := readCalls(ctx, m.client)
+	if err != nil {
+		return fmt.Errorf("INFO commandstats, without which a FLUSHALL would go unnoticed: %w", err)
+	}
+	m.calls = &calls
+	m.subscription, err = subscribe(ctx, server, func(s *subscription) error {
+		if err := s.subscribeToEvents(); err != nil {
+			return err
+		}
+		return settings.enableEvents(ctx, server, m.client)
+	})
+	if m.configured = err == nil; !keys.IsRefusal(err) {
+		return err
+	}
+	if m.subscription, err = subscribe(ctx, server, (*subscription).subscribeToInvalidations); !keys.IsRefusal(err) {
+		return err
+	}
+	m.subscription, err = subscribe(ctx, server, func(s *subscription) error {
+		if err := s.subscribeToEvents(); err != nil {
+			return err
+		}
+		return probeEvents(ctx, s, m.client)
+	})
+	if keys.IsRefusal(err) || errors.Is(err, errEventsOff) {
+		return fmt.Errorf("%v: set %s to %s in the server's configuration or parameter group, "+
+			"and give the user the rules &* +@pubsub +client|id +client|tracking", err, eventSetting, neededEvents)
+	}
+	return err
+}
+
+// Close ends the subscriptions.
+func (w *Watcher) Close() {
+	for _, m := range w.masters {
+		m.conn.Close()
+		<-m.ended
+	}
+}
+
+// WatchGroups makes Sync report changes to the consumer groups of a stream. Call it whenever a
+// stream has been read.
+func (w *Watcher) WatchGroups(stream Key) {
+	if w.source.Endpoint.Product != endpoint.Dynaring {
+		w.groups.watch(stream)
+	}
+}
+
+// Sync returns when the next Take includes all writes that were acknowledged before the call.
+func (w *Watcher) Sync(ctx context.Context) error {
+	groupsUsed := false
+	for _, m := range w.masters {
+		if err := m.checkSubscription(ctx); err != nil {
+			return err
+		}
+		if m.calls == nil {
+			continue
+		}
+		now, err := readCalls(ctx, m.client)
+		if err != nil {
+			return err
+		}
+		if now.database != m.calls.database {
+			w.changed.addAll("the source has run FLUSHALL, FLUSHDB or SWAPDB")
+		}
+		groupsUsed = groupsUsed || now.group != m.calls.group
+		*m.calls = now
+	}
+	if groupsUsed && w.groups.overflowed {
+		w.changed.addAll("the source has too many streams to watch their consumer groups")
+	} else if groupsUsed {
+		if err := w.groups.poll(ctx, w.source); err != nil {
+			return err
+		}
+	}
+	return w.source.CheckServers(ctx)
+}
+
+func (m *master) checkSubscription(ctx context.Context) error {
+	if err := m.ping(ctx); err != nil || !m.configured {
+		return err
+	}
+	value, err := readEventSetting(ctx, m.client)
+	if err == nil && !hasNeededEvents(value) {
+		return errSettingChanged
+	}
+	return err
+}
+
+// Take returns the changes since the last call.
+func (w *Watcher) Take() Batch {
+	batch := w.changed.take()
+	w.groups.mergeInto(&batch)
+	return batch
+}
+
+// IsUrgent reports whether Take should be called now, even in the middle of a long scan.
+func (w *Watcher) IsUrgent() bool { return w.changed.isUrgent() }

@@ -1,0 +1,98 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
+)
+
+const (
+	retryPause = time.Second
+	// maxAttempts bounds the attempts of a job that does not follow.
+	maxAttempts = 60
+)
+
+// ErrOutdated means that work may have missed keys or changes, and has to start again.
+var ErrOutdated = errors.New("changes may have been missed")
+
+// Ends connects to both ends of a job, again and again. It is not safe for concurrent use.
+type Ends struct {
+	job      *job.Job
+	from, to end
+}
+
+// end is an endpoint, with the other nodes that have its keys.
+type end struct {
+	endpoint.Endpoint
+	members []string // of a dynaring cluster
+}
+
+// NewEnds returns the ends of a job, without connecting.
+func NewEnds(j *job.Job) *Ends {
+	return &Ends{job: j, from: end{Endpoint: j.From}, to: end{Endpoint: j.To}}
+}
+
+// Run calls work with new readers, until it ends otherwise than by a lost connection, a transient
+// error or [ErrOutdated].
+func (e *Ends) Run(ctx context.Context, work func(source, target *Reader) error) error {
+	for attempt, told := 1, ""; ; attempt++ {
+		err := e.attempt(ctx, work)
+		transient := errors.Is(err, ErrOutdated) || endpoint.IsTransient(err)
+		if !transient || ctx.Err() != nil || attempt == maxAttempts && !e.job.Follow {
+			return err
+		}
+		if err.Error() != told {
+			told = err.Error()
+			e.job.Status.Notef("trying again: %v", err)
+		}
+		if err := job.Sleep(ctx, retryPause); err != nil {
+			return err
+		}
+	}
+}
+
+func (e *Ends) attempt(ctx context.Context, work func(source, target *Reader) error) error {
+	source, err := e.from.open(ctx)
+	if err != nil {
+		return fmt.Errorf("the source %s: %w", e.from, err)
+	}
+	defer source.close()
+	target, err := e.to.open(ctx)
+	if err != nil {
+		return fmt.Errorf("the target %s: %w", e.to, err)
+	}
+	defer target.close()
+	if e.from.Shares(e.to.IDs) {
+		return fmt.Errorf("%s and %s have become the same database", e.from, e.to)
+	}
+	// go-redis does not interrupt a read when its context is canceled.
+	defer context.AfterFunc(ctx, func() { source.close(); target.close() })()
+	return work(source, target)
+}
+
+// open connects to the node that answered last, or else to another member of its cluster.
+func (e *end) open(ctx context.Context) (*Reader, error) {
+	now, err := e.Refresh(ctx)
+	for _, addr := range e.members {
+		if !endpoint.IsTransient(err) {
+			break
+		}
+		if other, failed := endpoint.Inspect(ctx, e.At(addr)); failed == nil && other.Shares(e.IDs) {
+			now, err = other, nil
+		}
+	}
+	if err != nil {
+		return nil, err
+	}
+	e.Endpoint = now
+	r, err := openReader(ctx, now)
+	if err == nil && now.Product == endpoint.Dynaring && !now.Cluster {
+		e.members = loader.MemberAddrs(ctx, r.masters[0], now.UsesTLS())
+	}
+	return r, err
+}

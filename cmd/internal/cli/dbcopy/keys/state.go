@@ -1,0 +1,144 @@
+package keys
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// maxDumpBytes bounds the values that one pipeline of DUMPs returns, by MEMORY USAGE. A larger key
+// is not dumped, which would stall the server.
+const maxDumpBytes = 8 << 20
+
+// State is a key as it was read.
+type State struct {
+	Name    string
+	Exists  bool
+	Payload []byte // of DUMP; nil if the key is too large for it, and has to be read in pieces
+	Expiry  int64  // Unix ms; 0: none
+	Err     error  // the server refuses to show this key
+}
+
+// HasExactExpiries reports whether the server tells the time of an expiry. Otherwise it is
+// computed from the time to live and this machine's clock.
+func (r *Reader) HasExactExpiries() bool { return r.isRedis7() }
+
+// Read yields the states of a page's keys, in order. The value and the expiry of a key are read by
+// consecutive commands, so a key that is written meanwhile has to be read again.
+func (r *Reader) Read(ctx context.Context, p Page) iter.Seq2[State, error] {
+	return func(yield func(State, error) bool) {
+		sizes, err := r.measure(ctx, p)
+		for done := 0; err == nil && done < len(p.Names); {
+			end := done + batchLength(sizes[done:])
+			var states []State
+			states, err = r.dump(ctx, Page{p.DB, p.Names[done:end]}, sizes[done:end])
+			for _, state := range states {
+				if !yield(state, nil) {
+					return
+				}
+			}
+			done = end
+		}
+		if err != nil {
+			yield(State{}, err)
+		}
+	}
+}
+
+// batchLength returns how many keys fit into one pipeline: at least one.
+func batchLength(sizes []int64) int {
+	total := int64(0)
+	for i, size := range sizes {
+		if total += size; total > maxDumpBytes {
+			return max(i, 1)
+		}
+	}
+	return len(sizes)
+}
+
+// unknownSize is assumed for each key of a server that refuses MEMORY USAGE.
+const unknownSize = maxDumpBytes / 100
+
+func (r *Reader) measure(ctx context.Context, p Page) ([]int64, error) {
+	sizes := make([]int64, len(p.Names))
+	if p.DB >= len(r.databases) {
+		return sizes, nil
+	}
+	pipe := r.databases[p.DB].Pipeline()
+	for _, name := range p.Names {
+		pipe.MemoryUsage(ctx, name)
+	}
+	replies, err := execute(ctx, pipe)
+	for i, reply := range replies {
+		if sizes[i] = reply.(*redis.IntCmd).Val(); isFailure(reply.Err()) {
+			sizes[i] = unknownSize
+		}
+	}
+	return sizes, err
+}
+
+func (r *Reader) dump(ctx context.Context, p Page, sizes []int64) ([]State, error) {
+	states := make([]State, len(p.Names))
+	for i, name := range p.Names {
+		states[i].Name = name
+	}
+	if p.DB >= len(r.databases) {
+		return states, nil
+	}
+	pipe, expiryCommand := r.databases[p.DB].Pipeline(), "pttl"
+	if r.HasExactExpiries() {
+		expiryCommand = "pexpiretime"
+	}
+	values, expiries := make([]*redis.StringCmd, len(states)), make([]*redis.Cmd, len(states))
+	for i, name := range p.Names {
+		if sizes[i] <= maxDumpBytes {
+			values[i] = pipe.Dump(ctx, name)
+		}
+		expiries[i] = pipe.Do(ctx, expiryCommand, name)
+	}
+	if _, err := execute(ctx, pipe); err != nil {
+		return nil, err
+	}
+	epoch := int64(0)
+	if !r.HasExactExpiries() {
+		epoch = time.Now().UnixMilli()
+	}
+	for i := range states {
+		states[i].fill(values[i], expiries[i], epoch)
+	}
+	return states, nil
+}
+
+// fill takes the replies for one key. The expiry counts from epoch; value is nil for a large key.
+func (s *State) fill(value *redis.StringCmd, expiry *redis.Cmd, epoch int64) {
+	const noSuchKey = -2
+	ms, err := expiry.Int64()
+	if err == nil && value != nil {
+		s.Payload, err = value.Bytes()
+	}
+	if isFailure(err) {
+		s.Err = err
+	}
+	if s.Exists = err == nil && ms != noSuchKey; s.Exists && ms >= 0 {
+		s.Expiry = epoch + ms
+	}
+}
+
+// execute runs a pipeline. A refusal is left in its command; any other error fails them all.
+func execute(ctx context.Context, pipe redis.Pipeliner) ([]redis.Cmder, error) {
+	replies, err := pipe.Exec(ctx)
+	if isFailure(err) && !IsRefusal(err) {
+		return nil, err
+	}
+	for _, reply := range replies {
+		if err := reply.Err(); isFailure(err) && !IsRefusal(err) {
+			return nil, err
+		}
+	}
+	return replies, nil
+}
+
+func isFailure(err error) bool { return err != nil && !errors.Is(err, redis.Nil) }

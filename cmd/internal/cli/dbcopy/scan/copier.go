@@ -1,0 +1,188 @@
+package scan
+
+import (
+	"context"
+	"slices"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/changes"
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/keys"
+	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
+	"github.com/dynaring/dynaring/coordinator/command/rdb"
+)
+
+// copier gives keys of the target the state that they have in the source. It lasts as long as its
+// connections.
+type copier struct {
+	job            *job.Job
+	source, target *keys.Reader
+	loader         *loader.Loader
+	watcher        *changes.Watcher // nil unless the job follows
+
+	reconcile bool     // the target may have keys and libraries that the source has deleted
+	libraries []string // as they were last copied
+}
+
+// copyAll makes a pass over all keys, and calls afterPage in between.
+func (c *copier) copyAll(ctx context.Context, afterPage func(keys.Page) error) error {
+	total, err := c.source.CountAll(ctx)
+	if err != nil {
+		return err
+	}
+	c.job.Status.Begin("copying", total)
+	c.job.Status.ForgetFailures()
+	if c.reconcile {
+		if err := c.removeExtraKeys(ctx); err != nil {
+			return err
+		}
+	}
+	for page, err := range c.source.Scan(ctx) {
+		if err == nil {
+			_, err = c.copyPage(ctx, page)
+		}
+		if err != nil {
+			return err
+		}
+		c.job.Status.Advance(len(page.Names))
+		if err := afterPage(page); err != nil {
+			return err
+		}
+	}
+	if _, err := c.copyLibraries(ctx, true); err != nil {
+		return err
+	}
+	if err := c.flush(ctx); err != nil {
+		return err
+	}
+	c.job.Status.End()
+	return nil
+}
+
+// flush returns when the target has all that was queued, and has lost nothing by a restart.
+func (c *copier) flush(ctx context.Context) error {
+	if err := c.loader.Flush(ctx); err != nil {
+		return err
+	}
+	return c.target.CheckServers(ctx)
+}
+
+// removeExtraKeys deletes the keys of the target that the source lacks.
+func (c *copier) removeExtraKeys(ctx context.Context) error {
+	if err := c.loader.Flush(ctx); err != nil {
+		return err
+	}
+	for page, err := range c.target.Scan(ctx) {
+		if err == nil {
+			_, page.Names, err = c.source.Partition(ctx, page)
+		}
+		if err == nil {
+			err = c.deletePage(ctx, page)
+		}
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (c *copier) deletePage(ctx context.Context, page keys.Page) error {
+	for _, name := range page.Names {
+		if err := c.loader.Delete(ctx, page.DB, []byte(name)); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// copyPage queues the keys of a page that the source has, and returns the others.
+func (c *copier) copyPage(ctx context.Context, page keys.Page) (missing []string, err error) {
+	for state, err := range c.source.Read(ctx, page) {
+		switch {
+		case err != nil:
+		case state.Err != nil:
+			c.job.Status.Fail(page.DB, []byte(state.Name), state.Err)
+		case state.Exists:
+			err = c.copyKey(ctx, page.DB, state)
+		default:
+			missing = append(missing, state.Name)
+		}
+		if err != nil {
+			return nil, err
+		}
+	}
+	return missing, nil
+}
+
+func (c *copier) copyKey(ctx context.Context, db int, state keys.State) error {
+	if c.watcher != nil && (state.Payload == nil || rdb.HoldsStream(state.Payload)) {
+		c.watcher.WatchGroups(changes.Key{DB: db, Name: state.Name})
+	}
+	key := loader.Key{DB: db, Name: []byte(state.Name), Expiry: state.Expiry, Payload: state.Payload}
+	if key.Payload != nil {
+		return c.loader.Put(ctx, key)
+	}
+	err := c.loader.PutPieces(ctx, key, loader.ReadPieces(ctx, c.source.Client(db), key.Name))
+	switch {
+	case err == nil, ctx.Err() != nil, endpoint.IsTransient(err):
+		return err
+	case c.watcher == nil || !keys.IsGone(err): // else the watcher will name the key
+		c.job.Status.Fail(db, key.Name, err)
+	}
+	return nil
+}
+
+// copyLibraries copies the function libraries if they have changed, or always. A user who may not
+// read them is told so once in each pass.
+func (c *copier) copyLibraries(ctx context.Context, always bool) (changed bool, err error) {
+	libraries, err := c.source.Libraries(ctx)
+	if keys.IsRefusal(err) {
+		if always {
+			c.job.Status.Notef("function libraries, if there are any, are NOT copied: %v", err)
+		}
+		return false, nil
+	}
+	if err != nil || !always && slices.Equal(libraries, c.libraries) {
+		return false, err
+	}
+	if c.reconcile {
+		if err := c.removeExtraLibraries(ctx, libraries); err != nil {
+			return false, err
+		}
+	}
+	c.libraries = libraries
+	return true, c.loader.PutFunctions(ctx, libraries)
+}
+
+// removeExtraLibraries removes all libraries of the target if it has one that is not wanted.
+func (c *copier) removeExtraLibraries(ctx context.Context, wanted []string) error {
+	found, err := c.target.Libraries(ctx)
+	if keys.IsRefusal(err) && len(c.libraries) == 0 {
+		return nil // this user cannot have loaded any
+	}
+	if err != nil || !slices.ContainsFunc(found, func(code string) bool { return !slices.Contains(wanted, code) }) {
+		return err
+	}
+	for _, master := range c.target.Masters() {
+		if err := master.FunctionFlush(ctx).Err(); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// removeCheckpoints deletes the positions that an earlier run by PSYNC has left, which our writes
+// would make untrue.
+func (c *copier) removeCheckpoints(ctx context.Context) error {
+	if c.target.Endpoint.Cluster {
+		return nil // PSYNC does not write to one
+	}
+	client := c.target.Client(c.job.Lease.DB)
+	found := client.Scan(ctx, 0, job.BookkeepingPrefix+"checkpoint*", keys.PageSize).Iterator()
+	for found.Next(ctx) {
+		if err := client.Del(ctx, found.Val()).Err(); err != nil {
+			return err
+		}
+	}
+	return found.Err()
+}

@@ -1,0 +1,172 @@
+package scan
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/changes"
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/keys"
+)
+
+const (
+	// roundInterval is the least time between two copies of one key, which spares the source.
+	roundInterval = 100 * time.Millisecond
+	// databasesInterval is how often a busy source is asked for keys in databases that had none.
+	databasesInterval = 5 * time.Second
+)
+
+// allChangedError says why all keys have to be copied again.
+type allChangedError string
+
+func (e allChangedError) Error() string { return string(e) }
+
+// follower copies what its copier's watcher reports.
+type follower struct {
+	*copier
+
+	// A name without a database is copied in the databases that are in use. The others are
+	// checked for keys before the target counts as synced with a quiet source.
+	inUse     []bool    // by database
+	unchecked time.Time // since when such names wait for that check; zero: none does
+}
+
+// follow returns only with an error.
+func follow(ctx context.Context, c *copier, settings *changes.Settings) (err error) {
+	if c.watcher, err = changes.Watch(ctx, c.source, settings); err != nil {
+		return err
+	}
+	defer c.watcher.Close()
+	if c.reconcile {
+		if err := c.removeCheckpoints(ctx); err != nil {
+			return err
+		}
+	}
+	f := &follower{copier: c, inUse: make([]bool, c.source.Databases())}
+	f.inUse[0] = true
+	for {
+		err := f.copyAll(ctx, func(page keys.Page) error { return f.afterPage(ctx, page) })
+		for f.reconcile = true; err == nil; {
+			err = f.runRound(ctx)
+		}
+		reason, ok := errors.AsType[allChangedError](err)
+		if !ok {
+			return err
+		}
+		f.job.Status.Notef("copying all keys again: %v", reason)
+	}
+}
+
+// afterPage keeps the set of changed keys from overflowing during a long pass.
+func (f *follower) afterPage(ctx context.Context, page keys.Page) error {
+	f.inUse[page.DB] = true
+	if !f.watcher.IsUrgent() {
+		return nil
+	}
+	if err := f.loader.Flush(ctx); err != nil {
+		return err
+	}
+	_, err := f.copyChanges(ctx)
+	return err
+}
+
+// runRound brings the target up to the time of the call.
+func (f *follower) runRound(ctx context.Context) error {
+	began := time.Now()
+	if err := f.watcher.Sync(ctx); err != nil {
+		return err
+	}
+	changed, err := f.copyChanges(ctx)
+	if err != nil {
+		return err
+	}
+	if !f.unchecked.IsZero() && (changed == 0 || time.Since(f.unchecked) > databasesInterval) {
+		if err := f.checkUnusedDatabases(ctx); err != nil {
+			return err
+		}
+	}
+	if changed, err := f.copyLibraries(ctx, false); err != nil {
+		return err
+	} else if changed {
+		f.job.Status.Changed(1)
+	}
+	if err := f.flush(ctx); err != nil {
+		return err
+	}
+	f.job.Status.Synced(began)
+	return job.Sleep(ctx, roundInterval-time.Since(began))
+}
+
+// copyChanges queues the keys that have changed, and returns how many it has queued. The loader
+// must be flushed, because a key is deleted only if the target shows it.
+func (f *follower) copyChanges(ctx context.Context) (total int, err error) {
+	batch := f.watcher.Take()
+	if batch.All != "" {
+		return 0, allChangedError(batch.All)
+	}
+	for db, names := range f.groupByDatabase(batch) {
+		for chunk := range slices.Chunk(names, keys.PageSize) {
+			n, err := f.mirrorPage(ctx, keys.Page{DB: db, Names: chunk})
+			if err != nil {
+				return 0, err
+			}
+			if total += n; n > 0 {
+				f.job.Status.Changed(n)
+			}
+		}
+	}
+	return total, nil
+}
+
+func (f *follower) groupByDatabase(batch changes.Batch) map[int][]string {
+	names := make(map[int][]string)
+	for key := range batch.Keys {
+		if key.DB != changes.AnyDatabase {
+			names[key.DB] = append(names[key.DB], key.Name)
+			continue
+		}
+		if f.unchecked.IsZero() {
+			f.unchecked = time.Now()
+		}
+		for db, used := range f.inUse {
+			if used {
+				names[db] = append(names[db], key.Name)
+			}
+		}
+	}
+	return names
+}
+
+// mirrorPage copies or deletes the keys of a page, and returns how many. A key that has expired at
+// both ends is neither, so that expiring sessions do not look like a writer.
+func (f *follower) mirrorPage(ctx context.Context, page keys.Page) (int, error) {
+	missing, err := f.copyPage(ctx, page)
+	if err != nil {
+		return 0, err
+	}
+	deleted, absent, err := f.target.Partition(ctx, keys.Page{DB: page.DB, Names: missing})
+	if err != nil {
+		return 0, err
+	}
+	return len(page.Names) - len(absent), f.deletePage(ctx, keys.Page{DB: page.DB, Names: deleted})
+}
+
+// checkUnusedDatabases returns an allChangedError if one of them has got keys.
+func (f *follower) checkUnusedDatabases(ctx context.Context) (err error) {
+	for db, used := range f.inUse {
+		if used {
+			continue
+		}
+		count, failed := f.source.Count(ctx, db)
+		if failed != nil {
+			return failed
+		}
+		if count > 0 {
+			f.inUse[db], err = true, allChangedError("the source uses another database now")
+		}
+	}
+	f.unchecked = time.Time{}
+	return err
+}
