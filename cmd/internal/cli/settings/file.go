@@ -32,7 +32,7 @@ func (s *Settings) Sources(fs *flag.FlagSet) []ff.Option {
 			text, err := readText(r)
 			switch {
 			case err != nil:
-				return fmt.Errorf("%s: %w", s.File, err)
+				return explainUnreadable(s.File, err)
 			case !isRedisConf(s.File, text):
 				return parseTOML(bytes.NewReader(text), s.noteOverrides(fs, set))
 			case fs.Lookup("data-dir") == nil:
@@ -66,15 +66,24 @@ func differsFromFlag(fs *flag.FlagSet, name, value string) bool {
 	return f != nil && f.Value.Set(value) == nil && f.Value.String() != fs.Lookup(name).Value.String()
 }
 
-// dataFile matches the beginning of a snapshot of Redis or Valkey, and of an append-only file or its manifest.
-var dataFile = regexp.MustCompile(`^(REDIS\d{4}|VALKEY\d{3}|(#TS:\d+\r\n)?\*\d+\r\n\$\d+\r\n|file \S+ seq \d+ type )`)
-
 var (
-	errDataFile = errors.New("it holds the data of a Redis, which a node cannot load, and is not a configuration file: " +
-		"start redis-server with it, and copy the keys as docs/guide/moving-from-redis.md shows")
+	errDataFile  = errors.New("it holds the data of a Redis, and is not a configuration file")
 	errBinary    = errors.New("it is a binary file, not a configuration file (TOML or redis.conf)")
 	errDirectory = errors.New("it is a directory, not a configuration file: a node's data directory is given with --data-dir")
 )
+
+// explainUnreadable names the file in an error of readText, with a hint if it may hold keys.
+func explainUnreadable(file string, err error) error {
+	switch data := findRedisData(file); {
+	case errors.Is(err, errDataFile):
+		return fmt.Errorf("%s: %w: %s", file, err, restoreHint(file))
+	case data != "":
+		return fmt.Errorf("%s: %w", file, withRedisData(err, data))
+	case filepath.Ext(file) == ".gz":
+		return fmt.Errorf("%s: %w; if it is a backup or a dump.rdb, %s", file, err, restoreHint(file))
+	}
+	return fmt.Errorf("%s: %w", file, err)
+}
 
 // readText reads a file as editors save it: in UTF-8, or in UTF-16 with a byte order mark.
 func readText(r io.Reader) ([]byte, error) {

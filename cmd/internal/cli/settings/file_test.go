@@ -27,7 +27,8 @@ func TestNoConfigFile(t *testing.T) {
 		if err := os.WriteFile(path, []byte(c.content), 0o600); err != nil {
 			t.Fatal(err)
 		}
-		if got := whatServeReads(dir, []string{"--config", path}); !strings.Contains(got, c.want) {
+		if got := whatServeReads(dir, []string{"--config", path}); !strings.Contains(got, c.want) ||
+			!strings.Contains(got, "dynaring restore "+name+" -a ADDRESS") {
 			t.Errorf("%s: %s", name, got)
 		}
 	}

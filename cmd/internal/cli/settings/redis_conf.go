@@ -306,17 +306,8 @@ func (c *redisConf) applyDataDir() {
 	}
 	ours := filepath.Join(line.value(), "dynaring")
 	c.setFlag(line, "data-dir", ours)
-	if _, err := os.Stat(ours); err == nil {
-		return
-	}
-	for _, name := range []string{
-		cmp.Or(c.last["dbfilename"].value(), "dump.rdb"), cmp.Or(c.last["appenddirname"].value(), "appendonlydir"),
-		cmp.Or(c.last["appendfilename"].value(), "appendonly.aof"),
-	} {
-		if file := filepath.Join(line.value(), name); exists(file) {
-			c.note("the keys in %s are not read: docs/guide/moving-from-redis.md shows how to copy them", file)
-			return
-		}
+	if !exists(ours) { // the node's first start
+		c.noteRedisData(line.value())
 	}
 }
 

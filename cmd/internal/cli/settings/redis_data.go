@@ -1,0 +1,99 @@
+package settings
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"io"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"syscall"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/coordinator/command/rdb/aof"
+	"github.com/dynaring/dynaring/storage"
+)
+
+// dataFile matches the beginning of a snapshot of Redis or Valkey, and of an append-only file or its manifest.
+var dataFile = regexp.MustCompile(`^(REDIS\d{4}|VALKEY\d{3}|(#TS:\d+\r\n)?\*\d+\r\n\$\d+\r\n|file \S+ seq \d+ type )`)
+
+// dataFileHead is how many bytes dataFile needs at most.
+const dataFileHead = 512
+
+// Redis's default names for its data in its dir.
+const (
+	defaultSnapshot   = "dump.rdb"
+	defaultAppendDir  = "appendonlydir"
+	defaultAppendFile = "appendonly.aof"
+)
+
+// restoreHint says how the data of a Redis gets into a cluster.
+func restoreHint(path string) string {
+	return "load it into a running node with: dynaring restore " + cli.ShellQuote(path) + " -a ADDRESS"
+}
+
+// firstExisting returns the path of the first of the names that is in dir, or "".
+func firstExisting(dir string, names ...string) string {
+	for _, name := range names {
+		if path := filepath.Join(dir, name); exists(path) {
+			return path
+		}
+	}
+	return ""
+}
+
+// findRedisData returns path if it is the data of a Redis, that data if path is Redis's dir, or "".
+func findRedisData(path string) string {
+	if aof.Detect(path) || isDataFile(path) {
+		return path
+	}
+	return firstExisting(path, defaultAppendDir, defaultAppendFile, defaultSnapshot)
+}
+
+func isDataFile(path string) bool {
+	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
+		return false
+	}
+	f, err := os.Open(path)
+	if err != nil {
+		return false
+	}
+	defer f.Close()
+	head, _ := io.ReadAll(io.LimitReader(f, dataFileHead)) // what cannot be read gets no hint
+	return dataFile.Match(head)
+}
+
+// noteRedisData points out the data in a redis.conf's dir. Like Redis, it prefers the append-only
+// files only if they are turned on: else they may be stale.
+func (c *redisConf) noteRedisData(dir string) {
+	names := []string{
+		cmp.Or(c.last["appenddirname"].value(), defaultAppendDir),
+		cmp.Or(c.last["appendfilename"].value(), defaultAppendFile),
+	}
+	at := 0
+	if strings.EqualFold(c.last["appendonly"].value(), "yes") {
+		at = len(names)
+	}
+	names = slices.Insert(names, at, cmp.Or(c.last["dbfilename"].value(), defaultSnapshot))
+	if path := firstExisting(dir, names...); path != "" {
+		c.note("the keys in %s are not read: %s", path, restoreHint(path))
+	}
+}
+
+// ExplainDataDir adds a hint to the error of a node whose data directory is the data of a Redis.
+func ExplainDataDir(dir string, err error) error {
+	if !errors.Is(err, storage.ErrForeign) && !errors.Is(err, syscall.ENOTDIR) {
+		return err
+	}
+	if path := findRedisData(dir); path != "" {
+		return withRedisData(err, path)
+	}
+	return err
+}
+
+func withRedisData(err error, path string) error {
+	return fmt.Errorf("%w. %s holds the data of a Redis: %s", err, path, restoreHint(path))
+}
