@@ -88,6 +88,7 @@ var lines = [][]string{
 		"coordinator/route",
 	},
 	{"coordinator/command"},
+	{"coordinator/command/rdb/aof"},
 	{"coordinator/command/rdb/rdbfile"},
 	{
 		"coordinator/batcher", "coordinator/command/geo", "coordinator/command/hyperloglog",
