@@ -166,6 +166,8 @@ func (c *conn) awaitUnblock(w *blockedClient) bool {
 		err := c.sleep(w)
 		woken, unblock := w.wakeup.Disarm()
 		switch {
+		case c.session.Killed(): // an element that has come since belongs to the next client
+			return false
 		case unblock == session.UnblockError:
 			w.reply, w.done = errUnblocked, true
 			return true

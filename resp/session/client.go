@@ -86,6 +86,13 @@ func (c *Client) Kill() {
 	}
 }
 
+// Killed reports whether Kill has been called.
+func (c *Client) Killed() bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.mu.killed
+}
+
 // Published returns the profile as of the connection's last [Session.PublishProfile].
 func (c *Client) Published() Profile {
 	c.mu.Lock()
