@@ -80,16 +80,14 @@ func claimTarget(ctx context.Context, j *job.Job) error {
 	if err != nil {
 		return j.To.Explain(err)
 	}
-	previous, resumed := lease.Previous()
-	if !resumed || !j.From.Continues(previous.SourceIDs) {
-		used, err := describeKeys(ctx, j.To)
-		if err != nil {
-			return j.To.Explain(err)
-		}
-		restarted := previous.Source == j.From.Addr()
-		if resumed = restarted && j.Replace; used != "" && !resumed {
-			return usedTargetError(j, previous, used)
-		}
+	used, err := describeKeys(ctx, j.To)
+	if err != nil {
+		return j.To.Explain(err)
+	}
+	previous, _ := lease.Previous()
+	resumed := used != ""
+	if resumed && !j.From.Continues(previous.SourceIDs) && !(j.Replace && previous.Source == j.From.Addr()) {
+		return usedTargetError(j, previous, used)
 	}
 	if err := lease.Acquire(ctx); errors.Is(err, job.ErrOtherRun) {
 		return err

@@ -4,9 +4,11 @@ import (
 	"cmp"
 	"context"
 	"fmt"
+	"net"
 	"slices"
 	"strconv"
 	"strings"
+	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
@@ -52,17 +54,22 @@ func Inspect(ctx context.Context, t connect.Target) (Endpoint, error) {
 		return Endpoint{}, err
 	}
 	e, err := describe(t, ParseInfo(text))
-	if err != nil || !e.Cluster {
+	if err != nil || !e.Cluster && e.Product != Dynaring {
 		return e, err
 	}
 	ranges, err := client.ClusterSlots(ctx).Result()
 	for _, r := range ranges {
 		for _, node := range r.Nodes {
 			e.Seeds = append(e.Seeds, reachableAddr(t, node.Addr))
-			e.IDs = append(e.IDs, node.ID)
+			if e.Product != Dynaring { // two dynaring clusters may have nodes of one name
+				e.IDs = append(e.IDs, node.ID)
+			}
 		}
 	}
 	e.Seeds, e.IDs = distinct(e.Seeds), distinct(e.IDs)
+	if !e.Cluster && IsReply(err) {
+		return e, nil // it works without seeds
+	}
 	return e, err
 }
 
@@ -101,7 +108,9 @@ func (e Endpoint) Refresh(ctx context.Context) (Endpoint, error) {
 		if !IsTransient(err) {
 			break
 		}
-		now, err = Inspect(ctx, e.At(seed))
+		if other, failure := Inspect(ctx, e.At(seed)); failure == nil && other.Shares(e.IDs) {
+			now, err = other, nil
+		}
 	}
 	switch {
 	case err != nil:
@@ -134,26 +143,66 @@ func (e Endpoint) Shares(ids []string) bool {
 // repeat a command after a lost reply, except in a cluster.
 func (e Endpoint) Open(db int) redis.UniversalClient {
 	if !e.Cluster {
-		return openNode(e.Target, db)
+		return e.OpenServer(db)
 	}
 	return redis.NewClusterClient(&redis.ClusterOptions{
 		Addrs:     append([]string{e.Addr()}, e.Seeds...),
-		NewClient: func(o *redis.Options) *redis.Client { return openNode(e.At(o.Addr), 0) },
+		NewClient: func(o *redis.Options) *redis.Client { return e.At(o.Addr).Client(ReplyTimeout) },
 	})
 }
 
-func openNode(t connect.Target, db int) *redis.Client {
-	options := t.ClientOptions(ReplyTimeout)
-	// The library would select the database before our login.
+// OpenServer is Open for an endpoint that is no Cluster. When a dynaring node is down, the client
+// connects to another member.
+func (e Endpoint) OpenServer(db int) *redis.Client {
+	options := e.ClientOptions(ReplyTimeout)
+	options.ContextTimeoutEnabled = true
 	logIn := options.OnConnect
 	options.OnConnect = func(ctx context.Context, conn *redis.Conn) error {
-		if err := logIn(ctx, conn); err != nil || db == 0 {
-			return err
+		err := logIn(ctx, conn)
+		if err == nil && e.Product == Dynaring {
+			err = e.checkMember(ctx, conn)
 		}
-		return conn.Select(ctx, db).Err()
+		if err == nil && db != 0 { // the library would select it before our login
+			err = conn.Select(ctx, db).Err()
+		}
+		return err
 	}
-	options.ContextTimeoutEnabled = true
+	if e.Product == Dynaring {
+		options.Dialer = e.dialAnyMember(options.Dialer)
+		options.DialTimeout = ReplyTimeout
+	}
 	return connect.NewClient(options)
+}
+
+type dialer = func(ctx context.Context, network, addr string) (net.Conn, error)
+
+// dialAnyMember tries the members in turn, so that one which accepts connections but is frozen
+// does not get them all.
+func (e Endpoint) dialAnyMember(dial dialer) dialer {
+	var dials atomic.Int64
+	return func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
+		for range 1 + len(e.Seeds) {
+			if i := int(dials.Add(1)-1) % (1 + len(e.Seeds)); i == 0 {
+				conn, err = dial(ctx, network, addr)
+			} else {
+				conn, err = dial(ctx, "tcp", e.Seeds[i-1])
+			}
+			if err == nil {
+				break
+			}
+		}
+		return conn, err
+	}
+}
+
+// checkMember fails if a connection leads to another server: a member's own address may mean
+// another machine here, as behind a tunnel.
+func (e Endpoint) checkMember(ctx context.Context, conn *redis.Conn) error {
+	text, err := conn.Info(ctx).Result()
+	if info := ParseInfo(text); err == nil && !e.Shares([]string{info["dynaring_cluster"], info["run_id"]}) {
+		return connect.ReplyError("TRYAGAIN a server of another cluster answers at a member's address")
+	}
+	return err
 }
 
 // KeyCounts returns the number of keys in each database that has some.

@@ -1,0 +1,48 @@
+package psync
+
+import (
+	"encoding/json"
+	"strings"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+)
+
+// checkpoint says how much of one master's stream the target has. It is stored in the target, by
+// the transaction that makes it true.
+type checkpoint struct {
+	Run      string `json:"run"`
+	Sequence int64  `json:"sequence"` // with Run, it makes each stored value unique
+
+	ReplID  string `json:"replid"`
+	Slots   string `json:"slots,omitempty"`
+	Applied int64  `json:"applied"`
+	// Rewind is where a new run reads on. It applies nothing up to Applied, but takes all keys
+	// that were written in between to be in doubt.
+	Rewind position `json:"rewind"`
+	// Incomplete means that some key has failed, which only a new snapshot can mend.
+	Incomplete bool `json:"incomplete,omitempty"`
+}
+
+// checkpointKey names a shard's checkpoint after its first slot.
+func checkpointKey(slots string) string {
+	first, _, _ := strings.Cut(slots, "-")
+	return strings.TrimSuffix(job.BookkeepingPrefix+"checkpoint:"+first, ":")
+}
+
+func (c checkpoint) encode() string {
+	text, _ := json.Marshal(c) // it has only strings and numbers
+	return string(text)
+}
+
+// decodeCheckpoint returns a checkpoint that can be resumed from, or else a [resyncError].
+func decodeCheckpoint(text, slots string) (c checkpoint, err error) {
+	switch {
+	case json.Unmarshal([]byte(text), &c) != nil:
+		return c, resyncError{"the target has no checkpoint to resume from"}
+	case c.Slots != slots:
+		return c, errSlotsMoved
+	case c.Incomplete:
+		return c, resyncError{"some keys were not copied before"}
+	}
+	return c, nil
+}

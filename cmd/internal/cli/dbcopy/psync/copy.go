@@ -1,0 +1,122 @@
+package psync
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
+)
+
+const (
+	// sessionPause is the time between two sessions, each of which may cost the source a snapshot.
+	sessionPause = time.Second
+	// maxAttempts is how often a copy that does not follow is begun.
+	maxAttempts = 5
+)
+
+// Copy copies all keys and, if the job follows, all writes until ctx ends. To be followed into, the
+// target must not route by slot. After an [UnavailableError], another method may go on
+// with the same job.
+func Copy(ctx context.Context, j *job.Job) error {
+	c := &copier{job: j, source: j.From, needsSnapshot: !j.Resumed}
+	for attempt := 1; ; attempt++ {
+		err := c.runSession(ctx)
+		if ctx.Err() != nil {
+			return ctx.Err()
+		}
+		_, resync := errors.AsType[resyncError](err)
+		passing := resync || endpoint.IsTransient(err) || loader.IsTransient(err) || errors.Is(err, errCheckpointChanged)
+		if !passing || !j.Follow && attempt == maxAttempts {
+			return err
+		}
+		c.needsSnapshot = c.needsSnapshot || resync
+		c.noteRestart(err)
+		if err := job.Sleep(ctx, sessionPause); err != nil {
+			return err
+		}
+	}
+}
+
+// copier is what outlasts a session.
+type copier struct {
+	job    *job.Job
+	source endpoint.Endpoint
+	// copiedIDs name the source whose data this run has put in the target.
+	copiedIDs     []string
+	needsSnapshot bool
+	lastNote      string
+}
+
+func (c *copier) noteRestart(err error) {
+	note := fmt.Sprintf("%v: trying again", describeFailure(err))
+	if _, resync := errors.AsType[resyncError](err); resync {
+		note = fmt.Sprintf("%v: copying all keys again (full resync)", err)
+	}
+	if note != c.lastNote {
+		c.job.Status.Notef("%s", note)
+	}
+	c.lastNote = note
+}
+
+func (c *copier) runSession(ctx context.Context) (err error) {
+	if c.source, err = c.source.Refresh(ctx); err != nil {
+		return fmt.Errorf("the source at %s: %w", c.source, err)
+	}
+	s, err := openSession(ctx, c.job, c.source)
+	if err != nil {
+		return err
+	}
+	defer s.close()
+	if !c.job.Follow {
+		return s.copyOnce(ctx)
+	}
+	if err := c.job.Lease.Renew(ctx); err != nil {
+		return err
+	}
+	if c.needsSnapshot {
+		return s.follow(ctx, c.prepareTarget)
+	}
+	c.copiedIDs = c.source.IDs
+	return s.follow(ctx, nil)
+}
+
+// prepareTarget empties a target that holds an earlier copy, as a replica does before it loads a
+// snapshot: the source may have deleted keys meanwhile.
+func (c *copier) prepareTarget(ctx context.Context) error {
+	// A master makes a new replication ID for its first replica.
+	source, err := c.source.Refresh(ctx)
+	if err != nil {
+		return err
+	}
+	if err := c.checkNotWiped(ctx, source); err != nil {
+		return err
+	}
+	c.job.Lease.SetSource(source)
+	if c.job.Resumed {
+		if err := flushTarget(ctx, c.job, 0, "flushall"); err != nil {
+			return err
+		}
+		if err := runAlone(ctx, c.job.To, 0, "function", "flush"); err != nil && !endpoint.IsReply(err) {
+			return err // a reply comes from a target without functions
+		}
+	}
+	c.job.Resumed, c.copiedIDs, c.needsSnapshot, c.lastNote = true, source.IDs, false, ""
+	return c.job.Lease.Renew(ctx)
+}
+
+// checkNotWiped keeps the only copy of the data when the source comes back without it.
+func (c *copier) checkNotWiped(ctx context.Context, source endpoint.Endpoint) error {
+	if c.copiedIDs == nil || source.Continues(c.copiedIDs) {
+		return nil
+	}
+	counts, err := source.KeyCounts(ctx)
+	if err == nil && len(counts) == 0 {
+		return errors.New("the source has restarted without any keys, so the target is left as it is: " +
+			"to empty it too, run the command again with --replace")
+	}
+	return err
+}

@@ -1,0 +1,176 @@
+package psync
+
+import (
+	"bytes"
+	"math"
+	"slices"
+	"strconv"
+	"strings"
+)
+
+// key is a key of the source.
+type key struct {
+	db   int
+	name string
+}
+
+// Expiries are Unix milliseconds, or one of these.
+const (
+	// noExpiry is that of a key that never expires, or is known not to exist.
+	noExpiry int64 = math.MaxInt64
+	// unknownExpiry is that of a key that may have expired.
+	unknownExpiry int64 = 1
+	// sameExpiry, in a write, leaves the expiry as it is.
+	sameExpiry int64 = 0
+)
+
+// dependence says on which earlier values the result of a write depends.
+type dependence int
+
+const (
+	onAllKeys  dependence = iota // INCR, SUNIONSTORE
+	onNothing                    // SET, DEL
+	onFirstKey                   // each key on itself and the first: LMOVE
+	asFirstKey                   // the second key gets the first one's value and expiry: RENAME
+)
+
+// write is a command for the target, and what it does to keys.
+type write struct {
+	command
+	keys    []key
+	depends dependence
+	expiry  int64
+
+	// inexact means that the target's result may differ from the source's: the command was not
+	// sent, has failed, or counts time from now.
+	inexact bool
+	// recopied means that it is no command of the source, but replaces a key in doubt.
+	recopied bool
+}
+
+// describeWrite returns the write of a command whose keys are known. The source passes on only
+// commands that have succeeded, so conditions such as NX are dropped.
+func describeWrite(c command, names [][]byte) write {
+	w := write{command: c}
+	for _, name := range names {
+		w.keys = append(w.keys, key{c.db, string(name)})
+	}
+	if len(c.args) < 2 || len(w.keys) == 0 {
+		return w
+	}
+	switch c.name {
+	case "del", "unlink", "mset":
+		w.depends, w.expiry = onNothing, noExpiry
+	case "set":
+		w.describeSet()
+	case "restore":
+		w.describeRestore()
+	case "pexpireat":
+		w.expiry = parseExpiry(w.arg(2), 1)
+	case "expireat":
+		w.expiry = parseExpiry(w.arg(2), 1000)
+	case "persist":
+		w.expiry = noExpiry
+	case "expire", "pexpire", "setex", "psetex", "getex", "msetex": // mostly before Redis 7
+		w.inexact = true
+	case "sort": // BY and GET read keys that it does not name
+		w.inexact = true
+	case "eval", "evalsha": // before Redis 7
+		w.expiry = unknownExpiry
+	case "lmove", "rpoplpush", "smove":
+		w.depends = onFirstKey
+	case "rename", "renamenx":
+		w.depends = asFirstKey
+	case "move":
+		w.depends, w.keys = asFirstKey, append(w.keys, key{parseInt(w.arg(2)), w.keys[0].name})
+	case "copy":
+		if i := w.findOption(3, "db"); i > 0 {
+			w.keys[len(w.keys)-1].db = parseInt(w.arg(i + 1))
+		}
+		w.depends = asFirstKey
+	}
+	return w
+}
+
+func (w *write) describeSet() {
+	const options = 3
+	w.depends, w.expiry = onNothing, noExpiry
+	args := slices.Clone(w.args[:min(options, len(w.args))])
+	for i := options; i < len(w.args); i++ {
+		switch strings.ToLower(string(w.args[i])) {
+		case "nx", "xx", "get":
+			continue
+		case "keepttl":
+			w.depends, w.expiry = onAllKeys, sameExpiry
+		case "pxat":
+			w.expiry = parseExpiry(w.arg(i+1), 1)
+			args, i = append(args, w.args[i]), min(i+1, len(w.args)-1)
+		default:
+			w.inexact = true
+		}
+		args = append(args, w.args[i])
+	}
+	w.args = args
+}
+
+func (w *write) describeRestore() {
+	const options = 4
+	w.depends, w.expiry = onNothing, noExpiry
+	if string(w.arg(2)) != "0" {
+		w.expiry, w.inexact = parseExpiry(w.arg(2), 1), w.findOption(options, "absttl") < 0
+	}
+	if w.findOption(options, "replace") < 0 {
+		w.args = append(w.args, []byte("REPLACE"))
+	}
+}
+
+// arg returns an argument, or nil if there are fewer.
+func (c command) arg(i int) []byte {
+	if i >= len(c.args) {
+		return nil
+	}
+	return c.args[i]
+}
+
+// findOption returns the index of an option among the arguments from first on, or -1.
+func (c command) findOption(first int, name string) int {
+	for i := first; i < len(c.args); i++ {
+		if bytes.EqualFold(c.args[i], []byte(name)) {
+			return i
+		}
+	}
+	return -1
+}
+
+func (c command) size() (bytes int) {
+	for _, arg := range c.args {
+		bytes += len(arg)
+	}
+	return bytes
+}
+
+// request returns the arguments as the client library takes them.
+func (c command) request() []any {
+	args := make([]any, len(c.args))
+	for i, arg := range c.args {
+		args[i] = arg
+	}
+	return args
+}
+
+func parseExpiry(text []byte, unitMillis int64) int64 {
+	n, err := strconv.ParseInt(string(text), 10, 64)
+	if err != nil || n > noExpiry/unitMillis {
+		return unknownExpiry
+	}
+	return max(n*unitMillis, unknownExpiry)
+}
+
+// parseInt parses an argument that the source has accepted as a number.
+func parseInt(text []byte) int {
+	n, _ := strconv.Atoi(string(text))
+	return n
+}
+
+// isMessage reports whether a command is for subscribers, and stores nothing.
+func (c command) isMessage() bool { return c.name == "publish" || c.name == "spublish" }
