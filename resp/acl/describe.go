@@ -24,6 +24,18 @@ type SelectorDescription struct {
 
 // Describe returns rules that give a new user the same passwords and permissions.
 func (c *Catalog) Describe(u *User) Description {
+	d := describeLogin(u)
+	for i := range u.selectors {
+		s := &u.selectors[i]
+		d.Selectors = append(d.Selectors, SelectorDescription{
+			Commands: c.describeCommands(&s.commands), Keys: s.describeKeys(), Channels: s.describeChannels(),
+		})
+	}
+	return d
+}
+
+// describeLogin describes a user's flags and passwords.
+func describeLogin(u *User) Description {
 	d := Description{Flags: []string{"off"}, Passwords: []string{}}
 	if u.Enabled() {
 		d.Flags[0] = "on"
@@ -39,12 +51,6 @@ func (c *Catalog) Describe(u *User) Description {
 	for _, hash := range u.passwords {
 		d.Passwords = append(d.Passwords, hex.EncodeToString(hash[:]))
 	}
-	for i := range u.selectors {
-		s := &u.selectors[i]
-		d.Selectors = append(d.Selectors, SelectorDescription{
-			Commands: c.describeCommands(&s.commands), Keys: s.describeKeys(), Channels: s.describeChannels(),
-		})
-	}
 	return d
 }
 
@@ -57,13 +63,38 @@ func (c *Catalog) FormatLine(u *User) string {
 	}
 	words = append(words, d.Selectors[0].rules()...)
 	for _, s := range d.Selectors[1:] {
-		rules := s.rules()
-		for i := range rules {
-			rules[i] = quoteInSelector(rules[i])
-		}
-		words = append(words, "("+strings.Join(rules, " ")+")")
+		words = append(words, s.inParentheses())
 	}
 	return strings.Join(words, " ")
+}
+
+// Rules returns the arguments of ACL SETUSER that make any user equal to u. Unlike a description,
+// they have the command rules as they were given, and so need no catalog.
+func (u *User) Rules() []string {
+	d := describeLogin(u)
+	rules := append([]string{"reset"}, d.Flags...)
+	for _, hash := range d.Passwords {
+		rules = append(rules, "#"+hash)
+	}
+	for i := range u.selectors {
+		s := &u.selectors[i]
+		described := SelectorDescription{Commands: s.commands.words(), Keys: s.describeKeys(), Channels: s.describeChannels()}
+		if i == 0 {
+			rules = append(rules, described.rules()...)
+		} else {
+			rules = append(rules, described.inParentheses())
+		}
+	}
+	return rules
+}
+
+// inParentheses returns the one rule that adds the selector to a user.
+func (s SelectorDescription) inParentheses() string {
+	rules := s.rules()
+	for i := range rules {
+		rules[i] = quoteInSelector(rules[i])
+	}
+	return "(" + strings.Join(rules, " ") + ")"
 }
 
 // rules returns the selector's rules in a form that does not depend on acl-pubsub-default.
@@ -133,8 +164,12 @@ func (c *Catalog) describeCommands(actual *commandRules) []string {
 		described.buildIndex()
 		described.rules = slices.Concat(described.rules, c.correctCommands(&described, actual), c.unknownRules(actual))
 	}
-	words := []string{commandRule{actual.all, "@all"}.String()}
-	for _, rule := range described.rules {
+	return described.words()
+}
+
+func (r *commandRules) words() []string {
+	words := []string{commandRule{r.all, "@all"}.String()}
+	for _, rule := range r.rules {
 		words = append(words, rule.String())
 	}
 	return words

@@ -36,6 +36,24 @@ func TestEncodingRoundTrip(t *testing.T) {
 	})
 }
 
+func TestRulesRecreateAUser(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		users, _ := drawTable(t)
+		other, _ := drawTable(t)
+		for u := range users.All() {
+			after, err := Parser{AllChannels: rapid.Bool().Draw(t, "all channels")}.SetUser(other, u.name, u.Rules()...)
+			if err != nil {
+				t.Fatalf("%q: %v", u.Rules(), err)
+			}
+			got := after.Lookup(u.name)
+			if !slices.Equal(verdictsOf(got), verdictsOf(u)) || !slices.Equal(got.passwords, u.passwords) || got.Enabled() != u.Enabled() {
+				t.Fatalf("%q makes %q", u.Rules(), got.Rules())
+			}
+		}
+	})
+}
+
 // TestStoredFormIsStable: disks and other releases have these bytes.
 func TestStoredFormIsStable(t *testing.T) {
 	t.Parallel()
