@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy"
 	"github.com/dynaring/dynaring/cmd/internal/cli/fork"
 	"github.com/dynaring/dynaring/cmd/internal/cli/local"
+	"github.com/dynaring/dynaring/cmd/internal/cli/restore"
 	"github.com/dynaring/dynaring/cmd/internal/cli/serve"
 	"github.com/dynaring/dynaring/cmd/internal/cli/simulate"
 )
@@ -58,6 +59,7 @@ func rootCommand(out cli.Output, args []string) *ffcli.Command {
 		local.Command(out),
 		cluster.Command(out),
 		backup.Command(out, args),
+		restore.Command(out),
 		dbcopy.Command(out),
 		cli.Group("dynaring ring", "Compare ways to assign the ring to nodes.", simulate.Command(out.Stdout)),
 		fork.Command(out.Stdout),

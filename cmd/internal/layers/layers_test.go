@@ -31,7 +31,7 @@ var lines = [][]string{
 	{"cmd/internal/cli/serve"},
 	{
 		"cmd/internal/blackbox", "cmd/internal/cli/backup", "cmd/internal/cli/cluster", "cmd/internal/cli/settings",
-		"cmd/internal/cli/simulate", "cmd/internal/sim",
+		"cmd/internal/cli/restore", "cmd/internal/cli/simulate", "cmd/internal/sim",
 	},
 	{"cmd/internal/cli/dbcopy"},
 	{"cmd/internal/cli/dbcopy/psync", "cmd/internal/cli/dbcopy/scan", "cmd/internal/cli/dbcopy/verify"},
@@ -39,6 +39,7 @@ var lines = [][]string{
 	{"cmd/internal/cli/dbcopy/keys"},
 	{"cmd/internal/cli/dbcopy/job"},
 	{"cmd/internal/cli/dbcopy/endpoint"},
+	{"cmd/internal/cli/loader"},
 	{"cmd/internal/cli/connect", "cmd/internal/cli/progress"},
 	{
 		"cmd/internal/balance", "cmd/internal/cli", "cmd/internal/cli/fork", "cmd/internal/layers",

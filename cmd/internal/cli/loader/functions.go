@@ -13,7 +13,7 @@ func (l *Loader) PutFunctions(ctx context.Context, codes []string) error {
 		switch err := l.putLibrary(ctx, name, code); {
 		case err == nil:
 			l.tally.countLibrary()
-		case isRefusal(err):
+		case IsRefusal(err):
 			l.tally.countFailure(Failure{Key: []byte(name), Library: true, Err: err})
 		default:
 			return err

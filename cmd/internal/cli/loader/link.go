@@ -48,7 +48,7 @@ func (k *link) retry(ctx context.Context, db int, attempt func() error) error {
 	for tries := 1; ; tries++ {
 		err := k.try(ctx, db, attempt)
 		switch {
-		case err == nil || isRefusal(err):
+		case err == nil || IsRefusal(err):
 			return err
 		case ctx.Err() != nil:
 			return context.Cause(ctx)
@@ -93,7 +93,7 @@ func (k *link) try(ctx context.Context, db int, attempt func() error) error {
 	}
 	if !k.watchdog.Stop() {
 		k.disconnect()
-		if err != nil && !isRefusal(err) {
+		if err != nil && !IsRefusal(err) {
 			return errTimeout
 		}
 	}
@@ -117,8 +117,8 @@ func (k *link) selectDatabase(ctx context.Context, db int) error {
 	switch {
 	case err == nil:
 		k.db = db
-	case isRefusal(err):
-		return &databaseError{db, err.Error()}
+	case IsRefusal(err):
+		return noDatabaseError(db, err)
 	}
 	return err
 }
@@ -136,18 +136,11 @@ func (k *link) disconnect() {
 	}
 }
 
-// databaseError is the final error for a database that cannot be selected.
-type databaseError struct {
-	db    int
-	reply string
-}
-
-func (e *databaseError) Error() string {
-	advice := fmt.Sprintf("start its nodes with --databases %d", e.db+1)
-	if strings.Contains(e.reply, "cluster mode") {
-		advice = "a port for cluster clients has only database 0"
+func noDatabaseError(db int, reply error) error {
+	if strings.Contains(reply.Error(), "cluster mode") {
+		return fmt.Errorf("%w %d at a port for cluster clients: name the port of a node's --addr", ErrNoDatabase, db)
 	}
-	return fmt.Sprintf("there is no database %d (%s): %s", e.db, e.reply, advice)
+	return fmt.Errorf("%w %d (%v): start all nodes with --databases %d or more", ErrNoDatabase, db, reply, db+1)
 }
 
 // refusal is the failure of one key that the loader itself has found.
@@ -181,9 +174,8 @@ func isReplyOf(err error, beginnings []string) bool {
 // effect already.
 func IsTransient(err error) bool {
 	_, refused := errors.AsType[refusal](err)
-	_, noDatabase := errors.AsType[*databaseError](err)
 	switch {
-	case err == nil || refused || noDatabase:
+	case err == nil || refused || errors.Is(err, ErrNoDatabase):
 		return false
 	case errors.Is(err, redis.TxFailedErr):
 		return true
@@ -193,8 +185,8 @@ func IsTransient(err error) bool {
 	return !connect.IsTLSMismatch(err)
 }
 
-// isRefusal reports whether an error concerns one key, so that the others can go on.
-func isRefusal(err error) bool {
+// IsRefusal reports whether an error concerns one key, so that the others can go on.
+func IsRefusal(err error) bool {
 	if _, ok := errors.AsType[refusal](err); ok {
 		return true
 	}

@@ -22,6 +22,9 @@ const maxQueuedBytes = 32 << 20
 // ErrExists is the failure of a key or library that differs in the target, without Replace.
 var ErrExists = errors.New("it exists with other contents")
 
+// ErrNoDatabase is in the final error for a database that the target lacks.
+var ErrNoDatabase = errors.New("there is no database")
+
 // Options configure a [Loader]. All are optional.
 type Options struct {
 	Replace   bool // overwrite keys and libraries that exist

@@ -220,7 +220,7 @@ func (wr *writer) sendSteps(ctx context.Context, writes []*write) (worst error) 
 		switch {
 		case err == nil:
 			wr.link.noteProgress()
-		case isRefusal(err):
+		case IsRefusal(err):
 			wr.fail(w, err)
 		case worst == nil || !IsTransient(err):
 			worst = err
@@ -254,7 +254,7 @@ func (wr *writer) afterWrite(w *write, err error) error {
 		wr.finishWritten(w)
 	case redis.HasErrorPrefix(err, "BUSYKEY"):
 		w.step = stepCompare
-	case isRefusal(err) && w.step != stepDelete:
+	case IsRefusal(err) && w.step != stepDelete:
 		return wr.recode(w, err)
 	default:
 		w.unsure = w.unsure || w.step == stepCreate
@@ -295,7 +295,7 @@ func (wr *writer) afterComparison(w *write, dump *redis.StringCmd, expiry *redis
 	case missing:
 		w.step = stepCreate
 		return nil
-	case err != nil && !(isRefusal(err) && redis.HasErrorPrefix(err, "the value has")): // too large to be equal
+	case err != nil && !(IsRefusal(err) && redis.HasErrorPrefix(err, "the value has")): // too large to be equal
 		return err
 	case expiry.Err() != nil:
 		return expiry.Err()
@@ -328,7 +328,7 @@ func (wr *writer) writeAlone(ctx context.Context, w *write) error {
 		return store(ctx, w)
 	})
 	switch {
-	case isRefusal(err):
+	case IsRefusal(err):
 		wr.fail(w, err)
 	case err != nil:
 		return err

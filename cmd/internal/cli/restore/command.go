@@ -1,0 +1,107 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"slices"
+	"strconv"
+	"strings"
+
+	"github.com/peterbourgon/ff/v3"
+	"github.com/peterbourgon/ff/v3/ffcli"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/cmd/internal/destination"
+	"github.com/dynaring/dynaring/coordinator/command"
+)
+
+const help = `The cluster may have any size, and keeps serving. SOURCE is one of:
+
+  FILE                   a backup, or a dump.rdb of Redis or Valkey; gzipped or not
+  FOLDER/                the newest backup in it
+  s3://BUCKET/PREFIX     the same in S3; one object if it ends in .rdb or .gz
+  -                      standard input
+  appendonlydir/         an append-only directory or .aof file; needs an empty cluster
+
+  dynaring restore dump.rdb -a 127.0.0.1:7001
+  dynaring restore backups/ -a 127.0.0.1:7001 --match 'user:*' --dry-run
+
+Keys that are equal are skipped, so an interrupted restore can be run again.
+The exit code is 0 if everything selected is restored, and 1 otherwise.`
+
+var errNoSource = errors.New("name one file, folder, s3://BUCKET/PREFIX, or - for standard input: " +
+	"dynaring restore dump.rdb -a HOST:PORT")
+
+// options are the values of the flags.
+type options struct {
+	node             connect.Flags
+	s3               destination.S3Options
+	filter           filter
+	replace, dryRun  bool
+	functions, users bool
+}
+
+// Command returns `dynaring restore`.
+func Command(out cli.Output) *ffcli.Command {
+	var o options
+	fs := flag.NewFlagSet("dynaring restore", flag.ContinueOnError)
+	o.node.Register(fs)
+	o.s3.Register(fs)
+	fs.Func("db", "`NUMBERS` only these databases, as in 0,2", o.filter.addDatabases)
+	fs.Func("match", "`PATTERN` only keys that match, as in KEYS (may be repeated)", o.filter.addPattern)
+	fs.BoolVar(&o.replace, "replace", false, "overwrite keys, functions and users that differ")
+	fs.BoolVar(&o.dryRun, "dry-run", false, "say what would happen, and write nothing")
+	fs.BoolVar(&o.functions, "functions", false, "restore functions in spite of --db or --match")
+	fs.BoolVar(&o.users, "users", false, "restore the users too, after the keys")
+	groups := []cli.FlagGroup{
+		{Title: "Restore", Flags: []string{"db", "match", "replace", "dry-run", "functions", "users"}},
+		connect.Group, {Title: "S3", Flags: destination.S3Flags},
+	}
+	return &ffcli.Command{
+		Name: "restore", ShortUsage: "dynaring restore SOURCE [-a HOST:PORT] [flags]",
+		ShortHelp: "Load a backup, or the files of Redis or Valkey, into a cluster.", LongHelp: help,
+		FlagSet: fs, Options: []ff.Option{ff.WithEnvVarPrefix(cli.EnvPrefix)},
+		UsageFunc: func(c *ffcli.Command) string { return cli.UsageText(c, groups) },
+		Exec: func(ctx context.Context, args []string) error {
+			if len(args) != 1 {
+				return errNoSource
+			}
+			ctx, stop := cli.UntilSignal(ctx, func(string) {})
+			defer stop()
+			return run(ctx, o, args[0], out.Stderr)
+		},
+	}
+}
+
+// filter selects keys. An empty list selects all.
+type filter struct {
+	databases []int
+	patterns  [][]byte
+}
+
+func (f *filter) addDatabases(list string) error {
+	for word := range strings.SplitSeq(list, ",") {
+		db, err := strconv.Atoi(strings.TrimSpace(word))
+		if err != nil || db < 0 {
+			return fmt.Errorf("%q is not the number of a database: write them as in 0,2", word)
+		}
+		f.databases = append(f.databases, db)
+	}
+	return nil
+}
+
+func (f *filter) addPattern(pattern string) error {
+	f.patterns = append(f.patterns, []byte(pattern))
+	return nil
+}
+
+func (f *filter) isSet() bool { return f.databases != nil || f.patterns != nil }
+
+func (f *filter) selects(db int, key []byte) bool {
+	matches := func(pattern []byte) bool { return command.Glob(pattern, key) }
+	return (f.databases == nil || slices.Contains(f.databases, db)) &&
+		(f.patterns == nil || slices.ContainsFunc(f.patterns, matches))
+}

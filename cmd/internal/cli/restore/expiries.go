@@ -1,0 +1,96 @@
+package restore
+
+import (
+	"context"
+	"math"
+	"strconv"
+
+	"github.com/redis/go-redis/v9"
+)
+
+// Keys must not expire during a replay: the log has a DEL wherever one expired at the source, and
+// elsewhere a later command may still renew or rename the key. So the replay postpones every
+// absolute expiry by three centuries, and takes that back when the log has ended.
+
+// postponement is in milliseconds.
+const postponement = 10_000_000_000_000
+
+func postponeTime(at, by int64) int64 { return min(max(at, 0), math.MaxInt64-by) + by }
+
+// postponeExpiry changes a command's absolute expiry, and reports whether it has one.
+func postponeExpiry(name string, args [][]byte) bool {
+	at, unit := findExpiry(name, args)
+	if at == 0 || at >= len(args) {
+		return false
+	}
+	expiry, err := strconv.ParseInt(string(args[at]), 10, 64)
+	if err != nil || name == "restore" && expiry == 0 {
+		return false
+	}
+	args[at] = strconv.AppendInt(nil, postponeTime(expiry, postponement/unit), 10)
+	return true
+}
+
+// findExpiry returns the position of an absolute expiry, or 0, and the milliseconds of its unit.
+func findExpiry(name string, args [][]byte) (at int, unit int64) {
+	firstOption := 3
+	switch name {
+	case "pexpireat":
+		return 2, 1
+	case "expireat":
+		return 2, 1000
+	case "restore":
+		if findOption(args, 4, "absttl") > 0 {
+			return 2, 1
+		}
+	case "getex":
+		firstOption = 2
+		fallthrough
+	case "set":
+		if at := findOption(args, firstOption, "pxat"); at > 0 {
+			return at + 1, 1
+		}
+		if at := findOption(args, firstOption, "exat"); at > 0 {
+			return at + 1, 1000
+		}
+	}
+	return 0, 0
+}
+
+// reinstateExpiries gives the keys of the selected database their true expiries.
+func (p *replayer) reinstateExpiries(ctx context.Context) error {
+	for cursor := uint64(0); ; {
+		keys, next, err := p.conn.Scan(ctx, cursor, "", maxPipelineCommands).Result()
+		if err == nil {
+			err = p.reinstatePage(ctx, keys)
+		}
+		if cursor = next; err != nil || cursor == 0 {
+			return err
+		}
+	}
+}
+
+func (p *replayer) reinstatePage(ctx context.Context, keys []string) error {
+	pipe := p.conn.Pipeline()
+	expiries := make([]*redis.Cmd, len(keys))
+	for i, key := range keys {
+		expiries[i] = pipe.Do(ctx, "pexpiretime", key)
+	}
+	if _, err := pipe.Exec(ctx); err != nil {
+		return err
+	}
+	now := p.loader.Now().UnixMilli()
+	for i, key := range keys {
+		expiry, _ := expiries[i].Int64()
+		if expiry < postponement {
+			continue
+		}
+		pipe.Do(ctx, "pexpireat", key, expiry-postponement)
+		if expiry-postponement <= now {
+			p.report.expiredInLog++
+		}
+	}
+	p.meter.Add(int64(len(keys)))
+	_, err := pipe.Exec(ctx)
+	return err
+}

@@ -1,0 +1,116 @@
+package restore
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
+	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
+	"github.com/dynaring/dynaring/coordinator/command/rdb/aof"
+)
+
+const (
+	// replyTimeout bounds the commands that the loader does not send. Some read every key.
+	replyTimeout = 2 * time.Minute
+	// maxNamedExisting is how many keys that are in the way are named, except in a dry run.
+	maxNamedExisting = 100
+)
+
+var errInterrupted = errors.New("interrupted by a signal")
+
+// job is one run of the command.
+type job struct {
+	options
+	target connect.Target
+	loader *loader.Loader
+	meter  *progress.Meter
+	report report
+
+	namedExisting int
+	encodedUsers  []byte // from the file; nil if it has none
+}
+
+func run(ctx context.Context, o options, source string, stderr io.Writer) error {
+	target, err := o.node.Target()
+	if err != nil {
+		return err
+	}
+	j := &job{options: o, target: target, report: report{source: source, dryRun: o.dryRun}}
+	j.meter = progress.Start(stderr, "verifying", progress.Bytes)
+	if aof.Detect(source) {
+		err = j.replayLog(ctx, source)
+	} else {
+		err = j.restoreSnapshot(ctx, source)
+	}
+	if j.loader != nil {
+		j.loader.Close()
+		j.report.Counts = j.loader.Counts()
+	}
+	took := j.meter.Stop()
+	if err != nil && ctx.Err() != nil {
+		err = errInterrupted
+	}
+	if !j.report.begun {
+		return fmt.Errorf("nothing was restored: %w", err)
+	}
+	j.report.print(stderr, took, err)
+	if err == nil && !j.report.isComplete() {
+		return cli.ExitCode(1)
+	}
+	return err
+}
+
+func (j *job) openLoader(ctx context.Context) (err error) {
+	j.loader, err = loader.Open(ctx, j.target, loader.Options{
+		Replace: j.replace, KeepEqual: true, DryRun: j.dryRun,
+		Selects:       j.filter.selects,
+		SkipFunctions: j.skipsFunctions(),
+		OnUsers:       func(encoded []byte) { j.encodedUsers = append([]byte{}, encoded...) },
+		OnFailure:     j.nameFailure,
+		OnKeys:        func(n int) { j.meter.Add(int64(n)) },
+	})
+	return err
+}
+
+// skipsFunctions reports whether only some keys are wanted. Functions belong to no key.
+func (o *options) skipsFunctions() bool { return o.filter.isSet() && !o.functions }
+
+// begin ends the checks. From here on, the command ends with a summary.
+func (j *job) begin(total int64) {
+	title := "restoring"
+	if j.dryRun {
+		title = "comparing"
+	}
+	j.report.begun = true
+	j.meter.Begin(title, progress.Keys)
+	j.meter.SetTotal(total)
+}
+
+func (j *job) checkDatabases(ctx context.Context, highest int, advice string) error {
+	err := j.loader.CheckDatabase(ctx, highest)
+	if errors.Is(err, loader.ErrNoDatabase) {
+		return fmt.Errorf("%w%s", err, advice)
+	}
+	return err
+}
+
+func (j *job) nameFailure(f loader.Failure) {
+	if f.Library {
+		j.meter.Printf("not restored: the function library %s: %v", progress.Quote(f.Key), f.Err)
+		return
+	}
+	if errors.Is(f.Err, loader.ErrExists) && !j.dryRun {
+		if j.namedExisting++; j.namedExisting == maxNamedExisting+1 {
+			j.meter.Printf("more keys exist with other contents: --dry-run names them all")
+		}
+		if j.namedExisting > maxNamedExisting {
+			return
+		}
+	}
+	j.meter.Printf("not restored: the key %s in database %d: %v", progress.Quote(f.Key), f.DB, f.Err)
+}

@@ -1,0 +1,106 @@
+package restore
+
+import (
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
+	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
+	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
+)
+
+// report is what the summary says.
+type report struct {
+	loader.Counts
+	source string
+	dryRun bool
+	begun  bool // the checks have passed, so something may have been written
+	isLog  bool
+	isCut  bool // the log ends within a command
+	taken  time.Time
+
+	commands, failedCommands int64
+	expiredInLog             int64
+	users, failedUsers       int64
+	notes                    []string
+}
+
+func (r *report) notef(format string, args ...any) {
+	if note := fmt.Sprintf(format, args...); !slices.Contains(r.notes, note) {
+		r.notes = append(r.notes, note)
+	}
+}
+
+func (r *report) describeFile(s rdbfile.Summary, o *options) {
+	r.taken = s.Header.Time
+	if s.Header.Cluster != "" && !s.Promise.Moment {
+		r.notef("the backup is not of one moment: dynaring backup --verify says why")
+	}
+	if s.Functions > 0 && o.skipsFunctions() {
+		r.notef("functions are left out with --db or --match: add --functions")
+	}
+	if s.Users && !o.users {
+		r.notef("users are restored only with --users")
+	}
+}
+
+func (r *report) isComplete() bool {
+	return !r.isCut && r.Existing+r.Failed+r.LibrariesFailed+r.failedCommands+r.failedUsers == 0
+}
+
+// print writes the summary. err is what has ended the restore early, if anything.
+func (r *report) print(w io.Writer, took time.Duration, err error) {
+	restored, replaced, replayed := "restored", "replaced", "replayed"
+	if r.dryRun {
+		restored, replaced, replayed = "to restore", "to replace", "to replay"
+	}
+	rows := []string{
+		restored, joinParts(progress.Count(r.Written, "key"), countIf(r.Libraries, "function library", ""), countIf(r.users, "user", "")),
+		replaced, countIf(r.Replaced, "key", ""),
+		replayed, countIf(r.commands, "command", ""),
+		"equal", countIf(r.Equal, "key", ", skipped"),
+		"expired", countIf(r.Expired, "key", ", skipped"),
+		"expired", countIf(r.expiredInLog, "key", ", deleted after the replay"),
+		"not selected", countIf(r.Filtered, "key", ""),
+		"NOT restored", countIf(r.Existing, "key", " with other contents in the cluster: --replace overwrites"),
+		"NOT restored", joinParts(countIf(r.Failed, "key", ""), countIf(r.LibrariesFailed, "function library", ""),
+			countIf(r.failedUsers, "user", ""), countIf(r.failedCommands, "command", "")),
+		"without siblings", countIf(r.SiblingsDropped, "key", ": only the newest value is restored"),
+	}
+	if !r.taken.IsZero() {
+		rows = append(rows, "as of", r.taken.UTC().Format(time.RFC3339))
+	}
+	for _, note := range r.notes {
+		rows = append(rows, "note", note)
+	}
+	progress.Summary(w, r.headline(progress.Duration(took), err), rows...)
+}
+
+func (r *report) headline(took string, err error) string {
+	switch {
+	case r.dryRun:
+		return fmt.Sprintf("Dry run of %s in %s: nothing was written.", r.source, took)
+	case err != nil && r.isLog:
+		return fmt.Sprintf("The replay of %s STOPPED after %s. It cannot be resumed: to start over, empty the cluster with FLUSHALL.", r.source, took)
+	case err != nil:
+		return fmt.Sprintf("The restore of %s STOPPED after %s. What is restored stays, and another run skips it.", r.source, took)
+	case !r.isComplete():
+		return fmt.Sprintf("Restored %s only IN PART, in %s.", r.source, took)
+	}
+	return fmt.Sprintf("Restored %s in %s.", r.source, took)
+}
+
+// countIf returns "" for none, which leaves the row out.
+func countIf(n int64, noun, suffix string) string {
+	if n == 0 {
+		return ""
+	}
+	return progress.Count(n, noun) + suffix
+}
+
+func joinParts(parts ...string) string {
+	return strings.Join(slices.DeleteFunc(parts, func(s string) bool { return s == "" }), ", ")
+}
