@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/export"
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/rdbsync"
 )
 
@@ -60,7 +61,7 @@ func replConf(c *dispatch.Caller, args [][]byte) any {
 		}
 	}
 	c.Session.Sync = options
-	return command.OK()
+	return proto.OK
 }
 
 // sync sends the RDB file. Redis asks only for the permission to run SYNC. Here the file holds
