@@ -19,7 +19,7 @@ const (
 	// maxAttempts bounds how often a backup begins.
 	maxAttempts = 4
 	// retryDelay gives the members time to notice that one of them is gone.
-	retryDelay = time.Second
+	retryDelay = 500 * time.Millisecond
 
 	statusTimeout = 5 * time.Second
 )
@@ -74,15 +74,15 @@ func (e nodeError) explain(node connect.Target) error {
 	case redis.HasErrorPrefix(e.error, "a redis-server cannot be a replica of this node"):
 		return fmt.Errorf("%s runs a release of dynaring that cannot make backups: upgrade all members first", node)
 	case redis.HasErrorPrefix(e.error, "NOPERM"):
-		return fmt.Errorf("%s: %w. A backup needs a user with %s", node, e.error, permissions)
+		return fmt.Errorf("%s: %w. Back up as a user with %s", node, e.error, permissions)
 	case e.midway && (network || errors.Is(e.error, io.ErrUnexpectedEOF)):
 		return fmt.Errorf("%s has died, frozen or lost its network during the transfer (%w)", node, e.error)
 	}
 	return node.Explain(e.error)
 }
 
-// permissions are the ACL rules that a backup needs.
-const permissions = "+sync +replconf"
+// permissions are the ACL rules for a backup: the last two are for the users, and for failover.
+const permissions = "+sync +replconf %R~* +acl|list +dcluster|status"
 
 // askMembers returns the id of a node's cluster, and the other members that are up. A node that
 // does not tell may still send a backup, so only errors that rule that out are returned.
