@@ -167,3 +167,23 @@ func TestDocuments(t *testing.T) {
 		})
 	}
 }
+
+// TestExampleFiles runs the programs to which docs/guide/clients.md links.
+func TestExampleFiles(t *testing.T) {
+	t.Parallel()
+	const dir, want = "testdata/clients/examples", "2 bread,milk\n"
+	languages := map[string]string{".go": "go", ".php": "php", ".rb": "ruby", ".c": "c"}
+	files, err := os.ReadDir(filepath.Join(root, dir))
+	if err != nil {
+		t.Fatal(err)
+	}
+	c := startCluster(t, 3)
+	for _, f := range files {
+		t.Run(f.Name(), func(t *testing.T) {
+			b := block{language: languages[filepath.Ext(f.Name())], code: manualPage(t, filepath.Join(dir, f.Name()))}
+			if got := b.run(t, c); got != want {
+				t.Errorf("it prints %q, not %q", got, want)
+			}
+		})
+	}
+}
