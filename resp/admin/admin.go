@@ -15,7 +15,8 @@ import (
 type Options struct {
 	Node     Node
 	Exporter Exporter
-	Version  string // of dynaring
+	Backups  Backups // nil: there are none
+	Version  string  // of dynaring
 
 	// Start has the initial values of CONFIG's parameters, including the immutable ones, such
 	// as port and dir. All others have Redis's defaults. Parameters are then applied as if by
@@ -70,7 +71,7 @@ type Admin struct {
 	started  time.Time
 	runID    string // 40 hex digits, new at every start
 	config   *config
-	saves    saves
+	syncs    syncs
 	memory   memoryUse
 	keyspace [topology.ClusterView + 1]keyspaceCount // by view
 }
@@ -81,7 +82,6 @@ func New(o Options) (*Admin, error) {
 	id := make([]byte, 20)
 	rand.Read(id) // never fails
 	a := &Admin{opts: o, started: o.Now(), runID: hex.EncodeToString(id)}
-	a.saves.init(a.started)
 	a.memory.read()
 	return a, a.configure()
 }

@@ -134,34 +134,42 @@ func (a *Admin) infoPersistence(c *dispatch.Caller) []Field {
 	if a.opts.Node.Loading() {
 		loading = 1
 	}
-	last, took, count, ok := a.saves.state()
-	status, seconds := "ok", int64(took/time.Second)
-	if !ok {
-		status = "err"
+	saves := a.saveState()
+	inProgress, running := 0, -time.Second
+	if !saves.Running.IsZero() {
+		inProgress, running = 1, max(a.opts.Now().Sub(saves.Running), 0)
 	}
 	return slices.Concat(
 		[]Field{line("loading", loading)},
 		zeros("async_loading", "current_cow_peak", "current_cow_size", "current_cow_size_age"),
 		[]Field{line("current_fork_perc", "0.00")},
-		zeros("current_save_keys_processed", "current_save_keys_total", "rdb_changes_since_last_save", "rdb_bgsave_in_progress"),
+		zeros("current_save_keys_processed", "current_save_keys_total", "rdb_changes_since_last_save"),
 		[]Field{
-			line("rdb_last_save_time", last.Unix()),
-			line("rdb_last_bgsave_status", status),
-			line("rdb_last_bgsave_time_sec", seconds),
-			line("rdb_current_bgsave_time_sec", -1),
-			line("rdb_saves", count),
+			line("rdb_bgsave_in_progress", inProgress),
+			line("rdb_last_save_time", saves.Last.Unix()),
+			line("rdb_last_bgsave_status", saveStatus(saves)),
+			line("rdb_last_bgsave_time_sec", int64(saves.Took/time.Second)),
+			line("rdb_current_bgsave_time_sec", int64(running/time.Second)),
+			line("rdb_saves", saves.Count),
 		},
 		zeros("rdb_last_cow_size", "rdb_last_load_keys_expired", "rdb_last_load_keys_loaded",
 			"aof_enabled", "aof_rewrite_in_progress", "aof_rewrite_scheduled"),
 		[]Field{
 			line("aof_last_rewrite_time_sec", -1),
 			line("aof_current_rewrite_time_sec", -1),
-			line("aof_last_bgrewrite_status", status),
+			line("aof_last_bgrewrite_status", saveStatus(a.syncs.state())),
 		},
 		zeros("aof_rewrites", "aof_rewrites_consecutive_failures"),
 		[]Field{line("aof_last_write_status", "ok")},
 		zeros("aof_last_cow_size", "module_fork_in_progress", "module_fork_last_cow_size"),
 	)
+}
+
+func saveStatus(s SaveState) string {
+	if s.Failed {
+		return "err"
+	}
+	return "ok"
 }
 
 func (a *Admin) infoStats(c *dispatch.Caller) []Field {

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"sync"
@@ -11,36 +12,69 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// saves remembers the results of SAVE, BGSAVE and BGREWRITEAOF.
-type saves struct {
+// SaveState is what LASTSAVE and the rdb_ fields of INFO tell.
+type SaveState struct {
+	Count   int64         // of the saves that succeeded
+	Last    time.Time     // when the latest of them ended
+	Took    time.Duration // the latest of them
+	Failed  bool          // the latest attempt
+	Running time.Time     // when the save in progress began; zero: there is none
+}
+
+// Backups are the backups that the cluster makes of itself.
+type Backups interface {
+	// SaveState returns false if there is no destination. BGSAVE then only syncs, as SAVE does.
+	SaveState() (SaveState, bool)
+	// StartBackup returns once a backup has begun, or ErrSaveInProgress.
+	StartBackup(context.Context) error
+}
+
+// ErrSaveInProgress is the reply to BGSAVE, also with SCHEDULE, while a backup is in progress.
+const ErrSaveInProgress = fault("ERR Background save already in progress")
+
+// syncs remembers the results of the commands that sync the data directory.
+type syncs struct {
 	warned sync.Once // the warning that no file is written
 
 	mu struct {
 		sync.Mutex
-		last  time.Time // when the latest success ended; before the first: the server's start
-		took  time.Duration
-		count int64
-		ok    bool // the latest save succeeded
+		SaveState
 	}
 }
 
-func (s *saves) init(now time.Time) {
+func (s *syncs) state() SaveState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	s.mu.last, s.mu.took, s.mu.ok = now, -time.Second, true
+	return s.mu.SaveState
 }
 
-func (s *saves) state() (last time.Time, took time.Duration, count int64, ok bool) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	return s.mu.last, s.mu.took, s.mu.count, s.mu.ok
+// backupState returns the state of the backups; false if there is no destination.
+func (a *Admin) backupState() (SaveState, bool) {
+	if a.opts.Backups == nil {
+		return SaveState{}, false
+	}
+	return a.opts.Backups.SaveState()
 }
 
-// save makes sure that all writes are on disk, and answers with a text if that succeeds. It does
-// not take long: acknowledged writes are there already, unless --durability allows a delay.
-func (a *Admin) save(text proto.Simple) any {
-	a.saves.warned.Do(func() {
-		a.opts.Logger.Warn("SAVE, BGSAVE and BGREWRITEAOF only sync the data directory, and write no file that could be a backup: docs/operate/backup.md shows how to make one")
+// saveState returns the state of the backups or, without a destination, of the syncs. As in
+// Redis, the server's start stands in for a save until there is one.
+func (a *Admin) saveState() SaveState {
+	s, ok := a.backupState()
+	if !ok {
+		s = a.syncs.state()
+	}
+	if s.Count == 0 {
+		s.Last, s.Took = a.started, -time.Second
+	}
+	return s
+}
+
+// syncWrites makes sure that all writes are on disk, and answers with a text if that succeeds. It
+// does not take long: acknowledged writes are there already, unless --durability allows a delay.
+func (a *Admin) syncWrites(text proto.Simple) any {
+	a.syncs.warned.Do(func() {
+		a.opts.Logger.Warn("SAVE, BGREWRITEAOF, and BGSAVE without --backup-to only sync the data directory, " +
+			"and write no file that could be a backup: docs/operate/backup.md shows how to make one")
 	})
 	began := a.opts.Now()
 	var err error
@@ -48,33 +82,34 @@ func (a *Admin) save(text proto.Simple) any {
 		err = sync()
 	}
 	now := a.opts.Now()
-	a.saves.mu.Lock()
-	defer a.saves.mu.Unlock()
-	if a.saves.mu.ok = err == nil; err != nil {
+	a.syncs.mu.Lock()
+	defer a.syncs.mu.Unlock()
+	if a.syncs.mu.Failed = err != nil; err != nil {
 		return err
 	}
-	a.saves.mu.last, a.saves.mu.took = now, now.Sub(began)
-	a.saves.mu.count++
+	a.syncs.mu.Last, a.syncs.mu.Took = now, now.Sub(began)
+	a.syncs.mu.Count++
 	return text
 }
 
-func (a *Admin) saveNow(*dispatch.Caller, [][]byte) any { return a.save(proto.OK) }
+func (a *Admin) saveNow(*dispatch.Caller, [][]byte) any { return a.syncWrites(proto.OK) }
 
-func (a *Admin) bgSave(_ *dispatch.Caller, args [][]byte) any {
+func (a *Admin) bgSave(c *dispatch.Caller, args [][]byte) any {
+	const started proto.Simple = "Background saving started"
 	if len(args) > 2 || len(args) == 2 && !command.Is(args[1], "SCHEDULE") {
 		return command.ErrSyntax
 	}
-	return a.save("Background saving started")
+	if _, ok := a.backupState(); ok {
+		return replyOrError(started, a.opts.Backups.StartBackup(c.Context))
+	}
+	return a.syncWrites(started)
 }
 
 func (a *Admin) bgRewriteAOF(*dispatch.Caller, [][]byte) any {
-	return a.save("Background append only file rewriting started")
+	return a.syncWrites("Background append only file rewriting started")
 }
 
-func (a *Admin) lastSave(*dispatch.Caller, [][]byte) any {
-	last, _, _, _ := a.saves.state()
-	return last.Unix()
-}
+func (a *Admin) lastSave(*dispatch.Caller, [][]byte) any { return a.saveState().Last.Unix() }
 
 const (
 	errNoShutdown = fault("ERR No shutdown in progress.")

@@ -1,8 +1,10 @@
 package admin
 
 import (
+	"context"
 	"errors"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -40,4 +42,42 @@ func TestShutdownAndSave(t *testing.T) {
 	if stops != 3 {
 		t.Errorf("%d stops", stops)
 	}
+}
+
+// fakeBackups have a destination, and end no backup by themselves.
+type fakeBackups struct{ state atomic.Pointer[SaveState] }
+
+func (b *fakeBackups) SaveState() (SaveState, bool) { return *b.state.Load(), true }
+
+func (b *fakeBackups) StartBackup(context.Context) error {
+	if !b.state.Load().Running.IsZero() {
+		return ErrSaveInProgress
+	}
+	b.state.Store(&SaveState{Running: time.Unix(1700000000, 0)})
+	return nil
+}
+
+// With a destination, only a backup counts as a save.
+func TestSavesAreBackups(t *testing.T) {
+	t.Parallel()
+	var backups fakeBackups
+	backups.state.Store(&SaveState{})
+	s := serve(t, topology.PlainView, Options{Backups: &backups})
+	wantInfo := func(fields ...string) {
+		t.Helper()
+		if got, want := s.say("INFO persistence"), strings.Join(fields, "\r\n"); !strings.Contains(got, want) {
+			t.Errorf("%s\nlacks\n%s", got, want)
+		}
+	}
+	s.now.Add(time.Minute.Milliseconds())
+	const busy = "-ERR Background save already in progress\r\n"
+	s.expect("SAVE", "+OK\r\n", "LASTSAVE", ":1700000000\r\n",
+		"BGSAVE", "+Background saving started\r\n", "BGSAVE", busy, "BGSAVE SCHEDULE", busy)
+	wantInfo("rdb_bgsave_in_progress:1", "rdb_last_save_time:1700000000", "rdb_last_bgsave_status:ok",
+		"rdb_last_bgsave_time_sec:-1", "rdb_current_bgsave_time_sec:60", "rdb_saves:0")
+	backups.state.Store(&SaveState{Count: 1, Last: time.Unix(1700000030, 0), Took: 30 * time.Second, Failed: true})
+	s.expect("LASTSAVE", ":1700000030\r\n")
+	wantInfo("rdb_bgsave_in_progress:0", "rdb_last_save_time:1700000030", "rdb_last_bgsave_status:err",
+		"rdb_last_bgsave_time_sec:30", "rdb_current_bgsave_time_sec:-1", "rdb_saves:1")
+	wantInfo("aof_last_bgrewrite_status:ok")
 }
