@@ -47,6 +47,7 @@ const (
 	KindUsers                         // Paxos on the cluster's users (package paxos)
 	KindSnapshot                      // a step of a cluster-wide snapshot (package snapshot)
 	KindExport                        // a page of the rows in such a snapshot (package export)
+	KindBackups                       // what the sender knows of scheduled backups (package backups)
 )
 
 // VersionUsers brought KindUsers.

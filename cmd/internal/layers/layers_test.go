@@ -55,11 +55,11 @@ var lines = [][]string{
 	{"cmd/internal/node/background", "cmd/internal/node/identity", "cmd/internal/node/ports", "cmd/internal/node/readiness"},
 	{"cmd/internal/node/config", "cmd/internal/node/httpapi", "cmd/internal/node/peertls"},
 	{
-		"cmd/internal/node/certs", "cmd/internal/node/clocksync", "cmd/internal/node/explain",
+		"cmd/internal/node/backups", "cmd/internal/node/certs", "cmd/internal/node/clocksync", "cmd/internal/node/explain",
 		"cmd/internal/node/health", "cmd/internal/node/membership", "cmd/internal/node/scriptsync",
 		"cmd/internal/node/slottable", "cmd/internal/node/upgrade", "cmd/internal/node/userfile",
 	},
-	{"cmd/internal/node/atomicfile", "cmd/internal/node/certs/certstest", "cmd/internal/node/mesh"},
+	{"cmd/internal/node/atomicfile", "cmd/internal/node/backups/policy", "cmd/internal/node/certs/certstest", "cmd/internal/node/mesh"},
 	{"cmd/internal/destination"},
 	{"cmd/internal/stall"},
 
@@ -126,6 +126,7 @@ var outside = []string{"cmd/internal/blackbox", "cmd/internal/layers", "cmd/inte
 
 // pure packages do no I/O and start no goroutine.
 var pure = []string{
+	"cmd/internal/node/backups/policy",
 	"coordinator/command/geo", "coordinator/command/hyperloglog", "coordinator/command/rdb", "coordinator/command/spec",
 	"coordinator/command/stream", "coordinator/txn/leadership", "coordinator/txn/locktable", "coordinator/waitq",
 	"resp/acl", "resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "resp/proto", "resp/scriptstore",

@@ -7,6 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/background"
+	"github.com/dynaring/dynaring/cmd/internal/node/backups"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/clocksync"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
@@ -76,6 +77,7 @@ type Node struct {
 	scripts    *scriptsync.Syncer
 	users      *users.Table
 	userFile   *userfile.Loader
+	backups    *backups.Scheduler
 	clockSync  *clocksync.Syncer
 	readiness  *readiness.Monitor // nil: the node has no Sentinel port
 

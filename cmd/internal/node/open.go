@@ -45,6 +45,9 @@ func (n *Node) open(ctx context.Context) error {
 	if err := n.openLayers(); err != nil {
 		return err
 	}
+	if err := n.openBackups(); err != nil {
+		return err
+	}
 	n.openOperations()
 	return n.openServer()
 }
@@ -188,7 +191,8 @@ func (n *Node) openOperations() {
 	}
 	n.status = &status.Reporter{
 		Mesh: &n.mesh, Store: n.store, Replica: n.replica, Coordinator: n.coordinator, Workers: n.workers, Health: n.health,
-		Users: n.users, Failures: &n.failures, PeerTLS: n.peerTLS, ClientCerts: n.clientCerts, Clock: n.clockSync, Now: n.deps.Now, R: n.cfg.R, W: n.cfg.W,
+		Backups: n.backups,
+		Users:   n.users, Failures: &n.failures, PeerTLS: n.peerTLS, ClientCerts: n.clientCerts, Clock: n.clockSync, Now: n.deps.Now, R: n.cfg.R, W: n.cfg.W,
 	}
 	n.metrics = &metrics.Collector{
 		Status: n.status, Pauses: &n.pauses, Panics: n.panics, Durability: n.cfg.Durability,

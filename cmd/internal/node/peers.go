@@ -107,6 +107,8 @@ func (n *Node) servePeer(req *peer.Request) {
 		go n.scripts.Serve(req, bytes.Clone(req.Body))
 	case req.Kind == wire.KindUsers:
 		n.users.Register.Serve(req)
+	case req.Kind == wire.KindBackups:
+		n.backups.Serve(req)
 	case req.Kind == wire.KindBroadcast:
 		req.Reply(n.resp.ReceiveBroadcast(req.Body))
 	default:

@@ -21,6 +21,7 @@ func (n *Node) Reload(last, next config.Config) error {
 		errs = append(errs, n.admin.Set(together))
 	}
 	errs = append(errs, n.clientCerts.Refresh(), n.userFile.Reload(next.Users), n.setRescuePassword(next.RescuePassword))
+	errs = append(errs, n.backups.Configure(next.Backups))
 	if level := n.deps.Process.Level; level != nil && next.LogLevel != last.LogLevel {
 		level.Set(next.LogLevel) // CONFIG's loglevel has no word for some levels
 	}

@@ -41,6 +41,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	s.start("coordinator", n.coordinator.Run)
 	s.start("change feed", n.feed.Run)
 	s.start("resp", n.serveRESP)
+	s.start("backups", n.runBackups)
 	s.start("sentinel", n.serveSentinel) // stops first, so that drained clients are sent elsewhere
 	select {
 	case <-ctx.Done():

@@ -23,7 +23,8 @@ func (n *Node) newServer() (*resp.Server, error) {
 	log := n.log.With("part", "resp")
 	a, err := admin.New(admin.Options{
 		Node: cluster{n}, Version: n.cfg.Version, Start: n.startParameters(), Parameters: n.cfg.RedisConfig, Process: n.process(),
-		Exporter: n.exporter, ReloadTLS: n.clientTLSReloader(), DialTLS: certs.DialConfig, Now: n.deps.Now, Logger: log,
+		Exporter: n.exporter, Backups: n.backups,
+		ReloadTLS: n.clientTLSReloader(), DialTLS: certs.DialConfig, Now: n.deps.Now, Logger: log,
 	})
 	if err != nil {
 		return nil, err

@@ -101,6 +101,9 @@ func (s status) findings(bars bool) findings {
 	for _, m := range s.members {
 		s.addCondition(m, &out)
 	}
+	for _, why := range s.backups {
+		out.do("%s", text(why))
+	}
 	soon := slices.DeleteFunc(s.links(connecting), func(b link) bool { return slices.Contains(down, b.a) || slices.Contains(down, b.b) })
 	for _, k := range groupLinks(soon) {
 		out.wait("%s is connecting to %s", k.who, strings.Join(k.others, ", "))

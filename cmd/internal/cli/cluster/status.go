@@ -21,6 +21,7 @@ type status struct {
 	about        []pair
 	members      [][]pair
 	incompatible []any // messages about members that cannot work together
+	backups      []any // messages about backups that fail
 }
 
 // These entries of a status hold lists; the others are about the node that
@@ -28,6 +29,7 @@ type status struct {
 const (
 	membersKey      = "members"
 	incompatibleKey = "apart"
+	backupsKey      = "backup-problems"
 )
 
 func fetchStatus(ctx context.Context, client *redis.Client) (status, error) {
@@ -48,6 +50,8 @@ func fetchStatus(ctx context.Context, client *redis.Client) (status, error) {
 			}
 		case incompatibleKey:
 			s.incompatible, _ = p.value.([]any)
+		case backupsKey:
+			s.backups, _ = p.value.([]any)
 		default:
 			s.about = append(s.about, p)
 		}

@@ -21,9 +21,10 @@ import (
 )
 
 // reloadable are the flags that SIGHUP applies. All others need a restart.
-var reloadable = []string{"log-level", "requirepass", "protected-mode", "max-clients", "max-value", settings.RedisConfigFlag, settings.UserFlag, settings.RescueFlag,
+var reloadable = append([]string{"log-level", "requirepass", "protected-mode", "max-clients", "max-value", settings.RedisConfigFlag, settings.UserFlag, settings.RescueFlag,
 	"cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca",
-	"tls-cert-file", "tls-key-file", "tls-key-file-pass", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-auth-clients-user", "peer-tls-transition"}
+	"tls-cert-file", "tls-key-file", "tls-key-file-pass", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-auth-clients-user", "peer-tls-transition"},
+	settings.BackupFlags...)
 
 // flagValues returns the value of each flag as text.
 func flagValues(fs *flag.FlagSet) map[string]string {

@@ -127,7 +127,7 @@ func isRedisConf(file string, text []byte) bool {
 }
 
 // secretSetting matches the names of settings whose values are, or may contain, a secret.
-var secretSetting = regexp.MustCompile(`(?i)pass|secret|auth|user|` + RedisConfigFlag)
+var secretSetting = regexp.MustCompile(`(?i)pass|secret|auth|user|backup-to|endpoint|` + RedisConfigFlag)
 
 // withoutSecret replaces an error of the TOML parser, which quotes the text, if that may be a secret.
 func withoutSecret(err error, text []byte) error {

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/cmd/internal/destination"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/resp/admin"
 )
@@ -18,11 +19,15 @@ type Settings struct {
 	Notes []string // warnings about the file, for the log
 }
 
+// BackupFlags are the flags for the backups that a cluster makes of itself.
+var BackupFlags = append([]string{"backup-to", "backup-schedule", "backup-keep"}, destination.S3Flags...)
+
 // Groups arranges the help; every flag of serve is in one group.
 var Groups = []cli.FlagGroup{
 	{Title: "Who and where", Flags: []string{"name", "addr", "cluster-addr", "peer-addr", "gossip-addr", "http-addr", "sentinel-addr", "sentinel-name", "advertise-host", "unixsocket", "unixsocketperm", "data-dir"}},
 	{Title: "The cluster (n, placement, partitions and tokens are fixed when it is founded)", Flags: []string{"join", "n", "r", "w", "placement", "partitions", "tokens", "weight", "zone"}},
 	{Title: "Data", Flags: []string{"durability", "clock-max", "cache", "min-free-disk", "hint-limit", "whole-limit", "background-p99", "background-rate"}},
+	{Title: "Backups", Flags: BackupFlags},
 	{Title: "Safety", Flags: []string{"requirepass", "aclfile", UserFlag, RescueFlag, "protected-mode", renameFlag, "http-auth", "cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca", "peer-tls-transition"}},
 	{Title: "TLS for clients", Flags: []string{"tls-addr", "tls-cluster-addr", "tls-sentinel-addr", "tls-cert-file", "tls-key-file", "tls-key-file-pass",
 		"tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-auth-clients-user"}},
@@ -68,6 +73,11 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.Var(orOff{(*period)(&c.BackgroundP99), "write a time as 500us or 10ms, or off"}, "background-p99", "`TIME` that local reads may take, 99 in 100, before repairs and\ntransfers give way; off: they never do")
 	fs.Var(orOff{(*size)(&c.BackgroundRate), "write a size as 100MiB, or off"}, "background-rate", "`SIZE` that repairs and transfers move a second at most, or off")
 
+	fs.StringVar(&c.Backups.To, "backup-to", "", "`FOLDER` or s3://BUCKET/PREFIX, to which the cluster backs itself up")
+	fs.StringVar(&c.Backups.Schedule, "backup-schedule", c.Backups.Schedule, "`WHEN` an interval (6h), a cron line in UTC (\"0 3 * * *\"),\nor off: only for BGSAVE")
+	fs.Var((*cli.Number)(&c.Backups.Keep), "backup-keep", "`NUMBER` of the cluster's own backups that are kept there")
+	c.Backups.S3.Register(fs)
+
 	fs.StringVar(&c.RequirePass, "requirepass", "", "`PASSWORD` the password that clients must give")
 	registerUsers(fs, c)
 	fs.Var((*yesNo)(&c.ProtectedMode), "protected-mode", "`yes|no` without a password, serve this machine's clients only")
@@ -89,7 +99,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.Var((*cli.Number)(&c.MaxSiblings), "max-siblings", "`NUMBER` versions that a write may leave in a key")
 	fs.Var((*cli.Number)(&c.Databases), "databases", "`NUMBER` databases that clients can SELECT, from 0 on; the same on\nall nodes. Cluster-aware clients have database 0 only")
 
-	fs.StringVar(&s.File, "config", "", "`FILE` TOML, in which every flag may be a key; or a redis.conf:\nRedis's lines, and the flags for Sentinel, TLS for clients,\nusers, --http-auth and --peer-tls-transition")
+	fs.StringVar(&s.File, "config", "", "`FILE` TOML, in which every flag may be a key; or a redis.conf:\nRedis's lines, and the flags for Sentinel, TLS for clients,\nusers, backups, --http-auth and --peer-tls-transition")
 	fs.Var((*parameters)(&c.RedisConfig), RedisConfigFlag, "`LINE` of redis.conf: a parameter of CONFIG SET that has no flag\n(may be repeated)")
 	fs.TextVar(&c.LogLevel, "log-level", slog.LevelInfo, "`LEVEL` of the log: debug, info, warn or error")
 }

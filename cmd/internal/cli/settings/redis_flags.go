@@ -12,10 +12,10 @@ import (
 // lineFlags are the flags that Redis lacks and that may be lines of a redis.conf, as UserFlag may.
 // The other flags must stay without effect there, because running nodes may have such lines:
 // if data-dir took effect, an upgraded node would start with an empty database.
-var lineFlags = []string{
+var lineFlags = append([]string{
 	"http-auth", "peer-tls-transition", "sentinel-addr", "sentinel-name",
 	"tls-addr", "tls-cluster-addr", "tls-sentinel-addr",
-}
+}, BackupFlags...)
 
 // applyLineFlags sets the flags of lineFlags that the file has.
 func (c *redisConf) applyLineFlags() {
@@ -40,7 +40,11 @@ func flagValue(f *flag.Flag, l redisLine) (string, error) {
 		err := on.Set(l.value())
 		return strconv.FormatBool(bool(on)), err
 	}
-	return strings.Join(strings.Fields(strings.ReplaceAll(l.value(), ",", " ")), ","), nil
+	switch f.Value.(type) {
+	case *list, addresses:
+		return strings.Join(strings.Fields(strings.ReplaceAll(l.value(), ",", " ")), ","), nil
+	}
+	return l.value(), nil
 }
 
 // noteUnknown warns of the lines that are neither parameters of Redis nor in lineFlags.

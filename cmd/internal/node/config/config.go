@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/cmd/internal/node/backups"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
 	"github.com/dynaring/dynaring/coordinator/txn"
@@ -84,6 +85,8 @@ type Config struct {
 	// BackgroundRate limits background transfers, in bytes per second; 0: no limit.
 	BackgroundRate int64
 
+	Backups backups.Settings // that the cluster makes of itself
+
 	RequirePass   string // password of clients; "" for none
 	ProtectedMode bool   // without a password, serve loopback clients only
 	HTTPAuth      bool   // the HTTP port has the clients' users and TLS
@@ -155,6 +158,7 @@ func Default() Config {
 		WholeLimit:     txn.DefaultMaxBytes,
 		BackgroundP99:  pace.DefaultThreshold,
 		BackgroundRate: pace.DefaultMaxRate,
+		Backups:        backups.Settings{Schedule: backups.DefaultSchedule, Keep: backups.DefaultKeep},
 		ProtectedMode:  true,
 		Timeout:        500 * time.Millisecond,
 		MaxClients:     10000,
@@ -219,6 +223,7 @@ func (c Config) Validate() error {
 		c.validateLimits(),
 		c.validateSecurity(),
 		c.Users.Validate(),
+		c.Backups.Validate(),
 		c.validateClientTLS(),
 	)
 }

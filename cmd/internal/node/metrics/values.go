@@ -34,6 +34,8 @@ func (m *Collector) values(s *antientropy.Status) []value {
 	cells, mortal := m.Status.Replica.Cells()
 	disk, work := m.Status.Store.Metrics(), m.Status.Coordinator.Stats()
 	users, _ := m.Status.Users.Users()
+	backups := m.Status.Backups.Status()
+	_, failures := backups.LastFailure()
 	now := func(name string, v float64, help string) value { return value{name: name, n: v, help: help} }
 	total := func(name string, v uint64, help string) value {
 		return value{name: name, n: float64(v), total: true, help: help}
@@ -48,6 +50,9 @@ func (m *Collector) values(s *antientropy.Status) []value {
 		total("panics", m.Panics.Count(), "Panics in clients' commands that were contained. Each is a bug: the log has its stack."),
 		now("users", float64(users.Len()), "Users in force on this node."),
 		now("users_version", float64(s.UsersVersion), "Changes to the cluster's users that this node knows."),
+		now("backup_age_seconds", backups.Age().Seconds(), "Age of the last backup that the cluster made of itself; -1: there is none."),
+		now("backup_failures", float64(failures), "Attempts that have failed since that backup."),
+		now("backup_problems", float64(len(backups.Problems())), "Findings of cluster status about backups: failed, overdue, or a bad destination."),
 		now("takeover_slots", float64(s.Pending-s.Pulled), "Slots of which this node is a pending owner, and whose data it does not hold yet."),
 		now("unstepped", float64(s.Unsynced), "Pairs of a slot and another owner not known to be in sync since its last change."),
 		now("strays", float64(s.Strays), "Cells in slots of other nodes."),

@@ -38,7 +38,9 @@ func (r *Reporter) Cluster(ctx context.Context) (any, error) {
 	if cfg.Placement != ring.PlacementEqual {
 		reply = append(reply, "tokens", cfg.Tokens) // of a node of weight 1
 	}
-	return append(reply, "protocol", upgrade.CommonVersion(v), "versions-read", divergence(found), "apart", incompatibilities(found), "members", members), nil
+	backups := r.Backups.Status()
+	return append(reply, "protocol", upgrade.CommonVersion(v), "versions-read", divergence(found), "apart", incompatibilities(found), "members", members,
+		"backup", backups.Summary(), "backup-problems", backups.Problems()), nil
 }
 
 // divergence formats the share of keys read that had at most 1 version, 2, 3 …

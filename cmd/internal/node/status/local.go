@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/cmd/internal/node/background"
+	"github.com/dynaring/dynaring/cmd/internal/node/backups"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/clocksync"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
@@ -35,6 +36,7 @@ type Reporter struct {
 	ClientCerts *certs.Reloader // nil: no port speaks TLS to clients
 	Clock       *clocksync.Syncer
 	Users       *users.Table
+	Backups     *backups.Scheduler
 	Now         func() time.Time
 	R, W        int // this node's quorums
 }

@@ -1,0 +1,14 @@
+// Package backups makes a cluster back itself up, on a schedule and for BGSAVE. Package policy
+// decides; this package does the I/O:
+//
+//	settings.go   the destination, the schedule, and how many backups to keep
+//	scheduler.go  begins a backup when it is this member's turn, and records the result
+//	exchange.go   the members' reports to each other
+//	store.go      writes, verifies and prunes files
+//	check.go      checks that the destination works
+//	status.go     what clients and operators see
+//
+// It must never take a destination from a client or a peer, never remove a file that this cluster
+// did not write, and never prune before a newer backup was read back. A destination that fails
+// must never stop the node.
+package backups

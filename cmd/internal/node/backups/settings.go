@@ -1,0 +1,71 @@
+package backups
+
+import (
+	"errors"
+	"fmt"
+	"strings"
+
+	"github.com/dynaring/dynaring/cmd/internal/destination"
+	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
+)
+
+// The defaults of Settings.
+const (
+	DefaultSchedule = "24h"
+	DefaultKeep     = 7
+)
+
+// maxKeep bounds Settings.Keep, as each backup reads the headers of those before.
+const maxKeep = 1000
+
+// Settings are the values of the flags for backups.
+type Settings struct {
+	To       string // a folder, or s3://BUCKET/PREFIX; "": this member makes no backups
+	S3       destination.S3Options
+	Schedule string // see policy.ParseSchedule
+	Keep     int
+}
+
+// target is the parsed form of Settings.
+type target struct {
+	destination *destination.Folder // nil: there is none
+	schedule    policy.Schedule
+	keep        int
+}
+
+// Validate reports every setting that is wrong. It does not try to reach the destination.
+func (s Settings) Validate() error {
+	_, err := s.parse()
+	return err
+}
+
+func (s Settings) parse() (*target, error) {
+	var errs []error
+	folder, err := s.parseDestination()
+	if err != nil {
+		errs = append(errs, fmt.Errorf("--backup-to: %w", err)) // a URL may hold a secret
+	}
+	schedule, err := policy.ParseSchedule(s.Schedule)
+	switch {
+	case err != nil:
+		errs = append(errs, fmt.Errorf("--backup-schedule %q: %w", s.Schedule, err))
+	case s.To == "" && s.Schedule != DefaultSchedule && !schedule.IsOff():
+		errs = append(errs, errors.New("--backup-schedule needs --backup-to: a folder, or s3://BUCKET/PREFIX"))
+	}
+	if s.Keep < 1 || s.Keep > maxKeep {
+		errs = append(errs, fmt.Errorf("--backup-keep %d: use 1 to %d", s.Keep, maxKeep))
+	}
+	return &target{destination: folder, schedule: schedule, keep: s.Keep}, errors.Join(errs...)
+}
+
+func (s Settings) parseDestination() (*destination.Folder, error) {
+	switch {
+	case s.To == "":
+		return nil, nil
+	case s.To == "-", strings.HasSuffix(s.To, ".rdb"), strings.HasSuffix(s.To, ".gz"):
+		return nil, errors.New("name a folder, or s3://BUCKET/PREFIX: each backup gets a file of its own there")
+	case strings.HasPrefix(s.To, "~"):
+		return nil, errors.New("only a shell expands ~: write the whole path")
+	}
+	return destination.ParseFolder(s.To, s.S3)
+}

@@ -1,0 +1,96 @@
+package backups
+
+import (
+	"fmt"
+	"strings"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
+	"github.com/dynaring/dynaring/resp/admin"
+)
+
+// Status is the state of the cluster's backups, as one member knows it at some time. Backups that
+// clients fetch are not part of it: no node can know whether they were stored.
+type Status struct {
+	policy.Cluster
+	Now time.Time
+}
+
+// Status asks no other member: they report each change as it happens.
+func (s *Scheduler) Status() Status { return Status{Cluster: s.view(), Now: s.now()} }
+
+// SaveState returns the status in the terms of LASTSAVE and INFO; false if no member has a
+// destination.
+func (s *Scheduler) SaveState() (admin.SaveState, bool) {
+	c := s.view()
+	runner, _ := c.Runner()
+	return admin.SaveState{
+		Count: int64(c.Count), Last: c.Last.Ended, Took: c.Last.Ended.Sub(c.Last.Began),
+		Failed: len(c.Failures) > 0, Running: runner.Running,
+	}, c.HasDestination()
+}
+
+// Age returns how old the data in the last backup is; -1s if there is none.
+func (s Status) Age() time.Duration {
+	if s.Count == 0 {
+		return -time.Second
+	}
+	return s.since(s.Last.Began)
+}
+
+// Summary returns a line about the last backup, and the next.
+func (s Status) Summary() string {
+	parts := []string{"none by the cluster itself"}
+	if s.Count > 0 {
+		keys := fmt.Sprintf("%d keys", s.Last.Keys)
+		if s.Last.Keys == 1 {
+			keys = "1 key"
+		}
+		parts[0] = fmt.Sprintf("%v ago by %s, verified, %s: %s", s.Age(), s.Last.Node, keys, s.Last.File)
+	}
+	if s.Last.Caveat != "" {
+		parts = append(parts, s.Last.Caveat)
+	}
+	if !s.HasDestination() {
+		return strings.Join(append(parts, "--backup-to is not set"), "; ")
+	}
+	if failure, count := s.LastFailure(); count > 0 {
+		parts = append(parts, fmt.Sprintf("the last attempt failed %v ago", s.since(failure.Ended)))
+	}
+	switch runner, running := s.Runner(); {
+	case running:
+		parts = append(parts, fmt.Sprintf("in progress at %s for %v", runner.Name, s.since(runner.Running)))
+	case !s.NextDue().IsZero():
+		parts = append(parts, fmt.Sprintf("next in %v", max(s.NextDue().Sub(s.Now), 0).Round(time.Second)))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// Problems returns what an operator has to see to. A cluster without a destination has none, and
+// neither is the first retry of a backup a problem: a rolling restart causes one.
+func (s Status) Problems() (problems []string) {
+	if !s.HasDestination() {
+		return nil
+	}
+	_, running := s.Runner()
+	if failure, count := s.LastFailure(); count > 1 || count == 1 && !running {
+		problems = append(problems, fmt.Sprintf("the last backup failed at %s, and is retried: %s", failure.Node, failure.Reason))
+	}
+	if s.IsOverdue(s.Now) {
+		problems = append(problems, fmt.Sprintf("a backup is overdue by %v: see the logs of the nodes with --backup-to", s.since(s.NextDue())))
+	}
+	for _, m := range s.Members {
+		if m.Problem != "" {
+			problems = append(problems, fmt.Sprintf("%s cannot write backups to %s: %s", m.Name, m.Destination, m.Problem))
+		}
+	}
+	return problems
+}
+
+func (s Status) since(t time.Time) time.Duration { return max(s.Now.Sub(t), 0).Round(time.Second) }
+
+// reasonOf returns an error as one line of limited length.
+func reasonOf(err error) string {
+	line := strings.Join(strings.Fields(err.Error()), " ")
+	return strings.ToValidUTF8(line[:min(len(line), maxReason)], "")
+}
