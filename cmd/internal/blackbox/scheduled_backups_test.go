@@ -1,0 +1,282 @@
+package blackbox
+
+import (
+	"fmt"
+	"io"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strings"
+	"sync/atomic"
+	"testing"
+)
+
+const (
+	backupStored = "backup stored and verified"
+	saveStarted  = "Background saving started"
+)
+
+// ownBackups returns the paths of the backups that clusters have made of themselves, oldest first.
+func ownBackups(folder string) []string {
+	paths, _ := filepath.Glob(filepath.Join(folder, "dynaring-*.auto.rdb"))
+	return paths
+}
+
+// saveInfo returns a field of INFO persistence.
+func (s *server) saveInfo(field string) string {
+	info, _ := s.try("INFO", "persistence")
+	_, rest, _ := strings.Cut(fmt.Sprint(info), "\n"+field+":")
+	value, _, _ := strings.Cut(rest, "\r")
+	return value
+}
+
+// awaitSaveInfo waits until a field of INFO persistence has a value.
+func (s *server) awaitSaveInfo(field, want string) {
+	s.t.Helper()
+	eventually(s.t, s.name+" has "+field+":"+want, func() error {
+		if got := s.saveInfo(field); got != want {
+			return fmt.Errorf("it is %q", got)
+		}
+		return nil
+	})
+}
+
+// awaitBackups waits until the node has made n further backups.
+func (s *server) awaitBackups(n int) {
+	s.t.Helper()
+	want := strings.Count(s.log(), backupStored) + n
+	eventually(s.t, s.name+" makes backups", func() error {
+		if got := strings.Count(s.log(), backupStored); got < want {
+			return fmt.Errorf("%d of %d", got, want)
+		}
+		return nil
+	})
+}
+
+// awaitStatusText waits until cluster status ends with a code, and its output matches a pattern.
+func (s *server) awaitStatusText(code int, pattern string) {
+	s.t.Helper()
+	eventually(s.t, "the status matches "+pattern, func() error {
+		if o := dynaring(s.t, "cluster", "status", "-a", s.addr()); o.code != code || !regexp.MustCompile(pattern).MatchString(o.stdout) {
+			return fmt.Errorf("%v", o)
+		}
+		return nil
+	})
+}
+
+// saveAndWait sends BGSAVE, and waits for the backup.
+func (s *server) saveAndWait() {
+	s.t.Helper()
+	if reply := s.do("BGSAVE"); reply != saveStarted {
+		s.t.Fatalf("BGSAVE: %v", reply)
+	}
+	s.awaitSaveInfo("rdb_bgsave_in_progress", "0")
+}
+
+func putFile(t *testing.T, path, text string) {
+	t.Helper()
+	if err := os.WriteFile(path, []byte(text), 0o600); err != nil {
+		t.Fatal(err)
+	}
+}
+
+// Each node has a folder of its own. One node makes the backups, and the next when that is killed.
+func TestScheduledBackupsOutliveTheirNode(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 3, "--backup-schedule", "1s", "--backup-keep", "2")
+	folder := func(s *server) string { return filepath.Join(s.dir, "backups") }
+	for _, s := range c.nodes {
+		s.args = append(s.args, "--backup-to", folder(s))
+	}
+	c.found()
+	c.n(2).do("SET", "greeting", "hello")
+	c.n(1).awaitBackups(3)
+	c.n(3).awaitStatusText(0, `(?s)^All is well.*\nbackup +\d+s ago by n1, verified, 1 key: `)
+
+	c.n(1).kill()
+	c.n(2).awaitBackups(1)
+	c.n(3).awaitStatusText(3, `ago by n2, verified, 1 key: .*not one moment`)
+	if files := ownBackups(folder(c.n(1))); len(files) < 2 || len(files) > 4 {
+		t.Errorf("n1 has kept %q", files)
+	}
+}
+
+// Only the cluster's own older backups are pruned, and a fuzzy one pushes out no moment.
+func TestPruningSparesWhatIsNotReplaced(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	c := startCluster(t, 3, "--backup-to", folder, "--backup-schedule", "off", "--backup-keep", "1")
+	s := c.n(1)
+	s.saveAndWait()
+	first := ownBackups(folder)[0]
+	content, err := os.ReadFile(first)
+	if err != nil {
+		t.Fatal(err)
+	}
+	own := strings.Join(strings.Split(filepath.Base(first), "-")[:2], "-")
+	spared := map[string]string{
+		"dump.rdb": string(content),
+		own + "-20200101T000000.000Z-00000001.rdb":                         string(content), // by the command
+		own + "-20200101T000000.000Z-00000002.auto.rdb":                    "a stranger's",
+		own + "-20200101T000000.000Z-00000003.auto.rdb.saved":              string(content),
+		own + "-29990101T000000.000Z-00000004.auto.rdb":                    string(content), // by a wrong clock
+		"dynaring-0123456789abcdef-20200101T000000.000Z-00000005.auto.rdb": string(content),
+	}
+	for name, text := range spared {
+		putFile(t, filepath.Join(folder, name), text)
+	}
+	made := func() []string {
+		return slices.DeleteFunc(ownBackups(folder), func(path string) bool { return spared[filepath.Base(path)] != "" })
+	}
+	s.saveAndWait()
+	moment := made()
+	if len(moment) != 1 || moment[0] == first {
+		t.Fatalf("after %s there are %q", first, moment)
+	}
+
+	c.n(3).kill()
+	s.saveAndWait()
+	s.saveAndWait()
+	if got := made(); len(got) != 2 || got[0] != moment[0] {
+		t.Errorf("after %s and two fuzzy backups there are %q", moment[0], got)
+	}
+	for name := range spared {
+		if _, err := os.Stat(filepath.Join(folder, name)); err != nil {
+			t.Error(err)
+		}
+	}
+}
+
+// A restart repeats no backup, and a fork neither takes its original's backups for its own nor
+// prunes them.
+func TestBackupScheduleSurvivesARestartButNoFork(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	s := newServer(t, "n1", freePorts(t, 1), "--backup-to", folder, "--backup-schedule", "300d", "--backup-keep", "1")
+	s.start()
+	s.awaitSaveInfo("rdb_saves", "1") // the first is due at once
+	saved := s.do("LASTSAVE")
+	s.terminate()
+	s.start()
+	s.awaitStatusText(0, `verified.*; next in 7\d\d\dh`)
+	if got := s.do("LASTSAVE"); got != saved || strings.Count(s.log(), backupStored) != 1 {
+		t.Errorf("LASTSAVE is %v after %v, and the log says:\n%s", got, saved, s.log())
+	}
+	s.terminate()
+	if o := dynaring(t, "fork", "staging", s.dataDir()); o.code != 0 {
+		t.Fatal(o)
+	}
+	s.start()
+	s.awaitSaveInfo("rdb_saves", "1")
+	if files := ownBackups(folder); len(files) != 2 {
+		t.Errorf("the original and its fork have %q", files)
+	}
+}
+
+// A destination from a redis.conf is bad from SIGHUP on, fails a backup, and recovers.
+func TestBackupDestinationFailsAndRecovers(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	conf, folder := filepath.Join(dir, "redis.conf"), filepath.Join(dir, "my backups")
+	putFile(t, conf, "maxclients 100\n")
+	s := newServer(t, "n1", freePorts(t, 1), "--config", conf)
+	s.start()
+	s.awaitStatusText(0, `(?s)^All is well.*\nbackup +none by the cluster itself; --backup-to is not set`)
+	for _, parameter := range []string{"dir", "dbfilename", "backup-to"} {
+		if _, err := s.try("CONFIG", "SET", parameter, dir); err == nil {
+			t.Errorf("a client has set %s", parameter)
+		}
+	}
+	wantMetric := func(name, want string) {
+		t.Helper()
+		if got := s.metrics().values["dynaring_backup_"+name]; got != want {
+			t.Errorf("dynaring_backup_%s is %q, want %s", name, got, want)
+		}
+	}
+	wantMetric("age_seconds", "-1")
+
+	putFile(t, folder, "a file is in the way")
+	putFile(t, conf, fmt.Sprintf("backup-to %q\r\nbackup-schedule off\r\n", folder))
+	s.hangUp("SIGHUP: the settings were reloaded")
+	s.awaitStatusText(3, `^To do: n1 cannot write backups to .*my backups.*not a directory`)
+	s.saveAndWait()
+	s.awaitSaveInfo("rdb_last_bgsave_status", "err")
+	s.awaitStatusText(3, `^To do: the last backup failed at n1, and is retried: .*not a directory`)
+
+	if err := os.Remove(folder); err != nil {
+		t.Fatal(err)
+	}
+	s.awaitSaveInfo("rdb_last_bgsave_status", "ok")
+	s.awaitStatusText(0, `^All is well`)
+	wantMetric("problems", "0")
+	if files := ownBackups(folder); len(files) != 1 {
+		t.Errorf("the folder has %q", files)
+	}
+}
+
+// hangingS3 lets uploads begin, and never takes their data.
+type hangingS3 struct{ uploads atomic.Int64 } // that were begun and not aborted
+
+func (h *hangingS3) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	switch r.Method {
+	case http.MethodPost:
+		h.uploads.Add(1)
+		fmt.Fprint(w, "<InitiateMultipartUploadResult><UploadId>1</UploadId></InitiateMultipartUploadResult>")
+	case http.MethodDelete:
+		h.uploads.Add(-1)
+		w.WriteHeader(http.StatusNoContent)
+	case http.MethodPut:
+		io.Copy(io.Discard, r.Body)
+		<-r.Context().Done()
+	default:
+		fmt.Fprint(w, "<ListBucketResult></ListBucketResult>")
+	}
+}
+
+// BGSAVE at a node without a destination begins a backup at n1, which ends in the middle of it.
+// Although there is no schedule, n2 then makes the backup.
+func TestBGSAVEOutlivesItsNode(t *testing.T) {
+	t.Parallel()
+	for how, end := range map[string]func(*server){"killed": (*server).kill, "stopped": (*server).terminate} {
+		t.Run(how, func(t *testing.T) {
+			t.Parallel()
+			const secret = "not-to-be-shown"
+			var bucket hangingS3
+			s3, folder := httptest.NewServer(&bucket), t.TempDir()
+			t.Cleanup(s3.Close)
+			c := newCluster(t, 3, "--backup-schedule", "off")
+			c.n(1).args = append(c.n(1).args, "--backup-to", "s3://bucket/prefix", "--s3-endpoint", s3.URL, "--s3-region", "here")
+			c.n(1).env = append(c.n(1).env, "AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY="+secret)
+			c.n(2).args = append(c.n(2).args, "--backup-to", folder)
+			c.found()
+			c.n(3).awaitStatusText(0, `\nbackup +none by the cluster itself\n`)
+
+			if reply := c.n(3).do("BGSAVE", "SCHEDULE"); reply != saveStarted {
+				t.Fatalf("BGSAVE: %v", reply)
+			}
+			c.n(2).awaitStatusText(0, `in progress at n1`)
+			for _, s := range c.nodes {
+				_, err := s.try("BGSAVE")
+				if fmt.Sprint(err) != "ERR Background save already in progress" || s.saveInfo("rdb_bgsave_in_progress") != "1" {
+					t.Errorf("%s: BGSAVE: %v; %v", s.name, err, s.do("INFO", "persistence"))
+				}
+			}
+			end(c.n(1))
+			for _, s := range c.nodes[1:] {
+				s.awaitSaveInfo("rdb_saves", "1")
+			}
+			if a, b := c.n(2).do("LASTSAVE"), c.n(3).do("LASTSAVE"); a != b || len(ownBackups(folder)) != 1 {
+				t.Errorf("LASTSAVE is %v and %v, and the folder has %q", a, b, ownBackups(folder))
+			}
+			if open := bucket.uploads.Load(); how == "stopped" && open != 0 {
+				t.Errorf("n1 has left %d uploads", open)
+			}
+			if strings.Contains(c.n(1).log(), secret) {
+				t.Error("the log has the secret key")
+			}
+		})
+	}
+}
