@@ -172,6 +172,8 @@ bench: deps peers build benchtool ## Compare with Redis and etcd, and all else i
 	bin/bench -rounds $(ROUNDS) -replies 1000000
 	bin/bench -idle 400
 	bin/bench -space 200
+	bin/bench -rounds $(ROUNDS) -backup 1000000
+	bin/bench -rounds $(ROUNDS) -backup 10000000
 	bin/bench -figures $(FIGURES) -charts docs/images
 	go test ./antientropy -run '^$$' -bench Million
 	bin/bench -rounds $(ROUNDS) -tls

@@ -43,6 +43,7 @@ type options struct {
 	join         int
 	idle         int
 	space        int
+	backup       int
 	port         int
 	dir          string // for data and logs; it is gone in the end
 }
@@ -74,7 +75,8 @@ func main() {
 	flag.IntVar(&o.join, "join", 0, "measure instead how fast a node joins three that hold so many MB (less where the disk has no room for it)")
 	flag.IntVar(&o.idle, "idle", 0, "measure instead how many cores the nodes take for so many idle workers in blocking commands")
 	flag.IntVar(&o.space, "space", 0, "measure instead how soon disk space comes back after so many MiB were deleted, trimmed or have expired")
-	flag.IntVar(&o.port, "port", joinPort, "with -idle, -space, -join, -scripts and -transactions: the first of 50 ports to use")
+	flag.IntVar(&o.backup, "backup", 0, "measure instead backup and restore of so many keys, compared with redis-cli --pipe: time, memory, and what clients feel")
+	flag.IntVar(&o.port, "port", joinPort, "with -backup, -idle, -space, -join, -scripts and -transactions: the first of 50 ports to use")
 	flag.StringVar(&o.log, "log", "", "with -fill: write the nodes' logs to this file")
 	flag.Parse()
 
@@ -127,6 +129,8 @@ func run(ctx context.Context, o options) error {
 		return measureIdle(ctx, o)
 	case o.space > 0:
 		return measureSpace(ctx, o)
+	case o.backup > 0:
+		return measureBackup(ctx, o)
 	case o.join > 0:
 		return joinNodes(ctx, o)
 	}

@@ -55,7 +55,7 @@ func compareReplies(ctx context.Context, o options) error {
 	fmt.Printf("Large replies: three nodes with --cache %s, medians, the memory of the node that is asked\n", repliesCache)
 	rows := [][]string{{"", fmt.Sprint(sizes[0], " elements"), fmt.Sprint(sizes[1], " elements"), "ratio", "memory before", "at most"}}
 	for _, r := range largeReads {
-		before, err := c.resetPeak()
+		before, err := resetPeakMemory(c.nodes[0].Process.Pid)
 		if err != nil {
 			return err
 		}
@@ -65,7 +65,7 @@ func compareReplies(ctx context.Context, o options) error {
 				return fmt.Errorf("%s: %w", r.read, err)
 			}
 		}
-		peak, err := c.memory("VmHWM")
+		peak, err := peakMemory(c.nodes[0].Process.Pid)
 		if err != nil {
 			return err
 		}
@@ -142,17 +142,19 @@ func skipToPong(in *bufio.Reader) error {
 	}
 }
 
-// resetPeak resets the first node's peak memory in Linux, and returns its current memory.
-func (c *cluster) resetPeak() (mebibytes int, err error) {
-	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", c.nodes[0].Process.Pid), []byte("5"), 0); err != nil {
+// resetPeakMemory resets a process's peak memory in Linux, and returns its current memory.
+func resetPeakMemory(pid int) (mebibytes int, err error) {
+	if err := os.WriteFile(fmt.Sprintf("/proc/%d/clear_refs", pid), []byte("5"), 0); err != nil {
 		return 0, err
 	}
-	return c.memory("VmRSS")
+	return processMemory(pid, "VmRSS")
 }
 
-// memory returns a figure of the first node's /proc/PID/status.
-func (c *cluster) memory(name string) (mebibytes int, err error) {
-	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", c.nodes[0].Process.Pid))
+func peakMemory(pid int) (mebibytes int, err error) { return processMemory(pid, "VmHWM") }
+
+// processMemory returns a figure of /proc/PID/status.
+func processMemory(pid int, name string) (mebibytes int, err error) {
+	status, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		return 0, err
 	}
