@@ -184,7 +184,7 @@ func TestBackupDestinationFailsAndRecovers(t *testing.T) {
 	putFile(t, conf, "maxclients 100\n")
 	s := newServer(t, "n1", freePorts(t, 1), "--config", conf)
 	s.start()
-	s.awaitStatusText(0, `(?s)^All is well.*\nbackup +none by the cluster itself; --backup-to is not set`)
+	s.awaitStatusText(0, `(?s)^All is well.*\nbackup +none by the cluster itself; no node that is up has --backup-to`)
 	for _, parameter := range []string{"dir", "dbfilename", "backup-to"} {
 		if _, err := s.try("CONFIG", "SET", parameter, dir); err == nil {
 			t.Errorf("a client has set %s", parameter)

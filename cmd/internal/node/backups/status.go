@@ -52,7 +52,7 @@ func (s Status) Summary() string {
 		parts = append(parts, s.Last.Caveat)
 	}
 	if !s.HasDestination() {
-		return strings.Join(append(parts, "--backup-to is not set"), "; ")
+		return strings.Join(append(parts, "no node that is up has --backup-to"), "; ")
 	}
 	if failure, count := s.LastFailure(); count > 0 {
 		parts = append(parts, fmt.Sprintf("the last attempt failed %v ago", s.since(failure.Ended)))
