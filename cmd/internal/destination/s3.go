@@ -65,7 +65,7 @@ func (b *bucket) remove(ctx context.Context, name string) error {
 // s3Advice says what to do about the error codes of S3. The server's own message is not shown
 // for these, because it may quote a credential.
 var s3Advice = map[string]string{
-	"NoSuchBucket":                 "there is no such bucket: create it, or correct its name",
+	"NoSuchBucket":                 "there is no such bucket: create it, or correct its name or the endpoint",
 	"NoSuchKey":                    "there is no such object",
 	"InvalidAccessKeyId":           "the access key is unknown: check AWS_ACCESS_KEY_ID, and the endpoint",
 	"SignatureDoesNotMatch":        "the secret key is wrong: check AWS_SECRET_ACCESS_KEY",
