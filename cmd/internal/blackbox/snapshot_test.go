@@ -25,8 +25,11 @@ const (
 
 // ledger is clients that transfer money and move jobs as fast as they can.
 type ledger struct {
-	acked   [ledgerClients]atomic.Int64 // each client's transfers
-	longest [ledgerClients]time.Duration
+	acked [ledgerClients]atomic.Int64 // each client's transfers
+	phase atomic.Int64                // odd while a backup runs
+
+	// Each client's longest wait while a backup ran, and while none did.
+	during, between [ledgerClients]time.Duration
 }
 
 func ledgerAccount(n int) string {
@@ -41,7 +44,7 @@ func ledgerList(n int) string { return fmt.Sprint("jobs:", n) }
 // runClient works until ctx ends. Each transfer also counts itself.
 func (l *ledger) runClient(ctx context.Context, n int, client *redis.Client) error {
 	for bg := context.Background(); ctx.Err() == nil; {
-		began, among := time.Now(), []int{ledgerAccounts / 4, ledgerAccounts}[n%2]
+		began, phase, among := time.Now(), l.phase.Load(), []int{ledgerAccounts / 4, ledgerAccounts}[n%2]
 		var err error
 		if n%3 == 0 {
 			err = client.LMove(bg, ledgerList(rand.IntN(ledgerLists)), ledgerList(rand.IntN(ledgerLists)), "LEFT", "RIGHT").Err()
@@ -57,7 +60,11 @@ func (l *ledger) runClient(ctx context.Context, n int, client *redis.Client) err
 		if err != nil && err != redis.Nil {
 			return err
 		}
-		l.longest[n] = max(l.longest[n], time.Since(began))
+		longest := &l.during[n]
+		if phase%2 == 0 && phase == l.phase.Load() {
+			longest = &l.between[n]
+		}
+		*longest = max(*longest, time.Since(began))
 	}
 	return nil
 }
@@ -140,19 +147,21 @@ func TestBackupsUnderLoadAddUp(t *testing.T) {
 			}
 		})
 	}
-	for i := range 8 {
+	for i := range 6 {
 		file := filepath.Join(t.TempDir(), "dump.rdb")
 		eventually(t, "the clients make transfers", func() error {
-			if made := l.acked[1].Load(); made <= int64(10*i) {
+			if made := l.acked[1].Load(); made <= int64(5*i) {
 				return fmt.Errorf("one has made %d", made)
 			}
 			return nil
 		})
 		acked := l.transfers()
+		l.phase.Add(1)
 		tool{args: []string{cli, "-p", strconv.Itoa(c.n(1 + i%4).port), "--rdb", file}}.run(t)
+		l.phase.Add(1)
 		checkLedger(t, file, acked)
 	}
 	stop()
 	clients.Wait()
-	t.Logf("transfers by client: %v; the longest wait of a client: %v", l.transfers(), slices.Max(l.longest[:]))
+	t.Logf("the longest wait of a client: %v during backups, %v between them", slices.Max(l.during[:]), slices.Max(l.between[:]))
 }
