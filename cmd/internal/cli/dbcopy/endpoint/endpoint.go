@@ -4,16 +4,15 @@ import (
 	"cmp"
 	"context"
 	"fmt"
-	"net"
 	"slices"
 	"strconv"
 	"strings"
-	"sync/atomic"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 )
 
 // ReplyTimeout bounds the wait for a reply. It exceeds a node's wait for slot locks.
@@ -54,22 +53,28 @@ func Inspect(ctx context.Context, t connect.Target) (Endpoint, error) {
 		return Endpoint{}, err
 	}
 	e, err := describe(t, ParseInfo(text))
-	if err != nil || !e.Cluster && e.Product != Dynaring {
+	switch {
+	case err != nil:
 		return e, err
+	case e.Cluster:
+		return e.withClusterNodes(ctx, client)
+	case e.Product == Dynaring:
+		e.Seeds = loader.MemberAddrs(ctx, client, t.UsesTLS())
 	}
+	return e, nil
+}
+
+func (e Endpoint) withClusterNodes(ctx context.Context, client *redis.Client) (Endpoint, error) {
 	ranges, err := client.ClusterSlots(ctx).Result()
 	for _, r := range ranges {
 		for _, node := range r.Nodes {
-			e.Seeds = append(e.Seeds, reachableAddr(t, node.Addr))
+			e.Seeds = append(e.Seeds, reachableAddr(e.Target, node.Addr))
 			if e.Product != Dynaring { // two dynaring clusters may have nodes of one name
 				e.IDs = append(e.IDs, node.ID)
 			}
 		}
 	}
 	e.Seeds, e.IDs = distinct(e.Seeds), distinct(e.IDs)
-	if !e.Cluster && IsReply(err) {
-		return e, nil // it works without seeds
-	}
 	return e, err
 }
 
@@ -137,72 +142,6 @@ func (e Endpoint) Continues(ids []string) bool {
 // Shares reports whether one of ids is the endpoint's.
 func (e Endpoint) Shares(ids []string) bool {
 	return slices.ContainsFunc(e.IDs, func(id string) bool { return slices.Contains(ids, id) })
-}
-
-// Open returns a client for one database, which routes by hash slot if it has to. It does not
-// repeat a command after a lost reply, except in a cluster.
-func (e Endpoint) Open(db int) redis.UniversalClient {
-	if !e.Cluster {
-		return e.OpenServer(db)
-	}
-	return redis.NewClusterClient(&redis.ClusterOptions{
-		Addrs:     append([]string{e.Addr()}, e.Seeds...),
-		NewClient: func(o *redis.Options) *redis.Client { return e.At(o.Addr).Client(ReplyTimeout) },
-	})
-}
-
-// OpenServer is Open for an endpoint that is no Cluster. When a dynaring node is down, the client
-// connects to another member.
-func (e Endpoint) OpenServer(db int) *redis.Client {
-	options := e.ClientOptions(ReplyTimeout)
-	options.ContextTimeoutEnabled = true
-	logIn := options.OnConnect
-	options.OnConnect = func(ctx context.Context, conn *redis.Conn) error {
-		err := logIn(ctx, conn)
-		if err == nil && e.Product == Dynaring {
-			err = e.checkMember(ctx, conn)
-		}
-		if err == nil && db != 0 { // the library would select it before our login
-			err = conn.Select(ctx, db).Err()
-		}
-		return err
-	}
-	if e.Product == Dynaring {
-		options.Dialer = e.dialAnyMember(options.Dialer)
-		options.DialTimeout = ReplyTimeout
-	}
-	return connect.NewClient(options)
-}
-
-type dialer = func(ctx context.Context, network, addr string) (net.Conn, error)
-
-// dialAnyMember tries the members in turn, so that one which accepts connections but is frozen
-// does not get them all.
-func (e Endpoint) dialAnyMember(dial dialer) dialer {
-	var dials atomic.Int64
-	return func(ctx context.Context, network, addr string) (conn net.Conn, err error) {
-		for range 1 + len(e.Seeds) {
-			if i := int(dials.Add(1)-1) % (1 + len(e.Seeds)); i == 0 {
-				conn, err = dial(ctx, network, addr)
-			} else {
-				conn, err = dial(ctx, "tcp", e.Seeds[i-1])
-			}
-			if err == nil {
-				break
-			}
-		}
-		return conn, err
-	}
-}
-
-// checkMember fails if a connection leads to another server: a member's own address may mean
-// another machine here, as behind a tunnel.
-func (e Endpoint) checkMember(ctx context.Context, conn *redis.Conn) error {
-	text, err := conn.Info(ctx).Result()
-	if info := ParseInfo(text); err == nil && !e.Shares([]string{info["dynaring_cluster"], info["run_id"]}) {
-		return connect.ReplyError("TRYAGAIN a server of another cluster answers at a member's address")
-	}
-	return err
 }
 
 // KeyCounts returns the number of keys in each database that has some.

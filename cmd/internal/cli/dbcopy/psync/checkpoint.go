@@ -3,6 +3,7 @@ package psync
 import (
 	"encoding/json"
 	"strings"
+	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 )
@@ -19,6 +20,8 @@ type checkpoint struct {
 	// Rewind is where a new run reads on. It applies nothing up to Applied, but takes all keys
 	// that were written in between to be in doubt.
 	Rewind position `json:"rewind"`
+	// SyncedAt lets a new run show its lag at once.
+	SyncedAt time.Time `json:"synced_at"`
 	// Incomplete means that some key has failed, which only a new snapshot can mend.
 	Incomplete bool `json:"incomplete,omitempty"`
 }
@@ -30,7 +33,7 @@ func checkpointKey(slots string) string {
 }
 
 func (c checkpoint) encode() string {
-	text, _ := json.Marshal(c) // it has only strings and numbers
+	text, _ := json.Marshal(c) // none of its fields can fail
 	return string(text)
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
-	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 )
 
 const (
@@ -28,11 +27,10 @@ func Copy(ctx context.Context, j *job.Job) error {
 		if ctx.Err() != nil {
 			return ctx.Err()
 		}
-		_, resync := errors.AsType[resyncError](err)
-		passing := resync || endpoint.IsTransient(err) || loader.IsTransient(err) || errors.Is(err, errCheckpointChanged)
-		if !passing || !j.Follow && attempt == maxAttempts {
+		if !c.isWorthRetrying(ctx, err) || !j.Follow && attempt == maxAttempts {
 			return err
 		}
+		_, resync := errors.AsType[resyncError](err)
 		c.needsSnapshot = c.needsSnapshot || resync
 		c.noteRestart(err)
 		if err := job.Sleep(ctx, sessionPause); err != nil {
@@ -49,6 +47,18 @@ type copier struct {
 	copiedIDs     []string
 	needsSnapshot bool
 	lastNote      string
+}
+
+func (c *copier) isWorthRetrying(ctx context.Context, err error) bool {
+	if _, resync := errors.AsType[resyncError](err); resync || endpoint.IsTransient(err) || errors.Is(err, errCheckpointChanged) {
+		return true
+	}
+	if err == nil || !c.job.Follow {
+		return false
+	}
+	// The loader gives up on a target that is down for long, but a follower waits.
+	_, err = c.job.To.Refresh(ctx)
+	return endpoint.IsTransient(err)
 }
 
 func (c *copier) noteRestart(err error) {

@@ -246,10 +246,12 @@ func (f *follower) nextCheckpoint(b batch) checkpoint {
 		rewind = b.to
 	}
 	_, _, replID := f.master.current()
+	state := f.job.Status.State()
 	f.sequence++
 	return checkpoint{
 		Run: f.job.Lease.Run, Sequence: f.sequence, ReplID: replID, Slots: f.master.slots,
-		Applied: b.to.Offset, Rewind: f.doubts.settledUpTo(rewind), Incomplete: f.job.Status.State().Failures > 0,
+		Applied: b.to.Offset, Rewind: f.doubts.settledUpTo(rewind),
+		SyncedAt: state.SyncedAt, Incomplete: state.Failures > 0,
 	}
 }
 

@@ -171,6 +171,7 @@ func resumeAll(ctx context.Context, followers []*follower, receive func(*master)
 		}
 		receive(f.master)
 		f.job.Status.Notef("resuming %s at offset %d by partial resync", f.master, c.Applied)
+		f.job.Status.Synced(c.SyncedAt)
 		f.openStream(ctx, c.Rewind)
 		f.distrust, applied = true, append(applied, c.Applied)
 	}
@@ -201,6 +202,7 @@ func (f *follower) claimCheckpoint(ctx context.Context) (checkpoint, error) {
 func (s *session) resyncAll(
 	ctx context.Context, followers []*follower, receive func(*master), prepareTarget func(context.Context) error,
 ) (applied []int64, err error) {
+	began := time.Now()
 	snapshots, err := s.downloadSnapshots(ctx, receive)
 	if err != nil {
 		return nil, err
@@ -217,6 +219,7 @@ func (s *session) resyncAll(
 	if err := s.loadSnapshots(ctx, snapshots); err != nil {
 		return nil, err
 	}
+	s.job.Status.Synced(began)
 	for i, f := range followers {
 		at := snapshots[i].at
 		f.openStream(ctx, at)
