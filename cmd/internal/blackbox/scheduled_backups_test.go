@@ -1,6 +1,7 @@
 package blackbox
 
 import (
+	"errors"
 	"fmt"
 	"io"
 	"net/http"
@@ -70,10 +71,23 @@ func (s *server) awaitStatusText(code int, pattern string) {
 // saveAndWait sends BGSAVE, and waits for the backup.
 func (s *server) saveAndWait() {
 	s.t.Helper()
-	if reply := s.do("BGSAVE"); reply != saveStarted {
-		s.t.Fatalf("BGSAVE: %v", reply)
-	}
+	eventually(s.t, "BGSAVE begins a backup", func() error {
+		_, err := s.try("BGSAVE") // a retry may be in progress
+		return err
+	})
 	s.awaitSaveInfo("rdb_bgsave_in_progress", "0")
+}
+
+// saveMoment makes backups until one is one moment: on an overloaded machine a member may miss it.
+func (s *server) saveMoment() {
+	s.t.Helper()
+	eventually(s.t, "a backup is one moment", func() error {
+		s.saveAndWait()
+		if line := fmt.Sprint(asMap(s.do("DCLUSTER", "STATUS"))["backup"]); !strings.HasSuffix(line, ".auto.rdb") {
+			return errors.New(line)
+		}
+		return nil
+	})
 }
 
 func putFile(t *testing.T, path, text string) {
@@ -99,18 +113,18 @@ func TestScheduledBackupsOutliveTheirNode(t *testing.T) {
 	c.n(1).kill()
 	c.n(2).awaitBackups(1)
 	c.n(3).awaitStatusText(3, `ago by n2, verified, 1 key: .*not one moment`)
-	if files := ownBackups(folder(c.n(1))); len(files) < 2 || len(files) > 4 {
-		t.Errorf("n1 has kept %q", files)
+	if lost, next := ownBackups(folder(c.n(1))), ownBackups(folder(c.n(2))); len(lost) < 2 || len(next) == 0 {
+		t.Errorf("n1 has %q, and n2 has %q", lost, next)
 	}
 }
 
-// Only the cluster's own older backups are pruned, and a fuzzy one pushes out no moment.
+// Only the cluster's own older backups are pruned, and a weaker one pushes out no moment.
 func TestPruningSparesWhatIsNotReplaced(t *testing.T) {
 	t.Parallel()
 	folder := t.TempDir()
 	c := startCluster(t, 3, "--backup-to", folder, "--backup-schedule", "off", "--backup-keep", "1")
 	s := c.n(1)
-	s.saveAndWait()
+	s.saveMoment()
 	first := ownBackups(folder)[0]
 	content, err := os.ReadFile(first)
 	if err != nil {
@@ -131,17 +145,19 @@ func TestPruningSparesWhatIsNotReplaced(t *testing.T) {
 	made := func() []string {
 		return slices.DeleteFunc(ownBackups(folder), func(path string) bool { return spared[filepath.Base(path)] != "" })
 	}
-	s.saveAndWait()
+	s.saveMoment()
 	moment := made()
 	if len(moment) != 1 || moment[0] == first {
 		t.Fatalf("after %s there are %q", first, moment)
 	}
 
 	c.n(3).kill()
-	s.saveAndWait()
-	s.saveAndWait()
+	for range 2 {
+		s.saveAndWait()
+		s.awaitSaveInfo("rdb_last_bgsave_status", "ok")
+	}
 	if got := made(); len(got) != 2 || got[0] != moment[0] {
-		t.Errorf("after %s and two fuzzy backups there are %q", moment[0], got)
+		t.Errorf("after %s and two weaker backups there are %q", moment[0], got)
 	}
 	for name := range spared {
 		if _, err := os.Stat(filepath.Join(folder, name)); err != nil {

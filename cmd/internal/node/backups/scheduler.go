@@ -1,6 +1,7 @@
 package backups
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -143,15 +144,17 @@ func (s *Scheduler) followSchedule(ctx context.Context) {
 		s.saveRecord()
 		c, now := s.view(), s.now()
 		if !s.opts.Serving() || !c.HasDestination() && exchanged.IsZero() {
-			continue // a cluster that makes no backups sends no reports
+			continue // a cluster that has never had a destination sends no reports
 		}
 		_, running := c.Runner()
 		due := s.self().IsDue(now)
-		if changed || due || running || !s.haveReported(s.reachable()) || time.Since(exchanged) >= exchangeEvery && c.HasDestination() {
+		outdated := time.Since(exchanged) >= exchangeEvery || !s.haveReported(s.reachable())
+		if changed || due || running || outdated {
 			s.exchangeReports(ctx)
 			exchanged = time.Now()
 		}
-		if due && (s.haveReported(s.others()) || time.Since(started) >= startGrace) && s.view().ShouldBegin(s.opts.Mesh.Self, now) {
+		informed := s.haveReported(s.others()) || time.Since(started) >= startGrace
+		if due && informed && s.view().ShouldBegin(s.opts.Mesh.Self, now) {
 			s.beginBackup() // if it cannot, BGSAVE came first
 		}
 	}
@@ -196,7 +199,9 @@ func (s *Scheduler) beginBackup() bool {
 		return false
 	}
 	s.mu.Running, s.mu.unsaved = s.now(), true
-	s.begun <- job{target: t, cluster: s.clusterID(), began: s.mu.Running, export: s.opts.Export, log: s.opts.Logger}
+	s.begun <- job{
+		target: t, cluster: s.clusterID(), began: s.mu.Running, export: s.opts.Export, log: s.opts.Logger,
+	}
 	signal(s.changed)
 	return true
 }
@@ -227,7 +232,8 @@ func (s *Scheduler) makeBackup(running context.Context, j job) {
 	b.Node, b.Began, b.Ended = s.opts.Mesh.Self, j.began, s.now()
 	switch {
 	case err == nil:
-		s.opts.Logger.Info("backup stored and verified", "file", b.File, "keys", b.Keys, "took", b.Ended.Sub(b.Began).Round(time.Millisecond))
+		s.opts.Logger.Info("backup stored and verified", "file", b.File, "keys", b.Keys,
+			"took", b.Ended.Sub(b.Began).Round(time.Millisecond), "promise", cmp.Or(b.Caveat, "one moment"))
 	case running.Err() != nil:
 		err = errStopped
 		s.opts.Logger.Info("backup aborted, as the node stops")

@@ -46,9 +46,11 @@ func (j job) run(ctx context.Context) (policy.Backup, error) {
 	if err != nil {
 		ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), deleteTimeout)
 		defer cancel()
-		return policy.Backup{}, errors.Join(fmt.Errorf("reading back %s: %w", j.destination.Path(name), err), j.destination.Delete(ctx, name))
+		err = fmt.Errorf("reading back %s: %w", j.destination.Path(name), err)
+		return policy.Backup{}, errors.Join(err, j.destination.Delete(ctx, name))
 	}
-	if err := j.pruneFiles(ctx, earlier, policy.File{Name: name, Time: j.began, Moment: summary.Promise.Moment}); err != nil && ctx.Err() == nil {
+	verified := policy.File{Name: name, Time: j.began, Moment: summary.Promise.Moment}
+	if err := j.pruneFiles(ctx, earlier, verified); err != nil && ctx.Err() == nil {
 		j.log.Warn("cannot prune old backups", "err", err)
 	}
 	b := policy.Backup{File: j.destination.Path(name), Keys: summary.Keys}
@@ -80,8 +82,8 @@ func (j job) verifyFile(ctx context.Context, name string) (rdbfile.Summary, erro
 }
 
 // pruneFiles deletes what verified has made obsolete. A file is this cluster's own only if both
-// its name and its header say so. A backup that lost a member midway is ranked by its header too,
-// which promises too much; but only a verified moment ever makes another one obsolete.
+// its name and its header say so. The header of a backup that lost a member midway promises too
+// much, but a real moment always stays: only a verified one makes another obsolete.
 func (j job) pruneFiles(ctx context.Context, listed []destination.Backup, verified policy.File) error {
 	listed = slices.DeleteFunc(listed, func(b destination.Backup) bool { return !b.Scheduled || b.Cluster != j.cluster })
 	if len(listed) < j.keep {

@@ -91,7 +91,8 @@ func compareFailures(a, b Failure) int {
 }
 
 func compareEnds(a, b Failure) int {
-	return cmp.Or(a.Ended.Compare(b.Ended), a.Began.Compare(b.Began), strings.Compare(a.Node, b.Node), strings.Compare(a.Reason, b.Reason))
+	return cmp.Or(a.Ended.Compare(b.Ended), a.Began.Compare(b.Began),
+		strings.Compare(a.Node, b.Node), strings.Compare(a.Reason, b.Reason))
 }
 
 // LastFailure returns the latest failure since the last backup, and how many there were.
