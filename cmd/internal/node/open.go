@@ -4,8 +4,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/background"
+	"github.com/dynaring/dynaring/cmd/internal/node/backups"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/clocksync"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
@@ -175,6 +177,19 @@ func (n *Node) openUsers() error {
 			if n.resp != nil { // else the server reads the users when it is made
 				n.resp.UsersChanged()
 			}
+		},
+	})
+	return err
+}
+
+// openBackups builds the scheduler of the backups that the cluster makes of itself.
+func (n *Node) openBackups() (err error) {
+	n.backups, err = backups.Open(backups.Options{
+		Settings: n.cfg.Backups, Mesh: &n.mesh, Store: n.store, Serving: n.phase.Serving.Load, Now: n.deps.Now,
+		Logger: n.log.With("part", "backups"),
+		Export: func(ctx context.Context, w io.Writer) error {
+			_, err := n.exporter.Export(ctx, w)
+			return err
 		},
 	})
 	return err

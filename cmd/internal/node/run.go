@@ -86,6 +86,14 @@ func (n *Node) runBackground(ctx context.Context) error {
 	return g.Wait()
 }
 
+// runBackups makes backups, once the node has its data and the cluster's users.
+func (n *Node) runBackups(ctx context.Context) error {
+	if !await(ctx, n.ready) || !await(ctx, n.users.Learnt()) {
+		return nil
+	}
+	return n.backups.Run(ctx)
+}
+
 // saveLateWrites saves the writes that only this node has, if why is its removal from the cluster.
 func (n *Node) saveLateWrites(why error) {
 	membership.LateWrites{DataDir: n.cfg.DataDir, FS: n.deps.FS, Replica: n.replica, Now: n.deps.Now, Logger: n.log}.Save(why)
