@@ -149,8 +149,9 @@ func (l *link) receiveSnapshot(w io.Writer) (int64, error) {
 // copyUntilMark copies a diskless transfer without its mark. The master sends nothing after the
 // mark until it gets an ACK.
 func copyUntilMark(w io.Writer, in *bufio.Reader, mark []byte) (size int64, err error) {
-	for {
-		if _, err := in.Peek(max(in.Buffered()+1, len(mark))); err != nil {
+	// All of it may be buffered already. Later, what is left in the buffer is known not to be the mark.
+	for need := len(mark); ; need = len(mark) + 1 {
+		if _, err := in.Peek(need); err != nil {
 			return size, err
 		}
 		got, _ := in.Peek(in.Buffered())
