@@ -96,6 +96,12 @@ func (s *Status) Advance(keys int) {
 	s.meter.Add(int64(keys))
 }
 
+// Interrupt says that changes are being missed, until the next pass has ended.
+func (s *Status) Interrupt() {
+	s.update(func(state *State) { state.InPass = true })
+	s.meter.Begin("interrupted", progress.Keys)
+}
+
 // End ends the pass.
 func (s *Status) End() {
 	s.update(func(state *State) { state.InPass, state.ChangedAt = false, time.Now() })

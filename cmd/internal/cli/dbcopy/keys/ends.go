@@ -8,7 +8,6 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
-	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 )
 
 const (
@@ -23,18 +22,12 @@ var ErrOutdated = errors.New("changes may have been missed")
 // Ends connects to both ends of a job, again and again. It is not safe for concurrent use.
 type Ends struct {
 	job      *job.Job
-	from, to end
-}
-
-// end is an endpoint, with the other nodes that have its keys.
-type end struct {
-	endpoint.Endpoint
-	members []string // of a dynaring cluster
+	from, to endpoint.Endpoint
 }
 
 // NewEnds returns the ends of a job, without connecting.
 func NewEnds(j *job.Job) *Ends {
-	return &Ends{job: j, from: end{Endpoint: j.From}, to: end{Endpoint: j.To}}
+	return &Ends{job: j, from: j.From, to: j.To}
 }
 
 // Run calls work with new readers, until it ends otherwise than by a lost connection, a transient
@@ -48,7 +41,7 @@ func (e *Ends) Run(ctx context.Context, work func(source, target *Reader) error)
 		}
 		if err.Error() != told {
 			told = err.Error()
-			e.job.Status.Notef("trying again: %v", err)
+			e.job.Status.Notef("interrupted (%v): trying again", err)
 		}
 		if err := job.Sleep(ctx, retryPause); err != nil {
 			return err
@@ -57,12 +50,12 @@ func (e *Ends) Run(ctx context.Context, work func(source, target *Reader) error)
 }
 
 func (e *Ends) attempt(ctx context.Context, work func(source, target *Reader) error) error {
-	source, err := e.from.open(ctx)
+	source, err := reopen(ctx, &e.from)
 	if err != nil {
 		return fmt.Errorf("the source %s: %w", e.from, err)
 	}
 	defer source.close()
-	target, err := e.to.open(ctx)
+	target, err := reopen(ctx, &e.to)
 	if err != nil {
 		return fmt.Errorf("the target %s: %w", e.to, err)
 	}
@@ -75,24 +68,10 @@ func (e *Ends) attempt(ctx context.Context, work func(source, target *Reader) er
 	return work(source, target)
 }
 
-// open connects to the node that answered last, or else to another member of its cluster.
-func (e *end) open(ctx context.Context) (*Reader, error) {
-	now, err := e.Refresh(ctx)
-	for _, addr := range e.members {
-		if !endpoint.IsTransient(err) {
-			break
-		}
-		if other, failed := endpoint.Inspect(ctx, e.At(addr)); failed == nil && other.Shares(e.IDs) {
-			now, err = other, nil
-		}
-	}
-	if err != nil {
+// reopen updates an endpoint, which may now be another node of its cluster, and connects to it.
+func reopen(ctx context.Context, e *endpoint.Endpoint) (r *Reader, err error) {
+	if *e, err = e.Refresh(ctx); err != nil {
 		return nil, err
 	}
-	e.Endpoint = now
-	r, err := openReader(ctx, now)
-	if err == nil && now.Product == endpoint.Dynaring && !now.Cluster {
-		e.members = loader.MemberAddrs(ctx, r.masters[0], now.UsesTLS())
-	}
-	return r, err
+	return openReader(ctx, *e)
 }

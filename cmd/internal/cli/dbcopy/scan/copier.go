@@ -122,7 +122,7 @@ func (c *copier) copyKey(ctx context.Context, db int, state keys.State) error {
 	if key.Payload != nil {
 		return c.loader.Put(ctx, key)
 	}
-	err := c.loader.PutPieces(ctx, key, loader.ReadPieces(ctx, c.source.Client(db), key.Name))
+	err := c.loader.PutPieces(ctx, key, c.source.ReadPieces(ctx, db, state.Name))
 	switch {
 	case err == nil, ctx.Err() != nil, endpoint.IsTransient(err):
 		return err

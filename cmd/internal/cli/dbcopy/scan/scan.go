@@ -32,6 +32,7 @@ func Copy(ctx context.Context, j *job.Job) error {
 		}
 		defer c.loader.Close()
 		c.reconcile, reconcile = reconcile, true
+		defer j.Status.Interrupt()
 		return follow(ctx, c, settings)
 	})
 }

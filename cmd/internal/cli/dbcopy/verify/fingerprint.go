@@ -95,7 +95,7 @@ func takeFingerprint(ctx context.Context, r *keys.Reader, db int, state keys.Sta
 		}
 		return f, err
 	}
-	for piece, err := range loader.ReadPieces(ctx, r.Client(db), []byte(state.Name)) {
+	for piece, err := range r.ReadPieces(ctx, db, state.Name) {
 		if err != nil {
 			return f, err
 		}
