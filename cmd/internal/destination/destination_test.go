@@ -169,8 +169,9 @@ func TestListAndDelete(t *testing.T) {
 
 func TestNamesOfOneTimeDiffer(t *testing.T) {
 	t.Parallel()
-	if at := time.Now(); NewName(1, at) == NewName(1, at) {
-		t.Error("two backups got one name")
+	at := time.Now()
+	if first, second := NewName(1, at), NewName(1, at); first == second {
+		t.Errorf("two backups got the name %s", first)
 	}
 }
 
