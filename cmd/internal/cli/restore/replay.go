@@ -133,7 +133,8 @@ func commandName(args [][]byte) string { return string(bytes.ToLower(args[0])) }
 // such as ACL SETUSER, with the operator's permissions.
 func listWrites(ctx context.Context, client *redis.Client) (map[string]bool, error) {
 	commands, err := listCommands(ctx, client)
-	writes := map[string]bool{"function": true, "script": true, "eval": true, "evalsha": true}
+	// Redis logs these too, although COMMAND does not flag them as writes.
+	writes := map[string]bool{"function": true, "script": true, "eval": true, "evalsha": true, "xgroup": true, "pfcount": true}
 	for _, c := range commands {
 		if slices.Contains(c.Flags, "write") && c.Name != "migrate" {
 			writes[c.Name] = true
