@@ -54,6 +54,7 @@
 // An entry of a listpack is one of the following, and its back-length: its own size, for readers that go
 // backwards. For strings of 16,378, 2,097,146 and 268,435,450 bytes servers disagree on it, and crash on each other's
 // form. Both are read. A stream with such a string is written as type 27, which only servers take that can read it.
+// A file has one version for all keys, so an [Encoder] writes the form of Redis 7.
 //
 //	0nnnnnnn                   an integer
 //	10nnnnnn                   a string of that length

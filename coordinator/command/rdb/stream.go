@@ -246,7 +246,8 @@ func (r *reader) streamNodes() *StreamData {
 // metadata reads what follows the nodes of a stream.
 func (r *reader) metadata(s *StreamData, kind byte) {
 	n := r.count()
-	r.Check(n == r.seen.entries)
+	// Early versions of XTRIM left the length too high, and Redis loads such streams.
+	r.Check(n == r.seen.entries || kind == typeStream && n > r.seen.entries)
 	s.Last, s.Added = r.lengths(), n
 	if kind != typeStream {
 		r.lengths() // the first id

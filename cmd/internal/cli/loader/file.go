@@ -36,7 +36,7 @@ func (l *Loader) LoadRecord(ctx context.Context, r *rdbfile.Record, pieces iter.
 		return l.loadKey(ctx, r, pieces)
 	case r.Type == rdbfile.FunctionRecord && l.opts.SkipFunctions:
 	case r.Type == rdbfile.FunctionRecord && r.Unsupported != nil:
-		l.tally.countFailure(Failure{Library: true, Err: r.Unsupported})
+		l.tally.countFailure(Failure{Library: true, Key: r.Name, Err: r.Unsupported})
 	case r.Type == rdbfile.FunctionRecord:
 		return l.PutFunctions(ctx, []string{string(r.Data)})
 	case r.Type == rdbfile.UsersRecord && l.opts.OnUsers != nil:

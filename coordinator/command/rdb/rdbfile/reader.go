@@ -172,7 +172,7 @@ func (r *Reader) readOpcode() bool {
 		*rec = Record{Type: FunctionRecord, Data: s.Bytes()}
 		return true
 	case op == opFunctionRC:
-		*rec = Record{Type: FunctionRecord, Unsupported: r.skipFunctionRC()}
+		*rec = r.skipFunctionRC()
 		return true
 	case op == opModuleAux:
 		text := fmt.Sprintf("data of a Redis module (%s) that belongs to no key", rdb.ModuleName(s.Number()))
@@ -215,14 +215,15 @@ func (r *Reader) readKey(typeCode byte) bool {
 	return !value.Empty
 }
 
-func (r *Reader) skipFunctionRC() error {
-	text := fmt.Sprintf("the function library %.*q has the format of Redis 7.0's release candidates", maxQuoted, r.s.Bytes())
+func (r *Reader) skipFunctionRC() Record {
+	name := bytes.Clone(r.s.Bytes())
 	r.s.SkipString() // the engine
 	if hasDescription := r.s.Number(); hasDescription != 0 {
 		r.s.SkipString()
 	}
 	r.s.SkipString()
-	return &skipError{text: text}
+	why := &skipError{text: "it has the format of Redis 7.0's release candidates: load its source with FUNCTION LOAD"}
+	return Record{Type: FunctionRecord, Key: Key{Name: name}, Unsupported: why}
 }
 
 // readEnd verifies the file after its end mark.
