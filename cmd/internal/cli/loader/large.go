@@ -52,15 +52,27 @@ func (wr *writer) equalsLarge(ctx context.Context, w *write) (bool, error) {
 	return found.Sum() == w.spool.digest.Sum(), nil
 }
 
-// storeLarge builds a collection under a new temporary name, and renames it.
+// storeLarge builds a collection under a new temporary name, and renames it. If only the renaming
+// fails, the next attempt begins there.
 func (wr *writer) storeLarge(ctx context.Context, w *write) error {
-	b := builder{link: wr.link, name: temporaryName(ring.Slot(w.Name)), spool: w.spool, now: wr.Now}
-	err := b.build(ctx)
-	if err == nil {
-		err = b.rename(ctx, &w.Key, wr.opts.Replace)
+	again := w.built != nil
+	if !again {
+		b := &builder{link: wr.link, name: temporaryName(w.slot), spool: w.spool, now: wr.Now}
+		if err := b.build(ctx); err != nil {
+			wr.removeTemporary(ctx, w.DB, b.name)
+			return err
+		}
+		w.built = b
+		wr.link.noteProgress()
 	}
-	if err != nil {
-		wr.removeTemporary(ctx, w.DB, b.name)
+	err := w.built.rename(ctx, &w.Key, wr.opts.Replace)
+	switch {
+	case again && errors.Is(err, errTemporaryChanged): // an earlier RENAME may have taken effect
+		if same, err := wr.equalsLarge(ctx, w); same || err != nil {
+			return err
+		}
+	case err != nil && (ctx.Err() != nil || !IsTransient(err)):
+		wr.removeTemporary(ctx, w.DB, w.built.name)
 	}
 	return err
 }
@@ -122,7 +134,7 @@ func (b *builder) build(ctx context.Context) error {
 // create uses RESTORE, so that the key never exists without an expiry.
 func (b *builder) create(ctx context.Context, v rdb.Value) error {
 	payload := rdb.Append(nil, v)
-	b.exists, b.length = true, int64(countElements(v))
+	b.exists, b.length = true, int64(v.Len())
 	b.link.allowBytes(int64(len(payload)))
 	return b.link.conn.Do(ctx, "restore", b.name, temporarySeconds*1000, payload).Err()
 }
@@ -151,7 +163,7 @@ func (b *builder) extend(ctx context.Context, v rdb.Value) error {
 	if err := firstError(pipe.Exec(ctx)); err != nil {
 		return err
 	}
-	n := int64(countElements(v))
+	n := int64(v.Len())
 	if v.Kind != rdb.Stream && v.Kind != rdb.List {
 		n, _ = added.Int64() // HSCAN and its kin may return a member twice
 	}

@@ -129,7 +129,7 @@ func (l *Loader) Put(ctx context.Context, key Key) error {
 // all pieces before it returns. If that fails, it writes nothing and returns the error, which is
 // not final. Without any piece it does nothing.
 func (l *Loader) PutPieces(ctx context.Context, key Key, pieces iter.Seq2[rdb.Value, error]) error {
-	s := newSpool(l.servers.pieceBytes)
+	s := newSpool(l.servers.pieceBytes())
 	if err := s.addAll(pieces); err != nil || s.isEmpty() {
 		s.close()
 		return err
@@ -147,10 +147,10 @@ func (l *Loader) Delete(ctx context.Context, db int, name []byte) error {
 }
 
 func (l *Loader) enqueue(ctx context.Context, w *write) error {
-	w.weight = min(w.size(), maxQueuedBytes)
+	w.slot, w.weight = ring.Slot(w.Name), min(w.size(), maxQueuedBytes)
 	err := l.reserveMemory(ctx, w.weight)
 	if err == nil {
-		if err = l.send(ctx, l.writers[l.servers.writerOf(ring.Slot(w.Name))], w); err != nil {
+		if err = l.send(ctx, l.writers[l.servers.writerOf(w.slot)], w); err != nil {
 			l.budget.Release(w.weight)
 		}
 	}

@@ -96,7 +96,7 @@ func (r *pieceReader) scanMembers(ctx context.Context, command string, kind rdb.
 			return fmt.Errorf("unexpected reply to %s", command)
 		}
 		v, err := valueOfPage(kind, stringsOf(reply[1]))
-		if cursor = reply[0]; err != nil || countElements(v) > 0 && !r.yield(v) || cursor == "0" {
+		if cursor = reply[0]; err != nil || v.Len() > 0 && !r.yield(v) || cursor == "0" {
 			return err
 		}
 	}

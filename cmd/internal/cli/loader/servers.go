@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -29,7 +30,7 @@ type servers struct {
 	sharded     bool     // a Redis Cluster
 	addrs       []string // the reachable members; at least one
 	leaders     [ring.Slots]uint16
-	pieceBytes  int
+	maxValue    int           // bytes of a string
 	clockOffset time.Duration // the target's clock minus ours
 }
 
@@ -42,13 +43,13 @@ func discoverServers(ctx context.Context, target connect.Target) (*servers, erro
 	if err := client.Ping(ctx).Err(); err != nil && !redis.HasErrorPrefix(err, "NOPERM") && !redis.IsLoadingError(err) {
 		return nil, target.Explain(err)
 	}
-	s := &servers{target: target, pieceBytes: maxPieceBytes}
+	s := &servers{target: target, maxValue: proto.MaxBulk}
 	if now, err := client.Time(ctx).Result(); err == nil {
 		s.clockOffset = time.Until(now)
 	}
 	const maxValue = "proto-max-bulk-len"
 	if n, err := strconv.Atoi(client.ConfigGet(ctx, maxValue).Val()[maxValue]); err == nil {
-		s.pieceBytes = min(maxPieceBytes, n/2)
+		s.maxValue = n
 	}
 	// DGET without a key fails either way, but unlike INFO it needs no permission to tell.
 	err := client.Do(ctx, "DGET").Err()
@@ -179,6 +180,8 @@ func parseSlotRange(text string) (first, last int) {
 	last, _ = strconv.Atoi(to)
 	return first, last
 }
+
+func (s *servers) pieceBytes() int { return min(maxPieceBytes, s.maxValue/2) }
 
 func (s *servers) writerCount() int { return len(s.addrs) * writersPerServer }
 

@@ -25,6 +25,7 @@ type spool struct {
 	added    bool
 	elements int
 	bytes    int64
+	longest  int // of its strings
 	digest   Digest
 	text     []byte         // of a string, which is not divided
 	stream   rdb.StreamData // of a stream, without its entries
@@ -60,7 +61,8 @@ func (s *spool) add(v rdb.Value) error {
 		s.stream.Entries = nil
 	}
 	s.digest.Add(v)
-	s.elements += countElements(v)
+	_, longest := v.Size()
+	s.elements, s.longest = s.elements+v.Len(), max(s.longest, longest)
 	for piece := range splitValue(v, s.pieceBytes) {
 		if err := s.store(rdb.Append(nil, piece)); err != nil {
 			return fmt.Errorf("a large key needs a temporary file: name a folder with free space in TMPDIR: %w", err)
@@ -126,13 +128,6 @@ func (s *spool) close() {
 	}
 }
 
-func countElements(v rdb.Value) int {
-	if v.Kind == rdb.Stream {
-		return len(v.Stream.Entries)
-	}
-	return len(v.Members) + len(v.Pairs)/2 + len(v.Elements)
-}
-
 // sliceValue returns the elements of a collection from index i up to j.
 func sliceValue(v rdb.Value, i, j int) rdb.Value {
 	switch v.Kind {
@@ -156,7 +151,7 @@ func sliceValue(v rdb.Value, i, j int) rdb.Value {
 func splitValue(v rdb.Value, limit int) iter.Seq[rdb.Value] {
 	const overhead = 16 // that a node adds for each element when it checks --max-value
 	return func(yield func(rdb.Value) bool) {
-		from, size, n := 0, 0, countElements(v)
+		from, size, n := 0, 0, v.Len()
 		for i := range n {
 			element := sliceValue(v, i, i+1)
 			elementSize, _ := element.Size()

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 
 	"github.com/cespare/xxhash/v2"
@@ -46,11 +47,13 @@ func (o *Options) firstStep() step {
 // write is an entry in a writer's queue.
 type write struct {
 	Key
+	slot    uint16
 	step    step
-	spool   *spool // the value, if Payload is nil
-	weight  int64  // its share of the memory budget
-	differs bool   // a comparison has found another value in the target
-	unsure  bool   // an attempt has failed, but may have taken effect
+	spool   *spool   // the value, if Payload is nil
+	built   *builder // the temporary key of a large value, once it is complete
+	weight  int64    // its share of the memory budget
+	differs bool     // a comparison has found another value in the target
+	unsure  bool     // an attempt has failed, but may have taken effect
 
 	barrier chan<- struct{} // if set, this is no write: signal when all before it are done
 }
@@ -145,7 +148,8 @@ func (wr *writer) writeBatch(ctx context.Context, batch []*write) error {
 	for _, w := range batch {
 		wr.prepare(w)
 	}
-	slices.SortStableFunc(batch, func(a, b *write) int { return cmp.Compare(a.DB, b.DB) })
+	// A node stores keys in the order of their slots, and inserts neighbours faster.
+	slices.SortFunc(batch, func(a, b *write) int { return cmp.Or(a.DB-b.DB, int(a.slot)-int(b.slot)) })
 	for rest := batch; len(rest) > 0; {
 		n := 1
 		for n < len(rest) && rest[n].DB == rest[0].DB {
@@ -161,7 +165,9 @@ func (wr *writer) writeBatch(ctx context.Context, batch []*write) error {
 
 // prepare adapts a write to the target.
 func (wr *writer) prepare(w *write) {
-	switch {
+	switch longest := wr.longestString(w); {
+	case longest > wr.servers.maxValue:
+		wr.fail(w, fmt.Errorf("it has a string of %d bytes, and the limit is %d (--max-value)", longest, wr.servers.maxValue))
 	case w.step == stepDelete && wr.opts.DryRun:
 		wr.finish(w, deleted)
 	case len(w.Siblings) > 0 && wr.servers.dynaring && rdb.HoldsString(w.Payload):
@@ -169,6 +175,18 @@ func (wr *writer) prepare(w *write) {
 	case len(w.Siblings) > 0:
 		wr.tally.countDroppedSiblings()
 	}
+}
+
+// longestString returns 0 for a payload that is about to be sent: the server checks it for free.
+func (wr *writer) longestString(w *write) (longest int) {
+	switch {
+	case w.spool != nil:
+		return w.spool.longest
+	case wr.opts.DryRun && w.Payload != nil:
+		v, _ := rdb.Parse(w.Payload, proto.MaxBulk)
+		_, longest = v.Size()
+	}
+	return longest
 }
 
 // writeDatabase brings writes of one database to their end.
@@ -277,7 +295,7 @@ func (wr *writer) recode(w *write, refused error) error {
 	if v.Kind == rdb.String {
 		return refused
 	}
-	w.spool = newSpool(wr.servers.pieceBytes)
+	w.spool = newSpool(wr.servers.pieceBytes())
 	if err := w.spool.add(v); err != nil {
 		return refusal{err}
 	}

@@ -51,6 +51,7 @@ func (j *job) restoreSnapshot(ctx context.Context, name string) error {
 	case j.users:
 		return j.restoreUsers(ctx)
 	case j.skipsFunctions() && j.loader.Counts().Filtered == r.Summary().Keys:
+		j.report.begun = false
 		return errNoMatch
 	}
 	return nil
