@@ -72,7 +72,7 @@ func (c *Catalog) FormatLine(u *User) string {
 // they have the command rules as they were given, and so need no catalog.
 func (u *User) Rules() []string {
 	d := describeLogin(u)
-	rules := append([]string{"reset"}, d.Flags...)
+	rules := append([]string{"resetpass", "resetkeys", "clearselectors"}, d.Flags...) // "reset" would add a flag
 	for _, hash := range d.Passwords {
 		rules = append(rules, "#"+hash)
 	}
