@@ -76,7 +76,10 @@ type releaseGate struct {
 
 func (g releaseGate) Upgraded(v peer.Version) bool { return v < peer.Newest || !g.last.Load() }
 
-func newMeteredCluster(t *testing.T) *meteredCluster {
+func newMeteredCluster(t *testing.T) *meteredCluster { return newSkewedCluster(t, nil) }
+
+// newSkewedCluster gives some nodes a clock of their own, which is ahead.
+func newSkewedCluster(t *testing.T, ahead map[string]time.Duration) *meteredCluster {
 	table, err := catalog.NewTable()
 	if err != nil {
 		t.Fatal(err)
@@ -89,7 +92,11 @@ func newMeteredCluster(t *testing.T) *meteredCluster {
 			t.Fatal(err)
 		}
 		n := &node{rig: r, name: name, store: store, view: route.View{Ring: settledRing(t, 3, r.names...)}}
-		n.replica = replica.New(replica.Options{Store: store, Clock: r.clock, CacheBytes: meteredCache})
+		clock := r.clock
+		if by, own := ahead[name]; own {
+			clock = version.NewClock(func() time.Time { return time.Now().Add(by) })
+		}
+		n.replica = replica.New(replica.Options{Store: store, Clock: clock, CacheBytes: meteredCache})
 		n.Coordinator = New(Options{Self: name}, n.replica, meteredPeers{direct{r.nodes, name}, &c.sent}, n)
 		r.nodes[name], c.envs[n] = n, r.env(n, table)
 		c.envs[n].MaxValue = func() int { return 64 << 20 }
