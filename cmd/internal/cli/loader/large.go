@@ -18,9 +18,9 @@ import (
 
 const (
 	temporaryPrefix = "dynaring:loading:"
-	// temporarySeconds is the time to live of a temporary key. Each piece renews it.
-	temporarySeconds = 120
-	cleanupTimeout   = time.Second
+	// temporaryTTL is the time to live of a temporary key. Each piece renews it.
+	temporaryTTL   = 2 * time.Minute
+	cleanupTimeout = time.Second
 )
 
 var errTemporaryChanged = refusal{errors.New("its temporary key has expired, or another client has changed it: try again")}
@@ -136,7 +136,7 @@ func (b *builder) create(ctx context.Context, v rdb.Value) error {
 	payload := rdb.Append(nil, v)
 	b.exists, b.length = true, int64(v.Len())
 	b.link.allowBytes(int64(len(payload)))
-	return b.link.conn.Do(ctx, "restore", b.name, temporarySeconds*1000, payload).Err()
+	return b.link.conn.Do(ctx, "restore", b.name, temporaryTTL.Milliseconds(), payload).Err()
 }
 
 var collectionCommands = map[rdb.Kind]struct{ add, length string }{
@@ -159,7 +159,7 @@ func (b *builder) extend(ctx context.Context, v rdb.Value) error {
 	} else {
 		added = pipe.Do(ctx, appendElements([]any{collectionCommands[v.Kind].add, b.name}, v)...)
 	}
-	pipe.Expire(ctx, b.name, temporarySeconds*time.Second)
+	pipe.Expire(ctx, b.name, temporaryTTL)
 	if err := firstError(pipe.Exec(ctx)); err != nil {
 		return err
 	}

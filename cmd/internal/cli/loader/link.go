@@ -19,10 +19,10 @@ const (
 	replyTimeout      = 10 * time.Second
 	minBytesPerSecond = 256 << 10
 
-	maxOutageSeconds = 60 // without progress at any member, before the loader gives up
-	minBackoff       = 20 * time.Millisecond
-	maxBackoff       = time.Second
-	triesPerServer   = 3 // of a server that answers, but with transient errors
+	maxOutage      = 60 * time.Second // without progress at any member, before the loader gives up
+	minBackoff     = 20 * time.Millisecond
+	maxBackoff     = time.Second
+	triesPerServer = 3 // of a server that answers, but with transient errors
 )
 
 var errTimeout = fmt.Errorf("the reply is overdue: %w", context.DeadlineExceeded)
@@ -56,8 +56,8 @@ func (k *link) retry(ctx context.Context, db int, attempt func() error) error {
 			return k.target.Explain(err)
 		case k.failing.IsZero():
 			k.failing, tries = time.Now(), 1
-		case time.Since(k.failing) > maxOutageSeconds*time.Second:
-			return fmt.Errorf("giving up after %d seconds without progress: %w", maxOutageSeconds, k.target.Explain(err))
+		case time.Since(k.failing) > maxOutage:
+			return fmt.Errorf("giving up after %v without progress: %w", maxOutage, k.target.Explain(err))
 		}
 		if addr, moved := redis.IsMovedError(err); moved {
 			k.moveTo(bracketHost(addr))

@@ -308,8 +308,7 @@ func (p *replayer) sendPending(ctx context.Context) error {
 	return nil
 }
 
-// countCommand names a failed command by its first argument, which as a rule is its key. Of a
-// command that is no write it could be a password.
+// countCommand names a failed command with its key, which as a rule is its first argument.
 func (p *replayer) countCommand(db int, args [][]byte, err error) {
 	p.meter.Add(1)
 	if err == nil {
@@ -318,7 +317,10 @@ func (p *replayer) countCommand(db int, args [][]byte, err error) {
 	}
 	p.report.failedCommands++
 	what := progress.Quote(bytes.ToUpper(args[0]))
-	if len(args) > 1 && commandName(args) != "auth" {
+	switch name := commandName(args); {
+	case name == "xgroup" && len(args) > 2:
+		what += " on " + progress.Quote(args[2])
+	case name != "auth" && len(args) > 1:
 		what += " on " + progress.Quote(args[1])
 	}
 	p.meter.Printf("not replayed: %s in database %d: %v", what, db, err)

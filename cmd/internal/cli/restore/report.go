@@ -57,8 +57,12 @@ func (r *report) print(w io.Writer, took time.Duration, err error) {
 	if r.dryRun {
 		restored, replaced, replayed = "to restore", "to replace", "to replay"
 	}
+	written := progress.Count(r.Written, "key")
+	if r.isLog {
+		written = countIf(r.Written, "key", " of the snapshot")
+	}
 	rows := []string{
-		restored, joinParts(progress.Count(r.Written, "key"), countIf(r.Libraries, "function library", ""), countIf(r.users, "user", "")),
+		restored, joinParts(written, countIf(r.Libraries, "function library", ""), countIf(r.users, "user", "")),
 		replaced, countIf(r.Replaced, "key", ""),
 		replayed, countIf(r.commands, "command", ""),
 		"equal", countIf(r.Equal, "key", ", skipped"),

@@ -85,7 +85,7 @@ func (j *job) restoreUser(ctx context.Context, client *redis.Client, now *cluste
 }
 
 // formatLine describes a user in a form that equal permissions share. The flags about payloads
-// have no effect, and ACL SETUSER's "reset" sets one.
+// have no effect, and no rule removes them.
 func (c *clusterUsers) formatLine(u *acl.User) string {
 	return strings.NewReplacer(" sanitize-payload", "", " skip-sanitize-payload", "").Replace(c.commands.FormatLine(u))
 }

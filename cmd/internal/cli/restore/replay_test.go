@@ -1,0 +1,48 @@
+package restore
+
+import (
+	"bytes"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+func TestOnlyAbsoluteExpiriesArePostponed(t *testing.T) {
+	t.Parallel()
+	for command, want := range map[string]string{
+		"PEXPIREAT k 5 GT":                "PEXPIREAT k 10000000000005 GT",
+		"EXPIREAT k 5":                    "EXPIREAT k 10000000005",
+		"SET pxat pxat NX pxat 5":         "SET pxat pxat NX pxat 10000000000005",
+		"GETEX k EXAT 5":                  "GETEX k EXAT 10000000005",
+		"RESTORE k 5 x REPLACE ABSTTL":    "RESTORE k 10000000000005 x REPLACE ABSTTL",
+		"PEXPIREAT k 9223372036854775807": "PEXPIREAT k 9223372036854775807",
+		"RESTORE k 0 x ABSTTL":            "RESTORE k 0 x ABSTTL",
+		"RESTORE k 5 x":                   "RESTORE k 5 x",
+		"SET k v PX 5":                    "SET k v PX 5",
+		"SET k v PXAT":                    "SET k v PXAT",
+		"PEXPIREAT":                       "PEXPIREAT",
+	} {
+		args := bytes.Fields([]byte(command))
+		postponeExpiry(commandName(args), args)
+		if got := bytes.Join(args, []byte(" ")); string(got) != want {
+			t.Errorf("%s becomes %s, want %s", command, got, want)
+		}
+	}
+}
+
+// A key that is written before any SWAPDB goes to the database in which the swaps leave it.
+func TestKeysAreWrittenWhereSwapsLeaveThem(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		contents, swaps := []int{0, 1, 2, 3}, permutation{}
+		for _, s := range rapid.SliceOf(rapid.SliceOfN(rapid.IntRange(0, 3), 2, 2)).Draw(t, "swaps") {
+			contents[s[0]], contents[s[1]] = contents[s[1]], contents[s[0]]
+			swaps.swap(s[0], s[1])
+		}
+		for db, writtenTo := range contents {
+			if got := swaps.inverse().at(writtenTo); got != db {
+				t.Fatalf("the keys of database %d go to %d, want %d", writtenTo, got, db)
+			}
+		}
+	})
+}
