@@ -16,6 +16,7 @@
 //
 //	txn       slot locks, two-phase commit, slot leadership, recovery
 //	keyspace  scanning, counting and sweeping all keys; expiry notifications
+//	snapshot  a consistent snapshot of the whole cluster, for backups
 //	blocking  the wait queues of blocking commands, whose logic is in waitq
 //	forward   running a command on another node
 //	quorum    reads at R and writes at W: sloppy quorum, hints, read repair
