@@ -93,6 +93,9 @@ func (m *move) move(phase, from, to string, fault func()) {
 	stopSessions()
 	stopped := time.Now()
 	run.finish()
+	if strings.Contains(run.printed(), "another database") {
+		m.t.Errorf("%s: the bookkeeping of an earlier move has caused a second pass", phase)
+	}
 	m.t.Logf("%s: the writers were stopped for %v\n%s", phase, time.Since(stopped), run.printed())
 }
 

@@ -81,15 +81,24 @@ func (r *Reader) Client(db int) redis.UniversalClient { return r.databases[db] }
 // Masters returns a client for each of r.Shards.
 func (r *Reader) Masters() []*redis.Client { return r.masters }
 
-// Count returns the number of keys in a database.
-func (r *Reader) Count(ctx context.Context, db int) (int64, error) {
-	return r.databases[db].DBSize(ctx).Result()
+// HasKeys reports whether a scan would find a key in a database.
+func (r *Reader) HasKeys(ctx context.Context, db int) (found bool, err error) {
+	for _, server := range r.serversOf(db) {
+		stop := func(_ Page, failure error) bool {
+			found, err = failure == nil, failure
+			return false
+		}
+		if !scanServer(ctx, server, db, stop) {
+			break
+		}
+	}
+	return found, err
 }
 
 // CountAll returns the number of keys in all databases.
 func (r *Reader) CountAll(ctx context.Context) (total int64, err error) {
-	for db := range r.databases {
-		n, err := r.Count(ctx, db)
+	for _, client := range r.databases {
+		n, err := client.DBSize(ctx).Result()
 		if err != nil {
 			return 0, err
 		}

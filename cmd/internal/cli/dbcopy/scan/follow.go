@@ -159,11 +159,11 @@ func (f *follower) checkUnusedDatabases(ctx context.Context) (err error) {
 		if used {
 			continue
 		}
-		count, failed := f.source.Count(ctx, db)
+		found, failed := f.source.HasKeys(ctx, db)
 		if failed != nil {
 			return failed
 		}
-		if count > 0 {
+		if found {
 			f.inUse[db], err = true, allChangedError("the source uses another database now")
 		}
 	}
