@@ -33,6 +33,7 @@ func Copy(ctx context.Context, j *job.Job) error {
 		_, resync := errors.AsType[resyncError](err)
 		c.needsSnapshot = c.needsSnapshot || resync
 		c.noteRestart(err)
+		j.Status.Interrupt()
 		if err := job.Sleep(ctx, sessionPause); err != nil {
 			return err
 		}
