@@ -246,7 +246,7 @@ func (r *reader) streamNodes() *StreamData {
 // metadata reads what follows the nodes of a stream.
 func (r *reader) metadata(s *StreamData, kind byte) {
 	n := r.count()
-	// Early versions of XTRIM left the length too high, and Redis loads such streams.
+	// Files of Redis 5 can have a trimmed stream whose length is too high, and Redis loads them.
 	r.Check(n == r.seen.entries || kind == typeStream && n > r.seen.entries)
 	s.Last, s.Added = r.lengths(), n
 	if kind != typeStream {
