@@ -137,6 +137,7 @@ func (g *merger) writePages(key rdbfile.Key, empty rdb.Value, count int, all ele
 		return err
 	}
 	if empty.Kind == rdb.Stream { // the last page has the groups
+		keycmd.RaiseEntriesAdded(empty.Stream, count)
 		empty.Stream.Entries, page = page.Stream.Entries, empty
 	}
 	if err := g.out.WritePage(page); err != nil {

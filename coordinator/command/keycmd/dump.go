@@ -84,7 +84,20 @@ func DumpCollection(view version.View) rdb.Value {
 	for name, value := range view.All() {
 		DumpElement(&v, name, value)
 	}
+	if v.Kind == rdb.Stream {
+		RaiseEntriesAdded(v.Stream, len(v.Stream.Entries))
+	}
 	return v
+}
+
+// RaiseEntriesAdded makes a stream's count of added entries cover those that it has, and those
+// that a group has read. Both sides of a network partition count only their own, and readers of
+// RDB refuse such a contradiction.
+func RaiseEntriesAdded(s *rdb.StreamData, entries int) {
+	s.Added = max(s.Added, uint64(entries))
+	for _, g := range s.Groups {
+		s.Added = max(s.Added, uint64(max(g.Read, 0)))
+	}
 }
 
 // DumpWithoutElements returns an empty value of a collection's kind. That of a stream has
