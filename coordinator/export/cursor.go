@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 const (
@@ -44,10 +45,10 @@ type lostError struct {
 
 func (e *lostError) Error() string { return fmt.Sprintf("cannot read %s: %v", e.member.name, e.cause) }
 
-// sendRequest returns the member's reply, a *lostError, or ctx's error.
-func (m *member) sendRequest(ctx context.Context, q request) (reply []byte, err error) {
+// sendRequest returns the member's reply, a *lostError, or ctx's error. It may overwrite buffer.
+func (m *member) sendRequest(ctx context.Context, q request, buffer []byte) (reply []byte, err error) {
 	if q.id = m.id; m.name == m.exporter.opts.Self {
-		reply, err = m.exporter.answerRequest(ctx, &q)
+		reply, err = m.exporter.answerRequest(ctx, &q, buffer)
 	} else {
 		reply, err = m.askPeer(ctx, q.encode())
 	}
@@ -78,7 +79,7 @@ func (m *member) askPeer(ctx context.Context, body []byte) ([]byte, error) {
 
 // readInventory asks the member what it holds.
 func (m *member) readInventory(ctx context.Context) error {
-	reply, err := m.sendRequest(ctx, request{})
+	reply, err := m.sendRequest(ctx, request{}, nil)
 	if err != nil {
 		return err
 	}
@@ -88,8 +89,7 @@ func (m *member) readInventory(ctx context.Context) error {
 	return nil
 }
 
-// cursor goes through those rows of a member that have a prefix and lie in some spans. Its rows
-// stay valid.
+// cursor goes through those rows of a member that have a prefix and lie in some spans.
 type cursor struct {
 	row         // the current one
 	ended  bool // there is no current row
@@ -101,6 +101,11 @@ type cursor struct {
 	asked  int          // the spans that the page was read from
 	more   bool         // they have rows behind the page
 	size   int          // of the next page
+
+	// reusePages saves garbage, but then a row is valid only until the cursor advances.
+	reusePages bool
+	buffer     []byte // of the page
+	cell       version.CellBuffer
 }
 
 // openCursor returns a cursor at the first row of the spans, which it takes over. Only a single
@@ -141,9 +146,12 @@ func (c *cursor) dropReadSpans() {
 
 func (c *cursor) readPage(ctx context.Context) error {
 	c.asked = min(len(c.spans), maxSpans)
-	reply, err := c.member.sendRequest(ctx, request{prefix: c.prefix, spans: c.spans[:c.asked], back: c.back, maxBytes: c.size})
+	reply, err := c.member.sendRequest(ctx, request{prefix: c.prefix, spans: c.spans[:c.asked], back: c.back, maxBytes: c.size}, c.buffer)
 	if err != nil {
 		return err
+	}
+	if c.buffer = nil; c.reusePages {
+		c.buffer = recycle(reply)
 	}
 	c.page, c.size = codec.Read(reply), min(4*c.size, pageBytes)
 	if c.more = c.page.Byte() != 0; c.page.Bad || c.more && len(c.page.Rest) == 0 {

@@ -112,7 +112,7 @@ func (g *merger) openCursors(ctx context.Context) (cursors []*cursor, err error)
 		if err == nil {
 			var c *cursor
 			c, err = m.openCursor(ctx, prefix, false, spansFrom(spans, bytes.Clone(g.next))...)
-			cursors = append(cursors, c)
+			c.reusePages, cursors = true, append(cursors, c)
 		}
 	}
 	assigned := g.assignSlots(slotOf(g.next))
@@ -202,10 +202,11 @@ type keyCopy struct {
 	isReplica bool
 }
 
-// decodeCopy returns the copy in the current row of a cursor over cells or hints.
+// decodeCopy returns the copy in the current row of a cursor over cells or hints. It is valid
+// until the cursor advances.
 func decodeCopy(c *cursor) keyCopy {
 	held := keyCopy{position: c.position, member: c.member, isReplica: rowkey.IsCell(c.prefix)}
-	if cell, err := version.DecodeCell(c.value); err == nil && !c.damaged {
+	if cell, err := c.cell.Decode(c.value); err == nil && !c.damaged {
 		held.cell = cell
 	}
 	return held

@@ -60,13 +60,15 @@ func (e *Exporter) Run(ctx context.Context) error {
 }
 
 func (e *Exporter) answerJobs(ctx context.Context) {
+	var buffer []byte
 	for {
 		select {
 		case j := <-e.jobs:
-			if reply, err := e.answerRequest(ctx, j.request); err != nil {
+			if reply, err := e.answerRequest(ctx, j.request, buffer); err != nil {
 				j.from.Fail(wire.CodeFailed, err.Error())
 			} else {
 				j.from.Reply(reply)
+				buffer = recycle(reply)
 			}
 		case <-ctx.Done():
 			return
@@ -74,13 +76,22 @@ func (e *Exporter) answerJobs(ctx context.Context) {
 	}
 }
 
-// answerRequest reads this member's snapshot, for this node's export or another's.
-func (e *Exporter) answerRequest(ctx context.Context, q *request) (reply []byte, err error) {
+// recycle returns a page as the buffer for the next one, unless a large row has inflated it.
+func recycle(page []byte) []byte {
+	if cap(page) > 2*pageBytes {
+		return nil
+	}
+	return page[:0]
+}
+
+// answerRequest reads this member's snapshot, for this node's export or another's. buffer is
+// empty, and may take the reply.
+func (e *Exporter) answerRequest(ctx context.Context, q *request, buffer []byte) (reply []byte, err error) {
 	err = e.opts.Snapshots.Read(ctx, q.id, func(ctx context.Context, local *snapshot.Local) (err error) {
 		if len(q.spans) == 0 {
 			reply, err = readInventory(ctx, local)
 		} else {
-			reply, err = e.readPage(ctx, local.Rows, q)
+			reply, err = e.readPage(ctx, local.Rows, q, buffer)
 		}
 		return err
 	})
@@ -110,8 +121,8 @@ func readInventory(ctx context.Context, local *snapshot.Local) ([]byte, error) {
 }
 
 // readPage returns the first page of the rows that q asks for.
-func (e *Exporter) readPage(ctx context.Context, rows *storage.Snapshot, q *request) ([]byte, error) {
-	page := append(make([]byte, 0, q.maxBytes+q.maxBytes/16), byteOf(false))
+func (e *Exporter) readPage(ctx context.Context, rows *storage.Snapshot, q *request, buffer []byte) ([]byte, error) {
+	page := append(slices.Grow(buffer, q.maxBytes+q.maxBytes/16), byteOf(false))
 	n, full := 0, false
 	visit := func(key, value []byte, damaged error) (_ bool, err error) {
 		if damaged == nil && rowkey.IsCell(key) && version.IsHead(value) {
