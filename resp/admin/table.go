@@ -417,7 +417,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Name: "sync", Group: "server", Since: "1.0.0", Arity: 1,
 				Flags:   "admin noscript no_async_loading no_multi",
 				Summary: "Send the cluster as an RDB file", Cost: spec.AllKeys,
-				Differs: "not to replicas; needs %R~*",
+				Differs: "not to replicas; needs all keys",
 			},
 			Run: a.sync,
 		},
