@@ -229,8 +229,8 @@ func TestFollowServerWideCommands(t *testing.T) {
 	run.finish()
 }
 
-// TestFollowResyncsFully: beyond the backlog, a new snapshot also removes what was deleted. A source
-// that has lost everything does not empty the target.
+// TestFollowResyncsFully: beyond the backlog, a new snapshot also removes what was deleted. But
+// neither a run after the switch nor a source that has lost its keys empties the target unasked.
 func TestFollowResyncsFully(t *testing.T) {
 	t.Parallel()
 	from, to := startMaster(t, "--repl-backlog-size", "16kb"), startRedisServer(t)
@@ -238,15 +238,24 @@ func TestFollowResyncsFully(t *testing.T) {
 	startCopy(t, from.addr, to.addr, "--follow").finish()
 	from.do("DEL deleted")
 	from.do(slices.Repeat([]string{"SET filler " + strings.Repeat("x", 1000)}, 200)...)
-	run := startCopy(t, from.addr, to.addr, "--follow")
+	to.do("SET own 1")
+	for _, method := range []string{"psync", "scan"} {
+		o := dynaring(t, "copy", from.addr, to.addr, "--follow", "--method", method)
+		wantFailure(t, "by "+method+" after the switch", o, "the target may be in use")
+	}
+	if own := to.rdb(0).Get(t.Context(), "own").Val(); own != "1" {
+		t.Errorf("the target's own key is %q", own)
+	}
+	run := startCopy(t, from.addr, to.addr, "--follow", "--replace")
 	run.waitFor("no longer in the source's backlog")
 	run.waitUntilEqual()
 	wantSame(t, from.addr, to.addr)
 
 	from.kill()
 	from.start()
+	from.do("SET heartbeat 1")
 	run.waitFor("dynaring: ")
-	wantFailure(t, "after the source has lost its keys", run.wait(), "restarted without any keys")
+	wantFailure(t, "after the source has lost its keys", run.wait(), "the target is left as it is")
 	if n := to.rdb(0).DBSize(t.Context()).Val(); n != 2 {
 		t.Errorf("the target has %d keys", n)
 	}

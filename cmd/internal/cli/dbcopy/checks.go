@@ -89,6 +89,10 @@ func claimTarget(ctx context.Context, j *job.Job) error {
 	if resumed && !j.From.Continues(previous.SourceIDs) && !(j.Replace && previous.Source == j.From.Addr()) {
 		return usedTargetError(j, previous, used)
 	}
+	if resumed && previous.CaughtUp && !j.Replace {
+		lease.SetCaughtUp()
+		j.Status.Notef("an earlier run has caught up: only --verify notices writes to the target since then")
+	}
 	if err := lease.Acquire(ctx); errors.Is(err, job.ErrOtherRun) {
 		return err
 	} else if err != nil {

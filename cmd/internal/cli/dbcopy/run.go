@@ -113,6 +113,9 @@ func follow(interrupted context.Context, j *job.Job, o options) outcome {
 	if err := group.Wait(); failed {
 		result.err = err
 	}
+	if result.complete {
+		j.Lease.SetCaughtUp()
+	}
 	releaseLease(j)
 	return result
 }

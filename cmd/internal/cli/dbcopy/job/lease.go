@@ -39,6 +39,8 @@ type Holder struct {
 	SourceIDs []string `json:"source_ids"`
 	Renewed   int64    `json:"renewed"` // Unix nanoseconds, so that each renewal changes the value
 	Released  bool     `json:"released,omitempty"`
+	// CaughtUp means that a run has ended with both equal, so the target may be in use by now.
+	CaughtUp bool `json:"caught_up,omitempty"`
 }
 
 // Lease is a run's exclusive right to follow into a target. It is changed only under WATCH.
@@ -49,8 +51,9 @@ type Lease struct {
 	target endpoint.Endpoint
 	found  Holder // by OpenLease
 
-	mu     sync.Mutex
-	source endpoint.Endpoint
+	mu       sync.Mutex
+	source   endpoint.Endpoint
+	caughtUp bool
 }
 
 // OpenLease reads the target's lease without taking it.
@@ -116,6 +119,25 @@ func (l *Lease) SetSource(from endpoint.Endpoint) {
 	l.source = from
 }
 
+// SetCaughtUp records that the application may be switched to the target.
+func (l *Lease) SetCaughtUp() {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.caughtUp = true
+}
+
+// CheckErasable fails if the target may have writes of its own, which a flush or a pass over all
+// keys would undo.
+func (l *Lease) CheckErasable() error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if !l.caughtUp {
+		return nil
+	}
+	return errors.New("an earlier run has caught up, so the target may be in use, and going on would erase " +
+		"what was written there since: add --replace if nothing in it is needed")
+}
+
 // Keep renews the lease until ctx ends or another run has it. An unreachable target is no error.
 func (l *Lease) Keep(ctx context.Context) error {
 	client := l.target.Open(l.DB)
@@ -140,7 +162,7 @@ func (l *Lease) store(ctx context.Context, released bool, mayReplace func(Holder
 
 func (l *Lease) compareAndSet(ctx context.Context, client redis.UniversalClient, released bool, mayReplace func(Holder) bool) error {
 	l.mu.Lock()
-	next := Holder{l.Run, l.source.Addr(), l.source.IDs, time.Now().UnixNano(), released}
+	next := Holder{l.Run, l.source.Addr(), l.source.IDs, time.Now().UnixNano(), released, l.caughtUp}
 	l.mu.Unlock()
 	value, err := json.Marshal(next)
 	if err != nil {

@@ -89,6 +89,9 @@ func (c *copier) runSession(ctx context.Context) (err error) {
 		return err
 	}
 	if c.needsSnapshot {
+		if err := c.checkReplaceable(); err != nil {
+			return err
+		}
 		return s.follow(ctx, c.prepareTarget)
 	}
 	c.copiedIDs = c.source.IDs
@@ -101,9 +104,6 @@ func (c *copier) prepareTarget(ctx context.Context) error {
 	// A master makes a new replication ID for its first replica.
 	source, err := c.source.Refresh(ctx)
 	if err != nil {
-		return err
-	}
-	if err := c.checkNotWiped(ctx, source); err != nil {
 		return err
 	}
 	c.job.Lease.SetSource(source)
@@ -119,15 +119,11 @@ func (c *copier) prepareTarget(ctx context.Context) error {
 	return c.job.Lease.Renew(ctx)
 }
 
-// checkNotWiped keeps the only copy of the data when the source comes back without it.
-func (c *copier) checkNotWiped(ctx context.Context, source endpoint.Endpoint) error {
-	if c.copiedIDs == nil || source.Continues(c.copiedIDs) {
-		return nil
+// checkReplaceable keeps a target that may hold the only copy of some data.
+func (c *copier) checkReplaceable() error {
+	if c.copiedIDs != nil && !c.source.Continues(c.copiedIDs) {
+		return errors.New("the source has restarted and may have lost its keys, so the target is left as it is: " +
+			"to replace them all, run the command again with --replace")
 	}
-	counts, err := source.KeyCounts(ctx)
-	if err == nil && len(counts) == 0 {
-		return errors.New("the source has restarted without any keys, so the target is left as it is: " +
-			"to empty it too, run the command again with --replace")
-	}
-	return err
+	return c.job.Lease.CheckErasable()
 }

@@ -2,6 +2,7 @@ package psync
 
 import (
 	"context"
+	"fmt"
 	"slices"
 	"strings"
 	"time"
@@ -42,6 +43,9 @@ func (f *follower) applyServerWide(ctx context.Context, writes []write, from pos
 func (f *follower) applyFlush(ctx context.Context, c command) error {
 	if f.master.slots != "" {
 		return resyncError{"one of the source's masters was flushed"}
+	}
+	if err := f.job.Lease.CheckErasable(); err != nil {
+		return fmt.Errorf("the source has run %s: %w", strings.ToUpper(c.name), err)
 	}
 	f.job.Status.Notef("the source has run %s in database %d, and so does the target", strings.ToUpper(c.name), c.db)
 	if c.name == "flushall" || c.db == f.job.Lease.DB {
