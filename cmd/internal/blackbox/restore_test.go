@@ -280,7 +280,7 @@ func TestRestoreSurvivesKills(t *testing.T) {
 	wantContents(t, c.n(1), keyContents(t, source.rdb))
 }
 
-// TestReplayOfAnAppendOnlyDirectory: the cluster ends up as the server that wrote the log.
+// TestReplayOfAnAppendOnlyDirectory: the cluster ends up as a redis-server that loads the log.
 func TestReplayOfAnAppendOnlyDirectory(t *testing.T) {
 	t.Parallel()
 	source, c := startRedisServer(t, "--appendonly", "yes", "--appendfsync", "always"), startCluster(t, 3)
@@ -303,6 +303,8 @@ func TestReplayOfAnAppendOnlyDirectory(t *testing.T) {
 		t.Fatal(err)
 	}
 	eventually(t, "the expiries pass", func() error { return wantNoKey(t, source.rdb(2), "doomed") })
+	source.kill()
+	source.start() // the log of Redis 7.0 lacks how much a group has read
 
 	n1 := c.n(1)
 	wantFailure(t, "a filter", dynaring(t, "restore", dir, "-a", n1.addr(), "--match", "n"), "replayed whole")

@@ -9,8 +9,8 @@
 // if need be at another member.
 //
 // A large collection is first spooled, then built piece by piece under a temporary name in the
-// same hash slot, and renamed. A piece is never sent twice, because a push is not idempotent: a
-// retry starts over under a new name. The temporary key expires if the process dies.
+// same hash slot, and renamed. A push is not idempotent, so if the outcome of one stays unknown,
+// the key starts over under a new name. The temporary key expires if the process dies.
 //
 // The package must never overwrite a key unless told to, show a part of a key under its name, or
 // drop a key without counting it.

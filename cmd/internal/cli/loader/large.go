@@ -20,6 +20,7 @@ const (
 	temporaryPrefix = "dynaring:loading:"
 	// temporaryTTL is the time to live of a temporary key. Each piece renews it.
 	temporaryTTL   = 2 * time.Minute
+	maxBuilds      = 5 // of one key from its first piece
 	cleanupTimeout = time.Second
 )
 
@@ -52,29 +53,42 @@ func (wr *writer) equalsLarge(ctx context.Context, w *write) (bool, error) {
 	return found.Sum() == w.spool.digest.Sum(), nil
 }
 
-// storeLarge builds a collection under a new temporary name, and renames it. If only the renaming
-// fails, the next attempt begins there.
+// storeLarge builds a collection under a temporary name, and renames it. After a transient error,
+// the next attempt resumes.
 func (wr *writer) storeLarge(ctx context.Context, w *write) error {
-	again := w.built != nil
-	if !again {
-		b := &builder{link: wr.link, name: temporaryName(w.slot), spool: w.spool, now: wr.Now}
-		if err := b.build(ctx); err != nil {
-			wr.removeTemporary(ctx, w.DB, b.name)
-			return err
-		}
-		w.built = b
-		wr.link.noteProgress()
+	if err := wr.prepareBuilder(ctx, w); err != nil {
+		return err
 	}
-	err := w.built.rename(ctx, &w.Key, wr.opts.Replace)
+	b := w.builder
+	again := b.complete
+	err := b.build(ctx)
+	if err == nil {
+		err = b.rename(ctx, &w.Key, wr.opts.Replace)
+	}
 	switch {
 	case again && errors.Is(err, errTemporaryChanged): // an earlier RENAME may have taken effect
 		if same, err := wr.equalsLarge(ctx, w); same || err != nil {
 			return err
 		}
 	case err != nil && (ctx.Err() != nil || !IsTransient(err)):
-		wr.removeTemporary(ctx, w.DB, w.built.name)
+		wr.removeTemporary(ctx, w.DB, b.name)
 	}
 	return err
+}
+
+// prepareBuilder keeps the builder of the last attempt if it can resume, and else starts over.
+func (wr *writer) prepareBuilder(ctx context.Context, w *write) error {
+	if old := w.builder; old != nil {
+		if ok, err := old.resume(ctx); ok || err != nil {
+			return err
+		}
+		wr.removeTemporary(ctx, w.DB, old.name)
+	}
+	if w.builds++; w.builds > maxBuilds {
+		return refusal{fmt.Errorf("it was interrupted %d times: try again when the cluster is healthy", maxBuilds)}
+	}
+	w.builder = &builder{link: wr.link, name: temporaryName(w.slot), spool: w.spool, now: wr.Now}
+	return nil
 }
 
 // removeTemporary deletes a key at the first member that answers quickly. It works after an
@@ -91,25 +105,78 @@ func (wr *writer) removeTemporary(ctx context.Context, db int, name string) {
 	}
 }
 
-// builder is one attempt to fill a temporary key.
+// builder fills one temporary key.
 type builder struct {
-	link   *link
-	name   string
-	spool  *spool
-	now    func() time.Time
-	exists bool
-	length int64 // that the key must have by now
+	link  *link
+	name  string
+	spool *spool
+	now   func() time.Time
+
+	exists, complete bool
+	length           int64 // that the key must have by now
+	stored           int   // pieces
+	inDoubt          int64 // elements of the next piece, if a failed command may have added them
+}
+
+// resume reports whether building can go on after a failure. A piece of a hash or set can be sent
+// again. One of a list or stream cannot, while the first copy may still arrive.
+func (b *builder) resume(ctx context.Context) (bool, error) {
+	if !b.exists || b.complete {
+		return b.complete, nil
+	}
+	length, err := b.readLength(ctx)
+	switch {
+	case err != nil || length < b.length:
+		return false, err
+	case !b.appends() || b.inDoubt == 0 && length == b.length:
+	case length == b.length+b.inDoubt:
+		b.stored++
+	default:
+		return false, nil
+	}
+	b.length, b.inDoubt = length, 0
+	return true, nil
+}
+
+func (b *builder) appends() bool { return b.spool.kind == rdb.List || b.spool.kind == rdb.Stream }
+
+func (b *builder) readLength(ctx context.Context) (int64, error) {
+	return b.link.conn.Do(ctx, collectionCommands[b.spool.kind].length, b.name).Int64()
 }
 
 func (b *builder) build(ctx context.Context) error {
-	if b.spool.kind == rdb.Stream {
+	if b.complete {
+		return nil
+	}
+	if b.spool.kind == rdb.Stream && !b.exists {
 		if err := b.create(ctx, emptyStream(b.spool)); err != nil {
 			return err
 		}
 	}
+	if err := b.sendPieces(ctx); err != nil {
+		return err
+	}
+	if b.spool.kind == rdb.Stream {
+		if err := b.setStreamPositions(ctx); err != nil {
+			return err
+		}
+	}
+	length, err := b.readLength(ctx)
+	if err == nil && length != b.length {
+		return errTemporaryChanged
+	}
+	b.complete = err == nil
+	return err
+}
+
+func (b *builder) sendPieces(ctx context.Context) error {
+	skip := b.stored
 	for piece, err := range b.spool.pieces() {
 		switch {
 		case err != nil:
+		case skip > 0:
+			skip--
+			continue
 		case b.exists:
 			err = b.extend(ctx, piece)
 		default:
@@ -118,25 +185,19 @@ func (b *builder) build(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
+		b.stored++
+		b.link.noteProgress()
 	}
-	if b.spool.kind == rdb.Stream {
-		if err := b.setStreamPositions(ctx); err != nil {
-			return err
-		}
-	}
-	length, err := b.link.conn.Do(ctx, collectionCommands[b.spool.kind].length, b.name).Int64()
-	if err == nil && length != b.length {
-		return errTemporaryChanged
-	}
-	return err
+	return nil
 }
 
 // create uses RESTORE, so that the key never exists without an expiry.
 func (b *builder) create(ctx context.Context, v rdb.Value) error {
 	payload := rdb.Append(nil, v)
-	b.exists, b.length = true, int64(v.Len())
 	b.link.allowBytes(int64(len(payload)))
-	return b.link.conn.Do(ctx, "restore", b.name, temporaryTTL.Milliseconds(), payload).Err()
+	err := b.link.conn.Do(ctx, "restore", b.name, temporaryTTL.Milliseconds(), payload).Err()
+	b.exists, b.length = err == nil, int64(v.Len())
+	return err
 }
 
 var collectionCommands = map[rdb.Kind]struct{ add, length string }{
@@ -160,11 +221,14 @@ func (b *builder) extend(ctx context.Context, v rdb.Value) error {
 		added = pipe.Do(ctx, appendElements([]any{collectionCommands[v.Kind].add, b.name}, v)...)
 	}
 	pipe.Expire(ctx, b.name, temporaryTTL)
+	n := int64(v.Len())
 	if err := firstError(pipe.Exec(ctx)); err != nil {
+		if added == nil || !redis.HasErrorPrefix(added.Err(), "NOQUORUM") { // else nothing was stored
+			b.inDoubt = n
+		}
 		return err
 	}
-	n := int64(v.Len())
-	if v.Kind != rdb.Stream && v.Kind != rdb.List {
+	if !b.appends() {
 		n, _ = added.Int64() // HSCAN and its kin may return a member twice
 	}
 	b.length += n

@@ -160,8 +160,9 @@ var (
 	}
 )
 
+// isReply does not unwrap: a reply that retry has wrapped is final, whatever it says.
 func isReply(err error) bool {
-	_, ok := errors.AsType[redis.Error](err)
+	_, ok := err.(redis.Error)
 	return ok
 }
 

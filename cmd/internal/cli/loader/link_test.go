@@ -1,6 +1,7 @@
 package loader
 
 import (
+	"fmt"
 	"io"
 	"testing"
 
@@ -28,6 +29,9 @@ func TestErrorsAreRetriedSkippedOrFinal(t *testing.T) {
 	} {
 		if IsTransient(err) != (want == retried) || IsRefusal(err) != (want == skipped) {
 			t.Errorf("%v is not %s", err, want)
+		}
+		if want != skipped && IsRefusal(fmt.Errorf("giving up: %w", err)) {
+			t.Errorf("%v is skipped once it is wrapped", err)
 		}
 	}
 }

@@ -17,8 +17,8 @@ import (
 )
 
 const (
-	writersPerServer = 2 // while one waits for its replies, the server works for the other
-	maxPieceBytes    = 256 << 10
+	writersPerServer = 2               // while one waits for its replies, the server works for the other
+	maxPieceBytes    = 64 << 10        // a busy node stores this well within its --timeout
 	probeTimeout     = 2 * time.Second // for a member to say who it is
 )
 

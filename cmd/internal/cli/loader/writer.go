@@ -50,10 +50,11 @@ type write struct {
 	slot    uint16
 	step    step
 	spool   *spool   // the value, if Payload is nil
-	built   *builder // the temporary key of a large value, once it is complete
-	weight  int64    // its share of the memory budget
-	differs bool     // a comparison has found another value in the target
-	unsure  bool     // an attempt has failed, but may have taken effect
+	builder *builder // of a large value, from the last attempt
+	builds  int
+	weight  int64 // its share of the memory budget
+	differs bool  // a comparison has found another value in the target
+	unsure  bool  // an attempt has failed, but may have taken effect
 
 	barrier chan<- struct{} // if set, this is no write: signal when all before it are done
 }
