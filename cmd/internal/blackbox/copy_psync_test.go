@@ -277,6 +277,8 @@ func TestCopyRefusals(t *testing.T) {
 	}
 	wantFailure(t, "once", dynaring(t, "copy", from.addr, other.addr), `NOT copied: "k"`, "--replace")
 	wantFailure(t, "following", dynaring(t, "copy", from.addr, other.addr, "--follow"), "is not empty")
+	other.do("CONFIG SET maxmemory 1gb maxmemory-policy allkeys-lru")
+	wantFailure(t, "into a cache", dynaring(t, "copy", from.addr, other.addr), "evicts keys")
 
 	run := startCopy(t, from.addr, to.n(1).addr(), "--follow")
 	run.waitUntilEqual()

@@ -121,8 +121,8 @@ func (c *copier) prepareTarget(ctx context.Context) error {
 
 // checkReplaceable keeps a target that may hold the only copy of some data.
 func (c *copier) checkReplaceable() error {
-	if c.copiedIDs != nil && !c.source.Continues(c.copiedIDs) {
-		return errors.New("the source has restarted and may have lost its keys, so the target is left as it is: " +
+	if c.copiedIDs != nil && !c.source.Shares(c.copiedIDs) {
+		return errors.New("the source has restarted or failed over, and may have lost keys, so the target is left as it is: " +
 			"to replace them all, run the command again with --replace")
 	}
 	return c.job.Lease.CheckErasable()
