@@ -61,6 +61,7 @@ func (s *source) note(pkg string, n ast.Node) {
 var units = map[string]int64{
 	"": 1, "KiB": 1 << 10, "MiB": 1 << 20, "GiB": 1 << 30, "ms": int64(time.Millisecond), "seconds": int64(time.Second),
 	"time.Millisecond": int64(time.Millisecond), "time.Second": int64(time.Second), "time.Minute": int64(time.Minute),
+	"time.Hour": int64(time.Hour), "hours": int64(time.Hour),
 }
 
 // eval returns the value of a constant expression of integers; Unknown for any other expression.
