@@ -15,10 +15,11 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// Limits of one pipeline.
+// Limits of one pipeline. The more keys it has, the closer their slots are, and the cheaper for a
+// node to store.
 const (
-	maxBatchKeys  = 1024
-	maxBatchBytes = 1 << 20
+	maxBatchKeys  = 8192
+	maxBatchBytes = 4 << 20
 )
 
 // step is what has to be sent next for a write.
