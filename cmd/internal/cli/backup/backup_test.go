@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"encoding/binary"
 	"fmt"
 	"io"
 	"net"
@@ -35,6 +36,13 @@ func makeFile(t *testing.T, cluster string, promise rdbfile.Promise) []byte {
 		t.Fatal(err)
 	}
 	return file.Bytes()
+}
+
+// addUndecodableKey returns a file with the right checksum, and a hash that is not a listpack.
+func addUndecodableKey(whole []byte) []byte {
+	const end = 9 // the opcode and the checksum
+	file := append(bytes.Clone(whole[:len(whole)-end]), "\x10\x01k\x08nonsense\xff"...)
+	return binary.LittleEndian.AppendUint64(file, rdb.Checksum(0, file))
 }
 
 // syncReply is what a fake node does about SYNC.
@@ -131,6 +139,7 @@ func TestOnlyAWholeBackupReplacesAFile(t *testing.T) {
 		"no end mark":      {[]syncReply{sendAndDie(file)}, old, "has died"},
 		"cut, with a mark": {[]syncReply{sendWhole(half)}, old, "no backup was made"},
 		"damaged":          {[]syncReply{sendWhole(damaged)}, old, "checksum"},
+		"undecodable":      {[]syncReply{sendWhole(addUndecodableKey(file))}, old, "damaged"},
 		"failover":         {[]syncReply{sendAndDie(half), sendWhole(file)}, file, "Starting over at"},
 		"aborted":          {[]syncReply{sendAndAbort(half, "ERR n3 is gone"), sendWhole(file)}, file, "n3 is gone"},
 		"minority":         {[]syncReply{refuse("NOQUORUM slots 1-2"), sendWhole(file)}, file, "Starting over at"},
@@ -153,6 +162,11 @@ func TestOnlyAWholeBackupReplacesAFile(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestAStrayArgumentIsNamed(t *testing.T) {
+	t.Parallel()
+	wantTexts(t, run(t, nil, "-a", startMembers(t, refuse("ERR no")), t.TempDir(), "verify"), `unexpected argument "verify"`)
 }
 
 type closedPipe struct{}

@@ -66,8 +66,11 @@ func Command(out cli.Output, commandLine []string) *ffcli.Command {
 		FlagSet: fs, Options: []ff.Option{ff.WithEnvVarPrefix(cli.EnvPrefix)},
 		UsageFunc: func(c *ffcli.Command) string { return cli.UsageText(c, groups) },
 		Exec: func(ctx context.Context, args []string) error {
-			if len(args) != 1 {
+			switch {
+			case len(args) == 0:
 				return errNoTarget
+			case len(args) > 1:
+				return fmt.Errorf("unexpected argument %q: %w", args[1], errNoTarget)
 			}
 			ctx, stop := untilSignal(ctx)
 			defer stop()

@@ -99,7 +99,8 @@ func checkOrigin(h rdbfile.Header, cluster string) error {
 	return nil
 }
 
-// readToEnd returns nil once the file's checksum is right, and the node has confirmed its end.
+// readToEnd returns nil once every value is decoded, the file's checksum is right, and the node has
+// confirmed its end.
 func (s *saver) readToEnd(file *rdbfile.Reader, stream io.Reader) error {
 	s.meter.SetTotal(file.Header().Keys)
 	for {
@@ -110,6 +111,8 @@ func (s *saver) readToEnd(file *rdbfile.Reader, stream io.Reader) error {
 		case err != nil:
 			return err
 		case record.Type == rdbfile.KeyRecord:
+			for range file.Pieces() { // if one is damaged, Next fails
+			}
 			s.meter.Add(1)
 		}
 	}
