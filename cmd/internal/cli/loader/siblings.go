@@ -3,6 +3,7 @@ package loader
 import (
 	"context"
 	"slices"
+	"strings"
 
 	"github.com/redis/go-redis/v9"
 
@@ -20,8 +21,8 @@ func (w *write) versions() ([]rdbfile.Sibling, error) {
 	return append(slices.Clip(w.Siblings), rdbfile.Sibling{Value: v.String, Expiry: w.Expiry}), nil
 }
 
-// storeSiblings replaces a key by concurrent versions, in one transaction. A DPUT without a context
-// replaces nothing, and each gets a later timestamp than the one before.
+// storeSiblings replaces a key by concurrent versions, or by the newest alone if they are more than
+// the target's --max-siblings.
 func (wr *writer) storeSiblings(ctx context.Context, w *write) error {
 	versions, err := w.versions()
 	if err != nil {
@@ -33,10 +34,24 @@ func (wr *writer) storeSiblings(ctx context.Context, w *write) error {
 			return err
 		}
 	}
+	err = wr.putVersions(ctx, w.Name, versions)
+	if err == nil || !strings.Contains(err.Error(), "too many siblings") {
+		return err
+	}
+	// The DPUTs that have failed are the last ones, so the key has a stale value now.
+	if err = wr.putVersions(ctx, w.Name, versions[len(versions)-1:]); err == nil {
+		wr.tally.countDroppedSiblings()
+	}
+	return err
+}
+
+// putVersions replaces a key in one transaction. A DPUT without a context replaces nothing, and
+// each gets a later timestamp than the one before.
+func (wr *writer) putVersions(ctx context.Context, name []byte, versions []rdbfile.Sibling) error {
 	return firstError(wr.link.conn.TxPipelined(ctx, func(tx redis.Pipeliner) error {
-		tx.Do(ctx, "del", w.Name)
+		tx.Do(ctx, "del", name)
 		for _, v := range versions {
-			args := []any{"dput", w.Name, v.Value}
+			args := []any{"dput", name, v.Value}
 			if v.Expiry != 0 {
 				args = append(args, "pxat", v.Expiry)
 			}
