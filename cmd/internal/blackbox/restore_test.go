@@ -116,7 +116,7 @@ func TestRestoreFromRedis(t *testing.T) {
 	}
 
 	wantSummary(t, restore("--dry-run"), "nothing was written", "14 keys, 1 function library")
-	wantFailure(t, "a mistyped pattern", restore("--match", "usr:*"), "no key in the file")
+	wantFailure(t, "a mistyped pattern", restore("--match", "usr:*"), "nothing was restored", "no key in the file", "it has 1")
 	wantContents(t, n1, nil)
 	wantSummary(t, restore("--match", "user:*", "--db", "0"), "2 keys", "add --functions")
 	wantContents(t, n1, map[string]string{`0 "user:1"`: want[`0 "user:1"`], `0 "user:2"`: want[`0 "user:2"`]})
@@ -210,6 +210,24 @@ func TestRestoreOfABackup(t *testing.T) {
 	if got, want := fmt.Sprint(n1.do("ACL", "LIST")), fmt.Sprint(old.do("ACL", "LIST")); got != want {
 		t.Errorf("the users are %s, want %s", got, want)
 	}
+}
+
+// TestRestoreIntoAStricterCluster: a key with too many siblings gets its newest value, the default
+// user keeps its password, and the bookkeeping of a copy stays behind.
+func TestRestoreIntoAStricterCluster(t *testing.T) {
+	t.Parallel()
+	old, n1, dir := startCluster(t, 1).n(1), startCluster(t, 1, "--max-siblings", "2").n(1), t.TempDir()
+	sendAll(t, old.rdb(), "DPUT cart milk", "DPUT cart eggs", "DPUT cart bread", "SET dynaring:copy:lease x")
+	wantSummary(t, dynaring(t, "backup", dir, "-a", old.addr()), "Saved")
+
+	wantFailure(t, "a stray argument", dynaring(t, "restore", dir, "replace", "-a", n1.addr()), `unexpected argument "replace"`)
+	wantSummary(t, dynaring(t, "restore", dir, "-a", n1.addr()), "dynaring at "+n1.addr(), "only the newest value")
+	wantContents(t, n1, map[string]string{`0 "cart"`: "string -1 bread"})
+
+	n1.changeUsers("SETUSER", "default", ">secret")
+	restored := dynaring(t, "restore", dir, "-a", n1.addr(), "--pass", "secret", "--users", "--replace")
+	wantFailure(t, "an open default user", restored, "NO PASSWORD", "ACL SETUSER default ", ">YOUR-PASSWORD")
+	wantFailure(t, "no password", dynaring(t, "restore", dir, "-a", n1.addr()), "nothing was restored", "password")
 }
 
 // pipedRestore is a restore that reads its file from the test.

@@ -116,6 +116,9 @@ func (l *Loader) Close() {
 // Counts returns the outcomes so far.
 func (l *Loader) Counts() Counts { return l.tally.snapshot() }
 
+// TargetIsDynaring reports whether the target is a dynaring cluster.
+func (l *Loader) TargetIsDynaring() bool { return l.servers.dynaring }
+
 // Now returns the time by the target's clock, which decides whether a key has expired.
 func (l *Loader) Now() time.Time { return time.Now().Add(l.servers.clockOffset) }
 

@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	copyjob "github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 	"github.com/dynaring/dynaring/cmd/internal/destination"
 	"github.com/dynaring/dynaring/coordinator/command"
 )
@@ -38,6 +39,7 @@ var errNoSource = errors.New("name one file, folder, s3://BUCKET/PREFIX, or - fo
 // options are the values of the flags.
 type options struct {
 	node             connect.Flags
+	nodeIsNamed      bool // by -a, and not by its default
 	s3               destination.S3Options
 	filter           filter
 	replace, dryRun  bool
@@ -66,9 +68,13 @@ func Command(out cli.Output) *ffcli.Command {
 		FlagSet: fs, Options: []ff.Option{ff.WithEnvVarPrefix(cli.EnvPrefix)},
 		UsageFunc: func(c *ffcli.Command) string { return cli.UsageText(c, groups) },
 		Exec: func(ctx context.Context, args []string) error {
-			if len(args) != 1 {
+			switch {
+			case len(args) == 0:
 				return errNoSource
+			case len(args) > 1:
+				return fmt.Errorf("unexpected argument %q: %w", args[1], errNoSource)
 			}
+			fs.Visit(func(f *flag.Flag) { o.nodeIsNamed = o.nodeIsNamed || f.Name == cli.AddrFlag })
 			ctx, stop := cli.UntilSignal(ctx, func(string) {})
 			defer stop()
 			return run(ctx, o, args[0], out.Stderr)
@@ -76,7 +82,8 @@ func Command(out cli.Output) *ffcli.Command {
 	}
 }
 
-// filter selects keys. An empty list selects all.
+// filter selects keys. An empty list selects all but the bookkeeping of `dynaring copy`, whose
+// checkpoints are true only of the server that they were written to.
 type filter struct {
 	databases []int
 	patterns  [][]byte
@@ -102,6 +109,7 @@ func (f *filter) isSet() bool { return f.databases != nil || f.patterns != nil }
 
 func (f *filter) selects(db int, key []byte) bool {
 	matches := func(pattern []byte) bool { return command.Glob(pattern, key) }
-	return (f.databases == nil || slices.Contains(f.databases, db)) &&
+	return !copyjob.IsBookkeeping(key) &&
+		(f.databases == nil || slices.Contains(f.databases, db)) &&
 		(f.patterns == nil || slices.ContainsFunc(f.patterns, matches))
 }

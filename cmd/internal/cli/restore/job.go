@@ -74,6 +74,9 @@ func (j *job) openLoader(ctx context.Context) (err error) {
 		OnFailure:     j.nameFailure,
 		OnKeys:        func(n int) { j.meter.Add(int64(n)) },
 	})
+	if err == nil && !j.loader.TargetIsDynaring() && !j.nodeIsNamed {
+		return fmt.Errorf("the server at the default address %s is not dynaring: name the target with -a HOST:PORT", j.target)
+	}
 	return err
 }
 
@@ -86,6 +89,11 @@ func (j *job) begin(total int64) {
 	if j.dryRun {
 		title = "comparing"
 	}
+	product := "dynaring"
+	if !j.loader.TargetIsDynaring() {
+		product = "Redis or Valkey, NOT dynaring,"
+	}
+	j.meter.Printf("The target is %s at %s.", product, j.target)
 	j.report.begun = true
 	j.meter.Begin(title, progress.Keys)
 	j.meter.SetTotal(total)

@@ -15,7 +15,6 @@ import (
 var (
 	errTerminalInput = errors.New("standard input is a terminal: redirect it, or name a file or a folder")
 	errNoUsers       = errors.New("--users: the file has no users; those of Redis are in its ACL file, which --aclfile reads")
-	errNoMatch       = errors.New("no key in the file is selected by --db and --match")
 )
 
 // restoreSnapshot restores an RDB file.
@@ -52,7 +51,7 @@ func (j *job) restoreSnapshot(ctx context.Context, name string) error {
 		return j.restoreUsers(ctx)
 	case j.skipsFunctions() && j.loader.Counts().Filtered == r.Summary().Keys:
 		j.report.begun = false
-		return errNoMatch
+		return fmt.Errorf("no key in the file matches --db and --match: it has %s", progress.Count(r.Summary().Keys, "key"))
 	}
 	return nil
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strconv"
 	"strings"
 
 	"github.com/redis/go-redis/v9"
@@ -18,6 +19,7 @@ var (
 	errUserExists = errors.New("it exists with other passwords or rules: --replace overwrites it")
 	errOwnUser    = errors.New("you are logged in as this user, and it has other passwords or rules in the backup: " +
 		"--replace overwrites it, and may lock you out")
+	errNoPassword = errors.New("it needs NO PASSWORD in the backup, of which --requirepass is not a part")
 )
 
 // clusterUsers are the users that the cluster has now.
@@ -52,7 +54,7 @@ func (j *job) restoreUsers(ctx context.Context) error {
 		switch err := j.restoreUser(ctx, client, now, u); {
 		case err == nil:
 			j.report.users++
-		case err == errUserExists || err == errOwnUser || !loader.IsTransient(err):
+		case err == errUserExists || err == errOwnUser || errors.Is(err, errNoPassword) || !loader.IsTransient(err):
 			j.report.failedUsers++
 			j.meter.Printf("not restored: the user %s: %v", progress.Quote(u.Name()), err)
 		default:
@@ -68,12 +70,14 @@ func (j *job) restoreUser(ctx context.Context, client *redis.Client, now *cluste
 	case old == nil:
 	case now.formatLine(old) == now.formatLine(u):
 		return nil
+	case u.Name() == acl.DefaultName && isOpen(u) && !isOpen(old):
+		return fmt.Errorf("%w; to give it the backup's rules, run %s", errNoPassword, formatSetUser(u))
 	case !j.replace && own:
 		return errOwnUser
 	case !j.replace:
 		return errUserExists
-	case u.Enabled() && u.NoPassword() && !(old.Enabled() && old.NoPassword()):
-		j.report.notef("the user %s needs NO PASSWORD in the backup: --requirepass is not part of a backup", progress.Quote(u.Name()))
+	case isOpen(u) && !isOpen(old):
+		j.report.notef("the user %s needs NO PASSWORD, as in the backup", progress.Quote(u.Name()))
 	case own:
 		j.report.notef("your own user %s gets the passwords and rules of the backup: if that locks you out, "+
 			"start a node with --rescue-password", progress.Quote(u.Name()))
@@ -82,6 +86,24 @@ func (j *job) restoreUser(ctx context.Context, client *redis.Client, now *cluste
 		return nil
 	}
 	return client.ACLSetUser(ctx, u.Name(), u.Rules()...).Err()
+}
+
+// isOpen reports whether anybody can log in as a user.
+func isOpen(u *acl.User) bool { return u.Enabled() && u.NoPassword() }
+
+// formatSetUser returns the line for redis-cli that creates an open user, but with a password.
+func formatSetUser(u *acl.User) string {
+	words := []string{"ACL", "SETUSER", u.Name()}
+	for _, rule := range u.Rules() {
+		switch {
+		case rule == "nopass":
+			rule = ">YOUR-PASSWORD"
+		case strings.ContainsAny(rule, ` "'`):
+			rule = strconv.Quote(rule)
+		}
+		words = append(words, rule)
+	}
+	return strings.Join(words, " ")
 }
 
 // formatLine describes a user in a form that equal permissions share. The flags about payloads
