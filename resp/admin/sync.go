@@ -64,9 +64,9 @@ func replConf(c *dispatch.Caller, args [][]byte) any {
 	return proto.OK
 }
 
-// sync sends the RDB file. Redis asks only for the permission to run SYNC. Here the file holds
-// nothing that its reader could not ask for otherwise: it takes the permission to read all keys,
-// and has the users, with their password hashes, only for who may run ACL LIST.
+// sync sends the RDB file. Redis asks only for the permission to run SYNC. Here the keys take
+// the permission to read them all, and the file has the users, with their password hashes, only for
+// who may run ACL LIST. The functions take no other permission, as in Redis.
 func (a *Admin) sync(c *dispatch.Caller, args [][]byte) any {
 	options, user := c.Session.Sync, c.Session.User
 	if !options.FileOnly || !options.EndMark {
