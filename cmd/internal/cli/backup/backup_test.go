@@ -29,7 +29,7 @@ func makeFile(t *testing.T, cluster string, promise rdbfile.Promise) []byte {
 	var file bytes.Buffer
 	w := rdbfile.NewWriter(&file, rdbfile.Header{Cluster: cluster, Time: time.Now(), Keys: 2000, Promise: promise})
 	for i := range 2000 {
-		key := rdbfile.Key{DB: i % 2, Name: fmt.Append(nil, i)}
+		key := rdbfile.Key{DB: i % 2, Name: fmt.Append(nil, "key", i)}
 		w.WriteKey(key, rdb.Value{Kind: rdb.String, String: bytes.Repeat([]byte("v"), 1000)})
 	}
 	if err := w.Close(); err != nil {
@@ -38,10 +38,10 @@ func makeFile(t *testing.T, cluster string, promise rdbfile.Promise) []byte {
 	return file.Bytes()
 }
 
-// addUndecodableKey returns a file with the right checksum, and a hash that is not a listpack.
-func addUndecodableKey(whole []byte) []byte {
-	const end = 9 // the opcode and the checksum
-	file := append(bytes.Clone(whole[:len(whole)-end]), "\x10\x01k\x08nonsense\xff"...)
+// spoilValue returns a file with the right checksum, in which a string claims to be a listpack.
+func spoilValue(whole []byte) []byte {
+	const checksumBytes = 8
+	file := bytes.Replace(whole[:len(whole)-checksumBytes], []byte("\x00\x04key7"), []byte("\x10\x04key7"), 1)
 	return binary.LittleEndian.AppendUint64(file, rdb.Checksum(0, file))
 }
 
@@ -139,7 +139,7 @@ func TestOnlyAWholeBackupReplacesAFile(t *testing.T) {
 		"no end mark":      {[]syncReply{sendAndDie(file)}, old, "has died"},
 		"cut, with a mark": {[]syncReply{sendWhole(half)}, old, "no backup was made"},
 		"damaged":          {[]syncReply{sendWhole(damaged)}, old, "checksum"},
-		"undecodable":      {[]syncReply{sendWhole(addUndecodableKey(file))}, old, "damaged"},
+		"undecodable":      {[]syncReply{sendWhole(spoilValue(file))}, old, "damaged"},
 		"failover":         {[]syncReply{sendAndDie(half), sendWhole(file)}, file, "Starting over at"},
 		"aborted":          {[]syncReply{sendAndAbort(half, "ERR n3 is gone"), sendWhole(file)}, file, "n3 is gone"},
 		"minority":         {[]syncReply{refuse("NOQUORUM slots 1-2"), sendWhole(file)}, file, "Starting over at"},
