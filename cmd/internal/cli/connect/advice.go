@@ -160,9 +160,9 @@ func (t Target) networkAdvice(err error) string {
 	case errors.Is(err, syscall.ECONNREFUSED):
 		return "connection refused: no node runs there; " + askAnother
 	case hungUp && t.UsesTLS():
-		return "no answer to a client: is this the port of a node's --tls-addr? Does it want a client certificate (--cert and --key)?"
+		return "no answer to a client: is this the port of a node's --tls-addr? Does it want a client certificate (--cert and --key)? Or the node is down"
 	case hungUp:
-		return "no answer to a client: is this the port of a node's --addr? For that of --tls-addr, add --tls"
+		return "no answer to a client: is this the port of a node's --addr? For that of --tls-addr, add --tls; or the node is down"
 	case ok && timeout.Timeout(), errors.Is(err, context.DeadlineExceeded),
 		errors.Is(err, syscall.EHOSTUNREACH), errors.Is(err, syscall.ENETUNREACH):
 		return fmt.Sprintf("no answer (%v): the node may be frozen, its machine down, or the network cut; %s", rootCause(err), askAnother)
