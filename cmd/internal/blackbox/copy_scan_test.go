@@ -100,7 +100,7 @@ func TestFollowByScanReconciles(t *testing.T) {
 	from.kill()
 	from.start()
 	run.waitFor("INCOMPLETE")
-	wantFailure(t, "after the source has lost its keys", run.wait(), "has restarted without any key")
+	wantFailure(t, "after the source has lost its keys", run.wait(), "the target is left as it is")
 	if got := to.rdb(0).Get(t.Context(), "counter").Val(); got != "2" {
 		t.Errorf("counter = %q", got)
 	}

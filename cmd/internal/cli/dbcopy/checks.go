@@ -93,6 +93,9 @@ func claimTarget(ctx context.Context, j *job.Job) error {
 		lease.SetCaughtUp()
 		j.Status.Notef("an earlier run has caught up: only --verify notices writes to the target since then")
 	}
+	if !resumed || j.Replace {
+		lease.ForgetProcesses()
+	}
 	if err := lease.Acquire(ctx); errors.Is(err, job.ErrOtherRun) {
 		return err
 	} else if err != nil {

@@ -109,6 +109,7 @@ func follow(interrupted context.Context, j *job.Job, o options) outcome {
 	var result outcome
 	select {
 	case <-interrupted.Done():
+		j.Status.SetStopping()
 		result.complete = drain(ctx, j.Status)
 	case <-ctx.Done():
 	}
@@ -145,7 +146,7 @@ func releaseLease(j *job.Job) {
 
 func printSummary(w io.Writer, j *job.Job, result outcome, took time.Duration) {
 	state := result.state
-	rows := []string{"copied", progress.Count(state.Copied, "key")}
+	rows := []string{"copied", progress.Count(state.Copied(), "key")}
 	if j.Follow {
 		rows = append(rows, "followed", progress.Count(state.Changes, "write"))
 	}
@@ -171,8 +172,12 @@ func headline(following bool, result outcome) string {
 	case result.verified != nil && result.verified.Count() > 0:
 		return differHeadline
 	case following && !result.state.InPass && !result.state.SyncedAt.IsZero():
+		now, reason := time.Now(), "the copy has ended early"
+		if !result.state.IsEqual(now) {
+			reason = result.state.Describe(now)
+		}
 		return fmt.Sprintf("The target has NOT caught up (%s): it has the source's writes up to %s.",
-			result.state.Describe(time.Now()), result.state.SyncedAt.Format(time.TimeOnly))
+			reason, result.state.SyncedAt.Format(time.TimeOnly))
 	}
 	return "The copy is INCOMPLETE."
 }

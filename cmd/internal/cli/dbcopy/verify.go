@@ -72,7 +72,9 @@ func compareWhileFollowing(ctx context.Context, j *job.Job, latest *atomic.Point
 		return err
 	}
 	j.Status.Meter().Begin("following", progress.Keys)
-	j.Status.Notef("all keys are compared, except those that are being written: stop the writers, and wait for EQUAL")
+	if !j.Status.IsStopping() {
+		j.Status.Notef("all keys are compared, except those that are being written: stop the writers, and wait for EQUAL")
+	}
 	for {
 		if err := j.Status.AwaitQuiet(ctx, time.Now()); err != nil {
 			return err

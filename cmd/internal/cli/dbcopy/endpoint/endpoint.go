@@ -66,6 +66,7 @@ func Inspect(ctx context.Context, t connect.Target) (Endpoint, error) {
 }
 
 func (e Endpoint) withClusterNodes(ctx context.Context, client *redis.Client) (Endpoint, error) {
+	//lint:ignore SA1019 CLUSTER SHARDS needs Redis 7.
 	ranges, err := client.ClusterSlots(ctx).Result()
 	for _, r := range ranges {
 		for _, node := range r.Nodes {

@@ -16,7 +16,8 @@ import (
 // Shard is a server that has a part of the keys, or all.
 type Shard struct {
 	connect.Target
-	Slots string // as in "0-5460 9000-9000"; "" if the server has all keys
+	Slots  string // as in "0-5460 9000-9000"; "" if the server has all keys
+	NodeID string // "" outside a cluster
 }
 
 // Shards returns the masters of a cluster in the order of their slots, or else the server itself.
@@ -26,6 +27,7 @@ func (e Endpoint) Shards(ctx context.Context) ([]Shard, error) {
 	}
 	client := e.Client(ReplyTimeout)
 	defer client.Close()
+	//lint:ignore SA1019 CLUSTER SHARDS needs Redis 7.
 	ranges, err := client.ClusterSlots(ctx).Result()
 	if err != nil {
 		return nil, err
@@ -44,7 +46,7 @@ func groupByMaster(asked connect.Target, ranges []redis.ClusterSlot) ([]Shard, e
 		addr := reachableAddr(asked, r.Nodes[0].Addr)
 		i := slices.IndexFunc(shards, func(s Shard) bool { return s.Addr() == addr })
 		if i < 0 {
-			i, shards = len(shards), append(shards, Shard{Target: asked.At(addr)})
+			i, shards = len(shards), append(shards, Shard{Target: asked.At(addr), NodeID: r.Nodes[0].ID})
 		}
 		shards[i].Slots = strings.TrimSpace(fmt.Sprintf("%s %d-%d", shards[i].Slots, r.Start, r.End))
 		covered += r.End - r.Start + 1

@@ -41,6 +41,8 @@ type Holder struct {
 	Released  bool     `json:"released,omitempty"`
 	// CaughtUp means that a run has ended with both equal, so the target may be in use by now.
 	CaughtUp bool `json:"caught_up,omitempty"`
+	// Processes are those of the source whose data the target has.
+	Processes []endpoint.Process `json:"processes,omitempty"`
 }
 
 // Lease is a run's exclusive right to follow into a target. It is changed only under WATCH.
@@ -51,9 +53,10 @@ type Lease struct {
 	target endpoint.Endpoint
 	found  Holder // by OpenLease
 
-	mu       sync.Mutex
-	source   endpoint.Endpoint
-	caughtUp bool
+	mu        sync.Mutex
+	source    endpoint.Endpoint
+	caughtUp  bool
+	processes []endpoint.Process // replaced, never changed in place
 }
 
 // OpenLease reads the target's lease without taking it.
@@ -67,6 +70,7 @@ func OpenLease(ctx context.Context, from, to endpoint.Endpoint) (*Lease, error) 
 		l.DB = 0
 		err = l.readPrevious(ctx)
 	}
+	l.processes = l.found.Processes
 	return l, err
 }
 
@@ -162,7 +166,7 @@ func (l *Lease) store(ctx context.Context, released bool, mayReplace func(Holder
 
 func (l *Lease) compareAndSet(ctx context.Context, client redis.UniversalClient, released bool, mayReplace func(Holder) bool) error {
 	l.mu.Lock()
-	next := Holder{l.Run, l.source.Addr(), l.source.IDs, time.Now().UnixNano(), released, l.caughtUp}
+	next := Holder{l.Run, l.source.Addr(), l.source.IDs, time.Now().UnixNano(), released, l.caughtUp, l.processes}
 	l.mu.Unlock()
 	value, err := json.Marshal(next)
 	if err != nil {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
@@ -22,7 +23,8 @@ const (
 
 // Status collects what a method reports, and tells the user. It is safe for concurrent use.
 type Status struct {
-	meter *progress.Meter
+	meter    *progress.Meter
+	stopping atomic.Bool
 
 	mu     sync.Mutex
 	state  State
@@ -30,13 +32,15 @@ type Status struct {
 }
 
 type failedKey struct {
-	db   int
-	name string
+	db      int
+	name    string
+	library bool
 }
 
 // State is what is known about a copy at one time.
 type State struct {
-	Copied, Changes, Failures int64
+	Changes, Failures    int64
+	passed, failedInPass int64 // keys of the last pass
 
 	InPass    bool      // all keys are being copied
 	SyncedAt  time.Time // the target has all that the source had then; zero during the first pass
@@ -44,6 +48,9 @@ type State struct {
 
 	Unverified string // why a comparison that was asked for has not confirmed the copy
 }
+
+// Copied returns how many keys the last pass has copied.
+func (s State) Copied() int64 { return max(s.passed-s.failedInPass, 0) }
 
 // IsEqual reports whether the target has caught up with a source that nobody writes to.
 func (s State) IsEqual(now time.Time) bool {
@@ -83,16 +90,22 @@ func (s *Status) Meter() *progress.Meter { return s.meter }
 // Notef prints a line.
 func (s *Status) Notef(format string, args ...any) { s.meter.Printf(format, args...) }
 
+// SetStopping says that the user has asked the run to end.
+func (s *Status) SetStopping() { s.stopping.Store(true) }
+
+// IsStopping reports whether it is too late for advice, and for another pass over all keys.
+func (s *Status) IsStopping() bool { return s.stopping.Load() }
+
 // Begin starts a pass over all keys, of which there are about total.
 func (s *Status) Begin(label string, total int64) {
-	s.update(func(state *State) { state.InPass, state.Copied = true, 0 })
+	s.update(func(state *State) { state.InPass, state.passed, state.failedInPass = true, 0, 0 })
 	s.meter.Begin(label, progress.Keys)
 	s.meter.SetTotal(total)
 }
 
 // Advance counts keys of the pass.
 func (s *Status) Advance(keys int) {
-	s.update(func(state *State) { state.Copied += int64(keys) })
+	s.update(func(state *State) { state.passed += int64(keys) })
 	s.meter.Add(int64(keys))
 }
 
@@ -127,19 +140,33 @@ func (s *Status) SetUnverified(reason string) {
 
 // Fail names a key that is not copied.
 func (s *Status) Fail(db int, key []byte, err error) {
-	id, report := failedKey{db, string(key)}, false
+	if s.countFailure(failedKey{db: db, name: string(key)}) {
+		s.Notef("NOT copied: %s in database %d: %v", progress.Quote(key), db, err)
+	}
+}
+
+// FailLibrary names a function library that is not copied.
+func (s *Status) FailLibrary(name []byte, err error) {
+	if s.countFailure(failedKey{name: string(name), library: true}) {
+		s.Notef("NOT copied: %s, a function library: %v", progress.Quote(name), err)
+	}
+}
+
+// countFailure reports whether the failure is to be named.
+func (s *Status) countFailure(id failedKey) (report bool) {
 	s.update(func(state *State) {
 		if s.failed[id] {
 			return
 		}
 		state.Failures++
+		if state.InPass && !id.library {
+			state.failedInPass++
+		}
 		if report = len(s.failed) < maxNamedFailures; report {
 			s.failed[id] = true
 		}
 	})
-	if report {
-		s.Notef("NOT copied: %s in database %d: %v", progress.Quote(key), db, err)
-	}
+	return report
 }
 
 // ForgetFailures is for a method that starts again with all keys.
@@ -190,9 +217,10 @@ func (s *Status) await(ctx context.Context, since time.Time, holds func(State, t
 	}
 }
 
-// Show keeps the lag up to date, and says when the two become equal or cease to be, until ctx ends.
+// Show keeps the lag up to date, and says when the two become equal or cease to be, until the run
+// is stopping.
 func (s *Status) Show(ctx context.Context) {
-	for wasEqual := false; Sleep(ctx, statusInterval) == nil; {
+	for wasEqual := false; Sleep(ctx, statusInterval) == nil && !s.IsStopping(); {
 		now, state := time.Now(), s.State()
 		if !state.InPass && !state.SyncedAt.IsZero() {
 			s.meter.SetStatus(state.Describe(now))

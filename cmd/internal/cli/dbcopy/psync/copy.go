@@ -32,8 +32,11 @@ func Copy(ctx context.Context, j *job.Job) error {
 		}
 		_, resync := errors.AsType[resyncError](err)
 		c.needsSnapshot = c.needsSnapshot || resync
-		c.noteRestart(err)
 		j.Status.Interrupt()
+		if resync && j.Status.IsStopping() {
+			return err
+		}
+		c.noteRestart(err)
 		if err := job.Sleep(ctx, sessionPause); err != nil {
 			return err
 		}
@@ -42,10 +45,8 @@ func Copy(ctx context.Context, j *job.Job) error {
 
 // copier is what outlasts a session.
 type copier struct {
-	job    *job.Job
-	source endpoint.Endpoint
-	// copiedIDs name the source whose data this run has put in the target.
-	copiedIDs     []string
+	job           *job.Job
+	source        endpoint.Endpoint
 	needsSnapshot bool
 	lastNote      string
 }
@@ -89,12 +90,14 @@ func (c *copier) runSession(ctx context.Context) (err error) {
 		return err
 	}
 	if c.needsSnapshot {
-		if err := c.checkReplaceable(); err != nil {
+		if err := c.job.Lease.AdmitSource(ctx, c.source, c.job.Resumed); err != nil {
+			return err
+		}
+		if err := c.job.Lease.CheckErasable(); err != nil {
 			return err
 		}
 		return s.follow(ctx, c.prepareTarget)
 	}
-	c.copiedIDs = c.source.IDs
 	return s.follow(ctx, nil)
 }
 
@@ -106,8 +109,11 @@ func (c *copier) prepareTarget(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	c.job.Lease.SetSource(source)
 	if c.job.Resumed {
+		// The source may have restarted just before it was asked for the snapshot.
+		if err := c.job.Lease.AdmitSource(ctx, source, true); err != nil {
+			return err
+		}
 		if err := flushTarget(ctx, c.job, 0, "flushall"); err != nil {
 			return err
 		}
@@ -115,15 +121,7 @@ func (c *copier) prepareTarget(ctx context.Context) error {
 			return err // a reply comes from a target without functions
 		}
 	}
-	c.job.Resumed, c.copiedIDs, c.needsSnapshot, c.lastNote = true, source.IDs, false, ""
+	c.job.Lease.SetSource(source)
+	c.job.Resumed, c.needsSnapshot, c.lastNote = true, false, ""
 	return c.job.Lease.Renew(ctx)
-}
-
-// checkReplaceable keeps a target that may hold the only copy of some data.
-func (c *copier) checkReplaceable() error {
-	if c.copiedIDs != nil && !c.source.Shares(c.copiedIDs) {
-		return errors.New("the source has restarted or failed over, and may have lost keys, so the target is left as it is: " +
-			"to replace them all, run the command again with --replace")
-	}
-	return c.job.Lease.CheckErasable()
 }

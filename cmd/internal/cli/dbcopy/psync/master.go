@@ -29,6 +29,7 @@ type master struct {
 	slots  string
 	spool  *spool
 	status *job.Status
+	lease  *job.Lease // nil unless the job follows
 
 	received     atomic.Int64 // the offset up to which the stream is spooled
 	shuttingDown atomic.Bool
@@ -42,7 +43,7 @@ type master struct {
 
 func newMaster(j *job.Job, source endpoint.Endpoint, shard endpoint.Shard) *master {
 	return &master{
-		source: source, slots: shard.Slots, spool: newSpool(j.SpoolDir), status: j.Status,
+		source: source, slots: shard.Slots, spool: newSpool(j.SpoolDir), status: j.Status, lease: j.Lease,
 		shard: shard, client: shard.Client(endpoint.ReplyTimeout),
 	}
 }
@@ -115,10 +116,15 @@ func (m *master) resume(ctx context.Context, shard endpoint.Shard, replID string
 	if err != nil {
 		return err
 	}
-	if err := checkHistory(endpoint.ParseInfo(text), replID, from, seen); err != nil {
+	info := endpoint.ParseInfo(text)
+	if err := checkHistory(info, replID, from, seen); err != nil {
 		return err
 	}
-	return m.connect(ctx, shard, replID, from)
+	if err := m.connect(ctx, shard, replID, from); err != nil {
+		return err
+	}
+	m.lease.AdmitProcess(shard.Process(info))
+	return nil
 }
 
 func checkHistory(info endpoint.Info, replID string, from, seen int64) error {

@@ -18,6 +18,8 @@ type session struct {
 	job     *job.Job
 	source  endpoint.Endpoint
 	masters []*master
+
+	cancelLinks context.CancelCauseFunc // nil before the downloads, which the links outlive
 }
 
 func openSession(ctx context.Context, j *job.Job, source endpoint.Endpoint) (*session, error) {
@@ -42,6 +44,9 @@ func openSession(ctx context.Context, j *job.Job, source endpoint.Endpoint) (*se
 }
 
 func (s *session) close() {
+	if s.cancelLinks != nil {
+		s.cancelLinks(nil)
+	}
 	for _, m := range s.masters {
 		m.close()
 	}
@@ -51,12 +56,12 @@ func (s *session) close() {
 func (s *session) downloadSnapshots(ctx context.Context, done func(*master)) ([]snapshot, error) {
 	beginDownload(s.job.Status)
 	snapshots := make([]snapshot, len(s.masters))
-	ctx, cancel := context.WithCancelCause(ctx) // not on success: the links live on
+	ctx, s.cancelLinks = context.WithCancelCause(ctx)
 	var downloads errgroup.Group
 	for i, m := range s.masters {
 		downloads.Go(func() (err error) {
 			if snapshots[i], err = m.downloadSnapshot(ctx); err != nil {
-				cancel(err)
+				s.cancelLinks(err)
 				return context.Cause(ctx)
 			}
 			done(m)

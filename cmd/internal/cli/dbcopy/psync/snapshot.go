@@ -69,6 +69,10 @@ func openLoader(ctx context.Context, j *job.Job, onKeys func(int)) (*loader.Load
 			if errors.Is(f.Err, loader.ErrExists) {
 				f.Err = fmt.Errorf("%w: --replace overwrites it", f.Err)
 			}
+			if f.Library {
+				j.Status.FailLibrary(f.Key, f.Err)
+				return
+			}
 			j.Status.Fail(f.DB, f.Key, f.Err)
 		},
 	})

@@ -86,7 +86,14 @@ func (c *copier) removeExtraKeys(ctx context.Context) error {
 	return nil
 }
 
+// deletePage deletes keys that were found missing, unless a restart of the source is the cause.
 func (c *copier) deletePage(ctx context.Context, page keys.Page) error {
+	if len(page.Names) == 0 {
+		return nil
+	}
+	if err := c.source.CheckServers(ctx); err != nil {
+		return err
+	}
 	for _, name := range page.Names {
 		if err := c.loader.Delete(ctx, page.DB, []byte(name)); err != nil {
 			return err
@@ -97,6 +104,11 @@ func (c *copier) deletePage(ctx context.Context, page keys.Page) error {
 
 // copyPage queues the keys of a page that the source has, and returns the others.
 func (c *copier) copyPage(ctx context.Context, page keys.Page) (missing []string, err error) {
+	if c.reconcile { // a client reconnects unnoticed, also to a server with older values
+		if err := c.source.CheckServers(ctx); err != nil {
+			return nil, err
+		}
+	}
 	for state, err := range c.source.Read(ctx, page) {
 		switch {
 		case err != nil:

@@ -52,7 +52,7 @@ func follow(ctx context.Context, c *copier, settings *changes.Settings) (err err
 			err = f.runRound(ctx)
 		}
 		reason, ok := errors.AsType[allChangedError](err)
-		if !ok {
+		if !ok || f.job.Status.IsStopping() {
 			return err
 		}
 		f.job.Status.Notef("copying all keys again: %v", reason)

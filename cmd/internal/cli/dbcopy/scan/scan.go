@@ -19,6 +19,9 @@ func Copy(ctx context.Context, j *job.Job) error {
 	defer settings.Restore(ctx)
 	previous, reconcile := j.From, j.Resumed
 	return keys.NewEnds(j).Run(ctx, func(source, target *keys.Reader) error {
+		if err := j.Lease.AdmitSource(ctx, source.Endpoint, reconcile); err != nil {
+			return err
+		}
 		if !source.Endpoint.Continues(previous.IDs) {
 			if err := refuseEmptySource(ctx, source); err != nil {
 				return err
@@ -57,8 +60,8 @@ func copyOnce(ctx context.Context, j *job.Job) error {
 	})
 }
 
-// refuseEmptySource keeps a server that has restarted without its data from emptying the target,
-// which then has the only copy.
+// refuseEmptySource keeps a source that run IDs say nothing about, such as a proxy or a new
+// dynaring cluster, from emptying the target.
 func refuseEmptySource(ctx context.Context, source *keys.Reader) error {
 	count, err := source.CountAll(ctx)
 	if err == nil && count == 0 {
@@ -73,7 +76,8 @@ func openCopier(ctx context.Context, j *job.Job, source, target *keys.Reader, re
 		Replace: replace,
 		OnFailure: func(f loader.Failure) {
 			if f.Library {
-				f.Err = fmt.Errorf("a function library: %w", f.Err)
+				j.Status.FailLibrary(f.Key, f.Err)
+				return
 			}
 			j.Status.Fail(f.DB, f.Key, f.Err)
 		},
