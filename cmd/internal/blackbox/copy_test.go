@@ -97,7 +97,12 @@ func startCopy(t *testing.T, args ...string) *runningCopy {
 	if err := c.cmd.Start(); err != nil {
 		t.Fatal(err)
 	}
-	t.Cleanup(func() { _ = c.cmd.Wait() }) // the end of the context has killed it
+	t.Cleanup(func() {
+		_ = c.cmd.Wait() // the end of the context has killed it
+		if t.Failed() {
+			t.Logf("dynaring copy has printed:\n%s", c.printed())
+		}
+	})
 	return c
 }
 
