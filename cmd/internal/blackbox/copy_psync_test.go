@@ -344,6 +344,15 @@ func TestFollowRedisCluster(t *testing.T) {
 	run := startCopy(t, addrs[1], to.addr, "--follow")
 	waitForWrites(t, to.rdb(0))
 
+	// A master votes only for a replica that it knows, and a lost election is repeated after a minute.
+	eventually(t, "all masters know the replica", func() error {
+		for _, master := range nodes[:3] {
+			if len(master.rdb(0).ClusterSlaves(t.Context(), id(0)).Val()) == 0 {
+				return errors.New(master.addr + " does not")
+			}
+		}
+		return nil
+	})
 	eventually(t, "the replica has taken over", func() error {
 		if strings.Contains(nodes[3].rdb(0).Info(t.Context(), "replication").Val(), "role:master") {
 			return nil
