@@ -34,7 +34,7 @@ command|docs command|info command|list config|get config|rewrite config|set dbsi
 latency|doctor latency|histogram lolwut memory|doctor memory|malloc-stats memory|stats memory|usage migrate
 module|load module|loadex monitor object|encoding object|idletime
 object|freq object|refcount randomkey readonly readwrite replconf replicaof save scan script|debug script|load
-shutdown slaveof slowlog|get slowlog|len swapdb time wait waitaof`
+shutdown slaveof slowlog|get slowlog|len swapdb sync time wait waitaof`
 
 // blockingCommands are the commands that may wait for ever.
 const blockingCommands = "blmove blmpop blpop brpop brpoplpush bzmpop bzpopmax bzpopmin"
