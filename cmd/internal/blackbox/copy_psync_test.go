@@ -347,6 +347,7 @@ func TestFollowRedisCluster(t *testing.T) {
 	// A master votes only for a replica that it knows, and a lost election is repeated after a minute.
 	eventually(t, "all masters know the replica", func() error {
 		for _, master := range nodes[:3] {
+			//lint:ignore SA1019 go-redis has no method for CLUSTER REPLICAS
 			if len(master.rdb(0).ClusterSlaves(t.Context(), id(0)).Val()) == 0 {
 				return errors.New(master.addr + " does not")
 			}
