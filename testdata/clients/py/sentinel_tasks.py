@@ -73,6 +73,16 @@ def send_tasks() -> None:
         time.sleep(0.1)
 
 
+def supervise_worker() -> None:
+    """Restarts the worker, as systemd would: kombu 5.2 can crash if a connection ends while it polls."""
+    while True:
+        if (worker := os.fork()) == 0:
+            options = ["--concurrency=1", "--without-mingle", "--without-gossip", "--without-heartbeat"]
+            app.worker_main(["--quiet", "worker", *options])
+            sys.exit()
+        report(f"failed the worker has exited: {os.waitpid(worker, 0)[1]}")
+
+
 if os.fork() == 0:
     send_tasks()
-app.worker_main(["--quiet", "worker", "--concurrency=1", "--without-mingle", "--without-gossip", "--without-heartbeat"])
+supervise_worker()
