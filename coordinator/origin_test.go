@@ -2,6 +2,8 @@ package coordinator
 
 import (
 	"slices"
+	"strconv"
+	"sync"
 	"testing"
 	"time"
 
@@ -14,7 +16,7 @@ import (
 )
 
 // An owner that forwards an INCR sends its digest of the key. The leader skips the quorum read
-// if its own copy is the same, and sees every acknowledged write if it is not.
+// if its own copy has all of that, and sees every acknowledged write if it is not.
 func TestOriginDigestSavesTheRead(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		owners := r.nodes["n1"].View().Ring.Lookup(key("k").Slot).Owners
@@ -56,7 +58,38 @@ func TestOriginDigestSavesTheRead(t *testing.T) {
 		set(other, "10", first)
 		incr("11", 1) // the first owner has not seen the 10
 		set(r.nodes[first], "20", other.name)
-		incr("21", 1) // this node has not
+		incr("21", 0) // this node has not, but the first owner knows the copy that it has
+		incr("22", 1) // the increment without the 20 is no copy that the first owner has had
+	})
+}
+
+// The origin's copy of a hot counter lacks the increments in flight. That costs no quorum read.
+func TestHotCounterNeedsNoRead(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		origin := r.nodes[r.list("k").Owners[1]]
+		time.Sleep(wire.MaxMessageAge)
+		if _, err := origin.incr("k"); err != nil {
+			t.Fatal(err)
+		}
+		r.setFate(func(_, _ string, _ uint8) fate { return fate{delay: 5 * time.Millisecond} })
+		r.count(wire.KindRead)
+		const increments = 30
+		var clients sync.WaitGroup
+		for range increments {
+			clients.Go(func() {
+				if _, err := origin.incr("k"); err != nil {
+					t.Error(err)
+				}
+			})
+			time.Sleep(time.Millisecond)
+		}
+		clients.Wait()
+		if got, err := origin.incr("k"); got != strconv.Itoa(increments+2) || err != nil {
+			t.Errorf("INCR: %s, %v, want %d", got, err, increments+2)
+		}
+		if n := r.count(wire.KindRead); n != 0 {
+			t.Errorf("%d reads of other nodes, want none", n)
+		}
 	})
 }
 

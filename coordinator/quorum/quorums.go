@@ -38,6 +38,7 @@ type Quorums struct {
 	writesInFlight InFlight
 	repairs        repairQueue
 	piggyback      piggyback
+	recent         recentCells
 
 	// The pools of drivers are not global, because a driver's timer and channel belong to the
 	// synctest bubble of one test.

@@ -48,6 +48,9 @@ func (d *writeDriver) applied() {
 		if op := &d.batch.Ops[n]; op.Err == nil && op.Delta != nil {
 			d.deltas = append(d.deltas, delta{d.ops[n].key, op.Delta})
 			size += len(op.Next.Bytes()) + op.Delta.NumFields()*fieldCost // every owner reads and stores that much
+			if d.states[d.ops[n].key].r > 0 {
+				d.q.recent.add(op.Next)
+			}
 		}
 	}
 	d.mergeDeltas()
