@@ -37,8 +37,8 @@ type merkleTree interface {
 // replicas held when the comparison began.
 type comparison struct {
 	local, remote merkleTree
-	// repair brings these cells in sync on both sides. sure is false if some of them were
-	// already equal, which means that one side has changed during the comparison.
+	// repair brings these cells in sync on both sides. sure is false if the slot must be
+	// compared again to know that they are.
 	repair func(ctx context.Context, keys []wire.Key) (sure bool, err error)
 	outcome
 	differed func(slot uint16) // called for each slot whose leaves differ

@@ -225,7 +225,7 @@ func (e *Exchange) recordOutcome(r round, slots []uint16, as func(round, []uint1
 func (e *Exchange) compareSlots(ctx context.Context, name string, slots []uint16, out outcome) error {
 	remote := &remoteTree{name: name, peers: e.peers, limiter: e.opts.Pace, bytes: &e.counts.bytes}
 	by := delivery{self: e.opts.Self, peers: e.peers}
-	r := repairer{local: e.store, peer: remote, counts: &e.counts,
+	r := repairer{local: e.store, peer: remote, counts: &e.counts, began: e.store.Uptime(),
 		pull: func(ctx context.Context, k wire.Key) error { return e.pullCollection(ctx, remote, k) },
 		push: func(ctx context.Context, cells []wire.KeyedCell, read time.Time) error {
 			return by.pushCells(ctx, name, cells, read)

@@ -31,14 +31,17 @@ type repairer struct {
 	push   func(ctx context.Context, cells []wire.KeyedCell, read time.Time) error
 	pull   func(context.Context, wire.Key) error // pulls a large collection from the peer
 	counts *exchangeCounts
+	began  time.Duration // the uptime at which the comparison began
 }
 
 // repairCells fetches the peer's cells whose digests differ from the local ones, merges them here,
 // and sends the peer what it lacks. For large collections only the missing writes are
 // exchanged, as long as the other side still has them as deltas.
 //
-// sure is false if some cells turn out to be equal, because then a listing or this answer was
-// stale. It is also false after a large collection was pulled, which takes long.
+// The keys are of one slot. sure is false if some cells turn out to be equal, because then a
+// listing or this answer was stale, unless the slot is being written: then writes in flight
+// explain it, and the slot will be compared again for their sake. sure is also false after a
+// large collection was pulled, which takes long.
 func (r *repairer) repairCells(ctx context.Context, keys []wire.Key) (sure bool, err error) {
 	sure = true
 	for len(keys) > 0 {
@@ -67,7 +70,8 @@ func (r *repairer) repairCells(ctx context.Context, keys []wire.Key) (sure bool,
 				return false, err
 			}
 		}
-		sure = sure && !plan.same && len(plan.pull) == 0
+		written := r.local.Slot(asks[0].Key.Slot).Changed > r.began
+		sure = sure && (!plan.same || written) && len(plan.pull) == 0
 		if err := r.applyPlan(ctx, &plan, read); err != nil {
 			return false, err
 		}
