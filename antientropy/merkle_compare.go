@@ -34,15 +34,27 @@ type merkleTree interface {
 
 // comparison descends two Merkle trees from the top to find the cells that differ, and has them
 // repaired. It always queries the remote tree first. Both answers cover at least what the two
-// replicas held when the comparison began.
+// replicas held when the comparison began. So a leaf that is seen equal once is in sync as of
+// that beginning, however it differs before or after.
 type comparison struct {
 	local, remote merkleTree
 	// repair brings these cells in sync on both sides. sure is false if the slot must be
 	// compared again to know that they are.
 	repair func(ctx context.Context, keys []wire.Key) (sure bool, err error)
+	// awaitWrites gives writes in flight the time to arrive. nil: none are expected.
+	awaitWrites func(ctx context.Context) error
 	outcome
-	differed func(slot uint16) // called for each slot whose leaves differ
+	differed func(slot uint16) // called for each slot whose keys are listed
 }
+
+// suspect is a slot that may differ.
+type suspect struct {
+	slot   uint16
+	leaves uint16 // bit set: the leaves that have not been seen equal in this comparison
+}
+
+// allLeaves is the bit set of all leaves of a slot.
+const allLeaves = 1<<merkle.LeavesPerSlot - 1
 
 // outcome receives the result of each slot, once. Several goroutines call it concurrently.
 type outcome struct {
@@ -54,23 +66,66 @@ type outcome struct {
 // run compares slots. Neighbouring slots should be adjacent in the list, so that they share a
 // hash.
 func (c *comparison) run(ctx context.Context, slots []uint16) error {
-	for part := range slices.Chunk(slotRanges(slots), maxRanges) {
-		exact, wide, err := c.compareRanges(ctx, part)
+	suspects, err := c.findSuspects(ctx, slots)
+	if err != nil {
+		return err
+	}
+	if suspects, err = c.ruleOutWritesInFlight(ctx, suspects); err != nil {
+		return err
+	}
+	for part := range slices.Chunk(suspects, maxLeafSlots) {
+		differing, err := c.compareLeaves(ctx, part)
 		if err != nil {
 			return err
 		}
-		for narrow := range slices.Chunk(singleSlotRanges(wide), maxRanges) {
-			more, _, err := c.compareRanges(ctx, narrow)
-			if err != nil {
-				return err
-			}
-			exact = append(exact, more...)
-		}
-		if err := c.compareLeaves(ctx, exact); err != nil {
+		if err := c.repairSlots(ctx, differing); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// findSuspects returns the slots whose hashes differ.
+func (c *comparison) findSuspects(ctx context.Context, slots []uint16) ([]suspect, error) {
+	var suspects []suspect
+	for part := range slices.Chunk(slotRanges(slots), maxRanges) {
+		exact, wide, err := c.compareRanges(ctx, part)
+		if err != nil {
+			return nil, err
+		}
+		for narrow := range slices.Chunk(singleSlotRanges(wide), maxRanges) {
+			more, _, err := c.compareRanges(ctx, narrow)
+			if err != nil {
+				return nil, err
+			}
+			exact = append(exact, more...)
+		}
+		for _, slot := range exact {
+			suspects = append(suspects, suspect{slot, allLeaves})
+		}
+	}
+	return suspects, nil
+}
+
+// ruleOutWritesInFlight compares the suspects' leaves an extra time, and then waits. A leaf
+// that differs only by writes in flight rarely differs both before and after the wait, and
+// comparing hashes costs far less than listing keys, which reads the disk.
+func (c *comparison) ruleOutWritesInFlight(ctx context.Context, suspects []suspect) ([]suspect, error) {
+	if c.awaitWrites == nil {
+		return suspects, nil
+	}
+	var left []suspect
+	for part := range slices.Chunk(suspects, maxLeafSlots) {
+		differing, err := c.compareLeaves(ctx, part)
+		if err != nil {
+			return nil, err
+		}
+		left = append(left, differing...)
+	}
+	if len(left) == 0 {
+		return nil, nil
+	}
+	return left, c.awaitWrites(ctx)
 }
 
 // compareRanges compares the hashes of slot ranges. It returns in exact the ranges of one slot
@@ -99,36 +154,46 @@ func (c *comparison) compareRanges(ctx context.Context, ranges []wire.SlotRange)
 	return exact, wide, nil
 }
 
-// compareLeaves compares the leaf hashes of slots that differ.
-func (c *comparison) compareLeaves(ctx context.Context, slots []uint16) error {
-	for part := range slices.Chunk(slots, maxLeafSlots) {
-		remote, err := c.remote.leaves(ctx, part)
-		if err != nil {
-			return err
-		}
-		local, err := c.local.leaves(ctx, part)
-		if err != nil {
-			return err
-		}
-		g, gctx := errgroup.WithContext(ctx)
-		g.SetLimit(compareWorkers)
-		for i, slot := range part {
-			if set := differingLeaves(&local[i], &remote[i]); set != 0 {
-				g.Go(func() error {
-					if err := c.compareKeys(gctx, slot, set); err != nil {
-						return c.failed(slot, err)
-					}
-					return nil
-				})
-			} else {
-				c.synced([]uint16{slot})
-			}
-		}
-		if err := g.Wait(); err != nil {
-			return err
+// compareLeaves compares the leaf hashes of suspects, and returns those that still differ.
+func (c *comparison) compareLeaves(ctx context.Context, suspects []suspect) ([]suspect, error) {
+	slots := make([]uint16, len(suspects))
+	for i, s := range suspects {
+		slots[i] = s.slot
+	}
+	remote, err := c.remote.leaves(ctx, slots)
+	if err != nil {
+		return nil, err
+	}
+	local, err := c.local.leaves(ctx, slots)
+	if err != nil {
+		return nil, err
+	}
+	var differing []suspect
+	var same []uint16
+	for i, s := range suspects {
+		if s.leaves &= differingLeaves(&local[i], &remote[i]); s.leaves != 0 {
+			differing = append(differing, s)
+		} else {
+			same = append(same, s.slot)
 		}
 	}
-	return nil
+	c.synced(same)
+	return differing, nil
+}
+
+// repairSlots finds and repairs the differing cells of several slots at once.
+func (c *comparison) repairSlots(ctx context.Context, differing []suspect) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.SetLimit(compareWorkers)
+	for _, s := range differing {
+		g.Go(func() error {
+			if err := c.compareKeys(ctx, s.slot, s.leaves); err != nil {
+				return c.failed(s.slot, err)
+			}
+			return nil
+		})
+	}
+	return g.Wait()
 }
 
 // compareKeys lists the keys and digests in a set of a slot's leaves on both sides, and has the

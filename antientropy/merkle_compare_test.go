@@ -83,6 +83,11 @@ func (c *fakeTree) list(_ context.Context, slot, set uint16, after []byte) (wire
 // compareCells compares two trees; repair gives both the higher digest of each cell. It returns
 // the outcomes of the slots.
 func compareCells(t rapid.TB, mine, theirs *fakeTree, slots []uint16) (synced, unsure []uint16) {
+	return compareDuringWrites(t, mine, theirs, slots, nil)
+}
+
+// compareDuringWrites is compareCells with the comparison's awaitWrites.
+func compareDuringWrites(t rapid.TB, mine, theirs *fakeTree, slots []uint16, awaitWrites func(context.Context) error) (synced, unsure []uint16) {
 	var mu sync.Mutex
 	say := func(to *[]uint16) func([]uint16) {
 		return func(slots []uint16) {
@@ -92,7 +97,7 @@ func compareCells(t rapid.TB, mine, theirs *fakeTree, slots []uint16) (synced, u
 		}
 	}
 	c := comparison{
-		local: mine, remote: theirs, differed: func(uint16) {},
+		local: mine, remote: theirs, differed: func(uint16) {}, awaitWrites: awaitWrites,
 		outcome: outcome{say(&synced), say(&unsure), func(_ uint16, err error) error { return err }},
 		repair: func(_ context.Context, keys []wire.Key) (bool, error) {
 			mine.mu.Lock()
@@ -166,6 +171,66 @@ func TestCompareConverges(t *testing.T) {
 		}
 		if sides[0].repairs != differ {
 			t.Fatalf("%d cells repaired, %d differed", sides[0].repairs, differ)
+		}
+	})
+}
+
+// While a comparison waits, writes in flight arrive and new ones begin. Every lost write is
+// repaired all the same, and a leaf that was equal before or after the wait is not listed.
+func TestCompareLeavesWritesInFlightAlone(t *testing.T) {
+	t.Parallel()
+	type write struct {
+		slot uint16
+		key  string
+		side int // the replica that has it first
+	}
+	writes := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) write {
+		return write{rapid.Uint16Max(2).Draw(t, "slot"), rapid.StringMatching("[a-f]{2}").Draw(t, "key"), rapid.IntRange(0, 1).Draw(t, "side")}
+	}), 0, 8)
+	rapid.Check(t, func(t *rapid.T) {
+		lost, inFlight, later := writes.Draw(t, "lost"), writes.Draw(t, "in flight"), writes.Draw(t, "later")
+		slots := []uint16{0, 1, 2}
+		var sides [2]*fakeTree
+		for i := range sides {
+			sides[i] = &fakeTree{slots: map[uint16]map[string]uint64{0: {}, 1: {}, 2: {}}, page: 3}
+		}
+		digest := uint64(0)
+		begin := func(kind string, writes []write) {
+			for _, w := range writes {
+				digest++
+				sides[w.side].slots[w.slot][kind+w.key] = digest
+			}
+		}
+		begin("lost", lost)
+		begin("in flight", inFlight)
+		var listable int // the keys in leaves that differ both before and after the wait
+		synced, _ := compareDuringWrites(t, sides[0], sides[1], slots, func(context.Context) error {
+			differing := func(slot uint16) uint16 {
+				a, b := sides[0].slotLeaves(slot), sides[1].slotLeaves(slot)
+				return differingLeaves(&a, &b)
+			}
+			before := []uint16{differing(0), differing(1), differing(2)}
+			for _, w := range inFlight {
+				sides[1-w.side].slots[w.slot]["in flight"+w.key] = sides[w.side].slots[w.slot]["in flight"+w.key]
+			}
+			begin("later", later)
+			for _, slot := range slots {
+				for key := range sides[1].slots[slot] {
+					listable += int(before[slot] & differing(slot) >> sides[1].leafOf(key) & 1)
+				}
+			}
+			return nil
+		})
+		if !slices.Equal(synced, slots) {
+			t.Fatalf("only %v are in sync", synced)
+		}
+		for _, w := range lost {
+			if key := "lost" + w.key; sides[0].slots[w.slot][key] != sides[1].slots[w.slot][key] {
+				t.Fatalf("%+v was not repaired", w)
+			}
+		}
+		if sides[1].listed != listable {
+			t.Fatalf("%d keys were listed, want %d", sides[1].listed, listable)
 		}
 	})
 }

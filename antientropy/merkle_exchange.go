@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage"
 )
 
 const (
@@ -21,6 +22,9 @@ const (
 	pollEvery = 100 * time.Millisecond
 	// scanEvery is how often the schedule looks for changed slots.
 	scanEvery = 250 * time.Millisecond
+	// replicationDelay is how long most writes take at most to reach all owners under load. A
+	// write that takes longer only costs a needless listing.
+	replicationDelay = 200 * time.Millisecond
 	// maxRounds bounds how many peers this node compares with at once.
 	maxRounds = 3
 	// maxFailed is how many single slots may fail before the whole round fails.
@@ -175,7 +179,7 @@ func (e *Exchange) dueRounds() []round {
 // runRound compares the due slots with one peer.
 func (e *Exchange) runRound(ctx context.Context, r round) {
 	var failed atomic.Int32
-	err := e.compareSlots(ctx, r.peer, r.slots, outcome{
+	c := e.newComparison(r.peer, outcome{
 		synced: func(slots []uint16) { e.recordOutcome(r, slots, e.schedule.markSynced) },
 		unsure: func(slots []uint16) { e.recordOutcome(r, slots, e.schedule.markUnsure) },
 		failed: func(slot uint16, err error) error {
@@ -191,6 +195,10 @@ func (e *Exchange) runRound(ctx context.Context, r round) {
 			return nil
 		},
 	})
+	if changed := e.store.Changed(0, storage.Slots-1); changed > max(0, r.start-replicationDelay) {
+		c.awaitWrites = func(ctx context.Context) error { return pace.Sleep(ctx, replicationDelay) }
+	}
+	err := c.run(ctx, r.slots)
 	if err != nil && ctx.Err() == nil {
 		level := slog.LevelInfo
 		if !e.peers.Up(r.peer) { // that is logged already
@@ -221,8 +229,8 @@ func (e *Exchange) recordOutcome(r round, slots []uint16, as func(round, []uint1
 	as(r, slots)
 }
 
-// compareSlots compares slots with a peer, and repairs both sides.
-func (e *Exchange) compareSlots(ctx context.Context, name string, slots []uint16, out outcome) error {
+// newComparison returns a comparison with a peer, which repairs both sides.
+func (e *Exchange) newComparison(name string, out outcome) *comparison {
 	remote := &remoteTree{name: name, peers: e.peers, limiter: e.opts.Pace, bytes: &e.counts.bytes}
 	by := delivery{self: e.opts.Self, peers: e.peers}
 	r := repairer{local: e.store, peer: remote, counts: &e.counts, began: e.store.Uptime(),
@@ -230,11 +238,10 @@ func (e *Exchange) compareSlots(ctx context.Context, name string, slots []uint16
 		push: func(ctx context.Context, cells []wire.KeyedCell, read time.Time) error {
 			return by.pushCells(ctx, name, cells, read)
 		}}
-	c := comparison{
+	return &comparison{
 		local: localTree{e.store}, remote: remote, repair: r.repairCells, outcome: out,
 		differed: func(uint16) { e.counts.differed.Add(1) },
 	}
-	return c.run(ctx, slots)
 }
 
 // Compare brings this node and a peer in sync in some slots, which must be sorted. The
@@ -242,7 +249,8 @@ func (e *Exchange) compareSlots(ctx context.Context, name string, slots []uint16
 // cover those.
 func (e *Exchange) Compare(ctx context.Context, peer string, slots []uint16) error {
 	nothing := func([]uint16) {}
-	return e.compareSlots(ctx, peer, slots, outcome{nothing, nothing, func(_ uint16, err error) error { return err }})
+	c := e.newComparison(peer, outcome{nothing, nothing, func(_ uint16, err error) error { return err }})
+	return c.run(ctx, slots)
 }
 
 // CompareSoon schedules a slot for immediate comparison with all its owners.

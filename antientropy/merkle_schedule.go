@@ -12,6 +12,9 @@ const (
 	// quietPeriod is how long a changed slot must be quiet before it is compared. Earlier
 	// differences are mostly writes in flight.
 	quietPeriod = time.Second
+	// busyCompareEvery is the least time between two comparisons of a slot whose block is not
+	// quiet. Under steady load most slots are quiet for a moment every few seconds.
+	busyCompareEvery = 5 * time.Second
 	// maxCompareDelay is how long a slot that is never quiet goes without comparison.
 	maxCompareDelay = 30 * time.Second
 	// retryPair is the least time between two comparisons of a slot with one peer.
@@ -350,6 +353,11 @@ type block struct {
 	cleanAt time.Duration
 }
 
+// changed returns a time since which none of the block's slots has changed.
+func (b *block) changed(slots changes) time.Duration {
+	return slots.Changed(b.pairs[0].slot, b.pairs[len(b.pairs)-1].slot)
+}
+
 // buildBlocks divides the pairs into blocks.
 func (p *peerPlan) buildBlocks() {
 	p.blocks = p.blocks[:0]
@@ -389,7 +397,7 @@ func (p *peerPlan) pairsFrom(slot uint16) ([]pair, int) {
 
 // canSkip reports whether all pairs of a block have stayed in sync since its last scan.
 func (p *peerPlan) canSkip(b *block, slots changes) bool {
-	return b.cleanAt > p.since && b.cleanAt > p.fullDue && slots.Changed(b.pairs[0].slot, b.pairs[len(b.pairs)-1].slot) < b.cleanAt-visibilityLag
+	return b.cleanAt > p.since && b.cleanAt > p.fullDue && b.changed(slots) < b.cleanAt-visibilityLag
 }
 
 // isSynced reports whether the pair is known to be in sync. changed is the last change of its
@@ -403,14 +411,16 @@ func (pr *pair) changed(changed time.Duration) bool {
 	return changed > 0 && changed >= pr.synced-visibilityLag
 }
 
-func (p *peerPlan) isDue(pr *pair, now, changed time.Duration) bool {
+// isDue reports whether the pair should be compared now. changed is the last change of its slot,
+// and pause how long even a quiet slot waits after its last comparison.
+func (p *peerPlan) isDue(pr *pair, now, changed, pause time.Duration) bool {
 	switch {
 	case pr.synced < max(p.fullDue, pr.dueAt):
 		return pr.compared == never || now-pr.compared >= retryPair
 	case !pr.changed(changed):
 		return false
 	case now-changed >= quietPeriod:
-		return pr.compared == never || now-pr.compared >= retryPair
+		return pr.compared == never || now-pr.compared >= pause
 	}
 	return now-max(pr.synced, pr.compared) >= maxCompareDelay
 }
@@ -419,6 +429,10 @@ func (p *peerPlan) isDue(pr *pair, now, changed time.Duration) bool {
 // to be in sync, and whether all have been in sync since p.fullDue.
 func (p *peerPlan) scanBlock(b *block, now time.Duration, slots changes) (open int, full bool) {
 	b.cleanAt, full = never, true
+	pause := retryPair
+	if now-b.changed(slots) < quietPeriod {
+		pause = busyCompareEvery
+	}
 	for i := range b.pairs {
 		pr := &b.pairs[i]
 		at := slots.Slot(pr.slot).Changed
@@ -429,7 +443,7 @@ func (p *peerPlan) scanBlock(b *block, now time.Duration, slots changes) (open i
 			open++
 		}
 		full = full && pr.synced >= p.fullDue
-		if p.busy || !p.isDue(pr, now, at) {
+		if p.busy || !p.isDue(pr, now, at, pause) {
 			continue
 		}
 		if len(p.due) == maxRoundSlots {

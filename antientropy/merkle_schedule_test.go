@@ -169,6 +169,24 @@ func TestScheduleWaitsForQuiet(t *testing.T) {
 	}
 }
 
+// While its neighbours are written, a quiet slot is compared less often. Once the writes end, it
+// does not wait for that.
+func TestScheduleSlowsDownUnderLoad(t *testing.T) {
+	t.Parallel()
+	d := newScheduleRig(map[string][]uint16{"n2": {1, 2}})
+	d.setPeerUp(d.now, "n2", true)
+	d.rounds()
+	d.change(1)
+	d.now += busyCompareEvery - 1
+	d.change(2)
+	wantRounds(t, d.rounds(), nil)
+	d.now++
+	wantRounds(t, d.rounds(), map[string][]uint16{"n2": {1}})
+	d.change(1, 2)
+	d.now += quietPeriod
+	wantRounds(t, d.rounds(), map[string][]uint16{"n2": {1, 2}})
+}
+
 func TestScheduleComparesEverythingPeriodically(t *testing.T) {
 	d := newScheduleRig(map[string][]uint16{"n2": {1, 2}})
 	d.setPeerUp(d.now, "n2", true)
