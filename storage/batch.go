@@ -170,9 +170,11 @@ func (s *Store) Apply(b *Batch, sync bool) (Commit, error) {
 		if b.p.Empty() {
 			_ = b.p.LogData(nil, nil) // so that there is something to sync
 		}
-		err = s.db.ApplyNoSyncWait(b.p, pebble.Sync)
+		if err = s.drain(); err == nil {
+			err = s.db.ApplyNoSyncWait(b.p, pebble.Sync)
+		}
 	} else {
-		err = s.db.Apply(b.p, pebble.NoSync)
+		err = s.buffer.Write(b.p)
 		if !s.unsynced.Load() {
 			s.unsynced.Store(true)
 		}

@@ -40,7 +40,7 @@ func filled(b *testing.B, fs vfs.FS, flushed bool) *Store {
 		}
 	}
 	if flushed {
-		if err := s.db.Flush(); err != nil {
+		if err := flushMemTable(s); err != nil {
 			b.Fatal(err)
 		}
 		if err := s.db.Compact(b.Context(), []byte{0}, []byte{0xff}, false); err != nil {

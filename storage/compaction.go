@@ -93,6 +93,9 @@ func (s *Store) compactRange(ctx context.Context, from, to []byte) error {
 		return err
 	}
 	defer s.refs.release()
+	if err := s.drain(); err != nil { // the deletes may still be buffered
+		return err
+	}
 	return s.db.Compact(ctx, from, to, false)
 }
 

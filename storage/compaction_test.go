@@ -5,6 +5,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynaring/dynaring/storage/rowkey"
@@ -19,7 +20,11 @@ func TestPebbleTombstonesAreCompacted(t *testing.T) {
 	s := opened(t, o)
 	const slot = 7
 	steps := func() int {
-		it, err := s.db.NewIter(iterBounds(rowkey.AppendSlotStart(nil, slot), rowkey.AppendSlotStart(nil, slot+1)))
+		if err := s.drain(); err != nil {
+			t.Fatal(err)
+		}
+		from, to := rowkey.SlotRows(slot, slot)
+		it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -9,9 +10,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
@@ -284,6 +287,69 @@ func TestEmptyBatchSyncs(t *testing.T) {
 		t.Fatal(err)
 	}
 	want(t, opened(t, small(fs.CrashClone(vfs.CrashCloneCfg{}))), "k", "v")
+}
+
+// Whatever syncs the log also puts the batches in the write-back buffer on disk, and so does Run
+// within a second.
+func TestSyncsCoverBufferedBatches(t *testing.T) {
+	t.Parallel()
+	for name, syncLog := range map[string]func(*Store) error{
+		"Sync":            (*Store).Sync,
+		"Probe":           (*Store).Probe,
+		"Close":           (*Store).Close,
+		"PutMeta":         func(s *Store) error { return s.PutMeta("name", nil) },
+		"NextIncarnation": func(s *Store) error { _, err := s.NextIncarnation(); return err },
+		"Checkpoint":      func(s *Store) error { return s.Checkpoint("copy") },
+		"Run": func(s *Store) error {
+			ctx, cancel := context.WithTimeout(context.Background(), syncEvery)
+			defer cancel()
+			return s.Run(ctx)
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				fs := vfs.NewCrashableMem()
+				s := opened(t, small(fs))
+				put(t, s, "k", "v", false)
+				if _, buffered := s.buffer.Get(row("k")); !buffered {
+					t.Fatal("the batch is not buffered")
+				}
+				if err := syncLog(s); err != nil {
+					t.Fatal(err)
+				}
+				want(t, opened(t, small(fs.CrashClone(vfs.CrashCloneCfg{}))), "k", "v")
+			})
+		})
+	}
+}
+
+// While another goroutine drains the write-back buffer, readers see all applied batches, and a
+// crash leaves a prefix of them.
+func TestCrashDuringDrains(t *testing.T) {
+	t.Parallel()
+	rng := rand.New(rand.NewPCG(1, 0))
+	fs := vfs.NewCrashableMem()
+	s := opened(t, small(fs))
+	var drains errgroup.Group
+	for n := 1; n <= 300; n++ {
+		if err := s.Write(modelBatch(s, n)); err != nil {
+			t.Fatal(err)
+		}
+		if rng.IntN(2) == 0 {
+			drains.Go(s.drain)
+		}
+		if visible := checkPrefix(t, s); visible != n {
+			t.Fatalf("%d batches applied, %d visible", n, visible)
+		}
+		if n%25 == 0 {
+			crashed := open(t, small(crash(fs, rng)))
+			checkPrefix(t, crashed)
+			closeStore(t, crashed)
+		}
+	}
+	if err := drains.Wait(); err != nil {
+		t.Fatal(err)
+	}
 }
 
 func TestIncarnations(t *testing.T) {

@@ -23,8 +23,8 @@
 //	interval  about the last second
 //
 // "About the last second" is what was applied since [Store.Run] last synced. A crash of the
-// process and one of the machine are alike here, because the log is written to the file system
-// in blocks.
+// process and one of the machine are alike here, because batches without a sync wait in a
+// write-back buffer (package writeback).
 //
 // # Damaged rows
 //

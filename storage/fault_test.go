@@ -245,7 +245,7 @@ func TestDamagedTable(t *testing.T) {
 	for i := range 40 {
 		put(t, s, fmt.Sprint("k", i), strings.Repeat(fmt.Sprint(i), 5000), false)
 	}
-	if err := s.db.Flush(); err != nil {
+	if err := flushMemTable(s); err != nil {
 		t.Fatal(err)
 	}
 	closeStore(t, s)

@@ -98,7 +98,7 @@ func TestQuotaIsWaitedOut(t *testing.T) {
 				put(t, s, "k", "v", true)
 				full.Store(true)
 				flushed := make(chan error, 1)
-				go func() { flushed <- s.db.Flush() }()
+				go func() { flushed <- flushMemTable(s) }()
 				time.Sleep(10 * spaceRetry)
 				full.Store(false)
 				time.Sleep(2 * spaceRetry)
@@ -303,7 +303,7 @@ func TestCompactionsBackOffWithoutSpace(t *testing.T) {
 		mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: 1 << 20, TotalBytes: 1 << 40})
 		for i := range 2 * l0Compact {
 			put(t, s, "k", fmt.Sprint(i), false) // the store has not looked at the disk yet
-			if err := s.db.Flush(); err != nil {
+			if err := flushMemTable(s); err != nil {
 				t.Fatal(err)
 			}
 		}

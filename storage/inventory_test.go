@@ -127,7 +127,7 @@ func TestDirectoryGoneAtFlush(t *testing.T) {
 	if err := os.RemoveAll(dir); err != nil {
 		t.Fatal(err)
 	}
-	_ = s.db.Flush()
+	_ = flushMemTable(s)
 	if err := s.WriteError(); !errors.Is(err, ErrGone) {
 		t.Errorf("after a flush: %v", err)
 	}

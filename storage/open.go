@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/writeback"
 )
 
 // Open opens the data directory o.Dir, which is initialised if it is absent or empty. It locks
@@ -124,12 +125,20 @@ func (s *Store) openPebble(o Options, lock *pebble.Lock) (err error) {
 		return err
 	}
 	po = s.pebbleOptions(o, cache, lock)
-	if s.db, err = pebble.Open(o.Dir, po); err != nil {
+	if err := s.openDB(po); err != nil {
 		return err
 	}
 	po.EnsureDefaults()
 	s.tableOptions = po.MakeWriterOptions(0, s.db.TableFormat())
 	return nil
+}
+
+// openDB opens the database, with a write-back buffer in front of it.
+func (s *Store) openDB(po *pebble.Options) (err error) {
+	if s.db, err = pebble.Open(s.dir, po); err == nil {
+		s.buffer = writeback.New(s.db, int(po.MemTableSize/drainsPerMemTable))
+	}
+	return err
 }
 
 // events returns the store's listener for Pebble's events. A background error is a flush or a
@@ -290,8 +299,7 @@ func newReadOnlyStore(o Options, lock *pebble.Lock) (s *Store, err error) {
 	defer cache.Unref()
 	po := s.pebbleOptions(o, cache, lock)
 	po.ReadOnly = true
-	s.db, err = pebble.Open(o.Dir, po)
-	return s, err
+	return s, s.openDB(po)
 }
 
 // GetMeta is Store.GetMeta.

@@ -75,6 +75,9 @@ const (
 	l0Compact     = 12        // L0 sublevels before a compaction; fewer mean more write amplification
 	l0Stop        = 64        // L0 sublevels at which writes stall
 
+	// drainsPerMemTable sizes the write-back buffer: 1 MiB for the default memtable.
+	drainsPerMemTable = 16
+
 	// formatMajor is Pebble's own format; raising it makes the directory
 	// unreadable to older programs, so Format has to be raised too.
 	formatMajor = pebble.FormatValueSeparation

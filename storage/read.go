@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/writeback"
 )
 
 // Get returns a copy of row's value, or nil, nil if the row does not exist (an empty value is
@@ -47,6 +48,13 @@ var useL6Filters = &pebble.IterOptions{UseL6Filters: true}
 
 // read is GetCell for callers that hold a reference.
 func (s *Store) read(row []byte) (value []byte, m HighWater, err error) {
+	if stored, buffered := s.buffer.Get(row); buffered {
+		s.reads.add(1, len(stored))
+		if stored == nil {
+			return nil, m, nil
+		}
+		return decodeValue(row, stored)
+	}
 	it, err := s.db.NewIter(useL6Filters)
 	if err != nil {
 		return nil, m, s.readError(err)
@@ -86,7 +94,7 @@ func (s *Store) Scan(ctx context.Context, from, to []byte, limit int, fn Visit) 
 		return err
 	}
 	defer s.refs.release()
-	return s.scan(ctx, s.db, singleRange(from, to), limit, false, fn)
+	return s.scan(ctx, s.buffer, singleRange(from, to), limit, false, fn)
 }
 
 // ScanBack is Scan from the last row to the first.
@@ -95,7 +103,7 @@ func (s *Store) ScanBack(ctx context.Context, from, to []byte, limit int, fn Vis
 		return err
 	}
 	defer s.refs.release()
-	return s.scan(ctx, s.db, singleRange(from, to), limit, true, fn)
+	return s.scan(ctx, s.buffer, singleRange(from, to), limit, true, fn)
 }
 
 // ScanRanges is Scan over several sorted ranges. All rows are from one snapshot, and a range
@@ -105,23 +113,28 @@ func (s *Store) ScanRanges(ctx context.Context, ranges iter.Seq2[[]byte, []byte]
 		return err
 	}
 	defer s.refs.release()
-	return s.scan(ctx, s.db, ranges, 0, false, fn)
+	return s.scan(ctx, s.buffer, ranges, 0, false, fn)
 }
 
 func singleRange(from, to []byte) iter.Seq2[[]byte, []byte] {
 	return func(yield func(from, to []byte) bool) { yield(from, to) }
 }
 
-// iterBounds returns the options of an iterator over [from, to).
-func iterBounds(from, to []byte) *pebble.IterOptions {
+// upperBound returns the end of a range as an iterator takes it: nil if there is none.
+func upperBound(to []byte) []byte {
 	if len(to) == 0 {
-		to = nil
+		return nil
 	}
-	return &pebble.IterOptions{LowerBound: from, UpperBound: to}
+	return to
 }
 
-func (s *Store) scan(ctx context.Context, in pebble.Reader, ranges iter.Seq2[[]byte, []byte], limit int, back bool, fn Visit) (err error) {
-	var it *pebble.Iterator
+// iterable is the current rows, or those of a snapshot.
+type iterable interface {
+	NewIter(lower, upper []byte) (*writeback.Iter, error)
+}
+
+func (s *Store) scan(ctx context.Context, in iterable, ranges iter.Seq2[[]byte, []byte], limit int, back bool, fn Visit) (err error) {
+	var it *writeback.Iter
 	defer func() {
 		if it != nil {
 			err = errors.Join(err, it.Close())
@@ -131,9 +144,9 @@ func (s *Store) scan(ctx context.Context, in pebble.Reader, ranges iter.Seq2[[]b
 		fn = atMost(limit, fn)
 	}
 	for from, to := range ranges {
-		if o := iterBounds(keyBounds(from, to)); it != nil {
-			it.SetBounds(o.LowerBound, o.UpperBound)
-		} else if it, err = in.NewIter(o); err != nil {
+		if lower, upper := keyBounds(from, to); it != nil {
+			it.SetBounds(lower, upperBound(upper))
+		} else if it, err = in.NewIter(lower, upperBound(upper)); err != nil {
 			return err
 		}
 		visit := fn
@@ -157,10 +170,10 @@ func atMost(n int, fn Visit) Visit {
 }
 
 // visitAll calls fn with the rows within the iterator's bounds, until fn wants no more.
-func (s *Store) visitAll(ctx context.Context, it *pebble.Iterator, back bool, fn Visit) (more bool, err error) {
-	first, next := it.First, it.Next
+func (s *Store) visitAll(ctx context.Context, it *writeback.Iter, back bool, fn Visit) (more bool, err error) {
+	first := it.First
 	if back {
-		first, next = it.Last, it.Prev
+		first = it.Last
 	}
 	n, size := 0, 0
 	defer func() { s.reads.add(n, size) }()
@@ -187,7 +200,7 @@ func (s *Store) visitAll(ctx context.Context, it *pebble.Iterator, back bool, fn
 		if more, err := fn(it.Key(), value, damaged); err != nil || !more {
 			return false, err
 		}
-		ok = next()
+		ok = it.Next()
 	}
 	return true, s.readError(it.Error())
 }
@@ -208,7 +221,7 @@ func (s *Store) PutMeta(key string, value []byte) error {
 		return err
 	}
 	defer s.refs.release()
-	if err := s.db.Set(metaRow(key), value, pebble.Sync); err != nil {
+	if err := s.setSynced(metaRow(key), value); err != nil {
 		return s.fault.set("store "+key, err)
 	}
 	return s.fault.err()

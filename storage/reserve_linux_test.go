@@ -134,7 +134,7 @@ func TestReserveIsKept(t *testing.T) {
 		if c, err := s.Apply(b, true); err != nil || c.Wait() != nil {
 			t.Fatalf("a delete answers %v", err)
 		}
-		if err := s.db.Flush(); err != nil {
+		if err := flushMemTable(s); err != nil {
 			t.Fatal(err)
 		}
 	}

@@ -15,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynaring/dynaring/storage/inventory"
+	"github.com/dynaring/dynaring/storage/writeback"
 )
 
 // Slots is the number of slots, as in Redis Cluster. Each has a floor (see Store.Floor).
@@ -31,13 +32,14 @@ type Store struct {
 	durability   Durability
 	reclaimAfter time.Duration // Options.Reclaim
 
-	db    *pebble.DB
-	lock  *pebble.Lock
-	guard *guardFS
-	files *inventory.Inventory
-	fault fault
-	space space
-	refs  refCount
+	db     *pebble.DB
+	buffer *writeback.Buffer // in front of db: see drain
+	lock   *pebble.Lock
+	guard  *guardFS
+	files  *inventory.Inventory
+	fault  fault
+	space  space
+	refs   refCount
 
 	format      atomic.Int32 // as on disk
 	actorID     uint64
@@ -88,7 +90,7 @@ func (s *Store) Close() error {
 		return nil
 	}
 	s.verifyFiles() // a directory that lacks files must not get the marker
-	err := s.db.Close()
+	err := errors.Join(s.drain(), s.db.Close())
 	if fault := s.fault.err(); fault != nil {
 		err = fault
 	}
@@ -113,12 +115,13 @@ func (s *Store) StopWaitingForSpace() { s.guard.noWait.Store(true) }
 // the files are still there, once a second, until ctx is done or the store closed (nil), or the
 // store has failed (ErrFailed). See ErrReopen, too.
 func (s *Store) Run(ctx context.Context) error {
-	var reclaiming sync.WaitGroup
-	defer reclaiming.Wait()
+	var background sync.WaitGroup
+	defer background.Wait()
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	if !s.readOnly {
-		reclaiming.Go(func() { s.runCompactions(ctx) })
+		background.Go(func() { s.runDrains(ctx) })
+		background.Go(func() { s.runCompactions(ctx) })
 	}
 	tick := time.NewTicker(syncEvery)
 	defer tick.Stop()
@@ -158,10 +161,47 @@ func (s *Store) Sync() error {
 
 // syncLog puts everything that has been applied on disk.
 func (s *Store) syncLog() error {
+	if err := s.drain(); err != nil {
+		return err
+	}
 	if err := s.db.LogData(nil, pebble.Sync); err != nil {
 		return s.fault.set("sync", err)
 	}
 	return s.fault.err()
+}
+
+// drain hands Pebble the batches that were applied without a sync. It has to precede every sync
+// and every direct write, so that a crash loses only a suffix of the batches.
+func (s *Store) drain() error {
+	if err := s.buffer.Drain(); err != nil {
+		return s.fault.set("apply", err)
+	}
+	return nil
+}
+
+// runDrains drains the write-back buffer whenever that is due, until ctx ends or the store is
+// closed or has failed.
+func (s *Store) runDrains(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.buffer.Due():
+		}
+		if s.begin() != nil {
+			return
+		}
+		_ = s.drain() // an error fails the store, which Run reports
+		s.refs.release()
+	}
+}
+
+// setSynced stores one row, and returns when it is on disk with all that was applied before.
+func (s *Store) setSynced(row, value []byte) error {
+	if err := s.drain(); err != nil {
+		return err
+	}
+	return s.db.Set(row, value, pebble.Sync)
 }
 
 // Probe writes an empty entry to the log, and returns when the disk has synced it. If that

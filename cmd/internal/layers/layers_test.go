@@ -118,7 +118,7 @@ var lines = [][]string{
 	{"storage"},
 	{"resp/proto", "storage/rowkey"},
 	{"storage/storagetest", "storage/version"},
-	{"storage/cleanstop", "storage/codec", "storage/inventory", "storage/listpos"},
+	{"storage/cleanstop", "storage/codec", "storage/inventory", "storage/listpos", "storage/writeback"},
 }
 
 // outside are packages that see dynaring only as its users do.
