@@ -2,6 +2,8 @@ package batcher
 
 import (
 	"fmt"
+	"runtime"
+	"slices"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -35,7 +37,7 @@ func TestBatches(t *testing.T) {
 				callers.Go(func() {
 					s.Do(key, i, c.sizes[i], func(all []int) {
 						mu.Lock()
-						batches = append(batches, all)
+						batches = append(batches, slices.Clone(all))
 						mu.Unlock()
 						time.Sleep(c.takes)
 						for _, work := range all {
@@ -53,5 +55,45 @@ func TestBatches(t *testing.T) {
 				t.Errorf("%s: %s within %v, and %d queues are left", c.name, got, took, len(s.queues))
 			}
 		})
+	}
+}
+
+func TestLoneRequestAllocatesNothing(t *testing.T) { // not parallel: it counts the process's allocations
+	var b Batcher[string, []int]
+	work, ran := []int{1}, 0
+	if n := testing.AllocsPerRun(1000, func() { b.Do("k", work, 1, func(all [][]int) { ran += len(all) }) }); n > 1 || ran != 1001 {
+		t.Errorf("%v allocations in each of %d runs", n, ran) // the race detector makes pools drop some items
+	}
+}
+
+// Whatever the interleaving, each request is run once, with requests of its own key, before its
+// Do returns.
+func TestEveryRequestRunsOnce(t *testing.T) {
+	t.Parallel()
+	for _, maxWait := range []time.Duration{0, time.Microsecond, time.Hour} {
+		type request struct{ key, runs int }
+		b := Batcher[int, *request]{MaxSize: 4, MaxWait: maxWait}
+		var callers sync.WaitGroup
+		for caller := range 32 {
+			callers.Go(func() {
+				for i := range 200 {
+					own := &request{key: (caller + i) % 3}
+					b.Do(own.key, own, 1, func(all []*request) {
+						runtime.Gosched()
+						for _, r := range all {
+							if r.runs++; r.key != own.key || len(all) > b.MaxSize {
+								t.Errorf("key %d in a batch of %d for key %d", r.key, len(all), own.key)
+							}
+						}
+					})
+					if own.runs != 1 {
+						t.Errorf("a request has run %d times", own.runs)
+					}
+				}
+			})
+		}
+		if callers.Wait(); len(b.queues) > 0 {
+			t.Errorf("%d queues are left", len(b.queues))
+		}
 	}
 }

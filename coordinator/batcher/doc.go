@@ -1,9 +1,9 @@
-// Package batcher batches requests that would otherwise wait for each other, as group commit does.
+// Package batcher batches requests that arrive at the same time, as group commit does.
 //
-// A transaction holds its slot locks for several round trips, so the clients of one node that need
-// the same slot would get them one at a time. Here the first request runs at once, and those that
-// arrive meanwhile form the next batch, which one of their callers runs for all. No request ever
-// waits for a batch to fill.
+// The first request runs at once. Those that arrive meanwhile form the next batch, which one of
+// their callers runs for all. No request ever waits for a batch to fill. Scripts and blocking pops
+// wait for the running batch, which holds the slot lock that they need. Commands on single keys
+// (package coalesce) wait for nothing but the processor.
 //
-// The package must never know what the work is, or start a goroutine.
+// The package must never know what the work is, start a goroutine, or allocate for a lone request.
 package batcher
