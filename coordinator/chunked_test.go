@@ -30,8 +30,11 @@ func (r *rig) reader() *reader {
 	if err != nil {
 		r.t.Fatal(err)
 	}
-	out, p := r.outsider("{t}")
-	return &reader{r, table, r.nodes[p.Owners[0]], out}
+	made := &reader{rig: r, table: table, owner: r.nodes[r.list("{t}").Owners[0]]}
+	if len(r.nodes) > 3 {
+		made.outsider, _ = r.outsider("{t}")
+	}
+	return made
 }
 
 func (r *reader) plan(n *node, protocol int, lines ...string) *Pipeline {

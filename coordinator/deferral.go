@@ -14,7 +14,8 @@ import (
 // A read is never deferred past a later write to its slot, which it would then see.
 
 // RunBounded is Run in bounded memory, for a caller that answers the calls in their order. A
-// read may end with quorum.ErrDeferred, or have its reply in Chunked.
+// read may end with quorum.ErrDeferred, or have its reply in Chunked. The calls may share batches
+// with those of other clients.
 func (p *Pipeline) RunBounded(ctx context.Context) {
 	var written quorum.SlotSet
 	for i := len(p.Calls) - 1; i >= 0; i-- {
@@ -24,6 +25,8 @@ func (p *Pipeline) RunBounded(ctx context.Context) {
 			c.MayChunk, c.MayDefer = true, !written.Has(c.Key.Slot)
 		}
 	}
+	p.coalesces = true
+	defer func() { p.coalesces = false }()
 	p.Run(ctx)
 }
 

@@ -18,6 +18,7 @@
 //	keyspace  scanning, counting and sweeping all keys; expiry notifications
 //	snapshot  a consistent snapshot of the whole cluster, for backups
 //	blocking  the wait queues of blocking commands, whose logic is in waitq
+//	coalesce  merging the batches of concurrent clients
 //	forward   running a command on another node
 //	quorum    reads at R and writes at W: sloppy quorum, hints, read repair
 //	route     choosing nodes; their health and latency; admission control; errors

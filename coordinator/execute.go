@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
@@ -81,12 +82,13 @@ func (p *Pipeline) execute(ctx context.Context, some []forward.Command, out []by
 			cmd.Reply, cmd.Err = nil, quorum.ErrDeferred
 			continue
 		}
-		if cmd.Err == nil && c.Err != nil && route.NotStarted(c.Err) {
+		if cmd.Err == nil && c.Err != nil && (c.Err == replica.ErrNotShared || route.NotStarted(c.Err)) {
 			cmd.Err = c.Err
 		} else {
 			cmd.Err = nil
 		}
 		switch {
+		case c.Err == replica.ErrNotShared:
 		case c.Err != nil:
 			out = proto.AppendError(out, p.fault(c.Err))
 		case c.Chunked != nil:

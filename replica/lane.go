@@ -90,6 +90,9 @@ func (l *lane) process(works []work) {
 		}
 		if w.update != nil {
 			if err := l.r.panics.Catch(func() { l.runUpdates(w) }); err != nil {
+				if w.update.Shared {
+					err = ErrNotShared
+				}
 				l.rollBack(works[:i+1], err)
 				i = -1 // run the remaining work again
 			}

@@ -1,9 +1,14 @@
 package replica
 
 import (
+	"errors"
 	"slices"
 	"sync"
 )
+
+// ErrNotShared refuses an operation of a shared batch ([UpdateBatch.Shared]). Nothing of it was
+// stored, and its client repeats it in a batch of its own.
+var ErrNotShared = errors.New("the operation cannot share a batch with those of other clients")
 
 // slotLocks is a lane's table of slot locks, and the work that waits for them. It only keeps
 // this node's other updates out of a locked slot: replicated writes are still merged, and which
@@ -19,7 +24,8 @@ type slotLocks struct {
 }
 
 // deferWork queues w for later if it is a transaction's step, or an update to a locked slot,
-// and reports whether it did. A step takes the locks on its slots.
+// and reports whether it did. A step takes the locks on its slots. A shared update is refused
+// instead of queued.
 func (s *slotLocks) deferWork(w *work) bool {
 	b := w.update
 	switch {
@@ -38,6 +44,8 @@ func (s *slotLocks) deferWork(w *work) bool {
 		}
 		b.Txn.lanes[b.Txn.r.laneOf(w, w.at(0))].holdsLocks.Store(true)
 		s.steps = append(s.steps, *w)
+	case b.Shared && s.blocker(w) != nil:
+		w.refused(ErrNotShared)
 	case s.blocker(w) != nil:
 		s.blocked = append(s.blocked, *w)
 		if s.blocker(w).rejection.Load() != nil {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"testing"
 
+	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
@@ -23,6 +24,8 @@ type nothing struct {
 	*fakeNode
 	cell *version.Cell
 }
+
+func (n *nothing) Coalescer() coordinator.BatchRunner { return n }
 
 func (n *nothing) Route(uint16, command.Class) (string, error) { return "", nil }
 

@@ -126,6 +126,8 @@ func (c *fakeCluster) sleep(d time.Duration) {
 	c.now = c.now.Add(d)
 }
 
+func (n *fakeNode) Coalescer() coordinator.BatchRunner { return n }
+
 func (n *fakeNode) Route(slot uint16, class command.Class) (string, error) {
 	owner := n.nodes[int(slot)%len(n.nodes)].name
 	if n.owner != nil {

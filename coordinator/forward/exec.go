@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/codec"
@@ -22,6 +23,8 @@ type Exec struct {
 	Proto int    // the session's RESP protocol: 2 or 3
 	R, W  int    // the session's; 0: the default of the node that runs them
 	By    uint64 // as in [replica.Update]
+	// Shared says that the commands are those of several clients ([quorum.Request.Shared]).
+	Shared bool
 	// Unreachable are owners that the origin cannot reach either, although gossip believes them
 	// to be alive. Set by Forward.
 	Unreachable []string
@@ -73,21 +76,22 @@ type Executor func(ctx context.Context, req quorum.Request, x *Exec)
 
 // The wire format of wire.KindExec. Integers are unsigned varints unless a width is given.
 //
-//	request  format 1, proto, R, W, left (µs until the deadline), n, n × command,
+//	request  format 1 (2 if Shared), proto, R, W, left (µs until the deadline), n, n × command,
 //	         and optionally: By 8, any number of Unreachable (length, bytes)
 //	command  class and flags 1, slot,
 //	         with flagDigest: the origin's digest 8; with flagSeen: its clock (length, bytes);
 //	         with flagDB: database 1; then args n, n × (length, bytes)
 //	replies  format 1, n, n × (status 1, length, bytes)
 const (
-	formatExec  = 1
-	flagStandIn = 128
-	flagInTxn   = 64
-	flagDigest  = 32
-	flagDB      = 16 // the database is not 0
-	flagSeen    = 8
-	flagChunks  = 4 // since wire.VersionChunks
-	flagsExec   = flagChunks | flagStandIn | flagInTxn | flagDigest | flagDB | flagSeen
+	formatExec   = 1
+	formatShared = 2 // since wire.VersionShared
+	flagStandIn  = 128
+	flagInTxn    = 64
+	flagDigest   = 32
+	flagDB       = 16 // the database is not 0
+	flagSeen     = 8
+	flagChunks   = 4 // since wire.VersionChunks
+	flagsExec    = flagChunks | flagStandIn | flagInTxn | flagDigest | flagDB | flagSeen
 
 	// MaxCommands bounds the commands of a frame.
 	MaxCommands = 1 << 16
@@ -104,6 +108,7 @@ const (
 	statusLater                    // a read whose reply did not fit: the origin asks again
 	statusFailed                   // not started, for the reason in bytes
 	statusChunked                  // bytes are the id of its reply (chunk_server.go); only with flagChunks
+	statusNotShared                // replica.ErrNotShared; only with formatShared
 	statusEnd
 )
 
@@ -111,7 +116,11 @@ var errBadExec = errors.New("malformed frame of commands")
 
 // AppendExec appends the request that carries the commands at index.
 func AppendExec(dst []byte, x *Exec, index []int32, left time.Duration) []byte {
-	dst = append(dst, formatExec)
+	format := byte(formatExec)
+	if x.Shared {
+		format = formatShared
+	}
+	dst = append(dst, format)
 	dst = binary.AppendUvarint(dst, uint64(max(0, x.Proto)))
 	dst = binary.AppendUvarint(dst, uint64(max(0, x.R)))
 	dst = binary.AppendUvarint(dst, uint64(max(0, x.W)))
@@ -176,7 +185,8 @@ func EncodedSize(cmd *Command) int {
 // b. left is the time until the request's deadline.
 func DecodeExec(b []byte, x *Exec, args *[][]byte) (left time.Duration, err error) {
 	d := codec.Read(b)
-	if d.Byte() != formatExec {
+	format := d.Byte()
+	if x.Shared = format == formatShared; format != formatExec && !x.Shared {
 		return 0, errBadExec
 	}
 	x.Proto, x.R, x.W = readSmall(&d), readSmall(&d), readSmall(&d)
@@ -247,6 +257,8 @@ func AppendReplies(dst []byte, x *Exec, limit int) []byte {
 			st = statusChunked
 		case cmd.Err == quorum.ErrDeferred:
 			st, body = statusLater, nil
+		case cmd.Err == replica.ErrNotShared:
+			st, body = statusNotShared, nil
 		case cmd.Err != nil && route.RefusedLocally(cmd.Err):
 			st, body = statusNotStarted, []byte(cmd.Err.Error())
 		case cmd.Err != nil && route.NotStarted(cmd.Err):

@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -155,6 +156,7 @@ func (d *forwardDriver) sendTo(node string, index []int32) {
 			d.x.Commands[i].MayChunk = false
 		}
 	}
+	d.x.Shared = d.x.Shared && d.fw.peers.Speaks(node, wire.VersionShared)
 	now := time.Now()
 	d.Deadline = d.AtLeast(d.fw.router.Timeout()/4, now)
 	for len(index) > 0 {
@@ -256,6 +258,8 @@ func (d *forwardDriver) takeReplies(l *execLeg) error {
 				d.commands[i].sent-- // a try at a busy node does not count against maxTries
 			}
 			d.retryOrGiveUp(i, true)
+		case st == statusNotShared:
+			d.finishCommand(i, nil, replica.ErrNotShared)
 		case st == statusLater && d.x.Commands[i].MayDefer:
 			d.finishCommand(i, nil, quorum.ErrDeferred)
 		case st == statusLater:

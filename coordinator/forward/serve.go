@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/proto"
@@ -212,6 +213,7 @@ func (fw *Forwarder) RunLocal(ctx context.Context, req quorum.Request, x *Exec) 
 		}
 		return
 	}
+	req.Shared = x.Shared
 	err := fw.opts.Panics.Catch(func() { exec(ctx, req, x) })
 	if err == nil {
 		return
@@ -221,7 +223,10 @@ func (fw *Forwarder) RunLocal(ctx context.Context, req quorum.Request, x *Exec) 
 	}
 	reply := proto.AppendError(nil, "UNCERTAIN "+err.Error()+": the command may have taken effect")
 	for i := range x.Commands {
-		x.Commands[i].Reply, x.Commands[i].Err = reply, nil
+		cmd := &x.Commands[i]
+		if cmd.Reply, cmd.Err = reply, nil; x.Shared && cmd.Class == command.Reading {
+			cmd.Reply, cmd.Err = nil, replica.ErrNotShared // only the client that causes the panic fails
+		}
 	}
 }
 

@@ -44,7 +44,7 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 	v := q.router.View()
 	q.Counters.Reads.Add(uint64(len(reads)))
 	var d *readDriver
-	loaded := 0
+	used := newBudget(req, now)
 	for i := range reads {
 		r := &reads[i]
 		r.Cell, r.Err = nil, nil
@@ -57,19 +57,19 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 		here := slices.Contains(p.Owners, q.router.Self())
 		q.reportWeakRead(r.Key.Slot, need, p)
 		if need == 1 && here && q.selfIsQuorum(p) && (len(reads) == 1 || !r.Projection.IsWhole() || r.Projection.Limit > 0) { // else readLarge may help
-			if r.MayDefer && loaded > ReadBudget {
+			if r.MayDefer && used.spent {
 				r.Err = ErrDeferred
 				continue
 			}
 			if r.Cell, r.Err = q.replica.GetLimited(r.Key, r.Projection); r.Err == nil {
-				loaded += footprint(r.Cell)
+				used.charge(r.Cell)
 				q.Counters.countSiblings(r.Cell)
 				continue
 			}
 		}
 		if d == nil {
 			d = q.readers.Get().(*readDriver)
-			d.origin = req.Origin
+			d.origin, d.budget = req.Origin, newBudget(req, now)
 		}
 		d.addKey(&v, p, need, r.Key, r.Projection, i)
 		it := &d.items[len(d.items)-1]
@@ -131,8 +131,8 @@ type readDriver struct {
 	groups      []readGroup
 	legs        []*readLeg // the requests so far; those beyond its length are kept for reuse
 	open        int        // groups without an outcome
-	loaded      int        // bytes read from the local replica, counted against ReadBudget
-	buf         []byte     // a request; encoded says which one
+	budget      budget
+	buf         []byte // a request; encoded says which one
 	encoded     encoded
 	asks        []wire.Query
 	answers     []wire.Answer
@@ -191,7 +191,7 @@ func (d *readDriver) Reset() {
 	clear(d.answers)
 	d.items, d.groups, d.legs = d.items[:0], d.groups[:0], d.legs[:0]
 	d.asks, d.answers, d.buf = d.asks[:0], d.answers[:0], route.KeepSmall(d.buf)
-	d.ring, d.origin, d.open, d.loaded, d.encoded, d.beforeWrite = nil, "", 0, 0, encoded{group: -1}, false
+	d.ring, d.origin, d.open, d.budget, d.encoded, d.beforeWrite = nil, "", 0, budget{}, encoded{group: -1}, false
 }
 
 // addKey adds a key to the batch, before run. tag is kept for the caller.
@@ -290,7 +290,7 @@ func (d *readDriver) readLocal(at int) {
 	size := 0
 	for _, n := range g.items {
 		it := &d.items[n]
-		if it.mayDefer && d.loaded > ReadBudget {
+		if it.mayDefer && d.budget.spent {
 			it.err = ErrDeferred
 			continue
 		}
@@ -310,9 +310,9 @@ func (d *readDriver) readLocal(at int) {
 		}
 		_, omitted := it.local.Extent()
 		size += len(it.local.Bytes()) + omitted
-		d.loaded += footprint(it.local)
+		d.budget.charge(it.local)
 	}
-	if d.loaded > ReadBudget {
+	if d.budget.spent {
 		g.items = slices.DeleteFunc(g.items, func(n int32) bool { return d.items[n].err == ErrDeferred })
 	}
 	if len(damaged) > 0 && len(damaged) < len(g.items) && (err == nil || storage.IsDamagedRow(err)) {

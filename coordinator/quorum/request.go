@@ -18,6 +18,9 @@ type Request struct {
 	Origin string       // the node that forwarded the request; "": this node
 	Limits route.Limits // given by the origin; zero: the request's time begins once it is admitted
 	Lock   *Lock        // of the cross-slot transaction that the request belongs to; nil: none
+	// Shared says that the operations are those of several clients. A write may then end with
+	// [replica.ErrNotShared], and reads are deferred sooner (budget.go).
+	Shared bool
 }
 
 // Lock is a cross-slot transaction's hold on some slots at their leader. A write under a Lock is

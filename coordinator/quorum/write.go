@@ -34,7 +34,7 @@ import (
 func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 	defer panics.Escalate()
 	d := q.writers.Get().(*writeDriver)
-	d.origin, d.lock = req.Origin, req.Lock
+	d.origin, d.lock, d.batch.Shared = req.Origin, req.Lock, req.Shared
 	if d.lock == nil { // a lock holder skips admission control: other requests are waiting for its lock
 		d.admit(ctx, req.Limits, writes)
 	}
@@ -81,6 +81,7 @@ func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 	d.releaseLeadership()
 	d.Leave()
 	if again := q.findShadowed(blind, shadowed); len(again) > 0 {
+		req.Shared = false // the writes are stored, so their clients cannot repeat them
 		q.restampWrites(ctx, &req, writes, again)
 	}
 }

@@ -56,6 +56,9 @@ const VersionUsers peer.Version = 4
 // VersionSnapshot brought KindSnapshot and KindExport.
 const VersionSnapshot peer.Version = 4
 
+// VersionShared brought frames of KindExec that several clients share.
+const VersionShared peer.Version = 4
+
 // VersionChunks brought KindChunk.
 const VersionChunks peer.Version = 4
 

@@ -81,7 +81,7 @@ var lines = [][]string{
 
 	// The three paths of a command, and the commands on keys.
 	{"coordinator"},
-	{"coordinator/export", "coordinator/txn"},
+	{"coordinator/coalesce", "coordinator/export", "coordinator/txn"},
 	{"coordinator/command/catalog", "coordinator/forward", "coordinator/keyspace", "coordinator/snapshot"},
 	{"coordinator/blocking", "coordinator/command/keycmd", "coordinator/quorum"},
 	{
