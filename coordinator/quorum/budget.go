@@ -2,7 +2,6 @@ package quorum
 
 import (
 	"errors"
-	"time"
 
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
@@ -14,30 +13,6 @@ const ReadBudget = 4 << 20
 // ErrDeferred is the outcome of a read that is put off because its batch has used up
 // ReadBudget. The caller repeats the read once it has sent the earlier replies.
 var ErrDeferred = errors.New("the read was deferred")
-
-// maxSharedReadTime is how long a shared batch reads the local replica before it defers reads. One
-// batch reads its keys one after the other, so on a slow disk its clients are faster by themselves.
-const maxSharedReadTime = 2 * time.Millisecond
-
-// budget is what a batch of reads has used so far.
-type budget struct {
-	loaded int       // bytes read from the local replica
-	until  time.Time // of a shared batch; zero: it has no time limit
-	spent  bool      // further reads are deferred
-}
-
-func newBudget(req *Request, now time.Time) budget {
-	if req.Shared {
-		return budget{until: now.Add(maxSharedReadTime)}
-	}
-	return budget{}
-}
-
-// charge counts a cell that was read.
-func (b *budget) charge(cell *version.Cell) {
-	b.loaded += footprint(cell)
-	b.spent = b.loaded > ReadBudget || !b.until.IsZero() && time.Until(b.until) < 0
-}
 
 // footprint returns what a cell counts against the read budget.
 func footprint(cell *version.Cell) int {

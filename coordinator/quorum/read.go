@@ -44,7 +44,7 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 	v := q.router.View()
 	q.Counters.Reads.Add(uint64(len(reads)))
 	var d *readDriver
-	used := newBudget(req, now)
+	loaded := 0
 	for i := range reads {
 		r := &reads[i]
 		r.Cell, r.Err = nil, nil
@@ -57,19 +57,19 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 		here := slices.Contains(p.Owners, q.router.Self())
 		q.reportWeakRead(r.Key.Slot, need, p)
 		if need == 1 && here && q.selfIsQuorum(p) && (len(reads) == 1 || !r.Projection.IsWhole() || r.Projection.Limit > 0) { // else readLarge may help
-			if r.MayDefer && used.spent {
+			if r.MayDefer && loaded > ReadBudget {
 				r.Err = ErrDeferred
 				continue
 			}
 			if r.Cell, r.Err = q.replica.GetLimited(r.Key, r.Projection); r.Err == nil {
-				used.charge(r.Cell)
+				loaded += footprint(r.Cell)
 				q.Counters.countSiblings(r.Cell)
 				continue
 			}
 		}
 		if d == nil {
 			d = q.readers.Get().(*readDriver)
-			d.origin, d.budget = req.Origin, newBudget(req, now)
+			d.origin = req.Origin
 		}
 		d.addKey(&v, p, need, r.Key, r.Projection, i)
 		it := &d.items[len(d.items)-1]
@@ -131,8 +131,8 @@ type readDriver struct {
 	groups      []readGroup
 	legs        []*readLeg // the requests so far; those beyond its length are kept for reuse
 	open        int        // groups without an outcome
-	budget      budget
-	buf         []byte // a request; encoded says which one
+	loaded      int        // bytes read from the local replica, counted against ReadBudget
+	buf         []byte     // a request; encoded says which one
 	encoded     encoded
 	asks        []wire.Query
 	answers     []wire.Answer
@@ -191,7 +191,7 @@ func (d *readDriver) Reset() {
 	clear(d.answers)
 	d.items, d.groups, d.legs = d.items[:0], d.groups[:0], d.legs[:0]
 	d.asks, d.answers, d.buf = d.asks[:0], d.answers[:0], route.KeepSmall(d.buf)
-	d.ring, d.origin, d.open, d.budget, d.encoded, d.beforeWrite = nil, "", 0, budget{}, encoded{group: -1}, false
+	d.ring, d.origin, d.open, d.loaded, d.encoded, d.beforeWrite = nil, "", 0, 0, encoded{group: -1}, false
 }
 
 // addKey adds a key to the batch, before run. tag is kept for the caller.
@@ -290,7 +290,7 @@ func (d *readDriver) readLocal(at int) {
 	size := 0
 	for _, n := range g.items {
 		it := &d.items[n]
-		if it.mayDefer && d.budget.spent {
+		if it.mayDefer && d.loaded > ReadBudget {
 			it.err = ErrDeferred
 			continue
 		}
@@ -310,9 +310,9 @@ func (d *readDriver) readLocal(at int) {
 		}
 		_, omitted := it.local.Extent()
 		size += len(it.local.Bytes()) + omitted
-		d.budget.charge(it.local)
+		d.loaded += footprint(it.local)
 	}
-	if d.budget.spent {
+	if d.loaded > ReadBudget {
 		g.items = slices.DeleteFunc(g.items, func(n int32) bool { return d.items[n].err == ErrDeferred })
 	}
 	if len(damaged) > 0 && len(damaged) < len(g.items) && (err == nil || storage.IsDamagedRow(err)) {

@@ -76,6 +76,9 @@ func findSeen(seen []SeenContribution, a Actor) SeenContribution {
 // maxIntegerLen is the length of the longest 64-bit decimal.
 const maxIntegerLen = len("-9223372036854775808")
 
+// maxSafeDigits is the most digits that cannot overflow 64 bits.
+const maxSafeDigits = 18
+
 // ParseInteger reads a value as Redis does: a signed 64-bit decimal in its
 // only canonical form, without spaces, plus sign or leading zeros.
 func ParseInteger(b []byte) (int64, bool) {
@@ -89,10 +92,15 @@ func ParseInteger(b []byte) (int64, bool) {
 	if len(digits) == 0 || digits[0] == '0' && len(b) > 1 {
 		return 0, false
 	}
+	var sum int64
 	for _, c := range digits {
 		if c < '0' || c > '9' {
 			return 0, false
 		}
+		sum = 10*sum + int64(c-'0')
+	}
+	if len(digits) == len(b) && len(b) <= maxSafeDigits { // such as every length in a request
+		return sum, true
 	}
 	n, err := strconv.ParseInt(string(b), 10, 64)
 	return n, err == nil
