@@ -123,15 +123,12 @@ func TestFrozenNodeDelaysOnlyItsRequests(t *testing.T) {
 			together(func(i int) {
 				name := fmt.Sprint("k", i)
 				owners := r.list(name).Owners
-				line, needed := "INCR "+name, owners[0] == frozen || nodes > 3 && slices.Contains(owners, frozen)
-				switch i % 4 {
+				line, needed := "DPUT "+name+" v W 3", slices.Contains(owners, frozen)
+				switch everyNodeOwns := nodes == 3; i % 4 {
 				case 0:
-					line, needed = "SET "+name+" v", nodes > 3 && slices.Contains(owners, frozen)
-				case 1:
-					line, needed = "DPUT "+name+" v W 3", slices.Contains(owners, frozen)
-				}
-				if owners[0] == n.name && nodes == 3 && i%4 > 1 { // its read may go to the frozen node first
-					needed = true
+					line, needed = "SET "+name+" v", needed && !everyNodeOwns
+				case 1, 2: // forwarded by an owner, it needs no read at its leader
+					line, needed = "INCR "+name, needed && (!everyNodeOwns || owners[0] != "n3")
 				}
 				began := time.Now()
 				if got := r.send(context.Background(), n, proto.RESP2, line); !needed && (got[0] == '-' || time.Since(began) > 10*time.Millisecond) {

@@ -262,6 +262,9 @@ func (r *Replica) Serve(kind uint8, body []byte, sent version.Timestamp, to serv
 // work. The window is short, so that background work speeds up soon after the disk is free.
 func (r *Replica) ReadP99() time.Duration { return r.reads.P99(r.Uptime()) }
 
+// ReadsAreSlow reports whether point reads from the store have just had to wait for the disk.
+func (r *Replica) ReadsAreSlow() bool { return r.reads.AreSlow(r.Uptime) }
+
 // DiskHangs reports whether a sync of the disk is overdue by more than extra, or has just been.
 func (r *Replica) DiskHangs(extra time.Duration) bool {
 	now := time.Now()

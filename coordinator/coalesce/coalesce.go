@@ -20,6 +20,7 @@ const errBatchPanicked = command.Fault("UNCERTAIN internal error (see this node'
 // not in a transaction.
 type Coalescer struct {
 	router    *route.Router
+	replica   *replica.Replica
 	quorums   *quorum.Quorums
 	forwarder *forward.Forwarder
 
@@ -29,8 +30,8 @@ type Coalescer struct {
 }
 
 // New returns a Coalescer.
-func New(rt *route.Router, q *quorum.Quorums, fw *forward.Forwarder) *Coalescer {
-	c := &Coalescer{router: rt, quorums: q, forwarder: fw}
+func New(rt *route.Router, r *replica.Replica, q *quorum.Quorums, fw *forward.Forwarder) *Coalescer {
+	c := &Coalescer{router: rt, replica: r, quorums: q, forwarder: fw}
 	c.reads.init(func(op *quorum.Read) *error { return &op.Err })
 	c.writes.init(func(op *quorum.Write) *error { return &op.Err })
 	c.commands.init(func(op *forward.Command) *error { return &op.Err })
@@ -44,8 +45,7 @@ func (c *Coalescer) Read(ctx context.Context, req quorum.Request, ops []quorum.R
 		n.add(ops[i].Key.Slot, command.Reading, ops[i].R, 0, len(ops[i].Key.Key))
 	}
 	n.alone = n.alone || c.router.ReadQuorum(n.r, n.width) == 1 // there is no message to save
-	c.reads.run(&n, ops, replica.ErrNotShared, func(ops []quorum.Read, shared bool) {
-		req.Shared = shared
+	c.reads.run(&n, ops, replica.ErrNotShared, func(ops []quorum.Read, _ bool) {
 		c.quorums.Read(ctx, req, ops)
 	})
 }
@@ -112,7 +112,7 @@ type needs struct {
 
 func (c *Coalescer) newNeeds(ctx context.Context) needs {
 	r := c.router.Ring()
-	return needs{batchKey: batchKey{canceled: ctx.Done()}, ring: r, alone: r == nil}
+	return needs{batchKey: batchKey{canceled: ctx.Done()}, ring: r, alone: r == nil || c.replica.ReadsAreSlow()}
 }
 
 // add adds an operation that carries so many bytes.

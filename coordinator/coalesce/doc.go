@@ -6,9 +6,10 @@
 //
 //   - Requests share a batch only if they need the same nodes: the same owners, leader and quorums.
 //     Reads never share one with writes.
-//   - Large requests run by themselves.
-//   - A shared batch never waits for a slot lock, and stops reading from a slow disk
-//     ([quorum.Request.Shared]). Each client then repeats its own operations by itself.
+//   - Large requests run by themselves. So do all requests while reads from the disk are slow,
+//     because a batch loads its keys one after the other.
+//   - A shared batch never waits for a slot lock ([replica.UpdateBatch.Shared]). Its clients
+//     repeat the refused writes by themselves.
 //   - No batch waits for another. It only yields the processor before it starts, so batches grow
 //     with the load, and add no latency on a slow network.
 //

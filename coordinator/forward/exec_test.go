@@ -16,9 +16,10 @@ import (
 
 func drawExec(t *rapid.T) *Exec {
 	x := &Exec{
-		Proto: rapid.IntRange(2, 3).Draw(t, "proto"),
-		R:     rapid.IntRange(0, 5).Draw(t, "R"),
-		W:     rapid.IntRange(0, 5).Draw(t, "W"),
+		Proto:  rapid.IntRange(2, 3).Draw(t, "proto"),
+		R:      rapid.IntRange(0, 5).Draw(t, "R"),
+		W:      rapid.IntRange(0, 5).Draw(t, "W"),
+		Shared: rapid.Bool().Draw(t, "shared"),
 	}
 	bytes := rapid.SliceOfN(rapid.Byte(), 0, 40)
 	for range rapid.IntRange(1, 5).Draw(t, "commands") {
@@ -52,7 +53,7 @@ func TestExecCodec(t *testing.T) {
 		}
 		b := AppendExec(nil, x, index, 1500*time.Microsecond)
 		left, err := DecodeExec(b, &got, &args)
-		if err != nil || left != 1500*time.Microsecond || got.Proto != x.Proto || got.R != x.R || got.W != x.W {
+		if err != nil || left != 1500*time.Microsecond || got.Proto != x.Proto || got.R != x.R || got.W != x.W || got.Shared != x.Shared {
 			t.Fatal(left, err, got)
 		}
 		if len(got.Commands) != len(index) {

@@ -19,7 +19,7 @@ type Request struct {
 	Limits route.Limits // given by the origin; zero: the request's time begins once it is admitted
 	Lock   *Lock        // of the cross-slot transaction that the request belongs to; nil: none
 	// Shared says that the operations are those of several clients. A write may then end with
-	// [replica.ErrNotShared], and reads are deferred sooner (budget.go).
+	// [replica.ErrNotShared].
 	Shared bool
 }
 

@@ -15,6 +15,14 @@ const (
 	readBuckets = 4 * 28
 )
 
+// Reads are slow if their moving average exceeds slowRead, which the page cache never takes.
+const (
+	slowRead   = 150 * time.Microsecond
+	meanOfLast = 32 // about how many reads the average covers
+	// maxSample bounds what one read adds to the average: it may only have lost its processor.
+	maxSample = 2 * time.Millisecond
+)
+
 // Reads is a sliding-window histogram of read latencies. It has four buckets per doubling, so a
 // percentile is at most a quarter too high. The zero value is ready to use.
 type Reads struct {
@@ -22,6 +30,8 @@ type Reads struct {
 		number atomic.Int64 // counted from 1 at uptime 0
 		counts [readBuckets]atomic.Uint32
 	}
+	mean atomic.Int64 // an exponential moving average; concurrent reads may not all count
+	last atomic.Int64 // the uptime at which the last read ended
 }
 
 func readBucket(d time.Duration) int {
@@ -46,6 +56,15 @@ func (t *Reads) Add(now, d time.Duration) {
 		}
 	}
 	s.counts[readBucket(d)].Add(1)
+	mean := t.mean.Load()
+	t.mean.Store(mean + (int64(min(d, maxSample))-mean)/meanOfLast)
+	t.last.Store(int64(now))
+}
+
+// AreSlow reports whether the latest reads have waited for the disk. It calls now for the uptime
+// only if they have.
+func (t *Reads) AreSlow(now func() time.Duration) bool {
+	return t.mean.Load() > int64(slowRead) && now()-time.Duration(t.last.Load()) < readSlice
 }
 
 // P99 returns the 99th percentile in the window that ends at the uptime now, or 0 if there was

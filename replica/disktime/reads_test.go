@@ -50,3 +50,28 @@ func TestReadBuckets(t *testing.T) {
 		t.Error("the ends")
 	}
 }
+
+func TestSlowReads(t *testing.T) {
+	t.Parallel()
+	var r Reads
+	now := time.Minute
+	check := func(when string, want bool) {
+		if r.AreSlow(func() time.Duration { return now }) != want {
+			t.Errorf("%s: slow is not %v", when, want)
+		}
+	}
+	add := func(n int, d time.Duration) {
+		for range n {
+			r.Add(now, d)
+		}
+	}
+	add(100, 30*time.Microsecond)
+	add(1, time.Second)
+	check("one outlier", false)
+	add(5, time.Millisecond)
+	check("a slow disk", true)
+	now += time.Second
+	check("no more reads", false)
+	add(100, 30*time.Microsecond)
+	check("a fast disk again", false)
+}
