@@ -9,40 +9,83 @@ import (
 	"time"
 )
 
+// This file paces the garbage collector. Go lets garbage grow in proportion to the live heap. But
+// most of a node's heap is caches without pointers, which cost a collection next to nothing. So here
+// garbage grows in proportion to the part of the heap that a collection has to scan.
+
 const (
-	// gcPercent is how far the heap may grow between two collections, in percent of the
-	// live data. Most of that is the bounded cache, and a third less work for the
-	// collector is worth the extra memory. GOGC overrides it.
-	gcPercent = 200
-	// heapShare is how many times --cache the heap may take, garbage included. Near this
-	// limit, garbage is collected earlier. GOMEMLIMIT overrides it.
-	heapShare = 2
-	// If liveShare times the live heap is more, that is the limit instead, as with very many
-	// clients: collecting all the time would free nothing.
+	// Between two collections, garbage may reach garbagePerScanned times the scanned heap, and at
+	// least minGarbage. As a percentage of the live heap, that is kept from minGCPercent to
+	// maxGCPercent. GOGC overrides it.
+	garbagePerScanned = 2
+	minGarbage        = 16 << 20
+	minGCPercent      = 10
+	maxGCPercent      = 200
+	gcPercentStep     = 5 // so that the percentage rarely changes
+
+	// Near the heap's limit, garbage is collected earlier. If liveShare times the live heap is more,
+	// that is the limit instead, as with very many clients: collecting all the time would free
+	// nothing. GOMEMLIMIT overrides it.
 	liveShare = 1.5
 
-	heapCheckEvery = time.Second
+	// heapCheckEvery is short because the runtime counts new objects as scannable too: the figure is
+	// only good soon after a collection.
+	heapCheckEvery = 100 * time.Millisecond
 )
 
-// limitHeap bounds the process's heap until ctx ends.
-func limitHeap(ctx context.Context, cache int64) {
-	if os.Getenv("GOGC") == "" {
-		debug.SetGCPercent(gcPercent)
-	}
-	if os.Getenv("GOMEMLIMIT") != "" {
-		return
-	}
-	defer debug.SetMemoryLimit(math.MaxInt64)
+// heapSize is what the last garbage collection has found.
+type heapSize struct {
+	collections   uint64
+	live, scanned int64 // bytes
+}
+
+func readHeapSize() heapSize {
+	s := []metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
+	metrics.Read(s)
+	return heapSize{s[0].Value.Uint64(), int64(s[1].Value.Uint64()), int64(s[2].Value.Uint64())}
+}
+
+// gcPercent returns the value for GOGC.
+func (h heapSize) gcPercent() int {
+	garbage := max(garbagePerScanned*h.scanned, minGarbage)
+	percent := 100 * garbage / max(h.live, 1)
+	return int(min(max(percent-percent%gcPercentStep, minGCPercent), maxGCPercent))
+}
+
+// memoryLimit returns the value for GOMEMLIMIT.
+func (h heapSize) memoryLimit(limit int64) int64 {
+	return max(limit, int64(liveShare*float64(h.live)))
+}
+
+// limitHeap paces the garbage collector, and keeps the heap within limit bytes, until ctx ends.
+func limitHeap(ctx context.Context, limit int64) {
+	setPercent, setLimit := runtimeSetter("GOGC", debug.SetGCPercent), runtimeSetter("GOMEMLIMIT", debug.SetMemoryLimit)
+	defer setLimit(math.MaxInt64)
 	tick := time.NewTicker(heapCheckEvery)
 	defer tick.Stop()
-	alive := []metrics.Sample{{Name: "/gc/heap/live:bytes"}}
-	for {
-		metrics.Read(alive)
-		debug.SetMemoryLimit(max(heapShare*cache, int64(liveShare*float64(alive[0].Value.Uint64()))))
+	for heap := readHeapSize(); ; {
+		setPercent(heap.gcPercent())
+		setLimit(heap.memoryLimit(limit))
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			return
+		}
+		if now := readHeapSize(); now.collections != heap.collections {
+			heap = now
+		}
+	}
+}
+
+// runtimeSetter wraps set, which stops the world, so that it is called only with a new value, and
+// never if the user has set the environment variable.
+func runtimeSetter[T comparable](variable string, set func(T) T) func(T) {
+	var last T
+	overridden := os.Getenv(variable) != ""
+	return func(value T) {
+		if !overridden && value != last {
+			set(value)
+			last = value
 		}
 	}
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/cli/settings"
 	"github.com/dynaring/dynaring/cmd/internal/node"
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/storage"
 )
@@ -106,7 +107,7 @@ func (a server) runNode(ctx context.Context, s settings.Settings, level *slog.Le
 	}
 	var helpers sync.WaitGroup
 	running, end := context.WithCancel(ctx)
-	helpers.Go(func() { limitHeap(running, s.Node.CacheBytes) })
+	helpers.Go(func() { limitHeap(running, config.HeapFor(s.Node.CacheBytes)) })
 	reload.node = n
 	helpers.Go(func() { reload.run(running, hangup) })
 	err = n.Run(ctx)

@@ -6,7 +6,7 @@ import "github.com/dynaring/dynaring/resp/lua"
 // small keys; clients' input and output buffers come on top.
 
 const (
-	// heapPerCache is how many times Config.CacheBytes the heap may take, garbage included.
+	// heapPerCache is how many times Config.CacheBytes the caches may take, garbage included.
 	heapPerCache = 2
 	// fixedMemory is what a node takes besides its caches and memtables.
 	fixedMemory = 128 << 20
@@ -23,6 +23,14 @@ func MemTableBytes(cache int64) int64 { return min(maxMemTable, cache/cachePerTa
 // MemoryFor returns how much memory a node with caches of this size may take.
 func MemoryFor(cache int64) int64 {
 	return heapPerCache*cache + memTables*MemTableBytes(cache) + fixedMemory
+}
+
+// HeapFor returns how much of MemoryFor the Go heap may take.
+func HeapFor(cache int64) int64 {
+	if storeOnHeap {
+		return heapPerCache*cache + memTables*MemTableBytes(cache)
+	}
+	return heapPerCache*cache - cache/2 // the block cache
 }
 
 // CacheFor is the inverse of MemoryFor: it returns the largest cache size that fits into

@@ -1,0 +1,37 @@
+package serve
+
+import "testing"
+
+func TestGarbageFollowsTheScannedHeap(t *testing.T) {
+	t.Parallel()
+	const mib = 1 << 20
+	for _, test := range []struct {
+		name string
+		heap heapSize
+		want int
+	}{
+		{"before the first collection", heapSize{}, maxGCPercent},
+		{"an empty node", heapSize{live: 8 * mib, scanned: 4 * mib}, maxGCPercent},
+		{"a few small keys", heapSize{live: 32 * mib, scanned: 4 * mib}, 50},
+		{"many small keys", heapSize{live: 4096 * mib, scanned: 16 * mib}, minGCPercent},
+		{"decoded collections", heapSize{live: 400 * mib, scanned: 300 * mib}, 150},
+	} {
+		if got := test.heap.gcPercent(); got != test.want {
+			t.Errorf("%s: GOGC=%d, want %d", test.name, got, test.want)
+		}
+	}
+}
+
+func TestEnvironmentOverridesPacing(t *testing.T) {
+	for value, want := range map[string]int{"": 2, "50": 0} {
+		t.Setenv("GOGC", value)
+		calls := 0
+		set := runtimeSetter("GOGC", func(int) int { calls++; return 0 })
+		set(200)
+		set(200)
+		set(100)
+		if calls != want {
+			t.Errorf("GOGC=%q: the runtime was told %d times, want %d", value, calls, want)
+		}
+	}
+}
