@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"maps"
@@ -11,10 +12,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -231,7 +231,7 @@ func TestDiskFull(t *testing.T) {
 		if err := g.apply(wire.KeyedCell{Key: keyOf(2), Cell: f.cell}); !errors.Is(err, storage.ErrDiskFull) {
 			t.Errorf("a full disk answers %v", err)
 		}
-		if g.get(keyOf(1)) != before[0].Next || g.get(keyOf(2)) != nil || g.get(keyOf(3)) != nil {
+		if !bytes.Equal(g.get(keyOf(1)).Bytes(), before[0].Next.Bytes()) || g.get(keyOf(2)) != nil || g.get(keyOf(3)) != nil {
 			t.Error("refused writes can be read")
 		}
 		if n := g.Stats().Refused; n != 4 {

@@ -76,6 +76,7 @@ func (l *lane) process(works []work) {
 			*w = work{} // it has been answered
 		}
 	}
+	l.r.cache.Warm(rowHashes(works))
 	for i := 0; i < len(works); i++ {
 		w := &works[i]
 		if l.locks.deferWork(w) {

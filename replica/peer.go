@@ -94,6 +94,9 @@ func (r forPeers) PinSlots(slots []uint16) (unpin func()) {
 
 // AnswerQuery answers one query of a peer's read. With stripped, it leaves out the cell's values.
 func (r forPeers) AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.Answer, known bool, err error) {
+	if digest, _, ok := r.cachedDigest(&q.Key); ok && digest == q.Digest {
+		return wire.Answer{Status: wire.Same}, true, nil
+	}
 	var cell *version.Cell
 	if onlyCached {
 		cell, known = r.cachedWithHints(q.Key)

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"fmt"
+	"iter"
 	"slices"
 
 	"github.com/dynaring/dynaring/replica/cache"
@@ -71,15 +72,39 @@ func (r *Replica) GetWithHints(k wire.Key) (*version.Cell, error) {
 // Digest returns the digest of what [Replica.GetWithHints] returns, 0 for no cell, and the cell's
 // [version.Cell.KnownDots]. It never reads the store: known is false if it would have to.
 func (r *Replica) Digest(k wire.Key) (digest uint64, dots version.DotSet, known bool) {
+	if digest, isCollection, ok := r.cachedDigest(&k); ok && !isCollection {
+		return digest, nil, true
+	}
 	cell, known := r.cachedWithHints(k)
 	return cell.Digest(), cell.KnownDots(), known
+}
+
+// cachedDigest returns the digest of a cached cell without decoding it. ok is false if the cell is not
+// cached, or if hints may add to it.
+func (r *Replica) cachedDigest(k *wire.Key) (digest uint64, isCollection, ok bool) {
+	if r.hasHints(k.Slot) {
+		return 0, false, false
+	}
+	var buf [128]byte
+	return r.cache.Digest(r.cache.Key(rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key)))
+}
+
+// Warm speeds up the reads of a batch of keys that follow at once: see [cache.Cache.Warm].
+func (r *Replica) Warm(keys iter.Seq[wire.Key]) {
+	r.cache.Warm(func(yield func(uint64) bool) {
+		var buf [128]byte
+		for k := range keys {
+			if !yield(r.cache.Key(rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key)).Hash) {
+				return
+			}
+		}
+	})
 }
 
 // HasIncrements reports whether the cached cell holds increments. It never reads the store.
 func (r *Replica) HasIncrements(k wire.Key) bool {
 	var buf [128]byte
-	row, _ := r.cache.PeekContent(r.cache.Key(rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key)))
-	return row.Cell != nil && len(row.Cell.Contributions) > 0
+	return r.cache.HasIncrements(r.cache.Key(rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key)))
 }
 
 // PendingHints returns for how many owners this replica keeps a hint of the cell.

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"bytes"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -142,7 +143,7 @@ func TestOutcomes(t *testing.T) {
 				remote[keys[i]] = version.Merge(remote[keys[i]], ops[i].Delta)
 			}
 			for k, next := range last {
-				if g.get(keyOf(k)) != next {
+				if !bytes.Equal(g.get(keyOf(k)).Bytes(), next.Bytes()) {
 					t.Fatalf("key %d is not what the last operation left", k)
 				}
 				if remote[k].Digest() != next.Digest() {
@@ -281,7 +282,7 @@ func TestCountsOnce(t *testing.T) {
 func TestCoherence(t *testing.T) {
 	g := startRig(t, storage.Options{Durability: storage.Interval}, Options{Lanes: 2, CacheBytes: 64 << 10})
 	defer g.close()
-	const keys, rounds = 200, 150
+	const keys, rounds = 800, 150
 	var readers, writers sync.WaitGroup
 	stop := make(chan struct{})
 	for rd := range 3 {

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"iter"
 	"time"
 
 	"github.com/dynaring/dynaring/replica/cache"
@@ -103,6 +104,30 @@ func (r *Replica) submit(w work, p *batchRows) {
 		}
 	}
 	r.enqueue(w)
+}
+
+// rowHashes yields the hashes of the rows that the updates and merges among works name.
+func rowHashes(works []work) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		for i := range works {
+			w := &works[i]
+			for n := range w.ops {
+				if hash, ok := w.rowHash(n); ok && !yield(hash) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (w *work) rowHash(n int) (hash uint64, ok bool) {
+	if b, ok := w.task.(*ApplyBatch); ok {
+		return b.keys[w.at(n)].Hash, true
+	}
+	if w.update != nil {
+		return w.update.Ops[w.at(n)].row.Hash, true
+	}
+	return 0, false
 }
 
 // enqueue hands w to its lane. If several lanes own its cells, each gets its share of w.

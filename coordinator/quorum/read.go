@@ -244,6 +244,7 @@ func (d *readDriver) run(ctx context.Context, within route.Limits) {
 	now := time.Now()
 	d.began, d.Limits = now, within
 	d.open = len(d.groups)
+	d.warmLocal()
 	d.readLarge()
 	for g := 0; g < len(d.groups); g++ { // readLocal may append some
 		if d.readLocal(g); len(d.groups[g].items) == 0 { // all are deferred
@@ -277,6 +278,20 @@ func (d *readDriver) run(ctx context.Context, within route.Limits) {
 			d.resolveGroup(&d.groups[g])
 		}
 	}
+}
+
+// warmLocal has the local replica get ready to read a batch of items.
+func (d *readDriver) warmLocal() {
+	if len(d.items) < 2 {
+		return
+	}
+	d.q.replica.Warm(func(yield func(wire.Key) bool) {
+		for i := range d.items {
+			if !yield(d.items[i].key) {
+				return
+			}
+		}
+	})
 }
 
 // readLocal reads a group's cells from the local replica, and counts that as its vote.

@@ -5,7 +5,6 @@ import (
 	"hash/maphash"
 	"math/bits"
 	"runtime"
-	"sync"
 
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -49,50 +48,11 @@ type Content struct {
 // reads the row for a write, and closes it, with the new cell, once the store has the write. A
 // reader that misses takes the gate's ticket, reads the store, and may fill the cache only if
 // the gate has not moved since.
-//
-// Eviction is SIEVE (Zhang et al., NSDI 2024): a FIFO queue, and a hand that evicts the oldest
-// entry that was not read since the hand last passed. A hit sets one bit; nothing moves.
 type Cache struct {
 	seed   maphash.Seed
 	shards []shard
 	shift  int // a hash's top bits choose the shard
 }
-
-type shard struct {
-	mu    sync.Mutex        // on one cache line with what a hit touches
-	table map[uint64]*entry // if two rows have one hash, the later replaces the other
-	hits  uint64
-
-	newest, oldest, hand *entry // the hand moves from oldest to newest
-	spare                *entry // last evicted, to be used again
-	used, limit          int64
-	evictions            uint64
-
-	gates [gatesPerShard]gate
-
-	_ [64]byte // keeps neighbours' mutexes off this cache line
-}
-
-// gate is shared by all rows that hash to it. ticket counts how often it was opened or closed,
-// and open counts the writes in progress.
-type gate struct {
-	ticket uint32
-	open   int32
-}
-
-type entry struct {
-	row  []byte
-	hash uint64
-	Content
-	inline       [shortRow]byte // backs a short row, which saves a CPU cache miss
-	cost         int64
-	visited      bool
-	large        bool // the cell is a head
-	excerpt      bool // an outline or page of a long string: only Outline and Excerpt find it
-	newer, older *entry
-}
-
-const shortRow = 48 // bytes
 
 // New returns a cache of at most limit bytes.
 func New(limit int64) *Cache {
@@ -100,8 +60,7 @@ func New(limit int64) *Cache {
 	n = 1 << bits.Len(uint(n-1))
 	c := &Cache{seed: maphash.MakeSeed(), shards: make([]shard, n), shift: 64 - bits.TrailingZeros(uint(n))}
 	for i := range c.shards {
-		c.shards[i].table = make(map[uint64]*entry)
-		c.shards[i].limit = max(limit, 0) / int64(n)
+		c.shards[i].init(max(limit, 0) / int64(n))
 	}
 	return c
 }
@@ -113,8 +72,6 @@ func (c *Cache) Key(row []byte) Key {
 
 func (c *Cache) shard(hash uint64) *shard { return &c.shards[hash>>c.shift] }
 
-func (s *shard) gate(hash uint64) *gate { return &s.gates[hash%gatesPerShard] }
-
 // Get looks up a cell for a reader. If ok is false, Fill needs the ticket.
 func (c *Cache) Get(k Key) (cell *version.Cell, ok bool, ticket uint32) { return c.lookUp(k, false) }
 
@@ -125,36 +82,66 @@ func (c *Cache) Current(k Key) (cell *version.Cell, ok bool, ticket uint32) {
 }
 
 func (c *Cache) lookUp(k Key, current bool) (cell *version.Cell, ok bool, ticket uint32) {
+	var e entryCopy
 	s := c.shard(k.Hash)
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if e := s.find(k); e != nil && !(current && s.gate(k.Hash).open > 0) {
-		e.visited = true
-		s.hits++
-		return e.Cell, true, 0
+	if b := s.find(k); b != nil && !(current && s.gate(k.Hash).open > 0) {
+		s.countHit(b)
+		e = s.copyEntry(b)
+	} else {
+		ticket = s.gate(k.Hash).ticket
 	}
-	return nil, false, s.gate(k.Hash).ticket
+	s.mu.Unlock()
+	content, ok := e.decode()
+	return content.Cell, ok, ticket
 }
 
-// Peek is Get for a prefetch: it counts no hit, and does not mark the entry as visited. large
-// says whether the cell is a head.
-func (c *Cache) Peek(k Key) (ok, large bool, ticket uint32) {
+// Digest is Get for a reader that needs only the cell's digest, which takes no decoding.
+func (c *Cache) Digest(k Key) (digest uint64, isCollection, ok bool) {
 	s := c.shard(k.Hash)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	e := s.find(k)
-	return e != nil, e != nil && e.large, s.gate(k.Hash).ticket
+	b := s.find(k)
+	if b == nil {
+		return 0, false, false
+	}
+	s.countHit(b)
+	if b.class == objectClass {
+		return s.objects[b.at].Cell.Digest(), b.has(collection), true
+	}
+	return version.DigestOf(s.record(b).cell()), b.has(collection), true
+}
+
+// Peek tells a prefetch whether a row is cached, and whether its cell is a head. If ok is false,
+// Fill needs the ticket. Peek reads only the index, so very rarely it takes another row for a row
+// that is not cached. It counts no hit, and does not mark the entry as visited.
+func (c *Cache) Peek(k Key) (ok, isLarge bool, ticket uint32) {
+	s := c.shard(k.Hash)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if b := s.index.find(tagOf(k.Hash)); b != nil && !b.has(excerpt) {
+		return true, b.has(large), 0
+	}
+	return false, false, s.gate(k.Hash).ticket
+}
+
+// HasIncrements reports whether a row's cached cell has increments. Like Peek, it neither counts
+// nor marks.
+func (c *Cache) HasIncrements(k Key) bool {
+	s := c.shard(k.Hash)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b := s.index.find(tagOf(k.Hash))
+	return b != nil && b.has(increments) && bytes.Equal(s.row(b), k.Row)
 }
 
 // PeekContent returns the cached content of a row. Like Peek, it neither counts nor marks.
 func (c *Cache) PeekContent(k Key) (content Content, ok bool) {
 	s := c.shard(k.Hash)
 	s.mu.Lock()
-	defer s.mu.Unlock()
-	if e := s.find(k); e != nil {
-		return e.Content, true
-	}
-	return Content{}, false
+	e := s.copyEntry(s.find(k))
+	s.mu.Unlock()
+	return e.decode()
 }
 
 // Fill caches what a reader has read from the store after a miss, unless the row's gate has
@@ -172,14 +159,12 @@ func (c *Cache) Fill(k Key, read Content, ticket uint32) {
 func (c *Cache) BeginWrite(k Key) (known Content, ok bool) {
 	s := c.shard(k.Hash)
 	s.mu.Lock()
-	defer s.mu.Unlock()
 	g := s.gate(k.Hash)
 	g.open++
 	g.ticket++
-	if e := s.find(k); e != nil {
-		return e.Content, true
-	}
-	return Content{}, false
+	e := s.copyEntry(s.find(k))
+	s.mu.Unlock()
+	return e.decode()
 }
 
 // EndWrite closes a gate that BeginWrite has opened. If known is true, it caches now, which is
@@ -201,8 +186,8 @@ func (c *Cache) Evict(k Key) {
 	s := c.shard(k.Hash)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if e := s.entry(k); e != nil {
-		s.remove(e)
+	if b := s.findAny(k); b != nil {
+		s.remove(b)
 	}
 }
 
@@ -210,137 +195,8 @@ func (c *Cache) Evict(k Key) {
 // repair.
 func (c *Cache) EvictPrefix(prefix []byte) {
 	for i := range c.shards {
-		s := &c.shards[i]
-		s.mu.Lock()
-		for _, e := range s.table {
-			if bytes.HasPrefix(e.row, prefix) {
-				s.remove(e)
-			}
-		}
-		s.mu.Unlock()
+		c.shards[i].removePrefix(prefix)
 	}
-}
-
-// find returns the entry with the whole cell of a row.
-func (s *shard) find(k Key) *entry {
-	if e := s.entry(k); e != nil && !e.excerpt {
-		return e
-	}
-	return nil
-}
-
-func (s *shard) entry(k Key) *entry {
-	if e := s.table[k.Hash]; e != nil && string(e.row) == string(k.Row) {
-		return e
-	}
-	return nil
-}
-
-// put caches now for the row, and evicts what no longer fits. A cell that replaces another
-// one counts as visited: it is hot.
-func (s *shard) put(k Key, now Content) {
-	if k.Uncached {
-		return
-	}
-	e, cost := s.table[k.Hash], costOf(k, now.Cell)
-	if cost > s.limit/maxEntryShare {
-		if outline := now.Cell.Outline(); outline != nil {
-			now.Cell, cost = outline, costOf(k, outline)
-		}
-	}
-	if e != nil && string(e.row) == string(k.Row) && cost <= s.limit/maxEntryShare {
-		e.visited = e.visited || e.Cell != nil && e.Cell != now.Cell
-		s.used += cost - e.cost
-		e.Content, e.cost, e.large, e.excerpt = now, cost, now.Cell.IsLarge(), now.Cell.IsExcerpt()
-		s.evict()
-		return
-	}
-	if e != nil {
-		s.remove(e)
-	}
-	if cost > s.limit/maxEntryShare {
-		return
-	}
-	if e = s.spare; e == nil {
-		e = new(entry)
-	}
-	s.spare = nil
-	*e = entry{hash: k.Hash, Content: now, cost: cost, large: now.Cell.IsLarge(), excerpt: now.Cell.IsExcerpt(), older: s.newest}
-	e.row = append(e.inline[:0], k.Row...)
-	if s.newest != nil {
-		s.newest.newer = e
-	} else {
-		s.oldest = e
-	}
-	s.newest = e
-	s.table[k.Hash] = e
-	s.used += cost
-	s.evict()
-}
-
-func (s *shard) evict() {
-	for s.used > s.limit {
-		e := s.hand
-		if e == nil {
-			e = s.oldest
-		}
-		for e.visited {
-			e.visited = false
-			if e = e.newer; e == nil {
-				e = s.oldest
-			}
-		}
-		s.hand = e.newer
-		s.remove(e)
-		s.evictions++
-	}
-}
-
-func (s *shard) remove(e *entry) {
-	if s.hand == e {
-		s.hand = e.newer
-	}
-	if e.newer != nil {
-		e.newer.older = e.older
-	} else {
-		s.newest = e.older
-	}
-	if e.older != nil {
-		e.older.newer = e.newer
-	} else {
-		s.oldest = e.newer
-	}
-	delete(s.table, e.hash)
-	s.used -= e.cost
-	*e = entry{}
-	s.spare = e
-}
-
-// What an entry takes besides the bytes of its row and its cell's encoding:
-// the structs, the table's slot, the allocator's rounding.
-const (
-	entryBytes   = 256
-	versionBytes = 136
-	pairBytes    = 64
-	totalBytes   = 64
-	fieldBytes   = 144
-)
-
-func costOf(k Key, cell *version.Cell) int64 {
-	cost := entryBytes + len(k.Row)
-	if cell != nil {
-		cost += len(cell.Bytes()) + totalBytes*len(cell.Contributions)
-		for i := range cell.Versions {
-			v := &cell.Versions[i]
-			cost += versionBytes + pairBytes*(len(v.Past)+len(v.Seen))
-		}
-		if cell.Collection != nil {
-			cost += fieldBytes*len(cell.Fields) + cell.EndBytes()
-		} else if cell.IsExcerpt() {
-			cost += len(cell.Versions[0].Value)
-		}
-	}
-	return int64(cost)
 }
 
 // Stats are a cache's counters since New, and one gauge.

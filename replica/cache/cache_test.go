@@ -1,9 +1,13 @@
 package cache
 
 import (
+	"bytes"
 	"encoding/binary"
+	"math"
 	"math/rand/v2"
 	"runtime"
+	"runtime/metrics"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -39,21 +43,7 @@ func (c *Cache) testKey(i int) Key {
 func (c *Cache) check(t rapid.TB) {
 	for i := range c.shards {
 		s := &c.shards[i]
-		var used int64
-		n := 0
-		for e, newer := s.newest, (*entry)(nil); e != nil; newer, e = e, e.older {
-			if e.newer != newer || s.table[e.hash] != e {
-				t.Fatal("the queue is torn")
-			}
-			if cost := costOf(Key{Row: e.row}, e.Cell); cost != e.cost {
-				t.Fatalf("an entry of %d is accounted with %d", cost, e.cost)
-			}
-			used += e.cost
-			n++
-		}
-		if n != len(s.table) || used != s.used || used > s.limit {
-			t.Fatalf("%d entries of %d bytes; accounted %d of %d, bound %d", n, used, len(s.table), s.used, s.limit)
-		}
+		s.check(t)
 		for _, g := range s.gates {
 			if g.open != 0 {
 				t.Fatal("a gate was left open")
@@ -62,34 +52,97 @@ func (c *Cache) check(t rapid.TB) {
 	}
 }
 
+func (s *shard) check(t rapid.TB) {
+	var used int64
+	var perClass [len(s.slabs)]int
+	n := 0
+	for i := range s.index.buckets {
+		b := &s.index.buckets[i]
+		if b.tag == 0 {
+			continue
+		}
+		if s.index.find(b.tag) != b {
+			t.Fatal("a probe does not reach its bucket")
+		}
+		e := s.copyEntry(b)
+		content, _ := e.decode()
+		class, cost := s.classify(Key{Row: s.row(b)}, content)
+		if class != b.class || cost != s.cost(b) || flagsOf(content.Cell) != b.flags&^visited {
+			t.Fatalf("an entry of class %d and %d bytes is accounted with %d in %+v", class, cost, s.cost(b), b)
+		}
+		used += cost
+		perClass[class]++
+		n++
+	}
+	if n != s.index.used || used != s.used || used > s.limit || perClass[objectClass] != len(s.objects) {
+		t.Fatalf("%d entries of %d bytes; accounted %d of %d, bound %d", n, used, s.index.used, s.used, s.limit)
+	}
+	for class := objectClass + 1; class < len(s.slabs); class++ {
+		slab, n := &s.slabs[class], perClass[class]
+		if int(slab.len) != n || len(slab.blocks) > n/int(slab.perBlock)+min(n, 1) {
+			t.Fatalf("a slab for %d records has %d in %d blocks", n, slab.len, len(slab.blocks))
+		}
+	}
+}
+
+func (c Content) equal(d Content) bool {
+	return bytes.Equal(c.Cell.Bytes(), d.Cell.Bytes()) && c.HighWater == d.HighWater
+}
+
+// anyContent draws an absent row, a counter, or a string that is a record or an object.
+func anyContent(t *rapid.T, step int) Content {
+	c := Content{HighWater: storage.HighWater{
+		Counter: uint64(step), Incarnation: rapid.Uint32().Draw(t, "incarnation"), Legacy: step%16 == 15,
+	}}
+	m := version.Mint{Actor: version.Actor{ID: 1}, Time: version.Timestamp(step)}
+	switch size := rapid.SampledFrom([]int{-1, 0, 40, maxRecordBytes, 9000}).Draw(t, "at most"); size {
+	case -1:
+	case 0:
+		c.Cell, _, _, _ = c.Cell.Increment(m, int64(step))
+	default:
+		value := bytes.Repeat([]byte{byte(step)}, rapid.IntRange(0, size).Draw(t, "size"))
+		c.Cell, _, _, _ = c.Cell.Put(m, version.Write{Value: value})
+	}
+	return c
+}
+
 // TestCacheModel: a cell that is found is the one that was last put, and the cache stays
 // within its bound.
 func TestCacheModel(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c := New(int64(rapid.IntRange(0, 1<<20).Draw(t, "limit")))
+		// With few bits, rows share a shard, and even a tag.
+		mask := rapid.SampledFrom([]uint64{math.MaxUint64, math.MaxUint32, 0xf07, 0x1f}).Draw(t, "mask")
 		model := map[int]Content{}
 		for step := range rapid.IntRange(0, 300).Draw(t, "steps") {
 			i := rapid.IntRange(0, 60).Draw(t, "row")
 			k := c.testKey(i)
-			switch rapid.IntRange(0, 3).Draw(t, "do") {
-			case 0:
-				var cell *version.Cell
-				minted := storage.HighWater{Counter: uint64(step)}
-				if rapid.Bool().Draw(t, "present") {
-					cell, _, _, _ = cell.Put(version.Mint{Actor: version.Actor{ID: 1}}, version.Write{Value: make([]byte, rapid.IntRange(0, 9000).Draw(t, "size"))})
-				}
-				if old, ok := c.BeginWrite(k); ok && old != model[i] {
+			k.Hash &= mask
+			switch rapid.IntRange(0, 5).Draw(t, "do") {
+			case 0, 1:
+				if old, ok := c.BeginWrite(k); ok && !old.equal(model[i]) {
 					t.Fatal("open found something else")
 				}
-				known := rapid.Bool().Draw(t, "known")
+				now, known := anyContent(t, step), rapid.Bool().Draw(t, "known")
 				if known {
-					model[i] = Content{cell, minted}
+					model[i] = now
 				}
-				c.EndWrite(k, Content{cell, minted}, known)
+				c.EndWrite(k, now, known)
+			case 2:
+				c.EvictPrefix(k.Row)
+				if _, ok := c.PeekContent(k); ok {
+					t.Fatal("an evicted row was found")
+				}
 			default:
 				cell, ok, ticket := c.Get(k)
-				if ok && cell != model[i].Cell {
+				if ok && !bytes.Equal(cell.Bytes(), model[i].Cell.Bytes()) {
 					t.Fatal("get found something else")
+				}
+				if digest, _, found := c.Digest(k); found != ok || digest != cell.Digest() {
+					t.Fatal("the digest is not that of the cell")
+				}
+				if c.HasIncrements(k) != (cell != nil && len(cell.Contributions) > 0) {
+					t.Fatal("the flags are not those of the cell")
 				}
 				if !ok {
 					c.Fill(k, model[i], ticket)
@@ -135,7 +188,7 @@ func TestCacheStaleFill(t *testing.T) {
 	_, _, ticket = c.Get(k)
 	c.Fill(k, Content{Cell: newer}, ticket)
 	c.Fill(k, Content{Cell: older}, ticket)
-	if cell, ok, _ := c.Get(k); !ok || cell != newer {
+	if cell, ok, _ := c.Get(k); !ok || numberOf(cell) != 2 {
 		t.Error("a second fill took the first one's place")
 	}
 }
@@ -158,6 +211,7 @@ func (s *fakeStore) at(n uint64) *version.Cell {
 // read reads a row as a replica does.
 func (s *fakeStore) read(i int) uint64 {
 	k := s.testKey(i)
+	s.Warm(slices.Values([]uint64{k.Hash, s.testKey(i + 1).Hash, k.Hash}))
 	cell, ok, ticket := s.Get(k)
 	if ok {
 		return numberOf(cell)
@@ -199,7 +253,7 @@ func (s *fakeStore) write(t *testing.T, rng *rand.Rand, l, lanes int) {
 // yet.
 func TestCacheCoherence(t *testing.T) {
 	const lanes, readers, rounds = 2, 4, 4000
-	s := &fakeStore{Cache: New(200 << 10)}
+	s := &fakeStore{Cache: New(64 << 10)}
 	for i := range rounds {
 		s.cells = append(s.cells, numbered(t, uint64(i+1), 200))
 	}
@@ -242,7 +296,7 @@ func TestCacheCoherence(t *testing.T) {
 // the time.
 func TestCacheKeepsTheHot(t *testing.T) {
 	const hot = 200
-	c := New(8 << 20)
+	c := New(4 << 20)
 	cell := numbered(t, 1, 100)
 	hits := 0
 	for i := range 200_000 {
@@ -263,18 +317,92 @@ func TestCacheKeepsTheHot(t *testing.T) {
 	c.check(t)
 }
 
-func TestCacheHitAllocatesNothing(t *testing.T) {
+// write caches a cell as a lane does.
+func (c *Cache) write(k Key, cell *version.Cell) {
+	c.BeginWrite(k)
+	c.EndWrite(k, Content{Cell: cell}, true)
+}
+
+// TestCacheAllocations: only a hit that decodes a record allocates: the cell and its bytes.
+func TestCacheAllocations(t *testing.T) {
+	c := New(64 << 20)
+	record, object := c.testKey(1), c.testKey(2)
+	c.write(record, numbered(t, 1, 10))
+	c.write(object, numbered(t, 1, maxRecordBytes))
+	for name, test := range map[string]struct {
+		hit  func() bool
+		want float64
+	}{
+		"object": {func() bool { _, ok, _ := c.Get(object); return ok }, 0},
+		"record": {func() bool { _, ok, _ := c.Get(record); return ok }, 2},
+		"digest": {func() bool { _, _, ok := c.Digest(record); return ok }, 0},
+	} {
+		if n := testing.AllocsPerRun(100, func() {
+			if !test.hit() {
+				t.Fatalf("%s: not found", name)
+			}
+		}); n > test.want {
+			t.Errorf("%s: %v allocations", name, n)
+		}
+	}
+}
+
+// TestCellOutlivesItsRecord: replies alias a cell's value, while its record is overwritten.
+func TestCellOutlivesItsRecord(t *testing.T) {
+	t.Parallel()
+	c := New(1 << 20)
+	k, first := c.testKey(1), numbered(t, 1, 10)
+	c.write(k, first)
+	held, _, _ := c.Get(k)
+	c.write(k, numbered(t, 2, 10))
+	if !bytes.Equal(held.Bytes(), first.Bytes()) {
+		t.Error("a write has changed a cell that a reader holds")
+	}
+}
+
+func TestDamagedRecordIsAMiss(t *testing.T) {
+	t.Parallel()
 	c := New(1 << 20)
 	k := c.testKey(1)
-	c.BeginWrite(k)
-	c.EndWrite(k, Content{Cell: numbered(t, 1, 10)}, true)
-	if n := testing.AllocsPerRun(100, func() {
-		if _, ok, _ := c.Get(k); !ok {
-			t.Fatal("not found")
-		}
-	}); n != 0 {
-		t.Errorf("%v allocations", n)
+	c.write(k, numbered(t, 1, 10))
+	s := c.shard(k.Hash)
+	s.record(s.find(k)).cell()[20] ^= 1
+	if _, ok, _ := c.Get(k); ok {
+		t.Error("a reader found the damaged record")
 	}
+	if _, ok := c.BeginWrite(k); ok {
+		t.Error("a lane found the damaged record")
+	}
+}
+
+// TestMemoryFollowsTheLimit: while values grow and shrink, the heap holds what the cache accounts
+// for, and of records the garbage collector scans next to nothing. It measures the whole heap, so it
+// cannot run in parallel.
+func TestMemoryFollowsTheLimit(t *testing.T) {
+	const limit = 16 << 20
+	heap := func() (live, scanned int64) {
+		runtime.GC()
+		s := []metrics.Sample{{Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/heap:bytes"}}
+		metrics.Read(s)
+		return int64(s[0].Value.Uint64()), int64(s[1].Value.Uint64())
+	}
+	c := New(limit)
+	liveBefore, scannedBefore := heap()
+	row := 0
+	for _, size := range []int{100, 2000, 300} {
+		for range 3 * limit / (size + 100) {
+			row++
+			c.write(c.testKey(row), numbered(t, 1, size))
+		}
+		live, scanned := heap()
+		if live -= liveBefore; live < limit*3/4 || live > limit*5/4 {
+			t.Errorf("values of %d bytes: the cache takes %d bytes, with a limit of %d", size, live, limit)
+		}
+		if scanned -= scannedBefore; size < maxRecordBytes && scanned > limit/20 {
+			t.Errorf("values of %d bytes: %d bytes are scanned", size, scanned)
+		}
+	}
+	c.check(t)
 }
 
 func BenchmarkCacheHit(b *testing.B) {

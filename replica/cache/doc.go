@@ -1,5 +1,10 @@
 // Package cache keeps hot cells in memory, so that most reads, and the reads before writes, need no
-// disk. It is a sharded write-through cache with SIEVE eviction.
+// disk. It is a sharded write-through cache with CLOCK eviction.
+//
+// Most entries are records: a row and its cell's encoding, packed into slabs under an index. Neither
+// has pointers, so the garbage collector does not walk them. A hit copies and decodes the cell, which
+// is faster than following a decoded cell's pointers through memory that the CPU has not cached. Only
+// long values, and collections of more than a few fields, stay decoded, as objects.
 //
 // A reader calls [Cache.Get], and after a miss [Cache.Fill] with what it has read from the store. A
 // lane calls [Cache.BeginWrite] before it changes a row, and [Cache.EndWrite] when the store has the

@@ -20,9 +20,9 @@ func (c *Cache) Outline(k Key) *version.Cell {
 	s := c.shard(k.Hash)
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if e := s.entry(k); e != nil && e.excerpt {
-		e.visited = true
-		return e.Cell
+	if b := s.findAny(k); b != nil && b.has(excerpt) {
+		b.flags |= visited
+		return s.objects[b.at].Cell
 	}
 	return nil
 }

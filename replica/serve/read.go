@@ -34,6 +34,9 @@ func (s *Server) answerRead(body []byte, reply Reply, onlyCached bool) bool {
 	buf := answerBuffers.Get().(*[]byte)
 	defer answerBuffers.Put(buf)
 	request := wire.ParseRead(body)
+	if request.Len() > 1 {
+		s.o.Replica.Warm(request.Keys())
+	}
 	dst := request.BeginAnswer((*buf)[:0])
 	full := false
 	for q, ok := request.Next(); ok; q, ok = request.Next() {

@@ -3,6 +3,7 @@ package serve
 import (
 	"context"
 	"errors"
+	"iter"
 	"log/slog"
 	"sync"
 
@@ -21,6 +22,8 @@ type Replica interface {
 	// AnswerQuery answers one query of a KindRead request. With onlyCached it does not read the store:
 	// known is false if it would have to.
 	AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.Answer, known bool, err error)
+	// Warm speeds up the queries for a batch of keys that follow at once.
+	Warm(keys iter.Seq[wire.Key])
 	// ApplyForPeer merges cells. If owner is not empty, they are hints for that owner.
 	ApplyForPeer(cells []wire.KeyedCell, owner string, ignoreHintLimit bool, sent version.Timestamp, reply Reply)
 	WriteCommitRecordForPeer(record wire.CommitRecord, sent version.Timestamp, reply Reply)

@@ -146,7 +146,12 @@ func FuzzDecode(f *testing.F) {
 		if first, last, _, err := DecodeRowsRequest(body); err == nil && (first > last || last >= storage.Slots) {
 			t.Fatalf("rows to ask for: %d to %d", first, last)
 		}
+		request := ParseRead(body)
+		keys := slices.Collect(request.Keys())
 		if asks, stripped, err := DecodeRead(body); err == nil {
+			if len(keys) != len(asks) {
+				t.Fatalf("read: %d keys of %d queries", len(keys), len(asks))
+			}
 			again, _, err := DecodeRead(AppendRead(nil, asks, stripped))
 			if err != nil || len(again) != len(asks) {
 				t.Fatalf("read: %v %v, want %v", again, err, asks)

@@ -188,6 +188,11 @@ func TestReadRoundTrip(t *testing.T) {
 			return a
 		}), 0, 8).Draw(t, "asks")
 		stripped := rapid.Bool().Draw(t, "stripped")
+		request := ParseRead(AppendRead(nil, asks, stripped))
+		keys := slices.Collect(request.Keys())
+		if request.Len() != len(asks) || !slices.EqualFunc(keys, asks, func(k Key, a Query) bool { return sameKey(k, a.Key) }) {
+			t.Fatalf("the keys of %v are %v", asks, keys)
+		}
 		got, gotStripped, err := DecodeRead(AppendRead(nil, asks, stripped))
 		same := slices.EqualFunc(got, asks, func(a, b Query) bool {
 			return a.Digest == b.Digest && sameKey(a.Key, b.Key) && a.Exchange == b.Exchange && a.ForCommand == b.ForCommand && sameDots(a.Observed, b.Observed) &&

@@ -1,0 +1,278 @@
+package cache
+
+import (
+	"bytes"
+	"slices"
+	"sync"
+
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// shard is the part of a cache behind one mutex. Each of its entries is a record or an object.
+type shard struct {
+	mu     sync.Mutex // on one cache line with what a hit touches
+	hits   uint64
+	index  index
+	warmed uint32 // the sum of what Warm has read, so that the compiler keeps the reads
+
+	slabs       [maxRecordBytes/classBytes + 1]slab // by size class
+	objects     []object                            // without holes, like a slab
+	used, limit int64
+	evictions   uint64
+
+	gates [gatesPerShard]gate
+
+	_ [cacheLineBytes]byte // keeps neighbours' mutexes off this cache line
+}
+
+// gate is shared by all rows that hash to it. ticket counts how often it was opened or closed,
+// and open counts the writes in progress.
+type gate struct {
+	ticket uint32
+	open   int32
+}
+
+// object is an entry that stays decoded, because copying and decoding it for each hit would take
+// too long, or because its encoding is not all of it, as for a head.
+type object struct {
+	row []byte
+	Content
+	cost int64
+	tag  uint32
+}
+
+const (
+	objectClass = 0
+	// maxRecordFields is the most fields of a collection that is kept as a record.
+	maxRecordFields = 4
+)
+
+func (s *shard) init(limit int64) {
+	s.limit = limit
+	s.index.resize(minBuckets)
+	for class := objectClass + 1; class < len(s.slabs); class++ {
+		s.slabs[class] = newSlab(class)
+	}
+}
+
+func (s *shard) gate(hash uint64) *gate { return &s.gates[hash%gatesPerShard] }
+
+func (s *shard) record(b *bucket) record { return s.slabs[b.class].record(b.at) }
+
+func (s *shard) row(b *bucket) []byte {
+	if b.class == objectClass {
+		return s.objects[b.at].row
+	}
+	return s.record(b).row()
+}
+
+// findAny returns the bucket of a row, or nil.
+func (s *shard) findAny(k Key) *bucket {
+	if b := s.index.find(tagOf(k.Hash)); b != nil && bytes.Equal(s.row(b), k.Row) {
+		return b
+	}
+	return nil
+}
+
+// find is findAny, but ignores excerpts.
+func (s *shard) find(k Key) *bucket {
+	if b := s.findAny(k); b != nil && !b.has(excerpt) {
+		return b
+	}
+	return nil
+}
+
+// countHit counts a read of an entry, which protects the entry from the next eviction.
+func (s *shard) countHit(b *bucket) {
+	b.flags |= visited
+	s.hits++
+}
+
+// entryCopy is what a reader takes out of a shard, to decode after it has unlocked the shard.
+type entryCopy struct {
+	Content
+	encoded []byte // of a record's cell
+	found   bool
+}
+
+// copyEntry copies the entry of a bucket, which may be nil.
+func (s *shard) copyEntry(b *bucket) entryCopy {
+	switch {
+	case b == nil:
+		return entryCopy{}
+	case b.class == objectClass:
+		return entryCopy{Content: s.objects[b.at].Content, found: true}
+	}
+	r := s.record(b)
+	return entryCopy{Content: Content{HighWater: r.highWater()}, encoded: bytes.Clone(r.cell()), found: true}
+}
+
+// decode returns the entry's content. A record that was damaged in memory counts as a miss: the
+// store has the row too.
+func (e *entryCopy) decode() (content Content, ok bool) {
+	if len(e.encoded) == 0 {
+		return e.Content, e.found
+	}
+	cell, err := version.DecodeCell(e.encoded)
+	return Content{Cell: cell, HighWater: e.HighWater}, err == nil
+}
+
+// put caches now for the row, and evicts what no longer fits. A cell that replaces another
+// one counts as visited: it is hot.
+func (s *shard) put(k Key, now Content) {
+	if k.Uncached {
+		return
+	}
+	class, cost := s.classify(k, now)
+	if cost > s.limit/maxEntryShare {
+		if outline := now.Cell.Outline(); outline != nil {
+			now.Cell, cost = outline, objectCost(k.Row, outline)
+		}
+	}
+	fits := cost <= s.limit/maxEntryShare
+	b := bucket{tag: tagOf(k.Hash), class: class, flags: flagsOf(now.Cell)}
+	if old := s.index.find(b.tag); old != nil {
+		if old.has(visited | present) {
+			b.flags |= visited
+		}
+		if fits && old.class == class {
+			s.used += cost - s.cost(old)
+			old.flags = b.flags
+			s.setEntry(old, k, now, cost)
+			s.evict()
+			return
+		}
+		s.remove(old)
+	}
+	if fits {
+		s.used += cost
+		s.evict() // first, so that the new entry is not the victim
+		b.at = s.push(class)
+		s.setEntry(&b, k, now, cost)
+		s.index.add(b)
+	}
+}
+
+// classify returns the size class of an entry, and how much memory it takes.
+func (s *shard) classify(k Key, c Content) (class uint8, cost int64) {
+	size := offsetRow + len(k.Row) + len(c.Cell.Bytes())
+	if size > maxRecordBytes || c.Cell.IsLarge() || c.Cell.IsExcerpt() ||
+		c.Cell.NumFields() > maxRecordFields || c.HighWater.Legacy {
+		return objectClass, objectCost(k.Row, c.Cell)
+	}
+	class = uint8((size + classBytes - 1) / classBytes)
+	return class, s.slabs[class].recordCost()
+}
+
+func flagsOf(cell *version.Cell) flags {
+	if cell == nil {
+		return 0
+	}
+	return present | flagIf(cell.IsCollection(), collection) | flagIf(cell.IsLarge(), large) |
+		flagIf(len(cell.Contributions) > 0, increments) | flagIf(cell.IsExcerpt(), excerpt)
+}
+
+func flagIf(set bool, f flags) flags {
+	if set {
+		return f
+	}
+	return 0
+}
+
+// push adds an entry for setEntry to fill, and returns its position.
+func (s *shard) push(class uint8) uint32 {
+	if class != objectClass {
+		return s.slabs[class].push()
+	}
+	s.objects = append(s.objects, object{})
+	return uint32(len(s.objects) - 1)
+}
+
+func (s *shard) setEntry(b *bucket, k Key, now Content, cost int64) {
+	if b.class != objectClass {
+		s.record(b).set(k, now.Cell.Bytes(), now.HighWater)
+		return
+	}
+	o := &s.objects[b.at]
+	*o = object{row: append(o.row[:0], k.Row...), Content: now, cost: cost, tag: b.tag}
+}
+
+func (s *shard) cost(b *bucket) int64 {
+	if b.class == objectClass {
+		return s.objects[b.at].cost
+	}
+	return s.slabs[b.class].recordCost()
+}
+
+func (s *shard) evict() {
+	for s.used > s.limit {
+		s.remove(s.index.victim())
+		s.evictions++
+	}
+}
+
+// remove removes an entry. That invalidates all pointers to buckets.
+func (s *shard) remove(b *bucket) {
+	s.used -= s.cost(b)
+	var moved uint32
+	if b.class == objectClass {
+		moved = s.removeObject(b.at)
+	} else {
+		moved = s.slabs[b.class].remove(b.at)
+	}
+	s.index.find(moved).at = b.at
+	s.index.remove(b.tag)
+}
+
+func (s *shard) removePrefix(prefix []byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	var tags []uint32
+	for _, b := range s.index.buckets {
+		if b.tag != 0 && bytes.HasPrefix(s.row(&b), prefix) {
+			tags = append(tags, b.tag)
+		}
+	}
+	for _, tag := range tags {
+		s.remove(s.index.find(tag))
+	}
+}
+
+// removeObject is [slab.remove] for objects.
+func (s *shard) removeObject(at uint32) (moved uint32) {
+	last := len(s.objects) - 1
+	moved, s.objects[at] = s.objects[last].tag, s.objects[last]
+	if s.objects = slices.Delete(s.objects, last, last+1); last < cap(s.objects)/4 {
+		s.objects = slices.Clone(s.objects)
+	}
+	return moved
+}
+
+// What an entry takes besides the bytes of its row and its cell's encoding: the structs, the
+// buckets of an index that is half full, the allocator's rounding.
+const (
+	indexBytes      = 24
+	objectBytes     = 232
+	versionBytes    = 136
+	pairBytes       = 64
+	totalBytes      = 64
+	collectionBytes = 192
+	fieldBytes      = 192
+)
+
+func objectCost(row []byte, cell *version.Cell) int64 {
+	cost := indexBytes + objectBytes + len(row)
+	if cell != nil {
+		cost += len(cell.Bytes()) + totalBytes*len(cell.Contributions)
+		for i := range cell.Versions {
+			v := &cell.Versions[i]
+			cost += versionBytes + pairBytes*(len(v.Past)+len(v.Seen))
+		}
+		if cell.Collection != nil {
+			cost += collectionBytes + fieldBytes*len(cell.Fields) + cell.EndBytes()
+		} else if cell.IsExcerpt() {
+			cost += len(cell.Versions[0].Value)
+		}
+	}
+	return int64(cost)
+}
