@@ -1,14 +1,23 @@
-// Command bench compares three-node clusters with Redis and etcd on one machine. It starts all
-// systems and loads them one after another, in rounds, so that drift in the machine's speed
-// affects them alike; figures are medians over the rounds. It must see dynaring only through
-// its ports, and never import its packages.
+// Command bench measures dynaring, and compares it with Kvrocks, Redis and etcd on one machine.
+// It must see dynaring only through its ports, and never import its packages.
 //
-// It is a module of its own, so that the server does not depend on a plotting library. Build it
-// with `make benchtool` and run it from the root of the repository:
+// It is a module of its own, so that the server does not depend on its libraries. Build it with
+// `make peers build benchtool` and run it from the root of the repository:
 //
-//	bin/bench -binary bin/dynaring -rounds 5 -markdown
+//	bin/bench -markdown                                 # the headline table
+//	bin/bench -only dynaring -beside OLD -loads SET/16  # a change, against the program without it
+//	bin/bench -help                                     # the other measurements
 //
-// compare.go has the rounds and the tables, systems.go starts the systems, and load.go is the
-// load generator. Most other files implement one flag each, which selects another measurement:
-// see bin/bench -help. etcdload, a further module, is optional and loads etcd.
+// Imports point down this list:
+//
+//	compare     systems side by side, in turns
+//	commands    kinds of commands on one cluster
+//	operations  bulk loads, backups, joins, and the paper's figures
+//	pgo         the profile for the compiler
+//	system      starts dynaring, Kvrocks, Redis and etcd
+//	load        generates requests, and times them
+//	measure     options, medians and tables
+//	process     starts programs, and reads their processor time and memory
+//
+// etcdload, a further module, is optional and loads etcd.
 package main

@@ -1,138 +1,80 @@
 package main
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/signal"
+	"strings"
+	"syscall"
 	"time"
+
+	"github.com/redis/go-redis/v9/logging"
+
+	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
 )
 
-// Defaults of a run.
 const (
-	defaultRounds  = 5
 	defaultClients = 50
-	defaultSeconds = 3.0
+	defaultPort    = 7500
 )
-
-type options struct {
-	binary       string
-	rounds       int
-	clients      int
-	seconds      float64
-	markdown     bool
-	only         string
-	refill       bool
-	fill         int
-	log          string
-	routes       bool
-	collections  bool
-	lists        bool
-	scores       bool
-	tls          bool
-	streams      bool
-	passed       int
-	scripts      bool
-	calls        int
-	rename       int
-	transactions bool
-	replies      int
-	figures      time.Duration
-	charts       string
-	join         int
-	idle         int
-	space        int
-	backup       int
-	port         int
-	dir          string // for data and logs; it is gone in the end
-}
 
 func main() {
-	var o options
-	flag.StringVar(&o.binary, "binary", "bin/dynaring", "the dynaring binary to measure")
-	flag.IntVar(&o.rounds, "rounds", defaultRounds, "rounds; figures are medians over them")
-	flag.IntVar(&o.clients, "clients", defaultClients, "connections of the load")
-	flag.Float64Var(&o.seconds, "seconds", defaultSeconds, "length of one measurement")
-	flag.BoolVar(&o.markdown, "markdown", false, "print the tables as Markdown")
-	flag.StringVar(&o.only, "only", "", "measure only the systems whose name contains this ("+referenceName+" always runs); with -collections and -passed: only such requests")
-	flag.BoolVar(&o.refill, "refill", false, "measure instead what clients feel while a wiped node is refilled")
-	flag.BoolVar(&o.routes, "routes", false, "measure instead requests through a random node, and through clients that know the owners")
-	flag.BoolVar(&o.collections, "collections", false, "measure instead hashes and sets, compared with strings, and large ones compared with small ones")
-	flag.BoolVar(&o.lists, "lists", false, "measure instead lists, compared with strings")
-	flag.BoolVar(&o.scores, "scores", false, "measure instead sorted sets, compared with strings")
-	flag.BoolVar(&o.streams, "streams", false, "measure instead streams, compared with strings")
-	flag.BoolVar(&o.tls, "tls", false, "measure instead GET and SET over TLS, compared with plain connections")
-	flag.IntVar(&o.passed, "passed", 0, "measure instead queues and a stream that so many elements have passed, compared with new ones")
-	flag.BoolVar(&o.scripts, "scripts", false, "measure instead scripts, compared with the same commands alone, and workers that take jobs from a queue by a script")
-	flag.IntVar(&o.calls, "calls", 0, "measure instead scripts and MULTIs of up to so many calls, and the bulk operations of BullMQ and Bull")
-	flag.IntVar(&o.rename, "rename", 0, "measure instead RENAME and its like of collections with so many elements, and what other clients feel")
-	flag.IntVar(&o.replies, "replies", 0, "measure instead replies of so many elements, compared with a tenth of that: time and memory")
-	flag.BoolVar(&o.transactions, "transactions", false, "measure instead how long transactions take, compared with INCR, among three nodes and among five")
-	flag.DurationVar(&o.figures, "figures", 0, "draw instead how long requests take over such a time, with durability always and one")
-	flag.StringVar(&o.charts, "charts", ".", "with -figures: the folder that gets the charts")
-	flag.IntVar(&o.fill, "fill", 0, "measure instead how steadily empty clusters take so many new keys")
-	flag.IntVar(&o.join, "join", 0, "measure instead how fast a node joins three that hold so many MB (less where the disk has no room for it)")
-	flag.IntVar(&o.idle, "idle", 0, "measure instead how many cores the nodes take for so many idle workers in blocking commands")
-	flag.IntVar(&o.space, "space", 0, "measure instead how soon disk space comes back after so many MiB were deleted, trimmed or have expired")
-	flag.IntVar(&o.backup, "backup", 0, "measure instead backup and restore of so many keys, compared with redis-cli --pipe: time, memory, and what clients feel")
-	flag.IntVar(&o.port, "port", joinPort, "with -backup, -idle, -space, -join, -scripts and -transactions: the first of 50 ports to use")
-	flag.StringVar(&o.log, "log", "", "with -fill: write the nodes' logs to this file")
-	flag.Parse()
-
-	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt)
-	defer stop()
-	if err := run(ctx, o); err != nil {
+	logging.Disable() // refused connections are expected while servers start
+	m, o, err := parseFlags(flag.CommandLine, os.Args[1:])
+	if err == nil {
+		err = run(m, o)
+	}
+	if err != nil {
 		fmt.Fprintln(os.Stderr, "bench:", err)
 		os.Exit(1)
 	}
 }
 
-func run(ctx context.Context, o options) error {
-	var err error
-	if o.dir, err = os.MkdirTemp("", "dynaring-bench-"); err != nil {
+// parseFlags returns the measurement that is chosen, and its options.
+func parseFlags(flags *flag.FlagSet, args []string) (m measurement, o measure.Options, err error) {
+	flags.StringVar(&o.Binary, "binary", "bin/dynaring", "the dynaring binary to measure")
+	flags.Func("beside", "another dynaring `binary`, which comparisons add as a system; may be repeated", func(s string) error {
+		o.Beside = append(o.Beside, s)
+		return nil
+	})
+	flags.Func("loads", "compare only these `loads`, as in SET,GET/16", func(s string) error {
+		o.Loads = strings.Split(s, ",")
+		return nil
+	})
+	flags.StringVar(&o.Only, "only", "", "measure only the systems or cases whose name contains this; ratios are to the first system")
+	flags.IntVar(&o.Rounds, "rounds", 0, "rounds; figures are medians over them (default: the measurement's own)")
+	seconds := flags.Float64("seconds", 0, "length of one turn (default: the measurement's own)")
+	flags.IntVar(&o.Clients, "clients", defaultClients, "connections of the load")
+	flags.BoolVar(&o.Spread, "spread", false, "a comparison spreads the connections over dynaring's nodes, instead of using one")
+	flags.BoolVar(&o.Markdown, "markdown", false, "print the tables as Markdown")
+	flags.IntVar(&o.Port, "port", defaultPort, "the first port to use; each system takes 60")
+	flags.StringVar(&o.Log, "log", "", "write the nodes' logs to this file")
+	chosen := defineMeasurements(flags, &o.Size)
+	if err := flags.Parse(args); err != nil {
+		return m, o, err
+	}
+	switch {
+	case flags.NArg() > 0:
+		return m, o, fmt.Errorf("%q is not a flag: see -help", flags.Arg(0))
+	case o.Rounds < 0 || *seconds < 0 || o.Clients < 1:
+		return m, o, errors.New("-rounds, -seconds and -clients must be positive")
+	}
+	m, err = chosen()
+	o.Rounds = cmp.Or(o.Rounds, m.pace.rounds)
+	o.Turn = cmp.Or(time.Duration(*seconds*float64(time.Second)), m.pace.turn)
+	return m, o, err
+}
+
+func run(m measurement, o measure.Options) (err error) {
+	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
+	defer stop()
+	if o.Dir, err = os.MkdirTemp("", "dynaring-bench-"); err != nil {
 		return err
 	}
-	defer os.RemoveAll(o.dir)
-	switch {
-	case o.refill:
-		return refill(ctx, o)
-	case o.routes:
-		return compareRoutes(ctx, o)
-	case o.collections:
-		return compareCollections(ctx, o)
-	case o.lists:
-		return compareLists(ctx, o)
-	case o.scores:
-		return compareScores(ctx, o)
-	case o.streams:
-		return compareStreams(ctx, o)
-	case o.tls:
-		return compareTLS(ctx, o)
-	case o.passed > 0:
-		return compareChurned(ctx, o)
-	case o.scripts:
-		return compareScripts(ctx, o)
-	case o.calls > 0:
-		return compareLongScripts(ctx, o)
-	case o.rename > 0:
-		return compareRenames(ctx, o)
-	case o.replies > 0:
-		return compareReplies(ctx, o)
-	case o.transactions:
-		return compareTransactions(ctx, o)
-	case o.figures > 0:
-		return drawFigures(ctx, o)
-	case o.fill > 0:
-		return fillEmpty(ctx, o)
-	case o.idle > 0:
-		return measureIdle(ctx, o)
-	case o.space > 0:
-		return measureSpace(ctx, o)
-	case o.backup > 0:
-		return measureBackup(ctx, o)
-	case o.join > 0:
-		return joinNodes(ctx, o)
-	}
-	return compare(ctx, o)
+	defer os.RemoveAll(o.Dir)
+	return m.run(ctx, o)
 }

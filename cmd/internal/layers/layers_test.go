@@ -192,13 +192,26 @@ func list(t *testing.T) (root string, pkgs []pkg) {
 // dynaring's packages, and have no layer.
 func listWithBench(t *testing.T) []pkg {
 	t.Helper()
-	const name = "cmd/internal/bench"
 	root, pkgs := list(t)
-	bench, err := build.ImportDir(filepath.Join(root, name), 0)
-	if err != nil {
-		t.Fatal(err)
+	for _, name := range repositoryFolders(t, "cmd/internal/bench") {
+		bench, err := build.ImportDir(filepath.Join(root, name), 0)
+		if err != nil {
+			t.Fatal(err)
+		}
+		pkgs = append(pkgs, pkg{Dir: bench.Dir, ImportPath: module + "/" + name, GoFiles: bench.GoFiles, TestGoFiles: bench.TestGoFiles})
 	}
-	return append(pkgs, pkg{Dir: bench.Dir, ImportPath: module + "/" + name, GoFiles: bench.GoFiles, TestGoFiles: bench.TestGoFiles})
+	return pkgs
+}
+
+// repositoryFolders returns the folders with Go files in and below a folder.
+func repositoryFolders(t *testing.T, top string) (folders []string) {
+	t.Helper()
+	inTop := func(name string) bool { return strings.HasPrefix(name, top+"/") && strings.HasSuffix(name, ".go") }
+	for _, file := range repositoryFiles(t, inTop) {
+		folders = append(folders, filepath.Dir(file))
+	}
+	slices.Sort(folders)
+	return slices.Compact(folders)
 }
 
 // line returns the layer that a package is on, counted from the top.

@@ -1,0 +1,126 @@
+package compare
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+
+	"github.com/dynaring/dynaring/cmd/internal/bench/load"
+	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
+	"github.com/dynaring/dynaring/cmd/internal/bench/system"
+)
+
+// dynaring returns the binary that is measured, and those beside it, each with the given flags.
+// variant is appended to their names.
+func dynaring(o measure.Options, variant string, args ...string) []system.Spec {
+	specs := []system.Spec{system.Dynaring("dynaring"+variant, o.Binary, nil, args...)}
+	for _, binary := range o.Beside {
+		specs = append(specs, system.Dynaring("dynaring ("+binary+")"+variant, binary, nil, args...))
+	}
+	return specs
+}
+
+// usualSystems returns Kvrocks, to which ratios refer, dynaring, and Redis.
+func usualSystems(o measure.Options) []system.Spec {
+	return append(withKvrocks(o), system.RedisWait())
+}
+
+func withKvrocks(o measure.Options) []system.Spec {
+	return append([]system.Spec{system.Kvrocks()}, dynaring(o, "")...)
+}
+
+// Headline compares the rates of the common commands.
+func Headline(ctx context.Context, o measure.Options) error {
+	return comparison{systems: usualSystems(o), loads: load.Both(load.Common...), figures: []figure{rate, cpu}}.print(ctx, o)
+}
+
+// Reads compares GET at R = 1 with GET at R = 2, and with the other systems.
+func Reads(ctx context.Context, o measure.Options) error {
+	return comparison{
+		systems: slices.Concat(withKvrocks(o), dynaring(o, ", R = 1", "--r", "1"), []system.Spec{system.RedisWait()}),
+		loads:   load.Both(load.Get),
+		figures: []figure{rate, cpu},
+	}.print(ctx, o)
+}
+
+// Durability compares the modes that sync a write before they answer with interval.
+func Durability(ctx context.Context, o measure.Options) error {
+	c := comparison{loads: load.Both(load.Set, load.Incr, load.LPush), figures: []figure{rate, p99}}
+	for _, mode := range []string{"interval", "one", "always"} {
+		c.systems = append(c.systems, dynaring(o, ", "+mode, "--durability", mode)...)
+	}
+	return c.print(ctx, o)
+}
+
+// basicLoads are a blind write, a read, and a read-modify-write, one at a time.
+var basicLoads = []load.Load{load.Set.Singly(), load.Get.Singly(), load.Incr.Singly()}
+
+// Latency compares how long a single connection waits for each reply.
+func Latency(ctx context.Context, o measure.Options) error {
+	o.Clients = 1
+	c := comparison{systems: usualSystems(o), figures: []figure{p50, p99}}
+	c.loads = append(slices.Clone(basicLoads), load.LPush.Singly())
+	return c.print(ctx, o)
+}
+
+// Tail compares the slowest replies under full load. It needs turns that are long enough to
+// include flushes and garbage collections.
+func Tail(ctx context.Context, o measure.Options) error {
+	return comparison{systems: usualSystems(o), loads: basicLoads, figures: []figure{p999, p99, longest, rate}}.print(ctx, o)
+}
+
+// Frozen compares latencies with and without a frozen node. The node is frozen as a turn begins,
+// so the turn includes the time until the others notice.
+func Frozen(ctx context.Context, o measure.Options) error {
+	o.Spread = false // the frozen node's own clients would only wait
+	return comparison{
+		systems: withKvrocks(o), loads: basicLoads, freeze: true,
+		figures: []figure{p50, p999, longest, rate},
+	}.print(ctx, o)
+}
+
+// The data set of Uncached. Its values are large, so that it is written quickly.
+const (
+	dataPerCache  = 10
+	uncachedValue = 1 << 10 // bytes
+)
+
+// Uncached compares SET and GET of ten times as much data as fits into a cache of o.Size MiB.
+// What the caches miss may still be in the kernel's page cache.
+func Uncached(ctx context.Context, o measure.Options) error {
+	const keysPerMiB = dataPerCache << 20 / uncachedValue
+	if o.Size > load.MaxKeys/keysPerMiB {
+		return fmt.Errorf("-uncached %d: use at most %d", o.Size, load.MaxKeys/keysPerMiB)
+	}
+	set, get := load.NewStrings(o.Size*keysPerMiB, uncachedValue)
+	cache := strconv.Itoa(o.Size)
+	return comparison{
+		systems: append([]system.Spec{system.Kvrocks("--rocksdb.block_cache_size", cache)}, dynaring(o, "", "--cache", cache+"MiB")...),
+		loads:   []load.Load{get.Singly(), get.Pipelined(), set.Singly(), set.Pipelined()},
+		figures: []figure{rate, cpu, p99},
+	}.print(ctx, o)
+}
+
+// Scripts compares scripts of two commands: on one key, and on keys of two slots.
+func Scripts(ctx context.Context, o measure.Options) error {
+	oneKey := load.NewScript("EVALSHA of one key",
+		"redis.call('INCR', KEYS[1]) return redis.call('GET', KEYS[1])", "1 count:#", load.Incr)
+	twoKeys := load.NewScript("EVALSHA of two keys",
+		"redis.call('INCR', KEYS[1]) return redis.call('INCR', KEYS[2])", "2 count:# count:#", load.Incr)
+	return comparison{systems: usualSystems(o), loads: load.Both(oneKey, twoKeys), figures: []figure{rate, cpu}}.print(ctx, o)
+}
+
+// Others compares dynaring with Redis as it is also run, and with etcd.
+func Others(ctx context.Context, o measure.Options) error {
+	o.Spread = true // as etcd's clients are
+	return comparison{
+		systems: slices.Concat([]system.Spec{system.RedisWait()}, dynaring(o, ""), []system.Spec{
+			system.Redis("Redis, WAIT 1, synced", system.Replicas, "--appendonly", "yes", "--appendfsync", "always"),
+			system.Redis("Redis, one server", 1),
+			system.Etcd(),
+		}),
+		loads:   load.Both(load.Set, load.Get, load.Incr),
+		figures: []figure{rate, cpu, p99},
+	}.print(ctx, o)
+}

@@ -1,0 +1,175 @@
+package compare
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"runtime"
+	"slices"
+	"strings"
+	"syscall"
+	"time"
+
+	"github.com/dustin/go-humanize"
+
+	"github.com/dynaring/dynaring/cmd/internal/bench/load"
+	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
+	"github.com/dynaring/dynaring/cmd/internal/bench/system"
+)
+
+// sample is what one turn shows.
+type sample struct {
+	load load.Load
+	load.Result
+	servers time.Duration // processor time of the system, with what it did after the turn
+	others  time.Duration // processor time of the other systems during the turn
+}
+
+// figure is a number that is read from each sample.
+type figure struct {
+	title    string
+	decimals int
+	of       func(sample) float64
+}
+
+var (
+	rate = figure{"Requests per second", 0, func(s sample) float64 { return s.Rate(s.load) }}
+	cpu  = figure{"Processor time of all nodes for a request, in µs", 1, func(s sample) float64 {
+		return s.servers.Seconds() * 1e6 / float64(max(s.Sent(s.load)-s.Failed, 1))
+	}}
+	p50     = latency("Median latency", 0.5, 3)
+	p99     = latency("p99", 0.99, 2)
+	p999    = latency("p99.9", 0.999, 1)
+	longest = latency("Longest latency", 1, 1)
+)
+
+// latency is a quantile of the time from sending a pipeline until its last reply.
+func latency(title string, quantile float64, decimals int) figure {
+	return figure{title + ", in ms", decimals, func(s sample) float64 { return s.Times.At(quantile).Seconds() * 1e3 }}
+}
+
+// row has the samples of a trial, by system and round.
+type row struct {
+	name    string
+	samples [][]sample
+}
+
+// median returns a system's median of a figure.
+func (r row) median(f figure, system int) float64 {
+	var all []float64
+	for _, s := range r.samples[system] {
+		all = append(all, f.of(s))
+	}
+	return measure.Median(all)
+}
+
+// ratio returns the median of a system's figure relative to the first system's in the same round.
+func (r row) ratio(f figure, system int) float64 {
+	var all []float64
+	for round, s := range r.samples[system] {
+		all = append(all, f.of(s)/f.of(r.samples[0][round]))
+	}
+	return measure.Median(all)
+}
+
+func (r row) cells(f figure) []string {
+	cells := []string{r.name}
+	for i := range r.samples {
+		cell := humanize.FormatFloat("#,###."+strings.Repeat("#", f.decimals), r.median(f, i))
+		if i > 0 {
+			cell += fmt.Sprintf(" (%.2f)", r.ratio(f, i))
+		}
+		cells = append(cells, cell)
+	}
+	return cells
+}
+
+// results are what a comparison has measured.
+type results struct {
+	systems []*system.System
+	rows    []row
+}
+
+func (r *results) print(w io.Writer, o measure.Options, figures []figure) {
+	header := []string{""}
+	for _, s := range r.systems {
+		header = append(header, s.Name)
+	}
+	for _, f := range figures {
+		table := [][]string{header}
+		for _, row := range r.rows {
+			table = append(table, row.cells(f))
+		}
+		fmt.Fprintf(w, "%s (relative to %s):\n\n", f.title, r.systems[0].Name)
+		measure.WriteTable(w, table, o.Markdown)
+		fmt.Fprintln(w)
+	}
+	target := "one node"
+	if o.Spread {
+		target = "all nodes that take writes"
+	}
+	fmt.Fprintf(w, "Rounds: %d, with turns of %v. Connections: %d, to %s. Failed requests: %s.\n",
+		o.Rounds, o.Turn, o.Clients, target, r.describeFailures())
+	clients, others := r.sharesOfMachine()
+	fmt.Fprintf(w, "During turns the load generator took %.0f%% of the machine, and systems at rest %.0f%%.\n", clients, others)
+	fmt.Fprintln(w, describeRun(r.systems))
+}
+
+// describeFailures says which systems have refused requests.
+func (r *results) describeFailures() string {
+	var list []string
+	for i, s := range r.systems {
+		failed := 0
+		for _, row := range r.rows {
+			for _, one := range row.samples[i] {
+				failed += one.Failed
+			}
+		}
+		if failed > 0 {
+			list = append(list, fmt.Sprintf("%d of %s", failed, s.Name))
+		}
+	}
+	if list == nil {
+		return "none"
+	}
+	return strings.Join(list, "; ")
+}
+
+// sharesOfMachine returns the percentages of the machine that the system under load did not get.
+func (r *results) sharesOfMachine() (clients, others float64) {
+	var available float64
+	for _, row := range r.rows {
+		for _, s := range slices.Concat(row.samples...) {
+			clients, others = clients+s.Used.Seconds(), others+s.others.Seconds()
+			available += s.Took.Seconds() * float64(runtime.NumCPU())
+		}
+	}
+	return 100 * clients / available, 100 * others / available
+}
+
+// describeRun names the date, the machine, the programs and the command.
+func describeRun(systems []*system.System) string {
+	var versions []string
+	for _, s := range systems {
+		if !slices.Contains(versions, s.Version) {
+			versions = append(versions, s.Version)
+		}
+	}
+	return fmt.Sprintf("%s, on %s, with %s: `%s`", time.Now().UTC().Format(time.DateOnly),
+		describeMachine(), strings.Join(versions, ", "), strings.Join(os.Args, " "))
+}
+
+// describeMachine names the processor and the memory.
+func describeMachine() string {
+	info, _ := os.ReadFile("/proc/cpuinfo")
+	model := "processor"
+	for line := range strings.Lines(string(info)) {
+		if name, value, _ := strings.Cut(line, ":"); strings.TrimSpace(name) == "model name" {
+			model = strings.TrimSpace(value)
+			break
+		}
+	}
+	var memory syscall.Sysinfo_t
+	_ = syscall.Sysinfo(&memory)
+	return fmt.Sprintf("%d cores (%s) with %.0f GB of memory", runtime.NumCPU(), model, float64(memory.Totalram)*float64(memory.Unit)/(1<<30))
+}

@@ -1,0 +1,114 @@
+package load
+
+import (
+	"bufio"
+	"fmt"
+	"math/rand/v2"
+	"strconv"
+	"strings"
+)
+
+// pipeline is a batch of encoded commands. All keys have the same length, and so have all
+// values, so the next batch is made by overwriting them in place.
+type pipeline struct {
+	bytes     []byte
+	keys      []int // where the digits of each key begin
+	values    []int // where each value begins
+	valueSize int
+	replies   int
+}
+
+func newPipeline(l Load, wait bool) (p pipeline) {
+	p.valueSize = l.ValueSize
+	commands := strings.Split(l.Words, " ; ")
+	for i := range l.Pipeline * len(commands) {
+		words := strings.Fields(commands[i%len(commands)])
+		p.bytes = fmt.Appendf(p.bytes, "*%d\r\n", len(words))
+		for _, word := range words {
+			if word == "@" {
+				p.bytes = fmt.Appendf(p.bytes, "$%d\r\n", l.ValueSize)
+				p.values = append(p.values, len(p.bytes))
+				p.bytes = fmt.Appendf(p.bytes, "%0*d\r\n", l.ValueSize, 0)
+				continue
+			}
+			before, after, numbered := strings.Cut(word, "#")
+			if numbered {
+				word = before + strings.Repeat("0", KeyDigits) + after
+			}
+			p.bytes = fmt.Appendf(p.bytes, "$%d\r\n", len(word))
+			if numbered {
+				p.keys = append(p.keys, len(p.bytes)+len(before))
+			}
+			p.bytes = append(append(p.bytes, word...), "\r\n"...)
+		}
+	}
+	p.replies = l.Pipeline * len(commands)
+	if wait && !l.ReadOnly {
+		p.bytes = append(p.bytes, "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n"...)
+		p.replies++
+	}
+	return p
+}
+
+// noise is the source of values. It cannot be compressed.
+var noise = func() []byte {
+	b := make([]byte, 1<<20)
+	rand.NewChaCha8([32]byte{}).Read(b)
+	return b
+}()
+
+// Value returns the ith value of a size. The caller must not change it.
+func Value(i, size int) []byte {
+	at := i * 7919 % (len(noise) - size)
+	return noise[at : at+size]
+}
+
+// choose gives each command its next keys, and random values.
+func (p pipeline) choose(next func() int) {
+	for _, at := range p.values {
+		copy(p.bytes[at:], Value(rand.IntN(len(noise)), p.valueSize))
+	}
+	for _, at := range p.keys {
+		key := next()
+		for digit := at + KeyDigits - 1; digit >= at; digit-- {
+			p.bytes[digit] = byte('0' + key%10)
+			key /= 10
+		}
+	}
+}
+
+// refusal is an error reply, or a reply of an unexpected kind.
+type refusal string
+
+func (r refusal) Error() string { return string(r) }
+
+// readReply reads one reply, of the kinds that the commands of a load have.
+func readReply(r *bufio.Reader) error {
+	line, err := r.ReadSlice('\n')
+	if err != nil {
+		return err
+	}
+	switch line[0] {
+	case '+', ':':
+		return nil
+	case '-':
+		return refusal(line[1 : len(line)-2])
+	case '$':
+		size, err := strconv.Atoi(string(line[1 : len(line)-2]))
+		if err != nil {
+			return err
+		}
+		if size < 0 {
+			return refusal("no value")
+		}
+		_, err = r.Discard(size + 2)
+		return err
+	case '*':
+		n, err := strconv.Atoi(string(line[1 : len(line)-2]))
+		for ; n > 0 && err == nil; n-- {
+			err = readReply(r)
+		}
+		return err
+	}
+	return fmt.Errorf("unexpected reply %q", line)
+}

@@ -1,0 +1,32 @@
+package main
+
+import (
+	"flag"
+	"fmt"
+	"io"
+	"strings"
+	"testing"
+)
+
+func TestFlagsChooseOneMeasurement(t *testing.T) {
+	t.Parallel()
+	for args, want := range map[string]string{
+		"":                               "headline: 7 turns of 400ms, size 0",
+		"-fill 9 -rounds 2 -seconds 0.5": "fill: 2 turns of 500ms, size 9",
+		"-tail -frozen":                  "-tail and -frozen are two measurements",
+		"-fill 0":                        "use a positive number",
+		"-clients 0":                     "must be positive",
+		"tail":                           `"tail" is not a flag`,
+	} {
+		flags := flag.NewFlagSet("bench", flag.ContinueOnError)
+		flags.SetOutput(io.Discard)
+		m, o, err := parseFlags(flags, strings.Fields(args))
+		got := fmt.Sprintf("%s: %d turns of %v, size %d", m.flag, o.Rounds, o.Turn, o.Size)
+		if err != nil {
+			got = err.Error()
+		}
+		if !strings.Contains(got, want) {
+			t.Errorf("%q: %s", args, got)
+		}
+	}
+}

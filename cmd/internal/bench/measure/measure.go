@@ -1,0 +1,60 @@
+package measure
+
+import (
+	"fmt"
+	"io"
+	"os"
+	"slices"
+	"strings"
+	"text/tabwriter"
+	"time"
+)
+
+// Options say how a measurement is taken.
+type Options struct {
+	Binary   string        // of dynaring
+	Beside   []string      // other binaries of dynaring, which comparisons add as systems
+	Rounds   int           // figures are medians over them
+	Turn     time.Duration // how long one system gets one load in a round
+	Clients  int           // connections
+	Spread   bool          // a comparison connects to all of dynaring's nodes, not to one
+	Size     int           // keys, elements or MiB, as the measurement's flag says
+	Only     string        // a part of the name of what is to be measured
+	Loads    []string      // of a comparison, as SET or GET/16; none: all
+	Markdown bool
+	Port     int    // the first that servers use
+	Dir      string // for data and logs; it is gone in the end
+	Log      string // a file that gets the nodes' logs instead
+}
+
+// AllTurns returns the length of one turn of each round together.
+func (o Options) AllTurns() time.Duration { return time.Duration(o.Rounds) * o.Turn }
+
+// PrintTable prints a table whose first row is its header.
+func (o Options) PrintTable(rows [][]string) { WriteTable(os.Stdout, rows, o.Markdown) }
+
+// WriteTable writes a table whose first row is its header.
+func WriteTable(w io.Writer, rows [][]string, markdown bool) {
+	if !markdown {
+		t := tabwriter.NewWriter(w, 0, 4, 2, ' ', 0)
+		for _, row := range rows {
+			fmt.Fprintln(t, strings.Join(row, "\t"))
+		}
+		t.Flush()
+		return
+	}
+	for i, row := range rows {
+		fmt.Fprintf(w, "| %s |\n", strings.Join(row, " | "))
+		if i == 0 {
+			fmt.Fprintln(w, "|"+strings.Repeat("---|", len(row)))
+		}
+	}
+}
+
+// Median returns the median; of an even number of values, the upper one.
+func Median(all []float64) float64 {
+	if len(all) == 0 {
+		return 0
+	}
+	return slices.Sorted(slices.Values(all))[len(all)/2]
+}

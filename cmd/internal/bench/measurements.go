@@ -1,0 +1,112 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"flag"
+	"fmt"
+	"strconv"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/bench/commands"
+	"github.com/dynaring/dynaring/cmd/internal/bench/compare"
+	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
+	"github.com/dynaring/dynaring/cmd/internal/bench/operations"
+	"github.com/dynaring/dynaring/cmd/internal/bench/pgo"
+)
+
+// measurement is what one run of bench does.
+type measurement struct {
+	flag  string
+	sized bool // the flag takes a number, which becomes Options.Size
+	pace  pace
+	run   func(context.Context, measure.Options) error
+	usage string
+}
+
+// pace is the default of -rounds and -seconds.
+type pace struct {
+	rounds int
+	turn   time.Duration
+}
+
+var (
+	// Many short turns even out the drift of the machine's speed best.
+	short = pace{7, 400 * time.Millisecond}
+	// Rare stalls need longer turns to show.
+	medium = pace{3, 2 * time.Second}
+	long   = pace{5, 3 * time.Second}
+)
+
+// measurements begin with the default.
+var measurements = []measurement{
+	{"headline", false, short, compare.Headline, "compare the rates of eight commands with Kvrocks and Redis (the default)"},
+	{"reads", false, short, compare.Reads, "compare GET at R = 1"},
+	{"durability", false, short, compare.Durability, "compare the durabilities one and always with interval"},
+	{"latency", false, short, compare.Latency, "compare the latency of a single connection"},
+	{"tail", false, medium, compare.Tail, "compare p99.9 under full load"},
+	{"frozen", false, pace{3, 1500 * time.Millisecond}, compare.Frozen, "compare the latency beside a frozen node"},
+	{"uncached", true, pace{7, 600 * time.Millisecond}, compare.Uncached, "compare SET and GET with a cache of so many `MiB`, and ten times as much data"},
+	{"footprint", true, short, compare.Footprint, "compare the memory and the disk space for so many `keys`"},
+	{"scripts", false, short, compare.Scripts, "compare short scripts"},
+	{"others", false, pace{3, 400 * time.Millisecond}, compare.Others, "compare with etcd, a synced Redis, and a single one"},
+	{"tls", false, short, compare.TLS, "compare GET and SET over TLS with plain connections"},
+
+	{"collections", false, long, commands.Collections, "measure hashes and sets, and large ones relative to small ones"},
+	{"lists", false, long, commands.Lists, "measure reads of lists, and capped logs"},
+	{"scores", false, long, commands.Scores, "measure reads of sorted sets, and a rate limiter"},
+	{"streams", false, long, commands.Streams, "measure reads of streams, and trimming"},
+	{"transactions", false, long, commands.Transactions, "measure the latency of transactions, among three nodes and among five"},
+	{"workers", false, long, commands.Workers, "measure workers that take jobs from one queue by a script"},
+	{"passed", true, long, commands.Churn, "measure queues and a stream that so many `elements` have passed, relative to new ones"},
+	{"calls", true, long, commands.LongScripts, "measure scripts and MULTIs of up to so many `calls`, and the bulk operations of BullMQ and Bull"},
+	{"rename", true, long, commands.Renames, "measure RENAME and its like of collections with so many `elements`, and what other clients feel"},
+	{"replies", true, long, commands.Replies, "measure replies of so many `elements`, relative to a tenth of that: time and memory"},
+	{"idle", true, long, commands.Idle, "measure how many cores the nodes take for so many idle `workers` in blocking commands"},
+
+	{"fill", true, long, operations.Fill, "measure how steadily empty clusters take so many new `keys`"},
+	{"backup", true, long, operations.Backup, "measure backup and restore of so many `keys`: time, memory, and what clients feel"},
+	{"join", true, long, operations.Join, "measure how fast a node joins three that hold so many `MiB` (less if the disk lacks room)"},
+	{"refill", false, long, operations.Refill, "measure what clients feel while a wiped node is refilled"},
+	{"space", true, long, operations.Space, "measure how soon disk space comes back after so many `MiB` were deleted, trimmed or have expired"},
+	{"routes", false, long, operations.Routes, "measure requests through a random node, and through clients that know the owners"},
+}
+
+// defineMeasurements defines a flag for each measurement. After parsing, chosen returns the one
+// that was given.
+func defineMeasurements(flags *flag.FlagSet, size *int) (chosen func() (measurement, error)) {
+	var given []measurement
+	for _, m := range measurements {
+		if !m.sized {
+			flags.BoolFunc(m.flag, m.usage, func(string) error { given = append(given, m); return nil })
+			continue
+		}
+		flags.Func(m.flag, m.usage, func(s string) (err error) {
+			if *size, err = strconv.Atoi(s); err != nil || *size < 1 {
+				return errors.New("use a positive number")
+			}
+			given = append(given, m)
+			return nil
+		})
+	}
+	charts := flags.String("charts", ".", "with -figures: the folder that gets the charts")
+	flags.Func("figures", "draw how long requests take over such a `time`, with durability always and one", func(s string) error {
+		length, err := time.ParseDuration(s)
+		given = append(given, measurement{flag: "figures", run: func(ctx context.Context, o measure.Options) error {
+			return operations.DrawFigures(ctx, o, length, *charts)
+		}})
+		return err
+	})
+	flags.Func("pgo", "write a CPU profile of the headline's loads to this `file`, for the compiler", func(file string) error {
+		given = append(given, measurement{flag: "pgo", pace: short, run: func(ctx context.Context, o measure.Options) error {
+			return pgo.Record(ctx, o, file)
+		}})
+		return nil
+	})
+	return func() (measurement, error) {
+		if len(given) > 1 {
+			return measurement{}, fmt.Errorf("-%s and -%s are two measurements: choose one", given[0].flag, given[1].flag)
+		}
+		return append(given, measurements[0])[0], nil
+	}
+}

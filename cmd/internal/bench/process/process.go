@@ -1,0 +1,149 @@
+package process
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"sync"
+	"syscall"
+	"time"
+)
+
+const (
+	// stopLimit is how long a program may take to end cleanly.
+	stopLimit = 10 * time.Second
+	// logTail is how many bytes of its log are shown when a program has ended by itself.
+	logTail = 2 << 10
+)
+
+// Process is a program that was started.
+type Process struct {
+	log   string
+	cmd   *exec.Cmd
+	ended chan struct{}
+}
+
+// Start starts a program that is killed when this process ends. Its output is appended to the
+// file log.
+func Start(log, program string, args ...string) (*Process, error) {
+	f, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
+	if err != nil {
+		return nil, err
+	}
+	defer f.Close()
+	cmd := exec.Command(program, args...)
+	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // ends a frozen one too
+	cmd.Stdout, cmd.Stderr = f, f
+	if err := cmd.Start(); err != nil {
+		return nil, err
+	}
+	ended := make(chan struct{})
+	go func() {
+		cmd.Wait()
+		close(ended)
+	}()
+	return &Process{log: log, cmd: cmd, ended: ended}, nil
+}
+
+// PID returns the process's ID.
+func (p *Process) PID() int { return p.cmd.Process.Pid }
+
+// Stop ends the process cleanly, unless it has ended already.
+func (p *Process) Stop() {
+	p.cmd.Process.Signal(syscall.SIGTERM)
+	select {
+	case <-p.ended:
+	case <-time.After(stopLimit):
+		p.Kill()
+	}
+}
+
+// Kill ends the process as a crash would.
+func (p *Process) Kill() {
+	p.cmd.Process.Kill()
+	<-p.ended
+}
+
+// Restart stops the process, and starts its program again.
+func (p *Process) Restart() error {
+	p.Stop()
+	again, err := Start(p.log, p.cmd.Path, p.cmd.Args[1:]...)
+	if err == nil {
+		*p = *again
+	}
+	return err
+}
+
+// Freeze suspends the process until thaw is called. Its connections stay open, so its peers
+// notice nothing but silence.
+func (p *Process) Freeze() (thaw func()) {
+	p.cmd.Process.Signal(syscall.SIGSTOP)
+	return func() { p.cmd.Process.Signal(syscall.SIGCONT) }
+}
+
+// Group is the processes of one system.
+type Group []*Process
+
+// Stop ends all processes at once.
+func (g Group) Stop() {
+	var all sync.WaitGroup
+	for _, p := range g {
+		all.Go(p.Stop)
+	}
+	all.Wait()
+}
+
+// CheckRunning returns an error with the end of its log if a process has ended.
+func (g Group) CheckRunning() error {
+	for _, p := range g {
+		select {
+		case <-p.ended:
+			log, _ := os.ReadFile(p.log)
+			log = log[max(0, len(log)-logTail):]
+			return fmt.Errorf("%s has ended (%v):\n%s", p.cmd.Path, p.cmd.ProcessState, log)
+		default:
+		}
+	}
+	return nil
+}
+
+// CPUTime returns the processor time that the running processes have taken.
+func (g Group) CPUTime() (sum time.Duration) {
+	for _, p := range g {
+		sum += CPUTime(p.PID())
+	}
+	return sum
+}
+
+// idleShare is the share of a core below which a group counts as idle.
+const idleShare = 0.15
+
+// WaitForIdle returns when the group was idle for a period, and fails after limit.
+func (g Group) WaitForIdle(ctx context.Context, period, limit time.Duration) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, limit, fmt.Errorf("still busy after %v", limit))
+	defer cancel()
+	for {
+		began, before := time.Now(), g.CPUTime()
+		select {
+		case <-ctx.Done():
+			return context.Cause(ctx)
+		case <-time.After(period):
+		}
+		if (g.CPUTime() - before).Seconds() < idleShare*time.Since(began).Seconds() {
+			return nil
+		}
+	}
+}
+
+// Largest returns the highest figure of any process, such as its Memory.
+func (g Group) Largest(figure func(pid int) (int, error)) (largest int, err error) {
+	for _, p := range g {
+		n, err := figure(p.PID())
+		if err != nil {
+			return 0, err
+		}
+		largest = max(largest, n)
+	}
+	return largest, nil
+}

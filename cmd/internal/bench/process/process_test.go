@@ -1,0 +1,41 @@
+package process
+
+import (
+	"path/filepath"
+	"strings"
+	"testing"
+	"time"
+)
+
+func startShell(t *testing.T, script string) *Process {
+	t.Helper()
+	p, err := Start(filepath.Join(t.TempDir(), "log"), "sh", "-c", script)
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(p.Kill)
+	return p
+}
+
+func TestEndIsReportedWithTheLog(t *testing.T) {
+	t.Parallel()
+	p := startShell(t, "echo no such flag; exit 2")
+	<-p.ended
+	if err := (Group{p}).CheckRunning(); err == nil || !strings.Contains(err.Error(), "no such flag") {
+		t.Error(err)
+	}
+}
+
+func TestFrozenProcessIsIdle(t *testing.T) {
+	t.Parallel()
+	g := Group{startShell(t, "while :; do :; done")}
+	for limit := time.Now().Add(time.Minute); g.CPUTime() < 20*time.Millisecond; time.Sleep(time.Millisecond) {
+		if time.Now().After(limit) {
+			t.Fatal("a busy process takes no processor time")
+		}
+	}
+	g[0].Freeze()
+	if err := g.WaitForIdle(t.Context(), 10*time.Millisecond, time.Minute); err != nil {
+		t.Error(err)
+	}
+}

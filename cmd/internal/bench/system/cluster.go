@@ -1,0 +1,167 @@
+package system
+
+import (
+	"context"
+	"crypto/tls"
+	"fmt"
+	"os"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/bench/load"
+	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
+	"github.com/dynaring/dynaring/cmd/internal/bench/process"
+)
+
+// The distances of a node's other ports from its port for clients.
+const (
+	gossipPort = 10 * (iota + 1)
+	clusterPort
+	peerPort
+	tlsPort
+	httpPort
+)
+
+const (
+	// idlePeriod is how long nodes must be idle until their background work counts as done.
+	idlePeriod = 2 * time.Second
+	// cacheSize replaces the default, which is meant for a node that has a machine to itself.
+	cacheSize = "1GiB"
+)
+
+// Cluster is a set of dynaring's nodes that are started and stopped individually. Its durability
+// is interval, unless Args say otherwise.
+type Cluster struct {
+	measure.Options
+	Args  []string // extra flags for every node
+	Nodes process.Group
+
+	tls bool // the nodes have TLS ports too
+}
+
+// Dynaring is a cluster of three nodes of a binary, with extra flags. Its clients use TLS unless
+// config is nil; the flags must then name a certificate.
+func Dynaring(name, binary string, config *tls.Config, args ...string) Spec {
+	return Spec{name, func(s *System, o measure.Options) error {
+		o.Binary = binary
+		c := &Cluster{Options: o, Args: args, tls: config != nil}
+		servers := c.Servers()
+		if c.tls {
+			servers.Addrs, servers.TLS = c.addrsAt(tlsPort), config
+		}
+		if !o.Spread {
+			servers.Addrs = servers.Addrs[:1]
+		}
+		err := c.startNodes(Replicas)
+		s.Nodes, s.Loader, s.ready = c.Nodes, servers, c.founded
+		s.Version = "dynaring " + versionOf(binary, "version")
+		return err
+	}}
+}
+
+// Addr returns a node's address for clients.
+func (c *Cluster) Addr(i int) string { return localAddr(c.Port + i) }
+
+// Addrs returns the initial nodes' addresses for clients.
+func (c *Cluster) Addrs() []string { return c.addrsAt(0) }
+
+// HTTPAddrs returns the initial nodes' addresses for metrics and profiles.
+func (c *Cluster) HTTPAddrs() []string { return c.addrsAt(httpPort) }
+
+func (c *Cluster) addrsAt(distance int) (addrs []string) {
+	for i := range Replicas {
+		addrs = append(addrs, c.Addr(i+distance))
+	}
+	return addrs
+}
+
+// Data returns a node's data directory.
+func (c *Cluster) Data(i int) string { return dataDir(c.Options, i) }
+
+// Servers returns the initial nodes as the target of a closed loop.
+func (c *Cluster) Servers() load.Servers { return load.Servers{Addrs: c.Addrs(), Clients: c.Clients} }
+
+// NodeClient returns a client of one node, going round the nodes.
+func (c *Cluster) NodeClient(number int) redis.UniversalClient {
+	return load.NodeClient(c.Addr(number % len(c.Nodes)))
+}
+
+// ClusterClient returns a client that sends each request to an owner of its key.
+func (c *Cluster) ClusterClient(int) redis.UniversalClient {
+	return redis.NewClusterClient(&redis.ClusterOptions{Addrs: c.addrsAt(clusterPort), Protocol: 2})
+}
+
+// Start starts a node, which joins the others if it is new.
+func (c *Cluster) Start(i int) error {
+	args := []string{
+		"serve", "--name", fmt.Sprintf("n%d", i+1), "--data-dir", c.Data(i),
+		"--durability", "interval", "--cache", cacheSize,
+		"--addr", c.Addr(i), "--gossip-addr", c.Addr(i + gossipPort), "--peer-addr", c.Addr(i + peerPort),
+		"--cluster-addr", c.Addr(i + clusterPort), "--http-addr", c.Addr(i + httpPort),
+	}
+	if c.tls {
+		args = append(args, "--tls-addr", c.Addr(i+tlsPort), "--tls-cluster-addr", "off")
+	}
+	for _, seed := range c.addrsAt(gossipPort) {
+		args = append(args, "--join", seed)
+	}
+	p, err := startNode(c.Options, i, c.Binary, append(args, c.Args...)...)
+	if err != nil {
+		return err
+	}
+	if i == len(c.Nodes) {
+		c.Nodes = append(c.Nodes, nil)
+	}
+	c.Nodes[i] = p
+	return nil
+}
+
+// startNodes starts new nodes until there are n.
+func (c *Cluster) startNodes(n int) (err error) {
+	for err == nil && len(c.Nodes) < n {
+		err = c.Start(len(c.Nodes))
+	}
+	return err
+}
+
+// Bootstrap starts the initial nodes, and returns when they take writes.
+func (c *Cluster) Bootstrap(ctx context.Context) error { return c.Grow(ctx, Replicas) }
+
+// Grow starts new nodes until there are n, and returns when all are members.
+func (c *Cluster) Grow(ctx context.Context, n int) error {
+	if err := c.startNodes(n); err != nil {
+		return err
+	}
+	return waitForNodes(ctx, c.Nodes, c.founded)
+}
+
+// founded founds the cluster if need be, and reports whether all nodes are members and settled.
+func (c *Cluster) founded(ctx context.Context) bool {
+	return initCluster(ctx, c.Addr(0)) && SettledAt(ctx, c.Addr(0), len(c.Nodes))
+}
+
+// Stop ends all nodes, and deletes their data.
+func (c *Cluster) Stop() {
+	c.Nodes.Stop()
+	for i := range c.Nodes {
+		os.RemoveAll(c.Data(i))
+	}
+}
+
+// WaitForIdle waits until the nodes have finished compactions and returned their strays.
+func (c *Cluster) WaitForIdle(ctx context.Context) error {
+	return c.Nodes.WaitForIdle(ctx, idlePeriod, JoinLimit)
+}
+
+// SumOfInfo adds up a field of INFO over the initial nodes.
+func (c *Cluster) SumOfInfo(ctx context.Context, field string) (sum int64, err error) {
+	for _, addr := range c.Addrs() {
+		info, err := InfoOf(ctx, addr)
+		if err != nil {
+			return 0, err
+		}
+		sum += info[field]
+	}
+	return sum, nil
+}

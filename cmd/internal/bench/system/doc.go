@@ -1,0 +1,7 @@
+// Package system starts what is measured: clusters of dynaring, and Kvrocks, Redis and etcd. A
+// Cluster has nodes that a measurement starts and stops; a System hides which server it is, so
+// that a comparison treats all alike.
+//
+// Servers listen on the loopback address only, and keep their default settings unless a Spec says
+// otherwise. A port that is taken is an error: no load may reach a server that was there before.
+package system
