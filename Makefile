@@ -23,18 +23,28 @@ export DYNARING_TEST_CLIENTS ?= required
 # brought in. `make laws` and `make soak` try new seeds.
 export RAPID_SEED ?= 1
 
+# Only the program is compiled with the profile cmd/dynaring/default.pgo. Tests and lint would
+# otherwise compile every package a second time for it.
+export GOFLAGS := $(shell go env GOFLAGS) -pgo=off
+
 # `make test`, and the tests that build programs, use the same flags, so that each package is
 # compiled once. Paths are trimmed, so that the build cache serves every checkout, and debug
 # information is left out.
-checks layers lint test-bench units smoke test-faults sim blackbox: export GOFLAGS := $(shell go env GOFLAGS) -trimpath -gcflags=all=-dwarf=false
+checks layers lint test-bench units smoke test-faults sim blackbox: export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 
 .PHONY: help
 help: ## List the targets
 	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
+BUILD := go build -pgo=auto -ldflags '-X main.version=$(VERSION)'
+
 .PHONY: build
 build: ## Build bin/dynaring
-	go build -ldflags '-X main.version=$(VERSION)' -o bin/dynaring ./cmd/dynaring
+	$(BUILD) -o bin/dynaring ./cmd/dynaring
+
+.PHONY: build-nocgo
+build-nocgo: ## Build bin/dynaring-nocgo, a static binary: Pebble's cache is then on Go's heap
+	CGO_ENABLED=0 $(BUILD) -o bin/dynaring-nocgo ./cmd/dynaring
 
 .PHONY: run
 run: build ## Run a cluster of three nodes on ports 7001, 7002 and 7003
@@ -149,13 +159,36 @@ benchtool: ## Build bin/bench, which runs single benchmarks: see bin/bench -help
 # A module of its own, so that bench builds without etcd.
 ETCD := go -C $(BENCH)/etcdload build -o $(CURDIR)/bin
 
+.PHONY: kvrocks
+kvrocks: ## Install Kvrocks in bin, if micromamba is there; bench leaves it out otherwise
+	@command -v kvrocks >/dev/null || [ -x bin/kvrocks ] || \
+	  { command -v micromamba >/dev/null && micromamba create -y -q -p $(CURDIR)/bin/conda -c conda-forge 'kvrocks=2.14' >&2 && ln -sf conda/bin/kvrocks bin/; } || \
+	  echo "Kvrocks is not in PATH, and micromamba is missing or has failed: bench will leave it out" >&2
+
 .PHONY: peers
-peers: ## Build etcd, for bench to compare with; bench leaves it out if it cannot be had
+peers: kvrocks ## Kvrocks and etcd, for bench to compare with; bench leaves out what cannot be had
 	@$(ETCD)/etcdload . && $(ETCD)/etcd go.etcd.io/etcd/server/v3 || echo "etcd cannot be built: bench will leave it out" >&2
 
+.PHONY: headline
+headline: kvrocks build benchtool ## The rates of eight commands beside Kvrocks and Redis, as Markdown (BESIDE another binary): five minutes
+	bin/bench -markdown $(addprefix -beside ,$(BESIDE))
+
+.PHONY: pgo
+pgo: build benchtool ## Renew cmd/dynaring/default.pgo, the profile by which the compiler optimizes: two minutes
+	bin/bench -pgo cmd/dynaring/default.pgo
+
 .PHONY: bench
-bench: deps peers build benchtool ## Compare with Redis and etcd, and all else in docs/reference/performance.md (FILL keys, PASSED elements, JOIN MB, FIGURES 10m): three hours
-	bin/bench -rounds $(ROUNDS)
+bench: deps peers headline build-nocgo ## All of docs/reference/performance.md (FILL keys, PASSED elements, JOIN MB, FIGURES 10m): three hours
+	bin/bench -reads
+	bin/bench -durability
+	bin/bench -latency
+	bin/bench -tail
+	bin/bench -frozen
+	bin/bench -only dynaring -beside bin/dynaring-nocgo -loads SET,GET,INCR,SET/16,GET/16,INCR/16
+	bin/bench -uncached 32 -beside bin/dynaring-nocgo
+	bin/bench -footprint 500000 -beside bin/dynaring-nocgo
+	bin/bench -scripts
+	bin/bench -others
 	bin/bench -rounds $(ROUNDS) -refill
 	bin/bench -fill $(FILL)
 	bin/bench -join $(JOIN)
@@ -165,7 +198,7 @@ bench: deps peers build benchtool ## Compare with Redis and etcd, and all else i
 	bin/bench -rounds $(ROUNDS) -scores
 	bin/bench -rounds $(ROUNDS) -streams
 	bin/bench -rounds $(ROUNDS) -passed $(PASSED)
-	bin/bench -rounds $(ROUNDS) -scripts
+	bin/bench -rounds $(ROUNDS) -workers
 	bin/bench -calls 100000
 	bin/bench -rename 1000000
 	bin/bench -rounds $(ROUNDS) -transactions
@@ -176,7 +209,7 @@ bench: deps peers build benchtool ## Compare with Redis and etcd, and all else i
 	bin/bench -rounds $(ROUNDS) -backup 10000000
 	bin/bench -figures $(FIGURES) -charts docs/images
 	go test ./antientropy -run '^$$' -bench Million
-	bin/bench -rounds $(ROUNDS) -tls
+	bin/bench -tls
 
 .PHONY: scale
 scale: ## Rings and gossip of a cluster of MEMBERS (1000), as in docs/design/ring.md: takes 20 GB, and half an hour

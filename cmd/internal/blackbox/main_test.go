@@ -51,7 +51,8 @@ func build(dir string) error {
 	}
 	root = filepath.Dir(strings.TrimSpace(string(mod)))
 	binary = filepath.Join(dir, "node-under-test")
-	args := []string{"build", "-o", binary, "-ldflags", "-w -X main.version=v0.0.0-blackbox"}
+	// With the profile, every package would be compiled a second time.
+	args := []string{"build", "-pgo=off", "-o", binary, "-ldflags", "-w -X main.version=v0.0.0-blackbox"}
 	if raceEnabled {
 		args = append(args, "-race")
 	}

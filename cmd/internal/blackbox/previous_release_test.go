@@ -55,7 +55,7 @@ func binaryOf(t *testing.T, commit string) string {
 	fresh := fmt.Sprintf("%s.%d", kept, os.Getpid())
 	// The flags are those of all other builds, so that packages which both releases use are
 	// compiled already.
-	cmd := exec.Command("go", "build", "-ldflags", "-w -X main.version=previous", "-o", fresh, "./cmd/dynaring")
+	cmd := exec.Command("go", "build", "-pgo=off", "-ldflags", "-w -X main.version=previous", "-o", fresh, "./cmd/dynaring")
 	cmd.Dir = source
 	if out, err := cmd.CombinedOutput(); err != nil {
 		t.Fatalf("build an earlier release: %v\n%s", err, out)
