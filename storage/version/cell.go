@@ -77,6 +77,8 @@ func Merge(a, b *Cell) *Cell {
 		return a
 	case a.Collection != nil || b.Collection != nil:
 		return mergeCollections(a, b)
+	case len(a.Versions) == 1 && len(b.Versions) == 0 && len(b.Contributions) == 1: // the delta of an INCR
+		return a.mergeContribution(b.Contributions[0])
 	}
 	if len(a.Contributions)+len(b.Contributions) == 0 && len(a.Versions) == 1 && len(b.Versions) == 1 {
 		// Nearly every merge: one write replaces another.

@@ -142,10 +142,39 @@ func (c *Cell) Increment(m Mint, by int64) (next, delta *Cell, number int64, err
 		return nil, nil, 0, ErrOverflow
 	}
 	own := c.nextContribution(m, by, s.Version.Dot, was)
-	if delta = NewCell(nil, []Contribution{own}); made != nil {
-		delta = made.withContributions(delta.Contributions)
+	if made != nil {
+		delta = made.withContributions([]Contribution{own})
+	} else {
+		delta = NewCell(nil, []Contribution{own})
 	}
-	return c.withContributions(mergeContributions(c.Contributions, delta.Contributions)), delta, number + by, nil
+	return c.mergeContribution(own), delta, number + by, nil
+}
+
+// singleCounter holds a counter in one allocation. Nearly every counter has one version, and one
+// contribution: that of its slot's leader.
+type singleCounter struct {
+	singleCell
+	contribution [1]Contribution
+}
+
+// newSingleCounter returns the cell that holds t and a copy of v.
+func newSingleCounter(v *Version, t Contribution) *Cell {
+	c := &singleCounter{contribution: [1]Contribution{t}}
+	c.one[0], c.Versions, c.Contributions = *v, c.one[:], c.contribution[:]
+	c.encode()
+	return &c.Cell
+}
+
+// mergeContribution returns c merged with t: c itself if it has t, or a later state of it.
+func (c *Cell) mergeContribution(t Contribution) *Cell {
+	held := c.contributionOf(t.Actor)
+	switch {
+	case held != nil && compareContributions(*held, t) >= 0:
+		return c
+	case held != nil && len(c.Contributions) == 1 && len(c.Versions) == 1 && c.Collection == nil:
+		return newSingleCounter(&c.Versions[0], t)
+	}
+	return c.withContributions(mergeContributions(c.Contributions, []Contribution{t}))
 }
 
 func (c *Cell) withContributions(contributions []Contribution) *Cell {
