@@ -15,7 +15,11 @@ const (
 	// Sorted sets are split earlier: to read a few members in order from an unsplit cell, a
 	// command has to sort all of them.
 	sortedBytes = 4 << 10
-	// Lists and streams are split earlier still, because their heads cache both ends.
+	// A sorted set that grows write by write is split from where rewriting its cell costs more than
+	// a member's rows. One that was written at once may never change, and is cheaper as one row.
+	growingBytes  = 1 << 10
+	growingFields = 32
+	// Lists and streams are split from fewer elements, because their heads cache both ends.
 	orderedBytes  = 2 << 10
 	orderedFields = version.EndCacheLen
 )
@@ -24,7 +28,10 @@ const (
 func splitThreshold(c *version.Cell) (bytes, fields int) {
 	switch c.Kind() {
 	case version.SortedSet:
-		return sortedBytes, splitFields
+		if c.IsWrittenAtOnce() {
+			return sortedBytes, splitFields
+		}
+		return growingBytes, growingFields
 	case version.List, version.Stream:
 		return orderedBytes, orderedFields
 	}

@@ -31,6 +31,12 @@ func (c *Cell) Kind() Kind {
 // NumFields returns how many fields the cell itself has.
 func (c *Cell) NumFields() int { return len(c.fields()) }
 
+// IsWrittenAtOnce reports whether all fields of a collection's kind have the same timestamp.
+func (c *Cell) IsWrittenAtOnce() bool {
+	k := c.of(c.Kind())
+	return k.oldest == k.latest
+}
+
 // Size returns about how many bytes the cell takes, with all of its fields.
 func (c *Cell) Size() int {
 	if c != nil && c.Collection != nil && c.RowSet > 0 {
