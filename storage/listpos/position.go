@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"math"
 	"math/bits"
+	"slices"
 )
 
 const (
@@ -30,6 +31,9 @@ func Left(first []byte, time, writer uint64) []byte {
 	}
 	return appendTo(nil, block, writer)
 }
+
+// IsLeft reports whether a position lies in the half that pushes to the left end use.
+func IsLeft(pos []byte) bool { return blockOf(pos) < middle }
 
 // Between returns a position between two neighbours, a and b.
 //
@@ -58,6 +62,7 @@ func Between(a, b []byte, bIsNewer bool, writer uint64) (pos []byte) {
 }
 
 func appendTo(pos []byte, block, writer uint64) []byte {
+	pos = slices.Grow(pos, size)
 	return binary.BigEndian.AppendUint64(binary.BigEndian.AppendUint64(pos, block), writer)
 }
 

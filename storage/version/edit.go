@@ -110,8 +110,11 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 // changesBy returns the changes that are not skipped for an actor.
 func (e *Edit) changesBy(a Actor) []FieldChange {
 	unless := func(c FieldChange) bool { return c.SkipFor == a && a != (Actor{}) }
-	if !slices.ContainsFunc(e.Changes, unless) {
+	switch at := slices.IndexFunc(e.Changes, unless); at {
+	case -1:
 		return e.Changes
+	case len(e.Changes) - 1: // as in nearly every XADD
+		return e.Changes[:at]
 	}
 	return slices.DeleteFunc(slices.Clone(e.Changes), unless)
 }

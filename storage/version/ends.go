@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/listpos"
 )
 
 // Nearly all commands on a list or stream work at its ends. So the head of a large one caches
@@ -38,6 +39,17 @@ type ends [2]end
 // covers reports whether the end knows if there is an element of that name.
 func (e *end) covers(name []byte, side int) bool {
 	return e.bound != nil && (outside(name[1:], e.bound, side) || e.cache.n > 0 && !outside(e.cache.name(e.cache.n-1), name, side))
+}
+
+// pushedTo returns the side beyond whose bound all the sorted elements lie, as those of a push do.
+// It tries only the side that the first name suggests, so that a push touches no memory of the
+// other end. ok is false if that fails.
+func (e *ends) pushedTo(first, last []byte) (side int, ok bool) {
+	innermost := first
+	if side = 1; Kind(first[0]) == List && listpos.IsLeft(first[1:]) {
+		side, innermost = 0, last
+	}
+	return side, e[side].bound != nil && outside(innermost[1:], e[side].bound, side)
 }
 
 // isAffectedBy reports whether a change to the element of that name changes this end.
@@ -105,14 +117,20 @@ func (c *Collection) updateEnds(changed []Field, was *Collection, begin Timestam
 	for len(some) > 0 && !some[len(some)-1].IsElement() {
 		some = some[:len(some)-1] // a stream's metadata sorts after its entries
 	}
-	var now ends
-	switch {
-	case n > 0 && len(some) == 0:
+	if n > 0 && len(some) == 0 {
 		return
-	case n > 0:
-		now = *c.ends
 	}
-	c.ends = &ends{now[0].applyChanges(some, 0, n, begin), now[1].applyChanges(some, 1, n, begin)}
+	now, pushedSide, isPush := new(ends), 0, false
+	if n > 0 {
+		*now = *c.ends
+		pushedSide, isPush = now.pushedTo(some[0].Name, some[len(some)-1].Name)
+	}
+	for side := range now {
+		if !isPush || side == pushedSide || now[side].cache.n == n {
+			now[side] = now[side].applyChanges(some, side, n, begin)
+		}
+	}
+	c.ends = now
 }
 
 // HasEnds reports whether the cell is the head of a large list or stream.
@@ -123,11 +141,18 @@ func (c *Cell) HasEnds() bool {
 // IsAtEnd reports whether a head's end caches tell if an element exists, so that its row need
 // not be read.
 func (c *Cell) IsAtEnd(f *Field) bool {
-	return c.ends != nil && f.IsElement() && (c.ends[0].covers(f.Name, 0) || c.ends[1].covers(f.Name, 1)) && !c.HasExpiredFields()
+	if c.ends == nil || !f.IsElement() || c.HasExpiredFields() {
+		return false
+	}
+	_, isNew := c.ends.pushedTo(f.Name, f.Name)
+	return isNew || c.ends[0].covers(f.Name, 0) || c.ends[1].covers(f.Name, 1)
 }
 
 // AtEnd returns an element for which IsAtEnd is true, or nil if it does not exist.
 func (c *Cell) AtEnd(f *Field) *Field {
+	if _, isNew := c.ends.pushedTo(f.Name, f.Name); isNew {
+		return nil
+	}
 	for side := range c.ends {
 		if e := &c.ends[side]; e.cache.n > 0 && !outside(f.Name[1:], e.bound, side) && e.covers(f.Name, side) {
 			if i, found := e.cache.search(f.Name, side); found {

@@ -136,7 +136,43 @@ func TestEndsOfLists(t *testing.T) {
 			whole = next
 		}
 		checkEnds(t, l.head, whole)
+		checkWalkEnds(t, l.head, whole)
 	})
+}
+
+// checkWalkEnds checks that a walk over the end caches, followed by one over the range that it
+// leaves, visits each element of a range once, in order.
+func checkWalkEnds(t *rapid.T, head, whole *Cell) {
+	first, behind := whole.ElementPositions()
+	bounds := [][]byte{first, behind}
+	for _, f := range whole.Fields {
+		bounds = append(bounds, f.Name)
+	}
+	from, to := rapid.SampledFrom(bounds).Draw(t, "from"), rapid.SampledFrom(bounds).Draw(t, "to")
+	for _, back := range []bool{false, true} {
+		namesIn := func(from, to []byte) (names []string) {
+			for _, f := range whole.Fields {
+				if bytes.Compare(f.Name, from) >= 0 && bytes.Compare(f.Name, to) < 0 {
+					names = append(names, string(f.Name))
+				}
+			}
+			if back {
+				slices.Reverse(names)
+			}
+			return names
+		}
+		var got []string
+		restFrom, restTo, done := head.WalkEnds(from, to, back, func(f *Field) bool {
+			got = append(got, string(f.Name))
+			return true
+		})
+		if !done {
+			got = append(got, namesIn(restFrom, restTo)...)
+		}
+		if want := namesIn(from, to); !slices.Equal(got, want) {
+			t.Fatalf("the walk (back: %v) visits %x, and should visit %x", back, got, want)
+		}
+	}
 }
 
 // checkEnds compares all that a head says of its ends with the whole list.

@@ -39,8 +39,8 @@ func (s Visible) Value() []byte {
 	return s[0].Value
 }
 
-func (v View) visibleVersions(f *Field) Visible {
-	best := f.newest(v.generation)
+func (g Generation) visibleVersions(f *Field) Visible {
+	best := f.newest(g)
 	switch {
 	case best == nil:
 		return nil
@@ -49,7 +49,7 @@ func (v View) visibleVersions(f *Field) Visible {
 	}
 	out := Visible{*best}
 	for i := range f.Live {
-		if w := &f.Live[i]; w != best && !w.Removed && v.generation.Contains(w) {
+		if w := &f.Live[i]; w != best && !w.Removed && g.Contains(w) {
 			out = append(out, *w)
 		}
 	}
@@ -58,42 +58,45 @@ func (v View) visibleVersions(f *Field) Visible {
 
 // Lookup returns the visible versions of a field.
 func (v View) Lookup(name []byte) Visible {
-	f := newField(v.Kind, name)
+	var known *Field
 	if v.source != nil {
-		if known := v.source.LoadField(&f); known != nil {
-			return v.visibleVersions(known)
-		}
+		f := newField(v.Kind, name)
+		known = v.source.LoadField(&f)
+	} else {
+		known = v.field(name)
+	}
+	if known == nil {
 		return nil
 	}
-	if at, found := search(v.fields, &f); found {
-		return v.visibleVersions(&v.fields[at])
-	}
-	return nil
+	return v.generation.visibleVersions(known)
 }
 
 // Walk calls fn with the visible fields of a list or stream whose names are in [from, to), in
 // order or backwards, until fn returns false.
 func (v View) Walk(from, to []byte, back bool, fn func(name []byte, s Visible) bool) {
-	visit := func(f *Field) bool {
-		s := v.visibleVersions(f)
-		return s == nil || fn(f.Name[1:], s)
-	}
+	generation := v.generation // so that the closure does not move v to the heap
 	if v.source != nil {
-		k := []byte{byte(v.Kind)}
-		v.source.Walk(append(k[:1:1], from...), append(k[:1:1], to...), back, visit)
+		k, n := []byte{byte(v.Kind)}, 1+len(from)
+		both := slices.Concat(k, from, k, to)
+		v.source.Walk(both[:n:n], both[n:], back, func(f *Field) bool { return generation.visit(f, fn) })
 		return
 	}
 	first, end := v.before(from), v.before(to)
 	for i := range max(0, end-first) {
-		if at := first + i; back {
+		at := first + i
+		if back {
 			at = end - 1 - i
-			if !visit(&v.fields[at]) {
-				return
-			}
-		} else if !visit(&v.fields[at]) {
+		}
+		if !generation.visit(&v.fields[at], fn) {
 			return
 		}
 	}
+}
+
+// visit calls fn with a field, unless it is invisible, and reports whether the walk goes on.
+func (g Generation) visit(f *Field, fn func(name []byte, s Visible) bool) bool {
+	s := g.visibleVersions(f)
+	return s == nil || fn(f.Name[1:], s)
 }
 
 // before returns how many of the fields come before a name.
@@ -134,23 +137,16 @@ func (c *Cell) WalkEnds(from, to []byte, back bool, fn func(f *Field) bool) (res
 	if !c.HasEnds() || c.ends == nil || c.HasExpiredFields() || bytes.Compare(from, first) < 0 || bytes.Compare(to, behind) > 0 {
 		return from, to, false
 	}
-	first, behind = c.VisiblePositions()
-	if bytes.Compare(from, first) < 0 {
-		from = first
-	}
-	if bytes.Compare(to, behind) > 0 {
-		to = behind
-	}
 	side := 0 // where the walk begins
 	if back {
 		side = 1
 	}
-	begin, end := c.ends[side].cache, c.ends[1-side].cache
-	visit := func(e endCache, i int) bool {
-		name := e.name(i)
-		return bytes.Compare(name, from) < 0 || bytes.Compare(name, to) >= 0 || fn(e.field(i))
-	}
-	if n := end.n; n > 0 && (!back && bytes.Compare(from, end.name(n-1)) >= 0 || back && bytes.Compare(to, end.name(n-1)) <= 0) {
+	begin, end, total := c.ends[side].cache, c.ends[1-side].cache, c.NumElements()
+	inRange := func(name []byte) bool { return bytes.Compare(name, from) >= 0 && bytes.Compare(name, to) < 0 }
+	visit := func(e endCache, i int) bool { return !inRange(e.name(i)) || fn(e.field(i)) }
+	// A walk from the outermost element, as in every XADD, touches no memory of the far end.
+	fromOutermost := begin.n > 0 && inRange(begin.name(0))
+	if n := end.n; n > 0 && (n == total || !fromOutermost && end.reaches(from, to, back)) {
 		for n > 0 && visit(end, n-1) {
 			n--
 		}
@@ -161,15 +157,31 @@ func (c *Cell) WalkEnds(from, to []byte, back bool, fn func(f *Field) bool) (res
 			return from, to, true
 		}
 	}
+	first, behind = c.VisiblePositions()
 	switch n := begin.n; {
-	case n == c.NumElements():
+	case n == total:
 		return from, to, true
-	case n > 0 && back && bytes.Compare(to, begin.name(n-1)) > 0:
-		to = begin.name(n - 1)
-	case n > 0 && !back && bytes.Compare(from, begin.name(n-1)) <= 0:
-		from = append(begin.name(n-1), 0) // a copy
+	case n > 0 && back:
+		behind = begin.name(n - 1)
+	case n > 0:
+		first = append(begin.name(n-1), 0) // a copy
+	}
+	if bytes.Compare(from, first) < 0 {
+		from = first
+	}
+	if bytes.Compare(to, behind) > 0 {
+		to = behind
 	}
 	return from, to, false
+}
+
+// reaches reports whether a walk over [from, to) that moves towards this end, which is not empty,
+// begins within the cached elements.
+func (e endCache) reaches(from, to []byte, back bool) bool {
+	if back {
+		return bytes.Compare(to, e.name(e.n-1)) <= 0
+	}
+	return bytes.Compare(from, e.name(e.n-1)) >= 0
 }
 
 // Index describes a secondary index over the stream fields whose names begin with Prefix, keyed

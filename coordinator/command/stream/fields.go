@@ -28,7 +28,12 @@ const (
 )
 
 // EntryKey returns the name of an entry's field.
-func EntryKey(id ID) []byte { return appendID([]byte{entryName}, id) }
+func EntryKey(id ID) []byte { return nameWithID(entryName, id) }
+
+// nameWithID returns the name that consists of its first byte and an ID.
+func nameWithID(first byte, id ID) []byte {
+	return appendID(append(make([]byte, 0, 1+idSize+1), first), id) // Entries appends one more
+}
 
 // Entries returns the names of all entries from one id to another: [from, to).
 func Entries(from, to ID) (first, behind []byte) {
@@ -100,7 +105,7 @@ func DecodeState(all version.Visible) (s State) {
 }
 
 // RunKey returns the name of the field for a [Run] that begins at an ID.
-func RunKey(id ID) []byte { return appendID([]byte{runName}, id) }
+func RunKey(id ID) []byte { return nameWithID(runName, id) }
 
 // IsRun reports whether a field is a run.
 func IsRun(name []byte) bool { return name[0] == runName }

@@ -52,12 +52,18 @@ func (s streamView) eachEntry(from, to stream.ID, back bool, fn func(e entry) bo
 
 // edgeEntry returns the first or the last entry.
 func (s streamView) edgeEntry(last bool) (found entry) {
-	s.eachEntry(stream.ID{}, stream.Last, last, func(e entry) bool {
-		found = e
+	if s.NumEntries() == 0 {
+		return entry{}
+	}
+	s.Walk(firstEntryName, behindEntryNames, last, func(name []byte, v version.Visible) bool {
+		found = entry{stream.IDOf(name), v}
 		return false
 	})
 	return found
 }
+
+// The names of all entries lie in [firstEntryName, behindEntryNames).
+var firstEntryName, behindEntryNames = stream.Entries(stream.ID{}, stream.Last)
 
 // entryByID returns the entry with an ID.
 func (s streamView) entryByID(id stream.ID) entry {

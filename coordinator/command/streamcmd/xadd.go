@@ -1,6 +1,8 @@
 package streamcmd
 
 import (
+	"slices"
+
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
@@ -160,8 +162,8 @@ func xAdd(tx *command.Tx, c *command.Call) command.Reply {
 		grows += len(arg)
 	}
 	gone, all := a.victims(s, id, now.Added)
-	e.Changes = command.Removals(gone)
-	if all { // the trim removes the new entry too
+	e.Changes = slices.Grow(command.Removals(gone), 2) // the entry and its run
+	if all {                                           // the trim removes the new entry too
 		e.Changes = append(e.Changes, stateChange(now))
 	} else {
 		value := stream.AppendEntry(make([]byte, 0, grows+4*len(a.pairs)), now.Added, a.pairs)
