@@ -40,12 +40,12 @@ type group struct {
 	splits         int                   // how many of changes are splits
 	loader         collection.Loader     // see loaderFor
 	loaderRows     groupRows
-	diskFull       error              // not nil: only writes that free space are accepted
-	arena          version.FieldArena // for the cells of elements
-	keysPerSlot    *perSlot           // see evictMultiKeySlots
-	staged         []*staged          // offered by the current task
-	adopted        []*staged          // staged collections whose heads are pending
-	tx             CellTx             // of the current operation
+	diskFull       error // not nil: only writes that free space are accepted
+	arena          collection.Arena
+	keysPerSlot    *perSlot  // see evictMultiKeySlots
+	staged         []*staged // offered by the current task
+	adopted        []*staged // staged collections whose heads are pending
+	tx             CellTx    // of the current operation
 
 	// isTxn marks a transaction's private group (prepare.go). Such a group is never stored, and
 	// never changes the cache.

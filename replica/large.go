@@ -32,7 +32,7 @@ func (s *groupRows) Walk(from, to []byte, back bool, fn storage.Visit) error {
 // Field returns a field's cell with the group's changes. The row becomes pending, unless it is an
 // element's.
 func (s *groupRows) Field(row []byte, rowSet uint32, f *version.Field) (*version.Cell, error) {
-	g, key := s.g, s.g.r.fieldKey(row, rowSet, f)
+	g, key := s.g, s.g.fieldKey(row, rowSet, f)
 	if key.Uncached {
 		if _, p := g.findPending(key); p != nil {
 			return p.cell, nil
@@ -45,6 +45,16 @@ func (s *groupRows) Field(row []byte, rowSet uint32, f *version.Field) (*version
 		return nil, err
 	}
 	return p.cell, nil
+}
+
+// fieldKey is [Replica.fieldKey] for a key that is needed only until the group is reset.
+func (g *group) fieldKey(row []byte, rowSet uint32, f *version.Field) cache.Key {
+	if g.isTxn { // a script may read any number of fields before its group is reset
+		return g.r.fieldKey(row, rowSet, f)
+	}
+	k := g.r.cache.Key(g.arena.FieldRow(row, rowSet, f))
+	k.Uncached = f.IsElement()
+	return k
 }
 
 // loaderFor returns a loader for head, which is a state of the pending row p. The group has only one
@@ -135,7 +145,7 @@ func (g *group) writeCollection(key cache.Key, slot uint16, was, next *version.C
 		return err
 	case next.IsLarge():
 		if p.changesTo(next) == nil {
-			g.addChanges(p, &collection.Changes{Row: p.key.Row, Slot: p.slot, RowSet: next.RowSet})
+			g.addChanges(p, g.arena.NewChanges(p.key.Row, p.slot, next.RowSet))
 		}
 		stream := g.r.indexes.BeginStreamWrite(key.Row, next)
 		if err := g.setFields(p.changes, stream, was, next); err != nil {
@@ -191,7 +201,7 @@ func (g *group) setFields(c *collection.Changes, stream *collection.StreamWrite,
 	fields := next.Unload()
 	g.pending = slices.Grow(g.pending, len(fields))
 	for i := range fields {
-		f, key := &fields[i], g.r.fieldKey(c.Row, next.RowSet, &fields[i])
+		f, key := &fields[i], g.fieldKey(c.Row, next.RowSet, &fields[i])
 		if key.Uncached {
 			g.setElement(c, key, was, f)
 			continue
@@ -228,7 +238,7 @@ func (g *group) setElement(c *collection.Changes, key cache.Key, was *version.Ce
 			p.stored = storedElement
 		}
 	}
-	g.setField(c, p, g.arena.Cell(*f))
+	g.setField(c, p, g.arena.FieldCell(*f))
 }
 
 // setField makes next the pending content of a field's row.

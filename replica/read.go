@@ -266,8 +266,7 @@ func (c rowCache) CurrentField(row []byte, rowSet uint32, f *version.Field) (*ve
 
 // fieldKey returns the cache key of a field's row. row is the collection's own row.
 func (r *Replica) fieldKey(row []byte, rowSet uint32, f *version.Field) cache.Key {
-	var buf [128]byte
-	k := r.cache.Key(rowkey.AppendField(nil, row, rowSet, f.AppendPosition(buf[:0])))
+	k := r.cache.Key(collection.AppendFieldRow(nil, row, rowSet, f))
 	k.Uncached = f.IsElement()
 	return k
 }
@@ -337,8 +336,12 @@ func (r *Replica) prefetchFields(row cache.Key, fields []version.Field) {
 	}
 }
 
-// mergeNeedsStore reports whether merging c into the large collection in row needs uncached fields.
+// mergeNeedsStore reports whether merging c into the large collection in row needs fields that
+// are not cached, and may be stored.
 func (r *Replica) mergeNeedsStore(row cache.Key, c *version.Cell) bool {
+	if len(c.Fields) == 1 && c.Fields[0].IsElement() {
+		return false // a push or a pop, which saves the look-up of the head
+	}
 	head, _ := r.cache.PeekContent(row)
 	if !head.Cell.IsLarge() {
 		return false
@@ -347,7 +350,12 @@ func (r *Replica) mergeNeedsStore(row cache.Key, c *version.Cell) bool {
 		if f.IsElement() {
 			return false // the cache does not keep elements
 		}
-		ok, _, _ := r.cache.Peek(r.fieldKey(row.Row, head.Cell.RowSet, &f))
+		var buf [128]byte
+		key := r.cache.Key(collection.AppendFieldRow(buf[:0], row.Row, head.Cell.RowSet, &f))
+		if r.filters.Absent(key) {
+			return false
+		}
+		ok, _, _ := r.cache.Peek(key)
 		return !ok
 	})
 }

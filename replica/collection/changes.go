@@ -144,16 +144,16 @@ func (c *Changes) WriteTable(table *storage.Table, named func(row []byte)) (firs
 }
 
 // positionChanges returns the positions that an overlay adds and removes, among those whose first
-// byte is kind.
+// byte is kind. They are copies: the rank index keeps them, and rows may come from an [Arena].
 func (c *Changes) positionChanges(o *overlay.Overlay, kind byte) (added, removed [][]byte) {
 	prefix := rowkey.FieldPrefixLen(c.Row)
 	for change := range o.Changes() {
 		switch position := change.Row[prefix:]; {
 		case position[0] != kind || change.Present == change.Stored:
 		case change.Present:
-			added = append(added, position)
+			added = append(added, bytes.Clone(position))
 		default:
-			removed = append(removed, position)
+			removed = append(removed, bytes.Clone(position))
 		}
 	}
 	return added, removed

@@ -68,7 +68,8 @@ func (c *Changes) ApplyMoves(prev, next *version.Cell, stored Rows) *version.Cel
 		return next
 	}
 	if newGeneration {
-		c.order, c.orderCleared, c.splitInOrder = overlay.Overlay{}, true, true
+		c.order.Reset()
+		c.orderCleared, c.splitInOrder = true, true
 	}
 	for _, m := range moves {
 		c.orderOverlay().Put(overlay.Change{Row: m.row, Present: m.added, Stored: !m.added})

@@ -36,7 +36,7 @@ func (s StoredRows) Walk(from, to []byte, back bool, fn storage.Visit) error {
 
 // Field implements [Rows].
 func (s StoredRows) Field(row []byte, rowSet uint32, f *version.Field) (*version.Cell, error) {
-	return ReadCell(s.From, rowkey.AppendField(nil, row, rowSet, f.AppendPosition(nil)))
+	return ReadCell(s.From, AppendFieldRow(nil, row, rowSet, f))
 }
 
 // noRows is the [overlay.Walker] of a collection that the store does not have.
@@ -45,6 +45,12 @@ func noRows([]byte, []byte, bool, storage.Visit) error { return nil }
 // RowPrefix returns the prefix of all rows of a row set. It also names a list in the rank index.
 func RowPrefix(row []byte, rowSet uint32) []byte {
 	return rowkey.AppendField(nil, row, rowSet, nil)
+}
+
+// AppendFieldRow appends the row of a field to dst. row is the key's row.
+func AppendFieldRow(dst, row []byte, rowSet uint32, f *version.Field) []byte {
+	dst = slices.Grow(dst, rowkey.FieldPrefixLen(row)+f.PositionLen())
+	return f.AppendPosition(rowkey.AppendField(dst, row, rowSet, nil))
 }
 
 // ReadCell returns the cell in one row, bypassing the cache, or nil if there is no such row.

@@ -9,12 +9,15 @@ import (
 
 // Overlay is the changes to a set of rows. The zero Overlay has none. It is not for concurrent use.
 type Overlay struct {
-	blocks []block // in the order of their rows; none is empty
-	empty  []span  // ranges in which the merged view has no row; sorted and disjoint
+	blocks []block  // in the order of their rows; none is empty
+	empty  []span   // ranges in which the merged view has no row; sorted and disjoint
+	spare  []Change // the first block's initial memory, which Reset keeps
 }
 
-// maxBlock is how many changes a block has before it is split.
-const maxBlock = 128
+const (
+	firstBlock = 4   // the initial capacity of the first block
+	maxBlock   = 128 // how many changes a block has before it is split
+)
 
 type block struct {
 	changes []Change
@@ -47,7 +50,10 @@ func (o *Overlay) Put(c Change) {
 		o.fill(c.Row)
 	}
 	if len(o.blocks) == 0 {
-		o.blocks = append(o.blocks, block{changes: append(make([]Change, 0, 4), c), growth: c.growth()})
+		if o.spare == nil {
+			o.spare = make([]Change, 0, firstBlock)
+		}
+		o.blocks = append(o.blocks, block{changes: append(o.spare, c), growth: c.growth()})
 		return
 	}
 	at, found := o.find(c.Row)
@@ -66,6 +72,16 @@ func (o *Overlay) Put(c Change) {
 		b.changes, b.growth = b.changes[:maxBlock/2], b.growth-upper.growth
 		o.blocks = slices.Insert(o.blocks, at.block+1, upper)
 	}
+}
+
+// Reset removes all changes. It keeps enough memory for a few new ones.
+func (o *Overlay) Reset() {
+	if len(o.blocks) > 1 {
+		o.blocks = nil
+	}
+	clear(o.blocks)
+	clear(o.spare[:cap(o.spare)])
+	o.blocks, o.empty = o.blocks[:0], nil
 }
 
 // Changes returns all changes, in the order of their rows.

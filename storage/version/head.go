@@ -64,6 +64,14 @@ func (f *Field) AppendPosition(dst []byte) []byte {
 	return append(binary.BigEndian.AppendUint64(append(dst, f.Name[0]), f.hash), f.Name[1:]...)
 }
 
+// PositionLen returns the length of the field's position.
+func (f *Field) PositionLen() int {
+	if Kind(f.Name[0]).isOrdered() {
+		return len(f.Name)
+	}
+	return len(f.Name) + 8
+}
+
 // IsElement reports whether the field is a list's element or a stream's entry. These are read
 // by position, not by name.
 func (f *Field) IsElement() bool { return IsElement(f.Name) }
