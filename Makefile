@@ -185,7 +185,8 @@ bench: deps peers headline build-nocgo ## All of docs/reference/performance.md (
 	bin/bench -tail
 	bin/bench -frozen
 	bin/bench -only dynaring -beside bin/dynaring-nocgo -loads SET,GET,INCR,SET/16,GET/16,INCR/16
-	bin/bench -uncached 32 -beside bin/dynaring-nocgo
+	bin/bench -uncached 32
+	bin/bench -uncached 32 -rounds 3 -only dynaring -beside bin/dynaring-nocgo
 	bin/bench -footprint 500000 -beside bin/dynaring-nocgo
 	bin/bench -scripts
 	bin/bench -others

@@ -40,7 +40,7 @@ var (
 
 // measurements begin with the default.
 var measurements = []measurement{
-	{"headline", false, short, compare.Headline, "compare the rates of eight commands with Kvrocks and Redis (the default)"},
+	{"headline", false, pace{7, 300 * time.Millisecond}, compare.Headline, "compare the rates of eight commands with Kvrocks and Redis (the default)"},
 	{"reads", false, short, compare.Reads, "compare GET at R = 1"},
 	{"durability", false, short, compare.Durability, "compare the durabilities one and always with interval"},
 	{"latency", false, short, compare.Latency, "compare the latency of a single connection"},
