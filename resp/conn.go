@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/socket"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/tlsconn"
@@ -24,6 +25,7 @@ type conn struct {
 	s       *Server
 	ctx     context.Context // of its commands
 	session *connState
+	in      *socket.Reader
 	framer  proto.Framer
 	pending *pendingLogin // nil once the client has authenticated: see admission.go
 
@@ -101,7 +103,7 @@ func (c *conn) readBatch() error {
 		}
 		c.session.SetInput(c.framer.Buffered(), c.framer.Free())
 		c.setIdleDeadline()
-		n, err := c.Conn.Read(c.framer.Space())
+		n, err := c.in.Read(c.framer.Space())
 		c.framer.Wrote(n)
 		c.s.Counters.BytesIn.Add(int64(n))
 		c.s.Counters.Reads.Add(1)

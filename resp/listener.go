@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/socket"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/tlsconn"
 	"github.com/dynaring/dynaring/resp/topology"
@@ -136,13 +137,14 @@ func (s *Server) refusal(c net.Conn) command.Fault {
 }
 
 // addConn makes the conn of an accepted client; nil if the listener has been closed meanwhile.
-func (l *listener) addConn(socket net.Conn) *conn {
-	c := &conn{Conn: socket, s: l.s, ctx: l.ctx, framer: proto.NewFramer(l.s.Settings().MaxValue)}
-	c.session = l.s.newSession(socket.RemoteAddr().String(), socket.LocalAddr().String())
-	c.session.Socket, c.session.View = socket, l.view
+func (l *listener) addConn(client net.Conn) *conn {
+	c := &conn{Conn: client, s: l.s, ctx: l.ctx, in: socket.NewReader(client)}
+	c.framer = proto.NewFramer(l.s.Settings().MaxValue)
+	c.session = l.s.newSession(client.RemoteAddr().String(), client.LocalAddr().String())
+	c.session.Socket, c.session.View = client, l.view
 	c.session.Drain = c.drain
-	_, c.session.TLS = socket.(*tlsconn.Conn)
-	c.session.Out.Attach(socket)
+	_, c.session.TLS = client.(*tlsconn.Conn)
+	c.session.Out.Attach(client)
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.closed {

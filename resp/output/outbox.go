@@ -9,6 +9,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/socket"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/resp/tlsconn"
@@ -75,12 +76,12 @@ func New(opts *Options, evicted func(waiting int, limit string)) *Outbox {
 }
 
 // Attach gives the outbox its socket. It must be called before anything is sent.
-func (o *Outbox) Attach(socket net.Conn) {
-	o.socket = socket
-	if secure, ok := socket.(*tlsconn.Conn); ok {
+func (o *Outbox) Attach(conn net.Conn) {
+	o.socket = conn
+	if secure, ok := conn.(*tlsconn.Conn); ok {
 		o.direct = secure.TryWrite
 	} else {
-		o.direct = newSender(socket).write
+		o.direct = socket.NewWriter(conn).TryWrite
 	}
 }
 

@@ -108,6 +108,7 @@ var lines = [][]string{
 		"replica/cache", "replica/merkle", "replica/overlay", "replica/panics", "replica/peer", "replica/rank",
 		"replica/recent", "replica/secondary",
 	},
+	{"replica/socket"},
 
 	// Membership and placement.
 	{"ring/gossip"},
