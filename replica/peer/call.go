@@ -53,10 +53,10 @@ func (l *link) call(kind uint8, body []byte, stamp version.Timestamp, now, deadl
 		c.maxDeadline = now + int64(l.opt.DeadlineExtension(kind).Max)
 	}
 	f.id = l.mu.calls.add(c)
-	wake := l.enqueue(f)
+	wake, alone := l.enqueue(f), l.mu.calls.n == 1
 	l.mu.Unlock()
 	if wake {
-		signal(l.wake)
+		l.startFlush(alone, len(body))
 	}
 	return nil
 }

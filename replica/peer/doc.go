@@ -6,7 +6,8 @@
 // connections that it accepted carry the requests of other nodes (request.go). Frames are
 // coalesced: a sender only appends to its connection's buffer, one goroutine per connection
 // writes whatever has gathered (flush.go), and the reader handles every complete frame it has
-// before it reads again. A failure detector (failure_detector.go) times calls out, and pings
+// before it reads again. Only on an otherwise idle connection does the sender write its frame
+// itself, without waiting. A failure detector (failure_detector.go) times calls out, and pings
 // peers that fall silent.
 //
 // Guarantees: a call's done function runs exactly once; the error tells whether the request
@@ -14,7 +15,8 @@
 // on a connection ends only that connection; every queue is bounded.
 //
 // The package must never interpret a request, retry a request, block a caller of [Peers.Call],
-// hold a lock across I/O or a callback, or decide who is a member.
+// make a sender wait for a lock that is held across I/O, hold a lock across a callback, or decide
+// who is a member.
 //
 // # Wire format
 //

@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/dynaring/dynaring/replica/socket"
 )
 
 // sweep is the timer loop of the failure detector. It times calls out and keeps connections
@@ -171,6 +173,16 @@ func (l *link) checkSilence(now, tick int64, inFlight, timedOut bool) (again boo
 		s.pinged, s.ping = true, l.send(frame{typ: framePing})
 	}
 	return true
+}
+
+// hasUnread reports whether bytes have arrived that the reader has not read yet. Without a socket
+// it cannot tell, so a reader that is behind counts as silence.
+func (l *link) hasUnread() bool {
+	unread, _ := socket.Peek(socketOf(l.conn))
+	if secure := l.upgrade.conn.Load(); secure != nil && !unread {
+		unread, _ = socket.Peek(socketOf(secure))
+	}
+	return unread
 }
 
 // markSuspect suspects the peer, unless it has been heard since then. It also pings the peer:

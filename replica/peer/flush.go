@@ -3,10 +3,13 @@ package peer
 import (
 	"net"
 	"runtime"
+	"sync"
 	"time"
+
+	"github.com/dynaring/dynaring/replica/socket"
 )
 
-// This file is the goroutine that writes a connection's frames.
+// This file writes a connection's frames.
 
 // Yielder improves batching: before a batch starts, it yields the processor to goroutines that
 // are about to add to it. So one write carries the frames of all of them, or one commit their
@@ -32,34 +35,87 @@ func (y *Yielder) Yield() {
 	}
 }
 
+// output is the writing end of a link. Its mutex is held across writes, so only the flusher may
+// wait for it.
+type output struct {
+	sync.Mutex
+	conn   net.Conn       // the link's first connection, or the one that it was upgraded to
+	socket *socket.Writer // of conn
+	buf    []byte         // the frames being written, with checksums; nil: none
+	sent   int            // how many bytes of buf are written
+}
+
+// maxInlineBody is the largest body whose sender may spend the time to write it.
+const maxInlineBody = 64 << 10
+
+// startFlush has the queue written, after enqueue has found the flusher asleep. A frame is alone
+// if no other request is under way on the link. Then there is nothing to coalesce it with, so its
+// sender writes it, and saves the flusher's wake-up.
+func (l *link) startFlush(alone bool, body int) {
+	if !alone || body > maxInlineBody || !l.flushInline() {
+		signal(l.wake)
+	}
+}
+
+// flushInline writes as much of the queue as the kernel takes at once, and reports whether the
+// flusher may sleep on. It leaves errors to the flusher, which meets them again: failing the link
+// runs callbacks, and the caller may hold locks.
+func (l *link) flushInline() bool {
+	o := &l.output
+	if !o.TryLock() {
+		return false
+	}
+	defer o.Unlock()
+	if !o.socket.Usable() || o.buf != nil || l.takeQueued() != nil {
+		return false
+	}
+	if n, _ := o.socket.TryWrite(o.buf); n > 0 {
+		l.recordWritten(n)
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.mu.flushing = o.buf != nil || len(l.mu.out) > 0 || l.mu.draining
+	return !l.mu.flushing
+}
+
 // flush writes what is queued, until the link fails.
 func (l *link) flush() {
 	var others Yielder
-	conn := l.conn
 	for range l.wake {
-		for {
-			others.Yield()
-			if secure := l.upgrade.conn.Load(); secure != nil && conn == l.conn {
-				if err := l.endPlainOutput(); err != nil {
-					l.fail(err)
-					return
-				}
-				conn = secure
-			}
-			buf, err := l.swapBuffers()
-			if err != nil {
-				l.fail(err)
-				return
-			}
-			if buf == nil {
-				break
-			}
-			if err := l.write(conn, buf); err != nil {
-				l.fail(err)
-				return
-			}
+		if err := l.flushQueue(&others); err != nil {
+			l.fail(err)
+			return
 		}
 	}
+}
+
+// flushQueue writes until nothing is queued.
+func (l *link) flushQueue(others *Yielder) error {
+	o := &l.output
+	o.Lock()
+	defer o.Unlock()
+	for {
+		if err := l.writeTaken(); err != nil {
+			return err
+		}
+		others.Yield()
+		if secure := l.upgrade.conn.Load(); secure != nil && o.conn == l.conn {
+			if err := l.endPlainOutput(); err != nil {
+				return err
+			}
+			o.conn, o.socket = secure, socket.NewWriter(secure)
+		}
+		if err := l.takeQueued(); err != nil || o.buf == nil {
+			return err
+		}
+	}
+}
+
+// takeQueued moves the queued frames, if there are any, to the output, which is locked and empty.
+func (l *link) takeQueued() (err error) {
+	l.output.buf, err = l.swapBuffers()
+	addChecksums(l.output.buf)
+	return err
 }
 
 // swapBuffers returns the queued frames, and leaves an empty buffer in their place. If nothing
@@ -89,28 +145,40 @@ func (l *link) swapBuffers() ([]byte, error) {
 	return buf, nil
 }
 
-// write writes frames. Each chunk has its own deadline: a slow peer may take long over a large
-// frame, but one that reads nothing times out.
-func (l *link) write(conn net.Conn, buf []byte) error {
-	addChecksums(buf)
-	for rest := buf; len(rest) > 0; {
-		chunk := rest[:min(len(rest), writeChunk)]
-		rest = rest[len(chunk):]
-		if err := conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
+// writeTaken writes the rest of the output, which is locked.
+func (l *link) writeTaken() error {
+	for o := &l.output; o.buf != nil; {
+		n, err := o.writeSome()
+		if err != nil {
 			return err
 		}
-		if _, err := conn.Write(chunk); err != nil {
-			return err
-		}
-		l.lastWrote.Store(l.now())
-		l.recordWritten(len(chunk), buf, len(rest) == 0)
+		l.recordWritten(n)
 	}
 	return nil
 }
 
-// recordWritten accounts for n written bytes of buf. It keeps buf for reuse once all of it is
-// written, and resumes a reader that backpressure has paused.
-func (l *link) recordWritten(n int, buf []byte, whole bool) {
+// writeSome writes up to one chunk. Each chunk that has to wait gets its own deadline: a slow peer
+// may take long over a large frame, but one that reads nothing times out.
+func (o *output) writeSome() (int, error) {
+	chunk := o.buf[o.sent:min(len(o.buf), o.sent+writeChunk)]
+	if n, err := o.socket.TryWrite(chunk); n > 0 || err != nil {
+		return n, err
+	}
+	if err := o.conn.SetWriteDeadline(time.Now().Add(writeTimeout)); err != nil {
+		return 0, err
+	}
+	return o.conn.Write(chunk)
+}
+
+// recordWritten accounts for n written bytes of the output, which is locked. It keeps the buffer
+// for reuse once all of it is written, and resumes a reader that backpressure has paused.
+func (l *link) recordWritten(n int) {
+	l.lastWrote.Store(l.now())
+	o := &l.output
+	buf, whole := o.buf, o.sent+n == len(o.buf)
+	if o.sent += n; whole {
+		o.buf, o.sent = nil, 0
+	}
 	l.mu.Lock()
 	l.mu.writing -= n
 	switch {

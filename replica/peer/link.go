@@ -6,6 +6,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/dynaring/dynaring/replica/socket"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -42,8 +43,10 @@ type link struct {
 
 	framesIn, bytesIn atomic.Uint64
 
+	output  output
 	upgrade upgrade // of a link that began in plain text
 
+	moreInput    atomic.Bool                 // the reader holds bytes behind the frame that it handles
 	inLargeFrame atomic.Bool                 // the reader is receiving a frame that is larger than its buffer
 	answers      [latencyKinds]atomic.Uint32 // dialled: how many came, by the kind of request
 
@@ -57,9 +60,9 @@ type link struct {
 		sync.Mutex
 		out      []byte       // frames to be written, without checksums
 		spare    []byte       // the buffer that out is swapped with
-		writing  int          // bytes that the flusher holds
+		writing  int          // bytes in the output that are not written yet
 		large    []largeFrame // among the queued frames, in order
-		flushing bool         // the flusher is at work, or has been woken
+		flushing bool         // the flusher or a sender is writing, or about to
 		waiting  bool         // the reader waits on resume
 		draining bool         // shutting down: nothing new, close when all is answered
 		goodbye  bool         // the accepting end has said goodbye
@@ -80,6 +83,7 @@ func newLink(conn net.Conn, who Identity, class Class, opt *Options, now func() 
 		conn: conn, remoteID: who, class: class, opt: opt, now: now, since: now(),
 		wake: make(chan struct{}, 1), resume: make(chan struct{}, 1),
 	}
+	l.output.conn, l.output.socket = conn, socket.NewWriter(conn)
 	l.upgrade.due = make(chan struct{}, 1)
 	l.lastHeard.Store(l.since)
 	l.lastWrote.Store(l.since)
@@ -150,7 +154,7 @@ func (l *link) drain() {
 }
 
 // enqueue appends a frame; the mutex is held. The caller unlocks it, and then
-// wakes the flusher if enqueue says so.
+// wakes the flusher, or calls startFlush, if enqueue says so.
 func (l *link) enqueue(f frame) (wake bool) {
 	before := len(l.mu.out)
 	if size := before + maxOverhead + len(f.body); size > max(writeChunk, cap(l.mu.out)) && size <= pageSize {
@@ -222,11 +226,11 @@ func (l *link) waitForBackpressure() error {
 
 // read handles frames until the connection fails, or ends with a frameUpgrade.
 func (l *link) read(conn net.Conn) error {
-	buf := make([]byte, readBuffer)
+	in, buf := socket.NewReader(conn), make([]byte, readBuffer)
 	r, w := 0, 0
 	for {
 		l.reading.Store(l.now())
-		n, err := conn.Read(buf[w:])
+		n, err := in.Read(buf[w:])
 		l.reading.Store(0)
 		at := l.recordArrival(n)
 		w += n
@@ -239,6 +243,7 @@ func (l *link) read(conn net.Conn) error {
 			if size == 0 || w-r < size {
 				break
 			}
+			l.moreInput.Store(w-r > size)
 			if ferr := l.handleFrame(buf[r:r+size], nil, at); ferr != nil {
 				return ferr
 			}
@@ -248,7 +253,7 @@ func (l *link) read(conn net.Conn) error {
 			return err
 		}
 		if size > len(buf) {
-			if err := l.readLarge(conn, buf[r:w], size); err != nil {
+			if err := l.readLarge(in, buf[r:w], size); err != nil {
 				return err
 			}
 			r = w
@@ -260,7 +265,7 @@ func (l *link) read(conn net.Conn) error {
 
 // readLarge reads and handles a frame of size bytes, which begins with have.
 // Memory grows with what arrives, not with what the length claims.
-func (l *link) readLarge(conn net.Conn, have []byte, size int) error {
+func (l *link) readLarge(in io.Reader, have []byte, size int) error {
 	l.inLargeFrame.Store(true)
 	defer l.inLargeFrame.Store(false)
 	page := NewPage()
@@ -270,7 +275,7 @@ func (l *link) readLarge(conn net.Conn, have []byte, size int) error {
 			frame = append(make([]byte, 0, min(size, 2*cap(frame))), frame...)
 		}
 		l.reading.Store(l.now())
-		n, err := conn.Read(frame[len(frame):min(size, cap(frame))])
+		n, err := in.Read(frame[len(frame):min(size, cap(frame))])
 		l.reading.Store(0)
 		l.recordArrival(n)
 		frame = frame[:len(frame)+n]

@@ -86,9 +86,10 @@ func (l *link) answer(f frame, served bool) {
 		}
 		wake = l.enqueue(f)
 	}
+	alone := l.mu.serving == 0 && !l.moreInput.Load()
 	l.mu.Unlock()
 	if wake {
-		signal(l.wake)
+		l.startFlush(alone, len(f.body))
 	}
 }
 
