@@ -270,7 +270,7 @@ func TestFastReader(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		ss := newFake(t, 1, Options{}).nodes[0].client()
 		client, server := net.Pipe()
-		ss.Socket = server
+		ss.Socket, ss.Closer = server, server
 		ss.Out.Attach(server)
 		go io.Copy(io.Discard, client)
 		reply := make([]byte, 10<<20)

@@ -3,7 +3,6 @@ package resp
 import (
 	"context"
 	"errors"
-	"io"
 	"net"
 	"os"
 	"sync/atomic"
@@ -25,7 +24,7 @@ type conn struct {
 	s       *Server
 	ctx     context.Context // of its commands
 	session *connState
-	in      *socket.Reader
+	in      *socket.Reader // of Conn; other goroutines close the connection through it
 	framer  proto.Framer
 	pending *pendingLogin // nil once the client has authenticated: see admission.go
 
@@ -33,6 +32,8 @@ type conn struct {
 	protocolErr error           // the protocol error that follows these commands; nothing is read after it
 
 	hasDeadline bool // the next read has a deadline
+	replied     bool // the last batch has sent replies
+	ended       bool // no further command is carried out
 
 	drainUntil atomic.Int64 // Unix ns until which a stopping server waits for the client; 0: not set
 }
@@ -44,8 +45,7 @@ func (c *conn) run() {
 		if secure, ok := c.Conn.(*tlsconn.Conn); ok && !c.acceptTLS(secure) {
 			return
 		}
-		for c.readBatch() == nil && c.serve() {
-		}
+		c.serve()
 	})
 	if w := c.session.blocked; w != nil {
 		c.s.opts.Panics.Catch(func() { c.abandonWait(w) })
@@ -86,49 +86,83 @@ func (c *conn) logInByCertificate(name string) {
 	}
 }
 
-// readBatch waits for a batch of whole commands. While a client has not authenticated, a
-// batch is one command: if that is AUTH, the next command has higher limits.
-func (c *conn) readBatch() error {
-	for {
-		limit := maxBatch
-		if !c.session.Authenticated {
-			limit = 1
-		}
-		if c.pending != nil {
-			c.limitPending()
-		}
-		c.batch, c.protocolErr = c.framer.Next(limit, !c.session.Authenticated)
-		if len(c.batch) > 0 || c.protocolErr != nil {
-			return nil
-		}
-		c.session.SetInput(c.framer.Buffered(), c.framer.Free())
-		c.setIdleDeadline()
-		n, err := c.in.Read(c.framer.Space())
-		c.framer.Wrote(n)
-		c.s.Counters.BytesIn.Add(int64(n))
-		c.s.Counters.Reads.Add(1)
-		switch _, draining := c.draining(); {
-		case n > 0 || draining && output.HasInput(c.Conn):
-		case draining:
-			return io.EOF
-		case errors.Is(err, os.ErrDeadlineExceeded) && c.session.Out.ReadWithin(c.s.Settings().IdleTimeout):
-		case err != nil:
-			return err
+// serve reads and carries out commands until the connection ends. If a command blocks, the
+// commands behind it wait too.
+func (c *conn) serve() {
+	for !c.ended {
+		if w := c.session.blocked; w != nil {
+			c.ended = !c.awaitUnblock(w) || !c.runBatch()
+		} else if c.runBuffered() {
+			if err := c.readCommands(); err != nil && !c.outlasts(err) {
+				return
+			}
 		}
 	}
 }
 
-// serve carries out the batch, and reports whether the connection stays open. If a command
-// blocks, the commands behind it wait too.
-func (c *conn) serve() bool {
-	goesOn := c.runBatch()
-	for w := c.session.blocked; w != nil; w = c.session.blocked {
-		if c.session.Closed || !c.awaitUnblock(w) {
+// readCommands reads and carries out commands, until one blocks or ends the connection. A client
+// that has not authenticated gets a single read, outside of Stream, so that a limiter which evicts
+// it frees its file descriptor at once.
+func (c *conn) readCommands() error {
+	if c.pending == nil {
+		return c.in.Stream(c.framer.Space, c.handleInput)
+	}
+	n, err := c.in.Read(c.framer.Space())
+	if n == 0 {
+		return err
+	}
+	c.handleInput(n)
+	return nil
+}
+
+// handleInput carries out the commands that a read of n bytes has completed.
+func (c *conn) handleInput(n int) socket.Next {
+	c.framer.Wrote(n)
+	c.s.Counters.BytesIn.Add(int64(n))
+	c.s.Counters.Reads.Add(1)
+	c.replied = false
+	switch {
+	case !c.runBuffered():
+		return socket.Stop
+	case c.replied && c.session.Out.AllSent(): // the write would have failed after a reset
+		return socket.AwaitInput
+	}
+	return socket.ReadAgain
+}
+
+// outlasts reports whether the connection stays open after a read has failed.
+func (c *conn) outlasts(err error) bool {
+	if _, draining := c.draining(); draining {
+		return output.HasInput(c.Conn)
+	}
+	return errors.Is(err, os.ErrDeadlineExceeded) && c.session.Out.ReadWithin(c.s.Settings().IdleTimeout)
+}
+
+// runBuffered carries out the whole commands that have been read, and prepares the next read. It
+// returns false if the client blocks, or the connection ends.
+func (c *conn) runBuffered() bool {
+	for c.takeBatch() {
+		if c.ended = !c.runBatch(); c.ended || c.session.blocked != nil {
 			return false
 		}
-		goesOn = c.runBatch()
 	}
-	return goesOn
+	c.session.SetInput(c.framer.Buffered(), c.framer.Free())
+	c.setIdleDeadline()
+	return true
+}
+
+// takeBatch takes the next batch from the framer, and reports whether there is one. While a client
+// has not authenticated, a batch is one command: if that is AUTH, the next has higher limits.
+func (c *conn) takeBatch() bool {
+	limit := maxBatch
+	if !c.session.Authenticated {
+		limit = 1
+	}
+	if c.pending != nil {
+		c.limitPending()
+	}
+	c.batch, c.protocolErr = c.framer.Next(limit, !c.session.Authenticated)
+	return len(c.batch) > 0 || c.protocolErr != nil
 }
 
 // runBatch carries out the batch up to the first command that blocks, and reports whether the
@@ -163,7 +197,7 @@ func (c *conn) runBatch() bool {
 	} else {
 		b.sendReplies()
 	}
-	c.batch = c.batch[ran:]
+	c.batch, c.replied = c.batch[ran:], b.sent > 0
 	c.s.putBatch(b)
 	return (c.protocolErr == nil || waits) && !c.session.Closed && !last
 }

@@ -157,7 +157,14 @@ func received(t interface{ Fatalf(string, ...any) }, data []byte, next func(int)
 		Conn: &chunked{data: data, next: next}, s: configured(), framer: proto.NewFramer(testMaxValue),
 		session: &connState{Session: &session.Session{Client: &session.Client{}, Authenticated: !unauth}},
 	}
-	for err == nil && c.readBatch() == nil {
+	for err == nil {
+		if !c.takeBatch() {
+			n, end := c.Read(c.framer.Space())
+			if c.framer.Wrote(n); n == 0 && end != nil {
+				break
+			}
+			continue
+		}
 		if unauth && len(c.batch) > 1 {
 			t.Fatalf("%d commands at once before AUTH", len(c.batch))
 		}

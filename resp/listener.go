@@ -142,7 +142,7 @@ func (l *listener) addConn(client net.Conn) *conn {
 	c.framer = proto.NewFramer(l.s.Settings().MaxValue)
 	c.session = l.s.newSession(client.RemoteAddr().String(), client.LocalAddr().String())
 	c.session.Socket, c.session.View = client, l.view
-	c.session.Drain = c.drain
+	c.session.Drain, c.session.Closer = c.drain, c.in
 	_, c.session.TLS = client.(*tlsconn.Conn)
 	c.session.Out.Attach(client)
 	l.mu.Lock()
@@ -216,6 +216,6 @@ func (l *listener) closeConns() {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	for c := range l.mu.conns {
-		c.Conn.Close()
+		c.in.Close()
 	}
 }

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"io"
 	"net"
 	"sync"
@@ -13,8 +14,9 @@ import (
 // link is one open connection, dialled or accepted. It has two goroutines: the reader, on which
 // run is called, and the flusher. An error on either ends both, through fail.
 type link struct {
-	conn     net.Conn // on which the link began
-	remoteID Identity // the other end, as authenticated by the handshake
+	conn     net.Conn       // on which the link began
+	socket   *socket.Reader // of the socket beneath conn
+	remoteID Identity       // the other end, as authenticated by the handshake
 	class    Class
 	version  Version // what both ends speak
 	accepted bool
@@ -83,6 +85,7 @@ func newLink(conn net.Conn, who Identity, class Class, opt *Options, now func() 
 		conn: conn, remoteID: who, class: class, opt: opt, now: now, since: now(),
 		wake: make(chan struct{}, 1), resume: make(chan struct{}, 1),
 	}
+	l.socket = socket.NewReader(socketOf(conn))
 	l.output.conn, l.output.socket = conn, socket.NewWriter(conn)
 	l.upgrade.due = make(chan struct{}, 1)
 	l.lastHeard.Store(l.since)
@@ -126,7 +129,7 @@ func (l *link) fail(err error) {
 
 	l.suspect.Store(true)
 	// Close what is beneath TLS: TLS's own Close writes, and could wait for a frozen peer.
-	socketOf(l.conn).Close()
+	l.socket.Close()
 	if secure := l.upgrade.conn.Load(); secure != nil {
 		socketOf(secure).Close()
 	}
@@ -226,40 +229,49 @@ func (l *link) waitForBackpressure() error {
 
 // read handles frames until the connection fails, or ends with a frameUpgrade.
 func (l *link) read(conn net.Conn) error {
-	in, buf := socket.NewReader(conn), make([]byte, readBuffer)
-	r, w := 0, 0
-	for {
-		l.reading.Store(l.now())
-		n, err := in.Read(buf[w:])
+	in := l.socket
+	if conn != socketOf(conn) {
+		in = socket.NewReader(conn)
+	}
+	buf := make([]byte, readBuffer)
+	var (
+		have, size int // bytes in buf; of the frame that they begin
+		failed     error
+	)
+	space := func() []byte { return buf[have:] }
+	handle := func(n int) socket.Next {
 		l.reading.Store(0)
-		at := l.recordArrival(n)
-		w += n
-		size := 0
-		for {
-			var ferr error
-			if size, ferr = frameSize(buf[r:w], l.maxFrame()); ferr != nil {
-				return ferr
-			}
-			if size == 0 || w-r < size {
-				break
-			}
-			l.moreInput.Store(w-r > size)
-			if ferr := l.handleFrame(buf[r:r+size], nil, at); ferr != nil {
-				return ferr
-			}
-			r += size
+		var rest []byte
+		rest, size, failed = l.handleFrames(buf[:have+n], l.recordArrival(n))
+		if have = copy(buf, rest); failed != nil || size > len(buf) {
+			return socket.Stop
 		}
-		if err != nil {
+		l.reading.Store(l.now())
+		return socket.AwaitInput // the next write or the failure detector finds a reset
+	}
+	for ; ; have = 0 {
+		l.reading.Store(l.now())
+		if err := in.Stream(space, handle); err != nil || failed != nil {
+			return cmp.Or(failed, err)
+		}
+		if err := l.readLarge(in, buf[:have], size); err != nil {
 			return err
 		}
-		if size > len(buf) {
-			if err := l.readLarge(in, buf[r:w], size); err != nil {
-				return err
-			}
-			r = w
+	}
+}
+
+// handleFrames handles the whole frames that b begins with. It returns the rest, and the size of
+// the frame that begins there, or 0 if that is not known yet.
+func (l *link) handleFrames(b []byte, at int64) (rest []byte, size int, err error) {
+	for {
+		if size, err = frameSize(b, l.maxFrame()); err != nil || size == 0 || size > len(b) {
+			return b, size, err
 		}
-		w = copy(buf, buf[r:w])
-		r = 0
+		l.moreInput.Store(len(b) > size)
+		if err := l.handleFrame(b[:size], nil, at); err != nil {
+			return nil, 0, err
+		}
+		b = b[size:]
 	}
 }
 

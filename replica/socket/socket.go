@@ -1,15 +1,13 @@
 package socket
 
 import (
-	"errors"
-	"io"
 	"net"
 	"os"
 	"syscall"
 )
 
 // errWouldBlock is the result of a system call for which the socket is not ready.
-var errWouldBlock = errors.New("the socket is not ready")
+const errWouldBlock = syscall.EAGAIN
 
 // rawConn returns the access to c's file descriptor, or nil if there is none. It does not look
 // beneath a wrapper, which may hold bytes of its own.
@@ -31,43 +29,6 @@ type transfer struct {
 	err error
 }
 
-// Reader reads a connection as its own Read does, with the same deadline. One goroutine at a time
-// may use it.
-type Reader struct {
-	conn net.Conn
-	raw  syscall.RawConn // nil: conn reads
-	try  func(fd uintptr) (done bool)
-	transfer
-}
-
-// NewReader returns a reader of c.
-func NewReader(c net.Conn) *Reader {
-	r := &Reader{conn: c, raw: rawConn(c)}
-	r.try = func(fd uintptr) bool {
-		r.n, r.err = receive(fd, r.p)
-		return r.err != errWouldBlock
-	}
-	return r
-}
-
-func (r *Reader) Read(p []byte) (int, error) {
-	if r.raw == nil || len(p) == 0 {
-		return r.conn.Read(p)
-	}
-	r.p = p
-	err := r.raw.Read(r.try)
-	r.p = nil
-	switch {
-	case err != nil:
-		return 0, err
-	case r.err != nil:
-		return 0, os.NewSyscallError("read", r.err)
-	case r.n == 0:
-		return 0, io.EOF
-	}
-	return r.n, nil
-}
-
 // Writer writes to a connection without waiting, whatever the deadline. One goroutine at a time
 // may use it, and only while nobody else writes to the connection.
 type Writer struct {
@@ -79,7 +40,11 @@ type Writer struct {
 // NewWriter returns a writer to c.
 func NewWriter(c net.Conn) *Writer {
 	w := &Writer{raw: rawConn(c)}
-	w.try = func(fd uintptr) { w.n, w.err = send(fd, w.p) }
+	w.try = func(fd uintptr) {
+		for w.err = syscall.EINTR; w.err == syscall.EINTR; {
+			w.n, w.err = write(fd, w.p)
+		}
+	}
 	return w
 }
 
@@ -97,7 +62,7 @@ func (w *Writer) TryWrite(p []byte) (int, error) {
 	if err != nil || w.err == errWouldBlock {
 		return 0, err
 	}
-	return w.n, os.NewSyscallError("write", w.err)
+	return max(w.n, 0), os.NewSyscallError("write", w.err)
 }
 
 // Peek reports whether c has received bytes that were not read yet, or else has been closed by

@@ -125,3 +125,71 @@ func TestWithoutAFileDescriptor(t *testing.T) {
 		t.Errorf("read %q, %v", got, err)
 	}
 }
+
+// Bytes and a FIN that have arrived together raise only one edge at the poller.
+func TestStreamSeesTheEndBehindBytes(t *testing.T) {
+	t.Parallel()
+	for range 200 {
+		here, there := connect(t)
+		here.SetReadDeadline(time.Now().Add(time.Minute))
+		go func() {
+			Cork(there)
+			there.Write([]byte("PING"))
+			there.CloseWrite()
+		}()
+		buf, got := make([]byte, 100), 0
+		err := NewReader(here).Stream(func() []byte { return buf }, func(n int) Next {
+			got += n
+			return AwaitInput
+		})
+		if got != 4 || err != io.EOF {
+			t.Fatalf("read %d bytes, then %v", got, err)
+		}
+		here.Close()
+		there.Close()
+	}
+}
+
+// No bytes are overlooked, whether they arrive during the read, the handler or the wait.
+func TestStreamMissesNoInput(t *testing.T) {
+	t.Parallel()
+	const rounds = 2000
+	here, there := connect(t)
+	here.SetReadDeadline(time.Now().Add(time.Minute))
+	go func() {
+		for range rounds {
+			there.Write([]byte("abc"))
+			there.Write([]byte("d"))
+			there.Read(make([]byte, 1))
+		}
+	}()
+	buf, got := make([]byte, 2), 0
+	err := NewReader(here).Stream(func() []byte { return buf }, func(n int) Next {
+		if got += n; got == 4*rounds {
+			return Stop
+		} else if got%4 == 0 {
+			here.Write([]byte("+"))
+		}
+		return AwaitInput
+	})
+	if err != nil {
+		t.Errorf("after %d bytes: %v", got, err)
+	}
+}
+
+func TestCloseDoesNotWaitForTheHandler(t *testing.T) {
+	t.Parallel()
+	here, there := connect(t)
+	there.Write([]byte("x"))
+	r, buf := NewReader(here), make([]byte, 100)
+	err := r.Stream(func() []byte { return buf }, func(int) Next {
+		r.Close()
+		if _, err := there.Read(buf); err != io.EOF {
+			t.Errorf("the other end reads %v", err)
+		}
+		return AwaitInput
+	})
+	if !errors.Is(err, net.ErrClosed) || !errors.Is(here.Close(), net.ErrClosed) {
+		t.Errorf("Stream has returned %v, or left the connection open", err)
+	}
+}

@@ -6,22 +6,7 @@ import "syscall"
 
 const supported = true
 
-func receive(fd uintptr, p []byte) (int, error) { return retry(read, fd, p) }
-
-func send(fd uintptr, p []byte) (int, error) { return retry(write, fd, p) }
-
-// retry makes a system call until no signal interrupts it.
-func retry(call func(int, []byte) (int, error), fd uintptr, p []byte) (int, error) {
-	for {
-		switch n, err := call(int(fd), p); err {
-		case syscall.EINTR:
-		case syscall.EAGAIN:
-			return 0, errWouldBlock
-		default:
-			return max(n, 0), err
-		}
-	}
-}
+func shutDown(fd uintptr) { syscall.Shutdown(int(fd), syscall.SHUT_RDWR) }
 
 func peek(fd uintptr) (hasInput, hungUp bool) {
 	var b [1]byte

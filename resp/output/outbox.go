@@ -288,6 +288,13 @@ func (o *Outbox) Drain() {
 // AwaitSent waits until everything is sent, except pushes that are held, or the client is evicted.
 func (o *Outbox) AwaitSent() { o.await(func() bool { return !o.mu.writing }) }
 
+// AllSent reports whether the kernel has taken everything so far, without an error.
+func (o *Outbox) AllSent() bool {
+	o.mu.Lock()
+	defer o.mu.Unlock()
+	return !o.mu.writing && !o.mu.broken
+}
+
 // Backlog returns the bytes that wait and the number of pieces. Any goroutine may call it.
 func (o *Outbox) Backlog() (waiting, pieces int) {
 	o.mu.Lock()

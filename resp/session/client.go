@@ -1,6 +1,7 @@
 package session
 
 import (
+	"io"
 	"net"
 	"sync"
 	"sync/atomic"
@@ -21,6 +22,7 @@ type Client struct {
 	ID              int64
 	Addr, LocalAddr string        // the client's address; the address that it connected to
 	Socket          net.Conn      // nil in tests that need no socket
+	Closer          io.Closer     // of Socket, whose own Close would wait for the running command; may be nil
 	ConnectedAt     int64         // Unix ms
 	View            topology.View // of its listener
 	TLS             bool          // it has come by a TLS port
@@ -81,8 +83,8 @@ func (c *Client) Kill() {
 	}
 	close(c.Gone)
 	c.Out.Abandon()
-	if c.Socket != nil {
-		c.Socket.Close()
+	if c.Closer != nil {
+		c.Closer.Close()
 	}
 }
 
