@@ -17,7 +17,7 @@ const (
 	// Between two collections, garbage may reach garbagePerScanned times the scanned heap, and at
 	// least minGarbage. As a percentage of the live heap, that is kept from minGCPercent to
 	// maxGCPercent. GOGC overrides it.
-	garbagePerScanned = 2
+	garbagePerScanned = 4
 	minGarbage        = 16 << 20
 	minGCPercent      = 10
 	maxGCPercent      = 200
