@@ -87,6 +87,7 @@ func (d *writeDriver) blindWrites(writes []Write) (blind []blindWrite, shadowed 
 
 // restampWrites stores the writes with these indexes again, with the current timestamp.
 func (q *Quorums) restampWrites(ctx context.Context, req *Request, writes []Write, indexes []int) {
+	req.Shared = false // the writes are stored, so their clients cannot repeat them
 	again, times := make([]Write, len(indexes)), map[uint16]*version.Timestamp{}
 	for i, at := range indexes {
 		w, u := &writes[at], &writes[at].Update

@@ -81,7 +81,6 @@ func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 	d.releaseLeadership()
 	d.Leave()
 	if again := q.findShadowed(blind, shadowed); len(again) > 0 {
-		req.Shared = false // the writes are stored, so their clients cannot repeat them
 		q.restampWrites(ctx, &req, writes, again)
 	}
 }
