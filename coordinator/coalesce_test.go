@@ -9,6 +9,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -193,5 +194,60 @@ func TestCanceledClientFailsAlone(t *testing.T) {
 				}
 			})
 		}
+	})
+}
+
+// A full disk refuses a whole message if one of its cells takes space. So deletes, which must still
+// work, share no message with other clients' writes.
+func TestDeleteOnFullDisksSharesNoRefusal(t *testing.T) {
+	t.Parallel()
+	bubble(t, 3, Options{}, func(rig *rig) {
+		r, ctx := rig.reader(), context.Background()
+		const rounds = 6
+		leader, second, third := r.ownersOf("{t}")
+		together(func(i int) {
+			for round := range rounds {
+				r.send(ctx, leader, proto.RESP2, fmt.Sprintf("SET {t}%d.%d v", round, i))
+			}
+		})
+		r.setFull(second.name, true)
+		r.setFull(third.name, true)
+		for round := range rounds {
+			n := []*node{leader, second}[round%2]
+			together(func(i int) {
+				if i%2 == 0 {
+					r.send(ctx, n, proto.RESP2, fmt.Sprintf("APPEND {t}%d.%d more", round, i))
+				} else if got := r.send(ctx, n, proto.RESP2, fmt.Sprintf("GETDEL {t}%d.%d", round, i)); got != "$1 v" {
+					t.Errorf("GETDEL at %s: %s", n.name, got)
+				}
+			})
+			time.Sleep(time.Minute)
+		}
+	})
+}
+
+// A forwarded command with a quorum of its own does not delay those that need fewer nodes.
+func TestForwardedQuorumDelaysOnlyItself(t *testing.T) {
+	t.Parallel()
+	bubble(t, 5, Options{}, func(rig *rig) {
+		r, ctx := rig.reader(), context.Background()
+		n, p := rig.outsider("{t}")
+		to, err := n.Route(key("{t}").Slot, command.Blind)
+		if err != nil {
+			t.Fatal(err)
+		}
+		frozen := p.Owners[(slices.Index(p.Owners, to)+1)%len(p.Owners)]
+		r.setFate(func(from, to string, _ uint8) fate { return fate{loseRequest: from == frozen || to == frozen} })
+		together(func(i int) {
+			if i%2 == 0 {
+				r.send(ctx, n, proto.RESP2, fmt.Sprintf("DPUT {t}%d v W 3", i))
+				return
+			}
+			began := time.Now()
+			if got := r.send(ctx, n, proto.RESP2, fmt.Sprintf("SET {t}%d v", i)); got != "+OK" || time.Since(began) > 10*time.Millisecond {
+				t.Errorf("SET: %q after %v", got, time.Since(began))
+			}
+		})
+		r.setFate(nil)
 	})
 }

@@ -59,6 +59,7 @@ func (c *Coalescer) Write(ctx context.Context, req quorum.Request, ops []quorum.
 			class = command.RMW
 		}
 		n.add(op.Update.Key.Slot, class, op.R, op.W, op.Bytes)
+		n.grows = n.grows || !op.Update.Frees
 	}
 	c.writes.run(&n, ops, errBatchPanicked, func(ops []quorum.Write, shared bool) {
 		req.Shared = shared
@@ -72,7 +73,9 @@ func (c *Coalescer) Forward(ctx context.Context, node string, x *forward.Exec) {
 	n.node, n.proto, n.by = node, x.Proto, x.By
 	n.alone = n.alone || !c.router.Peers().Speaks(node, wire.VersionShared)
 	for i := range own {
-		n.add(own[i].Slot, own[i].Class, x.R, x.W, forward.EncodedSize(&own[i]))
+		cmd := &own[i]
+		n.add(cmd.Slot, cmd.Class, x.R, x.W, forward.EncodedSize(cmd))
+		n.grows, n.alone = n.grows || cmd.Grows, n.alone || cmd.SetsQuorum
 	}
 	var afterPanic error = errBatchPanicked
 	if n.reads {
@@ -91,6 +94,7 @@ type batchKey struct {
 	owners   int             // as [ring.Preference.Set]
 	r, w     int
 	reads    bool
+	grows    bool // a write may take disk space
 	// leader is the first owner, for read-modify-writes. Another node has to take over that owner's
 	// slots first, which may take long.
 	leader string

@@ -5,7 +5,8 @@
 // A batch ends with its slowest operation, so the package has to prevent head-of-line blocking:
 //
 //   - Requests share a batch only if they need the same nodes: the same owners, leader and quorums.
-//     Reads never share one with writes.
+//     Reads never share one with writes, nor deletes with writes that take space, for which a full
+//     disk refuses the whole message.
 //   - Large requests run by themselves. So do all requests while reads from the disk are slow,
 //     because a batch loads its keys one after the other.
 //   - A shared batch never waits for a slot lock ([replica.UpdateBatch.Shared]). Its clients

@@ -47,6 +47,8 @@ type Command struct {
 	OriginState command.OriginState
 	// MayDefer and MayChunk are those of [command.Call].
 	MayDefer, MayChunk bool
+	// Grows: the command may take disk space. SetsQuorum: Args have an R or W. Neither is sent.
+	Grows, SetsQuorum bool
 
 	// Reply is the RESP reply, whole, in the session's protocol.
 	Reply []byte
