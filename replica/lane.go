@@ -91,9 +91,6 @@ func (l *lane) process(works []work) {
 		}
 		if w.update != nil {
 			if err := l.r.panics.Catch(func() { l.runUpdates(w) }); err != nil {
-				if w.update.Shared {
-					err = ErrNotShared
-				}
 				l.rollBack(works[:i+1], err)
 				i = -1 // run the remaining work again
 			}
@@ -189,7 +186,11 @@ func (l *lane) rollBack(works []work, cause error) {
 	g.begin()
 	for i := range works {
 		w := &works[i]
-		if w.err = nil; i == len(works)-1 || !w.repeatable() {
+		isCulprit := i == len(works)-1
+		if isCulprit && w.update.Shared {
+			cause = ErrNotShared // only the client that causes the panic is to fail
+		}
+		if w.err = nil; isCulprit || !w.repeatable() {
 			l.counts.refused.Add(uint64(w.ops))
 			w.refused(cause)
 			*w = work{}

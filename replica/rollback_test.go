@@ -55,3 +55,24 @@ func TestPanicRollsBackOneBatch(t *testing.T) {
 		t.Errorf("the increments answer %d and %d; %d panics", before.Ops[0].Number, after.Ops[0].Number, o.Panics.Count())
 	}
 }
+
+// Of a shared batch that panics, only the culprit's lane refuses its operations. The other lane's
+// are stored, so their clients must not be told to repeat them.
+func TestSharedBatchIsRefusedByLane(t *testing.T) {
+	t.Parallel()
+	g := startRig(t, storage.Options{}, Options{Lanes: 2, Panics: panics.NewGuard("n1", slog.New(slog.DiscardHandler))})
+	defer g.close()
+	refused, stored := wire.Key{Slot: 0, Key: []byte("a")}, wire.Key{Slot: 1, Key: []byte("b")}
+	b, wait := waited([]Update{incr(refused, 1), incr(stored, 1), {Key: refused, Operation: buggy{}}})
+	b.Shared = true
+	g.Update(b)
+	if err := wait(); err != nil {
+		t.Fatal(err)
+	}
+	if got := [...]error{b.Ops[0].Err, b.Ops[1].Err, b.Ops[2].Err}; got != [...]error{ErrNotShared, nil, ErrNotShared} {
+		t.Errorf("the operations end with %v", got)
+	}
+	if got := [...]string{g.value(refused), g.value(stored)}; got != [...]string{"(nil)", "1"} {
+		t.Errorf("the keys hold %q", got)
+	}
+}
