@@ -15,7 +15,7 @@ import (
 
 // Sizes of a slot's filter.
 const (
-	minCapacity = 1024    // rows of the smallest filter: 1 KB, 16 MB for all slots
+	minCapacity = 256     // rows of the smallest filter: 256 bytes, 4 MB for all slots
 	maxCapacity = 1 << 20 // a slot with more rows gets no filter: building it would take too long
 	rowsPerWord = 8       // in a full filter, for a false positive rate of 1 in 25
 	maxQueued   = 1024    // slots that wait for a rebuild; others request it again

@@ -14,10 +14,11 @@ import (
 // garbage grows in proportion to the part of the heap that a collection has to scan.
 
 const (
-	// Between two collections, garbage may reach garbagePerScanned times the scanned heap, and at
-	// least minGarbage. As a percentage of the live heap, that is kept from minGCPercent to
-	// maxGCPercent. GOGC overrides it.
+	// Between two collections, garbage may reach garbagePerScanned times the scanned heap beyond
+	// baseScanned, which a node has without any decoded cells, and at least minGarbage. As a
+	// percentage of the live heap, that is kept from minGCPercent to maxGCPercent. GOGC overrides it.
 	garbagePerScanned = 4
+	baseScanned       = 8 << 20
 	minGarbage        = 16 << 20
 	minGCPercent      = 10
 	maxGCPercent      = 200
@@ -47,7 +48,7 @@ func readHeapSize() heapSize {
 
 // gcPercent returns the value for GOGC.
 func (h heapSize) gcPercent() int {
-	garbage := max(garbagePerScanned*h.scanned, minGarbage)
+	garbage := max(garbagePerScanned*(h.scanned-baseScanned), minGarbage)
 	percent := 100 * garbage / max(h.live, 1)
 	return int(min(max(percent-percent%gcPercentStep, minGCPercent), maxGCPercent))
 }

@@ -14,7 +14,7 @@ func TestGarbageFollowsTheScannedHeap(t *testing.T) {
 		{"an empty node", heapSize{live: 8 * mib, scanned: 4 * mib}, maxGCPercent},
 		{"a few small keys", heapSize{live: 32 * mib, scanned: 4 * mib}, 50},
 		{"many small keys", heapSize{live: 4096 * mib, scanned: 16 * mib}, minGCPercent},
-		{"decoded collections", heapSize{live: 400 * mib, scanned: 150 * mib}, 150},
+		{"decoded collections", heapSize{live: 400 * mib, scanned: 158 * mib}, 150},
 	} {
 		if got := test.heap.gcPercent(); got != test.want {
 			t.Errorf("%s: GOGC=%d, want %d", test.name, got, test.want)
