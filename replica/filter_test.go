@@ -11,7 +11,7 @@ import (
 )
 
 // minFiltered is the capacity of the smallest filter.
-const minFiltered = 1024
+const minFiltered = 256
 
 // A Bloom filter has no false negatives, however it was built: from a slot's first rows on,
 // from a scan, or again while rows are written.
