@@ -35,11 +35,20 @@ type Request struct {
 	// Stock is for a request that removes what Filler has added: how often it may be sent before
 	// Filler has to add more.
 	Stock int
+	Extra int // for a write: how often it is sent before a measurement, beyond once for each key
 }
 
 // NewRequest returns a request with values of the usual size.
 func NewRequest(name, words string, numbers int) Request {
 	return Request{Name: name, Words: words, Numbers: numbers, ValueSize: ValueSize}
+}
+
+// newAppend returns a write that adds an element to a collection. The collections begin with about
+// 40 elements, so that all turns measure one layout: dynaring splits a collection into rows once.
+func newAppend(name, words string) Request {
+	r := NewRequest(name, words, collections)
+	r.Extra = 40 * collections
+	return r
 }
 
 // NewScript returns a request that calls a script. args begins with the number of keys.
@@ -61,10 +70,10 @@ var (
 	Set, Get = NewStrings(Keys, ValueSize)
 	Incr     = NewRequest("INCR", "INCR count:#", Keys)
 	HSet     = NewRequest("HSET", "HSET hash:# field @", Keys)
-	LPush    = NewRequest("LPUSH", "LPUSH list:# @", collections)
+	LPush    = newAppend("LPUSH", "LPUSH list:# @")
 	RPop     = Request{Name: "RPOP", Words: "RPOP list:#", Numbers: collections, Filler: &LPush, Stock: 80_000}
-	ZAdd     = NewRequest("ZADD", "ZADD scores:# # member:#", collections)
-	XAdd     = NewRequest("XADD", "XADD stream:# * field @", collections)
+	ZAdd     = newAppend("ZADD", "ZADD scores:# # member:#")
+	XAdd     = newAppend("XADD", "XADD stream:# * field @")
 
 	// Common are the commands that most applications send.
 	Common = []Request{Set, Get, Incr, HSet, LPush, RPop, ZAdd, XAdd}
@@ -73,7 +82,7 @@ var (
 // Fill returns the write that prepares a system for the request, and how often to send it.
 func (r Request) Fill() (filler Request, times int) {
 	if r.Filler == nil {
-		return r, r.Numbers
+		return r, r.Numbers + r.Extra
 	}
 	return *r.Filler, r.Filler.Numbers + r.Stock
 }
