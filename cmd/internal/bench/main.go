@@ -7,6 +7,7 @@ import (
 	"flag"
 	"fmt"
 	"os"
+	"os/exec"
 	"os/signal"
 	"strings"
 	"syscall"
@@ -70,11 +71,17 @@ func parseFlags(flags *flag.FlagSet, args []string) (m measurement, o measure.Op
 }
 
 func run(m measurement, o measure.Options) (err error) {
+	if _, err := exec.LookPath(o.Binary); err != nil {
+		return fmt.Errorf("-binary: %w; `make build` builds bin/dynaring", err)
+	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
 	if o.Dir, err = os.MkdirTemp("", "dynaring-bench-"); err != nil {
 		return err
 	}
 	defer os.RemoveAll(o.Dir)
-	return m.run(ctx, o)
+	if err = m.run(ctx, o); ctx.Err() != nil {
+		return errors.New("interrupted")
+	}
+	return err
 }
