@@ -25,7 +25,7 @@ var BackupFlags = append([]string{"backup-to", "backup-schedule", "backup-keep"}
 // Groups arranges the help; every flag of serve is in one group.
 var Groups = []cli.FlagGroup{
 	{Title: "Who and where", Flags: []string{"name", "addr", "cluster-addr", "peer-addr", "gossip-addr", "http-addr", "sentinel-addr", "sentinel-name", "advertise-host", "unixsocket", "unixsocketperm", "data-dir"}},
-	{Title: "The cluster (n, placement, partitions and tokens are fixed when it is founded)", Flags: []string{"join", "n", "r", "w", "placement", "partitions", "tokens", "weight", "zone"}},
+	{Title: "The cluster (n, placement, partitions and tokens are fixed when it is founded)", Flags: []string{"join", "first-nodes", "n", "r", "w", "placement", "partitions", "tokens", "weight", "zone"}},
 	{Title: "Data", Flags: []string{"durability", "clock-max", "cache", "min-free-disk", "hint-limit", "whole-limit", "background-p99", "background-rate"}},
 	{Title: "Backups", Flags: BackupFlags},
 	{Title: "Safety", Flags: []string{"requirepass", "aclfile", UserFlag, RescueFlag, "protected-mode", renameFlag, "http-auth", "cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca", "peer-tls-transition"}},
@@ -54,6 +54,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.StringVar(&c.DataDir, "data-dir", "", "`DIR` where the data is (default: ./dynaring-data/NAME,\nor without --name the one that is there)")
 
 	fs.Var((*list)(&c.Join), "join", "`HOST:PORT,…` gossip addresses of the cluster's nodes, the same\nlist on all of them; this node's own may be in it")
+	fs.Var((*list)(&c.FirstNodes), "first-nodes", "`NAME,…` of the nodes that found the cluster by themselves, once all\nof them answer at --join; the same list on all nodes, for good")
 	fs.Var((*cli.Number)(&c.N), "n", "`NUMBER` owners of a key")
 	fs.Var((*cli.Number)(&c.R), "r", "`NUMBER` replicas that a read waits for")
 	fs.Var((*cli.Number)(&c.W), "w", "`NUMBER` replicas that a write waits for")

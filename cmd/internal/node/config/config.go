@@ -66,6 +66,8 @@ type Config struct {
 	Join    []string // gossip addresses of the cluster's nodes; none: the node can only found a cluster
 	DataDir string   // default: ./dynaring-data/NAME; without Name: the only one there
 
+	FirstNodes []string // names of the nodes that found the cluster by themselves; none: an operator does
+
 	N, R, W    int    // replication factor, read quorum, write quorum
 	Placement  string // how slots are assigned: one of ring.Placements
 	Partitions int    // number of ring partitions: a power of two
@@ -127,6 +129,7 @@ type Config struct {
 const (
 	maxNameLen    = 64
 	maxAddrs      = 16
+	maxFirstNodes = 64
 	maxClockMax   = 1 << 16
 	maxSiblings   = 1 << 16
 	maxKeySize    = 1 << 20
@@ -217,6 +220,7 @@ func (c Config) Validate() error {
 	}
 	return errors.Join(
 		c.validateName(),
+		c.validateFirstNodes(),
 		c.validateAddresses(),
 		c.validateSentinel(),
 		c.validateRing(),
@@ -239,6 +243,26 @@ func (c Config) validateName() error {
 		return fmt.Errorf("--zone %q: use at most %d letters, digits, '.', '-' and '_'", c.Zone, maxNameLen)
 	}
 	return nil
+}
+
+func (c Config) validateFirstNodes() error {
+	var m errorList
+	if len(c.FirstNodes) > maxFirstNodes {
+		return fmt.Errorf("--first-nodes has %d names, at most %d are allowed: name three or five, and the other nodes join them", len(c.FirstNodes), maxFirstNodes)
+	}
+	for i, name := range c.FirstNodes {
+		switch {
+		case len(name) > maxNameLen || !plainWord(name):
+			m.add("--first-nodes: %q is not a node's name: give the --name of each, separated by commas; their addresses go in --join", name)
+		case slices.Contains(c.FirstNodes[:i], name):
+			m.add("--first-nodes has %s twice: give each node its own --name, and list it once", name)
+		}
+	}
+	isOther := func(name string) bool { return c.Name != "" && name != c.Name }
+	if len(c.Join) == 0 && (len(c.FirstNodes) > 1 || slices.ContainsFunc(c.FirstNodes, isOther)) {
+		m.add("--first-nodes names other nodes, but not where they are: list their gossip addresses in --join")
+	}
+	return errors.Join(m...)
 }
 
 // plainWord reports whether s can appear unquoted in vector clocks, logs and paths.
