@@ -3,7 +3,8 @@ SHELL := /bin/bash
 .DEFAULT_GOAL := help
 .NOTPARALLEL:
 
-VERSION ?= $(shell git describe --tags --always --dirty 2>/dev/null || echo devel)
+# Overrides the version, which is that in cmd/dynaring/VERSION.
+VERSION ?=
 FUZZTIME ?= 10s
 SESSIONTIME ?= 5m
 PROGRAMS ?= 100000
@@ -16,6 +17,8 @@ VERSIONTIME ?= 10m
 BLACKBOX := ./cmd/internal/blackbox/...
 # The benchmarks are a module of their own, so that the server does not depend on their libraries.
 BENCH := cmd/internal/bench
+# So is the builder of releases.
+DIST := cmd/internal/dist
 
 # Real clients must be there: the tests that need them fail instead of skipping.
 export DYNARING_TEST_CLIENTS ?= required
@@ -30,7 +33,7 @@ export GOFLAGS := $(shell go env GOFLAGS) -pgo=off
 # `make test`, and the tests that build programs, use the same flags, so that each package is
 # compiled once. Paths are trimmed, so that the build cache serves every checkout, and debug
 # information is left out.
-checks layers lint test-bench units smoke test-faults sim blackbox: export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false
+checks layers lint test-bench dist test-dist units smoke test-faults sim blackbox: export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 
 .PHONY: help
 help: ## List the targets
@@ -46,6 +49,10 @@ build: ## Build bin/dynaring
 build-nocgo: ## Build bin/dynaring-nocgo, a static binary: Pebble's cache is then on Go's heap
 	CGO_ENABLED=0 $(BUILD) -o bin/dynaring-nocgo ./cmd/dynaring
 
+.PHONY: dist
+dist: ## Build a release in dist: archives, packages, images (PLATFORMS, as in linux/amd64; default: all four)
+	go -C $(DIST) run . -root '$(CURDIR)' -out '$(CURDIR)/dist' -version '$(VERSION)' -platforms '$(PLATFORMS)'
+
 .PHONY: run
 run: build ## Run a cluster of three nodes on ports 7001, 7002 and 7003
 	bin/dynaring local --nodes 3
@@ -54,7 +61,7 @@ run: build ## Run a cluster of three nodes on ports 7001, 7002 and 7003
 test: checks units smoke ## For every commit: lint, unit tests, some simulations, a short run with real processes; five minutes
 
 .PHONY: test-faults
-test-faults: deps test-bench ## The other simulations and tests with real processes: faults, upgrades, load; ten minutes. CI runs it too
+test-faults: deps test-bench test-dist ## The other simulations and tests with real processes: faults, upgrades, load; ten minutes. CI runs it too
 	$(ROOMY) $(SHORT) -timeout 20m -skip '$(SMOKE_SIM)' ./cmd/internal/sim
 	cd cmd/internal/blackbox && $(SHORT) -count=1 -timeout 40m -skip '$(SMOKE_BLACKBOX)'
 
@@ -104,6 +111,12 @@ test-bench: ## go vet, staticcheck and the tests of the benchmarks' module
 	go -C $(BENCH) vet ./...
 	staticcheck=$$(go tool -n staticcheck) && cd $(BENCH) && "$$staticcheck" ./...
 	go -C $(BENCH) test -vet=off ./...
+
+.PHONY: test-dist
+test-dist: ## go vet, staticcheck and the quick tests of the module that builds releases
+	go -C $(DIST) vet ./...
+	staticcheck=$$(go tool -n staticcheck) && cd $(DIST) && "$$staticcheck" ./...
+	go -C $(DIST) test -short -vet=off ./...
 
 .PHONY: smoke
 smoke: deps ## Some simulations, and a short run with real processes and clients
@@ -223,4 +236,4 @@ versions: ## How many versions reads see while nodes fail, for VERSIONTIME (10m)
 
 .PHONY: clean
 clean: ## Remove what was built and the data of local clusters
-	rm -rf bin dynaring-data testdata/clients/js/node_modules
+	rm -rf bin dist dynaring-data testdata/clients/js/node_modules

@@ -144,7 +144,7 @@ var testOnly = []string{
 }
 
 // topLevel are the folders of the repository.
-var topLevel = []string{"antientropy", "cmd", "coordinator", "docs", "replica", "resp", "ring", "storage", "testdata"}
+var topLevel = []string{"antientropy", "cmd", "coordinator", "docs", "packaging", "replica", "resp", "ring", "storage", "testdata"}
 
 type pkg struct {
 	Dir          string
@@ -189,17 +189,17 @@ func list(t *testing.T) (root string, pkgs []pkg) {
 	}
 }
 
-// listWithBench also returns the benchmarks. They are a module of their own, so they cannot import
-// dynaring's packages, and have no layer.
-func listWithBench(t *testing.T) []pkg {
+// listWithTools also returns the benchmarks and the builder of releases. They are modules of their
+// own, which the server cannot import, and have no layer.
+func listWithTools(t *testing.T) []pkg {
 	t.Helper()
 	root, pkgs := list(t)
-	for _, name := range repositoryFolders(t, "cmd/internal/bench") {
-		bench, err := build.ImportDir(filepath.Join(root, name), 0)
+	for _, name := range slices.Concat(repositoryFolders(t, "cmd/internal/bench"), repositoryFolders(t, "cmd/internal/dist")) {
+		tool, err := build.ImportDir(filepath.Join(root, name), 0)
 		if err != nil {
 			t.Fatal(err)
 		}
-		pkgs = append(pkgs, pkg{Dir: bench.Dir, ImportPath: module + "/" + name, GoFiles: bench.GoFiles, TestGoFiles: bench.TestGoFiles})
+		pkgs = append(pkgs, pkg{Dir: tool.Dir, ImportPath: module + "/" + name, GoFiles: tool.GoFiles, TestGoFiles: tool.TestGoFiles})
 	}
 	return pkgs
 }
@@ -295,7 +295,7 @@ func TestPurePackagesStayPure(t *testing.T) {
 }
 
 func TestEveryPackageSaysWhatItIsFor(t *testing.T) {
-	for _, p := range listWithBench(t) {
+	for _, p := range listWithTools(t) {
 		tree, err := parser.ParseFile(token.NewFileSet(), filepath.Join(p.Dir, "doc.go"), nil, parser.ParseComments)
 		if err != nil {
 			t.Errorf("%s: %v", p.name(), err)
@@ -315,7 +315,7 @@ const (
 )
 
 func TestPackagesAndTypesStaySmall(t *testing.T) {
-	for _, p := range listWithBench(t) {
+	for _, p := range listWithTools(t) {
 		if p.name() == "storage/version" {
 			continue
 		}
@@ -353,7 +353,7 @@ func receivers(t *testing.T, path string) map[string]bool {
 }
 
 func TestNoUnfinishedWork(t *testing.T) {
-	for _, p := range listWithBench(t) {
+	for _, p := range listWithTools(t) {
 		for _, file := range slices.Concat(p.GoFiles, p.TestGoFiles, p.XTestGoFiles) {
 			text, err := os.ReadFile(filepath.Join(p.Dir, file))
 			if err != nil {
