@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy"
 	"github.com/dynaring/dynaring/cmd/internal/cli/fork"
 	"github.com/dynaring/dynaring/cmd/internal/cli/local"
+	"github.com/dynaring/dynaring/cmd/internal/cli/probe"
 	"github.com/dynaring/dynaring/cmd/internal/cli/restore"
 	"github.com/dynaring/dynaring/cmd/internal/cli/serve"
 	"github.com/dynaring/dynaring/cmd/internal/cli/simulate"
@@ -58,6 +59,7 @@ func rootCommand(out cli.Output, args []string) *ffcli.Command {
 		serve.Command(out.Stderr, args, currentVersion()),
 		local.Command(out),
 		cluster.Command(out),
+		probe.Command(out.Stdout),
 		backup.Command(out, args),
 		restore.Command(out),
 		dbcopy.Command(out),

@@ -28,7 +28,7 @@ var lines = [][]string{
 	// The program, its subcommands, and the test rigs.
 	{"cmd/dynaring"},
 	{"cmd/internal/cli/local"},
-	{"cmd/internal/cli/serve"},
+	{"cmd/internal/cli/probe", "cmd/internal/cli/serve"},
 	{
 		"cmd/internal/blackbox", "cmd/internal/cli/backup", "cmd/internal/cli/cluster", "cmd/internal/cli/settings",
 		"cmd/internal/cli/restore", "cmd/internal/cli/simulate", "cmd/internal/sim",
