@@ -107,19 +107,26 @@ func (r *Replica) HasIncrements(k wire.Key) bool {
 	return r.cache.HasIncrements(r.cache.Key(rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key)))
 }
 
-// PendingHints returns for how many owners this replica keeps a hint of the cell.
-func (r *Replica) PendingHints(k wire.Key) int {
-	n := 0
+// Hint is a cell that this replica keeps for an owner. Cell is nil if its row cannot be read.
+type Hint struct {
+	Owner string
+	Cell  *version.Cell
+}
+
+// HintsOf returns the hints that this replica keeps of a key, sorted by owner.
+func (r *Replica) HintsOf(k wire.Key) (hints []Hint) {
 	for _, o := range r.hints.All() {
 		if o.Has(k.Slot) {
-			// A hint that cannot be read counts too.
-			if hint, err := r.get(o, k); hint != nil || err != nil {
-				n++
+			if cell, err := r.get(o, k); cell != nil || err != nil {
+				hints = append(hints, Hint{o.Name(), cell})
 			}
 		}
 	}
-	return n
+	return hints
 }
+
+// PendingHints returns for how many owners this replica keeps a hint of the cell.
+func (r *Replica) PendingHints(k wire.Key) int { return len(r.HintsOf(k)) }
 
 // MissingWrites returns the recent writes to a large collection that a replica lacks if it has observed
 // the given dots: a delta to merge, or nil. now is this replica's head. ok is false if the log of

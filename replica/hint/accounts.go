@@ -79,6 +79,9 @@ func (a *Accounts) Recent(slot uint16, uptime time.Duration) bool {
 	return uptime-time.Duration(a.touched[slot].Load()) < quietPeriod // never touched: as if at the start
 }
 
+// Name returns the name of the owner.
+func (o *Owner) Name() string { return o.name }
+
 // AppendRow appends to dst the row of k's hint for o or, if o is nil, the row of k's own
 // cell.
 func (o *Owner) AppendRow(dst []byte, k *wire.Key) []byte {
