@@ -15,9 +15,15 @@ func (r *Reporter) History(context.Context) (any, error) {
 	if v.History == nil {
 		return nil, r.Mesh.LoadingError()
 	}
-	reply := []any{}
+	reply, names := []any{}, map[uint64]string{} // by actor
 	for _, e := range v.History.Events() {
-		reply = append(reply, proto.Map{"id", e.ID.String(), "time", e.Time.Millis(), "kind", e.Kind.String(), "name", e.Name, "detail", eventDetail(&e)})
+		if e.Kind == ring.Join {
+			names[e.Actor] = e.Name
+		}
+		reply = append(reply, proto.Map{
+			"id", e.ID.String(), "time", e.Time.Millis(), "kind", e.Kind.String(), "name", e.Name,
+			"detail", eventDetail(&e), "issuer", names[e.By],
+		})
 	}
 	return reply, nil
 }
