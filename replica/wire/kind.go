@@ -48,6 +48,7 @@ const (
 	KindSnapshot                      // a step of a cluster-wide snapshot (package snapshot)
 	KindExport                        // a page of the rows in such a snapshot (package export)
 	KindBackups                       // what the sender knows of scheduled backups (package backups)
+	KindPeek                          // a page of a value, as the receiver holds it (package explain)
 )
 
 // VersionUsers brought KindUsers.

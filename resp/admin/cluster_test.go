@@ -83,6 +83,12 @@ func (o operator) History(context.Context) (any, error) {
 	return []any{proto.Map{"id", "e1", "time", int64(1)}}, nil
 }
 
+func (o operator) Backups(context.Context) (any, error) { return proto.Map{"count", 0}, nil }
+
+func (o operator) Peek(_ context.Context, q Peek) (any, error) {
+	return []string{string(q.Key.Key), q.Node, q.Version, q.Cursor}, nil
+}
+
 func (o operator) Explain(_ context.Context, key wire.Key, field []byte) (any, error) {
 	if field != nil {
 		return proto.Map{"slot", int(key.Slot), "key", string(key.Key), "field", string(field)}, nil

@@ -13,8 +13,8 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
-// Operator answers DCLUSTER and DEXPLAIN. Replies are Go values: see [dispatch.Handler]. If it
-// refuses a request, the error is a [dispatch.Refusal].
+// Operator answers DCLUSTER, DEXPLAIN and DPEEK. Replies are Go values: see [dispatch.Handler].
+// If it refuses a request, the error is a [dispatch.Refusal].
 type Operator interface {
 	// Change changes the membership.
 	Change(context.Context, gossip.Change) error
@@ -27,6 +27,17 @@ type Operator interface {
 	History(context.Context) (any, error)
 	// Explain tells where a key is, or one field of a collection, unless field is nil.
 	Explain(ctx context.Context, key wire.Key, field []byte) (any, error)
+	// Peek compares the copies of a key, and returns a page of its value.
+	Peek(context.Context, Peek) (any, error)
+	Backups(context.Context) (any, error)
+}
+
+// Peek is the arguments of DPEEK. Node, Version and Cursor are taken from an earlier reply.
+type Peek struct {
+	Key     wire.Key
+	Node    string // whose copy the page is read from; "": a current one
+	Version string // the dot of a sibling; "": what a plain read returns
+	Cursor  string // where the page begins; "": at the start
 }
 
 // askNode returns the handler of a command without arguments that the node answers.
@@ -52,6 +63,20 @@ func (a *Admin) dexplain(c *dispatch.Caller, args [][]byte) any {
 		field = append([]byte{}, args[3]...) // not nil
 	}
 	return replyOrError(a.opts.Node.Explain(c.Context, wire.Key{Slot: ring.Slot(args[1]), DB: c.Session.DB, Key: args[1]}, field))
+}
+
+// dpeek shows how the copies of a key compare, and a page of its value.
+func (a *Admin) dpeek(c *dispatch.Caller, args [][]byte) any {
+	q := Peek{Key: wire.Key{Slot: ring.Slot(args[1]), DB: c.Session.DB, Key: args[1]}}
+	options := map[string]*string{"node": &q.Node, "version": &q.Version, "cursor": &q.Cursor}
+	for rest := args[2:]; len(rest) > 0; rest = rest[2:] {
+		option := options[strings.ToLower(string(rest[0]))]
+		if option == nil || len(rest) < 2 {
+			return command.ErrSyntax
+		}
+		*option = string(rest[1])
+	}
+	return replyOrError(a.opts.Node.Peek(c.Context, q))
 }
 
 // changes are the membership changes that clients may request or plan.

@@ -289,6 +289,16 @@ func (a *Admin) Commands() []dispatch.Command {
 		},
 		{
 			Spec: spec.Spec{
+				Name: "dpeek", Group: "generic", Since: spec.Own, Arity: -2, Flags: "readonly",
+				Tips:    "nondeterministic_output",
+				Syntax:  "key [NODE name] [VERSION dot] [CURSOR cursor]",
+				Keys:    spec.Keys{spec.Key(1, "RO access")},
+				Summary: "Compare a key's replicas, and read a page of its value, without repair", Cost: spec.AllNodes,
+			},
+			Run: a.dpeek,
+		},
+		{
+			Spec: spec.Spec{
 				Name: "dcluster", Group: "cluster", Since: spec.Own, Arity: -2, HasSubcommands: true,
 				Summary: "Manage the ring and its members",
 			},
@@ -308,6 +318,14 @@ func (a *Admin) Commands() []dispatch.Command {
 				Summary: "List the events that made the ring, oldest first", Cost: spec.Local,
 			},
 			Run: askNode(a.opts.Node.History),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "dcluster|backups", Group: "cluster", Since: spec.Own, Arity: 2,
+				Flags: "loading stale", ACL: "admin dangerous",
+				Summary: "Show the last backup, the next, and failures", Cost: spec.Local,
+			},
+			Run: askNode(a.opts.Node.Backups),
 		},
 		{
 			Spec: spec.Spec{

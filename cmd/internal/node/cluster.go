@@ -82,6 +82,10 @@ func (c cluster) ActorName(a version.Actor) string { return c.n.explainer.ActorN
 func (c cluster) Explain(ctx context.Context, key wire.Key, field []byte) (any, error) {
 	return c.n.explainer.Explain(ctx, key, field)
 }
+func (c cluster) Peek(ctx context.Context, q admin.Peek) (any, error) {
+	return c.n.explainer.Peek(ctx, q)
+}
+func (c cluster) Backups(context.Context) (any, error) { return c.n.backups.Status().Reply(), nil }
 
 func (c cluster) Info() []admin.Section                    { return c.n.metrics.Info() }
 func (c cluster) Status(ctx context.Context) (any, error)  { return c.n.status.Cluster(ctx) }

@@ -199,7 +199,7 @@ func (n *Node) openBackups() (err error) {
 func (n *Node) openOperations() {
 	n.clockSync = clocksync.New(n.clusterTime, &n.mesh, n.log)
 	n.slots = slottable.New(&n.mesh, n.coordinator)
-	n.explainer = explain.New(&n.mesh, n.replica)
+	n.explainer = explain.New(&n.mesh, n.replica, n.deps.Now)
 	n.health = &health.Checker{
 		Mesh: &n.mesh, Store: n.store, Coordinator: n.coordinator, Phase: &n.phase, Draining: n.workers.Decommission.Idle,
 		Join: n.cfg.Join, Dial: n.deps.Dial, Users: n.users.Users,

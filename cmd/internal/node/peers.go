@@ -96,7 +96,7 @@ func (n *Node) servePeer(req *peer.Request) {
 		n.readiness.Serve(req)
 	case req.Kind == wire.KindFailure:
 		n.failures.Serve(req, n.log)
-	case req.Kind == wire.KindStatus && len(req.Body) > 0: // about one key
+	case req.Kind == wire.KindStatus && len(req.Body) > 0, req.Kind == wire.KindPeek: // about one key
 		n.explainer.Serve(req)
 	case req.Kind == wire.KindStatus:
 		s := n.status.Local()

@@ -160,6 +160,7 @@ func (s *Scheduler) selfLocked() policy.Member {
 	t := s.target.Load()
 	if t.destination != nil {
 		m.Destination, m.Problem, m.Due = t.destination.String(), s.mu.problem, s.mu.History.Due(t.schedule, s.mu.Learned)
+		m.Schedule, m.Keep = t.scheduleText, t.keep
 	}
 	if s.mu.stalled {
 		m.Problem, m.Due, m.Running = errStalled.Error(), time.Time{}, time.Time{}

@@ -28,9 +28,10 @@ type Settings struct {
 
 // target is the parsed form of Settings.
 type target struct {
-	destination *destination.Folder // nil: there is none
-	schedule    policy.Schedule
-	keep        int
+	destination  *destination.Folder // nil: there is none
+	schedule     policy.Schedule
+	keep         int
+	scheduleText string // as the operator has written it
 }
 
 // Validate reports every setting that is wrong. It does not try to reach the destination.
@@ -55,7 +56,7 @@ func (s Settings) parse() (*target, error) {
 	if s.Keep < 1 || s.Keep > maxKeep {
 		errs = append(errs, fmt.Errorf("--backup-keep %d: use 1 to %d", s.Keep, maxKeep))
 	}
-	return &target{destination: folder, schedule: schedule, keep: s.Keep}, errors.Join(errs...)
+	return &target{destination: folder, schedule: schedule, keep: s.Keep, scheduleText: s.Schedule}, errors.Join(errs...)
 }
 
 func (s Settings) parseDestination() (*destination.Folder, error) {

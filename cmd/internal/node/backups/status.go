@@ -2,11 +2,14 @@ package backups
 
 import (
 	"fmt"
+	"maps"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
 	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // Status is the state of the cluster's backups, as one member knows it at some time. Backups that
@@ -85,6 +88,39 @@ func (s Status) Problems() (problems []string) {
 		}
 	}
 	return problems
+}
+
+// Reply returns the reply of DCLUSTER BACKUPS. Times are Unix ms, and 0 stands for none.
+func (s Status) Reply() proto.Map {
+	var last any
+	if s.Count > 0 {
+		last = proto.Map{
+			"node", s.Last.Node, "file", s.Last.File, "began", unixMilli(s.Last.Began), "ended", unixMilli(s.Last.Ended),
+			"keys", s.Last.Keys, "caveat", s.Last.Caveat,
+		}
+	}
+	members, failures := []any{}, []any{}
+	for _, m := range s.Candidates() {
+		members = append(members, proto.Map{
+			"name", m.Name, "destination", m.Destination, "schedule", m.Schedule, "keep", m.Keep,
+			"problem", m.Problem, "running", unixMilli(m.Running),
+		})
+	}
+	for _, node := range slices.Sorted(maps.Keys(s.Failures)) {
+		f := s.Failures[node]
+		failures = append(failures, proto.Map{"node", node, "ended", unixMilli(f.Ended), "count", f.Count, "reason", f.Reason})
+	}
+	return proto.Map{
+		"now", unixMilli(s.Now), "count", int64(s.Count), "last", last, "next", unixMilli(s.NextDue()),
+		"members", members, "failures", failures, "problems", s.Problems(),
+	}
+}
+
+func unixMilli(t time.Time) int64 {
+	if t.IsZero() {
+		return 0
+	}
+	return t.UnixMilli()
 }
 
 func (s Status) since(t time.Time) time.Duration { return max(s.Now.Sub(t), 0).Round(time.Second) }

@@ -3,7 +3,6 @@ package explain
 import (
 	"context"
 	"encoding/json"
-	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -17,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -27,61 +27,46 @@ const (
 	maxQueued = 64
 )
 
-// Explainer answers DEXPLAIN for clients, and its requests from other nodes.
+// Explainer answers DEXPLAIN and DPEEK for clients, and their requests from other nodes.
 type Explainer struct {
 	mesh    *mesh.Mesh
 	replica *replica.Replica
+	now     func() time.Time
 	jobs    chan job
 	names   atomic.Value // actorNames
 }
 
 // New returns an Explainer. Requests of other nodes are answered while Run runs.
-func New(m *mesh.Mesh, r *replica.Replica) *Explainer {
-	return &Explainer{mesh: m, replica: r, jobs: make(chan job, maxQueued)}
-}
-
-// holding is a node's reply about its copies of a key, or of one field. Own encodes its own
-// cell, and Held that cell merged with the node's hints, both without values. Hints is the
-// number of owners for which it keeps hints.
-type holding struct {
-	Own, Held []byte
-	Hints     int
-}
-
-// localHolding returns what this node's replica holds of a key, or of the field that part names.
-func (e *Explainer) localHolding(key wire.Key, part version.Projection) (holding, error) {
-	own, err := e.replica.GetProjection(key, part)
-	if err != nil {
-		return holding{}, err
-	}
-	held, err := e.replica.GetWithHints(key)
-	if err != nil {
-		return holding{}, err
-	}
-	if len(part.Names) > 0 {
-		own, held = own.FieldVersions(part.Names[0]), held.FieldVersions(part.Names[0])
-	}
-	return holding{Own: own.Stripped().Bytes(), Held: held.Stripped().Bytes(), Hints: e.replica.PendingHints(key)}, nil
+func New(m *mesh.Mesh, r *replica.Replica, now func() time.Time) *Explainer {
+	return &Explainer{mesh: m, replica: r, now: now, jobs: make(chan job, maxQueued)}
 }
 
 // job is a queued request of another node.
 type job struct {
-	req *peer.Request
-	ask wire.Query
+	req  *peer.Request
+	read func() (reply any, err error)
 }
 
 // Serve queues another node's request for Run. It runs on the connection's reader, which must
 // not wait for the disk.
 func (e *Explainer) Serve(req *peer.Request) {
-	asks, _, err := wire.DecodeRead(slices.Clone(req.Body))
-	if err != nil || len(asks) != 1 {
+	j := job{req: req}
+	if req.Kind == wire.KindPeek {
+		var q pageRequest
+		if json.Unmarshal(req.Body, &q) == nil && q.Key.Slot < ring.Slots && q.Cursor.Index >= 0 {
+			j.read = func() (any, error) { return e.localPage(q) }
+		}
+	} else if queries, stripped, err := wire.DecodeRead(slices.Clone(req.Body)); err == nil && len(queries) == 1 {
+		j.read = func() (any, error) { return e.localHolding(queries[0], !stripped) }
+	}
+	if j.read == nil {
 		req.Fail(wire.CodeMalformed, "expected a request for one key")
 		return
 	}
 	select {
-	case e.jobs <- job{req, asks[0]}:
+	case e.jobs <- j:
 	default:
-		req.Fail(wire.CodeOverloaded, "too many DEXPLAIN requests are queued")
+		req.Fail(wire.CodeOverloaded, "too many DEXPLAIN and DPEEK requests are queued")
 	}
 }
 
@@ -90,75 +75,81 @@ func (e *Explainer) Run(ctx context.Context) error {
 	for {
 		select {
 		case j := <-e.jobs:
-			e.answer(j)
+			j.answer()
 		case <-ctx.Done():
 			return nil
 		}
 	}
 }
 
-func (e *Explainer) answer(j job) {
-	h, err := e.localHolding(j.ask.Key, version.Projection{Names: j.ask.Names})
+func (j job) answer() {
+	var body []byte
+	reply, err := j.read()
+	if err == nil {
+		body, err = json.Marshal(reply)
+	}
 	if err != nil {
 		j.req.Fail(wire.CodeFailed, err.Error())
 		return
 	}
-	b, err := json.Marshal(h)
-	if err != nil {
-		j.req.Fail(wire.CodeFailed, err.Error())
-		return
+	j.req.Reply(body)
+}
+
+// askReplicas returns what each node of a key's preference list holds, in the list's order.
+func (e *Explainer) askReplicas(ctx context.Context, v *gossip.View, q wire.Query, withPreviews bool, limit time.Duration) []nodeCopy {
+	p := v.Ring.Lookup(q.Key.Slot)
+	names := slices.Concat(p.Owners, p.Pending, p.Fallbacks())
+	ask := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == e.mesh.Self || !e.mesh.Up(v, name) })
+	answers := e.mesh.Ask(ctx, ask, wire.KindStatus, wire.AppendRead(nil, []wire.Query{q}, !withPreviews), limit)
+	copies := make([]nodeCopy, len(names))
+	for i, name := range names {
+		var h holding
+		var err error
+		if name == e.mesh.Self {
+			h, err = e.localHolding(q, withPreviews)
+		} else {
+			err = json.Unmarshal(answers[name], &h) // also fails if there was no answer
+		}
+		copies[i].name = name
+		if own, held, malformed := h.cells(); err == nil && malformed == nil {
+			copies[i] = nodeCopy{holding: h, name: name, answered: true, own: own, held: held}
+		}
 	}
-	j.req.Reply(b)
+	return copies
 }
 
 // Explain returns a key's slot, its preference list, and what each replica holds of the key, or
 // of one field of it.
 func (e *Explainer) Explain(ctx context.Context, key wire.Key, field []byte) (any, error) {
-	var part version.Projection
+	q := wire.Query{Key: key}
 	if field != nil {
-		part.Names = [][]byte{field}
+		q.Names = [][]byte{field}
 	}
 	v := e.mesh.View()
 	if v.Ring == nil {
 		return nil, route.ErrLoading
 	}
-	p := v.Ring.Lookup(key.Slot)
-	names := slices.Concat(p.Owners, p.Pending, p.Fallbacks())
-	ask := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == e.mesh.Self || !e.mesh.Up(v, name) })
-	answers := e.mesh.Ask(ctx, ask, wire.KindStatus, wire.AppendRead(nil, []wire.Query{{Key: key, Names: part.Names}}, true), askTimeout)
-	replicas := []any{}
-	for _, name := range names {
-		var h holding
-		var err error
-		if name == e.mesh.Self {
-			h, err = e.localHolding(key, part)
-		} else {
-			err = json.Unmarshal(answers[name], &h) // also fails if there was no answer
-		}
-		reply := proto.Map{"name", name, "role", p.Role(name).String(), "state", e.mesh.State(v, name)}
-		replicas = append(replicas, append(reply, e.describe(h, err)...))
+	p, replicas := v.Ring.Lookup(key.Slot), []any{}
+	for _, n := range e.askReplicas(ctx, v, q, false, askTimeout) {
+		reply := proto.Map{"name", n.name, "role", p.Role(n.name).String(), "state", e.mesh.State(v, n.name)}
+		replicas = append(replicas, append(reply, e.describe(n)...))
 	}
 	return proto.Map{"slot", int(key.Slot), "partition", v.Ring.Partition(key.Slot), "replicas", replicas}, nil
 }
 
-// describe formats a holding for DEXPLAIN. With an error, every value is null.
-func (e *Explainer) describe(h holding, err error) proto.Map {
-	own, ownErr := version.DecodeCell(h.Own)
-	held, heldErr := version.DecodeCell(h.Held)
-	if errors.Join(err, ownErr, heldErr) != nil {
+// describe formats a node's copy for DEXPLAIN. If the node has not answered, every value is null.
+func (e *Explainer) describe(n nodeCopy) proto.Map {
+	if !n.answered {
 		return proto.Map{"clocks", proto.NullArray{}, "digest", nil, "hints", nil, "hinted-clocks", proto.NullArray{}}
 	}
-	var clocks, hinted []string // of the node's own versions; of versions that it has only in hints
 	var digest any
-	if own != nil {
-		clocks, digest = e.formatClocks(own.Versions), fmt.Sprintf("%016x", own.Digest())
+	if n.own != nil {
+		digest = fmt.Sprintf("%016x", n.own.Digest())
 	}
-	if held != nil {
-		hinted = e.formatClocks(slices.DeleteFunc(slices.Clone(held.Versions), func(v version.Version) bool {
-			return own != nil && slices.ContainsFunc(own.Versions, func(o version.Version) bool { return o.Dot == v.Dot })
-		}))
+	return proto.Map{
+		"clocks", e.formatClocks(versionsOf(n.own)), "digest", digest,
+		"hints", n.Hints, "hinted-clocks", e.formatClocks(hintedVersions(n.own, n.held)),
 	}
-	return proto.Map{"clocks", clocks, "digest", digest, "hints", h.Hints, "hinted-clocks", hinted}
 }
 
 // formatClocks prints the clocks of versions.

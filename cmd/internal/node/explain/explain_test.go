@@ -1,7 +1,6 @@
 package explain
 
 import (
-	"errors"
 	"reflect"
 	"testing"
 
@@ -11,11 +10,11 @@ import (
 // A replica that does not answer is shown as unknown, which differs from a replica without the
 // key.
 func TestExplainHolding(t *testing.T) {
-	e := New(nil, nil)
-	if got, want := e.describe(holding{Hints: 1}, nil), (proto.Map{"clocks", []string(nil), "digest", nil, "hints", 1, "hinted-clocks", []string(nil)}); !reflect.DeepEqual(got, want) {
+	e := New(nil, nil, nil)
+	if got, want := e.describe(nodeCopy{holding: holding{Hints: 1}, answered: true}), (proto.Map{"clocks", []string(nil), "digest", nil, "hints", 1, "hinted-clocks", []string(nil)}); !reflect.DeepEqual(got, want) {
 		t.Errorf("a replica without the key: %v", got)
 	}
-	if got, want := e.describe(holding{}, errors.New("no answer")), (proto.Map{"clocks", proto.NullArray{}, "digest", nil, "hints", nil, "hinted-clocks", proto.NullArray{}}); !reflect.DeepEqual(got, want) {
+	if got, want := e.describe(nodeCopy{}), (proto.Map{"clocks", proto.NullArray{}, "digest", nil, "hints", nil, "hinted-clocks", proto.NullArray{}}); !reflect.DeepEqual(got, want) {
 		t.Errorf("a replica that does not answer: %v", got)
 	}
 }

@@ -15,6 +15,8 @@ const dueTogether = 5 * time.Second
 type Member struct {
 	Name        string
 	Destination string    // "": it has none, and makes no backups
+	Schedule    string    // its --backup-schedule
+	Keep        int       // its --backup-keep
 	Problem     string    // why it cannot write to its destination
 	Due         time.Time // see History.Due
 	Running     time.Time // when its backup in progress began; zero: it has none
