@@ -29,6 +29,15 @@ type DecommissionOptions struct {
 	Logger *slog.Logger
 	// Clients returns how many clients are connected; nil: clients are not waited for.
 	Clients func() int
+	// Snapshots are those that backups read from this node.
+	Snapshots Snapshots
+}
+
+// Snapshots is a member's part in backups. *snapshot.Service implements it.
+type Snapshots interface {
+	// SuspendIfIdle makes the member refuse new snapshots until Resume, unless it holds one.
+	SuspendIfIdle() bool
+	Resume()
 }
 
 // Decommission ends the membership of a node that was asked to leave, once other nodes hold all
@@ -75,19 +84,32 @@ func (d *Decommission) Run(ctx context.Context) error {
 			continue
 		}
 		if d.idleSince.CompareAndSwap(0, time.Now().UnixNano()) {
-			d.Logger.Info("decommission: all data is handed over; stopping once the clients have disconnected", "at most in", clientDrainTime)
+			d.Logger.Info("decommission: all data is handed over; stopping once backups have ended and clients have disconnected", "clients have", clientDrainTime)
 		}
 		if d.Clients != nil && d.Clients() > 0 && time.Since(time.Unix(0, d.idleSince.Load())) < clientDrainTime {
 			continue
 		}
-		if err := d.announceRemoval(ctx, v, m.Actor); err != nil && ctx.Err() == nil {
+		if err := d.leaveBetweenBackups(ctx, v, m.Actor); err != nil && ctx.Err() == nil {
 			d.Logger.Warn("decommission: cannot announce this node's removal, will try again", "err", err)
 		}
 	}
 	return nil
 }
 
-// Idle reports whether the node is about to stop, and only waits for its clients to go.
+// leaveBetweenBackups announces this node's removal, unless a backup has a snapshot here. That
+// snapshot may be older than the handover, so the backup would no longer be consistent without it.
+func (d *Decommission) leaveBetweenBackups(ctx context.Context, v *gossip.View, actor uint64) error {
+	if !d.Snapshots.SuspendIfIdle() {
+		return nil
+	}
+	err := d.announceRemoval(ctx, v, actor)
+	if _, stays := d.members.View().Ring.Member(d.Self); stays {
+		d.Snapshots.Resume()
+	}
+	return err
+}
+
+// Idle reports whether the node is about to stop, and only waits for clients and backups.
 func (d *Decommission) Idle() bool { return d.idleSince.Load() != 0 }
 
 // removeReplaced removes dead members that were replaced, once other nodes own all their slots.

@@ -35,9 +35,15 @@ func (o *testCluster) setAlive(alive ...string) {
 	o.view.Store(&v)
 }
 
+// snapshots is a Snapshots for tests.
+type snapshots struct{ held, suspended bool }
+
+func (s *snapshots) SuspendIfIdle() bool { s.suspended = !s.held; return s.suspended }
+func (s *snapshots) Resume()             { s.suspended = false }
+
 // A drained node leaves only when another member can learn of it: otherwise it would stay a
-// dead member for ever. It gives its clients time to disconnect, and makes sure that no member
-// has an event that cancels its leave.
+// dead member for ever. It gives its clients time to disconnect, waits for backups, and makes
+// sure that no member has an event that cancels its leave.
 func TestDecommissionNeedsALiveMember(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		o := startCluster(t, 4)
@@ -48,8 +54,10 @@ func TestDecommissionNeedsALiveMember(t *testing.T) {
 		o.handOver(t)
 		n4 := o.node("n4")
 		strays := NewStrays(StraysOptions{Self: "n4"}, n4.Replica, n4.peers, o)
+		backups := new(snapshots)
 		d := NewDecommission(DecommissionOptions{
 			Self: "n4", Clock: n4.clock, Logger: slog.New(slog.DiscardHandler), Clients: func() int { return 1 },
+			Snapshots: backups,
 		}, n4, strays, n4.peers, merger{o})
 		member := func(after time.Duration) bool {
 			ctx, cancel := context.WithTimeout(t.Context(), after)
@@ -72,9 +80,20 @@ func TestDecommissionNeedsALiveMember(t *testing.T) {
 		if !member(time.Minute) {
 			t.Error("n4 has left, and did not wait for what n2 knows")
 		}
+		if backups.suspended {
+			t.Error("n4 stays, but refuses backups")
+		}
 		o.node("n2").historySalt.Store(0)
+		backups.held = true
+		if !member(time.Minute) {
+			t.Error("n4 has left, and a backup was still reading from it")
+		}
+		backups.held = false
 		if member(time.Minute) {
 			t.Error("n4 does not leave")
+		}
+		if !backups.suspended {
+			t.Error("n4 has left, but takes part in new backups")
 		}
 	})
 }

@@ -49,9 +49,10 @@ type Service struct {
 	now     func() time.Time
 	running sync.WaitGroup // the holders' goroutines
 
-	mu      sync.Mutex
-	holders map[ID]*holder
-	stopped bool
+	mu        sync.Mutex
+	holders   map[ID]*holder
+	stopped   bool
+	suspended bool // the member is about to leave
 }
 
 // New returns the Service of the node that has the replica r. now is the cluster time.
@@ -69,6 +70,22 @@ func (s *Service) Run(ctx context.Context) {
 	}
 	s.mu.Unlock()
 	s.running.Wait()
+}
+
+// SuspendIfIdle makes this member refuse new snapshots until Resume, as if it had stopped. It does
+// nothing, and returns false, while the member holds a snapshot.
+func (s *Service) SuspendIfIdle() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.suspended = len(s.holders) == 0
+	return s.suspended
+}
+
+// Resume undoes SuspendIfIdle.
+func (s *Service) Resume() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.suspended = false
 }
 
 // Read calls read with this member's part of a snapshot, which stays open until read returns. read must
@@ -136,7 +153,7 @@ func (s *Service) queueRequest(req request) (queued bool, err error) {
 	defer s.mu.Unlock()
 	h := s.holders[req.id]
 	switch {
-	case s.stopped:
+	case s.stopped || s.suspended:
 		return false, errStopping
 	case h == nil && req.step != stepPrepare:
 		return false, ErrExpired

@@ -160,14 +160,14 @@ func (r *backupRun) checkBackup(from *memnet.Host, addr string) {
 	before := maps.Clone(r.outcomes)
 	r.mu.Unlock()
 	b, err := fetchBackup(from, addr)
-	if err != nil || !b.promise.Moment {
-		if !r.faults {
-			r.t.Errorf("a backup of a healthy cluster: %+v, %v", b, err)
-		}
-	}
 	if err != nil {
-		r.promises["failed"]++
+		if r.promises["failed"]++; !r.faults {
+			r.t.Errorf("a backup of a healthy cluster: %v", err)
+		}
 		return
+	}
+	if !b.promise.Moment && !r.faults {
+		r.t.Errorf("a backup of a healthy cluster promises only %+v", b.promise)
 	}
 	r.promises[fmt.Sprint(len(b.promise.Missing), " missing")]++
 	for name, did := range before {

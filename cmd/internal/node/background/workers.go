@@ -76,6 +76,7 @@ func New(o Options) *Workers {
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Decommission = antientropy.NewDecommission(antientropy.DecommissionOptions{
 		Self: self, Clock: o.Clock, Logger: o.Logger.With("part", "members"), Clients: o.Clients,
+		Snapshots: o.Coordinator.Snapshots,
 	}, o.Replica, b.Strays, &o.Mesh.Peers, o.Mesh.Gossip)
 	return b
 }
