@@ -172,7 +172,7 @@ func TestDocuments(t *testing.T) {
 func TestExampleFiles(t *testing.T) {
 	t.Parallel()
 	const dir, want = "testdata/clients/examples", "2 bread,milk\n"
-	languages := map[string]string{".go": "go", ".php": "php", ".rb": "ruby", ".c": "c"}
+	languages := map[string]string{".go": "go", ".mjs": "javascript", ".php": "php", ".rb": "ruby", ".c": "c"}
 	files, err := os.ReadDir(filepath.Join(root, dir))
 	if err != nil {
 		t.Fatal(err)
