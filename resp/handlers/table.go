@@ -164,7 +164,8 @@ func connectionCommands() []dispatch.Command {
 			Spec: spec.Spec{
 				Name: "client|no-touch", Group: "connection", Since: "7.2.0", Arity: 3, Flags: "noscript loading stale",
 				Syntax:  "enabled=(ON | OFF)",
-				Summary: "Set a flag that has no effect here", Cost: spec.Local,
+				Summary: "Keep this connection from counting as use of keys", Cost: spec.Local,
+				Differs: "no effect",
 			},
 			Run: clientNoTouch,
 		},
@@ -212,7 +213,8 @@ func connectionCommands() []dispatch.Command {
 			Spec: spec.Spec{
 				Name: "readonly", Group: "cluster", Since: "3.0.0", Arity: 1,
 				Flags: "loading stale fast", ACL: "connection",
-				Summary: "Accepted for cluster clients: no effect", Cost: spec.Local,
+				Summary: "Accepted for cluster clients", Cost: spec.Local,
+				Differs: "no effect",
 			},
 			Run: dispatch.Always(proto.OK),
 		},
@@ -220,14 +222,16 @@ func connectionCommands() []dispatch.Command {
 			Spec: spec.Spec{
 				Name: "readwrite", Group: "cluster", Since: "3.0.0", Arity: 1,
 				Flags: "loading stale fast", ACL: "connection",
-				Summary: "Accepted for cluster clients: no effect", Cost: spec.Local,
+				Summary: "Accepted for cluster clients", Cost: spec.Local,
+				Differs: "no effect",
 			},
 			Run: dispatch.Always(proto.OK),
 		},
 		{
 			Spec: spec.Spec{
 				Name: "asking", Group: "cluster", Since: "3.0.0", Arity: 1, Flags: "fast", ACL: "connection",
-				Summary: "Accepted for cluster clients: no effect", Cost: spec.Local,
+				Summary: "Accepted for cluster clients", Cost: spec.Local,
+				Differs: "no effect",
 			},
 			Run: dispatch.Always(proto.OK),
 		},

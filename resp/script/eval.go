@@ -115,7 +115,8 @@ func (s *Runner) scriptCommands() []dispatch.Command {
 			Spec: spec.Spec{
 				Name: "script|debug", Group: "scripting", Since: "3.2.0", Arity: 3, Flags: "noscript",
 				Syntax:  "mode=(YES | SYNC | NO)",
-				Summary: "Refused: there is no Lua debugger", Cost: spec.Local,
+				Summary: "Debug scripts", Cost: spec.Local,
+				Differs: "refused: there is no Lua debugger",
 			},
 			Refused: errNoDebugger,
 		},

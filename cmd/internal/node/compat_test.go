@@ -115,7 +115,8 @@ redis-server's byte for byte, in RESP2 and RESP3. They are the same, except that
 come in another order, and for the differences in *italics* and [at the end](#replies-that-differ). A multi-key command
 is atomic across hash slots, [within limits](../guide/transactions.md#limits); see also [all limits](limits.md).
 
-COMMAND DOCS shows the arguments, and each command with subcommands has HELP. † marks commands that Redis lacks.
+Each section lists the commands that are as in Redis by their cost, and then those that differ or that Redis
+lacks (†). COMMAND DOCS shows every command's summary and arguments, and each command with subcommands has HELP.
 This page is generated from the command table: do not edit it.
 
 |[cost](../guide/types.md#command-cost)|meaning (\*: with an exception, which COMMAND DOCS gives)|
@@ -136,7 +137,7 @@ func commandReference(commands []dispatch.Known, scripts []fidelity.Script) []by
 		}
 	}
 	for _, group := range slices.Sorted(maps.Keys(groups)) {
-		fmt.Fprintf(&page, "\n## %s\n\n|command|summary|cost|\n|-|-|-|\n", group)
+		fmt.Fprintf(&page, "\n## %s\n\n", group)
 		writeGroup(&page, groups[group])
 	}
 	page.WriteString("\n## Missing\n\nThese answer as unknown commands.\n\n")
@@ -147,31 +148,59 @@ func commandReference(commands []dispatch.Known, scripts []fidelity.Script) []by
 	return page.Bytes()
 }
 
-// writeGroup writes a table row for each command. Commands with the same description share a row.
+// writeGroup lists the commands that are as in Redis by their cost, and describes the others.
 func writeGroup(page *bytes.Buffer, commands []*spec.Info) {
 	slices.SortFunc(commands, func(a, b *spec.Info) int { return strings.Compare(a.Title(), b.Title()) })
+	asInRedis := map[spec.Cost][]string{}
+	var others []*spec.Info
+	for _, c := range commands {
+		if c.Since == spec.Own || c.Differs != "" {
+			others = append(others, c)
+		} else {
+			asInRedis[c.Cost] = append(asInRedis[c.Cost], referenceTitle(c))
+		}
+	}
+	for _, cost := range spec.Costs() {
+		if titles := asInRedis[cost]; titles != nil {
+			fmt.Fprintf(page, "- **%s**: %s\n", cost, strings.Join(titles, ", "))
+		}
+	}
+	if others != nil {
+		writeDescriptions(page, others)
+	}
+}
+
+// writeDescriptions writes a table of commands. Those with the same description share a row.
+func writeDescriptions(page *bytes.Buffer, commands []*spec.Info) {
 	var descriptions []string
 	titles := map[string][]string{}
 	for _, c := range commands {
-		title, summary, cost := c.Title(), c.Summary, c.Cost.String()
-		if c.Since == spec.Own {
-			title += " †"
-		}
+		summary := c.Summary
 		if c.Differs != "" {
 			summary += "; *" + c.Differs + "*"
 		}
-		if c.CostNote != "" {
-			cost += `\*`
-		}
-		description := summary + "|" + cost
+		description := summary + "|" + c.Cost.String()
 		if titles[description] == nil {
 			descriptions = append(descriptions, description)
 		}
-		titles[description] = append(titles[description], title)
+		titles[description] = append(titles[description], referenceTitle(c))
 	}
+	page.WriteString("\n|command|summary|cost|\n|-|-|-|\n")
 	for _, d := range descriptions {
 		fmt.Fprintf(page, "|%s|%s|\n", strings.Join(titles[d], ", "), d)
 	}
+}
+
+// referenceTitle returns a command's name with the marks that referenceIntro explains.
+func referenceTitle(c *spec.Info) string {
+	title := c.Title()
+	if c.CostNote != "" {
+		title += `\*`
+	}
+	if c.Since == spec.Own {
+		title += " †"
+	}
+	return title
 }
 
 // scriptMarks matches the marks before a command in a script: see package fidelity.
