@@ -85,6 +85,9 @@ type Status struct {
 	BackgroundShare float64      `json:"Slices"` // share of the highest background rate that is granted now, up to 1
 	Rate            float64      // the same in bytes a second
 	Stored          uint64       // bytes on disk; 0 where there are no cells
+
+	// DiskFree and DiskSize are bytes of the file system. Both are 0 if they are not known.
+	DiskFree, DiskSize uint64 `json:",omitempty"`
 }
 
 // Why a member is not up.

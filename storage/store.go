@@ -245,6 +245,10 @@ func (s *Store) SyncPending() time.Duration {
 	return 0
 }
 
+// DiskSpace returns the free bytes of the file system, the reserve included, and its size; both are
+// 0 if it does not report them. Like SyncPending, it does not ask Pebble.
+func (s *Store) DiskSpace() (free, size uint64) { return s.space.free.Load(), s.space.size.Load() }
+
 // Metrics returns the store's numbers; it takes some microseconds. After Close
 // it returns the zero Metrics.
 func (s *Store) Metrics() Metrics {

@@ -184,6 +184,8 @@ func memberValues(s *antientropy.Status, answered bool, has share) proto.Map {
 		"peer-tls", yesIf(s.PeerTLS),
 		"peer-tls-transition", yesIf(s.TLSTransition),
 		"plain-peers", strings.Join(s.PlainPeers, ","),
+		"disk-bytes", int64(s.Stored),
+		"disk-free", diskFree(s),
 	}
 	for i := 1; !answered && i < len(values); i += 2 {
 		if _, text := values[i].(string); text {
@@ -193,6 +195,14 @@ func memberValues(s *antientropy.Status, answered bool, has share) proto.Map {
 		}
 	}
 	return values
+}
+
+// diskFree returns the free bytes of a member's file system; -1 if it does not report them.
+func diskFree(s *antientropy.Status) int64 {
+	if s.DiskSize == 0 {
+		return -1
+	}
+	return int64(s.DiskFree)
 }
 
 // hintsFor returns the hints that a member keeps, by owner.

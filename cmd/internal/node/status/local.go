@@ -52,6 +52,7 @@ func (r *Reporter) Local() antientropy.Status {
 	if cells, _ := r.Replica.MayHold(0, ring.Slots-1); cells {
 		s.Stored = r.Store.Metrics().DiskBytes
 	}
+	s.DiskFree, s.DiskSize = r.Store.DiskSpace()
 	s.Reads = ReadsByVersions(r.Coordinator.Stats())
 	maps.Copy(s.Incompatible, r.Mesh.OtherClusters())
 	secure := r.PeerTLS.Status()
