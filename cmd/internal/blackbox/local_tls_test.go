@@ -40,7 +40,7 @@ func TestLocalWithTLSAndUsers(t *testing.T) {
 	paste(`redis-cli .* SET greeting hello`, "OK")
 	paste(`redis-cli .* GET greeting`, "hello")
 	paste(`redis-cli .* SENTINEL .*`, "127.0.0.1")
-	paste(`\S+ cluster status .*`, "TLS-ADDR")
+	paste(`\S+ cluster status .*`, "DISK FREE")
 
 	if log, _ := os.ReadFile(filepath.Join(l.dataDir(), "n1.log")); regexp.MustCompile(`WARN.*part=certificates`).Match(log) {
 		t.Errorf("n1 warns of its certificates:\n%s", log)

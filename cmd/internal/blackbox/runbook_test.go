@@ -28,7 +28,7 @@ var operatorTexts = []struct {
 	page    string
 	entry   func(match string) string
 }{
-	{"a line of cluster status", "cmd/internal/cli/cluster", regexp.MustCompile(`\b(?:do|wait)\("([^"]*[a-z][^"]*)"|\bwhat: +"([^"]+)"`), 18, runbooksPage, fixedPart},
+	{"a line of cluster status", "cmd/internal/node/status/report", regexp.MustCompile(`\b(?:do|wait)\("([^"]*[a-z][^"]*)"|\bWhat: +"([^"]+)"`), 18, runbooksPage, fixedPart},
 	{"a metric", "cmd/internal/node/metrics", regexp.MustCompile(`\b(?:gauge|counter|desc)\("(\w+)"|NewDesc\("dynaring_(\w+)"`), 35, metricsPage, metricName},
 	{"a metric or INFO field", "cmd/internal/node/metrics", regexp.MustCompile(`\b(?:now|total)\("(\w+)"|\bname: "(\w+)"`), 24, metricsPage, metricName},
 	{"a metric", "cmd/internal/node/metrics", regexp.MustCompile(`\btotal\("(\w+)"`), 13, metricsPage,

@@ -57,9 +57,3 @@ func withTarget(node *connect.Flags, exec func(context.Context, connect.Target) 
 		return exec(ctx, t)
 	}
 }
-
-// changeCommandLine returns a command line, for the operator to copy, that makes a membership
-// change. connection is the result of [connect.Target.Args].
-func changeCommandLine(connection, words string) string {
-	return "dynaring cluster " + words + connection + " --yes"
-}

@@ -8,6 +8,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 )
 
 // This file makes `cluster leave` wait until the node has left, and its ports are free.
@@ -23,28 +25,28 @@ const (
 // departure.
 func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name string, until time.Time) error {
 	fmt.Fprintf(a.Stdout, "%s is leaving: the others take over what it owns\n", name)
-	var last status
+	var last report.Status
 	var ports []string // the node's
-	findingFields := false
+	saidDown := false
 	for time.Now().Before(until) {
-		s, err := last.refresh(ctx, t, name)
+		s, err := refetchStatus(ctx, t, last, name)
 		if err != nil {
 			return fmt.Errorf("%s goes on leaving, but %s does not answer: ask another node with dynaring cluster status: %w", name, t, err)
 		}
-		at := slices.IndexFunc(s.members, func(m []pair) bool { return get(m, "name") == name })
+		at := slices.IndexFunc(s.Members, func(m report.Record) bool { return m.Text("name") == name })
 		if at < 0 {
 			awaitPortsClosed(ctx, ports)
 			fmt.Fprintf(a.Stdout, "%s has left and has stopped\n", name)
 			return nil
 		}
-		m := s.members[at]
-		if get(m, "leaving") == "" { // overruled by a concurrent change, after a network partition healed
+		m := s.Members[at]
+		if m.Text("leaving") == "" { // overruled by a concurrent change, after a network partition healed
 			return fmt.Errorf("%s stays: by way of other members, another one has left or was removed meanwhile, and too few would be left without both: let another node join first, or say --force", name)
 		}
-		if isDown(m) && !findingFields {
-			findingFields = true
+		if report.IsDown(m) && !saidDown {
+			saidDown = true
 			fmt.Fprintf(a.Stdout, "%s is down: the others take over what it owned, but it is a member until it is started again and leaves by itself. If it is gone for good: %s\n",
-				name, changeCommandLine(t.Args(), "remove "+name))
+				name, report.ChangeCommand(t.Args(), "remove "+name))
 		}
 		last, ports = s, portsOf(m)
 		select {
@@ -56,18 +58,18 @@ func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name str
 	return fmt.Errorf("%s is still leaving: see dynaring cluster status", name)
 }
 
-// refresh fetches the status again. It opens a new connection each time, because a leaving node
+// refetchStatus fetches the status again. It opens a new connection each time, because a leaving node
 // waits for its clients to disconnect. If the node t no longer answers, as it may be
-// the leaving one, refresh asks the other members.
-func (s status) refresh(ctx context.Context, t connect.Target, leaving string) (status, error) {
+// the leaving one, it asks the other members in s.
+func refetchStatus(ctx context.Context, t connect.Target, s report.Status, leaving string) (report.Status, error) {
 	addrs := []string{t.Addr()}
 	addrField := "addr"
 	if t.UsesTLS() {
 		addrField = "tls-addr"
 	}
-	for _, m := range s.members {
-		if get(m, "name") != leaving && get(m, "state") == "up" && get(m, addrField) != "" {
-			addrs = append(addrs, get(m, addrField))
+	for _, m := range s.Members {
+		if m.Text("name") != leaving && m.Text("state") == "up" && m.Text(addrField) != "" {
+			addrs = append(addrs, m.Text(addrField))
 		}
 	}
 	var failed error
@@ -82,17 +84,17 @@ func (s status) refresh(ctx context.Context, t connect.Target, leaving string) (
 			failed = err
 		}
 	}
-	return status{}, failed
+	return report.Status{}, failed
 }
 
 // portsOf returns the addresses on which a member listens. Those that it closes last are at
 // the end.
-func portsOf(m []pair) (ports []string) {
+func portsOf(m report.Record) (ports []string) {
 	for _, key := range []string{
 		"addr", "tls-addr", "sentinel-addr", "tls-sentinel-addr", "http-addr", "cluster-addr", "tls-cluster-addr",
 		"gossip-addr", "peer-addr",
 	} {
-		if addr := get(m, key); addr != "" {
+		if addr := m.Text(key); addr != "" {
 			ports = append(ports, addr)
 		}
 	}

@@ -11,6 +11,8 @@ import (
 
 	"github.com/peterbourgon/ff/v3/ffcli"
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 )
 
 // planCommand shows what a membership change would do.
@@ -89,7 +91,7 @@ func (a commands) plan(ctx context.Context, client *redis.Client, words []any) e
 	if err != nil {
 		return err
 	}
-	plan, err := pairs(reply)
+	plan, err := report.ParseRecord(reply)
 	if err != nil {
 		return err
 	}
@@ -98,10 +100,10 @@ func (a commands) plan(ctx context.Context, client *redis.Client, words []any) e
 
 // printPlan prints the resulting ownership, the transfers, and their estimated size and
 // duration.
-func printPlan(w io.Writer, plan []pair) error {
+func printPlan(w io.Writer, plan report.Record) error {
 	moves := 0
 	for _, part := range []string{"members", "moves"} {
-		rows, err := records(field(plan, part))
+		rows, err := report.ParseRecords(plan.Value(part))
 		if err != nil {
 			return err
 		}
@@ -112,8 +114,8 @@ func printPlan(w io.Writer, plan []pair) error {
 		}
 		for _, row := range rows {
 			for i, p := range row {
-				if p.key == "bytes" {
-					row[i].value = formatBytes(parseNumber(text(p.value)))
+				if p.Key == "bytes" {
+					row[i].Value = report.FormatBytes(row.Number(p.Key))
 				}
 			}
 		}
@@ -123,27 +125,27 @@ func printPlan(w io.Writer, plan []pair) error {
 		fmt.Fprintln(w)
 	}
 	takes := ""
-	switch least := milliseconds(plan, "ms"); {
-	case get(plan, "ms") == unknown:
+	switch least := plan.Duration("ms"); {
+	case plan.Text("ms") == report.Unknown:
 	case least < time.Second:
 		takes = ", in less than a second"
 	default:
 		takes = fmt.Sprintf(", in %v at least, at the pace that background work has now", least.Round(time.Second))
 	}
-	switch bytes := parseNumber(get(plan, "bytes")); {
+	switch bytes := plan.Number("bytes"); {
 	case moves == 0:
 		fmt.Fprintln(w, "Nothing would move.")
 	case bytes == 0:
 		fmt.Fprintln(w, "There is no data yet that would move.")
 	default:
-		fmt.Fprintf(w, "About %s would move%s.\n", formatBytes(bytes), takes)
+		fmt.Fprintf(w, "About %s would move%s.\n", report.FormatBytes(bytes), takes)
 	}
-	if get(plan, "estimate") != "" {
+	if plan.Text("estimate") != "" {
 		fmt.Fprintln(w, "This is an estimate: the new node's tokens are drawn when it joins.")
 	}
-	fmt.Fprintf(w, "The fullest node would own %s times the mean of its weight (now %s).\n", get(plan, "balance-then"), get(plan, "balance-now"))
-	if now, then := get(plan, "zones-now"), get(plan, "zones-then"); now != "1" || then != "1" {
-		fmt.Fprintf(w, "Every key would be in %s or more (now %s).\n", plural(int(parseNumber(then)), "zone"), now)
+	fmt.Fprintf(w, "The fullest node would own %s times the mean of its weight (now %s).\n", plan.Text("balance-then"), plan.Text("balance-now"))
+	if now, then := plan.Text("zones-now"), plan.Text("zones-then"); now != "1" || then != "1" {
+		fmt.Fprintf(w, "Every key would be in %s or more (now %s).\n", report.Plural(int(plan.Number("zones-then")), "zone"), now)
 	}
 	return nil
 }

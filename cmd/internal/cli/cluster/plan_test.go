@@ -6,10 +6,12 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 )
 
 func TestPrintPlan(t *testing.T) {
-	plan, err := pairs([]any{
+	plan, err := report.ParseRecord([]any{
 		"bytes", int64(3 << 20), "ms", int64(1400), "balance-now", "1.00", "balance-then", "1.02", "zones-now", int64(1), "zones-then", int64(2),
 		"moves", []any{[]any{"from", "n1", "to", "n2", "slots", int64(64), "bytes", int64(3 << 20)}},
 		"members", []any{[]any{"name", "n1", "zone", "a", "weight", int64(1), "slots-now", int64(128), "slots-then", int64(64)}},
@@ -38,7 +40,7 @@ Every key would be in 2 zones or more (now 1).
 
 // If nothing would move, no empty table is printed, and nothing about data.
 func TestPrintPlanThatMovesNothing(t *testing.T) {
-	plan, err := pairs([]any{
+	plan, err := report.ParseRecord([]any{
 		"bytes", int64(0), "ms", int64(0), "balance-now", "1.00", "balance-then", "1.00", "zones-now", int64(1), "zones-then", int64(1),
 		"moves", []any{},
 		"members", []any{[]any{"name", "n1", "weight", int64(1), "slots-now", int64(128), "slots-then", int64(128)}},
@@ -69,7 +71,7 @@ func TestPrintPlanThatMovesLittle(t *testing.T) {
 		999:  "About 3.0 KiB would move, in less than a second.",
 		1000: "About 3.0 KiB would move, in 1s at least,",
 	} {
-		plan := []pair{{"bytes", int64(3 << 10)}, {"ms", ms}, {"moves", []any{[]any{"from", "n1", "to", "n2"}}}, {"members", []any{}}}
+		plan := report.Record{{"bytes", int64(3 << 10)}, {"ms", ms}, {"moves", []any{[]any{"from", "n1", "to", "n2"}}}, {"members", []any{}}}
 		var b bytes.Buffer
 		if err := printPlan(&b, plan); err != nil || !strings.Contains(b.String(), want) {
 			t.Errorf("%d ms: %v, got\n%s", ms, err, b.String())

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"strings"
 	"time"
 
@@ -12,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 )
 
 // settledEvery is how often a cluster is asked whether it has settled.
@@ -84,45 +84,8 @@ func caughtUpTo(moment time.Time) settledCheck {
 	return func(ctx context.Context, client *redis.Client) ([]string, error) {
 		age := time.Since(moment)
 		s, err := fetchStatus(ctx, client)
-		return s.backlog(age), err
+		return s.Backlog(age), err
 	}
-}
-
-// backlog lists what members have yet to receive or hand off, ignoring writes younger than age.
-func (s status) backlog(age time.Duration) []string {
-	var out []string
-	say := func(m []pair, format string, args ...any) {
-		out = append(out, get(m, "name")+" "+fmt.Sprintf(format, args...))
-	}
-	older := func(m []pair, key string) bool {
-		ms, err := strconv.ParseInt(get(m, key), 10, 64)
-		return err != nil || time.Duration(ms)*time.Millisecond >= age
-	}
-	for _, m := range s.resyncs() {
-		out = append(out, m.node+" "+m.what)
-	}
-	for _, m := range s.members {
-		for _, one := range observations(m) {
-			if one.state != "up" {
-				say(m, "is not seen by %s", one.by)
-			}
-		}
-		switch {
-		case get(m, "state") != "up":
-			say(m, "is down")
-		case get(m, "lag") == unknown:
-			say(m, "does not answer")
-		case get(m, "coming") != "0":
-			say(m, "has yet to take over %s slots", get(m, "coming"))
-		case get(m, "strays") != "0":
-			say(m, "holds %s cells of other nodes' slots", get(m, "strays"))
-		case get(m, "hints") != "0" && older(m, "oldest-hint"):
-			say(m, "keeps %s cells for others", get(m, "hints"))
-		case get(m, "unstepped") != "0" && older(m, "lag"):
-			say(m, "is not known to be in sync with all other owners, for %s", readable("lag", get(m, "lag")))
-		}
-	}
-	return out
 }
 
 // settled is the check for full convergence.
@@ -134,12 +97,12 @@ func settled(ctx context.Context, client *redis.Client) ([]string, error) {
 	if len(reply) == 0 {
 		return nil, errors.New("unexpected empty reply: is it a dynaring node of this version?")
 	}
-	if text(reply[0]) == "1" {
+	if report.Text(reply[0]) == "1" {
 		return nil, nil
 	}
 	var reasons []string
 	for _, r := range reply[1:] {
-		reasons = append(reasons, text(r))
+		reasons = append(reasons, report.Text(r))
 	}
 	if len(reasons) == 0 {
 		reasons = []string{"no reason was given"}

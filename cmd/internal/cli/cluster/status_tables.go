@@ -1,114 +1,230 @@
 package cluster
 
 import (
+	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
+	"text/tabwriter"
 	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 )
 
-// unknown stands for a number that a member did not report.
-const unknown = "-1"
+// maxNodes is the largest cluster whose nodes are all listed without --verbose: with more, the
+// verdict would scroll off a screen of 24 lines.
+const maxNodes = 16
 
-// convergenceFields are a member's fields about hints, anti-entropy and tombstone collection.
-// They have a table of their own.
-var convergenceFields = []string{"hints", "hint-bytes", "oldest-hint", "strays", "unstepped", "lag", "last-full", "collected", "lost", "held-up"}
-
-// findingFields are shown as findings above the tables, and not as columns.
-var findingFields = []string{"certificate", "clock", "disk", "condition", "reason", "silent", "failure", "pulled", "pull-rate", "pull-left", "stray-rate",
-	"peer-tls-transition", "plain-peers", "users-lag", "users-stale"}
-
-// nested fields have tables of their own.
-const (
-	seenByField  = "seen-by"
-	hintsField   = "hints-for"
-	resyncsField = "reunions"
-)
-
-// memberRows returns each member's identity, slots and addresses.
-func (s status) memberRows() [][]pair {
-	var out [][]pair
-	for _, m := range s.members {
-		out = append(out, slices.DeleteFunc(slices.Clone(m), func(p pair) bool {
-			return p.key == seenByField || p.key == hintsField || p.key == resyncsField || slices.Contains(convergenceFields, p.key) || slices.Contains(findingFields, p.key)
-		}))
+// printOverview prints the table of nodes and the last backup. Of a large cluster it lists only
+// the nodes that are not simply up.
+func (p statusPrinter) printOverview(s report.Status) error {
+	nodes := s.Nodes()
+	mixed := slices.ContainsFunc(nodes, func(n report.Node) bool {
+		return n.Version != "" && n.Version != versionOfSelf(s)
+	})
+	if len(nodes) > maxNodes && !p.verbose {
+		nodes = slices.DeleteFunc(nodes, func(n report.Node) bool { return n.State == "up" && n.Incoming == 0 })
 	}
-	return out
+	var rows []report.Record
+	for _, n := range nodes {
+		rows = append(rows, nodeRow(n, mixed && !p.verbose))
+	}
+	if err := p.printTable(rows); err != nil {
+		return err
+	}
+	fmt.Fprintln(p.w)
+	if unlisted := len(s.Members) - len(nodes); unlisted > 0 {
+		fmt.Fprintf(p.w, "Up and not listed: %s; --verbose lists all\n", report.Plural(unlisted, "node"))
+	}
+	if backup := s.About.Text("backup"); backup != "" {
+		p.printWrapped("Last backup: ", backup)
+	}
+	return nil
 }
 
-// convergenceRows returns the convergenceFields of each member.
-func (s status) convergenceRows() [][]pair {
-	var out [][]pair
-	for _, m := range s.members {
-		row := []pair{{"name", get(m, "name")}}
-		for _, p := range m {
-			if slices.Contains(convergenceFields, p.key) {
-				row = append(row, pair{p.key, readable(p.key, text(p.value))})
-			}
-		}
-		if len(row) > 1 {
-			out = append(out, row)
+// versionOfSelf returns the release of the node that answered.
+func versionOfSelf(s report.Status) string {
+	for _, m := range s.Members {
+		if m.Text("name") == s.About.Text("self") {
+			return m.Text("version")
 		}
 	}
-	return out
+	return ""
 }
 
-// readable formats times and durations, and shows unknown values as empty.
-func readable(key, value string) string {
-	n, err := strconv.ParseInt(value, 10, 64)
-	if err != nil {
-		return value
+// nodeRow returns a node's row in the overview. Cells are empty unless they say something, so
+// that the table drops their columns.
+func nodeRow(n report.Node, withVersion bool) report.Record {
+	slots := strconv.FormatInt(n.Slots, 10)
+	if n.Incoming > 0 {
+		slots += fmt.Sprintf(" +%d", n.Incoming)
 	}
+	var disk, missed, version string
+	if n.DiskFree >= 0 {
+		disk = report.FormatBytes(n.DiskFree)
+	}
+	if n.HintsWaiting > 0 {
+		missed = strconv.FormatInt(n.HintsWaiting, 10)
+	}
+	if withVersion {
+		version = n.Version
+	}
+	return newRow("node", n.Name, "state", n.State, "zone", n.Zone, "address", n.Addr, "slots", slots,
+		"disk free", disk, "missed writes", missed, "version", version)
+}
+
+// newRow returns a row from headings and cells, alternating.
+func newRow(words ...string) (row report.Record) {
+	for pair := range slices.Chunk(words, 2) {
+		row = append(row, report.Field{Key: pair[0], Value: pair[1]})
+	}
+	return row
+}
+
+// printTable prints a table after an empty line; nothing if it has no rows.
+func (p statusPrinter) printTable(rows []report.Record) error {
+	if len(rows) == 0 {
+		return nil
+	}
+	fmt.Fprintln(p.w)
+	return table(p.w, rows)
+}
+
+// column shows a field of DCLUSTER STATUS under a heading that operators know.
+type column struct {
+	heading, field string
+	format         func(n int64) string // for a number; nil prints it as it is
+}
+
+// cell returns the column's text for a record; "" if the value is unknown.
+func (c column) cell(r report.Record) string {
+	text := r.Text(c.field)
 	switch {
-	case value == unknown:
+	case text == "" || text == report.Unknown:
 		return ""
-	case key == "last-full" && n == 0:
+	case c.format != nil:
+		return c.format(r.Number(c.field))
+	}
+	return text
+}
+
+func formatAge(ms int64) string {
+	return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond).String()
+}
+
+func formatTime(unixMilli int64) string {
+	if unixMilli == 0 {
 		return "never"
-	case key == "last-full":
-		return time.UnixMilli(n).UTC().Format("2006-01-02T15:04:05Z")
-	case key == "lag" || key == "oldest-hint" || key == "age":
-		return (time.Duration(n) * time.Millisecond).String()
 	}
-	return value
+	return time.UnixMilli(unixMilli).UTC().Format(time.RFC3339)
 }
 
-// reachabilityRows returns the reachability matrix: a row for each member, a column for each
-// observer.
-func (s status) reachabilityRows() [][]pair {
-	var out [][]pair
-	for _, m := range s.members {
-		if _, ok := field(m, seenByField).([]any); !ok {
-			continue
-		}
-		row := []pair{{"member", get(m, "name")}}
-		for _, by := range s.members {
-			state := ""
-			for _, one := range observations(m) {
-				if one.by == get(by, "name") {
-					state = one.state
-				}
-			}
-			row = append(row, pair{"by " + get(by, "name"), state})
-		}
-		out = append(out, row)
-	}
-	return out
+// clusterFacts are the first lines of the details.
+var clusterFacts = []column{
+	{"Cluster ID", "cluster", nil}, {"Asked", "self", nil},
+	{"Replicas (N)", "n", nil}, {"Read quorum (R)", "r", nil}, {"Write quorum (W)", "w", nil},
+	{"Placement", "placement", nil}, {"Partitions", "partitions", nil}, {"Tokens per node", "tokens", nil},
+	{"Peer protocol", "protocol", nil}, {"Siblings per read", "versions-read", nil},
 }
 
-// hintRows returns the hints that each member keeps for each owner.
-func (s status) hintRows() [][]pair {
-	var out [][]pair
-	for _, m := range s.members {
-		kept, err := records(field(m, hintsField))
-		if err != nil {
-			continue // it did not answer
-		}
-		for _, h := range kept {
-			out = append(out, []pair{
-				{"hints of", get(m, "name")}, {"for", get(h, "owner")}, {"cells", get(h, "cells")}, {"bytes", get(h, "bytes")},
-				{"oldest", readable("age", get(h, "age"))}, {"delivered/s", strings.TrimSuffix(get(h, "rate"), ".0")},
-			})
+// memberTables are the details of the members, in tables narrow enough for a terminal.
+var memberTables = [][]column{
+	{{"version", "version", nil}, {"protocols", "protocol", nil}, {"weight", "weight", nil},
+		{"incarnation", "actor", nil}, {"peer tls", "peer-tls", nil}, {"replaced by", "heir", nil}},
+	{{"clients", "addr", nil}, {"cluster view", "cluster-addr", nil}, {"sentinel", "sentinel-addr", nil}},
+	{{"tls clients", "tls-addr", nil}, {"tls cluster view", "tls-cluster-addr", nil},
+		{"tls sentinel", "tls-sentinel-addr", nil}},
+	{{"peers", "peer-addr", nil}, {"gossip", "gossip-addr", nil}, {"http", "http-addr", nil}},
+	{{"repair lag", "lag", formatAge}, {"slots to compare", "unstepped", nil},
+		{"last full repair", "last-full", formatTime}, {"keys to move", "strays", nil}},
+	{{"disk used", "disk-bytes", report.FormatBytes}, {"lost keys", "lost", nil},
+		{"tombstones purged", "collected", nil}, {"purge blocked", "held-up", nil}},
+}
+
+// hintColumns describe the hints that one member holds for another.
+var hintColumns = []column{
+	{"holds hints for", "owner", nil}, {"writes", "cells", nil}, {"size", "bytes", report.FormatBytes},
+	{"oldest", "age", formatAge}, {"delivered/s", "rate", nil},
+}
+
+// printDetails prints what --verbose adds to the overview.
+func (p statusPrinter) printDetails(s report.Status) error {
+	fmt.Fprintln(p.w)
+	facts := tabwriter.NewWriter(p.w, 0, 2, 2, ' ', 0)
+	for _, c := range clusterFacts {
+		if cell := c.cell(s.About); cell != "" {
+			fmt.Fprintf(facts, "%s:\t%s\n", c.heading, cell)
 		}
 	}
-	return out
+	if err := facts.Flush(); err != nil {
+		return err
+	}
+	var tables [][]report.Record
+	for _, columns := range memberTables {
+		tables = append(tables, memberRows(s, columns))
+	}
+	for _, rows := range append(tables, reachabilityRows(s), hintRows(s)) {
+		if err := p.printTable(rows); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// detailRow returns the member m's name and the columns of r, and whether any of them has a value.
+func detailRow(m, r report.Record, columns []column) (row report.Record, filled bool) {
+	row = newRow("node", m.Text("name"))
+	for _, c := range columns {
+		cell := c.cell(r)
+		row, filled = append(row, report.Field{Key: c.heading, Value: cell}), filled || cell != ""
+	}
+	return row, filled
+}
+
+// memberRows returns a row for each member that has a value in one of the columns.
+func memberRows(s report.Status, columns []column) (rows []report.Record) {
+	for _, m := range s.Members {
+		if row, filled := detailRow(m, m, columns); filled {
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+// hintRows returns the hints that each member holds for each owner.
+func hintRows(s report.Status) (rows []report.Record) {
+	for _, m := range s.Members {
+		for _, held := range report.HintsHeld(m) {
+			row, _ := detailRow(m, held, hintColumns)
+			rows = append(rows, row)
+		}
+	}
+	return rows
+}
+
+// reachabilityRows returns, for each member and state, the members that see it in that state. A
+// matrix would grow too wide with the cluster.
+func reachabilityRows(s report.Status) (rows []report.Record) {
+	for _, m := range s.Members {
+		observers := map[string][]string{}
+		for _, o := range report.Observations(m) {
+			observers[o.Describe()] = append(observers[o.Describe()], o.By)
+		}
+		for _, state := range slices.Sorted(maps.Keys(observers)) {
+			rows = append(rows, newRow("node", m.Text("name"), "seen as", state, "by", listNames(observers[state])))
+		}
+	}
+	return rows
+}
+
+// maxNames is how many names fit in a cell.
+const maxNames = 5
+
+// listNames joins names, and only counts those beyond maxNames.
+func listNames(names []string) string {
+	if len(names) <= maxNames {
+		return strings.Join(names, ", ")
+	}
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxNames], ", "), len(names)-maxNames)
 }

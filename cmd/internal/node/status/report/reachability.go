@@ -1,4 +1,4 @@
-package cluster
+package report
 
 import (
 	"cmp"
@@ -14,63 +14,74 @@ const (
 	otherSecretCondition = "secret"
 )
 
-// isDown reports whether all observers consider a member down.
-func isDown(m []pair) bool {
-	if get(m, "state") == "up" || answered(m) {
+// IsDown reports whether all observers consider a member down.
+func IsDown(m Record) bool {
+	if m.Text("state") == "up" || answered(m) {
 		return false
 	}
 	down := 0
-	for _, s := range observations(m) {
-		switch s.state {
+	for _, s := range Observations(m) {
+		switch s.State {
 		case "up", otherSecret, incompatible:
 			return false
 		case "down":
 			down++
 		}
 	}
-	return down > 0 || len(observations(m)) == 0
+	return down > 0 || len(Observations(m)) == 0
 }
 
 // isNewlySilent reports whether the node that was asked has lost a member that all others still see up.
-func isNewlySilent(m []pair) bool {
-	seen := observations(m)
-	return get(m, "state") != "up" && !answered(m) && len(seen) > 0 &&
-		!slices.ContainsFunc(seen, func(s observation) bool { return s.state != "up" })
+func isNewlySilent(m Record) bool {
+	seen := Observations(m)
+	return m.Text("state") != "up" && !answered(m) && len(seen) > 0 &&
+		!slices.ContainsFunc(seen, func(s Observation) bool { return s.State != "up" })
 }
 
 // answered reports whether a member has reported its own status.
-func answered(m []pair) bool { return get(m, "condition") != "" }
+func answered(m Record) bool { return m.Text("condition") != "" }
 
 // unreachableFrom returns the members that do not see m although it is up, and are not connecting to
 // it either.
-func (s status) unreachableFrom(m []pair) (by []string) {
-	if isDown(m) {
+func (s Status) unreachableFrom(m Record) (by []string) {
+	if IsDown(m) {
 		return nil
 	}
-	name := get(m, "name")
+	name := m.Text("name")
 	soon := s.links(connecting)
-	for _, one := range observations(m) {
-		if one.state == "down" && !slices.Contains(soon, newLink(name, one.by)) && (answered(m) || s.seenUp(m)) {
-			by = append(by, one.by)
+	for _, one := range Observations(m) {
+		if one.State == "down" && !slices.Contains(soon, newLink(name, one.By)) && (answered(m) || s.seenUp(m)) {
+			by = append(by, one.By)
 		}
 	}
 	return by
 }
 
 // seenUp reports whether any node sees a member up.
-func (s status) seenUp(m []pair) bool {
-	return get(m, "state") == "up" || slices.ContainsFunc(observations(m), func(s observation) bool { return s.state == "up" })
+func (s Status) seenUp(m Record) bool {
+	return m.Text("state") == "up" || slices.ContainsFunc(Observations(m), func(s Observation) bool { return s.State == "up" })
 }
 
-// observation is the state in which the member by sees another.
-type observation struct{ by, state string }
+// Observation is the state in which the member By sees another.
+type Observation struct{ By, State string }
 
-// observations returns how the other members see m.
-func observations(m []pair) (out []observation) {
-	seen, _ := field(m, seenByField).([]any)
+// Describe returns the state in the words of [Node].
+func (o Observation) Describe() string {
+	switch o.State {
+	case otherSecret:
+		return conditionStates[otherSecretCondition]
+	case incompatible:
+		return conditionStates[incompatible]
+	}
+	return o.State
+}
+
+// Observations returns how the other members see m.
+func Observations(m Record) (out []Observation) {
+	seen, _ := itemsOf(m.Value(seenByField))
 	for _, one := range seen {
-		if words, ok := one.([]any); ok && len(words) == 2 {
-			out = append(out, observation{text(words[0]), text(words[1])})
+		if words, ok := itemsOf(one); ok && len(words) == 2 {
+			out = append(out, Observation{Text(words[0]), Text(words[1])})
 		}
 	}
 	return out
@@ -82,10 +93,10 @@ type link struct{ a, b string }
 func newLink(a, b string) link { return link{min(a, b), max(a, b)} }
 
 // links returns the pairs of members in which one sees the other in this state.
-func (s status) links(state string) (out []link) {
-	for _, m := range s.members {
-		for _, one := range observations(m) {
-			if b := newLink(get(m, "name"), one.by); one.state == state && !slices.Contains(out, b) {
+func (s Status) links(state string) (out []link) {
+	for _, m := range s.Members {
+		for _, one := range Observations(m) {
+			if b := newLink(m.Text("name"), one.By); one.State == state && !slices.Contains(out, b) {
 				out = append(out, b)
 			}
 		}

@@ -4,10 +4,12 @@ import (
 	"bytes"
 	"strings"
 	"testing"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 )
 
 func TestTableLeavesEmptyColumnsOut(t *testing.T) {
-	rows, err := records([]any{
+	rows, err := report.ParseRecords([]any{
 		[]any{"name", "n1", "zone", "", "slots", int64(16384), "peers", []any{"n2", "n3"}},
 		[]any{"name", "n2", "zone", "", "slots", nil},
 	})
@@ -26,7 +28,7 @@ func TestTableLeavesEmptyColumnsOut(t *testing.T) {
 
 func TestTablePutsWideColumnsLast(t *testing.T) {
 	long := strings.Repeat("0-1,", 20)
-	rows, err := records([]any{[]any{"kind", "ready", "detail", long, "name", "n1"}})
+	rows, err := report.ParseRecords([]any{[]any{"kind", "ready", "detail", long, "name", "n1"}})
 	if err != nil {
 		t.Fatal(err)
 	}

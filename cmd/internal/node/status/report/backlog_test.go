@@ -1,0 +1,50 @@
+package report
+
+import (
+	"slices"
+	"testing"
+	"time"
+)
+
+// Writes after the command has begun do not count, older ones do.
+func TestSettledIgnoresNewerWrites(t *testing.T) {
+	member := func(change ...any) Record {
+		m, err := ParseRecord([]any{"name", "n1", "state", "up", "coming", int64(0), "hints", int64(3), "oldest-hint", int64(900),
+			"strays", int64(0), "unstepped", int64(7), "lag", int64(999), "seen-by", []any{[]any{"n2", "up"}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+		for i := 0; i < len(change); i += 2 {
+			for k := range m {
+				if m[k].Key == change[i] {
+					m[k].Value = change[i+1]
+				}
+			}
+		}
+		return m
+	}
+	for _, c := range []struct {
+		member Record
+		want   string
+	}{
+		{member(), ""},
+		{member("lag", int64(1000)), "n1 is not known to be in sync with all other owners, for 1s"},
+		{member("lag", int64(5000), "unstepped", int64(0)), ""},
+		{member("oldest-hint", int64(1000)), "n1 keeps 3 cells for others"},
+		{member("oldest-hint", int64(1000), "hints", int64(0)), ""},
+		{member("strays", int64(2)), "n1 holds 2 cells of other nodes' slots"},
+		{member("coming", int64(64)), "n1 has yet to take over 64 slots"},
+		{member("lag", int64(-1)), "n1 does not answer"},
+		{append(member(), Field{resyncsField, resyncsOf("n2", 4, 1)}), "n1 compares its data with n2, in case it has missed something"},
+		{member("state", "down"), "n1 is down"},
+		{member("seen-by", []any{[]any{"n2", "down"}}), "n1 is not seen by n2"},
+	} {
+		var want []string
+		if c.want != "" {
+			want = []string{c.want}
+		}
+		if got := (Status{Members: []Record{c.member}}).Backlog(time.Second); !slices.Equal(got, want) {
+			t.Errorf("%v: %q, want %q", c.member, got, want)
+		}
+	}
+}

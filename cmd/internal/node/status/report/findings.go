@@ -1,0 +1,225 @@
+package report
+
+import (
+	"slices"
+	"strings"
+	"time"
+)
+
+const (
+	// slowHint is the age from which hints for a node that is up are reported. Usually they
+	// are delivered within a second after the node has come back.
+	slowHint = 5 * time.Second
+	// slowSync is the age from which writes that may not have reached every owner are reported.
+	// Under write load, such writes are up to half a minute old at times.
+	slowSync = time.Minute
+)
+
+// Findings returns the cluster's problems, sorted. It leaves out the consequences of a node
+// being down, as that node is a finding itself.
+func (s Status) Findings() Findings {
+	var out Findings
+	s.addOutages(&out)
+	for _, why := range s.incompatible {
+		out.do("%s", Text(why))
+	}
+	for _, k := range groupLinks(s.links(otherSecret)) {
+		if len(k.others) == 1 {
+			out.do("%s and %s have different --cluster-secrets, or one has none: start the one that is wrong again, with the right one", k.who, k.others[0])
+		} else {
+			out.do("%s has another --cluster-secret than %s, or none: start it again with theirs", k.who, strings.Join(k.others, ", "))
+		}
+	}
+	down, missed := s.down()
+	s.addAbsent(missed, &out)
+	for _, m := range s.Members {
+		s.addCondition(m, &out)
+	}
+	for _, why := range s.backups {
+		out.do("%s", Text(why))
+	}
+	soon := slices.DeleteFunc(s.links(connecting), func(b link) bool { return slices.Contains(down, b.a) || slices.Contains(down, b.b) })
+	for _, k := range groupLinks(soon) {
+		out.wait("%s is connecting to %s", k.who, strings.Join(k.others, ", "))
+	}
+	for _, m := range s.Members {
+		s.addDeparture(m, slices.Contains(missed, m.Text("name")), &out)
+	}
+	for _, t := range s.Transfers() {
+		out = append(out, Finding{Severity: Converging, Text: t.String(), Transfer: &t})
+	}
+	if len(down) == 0 {
+		for _, m := range s.Members {
+			addLag(m, &out)
+		}
+	}
+	out.sort()
+	return out
+}
+
+// addAbsent adds the missing members. It advises a restart only if the member's process has
+// ended.
+func (s Status) addAbsent(missed []string, out *Findings) {
+	var ended, silent []string
+	for _, m := range s.Members {
+		switch name := m.Text("name"); {
+		case !slices.Contains(missed, name):
+		case m.Text("failure") != "":
+			out.do("%s has failed: %s", name, m.Text("failure"))
+		case m.Text("silent") != "":
+			silent = append(silent, name)
+		default:
+			ended = append(ended, name)
+		}
+	}
+	switch len(ended) {
+	case 0:
+	case 1:
+		out.do("%s is down: start it again with its flags; if its disk is lost, with an empty --data-dir; if it is gone for good: %s",
+			ended[0], s.removalCommand(ended[0], len(missed)))
+	default:
+		out.do("%s are down: start them again with their flags; one that has lost its disk, with an empty --data-dir; if one is gone for good: %s",
+			strings.Join(ended, ", "), s.removalCommand("NAME", len(missed)))
+	}
+	for _, name := range silent {
+		out.do("%s does not answer, and may still be running: see whether its process is frozen, its machine down, or the network cut. "+
+			"It catches up by itself when it is back; if it is gone for good: %s", name, s.removalCommand(name, len(missed)))
+	}
+}
+
+// addOutages adds the members whose clients get errors. Members with the same reason are one
+// finding.
+func (s Status) addOutages(out *Findings) {
+	who := map[[2]string][]string{}
+	var whys [][2]string
+	for _, m := range s.Members {
+		why := [2]string{m.Text("condition"), m.Text("reason")}
+		if why[0] != "noquorum" && why[0] != "taking-over" {
+			continue
+		}
+		if who[why] == nil {
+			whys = append(whys, why)
+		}
+		who[why] = append(who[why], m.Text("name"))
+	}
+	for _, why := range whys {
+		names := strings.Join(who[why], ", ")
+		if why[0] == "taking-over" {
+			out.wait("%s cannot serve every key yet: %s", names, why[1])
+		} else {
+			out.do("%s cannot serve every key: %s", names, why[1])
+		}
+		(*out)[len(*out)-1].Outage = true
+	}
+}
+
+// down returns the members that are down, and those of them that the cluster needs back. It
+// does not need a member that is being replaced, or that is leaving while its slots are
+// transferred.
+func (s Status) down() (down, missed []string) {
+	return s.membersWhere(IsDown), s.membersWhere(func(m Record) bool {
+		return IsDown(m) && m.Text("heir") == "" && (m.Text("leaving") == "" || !s.anyTransfer())
+	})
+}
+
+// membersWhere returns the names of the members for which is returns true.
+func (s Status) membersWhere(is func(m Record) bool) (names []string) {
+	for _, m := range s.Members {
+		if is(m) {
+			names = append(names, m.Text("name"))
+		}
+	}
+	return names
+}
+
+// addCondition adds the problems that a member reports itself, and the members that cannot
+// reach it.
+func (s Status) addCondition(m Record, out *Findings) {
+	name := m.Text("name")
+	switch m.Text("condition") {
+	case "", "ok", "leaving", "noquorum", "taking-over", otherSecretCondition, incompatible: // reported elsewhere
+	case "loading", "stopping":
+		out.wait("%s takes no commands: %s", name, m.Text("reason"))
+	default:
+		out.do("%s cannot serve every key: %s", name, m.Text("reason"))
+	}
+	if n := m.Number("lost"); n > 0 {
+		out.do("%s has %d damaged keys that no other node has: its log names them; write them anew, and look for a failing disk", name, n)
+	}
+	for _, what := range []string{"disk", "certificate", "clock"} {
+		if why := m.Text(what); why != "" && !slices.ContainsFunc(*out, func(f Finding) bool { return f.Text == why }) {
+			out.do("%s", why) // several members may report the same clock skew
+		}
+	}
+	if m.Text("users-stale") != "" {
+		out.wait("%s goes by the users that it last knew, until it reaches half of the members", name)
+	}
+	if n := m.Number("users-lag"); n > 0 {
+		out.wait("%s has yet to learn the latest changes to the users: it lacks %d. A node of the previous release never does, and must be upgraded", name, n)
+	}
+	if isNewlySilent(m) {
+		out.wait("%s has not answered just now, and may be frozen or overloaded: ask again", name)
+	}
+	if blind := s.unreachableFrom(m); len(blind) > 0 {
+		out.do("%s does not answer %s, though both are up: if that lasts, look at the network between them", name, strings.Join(blind, ", "))
+	}
+}
+
+// addDeparture adds a member that is being replaced, or is leaving.
+func (s Status) addDeparture(m Record, missed bool, out *Findings) {
+	if heir := m.Text("heir"); heir != "" {
+		out.do("%s is to take the place of %s: start it with --join; or take that back: %s", heir, m.Text("name"), s.command("replace "+m.Text("name")+" --cancel"))
+	}
+	switch {
+	case m.Text("leaving") == "" || missed:
+	case IsDown(m):
+		gone := s.downAndLeaving()
+		switch most := int(s.About.Number("n") - s.About.Number("w")); {
+		case len(gone) <= most || !s.anyTransfer():
+			out.wait("%s is leaving, and is down: the others take over what it owned", m.Text("name"))
+		case gone[0] == m.Text("name"): // one finding for all of them
+			out.do("%s are leaving, and are down: what only they have cannot be taken over. Start one of them again; if they are gone for good, give that up: %s",
+				strings.Join(gone, ", "), s.command("remove "+gone[0]+" --force"))
+		}
+	case len(s.downPendingOwners()) > 0:
+		out.do("%s is leaving, and waits for %s, down now: start them again; or say %s once more, and others that are up take over instead, if %s of them stay",
+			m.Text("name"), strings.Join(s.downPendingOwners(), ", "), s.command("leave "+m.Text("name")), s.About.Text("n"))
+	default:
+		out.wait("%s is leaving: the others take over what it owns, and then it stops", m.Text("name"))
+	}
+}
+
+// downAndLeaving returns the members that are leaving and are down.
+func (s Status) downAndLeaving() []string {
+	return s.membersWhere(func(m Record) bool { return IsDown(m) && m.Text("leaving") != "" })
+}
+
+// downPendingOwners returns the pending owners that are down.
+func (s Status) downPendingOwners() []string {
+	return s.membersWhere(func(m Record) bool { return IsDown(m) && m.Number("coming") > 0 })
+}
+
+// addLag adds a member's anti-entropy lag.
+func addLag(m Record, out *Findings) {
+	if m.Number("unstepped") > 0 && m.Duration("lag") >= slowSync {
+		out.wait("%s compares with the other owners what was written up to %v ago", m.Text("name"), m.Duration("lag").Round(time.Second))
+	}
+}
+
+// anyTransfer reports whether any member that is up is a pending owner.
+func (s Status) anyTransfer() bool {
+	return slices.ContainsFunc(s.Members, func(m Record) bool { return m.Number("coming") > 0 && !IsDown(m) })
+}
+
+// removalCommand returns the command for members that will not come back: remove, or replace if
+// fewer than N members would be left.
+func (s Status) removalCommand(name string, down int) string {
+	if int64(len(s.Members)-down) < s.About.Number("n") {
+		return s.command("replace " + name + " NEW")
+	}
+	return s.command("remove " + name)
+}
+
+// command returns the command line of a membership change, addressed to the node that was
+// asked.
+func (s Status) command(words string) string { return ChangeCommand(s.Connection, words) }

@@ -1,0 +1,81 @@
+package report
+
+import "cmp"
+
+// Node is what an operator first wants to know of a member. Numbers that the member did not report
+// are -1.
+type Node struct {
+	Name, Zone, Version string
+	Addr                string // for clients: the plain port or, if that is off, the TLS port
+	State               string // "up", "down", "joining", "disk full" …
+	Down                bool
+
+	Slots, Incoming     int64 // hash slots that it owns, and that it is taking over
+	HintsHeld           int64 // writes that it keeps for other nodes
+	HintsWaiting        int64 // writes that other nodes keep for it
+	DiskBytes, DiskFree int64
+}
+
+// Nodes returns the members, in the reply's order.
+func (s Status) Nodes() []Node {
+	waiting := map[string]int64{}
+	for _, m := range s.Members {
+		for _, h := range HintsHeld(m) {
+			waiting[h.Text("owner")] += h.Number("cells")
+		}
+	}
+	nodes := make([]Node, len(s.Members))
+	for i, m := range s.Members {
+		nodes[i] = Node{
+			Name: m.Text("name"), Zone: m.Text("zone"), Version: m.Text("version"),
+			Addr:  cmp.Or(m.Text("addr"), m.Text("tls-addr")),
+			State: stateOf(m), Down: IsDown(m),
+			Slots: m.Number("slots"), Incoming: m.Number("coming"),
+			HintsHeld: m.numberOrUnknown("hints"), HintsWaiting: waiting[m.Text("name")],
+			DiskBytes: m.numberOrUnknown("disk-bytes"), DiskFree: m.numberOrUnknown("disk-free"),
+		}
+	}
+	return nodes
+}
+
+// conditionStates names the conditions, as /ready reports them, in which a node does not serve
+// every key.
+var conditionStates = map[string]string{
+	"loading":            "starting",
+	"stopping":           "stopping",
+	"failed":             "disk failed",
+	"disk-full":          "disk full",
+	"noquorum":           "no quorum",
+	"taking-over":        "no quorum",
+	incompatible:         "incompatible",
+	otherSecretCondition: "wrong secret",
+}
+
+// stateOf returns the fact about a member that matters most, in a word or two.
+func stateOf(m Record) string {
+	switch condition := conditionStates[m.Text("condition")]; {
+	case IsDown(m):
+		return "down"
+	case condition != "":
+		return condition
+	case m.Text("state") == "up" || answered(m):
+		return activityOf(m)
+	}
+	for _, o := range Observations(m) {
+		if o.State != "up" && o.State != "down" {
+			return o.Describe()
+		}
+	}
+	return "unreachable"
+}
+
+// activityOf returns the state of a member that is up.
+func activityOf(m Record) string {
+	switch {
+	case m.Text("leaving") != "":
+		return "leaving"
+	case m.Number("coming") > 0 && m.Number("slots") == 0:
+		return "joining"
+	}
+	return "up"
+}

@@ -1,0 +1,30 @@
+package report
+
+import (
+	"fmt"
+	"strings"
+)
+
+// Notes describe a transition to or from TLS between nodes. They are no findings, because
+// operators wait for "All is well" between two nodes of that transition.
+func (s Status) Notes() (notes []string) {
+	var inTransition []string
+	allEnabled := true
+	for _, m := range s.Members {
+		if m.Text("peer-tls-transition") != "" {
+			inTransition = append(inTransition, m.Text("name"))
+		}
+		if plain := m.Text("plain-peers"); plain != "" {
+			notes = append(notes, fmt.Sprintf("%s is connected without TLS to %s", m.Text("name"), strings.ReplaceAll(plain, ",", ", ")))
+		}
+		allEnabled = allEnabled && m.Text("peer-tls") != ""
+	}
+	if len(inTransition) == 0 {
+		return notes
+	}
+	note := "--peer-tls-transition is on at " + strings.Join(inTransition, ", ")
+	if allEnabled && len(notes) == 0 {
+		note += ", but all nodes use TLS: remove it to refuse plain peers"
+	}
+	return append(notes, note)
+}
