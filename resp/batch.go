@@ -269,7 +269,9 @@ func (b *batch) endReply(start int) (failed bool) {
 	if start < len(b.buf) && b.buf[start] == '-' {
 		failed = true
 		b.failed++
-		b.s.Errors.Add(b.buf[start:])
+		if !b.ss.inProcess {
+			b.s.Errors.Add(b.buf[start:])
+		}
 	}
 	if b.ss.ReplyMode != session.ReplyOn {
 		b.dropMutedReply(start)

@@ -25,7 +25,7 @@
 //	blocking.go     BLPOP and the other commands that block a client
 //
 // drain.go ends the connections when the server stops, and unavailable.go answers clients while the
-// node has no data.
+// node has no data. inprocess.go runs the commands of the console, which has no connection.
 //
 // All other commands are in other packages. Those on keys are in coordinator/command. The rest are in
 // handlers, script, migrate and admin, which use package dispatch. The remaining subpackages are

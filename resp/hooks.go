@@ -26,7 +26,7 @@ func (b *batch) modeChanged() {
 }
 
 func (b *batch) needsHooks() bool {
-	return b.ss.Tracking || b.ss.Subscribed || b.ss.Monitor || b.s.Monitors.Active() || b.s.Pause.Active()
+	return b.ss.Tracking || b.ss.Subscribed || b.ss.Monitor || (b.s.Monitors.Active() || b.s.Pause.Active()) && !b.ss.inProcess
 }
 
 // beforeCommand is the hook before a command. It returns an error if the client may not use the

@@ -24,6 +24,7 @@ const (
 type connState struct {
 	*session.Session
 
+	inProcess   bool // it has no connection: see InProcessClient
 	loginFailed bool // its last attempt to log in
 	holdSocket  bool // the session is closed, but the socket stays open: see dispatch.HangUpLast
 	window      int  // how many commands may run together; 0: initialBatchLimit

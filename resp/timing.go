@@ -21,6 +21,9 @@ func (b *batch) lap() time.Duration {
 
 // recordStats counts the commands of the batch's steps, which together took some time.
 func (b *batch) recordStats(took time.Duration) {
+	if b.ss.inProcess {
+		return
+	}
 	set := b.s.Settings()
 	var run struct{ calls, failed int64 } // of neighbouring steps with the same row
 	share := took / time.Duration(len(b.steps))

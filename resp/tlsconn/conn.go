@@ -69,6 +69,9 @@ func (c *Conn) CommonName() string {
 // after Handshake.
 func (c *Conn) HasCertificate() bool { return len(c.tls.ConnectionState().VerifiedChains) > 0 }
 
+// ConnectionState returns the details of the connection. Call it after Handshake.
+func (c *Conn) ConnectionState() tls.ConnectionState { return c.tls.ConnectionState() }
+
 // NetConn returns the socket.
 func (c *Conn) NetConn() net.Conn { return c.Conn }
 
