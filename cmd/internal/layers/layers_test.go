@@ -48,6 +48,8 @@ var lines = [][]string{
 
 	// A node: its wiring, and the parts that only a whole node needs.
 	{"cmd/internal/node"},
+	{"cmd/internal/node/console"},
+	{"cmd/internal/node/console/access", "cmd/internal/node/console/frame"},
 	{"cmd/internal/node/metrics"},
 	{"cmd/internal/node/status"},
 	{"cmd/internal/node/users"},

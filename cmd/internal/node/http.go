@@ -2,9 +2,14 @@ package node
 
 import (
 	"context"
+	"crypto/tls"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/console"
+	"github.com/dynaring/dynaring/cmd/internal/node/console/access"
+	"github.com/dynaring/dynaring/cmd/internal/node/console/frame"
 	"github.com/dynaring/dynaring/cmd/internal/node/httpapi"
+	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/ring/preauth"
 )
 
@@ -12,15 +17,39 @@ import (
 // probes during the startup check.
 func (n *Node) newHTTP() *httpapi.Server {
 	o := httpapi.Options{Auth: n.cfg.HTTPAuth, MaxConns: config.PreauthFiles(n.deps.OpenFiles), Logger: n.log.With("part", "http")}
-	if n.cfg.HTTPAuth && n.clientCerts != nil {
-		o.TLS = n.clientCerts.TLSConfig
+	if n.cfg.HTTPAuth {
+		o.TLS = n.clientTLSConfig()
 	}
 	return httpapi.New(o)
 }
 
 // serveHTTP serves the HTTP port until ctx ends.
 func (n *Node) serveHTTP(ctx context.Context) error {
-	return n.http.Serve(ctx, n.ports.HTTP, httpapi.Node{Health: n.health, Metrics: n.metrics, Clients: &n.resp.Server})
+	return n.http.Serve(ctx, n.ports.HTTP, httpapi.Node{
+		Health: n.health, Metrics: n.metrics, Clients: &n.resp.Server, Console: n.newConsole(),
+	})
+}
+
+// newConsole builds the console, which reads the cluster as a client of the RESP server.
+func (n *Node) newConsole() *console.Console {
+	return console.New(console.Options{
+		Node: n.cfg.Name, Version: n.cfg.Version, Databases: n.cfg.Databases,
+		Connect:   func(l login.Login, addr string) frame.Client { return n.resp.InProcessClient(l, addr) },
+		Condition: func() error { return n.health.Condition().Err() },
+		Access: access.Options{
+			Logins: n.resp.Logins, Settings: n.resp.Settings,
+			ClientTLS: n.clientTLSConfig(), PlainPort: len(n.ports.Plain) > 0,
+		},
+		Logger: n.log.With("part", "console"),
+	})
+}
+
+// clientTLSConfig returns the source of the client ports' TLS configuration; nil if they have none.
+func (n *Node) clientTLSConfig() func() *tls.Config {
+	if n.clientCerts == nil {
+		return nil
+	}
+	return n.clientCerts.TLSConfig
 }
 
 // preauthStats returns the counters of the connections that have not authenticated, by port.

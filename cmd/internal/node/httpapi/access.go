@@ -90,11 +90,10 @@ func (a access) mayRun(user *acl.User, command string) bool {
 func (a access) identifyUser(r *http.Request) (*acl.User, refusal) {
 	c, logins := connOf(r), a.clients.Logins
 	secure := c.secure.Load()
+	if no, refused := c.checkTLS(); refused {
+		return nil, no
+	}
 	switch table := logins.Refresh(); {
-	case c.config != nil && secure == nil:
-		return nil, needsTLS
-	case secure != nil && c.config.ClientAuth == tls.RequireAndVerifyClientCert && !secure.HasCertificate():
-		return nil, needsCert
 	case !table.State.Learnt():
 		return nil, loading
 	case a.clients.Settings().ProtectsFrom(c.RemoteAddr(), table.Users):
@@ -120,4 +119,32 @@ func (a access) identifyUser(r *http.Request) (*acl.User, refusal) {
 		return l.User, refusal{}
 	}
 	return nil, needsLogin
+}
+
+// checkTLS refuses a connection that lacks the TLS or the certificate that the client ports demand.
+func (c *conn) checkTLS() (no refusal, refused bool) {
+	switch secure := c.secure.Load(); {
+	case c.config != nil && secure == nil:
+		return needsTLS, true
+	case secure != nil && c.config.ClientAuth == tls.RequireAndVerifyClientCert && !secure.HasCertificate():
+		return needsCert, true
+	}
+	return refusal{}, false
+}
+
+// requireTLS serves a handler that logs its users in by itself. It sets the request's TLS, which
+// net/http does only for connections of package tls, and gives it the context of the connection.
+func requireTLS(next http.Handler) http.Handler {
+	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
+		c := connOf(r)
+		if no, refused := c.checkTLS(); refused {
+			no.send(w)
+			return
+		}
+		r = r.WithContext(c.ctx)
+		if secure := c.secure.Load(); secure != nil {
+			r.TLS = new(secure.ConnectionState())
+		}
+		next.ServeHTTP(w, r)
+	})
 }

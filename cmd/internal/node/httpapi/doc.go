@@ -5,11 +5,12 @@
 //	/ready         readiness: 200 while the node can serve every key, or waits for the
 //	               first start of other nodes; else 503 with the reason
 //	/debug/pprof/  Go's profiles
+//	/              the console, with all other paths: see package console
 //
 // With --http-auth, a request needs the permissions of a user (access.go). /health and /ready
 // answer everybody, but tell strangers only the status. conn.go bounds the connections, and lets
 // TLS and the plain text of probes share the port.
 //
-// It must never serve keys or the command line, or change anything: by default the port has no
-// authentication.
+// Its own routes must never serve keys or the command line, or change anything: by default they
+// have no authentication. Only the console shows keys, and it always checks who asks.
 package httpapi

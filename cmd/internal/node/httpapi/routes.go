@@ -36,7 +36,12 @@ type Node struct {
 	// Clients is the server of the client ports. With Options.Auth, its users, protected mode and
 	// ACL LOG are this port's too.
 	Clients *dispatch.Server
+	// Console serves all other paths, and decides by itself who may see them. nil: there is none.
+	Console http.Handler
 }
+
+// loginPath is the only path that takes a request body: the form of the console's login.
+const loginPath = "/login"
 
 // Checker determines a node's condition: see [health.Checker].
 type Checker interface {
@@ -72,6 +77,10 @@ func newRoutes(node Node, auth bool) http.Handler {
 		checks.Release(1)
 		writeCondition(w, c, ready, a.allows(r, metricsCommand))
 	})
+	if node.Console != nil {
+		mux.Handle("GET /", requireTLS(node.Console))
+		mux.Handle("POST "+loginPath, requireTLS(node.Console))
+	}
 	return mux
 }
 

@@ -24,8 +24,10 @@ const (
 	exchangeTimeout = 30 * time.Second
 	// maxConns is how many connections are kept, besides those that wait for a profile.
 	maxConns = 1024
-	// maxHeaderBytes bounds the request line and the headers. No route takes a body.
+	// maxHeaderBytes bounds the request line and the headers.
 	maxHeaderBytes = 16 << 10
+	// maxLoginBytes bounds the form of the console's login. No other route takes a body.
+	maxLoginBytes = 16 << 10
 )
 
 // Options configure a Server.
@@ -83,7 +85,7 @@ func (s *Server) Serve(ctx context.Context, ln net.Listener, node Node) error {
 	return nil
 }
 
-// ServeLoading answers /health and /ready with a fixed condition until ctx ends. It leaves the
+// ServeLoading answers /health, /ready and / with a fixed condition until ctx ends. It leaves the
 // listener open for Serve.
 func (s *Server) ServeLoading(ctx context.Context, ln net.Listener, c health.Condition) {
 	l, ok := ln.(*net.TCPListener)
@@ -94,6 +96,10 @@ func (s *Server) ServeLoading(ctx context.Context, ln net.Listener, c health.Con
 	mux := http.NewServeMux()
 	mux.HandleFunc("GET /health", func(w http.ResponseWriter, _ *http.Request) { writeCondition(w, c, true, detailed) })
 	mux.HandleFunc("GET /ready", func(w http.ResponseWriter, _ *http.Request) { writeCondition(w, c, false, detailed) })
+	mux.HandleFunc("GET /{$}", func(w http.ResponseWriter, _ *http.Request) {
+		w.Header().Set("Refresh", "2") // until the console takes over
+		refusal{http.StatusServiceUnavailable, c.Reason}.send(w)
+	})
 	srv := s.newHTTPServer(mux)
 	defer context.AfterFunc(ctx, func() { srv.Close() })()
 	if err := srv.Serve(listener{keepOpen{l}, s}); !errors.Is(err, http.ErrServerClosed) {
@@ -115,8 +121,9 @@ func (s *Server) newHTTPServer(routes http.Handler) *http.Server {
 
 func refuseBodies(next http.Handler) http.Handler {
 	return http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
-		if r.ContentLength != 0 {
-			refusal{http.StatusRequestEntityTooLarge, "no route takes a request body"}.send(w)
+		isLogin := r.Method == http.MethodPost && r.URL.Path == loginPath
+		if r.ContentLength != 0 && !(isLogin && 0 < r.ContentLength && r.ContentLength <= maxLoginBytes) {
+			refusal{http.StatusRequestEntityTooLarge, "no route takes such a request body"}.send(w)
 			return
 		}
 		next.ServeHTTP(w, r)

@@ -1,0 +1,120 @@
+package console
+
+import (
+	"context"
+	"errors"
+	"log/slog"
+	"net/http"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/semaphore"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/console/access"
+	"github.com/dynaring/dynaring/cmd/internal/node/console/frame"
+	"github.com/dynaring/dynaring/resp/login"
+)
+
+// maxPageLoads is how many requests load the same page at a time. The others wait, so a slow page
+// holds up no other page.
+const maxPageLoads = 4
+
+// waitingRefresh is how often a browser asks a node that cannot show its console yet.
+const waitingRefresh = 2 * time.Second
+
+// newPages returns all pages, in the order of the menu.
+func newPages() []frame.Page {
+	return slices.Concat(
+		[]frame.Page{},
+	)
+}
+
+// Options configure a Console. All are required.
+type Options struct {
+	Node, Version string
+	Databases     int
+	// Connect returns a client that runs commands with a login, for a user at addr.
+	Connect func(l login.Login, addr string) frame.Client
+	// Condition returns why the node cannot serve, or nil.
+	Condition func() error
+	Access    access.Options
+	Logger    *slog.Logger
+}
+
+// Console is the handler of the console's paths.
+type Console struct {
+	opts    Options
+	guard   *access.Guard
+	layout  *frame.Layout
+	handler http.Handler
+}
+
+// New returns a console.
+func New(o Options) *Console {
+	pages := newPages()
+	c := &Console{opts: o, guard: access.New(o.Access), layout: frame.NewLayout(o.Node, o.Version, pages, o.Logger)}
+	mux := http.NewServeMux()
+	for _, p := range pages {
+		pattern := "GET " + p.Path
+		if p.Path == "/" {
+			pattern += "{$}"
+		}
+		mux.Handle(pattern, c.newPageHandler(p))
+	}
+	mux.Handle("GET /static/{file}", frame.StaticFiles())
+	mux.HandleFunc("GET /login", c.showLogin)
+	mux.HandleFunc("POST /login", c.submitLogin)
+	c.handler = http.NewCrossOriginProtection().Handler(mux)
+	return c
+}
+
+// ServeHTTP implements [http.Handler].
+func (c *Console) ServeHTTP(w http.ResponseWriter, r *http.Request) {
+	frame.SetSecurityHeaders(w.Header())
+	c.handler.ServeHTTP(w, r)
+}
+
+// newPageHandler returns the handler that shows a page to those who may see it.
+func (c *Console) newPageHandler(p frame.Page) http.HandlerFunc {
+	loads := semaphore.NewWeighted(maxPageLoads)
+	return func(w http.ResponseWriter, r *http.Request) {
+		visitor, err := c.guard.Identify(r)
+		if err != nil {
+			c.refuse(w, r, err)
+			return
+		}
+		ctx, cancel := context.WithTimeout(r.Context(), frame.LoadTimeout)
+		defer cancel()
+		var data any
+		if err = loads.Acquire(ctx, 1); err == nil {
+			func() {
+				defer loads.Release(1)
+				client := c.opts.Connect(visitor.Login, r.RemoteAddr)
+				data, err = p.Load(&frame.Request{Context: ctx, Query: r.URL.Query(), Client: client, Databases: c.opts.Databases})
+			}()
+		}
+		user := frame.User{Name: visitor.Login.User.Name(), Anonymous: visitor.Anonymous, HasSession: visitor.HasSession}
+		c.layout.WritePage(w, r, p, user, data, err)
+	}
+}
+
+// refuse answers a request that the guard has not admitted.
+func (c *Console) refuse(w http.ResponseWriter, r *http.Request, err error) {
+	if errors.Is(err, access.ErrNeedsLogin) {
+		c.askForLogin(w, r, http.StatusUnauthorized, "")
+		return
+	}
+	refusal, _ := errors.AsType[*access.Refusal](err)
+	switch refusal.Status {
+	case http.StatusUnauthorized, http.StatusTooManyRequests:
+		c.askForLogin(w, r, refusal.Status, refusal.Advice)
+	case http.StatusServiceUnavailable:
+		m := frame.Message{Status: refusal.Status, Title: refusal.Title, Text: refusal.Advice, Refresh: waitingRefresh}
+		if why := c.opts.Condition(); why != nil && access.IsLocal(r) {
+			m.Detail = why.Error()
+		}
+		c.layout.WriteMessage(w, r, m)
+	default:
+		c.layout.WriteMessage(w, r, frame.Message{Status: refusal.Status, Title: refusal.Title, Text: refusal.Advice})
+	}
+}
