@@ -106,7 +106,7 @@ func (d *delegate) NodeMeta(int) []byte {
 
 // NotifyMsg implements memberlist.Delegate: an event that was broadcast, or a vote.
 func (d *delegate) NotifyMsg(b []byte) {
-	if len(b) == 0 || b[0] != voteFormat {
+	if !isVote(b) {
 		d.receive(bytes.Clone(b))
 		return
 	}

@@ -6,8 +6,9 @@
 // first, then publishes an immutable [View], then broadcasts. So no callback of memberlist ever
 // waits for a disk, and no event is acted on that a crash could take back.
 //
-// A cluster is founded when an operator says so ([Gossip.Init]). Its new nodes agree on one
-// founding event with single-decree Paxos (paxos.go, founder.go), so that there cannot be two.
+// A cluster is founded when an operator says so ([Gossip.Init]), or when all its first nodes
+// answer (first_nodes.go). Its new nodes agree on one founding event with single-decree Paxos
+// (paxos.go, founder.go), so that there cannot be two.
 // A new node finds its cluster through its seeds (seeds.go) and adds its Join event
 // (enroll.go). A member keeps redialling lost members (reconnect.go). change.go checks an
 // operator's changes.

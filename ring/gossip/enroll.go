@@ -38,7 +38,29 @@ func StoredHistory(store Reader) (*ring.History, error) {
 
 // Unjoin makes a store forget its cluster: the node then joins as a new one, through its seeds.
 // It is for copies of data directories, because the membership belongs to the original.
-func Unjoin(store Store) error { return store.PutMeta(historyKey, nil) }
+func Unjoin(store Store) error {
+	if err := forgetFirstMembers(store); err != nil {
+		return err
+	}
+	return store.PutMeta(historyKey, nil)
+}
+
+// forgetFirstMembers reduces the stored vote to its Found event. Otherwise copies that found the
+// cluster again would take their originals for the owners, and drop their data.
+func forgetFirstMembers(store Store) error {
+	b, err := store.GetMeta(voterKey)
+	if err != nil {
+		return err
+	}
+	v, err := decodeVoter(b)
+	if err != nil || v.event.Len() <= 1 {
+		return nil // loadVoter reports damage
+	}
+	if v.event, err = ring.NewHistory(v.event.Events()[0]); err != nil {
+		return err
+	}
+	return store.PutMeta(voterKey, v.append(nil))
+}
 
 // load reads the stored state, and checks that this node's name and settings still match it.
 func (loop *stateLoop) load() error {
@@ -136,11 +158,15 @@ func (loop *stateLoop) loadVoter() error {
 	return nil
 }
 
-// foundingEvent returns a history of one new Found event.
-func (o *Options) foundingEvent() (*ring.History, error) {
+// foundingEvent returns the history of a new cluster: a Found event, and its first members.
+func (o *Options) foundingEvent(members ...ring.Member) (*ring.History, error) {
 	c := o.Want
 	c.Cluster = randomID()
-	return ring.NewHistory(ring.Event{ID: ring.EventID(randomID()), Time: o.Clock.Now(), Kind: ring.Found, Config: &c})
+	events := append([]ring.Event{{Kind: ring.Found, Config: &c}}, ring.FirstMembers(members)...)
+	for i := range events {
+		events[i].ID, events[i].Time = ring.EventID(randomID()), o.Clock.Now()
+	}
+	return ring.NewHistory(events...)
 }
 
 // foundAlone makes a cluster of this node alone.
@@ -193,9 +219,13 @@ func (loop *stateLoop) joinOffered() error {
 		return fatal{err}
 	}
 	loop.g.opts.Clock.Observe(loop.offer.Latest())
-	_, wasMember := r.Member(loop.g.self.Name)
-	own := loop.joinEvent()
-	h, err := loop.offer.With(own)
+	was, wasMember := r.Member(loop.g.self.Name)
+	isFirst := was.Actor == loop.g.self.Actor // the founding event has made it a member
+	var own []ring.Event
+	if !isFirst {
+		own = append(own, loop.joinEvent())
+	}
+	h, err := loop.offer.With(own...)
 	if err != nil {
 		return err
 	}
@@ -209,13 +239,13 @@ func (loop *stateLoop) joinOffered() error {
 		return err
 	}
 	loop.offer = nil
-	loop.broadcast([]ring.Event{own})
+	loop.broadcast(own)
 	if c := r.Config(); len(r.Members()) == 1 {
 		loop.g.log.Info("founded a new cluster", "cluster", fmt.Sprintf("%016x", c.Cluster), "with", c.Flags())
 	} else {
 		loop.g.log.Info("joined the cluster", "cluster", fmt.Sprintf("%016x", c.Cluster), "members", len(r.Members()))
 	}
-	if wasMember {
+	if wasMember && !isFirst {
 		loop.g.log.Warn("this node was a member before, and its data directory no longer has its data: its keys have one copy less until it has " +
 			"fetched them from the other nodes. If you did not expect that, check --data-dir and whether its disk is mounted")
 	}

@@ -152,6 +152,27 @@ func (e *NoMajorityError) Error() string {
 	return text
 }
 
+// FirstNodesError: the first nodes cannot found the cluster yet.
+type FirstNodesError struct {
+	Missing   []string // names that have not answered
+	Conflicts []string // mistakes in the flags, as sentences
+}
+
+func (e *FirstNodesError) Error() string {
+	reasons := e.Conflicts
+	if len(e.Missing) > 0 {
+		reasons = append([]string{"these first nodes are missing: " + strings.Join(e.Missing, ", ")}, reasons...)
+	}
+	return strings.Join(reasons, "; ")
+}
+
+// memberError: a node that was asked to found a cluster has one.
+type memberError struct{ name, addr string }
+
+func (e *memberError) Error() string {
+	return fmt.Sprintf("there is a cluster already: %s at %s is a member", e.name, e.addr)
+}
+
 // SettingsConflictError: nodes that --join lists were started with other settings than this one.
 type SettingsConflictError struct {
 	Wanted string   // the settings of this node

@@ -31,13 +31,14 @@ const (
 var errContested = errors.New("another node is founding the cluster at this moment: ask again")
 
 // founder runs the Paxos of founding a cluster. It answers other nodes as an acceptor, and
-// becomes the proposer when an operator calls Init.
+// becomes the proposer when an operator calls Init, or by itself if it is one of the first nodes.
 type founder struct {
 	g       *Gossip
 	list    *memberlist.Memberlist
 	listen  string // this node's own gossip address
 	answers chan vote
-	token   chan struct{} // a semaphore, held by the Init in progress
+	token   chan struct{} // a semaphore, held by the proposal in progress
+	callers callers
 }
 
 // initRequest is an operator's request to found a cluster.
@@ -49,7 +50,7 @@ type initRequest struct {
 // Init founds the cluster, together with the nodes that --join lists. If there is a cluster
 // already, this node joins it. Init returns nil once this node is a member. It can be
 // repeated at any time, also on other nodes at the same time. It fails with a
-// *NoMajorityError if too few nodes can be asked, and with [ErrNotRunning].
+// *NoMajorityError or *FirstNodesError if too few nodes can be asked, and with [ErrNotRunning].
 func (g *Gossip) Init(ctx context.Context) error {
 	r := initRequest{ctx, make(chan error, 1)}
 	select {
@@ -91,6 +92,9 @@ func (f *founder) run(ctx context.Context) error {
 
 // reply answers another node's request.
 func (f *founder) reply(q *vote) {
+	if slices.Contains(f.g.opts.FirstNodes, q.name) {
+		f.callers.add(q.name, q.from)
+	}
 	a, err := f.answerLocally(q)
 	if err == nil {
 		err = f.send(q.from, &a)
@@ -136,35 +140,52 @@ func (f *founder) propose(ctx, node context.Context) error {
 		default:
 		}
 		err := f.runBallot(ctx, &above)
+		if m := (*memberError)(nil); errors.As(err, &m) {
+			return f.awaitJoin(ctx, m)
+		}
 		if err != errContested || sleep(ctx, jitter(votePause)) != nil {
 			return err
 		}
 	}
 }
 
-// runBallot runs both Paxos phases once with all listed nodes. If it is refused, above is set
-// to the ballot that the next attempt has to exceed.
+// newRequest returns a request for a promise, without a ballot.
+func (f *founder) newRequest() vote {
+	return vote{kind: votePromise, from: f.listen, name: f.g.opts.Self.Name, firstNodes: f.g.opts.FirstNodes}
+}
+
+// findAcceptors returns a poll of the nodes that vote, and the members of the first ring: the
+// first nodes, if there are any; otherwise all seeds, and no members.
+func (f *founder) findAcceptors(ctx context.Context, above *paxos.Ballot) (*poll, []ring.Member, error) {
+	if len(f.g.opts.FirstNodes) == 0 {
+		return f.pollSeeds(ctx), nil, nil
+	}
+	found, err := f.findFirstNodes(ctx, above)
+	return newUnanimousPoll(found), asMembers(found), err
+}
+
+// runBallot runs both Paxos phases once. If it is refused, above is set to the ballot that the
+// next attempt has to exceed. It fails with a *memberError if there is a cluster already.
 func (f *founder) runBallot(ctx context.Context, above *paxos.Ballot) error {
-	q := vote{kind: votePromise, from: f.listen, name: f.g.opts.Self.Name}
-	err := f.g.onLoop(func(loop *stateLoop) (err error) {
+	p, members, err := f.findAcceptors(ctx, above)
+	if err != nil {
+		return err
+	}
+	q := f.newRequest()
+	err = f.g.onLoop(func(loop *stateLoop) (err error) {
 		q.ballot, err = loop.nextBallot(*above)
 		return err
 	})
 	if err != nil {
 		return err
 	}
-	own, err := f.g.opts.foundingEvent()
+	own, err := f.g.opts.foundingEvent(members...)
 	if err != nil {
 		return err
 	}
 	q.proposal = proposal{own, f.g.opts.Self.Actor} // no node is asked to accept it yet
-	p := f.pollSeeds(ctx)
-	f.askAll(ctx, p, q)
-	if m := p.member(); m != nil {
-		return f.awaitJoin(ctx, m)
-	}
-	if *above = p.highestPromise(); !p.hasMajority() {
-		return f.refusalError(p, q.ballot, *above)
+	if err := f.runPhase(ctx, p, q, above); err != nil {
+		return err
 	}
 	if nodes := p.differing(); len(nodes) > 0 {
 		return &SettingsConflictError{Wanted: f.g.opts.Want.Flags(), Nodes: nodes}
@@ -173,17 +194,10 @@ func (f *founder) runBallot(ctx context.Context, above *paxos.Ballot) error {
 	if r, err := ring.Replay(q.event); err == nil && f.g.opts.checkSettings(r.Config()) != nil {
 		return &UnfinishedInitError{With: r.Config().Flags()}
 	}
-	accepted := newPoll(p.addrs)
-	accepted.silent = p.silent // do not wait for them again
-	f.askAll(ctx, accepted, q)
-	if m := accepted.member(); m != nil { // another proposer was quicker
-		return f.awaitJoin(ctx, m)
+	if err := f.runPhase(ctx, p.nextPhase(), q, above); err != nil {
+		return err
 	}
-	if !accepted.hasMajority() {
-		*above = accepted.highestPromise()
-		return f.refusalError(accepted, q.ballot, *above)
-	}
-	if q.author != f.g.opts.Self.Actor {
+	if q.author != f.g.opts.Self.Actor && len(members) == 0 {
 		// The author founds the cluster now. If it is gone, this node founds the same one.
 		select {
 		case <-f.g.joined:
@@ -197,7 +211,22 @@ func (f *founder) runBallot(ctx context.Context, above *paxos.Ballot) error {
 		f.g.log.Warn("founding the cluster without nodes that do not answer: if one of them has data, it is in another cluster",
 			"silent", strings.Join(p.unreachable(), ", "))
 	}
+	if len(members) > 1 {
+		f.g.log.Info("all first nodes agree: founding the cluster", "nodes", strings.Join(f.g.opts.FirstNodes, ","))
+	}
 	return f.g.onLoop(func(loop *stateLoop) error { return loop.foundWith(q.event) })
+}
+
+// runPhase sends a request to the nodes of a poll, and returns nil if a quorum has granted it.
+func (f *founder) runPhase(ctx context.Context, p *poll, q vote, above *paxos.Ballot) error {
+	f.askAll(ctx, p, q)
+	if err := p.checkNoMember(); err != nil {
+		return err
+	}
+	if *above = p.highestPromise(); !p.hasQuorum() {
+		return f.refusalError(p, q.ballot, *above)
+	}
+	return nil
 }
 
 // unreachable returns the addresses that did not answer, with the reason.
@@ -211,23 +240,28 @@ func (p *poll) unreachable() (out []string) {
 }
 
 func (f *founder) refusalError(p *poll, own, above paxos.Ballot) error {
-	if own.Before(above) {
+	if own.Before(above) || len(p.required) > 0 { // the next attempt tells which first node is missing
 		return errContested
 	}
 	f.g.explainSilence(p.silent)
 	e := &NoMajorityError{Of: len(p.addrs), Silent: p.unreachable()}
+	for _, addr := range p.addrs {
+		if a := p.answers[addr]; len(a.firstNodes) > 0 {
+			e.Silent = append(e.Silent, fmt.Sprintf("%s (only the nodes of its %s may found the cluster)", addr, firstNodesFlag(a.firstNodes)))
+		}
+	}
 	e.Agreed, e.Enough = p.granted()
 	return e
 }
 
 // awaitJoin waits until this node has joined the existing cluster.
-func (f *founder) awaitJoin(ctx context.Context, m *vote) error {
+func (f *founder) awaitJoin(ctx context.Context, m *memberError) error {
 	select {
 	case <-f.g.joined:
 		return nil
 	case <-ctx.Done():
 		why, _, _ := strings.Cut(f.g.Waiting(), howToFound)
-		return fmt.Errorf("there is a cluster already: %s at %s is a member. This node has not joined it yet: %s", m.name, m.to, why)
+		return fmt.Errorf("%w. This node has not joined it yet: %s", m, why)
 	}
 }
 
@@ -314,9 +348,7 @@ func (f *founder) pollSeeds(ctx context.Context) *poll {
 			addrs, p.silent[seed] = []string{seed}, err // it counts for the majority all the same
 		}
 		for _, addr := range addrs {
-			if !slices.Contains(p.addrs, addr) {
-				p.addrs = append(p.addrs, addr)
-			}
+			p.add(addr)
 		}
 	}
 	if len(p.addrs) == 0 {
@@ -325,13 +357,21 @@ func (f *founder) pollSeeds(ctx context.Context) *poll {
 	return p
 }
 
-// vote answers a Paxos request. It does not accept a cluster that this node could not join.
+// vote answers a Paxos request. It does not accept a cluster that this node could not join, and
+// grants nothing to a proposer with other first nodes.
 func (loop *stateLoop) vote(q *vote) (a vote, err error) {
-	if loop.history != nil {
-		a = vote{kind: q.kind + voteAnswer, ballot: q.ballot, to: q.to, cluster: loop.history.Cluster()}
+	o := &loop.g.opts
+	a = vote{kind: q.kind + voteAnswer, ballot: q.ballot, to: q.to}
+	if loop.history == nil && slices.Equal(q.firstNodes, o.FirstNodes) {
+		if a, err = loop.voteAsAcceptor(q); err != nil {
+			return vote{}, err
+		}
+	}
+	if loop.history == nil {
+		a.firstNodes, a.weight, a.zone = o.FirstNodes, o.Weight, o.Zone
+	} else {
+		a.cluster = loop.history.Cluster()
 		_, a.hasName = loop.ring.Member(q.name)
-	} else if a, err = loop.voteAsAcceptor(q); err != nil {
-		return vote{}, err
 	}
 	a.actor, a.name = loop.g.self.Actor, loop.g.self.Name
 	return a, nil

@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"slices"
 
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/paxos"
@@ -14,11 +15,12 @@ import (
 // choose the cluster's one founding event. A proposer asks all nodes for a promise, and then
 // asks all to accept an event. A majority has to agree each time. Any two majorities share a
 // node, which passes on what was accepted before. So a second event is never chosen, whoever
-// proposes, however often, and whatever is lost or crashes in between.
+// proposes, however often, and whatever is lost or crashes in between. Nodes that found a cluster
+// by themselves need a larger quorum: see first_nodes.go.
 
 // proposal is a founding event and its author.
 type proposal struct {
-	event  *ring.History // of one Found event; nil: none
+	event  *ring.History // a Found event, and the Join events of any first nodes; nil: none
 	author uint64        // the actor of the node that made it
 }
 
@@ -47,13 +49,26 @@ func (v *voter) answer(q *vote) (a vote, changed bool) {
 
 // poll collects the replies of all listed nodes to one request.
 type poll struct {
-	addrs   []string
-	answers map[string]vote  // by the address that was asked
-	silent  map[string]error // addresses that cannot be asked
+	addrs    []string
+	answers  map[string]vote  // by the address that was asked
+	silent   map[string]error // addresses that cannot be asked
+	required []uint64         // the actor that must agree at each of addrs; none: any majority will do
 }
 
 func newPoll(addrs []string) *poll {
 	return &poll{addrs: addrs, answers: map[string]vote{}, silent: map[string]error{}}
+}
+
+// add includes an address in the poll, once.
+func (p *poll) add(addr string) {
+	if !slices.Contains(p.addrs, addr) {
+		p.addrs = append(p.addrs, addr)
+	}
+}
+
+// nextPhase returns a poll of the same nodes, which does not wait for the silent ones again.
+func (p *poll) nextPhase() *poll {
+	return &poll{addrs: p.addrs, answers: map[string]vote{}, silent: p.silent, required: p.required}
 }
 
 // done reports whether every node has replied or failed.
@@ -66,6 +81,14 @@ func (p *poll) member() *vote {
 		if a, ok := p.answers[addr]; ok && a.cluster != 0 {
 			return &a
 		}
+	}
+	return nil
+}
+
+// checkNoMember returns a *memberError if a node has a cluster already.
+func (p *poll) checkNoMember() error {
+	if m := p.member(); m != nil {
+		return &memberError{name: m.name, addr: m.to}
 	}
 	return nil
 }
@@ -90,6 +113,16 @@ func (p *poll) hasMajority() bool {
 	return agreed >= enough
 }
 
+// hasQuorum reports whether enough nodes agreed.
+func (p *poll) hasQuorum() bool {
+	for i, actor := range p.required {
+		if a := p.answers[p.addrs[i]]; !a.granted || a.actor != actor {
+			return false
+		}
+	}
+	return p.hasMajority()
+}
+
 // highestPromise returns the highest ballot that any node has promised.
 func (p *poll) highestPromise() paxos.Ballot {
 	var top paxos.Ballot
@@ -101,7 +134,7 @@ func (p *poll) highestPromise() paxos.Ballot {
 	return top
 }
 
-// choose returns the proposal to accept after a majority has promised: the one that was
+// choose returns the proposal to accept after a quorum has promised: the one that was
 // accepted last, or own if there is none.
 func (p *poll) choose(own proposal) proposal {
 	var top paxos.Ballot
@@ -144,12 +177,16 @@ type vote struct {
 	from   string // request: the gossip address for the reply
 	name   string // of the sender
 
+	firstNodes []string // of the sender, sorted; none if it is a member
+
 	// Only replies have these.
 	granted bool
 	actor   uint64
 	cluster uint64 // of which the node is a member: nothing is to be founded
 	hasName bool   // that cluster has a member of the proposer's name
 	differs bool   // the node was started with other settings than the proposal has
+	weight  int    // of a node with firstNodes
+	zone    string // likewise
 
 	voter // reply: the acceptor's state; request: the proposal
 }
@@ -161,8 +198,17 @@ type vote struct {
 //	ballot  [round 8B LE][actor 8B LE]
 //	voter   [promised ballot][accepted ballot][author 8B LE][event]   the event as a history, or nothing
 //
-// The first byte distinguishes it from a state, whose format is 1.
-const voteFormat = 2
+// The first byte distinguishes it from a state, whose format is 1. A vote with first nodes has
+// another format, which nodes of peer version 3 ignore, and more fields before the voter:
+//
+//	[format 4] … [cluster 8B LE][u names][s name]…[u weight][s zone][voter]
+const (
+	voteFormat           = 2
+	firstNodesVoteFormat = 4
+)
+
+// isVote reports whether a message has one of the formats of a vote.
+func isVote(b []byte) bool { return len(b) > 0 && (b[0] == voteFormat || b[0] == firstNodesVoteFormat) }
 
 const (
 	voteGranted = 1 << iota
@@ -192,14 +238,18 @@ func decodeVoter(b []byte) (v voter, err error) {
 	}
 	if v.event.Len() == 0 {
 		v.event = nil
-	} else if v.event.Len() != 1 || v.event.Cluster() == 0 {
+	} else if v.event.Cluster() == 0 {
 		return voter{}, fmt.Errorf("%w: not a founding event", errBadVote)
 	}
 	return v, nil
 }
 
 func (v *vote) encode() []byte {
-	dst := v.ballot.Append([]byte{voteFormat, v.kind})
+	format := byte(voteFormat)
+	if len(v.firstNodes) > 0 {
+		format = firstNodesVoteFormat
+	}
+	dst := v.ballot.Append([]byte{format, v.kind})
 	dst = codec.AppendBytes(codec.AppendBytes(codec.AppendBytes(dst, v.to), v.from), v.name)
 	flags := byte(0)
 	if v.granted {
@@ -213,18 +263,31 @@ func (v *vote) encode() []byte {
 	}
 	dst = binary.LittleEndian.AppendUint64(append(dst, flags), v.actor)
 	dst = binary.LittleEndian.AppendUint64(dst, v.cluster)
+	if format == firstNodesVoteFormat {
+		dst = binary.AppendUvarint(dst, uint64(len(v.firstNodes)))
+		for _, name := range v.firstNodes {
+			dst = codec.AppendBytes(dst, name)
+		}
+		dst = codec.AppendBytes(binary.AppendUvarint(dst, uint64(v.weight)), v.zone)
+	}
 	return v.voter.append(dst)
 }
 
 func decodeVote(b []byte) (v vote, err error) {
-	d := decoder{codec.Read(b)}
-	if d.Byte() != voteFormat {
+	if !isVote(b) {
 		return vote{}, errBadVote
 	}
+	d := decoder{codec.Read(b[1:])}
 	v.kind, v.ballot, v.to, v.from, v.name = d.Byte(), d.ballot(), d.string(), d.string(), d.string()
 	flags := d.Byte()
 	v.granted, v.hasName, v.differs = flags&voteGranted != 0, flags&voteHasName != 0, flags&voteDiffers != 0
 	v.actor, v.cluster = d.Uint64(), d.Uint64()
+	if b[0] == firstNodesVoteFormat {
+		for range d.Count(1) {
+			v.firstNodes = append(v.firstNodes, d.string())
+		}
+		v.weight, v.zone = d.UpTo(ring.MaxWeight), d.string()
+	}
 	if question := v.kind &^ voteAnswer; d.Bad || question != votePromise && question != voteAccept {
 		return vote{}, errBadVote
 	}

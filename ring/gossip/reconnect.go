@@ -64,12 +64,33 @@ func (j *joiner) dial(ctx context.Context, to string) (addr string, err error) {
 	if err != nil {
 		return "", err
 	}
-	if addr = addrs[0]; addr == j.delegate.listen {
+	if addr = j.pickAddr(addrs); addr == "" {
 		return "", fmt.Errorf("%s is this node itself", to)
 	}
 	_, err = j.list.Join([]string{addr})
 	j.g.secretMismatches.record(addr, err)
 	return addr, err
+}
+
+// pickAddr returns one of the addresses of a host name at random, "" if it has only this node's.
+// It prefers those at which no live node is known: a lost member may be back at one of them.
+func (j *joiner) pickAddr(addrs []string) string {
+	addrs = slices.DeleteFunc(addrs, func(addr string) bool { return addr == j.delegate.listen })
+	switch len(addrs) {
+	case 0:
+		return ""
+	case 1:
+		return addrs[0]
+	}
+	live := map[string]bool{}
+	_ = j.g.onLoop(func(loop *stateLoop) error { // without an answer, any address will do
+		for _, a := range loop.liveAddresses() {
+			live[a.Addr] = true
+		}
+		return nil
+	})
+	rand.Shuffle(len(addrs), func(a, b int) { addrs[a], addrs[b] = addrs[b], addrs[a] })
+	return addrs[max(0, slices.IndexFunc(addrs, func(addr string) bool { return !live[addr] }))]
 }
 
 // announce makes memberlist spread this node's metadata, if it does not do so yet. Memberlist

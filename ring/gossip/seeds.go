@@ -46,12 +46,13 @@ type seedResult struct {
 }
 
 // seedFinder gets a new node into its cluster: the cluster of its seeds, one that expects the
-// node and contacts it, or one that an operator founds.
+// node and contacts it, or one that an operator or the first nodes found.
 type seedFinder struct {
 	*joiner
 	began          time.Time
 	rounds         int
 	nameTakenSince time.Time // since when another node has this one's name
+	notFounded     error     // why the first nodes have not founded the cluster, as of the last round
 	logged         string
 	loggedAt       time.Time
 }
@@ -103,6 +104,14 @@ func (s *seedFinder) askSeeds(ctx context.Context) error {
 		}
 		if err := s.checkMisconfigured(states); err != nil {
 			return err
+		}
+		// A round without errors has met no member, not even one of a release that ignores our votes.
+		if len(s.g.opts.FirstNodes) > 0 && err == nil && s.nameTakenSince.IsZero() {
+			if s.notFounded = s.founder.foundByItself(ctx); errors.As(s.notFounded, &end) {
+				return end.error
+			} else if s.notFounded == nil {
+				continue
+			}
 		}
 		s.reportWaiting(states, err)
 		next := time.NewTimer(jitter(pause))
@@ -248,7 +257,7 @@ func (s *seedFinder) describe(states []seedResult, err error) string {
 		return fmt.Sprintf("%s cannot join the cluster yet: %v", self.Name, err)
 	}
 	target := cmp.Or(self.Addr, self.TLSAddr+" --tls")
-	if len(s.g.listed) == 0 {
+	if len(s.g.listed) == 0 && len(s.g.opts.FirstNodes) == 0 {
 		return fmt.Sprintf("%s is new, and was started without --join. To take it into a cluster, or back into the one whose disk it has lost, "+
 			"start it with --join and the addresses of the others. To found a cluster with it: dynaring cluster init -a %s", self.Name, target)
 	}
@@ -261,6 +270,10 @@ func (s *seedFinder) describe(states []seedResult, err error) string {
 	}
 	if len(seen) == 0 {
 		seen = []string{"nobody else"}
+	}
+	if s.notFounded != nil {
+		return fmt.Sprintf("%s is new, and waits for its cluster (%s): %v. Asked so far: %s",
+			self.Name, firstNodesFlag(s.g.opts.FirstNodes), s.notFounded, strings.Join(seen, ", "))
 	}
 	return fmt.Sprintf("%s is new, and joins its cluster as soon as a member answers. Asked so far: %s."+
 		howToFound+"%s", self.Name, strings.Join(seen, ", "), target)

@@ -202,7 +202,7 @@ func (n *Node) openOperations() {
 	n.explainer = explain.New(&n.mesh, n.replica, n.deps.Now)
 	n.health = &health.Checker{
 		Mesh: &n.mesh, Store: n.store, Coordinator: n.coordinator, Phase: &n.phase, Draining: n.workers.Decommission.Idle,
-		Join: n.cfg.Join, Dial: n.deps.Dial, Users: n.users.Users,
+		Join: n.cfg.Join, FoundsItself: len(n.cfg.FirstNodes) > 0, Dial: n.deps.Dial, Users: n.users.Users,
 	}
 	n.status = &status.Reporter{
 		Mesh: &n.mesh, Store: n.store, Replica: n.replica, Coordinator: n.coordinator, Workers: n.workers, Health: n.health,
@@ -235,13 +235,18 @@ func (n *Node) newGossip() (*gossip.Gossip, error) {
 	if err != nil {
 		return nil, err
 	}
+	firstNodes, err := identity.FirstNodes(n.store, n.cfg.FirstNodes)
+	if err != nil {
+		return nil, err
+	}
 	o := gossip.Options{
-		Self:   n.meta(),
-		Seeds:  seeds,
-		Alone:  n.cfg.GossipIsLocal(),
-		Weight: n.cfg.Weight,
-		Zone:   n.cfg.Zone,
-		Want:   n.cfg.RingConfig(),
+		Self:       n.meta(),
+		Seeds:      seeds,
+		FirstNodes: firstNodes,
+		Alone:      n.cfg.GossipIsLocal(),
+		Weight:     n.cfg.Weight,
+		Zone:       n.cfg.Zone,
+		Want:       n.cfg.RingConfig(),
 		Explicit: gossip.Explicit{
 			N: n.cfg.Explicit["n"], Placement: n.cfg.Explicit["placement"],
 			Partitions: n.cfg.Explicit["partitions"], Weight: n.cfg.Explicit["weight"], Zone: n.cfg.Explicit["zone"],

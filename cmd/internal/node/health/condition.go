@@ -64,7 +64,9 @@ type Checker struct {
 	Draining func() bool
 	Users    func() (*acl.Users, login.State)
 	Join     []string // the addresses of --join
-	Dial     func(ctx context.Context, addr string) (net.Conn, error)
+	// FoundsItself: the node has --first-nodes, which are started together.
+	FoundsItself bool
+	Dial         func(ctx context.Context, addr string) (net.Conn, error)
 }
 
 // Condition returns whether the node can serve clients, and if not, why. It uses only local
@@ -136,7 +138,7 @@ func (h *Checker) Ready(ctx context.Context) (Condition, bool) {
 // could serve them. Once this node has connected to a member, losing that member counts as an
 // outage.
 func (h *Checker) waitsForFirstStarts(ctx context.Context, status string) bool {
-	if status == conditionLoading && h.Mesh.View().Ring == nil {
+	if status == conditionLoading && h.Mesh.View().Ring == nil && !h.FoundsItself {
 		// The node is one of the initial members if --join names it too.
 		seen := h.probeAll(ctx, h.Join)
 		return seen[present] > 0 && seen[absent] > 0 && seen[unknown] == 0

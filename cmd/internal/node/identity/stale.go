@@ -57,6 +57,15 @@ func Seeds(store *storage.Store, join []string) ([]string, error) {
 	return slices.Compact(seeds), nil
 }
 
+// FirstNodes returns the nodes with which this one may found a cluster by itself: none for a stale
+// copy, which knows a cluster and can only rejoin it.
+func FirstNodes(store *storage.Store, names []string) ([]string, error) {
+	if stale, err := HasStaleData(store); err != nil || stale {
+		return nil, err
+	}
+	return names, nil
+}
+
 // storedAddrs returns the gossip addresses of the members that a directory remembers.
 func storedAddrs(v gossip.Reader) []string {
 	members, err := gossip.StoredMembers(v)

@@ -17,6 +17,9 @@ func (r *Reporter) History(context.Context) (any, error) {
 	}
 	reply, names := []any{}, map[uint64]string{} // by actor
 	for _, e := range v.History.Events() {
+		if e.IsPlaceholder() {
+			continue
+		}
 		if e.Kind == ring.Join {
 			names[e.Actor] = e.Name
 		}
