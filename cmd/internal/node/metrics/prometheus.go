@@ -79,6 +79,8 @@ func (m *Collector) Collect(out chan<- prometheus.Metric) {
 	pauses, paused := m.Pauses.Stats()
 	counter("pauses_total", "How often this process did not run for a second or more.", pauses)
 	send(prometheus.CounterValue, "paused_seconds_total", "Total length of this process's pauses.", paused.Seconds())
+	m.collectMembership(out)
+	m.collectWarnings(gauge)
 	m.collectPreauth(out)
 	m.collectPeers(out)
 	m.collectPeerTLS(out, gauge)

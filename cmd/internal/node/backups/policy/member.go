@@ -94,3 +94,15 @@ func (c Cluster) IsOverdue(now time.Time) bool {
 	due := c.NextDue()
 	return !running && !due.IsZero() && now.Sub(due) > overdueAfter
 }
+
+// IsBehindSchedule reports whether any member's schedule has called for a backup that is not stored
+// yet. Unlike IsOverdue, it also holds while attempts fail or hang.
+func (c Cluster) IsBehindSchedule(now time.Time) bool {
+	return slices.ContainsFunc(c.Members, func(m Member) bool {
+		s, err := ParseSchedule(m.Schedule)
+		if m.Destination == "" || err != nil || s.IsOff() {
+			return false
+		}
+		return c.Count == 0 || now.After(s.Next(c.Last.Began))
+	})
+}

@@ -66,3 +66,29 @@ func TestBackupIsLeftToAPreferredMemberThatIsDueSoon(t *testing.T) {
 		t.Errorf("%v begin", got)
 	}
 }
+
+func TestIsBehindSchedule(t *testing.T) {
+	t.Parallel()
+	noon := time.Date(2026, 1, 1, 12, 0, 0, 0, time.UTC)
+	made := History{}.WithBackup(Backup{Began: noon})
+	failing := made.WithFailure(Failure{Node: "n1", Began: noon.Add(7 * time.Hour)})
+	for name, c := range map[string]struct {
+		history               History
+		destination, schedule string
+		after                 time.Duration
+		want                  bool
+	}{
+		"in time":        {made, "/b", "6h", 5 * time.Hour, false},
+		"weekly":         {made, "/b", "7d", 6 * day, false},
+		"late":           {made, "/b", "0 3 * * *", 16 * time.Hour, true},
+		"being retried":  {failing, "/b", "6h", 7 * time.Hour, true},
+		"none yet":       {History{}, "/b", "6h", 0, true},
+		"no schedule":    {made, "/b", "off", 99 * day, false},
+		"no destination": {History{}, "", "6h", 0, false},
+	} {
+		cluster := Cluster{c.history, []Member{{Name: "n1", Destination: c.destination, Schedule: c.schedule}}}
+		if got := cluster.IsBehindSchedule(noon.Add(c.after)); got != c.want {
+			t.Errorf("%s: %v, want %v", name, got, c.want)
+		}
+	}
+}

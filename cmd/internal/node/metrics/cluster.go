@@ -1,0 +1,40 @@
+package metrics
+
+import (
+	"fmt"
+
+	"github.com/prometheus/client_golang/prometheus"
+)
+
+// collectMembership sends who this node is, and which other members it reaches. The cluster's ID
+// lets a rule combine the nodes of one cluster, however Prometheus labels its targets. The labels
+// avoid "node" and "cluster", which Kubernetes setups give to their targets.
+func (m *Collector) collectMembership(out chan<- prometheus.Metric) {
+	mesh := m.Status.Mesh
+	v, clusterID := mesh.View(), ""
+	if v.Ring != nil {
+		clusterID = fmt.Sprintf("%016x", v.Ring.Config().Cluster)
+		up := prometheus.NewDesc("dynaring_member_up", "Whether this node reaches another member.",
+			[]string{"cluster_id", "member"}, nil)
+		for _, name := range mesh.Others(v.Ring) {
+			out <- prometheus.MustNewConstMetric(up, prometheus.GaugeValue,
+				oneIf(mesh.Up(v, name)), clusterID, name)
+		}
+	}
+	info := prometheus.NewDesc("dynaring_node_info", "This node's cluster (empty until it joins), name and release.",
+		[]string{"cluster_id", "member", "version"}, nil)
+	out <- prometheus.MustNewConstMetric(info, prometheus.GaugeValue, 1, clusterID, mesh.Self, v.Members[mesh.Self].Version)
+}
+
+// collectWarnings sends conditions that depend on the node's settings, so that an alert rule needs
+// no threshold that has to agree with them.
+func (m *Collector) collectWarnings(gauge func(name, help string, v float64)) {
+	_, size := m.Status.Store.DiskSpace()
+	gauge("disk_size_bytes", "Size of the data directory's file system.", float64(size))
+	gauge("disk_full", "Whether writes are refused for lack of space.", oneIf(m.Status.Store.Metrics().DiskFull))
+	backups := m.Status.Backups.Status()
+	gauge("backup_due", "Whether the last backup is older than --backup-schedule allows.",
+		oneIf(backups.IsBehindSchedule(backups.Now)))
+	gauge("certificate_expiring", "Whether a certificate has expired, or is about to.",
+		oneIf(m.Status.PeerTLS.Status().Warning != "" || m.Status.ClientCerts.Warning() != ""))
+}
