@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/fork"
 	"github.com/dynaring/dynaring/cmd/internal/cli/local"
 	"github.com/dynaring/dynaring/cmd/internal/cli/probe"
+	"github.com/dynaring/dynaring/cmd/internal/cli/reference"
 	"github.com/dynaring/dynaring/cmd/internal/cli/restore"
 	"github.com/dynaring/dynaring/cmd/internal/cli/serve"
 	"github.com/dynaring/dynaring/cmd/internal/cli/simulate"
@@ -55,7 +56,7 @@ func run(ctx context.Context, args []string, stdout, stderr io.Writer) int {
 }
 
 func rootCommand(out cli.Output, args []string) *ffcli.Command {
-	return cli.Group("dynaring", "Amazon's Dynamo as a server that any Redis client can use.",
+	root := cli.Group("dynaring", "Amazon's Dynamo as a server that any Redis client can use.",
 		serve.Command(out.Stderr, args, currentVersion()),
 		local.Command(out),
 		cluster.Command(out),
@@ -67,4 +68,7 @@ func rootCommand(out cli.Output, args []string) *ffcli.Command {
 		fork.Command(out.Stdout),
 		versionCommand(out.Stdout),
 	)
+	root.Subcommands = append(root.Subcommands,
+		reference.CompletionCommand(out.Stdout, root), reference.ManualCommand(out.Stdout, root, currentVersion()))
+	return root
 }

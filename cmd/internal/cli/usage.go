@@ -25,7 +25,7 @@ func UsageText(c *ffcli.Command, groups []FlagGroup) string {
 	if len(c.Subcommands) > 0 {
 		fmt.Fprintf(&b, "\nCommands:\n")
 		for _, sub := range c.Subcommands {
-			fmt.Fprintf(&b, "  %-9s %s\n", sub.Name, sub.ShortHelp)
+			fmt.Fprintf(&b, "  %-10s %s\n", sub.Name, sub.ShortHelp)
 		}
 		fmt.Fprintf(&b, "\n%s COMMAND --help tells more.\n", strings.TrimSuffix(c.ShortUsage, " COMMAND [flags]"))
 	}

@@ -40,7 +40,7 @@ var lines = [][]string{
 	{"cmd/internal/cli/dbcopy/job"},
 	{"cmd/internal/cli/dbcopy/endpoint"},
 	{"cmd/internal/cli/loader"},
-	{"cmd/internal/cli/connect", "cmd/internal/cli/progress"},
+	{"cmd/internal/cli/connect", "cmd/internal/cli/progress", "cmd/internal/cli/reference"},
 	{
 		"cmd/internal/balance", "cmd/internal/cli", "cmd/internal/cli/fork", "cmd/internal/layers",
 		"cmd/internal/netlab", "cmd/internal/replay", "cmd/internal/sim/memdisk",
