@@ -45,7 +45,7 @@ func (s *supervisor) want(text string) {
 // unit returns the value of a setting of the unit file, which must be there once.
 func unit(t *testing.T, name string) string {
 	t.Helper()
-	text, err := os.ReadFile(filepath.Join(root, "docs", "systemd", "dynaring.service"))
+	text, err := os.ReadFile(filepath.Join(root, "packaging", "systemd", "dynaring.service"))
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -67,10 +67,10 @@ func TestService(t *testing.T) {
 	boss := newSupervisor(t)
 	s := newServer(t, "n1", freePorts(t, 1))
 	file := filepath.Join(s.dir, "node.toml")
-	if err := os.WriteFile(file, fmt.Appendf(nil, "name = \"n1\"\naddr = %q\n", s.addr()), 0o600); err != nil {
+	if err := os.WriteFile(file, fmt.Appendf(nil, "name = \"n1\"\naddr = %q\ndata-dir = %q\n", s.addr(), s.dataDir()), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	command := strings.NewReplacer("/etc/dynaring/node.toml", file, "/var/lib/dynaring/data", s.dataDir()).Replace(unit(t, "ExecStart"))
+	command := strings.Replace(unit(t, "ExecStart"), "/etc/dynaring/node.toml", file, 1)
 	s.args, s.env = strings.Fields(command)[1:], []string{"NOTIFY_SOCKET=" + boss.conn.LocalAddr().String()}
 	s.start()
 	boss.want("READY=1")

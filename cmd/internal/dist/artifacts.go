@@ -14,6 +14,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dynaring/dynaring/cmd/internal/dist/archive"
+	"github.com/dynaring/dynaring/cmd/internal/dist/linuxpkg"
 	"github.com/dynaring/dynaring/cmd/internal/dist/release"
 )
 
@@ -26,9 +28,15 @@ type artifacts map[string]func(io.Writer) error
 func listArtifacts(r *release.Release) artifacts {
 	all := artifacts{}
 	for _, p := range r.Programs {
-		all["licenses_"+p.OS+"_"+p.Arch+".txt"] = func(w io.Writer) error {
+		all[archive.FileName(r, p)] = func(w io.Writer) error { return archive.Write(w, r, p) }
+		all[fmt.Sprintf("dynaring_%s_%s_%s_licenses.txt", r.Version, p.OS, p.Arch)] = func(w io.Writer) error {
 			_, err := w.Write(p.Licenses)
 			return err
+		}
+	}
+	for _, p := range r.LinuxPrograms() {
+		for _, format := range linuxpkg.Formats {
+			all[format.FileName(r, p)] = func(w io.Writer) error { return format.Write(w, r, p) }
 		}
 	}
 	return all

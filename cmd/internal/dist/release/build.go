@@ -99,10 +99,10 @@ type compiler struct {
 	scratch       string // a directory for the binaries
 }
 
-// pinned are the settings of the go command that change its output. An empty value would fall back
-// to what `go env -w` has stored, so each has a value.
+// pinned overrides the settings of the go command that would change its output.
 var pinned = []string{
-	"CGO_ENABLED=0", "GOFLAGS=-mod=readonly", "GOWORK=off", "GOAMD64=v1", "GOARM64=v8.0", "GOFIPS140=off",
+	"CGO_ENABLED=0", "GOFLAGS=-mod=readonly", "GOWORK=off", "GOEXPERIMENT=", "GOFIPS140=off",
+	"GOAMD64=v1", "GOARM64=v8.0",
 }
 
 // runGo runs the go command for a platform, and returns what it prints.
@@ -155,12 +155,17 @@ func (c compiler) generateHelp(ctx context.Context, r *Release) error {
 	if err != nil {
 		return err
 	}
-	if r.Manual, err = output(exec.CommandContext(ctx, path, "manual")); err != nil {
+	generate := func(args ...string) ([]byte, error) {
+		cmd := exec.CommandContext(ctx, path, args...)
+		cmd.Env = []string{} // some defaults follow the environment, such as TMPDIR
+		return output(cmd)
+	}
+	if r.Manual, err = generate("manual"); err != nil {
 		return err
 	}
-	if r.Bash, err = output(exec.CommandContext(ctx, path, "completion", "bash")); err != nil {
+	if r.Bash, err = generate("completion", "bash"); err != nil {
 		return err
 	}
-	r.Zsh, err = output(exec.CommandContext(ctx, path, "completion", "zsh"))
+	r.Zsh, err = generate("completion", "zsh")
 	return err
 }

@@ -9,6 +9,9 @@ import (
 // time is unknown in a source tree without git.
 var Time = time.Date(2026, time.January, 1, 0, 0, 0, 0, time.UTC)
 
+// LicensesFile is the name under which Program.Licenses is installed.
+const LicensesFile = "THIRD_PARTY_LICENSES"
+
 // Release is what the archives, the packages and the image are made of.
 type Release struct {
 	Version  string    // as in 0.9.0, without a v
