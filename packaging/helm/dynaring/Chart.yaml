@@ -1,0 +1,7 @@
+apiVersion: v2
+name: dynaring
+description: Amazon's Dynamo as a server for Redis clients
+type: application
+version: 0.9.0
+appVersion: 0.9.0
+keywords: [redis, dynamo, database]

@@ -1,0 +1,91 @@
+{{/*
+The flags of `dynaring serve`, as a YAML list. None depends on `replicas`: scaling restarts no pod,
+and the first nodes stay the same for good.
+*/}}
+{{- define "dynaring.flags" -}}
+{{- $firstNodes := list -}}
+{{- range until (int .Values.copies) -}}
+{{- $firstNodes = append $firstNodes (printf "%s-%d" (include "dynaring.name" $) .) -}}
+{{- end -}}
+- --name=$(POD_NAME)
+- --advertise-host=$(POD_NAME).{{ include "dynaring.podDomain" . }}
+- --join={{ include "dynaring.podDomain" . }}:7379
+- --first-nodes={{ join "," $firstNodes }}
+- --n={{ int .Values.copies }}
+- --data-dir=/var/lib/dynaring/data
+- --cache={{ int .Values.cacheMiB }}MiB
+- --gossip-addr=0.0.0.0:7379
+- --http-addr=0.0.0.0:8379
+- --peer-addr=0.0.0.0:16379
+{{- range include "dynaring.clientPorts" . | fromYamlArray }}
+- --{{ .flag }}={{ .open | ternary (print "0.0.0.0:" (int .port)) "off" }}
+{{- end }}
+{{- if .Values.sentinel.enabled }}
+- {{ print "--sentinel-name=" .Values.sentinel.masterName | quote }}
+{{- end }}
+{{- if .Values.http.auth }}
+- --http-auth
+{{- end }}
+{{- include "dynaring.tlsFlags" .Values.tls }}
+{{- include "dynaring.backupFlags" .Values.backup }}
+{{- range $flag, $values := .Values.config }}
+{{- range kindIs "slice" $values | ternary $values (list $values) }}
+{{- /* toJson, because a template prints the number 1000000 as 1e+06. */}}
+- {{ printf "--%s=%s" $flag (kindIs "string" . | ternary . (toJson .)) | quote }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "dynaring.tlsFlags" -}}
+{{- if .clients.existingSecret }}
+- --tls-cert-file=/etc/dynaring/tls-clients/tls.crt
+- --tls-key-file=/etc/dynaring/tls-clients/tls.key
+- --tls-auth-clients={{ .clients.authClients }}
+{{- if ne .clients.authClients "no" }}
+- --tls-ca-cert-file=/etc/dynaring/tls-clients/ca.crt
+{{- end }}
+{{- end }}
+{{- if .peers.existingSecret }}
+- --tls-cert=/etc/dynaring/tls-peers/tls.crt
+- --tls-key=/etc/dynaring/tls-peers/tls.key
+- --tls-ca=/etc/dynaring/tls-peers/ca.crt
+{{- if .peers.transition }}
+- --peer-tls-transition
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{- define "dynaring.backupFlags" -}}
+{{- if and .s3.url .existingClaim }}
+{{- fail "backups go to one place: set backup.s3.url or backup.existingClaim, not both" }}
+{{- end }}
+{{- if or .s3.url .existingClaim }}
+- {{ print "--backup-to=" (.s3.url | default "/backups") | quote }}
+- {{ print "--backup-schedule=" .schedule | quote }}
+- --backup-keep={{ int .keep }}
+{{- end }}
+{{- if .s3.url }}
+{{- with .s3.endpoint }}
+- {{ print "--s3-endpoint=" . | quote }}
+{{- end }}
+{{- with .s3.region }}
+- {{ print "--s3-region=" . | quote }}
+{{- end }}
+{{- if not .s3.existingSecret }}
+- --s3-instance-role
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/*
+The resources of a node. It needs twice its cache plus 192 MiB, up to its cache again for replies
+that clients have not read, and some memory for each connection.
+*/}}
+{{- define "dynaring.resources" -}}
+{{- $resources := deepCopy .Values.resources -}}
+{{- if not (or (dig "requests" "memory" "" $resources) (dig "limits" "memory" "" $resources)) -}}
+{{- $memory := printf "%dMi" (add (mul 3 .Values.cacheMiB) 256) -}}
+{{- $resources = merge $resources (dict "requests" (dict "memory" $memory) "limits" (dict "memory" $memory)) -}}
+{{- end -}}
+{{- toYaml $resources -}}
+{{- end }}

@@ -1,0 +1,167 @@
+# The chart's page in the manual is docs/operate/kubernetes.md.
+
+# The number of nodes. Change it with `helm upgrade`, whose hook moves the data off the pods that
+# go. Not with `kubectl scale`: for the cluster, the pods that it deletes are dead members.
+replicas: 3
+
+# The copies of each key (--n), and so the least number of replicas. That many pods found the
+# cluster. It cannot be changed after the installation.
+copies: 3
+
+image:
+  repository: dynaring
+  tag: ""                    # default: the chart's appVersion
+  pullPolicy: IfNotPresent
+  pullSecrets: []            # names of Secrets
+
+# The name of the StatefulSet and of the clients' Service. Default: the release's name, with
+# "-dynaring" unless it contains that.
+fullnameOverride: ""
+clusterDomain: cluster.local
+
+# The caches of a node (--cache). Unless `resources` names the memory, a pod requests, and is
+# limited to, three times this plus 256 MiB.
+cacheMiB: 256
+resources:
+  requests:
+    cpu: 250m
+
+# Each pod's volume. Kubernetes lets no upgrade change these: resize the claims themselves.
+persistence:
+  size: 10Gi
+  storageClass: ""           # default: the cluster's
+
+# More flags of `dynaring serve`, without their dashes; a list repeats a flag. For example:
+#   durability: interval
+#   redis-config: ["notify-keyspace-events Ex"]
+config: {}
+
+auth:
+  # A Secret with the keys `password` and `cluster-secret`, and `cluster-secret-also` during a
+  # rotation. Restart the pods after changing it.
+  #
+  # Without it, `helm install` generates a Secret, which upgrades and `helm uninstall` keep.
+  # Argo CD and `helm template` cannot read that back, so they need an existing Secret. (The
+  # generated one is immutable: Kubernetes refuses the new values that they would render.)
+  existingSecret: ""
+  # Who runs the hook and `kubectl exec POD -- dynaring …`. Change it if you restrict the default
+  # user; the hook needs +dcluster.
+  operator:
+    user: default
+    passwordKey: password    # in that Secret
+
+# The Service for clients. Any node answers for any key, so it survives the loss of any pod.
+service:
+  type: ClusterIP
+  annotations: {}
+
+# Clients of Redis Cluster and of Sentinel also begin at that Service. They are then sent to the
+# pods' own DNS names, so they must run inside Kubernetes.
+clusterView:
+  enabled: false             # port 9379, or 9380 with TLS
+sentinel:
+  enabled: false             # port 26379, or 26380 with TLS
+  masterName: mymaster
+
+# Each Secret has tls.crt, tls.key and ca.crt, as cert-manager makes it. Renewals need no restart.
+# With NAME as under fullnameOverride, both certificates must be valid for
+#   *.NAME-headless.NAMESPACE.svc.cluster.local
+# and that for clients also for
+#   NAME.NAMESPACE.svc.cluster.local
+tls:
+  clients:
+    existingSecret: ""       # turns TLS on, at port 6380
+    keepPlainPorts: false
+    # Whether clients need a certificate of ca.crt: "yes", "no" or "optional". With "yes", the
+    # hook and Prometheus show the nodes' own certificate, which then needs the usage "client auth".
+    authClients: "no"
+  peers:
+    # Turns mutual TLS on between nodes. The certificate needs the usages "server auth" and
+    # "client auth", and should have an issuer of its own.
+    existingSecret: ""
+    # In a running cluster, upgrade once with this and the Secret, and then again without this.
+    transition: false
+
+http:
+  # Puts metrics and profiles (port 8379) behind the users, and behind the clients' TLS if it is on.
+  auth: false
+
+# Scheduled backups are on if one of `s3.url` and `existingClaim` is set.
+backup:
+  schedule: 24h              # an interval, or a cron line in UTC such as "0 3 * * *"
+  keep: 7
+  existingClaim: ""          # a ReadWriteMany claim, because any node may make the next backup
+  s3:
+    url: ""                  # s3://BUCKET/PREFIX
+    endpoint: ""             # default: Amazon's
+    region: ""
+    # A Secret with AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY. Without it, the pod's IAM role is
+    # used: see serviceAccount.
+    existingSecret: ""
+
+monitoring:
+  labels: {}                 # by which your Prometheus selects ServiceMonitors and PrometheusRules
+  serviceMonitor:
+    enabled: false
+    interval: 30s
+    # The login under http.auth; the user needs +info.
+    user: default
+    passwordKey: password    # in the Secret of `auth`
+  # A PrometheusRule: --set-file monitoring.alerts=packaging/monitoring/alerts.yml
+  alerts: ""
+  # A ConfigMap for Grafana's sidecar:
+  # --set-file monitoring.dashboard=packaging/monitoring/dashboard.json
+  dashboard: ""
+
+# Whether pods should (ScheduleAnyway) or must (DoNotSchedule) be spread evenly.
+spread:
+  zones: ScheduleAnyway
+  hosts: ScheduleAnyway
+
+# Where a node reads its zone when it joins, so that the copies of a key go to different zones.
+# Kubernetes 1.35 and later put this label on each pod. Before that, name a label or an annotation
+# that your admission policy sets, or use `dynaring cluster set POD --zone ZONE --yes`.
+zoneFieldPath: metadata.labels['topology.kubernetes.io/zone']
+
+# Lets evictions take one pod at a time.
+podDisruptionBudget:
+  enabled: true
+
+# How long a restarted pod must be ready before a rolling restart takes the next one. Meanwhile the
+# other nodes hand it the writes that it has missed.
+minReadySeconds: 15
+
+serviceAccount:
+  annotations: {}            # such as eks.amazonaws.com/role-arn
+
+podLabels: {}
+podAnnotations: {}
+priorityClassName: ""
+affinity: {}
+extraEnv: []
+extraVolumes: []
+extraVolumeMounts: []
+
+# The remaining values apply to the hook's pod too.
+nodeSelector: {}
+tolerations: []
+
+# These meet the Pod Security Standard "restricted". On OpenShift, set the three IDs to null.
+podSecurityContext:
+  runAsNonRoot: true
+  runAsUser: 65532
+  runAsGroup: 65532
+  fsGroup: 65532
+  fsGroupChangePolicy: OnRootMismatch
+  seccompProfile:
+    type: RuntimeDefault
+securityContext:
+  allowPrivilegeEscalation: false
+  readOnlyRootFilesystem: true
+  capabilities:
+    drop: [ALL]
+
+# The hook's pod alone.
+hook:
+  podLabels: {}
+  podAnnotations: {}         # such as one that keeps a service mesh's sidecar out
