@@ -1,0 +1,198 @@
+package cluster
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/peterbourgon/ff/v3/ffcli"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+)
+
+// maxObstacleTime is how long scale-down waits for a node that is down or does not answer. It is
+// enough for a pod to restart.
+const maxObstacleTime = time.Minute
+
+// scaleDownCommand is the hook of the Helm chart. It keeps no state: each round compares the
+// members with the wanted replicas, so it can be interrupted and run again at any time.
+func (a commands) scaleDownCommand() *ffcli.Command {
+	var (
+		set                  statefulSet
+		current              int
+		yes, skipUnreachable bool
+		wait                 time.Duration
+	)
+	c, node := nodeCommand("scale-down", "STATEFULSET --replicas NUMBER [-a HOST:PORT] --yes",
+		"Have the nodes leave that a StatefulSet is about to lose.")
+	c.LongHelp = `The members STATEFULSET-0, STATEFULSET-1 and so on stay, up to --replicas of them. Those
+with higher numbers leave, and the command returns when their data has moved. Members with
+other names stay. It is safe to repeat.`
+	fs := c.FlagSet
+	fs.IntVar(&set.replicas, "replicas", 0, "`NUMBER` of the pods that stay")
+	fs.IntVar(&current, "current-replicas", 0, "`NUMBER` of the pods now, for --skip-unreachable")
+	fs.BoolVar(&skipUnreachable, "skip-unreachable", false,
+		"succeed if the cluster cannot be asked,\nunless --current-replicas is above --replicas")
+	fs.DurationVar(&wait, "wait", 24*time.Hour, "`DURATION` how long to wait until they have left; they go on without")
+	fs.BoolVar(&yes, "yes", false, "do it")
+	c.Exec = func(ctx context.Context, args []string) error {
+		names, err := parseInterspersed(fs, args)
+		if err != nil {
+			return err
+		}
+		if len(names) != 1 || set.replicas < 1 {
+			return errors.New("name the StatefulSet and how many pods stay, as in: dynaring cluster scale-down dynaring --replicas 3")
+		}
+		set.name = names[0]
+		t, err := node.Target()
+		if skipUnreachable && current <= set.replicas {
+			if err == nil {
+				err = t.Explain(CheckServing(ctx, t, 0))
+			}
+			if err != nil && ctx.Err() == nil {
+				fmt.Fprintf(a.Stdout, "skipped, as no pod is to go and the cluster cannot be asked: %v\n", err)
+				return nil
+			}
+		}
+		if err != nil {
+			return err
+		}
+		s := scaleDown{set: set, target: t, confirmed: yes, out: a.Stdout}
+		return s.run(ctx, time.Now().Add(wait))
+	}
+	return c
+}
+
+// statefulSet is the wanted state of a StatefulSet, whose pods are named NAME-0, NAME-1 and so on.
+type statefulSet struct {
+	name     string
+	replicas int
+}
+
+// deletes reports whether a member is one of the set's pods, and is not among those that stay.
+func (set statefulSet) deletes(member string) bool {
+	suffix, ours := strings.CutPrefix(member, set.name+"-")
+	ordinal, err := strconv.Atoi(suffix)
+	return ours && err == nil && strconv.Itoa(ordinal) == suffix && ordinal >= set.replicas
+}
+
+// obstacle is a reason why a scale-down cannot go on, which a node's restart may remove.
+type obstacle struct{ error }
+
+// surplus returns the members that have to leave, and those of them that have yet to be told.
+// It fails if the cluster cannot do without them all, so that none leaves in vain.
+func (set statefulSet) surplus(s report.Status) (all, untold []string, err error) {
+	var staying int
+	var stayingDown, surplusDown []string
+	for _, m := range s.Members {
+		name, leaving, down := m.Text("name"), m.Text("leaving") != "", m.Text("state") != "up"
+		switch {
+		case set.deletes(name):
+			all = append(all, name)
+			if !leaving {
+				untold = append(untold, name)
+			}
+			if down {
+				surplusDown = append(surplusDown, name)
+			}
+		case !leaving:
+			staying++
+			if down {
+				stayingDown = append(stayingDown, name)
+			}
+		}
+	}
+	switch copies := int(s.About.Number("n")); {
+	case len(untold) > 0 && staying < copies:
+		return nil, nil, fmt.Errorf("without %s there are %d members, and the cluster keeps %d copies of everything: keep more replicas",
+			strings.Join(all, ", "), staying, copies)
+	case len(surplusDown) > 0:
+		return nil, nil, obstacle{fmt.Errorf("%s is down, and so cannot hand over its data: start its pod again. If it is gone for good: %s",
+			surplusDown[0], report.ChangeCommand("", "remove "+surplusDown[0]))}
+	case len(untold) > 0 && staying-len(stayingDown) < copies:
+		return nil, nil, obstacle{fmt.Errorf("%s would have to wait for %s, down now: mend that first",
+			strings.Join(untold, ", "), strings.Join(stayingDown, ", "))}
+	}
+	return all, untold, nil
+}
+
+// scaleDown makes the surplus members of a StatefulSet leave.
+type scaleDown struct {
+	set       statefulSet
+	target    connect.Target
+	confirmed bool
+	out       io.Writer
+}
+
+// run repeats rounds until no surplus member is left, and prints each change of state. An error
+// ends only the wait: a member that was told to leave goes on.
+func (d scaleDown) run(ctx context.Context, until time.Time) error {
+	said, unobstructed := "", time.Now()
+	for {
+		leaving, err := d.runRound(ctx)
+		_, mayPass := errors.AsType[obstacle](err)
+		state := "leaving: " + strings.Join(leaving, ", ")
+		switch {
+		case err == nil && len(leaving) == 0:
+			fmt.Fprintf(d.out, "done: no pod from %s-%d on is a member\n", d.set.name, d.set.replicas)
+			return nil
+		case err == nil:
+			unobstructed = time.Now()
+		case mayPass && d.confirmed && time.Since(unobstructed) < maxObstacleTime:
+			state = "waiting: " + err.Error()
+		default:
+			return err
+		}
+		if !time.Now().Before(until) {
+			return fmt.Errorf("not done in time, run this again: still %s", state)
+		}
+		if state != said {
+			said = state
+			fmt.Fprintln(d.out, state)
+		}
+		select {
+		case <-time.After(settledEvery):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+// runRound tells the surplus members to leave, and returns those that are still members. It has a
+// connection of its own: the address may be a Service that leads to a leaving node, which waits for
+// its clients to disconnect.
+func (d scaleDown) runRound(ctx context.Context) ([]string, error) {
+	client := d.target.Client(adminTimeout)
+	defer client.Close()
+	s, err := fetchStatus(ctx, client)
+	if err != nil {
+		return nil, d.explainError(err)
+	}
+	all, untold, err := d.set.surplus(s)
+	if err != nil {
+		return nil, err
+	}
+	if len(all) > 0 && !d.confirmed {
+		fmt.Fprintf(d.out, "These would leave: %s\n", strings.Join(all, ", "))
+		return nil, errNotConfirmed
+	}
+	for _, name := range untold {
+		if err := client.Do(ctx, "DCLUSTER", "LEAVE", name).Err(); err != nil {
+			return nil, d.explainError(err)
+		}
+	}
+	return all, nil
+}
+
+// explainError rewords the error of a request, and marks it as an obstacle unless it is a refusal.
+func (d scaleDown) explainError(err error) error {
+	if starting(err) {
+		return obstacle{d.target.Explain(err)}
+	}
+	return d.target.Explain(err)
+}
