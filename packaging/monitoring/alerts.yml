@@ -1,0 +1,153 @@
+# Alert rules for dynaring. They assume no job name, and fit any number of clusters.
+#
+# critical: clients get errors, or one more failure means that they do. warning: act within a day.
+#
+# Nodes are grouped by cluster_id, which they report themselves; job, namespace and cluster are
+# kept for routing, if the targets have them. A rule about one node takes the node's name and
+# cluster from dynaring_node_info. Every `for` outlasts the restart of a node.
+groups:
+  - name: dynaring
+    rules:
+      # The other members are the witnesses, so a dead node gives one alert, and a node that only
+      # Prometheus cannot reach gives none.
+      - alert: DynaringNodeDown
+        expr: max by (job, namespace, cluster, cluster_id, member) (dynaring_member_up) == 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: No other node of {{ $labels.job }} reaches {{ $labels.member }}.
+          description: Its keys have one replica fewer. Start it again, or replace it.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-node-died
+
+      # No witness is left. A cluster gives no alert if it was taken out of the scrape configuration,
+      # or a new one was founded at its addresses.
+      - alert: DynaringClusterDown
+        expr: |
+          group by (job, namespace, cluster, cluster_id) (
+            last_over_time(dynaring_node_info{cluster_id!=""}[1d])
+          )
+          unless on (cluster_id) (
+            last_over_time(dynaring_node_info[1d])
+            and on (job, namespace, cluster, instance) dynaring_node_info{cluster_id!=""}
+          )
+          and on (job, namespace, cluster) (up == 0 or dynaring_node_info{cluster_id=""})
+        for: 3m
+        labels:
+          severity: critical
+        annotations:
+          summary: No member of {{ $labels.job }} answers Prometheus.
+          description: Start the nodes again. If they run, check the network and the credentials of Prometheus.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-node-died
+
+      # The window keeps nodes that restart one after another from adding up to one long outage.
+      - alert: DynaringNoQuorum
+        expr: |
+          count by (job, namespace, cluster, cluster_id) (
+            dynaring_node_info{cluster_id!=""} and ignoring (cluster_id, member, version)
+            (max_over_time(dynaring_ready[2m]) == 0 unless max_over_time(dynaring_disk_full[2m]) == 1)
+          )
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: "{{ $value }} of the nodes of {{ $labels.job }} cannot serve every key."
+          description: Their clients get errors. `dynaring cluster status` says which nodes are missing.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#clients-get-errors
+
+      - alert: DynaringRequestsFailing
+        expr: |
+          count by (job, namespace, cluster, cluster_id) (
+            dynaring_node_info and ignoring (cluster_id, member, version)
+            rate(dynaring_coordinator_noquorum_total[5m]) + rate(dynaring_coordinator_uncertain_total[5m])
+              > 0.01 * rate(dynaring_commands_total[5m])
+          )
+        for: 10m
+        labels:
+          severity: critical
+        annotations:
+          summary: Over 1% of commands fail at {{ $value }} of the nodes of {{ $labels.job }}.
+          description: Clients get NOQUORUM or UNCERTAIN, because replicas are missing or too slow.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#clients-get-errors
+
+      - alert: DynaringDiskFull
+        expr: dynaring_node_info and ignoring (cluster_id, member, version) dynaring_disk_full == 1
+        for: 2m
+        labels:
+          severity: critical
+        annotations:
+          summary: The disk of {{ $labels.member }} in {{ $labels.job }} is full.
+          description: The node refuses writes. Delete keys, free space, or enlarge the disk.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-disk-is-full
+
+      # The comparison with the node's own data spares a small node on a large shared disk.
+      - alert: DynaringDiskLow
+        expr: |
+          dynaring_node_info and ignoring (cluster_id, member, version) (
+            dynaring_disk_free_bytes < 0.2 * dynaring_disk_size_bytes
+            and dynaring_disk_free_bytes < dynaring_disk_bytes
+            and dynaring_disk_full == 0
+          )
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: Under 20% of the disk of {{ $labels.member }} in {{ $labels.job }} is free.
+          description: Enlarge the disk, or add a node, before writes are refused.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-disk-is-full
+
+      # "Old" follows --backup-schedule, whatever it is. The age falls with each stored backup, which
+      # restarts the wait. Raise `for` if one backup takes longer than this.
+      - alert: DynaringBackupOld
+        expr: |
+          group by (job, namespace, cluster, cluster_id) (
+            dynaring_node_info{cluster_id!=""} and ignoring (cluster_id, member, version)
+            (dynaring_backup_due + dynaring_backup_failures > 0 unless resets(dynaring_backup_age_seconds[5m]) > 0)
+          )
+        for: 2h
+        labels:
+          severity: warning
+        annotations:
+          summary: The last backup of {{ $labels.job }} is too old.
+          description: Backups fail or hang. `dynaring cluster status` names the cause.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-backup-is-old
+
+      # A node that is down or full always lags, and has an alert of its own.
+      - alert: DynaringReplicationLag
+        expr: |
+          group by (job, namespace, cluster, cluster_id) (
+            dynaring_node_info and ignoring (cluster_id, member, version, peer) dynaring_replica_lag_seconds > 600
+          )
+          unless on (cluster_id) (
+            max by (cluster_id, member) (dynaring_member_up) == 0
+            or dynaring_node_info and ignoring (cluster_id, member, version) dynaring_disk_full == 1
+          )
+        for: 30m
+        labels:
+          severity: warning
+        annotations:
+          summary: Replicas in {{ $labels.job }} lag by over ten minutes, although all nodes are up.
+          description: Some writes may have fewer replicas than they should.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#replicas-lag
+
+      - alert: DynaringDataDamaged
+        expr: |
+          dynaring_node_info and ignoring (cluster_id, member, version)
+          (increase(dynaring_damaged_rows_total[1h]) > 0 or dynaring_damaged_lost > 0)
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: "{{ $labels.member }} in {{ $labels.job }} has found damaged data."
+          description: Its disk or its memory may be failing.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#rows-are-damaged
+
+      - alert: DynaringCertificateExpiring
+        expr: dynaring_node_info and ignoring (cluster_id, member, version) dynaring_certificate_expiring == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: A certificate of {{ $labels.member }} in {{ $labels.job }} is about to expire.
+          description: Issue a new one. `dynaring cluster status` names the certificate and the date.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#messages-that-need-action

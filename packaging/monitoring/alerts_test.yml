@@ -1,0 +1,205 @@
+# promtool test rules alerts_test.yml
+#
+# A sample is a minute. The tests compare the series ALERTS, and so every alert that fires.
+rule_files:
+  - alerts.yml
+evaluation_interval: 1m
+
+tests:
+  - name: a dead node gives one alert, in its own cluster; labels as from a ServiceMonitor
+    interval: 1m
+    input_series:
+      - series: dynaring_member_up{job="db",namespace="a",pod="db-0",instance="1",cluster_id="a1",member="db-2"}
+        values: 1 0x20
+      - series: dynaring_member_up{job="db",namespace="a",pod="db-1",instance="2",cluster_id="a1",member="db-2"}
+        values: 1 0x20
+      - series: dynaring_member_up{job="db",namespace="b",pod="db-0",instance="4",cluster_id="b1",member="db-2"}
+        values: 1x21
+      - series: dynaring_node_info{job="db",namespace="a",pod="db-0",instance="1",cluster_id="a1",member="db-0"}
+        values: 1x21
+      - series: dynaring_node_info{job="db",namespace="a",pod="db-2",instance="3",cluster_id="a1",member="db-2"}
+        values: 1 stale
+      - series: up{job="db",namespace="a",pod="db-2",instance="3"}
+        values: 1 0x20
+    alert_rule_test:
+      - eval_time: 10m
+        alertname: DynaringNodeDown
+        exp_alerts:
+          - exp_labels: {severity: critical, job: db, namespace: a, cluster_id: a1, member: db-2}
+            exp_annotations:
+              summary: No other node of db reaches db-2.
+              description: Its keys have one replica fewer. Start it again, or replace it.
+              runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-node-died
+    promql_expr_test:
+      - expr: &firing count by (alertname, cluster_id, member) (ALERTS{alertstate="firing"})
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="DynaringNodeDown",cluster_id="a1",member="db-2"}', value: 1}
+
+  - name: a rolling restart gives no alert, although some node is down or starting all the time
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_member_up{instance="3",cluster_id="a1",member="n1"}', values: 1 0x3 1x10}
+      - {series: 'dynaring_member_up{instance="3",cluster_id="a1",member="n2"}', values: 1x4 0x3 1x6}
+      - {series: 'dynaring_member_up{instance="1",cluster_id="a1",member="n3"}', values: 1 stale _x2 1x3 0x3 1x2}
+      - {series: 'dynaring_node_info{instance="1",cluster_id="a1",member="n1"}', values: 1 stale _ 1x12}
+      - {series: 'dynaring_node_info{instance="2",cluster_id="a1",member="n2"}', values: 1x4 stale _ 1x8}
+      - {series: 'dynaring_node_info{instance="3",cluster_id="a1",member="n3"}', values: 1x8 stale _ 1x4}
+      - {series: 'dynaring_ready{instance="1"}', values: 1 stale _ 0 0 1x10}
+      - {series: 'dynaring_ready{instance="2"}', values: 1x4 stale _ 0 0 1x6}
+      - {series: 'dynaring_ready{instance="3"}', values: 1x8 stale _ 0 0 1x2}
+      - {series: 'up{instance="1"}', values: 1 0 0 1x12}
+    promql_expr_test:
+      - expr: &ever count_over_time(ALERTS{alertstate="firing"}[1d])
+        eval_time: 15m
+        exp_samples: []
+
+  - name: no alert while nodes wait to found a cluster, nor for one that makes no backups
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_node_info{instance="1",member="n1"}', values: 1x20 stale}
+      - {series: 'dynaring_node_info{instance="1",cluster_id="a1",member="n1"}', values: _x21 1x200}
+      - {series: 'dynaring_ready{instance="1"}', values: 0x20 1x200}
+      - {series: 'dynaring_backup_age_seconds{instance="1"}', values: -1x220}
+      - {series: 'dynaring_backup_due{instance="1"}', values: 0x220}
+      - {series: 'dynaring_backup_failures{instance="1"}', values: 0x220}
+    promql_expr_test:
+      - {expr: *ever, eval_time: 200m, exp_samples: []}
+
+  - name: a dead cluster (a1, w1 wiped) gives an alert; one that was removed (b1) or founded anew (c1) none
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_node_info{job="a",instance="1",cluster_id="a1",member="n1"}', values: 1 stale}
+      - {series: 'dynaring_node_info{job="a",instance="2",cluster_id="a1",member="n2"}', values: 1 stale}
+      - {series: 'up{job="a",instance="1"}', values: 1 0x20}
+      - {series: 'up{job="a",instance="2"}', values: 1 0x20}
+      - {series: 'dynaring_node_info{job="b",instance="3",cluster_id="b1",member="n1"}', values: 1 stale}
+      - {series: 'dynaring_node_info{job="c",instance="4",cluster_id="c1",member="n1"}', values: 1 stale}
+      - {series: 'dynaring_node_info{job="c",instance="5",cluster_id="c1",member="n2"}', values: 1 stale}
+      - {series: 'dynaring_node_info{job="c",instance="4",cluster_id="c2",member="n1"}', values: _ 1x20}
+      - {series: 'up{job="c",instance="5"}', values: 1 0x20}
+      - {series: 'dynaring_node_info{job="w",instance="6",cluster_id="w1",member="n1"}', values: 1 stale}
+      - {series: 'dynaring_node_info{job="w",instance="6",member="n1"}', values: _ 1x20}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="DynaringClusterDown",cluster_id="a1"}', value: 1}
+          - {labels: '{alertname="DynaringClusterDown",cluster_id="w1"}', value: 1}
+
+  - name: an outage gives one alert for the cluster; a full disk only its own
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_node_info{instance="1",cluster_id="a1",member="n1"}', values: 1x40}
+      - {series: 'dynaring_node_info{instance="2",cluster_id="a1",member="n2"}', values: 1x40}
+      - {series: 'dynaring_ready{instance="1"}', values: 1 0x40}
+      - {series: 'dynaring_ready{instance="2"}', values: 1 0x40}
+      - {series: 'dynaring_node_info{instance="3",cluster_id="b1",member="n1"}', values: 1x40}
+      - {series: 'dynaring_ready{instance="3"}', values: 1 0x40}
+      - {series: 'dynaring_disk_full{instance="3"}', values: 0 1x40}
+      - {series: 'dynaring_disk_free_bytes{instance="3"}', values: 5x40}
+      - {series: 'dynaring_disk_size_bytes{instance="3"}', values: 100x40}
+      - {series: 'dynaring_disk_bytes{instance="3"}', values: 90x40}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="DynaringNoQuorum",cluster_id="a1"}', value: 1}
+          - {labels: '{alertname="DynaringDiskFull",cluster_id="b1",member="n1"}', value: 1}
+
+  - name: 2% of commands fail in a1, 0.1% in b1, and c1 is idle
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_node_info{instance="1",cluster_id="a1",member="n1"}', values: 1x20}
+      - {series: 'dynaring_commands_total{instance="1"}', values: 0+1000x20}
+      - {series: 'dynaring_coordinator_noquorum_total{instance="1"}', values: 0+10x20}
+      - {series: 'dynaring_coordinator_uncertain_total{instance="1"}', values: 0+10x20}
+      - {series: 'dynaring_node_info{instance="2",cluster_id="b1",member="n1"}', values: 1x20}
+      - {series: 'dynaring_commands_total{instance="2"}', values: 0+1000x20}
+      - {series: 'dynaring_coordinator_noquorum_total{instance="2"}', values: 0+1x20}
+      - {series: 'dynaring_coordinator_uncertain_total{instance="2"}', values: 0x20}
+      - {series: 'dynaring_node_info{instance="3",cluster_id="c1",member="n1"}', values: 1x20}
+      - {series: 'dynaring_commands_total{instance="3"}', values: 0x20}
+      - {series: 'dynaring_coordinator_noquorum_total{instance="3"}', values: 0x20}
+      - {series: 'dynaring_coordinator_uncertain_total{instance="3"}', values: 0x20}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DynaringRequestsFailing",cluster_id="a1"}', value: 1}
+
+  - name: n1 fills its disk; n2 is small, on a disk that others have filled
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_node_info{instance="1",cluster_id="a1",member="n1"}', values: 1x40}
+      - {series: 'dynaring_disk_full{instance="1"}', values: 0x40}
+      - {series: 'dynaring_disk_free_bytes{instance="1"}', values: 15x40}
+      - {series: 'dynaring_disk_size_bytes{instance="1"}', values: 100x40}
+      - {series: 'dynaring_disk_bytes{instance="1"}', values: 80x40}
+      - {series: 'dynaring_node_info{instance="2",cluster_id="a1",member="n2"}', values: 1x40}
+      - {series: 'dynaring_disk_full{instance="2"}', values: 0x40}
+      - {series: 'dynaring_disk_free_bytes{instance="2"}', values: 15x40}
+      - {series: 'dynaring_disk_size_bytes{instance="2"}', values: 100x40}
+      - {series: 'dynaring_disk_bytes{instance="2"}', values: 1x40}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="DynaringDiskLow",cluster_id="a1",member="n1"}', value: 1}
+
+  - name: the backup of a1 hangs; that of b1 is weekly; those of c1 follow each other without a pause
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_node_info{instance="1",cluster_id="a1",member="n1"}', values: 1x130}
+      - {series: 'dynaring_backup_age_seconds{instance="1"}', values: 86400+60x130}
+      - {series: 'dynaring_backup_due{instance="1"}', values: 1x130}
+      - {series: 'dynaring_backup_failures{instance="1"}', values: 0x130}
+      - {series: 'dynaring_node_info{instance="2",cluster_id="b1",member="n1"}', values: 1x130}
+      - {series: 'dynaring_backup_age_seconds{instance="2"}', values: 500000+60x130}
+      - {series: 'dynaring_backup_due{instance="2"}', values: 0x130}
+      - {series: 'dynaring_backup_failures{instance="2"}', values: 0x130}
+      - {series: 'dynaring_node_info{instance="3",cluster_id="c1",member="n1"}', values: 1x130}
+      - {series: 'dynaring_backup_age_seconds{instance="3"}', values: 3600+60x59 3600+60x59 3600+60x10}
+      - {series: 'dynaring_backup_due{instance="3"}', values: 1x130}
+      - {series: 'dynaring_backup_failures{instance="3"}', values: 0x130}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 130m
+        exp_samples:
+          - {labels: '{alertname="DynaringBackupOld",cluster_id="a1"}', value: 1}
+
+  - name: lag is an alert of its own only if no dead node or full disk explains it
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_node_info{instance="1",cluster_id="a1",member="n1"}', values: 1x40}
+      - {series: 'dynaring_replica_lag_seconds{instance="1",peer="n2"}', values: 700+60x40}
+      - {series: 'dynaring_replica_lag_seconds{instance="1",peer="n3"}', values: 700+60x40}
+      - {series: 'dynaring_node_info{instance="2",cluster_id="b1",member="n1"}', values: 1x40}
+      - {series: 'dynaring_replica_lag_seconds{instance="2",peer="n2"}', values: 700+60x40}
+      - {series: 'dynaring_member_up{instance="2",cluster_id="b1",member="n2"}', values: 0x40}
+      - {series: 'dynaring_node_info{instance="3",cluster_id="c1",member="n1"}', values: 1x40}
+      - {series: 'dynaring_replica_lag_seconds{instance="3",peer="n2"}', values: 700+60x40}
+      - {series: 'dynaring_disk_full{instance="3"}', values: 1x40}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 40m
+        exp_samples:
+          - {labels: '{alertname="DynaringReplicationLag",cluster_id="a1"}', value: 1}
+          - {labels: '{alertname="DynaringNodeDown",cluster_id="b1",member="n2"}', value: 1}
+          - {labels: '{alertname="DynaringDiskFull",cluster_id="c1",member="n1"}', value: 1}
+
+  - name: damaged rows, lost keys, and a certificate that expires
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_node_info{instance="1",cluster_id="a1",member="n1"}', values: 1x20}
+      - {series: 'dynaring_damaged_rows_total{instance="1"}', values: 0 0 3x20}
+      - {series: 'dynaring_node_info{instance="2",cluster_id="a1",member="n2"}', values: 1x20}
+      - {series: 'dynaring_damaged_lost{instance="2"}', values: 1x20}
+      - {series: 'dynaring_certificate_expiring{instance="2"}', values: 1x20}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DynaringDataDamaged",cluster_id="a1",member="n1"}', value: 1}
+          - {labels: '{alertname="DynaringDataDamaged",cluster_id="a1",member="n2"}', value: 1}
+          - {labels: '{alertname="DynaringCertificateExpiring",cluster_id="a1",member="n2"}', value: 1}
