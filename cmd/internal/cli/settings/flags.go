@@ -131,6 +131,7 @@ func (s *Settings) Resolve(fs *flag.FlagSet) {
 		name := strings.ToLower(p.Name) // --redis-config may stand in for a flag of TLS for clients
 		return isClientTLSFlag(name) && (c.Explicit[name] || fs.Set(name, p.Value) == nil)
 	})
+	resolveSingleNode(c)
 	if c.CacheBytes == UnsetCache {
 		c.CacheBytes = DefaultCache(AvailableMemory(), 1)
 	}

@@ -252,7 +252,7 @@ func (c *redisConf) keepNodePortsLocal(host string, l redisLine, port string) {
 	if c.given["join"] || c.given["cluster-secret"] || host == "localhost" || ip != nil && ip.IsLoopback() {
 		return
 	}
-	alone, err := config.Config{Name: "alone", Addr: net.JoinHostPort(loopbackHost, port)}.Complete()
+	alone, err := loopbackNode(port)
 	if err != nil {
 		c.errs.add(l.at, "%s %s: %w", l.name, port, err)
 		return
