@@ -62,7 +62,7 @@ var lines = [][]string{
 		"cmd/internal/node/slottable", "cmd/internal/node/upgrade", "cmd/internal/node/userfile",
 	},
 	{"cmd/internal/node/atomicfile", "cmd/internal/node/backups/policy", "cmd/internal/node/certs/certstest", "cmd/internal/node/mesh"},
-	{"cmd/internal/destination"},
+	{"cmd/internal/destination", "cmd/internal/node/status/report"},
 	{"cmd/internal/stall"},
 
 	// The Redis protocol.
@@ -129,7 +129,7 @@ var outside = []string{"cmd/internal/blackbox", "cmd/internal/layers", "cmd/inte
 
 // pure packages do no I/O and start no goroutine.
 var pure = []string{
-	"cmd/internal/node/backups/policy",
+	"cmd/internal/node/backups/policy", "cmd/internal/node/status/report",
 	"coordinator/command/geo", "coordinator/command/hyperloglog", "coordinator/command/rdb", "coordinator/command/spec",
 	"coordinator/command/stream", "coordinator/txn/leadership", "coordinator/txn/locktable", "coordinator/waitq",
 	"resp/acl", "resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "resp/proto", "resp/scriptstore",
