@@ -15,6 +15,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/cmd/internal/dist/archive"
+	"github.com/dynaring/dynaring/cmd/internal/dist/image"
 	"github.com/dynaring/dynaring/cmd/internal/dist/linuxpkg"
 	"github.com/dynaring/dynaring/cmd/internal/dist/release"
 )
@@ -35,6 +36,7 @@ func listArtifacts(r *release.Release) artifacts {
 		}
 	}
 	for _, p := range r.LinuxPrograms() {
+		all[image.FileName(r, p)] = func(w io.Writer) error { return image.Write(w, r, p) }
 		for _, format := range linuxpkg.Formats {
 			all[format.FileName(r, p)] = func(w io.Writer) error { return format.Write(w, r, p) }
 		}

@@ -2,12 +2,14 @@ package main
 
 import (
 	"context"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
 	"os/signal"
 	"syscall"
 
+	"github.com/dynaring/dynaring/cmd/internal/dist/image"
 	"github.com/dynaring/dynaring/cmd/internal/dist/release"
 )
 
@@ -28,6 +30,7 @@ func run(ctx context.Context, args []string) error {
 	flags.StringVar(&o.Version, "version", "", "the `version` to build (default: that in cmd/dynaring/VERSION)")
 	platforms := flags.String("platforms", "", "a `list` such as linux/amd64,darwin/arm64 (default: all)")
 	out := flags.String("out", "dist", "the `directory` for the release")
+	rootfs := flags.String("rootfs", "", "a new `directory` for the files of the image, instead of a release")
 	err := flags.Parse(args)
 	if err != nil {
 		return err
@@ -39,5 +42,21 @@ func run(ctx context.Context, args []string) error {
 	if err != nil {
 		return err
 	}
+	if *rootfs != "" {
+		return unpackImage(*rootfs, r)
+	}
 	return writeArtifacts(*out, listArtifacts(r))
+}
+
+// unpackImage is the Dockerfile's build step.
+func unpackImage(dir string, r *release.Release) error {
+	programs := r.LinuxPrograms()
+	if len(programs) != 1 {
+		return errors.New("-rootfs needs one platform of Linux, as in -platforms linux/amd64")
+	}
+	img, err := image.New(r, programs[0])
+	if err != nil {
+		return err
+	}
+	return image.Unpack(img, dir)
 }
