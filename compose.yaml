@@ -1,0 +1,57 @@
+# Three nodes on one machine, for development:
+#
+#   docker compose up --wait                          builds the image, unless it is loaded
+#   redis-cli -p 7001 -a dynaring SET greeting hello  likewise on 7002 and 7003
+#   http://localhost:9001                             the console; the password is dynaring
+#   docker compose exec n1 dynaring cluster status
+#   docker compose down                               keeps the data; --volumes deletes it
+#
+# The password and the secret below are public. Before you store anything that matters, or publish
+# a port beyond 127.0.0.1, set DYNARING_REQUIREPASS and DYNARING_CLUSTER_SECRET in a file .env here.
+
+name: dynaring
+
+x-node: &node
+  image: dynaring:0.9.0
+  pull_policy: never # it is in no registry
+  restart: unless-stopped
+  stop_grace_period: 60s
+  cap_drop: [ALL]
+  security_opt: ["no-new-privileges:true"]
+  environment:
+    # Names, because containers get new addresses.
+    DYNARING_JOIN: n1:7379,n2:7379,n3:7379
+    DYNARING_FIRST_NODES: n1,n2,n3
+    DYNARING_CLUSTER_SECRET: ${DYNARING_CLUSTER_SECRET:-dynaring-compose}
+    # A client of a published port comes from another machine, and so needs a password.
+    DYNARING_REQUIREPASS: ${DYNARING_REQUIREPASS:-dynaring}
+    DYNARING_PASS: ${DYNARING_REQUIREPASS:-dynaring} # for `docker compose exec`
+    DYNARING_CACHE: 128MiB # each node then needs up to 448 MiB
+  healthcheck:
+    test: [CMD, dynaring, probe, --ready]
+    interval: 2s
+    timeout: 5s
+    start_period: 2m
+
+services:
+  n1:
+    <<: *node
+    build: . # once, for all three
+    command: [serve, --name=n1, --advertise-host=n1]
+    ports: ["127.0.0.1:7001:6379", "127.0.0.1:9001:8379"]
+    volumes: ["n1:/var/lib/dynaring"]
+  n2:
+    <<: *node
+    command: [serve, --name=n2, --advertise-host=n2]
+    ports: ["127.0.0.1:7002:6379", "127.0.0.1:9002:8379"]
+    volumes: ["n2:/var/lib/dynaring"]
+  n3:
+    <<: *node
+    command: [serve, --name=n3, --advertise-host=n3]
+    ports: ["127.0.0.1:7003:6379", "127.0.0.1:9003:8379"]
+    volumes: ["n3:/var/lib/dynaring"]
+
+volumes:
+  n1:
+  n2:
+  n3:
