@@ -60,18 +60,18 @@ func nodeRow(n report.Node, withVersion bool) report.Record {
 	if n.Incoming > 0 {
 		slots += fmt.Sprintf(" +%d", n.Incoming)
 	}
-	var disk, missed, version string
+	var disk, waiting, version string
 	if n.DiskFree >= 0 {
 		disk = report.FormatBytes(n.DiskFree)
 	}
 	if n.HintsWaiting > 0 {
-		missed = strconv.FormatInt(n.HintsWaiting, 10)
+		waiting = strconv.FormatInt(n.HintsWaiting, 10)
 	}
 	if withVersion {
 		version = n.Version
 	}
 	return newRow("node", n.Name, "state", n.State, "zone", n.Zone, "address", n.Addr, "slots", slots,
-		"disk free", disk, "missed writes", missed, "version", version)
+		"disk free", disk, "writes waiting", waiting, "version", version)
 }
 
 // newRow returns a row from headings and cells, alternating.
