@@ -107,6 +107,27 @@ func (r Record) Duration(key string) time.Duration {
 	return time.Duration(r.Number(key)) * time.Millisecond
 }
 
+// Texts returns the items of the list under key as text.
+func (r Record) Texts(key string) (texts []string) {
+	items, _ := itemsOf(r.Value(key))
+	for _, item := range items {
+		texts = append(texts, Text(item))
+	}
+	return texts
+}
+
+// Record returns the map under key; nil if there is none.
+func (r Record) Record(key string) Record {
+	record, _ := ParseRecord(r.Value(key))
+	return record
+}
+
+// Records returns the list of maps under key; nil if there is none.
+func (r Record) Records(key string) []Record {
+	records, _ := ParseRecords(r.Value(key))
+	return records
+}
+
 // Text returns a value of a reply as one line, the items of a list with commas between.
 func Text(value any) string {
 	switch v := value.(type) {
