@@ -12,6 +12,8 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/console/access"
 	"github.com/dynaring/dynaring/cmd/internal/node/console/frame"
+	"github.com/dynaring/dynaring/cmd/internal/node/console/keys"
+	"github.com/dynaring/dynaring/cmd/internal/node/console/operations"
 	"github.com/dynaring/dynaring/resp/login"
 )
 
@@ -25,7 +27,8 @@ const waitingRefresh = 2 * time.Second
 // newPages returns all pages, in the order of the menu.
 func newPages() []frame.Page {
 	return slices.Concat(
-		[]frame.Page{},
+		keys.Pages(),
+		operations.Pages(),
 	)
 }
 

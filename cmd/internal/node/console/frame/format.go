@@ -13,7 +13,7 @@ import (
 
 // formats are the functions that every template has.
 var formats = template.FuncMap{
-	"count": anyInt(Count), "bytes": anyInt(Bytes), "duration": Duration, "text": Text,
+	"count": anyInt(Count), "bytes": anyInt(Bytes), "duration": Duration, "moment": formatMoment, "text": Text,
 }
 
 // unknown stands for a negative number, by which replies say that a node has not answered.
@@ -72,6 +72,9 @@ func Duration(d time.Duration) string {
 	}
 	return strings.TrimSuffix(strconv.FormatFloat(n, 'f', decimals, 64), ".0") + " " + unit
 }
+
+// formatMoment formats a time in UTC, so that all nodes and all readers name it alike.
+func formatMoment(t time.Time) string { return t.UTC().Format("2006-01-02 15:04:05 UTC") }
 
 // Text makes any bytes readable. It escapes, as Go does, what is not UTF-8 or not printable, which
 // includes the characters that reverse the direction of text. It doubles backslashes, so that

@@ -8,6 +8,8 @@ import (
 	"path"
 	"strings"
 	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 )
 
 // LoadTimeout bounds the loading of a page.
@@ -58,6 +60,15 @@ func (r *Request) Do(args ...string) (any, error) {
 		return nil, failed
 	}
 	return reply, err
+}
+
+// Record runs a command whose reply is a map.
+func (r *Request) Record(args ...string) (report.Record, error) {
+	reply, err := r.Do(args...)
+	if err != nil {
+		return nil, err
+	}
+	return report.ParseRecord(reply)
 }
 
 // Check returns a [ReplyError] unless the user may run a command. It writes nothing to ACL LOG.

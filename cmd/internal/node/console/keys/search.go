@@ -1,0 +1,175 @@
+package keys
+
+import (
+	"cmp"
+	"errors"
+	"iter"
+	"net/url"
+	"slices"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/console/frame"
+	"github.com/dynaring/dynaring/ring"
+)
+
+// A search ends when it has found a page of keys, has looked at about maxScannedKeys, or has taken
+// maxScanTime. The user may then go on.
+const (
+	keysPerPage    = 100
+	maxScannedKeys = 50_000
+	maxScanTime    = 2 * time.Second
+	// maxScanCount is the largest COUNT. A scan works up to it while it finds nothing.
+	maxScanCount = 2000
+)
+
+// keyTypes are the types by which a search can filter.
+var keyTypes = []string{"string", "hash", "list", "set", "zset", "stream"}
+
+var errScanReply = errors.New("the reply of SCAN is not a cursor and keys")
+
+// scan is a SCAN with a bounded effort.
+type scan struct {
+	request      *frame.Request
+	pattern, typ string // "": any
+	cursor       string // of the current batch; afterwards where to go on, or "0" at the end
+}
+
+// batches yields the keys that the user may read, one reply of SCAN at a time.
+func (s *scan) batches() iter.Seq2[[]string, error] {
+	return func(yield func([]string, error) bool) {
+		s.cursor = cmp.Or(s.cursor, "0")
+		if _, err := strconv.ParseUint(s.cursor, 10, 64); err != nil {
+			yield(nil, frame.BadRequest("The cursor must be a number. Search again."))
+			return
+		}
+		began, count := time.Now(), keysPerPage
+		for scanned := 0; scanned < maxScannedKeys && time.Since(began) < maxScanTime; {
+			next, keys, err := s.fetchBatch(count)
+			more := yield(keys, err)
+			if s.cursor = next; !more || err != nil || next == "0" {
+				return
+			}
+			if scanned += count; len(keys) < keysPerPage/4 {
+				count = min(2*count, maxScanCount)
+			}
+		}
+	}
+}
+
+// fetchBatch runs one SCAN. As in Redis, SCAN itself ignores a user's rights on keys.
+func (s *scan) fetchBatch(count int) (next string, keys []string, err error) {
+	args := []string{"SCAN", s.cursor, "MATCH", cmp.Or(s.pattern, "*"), "COUNT", strconv.Itoa(count)}
+	if s.typ != "" {
+		args = append(args, "TYPE", s.typ)
+	}
+	reply, err := s.request.Do(args...)
+	if err != nil {
+		return "", nil, err
+	}
+	parts, _ := reply.([]any)
+	if len(parts) != 2 {
+		return "", nil, errScanReply
+	}
+	next, _ = parts[0].(string)
+	found, _ := parts[1].([]any)
+	for _, item := range found {
+		if key, ok := item.(string); ok && mayRead(s.request, key) {
+			keys = append(keys, key)
+		}
+	}
+	return next, keys, nil
+}
+
+func mayRead(r *frame.Request, key string) bool {
+	return r.Check("DPEEK", key) == nil || r.Check("GET", key) == nil
+}
+
+// searchPage is the data of search.html.
+type searchPage struct {
+	Match, Type   string
+	Types         []string
+	DB, Databases int
+
+	Found []foundKey
+	// Missing is the key that a pattern without wildcards names, if there is no such key. Wider is
+	// then the search for keys that contain it.
+	Missing *keyLink
+	Wider   string
+	// First and Next are the addresses of the first and the next part of the search, if there are any.
+	First, Next string
+}
+
+type foundKey struct {
+	keyLink
+	Slot uint16
+}
+
+func loadSearch(r *frame.Request) (any, error) {
+	if err := selectDatabase(r); err != nil {
+		return nil, err
+	}
+	p := &searchPage{Match: r.Query.Get("match"), Type: r.Query.Get("type"), Types: keyTypes, DB: int(r.DB), Databases: r.Databases}
+	if p.Type != "" && !slices.Contains(keyTypes, p.Type) {
+		return nil, frame.BadRequest("The type must be one of " + strings.Join(keyTypes, ", ") + ".")
+	}
+	glob, key, exact := parsePattern(p.Match)
+	if exact && p.Match != "" {
+		return p, p.findKey(r, key)
+	}
+	return p, p.findMatches(r, glob)
+}
+
+// findKey looks one key up, which needs no scan.
+func (p *searchPage) findKey(r *frame.Request, key string) error {
+	link, typ := linkToKey(r.DB, wholeString(key)), typeNone
+	if r.Check("DPEEK", key) == nil {
+		reply, err := r.Record("DPEEK", key)
+		if err != nil {
+			return err
+		}
+		typ = reply.Text("type")
+	}
+	if typ != typeNone && typ == cmp.Or(p.Type, typ) {
+		p.Found = []foundKey{{link, ring.Slot([]byte(key))}}
+	} else {
+		p.Missing, p.Wider = &link, p.searchURL("*"+p.Match+"*", "")
+	}
+	return nil
+}
+
+// findMatches scans from the request's cursor on.
+func (p *searchPage) findMatches(r *frame.Request, glob string) error {
+	s := scan{request: r, pattern: glob, typ: p.Type, cursor: r.Query.Get("cursor")}
+	if s.cursor != "" {
+		p.First = p.searchURL(p.Match, "")
+	}
+	for keys, err := range s.batches() {
+		if err != nil {
+			return err
+		}
+		for _, key := range keys {
+			p.Found = append(p.Found, foundKey{linkToScannedKey(r.DB, key, s.cursor), ring.Slot([]byte(key))})
+		}
+		if len(p.Found) >= keysPerPage {
+			break
+		}
+	}
+	if s.cursor != "0" {
+		p.Next = p.searchURL(p.Match, s.cursor)
+	}
+	slices.SortFunc(p.Found, func(a, b foundKey) int { return strings.Compare(a.Name.Text, b.Name.Text) })
+	return nil
+}
+
+func (p *searchPage) searchURL(match, cursor string) string {
+	query := url.Values{"match": {match}}
+	if p.Type != "" {
+		query.Set("type", p.Type)
+	}
+	if cursor != "" {
+		query.Set("cursor", cursor)
+	}
+	return pageURL("keys", uint8(p.DB), query)
+}
