@@ -33,11 +33,11 @@ export GOFLAGS := $(shell go env GOFLAGS) -pgo=off
 # `make test`, and the tests that build programs, use the same flags, so that each package is
 # compiled once. Paths are trimmed, so that the build cache serves every checkout, and debug
 # information is left out.
-checks layers lint test-bench dist test-dist units smoke test-faults sim blackbox: export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false
+checks layers lint test-bench dist test-dist test-release units smoke test-faults sim blackbox: export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 
 .PHONY: help
 help: ## List the targets
-	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-11s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
+	@awk -F':.*## ' '/^[a-z-]+:.*## / {printf "  make %-12s %s\n", $$1, $$2}' $(MAKEFILE_LIST)
 
 BUILD := go build -pgo=auto -ldflags '-X main.version=$(VERSION)'
 
@@ -117,6 +117,10 @@ test-dist: ## go vet, staticcheck and the quick tests of the module that builds 
 	go -C $(DIST) vet ./...
 	staticcheck=$$(go tool -n staticcheck) && cd $(DIST) && "$$staticcheck" ./...
 	go -C $(DIST) test -short -vet=off ./...
+
+.PHONY: test-release
+test-release: ## Install, run, upgrade and remove the real .deb in a fresh Debian; as root, with mmdebstrap and systemd-nspawn
+	go -C $(DIST) test -vet=off -count=1 -timeout 1h -v ./...
 
 .PHONY: smoke
 smoke: deps ## Some simulations, and a short run with real processes and clients

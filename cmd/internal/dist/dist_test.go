@@ -89,13 +89,20 @@ func runProgram(t *testing.T, name string, args ...string) string {
 	return string(out)
 }
 
-// wantLines checks that each pattern matches a whole line of a text.
-func wantLines(t *testing.T, text string, patterns ...string) {
-	t.Helper()
+// matchLines checks that each pattern matches a whole line of a text, apart from its indentation.
+func matchLines(text string, patterns []string) error {
 	for _, pattern := range patterns {
 		if !regexp.MustCompile(`(?m)^ *` + pattern + `$`).MatchString(text) {
-			t.Errorf("no line matches %q in\n%s", pattern, text)
+			return fmt.Errorf("no line matches %q", pattern)
 		}
+	}
+	return nil
+}
+
+func wantLines(t *testing.T, text string, patterns ...string) {
+	t.Helper()
+	if err := matchLines(text, patterns); err != nil {
+		t.Errorf("%v in\n%s", err, text)
 	}
 }
 

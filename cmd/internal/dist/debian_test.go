@@ -1,0 +1,180 @@
+package main
+
+import (
+	"bytes"
+	"errors"
+	"fmt"
+	"os"
+	"os/exec"
+	"path/filepath"
+	"strconv"
+	"strings"
+	"syscall"
+	"testing"
+	"time"
+)
+
+// laterVersion is the version to which TestDebian upgrades.
+const laterVersion = "99.0.0"
+
+// TestDebian takes the real .deb through its life, in a fresh Debian that runs systemd.
+func TestDebian(t *testing.T) {
+	if testing.Short() || os.Geteuid() != 0 {
+		t.Skip("needs root and some minutes: make test-release")
+	}
+	requirePrograms(t, "mmdebstrap", "systemd-nspawn", "nsenter")
+	t.Parallel()
+	version := strings.TrimSpace(readFile(t, repository+"/cmd/dynaring/VERSION"))
+	m := bootDebian(t, map[string]string{
+		"/first": buildRelease(t, repository),
+		"/later": buildRelease(t, repository, "-version", laterVersion),
+	})
+
+	t.Log("install")
+	m.want("apt-get install -y /first/*.deb", ".*systemctl enable --now dynaring")
+	m.want("systemctl show -P ActiveState dynaring", "inactive")
+	m.want("dynaring version", "dynaring "+version+" .*")
+	m.want("man dynaring", "--data-dir DIR")
+	m.want(`. /usr/share/bash-completion/bash_completion; __load_completion dynaring; complete -p dynaring`, ".* _dynaring dynaring")
+	m.want(`zsh -fc 'autoload compinit; compinit -D; echo $_comps[dynaring]'`, "_dynaring")
+	m.want(`test -z "$(systemd-analyze verify dynaring.service 2>&1 | tee /dev/stderr)"`)
+
+	t.Log("run alone")
+	m.want("systemctl enable --now dynaring")
+	m.await("redis-cli SET alone yes", "OK")
+	m.want(`stat -c %U /proc/$(systemctl show -P MainPID dynaring)`, "dynaring")
+	m.want(`ss -Hlntu | awk '$5 !~ /^(127\.0\.0\.1|\[::1\]):/ {print; open=1} END {exit open}'`)
+	m.want("systemctl stop dynaring; mv /var/lib/dynaring/data /var/lib/dynaring/alone")
+
+	t.Log("join a cluster of three, as the configuration file says")
+	m.want(`sed -i -E '/^## A cluster/,/^## Placement/ s/^#([a-z-]+ = )/\1/; s/^#backup-to/backup-to/
+			s/^cluster-secret = .*/cluster-secret = "0123456789abcdef"/; s/^requirepass = .*/requirepass = "first"/' /etc/dynaring/node.toml
+		for i in 1 2 3; do ip address add 10.0.0.$i dev lo; done
+		systemctl start dynaring
+		for i in 2 3; do
+			systemd-run dynaring serve /etc/dynaring/node.toml --name n$i --addr 10.0.0.$i:6379 --data-dir /srv/n$i \
+				--backup-to /srv/backups
+		done`)
+	m.await("DYNARING_PASS=first dynaring cluster settled && REDISCLI_AUTH=first redis-cli SET key kept", "OK")
+	m.want("REDISCLI_AUTH=first redis-cli BGSAVE")
+	m.await("ls /var/backups/dynaring /srv/backups 2>&1 | cat", `.*\.rdb.*`)
+
+	t.Log("reload, and crash")
+	m.want(`sed -i 's/"first"/"second"/' /etc/dynaring/node.toml; systemctl reload dynaring; cp /etc/dynaring/node.toml /root`)
+	const get = "REDISCLI_AUTH=second redis-cli GET key"
+	m.await(get, "kept")
+	m.want("systemctl kill --signal KILL dynaring")
+	m.await("systemctl show -P NRestarts dynaring; "+get, "1", "kept")
+
+	t.Log("upgrade")
+	m.want("apt-get install -y /later/*.deb; cmp /etc/dynaring/node.toml /root/node.toml")
+	m.await("REDISCLI_AUTH=second redis-cli INFO server; "+get, "dynaring_version:"+laterVersion+`\r`, "kept")
+
+	t.Log("remove, and install again")
+	m.want("apt-get remove -y dynaring; test ! -e /usr/bin/dynaring; cmp /etc/dynaring/node.toml /root/node.toml")
+	m.want("systemctl show -P ActiveState dynaring", "inactive")
+	m.want("apt-get install -y /later/*.deb; systemctl start dynaring; systemctl is-enabled dynaring")
+	m.await(get, "kept")
+
+	t.Log("purge")
+	m.want("apt-get purge -y dynaring; test ! -e /etc/dynaring; find /etc/systemd -name 'dynaring*' -exec false {} +")
+	m.want("stat -c %U /var/lib/dynaring/data/DYNARING", "dynaring")
+	m.want("apt-get install -y /later/*.deb; cd /var/lib/dynaring; mv data member; mv alone data; systemctl start dynaring")
+	m.await("redis-cli GET alone", "yes")
+}
+
+// machine is a container with a network of its own, in which systemd is process 1.
+type machine struct {
+	t       *testing.T
+	systemd int // its process ID outside
+}
+
+// patience bounds every wait for a machine.
+const patience = 3 * time.Minute
+
+// bootDebian starts a fresh Debian. mounts maps its directories to ours.
+func bootDebian(t *testing.T, mounts map[string]string) *machine {
+	t.Helper()
+	root := filepath.Join(t.TempDir(), "debian")
+	runProgram(t, "mmdebstrap", "--variant=apt", "--include=systemd-sysv,dbus,iproute2,man-db,bash-completion,zsh,redis-tools",
+		"bookworm", root)
+	args := []string{"--boot", "--directory", root, "--private-network", "--register=no", "--keep-unit", "--console=pipe"}
+	for inside, outside := range mounts {
+		args = append(args, "--bind-ro", outside+":"+inside)
+	}
+	var log bytes.Buffer
+	nspawn := exec.CommandContext(t.Context(), "systemd-nspawn", args...)
+	nspawn.Stdout, nspawn.Stderr = &log, &log
+	nspawn.Cancel = func() error { return nspawn.Process.Signal(syscall.SIGTERM) } // shuts the machine down
+	nspawn.WaitDelay = patience
+	must(t, nspawn.Start())
+	t.Cleanup(func() {
+		if err := nspawn.Wait(); t.Failed() {
+			t.Logf("systemd-nspawn: %v\n%s", err, &log)
+		}
+	})
+	m := &machine{t: t}
+	m.retry(func() (err error) {
+		m.systemd, err = findSystemd(nspawn.Process.Pid)
+		return err
+	})
+	m.await("systemctl is-active multi-user.target")
+	return m
+}
+
+// findSystemd returns the child of systemd-nspawn that has become systemd.
+func findSystemd(nspawn int) (int, error) {
+	out, err := exec.Command("pgrep", "--parent", strconv.Itoa(nspawn), "--exact", "systemd").Output()
+	if err != nil {
+		return 0, errors.New("systemd does not run in the container")
+	}
+	return strconv.Atoi(strings.TrimSpace(string(out)))
+}
+
+// runScript runs a script in the machine. Each pattern must match a line of its output.
+func (m *machine) runScript(script string, patterns []string) error {
+	cmd := exec.Command("nsenter", "--all", "--root", "--wd", "--target", strconv.Itoa(m.systemd), "/bin/bash", "-ec", script)
+	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND=noninteractive"}
+	out, err := cmd.CombinedOutput()
+	if err == nil {
+		err = matchLines(string(out), patterns)
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w\n%s", script, err, out)
+	}
+	return nil
+}
+
+// want runs a script that must succeed at once.
+func (m *machine) want(script string, patterns ...string) {
+	m.t.Helper()
+	if err := m.runScript(script, patterns); err != nil {
+		m.fail(err)
+	}
+}
+
+// await repeats a script until it succeeds.
+func (m *machine) await(script string, patterns ...string) {
+	m.t.Helper()
+	m.retry(func() error { return m.runScript(script, patterns) })
+}
+
+func (m *machine) retry(attempt func() error) {
+	m.t.Helper()
+	deadline := time.Now().Add(patience)
+	for err := attempt(); err != nil; err = attempt() {
+		if time.Now().After(deadline) {
+			m.fail(err)
+		}
+		time.Sleep(200 * time.Millisecond)
+	}
+}
+
+// fail ends the test, and shows the node's log.
+func (m *machine) fail(err error) {
+	m.t.Helper()
+	if m.systemd != 0 {
+		m.t.Log(m.runScript("journalctl --unit dynaring --lines 50; false", nil))
+	}
+	m.t.Fatal(err)
+}
