@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynaring/dynaring/storage/cleanstop"
+	"github.com/dynaring/dynaring/storage/histogram"
 	"github.com/dynaring/dynaring/storage/inventory"
 )
 
@@ -389,14 +390,12 @@ func (f *guardFile) Close() error {
 
 // syncMeter measures the log's syncs.
 type syncMeter struct {
-	count atomic.Uint64
-	total atomic.Int64 // nanoseconds
-	last  atomic.Int64 // nanoseconds
-	began atomic.Int64 // Unix nanoseconds, of the sync in progress; 0: none
+	durations histogram.Histogram
+	last      atomic.Int64 // nanoseconds
+	began     atomic.Int64 // Unix nanoseconds, of the sync in progress; 0: none
 }
 
 func (m *syncMeter) add(d time.Duration) {
-	m.count.Add(1)
-	m.total.Add(int64(d))
+	m.durations.Add(d, 1)
 	m.last.Store(int64(d))
 }

@@ -14,6 +14,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/sstable"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/dynaring/dynaring/storage/histogram"
 	"github.com/dynaring/dynaring/storage/inventory"
 	"github.com/dynaring/dynaring/storage/writeback"
 )
@@ -257,6 +258,7 @@ func (s *Store) Metrics() Metrics {
 	}
 	defer s.refs.release()
 	p := s.db.Metrics()
+	syncs := s.SyncDurations()
 	return Metrics{
 		DiskBytes:      p.DiskSpaceUsage(),
 		FreeBytes:      s.space.free.Load(),
@@ -269,8 +271,8 @@ func (s *Store) Metrics() Metrics {
 		BloomHits:      p.Filter.Hits,
 		BloomMisses:    p.Filter.Misses,
 		MemTableBytes:  p.MemTable.Size,
-		Syncs:          s.guard.syncs.count.Load(),
-		SyncTime:       time.Duration(s.guard.syncs.total.Load()),
+		Syncs:          uint64(syncs.Total()),
+		SyncTime:       time.Duration(syncs.Seconds() * float64(time.Second)),
 		LastSync:       time.Duration(s.guard.syncs.last.Load()),
 		Stalls:         s.stalls.Load(),
 		Compactions:    p.Compact.Count,
@@ -278,6 +280,9 @@ func (s *Store) Metrics() Metrics {
 		ReadAmp:        p.ReadAmp(),
 	}
 }
+
+// SyncDurations returns how long the syncs of the log have taken since the store was opened.
+func (s *Store) SyncDurations() *histogram.Snapshot { return s.guard.syncs.durations.Snapshot() }
 
 // TempFile creates an empty scratch file. The caller has to close it.
 func (s *Store) TempFile() (*TempFile, error) {

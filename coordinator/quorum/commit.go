@@ -41,8 +41,8 @@ func (q *Quorums) Replicate(ctx context.Context, w int, prepared []Prepared) Rep
 	d := q.writers.Get().(*writeDriver)
 	defer d.Leave()
 	defer q.writesInFlight.Begin().End()
-	idle := make(chan struct{})
-	d.origin, d.idle, d.stage, d.appliedAt = "", idle, durable, time.Now()
+	idle, began := make(chan struct{}), time.Now()
+	d.origin, d.idle, d.stage, d.appliedAt = "", idle, durable, began
 	d.Limits = q.router.Bounds(ctx, route.Limits{}, d.appliedAt)
 
 	v, staged, extra := q.router.View(), false, time.Duration(0)
@@ -66,7 +66,7 @@ func (q *Quorums) Replicate(ctx context.Context, w int, prepared []Prepared) Rep
 		d.commitAtLeaders(prepared)
 		d.sendCoalesced(legs)
 	}
-	d.awaitQuorums(ctx)
+	d.awaitQuorums(ctx, began)
 
 	d.Mu.Lock()
 	defer d.Mu.Unlock()

@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/histogram"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -63,7 +64,7 @@ func (q *Quorums) Attach(leadership Leadership, locks SlotLocks) {
 // SiblingBuckets is how many numbers of siblings Counters tells apart.
 const SiblingBuckets = 3
 
-// Counters count events since New. coordinator.Stats describes each of them.
+// Counters count events since New. coordinator.Stats describes the numbers.
 type Counters struct {
 	Diverged [SiblingBuckets]atomic.Uint64
 
@@ -71,6 +72,9 @@ type Counters struct {
 	Stragglers, Missed                                        atomic.Uint64
 	HintsSent, HintsFailed, LateCovered, StandIns             atomic.Uint64
 	RepairsQueued, RepairsDone, RepairsFailed, RepairsDropped atomic.Uint64
+
+	// How long each batch has waited for its quorums, whether they were met or not.
+	ReadWaits, WriteWaits histogram.Histogram
 }
 
 // countSiblings counts a cell that was read, if its versions have diverged (Dynamo, SOSP 2007,

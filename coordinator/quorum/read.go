@@ -273,6 +273,7 @@ func (d *readDriver) run(ctx context.Context, within route.Limits) {
 		}
 		d.Sleep(ctx, next)
 	}
+	d.q.Counters.ReadWaits.Add(now.Sub(d.began), 1)
 	for g := range d.groups {
 		if len(d.groups[g].items) > 0 {
 			d.resolveGroup(&d.groups[g])

@@ -382,12 +382,12 @@ func (d *writeDriver) run(ctx context.Context) {
 	d.open = len(d.groups)
 	d.Hold() // released by durable
 	d.q.replica.Update(&d.batch)
-	d.awaitQuorums(ctx)
+	d.awaitQuorums(ctx, d.began)
 }
 
 // awaitQuorums waits until every group has its outcome or the time is over. Meanwhile it hedges:
 // fallbacks get the copies of owners that are late.
-func (d *writeDriver) awaitQuorums(ctx context.Context) {
+func (d *writeDriver) awaitQuorums(ctx context.Context, began time.Time) {
 	for paused := false; ; {
 		d.Mu.Lock()
 		now := time.Now()
@@ -413,6 +413,7 @@ func (d *writeDriver) awaitQuorums(ctx context.Context) {
 		d.sendLegs(hedges)
 		switch {
 		case done:
+			d.q.Counters.WriteWaits.Add(now.Sub(began), 1)
 			if late {
 				d.degradeIfStuck(now, applied, d.appliedAt, route.ErrSlowDisk)
 			}

@@ -163,7 +163,7 @@ func (a *Admin) infoLatencyStats(c *dispatch.Caller) (out []Field) {
 	}
 	percentiles := a.config.named("latency-tracking-info-percentiles")
 	for _, k := range byName(c) {
-		if k.Latency != nil && k.Latency.Total() > 0 {
+		if k.Latency != nil && k.Latency.Snapshot().Total() > 0 {
 			out = append(out, Field{"latency_percentiles_usec_" + k.Name, percentilesOf(k.Latency, percentiles)})
 		}
 	}

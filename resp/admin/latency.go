@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/stats"
+	"github.com/dynaring/dynaring/storage/histogram"
 )
 
 func latencyLatest(c *dispatch.Caller, _ [][]byte) any {
@@ -79,7 +80,7 @@ func (a *Admin) latencyDoctor(c *dispatch.Caller, _ [][]byte) any {
 // latencyHistogram answers how the durations of commands are distributed: for the named
 // commands, or for all that were used if none is named.
 func latencyHistogram(c *dispatch.Caller, args [][]byte) any {
-	all := slices.DeleteFunc(c.Server.Commands(), func(k dispatch.Known) bool { return k.Latency == nil || k.Latency.Total() == 0 })
+	all := slices.DeleteFunc(c.Server.Commands(), func(k dispatch.Known) bool { return k.Latency == nil || k.Latency.Snapshot().Total() == 0 })
 	found := all
 	if len(args) > 2 {
 		found = nil
@@ -93,9 +94,9 @@ func latencyHistogram(c *dispatch.Caller, args [][]byte) any {
 	}
 	reply := proto.Map{}
 	for _, k := range found {
-		calls := proto.Map{}
-		k.Latency.Doublings(func(micros, n int64) { calls = append(calls, micros, n) })
-		reply = append(reply, k.Name, proto.Map{"calls", k.Latency.Total(), "histogram_usec", calls})
+		calls, latency := proto.Map{}, k.Latency.Snapshot()
+		stats.Doublings(latency, func(micros, n int64) { calls = append(calls, micros, n) })
+		reply = append(reply, k.Name, proto.Map{"calls", latency.Total(), "histogram_usec", calls})
 	}
 	return reply
 }
@@ -107,11 +108,12 @@ func isOrContains(name string, k dispatch.Known) bool {
 
 // percentilesOf prints a histogram's percentiles for INFO, in µs. which are the percentiles, as in
 // "50 99 99.9".
-func percentilesOf(h *stats.Histogram, which string) string {
+func percentilesOf(h *histogram.Histogram, which string) string {
+	s := h.Snapshot()
 	var parts []string
 	for text := range strings.FieldsSeq(which) {
 		p, _ := strconv.ParseFloat(text, 64) // CONFIG SET has checked it
-		parts = append(parts, "p"+text+"="+strconv.FormatFloat(float64(h.At(p))/float64(time.Microsecond), 'f', 3, 64))
+		parts = append(parts, "p"+text+"="+strconv.FormatFloat(float64(s.Percentile(p))/float64(time.Microsecond), 'f', 3, 64))
 	}
 	return strings.Join(parts, ",")
 }
