@@ -191,7 +191,7 @@ func (e *Exchange) runRound(ctx context.Context, r round) {
 				level = slog.LevelDebug // the two nodes learn of a change of owners at different times
 			}
 			e.opts.Logger.Log(ctx, level, "anti-entropy: cannot compare a slot, will try again", "peer", r.peer, "slot", slot, "err", err)
-			e.recordOutcome(r, []uint16{slot}, e.schedule.markUnsure)
+			e.recordOutcome(r, []uint16{slot}, e.schedule.markFailed)
 			return nil
 		},
 	})

@@ -1,6 +1,7 @@
 package antientropy
 
 import (
+	"cmp"
 	"slices"
 	"time"
 
@@ -111,8 +112,8 @@ func (s *schedule) setPeerUp(now time.Duration, name string, up bool) {
 	p.up = up
 	if up {
 		p.since, p.fullDue, p.retryAt, p.backoff = now, now, never, 0
-		s.stale = true
 	}
+	s.stale = true
 }
 
 // requestFull makes all slots due with all peers.
@@ -140,6 +141,7 @@ func (s *schedule) findDueSlots(now time.Duration, slots changes) {
 	for _, p := range s.plans {
 		p.due, p.unsynced, p.more = p.due[:0], 0, false
 		if !p.up {
+			p.markMissed(now, slots)
 			continue
 		}
 		if now-p.fullDue >= fullEvery {
@@ -200,6 +202,7 @@ func (s *schedule) nextRound(now time.Duration) (round, bool) {
 func (s *schedule) markSynced(r round, slots []uint16) {
 	s.forEachPair(r, slots, func(pr *pair, _ *block) {
 		pr.synced, pr.compared, pr.dirty = max(pr.synced, r.start), r.start, never
+		pr.missed = 0
 	})
 }
 
@@ -207,6 +210,16 @@ func (s *schedule) markSynced(r round, slots []uint16) {
 func (s *schedule) markUnsure(r round, slots []uint16) {
 	s.forEachPair(r, slots, func(pr *pair, b *block) {
 		pr.compared, pr.dueAt, b.cleanAt = r.start, max(pr.dueAt, r.start), never
+	})
+}
+
+// markFailed is markUnsure for slots that could not be repaired, as when the peer's disk is full.
+func (s *schedule) markFailed(r round, slots []uint16) {
+	s.markUnsure(r, slots)
+	s.forEachPair(r, slots, func(pr *pair, _ *block) {
+		if pr.dirty != never {
+			pr.missed = cmp.Or(pr.missed, r.start)
+		}
 	})
 }
 
@@ -281,6 +294,24 @@ func (s *schedule) countUnsynced(now time.Duration, slots changes) (n int, lag t
 	return n, lag
 }
 
+// missedFor returns, by peer, for how long the peer has lacked the oldest change that it has missed.
+// Changes that are merely not compared yet do not count: replication has delivered nearly all of them.
+func (s *schedule) missedFor(now time.Duration) map[string]time.Duration {
+	out := map[string]time.Duration{}
+	for name, p := range s.plans {
+		oldest := now
+		for i := range p.pairs {
+			if at := p.pairs[i].missed; at > 0 {
+				oldest = min(oldest, at)
+			}
+		}
+		if oldest < now {
+			out[name] = now - oldest
+		}
+	}
+	return out
+}
+
 // resyncs returns the progress of the full comparison with each peer that has come back. peers
 // says which peers are up now, which the schedule may not know yet.
 func (s *schedule) resyncs(peers map[string]bool) map[string]Resync {
@@ -344,6 +375,7 @@ type pair struct {
 	compared time.Duration // when the two were last compared
 	dueAt    time.Duration // it must be compared after this time
 	dirty    time.Duration // the first change seen since synced
+	missed   time.Duration // since when a change cannot have reached the peer; 0: there is none
 }
 
 // block holds the pairs of neighbouring slots, so that a scan can skip them all at once.
@@ -398,6 +430,21 @@ func (p *peerPlan) pairsFrom(slot uint16) ([]pair, int) {
 // canSkip reports whether all pairs of a block have stayed in sync since its last scan.
 func (p *peerPlan) canSkip(b *block, slots changes) bool {
 	return b.cleanAt > p.since && b.cleanAt > p.fullDue && b.changed(slots) < b.cleanAt-visibilityLag
+}
+
+// markMissed marks the changed slots of a peer that is down.
+func (p *peerPlan) markMissed(now time.Duration, slots changes) {
+	for i := range p.blocks {
+		b := &p.blocks[i]
+		if p.canSkip(b, slots) {
+			continue
+		}
+		for k := range b.pairs {
+			if pr := &b.pairs[k]; pr.missed == 0 && pr.changed(slots.Slot(pr.slot).Changed) {
+				pr.missed = now
+			}
+		}
+	}
 }
 
 // isSynced reports whether the pair is known to be in sync. changed is the last change of its

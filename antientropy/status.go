@@ -46,6 +46,10 @@ type Status struct {
 	Pulled    int           // of those, received so far
 	Rebalance Progress      `json:"Takeover"` // zero if there is nothing to pull
 
+	// Missed says, by other owner, for how long it has lacked a change of a slot: since it was down,
+	// or could not be repaired. See LagOf.
+	Missed map[string]time.Duration `json:",omitempty"`
+
 	// Condition is one word: ok, or why the node cannot serve. Reason explains it in a
 	// sentence.
 	Condition, Reason string `json:",omitempty"`
@@ -111,6 +115,18 @@ const typicalMaxRate = 64 << 20
 // node now.
 func (s *Status) ExpectedRate() float64 { return min(s.Rate, typicalMaxRate) }
 
+// LagOf returns the age of the oldest write on the node that a peer has missed, and is not known to
+// have got since, by hinted handoff or by anti-entropy.
+func (s *Status) LagOf(peer string) time.Duration {
+	lag := s.Missed[peer]
+	for _, h := range s.Hints {
+		if h.Owner == peer && h.Cells > 0 {
+			lag = max(lag, s.HintAge(h.Oldest))
+		}
+	}
+	return lag
+}
+
 // Encode returns the status as nodes send it to each other.
 func (s *Status) Encode() []byte {
 	b, err := json.Marshal(s)
@@ -144,7 +160,7 @@ func (e *Exchange) FillStatus(s *Status) {
 	defer e.mu.Unlock()
 	e.updateSchedule(now) // a peer that has only just come back may lack writes
 	s.Unsynced, s.Lag = e.schedule.countUnsynced(now, e.store)
-	s.Resyncs = e.schedule.resyncs(s.Peers)
+	s.Resyncs, s.Missed = e.schedule.resyncs(s.Peers), e.schedule.missedFor(now)
 	for name, p := range e.schedule.plans {
 		if p.fullySynced != never {
 			s.LastFull[name] = wall.Add(p.fullySynced - now)
