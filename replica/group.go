@@ -287,10 +287,12 @@ func (g *group) publish(stored bool) {
 		if p.lost && p.dirty && stored {
 			g.r.damage.Forget(string(p.key.Row))
 		}
-		if p.key.Uncached {
-			continue // the row has no gate
+		if !p.key.Uncached { // else the row has no gate
+			g.r.cache.EndWrite(p.key, cache.Content{Cell: p.cell, HighWater: p.highWater}, stored && p.fillCache)
 		}
-		g.r.cache.EndWrite(p.key, cache.Content{Cell: p.cell, HighWater: p.highWater}, stored && p.fillCache)
+		if p.dirty && stored {
+			g.r.bigKeys.Note(p.slot, p.key.Row, p.cell, g.now)
+		}
 	}
 }
 

@@ -229,6 +229,7 @@ func (ig *ingester) linkTable(t *ingestJob) {
 func (ig *ingester) linkAll(all []*ingestJob) {
 	err := ig.withLanesPaused(all, func() error { return ig.linkPaused(all) })
 	ig.r.hooks.notifyIngested(all)
+	ig.r.bigKeys.NoteUnscanned()
 	for _, t := range all {
 		t.err = errors.Join(t.err, err)
 		if !t.submitted {

@@ -11,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/bigkeys"
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/damage"
@@ -93,6 +94,7 @@ type Replica struct {
 	filters *filter.Filters
 	hints   *hint.Accounts
 	damage  *damage.Tracker
+	bigKeys *bigkeys.Tracker
 	records commitRecords
 	reads   disktime.Reads
 	syncs   disktime.Syncs
@@ -154,6 +156,7 @@ func New(o Options) *Replica {
 		Replica: forPeers{r}, Store: o.Store, Tree: r.Tree, Scanner: r.Scanner, ErrorCode: errorCode,
 		Pace: o.Pace, Log: o.Logger, Panics: o.Panics,
 	})
+	r.bigKeys = bigkeys.New(bigkeys.Options{Store: o.Store, Head: r.Head, Throttle: r.server.Throttle, Now: r.now, Log: o.Logger})
 	for i := range o.Lanes {
 		r.lanes = append(r.lanes, newLane(r, r.maintainer.Writer(i)))
 	}
@@ -197,6 +200,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	workers.Go(func() { r.server.Run(ctx) })
 	workers.Go(func() { r.maintainer.Run(ctx) })
 	workers.Go(func() { r.filters.Run(ctx) })
+	workers.Go(func() { r.bigKeys.Run(ctx) })
 	workers.Go(func() { r.maintainHints(ctx) })
 	<-ctx.Done()
 	workers.Wait() // first, as they may still send work to the lanes
@@ -243,6 +247,9 @@ func (r *Replica) MessageAge(sent version.Timestamp) time.Duration {
 func tooOld(sent version.Timestamp, now int64) bool {
 	return now-sent.Millis() > wire.MaxMessageAge.Milliseconds()
 }
+
+// BigKeys returns the tracker of the largest keys.
+func (r *Replica) BigKeys() *bigkeys.Tracker { return r.bigKeys }
 
 // HintStats counts the hints, by owner.
 func (r *Replica) HintStats() []hint.Stats { return r.hints.Stats() }

@@ -49,6 +49,7 @@ const (
 	KindExport                        // a page of the rows in such a snapshot (package export)
 	KindBackups                       // what the sender knows of scheduled backups (package backups)
 	KindPeek                          // a page of a value, as the receiver holds it (package explain)
+	KindWorkload                      // statistics of commands and keys (package workload)
 )
 
 // VersionUsers brought KindUsers.
