@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/script"
 	"github.com/dynaring/dynaring/resp/session"
+	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
@@ -39,6 +40,7 @@ type batch struct {
 	afterCommit [][][]byte // commands that scripts have deferred until their commit
 
 	lapStart time.Time // time before this is already counted (timing.go)
+	answered stats.KindCounts
 }
 
 // step is a command that is not answered yet.

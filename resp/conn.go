@@ -31,6 +31,10 @@ type conn struct {
 	batch       []proto.Request // the commands to be carried out next
 	protocolErr error           // the protocol error that follows these commands; nothing is read after it
 
+	// arrived is when the first batch of the latest read began; zero: none has yet. The later
+	// batches of a long pipeline have been waiting since then.
+	arrived time.Time
+
 	hasDeadline bool // the next read has a deadline
 	replied     bool // the last batch has sent replies
 	ended       bool // no further command is carried out
@@ -120,7 +124,7 @@ func (c *conn) handleInput(n int) socket.Next {
 	c.framer.Wrote(n)
 	c.s.Counters.BytesIn.Add(int64(n))
 	c.s.Counters.Reads.Add(1)
-	c.replied = false
+	c.replied, c.arrived = false, time.Time{}
 	switch {
 	case !c.runBuffered():
 		return socket.Stop
@@ -173,6 +177,9 @@ func (c *conn) runBatch() bool {
 	b := c.s.getBatch(c.ctx, c.session)
 	c.session.LastActive.Store(b.Now)
 	b.out = c.session.Out
+	if c.arrived.IsZero() || c.session.blocked != nil { // the time blocked is no latency
+		c.arrived = b.lapStart
+	}
 	if w := c.session.blocked; w != nil {
 		b.endWait(w)
 	}
@@ -188,6 +195,7 @@ func (c *conn) runBatch() bool {
 		b.buf = proto.AppendError(b.buf, c.protocolErr.Error())
 	}
 	c.s.Counters.AddBatch(b.Now, int64(ran), b.failed, b.Keys.Found, b.Keys.Missed)
+	c.s.Traffic.AddBatch(&b.answered, b.failed, b.lapStart.Sub(c.arrived))
 	last := !waits && c.endsAfter(b)
 	if last {
 		output.Cork(c.Conn)

@@ -67,6 +67,9 @@ type Options struct {
 	// disk of every node that acknowledged it.
 	OnDisk, AllOnDisk bool
 
+	// KeyRate returns how often a key is used in the cluster, per second; nil: that is not known.
+	KeyRate func(ctx context.Context, db uint8, key []byte) (float64, error)
+
 	// Dial connects to another server, for MIGRATE; nil: nothing can be reached.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 

@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/resp/pubsub"
 	"github.com/dynaring/dynaring/resp/script"
 	"github.com/dynaring/dynaring/resp/session"
+	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/resp/tlsconn"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/resp/tracking"
@@ -148,7 +149,7 @@ func (s *Server) getBatch(ctx context.Context, ss *connState) *batch {
 func (s *Server) putBatch(b *batch) {
 	b.Context, b.ss, b.Session, b.out, b.Command = nil, nil, nil, nil, nil
 	b.failed, b.sent, b.Keys.Found, b.Keys.Missed = 0, 0, 0, 0
-	b.buf, b.ScriptSawSecret = b.buf[:0], false
+	b.buf, b.ScriptSawSecret, b.answered = b.buf[:0], false, stats.KindCounts{}
 	if cap(b.buf) > maxKeptBuffer {
 		b.buf = nil
 	}

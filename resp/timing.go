@@ -1,15 +1,20 @@
 package resp
 
 import (
+	"math"
+	"strings"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command/keycmd"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/hotkeys"
 	"github.com/dynaring/dynaring/resp/stats"
 )
 
 // Commands that ran together cannot be timed one by one. So each counts as an equal share of
 // their time, and the sum is the time that was really spent. The whole time decides whether
-// they were slow.
+// they were slow, and is the latency that their client sees (stats.Traffic).
 
 // lap returns how long the batch has worked since the last call.
 func (b *batch) lap() time.Duration {
@@ -24,18 +29,17 @@ func (b *batch) recordStats(took time.Duration) {
 	if b.ss.inProcess {
 		return
 	}
-	set := b.s.Settings()
+	set, interval := b.s.Settings(), b.s.HotKeys.Interval(b.Now)
 	var run struct{ calls, failed int64 } // of neighbouring steps with the same row
 	share := took / time.Duration(len(b.steps))
 	for i := range b.steps {
 		st := &b.steps[i]
-		if st.row == nil {
+		if st.row == nil || st.rejected {
+			b.countRefused(st)
 			continue
 		}
-		if st.rejected {
-			st.row.Meter.Reject()
-			continue
-		}
+		b.answered[st.row.Kind]++
+		b.sampleKeys(st, interval)
 		run.calls++
 		if st.failed {
 			run.failed++
@@ -50,6 +54,33 @@ func (b *batch) recordStats(took time.Duration) {
 	}
 	if set.SlowerThan >= 0 && took >= set.SlowerThan {
 		b.logSlow(set, took, share)
+	}
+}
+
+// countRefused counts a step that has not run: its command was refused, or else queued by MULTI.
+func (b *batch) countRefused(st *step) {
+	if st.row != nil {
+		st.row.Meter.Reject()
+	}
+	if st.err != nil {
+		b.answered[stats.KindOther]++
+	}
+}
+
+// sampleKeys offers the keys of a command to the sampler of hot keys.
+func (b *batch) sampleKeys(st *step, interval hotkeys.Interval) {
+	if st.row.IsScript && b.ScriptSawSecret { // the secret may be among its keys
+		return
+	}
+	for at, key := range st.row.Keys(st.args) {
+		if !interval.Draw() {
+			continue
+		}
+		use := hotkeys.Use{DB: b.ss.DB, Key: st.args[at], Write: !strings.HasPrefix(key.AccessFor(st.args), "RO")}
+		if b.ss.Queued.Load() > 0 { // a transaction may select other databases
+			use.DB = st.db
+		}
+		b.s.HotKeys.Add(b.Now, interval, use)
 	}
 }
 
@@ -83,5 +114,42 @@ func eventOf(steps []step) string {
 // slowEntry returns the slow log's entry for a command. more is how many commands of its pipeline ran
 // with it and have no entry of their own.
 func (b *batch) slowEntry(st *step, took time.Duration, more int) stats.SlowEntry {
-	return stats.SlowEntry{At: b.lapStart.Unix(), Took: took, Args: stats.Abbreviate(b.loggable(st.row, st.args), more), Addr: b.ss.Addr, Name: b.ss.Name}
+	return stats.SlowEntry{
+		At: b.lapStart.Unix(), Took: took, Args: stats.Abbreviate(b.loggable(st.row, st.args), more),
+		Addr: b.ss.Addr, Name: b.ss.Name, Keys: labelKeys(st),
+	}
+}
+
+// labelKeys returns [stats.SlowEntry.Keys] for a command. The labels name no database, because
+// permissions do not depend on it.
+func labelKeys(st *step) (keys []wire.KeyLabel) {
+	for at := range st.row.Keys(st.args) {
+		if len(keys) == stats.MaxSlowKeys {
+			return nil
+		}
+		var label wire.KeyLabel
+		label.Set(0, st.args[at])
+		keys = append(keys, label)
+	}
+	return keys
+}
+
+// objectFreq answers OBJECT FREQ from the cluster's hot keys. As in Redis it needs an LFU policy, and
+// the counter is logarithmic: it grows by freqPerDoubling when the rate doubles.
+func objectFreq(b *batch, args [][]byte) any {
+	const freqPerDoubling = 10
+	exists, err := b.Ask([][]byte{[]byte("exists"), args[2]})
+	switch {
+	case err != nil:
+		return err
+	case exists[0].Int() == 0:
+		return nil
+	case !b.s.Settings().LFU || b.s.opts.KeyRate == nil:
+		return keycmd.ErrNoFreq
+	}
+	rate, err := b.s.opts.KeyRate(b.Context, b.ss.DB, args[2])
+	if err != nil {
+		return err
+	}
+	return int(min(freqPerDoubling*math.Log2(1+rate), math.MaxUint8))
 }

@@ -41,6 +41,7 @@ type Command struct {
 	Writes                     bool // held back by CLIENT PAUSE WRITE, and refused in read-only scripts
 	Cacheable                  bool // a client may cache its reply
 	Queued                     bool // queued until EXEC if it comes after MULTI
+	Kind                       stats.Kind
 	Meter                      *stats.Meter
 	Permission                 *acl.Command // what [acl.User.Check] takes
 
@@ -142,6 +143,28 @@ func (r *Command) complete() {
 			r.KeyRanges = append(r.KeyRanges, KeyRange{k, r.FindKeys})
 		}
 	}
+	r.Kind = r.classify()
+}
+
+// classify returns the kind under which the command's latency is counted.
+func (r *Command) classify() stats.Kind {
+	switch onKeys := len(r.KeyRanges) > 0; {
+	case r.IsScript:
+		return stats.KindScript
+	case r.Name == "exec":
+		return stats.KindTransaction
+	case onKeys && r.HasFlag("blocking"):
+		return stats.KindBlocking
+	case onKeys && r.Writes:
+		return stats.KindWrite
+	case onKeys:
+		return stats.KindRead
+	case r.InCategory("@keyspace"):
+		return stats.KindKeyspace
+	case r.InCategory("@pubsub"):
+		return stats.KindPubSub
+	}
+	return stats.KindOther
 }
 
 // Takes reports whether a command may have n arguments, its name included.

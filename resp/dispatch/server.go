@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/hotkeys"
 	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/pubsub"
@@ -43,6 +44,8 @@ type Server struct {
 
 	// Statistics and logs.
 	Counters stats.Counters
+	Traffic  stats.Traffic
+	HotKeys  hotkeys.Sampler
 	Errors   stats.ErrorCodes
 	SlowLog  stats.SlowLog
 	Latency  stats.LatencyEvents

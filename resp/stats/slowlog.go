@@ -3,6 +3,8 @@ package stats
 import (
 	"fmt"
 	"time"
+
+	"github.com/dynaring/dynaring/replica/wire"
 )
 
 // How much of a command the slow log keeps, as in Redis.
@@ -10,6 +12,9 @@ const (
 	slowArgs = 32  // arguments
 	slowArg  = 128 // bytes of an argument
 )
+
+// MaxSlowKeys bounds [SlowEntry.Keys].
+const MaxSlowKeys = slowArgs
 
 // SlowLog holds the commands that took long.
 type SlowLog struct {
@@ -24,6 +29,9 @@ type SlowEntry struct {
 	Took       time.Duration
 	Args       []string // shortened
 	Addr, Name string   // the client's
+	// Keys are the command's keys, by which permissions decide who may see it; nil: it has none, or
+	// more than MaxSlowKeys.
+	Keys []wire.KeyLabel
 }
 
 // Add appends an entry, and drops the oldest ones beyond most.

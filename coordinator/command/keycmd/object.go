@@ -27,7 +27,7 @@ var objectCommands = []command.Command{
 			Syntax:  "key",
 			Keys:    spec.Keys{spec.Key(2, "RO")},
 			Summary: "Ask how often a key is used", Cost: spec.Constant,
-			Differs: "always an error: reads are not tracked",
+			Differs: "0 unless the key is hot; not in transactions",
 		},
 		NeedsBytes: command.NoBytes, Handler: ifExists(objectFreq),
 	},
@@ -69,9 +69,11 @@ const (
 	embedded    = 44    // the longest "embstr", in bytes
 	sharedBelow = 10000 // integers from 0 up to this are shared objects
 	sharedCount = 1<<31 - 1
-
-	errNoFreq = command.Fault("ERR access frequency is not tracked, whatever the maxmemory-policy: this server evicts no keys")
 )
+
+// ErrNoFreq answers OBJECT FREQ where it has no counter: the server answers it, but not in transactions.
+const ErrNoFreq = command.Fault("ERR access frequency is not tracked: use DCLUSTER HOTKEYS, or CONFIG SET maxmemory-policy " +
+	"allkeys-lfu and ask outside of transactions and scripts")
 
 // EncodingOf returns the encoding that Redis would use for a string.
 func EncodingOf(value []byte) string {
@@ -125,7 +127,7 @@ func objectRefCount(tx *command.Tx, _ *command.Call) command.Reply {
 // objectIdleTime answers 0: access times are not recorded, and the key has just been read.
 func objectIdleTime(*command.Tx, *command.Call) command.Reply { return command.Int(0) }
 
-func objectFreq(tx *command.Tx, _ *command.Call) command.Reply { return tx.Fail(errNoFreq) }
+func objectFreq(tx *command.Tx, _ *command.Call) command.Reply { return tx.Fail(ErrNoFreq) }
 
 // parseMemoryUsage validates the option SAMPLES, which has no effect here.
 func parseMemoryUsage(c *command.Call) error {
