@@ -54,6 +54,16 @@ func (u *User) Check(cmd *Command, args [][]byte) Verdict {
 	return furthest
 }
 
+// MayReadKey reports whether the user's key patterns allow reading a key, with whatever command.
+func (u *User) MayReadKey(key []byte) bool {
+	return slices.ContainsFunc(u.selectors, func(s selector) bool { return s.allKeys || s.allowsKey(key, mayRead) })
+}
+
+// MayReadAllKeys reports whether MayReadKey is true of every key.
+func (u *User) MayReadAllKeys() bool {
+	return slices.ContainsFunc(u.selectors, func(s selector) bool { return s.readsAllKeys() })
+}
+
 // MayUseChannel reports whether the user may stay subscribed to a channel or shard channel.
 func (u *User) MayUseChannel(channel []byte) bool {
 	return slices.ContainsFunc(u.selectors, func(s selector) bool { return s.allowsChannel(channel, false) })

@@ -14,6 +14,7 @@ import (
 // Options configure an Admin.
 type Options struct {
 	Node     Node
+	Workload Workload
 	Exporter Exporter
 	Backups  Backups // nil: there are none
 	Version  string  // of dynaring

@@ -9,6 +9,7 @@
 //	            dispatch.Settings, and config_effect.go logs those that have no effect
 //	info.go     INFO's sections; info_fields.go has their fields
 //	members.go  DCLUSTER and DEXPLAIN, which the node answers
+//	workload.go DCLUSTER TRAFFIC, HOTKEYS, BIGKEYS and SLOWLOG
 //	latency.go  LATENCY; graph.go draws its samples
 //
 // The package never touches a connection, and measures nothing itself: it shows what package

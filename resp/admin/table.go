@@ -330,6 +330,41 @@ func (a *Admin) Commands() []dispatch.Command {
 		},
 		{
 			Spec: spec.Spec{
+				Name: "dcluster|traffic", Group: "cluster", Since: spec.Own, Arity: 2,
+				Flags: "loading stale", ACL: "admin dangerous",
+				Summary: "Count each member's commands by latency", Cost: spec.AllNodes,
+			},
+			Run: a.dclusterTraffic,
+		},
+		{
+			Spec: spec.Spec{
+				Name: "dcluster|hotkeys", Group: "cluster", Since: spec.Own, Arity: -2,
+				Flags: "loading stale", ACL: "admin dangerous",
+				Syntax:  "[count:int]",
+				Summary: "List the most used keys", Cost: spec.AllNodes,
+			},
+			Run: a.listWorkload(Workload.HotKeys),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "dcluster|bigkeys", Group: "cluster", Since: spec.Own, Arity: -2,
+				Flags: "loading stale", ACL: "admin dangerous",
+				Syntax:  "[count:int]",
+				Summary: "List the largest keys", Cost: spec.AllNodes,
+			},
+			Run: a.listWorkload(Workload.BigKeys),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "dcluster|slowlog", Group: "cluster", Since: spec.Own, Arity: -2,
+				Flags: "loading stale", ACL: "admin dangerous",
+				Syntax:  "[count:int]",
+				Summary: "Merge the members' slow logs", Cost: spec.AllNodes,
+			},
+			Run: a.listWorkload(Workload.SlowLog),
+		},
+		{
+			Spec: spec.Spec{
 				Name: "dcluster|init", Group: "cluster", Since: spec.Own, Arity: 2, Flags: "admin loading stale",
 				Summary: "Found a cluster of the --join nodes, unless there is one", Cost: spec.AllNodes,
 			},

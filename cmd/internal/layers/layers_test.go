@@ -50,7 +50,7 @@ var lines = [][]string{
 	{"cmd/internal/node"},
 	{"cmd/internal/node/console"},
 	{"cmd/internal/node/console/access", "cmd/internal/node/console/frame"},
-	{"cmd/internal/node/metrics"},
+	{"cmd/internal/node/metrics", "cmd/internal/node/workload"},
 	{"cmd/internal/node/status"},
 	{"cmd/internal/node/users"},
 	{"cmd/internal/node/register"},
@@ -74,7 +74,7 @@ var lines = [][]string{
 	{"resp/login", "resp/lua/compiler", "resp/pubsub", "resp/tracking"},
 	{"resp/lua/syntax", "resp/lua/vm", "resp/output"},
 	{"resp/broadcast", "resp/fidelity", "resp/lua/number", "resp/scriptstore", "resp/stats", "resp/tlsconn", "resp/topology"},
-	{"resp/acl", "resp/rdbsync"},
+	{"resp/acl", "resp/hotkeys", "resp/rdbsync"},
 
 	// Anti-entropy.
 	{"antientropy"},
@@ -104,7 +104,7 @@ var lines = [][]string{
 	{"replica/serve"},
 	{"replica/scan"},
 	{"replica/collection"},
-	{"replica/changefeed", "replica/damage", "replica/disktime", "replica/hint"},
+	{"replica/bigkeys", "replica/changefeed", "replica/damage", "replica/disktime", "replica/hint"},
 	{"replica/filter", "replica/wire"},
 	{
 		"replica/cache", "replica/merkle", "replica/overlay", "replica/panics", "replica/peer", "replica/rank",
@@ -121,7 +121,7 @@ var lines = [][]string{
 	{"storage"},
 	{"resp/proto", "storage/rowkey"},
 	{"storage/storagetest", "storage/version"},
-	{"storage/cleanstop", "storage/codec", "storage/inventory", "storage/listpos", "storage/writeback"},
+	{"storage/cleanstop", "storage/codec", "storage/histogram", "storage/inventory", "storage/listpos", "storage/writeback"},
 }
 
 // outside are packages that see dynaring only as its users do.

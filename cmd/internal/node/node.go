@@ -27,6 +27,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/upgrade"
 	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
 	"github.com/dynaring/dynaring/cmd/internal/node/users"
+	"github.com/dynaring/dynaring/cmd/internal/node/workload"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/export"
 	"github.com/dynaring/dynaring/replica"
@@ -88,6 +89,7 @@ type Node struct {
 	pauses    health.PauseMonitor
 	failures  health.FailureReports
 	status    *status.Reporter
+	workload  *workload.Surveyor
 	metrics   *metrics.Collector
 
 	// Life cycle.

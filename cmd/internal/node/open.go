@@ -23,12 +23,14 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/cmd/internal/node/upgrade"
 	"github.com/dynaring/dynaring/cmd/internal/node/users"
+	"github.com/dynaring/dynaring/cmd/internal/node/workload"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -209,10 +211,13 @@ func (n *Node) openOperations() {
 		Backups: n.backups,
 		Users:   n.users, Failures: &n.failures, PeerTLS: n.peerTLS, ClientCerts: n.clientCerts, Clock: n.clockSync, Now: n.deps.Now, R: n.cfg.R, W: n.cfg.W,
 	}
+	n.workload = workload.New(workload.Options{
+		Mesh: &n.mesh, BigKeys: n.replica.BigKeys(), Server: func() *dispatch.Server { return &n.resp.Server },
+	})
 	n.metrics = &metrics.Collector{
 		Status: n.status, Pauses: &n.pauses, Panics: n.panics, Durability: n.cfg.Durability,
 		RESPStats: func() stats.Snapshot { return n.resp.Stats() }, PreauthStats: n.preauthStats,
-		SentinelNodes: n.sentinelNodes,
+		SentinelNodes: n.sentinelNodes, Traffic: func() *stats.Traffic { return &n.resp.Traffic },
 	}
 	n.membership = membership.New(membership.Options{
 		Mesh: &n.mesh, Coordinator: n.coordinator, Actor: n.store.Actor().ID, Join: n.cfg.Join, W: n.cfg.W,

@@ -41,6 +41,7 @@ func (n *Node) runPeers(ctx context.Context) error {
 	g.Go(func() error { return n.scripts.Run(ctx) })
 	g.Go(func() error { return n.users.Register.Run(ctx) })
 	g.Go(func() error { return n.explainer.Run(ctx) })
+	g.Go(func() error { return n.workload.Run(ctx) })
 	g.Go(func() error { return n.exporter.Run(ctx) })
 	return g.Wait()
 }
@@ -109,6 +110,8 @@ func (n *Node) servePeer(req *peer.Request) {
 		n.users.Register.Serve(req)
 	case req.Kind == wire.KindBackups:
 		n.backups.Serve(req)
+	case req.Kind == wire.KindWorkload:
+		n.workload.Serve(req)
 	case req.Kind == wire.KindBroadcast:
 		req.Reply(n.resp.ReceiveBroadcast(req.Body))
 	default:

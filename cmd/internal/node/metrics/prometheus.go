@@ -24,6 +24,7 @@ type Collector struct {
 	Pauses    *health.PauseMonitor
 	Panics    *panics.Guard
 	RESPStats func() stats.Snapshot
+	Traffic   func() *stats.Traffic
 
 	PreauthStats  func() map[string]preauth.Stats // by port
 	SentinelNodes func() int
@@ -81,6 +82,7 @@ func (m *Collector) Collect(out chan<- prometheus.Metric) {
 	send(prometheus.CounterValue, "paused_seconds_total", "Total length of this process's pauses.", paused.Seconds())
 	m.collectMembership(out)
 	m.collectWarnings(gauge)
+	m.collectLatency(out)
 	m.collectPreauth(out)
 	m.collectPeers(out)
 	m.collectPeerTLS(out, gauge)
@@ -192,6 +194,7 @@ func (m *Collector) collectAntiEntropy(out chan<- prometheus.Metric, send func(k
 	gauge("unstepped_seconds", "Age of the oldest change that is not known to be in sync with another owner.", s.Lag.Seconds())
 	gauge("collection_held_up", "Whether a member that does not answer, or a hint, keeps dead cells from being collected.", oneIf(s.Tombstones.HeldUp != ""))
 	m.collectHints(out, &s)
+	collectLag(out, &s)
 }
 
 // collectHints sends the hints stored for, and handed off to, each node. Every member has its

@@ -1,0 +1,145 @@
+package workload
+
+import (
+	"context"
+	"encoding/json"
+	"slices"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/replica/bigkeys"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/resp/dispatch"
+)
+
+// versionWorkload brought wire.KindWorkload.
+const versionWorkload peer.Version = 4
+
+const (
+	// maxEntries is how many keys or commands a member reports.
+	maxEntries = admin.MaxWorkloadEntries
+	// maxServed bounds the requests of other members that are answered at once, and maxQueued
+	// those that wait.
+	maxServed = 16
+	maxQueued = 64
+)
+
+// topic is the body of a wire.KindWorkload request. The reply is JSON.
+type topic string
+
+const (
+	topicTraffic topic = "traffic" // NodeTraffic
+	topicHotKeys topic = "hotkeys" // []hotkeys.Key
+	topicBigKeys topic = "bigkeys" // largestKeys
+	topicSlowLog topic = "slowlog" // []slowCommand
+)
+
+// Options configure a Surveyor.
+type Options struct {
+	Mesh    *mesh.Mesh
+	BigKeys *bigkeys.Tracker
+	// Server returns the RESP server, which is made later because its commands need the Surveyor.
+	Server func() *dispatch.Server
+}
+
+// Surveyor asks the members about their workload, and answers their requests. Its methods may be
+// called from any goroutine.
+type Surveyor struct {
+	opts        Options
+	started     time.Time
+	requests    chan request
+	frequencies frequencyCache
+}
+
+// request is a queued request of another member.
+type request struct {
+	*peer.Request
+	topic topic
+}
+
+// New returns a Surveyor. Other members are answered while Run runs.
+func New(o Options) *Surveyor {
+	return &Surveyor{opts: o, started: time.Now(), requests: make(chan request, maxQueued)}
+}
+
+// Serve queues another member's request for Run. It runs on the connection's reader.
+func (s *Surveyor) Serve(req *peer.Request) {
+	select {
+	case s.requests <- request{req, topic(req.Body)}:
+	default:
+		req.Fail(wire.CodeOverloaded, "too many requests for statistics are queued")
+	}
+}
+
+// Run answers the queued requests until ctx ends.
+func (s *Surveyor) Run(ctx context.Context) error {
+	var g errgroup.Group
+	g.SetLimit(maxServed)
+	for {
+		select {
+		case req := <-s.requests:
+			g.Go(func() error {
+				req.Reply(s.answerTopic(ctx, req.topic))
+				return nil
+			})
+		case <-ctx.Done():
+			return g.Wait()
+		}
+	}
+}
+
+// answerTopic returns this node's encoded answer. An empty one counts as no answer.
+func (s *Surveyor) answerTopic(ctx context.Context, t topic) []byte {
+	var answer any
+	switch t {
+	case topicTraffic:
+		answer = s.localTraffic()
+	case topicHotKeys:
+		server := s.opts.Server()
+		answer = server.HotKeys.Hottest(server.Now().UnixMilli(), maxEntries)
+	case topicBigKeys:
+		answer = s.localLargestKeys(ctx)
+	case topicSlowLog:
+		answer = s.localSlowCommands()
+	default:
+		return nil
+	}
+	encoded, _ := json.Marshal(answer) // plain values cannot fail
+	return encoded
+}
+
+// answer is what one member has reported.
+type answer[T any] struct {
+	node  string
+	value T
+}
+
+// survey asks all members at once. It returns their answers in the order of their names, and the
+// names of the others. Members that are known to be down, or too old, are not waited for.
+func survey[T any](ctx context.Context, s *Surveyor, t topic) (answers []answer[T], unanswered []string, err error) {
+	m := s.opts.Mesh
+	v := m.View()
+	if v.Ring == nil {
+		return nil, nil, m.LoadingError()
+	}
+	others := slices.DeleteFunc(m.Others(v.Ring), func(name string) bool {
+		return !m.Up(v, name) || !m.Peers.Speaks(name, versionWorkload)
+	})
+	own := make(chan []byte, 1)
+	go func() { own <- s.answerTopic(ctx, t) }()
+	encoded := m.Ask(ctx, others, wire.KindWorkload, []byte(t), mesh.AskTimeout)
+	encoded[m.Self] = <-own
+	for _, name := range slices.Sorted(slices.Values(v.Ring.Names())) {
+		a := answer[T]{node: name}
+		if json.Unmarshal(encoded[name], &a.value) == nil {
+			answers = append(answers, a)
+		} else {
+			unanswered = append(unanswered, name)
+		}
+	}
+	return answers, unanswered, nil
+}
