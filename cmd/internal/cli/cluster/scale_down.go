@@ -15,9 +15,14 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 )
 
-// maxObstacleTime is how long scale-down waits for a node that is down or does not answer. It is
-// enough for a pod to restart.
-const maxObstacleTime = time.Minute
+const (
+	// maxObstacleTime is how long scale-down waits for a node that is down or does not answer. It
+	// is enough for a pod to restart.
+	maxObstacleTime = time.Minute
+	// quietObstacleTime is how long it says nothing of that: a node that has just left may look
+	// down for a moment.
+	quietObstacleTime = 3 * time.Second
+)
 
 // scaleDownCommand is the hook of the Helm chart. It keeps no state: each round compares the
 // members with the wanted replicas, so it can be interrupted and run again at any time.
@@ -151,7 +156,7 @@ func (d scaleDown) run(ctx context.Context, until time.Time) error {
 		if !time.Now().Before(until) {
 			return fmt.Errorf("not done in time, run this again: still %s", state)
 		}
-		if state != said {
+		if state != said && (err == nil || time.Since(unobstructed) > quietObstacleTime) {
 			said = state
 			fmt.Fprintln(d.out, state)
 		}
