@@ -34,7 +34,7 @@ type space struct {
 	logger  *slog.Logger
 	waiters atomic.Int32 // writes that wait for space
 	free    atomic.Uint64
-	size    atomic.Uint64                 // of the file system
+	usage   atomic.Pointer[vfs.DiskUsage] // the last that the file system has reported
 	full    atomic.Pointer[DiskFullError] // nil while there is space
 
 	tableSizes
@@ -69,7 +69,7 @@ func (w *space) available() (free uint64, known bool) {
 		}
 		return 0, false
 	}
-	w.size.Store(usage.TotalBytes)
+	w.usage.Store(&usage)
 	w.free.Store(usage.AvailBytes + w.reserve.held.Load())
 	return usage.AvailBytes, true
 }

@@ -246,9 +246,14 @@ func (s *Store) SyncPending() time.Duration {
 	return 0
 }
 
-// DiskSpace returns the free bytes of the file system, the reserve included, and its size; both are
-// 0 if it does not report them. Like SyncPending, it does not ask Pebble.
-func (s *Store) DiskSpace() (free, size uint64) { return s.space.free.Load(), s.space.size.Load() }
+// DiskSpace returns the free bytes and the size of the file system, as df does: the reserve counts
+// as used. Both are 0 if they are not known. Like SyncPending, it does not ask Pebble.
+func (s *Store) DiskSpace() (free, size uint64) {
+	if usage := s.space.usage.Load(); usage != nil {
+		return usage.AvailBytes, usage.TotalBytes
+	}
+	return 0, 0
+}
 
 // Metrics returns the store's numbers; it takes some microseconds. After Close
 // it returns the zero Metrics.
