@@ -57,15 +57,20 @@ const (
 func startSmallDisk(t *testing.T, nodes int, args ...string) *labCluster {
 	t.Helper()
 	c := newLab(t, nodes, args...)
-	s := c.n(nodes)
-	if err := os.Mkdir(s.dataDir(), 0o700); err != nil {
-		t.Fatal(err)
-	}
-	if err := s.on.MountTmpfs(s.dataDir(), diskSize); err != nil {
-		t.Fatal(err)
-	}
+	c.n(nodes).mountSmallDisk()
 	c.found()
 	return c
+}
+
+// mountSmallDisk gives a lab's node a disk of diskSize, before its first start.
+func (s *server) mountSmallDisk() {
+	s.t.Helper()
+	if err := os.Mkdir(s.dataDir(), 0o700); err != nil {
+		s.t.Fatal(err)
+	}
+	if err := s.on.MountTmpfs(s.dataDir(), diskSize); err != nil {
+		s.t.Fatal(err)
+	}
 }
 
 // fill fills the node's disk until leave bytes are free, and returns the filler file.
