@@ -83,6 +83,8 @@ func (o operator) History(context.Context) (any, error) {
 	return []any{proto.Map{"id", "e1", "time", int64(1)}}, nil
 }
 
+func (o operator) Ring(context.Context) (any, error) { return []any{}, nil }
+
 func (o operator) Backups(context.Context) (any, error) { return proto.Map{"count", 0}, nil }
 
 func (o operator) Peek(_ context.Context, q Peek) (any, error) {

@@ -25,6 +25,7 @@ type Operator interface {
 	Status(context.Context) (any, error)
 	Settled(context.Context) (any, error)
 	History(context.Context) (any, error)
+	Ring(context.Context) (any, error)
 	// Explain tells where a key is, or one field of a collection, unless field is nil.
 	Explain(ctx context.Context, key wire.Key, field []byte) (any, error)
 	// Peek compares the copies of a key, and returns a page of its value.

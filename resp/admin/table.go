@@ -322,6 +322,14 @@ func (a *Admin) Commands() []dispatch.Command {
 		},
 		{
 			Spec: spec.Spec{
+				Name: "dcluster|ring", Group: "cluster", Since: spec.Own, Arity: 2,
+				Flags: "loading stale", ACL: "admin dangerous",
+				Summary: "List the slots' owners and pending owners", Cost: spec.Local,
+			},
+			Run: askNode(a.opts.Node.Ring),
+		},
+		{
+			Spec: spec.Spec{
 				Name: "dcluster|backups", Group: "cluster", Since: spec.Own, Arity: 2,
 				Flags: "loading stale", ACL: "admin dangerous",
 				Summary: "Show the last backup, the next, and failures", Cost: spec.Local,

@@ -91,6 +91,7 @@ func (c cluster) Info() []admin.Section                    { return c.n.metrics.
 func (c cluster) Status(ctx context.Context) (any, error)  { return c.n.status.Cluster(ctx) }
 func (c cluster) Settled(ctx context.Context) (any, error) { return c.n.status.Settled(ctx) }
 func (c cluster) History(ctx context.Context) (any, error) { return c.n.status.History(ctx) }
+func (c cluster) Ring(ctx context.Context) (any, error)    { return c.n.status.Ring(ctx) }
 
 func (c cluster) Init(ctx context.Context) (any, error) { return c.n.membership.Init(ctx) }
 func (c cluster) Change(ctx context.Context, change gossip.Change) error {

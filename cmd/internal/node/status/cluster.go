@@ -78,11 +78,10 @@ func sharesOf(r *ring.Ring) map[string]share {
 	all := map[string]share{}
 	for _, s := range r.Ranges() {
 		p := s.Preference
+		owners, pending := splitOwners(p)
 		for _, name := range p.Owners {
 			of := all[name]
-			if len(p.Groups) > 0 && !slices.Contains(p.Groups[0].Owners, name) {
-				of.pending += s.Range.Len()
-			} else {
+			if slices.Contains(owners, name) {
 				of.owned += s.Range.Len()
 			}
 			if of.with == nil {
@@ -95,7 +94,7 @@ func sharesOf(r *ring.Ring) map[string]share {
 			}
 			all[name] = of
 		}
-		for _, name := range p.Pending {
+		for _, name := range pending {
 			of := all[name]
 			of.pending += s.Range.Len()
 			all[name] = of
