@@ -49,7 +49,8 @@ var lines = [][]string{
 	// A node: its wiring, and the parts that only a whole node needs.
 	{"cmd/internal/node"},
 	{"cmd/internal/node/console"},
-	{"cmd/internal/node/console/access", "cmd/internal/node/console/frame"},
+	{"cmd/internal/node/console/keys", "cmd/internal/node/console/operations", "cmd/internal/node/console/overview"},
+	{"cmd/internal/node/console/access", "cmd/internal/node/console/frame", "cmd/internal/node/console/ringchart"},
 	{"cmd/internal/node/metrics", "cmd/internal/node/workload"},
 	{"cmd/internal/node/status"},
 	{"cmd/internal/node/users"},
@@ -129,7 +130,7 @@ var outside = []string{"cmd/internal/blackbox", "cmd/internal/layers", "cmd/inte
 
 // pure packages do no I/O and start no goroutine.
 var pure = []string{
-	"cmd/internal/node/backups/policy", "cmd/internal/node/status/report",
+	"cmd/internal/node/backups/policy", "cmd/internal/node/console/ringchart", "cmd/internal/node/status/report",
 	"coordinator/command/geo", "coordinator/command/hyperloglog", "coordinator/command/rdb", "coordinator/command/spec",
 	"coordinator/command/stream", "coordinator/txn/leadership", "coordinator/txn/locktable", "coordinator/waitq",
 	"resp/acl", "resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "resp/proto", "resp/scriptstore",

@@ -3,8 +3,11 @@ package console
 import (
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"net/http"
+	"net/netip"
+	"net/url"
 	"slices"
 	"time"
 
@@ -14,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/console/frame"
 	"github.com/dynaring/dynaring/cmd/internal/node/console/keys"
 	"github.com/dynaring/dynaring/cmd/internal/node/console/operations"
+	"github.com/dynaring/dynaring/cmd/internal/node/console/overview"
 	"github.com/dynaring/dynaring/resp/login"
 )
 
@@ -27,6 +31,7 @@ const waitingRefresh = 2 * time.Second
 // newPages returns all pages, in the order of the menu.
 func newPages() []frame.Page {
 	return slices.Concat(
+		overview.Pages(),
 		keys.Pages(),
 		operations.Pages(),
 	)
@@ -69,6 +74,18 @@ func New(o Options) *Console {
 	mux.HandleFunc("POST /login", c.submitLogin)
 	c.handler = http.NewCrossOriginProtection().Handler(mux)
 	return c
+}
+
+// URL returns the address at which a browser on the node's machine finds the console of an HTTP port.
+func URL(httpAddr string, secure bool) string {
+	u := url.URL{Scheme: "http", Host: httpAddr, Path: "/"}
+	if secure {
+		u.Scheme = "https"
+	}
+	if addr, err := netip.ParseAddrPort(httpAddr); err == nil && addr.Addr().IsUnspecified() {
+		u.Host = fmt.Sprintf("localhost:%d", addr.Port())
+	}
+	return u.String()
 }
 
 // ServeHTTP implements [http.Handler].

@@ -1,0 +1,7 @@
+// Package overview is the console's first page: whether all is well and what to do, the ring as a
+// picture, the cluster's rate and latency, and the nodes.
+//
+// Its findings are those of `dynaring cluster status`, from package report. It must never judge
+// the cluster by rules of its own, and never ask the cluster more often because more consoles are
+// open.
+package overview

@@ -1,0 +1,106 @@
+package overview
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/console/ringchart"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+)
+
+const (
+	// colours is how many classes, from c0 on, overview.css has for nodes.
+	colours = 10
+	// maxLabelLength is how many characters of a name fit beside the ring.
+	maxLabelLength = 13
+)
+
+// node is a member, as the ring and the table show it.
+type node struct {
+	report.Node
+	Self    bool
+	Console string // the URL of its console; "": it has none, or it is this node
+	Percent int64  // of the slots that it takes over, how many it has
+	Colour  int
+	Shape   ringchart.Shape
+}
+
+// newNodes returns the members by zone and name.
+func newNodes(s report.Status) []node {
+	var nodes []node
+	for i, n := range s.Nodes() {
+		m := s.Members[i]
+		next := node{Node: n, Self: n.Name == s.About.Text("self"), Percent: 100 * m.Number("pulled") / max(n.Incoming, 1)}
+		if addr := m.Text("http-addr"); addr != "" && !next.Self {
+			next.Console = "//" + addr + "/"
+		}
+		nodes = append(nodes, next)
+	}
+	slices.SortFunc(nodes, func(a, b node) int { return cmp.Or(compareNames(a.Zone, b.Zone), compareNames(a.Name, b.Name)) })
+	return nodes
+}
+
+// compareNames sorts a final number by its value: n2 comes before n10.
+func compareNames(a, b string) int {
+	const digits = "0123456789"
+	return cmp.Or(
+		strings.Compare(strings.TrimRight(a, digits), strings.TrimRight(b, digits)),
+		cmp.Compare(len(a), len(b)), strings.Compare(a, b),
+	)
+}
+
+// assignColours gives each node a colour. If there are too few colours, and several zones, the nodes
+// of a zone share one.
+func assignColours(nodes []node) (byZone bool) {
+	byZone = len(nodes) > colours && nodes[0].Zone != nodes[len(nodes)-1].Zone
+	next := 0
+	for i := range nodes {
+		if i > 0 && (!byZone || nodes[i].Zone != nodes[i-1].Zone) {
+			next++
+		}
+		nodes[i].Colour = next % colours
+	}
+	return byZone
+}
+
+// Tone returns the CSS class of the node's state.
+func (n node) Tone() string {
+	switch n.State {
+	case "up":
+		return "ok"
+	case "joining", "leaving", "starting", "stopping":
+		return "warn"
+	}
+	return "bad"
+}
+
+// ShortName returns the name for the ring. It keeps both ends, as either may tell nodes apart.
+func (n node) ShortName() string {
+	name := []rune(n.Name)
+	if len(name) <= maxLabelLength {
+		return n.Name
+	}
+	const kept = maxLabelLength / 2
+	return string(name[:kept]) + "…" + string(name[len(name)-kept:])
+}
+
+// Remarks returns what the ring says beside the name: nothing if all is well with the node.
+func (n node) Remarks() (remarks []string) {
+	switch {
+	case n.Incoming > 0 && !n.Down && n.State == "up":
+		remarks = append(remarks, fmt.Sprintf("receiving %d%%", n.Percent))
+	case n.State == "joining":
+		remarks = append(remarks, fmt.Sprintf("joining %d%%", n.Percent))
+	case n.State != "up":
+		remarks = append(remarks, n.State)
+	}
+	switch {
+	case n.HintsWaiting == 1:
+		remarks = append(remarks, "1 hint")
+	case n.HintsWaiting > 1:
+		remarks = append(remarks, formatShort(float64(n.HintsWaiting))+" hints")
+	}
+	return remarks
+}

@@ -1,0 +1,85 @@
+package overview
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/console/ringchart"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+)
+
+// maxOpenFindings is how many findings are shown before the rest is folded away, so that the ring
+// stays in sight.
+const maxOpenFindings = 4
+
+// view is the data of overview.html.
+type view struct {
+	Tone             string // a CSS class: ok, warn or bad
+	Verdict, Summary string
+	Findings, Folded report.Findings
+	Notes            []string
+
+	N, R, W int64
+	Totals  totals
+
+	Nodes  []node // by zone and name, as around the ring
+	Ring   ringchart.Chart
+	Charts []lineChart
+}
+
+// totals are sums over the nodes that have answered.
+type totals struct {
+	Up                         int
+	Incoming, Hints, DiskBytes int64
+	Zones, ColouredByZone      bool
+}
+
+var tones = map[report.Severity]string{report.Healthy: "ok", report.Converging: "warn", report.ActionNeeded: "bad"}
+
+func newView(s report.Status, ranges []ringchart.Range, samples []sample) *view {
+	s.Connection = connectionFlags(s)
+	found := s.Findings()
+	open := min(len(found), maxOpenFindings)
+	v := &view{
+		Tone: tones[found.Severity()], Verdict: found.Verdict(), Findings: found[:open], Folded: found[open:], Notes: s.Notes(),
+		N: s.About.Number("n"), R: s.About.Number("r"), W: s.About.Number("w"),
+		Nodes: newNodes(s), Charts: []lineChart{rateChart(samples), latencyChart(samples)},
+	}
+	if len(found) == 0 {
+		v.Summary = strings.TrimPrefix(s.Headline(found), v.Verdict+": ")
+	}
+	members := make([]ringchart.Node, len(v.Nodes))
+	for i, n := range v.Nodes {
+		members[i] = ringchart.Node{Name: n.Name, Zone: n.Zone, Received: float64(n.Percent) / 100}
+		v.Totals.add(n)
+	}
+	v.Ring = ringchart.New(members, ranges)
+	v.Totals.ColouredByZone = assignColours(v.Nodes)
+	for i := range v.Nodes {
+		v.Nodes[i].Shape = v.Ring.Nodes[i]
+	}
+	return v
+}
+
+func (t *totals) add(n node) {
+	if !n.Down {
+		t.Up++
+	}
+	t.Incoming += n.Incoming
+	t.Hints += n.HintsWaiting
+	t.DiskBytes += max(n.DiskBytes, 0)
+	t.Zones = t.Zones || n.Zone != ""
+}
+
+// connectionFlags returns the flags by which a suggested command reaches the node that has answered.
+func connectionFlags(s report.Status) string {
+	i := slices.IndexFunc(s.Members, func(m report.Record) bool { return m.Text("name") == s.About.Text("self") })
+	switch {
+	case i < 0:
+		return ""
+	case s.Members[i].Text("addr") == "":
+		return fmt.Sprintf(" -a %s --tls", s.Members[i].Text("tls-addr"))
+	}
+	return " -a " + s.Members[i].Text("addr")
+}
