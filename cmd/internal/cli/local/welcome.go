@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/console"
 )
 
 // printWelcome says how to connect and what to try. needsUser means that the default user may not
@@ -52,11 +53,12 @@ Clients of Sentinel find a node at %s:
   %s SENTINEL GET-MASTER-ADDR-BY-NAME %s
 `, strings.Join(sentinels, ", "), client(sentinels[0]), cli.ShellQuote(first.SentinelNames[0]))
 	fmt.Fprintf(&b, `
+Open the console: %s
 See how it is:    %s cluster status -a %s
 What nodes log:   tail -f %s
 Add a node:       %s
 Ctrl-C stops the cluster.
 
-`, os.Args[0], first.MainAddr()+ourFlags, cli.ShellQuote(filepath.Join(o.dir, first.Name+".log")), o.child(added).manualCommand)
+`, console.URL(first.HTTPAddr, first.HTTPAuth && o.tls), os.Args[0], first.MainAddr()+ourFlags, cli.ShellQuote(filepath.Join(o.dir, first.Name+".log")), o.child(added).manualCommand)
 	fmt.Fprint(a.Stdout, b.String())
 }

@@ -45,7 +45,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.StringVar(&c.ClusterAddr, "cluster-addr", "", "`HOST:PORT` for cluster-aware clients: the node is one member\nof a Redis Cluster (default: --addr's port + 3000)")
 	fs.StringVar(&c.PeerAddr, "peer-addr", "", "`HOST:PORT` for the other nodes (default: --addr's port + 10000)")
 	fs.StringVar(&c.GossipAddr, "gossip-addr", "", "`HOST:PORT` for membership, TCP and UDP\n(default: --addr's port + 1000)")
-	fs.StringVar(&c.HTTPAddr, "http-addr", "", "`HOST:PORT` for metrics and health, or off\n(default: --addr's port + 2000)")
+	fs.StringVar(&c.HTTPAddr, "http-addr", "", "`HOST:PORT` for the console, metrics and health, or off\n(default: --addr's port + 2000)")
 	fs.Var(addresses{&c.SentinelAddr, &c.SentinelAlso}, "sentinel-addr", "`HOST:PORT,…` for clients that ask a Sentinel for their server")
 	fs.Var((*list)(&c.SentinelNames), "sentinel-name", "`NAME,…` of the master, as clients of Sentinel have it\n(default: mymaster)")
 	fs.StringVar(&c.AdvertiseHost, "advertise-host", "", "`HOST` the host that other nodes connect to (default: --addr's host)")

@@ -57,7 +57,7 @@ type Config struct {
 
 	PeerAddr      string // internal protocol; default: Addr's port + 10000
 	GossipAddr    string // memberlist, TCP and UDP; default: Addr's port + 1000
-	HTTPAddr      string // metrics and health, or "off"; default: Addr's port + 2000
+	HTTPAddr      string // the console, metrics and health, or "off"; default: Addr's port + 2000
 	UnixSocket    string // path of a socket for clients on this machine, plain view; "": none
 	AdvertiseHost string // host that other nodes and clients are told to connect to; default: Addr's host
 
