@@ -38,6 +38,9 @@ type Options struct {
 
 	Feed dispatch.ChangeFeed // required
 
+	// NotJoined returns the error for clients while the node is not a member; nil: route.ErrLoading.
+	NotJoined func() error
+
 	// Users is the cluster's table of users; nil: a table of this server alone, in memory.
 	Users dispatch.UserTable
 	// ACLFile is what ACL LOAD and ACL SAVE use; nil: there is none.

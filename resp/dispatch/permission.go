@@ -46,6 +46,9 @@ func (c *Caller) Authorize(r *Command, args [][]byte) error {
 	case !ss.Authenticated:
 		return errNoAuth
 	case ss.Users.State == login.Unjoined && !servedWhileUnjoined(r):
+		if c.Server.NotJoined != nil {
+			return c.Server.NotJoined()
+		}
 		return route.ErrLoading
 	case ss.Users.State == login.Loading && !servedWhileLoading(r):
 		return login.ErrLoading

@@ -27,6 +27,8 @@ type Server struct {
 	Log     *slog.Logger
 	Now     func() time.Time // the wall clock
 
+	NotJoined func() error // says what the node waits for; nil: route.ErrLoading does
+
 	// Configuration.
 	Table           *Table
 	CurrentSettings *atomic.Pointer[Settings] // see Settings

@@ -105,11 +105,13 @@ func (s *seedFinder) askSeeds(ctx context.Context) error {
 		if err := s.checkMisconfigured(states); err != nil {
 			return err
 		}
-		// A round without errors has met no member, not even one of a release that ignores our votes.
-		if len(s.g.opts.FirstNodes) > 0 && err == nil && s.nameTakenSince.IsZero() {
-			if s.notFounded = s.founder.foundByItself(ctx); errors.As(s.notFounded, &end) {
+		// The round has met no member, not even one of a release that ignores our votes.
+		if noMember := err == nil && s.nameTakenSince.IsZero(); noMember && len(s.g.opts.FirstNodes) > 0 {
+			s.notFounded = s.founder.foundByItself(ctx)
+			if errors.As(s.notFounded, &end) {
 				return end.error
-			} else if s.notFounded == nil {
+			}
+			if s.g.View().Ring != nil {
 				continue
 			}
 		}
@@ -272,8 +274,7 @@ func (s *seedFinder) describe(states []seedResult, err error) string {
 		seen = []string{"nobody else"}
 	}
 	if s.notFounded != nil {
-		return fmt.Sprintf("%s is new, and waits for its cluster (%s): %v. Asked so far: %s",
-			self.Name, firstNodesFlag(s.g.opts.FirstNodes), s.notFounded, strings.Join(seen, ", "))
+		return s.g.describeFirstNodes(fmt.Sprintf("%v. Asked so far: %s", s.notFounded, strings.Join(seen, ", ")))
 	}
 	return fmt.Sprintf("%s is new, and joins its cluster as soon as a member answers. Asked so far: %s."+
 		howToFound+"%s", self.Name, strings.Join(seen, ", "), target)
@@ -282,10 +283,18 @@ func (s *seedFinder) describe(states []seedResult, err error) string {
 // Waiting says what a new node waits for, and what can be done about it; "" once it is
 // a member.
 func (g *Gossip) Waiting() string {
-	if text := g.waiting.Load(); text != nil && g.View().Ring == nil {
+	switch text := g.waiting.Load(); {
+	case g.View().Ring != nil:
+	case text != nil:
 		return *text
+	case len(g.opts.FirstNodes) > 0:
+		return g.describeFirstNodes("it has not heard from them yet")
 	}
 	return ""
+}
+
+func (g *Gossip) describeFirstNodes(why string) string {
+	return fmt.Sprintf("%s is new, and waits for its cluster (%s): %s", g.opts.Self.Name, firstNodesFlag(g.opts.FirstNodes), why)
 }
 
 // diagnose finds out why the node at an address could not be asked.

@@ -31,12 +31,16 @@ func (n *Node) newServer() (*resp.Server, error) {
 	}
 	n.admin = a
 	n.userFile = userfile.New(userfile.Options{Source: n.cfg.Users, Table: n.users, Parser: n.aclParser, Logger: n.log.With("part", "users")})
+	var notJoined func() error
+	if len(n.cfg.FirstNodes) > 0 { // otherwise clients are told to run cluster init
+		notJoined = n.mesh.LoadingError
+	}
 	return resp.New(resp.Options{
 		Backend: n.coordinator, Users: n.users, ACLFile: n.userFile, Cluster: cluster{n}, Feed: n.feed, Commands: a.Commands(), Settings: a.Settings(),
 		MaxClients: n.maxClients, MaxKey: int(n.cfg.MaxKey), Databases: n.cfg.Databases, ScriptMemory: config.ScriptMemory(n.cfg.CacheBytes),
 		OnDisk: n.cfg.Durability != storage.Interval.String(), AllOnDisk: n.cfg.Durability == storage.Always.String(),
 		TempFile: func() (output.TempFile, error) { return n.store.TempFile() },
-		Renames:  n.cfg.Renames, Dial: n.deps.Dial, Now: n.deps.Now, Logger: log, Panics: n.panics, KeyRate: n.workload.KeyRate,
+		Renames:  n.cfg.Renames, Dial: n.deps.Dial, Now: n.deps.Now, Logger: log, Panics: n.panics, NotJoined: notJoined, KeyRate: n.workload.KeyRate,
 	})
 }
 
