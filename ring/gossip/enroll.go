@@ -211,6 +211,10 @@ func (loop *stateLoop) joinOffered() error {
 	if loop.offer.Cluster() == 0 {
 		return errNoAnswer
 	}
+	if former := loop.g.opts.FormerCluster; former != 0 && former != loop.offer.Cluster() {
+		return fatal{fmt.Errorf("%w: the data directory is left over from the cluster %016x, and --join leads to %016x: start this node with an empty --data-dir",
+			ring.ErrForeignCluster, former, loop.offer.Cluster())}
+	}
 	r, err := loop.rings.Replay(loop.offer)
 	if err != nil {
 		return fatal{fmt.Errorf("the cluster is not one that this program can join: %w", err)}

@@ -235,3 +235,16 @@ func TestUnjoinForgetsFirstMembers(t *testing.T) {
 		copied.stop()
 	})
 }
+
+func TestLeftoverJoinsNoOtherCluster(t *testing.T) {
+	t.Parallel()
+	inBubble(t, func(b *bubble) {
+		n1, o := b.start(1, b.options(1)), b.options(2, 1)
+		n1.mustJoin()
+		o.FormerCluster = n1.View().History.Cluster() + 1
+		if err := b.start(2, o).fails(); !errors.Is(err, ring.ErrForeignCluster) {
+			t.Errorf("got %v", err)
+		}
+		n1.stop()
+	})
+}

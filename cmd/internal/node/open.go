@@ -96,7 +96,8 @@ func (n *Node) openStore(ctx context.Context) error {
 	addr := n.ports.Main()
 	startup, err := identity.CheckStartup(ctx, identity.CheckOptions{
 		Storage: o, Addr: addr, PeerAddr: n.ports.Advertised(n.ports.Peer), Lock: n.hostLock,
-		PeerOptions: n.peerOptions, AnswerClients: n.answerLoading, Logger: n.log,
+		RejoinAfterLeave: len(n.cfg.FirstNodes) > 0,
+		PeerOptions:      n.peerOptions, AnswerClients: n.answerLoading, Logger: n.log,
 	})
 	if err != nil {
 		return err
@@ -240,22 +241,22 @@ func (n *Node) newGossip() (*gossip.Gossip, error) {
 	if err != nil {
 		return nil, err
 	}
-	firstNodes, err := identity.FirstNodes(n.store, n.cfg.FirstNodes)
+	firstNodes, formerCluster, err := identity.FirstNodes(n.store, n.cfg.FirstNodes)
 	if err != nil {
 		return nil, err
 	}
 	o := gossip.Options{
-		Self:       n.meta(),
-		Seeds:      seeds,
-		FirstNodes: firstNodes,
-		Alone:      n.cfg.GossipIsLocal(),
-		Weight:     n.cfg.Weight,
-		Zone:       n.cfg.Zone,
-		Want:       n.cfg.RingConfig(),
+		Self:   n.meta(),
+		Seeds:  seeds,
+		Alone:  n.cfg.GossipIsLocal(),
+		Weight: n.cfg.Weight,
+		Zone:   n.cfg.Zone,
+		Want:   n.cfg.RingConfig(),
 		Explicit: gossip.Explicit{
 			N: n.cfg.Explicit["n"], Placement: n.cfg.Explicit["placement"],
 			Partitions: n.cfg.Explicit["partitions"], Weight: n.cfg.Explicit["weight"], Zone: n.cfg.Explicit["zone"],
 		},
+		FirstNodes: firstNodes, FormerCluster: formerCluster,
 		MaxPreauth: config.PreauthFiles(n.deps.OpenFiles),
 		Left:       n.mesh.Peers.Left, CheckCompatible: n.gate.CheckCompatible, RequiredVersion: n.gate.RequiredVersion, RequiredVersionRaised: n.gate.Raised(),
 		Bind: n.cfg.GossipAddr, Store: n.store, Clock: n.clock, Logger: n.log.With("part", "gossip"),

@@ -19,9 +19,19 @@ import (
 // Run serves until ctx ends or a client sends SHUTDOWN, then stops cleanly: it finishes the
 // requests in flight, notifies its peers, and leaves a data directory that needs no recovery.
 // It returns nil after a clean stop. A node that has left the cluster stops too, with a
-// *gossip.RemovedError. A node whose data directory is gone stops serving at once, but Run
-// returns only when ctx ends.
-func (n *Node) Run(ctx context.Context) (err error) {
+// *gossip.RemovedError. A node whose data directory is gone, or that has left and has first
+// nodes, stops serving at once, but Run returns only when ctx ends.
+func (n *Node) Run(ctx context.Context) error {
+	err := n.runParts(ctx)
+	if !n.outlastsLeave(err) {
+		return err
+	}
+	n.awaitStopAfterLeave(ctx)
+	return nil
+}
+
+// runParts runs the node's parts until one of them fails, or the node is told to stop.
+func (n *Node) runParts(ctx context.Context) (err error) {
 	defer n.resp.CloseHeldSockets()
 	probes := newStack() // outlasts all other parts, so that /ready can say why the node stops
 	defer func() { err = errors.Join(err, probes.stop()) }()
@@ -52,7 +62,7 @@ func (n *Node) Run(ctx context.Context) (err error) {
 	}
 	n.phase.Stopping.Store(true)
 	gone := errors.Is(err, storage.ErrGone)
-	if !identity.NeedsRestart(err) && !gone {
+	if !identity.NeedsRestart(err) && !gone && !n.outlastsLeave(err) {
 		n.deps.Notify(daemon.SdNotifyStopping)
 	}
 	if !errors.Is(err, storage.ErrFailed) {

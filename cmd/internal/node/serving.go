@@ -2,6 +2,7 @@ package node
 
 import (
 	"context"
+	"errors"
 	"net"
 	"slices"
 	"sync"
@@ -13,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/topology"
+	"github.com/dynaring/dynaring/ring/gossip"
 )
 
 // This file orders the start and the end of client service.
@@ -129,4 +131,29 @@ func (n *Node) refuseClients(ctx context.Context, why error) {
 	}
 	servers.Wait()
 	<-ctx.Done()
+}
+
+// outlastsLeave reports whether the node has left the cluster, and its process must not exit. A
+// node with first nodes rejoins at its next start, and a supervisor would restart it at once.
+func (n *Node) outlastsLeave(why error) bool {
+	var gone *gossip.RemovedError
+	return len(n.cfg.FirstNodes) > 0 && errors.As(why, &gone) && gone.Left()
+}
+
+// leftText is what the log and the probes say of such a node.
+const leftText = "this node has left the cluster, and waits to be stopped. If it is started again, it joins as a new node"
+
+// awaitStopAfterLeave answers only the probes, as healthy but not ready, until ctx ends. All parts
+// have stopped.
+func (n *Node) awaitStopAfterLeave(ctx context.Context) {
+	n.log.Info(leftText)
+	n.deps.Notify("STATUS=" + leftText)
+	if n.ports.HTTP != nil {
+		if ln, err := n.deps.Listen(n.ports.HTTP.Addr().String()); err == nil {
+			defer ln.Close()
+			n.http.ServeLoading(ctx, ln, health.Condition{Node: n.cfg.Name, Status: health.Left, Reason: leftText})
+		}
+	}
+	<-ctx.Done()
+	n.deps.Notify(daemon.SdNotifyStopping)
 }

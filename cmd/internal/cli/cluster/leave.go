@@ -2,12 +2,15 @@ package cluster
 
 import (
 	"context"
+	"encoding/json"
 	"fmt"
 	"net"
+	"net/http"
 	"slices"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/cmd/internal/node/health"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 )
@@ -17,7 +20,7 @@ import (
 const (
 	// stopTime is how long a node that has left may take to stop.
 	stopTime = 10 * time.Second
-	// stopEvery is how often awaitPortsClosed checks whether the node has stopped.
+	// stopEvery is how often awaitStop checks whether the node has stopped.
 	stopEvery = 20 * time.Millisecond
 )
 
@@ -26,7 +29,7 @@ const (
 func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name string, until time.Time) error {
 	fmt.Fprintf(a.Stdout, "%s is leaving: the others take over what it owns\n", name)
 	var last report.Status
-	var ports []string // the node's
+	var leaver report.Record
 	saidDown := false
 	for time.Now().Before(until) {
 		s, err := refetchStatus(ctx, t, last, name)
@@ -35,8 +38,11 @@ func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name str
 		}
 		at := slices.IndexFunc(s.Members, func(m report.Record) bool { return m.Text("name") == name })
 		if at < 0 {
-			awaitPortsClosed(ctx, ports)
-			fmt.Fprintf(a.Stdout, "%s has left and has stopped\n", name)
+			if awaitStop(ctx, leaver) {
+				fmt.Fprintf(a.Stdout, "%s has left, and waits to be stopped: it has --first-nodes, and would join again after a restart\n", name)
+			} else {
+				fmt.Fprintf(a.Stdout, "%s has left and has stopped\n", name)
+			}
 			return nil
 		}
 		m := s.Members[at]
@@ -48,7 +54,7 @@ func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name str
 			fmt.Fprintf(a.Stdout, "%s is down: the others take over what it owned, but it is a member until it is started again and leaves by itself. If it is gone for good: %s\n",
 				name, report.ChangeCommand(t.Args(), "remove "+name))
 		}
-		last, ports = s, portsOf(m)
+		last, leaver = s, m
 		select {
 		case <-time.After(settledEvery):
 		case <-ctx.Done():
@@ -101,23 +107,45 @@ func portsOf(m report.Record) (ports []string) {
 	return ports
 }
 
-// awaitPortsClosed waits until a stopping node's ports refuse connections, as seen from this
-// machine, so that the next program can use them.
-func awaitPortsClosed(ctx context.Context, ports []string) {
+// awaitStop waits until a stopping node's ports refuse connections, as seen from this machine, so
+// that the next program can use them. It returns true if the process stays, to answer probes.
+func awaitStop(ctx context.Context, m report.Record) (stays bool) {
 	ctx, cancel := context.WithTimeout(ctx, stopTime)
 	defer cancel()
-	for _, addr := range ports {
-		for {
-			conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", addr)
-			if err != nil {
-				break
+	for _, addr := range portsOf(m) {
+		for isOpen(ctx, addr) {
+			if addr == m.Text("http-addr") && reportsLeft(ctx, addr) {
+				return true
 			}
-			conn.Close()
 			select {
 			case <-time.After(stopEvery):
 			case <-ctx.Done():
-				return
+				return false
 			}
 		}
 	}
+	return false
+}
+
+func isOpen(ctx context.Context, addr string) bool {
+	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", addr)
+	if err == nil {
+		conn.Close()
+	}
+	return err == nil
+}
+
+// reportsLeft reports whether the node at an HTTP port has left, and waits to be stopped.
+func reportsLeft(ctx context.Context, addr string) bool {
+	request, err := http.NewRequestWithContext(ctx, http.MethodGet, "http://"+addr+"/health", nil)
+	if err != nil {
+		return false
+	}
+	response, err := (&http.Transport{DisableKeepAlives: true}).RoundTrip(request)
+	if err != nil {
+		return false
+	}
+	defer response.Body.Close()
+	var c health.Condition
+	return json.NewDecoder(response.Body).Decode(&c) == nil && c.Status == health.Left
 }

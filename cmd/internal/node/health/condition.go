@@ -51,6 +51,9 @@ const (
 	conditionLeaving      = "leaving"
 )
 
+// Left is the Condition.Status of a node that has left the cluster, and waits to be stopped.
+const Left = "left"
+
 // Phase records whether a node has begun to serve clients, and whether it is stopping.
 type Phase struct{ Serving, Stopping atomic.Bool }
 

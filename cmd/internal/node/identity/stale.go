@@ -57,13 +57,17 @@ func Seeds(store *storage.Store, join []string) ([]string, error) {
 	return slices.Compact(seeds), nil
 }
 
-// FirstNodes returns the nodes with which this one may found a cluster by itself: none for a stale
-// copy, which knows a cluster and can only rejoin it.
-func FirstNodes(store *storage.Store, names []string) ([]string, error) {
-	if stale, err := HasStaleData(store); err != nil || stale {
-		return nil, err
+// FirstNodes returns the nodes with which this one may found a cluster by itself. A stale copy gets
+// none, but the cluster that it knows: it must only rejoin that, as no operator watches.
+func FirstNodes(store *storage.Store, names []string) (_ []string, formerCluster uint64, _ error) {
+	if stale, err := HasStaleData(store); err != nil || !stale || len(names) == 0 {
+		return names, 0, err
 	}
-	return names, nil
+	members, _ := gossip.StoredMembers(store) // if they are damaged, any cluster will do
+	for _, m := range members {
+		formerCluster = m.Cluster
+	}
+	return nil, formerCluster, nil
 }
 
 // storedAddrs returns the gossip addresses of the members that a directory remembers.

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/fencing"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/storage"
@@ -27,6 +28,9 @@ type CheckOptions struct {
 	Storage        storage.Options // of the data directory
 	Addr, PeerAddr string          // where clients and other nodes reach this process
 	Lock           *HostLock
+	// RejoinAfterLeave treats the directory of a node that has left the cluster as a stale copy, so
+	// that it joins as a new node. Such a node has handed over all that it had.
+	RejoinAfterLeave bool
 	// PeerOptions returns the options for connecting to other nodes as self.
 	PeerOptions func(self peer.Identity) peer.Options
 	// AnswerClients tells clients that the member name is loading, until ctx ends. It is called
@@ -56,6 +60,7 @@ type dirState struct {
 	record fencing.Record
 	was    gossip.Meta       // its addresses at the last run
 	others map[string]string // the other members' peer addresses, by name
+	left   bool              // the member has left the cluster
 	old    bool              // the last start ended with an OutdatedError
 }
 
@@ -71,6 +76,10 @@ func CheckStartup(ctx context.Context, o CheckOptions) (Startup, error) {
 	})
 	if s.Name = dir.self.Name; err != nil || s.Name == "" {
 		return s, nil // storage.Open says what is wrong with a directory
+	}
+	if s.Stale = dir.left && o.RejoinAfterLeave; s.Stale {
+		o.Logger.Info("this node had left the cluster: dropping its old data, and joining as a new node", "name", s.Name)
+		return s, nil
 	}
 	c := &check{opt: o, name: s.Name, alone: len(dir.others) == 0, ctx: ctx, began: time.Now()}
 	defer c.end()
@@ -138,6 +147,7 @@ func readDirState(v storage.View) (dirState, error) {
 	}
 	dir.old = len(last) > 0 && bytes.Equal(last, dir.record.Encode())
 	dir.self = peer.Identity{Cluster: h.Cluster(), Name: joinedAs(h, actor.ID), Actor: actor.ID}
+	dir.left = hasLeft(h, actor.ID)
 	dir.was = members[dir.self.Name]
 	for name, m := range members {
 		if name != dir.self.Name && m.PeerAddr != "" {
@@ -145,6 +155,19 @@ func readDirState(v storage.View) (dirState, error) {
 		}
 	}
 	return dir, nil
+}
+
+// hasLeft reports whether an actor has left the cluster, rather than been removed by another member.
+func hasLeft(h *ring.History, actor uint64) bool {
+	if !slices.ContainsFunc(h.Events(), func(e ring.Event) bool { return e.Kind == ring.Remove && e.By == actor }) {
+		return false // nearly always, which saves a replay
+	}
+	r, err := ring.Replay(h)
+	if err != nil {
+		return false
+	}
+	gone, ok := r.Removed(actor)
+	return ok && gone.By == gone.Name
 }
 
 // errAsked closes a connection once the member has answered the claim.
