@@ -68,7 +68,7 @@ func TestDebian(t *testing.T) {
 
 	t.Log("upgrade")
 	m.want("apt-get install -y /later/*.deb; cmp /etc/dynaring/node.toml /root/node.toml")
-	m.await("REDISCLI_AUTH=second redis-cli INFO server; "+get, "dynaring_version:"+laterVersion+`\r`, "kept")
+	m.await("REDISCLI_AUTH=second redis-cli INFO server; "+get, "dynaring_version:"+laterVersion, "kept")
 
 	t.Log("remove, and install again")
 	m.want("apt-get remove -y dynaring; test ! -e /usr/bin/dynaring; cmp /etc/dynaring/node.toml /root/node.toml")
@@ -137,7 +137,7 @@ func (m *machine) runScript(script string, patterns []string) error {
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND=noninteractive"}
 	out, err := cmd.CombinedOutput()
 	if err == nil {
-		err = matchLines(string(out), patterns)
+		err = matchLines(strings.ReplaceAll(string(out), "\r", ""), patterns)
 	}
 	if err != nil {
 		return fmt.Errorf("%s: %w\n%s", script, err, out)
