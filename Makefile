@@ -119,8 +119,9 @@ test-dist: ## go vet, staticcheck and the quick tests of the module that builds 
 	go -C $(DIST) test -short -vet=off ./...
 
 .PHONY: test-release
-test-release: ## Install, run, upgrade and remove the real .deb in a fresh Debian; as root, with mmdebstrap and systemd-nspawn
-	go -C $(DIST) test -vet=off -count=1 -timeout 1h -v ./...
+test-release: dist ## Run the real image, and install, upgrade and remove the real .deb in a fresh Debian: needs root, mmdebstrap and systemd-nspawn
+	DYNARING_TEST_IMAGE=$$(echo '$(CURDIR)'/dist/*_image_$$(go env GOARCH).tar) \
+	  go -C $(DIST) test -vet=off -count=1 -timeout 1h -v ./...
 
 .PHONY: smoke
 smoke: deps ## Some simulations, and a short run with real processes and clients
