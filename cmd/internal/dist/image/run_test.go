@@ -101,13 +101,15 @@ func TestRunWithoutArguments(t *testing.T) {
 	c := n.Create(t, spec)
 	c.Start(t)
 	awaitCommand(t, c, "dynaring", "probe", "--ready")
-	eventually(t, "protected mode", func() error {
-		err := newClient(t, n, c.Addr()+":6379", "").Ping(t.Context()).Err()
-		if !redis.HasErrorPrefix(err, "DENIED") {
-			return fmt.Errorf("PING from another machine: %v", err)
-		}
-		return nil
-	})
+	conn, err := n.DialContext(t.Context(), "tcp", c.Addr()+":6379")
+	if err != nil {
+		t.Fatal(err)
+	}
+	defer conn.Close()
+	conn.SetDeadline(time.Now().Add(patience))
+	if reply, err := io.ReadAll(conn); !strings.HasPrefix(string(reply), "-DENIED") {
+		t.Errorf("without a password, a client on another machine gets %q, %v", reply, err)
+	}
 	for _, port := range []string{":7379", ":16379"} {
 		if conn, err := n.DialContext(t.Context(), "tcp", c.Addr()+port); err == nil {
 			conn.Close()
