@@ -12,6 +12,7 @@
 //	background             the anti-entropy workers
 //	slottable              the Redis Cluster slot table
 //	health, httpapi        liveness and readiness, and the HTTP port
+//	console                the web console on the HTTP port
 //	status, explain        DCLUSTER STATUS and DEXPLAIN
 //	metrics                Prometheus metrics and INFO
 //

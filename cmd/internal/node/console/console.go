@@ -103,19 +103,23 @@ func (c *Console) newPageHandler(p frame.Page) http.HandlerFunc {
 			c.refuse(w, r, err)
 			return
 		}
-		ctx, cancel := context.WithTimeout(r.Context(), frame.LoadTimeout)
-		defer cancel()
-		var data any
-		if err = loads.Acquire(ctx, 1); err == nil {
-			func() {
-				defer loads.Release(1)
-				client := c.opts.Connect(visitor.Login, r.RemoteAddr)
-				data, err = p.Load(&frame.Request{Context: ctx, Query: r.URL.Query(), Client: client, Databases: c.opts.Databases})
-			}()
-		}
-		user := frame.User{Name: visitor.Login.User.Name(), Anonymous: visitor.Anonymous, HasSession: visitor.HasSession}
+		data, err := c.loadPage(p, loads, r, visitor.Login)
+		user := frame.User{Name: visitor.Login.User.Name(), CanLogIn: visitor.CanLogIn, CanLogOut: visitor.CanLogOut}
 		c.layout.WritePage(w, r, p, user, data, err)
 	}
+}
+
+// loadPage returns a page's data, once loads has room. The response is sent afterwards, so that a
+// browser that does not read holds up nobody.
+func (c *Console) loadPage(p frame.Page, loads *semaphore.Weighted, r *http.Request, l login.Login) (any, error) {
+	ctx, cancel := context.WithTimeout(r.Context(), frame.LoadTimeout)
+	defer cancel()
+	if err := loads.Acquire(ctx, 1); err != nil {
+		return nil, err
+	}
+	defer loads.Release(1)
+	client := c.opts.Connect(l, r.RemoteAddr)
+	return p.Load(&frame.Request{Context: ctx, Query: r.URL.Query(), Client: client, Databases: c.opts.Databases})
 }
 
 // refuse answers a request that the guard has not admitted.

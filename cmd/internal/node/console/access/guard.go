@@ -35,9 +35,9 @@ func New(o Options) *Guard { return &Guard{opts: o} }
 
 // Visitor is who has sent a request.
 type Visitor struct {
-	Login      login.Login
-	Anonymous  bool // has shown no credentials
-	HasSession bool // can log out
+	Login     login.Login
+	CanLogIn  bool // has shown no credentials, and there are users besides the default one
+	CanLogOut bool // has a session
 }
 
 // Identify returns who has sent a request, by the users of this moment.
@@ -51,17 +51,19 @@ func (g *Guard) Identify(r *http.Request) (Visitor, error) {
 		return Visitor{Login: l}, err
 	}
 	if l, ok := g.sessions.resume(tokenOf(r), users, time.Now()); ok {
-		return Visitor{Login: l, HasSession: true}, checkPasswordless(r, l)
+		return Visitor{Login: l, CanLogOut: true}, checkPasswordless(r, l)
 	}
 	if name := commonName(r); name != "" && g.opts.Settings().CertificateUser {
 		if l, ok := g.opts.Logins.ByCertificate(name, r.RemoteAddr); ok {
 			return Visitor{Login: l}, nil
 		}
 	}
-	if l, ok := g.opts.Logins.Anonymous(); ok {
-		return Visitor{Login: l, Anonymous: true}, checkPasswordless(r, l)
+	l, ok := g.opts.Logins.Anonymous()
+	hasOtherUsers := users.Len() > 1
+	if !ok || hasOtherUsers && !fromOwnMachine(r) {
+		return Visitor{}, ErrNeedsLogin
 	}
-	return Visitor{}, ErrNeedsLogin
+	return Visitor{Login: l, CanLogIn: hasOtherUsers}, checkPasswordless(r, l)
 }
 
 // LogIn begins a session, and sets its cookie. An empty name is that of the default user.

@@ -127,6 +127,7 @@ func TestProtectedModeAlsoRefusesUsersWithAPassword(t *testing.T) {
 	n.expect(r, errOtherMachine)
 	n.settings.Unprotected = true
 	n.expect(r, nil)
+	n.expect(newRequest(otherMachine, "db.example"), ErrNeedsLogin)
 }
 
 func TestWithAPasswordEverybodyLogsIn(t *testing.T) {

@@ -39,9 +39,8 @@ func NewLayout(node, version string, pages []Page, log *slog.Logger) *Layout {
 
 // User is who a page is shown to.
 type User struct {
-	Name       string
-	Anonymous  bool // may want to log in
-	HasSession bool // may want to log out
+	Name                string
+	CanLogIn, CanLogOut bool
 }
 
 // Message is shown in place of a page.

@@ -3,8 +3,10 @@ package overview
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
+	"unicode/utf8"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/console/ringchart"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
@@ -21,8 +23,8 @@ const (
 type node struct {
 	report.Node
 	Self    bool
-	Console string // the URL of its console; "": it has none, or it is this node
-	Percent int64  // of the slots that it takes over, how many it has
+	Console string  // the URL of its console; "": it has none, or it is this node
+	Percent float64 // of the slots that it takes over, how many it has
 	Colour  int
 	Shape   ringchart.Shape
 }
@@ -32,7 +34,8 @@ func newNodes(s report.Status) []node {
 	var nodes []node
 	for i, n := range s.Nodes() {
 		m := s.Members[i]
-		next := node{Node: n, Self: n.Name == s.About.Text("self"), Percent: 100 * m.Number("pulled") / max(n.Incoming, 1)}
+		next := node{Node: n, Self: n.Name == s.About.Text("self")}
+		next.Percent = math.Round(100 * float64(m.Number("pulled")) / float64(max(n.Incoming, 1)))
 		if addr := m.Text("http-addr"); addr != "" && !next.Self {
 			next.Console = "//" + addr + "/"
 		}
@@ -51,18 +54,36 @@ func compareNames(a, b string) int {
 	)
 }
 
-// assignColours gives each node a colour. If there are too few colours, and several zones, the nodes
-// of a zone share one.
+// assignColours gives each node a colour, in the order of the names, so that a new node rarely changes
+// the others'. If there are too few colours, and several zones, the nodes of a zone share one.
 func assignColours(nodes []node) (byZone bool) {
 	byZone = len(nodes) > colours && nodes[0].Zone != nodes[len(nodes)-1].Zone
-	next := 0
-	for i := range nodes {
-		if i > 0 && (!byZone || nodes[i].Zone != nodes[i-1].Zone) {
-			next++
+	keys := make([]string, len(nodes))
+	for i, n := range nodes {
+		if keys[i] = n.Name; byZone {
+			keys[i] = n.Zone
 		}
-		nodes[i].Colour = next % colours
+	}
+	order := slices.Compact(slices.SortedFunc(slices.Values(keys), compareNames))
+	for i := range nodes {
+		nodes[i].Colour = slices.Index(order, keys[i]) % colours
 	}
 	return byZone
+}
+
+// longestLabel returns how many characters the longest line beside the ring has. A radial label is a
+// single line.
+func longestLabel(nodes []node, radial bool) (longest int) {
+	for _, n := range nodes {
+		lines := append([]string{n.ShortName()}, n.Remarks()...)
+		if radial {
+			lines = []string{strings.Join(lines, " ")}
+		}
+		for _, line := range lines {
+			longest = max(longest, utf8.RuneCountInString(line))
+		}
+	}
+	return longest
 }
 
 // Tone returns the CSS class of the node's state.
@@ -89,10 +110,10 @@ func (n node) ShortName() string {
 // Remarks returns what the ring says beside the name: nothing if all is well with the node.
 func (n node) Remarks() (remarks []string) {
 	switch {
-	case n.Incoming > 0 && !n.Down && n.State == "up":
-		remarks = append(remarks, fmt.Sprintf("receiving %d%%", n.Percent))
+	case n.Incoming > 0 && n.State == "up":
+		remarks = append(remarks, fmt.Sprintf("receiving %.0f%%", n.Percent))
 	case n.State == "joining":
-		remarks = append(remarks, fmt.Sprintf("joining %d%%", n.Percent))
+		remarks = append(remarks, fmt.Sprintf("joining %.0f%%", n.Percent))
 	case n.State != "up":
 		remarks = append(remarks, n.State)
 	}

@@ -23,16 +23,18 @@ type view struct {
 	N, R, W int64
 	Totals  totals
 
-	Nodes  []node // by zone and name, as around the ring
-	Ring   ringchart.Chart
-	Charts []lineChart
+	Nodes          []node // by zone and name, as around the ring
+	Ring           ringchart.Chart
+	ViewBox        string // of the ring
+	ColouredByZone bool
+	Charts         []lineChart
 }
 
 // totals are sums over the nodes that have answered.
 type totals struct {
 	Up                         int
 	Incoming, Hints, DiskBytes int64
-	Zones, ColouredByZone      bool
+	Zones                      bool // any node has one
 }
 
 var tones = map[report.Severity]string{report.Healthy: "ok", report.Converging: "warn", report.ActionNeeded: "bad"}
@@ -51,11 +53,12 @@ func newView(s report.Status, ranges []ringchart.Range, samples []sample) *view 
 	}
 	members := make([]ringchart.Node, len(v.Nodes))
 	for i, n := range v.Nodes {
-		members[i] = ringchart.Node{Name: n.Name, Zone: n.Zone, Received: float64(n.Percent) / 100}
+		members[i] = ringchart.Node{Name: n.Name, Zone: n.Zone, Received: n.Percent / 100}
 		v.Totals.add(n)
 	}
 	v.Ring = ringchart.New(members, ranges)
-	v.Totals.ColouredByZone = assignColours(v.Nodes)
+	v.ViewBox = v.Ring.ViewBox(longestLabel(v.Nodes, v.Ring.Radial))
+	v.ColouredByZone = assignColours(v.Nodes)
 	for i := range v.Nodes {
 		v.Nodes[i].Shape = v.Ring.Nodes[i]
 	}

@@ -90,9 +90,26 @@ func placeLabel(turns, radius float64, radial bool) Label {
 	}
 	// Above and below the ring, a label needs room for half its height.
 	sin, cos := math.Sincos(2 * math.Pi * turns)
-	l.X, l.Y = pointAt(turns, radius+14+12*math.Abs(cos))
+	l.X, l.Y = pointAt(turns, radius+14+16*math.Abs(cos))
 	if math.Abs(sin) < 0.2 {
 		l.Anchor = "middle"
 	}
 	return l
+}
+
+// ViewBox returns the SVG's viewBox, with room for labels of some number of characters.
+func (c Chart) ViewBox(labelLength int) string {
+	const (
+		labelRadius                = zoneRadius + 22
+		charWidth, radialCharWidth = 11, 7
+		minLabelLength             = 6
+		horizontalLabelHeight      = 46
+	)
+	length := max(labelLength, minLabelLength)
+	x, y := labelRadius+charWidth*length, labelRadius+horizontalLabelHeight
+	if c.Radial {
+		x = labelRadius + radialCharWidth*length
+		y = x
+	}
+	return fmt.Sprintf("%d %d %d %d", -x, -y, 2*x, 2*y)
 }
