@@ -65,7 +65,7 @@ func startPrometheus(t *testing.T, program string, c *labCluster) *prometheus {
 	host := c.n(1).from
 	addr := net.JoinHostPort(host.Addr(), "9090")
 	process := &server{t: t, name: "prometheus", dir: nodeFolder(t), on: host, program: program,
-		args: []string{"--config.file=prometheus.yml", "--web.listen-address=" + addr}}
+		args: []string{"--config.file=prometheus.yml", "--storage.tsdb.path=data", "--web.listen-address=" + addr}}
 	t.Cleanup(process.cleanup)
 	putFile(t, filepath.Join(process.dir, "prometheus.yml"), config)
 	putFile(t, filepath.Join(process.dir, "alerts.yml"), rules)
