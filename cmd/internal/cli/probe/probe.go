@@ -128,7 +128,8 @@ func askNode(ctx context.Context, target *url.URL) (string, error) {
 	client := http.Client{Transport: &http.Transport{DisableKeepAlives: true}, Timeout: timeout}
 	response, err := client.Do(request)
 	if err != nil {
-		return "", fmt.Errorf("no answer from the HTTP port %s (by default the client port + 2000): %w",
+		return "", fmt.Errorf("no answer from the HTTP port %s: %w; if the node has another one "+
+			"(by default its client port + 2000), give its URL or --config",
 			target.Host, cmp.Or(errors.Unwrap(err), err))
 	}
 	defer response.Body.Close()
