@@ -15,11 +15,11 @@ const chartWidth, chartHeight = 600, 100
 
 // lineChart is a quantity over time. Its right edge is the latest sample.
 type lineChart struct {
-	ID, Title   string
-	Value, Unit string // of the latest sample
-	Detail      string
-	Top, Span   string // the labels of the axes
-	Line, Area  string // SVG paths
+	ID, Title       string
+	Value, Unit     string // of the latest sample
+	Detail          string
+	Top, Span       string // the labels of the axes
+	Line, Area, Dot string // SVG paths; the dot is the last value
 }
 
 func rateChart(samples []sample) lineChart {
@@ -56,7 +56,7 @@ func (c *lineChart) plot(samples []sample, minTop float64, valueOf func(sample) 
 	c.Span, top = frame.Duration(span), minTop
 	for _, s := range samples {
 		value, _ := valueOf(s)
-		top = max(top, roundUp(value))
+		top = max(top, roundUp(1.05*value))
 	}
 	var run []point
 	for _, s := range samples {
@@ -76,7 +76,7 @@ func (c *lineChart) plot(samples []sample, minTop float64, valueOf func(sample) 
 
 type point struct{ x, y float64 }
 
-// drawRun adds a line through points, and the area below it. A single point becomes a dot.
+// drawRun adds a line through points, and the area below it.
 func (c *lineChart) drawRun(points []point) {
 	if len(points) == 0 {
 		return
@@ -85,7 +85,8 @@ func (c *lineChart) drawRun(points []point) {
 	for _, p := range points {
 		fmt.Fprintf(&lines, "L%.1f %.1f", p.x, p.y)
 	}
-	first := points[0]
+	first, last := points[0], points[len(points)-1]
+	c.Dot = fmt.Sprintf("M%.1f %.1fh0", last.x, last.y)
 	c.Line += fmt.Sprintf("M%.1f %.1f%s", first.x, first.y, &lines)
 	c.Area += fmt.Sprintf("M%.1f %d%sV%[2]dZ", first.x, chartHeight, &lines)
 }

@@ -27,6 +27,8 @@ type node struct {
 	Percent float64 // of the slots that it takes over, how many it has
 	Colour  int
 	Shape   ringchart.Shape
+
+	LabelRemarks []string // the lines below its name
 }
 
 // newNodes returns the members by zone and name.
@@ -71,15 +73,16 @@ func assignColours(nodes []node) (byZone bool) {
 	return byZone
 }
 
-// longestLabel returns how many characters the longest line beside the ring has. A radial label is a
-// single line.
-func longestLabel(nodes []node, radial bool) (longest int) {
-	for _, n := range nodes {
-		lines := append([]string{n.ShortName()}, n.Remarks()...)
-		if radial {
-			lines = []string{strings.Join(lines, " ")}
+// labelNodes writes the nodes' labels, and returns how many characters the longest line has. Radial
+// labels are close together, so all their remarks share one line.
+func labelNodes(nodes []node, radial bool) (longest int) {
+	for i, n := range nodes {
+		remarks := n.Remarks()
+		if radial && len(remarks) > 1 {
+			remarks = []string{strings.Join(remarks, ", ")}
 		}
-		for _, line := range lines {
+		nodes[i].LabelRemarks = remarks
+		for _, line := range append([]string{n.ShortName()}, remarks...) {
 			longest = max(longest, utf8.RuneCountInString(line))
 		}
 	}

@@ -57,7 +57,7 @@ func newView(s report.Status, ranges []ringchart.Range, samples []sample) *view 
 		v.Totals.add(n)
 	}
 	v.Ring = ringchart.New(members, ranges)
-	v.ViewBox = v.Ring.ViewBox(longestLabel(v.Nodes, v.Ring.Radial))
+	v.ViewBox = v.Ring.ViewBox(labelNodes(v.Nodes, v.Ring.Radial))
 	v.ColouredByZone = assignColours(v.Nodes)
 	for i := range v.Nodes {
 		v.Nodes[i].Shape = v.Ring.Nodes[i]

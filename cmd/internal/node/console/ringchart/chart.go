@@ -27,6 +27,8 @@ type Chart struct {
 	TrackWidth float64
 	// Radial says that there are too many labels to set them horizontally.
 	Radial bool
+	// Crowded says that even radial labels would overlap, if all were shown.
+	Crowded bool
 }
 
 // Shape is a node's part of the picture. The strings are SVG paths, and may be empty.
@@ -48,7 +50,7 @@ const (
 	zoneRadius    = 208
 	outerRadius   = 194 // the outer edge of the leaders' track
 	innerRadius   = 116 // the inner edge of the last track of owners
-	pendingRadius = 106
+	pendingRadius = 105
 	trackGap      = 3
 	maxTrackWidth = 30
 )
@@ -61,6 +63,8 @@ const (
 	maxSectorGap = 0.006
 	// maxHorizontalLabels is how many labels fit around the ring without being turned.
 	maxHorizontalLabels = 12
+	// maxRadialLabels is how many fit if they are turned.
+	maxRadialLabels = 110
 )
 
 // cell is the owners of slotsPerCell slots, as indexes of nodes.
@@ -70,7 +74,8 @@ type cell struct{ owners, pending []int }
 // nodes are left out: the ring may have changed between the two replies.
 func New(nodes []Node, ranges []Range) Chart {
 	cells := sampleCells(nodes, ranges)
-	c := Chart{Nodes: make([]Shape, len(nodes)), Tracks: 1, Radial: len(nodes) > maxHorizontalLabels}
+	c := Chart{Nodes: make([]Shape, len(nodes)), Tracks: 1}
+	c.Radial, c.Crowded = len(nodes) > maxHorizontalLabels, len(nodes) > maxRadialLabels
 	for _, one := range cells {
 		c.Tracks = max(c.Tracks, len(one.owners))
 	}

@@ -101,7 +101,7 @@ func placeLabel(turns, radius float64, radial bool) Label {
 func (c Chart) ViewBox(labelLength int) string {
 	const (
 		labelRadius                = zoneRadius + 22
-		charWidth, radialCharWidth = 11, 7
+		charWidth, radialCharWidth = 11, 6
 		minLabelLength             = 6
 		horizontalLabelHeight      = 46
 	)
