@@ -7,8 +7,8 @@ import (
 	"pgregory.net/rapid"
 )
 
-// TestReadTimes: the percentile is not below the true one of the latest reads, and, apart
-// from rounding to readUnit, at most a quarter above it. Old reads do not count.
+// TestReadTimes: the percentile is not below the true one of the latest reads, and at most
+// 1% above it. Old reads do not count.
 func TestReadTimes(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var r Reads
@@ -33,22 +33,10 @@ func TestReadTimes(t *testing.T) {
 			r.Add(now+time.Duration(i)*(readSlice*(readSlices-1)/400), d)
 		}
 		p := r.P99(now + readSlice*(readSlices-1))
-		if p < typical || p > typical+typical/4+4*readUnit {
+		if p < typical || p > typical+typical/100+1 {
 			t.Fatalf("%v for reads of %v, %d of %d slower", p, typical, slow, n)
 		}
 	})
-}
-
-// TestReadBuckets: the bounds rise, and every time is below the bound of its bucket.
-func TestReadBuckets(t *testing.T) {
-	for b := range readBuckets - 1 {
-		if readBound(b) >= readBound(b+1) || readBucket(readBound(b)) != b+1 || readBucket(readBound(b)-1) != b {
-			t.Fatalf("bucket %d ends at %v, the next at %v", b, readBound(b), readBound(b+1))
-		}
-	}
-	if readBucket(-1) != 0 || readBucket(1<<62) != readBuckets-1 {
-		t.Error("the ends")
-	}
 }
 
 func TestSlowReads(t *testing.T) {
