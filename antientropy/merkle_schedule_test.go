@@ -449,3 +449,54 @@ func TestScheduleStaggersPeers(t *testing.T) {
 		}
 	}
 }
+
+// A peer lags from the first change that cannot reach it until that slot is in sync again. Changes
+// that only wait for their comparison are no lag.
+func TestScheduleKnowsWhatPeersHaveMissed(t *testing.T) {
+	t.Parallel()
+	d := newScheduleRig(map[string][]uint16{"n2": {1, 2}, "n3": {1, 2}})
+	wantLag := func(when string, want map[string]time.Duration) {
+		t.Helper()
+		if got := d.missedFor(d.now); !maps.Equal(got, want) {
+			t.Errorf("%s: lag %v, want %v", when, got, want)
+		}
+	}
+	changeFor := func(seconds int, slot uint16) {
+		for range seconds {
+			d.change(slot)
+			d.rounds()
+			d.now += time.Second
+		}
+	}
+	d.setPeerUp(d.now, "n2", true)
+	d.setPeerUp(d.now, "n3", true)
+	d.rounds()
+	d.now += time.Minute
+	changeFor(10, 1)
+	wantLag("under load", nil)
+
+	d.rounds()
+	d.setPeerUp(d.now, "n3", false)
+	d.rounds()
+	d.now += time.Minute
+	wantLag("down, without writes", nil)
+	changeFor(10, 1)
+	changeFor(5, 2)
+	wantLag("down", map[string]time.Duration{"n3": 15 * time.Second})
+
+	d.rounds()
+	d.setPeerUp(d.now, "n3", true)
+	wantLag("back", map[string]time.Duration{"n3": 15 * time.Second})
+	d.markSynced(round{peer: "n3", start: d.now}, []uint16{1})
+	wantLag("half repaired", map[string]time.Duration{"n3": 5 * time.Second})
+	d.rounds()
+	wantLag("repaired", nil)
+
+	d.now += time.Second
+	changeFor(1, 2)
+	d.markFailed(round{peer: "n2", start: d.now}, []uint16{1, 2})
+	d.now += 3 * time.Second
+	wantLag("refusing repairs", map[string]time.Duration{"n2": 3 * time.Second})
+	d.rounds()
+	wantLag("repaired at last", nil)
+}
