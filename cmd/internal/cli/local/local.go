@@ -51,7 +51,7 @@ const (
 var perNode = []string{
 	"name", "addr", "cluster-addr", "peer-addr", "gossip-addr", "http-addr",
 	"sentinel-addr", "tls-addr", "tls-cluster-addr", "tls-sentinel-addr",
-	"advertise-host", "unixsocket", "unixsocketperm", "join", "data-dir", "weight", "zone",
+	"advertise-host", "unixsocket", "unixsocketperm", "join", "first-nodes", "data-dir", "weight", "zone",
 }
 
 // runner is one run of the command.
