@@ -1,0 +1,77 @@
+package blackbox
+
+import (
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+)
+
+// waitsFor returns nil if the node tells its clients that these first nodes are missing.
+func (s *server) waitsFor(names string) error {
+	if _, err := s.try("SET", "k", "v"); err == nil || !strings.Contains(err.Error(), "first nodes are missing: "+names+".") {
+		return fmt.Errorf("SET: %v", err)
+	}
+	return nil
+}
+
+// The life of a cluster whose nodes all have the same flags, and get no command but a leave.
+func TestFirstNodes(t *testing.T) {
+	t.Parallel()
+	users := filepath.Join(t.TempDir(), "users.acl")
+	if err := os.WriteFile(users, []byte("user default on >secret ~* &* +@all\nuser app on >other ~app:* +@all\n"), 0o600); err != nil {
+		t.Fatal(err)
+	}
+	c := newCluster(t, 4, "--first-nodes", "n1,n2,n3", "--aclfile", users)
+	for _, s := range c.nodes {
+		s.pass = "secret"
+	}
+	n1, n2, n3, n4 := c.n(1), c.n(2), c.n(3), c.n(4)
+	command := func(args ...string) outcome {
+		return dynaring(t, append(args, "-a", n2.addr(), "--pass", n2.pass)...)
+	}
+	settle := func() { c.wantClusterUsers("app default") }
+
+	for _, s := range []*server{n1, n2, n4} {
+		s.start()
+	}
+	for _, s := range []*server{n1, n2, n4} {
+		eventually(t, s.name+" waits for n3", func() error { return s.waitsFor("n3") })
+	}
+	if out := command("cluster", "status"); out.code == 0 || !strings.Contains(out.stderr, "first nodes are missing: ") {
+		t.Errorf("cluster status: %v", out)
+	}
+	n3.start()
+	settle()
+	n1.do("MSET", "kept", "1", "deleted", "2")
+	settle()
+
+	n1.kill()
+	if err := os.RemoveAll(n1.dataDir()); err != nil {
+		t.Fatal(err)
+	}
+	n1.start()
+	settle()
+
+	n4.rdb().Close() // or the node waits for this client
+	n4.client = nil
+	if out := command("cluster", "leave", "n4", "--yes"); out.code != 0 || !strings.Contains(out.stdout, "n4 has left") {
+		t.Fatal(out)
+	}
+	eventually(t, "n4 waits to be stopped", func() error {
+		if !strings.Contains(n4.log(), "waits to be stopped") || !n4.alive() {
+			return fmt.Errorf("alive: %v", n4.alive())
+		}
+		return nil
+	})
+	n2.do("DEL", "deleted")
+	n4.terminate()
+	n4.start() // on its old disk
+	settle()
+	for _, s := range c.nodes {
+		if got := fmt.Sprint(s.do("MGET", "kept", "deleted")); got != "[1 <nil>]" {
+			t.Errorf("%s has %s", s.name, got)
+		}
+	}
+}
