@@ -24,8 +24,8 @@ import (
 //
 //	cluster nodes=3 [n=3] [r=2] [w=2] [durability=always] [sync=5ms] [clock-max=10] [max-siblings=128] [together]
 //	    starts nodes n1, n2, …, one at a time or all together, and waits until they serve
-//	new nodes=3 […]
-//	    starts nodes that list each other in --join, but founds no cluster
+//	new nodes=3 [first=(n1,n2,n3)] […]
+//	    starts nodes that list each other in --join, but founds no cluster; first: --first-nodes
 //	init n1 [n2 …]
 //	    asks these nodes at the same time to found the cluster, and shows which failed
 //	do c1 n1 [rounds=1] [every=0s]
@@ -233,7 +233,7 @@ func (s *scenario) make(t *testing.T, d *datadriven.TestData, listed bool) error
 	cfg, sync := config.Default(), "0s"
 	for key, dest := range map[string]any{
 		"nodes": &s.setup.Nodes, "n": &s.setup.N, "r": &s.setup.R, "w": &s.setup.W, "durability": &s.setup.Durability, "sync": &sync,
-		"clock-max": &cfg.ClockMax, "max-siblings": &cfg.MaxSiblings,
+		"clock-max": &cfg.ClockMax, "max-siblings": &cfg.MaxSiblings, "first": &cfg.FirstNodes,
 	} {
 		d.MaybeScanArgs(t, key, dest)
 	}
@@ -243,7 +243,7 @@ func (s *scenario) make(t *testing.T, d *datadriven.TestData, listed bool) error
 	}
 	o := Options{Seed: 1, SyncLow: slow / 10, SyncHigh: slow, Tables: d.HasArg("tables"), Configure: func(_ string, c *config.Config) {
 		c.N, c.R, c.W, c.Durability = s.setup.N, s.setup.R, s.setup.W, s.setup.Durability
-		c.ClockMax, c.MaxSiblings = cfg.ClockMax, cfg.MaxSiblings
+		c.ClockMax, c.MaxSiblings, c.FirstNodes = cfg.ClockMax, cfg.MaxSiblings, cfg.FirstNodes
 	}}
 	if listed {
 		o.Listed = s.setup.Nodes
@@ -301,7 +301,8 @@ func (s *scenario) do(client, node, input string) string {
 		if token, ok := contextOf(args, reply); ok && named {
 			s.contexts[name] = token
 		}
-		fmt.Fprintln(&out, show(args, reply, err))
+		text, _, _ := strings.Cut(show(args, reply, err), " Asked so far:") // the rest depends on timing
+		fmt.Fprintln(&out, text)
 	}
 	return out.String()
 }
