@@ -1,7 +1,7 @@
 # A Prometheus configuration that watches one dynaring cluster. As it stands, it fits the three
 # nodes of `dynaring local`:
 #
-#   prometheus --config.file=prometheus.yml
+#   prometheus --config.file=prometheus.yml --storage.tsdb.path=/tmp/prometheus
 #
 # For an existing Prometheus, copy the entries of rule_files and scrape_configs.
 
