@@ -1,0 +1,223 @@
+package chart
+
+import (
+	"context"
+	"crypto/tls"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io"
+	"maps"
+	"net"
+	"net/http"
+	"path/filepath"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+)
+
+const serviceHost = release + "." + domain
+
+// withReplicas renders small nodes, whose transfers do not give way on a busy machine.
+func withReplicas(t *testing.T, replicas int, flags ...string) manifest {
+	t.Helper()
+	values := "--set=cacheMiB=16,config.background-p99=off,replicas=" + strconv.Itoa(replicas)
+	return render(t, append([]string{values}, flags...)...)
+}
+
+func TestKillAndScale(t *testing.T) {
+	t.Parallel()
+	three, five := withReplicas(t, 3), withReplicas(t, 5)
+	k := newKubernetes(t)
+	k.upgrade(three) // with the hook, which Argo CD also runs before an installation
+	client := redis.NewClient(&redis.Options{
+		Addr: serviceHost + ":6379", Protocol: 2, Dialer: k.network.DialContext,
+		Password: k.readSecret(keyRef{Name: release, Key: "password"}),
+	})
+	defer client.Close()
+	awaitMembers(k, client)
+	w := startWriter(t, client)
+
+	// The first pod dies, and the Service goes on. Its replacement has another address.
+	w.awaitWrites(k)
+	k.pods[podName(0)].Kill()
+	k.deletePod(0)
+	w.awaitWrites(k)
+	k.createPod(0)
+	awaitMembers(k, client)
+
+	// An eviction makes no node leave.
+	k.deletePod(1)
+	k.createPod(1)
+	awaitMembers(k, client)
+	k.await("a history of three joins", func() error {
+		history, err := client.Do(t.Context(), "DCLUSTER", "HISTORY").Result()
+		if err == nil && strings.Count(fmt.Sprint(history), "join") != 3 {
+			return fmt.Errorf("it is %v", history)
+		}
+		return err
+	})
+
+	k.upgrade(five)
+	awaitMembers(k, client)
+
+	// The hook goes by the cluster's number of copies, whatever the values say.
+	if run := k.runHook(withReplicas(t, 2, "--set=copies=2")); run.succeeded || !strings.Contains(run.log, "keeps 3 copies") {
+		t.Fatalf("scaling to two: %+v", run)
+	}
+	awaitMembers(k, client)
+
+	// The hook runs out of time, and the upgrade is repeated. Until their pods are deleted, the
+	// nodes that have left must neither exit, which would restart them, nor get clients.
+	k.runHook(three, "--wait=0s")
+	if run := k.runHook(three); !run.succeeded {
+		t.Fatalf("scaling to three: %s", run.log)
+	}
+	for _, p := range []*pod{k.pods[podName(3)], k.pods[podName(4)]} {
+		k.await("a live pod that is not ready", func() error {
+			if live := k.runProbe(p, five.nodeContainer().LivenessProbe); live != http.StatusOK || p.ready {
+				return fmt.Errorf("liveness: %d, ready: %v", live, p.ready)
+			}
+			return nil
+		})
+	}
+	k.upgrade(three)
+	awaitMembers(k, client)
+	w.awaitWrites(k)
+
+	// One pod returns with its retained volume, the other with a new one.
+	delete(k.claims, "data-"+podName(4))
+	k.upgrade(five)
+	awaitMembers(k, client)
+	w.checkKeys(k)
+}
+
+func TestTLSSentinelClusterViewAndBackups(t *testing.T) {
+	t.Parallel()
+	four, three := withReplicas(t, 4, everything...), withReplicas(t, 3, everything...)
+	k := newKubernetes(t)
+	const password = "of clients"
+	pods := "*." + release + "-headless." + domain
+	k.createSecret("credentials", map[string]string{"password": password, "cluster-secret": "of the nodes alone"})
+	k.createSecret("clients", issueCertificate(t, pods, serviceHost))
+	k.createSecret("peers", issueCertificate(t, pods))
+	k.apply(four)
+
+	monitor := four["ServiceMonitor/"+release].Spec.Endpoints[0]
+	secure := tlsConfigOf(k, monitor)
+	dial := func(ctx context.Context, network, addr string) (net.Conn, error) {
+		conn, err := k.network.DialContext(ctx, network, addr)
+		if err != nil {
+			return nil, err
+		}
+		config := secure.Clone()
+		config.ServerName, _, _ = net.SplitHostPort(addr)
+		return tls.Client(conn, config), nil
+	}
+	standalone := redis.NewClient(&redis.Options{Addr: serviceHost + ":6380", Protocol: 2, Dialer: dial, Password: password})
+	awaitMembers(k, standalone)
+	var writers []*writer
+	for _, client := range []redis.UniversalClient{
+		standalone,
+		redis.NewClusterClient(&redis.ClusterOptions{Addrs: []string{serviceHost + ":9380"}, Dialer: dial, Password: password}),
+		redis.NewFailoverClient(&redis.FailoverOptions{
+			SentinelAddrs: []string{serviceHost + ":26380"}, MasterName: "carts", Dialer: dial, Password: password,
+		}),
+	} {
+		defer client.Close()
+		w := startWriter(t, client)
+		w.awaitWrites(k)
+		writers = append(writers, w)
+	}
+	k.await("a scrape", func() error { return scrape(k, monitor, secure) })
+
+	k.upgrade(three)
+	awaitMembers(k, standalone)
+	for _, w := range writers {
+		w.checkKeys(k)
+	}
+	k.await("a backup", func() error {
+		if files, _ := filepath.Glob(k.claims["backups"] + "/*.auto.rdb"); len(files) == 0 {
+			return errors.New("the volume has none")
+		}
+		return nil
+	})
+	k.await("cluster status", func() error { return k.exec("dynaring", "cluster", "status") })
+}
+
+// A cluster that is down must not block the upgrade that mends it, but must block a scale-down.
+func TestHookWithoutACluster(t *testing.T) {
+	t.Parallel()
+	three, four := withReplicas(t, 3), withReplicas(t, 4)
+	k := newKubernetes(t)
+	k.objects = maps.Clone(four) // applied, but no pod runs
+	if run := k.runHook(four); !run.succeeded {
+		t.Errorf("an upgrade that deletes no pod: %s", run.log)
+	}
+	if run := k.runHook(three, "--wait=0s"); run.succeeded || !strings.Contains(run.log, serviceHost) {
+		t.Errorf("a scale-down: %+v", run)
+	}
+}
+
+// awaitMembers waits until all pods are ready and are exactly the members, each in its zone and
+// with its share of the data.
+func awaitMembers(k *kubernetes, client *redis.Client) {
+	k.t.Helper()
+	k.await(fmt.Sprint(len(k.pods), " members"), func() error {
+		var want, got []string
+		for ordinal := range len(k.pods) {
+			if !k.pods[podName(ordinal)].ready {
+				return fmt.Errorf("%s is not ready", podName(ordinal))
+			}
+			want = append(want, fmt.Sprintf("%s %s up coming=0 leaving=", podName(ordinal), zoneOf(ordinal)))
+		}
+		reply, err := client.Do(k.t.Context(), "DCLUSTER", "STATUS").Result()
+		if err != nil {
+			return err
+		}
+		s, err := report.Parse(reply)
+		check(k.t, err)
+		for _, m := range s.Members {
+			got = append(got, fmt.Sprintf("%s %s %s coming=%s leaving=%s",
+				m.Text("name"), m.Text("zone"), m.Text("state"), m.Text("coming"), m.Text("leaving")))
+		}
+		if slices.Sort(got); !slices.Equal(got, want) {
+			return fmt.Errorf("the members are %q", got)
+		}
+		return nil
+	})
+}
+
+// tlsConfigOf returns the TLS settings that a ServiceMonitor gives to Prometheus.
+func tlsConfigOf(k *kubernetes, e endpoint) *tls.Config {
+	refs := e.TLSConfig
+	certificate, err := tls.X509KeyPair([]byte(k.readSecret(refs.Cert.Secret)), []byte(k.readSecret(refs.KeySecret)))
+	check(k.t, err)
+	config := &tls.Config{ServerName: refs.ServerName, RootCAs: x509.NewCertPool(), Certificates: []tls.Certificate{certificate}}
+	config.RootCAs.AppendCertsFromPEM([]byte(k.readSecret(refs.CA.Secret)))
+	return config
+}
+
+// scrape fetches the first pod's metrics as a ServiceMonitor says.
+func scrape(k *kubernetes, e endpoint, secure *tls.Config) error {
+	url := fmt.Sprintf("%s://%s:%d%s", e.Scheme, k.pods[podName(0)].Addr(), k.objects.nodeContainer().portNumber(e.Port), e.Path)
+	request, err := http.NewRequestWithContext(k.t.Context(), http.MethodGet, url, nil)
+	check(k.t, err)
+	request.SetBasicAuth(k.readSecret(e.BasicAuth.Username), k.readSecret(e.BasicAuth.Password))
+	transport := &http.Transport{DialContext: k.network.DialContext, TLSClientConfig: secure, DisableKeepAlives: true}
+	response, err := (&http.Client{Transport: transport, Timeout: patience}).Do(request)
+	if err != nil {
+		return err
+	}
+	defer response.Body.Close()
+	body, err := io.ReadAll(response.Body)
+	if err == nil && !strings.Contains(string(body), "dynaring_ready 1") {
+		return fmt.Errorf("%s: %.200s", response.Status, body)
+	}
+	return err
+}

@@ -1,0 +1,128 @@
+package chart
+
+import (
+	"encoding/json"
+	"reflect"
+	"slices"
+	"strings"
+	"testing"
+)
+
+// everything turns on all features that work without other servers.
+var everything = []string{
+	"--set=auth.existingSecret=credentials,http.auth=true",
+	"--set=tls.clients.existingSecret=clients,tls.clients.authClients=yes,tls.peers.existingSecret=peers",
+	"--set=clusterView.enabled=true,sentinel.enabled=true,sentinel.masterName=carts",
+	"--set=backup.existingClaim=backups,monitoring.serviceMonitor.enabled=true",
+}
+
+var monitoringFiles = []string{
+	"--set-file=monitoring.alerts=" + packagingDir + "/monitoring/alerts.yml",
+	"--set-file=monitoring.dashboard=" + packagingDir + "/monitoring/dashboard.json",
+}
+
+func TestLint(t *testing.T) {
+	t.Parallel()
+	for _, flags := range [][]string{
+		nil,
+		everything,
+		monitoringFiles,
+		{"--set=copies=1,replicas=1,podDisruptionBudget.enabled=false,zoneFieldPath="},
+		{"--set=tls.clients.existingSecret=a,tls.clients.keepPlainPorts=true,tls.peers.existingSecret=b,tls.peers.transition=true"},
+		{"--set=backup.s3.url=s3://a/b,backup.s3.existingSecret=c,backup.s3.endpoint=https://s3.example.com,backup.schedule=0 3 * * *"},
+		{"--set=image.pullSecrets={a},podLabels.a=b,podAnnotations.a=b,nodeSelector.a=b,tolerations[0].key=a,extraEnv[0].name=A"},
+	} {
+		if output, err := runHelm(t, append([]string{"lint", "--strict", chartDir}, flags...)...); err != nil {
+			t.Errorf("%v: %v\n%s", flags, err, output)
+		}
+		render(t, flags...) // unlike lint, it refuses duplicate keys
+	}
+}
+
+func TestBadValuesAreRefused(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]string{
+		"replicas=2":       "set replicas to 3 or more",
+		"replicas=many":    "replicas",
+		"replicaCount=5":   "replicaCount",
+		"spread.zones=yes": "ScheduleAnyway",
+		"backup.s3.url=s3://a,backup.existingClaim=b": "not both",
+		"monitoring.alerts=alerts.yml":                "--set-file",
+		"monitoring.dashboard=dashboard.json":         "--set-file",
+	} {
+		if output, err := runHelm(t, "template", chartDir, "--set", values); err == nil || !strings.Contains(output, want) {
+			t.Errorf("%s: %v, %q; want an error with %q", values, err, output, want)
+		}
+	}
+}
+
+// A changed pod template would restart every pod, and other first nodes could found a second cluster.
+func TestScalingLeavesThePodsAlone(t *testing.T) {
+	t.Parallel()
+	three, nine := render(t).statefulSet().Spec, render(t, "--set=replicas=9").statefulSet().Spec
+	if nine.Replicas != 9 || !reflect.DeepEqual(three.Template, nine.Template) {
+		t.Errorf("with 3 replicas:\n%+v\nwith 9:\n%+v", three, nine)
+	}
+}
+
+func TestServicesLeadToTheNodes(t *testing.T) {
+	t.Parallel()
+	m := render(t, append([]string{"--set=tls.clients.keepPlainPorts=true"}, everything...)...)
+	for _, name := range []string{release, release + "-headless"} {
+		service := m["Service/"+name]
+		if !selects(service, m.statefulSet().Spec.Template) || selects(service, m.hook().Spec.Template) {
+			t.Errorf("%s must select the nodes, and not the hook: %v", name, service.Spec.Selector)
+		}
+		for _, p := range service.Spec.Ports {
+			if target := m.nodeContainer().portNumber(p.TargetPort); target != p.Port {
+				t.Errorf("port %d of %s leads to %d", p.Port, name, target)
+			}
+		}
+	}
+}
+
+func TestHookPrecedesUpgradesAndRollbacks(t *testing.T) {
+	t.Parallel()
+	if got := render(t).hook().Metadata.Annotations["helm.sh/hook"]; got != "pre-upgrade,pre-rollback" {
+		t.Errorf("the hook runs at %q", got)
+	}
+}
+
+func TestValuesBecomeFlags(t *testing.T) {
+	t.Parallel()
+	args := render(t,
+		`--set-json=config={"max-clients": 1000000, "redis-config": ["a 1", "b 2"], "http-auth": true}`,
+		"--set=backup.s3.url=s3://a/b,backup.schedule=0 3 * * *",
+	).nodeContainer().Args
+	for _, want := range []string{
+		"--max-clients=1000000", "--redis-config=a 1", "--redis-config=b 2", "--http-auth=true",
+		"--backup-to=s3://a/b", "--backup-schedule=0 3 * * *", "--s3-instance-role",
+	} {
+		if !slices.Contains(args, want) {
+			t.Errorf("%q is not among %q", want, args)
+		}
+	}
+}
+
+func TestMemoryFollowsTheCache(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]string{
+		"cacheMiB=1024": "3328Mi",
+		"cacheMiB=1024,resources.limits.memory=8Gi": "8Gi",
+	} {
+		if got := render(t, "--set="+values).nodeContainer().Resources.Limits["memory"]; got != want {
+			t.Errorf("%s: the limit is %q, want %q", values, got, want)
+		}
+	}
+}
+
+func TestAlertsAndDashboard(t *testing.T) {
+	t.Parallel()
+	m := render(t, monitoringFiles...)
+	if len(m["PrometheusRule/"+release].Spec.Groups) == 0 {
+		t.Error("the PrometheusRule has no groups")
+	}
+	if dashboard := m["ConfigMap/"+release+"-dashboard"].Data["dynaring.json"]; !json.Valid([]byte(dashboard)) {
+		t.Errorf("the dashboard is not JSON: %.200s", dashboard)
+	}
+}
