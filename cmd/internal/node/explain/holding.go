@@ -9,7 +9,7 @@ import (
 )
 
 // previewBytes is how much of each version's value DPEEK shows.
-const previewBytes = 256
+const previewBytes = 128
 
 // holding is a node's reply about its copies of a key, or of one field. The field names are part
 // of the peer protocol. Nodes of peer version 3 send only the first three.

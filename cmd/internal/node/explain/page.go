@@ -19,7 +19,7 @@ import (
 
 // The limits of a page.
 const (
-	maxPageBytes    = version.PageBytes // of a string
+	maxPageBytes    = 16 << 10 // of a string
 	maxPageElements = 100
 	// maxElementBytes bounds each string of an element, and maxElementStrings their number.
 	maxElementBytes   = 4 << 10
