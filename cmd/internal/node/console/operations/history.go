@@ -128,7 +128,7 @@ func (n narrator) describeRemoval(name, issuer string) change {
 	case issuer == name:
 		return change{What: "left", Detail: "It has handed over all of its data."}
 	}
-	return change{What: "removed", Tone: "bad", Detail: "Given up at " + issuer + ". The other replicas make new copies of its slots."}
+	return change{What: "removed", Tone: "bad", Detail: "By a command at " + issuer + ". The other replicas make new copies of its slots."}
 }
 
 // describeSettings turns "actor=1f weight=2 zone=a" into "weight 2, zone a".
