@@ -19,6 +19,8 @@ BLACKBOX := ./cmd/internal/blackbox/...
 BENCH := cmd/internal/bench
 # So is the builder of releases.
 DIST := cmd/internal/dist
+# So are the tests of the console in a browser.
+BROWSER_TESTS := cmd/internal/browser
 
 # Real clients must be there: the tests that need them fail instead of skipping.
 export DYNARING_TEST_CLIENTS ?= required
@@ -33,7 +35,7 @@ export GOFLAGS := $(shell go env GOFLAGS) -pgo=off
 # `make test`, and the tests that build programs, use the same flags, so that each package is
 # compiled once. Paths are trimmed, so that the build cache serves every checkout, and debug
 # information is left out.
-checks layers lint test-bench dist test-dist test-release units smoke test-faults sim blackbox: export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false
+checks layers lint test-bench dist test-dist test-console test-release units smoke test-faults sim blackbox: export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 
 .PHONY: help
 help: ## List the targets
@@ -117,6 +119,12 @@ test-dist: ## go vet, staticcheck and the quick tests of the module that builds 
 	go -C $(DIST) vet ./...
 	staticcheck=$$(go tool -n staticcheck) && cd $(DIST) && "$$staticcheck" ./...
 	go -C $(DIST) test -short -vet=off ./...
+
+.PHONY: test-console
+test-console: ## The console in headless Chromium, against real processes; skipped without chromium. CI runs it too
+	go -C $(BROWSER_TESTS) vet ./...
+	staticcheck=$$(go tool -n staticcheck) && cd $(BROWSER_TESTS) && "$$staticcheck" ./...
+	go -C $(BROWSER_TESTS) test -vet=off -count=1 -timeout 20m ./...
 
 .PHONY: test-release
 test-release: dist ## Run the real image, and install, upgrade and remove the real .deb in a fresh Debian: needs root, mmdebstrap and systemd-nspawn
