@@ -27,7 +27,7 @@ func (n *Node) newHTTP() *httpapi.Server {
 func (n *Node) serveHTTP(ctx context.Context) error {
 	n.log.Info("serving the console", "url", console.URL(n.ports.HTTP.Addr().String(), n.cfg.HTTPAuth && n.clientCerts != nil))
 	return n.http.Serve(ctx, n.ports.HTTP, httpapi.Node{
-		Health: n.health, Metrics: n.metrics, Clients: &n.resp.Server, Console: n.newConsole(),
+		Health: n.health, Metrics: n.metrics, Clients: &n.resp.Server, Console: n.console,
 	})
 }
 

@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/clocksync"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/console"
 	"github.com/dynaring/dynaring/cmd/internal/node/explain"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
 	"github.com/dynaring/dynaring/cmd/internal/node/httpapi"
@@ -69,6 +70,7 @@ type Node struct {
 	admin       *admin.Admin
 	sentinel    *sentinel.Server
 	http        *httpapi.Server
+	console     *console.Console // nil: the node has no HTTP port
 
 	// Protocols between members.
 	hostLock   *identity.HostLock

@@ -232,6 +232,9 @@ func (n *Node) openServer() (err error) {
 		return err
 	}
 	n.coordinator.SetExecutor(coordinator.NewRunner(n.coordinator, n.resp.Env()).Execute)
+	if n.ports.HTTP != nil {
+		n.console = n.newConsole()
+	}
 	n.openSentinel()
 	return errors.Join(n.userFile.Open(), n.setRescuePassword(n.cfg.RescuePassword))
 }

@@ -47,6 +47,9 @@ func (n *Node) serveRESP(ctx context.Context) error {
 		return nil
 	})
 	g.Go(func() error { return n.serveAt(ctx, n.ports.PlainView(), topology.PlainView) })
+	if n.console != nil {
+		g.Go(func() error { return n.console.Run(ctx) })
+	}
 	g.Go(func() error {
 		if await(ctx, n.mesh.Gossip.Joined()) && await(ctx, n.users.Learnt()) { // until then clients are told LOADING
 			n.log.Info("ready to accept commands", n.ports.LogAttrs()...)

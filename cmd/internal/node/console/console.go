@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -27,6 +28,8 @@ const maxPageLoads = 4
 
 // waitingRefresh is how often a browser asks a node that cannot show its console yet.
 const waitingRefresh = 2 * time.Second
+
+var errStarting = errors.New("the node is about to take commands")
 
 // newPages returns all pages, in the order of the menu.
 func newPages() []frame.Page {
@@ -55,9 +58,10 @@ type Console struct {
 	guard   *access.Guard
 	layout  *frame.Layout
 	handler http.Handler
+	serving servingPeriod
 }
 
-// New returns a console.
+// New returns a console. It shows pages while Run runs.
 func New(o Options) *Console {
 	pages := newPages()
 	c := &Console{opts: o, guard: access.New(o.Access), layout: frame.NewLayout(o.Node, o.Version, pages, o.Logger)}
@@ -114,6 +118,11 @@ func (c *Console) newPageHandler(p frame.Page) http.HandlerFunc {
 func (c *Console) loadPage(p frame.Page, loads *semaphore.Weighted, r *http.Request, l login.Login) (any, error) {
 	ctx, cancel := context.WithTimeout(r.Context(), frame.LoadTimeout)
 	defer cancel()
+	done, ok := c.serving.beginLoad(cancel)
+	if !ok {
+		return nil, frame.NotServing(cmp.Or(c.opts.Condition(), errStarting).Error())
+	}
+	defer done()
 	if err := loads.Acquire(ctx, 1); err != nil {
 		return nil, err
 	}

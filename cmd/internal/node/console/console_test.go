@@ -9,6 +9,7 @@ import (
 	"net/url"
 	"strings"
 	"testing"
+	"testing/synctest"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/console/access"
 	"github.com/dynaring/dynaring/cmd/internal/node/console/frame"
@@ -86,6 +87,7 @@ func TestEveryPageAsksForALoginAndOnlyReads(t *testing.T) {
 func TestLoginAndLogout(t *testing.T) {
 	t.Parallel()
 	c, right := newConsole(login.Current), url.Values{"password": {"pw"}}
+	c.serving.begin(t.Context())
 	expect(t, browse(c, http.MethodPost, "/login", url.Values{"password": {"no"}}, nil), http.StatusUnauthorized, "password is wrong")
 	fromOtherSite := func(r *http.Request) { r.Header.Set("Origin", "http://site.example") }
 	expect(t, browse(c, http.MethodPost, "/login", right, fromOtherSite), http.StatusForbidden, "")
@@ -120,4 +122,40 @@ func TestOnlyTheOwnMachineLearnsWhatANodeWaitsFor(t *testing.T) {
 	if w.Code != http.StatusServiceUnavailable || strings.Contains(w.Body.String(), "n-two") {
 		t.Errorf("another machine gets %d:\n%s", w.Code, w.Body)
 	}
+}
+
+// untilCancelled is a client whose commands end only with their context.
+type untilCancelled struct{}
+
+func (untilCancelled) Allows([][]byte) bool { return true }
+func (untilCancelled) Run(ctx context.Context, _ uint8, _ [][]byte) []byte {
+	<-ctx.Done()
+	return []byte("-ERR cancelled\r\n")
+}
+
+// The node closes its data directory after Run has returned, while its HTTP port is still open.
+func TestNoCommandRunsOutsideOfRun(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newConsole(login.Current)
+		c.opts.Connect = func(login.Login, string) frame.Client { return untilCancelled{} }
+		get := func(want string) {
+			w := browse(c, http.MethodGet, "/", nil, func(r *http.Request) { r.SetBasicAuth("", "pw") })
+			expect(t, w, http.StatusServiceUnavailable, want)
+		}
+		get("waiting for n-two")
+
+		ctx, stop := context.WithCancel(t.Context())
+		ended := make(chan error, 1)
+		go func() { ended <- c.Run(ctx) }()
+		synctest.Wait()
+		go get("cancelled")
+		synctest.Wait()
+		stop()
+		if synctest.Wait(); len(ended) > 0 {
+			t.Error("Run has returned while a command runs")
+		}
+		<-ended
+		get("waiting for n-two")
+	})
 }

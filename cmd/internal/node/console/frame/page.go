@@ -95,3 +95,8 @@ func toBytes(args []string) [][]byte {
 type BadRequest string
 
 func (e BadRequest) Error() string { return string(e) }
+
+// NotServing says why the node runs no commands, as while it starts or stops.
+type NotServing string
+
+func (e NotServing) Error() string { return string(e) }
