@@ -16,6 +16,11 @@ import (
 // licenseFile matches the names of the files that a licence may require us to pass on.
 var licenseFile = regexp.MustCompile(`(?i)^((un)?licen[sc]e|copying|copyright|notice|patents)([-_.].*)?$`)
 
+// licensesHeader says where the source is, as the Mozilla Public License of some modules requires.
+const licensesHeader = `dynaring %s for %s contains the following software, unmodified.
+To get the source of a module, run: go mod download MODULE@VERSION
+`
+
 // linkedPackage is what `go list` says of a package.
 type linkedPackage struct {
 	Dir    string
@@ -39,7 +44,7 @@ func (c compiler) collectLicenses(ctx context.Context, p Platform) ([]byte, erro
 		return nil, err
 	}
 	var text bytes.Buffer
-	fmt.Fprintf(&text, "dynaring %s for %s contains the following software.\n", c.version, p)
+	fmt.Fprintf(&text, licensesHeader, c.version, p)
 	for _, name := range slices.Sorted(maps.Keys(components)) {
 		files, err := components[name].findLicenses()
 		if err != nil {
