@@ -22,7 +22,7 @@ func TestDebian(t *testing.T) {
 	if testing.Short() || os.Geteuid() != 0 {
 		t.Skip("needs root and some minutes: make test-release")
 	}
-	requirePrograms(t, "mmdebstrap", "systemd-nspawn", "nsenter")
+	requirePrograms(t, "mmdebstrap", "systemd-nspawn", "nsenter", "pgrep")
 	t.Parallel()
 	version := strings.TrimSpace(readFile(t, repository+"/cmd/dynaring/VERSION"))
 	m := bootDebian(t, map[string]string{
@@ -44,20 +44,19 @@ func TestDebian(t *testing.T) {
 	m.await("redis-cli SET alone yes", "OK")
 	m.want(`stat -c %U /proc/$(systemctl show -P MainPID dynaring)`, "dynaring")
 	m.want(`ss -Hlntu | awk '$5 !~ /^(127\.0\.0\.1|\[::1\]):/ {print; open=1} END {exit open}'`)
+	m.want("sed -i 's/^#backup-to/backup-to/' /etc/dynaring/node.toml; systemctl restart dynaring")
+	m.await("redis-cli BGSAVE; ls /var/backups/dynaring", `[^.].*\.rdb(\.gz)?`)
 	m.want("systemctl stop dynaring; mv /var/lib/dynaring/data /var/lib/dynaring/alone")
 
 	t.Log("join a cluster of three, as the configuration file says")
-	m.want(`sed -i -E '/^## A cluster/,/^## Placement/ s/^#([a-z-]+ = )/\1/; s/^#backup-to/backup-to/
+	m.want(`sed -i -E '/^## A cluster/,/^## Placement/ s/^#([a-z-]+ = )/\1/
 			s/^cluster-secret = .*/cluster-secret = "0123456789abcdef"/; s/^requirepass = .*/requirepass = "first"/' /etc/dynaring/node.toml
 		for i in 1 2 3; do ip address add 10.0.0.$i dev lo; done
 		systemctl start dynaring
 		for i in 2 3; do
-			systemd-run dynaring serve /etc/dynaring/node.toml --name n$i --addr 10.0.0.$i:6379 --data-dir /srv/n$i \
-				--backup-to /srv/backups
+			systemd-run dynaring serve /etc/dynaring/node.toml --name n$i --addr 10.0.0.$i:6379 --data-dir /srv/n$i
 		done`)
 	m.await("DYNARING_PASS=first dynaring cluster settled && REDISCLI_AUTH=first redis-cli SET key kept", "OK")
-	m.want("REDISCLI_AUTH=first redis-cli BGSAVE")
-	m.await("ls /var/backups/dynaring /srv/backups 2>&1 | cat", `.*\.rdb.*`)
 
 	t.Log("reload, and crash")
 	m.want(`sed -i 's/"first"/"second"/' /etc/dynaring/node.toml; systemctl reload dynaring; cp /etc/dynaring/node.toml /root`)
@@ -78,7 +77,7 @@ func TestDebian(t *testing.T) {
 
 	t.Log("purge")
 	m.want("apt-get purge -y dynaring; test ! -e /etc/dynaring; find /etc/systemd -name 'dynaring*' -exec false {} +")
-	m.want("stat -c %U /var/lib/dynaring/data/DYNARING", "dynaring")
+	m.want("stat -c %U /var/lib/dynaring/data/DYNARING; ls /var/backups/dynaring/*.rdb*", "dynaring")
 	m.want("apt-get install -y /later/*.deb; cd /var/lib/dynaring; mv data member; mv alone data; systemctl start dynaring")
 	m.await("redis-cli GET alone", "yes")
 }
@@ -131,11 +130,16 @@ func findSystemd(nspawn int) (int, error) {
 	return strconv.Atoi(strings.TrimSpace(string(out)))
 }
 
-// runScript runs a script in the machine. Each pattern must match a line of its output.
-func (m *machine) runScript(script string, patterns []string) error {
+// shell returns the command that runs a script in the machine.
+func (m *machine) shell(script string) *exec.Cmd {
 	cmd := exec.Command("nsenter", "--all", "--root", "--wd", "--target", strconv.Itoa(m.systemd), "/bin/bash", "-ec", script)
 	cmd.Env = []string{"PATH=/usr/sbin:/usr/bin:/sbin:/bin", "DEBIAN_FRONTEND=noninteractive"}
-	out, err := cmd.CombinedOutput()
+	return cmd
+}
+
+// runScript runs a script. Each pattern must match a line of its output.
+func (m *machine) runScript(script string, patterns []string) error {
+	out, err := m.shell(script).CombinedOutput()
 	if err == nil {
 		err = matchLines(strings.ReplaceAll(string(out), "\r", ""), patterns)
 	}
@@ -174,7 +178,8 @@ func (m *machine) retry(attempt func() error) {
 func (m *machine) fail(err error) {
 	m.t.Helper()
 	if m.systemd != 0 {
-		m.t.Log(m.runScript("journalctl --unit dynaring --lines 50; false", nil))
+		log, _ := m.shell("journalctl --unit dynaring --lines 50").CombinedOutput()
+		m.t.Logf("the node's log:\n%s", log)
 	}
 	m.t.Fatal(err)
 }
