@@ -53,6 +53,7 @@ func TestDescribe(t *testing.T) {
 		Strays: 1, Unsynced: 2, Lag: 700 * time.Millisecond, Pending: 4, Pulled: 3, Condition: "noquorum", Reason: "n2 cannot be reached",
 		LastFull: map[string]time.Time{"n2": full, "n3": full.Add(time.Second)},
 		Resyncs:  map[string]antientropy.Resync{"n2": {Slots: 8, Done: 4}}, Reads: []uint64{9994, 5, 0, 1},
+		Stored: 40, DiskFree: 60, DiskSize: 100,
 	}
 	s.Handoff.Owners = map[string]antientropy.DeliveredHints{"n2": {Rate: 0.25}}
 	found := map[string]antientropy.Status{"n1": s, "n3": {Reads: []uint64{10000}, UsersVersion: 2}}
@@ -101,6 +102,8 @@ disk:
 peer-tls: 
 peer-tls-transition: 
 plain-peers: 
+disk-bytes: 40
+disk-free: 60
 seen-by: [[n3 down]]
 hints-for: [[owner n2 cells 3 bytes 99 age 1500 rate 0.2]]
 reunions: [[with n2 slots 8 done 4]]
@@ -133,6 +136,8 @@ disk: <nil>
 peer-tls: <nil>
 peer-tls-transition: <nil>
 plain-peers: <nil>
+disk-bytes: -1
+disk-free: -1
 seen-by: [[n1 connecting] [n3 down]]
 hints-for: {}
 reunions: {}
