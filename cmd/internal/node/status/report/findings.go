@@ -25,9 +25,11 @@ func (s Status) Findings() Findings {
 	}
 	for _, k := range groupLinks(s.links(otherSecret)) {
 		if len(k.others) == 1 {
-			out.do("%s and %s have different --cluster-secrets, or one has none: start the one that is wrong again, with the right one", k.who, k.others[0])
+			out.do("%s and %s have different --cluster-secrets, or one has none: start the one that is wrong again, with the right one",
+				k.who, k.others[0])
 		} else {
-			out.do("%s has another --cluster-secret than %s, or none: start it again with theirs", k.who, strings.Join(k.others, ", "))
+			out.do("%s has another --cluster-secret than %s, or none: start it again with theirs",
+				k.who, strings.Join(k.others, ", "))
 		}
 	}
 	down, missed := s.down()
@@ -38,7 +40,9 @@ func (s Status) Findings() Findings {
 	for _, why := range s.backups {
 		out.do("%s", Text(why))
 	}
-	soon := slices.DeleteFunc(s.links(connecting), func(b link) bool { return slices.Contains(down, b.a) || slices.Contains(down, b.b) })
+	soon := slices.DeleteFunc(s.links(connecting), func(b link) bool {
+		return slices.Contains(down, b.a) || slices.Contains(down, b.b)
+	})
 	for _, k := range groupLinks(soon) {
 		out.wait("%s is connecting to %s", k.who, strings.Join(k.others, ", "))
 	}
@@ -144,7 +148,8 @@ func (s Status) addCondition(m Record, out *Findings) {
 		out.do("%s cannot serve every key: %s", name, m.Text("reason"))
 	}
 	if n := m.Number("lost"); n > 0 {
-		out.do("%s has %d damaged keys that no other node has: its log names them; write them anew, and look for a failing disk", name, n)
+		out.do("%s has %d damaged keys that no other node has: its log names them; write them anew, and look for a failing disk",
+			name, n)
 	}
 	for _, what := range []string{"disk", "certificate", "clock"} {
 		if why := m.Text(what); why != "" && !slices.ContainsFunc(*out, func(f Finding) bool { return f.Text == why }) {
@@ -155,20 +160,23 @@ func (s Status) addCondition(m Record, out *Findings) {
 		out.wait("%s goes by the users that it last knew, until it reaches half of the members", name)
 	}
 	if n := m.Number("users-lag"); n > 0 {
-		out.wait("%s has yet to learn the latest changes to the users: it lacks %d. A node of the previous release never does, and must be upgraded", name, n)
+		out.wait("%s has yet to learn the latest changes to the users: it lacks %d. A node of the previous release never does, and must be upgraded",
+			name, n)
 	}
 	if isNewlySilent(m) {
 		out.wait("%s has not answered just now, and may be frozen or overloaded: ask again", name)
 	}
 	if blind := s.unreachableFrom(m); len(blind) > 0 {
-		out.do("%s does not answer %s, though both are up: if that lasts, look at the network between them", name, strings.Join(blind, ", "))
+		out.do("%s does not answer %s, though both are up: if that lasts, look at the network between them",
+			name, strings.Join(blind, ", "))
 	}
 }
 
 // addDeparture adds a member that is being replaced, or is leaving.
 func (s Status) addDeparture(m Record, missed bool, out *Findings) {
 	if heir := m.Text("heir"); heir != "" {
-		out.do("%s is to take the place of %s: start it with --join; or take that back: %s", heir, m.Text("name"), s.command("replace "+m.Text("name")+" --cancel"))
+		out.do("%s is to take the place of %s: start it with --join; or take that back: %s",
+			heir, m.Text("name"), s.command("replace "+m.Text("name")+" --cancel"))
 	}
 	switch {
 	case m.Text("leaving") == "" || missed:
@@ -202,7 +210,8 @@ func (s Status) downPendingOwners() []string {
 // addLag adds a member's anti-entropy lag.
 func addLag(m Record, out *Findings) {
 	if m.Number("unstepped") > 0 && m.Duration("lag") >= slowSync {
-		out.wait("%s compares with the other owners what was written up to %v ago", m.Text("name"), m.Duration("lag").Round(time.Second))
+		out.wait("%s compares with the other owners what was written up to %v ago",
+			m.Text("name"), m.Duration("lag").Round(time.Second))
 	}
 }
 

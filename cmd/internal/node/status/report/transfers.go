@@ -81,11 +81,11 @@ func (s Status) resyncs() (out []Transfer) {
 
 // slotTransfer describes a pending owner's progress.
 func slotTransfer(m Record, pending int64) Transfer {
-	pulled := m.Number("pulled")
+	name, slots, pulled := m.Text("name"), Plural(int(pending), "slot"), m.Number("pulled")
 	if pulled >= pending {
-		return Transfer{Node: m.Text("name"), What: "compares with the present owners the " + Plural(int(pending), "slot") + " that it takes over", Done: -1}
+		return Transfer{Node: name, What: "compares with the present owners the " + slots + " that it takes over", Done: -1}
 	}
-	t := Transfer{Node: m.Text("name"), What: "takes over " + Plural(int(pending), "slot"), Done: float64(pulled) / float64(pending), Left: m.Duration("pull-left")}
+	t := Transfer{Node: name, What: "takes over " + slots, Done: float64(pulled) / float64(pending), Left: m.Duration("pull-left")}
 	if rate := m.Number("pull-rate"); rate > 0 {
 		t.Rate = FormatBytes(rate) + "/s"
 	}
