@@ -342,7 +342,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Flags: "loading stale", ACL: "admin dangerous",
 				Summary: "Count each member's commands by latency", Cost: spec.AllNodes,
 			},
-			Run: a.dclusterTraffic,
+			Run: countTraffic(a.opts.Workload),
 		},
 		{
 			Spec: spec.Spec{
@@ -351,7 +351,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Syntax:  "[count:int]",
 				Summary: "List the most used keys", Cost: spec.AllNodes,
 			},
-			Run: a.listWorkload(Workload.HotKeys),
+			Run: listWorkload(a.opts.Workload, Workload.HotKeys),
 		},
 		{
 			Spec: spec.Spec{
@@ -360,7 +360,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Syntax:  "[count:int]",
 				Summary: "List the largest keys", Cost: spec.AllNodes,
 			},
-			Run: a.listWorkload(Workload.BigKeys),
+			Run: listWorkload(a.opts.Workload, Workload.BigKeys),
 		},
 		{
 			Spec: spec.Spec{
@@ -369,7 +369,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Syntax:  "[count:int]",
 				Summary: "Merge the members' slow logs", Cost: spec.AllNodes,
 			},
-			Run: a.listWorkload(Workload.SlowLog),
+			Run: listWorkload(a.opts.Workload, Workload.SlowLog),
 		},
 		{
 			Spec: spec.Spec{

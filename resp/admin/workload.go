@@ -23,12 +23,13 @@ type Workload interface {
 	SlowLog(ctx context.Context, user *acl.User, count int) (any, error)
 }
 
-func (a *Admin) dclusterTraffic(c *dispatch.Caller, _ [][]byte) any {
-	return replyOrError(a.opts.Workload.Traffic(c.Context))
+// countTraffic returns the handler of DCLUSTER TRAFFIC.
+func countTraffic(w Workload) dispatch.Handler {
+	return func(c *dispatch.Caller, _ [][]byte) any { return replyOrError(w.Traffic(c.Context)) }
 }
 
 // listWorkload returns the handler of a subcommand that takes an optional count, and lists entries.
-func (a *Admin) listWorkload(list func(Workload, context.Context, *acl.User, int) (any, error)) dispatch.Handler {
+func listWorkload(w Workload, list func(Workload, context.Context, *acl.User, int) (any, error)) dispatch.Handler {
 	return func(c *dispatch.Caller, args [][]byte) any {
 		count, err := dispatch.OptionalNumber(args, defaultWorkloadEntries)
 		if err != nil {
@@ -37,6 +38,6 @@ func (a *Admin) listWorkload(list func(Workload, context.Context, *acl.User, int
 		if count < 1 || count > MaxWorkloadEntries {
 			return fault(fmt.Sprintf("ERR count must be between 1 and %d", MaxWorkloadEntries))
 		}
-		return replyOrError(list(a.opts.Workload, c.Context, c.Session.User, int(count)))
+		return replyOrError(list(w, c.Context, c.Session.User, int(count)))
 	}
 }
