@@ -202,6 +202,7 @@ func serveArgs(c config.Config) []string {
 		"--unixsocket=",
 		"--unixsocketperm=",
 		"--join=" + strings.Join(c.Join, ","),
+		"--first-nodes=",
 		"--data-dir=" + c.DataDir,
 		"--cache=" + strconv.FormatInt(c.CacheBytes, 10),
 		"--weight=1",
