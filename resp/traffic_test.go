@@ -88,6 +88,18 @@ func TestHotKeysAreSampled(t *testing.T) {
 	}
 }
 
+// A script may use other keys than those it declares, so these must not decide who sees its arguments.
+func TestSlowScriptsHaveNoKeyLabels(t *testing.T) {
+	t.Parallel()
+	table := newFake(t, 1, Options{}).nodes[0].server.Table
+	for line, want := range map[string]int{"MGET a b": 2, "EVAL script 1 a other": 0, "FCALL f 1 a other": 0} {
+		args := words(line)
+		if got := labelKeys(&step{row: table.Find(args), args: args}); len(got) != want {
+			t.Errorf("%s has %d key labels, want %d", line, len(got), want)
+		}
+	}
+}
+
 // BenchmarkMeasuring measures what histograms and hot keys add to a command, at a million commands a
 // second.
 func BenchmarkMeasuring(b *testing.B) {

@@ -29,8 +29,8 @@ type SlowEntry struct {
 	Took       time.Duration
 	Args       []string // shortened
 	Addr, Name string   // the client's
-	// Keys are the command's keys, by which permissions decide who may see it; nil: it has none, or
-	// more than MaxSlowKeys.
+	// Keys are the command's keys, by which permissions decide who may see it; nil: it has none, has
+	// more than MaxSlowKeys, or is a script.
 	Keys []wire.KeyLabel
 }
 
