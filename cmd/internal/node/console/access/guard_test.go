@@ -109,6 +109,9 @@ func TestWithoutAPasswordOnlyTheOwnMachineIsServed(t *testing.T) {
 		for _, header := range proxyHeaders {
 			n.expect(newRequest(loopback, "localhost", header+": 127.0.0.1"), errOtherMachine)
 		}
+		byNginx := newRequest(loopback, "127.0.0.1:8379") // as a bare proxy_pass sends it
+		byNginx.Proto, byNginx.ProtoMinor = "HTTP/1.0", 0
+		n.expect(byNginx, errOtherMachine)
 
 		// The default user accepts any password, which therefore proves nothing.
 		n.expect(withPassword(newRequest(otherMachine, "localhost"), "default", "any"), errOtherMachine)

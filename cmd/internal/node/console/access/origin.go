@@ -16,8 +16,10 @@ var proxyHeaders = []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", 
 func IsLocal(r *http.Request) bool { return fromOwnMachine(r) && namesOwnMachine(r) }
 
 // fromOwnMachine reports whether a request's client runs on the node's machine, and is no proxy.
+// By default nginx adds none of proxyHeaders and rewrites Host, but speaks HTTP/1.0, as no browser does.
 func fromOwnMachine(r *http.Request) bool {
-	proxied := slices.ContainsFunc(proxyHeaders, func(name string) bool { return r.Header[name] != nil })
+	proxied := !r.ProtoAtLeast(1, 1) ||
+		slices.ContainsFunc(proxyHeaders, func(name string) bool { return r.Header[name] != nil })
 	return !proxied && isOwnIP(r, remoteAddr(r).AddrPort().Addr())
 }
 
