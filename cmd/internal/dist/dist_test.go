@@ -143,7 +143,7 @@ func TestContents(t *testing.T) {
 	})
 	t.Run("licenses", func(t *testing.T) {
 		text := readFile(t, findFile(t, out, "*_licenses.txt"))
-		wantLines(t, text, `Go 1\.\d+.*: LICENSE`, `example.com/linked v1.0.0: LICENSE.md`,
+		wantLines(t, text, `Go 1\.\d+.*: LICENSE`, `example.com/linked v1.0.0: LICENSE.txt`,
 			"The licence of linked.", "The notice of copied.")
 		if strings.Contains(text, "unused") {
 			t.Errorf("there is a licence of something that is not linked in:\n%s", text)
@@ -191,7 +191,7 @@ func wantInstalledFiles(t *testing.T, listing string) {
 func TestBadInput(t *testing.T) {
 	t.Parallel()
 	unlicensed := newStandIn(t)
-	must(t, os.Remove(filepath.Join(unlicensed, "linked/LICENSE.md")))
+	must(t, os.Remove(filepath.Join(unlicensed, "linked/LICENSE.txt")))
 	must(t, os.Remove(filepath.Join(unlicensed, "linked/copied/NOTICE")))
 	for want, args := range map[string][]string{
 		`there is no platform "windows/amd64"`:          {"-platforms", "linux/amd64,windows/amd64"},
