@@ -30,16 +30,22 @@ func withReplicas(t *testing.T, replicas int, flags ...string) manifest {
 	return render(t, append([]string{values}, flags...)...)
 }
 
+// newPlainClient returns a client of the Service, with the generated password.
+func newPlainClient(k *kubernetes) *redis.Client {
+	client := redis.NewClient(&redis.Options{
+		Addr: serviceHost + ":6379", Protocol: 2, Dialer: k.network.DialContext,
+		Password: k.readSecret(keyRef{Name: release, Key: "password"}),
+	})
+	k.t.Cleanup(func() { client.Close() })
+	return client
+}
+
 func TestKillAndScale(t *testing.T) {
 	t.Parallel()
 	three, five := withReplicas(t, 3), withReplicas(t, 5)
 	k := newKubernetes(t)
 	k.upgrade(three) // with the hook, which Argo CD also runs before an installation
-	client := redis.NewClient(&redis.Options{
-		Addr: serviceHost + ":6379", Protocol: 2, Dialer: k.network.DialContext,
-		Password: k.readSecret(keyRef{Name: release, Key: "password"}),
-	})
-	defer client.Close()
+	client := newPlainClient(k)
 	awaitMembers(k, client)
 	w := startWriter(t, client)
 
@@ -148,6 +154,18 @@ func TestTLSSentinelClusterViewAndBackups(t *testing.T) {
 		return nil
 	})
 	k.await("cluster status", func() error { return k.exec("dynaring", "cluster", "status") })
+}
+
+func TestSingleNode(t *testing.T) {
+	t.Parallel()
+	one := withReplicas(t, 1, "--set=copies=1")
+	k := newKubernetes(t)
+	k.apply(one)
+	w := startWriter(t, newPlainClient(k))
+	w.awaitWrites(k)
+	k.deletePod(0)
+	k.createPod(0)
+	w.checkKeys(k)
 }
 
 // A cluster that is down must not block the upgrade that mends it, but must block a scale-down.

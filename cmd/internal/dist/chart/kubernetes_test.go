@@ -37,8 +37,8 @@ type kubernetes struct {
 
 type pod struct {
 	*sandbox.Container
-	template podTemplate
-	ready    bool
+	template       podTemplate
+	started, ready bool // as the probes say
 }
 
 func newKubernetes(t *testing.T) *kubernetes {
@@ -258,6 +258,9 @@ func (k *kubernetes) await(what string, attempt func() error) {
 	for {
 		for name, p := range k.pods {
 			c := p.template.Spec.Containers[0]
+			if p.started = p.started || k.runProbe(p, c.StartupProbe) == http.StatusOK; !p.started {
+				continue
+			}
 			if status := k.runProbe(p, c.LivenessProbe); status >= http.StatusBadRequest {
 				k.t.Fatalf("awaiting %s: the liveness probe of %s got %d", what, name, status)
 			}
@@ -272,7 +275,7 @@ func (k *kubernetes) await(what string, attempt func() error) {
 		if time.Since(start) > patience {
 			k.t.Fatalf("awaiting %s: %v", what, err)
 		}
-		time.Sleep(100 * time.Millisecond)
+		time.Sleep(200 * time.Millisecond)
 	}
 }
 

@@ -59,7 +59,6 @@ type podTemplate struct {
 }
 
 type container struct {
-	Image string
 	Args  []string
 	Env   []envVar
 	Ports []struct {
