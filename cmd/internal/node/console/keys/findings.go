@@ -22,6 +22,9 @@ func findingsOf(p *keyPage) (found []finding) {
 			owners++
 		}
 	}
+	if p.Type == typeNone && len(p.Versions) > 0 {
+		found = append(found, finding{"", "This key was deleted, or has expired.", "Its tombstone stays until all owners have it."})
+	}
 	silent, behind := byCopy["unknown"], byCopy["behind"]
 	if len(p.Versions)+len(p.Increments) > 0 {
 		behind = append(behind, byCopy["none"]...)
