@@ -1,6 +1,7 @@
 package frame
 
 import (
+	"cmp"
 	"context"
 	"reflect"
 	"sync"
@@ -49,24 +50,36 @@ func TestManyRequestsShareOneLoad(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		var s Shared[int]
+		var failure error
 		loads := 0
-		gone, leave := context.WithCancel(t.Context())
-		leave()
-		get := func(want int) {
-			got, err := s.Get(&Request{Context: gone}, time.Second, func(r *Request) (int, error) {
+		get := func(ctx context.Context, want int, wantErr error) {
+			got, err := s.Get(&Request{Context: ctx}, time.Minute, func(r *Request) (int, error) {
 				loads++
-				return loads, r.Context.Err()
+				time.Sleep(time.Second)
+				return loads, cmp.Or(r.Context.Err(), failure)
 			})
-			if got != want || err != nil {
-				t.Errorf("got load %d and %v, want load %d", got, err, want)
+			if got != want || err != wantErr {
+				t.Errorf("got load %d and %v, want load %d and %v", got, err, want, wantErr)
 			}
 		}
-		var requests sync.WaitGroup
-		for range 20 {
-			requests.Go(func() { get(1) })
+		gone, leave := context.WithCancel(t.Context())
+		leave()
+		getTogether := func(want int) {
+			var requests sync.WaitGroup
+			requests.Go(func() { get(gone, want, failure) }) // its load goes on without its user
+			synctest.Wait()
+			get(gone, 0, context.Canceled) // but nobody waits for the load of another
+			for range 20 {
+				requests.Go(func() { get(t.Context(), want, failure) })
+			}
+			requests.Wait()
 		}
-		requests.Wait()
-		time.Sleep(time.Second)
-		get(2)
+		failure = ReplyError("ERR no")
+		getTogether(1)
+		failure = nil
+		getTogether(2)
+		get(t.Context(), 2, nil)
+		time.Sleep(time.Minute)
+		get(t.Context(), 3, nil)
 	})
 }

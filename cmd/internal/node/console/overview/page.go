@@ -2,7 +2,6 @@ package overview
 
 import (
 	"embed"
-	"html/template"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -33,7 +32,7 @@ func Pages() []frame.Page {
 	o := new(overview)
 	return []frame.Page{{
 		Path: "/", Title: "Overview", Menu: "Overview", Refresh: refreshInterval, Load: o.load,
-		Template: frame.Parse(templates, template.FuncMap{"plural": report.Plural}, "overview.html", "ring.html"),
+		Template: frame.Parse(templates, nil, "overview.html", "ring.html"),
 	}}
 }
 
