@@ -212,7 +212,8 @@ func (loop *stateLoop) joinOffered() error {
 		return errNoAnswer
 	}
 	if former := loop.g.opts.FormerCluster; former != 0 && former != loop.offer.Cluster() {
-		return fatal{fmt.Errorf("%w: the data directory is left over from the cluster %016x, and --join leads to %016x: start this node with an empty --data-dir",
+		return fatal{fmt.Errorf("%w: the data directory is left over from the cluster %016x, and --join leads to %016x: check --join. "+
+			"If that cluster is the right one, start this node without --first-nodes",
 			ring.ErrForeignCluster, former, loop.offer.Cluster())}
 	}
 	r, err := loop.rings.Replay(loop.offer)
