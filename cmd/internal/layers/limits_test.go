@@ -76,10 +76,14 @@ func (s *source) eval(pkg string, e ast.Expr) constant.Value {
 		if unit, ok := units[name]; ok {
 			return constant.MakeInt64(unit)
 		}
-		for full, value := range s.constants {
+		var matches []string
+		for full := range s.constants {
 			if path.Base(full) == name {
-				return s.eval(strings.TrimSuffix(full, "."+e.Sel.Name), value)
+				matches = append(matches, full)
 			}
+		}
+		if len(matches) == 1 {
+			return s.eval(strings.TrimSuffix(matches[0], "."+e.Sel.Name), s.constants[matches[0]])
 		}
 	case *ast.BinaryExpr:
 		x, y := s.eval(pkg, e.X), s.eval(pkg, e.Y)
@@ -117,7 +121,8 @@ func TestLimitsAreDocumented(t *testing.T) {
 		}
 		for _, m := range values {
 			n, _ := strconv.ParseInt(strings.ReplaceAll(m[1], ",", ""), 10, 64)
-			if code, _ := constant.Int64Val(s.eval(m[3], ast.NewIdent(m[4]))); code != n*units[m[2]] || code == 0 {
+			name := &ast.SelectorExpr{X: ast.NewIdent(m[3]), Sel: ast.NewIdent(m[4])}
+			if code, _ := constant.Int64Val(s.eval("", name)); code != n*units[m[2]] || code == 0 {
 				t.Errorf("the table says %s, and the constant is %d", m[0], code)
 			}
 		}
