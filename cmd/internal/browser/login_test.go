@@ -49,7 +49,7 @@ func TestLoginAndRights(t *testing.T) {
 		b.openAfter(heat, list, "public:note")
 		b.wantNoText("private")
 	}
-	b.open("keys?match=private:plan", "There is no key")
+	b.open("keys?match=private:plan", "No key that you may read matches")
 	b.open(keyPage("private:plan"), "You may not see this page")
 	b.wantNoText("privatex")
 
@@ -58,4 +58,6 @@ func TestLoginAndRights(t *testing.T) {
 	b.logIn("reader", "books")
 	b.open(keyPage("private:plan"), "privatex")
 	b.open("slow", "You may not see this page")
+	n.do("ACL", "SETUSER", "reader", "-dpeek")
+	b.open("keys?match=private:plan", "1 key")
 }

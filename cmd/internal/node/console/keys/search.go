@@ -115,7 +115,7 @@ func loadSearch(r *frame.Request) (any, error) {
 		return nil, frame.BadRequest("The type must be one of " + strings.Join(keyTypes, ", ") + ".")
 	}
 	glob, key, exact := parsePattern(p.Match)
-	if exact && p.Match != "" {
+	if exact && p.Match != "" && r.Check("DPEEK", key) == nil {
 		return p, p.findKey(r, key)
 	}
 	return p, p.findMatches(r, glob)
@@ -123,14 +123,11 @@ func loadSearch(r *frame.Request) (any, error) {
 
 // findKey looks one key up, which needs no scan.
 func (p *searchPage) findKey(r *frame.Request, key string) error {
-	link, typ := linkToKey(r.DB, wholeString(key)), typeNone
-	if r.Check("DPEEK", key) == nil {
-		reply, err := r.Record("DPEEK", key)
-		if err != nil {
-			return err
-		}
-		typ = reply.Text("type")
+	reply, err := r.Record("DPEEK", key)
+	if err != nil {
+		return err
 	}
+	link, typ := linkToKey(r.DB, wholeString(key)), reply.Text("type")
 	if typ != typeNone && typ == cmp.Or(p.Type, typ) {
 		p.Found = []foundKey{{link, ring.Slot([]byte(key))}}
 	} else {
