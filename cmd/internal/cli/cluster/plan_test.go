@@ -71,7 +71,10 @@ func TestPrintPlanThatMovesLittle(t *testing.T) {
 		999:  "About 3.0 KiB would move, in less than a second.",
 		1000: "About 3.0 KiB would move, in 1s at least,",
 	} {
-		plan := report.Record{{"bytes", int64(3 << 10)}, {"ms", ms}, {"moves", []any{[]any{"from", "n1", "to", "n2"}}}, {"members", []any{}}}
+		plan := report.Record{
+			{Key: "bytes", Value: int64(3 << 10)}, {Key: "ms", Value: ms},
+			{Key: "moves", Value: []any{[]any{"from", "n1", "to", "n2"}}}, {Key: "members", Value: []any{}},
+		}
 		var b bytes.Buffer
 		if err := printPlan(&b, plan); err != nil || !strings.Contains(b.String(), want) {
 			t.Errorf("%d ms: %v, got\n%s", ms, err, b.String())
