@@ -108,7 +108,7 @@ func (c *Console) newPageHandler(p frame.Page) http.HandlerFunc {
 			return
 		}
 		data, err := c.loadPage(p, loads, r, visitor.Login)
-		user := frame.User{Name: visitor.Login.User.Name(), CanLogIn: visitor.CanLogIn, CanLogOut: visitor.CanLogOut}
+		user := frame.User{Name: visitor.Login.User.Name(), CanLogOut: visitor.CanLogOut}
 		c.layout.WritePage(w, r, p, user, data, err)
 	}
 }

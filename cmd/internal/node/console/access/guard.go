@@ -36,7 +36,6 @@ func New(o Options) *Guard { return &Guard{opts: o} }
 // Visitor is who has sent a request.
 type Visitor struct {
 	Login     login.Login
-	CanLogIn  bool // has shown no credentials, and there are users besides the default one
 	CanLogOut bool // has a session
 }
 
@@ -59,11 +58,10 @@ func (g *Guard) Identify(r *http.Request) (Visitor, error) {
 		}
 	}
 	l, ok := g.opts.Logins.Anonymous()
-	hasOtherUsers := users.Len() > 1
-	if !ok || hasOtherUsers && !fromOwnMachine(r) {
+	if hasOtherUsers := users.Len() > 1; !ok || hasOtherUsers {
 		return Visitor{}, ErrNeedsLogin
 	}
-	return Visitor{Login: l, CanLogIn: hasOtherUsers}, checkPasswordless(r, l)
+	return Visitor{Login: l}, checkPasswordless(r, l)
 }
 
 // LogIn begins a session, and sets its cookie. An empty name is that of the default user.

@@ -146,6 +146,23 @@ func TestWithAPasswordEverybodyLogsIn(t *testing.T) {
 	}
 }
 
+func TestWithUsersEverybodyLogsIn(t *testing.T) {
+	t.Parallel()
+	n := newNode(t)
+	n.setUser("app", "on >pw")
+	local, w := newRequest(loopback, "localhost"), httptest.NewRecorder()
+	n.expect(local, ErrNeedsLogin)
+
+	// The default user still needs no password, so only the own machine may log in as it.
+	if err := n.LogIn(w, local, "", ""); err != nil {
+		t.Fatal(err)
+	}
+	local.AddCookie(w.Result().Cookies()[0])
+	n.expect(local, nil)
+	n.settings.Unprotected = true
+	n.expect(withPassword(newRequest(otherMachine, "localhost"), "default", ""), errOtherMachine)
+}
+
 func TestGuessingIsSlowedDown(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {

@@ -39,8 +39,8 @@ func NewLayout(node, version string, pages []Page, log *slog.Logger) *Layout {
 
 // User is who a page is shown to.
 type User struct {
-	Name                string
-	CanLogIn, CanLogOut bool
+	Name      string
+	CanLogOut bool
 }
 
 // Message is shown in place of a page.
