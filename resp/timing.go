@@ -123,8 +123,8 @@ func (b *batch) slowEntry(st *step, took time.Duration, more int) stats.SlowEntr
 // labelKeys returns [stats.SlowEntry.Keys] for a command. The labels name no database, because
 // permissions do not depend on it.
 func labelKeys(st *step) (keys []wire.KeyLabel) {
-	if st.row.IsScript { // its text and arguments may name keys that it does not declare
-		return nil
+	if st.row.IsScript || st.row.OnKeys != nil && st.row.OnKeys.ReadsUndeclaredKeys(st.args) {
+		return nil // its arguments may name keys that it does not declare
 	}
 	for at := range st.row.Keys(st.args) {
 		if len(keys) == stats.MaxSlowKeys {

@@ -88,11 +88,15 @@ func TestHotKeysAreSampled(t *testing.T) {
 	}
 }
 
-// A script may use other keys than those it declares, so these must not decide who sees its arguments.
-func TestSlowScriptsHaveNoKeyLabels(t *testing.T) {
+// A script or SORT may use other keys than those it declares, so these must not decide who sees its
+// arguments.
+func TestSlowCommandsWithUndeclaredKeysHaveNoKeyLabels(t *testing.T) {
 	t.Parallel()
 	table := newFake(t, 1, Options{}).nodes[0].server.Table
-	for line, want := range map[string]int{"MGET a b": 2, "EVAL script 1 a other": 0, "FCALL f 1 a other": 0} {
+	for line, want := range map[string]int{
+		"MGET a b": 2, "EVAL script 1 a other": 0, "FCALL f 1 a other": 0,
+		"SORT a STORE b": 2, "SORT a BY other*": 0, "SORT_RO a GET other*": 0,
+	} {
 		args := words(line)
 		if got := labelKeys(&step{row: table.Find(args), args: args}); len(got) != want {
 			t.Errorf("%s has %d key labels, want %d", line, len(got), want)
