@@ -107,7 +107,7 @@ func (l *list) updateEntry(e *entry, row []byte, cell *version.Cell, now int64) 
 	}
 	e.end, e.Kind, e.Elements = cell.End(), version.String, 0
 	if v, ok := cell.View(now); ok {
-		e.Kind, e.Elements = v.Kind, v.Len()
+		e.Kind, e.Elements = v.Kind, v.NumEntries() // without a stream's metadata
 	}
 	if len(l.mu.entries) > capacity {
 		l.evictSmallest()

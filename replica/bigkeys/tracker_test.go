@@ -187,3 +187,21 @@ func BenchmarkNote(b *testing.B) {
 		tracker.Note(1, row, cell, 1)
 	}
 }
+
+// A stream keeps its last ID and its groups in fields too, which XLEN does not count.
+func TestElementsOfAStreamAreItsEntries(t *testing.T) {
+	t.Parallel()
+	r := startRig(t)
+	defer r.close()
+	entry := version.FieldChange{Name: make([]byte, 17), Value: make([]byte, startFloor)}
+	metadata := version.FieldChange{Name: []byte{0xff}, Value: []byte{1}}
+	cell, _, _, err := (*version.Cell)(nil).Edit(version.Mint{Actor: version.Actor{ID: 1}, Time: 1},
+		version.Edit{Kind: version.Stream, Changes: []version.FieldChange{entry, metadata}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	r.write(1, cell)
+	if keys, _ := r.Largest(t.Context()); len(keys) != 1 || keys[0].Elements != 1 {
+		t.Errorf("got %+v, want a stream of one entry", keys)
+	}
+}
