@@ -77,7 +77,7 @@ func (s *schedule) setShared(now time.Duration, shared map[string][]uint16) {
 		}
 		p := s.plans[name]
 		if p == nil {
-			p = &peerPlan{since: now, fullDue: now, fullySynced: never, retryAt: never, began: never}
+			p = &peerPlan{created: now, since: now, fullDue: now, fullySynced: never, retryAt: never, began: never}
 			s.plans[name] = p
 		}
 		old := p.pairs
@@ -296,10 +296,14 @@ func (s *schedule) countUnsynced(now time.Duration, slots changes) (n int, lag t
 
 // missedFor returns, by peer, for how long the peer has lacked the oldest change that it has missed.
 // Changes that are merely not compared yet do not count: replication has delivered nearly all of them.
+// A peer that is down, and was never fully compared, may lack changes from before this node's start.
 func (s *schedule) missedFor(now time.Duration) map[string]time.Duration {
 	out := map[string]time.Duration{}
 	for name, p := range s.plans {
 		oldest := now
+		if !p.up && p.fullySynced == never {
+			oldest = p.created
+		}
 		for i := range p.pairs {
 			if at := p.pairs[i].missed; at > 0 {
 				oldest = min(oldest, at)
@@ -354,6 +358,7 @@ func (p *peerPlan) unsyncedSince(pr *pair, changed time.Duration) time.Duration 
 // peerPlan is the schedule's state for one peer.
 type peerPlan struct {
 	up, busy    bool
+	created     time.Duration // when this process began to share slots with the peer
 	since       time.Duration // when the peer came back; earlier results do not count
 	fullDue     time.Duration // all slots must be compared after this time
 	fullySynced time.Duration // when all slots were last in sync

@@ -500,3 +500,21 @@ func TestScheduleKnowsWhatPeersHaveMissed(t *testing.T) {
 	d.rounds()
 	wantLag("repaired at last", nil)
 }
+
+// A node does not know what a peer has missed before the node's own start.
+func TestAPeerThatIsDownSinceTheStartLags(t *testing.T) {
+	t.Parallel()
+	d := newScheduleRig(map[string][]uint16{"n2": {1, 2}, "n3": {1, 2}})
+	d.setPeerUp(d.now, "n2", true)
+	d.now += time.Minute
+	if got, want := d.missedFor(d.now), (map[string]time.Duration{"n3": time.Minute}); !maps.Equal(got, want) {
+		t.Errorf("lag %v, want %v", got, want)
+	}
+	d.setPeerUp(d.now, "n3", true)
+	d.rounds()
+	d.rounds()
+	d.setPeerUp(d.now, "n3", false)
+	if got := d.missedFor(d.now); len(got) > 0 {
+		t.Errorf("lag %v after a full comparison", got)
+	}
+}

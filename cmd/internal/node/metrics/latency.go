@@ -42,7 +42,8 @@ func (m *Collector) collectLatency(out chan<- prometheus.Metric) {
 // collectLag sends how far each other member lags behind this node.
 func collectLag(out chan<- prometheus.Metric, s *antientropy.Status) {
 	desc := prometheus.NewDesc("dynaring_replica_lag_seconds",
-		"Age of the oldest write on this node that the peer has missed, and is not known to have got since.", []string{"peer"}, nil)
+		"Age of the oldest write on this node that the peer has missed, and is not known to have got since. "+
+			"At least the uptime, if the peer is down and has not been compared since the start.", []string{"peer"}, nil)
 	for peer := range s.Peers {
 		out <- prometheus.MustNewConstMetric(desc, prometheus.GaugeValue, s.LagOf(peer).Seconds(), peer)
 	}
