@@ -76,6 +76,16 @@ func (f cursorFormat) decode(cursor uint64) (slot uint16, hash uint64, ok bool) 
 	return slot, hash, ok
 }
 
+// CursorSlot returns the slot that a SCAN has reached, to show its progress. It may be wrong for a
+// long cursor inside one of the first 128 slots, which looks like a short one.
+func CursorSlot(cursor uint64) uint16 {
+	slot, _, ok := shortCursor.decode(cursor)
+	if !ok {
+		slot, _, _ = longCursor.decode(cursor)
+	}
+	return slot
+}
+
 // cursorFormats returns the formats that a client's cursor may have. New cursors get the first one.
 func cursorFormats(c *dispatch.Caller) []cursorFormat {
 	if c.Keys.Env.ShortCursors() {

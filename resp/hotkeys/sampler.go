@@ -15,8 +15,8 @@ const (
 	// The table has numSets*setSize counters.
 	numSets = 128
 	setSize = 8
-	// decaySeconds is the time in which a counter falls to 1/e. So a rate is about the mean of
-	// that many seconds.
+	// decaySeconds is the time in which a counter falls to 1/e. So a rate has followed 95% of a
+	// change after three times as long.
 	decaySeconds = 10
 	// minSamples is how often a key must be sampled before it is reported. Under heavy load, a
 	// single sample of a cold key would look like a high rate.

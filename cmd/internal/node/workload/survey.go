@@ -143,3 +143,12 @@ func survey[T any](ctx context.Context, s *Surveyor, t topic) (answers []answer[
 	}
 	return answers, unanswered, nil
 }
+
+// outdatedAmong returns those of the members that are up, but too old to be asked.
+func (s *Surveyor) outdatedAmong(names []string) []string {
+	m := s.opts.Mesh
+	v := m.View()
+	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+		return !m.Up(v, name) || peer.Version(v.Members[name].Newest) >= versionWorkload
+	})
+}

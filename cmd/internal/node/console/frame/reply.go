@@ -3,8 +3,11 @@ package frame
 import (
 	"bytes"
 	"errors"
+	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 )
 
 // ReplyError is the error reply of a command.
@@ -16,6 +19,21 @@ func (e ReplyError) Error() string { return string(e) }
 func (e ReplyError) Code() string {
 	code, _, _ := strings.Cut(string(e), " ")
 	return code
+}
+
+// DescribeUnanswered says which nodes a reply of DCLUSTER HOTKEYS, BIGKEYS or SLOWLOG leaves out, and
+// why; "" if it covers all.
+func DescribeUnanswered(reply report.Record) string {
+	outdated := reply.Texts("outdated")
+	silent := slices.DeleteFunc(reply.Texts("unanswered"), func(name string) bool { return slices.Contains(outdated, name) })
+	var sentences []string
+	if len(silent) > 0 {
+		sentences = append(sentences, "No answer from "+strings.Join(silent, ", ")+".")
+	}
+	if len(outdated) > 0 {
+		sentences = append(sentences, "The previous release, which does not report this, runs on "+strings.Join(outdated, ", ")+".")
+	}
+	return strings.Join(sentences, " ")
 }
 
 var errMalformedReply = errors.New("a command's reply is not RESP2")

@@ -25,8 +25,8 @@ type keyPage struct {
 	DB       uint8
 	Slot     int64
 	Type     string
-	TTL      time.Duration // negative: none
-	Bytes    int64         // of the largest copy
+	Expires  string
+	Bytes    int64 // of the largest copy
 	Findings []finding
 
 	Replicas   []replica // the owners, and the fallbacks that hold something
@@ -94,11 +94,8 @@ func explainPeekError(err error) error {
 // newKeyPage returns the page for a reply of DPEEK. query is the page's own.
 func newKeyPage(key string, db uint8, reply report.Record, query url.Values) *keyPage {
 	p := &keyPage{
-		Name: wholeString(key).cutTo(maxShownName), DB: db, Slot: reply.Number("slot"), Type: reply.Text("type"), TTL: -1,
-		Value: newValuePage(reply.Record("page"), query),
-	}
-	if ttl := reply.Duration("pttl"); ttl > 0 {
-		p.TTL = ttl
+		Name: wholeString(key).cutTo(maxShownName), DB: db, Slot: reply.Number("slot"), Type: reply.Text("type"),
+		Expires: describeExpiry(reply.Number("pttl")), Value: newValuePage(reply.Record("page"), query),
 	}
 	for i, node := range reply.Records("replicas") {
 		p.Bytes = max(p.Bytes, node.Number("bytes"))
@@ -117,6 +114,19 @@ func newKeyPage(key string, db uint8, reply report.Record, query url.Values) *ke
 	}
 	p.Findings = findingsOf(p)
 	return p
+}
+
+// describeExpiry says when a key expires. The TTL stays in milliseconds, because a time.Duration
+// overflows at 292 years.
+func describeExpiry(millis int64) string {
+	const year = int64(365 * 24 * time.Hour / time.Millisecond)
+	switch {
+	case millis <= 0:
+		return "never"
+	case millis >= 10*year:
+		return "in " + frame.Count((millis-year/2)/year+1) + " years"
+	}
+	return "in " + frame.Duration(time.Duration(millis)*time.Millisecond)
 }
 
 func newReplica(place int, node report.Record, query url.Values) replica {

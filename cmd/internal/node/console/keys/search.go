@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/console/frame"
+	"github.com/dynaring/dynaring/resp/handlers"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -99,6 +100,7 @@ type searchPage struct {
 	Wider   string
 	// First and Next are the addresses of the first and the next part of the search, if there are any.
 	First, Next string
+	Percent     int // of the slots, those before Next
 }
 
 type foundKey struct {
@@ -153,8 +155,8 @@ func (p *searchPage) findMatches(r *frame.Request, glob string) error {
 			break
 		}
 	}
-	if s.cursor != "0" {
-		p.Next = p.searchURL(p.Match, s.cursor)
+	if cursor, _ := strconv.ParseUint(s.cursor, 10, 64); cursor != 0 {
+		p.Next, p.Percent = p.searchURL(p.Match, s.cursor), 100*int(handlers.CursorSlot(cursor))/ring.Slots
 	}
 	slices.SortFunc(p.Found, func(a, b foundKey) int { return strings.Compare(a.Name.Text, b.Name.Text) })
 	return nil

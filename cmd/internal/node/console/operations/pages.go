@@ -2,8 +2,6 @@ package operations
 
 import (
 	"embed"
-	"html/template"
-	"strings"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/console/frame"
@@ -18,7 +16,7 @@ var templates embed.FS
 // Pages returns the pages, in the order of the menu.
 func Pages() []frame.Page {
 	page := func(name, title string, load func(*frame.Request) (any, error)) frame.Page {
-		parsed := frame.Parse(templates, template.FuncMap{"join": strings.Join}, name+".html")
+		parsed := frame.Parse(templates, nil, name+".html")
 		return frame.Page{Path: "/" + name, Title: title, Menu: title, Template: parsed, Load: load, Refresh: refresh}
 	}
 	return []frame.Page{

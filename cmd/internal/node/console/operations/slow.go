@@ -17,7 +17,7 @@ type slowPage struct {
 	Commands   []slowCommand
 	ByDuration bool // else the latest comes first
 	Longest    time.Duration
-	Unanswered []string
+	Unanswered string // which nodes are left out, and why
 }
 
 type slowCommand struct {
@@ -35,7 +35,7 @@ func loadSlowCommands(r *frame.Request) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	p, now := slowPage{ByDuration: r.Query.Get("by") == "duration", Unanswered: reply.Texts("unanswered")}, time.Now()
+	p, now := slowPage{ByDuration: r.Query.Get("by") == "duration", Unanswered: frame.DescribeUnanswered(reply)}, time.Now()
 	for _, entry := range reply.Records("commands") {
 		c := slowCommand{
 			Node: entry.Text("node"), ID: entry.Number("id"), Time: momentAt(entry.Number("time")*1000, now),

@@ -56,7 +56,7 @@ func (o *overview) askCluster(r *frame.Request) (*view, error) {
 	if err := g.Wait(); err != nil {
 		return nil, err
 	}
-	return newView(status, ranges, o.traffic.samples), nil
+	return newView(status, ranges, &o.traffic), nil
 }
 
 func askStatus(r *frame.Request) (report.Status, error) {

@@ -21,6 +21,7 @@ type fakeCluster struct {
 	ranges    []any
 	started   time.Time
 	forbidden bool
+	silent    []string     // the nodes that do not report their traffic
 	asked     atomic.Int64 // for its status
 }
 
@@ -46,7 +47,7 @@ func (c *fakeCluster) Run(_ context.Context, _ uint8, args [][]byte) []byte {
 		c.asked.Add(1)
 		reply = proto.Map{"self", "n1", "n", 3, "r", 2, "w", 2, "members", c.members}
 	case "TRAFFIC":
-		reply = proto.Map{"bounds", []any{2000}, "nodes", []any{
+		reply = proto.Map{"unanswered", c.silent, "bounds", []any{2000}, "nodes", []any{
 			proto.Map{"name", "n1", "started", 1, "uptime", uptime, "commands", uptime, "buckets", []any{uptime, 0}},
 		}}
 	}
@@ -97,6 +98,20 @@ func TestThePageSaysInWordsWhatThePictureShows(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestChartsNameTheNodesThatTheyLeaveOut(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newFakeCluster(3, nil)
+		if html := render(t, Pages()[0], c); !strings.Contains(html, "whole cluster") {
+			t.Errorf("all nodes have answered:\n%s", html)
+		}
+		c.silent = []string{"n2", "n3"}
+		if html := render(t, Pages()[0], c); strings.Contains(html, "whole cluster") || !strings.Contains(html, "without n2, n3") {
+			t.Errorf("only n1 has answered:\n%s", html)
+		}
+	})
 }
 
 func TestTheSharedViewIsOnlyForUsersWithPermission(t *testing.T) {

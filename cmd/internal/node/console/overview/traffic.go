@@ -55,7 +55,8 @@ func (h *trafficHistory) readCounters(r *frame.Request) error {
 	if err != nil {
 		return err
 	}
-	h.latest, h.readAt = workload.Traffic{Bounds: listOf[int64](record, "bounds")}, time.Now()
+	h.latest = workload.Traffic{Bounds: listOf[int64](record, "bounds"), Unanswered: record.Texts("unanswered")}
+	h.readAt = time.Now()
 	for _, n := range record.Records("nodes") {
 		h.latest.Nodes = append(h.latest.Nodes, workload.NodeTraffic{
 			Name: n.Text("name"), Started: n.Number("started"), Uptime: n.Number("uptime"),

@@ -28,6 +28,7 @@ type view struct {
 	ViewBox        string // of the ring
 	ColouredByZone bool
 	Charts         []lineChart
+	Uncharted      string // the nodes that have not reported their traffic
 }
 
 // totals are sums over the nodes that have answered.
@@ -39,14 +40,15 @@ type totals struct {
 
 var tones = map[report.Severity]string{report.Healthy: "ok", report.Converging: "warn", report.ActionNeeded: "bad"}
 
-func newView(s report.Status, ranges []ringchart.Range, samples []sample) *view {
+func newView(s report.Status, ranges []ringchart.Range, traffic *trafficHistory) *view {
 	s.Connection = connectionFlags(s)
 	found := s.Findings()
 	open := min(len(found), maxOpenFindings)
 	v := &view{
 		Tone: tones[found.Severity()], Verdict: found.Verdict(), Findings: found[:open], Folded: found[open:], Notes: s.Notes(),
 		N: s.About.Number("n"), R: s.About.Number("r"), W: s.About.Number("w"),
-		Nodes: newNodes(s), Charts: []lineChart{rateChart(samples), latencyChart(samples)},
+		Nodes: newNodes(s), Charts: []lineChart{rateChart(traffic.samples), latencyChart(traffic.samples)},
+		Uncharted: strings.Join(traffic.latest.Unanswered, ", "),
 	}
 	if len(found) == 0 {
 		v.Summary = strings.TrimPrefix(s.Headline(found), v.Verdict+": ")
