@@ -26,8 +26,8 @@ import (
 var errNotFirst = errors.New("all first nodes answer, and are about to found it")
 
 // firstNodes returns the answers of the named nodes, in the order of names, which is sorted. It
-// fails with a *FirstNodesError unless each name has answered from exactly one actor, and no node
-// was started with other first nodes.
+// fails with a *FirstNodesError unless each name has answered from exactly one actor, no node was
+// started with other first nodes, and the first nodes want the same settings, defaults included.
 func (p *poll) firstNodes(names []string) ([]vote, error) {
 	var e FirstNodesError
 	byName := map[string]vote{}
@@ -52,6 +52,12 @@ func (p *poll) firstNodes(names []string) ([]vote, error) {
 			found = append(found, a)
 		} else {
 			e.Missing = append(e.Missing, name)
+		}
+	}
+	for _, a := range found {
+		if a.wants != found[0].wants && len(a.firstNodes) > 0 && len(found[0].firstNodes) > 0 {
+			e.Conflicts = append(e.Conflicts, fmt.Sprintf("%s has other settings (%s) than %s (%s): they never change, so start all first nodes with the same",
+				a.name, a.wants, found[0].name, found[0].wants))
 		}
 	}
 	if len(e.Missing)+len(e.Conflicts) > 0 {

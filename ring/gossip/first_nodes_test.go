@@ -248,3 +248,26 @@ func TestLeftoverJoinsNoOtherCluster(t *testing.T) {
 		n1.stop()
 	})
 }
+
+// A default counts like a flag, whichever node proposes.
+func TestFirstNodesNeedTheSameSettings(t *testing.T) {
+	t.Parallel()
+	for flag, change := range map[string]func(*Options){
+		"--n 2":             func(o *Options) { o.Want.N, o.Explicit.N = 2, true },
+		"--partitions 1024": func(o *Options) { o.Want.Partitions, o.Explicit.Partitions = 1024, true },
+	} {
+		t.Run(flag, func(t *testing.T) {
+			t.Parallel()
+			inBubble(t, func(b *bubble) {
+				o := b.firstOptions(1, 1, 2, 3)
+				change(&o)
+				nodes := append(b.startFirst([]int{2, 3, 4}, 1, 2, 3), b.start(1, o))
+				staysNew(t, flag, nodes...)
+				nodes[3].stop()
+				nodes[3] = b.start(1, b.firstOptions(1, 1, 2, 3))
+				mustAgree(t, nodes...)
+				stopAll(nodes...)
+			})
+		})
+	}
+}

@@ -369,6 +369,7 @@ func (loop *stateLoop) vote(q *vote) (a vote, err error) {
 	}
 	if loop.history == nil {
 		a.firstNodes, a.weight, a.zone = o.FirstNodes, o.Weight, o.Zone
+		a.wants = o.Want.Flags()
 	} else {
 		a.cluster = loop.history.Cluster()
 		_, a.hasName = loop.ring.Member(q.name)

@@ -187,6 +187,7 @@ type vote struct {
 	differs bool   // the node was started with other settings than the proposal has
 	weight  int    // of a node with firstNodes
 	zone    string // likewise
+	wants   string // likewise: the settings that it would found a cluster with, as flags
 
 	voter // reply: the acceptor's state; request: the proposal
 }
@@ -201,7 +202,7 @@ type vote struct {
 // The first byte distinguishes it from a state, whose format is 1. A vote with first nodes has
 // another format, which nodes of peer version 3 ignore, and more fields before the voter:
 //
-//	[format 4] … [cluster 8B LE][u names][s name]…[u weight][s zone][voter]
+//	[format 4] … [cluster 8B LE][u names][s name]…[u weight][s zone][s wants][voter]
 const (
 	voteFormat           = 2
 	firstNodesVoteFormat = 4
@@ -269,6 +270,7 @@ func (v *vote) encode() []byte {
 			dst = codec.AppendBytes(dst, name)
 		}
 		dst = codec.AppendBytes(binary.AppendUvarint(dst, uint64(v.weight)), v.zone)
+		dst = codec.AppendBytes(dst, v.wants)
 	}
 	return v.voter.append(dst)
 }
@@ -286,7 +288,7 @@ func decodeVote(b []byte) (v vote, err error) {
 		for range d.Count(1) {
 			v.firstNodes = append(v.firstNodes, d.string())
 		}
-		v.weight, v.zone = d.UpTo(ring.MaxWeight), d.string()
+		v.weight, v.zone, v.wants = d.UpTo(ring.MaxWeight), d.string(), d.string()
 	}
 	if question := v.kind &^ voteAnswer; d.Bad || question != votePromise && question != voteAccept {
 		return vote{}, errBadVote

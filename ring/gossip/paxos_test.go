@@ -124,7 +124,7 @@ func FuzzVote(f *testing.F) {
 	f.Add(v.encode())
 	v.kind, v.granted, v.actor, v.name, v.promised, v.accepted = voteAccept+voteAnswer, true, 1, "n1", paxos.Ballot{Round: 3, Proposer: 4}, paxos.Ballot{Round: 1, Proposer: 2}
 	f.Add(v.encode())
-	v.firstNodes, v.weight, v.zone = []string{"n1", "n2"}, 2, "a"
+	v.firstNodes, v.weight, v.zone, v.wants = []string{"n1", "n2"}, 2, "a", "--n 3"
 	f.Add(v.encode())
 	f.Add((&vote{kind: votePromise}).encode())
 	f.Fuzz(func(t *testing.T, b []byte) {
