@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/session"
@@ -46,6 +47,9 @@ func (b *batch) encode(v any) []byte {
 
 // appendError answers with an error, and logs it if clients may not see its text.
 func (b *batch) appendError(err error) {
+	if b.s.NotJoined != nil && err == route.ErrLoading { // whose advice may not fit this node
+		err = b.s.NotJoined()
+	}
 	text, known := dispatch.ErrorText(err, b.s.Cluster.ActorName)
 	if !known {
 		b.s.Log.Error("a command failed", "err", err)

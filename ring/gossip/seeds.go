@@ -259,7 +259,7 @@ func (s *seedFinder) describe(states []seedResult, err error) string {
 		return fmt.Sprintf("%s cannot join the cluster yet: %v", self.Name, err)
 	}
 	target := cmp.Or(self.Addr, self.TLSAddr+" --tls")
-	if len(s.g.listed) == 0 && len(s.g.opts.FirstNodes) == 0 {
+	if len(s.g.listed) == 0 && len(s.g.opts.FirstNodes) == 0 && !s.g.opts.Rejoins {
 		return fmt.Sprintf("%s is new, and was started without --join. To take it into a cluster, or back into the one whose disk it has lost, "+
 			"start it with --join and the addresses of the others. To found a cluster with it: dynaring cluster init -a %s", self.Name, target)
 	}
@@ -273,8 +273,11 @@ func (s *seedFinder) describe(states []seedResult, err error) string {
 	if len(seen) == 0 {
 		seen = []string{"nobody else"}
 	}
-	if s.notFounded != nil {
-		return s.g.describeFirstNodes(fmt.Sprintf("%v. Asked so far: %s", s.notFounded, strings.Join(seen, ", ")))
+	switch asked := "Asked so far: " + strings.Join(seen, ", "); {
+	case s.g.opts.Rejoins:
+		return s.g.describeRejoining() + ". " + asked
+	case len(s.g.opts.FirstNodes) > 0:
+		return s.g.describeFirstNodes(fmt.Sprintf("%v. %s", cmp.Or(s.notFounded, errNoAnswer), asked))
 	}
 	return fmt.Sprintf("%s is new, and joins its cluster as soon as a member answers. Asked so far: %s."+
 		howToFound+"%s", self.Name, strings.Join(seen, ", "), target)
@@ -287,10 +290,16 @@ func (g *Gossip) Waiting() string {
 	case g.View().Ring != nil:
 	case text != nil:
 		return *text
+	case g.opts.Rejoins:
+		return g.describeRejoining()
 	case len(g.opts.FirstNodes) > 0:
 		return g.describeFirstNodes("it has not heard from them yet")
 	}
 	return ""
+}
+
+func (g *Gossip) describeRejoining() string {
+	return g.opts.Self.Name + " waits for a member of its former cluster, and then joins it again"
 }
 
 func (g *Gossip) describeFirstNodes(why string) string {

@@ -259,7 +259,7 @@ func (n *Node) newGossip() (*gossip.Gossip, error) {
 			N: n.cfg.Explicit["n"], Placement: n.cfg.Explicit["placement"],
 			Partitions: n.cfg.Explicit["partitions"], Weight: n.cfg.Explicit["weight"], Zone: n.cfg.Explicit["zone"],
 		},
-		FirstNodes: firstNodes, FormerCluster: formerCluster,
+		FirstNodes: firstNodes, FormerCluster: formerCluster, Rejoins: len(firstNodes) < len(n.cfg.FirstNodes),
 		MaxPreauth: config.PreauthFiles(n.deps.OpenFiles),
 		Left:       n.mesh.Peers.Left, CheckCompatible: n.gate.CheckCompatible, RequiredVersion: n.gate.RequiredVersion, RequiredVersionRaised: n.gate.Raised(),
 		Bind: n.cfg.GossipAddr, Store: n.store, Clock: n.clock, Logger: n.log.With("part", "gossip"),

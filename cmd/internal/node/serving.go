@@ -24,7 +24,7 @@ import (
 func (n *Node) serveRESP(ctx context.Context) error {
 	if stale, err := identity.HasStaleData(n.store); err != nil {
 		return err
-	} else if stale && !await(ctx, n.ready) {
+	} else if stale && !n.awaitRejoin(ctx) {
 		return nil
 	}
 	if n.mesh.AwaitPeers(ctx, n.cfg.Timeout); n.membership.Expelled() {
@@ -66,6 +66,31 @@ func (n *Node) serveRESP(ctx context.Context) error {
 	return g.Wait()
 }
 
+// rejoiningText is what clients are told of a node with first nodes whose data is stale.
+const rejoiningText = "this node waits for a member of its former cluster, try again shortly. Its log says more"
+
+// awaitRejoin waits until the node is a member and has dropped its stale data, and returns false
+// if ctx ends first. A node with first nodes answers LOADING meanwhile, as it does when it is new.
+func (n *Node) awaitRejoin(ctx context.Context) bool {
+	var servers sync.WaitGroup
+	defer servers.Wait()
+	waiting, end := context.WithCancel(ctx)
+	defer end()
+	if len(n.cfg.FirstNodes) > 0 {
+		servers.Go(func() { n.serveLoading(waiting, rejoiningText) })
+	}
+	return await(ctx, n.ready)
+}
+
+// serveLoading answers every command with LOADING and why, until ctx ends.
+func (n *Node) serveLoading(ctx context.Context, why string) {
+	var servers sync.WaitGroup
+	for _, ln := range slices.Concat(n.ports.PlainView(), n.ports.ClusterView()) {
+		servers.Go(func() { resp.ServeUnavailable(ctx, ln, "LOADING "+why) })
+	}
+	servers.Wait()
+}
+
 // serveAt serves the clients of several listeners, until ctx ends or one of them fails.
 func (n *Node) serveAt(ctx context.Context, at []net.Listener, view topology.View) error {
 	g, ctx := errgroup.WithContext(ctx)
@@ -103,9 +128,7 @@ const waitingText = "this node has to wait for others before it opens its data d
 // ctx ends. Afterwards clients queue in the listeners again.
 func (n *Node) answerLoading(ctx context.Context, name string) {
 	var servers sync.WaitGroup
-	for _, ln := range slices.Concat(n.ports.PlainView(), n.ports.ClusterView()) {
-		servers.Go(func() { resp.ServeUnavailable(ctx, ln, "LOADING "+waitingText) })
-	}
+	servers.Go(func() { n.serveLoading(ctx, waitingText) })
 	if n.ports.HTTP != nil {
 		servers.Go(func() { n.http.ServeLoading(ctx, n.ports.HTTP, health.Loading(name, waitingText)) })
 	}

@@ -137,6 +137,9 @@ func (m *Mesh) LoadingError() error {
 	if text := m.Gossip.Waiting(); text != "" {
 		return waitingError(text)
 	}
+	if m.Gossip.View().Ring != nil { // there is a cluster, so nobody is to found one
+		return waitingError("this node or another one is just joining the cluster, try again shortly")
+	}
 	return route.ErrLoading
 }
 
