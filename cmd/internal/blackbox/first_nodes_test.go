@@ -75,3 +75,66 @@ func TestFirstNodes(t *testing.T) {
 		}
 	}
 }
+
+// The pod of a node that has left comes back while the rest of the cluster is down.
+func TestFirstNodeWaitsForItsFormerCluster(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, "--first-nodes", "n1,n2", "--n", "1")
+	n1, n2 := c.n(1), c.n(2)
+	n1.start()
+	eventually(t, "n1 waits for n2", func() error { return n1.waitsFor("n2") })
+	for _, args := range [][]any{{"CLUSTER", "SLOTS"}, {"DCLUSTER", "LEAVE", "n2"}, {"DEXPLAIN", "k"}} {
+		if _, err := n1.try(args...); err == nil || strings.Contains(err.Error(), "cluster init") {
+			t.Errorf("%v on a new first node: %v", args, err)
+		}
+	}
+	n2.start()
+	c.wantClusterUsers("default")
+	if out := dynaring(t, "cluster", "leave", "n2", "--yes", "-a", n1.addr()); out.code != 0 {
+		t.Fatal(out)
+	}
+	n2.terminate()
+	n1.terminate()
+	n2.start()
+	eventually(t, "n2 says what it waits for", func() error {
+		_, err := n2.try("PING")
+		if err == nil || !strings.HasPrefix(err.Error(), "LOADING") || !strings.Contains(err.Error(), "former cluster") {
+			return fmt.Errorf("PING: %v", err)
+		}
+		if !strings.Contains(n2.log(), "waits for a member of its former cluster") {
+			return fmt.Errorf("the log is %s", n2.log())
+		}
+		return nil
+	})
+	if strings.Contains(n2.log(), "cluster init") {
+		t.Errorf("the log advises cluster init: %s", n2.log())
+	}
+	n1.start()
+	c.wantClusterUsers("default")
+}
+
+func TestScaleDownByWayOfALeavingNode(t *testing.T) {
+	t.Parallel()
+	c := newCluster(t, 2, "--first-nodes", "db-0,db-1", "--n", "1")
+	for i, s := range c.nodes {
+		s.name = fmt.Sprint("db-", i)
+		s.args = append(s.args, "--name", s.name)
+		s.start()
+	}
+	leaver := c.n(2).addr()
+	eventually(t, "the cluster has settled", func() error {
+		if out := dynaring(t, "cluster", "settled", "-a", leaver); out.code != 0 {
+			return fmt.Errorf("%v", out)
+		}
+		return nil
+	})
+	scaleDown := func(set string) outcome {
+		return dynaring(t, "cluster", "scale-down", set, "--replicas", "1", "--yes", "-a", leaver)
+	}
+	if out := scaleDown("typo"); out.code == 0 || !strings.Contains(out.stderr, "db-0, db-1") {
+		t.Errorf("a StatefulSet without members: %v", out)
+	}
+	if out := scaleDown("db"); out.code != 0 || !strings.Contains(out.stdout, "done") {
+		t.Errorf("got %v", out)
+	}
+}

@@ -9,6 +9,8 @@ import (
 	"slices"
 	"time"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
 
@@ -68,13 +70,23 @@ func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name str
 // waits for its clients to disconnect. If the node t no longer answers, as it may be
 // the leaving one, it asks the other members in s.
 func refetchStatus(ctx context.Context, t connect.Target, s report.Status, leaving string) (report.Status, error) {
+	client, now, err := reachMember(ctx, t, s, func(name string) bool { return name == leaving })
+	if err == nil {
+		client.Close()
+	}
+	return now, err
+}
+
+// reachMember returns a client of the first node that answers, and its status. It asks t, and then
+// the members in s that do not leave. If none answers, the error is that of t.
+func reachMember(ctx context.Context, t connect.Target, s report.Status, leaves func(name string) bool) (*redis.Client, report.Status, error) {
 	addrs := []string{t.Addr()}
 	addrField := "addr"
 	if t.UsesTLS() {
 		addrField = "tls-addr"
 	}
 	for _, m := range s.Members {
-		if m.Text("name") != leaving && m.Text("state") == "up" && m.Text(addrField) != "" {
+		if !leaves(m.Text("name")) && m.Text("state") == "up" && m.Text(addrField) != "" {
 			addrs = append(addrs, m.Text(addrField))
 		}
 	}
@@ -82,15 +94,15 @@ func refetchStatus(ctx context.Context, t connect.Target, s report.Status, leavi
 	for _, addr := range addrs {
 		client := t.At(addr).Client(adminTimeout)
 		now, err := fetchStatus(ctx, client)
-		client.Close()
 		if err == nil {
-			return now, nil
+			return client, now, nil
 		}
+		client.Close()
 		if failed == nil {
 			failed = err
 		}
 	}
-	return report.Status{}, failed
+	return nil, report.Status{}, failed
 }
 
 // portsOf returns the addresses on which a member listens. Those that it closes last are at

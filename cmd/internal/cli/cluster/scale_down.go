@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"net"
 	"strconv"
 	"strings"
 	"time"
@@ -42,7 +43,7 @@ other names stay. It is safe to repeat.`
 	fs.IntVar(&set.replicas, "replicas", 0, "`NUMBER` of the pods that stay")
 	fs.IntVar(&current, "current-replicas", 0, "`NUMBER` of the pods now, for --skip-unreachable")
 	fs.BoolVar(&skipUnreachable, "skip-unreachable", false,
-		"succeed if the cluster cannot be asked,\nunless --current-replicas is above --replicas")
+		"succeed if the cluster cannot be asked, and --current-replicas\nis at most --replicas; without it, if the host of -a does not exist")
 	fs.DurationVar(&wait, "wait", 24*time.Hour, "`DURATION` how long to wait until they have left; they go on without")
 	fs.BoolVar(&yes, "yes", false, "do it")
 	c.Exec = func(ctx context.Context, args []string) error {
@@ -55,7 +56,7 @@ other names stay. It is safe to repeat.`
 		}
 		set.name = names[0]
 		t, err := node.Target()
-		if skipUnreachable && current <= set.replicas {
+		if skipUnreachable && set.keepsAllPods(ctx, current, node.Node, net.DefaultResolver.LookupHost) {
 			if err == nil {
 				err = t.Explain(CheckServing(ctx, t, 0))
 			}
@@ -79,12 +80,50 @@ type statefulSet struct {
 	replicas int
 }
 
-// deletes reports whether a member is one of the set's pods, and is not among those that stay.
-func (set statefulSet) deletes(member string) bool {
+// podOrdinal returns the number of a member, if it is one of the set's pods.
+func (set statefulSet) podOrdinal(member string) (int, bool) {
 	suffix, ours := strings.CutPrefix(member, set.name+"-")
 	ordinal, err := strconv.Atoi(suffix)
-	return ours && err == nil && strconv.Itoa(ordinal) == suffix && ordinal >= set.replicas
+	return ordinal, ours && err == nil && ordinal >= 0 && strconv.Itoa(ordinal) == suffix
 }
+
+// deletes reports whether a member is one of the set's pods, and is not among those that stay.
+func (set statefulSet) deletes(member string) bool {
+	ordinal, ours := set.podOrdinal(member)
+	return ours && ordinal >= set.replicas
+}
+
+// checkHasMember fails if none of the set's pods is a member: the name or the cluster is wrong.
+func (set statefulSet) checkHasMember(s report.Status) error {
+	var names []string
+	for _, m := range s.Members {
+		if _, ours := set.podOrdinal(m.Text("name")); ours {
+			return nil
+		}
+		names = append(names, m.Text("name"))
+	}
+	return fmt.Errorf("no member is called %s-NUMBER: check the name of the StatefulSet, and -a. The members are %s",
+		set.name, strings.Join(names, ", "))
+}
+
+// keepsAllPods reports whether it is certain that no pod is to go. If the current number of pods
+// is unknown (0), that holds only before the installation, when DNS does not know the Service at
+// addr.
+func (set statefulSet) keepsAllPods(ctx context.Context, current int, addr string, lookup hostLookup) bool {
+	if current > 0 {
+		return current <= set.replicas
+	}
+	host, _, err := net.SplitHostPort(addr)
+	if err != nil {
+		return false
+	}
+	_, err = lookup(ctx, host)
+	failure, ok := errors.AsType[*net.DNSError](err)
+	return ok && failure.IsNotFound
+}
+
+// hostLookup is the type of [net.Resolver.LookupHost].
+type hostLookup func(ctx context.Context, host string) ([]string, error)
 
 // obstacle is a reason why a scale-down cannot go on, which a node's restart may remove.
 type obstacle struct{ error }
@@ -132,11 +171,12 @@ type scaleDown struct {
 	target    connect.Target
 	confirmed bool
 	out       io.Writer
+	last      report.Status // of the last round: whom to ask once target has left
 }
 
 // run repeats rounds until no surplus member is left, and prints each change of state. An error
 // ends only the wait: a member that was told to leave goes on.
-func (d scaleDown) run(ctx context.Context, until time.Time) error {
+func (d *scaleDown) run(ctx context.Context, until time.Time) error {
 	said, unobstructed := "", time.Now()
 	for {
 		leaving, err := d.runRound(ctx)
@@ -171,13 +211,18 @@ func (d scaleDown) run(ctx context.Context, until time.Time) error {
 // runRound tells the surplus members to leave, and returns those that are still members. It has a
 // connection of its own: the address may be a Service that leads to a leaving node, which waits for
 // its clients to disconnect.
-func (d scaleDown) runRound(ctx context.Context) ([]string, error) {
-	client := d.target.Client(adminTimeout)
-	defer client.Close()
-	s, err := fetchStatus(ctx, client)
+func (d *scaleDown) runRound(ctx context.Context) ([]string, error) {
+	client, s, err := reachMember(ctx, d.target, d.last, d.set.deletes)
 	if err != nil {
 		return nil, d.explainError(err)
 	}
+	defer client.Close()
+	if len(d.last.Members) == 0 {
+		if err := d.set.checkHasMember(s); err != nil {
+			return nil, err
+		}
+	}
+	d.last = s
 	all, untold, err := d.set.surplus(s)
 	if err != nil {
 		return nil, err
@@ -195,7 +240,7 @@ func (d scaleDown) runRound(ctx context.Context) ([]string, error) {
 }
 
 // explainError rewords the error of a request, and marks it as an obstacle unless it is a refusal.
-func (d scaleDown) explainError(err error) error {
+func (d *scaleDown) explainError(err error) error {
 	if starting(err) {
 		return obstacle{d.target.Explain(err)}
 	}

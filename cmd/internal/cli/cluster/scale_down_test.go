@@ -1,8 +1,10 @@
 package cluster
 
 import (
+	"context"
 	"errors"
 	"fmt"
+	"net"
 	"slices"
 	"strings"
 	"testing"
@@ -61,6 +63,29 @@ func TestSurplusMembers(t *testing.T) {
 		}
 		if !strings.HasPrefix(got, c.want) {
 			t.Errorf("%s, to %d replicas: got %q, want %q", c.members, c.replicas, got, c.want)
+		}
+	}
+}
+
+func TestSkippingNeedsCertainty(t *testing.T) {
+	t.Parallel()
+	notFound, timeout := &net.DNSError{IsNotFound: true}, &net.DNSError{IsTimeout: true}
+	for _, c := range []struct {
+		current int
+		dns     error
+		want    bool
+	}{
+		{3, nil, true},
+		{2, timeout, true},
+		{4, nil, false},
+		{4, notFound, false},
+		{0, nil, false},
+		{0, timeout, false},
+		{0, notFound, true},
+	} {
+		lookup := func(context.Context, string) ([]string, error) { return nil, c.dns }
+		if got := (statefulSet{"db", 3}).keepsAllPods(t.Context(), c.current, "db:6379", lookup); got != c.want {
+			t.Errorf("%d pods now, DNS says %#v: got %v", c.current, c.dns, got)
 		}
 	}
 }
