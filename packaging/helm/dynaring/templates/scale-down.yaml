@@ -35,8 +35,14 @@ spec:
             - scale-down
             - {{ include "dynaring.name" . }}
             - --replicas={{ int .Values.replicas }}
+            {{- /* After kubectl scale, there are more pods than the ConfigMap says. */}}
+            {{- $name := include "dynaring.name" . }}
+            {{- $live := lookup "apps/v1" "StatefulSet" .Release.Namespace $name | dig "spec" "replicas" 0 }}
+            {{- $noted := lookup "v1" "ConfigMap" .Release.Namespace (print $name "-size") | dig "data" "replicas" 0 }}
+            {{- if le (int $live) (max (int $noted) (int .Values.replicas)) }}
             # An upgrade that deletes no pod must be able to mend a cluster that is down.
             - --skip-unreachable
+            {{- end }}
             - --yes
           env:
             - name: DYNARING_CURRENT_REPLICAS
