@@ -90,6 +90,8 @@ func TestFirstNodeWaitsForItsFormerCluster(t *testing.T) {
 	}
 	n2.start()
 	c.wantClusterUsers("default")
+	n2.rdb().Close() // or the node waits for this client
+	n2.client = nil
 	if out := dynaring(t, "cluster", "leave", "n2", "--yes", "-a", n1.addr()); out.code != 0 {
 		t.Fatal(out)
 	}
