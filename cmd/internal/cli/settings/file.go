@@ -34,12 +34,25 @@ func (s *Settings) Sources(fs *flag.FlagSet) []ff.Option {
 			case err != nil:
 				return explainUnreadable(s.File, err)
 			case !isRedisConf(s.File, text):
-				return parseTOML(bytes.NewReader(text), s.noteOverrides(fs, set))
+				return parseTOML(bytes.NewReader(text), suggestFlags(fs, s.noteOverrides(fs, set)))
 			case fs.Lookup("data-dir") == nil:
 				return fmt.Errorf("%s is a redis.conf, and only dynaring serve takes one", s.File)
 			}
 			return s.applyRedisConf(fs, text, set)
 		}),
+	}
+}
+
+// suggestFlags wraps set so that its error for an unknown key names the closest flag in fs.
+func suggestFlags(fs *flag.FlagSet, set func(name, value string) error) func(name, value string) error {
+	return func(name, value string) error {
+		err := set(name, value)
+		if err == nil || fs.Lookup(name) != nil {
+			return err
+		}
+		var names []string
+		fs.VisitAll(func(f *flag.Flag) { names = append(names, f.Name) })
+		return fmt.Errorf("%w%s", err, cli.Suggest(name, names, ""))
 	}
 }
 

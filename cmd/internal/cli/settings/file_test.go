@@ -67,3 +67,18 @@ func TestNoLineIsIgnoredSilently(t *testing.T) {
 		}
 	}
 }
+
+func TestMisspeltKeyGetsASuggestion(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	path := filepath.Join(dir, "node.toml")
+	for key, want := range map[string]string{"requirepas": "requirepass", "data_dir": "data-dir"} {
+		if err := os.WriteFile(path, []byte(key+` = "hunter2"`), 0o600); err != nil {
+			t.Fatal(err)
+		}
+		got := whatServeReads(dir, []string{"--config", path})
+		if !strings.Contains(got, ": did you mean "+want+"?") || strings.Contains(got, "hunter2") {
+			t.Errorf("%s: %s", key, got)
+		}
+	}
+}
