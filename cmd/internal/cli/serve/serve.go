@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"os"
 	"sync"
+	"syscall"
 
 	"github.com/coreos/go-systemd/v22/daemon"
 	"github.com/peterbourgon/ff/v3/ffcli"
@@ -79,7 +80,8 @@ func (a server) serve(ctx context.Context, s settings.Settings, flags map[string
 	reload := &reloader{args: a.args, log: log, notify: notify(log), last: s.Node, notes: s.Notes, values: flags}
 	err := reload.runWithRestarts(ctx, func() error {
 		s.Node = reload.last
-		return settings.ExplainDataDir(s.Node.DataDir, a.runNode(ctx, s, level, reload, hangup))
+		err := settings.ExplainDataDir(s.Node.DataDir, a.runNode(ctx, s, level, reload, hangup))
+		return explainSandbox(s.Node.DataDir, err)
 	})
 	if gone := (*gossip.RemovedError)(nil); errors.As(err, &gone) && gone.Left() {
 		log.Info(gone.Error())
@@ -94,6 +96,16 @@ func (a server) serve(ctx context.Context, s settings.Settings, flags map[string
 	}
 	log.Info("stopped cleanly")
 	return nil
+}
+
+// explainSandbox adds the remedy to the error of a service that may not write its data directory:
+// ProtectSystem makes a healthy disk look read-only.
+func explainSandbox(dir string, err error) error {
+	if !errors.Is(err, syscall.EROFS) || os.Getenv("INVOCATION_ID") == "" {
+		return err
+	}
+	return fmt.Errorf("%w. The systemd unit may forbid writing there: create %s, make the service's "+
+		"user its owner, and with `systemctl edit dynaring` add ReadWritePaths=%[2]s under [Service]", err, dir)
 }
 
 // runNode runs a node until it ends.
