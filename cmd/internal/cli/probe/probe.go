@@ -129,7 +129,8 @@ func askNode(ctx context.Context, target *url.URL) (string, error) {
 	response, err := client.Do(request)
 	if err != nil {
 		return "", fmt.Errorf("no answer from the HTTP port %s: %w; if the node has another one "+
-			"(by default its client port + 2000), give its URL or --config",
+			"(by default its client port + 2000), give its URL, or its file, as in "+
+			"--config /etc/dynaring/node.toml",
 			target.Host, cmp.Or(errors.Unwrap(err), err))
 	}
 	defer response.Body.Close()

@@ -39,6 +39,7 @@ func TestProbe(t *testing.T) {
 		{args: node.URL + " --ready", err: "after the flags"},
 		{args: other.URL, err: "is not the HTTP port of a node"},
 		{args: "http://u:secret@" + broken.Listener.Addr().String(), err: "no answer from the HTTP port"},
+		{args: broken.URL, err: "--config /etc/dynaring/node.toml"},
 		{args: "redis://u:secret@" + node.Listener.Addr().String(), err: "write the URL"},
 	} {
 		var stdout strings.Builder
