@@ -20,7 +20,7 @@ fullnameOverride: ""
 clusterDomain: cluster.local
 
 # The caches of a node (--cache). Unless `resources` names the memory, a pod requests, and is
-# limited to, three times this plus 256 MiB.
+# limited to, three times this plus 256 MiB. A limit far below twice this plus 192 MiB is refused.
 cacheMiB: 256
 resources:
   requests:
@@ -31,7 +31,8 @@ persistence:
   size: 10Gi
   storageClass: ""           # default: the cluster's
 
-# More flags of `dynaring serve`, without their dashes; a list repeats a flag. For example:
+# More flags of `dynaring serve`, without their dashes; a list repeats a flag. Secrets (see `auth`
+# and `extraEnv`) and the flags that the chart sets itself are refused. For example:
 #   durability: interval
 #   redis-config: ["notify-keyspace-events Ex"]
 config: {}

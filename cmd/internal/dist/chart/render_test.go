@@ -56,6 +56,37 @@ func TestBadValuesAreRefused(t *testing.T) {
 	}
 }
 
+func TestConfigHoldsNoSecretAndContradictsNoValue(t *testing.T) {
+	t.Parallel()
+	for values, want := range map[string]string{
+		"config.requirepass=hunter2":             "key password of a Secret, and name that in auth.existingSecret",
+		"config.rescue-password=hunter2":         "DYNARING_RESCUE_PASSWORD",
+		"config.acl-user={app on >hunter2}":      "DYNARING_ACL_USER",
+		"config.redis-config=masterauth hunter2": "DYNARING_REDIS_CONFIG",
+		"config.n=5":                             "use the value copies",
+		"config.cache=1GiB":                      "use the value cacheMiB",
+		"config.peer-addr=:1":                    "sets config.peer-addr itself",
+		"config.http-auth=false,http.auth=true":  "use the value http.auth",
+	} {
+		output, err := runHelm(t, "template", chartDir, "--set", values)
+		if err == nil || !strings.Contains(output, want) || strings.Contains(output, "hunter2") {
+			t.Errorf("%s: %v, %q; want an error with %q", values, err, output, want)
+		}
+	}
+}
+
+func TestMemoryLimitFarBelowTheCacheIsRefused(t *testing.T) {
+	t.Parallel()
+	for limit, refused := range map[string]bool{
+		"256Mi": true, "0.3G": true, "900m": true, "300000000": true, "0.5Gi": false, "1e9": false, "1Ti": false,
+	} {
+		output, err := runHelm(t, "template", chartDir, "--set", "resources.limits.memory="+limit)
+		if (err != nil) != refused || strings.Contains(output, "a node needs 704Mi") != refused {
+			t.Errorf("%s: %v, %q", limit, err, output)
+		}
+	}
+}
+
 // A changed pod template would restart every pod, and other first nodes could found a second cluster.
 func TestScalingLeavesThePodsAlone(t *testing.T) {
 	t.Parallel()

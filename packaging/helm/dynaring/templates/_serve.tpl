@@ -3,6 +3,18 @@ The flags of `dynaring serve`, as a YAML list. None depends on `replicas`: scali
 and the first nodes stay the same for good.
 */}}
 {{- define "dynaring.flags" -}}
+{{- include "dynaring.checkConfig" . }}
+{{- include "dynaring.ownFlags" . }}
+{{- range $flag, $values := .Values.config }}
+{{- range kindIs "slice" $values | ternary $values (list $values) }}
+{{- /* toJson, because a template prints the number 1000000 as 1e+06. */}}
+- {{ printf "--%s=%s" $flag (kindIs "string" . | ternary . (toJson .)) | quote }}
+{{- end }}
+{{- end }}
+{{- end }}
+
+{{/* The flags that follow from other values than `config`. */}}
+{{- define "dynaring.ownFlags" -}}
 {{- $firstNodes := list -}}
 {{- range until (int .Values.copies) -}}
 {{- $firstNodes = append $firstNodes (printf "%s-%d" (include "dynaring.name" $) .) -}}
@@ -28,12 +40,6 @@ and the first nodes stay the same for good.
 {{- end }}
 {{- include "dynaring.tlsFlags" .Values.tls }}
 {{- include "dynaring.backupFlags" .Values.backup }}
-{{- range $flag, $values := .Values.config }}
-{{- range kindIs "slice" $values | ternary $values (list $values) }}
-{{- /* toJson, because a template prints the number 1000000 as 1e+06. */}}
-- {{ printf "--%s=%s" $flag (kindIs "string" . | ternary . (toJson .)) | quote }}
-{{- end }}
-{{- end }}
 {{- end }}
 
 {{- define "dynaring.tlsFlags" -}}
@@ -87,5 +93,6 @@ that clients have not read, and some memory for each connection.
 {{- $memory := printf "%dMi" (add (mul 3 .Values.cacheMiB) 256) -}}
 {{- $resources = merge $resources (dict "requests" (dict "memory" $memory) "limits" (dict "memory" $memory)) -}}
 {{- end -}}
+{{- include "dynaring.checkMemory" . -}}
 {{- toYaml $resources -}}
 {{- end }}

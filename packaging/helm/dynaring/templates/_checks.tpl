@@ -1,0 +1,60 @@
+{{/*
+Refuses in `config` a secret, which anybody who may read the pod would see in its arguments, and a
+flag that the chart sets itself. No message quotes a value.
+*/}}
+{{- define "dynaring.checkConfig" -}}
+{{- $secretKeys := dict "requirepass" "password" "cluster-secret" "cluster-secret" "cluster-secret-also" "cluster-secret-also" -}}
+{{- $valueOf := dict
+  "^(n|first-nodes)$" "copies"
+  "^cache$" "cacheMiB"
+  "^name$" "fullnameOverride"
+  "^(join|advertise-host)$" "clusterDomain"
+  "^data-dir$" "persistence"
+  "^http-auth$" "http.auth"
+  "^(tls-)?cluster-addr$" "clusterView.enabled"
+  "^(tls-)?sentinel-" "sentinel"
+  "^tls-(addr|auth-clients|.*-file)$" "tls.clients"
+  "^(tls-(cert|key|ca)|peer-tls-transition)$" "tls.peers"
+  "^backup-" "backup"
+  "^s3-" "backup.s3" -}}
+{{- $ownFlags := include "dynaring.ownFlags" . | fromYamlArray -}}
+{{- range $flag, $value := .Values.config -}}
+  {{- with get $secretKeys $flag -}}
+    {{- fail (printf "config.%s would show in the pod's arguments: put it in the key %s of a Secret, and name that in auth.existingSecret" $flag .) -}}
+  {{- end -}}
+  {{- if or (has $flag (list "rescue-password" "tls-key-file-pass"))
+    (and (eq $flag "acl-user") (contains ">" (toString $value)))
+    (and (eq $flag "redis-config") (regexMatch "(?i)requirepass|masterauth|-pass\\b" (toString $value))) -}}
+    {{- fail (printf "config.%s would show a password in the pod's arguments: set DYNARING_%s from a Secret, in extraEnv" $flag (upper $flag | replace "-" "_")) -}}
+  {{- end -}}
+  {{- range $ownFlags -}}
+    {{- if hasPrefix (printf "--%s=" $flag) (print . "=") -}}
+      {{- $advice := "leave it out" -}}
+      {{- range $pattern, $name := $valueOf -}}
+        {{- if regexMatch $pattern $flag -}}
+          {{- $advice = print "leave it out, and use the value " $name -}}
+        {{- end -}}
+      {{- end -}}
+      {{- fail (printf "the chart sets config.%s itself: %s" $flag $advice) -}}
+    {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/*
+Refuses a memory limit below two thirds of what docs/operate/deploy.md plans for the cache: the
+kernel would kill the node once the cache fills. Above that, the node's own warning is enough.
+*/}}
+{{- define "dynaring.checkMemory" -}}
+{{- $limit := dig "limits" "memory" "" .Values.resources | default "" | toString -}}
+{{- $number := regexFind "^[0-9.]+([eE][-+]?[0-9]+)?" $limit -}}
+{{- $units := dict "" 1 "m" 0.001 "k" 1e3 "M" 1e6 "G" 1e9 "Ki" 1024 "Mi" 1048576 "Gi" 1073741824 -}}
+{{- $unit := get $units (trimPrefix $number $limit) -}}
+{{- if and $number $unit -}}
+  {{- $cache := int .Values.cacheMiB -}}
+  {{- $need := min (add (mul 2 $cache) 192) (add (div (mul 5 $cache) 2) 128) -}}
+  {{- if lt (divf (mulf (float64 $number) $unit) 1048576) (divf (mul 2 $need) 3) -}}
+    {{- fail (printf "resources.limits.memory is %s, but with cacheMiB %d a node needs %dMi: raise the limit, or lower cacheMiB" $limit $cache $need) -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
