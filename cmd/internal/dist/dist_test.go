@@ -31,7 +31,9 @@ func newStandIn(t *testing.T) string {
 	must(t, err)
 	root := t.TempDir()
 	must(t, os.CopyFS(root, source))
-	must(t, os.CopyFS(filepath.Join(root, "packaging"), os.DirFS(repository+"/packaging")))
+	for _, dir := range []string{"packaging", "docs"} {
+		must(t, os.CopyFS(filepath.Join(root, dir), os.DirFS(filepath.Join(repository, dir))))
+	}
 	return root
 }
 
@@ -182,6 +184,10 @@ func wantInstalledFiles(t *testing.T, listing string) {
 		`-rw-r--r-- .*/usr/share/man/man1/dynaring.1.gz`,
 		`-rw-r--r-- .*/usr/share/bash-completion/completions/dynaring`,
 		`-rw-r--r-- .*/usr/share/zsh/[a-z-]+/_dynaring`,
+		`-rw-r--r-- .*/usr/share/dynaring/docs/operate/runbooks.md`,
+		`-rw-r--r-- .*/usr/share/dynaring/packaging/monitoring/alerts.yml`,
+		`-rw-r--r-- .*/usr/share/dynaring/packaging/monitoring/dashboard.json`,
+		`-rw-r--r-- .*/usr/share/dynaring/packaging/monitoring/prometheus.yml`,
 		`-rw-r--r-- .*/usr/share/doc/dynaring/THIRD_PARTY_LICENSES`)
 	if strings.Contains(listing, "/var/lib") {
 		t.Errorf("the package owns the data directory:\n%s", listing)

@@ -7,6 +7,7 @@ import (
 	"io/fs"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strconv"
 
 	"github.com/goreleaser/nfpm/v2/files"
@@ -17,7 +18,12 @@ import (
 const (
 	user = "dynaring" // and its group; preinstall.sh creates both
 	docs = "/usr/share/doc/dynaring"
+	// share has the manual and the files for monitoring. Minimal systems drop what is in docs.
+	share = "/usr/share/dynaring"
 )
+
+// sharedFile matches the files that go to share: text, and no editor's backup.
+var sharedFile = regexp.MustCompile(`^[a-z]+(-[a-z]+)*\.(md|svg|yml|json)$`)
 
 // listContents returns what a package installs.
 func (f Format) listContents(s *stage, r *release.Release, p release.Program) files.Contents {
@@ -28,7 +34,10 @@ func (f Format) listContents(s *stage, r *release.Release, p release.Program) fi
 	public := func(path, source string) *files.Content {
 		return entry(files.TypeFile, path, "root", "root", 0o644, source)
 	}
-	return files.Contents{
+	directory := func(path string) *files.Content {
+		return entry(files.TypeDir, path, "root", "root", 0o755, "")
+	}
+	contents := files.Contents{
 		entry(files.TypeFile, "/usr/bin/dynaring", "root", "root", 0o755, s.writeFile(p.Binary)),
 		public(f.units+"/dynaring.service", s.copyFile("packaging/systemd/dynaring.service")),
 
@@ -40,10 +49,28 @@ func (f Format) listContents(s *stage, r *release.Release, p release.Program) fi
 		public("/usr/share/man/man1/dynaring.1.gz", s.compressFile(r.Manual)),
 		public("/usr/share/bash-completion/completions/dynaring", s.writeFile(r.Bash)),
 		public(f.zshFunctions+"/_dynaring", s.writeFile(r.Zsh)),
-		entry(files.TypeDir, docs, "root", "root", 0o755, ""),
+		directory(docs),
 		public(f.license, s.writeFile(r.License)),
 		public(docs+"/"+release.LicensesFile, s.writeFile(p.Licenses)),
+		directory(share),
+		directory(share + "/packaging"),
 	}
+	// The paths are those of the repository, so that the manual's links and commands work.
+	for _, tree := range []string{"docs", "packaging/monitoring"} {
+		err := fs.WalkDir(s.source, tree, func(name string, d fs.DirEntry, err error) error {
+			switch {
+			case err != nil:
+				return err
+			case d.IsDir():
+				contents = append(contents, directory(share+"/"+name))
+			case sharedFile.MatchString(d.Name()):
+				contents = append(contents, public(share+"/"+name, s.copyFile(name)))
+			}
+			return nil
+		})
+		s.err = errors.Join(s.err, err)
+	}
+	return contents
 }
 
 // stage is a directory for the files of one package: nfpm reads only from disk. Each method returns
