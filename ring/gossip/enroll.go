@@ -104,15 +104,16 @@ func checkMembership(r *ring.Ring, self Meta) error {
 		return &RemovedError{Name: gone.Name, By: gone.By, At: time.UnixMilli(gone.Time.Millis())}
 	}
 	for _, m := range r.Members() {
-		switch {
-		case m.Actor == self.Actor && m.Name != self.Name:
+		if m.Actor == self.Actor && m.Name != self.Name {
 			return &RenamedError{Name: self.Name, Was: m.Name}
-		case m.Name == self.Name && m.Actor != self.Actor:
-			return &NameTakenError{Name: m.Name, Actor: m.Actor}
 		}
 	}
-	if _, ok := r.Member(self.Name); !ok {
+	// The directory is no other member's, so a NameTakenError may advise to give it up.
+	switch m, ok := r.Member(self.Name); {
+	case !ok:
 		return fmt.Errorf("%w: it does not hold this node", ring.ErrBadHistory)
+	case m.Actor != self.Actor:
+		return &NameTakenError{Name: m.Name, Actor: m.Actor}
 	}
 	return nil
 }

@@ -302,6 +302,24 @@ func TestRenamed(t *testing.T) {
 	})
 }
 
+// A member that is started under the name of another one is told its own name, and not to give
+// up its data.
+func TestStartedUnderAnotherMembersName(t *testing.T) {
+	inBubble(t, func(b *bubble) {
+		n1 := b.start(1, b.options(1))
+		n1.mustJoin()
+		n2 := b.start(2, b.options(2, 1))
+		n2.mustJoin()
+		n2.stop()
+		n1.stop()
+		n2.opts.Self.Name = "n1"
+		_, err := New(n2.opts)
+		if want := `belongs to the member "n2", not to "n1": start it with --name n2`; err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %s", err, want)
+		}
+	})
+}
+
 // A copy of a data directory is refused under another name, even if its history was left
 // out.
 func TestSameActorTwice(t *testing.T) {
