@@ -71,7 +71,12 @@ func TestShortageNamesWhoIsMissing(t *testing.T) {
 			t.Fatal(err)
 		}
 		n.Degrade("n3", route.ErrSlowDisk)
-		want := "n2 cannot be reached, n3 cannot store: for every key, 1 of the 2 nodes are left that a write needs"
+		want := "n2 cannot be reached, n3 cannot store, so writes fail for every key (a write needs 2 nodes, and has 1)"
+		if err := n.Shortage(); err == nil || err.Error() != want {
+			t.Errorf("%v, want %s", err, want)
+		}
+		r.setDown("n3", true)
+		want = "n2, n3 cannot be reached, so reads and writes fail for every key (a write needs 2 nodes, and has 1)"
 		if err := n.Shortage(); err == nil || err.Error() != want {
 			t.Errorf("%v, want %s", err, want)
 		}
@@ -92,11 +97,11 @@ func TestShortageOfSomeKeys(t *testing.T) {
 // If every member can be reached, the shortage names the pending owners.
 func TestShortageWhileDataIsOnItsWay(t *testing.T) {
 	e := &route.ShortageError{Slots: ring.Slots, Op: "read", Need: 2, Can: 1, Pending: []string{"n2", "n3"}}
-	if got, want := e.Error(), "n2, n3 cannot be read yet: for every key, 1 of the 2 nodes are left that a read needs"; got != want {
+	if got, want := e.Error(), "n2, n3 cannot be read yet, so reads fail for every key (a read needs 2 nodes, and has 1)"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 	e.Pending = nil
-	if got, want := e.Error(), "for every key, 1 of the 2 nodes are left that a read needs"; got != want {
+	if got, want := e.Error(), "reads fail for every key (a read needs 2 nodes, and has 1)"; got != want {
 		t.Errorf("%s, want %s", got, want)
 	}
 }

@@ -38,11 +38,36 @@ func (e *ShortageError) Error() string {
 	if len(e.Pending) > 0 {
 		why = append(why, strings.Join(e.Pending, ", ")+" cannot be read yet")
 	}
-	short := fmt.Sprintf("for %s, %d of the %d nodes are left that a %s needs", where, e.Can, e.Need, e.Op)
+	needed := fmt.Sprintf("%d nodes", e.Need)
+	if e.Need == 1 {
+		needed = "1 node"
+	}
+	short := fmt.Sprintf("%s fail for %s (a %s needs %s, and has %d)", e.failingOps(), where, e.Op, needed, e.Can)
 	if len(why) == 0 {
 		return short
 	}
-	return strings.Join(why, ", ") + ": " + short
+	return strings.Join(why, ", ") + ", so " + short
+}
+
+// failingOps names the operations that fail in the affected slots.
+func (e *ShortageError) failingOps() string {
+	unreadable := 0
+	for _, lost := range e.In {
+		if lost {
+			unreadable++
+		}
+	}
+	switch {
+	case e.Op == "read":
+		return "reads"
+	case e.Op != "write":
+		return "some reads"
+	case unreadable == 0:
+		return "writes"
+	case unreadable < len(e.In):
+		return "writes and some reads"
+	}
+	return "reads and writes"
 }
 
 // Shortage returns a *ShortageError if this node could not serve every key now, ErrLoading
