@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 	"strings"
 	"unicode"
@@ -37,11 +38,26 @@ func Group(path, help string, subs ...*ffcli.Command) *ffcli.Command {
 		Subcommands: subs,
 		Exec: func(_ context.Context, args []string) error {
 			if len(args) > 0 {
-				return fmt.Errorf("there is no command %q here: see %s --help", args[0], path)
+				return unknownCommand(path, args[0], subs)
 			}
 			return flag.ErrHelp
 		},
 	}
+}
+
+// unknownCommand returns the error for a name that is none of a group's commands. It suggests the
+// commands of that name one level down.
+func unknownCommand(path, name string, subs []*ffcli.Command) error {
+	var meant []string
+	for _, sub := range subs {
+		if slices.ContainsFunc(sub.Subcommands, func(c *ffcli.Command) bool { return c.Name == name }) {
+			meant = append(meant, path+" "+sub.Name+" "+name)
+		}
+	}
+	if len(meant) > 0 {
+		return fmt.Errorf("there is no command %q here: try %s", name, strings.Join(meant, " or "))
+	}
+	return fmt.Errorf("there is no command %q here: see %s --help", name, path)
 }
 
 // Prepare makes the command and its subcommands print their usage to w, and leave errors to the

@@ -112,7 +112,14 @@ func (c change) words(fs *flag.FlagSet, args []string) (words []any, names []str
 	if c.cancelled() && len(names) == 1 {
 		names = append(names, names[0]) // replacing a node by itself cancels the replacement
 	}
-	if len(names) != len(c.args) || c.cancelled() && names[0] != names[1] {
+	if c.cancelled() && (len(names) != 2 || names[0] != names[1]) {
+		old := "OLD"
+		if len(names) > 0 {
+			old = names[0]
+		}
+		return nil, nil, fmt.Errorf("with --cancel, name only the node that stays: dynaring cluster %s %s --cancel", c.name, old)
+	}
+	if len(names) != len(c.args) {
 		return nil, nil, fmt.Errorf("name the node: %s", c.usage())
 	}
 	words = append(words, strings.ToUpper(c.name))
