@@ -55,7 +55,7 @@ func TestSiblingsAndHints(t *testing.T) {
 
 	killed.do("DPUT", "cart", "milk")
 	survivor.do("DPUT", "cart", "bread")
-	b.open(keyPage("cart"), "All 2 replicas agree", "siblings: no writer", "milk", "bread")
+	b.open(keyPage("cart"), "All 2 replicas agree", "siblings: no writer", "DPUT key value CONTEXT c", "milk", "bread")
 	b.waitFor("#versions", "latest", "concurrent")
 	clocks := b.properties("#versions td .dot", "textContent")
 	if len(clocks) < 2 || slices.ContainsFunc(clocks, func(entry string) bool { return !strings.HasPrefix(entry, "n") }) {

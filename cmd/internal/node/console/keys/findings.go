@@ -63,7 +63,8 @@ func findSiblings(p *keyPage) []finding {
 	}
 	return []finding{{
 		"warn", fmt.Sprintf("This key has %d siblings: no writer has seen the others.", concurrent),
-		"GET takes the latest. DGET returns all values, and a write that has seen them replaces them.",
+		"GET takes the latest. To resolve them, read all values and their context c with DGET key, " +
+			"then write the merged value with DPUT key value CONTEXT c.",
 	}}
 }
 
