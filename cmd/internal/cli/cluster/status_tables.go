@@ -60,18 +60,21 @@ func nodeRow(n report.Node, withVersion bool) report.Record {
 	if n.Incoming > 0 {
 		slots += fmt.Sprintf(" +%d", n.Incoming)
 	}
-	var disk, waiting, version string
+	var disk, waiting, behind, version string
 	if n.DiskFree >= 0 {
 		disk = report.FormatBytes(n.DiskFree)
 	}
 	if n.HintsWaiting > 0 {
 		waiting = strconv.FormatInt(n.HintsWaiting, 10)
 	}
+	if n.Behind > 0 {
+		behind = n.Behind.String()
+	}
 	if withVersion {
 		version = n.Version
 	}
 	return newRow("node", n.Name, "state", n.State, "zone", n.Zone, "address", n.Addr, "slots", slots,
-		"disk free", disk, "writes waiting", waiting, "version", version)
+		"disk free", disk, "writes waiting", waiting, "behind by", behind, "version", version)
 }
 
 // newRow returns a row from headings and cells, alternating.

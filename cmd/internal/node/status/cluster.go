@@ -9,6 +9,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
@@ -130,7 +131,16 @@ func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map
 	}, memberValues(&s, answered, has), proto.Map{
 		"seen-by", seen, "hints-for", hints, "reunions", reunions, "silent", yesIf(silent), "failure", failure,
 		"users-lag", usersLag, "users-stale", yesIf(s.UsersStale),
+		"behind", longestLagOf(m.Name, found).Milliseconds(),
 	})
+}
+
+// longestLagOf returns for how long a member has lacked a write that another member has.
+func longestLagOf(name string, found map[string]antientropy.Status) (lag time.Duration) {
+	for _, s := range found {
+		lag = max(lag, s.LagOf(name))
+	}
+	return lag
 }
 
 func latestUsersVersion(found map[string]antientropy.Status) (latest uint64) {

@@ -111,6 +111,7 @@ silent:
 failure: 
 users-lag: 2
 users-stale: 
+behind: 0
 `)
 	silent := lines(c.describe(v, &members[1], has, found))
 	expect(t, "n2, which does not", silent[strings.Index(silent, "hints:"):], `
@@ -145,6 +146,7 @@ silent:
 failure: 
 users-lag: -1
 users-stale: 
+behind: 1500
 `)
 	expect(t, "versions", divergence(found)+"\n", "1: 99.97%, 2: 0.025%, 4: 0.005%\n")
 }

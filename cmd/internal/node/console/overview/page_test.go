@@ -81,6 +81,10 @@ func TestThePageSaysInWordsWhatThePictureShows(t *testing.T) {
 			},
 			[]string{"<strong>n3 is down</strong>", "<code>dynaring cluster remove n3 -a 10.0.0.1:6379", "slots, down, 1.5k hints"},
 		},
+		"down, and no node stores hints": {
+			map[string]proto.Map{"n3": {"state", "down", "condition", nil, "hints", -1, "behind", 72_300}},
+			[]string{"1m12s behind", "<dt>Writes missed for</dt><dd>1m12s</dd>", "10.0.0.1:6379</code>"},
+		},
 		"joining": {
 			map[string]proto.Map{"n4": {"coming", 200, "pulled", 50, "zone", "<east>"}},
 			[]string{"n4 takes over 200 slots", "zone &lt;east&gt;, owns 0 slots, joining 25%"},

@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/console/ringchart"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
@@ -35,7 +36,8 @@ type view struct {
 type totals struct {
 	Up                         int
 	Incoming, Hints, DiskBytes int64
-	Zones                      bool // any node has one
+	Behind                     time.Duration // of the node that is furthest behind
+	Zones                      bool          // any node has one
 }
 
 var tones = map[report.Severity]string{report.Healthy: "ok", report.Converging: "warn", report.ActionNeeded: "bad"}
@@ -73,6 +75,7 @@ func (t *totals) add(n node) {
 	}
 	t.Incoming += n.Incoming
 	t.Hints += n.HintsWaiting
+	t.Behind = max(t.Behind, n.Behind)
 	t.DiskBytes += max(n.DiskBytes, 0)
 	t.Zones = t.Zones || n.Zone != ""
 }

@@ -76,19 +76,32 @@ func (s Status) addAbsent(missed []string, out *Findings) {
 			ended = append(ended, name)
 		}
 	}
+	var meanwhile string
+	if s.servesEveryKey() {
+		meanwhile = " The other nodes serve every key meanwhile."
+	}
 	switch len(ended) {
 	case 0:
 	case 1:
-		out.do("%s is down: start it again with its flags; if its disk is lost, with an empty --data-dir; if it is gone for good: %s",
-			ended[0], s.removalCommand(ended[0], len(missed)))
+		out.do("%s is down: start it again on its host, where its log says why it stopped.%s "+
+			"If its disk is lost, start it with an empty --data-dir. Only if it is gone for good: %s",
+			ended[0], meanwhile, s.removalCommand(ended[0], len(missed)))
 	default:
-		out.do("%s are down: start them again with their flags; one that has lost its disk, with an empty --data-dir; if one is gone for good: %s",
-			strings.Join(ended, ", "), s.removalCommand("NAME", len(missed)))
+		out.do("%s are down: start them again on their hosts, where their logs say why they stopped.%s "+
+			"If one has lost its disk, start it with an empty --data-dir. Only if one is gone for good: %s",
+			strings.Join(ended, ", "), meanwhile, s.removalCommand("<name>", len(missed)))
 	}
 	for _, name := range silent {
 		out.do("%s does not answer, and may still be running: see whether its process is frozen, its machine down, or the network cut. "+
 			"It catches up by itself when it is back; if it is gone for good: %s", name, s.removalCommand(name, len(missed)))
 	}
+}
+
+// servesEveryKey reports whether all members that are not down say that they serve every key.
+func (s Status) servesEveryKey() bool {
+	return !slices.ContainsFunc(s.Members, func(m Record) bool {
+		return !IsDown(m) && m.Text("condition") != "ok" && m.Text("condition") != "leaving"
+	})
 }
 
 // addOutages adds the members whose clients get errors. Members with the same reason are one
@@ -175,8 +188,14 @@ func (s Status) addCondition(m Record, out *Findings) {
 // addDeparture adds a member that is being replaced, or is leaving.
 func (s Status) addDeparture(m Record, missed bool, out *Findings) {
 	if heir := m.Text("heir"); heir != "" {
-		out.do("%s is to take the place of %s: start it with --join; or take that back: %s",
-			heir, m.Text("name"), s.command("replace "+m.Text("name")+" --cancel"))
+		name := m.Text("name")
+		cancel := s.command("replace " + name + " --cancel")
+		if IsDown(m) {
+			out.do("%s is down, and %s is to take its place: start %s with --join; or start %s again, and take that back: %s",
+				name, heir, heir, name, cancel)
+		} else {
+			out.do("%s is to take the place of %s: start it with --join; or take that back: %s", heir, name, cancel)
+		}
 	}
 	switch {
 	case m.Text("leaving") == "" || missed:
@@ -221,12 +240,14 @@ func (s Status) anyTransfer() bool {
 }
 
 // removalCommand returns the command for members that will not come back: remove, or replace if
-// fewer than N members would be left.
+// fewer than N members would be left. It is the last resort, so it lacks --yes, and a shell refuses
+// its placeholders.
 func (s Status) removalCommand(name string, down int) string {
+	words := "remove " + name
 	if int64(len(s.Members)-down) < s.About.Number("n") {
-		return s.command("replace " + name + " NEW")
+		words = "replace " + name + " <new-name>"
 	}
-	return s.command("remove " + name)
+	return commandPrefix + words + s.Connection
 }
 
 // command returns the command line of a membership change, addressed to the node that was

@@ -73,7 +73,7 @@ func TestFindings(t *testing.T) {
 		"well":       {threeMembers(t), Healthy, "All is well: 3 nodes, 3 copies of every key", nil},
 		"one of two": {Status{About: Record{{"n", int64(3)}}, Members: threeMembers(t).Members[:1]}, Healthy, "All is well: 1 node, 1 copy of every key; with 2 more nodes there would be 3", nil},
 		"down": {threeMembers(t, "n2", "state", "down", "n2", "seen-by", unseen, "n2", "condition", nil, "n1", "hints-for", kept(9000), "n1", "lag", int64(99_000)),
-			ActionNeeded, "To do: n2 is down: start it again with its flags; if its disk is lost, with an empty --data-dir; if it is gone for good: dynaring cluster replace n2 NEW --yes", nil},
+			ActionNeeded, "To do: n2 is down: start it again on its host, where its log says why it stopped. The other nodes serve every key meanwhile. If its disk is lost, start it with an empty --data-dir. Only if it is gone for good: dynaring cluster replace n2 <new-name>", nil},
 		"frozen": {threeMembers(t, "n2", "state", "down", "n2", "seen-by", unseen, "n2", "condition", nil, "n2", "silent", "yes"),
 			ActionNeeded, "To do: n2 does not answer, and may still be running: see whether its process is frozen", nil},
 		"frozen a moment ago": {threeMembers(t, "n2", "state", "down", "n2", "condition", nil), Converging, "Nothing to do but wait: n2 has not answered just now", nil},
@@ -84,7 +84,7 @@ func TestFindings(t *testing.T) {
 		"its users lag":          {threeMembers(t, "n2", "users-lag", int64(2)), Converging, "Nothing to do but wait: n2 has yet to learn the latest changes to the users: it lacks 2", nil},
 		"to be replaced":         {threeMembers(t, "n2", "heir", "n7"), ActionNeeded, "To do: n7 is to take the place of n2: start it with --join", nil},
 		"too many down": {threeMembers(t, "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen, "n3", "state", "down", "n3", "condition", nil, "n3", "seen-by", []any{[]any{"n1", "down"}}, "n1", "condition", "noquorum", "n1", "reason", "too few"),
-			ActionNeeded, "Outage: n1 cannot serve every key: too few", []string{"n2, n3 are down: start them again with their flags; one that has lost its disk, with an empty --data-dir; if one is gone for good: dynaring cluster replace NAME NEW --yes"}},
+			ActionNeeded, "Outage: n1 cannot serve every key: too few", []string{"n2, n3 are down: start them again on their hosts, where their logs say why they stopped. If one has lost its disk, start it with an empty --data-dir. Only if one is gone for good: dynaring cluster replace <name> <new-name>"}},
 		"too many lack data": {threeMembers(t, "n1", "condition", "taking-over", "n1", "reason", "soon", "n3", "condition", "taking-over", "n3", "reason", "soon", "n2", "coming", int64(100)),
 			Converging, "Outage, and nothing to do but wait: n1, n3 cannot serve every key yet: soon", []string{"n2 takes over 100 slots: 0%"}},
 		"too many lack data, and the other is full": {threeMembers(t, "n1", "condition", "taking-over", "n1", "reason", "soon", "n3", "condition", "disk-full", "n3", "reason", "free some space"),
@@ -104,7 +104,7 @@ func TestFindings(t *testing.T) {
 		"strays":                   {threeMembers(t, "n1", "strays", int64(4000), "n1", "stray-rate", int64(800)), Converging, "Nothing to do but wait: n1 returns 4000 keys that other nodes own: 800/s, about 5s left", nil},
 		"behind":                   {threeMembers(t, "n1", "lag", int64(99_000)), Converging, "Nothing to do but wait: n1 compares", nil},
 		"dead, and to be replaced": {threeMembers(t, "n2", "heir", "n7", "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen),
-			ActionNeeded, "To do: n7 is to take the place of n2: start it with --join", nil},
+			ActionNeeded, "To do: n2 is down, and n7 is to take its place: start n7 with --join", nil},
 		"dead, and being replaced": {threeMembers(t, "n2", "leaving", "yes", "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen, "n3", "coming", int64(100)),
 			Converging, "Nothing to do but wait: n2 is leaving, and is down: the others take over", []string{"n3 takes over 100 slots: 0%"}},
 		"died while it was leaving, and nothing moves": {threeMembers(t, "n2", "leaving", "yes", "n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", unseen),
@@ -150,8 +150,8 @@ func TestFindings(t *testing.T) {
 func TestSuggestionsNameTheNode(t *testing.T) {
 	dead := []any{"n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", seenBy("n1", "down", "n3", "down")}
 	for want, s := range map[string]Status{
-		"dynaring cluster replace n2 NEW -a 10.0.0.1:7001 --yes": threeMembers(t, dead...),
-		"dynaring cluster leave n3 -a 10.0.0.1:7001 --yes":       threeMembers(t, append(dead, "n2", "coming", int64(9), "n3", "leaving", "yes")...),
+		"dynaring cluster replace n2 <new-name> -a 10.0.0.1:7001": threeMembers(t, dead...),
+		"dynaring cluster leave n3 -a 10.0.0.1:7001 --yes":        threeMembers(t, append(dead, "n2", "coming", int64(9), "n3", "leaving", "yes")...),
 	} {
 		s.Connection = " -a 10.0.0.1:7001"
 		var lines []string

@@ -1,6 +1,9 @@
 package report
 
-import "cmp"
+import (
+	"cmp"
+	"time"
+)
 
 // Node is what an operator first wants to know of a member. Numbers that the member did not report
 // are -1.
@@ -14,6 +17,10 @@ type Node struct {
 	HintsHeld           int64 // writes that it keeps for other nodes
 	HintsWaiting        int64 // writes that other nodes keep for it
 	DiskBytes, DiskFree int64
+
+	// Behind is for how long a member that is down has missed writes, in whole seconds. If every
+	// member owns every key, no node stores hints, and only this shows what the member lacks.
+	Behind time.Duration
 }
 
 // Nodes returns the members, in the reply's order.
@@ -33,6 +40,9 @@ func (s Status) Nodes() []Node {
 			Slots: m.Number("slots"), Incoming: m.Number("coming"),
 			HintsHeld: m.numberOrUnknown("hints"), HintsWaiting: waiting[m.Text("name")],
 			DiskBytes: m.numberOrUnknown("disk-bytes"), DiskFree: m.numberOrUnknown("disk-free"),
+		}
+		if IsDown(m) {
+			nodes[i].Behind = m.Duration("behind").Round(time.Second)
 		}
 	}
 	return nodes
