@@ -28,6 +28,9 @@ const (
 	// that is the limit instead, as with very many clients: collecting all the time would free
 	// nothing. GOMEMLIMIT overrides it.
 	liveShare = 1.5
+	// The runtime counts its overhead against the limit, and in a small heap that alone can use up
+	// the share. So the limit always leaves room for this much garbage.
+	minHeadroom = 8 << 20
 
 	// heapCheckEvery is short because the runtime counts new objects as scannable too: the figure is
 	// only good soon after a collection.
@@ -38,12 +41,22 @@ const (
 type heapSize struct {
 	collections   uint64
 	live, scanned int64 // bytes
+	overhead      int64 // bytes of stacks, metadata and fragmentation
 }
 
 func readHeapSize() heapSize {
-	s := []metrics.Sample{{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"}}
+	s := []metrics.Sample{
+		{Name: "/gc/cycles/total:gc-cycles"}, {Name: "/gc/heap/live:bytes"}, {Name: "/gc/scan/total:bytes"},
+		{Name: "/memory/classes/total:bytes"}, {Name: "/memory/classes/heap/objects:bytes"},
+		{Name: "/memory/classes/heap/free:bytes"}, {Name: "/memory/classes/heap/released:bytes"},
+	}
 	metrics.Read(s)
-	return heapSize{s[0].Value.Uint64(), int64(s[1].Value.Uint64()), int64(s[2].Value.Uint64())}
+	size := func(i int) int64 { return int64(s[i].Value.Uint64()) }
+	total, objects, free, released := size(3), size(4), size(5), size(6)
+	return heapSize{
+		collections: s[0].Value.Uint64(), live: size(1), scanned: size(2),
+		overhead: total - objects - free - released,
+	}
 }
 
 // gcPercent returns the value for GOGC.
@@ -55,7 +68,7 @@ func (h heapSize) gcPercent() int {
 
 // memoryLimit returns the value for GOMEMLIMIT.
 func (h heapSize) memoryLimit(limit int64) int64 {
-	return max(limit, int64(liveShare*float64(h.live)))
+	return max(limit, int64(liveShare*float64(h.live)), h.live+h.overhead+minHeadroom)
 }
 
 // limitHeap paces the garbage collector, and keeps the heap within limit bytes, until ctx ends.

@@ -22,6 +22,25 @@ func TestGarbageFollowsTheScannedHeap(t *testing.T) {
 	}
 }
 
+// Without room for garbage, an idle node would collect all the time.
+func TestLimitLeavesRoomForGarbage(t *testing.T) {
+	t.Parallel()
+	const mib = 1 << 20
+	for _, test := range []struct {
+		name        string
+		heap        heapSize
+		limit, want int64
+	}{
+		{"within the limit", heapSize{live: 64 * mib, overhead: 20 * mib}, 128 * mib, 128 * mib},
+		{"very many clients", heapSize{live: 200 * mib, overhead: 40 * mib}, 128 * mib, 300 * mib},
+		{"a small cache and many peers", heapSize{live: 16 * mib, overhead: 12 * mib}, 24 * mib, 36 * mib},
+	} {
+		if got := test.heap.memoryLimit(test.limit); got != test.want {
+			t.Errorf("%s: GOMEMLIMIT=%d MiB, want %d", test.name, got/mib, test.want/mib)
+		}
+	}
+}
+
 func TestEnvironmentOverridesPacing(t *testing.T) {
 	for value, want := range map[string]int{"": 2, "50": 0} {
 		t.Setenv("GOGC", value)
