@@ -33,6 +33,15 @@ func (env *Env) MayStore(v peer.Version) bool {
 	return ok
 }
 
+// CheckUpgraded refuses a command or option, named by what, while any member speaks a version
+// before v: that member may lead the key's slot, and could not run it.
+func (env *Env) CheckUpgraded(v peer.Version, what string) error {
+	if env.Upgraded(v) {
+		return nil
+	}
+	return Fault("ERR " + what + " is refused until all nodes of the cluster run this release: upgrade the others first")
+}
+
 // checkNames refuses an element name that is longer than a key while any member speaks version
 // 3, which cannot store it.
 func (env *Env) checkNames(e *version.Edit) error {
