@@ -8,7 +8,8 @@
 // a command, or in place of one:
 //
 //	# words      a comment
-//	#! need      what the file's scripts need: "requirepass secret", "cluster" or "alone"
+//	#! need      what the file's scripts need: "requirepass secret", "cluster" or "alone";
+//	             "server redis 8" or "server valkey 9" for commands newer than Redis 7.0
 //	#~ reason    the next command's reply may differ from Redis's, for this reason
 //	~ command    numbers in the reply may differ a little (Tolerance)
 //	%1 command   the elements of the reply may be in any order; %2: in pairs, as of a hash

@@ -39,7 +39,7 @@ f:7 secret
 	if got.String() != want {
 		t.Errorf("%s\nwant\n%s", got.String(), want)
 	}
-	for _, bad := range []string{"SET \"a", "@a", "@ x", "GET a\n@b GET a", "GET {a*x}", "GET {abcdefgh*999999999}"} {
+	for _, bad := range []string{"SET \"a", "#! server redis", "@a", "@ x", "GET a\n@b GET a", "GET {a*x}", "GET {abcdefgh*999999999}"} {
 		if s, err := Parse("f", bad); err == nil {
 			t.Errorf("%q: %+v", bad, s)
 		}

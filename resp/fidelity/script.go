@@ -20,9 +20,10 @@ type Script struct {
 
 // Needs tells how the servers have to be configured for a file's scripts.
 type Needs struct {
-	Password string // that clients have to give; "": none
-	Cluster  bool   // the server is the only member of a Redis Cluster
-	Alone    bool   // the server is alone, and no cluster that acts as one server
+	Password string  // that clients have to give; "": none
+	Cluster  bool    // the server is the only member of a Redis Cluster
+	Alone    bool    // the server is alone, and no cluster that acts as one server
+	Server   Release // to compare with
 }
 
 // Step is one line of a script.
@@ -79,6 +80,11 @@ func Parse(file, text string) (all []Script, err error) {
 			}
 			if need, ok := strings.CutPrefix(line, "#! requirepass "); ok {
 				needs.Password = need
+			}
+			if release, ok := strings.CutPrefix(line, "#! server "); ok {
+				if needs.Server, err = parseRelease(release); err != nil {
+					return nil, fmt.Errorf("%s:%d: %w", file, i+1, err)
+				}
 			}
 			needs.Cluster = needs.Cluster || line == "#! cluster"
 			needs.Alone = needs.Alone || line == "#! alone"

@@ -79,6 +79,7 @@ func connectionCommands() []dispatch.Command {
 		{
 			Spec: spec.Spec{
 				Name: "client|setinfo", Group: "connection", Since: "7.2.0", Arity: 4, Flags: "noscript loading stale",
+				Tips:    "request_policy:all_nodes response_policy:all_succeeded",
 				Syntax:  "attr=(LIB-NAME libname | LIB-VER libver)",
 				Summary: "Record the client library's name or version", Cost: spec.Local,
 			},

@@ -3,7 +3,7 @@ package blackbox
 import (
 	"fmt"
 	"net"
-	"os/exec"
+	"os"
 	"path/filepath"
 	"testing"
 
@@ -61,11 +61,16 @@ func tcpDial(addr string) fidelity.Dial {
 // startRealRedis runs a redis-server with one database and nothing on disk.
 func startRealRedis(t *testing.T, needs fidelity.Needs) fidelity.Dial {
 	t.Helper()
-	path, err := exec.LookPath("redis-server")
+	path, err := needs.Server.Program()
 	if err != nil {
-		t.Skip("SKIPPED: redis-server is not installed, nothing to compare with")
+		t.Skipf("SKIPPED: nothing to compare with: %v", err)
 	}
-	socket, stop, err := fidelity.Start(path, t.TempDir(), needs)
+	dir, err := os.MkdirTemp("", "server") // the test's own directory is too long for a socket path
+	if err != nil {
+		t.Fatal(err)
+	}
+	t.Cleanup(func() { os.RemoveAll(dir) })
+	socket, stop, err := fidelity.Start(path, dir, needs)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -10,12 +10,12 @@ import (
 
 // TestOwnCommandsHaveCategories: a command that no category covers would slip through rules such
 // as "+@all -@dangerous". The commands that Redis has too must have its categories, even if these
-// are none: see TestCategoriesLikeRedis.
+// are none: see TestCategoriesLikeRedis and TestNewerRowsLikeRedis.
 func TestOwnCommandsHaveCategories(t *testing.T) {
 	t.Parallel()
 	n, _ := runServing(t)
 	for _, c := range n.resp.Commands() {
-		if c.HasSubcommands || c.Since != spec.Own && c.Since < "7.2" {
+		if c.HasSubcommands || c.Since != spec.Own {
 			continue
 		}
 		in := func(category string) bool { return slices.Contains(c.Categories, category) }

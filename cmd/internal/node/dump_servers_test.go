@@ -14,11 +14,11 @@ import (
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
-// otherServers returns the servers that values are exchanged with: redis-server and
-// valkey-server, or those in DYNARING_TEST_SERVERS, a list in the format of PATH.
+// otherServers returns the servers that values are exchanged with: redis-server, and
+// valkey-server or those in DYNARING_TEST_SERVERS, a list in the format of PATH.
 func otherServers() []string {
 	if list := os.Getenv("DYNARING_TEST_SERVERS"); list != "" {
-		return filepath.SplitList(list)
+		return append(filepath.SplitList(list), "redis-server")
 	}
 	return []string{"redis-server", "valkey-server"}
 }

@@ -25,12 +25,13 @@ var eventThemes = append([]string{"string", "bitmap", "hyperloglog"}, likeThemes
 func TestEventsLikeRedis(t *testing.T) {
 	t.Parallel()
 	n, nodes := runThree(t)
-	real := listenTo(t, startRedis(t))
+	redis := startRedis(t)
+	real := listenTo(t, redis)
 	var ours []*eventListener
 	for _, dial := range nodes {
 		ours = append(ours, listenTo(t, dial))
 	}
-	g := newGrammar(n.resp)
+	g := newGrammar(n.resp, readCommandTable(t, redis))
 	for seed := range seeds(uint64(len(eventThemes))) {
 		g.Rand = rand.New(rand.NewPCG(seed, seed))
 		theme := eventThemes[seed%uint64(len(eventThemes))]

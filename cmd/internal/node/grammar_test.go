@@ -52,7 +52,7 @@ func TestCommandsLikeRedis(t *testing.T) {
 	t.Parallel()
 	n, ours := runServing(t)
 	real := startRedis(t)
-	g := newGrammar(n.resp)
+	g := newGrammar(n.resp, readCommandTable(t, real))
 	compareRandom(t, real, ours, likeScripts, g.script)
 }
 
@@ -101,6 +101,7 @@ func seeds(fixed uint64) iter.Seq[uint64] {
 type grammar struct {
 	*rand.Rand
 	server *resp.Server
+	oracle commandTable // of the server to compare with: nothing else is generated
 	all    []*spec.Info
 	tokens []string     // of all commands' options
 	most   []*spec.Info // all, but without commands of subscribers
@@ -110,20 +111,20 @@ type grammar struct {
 	values func(*spec.Argument) (string, bool)
 }
 
-func newGrammar(s *resp.Server) *grammar {
-	g := &grammar{server: s}
+func newGrammar(s *resp.Server, oracle commandTable) *grammar {
+	g := &grammar{server: s, oracle: oracle}
 	tokens := map[string]bool{}
 	all := s.Commands()
 	slices.SortFunc(all, func(a, b dispatch.Known) int { return strings.Compare(a.Name, b.Name) })
 	for _, c := range all {
-		if c.Since == spec.Own || isUnlike(c.Info) {
+		if c.Since == spec.Own || isUnlike(c.Info) || !oracle.hasCommand(c.Info) {
 			continue
 		}
 		g.all = append(g.all, c.Info)
 		if !among(subscribing, c.Name) {
 			g.most = append(g.most, c.Info)
 		}
-		addTokens(tokens, c.Arguments)
+		addTokens(tokens, oracle.knownArguments(c.Info, c.Arguments))
 	}
 	g.tokens = slices.Sorted(maps.Keys(tokens))
 	return g
@@ -207,6 +208,8 @@ func (g *grammar) avoided(words []string) bool {
 	switch {
 	case r == nil:
 		return false
+	case !g.oracle.understands(r, words):
+		return true
 	case among(blockingCommands, r.Name), r.Name == "command" && len(words) == 1, isUnlike(r) && !g.isTheme(r), isNondeterministic(words):
 		return true
 	case strings.HasSuffix(r.Name, "|help") && len(words) == 2, r.Name == "command|docs", r.Name == "command|info":
@@ -221,6 +224,7 @@ func (g *grammar) avoided(words []string) bool {
 // args returns random arguments of a command. Optional ones may be in any order.
 func (g *grammar) args(r *spec.Info, of []spec.Argument) (words []string) {
 	var optional [][]string
+	of = g.oracle.knownArguments(r, of)
 	for i := range of {
 		a := &of[i]
 		switch {

@@ -27,7 +27,8 @@ const comparedUsers = 60
 func TestPermissionsLikeRedis(t *testing.T) {
 	t.Parallel()
 	n, ours := runServing(t)
-	real, g := startRedis(t), newRuleGenerator(n.resp)
+	real := startRedis(t)
+	g := newRuleGenerator(n.resp, readCommandTable(t, real))
 	var users, changes, refusals, dryRuns, commands int
 	for seed := range seeds(comparedUsers) {
 		g.Rand = rand.New(rand.NewPCG(seed, seed))
@@ -66,7 +67,8 @@ func TestPermissionsLikeRedis(t *testing.T) {
 func TestKeyPermissionsLikeRedis(t *testing.T) {
 	t.Parallel()
 	n, ours := runServing(t)
-	g := newRuleGenerator(n.resp)
+	real := startRedis(t)
+	g := newRuleGenerator(n.resp, readCommandTable(t, real))
 	g.Rand = rand.New(rand.NewPCG(1, 1))
 	keys := 0
 	g.values = func(a *spec.Argument) (string, bool) {
@@ -97,7 +99,7 @@ func TestKeyPermissionsLikeRedis(t *testing.T) {
 			}
 		}
 	}
-	diffs, err := fidelity.Compare(startRedis(t), ours, script, 2)
+	diffs, err := fidelity.Compare(real, ours, script, 2)
 	if err != nil || len(diffs) > 0 {
 		t.Errorf("%v\n%s", err, strings.Join(diffs, "\n"))
 	}
@@ -122,10 +124,10 @@ type ruleGenerator struct {
 	unshared map[string]bool // the names of the others
 }
 
-func newRuleGenerator(s *resp.Server) *ruleGenerator {
-	g := &ruleGenerator{grammar: newGrammar(s), unshared: map[string]bool{}}
+func newRuleGenerator(s *resp.Server, oracle commandTable) *ruleGenerator {
+	g := &ruleGenerator{grammar: newGrammar(s, oracle), unshared: map[string]bool{}}
 	for _, c := range s.Commands() {
-		if c.Since == spec.Own || c.Since >= "7.2" {
+		if !oracle.hasCommand(c.Info) {
 			g.unshared[c.Name] = true
 		} else {
 			g.shared = append(g.shared, c.Info)
@@ -259,6 +261,8 @@ func (g *ruleGenerator) checksDiffer(words []string) bool {
 	switch {
 	case r == nil || !r.Takes(len(args)):
 		return false
+	case !g.oracle.understands(g.server.Find(args), words):
+		return true
 	case r.Name == "pfmerge":
 		return len(args) == 2
 	case r.Name == "migrate": // a key beside an empty list of keys

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"fmt"
 	"net"
-	"os/exec"
 	"slices"
 	"strings"
 	"testing"
@@ -21,9 +20,9 @@ import (
 func startRedis(t *testing.T) fidelity.Dial { return startRedisFor(t, fidelity.Needs{}) }
 
 func startRedisFor(t *testing.T, needs fidelity.Needs) fidelity.Dial {
-	path, err := exec.LookPath("redis-server")
+	path, err := needs.Server.Program()
 	if err != nil {
-		t.Skip("SKIPPED: redis-server is not installed, nothing to compare with")
+		t.Skipf("SKIPPED: nothing to compare with: %v", err)
 	}
 	socket, stop, err := fidelity.Start(path, t.TempDir(), needs)
 	if err != nil {
@@ -56,24 +55,29 @@ func TestLikeRedis(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	type pair struct{ real, ours fidelity.Dial }
-	servers := map[fidelity.Needs]pair{}
-	for i := range scripts {
-		s := &scripts[i]
-		p, ok := servers[s.Needs]
-		if !ok {
-			p.real = startRedisFor(t, s.Needs)
-			_, p.ours = runServingFor(t, s.Needs)
-			servers[s.Needs] = p
+	byNeeds := map[fidelity.Needs][]fidelity.Script{}
+	for _, s := range scripts {
+		byNeeds[s.Needs] = append(byNeeds[s.Needs], s)
+	}
+	for needs, scripts := range byNeeds {
+		t.Run(needs.Server.String(), func(t *testing.T) {
+			real := startRedisFor(t, needs)
+			_, ours := runServingFor(t, needs)
+			for i := range scripts {
+				t.Run(scripts[i].String(), func(t *testing.T) { compareScript(t, real, ours, &scripts[i]) })
+			}
+		})
+	}
+}
+
+func compareScript(t *testing.T, real, ours fidelity.Dial, s *fidelity.Script) {
+	for _, proto := range []int{2, 3} {
+		diffs, err := fidelity.Compare(real, ours, s, proto)
+		if err != nil {
+			t.Errorf("%s: %v", s, err)
 		}
-		for _, proto := range []int{2, 3} {
-			diffs, err := fidelity.Compare(p.real, p.ours, s, proto)
-			if err != nil {
-				t.Errorf("%s: %v", s, err)
-			}
-			for _, d := range diffs {
-				t.Error(d)
-			}
+		for _, d := range diffs {
+			t.Error(d)
 		}
 	}
 }
@@ -106,20 +110,28 @@ func ask(t *testing.T, dial fidelity.Dial, line string) command.Reply {
 }
 
 // TestTableLikeRedis compares what COMMAND INFO and COMMAND DOCS answer about every command
-// that Redis has too, byte for byte except for the prose, which is our own.
+// that Redis has too, byte for byte except for the prose, which is our own, and for newer
+// options: see TestNewerRowsLikeRedis.
 func TestTableLikeRedis(t *testing.T) {
 	n, ours := runServing(t)
+	real := startRedis(t)
+	table := readCommandTable(t, real)
 	var lines []string
+	newer := map[string][]string{}                 // the keywords that Redis lacks, by line
 	containers := map[string]bool{"command": true} // in Redis, others may have more subcommands
 	for _, c := range n.resp.Commands() {
 		containers[c.Container] = true
 	}
 	for _, c := range n.resp.Commands() {
-		if c.Since != spec.Own && c.Since < "7.2" && !containers[c.Name] {
-			lines = append(lines, "COMMAND INFO "+c.Name, "COMMAND DOCS "+c.Name)
+		if c.Since == spec.Own || c.Since >= "7.2" || containers[c.Name] {
+			continue
+		}
+		info, docs := "COMMAND INFO "+c.Name, "COMMAND DOCS "+c.Name
+		lines, newer[docs] = append(lines, docs), table.missingTokens(c.Info)
+		if newer[docs] == nil || table[c.Name].arity == c.Arity {
+			lines = append(lines, info)
 		}
 	}
-	real := startRedis(t)
 	for _, proto := range []int{2, 3} {
 		var facts [2][]string
 		for i, dial := range []fidelity.Dial{real, ours} {
@@ -127,8 +139,8 @@ func TestTableLikeRedis(t *testing.T) {
 			if err != nil || len(replies) < len(lines) {
 				t.Fatalf("%d replies to %d commands: %v", len(replies), len(lines), err)
 			}
-			for _, reply := range replies[len(replies)-len(lines):] { // after that to HELLO
-				facts[i] = append(facts[i], withoutProse(t, reply))
+			for j, reply := range replies[len(replies)-len(lines):] { // after that to HELLO
+				facts[i] = append(facts[i], withoutProse(t, reply, newer[lines[j]]))
 			}
 		}
 		for i, line := range lines {
@@ -140,8 +152,9 @@ func TestTableLikeRedis(t *testing.T) {
 }
 
 // withoutProse returns a reply to COMMAND INFO or COMMAND DOCS without the map entries that hold
-// prose. Aggregates keep their type, and have brackets in place of their length.
-func withoutProse(t *testing.T, reply []byte) string {
+// prose, and without the arguments that have only newer keywords. Aggregates keep their type, and
+// have brackets in place of their length.
+func withoutProse(t *testing.T, reply []byte, newer []string) string {
 	if !strings.ContainsRune("*%~", rune(reply[0])) {
 		return string(reply)
 	}
@@ -153,8 +166,11 @@ func withoutProse(t *testing.T, reply []byte) string {
 			t.Fatal(err)
 		}
 		isProse := among("summary complexity history replaced_by notes", string(part.Bytes()))
-		if !isProse && !skip {
-			out += withoutProse(t, rest[:n])
+		tokens := tokensOf(part)
+		isNewer := fieldOf(part, "type").Bytes() != nil && len(tokens) > 0 &&
+			!slices.ContainsFunc(tokens, func(token string) bool { return !slices.Contains(newer, token) })
+		if !isProse && !skip && !isNewer {
+			out += withoutProse(t, rest[:n], newer)
 		}
 		rest, skip = rest[n:], isProse
 	}

@@ -35,8 +35,9 @@ const withMaps = "xinfo xread xreadgroup lcs acl command"
 func TestScriptsLikeRedis(t *testing.T) {
 	t.Parallel()
 	n, ours := runServing(t)
-	g := newGrammar(n.resp)
-	compareRandom(t, startRedis(t), ours, 24, func(seed uint64) *fidelity.Script {
+	real := startRedis(t)
+	g := newGrammar(n.resp, readCommandTable(t, real))
+	compareRandom(t, real, ours, 24, func(seed uint64) *fidelity.Script {
 		s := &fidelity.Script{File: "scripts", Steps: []fidelity.Step{loadCallsAll}}
 		for steps := g.someSteps(seed); len(steps) > 0; {
 			n := 1 + g.IntN(min(5, len(steps)))

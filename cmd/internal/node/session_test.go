@@ -30,7 +30,8 @@ func TestSessionsLikeRedis(t *testing.T) {
 	t.Parallel()
 	var log errorLog
 	nodes, dials := launcher{log: log.logger()}.runThree(t)
-	real, g := startRedis(t), &sessionGenerator{grammar: newGrammar(nodes[0].resp)}
+	real := startRedis(t)
+	g := &sessionGenerator{grammar: newGrammar(nodes[0].resp, readCommandTable(t, real))}
 	sendInline(t, real, "CONFIG SET hz 500") // so that it notices timeouts at once
 	for seed := range seeds(comparedSessions) {
 		session := g.comparable(seed)
@@ -56,7 +57,7 @@ func TestNoSessionEndsANode(t *testing.T) {
 	nodes, dials := launcher{log: log.logger()}.runThree(t)
 	target, _ := runServing(t)
 	host, port, _ := net.SplitHostPort(target.ports.Plain[0].Addr().String())
-	g := &sessionGenerator{grammar: newGrammar(nodes[0].resp)}
+	g := &sessionGenerator{grammar: newGrammar(nodes[0].resp, nil)}
 	for seed := range seeds(unrestrictedRounds) {
 		events := stepOf("config", "set", "notify-keyspace-events", []string{"", "KEAmn"}[seed%2])
 		setUp := append([]fidelity.Step{stepOf("flushall"), events}, typedKeys()...)

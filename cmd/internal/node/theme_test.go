@@ -39,7 +39,7 @@ func (g *grammar) themeOf(group string) (all []*spec.Info) {
 	var own []*spec.Info
 	for _, c := range g.server.Commands() {
 		switch {
-		case c.Group == group && c.Since != spec.Own:
+		case c.Group == group && c.Since != spec.Own && g.oracle.hasCommand(c.Info):
 			own = append(own, c.Info)
 		case among(themesHave, c.Name) && (group != "set" || c.Name != "object|encoding"):
 			all = append(all, c.Info)
