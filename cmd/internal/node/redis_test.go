@@ -139,7 +139,7 @@ func TestTableLikeRedis(t *testing.T) {
 			if err != nil || len(replies) < len(lines) {
 				t.Fatalf("%d replies to %d commands: %v", len(replies), len(lines), err)
 			}
-			for j, reply := range replies[len(replies)-len(lines):] { // after that to HELLO
+			for j, reply := range replies[:len(lines)] { // without that to QUIT
 				facts[i] = append(facts[i], withoutProse(t, reply, newer[lines[j]]))
 			}
 		}
