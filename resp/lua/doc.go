@@ -14,7 +14,7 @@
 //	syntax     text to syntax tree
 //	compiler   syntax tree to register code
 //	vm         values, tables, the interpreter, cancellation and the memory limit
-//	stdlib     string, table, math, coroutine, bit, struct, cjson, cmsgpack
+//	stdlib     string, table, math, os, coroutine, bit, struct, cjson, cmsgpack
 //	number     C's number formats and mathematical functions
 //
 // Scripts store their results, so a difference from Redis is wrong data. The reference is therefore

@@ -53,6 +53,7 @@ func Open(th *vm.Thread) *State {
 	add("string", strings)
 	add("table", tableFunctions.Table(th))
 	add("math", mathLibrary(th, &s.random))
+	add("os", osFunctions.Table(th))
 	add("bit", bitFunctions.Table(th))
 	add("struct", structFunctions.Table(th))
 	add("cjson", jsonLibrary(th, &s.json))

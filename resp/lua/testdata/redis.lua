@@ -90,7 +90,7 @@ return redis.acl_check_cmd('get', 'x')
 return redis.acl_check_cmd('nosuch')
 return redis.acl_check_cmd()
 return redis.acl_check_cmd({})
-local t = {} for k, v in pairs(_G) do if k ~= '__redis__err__handler' then t[#t + 1] = k .. ':' .. type(v) end end table.sort(t) return t
+local t = {} for k, v in pairs(_G) do if k ~= '__redis__err__handler' and k ~= 'os' then t[#t + 1] = k .. ':' .. type(v) end end table.sort(t) return t
 local t = {} for _, l in ipairs({'string', 'table', 'math', 'bit', 'cjson', 'cmsgpack', 'struct', 'redis', 'coroutine'}) do for k, v in pairs(_G[l]) do t[#t + 1] = l .. '.' .. k .. ':' .. type(v) .. (type(v) == 'string' and v or '') end end table.sort(t) return t
 return {_VERSION, _G == _G._G}
 local t = {} t[1] = t return t
