@@ -24,6 +24,7 @@ func showLog(c *dispatch.Caller, args [][]byte) any {
 		entries = append(entries, proto.Map{
 			"count", e.Count, "reason", e.Reason.String(), "context", string(e.Context), "object", e.Object, "username", e.User,
 			"age-seconds", float64(now-e.At) / float64(time.Second/time.Millisecond), "client-info", e.ClientInfo,
+			"entry-id", e.ID, "timestamp-created", e.CreatedAt, "timestamp-last-updated", e.At,
 		})
 	}
 	return entries

@@ -66,6 +66,7 @@ func differences(s *Script, proto int, want, got [][]byte) (out []string) {
 // ours are the parts of replies that differ for every connection or machine, and what replaces
 // them before replies are compared: HELLO's id, the head of a line of MONITOR, the addresses,
 // times and buffer sizes in CLIENT LIST, and the times in ACL LOG and of stream consumers.
+// Redis 7.0 lacks the last three fields of an entry of ACL LOG.
 var ours = []struct {
 	is *regexp.Regexp
 	as []byte
@@ -75,6 +76,8 @@ var ours = []struct {
 	{regexp.MustCompile(`[$=]\d+\r\n(txt:)?id=\d+`), []byte("${1}id=")},
 	{regexp.MustCompile(`id=\d* addr=\S* laddr=\S* fd=-?\d+`), nil},
 	{regexp.MustCompile(`(age-seconds\r\n[$,])(\d+\r\n)?[\d.e-]+`), []byte("$1")},
+	{regexp.MustCompile(`(?:(\*)20|(%)10|(\*)14|(%)7)(\r\n\$5\r\ncount\r\n)`), []byte("$1$2$3$4$5")},
+	{regexp.MustCompile(`\$8\r\nentry-id\r\n:\d+\r\n(\$\d+\r\ntimestamp-[a-z-]+\r\n:\d+\r\n){2}`), nil},
 	{regexp.MustCompile(`age=\d+ idle=\d+`), nil},
 	{regexp.MustCompile(`((?:seen-time|idle|radix-tree-keys|radix-tree-nodes)\r\n):\d+`), []byte("$1:")},
 	{regexp.MustCompile(`(\*4\r\n\$\d+\r\n\d+-\d+\r\n\$\d+\r\n\w*\r\n):\d+`), []byte("$1:")},

@@ -49,15 +49,18 @@ const (
 type Denials struct {
 	boundedLog[Denial]
 	counts [DenialReasons]atomic.Int64 // ACL LOG RESET leaves them
+	nextID int64                       // guarded by the log's mutex; ACL LOG RESET leaves it
 }
 
 // Denial is an entry of the log: denials that differ only in their time and their client.
 type Denial struct {
+	ID         int64 // counts the entries since the node started
 	Count      int64
 	Reason     DenialReason
 	Context    DenialContext
 	Object     string // the command, key or channel
 	User       string
+	CreatedAt  int64  // Unix ms, of the first denial
 	At         int64  // Unix ms, of the last denial
 	ClientInfo string // of the last denial, as CLIENT INFO shows it
 }
@@ -68,12 +71,16 @@ func (d *Denials) Add(e Denial, most int64) {
 	e.Count, e.Object, e.User, e.ClientInfo = 1, clipText(e.Object), clipText(e.User), clipText(e.ClientInfo)
 	d.mu.Lock()
 	defer d.mu.Unlock()
+	e.ID, e.CreatedAt = d.nextID, e.At
 	for i := len(d.mu.entries) - 1; i >= max(0, len(d.mu.entries)-denialLookback); i-- {
 		if old := &d.mu.entries[i]; e.repeats(old) {
-			e.Count += old.Count
+			e.ID, e.CreatedAt, e.Count = old.ID, old.CreatedAt, old.Count+1
 			d.mu.entries = slices.Delete(d.mu.entries, i, i+1)
 			break
 		}
+	}
+	if e.Count == 1 {
+		d.nextID++
 	}
 	d.mu.entries = append(d.mu.entries, e)
 	d.trim(most)
