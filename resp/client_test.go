@@ -214,3 +214,21 @@ func TestPauseOfWrites(t *testing.T) {
 		})
 	}
 }
+
+// TestKillByAge: MAXAGE ends the connections that are at least so many seconds old.
+func TestKillByAge(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, _, stop := begin(t, Options{})
+		defer stop()
+		newTalker(t, l.dial("127.0.0.1")).say("PING")
+		time.Sleep(5 * time.Second)
+		young, killer := newTalker(t, l.dial("127.0.0.1")), newTalker(t, l.dial("127.0.0.1"))
+		young.say("PING")
+		time.Sleep(5 * time.Second)
+		got := killer.say("CLIENT KILL MAXAGE 11", "CLIENT KILL MAXAGE 10", "CLIENT KILL MAXAGE 6")
+		if got := strings.Join(append(got, young.say("PING")...), ""); got != ":0\r\n:1\r\n:0\r\n+PONG\r\n" {
+			t.Errorf("%q", got)
+		}
+	})
+}

@@ -17,6 +17,9 @@ const (
 	errNoClient = command.Fault("ERR No such client")
 	errClientID = command.Fault("ERR Invalid client ID")
 	errKillID   = command.Fault("ERR client-id should be greater than 0")
+
+	errMaxAgeNumber = command.Fault("ERR maxage is not an integer or out of range")
+	errMaxAgeRange  = command.Fault("ERR maxage should be greater than 0")
 )
 
 // clientList lists this node's connections, the oldest first.
@@ -116,6 +119,7 @@ type killFilter struct {
 	id          int64  // 0: any
 	typ, user   string // "": any
 	addr, local []byte // nil: any
+	maxAge      int64  // seconds: younger connections stay; 0: none do
 	me          bool   // the client's own connection too
 }
 
@@ -128,6 +132,13 @@ func (f *killFilter) parse(args [][]byte, users *acl.Users) (err error) {
 		case command.Is(args[0], "ID"):
 			if f.id, err = command.ParseInt(value); err != nil || f.id < 1 {
 				return errKillID
+			}
+		case command.Is(args[0], "MAXAGE"):
+			if f.maxAge, err = command.ParseInt(value); err != nil {
+				return errMaxAgeNumber
+			}
+			if f.maxAge < 1 {
+				return errMaxAgeRange
 			}
 		case command.Is(args[0], "TYPE"):
 			if f.typ, err = clientType(value); err != nil {
@@ -150,8 +161,10 @@ func (f *killFilter) parse(args [][]byte, users *acl.Users) (err error) {
 	return nil
 }
 
-func (f *killFilter) matches(cl *session.Client) bool {
+// matches reports whether the filter selects a client. now is in Unix ms.
+func (f *killFilter) matches(cl *session.Client, now int64) bool {
 	return (f.id == 0 || cl.ID == f.id) &&
+		(f.maxAge == 0 || cl.Age(now) >= f.maxAge) &&
 		(f.typ == "" || hasType(cl, f.typ)) &&
 		(f.user == "" || cl.UserName() == f.user) &&
 		(f.addr == nil || string(f.addr) == cl.Addr) &&
@@ -161,9 +174,10 @@ func (f *killFilter) matches(cl *session.Client) bool {
 // killClients ends the connections that match the filter, and returns how many. The client's own
 // connection ends only after the reply.
 func killClients(c *dispatch.Caller, f *killFilter) (n int64) {
+	now := c.Server.Now().UnixMilli()
 	for _, cl := range c.Server.Clients.All() {
 		switch {
-		case !f.matches(cl):
+		case !f.matches(cl, now):
 			continue
 		case cl != c.Session.Client:
 			c.Server.Clients.Remove(cl) // at once, though its goroutine may end later

@@ -175,6 +175,14 @@ func slotCommands() []dispatch.Command {
 		},
 		{
 			Spec: spec.Spec{
+				Name: "cluster|myshardid", Group: "cluster", Since: "7.2.0", Arity: 2, Flags: "loading stale",
+				Tips:    "nondeterministic_output",
+				Summary: "Show the ID of this node's shard", Cost: spec.Local,
+			},
+			Run: onSlots(clusterMyID), // every node is the master of one shard
+		},
+		{
+			Spec: spec.Spec{
 				Name: "cluster|nodes", Group: "cluster", Since: "3.0.0", Arity: 2, Flags: "stale",
 				Tips:    "nondeterministic_output",
 				Summary: "List the nodes with the slots that they lead", Cost: spec.Local,

@@ -23,7 +23,7 @@ func (c *Client) Describe(now int64, lastCommand *string) string {
 	read, room := int(unread>>32), int(uint32(unread))
 	line := fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d "+
 		"qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=%s cmd=%s user=%s redir=%d resp=%d",
-		c.ID, c.Addr, c.LocalAddr, c.FD(), p.Name, (now-c.ConnectedAt)/1000, (now-c.LastActive.Load())/1000, c.flags(p, subs), p.DB,
+		c.ID, c.Addr, c.LocalAddr, c.FD(), p.Name, c.Age(now), (now-c.LastActive.Load())/1000, c.flags(p, subs), p.DB,
 		subs[output.Channel], subs[output.Pattern], subs[output.ShardChannel], c.Queued.Load()-1,
 		read, room, pieces, waiting, read+room+waiting, events, cmd, c.UserName(), c.Cache.Redirect(), p.Protocol)
 	if p.Library != [2]string{} {
@@ -31,6 +31,9 @@ func (c *Client) Describe(now int64, lastCommand *string) string {
 	}
 	return line + "\n"
 }
+
+// Age returns the whole seconds since the client connected. now is in Unix ms.
+func (c *Client) Age(now int64) int64 { return (now - c.ConnectedAt) / 1000 }
 
 // flags returns a letter for each special state of the client, or N if there is none.
 func (c *Client) flags(p Profile, subs [output.ChannelKinds]int) (flags string) {

@@ -110,7 +110,10 @@ func TestScriptsSendEveryCommand(t *testing.T) {
 
 const referenceIntro = `# Commands
 
-dynaring has the commands of Redis %s, except [these](#missing). A test compares replies and errors with a
+dynaring has the commands of Redis %s, except [these](#missing). Of later Redis and Valkey it has the commands
+marked ‡, ZRANK WITHSCORE, HSCAN NOVALUES and CLIENT KILL MAXAGE, but no field expiry, JSON, search, vectors or time series.
+
+A test compares replies and errors with a
 redis-server's byte for byte, in RESP2 and RESP3. They are the same, except that fields of a hash and members of a set
 come in another order, and for the differences in *italics* and [at the end](#replies-that-differ). A multi-key command
 is atomic across hash slots, [within limits](../guide/transactions.md#limits); see also [all limits](limits.md).
@@ -199,6 +202,8 @@ func referenceTitle(c *spec.Info) string {
 	}
 	if c.Since == spec.Own {
 		title += " †"
+	} else if c.Since >= "7.2" {
+		title += " ‡"
 	}
 	return title
 }

@@ -156,7 +156,7 @@ var hashCommands = []command.Command{
 		Spec: spec.Spec{
 			Name: "hscan", Group: "hash", Since: "2.8.0", Arity: -3, Flags: "readonly",
 			Tips:    "nondeterministic_output",
-			Syntax:  "key cursor:int [MATCH pattern:pattern] [COUNT count:int]",
+			Syntax:  "key cursor:int [MATCH pattern:pattern] [COUNT count:int] [NOVALUES]",
 			Keys:    spec.Keys{spec.Key(1, "RO access")},
 			Summary: "Page through the fields", Cost: spec.PerItem,
 		},

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -32,6 +33,9 @@ func scanCursor(env *command.Env, sent uint64) uint64 {
 	return sent
 }
 
+// versionNewerOptions is the peer protocol version that introduced NOVALUES, and WITHSCORE of ZRANK.
+const versionNewerOptions peer.Version = 4
+
 // parseScan parses the cursor. Errors in the options are left to the handler: Redis reports
 // them only if the key exists.
 func parseScan(c *command.Call) error {
@@ -40,8 +44,11 @@ func parseScan(c *command.Call) error {
 		return err
 	}
 	c.Cursor = scanCursor(c.Env, sent)
-	if _, n, err := scanOptions(c.Args[3:]); err == nil {
-		c.Window = min(n, command.MaxParts) + version.ScanAhead
+	if o, err := parseScanOptions(c); err == nil {
+		c.Window = min(o.count, command.MaxParts) + version.ScanAhead
+		if o.noValues {
+			return c.Env.CheckUpgraded(versionNewerOptions, "NOVALUES")
+		}
 	}
 	return nil
 }
@@ -57,26 +64,26 @@ func scanCollection(tx *command.Tx, c *command.Call) command.Reply {
 	var list []command.Reply
 	next := uint64(0)
 	if v.Len() > 0 {
-		pattern, count, err := scanOptions(c.Args[3:])
+		o, err := parseScanOptions(c)
 		if err != nil {
 			return tx.Fail(err)
 		}
 		isSmall := v.Len() <= maxIntset && v.Loaded().Len() == v.Len() && isPacked(v)
 		found := func(name, value []byte) {
-			if pattern != nil && !command.Glob(pattern, name) {
+			if o.pattern != nil && !command.Glob(o.pattern, name) {
 				return
 			}
-			switch list = append(list, command.Bulk(name)); c.Kind {
-			case version.Hash:
+			switch list = append(list, command.Bulk(name)); {
+			case c.Kind == version.Hash && !o.noValues:
 				list = append(list, command.Bulk(value))
-			case version.SortedSet:
+			case c.Kind == version.SortedSet:
 				list = append(list, command.Bulk(scannedScore(value, isSmall)))
 			}
 		}
 		if isSmall {
 			inOrder(v, found)
 		} else {
-			next = clientCursor(c.Env, v.Scan(c.Cursor, count, found))
+			next = clientCursor(c.Env, v.Scan(c.Cursor, o.count, found))
 		}
 	}
 	return command.Array(command.Bulk(strconv.AppendUint(nil, next, 10)), command.Array(list...))
@@ -98,24 +105,37 @@ func inOrder(v version.View, fn func(name, value []byte)) {
 	}
 }
 
-func scanOptions(args [][]byte) (pattern []byte, count int, err error) {
-	count = scanCount
-	for ; len(args) > 0; args = args[2:] {
+const errNoValues = command.Fault("ERR NOVALUES option can only be used in HSCAN")
+
+// scanOptions are the arguments after the cursor.
+type scanOptions struct {
+	pattern  []byte // nil: any name
+	count    int
+	noValues bool
+}
+
+func parseScanOptions(c *command.Call) (scanOptions, error) {
+	o := scanOptions{count: scanCount}
+	for args := c.Args[3:]; len(args) > 0; {
 		switch {
 		case len(args) > 1 && command.Is(args[0], "MATCH"):
-			pattern = args[1]
+			o.pattern, args = args[1], args[2:]
 		case len(args) > 1 && command.Is(args[0], "COUNT"):
 			n, err := command.ParseInt(args[1])
 			if err != nil {
-				return nil, 0, err
+				return o, err
 			}
 			if n < 1 {
-				return nil, 0, command.ErrSyntax
+				return o, command.ErrSyntax
 			}
-			count = int(n)
+			o.count, args = int(n), args[2:]
+		case !command.Is(args[0], "NOVALUES"):
+			return o, command.ErrSyntax
+		case c.Kind != version.Hash:
+			return o, errNoValues
 		default:
-			return nil, 0, command.ErrSyntax
+			o.noValues, args = true, args[1:]
 		}
 	}
-	return pattern, count, nil
+	return o, nil
 }

@@ -70,21 +70,21 @@ var zSetCommands = []command.Command{
 	},
 	{
 		Spec: spec.Spec{
-			Name: "zrank", Group: "sorted-set", Since: "2.0.0", Arity: 3, Flags: "readonly fast",
-			Syntax:  "key member",
+			Name: "zrank", Group: "sorted-set", Since: "2.0.0", Arity: -3, Flags: "readonly fast",
+			Syntax:  "key member [WITHSCORE]",
 			Keys:    spec.Keys{spec.Key(1, "RO access")},
 			Summary: "Position of a member from the lowest", Cost: spec.Constant,
 		},
-		Kind: version.SortedSet, Needs: rankProjection, Handler: zRank(false),
+		Kind: version.SortedSet, Needs: rankProjection, Parse: parseRank, Handler: zRank(false),
 	},
 	{
 		Spec: spec.Spec{
-			Name: "zrevrank", Group: "sorted-set", Since: "2.0.0", Arity: 3, Flags: "readonly fast",
-			Syntax:  "key member",
+			Name: "zrevrank", Group: "sorted-set", Since: "2.0.0", Arity: -3, Flags: "readonly fast",
+			Syntax:  "key member [WITHSCORE]",
 			Keys:    spec.Keys{spec.Key(1, "RO access")},
 			Summary: "Position of a member from the highest", Cost: spec.Constant,
 		},
-		Kind: version.SortedSet, Needs: rankProjection, Handler: zRank(true),
+		Kind: version.SortedSet, Needs: rankProjection, Parse: parseRank, Handler: zRank(true),
 	},
 	{
 		Spec: spec.Spec{
@@ -290,16 +290,35 @@ func zMScore(tx *command.Tx, c *command.Call) command.Reply {
 
 func rankProjection(c *command.Call) version.Projection { return version.Projection{RankOf: c.Args[2]} }
 
+// parseRank checks the one option of ZRANK and ZREVRANK.
+func parseRank(c *command.Call) error {
+	switch {
+	case len(c.Args) == 3:
+		return nil
+	case len(c.Args) > 4:
+		return command.ErrArity(c.Name)
+	case !command.Is(c.Args[3], "WITHSCORE"):
+		return command.ErrSyntax
+	}
+	return c.Env.CheckUpgraded(versionNewerOptions, "WITHSCORE")
+}
+
 // zRank returns the handler of ZRANK or ZREVRANK.
 func zRank(back bool) func(*command.Tx, *command.Call) command.Reply {
 	return func(tx *command.Tx, c *command.Call) command.Reply {
-		m := tx.Collection(version.SortedSet).Members()
+		v, withScore := tx.Collection(version.SortedSet), len(c.Args) == 4
+		m := v.Members()
 		rank, ok := m.Rank(c.Args[2])
 		switch {
+		case !ok && withScore:
+			return command.NullArray()
 		case !ok:
 			return command.Reply{}
 		case back:
 			rank = m.Len() - 1 - rank
+		}
+		if withScore {
+			return command.Array(command.Int(int64(rank)), scoreReply(v.Get(c.Args[2])))
 		}
 		return command.Int(int64(rank))
 	}
