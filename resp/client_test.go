@@ -219,7 +219,7 @@ func TestPauseOfWrites(t *testing.T) {
 func TestKillByAge(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		l, _, stop := begin(t, Options{})
+		l, _, stop := begin(t, Options{Now: time.Now})
 		defer stop()
 		newTalker(t, l.dial("127.0.0.1")).say("PING")
 		time.Sleep(5 * time.Second)
