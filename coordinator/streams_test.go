@@ -84,6 +84,26 @@ func TestConsumersShareEntries(t *testing.T) {
 	})
 }
 
+// A client that is blocked in XREADGROUP CLAIM gets a pending entry once that is idle enough, also
+// if the entry was delivered after the wait began.
+func TestClaimWaitsForIdleEntry(t *testing.T) {
+	t.Parallel()
+	bubble(t, 5, Options{}, func(r *rig) {
+		do := r.client()
+		do(r.nodes["n1"], "XGROUP CREATE s g $ MKSTREAM")
+		first := r.wait(r.nodes["n2"], "XREADGROUP GROUP g first BLOCK 0 STREAMS s >")
+		r.calm()
+		c := r.wait(r.nodes["n3"], "XREADGROUP GROUP g second CLAIM 60000 BLOCK 0 STREAMS s >")
+		time.Sleep(30 * time.Second)
+		do(r.nodes["n1"], "XADD s 1-1 e v")
+		<-first.gone
+		<-c.gone
+		if !strings.Contains(c.got, " 1-1 ") || c.after < 90*time.Second || c.after > 91*time.Second || c.tries > 5 {
+			t.Errorf("got %q after %v and %d tries, want the entry after 90s", c.got, c.after, c.tries)
+		}
+	})
+}
+
 // A large stream that has expired begins anew, and counts only its new entries.
 func TestStreamBeginsAnew(t *testing.T) {
 	t.Parallel()

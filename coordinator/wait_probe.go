@@ -149,7 +149,7 @@ func (e *emptyKeys) record(q command.ProbeID, d command.Drained, empty bool) {
 // probeIDs returns the cache keys of the client's keys; nil if probes may not replace its
 // command.
 func (w *Waiter) probeIDs(p *Pipeline) []command.ProbeID {
-	if t := w.wait.Timeout; t > 0 && t < minProbedWait || !p.Env.Upgraded(command.VersionProbes) {
+	if t := w.wait.Timeout; t > 0 && t < minProbedWait || w.wait.Claims() || !p.Env.Upgraded(command.VersionProbes) {
 		return nil
 	}
 	questions := make([]command.ProbeID, w.wait.Keys())

@@ -41,6 +41,8 @@ type Waiter struct {
 	queued bool // it is in at least one wait queue
 	served bool // it has popped an element
 
+	claimTimers map[int]*time.Timer // by place: see scheduleClaims
+
 	mu    sync.Mutex
 	woken []int // the places at which it may find something
 }
@@ -68,6 +70,9 @@ const maxLeaveWait = 100 * time.Millisecond
 // Leave ends the wait. It returns once no element is reserved for the client any more:
 // otherwise the client's next command would skip that element, and pop the one after it.
 func (w *Waiter) Leave(ctx context.Context) {
+	for _, t := range w.claimTimers {
+		t.Stop()
+	}
 	if !w.queued {
 		return
 	}
@@ -108,6 +113,9 @@ func (w *Waiter) Try(ctx context.Context, p *Pipeline) (reply command.Reply, ok 
 	default:
 		reply, err = w.popFirst(ctx, p, called, len(called) > 1)
 	}
+	if err == nil && reply.IsNothing() && w.wait.Claims() {
+		w.scheduleClaims(ctx, p, called)
+	}
 	if err != nil || !reply.IsNothing() {
 		w.served = err == nil && !w.wait.ReadsStreams()
 		return reply, true, err
@@ -115,6 +123,29 @@ func (w *Waiter) Try(ctx context.Context, p *Pipeline) (reply command.Reply, ok 
 	w.queues.Join(&w.client, called, w.Idle)
 	w.queued = true
 	return reply, false, nil
+}
+
+// minClaimWait is the least time between a client's attempts to claim entries of a stream that
+// does not change.
+const minClaimWait = 100 * time.Millisecond
+
+// scheduleClaims wakes a client in XREADGROUP CLAIM when an entry of some of its streams may have
+// become idle enough. That is no change of the stream, so the slot leader does not wake it.
+func (w *Waiter) scheduleClaims(ctx context.Context, p *Pipeline, keys []int) {
+	if w.claimTimers == nil {
+		w.claimTimers = map[int]*time.Timer{}
+	}
+	idle, err := askEach(ctx, p, keys, w.wait.AskLongestIdle)
+	for at, i := range keys {
+		wait := minClaimWait // after an error, which the next attempt reports if it lasts
+		if err == nil {
+			wait = max(wait, w.wait.UntilClaimable(&idle[at]))
+		}
+		if t := w.claimTimers[i]; t != nil {
+			t.Stop()
+		}
+		w.claimTimers[i] = time.AfterFunc(wait, func() { w.client.Wake(i) })
+	}
 }
 
 // popOnly is the first try of a client with one key. It probes if the key had nothing the last time.

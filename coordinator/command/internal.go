@@ -26,9 +26,10 @@ const (
 	Wipe = "dynaring.wipe"
 
 	// Steps of blocking commands, and of a long XTRIM.
-	GiveBack = "dynaring.giveback"
-	LastID   = "dynaring.lastid"
-	TrimSome = "dynaring.trimsome"
+	GiveBack    = "dynaring.giveback"
+	LastID      = "dynaring.lastid"
+	LongestIdle = "dynaring.longestidle"
+	TrimSome    = "dynaring.trimsome"
 
 	// Steps of transactions.
 	MayRead   = "dynaring.mayread"

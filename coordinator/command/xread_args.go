@@ -14,6 +14,9 @@ const (
 	errUnbalanced  = Fault("ERR Unbalanced XREAD list of streams: for each stream key an ID or '$' must be specified.")
 	errGroupOption = Fault("ERR The GROUP option is only supported by XREADGROUP. You called XREAD instead.")
 	errNoAckOption = Fault("ERR The NOACK option is only supported by XREADGROUP. You called XREAD instead.")
+	errClaimOption = Fault("ERR The CLAIM option is only supported by XREADGROUP. You called XREAD instead.")
+	errMinIdle     = Fault("ERR min-idle-time is not an integer or out of range")
+	errMinIdleSign = Fault("ERR min-idle-time must be a positive integer")
 	errLacksGroup  = Fault("ERR Missing GROUP option for XREADGROUP")
 	errMillis      = Fault("ERR timeout is not an integer or out of range")
 )
@@ -25,6 +28,8 @@ type XReadArgs struct {
 	Count           int64  // 0: all
 	timeoutAt       int    // the position of BLOCK's value; 0: does not block
 	NoAck           bool
+	Claims          bool  // CLAIM
+	MinIdle         int64 // of CLAIM, in ms
 	Keys, IDs       [][]byte
 	keysAt          int // the position of the first key
 }
@@ -56,6 +61,14 @@ func ParseXReadArgs(args [][]byte) (r XReadArgs, err error) {
 			}
 			r.Group, r.Consumer = args[i+1], args[i+2]
 			i += 2
+		case more > 0 && Is(arg, "CLAIM"):
+			if !ofGroup {
+				return r, errClaimOption
+			}
+			i++
+			if err = r.parseMinIdle(args[i]); err != nil {
+				return r, err
+			}
 		case Is(arg, "NOACK"):
 			if !ofGroup {
 				return r, errNoAckOption
@@ -72,6 +85,18 @@ func ParseXReadArgs(args [][]byte) (r XReadArgs, err error) {
 		return r, errLacksGroup
 	}
 	return r, nil
+}
+
+func (r *XReadArgs) parseMinIdle(arg []byte) error {
+	ms, err := ParseInt(arg)
+	switch {
+	case err != nil:
+		return errMinIdle
+	case ms < 0:
+		return errMinIdleSign
+	}
+	r.Claims, r.MinIdle = true, ms
+	return nil
 }
 
 // FirstStream returns the position of the first key of an XREAD or XREADGROUP, or 0 if the
@@ -208,6 +233,19 @@ func (a *Blocking) SetLast(i int, id []byte) {
 	if a.FromLast(i) {
 		a.read.IDs[i] = id
 	}
+}
+
+// Claims reports whether the client also waits for pending entries to become idle.
+func (a *Blocking) Claims() bool { return a.read.Claims }
+
+// AskLongestIdle returns the request whose reply [Blocking.UntilClaimable] takes, for the i-th stream.
+func (a *Blocking) AskLongestIdle(i int) Request {
+	return Request{a.NonBlocking.DB, [][]byte{[]byte(LongestIdle), a.keys[i], a.read.Group}}
+}
+
+// UntilClaimable returns how long it takes at least until the client can claim an entry.
+func (a *Blocking) UntilClaimable(longestIdle *Reply) time.Duration {
+	return time.Duration(min(a.read.MinIdle-longestIdle.Int(), maxTimeout.Milliseconds())) * time.Millisecond
 }
 
 // WakeError translates the error of a woken client's attempt to the error for the client; nil

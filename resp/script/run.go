@@ -17,7 +17,6 @@ import (
 	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/storage/version"
 )
 
 // A script runs as one transaction. Its commands are prepared one by one, and commit together
@@ -249,9 +248,6 @@ func (r *scriptRun) lookupCommand(args [][]byte) (*dispatch.Command, error) {
 		return nil, err
 	case r.readOnly && row.Writes:
 		return nil, command.Fault("ERR Write commands are not allowed from read-only scripts.")
-	}
-	if row.OnKeys != nil && row.OnKeys.Kind == version.Stream && row.OnKeys.MayBlock(args) {
-		return nil, command.Fault("ERR " + string(args[0]) + " command is not allowed with BLOCK option from scripts")
 	}
 	return row, nil
 }

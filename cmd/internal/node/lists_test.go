@@ -19,8 +19,13 @@ func TestLongListsLikeRedis(t *testing.T) {
 // randomLikeRedis sends random commands to a node and to a real redis-server, and expects the same replies.
 func randomLikeRedis(t *testing.T, next func(*rand.Rand) []string) {
 	t.Helper()
+	randomLikeServer(t, startRedis(t), next)
+}
+
+// randomLikeServer is randomLikeRedis for any real server.
+func randomLikeServer(t *testing.T, real fidelity.Dial, next func(*rand.Rand) []string) {
+	t.Helper()
 	_, ours := runServing(t)
-	real := startRedis(t)
 	for seed := range uint64(4) {
 		random := rand.New(rand.NewPCG(seed, 7))
 		script := &fidelity.Script{File: fmt.Sprint("seed ", seed)}

@@ -9,6 +9,7 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/coordinator/command/streamcmd"
+	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
 // Random stream commands get the same replies as from Redis, on short streams and on long ones,
@@ -22,6 +23,43 @@ func TestStreamsLikeRedis(t *testing.T) {
 			randomLikeRedis(t, s.next)
 		})
 	}
+}
+
+// The same holds for the commands that regard the references of consumer groups, against Redis 8.
+func TestStreamReferencesLikeRedis(t *testing.T) {
+	t.Parallel()
+	s := &streamCommands{size: 300}
+	randomLikeServer(t, startRedisFor(t, fidelity.Needs{Server: fidelity.Redis8}), s.onReferences)
+}
+
+// onReferences returns a command that makes, removes or shows references to entries.
+func (s *streamCommands) onReferences(random *rand.Rand) []string {
+	if s.Rand != random {
+		s.Rand, s.last = random, 0
+		return []string{"flushall"}
+	}
+	group, policy, ids := s.of("g", "g", "h"), s.of("keepref", "delref", "acked", "acked"), s.ids()
+	counted := append([]string{policy, "ids", strconv.Itoa(len(ids))}, ids...)
+	switch s.IntN(20) {
+	case 0:
+		return []string{"xgroup", "create", "s", group, "0", "mkstream"}
+	case 1, 2, 3:
+		return []string{"xreadgroup", "group", group, s.consumer(), "count", s.some(9), "streams", "s", ">"}
+	case 4:
+		return append([]string{"xack", "s", group}, ids...)
+	case 5:
+		return append([]string{"xdelex", "s"}, counted...)
+	case 6, 7, 8:
+		return append([]string{"xackdel", "s", group}, counted...)
+	case 9:
+		return []string{"xtrim", "s", policy, "minid", strconv.Itoa(max(0, s.last-10-s.IntN(90)))}
+	case 10:
+		return []string{"xpending", "s", group}
+	case 11:
+		return []string{"xread", "count", "3", "streams", "s", s.of("+", "0")}
+	}
+	s.last++
+	return []string{"xadd", "s", policy, "minid", strconv.Itoa(max(0, s.last-90)), strconv.Itoa(s.last), "f", strings.Repeat("x", s.size)}
 }
 
 // streamCommands makes commands on a few streams.
@@ -190,6 +228,9 @@ func (s *streamCommands) read(key, group, consumer string) []string {
 	args, id := []string{"xread"}, s.of("0", "$", s.id())
 	if s.IntN(4) > 0 {
 		args, id = []string{"xreadgroup", "group", group, consumer}, s.of(">", ">", ">", ">", s.id(), "0", "$")
+	}
+	if id == "+" { // Redis 7.0 does not know it
+		id = "-"
 	}
 	if s.IntN(2) == 0 {
 		args = append(args, "count", s.of("0", "1", "3", "10"))

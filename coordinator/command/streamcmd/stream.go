@@ -68,7 +68,7 @@ var firstEntryName, behindEntryNames = stream.Entries(stream.ID{}, stream.Last)
 // entryByID returns the entry with an ID.
 func (s streamView) entryByID(id stream.ID) entry {
 	if s.NumEntries() == 0 {
-		return entry{}
+		return entry{id: id}
 	}
 	return entry{id, s.Lookup(stream.EntryKey(id))}
 }

@@ -14,11 +14,12 @@ var entryCommands = []command.Command{
 		Spec: spec.Spec{
 			Name: "xadd", Group: "stream", Since: "5.0.0", Arity: -5, Flags: "write denyoom fast",
 			Tips: "nondeterministic_output",
-			Syntax: "key [NOMKSTREAM]@6.2.0 trim=[strategy=(MAXLEN | MINID@6.2.0) " +
+			Syntax: "key [NOMKSTREAM]@6.2.0 " + refPolicySyntax + " trim=[strategy=(MAXLEN | MINID@6.2.0) " +
 				"operator=[equal='=' | approximately='~'] threshold [LIMIT count:int]@6.2.0] " +
 				"id_or_auto=(auto_id='*' | id) (field value)...",
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Add an entry, and maybe trim old ones", Cost: spec.PerItem,
+			CostNote: ackedCostNote,
 		},
 		Class: command.RMW, Kind: version.Stream, Needs: xAddProjection, Parse: parseXAdd, Handler: xAdd,
 	},
@@ -104,8 +105,11 @@ func parseXAddArgs(args [][]byte) (a xAddArgs, err error) {
 }
 
 func parseXAdd(c *command.Call) error {
-	_, err := parseXAddArgs(c.Args)
-	return err
+	a, err := parseXAddArgs(c.Args)
+	if err != nil {
+		return err
+	}
+	return a.checkUpgraded(c)
 }
 
 // next returns the id of the new entry.

@@ -3,6 +3,7 @@ package streamcmd
 import (
 	"bytes"
 	"fmt"
+	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
@@ -27,10 +28,11 @@ var readCommands = []command.Command{
 	{
 		Spec: spec.Spec{
 			Name: "xreadgroup", Group: "stream", Since: "5.0.0", Arity: -7, Flags: "write blocking",
-			Syntax: "GROUP (group consumer) [COUNT count:int] [BLOCK milliseconds:int] [NOACK] " +
+			Syntax: "GROUP (group consumer) [COUNT count:int] [BLOCK milliseconds:int] [CLAIM min-idle-time:int] [NOACK] " +
 				"STREAMS streams=(key... id...)",
 			Keys:    spec.Keys{spec.LocatedBy(command.FirstStream, spec.KeysAfter("STREAMS", 4, 2, "RO access"))},
 			Summary: "XREAD as a consumer of a group", Cost: spec.PerItem,
+			CostNote: "with CLAIM, also with the group's pending entries",
 		},
 		Class: command.RMW, Kind: version.Stream, Needs: xReadProjection, Parse: parseXRead, BlockPolicy: command.BlockOnStreams,
 		MultiHandler: xRead, Event: newConsumerEvent,
@@ -43,17 +45,30 @@ var readCommands = []command.Command{
 		Spec: spec.Spec{Name: command.MayRead, Arity: 4}, Internal: true,
 		Kind: version.Stream, Needs: mayReadProjection, Handler: mayRead,
 	},
+	{
+		Spec: spec.Spec{Name: command.LongestIdle, Arity: 3}, Internal: true,
+		Kind: version.Stream, Needs: longestIdleProjection, Handler: longestIdle,
+	},
 }
 
 const (
 	errDollar  = command.Fault("ERR The $ ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The $ ID would just return an empty result set.")
+	errPlus    = command.Fault("ERR The + ID is meaningless in the context of XREADGROUP: you want to read the history of this consumer by specifying a proper ID, or use the > ID to get new messages. The + ID would just return an empty result set.")
 	errGreater = command.Fault("ERR The > ID can be specified only when calling XREADGROUP using the GROUP <group> <consumer> option.")
 	errTwice   = command.Fault("ERR XREADGROUP can read a stream only once here: name each key once")
 )
 
 func parseXRead(c *command.Call) error {
-	_, err := command.ParseXReadArgs(c.Args)
-	return err
+	r, err := command.ParseXReadArgs(c.Args)
+	switch {
+	case err != nil:
+		return err
+	case r.Claims:
+		return c.Env.CheckUpgraded(versionRedis8, "XREADGROUP CLAIM")
+	case r.Group == nil && slices.ContainsFunc(r.IDs, func(id []byte) bool { return string(id) == "+" }):
+		return c.Env.CheckUpgraded(versionRedis8, "XREAD with the ID +")
+	}
+	return nil
 }
 
 func (r *reader) noGroup(key []byte) command.Fault {
@@ -80,12 +95,19 @@ func xReadProjection(c *command.Call) version.Projection {
 func (r *reader) readStream(s streamView, id []byte, c *command.Call) (list []command.Reply, changes []version.FieldChange, err error) {
 	switch {
 	case r.Group != nil && string(id) == ">":
-		list, changes = r.readNew(s, c.Now)
+		list, changes = r.claimAndReadNew(s, c.Now)
 		return list, changes, nil
 	case string(id) == "$" && r.Group == nil:
 		return nil, nil, nil // nothing comes after the last entry
 	case string(id) == "$":
 		return nil, nil, errDollar
+	case string(id) == "+" && r.Group == nil:
+		if last := s.edgeEntry(true); last.Visible != nil {
+			list = []command.Reply{last.reply()}
+		}
+		return list, nil, nil
+	case string(id) == "+":
+		return nil, nil, errPlus
 	case string(id) == ">":
 		return nil, nil, errGreater
 	}
@@ -95,7 +117,7 @@ func (r *reader) readStream(s streamView, id []byte, c *command.Call) (list []co
 	}
 	from, ok := after.Next()
 	if r.Group != nil && !ok { // Redis treats the highest ID as ">"
-		list, changes = r.readNew(s, c.Now)
+		list, changes = r.claimAndReadNew(s, c.Now)
 		return list, changes, nil
 	}
 	if r.Group != nil {
@@ -180,7 +202,7 @@ func (r *reader) readNew(s streamView, now int64) (list []command.Reply, changes
 		if e.id.Compare(top) > 0 {
 			g.Read, top = x.ReadOn(g.Read, e.id), e.id
 		}
-		if list = append(list, e.reply()); !r.NoAck {
+		if list = append(list, r.deliveryReply(e, 0, 0)); !r.NoAck {
 			key, p := stream.PendingKey(r.Group, e.id), stream.Pending{Consumer: r.Consumer, Time: now, Count: 1}
 			s.Lookup(key)
 			changes = append(changes, version.FieldChange{Name: key, Value: p.Value()})
@@ -239,6 +261,8 @@ func mayRead(tx *command.Tx, c *command.Call) command.Reply {
 		tx.Fail(r.noGroup(c.Args[1]))
 	case string(id) == "$":
 		tx.Fail(errDollar)
+	case string(id) == "+":
+		tx.Fail(errPlus)
 	case string(id) != ">" && err != nil:
 		tx.Fail(err)
 	}

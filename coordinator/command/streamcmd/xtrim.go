@@ -15,9 +15,10 @@ var trimCommands = []command.Command{
 			Name: "xtrim", Group: "stream", Since: "5.0.0", Arity: -4, Flags: "write",
 			Tips: "nondeterministic_output",
 			Syntax: "key trim=(strategy=(MAXLEN | MINID@6.2.0) operator=[equal='=' | approximately='~'] " +
-				"threshold [LIMIT count:int]@6.2.0)",
+				"threshold [LIMIT count:int]@6.2.0 " + refPolicySyntax + ")",
 			Keys:    spec.Keys{spec.Key(1, "RW delete")},
 			Summary: "Drop the oldest entries", Cost: spec.PerItem,
+			CostNote: ackedCostNote,
 		},
 		Class: command.RMW, Kind: version.Stream, Needs: xTrimProjection, Parse: parseXTrim, Handler: xTrim,
 	},
@@ -37,6 +38,8 @@ const (
 	errLimitExact = command.Fault("ERR syntax error, LIMIT cannot be used without the special ~ option")
 )
 
+const ackedCostNote = "with ACKED, also with the pending entries skipped"
+
 // trimChunk is the granularity of approximate trimming (~), as in Redis.
 const trimChunk = 100
 
@@ -49,9 +52,10 @@ type trimArgs struct {
 	byLen, byID bool
 	maxLen      int64     // MAXLEN
 	minID       stream.ID // MINID
-	approximate bool      // ~: remove only whole chunks
+	approximate bool      // ~
 	limit       int64     // the most entries to remove; 0: no limit
 	stepwise    bool      // remove at most MaxTrim entries; the caller repeats
+	policy      refPolicy
 }
 
 // parse parses the trimming options. It passes the position of any other argument to other, and
@@ -73,6 +77,7 @@ func (t *trimArgs) parse(args [][]byte, other func(i int) (taken, done bool, err
 			if limited = true; t.limit < 0 {
 				return at, errTrimLimit
 			}
+		case t.policy.parse(arg):
 		default:
 			taken, done, err := other(at)
 			if err != nil {
@@ -124,53 +129,92 @@ func (t *trimArgs) check(limited bool) error {
 	return nil
 }
 
-// victims returns the names of the fields to remove, and whether no entry stays. For XADD, id
-// is the new entry's ID and number its ordinal among all entries ever added; if no entry stays,
-// the new one goes too. For XTRIM both are zero.
-func (t *trimArgs) victims(s streamView, id stream.ID, number uint64) (names [][]byte, all bool) {
+// inChunks reports whether only whole chunks are removed. As in Redis, ~ does not have that effect
+// with DELREF and ACKED, which look at each entry anyway.
+func (t *trimArgs) inChunks() bool { return t.approximate && !t.policy.readsGroups() }
+
+// victims returns the names of the fields to remove, and whether the newest entry is removed. For
+// XADD that is the new entry: id is its ID, and number its ordinal among all entries ever added.
+// For XTRIM both are zero.
+func (t *trimArgs) victims(s streamView, id stream.ID, number uint64) (names [][]byte, newest bool) {
 	n := s.NumEntries()
 	total := n
 	if !id.IsZero() {
 		total++
 	}
-	most := 0 // entries that may be removed
+	most, all := 0, false // entries that may be removed
 	switch {
 	case t.byLen:
 		most = int(max(int64(total)-t.maxLen, 0))
 		all = most == total
 	case t.byID && !id.IsZero() && id.Compare(t.minID) < 0:
 		most, all = total, true
-	case t.byID && !(t.approximate && number%trimChunk > 0): // only the entries can tell
+	case t.byID && !(t.inChunks() && number%trimChunk > 0): // only the entries can tell
 		most = n
 	}
 	if t.approximate && t.limit > 0 && int64(most) > t.limit {
-		most, all = int(t.limit), false
+		most, all = int(t.limit-t.limit%trimChunk), false
 	}
 	if t.stepwise && most > MaxTrim {
 		most, all = MaxTrim, false
 	}
-	if t.approximate && !all && t.byLen {
+	if t.inChunks() && !all && t.byLen {
 		most -= most % trimChunk
 	}
 	if most == 0 { // the common case, which reads no entry
 		return nil, false
 	}
-	var kept entry
-	s.eachEntry(stream.ID{}, stream.Last, false, func(e entry) bool {
-		kept = e
-		if len(names) == most || t.byID && e.id.Compare(t.minID) >= 0 {
-			return false
+	refs := s.references(t.policy)
+	ids, kept := t.oldestEntries(s, &refs, most)
+	switch {
+	case t.policy == onlyAcked && id.IsZero():
+		newest = len(ids) > 0 && ids[len(ids)-1] == s.edgeEntry(true).id
+	case t.policy == onlyAcked:
+		newest = len(ids) < most && (t.byLen || all) && !refs.needsEntry(entry{id: id}, nil)
+	default:
+		if newest = all || len(ids) == total; t.inChunks() && !newest {
+			ids = ids[:len(ids)-len(ids)%trimChunk]
 		}
-		names = append(names, stream.EntryKey(e.id))
-		return true
-	})
-	if all = all || len(names) == total; t.approximate && !all {
-		names = names[:len(names)-len(names)%trimChunk]
 	}
-	if len(names) >= trimChunk || len(names) > 0 && number%trimChunk == 0 {
+	for _, id := range ids {
+		names = append(names, stream.EntryKey(id))
+	}
+	if t.policy == deleteRefs {
+		names = append(names, refs.pendingFields(ids...)...)
+	}
+	if len(ids) >= trimChunk || len(ids) > 0 && number%trimChunk == 0 {
 		names = append(names, s.oldRuns(kept)...)
 	}
-	return names, all
+	return names, newest
+}
+
+// oldestEntries returns the IDs of at most so many entries that the options allow to remove, and
+// the first entry that stays; if none stays, the last one.
+func (t *trimArgs) oldestEntries(s streamView, refs *references, most int) (ids []stream.ID, kept entry) {
+	skipped := false
+	s.eachEntry(stream.ID{}, stream.Last, false, func(e entry) bool {
+		if !skipped {
+			kept = e
+		}
+		switch {
+		case len(ids) == most || t.byID && e.id.Compare(t.minID) >= 0:
+			return false
+		case t.policy == onlyAcked && refs.needsEntry(e, nil):
+			skipped = true
+			return !refs.aheadOfGroup(e.id)
+		}
+		ids = append(ids, e.id)
+		return true
+	})
+	return ids, kept
+}
+
+// checkUpgraded refuses the options that older members do not know.
+func (t *trimArgs) checkUpgraded(c *command.Call) error {
+	if t.policy == refsUnnamed {
+		return nil
+	}
+	return c.Env.CheckUpgraded(versionRedis8, "KEEPREF, DELREF or ACKED")
 }
 
 // runRetention is how long, in ms, writes from an earlier run of a node may still be in flight.
@@ -218,8 +262,11 @@ func TrimsAll(args [][]byte) bool {
 }
 
 func parseXTrim(c *command.Call) error {
-	_, err := parseXTrimArgs(c.Args)
-	return err
+	t, err := parseXTrimArgs(c.Args)
+	if err != nil {
+		return err
+	}
+	return t.checkUpgraded(c)
 }
 
 func xTrimProjection(c *command.Call) version.Projection {
@@ -235,7 +282,7 @@ func xTrim(tx *command.Tx, c *command.Call) command.Reply {
 	t, _ := parseXTrimArgs(c.Args)
 	s := streamOf(tx)
 	now, _ := s.state()
-	names, all := t.victims(s, stream.ID{}, 0)
+	names, newest := t.victims(s, stream.ID{}, 0)
 	gone := 0
 	for _, name := range names {
 		if stream.IsEntry(name) {
@@ -246,7 +293,7 @@ func xTrim(tx *command.Tx, c *command.Call) command.Reply {
 		return command.Int(0)
 	}
 	e := version.Edit{Kind: version.Stream, Changes: command.Removals(names)}
-	if all {
+	if newest {
 		e.Changes = append(e.Changes, stateChange(now))
 	}
 	tx.Edit(e)

@@ -1,0 +1,101 @@
+package streamcmd
+
+import (
+	"cmp"
+	"math"
+	"slices"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/stream"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file has the CLAIM option of XREADGROUP. Pending entries are stored in the order of their
+// IDs and claimed in the order of their delivery, so CLAIM reads the group's whole pending list.
+
+// eachDelivered calls fn with a group's pending entries that were last delivered no later than
+// a time, the longest idle first, until fn returns false. It skips deleted entries.
+func (s streamView) eachDelivered(group []byte, latest int64, fn func(e entry, p stream.Pending) bool) {
+	type delivery struct {
+		id stream.ID
+		stream.Pending
+	}
+	var idle []delivery
+	s.eachPending(group, interval{to: stream.Last}, func(id stream.ID, p stream.Pending) bool {
+		if p.Time <= latest {
+			idle = append(idle, delivery{id, p})
+		}
+		return true
+	})
+	slices.SortStableFunc(idle, func(a, b delivery) int { return cmp.Compare(a.Time, b.Time) })
+	for _, d := range idle {
+		if e := s.entryByID(d.id); e.Visible != nil && !fn(e, d.Pending) {
+			return
+		}
+	}
+}
+
+// claimAndReadNew is readNew, but with CLAIM it first takes over idle pending entries.
+func (r *reader) claimAndReadNew(s streamView, now int64) (list []command.Reply, changes []version.FieldChange) {
+	if !r.Claims || s.group(r.Group) == nil {
+		return r.readNew(s, now)
+	}
+	latest := now - r.MinIdle
+	if r.MinIdle == 0 {
+		latest = math.MaxInt64 // also what a node with a faster clock has delivered
+	}
+	s.eachDelivered(r.Group, latest, func(e entry, p stream.Pending) bool {
+		list = append(list, r.deliveryReply(e, max(0, now-p.Time), p.Count))
+		p = stream.Pending{Consumer: r.Consumer, Time: now, Count: p.Count + 1}
+		changes = append(changes, version.FieldChange{Name: stream.PendingKey(r.Group, e.id), Value: p.Value()})
+		return int64(len(list)) != r.Count
+	})
+	if list == nil {
+		return r.readNew(s, now)
+	}
+	changes = append(changes, s.touchConsumer(r.Group, r.Consumer, now))
+	if int64(len(list)) == r.Count {
+		return list, changes
+	}
+	rest := *r
+	rest.Count = max(0, r.Count-int64(len(list)))
+	fresh, later := rest.readNew(s, now)
+	return append(list, fresh...), overrideChanges(changes, later)
+}
+
+// overrideChanges joins two lists of changes. Where both change a field, the later one holds.
+func overrideChanges(earlier, later []version.FieldChange) []version.FieldChange {
+	changed := make(map[string]bool, len(later))
+	for i := range later {
+		changed[string(later[i].Name)] = true
+	}
+	return append(slices.DeleteFunc(earlier, func(c version.FieldChange) bool { return changed[string(c.Name)] }), later...)
+}
+
+// deliveryReply answers an entry: with CLAIM, also its idle time in ms and its earlier deliveries.
+func (r *reader) deliveryReply(e entry, idle, deliveries int64) command.Reply {
+	if !r.Claims {
+		return e.reply()
+	}
+	return command.Array(command.Bulk(e.id.Text()), PairsReply(e.Value()), command.Int(idle), command.Int(deliveries))
+}
+
+func longestIdleProjection(c *command.Call) version.Projection {
+	return dryRun(func(s streamView) { s.longestIdle(c.Args[2], c.Now) })
+}
+
+// longestIdle returns the longest idle time, in ms, of a group's pending entries; 0 if it has none.
+func (s streamView) longestIdle(group []byte, now int64) (idle int64) {
+	if s.group(group) != nil {
+		s.eachDelivered(group, now, func(_ entry, p stream.Pending) bool {
+			idle = now - p.Time
+			return false
+		})
+	}
+	return idle
+}
+
+// longestIdle handles [command.LongestIdle], whose arguments are a key and a group.
+func longestIdle(tx *command.Tx, c *command.Call) command.Reply {
+	return command.Int(streamOf(tx).longestIdle(c.Args[2], c.Now))
+}
