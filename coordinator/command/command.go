@@ -74,7 +74,7 @@ type Command struct {
 	BlockPolicy *BlockPolicy
 
 	// Event names the keyspace event for a change to the key-th key; "" suppresses the event. By
-	// default the event has the command's name.
+	// default the event has the command's name. Spaces separate several events.
 	Event func(c *Call, key int) string
 	// EventsReversed publishes the event of the last key first.
 	EventsReversed bool

@@ -136,7 +136,9 @@ func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 		tell(eventGeneric, "del")
 		return
 	}
-	tell(class, name)
+	for event := range strings.FieldsSeq(name) {
+		tell(class, event)
+	}
 	tell(class, tx.ExtraEvent)
 	switch {
 	case !after && !strings.HasSuffix(name, "_from"):

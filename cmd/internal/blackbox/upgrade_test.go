@@ -123,6 +123,7 @@ func (u *upgrade) checkInterop() {
 		u.collections()
 		u.lists()
 		u.longMembers()
+		u.checkRedis8Strings()
 		u.checkCrossSlot()
 		u.audit(u.load.h.sorted())
 	})

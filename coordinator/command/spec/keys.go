@@ -51,6 +51,11 @@ func CountedKeys(at int, access string) KeySpec {
 	return KeySpec{Access: access, Index: at, Counted: true, Step: 1}
 }
 
+// CountedPairs are pairs of key and value that follow their number, which is at a fixed position.
+func CountedPairs(at int, access string) KeySpec {
+	return KeySpec{Access: access, Index: at, Counted: true, Step: 2}
+}
+
 // KeyAfter is one key after an optional keyword, which is searched for from a position on.
 func KeyAfter(keyword string, from int, access string) KeySpec {
 	return KeySpec{Access: access, Index: from, Keyword: keyword, Step: 1}
@@ -110,8 +115,8 @@ func (k *KeySpec) Range(args [][]byte) (first, last, step int) {
 		return k.Index, last, k.Step
 	case k.Counted:
 		first = k.Index + 1
-		if n := atoi(args[k.Index]); n >= 1 && n <= len(args)-first {
-			return first, first + n - 1, 1
+		if n := atoi(args[k.Index]); n >= 1 && n <= (len(args)-first)/k.Step {
+			return first, first + (n-1)*k.Step, k.Step
 		}
 		return first, first - 1, 1
 	case k.Keyword != "":

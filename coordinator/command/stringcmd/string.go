@@ -1,6 +1,8 @@
 package stringcmd
 
 import (
+	"bytes"
+
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage/version"
@@ -19,7 +21,7 @@ var stringCommands = []command.Command{
 	{
 		Spec: spec.Spec{
 			Name: "set", Group: "string", Since: "1.0.0", Arity: -3, Flags: "write denyoom",
-			Syntax: "key value condition=[NX | XX]@2.6.12 [GET]@6.2.0 " +
+			Syntax: "key value condition=[NX | XX | " + comparisonSyntax + "]@2.6.12 [GET]@6.2.0 " +
 				"expiration=[EX seconds:int@2.6.12 | PX milliseconds:int@2.6.12 | " +
 				"EXAT unix-time-seconds:time@6.2.0 | PXAT unix-time-milliseconds:time@6.2.0 | KEEPTTL@6.0.0]",
 			Keys:    spec.Keys{spec.VariableKey(1, "RW access update", setAccess)},
@@ -139,7 +141,8 @@ const (
 	setXX
 	setGet
 	setKeepTTL
-	setExpiry // one of EX, PX, EXAT, PXAT
+	setExpiry  // one of EX, PX, EXAT, PXAT
+	setCompare // a comparison, whose keyword is at Args[Call.Amount]
 )
 
 func get(tx *command.Tx, _ *command.Call) command.Reply { return command.BulkOrNull(tx.Get()) }
@@ -157,47 +160,76 @@ func strLen(tx *command.Tx, _ *command.Call) command.Reply {
 	return command.Int(v.Length)
 }
 
-// setAccess returns the key flags of SET, which reads the key only with the option GET.
+// setAccess returns the key flags of SET, which reads the key only with GET or a comparison.
 func setAccess(args [][]byte) string {
+	access := "OW update"
 	for _, option := range args[3:] {
 		if command.Is(option, "GET") {
 			return "RW access update"
 		}
+		if _, ok := comparisonOf(option); ok {
+			access = "RW update"
+		}
 	}
-	return "OW update"
+	return access
 }
 
-// parseSet reads SET's options. Without NX, XX, GET and KEEPTTL the write is
-// blind.
+// parseSet reads SET's options. With none but an expiry, the write is blind.
 func parseSet(c *command.Call) error {
 	c.Class = command.Blind
+	if len(c.Args) == 3 {
+		return nil
+	}
+	if err := parseSetOptions(c, 3, 0); err != nil {
+		return err
+	}
+	if c.Options&^setExpiry != 0 {
+		c.Class = command.RMW
+	}
+	if c.Options&setCompare != 0 {
+		return c.Env.CheckUpgraded(versionRedis8, "SET with IFEQ, IFNE, IFDEQ or IFDNE")
+	}
+	return nil
+}
+
+// parseSetOptions reads the options of SET or MSETEX, which begin at Args[first]. The flags in
+// refused are syntax errors. Like Redis, it takes NX and XX after a comparison, but not before.
+func parseSetOptions(c *command.Call, first int, refused uint16) (err error) {
 	var unit command.TimeUnit
 	var at int // of the expiry
-	for i := 3; i < len(c.Args); i++ {
+	for i := first; i < len(c.Args); i++ {
 		flag, other := setFlag(c.Args[i])
 		if flag == 0 {
-			t, ok := command.TimeUnitOf(c.Args[i])
-			if !ok || i+1 == len(c.Args) || at > 0 && t != unit {
+			t, isUnit := command.TimeUnitOf(c.Args[i])
+			switch {
+			case i+1 == len(c.Args):
+				return command.ErrSyntax
+			case isUnit && (at == 0 || t == unit):
+				flag, other = setExpiry, setKeepTTL
+				unit, at = t, i+1
+			case mayCompare(c, c.Args[i]):
+				flag, other = setCompare, setNX|setXX
+				c.Amount = int64(i)
+			default:
 				return command.ErrSyntax
 			}
-			flag, other = setExpiry, setKeepTTL
 			i++
-			unit, at = t, i
 		}
-		if c.Options&other != 0 {
+		if c.Options&other != 0 || flag&refused != 0 {
 			return command.ErrSyntax
 		}
 		c.Options |= flag
 	}
-	if c.Options&(setNX|setXX|setGet|setKeepTTL) != 0 {
-		c.Class = command.RMW
-	}
 	if at > 0 {
-		var err error
-		c.Expiry, err = command.ParseExpiry("set", c.Args[at], unit, c.Now)
-		return err
+		c.Expiry, err = command.ParseExpiry(c.Name, c.Args[at], unit, c.Now)
 	}
-	return nil
+	return err
+}
+
+// mayCompare reports whether a keyword is a comparison, and the same as any earlier one.
+func mayCompare(c *command.Call, keyword []byte) bool {
+	_, ok := comparisonOf(keyword)
+	return ok && (c.Options&setCompare == 0 || bytes.EqualFold(keyword, c.Args[c.Amount]))
 }
 
 // setFlag returns the option bit of a keyword, and the bits that conflict with it.
@@ -220,18 +252,17 @@ func set(tx *command.Tx, c *command.Call) command.Reply {
 		tx.Put(c.Args[2], c.Expiry)
 		return command.OK()
 	}
-	ok := tx.Exists()
 	var old command.Reply
 	if c.Options&setGet != 0 {
 		old = command.BulkOrNull(tx.Get())
 	}
-	does := !(c.Options&setNX != 0 && ok || c.Options&setXX != 0 && !ok)
-	switch {
-	case !does:
-	case c.Options&setKeepTTL != 0:
-		tx.Replace(c.Args[2])
-	default:
-		tx.Put(c.Args[2], c.Expiry)
+	does := existenceAllows(tx, c)
+	if does && c.Options&setCompare != 0 {
+		how, _ := comparisonOf(c.Args[c.Amount])
+		does = how.holds(tx, c.Args[c.Amount+1])
+	}
+	if does {
+		putValue(tx, c, c.Args[2])
 	}
 	switch {
 	case c.Options&setGet != 0:
@@ -240,6 +271,23 @@ func set(tx *command.Tx, c *command.Call) command.Reply {
 		return command.Reply{}
 	}
 	return command.OK()
+}
+
+// existenceAllows reports whether the key meets the option NX or XX, if the call has one.
+func existenceAllows(tx *command.Tx, c *command.Call) bool {
+	if tx.Exists() {
+		return c.Options&setNX == 0
+	}
+	return c.Options&setXX == 0
+}
+
+// putValue writes a string with the expiry that the call's options ask for.
+func putValue(tx *command.Tx, c *command.Call, value []byte) {
+	if c.Options&setKeepTTL != 0 {
+		tx.Replace(value)
+	} else {
+		tx.Put(value, c.Expiry)
+	}
 }
 
 func setIfAbsent(tx *command.Tx, c *command.Call) command.Reply {
@@ -359,19 +407,24 @@ func parseMSetNX(c *command.Call) error {
 	return nil
 }
 
-// msetNX handles MSETNX. If a key is repeated, its last value wins.
 func msetNX(s *command.MultiKey, c *command.Call) (command.Reply, error) {
 	for i := range s.Keys() {
 		if s.Key(i).Exists() {
 			return command.Bool(false), nil
 		}
 	}
+	putPairs(s, c, 1)
+	return command.Bool(true), nil
+}
+
+// putPairs writes the pairs of key and value that begin at Args[first]. If a key is repeated, its
+// last value wins.
+func putPairs(s *command.MultiKey, c *command.Call, first int) {
 	done := make(map[*command.Tx]bool, s.Keys())
 	for i := s.Keys() - 1; i >= 0; i-- {
 		if tx := s.Key(i); !done[tx] {
 			done[tx] = true
-			tx.Put(c.Args[2+2*i], 0)
+			putValue(tx, c, c.Args[first+2*i+1])
 		}
 	}
-	return command.Bool(true), nil
 }
