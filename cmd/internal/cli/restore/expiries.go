@@ -4,6 +4,7 @@ import (
 	"context"
 	"math"
 	"strconv"
+	"strings"
 
 	"github.com/redis/go-redis/v9"
 )
@@ -33,7 +34,6 @@ func postponeExpiry(name string, args [][]byte) bool {
 
 // findExpiry returns the position of an absolute expiry, or 0, and the milliseconds of its unit.
 func findExpiry(name string, args [][]byte) (at int, unit int64) {
-	firstOption := 3
 	switch name {
 	case "pexpireat":
 		return 2, 1
@@ -44,14 +44,30 @@ func findExpiry(name string, args [][]byte) (at int, unit int64) {
 			return 2, 1
 		}
 	case "getex":
-		firstOption = 2
-		fallthrough
+		return findExpiryOption(args, 2)
 	case "set":
-		if at := findOption(args, firstOption, "pxat"); at > 0 {
-			return at + 1, 1
+		return findExpiryOption(args, 3)
+	case "msetex":
+		if len(args) < 2 {
+			break
 		}
-		if at := findOption(args, firstOption, "exat"); at > 0 {
-			return at + 1, 1000
+		if pairs, _ := strconv.Atoi(string(args[1])); pairs > 0 && pairs < len(args) {
+			return findExpiryOption(args, 2+2*pairs)
+		}
+	}
+	return 0, 0
+}
+
+// findExpiryOption is findExpiry for the options of SET, which begin at args[first].
+func findExpiryOption(args [][]byte, first int) (at int, unit int64) {
+	for i := first; i < len(args); i++ {
+		switch strings.ToLower(string(args[i])) {
+		case "pxat":
+			return i + 1, 1
+		case "exat":
+			return i + 1, 1000
+		case "ifeq", "ifne", "ifdeq", "ifdne":
+			i++ // the operand may look like an option
 		}
 	}
 	return 0, 0

@@ -19,6 +19,9 @@ func TestOnlyAbsoluteExpiriesArePostponed(t *testing.T) {
 		"RESTORE k 0 x ABSTTL":            "RESTORE k 0 x ABSTTL",
 		"RESTORE k 5 x":                   "RESTORE k 5 x",
 		"SET k v PX 5":                    "SET k v PX 5",
+		"SET k v IFEQ pxat PXAT 5":        "SET k v IFEQ pxat PXAT 10000000000005",
+		"MSETEX 2 a 1 pxat 2 PXAT 5":      "MSETEX 2 a 1 pxat 2 PXAT 10000000000005",
+		"MSETEX 9 a 1 PXAT 5":             "MSETEX 9 a 1 PXAT 5",
 		"SET k v PXAT":                    "SET k v PXAT",
 		"PEXPIREAT":                       "PEXPIREAT",
 	} {

@@ -174,6 +174,8 @@ func TestDescribeWrite(t *testing.T) {
 	for command, want := range map[string]string{
 		"set k v NX PXAT 500 GET": "set k v PXAT 500, expires 500",
 		"set k v XX KEEPTTL":      "set k v KEEPTTL, expires 0",
+		"set k v IFEQ nx PXAT 5":  "set k v PXAT 5, expires 5",
+		"msetex 1 k nx NX PXAT 5": "msetex 1 k nx PXAT 5, expires 5",
 		"set k v EX 10":           "inexact",
 		"expire k 10":             "inexact",
 		"expireat k 2":            "expireat k 2, expires 2000",

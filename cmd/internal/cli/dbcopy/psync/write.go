@@ -59,10 +59,12 @@ func describeWrite(c command, names [][]byte) write {
 		return w
 	}
 	switch c.name {
-	case "del", "unlink", "mset":
+	case "del", "unlink", "mset", "delex": // a DELEX with a condition arrives as DEL
 		w.depends, w.expiry = onNothing, noExpiry
 	case "set":
-		w.describeSet()
+		w.describeSet(3)
+	case "msetex":
+		w.describeSet(2 + 2*len(w.keys))
 	case "restore":
 		w.describeRestore()
 	case "pexpireat":
@@ -71,7 +73,7 @@ func describeWrite(c command, names [][]byte) write {
 		w.expiry = parseExpiry(w.arg(2), 1000)
 	case "persist":
 		w.expiry = noExpiry
-	case "expire", "pexpire", "setex", "psetex", "getex", "msetex": // mostly before Redis 7
+	case "expire", "pexpire", "setex", "psetex", "getex": // mostly before Redis 7
 		w.inexact = true
 	case "sort": // BY and GET read keys that it does not name
 		w.inexact = true
@@ -92,13 +94,16 @@ func describeWrite(c command, names [][]byte) write {
 	return w
 }
 
-func (w *write) describeSet() {
-	const options = 3
+// describeSet describes a SET or MSETEX whose options begin at a position.
+func (w *write) describeSet(options int) {
 	w.depends, w.expiry = onNothing, noExpiry
 	args := slices.Clone(w.args[:min(options, len(w.args))])
 	for i := options; i < len(w.args); i++ {
 		switch strings.ToLower(string(w.args[i])) {
 		case "nx", "xx", "get":
+			continue
+		case "ifeq", "ifne", "ifdeq", "ifdne":
+			i++
 			continue
 		case "keepttl":
 			w.depends, w.expiry = onAllKeys, sameExpiry
