@@ -137,6 +137,8 @@ func parameters() []*parameter {
 		anyText("save", "").checked(checkSave),
 		fixed("server_cpulist", ""),
 		number64("set-max-intset-entries", 512, 0, math.MaxInt64),
+		number64("set-max-listpack-entries", 128, 0, math.MaxInt64), // of Redis 7.2
+		number64("set-max-listpack-value", 64, 0, math.MaxInt64),    // of Redis 7.2
 		fixed("set-proc-title", "yes"),
 		choice("shutdown-on-sigint", "default", "default, save, nosave, now, force"),
 		choice("shutdown-on-sigterm", "default", "default, save, nosave, now, force"),

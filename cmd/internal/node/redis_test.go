@@ -204,6 +204,9 @@ func TestCategoriesLikeRedis(t *testing.T) {
 	}
 }
 
+// newerParameters are the parameters that only later releases of Redis or Valkey have.
+const newerParameters = "set-max-listpack-entries set-max-listpack-value tls-auth-clients-user"
+
 // TestParametersLikeRedis: CONFIG has exactly the parameters of Redis, with its defaults. Only
 // parameters that the start sets, or that describe this server, have other values.
 func TestParametersLikeRedis(t *testing.T) {
@@ -226,7 +229,7 @@ func TestParametersLikeRedis(t *testing.T) {
 		}
 	}
 	for name := range ours {
-		if _, ok := real[name]; !ok && name != "tls-auth-clients-user" { // of Valkey 9
+		if _, ok := real[name]; !ok && !among(newerParameters, name) {
 			t.Errorf("Redis has no %s", name)
 		}
 	}
