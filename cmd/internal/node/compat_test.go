@@ -111,12 +111,13 @@ func TestScriptsSendEveryCommand(t *testing.T) {
 const referenceIntro = `# Commands
 
 dynaring has the commands of Redis %s, except [these](#missing). Of later Redis and Valkey it has the commands
-marked ‡, ZRANK WITHSCORE, HSCAN NOVALUES and CLIENT KILL MAXAGE, but no field expiry, JSON, search, vectors or time series.
+marked ‡, and the options SET IFEQ (and relatives), BITOP DIFF (likewise), ZRANK WITHSCORE, HSCAN NOVALUES, CLIENT KILL
+MAXAGE and [some for streams](../guide/types.md). It has no field expiry, JSON, search, vectors or time series.
 
-A test compares replies and errors with a
-redis-server's byte for byte, in RESP2 and RESP3. They are the same, except that fields of a hash and members of a set
-come in another order, and for the differences in *italics* and [at the end](#replies-that-differ). A multi-key command
-is atomic across hash slots, [within limits](../guide/transactions.md#limits); see also [all limits](limits.md).
+A test compares replies and errors with a redis-server's byte for byte, in RESP2 and RESP3. They are the same, except
+that fields of a hash and members of a set come in another order, and for the differences in *italics* and
+[at the end](#replies-that-differ). A multi-key command is atomic across hash slots,
+[within limits](../guide/transactions.md#limits); see also [all limits](limits.md).
 
 Each section lists the commands that are as in Redis by their cost, and then those that differ or that Redis
 lacks (†). COMMAND DOCS shows every command's summary and arguments, and each command with subcommands has HELP.
