@@ -259,6 +259,7 @@ func (p *replayer) queueCommand(ctx context.Context, logDB int, args [][]byte) e
 		target := p.databases.at(arg.db)
 		args[arg.at], p.postponed[target] = fmt.Append(nil, target), true
 	}
+	args = withoutTrimLimit(name, args)
 	if postponeExpiry(name, args) {
 		p.postponed[db] = true
 	}

@@ -33,6 +33,24 @@ func TestOnlyAbsoluteExpiriesArePostponed(t *testing.T) {
 	}
 }
 
+func TestLoggedTrimsLoseTheirLimit(t *testing.T) {
+	t.Parallel()
+	for command, want := range map[string]string{
+		"XADD k MAXLEN = 4 LIMIT 100 1-0 a b":           "XADD k MAXLEN = 4 1-0 a b",
+		"XADD k NOMKSTREAM LIMIT 9 MINID = 1-0 2-0 a b": "XADD k NOMKSTREAM MINID = 1-0 2-0 a b",
+		"XTRIM k ACKED MAXLEN = 4 LIMIT 100":            "XTRIM k ACKED MAXLEN = 4",
+		"XTRIM k MAXLEN ~ 4 LIMIT 100":                  "XTRIM k MAXLEN ~ 4 LIMIT 100",
+		"XADD limit MAXLEN = 4 1-0 limit 5":             "XADD limit MAXLEN = 4 1-0 limit 5",
+		"XTRIM k MAXLEN =":                              "XTRIM k MAXLEN =",
+		"RPUSH k limit 5":                               "RPUSH k limit 5",
+	} {
+		args := bytes.Fields([]byte(command))
+		if got := bytes.Join(withoutTrimLimit(commandName(args), args), []byte(" ")); string(got) != want {
+			t.Errorf("%s becomes %s, want %s", command, got, want)
+		}
+	}
+}
+
 // A key that is written before any SWAPDB goes to the database in which the swaps leave it.
 func TestKeysAreWrittenWhereSwapsLeaveThem(t *testing.T) {
 	t.Parallel()
