@@ -8,6 +8,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 )
@@ -66,7 +67,7 @@ func TestHTTPAuth(t *testing.T) {
 	as("default:secret@").want(t, "/debug/pprof/goroutine?debug=1", http.StatusOK, "goroutine profile")
 	as(":secret@").want(t, "/debug/pprof/cmdline", http.StatusNotFound, "Unknown profile")
 
-	denials := fmt.Sprint(s.do("ACL", "LOG"))
+	denials := regexp.MustCompile(`timestamp-\S+ `).ReplaceAllString(fmt.Sprint(s.do("ACL", "LOG")), "")
 	for _, want := range []string{"object:http reason:auth username:nobody", "object:debug reason:command username:prometheus"} {
 		if !strings.Contains(denials, want) {
 			t.Errorf("ACL LOG lacks %q: %s", want, denials)
