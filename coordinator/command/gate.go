@@ -11,6 +11,10 @@ import (
 // than a key.
 const VersionLongNames peer.Version = 4
 
+// VersionNewerCommands is the peer protocol version that introduced the commands and options that
+// Redis and Valkey have added since Redis 7.0.
+const VersionNewerCommands peer.Version = 4
+
 // Gate is the version gate: during a rolling upgrade, a feature is refused until all members speak
 // the version that introduced it. Its methods must not block.
 type Gate interface {

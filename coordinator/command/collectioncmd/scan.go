@@ -4,7 +4,6 @@ import (
 	"strconv"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -33,9 +32,6 @@ func scanCursor(env *command.Env, sent uint64) uint64 {
 	return sent
 }
 
-// versionNewerOptions is the peer protocol version that introduced NOVALUES, and WITHSCORE of ZRANK.
-const versionNewerOptions peer.Version = 4
-
 // parseScan parses the cursor. Errors in the options are left to the handler: Redis reports
 // them only if the key exists.
 func parseScan(c *command.Call) error {
@@ -47,7 +43,7 @@ func parseScan(c *command.Call) error {
 	if o, err := parseScanOptions(c); err == nil {
 		c.Window = min(o.count, command.MaxParts) + version.ScanAhead
 		if o.noValues {
-			return c.Env.CheckUpgraded(versionNewerOptions, "NOVALUES")
+			return c.Env.CheckUpgraded(command.VersionNewerCommands, "NOVALUES")
 		}
 	}
 	return nil

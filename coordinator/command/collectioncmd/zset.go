@@ -300,7 +300,7 @@ func parseRank(c *command.Call) error {
 	case !command.Is(c.Args[3], "WITHSCORE"):
 		return command.ErrSyntax
 	}
-	return c.Env.CheckUpgraded(versionNewerOptions, "WITHSCORE")
+	return c.Env.CheckUpgraded(command.VersionNewerCommands, "WITHSCORE")
 }
 
 // zRank returns the handler of ZRANK or ZREVRANK.

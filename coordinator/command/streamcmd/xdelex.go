@@ -87,7 +87,7 @@ func checkXDelEx(c *command.Call) error {
 	if c.Name == "xackdel" {
 		name = "XACKDEL"
 	}
-	return c.Env.CheckUpgraded(versionRedis8, name)
+	return c.Env.CheckUpgraded(command.VersionNewerCommands, name)
 }
 
 func xDelExProjection(c *command.Call) version.Projection {

@@ -64,9 +64,9 @@ func parseXRead(c *command.Call) error {
 	case err != nil:
 		return err
 	case r.Claims:
-		return c.Env.CheckUpgraded(versionRedis8, "XREADGROUP CLAIM")
+		return c.Env.CheckUpgraded(command.VersionNewerCommands, "XREADGROUP CLAIM")
 	case r.Group == nil && slices.ContainsFunc(r.IDs, func(id []byte) bool { return string(id) == "+" }):
-		return c.Env.CheckUpgraded(versionRedis8, "XREAD with the ID +")
+		return c.Env.CheckUpgraded(command.VersionNewerCommands, "XREAD with the ID +")
 	}
 	return nil
 }

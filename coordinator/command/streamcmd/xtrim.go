@@ -214,7 +214,7 @@ func (t *trimArgs) checkUpgraded(c *command.Call) error {
 	if t.policy == refsUnnamed {
 		return nil
 	}
-	return c.Env.CheckUpgraded(versionRedis8, "KEEPREF, DELREF or ACKED")
+	return c.Env.CheckUpgraded(command.VersionNewerCommands, "KEEPREF, DELREF or ACKED")
 }
 
 // runRetention is how long, in ms, writes from an earlier run of a node may still be in flight.

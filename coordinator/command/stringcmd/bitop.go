@@ -122,7 +122,7 @@ func parseBitOp(c *command.Call) error {
 	case op != bitOne && sources < 2:
 		return command.Fault("ERR BITOP " + bitwiseNames[op] + " must be called with at least two source keys.")
 	}
-	return c.Env.CheckUpgraded(versionRedis8, "BITOP "+bitwiseNames[i])
+	return c.Env.CheckUpgraded(command.VersionNewerCommands, "BITOP "+bitwiseNames[i])
 }
 
 // bitOp writes the result of a bitwise operation on some values. Shorter values count as

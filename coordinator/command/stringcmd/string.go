@@ -187,7 +187,7 @@ func parseSet(c *command.Call) error {
 		c.Class = command.RMW
 	}
 	if c.Options&setCompare != 0 {
-		return c.Env.CheckUpgraded(versionRedis8, "SET with IFEQ, IFNE, IFDEQ or IFDNE")
+		return c.Env.CheckUpgraded(command.VersionNewerCommands, "SET with IFEQ, IFNE, IFDEQ or IFDNE")
 	}
 	return nil
 }
