@@ -96,9 +96,10 @@ const (
 	pingAfter = 100 * time.Millisecond
 	// suspectAfter is how long it may be silent before it is suspected, although no call has
 	// timed out. A peer that was slow to answer pings, as on an overloaded machine, gets up to
-	// suspectLast.
+	// suspectLast. That is less than the second within which writes avoid a peer that is cut off,
+	// because the silence counts only from the next call.
 	suspectAfter = 300 * time.Millisecond
-	suspectLast  = time.Second
+	suspectLast  = 850 * time.Millisecond
 	// maxSweepStep bounds the time that counts between two sweeps. If this process was paused,
 	// it has not yet read what the peer sent meanwhile.
 	maxSweepStep = 2 * sweepEvery

@@ -159,8 +159,8 @@ func TestSuspicionAdaptsToPingDelay(t *testing.T) {
 		if silent(250*time.Millisecond) || silent(450*time.Millisecond) || silent(700*time.Millisecond) {
 			t.Error("down, although it is often silent")
 		}
-		if !silent(suspectLast + 100*time.Millisecond) {
-			t.Error("up, although it was silent for very long")
+		if !silent(900 * time.Millisecond) {
+			t.Error("up after most of a second, within which writes have to avoid it")
 		}
 		for range 3000 {
 			<-start(t, a, "b", "x", 500)
