@@ -52,7 +52,7 @@ func TestCommandReference(t *testing.T) {
 		t.Fatal(err)
 	}
 	n, _ := runServing(t)
-	page := commandReference(n.resp.Commands(), scripts)
+	page := commandReference(n.resp, scripts)
 	if len(page) > maxReferenceBytes {
 		t.Errorf("the page has %d bytes, more than %d", len(page), maxReferenceBytes)
 	}
@@ -116,7 +116,7 @@ MAXAGE, XREAD +, XREADGROUP CLAIM, and KEEPREF, DELREF and ACKED.
 It has no field expiry, JSON, search, vectors or time series.
 
 A test compares replies and errors with a redis-server's byte for byte, in RESP2 and RESP3. They are the same, except
-that fields of a hash and members of a set come in another order, and for the differences in *italics* and
+that fields of a hash and members of a set come in another order, and for the differences in the tables and
 [at the end](#replies-that-differ). A multi-key command is atomic across hash slots,
 [within limits](../guide/transactions.md#limits); see also [all limits](limits.md).
 
@@ -128,14 +128,14 @@ This page is generated from the command table: do not edit it.
 |-|-|
 `
 
-func commandReference(commands []dispatch.Known, scripts []fidelity.Script) []byte {
+func commandReference(server *resp.Server, scripts []fidelity.Script) []byte {
 	var page bytes.Buffer
 	fmt.Fprintf(&page, referenceIntro, resp.RedisVersion)
 	for _, c := range spec.Costs() {
 		fmt.Fprintf(&page, "|%s|%s|\n", c, c.Meaning())
 	}
 	groups := map[string][]*spec.Info{}
-	for _, c := range commands {
+	for _, c := range server.Commands() {
 		isBare := c.HasSubcommands && c.Cost == 0
 		if !isBare && !strings.HasSuffix(c.Name, "|help") {
 			groups[c.Group] = append(groups[c.Group], c.Info)
@@ -149,7 +149,7 @@ func commandReference(commands []dispatch.Known, scripts []fidelity.Script) []by
 	for _, name := range slices.Sorted(maps.Keys(unsupportedCommands)) {
 		fmt.Fprintf(&page, "- %s: %s\n", strings.ToUpper(name), unsupportedCommands[name])
 	}
-	writeDifferences(&page, scripts)
+	writeDifferences(&page, server, scripts)
 	return page.Bytes()
 }
 
@@ -175,22 +175,23 @@ func writeGroup(page *bytes.Buffer, commands []*spec.Info) {
 	}
 }
 
-// writeDescriptions writes a table of commands. Those with the same description share a row.
+// writeDescriptions writes a table of what our own commands do, and how the others differ from
+// Redis's. Those with the same description share a row.
 func writeDescriptions(page *bytes.Buffer, commands []*spec.Info) {
 	var descriptions []string
 	titles := map[string][]string{}
 	for _, c := range commands {
-		summary := c.Summary
-		if c.Differs != "" {
-			summary += "; *" + c.Differs + "*"
+		description := c.Differs
+		if c.Since == spec.Own {
+			description = strings.TrimSuffix(c.Summary+"; "+c.Differs, "; ")
 		}
-		description := summary + "|" + c.Cost.String()
+		description += "|" + c.Cost.String()
 		if titles[description] == nil {
 			descriptions = append(descriptions, description)
 		}
 		titles[description] = append(titles[description], referenceTitle(c))
 	}
-	page.WriteString("\n|command|summary|cost|\n|-|-|-|\n")
+	page.WriteString("\n|command|difference|cost|\n|-|-|-|\n")
 	for _, d := range descriptions {
 		fmt.Fprintf(page, "|%s|%s|\n", strings.Join(titles[d], ", "), d)
 	}
@@ -214,18 +215,19 @@ func referenceTitle(c *spec.Info) string {
 var scriptMarks = regexp.MustCompile(`^([~@%>]\w* )+`)
 
 // writeDifferences lists the reasons for which the scripts accept a reply that differs from Redis's,
-// each with its first example.
-func writeDifferences(page *bytes.Buffer, scripts []fidelity.Script) {
+// each with its first example. It leaves out the commands whose difference a table has described.
+func writeDifferences(page *bytes.Buffer, server *resp.Server, scripts []fidelity.Script) {
 	page.WriteString("\n## Replies that differ\n\n|example|reason|\n|-|-|\n")
 	const maxExample = 48
 	seen := map[string]bool{}
 	for i := range scripts {
 		var example string
+		var command *spec.Info
 		for _, step := range scripts[i].Steps {
 			if step.Args != nil { // else the step only reads a reply
-				example = scriptMarks.ReplaceAllString(step.Text, "")
+				example, command = scriptMarks.ReplaceAllString(step.Text, ""), server.Find(step.Args)
 			}
-			if step.Differs == "" || seen[step.Differs] {
+			if step.Differs == "" || seen[step.Differs] || command != nil && command.Differs != "" {
 				continue
 			}
 			seen[step.Differs] = true
