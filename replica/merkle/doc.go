@@ -8,7 +8,8 @@
 // The tree covers the replica's own cells, not its hints. Only the leaves are stored, and each write
 // updates one of them; the inner nodes are computed on demand. The tree also counts each slot's keys,
 // so that DBSIZE need not read them (keys.go). Keys expire without a write, so a background recount
-// finds out how many have (recount.go).
+// finds out how many have (recount.go). And it sums the bytes of keys and values, for max-data
+// (bytes.go).
 //
 // Each lane reports a batch's changes to its [Writer], which adds one journal row to that batch. So
 // the tree always matches the store, even after a crash. A [Maintainer] loads the tree, checkpoints

@@ -20,23 +20,24 @@ import (
 // and removes their journal entries. The values in a journal are absolute: an entry may be
 // replayed over a row that is newer, as long as all later entries are replayed too.
 //
-//	leaves   hash 8 × LeavesPerSlot, cells 4, collectable 4, keys 4, expiring 4, ends 8,
+//	leaves   hash 8 × LeavesPerSlot, cells 4, collectable 4, keys 4, expiring 4, ends 8, bytes 8,
 //	         and where the slot has others: others 4
-//	journal  entries, one for each leaf: slot | flags 2, leaf | flag 1, hash 6,
+//	journal  entries, one for each leaf: slot | flags 2, leaf | flags 1, hash 6,
 //	         where entryCounts is set: cells, collectable, and where entryOthers is set: others,
-//	         and where entryKeys is set: keys, expiring, ends
+//	         and where entryKeys is set: keys, expiring, ends, and where entryBytes is set: bytes
 //	mark     leavesFormat 1
 //
 // Integers are little-endian; the counts of an entry are varints. The mark is written last.
 // Without it all other rows are void, and Open builds the leaves by reading the cells.
 const (
-	leavesFormat = 2 // raised with any change of what leaves are made of
-	leavesBytes  = LeavesPerSlot*8 + 4 + 4 + 4 + 4 + 8
+	leavesFormat = 3 // raised with any change of what leaves are made of
+	leavesBytes  = LeavesPerSlot*8 + 4 + 4 + 4 + 4 + 8 + 8
 	othersBytes  = 4
 
 	entryCounts = 1 << 15
 	entryKeys   = 1 << 14
 	entryOthers = 1 << 7 // in the byte of the leaf
+	entryBytes  = 1 << 6 // likewise
 	hashBytes   = hashBits / 8
 
 	// journalLimit is the size of the journal that makes a checkpoint due. A start has to
@@ -61,10 +62,7 @@ type journal struct {
 // grow counts what a lane has journalled, and requests a checkpoint if it is too much.
 func (j *journal) grow(n int) {
 	if j.bytes.Add(int64(n)) >= journalLimit {
-		select {
-		case j.due <- struct{}{}:
-		default:
-		}
+		signal(j.due)
 	}
 }
 
@@ -77,6 +75,7 @@ func appendSummary(dst []byte, summary *Summary) []byte {
 	dst = binary.LittleEndian.AppendUint32(dst, summary.Keys.Keys)
 	dst = binary.LittleEndian.AppendUint32(dst, summary.Keys.Expiring)
 	dst = binary.LittleEndian.AppendUint64(dst, summary.Keys.Ends)
+	dst = binary.LittleEndian.AppendUint64(dst, uint64(summary.Bytes))
 	if summary.OtherDBs > 0 {
 		dst = binary.LittleEndian.AppendUint32(dst, summary.OtherDBs)
 	}
@@ -96,6 +95,7 @@ func decodeSummary(b []byte) (summary Summary, err error) {
 	b = b[8*LeavesPerSlot:]
 	summary.Cells, summary.Collectable = binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])
 	summary.Keys = KeySummary{binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[12:]), binary.LittleEndian.Uint64(b[16:])}
+	summary.Bytes = int64(binary.LittleEndian.Uint64(b[24:]))
 	return summary, nil
 }
 
@@ -108,12 +108,13 @@ func appendChange(dst []byte, n *slotChange, s *slotCounts) []byte {
 	if n.counted {
 		flags |= entryKeys
 	}
+	sized := n.Bytes != s.bytes.Load()
 	var buf [8]byte
 	for mask := n.mask; mask != 0; mask &= mask - 1 {
 		leaf := bits.TrailingZeros16(mask)
 		dst = binary.LittleEndian.AppendUint16(dst, n.slot|flags)
 		others := flags&entryCounts != 0 && n.OtherDBs > 0
-		dst = append(dst, byte(leaf)|entryOthers*byte(count(others)))
+		dst = append(dst, byte(leaf)|entryOthers*byte(count(others))|entryBytes*byte(count(sized)))
 		binary.LittleEndian.PutUint64(buf[:], n.Hash[leaf])
 		dst = append(dst, buf[:hashBytes]...)
 		if flags&entryCounts != 0 {
@@ -128,7 +129,10 @@ func appendChange(dst []byte, n *slotChange, s *slotCounts) []byte {
 			dst = binary.AppendUvarint(dst, uint64(n.Keys.Expiring))
 			dst = binary.AppendUvarint(dst, n.Keys.Ends)
 		}
-		flags = 0
+		if sized {
+			dst = binary.AppendUvarint(dst, uint64(n.Bytes))
+		}
+		flags, sized = 0, false
 	}
 	return dst
 }
@@ -143,6 +147,8 @@ type leafEntry struct {
 	others             uint32
 	counted            bool
 	keys               KeySummary
+	sized              bool
+	bytes              int64
 }
 
 // decodeEntries calls fn with the entries of a journal's row.
@@ -155,7 +161,7 @@ func decodeEntries(b []byte, fn func(leafEntry)) error {
 	}
 	for len(r.Rest) > 0 {
 		slot, leaf := r.Uint16(), r.Byte()
-		e := leafEntry{slot: slot &^ (entryCounts | entryKeys), leaf: int(leaf &^ entryOthers)}
+		e := leafEntry{slot: slot &^ (entryCounts | entryKeys), leaf: int(leaf &^ (entryOthers | entryBytes))}
 		e.counts, e.counted = slot&entryCounts != 0, slot&entryKeys != 0
 		if h := r.Take(hashBytes); h != nil {
 			var buf [8]byte
@@ -171,6 +177,9 @@ func decodeEntries(b []byte, fn func(leafEntry)) error {
 		}
 		if e.counted {
 			e.keys = KeySummary{number(), number(), r.Uint()}
+		}
+		if e.sized = leaf&entryBytes != 0; e.sized {
+			e.bytes = int64(r.Uint())
 		}
 		r.Check(e.leaf < LeavesPerSlot)
 		if r.Bad {

@@ -17,7 +17,8 @@ type Options struct {
 	Store *storage.Store
 	Lanes int
 	Now   func() int64 // Unix ms
-	// InLane runs fn in the lane of a slot, between two of its batches, and waits for it.
+	// InLane runs fn in the lane of a slot, between two of its batches, and waits for it. That
+	// lane is slot % Lanes.
 	InLane func(slot uint16, fn func() error) error
 	// Damaged is told of errors that may be about damaged rows.
 	Damaged func(error)
@@ -36,6 +37,7 @@ type Maintainer struct {
 // it builds the tree from the cells.
 func Open(ctx context.Context, o Options) (*Maintainer, error) {
 	k := &Maintainer{Tree: &Tree{began: time.Now()}, o: o, journal: journal{due: make(chan struct{}, 1)}}
+	k.data.changed, k.data.toggled = make(chan struct{}, 1), make(chan struct{}, 1)
 	for lane := range o.Lanes {
 		k.writers = append(k.writers, &Writer{tree: k.Tree, journal: &k.journal, lane: uint16(lane)})
 	}
@@ -50,6 +52,7 @@ func (k *Maintainer) Run(ctx context.Context) {
 	var work sync.WaitGroup
 	work.Go(func() { k.runCheckpoints(ctx) })
 	work.Go(func() { k.runRecounts(ctx) })
+	work.Go(func() { k.runHistograms(ctx) })
 	work.Wait()
 }
 
@@ -125,6 +128,7 @@ func (k *Maintainer) readLeaves(ctx context.Context) (rows int, err error) {
 type replayed [storage.Slots]struct {
 	counts uint64
 	keys   uint64
+	bytes  uint64
 	hash   [LeavesPerSlot]uint64
 }
 
@@ -173,6 +177,10 @@ func (t *Tree) replayEntry(seen *replayed, e leafEntry, seq uint64) {
 	if e.counted && seq > last.keys {
 		last.keys = seq
 		t.keys[e.slot].reset(e.keys)
+	}
+	if e.sized && seq > last.bytes {
+		last.bytes = seq
+		t.setBytes(e.slot, e.bytes)
 	}
 }
 

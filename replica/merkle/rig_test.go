@@ -144,7 +144,7 @@ func sumsIn(t rapid.TB, store *storage.Store) map[uint16]Summary {
 	all := map[uint16]Summary{}
 	from, to := rowkey.SlotRows(0, storage.Slots-1)
 	err := store.Scan(context.Background(), from, to, 0, func(row, value []byte, _ error) (bool, error) {
-		slot, db, _, err := rowkey.ParseCell(row)
+		slot, db, key, err := rowkey.ParseCell(row)
 		if err != nil {
 			return false, err
 		}
@@ -165,6 +165,12 @@ func sumsIn(t rapid.TB, store *storage.Store) map[uint16]Summary {
 		}
 		if lasting == 0 {
 			s.Collectable++
+		}
+		if _, ok := cell.Winner(-1); ok {
+			s.Bytes += int64(KeyOverhead + len(key))
+			for _, v := range cell.Versions {
+				s.Bytes += int64(len(v.Value))
+			}
 		}
 		if db > 0 {
 			s.OtherDBs++

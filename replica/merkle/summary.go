@@ -24,6 +24,7 @@ type Summary struct {
 	Cells, Collectable uint32 // Collectable: tombstones, and cells that expire
 	OtherDBs           uint32 // cells in databases other than 0
 	Keys               KeySummary
+	Bytes              int64 // the DataBytes of the cells of all databases
 }
 
 // hashRow returns the hash that decides a row's leaf and is part of its cell's item. It is
@@ -81,6 +82,7 @@ func (s *Summary) Add(row []byte, c *version.Cell) {
 	s.Hash[leafOf(h)] ^= itemOf(h, c)
 	s.Cells++
 	s.Collectable += count(isCollectable(c))
+	s.Bytes += DataBytes(row, c)
 	if rowkey.InMainDB(row) {
 		s.Keys.add(summaryOfKey(c.End()))
 	} else {

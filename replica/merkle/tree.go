@@ -14,7 +14,8 @@ import (
 // writes the slot, through its [Writer], after the store has accepted the cells. Any goroutine
 // may read.
 type Tree struct {
-	began   time.Time               // when Open was called
+	began   time.Time // when Open was called
+	data    dataBytes
 	recount atomic.Pointer[recount] // the running one. No pointers below, so the garbage collector skips the rest
 	slots   [storage.Slots]slotCounts
 	hash    [storage.Slots][LeavesPerSlot]atomic.Uint64 // not in slots: a write needs one of the 16
@@ -42,6 +43,7 @@ type slotCounts struct {
 	cells       atomic.Uint32
 	collectable atomic.Uint32
 	others      atomic.Uint32
+	bytes       atomic.Int64
 	changed     atomic.Int64 // Uptime, 0: not since Open
 	unsaved     atomic.Bool  // changed since the slot's row was written
 	changeIndex int32        // lane only: 1 + the slot's index in Writer.list; 0: none
@@ -50,7 +52,7 @@ type slotCounts struct {
 // Summary returns a slot's leaves and counts.
 func (t *Tree) Summary(slot uint16) Summary {
 	s := &t.slots[slot]
-	return Summary{t.Leaves(slot), s.cells.Load(), s.collectable.Load(), s.others.Load(), t.keys[slot].summary()}
+	return Summary{t.Leaves(slot), s.cells.Load(), s.collectable.Load(), s.others.Load(), t.keys[slot].summary(), s.bytes.Load()}
 }
 
 func (t *Tree) set(slot uint16, summary *Summary) {
@@ -61,6 +63,7 @@ func (t *Tree) set(slot uint16, summary *Summary) {
 	t.setCounts(slot, summary.Cells, summary.Collectable)
 	s.others.Store(summary.OtherDBs)
 	t.keys[slot].reset(summary.Keys)
+	t.setBytes(slot, summary.Bytes)
 }
 
 func (t *Tree) setLeaf(slot uint16, leaf int, hash uint64) {

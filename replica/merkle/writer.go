@@ -22,6 +22,9 @@ type Writer struct {
 	list  []slotChange // not yet published
 	row   []byte       // reused
 	entry []byte       // reused
+
+	histograms []*expiryHistogram // the one in use, and one that is being filled
+	resized    []keySize          // not yet added to them
 }
 
 // slotChange is a batch's change to a slot. Until resolve makes it absolute, its hashes and key
@@ -50,7 +53,7 @@ func (w *Writer) changeOf(slot uint16) *slotChange {
 	s.changeIndex = int32(len(w.list))
 	n := &w.list[len(w.list)-1]
 	n.slot, n.mask, n.Cells, n.Collectable, n.OtherDBs = slot, 0, s.cells.Load(), s.collectable.Load(), s.others.Load()
-	n.counted, n.Keys, n.expired, n.reset = false, KeySummary{}, KeySummary{}, false
+	n.counted, n.Keys, n.expired, n.reset, n.Bytes = false, KeySummary{}, KeySummary{}, false, s.bytes.Load()
 	return n
 }
 
@@ -65,18 +68,25 @@ func (n *slotChange) flip(leaf int, items uint64) {
 
 // Update replaces the cell was by the cell now; nil means no cell.
 func (w *Writer) Update(row []byte, slot uint16, was, now *version.Cell) {
-	if !rowkey.IsCell(row) || was.Digest() == now.Digest() {
-		return // the digest covers everything that the summary depends on
+	if !rowkey.IsCell(row) {
+		return
+	}
+	before, after := sizeOf(row, was), sizeOf(row, now)
+	if before == after && was.Digest() == now.Digest() {
+		return
 	}
 	n := w.changeOf(slot)
 	h := hashRow(row)
 	n.flip(leafOf(h), itemOf(h, was)^itemOf(h, now))
 	n.Cells += count(now != nil) - count(was != nil)
 	n.Collectable += count(isCollectable(now)) - count(isCollectable(was))
+	if before != after {
+		w.resize(n, before, after)
+	}
 	if !rowkey.InMainDB(row) {
 		n.OtherDBs += count(now != nil) - count(was != nil)
-	} else if before, after := was.End(), now.End(); before != after {
-		w.updateKey(n, before, after)
+	} else if before.end != after.end {
+		w.updateKey(n, before.end, after.end)
 	}
 }
 
@@ -84,22 +94,23 @@ func (w *Writer) Update(row []byte, slot uint16, was, now *version.Cell) {
 type Item struct {
 	hash        uint64 // of its row
 	item        uint64
-	end         int64 // when the key ends ([version.Cell.End]); 0: the row is not a key, or dead
+	size        keySize
 	collectable bool
 	other       bool // the cell is in a database other than 0
 }
 
 // End returns when a key of database 0 ends, as [version.Cell.End].
-func (in *Item) End() int64 { return in.end }
+func (in *Item) End() int64 {
+	if in.other {
+		return 0
+	}
+	return in.size.end
+}
 
 // ItemOf returns the item of a cell, which must not be nil.
 func ItemOf(row []byte, c *version.Cell) Item {
 	h := hashRow(row)
-	in := Item{hash: h, item: itemOf(h, c), collectable: isCollectable(c), other: !rowkey.InMainDB(row)}
-	if !in.other {
-		in.end = c.End()
-	}
-	return in
+	return Item{hash: h, item: itemOf(h, c), size: sizeOf(row, c), collectable: isCollectable(c), other: !rowkey.InMainDB(row)}
 }
 
 // Add adds a cell that was absent.
@@ -109,8 +120,9 @@ func (w *Writer) Add(slot uint16, in *Item) {
 	n.Cells++
 	n.Collectable += count(in.collectable)
 	n.OtherDBs += count(in.other)
-	if in.end != 0 {
-		w.updateKey(n, 0, in.end)
+	w.resize(n, keySize{}, in.size)
+	if end := in.End(); end != 0 {
+		w.updateKey(n, 0, end)
 	}
 }
 
@@ -122,6 +134,9 @@ func (w *Writer) Replace(slot uint16, summary Summary) {
 		n.Hash[i] ^= w.tree.hash[slot][i].Load()
 	}
 	n.Keys.sub(w.tree.keys[slot].summary())
+	for _, h := range w.histograms {
+		h.void.Store(true)
+	}
 }
 
 // resolve makes the changes absolute. It does so in a loop of its own because the memory
@@ -176,11 +191,11 @@ func (w *Writer) End(err error) {
 		w.published.Store(w.next)
 		w.journal.grow(len(w.entry))
 	}
-	w.list = w.list[:0]
+	w.list, w.resized = w.list[:0], w.resized[:0]
 }
 
 func (w *Writer) publish() {
-	now := max(int64(w.tree.Uptime()), 1)
+	now, growth := max(int64(w.tree.Uptime()), 1), int64(0)
 	for i := range w.list {
 		n := &w.list[i]
 		s := &w.tree.slots[n.slot]
@@ -195,6 +210,10 @@ func (w *Writer) publish() {
 			w.tree.setLeaf(n.slot, leaf, n.Hash[leaf])
 		}
 		w.tree.setCounts(n.slot, n.Cells, n.Collectable)
+		if was := s.bytes.Load(); was != n.Bytes {
+			growth += n.Bytes - was
+			s.bytes.Store(n.Bytes)
+		}
 		s.changed.Store(now)
 		raise(&w.tree.blocks[n.slot/BlockSlots].changed, now)
 		if !s.unsaved.Load() {
@@ -202,6 +221,7 @@ func (w *Writer) publish() {
 		}
 		s.changeIndex = 0
 	}
+	w.publishBytes(growth)
 }
 
 // raise makes a at least v.

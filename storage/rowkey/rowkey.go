@@ -334,6 +334,16 @@ func DBOfCell(row []byte) uint8 {
 	return row[HeaderLen+2]
 }
 
+// KeyLen returns the length of the key in a cell's row. A zero byte of the key counts twice, as
+// it is stored.
+func KeyLen(row []byte) int {
+	const terminatorLen, otherDBLen = 2, 3
+	if InMainDB(row) {
+		return len(row) - HeaderLen - terminatorLen
+	}
+	return len(row) - HeaderLen - otherDBLen - terminatorLen
+}
+
 // InMainDB reports whether a cell's row is that of a key in database 0.
 func InMainDB(row []byte) bool {
 	return IsCell(row) && len(row) > HeaderLen && inMainDB(row[HeaderLen:])

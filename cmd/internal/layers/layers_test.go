@@ -111,7 +111,7 @@ var lines = [][]string{
 		"replica/cache", "replica/merkle", "replica/overlay", "replica/panics", "replica/peer", "replica/rank",
 		"replica/recent", "replica/secondary",
 	},
-	{"replica/socket"},
+	{"replica/bound", "replica/socket"},
 
 	// Membership and placement.
 	{"ring/gossip"},

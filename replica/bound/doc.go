@@ -1,0 +1,12 @@
+// Package bound is the bound on the bytes of live data on each node: its cluster-wide settings,
+// every node's usage, and admission control for commands that grow data.
+//
+//	settings.go  max-data, maxmemory-policy and the other settings, as an immutable value
+//	monitor.go   the usage of all nodes, which the evictor and admission control read
+//
+// Package merkle counts the bytes, and package maxdata of the node replicates the settings and
+// exchanges the usage.
+//
+// Admission control applies to clients alone: it must never delay or refuse replication, hinted
+// handoff or repair. Without max-data it must cost a command no more than an atomic load.
+package bound
