@@ -16,6 +16,9 @@ type Edit struct {
 	// Expires sets the collection's expiry to Expiry, in Unix ms; 0: none.
 	Expires bool
 	Expiry  int64
+	// OnlyExpired makes the edit remove those of the named fields of a hash that have expired, and
+	// do nothing else. It only frees space. If none has expired, there is no write, and no delta.
+	OnlyExpired bool
 }
 
 // FieldChange is what an edit does to one field. Without a value, it removes the field.
@@ -29,12 +32,33 @@ type FieldChange struct {
 	By  int64
 	// SkipFor names an actor for which the change is skipped.
 	SkipFor Actor
+
+	// Expiry is when the field of a hash expires, in Unix ms; 0: never. Add keeps the expiry.
+	Expiry int64
+	// KeepExpiry sets Value, and keeps the field's expiry instead.
+	KeepExpiry bool
+	// KeepValue sets only Expiry. A field that does not exist stays absent.
+	KeepValue bool
+}
+
+// Removes reports whether the change removes its field.
+func (c *FieldChange) Removes() bool { return c.Value == nil && !c.Add && !c.KeepValue }
+
+// expiry returns Expiry as a version stores it: a time before 1970 has passed like any other.
+func (c *FieldChange) expiry() int64 {
+	if c.Expiry < 0 {
+		return 1
+	}
+	return c.Expiry
 }
 
 // Edit applies an edit under a new dot. Results and errors are those of [Cell.Put]. A change
 // without a context replaces all that this cell holds of its field. An edit that leaves no
 // field deletes the key.
 func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
+	if e.OnlyExpired {
+		return c.removeExpiredFields(m, e.Changes)
+	}
 	was, alive := c.View(m.Now)
 	if alive = alive && was.Kind == e.Kind && !e.Replace; !alive {
 		was = View{}
@@ -79,7 +103,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 	}
 	changes = slices.Grow(changes, len(e.Changes))
 	for i := range e.Changes {
-		changes = append(changes, c.changeField(e.Kind, &e.Changes[i], &v, observed, gen, partial))
+		changes = append(changes, c.changeField(e.Kind, &e.Changes[i], &v, observed, visibility{gen.Begin, m.Now}, partial))
 	}
 	if partial {
 		changes = c.removeExpired(changes, &v, observed, gen.Begin, m.Now)
@@ -121,7 +145,7 @@ func (e *Edit) changesBy(a Actor) []FieldChange {
 
 // changeField returns the delta of one field for the write v. observed is what v's writer had
 // observed in all fields.
-func (c *Cell) changeField(k Kind, change *FieldChange, v *Version, observed DotSet, gen Generation, partial bool) Field {
+func (c *Cell) changeField(k Kind, change *FieldChange, v *Version, observed DotSet, s visibility, partial bool) Field {
 	f := newField(k, change.Name)
 	had := Field{}
 	if known := c.field(&f); known != nil {
@@ -137,12 +161,17 @@ func (c *Cell) changeField(k Kind, change *FieldChange, v *Version, observed Dot
 	}
 	switch {
 	case change.Add:
-		if f = increment(f, had, v, change.By, gen); len(f.Live) == 0 {
+		if f = increment(f, had, v, change.By, s); len(f.Live) == 0 {
 			return f // an increment of an existing number replaces nothing
 		}
+	case change.KeepValue && partial && had.isVisible(s):
+		f.Live = []FieldVersion{had.withExpiry(v.Dot, change.expiry(), s)}
 	case change.Value != nil:
 		f = set(f, v, change.Value)
-		f.Live[0].Seen = seen
+		f.Live[0].Seen, f.Live[0].Expiry = seen, change.expiry()
+		if change.KeepExpiry && partial && had.isVisible(s) {
+			f.Live[0].Expiry = had.expiry(s.begin)
+		}
 	default:
 		f.Live = removed(seen, v)
 	}
@@ -161,7 +190,13 @@ func removed(seen []SeenContribution, v *Version) []FieldVersion {
 	if len(seen) == 0 {
 		return nil
 	}
-	return []FieldVersion{{Dot: v.Dot, Time: v.Time, Seen: seen, Removed: true}}
+	return []FieldVersion{{Dot: v.Dot, Time: v.Time, Seen: seen, Expiry: alwaysExpired}}
+}
+
+// removedBy returns the delta of the field for the write v, which removes it. observed is what v's
+// writer had observed in all fields.
+func (f *Field) removedBy(v *Version, observed DotSet) Field {
+	return Field{Name: f.Name, hash: f.hash, Live: removed(f.seen(), v), Past: f.observed(observed)}
 }
 
 // Fields of an expired generation stay hidden until tombstone collection drops them. That needs
@@ -191,7 +226,7 @@ func (c *Cell) removeExpired(changes []Field, v *Version, observed DotSet, begin
 		if len(changes)-len(named) == maxRemovedExpired {
 			break
 		}
-		changes = append(changes, Field{Name: f.Name, hash: f.hash, Live: removed(f.seen(), v), Past: f.observed(observed)})
+		changes = append(changes, f.removedBy(v, observed))
 	}
 	return changes
 }

@@ -39,14 +39,14 @@ func (v View) Siblings(name []byte) (out []FieldVersion) {
 		return nil
 	}
 	for _, s := range f.Live {
-		if !s.Removed && v.generation.Contains(&s) {
-			s.Value = f.valueWithIncrements(&s, v.generation)
+		if v.visibility().shows(&s) {
+			s.Value = f.valueWithIncrements(&s, v.visibility())
 			out = append(out, s)
 		}
 	}
-	if value, ok := f.value(v.generation); ok && len(out) == 0 {
+	if value, ok := f.value(v.visibility()); ok && len(out) == 0 {
 		last := slices.MaxFunc(f.Contributions, func(t, u FieldContribution) int { return cmp.Compare(t.Time, u.Time) })
-		out = append(out, FieldVersion{Dot: Dot{last.Actor, last.Last}, Time: last.Time, Value: value})
+		out = append(out, FieldVersion{Dot: Dot{last.Actor, last.Last}, Time: last.Time, Value: value, Expiry: v.ExpiryOf(f)})
 	}
 	return out
 }

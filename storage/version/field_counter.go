@@ -12,14 +12,17 @@ import (
 // It is simpler than a Contribution: each write to a collection has a dot, so the dots'
 // counters order its states, and these never restart.
 //
-// An actor starts a new contribution in each generation. The previous one is invisible unless
-// another node has extended its generation, so that one is kept, and older ones are dropped.
+// An actor starts a new contribution in each generation, and after the field has expired. The
+// previous one is invisible unless another node has extended the expiry, so that one is kept, and
+// older ones are dropped.
 type FieldContribution struct {
 	Actor Actor
 	From  uint64 // the counter just before the first increment's dot
 	Last  uint64 // the counter of the last increment's dot
 	Sum   int64  // modulo 2^64
 	Time  Timestamp
+
+	Expiry int64 // of the field, as the writer of the last increment had seen it; 0: none
 }
 
 func (t *FieldContribution) compare(u *FieldContribution) int {
@@ -69,17 +72,19 @@ func (f *Field) seen() []SeenContribution {
 	return unionSeen(own, f.lastSeen())
 }
 
-// unseenIncrements returns the sum of the increments that v's writer had not seen, and whether
-// there are any. Removed increments do not count, nor do those of an earlier generation.
-func (f *Field) unseenIncrements(v *FieldVersion, l Generation) (sum int64, any bool) {
+// unseenIncrements returns the sum of the visible increments that v's writer had not seen, and
+// whether there are any. Removed increments do not count. A nil v stands for all versions: if these
+// are hidden, so are the increments that they had seen.
+func (f *Field) unseenIncrements(v *FieldVersion, s visibility) (sum int64, any bool) {
 	for _, t := range f.Contributions {
-		seen := findSeen(v.Seen, t.Actor)
+		var seen SeenContribution
 		for i := range f.Live {
-			if s := findSeen(f.Live[i].Seen, t.Actor); f.Live[i].Removed && s.Count > seen.Count {
-				seen = s
+			w := &f.Live[i]
+			if its := findSeen(w.Seen, t.Actor); (v == nil || w.Dot == v.Dot || w.isTombstone()) && its.Count > seen.Count {
+				seen = its
 			}
 		}
-		if t.Last <= seen.Count || t.Time < l.Begin {
+		if t.Last <= seen.Count || !s.counts(&t, v) {
 			continue
 		}
 		if seen.Count <= t.From {
@@ -90,9 +95,9 @@ func (f *Field) unseenIncrements(v *FieldVersion, l Generation) (sum int64, any 
 	return sum, any
 }
 
-// value returns what plain commands see of the field in a generation.
-func (f *Field) value(l Generation) (value []byte, ok bool) {
-	v := f.newest(l)
+// value returns what plain commands see of the field.
+func (f *Field) value(s visibility) (value []byte, ok bool) {
+	v := f.newest(s)
 	if len(f.Contributions) == 0 {
 		if v == nil {
 			return nil, false
@@ -100,9 +105,9 @@ func (f *Field) value(l Generation) (value []byte, ok bool) {
 		return v.Value, true
 	}
 	if v != nil {
-		return f.valueWithIncrements(v, l), true
+		return f.valueWithIncrements(v, s), true
 	}
-	sum, more := f.unseenIncrements(&FieldVersion{Seen: f.lastSeen()}, l)
+	sum, more := f.unseenIncrements(nil, s)
 	if !more {
 		return nil, false
 	}
@@ -111,8 +116,8 @@ func (f *Field) value(l Generation) (value []byte, ok bool) {
 
 // valueWithIncrements returns a version's value plus the increments that its writer had not
 // seen.
-func (f *Field) valueWithIncrements(v *FieldVersion, l Generation) []byte {
-	if sum, more := f.unseenIncrements(v, l); more {
+func (f *Field) valueWithIncrements(v *FieldVersion, s visibility) []byte {
+	if sum, more := f.unseenIncrements(v, s); more {
 		if own, isNumber := ParseInteger(v.Value); isNumber {
 			return formatInteger(own + sum)
 		}
@@ -125,30 +130,32 @@ func (f *Field) valueWithIncrements(v *FieldVersion, l Generation) []byte {
 
 // isCounter reports whether the field has contributions, or a version that refers to some.
 func (f *Field) isCounter() bool {
-	return len(f.Contributions) > 0 || slices.ContainsFunc(f.Live, func(v FieldVersion) bool { return v.Removed || len(v.Seen) > 0 })
+	return len(f.Contributions) > 0 || slices.ContainsFunc(f.Live, func(v FieldVersion) bool { return v.isTombstone() || len(v.Seen) > 0 })
 }
 
-// visibleIn reports whether the field has a value in the generation that begins at begin.
-func (f *Field) visibleIn(begin Timestamp) bool {
-	l := Generation{Begin: begin}
-	if f.newest(l) != nil {
+// visibleIn reports whether the field has a value in the generation that begins at begin, if its
+// own expiry is ignored.
+func (f *Field) visibleIn(begin Timestamp) bool { return f.isVisible(visibility{begin: begin}) }
+
+// isVisible reports whether the field has a value.
+func (f *Field) isVisible(s visibility) bool {
+	if f.newest(s) != nil {
 		return true
 	}
-	_, added := f.unseenIncrements(&FieldVersion{Seen: f.lastSeen()}, l)
+	_, added := f.unseenIncrements(nil, s)
 	return added
 }
 
 // Alive reports whether the field has a value if expiry is ignored.
 func (f *Field) Alive() bool {
-	if slices.ContainsFunc(f.Live, func(v FieldVersion) bool { return !v.Removed }) {
+	if slices.ContainsFunc(f.Live, func(v FieldVersion) bool { return !v.isTombstone() }) {
 		return true
 	}
-	_, added := f.unseenIncrements(&FieldVersion{}, Generation{})
+	_, added := f.unseenIncrements(nil, visibility{})
 	return added
 }
 
-// lastSeen returns the contributions that the field's versions have seen. If these versions are
-// hidden, so are the contributions.
+// lastSeen returns the contributions that the field's versions have seen.
 func (f *Field) lastSeen() (seen []SeenContribution) {
 	for i := range f.Live {
 		seen = unionSeen(seen, f.Live[i].Seen)
@@ -158,18 +165,25 @@ func (f *Field) lastSeen() (seen []SeenContribution) {
 
 // increment returns the delta of an increment of a field. had is the field's current state: a
 // number, or nothing.
-func increment(f, had Field, v *Version, by int64, l Generation) Field {
-	if _, ok := had.value(l); !ok {
+func increment(f, had Field, v *Version, by int64, s visibility) Field {
+	base, expiry := had.newest(s), int64(0)
+	if had.isVisible(s) {
+		expiry = had.expiry(s.begin)
+	} else {
 		f = set(f, v, []byte{'0'})
 		f.Live[0].Seen = had.seen()
 	}
-	own := FieldContribution{Actor: v.Dot.Actor, From: v.Dot.Counter - 1}
+	fresh := FieldContribution{Actor: v.Dot.Actor, From: v.Dot.Counter - 1}
+	own := fresh
 	for _, t := range had.Contributions {
-		if t.Actor == own.Actor && t.Time >= l.Begin {
-			own = t
+		if t.Actor != own.Actor {
+			continue
+		}
+		if own = t; !s.counts(&t, base) {
+			own = fresh
 		}
 	}
-	own.Last, own.Sum, own.Time = v.Dot.Counter, own.Sum+by, v.Time
+	own.Last, own.Sum, own.Time, own.Expiry = v.Dot.Counter, own.Sum+by, v.Time, expiry
 	f.Contributions = []FieldContribution{own}
 	return f
 }

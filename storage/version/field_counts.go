@@ -13,6 +13,19 @@ type kindCount struct {
 	visible        int32     // in the generation of Collection.begin
 	metadata       int32     // of the visible fields, those of a stream that are not entries
 	oldest, latest Timestamp // of their versions
+
+	expiring *expiryCount // of the visible fields of a hash, those that expire; nil: none
+}
+
+// cloneCounts appends to dst copies of counts that can be modified.
+func cloneCounts(dst, counts []kindCount) []kindCount {
+	for _, k := range counts {
+		if x := k.expiring; x != nil {
+			k.expiring = &expiryCount{FieldExpiries: x.FieldExpiries, loose: x.loose}
+		}
+		dst = append(dst, k)
+	}
+	return dst
 }
 
 // of returns the count of a kind.
@@ -51,6 +64,9 @@ func (k *kindCount) add(f *Field, begin Timestamp) {
 	if k.fields, k.latest = k.fields+1, max(k.latest, latest); begin == 0 || f.visibleIn(begin) {
 		k.visible++
 		k.metadata += f.isStreamMetadata()
+	}
+	if expiry := f.expiry(begin); expiry != 0 {
+		k.countExpiry(expiry, 1)
 	}
 }
 
@@ -95,6 +111,9 @@ func (c *Collection) countField(f *Field, by int32, begin Timestamp) {
 			k.visible--
 			k.metadata -= f.isStreamMetadata()
 		}
+		if expiry := f.expiry(begin); expiry != 0 {
+			k.countExpiry(expiry, -1)
+		}
 	}
 }
 
@@ -103,7 +122,7 @@ const format3Kinds = Set + 1
 
 // fitsFormat3 reports whether format 3 can hold all counts.
 func (c *Collection) fitsFormat3() bool {
-	return !slices.ContainsFunc(c.kinds, func(k kindCount) bool { return k.kind >= format3Kinds && k.fields > 0 })
+	return !slices.ContainsFunc(c.kinds, func(k kindCount) bool { return k.kind >= format3Kinds && k.fields > 0 || k.expiring != nil })
 }
 
 // counts appends the aggregates of a head.
@@ -133,6 +152,11 @@ func (e *encoder) counts(c *Collection) {
 	e.uint(uint64(c.dead))
 	e.uint(uint64(c.counters))
 	e.uint(uint64(c.bytes))
+	if x := c.of(Hash).expiring; x != nil {
+		e.uint(uint64(x.Fields))
+		e.uint(uint64(x.Earliest))
+		e.uint(uint64(x.Latest))
+	}
 }
 
 func (e *encoder) kindCount(k kindCount) {
@@ -143,8 +167,9 @@ func (e *encoder) kindCount(k kindCount) {
 	}
 }
 
-// counts reads the aggregates of a head. old says that the format is 3.
-func (d *decoder) counts(c *Collection, old bool) {
+// counts reads the aggregates of a head.
+func (d *decoder) counts(c *Collection, format byte) {
+	old := format == formatHead
 	if old {
 		d.kindCount(String)
 		for k := Hash; k < format3Kinds; k++ {
@@ -169,6 +194,12 @@ func (d *decoder) counts(c *Collection, old bool) {
 		c.ends = d.ends()
 	}
 	c.dead, c.counters, c.bytes = d.number(), d.number(), int(d.counter())
+	if format == formatExpiring {
+		x := FieldExpiries{Fields: int(d.number()), Earliest: d.expiry(), Latest: d.expiry()}
+		if d.Check(x.Fields > 0 && x.Fields <= int(c.of(Hash).visible) && x.Earliest > 0 && x.Earliest <= x.Latest); !d.Bad {
+			c.countOf(Hash).expiring = &expiryCount{FieldExpiries: x}
+		}
+	}
 }
 
 func (d *decoder) kindCount(k Kind) kindCount {

@@ -26,7 +26,7 @@ func TestCountsOfAnyKind(t *testing.T) {
 		var d decoder
 		d.Rest = e.buf
 		var again Collection
-		if d.counts(&again, format == formatHead); d.Bad || len(d.Rest) > 0 || !slices.Equal(c.kinds, again.kinds) {
+		if d.counts(&again, format); d.Bad || len(d.Rest) > 0 || !slices.Equal(c.kinds, again.kinds) {
 			t.Fatalf("%+v became %+v", c.kinds, again.kinds)
 		}
 	})

@@ -51,7 +51,7 @@ func (c *Cell) hasValue(value []byte) bool {
 // growsWith is Cell.GrowsWith for a field.
 func (f *Field) growsWith(w *Field) bool {
 	for i := range w.Live {
-		if v := &w.Live[i]; !v.Removed && !f.hasValue(v.Value) {
+		if v := &w.Live[i]; !v.isTombstone() && !f.hasValue(v.Value) {
 			return true
 		}
 	}
@@ -65,7 +65,7 @@ func (f *Field) growsWith(w *Field) bool {
 
 func (f *Field) hasValue(value []byte) bool {
 	for i := range f.Live {
-		if v := &f.Live[i]; !v.Removed && bytes.Equal(v.Value, value) {
+		if v := &f.Live[i]; !v.isTombstone() && bytes.Equal(v.Value, value) {
 			return true
 		}
 	}

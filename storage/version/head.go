@@ -1,6 +1,7 @@
 package version
 
 import (
+	"cmp"
 	"encoding/binary"
 	"slices"
 )
@@ -52,7 +53,7 @@ func (c *Cell) IsLarge() bool { return c != nil && c.Collection != nil && c.RowS
 
 // IsHead reports whether an encoded cell is a head.
 func IsHead(encoded []byte) bool {
-	return len(encoded) > 0 && (encoded[0] == formatHead || encoded[0] == formatCounted)
+	return len(encoded) > 0 && (encoded[0] == formatHead || encoded[0] == formatCounted || encoded[0] == formatExpiring)
 }
 
 // AppendPosition appends the field's position to dst: the suffix of its row. Positions sort
@@ -152,6 +153,9 @@ func (c *Cell) needsFieldNames() bool {
 func (c *Cell) replacedBy(now int64, e *Edit) bool {
 	if e == nil || e.Replace {
 		return true
+	}
+	if e.OnlyExpired {
+		return false
 	}
 	was, alive := c.View(now)
 	return !alive || was.Kind != e.Kind || was.emptiedBy(e.Changes)
@@ -273,7 +277,7 @@ func (c *Cell) expiries() []Field {
 }
 
 // mergeSummaries is Merge where one cell is a summary. If each has writes that the other lacks,
-// the higher count wins.
+// the count of the fields that last longer wins, and then the higher count.
 func mergeSummaries(a, b *Cell) *Cell {
 	mine, theirs := a.observed(), b.observed()
 	if len(theirs.Without(mine)) > 0 && len(mine.Without(theirs)) == 0 {
@@ -282,11 +286,12 @@ func mergeSummaries(a, b *Cell) *Cell {
 	all := mine.Union(theirs)
 	c := &Cell{Versions: mergeVersions(a.Versions, b.Versions), Contributions: mergeContributions(a.Contributions, b.Contributions), Collection: &Collection{RowSet: summaryRowSet}}
 	if a != nil && a.Collection != nil {
-		c.kinds, c.dead, c.counters = slices.Clone(a.kinds), a.dead, a.counters
+		c.kinds, c.dead, c.counters = cloneCounts(nil, a.kinds), a.dead, a.counters
 	}
 	if len(theirs.Without(mine)) > 0 && b.Collection != nil {
-		for _, k := range b.kinds {
-			if mine := c.countOf(k.kind); k.fields > mine.fields {
+		for _, k := range cloneCounts(nil, b.kinds) {
+			mine := c.countOf(k.kind)
+			if k.fields > 0 && (mine.fields == 0 || cmp.Or(cmp.Compare(k.end(), mine.end()), cmp.Compare(k.fields, mine.fields)) > 0) {
 				*mine = k
 			}
 		}

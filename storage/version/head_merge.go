@@ -75,7 +75,7 @@ func (c *Cell) touchedFields(d *Cell, theirs DotSet) []Field {
 // mutableCopy returns a copy of a head's Collection with its own counts and nothing loaded.
 func (c *Collection) mutableCopy() Collection {
 	coll := *c
-	coll.loaded, coll.intervals, coll.result, coll.kinds = nil, nil, nil, slices.Clone(c.kinds)
+	coll.loaded, coll.intervals, coll.result, coll.kinds = nil, nil, nil, cloneCounts(nil, c.kinds)
 	return coll
 }
 
@@ -110,7 +110,7 @@ func (c *Cell) mergeIntoHead(d *Cell) *Cell {
 	expiry, begin, _ := c.generationWith(d, mine, theirs)
 	if was, _ := c.begin(); was != begin {
 		for i := range coll.kinds {
-			coll.kinds[i].visible, coll.kinds[i].metadata = 0, 0
+			coll.kinds[i].visible, coll.kinds[i].metadata, coll.kinds[i].expiring = 0, 0, nil
 		}
 		coll.ends = nil
 	}

@@ -149,7 +149,7 @@ func (c *Cell) NumElements() int { return int(c.of(c.Kind()).elements()) }
 // VisibleValue returns a field's value, unless the field belongs to an earlier generation.
 func (c *Cell) VisibleValue(f *Field) (value []byte, ok bool) {
 	begin, _ := c.begin()
-	return f.value(Generation{Begin: begin})
+	return f.value(visibility{begin: begin})
 }
 
 // isVisible reports whether a field has a value in the stored generation.

@@ -122,7 +122,7 @@ func (c *Cell) afterEdit(v *Version, changes []Field) (next *Cell, ok bool) {
 // returns nil if the edit does more, or if the result is too large to be its own delta.
 func (c *Cell) afterSet(v *Version, known *Field, change *FieldChange) *Cell {
 	if known == nil || len(c.Fields) > 1 || !c.isSimple() || c.counters > 0 || change.Value == nil || change.Context != nil ||
-		len(c.enc)-len(known.Live[0].Value)+len(change.Value) > maxFullStateBytes {
+		change.Expiry != 0 || change.KeepExpiry || len(c.enc)-len(known.Live[0].Value)+len(change.Value) > maxFullStateBytes {
 		return nil
 	}
 	f := new(singleField)
@@ -155,7 +155,7 @@ func (c *Cell) isReplacedBy(d *Cell) bool {
 
 // sameFieldVersion compares two versions of a field that is not a counter.
 func sameFieldVersion(v, w FieldVersion) bool {
-	return v.Dot == w.Dot && v.Time == w.Time && (v.Value == nil) == (w.Value == nil) && bytes.Equal(v.Value, w.Value)
+	return v.Dot == w.Dot && v.Time == w.Time && v.Expiry == w.Expiry && (v.Value == nil) == (w.Value == nil) && bytes.Equal(v.Value, w.Value)
 }
 
 // isSeenBy reports whether v's writer had seen exactly the cell's writes, and all fields have

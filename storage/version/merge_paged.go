@@ -75,7 +75,7 @@ func (m *PagedMerge) Sample(now int64) *Cell {
 	}
 	generation, _ := GenerationOf(&expiry, now)
 	for k := String + 1; k <= LastKind; k++ {
-		if f := m.sampleField(k, generation); f != nil {
+		if f := m.sampleField(k, visibility{generation.Begin, now}); f != nil {
 			fields = append(fields, *f)
 		}
 	}
@@ -84,13 +84,13 @@ func (m *PagedMerge) Sample(now int64) *Cell {
 }
 
 // sampleField returns the first visible field of a kind, or else an expired one, or nil.
-func (m *PagedMerge) sampleField(k Kind, generation Generation) (sample *Field) {
+func (m *PagedMerge) sampleField(k Kind, s visibility) (sample *Field) {
 	mayHave := func(c Copy) bool { return c.Cell.IsCollection() && (c.Cell.of(k).fields > 0 || c.Cell.counters > 0) }
 	if !slices.ContainsFunc(m.copies, mayHave) {
 		return nil
 	}
 	m.Walk([]byte{byte(k)}, []byte{byte(k) + 1}, false, func(f *Field) bool {
-		_, visible := f.value(generation)
+		visible := f.isVisible(s)
 		if visible || f.Alive() {
 			sample = f
 		}

@@ -52,6 +52,14 @@ func (c *Cell) End() int64 {
 	return end
 }
 
+// KeyEnd is End if the expiries of a hash's fields are ignored: when the key itself expires.
+func (c *Cell) KeyEnd() int64 {
+	if c.Kind() == Hash {
+		return c.keyEnd(Hash)
+	}
+	return c.End()
+}
+
 // nextEnd returns when the next version expires after a time: Forever if none does.
 func (c *Cell) nextEnd(after int64) int64 {
 	next := int64(Forever)

@@ -40,7 +40,7 @@ func (s Visible) Value() []byte {
 }
 
 func (g Generation) visibleVersions(f *Field) Visible {
-	best := f.newest(g)
+	best := f.newest(visibility{begin: g.Begin})
 	switch {
 	case best == nil:
 		return nil
@@ -49,7 +49,7 @@ func (g Generation) visibleVersions(f *Field) Visible {
 	}
 	out := Visible{*best}
 	for i := range f.Live {
-		if w := &f.Live[i]; w != best && !w.Removed && g.Contains(w) {
+		if w := &f.Live[i]; w != best && !w.isTombstone() && g.Contains(w) {
 			out = append(out, *w)
 		}
 	}

@@ -12,6 +12,7 @@ import (
 type View struct {
 	Kind       Kind
 	generation Generation
+	now        int64   // Unix ms
 	fields     []Field // of the kind
 	n          int
 	metadata   int // of the n fields, those of a stream that are not entries
@@ -29,7 +30,7 @@ func (c *Cell) View(now int64) (v View, ok bool) {
 	if c == nil || c.Collection == nil {
 		return v, false
 	}
-	v.Kind, v.cell = c.newest().Kind(), c
+	v.Kind, v.cell, v.now = c.newest().Kind(), c, now
 	k := c.of(v.Kind)
 	if v.Kind == String || k.fields == 0 {
 		return v, false
@@ -41,7 +42,7 @@ func (c *Cell) View(now int64) (v View, ok bool) {
 		v.fields = slices.DeleteFunc(slices.Clone(v.fields), func(f Field) bool { return !c.isVisible(&f) })
 	}
 	if !c.hasExpiry() {
-		v.n, v.metadata = int(k.visible), int(k.metadata)
+		v.count(&k)
 		return v, v.n > 0
 	}
 	if v.generation, _ = GenerationOf(c.expiry(), now); k.latest < v.generation.Begin {
@@ -49,12 +50,12 @@ func (c *Cell) View(now int64) (v View, ok bool) {
 	}
 	switch begin, agreed := c.begin(); {
 	case agreed && begin == v.generation.Begin:
-		v.n, v.metadata = int(k.visible), int(k.metadata)
+		v.count(&k)
 	case c.RowSet > 0:
 		v.n = int(k.fields) // or fewer: see VisibleCountUnknown
 	default:
 		for i := range v.fields {
-			if f := &v.fields[i]; f.visibleIn(v.generation.Begin) {
+			if f := &v.fields[i]; f.isVisible(v.visibility()) {
 				v.n++
 				v.metadata += int(f.isStreamMetadata())
 			}
@@ -62,6 +63,15 @@ func (c *Cell) View(now int64) (v View, ok bool) {
 	}
 	return v, v.n > 0
 }
+
+// count sets the view's length from the count of the stored generation.
+func (v *View) count(k *kindCount) {
+	if v.n, v.metadata = int(k.visible), int(k.metadata); k.hasExpired(v.now) {
+		v.n = v.unexpired(*k)
+	}
+}
+
+func (v *View) visibility() visibility { return visibility{v.generation.Begin, v.now} }
 
 // ofKind returns those fields that are of a kind.
 func ofKind(fields []Field, k Kind) []Field {
@@ -111,7 +121,7 @@ func (v View) Expiry() int64 { return v.generation.End }
 // Get returns the value of a field.
 func (v View) Get(name []byte) (value []byte, ok bool) {
 	if f := v.field(name); f != nil {
-		return f.value(v.generation)
+		return f.value(v.visibility())
 	}
 	return nil, false
 }
@@ -134,7 +144,7 @@ func (v View) field(name []byte) *Field {
 func (v View) All() iter.Seq2[[]byte, []byte] {
 	return func(yield func(name, value []byte) bool) {
 		for i := range v.fields {
-			if value, ok := v.fields[i].value(v.generation); ok && !yield(v.fields[i].Name[1:], value) {
+			if value, ok := v.fields[i].value(v.visibility()); ok && !yield(v.fields[i].Name[1:], value) {
 				return
 			}
 		}
@@ -146,7 +156,7 @@ func (v View) All() iter.Seq2[[]byte, []byte] {
 func (v View) At(i int) (name, value []byte) {
 	if v.intervals != nil {
 		f := v.element(i)
-		value, _ = f.value(v.generation)
+		value, _ = f.value(v.visibility())
 		return f.Name[1:], value
 	}
 	if v.ends != nil && len(v.fields) == 0 { // see Cell.HasRanks
@@ -155,7 +165,7 @@ func (v View) At(i int) (name, value []byte) {
 		return name[1:], value
 	}
 	if v.n == len(v.fields) {
-		value, _ = v.fields[i].value(v.generation)
+		value, _ = v.fields[i].value(v.visibility())
 		return v.fields[i].Name[1:], value
 	}
 	for name, value = range v.All() {
@@ -171,7 +181,7 @@ func (v View) At(i int) (name, value []byte) {
 func (v View) Dense() View {
 	if v.n < len(v.fields) {
 		hidden := func(f Field) bool {
-			_, shown := f.value(v.generation)
+			_, shown := f.value(v.visibility())
 			return !shown
 		}
 		v.fields = slices.DeleteFunc(slices.Clone(v.fields), hidden)
@@ -211,7 +221,7 @@ func (v View) Scan(cursor uint64, count int, fn func(name, value []byte)) (next 
 				return f.cursor()
 			}
 		}
-		if value, ok := f.value(v.generation); ok {
+		if value, ok := f.value(v.visibility()); ok {
 			fn(f.Name[1:], value)
 		}
 		n++
@@ -220,7 +230,16 @@ func (v View) Scan(cursor uint64, count int, fn func(name, value []byte)) (next 
 }
 
 // end returns the Unix ms from which a collection of kind k has no field, if nobody writes to it.
-func (c *Collection) end(k Kind) (end int64) {
+func (c *Collection) end(k Kind) int64 {
+	fields := c.of(k)
+	if fields.expiring != nil && c.RowSet == 0 {
+		return c.hashEnd()
+	}
+	return min(c.keyEnd(k), fields.end())
+}
+
+// keyEnd is end if the expiries of single fields are ignored.
+func (c *Collection) keyEnd(k Kind) (end int64) {
 	fields := c.of(k)
 	if fields.fields == 0 {
 		return 0
@@ -261,7 +280,7 @@ func (v View) emptiedBy(changes []FieldChange) bool {
 	}
 	removed := 0
 	for i := range changes {
-		if changes[i].Value != nil || changes[i].Add || changes[i].Context != nil {
+		if !changes[i].Removes() || changes[i].Context != nil {
 			return false
 		}
 		if _, ok := v.Get(changes[i].Name); ok {
@@ -272,4 +291,4 @@ func (v View) emptiedBy(changes []FieldChange) bool {
 }
 
 // ValueOf returns the visible value of a field that the caller has read itself.
-func (v View) ValueOf(f *Field) (value []byte, ok bool) { return f.value(v.generation) }
+func (v View) ValueOf(f *Field) (value []byte, ok bool) { return f.value(v.visibility()) }

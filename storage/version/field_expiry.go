@@ -1,0 +1,332 @@
+package version
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+)
+
+// The fields of a hash may expire one by one (invariant: deterministic field expiry).
+//
+// An expiry belongs to a field's version, and never changes. HEXPIRE and HPERSIST write a new
+// version that replaces those that they have seen, so a concurrent write survives them. A field
+// shows the newest of its versions that have not expired, and lasts as long as any of them. Last
+// writer wins, as among a string's siblings, was rejected: an expired version would then hide its
+// siblings, and removing it would change what is visible.
+//
+// An increment expires when its writer expected the field to expire, unless another write has
+// renewed the field meanwhile. An increment whose writer knew of no expiry survives it, as it
+// survives a delete.
+//
+// An expired field stays stored, and counted, until a write removes it ([Edit.OnlyExpired]).
+
+// visibility decides which versions and increments of a field count. The zero value hides none.
+type visibility struct {
+	begin Timestamp // of the generation
+	now   int64     // Unix ms
+}
+
+// shows reports whether a version has a value, is of the generation, and has not expired.
+func (s visibility) shows(v *FieldVersion) bool {
+	return v.Time >= s.begin && !s.hasReached(v.Expiry)
+}
+
+// counts reports whether a contribution is added to the version v, which is nil if the field
+// shows none. An expired contribution still counts for a value that was written before that
+// expiry: such a value is visible only because it was renewed.
+func (s visibility) counts(t *FieldContribution, v *FieldVersion) bool {
+	return t.Time >= s.begin && (!s.hasReached(t.Expiry) || v != nil && v.Time.Millis() < t.Expiry)
+}
+
+func (s visibility) hasReached(expiry int64) bool { return expiry != 0 && s.now >= expiry }
+
+// end returns the Unix ms from which the field has no value in the generation that begins at
+// begin: Forever, or 0 if it has none at any time.
+func (f *Field) end(begin Timestamp) (end int64) {
+	s := visibility{begin: begin}
+	for i := range f.Live {
+		if v := &f.Live[i]; s.shows(v) {
+			end = max(end, cmp.Or(v.Expiry, Forever))
+		}
+	}
+	if end == Forever || len(f.Contributions) == 0 {
+		return end
+	}
+	seen := f.lastSeen()
+	for i := range f.Contributions {
+		if t := &f.Contributions[i]; s.counts(t, nil) && t.Last > findSeen(seen, t.Actor).Count {
+			end = max(end, cmp.Or(t.Expiry, Forever))
+		}
+	}
+	return end
+}
+
+// expiry is end, but 0 for a field that does not expire.
+func (f *Field) expiry(begin Timestamp) int64 {
+	if !f.hasExpiries() {
+		return 0
+	}
+	if end := f.end(begin); end != Forever {
+		return end
+	}
+	return 0
+}
+
+// hasExpiries reports whether any version or contribution of the field has an expiry.
+func (f *Field) hasExpiries() bool {
+	for i := range f.Live {
+		if f.Live[i].Expiry > 0 {
+			return true
+		}
+	}
+	for i := range f.Contributions {
+		if f.Contributions[i].Expiry > 0 {
+			return true
+		}
+	}
+	return false
+}
+
+// FieldExpiry returns the Unix ms at which a field expires; 0: never. ok is false if the field is
+// not visible.
+func (v View) FieldExpiry(name []byte) (expiry int64, ok bool) {
+	f := v.field(name)
+	if f == nil || !f.isVisible(v.visibility()) {
+		return 0, false
+	}
+	return v.ExpiryOf(f), true
+}
+
+// ExpiryOf returns the expiry of a visible field that the caller has read itself; 0: none.
+func (v View) ExpiryOf(f *Field) int64 { return f.expiry(v.generation.Begin) }
+
+// HasFieldExpiries reports whether any visible field expires. For a head whose count of expired
+// fields is unknown, it may be true although none does.
+func (v View) HasFieldExpiries() bool {
+	return v.Kind == Hash && v.cell.FieldExpiries().Latest > v.now
+}
+
+// FieldExpiries describes the fields of a hash that have an expiry, whether it has passed or not.
+// Fields of an earlier generation are not among them.
+type FieldExpiries struct {
+	Fields           int
+	Earliest, Latest int64 // Unix ms; of a head, see [Cell.HasLooseExpiryBounds]
+}
+
+// expiryCount is the aggregate behind FieldExpiries.
+type expiryCount struct {
+	FieldExpiries
+	// These are not stored.
+	loose   bool // a field that expired at a bound has gone
+	counted bool // expired is known
+	expired int
+}
+
+// countExpiry adds a field's expiry to the count if by is 1, and removes it if by is -1.
+func (k *kindCount) countExpiry(expiry int64, by int32) {
+	x := k.expiring
+	switch {
+	case by > 0 && x == nil:
+		k.expiring = &expiryCount{FieldExpiries: FieldExpiries{Fields: 1, Earliest: expiry, Latest: expiry}}
+	case by > 0:
+		x.FieldExpiries = FieldExpiries{Fields: x.Fields + 1, Earliest: min(x.Earliest, expiry), Latest: max(x.Latest, expiry)}
+	case x == nil || x.Fields == 1:
+		k.expiring = nil
+	default:
+		x.Fields--
+		x.loose = x.loose || x.Earliest < x.Latest && (expiry == x.Earliest || expiry == x.Latest)
+	}
+}
+
+// end returns the Unix ms at which the last visible field expires, or Forever.
+func (k kindCount) end() int64 {
+	if k.expiring == nil || k.expiring.Fields < int(k.visible) {
+		return Forever
+	}
+	return k.expiring.Latest
+}
+
+// hasExpired reports whether some of the fields may have expired at the Unix time now, in ms.
+func (k kindCount) hasExpired(now int64) bool { return k.expiring != nil && now >= k.expiring.Earliest }
+
+// FieldExpiries returns how many fields of the hash have an expiry, and when these are.
+func (c *Cell) FieldExpiries() FieldExpiries {
+	if x := c.expiryCount(); x != nil {
+		return x.FieldExpiries
+	}
+	return FieldExpiries{}
+}
+
+func (c *Cell) expiryCount() *expiryCount {
+	if !c.IsCollection() {
+		return nil
+	}
+	return c.of(Hash).expiring
+}
+
+// FieldExpiry returns the expiry with which [Cell.FieldExpiries] counts a field of the cell, or 0
+// if it does not count the field.
+func (c *Cell) FieldExpiry(f *Field) int64 {
+	if !f.hasExpiries() {
+		return 0
+	}
+	begin, _ := c.begin()
+	return f.expiry(begin)
+}
+
+// HasLooseExpiryBounds reports whether merges into a head may have removed the field with the
+// earliest or the latest expiry. A head cannot know which field comes next, so the replica must
+// tell it ([Cell.WithExpiryBounds]) before it stores the head. Otherwise the key would outlive its
+// last field.
+func (c *Cell) HasLooseExpiryBounds() bool {
+	x := c.expiryCount()
+	return x != nil && x.loose
+}
+
+// WithExpiryBounds returns a head that has expiring fields with their exact earliest and latest
+// expiry. The digest and the loaded fields stay the same.
+func (c *Cell) WithExpiryBounds(earliest, latest int64) *Cell {
+	coll := *c.Collection
+	coll.Fields, coll.kinds = slices.Clone(c.Fields), cloneCounts(nil, c.kinds)
+	x := coll.countOf(Hash).expiring
+	x.Earliest, x.Latest, x.loose = earliest, latest, false
+	next := &Cell{Versions: slices.Clone(c.Versions), Contributions: c.Contributions, Collection: &coll}
+	next.encode()
+	return next
+}
+
+// ExpiredCountUnknown reports whether the cell is a head of which some fields, but not all, have
+// expired at the Unix time now, in ms. [View.Len] is then an upper bound, unless all fields are
+// loaded or [Cell.WithExpiredCount] has given their number.
+func (c *Cell) ExpiredCountUnknown(now int64) bool {
+	x := c.expiryCount()
+	return x != nil && c.RowSet > 0 && !x.counted && now >= x.Earliest && now < x.Latest
+}
+
+// WithExpiredCount returns a head that has expiring fields, for a reader that has counted n of
+// them as expired. The loaded fields stay the same. A merge forgets the count.
+func (c *Cell) WithExpiredCount(n int) *Cell {
+	next := c.cloneHead()
+	next.loaded, next.kinds = c.loaded, cloneCounts(nil, c.kinds)
+	x := next.countOf(Hash).expiring
+	x.counted, x.expired = true, n
+	return next
+}
+
+// unexpired returns how many of the n fields that are visible in a hash's stored generation have
+// not expired. k is their count.
+func (v View) unexpired(k kindCount) int {
+	x, n := k.expiring, int(k.visible)
+	switch {
+	case v.now >= x.Latest:
+		return n - x.Fields
+	case v.cell.RowSet == 0 || len(v.fields) >= int(k.fields) && countAlive(v.fields) == int(k.fields):
+		return v.Loaded().n
+	}
+	return n - min(max(x.expired, 0), x.Fields-1) // the field that expires last is left
+}
+
+func countAlive(fields []Field) (n int) {
+	for i := range fields {
+		if fields[i].Alive() {
+			n++
+		}
+	}
+	return n
+}
+
+// hashEnd is Collection.end for a whole hash with expiring fields.
+func (c *Collection) hashEnd() (end int64) {
+	if !c.hasExpiry() {
+		return c.of(Hash).end()
+	}
+	last := int64(0)
+	for _, v := range c.Fields[0].Live {
+		l := generationIn(v.Value)
+		last = max(last, cmp.Or(l.End, Forever))
+		end = max(end, min(cmp.Or(l.End, Forever), c.lastFieldEnd(l.Begin)))
+	}
+	if last < Forever {
+		if next := c.lastFieldEnd(implicitBegin(&c.Fields[0])); next > last {
+			return next
+		}
+	}
+	return end
+}
+
+// lastFieldEnd returns when the last field of a whole hash ends in the generation that begins at
+// begin.
+func (c *Collection) lastFieldEnd(begin Timestamp) (end int64) {
+	fields := ofKind(c.Fields, Hash)
+	for i := 0; i < len(fields) && end < Forever; i++ {
+		end = max(end, fields[i].end(begin))
+	}
+	return end
+}
+
+// ExpiredFields yields the names of those of the hash's own or loaded fields that have expired at
+// the Unix time now, in ms.
+func (c *Cell) ExpiredFields(now int64) iter.Seq[[]byte] {
+	return func(yield func(name []byte) bool) {
+		if !c.IsCollection() || !c.of(Hash).hasExpired(now) {
+			return
+		}
+		fields := c.Fields
+		if c.RowSet > 0 {
+			fields = c.loaded
+		}
+		for i := range fields {
+			if f := &fields[i]; c.hasFieldExpired(f, now) && !yield(f.Name[1:]) {
+				return
+			}
+		}
+	}
+}
+
+func (c *Cell) hasFieldExpired(f *Field, now int64) bool {
+	return visibility{now: now}.hasReached(c.FieldExpiry(f))
+}
+
+// removeExpiredFields is Edit for [Edit.OnlyExpired]. No client has asked for this write, so it
+// must change nothing that a client can see: it takes the timestamp of the key's newest version,
+// replaces no version of another kind, and leaves no tombstone if it removes the last field.
+func (c *Cell) removeExpiredFields(m Mint, names []FieldChange) (next, delta *Cell, dot Dot, err error) {
+	var expired []*Field
+	for i := range names {
+		if f := c.field(new(newField(Hash, names[i].Name))); f != nil && c.hasFieldExpired(f, m.Now) {
+			expired = append(expired, f)
+		}
+	}
+	if len(expired) == 0 {
+		return c, nil, Dot{}, nil
+	}
+	if dot, err = m.next(c.Highest(m.Actor)); err != nil {
+		return nil, nil, Dot{}, err
+	}
+	v := Version{Dot: dot, Flags: Hash.flags()}
+	for i := range c.Versions {
+		if w := &c.Versions[i]; w.Kind() == Hash {
+			v.Past, v.Time, v.Seen = v.Past.Union(w.Clock()), max(v.Time, w.Time), unionSeen(v.Seen, w.Seen)
+		}
+	}
+	v.Past = v.Past.dropOldTimes()
+	observed, changes := v.Past.Without(c.Missing), make([]Field, len(expired))
+	for i, f := range expired {
+		changes[i] = f.removedBy(&v, observed)
+	}
+	delta = newEdited(v, Collection{Fields: Sorted(changes), Missing: v.Past, IsDelta: true})
+	return Merge(c, delta), delta, dot, nil
+}
+
+// withExpiry returns the version that gives the visible field f another expiry. It keeps the
+// timestamp of the value, so that it wins against no write which the value would have lost to.
+func (f *Field) withExpiry(dot Dot, expiry int64, s visibility) FieldVersion {
+	next := FieldVersion{Dot: dot, Seen: f.seen(), Expiry: expiry}
+	next.Value, _ = f.value(s)
+	if v := f.newest(s); v != nil {
+		next.Time = v.Time
+	} else {
+		_, next.Time = f.times()
+	}
+	return next
+}
