@@ -32,6 +32,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/export"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/resp"
@@ -61,6 +62,7 @@ type Node struct {
 	panics      *panics.Guard
 	store       *storage.Store
 	replica     *replica.Replica
+	bound       *bound.Monitor
 	mesh        mesh.Mesh
 	feed        *changefeed.Feed
 	coordinator *coordinator.Coordinator
@@ -117,7 +119,7 @@ func New(ctx context.Context, cfg config.Config, deps Deps, log *slog.Logger) (*
 		log = slog.New(slog.DiscardHandler)
 	}
 	n := &Node{
-		cfg: cfg, deps: deps.complete(), log: log,
+		cfg: cfg, deps: deps.complete(), log: log, bound: bound.NewMonitor(),
 		ready: make(chan struct{}), clusterViewStart: make(chan clusterView, 1), fatal: make(chan error, 1), shutdown: make(chan struct{}, 1),
 	}
 	n.hostLock = identity.NewHostLock(n.deps.Hold)
