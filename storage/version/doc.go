@@ -13,7 +13,7 @@
 //	│    Time, Expiry, and a Value or the Tombstone flag
 //	├─ Contributions   the PN-counter: one (Count, Sum) per actor
 //	└─ Collection      only for a hash, set, list, sorted set or stream
-//	     Fields        name → live versions (Dot, Time, Value), contributions
+//	     Fields        name → live versions (Dot, Time, Expiry, Value), contributions
 //
 // # The techniques
 //
@@ -23,6 +23,7 @@
 //	collections    an add-wins observed-remove map (field.go, edit.go, view.go)
 //	lists          a sequence CRDT whose positions are the field names (list.go)
 //	DEL, expiry    tombstones (tombstone.go), and generations for collections (generation.go)
+//	HEXPIRE        an expiry in each version of a field (field_expiry.go)
 //	timestamps     a hybrid logical clock (clock.go)
 //
 // The words are those of the Dynamo paper (SOSP 2007, sections 4.4 and 4.5), with one refinement. A

@@ -73,18 +73,18 @@ func (f *Field) seen() []SeenContribution {
 }
 
 // unseenIncrements returns the sum of the visible increments that v's writer had not seen, and
-// whether there are any. Removed increments do not count. A nil v stands for all versions: if these
-// are hidden, so are the increments that they had seen.
+// whether there are any. Those that a tombstone or an expired version had seen do not count. A nil
+// v stands for all versions: if these are hidden, so are the increments that they had seen.
 func (f *Field) unseenIncrements(v *FieldVersion, s visibility) (sum int64, any bool) {
 	for _, t := range f.Contributions {
 		var seen SeenContribution
 		for i := range f.Live {
 			w := &f.Live[i]
-			if its := findSeen(w.Seen, t.Actor); (v == nil || w.Dot == v.Dot || w.isTombstone()) && its.Count > seen.Count {
+			if its := findSeen(w.Seen, t.Actor); (v == nil || w.Dot == v.Dot || s.hasReached(w.Expiry)) && its.Count > seen.Count {
 				seen = its
 			}
 		}
-		if t.Last <= seen.Count || !s.counts(&t, v) {
+		if t.Last <= seen.Count || !s.counts(&t, f, v) {
 			continue
 		}
 		if seen.Count <= t.From {
@@ -179,7 +179,7 @@ func increment(f, had Field, v *Version, by int64, s visibility) Field {
 		if t.Actor != own.Actor {
 			continue
 		}
-		if own = t; !s.counts(&t, base) {
+		if own = t; !s.counts(&t, &had, base) {
 			own = fresh
 		}
 	}

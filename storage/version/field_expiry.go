@@ -14,9 +14,9 @@ import (
 // writer wins, as among a string's siblings, was rejected: an expired version would then hide its
 // siblings, and removing it would change what is visible.
 //
-// An increment expires when its writer expected the field to expire, unless another write has
-// renewed the field meanwhile. An increment whose writer knew of no expiry survives it, as it
-// survives a delete.
+// In a counter, an expired version acts as a delete of the increments that its writer had seen.
+// Any other increment expires when its writer expected the field to expire, unless the field was
+// renewed meanwhile. So an increment that knew of no expiry survives it.
 //
 // An expired field stays stored, and counted, until a write removes it ([Edit.OnlyExpired]).
 
@@ -31,11 +31,17 @@ func (s visibility) shows(v *FieldVersion) bool {
 	return v.Time >= s.begin && !s.hasReached(v.Expiry)
 }
 
-// counts reports whether a contribution is added to the version v, which is nil if the field
-// shows none. An expired contribution still counts for a value that was written before that
-// expiry: such a value is visible only because it was renewed.
-func (s visibility) counts(t *FieldContribution, v *FieldVersion) bool {
-	return t.Time >= s.begin && (!s.hasReached(t.Expiry) || v != nil && v.Time.Millis() < t.Expiry)
+// counts reports whether a contribution to the field f is added to its version v, which is nil if
+// the field shows none.
+func (s visibility) counts(t *FieldContribution, f *Field, v *FieldVersion) bool {
+	return t.Time >= s.begin && (!s.hasReached(t.Expiry) || v != nil && s.wasRenewed(f, v, t.Expiry))
+}
+
+// wasRenewed reports whether the field has outlived an expiry: the value of its version v is from
+// before that time, and no version has expired.
+func (s visibility) wasRenewed(f *Field, v *FieldVersion, expiry int64) bool {
+	isExpired := func(w FieldVersion) bool { return !w.isTombstone() && s.hasReached(w.Expiry) }
+	return v.Time.Millis() < expiry && !slices.ContainsFunc(f.Live, isExpired)
 }
 
 func (s visibility) hasReached(expiry int64) bool { return expiry != 0 && s.now >= expiry }
@@ -54,7 +60,7 @@ func (f *Field) end(begin Timestamp) (end int64) {
 	}
 	seen := f.lastSeen()
 	for i := range f.Contributions {
-		if t := &f.Contributions[i]; s.counts(t, nil) && t.Last > findSeen(seen, t.Actor).Count {
+		if t := &f.Contributions[i]; s.counts(t, f, nil) && t.Last > findSeen(seen, t.Actor).Count {
 			end = max(end, cmp.Or(t.Expiry, Forever))
 		}
 	}
@@ -213,8 +219,8 @@ func (c *Cell) WithExpiredCount(n int) *Cell {
 	return next
 }
 
-// unexpired returns how many of the n fields that are visible in a hash's stored generation have
-// not expired. k is their count.
+// unexpired returns how many fields of a hash's stored generation have not expired. k is their
+// count.
 func (v View) unexpired(k kindCount) int {
 	x, n := k.expiring, int(k.visible)
 	switch {

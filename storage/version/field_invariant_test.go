@@ -108,8 +108,8 @@ func (w *fieldWorld) check(c collected) {
 			f := newField(kind, []byte(name))
 			if had := c.cell.field(&f); had != nil {
 				for _, v := range had.Live {
-					if got[v.Dot] = true; string(v.Value) != v.Dot.String() {
-						w.Fatalf("%v has the value %q", v.Dot, v.Value)
+					if got[v.Dot] = true; string(v.Value) != v.Dot.String() || v.Expiry != w.expiryOf(v.Dot) {
+						w.Fatalf("%v has the value %q until %d", v.Dot, v.Value, v.Expiry)
 					}
 				}
 			}
@@ -166,6 +166,14 @@ func (w *fieldWorld) kindOf(d Dot) Kind {
 	return Hash
 }
 
+// expiryOf returns when the fields that a write sets expire: never, or after all writes.
+func (w *fieldWorld) expiryOf(d Dot) int64 {
+	if w.kindOf(d) != Hash {
+		return 0
+	}
+	return int64((d.Counter+d.Actor.ID)%3) * 60
+}
+
 func (w *fieldWorld) merge(a, b collected) collected {
 	c := collected{Merge(a.cell, b.cell), maps.Clone(a.writes), map[string]map[Dot]bool{}}
 	maps.Copy(c.writes, b.writes)
@@ -201,7 +209,7 @@ func (w *fieldWorld) write(i int) {
 			}
 			change := FieldChange{Name: []byte(name)}
 			if sets[name] = do%2 == 1; sets[name] {
-				change.Value = []byte(dot.String())
+				change.Value, change.Expiry = []byte(dot.String()), w.expiryOf(dot)
 			}
 			if do > 1 {
 				given[name] = w.given(e.Kind, name)

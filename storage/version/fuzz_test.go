@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"errors"
 	"reflect"
+	"slices"
 	"testing"
 )
 
@@ -26,6 +27,8 @@ func FuzzDecodeCell(f *testing.F) {
 	f.Add(delta.Bytes())
 	_, delta, _, _ = h.Put(Mint{Actor: actorOf(0), Time: 6}, Write{Tombstone: true})
 	f.Add(delta.Bytes())
+	f.Add(expiringHash().Bytes())
+	f.Add(expiringHash().Stripped().Bytes())
 	f.Fuzz(func(t *testing.T, b []byte) {
 		c, err := DecodeCell(b)
 		if err != nil || c == nil {
@@ -47,6 +50,9 @@ func FuzzDecodeCell(f *testing.F) {
 		c.Siblings(1)
 		c.WithoutDead(2).End()
 		c.Stripped().HasDead(1)
+		if _, _, _, err := c.Edit(Mint{Actor: actorOf(2), Now: 50}, expiredRemoval(c, 50)); err != nil && !errors.Is(err, ErrOverflow) {
+			t.Fatal(err)
+		}
 		if v, ok := c.View(1); ok {
 			v.Scan(0, 1, func(_, _ []byte) {})
 			v.At(v.Len() - 1)
@@ -57,11 +63,19 @@ func FuzzDecodeCell(f *testing.F) {
 	})
 }
 
+// expiringHash returns a hash with a value and a counter that expire.
+func expiringHash() *Cell {
+	changes := []FieldChange{{Name: []byte("n"), Value: []byte("1"), Expiry: 9}, {Name: []byte("s"), Value: []byte("v"), Expiry: 99}}
+	c, _, _, _ := (*Cell)(nil).Edit(Mint{Actor: actorOf(0), Time: 1}, Edit{Kind: Hash, Changes: changes})
+	c, _, _, _ = c.Edit(Mint{Actor: actorOf(1), Time: 2}, Edit{Kind: Hash, Changes: []FieldChange{{Name: []byte("n"), Add: true, By: 5}}})
+	return c
+}
+
 // DecodeField reads what DecodeCell does of the row of a field.
 func FuzzDecodeField(f *testing.F) {
 	changes := []FieldChange{{Name: []byte("n"), Add: true, By: 5}, {Name: []byte("s"), Value: []byte("v")}}
 	c, _, _, _ := (*Cell)(nil).Edit(Mint{Actor: actorOf(1), Time: 3}, Edit{Kind: Hash, Changes: changes})
-	for _, field := range c.Fields {
+	for _, field := range slices.Concat(c.Fields, expiringHash().Fields) {
 		f.Add(FieldCell(field).Bytes())
 	}
 	f.Add(c.Bytes())

@@ -14,6 +14,16 @@ import (
 //	delete node=Sx
 //	exchange a=Sx b=Sy
 //	read node=Sx [as=NAME]
+//
+// and of a hash, where times are Unix ms:
+//
+//	hset node=Sx field=f value=v [expiry=T]
+//	hincrby node=Sx field=f by=N
+//	hexpire node=Sx field=f expiry=T    0: HPERSIST
+//	hdel node=Sx field=f
+//	remove-expired node=Sx
+//	hgetall node=Sx
+//	clock now=T
 func TestGolden(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
 		cells, contexts, names := map[string]*Cell{}, map[string]Context{}, map[Actor]string{}
@@ -47,6 +57,19 @@ func TestGolden(t *testing.T) {
 				}
 				cells[node], contexts[as] = next, delta.Context()
 				return fmt.Sprintf("(%s,%d)", node, dot.Counter)
+			case "clock":
+				d.ScanArgs(t, "now", &clock)
+				return "ok"
+			case "hset", "hincrby", "hexpire", "hdel", "remove-expired":
+				clock++
+				e := expiredRemoval(cells[node], clock)
+				if d.Cmd != "remove-expired" {
+					e = Edit{Kind: Hash, Changes: []FieldChange{scanChange(t, d)}}
+				}
+				cells[node], _ = mustEdit(t, cells[node], Mint{Actor: actor(node), Time: TimestampAt(clock), Now: clock}, e)
+				return "ok"
+			case "hgetall":
+				return describeHash(cells[node], clock)
 			case "exchange":
 				both := Merge(cells[from], cells[node])
 				cells[from], cells[node] = both, both
@@ -64,4 +87,34 @@ func TestGolden(t *testing.T) {
 			return ""
 		})
 	})
+}
+
+func scanChange(t *testing.T, d *datadriven.TestData) FieldChange {
+	var field, value string
+	c := FieldChange{Add: d.Cmd == "hincrby", KeepValue: d.Cmd == "hexpire"}
+	d.ScanArgs(t, "field", &field)
+	d.MaybeScanArgs(t, "by", &c.By)
+	d.MaybeScanArgs(t, "expiry", &c.Expiry)
+	if c.Name = []byte(field); d.MaybeScanArgs(t, "value", &value) {
+		c.Value = []byte(value)
+	}
+	return c
+}
+
+// describeHash returns the visible fields of a hash, one per line, or the key's string.
+func describeHash(c *Cell, now int64) string {
+	s, exists := c.Winner(now)
+	if !exists {
+		return "no such key"
+	}
+	out := string(s.Value)
+	v, _ := c.View(now)
+	for name, value := range v.All() {
+		out += fmt.Sprintf("%s = %s", name, value)
+		if expiry, _ := v.FieldExpiry(name); expiry != 0 {
+			out += fmt.Sprintf(" until %d", expiry)
+		}
+		out += "\n"
+	}
+	return out
 }

@@ -35,6 +35,26 @@ func (s *splitCell) whole() *Cell {
 	return s.head.Join(s.some(slices.Collect(maps.Values(s.fields))))
 }
 
+// expiries returns the fields' expiries in order, as a replica's index has them.
+func (s *splitCell) expiries() (sorted []int64) {
+	for _, f := range s.fields {
+		if expiry := s.head.FieldExpiry(&f); expiry != 0 {
+			sorted = append(sorted, expiry)
+		}
+	}
+	slices.Sort(sorted)
+	return sorted
+}
+
+// counted returns the head for a reader of its length at the Unix time now, in ms.
+func (s *splitCell) counted(now int64) *Cell {
+	if !s.head.ExpiredCountUnknown(now) {
+		return s.head
+	}
+	expired, _ := slices.BinarySearch(s.expiries(), now+1)
+	return s.head.WithExpiredCount(expired)
+}
+
 // store stores the result of a merge, and splits it if possible.
 func (s *splitCell) store(c *Cell) {
 	switch {
@@ -44,7 +64,10 @@ func (s *splitCell) store(c *Cell) {
 				s.fields[string(f.Name)] = f
 			}
 		}
-		s.head = c
+		if s.head = c; c.HasLooseExpiryBounds() {
+			expiries := s.expiries()
+			s.head = c.WithExpiryBounds(expiries[0], expiries[len(expiries)-1])
+		}
 	case c != nil && c.Collection != nil && c.CanSplit():
 		var fields []Field
 		s.rows++

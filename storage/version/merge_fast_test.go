@@ -69,6 +69,9 @@ func TestFastMerges(t *testing.T) {
 				default:
 					continue
 				}
+				if e.Kind == Hash && !change.Add && one("field expires", 4) == 0 {
+					change.Expiry, change.KeepValue = int64(one("field expiry", 3)), change.Value == nil
+				}
 				e.Changes = append(e.Changes, change)
 			}
 			if _, delta, _, err := (*r).Edit(m, e); err == nil {
@@ -98,10 +101,14 @@ func sameCell(a, b *Cell) bool {
 	if a.Collection == nil || b.Collection == nil {
 		return a.Collection == b.Collection
 	}
-	return slices.Equal(a.kinds, b.kinds) && slices.Equal(again.kinds, a.kinds) && a.bytes == b.bytes &&
+	return sameCounts(a.kinds, b.kinds) && sameCounts(again.kinds, a.kinds) && a.bytes == b.bytes &&
 		slices.EqualFunc(a.Fields, again.Fields, func(f, g Field) bool {
 			return compareFields(&f, &g) == 0 && len(f.Past) == 0 && reflect.DeepEqual(f.Live, g.Live)
 		})
+}
+
+func sameCounts(a, b []kindCount) bool {
+	return slices.EqualFunc(a, b, func(k, l kindCount) bool { return reflect.DeepEqual(k, l) })
 }
 
 // A write to a hash's only field has its own fast path (afterSet). It gives the result of

@@ -17,10 +17,10 @@ func describeRead(c *Cell, now int64, walk WalkFunc, back bool) string {
 		s, ok := c.Winner(now)
 		return fmt.Sprintf("%q %t", s.Value, ok && s.Version.Kind() == String)
 	}
-	text := fmt.Sprintf("%v until %d, after %v:", v.Kind, v.Expiry(), v.ContiguousDots())
+	text := fmt.Sprintf("%v until %d:", v.Kind, v.Expiry())
 	walk([]byte{byte(v.Kind)}, []byte{byte(v.Kind) + 1}, back, func(f *Field) bool {
 		if value, ok := v.ValueOf(f); ok {
-			text += fmt.Sprintf(" %q=%q", f.Name, value)
+			text += fmt.Sprintf(" %q=%q until %d", f.Name, value, v.ExpiryOf(f))
 		}
 		return true
 	})
@@ -59,6 +59,10 @@ func TestPagedMergeReadsAsMergeDoes(t *testing.T) {
 		now, back := rapid.Int64Range(0, 200).Draw(t, "now"), rapid.Bool().Draw(t, "back")
 		m := NewPagedMerge(copies)
 		got, want := describeRead(m.Sample(now), now, m.Walk, back), describeRead(whole, now, whole.walkOwnFields, back)
+		if v, ok := whole.View(now); ok {
+			sampled, _ := m.Sample(now).View(now)
+			got, want = fmt.Sprint(got, sampled.ContiguousDots()), fmt.Sprint(want, v.ContiguousDots())
+		}
 		if got != want {
 			t.Fatalf("%s\ngot  %s\nwant %s", strings.Join(w.log, "\n"), got, want)
 		}

@@ -99,10 +99,16 @@ func (w *twiceWorld) write(i int) {
 			default:
 				continue
 			}
+			if e.Kind == Hash && !c.Add && w.one("field expires", 3) > 0 {
+				c = drawChange(w.T, name, "5", w.now)
+			}
 			e.Changes, p.Names = append(e.Changes, c), append(p.Names, c.Name)
 		}
 		if w.one("expires", 8) == 0 {
 			e.Expires, e.Expiry = true, int64(w.one("end", 3))*30_000
+		}
+		if removal := expiredRemoval(r.whole, w.now); len(removal.Changes) > 0 && w.one("removes expired", 2) == 0 {
+			e, p = removal, Projection{Kind: Hash, Names: slices.Collect(r.whole.ExpiredFields(w.now))}
 		}
 		if len(e.Changes) == 0 {
 			p.Head = true
@@ -110,6 +116,9 @@ func (w *twiceWorld) write(i int) {
 		next, delta, _, err = r.whole.Edit(m, e)
 		cutNext, cutDelta, _, cutErr = r.ready(p, w.now, &e, nil).Edit(m, e)
 		w.log = append(w.log, fmt.Sprintf("%d at %d: %+v", i, w.now, e))
+		if e.OnlyExpired {
+			w.checkRemoval(r.whole, next)
+		}
 	}
 	if err != nil || cutErr != nil {
 		w.fail("%v, %v", err, cutErr)
@@ -137,22 +146,39 @@ func (w *twiceWorld) check(r *twice) {
 	if r.cut.head.Digest() != r.whole.Digest() {
 		w.fail("the digests differ")
 	}
-	v, ok := r.whole.View(w.now)
-	h := r.cut.head
-	if h.IsLarge() {
-		same := h.dead == r.whole.dead && h.counters == r.whole.counters && h.bytes == r.whole.bytes
+	if h := r.cut.head; h.IsLarge() {
+		same := h.dead == r.whole.dead && h.counters == r.whole.counters && h.bytes == r.whole.bytes &&
+			h.FieldExpiries() == r.whole.FieldExpiries()
 		for k := Hash; k < knownKinds; k++ {
 			same = same && h.of(k).fields == r.whole.of(k).fields
 		}
-		if d, err := DecodeCell(h.Bytes()); !same || err != nil || d.Digest() != h.Digest() {
+		if d, err := DecodeCell(h.Bytes()); !same || err != nil || d.Digest() != h.Digest() || d.FieldExpiries() != h.FieldExpiries() {
 			w.fail("%v: the head counts\n%+v, and should\n%+v", err, h.Collection, r.whole.Collection)
 		}
 	}
-	if h.IsLarge() && h.VisibleCountUnknown(w.now) {
+	for _, later := range []int64{0, 5_000, 15_000} {
+		w.checkLength(r, w.now+later)
+	}
+}
+
+// checkLength checks that the head, the head with all fields loaded and the whole cell agree on the
+// length of the collection, and on whether it exists.
+func (w *twiceWorld) checkLength(r *twice, now int64) {
+	readHash(w.T, r.whole, now)
+	v, ok := r.whole.View(now)
+	h := r.cut.head
+	if !h.IsLarge() || h.VisibleCountUnknown(now) {
 		return
 	}
-	if u, exists := h.View(w.now); ok != exists || u.Len() != v.Len() || u.Kind != v.Kind {
-		w.fail("there are %d of kind %v, %v, not %d of kind %v, %v", u.Len(), u.Kind, exists, v.Len(), v.Kind, ok)
+	for _, c := range []*Cell{r.cut.counted(now), h.With(r.cut.some(r.whole.Fields))} {
+		if u, exists := c.View(now); ok != exists || u.Len() != v.Len() || u.Kind != v.Kind {
+			w.fail("at %d there are %d of kind %v, %v, not %d of kind %v, %v", now, u.Len(), u.Kind, exists, v.Len(), v.Kind, ok)
+		}
+	}
+	for _, c := range []*Cell{h, h.Stripped(), r.whole.Stripped()} {
+		if _, exists := c.View(now); ok != exists || c.End() > now != (r.whole.End() > now) {
+			w.fail("at %d it exists: %t, and ends at %d; want %t and %d", now, exists, c.End(), ok, r.whole.End())
+		}
 	}
 }
 

@@ -87,7 +87,7 @@ func (w *pagedWorld) write(i int) {
 			}
 			c := FieldChange{Name: name}
 			if w.one("sets", 3) > 0 {
-				c.Value = []byte("x")
+				c.Value, c.Expiry = []byte("x"), drawExpiry(w.T, w.now)
 			}
 			e.Changes, p.Names = append(e.Changes, c), append(p.Names, name)
 		}
@@ -161,6 +161,9 @@ func (w *pagedWorld) check(i int) {
 	}
 	if r.cut.head.Digest() != got.Digest() {
 		w.fail("the digests differ")
+	}
+	if its, want := r.cut.head.FieldExpiries(), got.FieldExpiries(); its != want {
+		w.fail("the head's expiries are %+v, not %+v", its, want)
 	}
 	if r.checked != r.cut.rows { // it was split again, and fields that were only pulled may be gone
 		r.forget()
