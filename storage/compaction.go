@@ -36,6 +36,7 @@ func (s *Store) runCompactions(ctx context.Context) {
 		case <-tick.C:
 		}
 		if s.space.err(false) == nil {
+			s.measureTables()
 			err := s.compactTombstones(ctx)
 			if err == nil && v != nil {
 				err = v.round(ctx, time.Now())
@@ -58,6 +59,32 @@ func (s *Store) runCompactions(ctx context.Context) {
 		}
 		failed = err != nil
 	}
+}
+
+// SetDataLimit tells the store how many bytes of live data it is meant to hold; 0: no limit. The
+// store refuses nothing for it, but compacts so that the directory keeps its budget (budget.go).
+func (s *Store) SetDataLimit(bytes int64) { s.budget.dataLimit.Store(bytes) }
+
+// Budget returns the limit on the live data, and the size of the tables. It does not ask Pebble.
+func (s *Store) Budget() Budget {
+	limit := s.budget.dataLimit.Load()
+	if limit == 0 {
+		return Budget{}
+	}
+	return Budget{DataLimit: limit, TableBytes: s.budget.tables.Load()}
+}
+
+// ExcessBytes returns by how much the directory exceeds twice the limit on the live data plus
+// its fixed part; 0 if it does not, or there is no limit.
+func (s *Store) ExcessBytes() int64 { return s.Budget().excess(s.space.memTable) }
+
+// measureTables updates the size of the tables in the budget.
+func (s *Store) measureTables() {
+	if s.budget.dataLimit.Load() == 0 || s.begin() != nil {
+		return
+	}
+	defer s.refs.release()
+	s.budget.tables.Store(s.db.Metrics().Total().TablesSize)
 }
 
 // compactAll compacts one piece after the other, from the given one on, until twice the needed

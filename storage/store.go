@@ -56,6 +56,7 @@ type Store struct {
 
 	tombstones pebbleTombstones
 	reads      readCounts
+	budget     budget
 	counts     garbageCounts        // for the vacuum
 	garbage    atomic.Int64         // bytes of rows that were replaced or deleted since a full disk was last compacted
 	written    atomic.Int64         // bytes of all batches

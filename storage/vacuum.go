@@ -30,6 +30,10 @@ const (
 // overwrites, queues and expiring caches is left to Pebble, whose own compactions reach it
 // anyway. An idle store has no such compactions, so there all garbage counts. A compaction
 // subtracts its garbage from the counts, so the work ends when the writes do.
+//
+// Pebble keeps up to a few hundred MiB of garbage in its upper levels, which is more than the
+// budget of a small cache. So while the budget is tight all garbage counts too, and the vacuum
+// does not wait.
 type vacuum struct {
 	s          *Store
 	period     time.Duration // between two rounds
@@ -60,16 +64,17 @@ func (v *vacuum) total() int64 { return sum(v.counts.replaced[:]) + sum(v.counts
 
 // round compacts the regions with enough garbage, for a limited time.
 func (v *vacuum) round(ctx context.Context, now time.Time) error {
-	if now.Before(v.next) {
+	tight := v.s.Budget().Tight()
+	if now.Before(v.next) && !tight {
 		return nil
 	}
 	v.next = now.Add(v.period)
 	v.save()
-	counts, budget, busy := v.counts.replaced[:], 4*v.period, v.busy(now)
+	counts, budget, busy := v.counts.replaced[:], 4*v.period, v.busy(now) && !tight
 	if busy {
 		counts, budget = v.counts.shrunk[:], v.period/busyRest
 	}
-	deleting, pinned, total := v.deleting(), v.pinned(), sum(counts)
+	deleting, pinned, total := v.deleting() && !tight, v.pinned(), sum(counts)
 	if deleting || pinned || total < v.minGarbage || abs(total-v.declined) < v.minGarbage/4 {
 		return nil
 	}
@@ -83,7 +88,8 @@ func (v *vacuum) round(ctx context.Context, now time.Time) error {
 			break
 		}
 		v.s.counts.subtract(&v.counts, in)
-		if time.Since(began) > budget || !busy && v.s.written.Load()-v.written > v.minGarbage || v.s.space.full.Load() != nil {
+		yields := time.Since(began) > budget || !busy && v.s.written.Load()-v.written > v.minGarbage
+		if v.s.measureTables(); yields && !tight || v.s.space.full.Load() != nil {
 			break
 		}
 	}

@@ -108,6 +108,38 @@ func TestVacuumLeavesOverwritesToPebbleWhileBusy(t *testing.T) {
 	r.wantTables(rigBytes * 11 / 10)
 }
 
+func TestVacuumKeepsTheBudgetWhileBusy(t *testing.T) {
+	t.Parallel()
+	r := newVacuumRig(t)
+	r.s.SetDataLimit(rigBytes)
+	r.write(1, rigValue, rigValue)
+	r.s.budget.tables.Store(rigBytes * 14 / 10)
+	if r.rounds(20, true) {
+		t.Error("a busy store was compacted although its budget has room")
+	}
+	r.s.budget.tables.Store(2 * rigBytes)
+	r.rounds(1, true)
+	r.wantTables(rigBytes * 11 / 10)
+	if b := r.s.Budget(); b.Tight() || r.s.ExcessBytes() != 0 {
+		t.Errorf("after the compaction: %+v, %d bytes too many", b, r.s.ExcessBytes())
+	}
+}
+
+// Tombstones that cannot be collected are no garbage: compacting them again and again would not help.
+func TestBudgetIsExceededByRowsThatAreNoGarbage(t *testing.T) {
+	t.Parallel()
+	r := newVacuumRig(t)
+	r.s.SetDataLimit(rigBytes / 8)
+	r.s.measureTables()
+	compactions := r.s.Metrics().Compactions
+	if r.rounds(20, true); r.s.Metrics().Compactions != compactions || r.s.ExcessBytes() == 0 {
+		t.Errorf("%d compactions, %d bytes too many", r.s.Metrics().Compactions-compactions, r.s.ExcessBytes())
+	}
+	if r.s.SetDataLimit(0); r.s.ExcessBytes() != 0 {
+		t.Errorf("%d bytes too many without a limit", r.s.ExcessBytes())
+	}
+}
+
 func TestVacuumRewritesNotMuchForLittle(t *testing.T) {
 	t.Parallel()
 	r := newVacuumRig(t)
