@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // TestHintLimit: beyond the bound, a batch of hints is refused as a whole, unless it must be
@@ -97,5 +98,41 @@ func TestDamagedHint(t *testing.T) {
 			t.Errorf("%+v", s)
 		}
 		g.close()
+	}
+}
+
+// With a limit on the live data, hints take a small share of it, and lose the values of keys that
+// are deleted meanwhile.
+func TestHintsKeepTheDiskBudget(t *testing.T) {
+	t.Parallel()
+	const valueBytes, dataLimit = 1000, 16_000
+	g := startRig(t, storage.Options{}, Options{})
+	defer g.close()
+	g.store.SetDataLimit(dataLimit)
+	f := newForeign(7, 0)
+	f.put(t, string(make([]byte, valueBytes)))
+	hintKey := func(owner string, key int) error {
+		return g.hint(owner, false, wire.KeyedCell{Key: keyOf(key), Cell: f.cell})
+	}
+	if err := errors.Join(hintKey("n2", 1), hintKey("n3", 1)); err != nil {
+		t.Fatal(err)
+	}
+	if err := hintKey("n2", 2); !errors.Is(err, hint.ErrFull) {
+		t.Fatalf("a hint beyond the share: %v", err)
+	}
+	deleted, _, _, err := f.cell.Put(f.mint(), version.Write{Tombstone: true})
+	if err == nil {
+		err = g.apply(wire.KeyedCell{Key: keyOf(1), Cell: deleted}, wire.KeyedCell{Key: keyOf(3), Cell: deleted})
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	for _, owner := range []string{"n2", "n3"} {
+		if kept := g.kept(t, owner, 0); len(kept) != 1 || kept[0].Cell.Digest() != deleted.Digest() {
+			t.Errorf("the hints for %s are %v, want only the tombstone", owner, kept)
+		}
+	}
+	if err := hintKey("n2", 2); err != nil {
+		t.Errorf("with room again: %v", err)
 	}
 }

@@ -109,6 +109,7 @@ func (l *lane) process(works []work) {
 			l.counts.applies.Add(uint64(w.ops))
 		}
 	}
+	g.trimHints()
 	l.counts.groups.Add(1)
 	l.commit(works)
 }

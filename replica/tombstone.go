@@ -7,7 +7,9 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -111,6 +113,46 @@ func (g *group) hasHint(k *wire.Key) (bool, error) {
 		}
 	}
 	return false, nil
+}
+
+// trimHints merges the group's tombstones into the hints that this node keeps of the same keys.
+// Otherwise an evicted value would stay in its hint, and reach the owner when that returns. Only
+// a node with a limit on its data pays for the lookups.
+func (g *group) trimHints() {
+	owners := g.r.hints.All()
+	if len(owners) == 0 || g.r.store.Budget().DataLimit == 0 {
+		return
+	}
+	for i := range len(g.pending) { // the loop adds hints
+		p := g.pending[i]
+		if p.owner != nil || !p.isKey() || p.cell == nil || p.cell.IsLarge() || p.cell.End() > g.now {
+			continue
+		}
+		for _, o := range owners {
+			if o.Has(p.slot) {
+				g.trimHint(o, p.key.Row, p.cell)
+			}
+		}
+	}
+}
+
+// trimHint merges the dead cell of a row into its hint for o, if there is one. A hint that cannot be
+// read is left to hinted handoff.
+func (g *group) trimHint(o *hint.Owner, row []byte, dead *version.Cell) {
+	slot, db, key, err := rowkey.ParseCell(row)
+	if err != nil {
+		return
+	}
+	p, err := g.load(g.r.cache.Key(o.AppendRow(nil, &wire.Key{Slot: slot, DB: db, Key: key})), slot)
+	if err != nil {
+		return
+	}
+	if p.owner = o; p.cell == nil {
+		return
+	}
+	if merged := version.Merge(p.cell, dead); merged != p.cell {
+		g.write(p, merged)
+	}
 }
 
 // Collect queues b, as Apply does.

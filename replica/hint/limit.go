@@ -18,6 +18,10 @@ import (
 // DefaultLimit is the default bound, in bytes, on the hints for one owner.
 const DefaultLimit = 256 << 20
 
+// budgetShare: with a limit on the live data, all hints together take at most this fraction (1/n)
+// of it. In a cache, most of what is written during a long outage is evicted before it ends.
+const budgetShare = 8
+
 // ErrFull means that the owner's hints have reached their limit. Nothing was stored, and the
 // owner is marked for a full compare ([Stats]).
 var ErrFull = errors.New("this node keeps as many hints for that owner as it may")
@@ -90,11 +94,24 @@ func (a *Accounts) Admit(owner string, ignoreHintLimit bool) (*Owner, error) {
 	switch {
 	case o == nil:
 		return nil, fmt.Errorf("%w: it keeps some for %d others", ErrFull, maxOwners)
-	case ignoreHintLimit || a.limit == 0 || o.bytes.Load() < a.limit:
+	case ignoreHintLimit || a.hasRoom(o):
 		return o, nil
 	}
 	a.setFull(o, true)
 	return nil, fmt.Errorf("%w: %d bytes", ErrFull, o.bytes.Load())
+}
+
+// hasRoom reports whether an owner's hints are below the limit and, if the live data is limited,
+// whether all hints are within their share of the disk budget.
+func (a *Accounts) hasRoom(o *Owner) bool {
+	if a.limit != 0 && o.bytes.Load() >= a.limit {
+		return false
+	}
+	dataLimit, all := a.store.Budget().DataLimit, int64(0)
+	for _, other := range a.All() {
+		all += other.bytes.Load()
+	}
+	return dataLimit == 0 || all < dataLimit/budgetShare
 }
 
 // ClearFull removes the mark of an owner that has been compared in full.
