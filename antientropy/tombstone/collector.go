@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -23,6 +24,8 @@ type Options struct {
 	Self  string
 	Clock *version.Clock // the one that the peers' frames carry
 	Pace  pace.Limiter   // nil: unlimited
+	// Budget returns the store's disk budget; nil: it has none.
+	Budget func() storage.Budget
 }
 
 // Peers reaches the other nodes. *peer.Peers implements it.
@@ -40,7 +43,7 @@ const (
 	// collectPoll is how often a Collector checks for work.
 	collectPoll = 500 * time.Millisecond
 	// BatchCells and batchBytes bound the candidates of one confirmation.
-	BatchCells = 256
+	BatchCells = 1024
 	batchBytes = 1 << 20
 	// barrierValidity is how long one barrier serves for second confirmations. It is far below
 	// SafetyDelay, so the barrier is always later than the first confirmation.
@@ -79,11 +82,14 @@ type Status struct {
 
 // NewCollector returns a Collector that does nothing before Run.
 func NewCollector(o Options, store *replica.Replica, peers Peers, views Views) *Collector {
-	o.Pace = cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{})
+	if o.Budget == nil {
+		o.Budget = func() storage.Budget { return storage.Budget{} }
+	}
+	o.Pace = budgetLimiter{cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{}), o.Budget}
 	o.Clock = cmp.Or(o.Clock, version.NewClock(nil))
 	return &Collector{
 		opts: o, store: store, peers: peers, views: views,
-		scanner: scanner{self: o.Self, store: store, limiter: o.Pace, clock: o.Clock},
+		scanner: scanner{self: o.Self, store: store, limiter: o.Pace, clock: o.Clock, budget: o.Budget},
 		waiting: newWaitlist(), blockedSince: map[string]time.Time{},
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -39,6 +40,7 @@ type scanner struct {
 	store   *replica.Replica
 	limiter pace.Limiter
 	clock   *version.Clock
+	budget  func() storage.Budget
 
 	slots [ring.Slots]scanTimes
 	at    uint16 // the scan resumes in this slot, behind the row after
@@ -87,12 +89,12 @@ func (l *scanTimes) scanBy(then time.Duration) {
 }
 
 // due reports whether a slot may have new dead cells.
-func (l *scanTimes) due(s merkle.SlotState, now time.Duration) bool {
-	if s.Collectable == 0 {
+func (l *scanTimes) due(s merkle.SlotState, now time.Duration, when scanSchedule) bool {
+	if s.Collectable == 0 || l.last != 0 && now-l.last < when.rest {
 		return false
 	}
 	changed := l.last == 0 || s.Changed >= l.last
-	quiet := s.Changed == 0 || now-s.Changed >= scanQuiet || now-l.last >= scanPatience
+	quiet := s.Changed == 0 || now-s.Changed >= scanQuiet || now-l.last >= when.patience
 	return changed && quiet || l.next != 0 && now >= l.next
 }
 
@@ -109,7 +111,7 @@ func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16
 	var found []candidate
 	bytes, read := 0, 0
 	full := func() bool { return len(found) >= BatchCells || bytes >= batchBytes || read >= scanBudget }
-	now := f.store.Uptime()
+	now, when := f.store.Uptime(), scheduleFor(f.budget())
 	for left := ring.Slots; left > 0; left-- {
 		if left >= merkle.BlockSlots && f.skipBlock() {
 			left -= merkle.BlockSlots - 1
@@ -117,7 +119,7 @@ func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16
 		}
 		slot := f.at
 		l, goesOn := &f.slots[slot], len(f.after) > 0
-		if !goesOn && (!l.due(f.store.Slot(slot), now) || waiting[slot] > 0) || !collectsSlot(r, slot, f.self) {
+		if !goesOn && (!l.due(f.store.Slot(slot), now, when) || waiting[slot] > 0) || !collectsSlot(r, slot, f.self) {
 			f.nextSlot()
 			continue
 		}

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -29,7 +30,30 @@ func TestSlotsAreScannedWhenCellsMayHaveDied(t *testing.T) {
 		"not changed since the start":    {scanTimes{last: 5 * s}, merkle.SlotState{Collectable: 1}, 9 * s, false},
 		"gone since something was to be": {scanTimes{last: 5 * s, next: 6 * s}, merkle.SlotState{}, 9 * s, false},
 	} {
-		if got := c.l.due(c.slot, c.now); got != c.want {
+		if got := c.l.due(c.slot, c.now, scheduleFor(storage.Budget{})); got != c.want {
+			t.Errorf("%s: due %v", name, got)
+		}
+	}
+}
+
+// A large cache, in which all slots always change, is not read again and again, unless it needs the space.
+func TestScansFollowTheBudget(t *testing.T) {
+	t.Parallel()
+	const s, limit = time.Second, 100 * sweepRate
+	for name, c := range map[string]struct {
+		tables int64
+		after  time.Duration
+		want   bool
+	}{
+		"before the rest is over":         {limit, 99 * s, false},
+		"after the rest":                  {limit, 100 * s, true},
+		"far below the limit":             {sweepRate, scanPatience, true},
+		"tight":                           {2 * limit, SafetyDelay, true},
+		"tight, but scanned a moment ago": {2 * limit, s, false},
+	} {
+		last, now := scanTimes{last: s}, s+c.after
+		when := scheduleFor(storage.Budget{DataLimit: limit, TableBytes: c.tables})
+		if got := last.due(merkle.SlotState{Collectable: 1, Changed: now}, now, when); got != c.want {
 			t.Errorf("%s: due %v", name, got)
 		}
 	}

@@ -110,9 +110,10 @@ type batch struct {
 	since moment
 }
 
-// Limits of the waitlist. A later scan finds the candidates that do not fit.
+// Limits of the waitlist. A later scan finds the candidates that do not fit. As each waits for
+// SafetyDelay, they also limit the rate of collection, which must exceed that of eviction.
 const (
-	maxWaitingCells = 1 << 16
+	maxWaitingCells = 1 << 19
 	maxWaitingBytes = 16 << 20
 )
 

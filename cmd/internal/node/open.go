@@ -162,7 +162,7 @@ func (n *Node) openLayers() (err error) {
 	}, n.replica, &n.mesh.Peers, views{n.mesh.Gossip})
 	n.workers = background.New(background.Options{
 		Config: n.cfg, Replica: n.replica, Coordinator: n.coordinator, Mesh: &n.mesh, Clock: n.clock, Logger: n.log,
-		Clients: func() int { return int(n.resp.Stats().Clients) },
+		Budget: n.store.Budget, Clients: func() int { return int(n.resp.Stats().Clients) },
 	})
 	n.exporter = n.newExporter()
 	return nil

@@ -26,7 +26,8 @@ type Options struct {
 	Coordinator *coordinator.Coordinator
 	Mesh        *mesh.Mesh
 	Clock       *version.Clock
-	Clients     func() int // how many clients are connected
+	Budget      func() storage.Budget // the store's
+	Clients     func() int            // how many clients are connected
 	Logger      *slog.Logger
 }
 
@@ -72,7 +73,7 @@ func New(o Options) *Workers {
 		Self: self, Pace: b.Pacer, MaxRequestTime: settle, SyncReceivers: probe,
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Collector = tombstone.NewCollector(tombstone.Options{
-		Self: self, Clock: o.Clock, Pace: b.Pacer,
+		Self: self, Clock: o.Clock, Pace: b.Pacer, Budget: o.Budget,
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Decommission = antientropy.NewDecommission(antientropy.DecommissionOptions{
 		Self: self, Clock: o.Clock, Logger: o.Logger.With("part", "members"), Clients: o.Clients,
