@@ -114,7 +114,10 @@ func (a *CrossSlot) Writes() (commands []Request) {
 		if a.call.Env.wantedEvents() != 0 {
 			event = a.call.eventName(slices.Index(a.index, int32(l.key)))
 		}
-		missed := i == 0 && tx.resolved && !tx.found
+		var flags byte
+		if i == 0 && tx.resolved && !tx.found {
+			flags = changeIfMissing
+		}
 		if l.change.Kind == replica.Delete && !a.copies[l.key].complete { // an outline lacks the full causal context
 			commands = append(commands, Request{to.DB, [][]byte{[]byte("del"), to.Key}})
 			continue
@@ -123,11 +126,14 @@ func (a *CrossSlot) Writes() (commands []Request) {
 		switch l.change.Kind {
 		case replica.Edit: // always replaces the key: SMOVE and LMOVE do not run cross-slot
 			kind, expiry, content = l.change.Edit.Kind, l.change.Edit.Expiry, elementsOf(l.change.Edit)
+			if setsFieldExpiry(l.change.Edit) {
+				flags, content = flags|changeWithExpiries, expiringFieldsOf(l.change.Edit)
+			}
 		case replica.Delete:
 			seen := tx.cell.Context()
 			kind, content = noKind, contextArgs([]byte(Token(&seen, to)), tx.cell)
 		}
-		commands = append(commands, Request{to.DB, append(changeArgs(to.Key, kind, missed, event, expiry), content...)})
+		commands = append(commands, Request{to.DB, append(changeArgs(to.Key, kind, flags, event, expiry), content...)})
 	}
 	return commands
 }
@@ -135,15 +141,17 @@ func (a *CrossSlot) Writes() (commands []Request) {
 // noKind is the kind with which [Change] deletes a key.
 const noKind version.Kind = 0xff
 
+// The flags of a [Change].
+const (
+	changeIfMissing    byte = 1 << iota // it answers null if the key exists
+	changeWithExpiries                  // each field's value is followed by its expiry (VersionFieldExpiry)
+)
+
 // changeArgs returns the first arguments of a [Change], which replaces a key by a value of a
 // kind. The content follows them: a string, a collection's elements, or the causal context of a
-// deletion. With nx, Change answers null if the key exists. event is the keyspace event to
-// publish.
-func changeArgs(key []byte, kind version.Kind, nx bool, event string, expiry int64) [][]byte {
-	how := append([]byte{byte(kind), 0}, event...)
-	if nx {
-		how[1] = 1
-	}
+// deletion. event is the keyspace event to publish.
+func changeArgs(key []byte, kind version.Kind, flags byte, event string, expiry int64) [][]byte {
+	how := append([]byte{byte(kind), flags}, event...)
 	return [][]byte{[]byte(Change), key, how, strconv.AppendInt(nil, expiry, 10)}
 }
 
@@ -157,6 +165,21 @@ func elementsOf(e *version.Edit) (args [][]byte) {
 	return args
 }
 
+func expiringFieldsOf(e *version.Edit) (args [][]byte) {
+	for _, c := range e.Changes {
+		args = append(args, c.Name, c.Value, strconv.AppendInt(nil, c.Expiry, 10))
+	}
+	return args
+}
+
+// argsPerField returns how many arguments of a [Change] make one field.
+func argsPerField(c *Call) int {
+	if c.Args[2][1]&changeWithExpiries != 0 {
+		return 3
+	}
+	return 2
+}
+
 func parseChange(c *Call) (err error) {
 	if len(c.Args[2]) < 2 {
 		return ErrSyntax
@@ -164,7 +187,7 @@ func parseChange(c *Call) (err error) {
 	switch k, n := version.Kind(c.Args[2][0]), len(c.Args)-4; {
 	case k == noKind && n > 0:
 		return c.parseContextAt(4)
-	case k == noKind, k == version.String && n != 1, k != version.String && k != version.List && n%2 != 0:
+	case k == noKind, k == version.String && n != 1, k != version.String && k != version.List && n%argsPerField(c) != 0:
 		return ErrSyntax
 	}
 	c.Expiry, err = ParseInt(c.Args[3])
@@ -177,7 +200,7 @@ func change(tx *Tx, c *Call) Reply {
 	switch {
 	case kind == noKind:
 		return tx.deleteSeen(c.Context, content[1:])
-	case c.Args[2][1] == 1 && tx.Exists():
+	case c.Args[2][1]&changeIfMissing != 0 && tx.Exists():
 		return Reply{}
 	case kind == version.String:
 		tx.Put(content[0], c.Expiry)
@@ -185,8 +208,15 @@ func change(tx *Tx, c *Call) Reply {
 	case kind == version.List:
 		e.Push, content = &version.Push{Values: content}, nil
 	}
-	for ; len(content) > 0; content = content[2:] {
-		e.Changes = append(e.Changes, version.FieldChange{Name: content[0], Value: content[1]})
+	for field := range slices.Chunk(content, argsPerField(c)) {
+		f := version.FieldChange{Name: field[0], Value: field[1]}
+		if len(field) > 2 {
+			var ok bool
+			if f.Expiry, ok = version.ParseInteger(field[2]); !ok {
+				return tx.Fail(ErrSyntax)
+			}
+		}
+		e.Changes = append(e.Changes, f)
 	}
 	tx.Edit(e)
 	return OK()

@@ -62,12 +62,15 @@ func newNameIndex(names [][]byte) map[string]int {
 // ElementBytes estimates the storage overhead of an element, beyond its name and value.
 const ElementBytes = 16
 
-// CheckLimits checks an edit that adds grows bytes to a collection. It fails if a name is too
-// long for an older member, if several new elements together exceed the limit on a value, or if
+// CheckLimits checks an edit that adds grows bytes to a collection. It fails if an older member
+// could not store it, if several new elements together exceed the limit on a value, or if
 // the collection would exceed its limit. An edit that does not grow the collection is allowed
 // even if the collection is already too large.
 func (tx *Tx) CheckLimits(e *version.Edit, grows int) error {
 	if err := tx.env.checkNames(e); err != nil {
+		return err
+	}
+	if err := tx.env.checkFieldExpiries(e); err != nil {
 		return err
 	}
 	if limit := tx.env.MaxValue(); grows > limit && addsSeveral(e) {
@@ -144,6 +147,20 @@ const (
 	PartBytes = 64 // the overhead of a reply's part, beyond its bytes
 	MaxParts  = proto.MaxBulk / PartBytes
 )
+
+// ErrLongReply refuses a reply that exceeds these limits.
+var ErrLongReply = Fault(fmt.Sprintf("ERR the reply would be longer than the limit of %d bytes: ask for fewer elements at a time", proto.MaxBulk))
+
+// BoundedReply returns r, or fails the command if r exceeds the limit on replies.
+func (tx *Tx) BoundedReply(r Reply) Reply {
+	size := 0
+	for i := range r.list {
+		if size += PartBytes + len(r.list[i].b); size > proto.MaxBulk {
+			return tx.Fail(ErrLongReply)
+		}
+	}
+	return r
+}
 
 // Removals returns the changes that remove the named fields.
 func Removals(names [][]byte) []version.FieldChange {

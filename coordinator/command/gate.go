@@ -43,6 +43,10 @@ func (env *Env) CheckUpgraded(v peer.Version, what string) error {
 	if env.Upgraded(v) {
 		return nil
 	}
+	return errNotUpgraded(what)
+}
+
+func errNotUpgraded(what string) Fault {
 	return Fault("ERR " + what + " is refused until all nodes of the cluster run this release: upgrade the others first")
 }
 
@@ -56,6 +60,27 @@ func (env *Env) checkNames(e *version.Edit) error {
 		}
 	}
 	return nil
+}
+
+// VersionFieldExpiry is the peer protocol version that introduced fields that expire, and the
+// commands for them.
+const VersionFieldExpiry peer.Version = 4
+
+// checkFieldExpiries refuses an expiry of a field while any member could not store it.
+func (env *Env) checkFieldExpiries(e *version.Edit) error {
+	if setsFieldExpiry(e) && !env.MayStore(VersionFieldExpiry) {
+		return errNotUpgraded("a field that expires")
+	}
+	return nil
+}
+
+func setsFieldExpiry(e *version.Edit) bool {
+	for i := range e.Changes {
+		if e.Changes[i].Expiry != 0 {
+			return true
+		}
+	}
+	return false
 }
 
 // versionShortCursors is the version from which nodes understand short cursors.

@@ -1,11 +1,6 @@
 package collectioncmd
 
-import (
-	"fmt"
-
-	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/resp/proto"
-)
+import "github.com/dynaring/dynaring/coordinator/command"
 
 func elementCount(tx *command.Tx, c *command.Call) command.Reply {
 	return command.Int(int64(tx.Collection(c.Kind).Len()))
@@ -30,17 +25,6 @@ func nameReplies(tx *command.Tx, c *command.Call) []command.Reply {
 	return list
 }
 
-// boundedReply returns r, or fails the command if r exceeds the limit on replies.
-func boundedReply(tx *command.Tx, r command.Reply) command.Reply {
-	size := 0
-	for i := range r.List() {
-		if size += command.PartBytes + len(r.List()[i].Bytes()); size > proto.MaxBulk {
-			return tx.Fail(errLongReply)
-		}
-	}
-	return r
-}
-
 // The functions below are values of NeedsNames: they pick element names from the arguments.
 
 func oneName(args [][]byte) [][]byte { return args[2:3] }
@@ -58,5 +42,3 @@ func everySecondName(args [][]byte) (names [][]byte) {
 	}
 	return names
 }
-
-var errLongReply = command.Fault(fmt.Sprintf("ERR the reply would be longer than the limit of %d bytes: ask for fewer elements at a time", proto.MaxBulk))

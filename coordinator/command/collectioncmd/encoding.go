@@ -12,7 +12,7 @@ const (
 // EncodingWindow is how many elements [Encoding] needs: beyond that, the number alone decides.
 const EncodingWindow = max(maxIntset, maxPacked) + 1
 
-// Encoding returns the encoding that Redis 7.0 would use for a collection.
+// Encoding returns the encoding that Redis would use for a collection.
 func Encoding(v version.View) string {
 	switch v.Kind {
 	case version.List:
@@ -42,6 +42,9 @@ func Encoding(v version.View) string {
 			return large
 		}
 	}
+	if v.HasFieldExpiries() {
+		return "listpackex"
+	}
 	return "listpack"
 }
 
@@ -49,5 +52,5 @@ func Encoding(v version.View) string {
 // step.
 func isPacked(v version.View) bool {
 	encoding := Encoding(v)
-	return encoding == "listpack" || encoding == "intset"
+	return encoding == "listpack" || encoding == "listpackex" || encoding == "intset"
 }

@@ -213,7 +213,7 @@ func hMGet(tx *command.Tx, c *command.Call) command.Reply {
 	for _, name := range c.Args[2:] {
 		list = append(list, command.BulkOrNull(v.Get(name)))
 	}
-	return boundedReply(tx, command.Array(list...))
+	return tx.BoundedReply(command.Array(list...))
 }
 
 func hStrLen(tx *command.Tx, c *command.Call) command.Reply {
@@ -289,9 +289,10 @@ func parseHIncrByFloat(c *command.Call) error {
 }
 
 func hIncrByFloat(tx *command.Tx, c *command.Call) command.Reply {
-	current := new(big.Float)
-	var err error
-	if old, known := tx.Collection(version.Hash).Get(c.Args[2]); known {
+	name, current := c.Args[2], new(big.Float)
+	old, known := tx.Collection(version.Hash).Get(name)
+	if known {
+		var err error
 		if current, err = command.ParseFloat(old); err != nil {
 			return tx.Fail(errHashFloat)
 		}
@@ -301,6 +302,14 @@ func hIncrByFloat(tx *command.Tx, c *command.Call) command.Reply {
 	if err != nil {
 		return tx.Fail(err)
 	}
-	tx.SetElements(version.Hash, c.Args[2:3], [][]byte{sum})
+	grows := len(sum) - len(old)
+	if !known {
+		grows += len(name) + command.ElementBytes
+	}
+	e := version.Edit{Kind: version.Hash, Changes: []version.FieldChange{{Name: name, Value: sum, KeepExpiry: true}}}
+	if err := tx.CheckLimits(&e, grows); err != nil {
+		return tx.Fail(err)
+	}
+	tx.Edit(e)
 	return command.Bulk(sum)
 }

@@ -38,7 +38,7 @@ func drawnSequence(c *command.Call, n int64, draw sampler) command.Sequence {
 // first, unless the average element size puts it far below the limit.
 func drawnWithRepeats(c *command.Call, average int, draw sampler) (command.Sequence, error) {
 	if c.Amount < -command.MaxParts {
-		return command.Sequence{}, errLongReply
+		return command.Sequence{}, command.ErrLongReply
 	}
 	s := drawnSequence(c, -c.Amount, draw)
 	if s.Len*(command.PartBytes+average) <= proto.MaxBulk/2 {
@@ -47,7 +47,7 @@ func drawnWithRepeats(c *command.Call, average int, draw sampler) (command.Seque
 	size := 0
 	for part := range s.Parts {
 		if size += command.PartBytes + len(part.Bytes()); size > proto.MaxBulk {
-			return command.Sequence{}, errLongReply
+			return command.Sequence{}, command.ErrLongReply
 		}
 	}
 	return s, nil

@@ -86,7 +86,7 @@ func hMGetChunks(f command.Snapshot, c *command.Call) (command.Sequence, error) 
 			}
 		}
 		if size += command.PartBytes + n; size > proto.MaxBulk {
-			return command.Sequence{}, errLongReply
+			return command.Sequence{}, command.ErrLongReply
 		}
 	}
 	return command.ArraySeq(len(names), func(yield func(command.Reply) bool) {

@@ -151,7 +151,7 @@ func sortKey(s *command.MultiKey, c *command.Call) (command.Reply, error) {
 	case o.storeAt > 0:
 		return storeList(s, list)
 	}
-	return boundedReply(s.Key(0), command.Array(list...)), nil
+	return s.Key(0).BoundedReply(command.Array(list...)), nil
 }
 
 // sortableElements returns the elements of a list, set or sorted set, in the collection's

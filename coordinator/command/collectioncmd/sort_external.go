@@ -235,7 +235,7 @@ func (s *externalSort) emitPending() error {
 
 func (s *externalSort) emit(part command.Reply) error {
 	if s.outSize += command.PartBytes + len(part.Bytes()); s.outSize > proto.MaxBulk {
-		return errLongReply
+		return command.ErrLongReply
 	}
 	return s.out.Add(part)
 }

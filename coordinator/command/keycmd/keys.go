@@ -205,12 +205,17 @@ func copyValue(tx *command.Tx, from *command.Tx, expiry int64) {
 	if k == version.List {
 		e.Push = &version.Push{}
 	}
-	for name, value := range from.View().All() {
+	v := from.View()
+	for name, value := range v.All() {
 		if k == version.List {
 			e.Push.Values = append(e.Push.Values, value)
-		} else {
-			e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: value})
+			continue
 		}
+		change := version.FieldChange{Name: name, Value: value}
+		if v.HasFieldExpiries() {
+			change.Expiry, _ = v.FieldExpiry(name)
+		}
+		e.Changes = append(e.Changes, change)
 	}
 	tx.Edit(e)
 }
