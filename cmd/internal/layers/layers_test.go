@@ -88,8 +88,8 @@ var lines = [][]string{
 	{"coordinator/command/catalog", "coordinator/forward", "coordinator/keyspace", "coordinator/snapshot"},
 	{"coordinator/blocking", "coordinator/command/keycmd", "coordinator/quorum"},
 	{
-		"coordinator/command/collectioncmd", "coordinator/command/streamcmd", "coordinator/command/stringcmd",
-		"coordinator/route",
+		"coordinator/command/collectioncmd", "coordinator/command/fieldcmd", "coordinator/command/streamcmd",
+		"coordinator/command/stringcmd", "coordinator/route",
 	},
 	{"coordinator/command"},
 	{"coordinator/command/rdb/aof"},

@@ -113,7 +113,7 @@ const referenceIntro = `# Commands
 dynaring has the commands of Redis %s, except [these](#missing). Of later Redis and Valkey it has the commands
 marked ‡, and the options SET IFEQ (and relatives), BITOP DIFF (likewise), ZRANK WITHSCORE, HSCAN NOVALUES, CLIENT KILL
 MAXAGE, XREAD +, XREADGROUP CLAIM, and KEEPREF, DELREF and ACKED.
-It has no field expiry, JSON, search, vectors or time series.
+It has no JSON, search, vectors or time series.
 
 A test compares replies and errors with a redis-server's byte for byte, in RESP2 and RESP3. They are the same, except
 that fields of a hash and members of a set come in another order, and for the differences in the tables and

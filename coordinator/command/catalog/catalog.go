@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/collectioncmd"
+	"github.com/dynaring/dynaring/coordinator/command/fieldcmd"
 	"github.com/dynaring/dynaring/coordinator/command/keycmd"
 	"github.com/dynaring/dynaring/coordinator/command/streamcmd"
 	"github.com/dynaring/dynaring/coordinator/command/stringcmd"
@@ -12,5 +13,7 @@ import (
 
 // NewTable returns the table of all commands on keys.
 func NewTable() (*command.Table, error) {
-	return command.NewTable(slices.Concat(stringcmd.Commands(), keycmd.Commands(), collectioncmd.Commands(), streamcmd.Commands()))
+	return command.NewTable(slices.Concat(
+		stringcmd.Commands(), keycmd.Commands(), collectioncmd.Commands(), fieldcmd.Commands(), streamcmd.Commands(),
+	))
 }

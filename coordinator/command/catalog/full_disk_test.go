@@ -20,7 +20,8 @@ func TestFullDiskAllows(t *testing.T) {
 			allowed = append(allowed, c.Name)
 		}
 	}
-	const want = "blmpop blpop brpop bzmpop bzpopmax bzpopmin ddel del delex delifeq expire expireat getdel getex hdel lmpop lpop lrem ltrim persist " +
+	const want = "blmpop blpop brpop bzmpop bzpopmax bzpopmin ddel del delex delifeq expire expireat getdel getex hdel hexpire hexpireat hgetdel hgetex " +
+		"hpersist hpexpire hpexpireat lmpop lpop lrem ltrim persist " +
 		"pexpire pexpireat rpop spop srem unlink xack xackdel xautoclaim xclaim xdel xdelex xgroup|delconsumer xgroup|destroy xgroup|setid xreadgroup xtrim zmpop zpopmax zpopmin zrem zremrangebylex zremrangebyrank zremrangebyscore"
 	listed := strings.Fields(want)
 	for _, name := range allowed {

@@ -1,0 +1,8 @@
+// Package fieldcmd has the hash commands that name their fields after the keyword FIELDS: HEXPIRE
+// and its family, which set and read the expiry of single fields, and HGETEX, HSETEX and HGETDEL.
+// The other hash commands are in package collectioncmd.
+//
+// A field's expiry is part of its version, so a change of the expiry is a write of the field. A
+// handler never removes expired fields, and never publishes their expiry: it does not see them.
+// It accesses its key only through a [command.Tx], and never blocks.
+package fieldcmd
