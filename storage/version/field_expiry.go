@@ -153,7 +153,7 @@ func (k kindCount) end() int64 {
 }
 
 // hasExpired reports whether some of the fields may have expired at the Unix time now, in ms.
-func (k kindCount) hasExpired(now int64) bool { return k.expiring != nil && now >= k.expiring.Earliest }
+func (x *expiryCount) hasExpired(now int64) bool { return x != nil && now >= x.Earliest }
 
 // FieldExpiries returns how many fields of the hash have an expiry, and when these are.
 func (c *Cell) FieldExpiries() FieldExpiries {
@@ -221,7 +221,7 @@ func (c *Cell) WithExpiredCount(n int) *Cell {
 
 // unexpired returns how many fields of a hash's stored generation have not expired. k is their
 // count.
-func (v View) unexpired(k kindCount) int {
+func (v *View) unexpired(k *kindCount) int {
 	x, n := k.expiring, int(k.visible)
 	switch {
 	case v.now >= x.Latest:
@@ -274,7 +274,7 @@ func (c *Collection) lastFieldEnd(begin Timestamp) (end int64) {
 // the Unix time now, in ms.
 func (c *Cell) ExpiredFields(now int64) iter.Seq[[]byte] {
 	return func(yield func(name []byte) bool) {
-		if !c.IsCollection() || !c.of(Hash).hasExpired(now) {
+		if !c.expiryCount().hasExpired(now) {
 			return
 		}
 		fields := c.Fields

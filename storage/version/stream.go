@@ -105,7 +105,7 @@ func (v View) before(name []byte) int {
 }
 
 // NumEntries returns how many entries a stream has.
-func (v View) NumEntries() int { return v.n - v.metadata }
+func (v View) NumEntries() int { return v.n - int(v.metadata) }
 
 // ContiguousDots returns the dots that the collection has observed, for each actor only up to the first
 // that is missing.

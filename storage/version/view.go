@@ -11,11 +11,11 @@ import (
 // value. It is valid only for the time that it was made for.
 type View struct {
 	Kind       Kind
+	metadata   int32 // of the n fields, those of a stream that are not entries
 	generation Generation
 	now        int64   // Unix ms
 	fields     []Field // of the kind
 	n          int
-	metadata   int // of the n fields, those of a stream that are not entries
 	cell       *Cell
 	source     Source // if not nil, fields are read from it
 
@@ -41,34 +41,30 @@ func (c *Cell) View(now int64) (v View, ok bool) {
 	if v.fields = ofKind(v.fields, v.Kind); v.intervals != nil && c.HasExpiredFields() {
 		v.fields = slices.DeleteFunc(slices.Clone(v.fields), func(f Field) bool { return !c.isVisible(&f) })
 	}
-	if !c.hasExpiry() {
-		v.count(&k)
-		return v, v.n > 0
+	isCounted := true // k counts the fields of the current generation
+	if c.hasExpiry() {
+		if v.generation, _ = GenerationOf(c.expiry(), now); k.latest < v.generation.Begin {
+			return v, false
+		}
+		begin, agreed := c.begin()
+		isCounted = agreed && begin == v.generation.Begin
 	}
-	if v.generation, _ = GenerationOf(c.expiry(), now); k.latest < v.generation.Begin {
-		return v, false
-	}
-	switch begin, agreed := c.begin(); {
-	case agreed && begin == v.generation.Begin:
-		v.count(&k)
+	switch {
+	case isCounted && k.expiring.hasExpired(now):
+		v.n = v.unexpired(&k)
+	case isCounted:
+		v.n, v.metadata = int(k.visible), k.metadata
 	case c.RowSet > 0:
 		v.n = int(k.fields) // or fewer: see VisibleCountUnknown
 	default:
 		for i := range v.fields {
 			if f := &v.fields[i]; f.isVisible(v.visibility()) {
 				v.n++
-				v.metadata += int(f.isStreamMetadata())
+				v.metadata += f.isStreamMetadata()
 			}
 		}
 	}
 	return v, v.n > 0
-}
-
-// count sets the view's length from the count of the stored generation.
-func (v *View) count(k *kindCount) {
-	if v.n, v.metadata = int(k.visible), int(k.metadata); k.hasExpired(v.now) {
-		v.n = v.unexpired(*k)
-	}
 }
 
 func (v *View) visibility() visibility { return visibility{v.generation.Begin, v.now} }
@@ -130,7 +126,7 @@ func (v View) Get(name []byte) (value []byte, ok bool) {
 const maxStackName = 128
 
 // field returns a field, visible or not, or nil.
-func (v View) field(name []byte) *Field {
+func (v *View) field(name []byte) *Field {
 	var buf [maxStackName]byte
 	f := namedField(append(append(buf[:0], byte(v.Kind)), name...))
 	at, found := search(v.fields, &f)
