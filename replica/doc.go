@@ -45,6 +45,7 @@
 //	merkle                     the Merkle tree for anti-entropy, and the key counts
 //	cache, filter              the cell cache and the Bloom filters
 //	bigkeys                    the list of the largest keys
+//	expiring                   the index of the hashes whose fields expire
 //	hint, recent, changefeed   accounts of hints, the log of recent deltas, the change feed
 //	damage, disktime, panics   corrupt rows, disk latency, containment of panics
 //

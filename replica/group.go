@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/collection"
+	"github.com/dynaring/dynaring/replica/expiring"
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/recent"
@@ -242,6 +243,9 @@ func (g *group) store(sync bool) (storage.Commit, error) {
 				g.r.filters.Add(p.slot, p.key.Hash)
 			}
 			g.tree.Update(p.key.Row, p.slot, p.stored, p.cell)
+			if p.stored.IsCollection() || p.cell.IsCollection() {
+				expiring.UpdateRow(b, p.key.Row, p.stored, p.cell)
+			}
 		}
 	}
 	g.tree.Write(b)
@@ -292,6 +296,9 @@ func (g *group) publish(stored bool) {
 		}
 		if p.dirty && stored {
 			g.r.bigKeys.Note(p.slot, p.key.Row, p.cell, g.now)
+			if p.owner == nil && p.cell.IsCollection() {
+				g.r.expiring.Note(p.key.Row, p.cell)
+			}
 		}
 	}
 }

@@ -121,7 +121,7 @@ func (p *pending) feedChange(own bool) (c wire.Change, ok bool) {
 	if !p.isKey() || p.cell == nil {
 		return c, false
 	}
-	c = wire.Change{By: p.clientID, End: p.cell.End(), From: p.stored.Digest(), To: p.cell.Digest()}
+	c = wire.Change{By: p.clientID, End: p.cell.KeyEnd(), From: p.stored.Digest(), To: p.cell.Digest()}
 	switch {
 	case p.owner != nil:
 		c.Source = wire.Hint

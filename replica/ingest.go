@@ -48,6 +48,9 @@ type incomingRow struct {
 	merkle.Item
 	key  cache.Key
 	slot uint16
+	// fieldsExpire marks a hash that needs a row in the index of package expiring. It is merged,
+	// because only a lane writes that row.
+	fieldsExpire bool
 }
 
 // ingestJob is a table on its way into the store.
@@ -69,6 +72,12 @@ func (r *Replica) Ingest(p *wire.Rows, read time.Time) error {
 		return err
 	}
 	var merge []incomingRow
+	rows = slices.DeleteFunc(rows, func(in incomingRow) bool {
+		if in.fieldsExpire {
+			merge = append(merge, in)
+		}
+		return in.fieldsExpire
+	})
 	for built := 0; len(rows) > 0; built++ {
 		var known []incomingRow
 		if rows, known, err = r.ingester.splitByPresence(rows); err != nil {
@@ -111,6 +120,7 @@ func (ig *ingester) decodeRows(p *wire.Rows) ([]incomingRow, error) {
 			return nil, fmt.Errorf("%w: a row that was handed over: %w", wire.ErrMalformed, err)
 		}
 		out[i] = incomingRow{SealedRow: s, Item: merkle.ItemOf(s.Row, cell), key: ig.r.cache.Key(s.Row), slot: slot}
+		out[i].fieldsExpire = cell.FieldExpiries().Fields > 0
 	}
 	return out, nil
 }

@@ -169,6 +169,10 @@ func (g *group) writeCollection(key cache.Key, slot uint16, was, next *version.C
 		next, err = l.FillEnds(version.EndCacheRefill)
 		g.r.damage.Note(err)
 		next = p.changes.ApplyMoves(p.cell, next, l.Rows)
+		if next.HasLooseExpiryBounds() {
+			next, err = g.loaderFor(p, next).TightenExpiryBounds()
+			g.r.damage.Note(err)
+		}
 	}
 	g.write(p, next)
 	return nil

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/damage"
+	"github.com/dynaring/dynaring/replica/expiring"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
@@ -114,6 +115,8 @@ func (l *lane) repairRows(ctx context.Context, slot uint16, cells map[string]*ve
 			r.cache.EvictPrefix(from[:len(row)])
 		}
 		b.SetCell(row, good.Cell.Bytes(), good.HighWater)
+		expiring.UpdateRow(b, row, nil, good.Cell) // the next scrub deletes the damaged cell's row
+		defer r.expiring.Note(row, good.Cell)
 		f.Add(row, good.Cell)
 		s.RowsRepaired++
 	}
@@ -220,7 +223,7 @@ type ScrubResult struct {
 }
 
 // Scrub reads the rows of a slot while it is in use, and checks them against their checksums
-// and the Merkle leaves. It corrects wrong leaves and sorted set orders, and rewrites damaged
+// and the Merkle leaves. It corrects wrong leaves and secondary indexes, and rewrites damaged
 // rows whose cells are cached. Other damaged rows are left for [Replica.Repair]. Until then
 // they are in no leaf, so the slot's hashes differ from those of every replica that holds their
 // cells.
@@ -228,7 +231,7 @@ func (r *Replica) Scrub(ctx context.Context, slot uint16) (ScrubResult, error) {
 	slot %= storage.Slots
 	kept, f, misordered, err := r.checkSlot(ctx, slot)
 	if err == nil {
-		err = r.rebuildOrders(slot, misordered)
+		err = errors.Join(r.rebuildOrders(slot, misordered), r.scrubExpiring(ctx, slot))
 	}
 	if err != nil {
 		return ScrubResult{}, fmt.Errorf("scrubbing slot %d: %w", slot, err)
@@ -252,7 +255,7 @@ func (r *Replica) Scrub(ctx context.Context, slot uint16) (ScrubResult, error) {
 
 // checkSlot returns a slot's summary from the Merkle tree, and the summary computed from its
 // rows. Both are of the same moment, because the snapshot is taken on the slot's lane.
-// misordered are the sorted sets whose order rows are wrong.
+// misordered are the collections whose order rows are wrong.
 func (r *Replica) checkSlot(ctx context.Context, slot uint16) (kept merkle.Summary, f merkle.ScanResult, misordered [][]byte, err error) {
 	var snapshot *storage.Snapshot
 	err = r.inLane(slot, func(*lane) (err error) {
@@ -270,10 +273,18 @@ func (r *Replica) checkSlot(ctx context.Context, slot uint16) (kept merkle.Summa
 	return kept, f, misordered, errors.Join(err, snapshot.Close())
 }
 
-// rebuildOrders rewrites sorted sets whose order rows are wrong.
+// scrubExpiring rebuilds a slot's rows in the index of expiring hashes if they are wrong.
+func (r *Replica) scrubExpiring(ctx context.Context, slot uint16) error {
+	if ok, err := r.expiring.Check(ctx, slot); ok || err != nil {
+		return err
+	}
+	return r.inLane(slot, func(*lane) error { return r.expiring.Rebuild(ctx, slot) })
+}
+
+// rebuildOrders rewrites collections whose order rows are wrong.
 func (r *Replica) rebuildOrders(slot uint16, rows [][]byte) error {
 	for _, row := range rows {
-		r.log.Error("rebuilding a sorted set whose order rows do not match its members", "row", string(row))
+		r.log.Error("rebuilding a collection whose order rows do not match its fields", "row", string(row))
 		err := r.inLane(slot, func(l *lane) error { return l.group.rebuild(r.cache.Key(row), slot, nil) })
 		if err != nil {
 			return err

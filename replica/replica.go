@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/damage"
 	"github.com/dynaring/dynaring/replica/disktime"
+	"github.com/dynaring/dynaring/replica/expiring"
 	"github.com/dynaring/dynaring/replica/filter"
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/merkle"
@@ -88,16 +89,17 @@ type Replica struct {
 	maintainer    *merkle.Maintainer
 	server        *serve.Server
 
-	lanes   []*lane
-	pausing chan struct{} // a lock: holds a token while somebody may pause lanes
-	cache   *cache.Cache
-	filters *filter.Filters
-	hints   *hint.Accounts
-	damage  *damage.Tracker
-	bigKeys *bigkeys.Tracker
-	records commitRecords
-	reads   disktime.Reads
-	syncs   disktime.Syncs
+	lanes    []*lane
+	pausing  chan struct{} // a lock: holds a token while somebody may pause lanes
+	cache    *cache.Cache
+	filters  *filter.Filters
+	hints    *hint.Accounts
+	damage   *damage.Tracker
+	bigKeys  *bigkeys.Tracker
+	expiring *expiring.Index
+	records  commitRecords
+	reads    disktime.Reads
+	syncs    disktime.Syncs
 
 	// Large collections:
 	collections *collection.Reader
@@ -164,12 +166,13 @@ func New(o Options) *Replica {
 	r.hints = hints
 	r.damage.CountFound(lost)
 	r.damage.CountDroppedHints(lost)
-	var filterErr error
+	var expiringErr, filterErr error
+	r.expiring, expiringErr = expiring.Open(o.Store)
 	r.filters, filterErr = filter.New(filter.Options{
 		Store: o.Store, Key: r.cache.Key, InLane: inLane, Throttle: r.server.Throttle, Log: o.Logger,
 		Cells: func(slot uint16) int { return int(r.Slot(slot).Cells) },
 	})
-	if err = errors.Join(err, failed, filterErr, deleteLegacyHeadlessRows(o.Store), r.loadCommitRecords(), r.stager.deleteLeftovers()); err != nil {
+	if err = errors.Join(err, failed, expiringErr, filterErr, deleteLegacyHeadlessRows(o.Store), r.loadCommitRecords(), r.stager.deleteLeftovers()); err != nil {
 		r.initErr = fmt.Errorf("loading the replica: %w", err)
 	}
 	return r
@@ -250,6 +253,9 @@ func tooOld(sent version.Timestamp, now int64) bool {
 
 // BigKeys returns the tracker of the largest keys.
 func (r *Replica) BigKeys() *bigkeys.Tracker { return r.bigKeys }
+
+// Expiring returns the index of the hashes whose fields expire.
+func (r *Replica) Expiring() *expiring.Index { return r.expiring }
 
 // HintStats counts the hints, by owner.
 func (r *Replica) HintStats() []hint.Stats { return r.hints.Stats() }

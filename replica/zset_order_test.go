@@ -22,7 +22,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// checkOrders checks that the order rows of all large sorted sets match their visible members.
+// checkOrders checks that the order rows of all large collections match their fields.
 func (g *rig) checkOrders() {
 	g.t.Helper()
 	if g.store.WriteError() != nil {
@@ -56,7 +56,8 @@ func (g *rig) checkOrders() {
 		f, err := collection.DecodeField(row, value, nil)
 		if at := collection.OrderRow(cell, head, version.FieldCell(f)); at != nil {
 			want[string(at)] = true
-			if place := at[len(name):]; bytes.Compare(place, head.FirstPosition()) < 0 {
+			isMember := version.Kind(f.Name[0]) == version.SortedSet
+			if place := at[len(name):]; isMember && bytes.Compare(place, head.FirstPosition()) < 0 {
 				g.t.Errorf("%q lies before the first member, which is said to be at %q", at, head.FirstPosition())
 			}
 		}

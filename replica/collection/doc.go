@@ -7,6 +7,7 @@
 //	key's row                       head: versions, field counts, expiry, row set number
 //	key, row set, kind, position    one row per field
 //	key, row set, score, member     one empty row per member of a sorted set (order.go)
+//	key, row set, expiry, name      one empty row per field of a hash that expires (order.go)
 //
 // A row set is all rows that belong to one head. A collection that is replaced gets a new row set
 // number, so one range deletion removes the old rows.
@@ -19,7 +20,8 @@
 //   - A lane runs a Loader on its uncommitted [Changes], so that it reads its own writes.
 //   - A [Snapshot] iterates over a collection that is too large to load.
 //
-// list.go, zset.go and stream.go answer the queries of each type, helped by the in-memory [Indexes].
+// hash.go, list.go, zset.go and stream.go answer the queries of each type, helped by the in-memory
+// [Indexes].
 //
 // # Writing
 //

@@ -11,7 +11,7 @@ import (
 // Indexes are the in-memory indexes of a replica's large collections. Queries build them on demand,
 // and lanes keep them up to date. The zero value is empty.
 type Indexes struct {
-	ranks   rank.Index      // lists and sorted sets, by rank
+	ranks   rank.Index      // lists and order rows, by rank
 	streams secondary.Cache // the pending entries of streams, by consumer
 }
 
@@ -22,7 +22,7 @@ func (x *Indexes) Ranks() *rank.Index { return &x.ranks }
 // the commit's changes to the rows of now, or nil.
 func (x *Indexes) UpdateRanks(row []byte, stored, now *version.Cell, c *Changes) {
 	sameRows := now.IsLarge() && now.RowSet == stored.RowSet
-	list, set := RowPrefix(row, stored.RowSet), OrderPrefix(row, stored.RowSet)
+	list := RowPrefix(row, stored.RowSet)
 	if c == nil {
 		c = &Changes{}
 	}
@@ -33,11 +33,14 @@ func (x *Indexes) UpdateRanks(row []byte, stored, now *version.Cell, c *Changes)
 		change.Added, change.Removed = c.positionChanges(c.fieldOverlay(), byte(version.List))
 		x.ranks.Change(list, change)
 	}
-	if !sameRows || c.orderCleared {
-		x.ranks.Forget(set)
-	} else if x.ranks.Tracks(set) {
-		change.Added, change.Removed = c.positionChanges(&c.order, allFrom[0])
-		x.ranks.Change(set, change)
+	for _, by := range [...]*sortKey{scores, expiries} {
+		name := append(list, by.from...)
+		if !sameRows || c.orderCleared {
+			x.ranks.Forget(name)
+		} else if x.ranks.Tracks(name) {
+			change.Added, change.Removed = c.positionChanges(&c.order, by.from[0])
+			x.ranks.Change(name, change)
+		}
 	}
 }
 

@@ -40,6 +40,7 @@ type plan uint8
 const (
 	joinAll  plan = iota // all fields, although the projection asks for fewer
 	headOnly             // no field
+	byExpiry             // the expired fields of a hash, or their number, through the order rows
 	byScore              // sorted set members, through the order rows
 	byDryRun             // the stream fields that a dry run of the command reads
 	byIndex              // list elements by index or by value
@@ -56,6 +57,8 @@ func planFor(head *version.Cell, p *version.Projection, now int64) plan {
 	switch {
 	case head.VisibleCountUnknown(now) || p.Count > 0 && head.HasInvisibleRows() && head.Size() <= maxJoinedBytes:
 		return joinAll // a few fields would not tell what is visible
+	case (p.Counted || p.Expired > 0) && head.HasPassedFieldExpiry(now):
+		return byExpiry
 	case p.Head:
 		return headOnly
 	case p.SelectsMembers() && head.IsSortedSet():
@@ -87,6 +90,8 @@ func (l *Loader) run(how plan, p *version.Projection) (*version.Cell, error) {
 		return l.Whole()
 	case headOnly:
 		return l.Head, nil
+	case byExpiry:
+		return l.loadExpired(p)
 	case byScore:
 		return l.loadMembers(p)
 	case byDryRun:
@@ -102,7 +107,7 @@ func (l *Loader) run(how plan, p *version.Projection) (*version.Cell, error) {
 	}
 	fields := p.Fields()
 	if l.ForWrite && l.Head.HasExpiredFields() { // an edit removes the expired fields that it has loaded
-		sample, err := l.page(p.Kind, rand.Uint64(), expirySample)
+		sample, err := l.page(p.Kind, rand.Uint64(), expirySample, l.FieldsIn)
 		if err != nil {
 			return nil, err
 		}
@@ -194,8 +199,12 @@ func (l *Loader) namedFields(wanted []version.Field, budget *loadBudget) (found 
 // visiblePage returns the page that p selects. It grows the page until p.MinVisible of its fields are
 // visible, or the page holds all fields.
 func (l *Loader) visiblePage(p version.Projection) ([]version.Field, error) {
+	read := l.FieldsIn
+	if p.MinVisible > 0 && l.Head.HasPassedFieldExpiry(l.Now) {
+		read = l.unexpiredFieldsIn
+	}
 	for ; ; p.Count *= 4 {
-		found, err := l.page(p.Kind, p.From, p.Count)
+		found, err := l.page(p.Kind, p.From, p.Count, read)
 		if err != nil || len(found) < p.Count || p.MinVisible == 0 {
 			return found, err
 		}
@@ -205,14 +214,17 @@ func (l *Loader) visiblePage(p version.Projection) ([]version.Field, error) {
 	}
 }
 
+// fieldReader is [Loader.FieldsIn], or a variant that leaves fields out.
+type fieldReader func(from, to []byte, limit int) ([]version.Field, error)
+
 // page returns count fields from a cursor on, wrapping around at the end. The result is sorted.
-func (l *Loader) page(kind version.Kind, cursor uint64, count int) ([]version.Field, error) {
+func (l *Loader) page(kind version.Kind, cursor uint64, count int, read fieldReader) ([]version.Field, error) {
 	start := l.rowAt(version.AppendStart(nil, kind, cursor&version.LastCursor))
 	_, end := rowkey.FieldRows(l.Row, l.Head.RowSet)
-	found, err := l.FieldsIn(start, end, count)
+	found, err := read(start, end, count)
 	if left := count - len(found); err == nil && left > 0 {
 		var wrapped []version.Field
-		wrapped, err = l.FieldsIn(l.rowAt(version.AppendStart(nil, kind, 0)), start, left)
+		wrapped, err = read(l.rowAt(version.AppendStart(nil, kind, 0)), start, left)
 		found = append(wrapped, found...)
 	}
 	return found, err

@@ -13,23 +13,43 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file maintains the order rows of large sorted sets: a local secondary index with one empty
-// row per visible member, keyed by score and name. Order rows are derived data. No other replica
-// gets them, no digest covers them, and they are written in the same batch as their members.
+// This file maintains the order rows of large collections: a local secondary index of empty rows. A
+// sorted set has one per visible member, keyed by score and name. A hash has one per field that
+// expires, keyed by expiry and name. Order rows are derived data. No other replica gets them, no
+// digest covers them, and they are written in the same batch as their fields.
 
-// OrderPrefix returns the prefix of a set's order rows. It also names the set in the rank index.
-func OrderPrefix(row []byte, rowSet uint32) []byte {
-	from, _ := rowkey.OrderRows(row, rowSet)
-	return from
+// sortKey is what order rows are sorted by. A key has rows of both sort keys if it was written as a
+// sorted set and as a hash concurrently.
+type sortKey struct {
+	from, to []byte                          // all positions lie in [from, to)
+	first    func(head *version.Cell) []byte // a lower bound of the positions
+	count    func(head *version.Cell) int    // of the positions
 }
 
-// OrderRow returns the order row for the cell in a member's row, or nil if the member is not visible.
+var (
+	scores   = &sortKey{allFrom, allTo, (*version.Cell).FirstPosition, (*version.Cell).NumMembers}
+	expiries = &sortKey{
+		from: version.ExpiryPosition(0)[:1], to: []byte{version.ExpiryPosition(0)[0] + 1},
+		first: func(head *version.Cell) []byte { return version.ExpiryPosition(head.FieldExpiries().Earliest) },
+		count: func(head *version.Cell) int { return head.FieldExpiries().Fields },
+	}
+)
+
+// prefix returns the prefix of a collection's order rows. It also names them in the rank index.
+func (k *sortKey) prefix(row []byte, rowSet uint32) []byte {
+	return rowkey.AppendField(nil, row, rowSet, k.from)
+}
+
+// OrderPrefix returns the prefix of a sorted set's order rows.
+func OrderPrefix(row []byte, rowSet uint32) []byte { return scores.prefix(row, rowSet) }
+
+// OrderRow returns the order row for the cell in a field's row, or nil if the field has none.
 func OrderRow(row []byte, head, member *version.Cell) []byte {
 	if member == nil {
 		return nil
 	}
 	var buf [128]byte
-	position := head.AppendScorePosition(buf[:0], &member.Fields[0])
+	position := head.AppendOrderPosition(buf[:0], &member.Fields[0])
 	if position == nil {
 		return nil
 	}
@@ -43,7 +63,7 @@ type orderMove struct {
 }
 
 // MoveMember records that a field's row changes from was to now in an operation that ends with the
-// head next. It does nothing for fields that are not members of a sorted set.
+// head next. It does nothing for a field without an order row.
 func (c *Changes) MoveMember(next, was, now *version.Cell) {
 	from, to := OrderRow(c.Row, next, was), OrderRow(c.Row, next, now)
 	if bytes.Equal(from, to) {
@@ -75,6 +95,9 @@ func (c *Changes) ApplyMoves(prev, next *version.Cell, stored Rows) *version.Cel
 		c.orderOverlay().Put(overlay.Change{Row: m.row, Present: m.added, Stored: !m.added})
 	}
 	first, prefix := next.FirstPosition(), rowkey.FieldPrefixLen(c.Row)
+	if moves = slices.DeleteFunc(moves, func(m orderMove) bool { return !c.isScoreRow(m.row) }); len(moves) == 0 {
+		return next
+	}
 	switch {
 	case (!sameRows || newGeneration) && len(moves) > 0:
 		first = allTo // all members are added now
@@ -93,6 +116,11 @@ func (c *Changes) ApplyMoves(prev, next *version.Cell, stored Rows) *version.Cel
 		return next.WithFirstPosition(first)
 	}
 	return next
+}
+
+// isScoreRow reports whether an order row belongs to a member of a sorted set.
+func (c *Changes) isScoreRow(row []byte) bool {
+	return row[rowkey.FieldPrefixLen(c.Row)] == scores.from[0]
 }
 
 // isLowerBound reports whether a head's first position may lie before the first member's. That
@@ -124,7 +152,7 @@ func (c *Changes) findFirstPosition(stored Rows, first []byte) []byte {
 func (c *Changes) withFirstPosition(head *version.Cell) *version.Cell {
 	var first []byte
 	c.eachSplitOrderRow(func(row []byte) {
-		if first == nil || bytes.Compare(row, first) < 0 {
+		if c.isScoreRow(row) && (first == nil || bytes.Compare(row, first) < 0) {
 			first = append(first[:0], row...)
 		}
 	})
@@ -134,11 +162,11 @@ func (c *Changes) withFirstPosition(head *version.Cell) *version.Cell {
 	return head.WithFirstPosition(first[rowkey.FieldPrefixLen(c.Row):])
 }
 
-// eachSplitOrderRow calls fn with the order row of each split member. row is valid only during the call.
+// eachSplitOrderRow calls fn with the order row of each split field. row is valid only during the call.
 func (c *Changes) eachSplitOrderRow(fn func(row []byte)) {
 	prefix := append(make([]byte, 0, 256), RowPrefix(c.Row, c.RowSet)...)
 	for i := range c.split {
-		if row := c.splitHead.AppendScorePosition(prefix, &c.split[i]); row != nil {
+		if row := c.splitHead.AppendOrderPosition(prefix, &c.split[i]); row != nil {
 			fn(row)
 		}
 	}
@@ -173,7 +201,7 @@ func (c *Changes) writeOrder(b *storage.Batch) {
 }
 
 // ScrubSlot reads all field rows of a slot in a snapshot, and reports damaged ones to r.Damage. It
-// returns the rows of the sorted sets whose order rows do not match their members.
+// returns the rows of the collections whose order rows do not match their fields.
 func (r *Reader) ScrubSlot(ctx context.Context, snapshot *storage.Snapshot, slot uint16) (misordered [][]byte, err error) {
 	o := orderCheck{damage: r.Damage, snapshot: snapshot, seed: maphash.MakeSeed()}
 	from, to := rowkey.FieldSlotRows(slot)
@@ -185,7 +213,7 @@ func (r *Reader) ScrubSlot(ctx context.Context, snapshot *storage.Snapshot, slot
 	return o.misordered, err
 }
 
-// orderCheck compares order rows with members while the rows of a slot stream by.
+// orderCheck compares order rows with fields while the rows of a slot stream by.
 type orderCheck struct {
 	damage   *damage.Tracker
 	snapshot *storage.Snapshot
@@ -194,7 +222,7 @@ type orderCheck struct {
 	// The current collection:
 	prefix []byte
 	row    []byte
-	head   *version.Cell // nil: it is not a sorted set, or cannot be checked
+	head   *version.Cell // nil: it has no order rows, or cannot be checked
 	sum    uint64        // XOR of the hashes of the actual and the expected order rows; 0 if they match
 
 	misordered [][]byte
@@ -236,7 +264,7 @@ func (o *orderCheck) beginCollection(fieldRow []byte) error {
 		return err
 	}
 	o.row, o.prefix = row, bytes.Clone(fieldRow[:rowkey.FieldPrefixLen(row)])
-	if err == nil && head.IsSortedSet() && bytes.Equal(o.prefix, RowPrefix(row, head.RowSet)) {
+	if err == nil && head.HasOrderRows() && bytes.Equal(o.prefix, RowPrefix(row, head.RowSet)) {
 		o.head = head
 	}
 	return nil

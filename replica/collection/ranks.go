@@ -12,7 +12,7 @@ import (
 // This file ranks rows that a lane has changed but not committed. The rank index knows only stored
 // rows; package overlay adds the changes to its answers.
 
-// storedRanker is the [overlay.Ranker] of a list's stored elements, or a sorted set's stored order.
+// storedRanker is the [overlay.Ranker] of a list's stored elements, or of stored order rows.
 type storedRanker struct {
 	index    *rank.Index
 	name     []byte // of the collection in the index
@@ -90,19 +90,19 @@ func (l *Loader) listRanker() overlay.Ranker {
 	return c.fieldOverlay().Ranks(base, slices.Concat(prefix, []byte{byte(version.List)}), slices.Concat(prefix, []byte{byte(version.List) + 1}))
 }
 
-// ranker ranks a sorted set's order rows with o.Changes applied.
-func (o *scoreOrder) ranker() overlay.Ranker {
+// ranker ranks the order rows with o.Changes applied.
+func (o *order) ranker() overlay.Ranker {
 	var base overlay.Ranker = emptyRanker{}
 	if o.hasStoredOrder() {
 		base = &storedRanker{
 			index: o.index, name: o.name, state: o.Stored.Digest(), prefix: o.prefix,
-			from: o.orderRowAt(o.Stored.FirstPosition()), to: o.orderRowAt(allTo), walk: o.walkStored,
+			from: o.orderRowAt(o.by.first(o.Stored)), to: o.orderRowAt(o.by.to), walk: o.walkStored,
 		}
 	}
-	return o.Changes.orderOverlay().Ranks(base, o.orderRowAt(allFrom), o.orderRowAt(allTo))
+	return o.Changes.orderOverlay().Ranks(base, o.orderRowAt(o.by.from), o.orderRowAt(o.by.to))
 }
 
 // hasStoredOrder reports whether stored order rows still count underneath o.Changes.
-func (o *scoreOrder) hasStoredOrder() bool {
+func (o *order) hasStoredOrder() bool {
 	return !o.Changes.orderCleared && o.Stored.IsLarge() && o.Stored.RowSet == o.Head.RowSet
 }

@@ -114,7 +114,7 @@ func (r *Reader) query(row []byte, head *version.Cell, p *version.Projection) (*
 		l.memoryOnly = true
 		how := planFor(head, p, l.Now)
 		found, err := (*version.Cell)(nil), errNotInMemory
-		if how == byScore || how == byDryRun {
+		if how == byExpiry || how == byScore || how == byDryRun {
 			found, err = l.run(how, p)
 		}
 		if errors.Is(err, errNotInMemory) || errors.Is(err, errIndexBehind) {
@@ -175,7 +175,7 @@ func (r *Reader) LoadForPeer(k wire.Key, head *version.Cell, names [][]byte) (*v
 	p, row := version.Projection{Names: names}, rowOf(k)
 	l, fields := r.loader(row, head, liveRows{r}), p.Fields()
 	for kind := version.String + 1; kind <= version.LastKind; kind++ {
-		sample, err := l.page(kind, 0, kindSample)
+		sample, err := l.page(kind, 0, kindSample, l.FieldsIn)
 		if err != nil {
 			return nil, nil, err
 		}

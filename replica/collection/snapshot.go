@@ -58,6 +58,18 @@ func (s *Snapshot) Close() error {
 // Head returns the key's cell, or only the head of a large collection. It is nil if there is no cell.
 func (s *Snapshot) Head() *version.Cell { return s.l.Head }
 
+// CountedHead is Head, but its view at the Unix time now, in ms, has an exact length even if fields
+// have expired. An error is left for Err.
+func (s *Snapshot) CountedHead(now int64) *version.Cell {
+	head := s.l.Head
+	if !head.IsLarge() || !head.ExpiredCountUnknown(now) {
+		return head
+	}
+	n, err := s.order(expiries, s.l.Rows.Walk).rankOf(version.ExpiryPosition(now + 1))
+	s.recordError(err)
+	return head.WithExpiredCount(n)
+}
+
 // Whole loads the key's cell with all of its fields.
 func (s *Snapshot) Whole() (*version.Cell, error) {
 	if !s.l.Head.IsLarge() {
@@ -137,7 +149,7 @@ func (s *Snapshot) Elements(at int) iter.Seq[[]byte] {
 // MembersFrom yields the members of a sorted set from rank at on, upwards or back.
 func (s *Snapshot) MembersFrom(at int, back bool) iter.Seq[version.Member] {
 	return func(yield func(version.Member) bool) {
-		first, err := s.order(s.l.Rows.Walk).membersAt(at, 1)
+		first, err := s.order(scores, s.l.Rows.Walk).membersAt(at, 1)
 		if s.recordError(err); err != nil {
 			return
 		}
@@ -153,7 +165,7 @@ func (s *Snapshot) MembersFrom(at int, back bool) iter.Seq[version.Member] {
 // MembersAmong returns the members of a sorted set between two bounds.
 func (s *Snapshot) MembersAmong(a *version.MemberRange) iter.Seq[version.Member] {
 	return func(yield func(version.Member) bool) {
-		first, err := s.order(s.l.Rows.Walk).membersAt(0, 1)
+		first, err := s.order(scores, s.l.Rows.Walk).membersAt(0, 1)
 		if s.recordError(err); err == nil {
 			s.walkMembers(a, first[0], yield)
 		}
@@ -164,7 +176,7 @@ func (s *Snapshot) MembersAmong(a *version.MemberRange) iter.Seq[version.Member]
 func (s *Snapshot) walkMembers(a *version.MemberRange, like version.Member, yield func(version.Member) bool) {
 	from, to := a.Positions(like)
 	skip, found := a.Skip, 0
-	s.recordError(s.order(s.walkPaged).walkPositions(from, to, a.Back, func(position []byte) bool {
+	s.recordError(s.order(scores, s.walkPaged).walkPositions(from, to, a.Back, func(position []byte) bool {
 		if skip > 0 {
 			skip--
 			return true
@@ -175,9 +187,9 @@ func (s *Snapshot) walkMembers(a *version.MemberRange, like version.Member, yiel
 	}))
 }
 
-// order returns the order of a sorted set's members, whose rows are read by walk.
-func (s *Snapshot) order(walk overlay.Walker) *scoreOrder {
-	o := s.l.scoreOrder(walk)
+// order returns the order rows of a sort key, which are read by walk.
+func (s *Snapshot) order(by *sortKey, walk overlay.Walker) *order {
+	o := s.l.order(by, walk)
 	if s.isCurrent() {
 		o.startIndexing()
 	}

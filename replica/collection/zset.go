@@ -13,12 +13,13 @@ import (
 // This file finds members of large sorted sets by score and by rank. It reads the order rows
 // (order.go) from the rank index where the index caches them, and else from the store.
 
-// scoreOrder is the members of a sorted set, by score, in the state of a Loader's head.
-type scoreOrder struct {
+// order is the order rows of one sort key, in the state of a Loader's head.
+type order struct {
 	*Loader
+	by     *sortKey
 	rows   overlay.Walker // the stored order rows
 	prefix []byte         // of the row set
-	name   []byte         // of the set in the rank index
+	name   []byte         // of the rows in the rank index
 	index  *rank.Index
 	budget *loadBudget
 }
@@ -26,24 +27,38 @@ type scoreOrder struct {
 // All members' score positions lie in [allFrom, allTo).
 var allFrom, allTo = (&version.MemberRange{From: version.Bound{None: true}, To: version.Bound{None: true}}).Positions(version.Member{})
 
-func (l *Loader) scoreOrder(rows overlay.Walker) *scoreOrder {
-	return &scoreOrder{Loader: l, rows: rows, prefix: RowPrefix(l.Row, l.Head.RowSet), name: OrderPrefix(l.Row, l.Head.RowSet), index: &l.Indexes.ranks}
+func (l *Loader) order(by *sortKey, rows overlay.Walker) *order {
+	row, rowSet := l.Row, l.Head.RowSet
+	return &order{Loader: l, by: by, rows: rows, prefix: RowPrefix(row, rowSet), name: by.prefix(row, rowSet), index: &l.Indexes.ranks}
 }
 
-// startIndexing has the rank index follow the set from its committed state on.
-func (o *scoreOrder) startIndexing() {
+// indexedOrder returns the order that the Loader's rows hold, and has the rank index follow it.
+func (l *Loader) indexedOrder(by *sortKey) *order {
+	o := l.order(by, nil)
+	if !l.memoryOnly {
+		o.rows = l.Rows.Walk
+		o.startIndexing()
+	}
+	return o
+}
+
+// isAheadOfIndex reports whether a reader has a state that the rank index has not reached. The reader
+// must not answer: the next one could find an earlier state in the index.
+func (o *order) isAheadOfIndex() bool {
+	return !o.memoryOnly && !o.walksFar() && o.index.IsBehind(o.name, o.Head.Digest())
+}
+
+// startIndexing has the rank index follow the rows from its committed state on.
+func (o *order) startIndexing() {
 	if o.Stored.IsLarge() && o.Stored.RowSet == o.Head.RowSet && !o.index.Tracks(o.name) {
-		o.index.Track(o.name, o.Stored.Digest(), o.Stored.NumMembers())
+		o.index.Track(o.name, o.Stored.Digest(), o.by.count(o.Stored))
 	}
 }
 
 // loadMembers returns the head with the answers to p's queries.
 func (l *Loader) loadMembers(p *version.Projection) (*version.Cell, error) {
-	o := l.scoreOrder(nil)
-	if o.budget = budgetOf(p); !l.memoryOnly {
-		o.rows = l.Rows.Walk
-		o.startIndexing()
-	}
+	o := l.indexedOrder(scores)
+	o.budget = budgetOf(p)
 	result, named, err := o.runQueries(p)
 	switch {
 	case err != nil:
@@ -54,14 +69,14 @@ func (l *Loader) loadMembers(p *version.Projection) (*version.Cell, error) {
 			return nil, err
 		}
 		return head.WithResult(result), nil
-	case !l.memoryOnly && !l.ignoreIndex && o.index.IsBehind(o.name, l.Head.Digest()):
-		return nil, errIndexBehind // else the next reader could find an earlier state in the index
+	case o.isAheadOfIndex():
+		return nil, errIndexBehind
 	}
 	return l.Head.With(named).WithResult(result), nil
 }
 
 // runQueries answers p's queries. It also returns the fields of the members that p names.
-func (o *scoreOrder) runQueries(p *version.Projection) (result *version.QueryResult, named []version.Field, err error) {
+func (o *order) runQueries(p *version.Projection) (result *version.QueryResult, named []version.Field, err error) {
 	result = &version.QueryResult{Intervals: version.Intervals(p.Ranks, o.Head.NumMembers()), Rank: -1}
 	for _, s := range result.Intervals {
 		some, err := o.membersAt(s.At, s.N)
@@ -102,7 +117,7 @@ func (o *scoreOrder) runQueries(p *version.Projection) (result *version.QueryRes
 
 // lookupMember returns a member's field and score position. The position is nil if the member is
 // not in the set.
-func (o *scoreOrder) lookupMember(name []byte) (m *version.Field, position []byte, err error) {
+func (o *order) lookupMember(name []byte) (m *version.Field, position []byte, err error) {
 	f := version.Projection{Kind: version.SortedSet, Names: [][]byte{name}}.Fields()[0]
 	if m, err = fieldOf(o.Rows.Field(o.Row, o.Head.RowSet, &f)); m == nil {
 		return nil, nil, err
@@ -122,7 +137,7 @@ func (o *scoreOrder) lookupMember(name []byte) (m *version.Field, position []byt
 }
 
 // membersAt returns n members from rank at on. If there are fewer, order rows are missing.
-func (o *scoreOrder) membersAt(at, n int) (found []version.Member, err error) {
+func (o *order) membersAt(at, n int) (found []version.Member, err error) {
 	add := func(position []byte) bool {
 		found = append(found, memberAt(position))
 		return len(found) < n
@@ -153,8 +168,8 @@ func memberAt(position []byte) version.Member {
 	return m
 }
 
-// rankOf returns how many members come before a position.
-func (o *scoreOrder) rankOf(position []byte) (n int, err error) {
+// rankOf returns how many rows come before a position.
+func (o *order) rankOf(position []byte) (n int, err error) {
 	if o.Changes != nil {
 		return o.ranker().Rank(o.orderRowAt(position))
 	}
@@ -170,7 +185,7 @@ func (o *scoreOrder) rankOf(position []byte) (n int, err error) {
 }
 
 // membersInRange returns the members between two bounds, or their number.
-func (o *scoreOrder) membersInRange(a version.MemberRange) (f version.RangeResult, err error) {
+func (o *order) membersInRange(a version.MemberRange) (f version.RangeResult, err error) {
 	f.MemberRange = a
 	var first version.Member
 	if a.ByName && o.Head.NumMembers() > 0 {
@@ -201,7 +216,7 @@ func (o *scoreOrder) membersInRange(a version.MemberRange) (f version.RangeResul
 }
 
 // rangeByRank answers a range query that counts members, or skips many, from the ranks of its bounds.
-func (o *scoreOrder) rangeByRank(f *version.RangeResult, from, to []byte) error {
+func (o *order) rangeByRank(f *version.RangeResult, from, to []byte) error {
 	first, err := o.rankOf(from)
 	if err != nil {
 		return err
@@ -233,17 +248,17 @@ const minSelectedRank = 64
 
 // seekNear returns a position, and its rank, from which a walk reaches rank at or, if position is
 // not nil, that position.
-func (o *scoreOrder) seekNear(at int, position []byte) (from []byte, before int, err error) {
+func (o *order) seekNear(at int, position []byte) (from []byte, before int, err error) {
 	known, state := false, o.Stored.Digest()
 	switch {
 	case position != nil:
 		from, before, known = o.index.SeekPosition(o.name, state, position)
 	case at == 0 || o.Changes != nil && at < minSelectedRank:
-		return allFrom, 0, nil
+		return o.by.from, 0, nil
 	case o.Changes != nil:
 		row, err := o.ranker().Select(at)
 		if row == nil {
-			return allFrom, 0, err
+			return o.by.from, 0, err
 		}
 		return row[len(o.prefix):], at, err
 	default:
@@ -252,15 +267,15 @@ func (o *scoreOrder) seekNear(at int, position []byte) (from []byte, before int,
 	switch {
 	case known && from != nil:
 		return from, before, nil
-	case known || o.walksFar() || !o.memoryOnly && o.Head.NumMembers() <= rank.MaxCachedBlock:
-		return allFrom, 0, nil
+	case known || o.walksFar() || !o.memoryOnly && o.by.count(o.Head) <= rank.MaxCachedBlock:
+		return o.by.from, 0, nil
 	}
 	return nil, 0, errIndexBehind
 }
 
 // walkRanks calls fn with the rank and position of each member in [from, to) until fn returns
 // false. The first member has rank i. A long walk teaches the rank index the ranks that it passes.
-func (o *scoreOrder) walkRanks(from, to []byte, i int, fn func(i int, position []byte) bool) error {
+func (o *order) walkRanks(from, to []byte, i int, fn func(i int, position []byte) bool) error {
 	var marks []rank.Mark
 	begin := i
 	err := o.walkPositions(from, to, false, func(position []byte) bool {
@@ -278,8 +293,8 @@ func (o *scoreOrder) walkRanks(from, to []byte, i int, fn func(i int, position [
 
 // walkPositions calls fn with the position of each member in [from, to) until fn returns false.
 // The position is valid only during the call.
-func (o *scoreOrder) walkPositions(from, to []byte, back bool, fn func(position []byte) bool) error {
-	if first := o.Head.FirstPosition(); bytes.Compare(from, first) < 0 {
+func (o *order) walkPositions(from, to []byte, back bool, fn func(position []byte) bool) error {
+	if first := o.by.first(o.Head); bytes.Compare(from, first) < 0 {
 		from = first
 	}
 	if bytes.Compare(from, to) >= 0 {
@@ -300,11 +315,11 @@ func (o *scoreOrder) walkPositions(from, to []byte, back bool, fn func(position 
 	})
 }
 
-func (o *scoreOrder) orderRowAt(position []byte) []byte { return slices.Concat(o.prefix, position) }
+func (o *order) orderRowAt(position []byte) []byte { return slices.Concat(o.prefix, position) }
 
 // walkStored walks the committed order rows as a read-through cache: it takes positions from the
 // rank index, and fills the index's gaps from the store.
-func (o *scoreOrder) walkStored(from, to []byte, back bool, fn storage.Visit) error {
+func (o *order) walkStored(from, to []byte, back bool, fn storage.Visit) error {
 	var buf [16][]byte
 	next := o.index.Next
 	if back {
@@ -342,6 +357,9 @@ func (o *scoreOrder) walkStored(from, to []byte, back bool, fn storage.Visit) er
 				continue
 			}
 		}
+		if ok && !back && bytes.Compare(from, gap.From) < 0 {
+			from = gap.From // the store would step over each row that was deleted before the gap
+		}
 		return o.rows(o.orderRowAt(from), o.orderRowAt(to), back, fn)
 	}
 }
@@ -352,13 +370,13 @@ const maxFilledGaps = 4
 // fillGap caches the positions of a gap in the rank index. Of a gap that is too large, it splits off
 // the side at which the walk over [from, to) enters. It returns false if it can do neither, or if a
 // position is too long to cache.
-func (o *scoreOrder) fillGap(g *rank.Gap, from, to []byte, back bool) (done bool, err error) {
+func (o *order) fillGap(g *rank.Gap, from, to []byte, back bool) (done bool, err error) {
 	first, last := g.From, g.To
-	if lowest := o.Stored.FirstPosition(); bytes.Compare(first, lowest) < 0 {
+	if lowest := o.by.first(o.Stored); bytes.Compare(first, lowest) < 0 {
 		first = lowest
 	}
 	if last == nil {
-		last = allTo
+		last = o.by.to
 	}
 	limit := 0
 	switch {

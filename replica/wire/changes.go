@@ -35,7 +35,7 @@ const ByFlush = math.MaxUint64
 type Change struct {
 	Key Key
 	By  uint64 // the only client that has written it, by a number that the client's node chose; 0: unknown
-	End int64  // Unix ms at which the key expires, as in [version.Cell.End]. It is not sent.
+	End int64  // Unix ms at which the key expires, as in [version.Cell.KeyEnd]. It is not sent.
 
 	// From and To are the cell's digests before and after, by which a subscriber matches the
 	// reports of several replicas. To is 0 if it is unknown. For an Expiry, To is the time of

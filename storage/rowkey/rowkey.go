@@ -21,6 +21,7 @@ import (
 //	'j', 'l'                       → Merkle leaves and their journal, see kindLeaves
 //	'm' name                       → a named value (Store.PutMeta)
 //	't' id                         → a commit record, checksum
+//	'x' slot(2) time(8) key"       → nothing, see kindExpiring
 //
 // where owner' is the owner with each 0x00 written as 0x00 0xff, closed by 0x00 0x01, and key"
 // is key' in database 0, and 0x00 0x00 db(1) key' in any other. So the cells of a slot sort by
@@ -214,10 +215,10 @@ func DBRows(slot uint16, db uint8) (from, to []byte) {
 //	'e' slot(2) key" rows(4) order  → nothing but a checksum
 //
 // rows is the generation number that the collection's head names: a collection that replaces it
-// has another one. place is the field's sort key. The order rows are a secondary index of a
-// sorted set by score; they hold nothing that the fields do not, and sort after all of them.
-// All rows of a collection are neighbours. Package storage truncates rows with very long places
-// (storage/long_keys.go).
+// has another one. place is the field's sort key. The order rows are a secondary index, of a
+// sorted set by score or of a hash by expiry; they hold nothing that the fields do not, and sort
+// after all of them. All rows of a collection are neighbours. Package storage truncates rows with
+// very long places (storage/long_keys.go).
 
 const KindField = 'e'
 
@@ -236,7 +237,7 @@ func FieldRows(cell []byte, rows uint32) (from, to []byte) {
 	return AppendField(nil, cell, rows, nil), AppendField(nil, cell, rows, []byte{version.FirstOrder})
 }
 
-// OrderRows returns the rows of a sorted set's index by score: [from, to).
+// OrderRows returns the order rows of a collection: [from, to).
 func OrderRows(cell []byte, rows uint32) (from, to []byte) {
 	_, from = FieldRows(cell, rows)
 	return from, AppendField(nil, cell, rows+1, nil)
@@ -245,7 +246,7 @@ func OrderRows(cell []byte, rows uint32) (from, to []byte) {
 // IsField reports whether a row is a field row or an order row of a large collection.
 func IsField(row []byte) bool { return len(row) > 0 && row[0] == KindField }
 
-// IsOrder reports whether a row belongs to a sorted set's index by score.
+// IsOrder reports whether a row is an order row.
 func IsOrder(row []byte) bool {
 	rest, ok := AfterKey(row)
 	return ok && len(rest) > 4 && rest[4] >= version.FirstOrder
@@ -306,6 +307,35 @@ func SlotOfRow(row []byte) (slot uint16, ok bool) {
 		return 0, false
 	}
 	return binary.BigEndian.Uint16(row[1:]), true
+}
+
+// Each hash with fields that expire has an empty row, named by the time at which the first of
+// them does, in Unix ms. Within a slot these rows sort by that time.
+const (
+	kindExpiring = 'x'
+
+	expiringHeaderLen = HeaderLen + 8
+)
+
+// Expiring returns the row which says that a field of the hash in the row cell expires at a time.
+func Expiring(cell []byte, at int64) []byte {
+	slot, _ := SlotOfCell(cell)
+	return append(ExpiringStart(slot, at), cell[HeaderLen:]...)
+}
+
+// ExpiringStart returns the lower bound of a slot's [Expiring] rows from a time on. With slot+1 and
+// the time 0, it is their upper bound.
+func ExpiringStart(slot uint16, at int64) []byte {
+	return binary.BigEndian.AppendUint64([]byte{kindExpiring, byte(slot >> 8), byte(slot)}, uint64(at))
+}
+
+// ParseExpiring splits a row that [Expiring] has returned, as ParseCell does a cell's.
+func ParseExpiring(row []byte) (at int64, db uint8, key []byte, err error) {
+	if len(row) < expiringHeaderLen || row[0] != kindExpiring {
+		return 0, 0, nil, fmt.Errorf("%w: %x as one of an expiring hash", ErrBadRow, row)
+	}
+	db, key, err = parseKey(row[expiringHeaderLen:])
+	return int64(binary.BigEndian.Uint64(row[HeaderLen:])), db, key, err
 }
 
 // Rows of the Merkle leaves, which package replica keeps for each slot, and of the journal of

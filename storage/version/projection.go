@@ -13,6 +13,10 @@ type Projection struct {
 	// Head selects no fields: only the key's kind, its value if it is a string, the number of
 	// fields, and the expiry.
 	Head bool
+	// Counted, with Head, also counts a hash's expired fields, so that its length is exact.
+	Counted bool
+	// Expired, with Head, selects at most this many expired fields of a hash.
+	Expired int
 	// Lazy, with Head, means that the command decides from the head what else to load. A
 	// collection that is not split is loaded whole.
 	Lazy bool

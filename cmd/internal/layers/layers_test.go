@@ -86,7 +86,7 @@ var lines = [][]string{
 	{"coordinator"},
 	{"coordinator/coalesce", "coordinator/export", "coordinator/txn"},
 	{"coordinator/command/catalog", "coordinator/forward", "coordinator/keyspace", "coordinator/snapshot"},
-	{"coordinator/blocking", "coordinator/command/keycmd", "coordinator/quorum"},
+	{"coordinator/activeexpiry", "coordinator/blocking", "coordinator/command/keycmd", "coordinator/quorum"},
 	{
 		"coordinator/command/collectioncmd", "coordinator/command/fieldcmd", "coordinator/command/streamcmd",
 		"coordinator/command/stringcmd", "coordinator/route",
@@ -105,7 +105,7 @@ var lines = [][]string{
 	{"replica/serve"},
 	{"replica/scan"},
 	{"replica/collection"},
-	{"replica/bigkeys", "replica/changefeed", "replica/damage", "replica/disktime", "replica/hint"},
+	{"replica/bigkeys", "replica/changefeed", "replica/damage", "replica/disktime", "replica/expiring", "replica/hint"},
 	{"replica/filter", "replica/wire"},
 	{
 		"replica/cache", "replica/merkle", "replica/overlay", "replica/panics", "replica/peer", "replica/rank",
