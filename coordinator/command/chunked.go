@@ -210,7 +210,7 @@ func (inMemory) Close() error { return nil }
 func (c *Call) ReadSnapshot(s *collection.Snapshot, proto int) {
 	reply := &chunked{proto: proto, rows: s}
 	c.Chunked = reply // from here on the pipeline closes the snapshot, also after a panic
-	cell := s.Head()
+	cell := s.CountedHead(c.Now)
 	c.tx = Tx{Now: c.Now, cell: cell, env: c.Env}
 	switch v := c.tx.Collection(c.Kind); {
 	case !cell.IsLarge() || v.Len() == 0: // the command needs no fields

@@ -132,7 +132,7 @@ func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 	switch {
 	case after && (!before || slices.Contains(recreatingEvents, name)):
 		tell(eventNew, "new")
-	case !after && tx.deleted && name != "ltrim" && !strings.HasSuffix(name, "_from"):
+	case !after && tx.deleted && name != "ltrim" && c.Name != RemoveExpired && !strings.HasSuffix(name, "_from"):
 		tell(eventGeneric, "del")
 		return
 	}

@@ -3,6 +3,7 @@ package command
 import (
 	"bytes"
 	"encoding/binary"
+	"slices"
 	"strconv"
 
 	"github.com/dynaring/dynaring/coordinator/command/spec"
@@ -30,6 +31,9 @@ const (
 	LastID      = "dynaring.lastid"
 	LongestIdle = "dynaring.longestidle"
 	TrimSome    = "dynaring.trimsome"
+
+	// The step of package activeexpiry.
+	RemoveExpired = "dynaring.hexpired"
 
 	// Steps of transactions.
 	MayRead   = "dynaring.mayread"
@@ -67,6 +71,11 @@ var internalCommands = []Command{
 	{
 		Spec: spec.Spec{Name: Wipe, Arity: 3}, Internal: true,
 		Class: Blind, Parse: parseContextArg, Handler: wipe,
+	},
+	{
+		Spec: spec.Spec{Name: RemoveExpired, Arity: 3}, Internal: true,
+		Class: RMW, Parse: parseRemoveExpired, Needs: expiredProjection, NeedsBytes: NoBytes, Handler: removeExpired,
+		Event: EventNamed("hexpired"), eventClass: eventHash,
 	},
 	{
 		Spec: spec.Spec{Name: probeKey, Arity: 2}, Internal: true,
@@ -199,6 +208,41 @@ func wipe(tx *Tx, c *Call) Reply {
 	all := c.Context.Union(tx.cell.Context())
 	tx.Apply(replica.Change{Kind: replica.Delete, Context: &all})
 	return OK()
+}
+
+// RemoveExpiredRequest returns the request that removes expired fields of a hash, and answers how
+// many. Of a large hash it removes at most limit, unless all have expired.
+func RemoveExpiredRequest(k wire.Key, limit int) Request {
+	return Request{k.DB, [][]byte{[]byte(RemoveExpired), k.Key, strconv.AppendInt(nil, int64(limit), 10)}}
+}
+
+func parseRemoveExpired(c *Call) (err error) {
+	c.Amount, err = ParseInt32(c.Args[2])
+	return err
+}
+
+func expiredProjection(c *Call) version.Projection {
+	return version.Projection{Head: true, Expired: int(c.Amount)}
+}
+
+// removeExpired leaves a hash alone whose own expiry has passed, or that a key of another type hides:
+// tombstone collection removes those fields.
+func removeExpired(tx *Tx, _ *Call) Reply {
+	cell := tx.cell
+	if cell.Kind() != version.Hash || cell.KeyEnd() <= tx.Now || !cell.HasPassedFieldExpiry(tx.Now) {
+		return Int(0)
+	}
+	if cell.End() <= tx.Now && len(cell.Versions) == 1 && !cell.HasExpiredFields() {
+		// One tombstone replaces all fields, however many. It is backdated as in deleteSeen, and a
+		// concurrent write to a field survives it.
+		tx.Apply(replica.Change{Kind: replica.Delete, Time: cell.Versions[0].Time + 1})
+		return Int(int64(cell.FieldExpiries().Fields))
+	}
+	names := slices.Collect(cell.ExpiredFields(tx.Now))
+	if len(names) > 0 {
+		tx.Edit(version.Edit{Kind: version.Hash, OnlyExpired: true, Changes: Removals(names)})
+	}
+	return Int(int64(len(names)))
 }
 
 // Token encodes a causal context for clients and peers. The token is valid only for key k.

@@ -18,7 +18,8 @@ import (
 // This file produces expiry notifications, for client-side caches and keyspace events. Nothing
 // else needs them: whether a key has expired follows from its cell and the time. While some
 // client subscribes, each owner keeps an index of its keys' expiries. It fills the index by a
-// scan of its store, and then keeps it up to date from the change feed.
+// scan of its store, and then keeps it up to date from the change feed. The expiry of a hash's
+// fields is reported by the write that removes them (package activeexpiry).
 
 const (
 	// maxExpiries bounds the index. Beyond it the later half is dropped, and found again by a
@@ -208,7 +209,7 @@ func (sc *Scanner) scanExpiries(ctx context.Context) error {
 				return err
 			}
 			for i := range page.Cells {
-				if at := page.Cells[i].Cell.End(); at != version.Forever {
+				if at := page.Cells[i].Cell.KeyEnd(); at != version.Forever {
 					sc.expiries.record(&page.Cells[i].Key, at, now)
 				}
 			}

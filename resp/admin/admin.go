@@ -44,6 +44,8 @@ type Node interface {
 	Info() []Section
 	// Expired returns how many expired keys this node has removed since its start.
 	Expired() int64
+	// ExpiredFields returns the same for the fields of hashes, in the slots that this node leads.
+	ExpiredFields() int64
 	// Loading reports whether the node cannot serve its data yet.
 	Loading() bool
 }

@@ -191,6 +191,7 @@ func (a *Admin) infoStats(c *dispatch.Caller) []Field {
 			line("rejected_connections", s.Rejected),
 		},
 		zeros("sync_full", "sync_partial_ok", "sync_partial_err"),
+		[]Field{line("expired_subkeys", a.opts.Node.ExpiredFields())},
 		[]Field{line("expired_keys", a.opts.Node.Expired()), line("expired_stale_perc", "0.00")},
 		zeros("expired_time_cap_reached_count", "expire_cycle_cpu_milliseconds", "evicted_keys", "evicted_clients",
 			"total_eviction_exceeded_time", "current_eviction_exceeded_time"),

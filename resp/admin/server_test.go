@@ -60,7 +60,9 @@ func (n *fakeNode) Slots() *topology.SlotTable {
 }
 
 func (n *fakeNode) Expired() int64 { return 7 }
-func (n *fakeNode) Loading() bool  { return false }
+
+func (n *fakeNode) ExpiredFields() int64 { return 0 }
+func (n *fakeNode) Loading() bool        { return false }
 
 // noFeed is a change feed without changes.
 type noFeed struct{}

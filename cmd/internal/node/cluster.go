@@ -49,6 +49,8 @@ func (c cluster) Quorum() (n, r, w int) {
 // key counts on one node of the cluster only.
 func (c cluster) Expired() int64 { return int64(c.n.workers.Collector.Status().Expired) }
 
+func (c cluster) ExpiredFields() int64 { return c.n.expiry.Removed() }
+
 // Members returns how many nodes are members.
 func (c cluster) Members() int {
 	if v := c.n.mesh.View(); v.Ring != nil {

@@ -30,6 +30,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/users"
 	"github.com/dynaring/dynaring/cmd/internal/node/workload"
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/activeexpiry"
 	"github.com/dynaring/dynaring/coordinator/export"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/bound"
@@ -68,6 +69,7 @@ type Node struct {
 	coordinator *coordinator.Coordinator
 	workers     *background.Workers
 	exporter    *export.Exporter
+	expiry      *activeexpiry.Remover
 	resp        *resp.Server
 	admin       *admin.Admin
 	sentinel    *sentinel.Server

@@ -25,12 +25,15 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/users"
 	"github.com/dynaring/dynaring/cmd/internal/node/workload"
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/activeexpiry"
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -232,11 +235,23 @@ func (n *Node) openServer() (err error) {
 		return err
 	}
 	n.coordinator.SetExecutor(coordinator.NewRunner(n.coordinator, n.resp.Env()).Execute)
+	n.expiry = n.newActiveExpiry()
 	if n.ports.HTTP != nil {
 		n.console = n.newConsole()
 	}
 	n.openSentinel()
 	return errors.Join(n.userFile.Open(), n.setRescuePassword(n.cfg.RescuePassword))
+}
+
+func (n *Node) newActiveExpiry() *activeexpiry.Remover {
+	pipeline := &coordinator.Pipeline{Cluster: n.coordinator, Env: n.resp.Env(), Proto: proto.RESP2}
+	return activeexpiry.New(activeexpiry.Options{
+		Index: n.replica.Expiring(), Ask: pipeline.Ask, Now: n.deps.Now, Logger: n.log.With("part", "expiry"),
+		Leads: func(slot uint16) bool {
+			node, err := n.coordinator.Route(slot, command.RMW)
+			return err == nil && node == ""
+		},
+	})
 }
 
 func (n *Node) newGossip() (*gossip.Gossip, error) {

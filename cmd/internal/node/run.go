@@ -50,6 +50,7 @@ func (n *Node) runParts(ctx context.Context) (err error) {
 	s.start("background", n.runBackground)
 	s.start("coordinator", n.coordinator.Run)
 	s.start("change feed", n.feed.Run)
+	s.start("active expiry", n.runActiveExpiry)
 	s.start("resp", n.serveRESP)
 	s.start("backups", n.runBackups)
 	s.start("sentinel", n.serveSentinel) // stops first, so that drained clients are sent elsewhere
@@ -94,6 +95,14 @@ func (n *Node) runBackground(ctx context.Context) error {
 	g.Go(func() error { return n.userFile.Run(ctx) })
 	g.Go(func() error { return n.gate.RaiseFormat(ctx, n.store, n.log) })
 	return g.Wait()
+}
+
+// runActiveExpiry removes expired fields, once the node is a member with usable data.
+func (n *Node) runActiveExpiry(ctx context.Context) error {
+	if !await(ctx, n.ready) {
+		return nil
+	}
+	return n.expiry.Run(ctx)
 }
 
 // runBackups makes backups, once the node has its data and the cluster's users.

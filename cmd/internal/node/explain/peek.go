@@ -62,8 +62,8 @@ func (e *Explainer) Peek(ctx context.Context, q admin.Peek) (any, error) {
 	}
 	kind, ttl := typeNone, int64(-2) // as TYPE and PTTL
 	if s, alive := c.merged.Winner(now); alive {
-		if kind, ttl = s.Version.Kind().String(), -1; c.merged.End() != version.Forever {
-			ttl = c.merged.End() - now
+		if kind, ttl = s.Version.Kind().String(), -1; c.merged.KeyEnd() != version.Forever {
+			ttl = c.merged.KeyEnd() - now
 		}
 	}
 	return proto.Map{

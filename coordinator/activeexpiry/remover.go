@@ -1,0 +1,157 @@
+package activeexpiry
+
+import (
+	"cmp"
+	"context"
+	"log/slog"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/expiring"
+	"github.com/dynaring/dynaring/ring"
+)
+
+const (
+	// tick is how late an expiry may be noticed.
+	tick = 50 * time.Millisecond
+	// retryPause follows a failed round.
+	retryPause = time.Second
+	// refreshEvery is how often the index is brought up to date for the slots that other nodes lead.
+	refreshEvery = 10 * time.Second
+
+	// A batch has at most maxKeys hashes, and removes at most maxFields fields. One batch runs at a
+	// time, so these bound how long clients' writes wait for a lane.
+	maxKeys   = 128
+	maxFields = 2048
+	// maxFieldsOfKey bounds the fields that one write removes.
+	maxFieldsOfKey = 256
+)
+
+// Options configure a [Remover]. All are required.
+type Options struct {
+	Index *expiring.Index
+	// Leads reports whether this node runs the read-modify-writes of a slot.
+	Leads func(slot uint16) bool
+	// Ask runs commands and returns their replies. If it fails, some may have run all the same.
+	Ask    func(context.Context, ...command.Request) ([]command.Reply, error)
+	Now    func() time.Time // cluster time, which expiries are compared with
+	Logger *slog.Logger
+}
+
+// Remover removes the expired fields in the slots that its node leads.
+type Remover struct {
+	o       Options
+	removed atomic.Int64
+	batch   []expiring.Entry // taken from the index, and not handled yet; only Run uses it
+}
+
+// New returns a Remover, which works while Run runs.
+func New(o Options) *Remover { return &Remover{o: o} }
+
+// Removed returns how many expired fields the Remover has removed.
+func (r *Remover) Removed() int64 { return r.removed.Load() }
+
+// Run removes fields as they expire, until ctx ends.
+func (r *Remover) Run(ctx context.Context) error {
+	select {
+	case <-r.o.Index.Used():
+	case <-ctx.Done():
+		return nil
+	}
+	for refreshed := time.Now(); ctx.Err() == nil; {
+		refresh := time.Since(refreshed) >= refreshEvery
+		if refresh {
+			refreshed = time.Now()
+		}
+		more, err := r.runRound(ctx, refresh)
+		switch {
+		case err != nil:
+			r.o.Logger.Debug("the removal of expired fields is put off", "err", err)
+			sleep(ctx, retryPause)
+		case !more:
+			sleep(ctx, tick)
+		}
+	}
+	return nil
+}
+
+func sleep(ctx context.Context, d time.Duration) {
+	select {
+	case <-time.After(d):
+	case <-ctx.Done():
+	}
+}
+
+// runRound makes one write to each hash with expired fields. more says that some may have others
+// left. A failure in one slot does not hold up the rest.
+func (r *Remover) runRound(ctx context.Context, refresh bool) (more bool, err error) {
+	now := r.o.Now().UnixMilli()
+	var all outcome
+	for slot := uint16(0); slot < ring.Slots && ctx.Err() == nil; slot++ {
+		switch {
+		case !r.o.Index.IsDue(slot, now):
+		case r.o.Leads(slot):
+			r.takeSlot(ctx, slot, now, &all)
+		case refresh:
+			all.add(false, r.o.Index.Refresh(ctx, slot))
+		}
+	}
+	all.add(r.runBatch(ctx))
+	return all.more, all.err
+}
+
+// outcome sums up the steps of a round.
+type outcome struct {
+	more bool
+	err  error // the first
+}
+
+func (o *outcome) add(more bool, err error) {
+	o.more, o.err = o.more || more, cmp.Or(o.err, err)
+}
+
+// takeSlot adds the slot's hashes with expired fields to the batch, and runs the batch whenever it
+// is full.
+func (r *Remover) takeSlot(ctx context.Context, slot uint16, now int64, all *outcome) {
+	var after *expiring.Entry
+	for {
+		due, err := r.o.Index.Take(ctx, slot, now, after, maxKeys-len(r.batch))
+		all.add(false, err)
+		if r.batch = append(r.batch, due...); len(r.batch) < maxKeys {
+			return
+		}
+		after = &due[len(due)-1]
+		more, err := r.runBatch(ctx)
+		if all.add(more, err); err != nil {
+			return // the batch is back in the index, and with it the rest of the slot
+		}
+	}
+}
+
+// runBatch removes expired fields from the hashes in the batch, and empties the batch. If it fails, it
+// gives them back to the index. more says that a hash may have further expired fields.
+func (r *Remover) runBatch(ctx context.Context) (more bool, err error) {
+	batch := r.batch
+	if r.batch = r.batch[:0]; len(batch) == 0 {
+		return false, nil
+	}
+	limit := min(maxFields/len(batch), maxFieldsOfKey)
+	requests := make([]command.Request, len(batch))
+	for i := range batch {
+		requests[i] = command.RemoveExpiredRequest(batch[i].Key, limit)
+	}
+	replies, err := r.o.Ask(ctx, requests...)
+	if err != nil {
+		for i := range batch {
+			r.o.Index.Retry(batch[i].Key.Slot, batch[i].At)
+		}
+		return false, err
+	}
+	for i := range replies {
+		n := replies[i].Int()
+		r.removed.Add(n)
+		more = more || n == int64(limit)
+	}
+	return more, nil
+}
