@@ -232,6 +232,9 @@ bench: deps peers headline build-nocgo ## All of docs/reference/performance.md (
 	bin/bench -rounds $(ROUNDS) -replies 1000000
 	bin/bench -idle 400
 	bin/bench -space 200
+	bin/bench -bounded 32
+	bin/bench -bounded 256 -loads SET-4KiB
+	bin/bench -zipf 50000
 	bin/bench -rounds $(ROUNDS) -backup 1000000
 	bin/bench -rounds $(ROUNDS) -backup 10000000
 	bin/bench -figures $(FIGURES) -charts docs/images

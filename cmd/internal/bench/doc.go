@@ -13,6 +13,7 @@
 //	compare     systems side by side, in turns
 //	commands    kinds of commands on one cluster
 //	operations  bulk loads, backups, joins, and the paper's figures
+//	eviction    a bounded cache: its size, its rate and its hit rate
 //	pgo         the profile for the compiler
 //	system      starts dynaring, Kvrocks, Redis and etcd
 //	load        generates requests, and times them

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/bench/commands"
 	"github.com/dynaring/dynaring/cmd/internal/bench/compare"
+	"github.com/dynaring/dynaring/cmd/internal/bench/eviction"
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
 	"github.com/dynaring/dynaring/cmd/internal/bench/operations"
 	"github.com/dynaring/dynaring/cmd/internal/bench/pgo"
@@ -70,6 +71,9 @@ var measurements = []measurement{
 	{"refill", false, long, operations.Refill, "measure what clients feel while a wiped node is refilled"},
 	{"space", true, long, operations.Space, "measure how soon disk space comes back after so many `MiB` were deleted, trimmed or have expired"},
 	{"routes", false, long, operations.Routes, "measure requests through a random node, and through clients that know the owners"},
+
+	{"bounded", true, long, eviction.Overflow, "measure size and rate while ten times a bound of so many `MiB` is written"},
+	{"zipf", true, long, eviction.HitRate, "compare the hit rate of a cache of so many `keys` with Redis's"},
 }
 
 // defineMeasurements defines a flag for each measurement. After parsing, chosen returns the one
