@@ -161,6 +161,9 @@ func (b *batch) admit(req *proto.Request) *dispatch.Command {
 		if b.hooked {
 			err = b.beforeCommand(row, req.Args)
 		}
+		if row.MayGrow && err == nil && b.s.Bound.Settings().MaxData > 0 {
+			err = b.admitGrowth(row, req.Args)
+		}
 	}
 	switch {
 	case err != nil && b.ss.Closed: // the client's login has ended

@@ -13,7 +13,8 @@ import (
 
 // Hooks are the steps before and after each command that only few clients need. They are off
 // the hot path: a batch runs them only while its client is subscribed, tracks keys or is a
-// monitor, while any client is a monitor, or during a CLIENT PAUSE.
+// monitor, while any client is a monitor, or during a CLIENT PAUSE. Admission control runs only
+// while max-data is set.
 
 const errMonitorKeys = command.Fault("ERR Replica can't interact with the keyspace")
 
@@ -93,4 +94,68 @@ func (b *batch) advanceCaching(r *dispatch.Command) {
 	if r == nil || !strings.HasPrefix(r.Name, "client") && r.Name != "multi" && (b.ss.multi == nil || !r.Queued) {
 		b.ss.CachingNext = false
 	}
+}
+
+// rowCost is about what a write adds to a node's data besides its arguments.
+const rowCost = 64
+
+// admitGrowth returns [dispatch.ErrOOM] if a command that grows data has to be refused. It waits
+// while eviction is behind, before the command takes any lock. Package script checks the commands
+// that a script calls.
+func (b *batch) admitGrowth(r *dispatch.Command, args [][]byte) error {
+	commands := []dispatch.Invocation{{Command: r, Args: args}}
+	if r.Name == "exec" && b.ss.multi != nil && !b.ss.multi.broken {
+		commands = b.ss.multi.commands
+	}
+	bytes := growthOf(commands)
+	if bytes == 0 {
+		return nil
+	}
+	if b.ss.multi != nil && r.Queued {
+		bytes = 0 // EXEC pays
+	}
+	if b.s.Bound.Spend(bytes) {
+		return nil
+	}
+	return b.awaitCredit(slices.DeleteFunc(slices.Clone(commands), func(c dispatch.Invocation) bool { return growthOfOne(c) == 0 }), bytes)
+}
+
+// awaitCredit is admitGrowth for commands that have found no credit, or a node that is full.
+func (b *batch) awaitCredit(commands []dispatch.Invocation, bytes int) error {
+	slots := slotsOf(commands)
+	// A client whose previous command was refused has freed nothing since, and needs no new poll.
+	full := len(b.steps) > 0 && b.steps[len(b.steps)-1].err == dispatch.ErrOOM && b.s.Bound.HasFullOwner(slots)
+	if !full {
+		b.flush()
+		full = !b.s.Bound.Admit(b.Context, slots, bytes)
+	}
+	if full && slices.ContainsFunc(commands, b.isDeniedWhenFull) {
+		return dispatch.ErrOOM
+	}
+	return nil
+}
+
+// isDeniedWhenFull reports whether a command is refused before it runs. A script without flags is
+// not: it may only read or delete.
+func (b *batch) isDeniedWhenFull(c dispatch.Invocation) bool {
+	return c.Command.DenyOOM || b.s.scripts.DeclaresGrowth(&b.Caller, c.Command, c.Args)
+}
+
+// growthOf estimates how many bytes commands add to a node's data.
+func growthOf(commands []dispatch.Invocation) (bytes int) {
+	for _, c := range commands {
+		bytes += growthOfOne(c)
+	}
+	return bytes
+}
+
+func growthOfOne(c dispatch.Invocation) int {
+	if r := c.Command; !r.DenyOOM && !(r.IsScript && r.Writes) {
+		return 0
+	}
+	bytes := rowCost
+	for _, a := range c.Args[1:] {
+		bytes += len(a)
+	}
+	return bytes
 }

@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/resp/aclcmd"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -45,6 +46,9 @@ type Options struct {
 	Users dispatch.UserTable
 	// ACLFile is what ACL LOAD and ACL SAVE use; nil: there is none.
 	ACLFile aclcmd.File
+
+	// Bound admits the commands that grow data; nil: there is no max-data.
+	Bound *bound.Monitor
 
 	// Commands are added to the built-in ones. Package admin supplies them.
 	Commands []dispatch.Command
@@ -102,6 +106,9 @@ func (o *Options) check() error {
 	}
 	if o.TempFile == nil {
 		o.TempFile = func() (output.TempFile, error) { return nil, errors.ErrUnsupported }
+	}
+	if o.Bound == nil {
+		o.Bound = bound.NewMonitor()
 	}
 	if o.Now == nil {
 		o.Now = time.Now

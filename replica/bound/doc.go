@@ -1,8 +1,10 @@
 // Package bound is the bound on the bytes of live data on each node: its cluster-wide settings,
 // every node's usage, and admission control for commands that grow data.
 //
-//	settings.go  max-data, maxmemory-policy and the other settings, as an immutable value
-//	monitor.go   the usage of all nodes, which the evictor and admission control read
+//	settings.go    max-data, maxmemory-policy and the other settings, as an immutable value
+//	parameters.go  the same as text, for CONFIG
+//	monitor.go     the latest settings, and the usage of all nodes
+//	admission.go   backpressure while eviction is behind, and refusal if a node is full
 //
 // Package merkle counts the bytes, and package maxdata of the node replicates the settings and
 // exchanges the usage.

@@ -3,47 +3,62 @@ package bound
 import (
 	"sync"
 	"sync/atomic"
+	"time"
 )
 
 // Usage is what a node reports to the others.
 type Usage struct {
 	Node  string
 	Bytes int64 // of live data in the node's replica
+	// Counting: Bytes may still include expired keys.
+	Counting bool
 	// Exhausted: the node's evictor finds no key that the settings allow it to evict.
 	Exhausted bool
+	// CatchingUp: the node has missed evictions, and shrinks as it is repaired.
+	CatchingUp bool
 }
 
-// State is the settings and the usage at one time. A published value is never changed.
+// State is the settings and the usage at one time. A published value is never changed, except for
+// its credit.
 type State struct {
 	*Settings
-	// Nodes has this node and the members that it can reach. It is empty without max-data.
+	// Nodes has this node, first, and the members that have answered the latest poll. It is empty
+	// without max-data, and after a change of the settings until the next poll.
 	Nodes []Usage
 
-	changed chan struct{}
+	changed   chan struct{}
+	poll      uint64    // the number of the poll that Nodes come from
+	setAt     time.Time // when the settings were published
+	admission admission
 }
 
 // Changed returns a channel that is closed when a newer state is published.
 func (s *State) Changed() <-chan struct{} { return s.changed }
 
-// Excess returns by how many bytes a node is over the bound: 0 if it is not, or is unreachable.
-func (s *State) Excess(node string) int64 {
-	for i := range s.Nodes {
-		if s.Nodes[i].Node == node {
-			return max(0, s.Nodes[i].Bytes-s.MaxData)
-		}
-	}
-	return 0
+// Replica is what admission control needs of the node. Its functions must not block.
+type Replica struct {
+	// Owners returns the nodes that store writes to a slot.
+	Owners func(slot uint16) []string
+	// StoredBytes returns the bytes of this node's data, including expired keys.
+	StoredBytes func() int64
 }
 
 // Monitor holds a node's latest [State]. Its methods may be called from any goroutine.
 type Monitor struct {
+	// Replica is set before max-data is.
+	Replica Replica
+
+	polls      atomic.Uint64 // that have begun
+	pollWanted chan struct{} // holds a token while a writer needs newer usage
+	delayed    atomic.Int64  // see Delayed
+
 	mu    sync.Mutex // orders the changes of state
 	state atomic.Pointer[State]
 }
 
 // NewMonitor returns a monitor with the default settings.
 func NewMonitor() *Monitor {
-	m := &Monitor{}
+	m := &Monitor{pollWanted: make(chan struct{}, 1)}
 	m.state.Store(&State{Settings: Defaults(), changed: make(chan struct{})})
 	return m
 }
@@ -56,22 +71,48 @@ func (m *Monitor) Settings() *Settings { return m.State().Settings }
 
 // SetSettings publishes new settings.
 func (m *Monitor) SetSettings(settings *Settings) {
-	m.publish(func(s *State) { s.Settings = settings })
-}
-
-// SetUsage publishes the usage of the reachable nodes, and takes ownership of the slice.
-func (m *Monitor) SetUsage(nodes []Usage) {
-	m.publish(func(s *State) { s.Nodes = nodes })
-}
-
-func (m *Monitor) publish(change func(*State)) {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	old := m.State()
-	next := &State{Settings: old.Settings, Nodes: old.Nodes, changed: make(chan struct{})}
-	if change(next); next.MaxData == 0 {
-		next.Nodes = nil
+	next := &State{Settings: settings, setAt: time.Now()}
+	if settings.Evicts() { // an evictor may still be exhausted by the previous settings
+		next.admission.settledAt = next.setAt.Add(settleTime)
 	}
-	m.state.Store(next)
-	close(old.changed)
+	m.publish(next)
+	m.wantPoll()
 }
+
+// PollWanted returns a channel that gets a token when the next Poll should begin at once.
+func (m *Monitor) PollWanted() <-chan struct{} { return m.pollWanted }
+
+func (m *Monitor) wantPoll() {
+	select {
+	case m.pollWanted <- struct{}{}:
+	default:
+	}
+}
+
+// Poll publishes the usage that gather returns as [State.Nodes]. It must not be called
+// concurrently with itself.
+func (m *Monitor) Poll(gather func() []Usage) {
+	poll, settings, stored := m.polls.Add(1), m.Settings(), m.Replica.StoredBytes()
+	if settings.MaxData == 0 {
+		return
+	}
+	nodes := gather()
+	m.mu.Lock()
+	defer m.mu.Unlock()
+	if last := m.State(); last.Settings == settings {
+		next := &State{Settings: settings, Nodes: nodes, poll: poll, setAt: last.setAt}
+		next.grantCredit(last, stored, time.Now())
+		m.publish(next)
+	}
+}
+
+// publish replaces the state. mu is held.
+func (m *Monitor) publish(next *State) {
+	next.changed = make(chan struct{})
+	close(m.state.Swap(next).changed)
+}
+
+// Delayed returns for how long commands have waited in Admit since the start, in sum.
+func (m *Monitor) Delayed() time.Duration { return time.Duration(m.delayed.Load()) }

@@ -72,8 +72,7 @@ func (h *expiryHistogram) needsRenewal(now int64) bool {
 
 // dataBytes is the bytes of all slots.
 type dataBytes struct {
-	stored  atomic.Int64
-	changed chan struct{} // holds a token after stored has changed
+	stored atomic.Int64
 
 	tracking  atomic.Bool
 	toggled   chan struct{}                   // holds a token after tracking has changed
@@ -102,9 +101,8 @@ func (t *Tree) LiveBytes(now int64) (bytes int64, exact bool) {
 // SlotBytes returns the [DataBytes] of a slot's cells, including expired keys.
 func (t *Tree) SlotBytes(slot uint16) int64 { return t.slots[slot].bytes.Load() }
 
-// BytesChanged returns a channel, for one receiver, that gets a token when a write has changed
-// [Tree.LiveBytes].
-func (t *Tree) BytesChanged() <-chan struct{} { return t.data.changed }
+// StoredBytes returns the sum of all [Tree.SlotBytes].
+func (t *Tree) StoredBytes() int64 { return t.data.stored.Load() }
 
 // TrackExpiredBytes says whether [Tree.LiveBytes] has to be exact. It becomes so after a scan of
 // the slots in which keys may expire.
@@ -136,7 +134,6 @@ func (w *Writer) publishBytes(growth int64) {
 	if growth != 0 {
 		w.tree.data.stored.Add(growth)
 	}
-	signal(w.tree.data.changed)
 }
 
 // runHistograms keeps a histogram while expired bytes are tracked, until ctx ends.
@@ -170,7 +167,6 @@ func (k *Maintainer) runHistograms(ctx context.Context) {
 // useHistogram publishes a histogram, which may be nil, and detaches all others from the lanes.
 func (k *Maintainer) useHistogram(h *expiryHistogram) {
 	k.data.histogram.Store(h)
-	signal(k.data.changed)
 	for _, w := range k.writers {
 		_ = k.o.InLane(w.lane, func() error { // fails only if the lane has stopped
 			w.histograms = slices.DeleteFunc(w.histograms, func(other *expiryHistogram) bool { return other != h })

@@ -37,7 +37,7 @@ type Maintainer struct {
 // it builds the tree from the cells.
 func Open(ctx context.Context, o Options) (*Maintainer, error) {
 	k := &Maintainer{Tree: &Tree{began: time.Now()}, o: o, journal: journal{due: make(chan struct{}, 1)}}
-	k.data.changed, k.data.toggled = make(chan struct{}, 1), make(chan struct{}, 1)
+	k.data.toggled = make(chan struct{}, 1)
 	for lane := range o.Lanes {
 		k.writers = append(k.writers, &Writer{tree: k.Tree, journal: &k.journal, lane: uint16(lane)})
 	}

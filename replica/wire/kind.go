@@ -10,50 +10,55 @@ import (
 // Kinds of requests between nodes. Package serve handles the replica's kinds. The others belong
 // to higher packages; they are numbered here so that no two packages choose the same number.
 const (
-	KindApply        uint8 = 1 + iota // merge cells
-	KindRead                          // compare and fetch cells
-	KindScan                          // a page of a slot range
-	KindCount                         // live keys of a slot range, and how long they live
-	KindExec                          // a client's command, forwarded to an owner
-	KindHistory                       // membership
-	KindStatus                        // what a node knows of itself
-	KindHint                          // cells for an owner that could not be reached
-	KindHashes                        // Merkle hashes of slots, or their leaves
-	KindList                          // keys and digests of a slot's leaves
-	KindInspect                       // what a replica holds of keys, before tombstone collection
-	KindCollect                       // collect tombstones that every owner holds
-	KindProbe                         // whether the disk answers
-	KindCompare                       // compare everything with the other owners now
-	KindBroadcast                     // a published message, or a query about subscribers
-	KindGreet                         // the answering node's history, unless it has the given digest
-	KindRows                          // a page of a slot range, as the rows are stored
-	KindFields                        // a page of the fields of a large collection
-	KindPull                          // pull a large collection from the sender
-	KindProxy                         // a request to relay to a node that the sender cannot reach
-	KindFencing                       // which start of the sender this is (package fencing)
-	KindWait                          // the sender's blocked clients (package waitq)
-	KindWake                          // wake blocked clients
-	KindCommitRecord                  // store or delete a transaction's commit record
-	KindTxn                           // lock slots, and prepare, commit or abort a transaction
-	KindClock                         // the receiver's clock, and its readings of other clocks
-	KindScriptStore                   // scripts and functions that all nodes keep
-	KindSubscribe                     // subscribe to the change feed (package changefeed)
-	KindChanges                       // a report of the change feed
-	KindFailure                       // why the sender is about to stop, as text
-	KindReport                        // KindChanges with digests
-	KindChunk                         // the next chunk of a large reply to a forwarded read
-	KindWaitSeen                      // KindWait, with the states in which readers have seen their streams
-	KindHeartbeat                     // how ready the sender is for clients (package readiness)
-	KindUsers                         // Paxos on the cluster's users (package paxos)
-	KindSnapshot                      // a step of a cluster-wide snapshot (package snapshot)
-	KindExport                        // a page of the rows in such a snapshot (package export)
-	KindBackups                       // what the sender knows of scheduled backups (package backups)
-	KindPeek                          // a page of a value, as the receiver holds it (package explain)
-	KindWorkload                      // statistics of commands and keys (package workload)
+	KindApply         uint8 = 1 + iota // merge cells
+	KindRead                           // compare and fetch cells
+	KindScan                           // a page of a slot range
+	KindCount                          // live keys of a slot range, and how long they live
+	KindExec                           // a client's command, forwarded to an owner
+	KindHistory                        // membership
+	KindStatus                         // what a node knows of itself
+	KindHint                           // cells for an owner that could not be reached
+	KindHashes                         // Merkle hashes of slots, or their leaves
+	KindList                           // keys and digests of a slot's leaves
+	KindInspect                        // what a replica holds of keys, before tombstone collection
+	KindCollect                        // collect tombstones that every owner holds
+	KindProbe                          // whether the disk answers
+	KindCompare                        // compare everything with the other owners now
+	KindBroadcast                      // a published message, or a query about subscribers
+	KindGreet                          // the answering node's history, unless it has the given digest
+	KindRows                           // a page of a slot range, as the rows are stored
+	KindFields                         // a page of the fields of a large collection
+	KindPull                           // pull a large collection from the sender
+	KindProxy                          // a request to relay to a node that the sender cannot reach
+	KindFencing                        // which start of the sender this is (package fencing)
+	KindWait                           // the sender's blocked clients (package waitq)
+	KindWake                           // wake blocked clients
+	KindCommitRecord                   // store or delete a transaction's commit record
+	KindTxn                            // lock slots, and prepare, commit or abort a transaction
+	KindClock                          // the receiver's clock, and its readings of other clocks
+	KindScriptStore                    // scripts and functions that all nodes keep
+	KindSubscribe                      // subscribe to the change feed (package changefeed)
+	KindChanges                        // a report of the change feed
+	KindFailure                        // why the sender is about to stop, as text
+	KindReport                         // KindChanges with digests
+	KindChunk                          // the next chunk of a large reply to a forwarded read
+	KindWaitSeen                       // KindWait, with the states in which readers have seen their streams
+	KindHeartbeat                      // how ready the sender is for clients (package readiness)
+	KindUsers                          // Paxos on the cluster's users (package paxos)
+	KindSnapshot                       // a step of a cluster-wide snapshot (package snapshot)
+	KindExport                         // a page of the rows in such a snapshot (package export)
+	KindBackups                        // what the sender knows of scheduled backups (package backups)
+	KindPeek                           // a page of a value, as the receiver holds it (package explain)
+	KindWorkload                       // statistics of commands and keys (package workload)
+	KindBoundSettings                  // Paxos on max-data and the settings for eviction (package paxos)
+	KindUsage                          // the bytes of the receiver's live data (package maxdata)
 )
 
 // VersionUsers brought KindUsers.
 const VersionUsers peer.Version = 4
+
+// VersionBound brought KindBoundSettings and KindUsage.
+const VersionBound peer.Version = 4
 
 // VersionSnapshot brought KindSnapshot and KindExport.
 const VersionSnapshot peer.Version = 4

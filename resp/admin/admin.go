@@ -25,6 +25,7 @@ type Options struct {
 	Start      map[string]string
 	Parameters []Parameter
 	Process    Process
+	Cluster    ClusterParameters // nil: all parameters are this server's own
 
 	// ReloadTLS gives the TLS ports new settings, and reads their files again. If it fails, the
 	// ports go on as before. nil: no port speaks TLS.

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"crypto/tls"
 	"fmt"
 	"maps"
@@ -11,6 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
@@ -134,6 +136,7 @@ type config struct {
 	servesTLS       bool   // some port speaks TLS
 	tlsPort         string // the value of tls-port that is true
 	dialTLS         func(TLSSettings) (*tls.Config, error)
+	cluster         ClusterParameters // see useCluster
 
 	mu struct {
 		sync.Mutex
@@ -171,7 +174,12 @@ func newConfig(start map[string]string, o *Options) (*config, error) {
 }
 
 // value returns a parameter's value. The mutex is held.
-func (c *config) value(name string) string { return c.mu.values[c.byName[name]] }
+func (c *config) value(name string) string {
+	if c.cluster != nil && slices.Contains(bound.ParameterNames, name) {
+		return c.cluster.Parameters()[name]
+	}
+	return c.mu.values[c.byName[name]]
+}
 
 // named returns the value of the parameter with a name, which must exist.
 func (c *config) named(name string) string {
@@ -246,8 +254,60 @@ func (c *config) changed() []Parameter {
 	var out []Parameter
 	for _, p := range c.all {
 		if c.mu.set[p] {
-			out = append(out, Parameter{p.name, c.mu.values[p]})
+			out = append(out, Parameter{p.name, c.value(p.name)})
 		}
 	}
 	return out
+}
+
+// ClusterParameters keeps the parameters that have one value for the whole cluster:
+// [bound.ParameterNames]. It is given only values that have been checked.
+type ClusterParameters interface {
+	// SetFile is given values of this node's file and flags: at first, and when they change.
+	SetFile(bound.Parameters)
+	// Set changes all of the values or none. Clients may see its error.
+	Set(context.Context, bound.Parameters) error
+	// Parameters returns all values.
+	Parameters() bound.Parameters
+}
+
+func isOfCluster(name string) bool {
+	return slices.Contains(bound.ParameterNames, strings.ToLower(name))
+}
+
+// useCluster hands the cluster's parameters over to their keeper, with the values that have been
+// set so far as the file's.
+func (c *config) useCluster(cluster ClusterParameters) {
+	cluster.SetFile(selectClusterParameters(c.changed()))
+	c.cluster = cluster
+}
+
+func selectClusterParameters(list []Parameter) bound.Parameters {
+	selected := bound.Parameters{}
+	for _, p := range list {
+		if isOfCluster(p.Name) {
+			selected[p.Name] = p.Value
+		}
+	}
+	return selected
+}
+
+// setInCluster checks all of the parameters, and then sets those that are the cluster's. fromFile
+// says that they are changed lines of the node's file.
+func (c *config) setInCluster(ctx context.Context, list []Parameter, fromFile bool) error {
+	if c.cluster == nil || !slices.ContainsFunc(list, func(p Parameter) bool { return isOfCluster(p.Name) }) {
+		return nil
+	}
+	draft, err := NewDraft()
+	if err == nil {
+		_, err = draft.config.set(list, nil)
+	}
+	if err != nil {
+		return err
+	}
+	changes := selectClusterParameters(draft.Changed())
+	if fromFile {
+		defer c.cluster.SetFile(changes)
+	}
+	return c.cluster.Set(ctx, changes)
 }

@@ -1,10 +1,13 @@
 package admin
 
 import (
+	"math"
+	"regexp"
 	"strconv"
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/bound"
 )
 
 // memoryUnits are the units of memory sizes, in any case.
@@ -178,4 +181,46 @@ func checkDefrag(_, text string) (string, error) {
 func clampHz(_, text string) (string, error) {
 	n, err := strconv.ParseInt(text, 10, 64)
 	return strconv.FormatInt(min(max(n, 1), 500), 10), err
+}
+
+// maxDataSize matches a size in Redis's units, or in those of the other flags.
+var maxDataSize = regexp.MustCompile(`^([0-9]+) ?(?:([kmgt])(i?b)?|b)?$`)
+
+// checkMaxData is stricter than Redis is with maxmemory: a size that is empty or wraps around
+// must not become another bound.
+func checkMaxData(_, text string) (string, error) {
+	match := maxDataSize.FindStringSubmatch(strings.ToLower(text))
+	if match == nil {
+		return "", fault("argument must be a memory value, such as 500mb or 20gb, or 0 for no bound")
+	}
+	unit, base := int64(1), int64(1000)
+	if match[3] != "" {
+		base = 1024
+	}
+	for range strings.Index(" kmgt", match[2]) {
+		unit *= base
+	}
+	n, err := strconv.ParseInt(match[1], 10, 64)
+	if err != nil || n > math.MaxInt64/4/unit {
+		return "", fault("argument is too large")
+	}
+	return strconv.FormatInt(n*unit, 10), nil
+}
+
+// checkPolicy also takes the policies that Redis has added since the version whose error it gives.
+func checkPolicy(_, text string) (string, error) {
+	policy, err := bound.ParsePolicy(text)
+	if err != nil {
+		return "", fault("argument(s) must be one of the following: volatile-lru, volatile-lfu, volatile-random, volatile-ttl, " +
+			"allkeys-lru, allkeys-lfu, allkeys-random, noeviction")
+	}
+	return policy.String(), nil
+}
+
+func checkDatabases(_, text string) (string, error) {
+	databases, err := bound.ParseDatabases(text)
+	if err != nil {
+		return "", fault("argument " + err.Error())
+	}
+	return databases.String(), nil
 }

@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"maps"
@@ -34,26 +35,37 @@ func (a *Admin) configure() (err error) {
 		}
 		all = append(all, news...)
 	}
+	if a.opts.Cluster != nil {
+		a.config.useCluster(a.opts.Cluster)
+	}
 	a.config.logIgnored(a.opts.Logger, all) // last: whether a parameter has an effect may depend on a later one
 	return nil
 }
 
-// Set sets all of the parameters or none, as CONFIG SET does, and logs which have no effect. A
-// value that is set again is not logged again: applications do that on every connection.
+// Set applies changed lines of the node's file as CONFIG SET does: all of them or none.
 func (a *Admin) Set(list []Parameter) error {
+	if err := a.config.setInCluster(context.Background(), list, true); err != nil {
+		return err
+	}
+	return a.setLocally(list)
+}
+
+// setLocally sets all of the parameters or none on this node, and logs which have no effect. A
+// value that is set again is not logged again: applications do that on every connection.
+func (a *Admin) setLocally(list []Parameter) error {
 	news, err := a.set(list, a.opts.ReloadTLS)
 	a.config.logIgnored(a.opts.Logger, news)
 	return err
 }
 
-// setRevertibly is Set, and returns how to restore the previous values; nil if they are the same.
+// setRevertibly is setLocally, and returns how to restore the previous values; nil if they are the same.
 func (a *Admin) setRevertibly(list []Parameter) (revert func(), err error) {
 	var previous []Parameter
 	for _, p := range list {
 		name := strings.ToLower(p.Name)
 		previous = append(previous, Parameter{name, a.config.named(name)})
 	}
-	if err := a.Set(list); err != nil {
+	if err := a.setLocally(list); err != nil {
 		return nil, err
 	}
 	if !slices.ContainsFunc(previous, func(p Parameter) bool { return p.Value != a.config.named(p.Name) }) {
@@ -118,6 +130,9 @@ func (a *Admin) configSet(c *dispatch.Caller, args [][]byte) any {
 	}
 	if slices.ContainsFunc(list, a.config.changesTLSPort) {
 		return errConfigSet("tls-port", fault(fixedTLSPort))
+	}
+	if err := a.config.setInCluster(c.Context, list, false); err != nil {
+		return err
 	}
 	password := a.config.named("requirepass")
 	err := c.SetRevertibly(args, func() (revert func(), err error) { return a.setRevertibly(list) })

@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
@@ -48,8 +49,9 @@ const (
 
 // safeguards are searched in order.
 var safeguards = []safeguard{
-	{names: "maxmemory maxmemory-policy", warning: "no keys are evicted, and no writes are refused: data are on disk, " +
-		"--cache sizes the memory, and --min-free-disk bounds the disk; give the entries of a cache an expiry"},
+	{names: "maxmemory", warning: "data are on disk, and it evicts no keys and refuses no writes: " +
+		"set max-data to bound each node's data, and --cache to size the memory: see docs/guide/cache.md"},
+	{names: "maxmemory-policy evict-databases", warning: "no keys are evicted until max-data is set: see docs/guide/cache.md", unmet: isSetWithoutBound},
 	{names: "maxmemory-clients", warning: "a share of maxmemory 0 sets no limit at all: give a size", unmet: isPercentOfUnlimited},
 	{names: "client-output-buffer-limit", warning: "its class replica is ignored: --hint-limit bounds what is kept for other nodes", unmet: limitsReplicas},
 	{names: "proto-max-bulk-len", warning: "a value has 512 MiB at most", unmet: exceedsMaxBulk},
@@ -92,6 +94,11 @@ var safeguards = []safeguard{
 
 func isPercentOfUnlimited(c *config, p *parameter) bool {
 	return strings.HasSuffix(c.named(p.name), "%") && c.named("maxmemory") == "0"
+}
+
+// isSetWithoutBound reports whether a parameter asks for eviction, or for a limit, in vain.
+func isSetWithoutBound(c *config, p *parameter) bool {
+	return c.named(p.name) != p.byDefault && c.named(bound.MaxDataName) == "0"
 }
 
 func exceedsMaxBulk(c *config, p *parameter) bool {
@@ -137,7 +144,7 @@ func (c *config) warning(p *parameter) string {
 
 // takesEffect reports whether the server acts on p now.
 func (c *config) takesEffect(p *parameter) bool {
-	return slices.Contains(effective, p.name) ||
+	return slices.Contains(effective, p.name) || isOfCluster(p.name) ||
 		c.servesTLS && (isOfTLSPorts(p) || p.name == "tls-port") ||
 		c.named("tls-cluster") == yes && slices.Contains(ofMigrate, p.name)
 }

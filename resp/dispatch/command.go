@@ -39,6 +39,8 @@ type Command struct {
 	Subcommands                []*Command
 	NoAuth                     bool // allowed before authentication
 	Writes                     bool // held back by CLIENT PAUSE WRITE, and refused in read-only scripts
+	DenyOOM                    bool // refused while an owner of its keys is over max-data
+	MayGrow                    bool // it is DenyOOM, or may run commands that are
 	Cacheable                  bool // a client may cache its reply
 	Queued                     bool // queued until EXEC if it comes after MULTI
 	Kind                       stats.Kind
@@ -130,6 +132,8 @@ func (r *Command) complete() {
 	r.NoAuth = r.HasFlag("no_auth")
 	r.Cacheable = r.HasFlag("readonly") && !r.InCategory("@pubsub") && !r.InCategory("@scripting")
 	r.Writes = r.HasFlag("write") || r.MayReplicate
+	r.DenyOOM = r.HasFlag("denyoom")
+	r.MayGrow = r.DenyOOM || r.IsScript && r.Writes || r.Name == "exec"
 	r.Queued = !r.NeverQueued
 	for n := range i.Keys {
 		k := &i.Keys[n]

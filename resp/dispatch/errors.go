@@ -11,6 +11,9 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
+// ErrOOM refuses a command that grows data beyond max-data. Clients know it by Redis's words.
+const ErrOOM = command.Fault("OOM command not allowed when used memory > 'maxmemory'.")
+
 // Refusal wraps an error whose text clients may see. It is sent with the code ERR.
 type Refusal struct{ Err error }
 

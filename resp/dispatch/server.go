@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/hotkeys"
 	"github.com/dynaring/dynaring/resp/login"
@@ -24,6 +25,7 @@ type Server struct {
 	Cluster Cluster
 	Feed    ChangeFeed
 	Users   UserTable
+	Bound   *bound.Monitor
 	Log     *slog.Logger
 	Now     func() time.Time // the wall clock
 

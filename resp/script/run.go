@@ -56,17 +56,18 @@ type Job struct {
 // scriptRun is one attempt at a job: the lua.Caller of its commands.
 type scriptRun struct {
 	*Job
-	s        *Runner
-	c        *dispatch.Caller // nil while a library is loaded, which calls no commands
-	ctx      context.Context
-	cancel   context.CancelCauseFunc // of ctx
-	running  *running
-	calling  [1]dispatch.Invocation // the current call
-	answer   [1][]byte              // its reply
-	failed   error                  // why the attempt was aborted
-	took     time.Duration          // its own running time: see maxSharedTime
-	hasRead  bool                   // it has called a command whose reply a client may cache
-	lastSlot uint16                 // on the cluster view: the slot of the last key that it has declared or used, plus 1
+	s          *Runner
+	c          *dispatch.Caller // nil while a library is loaded, which calls no commands
+	ctx        context.Context
+	cancel     context.CancelCauseFunc // of ctx
+	running    *running
+	calling    [1]dispatch.Invocation // the current call
+	answer     [1][]byte              // its reply
+	failed     error                  // why the attempt was aborted
+	took       time.Duration          // its own running time: see maxSharedTime
+	hasRead    bool                   // it has called a command whose reply a client may cache
+	hasWritten bool                   // it has called a write command
+	lastSlot   uint16                 // on the cluster view: the slot of the last key that it has declared or used, plus 1
 }
 
 // runCommand handles EVAL, FCALL and their variants.
@@ -216,6 +217,9 @@ func (r *scriptRun) resolveCall(args [][]byte) (*dispatch.Command, []byte) {
 	if err == nil {
 		err = r.checkKeys(row, args)
 	}
+	if err == nil {
+		err = r.checkGrowth(row, args)
+	}
 	switch {
 	case err != nil:
 		return nil, proto.AppendError(nil, err.Error())
@@ -250,6 +254,22 @@ func (r *scriptRun) lookupCommand(args [][]byte) (*dispatch.Command, error) {
 		return nil, command.Fault("ERR Write commands are not allowed from read-only scripts.")
 	}
 	return row, nil
+}
+
+// checkGrowth refuses a command that grows the data of a node that is full. As in Redis, a script
+// that has written runs to its end, and a program with flags was judged before it began.
+func (r *scriptRun) checkGrowth(row *dispatch.Command, args [][]byte) error {
+	if monitor := r.s.server.Bound; row.DenyOOM && !r.hasWritten && !r.Declared && monitor.HasFullOwner(nil) {
+		var slots []uint16
+		for at := range row.Keys(args) {
+			slots = append(slots, ring.Slot(args[at]))
+		}
+		if monitor.HasFullOwner(slots) {
+			return dispatch.ErrOOM
+		}
+	}
+	r.hasWritten = r.hasWritten || row.Writes && row.HasFlag("write")
+	return nil
 }
 
 // checkKeys returns an error if a program may not use a command's keys. On the cluster view

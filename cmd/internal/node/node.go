@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
 	"github.com/dynaring/dynaring/cmd/internal/node/httpapi"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
+	"github.com/dynaring/dynaring/cmd/internal/node/maxdata"
 	"github.com/dynaring/dynaring/cmd/internal/node/membership"
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/cmd/internal/node/metrics"
@@ -84,6 +85,8 @@ type Node struct {
 	scripts    *scriptsync.Syncer
 	users      *users.Table
 	userFile   *userfile.Loader
+	maxData    *maxdata.Table
+	usage      *maxdata.Poller
 	backups    *backups.Scheduler
 	clockSync  *clocksync.Syncer
 	readiness  *readiness.Monitor // nil: the node has no Sentinel port

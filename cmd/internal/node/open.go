@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/explain"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
+	"github.com/dynaring/dynaring/cmd/internal/node/maxdata"
 	"github.com/dynaring/dynaring/cmd/internal/node/membership"
 	"github.com/dynaring/dynaring/cmd/internal/node/metrics"
 	"github.com/dynaring/dynaring/cmd/internal/node/peertls"
@@ -29,6 +30,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -149,7 +151,7 @@ func (n *Node) openLayers() (err error) {
 		IsOnlyCopy: soleInstance, Panics: n.panics,
 	})
 	n.gate = upgrade.NewGate(&n.mesh, n.deps.Speaks)
-	if err = n.openUsers(); err != nil {
+	if err = errors.Join(n.openUsers(), n.openBound()); err != nil {
 		return err
 	}
 	if n.mesh.Gossip, err = n.newGossip(); err != nil {
@@ -183,6 +185,30 @@ func (n *Node) openUsers() error {
 			if n.resp != nil { // else the server reads the users when it is made
 				n.resp.UsersChanged()
 			}
+		},
+	})
+	return err
+}
+
+// openBound loads max-data and the settings for eviction as this node last knew them.
+func (n *Node) openBound() error {
+	joining, err := identity.IsJoining(n.store)
+	if err != nil {
+		return err
+	}
+	n.bound.Replica = bound.Replica{
+		StoredBytes: n.replica.StoredBytes,
+		Owners:      func(slot uint16) []string { return n.mesh.View().Ring.Lookup(slot).Owners },
+	}
+	n.usage = &maxdata.Poller{Monitor: n.bound, Mesh: &n.mesh, Local: func() bound.Usage {
+		bytes, exact := n.replica.LiveBytes(n.deps.Now().UnixMilli())
+		return bound.Usage{Node: n.cfg.Name, Bytes: bytes, Counting: !exact}
+	}}
+	n.maxData, err = maxdata.Open(maxdata.Options{
+		Joining: joining, Store: n.store, Mesh: &n.mesh, Gate: n.gate, Logger: n.log.With("part", "bound"),
+		OnChange: func(s *bound.Settings) {
+			n.replica.TrackExpiredBytes(s.MaxData > 0)
+			n.bound.SetSettings(s)
 		},
 	})
 	return err

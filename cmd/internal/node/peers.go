@@ -40,6 +40,9 @@ func (n *Node) runPeers(ctx context.Context) error {
 	g.Go(func() error { return n.clockSync.Run(ctx) })
 	g.Go(func() error { return n.scripts.Run(ctx) })
 	g.Go(func() error { return n.users.Register.Run(ctx) })
+	g.Go(func() error { return n.maxData.Register.Run(ctx) })
+	g.Go(func() error { return n.maxData.Run(ctx) })
+	g.Go(func() error { return n.usage.Run(ctx) })
 	g.Go(func() error { return n.explainer.Run(ctx) })
 	g.Go(func() error { return n.workload.Run(ctx) })
 	g.Go(func() error { return n.exporter.Run(ctx) })
@@ -67,6 +70,9 @@ func (n *Node) greet(who peer.Identity, v peer.Version, ask mesh.AskFunc) error 
 		n.log.Debug("cannot synchronize scripts and functions", "with", who.Name, "err", err)
 	}
 	if err := n.membership.PullHistory(ask); err != nil {
+		return err
+	}
+	if err := n.maxData.Register.Pull(v, ask); err != nil {
 		return err
 	}
 	return n.users.Register.Pull(v, ask)
@@ -108,6 +114,10 @@ func (n *Node) servePeer(req *peer.Request) {
 		go n.scripts.Serve(req, bytes.Clone(req.Body))
 	case req.Kind == wire.KindUsers:
 		n.users.Register.Serve(req)
+	case req.Kind == wire.KindBoundSettings:
+		n.maxData.Register.Serve(req)
+	case req.Kind == wire.KindUsage:
+		n.usage.Serve(req)
 	case req.Kind == wire.KindBackups:
 		n.backups.Serve(req)
 	case req.Kind == wire.KindWorkload:

@@ -21,10 +21,10 @@ import (
 )
 
 // reloadable are the flags that SIGHUP applies. All others need a restart.
-var reloadable = append([]string{"log-level", "requirepass", "protected-mode", "max-clients", "max-value", settings.RedisConfigFlag, settings.UserFlag, settings.RescueFlag,
+var reloadable = slices.Concat([]string{"log-level", "requirepass", "protected-mode", "max-clients", "max-value", settings.RedisConfigFlag, settings.UserFlag, settings.RescueFlag,
 	"cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca",
 	"tls-cert-file", "tls-key-file", "tls-key-file-pass", "tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-auth-clients-user", "peer-tls-transition"},
-	settings.BackupFlags...)
+	settings.BackupFlags, settings.BoundFlags)
 
 // flagValues returns the value of each flag as text.
 func flagValues(fs *flag.FlagSet) map[string]string {

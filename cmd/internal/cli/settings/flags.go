@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/destination"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/resp/admin"
 )
 
@@ -22,11 +23,15 @@ type Settings struct {
 // BackupFlags are the flags for the backups that a cluster makes of itself.
 var BackupFlags = append([]string{"backup-to", "backup-schedule", "backup-keep"}, destination.S3Flags...)
 
+// BoundFlags are the flags for the bound on each node's data. Each is a parameter of CONFIG.
+var BoundFlags = []string{bound.MaxDataName, bound.PolicyName, bound.DatabasesName}
+
 // Groups arranges the help; every flag of serve is in one group.
 var Groups = []cli.FlagGroup{
 	{Title: "Who and where", Flags: []string{"name", "addr", "cluster-addr", "peer-addr", "gossip-addr", "http-addr", "sentinel-addr", "sentinel-name", "advertise-host", "unixsocket", "unixsocketperm", "data-dir"}},
 	{Title: "The cluster (n, placement, partitions and tokens are fixed when it is founded)", Flags: []string{"join", "first-nodes", "n", "r", "w", "placement", "partitions", "tokens", "weight", "zone"}},
 	{Title: "Data", Flags: []string{"durability", "clock-max", "cache", "min-free-disk", "hint-limit", "whole-limit", "background-p99", "background-rate"}},
+	{Title: "A bounded cache (they seed the cluster's settings once; then CONFIG SET changes those)", Flags: BoundFlags},
 	{Title: "Backups", Flags: BackupFlags},
 	{Title: "Safety", Flags: []string{"requirepass", "aclfile", UserFlag, RescueFlag, "protected-mode", renameFlag, "http-auth", "cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca", "peer-tls-transition"}},
 	{Title: "TLS for clients", Flags: []string{"tls-addr", "tls-cluster-addr", "tls-sentinel-addr", "tls-cert-file", "tls-key-file", "tls-key-file-pass",
@@ -73,6 +78,10 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.Var((*size)(&c.HintLimit), "hint-limit", "`SIZE` kept for one other node while it cannot be reached;\nbeyond it the node fetches the rest from the others")
 	fs.Var(orOff{(*period)(&c.BackgroundP99), "write a time as 500us or 10ms, or off"}, "background-p99", "`TIME` that local reads may take, 99 in 100, before repairs and\ntransfers give way; off: they never do")
 	fs.Var(orOff{(*size)(&c.BackgroundRate), "write a size as 100MiB, or off"}, "background-rate", "`SIZE` that repairs and transfers move a second at most, or off")
+
+	fs.Var(parameterValue{bound.MaxDataName, &c.MaxData}, bound.MaxDataName, "`SIZE` of the keys and values on each node, as in 20gb (default: no bound)")
+	fs.Var(parameterValue{bound.PolicyName, &c.MaxMemoryPolicy}, bound.PolicyName, "`POLICY` beyond it, as in Redis: allkeys-lru, volatile-ttl, …\n(default: noeviction)")
+	fs.Var(parameterValue{bound.DatabasesName, &c.EvictDatabases}, bound.DatabasesName, "`NUMBER,…` of the databases whose keys may be evicted (default: all)")
 
 	fs.StringVar(&c.Backups.To, "backup-to", "", "`FOLDER` or s3://BUCKET/PREFIX, to which the cluster backs itself up")
 	fs.StringVar(&c.Backups.Schedule, "backup-schedule", c.Backups.Schedule, "`WHEN` an interval (6h), a cron line in UTC (\"0 3 * * *\"),\nor off: only for BGSAVE")

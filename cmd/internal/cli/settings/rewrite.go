@@ -67,7 +67,12 @@ func rewriteTOML(old []byte, start, changed []admin.Parameter) ([]byte, error) {
 	for _, p := range changed {
 		switch flag := parameterFlags[p.Name]; flag {
 		case "":
-			add(p)
+			hasKey := slices.ContainsFunc(bytes.Split(old, []byte("\n")), func(line []byte) bool { return isKey(line, p.Name) })
+			if hasKey && slices.Contains(BoundFlags, p.Name) { // that key would win over a line
+				set[p.Name] = p.Value
+			} else {
+				add(p)
+			}
 		case "log-level":
 			set[flag] = admin.LevelOf(p.Value).String()
 		case "max-clients", "max-value":

@@ -249,3 +249,28 @@ func (v *parameters) addLine(s string) error {
 	*v = append(*v, admin.Parameter{Name: name, Value: value})
 	return nil
 }
+
+// parameterValue is the flag for a parameter of CONFIG, which checks it. It may be empty.
+type parameterValue struct {
+	name  string
+	value *string
+}
+
+func (p parameterValue) String() string {
+	if p.value == nil {
+		return ""
+	}
+	return *p.value
+}
+
+func (p parameterValue) Set(text string) error {
+	draft, err := admin.NewDraft()
+	if *p.value = ""; err != nil || text == "" {
+		return err
+	}
+	if err := draft.Set(p.name, strings.TrimSpace(text)); err != nil {
+		return err
+	}
+	*p.value = draft.Value(p.name)
+	return nil
+}

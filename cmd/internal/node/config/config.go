@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
 	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -116,6 +117,8 @@ type Config struct {
 	Renames []dispatch.Rename
 	// RedisConfig holds parameters that the node sets when it starts, as CONFIG SET does.
 	RedisConfig []admin.Parameter
+	// The flags that seed the cluster's bound on data, as CONFIG SET takes them; "": not given.
+	MaxData, MaxMemoryPolicy, EvictDatabases string
 
 	// Version is what INFO and STATUS report as dynaring_version.
 	Version string
@@ -377,26 +380,38 @@ func (c Config) Parameters() []admin.Parameter {
 	}, c.ClientCerts.parameters()...)
 }
 
+// GivenParameters returns the parameters of CONFIG that have a value only if the operator has given
+// one. Of two with the same name the later one holds.
+func (c Config) GivenParameters() []admin.Parameter {
+	flags := []admin.Parameter{
+		{Name: bound.PolicyName, Value: c.MaxMemoryPolicy},
+		{Name: bound.DatabasesName, Value: c.EvictDatabases},
+		{Name: bound.MaxDataName, Value: c.MaxData},
+	}
+	return slices.Concat(c.RedisConfig, slices.DeleteFunc(flags, func(p admin.Parameter) bool { return p.Value == "" }))
+}
+
 // ChangedParameters returns the parameters of CONFIG that differ from those in last, grouped as
-// they have to be set: those for TLS together, because a certificate needs its key, and every other
-// one alone.
+// they have to be set: those for TLS together, because a certificate needs its key; those of the
+// cluster together, so that no new max-data evicts by an old policy; and every other one alone.
 func (c Config) ChangedParameters(last Config) (groups [][]admin.Parameter) {
-	before := append(last.Parameters(), last.RedisConfig...)
-	var forTLS []admin.Parameter
-	for _, p := range append(c.Parameters(), c.RedisConfig...) {
+	before := append(last.Parameters(), last.GivenParameters()...)
+	var forTLS, forCluster []admin.Parameter
+	for _, p := range append(c.Parameters(), c.GivenParameters()...) {
+		repeated := func(q admin.Parameter) bool { return strings.EqualFold(q.Name, p.Name) }
 		switch {
+		case slices.Contains(bound.ParameterNames, strings.ToLower(p.Name)):
+			if forCluster = slices.DeleteFunc(forCluster, repeated); !slices.Contains(before, p) {
+				forCluster = append(forCluster, p)
+			}
 		case slices.Contains(before, p):
 		case strings.HasPrefix(strings.ToLower(p.Name), "tls-"):
-			repeated := func(q admin.Parameter) bool { return strings.EqualFold(q.Name, p.Name) }
 			forTLS = append(slices.DeleteFunc(forTLS, repeated), p)
 		default:
 			groups = append(groups, []admin.Parameter{p})
 		}
 	}
-	if forTLS != nil {
-		groups = append(groups, forTLS)
-	}
-	return groups
+	return slices.DeleteFunc(append(groups, forTLS, forCluster), func(group []admin.Parameter) bool { return len(group) == 0 })
 }
 
 // RingConfig returns the configuration of the ring for a cluster that this node founds.

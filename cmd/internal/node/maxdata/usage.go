@@ -1,0 +1,96 @@
+package maxdata
+
+import (
+	"context"
+	"encoding/binary"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/codec"
+)
+
+const (
+	// pollEvery is how often the members' usage is polled while no writer asks for it.
+	pollEvery = 250 * time.Millisecond
+	// pollPause is the least time between two polls.
+	pollPause = time.Millisecond
+	// pollTimeout is how long a poll waits for a member. One that is silent for longer holds
+	// no writer back.
+	pollTimeout = 250 * time.Millisecond
+)
+
+// Poller keeps a monitor's usage current while max-data is set.
+type Poller struct {
+	Monitor *bound.Monitor
+	Mesh    *mesh.Mesh
+	Local   func() bound.Usage // this node's usage now; it must not block
+}
+
+// Run polls until ctx ends. The node must be a member.
+func (p *Poller) Run(ctx context.Context) error {
+	for {
+		var due <-chan time.Time
+		if p.Monitor.Settings().MaxData > 0 {
+			p.Monitor.Poll(func() []bound.Usage { return p.gatherUsage(ctx) })
+			time.Sleep(pollPause)
+			due = time.After(pollEvery)
+		}
+		select {
+		case <-due:
+		case <-p.Monitor.PollWanted():
+		case <-ctx.Done():
+			return nil
+		}
+	}
+}
+
+// gatherUsage returns the usage of this node, and of the members that answer.
+func (p *Poller) gatherUsage(ctx context.Context) []bound.Usage {
+	m := p.Mesh
+	names := slices.DeleteFunc(m.Others(m.View().Ring), func(name string) bool {
+		return !m.Peers.Up(name) || !m.Peers.Speaks(name, wire.VersionBound)
+	})
+	answers := m.Ask(ctx, names, wire.KindUsage, nil, pollTimeout)
+	nodes := []bound.Usage{p.Local()}
+	for _, name := range names {
+		if u, ok := decodeUsage(name, answers[name]); ok {
+			nodes = append(nodes, u)
+		}
+	}
+	return nodes
+}
+
+// Serve answers another node's poll. It does not block.
+func (p *Poller) Serve(req *peer.Request) { req.Reply(encodeUsage(p.Local())) }
+
+// A usage is its bytes and these flags, each as a varint.
+const (
+	flagCounting = 1 << iota
+	flagExhausted
+	flagCatchingUp
+)
+
+func encodeUsage(u bound.Usage) []byte {
+	flags := flagIf(u.Counting, flagCounting) | flagIf(u.Exhausted, flagExhausted) | flagIf(u.CatchingUp, flagCatchingUp)
+	return binary.AppendUvarint(binary.AppendUvarint(nil, uint64(u.Bytes)), flags)
+}
+
+func flagIf(set bool, flag uint64) uint64 {
+	if set {
+		return flag
+	}
+	return 0
+}
+
+func decodeUsage(node string, body []byte) (u bound.Usage, ok bool) {
+	r := codec.Read(body)
+	bytes, flags := int64(r.Uint()), r.Uint()
+	return bound.Usage{
+		Node: node, Bytes: bytes,
+		Counting: flags&flagCounting != 0, Exhausted: flags&flagExhausted != 0, CatchingUp: flags&flagCatchingUp != 0,
+	}, !r.Bad && bytes >= 0
+}

@@ -1,0 +1,141 @@
+package bound
+
+import (
+	"context"
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
+)
+
+// Admission control is credit-based flow control. Each poll of the nodes' usage grants this node a
+// credit: its share of the bytes that the fullest node may still take. Commands spend it, and once
+// it is spent they wait for the next poll. So the overshoot does not grow with the rate of writes.
+
+const (
+	// throttlePercent of max-data is how far eviction may fall behind before writers wait for it.
+	throttlePercent = 5
+	// overshootPercent of max-data is granted to a node that is below the bound under noeviction,
+	// however near it is. Otherwise each command near the bound would need a poll of its own.
+	overshootPercent = 1
+	// maxDelay is how long a command waits for credit. Then it runs, unless an owner is full.
+	maxDelay = time.Second
+	// settleTime is how long after one owner has got room the others may take to apply the same
+	// deletes. Meanwhile commands wait, and are not refused.
+	settleTime = 250 * time.Millisecond
+)
+
+// admission is what follows from a state for commands that grow data.
+type admission struct {
+	credit      atomic.Int64 // bytes
+	granted     int64        // the credit at first
+	storedLimit int64        // this node's StoredBytes at which the credit is void
+	full        []string     // the nodes that are over the bound, and will not evict
+	settledAt   time.Time    // see settleTime
+}
+
+// IsFull reports whether a node with this usage makes commands that grow its data fail.
+func (s *Settings) IsFull(u Usage) bool {
+	return s.MaxData > 0 && u.Bytes > s.MaxData && !u.Counting && !u.CatchingUp && (!s.Evicts() || u.Exhausted)
+}
+
+// grantCredit derives the admission from the usage. stored is this node's StoredBytes before the poll.
+func (s *State) grantCredit(last *State, stored int64, now time.Time) {
+	a, room := &s.admission, int64(math.MaxInt64/2)
+	for _, u := range s.Nodes {
+		if s.IsFull(u) {
+			a.full = append(a.full, u.Node)
+		} else {
+			room = min(room, s.roomOf(u, last, now))
+		}
+	}
+	a.settledAt = last.admission.settledAt
+	if slices.ContainsFunc(last.admission.full, func(node string) bool { return !slices.Contains(a.full, node) }) {
+		a.settledAt = now.Add(settleTime)
+	}
+	nodes := int64(max(1, len(s.Nodes)))
+	a.granted, a.storedLimit = (room+nodes-1)/nodes, stored+room
+	a.credit.Store(a.granted)
+}
+
+// roomOf returns how many bytes the whole cluster may add to a node that is not full.
+func (s *State) roomOf(u Usage, last *State, now time.Time) int64 {
+	below, percent := s.MaxData-u.Bytes, max(1, s.MaxData/100)
+	switch {
+	case below < 0 && (u.CatchingUp || u.Counting && now.Sub(s.setAt) > maxDelay):
+		return s.MaxData // its bytes say nothing yet
+	case below < 0 && u.Counting:
+		return 0
+	case !s.Evicts():
+		return max(below, overshootPercent*percent)
+	case below > -throttlePercent*percent:
+		return min(below, math.MaxInt64/2) + throttlePercent*percent
+	}
+	// Far over the bound, as after it was lowered, writers get half of what eviction has gained.
+	if i := slices.IndexFunc(last.Nodes, func(was Usage) bool { return was.Node == u.Node }); i >= 0 {
+		return max(0, last.Nodes[i].Bytes-u.Bytes) / 2
+	}
+	return 0
+}
+
+// Spend admits a command of so many bytes if that needs no waiting and no look at its keys.
+// Otherwise the caller has to call Admit.
+func (m *Monitor) Spend(bytes int) bool {
+	s := m.State()
+	return s.MaxData == 0 || len(s.admission.full) == 0 && m.spendCredit(s, bytes)
+}
+
+// spendCredit takes bytes of the credit if any is left, so that no command is too large to run.
+func (m *Monitor) spendCredit(s *State, bytes int) bool {
+	a := &s.admission
+	if m.Replica.StoredBytes() > a.storedLimit { // by commands such as COPY, or by other nodes
+		return false
+	}
+	left := a.credit.Add(-int64(bytes))
+	if left < a.granted/2 {
+		m.wantPoll() // early, so that nobody waits while there is room
+	}
+	return left+int64(bytes) > 0
+}
+
+// Admit waits until a command may grow the data of some slots, or of any if there are none. It
+// returns false if an owner of one of them is full: by a poll that began after the call, so that
+// the client's earlier deletes count. The caller must hold no lock that eviction needs.
+func (m *Monitor) Admit(ctx context.Context, slots []uint16, bytes int) bool {
+	began, polled := time.Now(), m.polls.Load()
+	defer func() { m.delayed.Add(int64(time.Since(began))) }()
+	timeout := time.NewTimer(maxDelay)
+	defer timeout.Stop()
+	for {
+		s := m.State()
+		full := m.hasFullOwner(s, slots)
+		switch {
+		case s.MaxData == 0, !full && m.spendCredit(s, bytes):
+			return true
+		case full && s.poll > polled && !time.Now().Before(s.admission.settledAt):
+			return false
+		}
+		m.wantPoll()
+		select {
+		case <-s.changed:
+		case <-timeout.C:
+			return !m.HasFullOwner(slots)
+		case <-ctx.Done():
+			return !m.HasFullOwner(slots)
+		}
+	}
+}
+
+// HasFullOwner reports whether, by the latest poll, an owner of one of the slots is full; of any
+// slot if there are none. It never waits.
+func (m *Monitor) HasFullOwner(slots []uint16) bool { return m.hasFullOwner(m.State(), slots) }
+
+func (m *Monitor) hasFullOwner(s *State, slots []uint16) bool {
+	full := s.admission.full
+	if len(full) == 0 || len(slots) == 0 {
+		return len(full) > 0
+	}
+	return slices.ContainsFunc(slots, func(slot uint16) bool {
+		return slices.ContainsFunc(m.Replica.Owners(slot), func(owner string) bool { return slices.Contains(full, owner) })
+	})
+}
