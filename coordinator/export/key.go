@@ -100,7 +100,7 @@ func (g *merger) writeMerged(ctx context.Context, key rdbfile.Key, copies []keyC
 func (g *merger) writeCell(key rdbfile.Key, cell *version.Cell) error {
 	if view, ok := cell.View(g.now); ok {
 		key.Expiry = view.Expiry()
-		return g.out.WriteKey(key, keycmd.DumpCollection(view))
+		return g.out.WriteKey(key, keycmd.DumpCollection(view, g.now))
 	}
 	winner, ok := command.Winner(cell, g.now)
 	if !ok || winner.Version.Kind() != version.String {

@@ -69,7 +69,7 @@ func (g *merger) writeLarge(ctx context.Context, key rdbfile.Key, heads []keyCop
 		return g.writeCell(key, sample)
 	}
 	key.Expiry, view = view.Expiry(), view.WithSource(merged)
-	empty, all := keycmd.DumpWithoutElements(view), visibleElements(view, merged)
+	empty, all := keycmd.DumpWithoutElements(view, g.now), visibleElements(view, merged)
 
 	// The file has the number of elements first. Reading all of them before writing any also
 	// means that the key can be read again from others if a member is lost.

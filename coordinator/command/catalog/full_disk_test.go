@@ -22,7 +22,7 @@ func TestFullDiskAllows(t *testing.T) {
 	}
 	const want = "blmpop blpop brpop bzmpop bzpopmax bzpopmin ddel del delex delifeq expire expireat getdel getex hdel hexpire hexpireat hgetdel hgetex " +
 		"hpersist hpexpire hpexpireat lmpop lpop lrem ltrim persist " +
-		"pexpire pexpireat rpop spop srem unlink xack xackdel xautoclaim xclaim xdel xdelex xgroup|delconsumer xgroup|destroy xgroup|setid xreadgroup xtrim zmpop zpopmax zpopmin zrem zremrangebylex zremrangebyrank zremrangebyscore"
+		"pexpire pexpireat rpop spop srem unlink xack xackdel xautoclaim xcfgset xclaim xdel xdelex xgroup|delconsumer xgroup|destroy xgroup|setid xreadgroup xtrim zmpop zpopmax zpopmin zrem zremrangebylex zremrangebyrank zremrangebyscore"
 	listed := strings.Fields(want)
 	for _, name := range allowed {
 		if !slices.Contains(listed, name) {

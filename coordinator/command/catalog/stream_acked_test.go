@@ -40,6 +40,7 @@ func TestNewStreamCommandsNeedAllMembers(t *testing.T) {
 	for _, line := range []string{
 		"XDELEX k IDS 1 1", "XACKDEL k g IDS 1 1", "XTRIM k MAXLEN 1 KEEPREF", "XADD k ACKED * f v",
 		"XREAD STREAMS k +", "XREADGROUP GROUP g c CLAIM 0 STREAMS k >",
+		"XADD k IDMP p i * f v", "XADD k IDMPAUTO p * f v", "XCFGSET k IDMP-MAXSIZE 1", "XIDMPRECORD k p i 1",
 	} {
 		k := newKey(t, 100, 1000)
 		k.Gate = &testGate{speaks: peer.Oldest}

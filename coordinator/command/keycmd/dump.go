@@ -75,12 +75,12 @@ func dumpValue(tx *command.Tx) (v rdb.Value) {
 		v.String, _ = tx.Get()
 		return v
 	}
-	return DumpCollection(tx.View())
+	return DumpCollection(tx.View(), tx.Now)
 }
 
 // DumpCollection converts a fully loaded collection to the value of a DUMP payload.
-func DumpCollection(view version.View) rdb.Value {
-	v := DumpWithoutElements(view)
+func DumpCollection(view version.View, now int64) rdb.Value {
+	v := DumpWithoutElements(view, now)
 	for name, value := range view.All() {
 		DumpElement(&v, name, value)
 	}
@@ -102,7 +102,7 @@ func RaiseEntriesAdded(s *rdb.StreamData, entries int) {
 
 // DumpWithoutElements returns an empty value of a collection's kind. That of a stream has
 // everything but its entries.
-func DumpWithoutElements(view version.View) rdb.Value {
+func DumpWithoutElements(view version.View, now int64) rdb.Value {
 	switch view.Kind {
 	case version.Hash:
 		return rdb.Value{Kind: rdb.Hash}
@@ -113,7 +113,7 @@ func DumpWithoutElements(view version.View) rdb.Value {
 	case version.SortedSet:
 		return rdb.Value{Kind: rdb.SortedSet}
 	}
-	return rdb.Value{Kind: rdb.Stream, Stream: streamcmd.DumpMetadata(view)}
+	return rdb.Value{Kind: rdb.Stream, Stream: streamcmd.DumpMetadata(view, now)}
 }
 
 // DumpElement appends a visible field of a collection to v, unless it is a stream's metadata.

@@ -20,8 +20,6 @@ func (e Unsupported) Error() string { return "the payload holds " + string(e) }
 const (
 	ErrExpiringFields Unsupported = "a hash with fields that expire, which is not possible here: copy it with HSCAN and HSET"
 	ErrReleased       Unsupported = "a stream with entries that XNACK has released, which is not possible here: XCLAIM or XACK them first"
-	ErrIdempotent     Unsupported = "a stream with the ids of idempotent producers (XADD IDMP), which is not possible here: " +
-		"stop the producers, and wait until their ids have expired"
 )
 
 func unsupported(what string) Unsupported {

@@ -43,7 +43,7 @@ var layouts = [...]layout{
 	typeHashPackRC:   {Hash, 12, nil, oneString, ErrExpiringFields},
 	typeHashMetadata: {Hash, 12, skipTimedHeader, skipTimedPair, ErrExpiringFields},
 	typeHashTimed:    {Hash, 12, nil, skipTimedListpack, nil},
-	typeStream4:      {Stream, 13, counted, skipPair, nil},
+	typeStream4:      {Stream, redis86, counted, skipPair, nil},
 	typeStream5:      {Stream, redis88, counted, skipPair, nil},
 	typeArray:        {List, redis88, skipArrayHeader, skipArrayElement, errArray},
 }

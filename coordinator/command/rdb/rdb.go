@@ -13,6 +13,7 @@ import (
 const (
 	written = 6  // every Redis from 2.6 on reads this version, and the oldest read no other
 	streams = 10 // Redis 7.0, which is the first to know what we write of a stream
+	redis86 = 13 // Redis 8.6
 	redis88 = 14 // Redis 8.8; Valkey refuses the versions from 12 to 79
 	valkey  = 80 // the first version specific to Valkey
 )
@@ -81,7 +82,7 @@ func (v *Value) Size() (size, longest int) {
 			count(c.Name)
 		}
 	}
-	return size, longest
+	return size + v.Stream.Idempotence.size(), longest
 }
 
 // HoldsString reports whether a payload is that of a string.

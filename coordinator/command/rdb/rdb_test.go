@@ -50,6 +50,9 @@ func text(v Value) string {
 				fmt.Fprintf(&b, " %v%.40q", e.ID, e.Pairs)
 			}
 		}
+		if x := v.Stream.Idempotence; x != nil {
+			fmt.Fprintf(&b, "\nidempotence %v", *x)
+		}
 		for _, g := range v.Stream.Groups {
 			fmt.Fprintf(&b, "\ngroup %q %v read %d, pending %+v", g.Name, g.Last, g.Read, g.Pending)
 			for _, c := range g.Consumers {
@@ -103,11 +106,17 @@ func drawValue(t *rapid.T) Value {
 	return v
 }
 
+func streamText(s StreamData) string {
+	producers := s.Idempotence
+	s.Idempotence = nil
+	return fmt.Sprint(s, producers)
+}
+
 func same(a, b Value) bool {
 	return a.Kind == b.Kind && bytes.Equal(a.String, b.String) &&
 		slices.EqualFunc(a.Members, b.Members, bytes.Equal) && slices.EqualFunc(a.Pairs, b.Pairs, bytes.Equal) &&
 		slices.EqualFunc(a.Elements, b.Elements, bytes.Equal) && slices.Equal(a.Scores, b.Scores) &&
-		(a.Kind != Stream || fmt.Sprintf("%v", *a.Stream) == fmt.Sprintf("%v", *b.Stream))
+		(a.Kind != Stream || streamText(*a.Stream) == streamText(*b.Stream))
 }
 
 // size is the measure of a value that the limit applies to.

@@ -16,6 +16,8 @@ type StreamData struct {
 	MaxDeleted ID      // the highest ID that XDEL has removed
 	Added      uint64  // entries, ever
 	Groups     []Group
+
+	Idempotence *Idempotence // nil: the default
 }
 
 // ID is the id of an entry.
@@ -74,18 +76,16 @@ const (
 	nodeBytes   = 4096
 )
 
-// Redis's defaults for idempotent XADD, which typeStream4 has to name.
-const (
-	idempotentSeconds = 100
-	idempotentIDs     = 100
-)
-
 // appendStream appends a stream with its type, and returns the version of its payload. That is Redis 7.0's, unless
-// no listpack is safe for all servers: then it is Redis 8.8's, which the others refuse unread.
+// it has idempotent producers, which Redis 8.6 reads, or no listpack is safe for all servers: then
+// it is Redis 8.8's, which the others refuse unread.
 func appendStream(dst []byte, s *StreamData) (_ []byte, version uint16) {
 	var nodes [][]byte
 	var first []ID
 	kind, version := byte(typeStream2), uint16(streams)
+	if s.Idempotence != nil {
+		kind, version = typeStream4, redis86
+	}
 	for left := s.Entries; len(left) > 0; {
 		node, n := packNode(left)
 		if node.ambiguous {
@@ -115,9 +115,7 @@ func appendMetadata(dst []byte, s *StreamData, entries int, begin ID, kind byte)
 		dst = appendGroup(dst, &s.Groups[i], kind)
 	}
 	if kind >= typeStream4 {
-		for _, n := range []uint64{idempotentSeconds, idempotentIDs, 0, 0, 0} {
-			dst = AppendNumber(dst, n)
-		}
+		dst = s.Idempotence.Append(dst)
 	}
 	return dst
 }
@@ -265,23 +263,8 @@ func (r *reader) metadata(s *StreamData, kind byte) {
 		s.Groups = append(s.Groups, g)
 	}
 	if kind >= typeStream4 {
-		r.idempotence()
+		s.Idempotence = r.idempotence()
 	}
-}
-
-// idempotence reads what a stream keeps for XADD IDMP. Settings and statistics are dropped, but the ids that a
-// producer has used must not be forgotten silently.
-func (r *reader) idempotence() {
-	r.count() // for how many seconds ids are kept
-	r.count() // and how many
-	for n := r.number(); n > 0 && !r.Bad; n-- {
-		r.str(r.remaining) // the producer
-		if r.number() > 0 {
-			r.refuse(ErrIdempotent)
-		}
-	}
-	r.count() // entries that were added with an id
-	r.count() // duplicates
 }
 
 // entriesOf reads a node.

@@ -92,7 +92,11 @@ group "g" {1 2} read %d, pending [{ID:{Ms:1 Seq:2} Consumer:0 Delivered:9 Times:
 	for kind, numbers := range map[byte][]any{typeStream: {2, -1}, typeStream2: {5, 4}, typeStream3: {5, 4}, typeStream4: {5, 4}, typeStream5: {5, 4}} {
 		body := streamBody(kind)
 		v, err := Parse(seal(body), limit)
-		if want := fmt.Sprintf(want, numbers...); err != nil || text(v) != want {
+		want := fmt.Sprintf(want, numbers...)
+		if kind >= typeStream4 {
+			want = strings.Replace(want, "\n", "\nidempotence {60 9 [] 2 1}\n", 1)
+		}
+		if err != nil || text(v) != want {
 			t.Errorf("%d: %s, %v", kind, text(v), err)
 		}
 		for i := 1; i < len(body); i++ { // truncated payloads

@@ -17,7 +17,7 @@ import (
 //	5 length group id         an entry that a consumer has not acknowledged (Pending)
 //
 // Ids have 16 bytes. The length is that of the group's name. So what belongs to one group lies side by side, and its
-// pending entries are in order.
+// pending entries are in order. idempotence.go has the fields of idempotent producers.
 const (
 	entryName    = version.EntryName
 	stateName    = 1

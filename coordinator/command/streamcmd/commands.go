@@ -10,6 +10,6 @@ import (
 func Commands() []command.Command {
 	return slices.Concat(
 		entryCommands, groupCommands, infoCommands, pendingCommands, xRangeCommands,
-		readCommands, probeCommands, trimCommands, deleteCommands,
+		readCommands, probeCommands, trimCommands, deleteCommands, idempotenceCommands,
 	)
 }

@@ -12,10 +12,11 @@ func DumpEntry(name, value []byte) rdb.Entry {
 }
 
 // DumpMetadata converts a stream, without its entries, for a DUMP payload.
-func DumpMetadata(v version.View) *rdb.StreamData {
+func DumpMetadata(v version.View, now int64) *rdb.StreamData {
 	s := streamView{v}
-	now, _ := s.state()
-	d := &rdb.StreamData{Last: rdb.ID(now.Last), MaxDeleted: rdb.ID(now.MaxDeleted), Added: now.Added}
+	state, _ := s.state()
+	d := &rdb.StreamData{Last: rdb.ID(state.Last), MaxDeleted: rdb.ID(state.MaxDeleted), Added: state.Added}
+	d.Idempotence = s.records(now).dump()
 	known, runs := s.ContiguousDots(), s.runs()
 	from, to := stream.Groups()
 	s.Walk(from, to, false, func(name []byte, v version.Visible) bool {
@@ -76,7 +77,7 @@ func Restore(d *rdb.StreamData) []version.FieldChange {
 			add(stream.PendingKey(g.Name, stream.ID(p.ID)), pending.Value())
 		}
 	}
-	return changes
+	return append(changes, restoreRecords(d.Idempotence)...)
 }
 
 // Copy returns the changes that fill an empty stream with a copy of v.

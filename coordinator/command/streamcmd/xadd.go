@@ -14,7 +14,8 @@ var entryCommands = []command.Command{
 		Spec: spec.Spec{
 			Name: "xadd", Group: "stream", Since: "5.0.0", Arity: -5, Flags: "write denyoom fast",
 			Tips: "nondeterministic_output",
-			Syntax: "key [NOMKSTREAM]@6.2.0 " + refPolicySyntax + " trim=[strategy=(MAXLEN | MINID@6.2.0) " +
+			Syntax: "key [NOMKSTREAM]@6.2.0 " + refPolicySyntax + " " + idempotenceSyntax +
+				" trim=[strategy=(MAXLEN | MINID@6.2.0) " +
 				"operator=[equal='=' | approximately='~'] threshold [LIMIT count:int]@6.2.0] " +
 				"id_or_auto=(auto_id='*' | id) (field value)...",
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
@@ -66,6 +67,7 @@ const (
 type xAddArgs struct {
 	trimArgs
 	noCreate bool
+	message  message
 	id       stream.ID // if isGiven
 	isGiven  bool
 	seqGiven bool
@@ -73,20 +75,25 @@ type xAddArgs struct {
 }
 
 func parseXAddArgs(args [][]byte) (a xAddArgs, err error) {
-	at, err := a.parse(args, func(i int) (taken, done bool, err error) {
+	at, err := a.parse(args, func(i int) (taken int, done bool, err error) {
+		if taken, err := a.message.parse(args[i:]); taken > 0 || err != nil {
+			return taken, false, err
+		}
 		switch arg := args[i]; {
 		case len(arg) == 1 && arg[0] == '*':
-			return true, true, nil
+			return 1, true, nil
 		case command.Is(arg, "NOMKSTREAM"):
 			a.noCreate = true
-			return true, false, nil
+			return 1, false, nil
 		default:
 			a.isGiven, a.seqGiven = true, true
 			if n := len(arg); n > 2 && string(arg[n-2:]) == "-*" {
 				a.seqGiven, arg = false, arg[:n-2]
 			}
-			a.id, err = ParseID(arg)
-			return true, true, err
+			if a.id, err = ParseID(arg); err == nil && a.message.producer != nil {
+				err = errIdmpGivenID
+			}
+			return 1, true, err
 		}
 	})
 	if err != nil {
@@ -100,6 +107,8 @@ func parseXAddArgs(args [][]byte) (a xAddArgs, err error) {
 		return a, command.ErrArity(string(command.AppendLower(nil, args[0])))
 	case a.isGiven && a.seqGiven && a.id.IsZero():
 		return a, errZeroID
+	case a.message.producer != nil && a.message.id == nil:
+		a.message.id = stream.ContentID(a.pairs)
 	}
 	return a, nil
 }
@@ -108,6 +117,9 @@ func parseXAdd(c *command.Call) error {
 	a, err := parseXAddArgs(c.Args)
 	if err != nil {
 		return err
+	}
+	if a.message.producer != nil {
+		return c.Env.CheckUpgraded(command.VersionNewerCommands, "IDMP or IDMPAUTO")
 	}
 	return a.checkUpgraded(c)
 }
@@ -141,19 +153,32 @@ func sideOf(c *command.Call) int {
 func xAddProjection(c *command.Call) version.Projection {
 	a, _ := parseXAddArgs(c.Args) // validated by Parse
 	return dryRun(func(s streamView) {
-		if now, _ := s.state(); a.byLen || a.byID {
+		now, _ := s.state()
+		if a.byLen || a.byID {
 			id, _ := a.next(now.Last, c.Now, sideOf(c))
 			a.victims(s, id, now.Added+1)
+		}
+		if a.message.producer != nil {
+			s.records(c.Now).add(a.message, now.Last) // which fields it reads does not depend on the ID
 		}
 	})
 }
 
-// xAdd answers the id of the new entry.
+// xAdd answers the id of the new entry, or of the one that an idempotent producer has added before.
 func xAdd(tx *command.Tx, c *command.Call) command.Reply {
 	a, _ := parseXAddArgs(c.Args)
 	s := streamOf(tx)
 	if tx.Err() != nil || a.noCreate && !tx.Exists() {
 		return command.Reply{}
+	}
+	var known *records
+	if a.message.producer != nil {
+		known = s.records(c.Now)
+		if id, ok := known.find(a.message); ok {
+			tx.Edit(version.Edit{Kind: version.Stream, Changes: []version.FieldChange{known.countDuplicate()}})
+			tx.NoEvent = true
+			return command.Bulk(id.Text())
+		}
 	}
 	now, last := s.state()
 	id, err := a.next(now.Last, c.Now, sideOf(c))
@@ -172,6 +197,9 @@ func xAdd(tx *command.Tx, c *command.Call) command.Reply {
 	} else {
 		value := stream.AppendEntry(make([]byte, 0, grows+4*len(a.pairs)), now.Added, a.pairs)
 		e.Changes = appendRunStart(append(e.Changes, version.FieldChange{Name: stream.EntryKey(id), Value: value}), id, last)
+	}
+	if known != nil {
+		e.Changes = append(e.Changes, known.add(a.message, id)...)
 	}
 	if err := tx.CheckLimits(&e, grows); err != nil {
 		return tx.Fail(err)

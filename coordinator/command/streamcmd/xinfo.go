@@ -104,6 +104,7 @@ func infoStream(s streamView, c *command.Call) (command.Reply, error) {
 		field("last-generated-id"), command.Bulk(x.Last.Text()), field("max-deleted-entry-id"), command.Bulk(x.MaxDeleted.Text()),
 		field("entries-added"), command.Int(int64(x.Added)), field("recorded-first-entry-id"), command.Bulk(x.First.Text()),
 	}
+	list = append(list, s.idempotenceInfo(c.Now)...)
 	groups := s.groups()
 	if !full {
 		list = append(list, field("groups"), command.Int(int64(len(groups))), field("first-entry"), command.Reply{}, field("last-entry"), command.Reply{})

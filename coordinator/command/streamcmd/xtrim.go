@@ -58,9 +58,9 @@ type trimArgs struct {
 	policy      refPolicy
 }
 
-// parse parses the trimming options. It passes the position of any other argument to other, and
-// stops when other reports done. It returns the position at which it stopped.
-func (t *trimArgs) parse(args [][]byte, other func(i int) (taken, done bool, err error)) (at int, err error) {
+// parse parses the trimming options. It passes the position of any other argument to other, which
+// says how many it took, and stops when other reports done. It returns the position at which it stopped.
+func (t *trimArgs) parse(args [][]byte, other func(i int) (taken int, done bool, err error)) (at int, err error) {
 	limited := false
 	for at = 2; at < len(args); at++ {
 		arg, more := args[at], len(args)-1-at
@@ -83,12 +83,13 @@ func (t *trimArgs) parse(args [][]byte, other func(i int) (taken, done bool, err
 			if err != nil {
 				return at, err
 			}
-			if !taken {
+			if taken == 0 {
 				return at, command.ErrSyntax
 			}
 			if done {
 				return at, t.check(limited)
 			}
+			at += taken - 1
 		}
 	}
 	return at, t.check(limited)
@@ -243,7 +244,7 @@ func (s streamView) oldRuns(first entry) (names [][]byte) {
 }
 
 func parseXTrimArgs(args [][]byte) (t trimArgs, err error) {
-	_, err = t.parse(args, func(int) (taken, done bool, err error) { return false, false, nil })
+	_, err = t.parse(args, func(int) (taken int, done bool, err error) { return 0, false, nil })
 	if err == nil && !t.byLen && !t.byID {
 		err = errNoTrim
 	}

@@ -35,7 +35,7 @@ func TestRecordsOfOtherServers(t *testing.T) {
 		"expiry in seconds": {"REDIS0006", "\xfd\x02\x00\x00\x00\x00\x01k\x00", `0 "k" 2000 `},
 		"expiry at 0":       {"REDIS0006", "\xfc\x00\x00\x00\x00\x00\x00\x00\x00\x00\x01k\x00", `0 "k" 1 `},
 		"an empty set":      {"REDIS0006", "\xfc" + time2030 + "\x02\x01k\x00", `0 "z" 0 `},
-		"a stream's length": {"REDIS0009", "\x0f\x01k\x00\x02\x05\x00\x00", `&{[] {5 0} {0 0} 2 []}`},
+		"a stream's length": {"REDIS0009", "\x0f\x01k\x00\x02\x05\x00\x00", `&{[] {5 0} {0 0} 2 [] <nil>}`},
 		"a slot import":     {"VALKEY080", "\xf3\x03job\x01\x00\x09", `0 "z" 0 `},
 		"a module's value":  {"REDIS0009", "\x07\x01k" + moduleID + moduleData, `"k": it is a value of a Redis module (ReJSON-RL)`},
 		"a module's AUX":    {"REDIS0009", "\xf7" + moduleID + moduleData, "module (ReJSON-RL) that belongs to no key"},

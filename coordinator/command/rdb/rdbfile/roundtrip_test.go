@@ -33,6 +33,10 @@ func describe(k Key, v rdb.Value) string {
 		elements = append(elements, fmt.Sprintf("%q", pair))
 	}
 	slices.Sort(elements)
+	if v.Stream != nil && v.Stream.Idempotence != nil { // else its address would be printed
+		s := *v.Stream
+		elements, s.Idempotence, v.Stream = []string{fmt.Sprint(*s.Idempotence)}, nil, &s
+	}
 	return fmt.Sprintf("%d %q %d %v: %d %q %q %v %v", k.DB, k.Name, k.Expiry, k.Siblings, v.Kind, v.String, v.Elements, elements, v.Stream)
 }
 
