@@ -52,6 +52,7 @@ const (
 	KindWorkload                       // statistics of commands and keys (package workload)
 	KindBoundSettings                  // Paxos on max-data and the settings for eviction (package paxos)
 	KindUsage                          // the bytes of the receiver's live data (package maxdata)
+	KindTouch                          // uses of keys, for LRU and LFU eviction (package access)
 )
 
 // VersionUsers brought KindUsers.

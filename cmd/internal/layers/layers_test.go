@@ -83,6 +83,7 @@ var lines = [][]string{
 	{"antientropy/pace"},
 
 	// The three paths of a command, and the commands on keys.
+	{"coordinator/eviction"},
 	{"coordinator"},
 	{"coordinator/coalesce", "coordinator/export", "coordinator/txn"},
 	{"coordinator/command/catalog", "coordinator/forward", "coordinator/keyspace", "coordinator/snapshot"},
@@ -105,7 +106,10 @@ var lines = [][]string{
 	{"replica/serve"},
 	{"replica/scan"},
 	{"replica/collection"},
-	{"replica/bigkeys", "replica/changefeed", "replica/damage", "replica/disktime", "replica/expiring", "replica/hint"},
+	{
+		"replica/access", "replica/bigkeys", "replica/changefeed", "replica/damage", "replica/disktime", "replica/expiring",
+		"replica/hint",
+	},
 	{"replica/filter", "replica/wire"},
 	{
 		"replica/cache", "replica/merkle", "replica/overlay", "replica/panics", "replica/peer", "replica/rank",
