@@ -10,6 +10,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/access"
 	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/resp/aclcmd"
@@ -73,6 +74,9 @@ type Options struct {
 	// OnDisk: an acknowledged write is on the disk of this node. AllOnDisk: it is on the
 	// disk of every node that acknowledged it.
 	OnDisk, AllOnDisk bool
+
+	// Access tracks the use of keys for eviction; nil: nothing does.
+	Access *access.Tracker
 
 	// KeyRate returns how often a key is used in the cluster, per second; nil: that is not known.
 	KeyRate func(ctx context.Context, db uint8, key []byte) (float64, error)

@@ -20,8 +20,8 @@ func keyCommands(t *command.Table) (rows []dispatch.Command) {
 			r.Run = onBatch(func(b *batch, args [][]byte) any { return b.tryAtOnce(c, args) })
 		} else if c.IsMultiKey() {
 			r.Run = onBatch(func(b *batch, args [][]byte) any { return b.multiKey(c, args) })
-		} else if c.Name == "object|freq" {
-			r.Run = onBatch(objectFreq)
+		} else if c.Name == "object|freq" || c.Name == "object|idletime" {
+			r.Run = onBatch(objectUsage)
 		}
 		rows = append(rows, r)
 	}

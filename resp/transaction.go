@@ -208,6 +208,7 @@ func (b *batch) answerCommitted(steps []step) {
 func (b *batch) Execute(commands []dispatch.Invocation, replies [][]byte) error {
 	t := b.Keys.Txn()
 	steps, err := b.execute(t, commands, t.Exec)
+	b.recordTouches(steps, true)
 	for i := 0; i < len(steps) && err == nil; i++ {
 		reply := steps[i].value
 		if st := &steps[i]; st.err != nil {

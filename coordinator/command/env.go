@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/waitq"
+	"github.com/dynaring/dynaring/replica/access"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
@@ -18,7 +19,8 @@ type Env struct {
 	Commands *Table
 	Now      func() time.Time
 	Log      *slog.Logger
-	Gate     Gate // nil: all members speak this node's version
+	Gate     Gate            // nil: all members speak this node's version
+	Access   *access.Tracker // nil: the use of keys is not tracked
 
 	MaxKey        int        // bytes
 	MaxValue      func() int // bytes
@@ -40,6 +42,8 @@ type Env struct {
 	Events func() wire.Events
 	// Missed reports that a read has found no key.
 	Missed func(wire.Key)
+	// Evicted counts a key that this node has evicted, as the leader of its slot.
+	Evicted func()
 	// Side returns this node's side for the stream IDs that it generates in a slot: see package stream.
 	Side func(slot uint16) int
 	// Take is [waitq.LeaderSide.Take].

@@ -22,7 +22,7 @@ const (
 	eventHash
 	eventSortedSet
 	EventExpired // a key has expired
-	eventEvicted // never occurs: keys are not evicted
+	eventEvicted
 	eventStream
 	eventModule // never occurs: there are no modules
 	eventNew
@@ -130,6 +130,9 @@ func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 	}
 	before, after := tx.Exists(), sink.Next().End() > tx.Now
 	switch {
+	case c.Name == Evict:
+		tell(eventEvicted, "evicted")
+		return
 	case after && (!before || slices.Contains(recreatingEvents, name)):
 		tell(eventNew, "new")
 	case !after && tx.deleted && name != "ltrim" && c.Name != RemoveExpired && !strings.HasSuffix(name, "_from"):

@@ -26,6 +26,9 @@ const (
 	Drop = "dynaring.drop"
 	Wipe = "dynaring.wipe"
 
+	// The delete of package eviction.
+	Evict = "dynaring.evict"
+
 	// Steps of blocking commands, and of a long XTRIM.
 	GiveBack    = "dynaring.giveback"
 	LastID      = "dynaring.lastid"
@@ -76,6 +79,10 @@ var internalCommands = []Command{
 		Spec: spec.Spec{Name: RemoveExpired, Arity: 3}, Internal: true,
 		Class: RMW, Parse: parseRemoveExpired, Needs: expiredProjection, NeedsBytes: NoBytes, Handler: removeExpired,
 		Event: EventNamed("hexpired"), eventClass: eventHash,
+	},
+	{
+		Spec: spec.Spec{Name: Evict, Arity: 3}, Internal: true,
+		Class: RMW, Handler: evict,
 	},
 	{
 		Spec: spec.Spec{Name: probeKey, Arity: 2}, Internal: true,
@@ -243,6 +250,27 @@ func removeExpired(tx *Tx, _ *Call) Reply {
 		tx.Edit(version.Edit{Kind: version.Hash, OnlyExpired: true, Changes: Removals(names)})
 	}
 	return Int(int64(len(names)))
+}
+
+// EvictRequest returns the request that evicts a key if its cell still has a digest.
+func EvictRequest(k wire.Key, digest uint64) Request {
+	return Request{k.DB, [][]byte{[]byte(Evict), k.Key, binary.LittleEndian.AppendUint64(nil, digest)}}
+}
+
+// evict deletes a key unless it has changed since it was chosen, and answers whether it did. The
+// tombstone is backdated as in deleteSeen, so that a write in flight wins against it.
+func evict(tx *Tx, c *Call) Reply {
+	if len(c.Args[2]) != 8 {
+		return tx.Fail(ErrSyntax)
+	}
+	if !tx.Exists() || tx.cell.Digest() != binary.LittleEndian.Uint64(c.Args[2]) {
+		return Int(0)
+	}
+	tx.Apply(replica.Change{Kind: replica.Delete, Time: tx.cell.Context().Past.Latest() + 1})
+	if tx.wrote && c.Env.Evicted != nil {
+		c.Env.Evicted()
+	}
+	return Int(1)
 }
 
 // Token encodes a causal context for clients and peers. The token is valid only for key k.

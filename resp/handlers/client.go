@@ -55,11 +55,11 @@ func clientSetInfo(c *dispatch.Caller, args [][]byte) any {
 	return command.Fault(fmt.Sprintf("ERR Unrecognized option '%s'", command.Quote(args[2])))
 }
 
-// clientNoEvict and clientNoTouch (of Redis 7.2) only store the flag for CLIENT LIST: no
-// client is ever evicted, and the time of a key's last use is not kept.
+// clientNoEvict only stores the flag for CLIENT LIST: no client is ever evicted.
 func clientNoEvict(c *dispatch.Caller, args [][]byte) any {
 	return onOff(c, args[2], &c.Session.NoEvict)
 }
+
 func clientNoTouch(c *dispatch.Caller, args [][]byte) any {
 	return onOff(c, args[2], &c.Session.NoTouch)
 }

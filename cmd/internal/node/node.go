@@ -32,8 +32,10 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/workload"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/activeexpiry"
+	"github.com/dynaring/dynaring/coordinator/eviction"
 	"github.com/dynaring/dynaring/coordinator/export"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/access"
 	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/panics"
@@ -69,6 +71,8 @@ type Node struct {
 	feed        *changefeed.Feed
 	coordinator *coordinator.Coordinator
 	workers     *background.Workers
+	access      *access.Tracker
+	evictor     *eviction.Evictor
 	exporter    *export.Exporter
 	expiry      *activeexpiry.Remover
 	resp        *resp.Server

@@ -169,6 +169,7 @@ func (n *Node) openLayers() (err error) {
 		Config: n.cfg, Replica: n.replica, Coordinator: n.coordinator, Mesh: &n.mesh, Clock: n.clock, Logger: n.log,
 		Budget: n.store.Budget, Clients: func() int { return int(n.resp.Stats().Clients) },
 	})
+	n.access = n.newAccessTracker()
 	n.exporter = n.newExporter()
 	return nil
 }
@@ -262,6 +263,7 @@ func (n *Node) openServer() (err error) {
 	}
 	n.coordinator.SetExecutor(coordinator.NewRunner(n.coordinator, n.resp.Env()).Execute)
 	n.expiry = n.newActiveExpiry()
+	n.evictor = n.newEvictor()
 	if n.ports.HTTP != nil {
 		n.console = n.newConsole()
 	}

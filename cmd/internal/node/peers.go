@@ -122,6 +122,8 @@ func (n *Node) servePeer(req *peer.Request) {
 		n.backups.Serve(req)
 	case req.Kind == wire.KindWorkload:
 		n.workload.Serve(req)
+	case req.Kind == wire.KindTouch:
+		n.access.Serve(req)
 	case req.Kind == wire.KindBroadcast:
 		req.Reply(n.resp.ReceiveBroadcast(req.Body))
 	default:

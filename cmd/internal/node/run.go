@@ -51,6 +51,8 @@ func (n *Node) runParts(ctx context.Context) (err error) {
 	s.start("coordinator", n.coordinator.Run)
 	s.start("change feed", n.feed.Run)
 	s.start("active expiry", n.runActiveExpiry)
+	s.start("access tracking", n.access.Run)
+	s.start("eviction", n.runEvictor)
 	s.start("resp", n.serveRESP)
 	s.start("backups", n.runBackups)
 	s.start("sentinel", n.serveSentinel) // stops first, so that drained clients are sent elsewhere
@@ -103,6 +105,14 @@ func (n *Node) runActiveExpiry(ctx context.Context) error {
 		return nil
 	}
 	return n.expiry.Run(ctx)
+}
+
+// runEvictor evicts keys, once the node is a member with usable data.
+func (n *Node) runEvictor(ctx context.Context) error {
+	if !await(ctx, n.ready) {
+		return nil
+	}
+	return n.evictor.Run(ctx)
 }
 
 // runBackups makes backups, once the node has its data and the cluster's users.

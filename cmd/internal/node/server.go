@@ -11,10 +11,14 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/ports"
 	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/eviction"
+	"github.com/dynaring/dynaring/replica/access"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/resp/output"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -41,6 +45,7 @@ func (n *Node) newServer() (*resp.Server, error) {
 		OnDisk: n.cfg.Durability != storage.Interval.String(), AllOnDisk: n.cfg.Durability == storage.Always.String(),
 		TempFile: func() (output.TempFile, error) { return n.store.TempFile() },
 		Bound:    n.bound, Renames: n.cfg.Renames, Dial: n.deps.Dial, Now: n.deps.Now, Logger: log, Panics: n.panics, NotJoined: notJoined, KeyRate: n.workload.KeyRate,
+		Access: n.access,
 	})
 }
 
@@ -86,4 +91,22 @@ func (n *Node) requestShutdown() {
 	case n.shutdown <- struct{}{}:
 	default: // already requested
 	}
+}
+
+// accessTableShare is the part of --cache that access tracking takes in addition, while max-data is set.
+const accessTableShare = 16
+
+func (n *Node) newAccessTracker() *access.Tracker {
+	return access.New(access.Options{
+		Self: n.cfg.Name, Peers: &n.mesh.Peers, Ring: n.coordinator.Ring, Settings: n.bound.Settings, Now: n.deps.Now,
+		TableBytes: n.cfg.CacheBytes / accessTableShare,
+	})
+}
+
+func (n *Node) newEvictor() *eviction.Evictor {
+	return eviction.New(eviction.Options{
+		Self: n.cfg.Name, Bound: n.bound, Store: n.store, Replica: n.replica, Usage: n.access.Usage, Ring: n.coordinator.Ring,
+		Pipeline: &coordinator.Pipeline{Cluster: n.coordinator, Env: n.resp.Env(), Proto: proto.RESP2},
+		Logger:   n.log.With("part", "eviction"),
+	})
 }

@@ -27,7 +27,7 @@ var objectCommands = []command.Command{
 			Syntax:  "key",
 			Keys:    spec.Keys{spec.Key(2, "RO")},
 			Summary: "Ask how often a key is used", Cost: spec.Constant,
-			Differs: "0 unless the key is hot; not in transactions",
+			Differs: "without max-data: 0 unless the key is hot; not in transactions",
 		},
 		NeedsBytes: command.NoBytes, Handler: ifExists(objectFreq),
 	},
@@ -38,7 +38,7 @@ var objectCommands = []command.Command{
 			Syntax:  "key",
 			Keys:    spec.Keys{spec.Key(2, "RO")},
 			Summary: "Ask how long a key has been unused", Cost: spec.Constant,
-			Differs: "always 0: reads are not tracked",
+			Differs: "always 0 without max-data",
 		},
 		NeedsBytes: command.NoBytes, Handler: ifExists(objectIdleTime),
 	},
@@ -71,7 +71,16 @@ const (
 	sharedCount = 1<<31 - 1
 )
 
-// ErrNoFreq answers OBJECT FREQ where it has no counter: the server answers it, but not in transactions.
+// Redis's answers to OBJECT IDLETIME and FREQ under a policy that keeps the other of the two.
+const (
+	policySwitch = " Please note that when switching between policies at runtime LRU and LFU data will take some time to adjust."
+
+	errLFU   = command.Fault("ERR An LFU maxmemory policy is selected, idle time not tracked." + policySwitch)
+	errNoLFU = command.Fault("ERR An LFU maxmemory policy is not selected, access frequency not tracked." + policySwitch)
+)
+
+// ErrNoFreq answers OBJECT FREQ without max-data, when keys have no counters. Under an LFU policy the
+// server then answers it from the hot keys, but not in transactions.
 const ErrNoFreq = command.Fault("ERR access frequency is not tracked: use DCLUSTER HOTKEYS, or CONFIG SET maxmemory-policy " +
 	"allkeys-lfu and ask outside of transactions and scripts")
 
@@ -124,10 +133,28 @@ func objectRefCount(tx *command.Tx, _ *command.Call) command.Reply {
 	return command.Int(1)
 }
 
-// objectIdleTime answers 0: access times are not recorded, and the key has just been read.
-func objectIdleTime(*command.Tx, *command.Call) command.Reply { return command.Int(0) }
+// objectIdleTime answers 0 while uses are not tracked: the key may have just been read.
+func objectIdleTime(tx *command.Tx, c *command.Call) command.Reply {
+	switch uses := c.Env.Access; {
+	case !uses.Enabled():
+		return command.Int(0)
+	case uses.Policy().IsLFU():
+		return tx.Fail(errLFU)
+	default:
+		return command.Int(max(tx.Now-uses.Usage(c.Key, tx.Cell(), tx.Now).Last, 0) / 1000)
+	}
+}
 
-func objectFreq(tx *command.Tx, _ *command.Call) command.Reply { return tx.Fail(ErrNoFreq) }
+func objectFreq(tx *command.Tx, c *command.Call) command.Reply {
+	switch uses := c.Env.Access; {
+	case !uses.Enabled():
+		return tx.Fail(ErrNoFreq)
+	case !uses.Policy().IsLFU():
+		return tx.Fail(errNoLFU)
+	default:
+		return command.Int(int64(uses.Usage(c.Key, tx.Cell(), tx.Now).Frequency))
+	}
+}
 
 // parseMemoryUsage validates the option SAMPLES, which has no effect here.
 func parseMemoryUsage(c *command.Call) error {

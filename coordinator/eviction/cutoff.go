@@ -1,0 +1,41 @@
+package eviction
+
+import (
+	"math/rand/v2"
+	"slices"
+)
+
+const (
+	// sampleSize is how many heats estimate a quantile.
+	sampleSize = 1024
+	// keysPerVictim makes the coldest sixth of the keys victims: as many as Redis's default of five
+	// samples, whose coldest is at that quantile on average.
+	keysPerVictim = 6
+)
+
+// cutoff separates victims from the keys that stay. It is a quantile of the heats in the sweep's
+// previous window, which reservoir sampling estimates. In the first window only heat 0 is a victim.
+type cutoff struct {
+	heat   uint64
+	seen   int // keys in this window
+	sample []uint64
+}
+
+// admit counts a key of this window, and reports whether it is a victim.
+func (c *cutoff) admit(heat uint64) (victim bool) {
+	if c.seen++; len(c.sample) < sampleSize {
+		c.sample = append(c.sample, heat)
+	} else if at := rand.IntN(c.seen); at < sampleSize {
+		c.sample[at] = heat
+	}
+	return heat <= c.heat
+}
+
+// endWindow moves the cutoff to this window's quantile, and begins the next window.
+func (c *cutoff) endWindow() {
+	if len(c.sample) > 0 {
+		slices.Sort(c.sample)
+		c.heat = c.sample[(len(c.sample)-1)/keysPerVictim]
+	}
+	c.seen, c.sample = 0, c.sample[:0]
+}

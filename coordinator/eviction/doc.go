@@ -1,0 +1,20 @@
+// Package eviction keeps a node's data within max-data, by deleting keys in the order of
+// maxmemory-policy.
+//
+// A node that is over the bound chooses victims among its own keys, and sends them in batches to the
+// leaders of their slots ([command.Evict]). A leader deletes a key only if it is still exactly as
+// the node has seen it. So a key is evicted once, however many owners choose it, and a write that
+// the node has not seen survives. The delete is an ordinary tombstone, which anti-entropy spreads.
+//
+// Victims come from a sweep over the store, like the hand of a CLOCK cache: a key is a victim if its
+// heat is below a cutoff, which is a low quantile of the keys that the sweep has seen before. That
+// needs no list of keys in memory, and treats all names alike.
+//
+//	evictor.go  when to evict, how much, and the batches to the leaders
+//	policy.go   which keys may be evicted, and their heat
+//	sweep.go    the walk over the store
+//	cutoff.go   the quantile
+//
+// The package must never evict a key without an expiry under a volatile policy, or one outside
+// evict-databases. It must not evict for bytes that the other owners have already freed.
+package eviction

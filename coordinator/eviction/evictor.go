@@ -1,0 +1,269 @@
+package eviction
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"math"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/replica/merkle"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+const (
+	// Eviction begins above the bound, and ends one slackDivisor-th of it below.
+	slackDivisor = 100
+	// A batch frees the slack, or one batchDivisor-th of the excess if that is more. So all owners
+	// of the keys may evict at once, and the data still end up near the bound.
+	batchDivisor = 4
+	maxBatchKeys = coordinator.MaxCalls
+
+	// pollInterval is how often the bytes are compared with the bound, besides when Wake is called.
+	pollInterval = 20 * time.Millisecond
+	// retryPause follows a batch that has failed, or has found nothing to evict.
+	retryPause = 100 * time.Millisecond
+
+	// Every probeInterval, probeKeys keys are compared with their other owners' copies. If that
+	// frees one staleDivisor-th of their bytes, this replica has missed deletes.
+	probeInterval = time.Second
+	probeKeys     = 128
+	staleDivisor  = 16
+)
+
+// Why a node stays over the bound.
+var (
+	ErrNoCandidates = errors.New("no key is left that maxmemory-policy and evict-databases allow to evict")
+	ErrCatchingUp   = errors.New("this node holds keys that the other owners have deleted, and is catching up")
+
+	errReplicasDiffer = errors.New("the slot leaders hold other versions of the keys than this node, until anti-entropy has run")
+)
+
+// Replica is the node's copy of the data: *replica.Replica.
+type Replica interface {
+	Slots
+	LiveBytes(now int64) (bytes int64, exact bool)
+	SlotBytes(slot uint16) int64
+	Head(key wire.Key) (*version.Cell, error)
+}
+
+// Options configure an Evictor. All are required.
+type Options struct {
+	Self    string
+	Bound   *bound.Monitor
+	Store   Store
+	Replica Replica
+	Usage   UsageFunc
+	Ring    func() *ring.Ring
+	// Pipeline runs the commands. The evictor is its only user.
+	Pipeline *coordinator.Pipeline
+	Logger   *slog.Logger
+}
+
+// Evictor evicts keys while its node is over the bound.
+type Evictor struct {
+	opts Options
+	wake chan struct{}
+	err  atomic.Pointer[error]
+
+	// Only Run uses these.
+	settings *bound.Settings // that sweep follows
+	sweep    *sweep
+	probe    *sweep
+	probedAt time.Time // when a probe last found the replica up to date
+}
+
+// New returns an evictor, which works while Run runs.
+func New(o Options) *Evictor { return &Evictor{opts: o, wake: make(chan struct{}, 1)} }
+
+// Wake makes the evictor compare the bytes with the bound at once. It never blocks.
+func (e *Evictor) Wake() {
+	select {
+	case e.wake <- struct{}{}:
+	default:
+	}
+}
+
+// Err returns why the node stays over the bound: [ErrNoCandidates], [ErrCatchingUp], or the error of
+// a delete. It is nil while eviction makes progress, or is not needed.
+func (e *Evictor) Err() error {
+	if err := e.err.Load(); err != nil {
+		return *err
+	}
+	return nil
+}
+
+// Run evicts until ctx ends. The node must be a member.
+func (e *Evictor) Run(ctx context.Context) error {
+	for ctx.Err() == nil {
+		state := e.opts.Bound.State()
+		if !state.Evicts() {
+			e.sweep, e.probe, e.settings = nil, nil, nil
+			e.err.Store(nil)
+			select {
+			case <-state.Changed():
+			case <-ctx.Done():
+			}
+			continue
+		}
+		if e.excess(state.MaxData) > 0 {
+			e.evictExcess(ctx)
+		}
+		e.err.Store(nil)
+		select {
+		case <-e.wake:
+		case <-time.After(pollInterval):
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}
+
+// evictExcess evicts until the data are below the bound by its slack.
+func (e *Evictor) evictExcess(ctx context.Context) {
+	for ctx.Err() == nil {
+		s := e.opts.Bound.Settings()
+		slack := s.MaxData / slackDivisor
+		excess := e.excess(s.MaxData - slack)
+		if !s.Evicts() || excess <= 0 {
+			return
+		}
+		err := e.evictBatch(ctx, s, min(excess, max(slack, excess/batchDivisor)))
+		if err != nil && excess <= slack {
+			return // the bound holds
+		}
+		if e.err.Store(&err); err != nil && err != ErrCatchingUp {
+			e.opts.Logger.Debug("cannot evict", "err", err)
+			select {
+			case <-time.After(retryPause):
+			case <-ctx.Done():
+			}
+		}
+	}
+}
+
+// excess returns by how many bytes the node's data exceed a limit. Strays do not count: they leave
+// by themselves. Nor does anything while it is unknown which keys have expired.
+func (e *Evictor) excess(limit int64) int64 {
+	bytes, exact := e.opts.Replica.LiveBytes(e.now())
+	if !exact || bytes <= limit {
+		return 0
+	}
+	r := e.opts.Ring()
+	for slot := range uint16(ring.Slots) {
+		if n := e.opts.Replica.SlotBytes(slot); n > 0 && !e.ownsIn(r, slot) {
+			bytes -= n
+		}
+	}
+	return bytes - limit
+}
+
+func (e *Evictor) now() int64 { return e.opts.Pipeline.Env.Now().UnixMilli() }
+
+// owns reports whether this node is a current or pending owner of a slot.
+func (e *Evictor) owns(slot uint16) bool { return e.ownsIn(e.opts.Ring(), slot) }
+
+func (e *Evictor) ownsIn(r *ring.Ring, slot uint16) bool {
+	p := r.Lookup(slot)
+	return slices.Contains(p.Owners, e.opts.Self) || slices.Contains(p.Pending, e.opts.Self)
+}
+
+// evictBatch evicts keys of up to about so many bytes.
+func (e *Evictor) evictBatch(ctx context.Context, s *bound.Settings, bytes int64) error {
+	if time.Since(e.probedAt) >= probeInterval {
+		if err := e.probeReplica(ctx); err != nil {
+			return err
+		}
+	}
+	if e.settings == nil || e.settings.Policy != s.Policy || e.settings.Databases != s.Databases {
+		e.settings, e.sweep = s, newSweep(e.opts.Store, e.opts.Replica, e.owns, newPolicy(s, e.opts.Usage))
+	}
+	b := batch{maxKeys: maxBatchKeys, maxBytes: bytes}
+	if err := e.sweep.fill(ctx, &b, e.now()); err != nil {
+		return fmt.Errorf("cannot read the keys: %w", err)
+	}
+	if e.sweep.exhausted {
+		return ErrNoCandidates
+	}
+	err := e.runOnEach(ctx, b.victims, func(v *victim) command.Request { return command.EvictRequest(v.key, v.digest) })
+	remaining := e.dropChanged(b.victims)
+	if len(remaining) > 0 && err == nil {
+		// The leaders have other versions of these keys, or their tombstones have not arrived here.
+		err = e.repairKeys(ctx, remaining)
+		remaining = e.dropChanged(remaining)
+	}
+	if len(remaining) > 0 && len(remaining) == len(b.victims) {
+		return cmp.Or(err, errReplicasDiffer)
+	}
+	return nil
+}
+
+// dropChanged keeps the keys that this replica still holds as the sweep has seen them.
+func (e *Evictor) dropChanged(keys []victim) []victim {
+	return slices.DeleteFunc(keys, func(v victim) bool {
+		cell, err := e.opts.Replica.Head(v.key)
+		return err == nil && cell.Digest() != v.digest
+	})
+}
+
+// probeReplica returns [ErrCatchingUp] if this replica has missed many deletes, as after a restart.
+// Its excess is then no reason to evict keys that the other owners have kept.
+func (e *Evictor) probeReplica(ctx context.Context) error {
+	if e.probe == nil {
+		e.probe = newSweep(e.opts.Store, e.opts.Replica, e.owns, everyKey)
+	}
+	b := batch{maxKeys: probeKeys, maxBytes: math.MaxInt64}
+	if err := e.probe.fill(ctx, &b, e.now()); err != nil {
+		return fmt.Errorf("cannot read the keys: %w", err)
+	}
+	// A key without a quorum is left out: the keys of other slots may still be evicted.
+	_ = e.repairKeys(ctx, b.victims)
+	freed := int64(0)
+	for _, v := range b.victims {
+		if cell, err := e.opts.Replica.Head(v.key); err == nil {
+			freed += v.bytes - merkle.DataBytes(rowkey.AppendCell(nil, v.key.Slot, v.key.DB, v.key.Key), cell)
+		}
+	}
+	if freed*staleDivisor > b.bytes {
+		return ErrCatchingUp
+	}
+	e.probedAt = time.Now()
+	return nil
+}
+
+// repairKeys brings this replica's copies of keys up to date: the read of WATCH completes its read
+// repair before it answers.
+func (e *Evictor) repairKeys(ctx context.Context, keys []victim) error {
+	return e.runOnEach(ctx, keys, func(v *victim) command.Request {
+		return command.Request{DB: v.key.DB, Args: [][]byte{[]byte(command.Watch), v.key.Key}}
+	})
+}
+
+// runOnEach runs a command on each key, as one batch. If some fail, it returns one of their errors.
+func (e *Evictor) runOnEach(ctx context.Context, keys []victim, request func(*victim) command.Request) (err error) {
+	p, now := e.opts.Pipeline, e.now()
+	defer p.Reset()
+	for i := range keys {
+		req := request(&keys[i])
+		if _, refused := p.Add(p.Env.Commands.Named(string(req.Args[0])), req, now); refused != nil {
+			err = refused
+		}
+	}
+	p.Run(ctx)
+	for i := range p.Calls {
+		if failed := p.Calls[i].Failed(); failed != nil {
+			err = failed
+		}
+	}
+	return err
+}

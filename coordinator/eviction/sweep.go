@@ -1,0 +1,216 @@
+package eviction
+
+import (
+	"bytes"
+	"context"
+	"iter"
+	"math/rand/v2"
+	"slices"
+
+	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/replica/merkle"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
+)
+
+const (
+	// A sweep advances by strides of so many slots.
+	strideSlots = 64
+	numStrides  = storage.Slots / strideSlots
+	// maxRows bounds the rows that are read for one batch, and so the age of its victims.
+	maxRows = 1 << 15
+
+	// A window has to be a fair sample of all keys. Keys of one slot need not be: their names
+	// decide their order. So a window is one lap of the sweep, or it has at least minWindowKeys
+	// keys, and minWindowSlots times as many cells as the largest slot.
+	minWindowKeys  = 2048
+	minWindowSlots = 16
+)
+
+// Store is the node's rows: *storage.Store.
+type Store interface {
+	ScanRanges(ctx context.Context, ranges iter.Seq2[[]byte, []byte], fn storage.Visit) error
+}
+
+// Slots summarizes the node's slots: *merkle.Tree.
+type Slots interface {
+	Slot(slot uint16) merkle.SlotState
+	SlotHash(slot uint16) uint64
+	HasOtherDBs(slot uint16) bool
+}
+
+// victim is a key as a sweep has seen it.
+type victim struct {
+	key    wire.Key
+	digest uint64
+	bytes  int64
+}
+
+// batch is the victims of one round. It is full with maxKeys keys or maxBytes bytes.
+type batch struct {
+	maxKeys  int
+	maxBytes int64
+
+	victims []victim
+	bytes   int64
+	rows    int // read so far
+}
+
+func (b *batch) isFull() bool {
+	return len(b.victims) >= b.maxKeys || b.bytes >= b.maxBytes || b.rows >= maxRows
+}
+
+// sweep walks round and round the node's slots, and chooses victims. One goroutine uses it.
+type sweep struct {
+	store  Store
+	slots  Slots
+	owns   func(slot uint16) bool
+	policy policy
+	cutoff cutoff
+
+	stride  int
+	unread  [][2][]byte // the ranges of rows that are left of the stride
+	entered bool        // unread is set
+
+	windowStrides, windowCells int // what the window has covered
+
+	// barren has the Merkle hash that a slot had when no key in it could be evicted. The slot is
+	// skipped until that hash changes, so tombstones and keys without an expiry are read once.
+	barren [storage.Slots]uint64
+	// exhausted says that the last window was a whole lap without a key that could be evicted, and
+	// that there has been none since.
+	exhausted bool
+}
+
+// newSweep returns a sweep that begins at a random slot, so that nodes seldom choose the same keys.
+func newSweep(store Store, slots Slots, owns func(slot uint16) bool, p policy) *sweep {
+	return &sweep{store: store, slots: slots, owns: owns, policy: p, stride: rand.IntN(numStrides)}
+}
+
+// fill adds victims to b until it is full, for at most one lap. now is in Unix ms.
+func (s *sweep) fill(ctx context.Context, b *batch, now int64) error {
+	for range numStrides {
+		if !s.entered {
+			s.enterStride()
+		}
+		if err := s.readStride(ctx, b, now); err != nil || len(s.unread) > 0 {
+			return err
+		}
+		if s.leaveStride(); b.isFull() {
+			break
+		}
+	}
+	return nil
+}
+
+// enterStride lists the rows of the stride that may hold victims.
+func (s *sweep) enterStride() {
+	s.entered = true
+	adjacent := false // the last range may be extended over the slots since, which are empty
+	for i := range strideSlots {
+		slot := uint16(s.stride*strideSlots + i)
+		state := s.slots.Slot(slot)
+		if state.Cells == 0 {
+			continue
+		}
+		hash := s.slots.SlotHash(slot) // before the rows are read: a later write changes it
+		if hash == s.barren[slot] || s.policy.volatile && state.Collectable == 0 || !s.owns(slot) {
+			adjacent = false
+			continue
+		}
+		s.barren[slot] = hash // until a key says otherwise
+		s.windowCells += int(state.Cells)
+		adjacent = s.addSlot(slot, adjacent)
+	}
+}
+
+// addSlot appends the rows of the policy's databases in a slot to s.unread. Where adjacent is true,
+// the last range is extended instead, which saves a seek. It returns adjacent for the next slot.
+func (s *sweep) addSlot(slot uint16, adjacent bool) bool {
+	if s.policy.databases == (bound.Databases{}) || !s.slots.HasOtherDBs(slot) {
+		from, to := rowkey.SlotRows(slot, slot)
+		return s.policy.databases.Contains(0) && s.addRange(from, to, adjacent)
+	}
+	for _, run := range s.policy.runs {
+		from, _ := rowkey.DBRows(slot, run.first)
+		_, to := rowkey.DBRows(slot, run.last)
+		s.addRange(from, to, false)
+	}
+	return false
+}
+
+func (s *sweep) addRange(from, to []byte, adjacent bool) bool {
+	if adjacent {
+		s.unread[len(s.unread)-1][1] = to
+	} else {
+		s.unread = append(s.unread, [2][]byte{from, to})
+	}
+	return true
+}
+
+// readStride reads on until b is full, or s.unread is empty.
+func (s *sweep) readStride(ctx context.Context, b *batch, now int64) error {
+	if len(s.unread) == 0 {
+		return nil
+	}
+	ranges := func(yield func(from, to []byte) bool) {
+		for len(s.unread) > 0 && yield(s.unread[0][0], s.unread[0][1]) {
+			s.unread = s.unread[1:]
+		}
+	}
+	return s.store.ScanRanges(ctx, ranges, func(row, value []byte, damaged error) (bool, error) {
+		if b.isFull() {
+			s.unread[0][0] = bytes.Clone(row)
+			return false, nil
+		}
+		b.rows++
+		if damaged == nil { // the scrubber repairs damaged rows
+			s.visitRow(b, row, value, now)
+		}
+		return true, nil
+	})
+}
+
+// visitRow adds a row's key to b if it is a victim.
+func (s *sweep) visitRow(b *batch, row, value []byte, now int64) {
+	cell, err := storage.DecodeCell(row, value, nil)
+	if err != nil || !s.policy.allows(cell, now) {
+		return
+	}
+	var key wire.Key
+	key.Slot, key.DB, key.Key, err = rowkey.ParseCell(row)
+	if err != nil || key.Slot >= storage.Slots || !s.policy.databases.Contains(key.DB) {
+		return
+	}
+	s.barren[key.Slot], s.exhausted = 0, false
+	if s.cutoff.admit(s.policy.heat(key, cell, now)) {
+		key.Key = slices.Clone(key.Key)
+		v := victim{key: key, digest: cell.Digest(), bytes: merkle.DataBytes(row, cell)}
+		b.victims, b.bytes = append(b.victims, v), b.bytes+v.bytes
+	}
+}
+
+// leaveStride moves on to the next stride, and ends the window if that is complete.
+func (s *sweep) leaveStride() {
+	s.stride, s.entered = (s.stride+1)%numStrides, false
+	s.windowStrides++
+	if s.windowStrides == numStrides || s.windowIsFair() {
+		s.exhausted = s.cutoff.seen == 0
+		s.cutoff.endWindow()
+		s.windowStrides, s.windowCells = 0, 0
+	}
+}
+
+// windowIsFair reports whether the window stands for all keys, although it is less than a lap.
+func (s *sweep) windowIsFair() bool {
+	if s.cutoff.seen < minWindowKeys {
+		return false
+	}
+	for slot := range uint16(storage.Slots) {
+		if int(s.slots.Slot(slot).Cells)*minWindowSlots > s.windowCells {
+			return false
+		}
+	}
+	return true
+}
