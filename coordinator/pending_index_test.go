@@ -125,7 +125,7 @@ func (c *meteredCluster) checkPending(n *node, inMulti bool) {
 	for _, consumer := range group[13].List() {
 		about := consumer.List()
 		own := of[string(about[1].Bytes())]
-		if got := ids(about[7].List()); about[5].Int() != int64(len(own)/4) || !slices.Equal(got, first(own)) {
+		if got := ids(about[9].List()); about[7].Int() != int64(len(own)/4) || !slices.Equal(got, first(own)) {
 			c.t.Fatalf("XINFO shows %q; XPENDING shows %q", flat(consumer), own)
 		}
 	}

@@ -24,11 +24,16 @@ const (
 	minProbedWait = 100 * time.Millisecond
 	// probeWindow is how long the probe of an idle client waits for those of others.
 	probeWindow = 10 * time.Millisecond
+	// A probe does not record a consumer's seen-time. So it replaces an XREADGROUP only for
+	// maxProbedFor after the command last ran, or for maxIdleProbedFor if [Waiter.Idle] is set.
+	maxProbedFor     = time.Second
+	maxIdleProbedFor = time.Minute
 )
 
 // Probes is what the probes of a node's clients share. The zero value is ready for use.
 type Probes struct {
-	empty emptyKeys
+	empty     emptyKeys
+	consumers consumerRuns
 
 	mu      sync.Mutex
 	batches map[int]*probeBatch // by R: the batch that clients may still join
@@ -146,6 +151,37 @@ func (e *emptyKeys) record(q command.ProbeID, d command.Drained, empty bool) {
 	e.entries[q] = d
 }
 
+// consumerRuns is when each consumer's XREADGROUP last ran, by [command.Blocking.ConsumerID].
+// The zero value is empty.
+type consumerRuns struct {
+	mu   sync.Mutex
+	last map[uint64]time.Time
+}
+
+// takeDue reports whether a consumer's last run is longer ago than interval, and if so notes a new one.
+func (c *consumerRuns) takeDue(consumer uint64, interval time.Duration) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if last, ok := c.last[consumer]; ok && time.Since(last) < interval {
+		return false
+	}
+	if c.last == nil || len(c.last) >= maxEmptyKeys {
+		c.last = map[uint64]time.Time{}
+	}
+	c.last[consumer] = time.Now()
+	return true
+}
+
+// mustRun reports whether the client is a consumer whose attempt is due to be recorded.
+func (w *Waiter) mustRun() bool {
+	interval := maxProbedFor
+	if w.Idle {
+		interval = maxIdleProbedFor
+	}
+	consumer, ok := w.wait.ConsumerID()
+	return ok && w.queues.Probes().consumers.takeDue(consumer, interval)
+}
+
 // probeIDs returns the cache keys of the client's keys; nil if probes may not replace its
 // command.
 func (w *Waiter) probeIDs(p *Pipeline) []command.ProbeID {
@@ -196,6 +232,9 @@ func (w *Waiter) askExists(i int) command.Request {
 // stillDrained reports whether probes show that none of the client's streams has anything. It
 // sends none if the command itself is the cheaper way to find out.
 func (w *Waiter) stillDrained(ctx context.Context, p *Pipeline, all []int, questions []command.ProbeID) (bool, error) {
+	if len(questions) == 0 || w.mustRun() {
+		return false, nil
+	}
 	known := w.queues.Probes().empty.lookup(questions)
 	if len(known) == 0 {
 		if len(questions) > 1 && w.cmd.Class != command.Reading { // XREADGROUP would lock all their slots

@@ -40,6 +40,20 @@ func (a *Blocking) ProbeID(i int) ProbeID {
 	return q
 }
 
+// ConsumerID returns a hash of the consumer, the group and the streams of an XREADGROUP. ok is
+// false for any other command.
+func (a *Blocking) ConsumerID() (id uint64, ok bool) {
+	if a.read.Group == nil {
+		return 0, false
+	}
+	const prime = 31
+	id = xxhash.Sum64(a.read.Consumer)*prime + xxhash.Sum64(a.read.Group) + uint64(a.NonBlocking.DB)
+	for _, key := range a.keys {
+		id = id*prime + xxhash.Sum64(key)
+	}
+	return id, true
+}
+
 // ProbeKey returns the command that answers the [waitq.Fingerprint] of the i-th key. It reads only the key's head.
 func (a *Blocking) ProbeKey(i int) Request {
 	return Request{a.NonBlocking.DB, [][]byte{probeKeyArg, a.keys[i]}}

@@ -27,12 +27,16 @@ type XReadArgs struct {
 	Group, Consumer []byte // nil: XREAD
 	Count           int64  // 0: all
 	timeoutAt       int    // the position of BLOCK's value; 0: does not block
+	IsRetry         bool   // the attempt of a client that was blocked, and has been woken
 	NoAck           bool
 	Claims          bool  // CLAIM
 	MinIdle         int64 // of CLAIM, in ms
 	Keys, IDs       [][]byte
 	keysAt          int // the position of the first key
 }
+
+// retryTimeout replaces the timeout in a woken client's command. No client can send it.
+const retryTimeout = "-1"
 
 func ParseXReadArgs(args [][]byte) (r XReadArgs, err error) {
 	ofGroup := Is(args[0], "XREADGROUP")
@@ -41,7 +45,7 @@ func ParseXReadArgs(args [][]byte) (r XReadArgs, err error) {
 		switch arg := args[i]; {
 		case more > 0 && Is(arg, "BLOCK"):
 			i++
-			r.timeoutAt = i
+			r.timeoutAt, r.IsRetry = i, string(args[i]) == retryTimeout
 		case more > 0 && Is(arg, "COUNT"):
 			i++
 			if r.Count, err = ParseInt(args[i]); err != nil {
@@ -202,6 +206,7 @@ const maxWoken = 1000
 // readOne returns the command with which a woken client reads its i-th stream.
 func (a *Blocking) readOne(i int) [][]byte {
 	args := a.read.oneKeyArgs(a.NonBlocking.Args, i)
+	args[a.read.timeoutAt] = []byte(retryTimeout)
 	if a.read.Count == 0 {
 		args = slices.Insert(args, a.read.keysAt-1, []byte("COUNT"), strconv.AppendInt(nil, maxWoken, 10))
 	}

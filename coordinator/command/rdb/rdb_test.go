@@ -340,6 +340,13 @@ func FuzzParse(f *testing.F) {
 		if err != nil {
 			return
 		}
+		if v.Kind == Stream { // the form that is written has no active times
+			for _, g := range v.Stream.Groups {
+				for i := range g.Consumers {
+					g.Consumers[i].Active = g.Consumers[i].Seen
+				}
+			}
+		}
 		if again, err := Parse(Append(nil, v), size(v)); size(v) > limit || err != nil || !same(again, v) {
 			t.Fatalf("%s, then %s, %v", text(v), text(again), err)
 		}

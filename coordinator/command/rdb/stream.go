@@ -42,8 +42,9 @@ type Group struct {
 
 // Consumer is a consumer in a group.
 type Consumer struct {
-	Name []byte
-	Seen int64 // Unix ms
+	Name   []byte
+	Seen   int64 // Unix ms
+	Active int64 // Unix ms, or -1. The forms before Redis 7.2's lack it: there it is Seen
 }
 
 // Pending is an entry that was delivered and not acknowledged. It may have been deleted from
@@ -135,7 +136,7 @@ func appendGroup(dst []byte, g *Group, kind byte) []byte {
 	for i, c := range g.Consumers {
 		dst = binary.LittleEndian.AppendUint64(appendRaw(dst, c.Name), uint64(c.Seen))
 		if kind >= typeStream3 {
-			dst = binary.LittleEndian.AppendUint64(dst, uint64(c.Seen))
+			dst = binary.LittleEndian.AppendUint64(dst, uint64(c.Active))
 		}
 		dst = appendLength(dst, len(of[i]))
 		for _, id := range of[i] {
@@ -333,8 +334,8 @@ func (r *reader) group(kind byte) (g Group) {
 	names, owned := map[string]bool{}, 0
 	for n := r.number(); n > 0 && !r.Bad; n-- {
 		c := Consumer{Name: r.name(), Seen: r.signed(8)}
-		if kind >= typeStream3 {
-			r.signed(8) // the consumer's active time
+		if c.Active = c.Seen; kind >= typeStream3 {
+			c.Active = r.signed(8)
 		}
 		for range r.number() {
 			id := r.id()

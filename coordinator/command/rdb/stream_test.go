@@ -32,7 +32,8 @@ func drawStream(t *rapid.T) *StreamData {
 	for _, name := range names.Draw(t, "groups") {
 		g := Group{Name: name, Last: s.Last, Read: rapid.Int64Min(-1).Draw(t, "read")}
 		for _, name := range names.Draw(t, "consumers") {
-			g.Consumers = append(g.Consumers, Consumer{name, rapid.Int64().Draw(t, "seen")})
+			seen := rapid.Int64().Draw(t, "seen")
+			g.Consumers = append(g.Consumers, Consumer{name, seen, seen})
 		}
 		if len(g.Consumers) > 0 {
 			for _, id := range drawIDs(t, "pending") {
@@ -97,7 +98,10 @@ group "g" {1 2} read %d, pending [{ID:{Ms:1 Seq:2} Consumer:0 Delivered:9 Times:
 			want = strings.Replace(want, "\n", "\nidempotence {60 9 [] 2 1}\n", 1)
 		}
 		if err != nil || text(v) != want {
-			t.Errorf("%d: %s, %v", kind, text(v), err)
+			t.Fatalf("%d: %s, %v", kind, text(v), err)
+		}
+		if c := v.Stream.Groups[0].Consumers[0]; (c.Active == 8) != (kind >= typeStream3) || c.Active < c.Seen {
+			t.Errorf("%d: the consumer was last active at %d", kind, c.Active)
 		}
 		for i := 1; i < len(body); i++ { // truncated payloads
 			if _, err := Parse(seal(body[:i]), limit); err != ErrFormat {

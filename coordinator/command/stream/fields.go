@@ -13,7 +13,7 @@ import (
 //	1                         what the entries do not say of the stream (State)
 //	2 id                      a node has begun to add entries, from this id on (Run)
 //	3 group                   a consumer group (Group)
-//	4 length group consumer   a consumer: when it was last seen
+//	4 length group consumer   a consumer: when it was last seen, and last active (Consumer)
 //	5 length group id         an entry that a consumer has not acknowledged (Pending)
 //
 // Ids have 16 bytes. The length is that of the group's name. So what belongs to one group lies side by side, and its
@@ -152,13 +152,30 @@ func Consumers(group []byte) (from, to []byte) {
 // ConsumerOf extracts a consumer's name from the name of its field.
 func ConsumerOf(group, name []byte) []byte { return name[len(ofGroup(consumerName, group)):] }
 
-// Seen encodes when a consumer was last seen, in Unix ms.
-func Seen(ms int64) []byte { return binary.AppendUvarint(nil, uint64(ms)) }
+// Consumer is the times of a group's consumer, in Unix ms.
+type Consumer struct {
+	Seen   int64 // its last attempt to read or claim entries
+	Active int64 // the last attempt that made an entry pending; Unknown: none has
+}
 
-// SeenAt reads what Seen returned.
-func SeenAt(value []byte) int64 {
+// Value encodes the consumer. Nodes of peer version 3 read and write only the first time, which
+// then stands for both.
+func (c Consumer) Value() []byte {
+	b := binary.AppendUvarint(nil, uint64(c.Seen))
+	if c.Active != c.Seen {
+		b = binary.AppendVarint(b, c.Active)
+	}
+	return b
+}
+
+// DecodeConsumer reads a consumer.
+func DecodeConsumer(value []byte) Consumer {
 	r := codec.Read(value)
-	return int64(r.Uint())
+	seen := int64(r.Uint())
+	if active, n := binary.Varint(r.Rest); n > 0 {
+		return Consumer{seen, active}
+	}
+	return Consumer{seen, seen}
 }
 
 // Pending is an entry that was delivered to a consumer and not acknowledged.
@@ -170,6 +187,9 @@ type Pending struct {
 
 // PendingKey returns the name of the field of a pending entry.
 func PendingKey(group []byte, id ID) []byte { return appendID(ofGroup(pendingName, group), id) }
+
+// IsPending reports whether a field is a pending entry.
+func IsPending(name []byte) bool { return name[0] == pendingName }
 
 // PendingOf returns the names of a group's pending entries from one id to another: [from, to).
 func PendingOf(group []byte, from, to ID) (first, behind []byte) {

@@ -174,12 +174,23 @@ func (s streamView) groupMark(id stream.ID, last entry) stream.Mark {
 	return m
 }
 
-// touchConsumer returns the change that sets a consumer's last-seen time, and creates the
-// consumer if it is new.
-func (s streamView) touchConsumer(group, consumer []byte, now int64) version.FieldChange {
-	key := stream.ConsumerKey(group, consumer)
-	s.Lookup(key)
-	return version.FieldChange{Name: key, Value: stream.Seen(now)}
+// seenPrecision is by how many ms a consumer's seen-time may lag. Every change of it is a
+// replicated write, which a consumer that polls in a tight loop must not cause each time.
+const seenPrecision = 100
+
+// recordAttempt adds to the changes of a consumer's attempt to read or claim entries the change
+// to its times, which also creates it. active: the attempt has made entries pending for it.
+func (s streamView) recordAttempt(changes []version.FieldChange, group, name []byte, now int64, active bool) []version.FieldChange {
+	key, c := stream.ConsumerKey(group, name), stream.Consumer{Active: stream.Unknown}
+	if known := s.Lookup(key); known != nil {
+		if c = stream.DecodeConsumer(known.Value()); len(changes) == 0 && now-c.Seen < seenPrecision {
+			return nil
+		}
+	}
+	if c.Seen = now; active {
+		c.Active = now
+	}
+	return append(changes, version.FieldChange{Name: key, Value: c.Value()})
 }
 
 // eachPending calls fn with a group's pending entries in an interval, until fn returns false.

@@ -30,24 +30,25 @@ func DumpMetadata(v version.View, now int64) *rdb.StreamData {
 
 func (s streamView) dumpedGroup(name []byte, of stream.Group) rdb.Group {
 	g, at := rdb.Group{Name: name, Last: rdb.ID(of.Last()), Read: of.Read}, map[string]int{}
-	consumer := func(name []byte, seen int64) int {
+	consumer := func(name []byte, c stream.Consumer) int {
 		n, ok := at[string(name)]
 		if !ok {
 			n = len(g.Consumers)
-			at[string(name)], g.Consumers = n, append(g.Consumers, rdb.Consumer{Name: name, Seen: seen})
+			at[string(name)], g.Consumers = n, append(g.Consumers, rdb.Consumer{Name: name, Seen: c.Seen, Active: c.Active})
 		}
 		return n
 	}
 	from, to := stream.Consumers(name)
 	s.Walk(from, to, false, func(key []byte, v version.Visible) bool {
-		consumer(stream.ConsumerOf(name, key), stream.SeenAt(v.Value()))
+		consumer(stream.ConsumerOf(name, key), stream.DecodeConsumer(v.Value()))
 		return true
 	})
 	from, to = stream.PendingOf(name, stream.ID{}, stream.Last)
 	s.Walk(from, to, false, func(key []byte, v version.Visible) bool {
 		p := stream.DecodePending(v.Value())
+		owner := consumer(p.Consumer, stream.Consumer{Seen: p.Time, Active: p.Time})
 		g.Pending = append(g.Pending, rdb.Pending{
-			ID: rdb.ID(stream.IDOf(key)), Consumer: consumer(p.Consumer, p.Time), Delivered: p.Time, Times: uint64(p.Count),
+			ID: rdb.ID(stream.IDOf(key)), Consumer: owner, Delivered: p.Time, Times: uint64(p.Count),
 		})
 		return true
 	})
@@ -70,7 +71,7 @@ func Restore(d *rdb.StreamData) []version.FieldChange {
 		of := stream.At(stream.Mark{ID: stream.ID(g.Last)}, max(g.Read, stream.Unknown))
 		add(stream.GroupKey(g.Name), of.Value())
 		for _, c := range g.Consumers {
-			add(stream.ConsumerKey(g.Name, c.Name), stream.Seen(c.Seen))
+			add(stream.ConsumerKey(g.Name, c.Name), stream.Consumer{Seen: c.Seen, Active: c.Active}.Value())
 		}
 		for _, p := range g.Pending {
 			pending := stream.Pending{Consumer: g.Consumers[p.Consumer].Name, Time: p.Delivered, Count: int64(p.Times)}

@@ -234,7 +234,7 @@ func xGroupCreateConsumer(tx *command.Tx, c *command.Call) command.Reply {
 	if tx.Err() != nil || known != nil {
 		return command.Int(0)
 	}
-	e := version.Edit{Kind: version.Stream, Changes: []version.FieldChange{s.touchConsumer(c.Args[3], c.Args[4], c.Now)}}
+	e := version.Edit{Kind: version.Stream, Changes: s.recordAttempt(nil, c.Args[3], c.Args[4], c.Now, false)}
 	if err := tx.CheckLimits(&e, 0); err != nil {
 		return tx.Fail(err)
 	}

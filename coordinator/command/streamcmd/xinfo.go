@@ -37,6 +37,7 @@ var infoCommands = []command.Command{
 			Syntax:  "key groupname",
 			Keys:    spec.Keys{spec.Key(2, "RO access")},
 			Summary: "Describe each consumer of a group", Cost: spec.PerItem,
+			Differs: "idle may miss the last 0.1 s of empty reads; with BLOCK 1 s, or a minute if many clients wait",
 		},
 		Kind: version.Stream, Needs: infoProjection(infoConsumers), Handler: xInfo(infoConsumers),
 	},
@@ -149,8 +150,8 @@ func orNull(n int64) command.Reply {
 
 // consumer is a consumer as XINFO shows it.
 type consumer struct {
+	stream.Consumer
 	name    []byte
-	seen    int64
 	pending []command.Reply // its first pending entries, of n
 	n       int64
 }
@@ -161,7 +162,7 @@ type consumer struct {
 func (s streamView) consumers(group []byte, count int64) (all []consumer, pending []command.Reply, n int64) {
 	from, to := stream.Consumers(group)
 	s.Walk(from, to, false, func(name []byte, v version.Visible) bool {
-		all = append(all, consumer{name: stream.ConsumerOf(group, name), seen: stream.SeenAt(v.Value())})
+		all = append(all, consumer{name: stream.ConsumerOf(group, name), Consumer: stream.DecodeConsumer(v.Value())})
 		return true
 	})
 	find := func(name []byte) (at int, found bool) {
@@ -171,7 +172,8 @@ func (s streamView) consumers(group []byte, count int64) (all []consumer, pendin
 	for _, c := range s.Counts(index) {
 		at, found := find(c.Key)
 		if !found { // deleted on the other side of a network partition
-			all = slices.Insert(all, at, consumer{name: c.Key, seen: stream.DecodePending(s.Lookup(c.First).Value()).Time})
+			delivered := stream.DecodePending(s.Lookup(c.First).Value()).Time
+			all = slices.Insert(all, at, consumer{name: c.Key, Consumer: stream.Consumer{Seen: delivered, Active: delivered}})
 		}
 		all[at].n = int64(c.N)
 		n += int64(c.N)
@@ -198,7 +200,9 @@ func (s streamView) fullGroup(g namedGroup, x *stream.Extent, count int64) comma
 	members, pending, n := s.consumers(g.name, count)
 	consumers := make([]command.Reply, len(members))
 	for i, m := range members {
-		consumers[i] = command.Map(field("name"), command.Bulk(m.name), field("seen-time"), command.Int(m.seen), field("pel-count"), command.Int(m.n), field("pending"), command.Array(m.pending...))
+		consumers[i] = command.Map(
+			field("name"), command.Bulk(m.name), field("seen-time"), command.Int(m.Seen), field("active-time"), command.Int(m.Active),
+			field("pel-count"), command.Int(m.n), field("pending"), command.Array(m.pending...))
 	}
 	return command.Map(
 		field("name"), command.Bulk(g.name), field("last-delivered-id"), command.Bulk(g.Last().Text()), field("entries-read"), orNull(g.Read),
@@ -225,7 +229,13 @@ func infoConsumers(s streamView, c *command.Call) (command.Reply, error) {
 	members, _, _ := s.consumers(c.Args[3], 0)
 	var list []command.Reply
 	for _, m := range members {
-		list = append(list, command.Map(field("name"), command.Bulk(m.name), field("pending"), command.Int(m.n), field("idle"), command.Int(max(0, c.Now-m.seen))))
+		inactive := max(0, c.Now-m.Active)
+		if m.Active == stream.Unknown {
+			inactive = stream.Unknown
+		}
+		list = append(list, command.Map(
+			field("name"), command.Bulk(m.name), field("pending"), command.Int(m.n),
+			field("idle"), command.Int(max(0, c.Now-m.Seen)), field("inactive"), command.Int(inactive)))
 	}
 	return command.Array(list...), nil
 }

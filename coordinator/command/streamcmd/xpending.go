@@ -1,9 +1,7 @@
 package streamcmd
 
 import (
-	"bytes"
 	"fmt"
-	"slices"
 	"strconv"
 
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -259,7 +257,6 @@ func (w *claimArgs) claimByID(s streamView, c *command.Call) (list []command.Rep
 	if known == nil {
 		return nil, nil
 	}
-	seen := s.touchConsumer(c.Args[2], c.Args[3], c.Now)
 	changed := map[stream.ID]int{} // index in changes: an ID may be repeated
 	for _, id := range w.ids {
 		key := stream.PendingKey(c.Args[2], id)
@@ -290,9 +287,7 @@ func (w *claimArgs) claimByID(s streamView, c *command.Call) (list []command.Rep
 		}
 		list = append(list, w.reply(e))
 	}
-	if len(list) > 0 {
-		changes = append(changes, seen)
-	}
+	changes = s.recordAttempt(changes, c.Args[2], c.Args[3], c.Now, len(list) > 0)
 	if g := stream.DecodeGroup(known); g.Last().Compare(w.last) < 0 {
 		_, last := s.state()
 		g.Advance(s.groupMark(w.last, last))
@@ -363,7 +358,7 @@ func (w *claimArgs) claimByScan(s streamView, c *command.Call) (reply command.Re
 	}
 	var next stream.ID
 	list, gone := []command.Reply{}, []command.Reply{}
-	seen, looks, left := s.touchConsumer(c.Args[2], c.Args[3], c.Now), autoClaimScanFactor*w.count, w.count
+	looks, left := autoClaimScanFactor*w.count, w.count
 	s.eachPending(c.Args[2], interval{w.from, stream.Last}, func(id stream.ID, p stream.Pending) bool {
 		if looks == 0 || left == 0 {
 			next = id
@@ -383,9 +378,7 @@ func (w *claimArgs) claimByScan(s streamView, c *command.Call) (reply command.Re
 		}
 		return true
 	})
-	if len(list) > 0 {
-		changes = append(changes, seen)
-	}
+	changes = s.recordAttempt(changes, c.Args[2], c.Args[3], c.Now, len(list) > 0)
 	return command.Array(command.Bulk(next.Text()), command.Array(list...), command.Array(gone...)), changes
 }
 
@@ -410,8 +403,7 @@ func storeClaims(tx *command.Tx, s streamView, c *command.Call, changes []versio
 	if len(changes) == 0 {
 		return
 	}
-	key := stream.ConsumerKey(c.Args[2], c.Args[3])
-	if slices.ContainsFunc(changes, func(f version.FieldChange) bool { return bytes.Equal(f.Name, key) }) && s.Lookup(key) == nil {
+	if s.Lookup(stream.ConsumerKey(c.Args[2], c.Args[3])) == nil {
 		tx.ExtraEvent = "xgroup-createconsumer"
 	}
 	tx.Edit(version.Edit{Kind: version.Stream, Changes: changes})

@@ -96,7 +96,7 @@ func (r *reader) readStream(s streamView, id []byte, c *command.Call) (list []co
 	switch {
 	case r.Group != nil && string(id) == ">":
 		list, changes = r.claimAndReadNew(s, c.Now)
-		return list, changes, nil
+		return list, r.withAttempt(s, changes, c.Now, slices.ContainsFunc(changes, changesPending)), nil
 	case string(id) == "$" && r.Group == nil:
 		return nil, nil, nil // nothing comes after the last entry
 	case string(id) == "$":
@@ -118,11 +118,11 @@ func (r *reader) readStream(s streamView, id []byte, c *command.Call) (list []co
 	from, ok := after.Next()
 	if r.Group != nil && !ok { // Redis treats the highest ID as ">"
 		list, changes = r.claimAndReadNew(s, c.Now)
-		return list, changes, nil
+		return list, r.withAttempt(s, changes, c.Now, slices.ContainsFunc(changes, changesPending)), nil
 	}
 	if r.Group != nil {
 		list, changes = r.readPending(s, from, c.Now)
-		return list, changes, nil
+		return list, r.withAttempt(s, changes, c.Now, false), nil
 	}
 	if !ok {
 		return nil, nil, nil
@@ -132,6 +132,17 @@ func (r *reader) readStream(s streamView, id []byte, c *command.Call) (list []co
 		count = -1
 	}
 	return s.rangeReplies(interval{from, stream.Last}, false, count), nil, nil
+}
+
+func changesPending(c version.FieldChange) bool { return stream.IsPending(c.Name) }
+
+// withAttempt is [streamView.recordAttempt] for a read. A retry that finds nothing is not
+// recorded: the write would wake the blocked clients again, and so on without end.
+func (r *reader) withAttempt(s streamView, changes []version.FieldChange, now int64, active bool) []version.FieldChange {
+	if r.IsRetry && len(changes) == 0 {
+		return nil
+	}
+	return s.recordAttempt(changes, r.Group, r.Consumer, now, active)
 }
 
 // xRead handles XREAD and XREADGROUP. It answers each key that has entries for the client, with
@@ -224,7 +235,7 @@ func (r *reader) readNew(s streamView, now int64) (list []command.Reply, changes
 		}
 	}
 	g.Advance(mark)
-	return list, append(changes, s.touchConsumer(r.Group, r.Consumer, now), version.FieldChange{Name: stream.GroupKey(r.Group), Value: g.Value()})
+	return list, append(changes, version.FieldChange{Name: stream.GroupKey(r.Group), Value: g.Value()})
 }
 
 // readPending redelivers a consumer's pending entries.
@@ -233,7 +244,6 @@ func (r *reader) readPending(s streamView, from stream.ID, now int64) (list []co
 		return nil, nil
 	}
 	list = []command.Reply{}
-	changes = append(changes, s.touchConsumer(r.Group, r.Consumer, now))
 	s.eachPendingOf(r.Group, r.Consumer, interval{from, stream.Last}, func(id stream.ID, p stream.Pending) bool {
 		if e := s.entryByID(id); e.Visible == nil { // the entry was deleted
 			list = append(list, command.Array(command.Bulk(id.Text()), command.NullArray()))

@@ -53,7 +53,6 @@ func (r *reader) claimAndReadNew(s streamView, now int64) (list []command.Reply,
 	if list == nil {
 		return r.readNew(s, now)
 	}
-	changes = append(changes, s.touchConsumer(r.Group, r.Consumer, now))
 	if int64(len(list)) == r.Count {
 		return list, changes
 	}

@@ -37,7 +37,7 @@ func peekStream(tx *command.Tx, c *command.Call) command.Reply {
 
 // drained reports whether the read that a probe stands for would find nothing and change nothing.
 func drained(s streamView, c *command.Call) (last []byte, ok bool) {
-	r := reader{command.XReadArgs{Count: 1, NoAck: true}}
+	r := reader{command.XReadArgs{Count: 1, NoAck: true, IsRetry: true}}
 	if len(c.Args) > 3 {
 		if r.Group = c.Args[3]; s.group(r.Group) == nil {
 			return nil, false
