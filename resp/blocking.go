@@ -84,7 +84,7 @@ func (b *batch) beginWait(r *dispatch.Command, args [][]byte) {
 		b.endWait(w)
 		return
 	}
-	b.ss.blocked = w
+	b.ss.blocked, w.wakeup.Command = w, &wait
 	b.ss.Blocked.Store(&w.wakeup)
 	b.s.Counters.Waiting.Add(1)
 }

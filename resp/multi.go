@@ -49,6 +49,7 @@ func multi(b *batch, _ [][]byte) any {
 func (ss *connState) endMulti() {
 	ss.multi, ss.watched = nil, nil
 	ss.Queued.Store(0)
+	ss.Watched.Store(nil)
 }
 
 // queueInMulti queues a command until EXEC. If the command is refused, by the given error or by
@@ -118,11 +119,13 @@ func watch(b *batch, args [][]byte) any {
 	for i, key := range args[1:] { // copied, as they would pin the memory of their whole batch
 		b.ss.watched = append(b.ss.watched, txn.Watched{DB: b.ss.DB, Key: bytes.Clone(key), State: bytes.Clone(states[i].Bytes())})
 	}
+	b.ss.Watched.Store(new(b.ss.watched))
 	return proto.OK
 }
 
 func unwatch(b *batch, _ [][]byte) any {
 	b.ss.watched = nil
+	b.ss.Watched.Store(nil)
 	return proto.OK
 }
 

@@ -1,6 +1,7 @@
 package command
 
 import (
+	"iter"
 	"math"
 	"slices"
 	"time"
@@ -131,6 +132,20 @@ func parseTimeout(arg []byte) (time.Duration, error) {
 
 // Keys returns how many keys the client waits for.
 func (a *Blocking) Keys() int { return len(a.keys) }
+
+// AwaitedKeys returns the keys that the client waits for.
+func (a *Blocking) AwaitedKeys() iter.Seq[waitq.Key] {
+	return func(yield func(waitq.Key) bool) {
+		for i := range a.keys {
+			if !yield(a.key(i)) {
+				return
+			}
+		}
+	}
+}
+
+// EndsWithKey reports whether the wait ends when one of its keys is deleted, as XREADGROUP's does.
+func (a *Blocking) EndsWithKey() bool { return a.read.Group != nil }
 
 // Places returns the wait queue entry for each of the client's keys, in the order of its
 // attempts.

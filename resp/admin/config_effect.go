@@ -83,12 +83,14 @@ var safeguards = []safeguard{
 	{names: "cluster-announce-* replica-announce-*", warning: "--advertise-host says where others reach this node"},
 	{names: "cluster-port", warning: "nodes talk to each other at --peer-addr and --gossip-addr"},
 	{names: "enable-debug-command", warning: "DEBUG is open to clients on this machine, and to no others"},
+	{names: "hide-user-data-from-log", warning: "the log may name keys and users"},
+	{names: "locale-collate", warning: "SORT ALPHA and Lua compare strings by their bytes, as in the locale C"},
 
 	{names: "tcp-keepalive", warning: "idle connections are always probed after 15 seconds"},
 	{names: "tcp-backlog", warning: "the backlog is the system's (net.core.somaxconn), and --max-clients bounds the connections"},
 	{names: "shutdown-*", warning: "SIGTERM and SIGINT always sync and stop cleanly; a second one ends the process at once"},
 	{names: "oom-score-adj*", warning: "let the service manager set it, as by OOMScoreAdjust= of systemd"},
-	{names: "server_cpulist bio_cpulist aof_rewrite_cpulist bgsave_cpulist", warning: "bound the processors by taskset, or CPUAffinity= of systemd"},
+	{names: "server-cpulist bio-cpulist aof-rewrite-cpulist bgsave-cpulist", warning: "bound the processors by taskset, or CPUAffinity= of systemd"},
 	{names: "daemonize logfile pidfile syslog-* crash-log-enabled", warning: "the process stays in the foreground, writes no pid file, and logs everything to stderr"},
 }
 

@@ -2,7 +2,7 @@ package admin
 
 import "math"
 
-// parameters returns the parameters of Redis 7.0, with their defaults and bounds. The server
+// parameters returns the parameters of Redis 7.4, with their defaults and bounds. The server
 // only stores and returns most of them: config_effect.go says which.
 func parameters() []*parameter {
 	return []*parameter{
@@ -24,17 +24,17 @@ func parameters() []*parameter {
 		yesNo("aof-rewrite-incremental-fsync", "yes"),
 		yesNo("aof-timestamp-enabled", "no"),
 		yesNo("aof-use-rdb-preamble", "yes"),
-		fixed("aof_rewrite_cpulist", ""),
+		fixed("aof-rewrite-cpulist", "").or("aof_rewrite_cpulist"),
 		fixed("appenddirname", "appendonlydir"),
 		fixed("appendfilename", "appendonly.aof"),
 		choice("appendfsync", "everysec", "everysec, always, no"),
 		yesNo("appendonly", "no"),
 		memory("auto-aof-rewrite-min-size", 67108864, 0, math.MaxInt64),
 		number64("auto-aof-rewrite-percentage", 100, 0, math.MaxInt32),
-		fixed("bgsave_cpulist", ""),
+		fixed("bgsave-cpulist", "").or("bgsave_cpulist"),
 		fixed("bind", ""),
 		anyText("bind-source-addr", ""),
-		fixed("bio_cpulist", ""),
+		fixed("bio-cpulist", "").or("bio_cpulist"),
 		number64("busy-reply-threshold", 5000, 0, math.MaxInt64).or("lua-time-limit"),
 		anyText("client-output-buffer-limit", "normal 0 0 0 slave 268435456 67108864 60 pubsub 33554432 8388608 60").checked(checkBufferLimit),
 		memory("client-query-buffer-limit", 1073741824, 1048576, math.MaxInt64),
@@ -43,6 +43,7 @@ func parameters() []*parameter {
 		yesNo("cluster-allow-replica-migration", "yes"),
 		number64("cluster-announce-bus-port", 0, 0, 65535),
 		anyText("cluster-announce-hostname", "").checked(checkHostname),
+		anyText("cluster-announce-human-nodename", ""),
 		anyText("cluster-announce-ip", ""),
 		number64("cluster-announce-port", 0, 0, 65535),
 		number64("cluster-announce-tls-port", 0, 0, 65535),
@@ -70,6 +71,7 @@ func parameters() []*parameter {
 		anyText("evict-databases", "all").checked(checkDatabases),
 		number64("hash-max-listpack-entries", 512, 0, math.MaxInt64).or("hash-max-ziplist-entries"),
 		memory("hash-max-listpack-value", 64, 0, math.MaxInt64).or("hash-max-ziplist-value"),
+		yesNo("hide-user-data-from-log", "no"),
 		memory("hll-sparse-max-bytes", 3000, 0, math.MaxInt64),
 		number64("hz", 10, 0, math.MaxInt32).checked(clampHz),
 		anyText("ignore-warnings", ""),
@@ -88,11 +90,14 @@ func parameters() []*parameter {
 		number64("lfu-log-factor", 10, 0, math.MaxInt32),
 		number64("list-compress-depth", 0, 0, math.MaxInt32),
 		number64("list-max-listpack-size", -2, math.MinInt32, math.MaxInt32).or("list-max-ziplist-size"),
+		anyText("locale-collate", ""),
 		fixed("logfile", ""),
-		choice("loglevel", "notice", "debug, verbose, notice, warning"),
+		choice("loglevel", "notice", "debug, verbose, notice, warning, nothing"),
 		anyText("masterauth", ""),
 		anyText("masteruser", ""),
 		anyText("max-data", "0").checked(checkMaxData),
+		number64("max-new-connections-per-cycle", 10, 1, 1000),
+		number64("max-new-tls-connections-per-cycle", 1, 1, 1000),
 		number64("maxclients", 10000, 1, math.MaxUint32),
 		memory("maxmemory", 0, 0, math.MaxUint64),
 		anyText("maxmemory-clients", "0").checked(checkMemoryOrPercent),
@@ -137,10 +142,10 @@ func parameters() []*parameter {
 		anyText("requirepass", ""),
 		choice("sanitize-dump-payload", "no", "no, yes, clients"),
 		anyText("save", "").checked(checkSave),
-		fixed("server_cpulist", ""),
+		fixed("server-cpulist", "").or("server_cpulist"),
 		number64("set-max-intset-entries", 512, 0, math.MaxInt64),
-		number64("set-max-listpack-entries", 128, 0, math.MaxInt64), // of Redis 7.2
-		number64("set-max-listpack-value", 64, 0, math.MaxInt64),    // of Redis 7.2
+		number64("set-max-listpack-entries", 128, 0, math.MaxInt64),
+		number64("set-max-listpack-value", 64, 0, math.MaxInt64),
 		fixed("set-proc-title", "yes"),
 		choice("shutdown-on-sigint", "default", "default, save, nosave, now, force"),
 		choice("shutdown-on-sigterm", "default", "default, save, nosave, now, force"),

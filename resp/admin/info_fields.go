@@ -27,7 +27,7 @@ func (a *Admin) infoServer(c *dispatch.Caller) []Field {
 	up := int64(now.Sub(a.started) / time.Second)
 	hz := a.config.named("hz")
 	const lruClockBits = 24
-	return []Field{
+	return append([]Field{
 		line("redis_version", resp.RedisVersion),
 		line("dynaring_version", a.opts.Version),
 		line("redis_git_sha1", "00000000"),
@@ -53,11 +53,27 @@ func (a *Admin) infoServer(c *dispatch.Caller) []Field {
 		line("executable", p.Executable),
 		line("config_file", p.ConfigFile),
 		line("io_threads_active", 0),
+	}, a.listeners()...)
+}
+
+// listeners returns a field for each kind of socket that takes clients.
+func (a *Admin) listeners() (all []Field) {
+	add := func(value string) { all = append(all, line(fmt.Sprint("listener", len(all)), value)) }
+	bind := strings.Join(strings.Fields(a.config.named("bind")), ",bind=")
+	if port := a.config.named("port"); port != "0" {
+		add("name=tcp,bind=" + bind + ",port=" + port)
 	}
+	if path := a.config.named("unixsocket"); path != "" {
+		add("name=unix,bind=" + path)
+	}
+	if port := a.config.named("tls-port"); port != "0" {
+		add("name=tls,bind=" + bind + ",port=" + port)
+	}
+	return all
 }
 
 func (a *Admin) infoClients(c *dispatch.Caller) []Field {
-	s := c.Server.Stats()
+	s, census := c.Server.Stats(), c.Server.Clients.TakeCensus()
 	return []Field{
 		line("connected_clients", s.Clients),
 		line("cluster_connections", 0),
@@ -66,7 +82,12 @@ func (a *Admin) infoClients(c *dispatch.Caller) []Field {
 		line("client_recent_max_output_buffer", 0),
 		line("blocked_clients", s.Waiting),
 		line("tracking_clients", s.Tracking),
+		line("pubsub_clients", census.Subscribers),
+		line("watching_clients", census.Watchers),
 		line("clients_in_timeout_table", 0),
+		line("total_watched_keys", census.WatchedKeys),
+		line("total_blocking_keys", census.BlockingKeys),
+		line("total_blocking_keys_on_nokey", census.BlockingKeysOnNoKey),
 	}
 }
 
@@ -89,6 +110,7 @@ func (a *Admin) infoMemory(c *dispatch.Caller) []Field {
 			line("allocator_allocated", m.used),
 			line("allocator_active", m.spans),
 			line("allocator_resident", m.resident),
+			line("allocator_muzzy", 0),
 		},
 		size("total_system_memory", m.machine),
 		zeros("used_memory_lua", "used_memory_vm_eval"), []Field{line("used_memory_lua_human", "0B")},
@@ -112,7 +134,7 @@ func (a *Admin) infoMemory(c *dispatch.Caller) []Field {
 		[]Field{line("mem_clients_normal", c.Server.Stats().Unread)},
 		zeros("mem_cluster_links", "mem_aof_buffer"),
 		[]Field{line("mem_allocator", runtime.Version())},
-		zeros("active_defrag_running", "lazyfree_pending_objects", "lazyfreed_objects"))
+		zeros("mem_overhead_db_hashtable_rehashing", "active_defrag_running", "lazyfree_pending_objects", "lazyfreed_objects"))
 }
 
 func twoDigits(f float64) string { return strconv.FormatFloat(f, 'f', 2, 64) }
@@ -193,7 +215,7 @@ func (a *Admin) infoStats(c *dispatch.Caller) []Field {
 		zeros("sync_full", "sync_partial_ok", "sync_partial_err"),
 		[]Field{line("expired_subkeys", a.opts.Node.ExpiredFields())},
 		[]Field{line("expired_keys", a.opts.Node.Expired()), line("expired_stale_perc", "0.00")},
-		zeros("expired_time_cap_reached_count", "expire_cycle_cpu_milliseconds", "evicted_keys", "evicted_clients",
+		zeros("expired_time_cap_reached_count", "expire_cycle_cpu_milliseconds", "evicted_keys", "evicted_clients", "evicted_scripts",
 			"total_eviction_exceeded_time", "current_eviction_exceeded_time"),
 		[]Field{line("keyspace_hits", s.Hits), line("keyspace_misses", s.Misses)},
 		[]Field{line("pubsub_channels", s.Channels), line("pubsub_patterns", s.Patterns), line("pubsubshard_channels", s.ShardChannels)},
@@ -204,8 +226,11 @@ func (a *Admin) infoStats(c *dispatch.Caller) []Field {
 			line("unexpected_error_replies", 0),
 			line("total_error_replies", s.Errors), line("dump_payload_sanitizations", 0),
 			line("total_reads_processed", s.Reads), line("total_writes_processed", s.Writes)},
-		zeros("io_threaded_reads_processed", "io_threaded_writes_processed", "reply_buffer_shrinks", "reply_buffer_expands"),
-		[]Field{ // as in Redis 7.2
+		zeros("io_threaded_reads_processed", "io_threaded_writes_processed", "client_query_buffer_limit_disconnections"),
+		[]Field{line("client_output_buffer_limit_disconnections", s.CutOff)},
+		zeros("reply_buffer_shrinks", "reply_buffer_expands", "eventloop_cycles", "eventloop_duration_sum", "eventloop_duration_cmd_sum",
+			"instantaneous_eventloop_cycles_per_sec", "instantaneous_eventloop_duration_usec"),
+		[]Field{
 			line("acl_access_denied_auth", s.Denied[stats.DeniedLogin]), line("acl_access_denied_cmd", s.Denied[stats.DeniedCommand]),
 			line("acl_access_denied_key", s.Denied[stats.DeniedKey]), line("acl_access_denied_channel", s.Denied[stats.DeniedChannel]),
 		},

@@ -99,9 +99,10 @@ func (a *Admin) memoryStats(c *dispatch.Caller, _ [][]byte) any {
 	return proto.Map{
 		"peak.allocated", int64(m.peak), "total.allocated", used, "startup.allocated", int64(m.start),
 		"replication.backlog", 0, "clients.slaves", 0, "clients.normal", 0, "cluster.links", 0, "aof.buffer", 0, "lua.caches", 0, "functions.caches", 0,
-		"overhead.total", startup, "keys.count", keys, "keys.bytes-per-key", each, "dataset.bytes", dataset,
+		"overhead.db.hashtable.lut", 0, "overhead.db.hashtable.rehashing", 0, "overhead.total", startup, "db.dict.rehashing.count", 0,
+		"keys.count", keys, "keys.bytes-per-key", each, "dataset.bytes", dataset,
 		"dataset.percentage", 100 * ratio(uint64(dataset), uint64(max(dataset, 1))), "peak.percentage", 100 * ratio(m.used, m.peak),
-		"allocator.allocated", used, "allocator.active", spans, "allocator.resident", resident,
+		"allocator.allocated", used, "allocator.active", spans, "allocator.resident", resident, "allocator.muzzy", 0,
 		"allocator-fragmentation.ratio", ratio(m.spans, m.used), "allocator-fragmentation.bytes", spans - used,
 		"allocator-rss.ratio", ratio(m.resident, m.spans), "allocator-rss.bytes", resident - spans,
 		"rss-overhead.ratio", 1.0, "rss-overhead.bytes", 0,

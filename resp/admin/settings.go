@@ -18,6 +18,7 @@ import (
 // logLevels are the values of the parameter loglevel.
 var logLevels = map[string]slog.Level{
 	"debug": slog.LevelDebug, "verbose": slog.LevelInfo - 1, "notice": slog.LevelInfo, "warning": slog.LevelWarn,
+	"nothing": slog.LevelError + 1,
 }
 
 // LevelOf returns the level that a value of the parameter loglevel stands for.
@@ -32,8 +33,10 @@ func LevelName(l slog.Level) string {
 		return "verbose"
 	case l < logLevels["warning"]:
 		return "notice"
+	case l < logLevels["nothing"]:
+		return "warning"
 	}
-	return "warning"
+	return "nothing"
 }
 
 // newSettings makes the server's settings from the values of the parameters, each of which has

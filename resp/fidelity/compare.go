@@ -79,7 +79,7 @@ var ours = []struct {
 	{regexp.MustCompile(`(?:(\*)20|(%)10|(\*)14|(%)7)(\r\n\$5\r\ncount\r\n)`), []byte("$1$2$3$4$5")},
 	{regexp.MustCompile(`\$8\r\nentry-id\r\n:\d+\r\n(\$\d+\r\ntimestamp-[a-z-]+\r\n:\d+\r\n){2}`), nil},
 	{regexp.MustCompile(`age=\d+ idle=\d+`), nil},
-	{regexp.MustCompile(`((?:seen-time|idle|radix-tree-keys|radix-tree-nodes)\r\n):\d+`), []byte("$1:")},
+	{regexp.MustCompile(`((?:seen-time|active-time|idle|inactive|radix-tree-keys|radix-tree-nodes)\r\n):\d+`), []byte("$1:")},
 	{regexp.MustCompile(`(\*4\r\n\$\d+\r\n\d+-\d+\r\n\$\d+\r\n\w*\r\n):\d+`), []byte("$1:")},
 	{regexp.MustCompile(`(\*3\r\n\$\d+\r\n\d+-\d+\r\n):\d+`), []byte("$1:")},
 	{regexp.MustCompile(`flags=U `), []byte("flags=N ")}, // a Unix socket
@@ -87,9 +87,36 @@ var ours = []struct {
 	{regexp.MustCompile(`qbuf=\d+ qbuf-free=\d+ argv-mem=\d+ multi-mem=\d+ rbs=\d+ rbp=\d+ obl=\d+ oll=\d+ omem=\d+ tot-mem=\d+ events=rw?`), nil},
 }
 
+// newer are the fields that replies have gained since Redis 7.0. If the real server's reply lacks
+// the marker, ours is compared in its old form.
+var newer = []struct {
+	marker []byte
+	is     *regexp.Regexp
+	as     []byte
+}{
+	{[]byte(" watch="), regexp.MustCompile(` watch=\d+| lib-name=\S* lib-ver=\S*`), nil},
+	{[]byte("inactive"), regexp.MustCompile(`\*8(` + consumer + `\$7\r\npending\r\n:\d+\r\n\$4\r\nidle\r\n:\d+\r\n)` + inactive), []byte("*6$1")},
+	{[]byte("inactive"), regexp.MustCompile(`%4(` + consumer + `\$7\r\npending\r\n:\d+\r\n\$4\r\nidle\r\n:\d+\r\n)` + inactive), []byte("%3$1")},
+	{[]byte("active-time"), regexp.MustCompile(`\*10(` + consumer + seenTime + `)` + activeTime), []byte("*8$1")},
+	{[]byte("active-time"), regexp.MustCompile(`%5(` + consumer + seenTime + `)` + activeTime), []byte("%4$1")},
+}
+
+// Fields of a consumer in the replies of XINFO.
+const (
+	consumer   = `\r\n\$4\r\nname\r\n\$\d+\r\n[^\r]*\r\n`
+	inactive   = `\$8\r\ninactive\r\n:-?\d+\r\n`
+	seenTime   = `\$9\r\nseen-time\r\n:\d+\r\n`
+	activeTime = `\$11\r\nactive-time\r\n:-?\d+\r\n`
+)
+
 func same(w, g []byte, near bool) bool {
 	if !near && bytes.Equal(w, g) {
 		return true // the expressions take seconds for replies of megabytes
+	}
+	for _, n := range newer {
+		if !bytes.Contains(w, n.marker) {
+			g = n.is.ReplaceAll(g, n.as)
+		}
 	}
 	for _, o := range ours {
 		w, g = o.is.ReplaceAll(w, o.as), o.is.ReplaceAll(g, o.as)

@@ -101,7 +101,7 @@ func connectionCommands() []dispatch.Command {
 				Tips:    "nondeterministic_output",
 				Syntax:  "[TYPE (NORMAL | MASTER | REPLICA | PUBSUB)]@5.0.0 [ID id=(client-id:int...)]@6.2.0",
 				Summary: "Describe all connections", Cost: spec.Local,
-				Differs: "of this node; argv-mem, multi-mem, rbs, rbp and obl are 0; lib-name and lib-ver follow if set",
+				Differs: "of this node; argv-mem, multi-mem, rbs, rbp and obl are 0",
 			},
 			Run: clientList,
 		},
@@ -349,7 +349,7 @@ func serverCommands(o Options) []dispatch.Command {
 		},
 		{
 			Spec: spec.Spec{
-				Name: "wait", Group: "generic", Since: "3.0.0", Arity: 3, Flags: "noscript", ACL: "connection",
+				Name: "wait", Group: "generic", Since: "3.0.0", Arity: 3, ACL: "connection",
 				Tips:    "request_policy:all_shards response_policy:agg_min",
 				Syntax:  "numreplicas:int timeout:int",
 				Summary: "Report how many replicas acknowledged writes", Cost: spec.Local,
@@ -359,7 +359,7 @@ func serverCommands(o Options) []dispatch.Command {
 		},
 		{
 			Spec: spec.Spec{
-				Name: "waitaof", Group: "generic", Since: "7.2.0", Arity: 4, Flags: "noscript", ACL: "connection",
+				Name: "waitaof", Group: "generic", Since: "7.2.0", Arity: 4, ACL: "connection",
 				Tips:    "request_policy:all_shards response_policy:agg_min",
 				Syntax:  "numlocal:int numreplicas:int timeout:int",
 				Summary: "Report which nodes have the writes on disk", Cost: spec.Local,

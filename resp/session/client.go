@@ -8,6 +8,7 @@ import (
 	"syscall"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/pubsub"
@@ -32,12 +33,13 @@ type Client struct {
 	Drain           func(now time.Time) // ends the connection after its next reply, or soon
 
 	// The connection's goroutine updates these, once for each batch of commands.
-	Epoch       atomic.Uint64          // counts the starts and ends of batches: odd during one
-	LastActive  atomic.Int64           // Unix ms
-	LastCommand atomic.Pointer[string] // its name
-	Blocked     atomic.Pointer[Wakeup] // while the client waits for a key
-	Queued      atomic.Int64           // 1 + the commands queued since MULTI; 0: no MULTI
-	input       atomic.Uint64          // see SetInput
+	Epoch       atomic.Uint64                 // counts the starts and ends of batches: odd during one
+	LastActive  atomic.Int64                  // Unix ms
+	LastCommand atomic.Pointer[string]        // its name
+	Blocked     atomic.Pointer[Wakeup]        // while the client waits for a key
+	Queued      atomic.Int64                  // 1 + the commands queued since MULTI; 0: no MULTI
+	Watched     atomic.Pointer[[]txn.Watched] // nil: no WATCH. The elements never change
+	input       atomic.Uint64                 // see SetInput
 
 	// ChangingUsers is set while the client waits for its own change to the users. If it has to be
 	// disconnected meanwhile, it does that itself, after the reply.

@@ -2,13 +2,14 @@ package session
 
 import (
 	"fmt"
+	"maps"
 
+	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/resp/output"
 )
 
 // Describe returns the client's line of CLIENT LIST. now is in Unix ms, and lastCommand may be
-// nil. The last two fields are from Redis 7.2, and only shown if the client has set them with
-// CLIENT SETINFO.
+// nil.
 func (c *Client) Describe(now int64, lastCommand *string) string {
 	p, subs, unread := c.Published(), c.Out.SubscriptionCounts(), c.input.Load()
 	cmd := "NULL"
@@ -21,15 +22,57 @@ func (c *Client) Describe(now int64, lastCommand *string) string {
 		events = "rw"
 	}
 	read, room := int(unread>>32), int(uint32(unread))
-	line := fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d "+
-		"qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=%s cmd=%s user=%s redir=%d resp=%d",
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d "+
+		"qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=%s cmd=%s "+
+		"user=%s redir=%d resp=%d lib-name=%s lib-ver=%s\n",
 		c.ID, c.Addr, c.LocalAddr, c.FD(), p.Name, c.Age(now), (now-c.LastActive.Load())/1000, c.flags(p, subs), p.DB,
-		subs[output.Channel], subs[output.Pattern], subs[output.ShardChannel], c.Queued.Load()-1,
-		read, room, pieces, waiting, read+room+waiting, events, cmd, c.UserName(), c.Cache.Redirect(), p.Protocol)
-	if p.Library != [2]string{} {
-		line += " lib-name=" + p.Library[0] + " lib-ver=" + p.Library[1]
+		subs[output.Channel], subs[output.Pattern], subs[output.ShardChannel], c.Queued.Load()-1, len(c.watchedKeys()),
+		read, room, pieces, waiting, read+room+waiting, events, cmd, c.UserName(), c.Cache.Redirect(), p.Protocol,
+		p.Library[0], p.Library[1])
+}
+
+// watchedKeys returns the set of keys that the client watches.
+func (c *Client) watchedKeys() map[waitq.Key]bool {
+	watched := c.Watched.Load()
+	if watched == nil {
+		return nil
 	}
-	return line + "\n"
+	keys := map[waitq.Key]bool{}
+	for _, w := range *watched {
+		keys[waitq.Key{DB: w.DB, Name: string(w.Key)}] = true
+	}
+	return keys
+}
+
+// Census counts what a node's clients subscribe to, watch and wait for.
+type Census struct {
+	Subscribers, Watchers int // clients
+	WatchedKeys           int
+	BlockingKeys          int // keys that clients wait for
+	BlockingKeysOnNoKey   int // of these, the keys whose deletion would end a wait
+}
+
+// TakeCensus visits every client.
+func (r *Registry) TakeCensus() (n Census) {
+	watched, blocking, onNoKey := map[waitq.Key]bool{}, map[waitq.Key]bool{}, map[waitq.Key]bool{}
+	for _, c := range r.All() {
+		if c.Out.SubscriptionCounts() != ([output.ChannelKinds]int{}) {
+			n.Subscribers++
+		}
+		if keys := c.watchedKeys(); keys != nil {
+			n.Watchers++
+			maps.Copy(watched, keys)
+		}
+		if w := c.Blocked.Load(); w != nil {
+			for key := range w.Command.AwaitedKeys() {
+				if blocking[key] = true; w.Command.EndsWithKey() {
+					onNoKey[key] = true
+				}
+			}
+		}
+	}
+	n.WatchedKeys, n.BlockingKeys, n.BlockingKeysOnNoKey = len(watched), len(blocking), len(onNoKey)
+	return n
 }
 
 // Age returns the whole seconds since the client connected. now is in Unix ms.

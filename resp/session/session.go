@@ -66,6 +66,7 @@ func New(c *Client, opts *output.Options, log *slog.Logger) *Session {
 	c.Gone = make(chan struct{})
 	c.Out = output.New(opts, func(waiting int, limit string) {
 		log.Warn("a client that reads too slowly was cut off", "id", c.ID, "addr", c.Addr, "waiting", waiting, "limit", limit)
+		opts.Counters.CutOff.Add(1)
 		c.Kill()
 	})
 	c.Cache = tracking.NewClient(c.ID, c.Out)
@@ -99,7 +100,7 @@ func (s *Session) Reset() {
 	s.setLogin(login.Login{})
 	*s = Session{
 		Client:  s.Client,
-		Profile: Profile{Protocol: proto.RESP2, Library: s.Library, NoEvict: s.NoEvict, NoTouch: s.NoTouch},
+		Profile: Profile{Protocol: proto.RESP2, Library: s.Library},
 	}
 }
 

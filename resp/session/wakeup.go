@@ -4,11 +4,15 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
 )
 
 // Wakeup lets other goroutines interrupt a blocked client, which sleeps in a read of its socket. A
 // wake-up that comes while the client is awake is remembered, so none is lost.
 type Wakeup struct {
+	Command *command.Blocking // what the client waits for
+
 	mu      sync.Mutex
 	socket  net.Conn // whose read is to be interrupted; nil: the client does not sleep
 	woken   bool

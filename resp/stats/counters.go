@@ -11,6 +11,7 @@ type Snapshot struct {
 	Hits, Misses          int64 // keys that reads found; keys that they did not find
 	BytesIn, BytesOut     int64
 	Reads, Writes         int64 // of sockets
+	CutOff                int64 // clients that were disconnected for a limit on their output
 	Unread                int64 // bytes in the clients' output queues now
 
 	Denied [DenialReasons]int64 // failed logins, and commands without permission
@@ -32,6 +33,7 @@ type Counters struct {
 	Hits, Misses          atomic.Int64
 	BytesIn, BytesOut     atomic.Int64
 	Reads, Writes         atomic.Int64
+	CutOff                atomic.Int64
 	Unread                atomic.Int64
 
 	rates rates
@@ -41,6 +43,7 @@ type Counters struct {
 func (c *Counters) Reset() {
 	for _, n := range []*atomic.Int64{
 		&c.Connections, &c.Rejected, &c.Commands, &c.Errors, &c.Hits, &c.Misses, &c.BytesIn, &c.BytesOut, &c.Reads, &c.Writes,
+		&c.CutOff,
 	} {
 		n.Store(0)
 	}
@@ -75,6 +78,6 @@ func (c *Counters) Snapshot(now int64) Snapshot {
 		Commands: c.Commands.Load(), Errors: c.Errors.Load(),
 		Hits: c.Hits.Load(), Misses: c.Misses.Load(),
 		BytesIn: c.BytesIn.Load(), BytesOut: c.BytesOut.Load(), Reads: c.Reads.Load(), Writes: c.Writes.Load(), Unread: c.Unread.Load(),
-		CommandsPerSecond: commands, InPerSecond: in, OutPerSecond: out,
+		CutOff: c.CutOff.Load(), CommandsPerSecond: commands, InPerSecond: in, OutPerSecond: out,
 	}
 }

@@ -109,6 +109,9 @@ func ask(t *testing.T, dial fidelity.Dial, line string) command.Reply {
 	return r
 }
 
+// laterInScripts are the commands that Redis 7.0 refuses in scripts, and 7.4 runs.
+const laterInScripts = "blmove blpop brpop brpoplpush bzpopmax bzpopmin wait"
+
 // TestTableLikeRedis compares what COMMAND INFO and COMMAND DOCS answer about every command
 // that Redis has too, byte for byte except for the prose, which is our own, and for newer
 // options: see TestNewerRowsLikeRedis.
@@ -140,7 +143,11 @@ func TestTableLikeRedis(t *testing.T) {
 				t.Fatalf("%d replies to %d commands: %v", len(replies), len(lines), err)
 			}
 			for j, reply := range replies[:len(lines)] { // without that to QUIT
-				facts[i] = append(facts[i], withoutProse(t, reply, newer[lines[j]]))
+				fact := withoutProse(t, reply, newer[lines[j]])
+				if i == 0 && among(laterInScripts, strings.TrimPrefix(lines[j], "COMMAND INFO ")) {
+					fact = strings.Replace(fact, "+noscript\r\n", "", 1)
+				}
+				facts[i] = append(facts[i], fact)
 			}
 		}
 		for i, line := range lines {
@@ -205,7 +212,9 @@ func TestCategoriesLikeRedis(t *testing.T) {
 }
 
 // newerParameters are the parameters that only later releases of Redis or Valkey have.
-const newerParameters = "set-max-listpack-entries set-max-listpack-value tls-auth-clients-user"
+const newerParameters = `set-max-listpack-entries set-max-listpack-value tls-auth-clients-user locale-collate
+hide-user-data-from-log cluster-announce-human-nodename max-new-connections-per-cycle max-new-tls-connections-per-cycle
+server-cpulist bio-cpulist aof-rewrite-cpulist bgsave-cpulist`
 
 // TestParametersLikeRedis: CONFIG has exactly the parameters of Redis, with its defaults. Only
 // parameters that the start sets, or that describe this server, have other values.

@@ -12,7 +12,7 @@ import (
 var blockingPopCommands = []command.Command{
 	{
 		Spec: spec.Spec{
-			Name: "blpop", Group: "list", Since: "2.0.0", Arity: -3, Flags: "write noscript blocking",
+			Name: "blpop", Group: "list", Since: "2.0.0", Arity: -3, Flags: "write blocking",
 			Syntax:  "key... timeout:double",
 			Keys:    spec.Keys{spec.KeyRange(1, -2, 1, "RW access delete")},
 			Summary: "LPOP that waits for an element", Cost: spec.Constant,
@@ -22,7 +22,7 @@ var blockingPopCommands = []command.Command{
 	},
 	{
 		Spec: spec.Spec{
-			Name: "brpop", Group: "list", Since: "2.0.0", Arity: -3, Flags: "write noscript blocking",
+			Name: "brpop", Group: "list", Since: "2.0.0", Arity: -3, Flags: "write blocking",
 			Syntax:  "key... timeout:double",
 			Keys:    spec.Keys{spec.KeyRange(1, -2, 1, "RW access delete")},
 			Summary: "RPOP that waits for an element", Cost: spec.Constant,
@@ -44,7 +44,7 @@ var blockingPopCommands = []command.Command{
 	},
 	{
 		Spec: spec.Spec{
-			Name: "blmove", Group: "list", Since: "6.2.0", Arity: 6, Flags: "write denyoom noscript blocking",
+			Name: "blmove", Group: "list", Since: "6.2.0", Arity: 6, Flags: "write denyoom blocking",
 			Syntax:  "source:key destination:key wherefrom=(LEFT | RIGHT) whereto=(LEFT | RIGHT) timeout:double",
 			Keys:    spec.Keys{spec.Key(1, "RW access delete"), spec.Key(2, "RW insert")},
 			Summary: "LMOVE that waits for an element", Cost: spec.Constant,
@@ -54,7 +54,7 @@ var blockingPopCommands = []command.Command{
 	},
 	{
 		Spec: spec.Spec{
-			Name: "brpoplpush", Group: "list", Since: "2.2.0", Arity: 4, Flags: "write denyoom noscript blocking",
+			Name: "brpoplpush", Group: "list", Since: "2.2.0", Arity: 4, Flags: "write denyoom blocking",
 			Syntax:  "source:key destination:key timeout:double",
 			Keys:    spec.Keys{spec.Key(1, "RW access delete"), spec.Key(2, "RW insert")},
 			Summary: "RPOPLPUSH that waits for an element", Cost: spec.Constant,
@@ -65,7 +65,7 @@ var blockingPopCommands = []command.Command{
 	},
 	{
 		Spec: spec.Spec{
-			Name: "bzpopmin", Group: "sorted-set", Since: "5.0.0", Arity: -3, Flags: "write noscript blocking fast",
+			Name: "bzpopmin", Group: "sorted-set", Since: "5.0.0", Arity: -3, Flags: "write blocking fast",
 			Syntax:  "key... timeout:double",
 			Keys:    spec.Keys{spec.KeyRange(1, -2, 1, "RW access delete")},
 			Summary: "ZPOPMIN that waits for a member", Cost: spec.Constant,
@@ -76,7 +76,7 @@ var blockingPopCommands = []command.Command{
 	},
 	{
 		Spec: spec.Spec{
-			Name: "bzpopmax", Group: "sorted-set", Since: "5.0.0", Arity: -3, Flags: "write noscript blocking fast",
+			Name: "bzpopmax", Group: "sorted-set", Since: "5.0.0", Arity: -3, Flags: "write blocking fast",
 			Syntax:  "key... timeout:double",
 			Keys:    spec.Keys{spec.KeyRange(1, -2, 1, "RW access delete")},
 			Summary: "ZPOPMAX that waits for a member", Cost: spec.Constant,
