@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -53,6 +54,8 @@ func TestPendingIndexAgreesWithList(t *testing.T) {
 				c.do(n, fmt.Sprint("XAUTOCLAIM s g ", consumer, " 0 ", id, " COUNT 3"))
 			case 5:
 				c.do(n, "XREADGROUP GROUP g "+consumer+" COUNT 2 STREAMS s 0")
+				time.Sleep(time.Millisecond)
+				c.checkClaim(anyNode(), consumer)
 			case 6:
 				c.do(n, fmt.Sprint("XDEL s ", id))
 			case 7:
@@ -68,6 +71,23 @@ func TestPendingIndexAgreesWithList(t *testing.T) {
 			c.checkPending(anyNode(), random.IntN(3) == 0)
 		}
 	})
+}
+
+// checkClaim checks that XREADGROUP CLAIM takes the entries that XPENDING shows as idle longest.
+func (c *meteredCluster) checkClaim(n *node, consumer string) {
+	c.t.Helper()
+	pending := c.do(n, "XPENDING s g - + 1000")
+	existing := slices.DeleteFunc(pending.List(), func(p command.Reply) bool {
+		return len(flat(c.do(n, fmt.Sprintf("XRANGE s %s %[1]s", flat(p)[0])))) == 0
+	})
+	if len(existing) < 2 {
+		return
+	}
+	slices.SortStableFunc(existing, func(a, b command.Reply) int { return cmp.Compare(b.List()[2].Int(), a.List()[2].Int()) })
+	got := flat(c.do(n, "XREADGROUP GROUP g "+consumer+" COUNT 2 CLAIM 0 STREAMS s >"))
+	if first, second := flat(existing[0])[0], flat(existing[1])[0]; got[1] != first || !slices.Contains(got[2:], second) {
+		c.t.Fatalf("CLAIM has taken %.20q, want %s and %s", got, first, second)
+	}
 }
 
 // rollBack runs commands in a transaction that does not commit.

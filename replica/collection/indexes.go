@@ -12,7 +12,7 @@ import (
 // and lanes keep them up to date. The zero value is empty.
 type Indexes struct {
 	ranks   rank.Index      // lists and order rows, by rank
-	streams secondary.Cache // the pending entries of streams, by consumer
+	streams secondary.Cache // the pending entries of streams
 }
 
 // Ranks returns the rank index.

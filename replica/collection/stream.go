@@ -20,9 +20,9 @@ type dryRun struct {
 	read []version.Field
 	err  error
 
-	counts     map[string][]version.KeyCount // read from secondary indexes, by prefix
-	last       *secondary.Snapshot           // the index that was used last
-	lastPrefix []byte
+	counts map[string][]version.KeyCount // read from secondary indexes, by their IDs
+	last   *secondary.Snapshot           // the index that was used last
+	lastID string
 }
 
 var _ version.IndexSource = (*dryRun)(nil)
@@ -102,7 +102,7 @@ func (d *dryRun) Counts(x version.Index) []version.KeyCount {
 		d.counts = map[string][]version.KeyCount{}
 	}
 	counts := s.Counts()
-	d.counts[string(x.Prefix)] = counts
+	d.counts[x.ID()] = counts
 	return counts
 }
 
@@ -114,13 +114,21 @@ func (d *dryRun) Names(x version.Index, key, from []byte) iter.Seq[[]byte] {
 	return func(func([]byte) bool) {}
 }
 
+// NamesUpTo implements [version.IndexSource].
+func (d *dryRun) NamesUpTo(x version.Index, last []byte) iter.Seq[[]byte] {
+	if s := d.index(x); s != nil {
+		return s.NamesUpTo(last)
+	}
+	return func(func([]byte) bool) {}
+}
+
 // index returns a secondary index in the state of the head, and builds it if necessary. If it
 // returns nil, d.err says why.
 func (d *dryRun) index(x version.Index) *secondary.Snapshot {
 	if !d.mayReadRows() {
 		return nil
 	}
-	if d.last != nil && bytes.Equal(d.lastPrefix, x.Prefix) { // even if it is too large for the cache
+	if d.last != nil && d.lastID == x.ID() { // even if it is too large for the cache
 		return d.last
 	}
 	s := d.Indexes.streams.Get(d.Row, x, d.Head.Digest())
@@ -130,7 +138,7 @@ func (d *dryRun) index(x version.Index) *secondary.Snapshot {
 		}
 		d.Indexes.streams.Put(d.Row, s)
 	}
-	d.last, d.lastPrefix = s, x.Prefix
+	d.last, d.lastID = s, x.ID()
 	return s
 }
 

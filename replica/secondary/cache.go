@@ -26,7 +26,7 @@ type Cache struct {
 	inUse atomic.Bool // there are indexes
 
 	mu      sync.Mutex
-	indexes map[string]map[string]*history // by row, then by prefix
+	indexes map[string]map[string]*history // by row, then by ID
 	bytes   int
 	limit   int // of bytes; 0: maxBytes
 }
@@ -65,7 +65,7 @@ func (c *Cache) Tracks(row []byte) bool {
 func (c *Cache) Get(row []byte, x version.Index, state uint64) *Snapshot {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	h := c.indexes[string(row)][string(x.Prefix)]
+	h := c.indexes[string(row)][x.ID()]
 	if h == nil {
 		if c.indexes == nil {
 			c.indexes = map[string]map[string]*history{}
@@ -74,7 +74,7 @@ func (c *Cache) Get(row []byte, x version.Index, state uint64) *Snapshot {
 			c.indexes[string(row)] = map[string]*history{}
 		}
 		h = &history{}
-		c.indexes[string(row)][string(x.Prefix)] = h
+		c.indexes[string(row)][x.ID()] = h
 		c.inUse.Store(true)
 		c.recount(h, len(row))
 		c.evict()
@@ -90,7 +90,7 @@ func (c *Cache) Get(row []byte, x version.Index, state uint64) *Snapshot {
 func (c *Cache) Put(row []byte, s *Snapshot) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	h := c.indexes[string(row)][string(s.index.Prefix)]
+	h := c.indexes[string(row)][s.index.ID()]
 	if h == nil || h.find(s.state) >= 0 || s.bytes > cmp.Or(c.limit, maxBytes) {
 		return
 	}
@@ -106,7 +106,7 @@ func (c *Cache) Put(row []byte, s *Snapshot) {
 func (c *Cache) Advance(row []byte, w *Write) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for prefix, h := range c.indexes[string(row)] {
+	for id, h := range c.indexes[string(row)] {
 		entries := 0
 		if next := h.advance(w); next != nil {
 			h.backlog, h.logBytes, entries = nil, 0, next.entries.Len()
@@ -115,7 +115,7 @@ func (c *Cache) Advance(row []byte, w *Write) {
 		}
 		c.recount(h, len(row))
 		if h.unread++; h.unread > maxUnread+entries {
-			c.drop(string(row), prefix)
+			c.drop(string(row), id)
 		}
 	}
 	c.evict()
@@ -128,14 +128,14 @@ func (c *Cache) Forget(row []byte) {
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for prefix := range c.indexes[string(row)] {
-		c.drop(string(row), prefix)
+	for id := range c.indexes[string(row)] {
+		c.drop(string(row), id)
 	}
 }
 
-func (c *Cache) drop(row, prefix string) {
-	c.bytes -= c.indexes[row][prefix].bytes
-	if delete(c.indexes[row], prefix); len(c.indexes[row]) == 0 {
+func (c *Cache) drop(row, id string) {
+	c.bytes -= c.indexes[row][id].bytes
+	if delete(c.indexes[row], id); len(c.indexes[row]) == 0 {
 		delete(c.indexes, row)
 		c.inUse.Store(len(c.indexes) > 0)
 	}
@@ -148,8 +148,8 @@ func (c *Cache) evict() {
 		return
 	}
 	for row, indexes := range c.indexes {
-		for prefix := range indexes {
-			if c.drop(row, prefix); c.bytes <= limit {
+		for id := range indexes {
+			if c.drop(row, id); c.bytes <= limit {
 				return
 			}
 		}

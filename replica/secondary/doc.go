@@ -1,6 +1,6 @@
 // Package secondary keeps secondary indexes of large streams in memory: the pending entries of a
-// consumer group, by consumer. With them, a query about one consumer does not read the entries of
-// the others.
+// consumer group, by consumer and by the time of their delivery. With them, a query about one
+// consumer, or about the entries that are idle longest, does not read the others.
 //
 // An index is built by the first command that needs it, and from then on follows the writes to its
 // stream. It is multi-versioned: each [Snapshot] is an immutable copy-on-write B-tree for one state

@@ -124,3 +124,10 @@ func (s *Snapshot) Names(key, from []byte) iter.Seq[[]byte] {
 		s.entries.AscendGreaterOrEqual(first, func(e entry) bool { return e.key == first.key && yield(s.nameOf(e)) })
 	}
 }
+
+// NamesUpTo yields the names of the fields whose keys are at most last, by key and then by name.
+func (s *Snapshot) NamesUpTo(last []byte) iter.Seq[[]byte] {
+	return func(yield func([]byte) bool) {
+		s.entries.Ascend(func(e entry) bool { return e.key <= string(last) && yield(s.nameOf(e)) })
+	}
+}

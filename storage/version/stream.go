@@ -188,9 +188,13 @@ func (e endCache) reaches(from, to []byte, back bool) bool {
 // by a part of their values. A replica maintains it for a large stream ([IndexSource]). In a
 // small stream the fields are simply walked.
 type Index struct {
-	Prefix []byte // not all 0xff. It identifies the index: one prefix always has the same Key
+	Prefix []byte // not all 0xff
+	Tag    byte   // tells apart the indexes of one prefix: the same prefix and tag have the same Key
 	Key    func(value []byte) []byte
 }
+
+// ID identifies the index within its stream.
+func (x Index) ID() string { return string(x.Prefix) + string([]byte{x.Tag}) }
 
 // End returns the first name after all names with the prefix.
 func (x Index) End() []byte {
@@ -215,6 +219,8 @@ type IndexSource interface {
 	Counts(x Index) []KeyCount
 	// Names yields the names of the fields that have a key, in order, from one name on.
 	Names(x Index, key, from []byte) iter.Seq[[]byte]
+	// NamesUpTo yields the names of the fields whose keys are at most last, by key and then by name.
+	NamesUpTo(x Index, last []byte) iter.Seq[[]byte]
 }
 
 // Counts returns all keys of an index, in order.
@@ -223,7 +229,7 @@ func (v View) Counts(x Index) []KeyCount {
 		return indexes.Counts(x)
 	}
 	if v.result != nil {
-		return v.result.Counts[string(x.Prefix)]
+		return v.result.Counts[x.ID()]
 	}
 	counts := map[string]*KeyCount{}
 	v.Walk(x.Prefix, x.End(), false, func(name []byte, s Visible) bool {
@@ -256,6 +262,38 @@ func (v View) WalkKey(x Index, key, from, to []byte, fn func(name []byte, s Visi
 		}
 		if s := v.Lookup(name); s != nil && !fn(name, s) {
 			return
+		}
+	}
+}
+
+// WalkUpTo calls fn with the fields of an index whose keys are at most last, by key and then by
+// name, until fn returns false.
+func (v View) WalkUpTo(x Index, last []byte, fn func(name []byte, s Visible) bool) {
+	for name := range v.namesUpTo(x, last) {
+		if s := v.Lookup(name); s != nil && !fn(name, s) {
+			return
+		}
+	}
+}
+
+func (v View) namesUpTo(x Index, last []byte) iter.Seq[[]byte] {
+	if indexes, ok := v.source.(IndexSource); ok {
+		return indexes.NamesUpTo(x, last)
+	}
+	type entry struct{ key, name []byte }
+	var found []entry
+	v.Walk(x.Prefix, x.End(), false, func(name []byte, s Visible) bool {
+		if key := x.Key(s.Value()); bytes.Compare(key, last) <= 0 {
+			found = append(found, entry{key, name})
+		}
+		return true
+	})
+	slices.SortStableFunc(found, func(a, b entry) int { return bytes.Compare(a.key, b.key) })
+	return func(yield func([]byte) bool) {
+		for _, e := range found {
+			if !yield(e.name) {
+				return
+			}
 		}
 	}
 }

@@ -201,6 +201,16 @@ func ByConsumer(group []byte) version.Index {
 	return version.Index{Prefix: ofGroup(pendingName, group), Key: func(value []byte) []byte { return DecodePending(value).Consumer }}
 }
 
+// ByDelivery returns the index of a group's pending entries by the [DeliveryKey] of their times.
+func ByDelivery(group []byte) version.Index {
+	return version.Index{Prefix: ofGroup(pendingName, group), Tag: 1, Key: func(value []byte) []byte {
+		return DeliveryKey(DecodePending(value).Time)
+	}}
+}
+
+// DeliveryKey encodes a time so that bytes sort as the times do.
+func DeliveryKey(ms int64) []byte { return binary.BigEndian.AppendUint64(nil, uint64(ms)^1<<63) }
+
 // Value encodes the pending entry.
 func (p Pending) Value() []byte {
 	b := binary.AppendUvarint(make([]byte, 0, 12+len(p.Consumer)), uint64(p.Time))

@@ -32,7 +32,7 @@ var readCommands = []command.Command{
 				"STREAMS streams=(key... id...)",
 			Keys:    spec.Keys{spec.LocatedBy(command.FirstStream, spec.KeysAfter("STREAMS", 4, 2, "RO access"))},
 			Summary: "XREAD as a consumer of a group", Cost: spec.PerItem,
-			CostNote: "with CLAIM, also with the group's pending entries",
+			CostNote: "with CLAIM, also with the deleted entries that are still pending",
 		},
 		Class: command.RMW, Kind: version.Stream, Needs: xReadProjection, Parse: parseXRead, BlockPolicy: command.BlockOnStreams,
 		MultiHandler: xRead, Event: newConsumerEvent,

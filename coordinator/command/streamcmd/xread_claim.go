@@ -1,7 +1,6 @@
 package streamcmd
 
 import (
-	"cmp"
 	"math"
 	"slices"
 
@@ -10,29 +9,15 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file has the CLAIM option of XREADGROUP. Pending entries are stored in the order of their
-// IDs and claimed in the order of their delivery, so CLAIM reads the group's whole pending list.
+// This file has the CLAIM option of XREADGROUP.
 
 // eachDelivered calls fn with a group's pending entries that were last delivered no later than
 // a time, the longest idle first, until fn returns false. It skips deleted entries.
 func (s streamView) eachDelivered(group []byte, latest int64, fn func(e entry, p stream.Pending) bool) {
-	type delivery struct {
-		id stream.ID
-		stream.Pending
-	}
-	var idle []delivery
-	s.eachPending(group, interval{to: stream.Last}, func(id stream.ID, p stream.Pending) bool {
-		if p.Time <= latest {
-			idle = append(idle, delivery{id, p})
-		}
-		return true
+	s.WalkUpTo(stream.ByDelivery(group), stream.DeliveryKey(latest), func(name []byte, v version.Visible) bool {
+		e := s.entryByID(stream.IDOf(name))
+		return e.Visible == nil || fn(e, stream.DecodePending(v.Value()))
 	})
-	slices.SortStableFunc(idle, func(a, b delivery) int { return cmp.Compare(a.Time, b.Time) })
-	for _, d := range idle {
-		if e := s.entryByID(d.id); e.Visible != nil && !fn(e, d.Pending) {
-			return
-		}
-	}
 }
 
 // claimAndReadNew is readNew, but with CLAIM it first takes over idle pending entries.
