@@ -16,7 +16,7 @@ const VersionProbes peer.Version = 4
 
 const (
 	probeKey    = "dynaring.fingerprint" // key: answers the key's fingerprint
-	ProbeStream = "dynaring.drained"     // key id [group]: answers as [Reply.Drained] reads it
+	ProbeStream = "dynaring.drained"     // key id [group consumer]: answers as [Reply.Drained] reads it
 )
 
 var probeKeyArg = []byte(probeKey)
@@ -24,8 +24,8 @@ var probeKeyArg = []byte(probeKey)
 // ProbeID identifies what a client waits for in one key. Probes with the same ID get the same
 // answer as long as the key does not change.
 type ProbeID struct {
-	key, group, id uint64 // hashes
-	db             uint8
+	key, group, consumer, id uint64 // hashes
+	db                       uint8
 }
 
 // ProbeID returns the ID of the probe for the i-th key. Call it before SetLast.
@@ -35,7 +35,7 @@ func (a *Blocking) ProbeID(i int) ProbeID {
 		q.id = xxhash.Sum64(a.read.IDs[i])
 	}
 	if a.read.Group != nil {
-		q.group = xxhash.Sum64(a.read.Group)
+		q.group, q.consumer = xxhash.Sum64(a.read.Group), xxhash.Sum64(a.read.Consumer)
 	}
 	return q
 }
@@ -65,7 +65,7 @@ func fingerprint(tx *Tx, _ *Call) Reply { return Int(int64(waitq.FingerprintOf(t
 func (a *Blocking) ProbeStream(i int) Request {
 	args := [][]byte{[]byte(ProbeStream), a.keys[i], a.read.IDs[i]}
 	if a.read.Group != nil {
-		args = append(args, a.read.Group)
+		args = append(args, a.read.Group, a.read.Consumer)
 	}
 	return Request{a.NonBlocking.DB, args}
 }

@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -57,6 +58,10 @@ func (s *streamCommands) onReferences(random *rand.Rand) []string {
 		return []string{"xpending", "s", group}
 	case 11:
 		return []string{"xread", "count", "3", "streams", "s", s.of("+", "0")}
+	case 12:
+		return []string{s.of("xclaim", "xautoclaim"), "s", group, "c" + s.some(9), "0", strconv.Itoa(max(0, s.last-s.IntN(20))), "justid"}
+	case 13:
+		return []string{"xinfo", "consumers", "s", group}
 	}
 	s.last++
 	return []string{"xadd", "s", policy, "minid", strconv.Itoa(max(0, s.last-90)), strconv.Itoa(s.last), "f", strings.Repeat("x", s.size)}
@@ -67,6 +72,7 @@ type streamCommands struct {
 	size int // of a value, in bytes
 	last int // the time in the highest id
 	*rand.Rand
+	queued [][]string // the commands that come next
 }
 
 func (s *streamCommands) of(words ...string) string { return words[s.IntN(len(words))] }
@@ -112,11 +118,16 @@ func (s *streamCommands) trim() (args []string) {
 
 func (s *streamCommands) next(random *rand.Rand) []string {
 	if s.Rand != random {
-		s.Rand, s.last = random, 0
+		s.Rand, s.last, s.queued = random, 0, nil
 		return []string{"flushall"}
 	}
-	if s.IntN(2) == 0 {
-		return s.onGroup()
+	if len(s.queued) == 0 && s.IntN(2) == 0 {
+		s.queued = withConsumers(s.onGroup())
+	}
+	if len(s.queued) > 0 {
+		first := s.queued[0]
+		s.queued = s.queued[1:]
+		return first
 	}
 	switch n := s.IntN(40); {
 	case n < 20:
@@ -148,6 +159,21 @@ func (s *streamCommands) next(random *rand.Rand) []string {
 		return args
 	}
 	return s.onAny()
+}
+
+// withConsumers puts before a read or a claim the commands that create its consumers. If it found
+// nothing, Redis 7.0 would create none, and later releases would.
+func withConsumers(words []string) (commands [][]string) {
+	switch words[0] {
+	case "xclaim", "xautoclaim":
+		commands = append(commands, []string{"xgroup", "createconsumer", words[1], words[2], words[3]})
+	case "xreadgroup":
+		streams := words[slices.Index(words, "streams")+1:]
+		for _, key := range streams[:len(streams)/2] {
+			commands = append(commands, []string{"xgroup", "createconsumer", key, words[2], words[3]})
+		}
+	}
+	return append(commands, words)
 }
 
 func (s *streamCommands) add() []string {

@@ -3,6 +3,7 @@ package streamcmd
 import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -35,11 +36,11 @@ func peekStream(tx *command.Tx, c *command.Call) command.Reply {
 	return command.Array(command.Int(int64(state)), command.Bulk(last))
 }
 
-// drained reports whether the read that a probe stands for would find nothing and change nothing.
+// drained reports whether the read that a probe stands for would find nothing, and create no consumer.
 func drained(s streamView, c *command.Call) (last []byte, ok bool) {
 	r := reader{command.XReadArgs{Count: 1, NoAck: true, IsRetry: true}}
-	if len(c.Args) > 3 {
-		if r.Group = c.Args[3]; s.group(r.Group) == nil {
+	if len(c.Args) > 4 {
+		if r.Group = c.Args[3]; s.group(r.Group) == nil || s.Lookup(stream.ConsumerKey(r.Group, c.Args[4])) == nil {
 			return nil, false
 		}
 	}
