@@ -49,8 +49,11 @@ type Exporter struct {
 // New returns an Exporter. Other nodes' requests are answered while Run runs.
 func New(o Options) *Exporter { return &Exporter{opts: o, jobs: make(chan job, maxQueued)} }
 
-// Contents says what a file has besides the functions.
-type Contents struct{ Keys, Users bool }
+// Contents says what a file has besides the functions, and in which form.
+type Contents struct {
+	Keys, Users bool
+	Version     int // of RDB; 0: the oldest that is written
+}
 
 // Summary describes a complete file.
 type Summary struct {
@@ -134,7 +137,7 @@ func (e *Exporter) newPlan(snap *snapshot.Snapshot) plan {
 
 // beginFile writes all that comes before the keys. The writer keeps its first error.
 func (e *Exporter) beginFile(w io.Writer, header rdbfile.Header, contents Contents) *rdbfile.Writer {
-	header.Cluster = e.opts.Cluster()
+	header.Cluster, header.Version = e.opts.Cluster(), contents.Version
 	out := rdbfile.NewWriter(w, header)
 	if contents.Users {
 		_ = out.WriteUsers(e.opts.Users())

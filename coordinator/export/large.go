@@ -69,16 +69,18 @@ func (g *merger) writeLarge(ctx context.Context, key rdbfile.Key, heads []keyCop
 		return g.writeCell(key, sample)
 	}
 	key.Expiry, view = view.Expiry(), view.WithSource(merged)
-	empty, all := keycmd.DumpWithoutElements(view, g.now), visibleElements(view, merged)
+	empty, fields := keycmd.DumpWithoutElements(view, g.now), visibleFields(view, merged)
 
-	// The file has the number of elements first. Reading all of them before writing any also
+	// The file has the outline of the value first. Reading all elements before writing any also
 	// means that the key can be read again from others if a member is lost.
 	spooled := spool{tempFile: g.tempFile}
 	defer spooled.close()
-	count := 0
-	for name, value := range all {
-		spooled.add(name, value)
-		count++
+	outline := rdb.OutlineOf(empty)
+	for f, value := range fields {
+		spooled.add(f.Name[1:], value)
+		if outline.Count++; view.Kind == version.Hash {
+			outline.Expiries.Add(view.ExpiryOf(f))
+		}
 		if err := g.yieldSometimes(); err != nil {
 			return err
 		}
@@ -86,34 +88,41 @@ func (g *merger) writeLarge(ctx context.Context, key rdbfile.Key, heads []keyCop
 	if reader.err != nil {
 		return reader.err
 	}
-	if spooled.isComplete() { // else the disk is full, and the members are read a second time
-		all = spooled.replay
+	all := spooled.replay
+	if !spooled.isComplete() { // the disk is full, so the members are read a second time
+		all = elementsOf(fields)
 	}
-	err := g.writePages(key, empty, count, all, func() error { return cmp.Or(reader.err, spooled.readErr) })
+	err := g.writePages(key, outline, empty, all, func() error { return cmp.Or(reader.err, spooled.readErr) })
 	if err != nil && errors.Is(err, reader.err) { // it must not be taken for one after which to go on
 		return command.Fault(fmt.Sprintf("ERR in the middle of the key %.128q: %v: try again", key.Name, err))
 	}
 	return err
 }
 
-// visibleElements returns the elements that a client reads of a collection.
-func visibleElements(view version.View, fields version.Source) elements {
+// visibleFields returns the fields that a client reads of a collection, with their values.
+func visibleFields(view version.View, fields version.Source) iter.Seq2[*version.Field, []byte] {
 	from, to := []byte{byte(view.Kind)}, []byte{byte(view.Kind) + 1}
 	if view.Kind == version.Stream {
 		to = []byte{byte(view.Kind), version.EntryName + 1}
 	}
-	return func(yield func(name, value []byte) bool) {
+	return func(yield func(*version.Field, []byte) bool) {
 		fields.Walk(from, to, false, func(f *version.Field) bool {
 			value, visible := view.ValueOf(f)
-			return !visible || yield(f.Name[1:], value)
+			return !visible || yield(f, value)
 		})
 	}
 }
 
-// writePages writes a collection of count elements. empty is the collection without them.
+func elementsOf(fields iter.Seq2[*version.Field, []byte]) elements {
+	return func(yield func(name, value []byte) bool) {
+		fields(func(f *version.Field, value []byte) bool { return yield(f.Name[1:], value) })
+	}
+}
+
+// writePages writes a collection. empty is the collection without its elements.
 // readErr says why all has ended early.
-func (g *merger) writePages(key rdbfile.Key, empty rdb.Value, count int, all elements, readErr func() error) error {
-	if err := g.out.BeginKey(key, empty.Kind, count); err != nil {
+func (g *merger) writePages(key rdbfile.Key, outline rdb.Outline, empty rdb.Value, all elements, readErr func() error) error {
+	if err := g.out.BeginKey(key, outline); err != nil {
 		return err
 	}
 	newPage := func() rdb.Value {
@@ -130,14 +139,14 @@ func (g *merger) writePages(key rdbfile.Key, empty rdb.Value, count int, all ele
 			}
 			page, size = newPage(), 0
 		}
-		keycmd.DumpElement(&page, name, value)
+		keycmd.DumpElement(&page, name, value, 0) // the outline has the expiries
 		size += len(name) + len(value) + elementOverhead
 	}
 	if err := readErr(); err != nil {
 		return err
 	}
 	if empty.Kind == rdb.Stream { // the last page has the groups
-		keycmd.RaiseEntriesAdded(empty.Stream, count)
+		keycmd.RaiseEntriesAdded(empty.Stream, outline.Count)
 		empty.Stream.Entries, page = page.Stream.Entries, empty
 	}
 	if err := g.out.WritePage(page); err != nil {

@@ -4,9 +4,11 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strconv"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
 	"github.com/dynaring/dynaring/coordinator/export"
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -56,6 +58,11 @@ func replConf(c *dispatch.Caller, args [][]byte) any {
 				return fault(fmt.Sprintf("ERR Unsupported rdb-filter-only option: %.64s", value))
 			}
 			options.FunctionsOnly = true
+		case command.Is(option, "RDB-VERSION"):
+			options.RDBVersion, _ = strconv.Atoi(string(value))
+			if err := rdbfile.CheckVersion(options.RDBVersion); err != nil {
+				return fault("ERR rdb-version: " + err.Error())
+			}
 		default:
 			return errReplica
 		}
@@ -81,7 +88,7 @@ func (a *Admin) sync(c *dispatch.Caller, args [][]byte) any {
 	}
 	aclList := [][]byte{[]byte("acl"), []byte("list")}
 	mayList := user.Check(c.Server.Table.FindInternal(aclList).Permission, aclList).Reason == acl.Allowed
-	t.contents = export.Contents{Keys: true, Users: mayList}
+	t.contents = export.Contents{Keys: true, Users: mayList, Version: options.RDBVersion}
 	return t
 }
 

@@ -6,13 +6,15 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"strings"
 )
 
 const (
-	request = "*3\r\n$8\r\nREPLCONF\r\n$4\r\ncapa\r\n$3\r\neof\r\n" +
-		"*3\r\n$8\r\nREPLCONF\r\n$8\r\nrdb-only\r\n$1\r\n1\r\n"
-	requestSync = "*1\r\n$4\r\nSYNC\r\n"
+	requestMark     = "*3\r\n$8\r\nREPLCONF\r\n$4\r\ncapa\r\n$3\r\neof\r\n"
+	requestFileOnly = "*3\r\n$8\r\nREPLCONF\r\n$8\r\nrdb-only\r\n$1\r\n1\r\n"
+	requestVersion  = "*3\r\n$8\r\nREPLCONF\r\n$11\r\nrdb-version\r\n$%d\r\n%s\r\n"
+	requestSync     = "*1\r\n$4\r\nSYNC\r\n"
 
 	bufferBytes = 256 << 10
 	// heldBack is how many of the bytes received may belong to a mark or a trailer.
@@ -31,12 +33,19 @@ func (e ServerError) Error() string { return string(e) }
 //
 // The reader yields exactly the file, and [io.EOF] only if the server has sent all of it.
 // Otherwise its error is a [ServerError], the connection's error, or [io.ErrUnexpectedEOF].
-func Fetch(conn io.ReadWriter) (io.Reader, error) {
+func Fetch(conn io.ReadWriter) (io.Reader, error) { return FetchVersion(conn, 0) }
+
+// FetchVersion is Fetch for a file of an RDB version; 0: the server's default.
+func FetchVersion(conn io.ReadWriter, version int) (io.Reader, error) {
+	options := []string{requestMark, requestFileOnly}
+	if text := strconv.Itoa(version); version != 0 {
+		options = append(options, fmt.Sprintf(requestVersion, len(text), text))
+	}
 	in := bufio.NewReaderSize(conn, bufferBytes)
-	if _, err := io.WriteString(conn, request); err != nil {
+	if _, err := io.WriteString(conn, strings.Join(options, "")); err != nil {
 		return nil, err
 	}
-	for range 2 {
+	for range options {
 		if _, err := readReply(in); err != nil {
 			return nil, err
 		}

@@ -47,6 +47,7 @@ type SyncOptions struct {
 	EndMark       bool // capa eof: the file may end with a mark instead of beginning with its length
 	FileOnly      bool // rdb-only: the client is no replica, and wants no writes after the file
 	FunctionsOnly bool // rdb-filter-only functions
+	RDBVersion    int  // rdb-version, an option of dynaring; 0: the default
 }
 
 // ReplyMode says which replies a client does not want, as set by CLIENT REPLY.

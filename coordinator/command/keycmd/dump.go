@@ -81,8 +81,13 @@ func dumpValue(tx *command.Tx) (v rdb.Value) {
 // DumpCollection converts a fully loaded collection to the value of a DUMP payload.
 func DumpCollection(view version.View, now int64) rdb.Value {
 	v := DumpWithoutElements(view, now)
+	expires := view.HasFieldExpiries()
 	for name, value := range view.All() {
-		DumpElement(&v, name, value)
+		var expiry int64
+		if expires {
+			expiry, _ = view.FieldExpiry(name)
+		}
+		DumpElement(&v, name, value, expiry)
 	}
 	if v.Kind == rdb.Stream {
 		RaiseEntriesAdded(v.Stream, len(v.Stream.Entries))
@@ -117,10 +122,11 @@ func DumpWithoutElements(view version.View, now int64) rdb.Value {
 }
 
 // DumpElement appends a visible field of a collection to v, unless it is a stream's metadata.
-func DumpElement(v *rdb.Value, name, value []byte) {
+// Only the field of a hash can have an expiry.
+func DumpElement(v *rdb.Value, name, value []byte, expiry int64) {
 	switch v.Kind {
 	case rdb.Hash:
-		v.Pairs = append(v.Pairs, name, value)
+		v.AddField(name, value, expiry)
 	case rdb.Set:
 		v.Members = append(v.Members, name)
 	case rdb.List:
@@ -154,7 +160,7 @@ func putRestored(tx *command.Tx, v *rdb.Value, expiry int64) {
 	case rdb.Hash:
 		e.Kind = version.Hash
 		for i := 0; i < len(v.Pairs); i += 2 {
-			e.Changes = append(e.Changes, version.FieldChange{Name: v.Pairs[i], Value: v.Pairs[i+1]})
+			e.Changes = append(e.Changes, version.FieldChange{Name: v.Pairs[i], Value: v.Pairs[i+1], Expiry: v.FieldExpiry(i / 2)})
 		}
 	case rdb.Stream:
 		e.Kind, e.Changes = version.Stream, streamcmd.Restore(v.Stream)
@@ -209,6 +215,18 @@ func parseRestore(c *command.Call) error {
 			return command.ErrSyntax
 		}
 	}
+	return checkFieldExpiries(c)
+}
+
+// checkFieldExpiries refuses a payload with field expiries while an older member may lead its key.
+func checkFieldExpiries(c *command.Call) error {
+	refusal := c.Env.CheckUpgraded(command.VersionFieldExpiry, "a hash with fields that expire")
+	if refusal == nil || !rdb.MayExpireFields(c.Args[3]) {
+		return nil
+	}
+	if v, _ := parsePayload(c.Env, c.Args[3]); v.HasFieldExpiries() {
+		return refusal
+	}
 	return nil
 }
 
@@ -258,10 +276,13 @@ func restore(tx *command.Tx, c *command.Call) command.Reply {
 		return tx.Fail(errBusyKey)
 	}
 	v, expiry, err := restoredValue(c)
+	if v.HasFieldExpiries() {
+		v = v.WithoutExpired(c.Clock(tx))
+	}
 	switch {
 	case err != nil:
 		return tx.Fail(err)
-	case expiry == 0 || expiry > c.Clock(tx):
+	case (v.Kind != rdb.Hash || v.Len() > 0) && (expiry == 0 || expiry > c.Clock(tx)):
 		putRestored(tx, &v, expiry)
 	case ok:
 		tx.Delete()

@@ -27,10 +27,10 @@ const (
 	typeSortedPack    = 17
 	typeListNodes     = 18
 	typeSetListpack   = 20
-	typeHashExpiring  = 22 // of Valkey, and up to 24 of Redis: a hash with fields that expire
-	typeHashPackRC    = 23 // of the release candidates of Redis 7.4
-	typeHashMetadata  = 24
-	typeHashTimed     = 25 // of Redis: a hash that has, or had, fields that expire
+	typeHashExpiring  = 22 // a hash with field expiries: of Valkey, and of Redis 7.4's release candidates
+	typeHashPackRC    = 23 // the same as a listpack, of the release candidates
+	typeHashMetadata  = 24 // the same of Redis, and what we write
+	typeHashTimed     = 25 // the same of Redis, as a listpack
 	typeArray         = 28 // of Redis
 	typeTemplatePack  = 30 // of Redis 8.10, in files only: a hash whose field names are in a template
 	typeTemplateTable = 32
@@ -93,10 +93,16 @@ func (r *reader) newer(t byte) (Value, error) {
 	case redis && (t == typeStream4 || t == typeStream5):
 		return r.stream(t), nil
 	case redis && t == typeHashTimed:
-		r.Take(8) // when the first field expires
-		return r.hash(r.untimed(r.inside(r.listpack))), nil
-	case t == typeHashExpiring, redis && t > typeHashExpiring && t < typeHashTimed:
-		return Value{}, ErrExpiringFields
+		r.Take(timeSize) // when the first field expires
+		return r.expiringHash(r.packedFields), nil
+	case redis && t == typeHashPackRC:
+		return r.expiringHash(r.packedFields), nil
+	case redis && t == typeHashMetadata:
+		return r.expiringHash(r.redisFields(uint64(r.signed(timeSize)))), nil
+	case redis && t == typeHashExpiring:
+		return r.expiringHash(r.redisFields(1)), nil
+	case t == typeHashExpiring:
+		return r.expiringHash(r.valkeyFields), nil
 	case redis && t == typeArray:
 		return Value{}, errArray
 	case redis && t == markModuleData:
@@ -167,25 +173,6 @@ func (r *reader) collect(group int, all iter.Seq[[]byte]) (out [][]byte) {
 	}
 	r.Check(len(out) > 0 && len(out)%group == 0)
 	return out
-}
-
-// untimed drops the expiry that follows each field's value. It refuses the payload at the first
-// field that does expire: an expiry must not be lost silently.
-func (r *reader) untimed(all iter.Seq[[]byte]) iter.Seq[[]byte] {
-	return func(yield func([]byte) bool) {
-		const group = 3
-		n := 0
-		for s := range all {
-			n++
-			if n%group == 0 && string(s) != "0" {
-				r.refuse(ErrExpiringFields)
-			}
-			if r.Bad || n%group != 0 && !yield(s) {
-				return
-			}
-		}
-		r.Check(n%group == 0)
-	}
 }
 
 // number reads a count of items, each of which takes at least one byte.

@@ -20,6 +20,10 @@
 // members, and for each the member and its score: the length of a text in one byte, and the text; or fe for
 // inf, ff for -inf. Only these forms are written, and streams. Redis since 4.0 writes scores as 8 bytes (type 5).
 //
+// A hash with field expiries, in Unix ms, is written as Redis 7.4 does (type 24): the earliest expiry in 8 bytes, the
+// number of fields, and for each its expiry less the earliest plus 1 (0: none), the field and its value. The release
+// candidates have no earliest expiry (type 22). In Valkey's type 22, 8 bytes of expiry (-1: none) follow each value.
+//
 // A stream (type 19) is its entries, and what is known of it. Numbers in it are written like lengths, and an id is two of them,
 // or 16 bytes, big endian.
 //
@@ -43,7 +47,7 @@
 // as one string. A list is a number of them: ziplists (type 14), or 1 and an element, or 2 and a
 // listpack (type 18). They are read too. Numbers in them are little endian. Redis 7.4 and later keep a
 // hash whose fields expire, or once did, as 8 bytes of time and a listpack of fields, values and
-// expiries; it is read if all these are 0. A sorted set is a ziplist (type 12) or listpack (type 17) of members and
+// expiries (type 25; type 23 lacks the time). A sorted set is a ziplist (type 12) or listpack (type 17) of members and
 // scores.
 //
 //	intset     width 4, number 4, the integers

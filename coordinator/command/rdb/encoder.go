@@ -4,6 +4,9 @@ import (
 	"errors"
 	"fmt"
 	"math"
+	"slices"
+
+	"github.com/dynaring/dynaring/storage/codec"
 )
 
 // pagedNodeEntries is the number of entries in each node of a stream that an Encoder writes. The
@@ -13,10 +16,37 @@ const pagedNodeEntries = 16
 
 var errNodeSize = errors.New("consecutive entries of a stream exceed the 4 GiB of a listpack")
 
-// Encoder encodes a value for an RDB file of version 10, page by page, without its type code.
+// Outline is what a file has to say of a value before its elements.
+type Outline struct {
+	Kind        Kind
+	Count       int          // of elements, fields or entries; a string counts as one
+	Expiries    ExpiryList   // of a Hash
+	Idempotence *Idempotence // of a Stream
+}
+
+// OutlineOf returns the outline of a whole value.
+func OutlineOf(v Value) Outline {
+	o := Outline{Kind: v.Kind, Count: v.Len()}
+	switch v.Kind {
+	case String:
+		o.Count = 1
+	case Stream:
+		o.Idempotence = v.Stream.Idempotence
+	}
+	for _, expiry := range v.Expiries {
+		o.Expiries.Add(expiry)
+	}
+	return o
+}
+
+// Encoder encodes a value for an RDB file, page by page.
 type Encoder struct {
 	kind        Kind
 	count, done int
+
+	// Of a hash of typeHashMetadata:
+	earliest int64 // 0: it has another type
+	expiries expiryReader
 
 	// Of a stream:
 	metadata StreamData // of the latest page
@@ -26,20 +56,36 @@ type Encoder struct {
 	names    [][]byte // of the node's fields
 }
 
-// Begin starts a value of count elements, fields or entries. A string counts as one.
-func (e *Encoder) Begin(dst []byte, kind Kind, count int) []byte {
-	*e = Encoder{kind: kind, count: count}
-	switch kind {
-	case String:
-		return dst
-	case Stream:
-		count = (count + pagedNodeEntries - 1) / pagedNodeEntries
+// Prepare starts a value for a file of an RDB version, 10 or later. It returns the value's type
+// code, and what that type leaves out.
+func (e *Encoder) Prepare(o *Outline, version int) (code byte, annex Annex) {
+	*e = Encoder{kind: o.Kind, count: o.Count}
+	if o.Expiries.earliest != 0 && version >= redis74 {
+		e.earliest, e.expiries.Reader = o.Expiries.earliest, codec.Read(o.Expiries.packed)
+		return typeHashMetadata, annex
 	}
-	return appendLength(dst, count)
+	if annex.FieldExpiries = o.Expiries.packed; o.Idempotence != nil {
+		annex.Idempotence = o.Idempotence.Append(nil)
+	}
+	return o.Kind.Type(), annex
+}
+
+// AppendHeader appends what precedes the elements.
+func (e *Encoder) AppendHeader(dst []byte) []byte {
+	switch {
+	case e.kind == String:
+		return dst
+	case e.kind == Stream:
+		return appendLength(dst, (e.count+pagedNodeEntries-1)/pagedNodeEntries)
+	case e.earliest != 0:
+		return appendExpiringHeader(dst, e.earliest, e.count)
+	}
+	return appendLength(dst, e.count)
 }
 
 // AppendPage appends the next elements. The last page of a stream also has its ids and groups,
-// which must not change until End. Nothing else of a page is kept.
+// which must not change until End. Nothing else of a page is kept. Field expiries are those of
+// the outline.
 func (e *Encoder) AppendPage(dst []byte, page Value) ([]byte, error) {
 	n := page.Len()
 	if page.Kind == String {
@@ -54,8 +100,13 @@ func (e *Encoder) AppendPage(dst []byte, page Value) ([]byte, error) {
 		e.metadata = *page.Stream
 		return e.appendEntries(dst, page.Stream.Entries)
 	}
-	e.done += n
-	return appendElements(dst, &page), nil
+	if e.done += n; e.earliest == 0 {
+		return appendElements(dst, &page), nil
+	}
+	for pair := range slices.Chunk(page.Pairs, 2) {
+		dst = appendExpiringField(dst, pair, e.expiries.next(), e.earliest)
+	}
+	return dst, nil
 }
 
 func (e *Encoder) appendEntries(dst []byte, entries []Entry) ([]byte, error) {

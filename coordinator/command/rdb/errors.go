@@ -16,11 +16,8 @@ type Unsupported string
 
 func (e Unsupported) Error() string { return "the payload holds " + string(e) }
 
-// Unsupported content that can be copied in another way.
-const (
-	ErrExpiringFields Unsupported = "a hash with fields that expire, which is not possible here: copy it with HSCAN and HSET"
-	ErrReleased       Unsupported = "a stream with entries that XNACK has released, which is not possible here: XCLAIM or XACK them first"
-)
+// ErrReleased is the error for pending entries that belong to no consumer.
+const ErrReleased Unsupported = "a stream with entries that XNACK has released, which is not possible here: XCLAIM or XACK them first"
 
 func unsupported(what string) Unsupported {
 	return Unsupported(what + ", which cannot be restored here")

@@ -39,17 +39,17 @@ var layouts = [...]layout{
 	typeStream2:      {Stream, 10, counted, skipPair, nil},
 	typeSetListpack:  {Set, 11, nil, oneString, nil},
 	typeStream3:      {Stream, 11, counted, skipPair, nil},
-	typeHashExpiring: {Hash, 12, counted, skipTimedPair, ErrExpiringFields},
-	typeHashPackRC:   {Hash, 12, nil, oneString, ErrExpiringFields},
-	typeHashMetadata: {Hash, 12, skipTimedHeader, skipTimedPair, ErrExpiringFields},
-	typeHashTimed:    {Hash, 12, nil, skipTimedListpack, nil},
+	typeHashExpiring: {Hash, redis74, counted, skipTimedPair, nil},
+	typeHashPackRC:   {Hash, redis74, nil, oneString, nil},
+	typeHashMetadata: {Hash, redis74, skipTimedHeader, skipTimedPair, nil},
+	typeHashTimed:    {Hash, redis74, nil, skipTimedListpack, nil},
 	typeStream4:      {Stream, redis86, counted, skipPair, nil},
 	typeStream5:      {Stream, redis88, counted, skipPair, nil},
 	typeArray:        {List, redis88, skipArrayHeader, skipArrayElement, errArray},
 }
 
 // valkeyHash is the layout of typeHashExpiring in Valkey's files.
-var valkeyHash = layout{Hash, valkey, counted, skipValkeyField, ErrExpiringFields}
+var valkeyHash = layout{Hash, valkey, counted, skipValkeyField, nil}
 
 // layoutOf returns the layout of a type in a file of the given version, or nil if it is unknown.
 func layoutOf(code byte, version int) *layout {

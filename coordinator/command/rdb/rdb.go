@@ -13,6 +13,7 @@ import (
 const (
 	written = 6  // every Redis from 2.6 on reads this version, and the oldest read no other
 	streams = 10 // Redis 7.0, which is the first to know what we write of a stream
+	redis74 = 12 // Redis 7.4, which is the first to know field expiries
 	redis86 = 13 // Redis 8.6
 	redis88 = 14 // Redis 8.8; Valkey refuses the versions from 12 to 79
 	valkey  = 80 // the first version specific to Valkey
@@ -46,6 +47,7 @@ type Value struct {
 	String   []byte
 	Members  [][]byte  // of a Set or SortedSet: all different, and at least one
 	Pairs    [][]byte  // of a Hash: field, value, field, value; no field twice, and at least one
+	Expiries []int64   // of a Hash: for each field Unix ms, or 0 for never; may be nil if all are 0
 	Elements [][]byte  // of a List: at least one
 	Scores   []float64 // of a SortedSet's Members; none is NaN
 	Stream   *StreamData
@@ -101,12 +103,16 @@ func (v *Value) Len() int {
 	return len(v.Members) + len(v.Pairs)/2 + len(v.Elements)
 }
 
-// Append appends the payload of a value. Redis refuses an empty collection.
+// Append appends the payload of a value, in the oldest form that can express it. Redis
+// refuses an empty collection.
 func Append(dst []byte, v Value) []byte {
 	from := len(dst)
 	if v.Kind == Stream {
 		dst, version := appendStream(dst, v.Stream)
 		return appendFooter(dst, from, version)
+	}
+	if v.HasFieldExpiries() {
+		return appendFooter(appendExpiringHash(dst, &v), from, redis74)
 	}
 	dst = append(dst, v.Kind.Type())
 	if v.Kind != String {

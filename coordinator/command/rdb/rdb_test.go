@@ -40,6 +40,9 @@ func text(v Value) string {
 			fmt.Fprintf(&b, " %q", s)
 		}
 	}
+	if v.Expiries != nil {
+		fmt.Fprintf(&b, " expiries %v", v.Expiries)
+	}
 	for _, score := range v.Scores {
 		fmt.Fprintf(&b, " %v", score)
 	}
@@ -97,8 +100,9 @@ func drawValue(t *rapid.T) Value {
 			v.Scores = append(v.Scores, rapid.OneOf(rapid.Float64(), rapid.SampledFrom([]float64{math.Inf(1), math.Inf(-1), 7})).Draw(t, "score"))
 		}
 	case Hash:
+		latest := rapid.SampledFrom([]int64{0, 2, MaxFieldExpiry}).Draw(t, "latest")
 		for _, field := range some.Draw(t, "fields") {
-			v.Pairs = append(v.Pairs, field, one.Draw(t, "value"))
+			v.AddField(field, one.Draw(t, "value"), rapid.Int64Range(0, latest).Draw(t, "expiry"))
 		}
 	case List:
 		v.Elements = rapid.SliceOfN(one, 1, 100).Draw(t, "elements")
@@ -115,7 +119,7 @@ func streamText(s StreamData) string {
 func same(a, b Value) bool {
 	return a.Kind == b.Kind && bytes.Equal(a.String, b.String) &&
 		slices.EqualFunc(a.Members, b.Members, bytes.Equal) && slices.EqualFunc(a.Pairs, b.Pairs, bytes.Equal) &&
-		slices.EqualFunc(a.Elements, b.Elements, bytes.Equal) && slices.Equal(a.Scores, b.Scores) &&
+		slices.EqualFunc(a.Elements, b.Elements, bytes.Equal) && slices.Equal(a.Scores, b.Scores) && slices.Equal(a.Expiries, b.Expiries) &&
 		(a.Kind != Stream || streamText(*a.Stream) == streamText(*b.Stream))
 }
 
@@ -255,10 +259,8 @@ func TestVersions(t *testing.T) {
 	timed := func(expiry string) string {
 		return "\x19" + strings.Repeat("\x00", 8) + packed(0, sized("\x03\x00\x81a\x02\x81b\x02"+expiry+"\xff"))[1:]
 	}
-	const (
-		expires = "the payload holds a hash with fields that expire, which is not possible here: copy it with HSCAN and HSET"
-		not     = ", which cannot be restored here"
-	)
+	const expires, not = `hash "a" "b" expiries [7]`, ", which cannot be restored here"
+	const zeros = "\x00\x00\x00\x00\x00\x00\x00"
 	for _, c := range []struct {
 		version    uint16
 		body, want string
@@ -270,7 +272,15 @@ func TestVersions(t *testing.T) {
 		{12, timed("\x07\x01"), expires},
 		{12, timed(""), "bad data format"},
 		{80, timed("\x00\x01"), "the payload holds a value of the unknown type 25" + not},
-		{12, "\x16", expires}, {12, "\x17", expires}, {12, "\x18", expires}, {80, "\x16", expires},
+		{12, timed("\x81x\x02"), "bad data format"},
+		{12, "\x16\x01\x07\x01a\x01b", expires},
+		{12, "\x17" + timed("\x07\x01")[9:], expires},
+		{12, "\x18\x05" + zeros + "\x01\x03\x01a\x01b", expires},
+		{80, "\x16\x01\x01a\x01b\x07" + zeros, expires},
+		{80, "\x16\x01\x01a\x01b" + strings.Repeat("\xff", 8), `hash "a" "b"`},
+		{80, "\x16\x01\x01a\x01b" + zeros + "\x01", fmt.Sprintf(`hash "a" "b" expiries [%d]`, MaxFieldExpiry)},
+		{80, "\x16\x01\x01a\x01b" + zeros + "\x80", "bad data format"},
+		{12, "\x16", "bad data format"}, {12, "\x17", "bad data format"}, {12, "\x18", "bad data format"}, {80, "\x16", "bad data format"},
 		{14, "\x1c", "the payload holds an array" + not},
 		{80, "\x1a", "the payload holds a value of the unknown type 26" + not},
 		{13, "\xf3", "the payload holds a key with data of a Redis module" + not},

@@ -31,6 +31,8 @@ type scannedValue struct {
 	left         uint64 // items that have not been scanned
 	metadataLeft bool   // nor has the stream's metadata
 	seen         streamPosition
+	earliest     []byte // of typeHashMetadata: the time that begins its header
+	annex        annexReader
 	err          error // why the rest cannot be decoded
 }
 
@@ -47,15 +49,16 @@ func NewSplitter(s *Scanner, version, pieceSize int) *Splitter {
 	return &Splitter{s: s, version: version, pieceSize: uint64(pieceSize), templates: map[uint64][][]byte{}}
 }
 
-// Begin starts to read a value of the given type. Errors are left in the Scanner.
-func (p *Splitter) Begin(code byte) Scanned {
+// Begin starts to read a value of the given type, which the annex completes. Errors are left
+// in the Scanner.
+func (p *Splitter) Begin(code byte, annex Annex) Scanned {
 	p.current, p.encoded = scannedValue{layout: layoutOf(code, p.version), code: code, left: 1}, p.encoded[:0]
 	v, s := &p.current, p.s
 	if v.layout == nil {
 		v.left = 0
 		return p.beginWithoutLayout()
 	}
-	v.err, v.metadataLeft = v.refusal, v.kind == Stream
+	v.err, v.metadataLeft, v.annex = v.refusal, v.kind == Stream, newAnnexReader(annex)
 	s.setMark(noLimit)
 	begin := s.Offset()
 	if code == typeModule2 {
@@ -72,11 +75,14 @@ func (p *Splitter) Begin(code byte) Scanned {
 	case raw == nil:
 	case p.scannedAll() && s.weight <= p.pieceSize:
 		p.encoded = appendFooter(append(append(p.encoded, code), raw...), 0, v.version)
-		if v.version > streams && v.err == nil && !found.Empty {
-			p.downgradePayload()
+		if (v.version > streams || !annex.IsEmpty()) && v.err == nil && !found.Empty {
+			p.rewritePayload()
 		}
 		found.Payload = p.encoded
 	default:
+		if code == typeHashMetadata {
+			v.earliest = bytes.Clone(raw[:timeSize])
+		}
 		p.encodePiece(n, raw[header:])
 	}
 	found.Refusal = v.err
@@ -105,16 +111,19 @@ func (p *Splitter) scanItems() (n uint64, raw []byte) {
 
 // encodePiece makes a value of n items.
 func (p *Splitter) encodePiece(n uint64, items []byte) {
-	p.encoded = append(p.encoded[:0], p.current.code)
+	p.encoded = append(append(p.encoded[:0], p.current.code), p.current.earliest...)
 	if p.current.header != nil {
 		p.encoded = AppendNumber(p.encoded, n)
 	}
 	p.encoded = append(p.encoded, items...)
 }
 
-// downgradePayload rewrites a payload of a type that Redis 7.0 lacks in one that it has.
-func (p *Splitter) downgradePayload() {
+// rewritePayload rewrites a payload with its annex, in the oldest form that can express them.
+func (p *Splitter) rewritePayload() {
 	v, err := Parse(p.encoded, noLimit/2)
+	if err == nil {
+		err = p.current.annex.complete(&v, true)
+	}
 	switch {
 	case errors.Is(err, ErrFormat):
 		p.s.Fail(errValue)
@@ -147,6 +156,9 @@ func (p *Splitter) Next() (Value, error) {
 		return Value{}, err
 	}
 	piece, err := p.decodePiece()
+	if err == nil {
+		err = v.annex.complete(&piece, p.scannedAll())
+	}
 	if errors.Is(err, ErrFormat) {
 		s.Fail(errValue)
 		return Value{}, errValue

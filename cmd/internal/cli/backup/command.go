@@ -8,6 +8,7 @@ import (
 	"os/signal"
 	"regexp"
 	"slices"
+	"strconv"
 	"syscall"
 
 	"github.com/peterbourgon/ff/v3"
@@ -16,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/destination"
+	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
 )
 
 // standardStream is the target that stands for standard output, or for standard input.
@@ -49,6 +51,7 @@ type command struct {
 	node         connect.Flags
 	s3           destination.S3Options
 	verify, gzip bool
+	rdbVersion   int // 0: the node's default
 }
 
 // Command returns `dynaring backup`. commandLine is the program's arguments.
@@ -59,7 +62,8 @@ func Command(out cli.Output, commandLine []string) *ffcli.Command {
 	c.s3.Register(fs)
 	fs.BoolVar(&c.verify, "verify", false, "read the backup back; without -a, read an existing one and make none")
 	fs.BoolVar(&c.gzip, "gzip", false, "gzip the new file in a folder or prefix")
-	groups := []cli.FlagGroup{{Title: "Backup", Flags: []string{"verify", "gzip"}}, connect.Group, {Title: "S3", Flags: destination.S3Flags}}
+	fs.Func("rdb-version", "`NUMBER` 10 (the default), or 12: Redis 7.4 and later load the expiries of hash fields, Valkey nothing", c.setRDBVersion)
+	groups := []cli.FlagGroup{{Title: "Backup", Flags: []string{"verify", "gzip", "rdb-version"}}, connect.Group, {Title: "S3", Flags: destination.S3Flags}}
 	return &ffcli.Command{
 		Name: "backup", ShortUsage: "dynaring backup TARGET [-a HOST:PORT] [--verify]",
 		ShortHelp: "Save a cluster to a file, a folder or S3, or verify a backup.", LongHelp: help,
@@ -84,6 +88,11 @@ func Command(out cli.Output, commandLine []string) *ffcli.Command {
 			return c.verifyExisting(ctx, args[0])
 		},
 	}
+}
+
+func (c *command) setRDBVersion(text string) error {
+	c.rdbVersion, _ = strconv.Atoi(text)
+	return rdbfile.CheckVersion(c.rdbVersion)
 }
 
 var nodeFlag = regexp.MustCompile(`^--?` + cli.AddrFlag + `($|=)`)

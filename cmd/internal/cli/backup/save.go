@@ -24,7 +24,7 @@ func (c *command) makeBackup(ctx context.Context, target string) error {
 	if err != nil {
 		return err
 	}
-	s := &saver{output: out, meter: progress.Start(c.Stderr, "backing up", progress.Keys)}
+	s := &saver{output: out, rdbVersion: c.rdbVersion, meter: progress.Start(c.Stderr, "backing up", progress.Keys)}
 	defer s.meter.Stop()
 	if err := s.saveWithFailover(ctx, node); err != nil {
 		return failure(ctx, noBackup, err)
@@ -43,8 +43,9 @@ func (c *command) makeBackup(ctx context.Context, target string) error {
 
 // saver makes one backup, in one or more attempts.
 type saver struct {
-	output output
-	meter  *progress.Meter
+	output     output
+	rdbVersion int
+	meter      *progress.Meter
 
 	name    string // in the output's folder
 	summary rdbfile.Summary
@@ -59,7 +60,7 @@ type nodeError struct {
 // saveFrom makes one attempt. Unless cluster is empty, the node must belong to that cluster.
 func (s *saver) saveFrom(ctx context.Context, node connect.Target, cluster string) error {
 	s.meter.Begin("backing up", progress.Keys)
-	stream, err := node.FetchRDB(ctx)
+	stream, err := node.FetchRDB(ctx, s.rdbVersion)
 	if err != nil {
 		return nodeError{error: err}
 	}

@@ -36,6 +36,9 @@ func describeContents(s rdbfile.Summary) string {
 	if s.Siblings > 0 {
 		parts = append(parts, "the siblings of "+progress.Count(s.Siblings, "key"))
 	}
+	if s.AnnexedHashes > 0 {
+		parts = append(parts, "the field expiries of "+progress.Count(s.AnnexedHashes, "key")+" (Redis loads them only with --rdb-version 12)")
+	}
 	if s.Functions > 0 {
 		parts = append(parts, progress.Count(s.Functions, "function library"))
 	}

@@ -15,6 +15,7 @@ import (
 // Digest is a hash of a value that does not depend on its encoding, on the order of the members
 // of a hash or set, or on how it is divided into pieces. The zero value is ready for use.
 //
+// Of a hash it covers the expiries of the fields, also of those that have expired.
 // Of a stream it covers the entries, the last ID, each group's position, and who holds which
 // pending entry. It leaves out times, delivery counts, statistics and idle consumers: in these,
 // even a replica of Redis differs from its master.
@@ -38,7 +39,7 @@ func (d *Digest) Add(v rdb.Value) {
 		}
 	case rdb.Hash:
 		for i := 0; i+1 < len(v.Pairs); i += 2 {
-			d.addElement('h', 0, 0, v.Pairs[i:i+2]...)
+			d.addElement('h', uint64(v.FieldExpiry(i/2)), 0, v.Pairs[i:i+2]...)
 		}
 	case rdb.List:
 		for _, element := range v.Elements {
@@ -102,11 +103,12 @@ func Equal(a, b rdb.Value) bool {
 	return a.Kind == b.Kind && x.Sum() == y.Sum()
 }
 
-func equalPayloads(a, b []byte) bool {
+// equalPayloads leaves out the fields that expire up to the horizon.
+func equalPayloads(a, b []byte, horizon int64) bool {
 	if bytes.Equal(a, b) {
 		return true
 	}
 	x, errX := rdb.Parse(a, proto.MaxBulk)
 	y, errY := rdb.Parse(b, proto.MaxBulk)
-	return errX == nil && errY == nil && Equal(x, y)
+	return errX == nil && errY == nil && Equal(x.WithoutExpired(horizon), y.WithoutExpired(horizon))
 }

@@ -58,7 +58,7 @@ func (l *Loader) loadKey(ctx context.Context, r *rdbfile.Record, pieces iter.Seq
 	}
 	err := r.Unsupported
 	switch last := len(key.Siblings) - 1; {
-	case l.hasPassed(key.Expiry) && last < 0:
+	case l.hasPassed(key.Expiry) && last < 0, l.allFieldsExpired(key.Payload):
 		l.tally.countKey(expired)
 		return nil
 	case l.hasPassed(key.Expiry): // the next older sibling is what GET returns now

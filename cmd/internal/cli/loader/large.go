@@ -43,14 +43,16 @@ func temporaryName(slot uint16) string {
 
 func (wr *writer) equalsLarge(ctx context.Context, w *write) (bool, error) {
 	var found Digest
+	horizon := wr.comparisonHorizon(w.spool.elements)
 	for piece, err := range ReadPieces(ctx, wr.link.conn, w.Name) {
 		if err != nil || piece.Kind != w.spool.kind {
 			return false, err
 		}
-		found.Add(piece)
+		found.Add(piece.WithoutExpired(horizon))
 		wr.link.allowBytes(maxBatchBytes)
 	}
-	return found.Sum() == w.spool.digest.Sum(), nil
+	wanted, err := w.spool.digest(horizon)
+	return err == nil && found.Sum() == wanted, err
 }
 
 // storeLarge builds a collection under a temporary name, and renames it. After a transient error,
@@ -112,17 +114,17 @@ type builder struct {
 	spool *spool
 	now   func() time.Time
 
-	exists, complete bool
-	length           int64 // that the key must have by now
-	stored           int   // pieces
-	inDoubt          int64 // elements of the next piece, if a failed command may have added them
+	exists, filled, complete bool  // filled: only the expiries of fields may be missing
+	length                   int64 // that the key must have by now
+	stored                   int   // pieces
+	inDoubt                  int64 // elements of the next piece, if a failed command may have added them
 }
 
 // resume reports whether building can go on after a failure. A piece of a hash or set can be sent
 // again. One of a list or stream cannot, while the first copy may still arrive.
 func (b *builder) resume(ctx context.Context) (bool, error) {
-	if !b.exists || b.complete {
-		return b.complete, nil
+	if !b.exists || b.filled {
+		return b.filled, nil
 	}
 	length, err := b.readLength(ctx)
 	switch {
@@ -144,12 +146,20 @@ func (b *builder) readLength(ctx context.Context) (int64, error) {
 	return b.link.conn.Do(ctx, collectionCommands[b.spool.kind].length, b.name).Int64()
 }
 
-func (b *builder) build(ctx context.Context) error {
-	if b.complete {
-		return nil
+func (b *builder) build(ctx context.Context) (err error) {
+	if !b.filled {
+		err = b.fill(ctx)
 	}
+	if err == nil && !b.complete && b.spool.expiring > 0 {
+		err = b.expireFields(ctx)
+	}
+	b.complete = err == nil
+	return err
+}
+
+func (b *builder) fill(ctx context.Context) error {
 	if b.spool.kind == rdb.Stream && !b.exists {
-		if err := b.create(ctx, emptyStream(b.spool)); err != nil {
+		if err := b.createStream(ctx); err != nil {
 			return err
 		}
 	}
@@ -165,7 +175,7 @@ func (b *builder) build(ctx context.Context) error {
 	if err == nil && length != b.length {
 		return errTemporaryChanged
 	}
-	b.complete = err == nil
+	b.filled = err == nil
 	return err
 }
 
@@ -193,10 +203,22 @@ func (b *builder) sendPieces(ctx context.Context) error {
 
 // create uses RESTORE, so that the key never exists without an expiry.
 func (b *builder) create(ctx context.Context, v rdb.Value) error {
+	v.Expiries = nil // see expireFields
 	payload := rdb.Append(nil, v)
 	b.link.allowBytes(int64(len(payload)))
 	err := b.link.conn.Do(ctx, "restore", b.name, temporaryTTL.Milliseconds(), payload).Err()
 	b.exists, b.length = err == nil, int64(v.Len())
+	return err
+}
+
+// createStream leaves out the idempotent producers for a server that has none.
+func (b *builder) createStream(ctx context.Context) error {
+	empty := emptyStream(b.spool)
+	err := b.create(ctx, empty)
+	if empty.Stream.Idempotence != nil && isUnknownVersion(err) {
+		empty.Stream.Idempotence = nil
+		return b.create(ctx, empty)
+	}
 	return err
 }
 
@@ -257,7 +279,7 @@ func formatID(id rdb.ID) string { return fmt.Sprintf("%d-%d", id.Ms, id.Seq) }
 // emptyStream returns the stream before its entries are added. It has the groups already, because
 // only RESTORE can make an entry pending that has been deleted since.
 func emptyStream(s *spool) rdb.Value {
-	empty := &rdb.StreamData{Groups: slices.Clone(s.stream.Groups)}
+	empty := &rdb.StreamData{Groups: slices.Clone(s.stream.Groups), Idempotence: s.stream.Idempotence}
 	empty.Added = s.stream.Added - min(s.stream.Added, uint64(s.elements))
 	for i := range empty.Groups {
 		empty.Groups[i].Read = -1
@@ -296,8 +318,8 @@ func (b *builder) rename(ctx context.Context, key *Key, replace bool) error {
 		tx.Do(ctx, "del", b.name)
 		return nil
 	}))
-	switch missing := redis.HasErrorPrefix(err, "no such key"); {
-	case missing && key.Expiry != 0 && key.Expiry <= b.now().UnixMilli():
+	switch missing, now := redis.HasErrorPrefix(err, "no such key"), b.now().UnixMilli(); {
+	case missing && (key.Expiry != 0 && key.Expiry <= now || b.spool.hasExpired(now)):
 		if replace {
 			return b.link.conn.Do(ctx, "del", key.Name).Err()
 		}

@@ -24,7 +24,8 @@ type Client interface {
 }
 
 // ReadPieces reads a key of any size, page by page. A key that does not exist has no pieces. The
-// last piece of a stream has its counters and groups. The pieces are no snapshot: if the key
+// last piece of a stream has its counters and groups, but no idempotent IDs: only DUMP tells them.
+// The pieces are no snapshot: if the key
 // changes meanwhile, elements may be missing or come twice.
 func ReadPieces(ctx context.Context, c Client, key []byte) iter.Seq2[rdb.Value, error] {
 	return func(yield func(rdb.Value, error) bool) {
@@ -96,6 +97,9 @@ func (r *pieceReader) scanMembers(ctx context.Context, command string, kind rdb.
 			return fmt.Errorf("unexpected reply to %s", command)
 		}
 		v, err := valueOfPage(kind, stringsOf(reply[1]))
+		if len(v.Pairs) > 0 {
+			v, err = r.withFieldExpiries(ctx, v)
+		}
 		if cursor = reply[0]; err != nil || v.Len() > 0 && !r.yield(v) || cursor == "0" {
 			return err
 		}
@@ -152,6 +156,10 @@ func (r *pieceReader) readStreamState(ctx context.Context, s *rdb.StreamData) er
 	info := fieldsOf(reply)
 	s.Last, s.MaxDeleted = idOf(info["last-generated-id"]), idOf(info["max-deleted-entry-id"])
 	s.Added = uint64(max(intOf(info["entries-added"]), intOf(info["length"]))) // Redis 6 does not count
+	settings := rdb.Idempotence{Seconds: uint64(intOf(info["idmp-duration"])), MaxIDs: uint64(intOf(info["idmp-maxsize"]))}
+	if settings.Seconds > 0 && !settings.IsDefault() {
+		s.Idempotence = &settings
+	}
 	groups, err := r.client.Do(ctx, "xinfo", "groups", r.key).Slice()
 	if err != nil {
 		return err

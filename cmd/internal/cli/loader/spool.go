@@ -25,8 +25,9 @@ type spool struct {
 	added    bool
 	elements int
 	bytes    int64
-	longest  int // of its strings
-	digest   Digest
+	longest  int            // of its strings
+	expiring int            // fields of a hash that have an expiry
+	latest   int64          // of these expiries
 	text     []byte         // of a string, which is not divided
 	stream   rdb.StreamData // of a stream, without its entries
 
@@ -37,6 +38,27 @@ type spool struct {
 func newSpool(pieceBytes int) *spool { return &spool{pieceBytes: pieceBytes} }
 
 func (s *spool) isEmpty() bool { return !s.added }
+
+// hasExpired reports whether the value is a hash whose fields have all expired.
+func (s *spool) hasExpired(now int64) bool {
+	return s.expiring > 0 && s.expiring == s.elements && s.latest <= now
+}
+
+// digest returns the [Digest] of the value, without the fields that expire up to the horizon.
+func (s *spool) digest(horizon int64) (uint64, error) {
+	var d Digest
+	for piece, err := range s.pieces() {
+		if err != nil {
+			return 0, err
+		}
+		if piece.Kind == rdb.Stream {
+			piece.Stream = &rdb.StreamData{Entries: piece.Stream.Entries}
+		}
+		d.Add(piece.WithoutExpired(horizon))
+	}
+	d.Add(rdb.Value{Kind: rdb.Stream, Stream: &s.stream})
+	return d.Sum(), nil
+}
 
 func (s *spool) addAll(pieces iter.Seq2[rdb.Value, error]) error {
 	for v, err := range pieces {
@@ -60,7 +82,9 @@ func (s *spool) add(v rdb.Value) error {
 		s.stream = *v.Stream
 		s.stream.Entries = nil
 	}
-	s.digest.Add(v)
+	for _, expiry := range v.Expiries {
+		s.expiring, s.latest = s.expiring+int(min(expiry, 1)), max(s.latest, expiry)
+	}
 	_, longest := v.Size()
 	s.elements, s.longest = s.elements+v.Len(), max(s.longest, longest)
 	for piece := range splitValue(v, s.pieceBytes) {
@@ -132,7 +156,9 @@ func (s *spool) close() {
 func sliceValue(v rdb.Value, i, j int) rdb.Value {
 	switch v.Kind {
 	case rdb.Hash:
-		v.Pairs = v.Pairs[2*i : 2*j]
+		if v.Pairs = v.Pairs[2*i : 2*j]; v.Expiries != nil {
+			v.Expiries = v.Expiries[i:j]
+		}
 	case rdb.List:
 		v.Elements = v.Elements[i:j]
 	case rdb.Set:

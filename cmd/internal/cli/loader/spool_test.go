@@ -38,24 +38,20 @@ func TestSpoolSpillsAndCanBeReadAgain(t *testing.T) {
 	t.Parallel()
 	s := newSpool(maxPieceBytes)
 	defer s.close()
+	var added Digest
 	for i := range 100 {
-		if err := s.add(rdb.Value{Kind: rdb.List, Elements: [][]byte{bytes.Repeat([]byte{byte(i)}, 100_000)}}); err != nil {
+		v := rdb.Value{Kind: rdb.List, Elements: [][]byte{bytes.Repeat([]byte{byte(i)}, 100_000)}}
+		if err := s.add(v); err != nil {
 			t.Fatal(err)
 		}
+		added.Add(v)
 	}
 	if s.memory.Len() > maxSpoolMemory {
 		t.Errorf("%d bytes are in memory", s.memory.Len())
 	}
 	for range 2 {
-		var read Digest
-		for piece, err := range s.pieces() {
-			if err != nil {
-				t.Fatal(err)
-			}
-			read.Add(piece)
-		}
-		if read.Sum() != s.digest.Sum() {
-			t.Error("the pieces differ from what was added")
+		if read, err := s.digest(0); err != nil || read != added.Sum() {
+			t.Error("the pieces differ from what was added:", err)
 		}
 	}
 }

@@ -53,6 +53,7 @@ type write struct {
 	spool   *spool   // the value, if Payload is nil
 	builder *builder // of a large value, from the last attempt
 	builds  int
+	recoded int   // how many of its forms recode has tried
 	weight  int64 // its share of the memory budget
 	differs bool  // a comparison has found another value in the target
 	unsure  bool  // an attempt has failed, but may have taken effect
@@ -283,18 +284,27 @@ func (wr *writer) afterWrite(w *write, err error) error {
 	return nil
 }
 
-// recode gives a refused payload another chance: in the encoding that every server reads, and
-// then in pieces. If neither is new, it returns the refusal.
+// payloadForms are the ways to write a value: what most servers read, and what Valkey does.
+var payloadForms = []func(dst []byte, v rdb.Value) []byte{rdb.Append, rdb.AppendForValkey}
+
+// isUnknownVersion reports whether a server has refused a payload for its RDB version.
+func isUnknownVersion(err error) bool { return redis.HasErrorPrefix(err, "DUMP payload version") }
+
+// recode gives a refused payload another chance: in the other forms, and then in pieces. If none
+// of that is new, it returns the refusal.
 func (wr *writer) recode(w *write, refused error) error {
 	v, err := rdb.Parse(w.Payload, proto.MaxBulk)
 	if err != nil {
 		return refusal{err}
 	}
-	if plain := rdb.Append(nil, v); !bytes.Equal(plain, w.Payload) {
-		w.Payload = plain
-		return nil
+	for w.recoded < len(payloadForms) && (w.recoded == 0 || isUnknownVersion(refused)) {
+		payload := payloadForms[w.recoded](nil, v)
+		if w.recoded++; !bytes.Equal(payload, w.Payload) {
+			w.Payload = payload
+			return nil
+		}
 	}
-	if v.Kind == rdb.String {
+	if v.Kind == rdb.String || lacksFieldExpiry(refused) {
 		return refused
 	}
 	w.spool = newSpool(wr.servers.pieceBytes())
@@ -319,7 +329,7 @@ func (wr *writer) afterComparison(w *write, dump *redis.StringCmd, expiry *redis
 		return err
 	case expiry.Err() != nil:
 		return expiry.Err()
-	case max(expiry.Val(), 0) == w.Expiry && equalPayloads(payload, w.Payload):
+	case max(expiry.Val(), 0) == w.Expiry && equalPayloads(payload, w.Payload, wr.comparisonHorizon(0)):
 		wr.finishEqual(w)
 		return nil
 	case !wr.opts.Replace:

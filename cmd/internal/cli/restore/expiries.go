@@ -7,9 +7,12 @@ import (
 	"strings"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/coordinator/command/rdb"
 )
 
-// Keys must not expire during a replay: the log has a DEL wherever one expired at the source, and
+// Keys and fields must not expire during a replay: the log has a DEL or HDEL wherever
+// one expired at the source, and
 // elsewhere a later command may still renew or rename the key. So the replay postpones every
 // absolute expiry by three centuries, and takes that back when the log has ended.
 
@@ -28,16 +31,19 @@ func postponeExpiry(name string, args [][]byte) bool {
 	if err != nil || name == "restore" && expiry == 0 {
 		return false
 	}
-	args[at] = strconv.AppendInt(nil, postponeTime(expiry, postponement/unit), 10)
+	if expiry = postponeTime(expiry, postponement/unit); expiresFields(name) {
+		expiry = min(expiry, rdb.MaxFieldExpiry/unit)
+	}
+	args[at] = strconv.AppendInt(nil, expiry, 10)
 	return true
 }
 
 // findExpiry returns the position of an absolute expiry, or 0, and the milliseconds of its unit.
 func findExpiry(name string, args [][]byte) (at int, unit int64) {
 	switch name {
-	case "pexpireat":
+	case "pexpireat", "hpexpireat":
 		return 2, 1
-	case "expireat":
+	case "expireat", "hexpireat":
 		return 2, 1000
 	case "restore":
 		if findOption(args, 4, "absttl") > 0 {
@@ -47,6 +53,8 @@ func findExpiry(name string, args [][]byte) (at int, unit int64) {
 		return findExpiryOption(args, 2)
 	case "set":
 		return findExpiryOption(args, 3)
+	case "hsetex":
+		return findFieldExpiryOption(args)
 	case "msetex":
 		if len(args) < 2 {
 			break
@@ -79,6 +87,9 @@ func (p *replayer) reinstateExpiries(ctx context.Context) error {
 		keys, next, err := p.conn.Scan(ctx, cursor, "", maxPipelineCommands).Result()
 		if err == nil {
 			err = p.reinstatePage(ctx, keys)
+		}
+		if err == nil && p.fieldsPostponed {
+			err = p.reinstateFields(ctx, keys)
 		}
 		if cursor = next; err != nil || cursor == 0 {
 			return err

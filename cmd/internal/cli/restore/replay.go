@@ -106,7 +106,7 @@ func surveyLog(ctx context.Context, r *aof.Reader, meter *progress.Meter) (*logS
 			s.steps++
 		}
 		s.highestDB = max(s.highestDB, e.DB)
-		for _, args := range e.Commands {
+		for _, args := range asClient(e.Commands) {
 			s.addCommand(args)
 		}
 		meter.Set(r.Offset())
@@ -125,6 +125,13 @@ func (s *logSurvey) addCommand(args [][]byte) {
 	if name == "swapdb" && len(dbs) == 2 {
 		s.swaps.swap(dbs[0].db, dbs[1].db)
 	}
+}
+
+func asClient(logged [][][]byte) (commands [][][]byte) {
+	for _, args := range logged {
+		commands = append(commands, aof.AsClient(args)...)
+	}
+	return commands
 }
 
 func commandName(args [][]byte) string { return string(bytes.ToLower(args[0])) }
@@ -151,11 +158,12 @@ type replayer struct {
 	writes    map[string]bool
 	databases permutation // from a database of the log to that of the cluster, at this point
 
-	selected     int
-	pending      [][][]byte // for the selected database
-	pendingBytes int
-	loading      bool         // the loader has keys that are not flushed
-	postponed    map[int]bool // the databases of the cluster that may have postponed expiries
+	selected        int
+	pending         [][][]byte // for the selected database
+	pendingBytes    int
+	loading         bool         // the loader has keys that are not flushed
+	postponed       map[int]bool // the databases of the cluster that may have postponed expiries
+	fieldsPostponed bool         // those of hash fields may be among them
 }
 
 // checkEmpty fails if the cluster has keys, or functions that the log could delete.
@@ -210,8 +218,9 @@ func (p *replayer) replay(ctx context.Context, r *aof.Reader) error {
 		case e.Record != nil:
 			err = p.loadRecord(ctx, *e.Record, r)
 		}
-		for i := 0; i < len(e.Commands) && err == nil; i++ {
-			err = p.queueCommand(ctx, e.DB, e.Commands[i])
+		commands := asClient(e.Commands)
+		for i := 0; i < len(commands) && err == nil; i++ {
+			err = p.queueCommand(ctx, e.DB, commands[i])
 		}
 		if err != nil {
 			return err
@@ -227,7 +236,10 @@ func (p *replayer) loadRecord(ctx context.Context, record rdbfile.Record, r *aof
 	if record.Expiry != 0 {
 		record.Expiry, p.postponed[record.DB] = postponeTime(record.Expiry, postponement), true
 	}
-	return p.loader.LoadRecord(ctx, &record, r.Pieces())
+	if record.Unsupported == nil {
+		record.Payload = p.postponePayload(record.DB, record.Payload)
+	}
+	return p.loader.LoadRecord(ctx, &record, p.postponePieces(record.DB, r.Pieces()))
 }
 
 func (p *replayer) awaitLoader(ctx context.Context) error {
@@ -259,9 +271,11 @@ func (p *replayer) queueCommand(ctx context.Context, logDB int, args [][]byte) e
 		target := p.databases.at(arg.db)
 		args[arg.at], p.postponed[target] = fmt.Append(nil, target), true
 	}
-	args = withoutTrimLimit(name, args)
 	if postponeExpiry(name, args) {
-		p.postponed[db] = true
+		p.postponed[db], p.fieldsPostponed = true, p.fieldsPostponed || expiresFields(name)
+	}
+	if name == "restore" && len(args) > 3 {
+		args[3] = p.postponePayload(db, args[3])
 	}
 	if p.dryRun {
 		p.countCommand(db, args, nil)

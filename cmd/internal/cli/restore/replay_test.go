@@ -10,42 +10,29 @@ import (
 func TestOnlyAbsoluteExpiriesArePostponed(t *testing.T) {
 	t.Parallel()
 	for command, want := range map[string]string{
-		"PEXPIREAT k 5 GT":                "PEXPIREAT k 10000000000005 GT",
-		"EXPIREAT k 5":                    "EXPIREAT k 10000000005",
-		"SET pxat pxat NX pxat 5":         "SET pxat pxat NX pxat 10000000000005",
-		"GETEX k EXAT 5":                  "GETEX k EXAT 10000000005",
-		"RESTORE k 5 x REPLACE ABSTTL":    "RESTORE k 10000000000005 x REPLACE ABSTTL",
-		"PEXPIREAT k 9223372036854775807": "PEXPIREAT k 9223372036854775807",
-		"RESTORE k 0 x ABSTTL":            "RESTORE k 0 x ABSTTL",
-		"RESTORE k 5 x":                   "RESTORE k 5 x",
-		"SET k v PX 5":                    "SET k v PX 5",
-		"SET k v IFEQ pxat PXAT 5":        "SET k v IFEQ pxat PXAT 10000000000005",
-		"MSETEX 2 a 1 pxat 2 PXAT 5":      "MSETEX 2 a 1 pxat 2 PXAT 10000000000005",
-		"MSETEX 9 a 1 PXAT 5":             "MSETEX 9 a 1 PXAT 5",
-		"SET k v PXAT":                    "SET k v PXAT",
-		"PEXPIREAT":                       "PEXPIREAT",
+		"PEXPIREAT k 5 GT":                       "PEXPIREAT k 10000000000005 GT",
+		"EXPIREAT k 5":                           "EXPIREAT k 10000000005",
+		"SET pxat pxat NX pxat 5":                "SET pxat pxat NX pxat 10000000000005",
+		"GETEX k EXAT 5":                         "GETEX k EXAT 10000000005",
+		"RESTORE k 5 x REPLACE ABSTTL":           "RESTORE k 10000000000005 x REPLACE ABSTTL",
+		"PEXPIREAT k 9223372036854775807":        "PEXPIREAT k 9223372036854775807",
+		"RESTORE k 0 x ABSTTL":                   "RESTORE k 0 x ABSTTL",
+		"RESTORE k 5 x":                          "RESTORE k 5 x",
+		"SET k v PX 5":                           "SET k v PX 5",
+		"SET k v IFEQ pxat PXAT 5":               "SET k v IFEQ pxat PXAT 10000000000005",
+		"MSETEX 2 a 1 pxat 2 PXAT 5":             "MSETEX 2 a 1 pxat 2 PXAT 10000000000005",
+		"MSETEX 9 a 1 PXAT 5":                    "MSETEX 9 a 1 PXAT 5",
+		"HPEXPIREAT k 5 NX FIELDS 1 f":           "HPEXPIREAT k 10000000000005 NX FIELDS 1 f",
+		"HPEXPIREAT k 70368744177663 FIELDS 1 f": "HPEXPIREAT k 70368744177663 FIELDS 1 f",
+		"HSETEX k FNX PXAT 5 FIELDS 1 pxat 7":    "HSETEX k FNX PXAT 10000000000005 FIELDS 1 pxat 7",
+		"HSETEX k FIELDS 1 pxat 7 PXAT 5":        "HSETEX k FIELDS 1 pxat 7 PXAT 10000000000005",
+		"HSETEX k KEEPTTL FIELDS 1 pxat 7":       "HSETEX k KEEPTTL FIELDS 1 pxat 7",
+		"SET k v PXAT":                           "SET k v PXAT",
+		"PEXPIREAT":                              "PEXPIREAT",
 	} {
 		args := bytes.Fields([]byte(command))
 		postponeExpiry(commandName(args), args)
 		if got := bytes.Join(args, []byte(" ")); string(got) != want {
-			t.Errorf("%s becomes %s, want %s", command, got, want)
-		}
-	}
-}
-
-func TestLoggedTrimsLoseTheirLimit(t *testing.T) {
-	t.Parallel()
-	for command, want := range map[string]string{
-		"XADD k MAXLEN = 4 LIMIT 100 1-0 a b":           "XADD k MAXLEN = 4 1-0 a b",
-		"XADD k NOMKSTREAM LIMIT 9 MINID = 1-0 2-0 a b": "XADD k NOMKSTREAM MINID = 1-0 2-0 a b",
-		"XTRIM k ACKED MAXLEN = 4 LIMIT 100":            "XTRIM k ACKED MAXLEN = 4",
-		"XTRIM k MAXLEN ~ 4 LIMIT 100":                  "XTRIM k MAXLEN ~ 4 LIMIT 100",
-		"XADD limit MAXLEN = 4 1-0 limit 5":             "XADD limit MAXLEN = 4 1-0 limit 5",
-		"XTRIM k MAXLEN =":                              "XTRIM k MAXLEN =",
-		"RPUSH k limit 5":                               "RPUSH k limit 5",
-	} {
-		args := bytes.Fields([]byte(command))
-		if got := bytes.Join(withoutTrimLimit(commandName(args), args), []byte(" ")); string(got) != want {
 			t.Errorf("%s becomes %s, want %s", command, got, want)
 		}
 	}

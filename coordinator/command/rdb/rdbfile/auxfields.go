@@ -7,6 +7,8 @@ import (
 	"encoding/json"
 	"strconv"
 	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command/rdb"
 )
 
 // The limits of Header.Aux. Fields beyond them are ignored, as Redis 6's cached scripts.
@@ -21,6 +23,7 @@ type auxState struct {
 	keys     int64     // the trailer's count
 	users    []byte    // for a record of their own
 	siblings []Sibling // of the next key
+	annex    rdb.Annex // of the next key
 }
 
 // readAux consumes an AUX field.
@@ -35,6 +38,10 @@ func (r *Reader) readAux() {
 		if b := r.binaryAux(name, value, 8); b != nil {
 			r.aux.siblings = append(r.aux.siblings, Sibling{Value: b[8:], Expiry: int64(binary.LittleEndian.Uint64(b))})
 		}
+	case auxFieldExpiries:
+		r.aux.annex.FieldExpiries = append(r.aux.annex.FieldExpiries, r.binaryAux(name, value, 0)...)
+	case auxIdempotence:
+		r.aux.annex.Idempotence = append(r.aux.annex.Idempotence, r.binaryAux(name, value, 0)...)
 	case auxUsers:
 		r.aux.users = r.binaryAux(name, value, 0)
 	case auxPromise:

@@ -41,8 +41,9 @@ func TestRecordsOfOtherServers(t *testing.T) {
 		"a module's AUX":    {"REDIS0009", "\xf7" + moduleID + moduleData, "module (ReJSON-RL) that belongs to no key"},
 		"key metadata":      {"REDIS0013", "\xf3\x01meta" + moduleData + "\x00\x01k\x00", `"k": it is a key with data of a Redis module`},
 		"an early function": {"REDIS0010", "\xf6\x01f\x03LUA\x01\x01d\x01c", `"f": it has the format`},
-		"Redis's field TTL": {"REDIS0012", "\x18\x01k" + time2030 + "\x01\x01\x01f\x01v", `"k": it is a hash with fields that expire`},
-		"Valkey's":          {"VALKEY080", "\x16\x01k\x01\x01f\x01v" + time2030, `"k": it is a hash with fields that expire`},
+		"Redis's field TTL": {"REDIS0012", "\x18\x01k" + time2030 + "\x01\x01\x01f\x01v", `[["f" "v"]@1893456000000]`},
+		"Valkey's":          {"VALKEY080", "\x16\x01k\x01\x01f\x01v" + time2030, `[["f" "v"]@1893456000000]`},
+		"an early one":      {"REDIS0012", "\x16\x01k\x02\x00\x01e\x01v\x07\x01f\x01v", `[["e" "v"] ["f" "v"]@7]`},
 		"an array":          {"REDIS0014", "\x1c\x01k\x02\x01\x05\x00\x03\x01a\x09\x01" + time2030, `"k": it is an array`},
 		"a template":        {"REDIS0015", template + "\x20\x01k\x07\x011\x012", `[["a" "1"] ["b" "2"]]`},
 		"a packed template": {"REDIS0015", template + "\x1e\x01k\x0d\x0d\x00\x00\x00\x03\x00\x07\x01\x01\x01\x02\x01\xff", `[["a" "1"] ["b" "2"]]`},
@@ -52,6 +53,25 @@ func TestRecordsOfOtherServers(t *testing.T) {
 			file := handmade(c.magic, c.records, afterwards)
 			got, err := describeAll(NewReader(bytes.NewReader(file), Options{PieceSize: pieceSize, MaxString: 20}))
 			if err != nil || !strings.Contains(got[0], c.want) || !strings.Contains(got[len(got)-1], `"z" 0 []: 0 "v"`) {
+				t.Errorf("%s, pieces of %d: %q, %v", name, pieceSize, got, err)
+			}
+		}
+	}
+}
+
+// Field expiries that do not fit their key are damage, and not dropped.
+func TestFieldExpiriesMustMatchTheirHash(t *testing.T) {
+	t.Parallel()
+	const aux, hash = "\xfa\x17" + auxFieldExpiries, "\x04\x01k\x02\x01e\x01v\x01f\x01v"
+	for name, records := range map[string]string{
+		"too many":     aux + "\x03\x00\x02\x02" + hash,
+		"cut":          aux + "\x02\x00\x01" + hash,
+		"negative":     aux + "\x03\x00\x00\x01" + hash,
+		"another type": aux + "\x03\x00\x00\x02" + afterwards,
+	} {
+		for _, pieceSize := range []int{1, DefaultPieceSize} {
+			file := handmade("REDIS0010", records)
+			if got, err := describeAll(NewReader(bytes.NewReader(file), Options{PieceSize: pieceSize})); !errors.Is(err, ErrDamaged) {
 				t.Errorf("%s, pieces of %d: %q, %v", name, pieceSize, got, err)
 			}
 		}

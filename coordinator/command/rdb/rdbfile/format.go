@@ -1,16 +1,32 @@
 package rdbfile
 
-import "time"
+import (
+	"errors"
+	"time"
+)
 
 // RDB versions.
 const (
 	versionChecksum = 5  // the first with a checksum
-	versionWritten  = 10 // Redis 7.0
 	versionRedis    = 15 // the newest that is read: Redis 8.10
 	versionValkey   = 80 // Valkey 9.0 and 9.1
 
 	magicSize = 9 // the server's name and the version
 )
+
+// The RDB versions that are written.
+const (
+	VersionRedis70 = 10 // Valkey loads it too; field expiries are in AUX fields, which only dynaring reads
+	VersionRedis74 = 12 // Valkey refuses it
+)
+
+// CheckVersion fails unless a Writer can write an RDB version.
+func CheckVersion(version int) error {
+	if version != VersionRedis70 && version != VersionRedis74 {
+		return errors.New("use 10 (for Redis 7.0 and Valkey too), or 12 (Redis 7.4 and later load the expiries of hash fields)")
+	}
+	return nil
+}
 
 // Opcodes. Any other byte in their place is the type of a value.
 const (
@@ -53,6 +69,10 @@ const (
 	auxUsers   = "dynaring-users"   // binaryMark, and the encoding of package acl
 	auxSibling = "dynaring-sibling" // of the next key: binaryMark, expiry 8, value
 
+	// The rdb.Annex of the next key: binaryMark, and a part of it.
+	auxFieldExpiries = "dynaring-field-expiries"
+	auxIdempotence   = "dynaring-idempotence"
+
 	auxKeepAlive = "dynaring-keepalive" // empty, between any two keys
 
 	// In the trailer:
@@ -68,10 +88,11 @@ type Header struct {
 	Keys    int64 // an estimate; 0 if unknown
 	Promise Promise
 
+	Version int // a Writer writes VersionRedis70, unless this is VersionRedis74
+
 	// A Writer ignores these.
-	Version int
-	Server  string            // as "Redis 7.0.15"; empty before Redis 3.2
-	Aux     map[string]string // the short fields of other servers, as repl-stream-db
+	Server string            // as "Redis 7.0.15"; empty before Redis 3.2
+	Aux    map[string]string // the short fields of other servers, as repl-stream-db
 }
 
 // Promise is the consistency that a backup guarantees.

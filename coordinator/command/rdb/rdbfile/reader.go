@@ -45,7 +45,8 @@ type Record struct {
 	Kind rdb.Kind
 
 	// Payload is the value as RESTORE takes it, or nil if it exceeds the size of a piece. Unless
-	// it is Unsupported, it has a type that Redis 7.0 knows. It may not have been decoded yet.
+	// it is Unsupported, it has a type that Redis 7.0 knows, if one can express it. It may not
+	// have been decoded yet.
 	Payload []byte
 
 	Data        []byte // the library's source, or the encoded users
@@ -201,7 +202,11 @@ func (r *Reader) readKey(typeCode byte) bool {
 	if r.lastKey = append(r.lastKey[:0], name...); r.lastKey == nil {
 		r.lastKey = []byte{} // the empty key
 	}
-	value, rec := r.values.Begin(typeCode), &r.record
+	value, rec := r.values.Begin(typeCode, r.aux.annex), &r.record
+	if len(r.aux.annex.FieldExpiries) > 0 {
+		r.summary.AnnexedHashes++
+	}
+	r.aux.annex = rdb.Annex{}
 	rec.DB, rec.Name, rec.Siblings, r.aux.siblings = r.db, r.lastKey, r.aux.siblings, nil
 	rec.Kind, rec.Payload = value.Kind, value.Payload
 	if rec.Unsupported != nil {

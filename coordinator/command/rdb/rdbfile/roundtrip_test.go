@@ -29,8 +29,10 @@ func describe(k Key, v rdb.Value) string {
 			elements[i] += fmt.Sprint("=", v.Scores[i])
 		}
 	}
-	for pair := range slices.Chunk(v.Pairs, 2) {
-		elements = append(elements, fmt.Sprintf("%q", pair))
+	for i := range len(v.Pairs) / 2 {
+		if elements = append(elements, fmt.Sprintf("%q", v.Pairs[2*i:2*i+2])); v.FieldExpiry(i) != 0 {
+			elements[i] += fmt.Sprint("@", v.FieldExpiry(i))
+		}
 	}
 	slices.Sort(elements)
 	if v.Stream != nil && v.Stream.Idempotence != nil { // else its address would be printed
@@ -46,7 +48,10 @@ func join(v, piece rdb.Value) rdb.Value {
 		piece.Stream.Entries = append(v.Stream.Entries, piece.Stream.Entries...)
 	}
 	piece.Members, piece.Scores = append(v.Members, piece.Members...), append(v.Scores, piece.Scores...)
-	piece.Pairs, piece.Elements = append(v.Pairs, piece.Pairs...), append(v.Elements, piece.Elements...)
+	for i := range len(piece.Pairs) / 2 {
+		v.AddField(piece.Pairs[2*i], piece.Pairs[2*i+1], piece.FieldExpiry(i))
+	}
+	piece.Pairs, piece.Expiries, piece.Elements = v.Pairs, v.Expiries, append(v.Elements, piece.Elements...)
 	return piece
 }
 
@@ -103,11 +108,15 @@ func drawValue(t *rapid.T) rdb.Value {
 	case rdb.SortedSet:
 		v.Members, v.Scores = names, rapid.SliceOfN(rapid.Float64(), len(names), len(names)).Draw(t, "scores")
 	case rdb.Hash:
+		expiry := rapid.OneOf(rapid.Just[int64](0), rapid.Int64Range(0, rapid.SampledFrom([]int64{0, rdb.MaxFieldExpiry}).Draw(t, "latest")))
 		for _, name := range names {
-			v.Pairs = append(v.Pairs, name, word.Draw(t, "value"))
+			v.AddField(name, word.Draw(t, "value"), expiry.Draw(t, "expiry"))
 		}
 	case rdb.Stream:
-		v.Stream = streamOf(names[1:])
+		if v.Stream = streamOf(names[1:]); rapid.Bool().Draw(t, "idempotent") {
+			ids := []rdb.IdempotentID{{Name: names[0], Entry: v.Stream.Last}}
+			v.Stream.Idempotence = &rdb.Idempotence{Seconds: 5, MaxIDs: 7, Producers: []rdb.Producer{{Name: names[0], IDs: ids}}, Added: 3}
+		}
 	}
 	return v
 }
@@ -128,7 +137,7 @@ func streamOf(values [][]byte) *rdb.StreamData {
 
 // writeInPages writes a collection in pages of one element.
 func writeInPages(w *Writer, k Key, v rdb.Value) error {
-	err := w.BeginKey(k, v.Kind, v.Len())
+	err := w.BeginKey(k, rdb.OutlineOf(v))
 	for i := range v.Len() {
 		nth := func(all [][]byte, width int) [][]byte { return all[min(len(all), i*width):min(len(all), (i+1)*width)] }
 		page := rdb.Value{Kind: v.Kind, Members: nth(v.Members, 1), Pairs: nth(v.Pairs, 2), Elements: nth(v.Elements, 1)}
@@ -151,7 +160,7 @@ func writeInPages(w *Writer, k Key, v rdb.Value) error {
 // drawFile returns a file, and the descriptions of its keys.
 func drawFile(t *rapid.T) (file []byte, want []string) {
 	var out bytes.Buffer
-	w := NewWriter(&out, Header{})
+	w := NewWriter(&out, Header{Version: rapid.SampledFrom([]int{0, VersionRedis74}).Draw(t, "version")})
 	for range rapid.IntRange(0, 5).Draw(t, "keys") {
 		k := Key{DB: rapid.IntRange(0, 99).Draw(t, "db"), Name: word.Draw(t, "key"), Expiry: rapid.Int64Min(0).Draw(t, "expiry")}
 		v := drawValue(t)
@@ -270,11 +279,19 @@ func TestAWriterThatWasMisusedCompletesNoFile(t *testing.T) {
 	t.Parallel()
 	page := rdb.Value{Kind: rdb.List, Elements: words("a b")}
 	for name, misuse := range map[string]func(w *Writer) error{
-		"too few":    func(w *Writer) error { return cmp.Or(w.BeginKey(Key{}, rdb.List, 3), w.WritePage(page), w.EndKey()) },
-		"too many":   func(w *Writer) error { return cmp.Or(w.BeginKey(Key{}, rdb.List, 1), w.WritePage(page)) },
-		"other kind": func(w *Writer) error { return cmp.Or(w.BeginKey(Key{}, rdb.Set, 2), w.WritePage(page)) },
-		"empty":      func(w *Writer) error { return w.WriteKey(Key{}, rdb.Value{Kind: rdb.Set}) },
-		"unfinished": func(w *Writer) error { return cmp.Or(w.BeginKey(Key{}, rdb.List, 2), w.Close()) },
+		"too few": func(w *Writer) error {
+			return cmp.Or(w.BeginKey(Key{}, rdb.Outline{Kind: rdb.List, Count: 3}), w.WritePage(page), w.EndKey())
+		},
+		"too many": func(w *Writer) error {
+			return cmp.Or(w.BeginKey(Key{}, rdb.Outline{Kind: rdb.List, Count: 1}), w.WritePage(page))
+		},
+		"other kind": func(w *Writer) error {
+			return cmp.Or(w.BeginKey(Key{}, rdb.Outline{Kind: rdb.Set, Count: 2}), w.WritePage(page))
+		},
+		"empty": func(w *Writer) error { return w.WriteKey(Key{}, rdb.Value{Kind: rdb.Set}) },
+		"unfinished": func(w *Writer) error {
+			return cmp.Or(w.BeginKey(Key{}, rdb.Outline{Kind: rdb.List, Count: 2}), w.Close())
+		},
 	} {
 		var out bytes.Buffer
 		if w := NewWriter(&out, Header{}); misuse(w) == nil || w.Close() == nil || out.Len() > 0 {

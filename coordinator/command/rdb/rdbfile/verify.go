@@ -10,15 +10,16 @@ type Summary struct {
 	Header  Header
 	Promise Promise // the header's, unless the trailer has weakened it
 
-	Keys        int64         // including those that are unsupported or have expired
-	Databases   map[int]int64 // the keys in each
-	Expiring    int64         // keys with an expiry
-	Siblings    int64         // keys with siblings
-	Functions   int64         // libraries
-	Unsupported int64         // keys and libraries that dynaring cannot take
-	Bytes       int64         // decompressed
-	Users       bool
-	Checksummed bool // the file has a checksum, and it was verified
+	Keys          int64         // including those that are unsupported or have expired
+	Databases     map[int]int64 // the keys in each
+	Expiring      int64         // keys with an expiry
+	Siblings      int64         // keys with siblings
+	AnnexedHashes int64         // hashes whose field expiries are in AUX fields
+	Functions     int64         // libraries
+	Unsupported   int64         // keys and libraries that dynaring cannot take
+	Bytes         int64         // decompressed
+	Users         bool
+	Checksummed   bool // the file has a checksum, and it was verified
 }
 
 func (s *Summary) count(rec *Record) {

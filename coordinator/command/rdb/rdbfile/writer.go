@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
@@ -27,6 +28,7 @@ type Writer struct {
 	crc uint64 // of all before buf
 	err error
 
+	version  int
 	db       int
 	keys     int64
 	weakened *Promise
@@ -37,8 +39,12 @@ type Writer struct {
 
 // NewWriter returns a Writer that has buffered the header.
 func NewWriter(dst io.Writer, h Header) *Writer {
-	w := &Writer{dst: dst, db: -1, buf: fmt.Appendf(nil, "REDIS%04d", versionWritten)}
-	w.appendAux(auxRedisVersion, []byte("7.0.0"))
+	version, release := VersionRedis70, "7.0.0"
+	if h.Version == VersionRedis74 {
+		version, release = VersionRedis74, "7.4.0"
+	}
+	w := &Writer{dst: dst, db: -1, version: version, buf: fmt.Appendf(nil, "REDIS%04d", version)}
+	w.appendAux(auxRedisVersion, []byte(release))
 	w.appendAuxNumber(auxBits, 64)
 	if !h.Time.IsZero() {
 		w.appendAuxNumber(auxCreated, h.Time.Unix())
@@ -89,11 +95,7 @@ func (w *Writer) WriteUsers(encoded []byte) error {
 
 // WriteKey writes a key with its whole value. Databases may come in any order.
 func (w *Writer) WriteKey(k Key, v rdb.Value) error {
-	count := v.Len()
-	if v.Kind == rdb.String {
-		count = 1
-	}
-	if err := w.BeginKey(k, v.Kind, count); err != nil {
+	if err := w.BeginKey(k, rdb.OutlineOf(v)); err != nil {
 		return err
 	}
 	if err := w.WritePage(v); err != nil {
@@ -102,8 +104,8 @@ func (w *Writer) WriteKey(k Key, v rdb.Value) error {
 	return w.EndKey()
 }
 
-// BeginKey starts a key whose pages will have count elements, fields or entries together.
-func (w *Writer) BeginKey(k Key, kind rdb.Kind, count int) error {
+// BeginKey starts a key whose pages will together match an outline.
+func (w *Writer) BeginKey(k Key, o rdb.Outline) error {
 	if !w.ready(false) {
 		return w.err
 	}
@@ -114,12 +116,25 @@ func (w *Writer) BeginKey(k Key, kind rdb.Kind, count int) error {
 		value := binary.LittleEndian.AppendUint64([]byte{binaryMark}, uint64(s.Expiry))
 		w.appendAux(auxSibling, append(value, s.Value...))
 	}
+	code, annex := w.value.Prepare(&o, w.version)
+	w.writeAuxInParts(auxFieldExpiries, annex.FieldExpiries)
+	w.writeAuxInParts(auxIdempotence, annex.Idempotence)
 	if k.Expiry != 0 {
 		w.buf = binary.LittleEndian.AppendUint64(append(w.buf, opExpiry), uint64(k.Expiry))
 	}
-	w.buf = rdb.AppendString(append(w.buf, kind.Type()), k.Name)
-	w.buf, w.inKey = w.value.Begin(w.buf, kind, count), true
-	return nil
+	w.buf = rdb.AppendString(append(w.buf, code), k.Name)
+	w.buf, w.inKey = w.value.AppendHeader(w.buf), true
+	return w.err
+}
+
+// writeAuxInParts writes as many AUX fields as keep each within the buffer.
+func (w *Writer) writeAuxInParts(name string, value []byte) {
+	for part := range slices.Chunk(value, writeBuffer) {
+		w.appendAux(name, append([]byte{binaryMark}, part...))
+		if w.flushIfFull() != nil {
+			return
+		}
+	}
 }
 
 // WritePage writes the next elements of the key. The last page of a stream also has its ids and

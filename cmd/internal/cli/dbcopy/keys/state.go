@@ -4,12 +4,10 @@ import (
 	"context"
 	"errors"
 	"iter"
-	"slices"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
 )
@@ -132,34 +130,9 @@ func (s *State) fill(value *redis.StringCmd, expiry *redis.Cmd, epoch int64) {
 	}
 }
 
-// ReadPieces reads a key that is too large for DUMP. Like the decoding of a DUMP, it fails for a
-// hash with fields that expire, since the pieces would lack their expiries.
+// ReadPieces reads a key that is too large for DUMP.
 func (r *Reader) ReadPieces(ctx context.Context, db int, name string) iter.Seq2[rdb.Value, error] {
-	return func(yield func(rdb.Value, error) bool) {
-		for piece, err := range loader.ReadPieces(ctx, r.databases[db], []byte(name)) {
-			if err == nil && piece.Kind == rdb.Hash && r.Endpoint.Product != endpoint.Dynaring {
-				err = refuseExpiringFields(ctx, r.databases[db], name, piece.Pairs)
-			}
-			if !yield(piece, err) || err != nil {
-				return
-			}
-		}
-	}
-}
-
-func refuseExpiringFields(ctx context.Context, client redis.Cmdable, hash string, pairs [][]byte) error {
-	var fields []string
-	for pair := range slices.Chunk(pairs, 2) {
-		fields = append(fields, string(pair[0]))
-	}
-	ttls, err := client.HPTTL(ctx, hash, fields...).Result()
-	switch {
-	case redis.HasErrorPrefix(err, "unknown command"): // before Redis 7.4
-		return nil
-	case slices.ContainsFunc(ttls, func(ms int64) bool { return ms >= 0 }):
-		return rdb.ErrExpiringFields
-	}
-	return err
+	return loader.ReadPieces(ctx, r.databases[db], []byte(name))
 }
 
 // execute runs a pipeline. A refusal is left in its command; any other error fails them all.

@@ -159,8 +159,10 @@ func (a *applier) execute(p *pipeline, writes []write, next string) (noOps int, 
 		switch err, failed := reply.(error); {
 		case failed && (w == nil || endpoint.IsTransient(err)):
 			return 0, err
-		case failed:
+		case failed, w != nil && w.missedField(reply):
 			w.inexact = true
+		case w != nil && w.name == "hincrby":
+			w.mayBeginField = fmt.Sprint(reply) == string(w.arg(3))
 		case w != nil && (w.name == "del" || w.name == "unlink") && !w.recopied && reply == int64(0):
 			noOps++
 		}

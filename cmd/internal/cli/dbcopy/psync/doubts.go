@@ -20,10 +20,13 @@ type doubts struct {
 	// persistent has keys that are known to have no expiry, also while they do not exist. It keeps
 	// a queue that is often empty from being in doubt each time.
 	persistent map[key]bool
+	// recounted has hashes in which HINCRBY may have begun anew, because a field had expired in the
+	// target alone. The source deletes such a field soon, unless it renews it: then it is in doubt.
+	recounted map[key]bool
 }
 
 func newDoubts() *doubts {
-	return &doubts{keys: make(map[key]position), persistent: make(map[key]bool)}
+	return &doubts{keys: make(map[key]position), persistent: make(map[key]bool), recounted: make(map[key]bool)}
 }
 
 // keysToLookUp returns the keys whose expiry in the target has to be read before writes are applied.
@@ -65,6 +68,7 @@ func (d *doubts) observe(writes []write, from position, expiries map[key]int64, 
 			case onNothing:
 				if !w.inexact {
 					delete(d.keys, k)
+					delete(d.recounted, k)
 				}
 			case onAllKeys:
 				unsure = anyUnsure
@@ -79,7 +83,10 @@ func (d *doubts) observe(writes []write, from position, expiries map[key]int64, 
 				expiries[k] = expiry
 				d.rememberExpiry(k, expiry, w.recopied)
 			}
-			if unsure || w.inexact {
+			if w.mayBeginField {
+				d.recounted[k] = true
+			}
+			if unsure || w.inexact || w.renewsFields() && d.recounted[k] {
 				d.add(k, from)
 			}
 		}
@@ -97,10 +104,13 @@ func (d *doubts) rememberExpiry(k key, expiry int64, wanted bool) {
 	}
 }
 
-// trimPersistent bounds the memory of persistent. It is called between batches.
+// trimPersistent bounds the memory of persistent and recounted. It is called between batches.
 func (d *doubts) trimPersistent() {
 	if len(d.persistent) > maxKnownKeys {
 		clear(d.persistent)
+	}
+	if len(d.recounted) > maxKnownKeys {
+		clear(d.recounted)
 	}
 }
 

@@ -5,10 +5,12 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
+	"github.com/dynaring/dynaring/coordinator/command/rdb/aof"
 )
 
 const (
@@ -200,7 +202,11 @@ func (f *follower) readWrites(ctx context.Context) (writes []write, err error) {
 			return nil, err
 		}
 		foreign := len(names) > 0 && job.IsBookkeeping(names[0]) || c.isMessage() && string(c.arg(1)) == sentinelChannel
-		if !foreign {
+		if foreign {
+			continue
+		}
+		for _, c.args = range aof.AsClient(c.args) {
+			c.name = strings.ToLower(string(c.args[0]))
 			writes = append(writes, describeWrite(c, names))
 		}
 	}

@@ -46,6 +46,8 @@ type write struct {
 	inexact bool
 	// recopied means that it is no command of the source, but replaces a key in doubt.
 	recopied bool
+	// mayBeginField means that HINCRBY has answered its increment, as if the field had been missing.
+	mayBeginField bool
 }
 
 // describeWrite returns the write of a command whose keys are known. The source passes on only
@@ -127,6 +129,20 @@ func (w *write) describeRestore() {
 	if w.findOption(options, "replace") < 0 {
 		w.args = append(w.args, []byte("REPLACE"))
 	}
+}
+
+// renewsFields reports whether a write may keep fields alive that the source has not yet expired.
+func (w *write) renewsFields() bool { return w.name == "hpexpireat" || w.name == "hpersist" }
+
+// missedField reports whether the target's reply shows that a field was not as in the source, where
+// the write succeeded: it has expired while the stream lagged.
+func (w *write) missedField(reply any) bool {
+	if w.name == "hsetex" {
+		return reply == int64(0)
+	}
+	const changed, deleted int64 = 1, 2
+	outcomes, _ := reply.([]any)
+	return w.renewsFields() && slices.ContainsFunc(outcomes, func(o any) bool { return o != changed && o != deleted })
 }
 
 // arg returns an argument, or nil if there are fewer.

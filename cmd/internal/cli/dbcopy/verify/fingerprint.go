@@ -60,14 +60,15 @@ func describeExpiry(ms int64) string {
 	return time.UnixMilli(ms).UTC().Format("at 2006-01-02T15:04:05.000Z")
 }
 
-// readFingerprints returns a fingerprint for each key of a page.
-func readFingerprints(ctx context.Context, r *keys.Reader, page keys.Page) ([]fingerprint, error) {
+// readFingerprints returns a fingerprint for each key of a page. It leaves out the fields of hashes
+// that expire up to the horizon, in Unix ms.
+func readFingerprints(ctx context.Context, r *keys.Reader, page keys.Page, horizon int64) ([]fingerprint, error) {
 	all := make([]fingerprint, 0, len(page.Names))
 	for state, err := range r.Read(ctx, page) {
 		if err != nil {
 			return nil, err
 		}
-		f, err := takeFingerprint(ctx, r, page.DB, state)
+		f, err := takeFingerprint(ctx, r, page.DB, state, horizon)
 		if endpoint.IsTransient(err) || ctx.Err() != nil {
 			return nil, cmp.Or(err, ctx.Err())
 		}
@@ -79,12 +80,15 @@ func readFingerprints(ctx context.Context, r *keys.Reader, page keys.Page) ([]fi
 	return all, nil
 }
 
-func takeFingerprint(ctx context.Context, r *keys.Reader, db int, state keys.State) (f fingerprint, err error) {
+func takeFingerprint(ctx context.Context, r *keys.Reader, db int, state keys.State, horizon int64) (f fingerprint, err error) {
 	if !state.Exists {
 		return f, state.Err
 	}
 	var digest loader.Digest
 	add := func(piece rdb.Value) {
+		if piece = piece.WithoutExpired(horizon); piece.Kind == rdb.Hash && piece.Len() == 0 {
+			return
+		}
 		digest.Add(piece)
 		f = fingerprint{kind: typeNames[piece.Kind], digest: digest.Sum(), expiry: state.Expiry}
 	}

@@ -56,6 +56,7 @@ type Comparison struct {
 
 	suspects          map[key]*suspect
 	compared, unnamed int64
+	slowest           time.Duration // the longest that reading a page has taken
 }
 
 type key struct {
@@ -130,11 +131,15 @@ func (c *Comparison) compareNewPage(ctx context.Context, source, target *keys.Re
 func (c *Comparison) comparePage(ctx context.Context, source, target *keys.Reader, page keys.Page) error {
 	var inSource, inTarget []fingerprint
 	var both errgroup.Group
-	both.Go(func() (err error) { inSource, err = readFingerprints(ctx, source, page); return err })
-	both.Go(func() (err error) { inTarget, err = readFingerprints(ctx, target, page); return err })
+	// A field that expires before both ends have been read would be found at only one of them.
+	began := time.Now()
+	horizon := began.Add(expiryTolerance + 2*c.slowest).UnixMilli()
+	both.Go(func() (err error) { inSource, err = readFingerprints(ctx, source, page, horizon); return err })
+	both.Go(func() (err error) { inTarget, err = readFingerprints(ctx, target, page, horizon); return err })
 	if err := both.Wait(); err != nil {
 		return err
 	}
+	c.slowest = max(c.slowest, time.Since(began))
 	tolerance := expiryTolerance
 	if source.HasExactExpiries() && target.HasExactExpiries() {
 		tolerance = 0

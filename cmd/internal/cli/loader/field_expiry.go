@@ -1,0 +1,93 @@
+package loader
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/resp/proto"
+)
+
+// Fields expire while two copies of a hash are read. So a comparison leaves out those that expire
+// before it can have ended: within the margin, and the time for each field of a large hash.
+const (
+	comparisonMargin = time.Second
+	timePerField     = 20 * time.Microsecond
+)
+
+var errNoFieldExpiry = refusal{errors.New("it is a hash with fields that expire, which the target lacks: " +
+	"use Redis 7.4, Valkey 9 or later, or HPERSIST the fields")}
+
+// comparisonHorizon returns the time up to which the expiry of a field excludes it from a comparison.
+func (l *Loader) comparisonHorizon(fields int) int64 {
+	return l.Now().Add(comparisonMargin + time.Duration(fields)*timePerField).UnixMilli()
+}
+
+// allFieldsExpired reports whether a payload is a hash of which no field is left.
+func (l *Loader) allFieldsExpired(payload []byte) bool {
+	if !rdb.MayExpireFields(payload) {
+		return false
+	}
+	v, err := rdb.Parse(payload, proto.MaxBulk)
+	return err == nil && v.WithoutExpired(l.Now().UnixMilli()).Pairs == nil
+}
+
+// expireFields gives the fields of the temporary hash their expiries. It runs when all fields have
+// been stored and counted, and may run again.
+func (b *builder) expireFields(ctx context.Context) error {
+	for piece, err := range b.spool.pieces() {
+		if err != nil {
+			return err
+		}
+		byExpiry := map[int64][][]byte{}
+		for i, expiry := range piece.Expiries {
+			byExpiry[expiry] = append(byExpiry[expiry], piece.Pairs[2*i])
+		}
+		delete(byExpiry, 0)
+		pipe := b.link.conn.Pipeline()
+		for expiry, fields := range byExpiry {
+			pipe.Do(ctx, appendArgs([]any{"hpexpireat", b.name, expiry, "fields", len(fields)}, fields)...)
+		}
+		pipe.Expire(ctx, b.name, temporaryTTL)
+		b.link.allowBytes(maxBatchBytes)
+		if err := firstError(pipe.Exec(ctx)); redis.HasErrorPrefix(err, "unknown command") {
+			return errNoFieldExpiry
+		} else if err != nil {
+			return err
+		}
+		b.link.noteProgress()
+	}
+	return nil
+}
+
+// withFieldExpiries returns a page of a hash with the expiries of its fields, and without the
+// fields that have gone since it was read.
+func (r *pieceReader) withFieldExpiries(ctx context.Context, page rdb.Value) (rdb.Value, error) {
+	args := []any{"hpexpiretime", r.key, "fields", page.Len()}
+	for pair := range slices.Chunk(page.Pairs, 2) {
+		args = append(args, pair[0])
+	}
+	expiries, err := r.client.Do(ctx, args...).Int64Slice()
+	if lacksFieldExpiry(err) {
+		return page, nil
+	}
+	const noSuchField = -2
+	found := rdb.Value{Kind: rdb.Hash}
+	for i, expiry := range expiries[:min(len(expiries), page.Len())] {
+		if expiry != noSuchField {
+			found.AddField(page.Pairs[2*i], page.Pairs[2*i+1], max(expiry, 0))
+		}
+	}
+	return found, err
+}
+
+// lacksFieldExpiry reports whether err is the reply of a server, or of a cluster in the middle of
+// its upgrade, that cannot have fields that expire.
+func lacksFieldExpiry(err error) bool {
+	return redis.HasErrorPrefix(err, "unknown command") || isReply(err) && strings.HasSuffix(err.Error(), "upgrade the others first")
+}
