@@ -72,6 +72,11 @@ type Status struct {
 	// Disk is set while this node's disk hangs: it says for how long, and what to do.
 	Disk string `json:",omitempty"`
 
+	// Data is the bytes of live data, and MaxData their bound; 0: none. Bound is set while the node
+	// cannot hold that bound: it says why, and what to do.
+	Data, MaxData int64  `json:",omitempty"`
+	Bound         string `json:",omitempty"`
+
 	// Clock is set while this node's clock is skewed: it says by how much, and what to do.
 	Clock string `json:",omitempty"`
 

@@ -80,6 +80,16 @@ groups:
           description: The node refuses writes. Delete keys, free space, or enlarge the disk.
           runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-disk-is-full
 
+      - alert: DynaringMaxDataReached
+        expr: dynaring_node_info and ignoring (cluster_id, member, version) dynaring_bound_problem == 1
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Node {{ $labels.member }} in {{ $labels.job }} cannot keep to max-data.
+          description: Writes get OOM or are slowed, or tombstones fill the disk. dynaring cluster status says which.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#max-data-is-reached
+
       # The comparison with the node's own data spares a small node on a large shared disk.
       - alert: DynaringDiskLow
         expr: |

@@ -107,6 +107,19 @@ tests:
           - {labels: '{alertname="DynaringNoQuorum",cluster_id="a1"}', value: 1}
           - {labels: '{alertname="DynaringDiskFull",cluster_id="b1",member="n1"}', value: 1}
 
+  - name: n1 stays at max-data, and n2 only touches it
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_node_info{instance="1",cluster_id="a1",member="n1"}', values: 1x10}
+      - {series: 'dynaring_bound_problem{instance="1"}', values: 1x10}
+      - {series: 'dynaring_node_info{instance="2",cluster_id="a1",member="n2"}', values: 1x10}
+      - {series: 'dynaring_bound_problem{instance="2"}', values: 0x8 1 1}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="DynaringMaxDataReached",cluster_id="a1",member="n1"}', value: 1}
+
   - name: 2% of commands fail in a1, 0.1% in b1, and c1 is idle
     interval: 1m
     input_series:

@@ -39,6 +39,14 @@ func (s *Settings) IsFull(u Usage) bool {
 	return s.MaxData > 0 && u.Bytes > s.MaxData && !u.Counting && !u.CatchingUp && (!s.Evicts() || u.Exhausted)
 }
 
+// IsFarOver reports whether eviction at a node with this usage is so far behind that writers wait.
+func (s *Settings) IsFarOver(u Usage) bool {
+	return s.Evicts() && !u.Counting && !u.CatchingUp && u.Bytes-s.MaxData >= s.share(throttlePercent)
+}
+
+// share returns a percentage of max-data, at least 1.
+func (s *Settings) share(percent int64) int64 { return max(1, s.MaxData/100*percent) }
+
 // grantCredit derives the admission from the usage. stored is this node's StoredBytes before the poll.
 func (s *State) grantCredit(last *State, stored int64, now time.Time) {
 	a, room := &s.admission, int64(math.MaxInt64/2)
@@ -60,16 +68,16 @@ func (s *State) grantCredit(last *State, stored int64, now time.Time) {
 
 // roomOf returns how many bytes the whole cluster may add to a node that is not full.
 func (s *State) roomOf(u Usage, last *State, now time.Time) int64 {
-	below, percent := s.MaxData-u.Bytes, max(1, s.MaxData/100)
+	below := s.MaxData - u.Bytes
 	switch {
 	case below < 0 && (u.CatchingUp || u.Counting && now.Sub(s.setAt) > maxDelay):
 		return s.MaxData // its bytes say nothing yet
 	case below < 0 && u.Counting:
 		return 0
 	case !s.Evicts():
-		return max(below, overshootPercent*percent)
-	case below > -throttlePercent*percent:
-		return min(below, math.MaxInt64/2) + throttlePercent*percent
+		return max(below, s.share(overshootPercent))
+	case !s.IsFarOver(u):
+		return below + s.share(throttlePercent)
 	}
 	// Far over the bound, as after it was lowered, writers get half of what eviction has gained.
 	if i := slices.IndexFunc(last.Nodes, func(was Usage) bool { return was.Node == u.Node }); i >= 0 {

@@ -49,7 +49,7 @@ const (
 
 // safeguards are searched in order.
 var safeguards = []safeguard{
-	{names: "maxmemory", warning: "data are on disk, and it evicts no keys and refuses no writes: " +
+	{names: "maxmemory", warning: "no keys are evicted for it, and no writes are refused: data are on disk; " +
 		"set max-data to bound each node's data, and --cache to size the memory: see docs/guide/cache.md"},
 	{names: "maxmemory-policy evict-databases", warning: "no keys are evicted until max-data is set: see docs/guide/cache.md", unmet: isSetWithoutBound},
 	{names: "maxmemory-clients", warning: "a share of maxmemory 0 sets no limit at all: give a size", unmet: isPercentOfUnlimited},

@@ -201,14 +201,15 @@ func (n *Node) openBound() error {
 		StoredBytes: n.replica.StoredBytes,
 		Owners:      func(slot uint16) []string { return n.mesh.View().Ring.Lookup(slot).Owners },
 	}
-	n.usage = &maxdata.Poller{Monitor: n.bound, Mesh: &n.mesh, Local: func() bound.Usage {
-		bytes, exact := n.replica.LiveBytes(n.deps.Now().UnixMilli())
-		return bound.Usage{Node: n.cfg.Name, Bytes: bytes, Counting: !exact}
+	n.usage = &maxdata.Poller{WakeEvictor: func() { n.evictor.Wake() }, Meter: &maxdata.Meter{
+		Monitor: n.bound, Mesh: &n.mesh, Store: n.store, Replica: n.replica, Now: n.deps.Now,
+		EvictionErr: func() error { return n.evictor.Err() },
 	}}
 	n.maxData, err = maxdata.Open(maxdata.Options{
 		Joining: joining, Store: n.store, Mesh: &n.mesh, Gate: n.gate, Logger: n.log.With("part", "bound"),
 		OnChange: func(s *bound.Settings) {
 			n.replica.TrackExpiredBytes(s.MaxData > 0)
+			n.store.SetDataLimit(s.MaxData)
 			n.bound.SetSettings(s)
 		},
 	})
@@ -239,8 +240,8 @@ func (n *Node) openOperations() {
 	}
 	n.status = &status.Reporter{
 		Mesh: &n.mesh, Store: n.store, Replica: n.replica, Coordinator: n.coordinator, Workers: n.workers, Health: n.health,
-		Backups: n.backups,
-		Users:   n.users, Failures: &n.failures, PeerTLS: n.peerTLS, ClientCerts: n.clientCerts, Clock: n.clockSync, Now: n.deps.Now, R: n.cfg.R, W: n.cfg.W,
+		Backups: n.backups, Bound: n.usage.Meter,
+		Users: n.users, Failures: &n.failures, PeerTLS: n.peerTLS, ClientCerts: n.clientCerts, Clock: n.clockSync, Now: n.deps.Now, R: n.cfg.R, W: n.cfg.W,
 	}
 	n.workload = workload.New(workload.Options{
 		Mesh: &n.mesh, BigKeys: n.replica.BigKeys(), Server: func() *dispatch.Server { return &n.resp.Server },

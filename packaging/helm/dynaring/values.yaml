@@ -34,6 +34,8 @@ persistence:
 # More flags of `dynaring serve`, without their dashes; a list repeats a flag. Secrets (see `auth`
 # and `extraEnv`) and the flags that the chart sets itself are refused. For example:
 #   durability: interval
+#   max-data: 8gb  # taken once: later, CONFIG SET changes it
+#   maxmemory-policy: allkeys-lru
 #   redis-config: ["notify-keyspace-events Ex"]
 config: {}
 

@@ -74,7 +74,7 @@ func nodeRow(n report.Node, withVersion bool) report.Record {
 		version = n.Version
 	}
 	return newRow("node", n.Name, "state", n.State, "zone", n.Zone, "address", n.Addr, "slots", slots,
-		"disk free", disk, "writes waiting", waiting, "behind by", behind, "version", version)
+		"data", n.DataUsage(), "disk free", disk, "writes waiting", waiting, "behind by", behind, "version", version)
 }
 
 // newRow returns a row from headings and cells, alternating.

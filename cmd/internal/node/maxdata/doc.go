@@ -1,6 +1,7 @@
 // Package maxdata connects the bound on a node's data (package bound) to the cluster.
 //
 //	table.go  the settings, in a replicated register, and how files and flags seed them
+//	meter.go  this node's usage, and why it cannot hold the bound
 //	usage.go  polls the usage of all members
 //
 // The cluster's value of a setting wins over a node's file or flag. While there is no max-data,

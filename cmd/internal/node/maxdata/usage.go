@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -25,9 +24,9 @@ const (
 
 // Poller keeps a monitor's usage current while max-data is set.
 type Poller struct {
-	Monitor *bound.Monitor
-	Mesh    *mesh.Mesh
-	Local   func() bound.Usage // this node's usage now; it must not block
+	*Meter
+	// WakeEvictor is called when a poll finds this node over the bound. It must not block.
+	WakeEvictor func()
 }
 
 // Run polls until ctx ends. The node must be a member.
@@ -55,7 +54,7 @@ func (p *Poller) gatherUsage(ctx context.Context) []bound.Usage {
 		return !m.Peers.Up(name) || !m.Peers.Speaks(name, wire.VersionBound)
 	})
 	answers := m.Ask(ctx, names, wire.KindUsage, nil, pollTimeout)
-	nodes := []bound.Usage{p.Local()}
+	nodes := []bound.Usage{p.pollSelf()}
 	for _, name := range names {
 		if u, ok := decodeUsage(name, answers[name]); ok {
 			nodes = append(nodes, u)
@@ -64,8 +63,16 @@ func (p *Poller) gatherUsage(ctx context.Context) []bound.Usage {
 	return nodes
 }
 
+func (p *Poller) pollSelf() bound.Usage {
+	u := p.Usage()
+	if s := p.Monitor.Settings(); s.Evicts() && u.Bytes > s.MaxData {
+		p.WakeEvictor()
+	}
+	return u
+}
+
 // Serve answers another node's poll. It does not block.
-func (p *Poller) Serve(req *peer.Request) { req.Reply(encodeUsage(p.Local())) }
+func (p *Poller) Serve(req *peer.Request) { req.Reply(encodeUsage(p.pollSelf())) }
 
 // A usage is its bytes and these flags, each as a varint.
 const (

@@ -46,7 +46,10 @@ func (m *Collector) Info() []admin.Section {
 		s.Fields = append(s.Fields, field(v.name, v.text()))
 	}
 	s.Fields = append(s.Fields, antiEntropyFields(&st)...)
-	return []admin.Section{s}
+	memory := admin.Section{Name: "Memory", Fields: []admin.Field{
+		{Name: "used_data", Value: fmt.Sprint(st.Data)}, {Name: "max_data", Value: fmt.Sprint(st.MaxData)},
+	}}
+	return []admin.Section{s, memory}
 }
 
 // antiEntropyFields returns INFO's fields about hinted handoff, anti-entropy and tombstone

@@ -132,6 +132,7 @@ func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map
 		"seen-by", seen, "hints-for", hints, "reunions", reunions, "silent", yesIf(silent), "failure", failure,
 		"users-lag", usersLag, "users-stale", yesIf(s.UsersStale),
 		"behind", longestLagOf(m.Name, found).Milliseconds(),
+		"data-bytes", s.Data, "max-data", s.MaxData, "bound", s.Bound, // why it cannot hold max-data
 	})
 }
 

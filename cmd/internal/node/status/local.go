@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/clocksync"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
+	"github.com/dynaring/dynaring/cmd/internal/node/maxdata"
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/cmd/internal/node/peertls"
 	"github.com/dynaring/dynaring/cmd/internal/node/users"
@@ -37,6 +38,7 @@ type Reporter struct {
 	Clock       *clocksync.Syncer
 	Users       *users.Table
 	Backups     *backups.Scheduler
+	Bound       *maxdata.Meter
 	Now         func() time.Time
 	R, W        int // this node's quorums
 }
@@ -84,6 +86,8 @@ func (r *Reporter) Local() antientropy.Status {
 	}
 	b.Exchange.FillStatus(&s)
 	s.Strays, s.Tombstones = b.Strays.Count(), b.Collector.Status()
+	s.Data, s.MaxData = r.Bound.Usage().Bytes, r.Bound.Monitor.Settings().MaxData
+	s.Bound = r.Bound.Problem(s.Tombstones.HeldUp)
 	s.Handoff, s.ReturnedStrays = b.Handoff.Status(), b.Strays.Status()
 	return s
 }

@@ -38,6 +38,7 @@ type totals struct {
 	Incoming, Hints, DiskBytes int64
 	Behind                     time.Duration // of the node that is furthest behind
 	Zones                      bool          // any node has one
+	Bounded                    bool          // any node has a max-data
 }
 
 var tones = map[report.Severity]string{report.Healthy: "ok", report.Converging: "warn", report.ActionNeeded: "bad"}
@@ -77,6 +78,7 @@ func (t *totals) add(n node) {
 	t.Hints += n.HintsWaiting
 	t.Behind = max(t.Behind, n.Behind)
 	t.DiskBytes += max(n.DiskBytes, 0)
+	t.Bounded = t.Bounded || n.MaxData > 0
 	t.Zones = t.Zones || n.Zone != ""
 }
 

@@ -164,7 +164,7 @@ func (s Status) addCondition(m Record, out *Findings) {
 		out.do("%s has %d damaged keys that no other node has: its log names them; write them anew, and look for a failing disk",
 			name, n)
 	}
-	for _, what := range []string{"disk", "certificate", "clock"} {
+	for _, what := range []string{"disk", "certificate", "clock", "bound"} {
 		if why := m.Text(what); why != "" && !slices.ContainsFunc(*out, func(f Finding) bool { return f.Text == why }) {
 			out.do("%s", why) // several members may report the same clock skew
 		}

@@ -2,6 +2,7 @@ package report
 
 import (
 	"cmp"
+	"fmt"
 	"time"
 )
 
@@ -17,10 +18,19 @@ type Node struct {
 	HintsHeld           int64 // writes that it keeps for other nodes
 	HintsWaiting        int64 // writes that other nodes keep for it
 	DiskBytes, DiskFree int64
+	Data, MaxData       int64 // bytes of live data, and their bound; 0: none, or unknown
 
 	// Behind is for how long a member that is down has missed writes, in whole seconds. If every
 	// member owns every key, no node stores hints, and only this shows what the member lacks.
 	Behind time.Duration
+}
+
+// DataUsage returns the node's data against max-data, as text; "" if there is no bound.
+func (n Node) DataUsage() string {
+	if n.MaxData == 0 {
+		return ""
+	}
+	return fmt.Sprintf("%.0f%% of %s", 100*float64(n.Data)/float64(n.MaxData), FormatBytes(n.MaxData))
 }
 
 // Nodes returns the members, in the reply's order.
@@ -40,6 +50,7 @@ func (s Status) Nodes() []Node {
 			Slots: m.Number("slots"), Incoming: m.Number("coming"),
 			HintsHeld: m.numberOrUnknown("hints"), HintsWaiting: waiting[m.Text("name")],
 			DiskBytes: m.numberOrUnknown("disk-bytes"), DiskFree: m.numberOrUnknown("disk-free"),
+			Data: m.Number("data-bytes"), MaxData: m.Number("max-data"),
 		}
 		if IsDown(m) {
 			nodes[i].Behind = m.Duration("behind").Round(time.Second)

@@ -1,0 +1,83 @@
+package maxdata
+
+import (
+	"errors"
+	"fmt"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+	"github.com/dynaring/dynaring/coordinator/eviction"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/storage"
+)
+
+// Meter compares this node's data with the bound. Its methods do not block.
+type Meter struct {
+	Monitor *bound.Monitor
+	Mesh    *mesh.Mesh
+	Store   *storage.Store
+	Replica *replica.Replica
+	// EvictionErr is [eviction.Evictor.Err].
+	EvictionErr func() error
+	Now         func() time.Time
+}
+
+// Usage returns this node's usage now.
+func (m *Meter) Usage() bound.Usage {
+	bytes, exact := m.Replica.LiveBytes(m.Now().UnixMilli())
+	err := m.EvictionErr()
+	return bound.Usage{
+		Node: m.Mesh.Self, Bytes: max(0, bytes-m.strayBytes()), Counting: !exact,
+		Exhausted: errors.Is(err, eviction.ErrNoCandidates), CatchingUp: errors.Is(err, eviction.ErrCatchingUp),
+	}
+}
+
+// strayBytes returns the bytes in the slots of other nodes. They leave by themselves, and the
+// evictor does not count them either.
+func (m *Meter) strayBytes() (bytes int64) {
+	r := m.Mesh.View().Ring
+	if r == nil {
+		return 0
+	}
+	for _, s := range r.Ranges() {
+		if slices.Contains(s.Preference.Owners, m.Mesh.Self) || slices.Contains(s.Preference.Pending, m.Mesh.Self) {
+			continue
+		}
+		if cells, _ := m.Replica.MayHold(s.Range.Lo, s.Range.Hi); cells {
+			for slot := s.Range.Lo; slot <= s.Range.Hi; slot++ {
+				bytes += m.Replica.SlotBytes(slot)
+			}
+		}
+	}
+	return bytes
+}
+
+// Problem says why this node cannot hold the bound, and what to do; "" if it can. heldUp says why
+// tombstones are not collected.
+func (m *Meter) Problem(heldUp string) string {
+	return describeProblem(m.Monitor.Settings(), m.Usage(), m.EvictionErr(), m.Store.ExcessBytes(), heldUp)
+}
+
+// describeProblem is [Meter.Problem] for plain values. excess is that of the data directory.
+func describeProblem(s *bound.Settings, u bound.Usage, evictionErr error, excess int64, heldUp string) string {
+	limit := report.FormatBytes(s.MaxData)
+	switch {
+	case s.MaxData == 0:
+		return ""
+	case s.IsFull(u) && !s.Evicts():
+		return fmt.Sprintf("%s has reached max-data (%s), and writes get OOM: delete keys, raise max-data, add a node, or set a maxmemory-policy",
+			u.Node, limit)
+	case s.IsFull(u):
+		return fmt.Sprintf("%s has reached max-data (%s) with nothing to evict, and writes get OOM: "+
+			"maxmemory-policy is %s, and evict-databases is %s; widen them, delete keys, or raise max-data", u.Node, limit, s.Policy, s.Databases)
+	case s.IsFarOver(u) && evictionErr != nil:
+		return fmt.Sprintf("%s is over max-data (%s) and cannot evict, so writes are slowed: %v", u.Node, limit, evictionErr)
+	case excess > 0 && heldUp != "":
+		return fmt.Sprintf("%s takes %s more disk than max-data (%s) allows, for the tombstones of evicted keys: "+
+			"they are collected once all members are up (%s)", u.Node, report.FormatBytes(excess), limit, heldUp)
+	}
+	return ""
+}
