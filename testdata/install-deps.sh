@@ -18,6 +18,7 @@ need redis-server redis-server --version
 need python3 /usr/bin/python3 --version
 need python3-redis /usr/bin/python3 -c 'import redis'
 need python3-celery /usr/bin/python3 -c 'import celery'
+need python3-django-redis /usr/bin/python3 -c 'import django_redis'
 need nodejs node --version
 need npm npm --version
 need strace strace -V

@@ -124,6 +124,7 @@ func (u *upgrade) checkInterop() {
 		u.lists()
 		u.longMembers()
 		u.checkRedis8Strings()
+		u.checkMaxData()
 		u.checkCrossSlot()
 		u.audit(u.load.h.sorted())
 	})

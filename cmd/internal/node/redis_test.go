@@ -216,6 +216,9 @@ const newerParameters = `set-max-listpack-entries set-max-listpack-value tls-aut
 hide-user-data-from-log cluster-announce-human-nodename max-new-connections-per-cycle max-new-tls-connections-per-cycle
 server-cpulist bio-cpulist aof-rewrite-cpulist bgsave-cpulist`
 
+// ownParameters are the parameters that no Redis has.
+const ownParameters = "max-data evict-databases"
+
 // TestParametersLikeRedis: CONFIG has exactly the parameters of Redis, with its defaults. Only
 // parameters that the start sets, or that describe this server, have other values.
 func TestParametersLikeRedis(t *testing.T) {
@@ -238,7 +241,7 @@ func TestParametersLikeRedis(t *testing.T) {
 		}
 	}
 	for name := range ours {
-		if _, ok := real[name]; !ok && !among(newerParameters, name) {
+		if _, ok := real[name]; !ok && !among(newerParameters, name) && !among(ownParameters, name) {
 			t.Errorf("Redis has no %s", name)
 		}
 	}
