@@ -61,7 +61,6 @@ func (c *config) newSettings() (*dispatch.Settings, error) {
 		DenialLogLength: number("acllog-max-len"), Events: command.EventsOf(value("notify-keyspace-events")), TrackedKeys: number("tracking-table-max-keys"),
 		LatencyThreshold: atMost(number("latency-monitor-threshold"), time.Millisecond),
 		Histograms:       value("latency-tracking") == yes,
-		LFU:              strings.HasSuffix(value("maxmemory-policy"), "-lfu"),
 		TotalOutputLimit: clientMemory(value("maxmemory-clients"), value("maxmemory")),
 	}
 	secure := newTLSSettings(value)

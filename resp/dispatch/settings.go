@@ -39,7 +39,6 @@ type Settings struct {
 	DenialLogLength  int64         // most entries of ACL LOG
 	LatencyThreshold time.Duration // the latency monitor takes latencies from this one on; 0: none
 	Histograms       bool          // keep a histogram of each command's latency
-	LFU              bool          // maxmemory-policy is an LFU policy, under which OBJECT FREQ answers
 }
 
 // ProtectsFrom reports whether protected mode refuses a client: one from another machine, while

@@ -9,6 +9,7 @@ type Snapshot struct {
 	Waiting               int64 // of them, blocked on a key
 	Commands, Errors      int64 // carried out for clients; answered with an error
 	Hits, Misses          int64 // keys that reads found; keys that they did not find
+	Evicted               int64 // keys, in the slots that this node leads
 	BytesIn, BytesOut     int64
 	Reads, Writes         int64 // of sockets
 	CutOff                int64 // clients that were disconnected for a limit on their output
@@ -31,6 +32,7 @@ type Counters struct {
 	Clients, Waiting      atomic.Int64
 	Commands, Errors      atomic.Int64
 	Hits, Misses          atomic.Int64
+	Evicted               atomic.Int64
 	BytesIn, BytesOut     atomic.Int64
 	Reads, Writes         atomic.Int64
 	CutOff                atomic.Int64
@@ -43,7 +45,7 @@ type Counters struct {
 func (c *Counters) Reset() {
 	for _, n := range []*atomic.Int64{
 		&c.Connections, &c.Rejected, &c.Commands, &c.Errors, &c.Hits, &c.Misses, &c.BytesIn, &c.BytesOut, &c.Reads, &c.Writes,
-		&c.CutOff,
+		&c.CutOff, &c.Evicted,
 	} {
 		n.Store(0)
 	}
@@ -76,7 +78,7 @@ func (c *Counters) Snapshot(now int64) Snapshot {
 	return Snapshot{
 		Connections: c.Connections.Load(), Rejected: c.Rejected.Load(), Clients: c.Clients.Load(), Waiting: c.Waiting.Load(),
 		Commands: c.Commands.Load(), Errors: c.Errors.Load(),
-		Hits: c.Hits.Load(), Misses: c.Misses.Load(),
+		Hits: c.Hits.Load(), Misses: c.Misses.Load(), Evicted: c.Evicted.Load(),
 		BytesIn: c.BytesIn.Load(), BytesOut: c.BytesOut.Load(), Reads: c.Reads.Load(), Writes: c.Writes.Load(), Unread: c.Unread.Load(),
 		CutOff: c.CutOff.Load(), CommandsPerSecond: commands, InPerSecond: in, OutPerSecond: out,
 	}

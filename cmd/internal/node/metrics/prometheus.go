@@ -50,6 +50,7 @@ func (m *Collector) Collect(out chan<- prometheus.Metric) {
 	counter("command_errors_total", "Commands answered with an error.", uint64(r.Errors))
 	counter("connections_total", "Client connections accepted.", uint64(r.Connections))
 	counter("connections_rejected_total", "Client connections turned away.", uint64(r.Rejected))
+	counter("evicted_keys_total", "Keys evicted in the slots that this node leads.", uint64(r.Evicted))
 	counter("acl_denied_auth_total", "Failed logins.", uint64(r.Denied[stats.DeniedLogin]))
 	counter("acl_denied_command_total", "Commands that their user may not run.", uint64(r.Denied[stats.DeniedCommand]))
 	counter("acl_denied_key_total", "Commands on keys that their user may not access.", uint64(r.Denied[stats.DeniedKey]))
