@@ -15,19 +15,18 @@ const (
 	MaxDataName   = "max-data"
 	PolicyName    = "maxmemory-policy"
 	DatabasesName = "evict-databases"
-	samplesName   = "maxmemory-samples"
 	logFactorName = "lfu-log-factor"
 	decayTimeName = "lfu-decay-time"
 )
 
 // ParameterNames are the parameters of CONFIG that have one value for the whole cluster.
-var ParameterNames = []string{MaxDataName, PolicyName, DatabasesName, samplesName, logFactorName, decayTimeName}
+var ParameterNames = []string{MaxDataName, PolicyName, DatabasesName, logFactorName, decayTimeName}
 
 // Parameters returns all of the settings.
 func (s *Settings) Parameters() Parameters {
 	return Parameters{
 		MaxDataName: strconv.FormatInt(s.MaxData, 10), PolicyName: s.Policy.String(), DatabasesName: s.Databases.String(),
-		samplesName: strconv.Itoa(s.Samples), logFactorName: strconv.Itoa(s.LFULogFactor),
+		logFactorName: strconv.Itoa(s.LFULogFactor),
 		decayTimeName: strconv.FormatInt(int64(s.LFUDecay/time.Minute), 10),
 	}
 }
@@ -49,8 +48,6 @@ func (p Parameters) Settings() (*Settings, error) {
 			s.Policy, err = ParsePolicy(value)
 		case DatabasesName:
 			s.Databases, err = ParseDatabases(value)
-		case samplesName:
-			s.Samples, err = strconv.Atoi(value)
 		case logFactorName:
 			s.LFULogFactor, err = strconv.Atoi(value)
 		case decayTimeName:

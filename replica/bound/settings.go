@@ -15,13 +15,12 @@ type Settings struct {
 	Policy    Policy    // maxmemory-policy
 	Databases Databases // evict-databases
 
-	Samples      int           // maxmemory-samples
 	LFULogFactor int           // lfu-log-factor
 	LFUDecay     time.Duration // lfu-decay-time; 0: counters do not decay
 }
 
 // Defaults returns the settings of a new cluster, which are Redis's.
-func Defaults() *Settings { return &Settings{Samples: 5, LFULogFactor: 10, LFUDecay: time.Minute} }
+func Defaults() *Settings { return &Settings{LFULogFactor: 10, LFUDecay: time.Minute} }
 
 // Evicts reports whether keys are evicted from a node that is over the bound.
 func (s *Settings) Evicts() bool { return s.MaxData > 0 && s.Policy != NoEviction }

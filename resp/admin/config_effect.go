@@ -16,11 +16,11 @@ import (
 //   - inert: it tunes a part of Redis that does not exist here. The log mentions it.
 
 // effective are the parameters that CONFIG SET can set and that the server acts on.
-var effective = []string{
+var effective = append([]string{
 	"acl-pubsub-default", "acllog-max-len", "busy-reply-threshold", "client-output-buffer-limit", "latency-monitor-threshold", "latency-tracking",
 	"latency-tracking-info-percentiles", "loglevel", "maxclients", "maxmemory-clients", "notify-keyspace-events", "protected-mode",
 	"proto-max-bulk-len", "requirepass", "slowlog-log-slower-than", "slowlog-max-len", "timeout", "tls-cluster", "tracking-table-max-keys",
-}
+}, bound.ParameterNames...)
 
 // Parameters of TLS that are effective while a port speaks TLS, and while tls-cluster is yes.
 var (
@@ -146,7 +146,7 @@ func (c *config) warning(p *parameter) string {
 
 // takesEffect reports whether the server acts on p now.
 func (c *config) takesEffect(p *parameter) bool {
-	return slices.Contains(effective, p.name) || isOfCluster(p.name) ||
+	return slices.Contains(effective, p.name) ||
 		c.servesTLS && (isOfTLSPorts(p) || p.name == "tls-port") ||
 		c.named("tls-cluster") == yes && slices.Contains(ofMigrate, p.name)
 }

@@ -2,7 +2,9 @@ package admin
 
 import (
 	"bytes"
+	"context"
 	"log/slog"
+	"maps"
 	"reflect"
 	"slices"
 	"strconv"
@@ -10,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/session"
@@ -32,13 +35,29 @@ func logged(t *testing.T, o Options) (*Admin, *bytes.Buffer) {
 func otherValue(p *parameter) (string, bool) {
 	n, _ := strconv.ParseInt(p.byDefault, 10, 64)
 	candidates := append(strings.Split(p.choices, ", "), strconv.FormatInt(n-1, 10), strconv.FormatInt(n+1, 10), yes, no,
-		"normal 1mb 0 0", "KEA", "900 1", "0 1 2")
+		"normal 1mb 0 0", "KEA", "900 1", "0 1 2", "allkeys-lfu")
 	for _, text := range candidates {
 		if value, err := p.parse(p.byDefault, text); err == nil && value != p.byDefault && text != "" {
 			return text, true
 		}
 	}
 	return "", false
+}
+
+// clusterParameters holds the parameters of the cluster that have been set.
+type clusterParameters bound.Parameters
+
+func (c clusterParameters) SetFile(file bound.Parameters) { maps.Copy(c, file) }
+
+func (c clusterParameters) Set(_ context.Context, changes bound.Parameters) error {
+	maps.Copy(c, changes)
+	return nil
+}
+
+func (c clusterParameters) Parameters() bound.Parameters {
+	all := bound.Defaults().Parameters()
+	maps.Copy(all, c)
+	return all
 }
 
 // Every parameter either changes what the server goes by, or is answered with a line in the log.
@@ -53,12 +72,13 @@ func TestNoParameterIsIgnoredSilently(t *testing.T) {
 		if !ok || p.kind == immutable || p.kind == guarded {
 			continue
 		}
-		a, log := logged(t, Options{})
+		cluster := clusterParameters{}
+		a, log := logged(t, Options{Cluster: cluster})
 		before := a.Settings().Load()
 		if err := a.Set([]Parameter{{p.name, value}}); err != nil {
 			t.Fatal(err)
 		}
-		acts := !reflect.DeepEqual(before, a.Settings().Load()) || slices.Contains(outsideSettings, p.name)
+		acts := !reflect.DeepEqual(before, a.Settings().Load()) || slices.Contains(outsideSettings, p.name) || len(cluster) > 0
 		if acts != slices.Contains(effective, p.name) {
 			t.Errorf("%s: has an effect: %v, but the list of effective parameters says otherwise", p.name, acts)
 		}
@@ -94,6 +114,8 @@ func TestSafeguardWarnings(t *testing.T) {
 		want  string // in a warning; "": there is none
 	}{
 		{set: []Parameter{{"maxmemory", "1mb"}}, want: "no keys are evicted"},
+		{set: []Parameter{{"maxmemory-policy", "allkeys-lru"}}, want: "until max-data is set"},
+		{set: []Parameter{{"maxmemory-policy", "allkeys-lru"}, {"max-data", "1gb"}}},
 		{set: []Parameter{{"maxmemory", "0"}, {"maxmemory-policy", "noeviction"}, {"save", ""}, {"tls-port", "0"}, {"hz", "50"}}},
 		{set: []Parameter{{"MIN-SLAVES-TO-WRITE", "2"}}, want: "--w"},
 		{set: []Parameter{{"tls-port", "7443"}}, want: "not encrypted"},
