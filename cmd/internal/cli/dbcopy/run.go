@@ -11,7 +11,6 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
-	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/verify"
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
@@ -68,8 +67,8 @@ func prepareJob(ctx context.Context, o options, status *job.Status) (*job.Job, e
 		return nil, err
 	}
 	j := &job.Job{From: from, To: to, Follow: o.follow, Replace: o.replace, SpoolDir: o.spoolDir, Status: status}
-	if to.Evicts && to.Product != endpoint.Dynaring && !o.verify {
-		return nil, fmt.Errorf("%s evicts keys at its maxmemory, which a copy cannot notice: "+
+	if to.Evicts && !o.verify {
+		return nil, fmt.Errorf("%s evicts keys at its maxmemory or max-data, which a copy cannot notice: "+
 			"set maxmemory-policy to noeviction there, or add --verify", to)
 	}
 	if j.Follow {

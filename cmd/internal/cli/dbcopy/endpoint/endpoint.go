@@ -35,7 +35,7 @@ type Endpoint struct {
 	Version string
 	Cluster bool // clients have to route by hash slot: Redis Cluster, or a --cluster-addr
 	Replica bool
-	Evicts  bool // it deletes keys when it reaches maxmemory
+	Evicts  bool // it deletes keys when it reaches maxmemory, or max-data
 
 	// IDs name the data: two endpoints that share one have the same keys.
 	IDs []string
@@ -92,13 +92,14 @@ func describe(t connect.Target, info Info) (Endpoint, error) {
 		IDs:      distinct([]string{info["run_id"], info["master_replid"], info["dynaring_cluster"]}),
 		FormerID: info["master_replid2"],
 	}
-	e.Evicts = info.Int("maxmemory") > 0 && info["maxmemory_policy"] != "noeviction"
+	limit := "maxmemory"
 	if version, ok := info["valkey_version"]; ok {
 		e.Product, e.Version = Valkey, version
 	}
 	if version, ok := info["dynaring_version"]; ok {
-		e.Product, e.Version = Dynaring, version
+		e.Product, e.Version, limit = Dynaring, version, "max_data"
 	}
+	e.Evicts = info.Int(limit) > 0 && info["maxmemory_policy"] != "noeviction"
 	return e, nil
 }
 
