@@ -58,7 +58,8 @@ func Open(o Options) (t *Table, err error) {
 	t.Register, err = register.Open(register.Options{
 		Name: "bound", Kind: wire.KindBoundSettings, Since: wire.VersionBound, Joining: o.Joining,
 		OnChange: t.refresh, Replacement: func() []byte { return encode(bound.Parameters{}) },
-		Store: o.Store, Mesh: o.Mesh, Gate: o.Gate, Logger: o.Logger,
+		OlderMayJoin: isUnbounded, // a policy alone, which applications set, must not prevent a rollback
+		Store:        o.Store, Mesh: o.Mesh, Gate: o.Gate, Logger: o.Logger,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("max-data in the data directory: %w", err)
@@ -94,6 +95,12 @@ func merge(layers ...bound.Parameters) bound.Parameters {
 func hasBound(p bound.Parameters) bool {
 	value, set := p[bound.MaxDataName]
 	return set && value != "0"
+}
+
+// isUnbounded reports whether the register's data have no max-data.
+func isUnbounded(data []byte) bool {
+	p, err := decode(data)
+	return err == nil && !hasBound(p)
 }
 
 // SetFile adds parameters of this node's file and flags, and puts the settings in force.

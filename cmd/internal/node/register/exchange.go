@@ -80,7 +80,7 @@ func (r *Register) exchange(ask mesh.AskFunc, q paxos.Request, chosen paxos.Valu
 // Pull compares values with a peer that this node has just connected to. It fails only if the
 // connection does.
 func (r *Register) Pull(v peer.Version, ask mesh.AskFunc) error {
-	if v < r.opt.Since { // the register has no data while such a node is a member
+	if v < r.opt.Since { // the register has no data that matter while such a node is a member
 		if r.update(func(*paxos.Acceptor) { r.endSurvey() }) {
 			r.saveLearnt()
 		}

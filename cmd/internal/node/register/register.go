@@ -21,6 +21,8 @@ type Options struct {
 	Name  string       // in the keys of its rows
 	Kind  uint8        // of its requests
 	Since peer.Version // that brought Kind. Once the register has data, older nodes cannot join.
+	// OlderMayJoin reports whether older nodes can do without some data after all; nil: never.
+	OlderMayJoin func(data []byte) bool
 	// Joining: the data directory is new or a stale copy, so what it holds says nothing about
 	// the cluster.
 	Joining bool
@@ -141,7 +143,7 @@ func (r *Register) endSurvey() { r.survey, r.acceptor.Uninformed = nil, false }
 
 // barOlderNodes keeps nodes that do not know the register from joining, once it has data.
 func (r *Register) barOlderNodes(data []byte) {
-	if len(data) > 0 {
+	if len(data) > 0 && (r.opt.OlderMayJoin == nil || !r.opt.OlderMayJoin(data)) {
 		r.opt.Gate.Require(r.opt.Since)
 	}
 }
