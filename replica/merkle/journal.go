@@ -28,7 +28,8 @@ import (
 //	mark     leavesFormat 1
 //
 // Integers are little-endian; the counts of an entry are varints. The mark is written last.
-// Without it all other rows are void, and Open builds the leaves by reading the cells.
+// Without it all other rows are void, and Open builds the leaves by reading the cells. So
+// does a release that finds another leavesFormat, which keeps a rollback possible.
 const (
 	leavesFormat = 3 // raised with any change of what leaves are made of
 	leavesBytes  = LeavesPerSlot*8 + 4 + 4 + 4 + 4 + 8 + 8

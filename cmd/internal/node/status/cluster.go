@@ -132,7 +132,6 @@ func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map
 		"seen-by", seen, "hints-for", hints, "reunions", reunions, "silent", yesIf(silent), "failure", failure,
 		"users-lag", usersLag, "users-stale", yesIf(s.UsersStale),
 		"behind", longestLagOf(m.Name, found).Milliseconds(),
-		"data-bytes", s.Data, "max-data", s.MaxData, "bound", s.Bound, // why it cannot hold max-data
 	})
 }
 
@@ -196,6 +195,9 @@ func memberValues(s *antientropy.Status, answered bool, has share) proto.Map {
 		"plain-peers", strings.Join(s.PlainPeers, ","),
 		"disk-bytes", int64(s.Stored),
 		"disk-free", diskFree(s),
+		"data-bytes", s.Data,
+		"max-data", s.MaxData,
+		"bound", s.Bound, // why it cannot hold max-data
 	}
 	for i := 1; !answered && i < len(values); i += 2 {
 		if _, text := values[i].(string); text {

@@ -104,6 +104,9 @@ peer-tls-transition:
 plain-peers: 
 disk-bytes: 40
 disk-free: 60
+data-bytes: 0
+max-data: 0
+bound: 
 seen-by: [[n3 down]]
 hints-for: [[owner n2 cells 3 bytes 99 age 1500 rate 0.2]]
 reunions: [[with n2 slots 8 done 4]]
@@ -139,6 +142,9 @@ peer-tls-transition: <nil>
 plain-peers: <nil>
 disk-bytes: -1
 disk-free: -1
+data-bytes: -1
+max-data: -1
+bound: <nil>
 seen-by: [[n1 connecting] [n3 down]]
 hints-for: {}
 reunions: {}
