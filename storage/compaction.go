@@ -34,6 +34,7 @@ func (s *Store) runCompactions(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
+		case <-s.budget.flushed:
 		}
 		if s.space.err(false) == nil {
 			s.measureTables()
@@ -78,13 +79,19 @@ func (s *Store) Budget() Budget {
 // its fixed part; 0 if it does not, or there is no limit.
 func (s *Store) ExcessBytes() int64 { return s.Budget().excess(s.space.memTable) }
 
+// CompactionsAreBehind reports whether clients' writes have to wait, so that the directory keeps
+// its budget. The store itself delays nothing: replication must go on.
+func (s *Store) CompactionsAreBehind() bool { return s.budget.isBehind(s.space.memTable) }
+
 // measureTables updates the size of the tables in the budget.
 func (s *Store) measureTables() {
 	if s.budget.dataLimit.Load() == 0 || s.begin() != nil {
 		return
 	}
 	defer s.refs.release()
-	s.budget.tables.Store(s.db.Metrics().Total().TablesSize)
+	tables := s.db.Metrics().Total().TablesSize
+	s.budget.tables.Store(tables)
+	s.budget.compacted.Store(min(s.budget.compacted.Load(), tables))
 }
 
 // compactAll compacts one piece after the other, from the given one on, until twice the needed

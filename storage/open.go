@@ -155,6 +155,11 @@ func (s *Store) events() *pebble.EventListener {
 		},
 		CompactionBegin: func(pebble.CompactionInfo) { s.space.compacting.Add(1) },
 		CompactionEnd:   func(pebble.CompactionInfo) { s.space.compacting.Add(-1) },
+		FlushEnd: func(info pebble.FlushInfo) {
+			for i := range info.Output {
+				s.budget.addFlush(int64(info.Output[i].Size))
+			}
+		},
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
 			f.set("read", &damagedError{file: info.Path, cause: info.Details})
 		},

@@ -76,6 +76,7 @@ func newStore(o Options) *Store {
 	s.space.fs, s.space.dir, s.space.minFree, s.space.logger = o.FS, o.Dir, o.MinFreeBytes, o.Logger
 	s.space.reserve = reserve{fs: o.FS, dir: o.Dir, fileSize: s.space.reserveBytes() / reserveParts, token: make(chan struct{}, 1)}
 	s.refs.empty = make(chan struct{})
+	s.budget.flushed = make(chan struct{}, 1)
 	s.raising = make(chan struct{}, 1)
 	s.guard = &guardFS{FS: o.FS, dir: o.Dir, fault: &s.fault, space: &s.space, files: s.files, shadow: vfs.NewMem()}
 	s.guard.noWait.Store(true) // until it is open

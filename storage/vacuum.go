@@ -31,9 +31,8 @@ const (
 // anyway. An idle store has no such compactions, so there all garbage counts. A compaction
 // subtracts its garbage from the counts, so the work ends when the writes do.
 //
-// Pebble keeps up to a few hundred MiB of garbage in its upper levels, which is more than the
-// budget of a small cache. So while the budget is tight all garbage counts too, and the vacuum
-// does not wait.
+// Pebble keeps up to a few hundred MiB of garbage in its upper levels, which is more than the disk
+// budget of a small cache (budget.go). For the budget, the vacuum makes full passes.
 type vacuum struct {
 	s          *Store
 	period     time.Duration // between two rounds
@@ -64,17 +63,19 @@ func (v *vacuum) total() int64 { return sum(v.counts.replaced[:]) + sum(v.counts
 
 // round compacts the regions with enough garbage, for a limited time.
 func (v *vacuum) round(ctx context.Context, now time.Time) error {
-	tight := v.s.Budget().Tight()
-	if now.Before(v.next) && !tight {
+	if v.s.budget.needsVacuum(v.s.space.memTable) {
+		return v.runFullPass(ctx)
+	}
+	if now.Before(v.next) {
 		return nil
 	}
 	v.next = now.Add(v.period)
 	v.save()
-	counts, budget, busy := v.counts.replaced[:], 4*v.period, v.busy(now) && !tight
+	counts, budget, busy := v.counts.replaced[:], 4*v.period, v.busy(now)
 	if busy {
 		counts, budget = v.counts.shrunk[:], v.period/busyRest
 	}
-	deleting, pinned, total := v.deleting() && !tight, v.pinned(), sum(counts)
+	deleting, pinned, total := v.deleting(), v.pinned(), sum(counts)
 	if deleting || pinned || total < v.minGarbage || abs(total-v.declined) < v.minGarbage/4 {
 		return nil
 	}
@@ -88,8 +89,7 @@ func (v *vacuum) round(ctx context.Context, now time.Time) error {
 			break
 		}
 		v.s.counts.subtract(&v.counts, in)
-		yields := time.Since(began) > budget || !busy && v.s.written.Load()-v.written > v.minGarbage
-		if v.s.measureTables(); yields && !tight || v.s.space.full.Load() != nil {
+		if time.Since(began) > budget || !busy && v.s.written.Load()-v.written > v.minGarbage || v.s.space.full.Load() != nil {
 			break
 		}
 	}
@@ -97,6 +97,32 @@ func (v *vacuum) round(ctx context.Context, now time.Time) error {
 		v.next = now.Add(max(v.period, (1+busyRest)*took))
 	}
 	return err
+}
+
+// runFullPass compacts all regions with enough garbage, without pauses.
+func (v *vacuum) runFullPass(ctx context.Context) error {
+	if v.pinned() {
+		return nil
+	}
+	b, written := &v.s.budget, v.s.written.Load()
+	b.vacuuming.Store(true)
+	defer b.vacuuming.Store(false)
+	v.save()
+	spans, err := v.plan(nil, v.counts.replaced[:], span{0, regions})
+	if err != nil {
+		return err
+	}
+	for _, in := range spans {
+		if err := v.s.compactRange(ctx, regionStart(in.from), regionStart(in.to)); err != nil {
+			return err
+		}
+		v.s.counts.subtract(&v.counts, in)
+		if v.s.measureTables(); v.s.space.full.Load() != nil {
+			return nil
+		}
+	}
+	b.compacted.Store(b.tables.Load() - (v.s.written.Load() - written))
+	return nil
 }
 
 // busy reports whether much was written since the last round.

@@ -113,15 +113,39 @@ func TestVacuumKeepsTheBudgetWhileBusy(t *testing.T) {
 	r := newVacuumRig(t)
 	r.s.SetDataLimit(rigBytes)
 	r.write(1, rigValue, rigValue)
-	r.s.budget.tables.Store(rigBytes * 14 / 10)
+	r.s.budget.tables.Store(rigBytes * 12 / 10)
 	if r.rounds(20, true) {
 		t.Error("a busy store was compacted although its budget has room")
 	}
-	r.s.budget.tables.Store(2 * rigBytes)
+	r.s.budget.tables.Store(3 * rigBytes)
 	r.rounds(1, true)
 	r.wantTables(rigBytes * 11 / 10)
 	if b := r.s.Budget(); b.Tight() || r.s.ExcessBytes() != 0 {
 		t.Errorf("after the compaction: %+v, %d bytes too many", b, r.s.ExcessBytes())
+	}
+}
+
+func TestWritersWaitOnlyForAVacuumThatIsBehind(t *testing.T) {
+	t.Parallel()
+	const memTable, limit = 16, 1000
+	for name, c := range map[string]struct {
+		tables, compacted int64
+		vacuuming, want   bool
+	}{
+		"far above the limit":          {1600, limit, true, true},
+		"a little above it":            {1400, limit, true, false},
+		"the vacuum cannot work":       {1600, limit, false, false},
+		"tombstones take the space":    {5500, 5000, true, false},
+		"garbage on top of tombstones": {7000, 5000, true, true},
+	} {
+		var b budget
+		b.dataLimit.Store(limit)
+		b.tables.Store(c.tables)
+		b.compacted.Store(c.compacted)
+		b.vacuuming.Store(c.vacuuming)
+		if got := b.isBehind(memTable); got != c.want {
+			t.Errorf("%s: behind: %v", name, got)
+		}
 	}
 }
 

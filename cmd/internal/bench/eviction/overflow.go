@@ -23,7 +23,7 @@ const (
 	keyOverhead = 55
 	// fixedBytes is the part of a data directory that does not depend on the data: the reserve, the
 	// write-ahead logs, and the tables that were just flushed.
-	fixedBytes = (56 + 88 + 64) << 20
+	fixedBytes = (56 + 106 + 96) << 20
 	// sampleEvery is the interval at which the sizes are read.
 	sampleEvery = 100 * time.Millisecond
 )
