@@ -259,18 +259,26 @@ func EvictRequest(k wire.Key, digest uint64) Request {
 
 // evict deletes a key unless it has changed since it was chosen, and answers whether it did. The
 // tombstone is backdated as in deleteSeen, so that a write in flight wins against it.
+// A key that expired long ago is deleted too, to free its space, but that is no eviction.
 func evict(tx *Tx, c *Call) Reply {
 	if len(c.Args[2]) != 8 {
 		return tx.Fail(ErrSyntax)
 	}
-	if !tx.Exists() || tx.cell.Digest() != binary.LittleEndian.Uint64(c.Args[2]) {
+	live := tx.Exists()
+	if !live && !IsLongExpired(tx.cell, tx.Now) || tx.cell.Digest() != binary.LittleEndian.Uint64(c.Args[2]) {
 		return Int(0)
 	}
+	tx.NoEvent = !live
 	tx.Apply(replica.Change{Kind: replica.Delete, Time: tx.cell.Context().Past.Latest() + 1})
-	if tx.wrote && c.Env.Evicted != nil {
+	if live && tx.wrote && c.Env.Evicted != nil {
 		c.Env.Evicted()
 	}
 	return Int(1)
+}
+
+// IsLongExpired reports whether a cell still holds values that have expired by every node's clock.
+func IsLongExpired(c *version.Cell, now int64) bool {
+	return c.End() > 0 && c.End() <= now-replica.ClockMargin.Milliseconds()
 }
 
 // Token encodes a causal context for clients and peers. The token is valid only for key k.

@@ -14,6 +14,7 @@
 //	policy.go   which keys may be evicted, and their heat
 //	sweep.go    the walk over the store
 //	cutoff.go   the quantile
+//	expired.go  the purge of expired values
 //
 // The package must never evict a key without an expiry under a volatile policy, or one outside
 // evict-databases. It must not evict for bytes that the other owners have already freed.

@@ -53,6 +53,7 @@ var (
 type Replica interface {
 	Slots
 	LiveBytes(now int64) (bytes int64, exact bool)
+	StoredBytes() int64
 	SlotBytes(slot uint16) int64
 	Head(key wire.Key) (*version.Cell, error)
 }
@@ -81,6 +82,7 @@ type Evictor struct {
 	sweep    *sweep
 	probe    *sweep
 	probedAt time.Time // when a probe last found the replica up to date
+	purge    purge
 }
 
 // New returns an evictor, which works while Run runs.
@@ -116,6 +118,7 @@ func (e *Evictor) Run(ctx context.Context) error {
 			}
 			continue
 		}
+		e.purgeExpired(ctx, state.Settings)
 		if e.excess(state.MaxData) > 0 {
 			e.evictExcess(ctx)
 		}
@@ -138,6 +141,7 @@ func (e *Evictor) evictExcess(ctx context.Context) {
 		if !s.Evicts() || excess <= 0 {
 			return
 		}
+		e.purgeExpired(ctx, s)
 		err := e.evictBatch(ctx, s, min(excess, max(slack, excess/batchDivisor)))
 		if err != nil && excess <= slack {
 			return // the bound holds

@@ -5,6 +5,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/access"
 	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -17,6 +18,7 @@ type UsageFunc func(key wire.Key, cell *version.Cell, now int64) access.Usage
 // policy says which keys a sweep may choose, and in which order.
 type policy struct {
 	volatile  bool // only keys that have an expiry
+	expired   bool // only keys that have expired, instead of live ones
 	databases bound.Databases
 	runs      []run // of databases
 	// heat is lower for a key that is to be evicted sooner. now is in Unix ms.
@@ -62,6 +64,9 @@ var everyKey = policy{heat: func(wire.Key, *version.Cell, int64) uint64 { return
 // allows reports whether a key of the policy's databases may be evicted. An expired key may not: it
 // no longer counts against the bound.
 func (p *policy) allows(cell *version.Cell, now int64) bool {
+	if p.expired {
+		return command.IsLongExpired(cell, now)
+	}
 	return cell.End() > now && (!p.volatile || isVolatile(cell))
 }
 
