@@ -72,7 +72,7 @@ func (s *State) roomOf(u Usage, last *State, now time.Time) int64 {
 	switch {
 	case below < 0 && (u.CatchingUp || u.Counting && now.Sub(s.setAt) > maxDelay):
 		return s.MaxData // its bytes say nothing yet
-	case below < 0 && u.Counting:
+	case below < 0 && u.Counting, u.Compacting && !u.CatchingUp:
 		return 0
 	case !s.Evicts():
 		return max(below, s.share(overshootPercent))

@@ -124,6 +124,17 @@ func TestWritersWaitForSlowEviction(t *testing.T) {
 	})
 }
 
+func TestWritersWaitForCompactions(t *testing.T) {
+	runRig(t, AllKeysLRU, func(t *testing.T, g *rig) {
+		g.change(func() { g.b.Compacting = true })
+		time.AfterFunc(maxDelay/2, func() { g.change(func() { g.b.Compacting = false }) })
+		began := time.Now()
+		if admitted, waited := g.write(t, 1), time.Since(began); !admitted || waited < maxDelay/2 || waited >= maxDelay {
+			t.Errorf("admitted: %v, after %v", admitted, waited)
+		}
+	})
+}
+
 func TestNodeFarOverTheBound(t *testing.T) {
 	for name, c := range map[string]struct {
 		usage    Usage

@@ -16,6 +16,8 @@ type Usage struct {
 	Exhausted bool
 	// CatchingUp: the node has missed evictions, and shrinks as it is repaired.
 	CatchingUp bool
+	// Compacting: evicted values pile up on the node's disk faster than it compacts them.
+	Compacting bool
 }
 
 // State is the settings and the usage at one time. A published value is never changed, except for

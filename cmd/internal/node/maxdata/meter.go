@@ -32,6 +32,7 @@ func (m *Meter) Usage() bound.Usage {
 	return bound.Usage{
 		Node: m.Mesh.Self, Bytes: max(0, bytes-m.strayBytes()), Counting: !exact,
 		Exhausted: errors.Is(err, eviction.ErrNoCandidates), CatchingUp: errors.Is(err, eviction.ErrCatchingUp),
+		Compacting: m.Store.CompactionsAreBehind(),
 	}
 }
 

@@ -79,10 +79,12 @@ const (
 	flagCounting = 1 << iota
 	flagExhausted
 	flagCatchingUp
+	flagCompacting
 )
 
 func encodeUsage(u bound.Usage) []byte {
-	flags := flagIf(u.Counting, flagCounting) | flagIf(u.Exhausted, flagExhausted) | flagIf(u.CatchingUp, flagCatchingUp)
+	flags := flagIf(u.Counting, flagCounting) | flagIf(u.Exhausted, flagExhausted) | flagIf(u.CatchingUp, flagCatchingUp) |
+		flagIf(u.Compacting, flagCompacting)
 	return binary.AppendUvarint(binary.AppendUvarint(nil, uint64(u.Bytes)), flags)
 }
 
@@ -99,5 +101,6 @@ func decodeUsage(node string, body []byte) (u bound.Usage, ok bool) {
 	return bound.Usage{
 		Node: node, Bytes: bytes,
 		Counting: flags&flagCounting != 0, Exhausted: flags&flagExhausted != 0, CatchingUp: flags&flagCatchingUp != 0,
+		Compacting: flags&flagCompacting != 0,
 	}, !r.Bad && bytes >= 0
 }
