@@ -25,6 +25,9 @@ const (
 	linkBuffer = 256 << 10
 	// markLength is the length of the random mark that ends a diskless transfer.
 	markLength = 40
+	// valkeyVersion is the release whose snapshots are read. To a replica that names none, Valkey
+	// sends an older form, and hangs up at the first hash with fields that expire.
+	valkeyVersion = "9.1.0"
 )
 
 // link is one replication connection to a master.
@@ -71,10 +74,12 @@ func (l *link) close() {
 // It announces no listening port. A Sentinel therefore cannot reach this replica, and never
 // promotes it.
 func (l *link) requestSync(replID string, offset int64) (syncReply, error) {
-	for _, optional := range [][]string{{"CLIENT", "SETNAME", "dynaring-copy"}, {"REPLCONF", "capa", "eof", "capa", "psync2"}} {
+	for _, optional := range [][]string{
+		{"CLIENT", "SETNAME", "dynaring-copy"}, {"REPLCONF", "capa", "eof", "capa", "psync2"}, {"REPLCONF", "version", valkeyVersion},
+	} {
 		_, err := l.call(optional...)
 		// Without REPLCONF there are no ACKs, and the master would hang up.
-		needed := optional[0] == "REPLCONF" && !redis.HasErrorPrefix(err, "Unrecognized")
+		needed := optional[1] == "capa" && !redis.HasErrorPrefix(err, "Unrecognized")
 		if err != nil && (needed || !endpoint.IsReply(err)) {
 			return syncReply{}, refusal(optional[0], err)
 		}
