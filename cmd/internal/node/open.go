@@ -28,6 +28,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/activeexpiry"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/export"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/bound"
@@ -221,8 +222,8 @@ func (n *Node) openBackups() (err error) {
 	n.backups, err = backups.Open(backups.Options{
 		Settings: n.cfg.Backups, Mesh: &n.mesh, Store: n.store, Serving: n.phase.Serving.Load, Now: n.deps.Now,
 		Logger: n.log.With("part", "backups"),
-		Export: func(ctx context.Context, w io.Writer) error {
-			_, err := n.exporter.Export(ctx, w)
+		Export: func(ctx context.Context, w io.Writer, version int) error {
+			_, err := n.exporter.ExportOnly(ctx, w, export.Contents{Keys: true, Users: true, Version: version})
 			return err
 		},
 	})

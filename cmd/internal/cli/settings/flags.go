@@ -21,7 +21,7 @@ type Settings struct {
 }
 
 // BackupFlags are the flags for the backups that a cluster makes of itself.
-var BackupFlags = append([]string{"backup-to", "backup-schedule", "backup-keep"}, destination.S3Flags...)
+var BackupFlags = append([]string{"backup-to", "backup-schedule", "backup-keep", "backup-rdb-version"}, destination.S3Flags...)
 
 // BoundFlags are the flags for the bound on each node's data. Each is a parameter of CONFIG.
 var BoundFlags = []string{bound.MaxDataName, bound.PolicyName, bound.DatabasesName}
@@ -86,6 +86,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.StringVar(&c.Backups.To, "backup-to", "", "`FOLDER` or s3://BUCKET/PREFIX, to which the cluster backs itself up")
 	fs.StringVar(&c.Backups.Schedule, "backup-schedule", c.Backups.Schedule, "`WHEN` an interval (6h), a cron line in UTC (\"0 3 * * *\"),\nor off: only for BGSAVE")
 	fs.Var((*cli.Number)(&c.Backups.Keep), "backup-keep", "`NUMBER` of the cluster's own backups that are kept there")
+	fs.Var((*cli.Number)(&c.Backups.RDBVersion), "backup-rdb-version", "`NUMBER` 10, or 12: Redis 7.4 and later load the expiries of hash fields, Valkey nothing")
 	c.Backups.S3.Register(fs)
 
 	fs.StringVar(&c.RequirePass, "requirepass", "", "`PASSWORD` the password that clients must give")

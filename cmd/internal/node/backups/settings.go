@@ -7,12 +7,14 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/destination"
 	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
+	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
 )
 
 // The defaults of Settings.
 const (
-	DefaultSchedule = "24h"
-	DefaultKeep     = 7
+	DefaultSchedule   = "24h"
+	DefaultKeep       = 7
+	DefaultRDBVersion = rdbfile.VersionRedis70
 )
 
 // maxKeep bounds Settings.Keep, as each backup reads the headers of those before.
@@ -24,6 +26,8 @@ type Settings struct {
 	S3       destination.S3Options
 	Schedule string // see policy.ParseSchedule
 	Keep     int
+
+	RDBVersion int // 0: the default
 }
 
 // target is the parsed form of Settings.
@@ -31,6 +35,7 @@ type target struct {
 	destination  *destination.Folder // nil: there is none
 	schedule     policy.Schedule
 	keep         int
+	rdbVersion   int
 	scheduleText string // as the operator has written it
 }
 
@@ -56,7 +61,10 @@ func (s Settings) parse() (*target, error) {
 	if s.Keep < 1 || s.Keep > maxKeep {
 		errs = append(errs, fmt.Errorf("--backup-keep %d: use 1 to %d", s.Keep, maxKeep))
 	}
-	return &target{destination: folder, schedule: schedule, keep: s.Keep, scheduleText: s.Schedule}, errors.Join(errs...)
+	if err := rdbfile.CheckVersion(s.RDBVersion); err != nil && s.RDBVersion != 0 {
+		errs = append(errs, fmt.Errorf("--backup-rdb-version %d: %w", s.RDBVersion, err))
+	}
+	return &target{destination: folder, schedule: schedule, keep: s.Keep, rdbVersion: s.RDBVersion, scheduleText: s.Schedule}, errors.Join(errs...)
 }
 
 func (s Settings) parseDestination() (*destination.Folder, error) {

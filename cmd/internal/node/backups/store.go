@@ -18,8 +18,8 @@ import (
 // deleteTimeout bounds the removal of an unverified file, which a stopping node waits for.
 const deleteTimeout = 5 * time.Second
 
-// Export writes the cluster's data to w as an RDB file.
-type Export func(ctx context.Context, w io.Writer) error
+// Export writes the cluster's data to w as an RDB file of a version; 0: the default.
+type Export func(ctx context.Context, w io.Writer, version int) error
 
 // job is one attempt at a backup.
 type job struct {
@@ -66,7 +66,7 @@ func (j job) writeFile(ctx context.Context, name string) error {
 		return err
 	}
 	defer upload.Abort()
-	if err := j.export(ctx, io.MultiWriter(upload, progressWriter{ctx, j.onProgress})); err != nil {
+	if err := j.export(ctx, io.MultiWriter(upload, progressWriter{ctx, j.onProgress}), j.target.rdbVersion); err != nil {
 		return err
 	}
 	return upload.Commit()

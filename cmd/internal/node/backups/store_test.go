@@ -36,7 +36,7 @@ func runJob(t *testing.T, folder string, second int64, content []byte, err error
 	}
 	j := job{
 		target: target, cluster: testCluster, began: time.Unix(second, 0), onProgress: func() {}, log: slog.New(slog.DiscardHandler),
-		export: func(_ context.Context, w io.Writer) error {
+		export: func(_ context.Context, w io.Writer, _ int) error {
 			_, writeErr := w.Write(content)
 			return errors.Join(writeErr, err)
 		},

@@ -164,7 +164,7 @@ func Default() Config {
 		WholeLimit:     txn.DefaultMaxBytes,
 		BackgroundP99:  pace.DefaultThreshold,
 		BackgroundRate: pace.DefaultMaxRate,
-		Backups:        backups.Settings{Schedule: backups.DefaultSchedule, Keep: backups.DefaultKeep},
+		Backups:        backups.Settings{Schedule: backups.DefaultSchedule, Keep: backups.DefaultKeep, RDBVersion: backups.DefaultRDBVersion},
 		ProtectedMode:  true,
 		Timeout:        500 * time.Millisecond,
 		MaxClients:     10000,
