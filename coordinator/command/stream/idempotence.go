@@ -24,10 +24,10 @@ import (
 // The two sides of a network partition do not see each other's records, so each may add a message
 // once. They also use the same numbers, and the records become siblings.
 const (
-	idempotenceName = pendingName + 1 + iota
-	producerName
-	recordName
-	idempotentIDName
+	idempotenceName  = 6
+	producerName     = 7
+	recordName       = 8
+	idempotentIDName = 9
 )
 
 // The limits of XCFGSET, and the settings of a stream without it. They are Redis's.
