@@ -10,14 +10,17 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
 // redisServer is a redis-server on loopback, and what it takes to start it again.
 type redisServer struct {
-	t    *testing.T
-	addr string
-	args []string
-	cmd  *exec.Cmd
+	t       *testing.T
+	program string
+	addr    string
+	args    []string
+	cmd     *exec.Cmd
 }
 
 // withoutPSYNC are the arguments of a redis-server that has no replicas, as in a cloud.
@@ -26,8 +29,23 @@ var withoutPSYNC = []string{"--rename-command", "PSYNC", "", "--rename-command",
 func startRedisServer(t *testing.T, args ...string) *redisServer {
 	t.Helper()
 	needClient(t, "redis-server", "--version")
+	return startProgram(t, "redis-server", args...)
+}
+
+// startRelease starts a newer server, or skips the test if there is none.
+func startRelease(t *testing.T, release fidelity.Release, args ...string) *redisServer {
+	t.Helper()
+	program, err := release.Program()
+	if err != nil {
+		t.Skip(err)
+	}
+	return startProgram(t, program, append([]string{"--repl-diskless-sync-delay", "0"}, args...)...)
+}
+
+func startProgram(t *testing.T, program string, args ...string) *redisServer {
+	t.Helper()
 	port := strconv.Itoa(freePorts(t, 1))
-	r := &redisServer{t: t, addr: "127.0.0.1:" + port}
+	r := &redisServer{t: t, program: program, addr: "127.0.0.1:" + port}
 	r.args = append([]string{"--bind", "127.0.0.1", "--port", port, "--dir", t.TempDir(), "--save", ""}, args...)
 	r.start()
 	t.Cleanup(r.kill)
@@ -36,7 +54,7 @@ func startRedisServer(t *testing.T, args ...string) *redisServer {
 
 func (r *redisServer) start() {
 	r.t.Helper()
-	r.cmd = exec.Command("redis-server", r.args...)
+	r.cmd = exec.Command(r.program, r.args...)
 	if err := r.cmd.Start(); err != nil {
 		r.t.Fatal(err)
 	}

@@ -44,7 +44,7 @@ func describeKey(t *testing.T, client *redis.Client, key string) string {
 	case "list":
 		value = client.LRange(ctx, key, 0, -1).Val()
 	case "hash":
-		value = client.HGetAll(ctx, key).Val()
+		value = describeHash(t, client, key)
 	case "set":
 		value = slices.Sorted(slices.Values(client.SMembers(ctx, key).Val()))
 	case "zset":
@@ -61,6 +61,18 @@ func describeKey(t *testing.T, client *redis.Client, key string) string {
 		value = parts
 	}
 	return fmt.Sprint(kind, " ", client.Do(ctx, "PEXPIRETIME", key).Val(), " ", value)
+}
+
+// describeHash returns the values of a hash by field, with the expiries of those that have one.
+func describeHash(t *testing.T, client *redis.Client, key string) map[string]string {
+	hash := client.HGetAll(t.Context(), key).Val()
+	fields := slices.Collect(maps.Keys(hash))
+	for i, expiry := range client.HPExpireTime(t.Context(), key, fields...).Val() { // Redis 7.0 answers none
+		if expiry >= 0 {
+			hash[fields[i]] += fmt.Sprint("@", expiry)
+		}
+	}
+	return hash
 }
 
 func wantContents(t *testing.T, s *server, want map[string]string) {
@@ -81,6 +93,26 @@ func wantContents(t *testing.T, s *server, want map[string]string) {
 func (r *redisServer) savedFile() string {
 	r.do("SAVE")
 	return filepath.Join(r.rdb(0).ConfigGet(r.t.Context(), "dir").Val()["dir"], "dump.rdb")
+}
+
+func (r *redisServer) awaitRewrite() {
+	r.t.Helper()
+	eventually(r.t, "the rewrite ends", func() error {
+		if info := r.rdb(0).Info(r.t.Context(), "persistence").Val(); !strings.Contains(info, "aof_rewrite_in_progress:0") {
+			return fmt.Errorf("%s", info)
+		}
+		return nil
+	})
+}
+
+// copiedLog returns a copy of the server's append-only directory.
+func (r *redisServer) copiedLog() string {
+	r.t.Helper()
+	dir := filepath.Join(r.t.TempDir(), "appendonlydir")
+	if err := os.CopyFS(dir, os.DirFS(filepath.Join(filepath.Dir(r.savedFile()), "appendonlydir"))); err != nil {
+		r.t.Fatal(err)
+	}
+	return dir
 }
 
 // storeEveryType stores a key of each type with n elements, under names that fit in no hash tag.
@@ -305,21 +337,13 @@ func TestReplayOfAnAppendOnlyDirectory(t *testing.T) {
 	source.do("SET flushed x", "FLUSHALL")
 	source.storeEveryType("base", 5)
 	source.do("SET kept-from-base 1 PX 3000", "BGREWRITEAOF")
-	eventually(t, "the rewrite ends", func() error {
-		if info := source.rdb(0).Info(t.Context(), "persistence").Val(); !strings.Contains(info, "aof_rewrite_in_progress:0") {
-			return fmt.Errorf("%s", info)
-		}
-		return nil
-	})
+	source.awaitRewrite()
 	source.do("PERSIST kept-from-base", "SET renewed 1 PX 3000", "INCR renewed", "RENAME renewed moved", "EXPIRE moved 3600",
 		"SET doomed 1 PX 3000", "INCR doomed")
 	source.storeEveryType("later", 5)
 	source.do("MULTI", "INCR n", "SELECT 1", "RPUSH queue a b", "EXEC", "SWAPDB 0 1", "SET brief x EX 3600", "MOVE brief 2",
 		"COPY n n DB 3", "SWAPDB 1 2", "SELECT 0", "LPOP queue")
-	dir := filepath.Join(t.TempDir(), "appendonlydir")
-	if err := os.CopyFS(dir, os.DirFS(filepath.Join(filepath.Dir(source.savedFile()), "appendonlydir"))); err != nil {
-		t.Fatal(err)
-	}
+	dir := source.copiedLog()
 	eventually(t, "the expiries pass", func() error { return wantNoKey(t, source.rdb(2), "doomed") })
 	source.kill()
 	source.start() // the log of Redis 7.0 lacks how much a group has read
