@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/replica/peer"
 )
 
 // Every element may be as large as a value, and RESTORE accepts the DUMP of a key with several such.
@@ -48,6 +49,61 @@ func TestPayloadsAreBounded(t *testing.T) {
 	} {
 		if got := k.text("RESTORE", "k", "0", string(payload), "REPLACE"); got != "-ERR the value has "+want+"\r\n" {
 			t.Errorf("%q, want %q", got, want)
+		}
+	}
+}
+
+// RESTORE leaves out the fields that have expired, and DUMP writes Redis 7.4's form only as long as
+// a field expires.
+func TestRestoreOfExpiringFields(t *testing.T) {
+	t.Parallel()
+	k := newKey(t, 100, 1000)
+	restore := func(expiries ...int64) {
+		t.Helper()
+		v := rdb.Value{Kind: rdb.Hash}
+		for i, expiry := range expiries {
+			v.AddField([]byte{'a' + byte(i)}, []byte("v"), expiry)
+		}
+		if got := k.text("RESTORE", "k", "0", string(rdb.AppendForValkey(nil, v)), "REPLACE"); got != "+OK\r\n" {
+			t.Fatal(got)
+		}
+	}
+	dumpedVersion := func() byte {
+		payload := k.do("DUMP", "k")
+		return payload.Bytes()[len(payload.Bytes())-10]
+	}
+	restore(0, 5, 9000)
+	if got := k.text("HPEXPIRETIME", "k", "FIELDS", "3", "a", "b", "c"); got != "*3\r\n:-1\r\n:-2\r\n:9000\r\n" {
+		t.Errorf("the expiries are %q", got)
+	}
+	before := dumpedVersion()
+	k.now = 9000
+	if after := dumpedVersion(); before != 12 || after != 6 {
+		t.Errorf("DUMP writes version %d, and after the expiry %d", before, after)
+	}
+	restore(5, 6)
+	if got := k.text("HLEN", "k"); got != ":0\r\n" {
+		t.Errorf("a hash whose fields have all expired has the length %q", got)
+	}
+}
+
+func TestNewerPayloadsNeedAllMembers(t *testing.T) {
+	t.Parallel()
+	word := []byte("a")
+	producers := []rdb.Producer{{Name: word, IDs: []rdb.IdempotentID{{Name: word}}}}
+	for _, v := range []rdb.Value{
+		{Kind: rdb.Hash, Pairs: [][]byte{word, word}, Expiries: []int64{9000}},
+		{Kind: rdb.Stream, Stream: &rdb.StreamData{Idempotence: &rdb.Idempotence{Seconds: 1, MaxIDs: 1, Producers: producers}}},
+	} {
+		k, gate := newKey(t, 100, 1000), &testGate{speaks: peer.Oldest}
+		k.Gate = gate
+		restore := []string{"RESTORE", "k", "0", string(rdb.Append(nil, v))}
+		if got := k.text(restore...); !strings.HasSuffix(got, "upgrade the others first\r\n") || k.cell != nil {
+			t.Errorf("during the upgrade: %q", got)
+		}
+		gate.speaks = peer.Newest
+		if got := k.text(restore...); got != "+OK\r\n" || gate.required <= peer.Oldest {
+			t.Errorf("after the upgrade: %q, and version %d is required", got, gate.required)
 		}
 	}
 }

@@ -268,6 +268,16 @@ func parsePayload(env *command.Env, payload []byte) (rdb.Value, error) {
 	return v, nil
 }
 
+// checkIdempotence refuses a stream with idempotent IDs until all members are upgraded. If it has
+// only settings, they are dropped meanwhile: without XADD IDMP they have no effect.
+func checkIdempotence(env *command.Env, s *rdb.StreamData) error {
+	err := streamcmd.RequireIdempotence(env, "a stream with the IDs of XADD IDMP")
+	if err != nil && len(s.Idempotence.Producers) == 0 {
+		s.Idempotence, err = nil, nil
+	}
+	return err
+}
+
 // restore writes the value of a payload. An existing key is reported before any error in
 // the payload.
 func restore(tx *command.Tx, c *command.Call) command.Reply {
@@ -278,6 +288,9 @@ func restore(tx *command.Tx, c *command.Call) command.Reply {
 	v, expiry, err := restoredValue(c)
 	if v.HasFieldExpiries() {
 		v = v.WithoutExpired(c.Clock(tx))
+	}
+	if err == nil && v.Stream != nil && v.Stream.Idempotence != nil {
+		err = checkIdempotence(c.Env, v.Stream)
 	}
 	switch {
 	case err != nil:

@@ -51,8 +51,17 @@ const (
 	errOtherEntry     = command.Fault("ERR IID already exists for this producer with a different stream ID")
 )
 
+// RequireIdempotence refuses what stores the fields of idempotent producers while any member is too
+// old for them, and otherwise keeps such nodes from joining.
+func RequireIdempotence(env *command.Env, what string) error {
+	if env.MayStore(command.VersionNewerCommands) {
+		return nil
+	}
+	return env.CheckUpgraded(command.VersionNewerCommands, what)
+}
+
 func checkNewerCommand(c *command.Call) error {
-	return c.Env.CheckUpgraded(command.VersionNewerCommands, strings.ToUpper(c.Name))
+	return RequireIdempotence(c.Env, strings.ToUpper(c.Name))
 }
 
 // message names a message of an idempotent producer. The zero value is any other message.

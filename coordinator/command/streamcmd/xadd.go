@@ -119,7 +119,7 @@ func parseXAdd(c *command.Call) error {
 		return err
 	}
 	if a.message.producer != nil {
-		return c.Env.CheckUpgraded(command.VersionNewerCommands, "IDMP or IDMPAUTO")
+		return RequireIdempotence(c.Env, "IDMP or IDMPAUTO")
 	}
 	return a.checkUpgraded(c)
 }
