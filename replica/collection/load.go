@@ -199,8 +199,8 @@ func (l *Loader) namedFields(wanted []version.Field, budget *loadBudget) (found 
 // visiblePage returns the page that p selects. It grows the page until p.MinVisible of its fields are
 // visible, or the page holds all fields.
 func (l *Loader) visiblePage(p version.Projection) ([]version.Field, error) {
-	read := l.FieldsIn
-	if p.MinVisible > 0 && l.Head.HasPassedFieldExpiry(l.Now) {
+	read := l.FieldsIn // a scan's page may come back empty, so that its cost is bounded
+	if p.MinVisible > 0 {
 		read = l.unexpiredFieldsIn
 	}
 	for ; ; p.Count *= 4 {

@@ -175,7 +175,7 @@ func (r *Reader) LoadForPeer(k wire.Key, head *version.Cell, names [][]byte) (*v
 	p, row := version.Projection{Names: names}, rowOf(k)
 	l, fields := r.loader(row, head, liveRows{r}), p.Fields()
 	for kind := version.String + 1; kind <= version.LastKind; kind++ {
-		sample, err := l.page(kind, 0, kindSample, l.FieldsIn)
+		sample, err := l.page(kind, 0, kindSample, l.unexpiredFieldsIn)
 		if err != nil {
 			return nil, nil, err
 		}
