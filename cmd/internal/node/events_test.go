@@ -173,3 +173,30 @@ func (l *eventListener) next(n int) (events []string) {
 	}
 	return events
 }
+
+// TestFieldExpiryEvents checks that a subscriber at every node hears once of fields that expire, in
+// a small hash and in a large one, and of the deletion that the last field causes.
+func TestFieldExpiryEvents(t *testing.T) {
+	t.Parallel()
+	_, nodes := runThree(t)
+	var ours []*eventListener
+	for _, dial := range nodes {
+		ours = append(ours, listenTo(t, dial))
+	}
+	wantEvents := func(step fidelity.Step, want ...string) {
+		t.Helper()
+		ours[0].send(step)
+		for at, l := range ours {
+			if got := l.next(len(want)); !slices.Equal(got, want) {
+				t.Fatalf("%.40s: n%d tells of %q, want %q", step.Text, at+1, got, want)
+			}
+		}
+	}
+	for key, value := range map[string]string{"small": "v", "large": strings.Repeat("v", 64<<10)} {
+		event := func(name string) string { return "0__:" + name + " " + key }
+		wantEvents(stepOf("hset", key, "a", value, "b", value), event("new"), event("hset"))
+		wantEvents(stepOf("hpexpire", key, "1000", "fields", "1", "a"), event("hexpire"), event("hexpired"))
+		wantEvents(stepOf("hpexpire", key, "1000", "fields", "1", "b"), event("hexpire"), event("hexpired"), event("del"))
+	}
+	wantEvents(stepOf("set", "last", "1"), "0__:new last", "0__:set last") // and nothing came before
+}

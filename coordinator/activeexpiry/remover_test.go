@@ -1,0 +1,146 @@
+package activeexpiry
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"log/slog"
+	"sync"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/expiring"
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// cluster stands for all that a Remover talks to. Its commands change nothing.
+type cluster struct {
+	t     *testing.T
+	store *storage.Store
+	index *expiring.Index
+
+	mu      sync.Mutex
+	follows bool           // another node leads all slots
+	err     error          // of each command
+	asked   map[string]int // the successful commands, by key
+}
+
+// runRemover runs a Remover in a synctest bubble, until test returns.
+func runRemover(t *testing.T, test func(*testing.T, *cluster)) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		store, err := storage.Open(storage.Options{Dir: "data", FS: vfs.NewMem()})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer store.Close()
+		c := &cluster{t: t, store: store, asked: map[string]int{}}
+		if c.index, err = expiring.Open(store); err != nil {
+			t.Fatal(err)
+		}
+		r := New(Options{Index: c.index, Leads: c.leads, Ask: c.ask, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
+		ctx, stop := context.WithCancel(t.Context())
+		var running sync.WaitGroup
+		running.Go(func() { _ = r.Run(ctx) })
+		defer running.Wait()
+		defer stop()
+		test(t, c)
+	})
+}
+
+func (c *cluster) leads(uint16) bool {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return !c.follows
+}
+
+func (c *cluster) ask(_ context.Context, requests ...command.Request) ([]command.Reply, error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(requests) > maxKeys {
+		c.t.Errorf("a batch has %d keys", len(requests))
+	}
+	if c.err != nil {
+		return nil, c.err
+	}
+	for _, r := range requests {
+		c.asked[string(r.Args[1])]++
+	}
+	return make([]command.Reply, len(requests)), nil
+}
+
+func (c *cluster) set(follows bool, err error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.follows, c.err = follows, err
+}
+
+// addHashes indexes n hashes in three slots, whose fields all expire after ttl.
+func (c *cluster) addHashes(n int, ttl time.Duration) {
+	e := version.Edit{Kind: version.Hash, Changes: []version.FieldChange{{Name: []byte("f"), Value: []byte("v"), Expiry: time.Now().Add(ttl).UnixMilli()}}}
+	cell, _, _, err := (*version.Cell)(nil).Edit(version.Mint{Actor: version.Actor{ID: 1}, Time: 1}, e)
+	if err != nil {
+		c.t.Fatal(err)
+	}
+	b := c.store.NewBatch()
+	for i := range n {
+		row := rowkey.AppendCell(nil, uint16(i%3), uint8(i%2), fmt.Append(nil, "hash", i))
+		expiring.UpdateRow(b, row, nil, cell)
+		defer c.index.Note(row, cell)
+	}
+	if err := c.store.Write(b); err != nil {
+		c.t.Fatal(err)
+	}
+}
+
+// wantAsked checks that after a pause n hashes have had a command, and none a second.
+func (c *cluster) wantAsked(pause time.Duration, n int) {
+	c.t.Helper()
+	time.Sleep(pause)
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if len(c.asked) != n {
+		c.t.Fatalf("%d hashes have had a command, want %d", len(c.asked), n)
+	}
+	for key, commands := range c.asked {
+		if commands > 1 {
+			c.t.Fatalf("%s has had %d commands", key, commands)
+		}
+	}
+}
+
+// Each hash gets one command when it is due, even if that command changes nothing.
+func TestRemovesOnTime(t *testing.T) {
+	runRemover(t, func(_ *testing.T, c *cluster) {
+		c.addHashes(10*maxKeys, time.Second)
+		c.wantAsked(time.Second-tick, 0)
+		c.wantAsked(3*tick, 10*maxKeys)
+		c.wantAsked(3*retryPause, 10*maxKeys)
+	})
+}
+
+func TestRetriesAfterFailure(t *testing.T) {
+	runRemover(t, func(_ *testing.T, c *cluster) {
+		c.set(false, errors.New("no quorum"))
+		c.addHashes(10*maxKeys, time.Second)
+		c.wantAsked(3*retryPause, 0)
+		c.set(false, nil)
+		c.wantAsked(2*retryPause, 10*maxKeys)
+	})
+}
+
+func TestNewLeaderTakesOver(t *testing.T) {
+	runRemover(t, func(_ *testing.T, c *cluster) {
+		c.set(true, nil)
+		c.addHashes(5, time.Second)
+		c.wantAsked(refreshEvery+time.Second, 0)
+		c.set(false, nil)
+		c.wantAsked(2*tick, 5)
+	})
+}
