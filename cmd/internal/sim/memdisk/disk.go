@@ -279,11 +279,12 @@ type diskFile struct {
 // takes time, here or because the store waits for space on a full disk, must not run while
 // Pebble holds a contended mutex: the synctest bubble would stop for ever. Pebble holds one
 // while it rotates the log, which it does when its memtable is full. The first memtable holds
-// initialTable bytes, and each later one twice as many as the one before. So a log is slow, or
-// out of space, only until it has a third of that size.
+// initialTable bytes, and each later one twice as many as the one before, up to the 1 MiB that
+// a simulated node's cache allows. So a log is slow, or out of space, only until it has a third of
+// that size.
 func (f *diskFS) early() bool {
-	const initialTable = 256 << 10
-	return f.logBytes.Load() < initialTable/3<<min(f.logs.Load(), 4)
+	const initialTable, doublings = 256 << 10, 2
+	return f.logBytes.Load() < initialTable/3<<min(f.logs.Load(), doublings)
 }
 
 // grows reports whether further writes need free space.
