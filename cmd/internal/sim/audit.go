@@ -111,7 +111,7 @@ func describeCell(cell *version.Cell) string {
 		for _, f := range cell.Fields {
 			words = append(words, fmt.Sprintf("field %.40q settled %s", f.Name, dots(f.Past)))
 			for _, v := range f.Live {
-				words = append(words, fmt.Sprintf("%v %.40q time %d", v.Dot, v.Value, v.Time.Millis()))
+				words = append(words, fmt.Sprintf("%v %.40q time %d until %d", v.Dot, v.Value, v.Time.Millis(), v.Expiry))
 			}
 			if len(f.Contributions) > 0 {
 				words = append(words, fmt.Sprintf("tallies %v", f.Contributions))

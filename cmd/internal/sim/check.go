@@ -88,6 +88,10 @@ func (c *checker) report(violation string, ops ...*Op) {
 
 func (c *checker) checkKey(ops []*Op) {
 	c.checkErrors(ops)
+	if slices.ContainsFunc(ops, (*Op).expiresField) {
+		c.checkFieldExpiry(ops)
+		return
+	}
 	if slices.ContainsFunc(ops, isCollection) {
 		c.checkCollection(ops)
 		return
@@ -137,6 +141,9 @@ func mixed(ops []*Op) bool {
 func (c *checker) checkErrors(ops []*Op) {
 	kinds := kindsOf(ops)
 	for _, o := range ops {
+		if o.expiresField() && strings.HasSuffix(o.Err, "upgrade the others first") {
+			continue
+		}
 		if o.wrongType() && len(kinds) == 1 || strings.HasPrefix(o.Err, unexpected) || strings.HasPrefix(o.Err, "BADCONTEXT") ||
 			strings.HasPrefix(o.Err, "ERR") && !slices.ContainsFunc(explained, func(s string) bool { return strings.Contains(o.Err, s) }) {
 			c.report("an error that nothing explains", o)

@@ -3,6 +3,7 @@ package sim
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"time"
 
@@ -76,11 +77,14 @@ func (o *Op) shows(cell *version.Cell, now int64) bool {
 }
 
 // unchanged returns a violation for each cell that has changed without a write. Dead parts of a
-// cell may have been collected.
+// cell may have been collected, and expired fields removed.
 func unchanged(before, after Cells, now int64) (broken []string) {
 	for _, key := range sortedKeys(before) {
 		was, is := before[key], after[key]
 		if is == nil && dead(was, now) || is != nil && (is.Digest() == was.Digest() || is.Digest() == was.WithoutDead(now).Digest()) {
+			continue
+		}
+		if was.FieldExpiries().Fields > 0 && maps.Equal(visibleFields(was, now), visibleFields(is, now)) {
 			continue
 		}
 		broken = append(broken, fmt.Sprintf("%s has changed without a write:\n    was %s\n    is  %s", key, describeCell(was), describeCell(is)))
@@ -91,6 +95,18 @@ func unchanged(before, after Cells, now int64) (broken []string) {
 		}
 	}
 	return broken
+}
+
+// visibleFields returns the value and the expiry of each field of a hash, by name.
+func visibleFields(cell *version.Cell, now int64) map[string]string {
+	fields := make(map[string]string)
+	if v, ok := cell.View(now); ok {
+		for name, value := range v.All() {
+			expiry, _ := v.FieldExpiry(name)
+			fields[string(name)] = fmt.Sprintf("%q until %d", value, expiry)
+		}
+	}
+	return fields
 }
 
 // uncollected returns the dead cells that are still there.

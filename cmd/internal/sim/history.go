@@ -30,7 +30,9 @@ const (
 	HDel
 	HIncr
 	HGetAll
-	LPush // of one element
+	HExpireAt // of one field
+	HGetEx    // the same, and answers its value
+	LPush     // of one element
 	RPush
 	LPop // of one element, if there is one
 	RPop
@@ -42,7 +44,7 @@ const (
 	DDel
 )
 
-var kindNames = [...]string{"GET", "SET", "DEL", "INCRBY", "SADD", "SREM", "SMEMBERS", "HSET", "HDEL", "HINCRBY", "HGETALL", "LPUSH", "RPUSH", "LPOP", "RPOP", "LTRIM", "LRANGE", "PEXPIREAT", "DGET", "DPUT", "DDEL"}
+var kindNames = [...]string{"GET", "SET", "DEL", "INCRBY", "SADD", "SREM", "SMEMBERS", "HSET", "HDEL", "HINCRBY", "HGETALL", "HPEXPIREAT", "HGETEX", "LPUSH", "RPUSH", "LPOP", "RPOP", "LTRIM", "LRANGE", "PEXPIREAT", "DGET", "DPUT", "DDEL"}
 
 func (k Kind) String() string { return kindNames[k] }
 
@@ -62,7 +64,7 @@ func (k Kind) of() version.Kind {
 	switch k {
 	case SAdd, SRem, SMembers:
 		return version.Set
-	case HSet, HDel, HIncr, HGetAll:
+	case HSet, HDel, HIncr, HGetAll, HExpireAt, HGetEx:
 		return version.Hash
 	case LPush, RPush, LPop, RPop, LTrim, LRange:
 		return version.List
@@ -100,9 +102,9 @@ type Op struct {
 	Kind         Kind
 	Key          string
 	Field        string           // of a hash, or a member of a set, or an element that is pushed, or was popped
-	Value        string           // Set, DPut, HSet: unique among the values of the key
+	Value        string           // Set, DPut, HSet: unique among the values of the key; HGetEx: the answer
 	By           int64            // Incr, HIncr; LTrim: how many elements stay
-	TTL          time.Duration    // Set, DPut: 0 for ever; ExpireAt: the end, from the history's begin
+	TTL          time.Duration    // Set, DPut: 0 for ever; others: the end, from the history's begin
 	R, W         int              // the quorums that it asked for
 	Given        *version.Context // DPut, DDel; nil: none
 	Start, End   time.Duration
@@ -121,9 +123,9 @@ func (o *Op) String() string {
 	switch o.Kind {
 	case Set, DPut:
 		b.WriteString(" " + o.Value)
-	case HSet:
+	case HSet, HGetEx:
 		b.WriteString(" " + o.Field + " " + o.Value)
-	case SAdd, SRem, HDel, LPush, RPush:
+	case SAdd, SRem, HDel, HExpireAt, LPush, RPush:
 		b.WriteString(" " + o.Field)
 	case Incr, LTrim:
 		fmt.Fprintf(&b, " %d", o.By)

@@ -91,6 +91,9 @@ func Draw(seed uint64) Run {
 	if rng := rand.New(rand.NewPCG(seed, 3)); rng.IntN(6) == 0 && r.Nodes > 3 && !r.Calm && r.Chaos.Skews == 0 && !r.Chaos.Wipe && !r.Chaos.Change && len(r.Chaos.Join) == 0 {
 		r.Load.Hub = fmt.Sprintf("n%d", 1+rng.IntN(r.Nodes))
 	}
+	if rand.New(rand.NewPCG(seed, 6)).IntN(3) == 0 && (r.Older == 0 || len(r.Chaos.Join) == 0 && !r.Chaos.Change) {
+		r.Load.ExpiringFields = 15 // they would keep an older node from joining
+	}
 	r.Placement = ring.PlacementEqual
 	if rng := rand.New(rand.NewPCG(seed, 2)); rng.IntN(3) == 0 {
 		r.Placement = [...]string{ring.PlacementFixed, ring.PlacementTokens}[rng.IntN(2)]

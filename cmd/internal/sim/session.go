@@ -94,6 +94,9 @@ func (o *Op) command(s *Session) []string {
 	if o.isStreamed() {
 		return o.streamCommand()
 	}
+	if o.expiresField() {
+		return o.fieldExpiryCommand(s.history.begin)
+	}
 	args := []string{o.Kind.String(), o.Key}
 	switch o.Kind {
 	case Incr:
@@ -172,6 +175,8 @@ func (o *Op) parseReply(reply any) {
 		}
 	case []any:
 		switch {
+		case o.expiresField():
+			ok = o.parseFieldExpiry(r)
 		case o.isScored():
 			ok = o.parseZSet(r)
 		case o.isStreamed():

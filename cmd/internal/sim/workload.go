@@ -23,6 +23,8 @@ type Workload struct {
 	Padding            int // values get up to this many trailing spaces
 	// SkipTTL leaves out values that expire, for clusters whose clocks differ.
 	SkipTTL bool
+	// ExpiringFields is the percentage of operations on hashes whose fields expire.
+	ExpiringFields int
 	// Fresh: every key is used only for a while, and usually deleted in the end.
 	Fresh bool
 	Round int // distinguishes the values of several runs on one history
@@ -156,6 +158,9 @@ func (k *worker) remember(o *Op) {
 
 // draw generates the next operation.
 func (k *worker) draw() *Op {
+	if k.ExpiringFields > 0 && k.chance(k.ExpiringFields) {
+		return k.expiringField()
+	}
 	key := fmt.Sprint(1 + k.rng.IntN(k.Keys))
 	k.ending = k.Wanes && time.Until(k.until) < k.until.Sub(k.began)*endPercent/100
 	if k.Fresh {
