@@ -48,3 +48,26 @@ func TestLongNamesNeedAllMembers(t *testing.T) {
 		}
 	}
 }
+
+// The commands of field expiry are refused until all members are upgraded. Only those that store
+// an expiry then keep older nodes from joining.
+func TestFieldExpiryNeedsAllMembers(t *testing.T) {
+	t.Parallel()
+	for line, stores := range map[string]bool{
+		"HEXPIRE k 100 FIELDS 1 f": true, "HGETEX k EX 100 FIELDS 1 f": true, "HSETEX k EX 100 FIELDS 1 f v": true,
+		"HEXPIRE k 0 FIELDS 1 f": false, "HSETEX k FIELDS 1 f v": false, "HTTL k FIELDS 1 f": false,
+		"HPERSIST k FIELDS 1 f": false, "HGETDEL k FIELDS 1 f": false,
+	} {
+		k, gate := newKey(t, 10, 1000), &testGate{speaks: command.VersionFieldExpiry - 1}
+		k.Gate = gate
+		k.do("HSET", "k", "f", "old")
+		before := k.cell
+		if got := k.text(strings.Fields(line)...); !strings.HasSuffix(got, "upgrade the others first\r\n") || k.cell != before {
+			t.Errorf("%s during the upgrade: %q", line, got)
+		}
+		gate.speaks++
+		if got := k.text(strings.Fields(line)...); got[0] == '-' || (gate.required == command.VersionFieldExpiry) != stores {
+			t.Errorf("%s after the upgrade: %q, and version %d is required", line, got, gate.required)
+		}
+	}
+}

@@ -37,7 +37,8 @@ func errNeedsField(tx *command.Tx, do, form string) command.Fault {
 	return command.Fault(fmt.Sprintf("WRONGTYPE the key is a %s: %s one %s of it, with %s %s", k, do, element, form, element))
 }
 
-// dgetField answers the context and all live values of a field. The expiry is that of the key.
+// dgetField answers the context and all live values of a field. A value expires by itself, or with
+// the key.
 func dgetField(tx *command.Tx, c *command.Call) command.Reply {
 	k, ok := tx.Kind()
 	if ok && (k == version.String || k == version.List || k == version.Stream) {
@@ -47,7 +48,11 @@ func dgetField(tx *command.Tx, c *command.Call) command.Reply {
 	name := c.Args[c.FieldAt]
 	if ok {
 		for _, s := range tx.View().Siblings(name) {
-			values = append(values, siblingReply(c, command.Bulk(s.Value), &version.Version{Dot: s.Dot, Time: s.Time}, tx.Expiry()))
+			expiry := tx.Expiry()
+			if s.Expiry > 0 && (expiry == 0 || s.Expiry < expiry) {
+				expiry = s.Expiry
+			}
+			values = append(values, siblingReply(c, command.Bulk(s.Value), &version.Version{Dot: s.Dot, Time: s.Time}, expiry))
 		}
 	}
 	k = tx.Cell().NewestKind()
