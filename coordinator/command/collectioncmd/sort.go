@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -58,9 +59,10 @@ type sortArgs struct {
 	get         [][]byte // the patterns of GET; nil: answer the elements
 	from, count int64    // LIMIT; a negative count: no limit
 	noSort      bool     // keep the collection's own order
+	readsOthers bool     // it has a GET, or a BY that names keys
 	alpha, desc bool
 	storeAt     int           // the position of the destination key in Args; 0: none
-	denied      command.Fault // set if other keys may be read: the error for the cluster view
+	denied      command.Fault // set if keys of other slots may be read: the error for the cluster view
 }
 
 func parseSort(c *command.Call) error {
@@ -95,10 +97,13 @@ func parseSortArgs(args [][]byte) (o sortArgs, err error) {
 			o.storeAt = i
 		case command.Is(arg, "BY"):
 			i++
-			o.addBy(rest[0])
+			o.addBy(rest[0], args[1])
 		case command.Is(arg, "GET"):
 			i++
-			o.get, o.denied = append(o.get, rest[0]), cmp.Or(o.denied, errSortGet)
+			o.get, o.readsOthers = append(o.get, rest[0]), true
+			if string(rest[0]) != "#" && !staysInSlot(rest[0], args[1]) {
+				o.denied = cmp.Or(o.denied, errSortGet)
+			}
 		default:
 			err = command.ErrSyntax
 		}
@@ -107,12 +112,22 @@ func parseSortArgs(args [][]byte) (o sortArgs, err error) {
 }
 
 // addBy records a BY pattern. A pattern without "*" turns sorting off.
-func (o *sortArgs) addBy(pattern []byte) {
-	if o.by = pattern; strings.Contains(command.Quote(string(pattern)), "*") {
-		o.denied = cmp.Or(o.denied, errSortBy)
-	} else {
+func (o *sortArgs) addBy(pattern, key []byte) {
+	if o.by = pattern; !strings.Contains(command.Quote(string(pattern)), "*") {
 		o.noSort = true
+		return
 	}
+	if o.readsOthers = true; !staysInSlot(pattern, key) {
+		o.denied = cmp.Or(o.denied, errSortBy)
+	}
+}
+
+// staysInSlot reports whether all keys that a pattern forms are in the hash slot of key: the
+// pattern has a hash tag of that slot before its "*".
+func staysInSlot(pattern, key []byte) bool {
+	fixed, _, _ := bytes.Cut(pattern, []byte("*"))
+	_, tag, _ := bytes.Cut(fixed, []byte("{"))
+	return bytes.IndexByte(tag, '}') > 0 && ring.Slot(fixed) == ring.Slot(key)
 }
 
 // sortKey handles SORT and SORT_RO. While keys of BY or GET are pending it returns nothing, and
@@ -278,7 +293,7 @@ func lookUpPattern(l *command.Lookups, pattern, element []byte) (value []byte, o
 // sortReadsOtherKeys reports whether BY or GET make SORT read keys that it does not name.
 func sortReadsOtherKeys(args [][]byte) bool {
 	o, _ := parseSortArgs(args)
-	return o.denied != ""
+	return o.readsOthers
 }
 
 // sortDestination returns the position of the key after STORE; 0 if there is none.
