@@ -39,10 +39,10 @@ func checkUpgraded(c *command.Call) error {
 
 // parseList returns the fields of a command without options: key FIELDS numfields field...
 func parseList(args [][]byte) (names [][]byte, err error) {
-	switch n, _ := version.ParseInteger(args[3]); {
+	switch n, ok := version.ParseInteger(args[3]); {
 	case !command.Is(args[2], "FIELDS"):
 		return nil, errNoList
-	case n < 1:
+	case !ok || n < 1:
 		return nil, errListCount
 	case n != int64(len(args)-4):
 		return nil, errListLength
