@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+	"github.com/redis/rueidis"
 	"github.com/rogpeppe/go-internal/testscript"
 )
 
@@ -47,6 +48,17 @@ func TestClientLibraries(t *testing.T) {
 	}
 	commands("Python", "/usr/bin/python3", "-c", "import redis", "py/commands.py")
 	commands("JavaScript", "node", "--input-type=module", "-e", "import 'ioredis'", "js/commands.mjs")
+	commands("JavaScript, expiring", "node", "--input-type=module", "-e", "import 'ioredis'; import 'redis'", "js/expiring.mjs")
+	t.Run("rueidis, expiring", func(t *testing.T) {
+		t.Parallel()
+		r, err := rueidis.NewClient(rueidis.ClientOption{InitAddress: []string{c.n(1).addr()}, ForceSingleClient: true})
+		if err != nil {
+			t.Fatal(err)
+		}
+		defer r.Close()
+		rueidisExpiringFields(t, r)
+		rueidisCompareAndSet(t, r)
+	})
 	t.Run("counters", func(t *testing.T) {
 		t.Parallel()
 		incrementWithAllClients(t, c)
@@ -91,6 +103,8 @@ func TestGoRedis(t *testing.T) {
 				other := c.nodes[(i+1)%3].rdb()
 				goRedisStrings(t, rdb, other, fmt.Sprintf("%s:%d:", s.name, protocol))
 				goRedisExpiry(t, rdb, other, fmt.Sprintf("%s:%d:", s.name, protocol))
+				goRedisExpiringFields(t, rdb, other, fmt.Sprintf("%s:%d:", s.name, protocol))
+				goRedisCompareAndSet(t, rdb, other, fmt.Sprintf("%s:%d:", s.name, protocol))
 			})
 		}
 	}
