@@ -103,9 +103,9 @@ func TestClientList(t *testing.T) {
 		n.sleep(2 * time.Second)
 		got := b.say("CLIENT LIST")[0]
 		want := `^\$\d+\r\n` +
-			`id=1 addr=127\.0\.0\.1:50000 laddr=\S+ fd=-?\d+ name=slow age=7 idle=2 flags=P db=0 sub=0 psub=2 ssub=1 multi=-1 qbuf=33 qbuf-free=4063 ` +
+			`id=1 addr=127\.0\.0\.1:50000 laddr=\S+ fd=-?\d+ name=slow age=7 idle=2 flags=P db=0 sub=0 psub=2 ssub=1 multi=-1 watch=0 qbuf=33 qbuf-free=4063 ` +
 			`argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=[01] omem=1082 tot-mem=5178 events=rw cmd=ssubscribe user=default redir=-1 resp=3 lib-name=lib lib-ver=\n` +
-			`id=2 addr=127\.0\.0\.2:50000 laddr=\S+ fd=-?\d+ name= age=2 idle=0 flags=N db=0 sub=0 psub=0 ssub=0 .* events=r cmd=client\|list user=default redir=-1 resp=2\n` +
+			`id=2 addr=127\.0\.0\.2:50000 laddr=\S+ fd=-?\d+ name= age=2 idle=0 flags=N db=0 sub=0 psub=0 ssub=0 .* events=r cmd=client\|list user=default redir=-1 resp=2 lib-name= lib-ver=\n` +
 			"\r\n$"
 		if !regexp.MustCompile(want).MatchString(got) {
 			t.Errorf("%s\nwant\n%s", got, want)

@@ -29,10 +29,6 @@ const (
 // MaxDatabases is the upper limit of Options.Databases.
 const MaxDatabases = 256
 
-// RedisVersion is the version of Redis that clients are told: the one whose commands this
-// server follows.
-const RedisVersion = "7.0.15"
-
 // Options configure a Server.
 type Options struct {
 	Backend dispatch.Backend // required

@@ -107,7 +107,8 @@ func hello(b *batch, args [][]byte) any {
 	}
 	setProtocol(b, protocol)
 	return proto.Map{
-		"server", "redis", "version", RedisVersion, "proto", protocol, "id", b.ss.ID, "mode", b.ss.View.Mode(), "role", "master", "modules", []any{},
+		"server", "redis", "version", b.s.AnnouncedVersion(), "proto", protocol,
+		"id", b.ss.ID, "mode", b.ss.View.Mode(), "role", "master", "modules", []any{},
 	}
 }
 

@@ -13,7 +13,6 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/stats"
 )
@@ -28,7 +27,7 @@ func (a *Admin) infoServer(c *dispatch.Caller) []Field {
 	hz := a.config.named("hz")
 	const lruClockBits = 24
 	return append([]Field{
-		line("redis_version", resp.RedisVersion),
+		line("redis_version", c.Server.AnnouncedVersion()),
 		line("dynaring_version", a.opts.Version),
 		line("redis_git_sha1", "00000000"),
 		line("redis_git_dirty", 0),

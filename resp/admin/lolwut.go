@@ -5,7 +5,6 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 )
@@ -24,7 +23,8 @@ func lolwut(c *dispatch.Caller, args [][]byte) any {
 			return err
 		}
 	}
-	return proto.Text(drawRing(int(c.Session.ID%ringMarks)) + "\nWalk clockwise: the first three you meet have your key.\n\nRedis ver. " + resp.RedisVersion + "\n")
+	return proto.Text(drawRing(int(c.Session.ID%ringMarks)) + "\nWalk clockwise: the first three you meet have your key.\n\n" +
+		"Redis ver. " + c.Server.AnnouncedVersion() + "\n")
 }
 
 // drawRing draws a ring with a key (K) and, clockwise from it, three owners (A, B, C).

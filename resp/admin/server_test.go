@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -30,6 +31,8 @@ type fakeNode struct {
 }
 
 func (n *fakeNode) time() time.Time { return time.UnixMilli(n.now.Load()) }
+
+func (n *fakeNode) Upgraded(peer.Version) bool { return true }
 
 func (n *fakeNode) Count(_ context.Context, _ uint8, in ...ring.Range) (k wire.KeyCount, err error) {
 	n.counts++

@@ -5,6 +5,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -15,6 +16,14 @@ import (
 	"github.com/dynaring/dynaring/resp/session"
 	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/resp/tracking"
+)
+
+// The versions of Redis that clients are told.
+const (
+	// RedisVersion is the one whose commands this server has.
+	RedisVersion = "7.4.7"
+	// previousRedisVersion is the one whose commands nodes of peer version 3 have.
+	previousRedisVersion = "7.0.15"
 )
 
 // Server is the state that all connections of a server share, as handlers see it. Its fields are
@@ -60,6 +69,15 @@ type Server struct {
 
 // Settings returns the current settings.
 func (s *Server) Settings() *Settings { return s.CurrentSettings.Load() }
+
+// AnnouncedVersion returns the version of Redis that clients are told now. They choose their
+// commands by it, so it stays the previous one while the newer commands are refused.
+func (s *Server) AnnouncedVersion() string {
+	if s.Cluster.Upgraded(command.VersionNewerCommands) {
+		return RedisVersion
+	}
+	return previousRedisVersion
+}
 
 // SettingsChanged applies settings that an administrator has changed.
 func (s *Server) SettingsChanged() {

@@ -64,7 +64,7 @@ func differences(s *Script, proto int, want, got [][]byte) (out []string) {
 }
 
 // ours are the parts of replies that differ for every connection or machine, and what replaces
-// them before replies are compared: HELLO's id, the head of a line of MONITOR, the addresses,
+// them before replies are compared: HELLO's id and version, the head of a line of MONITOR, the addresses,
 // times and buffer sizes in CLIENT LIST, and the times in ACL LOG and of stream consumers.
 // Redis 7.0 lacks the last three fields of an entry of ACL LOG.
 var ours = []struct {
@@ -72,6 +72,7 @@ var ours = []struct {
 	as []byte
 }{
 	{regexp.MustCompile(`\$2\r\nid\r\n:\d+\r\n`), nil},
+	{regexp.MustCompile(`(\$7\r\nversion\r\n)\$\d\r\n\d\.\d+\.\d+\r\n`), []byte("$1")},
 	{regexp.MustCompile(`(?m)^\+\d+\.\d{6} \[(\d+) [^\]]*\] `), []byte("+0.0 $1 ")},
 	{regexp.MustCompile(`[$=]\d+\r\n(txt:)?id=\d+`), []byte("${1}id=")},
 	{regexp.MustCompile(`id=\d* addr=\S* laddr=\S* fd=-?\d+`), nil},

@@ -50,8 +50,9 @@ type Script struct {
 // A panic of a Caller, or of the engine itself, reaches the goroutine that has called the engine.
 // No script can catch it, and the engine stays usable.
 type Engine struct {
-	memory    int       // bytes that a script may hold
-	sandboxes sync.Pool // of *sandbox
+	memory    int           // bytes that a script may hold
+	version   func() string // of Redis, as scripts see it
+	sandboxes sync.Pool     // of *sandbox
 	cache     cache
 }
 
@@ -59,8 +60,9 @@ type Engine struct {
 const cacheShare = 4
 
 // New returns an engine whose scripts may hold so many bytes each, while they are compiled and while they run.
-func New(memory int) *Engine {
-	e := &Engine{memory: memory, cache: cache{capacity: memory / cacheShare}}
+// version returns the version of Redis that they see.
+func New(memory int, version func() string) *Engine {
+	e := &Engine{memory: memory, version: version, cache: cache{capacity: memory / cacheShare}}
 	e.Flush()
 	return e
 }

@@ -37,7 +37,7 @@ func TestFirstRandomNumber(t *testing.T) {
 	t.Parallel()
 	seen := map[string]bool{}
 	for range 3 {
-		reply, _ := eval(t, t.Context(), New(8<<20), "return math.random(1e9)")
+		reply, _ := eval(t, t.Context(), newEngine(8<<20), "return math.random(1e9)")
 		seen[reply] = true
 	}
 	if len(seen) == 1 {
@@ -49,7 +49,7 @@ func TestFirstRandomNumber(t *testing.T) {
 // catches the error. What it does not hold any more does not count.
 func TestMemory(t *testing.T) {
 	t.Parallel()
-	e := New(8 << 20)
+	e := newEngine(8 << 20)
 	for _, text := range []string{
 		`local s = 'x' while true do s = s .. s end`,
 		`return #('x'):rep(1e9)`,
@@ -101,7 +101,7 @@ func TestMemory(t *testing.T) {
 // TestCancel: a script ends soon after its context, whatever it does.
 func TestCancel(t *testing.T) {
 	t.Parallel()
-	e := New(DefaultMemory)
+	e := newEngine(DefaultMemory)
 	killed := errors.New("killed")
 	for _, text := range []string{
 		`while true do end`,
@@ -149,7 +149,7 @@ func (c *ending) Do(proto int, args [][]byte) []byte {
 
 func TestCallerEndsScript(t *testing.T) {
 	t.Parallel()
-	e := New(DefaultMemory)
+	e := newEngine(DefaultMemory)
 	s, err := e.Compile(t.Context(), `for i = 1, 10 do pcall(redis.call, 'echo', i) end return 1`)
 	if err != nil {
 		t.Fatal(err)
@@ -165,7 +165,7 @@ func TestCallerEndsScript(t *testing.T) {
 // TestDepth: functions and tables inside each other never take all of the stack.
 func TestDepth(t *testing.T) {
 	t.Parallel()
-	e := New(DefaultMemory)
+	e := newEngine(DefaultMemory)
 	for _, text := range []string{
 		`local function f() return 1 + f() end return f()`,
 		`local t = {} setmetatable(t, {__index = function(t, k) return t[k] end}) return t.x`,
@@ -195,7 +195,7 @@ func TestDepth(t *testing.T) {
 // TestNothingIsLeft: a script finds nothing of the ones before it.
 func TestNothingIsLeft(t *testing.T) {
 	t.Parallel()
-	e := New(DefaultMemory)
+	e := newEngine(DefaultMemory)
 	for _, text := range []string{
 		`cjson.encode_sparse_array(true) cjson.encode_number_precision(3) return 1`,
 		`redis.setresp(3) return 1`,
@@ -222,7 +222,7 @@ func TestNothingIsLeft(t *testing.T) {
 // TestTogether runs one script in many goroutines at once.
 func TestTogether(t *testing.T) {
 	t.Parallel()
-	e := New(DefaultMemory)
+	e := newEngine(DefaultMemory)
 	s, err := e.Compile(t.Context(), `local t = {} for i = 1, 100 do t[i] = redis.call('echo', ARGV[1] .. i) end return #table.concat(t)`)
 	if err != nil {
 		t.Fatal(err)
@@ -244,7 +244,7 @@ func TestTogether(t *testing.T) {
 
 func TestScripts(t *testing.T) {
 	t.Parallel()
-	e := New(DefaultMemory)
+	e := newEngine(DefaultMemory)
 	s, err := e.Compile(t.Context(), "return 1")
 	if err != nil || s.SHA != "e0e1f9fabfc9d4800c877a703b823ac0578ff8db" || e.Script(s.SHA) != s {
 		t.Errorf("%+v %v", s, err)
@@ -259,7 +259,7 @@ func TestScripts(t *testing.T) {
 	if _, err := e.Compile(t.Context(), "return "+strings.Repeat("{", 100_000)+strings.Repeat("}", 100_000)); err == nil || !strings.Contains(err.Error(), "too many syntax levels") {
 		t.Errorf("a script that is nested too deeply: %v", err)
 	}
-	small := New(1 << 20)
+	small := newEngine(1 << 20)
 	for i := range 1000 {
 		if _, err := small.Compile(t.Context(), fmt.Sprintf("return '%0100d'", i)); err != nil {
 			t.Fatal(err)
@@ -277,7 +277,7 @@ func TestScripts(t *testing.T) {
 }
 
 func BenchmarkTwoCalls(b *testing.B) {
-	e := New(DefaultMemory)
+	e := newEngine(DefaultMemory)
 	s, err := e.Compile(b.Context(), `
 if redis.call('GET', KEYS[1]) == ARGV[1] then
 	return redis.call('DEL', KEYS[1])
@@ -303,7 +303,7 @@ func BenchmarkWorkloads(b *testing.B) {
 		"json":       `for i = 1, 200 do cjson.decode(cjson.encode({id = i, name = 'job', opts = {1, 2, 3}})) end`,
 	} {
 		b.Run(name, func(b *testing.B) {
-			e := New(DefaultMemory)
+			e := newEngine(DefaultMemory)
 			b.ReportAllocs()
 			for b.Loop() {
 				if _, err := eval(b, b.Context(), e, text); err != nil {
@@ -311,5 +311,22 @@ func BenchmarkWorkloads(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+// newEngine returns an engine with the version of the redis-server that tests compare with.
+func newEngine(memory int) *Engine { return New(memory, func() string { return "7.0.15" }) }
+
+// Scripts see the version that is announced when they run, though sandboxes are used again.
+func TestScriptsSeeTheAnnouncedVersion(t *testing.T) {
+	t.Parallel()
+	var version string
+	e := New(DefaultMemory, func() string { return version })
+	for _, want := range []string{"7.0.15 458767", "7.4.7 459783"} {
+		version, _, _ = strings.Cut(want, " ")
+		reply, err := eval(t, t.Context(), e, "return redis.REDIS_VERSION .. ' ' .. redis.REDIS_VERSION_NUM")
+		if err != nil || !strings.Contains(string(reply), want) {
+			t.Errorf("got %q, %v, want %s", reply, err, want)
+		}
 	}
 }

@@ -24,7 +24,7 @@ func FuzzDecoders(f *testing.F) {
 	for _, s := range []string{`{"a":[1,"\u00e9\ud83d\ude00",null]}`, "\x93\x01\xa1a\x81\xa1k\xcb\x7f\xf0\x00\x00\x00\x00\x00\x00", "-1.5e3", "%b()%f[%a](.-)%1[^%w-]*$", "!4 >i3 d s c0", "%-5.3f%q%s%x"} {
 		f.Add(s, s)
 	}
-	e := New(16 << 20)
+	e := newEngine(16 << 20)
 	f.Fuzz(func(t *testing.T, a, b string) {
 		runOn(t, e, `local a, b = ARGV[1], ARGV[2]
 			local out = {}
@@ -50,6 +50,6 @@ func FuzzScript(f *testing.F) {
 		f.Add(s)
 	}
 	f.Add(randomProgram(1))
-	e := New(16 << 20)
+	e := newEngine(16 << 20)
 	f.Fuzz(func(t *testing.T, text string) { runOn(t, e, text, "x") })
 }

@@ -40,7 +40,7 @@ func TestMemoryLimitIsTrue(t *testing.T) {
 		`(function() local f = coroutine.wrap(function(s) coroutine.yield() end) f(i .. long) return f end)()`,
 		`loadstring('return function() return ' .. i .. ' end --' .. long)()`, `loadstring('return "' .. long .. '"')()`, `cjson.new()`,
 	} {
-		e := New(limit)
+		e := newEngine(limit)
 		s, err := e.Compile(t.Context(), `local t, long, look = {}, ('x'):rep(4000), 1
 			for i = 1, 1e9 do
 				t[i] = `+item+`
@@ -60,7 +60,7 @@ func TestMemoryLimitIsTrue(t *testing.T) {
 // TestGarbageDoesNotCount: a script that holds little is never ended, however much it has dropped.
 func TestGarbageDoesNotCount(t *testing.T) {
 	t.Parallel()
-	e := New(1 << 20)
+	e := newEngine(1 << 20)
 	for _, round := range []string{
 		`kept[i] = (i .. long):sub(1, 8)`,
 		`kept[i] = long`,
@@ -82,7 +82,7 @@ func TestGarbageDoesNotCount(t *testing.T) {
 
 // TestCacheIsBoundedByWhatItHolds: the size that the cache counts is the size on Go's heap.
 func TestCacheIsBoundedByWhatItHolds(t *testing.T) {
-	e := New(8 << 20)
+	e := newEngine(8 << 20)
 	before := liveHeap()
 	for i := range 5000 {
 		if _, err := e.Compile(t.Context(), fmt.Sprintf("return redis.call('SET', KEYS[1], 'visitor %010d', 'EX', 10)", i)); err != nil {
@@ -136,7 +136,7 @@ func TestCompilingIsLinearAndBounded(t *testing.T) {
 			ctx, text := &polled{Context: t.Context()}, script(n)
 			var before, after runtime.MemStats
 			runtime.ReadMemStats(&before)
-			if _, err := New(DefaultMemory).Compile(ctx, text); err != nil {
+			if _, err := newEngine(DefaultMemory).Compile(ctx, text); err != nil {
 				t.Fatal(name, err)
 			}
 			runtime.ReadMemStats(&after)
@@ -148,10 +148,10 @@ func TestCompilingIsLinearAndBounded(t *testing.T) {
 		}
 		text := script(16000)
 		ctx := &polled{Context: context.Background(), endAt: 2}
-		if _, err := New(DefaultMemory).Compile(ctx, text); !errors.Is(err, context.Canceled) {
+		if _, err := newEngine(DefaultMemory).Compile(ctx, text); !errors.Is(err, context.Canceled) {
 			t.Errorf("%s: compiling is not canceled: %v", name, err)
 		}
-		small := New(1 << 19)
+		small := newEngine(1 << 19)
 		if _, err := small.Compile(t.Context(), text); err != small.errMemory() {
 			t.Errorf("%s: compiling exceeds the memory limit: %v", name, err)
 		}
@@ -168,7 +168,7 @@ func (broken) Do(int, [][]byte) []byte { panic(errBug) }
 // TestPanicsPassThrough: no script can catch a panic of Go, and the engine works afterwards.
 func TestPanicsPassThrough(t *testing.T) {
 	t.Parallel()
-	e := New(DefaultMemory)
+	e := newEngine(DefaultMemory)
 	for _, text := range []string{
 		`redis.call('x')`,
 		`pcall(redis.pcall, 'x')`,

@@ -44,7 +44,7 @@ type reference struct {
 func newReference(t *testing.T) *reference {
 	redis := &backing{conns: map[int]*peer{}, socket: startRedis(t)}
 	t.Cleanup(redis.close)
-	return &reference{t: t, engine: New(DefaultMemory), redis: redis}
+	return &reference{t: t, engine: newEngine(DefaultMemory), redis: redis}
 }
 
 // check runs a script on both sides, and returns Redis's reply.

@@ -3,17 +3,12 @@ package lua
 import (
 	"crypto/sha1"
 	"encoding/hex"
+	"strconv"
 	"strings"
 
 	"github.com/dynaring/dynaring/resp/lua/number"
 	"github.com/dynaring/dynaring/resp/lua/stdlib"
 	"github.com/dynaring/dynaring/resp/lua/vm"
-)
-
-// The version of Redis that scripts see.
-const (
-	redisVersion       = "7.0.15"
-	redisVersionNumber = 7<<16 | 15
 )
 
 // redisLibrary returns the table redis.
@@ -57,9 +52,18 @@ func (s *sandbox) complete(th *vm.Thread, t *vm.Table) {
 	for i, name := range []string{"LOG_DEBUG", "LOG_VERBOSE", "LOG_NOTICE", "LOG_WARNING"} {
 		th.SetField(t, name, vm.Int(i))
 	}
-	th.SetField(t, "REDIS_VERSION", th.String(redisVersion))
-	th.SetField(t, "REDIS_VERSION_NUM", vm.Int(redisVersionNumber))
+	th.SetField(t, "REDIS_VERSION", th.String(s.version))
+	th.SetField(t, "REDIS_VERSION_NUM", vm.Int(versionNumber(s.version)))
 	t.Freeze()
+}
+
+// versionNumber packs a version such as "7.4.7" into a byte for each of its numbers.
+func versionNumber(version string) (packed int) {
+	for part := range strings.SplitSeq(version, ".") {
+		n, _ := strconv.Atoi(part)
+		packed = packed<<8 | n
+	}
+	return packed
 }
 
 // errorTable returns an error as redis.pcall does. The text begins with a code.

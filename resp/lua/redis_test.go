@@ -95,7 +95,7 @@ func serve(t *testing.T, redis string) (socket string) {
 		t.Fatal(err)
 	}
 	t.Cleanup(func() { l.Close() })
-	e := New(DefaultMemory)
+	e := newEngine(DefaultMemory)
 	go func() {
 		for {
 			c, err := l.Accept()

@@ -13,6 +13,7 @@ import (
 // All its tables are read-only, so it can be used again for the next script.
 type sandbox struct {
 	machine   *vm.Machine
+	version   string // of Redis, as the table redis has it
 	libraries *stdlib.State
 	loading   *vm.Table // what the text of a function library sees while it is loaded
 
@@ -59,8 +60,8 @@ func missingGlobal(th *vm.Thread) int {
 // that a panic has passed through is dropped.
 func (e *Engine) inSandbox(ctx context.Context, c Caller, f func(*sandbox, *vm.Thread)) error {
 	s, ok := e.sandboxes.Get().(*sandbox)
-	if !ok {
-		s = &sandbox{machine: vm.New(e.memory)}
+	if version := e.version(); !ok || s.version != version {
+		s = &sandbox{machine: vm.New(e.memory), version: version}
 	}
 	s.run = run{Caller: c, proto: 2}
 	err := s.machine.Run(ctx, func(th *vm.Thread) {

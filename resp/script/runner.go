@@ -36,7 +36,7 @@ type Runner struct {
 // New returns the runner of a server. A script may hold so many bytes of memory.
 func New(server *dispatch.Server, memory int) *Runner {
 	return &Runner{
-		engine: lua.New(memory), sharedEngine: lua.New(memory / maxShared),
+		engine: lua.New(memory, server.AnnouncedVersion), sharedEngine: lua.New(memory/maxShared, server.AnnouncedVersion),
 		batcher: batcher.Batcher[batchKey, *clientJobs]{MaxSize: maxShared, MaxWait: sharedTimeout},
 		server:  server, Timeout: maxScript, running: map[*running]bool{},
 	}

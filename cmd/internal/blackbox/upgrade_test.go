@@ -125,6 +125,7 @@ func (u *upgrade) checkInterop() {
 		u.longMembers()
 		u.checkRedis8Strings()
 		u.checkMaxData()
+		u.checkAnnouncedVersion()
 		u.checkCrossSlot()
 		u.audit(u.load.h.sorted())
 	})

@@ -110,9 +110,9 @@ func TestScriptsSendEveryCommand(t *testing.T) {
 
 const referenceIntro = `# Commands
 
-dynaring has the commands of Redis %s, except [these](#missing). Of later Redis and Valkey it has the commands
-marked ‡, and the options SET IFEQ (and relatives), BITOP DIFF (likewise), ZRANK WITHSCORE, HSCAN NOVALUES, CLIENT KILL
-MAXAGE, XREAD +, XREADGROUP CLAIM, and KEEPREF, DELREF and ACKED.
+dynaring announces Redis %s, and has its commands except [these](#missing). A reply that Redis 7.0 had stays as it
+was there, but gains the newer fields. Of Redis 8 and Valkey 9 it has the commands marked ‡, and the options SET IFEQ
+(and relatives), BITOP DIFF (likewise), XADD IDMP, XREADGROUP CLAIM, and KEEPREF, DELREF and ACKED.
 It has no JSON, search, vectors or time series.
 
 A test compares replies and errors with a redis-server's byte for byte, in RESP2 and RESP3. They are the same, except
@@ -130,7 +130,7 @@ This page is generated from the command table: do not edit it.
 
 func commandReference(server *resp.Server, scripts []fidelity.Script) []byte {
 	var page bytes.Buffer
-	fmt.Fprintf(&page, referenceIntro, resp.RedisVersion)
+	fmt.Fprintf(&page, referenceIntro, dispatch.RedisVersion)
 	for _, c := range spec.Costs() {
 		fmt.Fprintf(&page, "|%s|%s|\n", c, c.Meaning())
 	}
@@ -205,7 +205,7 @@ func referenceTitle(c *spec.Info) string {
 	}
 	if c.Since == spec.Own {
 		title += " †"
-	} else if c.Since >= "7.2" {
+	} else if c.Since >= "8" {
 		title += " ‡"
 	}
 	return title

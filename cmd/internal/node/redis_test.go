@@ -7,6 +7,7 @@ import (
 	"slices"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
@@ -269,6 +270,35 @@ func TestInfoLikeRedis(t *testing.T) {
 			if strings.HasPrefix(name, "# ") && name != "# Dynaring" && !slices.Contains(want, name) {
 				t.Errorf("INFO %s: %s is too much", args, name)
 			}
+		}
+	}
+}
+
+// INFO counts a key once, however many clients watch it or wait for it.
+func TestInfoCountsClients(t *testing.T) {
+	t.Parallel()
+	_, dial := runServing(t)
+	for _, commands := range []string{
+		"WATCH a b a", "WATCH b c", "WATCH d\r\nUNWATCH", "SUBSCRIBE news", "BLPOP x y 0", "BLPOP y 0",
+		"XGROUP CREATE s g $ MKSTREAM\r\nXREADGROUP GROUP g c BLOCK 0 STREAMS s >",
+	} {
+		conn, err := dial()
+		if err == nil {
+			defer conn.Close()
+			_, err = fmt.Fprint(conn, commands, "\r\n")
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	const want = "pubsub_clients:1 watching_clients:2 clients_in_timeout_table:0 total_watched_keys:3 " +
+		"total_blocking_keys:3 total_blocking_keys_on_nokey:1"
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
+		info := ask(t, dial, "INFO clients")
+		if got := strings.Join(strings.Fields(string(info.Bytes())), " "); strings.Contains(got, want) {
+			return
+		} else if time.Now().After(deadline) {
+			t.Fatalf("%s\nwant %s", got, want)
 		}
 	}
 }

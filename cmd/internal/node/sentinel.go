@@ -6,7 +6,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/readiness"
-	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/sentinel"
 )
@@ -18,7 +18,7 @@ func (n *Node) openSentinel() {
 	}
 	log := n.log.With("part", "sentinel")
 	n.sentinel = sentinel.New(sentinel.Options{
-		Names: n.cfg.SentinelNames, Version: resp.RedisVersion, CheckPassword: n.checkPassword,
+		Names: n.cfg.SentinelNames, Version: dispatch.RedisVersion, CheckPassword: n.checkPassword,
 		MaxConns: n.cfg.SentinelConns(n.deps.OpenFiles), Logger: log, Panics: n.panics,
 	})
 	n.readiness = readiness.New(readiness.Options{

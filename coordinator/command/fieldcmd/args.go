@@ -169,8 +169,8 @@ func (g *grammar) parseFields(r *request, name string, args [][]byte) (rest [][]
 	case len(args) == 0:
 		return nil, command.ErrArity(name)
 	}
-	n, _ := version.ParseInteger(args[0])
-	if n < 1 || n > math.MaxInt32 {
+	n, ok := version.ParseInteger(args[0])
+	if !ok || n < 1 || n > math.MaxInt32 {
 		return nil, g.errCount
 	}
 	end := 1 + n*int64(g.width)

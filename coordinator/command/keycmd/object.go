@@ -16,7 +16,7 @@ var objectCommands = []command.Command{
 			Syntax:  "key",
 			Keys:    spec.Keys{spec.Key(2, "RO")},
 			Summary: "Name the encoding that Redis would use", Cost: spec.Constant,
-			Differs: "that of a value which Redis has just stored",
+			Differs: "that of a value which Redis 7.0 has just stored",
 		},
 		NeedsBytes: command.NoBytes, Parse: parseEncoding, Handler: ifExists(objectEncoding),
 	},
