@@ -397,6 +397,8 @@ func RedisAdvice(name string) string {
 		return "did you mean --" + UserFlag + "?"
 	case parameter == "tls-port":
 		return "did you mean --tls-addr?"
+	case parameter == "maxmemory":
+		return "did you mean --max-data, which bounds the data, or --cache, which sizes the memory?"
 	case settable:
 		return fmt.Sprintf("write it as --%s %q", RedisConfigFlag, name+" VALUE")
 	case unsupportedLines[parameter].why != "":
