@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 	"testing"
+	"time"
 
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
@@ -12,10 +13,7 @@ import (
 // Over max-data under noeviction, a node answers as Redis does over maxmemory.
 func TestOOMLikeRedis(t *testing.T) {
 	t.Parallel()
-	const lines = `SET kept v
-SET queue v
-CONFIG SET %s 1
-SET a b
+	const lines = `SET a b
 MSET a b c d
 HSET h f v
 INCR n
@@ -34,9 +32,16 @@ EVAL "#!lua\nreturn 1" 0
 EVAL "#!lua flags=allow-oom\nreturn redis.call('set','a','c')" 0
 EVAL "#!lua flags=no-writes\nreturn redis.call('get','a')" 0
 FUNCTION LOAD "#!lua name=l\nredis.register_function('f', function() return 1 end)"
-CONFIG SET %[1]s 0
+CONFIG SET %s 0
 SET a b`
 	talk := func(dial fidelity.Dial, parameter string) [][]byte {
+		ask(t, dial, "MSET kept v queue v")
+		ask(t, dial, "CONFIG SET "+parameter+" 1")
+		for deadline := time.Now().Add(time.Minute); !refusesWrites(dial); { // a node first counts its expired keys
+			if time.Now().After(deadline) {
+				t.Fatal("no write is refused")
+			}
+		}
 		scripts, err := fidelity.Parse("test", fmt.Sprintf(lines, parameter))
 		if err != nil {
 			t.Fatal(err)
@@ -54,6 +59,11 @@ SET a b`
 			t.Errorf("%s: %q, in Redis %q", line, got[i], want[i])
 		}
 	}
+}
+
+func refusesWrites(dial fidelity.Dial) bool {
+	replies, err := fidelity.Talk(dial, scriptOf("SET kept v"), 2)
+	return err == nil && bytes.HasPrefix(replies[0], []byte("-OOM"))
 }
 
 func TestMaxDataTakesSizes(t *testing.T) {

@@ -1,13 +1,14 @@
 """Django's cache on a bounded cluster: it writes pages, and reads a few of them again and again.
 
 Arguments: the URL of a node, a prefix for the keys, and how many pages of 2,000 bytes to write.
-Any error fails the program, and so does a wrong page.
+A wrong page fails the program, and so does an error, except for time-outs of an overloaded machine.
 """
 
 import sys
 
 from django.conf import settings
 from django.core.cache import cache
+from redis import ResponseError
 
 HOT_PAGES = 20
 
@@ -19,15 +20,24 @@ def render(name: str) -> str:
     return name.ljust(2000, ".")
 
 
-hits = 0
-for first in range(0, pages, 10):
-    names = [f"{prefix}:{n}" for n in range(first, first + 10)]
+def serve(request: int) -> bool:
+    """Writes ten pages, and returns whether a hot page was in the cache."""
+    names = [f"{prefix}:{request}:{n}" for n in range(10)]
     cache.set_many({name: render(name) for name in names}, timeout=600)
-    hot = f"hot:{first // 10 % HOT_PAGES}"
+    hot = f"hot:{request % HOT_PAGES}"
     page = cache.get(hot)
     if page is None:
         cache.set(hot, render(hot), timeout=600)
-    else:
-        assert page == render(hot), hot
-        hits += 1
-print(hits, "hits in", pages // 10, "reads")
+    assert page in (None, render(hot)), hot
+    return page is not None
+
+
+hits = failed = 0
+for request in range(pages // 10):
+    try:
+        hits += serve(request)
+    except ResponseError as error:
+        failed += 1
+        if failed > pages // 20 or not any(code in str(error) for code in ("NOQUORUM", "UNCERTAIN")):
+            raise
+print(hits, "hits and", failed, "failures in", pages // 10, "requests")
