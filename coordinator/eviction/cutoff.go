@@ -11,6 +11,10 @@ const (
 	// keysPerVictim makes the coldest sixth of the keys victims: as many as Redis's default of five
 	// samples, whose coldest is at that quantile on average.
 	keysPerVictim = 6
+	// Where tombstones would make the sweep read more than maxRowsPerVictim rows for each victim,
+	// the quantile rises, until there are minKeysPerVictim.
+	maxRowsPerVictim = 8
+	minKeysPerVictim = 3
 )
 
 // cutoff separates victims from the keys that stay. It is a quantile of the heats in the sweep's
@@ -31,11 +35,13 @@ func (c *cutoff) admit(heat uint64) (victim bool) {
 	return heat <= c.heat
 }
 
-// endWindow moves the cutoff to this window's quantile, and begins the next window.
-func (c *cutoff) endWindow() {
+// endWindow moves the cutoff to this window's quantile, and begins the next window. The window has
+// also passed so many tombstones.
+func (c *cutoff) endWindow(tombstones int) {
 	if len(c.sample) > 0 {
 		slices.Sort(c.sample)
-		c.heat = c.sample[(len(c.sample)-1)/keysPerVictim]
+		keys := min(max(maxRowsPerVictim*c.seen/(c.seen+tombstones), minKeysPerVictim), keysPerVictim)
+		c.heat = c.sample[(len(c.sample)-1)/keys]
 	}
 	c.seen, c.sample = 0, c.sample[:0]
 }

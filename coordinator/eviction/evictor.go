@@ -75,7 +75,7 @@ type Options struct {
 type Evictor struct {
 	opts Options
 	wake chan struct{}
-	err  atomic.Pointer[error]
+	last atomic.Pointer[outcome] // nil: the node is within the bound
 
 	// Only Run uses these.
 	settings *bound.Settings // that sweep follows
@@ -83,6 +83,12 @@ type Evictor struct {
 	probe    *sweep
 	probedAt time.Time // when a probe last found the replica up to date
 	purge    purge
+}
+
+// outcome is the result of a batch. It says nothing about other settings.
+type outcome struct {
+	settings *bound.Settings
+	err      error
 }
 
 // New returns an evictor, which works while Run runs.
@@ -99,8 +105,8 @@ func (e *Evictor) Wake() {
 // Err returns why the node stays over the bound: [ErrNoCandidates], [ErrCatchingUp], or the error of
 // a delete. It is nil while eviction makes progress, or is not needed.
 func (e *Evictor) Err() error {
-	if err := e.err.Load(); err != nil {
-		return *err
+	if last := e.last.Load(); last != nil && last.settings == e.opts.Bound.Settings() {
+		return last.err
 	}
 	return nil
 }
@@ -111,7 +117,7 @@ func (e *Evictor) Run(ctx context.Context) error {
 		state := e.opts.Bound.State()
 		if !state.Evicts() {
 			e.sweep, e.probe, e.settings = nil, nil, nil
-			e.err.Store(nil)
+			e.last.Store(nil)
 			select {
 			case <-state.Changed():
 			case <-ctx.Done():
@@ -122,7 +128,7 @@ func (e *Evictor) Run(ctx context.Context) error {
 		if e.excess(state.MaxData) > 0 {
 			e.evictExcess(ctx)
 		}
-		e.err.Store(nil)
+		e.last.Store(nil)
 		select {
 		case <-e.wake:
 		case <-time.After(pollInterval):
@@ -146,7 +152,7 @@ func (e *Evictor) evictExcess(ctx context.Context) {
 		if err != nil && excess <= slack {
 			return // the bound holds
 		}
-		if e.err.Store(&err); err != nil && err != ErrCatchingUp {
+		if e.last.Store(&outcome{s, err}); err != nil && err != ErrCatchingUp {
 			e.opts.Logger.Debug("cannot evict", "err", err)
 			select {
 			case <-time.After(retryPause):

@@ -23,7 +23,6 @@ const (
 // purge is one lap of a sweep for expired keys.
 type purge struct {
 	sweep     *sweep // nil: no lap is running
-	strides   int    // that the lap has covered
 	began     time.Time
 	notBefore time.Time // of the next lap
 }
@@ -47,13 +46,12 @@ func (e *Evictor) purgeExpired(ctx context.Context, s *bound.Settings) {
 		}
 		*p = purge{sweep: newSweep(e.opts.Store, e.opts.Replica, e.owns, expiredPolicy(s)), began: time.Now()}
 	}
-	b, from := batch{maxKeys: maxBatchKeys, maxBytes: math.MaxInt64}, p.sweep.stride
+	b := batch{maxKeys: maxBatchKeys, maxBytes: math.MaxInt64}
 	err := p.sweep.fill(ctx, &b, e.now())
 	if err == nil {
 		err = e.runOnEach(ctx, b.victims, func(v *victim) command.Request { return command.EvictRequest(v.key, v.digest) })
 	}
-	p.strides += (p.sweep.stride - from + numStrides) % numStrides
-	if err == nil && b.isFull() && p.strides < numStrides {
+	if err == nil && !p.sweep.hasLapped() {
 		e.Wake()
 		return
 	}

@@ -12,12 +12,12 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 const (
-	// A sweep advances by strides of so many slots.
-	strideSlots = 64
-	numStrides  = storage.Slots / strideSlots
+	// A sweep advances by strides: as many slots as have strideCells cells.
+	strideCells = 2048
 	// maxRows bounds the rows that are read for one batch, and so the age of its victims.
 	maxRows = 1 << 15
 
@@ -69,11 +69,14 @@ type sweep struct {
 	policy policy
 	cutoff cutoff
 
-	stride  int
-	unread  [][2][]byte // the ranges of rows that are left of the stride
-	entered bool        // unread is set
+	buffer version.CellBuffer
 
-	windowStrides, windowCells int // what the window has covered
+	next   int         // the slot after the stride
+	unread [][2][]byte // the ranges of rows that are left of the stride
+	stride int         // its slots; 0: it has not begun
+
+	window  window
+	covered int // slots of the strides that are over
 
 	// barren has the Merkle hash that a slot had when no key in it could be evicted. The slot is
 	// skipped until that hash changes, so tombstones and keys without an expiry are read once.
@@ -83,33 +86,43 @@ type sweep struct {
 	exhausted bool
 }
 
+// window is what a sweep has covered since it last moved the cutoff.
+type window struct{ slots, cells, tombstones int }
+
 // newSweep returns a sweep that begins at a random slot, so that nodes seldom choose the same keys.
 func newSweep(store Store, slots Slots, owns func(slot uint16) bool, p policy) *sweep {
-	return &sweep{store: store, slots: slots, owns: owns, policy: p, stride: rand.IntN(numStrides)}
+	return &sweep{store: store, slots: slots, owns: owns, policy: p, next: rand.IntN(storage.Slots)}
 }
 
-// fill adds victims to b until it is full, for at most one lap. now is in Unix ms.
+// fill adds victims to b until it is full, or the sweep has reached the last slot. If it has found
+// none by then, it goes on for one lap. So no key is chosen twice. now is in Unix ms.
 func (s *sweep) fill(ctx context.Context, b *batch, now int64) error {
-	for range numStrides {
-		if !s.entered {
+	for wrapped := false; ; {
+		if s.stride == 0 {
 			s.enterStride()
 		}
 		if err := s.readStride(ctx, b, now); err != nil || len(s.unread) > 0 {
 			return err
 		}
-		if s.leaveStride(); b.isFull() {
-			break
+		s.leaveStride()
+		if b.isFull() || s.next == 0 && (wrapped || len(b.victims) > 0) {
+			return nil
 		}
+		wrapped = wrapped || s.next == 0
 	}
-	return nil
 }
 
-// enterStride lists the rows of the stride that may hold victims.
+// hasLapped reports whether the sweep has read every slot.
+func (s *sweep) hasLapped() bool { return s.covered >= storage.Slots }
+
+// enterStride lists the rows of the next stride that may hold victims. A stride ends at the last
+// slot, and when the window is a whole lap.
 func (s *sweep) enterStride() {
-	s.entered = true
 	adjacent := false // the last range may be extended over the slots since, which are empty
-	for i := range strideSlots {
-		slot := uint16(s.stride*strideSlots + i)
+	end := min(storage.Slots, s.next+storage.Slots-s.window.slots)
+	for cells := 0; cells < strideCells && s.next < end; s.next++ {
+		s.window.slots, s.stride = s.window.slots+1, s.stride+1
+		slot := uint16(s.next)
 		state := s.slots.Slot(slot)
 		if state.Cells == 0 {
 			continue
@@ -120,7 +133,7 @@ func (s *sweep) enterStride() {
 			continue
 		}
 		s.barren[slot] = hash // until a key says otherwise
-		s.windowCells += int(state.Cells)
+		cells, s.window.cells = cells+int(state.Cells), s.window.cells+int(state.Cells)
 		adjacent = s.addSlot(slot, adjacent)
 	}
 }
@@ -174,8 +187,12 @@ func (s *sweep) readStride(ctx context.Context, b *batch, now int64) error {
 
 // visitRow adds a row's key to b if it is a victim.
 func (s *sweep) visitRow(b *batch, row, value []byte, now int64) {
-	cell, err := storage.DecodeCell(row, value, nil)
-	if err != nil || !s.policy.allows(cell, now) {
+	cell, err := s.buffer.Decode(value)
+	if err != nil || cell.End() == 0 {
+		s.window.tombstones++
+		return
+	}
+	if !s.policy.allows(cell, now) {
 		return
 	}
 	var key wire.Key
@@ -193,12 +210,11 @@ func (s *sweep) visitRow(b *batch, row, value []byte, now int64) {
 
 // leaveStride moves on to the next stride, and ends the window if that is complete.
 func (s *sweep) leaveStride() {
-	s.stride, s.entered = (s.stride+1)%numStrides, false
-	s.windowStrides++
-	if s.windowStrides == numStrides || s.windowIsFair() {
+	s.next, s.stride, s.covered = s.next%storage.Slots, 0, s.covered+s.stride
+	if s.window.slots == storage.Slots || s.windowIsFair() {
 		s.exhausted = s.cutoff.seen == 0
-		s.cutoff.endWindow()
-		s.windowStrides, s.windowCells = 0, 0
+		s.cutoff.endWindow(s.window.tombstones)
+		s.window = window{}
 	}
 }
 
@@ -208,7 +224,7 @@ func (s *sweep) windowIsFair() bool {
 		return false
 	}
 	for slot := range uint16(storage.Slots) {
-		if int(s.slots.Slot(slot).Cells)*minWindowSlots > s.windowCells {
+		if int(s.slots.Slot(slot).Cells)*minWindowSlots > s.window.cells {
 			return false
 		}
 	}

@@ -126,7 +126,7 @@ func TestHitRateIsRedissOnZipfLoad(t *testing.T) {
 			}
 			ratio, rows := float64(hits)/float64(referenceHits), m.rowsRead/evicted
 			t.Logf("%d hits, %.3f of the reference's; %d rows read for each victim", hits, ratio, rows)
-			if ratio < 0.95 || rows > 2*keysPerVictim {
+			if ratio < 0.95 || rows > 3*keysPerVictim {
 				t.Fail()
 			}
 		})

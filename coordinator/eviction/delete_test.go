@@ -1,0 +1,84 @@
+package eviction
+
+import (
+	"testing"
+
+	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+const (
+	deleteNow    = 1_000_000 // Unix ms
+	deleteExpiry = 2 * deleteNow
+)
+
+// leader is a key's cell at its slot leader. It implements command.CellAccess for deletes.
+type leader struct {
+	command.CellAccess
+	cell *version.Cell
+}
+
+func (l *leader) Now() int64          { return deleteNow }
+func (l *leader) Cell() *version.Cell { return l.cell }
+
+func (l *leader) Change(c replica.Change) (err error) {
+	l.cell, _, _, err = l.cell.Put(mintAt(9, c.Time), version.Write{Tombstone: true, Context: c.Context})
+	return err
+}
+
+func mintAt(node uint64, at version.Timestamp) version.Mint {
+	return version.Mint{Actor: version.Actor{ID: node, Inc: 1}, Time: at, Now: deleteNow}
+}
+
+// evict runs the eviction of a cell that a sweep has seen, and returns how many keys it has counted.
+func (l *leader) evict(t *rapid.T, seen *version.Cell) (counted int) {
+	commands, err := command.NewTable(nil)
+	if err != nil {
+		t.Fatal(err)
+	}
+	env := &command.Env{Commands: commands, MaxKey: 1, Evicted: func() { counted++ }}
+	calls, err := env.Calls(nil, commands.Named(command.Evict), command.EvictRequest(keyIn(0, "k"), seen.Digest()), deleteNow)
+	if err == nil {
+		err = calls[0].Write(l)
+	}
+	if err != nil {
+		t.Fatal(err)
+	}
+	return counted
+}
+
+// A SET or PERSIST races with the eviction of a string, which all three owners have chosen.
+func TestUnseenWriteSurvivesEviction(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		written := version.TimestampAt(rapid.Int64Range(1, deleteNow-1).Draw(t, "written"))
+		seen, _, _, err := (*version.Cell)(nil).Put(mintAt(1, written), version.Write{Value: []byte("old"), Expiry: deleteExpiry})
+		if err != nil {
+			t.Fatal(err)
+		}
+		at := version.TimestampAt(rapid.Int64Range(written.Millis()+1, deleteNow).Draw(t, "raced"))
+		_, race, _, err := seen.Put(mintAt(2, at), version.Write{Value: []byte("new")})
+		if err != nil {
+			t.Fatal(err)
+		}
+		const owners = 3
+		l, counted, arrival := &leader{cell: seen}, 0, rapid.IntRange(0, owners).Draw(t, "evictions before it arrives")
+		for i := range owners + 1 {
+			if i == arrival {
+				l.cell = version.Merge(l.cell, race)
+			}
+			if i < owners {
+				counted += l.evict(t, seen)
+			}
+		}
+		if counted != min(arrival, 1) {
+			t.Errorf("%d evictions were counted", counted)
+		}
+		if s, ok := version.Merge(l.cell, seen).Winner(deleteExpiry); !ok || string(s.Value) != "new" {
+			t.Errorf("the key holds %q, %v", s.Value, ok)
+		}
+	})
+}
