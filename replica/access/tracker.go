@@ -17,8 +17,9 @@ import (
 const (
 	// sendInterval is the pause after each batch of touches, unless a client waits for the next.
 	sendInterval = 20 * time.Millisecond
-	// sendTimeout is how long an owner that does not answer can delay the next batch.
-	sendTimeout = 100 * time.Millisecond
+	// maxWait is how long a slow owner can delay the next batch. Its own is dropped after sendTimeout.
+	maxWait     = 100 * time.Millisecond
+	sendTimeout = 2 * time.Second
 	// maxQueued bounds the touches that wait to be sent. Further ones are dropped.
 	maxQueued = 1 << 16
 )
@@ -84,7 +85,7 @@ func (t *Tracker) Record(touches []Touch) {
 	}
 }
 
-// Flush waits until the touches that were recorded before have reached the owners, or have timed out.
+// Flush waits until the touches that were recorded before have reached the owners, or maxWait is over.
 func (t *Tracker) Flush(ctx context.Context) {
 	if !t.running.Load() {
 		return
@@ -144,19 +145,30 @@ func (t *Tracker) sendQueue(spare []Touch) []Touch {
 	if r == nil || len(touches) == 0 {
 		return touches
 	}
-	var answers sync.WaitGroup
-	deadline := time.Now().Add(sendTimeout)
-	for _, b := range encodeByOwner(r, touches) {
+	t.sendBatches(encodeByOwner(r, touches))
+	return touches
+}
+
+// sendBatches gives each owner its batch, and waits for the answers up to maxWait.
+func (t *Tracker) sendBatches(batches []batch) {
+	answers, sent, deadline := make(chan struct{}, len(batches)), 0, time.Now().Add(sendTimeout)
+	for _, b := range batches {
 		switch {
 		case b.owner == t.opts.Self:
 			_ = t.addAll(b.body) // it was just encoded
 		case t.opts.Peers.Up(b.owner) && t.opts.Peers.Speaks(b.owner, versionTouch):
-			answers.Add(1)
-			t.opts.Peers.Call(b.owner, peer.Foreground, wire.KindTouch, b.body, deadline, func(peer.Reply) { answers.Done() })
+			sent++
+			t.opts.Peers.Call(b.owner, peer.Foreground, wire.KindTouch, b.body, deadline, func(peer.Reply) { answers <- struct{}{} })
 		}
 	}
-	answers.Wait()
-	return touches
+	late := time.After(maxWait)
+	for range sent {
+		select {
+		case <-answers:
+		case <-late:
+			return
+		}
+	}
 }
 
 // batch is the request for one owner.
