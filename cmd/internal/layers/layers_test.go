@@ -95,9 +95,10 @@ var lines = [][]string{
 	{"coordinator/command"},
 	{"coordinator/command/rdb/aof"},
 	{"coordinator/command/rdb/rdbfile"},
+	{"coordinator/command/rdb"},
 	{
 		"coordinator/batcher", "coordinator/command/geo", "coordinator/command/hyperloglog",
-		"coordinator/command/rdb", "coordinator/command/spec", "coordinator/command/stream",
+		"coordinator/command/spec", "coordinator/command/stream",
 		"coordinator/txn/leadership", "coordinator/txn/locktable", "coordinator/waitq",
 	},
 
