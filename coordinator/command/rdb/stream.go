@@ -78,7 +78,7 @@ const (
 )
 
 // appendStream appends a stream with its type, and returns the version of its payload. That is Redis 7.0's, unless
-// it has idempotent producers, which Redis 8.6 reads, or no listpack is safe for all servers: then
+// it has idempotent producers, which take Redis 8.6's. If no listpack is safe for all servers,
 // it is Redis 8.8's, which the others refuse unread.
 func appendStream(dst []byte, s *StreamData) (_ []byte, version uint16) {
 	var nodes [][]byte

@@ -184,7 +184,8 @@ func (r *pieceReader) readGroup(ctx context.Context, g *rdb.Group) error {
 	consumer := func(name []byte, idle any) int {
 		if _, known := index[string(name)]; !known {
 			index[string(name)] = len(g.Consumers)
-			g.Consumers = append(g.Consumers, rdb.Consumer{Name: name, Seen: idleSince(idle)})
+			seen := idleSince(idle)
+			g.Consumers = append(g.Consumers, rdb.Consumer{Name: name, Seen: seen, Active: seen})
 		}
 		return index[string(name)]
 	}
