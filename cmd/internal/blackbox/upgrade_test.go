@@ -126,6 +126,7 @@ func (u *upgrade) checkInterop() {
 		u.checkRedis8Strings()
 		u.checkMaxData()
 		u.checkAnnouncedVersion()
+		u.checkFieldExpiry()
 		u.checkCrossSlot()
 		u.audit(u.load.h.sorted())
 	})
