@@ -4,5 +4,6 @@
 //
 // A field's expiry is part of its version, so a change of the expiry is a write of the field. A
 // handler never removes expired fields, and never publishes their expiry: it does not see them.
-// It accesses its key only through a [command.Tx], and never blocks.
+// It accesses its key only through a [command.Tx], and never blocks. Its only clock is that of the
+// Tx, which stands still during a script or a transaction.
 package fieldcmd

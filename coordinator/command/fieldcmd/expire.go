@@ -107,7 +107,7 @@ const (
 
 // hExpire handles HEXPIRE and its variants.
 func hExpire(tx *command.Tx, c *command.Call) command.Reply {
-	hash, now := newDraft(tx), c.Clock(tx)
+	hash, now := newDraft(tx), tx.Now
 	r, err := parseExpire(c, now)
 	if err != nil {
 		return tx.Fail(err)
@@ -170,7 +170,7 @@ func hTTL(unit int64, unix bool) func(*command.Tx, *command.Call) command.Reply 
 			case unix:
 				list[i] = command.Int(divideUp(f.expiry, unit))
 			default:
-				list[i] = command.Int(divideUp(max(1, f.expiry-c.Clock(tx)), unit))
+				list[i] = command.Int(divideUp(f.expiry-tx.Now, unit))
 			}
 		}
 		return command.Array(list...)

@@ -46,7 +46,7 @@ var valueCommands = []command.Command{
 }
 
 func hGetEx(tx *command.Tx, c *command.Call) command.Reply {
-	hash, now := newDraft(tx), c.Clock(tx)
+	hash, now := newDraft(tx), tx.Now
 	r, err := getGrammar.parse(c.Name, c.Args, now)
 	if err != nil {
 		return tx.Fail(err)
@@ -71,7 +71,7 @@ func hGetEx(tx *command.Tx, c *command.Call) command.Reply {
 
 // hSetEx writes all fields, or none if a condition fails.
 func hSetEx(tx *command.Tx, c *command.Call) command.Reply {
-	now := c.Clock(tx)
+	now := tx.Now
 	r, err := setGrammar.parse(c.Name, c.Args, now)
 	if err != nil {
 		return tx.Fail(err) // before the key's type is checked, as in Redis
