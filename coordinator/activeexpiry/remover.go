@@ -20,12 +20,13 @@ const (
 	// refreshEvery is how often the index is brought up to date for the slots that other nodes lead.
 	refreshEvery = 10 * time.Second
 
-	// A batch has at most maxKeys hashes, and removes at most maxFields fields. One batch runs at a
-	// time, so these bound how long clients' writes wait for a lane.
-	maxKeys   = 128
-	maxFields = 2048
+	// A batch has at most maxKeys hashes, and removes at most maxFields fields of large ones. One
+	// batch runs at a time, so these bound both how long clients' writes wait for a lane, and how much
+	// is removed in one round trip. Batches are full only while there is a backlog.
+	maxKeys   = 512
+	maxFields = 4096
 	// maxFieldsOfKey bounds the fields that one write removes.
-	maxFieldsOfKey = 256
+	maxFieldsOfKey = 1024
 )
 
 // Options configure a [Remover]. All are required.

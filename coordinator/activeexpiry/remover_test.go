@@ -118,20 +118,20 @@ func (c *cluster) wantAsked(pause time.Duration, n int) {
 // Each hash gets one command when it is due, even if that command changes nothing.
 func TestRemovesOnTime(t *testing.T) {
 	runRemover(t, func(_ *testing.T, c *cluster) {
-		c.addHashes(10*maxKeys, time.Second)
+		c.addHashes(4*maxKeys, time.Second)
 		c.wantAsked(time.Second-tick, 0)
-		c.wantAsked(3*tick, 10*maxKeys)
-		c.wantAsked(3*retryPause, 10*maxKeys)
+		c.wantAsked(3*tick, 4*maxKeys)
+		c.wantAsked(3*retryPause, 4*maxKeys)
 	})
 }
 
 func TestRetriesAfterFailure(t *testing.T) {
 	runRemover(t, func(_ *testing.T, c *cluster) {
 		c.set(false, errors.New("no quorum"))
-		c.addHashes(10*maxKeys, time.Second)
+		c.addHashes(4*maxKeys, time.Second)
 		c.wantAsked(3*retryPause, 0)
 		c.set(false, nil)
-		c.wantAsked(2*retryPause, 10*maxKeys)
+		c.wantAsked(2*retryPause, 4*maxKeys)
 	})
 }
 
