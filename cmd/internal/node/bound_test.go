@@ -1,11 +1,14 @@
 package node
 
 import (
-	"bytes"
+	"context"
 	"fmt"
+	"net"
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
@@ -34,36 +37,46 @@ EVAL "#!lua flags=no-writes\nreturn redis.call('get','a')" 0
 FUNCTION LOAD "#!lua name=l\nredis.register_function('f', function() return 1 end)"
 CONFIG SET %s 0
 SET a b`
-	talk := func(dial fidelity.Dial, parameter string) [][]byte {
-		ask(t, dial, "MSET kept v queue v")
-		ask(t, dial, "CONFIG SET "+parameter+" 1")
-		for deadline := time.Now().Add(time.Minute); !refusesWrites(dial); { // a node first counts its expired keys
-			if time.Now().After(deadline) {
-				t.Fatal("no write is refused")
-			}
-		}
-		scripts, err := fidelity.Parse("test", fmt.Sprintf(lines, parameter))
-		if err != nil {
-			t.Fatal(err)
-		}
-		replies, err := fidelity.Talk(dial, &scripts[0], 2)
-		if err != nil {
-			t.Fatal(err)
-		}
-		return replies
-	}
 	_, dial := runServing(t)
-	want, got := talk(startRedis(t), "maxmemory"), talk(dial, "max-data")
+	want, got := talkWhileFull(t, startRedis(t), "maxmemory", lines), talkWhileFull(t, dial, "max-data", lines)
 	for i, line := range strings.Split(lines, "\n") {
-		if !bytes.Equal(got[i], want[i]) {
-			t.Errorf("%s: %q, in Redis %q", line, got[i], want[i])
+		if got[i] != want[i] {
+			t.Errorf("%s: %s, in Redis %s", line, got[i], want[i])
 		}
 	}
 }
 
-func refusesWrites(dial fidelity.Dial) bool {
-	replies, err := fidelity.Talk(dial, scriptOf("SET kept v"), 2)
-	return err == nil && bytes.HasPrefix(replies[0], []byte("-OOM"))
+// talkWhileFull sets a parameter to one byte, and returns the replies to lines, which may name it as %s.
+func talkWhileFull(t *testing.T, dial fidelity.Dial, parameter, lines string) (replies []string) {
+	t.Helper()
+	scripts, err := fidelity.Parse("test", fmt.Sprintf(lines, parameter))
+	if err != nil {
+		t.Fatal(err)
+	}
+	ctx, c := t.Context(), redis.NewClient(&redis.Options{
+		Dialer:   func(context.Context, string, string) (net.Conn, error) { return dial() },
+		PoolSize: 1, ReadTimeout: time.Minute, MaxRetries: -1,
+	})
+	defer c.Close()
+	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
+		err := c.MSet(ctx, "kept", "v", "queue", "v").Err()
+		if err == nil {
+			err = c.ConfigSet(ctx, parameter, "1").Err()
+		} else if strings.HasPrefix(err.Error(), "OOM") {
+			break
+		}
+		if time.Now().After(deadline) {
+			t.Fatalf("no write is refused: %v", err)
+		}
+	}
+	for _, step := range scripts[0].Steps {
+		var args []any
+		for _, arg := range step.Args {
+			args = append(args, string(arg))
+		}
+		replies = append(replies, fmt.Sprint(c.Do(ctx, args...).Result()))
+	}
+	return replies
 }
 
 func TestMaxDataTakesSizes(t *testing.T) {
