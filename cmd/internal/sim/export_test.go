@@ -254,14 +254,17 @@ func readEverything(t *testing.T, c *Client) map[string]string {
 }
 
 // withoutDerivedFields drops from a reply of XINFO what each server computes in its own way,
-// and the count that keycmd.RaiseEntriesAdded corrects.
+// the count that keycmd.RaiseEntriesAdded corrects, and the active times, which RDB 10 lacks.
 func withoutDerivedFields(reply any) any {
 	items, _ := reply.([]any)
 	for i := range items {
 		if name, _ := items[i].(string); strings.HasPrefix(name, "radix-tree") || name == "lag" || name == "entries-added" {
 			items[i+1] = nil
 		}
-		withoutDerivedFields(items[i])
+		items[i] = withoutDerivedFields(items[i])
+	}
+	if at := slices.IndexFunc(items, func(item any) bool { name, _ := item.(string); return name == "active-time" }); at >= 0 {
+		return slices.Delete(items, at, at+2)
 	}
 	return reply
 }
