@@ -97,7 +97,7 @@ func replayStream(key string, v version.View) (commands [][]string) {
 	return commands
 }
 
-// replayCollection returns the command that adds all elements of a collection to the key.
+// replayCollection returns the commands that add all elements of a collection to the key.
 func replayCollection(key string, v version.View) [][]string {
 	args := []string{"SADD", key}
 	switch v.Kind {
@@ -120,7 +120,20 @@ func replayCollection(key string, v version.View) [][]string {
 			args = append(args, string(value))
 		}
 	}
-	return [][]string{args}
+	return append([][]string{args}, replayFieldExpiries(key, v)...)
+}
+
+// replayFieldExpiries returns the commands that give the fields of a hash their expiries.
+func replayFieldExpiries(key string, v version.View) (commands [][]string) {
+	if !v.HasFieldExpiries() {
+		return nil
+	}
+	for name := range v.All() {
+		if expiry, _ := v.FieldExpiry(name); expiry != 0 {
+			commands = append(commands, []string{"HPEXPIREAT", key, strconv.FormatInt(expiry, 10), "FIELDS", "1", string(name)})
+		}
+	}
+	return commands
 }
 
 func writeCommand(out *bufio.Writer, args []string) {
