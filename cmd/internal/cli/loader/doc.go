@@ -10,7 +10,8 @@
 //
 // A large collection is first spooled, then built piece by piece under a temporary name in the
 // same hash slot, and renamed. A push is not idempotent, so if the outcome of one stays unknown,
-// the key starts over under a new name. The temporary key expires if the process dies.
+// the key starts over under a new name. The temporary key expires if the process dies. The
+// fields of a hash get their expiries last, so that its length can be checked.
 //
 // The package must never overwrite a key unless told to, show a part of a key under its name, or
 // drop a key without counting it.

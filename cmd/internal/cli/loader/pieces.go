@@ -25,8 +25,7 @@ type Client interface {
 
 // ReadPieces reads a key of any size, page by page. A key that does not exist has no pieces. The
 // last piece of a stream has its counters and groups, but no idempotent IDs: only DUMP tells them.
-// The pieces are no snapshot: if the key
-// changes meanwhile, elements may be missing or come twice.
+// The pieces are no snapshot: if the key changes meanwhile, elements may be missing or come twice.
 func ReadPieces(ctx context.Context, c Client, key []byte) iter.Seq2[rdb.Value, error] {
 	return func(yield func(rdb.Value, error) bool) {
 		r := pieceReader{client: c, key: key, yield: func(v rdb.Value) bool { return yield(v, nil) }}

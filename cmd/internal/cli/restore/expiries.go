@@ -11,10 +11,9 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
 )
 
-// Keys and fields must not expire during a replay: the log has a DEL or HDEL wherever
-// one expired at the source, and
-// elsewhere a later command may still renew or rename the key. So the replay postpones every
-// absolute expiry by three centuries, and takes that back when the log has ended.
+// Keys and fields must not expire during a replay: the log has a DEL or HDEL wherever one expired
+// at the source, and elsewhere a later command may still renew or rename it. So the replay
+// postpones every absolute expiry by three centuries, and takes that back when the log has ended.
 
 // postponement is in milliseconds.
 const postponement = 10_000_000_000_000
