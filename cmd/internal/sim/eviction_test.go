@@ -1,0 +1,331 @@
+package sim
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"math/rand/v2"
+	"slices"
+	"strings"
+	"sync"
+	"testing"
+	"testing/cryptotest"
+	"testing/synctest"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// evictionRun is a bounded cache under random faults. Everything in it follows from the seed.
+type evictionRun struct {
+	seed     uint64
+	nodes    int
+	policy   string
+	db       int           // evict-databases
+	length   time.Duration // of a round
+	think    time.Duration
+	pace     Pace
+	chaos    Chaos
+	syncHigh time.Duration
+	// gentle: nodes stop cleanly instead of crashing, and keep their disks. An `evicted` event
+	// precedes the sync of its tombstone, so only then does it prove an eviction.
+	gentle bool
+}
+
+const evictionRounds = 2
+
+var (
+	evictionClients = []string{"c1", "c2", "c3", "c4"}
+	// Consecutive seeds alternate between volatile and other policies.
+	evictionPolicies = []string{
+		"volatile-lru", "allkeys-lru", "volatile-random", "allkeys-lfu", "volatile-ttl",
+		"allkeys-random", "volatile-lfu", "allkeys-lrm", "volatile-lrm",
+	}
+)
+
+func drawEvictionRun(seed uint64) evictionRun {
+	rng := rand.New(rand.NewPCG(seed, 0))
+	oneIn := func(n int) bool { return rng.IntN(n) == 0 }
+	r := evictionRun{
+		seed: seed, nodes: 3 + rng.IntN(3), policy: evictionPolicies[seed%uint64(len(evictionPolicies))], db: rng.IntN(2),
+		length: 10 * time.Second, think: 30 * time.Millisecond, pace: dense,
+		chaos: Chaos{Held: oneIn(2)}, syncHigh: time.Duration(rng.IntN(3)) * 5 * time.Millisecond, gentle: oneIn(3),
+	}
+	if oneIn(4) { // tombstones are collected between the faults
+		r.length, r.think, r.pace = 3*time.Minute, 500*time.Millisecond, grave
+	}
+	if oneIn(4) {
+		r.chaos.Skews = [...]time.Duration{10 * time.Second, 5 * time.Hour}[rng.IntN(2)]
+	}
+	r.chaos.Disks = oneIn(2) && !r.gentle
+	switch draw := rng.IntN(5); {
+	case draw == 0:
+		r.chaos.Join = []string{"j1"}
+	case r.gentle:
+	case draw == 1:
+		r.chaos.Change, r.nodes = true, 5
+	case draw == 2:
+		r.chaos.Wipe, r.chaos.Restore = true, oneIn(2)
+	}
+	return r
+}
+
+// TestEvictionUnderFaults writes many times the bound under random faults, and checks the disks.
+func TestEvictionUnderFaults(t *testing.T) {
+	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8, 9}
+	if testing.Short() || raceEnabled {
+		seeds = seeds[:2]
+	}
+	if *simSeed != 0 {
+		seeds = nil
+		for i := range *simRuns {
+			seeds = append(seeds, *simSeed+uint64(i))
+		}
+	}
+	for _, seed := range seeds {
+		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
+			r, log := drawEvictionRun(seed), new(Log)
+			defer startWatchdog(t.Name())()
+			cryptotest.SetGlobalRandom(t, seed)
+			h := newCacheHistory(r.policy, r.db)
+			var res Result
+			synctest.Test(t, func(*testing.T) {
+				var err error
+				if res, err = r.do(h, log); err != nil {
+					res.Broken = append(res.Broken, err.Error())
+				}
+			})
+			t.Logf("%+v: %d faults, %v", r, len(res.Steps), h)
+			if *simLog != "" {
+				saveLog(t, log, res)
+			}
+			if len(res.Broken) > 0 {
+				t.Errorf("repeat with -sim.seed=%d\n%s\nfaults:\n%s", seed, strings.Join(dropSimilar(res.Broken), "\n"), lines(res.Steps))
+			}
+		})
+	}
+}
+
+// do executes the run, within a bubble.
+func (r evictionRun) do(h *cacheHistory, log *Log) (res Result, err error) {
+	c := NewCluster(Options{Seed: r.seed, SyncLow: r.syncHigh / 10, SyncHigh: r.syncHigh})
+	c.Log = log
+	defer func() { err = errors.Join(err, c.Close()) }()
+	for i := range r.nodes {
+		if err := c.Start(fmt.Sprint("n", i+1)); err != nil {
+			return res, err
+		}
+	}
+	if err := c.AwaitReady(); err != nil {
+		return res, err
+	}
+	if err := h.setBound(c); err != nil {
+		return res, err
+	}
+	for round := range evictionRounds {
+		steps := r.planRound(c.Names(), round)
+		res.Steps = append(res.Steps, steps...)
+		if err := r.runRound(c, h, steps, round); err != nil {
+			return res, err
+		}
+		for _, step := range []func(*Cluster) error{(*Cluster).Repair, awaitBound, h.markGone} {
+			if err := step(c); err != nil {
+				return res, err
+			}
+		}
+	}
+	disks, err := c.stopAndRead()
+	if err != nil {
+		return res, err
+	}
+	now := time.Now().UnixMilli()
+	res.Broken = append(Audit(Rules{}, disks, nil, now), h.check(disks.Merged(), now, Rules{Durable: r.gentle, Clocks: r.chaos.Skews == 0})...)
+	return res, nil
+}
+
+// planRound draws a round's faults. Disks are lost and members change in the last round, when keys
+// are known to be gone.
+func (r evictionRun) planRound(nodes []string, round int) []Step {
+	chaos := r.chaos
+	if round < evictionRounds-1 {
+		chaos.Wipe, chaos.Join, chaos.Change = false, nil, false
+	}
+	steps := Plan(rand.New(rand.NewPCG(r.seed, 1+uint64(round))), nodes, evictionClients, r.length, r.pace, chaos)
+	if chaos.Change {
+		steps = changes(r.seed, r.length, nodes, steps, false)
+	}
+	for i := range steps {
+		if words := strings.Fields(steps[i].Fault); r.gentle && words[0] == "crash" {
+			steps[i].Fault = "stop " + words[1]
+		}
+	}
+	return steps
+}
+
+// runRound runs the clients and the faults concurrently.
+func (r evictionRun) runRound(c *Cluster, h *cacheHistory, steps []Step, round int) error {
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	ctx, cancel := context.WithCancel(context.Background())
+	defer cancel()
+	time.AfterFunc(r.length, cancel)
+	random := func(client int) *rand.Rand { return rand.New(rand.NewPCG(r.seed, uint64(100*(round+1)+client))) }
+	for i, name := range evictionClients {
+		host := c.Net.Host(name, fmt.Sprint("127.0.1.", i+1))
+		clients.Go(func() { h.runClient(ctx, c, host, random(i), r.think) })
+	}
+	clients.Go(func() { h.runSubscriber(ctx, c, random(len(evictionClients))) })
+	begin := time.Now()
+	for _, s := range steps {
+		time.Sleep(time.Until(begin.Add(s.At)))
+		c.Reap()
+		if err := c.Fault(s.Fault); err != nil {
+			return err
+		}
+	}
+	<-ctx.Done()
+	return nil
+}
+
+// check returns what the merged disks of a settled cluster violate. rules.Durable says that no
+// tombstone can have been lost after its event.
+func (h *cacheHistory) check(cells Cells, now int64, rules Rules) (broken []string) {
+	for _, name := range h.returned {
+		broken = append(broken, fmt.Sprintf("a read has found an evicted key: %s", name))
+	}
+	for _, k := range h.keys {
+		cell := cells[k.cellName()]
+		wrong := k.judge(cell.Siblings(now), rules.Durable)
+		if wrong == "" && rules.Clocks && k.pinnedTo != "" {
+			if _, visible := cell.Winner(now); !visible {
+				wrong = "an eviction hides a concurrent write"
+			}
+		}
+		if wrong != "" {
+			broken = append(broken, fmt.Sprintf("%s: %s is %s", wrong, k.cellName(), describeCell(cell)))
+		}
+	}
+	if !slices.ContainsFunc(h.keys, func(k *cacheKey) bool { return k.gone }) {
+		broken = append(broken, "nothing was evicted")
+	}
+	return broken
+}
+
+// judge says what is wrong if the key ends with these siblings; "" if nothing is.
+func (k *cacheKey) judge(siblings []version.Sibling, eventsProve bool) string {
+	isPin := func(s version.Sibling) bool { return s.Version.Expiry == 0 && string(s.Value) == k.pinnedTo }
+	switch {
+	case k.protected && (k.events > 0 || k.created && len(siblings) == 0):
+		return "a key was evicted that the settings protect"
+	case k.pinnedTo != "" && !slices.ContainsFunc(siblings, isPin):
+		return "a write that took the expiry away is lost"
+	case len(siblings) > 0 && (k.gone || eventsProve && k.events > 0 && !k.pinning):
+		return "an evicted key has returned"
+	}
+	return ""
+}
+
+// String counts what has happened to the keys.
+func (h *cacheHistory) String() string {
+	var created, pinned, gone, events int
+	for _, k := range h.keys {
+		if events += k.events; k.created {
+			created++
+		}
+		if k.pinnedTo != "" {
+			pinned++
+		}
+		if k.gone {
+			gone++
+		}
+	}
+	return fmt.Sprintf("%d of %d keys created, %d pinned, %d gone, %d events", created, len(h.keys), pinned, gone, events)
+}
+
+func TestEvictionCheckerFindsViolations(t *testing.T) {
+	t.Parallel()
+	volatile := []version.Sibling{{Version: &version.Version{Expiry: 1}, Value: []byte("v")}}
+	pin := []version.Sibling{{Version: new(version.Version), Value: []byte("pinned")}}
+	for name, c := range map[string]struct {
+		key      cacheKey
+		siblings []version.Sibling
+		wrong    bool
+	}{
+		"evicted":                      {cacheKey{created: true, gone: true, events: 1}, nil, false},
+		"protected, and never written": {cacheKey{protected: true}, nil, false},
+		"pinned after its eviction":    {cacheKey{pinning: true, pinnedTo: "pinned", events: 1}, pin, false},
+		"protected, and absent":        {cacheKey{protected: true, created: true}, nil, true},
+		"protected, with an event":     {cacheKey{protected: true, events: 1}, volatile, true},
+		"pinned, and absent":           {cacheKey{pinning: true, pinnedTo: "pinned"}, nil, true},
+		"pinned, with the old value":   {cacheKey{pinning: true, pinnedTo: "pinned"}, volatile, true},
+		"gone, and back":               {cacheKey{gone: true}, volatile, true},
+		"back after an event":          {cacheKey{events: 1}, volatile, true},
+	} {
+		if said := c.key.judge(c.siblings, true); (said != "") != c.wrong {
+			t.Errorf("%s: %s", name, cmp.Or(said, "nothing is wrong"))
+		}
+	}
+}
+
+// A node is down while several times the bound is written. The others keep the bound meanwhile. When
+// it returns with all its old keys, none of them comes back, hardly a newer one is evicted for them,
+// and all tombstones are collected.
+func TestNodeReturnsAfterMuchEviction(t *testing.T) {
+	for _, policy := range []string{"allkeys-lru", "allkeys-random"} {
+		t.Run(policy, func(t *testing.T) {
+			inCluster(t, []string{"n1", "n2", "n3"}, func(c *Cluster, _ func(string, ...string) (any, error)) {
+				must := func(err error) {
+					t.Helper()
+					if err != nil {
+						t.Fatal(err)
+					}
+				}
+				h, rng := newCacheHistory(policy, 0), rand.New(rand.NewPCG(1, 1))
+				writeKeys := func(n int) {
+					for range n {
+						must(retryAt(c, "n1", func(client *Client) error { return h.send(client, h.createEvictable(rng)) }))
+					}
+				}
+				must(h.setBound(c))
+				writeKeys(cacheKeys)
+				must(awaitBound(c))
+				must(c.Stop("n3"))
+				writeKeys(5 * cacheKeys)
+				time.Sleep(time.Second)
+				before := countKeys(t, c)
+				if before > cacheKeys {
+					t.Errorf("%d keys while a node is down, and %d fit", before, cacheKeys)
+				}
+				must(c.Repair())
+				must(awaitBound(c))
+				if after := countKeys(t, c); after > before || after < before*9/10 {
+					t.Errorf("%d keys before the node returned, and %d after", before, after)
+				}
+				must(h.markGone(c))
+				time.Sleep(3 * time.Minute) // for a slot whose scan was refused, too
+				disks, err := c.stopAndRead()
+				must(err)
+				now, cells := time.Now().UnixMilli(), disks.Merged()
+				for _, b := range dropSimilar(slices.Concat(Audit(Rules{}, disks, nil, now), h.check(cells, now, Rules{Durable: true}), uncollected(cells, now))) {
+					t.Error(b)
+				}
+			})
+		})
+	}
+}
+
+// countKeys returns the DBSIZE of n1.
+func countKeys(t *testing.T, c *Cluster) (n int) {
+	t.Helper()
+	err := retryAt(c, "n1", func(client *Client) (err error) {
+		n, err = redis.Int(client.Do("DBSIZE"))
+		return err
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	return n
+}
