@@ -317,6 +317,41 @@ func TestNodeReturnsAfterMuchEviction(t *testing.T) {
 	}
 }
 
+// Expired values wait for tombstone collection, which waits for every member. A bounded cache frees
+// their space without it, in evict-databases.
+func TestExpiredValuesArePurgedWhileANodeIsDown(t *testing.T) {
+	inCluster(t, []string{"n1", "n2", "n3"}, func(c *Cluster, ask func(string, ...string) (any, error)) {
+		h := newCacheHistory("volatile-lru", 0)
+		if err := errors.Join(h.setBound(c), c.Stop("n3")); err != nil {
+			t.Fatal(err)
+		}
+		for i := range cacheKeys / 2 {
+			db := i % 10 / 9 // a few in the other database
+			err := retryAt(c, "n1", func(client *Client) error { return h.send(client, h.create(db, "SET", cacheValue, "EX", "1")) })
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		time.Sleep(time.Minute)
+		if info, err := ask("n1", "INFO", "stats"); !strings.Contains(fmt.Sprint(info), "evicted_keys:0\r") {
+			t.Errorf("expired keys count as evicted: %v, %v", info, err)
+		}
+		if err := errors.Join(c.Stop("n1"), c.Stop("n2")); err != nil {
+			t.Fatal(err)
+		}
+		disks, err := ReadDisks(c)
+		if err != nil {
+			t.Fatal(err)
+		}
+		cells := disks.Merged()
+		for _, k := range h.keys {
+			if cell := cells[k.cellName()]; k.created && (cell.End() == 0) != (k.db == h.db) {
+				t.Errorf("%s is %s", k.cellName(), describeCell(cell))
+			}
+		}
+	})
+}
+
 // countKeys returns the DBSIZE of n1.
 func countKeys(t *testing.T, c *Cluster) (n int) {
 	t.Helper()
