@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
@@ -11,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/eviction"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -23,6 +25,30 @@ type Meter struct {
 	// EvictionErr is [eviction.Evictor.Err].
 	EvictionErr func() error
 	Now         func() time.Time
+
+	foreign atomic.Pointer[foreignSlots]
+}
+
+// foreignSlots are the slots of a ring of which this node is no owner, and no pending one.
+type foreignSlots struct {
+	ring   *ring.Ring
+	ranges []ring.Range
+}
+
+// foreignRanges returns the slots of other nodes. They are computed once for each ring: under
+// load, every member polls every millisecond.
+func (m *Meter) foreignRanges(r *ring.Ring) []ring.Range {
+	if last := m.foreign.Load(); last != nil && last.ring == r {
+		return last.ranges
+	}
+	next := &foreignSlots{ring: r}
+	for _, s := range r.Ranges() {
+		if !slices.Contains(s.Preference.Owners, m.Mesh.Self) && !slices.Contains(s.Preference.Pending, m.Mesh.Self) {
+			next.ranges = append(next.ranges, s.Range)
+		}
+	}
+	m.foreign.Store(next)
+	return next.ranges
 }
 
 // Usage returns this node's usage now.
@@ -43,12 +69,9 @@ func (m *Meter) strayBytes() (bytes int64) {
 	if r == nil {
 		return 0
 	}
-	for _, s := range r.Ranges() {
-		if slices.Contains(s.Preference.Owners, m.Mesh.Self) || slices.Contains(s.Preference.Pending, m.Mesh.Self) {
-			continue
-		}
-		if cells, _ := m.Replica.MayHold(s.Range.Lo, s.Range.Hi); cells {
-			for slot := s.Range.Lo; slot <= s.Range.Hi; slot++ {
+	for _, in := range m.foreignRanges(r) {
+		if cells, _ := m.Replica.MayHold(in.Lo, in.Hi); cells {
+			for slot := in.Lo; slot <= in.Hi; slot++ {
 				bytes += m.Replica.SlotBytes(slot)
 			}
 		}
