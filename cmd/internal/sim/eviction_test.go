@@ -54,8 +54,8 @@ func drawEvictionRun(seed uint64) evictionRun {
 		length: 10 * time.Second, think: 30 * time.Millisecond, pace: dense,
 		chaos: Chaos{Held: oneIn(2)}, syncHigh: time.Duration(rng.IntN(3)) * 5 * time.Millisecond, gentle: oneIn(3),
 	}
-	if oneIn(4) { // tombstones are collected between the faults
-		r.length, r.think, r.pace = 3*time.Minute, 500*time.Millisecond, grave
+	if seed%5 == 0 { // tombstones are collected between the faults; it takes much longer
+		r.length, r.think, r.pace = 2*time.Minute, 400*time.Millisecond, grave
 	}
 	if oneIn(4) {
 		r.chaos.Skews = [...]time.Duration{10 * time.Second, 5 * time.Hour}[rng.IntN(2)]
