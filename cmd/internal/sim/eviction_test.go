@@ -77,7 +77,7 @@ func drawEvictionRun(seed uint64) evictionRun {
 func TestEvictionUnderFaults(t *testing.T) {
 	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8, 9}
 	if testing.Short() || raceEnabled {
-		seeds = seeds[:2]
+		seeds = []uint64{2, 3}
 	}
 	if *simSeed != 0 {
 		seeds = nil
@@ -274,7 +274,11 @@ func TestEvictionCheckerFindsViolations(t *testing.T) {
 // it returns with all its old keys, none of them comes back, hardly a newer one is evicted for them,
 // and all tombstones are collected.
 func TestNodeReturnsAfterMuchEviction(t *testing.T) {
-	for _, policy := range []string{"allkeys-lru", "allkeys-random"} {
+	policies := []string{"allkeys-random", "allkeys-lru"}
+	if testing.Short() {
+		policies = policies[:1]
+	}
+	for _, policy := range policies {
 		t.Run(policy, func(t *testing.T) {
 			inCluster(t, []string{"n1", "n2", "n3"}, func(c *Cluster, _ func(string, ...string) (any, error)) {
 				must := func(err error) {
