@@ -13,7 +13,7 @@ import (
 
 // TestFieldExpiryUnderFaults is TestRandom with clients that mostly use fields that expire.
 func TestFieldExpiryUnderFaults(t *testing.T) {
-	seeds := []uint64{2, 24}
+	seeds := []uint64{24, 103}
 	if *simSeed != 0 {
 		seeds = nil
 		for i := range *simRuns {
