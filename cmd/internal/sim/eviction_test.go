@@ -208,7 +208,7 @@ func (h *cacheHistory) check(cells Cells, now int64, rules Rules) (broken []stri
 			broken = append(broken, fmt.Sprintf("%s: %s is %s", wrong, k.cellName(), describeCell(cell)))
 		}
 	}
-	if !slices.ContainsFunc(h.keys, func(k *cacheKey) bool { return k.gone }) {
+	if !slices.ContainsFunc(h.keys, func(k *cacheKey) bool { return k.created && dead(cells[k.cellName()], now) }) {
 		broken = append(broken, "nothing was evicted")
 	}
 	return broken
@@ -319,6 +319,44 @@ func TestNodeReturnsAfterMuchEviction(t *testing.T) {
 			})
 		})
 	}
+}
+
+// Over slow links, keys are pinned between being chosen and being deleted. No pin is lost.
+func TestPinsRaceWithEviction(t *testing.T) {
+	names := []string{"n1", "n2", "n3"}
+	inCluster(t, names, func(c *Cluster, _ func(string, ...string) (any, error)) {
+		h, rng := newCacheHistory("volatile-random", 0), rand.New(rand.NewPCG(1, 1))
+		var err error
+		for i := 0; i < 4*cacheKeys && err == nil; i++ {
+			err = retryAt(c, "n1", func(client *Client) error { return h.send(client, h.createEvictable(rng)) })
+		}
+		err = errors.Join(err, c.Fault("slow n1 n2 40ms 50ms"), c.Fault("slow n1 n3 40ms 50ms"), c.Fault("slow n2 n3 40ms 50ms"))
+		if err = errors.Join(err, h.setBound(c)); err != nil {
+			t.Fatal(err)
+		}
+		var clients sync.WaitGroup
+		host := c.Net.Host("c1", "127.0.1.1")
+		for i, k := range h.keys {
+			pin := h.pin(k, i%2 == 0)
+			clients.Go(func() {
+				client := NewClient(host, c.Node(names[i%len(names)]).Addr(), cacheTimeout)
+				defer client.Close()
+				time.Sleep(time.Duration(i) * 5 * time.Millisecond)
+				_ = h.send(client, pin) // a pin that fails promises nothing
+			})
+		}
+		clients.Wait()
+		if err := c.AwaitSettled(); err != nil {
+			t.Fatal(err)
+		}
+		disks, err := c.stopAndRead()
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, b := range dropSimilar(h.check(disks.Merged(), time.Now().UnixMilli(), Rules{Clocks: true})) {
+			t.Error(b)
+		}
+	})
 }
 
 // Expired values wait for tombstone collection, which waits for every member. A bounded cache frees

@@ -82,7 +82,7 @@ func (h *cacheHistory) drawRequest(rng *rand.Rand) cacheRequest {
 		// Keys of about this age are being evicted.
 		k := h.keys[max(len(h.keys)-1-rng.IntN(cacheKeys), 0)]
 		if k.created && !k.protected && !k.pinning && !k.gone && h.small < maxSmallKeys {
-			return h.pin(k, rng)
+			return h.pin(k, h.persisted < maxPersisted && rng.IntN(10) == 0)
 		}
 	default:
 		return h.read(h.keys[rng.IntN(len(h.keys))])
@@ -121,10 +121,10 @@ func (h *cacheHistory) createProtected(rng *rand.Rand) (r cacheRequest) {
 	return r
 }
 
-// pin takes a key's expiry away, by a read-modify-write or by a blind write.
-func (h *cacheHistory) pin(k *cacheKey, rng *rand.Rand) cacheRequest {
+// pin takes a key's expiry away, by PERSIST, a read-modify-write, or else by a blind write.
+func (h *cacheHistory) pin(k *cacheKey, persist bool) cacheRequest {
 	k.pinning = true
-	if h.persisted < maxPersisted && rng.IntN(10) == 0 {
+	if persist {
 		h.persisted++
 		return cacheRequest{k, []string{"PERSIST", k.name}, func(reply any) {
 			if reply == int64(1) {
