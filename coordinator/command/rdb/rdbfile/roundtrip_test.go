@@ -129,7 +129,7 @@ func streamOf(values [][]byte) *rdb.StreamData {
 		s.Entries = append(s.Entries, rdb.Entry{ID: id, Pairs: [][]byte{{'f', byte('0' + i%5/4)}, value}})
 	}
 	s.Groups = []rdb.Group{{
-		Name: []byte("group"), Last: rdb.ID{Ms: 2}, Read: 2, Consumers: []rdb.Consumer{{Name: []byte("consumer"), Seen: 7}},
+		Name: []byte("group"), Last: rdb.ID{Ms: 2}, Read: 2, Consumers: []rdb.Consumer{{Name: []byte("consumer"), Seen: 7, Active: 7}},
 		Pending: []rdb.Pending{{ID: rdb.ID{Ms: 2}, Delivered: 5, Times: 3}},
 	}}
 	return s
