@@ -46,6 +46,7 @@ func TestIdleWorkersShareMessages(t *testing.T) {
 					if c.wait[0] == 'X' {
 						do(r.nodes["n1"], "XADD "+name+" 1-1 f v")
 						do(r.nodes["n1"], "XGROUP CREATE "+name+" g $")
+						do(r.nodes["n1"], "XGROUP CREATECONSUMER "+name+" g c")
 					}
 				}
 				come := func() (all []*waiting) {
@@ -59,6 +60,7 @@ func TestIdleWorkersShareMessages(t *testing.T) {
 					synctest.Wait()
 					return all
 				}
+				leaveAll(come()) // a consumer's first attempt is recorded in its streams
 				first := come()
 				r.mu.Lock()
 				clear(r.calls)

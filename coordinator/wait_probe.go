@@ -25,7 +25,7 @@ const (
 	// probeWindow is how long the probe of an idle client waits for those of others.
 	probeWindow = 10 * time.Millisecond
 	// A probe does not record a consumer's seen-time. So it replaces an XREADGROUP only for
-	// maxProbedFor after the command last ran, or for maxIdleProbedFor if [Waiter.Idle] is set.
+	// maxProbedFor after the command last ran, or up to maxIdleProbedFor if [Waiter.Idle] is set.
 	maxProbedFor     = time.Second
 	maxIdleProbedFor = time.Minute
 )
@@ -174,11 +174,11 @@ func (c *consumerRuns) takeDue(consumer uint64, interval time.Duration) bool {
 
 // mustRun reports whether the client is a consumer whose attempt is due to be recorded.
 func (w *Waiter) mustRun() bool {
-	interval := maxProbedFor
-	if w.Idle {
-		interval = maxIdleProbedFor
-	}
 	consumer, ok := w.wait.ConsumerID()
+	interval := maxProbedFor
+	if w.Idle { // with jitter, as workers that start together would else all write together
+		interval = maxIdleProbedFor - time.Duration(consumer%uint64(maxIdleProbedFor/2))
+	}
 	return ok && w.queues.Probes().consumers.takeDue(consumer, interval)
 }
 
