@@ -166,7 +166,6 @@ func connectionCommands() []dispatch.Command {
 				Name: "client|no-touch", Group: "connection", Since: "7.2.0", Arity: 3, Flags: "noscript loading stale",
 				Syntax:  "enabled=(ON | OFF)",
 				Summary: "Keep this connection from counting as use of keys", Cost: spec.Local,
-				Differs: "no effect",
 			},
 			Run: clientNoTouch,
 		},
