@@ -83,6 +83,9 @@ type Command struct {
 	// NewTable sets it for commands with the flag "denyoom", and for writes that replace a key:
 	// RENAME stores the new key before it removes the old one.
 	MayGrow bool
+	// ReadsStrictly marks a read-modify-write that reads its key from a strict quorum: from a
+	// majority of the owners, whatever R is, and never from fallbacks.
+	ReadsStrictly bool
 	// Internal marks a command that only nodes send. Its spec has only a name and an arity, and its
 	// key is the first argument.
 	Internal bool

@@ -130,7 +130,7 @@ func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 	}
 	before, after := tx.Exists(), sink.Next().End() > tx.Now
 	switch {
-	case c.Name == Evict:
+	case c.Name == Evict, c.Name == EvictStrictly:
 		tell(eventEvicted, "evicted")
 		return
 	case after && (!before || slices.Contains(recreatingEvents, name)):

@@ -26,8 +26,9 @@ const (
 	Drop = "dynaring.drop"
 	Wipe = "dynaring.wipe"
 
-	// The delete of package eviction.
-	Evict = "dynaring.evict"
+	// The deletes of package eviction.
+	Evict         = "dynaring.evict"
+	EvictStrictly = "dynaring.evictstrictly"
 
 	// Steps of blocking commands, and of a long XTRIM.
 	GiveBack    = "dynaring.giveback"
@@ -83,6 +84,10 @@ var internalCommands = []Command{
 	{
 		Spec: spec.Spec{Name: Evict, Arity: 3}, Internal: true,
 		Class: RMW, Handler: evict,
+	},
+	{
+		Spec: spec.Spec{Name: EvictStrictly, Arity: 3}, Internal: true,
+		Class: RMW, ReadsStrictly: true, Handler: evict,
 	},
 	{
 		Spec: spec.Spec{Name: probeKey, Arity: 2}, Internal: true,
@@ -255,6 +260,15 @@ func removeExpired(tx *Tx, _ *Call) Reply {
 // EvictRequest returns the request that evicts a key if its cell still has a digest.
 func EvictRequest(k wire.Key, digest uint64) Request {
 	return Request{k.DB, [][]byte{[]byte(Evict), k.Key, binary.LittleEndian.AppendUint64(nil, digest)}}
+}
+
+// EvictStrictlyRequest is [EvictRequest] for a collection that may go only because of its expiry.
+// PERSIST and EXPIRE leave the elements as they are, so a tombstone that has not seen such a
+// write would still remove all of them.
+func EvictStrictlyRequest(k wire.Key, digest uint64) Request {
+	req := EvictRequest(k, digest)
+	req.Args[0] = []byte(EvictStrictly)
+	return req
 }
 
 // evict deletes a key unless it has changed since it was chosen, and answers whether it did. The

@@ -5,6 +5,8 @@
 // leaders of their slots ([command.Evict]). A leader deletes a key only if it is still exactly as
 // the node has seen it. So a key is evicted once, however many owners choose it, and a write that
 // the node has not seen survives. The delete is an ordinary tombstone, which anti-entropy spreads.
+// A collection's elements do not survive with an unseen PERSIST. So where the expiry decides, the
+// leader first reads the collection from a strict quorum ([command.EvictStrictly]).
 //
 // Victims come from a sweep over the store, like the hand of a CLOCK cache: a key is a victim if its
 // heat is below a cutoff, which is a low quantile of the keys that the sweep has seen before. That

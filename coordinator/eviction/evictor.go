@@ -66,6 +66,7 @@ type Options struct {
 	Replica Replica
 	Usage   UsageFunc
 	Ring    func() *ring.Ring
+	Up      func(node string) bool // whether another node can be reached
 	// Pipeline runs the commands. The evictor is its only user.
 	Pipeline *coordinator.Pipeline
 	Logger   *slog.Logger
@@ -188,6 +189,26 @@ func (e *Evictor) ownsIn(r *ring.Ring, slot uint16) bool {
 	return slices.Contains(p.Owners, e.opts.Self) || slices.Contains(p.Pending, e.opts.Self)
 }
 
+// lacksMajority reports whether at most half of a slot's owners can be reached.
+func (e *Evictor) lacksMajority(slot uint16) bool {
+	return slices.ContainsFunc(e.opts.Ring().Lookup(slot).QuorumGroups(), func(g ring.Group) bool {
+		up := 0
+		for _, owner := range g.Owners {
+			if owner == e.opts.Self || e.opts.Up(owner) {
+				up++
+			}
+		}
+		return up <= g.Width/2
+	})
+}
+
+// sweepBy returns a new sweep of this node's slots.
+func (e *Evictor) sweepBy(p policy) *sweep {
+	s := newSweep(e.opts.Store, e.opts.Replica, e.owns, p)
+	s.lacksMajority = e.lacksMajority
+	return s
+}
+
 // evictBatch evicts keys of up to about so many bytes.
 func (e *Evictor) evictBatch(ctx context.Context, s *bound.Settings, bytes int64) error {
 	if time.Since(e.probedAt) >= probeInterval {
@@ -196,7 +217,7 @@ func (e *Evictor) evictBatch(ctx context.Context, s *bound.Settings, bytes int64
 		}
 	}
 	if e.settings == nil || e.settings.Policy != s.Policy || e.settings.Databases != s.Databases {
-		e.settings, e.sweep = s, newSweep(e.opts.Store, e.opts.Replica, e.owns, newPolicy(s, e.opts.Usage))
+		e.settings, e.sweep = s, e.sweepBy(newPolicy(s, e.opts.Usage))
 	}
 	b := batch{maxKeys: maxBatchKeys, maxBytes: bytes}
 	if err := e.sweep.fill(ctx, &b, e.now()); err != nil {
@@ -205,7 +226,7 @@ func (e *Evictor) evictBatch(ctx context.Context, s *bound.Settings, bytes int64
 	if e.sweep.exhausted {
 		return ErrNoCandidates
 	}
-	err := e.runOnEach(ctx, b.victims, func(v *victim) command.Request { return command.EvictRequest(v.key, v.digest) })
+	err := e.runOnEach(ctx, b.victims, (*victim).evictRequest)
 	remaining := e.dropChanged(b.victims)
 	if len(remaining) > 0 && err == nil {
 		// The leaders have other versions of these keys, or their tombstones have not arrived here.
@@ -230,7 +251,7 @@ func (e *Evictor) dropChanged(keys []victim) []victim {
 // Its excess is then no reason to evict keys that the other owners have kept.
 func (e *Evictor) probeReplica(ctx context.Context) error {
 	if e.probe == nil {
-		e.probe = newSweep(e.opts.Store, e.opts.Replica, e.owns, everyKey)
+		e.probe = e.sweepBy(everyKey)
 	}
 	b := batch{maxKeys: probeKeys, maxBytes: math.MaxInt64}
 	if err := e.probe.fill(ctx, &b, e.now()); err != nil {

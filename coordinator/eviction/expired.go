@@ -5,7 +5,6 @@ import (
 	"math"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/bound"
 )
 
@@ -44,12 +43,12 @@ func (e *Evictor) purgeExpired(ctx context.Context, s *bound.Settings) {
 			*p = purge{notBefore: time.Now().Add(purgePause)}
 			return
 		}
-		*p = purge{sweep: newSweep(e.opts.Store, e.opts.Replica, e.owns, expiredPolicy(s)), began: time.Now()}
+		*p = purge{sweep: e.sweepBy(expiredPolicy(s)), began: time.Now()}
 	}
 	b := batch{maxKeys: maxBatchKeys, maxBytes: math.MaxInt64}
 	err := p.sweep.fill(ctx, &b, e.now())
 	if err == nil {
-		err = e.runOnEach(ctx, b.victims, func(v *victim) command.Request { return command.EvictRequest(v.key, v.digest) })
+		err = e.runOnEach(ctx, b.victims, (*victim).evictRequest)
 	}
 	if err == nil && !p.sweep.hasLapped() {
 		e.Wake()

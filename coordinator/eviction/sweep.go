@@ -7,6 +7,7 @@ import (
 	"math/rand/v2"
 	"slices"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -45,6 +46,15 @@ type victim struct {
 	key    wire.Key
 	digest uint64
 	bytes  int64
+	strict bool // see command.EvictStrictlyRequest
+}
+
+// evictRequest returns the command that evicts the key.
+func (v *victim) evictRequest() command.Request {
+	if v.strict {
+		return command.EvictStrictlyRequest(v.key, v.digest)
+	}
+	return command.EvictRequest(v.key, v.digest)
 }
 
 // batch is the victims of one round. It is full with maxKeys keys or maxBytes bytes.
@@ -68,6 +78,8 @@ type sweep struct {
 	owns   func(slot uint16) bool
 	policy policy
 	cutoff cutoff
+	// lacksMajority, if set, reports whether too few of a slot's owners are up for a strict quorum.
+	lacksMajority func(slot uint16) bool
 
 	buffer version.CellBuffer
 
@@ -200,10 +212,15 @@ func (s *sweep) visitRow(b *batch, row, value []byte, now int64) {
 	if err != nil || key.Slot >= storage.Slots || !s.policy.databases.Contains(key.DB) {
 		return
 	}
-	s.barren[key.Slot], s.exhausted = 0, false
+	s.barren[key.Slot] = 0
+	strict := s.policy.volatile && cell.IsCollection()
+	if strict && s.lacksMajority != nil && s.lacksMajority(key.Slot) {
+		return // it must not take the place of a victim that can be evicted
+	}
+	s.exhausted = false
 	if s.cutoff.admit(s.policy.heat(key, cell, now)) {
 		key.Key = slices.Clone(key.Key)
-		v := victim{key: key, digest: cell.Digest(), bytes: merkle.DataBytes(row, cell)}
+		v := victim{key: key, digest: cell.Digest(), bytes: merkle.DataBytes(row, cell), strict: strict}
 		b.victims, b.bytes = append(b.victims, v), b.bytes+v.bytes
 	}
 }

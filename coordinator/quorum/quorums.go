@@ -112,6 +112,9 @@ type Write struct {
 	// ReadFirst reads the key at R before the operation, as a read-modify-write must. What
 	// other replicas have beyond the local one is merged into it first.
 	ReadFirst bool
+	// Strict makes that read a strict quorum, whatever R is: a majority of the owners has to
+	// answer, and so has every healthy owner. The answers of fallbacks do not count.
+	Strict bool
 	// SetsNumber: the write sets a number. Its key is read first too, as it may be a counter at
 	// other replicas.
 	SetsNumber bool

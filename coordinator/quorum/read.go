@@ -154,6 +154,8 @@ type readItem struct {
 	mayDefer   bool
 	monotonic  bool
 	err        error
+
+	strict bool // only owners vote
 }
 
 // readGroup is those keys of a batch that share a request: they have the same owners and R, and
@@ -456,6 +458,11 @@ func (d *readDriver) resolveGroup(g *readGroup) {
 	same := !slices.ContainsFunc(g.answers, func(l *readLeg) bool { return !l.same })
 	for at, n := range g.items {
 		it := &d.items[n]
+		if it.strict && g.ownerVotes() < g.tally.need {
+			d.q.Counters.NoQuorum.Add(1)
+			it.err = &route.NoQuorumError{Op: "read", Need: g.tally.need, Got: g.ownerVotes()}
+			continue
+		}
 		var newer *version.Cell
 		for _, l := range g.answers {
 			if !l.same {

@@ -77,7 +77,7 @@ func (d *writeDriver) planReads(v *route.View) (rd *readDriver, kept []wire.Keye
 		switch {
 		case owner && r == 0, owner && r == 1 && d.q.selfIsQuorum(p): // the local replica is enough
 		case r > 0 && d.lock != nil && d.lock.read[KeyIDOf(k.key)] >= r:
-		case owner && r == 2 && d.coversOrigin(p, u):
+		case owner && r == 2 && !d.states[u].strict && d.coversOrigin(p, u):
 		case r == 0:
 			kept = d.q.appendHinted(kept, k.key)
 		default:
@@ -86,6 +86,7 @@ func (d *writeDriver) planReads(v *route.View) (rd *readDriver, kept []wire.Keye
 				rd.beforeWrite, rd.origin = true, d.origin
 			}
 			rd.addKey(v, p, r, k.key, version.Projection{Names: d.states[u].fields}, u)
+			rd.items[len(rd.items)-1].strict = d.states[u].strict
 		}
 	}
 	return rd, kept

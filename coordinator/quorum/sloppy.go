@@ -79,6 +79,29 @@ func (d *readDriver) readLocalHints(g *readGroup) bool {
 // that a key is absent.
 func (g *readGroup) ownerAnswered() bool { return g.tally.succeeded&g.owners != 0 }
 
+// ownerVotes returns the votes that a group has without those of fallbacks.
+func (g *readGroup) ownerVotes() int {
+	strict := g.tally
+	strict.loose = false
+	return strict.votes(strict.succeeded & g.owners)
+}
+
+// strictQuorum returns the R of [Write.Strict]. An owner that is not healthy may never answer, so
+// it is only needed for the majority.
+func (q *Quorums) strictQuorum(v *route.View, p *ring.Preference) int {
+	least := p.Width
+	for _, g := range p.QuorumGroups() {
+		healthy := 0
+		for _, owner := range g.Owners {
+			if q.router.HealthIn(v, owner, nil) == route.Healthy {
+				healthy++
+			}
+		}
+		least = min(least, healthy)
+	}
+	return max(least, p.Width/2+1)
+}
+
 // conclusive reports whether a group's answers decide each of its items: an owner has answered,
 // or some node holds a cell.
 func (d *readDriver) conclusive(g *readGroup) bool {

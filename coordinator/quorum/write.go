@@ -163,8 +163,9 @@ type place struct {
 // keyState is one key of one group. However many operations a batch has on the key, one cell
 // carries them to the other owners.
 type keyState struct {
-	cell *version.Cell
-	r    int // the R to read it at before the write; 0: it is not read
+	cell   *version.Cell
+	r      int  // the R to read it at before the write; 0: it is not read
+	strict bool // as in Write
 	// fields are the fields that its operations need to know; nil: all.
 	fields   [][]byte
 	origin   command.OriginState
@@ -267,6 +268,9 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 	}
 	if !d.lock.IsScratch() && (w.ReadFirst || owner && q.mustReadFirst(w)) {
 		d.states[at].r = max(d.states[at].r, q.router.ReadQuorum(w.R, p.Width))
+	}
+	if w.Strict {
+		d.states[at].r, d.states[at].strict = max(d.states[at].r, q.strictQuorum(v, p)), true
 	}
 	d.places = append(d.places, place{i, at})
 	return nil

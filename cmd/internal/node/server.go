@@ -107,6 +107,6 @@ func (n *Node) newEvictor() *eviction.Evictor {
 	return eviction.New(eviction.Options{
 		Self: n.cfg.Name, Bound: n.bound, Store: n.store, Replica: n.replica, Usage: n.access.Usage, Ring: n.coordinator.Ring,
 		Pipeline: &coordinator.Pipeline{Cluster: n.coordinator, Env: n.resp.Env(), Proto: proto.RESP2},
-		Logger:   n.log.With("part", "eviction"),
+		Up:       n.mesh.Peers.Up, Logger: n.log.With("part", "eviction"),
 	})
 }

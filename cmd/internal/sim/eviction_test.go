@@ -16,6 +16,7 @@ import (
 
 	"github.com/gomodule/redigo/redis"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -405,4 +406,99 @@ func countKeys(t *testing.T, c *Cluster) (n int) {
 		t.Fatal(err)
 	}
 	return n
+}
+
+// A replica has missed the PERSIST of keys, and is over the bound while the other owners cannot tell
+// it. It keeps the bound with other keys, and no persistent key is lost.
+func TestStaleReplicaKeepsPersistedKeys(t *testing.T) {
+	for name, run := range map[string]struct {
+		nodes  []string
+		quorum int
+		expiry string // seconds
+	}{
+		"quorums of one":   {[]string{"n1", "n2", "n3"}, 1, longExpiry},
+		"fallbacks answer": {[]string{"n1", "n2", "n3", "n4", "n5"}, 2, longExpiry},
+		"purge":            {[]string{"n1", "n2", "n3"}, 1, "30"},
+	} {
+		t.Run(name, func(t *testing.T) {
+			options := Options{Seed: 1, Configure: func(_ string, cfg *config.Config) { cfg.R, cfg.W = run.quorum, run.quorum }}
+			inClusterWith(t, options, run.nodes, func(c *Cluster, _ func(string, ...string) (any, error)) {
+				must := func(errs ...error) {
+					t.Helper()
+					if err := errors.Join(errs...); err != nil {
+						t.Fatal(err)
+					}
+				}
+				ask := func(at string, words ...string) (reply any) {
+					t.Helper()
+					must(retryAt(c, at, func(client *Client) (err error) {
+						reply, err = client.Do(words...)
+						return err
+					}))
+					return reply
+				}
+				var keys []string
+				for i := range 10 {
+					for _, write := range [][]string{
+						{"SET", "v"}, {"INCR"}, {"HSET", "f", cacheValue}, {"RPUSH", cacheValue},
+						{"SADD", cacheValue}, {"ZADD", "1", "m"}, {"XADD", "*", "f", "v"},
+					} {
+						key := fmt.Sprint(write[0], i)
+						ask("n2", slices.Insert(write, 1, key)...)
+						ask("n2", "EXPIRE", key, run.expiry)
+						keys = append(keys, key)
+					}
+				}
+				must(newCacheHistory("volatile-lru", 0).setBound(c), c.AwaitSettled(), c.Stop("n1"))
+				for i := range cacheKeys / 3 { // no room is left for hints
+					ask("n2", "SET", fmt.Sprint("short", i), cacheValue, "PX", "1")
+				}
+				for _, key := range keys {
+					if reply := ask("n2", "PERSIST", key); reply != int64(1) {
+						t.Fatalf("PERSIST %s: %v", key, reply)
+					}
+				}
+				must(c.Stop("n2"), c.Stop("n3"), c.Start("n1"))
+				time.Sleep(time.Minute)
+				for i := range cacheKeys * (len(run.nodes) - 1) {
+					ask("n1", "SET", fmt.Sprint("k", i), cacheValue, "EX", longExpiry)
+				}
+				must(retryAt(c, "n1", func(client *Client) error {
+					used, err := infoNumber(client, "used_data")
+					if used > cacheBound {
+						return fmt.Errorf("it holds %d bytes", used)
+					}
+					return err
+				}))
+				must(c.Repair(), awaitBound(c))
+				lost := slices.DeleteFunc(keys, func(key string) bool { return ask("n1", "TTL", key) == int64(-1) })
+				if len(lost) > 0 {
+					t.Errorf("lost: %v", lost)
+				}
+			})
+		})
+	}
+}
+
+// A majority of the owners is enough to evict a collection.
+func TestCollectionsAreEvictedWhileANodeIsDown(t *testing.T) {
+	inCluster(t, []string{"n1", "n2", "n3"}, func(c *Cluster, _ func(string, ...string) (any, error)) {
+		err := errors.Join(newCacheHistory("volatile-lru", 0).setBound(c), c.Stop("n3"))
+		for i := 0; i < 2*cacheKeys && err == nil; i++ {
+			err = retryAt(c, "n1", func(client *Client) error {
+				_, err := client.Do("HSET", fmt.Sprint("k", i), "f", cacheValue)
+				if err == nil {
+					_, err = client.Do("EXPIRE", fmt.Sprint("k", i), longExpiry)
+				}
+				return err
+			})
+		}
+		if err != nil {
+			t.Fatal(err)
+		}
+		time.Sleep(time.Second)
+		if n := countKeys(t, c); n > cacheKeys {
+			t.Errorf("%d keys, and %d fit", n, cacheKeys)
+		}
+	})
 }

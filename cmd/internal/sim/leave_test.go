@@ -14,9 +14,14 @@ import (
 // inCluster runs a test against a ready cluster. ask sends a command to a node, over a new
 // connection.
 func inCluster(t *testing.T, names []string, test func(c *Cluster, ask func(at string, words ...string) (any, error))) {
+	inClusterWith(t, Options{Seed: 1}, names, test)
+}
+
+// inClusterWith is inCluster with other options.
+func inClusterWith(t *testing.T, o Options, names []string, test func(c *Cluster, ask func(at string, words ...string) (any, error))) {
 	cryptotest.SetGlobalRandom(t, 1)
 	synctest.Test(t, func(t *testing.T) {
-		c := NewCluster(Options{Seed: 1})
+		c := NewCluster(o)
 		defer func() {
 			if err := c.Close(); err != nil {
 				t.Error(err)
