@@ -267,6 +267,9 @@ type ClusterParameters interface {
 	SetFile(bound.Parameters)
 	// Set changes all of the values or none. Clients may see its error.
 	Set(context.Context, bound.Parameters) error
+	// SetLocally changes values for this server alone, if they are such that it may. revert is nil
+	// if nothing has changed.
+	SetLocally(bound.Parameters) (revert func(), ok bool)
 	// Parameters returns all values.
 	Parameters() bound.Parameters
 }
@@ -292,22 +295,36 @@ func selectClusterParameters(list []Parameter) bound.Parameters {
 	return selected
 }
 
-// setInCluster checks all of the parameters, and then sets those that are the cluster's. fromFile
-// says that they are changed lines of the node's file.
-func (c *config) setInCluster(ctx context.Context, list []Parameter, fromFile bool) error {
+// checkForCluster returns the parameters that are the cluster's. If there are any, it checks all.
+func (c *config) checkForCluster(list []Parameter) (bound.Parameters, error) {
 	if c.cluster == nil || !slices.ContainsFunc(list, func(p Parameter) bool { return isOfCluster(p.Name) }) {
-		return nil
+		return nil, nil
 	}
 	draft, err := NewDraft()
 	if err == nil {
 		_, err = draft.config.set(list, nil)
 	}
 	if err != nil {
-		return err
+		return nil, err
 	}
 	changes := selectClusterParameters(draft.Changed())
-	if fromFile {
-		defer c.cluster.SetFile(changes)
+	if err := c.checkSomeDatabaseExists(changes); err != nil {
+		return nil, errConfigSet(bound.DatabasesName, err)
 	}
-	return c.cluster.Set(ctx, changes)
+	return changes, nil
+}
+
+// checkSomeDatabaseExists refuses an evict-databases by which no key could ever be evicted.
+func (c *config) checkSomeDatabaseExists(p bound.Parameters) error {
+	settings, err := p.Settings()
+	if err != nil {
+		return err
+	}
+	count, _ := strconv.Atoi(c.named("databases")) // the node has checked it
+	for db := range count {
+		if settings.Databases.Contains(uint8(db)) {
+			return nil
+		}
+	}
+	return faultf("argument names no database that exists: they are 0 to %d", count-1)
 }

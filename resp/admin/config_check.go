@@ -186,11 +186,18 @@ func clampHz(_, text string) (string, error) {
 // maxDataSize matches a size in Redis's units, or in those of the other flags.
 var maxDataSize = regexp.MustCompile(`^([0-9]+) ?(?:([kmgt])(i?b)?|b)?$`)
 
+var fractionalSize = regexp.MustCompile(`^[0-9]*[.,][0-9]+ ?[a-zA-Z]+$`)
+
+// minMaxData is the least bound. A smaller one most likely lacks its unit, and would evict all keys.
+const minMaxData = 64 << 10
+
 // checkMaxData is stricter than Redis is with maxmemory: a size that is empty or wraps around
 // must not become another bound.
 func checkMaxData(_, text string) (string, error) {
 	match := maxDataSize.FindStringSubmatch(strings.ToLower(text))
-	if match == nil {
+	if fractionalSize.MatchString(text) {
+		return "", fault("argument must not have a fraction: use a smaller unit, as in 1536mb for 1.5gb")
+	} else if match == nil {
 		return "", fault("argument must be a memory value, such as 500mb or 20gb, or 0 for no bound")
 	}
 	unit, base := int64(1), int64(1000)
@@ -203,6 +210,9 @@ func checkMaxData(_, text string) (string, error) {
 	n, err := strconv.ParseInt(match[1], 10, 64)
 	if err != nil || n > math.MaxInt64/4/unit {
 		return "", fault("argument is too large")
+	}
+	if n > 0 && n*unit < minMaxData {
+		return "", faultf("argument must be at least %dkb, or 0 for no bound: is a unit missing, as in 20gb?", minMaxData>>10)
 	}
 	return strconv.FormatInt(n*unit, 10), nil
 }

@@ -11,7 +11,9 @@ import (
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
@@ -35,6 +37,9 @@ func (a *Admin) configure() (err error) {
 		}
 		all = append(all, news...)
 	}
+	if err := a.config.checkSomeDatabaseExists(selectClusterParameters(a.config.changed())); err != nil {
+		return fmt.Errorf("parameter %q: %w", bound.DatabasesName, err)
+	}
 	if a.opts.Cluster != nil {
 		a.config.useCluster(a.opts.Cluster)
 	}
@@ -44,10 +49,35 @@ func (a *Admin) configure() (err error) {
 
 // Set applies changed lines of the node's file as CONFIG SET does: all of them or none.
 func (a *Admin) Set(list []Parameter) error {
-	if err := a.config.setInCluster(context.Background(), list, true); err != nil {
+	changes, err := a.config.checkForCluster(list)
+	if len(changes) > 0 {
+		err = a.config.cluster.Set(context.Background(), changes)
+		a.config.cluster.SetFile(changes)
+	}
+	if err != nil {
 		return err
 	}
 	return a.setLocally(list)
+}
+
+// setInCluster sets those of a client's parameters that are the cluster's. No node can revert that,
+// so a provisional login changes at most this node's values.
+func (a *Admin) setInCluster(c *dispatch.Caller, args [][]byte, list []Parameter) error {
+	changes, err := a.config.checkForCluster(list)
+	if len(changes) == 0 {
+		return err
+	}
+	if err := c.ConfirmLogin(args); err == nil {
+		return a.config.cluster.Set(c.Context, changes)
+	} else if !errors.Is(err, login.ErrProvisional) {
+		return err
+	}
+	return c.SetRevertibly(args, func() (func(), error) {
+		if revert, ok := a.config.cluster.SetLocally(changes); ok {
+			return revert, nil
+		}
+		return nil, login.ErrProvisional
+	})
 }
 
 // setLocally sets all of the parameters or none on this node, and logs which have no effect. A
@@ -131,7 +161,7 @@ func (a *Admin) configSet(c *dispatch.Caller, args [][]byte) any {
 	if slices.ContainsFunc(list, a.config.changesTLSPort) {
 		return errConfigSet("tls-port", fault(fixedTLSPort))
 	}
-	if err := a.config.setInCluster(c.Context, list, false); err != nil {
+	if err := a.setInCluster(c, args, list); err != nil {
 		return err
 	}
 	password := a.config.named("requirepass")

@@ -141,6 +141,9 @@ func (c *config) warning(p *parameter) string {
 	if s == nil || s.unmet == nil && c.named(p.name) == p.byDefault || s.unmet != nil && !s.unmet(c, p) {
 		return ""
 	}
+	if !bound.IsKnownToRedis(p.name) {
+		return p.name + " is set, but " + s.warning
+	}
 	return p.name + " does not do here what it does in Redis: " + s.warning
 }
 

@@ -35,7 +35,7 @@ func logged(t *testing.T, o Options) (*Admin, *bytes.Buffer) {
 func otherValue(p *parameter) (string, bool) {
 	n, _ := strconv.ParseInt(p.byDefault, 10, 64)
 	candidates := append(strings.Split(p.choices, ", "), strconv.FormatInt(n-1, 10), strconv.FormatInt(n+1, 10), yes, no,
-		"normal 1mb 0 0", "KEA", "900 1", "0 1 2", "allkeys-lfu")
+		"normal 1mb 0 0", "KEA", "900 1", "0 1 2", "allkeys-lfu", "1mb")
 	for _, text := range candidates {
 		if value, err := p.parse(p.byDefault, text); err == nil && value != p.byDefault && text != "" {
 			return text, true
@@ -53,6 +53,8 @@ func (c clusterParameters) Set(_ context.Context, changes bound.Parameters) erro
 	maps.Copy(c, changes)
 	return nil
 }
+
+func (clusterParameters) SetLocally(bound.Parameters) (func(), bool) { return nil, false }
 
 func (c clusterParameters) Parameters() bound.Parameters {
 	all := bound.Defaults().Parameters()
@@ -115,6 +117,7 @@ func TestSafeguardWarnings(t *testing.T) {
 	}{
 		{set: []Parameter{{"maxmemory", "1mb"}}, want: "no keys are evicted"},
 		{set: []Parameter{{"maxmemory-policy", "allkeys-lru"}}, want: "until max-data is set"},
+		{set: []Parameter{{"evict-databases", "1"}}, want: "evict-databases is set, but no keys"},
 		{set: []Parameter{{"maxmemory-policy", "allkeys-lru"}, {"max-data", "1gb"}}},
 		{set: []Parameter{{"maxmemory", "0"}, {"maxmemory-policy", "noeviction"}, {"save", ""}, {"tls-port", "0"}, {"hz", "50"}}},
 		{set: []Parameter{{"MIN-SLAVES-TO-WRITE", "2"}}, want: "--w"},
@@ -173,5 +176,16 @@ func TestPasswordOfOneNode(t *testing.T) {
 	}
 	if got := log.String(); !strings.Contains(got, "this node alone") || strings.Contains(got, "hunter2") {
 		t.Errorf("the log says:\n%s", got)
+	}
+}
+
+func TestBadBoundsAreExplained(t *testing.T) {
+	t.Parallel()
+	for p, want := range map[Parameter]string{
+		{"max-data", "20"}: "is a unit missing", {"max-data", "1.5gb"}: "fraction", {"evict-databases", "16-20"}: "they are 0 to 15",
+	} {
+		if _, err := New(Options{Parameters: []Parameter{p}, Now: time.Now}); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%v: %v", p, err)
+		}
 	}
 }

@@ -100,6 +100,12 @@ func (c *Caller) SetRevertibly(args [][]byte, set func() (revert func(), err err
 	return c.Server.Logins.SetRevertibly(c.Session.Login(), c.permitCommand(args), set)
 }
 
+// ConfirmLogin has to succeed before the client's command in args changes a setting of the cluster:
+// see [login.Authenticator.Confirm].
+func (c *Caller) ConfirmLogin(args [][]byte) error {
+	return c.Server.Logins.Confirm(c.Context, c.Session.Login(), c.permitCommand(args))
+}
+
 // permitCommand returns a function that returns an error unless a user may run the command in args,
 // which has neither keys nor channels.
 func (c *Caller) permitCommand(args [][]byte) func(*acl.User) error {

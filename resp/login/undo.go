@@ -1,7 +1,9 @@
 package login
 
 import (
+	"context"
 	"slices"
+	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp/acl"
@@ -14,6 +16,17 @@ import (
 const maxUndos = 1024
 
 const errTooManyUndos = command.Fault("LOADING too many settings were changed before this node has compared its users with the cluster's")
+
+const (
+	// confirmationTimeout is how long a change that cannot be undone waits for its login to be
+	// confirmed, which takes a moment after a start.
+	confirmationTimeout = 2 * time.Second
+	confirmationPause   = 10 * time.Millisecond
+)
+
+// ErrProvisional refuses a change that cannot be undone.
+const ErrProvisional = command.Fault("NOQUORUM the cluster's settings were not changed: " +
+	"this node has yet to compare its users with those of a majority of the cluster")
 
 // undo reverts one command.
 type undo struct {
@@ -52,6 +65,26 @@ func (a *Authenticator) SetRevertibly(l Login, permit func(*acl.User) error, set
 		a.undos = append(a.undos, undo{l, permit, revert})
 	}
 	return err
+}
+
+// Confirm returns nil if a login is not provisional, and permit accepts its user. A change that
+// cannot be undone needs that. It returns [ErrProvisional] if the login stays provisional.
+func (a *Authenticator) Confirm(ctx context.Context, l Login, permit func(*acl.User) error) error {
+	ctx, cancel := context.WithTimeout(ctx, confirmationTimeout)
+	defer cancel()
+	for {
+		t := a.Refresh()
+		if renewed, err := t.permitIn(l, permit); err != nil || renewed.provisional == nil {
+			return err
+		} else if t.State == Unjoined {
+			return ErrProvisional
+		}
+		select {
+		case <-time.After(confirmationPause):
+		case <-ctx.Done():
+			return ErrProvisional
+		}
+	}
 }
 
 // revertDenied reverts all provisional settings if a table denies one of them, and reports whether

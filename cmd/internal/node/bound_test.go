@@ -46,7 +46,7 @@ SET a b`
 	}
 }
 
-// talkWhileFull sets a parameter to one byte, and returns the replies to lines, which may name it as %s.
+// talkWhileFull sets a parameter to less than is stored, and returns the replies to lines, which may name it as %s.
 func talkWhileFull(t *testing.T, dial fidelity.Dial, parameter, lines string) (replies []string) {
 	t.Helper()
 	scripts, err := fidelity.Parse("test", fmt.Sprintf(lines, parameter))
@@ -59,9 +59,9 @@ func talkWhileFull(t *testing.T, dial fidelity.Dial, parameter, lines string) (r
 	})
 	defer c.Close()
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(time.Millisecond) {
-		err := c.MSet(ctx, "kept", "v", "queue", "v").Err()
+		err := c.MSet(ctx, "kept", "v", "queue", "v", "ballast", strings.Repeat("v", 100_000)).Err()
 		if err == nil {
-			err = c.ConfigSet(ctx, parameter, "1").Err()
+			err = c.ConfigSet(ctx, parameter, "64kb").Err()
 		} else if strings.HasPrefix(err.Error(), "OOM") {
 			break
 		}
@@ -83,9 +83,10 @@ func TestMaxDataTakesSizes(t *testing.T) {
 	t.Parallel()
 	_, dial := runServing(t)
 	for _, c := range [][2]string{
-		{"5", "5"}, {"2k", "2000"}, {"2KB", "2048"}, {"3m", "3000000"}, {"3MiB", "3145728"}, {"1tb", "1099511627776"}, {"7b", "7"},
-		{`""`, "7"}, {"gb", "7"}, {"-1", "7"}, {"1.5gb", "7"}, {"80%", "7"}, {"99999999999gb", "7"}, // refused
-		{"9 hz x", "7"}, {"9 evict-databases x", "7"},
+		{"70000", "70000"}, {"200k", "200000"}, {"64KB", "65536"}, {"3m", "3000000"}, {"3MiB", "3145728"}, {"1tb", "1099511627776"},
+		{"0", "0"}, {"77777b", "77777"},
+		{`""`, "77777"}, {"gb", "77777"}, {"-1", "77777"}, {"80%", "77777"}, {"99999999999gb", "77777"}, // refused
+		{"65535", "77777"}, {"9mb hz x", "77777"}, {"9mb evict-databases x", "77777"}, {"9mb evict-databases 16", "77777"},
 	} {
 		ask(t, dial, "CONFIG SET max-data "+c[0])
 		reply := ask(t, dial, "CONFIG GET max-data")

@@ -36,6 +36,7 @@ import (
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/ring"
@@ -202,12 +203,14 @@ func (n *Node) openBound() error {
 		StoredBytes: n.replica.StoredBytes,
 		Owners:      func(slot uint16) []string { return n.mesh.View().Ring.Lookup(slot).Owners },
 	}
-	n.usage = &maxdata.Poller{WakeEvictor: func() { n.evictor.Wake() }, Meter: &maxdata.Meter{
+	log := n.log.With("part", "bound")
+	n.usage = &maxdata.Poller{WakeEvictor: func() { n.evictor.Wake() }, Logger: log, Meter: &maxdata.Meter{
 		Monitor: n.bound, Mesh: &n.mesh, Store: n.store, Replica: n.replica, Now: n.deps.Now,
 		EvictionErr: func() error { return n.evictor.Err() },
 	}}
 	n.maxData, err = maxdata.Open(maxdata.Options{
-		Joining: joining, Store: n.store, Mesh: &n.mesh, Gate: n.gate, Logger: n.log.With("part", "bound"),
+		Joining: joining, Store: n.store, Mesh: &n.mesh, Gate: n.gate, Logger: log,
+		LoginsAreConfirmed: func() bool { return n.resp.Logins.Refresh().State == login.Current },
 		OnChange: func(s *bound.Settings) {
 			n.replica.TrackExpiredBytes(s.MaxData > 0)
 			n.store.SetDataLimit(s.MaxData)

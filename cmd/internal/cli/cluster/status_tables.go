@@ -128,7 +128,7 @@ var clusterFacts = []column{
 	{"Cluster ID", "cluster", nil}, {"Asked", "self", nil},
 	{"Replicas (N)", "n", nil}, {"Read quorum (R)", "r", nil}, {"Write quorum (W)", "w", nil},
 	{"Placement", "placement", nil}, {"Partitions", "partitions", nil}, {"Tokens per node", "tokens", nil},
-	{"Peer protocol", "protocol", nil}, {"Siblings per read", "versions-read", nil},
+	{"Peer protocol", "protocol", nil}, {"Siblings per read", "versions-read", nil}, {"Eviction", "eviction", nil},
 }
 
 // memberTables are the details of the members, in tables narrow enough for a terminal.

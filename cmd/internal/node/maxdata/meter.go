@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"sync/atomic"
 	"time"
 
@@ -92,11 +93,12 @@ func describeProblem(s *bound.Settings, u bound.Usage, evictionErr error, excess
 	case s.MaxData == 0:
 		return ""
 	case s.IsFull(u) && !s.Evicts():
-		return fmt.Sprintf("%s has reached max-data (%s), and writes get OOM: delete keys, raise max-data, add a node, or set a maxmemory-policy",
-			u.Node, limit)
+		return fmt.Sprintf("%s has reached max-data (%s), and writes get OOM: "+
+			"raise max-data, delete keys, add a node, or let a maxmemory-policy evict keys", u.Node, limit)
 	case s.IsFull(u):
 		return fmt.Sprintf("%s has reached max-data (%s) with nothing to evict, and writes get OOM: "+
-			"maxmemory-policy is %s, and evict-databases is %s; widen them, delete keys, or raise max-data", u.Node, limit, s.Policy, s.Databases)
+			"raise max-data, or delete keys. Eviction is %s; a wider maxmemory-policy or evict-databases would evict the other keys, queues too",
+			u.Node, limit, DescribeEviction(s))
 	case s.IsFarOver(u) && evictionErr != nil:
 		return fmt.Sprintf("%s is over max-data (%s) and cannot evict, so writes are slowed: %v", u.Node, limit, evictionErr)
 	case excess > 0 && heldUp != "":
@@ -104,4 +106,18 @@ func describeProblem(s *bound.Settings, u bound.Usage, evictionErr error, excess
 			"they are collected once all members are up (%s)", u.Node, report.FormatBytes(excess), limit, heldUp)
 	}
 	return ""
+}
+
+// DescribeEviction names the policy and the databases, as in "by allkeys-lru, in database 0 only".
+func DescribeEviction(s *bound.Settings) string {
+	databases := s.Databases.String()
+	switch {
+	case !s.Evicts():
+		return "off (" + s.Policy.String() + ")"
+	case s.Databases == bound.Databases{}:
+		return fmt.Sprintf("by %s, in all databases", s.Policy)
+	case strings.Contains(databases, ","):
+		return fmt.Sprintf("by %s, in databases %s only", s.Policy, databases)
+	}
+	return fmt.Sprintf("by %s, in database %s only", s.Policy, databases)
 }

@@ -2,8 +2,10 @@ package maxdata
 
 import (
 	"errors"
+	"log/slog"
 	"strings"
 	"testing"
+	"time"
 
 	"pgregory.net/rapid"
 
@@ -50,4 +52,36 @@ func TestUsageSurvivesItsEncoding(t *testing.T) {
 			t.Fatal("a truncated usage is accepted")
 		}
 	})
+}
+
+func TestAdviceSparesTheOtherKeys(t *testing.T) {
+	t.Parallel()
+	s, err := bound.Parameters{"max-data": "1000", "maxmemory-policy": "allkeys-lru", "evict-databases": "0"}.Settings()
+	if err != nil {
+		t.Fatal(err)
+	}
+	const want = "raise max-data, or delete keys. Eviction is by allkeys-lru, in database 0 only; a wider"
+	if got := describeProblem(s, bound.Usage{Bytes: 1001, Exhausted: true}, nil, 0, ""); !strings.Contains(got, want) {
+		t.Error(got)
+	}
+}
+
+func TestRefusalsAreLoggedRarely(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	r, s := refusalLog{log: slog.New(slog.NewTextHandler(&out, nil))}, &bound.Settings{MaxData: 1000}
+	for i, c := range []struct {
+		at           time.Duration
+		bytes        int64
+		began, ended int // lines so far
+	}{
+		{0, 1000, 0, 0}, {1, 1001, 1, 0}, {2, 1000, 1, 0}, {3, 1001, 1, 0},
+		{2 * refusalLogPause, 1001, 1, 0}, {2*refusalLogPause + 1, 1000, 1, 1}, {2*refusalLogPause + 2, 1001, 1, 1},
+		{4 * refusalLogPause, 1001, 2, 1},
+	} {
+		r.observe(time.Unix(0, 0).Add(c.at), s, func() bound.Usage { return bound.Usage{Bytes: c.bytes} })
+		if strings.Count(out.String(), "max-data is reached") != c.began || strings.Count(out.String(), "no longer") != c.ended {
+			t.Fatalf("after step %d:\n%s", i, &out)
+		}
+	}
 }

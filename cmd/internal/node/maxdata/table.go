@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"log/slog"
 	"maps"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -20,7 +21,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 )
 
-// checkEvery is how often a refused seed is tried again, and the file is compared with the cluster.
+// checkEvery is how often a refused proposal is repeated, and the file is compared with the cluster.
 const checkEvery = time.Second
 
 // Options configure a [Table].
@@ -29,6 +30,9 @@ type Options struct {
 	// OnChange is called with the settings in force, at first and whenever they change. It must not
 	// call the table.
 	OnChange func(*bound.Settings)
+	// LoginsAreConfirmed reports whether no login is provisional any more. If so, it has reverted
+	// what the denied ones have set.
+	LoginsAreConfirmed func() bool
 
 	Store  *storage.Store
 	Mesh   *mesh.Mesh
@@ -47,7 +51,7 @@ type Table struct {
 	file     bound.Parameters // of this node's file and flags
 	cluster  bound.Parameters // of the register; all of them once max-data has been set
 	revision uint64           // of the register
-	own      bound.Parameters // that the cluster could not take; they hold until the register changes
+	own      bound.Parameters // that the cluster has yet to take; none while there is a bound
 	inForce  *bound.Settings
 	unseeded bool // the cluster has refused the file's max-data
 }
@@ -125,7 +129,7 @@ func (t *Table) Parameters() bound.Parameters {
 // needsSeed reports whether the file has a max-data, and the cluster has never had one. mu is held.
 func (t *Table) needsSeed() bool {
 	_, set := t.cluster[bound.MaxDataName]
-	return !set && hasBound(merge(t.file, t.own))
+	return !set && hasBound(t.file)
 }
 
 // refresh puts the register's value in force.
@@ -136,7 +140,8 @@ func (t *Table) refresh() {
 		if cluster, err := decode(v.Data); err != nil {
 			t.opt.Logger.Error("cannot read the cluster's max-data: keeping the previous settings", "err", err)
 		} else {
-			t.cluster, t.revision, t.own = cluster, v.Revision, nil
+			t.dropOverruled(cluster)
+			t.cluster, t.revision = cluster, v.Revision
 		}
 	}
 	all := merge(t.file, t.cluster, t.own)
@@ -145,37 +150,98 @@ func (t *Table) refresh() {
 	}
 	next, _ := all.Settings() // each layer has been checked
 	if t.inForce == nil || *next != *t.inForce {
-		if next.MaxData > 0 || t.inForce != nil && t.inForce.MaxData > 0 {
+		if next.MaxData > 0 {
 			t.opt.Logger.Info("the cluster's bound on data is in force",
 				bound.MaxDataName, next.MaxData, bound.PolicyName, next.Policy.String(), bound.DatabasesName, next.Databases.String())
+		} else if t.inForce != nil && t.inForce.MaxData > 0 {
+			t.opt.Logger.Info("the cluster's bound on data is removed")
 		}
 		t.inForce = next
 		t.opt.OnChange(next)
 	}
 }
 
-// Set changes settings for the whole cluster. If that is not possible and there is no max-data, it
-// changes them for this node. Its error is a [command.Fault].
+// dropOverruled forgets this node's own values of the parameters that the register's next value
+// changes, and all of them if that has a bound. mu is held.
+func (t *Table) dropOverruled(next bound.Parameters) {
+	maps.DeleteFunc(t.own, func(name, value string) bool {
+		overruled := overrules(t.cluster, next, name)
+		if overruled && next[name] != value {
+			t.opt.Logger.Info("the cluster's setting replaces the one that this node alone had", name, next[name])
+		}
+		return overruled
+	})
+}
+
+// overrules reports whether a change of the register comes after a node's own value of a parameter.
+func overrules(before, after bound.Parameters, name string) bool {
+	return hasBound(after) || after[name] != before[name]
+}
+
+// Set changes settings for the whole cluster. If that is not possible, it tries to change them for
+// this node, which then keeps proposing them. Its error is a [command.Fault].
 func (t *Table) Set(ctx context.Context, changes bound.Parameters) error {
-	t.mu.Lock()
-	file, own := t.file, t.own
-	t.mu.Unlock()
+	file, _, own := t.layers()
 	err := t.changeRegister(ctx, func(cluster bound.Parameters) (bound.Parameters, error) {
+		t.forgetOwn(changes) // now, so that no proposal of an older value can follow this change
 		if hasBound(changes) && !hasBound(cluster) {
 			return merge(bound.Defaults().Parameters(), file, cluster, own, changes), nil
 		}
 		return merge(cluster, changes), nil
 	})
-	t.mu.Lock()
-	if unbounded := !hasBound(t.cluster) && !hasBound(changes); unbounded && err != nil {
-		t.opt.Logger.Info("CONFIG SET has changed a setting for eviction on this node alone", "because", err)
-		t.own, err = merge(t.own, changes), nil
-	} else if err == nil {
-		t.own = nil
+	if err == nil {
+		return nil
 	}
-	t.mu.Unlock()
-	t.refresh()
-	return explain(err)
+	if _, ok := t.SetLocally(changes); !ok {
+		return explain(err)
+	}
+	t.opt.Logger.Info("CONFIG SET has changed a setting for eviction on this node alone, until the cluster takes it", "because", err)
+	return nil
+}
+
+// SetLocally changes settings for this node until the cluster takes them, and returns how to revert
+// that. It takes only Redis's parameters, which applications set and expect to succeed, and only
+// while they evict nothing.
+func (t *Table) SetLocally(changes bound.Parameters) (revert func(), ok bool) {
+	defer t.refresh()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	isOurs := func(name string) bool { return !bound.IsKnownToRedis(name) }
+	if hasBound(t.cluster) || slices.ContainsFunc(slices.Collect(maps.Keys(changes)), isOurs) {
+		return nil, false
+	}
+	previous, cluster := t.own, t.cluster
+	if t.own = merge(previous, changes); maps.Equal(t.own, previous) {
+		return nil, true
+	}
+	return func() {
+		defer t.refresh()
+		t.mu.Lock()
+		defer t.mu.Unlock()
+		t.own = previous
+		maps.DeleteFunc(t.own, func(name, _ string) bool { return overrules(cluster, t.cluster, name) })
+	}, true
+}
+
+// forgetOwn drops this node's own values of the given parameters.
+func (t *Table) forgetOwn(given bound.Parameters) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for name := range given {
+		delete(t.own, name)
+	}
+}
+
+// layers returns the parameters of the file, of the register, and those of this node that may be
+// proposed: none while a provisional login may have set them.
+func (t *Table) layers() (file, cluster, own bound.Parameters) {
+	confirmed := t.opt.LoginsAreConfirmed() // not under mu: it may revert
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if confirmed {
+		own = maps.Clone(t.own)
+	}
+	return t.file, t.cluster, own
 }
 
 // changeRegister is [register.Register.Change] for parameters.
@@ -200,10 +266,10 @@ func explain(err error) error {
 	case errors.As(err, &inDoubt):
 		return command.Fault(fmt.Sprintf("UNCERTAIN the change to the cluster's settings may yet take effect: %v. Repeat it to be sure", err))
 	case errors.As(err, &older):
-		return command.Fault(fmt.Sprintf("ERR max-data is refused until all nodes of the cluster run this release: upgrade the others first (%s)",
-			strings.Join(older.Names, ", ")))
+		return command.Fault(fmt.Sprintf("ERR max-data and evict-databases are refused until all nodes of the cluster run this release: "+
+			"upgrade the others first (%s)", strings.Join(older.Names, ", ")))
 	case errors.Is(err, register.ErrNotMember):
-		return command.Fault(fmt.Sprintf("ERR max-data belongs to the cluster, and %v", err))
+		return command.Fault(fmt.Sprintf("ERR max-data and evict-databases belong to the cluster, and %v", err))
 	}
 	return command.Fault(fmt.Sprintf("NOQUORUM the cluster's settings were not changed: %v", err))
 }
@@ -213,8 +279,9 @@ var errSeeded = errors.New("max-data has been set before")
 
 // seed makes the file's settings the cluster's, unless the cluster has ever had a max-data.
 func (t *Table) seed(ctx context.Context) error {
+	file, _, own := t.layers()
 	t.mu.Lock()
-	needed, file := t.needsSeed(), merge(t.file, t.own)
+	needed := t.needsSeed()
 	t.mu.Unlock()
 	if !needed {
 		return nil
@@ -223,7 +290,7 @@ func (t *Table) seed(ctx context.Context) error {
 		if _, set := cluster[bound.MaxDataName]; set {
 			return nil, errSeeded
 		}
-		return merge(bound.Defaults().Parameters(), cluster, file), nil
+		return merge(bound.Defaults().Parameters(), cluster, file, own), nil
 	})
 	if errors.Is(err, errSeeded) {
 		return nil
@@ -234,14 +301,51 @@ func (t *Table) seed(ctx context.Context) error {
 	return explain(err)
 }
 
-// Run seeds the cluster's settings from the file, and warns while the file differs from them, until
-// ctx ends. The node must be a member.
+// proposal returns the register's parameters as this node knows them, and what it wants changed: its
+// own values, and the file's evict-databases if the cluster has none. A max-data that is set at
+// another node must spare the same databases.
+func (t *Table) proposal() (known, proposed bound.Parameters) {
+	file, known, proposed := t.layers()
+	if databases := file[bound.DatabasesName]; databases != "" && known[bound.DatabasesName] == "" {
+		proposed = merge(proposed, bound.Parameters{bound.DatabasesName: databases})
+	}
+	return known, proposed
+}
+
+// propose offers the cluster this node's proposal, if it has one.
+func (t *Table) propose(ctx context.Context) error {
+	if _, proposed := t.proposal(); len(proposed) == 0 {
+		return nil
+	}
+	err := t.changeRegister(ctx, func(cluster bound.Parameters) (bound.Parameters, error) {
+		known, proposed := t.proposal() // a CONFIG SET may have come first
+		next := merge(cluster)
+		for name, value := range proposed {
+			if !overrules(known, cluster, name) {
+				next[name] = value
+			}
+		}
+		return next, nil
+	})
+	if err == nil {
+		t.mu.Lock()
+		maps.DeleteFunc(t.own, func(name, value string) bool { return t.cluster[name] == value })
+		t.mu.Unlock()
+	}
+	return err
+}
+
+// Run seeds the cluster's settings from the file, proposes this node's own, and warns while the file
+// differs from the cluster, until ctx ends. The node must be a member.
 func (t *Table) Run(ctx context.Context) error {
 	var refusal, differences string // the last ones that were logged
 	for {
 		if err := t.seed(ctx); err != nil && ctx.Err() == nil && err.Error() != refusal {
 			refusal = err.Error()
 			t.opt.Logger.Warn("max-data of the file or flag has no effect until the cluster takes it", "err", err)
+		}
+		if err := t.propose(ctx); err != nil {
+			t.opt.Logger.Debug("the cluster has not taken this node's settings for eviction", "err", err)
 		}
 		if now := t.describeDifferences(); now != differences {
 			if differences = now; now != "" {

@@ -3,6 +3,7 @@ package maxdata
 import (
 	"context"
 	"encoding/binary"
+	"log/slog"
 	"slices"
 	"time"
 
@@ -20,6 +21,9 @@ const (
 	// pollTimeout is how long a poll waits for a member. One that is silent for longer holds
 	// no writer back.
 	pollTimeout = 250 * time.Millisecond
+	// refusalLogPause is the least time between two lines about refused writes. A node at the bound
+	// may begin and end refusing with every write.
+	refusalLogPause = 10 * time.Second
 )
 
 // Poller keeps a monitor's usage current while max-data is set.
@@ -27,15 +31,20 @@ type Poller struct {
 	*Meter
 	// WakeEvictor is called when a poll finds this node over the bound. It must not block.
 	WakeEvictor func()
+	Logger      *slog.Logger
 }
 
 // Run polls until ctx ends. The node must be a member.
 func (p *Poller) Run(ctx context.Context) error {
+	refusals := refusalLog{log: p.Logger}
 	for {
 		var due <-chan time.Time
 		if p.Monitor.Settings().MaxData > 0 {
 			p.Monitor.Poll(func() []bound.Usage { return p.gatherUsage(ctx) })
 			time.Sleep(pollPause)
+		}
+		if s := p.Monitor.Settings(); s.MaxData > 0 || refusals.refusing {
+			refusals.observe(p.Now(), s, p.Usage)
 			due = time.After(pollEvery)
 		}
 		select {
@@ -44,6 +53,29 @@ func (p *Poller) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
+	}
+}
+
+// refusalLog logs when this node begins and ends refusing writes.
+type refusalLog struct {
+	log      *slog.Logger
+	refusing bool      // according to the last line
+	next     time.Time // no line comes before it
+}
+
+func (r *refusalLog) observe(now time.Time, s *bound.Settings, usage func() bound.Usage) {
+	if now.Before(r.next) {
+		return
+	}
+	u := usage()
+	if s.IsFull(u) == r.refusing {
+		return
+	}
+	r.refusing, r.next = !r.refusing, now.Add(refusalLogPause)
+	if r.refusing {
+		r.log.Warn("max-data is reached: refusing writes that grow this node's data", "problem", describeProblem(s, u, nil, 0, ""))
+	} else {
+		r.log.Info("no longer refusing writes for max-data")
 	}
 }
 

@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/cmd/internal/node/maxdata"
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/cmd/internal/node/upgrade"
 	"github.com/dynaring/dynaring/resp/proto"
@@ -38,6 +39,9 @@ func (r *Reporter) Cluster(ctx context.Context) (any, error) {
 	}
 	if cfg.Placement != ring.PlacementEqual {
 		reply = append(reply, "tokens", cfg.Tokens) // of a node of weight 1
+	}
+	if s := r.Bound.Monitor.Settings(); s.MaxData > 0 {
+		reply = append(reply, "eviction", maxdata.DescribeEviction(s))
 	}
 	backups := r.Backups.Status()
 	return append(reply, "protocol", upgrade.CommonVersion(v), "versions-read", divergence(found), "apart", incompatibilities(found), "members", members,
