@@ -128,6 +128,21 @@ func TestRedisConfTypeset(t *testing.T) {
 	}
 }
 
+// A file that a redis-server could read stays one.
+func TestRewriteAddsOnlyNamesOfRedis(t *testing.T) {
+	set := []admin.Parameter{
+		{Name: "max-data", Value: "1048576"}, {Name: "evict-databases", Value: "1"}, {Name: "maxmemory-policy", Value: "allkeys-lru"},
+	}
+	for old, want := range map[string]string{
+		"hz 5\n":         "hz 5\nmaxmemory-policy allkeys-lru\n",
+		"max-data 5mb\n": "max-data 1048576\nmaxmemory-policy allkeys-lru\n",
+	} {
+		if got, err := rewriteRedis("redis.conf", []byte(old), set); err != nil || string(got) != want {
+			t.Errorf("%q becomes %q, %v", old, got, err)
+		}
+	}
+}
+
 // What CONFIG REWRITE writes is what the next start reads, and the other lines stay.
 func TestRewriteRedisConf(t *testing.T) {
 	old := "# mine\r\nbind 127.0.0.1\r\nTIMEOUT 1\ntimeout 2\nsave 900 1\nsave 300 10\nmaxmemory 1gb\nrequirepass old\ninclude more\nhz 5"

@@ -8,11 +8,13 @@ import (
 	"strings"
 	"unicode/utf8"
 
+	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/resp/admin"
 )
 
 // rewriteRedis returns a redis.conf with the given parameter values. A changed parameter
-// replaces its last line, or is appended if a later include might override that line.
+// replaces its last line, or is appended if a later include might override that line. A
+// parameter that a redis-server would refuse is not added: the cluster keeps those anyway.
 func rewriteRedis(file string, old []byte, set []admin.Parameter) ([]byte, error) {
 	now, err := readRedisConf(file, old, nil)
 	if err != nil {
@@ -25,7 +27,8 @@ func rewriteRedis(file string, old []byte, set []admin.Parameter) ([]byte, error
 		lines[last] = append(bytes.Clone(lines[last]), '\n')
 	}
 	for _, p := range set {
-		if now.last[p.Name].at != "" && now.draft.Value(p.Name) == p.Value {
+		inFile := now.last[p.Name].at != ""
+		if inFile && now.draft.Value(p.Name) == p.Value || !inFile && !bound.IsKnownToRedis(p.Name) {
 			continue
 		}
 		place := -1
