@@ -3,8 +3,12 @@ package blackbox
 import (
 	"fmt"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
+	"time"
+
+	"github.com/redis/go-redis/v9"
 )
 
 // waitForSetting waits until every node has this value of a parameter of CONFIG.
@@ -41,9 +45,9 @@ func TestMaxDataBelongsToTheCluster(t *testing.T) {
 	for _, s := range c.nodes {
 		s.waitForReply("max_data:1048576", "INFO", "memory")
 	}
-	const stored = 40 + int64(len("key")) + 5000
-	c.n(1).waitForOK("SET", "key", strings.Repeat("v", 5000))
-	c.n(2).waitForOK("CONFIG", "SET", "max-data", "4k", "maxmemory-policy", "volatile-lru")
+	const stored = 40 + int64(len("key")) + 80_000
+	c.n(1).waitForOK("SET", "key", strings.Repeat("v", 80_000))
+	c.n(2).waitForOK("CONFIG", "SET", "max-data", "70k", "maxmemory-policy", "volatile-lru")
 	for _, s := range c.nodes {
 		s.waitForData(stored, stored)
 	}
@@ -55,20 +59,24 @@ func TestMaxDataBelongsToTheCluster(t *testing.T) {
 		s.start()
 	}
 	c.waitReady()
-	c.waitForSetting("max-data", "4000")
+	c.waitForSetting("max-data", "70000")
 	c.waitForSetting("maxmemory-policy", "volatile-lru")
 	c.waitForSetting("evict-databases", "1,2")
 	for _, s := range c.nodes {
 		s.waitForData(stored, stored)
 		eventually(t, s.name+" refuses a write, and warns of its flag", func() error {
 			_, err := s.try("APPEND", "key", "")
-			if err == nil || !strings.HasPrefix(err.Error(), "OOM") || !strings.Contains(s.log(), "max-data is 4000, not 1048576") {
+			if err == nil || !strings.HasPrefix(err.Error(), "OOM") || !strings.Contains(s.log(), "max-data is 70000, not 1048576") {
 				return fmt.Errorf("APPEND: %v", err)
 			}
 			return nil
 		})
 	}
 	c.n(1).waitForReply("n2 has reached max-data .* with nothing to evict", "DCLUSTER", "STATUS")
+	c.n(2).wantLogged("max-data is reached")
+	if o := dynaring(t, "cluster", "status", "--verbose", "-a", c.n(1).addr()); !regexp.MustCompile(`Eviction: +by volatile-lru, in databases 1,2`).MatchString(o.stdout) {
+		t.Errorf("status --verbose: %v", o)
+	}
 	c.n(1).waitForReply("^[01]$", "DEL", "key")
 	c.n(3).waitForOK("SET", "small", "v")
 
@@ -79,8 +87,98 @@ func TestMaxDataBelongsToTheCluster(t *testing.T) {
 	if _, err := c.n(1).try("CONFIG", "SET", "max-data", "1mb"); err == nil {
 		t.Error("a minority sets max-data")
 	}
+	c.n(1).wantNoQuorum("CONFIG", "SET", "evict-databases", "3")
 	c.n(1).waitForOK("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
 	c.n(1).waitForReply("allkeys-lfu", "CONFIG", "GET", "maxmemory-policy")
+	c.n(2).start()
+	c.n(3).start()
+	c.waitForSetting("maxmemory-policy", "allkeys-lfu")
+}
+
+// wantNoQuorum checks that a change of the cluster's settings is not acknowledged.
+func (s *server) wantNoQuorum(command ...any) {
+	s.t.Helper()
+	if _, err := s.try(command...); !regexp.MustCompile("^(NOQUORUM|UNCERTAIN)").MatchString(fmt.Sprint(err)) {
+		s.t.Errorf("%v: %v", command, err)
+	}
+}
+
+// A node that has missed the deletion of a user lets it log in. Nothing that it sets reaches the
+// cluster, or outlasts the login.
+func TestProvisionalLoginChangesNoSettingOfTheCluster(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 3)
+	c.n(1).waitForOK("ACL", "SETUSER", "gone", "on", ">pw", "+@all")
+	c.n(3).waitForReply("gone", "ACL", "USERS")
+	c.n(3).terminate()
+	c.n(1).waitForReply("^[01]$", "ACL", "DELUSER", "gone")
+	c.n(1).kill()
+	c.n(2).kill()
+	c.n(3).start()
+	gone := redis.NewClient(&redis.Options{Addr: c.n(3).addr(), Username: "gone", Password: "pw", ReadTimeout: time.Minute})
+	defer gone.Close()
+	eventually(t, "the policy is set", func() error { return gone.ConfigSet(t.Context(), "maxmemory-policy", "allkeys-lru").Err() })
+	if err := gone.ConfigSet(t.Context(), "max-data", "1mb").Err(); !strings.Contains(fmt.Sprint(err), "compare its users") {
+		t.Errorf("max-data by a provisional login: %v", err)
+	}
+	c.n(1).start()
+	c.n(2).start()
+	c.n(3).waitForReply("noeviction", "CONFIG", "GET", "maxmemory-policy")
+	c.n(3).waitForOK("CONFIG", "SET", "max-data", "2mb")
+	c.waitForSetting("max-data", "2097152")
+	c.waitForSetting("maxmemory-policy", "noeviction")
+}
+
+// The databases that one node's flag spares are spared by a bound that is set at another.
+func TestEvictDatabasesSeedsTheClusterByItself(t *testing.T) {
+	t.Parallel()
+	c := startCluster(t, 2)
+	c.n(2).terminate()
+	c.n(2).args = append(c.n(2).args, "--evict-databases", "1")
+	c.n(2).start()
+	c.waitForSetting("evict-databases", "1")
+	c.n(1).waitForOK("CONFIG", "SET", "max-data", "1mb", "maxmemory-policy", "allkeys-lru")
+	c.waitForSetting("evict-databases", "1")
+}
+
+// A target that is smaller than the data acknowledges every write, or answers OOM. Either way, restore
+// and copy fail and name the bound.
+func TestMoveIntoASmallerCache(t *testing.T) {
+	t.Parallel()
+	source := startRedisServer(t)
+	source.do("SET dynaring:copy:lease x")
+	for i := range 100 {
+		source.do(fmt.Sprintf("SETRANGE key%d 4000 x", i))
+	}
+	c := startCluster(t, 3, "--max-data", "100kb", "--maxmemory-policy", "allkeys-lru", "--evict-databases", "0")
+	n1, file := c.n(1), source.savedFile()
+	for _, s := range c.nodes {
+		s.waitForReply("max_data:102400", "INFO", "memory")
+	}
+	const remedy = "CONFIG SET max-data 0 there, start over, and set the bound after the move"
+	wantFailure(t, "plain copy", dynaring(t, "copy", source.addr, n1.addr()), "evicts keys", "add --verify")
+	following := startCopy(t, source.addr, n1.addr(), "--follow", "--verify")
+	following.waitFor(remedy)
+	wantFailure(t, "copy --follow", following.interrupt(), "EVICTED  ")
+	wantFailure(t, "restore", dynaring(t, "restore", file, "-a", n1.addr()), "IN PART", remedy, "1 key of dynaring copy")
+
+	n1.waitForOK("CONFIG", "SET", "max-data", "64kb", "maxmemory-policy", "noeviction")
+	eventually(t, "restore is refused", func() error {
+		if o := dynaring(t, "restore", file, "-a", n1.addr()); o.code != 1 || !strings.Contains(o.stderr, "raise its max-data") {
+			return fmt.Errorf("%v", o)
+		}
+		return nil
+	})
+	n1.waitForOK("CONFIG", "SET", "max-data", "10mb", "maxmemory-policy", "allkeys-lru")
+	for _, s := range c.nodes {
+		s.waitForReply("max_data:10485760", "INFO", "memory")
+	}
+	eventually(t, "a cache with room is restored", func() error {
+		if o := dynaring(t, "restore", file, "-a", n1.addr()); o.code != 0 {
+			return fmt.Errorf("%v", o)
+		}
+		return nil
+	})
 }
 
 // TestDjangoCache writes several times the bound through Django's cache, while a node is killed
@@ -116,7 +214,10 @@ func (u *upgrade) checkMaxData() {
 			continue
 		}
 		s.do("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
-		if _, err := s.try("CONFIG", "SET", "max-data", "1"); err == nil || !strings.Contains(err.Error(), "upgrade the others first") {
+		if _, err := s.try("CONFIG", "SET", "evict-databases", "1"); err == nil {
+			u.t.Errorf("%s takes evict-databases beside nodes of an earlier release", s.name)
+		}
+		if _, err := s.try("CONFIG", "SET", "max-data", "1mb"); err == nil || !strings.Contains(err.Error(), "upgrade the others first") {
 			u.t.Errorf("%s: max-data beside nodes of an earlier release: %v", s.name, err)
 		}
 	}

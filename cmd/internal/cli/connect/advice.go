@@ -70,6 +70,8 @@ func (t Target) replyAdvice(err error) string {
 		return "WRONGPASS: the user name or the password is wrong, or the user is off: ACL LIST shows the users"
 	case redis.HasErrorPrefix(err, "NOPERM"):
 		return t.permissionAdvice(err)
+	case strings.Contains(err.Error(), "OOM command not allowed"): // also within EXECABORT
+		return "OOM: it is full: raise its max-data (in Redis: maxmemory), or set that bound after the move"
 	case strings.Contains(err.Error(), "this is a Sentinel port"):
 		return "this is a node's Sentinel port: name that of its --addr or --tls-addr"
 	case strings.Contains(strings.ToLower(err.Error()), "unknown command 'dcluster"):

@@ -30,6 +30,7 @@ type outcome struct {
 	err      error // what has ended the run, unless that was a signal
 
 	verified *verify.Result // nil unless all keys were compared
+	evicted  string         // see [endpoint.EvictionWatch.Problem]
 }
 
 func run(ctx context.Context, o options, out cli.Output) error {
@@ -51,6 +52,9 @@ func run(ctx context.Context, o options, out cli.Output) error {
 		work = follow
 	}
 	result := work(ctx, j, o)
+	if result.evicted = findEvictions(j); result.evicted != "" {
+		result.complete = false // also if the keys were compared before they went
+	}
 	printSummary(out.Stderr, j, result, meter.Stop())
 	if result.err == nil && !result.complete {
 		return cli.ExitCode(1)
@@ -69,8 +73,9 @@ func prepareJob(ctx context.Context, o options, status *job.Status) (*job.Job, e
 	j := &job.Job{From: from, To: to, Follow: o.follow, Replace: o.replace, SpoolDir: o.spoolDir, Status: status}
 	if to.Evicts && !o.verify {
 		return nil, fmt.Errorf("%s evicts keys at its maxmemory or max-data, which a copy cannot notice: "+
-			"set maxmemory-policy to noeviction there, or add --verify", to)
+			"set the bound after the move, or maxmemory-policy to noeviction, or add --verify", to)
 	}
+	j.Evictions = to.WatchEvictions(ctx)
 	if j.Follow {
 		return j, claimTarget(ctx, j)
 	}
@@ -135,6 +140,13 @@ func drain(ctx context.Context, status *job.Status) bool {
 	return status.AwaitEqual(ctx, time.Now()) == nil
 }
 
+// findEvictions also works after Ctrl-C.
+func findEvictions(j *job.Job) string {
+	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
+	defer cancel()
+	return j.Evictions.Problem(ctx)
+}
+
 func releaseLease(j *job.Job) {
 	ctx, cancel := context.WithTimeout(context.Background(), releaseTimeout)
 	defer cancel()
@@ -153,6 +165,9 @@ func printSummary(w io.Writer, j *job.Job, result outcome, took time.Duration) {
 		rows = append(rows, "not copied", progress.Count(state.Failures, "key"))
 	}
 	rows = append(rows, verificationRows(result.verified)...)
+	if result.evicted != "" {
+		rows = append(rows, "EVICTED", result.evicted)
+	}
 	rows = append(rows, "time", progress.Duration(took))
 	if j.Follow {
 		rows = append(rows, "bookkeeping", fmt.Sprintf(
@@ -170,7 +185,7 @@ func headline(following bool, result outcome) string {
 		return "The copy is complete."
 	case result.verified != nil && result.verified.Count() > 0:
 		return differHeadline
-	case following && !result.state.InPass && !result.state.SyncedAt.IsZero():
+	case following && result.evicted == "" && !result.state.InPass && !result.state.SyncedAt.IsZero():
 		now, reason := time.Now(), "the copy has ended early"
 		if !result.state.IsEqual(now) {
 			reason = result.state.Describe(now)

@@ -72,7 +72,7 @@ func compareWhileFollowing(ctx context.Context, j *job.Job, latest *atomic.Point
 		return err
 	}
 	j.Status.Meter().Begin("following", progress.Keys)
-	if !j.Status.IsStopping() {
+	if !noteEvictions(ctx, j) && !j.Status.IsStopping() {
 		j.Status.Notef("all keys are compared, except those that are being written: stop the writers, and wait for EQUAL")
 	}
 	for {
@@ -85,6 +85,7 @@ func compareWhileFollowing(ctx context.Context, j *job.Job, latest *atomic.Point
 		}
 		if before := latest.Swap(found); before == nil || before.Count() != found.Count() {
 			printDifferences(j.Status, found)
+			noteEvictions(ctx, j)
 		}
 		if found.Count() == 0 {
 			j.Status.SetUnverified("")
@@ -95,6 +96,15 @@ func compareWhileFollowing(ctx context.Context, j *job.Job, latest *atomic.Point
 			return err
 		}
 	}
+}
+
+// noteEvictions says so if the target has evicted keys, which no waiting mends, and reports whether it has.
+func noteEvictions(ctx context.Context, j *job.Job) bool {
+	problem := j.Evictions.Problem(ctx)
+	if problem != "" {
+		j.Status.Notef("EVICTED: %s", problem)
+	}
+	return problem != ""
 }
 
 func printDifferences(status *job.Status, found *verify.Result) {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
 	"github.com/dynaring/dynaring/coordinator/command/rdb/aof"
@@ -31,6 +32,8 @@ type job struct {
 	meter  *progress.Meter
 	report report
 
+	evictions *endpoint.EvictionWatch
+
 	namedExisting int
 	encodedUsers  []byte // from the file; nil if it has none
 }
@@ -40,7 +43,7 @@ func run(ctx context.Context, o options, source string, stderr io.Writer) error 
 	if err != nil {
 		return err
 	}
-	j := &job{options: o, target: target, report: report{source: source, dryRun: o.dryRun}}
+	j := &job{options: o, target: target, report: report{source: source, dryRun: o.dryRun, hasFilter: o.filter.isSet()}}
 	j.meter = progress.Start(stderr, "verifying", progress.Bytes)
 	if aof.Detect(source) {
 		err = j.replayLog(ctx, source)
@@ -50,6 +53,7 @@ func run(ctx context.Context, o options, source string, stderr io.Writer) error 
 	if j.loader != nil {
 		j.loader.Close()
 		j.report.Counts = j.loader.Counts()
+		j.report.evicted = j.evictions.Problem(ctx)
 	}
 	took := j.meter.Stop()
 	if err != nil && ctx.Err() != nil {
@@ -76,6 +80,11 @@ func (j *job) openLoader(ctx context.Context) (err error) {
 	})
 	if err == nil && !j.loader.TargetIsDynaring() && !j.nodeIsNamed {
 		return fmt.Errorf("the server at the default address %s is not dynaring: name the target with -a HOST:PORT", j.target)
+	}
+	if err == nil && !j.dryRun {
+		if target, err := endpoint.Inspect(ctx, j.target); err == nil { // the user may lack INFO
+			j.evictions = target.WatchEvictions(ctx)
+		}
 	}
 	return err
 }

@@ -22,6 +22,9 @@ type report struct {
 	isCut  bool // the log ends within a command
 	taken  time.Time
 
+	hasFilter bool   // without one, only the bookkeeping of a copy is left out
+	evicted   string // see [endpoint.EvictionWatch.Problem]
+
 	commands, failedCommands int64
 	expiredInLog             int64
 	users, failedUsers       int64
@@ -48,7 +51,7 @@ func (r *report) describeFile(s rdbfile.Summary, o *options) {
 }
 
 func (r *report) isComplete() bool {
-	return !r.isCut && r.Existing+r.Failed+r.LibrariesFailed+r.failedCommands+r.failedUsers == 0
+	return !r.isCut && r.evicted == "" && r.Existing+r.Failed+r.LibrariesFailed+r.failedCommands+r.failedUsers == 0
 }
 
 // print writes the summary. err is what has ended the restore early, if anything.
@@ -61,6 +64,10 @@ func (r *report) print(w io.Writer, took time.Duration, err error) {
 	if r.isLog {
 		written = countIf(r.Written, "key", " of the snapshot")
 	}
+	filtered, whyFiltered := "bookkeeping", " of dynaring copy, skipped"
+	if r.hasFilter {
+		filtered, whyFiltered = "not selected", ""
+	}
 	rows := []string{
 		restored, joinParts(written, countIf(r.Libraries, "function library", ""), countIf(r.users, "user", "")),
 		replaced, countIf(r.Replaced, "key", ""),
@@ -68,10 +75,11 @@ func (r *report) print(w io.Writer, took time.Duration, err error) {
 		"equal", countIf(r.Equal, "key", ", skipped"),
 		"expired", countIf(r.Expired, "key", ", skipped"),
 		"expired", countIf(r.expiredInLog, "key", ", deleted after the replay"),
-		"not selected", countIf(r.Filtered, "key", ""),
+		filtered, countIf(r.Filtered, "key", whyFiltered),
 		"NOT restored", countIf(r.Existing, "key", " with other contents in the cluster: --replace overwrites"),
 		"NOT restored", joinParts(countIf(r.Failed, "key", ""), countIf(r.LibrariesFailed, "function library", ""),
 			countIf(r.failedUsers, "user", ""), countIf(r.failedCommands, "command", "")),
+		"EVICTED", r.evicted,
 		"without siblings", countIf(r.SiblingsDropped, "key", ": only the newest value is restored"),
 	}
 	if !r.taken.IsZero() {

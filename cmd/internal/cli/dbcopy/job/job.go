@@ -14,6 +14,8 @@ type Job struct {
 	Resumed  bool   // the target holds an earlier run, so it may have keys that the source has deleted
 	SpoolDir string // where the replication stream waits for the target
 
+	Evictions *endpoint.EvictionWatch // of To
+
 	Status *Status
 	Lease  *Lease // nil unless Follow
 }

@@ -44,6 +44,8 @@ func describeDifference(source, target fingerprint, tolerance time.Duration) str
 		return "it is only in the target"
 	case source.kind != target.kind:
 		return fmt.Sprintf("it is a %s in the source, and a %s in the target", source.kind, target.kind)
+	case source.digest != target.digest && source.kind == typeNames[rdb.Hash]:
+		return "the hash has other contents, or its fields expire at other times"
 	case source.digest != target.digest:
 		return fmt.Sprintf("the %s has other contents", source.kind)
 	case max(source.expiry-target.expiry, target.expiry-source.expiry) > tolerance.Milliseconds():
