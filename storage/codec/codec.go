@@ -65,7 +65,7 @@ func (r *Reader) UpTo(limit int) int {
 // there are bytes for, so callers may allocate for all of them.
 func (r *Reader) Count(size int) int {
 	n := r.Uint()
-	if n > uint64(len(r.Rest)/size) {
+	if rest := uint64(len(r.Rest)); n > rest || n*uint64(size) > rest { // a division is much slower
 		r.Check(false)
 		return 0
 	}

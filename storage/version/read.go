@@ -126,6 +126,14 @@ func (c *Cell) Siblings(now int64) []Sibling {
 	return out
 }
 
+// hasSiblings reports whether [Cell.Siblings] returns any. It allocates nothing for a plain string.
+func (c *Cell) hasSiblings(now int64) bool {
+	if c != nil && c.Collection == nil && len(c.Contributions) == 0 && len(c.Versions) == 1 {
+		return !c.Versions[0].Dead(now)
+	}
+	return len(c.Siblings(now)) > 0
+}
+
 // render returns a version's value with the increments its writer had not
 // seen; ok is false for a dead version that no increment survived.
 func (c *Cell) render(v *Version, now int64) (Sibling, bool) {

@@ -19,7 +19,7 @@ func (c *Collection) MayHaveDeadFields() bool {
 // ms: the whole cell is a tombstone or has expired, or it has removed counters, or fields that
 // are hidden because the key has since expired or changed its type.
 func (c *Cell) HasDead(now int64) bool {
-	if len(c.Siblings(now)) == 0 {
+	if !c.hasSiblings(now) {
 		return true
 	}
 	if c.Collection == nil {
@@ -35,7 +35,7 @@ func (c *Cell) HasDead(now int64) bool {
 // (invariant: no resurrection).
 func (c *Cell) WithoutDead(now int64) *Cell {
 	switch {
-	case len(c.Siblings(now)) == 0:
+	case !c.hasSiblings(now):
 		return nil
 	case !c.HasDead(now):
 		return c
