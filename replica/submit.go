@@ -3,11 +3,13 @@ package replica
 import (
 	"context"
 	"iter"
+	"slices"
 	"time"
 
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
 // rowKey returns the cache key of k's cell, or of its hint for o. It appends the row to *rows,
@@ -76,7 +78,11 @@ func (r *Replica) prepareApply(b *ApplyBatch) (w work, err error) {
 // newWork returns the work of a task on n cells, or on their hints for o. It fills p with the
 // rows of the cells that key names.
 func (r *Replica) newWork(t task, p *batchRows, o *hint.Owner, n int, key func(int) *wire.Key) work {
-	p.rows, p.keys, p.cold, p.large = p.rows[:0], p.keys[:0], false, false
+	size := 0
+	for i := range n {
+		size += rowkey.HeaderLen + len(key(i).Key) + 2 // the least that its row takes
+	}
+	p.rows, p.keys, p.cold, p.large = slices.Grow(p.rows[:0], size), slices.Grow(p.keys[:0], n), false, false
 	w := work{task: t, ops: n}
 	for i := range n {
 		k := r.rowKey(&p.rows, o, key(i))
@@ -106,7 +112,8 @@ func (r *Replica) submit(w work, p *batchRows) {
 	r.enqueue(w)
 }
 
-// rowHashes yields the hashes of the rows that the updates and merges among works name.
+// rowHashes yields the hashes of the rows that the updates, merges and collections of
+// tombstones among works name.
 func rowHashes(works []work) iter.Seq[uint64] {
 	return func(yield func(uint64) bool) {
 		for i := range works {
@@ -121,7 +128,12 @@ func rowHashes(works []work) iter.Seq[uint64] {
 }
 
 func (w *work) rowHash(n int) (hash uint64, ok bool) {
-	if b, ok := w.task.(*ApplyBatch); ok {
+	switch b := w.task.(type) {
+	case *ApplyBatch:
+		return b.keys[w.at(n)].Hash, true
+	case *InspectBatch:
+		return b.keys[w.at(n)].Hash, true
+	case *CollectBatch:
 		return b.keys[w.at(n)].Hash, true
 	}
 	if w.update != nil {

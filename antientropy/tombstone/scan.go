@@ -3,6 +3,7 @@ package tombstone
 import (
 	"context"
 	"fmt"
+	"slices"
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy/pace"
@@ -136,20 +137,17 @@ func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16
 			if full() {
 				return found, nil
 			}
-			page, err := f.store.Scan(ctx, wire.ScanRequest{
-				First: slot, Last: slot, After: f.after, Limit: min(scanPage, BatchCells-len(found)), Stripped: true,
-			})
+			page, err := f.readPage(ctx, min(scanPage, BatchCells-len(found)), now)
 			if err != nil {
 				f.after = nil
 				f.backOff(slot, now)
 				f.retryLater(found, f.store.Uptime())
 				return nil, fmt.Errorf("looking for dead cells: %w", err)
 			}
-			read += pageCost + len(page.Cells)
-			dead := f.pickDead(page.Cells, l, now)
-			found, bytes = append(found, dead...), bytes+askBytes(dead)
-			f.after, more = page.Next, len(page.Next) > 0
-			if err := f.limiter.Wait(ctx, scannedBytes(page.Cells)); err != nil {
+			read += pageCost + page.cells
+			found, bytes = append(found, page.dead...), bytes+askBytes(page.dead)
+			f.after, more = page.next, len(page.next) > 0
+			if err := f.limiter.Wait(ctx, page.bytes); err != nil {
 				return nil, err
 			}
 		}
@@ -174,22 +172,29 @@ func (f *scanner) skipBlock() bool {
 	return true
 }
 
-// pickDead returns the dead cells, and schedules a scan for when the next of the others
-// expires.
-func (f *scanner) pickDead(cells []wire.KeyedCell, l *scanTimes, now time.Duration) (dead []candidate) {
+// scannedPage is what a scan has found in some cells of a slot.
+type scannedPage struct {
+	dead  []candidate
+	cells int
+	bytes int    // about how many were read, without the values
+	next  []byte // the last row, if the slot has more
+}
+
+// readPage reads up to limit cells from where the scan is. It schedules a scan of the slot for when
+// the next of its live cells expires.
+func (f *scanner) readPage(ctx context.Context, limit int, now time.Duration) (page scannedPage, err error) {
 	wall := f.clock.WallMillis() - replica.ClockMargin.Milliseconds()
-	for i := range cells {
-		c := cells[i].Cell
+	page.next, err = f.store.VisitSlot(ctx, f.at, f.after, limit, func(key wire.Key, c *version.Cell) {
+		page.cells, page.bytes = page.cells+1, page.bytes+len(key.Key)+merkle.KeyOverhead
 		if c.HasDead(wall) {
-			dead = append(dead, candidate{Key: cells[i].Key, Digest: c.Digest()})
-			continue
-		}
-		if at := expiryOf(c); at > 0 {
+			key.Key = slices.Clone(key.Key)
+			page.dead = append(page.dead, candidate{Key: key, Digest: c.Digest()})
+		} else if at := expiryOf(c); at > 0 {
 			in := max(time.Duration(at-wall)*time.Millisecond, time.Second)
-			l.scanBy(now + min(in, maxExpiryWait))
+			f.slots[f.at].scanBy(now + min(in, maxExpiryWait))
 		}
-	}
-	return dead
+	})
+	return page, err
 }
 
 // expiryOf returns the Unix ms at which all of the cell's versions have expired, 0 if one of
@@ -212,12 +217,4 @@ func expiryOf(c *version.Cell) (at int64) {
 		at = max(at, v.Expiry)
 	}
 	return at
-}
-
-// scannedBytes estimates how many bytes a scan read for these cells.
-func scannedBytes(cells []wire.KeyedCell) (n int) {
-	for i := range cells {
-		n += len(cells[i].Key.Key) + len(cells[i].Cell.Bytes())
-	}
-	return n
 }

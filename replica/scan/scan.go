@@ -48,6 +48,33 @@ func (sc *Scanner) Scan(ctx context.Context, s wire.ScanRequest) (wire.Page, err
 	return sc.page(ctx, sc.ranges(s.First, s.Last, s.DBs, s.Live), s)
 }
 
+// VisitSlot is Scan of one slot for a caller that keeps few of its cells: it calls visit with up to
+// limit of them, beginning behind the row after, and copies nothing. A large collection is its head.
+// The key and the cell are valid only until visit returns. next is as [wire.Page.Next].
+func (sc *Scanner) VisitSlot(ctx context.Context, slot uint16, after []byte, limit int, visit func(wire.Key, *version.Cell)) (next []byte, err error) {
+	var buffer version.CellBuffer
+	var last []byte
+	from, to := rowkey.SlotRows(slot, slot)
+	err = sc.store.Scan(ctx, beyond(after, from), to, 0, func(row, value []byte, damaged error) (bool, error) {
+		if limit == 0 {
+			next = last
+			return false, nil
+		}
+		_, db, key, badRow := rowkey.ParseCell(row)
+		cell, badCell := buffer.Decode(value)
+		if damaged != nil || badRow != nil || badCell != nil || cell == nil {
+			_, err := DecodeRow(row, value, damaged, true, 0) // it says what is wrong
+			return sc.damage.SkipInScan(row, err)
+		}
+		visit(wire.Key{Slot: slot, DB: db, Key: key}, cell)
+		if limit--; limit == 0 {
+			last = bytes.Clone(row)
+		}
+		return true, nil
+	})
+	return next, err
+}
+
 // Hints returns one page of the cells that are kept for owner, as Scan does.
 func (sc *Scanner) Hints(ctx context.Context, owner string, after []byte, limit int) (wire.Page, error) {
 	return sc.hintPage(ctx, owner, wire.ScanRequest{Last: storage.Slots - 1, After: after, Limit: limit, Of: wire.ScanHints})
