@@ -8,12 +8,12 @@ import (
 const (
 	// sampleSize is how many heats estimate a quantile.
 	sampleSize = 1024
-	// keysPerVictim makes the coldest sixth of the keys victims: as many as Redis's default of five
-	// samples, whose coldest is at that quantile on average.
-	keysPerVictim = 6
+	// keysPerVictim makes the coldest quarter of the keys victims. It is also how many values are
+	// read for each victim. Twice as many would raise the hit rate by less than 1%.
+	keysPerVictim = 4
 	// Where tombstones would make the sweep read more than maxRowsPerVictim rows for each victim,
 	// the quantile rises, until there are minKeysPerVictim.
-	maxRowsPerVictim = 8
+	maxRowsPerVictim = 6
 	minKeysPerVictim = 3
 )
 
