@@ -16,6 +16,7 @@
 //	policy.go   which keys may be evicted, and their heat
 //	sweep.go    the walk over the store
 //	cutoff.go   the quantile
+//	stale.go    the probe that tells whether the replica has missed deletes
 //	expired.go  the purge of expired values
 //
 // The package must never evict a key without an expiry under a volatile policy, or one outside

@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"math"
 	"slices"
 	"sync/atomic"
 	"time"
@@ -14,10 +13,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/bound"
-	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -33,12 +30,6 @@ const (
 	pollInterval = 20 * time.Millisecond
 	// retryPause follows a batch that has failed, or has found nothing to evict.
 	retryPause = 100 * time.Millisecond
-
-	// Every probeInterval, probeKeys keys are compared with their other owners' copies. If that
-	// frees one staleDivisor-th of their bytes, this replica has missed deletes.
-	probeInterval = time.Second
-	probeKeys     = 128
-	staleDivisor  = 16
 )
 
 // Why a node stays over the bound.
@@ -74,15 +65,15 @@ type Options struct {
 
 // Evictor evicts keys while its node is over the bound.
 type Evictor struct {
-	opts Options
-	wake chan struct{}
-	last atomic.Pointer[outcome] // nil: the node is within the bound
+	opts   Options
+	wake   chan struct{}
+	last   atomic.Pointer[outcome]     // nil: the node is within the bound
+	probed atomic.Pointer[probeResult] // nil: there has been no probe
 
 	// Only Run uses these.
 	settings *bound.Settings // that sweep follows
 	sweep    *sweep
 	probe    *sweep
-	probedAt time.Time // when a probe last found the replica up to date
 	purge    purge
 }
 
@@ -116,7 +107,7 @@ func (e *Evictor) Err() error {
 func (e *Evictor) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		state := e.opts.Bound.State()
-		if !state.Evicts() {
+		if state.MaxData == 0 {
 			e.sweep, e.probe, e.settings = nil, nil, nil
 			e.last.Store(nil)
 			select {
@@ -125,11 +116,15 @@ func (e *Evictor) Run(ctx context.Context) error {
 			}
 			continue
 		}
-		e.purgeExpired(ctx, state.Settings)
-		if e.excess(state.MaxData) > 0 {
-			e.evictExcess(ctx)
+		if state.Evicts() {
+			e.purgeExpired(ctx, state.Settings)
+			if e.excess(state.MaxData) > 0 {
+				e.evictExcess(ctx)
+			}
+			e.last.Store(nil)
+		} else {
+			e.checkExcess(ctx, state.Settings)
 		}
-		e.last.Store(nil)
 		select {
 		case <-e.wake:
 		case <-time.After(pollInterval):
@@ -211,8 +206,8 @@ func (e *Evictor) sweepBy(p policy) *sweep {
 
 // evictBatch evicts keys of up to about so many bytes.
 func (e *Evictor) evictBatch(ctx context.Context, s *bound.Settings, bytes int64) error {
-	if time.Since(e.probedAt) >= probeInterval {
-		if err := e.probeReplica(ctx); err != nil {
+	if e.probeIsDue() {
+		if err := e.probeReplica(ctx, s); err != nil {
 			return err
 		}
 	}
@@ -247,34 +242,12 @@ func (e *Evictor) dropChanged(keys []victim) []victim {
 	})
 }
 
-// probeReplica returns [ErrCatchingUp] if this replica has missed many deletes, as after a restart.
-// Its excess is then no reason to evict keys that the other owners have kept.
-func (e *Evictor) probeReplica(ctx context.Context) error {
-	if e.probe == nil {
-		e.probe = e.sweepBy(everyKey)
-	}
-	b := batch{maxKeys: probeKeys, maxBytes: math.MaxInt64}
-	if err := e.probe.fill(ctx, &b, e.now()); err != nil {
-		return fmt.Errorf("cannot read the keys: %w", err)
-	}
-	// A key without a quorum is left out: the keys of other slots may still be evicted.
-	_ = e.repairKeys(ctx, b.victims)
-	freed := int64(0)
-	for _, v := range b.victims {
-		if cell, err := e.opts.Replica.Head(v.key); err == nil {
-			freed += v.bytes - merkle.DataBytes(rowkey.AppendCell(nil, v.key.Slot, v.key.DB, v.key.Key), cell)
-		}
-	}
-	if freed*staleDivisor > b.bytes {
-		return ErrCatchingUp
-	}
-	e.probedAt = time.Now()
-	return nil
-}
-
 // repairKeys brings this replica's copies of keys up to date: the read of WATCH completes its read
-// repair before it answers.
+// repair before it answers. It asks a majority, as R may be 1.
 func (e *Evictor) repairKeys(ctx context.Context, keys []victim) error {
+	p := e.opts.Pipeline
+	p.R = e.opts.Ring().Lookup(0).Width/2 + 1
+	defer func() { p.R = 0 }()
 	return e.runOnEach(ctx, keys, func(v *victim) command.Request {
 		return command.Request{DB: v.key.DB, Args: [][]byte{[]byte(command.Watch), v.key.Key}}
 	})

@@ -36,6 +36,11 @@ type admission struct {
 
 // IsFull reports whether a node with this usage makes commands that grow its data fail.
 func (s *Settings) IsFull(u Usage) bool {
+	return s.seemsFull(u) && !u.Probing
+}
+
+// seemsFull is IsFull for a node that may yet find that it has missed deletes.
+func (s *Settings) seemsFull(u Usage) bool {
 	return s.MaxData > 0 && u.Bytes > s.MaxData && !u.Counting && !u.CatchingUp && (!s.Evicts() || u.Exhausted)
 }
 
@@ -72,7 +77,7 @@ func (s *State) roomOf(u Usage, last *State, now time.Time) int64 {
 	switch {
 	case below < 0 && (u.CatchingUp || u.Counting && now.Sub(s.setAt) > maxDelay):
 		return s.MaxData // its bytes say nothing yet
-	case below < 0 && u.Counting, u.Compacting && !u.CatchingUp:
+	case below < 0 && u.Counting, s.seemsFull(u), u.Compacting && !u.CatchingUp:
 		return 0
 	case !s.Evicts():
 		return max(below, s.share(overshootPercent))

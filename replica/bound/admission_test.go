@@ -144,6 +144,7 @@ func TestNodeFarOverTheBound(t *testing.T) {
 		"eviction is stuck": {Usage{}, true, maxDelay},
 		"nothing to evict":  {Usage{Exhausted: true}, false, settleTime},
 		"catching up":       {Usage{CatchingUp: true}, true, 0},
+		"probing":           {Usage{Exhausted: true, Probing: true}, true, maxDelay},
 		"counting":          {Usage{Counting: true}, true, maxDelay},
 	} {
 		t.Run(name, func(t *testing.T) {

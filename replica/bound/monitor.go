@@ -14,7 +14,9 @@ type Usage struct {
 	Counting bool
 	// Exhausted: the node's evictor finds no key that the settings allow it to evict.
 	Exhausted bool
-	// CatchingUp: the node has missed evictions, and shrinks as it is repaired.
+	// Probing: the node does not know yet whether it has missed deletes.
+	Probing bool
+	// CatchingUp: the node has missed deletes, and shrinks as it is repaired.
 	CatchingUp bool
 	// Compacting: evicted values pile up on the node's disk faster than it compacts them.
 	Compacting bool

@@ -207,6 +207,7 @@ func (n *Node) openBound() error {
 	n.usage = &maxdata.Poller{WakeEvictor: func() { n.evictor.Wake() }, Logger: log, Meter: &maxdata.Meter{
 		Monitor: n.bound, Mesh: &n.mesh, Store: n.store, Replica: n.replica, Now: n.deps.Now,
 		EvictionErr: func() error { return n.evictor.Err() },
+		NeedsProbe:  func() bool { return n.evictor.NeedsProbe() },
 	}}
 	n.maxData, err = maxdata.Open(maxdata.Options{
 		Joining: joining, Store: n.store, Mesh: &n.mesh, Gate: n.gate, Logger: log,

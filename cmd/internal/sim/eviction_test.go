@@ -502,3 +502,42 @@ func TestCollectionsAreEvictedWhileANodeIsDown(t *testing.T) {
 		}
 	})
 }
+
+// Under noeviction, a node returns full of keys that were deleted meanwhile. No write is refused.
+func TestReturningNodeIsNotFullOfDeletedKeys(t *testing.T) {
+	t.Run("restart", func(t *testing.T) {
+		testReturnAfterDeletes(t, func(c *Cluster) error { return c.Stop("n3") }, func(c *Cluster) error { return c.Start("n3") })
+	})
+	t.Run("partition", func(t *testing.T) {
+		testReturnAfterDeletes(t, func(c *Cluster) error { return c.Fault("cut n1 n2|n3") }, func(c *Cluster) error { return c.Fault("heal") })
+	})
+}
+
+func testReturnAfterDeletes(t *testing.T, leave, comeBack func(*Cluster) error) {
+	inCluster(t, []string{"n1", "n2", "n3"}, func(c *Cluster, ask func(string, ...string) (any, error)) {
+		must := func(_ any, err error) {
+			t.Helper()
+			if err != nil {
+				t.Fatal(err)
+			}
+		}
+		for i := range 2 * cacheKeys {
+			must(ask("n1", "SET", fmt.Sprint("k", i), cacheValue))
+		}
+		must(nil, errors.Join(newCacheHistory("noeviction", 0).setBound(c), c.AwaitSettled()))
+		time.Sleep(time.Second)
+		if _, err := ask("n1", "SET", "k", "v"); !strings.HasPrefix(fmt.Sprint(err), "OOM") {
+			t.Fatalf("a write to full nodes: %v", err)
+		}
+		must(nil, leave(c))
+		time.Sleep(10 * time.Second)
+		for i := range 2 * cacheKeys {
+			must(ask("n1", "DEL", fmt.Sprint("k", i)))
+		}
+		must(nil, errors.Join(comeBack(c), c.Fault("slow n1 n3 40ms 50ms"), c.Fault("slow n2 n3 40ms 50ms")))
+		for range 250 {
+			must(ask("n1", "SET", "k", "v"))
+			time.Sleep(20 * time.Millisecond)
+		}
+	})
+}

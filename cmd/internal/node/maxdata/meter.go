@@ -25,7 +25,9 @@ type Meter struct {
 	Replica *replica.Replica
 	// EvictionErr is [eviction.Evictor.Err].
 	EvictionErr func() error
-	Now         func() time.Time
+	// NeedsProbe is [eviction.Evictor.NeedsProbe].
+	NeedsProbe func() bool
+	Now        func() time.Time
 
 	foreign atomic.Pointer[foreignSlots]
 }
@@ -55,11 +57,12 @@ func (m *Meter) foreignRanges(r *ring.Ring) []ring.Range {
 // Usage returns this node's usage now.
 func (m *Meter) Usage() bound.Usage {
 	bytes, exact := m.Replica.LiveBytes(m.Now().UnixMilli())
+	probing := m.NeedsProbe() // first: a probe sets the error before this turns false
 	err := m.EvictionErr()
 	return bound.Usage{
 		Node: m.Mesh.Self, Bytes: max(0, bytes-m.strayBytes()), Counting: !exact,
 		Exhausted: errors.Is(err, eviction.ErrNoCandidates), CatchingUp: errors.Is(err, eviction.ErrCatchingUp),
-		Compacting: m.Store.CompactionsAreBehind(),
+		Compacting: m.Store.CompactionsAreBehind(), Probing: probing,
 	}
 }
 

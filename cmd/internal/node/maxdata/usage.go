@@ -97,7 +97,7 @@ func (p *Poller) gatherUsage(ctx context.Context) []bound.Usage {
 
 func (p *Poller) pollSelf() bound.Usage {
 	u := p.Usage()
-	if s := p.Monitor.Settings(); s.Evicts() && u.Bytes > s.MaxData {
+	if s := p.Monitor.Settings(); (s.Evicts() || u.Probing) && u.Bytes > s.MaxData {
 		p.WakeEvictor()
 	}
 	return u
@@ -112,11 +112,12 @@ const (
 	flagExhausted
 	flagCatchingUp
 	flagCompacting
+	flagProbing
 )
 
 func encodeUsage(u bound.Usage) []byte {
 	flags := flagIf(u.Counting, flagCounting) | flagIf(u.Exhausted, flagExhausted) | flagIf(u.CatchingUp, flagCatchingUp) |
-		flagIf(u.Compacting, flagCompacting)
+		flagIf(u.Compacting, flagCompacting) | flagIf(u.Probing, flagProbing)
 	return binary.AppendUvarint(binary.AppendUvarint(nil, uint64(u.Bytes)), flags)
 }
 
@@ -133,6 +134,6 @@ func decodeUsage(node string, body []byte) (u bound.Usage, ok bool) {
 	return bound.Usage{
 		Node: node, Bytes: bytes,
 		Counting: flags&flagCounting != 0, Exhausted: flags&flagExhausted != 0, CatchingUp: flags&flagCatchingUp != 0,
-		Compacting: flags&flagCompacting != 0,
+		Compacting: flags&flagCompacting != 0, Probing: flags&flagProbing != 0,
 	}, !r.Bad && bytes >= 0
 }
