@@ -13,6 +13,7 @@
 // needs no list of keys in memory, and treats all names alike.
 //
 //	evictor.go  when to evict, how much, and the batches to the leaders
+//	stagger.go  which of the owners begins
 //	policy.go   which keys may be evicted, and their heat
 //	sweep.go    the walk over the store
 //	cutoff.go   the quantile

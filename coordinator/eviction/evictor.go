@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"iter"
 	"log/slog"
 	"slices"
 	"sync/atomic"
@@ -21,8 +22,8 @@ import (
 const (
 	// Eviction begins above the bound, and ends one slackDivisor-th of it below.
 	slackDivisor = 100
-	// A batch frees the slack, or one batchDivisor-th of the excess if that is more. So all owners
-	// of the keys may evict at once, and the data still end up near the bound.
+	// A batch frees a few slacks, fewer at a higher rank, or one batchDivisor-th of the excess if that
+	// is more. So all owners of the keys may evict at once, and the data still end up near the bound.
 	batchDivisor = 4
 	maxBatchKeys = coordinator.MaxCalls
 
@@ -47,6 +48,7 @@ type Replica interface {
 	StoredBytes() int64
 	SlotBytes(slot uint16) int64
 	Head(key wire.Key) (*version.Cell, error)
+	Warm(keys iter.Seq[wire.Key])
 }
 
 // Options configure an Evictor. All are required.
@@ -75,6 +77,7 @@ type Evictor struct {
 	sweep    *sweep
 	probe    *sweep
 	purge    purge
+	stagger  stagger
 }
 
 // outcome is the result of a batch. It says nothing about other settings.
@@ -118,8 +121,9 @@ func (e *Evictor) Run(ctx context.Context) error {
 		}
 		if state.Evicts() {
 			e.purgeExpired(ctx, state.Settings)
-			if e.excess(state.MaxData) > 0 {
-				e.evictExcess(ctx)
+			rank := rankIn(e.opts.Ring(), e.opts.Self)
+			if tolerated, due := e.stagger.check(rank, e.excess(state.MaxData), state.MaxData, time.Now()); due {
+				e.evictExcess(ctx, rank, tolerated)
 			}
 			e.last.Store(nil)
 		} else {
@@ -134,19 +138,19 @@ func (e *Evictor) Run(ctx context.Context) error {
 	return nil
 }
 
-// evictExcess evicts until the data are below the bound by its slack.
-func (e *Evictor) evictExcess(ctx context.Context) {
+// evictExcess evicts until the data are one slack below the bound plus the tolerated slacks.
+func (e *Evictor) evictExcess(ctx context.Context, rank, tolerated int64) {
 	for ctx.Err() == nil {
 		s := e.opts.Bound.Settings()
 		slack := s.MaxData / slackDivisor
-		excess := e.excess(s.MaxData - slack)
+		excess := e.excess(s.MaxData-slack) - tolerated*slack
 		if !s.Evicts() || excess <= 0 {
 			return
 		}
 		e.purgeExpired(ctx, s)
-		err := e.evictBatch(ctx, s, min(excess, max(slack, excess/batchDivisor)))
+		err := e.evictBatch(ctx, s, min(excess, max((ranks-rank)*slack, excess/batchDivisor)))
 		if err != nil && excess <= slack {
-			return // the bound holds
+			return // the bound holds, or the excess is tolerated for now
 		}
 		if e.last.Store(&outcome{s, err}); err != nil && err != ErrCatchingUp {
 			e.opts.Logger.Debug("cannot evict", "err", err)
@@ -165,10 +169,11 @@ func (e *Evictor) excess(limit int64) int64 {
 	if !exact || bytes <= limit {
 		return 0
 	}
-	r := e.opts.Ring()
-	for slot := range uint16(ring.Slots) {
-		if n := e.opts.Replica.SlotBytes(slot); n > 0 && !e.ownsIn(r, slot) {
-			bytes -= n
+	for _, in := range e.opts.Ring().Ranges() {
+		if !e.isOwnerIn(in.Preference) {
+			for slot := in.Range.Lo; slot <= in.Range.Hi; slot++ {
+				bytes -= e.opts.Replica.SlotBytes(slot)
+			}
 		}
 	}
 	return bytes - limit
@@ -177,10 +182,9 @@ func (e *Evictor) excess(limit int64) int64 {
 func (e *Evictor) now() int64 { return e.opts.Pipeline.Env.Now().UnixMilli() }
 
 // owns reports whether this node is a current or pending owner of a slot.
-func (e *Evictor) owns(slot uint16) bool { return e.ownsIn(e.opts.Ring(), slot) }
+func (e *Evictor) owns(slot uint16) bool { return e.isOwnerIn(e.opts.Ring().Lookup(slot)) }
 
-func (e *Evictor) ownsIn(r *ring.Ring, slot uint16) bool {
-	p := r.Lookup(slot)
+func (e *Evictor) isOwnerIn(p *ring.Preference) bool {
 	return slices.Contains(p.Owners, e.opts.Self) || slices.Contains(p.Pending, e.opts.Self)
 }
 
@@ -236,9 +240,21 @@ func (e *Evictor) evictBatch(ctx context.Context, s *bound.Settings, bytes int64
 
 // dropChanged keeps the keys that this replica still holds as the sweep has seen them.
 func (e *Evictor) dropChanged(keys []victim) []victim {
+	e.warmKeys(keys)
 	return slices.DeleteFunc(keys, func(v victim) bool {
 		cell, err := e.opts.Replica.Head(v.key)
 		return err == nil && cell.Digest() != v.digest
+	})
+}
+
+// warmKeys speeds up the lookups of keys that follow. Victims are cold in the CPU's cache too.
+func (e *Evictor) warmKeys(keys []victim) {
+	e.opts.Replica.Warm(func(yield func(wire.Key) bool) {
+		for i := range keys {
+			if !yield(keys[i].key) {
+				return
+			}
+		}
 	})
 }
 
@@ -263,6 +279,7 @@ func (e *Evictor) runOnEach(ctx context.Context, keys []victim, request func(*vi
 			err = refused
 		}
 	}
+	e.warmKeys(keys)
 	p.Run(ctx)
 	for i := range p.Calls {
 		if failed := p.Calls[i].Failed(); failed != nil {
