@@ -96,8 +96,9 @@ func (b *batch) advanceCaching(r *dispatch.Command) {
 	}
 }
 
-// rowCost is about what a write adds to a node's data besides its arguments.
-const rowCost = 64
+// assumedGrowth is the credit that has to be left for each command in a batch whose growth is
+// unknown. Otherwise the batch runs first, so that admission control sees what it has stored.
+const assumedGrowth = 1 << 20
 
 // admitGrowth returns [dispatch.ErrOOM] if a command that grows data has to be refused. It waits
 // while eviction is behind, before the command takes any lock. Package script checks the commands
@@ -113,11 +114,13 @@ func (b *batch) admitGrowth(r *dispatch.Command, args [][]byte) error {
 	}
 	if b.ss.multi != nil && r.Queued {
 		bytes = 0 // EXEC pays
+	} else if r.GrowthIsUnknown() && int64(len(b.jobs)+len(b.Keys.Calls)) >= b.s.Bound.Credit()/assumedGrowth {
+		b.flush()
 	}
 	if b.s.Bound.Spend(bytes) {
 		return nil
 	}
-	return b.awaitCredit(slices.DeleteFunc(slices.Clone(commands), func(c dispatch.Invocation) bool { return growthOfOne(c) == 0 }), bytes)
+	return b.awaitCredit(slices.DeleteFunc(slices.Clone(commands), func(c dispatch.Invocation) bool { return c.Command.Growth(c.Args) == 0 }), bytes)
 }
 
 // awaitCredit is admitGrowth for commands that have found no credit, or a node that is full.
@@ -145,18 +148,7 @@ func (b *batch) isDeniedWhenFull(c dispatch.Invocation) bool {
 // growthOf estimates how many bytes commands add to a node's data.
 func growthOf(commands []dispatch.Invocation) (bytes int) {
 	for _, c := range commands {
-		bytes += growthOfOne(c)
-	}
-	return bytes
-}
-
-func growthOfOne(c dispatch.Invocation) int {
-	if r := c.Command; !r.DenyOOM && !(r.IsScript && r.Writes) {
-		return 0
-	}
-	bytes := rowCost
-	for _, a := range c.Args[1:] {
-		bytes += len(a)
+		bytes += c.Command.Growth(c.Args)
 	}
 	return bytes
 }

@@ -83,6 +83,11 @@ type Command struct {
 	// NewTable sets it for commands with the flag "denyoom", and for writes that replace a key:
 	// RENAME stores the new key before it removes the old one.
 	MayGrow bool
+	// Padding returns how many bytes beyond its arguments the command may store, as for an offset.
+	// The arguments have not been parsed yet. It is optional.
+	Padding func(args [][]byte) int64
+	// Decompresses marks a command that may store many times the bytes of its arguments.
+	Decompresses bool
 	// ReadsStrictly marks a read-modify-write that reads its key from a strict quorum: from a
 	// majority of the owners, whatever R is, and never from fallbacks.
 	ReadsStrictly bool

@@ -258,8 +258,10 @@ func (r *scriptRun) lookupCommand(args [][]byte) (*dispatch.Command, error) {
 
 // checkGrowth refuses a command that grows the data of a node that is full. As in Redis, a script
 // that has written runs to its end, and a program with flags was judged before it began.
+// A command that runs is charged to the node's credit, which later commands then wait for.
 func (r *scriptRun) checkGrowth(row *dispatch.Command, args [][]byte) error {
-	if monitor := r.s.server.Bound; row.DenyOOM && !r.hasWritten && !r.Declared && monitor.HasFullOwner(nil) {
+	monitor := r.s.server.Bound
+	if row.DenyOOM && !r.hasWritten && !r.Declared && monitor.HasFullOwner(nil) {
 		var slots []uint16
 		for at := range row.Keys(args) {
 			slots = append(slots, ring.Slot(args[at]))
@@ -267,6 +269,9 @@ func (r *scriptRun) checkGrowth(row *dispatch.Command, args [][]byte) error {
 		if monitor.HasFullOwner(slots) {
 			return dispatch.ErrOOM
 		}
+	}
+	if row.DenyOOM && monitor.Settings().MaxData > 0 {
+		monitor.Spend(row.Growth(args))
 	}
 	r.hasWritten = r.hasWritten || row.Writes && row.HasFlag("write")
 	return nil

@@ -95,3 +95,40 @@ func TestMaxDataTakesSizes(t *testing.T) {
 		}
 	}
 }
+
+// One pipeline of short commands that each store much stops near the bound.
+func TestPipelineStopsAtTheBound(t *testing.T) {
+	t.Parallel()
+	const maxData, valueBytes, commands = 1 << 20, 200_000, 40
+	_, dial := runServing(t)
+	ctx, c := t.Context(), redis.NewClient(&redis.Options{
+		Dialer:   func(context.Context, string, string) (net.Conn, error) { return dial() },
+		PoolSize: 1, ReadTimeout: time.Minute, MaxRetries: -1,
+	})
+	defer c.Close()
+	if err := c.ConfigSet(ctx, "max-data", fmt.Sprint(maxData)).Err(); err != nil {
+		t.Fatal(err)
+	}
+	for _, command := range []func(key string) []any{
+		func(key string) []any { return []any{"SETBIT", key, 8 * valueBytes, 1} },
+		func(key string) []any { return []any{"SETRANGE", key, valueBytes, "v"} },
+		func(key string) []any { return []any{"BITFIELD", key, "SET", "u8", fmt.Sprint("#", valueBytes), 1} },
+		func(key string) []any {
+			return []any{"EVAL", "return redis.call('set', KEYS[1], string.rep('v', ARGV[1]))", 1, key, valueBytes}
+		},
+	} {
+		pipeline := c.Pipeline()
+		for i := range commands {
+			pipeline.Do(ctx, command(fmt.Sprint("k", i))...)
+		}
+		if _, err := pipeline.Exec(ctx); !strings.HasPrefix(fmt.Sprint(err), "OOM") {
+			t.Errorf("%s: %v", command("")[0], err)
+		}
+		if keys, err := c.DBSize(ctx).Result(); err != nil || keys*valueBytes > 3*maxData {
+			t.Errorf("%s has made %d keys, %v", command("")[0], keys, err)
+		}
+		if err := c.FlushAll(ctx).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+}

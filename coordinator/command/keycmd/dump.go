@@ -34,7 +34,7 @@ var dumpCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "OW update")},
 			Summary: "Import a value exported by DUMP", Cost: spec.ValueSize,
 		},
-		Class: command.RMW, Parse: parseRestore, Handler: restore,
+		Class: command.RMW, Parse: parseRestore, Handler: restore, Decompresses: true,
 	},
 	{
 		Spec: spec.Spec{

@@ -18,7 +18,7 @@ var bitFieldCommands = []command.Command{
 			CostNote: "with GET alone, only with the bytes read",
 		},
 		Class: command.RMW, NeedsBytes: bitFieldBytes, Parse: parseBitField, Handler: bitField,
-		Event: command.EventNamed("setbit"),
+		Event: command.EventNamed("setbit"), Padding: bitFieldPadding,
 	},
 	{
 		Spec: spec.Spec{
@@ -232,6 +232,11 @@ func parseBitField(c *command.Call) error {
 		return err
 	}
 	return c.Env.CheckLength(fieldsEnd(ops))
+}
+
+func bitFieldPadding(args [][]byte) int64 {
+	ops, _ := parseFields(args, false) // bad arguments store nothing
+	return fieldsEnd(ops)
 }
 
 // fieldsEnd returns the length in bytes that the writing operations need; 0 if all operations

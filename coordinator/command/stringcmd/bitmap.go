@@ -19,7 +19,7 @@ var bitmapCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW access update")},
 			Summary: "Write one bit of a string", Cost: spec.ValueSize,
 		},
-		Class: command.RMW, Parse: parseSetBit, Handler: setBit,
+		Class: command.RMW, Parse: parseSetBit, Handler: setBit, Padding: setBitPadding,
 	},
 	{
 		Spec: spec.Spec{
@@ -104,6 +104,11 @@ func parseSetBit(c *command.Call) (err error) {
 		return errBit
 	}
 	return c.Env.CheckLength(c.Amount>>3 + 1)
+}
+
+func setBitPadding(args [][]byte) int64 {
+	offset, _ := parseBitOffset(args[2], 0) // a bad offset is 0, and stores nothing
+	return offset >> 3
 }
 
 func setBit(tx *command.Tx, c *command.Call) command.Reply {

@@ -34,7 +34,7 @@ var rangeCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Patch a string from a byte offset on", Cost: spec.ValueSize,
 		},
-		Class: command.RMW, Parse: parseSetRange, Handler: setRange,
+		Class: command.RMW, Parse: parseSetRange, Handler: setRange, Padding: setRangePadding,
 	},
 }
 
@@ -81,6 +81,11 @@ func parseSetRange(c *command.Call) (err error) {
 		err = errOffset
 	}
 	return err
+}
+
+func setRangePadding(args [][]byte) int64 {
+	offset, _ := command.ParseInt(args[2]) // a bad offset stores nothing
+	return offset
 }
 
 // setRange handles SETRANGE. It pads the value with zeros if needed.
