@@ -18,8 +18,11 @@ const (
 	// overshootPercent of max-data is granted to a node that is below the bound under noeviction,
 	// however near it is. Otherwise each command near the bound would need a poll of its own.
 	overshootPercent = 1
-	// maxDelay is how long a command waits for credit. Then it runs, unless an owner is full.
-	maxDelay = time.Second
+	// maxDelay is how long a command waits while no credit is granted, and maxTotalDelay how long
+	// while other commands get it first. Then it runs, unless an owner is full. The latter is less
+	// than the 3 seconds after which common clients give up.
+	maxDelay      = time.Second
+	maxTotalDelay = 2500 * time.Millisecond
 	// settleTime is how long after one owner has got room the others may take to apply the same
 	// deletes. Meanwhile commands wait, and are not refused.
 	settleTime = 250 * time.Millisecond
@@ -98,6 +101,12 @@ func (m *Monitor) Spend(bytes int) bool {
 	return s.MaxData == 0 || len(s.admission.full) == 0 && m.spendCredit(s, bytes)
 }
 
+// Credit returns how many bytes commands may still add without waiting, while max-data is set.
+func (m *Monitor) Credit() int64 {
+	a := &m.State().admission
+	return min(a.credit.Load(), a.storedLimit-m.Replica.StoredBytes())
+}
+
 // spendCredit takes bytes of the credit if any is left, so that no command is too large to run.
 func (m *Monitor) spendCredit(s *State, bytes int) bool {
 	a := &s.admission
@@ -127,6 +136,8 @@ func (m *Monitor) Admit(ctx context.Context, slots []uint16, bytes int) bool {
 			return true
 		case full && s.poll > polled && !time.Now().Before(s.admission.settledAt):
 			return false
+		case !full && s.admission.granted > 0: // eviction makes progress
+			timeout.Reset(min(maxDelay, maxTotalDelay-time.Since(began)))
 		}
 		m.wantPoll()
 		select {

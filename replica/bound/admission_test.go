@@ -124,6 +124,26 @@ func TestWritersWaitForSlowEviction(t *testing.T) {
 	})
 }
 
+// Writers that compete for little credit do not all run after a second.
+func TestManyWritersWaitWhileEvictionProgresses(t *testing.T) {
+	runRig(t, AllKeysLRU, func(t *testing.T, g *rig) {
+		const writers, valueBytes = 20, maxData / 20
+		g.change(func() { g.b.Bytes = maxData + valueBytes })
+		var all sync.WaitGroup
+		for range writers {
+			all.Go(func() { g.write(t, valueBytes) })
+		}
+		for range writers {
+			time.Sleep(2 * maxDelay / writers)
+			if got := g.usage()[1].Bytes; got > maxData+3*valueBytes {
+				t.Errorf("the node holds %d bytes", got)
+			}
+			g.change(func() { g.b.Bytes -= valueBytes })
+		}
+		all.Wait()
+	})
+}
+
 func TestWritersWaitForCompactions(t *testing.T) {
 	runRig(t, AllKeysLRU, func(t *testing.T, g *rig) {
 		g.change(func() { g.b.Compacting = true })
