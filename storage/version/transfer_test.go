@@ -281,8 +281,14 @@ func TestPartialTransfer(t *testing.T) {
 // about.
 func checkUntil(t *testing.T, shown func() bool, property func(*rapid.T)) {
 	t.Helper()
-	for range 20 {
-		if rapid.Check(t, property); shown() || t.Failed() {
+	for round := range 20 {
+		rapid.Check(t, func(t *rapid.T) {
+			for range round { // with a fixed seed, each round would otherwise repeat the first one's cases
+				rapid.Uint64().Draw(t, "skipped")
+			}
+			property(t)
+		})
+		if shown() || t.Failed() {
 			return
 		}
 	}
