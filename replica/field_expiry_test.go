@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync/atomic"
@@ -197,6 +198,11 @@ func (c *countedRows) Walk(from, to []byte, back bool, fn storage.Visit) error {
 	})
 }
 
+func (g *rig) countingLoader(k wire.Key, head *version.Cell) (*collection.Loader, *countedRows) {
+	row, rows := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key), &countedRows{StoredRows: collection.StoredRows{From: g.store}}
+	return &collection.Loader{Row: row, Head: head, Stored: head, Rows: rows, Indexes: &g.indexes, Now: g.now()}, rows
+}
+
 // loadCounting returns a key's head with a projection loaded, and how many rows were walked for that.
 func (g *rig) loadCounting(k wire.Key, p version.Projection) (*version.Cell, int) {
 	g.t.Helper()
@@ -204,8 +210,7 @@ func (g *rig) loadCounting(k wire.Key, p version.Projection) (*version.Cell, int
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	rows := &countedRows{StoredRows: collection.StoredRows{From: g.store}}
-	l := collection.Loader{Row: rowkey.AppendCell(nil, k.Slot, k.DB, k.Key), Head: head, Stored: head, Rows: rows, Indexes: &g.indexes, Now: g.now()}
+	l, rows := g.countingLoader(k, head)
 	if head, err = l.Load(p); err != nil {
 		g.t.Fatal(err)
 	}
@@ -253,6 +258,58 @@ func TestCostOfExpiredFields(t *testing.T) {
 				t.Errorf("a sample has %d fields, of which %d are visible", len(head.Loaded()), v.Loaded().Len())
 			}
 		})
+	}
+}
+
+// A count that is cut short leaves its progress in the rank index, where any other reader finds it.
+func TestCountsShareTheirWalk(t *testing.T) {
+	t.Parallel()
+	const fields, step = 10_000, rank.MaxCachedBlock
+	o, now := manualClock()
+	g, k := startRig(t, storage.Options{}, o), keyOf(1)
+	defer g.close()
+	if _, err := g.update(changeFields(k, 0, fields+1, expiringAt(func(i int) int64 { return expiryEpoch + 1 + int64(i) }))); err != nil {
+		t.Fatal(err)
+	}
+	now.Add(fields)
+	head, _ := g.Head(k)
+	for range 2 * fields / step {
+		l, rows := g.countingLoader(k, head)
+		l.MaxCounted = step
+		got, err := l.Load(counted)
+		if rows.n > step+rank.MarkSpacing+1 {
+			t.Fatalf("a step of %d reads %d rows", step, rows.n)
+		}
+		if errors.Is(err, collection.ErrPartlyCounted) {
+			continue
+		}
+		if n := factsOf(got, now.Load()).length; err != nil || n != 1 {
+			t.Fatalf("the length is %d (%v), want 1", n, err)
+		}
+		return
+	}
+	t.Error("each step begins anew")
+}
+
+// The field from which a peer learns the key's type is found without a walk past the expired ones.
+func TestPeerSampleAmongExpiredFields(t *testing.T) {
+	t.Parallel()
+	const fields = 10_000
+	o, now := manualClock()
+	g, k := startRig(t, storage.Options{}, o), keyOf(1)
+	defer g.close()
+	_, err := g.update(changeFields(k, 0, fields, expiringAt(func(int) int64 { return expiryEpoch + 1 })),
+		changeFields(k, fields, 1, expiringAt(func(int) int64 { return expiryEpoch + 2 })))
+	if err != nil {
+		t.Fatal(err)
+	}
+	now.Add(1)
+	head, _ := g.Head(k)
+	before := g.store.Metrics().RowsRead
+	got, _, err := g.collections.LoadForPeer(k, head, [][]byte{[]byte("absent")})
+	rows := g.store.Metrics().RowsRead - before
+	if v, _ := got.View(now.Load()); err != nil || v.Loaded().Len() != 1 || rows > fields/4 {
+		t.Errorf("%d visible fields after %d rows (%v)", v.Loaded().Len(), rows, err)
 	}
 }
 

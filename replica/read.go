@@ -45,12 +45,34 @@ func (r *Replica) GetProjection(k wire.Key, p version.Projection) (*version.Cell
 // limit, it returns the head alone ([version.Cell.IsOverLimit]); the caller then reads the fields
 // from a [Replica.Snapshot].
 func (r *Replica) GetLimited(k wire.Key, p version.Projection) (*version.Cell, error) {
-	if p.Limit == 0 {
-		return r.GetProjection(k, p)
+	cell, postponed, err := r.GetOrPostpone(k, p)
+	if postponed {
+		return r.loadLimited(k, cell, p)
 	}
-	head, err := r.Head(k)
-	if err != nil || !head.IsLarge() {
-		return head, err
+	return cell, err
+}
+
+// GetOrPostpone is GetLimited for a reader with a deadline. If the load may have to pass any number
+// of expired fields, it is postponed: cell is the head alone, and the caller reads again later.
+func (r *Replica) GetOrPostpone(k wire.Key, p version.Projection) (cell *version.Cell, postponed bool, err error) {
+	if p.Limit == 0 {
+		cell, err = r.getExcerpt(k, p.Bytes)
+	} else {
+		cell, err = r.Head(k)
+	}
+	if err != nil || !cell.IsLarge() {
+		return cell, false, err
+	}
+	if r.collections.MayWalkFar(cell, &p) {
+		return cell, true, nil
+	}
+	cell, err = r.loadLimited(k, cell, p)
+	return cell, false, err
+}
+
+func (r *Replica) loadLimited(k wire.Key, head *version.Cell, p version.Projection) (*version.Cell, error) {
+	if p.Limit == 0 {
+		return r.collections.Load(k, head, p)
 	}
 	return r.collections.LoadWithinLimit(k, head, p)
 }

@@ -84,6 +84,7 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 		q.sendRepairs(d.awaitedRepairs, time.Now().Add(q.router.Timeout()/2))
 		d.awaitedRepairs = nil
 	}
+	d.loadPostponed()
 	for n := range d.items {
 		it := &d.items[n]
 		reads[it.tag].Cell, reads[it.tag].Err = it.cell, it.err
@@ -114,6 +115,17 @@ func (d *readDriver) repairLocal(ctx context.Context) {
 	}
 	for _, it := range again {
 		if it.err = err; err == nil {
+			it.cell, it.err = d.q.replica.GetLimited(it.key, it.projection)
+			it.postponed = false
+		}
+	}
+}
+
+// loadPostponed loads the fields that may take long to find. The replicas have compared their heads
+// by now, so a slow load neither uses up the time limit nor lets them drift apart.
+func (d *readDriver) loadPostponed() {
+	for n := range d.items {
+		if it := &d.items[n]; it.postponed && it.err == nil {
 			it.cell, it.err = d.q.replica.GetLimited(it.key, it.projection)
 		}
 	}
@@ -151,6 +163,7 @@ type readItem struct {
 	behind     bool               // the local replica lacks a part of the answer, and has to be repaired
 	missing    *version.Cell      // what repairs it
 	diverged   bool               // this replica and another each lack many of the other's writes
+	postponed  bool               // local is a head, whose fields are loaded once the quorum is met
 	mayDefer   bool
 	monotonic  bool
 	err        error
@@ -317,7 +330,7 @@ func (d *readDriver) readLocal(at int) {
 			if d.beforeWrite {
 				projection = version.Projection{Head: true, Bytes: version.NoBytes} // a write only has to know whether other replicas have more
 			}
-			it.local, err = d.q.replica.GetLimited(it.key, projection)
+			it.local, it.postponed, err = d.q.replica.GetOrPostpone(it.key, projection)
 		}
 		if storage.IsDamagedRow(err) {
 			damaged = append(damaged, n)
@@ -328,7 +341,9 @@ func (d *readDriver) readLocal(at int) {
 		}
 		_, omitted := it.local.Extent()
 		size += len(it.local.Bytes()) + omitted
-		d.loaded += footprint(it.local)
+		if d.loaded += footprint(it.local); it.postponed {
+			d.loaded += it.projection.Limit
+		}
 	}
 	if d.loaded > ReadBudget {
 		g.items = slices.DeleteFunc(g.items, func(n int32) bool { return d.items[n].err == ErrDeferred })
@@ -347,7 +362,7 @@ func (d *readDriver) readLocal(at int) {
 		d.q.log.Warn("the local replica cannot be read", "err", err)
 	}
 	for _, n := range g.items {
-		d.items[n].local = nil
+		d.items[n].local, d.items[n].postponed = nil, false
 	}
 }
 
@@ -407,7 +422,7 @@ func (d *readDriver) readLarge() {
 		for _, n := range d.groups[i].items {
 			if it := &d.items[n]; it.projection.IsWhole() && it.projection.Limit == 0 {
 				head, err := d.q.replica.GetProjection(it.key, version.Projection{Head: true})
-				if err == nil && head.IsLarge() {
+				if err == nil && head.IsLarge() && head.FieldExpiries().Fields == 0 { // else it may be postponed
 					large = append(large, it)
 				}
 			}

@@ -23,9 +23,17 @@ type Loader struct {
 	// projection, and never fails because an index is behind.
 	ForWrite bool
 
+	// MaxCounted bounds the order rows that a count of expired fields walks: beyond it, the load fails
+	// with [ErrPartlyCounted]. 0: no limit.
+	MaxCounted int
+
 	memoryOnly  bool // fail with errNotInMemory rather than walk rows
 	ignoreIndex bool // walk any distance rather than fail with errIndexBehind
 }
+
+// ErrPartlyCounted means that a count has reached [Loader.MaxCounted]. The rank index keeps what it has
+// learned, so the next count goes on from there.
+var ErrPartlyCounted = errors.New("more fields have expired than one step counts")
 
 var (
 	// errIndexBehind means that a write is visible, but has not reached the rank index yet.
@@ -199,12 +207,8 @@ func (l *Loader) namedFields(wanted []version.Field, budget *loadBudget) (found 
 // visiblePage returns the page that p selects. It grows the page until p.MinVisible of its fields are
 // visible, or the page holds all fields.
 func (l *Loader) visiblePage(p version.Projection) ([]version.Field, error) {
-	read := l.FieldsIn // a scan's page may come back empty, so that its cost is bounded
-	if p.MinVisible > 0 {
-		read = l.unexpiredFieldsIn
-	}
 	for ; ; p.Count *= 4 {
-		found, err := l.page(p.Kind, p.From, p.Count, read)
+		found, err := l.selectedPage(&p)
 		if err != nil || len(found) < p.Count || p.MinVisible == 0 {
 			return found, err
 		}
@@ -212,6 +216,15 @@ func (l *Loader) visiblePage(p version.Projection) ([]version.Field, error) {
 			return found, nil
 		}
 	}
+}
+
+// selectedPage returns the page that p selects. Only a sample skips expired fields: a scan's page may
+// come back empty, so that its cost is bounded.
+func (l *Loader) selectedPage(p *version.Projection) ([]version.Field, error) {
+	if p.MinVisible > 0 && p.Kind == version.Hash && l.Head.HasPassedFieldExpiry(l.Now) {
+		return l.unexpiredSample(p.From, p.Count, p.MinVisible)
+	}
+	return l.page(p.Kind, p.From, p.Count, l.FieldsIn)
 }
 
 // fieldReader is [Loader.FieldsIn], or a variant that leaves fields out.

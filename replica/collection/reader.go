@@ -6,6 +6,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/replica/damage"
+	"github.com/dynaring/dynaring/replica/rank"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
@@ -88,6 +89,12 @@ func (r *Reader) Load(k wire.Key, head *version.Cell, p version.Projection) (*ve
 	return r.query(rowOf(k), head, &p)
 }
 
+// MayWalkFar reports whether loading p may have to pass any number of expired fields.
+func (r *Reader) MayWalkFar(head *version.Cell, p *version.Projection) bool {
+	return (p.Counted || p.MinVisible > 0 || p.IsWhole()) &&
+		head.FieldExpiries().Fields > minSearched && head.HasPassedFieldExpiry(r.Now())
+}
+
 // LoadWithinLimit is Load for a projection with a Limit. If loading would exceed the limit, it
 // returns the head alone ([version.Cell.IsOverLimit]); the caller then reads from a [Snapshot].
 func (r *Reader) LoadWithinLimit(k wire.Key, head *version.Cell, p version.Projection) (*version.Cell, error) {
@@ -108,8 +115,11 @@ const maxRetries = 10
 
 // query answers a projection that needs one consistent state: from memory if it can, and else from
 // a snapshot.
+//
+// Expired fields are counted in steps that double. So concurrent readers share one walk, and a reader
+// that finds the rank index at another state tries it again before it has walked far.
 func (r *Reader) query(row []byte, head *version.Cell, p *version.Projection) (*version.Cell, error) {
-	for retries := 0; ; retries++ {
+	for retries, step := 0, rank.MaxCachedBlock; ; {
 		l := r.loader(row, head, liveRows{r})
 		l.memoryOnly = true
 		how := planFor(head, p, l.Now)
@@ -119,11 +129,16 @@ func (r *Reader) query(row []byte, head *version.Cell, p *version.Projection) (*
 		}
 		if errors.Is(err, errNotInMemory) || errors.Is(err, errIndexBehind) {
 			found, err = r.inSnapshot(row, func(l *Loader) (*version.Cell, error) {
-				l.ignoreIndex = retries >= maxRetries
+				l.ignoreIndex, l.MaxCounted = retries >= maxRetries, step
 				return l.Load(*p)
 			})
 		}
-		if !errors.Is(err, errIndexBehind) {
+		switch {
+		case errors.Is(err, errIndexBehind):
+			retries++
+		case errors.Is(err, ErrPartlyCounted):
+			step *= 2
+		default:
 			r.Damage.Note(err)
 			return found, err
 		}
@@ -175,7 +190,7 @@ func (r *Reader) LoadForPeer(k wire.Key, head *version.Cell, names [][]byte) (*v
 	p, row := version.Projection{Names: names}, rowOf(k)
 	l, fields := r.loader(row, head, liveRows{r}), p.Fields()
 	for kind := version.String + 1; kind <= version.LastKind; kind++ {
-		sample, err := l.page(kind, 0, kindSample, l.unexpiredFieldsIn)
+		sample, err := l.selectedPage(&version.Projection{Kind: kind, Count: kindSample, MinVisible: 1})
 		if err != nil {
 			return nil, nil, err
 		}

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"errors"
 	"iter"
+	"sort"
 
 	"github.com/dynaring/dynaring/replica/overlay"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -26,6 +27,9 @@ type Snapshot struct {
 	snapshot *storage.Snapshot // nil: closed
 	l        Loader
 	err      error
+	// sparseAt is a Unix time in ms at which CountedHead has found few of a hash's fields unexpired,
+	// all of them with order rows; 0: none.
+	sparseAt int64
 }
 
 // Snapshot returns a key as it is now. The caller has to close the snapshot.
@@ -67,6 +71,9 @@ func (s *Snapshot) CountedHead(now int64) *version.Cell {
 	}
 	n, err := s.order(expiries, s.l.Rows.Walk).rankOf(version.ExpiryPosition(now + 1))
 	s.recordError(err)
+	if left := head.FieldExpiries().Fields - n; left <= min(n/sparseRatio, maxListed) && head.NumPersistentFields() == 0 {
+		s.sparseAt = now
+	}
 	return head.WithExpiredCount(n)
 }
 
@@ -111,17 +118,34 @@ func (s *Snapshot) Walk(from, to []byte, back bool, fn func(*version.Field) bool
 	}))
 }
 
-// Fields yields all stored fields of a hash, set or sorted set, including invisible ones. It starts
-// at a cursor and wraps around.
+// Fields yields the stored fields of a hash, set or sorted set, including invisible ones. It may leave
+// out those that CountedHead has counted as expired. It starts at a cursor and wraps around.
 func (s *Snapshot) Fields(kind version.Kind, cursor uint64) iter.Seq[*version.Field] {
 	return func(yield func(*version.Field) bool) {
 		start, more := version.AppendStart(nil, kind, cursor&version.LastCursor), true
+		if kind == version.Hash && s.sparseAt != 0 {
+			s.walkUnexpired(start, yield)
+			return
+		}
 		s.Walk(start, []byte{byte(kind) + 1}, false, func(f *version.Field) bool {
 			more = yield(f)
 			return more
 		})
 		if more && s.err == nil {
 			s.Walk(version.AppendStart(nil, kind, 0), start, false, yield)
+		}
+	}
+}
+
+// walkUnexpired finds the fields of a hash by their order rows, and yields them as Fields does.
+func (s *Snapshot) walkUnexpired(start []byte, yield func(*version.Field) bool) {
+	names, err := s.l.unexpiredNames(s.sparseAt, maxListed)
+	s.recordError(err)
+	fields := version.Projection{Kind: version.Hash, Names: names}.Fields()
+	first := sort.Search(len(fields), func(i int) bool { return bytes.Compare(fields[i].AppendPosition(nil), start) >= 0 })
+	for i := 0; i < len(fields) && s.err == nil; i++ {
+		if f := s.LoadField(&fields[(first+i)%len(fields)]); f != nil && !yield(f) {
+			return
 		}
 	}
 }

@@ -22,6 +22,9 @@ func (c *Cell) HasOrderRows() bool {
 // now, in ms.
 func (c *Cell) HasPassedFieldExpiry(now int64) bool { return c.expiryCount().hasExpired(now) }
 
+// NumPersistentFields returns how many fields of the hash's stored generation have no expiry.
+func (c *Cell) NumPersistentFields() int { return int(c.of(Hash).visible) - c.FieldExpiries().Fields }
+
 // AppendOrderPosition appends to dst the score position or the expiry position of f in the
 // collection whose head is c. It returns nil if f has neither.
 func (c *Cell) AppendOrderPosition(dst []byte, f *Field) []byte {

@@ -1,0 +1,105 @@
+package coordinator
+
+import (
+	"context"
+	"fmt"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/proto"
+)
+
+// addExpiredFields gives the hash h n fields, and returns when they have expired. No node of these
+// tests removes them.
+func addExpiredFields(do func(line string), n int, value string) {
+	const batch = 500
+	for from := 0; from < n; from += batch {
+		var fields strings.Builder
+		for i := range batch {
+			fmt.Fprintf(&fields, " expired%d %s", from+i, value)
+		}
+		do(fmt.Sprint("HSETEX h EX 60 FIELDS ", batch, fields.String()))
+	}
+	time.Sleep(2 * time.Minute)
+}
+
+// streamed runs a command as a client that takes chunked replies, and returns the encoded reply.
+func (c *meteredCluster) streamed(n *node, line string) string {
+	c.t.Helper()
+	p, args := &Pipeline{Cluster: n.Coordinator, Env: c.envs[n], Proto: proto.RESP2}, argsOf(line)
+	if _, err := p.Add(c.table.Find(args), command.Request{Args: args}, time.Now().UnixMilli()); err != nil {
+		c.t.Fatal(err)
+	}
+	call := &p.Calls[0]
+	call.MayChunk = true
+	if p.Run(context.Background()); call.Err != nil {
+		c.t.Fatal(call.Err)
+	}
+	var out strings.Builder
+	reply := call.TakeReply(proto.RESP2)
+	defer reply.Close()
+	if _, err := reply.WriteTo(&out); err != nil {
+		c.t.Fatal(err)
+	}
+	return out.String()
+}
+
+// The few fields that have yet to expire are found without a walk past those that have.
+func TestCostOfReadsAmongExpiredFields(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		const expired, mostRows = 10_000, 2500
+		c := newMeteredCluster(t)
+		n := c.nodes["n1"]
+		c.do(n, "HSETEX h EX 1000 FIELDS 3 a live b live c live")
+		addExpiredFields(func(line string) { c.do(n, line) }, expired, strings.Repeat("v", 100)) // too large to load
+		c.do(n, "HLEN h") // builds the rank index
+		check := func(line, part string, want int) {
+			t.Helper()
+			var reply string
+			rows := c.measure(func() { reply = c.streamed(n, line) })[rowsRead]
+			if strings.Count(reply, part) != want || strings.Contains(reply, "expired") || rows > mostRows {
+				t.Errorf("%s reads %d rows, and answers %q", line, rows, reply)
+			}
+		}
+		check("HRANDFIELD h", "$1\r\n", 1)
+		check("HRANDFIELD h 2 WITHVALUES", "live", 2)
+		check("HRANDFIELD h 5 WITHVALUES", "live", 3)
+		check("HRANDFIELD h -5 WITHVALUES", "live", 5)
+		check("HGETALL h", "live", 3)
+		check("HKEYS h", "$1\r\n", 3)
+		check("HSCAN h 0 MATCH none", "*0\r\n", 1)
+		check("HLEN h", ":3\r\n", 1)
+
+		time.Sleep(time.Hour)
+		check("HRANDFIELD h", "$-1\r\n", 1)
+		check("HGETALL h", "*0\r\n", 1)
+	})
+}
+
+// Only a walk finds a field without an expiry among expired ones. However long that takes, the read
+// has its quorum.
+func TestSlowWalkKeepsQuorum(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		do, n := r.client(), r.nodes["n1"]
+		do(n, "HSET h kept v")
+		do(n, "HSETEX h EX 100000 FIELDS 1 later v")
+		addExpiredFields(func(line string) { do(n, line) }, 3000, strings.Repeat("v", 1000))
+		n.disk.setRead(wire.MaxBusy)
+		defer n.disk.setRead(0)
+		for _, line := range []string{"HRANDFIELD h 5", "HKEYS h"} {
+			began := time.Now()
+			got := do(n, line)
+			if !strings.Contains(got, "kept") || !strings.Contains(got, "later") || strings.Contains(got, "expired") {
+				t.Errorf("%s: %.100s", line, got)
+			}
+			if time.Since(began) < wire.MaxBusy {
+				t.Errorf("%s has not waited for the disk: the test shows nothing", line)
+			}
+		}
+	})
+}
