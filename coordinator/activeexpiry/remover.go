@@ -27,6 +27,10 @@ const (
 	maxFields = 4096
 	// maxFieldsOfKey bounds the fields that one write removes.
 	maxFieldsOfKey = 1024
+
+	// The pacer counts bytes. These are about what the removal writes for a hash and for a field.
+	keyBytes   = 128
+	fieldBytes = 32
 )
 
 // Options configure a [Remover]. All are required.
@@ -35,7 +39,9 @@ type Options struct {
 	// Leads reports whether this node runs the read-modify-writes of a slot.
 	Leads func(slot uint16) bool
 	// Ask runs commands and returns their replies. If it fails, some may have run all the same.
-	Ask    func(context.Context, ...command.Request) ([]command.Reply, error)
+	Ask func(context.Context, ...command.Request) ([]command.Reply, error)
+	// Pace returns when background work of so many bytes may proceed, or ctx has ended.
+	Pace   func(ctx context.Context, bytes int) error
 	Now    func() time.Time // cluster time, which expiries are compared with
 	Logger *slog.Logger
 }
@@ -132,6 +138,9 @@ func (r *Remover) takeSlot(ctx context.Context, slot uint16, now int64, all *out
 
 // runBatch removes expired fields from the hashes in the batch, and empties the batch. If it fails, it
 // gives them back to the index. more says that a hash may have further expired fields.
+//
+// A backlog yields to clients: after a full batch, runBatch waits for the pacer. Other batches do not,
+// so that events are on time while other background work uses up the budget.
 func (r *Remover) runBatch(ctx context.Context) (more bool, err error) {
 	batch := r.batch
 	if r.batch = r.batch[:0]; len(batch) == 0 {
@@ -149,10 +158,15 @@ func (r *Remover) runBatch(ctx context.Context) (more bool, err error) {
 		}
 		return false, err
 	}
+	fields := 0
 	for i := range replies {
 		n := replies[i].Int()
 		r.removed.Add(n)
+		fields += min(int(n), limit) // more than limit go with one tombstone
 		more = more || n == int64(limit)
 	}
-	return more, nil
+	if more || len(batch) == maxKeys {
+		err = r.o.Pace(ctx, len(batch)*keyBytes+fields*fieldBytes)
+	}
+	return more, err
 }

@@ -29,6 +29,7 @@ type cluster struct {
 	follows bool           // another node leads all slots
 	err     error          // of each command
 	asked   map[string]int // the successful commands, by key
+	paced   time.Duration  // how long the pacer holds work up
 }
 
 // runRemover runs a Remover in a synctest bubble, until test returns.
@@ -44,7 +45,7 @@ func runRemover(t *testing.T, test func(*testing.T, *cluster)) {
 		if c.index, err = expiring.Open(store); err != nil {
 			t.Fatal(err)
 		}
-		r := New(Options{Index: c.index, Leads: c.leads, Ask: c.ask, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
+		r := New(Options{Index: c.index, Leads: c.leads, Ask: c.ask, Pace: c.pace, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { _ = r.Run(ctx) })
@@ -73,6 +74,14 @@ func (c *cluster) ask(_ context.Context, requests ...command.Request) ([]command
 		c.asked[string(r.Args[1])]++
 	}
 	return make([]command.Reply, len(requests)), nil
+}
+
+func (c *cluster) pace(ctx context.Context, _ int) error {
+	c.mu.Lock()
+	delay := c.paced
+	c.mu.Unlock()
+	sleep(ctx, delay)
+	return ctx.Err()
 }
 
 func (c *cluster) set(follows bool, err error) {
@@ -123,6 +132,21 @@ func TestRemovesOnTime(t *testing.T) {
 		c.wantAsked(3*tick, 4*maxKeys)
 		c.wantAsked(3*retryPause, 4*maxKeys)
 	})
+}
+
+// Each full batch waits for the pacer. A few hashes never do.
+func TestOnlyBacklogIsPaced(t *testing.T) {
+	for _, hashes := range []int{5, 2*maxKeys + 5} {
+		t.Run(fmt.Sprint(hashes), func(t *testing.T) {
+			runRemover(t, func(_ *testing.T, c *cluster) {
+				c.paced = time.Minute // before the index wakes the Remover
+				c.addHashes(hashes, time.Second)
+				c.wantAsked(time.Second+2*tick, min(hashes, maxKeys))
+				c.wantAsked(time.Minute, min(hashes, 2*maxKeys))
+				c.wantAsked(time.Minute, hashes)
+			})
+		})
+	}
 }
 
 func TestRetriesAfterFailure(t *testing.T) {

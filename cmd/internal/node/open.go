@@ -280,7 +280,8 @@ func (n *Node) openServer() (err error) {
 func (n *Node) newActiveExpiry() *activeexpiry.Remover {
 	pipeline := &coordinator.Pipeline{Cluster: n.coordinator, Env: n.resp.Env(), Proto: proto.RESP2}
 	return activeexpiry.New(activeexpiry.Options{
-		Index: n.replica.Expiring(), Ask: pipeline.Ask, Now: n.deps.Now, Logger: n.log.With("part", "expiry"),
+		Index: n.replica.Expiring(), Ask: pipeline.Ask, Pace: n.workers.Pacer.Wait,
+		Now: n.deps.Now, Logger: n.log.With("part", "expiry"),
 		Leads: func(slot uint16) bool {
 			node, err := n.coordinator.Route(slot, command.RMW)
 			return err == nil && node == ""
