@@ -28,6 +28,11 @@ const (
 	// maxFieldsOfKey bounds the fields that one write removes.
 	maxFieldsOfKey = 1024
 
+	// A full batch is followed by a rest as long as the batch took, or manyKeysRest times as long, but
+	// at most maxRest.
+	manyKeysRest = 3
+	maxRest      = time.Second
+
 	// The pacer counts bytes. These are about what the removal writes for a hash and for a field.
 	keyBytes   = 128
 	fieldBytes = 32
@@ -139,8 +144,8 @@ func (r *Remover) takeSlot(ctx context.Context, slot uint16, now int64, all *out
 // runBatch removes expired fields from the hashes in the batch, and empties the batch. If it fails, it
 // gives them back to the index. more says that a hash may have further expired fields.
 //
-// A backlog yields to clients: after a full batch, runBatch waits for the pacer. Other batches do not,
-// so that events are on time while other background work uses up the budget.
+// Only a full batch, the sign of a backlog, yields to clients. So events are on time while other
+// background work uses up the pacer's budget.
 func (r *Remover) runBatch(ctx context.Context) (more bool, err error) {
 	batch := r.batch
 	if r.batch = r.batch[:0]; len(batch) == 0 {
@@ -151,6 +156,7 @@ func (r *Remover) runBatch(ctx context.Context) (more bool, err error) {
 	for i := range batch {
 		requests[i] = command.RemoveExpiredRequest(batch[i].Key, limit)
 	}
+	began := time.Now()
 	replies, err := r.o.Ask(ctx, requests...)
 	if err != nil {
 		for i := range batch {
@@ -166,7 +172,18 @@ func (r *Remover) runBatch(ctx context.Context) (more bool, err error) {
 		more = more || n == int64(limit)
 	}
 	if more || len(batch) == maxKeys {
+		sleep(ctx, restAfter(time.Since(began), len(batch)))
 		err = r.o.Pace(ctx, len(batch)*keyBytes+fields*fieldBytes)
 	}
 	return more, err
+}
+
+// restAfter returns for how long the lanes are left to clients after a full batch. The pacer does not
+// see to that: it watches only the disk. Many hashes mean that all leaders are at work, and each writes
+// to the others' lanes too.
+func restAfter(took time.Duration, hashes int) time.Duration {
+	if hashes == maxKeys {
+		took *= manyKeysRest
+	}
+	return min(took, maxRest)
 }

@@ -24,6 +24,8 @@ type cluster struct {
 	t     *testing.T
 	store *storage.Store
 	index *expiring.Index
+	// latency is how long a batch takes. It is set before the index wakes the Remover.
+	latency time.Duration
 
 	mu      sync.Mutex
 	follows bool           // another node leads all slots
@@ -62,6 +64,7 @@ func (c *cluster) leads(uint16) bool {
 }
 
 func (c *cluster) ask(_ context.Context, requests ...command.Request) ([]command.Reply, error) {
+	time.Sleep(c.latency)
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	if len(requests) > maxKeys {
@@ -147,6 +150,16 @@ func TestOnlyBacklogIsPaced(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestBacklogLeavesTimeToClients(t *testing.T) {
+	runRemover(t, func(_ *testing.T, c *cluster) {
+		c.latency = 4 * tick
+		c.addHashes(3*maxKeys, time.Second)
+		c.wantAsked(time.Second+2*tick+c.latency, maxKeys)
+		c.wantAsked(manyKeysRest*c.latency, maxKeys)
+		c.wantAsked(c.latency, 2*maxKeys)
+	})
 }
 
 func TestRetriesAfterFailure(t *testing.T) {
