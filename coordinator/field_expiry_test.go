@@ -57,7 +57,7 @@ func TestCostOfReadsAmongExpiredFields(t *testing.T) {
 		n := c.nodes["n1"]
 		c.do(n, "HSETEX h EX 1000 FIELDS 3 a live b live c live")
 		addExpiredFields(func(line string) { c.do(n, line) }, expired, strings.Repeat("v", 100)) // too large to load
-		c.do(n, "HLEN h") // builds the rank index
+		c.do(n, "HLEN h")                                                                        // builds the rank index
 		check := func(line, part string, want int) {
 			t.Helper()
 			var reply string
