@@ -8,7 +8,6 @@ import (
 	"io"
 	"math/rand/v2"
 	"net"
-	"os"
 	"runtime"
 	"strconv"
 	"strings"
@@ -17,16 +16,16 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/socket"
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
 // closed reports whether the server has closed a connection. Real clients check this too
-// before they use a connection again.
-func closed(c net.Conn, r *bufio.Reader) bool {
-	c.SetReadDeadline(time.Now().Add(50 * time.Microsecond))
-	_, err := r.Peek(1)
-	c.SetReadDeadline(time.Time{})
-	return err != nil && !errors.Is(err, os.ErrDeadlineExceeded)
+// before they use a connection again. A read with a short deadline would not do: if the deadline
+// passes before the goroutine runs, the read fails without a look at the socket.
+func closed(c net.Conn) bool {
+	_, hungUp := socket.Peek(c)
+	return hungUp
 }
 
 // enough is how many commands are answered before the server is stopped.
@@ -57,7 +56,7 @@ func TestAStopLosesNoCommand(t *testing.T) {
 						return // nobody listens any more
 					}
 					r := bufio.NewReader(c)
-					for sent := 0; (i%4 != 3 || sent < 10) && !closed(c, r); sent++ {
+					for sent := 0; (i%4 != 3 || sent < 10) && !closed(c); sent++ {
 						commands := 1 + i%2
 						fmt.Fprint(c, strings.Repeat("SET k v\r\n", commands))
 						for range commands {
