@@ -210,6 +210,28 @@ func TestWaitWhileTheLeaderIsLost(t *testing.T) {
 	})
 }
 
+// Nodes notice the loss of a leader at different times. An element that is pushed in between
+// still goes to the client that came first.
+func TestWaitOrderSurvivesAPushDuringFailover(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		do := r.client()
+		owners := r.nodes["n1"].View().Ring.Lookup(ring.Slot([]byte("jobs"))).Owners
+		first := r.wait(r.nodes[owners[2]], "BLPOP jobs 0")
+		time.Sleep(30 * time.Millisecond)
+		second := r.wait(r.nodes[owners[1]], "BLPOP jobs 0")
+		time.Sleep(985 * time.Millisecond) // the second client's node has its tick next
+		r.setDown(owners[0], true)
+		do(r.nodes[owners[1]], "RPUSH jobs a")
+		time.Sleep(time.Second)
+		synctest.Wait()
+		if first.got != "*2 $4 jobs $1 a" || second.got != "" {
+			t.Errorf("the first client has got %q, and the second %q", first.got, second.got)
+		}
+		first.leave()
+		second.leave()
+	})
+}
+
 // An element that cannot be delivered to its client goes back to its place, and to the next
 // waiting client.
 func TestGiveBack(t *testing.T) {

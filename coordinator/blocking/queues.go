@@ -24,6 +24,9 @@ const (
 	ticksPerHeartbeat = 10
 	// heartbeatsPerExpiry is how often a leader checks for nodes that have fallen silent.
 	heartbeatsPerExpiry = 2
+	// failoverGrace is how long a node that leads in place of another wakes nobody. The other nodes
+	// register their clients with it at their next tick, and those may have waited longest.
+	failoverGrace = 2 * tick
 )
 
 // Options configure Queues.
@@ -56,6 +59,9 @@ type Queues struct {
 	failed  map[string]uint64 // the sessions of leaders that have not answered
 	routing routingState      // when clients last chose their leaders
 	ticks   int
+
+	graceEnd time.Time   // of the failoverGrace after routing has changed
+	deferred []waitq.Key // to be checked after it
 }
 
 // routingState is what decides which node leads a slot.
@@ -212,9 +218,10 @@ func (w *Queues) onTick() {
 			w.checkKeys(w.leader.Forget(node))
 		}
 	}
-	if now := w.currentRouting(); now.ring != w.routing.ring || !slices.Equal(now.health, w.routing.health) {
-		w.routing = now
-		w.clients.Reroute()
+	w.followRouting()
+	if keys := w.deferred; !time.Now().Before(w.graceEnd) {
+		w.deferred = nil
+		w.checkKeys(keys)
 	}
 	if w.ticks++; w.ticks%ticksPerHeartbeat == 0 {
 		w.sendUpdates(w.clients.TakeUpdates(true))
@@ -222,6 +229,28 @@ func (w *Queues) onTick() {
 	if w.ticks%(ticksPerHeartbeat*heartbeatsPerExpiry) == 0 {
 		w.checkKeys(w.leader.ForgetSilentNodes())
 	}
+}
+
+// followRouting moves this node's clients to their new leaders, if any may have changed.
+func (w *Queues) followRouting() {
+	if now := w.currentRouting(); now.ring != w.routing.ring || !slices.Equal(now.health, w.routing.health) {
+		w.routing, w.graceEnd = now, time.Now().Add(failoverGrace)
+		w.clients.Reroute()
+	}
+}
+
+// isFailingOver reports whether this node leads a slot in place of its first owner, and may not
+// know all of its waiting clients yet.
+func (w *Queues) isFailingOver(slot uint16) bool {
+	r := w.router.Ring()
+	if r == nil {
+		return false
+	}
+	if owners := r.Lookup(slot).Owners; len(owners) == 0 || owners[0] == w.router.Self() {
+		return false
+	}
+	w.followRouting()
+	return time.Now().Before(w.graceEnd)
 }
 
 func (w *Queues) currentRouting() (s routingState) {
@@ -244,6 +273,10 @@ func (w *Queues) checkKeys(keys []waitq.Key) {
 	w.replica.OnSlotChange(w.slotChanged) // before the keys are read, so that no change is missed
 	wakeups := map[string][]waitq.Wakeup{}
 	for _, k := range keys {
+		if w.isFailingOver(k.Slot) {
+			w.deferred = append(w.deferred, k)
+			continue
+		}
 		key := wire.Key{Slot: k.Slot, DB: k.DB, Key: []byte(k.Name)}
 		cell, err := w.replica.Head(key)
 		if err == nil && !cell.IsLarge() {
