@@ -3,6 +3,7 @@ package node
 import (
 	"bytes"
 	"fmt"
+	"io"
 	"net"
 	"slices"
 	"strings"
@@ -294,8 +295,14 @@ func TestInfoCountsClients(t *testing.T) {
 	const want = "pubsub_clients:1 watching_clients:2 clients_in_timeout_table:0 total_watched_keys:3 " +
 		"total_blocking_keys:3 total_blocking_keys_on_nokey:1"
 	for deadline := time.Now().Add(time.Minute); ; time.Sleep(10 * time.Millisecond) {
-		info := ask(t, dial, "INFO clients")
-		if got := strings.Join(strings.Fields(string(info.Bytes())), " "); strings.Contains(got, want) {
+		conn, err := dial() // not ask, whose FLUSHALL would unblock the stream's reader
+		if err != nil {
+			t.Fatal(err)
+		}
+		fmt.Fprint(conn, "INFO clients\r\nQUIT\r\n")
+		info, _ := io.ReadAll(conn) // after an error, the next round asks again
+		conn.Close()
+		if got := strings.Join(strings.Fields(string(info)), " "); strings.Contains(got, want) {
 			return
 		} else if time.Now().After(deadline) {
 			t.Fatalf("%s\nwant %s", got, want)
