@@ -111,13 +111,16 @@ func TestVacuumLeavesOverwritesToPebbleWhileBusy(t *testing.T) {
 func TestVacuumKeepsTheBudgetWhileBusy(t *testing.T) {
 	t.Parallel()
 	r := newVacuumRig(t)
-	r.s.SetDataLimit(rigBytes)
 	r.write(1, rigValue, rigValue)
-	r.s.budget.tables.Store(rigBytes * 12 / 10)
+	if err := r.s.db.Flush(); err != nil { // the tables now take twice rigBytes
+		t.Fatal(err)
+	}
+	r.s.SetDataLimit(2 * rigBytes)
+	r.s.measureTables()
 	if r.rounds(20, true) {
 		t.Error("a busy store was compacted although its budget has room")
 	}
-	r.s.budget.tables.Store(3 * rigBytes)
+	r.s.SetDataLimit(rigBytes)
 	r.rounds(1, true)
 	r.wantTables(rigBytes * 11 / 10)
 	if b := r.s.Budget(); b.Tight() || r.s.ExcessBytes() != 0 {
