@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/quorum"
@@ -63,14 +64,27 @@ func TestOriginDigestSavesTheRead(t *testing.T) {
 	})
 }
 
-// The origin's copy of a hot counter lacks the increments in flight. That costs no quorum read.
+// The origin's copy of a hot counter lacks the increments in flight. That costs no quorum read,
+// unless two digests collide in the leader's direct-mapped cache. Digests depend on random actors,
+// and collide in about one cluster of twenty.
 func TestHotCounterNeedsNoRead(t *testing.T) {
+	var reads []int
+	for len(reads) < 5 && !slices.Contains(reads, 0) {
+		reads = append(reads, countReadsOfHotCounter(t))
+	}
+	if !slices.Contains(reads, 0) {
+		t.Errorf("reads of other nodes in each cluster: %v, want none", reads)
+	}
+}
+
+func countReadsOfHotCounter(t *testing.T) (reads int) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		origin := r.nodes[r.list("k").Owners[1]]
 		time.Sleep(wire.MaxMessageAge)
 		if _, err := origin.incr("k"); err != nil {
 			t.Fatal(err)
 		}
+		synctest.Wait() // for the replica that the quorum did not need
 		r.setFate(func(_, _ string, _ uint8) fate { return fate{delay: 5 * time.Millisecond} })
 		r.count(wire.KindRead)
 		const increments = 30
@@ -87,10 +101,9 @@ func TestHotCounterNeedsNoRead(t *testing.T) {
 		if got, err := origin.incr("k"); got != strconv.Itoa(increments+2) || err != nil {
 			t.Errorf("INCR: %s, %v, want %d", got, err, increments+2)
 		}
-		if n := r.count(wire.KindRead); n != 0 {
-			t.Errorf("%d reads of other nodes, want none", n)
-		}
+		reads = r.count(wire.KindRead)
 	})
+	return reads
 }
 
 // A slot changes owners while an INCR is in flight. The origin is an owner in the new group
