@@ -205,3 +205,25 @@ func TestEventsAfterLateAnswer(t *testing.T) {
 		a.hears(t, "an event", "set")
 	})
 }
+
+// A client that subscribes while its node is ending the subscription of an earlier client misses
+// no event.
+func TestSubscribeWhileUnsubscribing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		net, stop := start("a", "b")
+		defer stop()
+		a, b := net.nodes["a"], net.nodes["b"]
+		events := wire.Subscription{Events: 1}
+		a.set(func() { a.wants = events })
+		a.Subscribe(events)
+		a.set(func() { a.wants = wire.Subscription{} })
+		time.Sleep(heartbeat - time.Millisecond/2) // the heartbeat is on its way
+
+		a.set(func() { a.wants = events })
+		a.Subscribe(events)
+		time.Sleep(10 * time.Millisecond)
+		b.Report(&wire.ChangeBatch{Events: []wire.Event{{Class: 1, Name: "set"}}})
+		time.Sleep(10 * time.Millisecond)
+		a.hears(t, "an event", "set")
+	})
+}

@@ -95,10 +95,8 @@ func (f *Feed) Subscribe(wanted wire.Subscription) {
 	}
 	f.subscribing <- struct{}{}
 	defer func() { <-f.subscribing }()
-	if now := f.subscription.Load(); !f.isSubscribed(wanted) {
-		wants := f.opts.Wants()
-		wants.Changes = wants.Changes || now.Changes // only Run unsubscribes from changes
-		f.sendSubscription(wants)
+	if !f.isSubscribed(wanted) {
+		f.renewSubscription(true) // only Run unsubscribes from changes
 	}
 }
 
@@ -125,36 +123,42 @@ func (f *Feed) Run(ctx context.Context) error {
 			return nil
 		}
 		f.subscribing <- struct{}{}
-		wants := f.opts.Wants() // under the lock, or it could undo a concurrent Subscribe
+		wants := f.opts.Wants()
 		if wants.Changes {
 			idle = 0
 		}
-		if now := f.subscription.Load(); wants != (wire.Subscription{}) || *now != wants {
-			wants.Changes = wants.Changes || now.Changes && (idle < idleHeartbeats || !f.stopChanges())
-			f.sendSubscription(wants)
+		if wants != (wire.Subscription{}) || *f.subscription.Load() != wants {
+			f.renewSubscription(idle < idleHeartbeats)
 		}
 		<-f.subscribing
 	}
 }
 
-// stopChanges makes later calls of Subscribe subscribe to changes again. It backs out, and
-// returns false, if a client has come to rely on the changes meanwhile.
-func (f *Feed) stopChanges() bool {
-	now := f.subscription.Load()
-	f.subscription.Store(&wire.Subscription{Events: now.Events})
-	if !f.opts.Wants().Changes {
-		return true
+// renewSubscription subscribes to what this node's clients want now, and to nothing else, except
+// that keepChanges keeps a subscription to changes. The caller holds f.subscribing.
+//
+// Subscribe relies on f.subscription without the lock. So what is given up is first withdrawn
+// there, and only then are the clients' wants final: a client that comes meanwhile is either
+// among them, or waits for the lock.
+func (f *Feed) renewSubscription(keepChanges bool) {
+	before, wants := *f.subscription.Load(), f.opts.Wants()
+	kept := wire.Subscription{
+		Changes: before.Changes && (wants.Changes || keepChanges),
+		Events:  before.Events & wants.Events,
 	}
-	f.subscription.Store(now)
-	return false
+	f.subscription.Store(&kept)
+	wants = f.opts.Wants()
+	wants.Changes, wants.Events = wants.Changes || kept.Changes, wants.Events|kept.Events
+	f.sendSubscription(before, wants)
+	f.subscription.Store(&wants)
 }
 
-// sendSubscription sends wants to all members. If the subscription has changed, it waits for
-// their acks. The caller holds f.subscribing.
-func (f *Feed) sendSubscription(wants wire.Subscription) {
-	before, others := *f.subscription.Load(), f.opts.Others()
+// sendSubscription sends wants to all members. If that changes the subscription, it waits for
+// their acks.
+func (f *Feed) sendSubscription(before, wants wire.Subscription) {
+	others, relied := f.opts.Others(), before.Changes && wants.Changes
 	round := f.nextRound(others)
-	f.recordAck("", memberAck{wire.SubscriptionAck{Number: 1, Strict: f.acceptSubscription("", wants).Strict}, round}, before.Changes)
+	f.recordAck("", memberAck{wire.SubscriptionAck{Number: 1, Strict: f.acceptSubscription("", wants).Strict}, round}, relied)
 	body, answered := wire.AppendSubscription(nil, wants), make(chan struct{}, len(others))
 	for _, name := range others {
 		f.opts.Peers.Call(name, peer.Foreground, wire.KindSubscribe, body, time.Now().Add(replyTimeout), func(r peer.Reply) {
@@ -162,7 +166,7 @@ func (f *Feed) sendSubscription(wants wire.Subscription) {
 			if r.Err != nil || err != nil {
 				answer = noAck
 			}
-			f.recordAck(name, memberAck{answer, round}, before.Changes)
+			f.recordAck(name, memberAck{answer, round}, relied)
 			answered <- struct{}{}
 		})
 	}
@@ -170,7 +174,6 @@ func (f *Feed) sendSubscription(wants wire.Subscription) {
 		for range others {
 			<-answered
 		}
-		f.subscription.Store(&wants)
 	}
 }
 
