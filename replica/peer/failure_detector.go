@@ -76,16 +76,28 @@ func (p *Peers) expireCalls(now, tick int64, links []*link, scratch []call) []ca
 	return scratch
 }
 
+// expireAll runs expireCalls on the dialled links. When a peer becomes suspect, it probes the
+// others: a partition often takes several, and requests should not wait for each in turn.
 func (p *Peers) expireAll(now, tick int64, links []*link, scratch *[]call) (busy bool) {
+	lostOne := false
 	for _, l := range links {
 		if l.accepted {
 			continue
 		}
 		var more bool
+		trusted := l.class == Foreground && !l.suspect.Load()
 		more, *scratch = l.expireCalls(now, tick, *scratch)
-		busy = busy || more
+		busy, lostOne = busy || more, lostOne || trusted && l.suspect.Load()
 	}
-	return busy
+	if !lostOne {
+		return busy
+	}
+	for _, l := range links {
+		if !l.accepted && l.class == Foreground {
+			l.probe(now)
+		}
+	}
+	return true
 }
 
 // Pings distinguish a peer that is down from a slow one, because every live process answers
@@ -100,6 +112,8 @@ const (
 	// because the silence counts only from the next call.
 	suspectAfter = 300 * time.Millisecond
 	suspectLast  = 850 * time.Millisecond
+	// outageAfter is the silence that counts as an outage, and not as a slow answer to a ping.
+	outageAfter = 2 * time.Second
 	// maxSweepStep bounds the time that counts between two sweeps. If this process was paused,
 	// it has not yet read what the peer sent meanwhile.
 	maxSweepStep = 2 * sweepEvery
@@ -121,8 +135,11 @@ type silenceTimer struct {
 const pingDelayDecay = 256
 
 // reset records that the peer has been heard.
-func (s *silenceTimer) reset() {
-	s.pingDelay = max(s.quiet-int64(pingAfter), s.pingDelay-s.pingDelay/pingDelayDecay)
+func (s *silenceTimer) reset(now int64) {
+	s.pingDelay -= s.pingDelay / pingDelayDecay
+	if now-s.from < int64(outageAfter) {
+		s.pingDelay = max(s.pingDelay, s.quiet-int64(pingAfter))
+	}
 	s.quiet, s.pinged = 0, false
 }
 
@@ -141,7 +158,7 @@ func (l *link) checkSilence(now, tick int64, inFlight, timedOut bool) (again boo
 	l.mu.Unlock()
 	s := &l.silence
 	if heard := l.lastHeard.Load(); heard > asked {
-		if s.reset(); inFlight { // these calls still wait: the next silence begins at once
+		if s.reset(now); inFlight { // these calls still wait: the next silence begins at once
 			l.firstAsked.CompareAndSwap(asked, heard)
 		}
 		return inFlight
@@ -150,7 +167,7 @@ func (l *link) checkSilence(now, tick int64, inFlight, timedOut bool) (again boo
 		return false
 	}
 	if s.from != asked { // it was heard in between
-		s.reset()
+		s.reset(now)
 		s.from = asked
 	}
 	wrote := l.lastWrote.Load()
@@ -164,7 +181,7 @@ func (l *link) checkSilence(now, tick int64, inFlight, timedOut bool) (again boo
 		s.pinged = false
 		return inFlight
 	case s.quiet >= int64(pingAfter) && l.hasUnread():
-		s.reset() // the peer has answered, but this process has not read it yet
+		s.reset(now) // the peer has answered, but this process has not read it yet
 		return true
 	case s.quiet >= s.limit(), timedOut && s.quiet >= int64(pingAfter)+s.pingDelay:
 		l.markSuspect(asked)
@@ -174,6 +191,17 @@ func (l *link) checkSilence(now, tick int64, inFlight, timedOut bool) (again boo
 		s.pinged, s.ping = true, l.send(frame{typ: framePing})
 	}
 	return true
+}
+
+// probe pings a peer that has been idle, and starts its silence timer, as a call would.
+func (l *link) probe(now int64) {
+	asked, heard := l.firstAsked.Load(), l.lastHeard.Load()
+	if asked >= heard || now-heard < int64(pingAfter) || !l.firstAsked.CompareAndSwap(asked, now) {
+		return
+	}
+	s := &l.silence
+	s.reset(now)
+	s.from, s.pinged, s.ping = now, true, l.send(frame{typ: framePing})
 }
 
 // hasUnread reports whether bytes have arrived that the reader has not read yet. Without a socket

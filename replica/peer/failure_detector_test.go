@@ -172,6 +172,52 @@ func TestSuspicionAdaptsToPingDelay(t *testing.T) {
 	})
 }
 
+// An outage says nothing about how slowly a peer answers pings: the next one is noticed as soon
+// as the first.
+func TestOutageDoesNotDelaySuspicion(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork()
+		a, _ := n.pair(t, nil, nil)
+		for outage := range 2 {
+			thaw := n.freeze()
+			start(t, a, "b", "x", 500)
+			time.Sleep(suspectAfter + 2*sweepEvery)
+			if a.Up("b") {
+				t.Errorf("up in outage %d", outage)
+			}
+			time.Sleep(outageAfter)
+			thaw()
+			time.Sleep(10 * sweepEvery)
+			if o := <-start(t, a, "b", "x", 500); o.err != nil {
+				t.Fatalf("%+v", o)
+			}
+		}
+	})
+}
+
+// A partition often takes several peers. When one is suspected, the others are checked, so that
+// no request has to wait for each of them in turn.
+func TestSuspicionProbesIdlePeers(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork()
+		a, _ := n.node(t, "a", nil)
+		for _, name := range []string{"b", "c", "d"} {
+			n.node(t, name, nil)
+		}
+		a.SetPeers(map[string]string{"b": "b", "c": "c"})
+		time.Sleep(backoffMax)
+		n.freeze()
+		a.SetPeers(map[string]string{"b": "b", "c": "c", "d": "d"})
+		time.Sleep(2 * pingAfter)
+
+		start(t, a, "b", "x", 500)
+		time.Sleep(2 * (suspectAfter + 2*sweepEvery))
+		if b, c, d := a.Up("b"), a.Up("c"), a.Up("d"); b || c || !d {
+			t.Errorf("b and c are cut off, but up are: b %v, c %v, d %v", b, c, d)
+		}
+	})
+}
+
 // Bytes that have arrived but were not read yet show that the peer is alive.
 func TestUnread(t *testing.T) {
 	ln, err := net.Listen("tcp", "127.0.0.1:0")
