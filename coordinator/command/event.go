@@ -1,6 +1,7 @@
 package command
 
 import (
+	"bytes"
 	"slices"
 	"strings"
 
@@ -129,11 +130,18 @@ func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 		class = kindEvents[sink.Next().Kind()]
 	}
 	before, after := tx.Exists(), sink.Next().End() > tx.Now
+	// Only the slot leader publishes the expiry of fields, so that there is one event.
+	if c.Class == RMW && c.Name != RemoveExpired && tx.replacedExpiredFields() {
+		if tell(eventHash, "hexpired"); !before {
+			tell(eventGeneric, "del")
+		}
+	}
+	created := after || c.Name == "hsetex" // which, with a past time, creates the key and deletes it
 	switch {
 	case c.Name == Evict, c.Name == EvictStrictly:
 		tell(eventEvicted, "evicted")
 		return
-	case after && (!before || slices.Contains(recreatingEvents, name)):
+	case created && (!before || slices.Contains(recreatingEvents, name)):
 		tell(eventNew, "new")
 	case !after && tx.deleted && name != "ltrim" && c.Name != RemoveExpired && !strings.HasSuffix(name, "_from"):
 		tell(eventGeneric, "del")
@@ -149,6 +157,27 @@ func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 	case c.Expiry != 0 && name == "set":
 		tell(eventGeneric, "expire")
 	}
+}
+
+// replacedExpiredFields reports whether the command's change has replaced expired fields of a hash
+// before [RemoveExpired] could publish their expiry.
+func (tx *Tx) replacedExpiredFields() bool {
+	if !hasFieldsToRemove(tx.cell, tx.Now) {
+		return false
+	}
+	if !tx.Exists() {
+		return true
+	}
+	if tx.edit == nil {
+		return false
+	}
+	for name := range tx.cell.ExpiredFields(tx.Now) {
+		isNamed := func(c version.FieldChange) bool { return bytes.Equal(c.Name, name) }
+		if slices.ContainsFunc(tx.edit.Changes, isNamed) {
+			return true
+		}
+	}
+	return false
 }
 
 // EventNamed is [Command.Event] for a command whose event always has the same name; "" for none.

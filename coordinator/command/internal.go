@@ -237,11 +237,15 @@ func expiredProjection(c *Call) version.Projection {
 	return version.Projection{Head: true, Expired: int(c.Amount)}
 }
 
-// removeExpired leaves a hash alone whose own expiry has passed, or that a key of another type hides:
-// tombstone collection removes those fields.
+// hasFieldsToRemove reports whether a cell has fields for [RemoveExpired]. If the hash's own expiry
+// has passed, or a key of another type hides it, tombstone collection removes the fields instead.
+func hasFieldsToRemove(c *version.Cell, now int64) bool {
+	return c.HasPassedFieldExpiry(now) && c.Kind() == version.Hash && c.KeyEnd() > now
+}
+
 func removeExpired(tx *Tx, _ *Call) Reply {
 	cell := tx.cell
-	if cell.Kind() != version.Hash || cell.KeyEnd() <= tx.Now || !cell.HasPassedFieldExpiry(tx.Now) {
+	if !hasFieldsToRemove(cell, tx.Now) {
 		return Int(0)
 	}
 	if cell.End() <= tx.Now && len(cell.Versions) == 1 && !cell.HasExpiredFields() {

@@ -18,6 +18,7 @@ type Tx struct {
 	resolved bool // winner and found are computed
 	err      error
 
+	edit           *version.Edit // the change, if it is to a collection
 	wrote, deleted bool
 	NoEvent        bool   // set by a handler whose write left the value as it was
 	ExtraEvent     string // set by a handler that causes a second keyspace event
@@ -150,7 +151,7 @@ func (tx *Tx) Apply(c replica.Change) {
 		c.Time = tx.txn.time
 	}
 	err := tx.access.Change(c)
-	tx.wrote, tx.deleted = err == nil, c.Kind == replica.Delete
+	tx.edit, tx.wrote, tx.deleted = c.Edit, err == nil, c.Kind == replica.Delete
 	if err != nil {
 		tx.err = err
 	} else if tx.txn != nil && c.Kind != replica.Incr && c.Kind != replica.Merge {

@@ -32,9 +32,6 @@ func TestFieldExpiryEventsLikeRedis(t *testing.T) {
 		step := stepOf(words...)
 		real.send(step)
 		want := real.untilNow()
-		if len(want) > 0 && strings.Contains(want[0], "new") && strings.Contains(want[len(want)-1], "del") {
-			want = nil // HSETEX of a missing key with a time in the past writes nothing here
-		}
 		ours.send(step)
 		if got := ours.next(len(want)); !slices.Equal(got, want) {
 			t.Fatalf("%.200s\n redis: %q\n ours:  %q", step.Text, want, got)

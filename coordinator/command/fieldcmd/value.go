@@ -95,6 +95,9 @@ func hSetEx(tx *command.Tx, c *command.Call) command.Reply {
 			hash.remove(name)
 		}
 	}
+	if len(hash.changes) == 0 { // a past time, and no key: as in Redis, it is still a write
+		tx.Edit(command.Replacement(version.Hash, 0))
+	}
 	hash.apply()
 	tx.ExtraEvent = r.expiryEvent(now)
 	return command.Bool(true)
