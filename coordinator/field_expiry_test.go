@@ -103,3 +103,30 @@ func TestSlowWalkKeepsQuorum(t *testing.T) {
 		}
 	})
 }
+
+// A hash has an expiry only if the key has one, but leaves all counts with its last field.
+func TestCountOfHashesWithFieldExpiries(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		do, begin := r.client(), time.Now()
+		for _, line := range []string{
+			"HSETEX all EX 10 FIELDS 1 f v",
+			"HSETEX both EX 10 FIELDS 1 f v", fmt.Sprint("PEXPIREAT both ", begin.Add(time.Hour).UnixMilli()),
+			"HSET some f v g v", "HEXPIRE some 1000 FIELDS 1 f",
+			"HSETEX none EX 10 FIELDS 1 f v", "HPERSIST none FIELDS 1 f",
+		} {
+			do(r.nodes["n1"], line)
+		}
+		check := func(elapsed time.Duration, want wire.KeyCount) {
+			t.Helper()
+			time.Sleep(time.Until(begin.Add(elapsed)))
+			for _, n := range r.nodes {
+				want.TTL = want.Expiring * uint64(begin.Add(time.Hour).UnixMilli()-time.Now().UnixMilli())
+				if got, err := n.Count(context.Background(), 0); err != nil || got != want {
+					t.Errorf("%s counts %+v (%v), want %+v", n.name, got, err, want)
+				}
+			}
+		}
+		check(5*time.Second, wire.KeyCount{Live: 4, Expiring: 1, Subexpiry: 3})
+		check(time.Minute, wire.KeyCount{Live: 2, Subexpiry: 1})
+	})
+}

@@ -99,11 +99,22 @@ func (g *rig) checkExpiries(k wire.Key) {
 		g.t.Fatalf("a snapshot finds %+v (%v), and the whole hash says %+v", got, s.Err(), want)
 	}
 	g.checkOrders()
+	g.checkKeyCount(k)
 	if ok, err := g.Expiring().Check(context.Background(), k.Slot); err != nil || !ok {
 		g.t.Fatalf("the index of expiring hashes does not match the cells (%v)", err)
 	}
 	if first := want.expiries.Earliest; first > 0 && !g.Expiring().IsDue(k.Slot, first) {
 		g.t.Fatalf("the slot is not due when its first field expires")
+	}
+}
+
+// checkKeyCount compares the Merkle tree's count of a slot with its only key, unless that has expired.
+func (g *rig) checkKeyCount(k wire.Key) {
+	g.t.Helper()
+	var want wire.KeyCount
+	want.AddCell(g.get(k), g.now())
+	if got, sure := g.Keys(k.Slot, g.now(), g.now()); (sure || want.Live > 0) && got != want {
+		g.t.Fatalf("the slot counts %+v, and the whole hash says %+v", got, want)
 	}
 }
 

@@ -21,18 +21,19 @@ import (
 // replayed over a row that is newer, as long as all later entries are replayed too.
 //
 //	leaves   hash 8 × LeavesPerSlot, cells 4, collectable 4, keys 4, expiring 4, ends 8, bytes 8,
-//	         and where the slot has others: others 4
+//	         subexpiry 4, and where the slot has others: others 4
 //	journal  entries, one for each leaf: slot | flags 2, leaf | flags 1, hash 6,
 //	         where entryCounts is set: cells, collectable, and where entryOthers is set: others,
-//	         and where entryKeys is set: keys, expiring, ends, and where entryBytes is set: bytes
+//	         and where entryKeys is set: keys, expiring, ends, subexpiry,
+//	         and where entryBytes is set: bytes
 //	mark     leavesFormat 1
 //
 // Integers are little-endian; the counts of an entry are varints. The mark is written last.
 // Without it all other rows are void, and Open builds the leaves by reading the cells. So
 // does a release that finds another leavesFormat, which keeps a rollback possible.
 const (
-	leavesFormat = 3 // raised with any change of what leaves are made of
-	leavesBytes  = LeavesPerSlot*8 + 4 + 4 + 4 + 4 + 8 + 8
+	leavesFormat = 4 // raised with any change of what leaves are made of
+	leavesBytes  = LeavesPerSlot*8 + 4 + 4 + 4 + 4 + 8 + 8 + 4
 	othersBytes  = 4
 
 	entryCounts = 1 << 15
@@ -77,6 +78,7 @@ func appendSummary(dst []byte, summary *Summary) []byte {
 	dst = binary.LittleEndian.AppendUint32(dst, summary.Keys.Expiring)
 	dst = binary.LittleEndian.AppendUint64(dst, summary.Keys.Ends)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(summary.Bytes))
+	dst = binary.LittleEndian.AppendUint32(dst, summary.Keys.Subexpiry)
 	if summary.OtherDBs > 0 {
 		dst = binary.LittleEndian.AppendUint32(dst, summary.OtherDBs)
 	}
@@ -95,7 +97,10 @@ func decodeSummary(b []byte) (summary Summary, err error) {
 	}
 	b = b[8*LeavesPerSlot:]
 	summary.Cells, summary.Collectable = binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])
-	summary.Keys = KeySummary{binary.LittleEndian.Uint32(b[8:]), binary.LittleEndian.Uint32(b[12:]), binary.LittleEndian.Uint64(b[16:])}
+	summary.Keys = KeySummary{
+		Keys: binary.LittleEndian.Uint32(b[8:]), Expiring: binary.LittleEndian.Uint32(b[12:]),
+		Ends: binary.LittleEndian.Uint64(b[16:]), Subexpiry: binary.LittleEndian.Uint32(b[32:]),
+	}
 	summary.Bytes = int64(binary.LittleEndian.Uint64(b[24:]))
 	return summary, nil
 }
@@ -129,6 +134,7 @@ func appendChange(dst []byte, n *slotChange, s *slotCounts) []byte {
 			dst = binary.AppendUvarint(dst, uint64(n.Keys.Keys))
 			dst = binary.AppendUvarint(dst, uint64(n.Keys.Expiring))
 			dst = binary.AppendUvarint(dst, n.Keys.Ends)
+			dst = binary.AppendUvarint(dst, uint64(n.Keys.Subexpiry))
 		}
 		if sized {
 			dst = binary.AppendUvarint(dst, uint64(n.Bytes))
@@ -177,7 +183,7 @@ func decodeEntries(b []byte, fn func(leafEntry)) error {
 			r.Check(e.counts)
 		}
 		if e.counted {
-			e.keys = KeySummary{number(), number(), r.Uint()}
+			e.keys = KeySummary{number(), number(), r.Uint(), number()}
 		}
 		if e.sized = leaf&entryBytes != 0; e.sized {
 			e.bytes = int64(r.Uint())

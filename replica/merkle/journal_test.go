@@ -283,7 +283,7 @@ func TestEntriesRoundTrip(t *testing.T) {
 			n.Hash[i] = rapid.Uint64Max(1<<hashBits-1).Draw(t, "hash")
 		}
 		if rapid.Bool().Draw(t, "keys") {
-			n.counted, n.Keys = true, KeySummary{rapid.Uint32().Draw(t, "keys"), 7, rapid.Uint64().Draw(t, "ends")}
+			n.counted, n.Keys = true, KeySummary{rapid.Uint32().Draw(t, "keys"), 7, rapid.Uint64().Draw(t, "ends"), 5}
 		}
 		got := slotChange{slot: n.slot}
 		counted := false

@@ -10,29 +10,68 @@ import (
 // depends only on the slot's cells. It may also hold the difference that a change makes; its
 // fields then wrap around.
 type KeySummary struct {
-	Keys     uint32
-	Expiring uint32 // keys that have an expiry, past or future
-	Ends     uint64 // the sum of their expiry times, in Unix ms
+	Keys      uint32
+	Expiring  uint32 // keys that have an expiry, past or future
+	Ends      uint64 // the sum of their expiry times, in Unix ms
+	Subexpiry uint32 // hashes that have fields with an expiry
 }
 
 func (s *KeySummary) add(o KeySummary) {
 	s.Keys, s.Expiring, s.Ends = s.Keys+o.Keys, s.Expiring+o.Expiring, s.Ends+o.Ends
+	s.Subexpiry += o.Subexpiry
 }
 
 func (s *KeySummary) sub(o KeySummary) {
 	s.Keys, s.Expiring, s.Ends = s.Keys-o.Keys, s.Expiring-o.Expiring, s.Ends-o.Ends
+	s.Subexpiry -= o.Subexpiry
 }
 
-// summaryOfKey returns the summary of one key that ends at end.
-func summaryOfKey(end int64) KeySummary {
-	switch end {
-	case 0:
-		return KeySummary{}
-	case version.Forever:
-		return KeySummary{Keys: 1}
-	}
-	return KeySummary{1, 1, uint64(end)}
+// lifetime is what a KeySummary depends on of one key. The zero value stands for no key.
+type lifetime struct {
+	end          int64 // as [version.Cell.End]
+	expiry       int64 // the key's own, or Forever; a hash ends earlier if all its fields expire
+	fieldsExpire bool
 }
+
+// lifetimeOf returns the lifetime of a cell that ends at end.
+func lifetimeOf(c *version.Cell, end int64) lifetime {
+	if end == 0 || !c.IsCollection() || c.Kind() != version.Hash || c.FieldExpiries().Fields == 0 {
+		return lifetime{end: end, expiry: end}
+	}
+	return lifetime{end: end, expiry: max(end, c.KeyEnd()), fieldsExpire: true}
+}
+
+// summary returns the summary of the one key.
+func (l lifetime) summary() KeySummary {
+	s := KeySummary{Keys: count(l.end != 0), Subexpiry: count(l.fieldsExpire)}
+	if l.end != 0 && l.expiry != version.Forever {
+		s.Expiring, s.Ends = 1, uint64(l.expiry)
+	}
+	return s
+}
+
+// sharedSummary is a KeySummary that one goroutine writes and any reads. A reader may see a part of
+// a change.
+type sharedSummary struct {
+	keys, expiring, subexpiry atomic.Uint32
+	ends                      atomic.Uint64
+}
+
+func (s *sharedSummary) load() KeySummary {
+	return KeySummary{s.keys.Load(), s.expiring.Load(), s.ends.Load(), s.subexpiry.Load()}
+}
+
+func (s *sharedSummary) store(to KeySummary) {
+	s.keys.Store(to.Keys)
+	s.expiring.Store(to.Expiring)
+	s.ends.Store(to.Ends)
+	if s.subexpiry.Load() != to.Subexpiry { // seldom, and a load costs less than a store
+		s.subexpiry.Store(to.Subexpiry)
+	}
+}
+
+// mayExpire reports whether some of the keys may end without a write.
+func (s *sharedSummary) mayExpire() bool { return s.expiring.Load() > 0 || s.subexpiry.Load() > 0 }
 
 // slotKeys counts a slot's keys. Only the slot's lane writes it.
 //
@@ -40,40 +79,30 @@ func summaryOfKey(end int64) KeySummary {
 // finds how many keys have expired by then. From then on the lane corrects that number when
 // such a key is deleted or rewritten.
 type slotKeys struct {
-	keys, expiring atomic.Uint32
-	ends           atomic.Uint64
+	stored sharedSummary
 
-	countedAt   atomic.Int64  // Unix ms of the last recount
-	expired     atomic.Uint32 // keys that had expired by then
-	expiredEnds atomic.Uint64
-	next        atomic.Int64 // Unix ms: no other key expires before it
-	last        atomic.Int64 // Unix ms: by then all keys have expired
+	countedAt atomic.Int64  // Unix ms of the last recount
+	expired   sharedSummary // keys that had expired by then
+	next      atomic.Int64  // Unix ms: no other key expires before it
+	last      atomic.Int64  // Unix ms: by then all keys have expired
 }
 
 // NoKeys reports whether a slot certainly has no live key at now, so that a scan can skip it.
-// That is safe because a lane raises last before it stores a key, and keys counts every stored
-// key.
+// That is safe because a lane raises last before it stores a key, and the summary counts every
+// stored key.
 func (t *Tree) NoKeys(slot uint16, now int64) bool {
 	k := &t.keys[slot]
-	return k.keys.Load() == 0 || k.last.Load() <= now
+	return k.stored.keys.Load() == 0 || k.last.Load() <= now
 }
 
-func (k *slotKeys) summary() KeySummary {
-	return KeySummary{k.keys.Load(), k.expiring.Load(), k.ends.Load()}
-}
-
-func (k *slotKeys) set(s KeySummary) {
-	k.keys.Store(s.Keys)
-	k.expiring.Store(s.Expiring)
-	k.ends.Store(s.Ends)
-}
+func (k *slotKeys) summary() KeySummary { return k.stored.load() }
 
 // reset sets the summary and discards the last recount. If some keys have an expiry, a recount
 // is due.
 func (k *slotKeys) reset(s KeySummary) {
-	k.set(s)
+	k.stored.store(s)
 	next := int64(0)
-	if s.Expiring == 0 {
+	if !k.stored.mayExpire() {
 		next = version.Forever
 	}
 	k.setRecount(KeySummary{}, 0, next, version.Forever)
@@ -94,10 +123,11 @@ func (t *Tree) publishKeys(n *slotChange) {
 		k.reset(n.Keys)
 		return
 	}
-	k.set(n.Keys)
+	k.stored.store(n.Keys)
 	if n.expired != (KeySummary{}) {
-		k.expired.Add(n.expired.Keys)
-		k.expiredEnds.Add(n.expired.Ends)
+		expired := k.expired.load()
+		expired.add(n.expired)
+		k.expired.store(expired)
 	}
 }
 
@@ -105,8 +135,7 @@ func (t *Tree) publishKeys(n *slotChange) {
 // when the next key and the last key expire.
 func (k *slotKeys) setRecount(expired KeySummary, seen, next, last int64) {
 	k.last.Store(last)
-	k.expired.Store(expired.Keys)
-	k.expiredEnds.Store(expired.Ends)
+	k.expired.store(expired)
 	k.countedAt.Store(seen)
 	k.next.Store(next)
 }
@@ -114,7 +143,7 @@ func (k *slotKeys) setRecount(expired KeySummary, seen, next, last int64) {
 // needsRecount reports whether keys may have expired that are still counted. A clock that
 // was set back makes keys that had expired live again.
 func (k *slotKeys) needsRecount(now int64) bool {
-	return k.expiring.Load() > 0 && (k.next.Load() <= now || now < k.countedAt.Load())
+	return k.stored.mayExpire() && (k.next.Load() <= now || now < k.countedAt.Load())
 }
 
 // Keys returns the number of a slot's keys, without those known to have expired by now. Their
@@ -124,38 +153,40 @@ func (t *Tree) Keys(slot uint16, now, from int64) (n KeyCount, sure bool) {
 	k := &t.keys[slot]
 	s := k.summary()
 	if now >= k.countedAt.Load() {
-		expired := min(k.expired.Load(), s.Expiring) // the lane may be about to change both
-		s.sub(KeySummary{expired, expired, k.expiredEnds.Load()})
+		x := k.expired.load() // may exceed s, as the lane may be about to change both
+		x.Expiring, x.Subexpiry = min(x.Expiring, s.Expiring), min(x.Subexpiry, s.Subexpiry)
+		x.Keys = min(x.Keys, s.Keys, x.Expiring+x.Subexpiry)
+		s.sub(x)
 	}
-	n = KeyCount{Live: uint64(s.Keys), Expiring: uint64(s.Expiring)}
+	n = KeyCount{Live: uint64(s.Keys), Expiring: uint64(s.Expiring), Subexpiry: uint64(s.Subexpiry)}
 	if left := int64(s.Ends - n.Expiring*uint64(from)); left > 0 {
 		n.TTL = uint64(left)
 	}
 	return n, !k.needsRecount(now)
 }
 
-// updateKey updates the summary for a key whose end changes.
-func (w *Writer) updateKey(n *slotChange, before, after int64) {
+// updateKey updates the summary for a key whose lifetime changes.
+func (w *Writer) updateKey(n *slotChange, before, after lifetime) {
 	k := &w.tree.keys[n.slot]
 	if l := w.tree.recount.Load(); l != nil && l.slot == n.slot {
 		l.replaceKey(before, after)
 	}
-	if after > k.last.Load() {
-		k.last.Store(after)
+	if after.end > k.last.Load() {
+		k.last.Store(after.end)
 	}
-	if after != version.Forever && after > 0 && after < k.next.Load() {
-		k.next.Store(after)
-		w.tree.noteExpiry(after)
+	if after.end != version.Forever && after.end > 0 && after.end < k.next.Load() {
+		k.next.Store(after.end)
+		w.tree.noteExpiry(after.end)
 	}
 	n.counted = true
-	n.Keys.sub(summaryOfKey(before))
-	n.Keys.add(summaryOfKey(after))
+	n.Keys.sub(before.summary())
+	n.Keys.add(after.summary())
 	seen := k.countedAt.Load()
-	if before <= seen {
-		n.expired.sub(summaryOfKey(before))
+	if before.end <= seen {
+		n.expired.sub(before.summary())
 	}
-	if after <= seen {
-		n.expired.add(summaryOfKey(after))
+	if after.end <= seen {
+		n.expired.add(after.summary())
 	}
 }
 
@@ -169,22 +200,25 @@ func (t *Tree) noteExpiry(at int64) {
 type KeyCount struct {
 	Live, Expiring uint64
 	TTL            uint64 // the sum of the expiring keys' remaining times to live, in ms
+	Subexpiry      uint64 // hashes that have fields with an expiry
 }
 
 // Add adds the keys of other slots.
 func (n *KeyCount) Add(o KeyCount) {
 	n.Live, n.Expiring, n.TTL = n.Live+o.Live, n.Expiring+o.Expiring, n.TTL+o.TTL
+	n.Subexpiry += o.Subexpiry
 }
 
 // AddCell counts the key of a cell, if that is alive at the Unix time now, in ms.
 func (n *KeyCount) AddCell(cell *version.Cell, now int64) {
-	end := cell.End()
-	if end <= now {
+	l := lifetimeOf(cell, cell.End())
+	if l.end <= now {
 		return
 	}
 	n.Live++
-	if end != version.Forever {
+	n.Subexpiry += uint64(count(l.fieldsExpire))
+	if l.expiry != version.Forever {
 		n.Expiring++
-		n.TTL += uint64(end - now)
+		n.TTL += uint64(l.expiry - now)
 	}
 }

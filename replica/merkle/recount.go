@@ -29,22 +29,22 @@ type recount struct {
 	last    int64      // by then all have expired
 }
 
-// replaceKey replaces a key that ends at before with one that ends at after.
-func (l *recount) replaceKey(before, after int64) {
-	if before <= l.at {
-		l.expired.sub(summaryOfKey(before))
+// replaceKey replaces a key's lifetime.
+func (l *recount) replaceKey(before, after lifetime) {
+	if before.end <= l.at {
+		l.expired.sub(before.summary())
 	}
 	l.add(after)
 }
 
-func (l *recount) add(end int64) {
-	l.last = max(l.last, end)
+func (l *recount) add(key lifetime) {
+	l.last = max(l.last, key.end)
 	switch {
-	case end == 0:
-	case end <= l.at:
-		l.expired.add(summaryOfKey(end))
+	case key.end == 0:
+	case key.end <= l.at:
+		l.expired.add(key.summary())
 	default:
-		l.next = min(l.next, end)
+		l.next = min(l.next, key.end)
 	}
 }
 
@@ -79,7 +79,7 @@ func (k *Maintainer) recountSlot(ctx context.Context, slot uint16) error {
 	from, to := rowkey.DBRows(slot, 0)
 	failed := snapshot.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		if _, cell, err := storage.DecodeRow(row, value, damaged); err == nil {
-			rows.add(cell.End())
+			rows.add(lifetimeOf(cell, cell.End()))
 		} else {
 			k.o.Damaged(err)
 			rows.last = version.Forever // so that scans do not skip the slot, and meet the damage
@@ -124,7 +124,7 @@ func (k *Maintainer) recountRound(ctx context.Context, now int64) error {
 	k.lastRound = now
 	for slot := range uint16(storage.Slots) {
 		at := &k.keys[slot]
-		if at.expiring.Load() == 0 {
+		if !at.stored.mayExpire() {
 			continue // before reading the clock, which would take most of a round
 		}
 		if at.needsRecount(k.o.Now()) {
@@ -139,7 +139,7 @@ func (k *Maintainer) recountRound(ctx context.Context, now int64) error {
 				return nil
 			}
 		}
-		if at.expiring.Load() > 0 {
+		if at.stored.mayExpire() {
 			k.noteExpiry(at.next.Load())
 		}
 	}

@@ -270,7 +270,7 @@ func (g *rig) checkKeys() {
 	}
 	for slot, want := range all {
 		k := &g.keys[slot]
-		if got := (expiry{k.expired.Load(), k.expiredEnds.Load(), k.next.Load(), k.last.Load()}); got.gone != want.gone || got.ends != want.ends || got.next > want.next || got.last < want.last {
+		if got := (expiry{k.expired.keys.Load(), k.expired.ends.Load(), k.next.Load(), k.last.Load()}); got.gone != want.gone || got.ends != want.ends || got.next > want.next || got.last < want.last {
 			g.t.Errorf("slot %d, looked at %d: %+v, its rows say %+v", slot, k.countedAt.Load(), got, want)
 		}
 		if want.last > 0 && g.NoKeys(slot, want.last-1) {

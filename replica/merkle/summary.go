@@ -84,7 +84,7 @@ func (s *Summary) Add(row []byte, c *version.Cell) {
 	s.Collectable += count(isCollectable(c))
 	s.Bytes += DataBytes(row, c)
 	if rowkey.InMainDB(row) {
-		s.Keys.add(summaryOfKey(c.End()))
+		s.Keys.add(lifetimeOf(c, c.End()).summary())
 	} else {
 		s.OtherDBs++
 	}

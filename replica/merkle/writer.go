@@ -85,8 +85,8 @@ func (w *Writer) Update(row []byte, slot uint16, was, now *version.Cell) {
 	}
 	if !rowkey.InMainDB(row) {
 		n.OtherDBs += count(now != nil) - count(was != nil)
-	} else if before.end != after.end {
-		w.updateKey(n, before.end, after.end)
+	} else if from, to := lifetimeOf(was, before.end), lifetimeOf(now, after.end); from != to {
+		w.updateKey(n, from, to)
 	}
 }
 
@@ -95,6 +95,7 @@ type Item struct {
 	hash        uint64 // of its row
 	item        uint64
 	size        keySize
+	lifetime    lifetime
 	collectable bool
 	other       bool // the cell is in a database other than 0
 }
@@ -109,8 +110,11 @@ func (in *Item) End() int64 {
 
 // ItemOf returns the item of a cell, which must not be nil.
 func ItemOf(row []byte, c *version.Cell) Item {
-	h := hashRow(row)
-	return Item{hash: h, item: itemOf(h, c), size: sizeOf(row, c), collectable: isCollectable(c), other: !rowkey.InMainDB(row)}
+	h, size := hashRow(row), sizeOf(row, c)
+	return Item{
+		hash: h, item: itemOf(h, c), size: size, lifetime: lifetimeOf(c, size.end),
+		collectable: isCollectable(c), other: !rowkey.InMainDB(row),
+	}
 }
 
 // Add adds a cell that was absent.
@@ -121,8 +125,8 @@ func (w *Writer) Add(slot uint16, in *Item) {
 	n.Collectable += count(in.collectable)
 	n.OtherDBs += count(in.other)
 	w.resize(n, keySize{}, in.size)
-	if end := in.End(); end != 0 {
-		w.updateKey(n, 0, end)
+	if in.End() != 0 {
+		w.updateKey(n, lifetime{}, in.lifetime)
 	}
 }
 

@@ -15,6 +15,9 @@ import (
 //	         slot 2), and with flag 2: database 1, 0 for all others
 //	answer   n, n × (hash 8, counts), with flag 2 n × (hash 8, m, m × (database 1, counts))
 //	counts   live keys, those that expire, their times to live in ms together
+//
+// If any of the keys is a hash with fields that expire, the answer ends with the number of such
+// hashes for each of its counts. No node of version 3 is a member then.
 const (
 	flagHashes       = 1
 	flagOthers       = 2
@@ -85,12 +88,31 @@ func DecodeCount(body []byte) (c CountRequest, err error) {
 
 // AppendCounted appends the answer to a KindCount request to dst.
 func AppendCounted(dst []byte, c CountRequest, counted []Counted) []byte {
-	return appendList(dst, counted, func(dst []byte, n *Counted) []byte {
+	dst = appendList(dst, counted, func(dst []byte, n *Counted) []byte {
 		if dst = appendHash(dst, &n.Hash); !c.Others {
 			return appendKeyCount(dst, n.KeyCount)
 		}
 		return appendList(dst, n.Others, func(dst []byte, o *DBCount) []byte { return appendKeyCount(append(dst, o.DB), o.KeyCount) })
 	})
+	var subexpiry uint64
+	eachKeyCount(c, counted, func(n *KeyCount) { subexpiry |= n.Subexpiry })
+	if subexpiry != 0 {
+		eachKeyCount(c, counted, func(n *KeyCount) { dst = binary.AppendUvarint(dst, n.Subexpiry) })
+	}
+	return dst
+}
+
+// eachKeyCount calls fn with the counts in the answer to a request, in order.
+func eachKeyCount(c CountRequest, counted []Counted, fn func(*KeyCount)) {
+	for i := range counted {
+		if !c.Others {
+			fn(&counted[i].KeyCount)
+			continue
+		}
+		for j := range counted[i].Others {
+			fn(&counted[i].Others[j].KeyCount)
+		}
+	}
 }
 
 func appendKeyCount(dst []byte, n KeyCount) []byte {
@@ -112,6 +134,14 @@ func DecodeCounted(body []byte, c CountRequest) ([]Counted, error) {
 		}
 		return n
 	})
+	if len(r.Rest) > 0 {
+		var subexpiry uint64
+		eachKeyCount(c, counted, func(n *KeyCount) {
+			n.Subexpiry = r.Uint()
+			subexpiry |= n.Subexpiry
+		})
+		r.Check(subexpiry != 0)
+	}
 	r.Check(len(counted) == len(c.Ranges))
 	return counted, r.end("counts of slots")
 }

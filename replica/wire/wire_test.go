@@ -253,6 +253,7 @@ func TestRangeRoundTrip(t *testing.T) {
 		}
 		keys := []Counted{{Hash: rapid.Uint64().Draw(t, "hash")}, {}}
 		counts := KeyCount{Live: rapid.Uint64().Draw(t, "n"), Expiring: rapid.Uint64().Draw(t, "expiring"), TTL: rapid.Uint64().Draw(t, "ttl")}
+		counts.Subexpiry = rapid.SampledFrom([]uint64{0, 1, 1 << 40}).Draw(t, "subexpiry")
 		if keys[0].KeyCount = counts; n.Others {
 			keys[0].KeyCount, keys[0].Others = KeyCount{}, []DBCount{{3, counts}, {9, counts}}
 		}

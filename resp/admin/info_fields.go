@@ -322,9 +322,14 @@ func (a *Admin) lastCount(c *dispatch.Caller) []wire.DBCount {
 	return last.end(k, err, a.opts.Now(), time.Since(began))
 }
 
+// keyspaceLines leaves out a subexpiry of 0: some programs expect the three numbers of Redis 7.0.
 func keyspaceLines(counts []wire.DBCount) (out []Field) {
 	for _, k := range counts {
-		out = append(out, line(fmt.Sprint("db", k.DB), fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", k.Live, k.Expiring, k.TTL/max(k.Expiring, 1))))
+		text := fmt.Sprintf("keys=%d,expires=%d,avg_ttl=%d", k.Live, k.Expiring, k.TTL/max(k.Expiring, 1))
+		if k.Subexpiry > 0 {
+			text += fmt.Sprintf(",subexpiry=%d", k.Subexpiry)
+		}
+		out = append(out, line(fmt.Sprint("db", k.DB), text))
 	}
 	return out
 }

@@ -62,7 +62,7 @@ func TestCommandStats(t *testing.T) {
 // an older count.
 func TestKeyspace(t *testing.T) {
 	for view, line := range map[topology.View]string{
-		topology.PlainView: "db0:keys=16384,expires=0,avg_ttl=0\r\ndb3:keys=5,expires=2,avg_ttl=4\r\n", topology.ClusterView: "db0:keys=4096,expires=0,avg_ttl=0\r\n",
+		topology.PlainView: "db0:keys=16384,expires=0,avg_ttl=0\r\ndb3:keys=5,expires=2,avg_ttl=4,subexpiry=1\r\n", topology.ClusterView: "db0:keys=4096,expires=0,avg_ttl=0\r\n",
 	} {
 		s := serve(t, view, Options{})
 		for i, step := range []struct {

@@ -47,7 +47,7 @@ func (n *fakeNode) Count(_ context.Context, _ uint8, in ...ring.Range) (k wire.K
 }
 
 func (n *fakeNode) CountOthers(context.Context) ([]wire.DBCount, error) {
-	return []wire.DBCount{{DB: 3, KeyCount: wire.KeyCount{Live: 5, Expiring: 2, TTL: 9}}}, nil
+	return []wire.DBCount{{DB: 3, KeyCount: wire.KeyCount{Live: 5, Expiring: 2, TTL: 9, Subexpiry: 1}}}, nil
 }
 
 func (n *fakeNode) Sweep(context.Context, wire.DBs, []ring.Range, func([]wire.KeyedCell) error) error {

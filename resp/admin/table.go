@@ -25,7 +25,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				CostNote: "but the Keyspace section asks all nodes",
 				Differs: "fields without a meaning here are 0; adds the section dynaring; Keyspace is " +
 					"cluster-wide, and cached for a second or more unless asked for by name; expired_keys " +
-					"counts those that this node collected; no subexpiry: expires counts hashes whose fields all expire",
+					"counts those that this node collected; subexpiry is left out if 0",
 			},
 			Run: a.info,
 		},
