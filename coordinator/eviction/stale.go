@@ -3,7 +3,6 @@ package eviction
 import (
 	"context"
 	"fmt"
-	"math"
 	"slices"
 	"time"
 
@@ -21,6 +20,8 @@ const (
 	probeInterval = time.Second
 	probeKeys     = 128
 	staleDivisor  = 16
+	// probeBytes ends a probe of large values early: all owners read them, and eviction waits.
+	probeBytes = 8 << 20
 	// probeLifetime is how long a probe's result holds: longer than the slowest next probe takes.
 	probeLifetime = 10 * time.Second
 )
@@ -63,7 +64,7 @@ func (e *Evictor) probeReplica(ctx context.Context, s *bound.Settings) error {
 	if e.probe == nil {
 		e.probe = e.sweepBy(everyKey)
 	}
-	b := batch{maxKeys: probeKeys, maxBytes: math.MaxInt64}
+	b := batch{maxKeys: probeKeys, maxBytes: probeBytes}
 	if err := e.probe.fill(ctx, &b, e.now()); err != nil {
 		return fmt.Errorf("cannot read the keys: %w", err)
 	}
