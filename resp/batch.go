@@ -31,6 +31,8 @@ type batch struct {
 	mayStream bool // the current reply is final, so it may be sent while it is made (reply.go)
 
 	hooked bool // see hooks.go
+	// Under max-data: the bytes of the admitted commands that have yet to run, and of those that run.
+	growth, inFlight int
 
 	jobs  []*script.Job // scripts that come before all steps, and have not run yet (scripts.go)
 	steps []step
@@ -199,7 +201,8 @@ func (b *batch) startCommand(r *dispatch.Command, args [][]byte) {
 func (b *batch) runNow(r *dispatch.Command, args [][]byte, run dispatch.Handler) {
 	b.flush()
 	start := b.offset()
-	result := run(&b.Caller, args)
+	var result any
+	b.runAdmitted(func() { result = run(&b.Caller, args) })
 	b.hooked = b.needsHooks() // the command may have paused clients, or turned tracking on or off
 	b.mayStream = true
 	b.appendReply(result)
@@ -262,7 +265,7 @@ func (b *batch) Reset() {
 
 // runBounded runs the planned calls, which then have to be answered in order.
 func (b *batch) runBounded() {
-	b.Pipeline().RunBounded(b.Context)
+	b.runAdmitted(func() { b.Pipeline().RunBounded(b.Context) })
 }
 
 // endReply is called after a command's reply, which begins at the offset start and may be

@@ -80,7 +80,7 @@ func (b *batch) beginWait(r *dispatch.Command, args [][]byte) {
 	w.setTimeout(wait.Timeout, b.s.Counters.Waiting.Load())
 	w.Waiter = coordinator.NewWaiter(b.s.Backend, r.OnKeys, &wait, func() { w.wakeup.Wake(session.NotUnblocked) })
 	w.Idle = w.coalesced && time.Since(b.ss.timedOut) < timerSlack
-	if b.tryBlocked(w, false); w.done {
+	if b.runAdmitted(func() { b.tryBlocked(w, false) }); w.done {
 		b.endWait(w)
 		return
 	}

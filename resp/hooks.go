@@ -118,6 +118,7 @@ func (b *batch) admitGrowth(r *dispatch.Command, args [][]byte) error {
 		b.flush()
 	}
 	if b.s.Bound.Spend(bytes) {
+		b.growth += bytes
 		return nil
 	}
 	return b.awaitCredit(slices.DeleteFunc(slices.Clone(commands), func(c dispatch.Invocation) bool { return c.Command.Growth(c.Args) == 0 }), bytes)
@@ -136,7 +137,27 @@ func (b *batch) awaitCredit(commands []dispatch.Invocation, bytes int) error {
 	if full && slices.ContainsFunc(commands, b.isDeniedWhenFull) {
 		return dispatch.ErrOOM
 	}
+	b.growth += bytes
 	return nil
+}
+
+// runAdmitted calls run, which runs the commands admitted so far. Their bytes are in flight meanwhile.
+func (b *batch) runAdmitted(run func()) {
+	if b.growth > 0 {
+		b.s.Bound.BeginWrite(b.growth)
+		b.growth, b.inFlight = 0, b.inFlight+b.growth
+		defer b.endWrites()
+	}
+	run()
+}
+
+// endWrites reports that the bytes in flight are stored. It comes before the replies, which may wait
+// for a slow client.
+func (b *batch) endWrites() {
+	if b.inFlight > 0 {
+		b.s.Bound.EndWrite(b.inFlight)
+		b.inFlight = 0
+	}
 }
 
 // isDeniedWhenFull reports whether a command is refused before it runs. A script without flags is

@@ -192,6 +192,7 @@ func (b *batch) executePlanned(steps []step, exec func([]command.Call) error) ([
 // answerCommitted appends the replies to the commands of a committed transaction, and runs what has
 // waited for the commit.
 func (b *batch) answerCommitted(steps []step) {
+	b.endWrites()
 	if b.hooked && !b.ss.Monitor {
 		for i := range steps {
 			if st := &steps[i]; !st.rejected {

@@ -10,7 +10,9 @@ import (
 
 // Admission control is credit-based flow control. Each poll of the nodes' usage grants this node a
 // credit: its share of the bytes that the fullest node may still take. Commands spend it, and once
-// it is spent they wait for the next poll. So the overshoot does not grow with the rate of writes.
+// it is spent they wait for the next poll. A poll may miss the writes in flight, so the next credit
+// is smaller by their bytes. So the overshoot grows neither with the rate of writes nor with the
+// number of writers.
 
 const (
 	// throttlePercent of max-data is how far eviction may fall behind before writers wait for it.
@@ -23,6 +25,10 @@ const (
 	// than the 3 seconds after which common clients give up.
 	maxDelay      = time.Second
 	maxTotalDelay = 2500 * time.Millisecond
+	// Both are a second longer for each bytesPerExtraSecond of the command, up to maxExtraDelay.
+	// Otherwise large commands that run without credit would outpace eviction.
+	bytesPerExtraSecond = 128 << 10
+	maxExtraDelay       = 10 * time.Second
 	// settleTime is how long after one owner has got room the others may take to apply the same
 	// deletes. Meanwhile commands wait, and are not refused.
 	settleTime = 250 * time.Millisecond
@@ -31,7 +37,7 @@ const (
 // admission is what follows from a state for commands that grow data.
 type admission struct {
 	credit      atomic.Int64 // bytes
-	granted     int64        // the credit at first
+	granted     int64        // the credit at first, with the writes in flight
 	storedLimit int64        // this node's StoredBytes at which the credit is void
 	full        []string     // the nodes that are over the bound, and will not evict
 	settledAt   time.Time    // see settleTime
@@ -55,8 +61,9 @@ func (s *Settings) IsFarOver(u Usage) bool {
 // share returns a percentage of max-data, at least 1.
 func (s *Settings) share(percent int64) int64 { return max(1, s.MaxData/100*percent) }
 
-// grantCredit derives the admission from the usage. stored is this node's StoredBytes before the poll.
-func (s *State) grantCredit(last *State, stored int64, now time.Time) {
+// grantCredit derives the admission from the usage. stored is this node's StoredBytes before the
+// poll, and inFlight the bytes of its writes that the poll may have missed.
+func (s *State) grantCredit(last *State, stored, inFlight int64, now time.Time) {
 	a, room := &s.admission, int64(math.MaxInt64/2)
 	for _, u := range s.Nodes {
 		if s.IsFull(u) {
@@ -71,7 +78,7 @@ func (s *State) grantCredit(last *State, stored int64, now time.Time) {
 	}
 	nodes := int64(max(1, len(s.Nodes)))
 	a.granted, a.storedLimit = (room+nodes-1)/nodes, stored+room
-	a.credit.Store(a.granted)
+	a.credit.Store(a.granted - inFlight)
 }
 
 // roomOf returns how many bytes the whole cluster may add to a node that is not full.
@@ -101,6 +108,13 @@ func (m *Monitor) Spend(bytes int) bool {
 	return s.MaxData == 0 || len(s.admission.full) == 0 && m.spendCredit(s, bytes)
 }
 
+// BeginWrite counts the bytes of admitted commands as in flight, until EndWrite is called with the
+// same number. In between, the caller must not wait for a client.
+func (m *Monitor) BeginWrite(bytes int) { m.begun.Add(int64(bytes)) }
+
+// EndWrite is called when the commands of a BeginWrite have run.
+func (m *Monitor) EndWrite(bytes int) { m.ended.Add(int64(bytes)) }
+
 // Credit returns how many bytes commands may still add without waiting, while max-data is set.
 func (m *Monitor) Credit() int64 {
 	a := &m.State().admission
@@ -126,7 +140,8 @@ func (m *Monitor) spendCredit(s *State, bytes int) bool {
 func (m *Monitor) Admit(ctx context.Context, slots []uint16, bytes int) bool {
 	began, polled := time.Now(), m.polls.Load()
 	defer func() { m.delayed.Add(int64(time.Since(began))) }()
-	timeout := time.NewTimer(maxDelay)
+	extra := min(time.Duration(bytes/bytesPerExtraSecond)*time.Second, maxExtraDelay)
+	timeout := time.NewTimer(maxDelay + extra)
 	defer timeout.Stop()
 	for {
 		s := m.State()
@@ -137,7 +152,7 @@ func (m *Monitor) Admit(ctx context.Context, slots []uint16, bytes int) bool {
 		case full && s.poll > polled && !time.Now().Before(s.admission.settledAt):
 			return false
 		case !full && s.admission.granted > 0: // eviction makes progress
-			timeout.Reset(min(maxDelay, maxTotalDelay-time.Since(began)))
+			timeout.Reset(extra + min(maxDelay, maxTotalDelay-time.Since(began)))
 		}
 		m.wantPoll()
 		select {

@@ -15,6 +15,8 @@ const maxData = 1_000_000
 // rig is a monitor on the node a. Slot 0 belongs to a, and slot 1 to b.
 type rig struct {
 	*Monitor
+	storeTime time.Duration // of a write
+
 	mu   sync.Mutex
 	a, b Usage
 }
@@ -65,6 +67,9 @@ func (g *rig) write(t *testing.T, bytes int) bool {
 	if !g.Spend(bytes) && !g.Admit(t.Context(), []uint16{1}, bytes) {
 		return false
 	}
+	g.BeginWrite(bytes)
+	defer g.EndWrite(bytes)
+	time.Sleep(g.storeTime)
 	g.change(func() { g.b.Bytes += int64(bytes) })
 	return true
 }
@@ -142,6 +147,39 @@ func TestManyWritersWaitWhileEvictionProgresses(t *testing.T) {
 		}
 		all.Wait()
 	})
+}
+
+// Many writers of large values, which take a while to be stored, are faster than eviction.
+func TestLargeWritesStayNearTheBound(t *testing.T) {
+	const largeBound, valueBytes, writers = 64 << 20, 1 << 20, 50
+	for name, evictEvery := range map[string]time.Duration{
+		"writes in flight": 10 * time.Millisecond,
+		"slow eviction":    150 * time.Millisecond,
+	} {
+		t.Run(name, func(t *testing.T) {
+			runRig(t, AllKeysLRU, func(t *testing.T, g *rig) {
+				g.change(func() { g.b.Bytes, g.storeTime = largeBound, 100*time.Millisecond })
+				g.SetSettings(&Settings{MaxData: largeBound, Policy: AllKeysLRU})
+				var all sync.WaitGroup
+				for range writers {
+					all.Go(func() { g.write(t, valueBytes) })
+				}
+				peak := int64(0)
+				for evicted := 0; evicted < writers; {
+					time.Sleep(evictEvery)
+					g.change(func() {
+						if peak = max(peak, g.b.Bytes); g.b.Bytes > largeBound {
+							g.b.Bytes, evicted = g.b.Bytes-valueBytes, evicted+1
+						}
+					})
+				}
+				all.Wait()
+				if peak > largeBound*11/10 {
+					t.Errorf("the node has held %.2f times the bound", float64(peak)/largeBound)
+				}
+			})
+		})
+	}
 }
 
 func TestWritersWaitForCompactions(t *testing.T) {

@@ -55,6 +55,8 @@ type Monitor struct {
 	polls      atomic.Uint64 // that have begun
 	pollWanted chan struct{} // holds a token while a writer needs newer usage
 	delayed    atomic.Int64  // see Delayed
+	// begun and ended sum the bytes of BeginWrite and EndWrite.
+	begun, ended atomic.Int64
 
 	mu    sync.Mutex // orders the changes of state
 	state atomic.Pointer[State]
@@ -102,12 +104,13 @@ func (m *Monitor) Poll(gather func() []Usage) {
 	if settings.MaxData == 0 {
 		return
 	}
+	ended := m.ended.Load()
 	nodes := gather()
 	m.mu.Lock()
 	defer m.mu.Unlock()
 	if last := m.State(); last.Settings == settings {
 		next := &State{Settings: settings, Nodes: nodes, poll: poll, setAt: last.setAt}
-		next.grantCredit(last, stored, time.Now())
+		next.grantCredit(last, stored, m.begun.Load()-ended, time.Now())
 		m.publish(next)
 	}
 }
