@@ -263,7 +263,7 @@ func (a *sentinelApp) wantNothingLost(s *server) {
 			return ok
 		})
 		if len(lost) > a.mayLose {
-			return fmt.Errorf("missing are %v", lost)
+			return fmt.Errorf("missing are %v:\n%s", lost, a.complaints())
 		}
 		return nil
 	})

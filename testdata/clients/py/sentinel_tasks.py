@@ -13,6 +13,7 @@ import time
 
 from celery import Celery, bootsteps
 from celery.worker.consumer import Consumer
+from kombu.transport import redis, virtual
 from redis import Redis
 
 settings = json.loads(sys.argv[1])
@@ -51,6 +52,17 @@ class Ping(bootsteps.StartStopStep):
 
 
 app.steps["consumer"].add(Ping)
+
+
+class QoS(redis.QoS):
+    """kombu keeps the prefetch slot of a task whose ack has failed: after four, a worker idles."""
+
+    def ack(self, delivery_tag: str) -> None:
+        virtual.QoS.ack(self, delivery_tag)
+        super().ack(delivery_tag)
+
+
+redis.Channel.QoS = QoS
 
 
 def report(line: str) -> None:
