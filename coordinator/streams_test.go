@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/replica/wire"
 )
 
 var streamID = regexp.MustCompile(`\d+-\d+`)
@@ -164,5 +166,48 @@ func (r *rig) halves(apart bool) {
 			r.cut(a, b, apart)
 			r.cut(b, a, apart)
 		}
+	}
+}
+
+// The retry of an uncertain XADD IDMP is acknowledged only when W nodes have the entry and its
+// idempotent ID. It adds no second entry, and a group gets the entry once.
+func TestRetryReplicatesUncertainEntry(t *testing.T) {
+	t.Parallel()
+	for _, length := range []int{1, 300} {
+		bubble(t, 3, Options{}, func(r *rig) {
+			do, owners := r.client(), r.list("s").Owners
+			leader, successor := r.nodes[owners[0]], r.nodes[owners[1]]
+			do(leader, "XGROUP CREATE s g 0 MKSTREAM")
+			const earlier = 200
+			for range earlier {
+				do(leader, "XADD s * e "+strings.Repeat("x", length))
+			}
+			do(leader, "XREADGROUP GROUP g c NOACK STREAMS s >")
+			r.calm()
+
+			const message = "XADD s IDMP producer 1 * e v"
+			r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == wire.KindApply} })
+			if got := do(leader, message); !strings.HasPrefix(got, "UNCERTAIN") {
+				t.Fatalf("the first attempt got %q", got)
+			}
+			r.setFate(nil)
+			id := streamID.FindString(do(leader, message))
+			r.setDown(leader.name, true)
+
+			if got := do(successor, "XLEN s"); got != fmt.Sprint(":", earlier+1) {
+				t.Errorf("without the leader, XLEN is %s", got)
+			}
+			if got := do(successor, "XREADGROUP GROUP g c STREAMS s >"); streamID.FindString(got) != id {
+				t.Errorf("the group got %q, want %s", got, id)
+			}
+			if got := do(successor, message); streamID.FindString(got) != id {
+				t.Errorf("the next retry got %q, want %s", got, id)
+			}
+			r.setDown(leader.name, false)
+			r.calm()
+			if got := do(leader, "XREADGROUP GROUP g c STREAMS s >"); streamID.MatchString(got) {
+				t.Errorf("the group got %q again", got)
+			}
+		})
 	}
 }

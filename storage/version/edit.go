@@ -39,10 +39,13 @@ type FieldChange struct {
 	KeepExpiry bool
 	// KeepValue sets only Expiry. A field that does not exist stays absent.
 	KeepValue bool
+	// Resend changes nothing, but puts the field into the delta, with the dots that it has. So a
+	// quorum that acknowledges this write also holds the field's earlier writes.
+	Resend bool
 }
 
 // Removes reports whether the change removes its field.
-func (c *FieldChange) Removes() bool { return c.Value == nil && !c.Add && !c.KeepValue }
+func (c *FieldChange) Removes() bool { return c.Value == nil && !c.Add && !c.KeepValue && !c.Resend }
 
 // expiry returns Expiry as a version stores it: a time before 1970 has passed like any other.
 func (c *FieldChange) expiry() int64 {
@@ -164,6 +167,8 @@ func (c *Cell) changeField(k Kind, change *FieldChange, v *Version, observed Dot
 		if f = increment(f, had, v, change.By, s); len(f.Live) == 0 {
 			return f // an increment of an existing number replaces nothing
 		}
+	case change.Resend && partial:
+		f.Live, f.Contributions = had.Live, had.Contributions
 	case change.KeepValue && partial && had.isVisible(s):
 		f.Live = []FieldVersion{had.withExpiry(v.Dot, change.expiry(), s)}
 	case change.Value != nil:

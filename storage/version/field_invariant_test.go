@@ -195,7 +195,7 @@ func (w *fieldWorld) write(i int) {
 	m := Mint{Actor: actorOf(i), Time: Timestamp(len(w.sets) + 1), Now: 1}
 	dot := Dot{m.Actor, r.cell.Highest(m.Actor) + 1}
 	e, sets, all := Edit{Kind: w.kindOf(dot)}, map[string]bool{}, true
-	given := map[string]fieldRead{}
+	given, resent := map[string]fieldRead{}, map[string]map[Dot]bool{}
 	var next, delta *Cell
 	var err error
 	if do := rapid.IntRange(0, 9).Draw(w.T, "write"); do < 2 {
@@ -218,6 +218,12 @@ func (w *fieldWorld) write(i int) {
 			e.Changes = append(e.Changes, change)
 		}
 		was, ok := r.cell.View(1)
+		if name := rapid.SampledFrom(someFields).Draw(w.T, "resend"); ok && was.Kind == e.Kind && do > 6 {
+			if _, changed := sets[name]; !changed {
+				e.Changes = append(e.Changes, FieldChange{Name: []byte(name), Resend: true})
+				resent[string(newField(e.Kind, []byte(name)).Name)] = r.known(e.Kind, name)
+			}
+		}
 		all = e.Replace || !ok || was.Kind != e.Kind || was.emptiedBy(e.Changes)
 		next, delta, _, err = r.cell.Edit(m, e)
 	}
@@ -226,7 +232,7 @@ func (w *fieldWorld) write(i int) {
 	}
 	replaces := map[string]map[Dot]bool{}
 	for _, name := range someFields {
-		if all || slices.ContainsFunc(e.Changes, func(c FieldChange) bool { return string(c.Name) == name }) {
+		if all || slices.ContainsFunc(e.Changes, func(c FieldChange) bool { return string(c.Name) == name && !c.Resend }) {
 			replaces[name] = w.seen(*r, e.Kind, name)
 			for _, other := range named {
 				if all && other != e.Kind { // fields of another kind are other fields
@@ -248,7 +254,7 @@ func (w *fieldWorld) write(i int) {
 	}
 	w.sets[dot], w.replaces[dot] = sets, replaces
 	w.log = append(w.log, fmt.Sprintf("%v: %+v, all %v, past %v", dot, e, all, delta.Versions[0].Past))
-	sent := collected{delta, map[Dot]bool{dot: true}, nil}
+	sent := collected{delta, map[Dot]bool{dot: true}, resent}
 	if delta == next { // it is the whole cell
 		maps.Copy(sent.writes, r.writes)
 		sent.partly = r.partly

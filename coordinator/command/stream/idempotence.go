@@ -19,7 +19,7 @@ import (
 //	6                            the settings and statistics (Idempotence)
 //	7 producer                   the numbers of its records (Producer)
 //	8 length producer number 8   the entry's id, and the idempotent ID (Record)
-//	9 length producer iid        the entry's id
+//	9 length producer iid        the entry's id, and the record's number (RecordRef)
 //
 // The two sides of a network partition do not see each other's records, so each may add a message
 // once. They also use the same numbers, and the records become siblings.
@@ -138,7 +138,7 @@ func RecordNumber(name []byte) uint64 { return binary.BigEndian.Uint64(name[len(
 // Value encodes the record.
 func (r Record) Value() []byte { return append(appendID(nil, r.Entry), r.IdempotentID...) }
 
-// DecodeRecord decodes a record, or the field of an idempotent ID, which has only the entry.
+// DecodeRecord decodes a record.
 func DecodeRecord(value []byte) Record {
 	r := codec.Read(value)
 	return Record{Entry: idIn(r.Take(idSize)), IdempotentID: r.Rest}
@@ -147,6 +147,21 @@ func DecodeRecord(value []byte) Record {
 // IdempotentIDKey returns the name of the field that finds a producer's message.
 func IdempotentIDKey(producer, idempotentID []byte) []byte {
 	return append(ofGroup(idempotentIDName, producer), idempotentID...)
+}
+
+// RecordRef is the value of an idempotent ID's field: the entry, and the number of its record.
+type RecordRef struct {
+	Entry  ID
+	Number uint64
+}
+
+// Value encodes the reference.
+func (r RecordRef) Value() []byte { return binary.AppendUvarint(appendID(nil, r.Entry), r.Number) }
+
+// DecodeRecordRef decodes the field of an idempotent ID.
+func DecodeRecordRef(value []byte) RecordRef {
+	r := codec.Read(value)
+	return RecordRef{Entry: idIn(r.Take(idSize)), Number: r.Uint()}
 }
 
 // ContentID returns the idempotent ID that IDMPAUTO gives to a message: a hash that does not depend

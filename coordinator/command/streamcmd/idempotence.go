@@ -191,7 +191,7 @@ func (s streamView) recordEntry(c *command.Call) ([]version.FieldChange, error) 
 	}
 	r := s.records(c.Now)
 	switch known, ok := r.find(m); {
-	case ok && known != id:
+	case ok && known.Entry != id:
 		return nil, errOtherEntry
 	case ok:
 		return nil, nil

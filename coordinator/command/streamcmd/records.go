@@ -31,20 +31,31 @@ func (s streamView) records(now int64) *records {
 }
 
 // find returns the entry that a message became; after a network partition, the first of them.
-func (r *records) find(m message) (first stream.ID, ok bool) {
+func (r *records) find(m message) (first stream.RecordRef, ok bool) {
 	for _, v := range r.view.Lookup(stream.IdempotentIDKey(m.producer, m.id)) {
-		id := stream.DecodeRecord(v.Value).Entry
-		if !r.HasExpired(id, r.now) && (!ok || id.Compare(first) < 0) {
-			first, ok = id, true
+		ref := stream.DecodeRecordRef(v.Value)
+		if !r.HasExpired(ref.Entry, r.now) && (!ok || ref.Entry.Compare(first.Entry) < 0) {
+			first, ok = ref, true
 		}
 	}
 	return first, ok
 }
 
-// countDuplicate returns the change for a message that find has found.
-func (r *records) countDuplicate() version.FieldChange {
+// recordRetry returns the changes for a message that find has found. They resend what its first
+// XADD wrote, which may have reached no quorum. The entry keeps its dot: under a new one, groups
+// would get it twice, and it would survive a concurrent XDEL.
+func (r *records) recordRetry(m message, first stream.RecordRef) (changes []version.FieldChange) {
+	for _, name := range [][]byte{
+		stream.EntryKey(first.Entry), stream.RunKey(first.Entry), stream.StateKey,
+		stream.ProducerKey(m.producer), stream.RecordKey(m.producer, first.Number),
+		stream.IdempotentIDKey(m.producer, m.id),
+	} {
+		if r.view.Lookup(name) != nil {
+			changes = append(changes, version.FieldChange{Name: name, Resend: true})
+		}
+	}
 	r.Duplicates++
-	return idempotenceChange(&r.Idempotence)
+	return append(changes, idempotenceChange(&r.Idempotence))
 }
 
 // add returns the changes that record the entry of a new message, and remove some old records.
@@ -68,9 +79,10 @@ func (r *records) change(c version.FieldChange) {
 }
 
 func recordChanges(producer []byte, number uint64, r stream.Record) []version.FieldChange {
+	ref := stream.RecordRef{Entry: r.Entry, Number: number}
 	return []version.FieldChange{
 		{Name: stream.RecordKey(producer, number), Value: r.Value()},
-		{Name: stream.IdempotentIDKey(producer, r.IdempotentID), Value: stream.Record{Entry: r.Entry}.Value()},
+		{Name: stream.IdempotentIDKey(producer, r.IdempotentID), Value: ref.Value()},
 	}
 }
 
@@ -120,7 +132,7 @@ func (r *records) removeRecord(producer []byte, number uint64) {
 // hasEntry reports whether the field of an idempotent ID names an entry.
 func (r *records) hasEntry(key []byte, entry stream.ID) bool {
 	return slices.ContainsFunc(r.view.Lookup(key), func(v version.FieldVersion) bool {
-		return stream.DecodeRecord(v.Value).Entry == entry
+		return stream.DecodeRecordRef(v.Value).Entry == entry
 	})
 }
 
@@ -202,8 +214,8 @@ func (r *records) dumpProducer(p stream.Producer) (ids []rdb.IdempotentID) {
 		return true
 	})
 	for _, record := range all {
-		if entry, ok := r.find(message{p.Name, record.IdempotentID}); ok && entry == record.Entry {
-			ids = append(ids, rdb.IdempotentID{Name: record.IdempotentID, Entry: rdb.ID(entry)})
+		if first, ok := r.find(message{p.Name, record.IdempotentID}); ok && first.Entry == record.Entry {
+			ids = append(ids, rdb.IdempotentID{Name: record.IdempotentID, Entry: rdb.ID(first.Entry)})
 		}
 	}
 	return ids[max(len(ids)-int(r.MaxIDs), 0):]

@@ -158,9 +158,14 @@ func xAddProjection(c *command.Call) version.Projection {
 			id, _ := a.next(now.Last, c.Now, sideOf(c))
 			a.victims(s, id, now.Added+1)
 		}
-		if a.message.producer != nil {
-			s.records(c.Now).add(a.message, now.Last) // which fields it reads does not depend on the ID
+		if a.message.producer == nil {
+			return
 		}
+		known := s.records(c.Now)
+		if first, ok := known.find(a.message); ok {
+			known.recordRetry(a.message, first)
+		}
+		known.add(a.message, now.Last) // which fields it reads does not depend on the ID
 	})
 }
 
@@ -174,10 +179,10 @@ func xAdd(tx *command.Tx, c *command.Call) command.Reply {
 	var known *records
 	if a.message.producer != nil {
 		known = s.records(c.Now)
-		if id, ok := known.find(a.message); ok {
-			tx.Edit(version.Edit{Kind: version.Stream, Changes: []version.FieldChange{known.countDuplicate()}})
+		if first, ok := known.find(a.message); ok {
+			tx.Edit(version.Edit{Kind: version.Stream, Changes: known.recordRetry(a.message, first)})
 			tx.NoEvent = true
-			return command.Bulk(id.Text())
+			return command.Bulk(first.Entry.Text())
 		}
 	}
 	now, last := s.state()
