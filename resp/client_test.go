@@ -9,6 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
@@ -231,4 +232,39 @@ func TestKillByAge(t *testing.T) {
 			t.Errorf("%q", got)
 		}
 	})
+}
+
+// Some clients refuse fields that they do not know. So replies have the fields of the release that
+// the node announces, and CLIENT INFO only those that the client's library is known to parse.
+func TestRepliesKeepTheFieldsOfRedis70(t *testing.T) {
+	t.Parallel()
+	const goRedis = "CLIENT SETINFO LIB-NAME go-redis(,go1.22)"
+	for _, c := range []struct {
+		name    string
+		options Options
+		speaks  peer.Version
+		setup   []string
+		want    string
+	}{
+		{name: "default", want: "7.4. inactive active-time watch= lib-ver="},
+		{name: "during an upgrade", speaks: 3, want: "7.0."},
+		{name: "by the flag", options: Options{Redis70: true}, want: "7.0."},
+		{name: "go-redis 9.5", setup: []string{goRedis, "CLIENT SETINFO LIB-VER 9.5.1"}, want: "7.4. inactive active-time lib-ver="},
+		{name: "go-redis 9.23", setup: []string{goRedis, "CLIENT SETINFO LIB-VER 9.23.0"}, want: "7.4. inactive active-time watch= lib-ver="},
+	} {
+		n := newFake(t, 1, c.options).nodes[0]
+		n.speaks = c.speaks
+		client := n.client()
+		for _, line := range append(c.setup, "XGROUP CREATE s g 0 MKSTREAM", "XGROUP CREATECONSUMER s g c") {
+			n.do(client, words(line))
+		}
+		var replies []byte
+		for _, line := range []string{"HELLO", "XINFO CONSUMERS s g", "XINFO STREAM s FULL", "CLIENT INFO"} {
+			replies = append(replies, n.do(client, words(line))...)
+		}
+		found := regexp.MustCompile(`\n7\.\d\.|inactive|active-time|watch=|lib-ver=`).FindAllString(string(replies), -1)
+		if got := strings.TrimSpace(strings.Join(found, " ")); got != c.want {
+			t.Errorf("%s: the replies have %q, want %q", c.name, got, c.want)
+		}
+	}
 }

@@ -55,6 +55,7 @@ func New(o Options) (*Server, error) {
 		CurrentSettings: o.Settings, Started: o.Now(), TempFile: o.TempFile, MaxReply: maxReply,
 		Hub: pubsub.NewHub(o.Cluster), NotJoined: o.NotJoined, Bound: o.Bound,
 	}}
+	s.AnnouncesRedis70 = func() bool { return s.env.AnnouncesRedis70() }
 	if s.Users = o.Users; s.Users == nil {
 		s.Users = dispatch.NewLocalUsers(s.UsersChanged)
 	}
@@ -94,7 +95,7 @@ func New(o Options) (*Server, error) {
 		Owners:    func() int { n, _, _ := o.Cluster.Quorum(); return n },
 		ActorName: o.Cluster.ActorName, Seen: o.Cluster.Seen, Events: o.Feed.Events, Missed: s.reportKeyMiss, Databases: o.Databases,
 		Gate: o.Cluster, Take: o.Backend.Take, Side: o.Backend.Side,
-		Access: o.Access, Evicted: func() { s.Counters.Evicted.Add(1) },
+		Access: o.Access, Evicted: func() { s.Counters.Evicted.Add(1) }, Redis70: o.Redis70,
 	}
 	clusterEnv := *s.env
 	clusterEnv.Cluster = true

@@ -28,6 +28,7 @@ type Env struct {
 	Databases     int        // the number of databases
 	Owners        func() int // the replication factor N
 	Cluster       bool       // the cluster view: clients see a Redis Cluster, with only database 0
+	Redis70       bool       // the node announces Redis 7.0, whatever the members speak
 
 	// LocalCell returns the cell in this node's own replica, including hints; nil if there is none.
 	LocalCell func(wire.Key) (*version.Cell, error)

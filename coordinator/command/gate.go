@@ -37,6 +37,10 @@ func (env *Env) MayStore(v peer.Version) bool {
 	return ok
 }
 
+// AnnouncesRedis70 reports whether clients are told that this is Redis 7.0. Replies then lack the
+// fields that later releases have added, since some clients refuse fields that they do not know.
+func (env *Env) AnnouncesRedis70() bool { return env.Redis70 || !env.Upgraded(VersionNewerCommands) }
+
 // CheckUpgraded refuses a command or option, named by what, while any member speaks a version
 // before v: that member may lead the key's slot, and could not run it.
 func (env *Env) CheckUpgraded(v peer.Version, what string) error {

@@ -178,10 +178,11 @@ func (c *Caller) PublishCommand() { c.Session.LastCommand.Store(c.commandName())
 
 // Describe returns the line of CLIENT LIST for a client, which may be the caller.
 func (c *Caller) Describe(client *session.Client) string {
+	redis70 := c.Server.AnnouncesRedis70() || c.Session.RefusesNewerFields()
 	if client == c.Session.Client {
-		return client.Describe(c.Now, c.commandName())
+		return client.Describe(c.Now, c.commandName(), redis70)
 	}
-	return client.Describe(c.Now, client.LastCommand.Load())
+	return client.Describe(c.Now, client.LastCommand.Load(), redis70)
 }
 
 func (c *Caller) commandName() *string {

@@ -5,7 +5,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -37,6 +36,9 @@ type Server struct {
 	Bound   *bound.Monitor
 	Log     *slog.Logger
 	Now     func() time.Time // the wall clock
+
+	// AnnouncesRedis70 is [command.Env.AnnouncesRedis70].
+	AnnouncesRedis70 func() bool
 
 	NotJoined func() error // says what the node waits for; nil: route.ErrLoading does
 
@@ -73,10 +75,10 @@ func (s *Server) Settings() *Settings { return s.CurrentSettings.Load() }
 // AnnouncedVersion returns the version of Redis that clients are told now. They choose their
 // commands by it, so it stays the previous one while the newer commands are refused.
 func (s *Server) AnnouncedVersion() string {
-	if s.Cluster.Upgraded(command.VersionNewerCommands) {
-		return RedisVersion
+	if s.AnnouncesRedis70() {
+		return previousRedisVersion
 	}
-	return previousRedisVersion
+	return RedisVersion
 }
 
 // SettingsChanged applies settings that an administrator has changed.

@@ -3,14 +3,16 @@ package session
 import (
 	"fmt"
 	"maps"
+	"regexp"
+	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/resp/output"
 )
 
 // Describe returns the client's line of CLIENT LIST. now is in Unix ms, and lastCommand may be
-// nil.
-func (c *Client) Describe(now int64, lastCommand *string) string {
+// nil. With redis70 the line has the fields of Redis 7.0, and the library only if it is set.
+func (c *Client) Describe(now int64, lastCommand *string, redis70 bool) string {
 	p, subs, unread := c.Published(), c.Out.SubscriptionCounts(), c.input.Load()
 	cmd := "NULL"
 	if lastCommand != nil {
@@ -22,13 +24,29 @@ func (c *Client) Describe(now int64, lastCommand *string) string {
 		events = "rw"
 	}
 	read, room := int(unread>>32), int(uint32(unread))
-	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d watch=%d "+
+	var watch, library string
+	if !redis70 {
+		watch = fmt.Sprintf(" watch=%d", len(c.watchedKeys()))
+	}
+	if !redis70 || p.Library != [2]string{} {
+		library = " lib-name=" + p.Library[0] + " lib-ver=" + p.Library[1]
+	}
+	return fmt.Sprintf("id=%d addr=%s laddr=%s fd=%d name=%s age=%d idle=%d flags=%s db=%d sub=%d psub=%d ssub=%d multi=%d%s "+
 		"qbuf=%d qbuf-free=%d argv-mem=0 multi-mem=0 rbs=0 rbp=0 obl=0 oll=%d omem=%d tot-mem=%d events=%s cmd=%s "+
-		"user=%s redir=%d resp=%d lib-name=%s lib-ver=%s\n",
+		"user=%s redir=%d resp=%d%s\n",
 		c.ID, c.Addr, c.LocalAddr, c.FD(), p.Name, c.Age(now), (now-c.LastActive.Load())/1000, c.flags(p, subs), p.DB,
-		subs[output.Channel], subs[output.Pattern], subs[output.ShardChannel], c.Queued.Load()-1, len(c.watchedKeys()),
-		read, room, pieces, waiting, read+room+waiting, events, cmd, c.UserName(), c.Cache.Redirect(), p.Protocol,
-		p.Library[0], p.Library[1])
+		subs[output.Channel], subs[output.Pattern], subs[output.ShardChannel], c.Queued.Load()-1, watch,
+		read, room, pieces, waiting, read+room+waiting, events, cmd, c.UserName(), c.Cache.Redirect(), p.Protocol, library)
+}
+
+// oldGoRedis matches the versions of go-redis that send CLIENT SETINFO, but fail on watch= in
+// CLIENT INFO.
+var oldGoRedis = regexp.MustCompile(`^9\.[2-5]\.`)
+
+// RefusesNewerFields reports whether the client has named a library that cannot parse CLIENT INFO
+// of Redis 7.4.
+func (p *Profile) RefusesNewerFields() bool {
+	return strings.HasPrefix(p.Library[0], "go-redis") && oldGoRedis.MatchString(p.Library[1])
 }
 
 // watchedKeys returns the set of keys that the client watches.

@@ -45,7 +45,7 @@ func (n *Node) newServer() (*resp.Server, error) {
 		OnDisk: n.cfg.Durability != storage.Interval.String(), AllOnDisk: n.cfg.Durability == storage.Always.String(),
 		TempFile: func() (output.TempFile, error) { return n.store.TempFile() },
 		Bound:    n.bound, Renames: n.cfg.Renames, Dial: n.deps.Dial, Now: n.deps.Now, Logger: log, Panics: n.panics, NotJoined: notJoined, KeyRate: n.workload.KeyRate,
-		Access: n.access,
+		Access: n.access, Redis70: n.cfg.Redis70,
 	})
 }
 

@@ -120,7 +120,7 @@ func infoStream(s streamView, c *command.Call) (command.Reply, error) {
 	list = append(list, field("entries"), command.Array(s.rangeReplies(interval{to: stream.Last}, false, count)...))
 	shown := make([]command.Reply, len(groups))
 	for i, g := range groups {
-		shown[i] = s.fullGroup(g, &x, count)
+		shown[i] = s.fullGroup(c.Env, g, &x, count)
 	}
 	return command.Map(append(list, field("groups"), command.Array(shown...))...), nil
 }
@@ -196,13 +196,16 @@ func (s streamView) consumers(group []byte, count int64) (all []consumer, pendin
 	return all, pending, n
 }
 
-func (s streamView) fullGroup(g namedGroup, x *stream.Extent, count int64) command.Reply {
+func (s streamView) fullGroup(env *command.Env, g namedGroup, x *stream.Extent, count int64) command.Reply {
 	members, pending, n := s.consumers(g.name, count)
 	consumers := make([]command.Reply, len(members))
 	for i, m := range members {
-		consumers[i] = command.Map(
-			field("name"), command.Bulk(m.name), field("seen-time"), command.Int(m.Seen), field("active-time"), command.Int(m.Active),
-			field("pel-count"), command.Int(m.n), field("pending"), command.Array(m.pending...))
+		pairs := []command.Reply{field("name"), command.Bulk(m.name), field("seen-time"), command.Int(m.Seen)}
+		if !env.AnnouncesRedis70() {
+			pairs = append(pairs, field("active-time"), command.Int(m.Active))
+		}
+		pairs = append(pairs, field("pel-count"), command.Int(m.n), field("pending"), command.Array(m.pending...))
+		consumers[i] = command.Map(pairs...)
 	}
 	return command.Map(
 		field("name"), command.Bulk(g.name), field("last-delivered-id"), command.Bulk(g.Last().Text()), field("entries-read"), orNull(g.Read),
@@ -233,9 +236,14 @@ func infoConsumers(s streamView, c *command.Call) (command.Reply, error) {
 		if m.Active == stream.Unknown {
 			inactive = stream.Unknown
 		}
-		list = append(list, command.Map(
+		pairs := []command.Reply{
 			field("name"), command.Bulk(m.name), field("pending"), command.Int(m.n),
-			field("idle"), command.Int(max(0, c.Now-m.Seen)), field("inactive"), command.Int(inactive)))
+			field("idle"), command.Int(max(0, c.Now-m.Seen)),
+		}
+		if !c.Env.AnnouncesRedis70() {
+			pairs = append(pairs, field("inactive"), command.Int(inactive))
+		}
+		list = append(list, command.Map(pairs...))
 	}
 	return command.Array(list...), nil
 }

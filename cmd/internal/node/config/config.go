@@ -112,6 +112,8 @@ type Config struct {
 	MaxSiblings int           // versions that a client write may leave in a cell
 	Databases   int           // how many databases clients of the plain view can select
 
+	Redis70 bool // announce Redis 7.0, and leave the later fields out of replies
+
 	LogLevel slog.Level
 	// Renames are the commands that clients know by another name, or not at all.
 	Renames []dispatch.Rename
