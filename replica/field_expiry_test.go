@@ -314,6 +314,7 @@ func TestPeerSampleAmongExpiredFields(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
+	g.halt() // background work would add to the store's count of rows
 	now.Add(1)
 	head, _ := g.Head(k)
 	before := g.store.Metrics().RowsRead
