@@ -5,6 +5,7 @@ import (
 	"strconv"
 	"sync"
 	"testing"
+	"testing/cryptotest"
 	"testing/synctest"
 	"time"
 
@@ -64,20 +65,9 @@ func TestOriginDigestSavesTheRead(t *testing.T) {
 	})
 }
 
-// The origin's copy of a hot counter lacks the increments in flight. That costs no quorum read,
-// unless two digests collide in the leader's direct-mapped cache. Digests depend on random actors,
-// and collide in about one cluster of twenty.
+// The origin's copy of a hot counter lacks the increments in flight. That costs no quorum read.
 func TestHotCounterNeedsNoRead(t *testing.T) {
-	var reads []int
-	for len(reads) < 5 && !slices.Contains(reads, 0) {
-		reads = append(reads, countReadsOfHotCounter(t))
-	}
-	if !slices.Contains(reads, 0) {
-		t.Errorf("reads of other nodes in each cluster: %v, want none", reads)
-	}
-}
-
-func countReadsOfHotCounter(t *testing.T) (reads int) {
+	cryptotest.SetGlobalRandom(t, 1) // actors decide digests, which can collide in the leader's cache
 	bubble(t, 3, Options{}, func(r *rig) {
 		origin := r.nodes[r.list("k").Owners[1]]
 		time.Sleep(wire.MaxMessageAge)
@@ -101,9 +91,10 @@ func countReadsOfHotCounter(t *testing.T) (reads int) {
 		if got, err := origin.incr("k"); got != strconv.Itoa(increments+2) || err != nil {
 			t.Errorf("INCR: %s, %v, want %d", got, err, increments+2)
 		}
-		reads = r.count(wire.KindRead)
+		if n := r.count(wire.KindRead); n != 0 {
+			t.Errorf("%d reads of other nodes, want none", n)
+		}
 	})
-	return reads
 }
 
 // A slot changes owners while an INCR is in flight. The origin is an owner in the new group
