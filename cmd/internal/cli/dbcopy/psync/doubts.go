@@ -2,7 +2,7 @@ package psync
 
 import "slices"
 
-// maxKnownKeys is how many keys without an expiry are remembered.
+// maxKnownKeys is how many keys each of persistent and recounted remembers.
 const maxKnownKeys = 1 << 18
 
 // doubts tracks the keys whose value in the target may differ from the source's.
@@ -23,6 +23,8 @@ type doubts struct {
 	// recounted has hashes in which HINCRBY may have begun anew, because a field had expired in the
 	// target alone. The source deletes such a field soon, unless it renews it: then it is in doubt.
 	recounted map[key]bool
+	// anyRecounted means that recounted has overflowed, so that any hash may belong in it.
+	anyRecounted bool
 }
 
 func newDoubts() *doubts {
@@ -86,7 +88,7 @@ func (d *doubts) observe(writes []write, from position, expiries map[key]int64, 
 			if w.mayBeginField {
 				d.recounted[k] = true
 			}
-			if unsure || w.inexact || w.renewsFields() && d.recounted[k] {
+			if unsure || w.inexact || w.renewsFields() && (d.anyRecounted || d.recounted[k]) {
 				d.add(k, from)
 			}
 		}
@@ -104,13 +106,14 @@ func (d *doubts) rememberExpiry(k key, expiry int64, wanted bool) {
 	}
 }
 
-// trimPersistent bounds the memory of persistent and recounted. It is called between batches.
-func (d *doubts) trimPersistent() {
+// trimKnownKeys bounds the memory of persistent and recounted. It is called between batches.
+func (d *doubts) trimKnownKeys() {
 	if len(d.persistent) > maxKnownKeys {
 		clear(d.persistent)
 	}
 	if len(d.recounted) > maxKnownKeys {
 		clear(d.recounted)
+		d.anyRecounted = true
 	}
 }
 

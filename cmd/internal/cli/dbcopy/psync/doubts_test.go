@@ -192,3 +192,23 @@ func TestDescribeWrite(t *testing.T) {
 		}
 	}
 }
+
+// A counter that may have begun anew is in doubt once the source renews its field, however many
+// other hashes were written in between.
+func TestRenewedCounterIsInDoubt(t *testing.T) {
+	t.Parallel()
+	for _, others := range []int{0, maxKnownKeys} {
+		d, hash := newDoubts(), key{name: "hash"}
+		increment := parseWrite(1, "hincrby hash f 1")
+		increment.mayBeginField = true
+		d.observe([]write{increment}, position{}, map[key]int64{hash: noExpiry}, 100)
+		for i := range others {
+			d.recounted[key{name: strconv.Itoa(i)}] = true
+		}
+		d.trimKnownKeys()
+		d.observe([]write{parseWrite(1, "hpersist hash FIELDS 1 f")}, position{}, map[key]int64{}, 100)
+		if _, inDoubt := d.keys[hash]; !inDoubt || len(d.recounted) > maxKnownKeys {
+			t.Errorf("after %d other hashes: in doubt is %v, and %d are remembered", others, inDoubt, len(d.recounted))
+		}
+	}
+}

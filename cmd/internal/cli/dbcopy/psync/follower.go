@@ -215,7 +215,7 @@ func (f *follower) readWrites(ctx context.Context) (writes []write, err error) {
 
 // applyBatch commits the writes of a batch, and finds out which keys they leave in doubt.
 func (f *follower) applyBatch(ctx context.Context, b batch) error {
-	f.doubts.trimPersistent()
+	f.doubts.trimKnownKeys()
 	result, err := f.applier.commit(ctx, b.writes, f.doubts.keysToLookUp(b.writes), f.nextCheckpoint(b).encode())
 	if err != nil {
 		return err
