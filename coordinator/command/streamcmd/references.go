@@ -43,8 +43,7 @@ type references struct {
 
 // groupPosition is how far a consumer group has read.
 type groupPosition struct {
-	stream.Group
-	name  []byte
+	namedGroup
 	begin stream.ID // see [stream.Group.Begin]
 }
 
@@ -54,11 +53,9 @@ func (s streamView) references(p refPolicy) references {
 	if !p.readsGroups() || s.Len() == 0 {
 		return r
 	}
-	from, to := stream.Groups()
-	s.Walk(from, to, false, func(name []byte, v version.Visible) bool {
-		r.groups = append(r.groups, groupPosition{Group: stream.DecodeGroup(v), name: name[len(from):]})
-		return true
-	})
+	for _, g := range s.groups() {
+		r.groups = append(r.groups, groupPosition{namedGroup: g})
+	}
 	if p == onlyAcked {
 		r.known = s.ContiguousDots()
 		runs := s.runs()

@@ -83,11 +83,7 @@ func parseXDelExArgs(c *command.Call) (a xDelExArgs, err error) {
 }
 
 func checkXDelEx(c *command.Call) error {
-	name := "XDELEX"
-	if c.Name == "xackdel" {
-		name = "XACKDEL"
-	}
-	return c.Env.CheckUpgraded(command.VersionNewerCommands, name)
+	return c.Env.CheckUpgraded(command.VersionNewerCommands, c.Title())
 }
 
 func xDelExProjection(c *command.Call) version.Projection {
