@@ -50,6 +50,15 @@ func (env *Env) CheckUpgraded(v peer.Version, what string) error {
 	return errNotUpgraded(what)
 }
 
+// RequireUpgraded is CheckUpgraded for what stores data that older nodes cannot hold. If it
+// succeeds, no older node can join any more.
+func (env *Env) RequireUpgraded(v peer.Version, what string) error {
+	if env.MayStore(v) {
+		return nil
+	}
+	return errNotUpgraded(what)
+}
+
 func errNotUpgraded(what string) Fault {
 	return Fault("ERR " + what + " is refused until all nodes of the cluster run this release: upgrade the others first")
 }

@@ -71,3 +71,25 @@ func TestFieldExpiryNeedsAllMembers(t *testing.T) {
 		}
 	}
 }
+
+// upgradingGate is a cluster whose last member is upgraded just after the first question.
+type upgradingGate struct{ testGate }
+
+func (g *upgradingGate) Upgraded(v peer.Version) bool {
+	defer func() { g.speaks = v }()
+	return g.testGate.Upgraded(v)
+}
+
+// No idempotent ID is stored while older nodes may still join, even if the upgrade ends meanwhile.
+func TestIdempotentIDsNeedAllMembers(t *testing.T) {
+	t.Parallel()
+	k, gate := newKey(t, 100, 1000), &upgradingGate{testGate{speaks: command.VersionNewerCommands - 1}}
+	k.Gate = gate
+	add := strings.Fields("XADD k IDMP producer 1 * f v")
+	if got := k.text(add...); !strings.HasSuffix(got, "upgrade the others first\r\n") || k.cell != nil {
+		t.Errorf("during the upgrade: %q", got)
+	}
+	if got := k.text(add...); got[0] == '-' || gate.required != command.VersionNewerCommands {
+		t.Errorf("after the upgrade: %q, and version %d is required", got, gate.required)
+	}
+}

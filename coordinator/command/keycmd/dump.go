@@ -271,7 +271,7 @@ func parsePayload(env *command.Env, payload []byte) (rdb.Value, error) {
 // checkIdempotence refuses a stream with idempotent IDs until all members are upgraded. If it has
 // only settings, they are dropped meanwhile: without XADD IDMP they have no effect.
 func checkIdempotence(env *command.Env, s *rdb.StreamData) error {
-	err := streamcmd.RequireIdempotence(env, "a stream with the IDs of XADD IDMP")
+	err := env.RequireUpgraded(command.VersionNewerCommands, "a stream with the IDs of XADD IDMP")
 	if err != nil && len(s.Idempotence.Producers) == 0 {
 		s.Idempotence, err = nil, nil
 	}

@@ -3,7 +3,6 @@ package streamcmd
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
@@ -22,7 +21,7 @@ var idempotenceCommands = []command.Command{
 			Summary: "Set how long and how many idempotent IDs are remembered", Cost: spec.PerItem,
 		},
 		Class: command.RMW, Kind: version.Stream, Event: command.EventNamed(""),
-		Needs: xCfgSetProjection, Parse: checkNewerCommand, Handler: xCfgSet,
+		Needs: xCfgSetProjection, Parse: parseIdempotenceCommand, Handler: xCfgSet,
 	},
 	{
 		Spec: spec.Spec{
@@ -32,7 +31,7 @@ var idempotenceCommands = []command.Command{
 			Summary: "Give an entry an idempotent ID, as append-only logs do", Cost: spec.Constant,
 		},
 		Class: command.RMW, Kind: version.Stream, Event: command.EventNamed(""),
-		Needs: xIdmpRecordProjection, Parse: checkNewerCommand, Handler: xIdmpRecord,
+		Needs: xIdmpRecordProjection, Parse: parseIdempotenceCommand, Handler: xIdmpRecord,
 	},
 }
 
@@ -51,17 +50,8 @@ const (
 	errOtherEntry     = command.Fault("ERR IID already exists for this producer with a different stream ID")
 )
 
-// RequireIdempotence refuses what stores the fields of idempotent producers while any member is too
-// old for them, and otherwise keeps such nodes from joining.
-func RequireIdempotence(env *command.Env, what string) error {
-	if env.MayStore(command.VersionNewerCommands) {
-		return nil
-	}
-	return env.CheckUpgraded(command.VersionNewerCommands, what)
-}
-
-func checkNewerCommand(c *command.Call) error {
-	return RequireIdempotence(c.Env, strings.ToUpper(c.Name))
+func parseIdempotenceCommand(c *command.Call) error {
+	return c.Env.RequireUpgraded(command.VersionNewerCommands, c.Title())
 }
 
 // message names a message of an idempotent producer. The zero value is any other message.

@@ -119,7 +119,7 @@ func parseXAdd(c *command.Call) error {
 		return err
 	}
 	if a.message.producer != nil {
-		return RequireIdempotence(c.Env, "IDMP or IDMPAUTO")
+		return c.Env.RequireUpgraded(command.VersionNewerCommands, "IDMP or IDMPAUTO")
 	}
 	return a.checkUpgraded(c)
 }
