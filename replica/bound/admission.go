@@ -40,6 +40,7 @@ type admission struct {
 	granted     int64        // the credit at first, with the writes in flight
 	storedLimit int64        // this node's StoredBytes at which the credit is void
 	full        []string     // the nodes that are over the bound, and will not evict
+	compacting  bool         // a node's compactions are behind
 	settledAt   time.Time    // see settleTime
 }
 
@@ -70,6 +71,7 @@ func (s *State) grantCredit(last *State, stored, inFlight int64, now time.Time) 
 			a.full = append(a.full, u.Node)
 		} else {
 			room = min(room, s.roomOf(u, last, now))
+			a.compacting = a.compacting || u.Compacting && !u.CatchingUp
 		}
 	}
 	a.settledAt = last.admission.settledAt
@@ -87,7 +89,7 @@ func (s *State) roomOf(u Usage, last *State, now time.Time) int64 {
 	switch {
 	case below < 0 && (u.CatchingUp || u.Counting && now.Sub(s.setAt) > maxDelay):
 		return s.MaxData // its bytes say nothing yet
-	case below < 0 && u.Counting, s.seemsFull(u), u.Compacting && !u.CatchingUp:
+	case below < 0 && u.Counting, s.seemsFull(u):
 		return 0
 	case !s.Evicts():
 		return max(below, s.share(overshootPercent))
@@ -105,7 +107,7 @@ func (s *State) roomOf(u Usage, last *State, now time.Time) int64 {
 // Otherwise the caller has to call Admit.
 func (m *Monitor) Spend(bytes int) bool {
 	s := m.State()
-	return s.MaxData == 0 || len(s.admission.full) == 0 && m.spendCredit(s, bytes)
+	return s.MaxData == 0 || len(s.admission.full) == 0 && !s.admission.compacting && m.spendCredit(s, bytes)
 }
 
 // BeginWrite counts the bytes of admitted commands as in flight, until EndWrite is called with the
@@ -146,8 +148,10 @@ func (m *Monitor) Admit(ctx context.Context, slots []uint16, bytes int) bool {
 	for {
 		s := m.State()
 		full := m.hasFullOwner(s, slots)
+		// A command that has waited for compactions still needs credit, or all would run at once.
+		paused := s.admission.compacting && time.Since(began) < maxDelay
 		switch {
-		case s.MaxData == 0, !full && m.spendCredit(s, bytes):
+		case s.MaxData == 0, !full && !paused && m.spendCredit(s, bytes):
 			return true
 		case full && s.poll > polled && !time.Now().Before(s.admission.settledAt):
 			return false

@@ -152,13 +152,18 @@ func TestManyWritersWaitWhileEvictionProgresses(t *testing.T) {
 // Many writers of large values, which take a while to be stored, are faster than eviction.
 func TestLargeWritesStayNearTheBound(t *testing.T) {
 	const largeBound, valueBytes, writers = 64 << 20, 1 << 20, 50
-	for name, evictEvery := range map[string]time.Duration{
-		"writes in flight": 10 * time.Millisecond,
-		"slow eviction":    150 * time.Millisecond,
+	for name, c := range map[string]struct {
+		evictEvery time.Duration
+		compacting bool
+	}{
+		"writes in flight": {evictEvery: 10 * time.Millisecond},
+		"slow eviction":    {evictEvery: 150 * time.Millisecond},
+		"slow compactions": {evictEvery: 10 * time.Millisecond, compacting: true},
 	} {
 		t.Run(name, func(t *testing.T) {
 			runRig(t, AllKeysLRU, func(t *testing.T, g *rig) {
-				g.change(func() { g.b.Bytes, g.storeTime = largeBound, 100*time.Millisecond })
+				g.storeTime = 100 * time.Millisecond
+				g.change(func() { g.b.Bytes, g.b.Compacting = largeBound, c.compacting })
 				g.SetSettings(&Settings{MaxData: largeBound, Policy: AllKeysLRU})
 				var all sync.WaitGroup
 				for range writers {
@@ -166,7 +171,7 @@ func TestLargeWritesStayNearTheBound(t *testing.T) {
 				}
 				peak := int64(0)
 				for evicted := 0; evicted < writers; {
-					time.Sleep(evictEvery)
+					time.Sleep(c.evictEvery)
 					g.change(func() {
 						if peak = max(peak, g.b.Bytes); g.b.Bytes > largeBound {
 							g.b.Bytes, evicted = g.b.Bytes-valueBytes, evicted+1
