@@ -27,8 +27,8 @@ const (
 	maxTotalDelay = 2500 * time.Millisecond
 	// Both are a second longer for each bytesPerExtraSecond of the command, up to maxExtraDelay.
 	// Otherwise large commands that run without credit would outpace eviction.
-	bytesPerExtraSecond = 128 << 10
-	maxExtraDelay       = 10 * time.Second
+	bytesPerExtraSecond = 64 << 10
+	maxExtraDelay       = 15 * time.Second
 	// settleTime is how long after one owner has got room the others may take to apply the same
 	// deletes. Meanwhile commands wait, and are not refused.
 	settleTime = 250 * time.Millisecond
