@@ -65,7 +65,8 @@ func (s *jobQueue) init() { s.filled.L = &s.mu }
 // runs the commands, and beyond a bound they are refused.
 func (fw *Forwarder) ServeExec(node string, body []byte, sent version.Timestamp, from route.Answerer) {
 	s := &fw.queue
-	if fw.replica.IsStale(sent) {
+	age := fw.replica.MessageAge(sent)
+	if age > wire.MaxMessageAge {
 		// The origin has long reported these commands as uncertain. To run them now, after a
 		// process was paused, would overwrite what was written since.
 		from.Fail(wire.CodeStale, "the commands were sent too long ago")
@@ -85,6 +86,13 @@ func (fw *Forwarder) ServeExec(node string, body []byte, sent version.Timestamp,
 	if err != nil {
 		from.Fail(wire.CodeMalformed, err.Error())
 		return
+	}
+	if age >= left {
+		// The client may have retried elsewhere by now. Only a quorum read shows that: the
+		// origin's digests are from before.
+		for i := range j.exec.Commands {
+			j.exec.Commands[i].OriginState = command.OriginState{}
+		}
 	}
 	fw.router.NoteUnreachable(node, j.exec.Unreachable)
 	j.arrived = time.Now()

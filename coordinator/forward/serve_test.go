@@ -10,6 +10,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
@@ -86,6 +87,27 @@ func TestServeStale(t *testing.T) {
 		}
 		if ran != 1 {
 			t.Errorf("run %d times, want once", ran)
+		}
+	})
+}
+
+// Commands that arrive after their deadline run without the origin's digest: their client may have
+// retried them elsewhere since, which only a quorum read shows.
+func TestServeLateWithoutOriginState(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		fw := startForwarder(t)
+		known := make(chan bool, 1)
+		fw.SetExecutor(func(_ context.Context, _ quorum.Request, x *Exec) {
+			known <- x.Commands[0].OriginState.Known
+			x.Commands[0].Reply = []byte("done")
+		})
+		incr := Command{Args: [][]byte{[]byte("INCR"), []byte("k")}, OriginState: command.OriginState{Known: true, Digest: 7}}
+		body := AppendExec(nil, &Exec{Commands: []Command{incr}}, []int32{0}, time.Second)
+		for age, want := range map[time.Duration]bool{time.Second - time.Millisecond: true, time.Second: false} {
+			fw.ServeExec("", body, version.TimestampAt(time.Now().Add(-age).UnixMilli()), answer(func(peer.Reply) {}))
+			if got := <-known; got != want {
+				t.Errorf("%v old: the origin's digest counts: %v", age, got)
+			}
 		}
 	})
 }
