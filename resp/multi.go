@@ -56,6 +56,10 @@ func (ss *connState) endMulti() {
 // the queue, EXEC will fail.
 func (b *batch) queueInMulti(r *dispatch.Command, args [][]byte, refused error) error {
 	t := b.ss.multi
+	if refused == nil && r.OnKeys != nil && r.IsAfterRedis70() {
+		// An older node does not know the command, and so runs nothing of the transaction either.
+		refused = b.Keys.Env.CheckUpgraded(command.VersionNewerCommands, r.Title())
+	}
 	if refused == nil {
 		most := max(minTransaction, min(maxTransaction, b.s.Settings().TotalOutputLimit/2))
 		refused = t.add(r, args, int(most))

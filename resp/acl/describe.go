@@ -181,7 +181,7 @@ func (c *Catalog) coverWithCategories(actual *commandRules) (rules []commandRule
 	var uncovered []*Command
 	size := make([]int, len(categories))
 	for _, cmd := range c.commands {
-		if cmd.info.Since == spec.Own || cmd.info.Since >= "7.2" {
+		if cmd.info.Since == spec.Own || cmd.info.IsAfterRedis70() {
 			continue
 		}
 		cmd.categories.count(size)

@@ -158,6 +158,9 @@ func (i *Info) categories() (ordered []string) {
 // Title returns the name as a client types it: "CLIENT ID".
 func (s *Spec) Title() string { return strings.ToUpper(strings.ReplaceAll(s.Name, "|", " ")) }
 
+// IsAfterRedis70 reports whether Redis or Valkey has added the command since Redis 7.0.
+func (s *Spec) IsAfterRedis70() bool { return s.Since >= "7.2" }
+
 // Help returns the lines that answer the HELP subcommand of a container: for each subcommand its
 // usage, and below that its summary.
 func Help(container string, subcommands []*Info) []string {
