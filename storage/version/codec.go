@@ -43,7 +43,8 @@ func DigestOf(encoded []byte) uint64 {
 	return binary.LittleEndian.Uint64(encoded[offsetDigest:])
 }
 
-// encode fills in enc and digest and makes the values alias enc.
+// encode fills in enc and digest and makes the values alias enc. So it writes to Versions and
+// Fields, which no other cell may share.
 func (c *Cell) encode() { c.encodeIn(make([]byte, 0, c.encodedSize()), false) }
 
 // encodedSize is about how long the encoding will be.

@@ -155,6 +155,32 @@ func TestNextWriteNeedsItsFields(t *testing.T) {
 	}
 }
 
+// Other goroutines read a head while its successor is encoded. Encoding makes a cell's fields alias
+// the new bytes, so the two must not share them.
+func TestNextHeadLeavesHeadAlone(t *testing.T) {
+	mint := Mint{Actor: actorOf(1), Time: 1, Now: 1}
+	whole, _, _, err := (*Cell)(nil).Edit(mint, Edit{
+		Kind: Hash, Changes: []FieldChange{{Name: []byte("a"), Value: []byte("v")}}, Expires: true, Expiry: 1000,
+	})
+	if err != nil {
+		t.Fatal(err)
+	}
+	head, _ := whole.State().Split(2)
+	name := &head.Fields[0].Name[0] // of the field that holds the expiry
+	mint.Time++
+	added := FieldChange{Name: []byte("b"), Value: []byte("v")}
+	if _, _, _, err := head.With(nil).Edit(mint, Edit{Kind: Hash, Changes: []FieldChange{added}}); err != nil {
+		t.Fatal(err)
+	}
+	if name != &head.Fields[0].Name[0] {
+		t.Error("an edit has written to the head")
+	}
+	name = &head.Fields[0].Name[0]
+	if head.WithFirstPosition([]byte("a")); name != &head.Fields[0].Name[0] {
+		t.Error("WithFirstPosition has written to the head")
+	}
+}
+
 // A read of one field of a large collection that meets a delete elsewhere neither misses a
 // concurrent write, nor claims that it was removed.
 func TestFieldReadMeetsDelete(t *testing.T) {

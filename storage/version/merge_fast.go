@@ -63,6 +63,7 @@ func (c *Cell) applyNextEditToHead(d *Cell) (next *Cell, ok bool) {
 	}
 	e.collection.updateEnds(loaded, c.Collection, begin)
 	e.collection.loaded, e.collection.intervals, e.collection.result = loaded, nil, nil
+	e.collection.Fields = slices.Clone(c.Fields)
 	e.encode()
 	return &e.Cell, true
 }

@@ -164,7 +164,7 @@ func (c *Cell) WithFirstPosition(position []byte) *Cell {
 	}
 	next, coll := *c, c.mutableCopy()
 	coll.ends = &ends{{bound: bytes.Clone(position[:min(len(position), MaxFirstPosition)])}, {bound: []byte{inOrder + 1}}}
-	next.Collection = &coll
+	next.Versions, coll.Fields, next.Collection = slices.Clone(c.Versions), slices.Clone(c.Fields), &coll
 	next.encode()
 	return &next
 }
