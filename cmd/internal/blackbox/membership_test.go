@@ -207,20 +207,11 @@ func (c *changes) excused(o op) bool {
 	if strings.Contains(o.err, "cannot pickle '_thread.lock'") {
 		return true // redis-py before 4.4, when a node that it knows from the beginning has stopped
 	}
-	until := c.detected
-	if strings.Contains(o.err, "Disconnects client") {
-		until = c.killed + dropsBy
-	}
-	return o.outcome == uncertain && o.end > c.killed && o.start < until
+	return o.outcome == uncertain && o.end > c.killed && o.start < c.detected
 }
 
-const (
-	// deadBy is how long after a node was killed requests may still have been forwarded to it.
-	deadBy = 100 * time.Millisecond
-	// dropsBy is how long node-redis keeps requests for a dead node. It first tries to connect
-	// again. Then it learns from the others that the node is gone, and gives the requests up.
-	dropsBy = 2 * time.Second
-)
+// deadBy is how long after a node was killed requests may still have been forwarded to it.
+const deadBy = 100 * time.Millisecond
 
 // change asks a node for a membership change.
 func (s *server) change(args ...string) {

@@ -5,7 +5,7 @@
 // [number, reply] or [number, null, error].
 import { createInterface } from "node:readline";
 import Redis from "ioredis";
-import { createCluster } from "redis";
+import { createCluster, DisconnectsClientError } from "redis";
 
 const [client, ...ports] = process.argv.slice(2);
 
@@ -19,7 +19,9 @@ async function connect() {
   r.on("error", () => {}); // it goes on by itself
   r.on("node-reconnecting", () => r.get(`${Math.random()}`).catch(() => {}));
   await r.connect();
-  return (command) => r.sendCommand(command[1], command[0] === "GET", command);
+  // It drops the commands queued for a node when it learns that the node leads no slots any more.
+  const once = (command) => r.sendCommand(command[1], command[0] === "GET", command);
+  return (command) => once(command).catch((e) => (e instanceof DisconnectsClientError ? once(command) : Promise.reject(e)));
 }
 
 const send = await connect();
