@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -229,6 +230,32 @@ func TestWaitOrderSurvivesAPushDuringFailover(t *testing.T) {
 		}
 		first.leave()
 		second.leave()
+	})
+}
+
+// Only a new leader waits for the other nodes' clients. One that has led for a while wakes them at
+// once, whichever nodes come and go.
+func TestWakeupsAreNotDelayedByOtherNodes(t *testing.T) {
+	bubble(t, 5, Options{}, func(r *rig) {
+		do := r.client()
+		owners := r.nodes["n1"].View().Ring.Lookup(ring.Slot([]byte("jobs"))).Owners
+		flapping := r.names[slices.IndexFunc(r.names, func(n string) bool { return !slices.Contains(owners, n) })]
+		r.setDown(owners[0], true)
+		var all []*waiting
+		for range 10 {
+			all = append(all, r.wait(r.nodes[owners[2]], "BLPOP jobs 0"))
+			time.Sleep(100 * time.Millisecond)
+		}
+		for i, c := range all {
+			r.setDown(flapping, i%2 == 0)
+			do(r.nodes[owners[1]], "RPUSH jobs a")
+			time.Sleep(50 * time.Millisecond)
+			synctest.Wait()
+			if c.got == "" {
+				t.Errorf("client %d still waits", i)
+			}
+			c.leave()
+		}
 	})
 }
 

@@ -2,8 +2,8 @@ package blocking
 
 import (
 	"context"
+	"maps"
 	"math/rand/v2"
-	"slices"
 	"sync"
 	"time"
 
@@ -24,8 +24,8 @@ const (
 	ticksPerHeartbeat = 10
 	// heartbeatsPerExpiry is how often a leader checks for nodes that have fallen silent.
 	heartbeatsPerExpiry = 2
-	// failoverGrace is how long a node that leads in place of another wakes nobody. The other nodes
-	// register their clients with it at their next tick, and those may have waited longest.
+	// failoverGrace is how long a node wakes nobody in a slot that it has begun to lead in place of
+	// another. The other nodes register their clients at their next tick, and those may have waited longest.
 	failoverGrace = 2 * tick
 )
 
@@ -60,14 +60,24 @@ type Queues struct {
 	routing routingState      // when clients last chose their leaders
 	ticks   int
 
-	graceEnd time.Time   // of the failoverGrace after routing has changed
-	deferred []waitq.Key // to be checked after it
+	previous routingState // before its last change
+	graceEnd time.Time    // of the failoverGrace after that change
+	deferred []waitq.Key  // to be checked after it
 }
 
 // routingState is what decides which node leads a slot.
 type routingState struct {
 	ring   *ring.Ring
-	health []route.Health // of its members
+	health map[string]route.Health // of its members
+}
+
+// leads reports whether a node leads a slot in this state.
+func (s routingState) leads(node string, slot uint16) bool {
+	if s.ring == nil {
+		return false
+	}
+	leader, _ := route.Leader(s.ring.Lookup(slot), func(name string) route.Health { return s.health[name] })
+	return leader == node
 }
 
 // New returns the Queues of the node that has the replica r.
@@ -233,14 +243,14 @@ func (w *Queues) onTick() {
 
 // followRouting moves this node's clients to their new leaders, if any may have changed.
 func (w *Queues) followRouting() {
-	if now := w.currentRouting(); now.ring != w.routing.ring || !slices.Equal(now.health, w.routing.health) {
-		w.routing, w.graceEnd = now, time.Now().Add(failoverGrace)
+	if now := w.currentRouting(); now.ring != w.routing.ring || !maps.Equal(now.health, w.routing.health) {
+		w.previous, w.routing, w.graceEnd = w.routing, now, time.Now().Add(failoverGrace)
 		w.clients.Reroute()
 	}
 }
 
-// isFailingOver reports whether this node leads a slot in place of its first owner, and may not
-// know all of its waiting clients yet.
+// isFailingOver reports whether this node has just begun to lead a slot in place of its first
+// owner, and may not know all of its waiting clients yet.
 func (w *Queues) isFailingOver(slot uint16) bool {
 	r := w.router.Ring()
 	if r == nil {
@@ -250,7 +260,7 @@ func (w *Queues) isFailingOver(slot uint16) bool {
 		return false
 	}
 	w.followRouting()
-	return time.Now().Before(w.graceEnd)
+	return time.Now().Before(w.graceEnd) && !w.previous.leads(w.router.Self(), slot)
 }
 
 func (w *Queues) currentRouting() (s routingState) {
@@ -258,8 +268,9 @@ func (w *Queues) currentRouting() (s routingState) {
 	if s.ring = v.Ring; s.ring == nil {
 		return s
 	}
+	s.health = map[string]route.Health{}
 	for _, m := range s.ring.Members() {
-		s.health = append(s.health, w.router.HealthIn(&v, m.Name, nil))
+		s.health[m.Name] = w.router.HealthIn(&v, m.Name, nil)
 	}
 	return s
 }
