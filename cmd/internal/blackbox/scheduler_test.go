@@ -21,13 +21,15 @@ const (
 	many schedClass = iota
 	// few other tests, all of this kind: the test makes assertions about latency.
 	few
+	// alone: the test makes assertions about latency, and its own processes keep the machine busy.
+	alone
 )
 
 // most returns how many tests of this kind run at the same time. Under -race, nodes need
 // several times as much CPU.
 func (c schedClass) most() int {
 	switch {
-	case c == few && raceEnabled:
+	case c == alone, c == few && raceEnabled:
 		return 1
 	case c == few:
 		return 2 * runtime.NumCPU()
@@ -45,7 +47,7 @@ var longest = []string{
 	// These tolerate many concurrent tests.
 	"TestFidelity", "TestDeletesGiveSpaceBack", "TestDocuments",
 	// These tolerate few. The last one has many clients: it starts when the upgrades end.
-	"TestUpgrade", "TestSentinelFailover", "TestCutOff", "TestPartitions", "TestClientsFailOver", "TestRollingRestart",
+	"TestUpgrade", "TestCutOff", "TestPartitions", "TestClientsFailOver", "TestRollingRestart",
 	"TestScriptsAmongKills", "TestTransfersAmongKills", "TestClientsThroughChanges",
 }
 
@@ -64,8 +66,8 @@ type scheduler struct {
 	mu      sync.Mutex
 	left    *sync.Cond // signalled when a test ends or leaves the queue
 	owners  schedClass
-	waiting [few + 1][]int  // their ranks, in order
-	running map[string]bool // by the tests' names
+	waiting [alone + 1][]int // their ranks, in order
+	running map[string]bool  // by the tests' names
 }
 
 func newScheduler() *scheduler {
@@ -78,7 +80,7 @@ var thisMachine = newScheduler()
 
 // schedule waits until the scheduler admits the test, and holds its place until the test ends.
 // Every test with nodes needs it: a lab calls it with few, and a cluster on loopback with many.
-// A test calls it itself, first of all, only if it asserts latencies on loopback.
+// A test calls it itself, first of all, only if it asserts latencies on loopback, or has to be alone.
 func schedule(t *testing.T, c schedClass) {
 	t.Helper()
 	begun := time.Now()
@@ -167,20 +169,20 @@ func TestSchedulerSeparatesClasses(t *testing.T) {
 	m := newScheduler()
 	var all sync.WaitGroup
 	var mu sync.Mutex
-	var now [few + 1]int
+	var now [alone + 1]int
 	for i := range 200 {
 		all.Go(func() {
-			c, name := schedClass(i%2), string(rune('A'+i))
+			c, name := schedClass(i%len(now)), string(rune('A'+i))
 			if !m.enter(name, c) {
 				t.Errorf("test %d has room before it entered", i)
 			}
-			if m.enter(name+"/part", 1-c) {
+			if m.enter(name+"/part", alone-c) {
 				t.Errorf("a part of test %d waited for room", i)
 			}
 			mu.Lock()
 			now[c]++
-			if now[1-c] > 0 || now[c] > c.most() {
-				t.Errorf("%d tests that bear many others run beside %d that bear few", now[many], now[few])
+			if now[many]+now[few]+now[alone] > now[c] || now[c] > c.most() {
+				t.Errorf("the tests that run, by class: %v", now)
 			}
 			mu.Unlock()
 			runtime.Gosched()

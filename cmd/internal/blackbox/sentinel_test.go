@@ -67,7 +67,7 @@ func nodeFaults() []nodeFault {
 // pauses as a table.
 func TestSentinelFailover(t *testing.T) {
 	t.Parallel()
-	schedule(t, few)
+	schedule(t, alone)
 	libraries := sentinelLibraries(t)
 	table := pauseTable{pauses: map[string][]string{}}
 	for _, fault := range nodeFaults() {
