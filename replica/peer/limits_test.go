@@ -2,6 +2,7 @@ package peer
 
 import (
 	"bytes"
+	"context"
 	"errors"
 	"net"
 	"testing"
@@ -93,6 +94,35 @@ func TestLargestFrame(t *testing.T) {
 		}
 		if o := <-start(t, a, "b", "x", 500); o.err != nil {
 			t.Errorf("then: %v", o.err)
+		}
+	})
+}
+
+// lateWriter's long writes return only some time after the other end has read them.
+type lateWriter struct{ net.Conn }
+
+func (c lateWriter) Write(b []byte) (int, error) {
+	if len(b) > 1<<10 { // not the handshake
+		defer time.Sleep(time.Millisecond)
+	}
+	return c.Conn.Write(b)
+}
+
+// A large request that was answered leaves room for the next one, even before its write has returned.
+func TestLargeFramesOneAfterTheOther(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		n := newNetwork()
+		a, _ := n.pair(t, nil, nil, func(o *Options) {
+			o.MaxQueued = 64 << 10
+			o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+				c, err := n.dial(ctx, addr)
+				return lateWriter{c}, err
+			}
+		})
+		for i := range 3 {
+			if o := <-start(t, a, "b", string(make([]byte, 3<<19)), 500); o.err != nil {
+				t.Errorf("request %d: %v", i, o.err)
+			}
 		}
 	})
 }

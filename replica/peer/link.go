@@ -195,10 +195,12 @@ func (l *link) queueFull(n int) bool {
 	switch {
 	case !l.isLarge(n):
 		return queued-large+maxOverhead+n > l.opt.MaxQueued
+	case large <= min(l.mu.writing, writeChunk): // the other end may answer before the last write returns
+		return false
 	case l.accepted:
-		return large > 0 && large+n > max(l.opt.MaxQueued, l.opt.MaxFrame)
+		return large+n > max(l.opt.MaxQueued, l.opt.MaxFrame)
 	}
-	return large > 0 && large+n > l.opt.MaxQueued
+	return large+n > l.opt.MaxQueued
 }
 
 // largeBytesQueued returns how many bytes of large frames are not written yet; the mutex is held.
