@@ -64,7 +64,9 @@ test: checks units smoke ## For every commit: lint, unit tests, some simulations
 
 .PHONY: test-faults
 test-faults: deps test-bench test-dist ## The other simulations and tests with real processes: faults, upgrades, load; ten minutes. CI runs it too
-	$(ROOMY) $(SHORT) -timeout 20m -skip '$(SMOKE_SIM)' ./cmd/internal/sim
+	@# Simulations share the process's randomness, so they take two processes to use two cores.
+	$(ROOMY) $(SHORT) -timeout 20m -skip '$(SMOKE_SIM)' -run '^TestScenario$$' ./cmd/internal/sim & \
+	if $(ROOMY) $(SHORT) -timeout 20m -skip '$(SMOKE_SIM)|^TestScenario$$' ./cmd/internal/sim; then wait $$!; else wait $$!; exit 1; fi
 	cd cmd/internal/blackbox && $(SHORT) -count=1 -timeout 40m -skip '$(SMOKE_BLACKBOX)'
 
 .PHONY: test-long
