@@ -334,12 +334,13 @@ func TestReadingWithoutQuorum(t *testing.T) {
 	})
 }
 
-// A prepare message that is delivered again, after the next one, is not run again.
+// A prepare message that is delivered again, after the next one, is not run again. Nor is one whose
+// predecessor is missing, as it may be after a restart.
 func TestDuplicatePrepare(t *testing.T) {
 	bubble(t, 1, Options{}, func(r *rig) {
 		r.transactions()
 		n := r.nodes["n1"]
-		for _, number := range []uint64{1, 2, 2, 1} {
+		for _, number := range []uint64{1, 2, 2, 1, 4} {
 			x := forward.Exec{Commands: []forward.Command{{Slot: key("k").Slot, Class: command.RMW, Args: bytes.Fields([]byte("incr k")), InTxn: true}}}
 			_, _ = n.Call("", &txn.Message{Kind: txn.MsgLock, Mark: number, Slots: []uint16{key("k").Slot}, Exec: x, Timeout: time.Second})
 		}

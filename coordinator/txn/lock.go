@@ -66,6 +66,7 @@ type lockHolder struct {
 	ledSlots []uint16 // the slots whose leadership is held until the transaction ends
 	refusal  string   // the error for others who want its slots; "": they wait
 
+	lastMark     uint64           // the highest number of a message that was granted the locks
 	lastPrepared *Message         // the latest prepare, with its commands' replies
 	lastResponse Response         // the response to lastPrepared
 	writes       []wire.KeyedCell // of all prepares

@@ -144,6 +144,10 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 		return Response{State: state}
 	}
 	defer p.endPrepare(m.ID, l)
+	if m.Mark > l.lastMark+1 { // a restart has lost a prepare, and a duplicate of the first has locked again
+		return Response{State: locktable.Lost}
+	}
+	l.lastMark = max(l.lastMark, m.Mark)
 	if !p.leadLockedSlots(l, m.Slots) {
 		return Response{State: locktable.Lost}
 	}

@@ -121,7 +121,7 @@ type leader struct {
 	slots    []uint16
 	locked   int    // how many of slots are locked
 	asked    bool   // it may hold locks
-	messages uint64 // how many messages with commands it has answered
+	messages uint64 // how many messages it has granted
 
 	writes  []wire.KeyedCell      // prepared
 	counted int                   // how many of writes are in the transaction's size

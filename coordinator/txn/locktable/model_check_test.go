@@ -11,7 +11,7 @@ import (
 // clauses are the rules that the protocol cannot do without.
 const clauses = `
 	locks lock-order renew-lease try-lock learn-slots writes-wait high-water-mark deduplicate
-	reject-old checksum record-quorum quorum-before-resolve delete-last delete-record
+	reject-old reject-gap checksum record-quorum quorum-before-resolve delete-last delete-record
 	recover quorum-before-recover load-records incarnation-on-expiry incarnation-on-stop pin-slots`
 
 // run is a committed transaction, or a single command.
@@ -224,9 +224,11 @@ func TestModel(t *testing.T) {
 func TestModelNeedsItsClauses(t *testing.T) {
 	t.Parallel()
 	for clause := range strings.FieldsSeq(clauses) {
-		seed := map[string]uint64{"reject-old": 675, "quorum-before-recover": 873, "pin-slots": 1167}[clause] // seeds known to find it
+		seed := map[string]uint64{ // seeds known to find it
+			"reject-old": 675, "reject-gap": 514686406493, "quorum-before-recover": 873, "pin-slots": 1167,
+		}[clause]
 		for ; play(seed, clause) == nil; seed++ {
-			if seed == 5000 {
+			if seed >= 5000 {
 				t.Errorf("nothing is wrong without %q", clause)
 				break
 			}

@@ -119,6 +119,9 @@ func (p *process) handle(s request) response {
 		t = &txnLock{id: s.id}
 		p.locks = append(p.locks, t)
 	}
+	if s.n > t.n+1 && w.has("reject-gap") {
+		return response{state: Lost}
+	}
 	if t.slots = append(t.slots, s.slots...); s.n > t.n || s.n != t.n && !w.has("reject-old") || !w.has("deduplicate") {
 		t.n = s.n
 		p.execute(t, s.ops)
