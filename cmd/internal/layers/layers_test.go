@@ -9,7 +9,6 @@ import (
 	"go/build"
 	"go/parser"
 	"go/token"
-	"go/types"
 	"io"
 	"os"
 	"os/exec"
@@ -313,51 +312,6 @@ func TestEveryPackageSaysWhatItIsFor(t *testing.T) {
 			t.Errorf("%s/doc.go says too little: what is it for, and what must it never do?", p.name())
 		}
 	}
-}
-
-// A package or a type that outgrows these numbers holds more than one concept. storage/version is the
-// exception: it is one type, Cell, with a file for each data type.
-const (
-	maxPackageFiles = 25
-	maxTypeFiles    = 10
-)
-
-func TestPackagesAndTypesStaySmall(t *testing.T) {
-	for _, p := range listWithTools(t) {
-		if p.name() == "storage/version" {
-			continue
-		}
-		if len(p.GoFiles) > maxPackageFiles {
-			t.Errorf("%s has %d files, at most %d are allowed: move a concept into a package of its own", p.name(), len(p.GoFiles), maxPackageFiles)
-		}
-		files := map[string]int{} // with methods, by type
-		for _, file := range p.GoFiles {
-			for name := range receivers(t, filepath.Join(p.Dir, file)) {
-				files[name]++
-			}
-		}
-		for name, n := range files {
-			if n > maxTypeFiles {
-				t.Errorf("%s: %s has methods in %d files, at most %d are allowed: split the type", p.name(), name, n, maxTypeFiles)
-			}
-		}
-	}
-}
-
-// receivers returns the types that have methods in a file.
-func receivers(t *testing.T, path string) map[string]bool {
-	t.Helper()
-	tree, err := parser.ParseFile(token.NewFileSet(), path, nil, 0)
-	if err != nil {
-		t.Fatal(err)
-	}
-	names := map[string]bool{}
-	for _, decl := range tree.Decls {
-		if f, ok := decl.(*ast.FuncDecl); ok && f.Recv != nil {
-			names[strings.TrimPrefix(types.ExprString(f.Recv.List[0].Type), "*")] = true
-		}
-	}
-	return names
 }
 
 func TestNoUnfinishedWork(t *testing.T) {

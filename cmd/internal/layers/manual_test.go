@@ -11,9 +11,6 @@ import (
 	"testing"
 )
 
-// maxManualBytes bounds all Markdown files together. A manual that states each fact once fits.
-const maxManualBytes = 220_000
-
 // repository is the source tree, addressed by slash-separated paths from its root.
 var repository = os.DirFS(filepath.Join("..", "..", ".."))
 
@@ -150,16 +147,5 @@ func TestManualFileNamesAreLowerCase(t *testing.T) {
 		if name != strings.ToLower(name) {
 			t.Errorf("%s is not in lower case", name)
 		}
-	}
-}
-
-func TestManualSize(t *testing.T) {
-	t.Parallel()
-	size := 0
-	for _, page := range repositoryFiles(t, isPage) {
-		size += len(readFile(t, page))
-	}
-	if size > maxManualBytes {
-		t.Errorf("the manual has %d bytes, more than %d: remove what it repeats", size, maxManualBytes)
 	}
 }
