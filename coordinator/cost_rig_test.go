@@ -74,7 +74,7 @@ type releaseGate struct {
 	last *atomic.Bool
 }
 
-func (g releaseGate) Upgraded(v peer.Version) bool { return v < peer.Newest || !g.last.Load() }
+func (g releaseGate) Upgraded(v peer.Version) bool { return v <= peer.Oldest || !g.last.Load() }
 
 func newMeteredCluster(t *testing.T) *meteredCluster { return newSkewedCluster(t, nil) }
 
