@@ -35,7 +35,7 @@ type slotFloor struct {
 // NewBatch returns an empty batch.
 func (s *Store) NewBatch() *Batch {
 	b := s.batches.Get().(*Batch)
-	b.s, b.truncateKeys = s, s.Format() >= formatLongRows
+	b.s, b.truncateKeys = s, s.Format() >= FormatLongRows
 	b.p = s.db.NewBatch()
 	return b
 }

@@ -22,11 +22,13 @@ const (
 
 	formatNoChecksums = 1 // rows have no checksums; refused
 	formatNoHighWater = 2 // rows have no high-water marks; raised when it is opened
-	formatPrevious    = 3 // kept until RaiseFormat, so that a rolling upgrade can be rolled back
-	formatLongRows    = 4 // long_keys.go
+	formatHighWater   = 3 // this and later ones are kept until RaiseFormat, so that a rolling upgrade can be rolled back
+
+	// FormatLongRows is the format of release 0.9.0, and the first with truncated keys (long_keys.go).
+	FormatLongRows = 4
 
 	// Format is the newest format, which new directories have.
-	Format = formatLongRows
+	Format = 5
 
 	adviceOlder = "replace one node after the other: move its directory away, start it with an empty one, under its name and with --join, " +
 		"and wait until DCLUSTER SETTLED says 1; or start the version of dynaring that wrote it"
@@ -39,15 +41,18 @@ var harmlessFiles = []string{lockFile, formatFile + tempSuffix, "lost+found"}
 // Format returns the format of the directory.
 func (s *Store) Format() int { return int(s.format.Load()) }
 
-// RaiseFormat durably gives the directory the newest format. Until then the store writes only
-// what a program of the directory's format can read, so that a rolling upgrade can be rolled
-// back. It must not be called concurrently with itself.
-func (s *Store) RaiseFormat() error {
+// RaiseFormat durably gives the directory a format, unless it has that or a newer one. Until then
+// the store writes only what a program of the directory's format can read, so that a rolling upgrade
+// can be rolled back. It must not be called concurrently with itself.
+func (s *Store) RaiseFormat(format int) error {
+	if format <= s.Format() {
+		return nil
+	}
 	if err := s.beginWrite(); err != nil {
 		return err
 	}
 	defer s.refs.release()
-	return s.writeFormat(Format)
+	return s.writeFormat(format)
 }
 
 func (s *Store) writeFormat(format int) error {

@@ -20,7 +20,7 @@ import (
 func openPrevious(t testing.TB, fs vfs.FS) *Store {
 	t.Helper()
 	closeStore(t, open(t, small(fs)))
-	if err := writeMarker(fs, testDir, formatFile, formatLine(formatPrevious)); err != nil {
+	if err := writeMarker(fs, testDir, formatFile, formatLine(formatHighWater)); err != nil {
 		t.Fatal(err)
 	}
 	return open(t, small(fs))
@@ -33,7 +33,7 @@ func wantFormat(t *testing.T, fs vfs.FS, dir string, format int) {
 	}
 }
 
-// A directory of format 3, and a checkpoint of it, keep their format until it is raised.
+// A directory of format 3, and a checkpoint of it, keep their format until it is raised. It never falls.
 func TestRaiseFormat(t *testing.T) {
 	t.Parallel()
 	fs := vfs.NewCrashableMem()
@@ -43,16 +43,18 @@ func TestRaiseFormat(t *testing.T) {
 	if err := s.Checkpoint("copy"); err != nil {
 		t.Fatal(err)
 	}
-	wantFormat(t, fs, testDir, formatPrevious)
-	wantFormat(t, fs, "copy", formatPrevious)
-	if err := s.RaiseFormat(); err != nil {
-		t.Fatal(err)
+	wantFormat(t, fs, testDir, formatHighWater)
+	wantFormat(t, fs, "copy", formatHighWater)
+	for _, step := range []struct{ raise, want int }{{FormatLongRows, FormatLongRows}, {Format, Format}, {FormatLongRows, Format}} {
+		if err := s.RaiseFormat(step.raise); err != nil {
+			t.Fatal(err)
+		}
+		after := opened(t, small(fs.CrashClone(vfs.CrashCloneCfg{})))
+		if s.Format() != step.want || after.Format() != step.want {
+			t.Fatalf("raised to %d: format %d, and %d after a crash", step.raise, s.Format(), after.Format())
+		}
+		want(t, after, "k", "v")
 	}
-	after := opened(t, small(fs.CrashClone(vfs.CrashCloneCfg{})))
-	if s.Format() != Format || after.Format() != Format {
-		t.Fatalf("format %d, and %d after a crash", s.Format(), after.Format())
-	}
-	want(t, after, "k", "v")
 }
 
 // storedConstants match "name value" of the constants that end up on disk, by package.
@@ -125,7 +127,7 @@ func TestFormatCoversWhatIsStored(t *testing.T) {
 	for constant := range listed {
 		t.Errorf("%q is gone from the code, but data directories still hold it", constant)
 	}
-	if newest != Format {
+	if newest > Format {
 		t.Errorf("testdata/formats goes up to format %d, and Format is %d", newest, Format)
 	}
 }

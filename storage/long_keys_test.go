@@ -36,7 +36,7 @@ func TestLongRowsAreLikeOthers(t *testing.T) {
 		raiseAt := rapid.IntRange(0, 8).Draw(rt, "raised at")
 		for step := range 16 {
 			if step == raiseAt {
-				if err := s.RaiseFormat(); err != nil {
+				if err := s.RaiseFormat(FormatLongRows); err != nil {
 					rt.Fatal(err)
 				}
 			}
@@ -109,7 +109,7 @@ func TestLongRowsHaveShortKeys(t *testing.T) {
 	if keys := set(); len(keys) != 1 || !bytes.Equal(keys[0], long) {
 		t.Fatalf("in format 3 the row is not its own key, among %d", len(keys))
 	}
-	if err := s.RaiseFormat(); err != nil {
+	if err := s.RaiseFormat(FormatLongRows); err != nil {
 		t.Fatal(err)
 	}
 	keys := set()

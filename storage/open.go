@@ -79,7 +79,7 @@ func openLocked(o Options, lock *pebble.Lock) (_ *Store, err error) {
 	if err == nil {
 		err = s.openPebble(o, lock)
 	}
-	if err == nil && s.Format() < formatPrevious {
+	if err == nil && s.Format() < formatHighWater {
 		// From here on an older program would consider rows damaged.
 		err = s.writeFormat(Format)
 	}

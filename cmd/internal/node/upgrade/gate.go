@@ -76,16 +76,29 @@ func (g *Gate) Raised() <-chan struct{} { return g.raised }
 // RequiredVersion returns the version that new members have to speak. Gossip spreads it, and keeps it across restarts.
 func (g *Gate) RequiredVersion() uint8 { return uint8(g.required.Load()) }
 
-// RaiseFormat gives the data directory the newest format once all members are upgraded. Until then the previous
-// release can open the directory, so that a rolling upgrade can be rolled back.
+// formats maps each protocol version to the format of the data directory that its features need.
+var formats = map[peer.Version]int{4: storage.FormatLongRows, 5: storage.Format}
+
+// allowedFormat returns the newest format that all members can open; 0 if that is none of formats.
+func (g *Gate) allowedFormat() (allowed int) {
+	for version, format := range formats {
+		if g.Upgraded(version) {
+			allowed = max(allowed, format)
+		}
+	}
+	return allowed
+}
+
+// RaiseFormat keeps the data directory at the format of the oldest member's release, until it has the
+// newest. That release can open the directory meanwhile, so that a rolling upgrade can be rolled back.
 func (g *Gate) RaiseFormat(ctx context.Context, store *storage.Store, log *slog.Logger) error {
 	for store.Format() < storage.Format {
 		changed, retry := g.mesh.Gossip.Changed(), (<-chan time.Time)(nil)
-		if g.Upgraded(peer.Newest) {
-			err := store.RaiseFormat()
+		if format := g.allowedFormat(); format > store.Format() {
+			err := store.RaiseFormat(format)
 			if err == nil {
-				log.Info("all members are upgraded: the data directory has a new format, which the previous release refuses", "format", storage.Format)
-				return nil
+				log.Info("all members are upgraded: the data directory has a new format, which the previous release refuses", "format", format)
+				continue
 			}
 			log.Warn("cannot raise the format of the data directory yet", "err", err)
 			retry = time.After(time.Minute)
