@@ -19,7 +19,7 @@ import (
 func (r *rig) keysIn(n *node, db uint8) (names []string) {
 	r.t.Helper()
 	for at := (keyspace.Position{}); ; {
-		page, err := n.ScanPage(context.Background(), db, at, ring.Slots-1, 7)
+		page, err := n.ScanPage(context.Background(), 0, db, at, ring.Slots-1, 7)
 		if err != nil {
 			r.t.Fatal(err)
 		}
@@ -47,14 +47,14 @@ func (r *rig) checkDBs(want map[uint8]map[string]bool) {
 			if got, want := r.keysIn(n, db), slices.Sorted(maps.Keys(keys)); !slices.Equal(got, want) {
 				r.t.Fatalf("%s finds %v in database %d, want %v", name, got, db, want)
 			}
-			if c, err := n.Count(context.Background(), db); err != nil || c.Live != uint64(len(keys)) {
+			if c, err := n.Count(context.Background(), 0, db); err != nil || c.Live != uint64(len(keys)) {
 				r.t.Fatalf("%s counts %v in database %d, want %d: %v", name, c, db, len(keys), err)
 			}
 			if db > 0 && len(keys) > 0 {
 				others[db] = uint64(len(keys))
 			}
 		}
-		all, err := n.CountOthers(context.Background())
+		all, err := n.CountOthers(context.Background(), 0)
 		got := map[uint8]uint64{}
 		for _, c := range all {
 			got[c.DB] = c.Live
@@ -100,7 +100,7 @@ func TestDatabases(t *testing.T) {
 		}
 		r.checkDBs(want)
 		time.Sleep(2 * time.Second)
-		if err := r.nodes["n2"].Sweep(context.Background(), wire.OnlyDB(1), nil, func(cells []wire.KeyedCell) error {
+		if err := r.nodes["n2"].Sweep(context.Background(), 0, wire.OnlyDB(1), nil, func(cells []wire.KeyedCell) error {
 			for _, kc := range cells {
 				seen := kc.Cell.Context()
 				if got := do(r.nodes["n2"], fmt.Sprintf("%d: %s %s %s", kc.Key.DB, command.Wipe, kc.Key.Key, command.Token(&seen, kc.Key))); got != "+OK" {

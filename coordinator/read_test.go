@@ -318,10 +318,10 @@ func TestLoading(t *testing.T) {
 		if _, err := n.Route(1, command.Reading); err != route.ErrLoading {
 			t.Fatal(err)
 		}
-		if _, err := n.Count(context.Background(), 0); err != route.ErrLoading {
+		if _, err := n.Count(context.Background(), 0, 0); err != route.ErrLoading {
 			t.Fatal(err)
 		}
-		if _, err := n.ScanPage(context.Background(), 0, keyspace.Position{}, 0, 10); err != route.ErrLoading {
+		if _, err := n.ScanPage(context.Background(), 0, 0, keyspace.Position{}, 0, 10); err != route.ErrLoading {
 			t.Fatal(err)
 		}
 	})

@@ -57,7 +57,7 @@ func (n *node) scanAll(t *testing.T, limit int) map[string]bool {
 	found := map[string]bool{}
 	var last []byte
 	for at := (keyspace.Position{}); ; {
-		page, err := n.ScanPage(context.Background(), 0, at, ring.Slots-1, limit)
+		page, err := n.ScanPage(context.Background(), 0, 0, at, ring.Slots-1, limit)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -97,12 +97,12 @@ func TestScan(t *testing.T) {
 		}
 		r.setDown("n1", true)
 		r.setDown("n2", true)
-		_, err := r.nodes["n3"].ScanPage(context.Background(), 0, keyspace.Position{}, ring.Slots-1, 10)
+		_, err := r.nodes["n3"].ScanPage(context.Background(), 0, 0, keyspace.Position{}, ring.Slots-1, 10)
 		if err == nil {
 			// The first span may have other owners.
 			for at := (keyspace.Position{}); err == nil; {
 				var page keyspace.KeyPage
-				if page, err = r.nodes["n3"].ScanPage(context.Background(), 0, at, ring.Slots-1, 10); page.Done {
+				if page, err = r.nodes["n3"].ScanPage(context.Background(), 0, 0, at, ring.Slots-1, 10); page.Done {
 					t.Fatal("scanned without two of five nodes")
 				}
 				at = page.Next
@@ -131,7 +131,7 @@ func TestSeek(t *testing.T) {
 		for i, name := range names {
 			want := rowkey.AppendCell(nil, key(name).Slot, 0, []byte(name))
 			looked := 0
-			got, err := r.nodes[r.names[i%5]].Seek(context.Background(), 0, key("k").Slot, func(row []byte) bool {
+			got, err := r.nodes[r.names[i%5]].Seek(context.Background(), 0, 0, key("k").Slot, func(row []byte) bool {
 				looked++
 				return bytes.Equal(row, want)
 			})
@@ -140,14 +140,14 @@ func TestSeek(t *testing.T) {
 			}
 		}
 		for _, slot := range []uint16{key("k").Slot, key("k").Slot + 1} {
-			got, err := r.nodes["n1"].Seek(context.Background(), 0, slot, func(row []byte) bool { return false })
+			got, err := r.nodes["n1"].Seek(context.Background(), 0, 0, slot, func(row []byte) bool { return false })
 			if err != nil || got != nil {
 				t.Fatal(got, err)
 			}
 		}
 		r.setDown(p.Owners[0], true)
 		r.setDown(p.Owners[1], true)
-		_, err := r.nodes[p.Owners[2]].Seek(context.Background(), 0, key("k").Slot, func([]byte) bool { return false })
+		_, err := r.nodes[p.Owners[2]].Seek(context.Background(), 0, 0, key("k").Slot, func([]byte) bool { return false })
 		quorumError(t, err, 2, 1)
 	})
 }
@@ -166,7 +166,7 @@ func TestScanSlow(t *testing.T) {
 			}
 		}
 		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == wire.KindScan} })
-		_, err := r.nodes["n1"].ScanPage(context.Background(), 0, keyspace.Position{}, ring.Slots-1, 10)
+		_, err := r.nodes["n1"].ScanPage(context.Background(), 0, 0, keyspace.Position{}, ring.Slots-1, 10)
 		quorumError(t, err, 2, 1)
 	})
 }
@@ -181,7 +181,7 @@ func TestCount(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		count := func(n *node) uint64 {
-			got, err := n.Count(context.Background(), 0)
+			got, err := n.Count(context.Background(), 0, 0)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -202,7 +202,7 @@ func TestCount(t *testing.T) {
 		time.Sleep(time.Second)
 		for _, n := range r.nodes {
 			left := expiry - time.Now().UnixMilli()
-			k, err := n.Count(context.Background(), 0)
+			k, err := n.Count(context.Background(), 0, 0)
 			if err != nil || k != (wire.KeyCount{Live: 100, Expiring: 1, TTL: uint64(left)}) {
 				t.Fatalf("%s counts %+v, %v", n.name, k, err)
 			}
@@ -218,7 +218,7 @@ func TestCount(t *testing.T) {
 			t.Fatalf("%d with n2 down", got)
 		}
 		r.setFate(func(_, _ string, _ uint8) fate { return fate{refuse: peer.ErrOverloaded} })
-		_, err := r.nodes["n1"].Count(context.Background(), 0)
+		_, err := r.nodes["n1"].Count(context.Background(), 0, 0)
 		quorumError(t, err, 2, 0)
 	})
 }
@@ -230,7 +230,7 @@ func TestCountMissesNothing(t *testing.T) {
 		count := func(want wire.KeyCount) {
 			t.Helper()
 			for _, n := range r.nodes {
-				got, err := n.Count(context.Background(), 0)
+				got, err := n.Count(context.Background(), 0, 0)
 				got.TTL = 0 // it runs
 				if err != nil || got != want {
 					t.Fatalf("%s counts %+v, %v, want %+v", n.name, got, err, want)
@@ -261,11 +261,11 @@ func TestCountMissesNothing(t *testing.T) {
 func TestCountNeedsR(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		r.setDown("n2", true)
-		if _, err := r.nodes["n1"].Count(context.Background(), 0); err != nil {
+		if _, err := r.nodes["n1"].Count(context.Background(), 0, 0); err != nil {
 			t.Fatal(err)
 		}
 		r.setDown("n3", true)
-		_, err := r.nodes["n1"].Count(context.Background(), 0)
+		_, err := r.nodes["n1"].Count(context.Background(), 0, 0)
 		quorumError(t, err, 2, 1)
 	})
 }
@@ -343,7 +343,7 @@ func TestPageOverDeadKeys(t *testing.T) {
 			found, pages := 0, 0
 			for at, done := (keyspace.Position{}), false; !done; pages++ {
 				r.count(wire.KindScan)
-				page, err := r.nodes["n1"].ScanPage(context.Background(), 0, at, ring.Slots-1, 10)
+				page, err := r.nodes["n1"].ScanPage(context.Background(), 0, 0, at, ring.Slots-1, 10)
 				if err != nil {
 					t.Fatal(err)
 				}

@@ -329,7 +329,7 @@ func isAlive(cell *version.Cell, now int64) bool {
 	return ok
 }
 
-func (n *fakeNode) Count(_ context.Context, db uint8, in ...ring.Range) (k wire.KeyCount, err error) {
+func (n *fakeNode) Count(_ context.Context, _ int, db uint8, in ...ring.Range) (k wire.KeyCount, err error) {
 	for _, key := range n.liveIn(wire.OnlyDB(db), in) {
 		cell, _ := n.Local(key)
 		k.AddCell(cell, n.time().UnixMilli())
@@ -337,9 +337,9 @@ func (n *fakeNode) Count(_ context.Context, db uint8, in ...ring.Range) (k wire.
 	return k, nil
 }
 
-func (n *fakeNode) CountOthers(ctx context.Context) (all []wire.DBCount, err error) {
+func (n *fakeNode) CountOthers(ctx context.Context, r int) (all []wire.DBCount, err error) {
 	for db := range uint8(255) {
-		if k, _ := n.Count(ctx, db+1); k.Live > 0 {
+		if k, _ := n.Count(ctx, r, db+1); k.Live > 0 {
 			all = append(all, wire.DBCount{DB: db + 1, KeyCount: k})
 		}
 	}
@@ -355,7 +355,7 @@ func (n *fakeNode) liveIn(dbs wire.DBs, in []ring.Range) []wire.Key {
 	})
 }
 
-func (n *fakeNode) ScanPage(_ context.Context, db uint8, from keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error) {
+func (n *fakeNode) ScanPage(_ context.Context, _ int, db uint8, from keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error) {
 	page := keyspace.KeyPage{Next: from}
 	if n.scanFault != nil {
 		if err := n.scanFault(from); err != nil {
@@ -380,7 +380,7 @@ func (n *fakeNode) ScanPage(_ context.Context, db uint8, from keyspace.Position,
 }
 
 // Seek finds deleted keys too, as a replica does.
-func (n *fakeNode) Seek(_ context.Context, db uint8, slot uint16, is func([]byte) bool) ([]byte, error) {
+func (n *fakeNode) Seek(_ context.Context, _ int, db uint8, slot uint16, is func([]byte) bool) ([]byte, error) {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	for name := range n.cells {
@@ -391,7 +391,7 @@ func (n *fakeNode) Seek(_ context.Context, db uint8, slot uint16, is func([]byte
 	return nil, nil
 }
 
-func (n *fakeNode) Sweep(_ context.Context, dbs wire.DBs, in []ring.Range, handle func([]wire.KeyedCell) error) error {
+func (n *fakeNode) Sweep(_ context.Context, _ int, dbs wire.DBs, in []ring.Range, handle func([]wire.KeyedCell) error) error {
 	for keys := range slices.Chunk(n.liveIn(dbs, in), 7) {
 		var cells []wire.KeyedCell
 		for _, key := range keys {

@@ -62,8 +62,8 @@ func (b *block) agreed() (n *wire.Counted, ok bool) {
 // Owners maintain the counts of database 0, so that no key is read; for other databases they
 // read all keys. If owners disagree, a write is nearly always in flight, so all owners are
 // asked again, slot by slot. Slots on which R owners still disagree are scanned and merged.
-func (sc *Scanner) Count(ctx context.Context, db uint8, in ...ring.Range) (n wire.KeyCount, err error) {
-	total, err := sc.count(ctx, wire.CountRequest{Others: db > 0, DB: db}, in)
+func (sc *Scanner) Count(ctx context.Context, r int, db uint8, in ...ring.Range) (n wire.KeyCount, err error) {
+	total, err := sc.count(ctx, r, wire.CountRequest{Others: db > 0, DB: db}, in)
 	for _, o := range total.Others {
 		n = o.KeyCount
 	}
@@ -72,12 +72,12 @@ func (sc *Scanner) Count(ctx context.Context, db uint8, in ...ring.Range) (n wir
 }
 
 // CountOthers is Count of each database but 0 that has keys, in order.
-func (sc *Scanner) CountOthers(ctx context.Context) ([]wire.DBCount, error) {
-	total, err := sc.count(ctx, wire.CountRequest{Others: true}, nil)
+func (sc *Scanner) CountOthers(ctx context.Context, r int) ([]wire.DBCount, error) {
+	total, err := sc.count(ctx, r, wire.CountRequest{Others: true}, nil)
 	return total.Others, err
 }
 
-func (sc *Scanner) count(ctx context.Context, what wire.CountRequest, in []ring.Range) (none wire.Counted, err error) {
+func (sc *Scanner) count(ctx context.Context, r int, what wire.CountRequest, in []ring.Range) (none wire.Counted, err error) {
 	v := sc.router.View()
 	if v.Ring == nil {
 		return none, route.ErrLoading
@@ -87,7 +87,7 @@ func (sc *Scanner) count(ctx context.Context, what wire.CountRequest, in []ring.
 		ctx, cancel = context.WithTimeout(ctx, countTimeout)
 		defer cancel()
 	}
-	k := counter{sc: sc, v: &v, what: what}
+	k := counter{sc: sc, v: &v, r: r, what: what}
 	differing, err := k.countAgreed(ctx, slices.Clone(orAllSlots(in)), countSlots)
 	for try := 1; err == nil && len(differing) > 0 && try < countTries; try++ {
 		if try > 1 {
@@ -108,6 +108,7 @@ func (sc *Scanner) count(ctx context.Context, what wire.CountRequest, in []ring.
 type counter struct {
 	sc     *Scanner
 	v      *route.View
+	r      int // as the client has asked for it; 0: the node's R
 	what   wire.CountRequest
 	failed []string // nodes that have failed to answer, and are not asked again
 	total  wire.Counted
@@ -170,7 +171,7 @@ func (k *counter) blocks(ranges []ring.Range, size int) (out []block, err error)
 	for _, r := range ranges {
 		for lo, hi := int(r.Lo), 0; lo <= int(r.Hi); lo = hi + 1 {
 			hi = int(spanEnd(k.v.Ring, uint16(lo), r.Hi))
-			owners, need, err := k.sc.countingOwners(k.v, uint16(lo), k.failed, "count")
+			owners, need, err := k.sc.countingOwners(k.v, k.r, uint16(lo), k.failed, "count")
 			if err != nil {
 				return nil, err
 			}
@@ -189,14 +190,14 @@ func (k *counter) blocks(ranges []ring.Range, size int) (out []block, err error)
 
 // countingOwners returns the owners of a slot that can be reached and are not in failed, with
 // this node, "", first. need is R. It fails with *route.NoQuorumError if there are fewer.
-func (sc *Scanner) countingOwners(v *route.View, slot uint16, failed []string, op string) (owners []string, need int, err error) {
+func (sc *Scanner) countingOwners(v *route.View, r int, slot uint16, failed []string, op string) (owners []string, need int, err error) {
 	p := v.Ring.Lookup(slot)
 	owners = sc.router.AppendReachable(nil, v, sc.router.RankedOwners(v.Ring, p))
 	if slices.Contains(p.Owners, sc.router.Self()) {
 		owners = slices.Insert(owners, 0, "")
 	}
 	owners = slices.DeleteFunc(owners, func(n string) bool { return slices.Contains(failed, n) })
-	of := func(width int) int { return sc.router.ReadQuorum(0, width) }
+	of := func(width int) int { return sc.router.ReadQuorum(r, width) }
 	if need = max(of(p.Width), p.Enough(of)); route.QuorumLost(p, need) {
 		need = max(1, len(p.Owners)) // pending owners cannot be asked
 	}
@@ -284,7 +285,7 @@ func (k *counter) countMerged(ctx context.Context, in ring.Range) (err error) {
 		dbs = wire.AllDBs
 	}
 	var n wire.Counted
-	w := walk{dbs: dbs, to: in.Hi, live: now, wanted: func() int { return wire.MaxPage }} // there is no limit
+	w := walk{r: k.r, dbs: dbs, to: in.Hi, live: now, wanted: func() int { return wire.MaxPage }} // there is no limit
 	w.found = func(key wire.Key, copies []*version.Cell) {
 		one := wire.DBCount{DB: key.DB}
 		switch one.AddCell(copies[0], now); {

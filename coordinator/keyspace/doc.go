@@ -6,7 +6,8 @@
 //	expiry.go  notifications of keys that expire
 //
 // Any node can run them. Each slot is read from R of its owners, so that no acknowledged write is
-// missed, but slots are read one after another: the result is not a snapshot.
+// missed, but slots are read one after another: the result is not a snapshot. Each operation takes
+// the client's R as r; 0 stands for the node's.
 //
 // The package never writes a cell, and never takes a fallback's word that a key does not exist.
 package keyspace

@@ -46,8 +46,8 @@ type KeyPage struct {
 // Owners skip keys that are dead in their own copies. So a key that is alive only in the merge
 // of two diverged copies, as after a DEL here and an INCR there, is found once these have
 // converged.
-func (sc *Scanner) ScanPage(ctx context.Context, db uint8, from Position, to uint16, limit int) (page KeyPage, err error) {
-	w := walk{dbs: wire.OnlyDB(db), to: to, live: sc.opts.Now().UnixMilli(), wanted: func() int { return limit - len(page.Keys) }}
+func (sc *Scanner) ScanPage(ctx context.Context, r int, db uint8, from Position, to uint16, limit int) (page KeyPage, err error) {
+	w := walk{r: r, dbs: wire.OnlyDB(db), to: to, live: sc.opts.Now().UnixMilli(), wanted: func() int { return limit - len(page.Keys) }}
 	w.found = func(key wire.Key, copies []*version.Cell) {
 		if shown, alive := copies[0].Winner(w.live); alive {
 			page.Keys, page.Kinds = append(page.Keys, key), append(page.Kinds, shown.Version.Kind())
@@ -63,8 +63,8 @@ func (sc *Scanner) ScanPage(ctx context.Context, db uint8, from Position, to uin
 
 // Seek returns the first row of a database in a slot for which is returns true, alive or not, on
 // whichever owner answers soon; nil: there is none. It fails as ScanPage does.
-func (sc *Scanner) Seek(ctx context.Context, db uint8, slot uint16, is func(row []byte) bool) (row []byte, err error) {
-	w := walk{dbs: wire.OnlyDB(db), to: slot, askAll: true}
+func (sc *Scanner) Seek(ctx context.Context, r int, db uint8, slot uint16, is func(row []byte) bool) (row []byte, err error) {
+	w := walk{r: r, dbs: wire.OnlyDB(db), to: slot, askAll: true}
 	w.wanted = func() int {
 		if row != nil {
 			return 0
@@ -73,8 +73,8 @@ func (sc *Scanner) Seek(ctx context.Context, db uint8, slot uint16, is func(row 
 	}
 	w.found = func(key wire.Key, _ []*version.Cell) {
 		if row == nil {
-			if r := rowkey.AppendCell(nil, key.Slot, key.DB, key.Key); is(r) {
-				row = r
+			if candidate := rowkey.AppendCell(nil, key.Slot, key.DB, key.Key); is(candidate) {
+				row = candidate
 			}
 		}
 	}
@@ -88,6 +88,7 @@ func (sc *Scanner) Seek(ctx context.Context, db uint8, slot uint16, is func(row 
 
 // walk is the state of a scan over the cells of some databases, up to the slot to.
 type walk struct {
+	r        int // as the client has asked for it; 0: the node's R
 	dbs      wire.DBs
 	to       uint16
 	askAll   bool                            // asks all owners that answer soon, not only R
@@ -112,7 +113,7 @@ func (sc *Scanner) walk(ctx context.Context, w *walk, at Position) (next Positio
 		request := wire.ScanRequest{
 			First: at.Slot, Last: last, After: at.After, Limit: min(max(w.wanted(), 1), wire.MaxPage), Stripped: true, DBs: w.dbs, Live: w.live,
 		}
-		pages, err := sc.quorums.ScanOwners(ctx, &v, request, w.askAll, deadline)
+		pages, err := sc.quorums.ScanOwners(ctx, &v, request, w.r, w.askAll, deadline)
 		if err != nil {
 			return at, false, err
 		}
@@ -147,7 +148,7 @@ func (sc *Scanner) eachLive(ctx context.Context, pages []wire.Page, w *walk) (ne
 	next = eachRow(pages, func(key wire.Key, copies []*version.Cell) {
 		cell := version.MergeAll(copies)
 		if len(copies) < len(pages) && cell.End() > w.live {
-			reads, unsure = append(reads, quorum.Read{Key: key, Projection: version.Projection{Head: true}}), append(unsure, len(cells))
+			reads, unsure = append(reads, quorum.Read{Key: key, R: w.r, Projection: version.Projection{Head: true}}), append(unsure, len(cells))
 		}
 		cells = append(cells, wire.KeyedCell{Key: key, Cell: cell})
 	})

@@ -32,14 +32,14 @@ const (
 // A page that cannot be read, or that handle fails on, is tried again a few times; only ctx
 // bounds the whole. Sweep fails before it begins with *route.NoQuorumError if fewer than R of a
 // slot's owners can be reached, and with route.ErrLoading. Calls of handle do not overlap.
-func (sc *Scanner) Sweep(ctx context.Context, dbs wire.DBs, in []ring.Range, handle func([]wire.KeyedCell) error) error {
+func (sc *Scanner) Sweep(ctx context.Context, r int, dbs wire.DBs, in []ring.Range, handle func([]wire.KeyedCell) error) error {
 	v := sc.router.View()
 	if v.Ring == nil {
 		return route.ErrLoading
 	}
-	s := sweeper{sc: sc, ctx: ctx, dbs: dbs, in: orAllSlots(in), handle: handle, handling: make(chan struct{}, 1)}
+	s := sweeper{sc: sc, ctx: ctx, r: r, dbs: dbs, in: orAllSlots(in), handle: handle, handling: make(chan struct{}, 1)}
 	s.deadBy = sc.opts.Now().Add(-replica.ClockMargin).UnixMilli()
-	if err := sc.checkReachable(&v, s.in); err != nil {
+	if err := sc.checkReachable(&v, r, s.in); err != nil {
 		return err
 	}
 	if err := s.sweepHandoffs(&v); err != nil {
@@ -53,10 +53,10 @@ func (sc *Scanner) Sweep(ctx context.Context, dbs wire.DBs, in []ring.Range, han
 }
 
 // checkReachable fails with *route.NoQuorumError unless R owners of each slot can be reached.
-func (sc *Scanner) checkReachable(v *route.View, ranges []ring.Range) error {
-	for _, r := range ranges {
-		for lo := int(r.Lo); lo <= int(r.Hi); lo = int(spanEnd(v.Ring, uint16(lo), r.Hi)) + 1 {
-			if _, _, err := sc.countingOwners(v, uint16(lo), nil, "scan"); err != nil {
+func (sc *Scanner) checkReachable(v *route.View, r int, ranges []ring.Range) error {
+	for _, in := range ranges {
+		for lo := int(in.Lo); lo <= int(in.Hi); lo = int(spanEnd(v.Ring, uint16(lo), in.Hi)) + 1 {
+			if _, _, err := sc.countingOwners(v, r, uint16(lo), nil, "scan"); err != nil {
 				return err
 			}
 		}
@@ -92,6 +92,7 @@ func halves(in []ring.Range) (parts [2][]ring.Range) {
 type sweeper struct {
 	sc     *Scanner
 	ctx    context.Context
+	r      int // as the client has asked for it; 0: the node's R
 	dbs    wire.DBs
 	in     []ring.Range
 	deadBy int64 // Unix ms: what had expired by then is dead
@@ -148,7 +149,7 @@ func (s *sweeper) sweepOwned(in []ring.Range) error {
 
 // ownedPage reads a page from the owners.
 func (s *sweeper) ownedPage(at Position, to uint16) (page sweepPage, err error) {
-	w := walk{dbs: s.dbs, to: to, askAll: true, wanted: func() int { return wire.MaxPage - len(page.cells) }}
+	w := walk{r: s.r, dbs: s.dbs, to: to, askAll: true, wanted: func() int { return wire.MaxPage - len(page.cells) }}
 	w.found = func(key wire.Key, copies []*version.Cell) {
 		if slices.ContainsFunc(copies, s.alive) {
 			page.cells = append(page.cells, wire.KeyedCell{Key: key, Cell: version.MergeAll(copies)})

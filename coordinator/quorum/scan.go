@@ -29,10 +29,10 @@ func (q *Quorums) ScanNode(ctx context.Context, node string, s wire.ScanRequest)
 }
 
 // ScanOwners reads one page of slots that have the same owners, and returns each owner's
-// version of it. It asks R owners or, with all, every owner that answers soon.
-func (q *Quorums) ScanOwners(ctx context.Context, v *route.View, s wire.ScanRequest, all bool, deadline time.Time) ([]wire.Page, error) {
+// version of it. It asks r owners (0: the node's R) or, with all, every owner that answers soon.
+func (q *Quorums) ScanOwners(ctx context.Context, v *route.View, s wire.ScanRequest, r int, all bool, deadline time.Time) ([]wire.Page, error) {
 	p := v.Ring.Lookup(s.First)
-	need := q.router.ReadQuorum(0, p.Width)
+	need := q.router.ReadQuorum(r, p.Width)
 	if route.QuorumLost(p, need) {
 		need = max(1, len(p.Owners)) // pending owners cannot be scanned
 	}

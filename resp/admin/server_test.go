@@ -34,7 +34,7 @@ func (n *fakeNode) time() time.Time { return time.UnixMilli(n.now.Load()) }
 
 func (n *fakeNode) Upgraded(peer.Version) bool { return true }
 
-func (n *fakeNode) Count(_ context.Context, _ uint8, in ...ring.Range) (k wire.KeyCount, err error) {
+func (n *fakeNode) Count(_ context.Context, _ int, _ uint8, in ...ring.Range) (k wire.KeyCount, err error) {
 	n.counts++
 	n.now.Add(n.took.Load())
 	if len(in) == 0 {
@@ -46,11 +46,11 @@ func (n *fakeNode) Count(_ context.Context, _ uint8, in ...ring.Range) (k wire.K
 	return k, nil
 }
 
-func (n *fakeNode) CountOthers(context.Context) ([]wire.DBCount, error) {
+func (n *fakeNode) CountOthers(context.Context, int) ([]wire.DBCount, error) {
 	return []wire.DBCount{{DB: 3, KeyCount: wire.KeyCount{Live: 5, Expiring: 2, TTL: 9, Subexpiry: 1}}}, nil
 }
 
-func (n *fakeNode) Sweep(context.Context, wire.DBs, []ring.Range, func([]wire.KeyedCell) error) error {
+func (n *fakeNode) Sweep(context.Context, int, wire.DBs, []ring.Range, func([]wire.KeyedCell) error) error {
 	n.now.Add(n.took.Load())
 	return nil
 }

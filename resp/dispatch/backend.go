@@ -16,7 +16,7 @@ import (
 )
 
 // Backend runs commands on keys, and scans the keyspace of the whole cluster. It is implemented
-// by *coordinator.Coordinator, whose methods say more.
+// by *coordinator.Coordinator, whose methods say more. r is the session's R.
 type Backend interface {
 	coordinator.Cluster
 	coordinator.WaitQueues
@@ -30,19 +30,19 @@ type Backend interface {
 
 	// Count returns how many keys of a database are live in the ranges of slots, or in all
 	// slots if no range is given, with statistics of their TTLs.
-	Count(ctx context.Context, db uint8, in ...ring.Range) (wire.KeyCount, error)
+	Count(ctx context.Context, r int, db uint8, in ...ring.Range) (wire.KeyCount, error)
 	// CountOthers is Count for each database other than 0 that has keys, in order.
-	CountOthers(ctx context.Context) ([]wire.DBCount, error)
+	CountOthers(ctx context.Context, r int) ([]wire.DBCount, error)
 	// ScanPage returns a page of a database's live keys, from a position to the end of the slot last.
 	// It may have fewer than limit keys, or none, although more keys follow.
-	ScanPage(ctx context.Context, db uint8, from keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error)
+	ScanPage(ctx context.Context, r int, db uint8, from keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error)
 	// Seek searches a slot of a database for the first position that the function is accepts,
 	// and returns its After; nil if there is none.
-	Seek(ctx context.Context, db uint8, slot uint16, is func(after []byte) bool) (after []byte, err error)
+	Seek(ctx context.Context, r int, db uint8, slot uint16, is func(after []byte) bool) (after []byte, err error)
 	// Sweep calls handle, page by page, with every cell of the databases in the ranges of slots
 	// (nil: in all slots) that is live on some reachable replica. Each cell is merged from its
 	// replicas, and has no value. Sweep may retry a page on which handle has failed.
-	Sweep(ctx context.Context, dbs wire.DBs, in []ring.Range, handle func(cells []wire.KeyedCell) error) error
+	Sweep(ctx context.Context, r int, dbs wire.DBs, in []ring.Range, handle func(cells []wire.KeyedCell) error) error
 }
 
 // Cluster is what the server needs to know of this node and of the other members.

@@ -120,14 +120,14 @@ func (c *Caller) CountKeys(ctx context.Context, db uint8) (wire.KeyCount, error)
 	if mine != nil && len(mine) == 0 {
 		return wire.KeyCount{}, nil
 	}
-	return c.Server.Backend.Count(ctx, db, mine...)
+	return c.Server.Backend.Count(ctx, c.Session.R, db, mine...)
 }
 
 // Keyspace counts the keys that the client sees in each database that has some, in order.
 func (c *Caller) Keyspace(ctx context.Context) (all []wire.DBCount, err error) {
 	main, err := c.CountKeys(ctx, 0)
 	if err == nil && c.Session.View == topology.PlainView && c.Keys.Env.Databases > 1 {
-		all, err = c.Server.Backend.CountOthers(ctx)
+		all, err = c.Server.Backend.CountOthers(ctx, c.Session.R)
 	}
 	if err == nil && main.Live > 0 {
 		all = wire.AddDB(all, wire.DBCount{KeyCount: main})

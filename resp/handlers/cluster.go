@@ -156,7 +156,7 @@ func clusterCountKeysInSlot(c *dispatch.Caller, args [][]byte) any {
 	slot, err := parseSlot(args[2])
 	var k wire.KeyCount
 	if err == nil {
-		k, err = c.Server.Backend.Count(c.Context, 0, ring.Range{Lo: slot, Hi: slot})
+		k, err = c.Server.Backend.Count(c.Context, c.Session.R, 0, ring.Range{Lo: slot, Hi: slot})
 	}
 	if err != nil {
 		return err
@@ -178,7 +178,7 @@ func clusterGetKeysInSlot(c *dispatch.Caller, args [][]byte) any {
 	}
 	var keys [][]byte
 	for at, done := (keyspace.Position{Slot: uint16(n)}), most == 0; !done && int64(len(keys)) < most; {
-		page, err := c.Server.Backend.ScanPage(c.Context, 0, at, uint16(n), int(min(most-int64(len(keys)), keysPage)))
+		page, err := c.Server.Backend.ScanPage(c.Context, c.Session.R, 0, at, uint16(n), int(min(most-int64(len(keys)), keysPage)))
 		if err != nil {
 			return err
 		}

@@ -112,7 +112,7 @@ func (saved *cursors) seek(c *dispatch.Caller, cursor uint64) (at keyspace.Posit
 		if hash == 0 {
 			break
 		}
-		after, err := c.Server.Backend.Seek(c.Context, c.Session.DB, slot, func(after []byte) bool { return f.hash(after) == hash })
+		after, err := c.Server.Backend.Seek(c.Context, c.Session.R, c.Session.DB, slot, func(after []byte) bool { return f.hash(after) == hash })
 		if after != nil || err != nil {
 			return keyspace.Position{Slot: slot, After: after}, true, err
 		}

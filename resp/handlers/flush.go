@@ -55,7 +55,7 @@ func deleteAll(c *dispatch.Caller, dbs wire.DBs, in []ring.Range) error {
 	ctx, stop := context.WithCancel(c.Context)
 	defer stop()
 	var aborted error
-	err = c.Server.Backend.Sweep(ctx, dbs, in, func(cells []wire.KeyedCell) error {
+	err = c.Server.Backend.Sweep(ctx, c.Session.R, dbs, in, func(cells []wire.KeyedCell) error {
 		err := deleteCells(c, cells)
 		if txn.IsAbort(err) { // the sweep would retry the page, while the script still holds its locks
 			aborted = err

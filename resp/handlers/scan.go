@@ -156,7 +156,7 @@ func scanPage(c *dispatch.Caller, at keyspace.Position, limit int) (keyspace.Key
 
 // pageUpTo returns a page of keys that ends in slot last at the latest.
 func pageUpTo(c *dispatch.Caller, at keyspace.Position, last uint16, limit int) (keyspace.KeyPage, error) {
-	page, err := c.Server.Backend.ScanPage(c.Context, c.Session.DB, at, last, limit)
+	page, err := c.Server.Backend.ScanPage(c.Context, c.Session.R, c.Session.DB, at, last, limit)
 	if err == nil {
 		err = mergeUncommitted(c, &page, at, last)
 	}
