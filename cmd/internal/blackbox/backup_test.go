@@ -188,9 +188,9 @@ func TestBackupOverTLSAsAUser(t *testing.T) {
 	wantSummary(t, backUp("s3cret"), "1 key, the users")
 }
 
-func TestBackupOfThePreviousRelease(t *testing.T) {
+func TestBackupOfAReleaseWithoutBackups(t *testing.T) {
 	t.Parallel()
-	program, c := previousBinary(t), newCluster(t, 1)
+	program, c := binaryOf(t, protocol3), newCluster(t, 1)
 	c.n(1).program = program
 	c.found()
 	wantFailure(t, "backup", dynaring(t, "backup", "b.rdb", "-a", c.n(1).addr()), "cannot make backups: upgrade")

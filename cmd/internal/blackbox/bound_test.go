@@ -210,7 +210,7 @@ func TestDjangoCache(t *testing.T) {
 func (u *upgrade) checkMaxData() {
 	u.t.Helper()
 	for _, s := range u.nodes {
-		if s.program != binary || !u.mixed() {
+		if s.program != binary || !u.speaksOnly3() {
 			continue
 		}
 		s.do("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")

@@ -142,16 +142,20 @@ func TestClientsOverTLS(t *testing.T) {
 }
 
 // TestTLSBesidePlainPorts: cluster clients are sent only to ports of the kind by which they came,
-// and reach every key once, though n2 has only TLS and n3, of the previous release, has none.
+// and reach every key once, though n2 has only TLS and n3, of an older release, has none.
 func TestTLSBesidePlainPorts(t *testing.T) {
 	t.Parallel()
+	withEachOlderRelease(t, testTLSBesidePlainPorts)
+}
+
+func testTLSBesidePlainPorts(t *testing.T, older string) {
 	certs, c, extra := makeClientCerts(t), newCluster(t, 3, "--n", "1"), freePorts(t, 1)
 	n1, n2, n3 := c.n(1), c.n(2), c.n(3)
 	certs.serveAt(n1, loopback(extra))
 	certs.serveAt(n2, n2.addr())
-	n3.program = previousBinary(t)
+	n3.program = older
 	c.found()
-	n2.kill() // the previous release has to recognise a node that has no plain address
+	n2.kill() // the older release has to recognise a node that has no plain address
 	n2.start()
 	c.waitReady()
 

@@ -122,11 +122,11 @@ func TestForkKeepsUsers(t *testing.T) {
 	staging.wantClusterUsers("alice default tester")
 }
 
-// Nodes of the previous release would not enforce users. So there are none while such a node is a
+// Nodes of protocol version 3 would not enforce users. So there are none while such a node is a
 // member, and no such node joins once there are.
-func TestUsersAndThePreviousRelease(t *testing.T) {
+func TestUsersAndProtocol3(t *testing.T) {
 	t.Parallel()
-	previous := previousBinary(t)
+	older := binaryOf(t, protocol3)
 	c := startCluster(t, 3)
 	c.wantClusterUsers("default")
 	old := c.n(3)
@@ -136,7 +136,7 @@ func TestUsersAndThePreviousRelease(t *testing.T) {
 		old.program = program
 		old.start()
 	}
-	replace(previous, c.wipe)
+	replace(older, c.wipe)
 	c.waitReady()
 	eventually(t, "the change is refused", func() error {
 		if _, err := c.n(1).try("ACL", "SETUSER", "alice"); err == nil {
@@ -161,9 +161,9 @@ func TestUsersAndThePreviousRelease(t *testing.T) {
 			return nil
 		})
 	}
-	replace(previous, c.wipe)
+	replace(older, c.wipe)
 	if code := old.wait(); code != 1 || !strings.Contains(old.log(), "cannot join the cluster") {
-		t.Errorf("the previous release ends with %d", code)
+		t.Errorf("the older release ends with %d", code)
 	}
 }
 

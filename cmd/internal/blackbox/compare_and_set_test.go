@@ -49,7 +49,7 @@ func TestCompareAndSetLosesNoUpdate(t *testing.T) {
 func (u *upgrade) checkAnnouncedVersion() {
 	u.t.Helper()
 	want := "redis_version:7.4."
-	if u.mixed() {
+	if u.speaksOnly3() {
 		want = "redis_version:7.0."
 	}
 	for _, s := range u.nodes {
@@ -74,7 +74,7 @@ func (u *upgrade) checkRedis8Strings() {
 			{"MSETEX", 1, key, "v"}, {"DELEX", key, "IFEQ", "w"}, {"DELIFEQ", key, "v"},
 		} {
 			run := func() error { _, err := s.try(args...); return err }
-			if !u.mixed() {
+			if !u.speaksOnly3() {
 				eventually(u.t, fmt.Sprint(s.name, " runs ", args), run)
 			} else if err := run(); err == nil || !strings.HasPrefix(err.Error(), "ERR ") {
 				u.t.Errorf("%s: %v beside nodes of an earlier release: %v", s.name, args, err)

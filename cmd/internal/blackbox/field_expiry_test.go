@@ -67,7 +67,7 @@ func (u *upgrade) checkFieldExpiry() {
 			if s.program != binary {
 				refusal = "unknown command"
 			}
-			if !u.mixed() {
+			if !u.speaksOnly3() {
 				eventually(u.t, fmt.Sprint(s.name, " runs ", args), run)
 			} else if err := run(); err == nil || !strings.Contains(err.Error(), refusal) {
 				u.t.Errorf("%s: %v beside nodes of an earlier release: %v", s.name, args, err)

@@ -21,19 +21,21 @@ var olderFormats = []struct {
 }{
 	{"format2", "75e6c5a53bb2d407875aaf5857403f9c9afca1c4", hasStrings},
 	{"format3", beforeLists, hasHashes},
-	{"format3-lists", "cdbb27bd1204aa90894540d24f63981c2cf4f05a", hasLists},
+	{"format3-lists", protocol3, hasLists},
+	{"format4", "c320fe1d271e04d3c356fc5296a5ae817a83569c", hasFieldExpiry},
 }
 
 // newestFormat is the format that this program writes.
-const newestFormat = 4
+const newestFormat = 5
 
 // features is what a release can store. Each includes those before it.
 type features int
 
 const (
-	hasStrings features = iota
-	hasHashes           // and sets and databases
-	hasLists            // and sorted sets, streams and functions
+	hasStrings     features = iota
+	hasHashes               // and sets and databases
+	hasLists                // and sorted sets, streams and functions
+	hasFieldExpiry          // and members that are stored under truncated keys
 )
 
 var remake = flag.Bool("remake", false, "write testdata/directories anew, with the programs of the older formats")
@@ -75,6 +77,10 @@ func (s *server) store(has features) {
 	s.do("EXPIREAT", "large set", in2100/1000)
 	if has >= hasLists {
 		s.storeLists()
+	}
+	if has >= hasFieldExpiry {
+		s.do("HPEXPIREAT", "small hash", in2100, "FIELDS", 1, "f")
+		s.do("HPEXPIREAT", "large hash", in2100, "FIELDS", 1, key(0))
 	}
 }
 
@@ -150,6 +156,10 @@ func (s *server) wantStored(has features) {
 	if len(siblings) != 2 || siblings[0].value != "a" || siblings[1].value != "b" {
 		s.t.Errorf("the siblings are %v", siblings)
 	}
+	if has >= hasFieldExpiry {
+		want([]int{in2100, -1}, "HPEXPIRETIME", "small hash", "FIELDS", 2, "f", "n")
+		want([]int{in2100, -1}, "HPEXPIRETIME", "large hash", "FIELDS", 2, key(0), key(1))
+	}
 	if has >= hasLists {
 		keys += s.wantLists()
 	}
@@ -202,7 +212,7 @@ func TestDirectoriesOfOlderFormats(t *testing.T) {
 			for range 2 {
 				s.start()
 				eventually(t, "it serves", func() error { return s.sees(1) })
-				eventually(t, "the format is raised", s.hasNewestFormat)
+				eventually(t, "the format is raised", s.hasFormat(newestFormat))
 				s.wantStored(f.has)
 				if got := s.do("INCR", "count"); got != int64(9) {
 					t.Errorf("INCR: %v, want 9", got)
@@ -217,32 +227,64 @@ func TestDirectoriesOfOlderFormats(t *testing.T) {
 	}
 }
 
-func (s *server) hasNewestFormat() error {
-	text, err := os.ReadFile(filepath.Join(s.dataDir(), "DYNARING"))
-	if err == nil && !strings.HasSuffix(string(text), fmt.Sprintf("format %d\n", newestFormat)) {
-		err = fmt.Errorf("%q", text)
+// hasFormat returns a check that the node's data directory has a format.
+func (s *server) hasFormat(format int) func() error {
+	return func() error {
+		text, err := os.ReadFile(filepath.Join(s.dataDir(), "DYNARING"))
+		if err == nil && !strings.HasSuffix(string(text), fmt.Sprintf("format %d\n", format)) {
+			err = fmt.Errorf("%q", text)
+		}
+		return err
 	}
-	return err
+}
+
+// TestFormatFollowsTheOldestMember: beside 0.9.0, a directory of format 3 gets that release's format,
+// which its features need, and which it can open again.
+func TestFormatFollowsTheOldestMember(t *testing.T) {
+	t.Parallel()
+	oldest, previous := binaryOf(t, protocol3), previousBinary(t)
+	c := newCluster(t, 2)
+	n1, n2 := c.n(1), c.n(2)
+	n1.program, n2.program = oldest, oldest
+	c.found()
+	run := func(s *server, program string, format int) {
+		t.Helper()
+		s.terminate()
+		s.program = program
+		s.start()
+		c.waitReady()
+		eventually(t, fmt.Sprint("n1 has format ", format), n1.hasFormat(format))
+	}
+	run(n1, binary, 3)
+	run(n2, previous, 4)
+	eventually(t, "a long member is taken", func() error { _, err := n1.try("SADD", "set", longMember); return err })
+	run(n1, previous, 4)
+	n1.want(1, "SISMEMBER", "set", longMember)
+	run(n1, binary, 4)
+	run(n2, binary, newestFormat)
 }
 
 // TestEarlierReleasesRefuseTheFormat: earlier releases report that they cannot read this
 // program's data directory, and leave it unchanged.
 func TestEarlierReleasesRefuseTheFormat(t *testing.T) {
 	t.Parallel()
-	s := newServer(t, "n1", freePorts(t, 1))
-	serve := func() {
-		s.program = binary
-		s.start()
-		eventually(t, "it serves", func() error { return s.sees(1) })
+	for _, commit := range []string{previousCommit(t), protocol3, beforeLists} {
+		t.Run(commit[:8], func(t *testing.T) {
+			t.Parallel()
+			earlier, s := binaryOf(t, commit), newServer(t, "n1", freePorts(t, 1))
+			serve := func() {
+				s.program = binary
+				s.start()
+				eventually(t, "it serves", func() error { return s.sees(1) })
+			}
+			serve()
+			s.store(hasFieldExpiry)
+			s.terminate()
+			s.program = earlier
+			s.start()
+			wantEnd(t, s, 1, fmt.Sprintf("it is in format %d and this program reads format", newestFormat))
+			serve()
+			s.wantStored(hasFieldExpiry)
+		})
 	}
-	serve()
-	s.store(hasLists)
-	s.terminate()
-	for _, program := range []string{previousBinary(t), binaryOf(t, beforeLists)} {
-		s.program = program
-		s.start()
-		wantEnd(t, s, 1, fmt.Sprintf("it is in format %d and this program reads format 3", newestFormat))
-	}
-	serve()
-	s.wantStored(hasLists)
 }

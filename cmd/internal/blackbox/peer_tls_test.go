@@ -156,14 +156,18 @@ func TestPeerTLSTransition(t *testing.T) {
 }
 
 // TestPeerTLSTransitionWithPreviousRelease: a node in transition works with plain and with TLS
-// nodes of the previous release, which restart for their certificates. Without the setting, a
+// nodes of an older release, which restart for their certificates. Without the setting, a
 // mismatch is explained.
 func TestPeerTLSTransitionWithPreviousRelease(t *testing.T) {
 	t.Parallel()
+	withEachOlderRelease(t, testPeerTLSTransitionWith)
+}
+
+func testPeerTLSTransitionWith(t *testing.T, older string) {
 	dir := makeCertificates(t)
 	c := newConfiguredCluster(t)
 	n1, n2, old := c.n(1), c.n(2), c.n(3)
-	old.program = previousBinary(t)
+	old.program = older
 	n1.configureTLS(peerTLS{dir, true})
 	c.found()
 	restart := func(s *server, p peerTLS) {

@@ -2,21 +2,29 @@ package blackbox
 
 import (
 	"bytes"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"runtime"
 	"strings"
+	"sync"
 	"testing"
 )
 
 // previousFile names the commit of the previous release.
 const previousFile = "cmd/internal/blackbox/testdata/previous"
 
-// beforeLists is the last release without lists, sorted sets and streams. This program opens its data
-// directories, but shares no protocol version with it.
-const beforeLists = "b89b0c0ab42c0c5b576a86d8c29d1e8a36d1035c"
+// Releases before the previous one.
+const (
+	// protocol3 is the oldest release that this program works with. It has no users, no TLS for
+	// clients and no backups.
+	protocol3 = "cdbb27bd1204aa90894540d24f63981c2cf4f05a"
+	// beforeLists is the last release without lists, sorted sets and streams. This program opens its data
+	// directories, but shares no protocol version with it.
+	beforeLists = "b89b0c0ab42c0c5b576a86d8c29d1e8a36d1035c"
+)
 
 // previousBinary returns the path of the previous release's dynaring.
 func previousBinary(t *testing.T) string {
@@ -24,46 +32,78 @@ func previousBinary(t *testing.T) string {
 	return binaryOf(t, previousCommit(t))
 }
 
-// binaryOf returns the path of the dynaring of an earlier commit. It is built
-// from the repository's history, once, and kept in the user's cache for all clones.
-// The test is skipped where there is no history.
+// withEachOlderRelease runs a test with the program of each release that this one works with.
+func withEachOlderRelease(t *testing.T, test func(t *testing.T, program string)) {
+	for name, commit := range map[string]string{"previous": previousCommit(t), "protocol3": protocol3} {
+		t.Run(name, func(t *testing.T) {
+			t.Parallel()
+			test(t, binaryOf(t, commit))
+		})
+	}
+}
+
+// releaseBuilds has a func() (string, error) for each commit, so that tests share one build of it.
+var releaseBuilds sync.Map
+
+// binaryOf returns the path of the dynaring of an earlier commit. The test is skipped where there is
+// no history. CI has the time to compile one release, so a test that needs another than the previous
+// one is left to make test-long.
 func binaryOf(t *testing.T, commit string) string {
 	t.Helper()
+	if commit != previousCommit(t) {
+		longOnly(t)
+	}
+	build, _ := releaseBuilds.LoadOrStore(commit, sync.OnceValues(func() (string, error) { return buildRelease(commit) }))
+	program, err := build.(func() (string, error))()
+	if errors.Is(err, errNoHistory) {
+		t.Skip(err)
+	} else if err != nil {
+		t.Fatal(err)
+	}
+	return program
+}
+
+var errNoHistory = errors.New("an earlier release cannot be built: run this test in a full clone")
+
+// buildRelease builds a commit from the repository's history, and keeps the program in the user's
+// cache for all clones.
+func buildRelease(commit string) (string, error) {
 	cache, err := os.UserCacheDir()
 	if err != nil {
 		cache = filepath.Join(root, "bin")
 	}
 	kept := filepath.Join(cache, "dynaring-test", "previous-"+commit[:12]+"-"+runtime.Version())
 	if _, err := os.Stat(kept); err == nil {
-		return kept
+		return kept, nil
 	}
 	if out, err := inRepository("git", "cat-file", "-e", commit+"^{commit}"); err != nil {
-		t.Skipf("an earlier release cannot be built: its commit %s is not in this copy of the source (%v: %s); run this test in a full clone", commit, err, out)
+		return "", fmt.Errorf("%w: commit %s: %w: %s", errNoHistory, commit, err, out)
 	}
 	if err := os.MkdirAll(filepath.Dir(kept), 0o755); err != nil {
-		t.Fatal(err)
+		return "", err
 	}
-	source := t.TempDir()
+	source, err := os.MkdirTemp("", "release-")
+	if err != nil {
+		return "", err
+	}
+	defer os.RemoveAll(source)
 	archive := filepath.Join(source, "source.tar")
 	if out, err := inRepository("git", "archive", "--output", archive, commit); err != nil {
-		t.Fatalf("git archive: %v\n%s", err, out)
+		return "", fmt.Errorf("git archive: %w\n%s", err, out)
 	}
 	if out, err := exec.Command("tar", "-xf", archive, "-C", source).CombinedOutput(); err != nil {
-		t.Fatalf("tar: %v\n%s", err, out)
+		return "", fmt.Errorf("tar: %w\n%s", err, out)
 	}
-	// Each build writes to a name of its own, so that several may run at once; the last stays.
+	// Each process writes to a name of its own, so that several may build at once; the last stays.
 	fresh := fmt.Sprintf("%s.%d", kept, os.Getpid())
 	// The flags are those of all other builds, so that packages which both releases use are
 	// compiled already.
 	cmd := exec.Command("go", "build", "-pgo=off", "-ldflags", "-w -X main.version=previous", "-o", fresh, "./cmd/dynaring")
 	cmd.Dir = source
 	if out, err := cmd.CombinedOutput(); err != nil {
-		t.Fatalf("build an earlier release: %v\n%s", err, out)
+		return "", fmt.Errorf("build an earlier release: %w\n%s", err, out)
 	}
-	if err := os.Rename(fresh, kept); err != nil {
-		t.Fatal(err)
-	}
-	return kept
+	return kept, os.Rename(fresh, kept)
 }
 
 // previousCommit returns what the file says, without its comments.

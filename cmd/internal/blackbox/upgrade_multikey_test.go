@@ -36,7 +36,7 @@ func (u *upgrade) longMembers() {
 	for _, s := range u.nodes {
 		key := fmt.Sprint("long:", u.step, s.name)
 		add := func() error { _, err := s.try("SADD", key, longMember); return err }
-		if u.mixed() {
+		if u.speaksOnly3() {
 			if err := add(); err == nil || !strings.Contains(err.Error(), "--max-key") {
 				u.t.Errorf("%s: a long member beside nodes of an earlier release: %v", s.name, err)
 			}

@@ -13,14 +13,15 @@ import (
 	"github.com/redis/go-redis/v9"
 )
 
-// upgrade is a cluster that began on the previous release, under a load.
+// upgrade is a cluster that began on an earlier release, under a load.
 type upgrade struct {
 	*labCluster
 	t    *testing.T
 	load *load
 
-	spare bool // there are more nodes than owners of a key: fallbacks keep hints
-	step  int  // how often interoperation has been checked
+	began int64 // the peer protocol version of the earlier release
+	spare bool  // there are more nodes than owners of a key: fallbacks keep hints
+	step  int   // how often interoperation has been checked
 	// hashes is the expected content of the hashes, by key. Each hash has a companion set with
 	// the names of its fields.
 	hashes map[string]map[string]string
@@ -33,7 +34,7 @@ const upgradeKeys = 500
 // hash, one that is stored as a row for each field, and one that nodes hand over page by page.
 var upgradeFields = map[string]struct{ fields, bytes int }{"small": {20, 10}, "large": {200, 100}, "huge": {600, 2000}}
 
-// startUpgrade runs three nodes of the previous release, with data and clients.
+// startUpgrade runs three nodes of an earlier release, with data and clients.
 func startUpgrade(t *testing.T, previous string, args ...string) *upgrade {
 	t.Helper()
 	schedule(t, few) // its clients must get no error
@@ -50,6 +51,7 @@ func startUpgrade(t *testing.T, previous string, args ...string) *upgrade {
 			u.add(c.n(1+i%3), hash, fmt.Sprint("f", i), strings.Repeat("v", of.bytes))
 		}
 	}
+	u.began = u.commonVersion()
 	u.load = startLoad(t, u.labCluster)
 	u.load.during("all are of the previous release", calm/2)
 	return u
@@ -75,9 +77,9 @@ func (u *upgrade) rollBack(s *server, previous string) {
 	u.restart(s, s.terminate, func() { s.program = previous })
 }
 
-// mixed reports whether some node still runs the earlier release.
-func (u *upgrade) mixed() bool {
-	return slices.ContainsFunc(u.nodes, func(s *server) bool { return s.program != binary })
+// speaksOnly3 reports whether some node still runs the release protocol3.
+func (u *upgrade) speaksOnly3() bool {
+	return u.began == 3 && slices.ContainsFunc(u.nodes, func(s *server) bool { return s.program != binary })
 }
 
 // lose kills a node, deletes its data, and starts it again with the same release.
@@ -337,20 +339,22 @@ func (u *upgrade) wantHints(away *server) {
 	})
 }
 
-// TestUpgrade: nodes of the previous release are replaced by this one, one after
+// TestUpgrade: nodes of an older release are replaced by this one, one after
 // the other and with their data, while clients write and read.
 func TestUpgrade(t *testing.T) {
 	t.Parallel()
-	previous := previousBinary(t)
+	withEachOlderRelease(t, testUpgrade)
+}
+
+func testUpgrade(t *testing.T, previous string) {
 	t.Run("from the first to the last", func(t *testing.T) {
 		t.Parallel()
 		u := startUpgrade(t, previous)
-		before := u.commonVersion()
 		u.replace(u.n(1))
 		u.rollBack(u.n(1), previous)
 		for _, s := range u.nodes {
-			if got := u.commonVersion(); got != before {
-				t.Errorf("before %s is replaced, all speak version %d, want %d", s.name, got, before)
+			if got := u.commonVersion(); got != u.began {
+				t.Errorf("before %s is replaced, all speak version %d, want %d", s.name, got, u.began)
 			}
 			u.replace(s)
 		}
@@ -368,7 +372,7 @@ func TestUpgrade(t *testing.T) {
 			return nil
 		})
 		for _, s := range u.nodes {
-			eventually(t, s.name+" has raised its format", s.hasNewestFormat)
+			eventually(t, s.name+" has raised its format", s.hasFormat(newestFormat))
 		}
 	})
 	// The reverse order, in a cluster whose fallbacks keep hints. Midway the cluster stays

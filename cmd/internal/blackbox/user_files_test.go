@@ -157,12 +157,12 @@ func TestUserLinesOfRedisConf(t *testing.T) {
 	}
 }
 
-// TestSeedWaitsForTheUpgrade: the users of a file hold on their own node while a node of the
-// previous release is a member, and on all once that is upgraded.
+// TestSeedWaitsForTheUpgrade: the users of a file hold on their own node while a node of
+// protocol version 3 is a member, and on all once that is upgraded.
 func TestSeedWaitsForTheUpgrade(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 2)
-	c.n(1).program, c.n(2).program = previousBinary(t), previousBinary(t)
+	older, c := binaryOf(t, protocol3), newCluster(t, 2)
+	c.n(1).program, c.n(2).program = older, older
 	c.found()
 	c.n(1).terminate()
 	c.n(1).program, c.n(1).args = binary, append(c.n(1).args, "--acl-user", "ann on >a +@all")

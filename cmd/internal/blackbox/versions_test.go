@@ -138,15 +138,15 @@ func versionsSeen(ops []op) string {
 // a rollback.
 func TestOldNodeCannotJoin(t *testing.T) {
 	t.Parallel()
-	oldNodeCannotJoin(t, previousBinary(t), "4", "SADD", "set", longMember)
+	oldNodeCannotJoin(t, binaryOf(t, protocol3), "4", "SADD", "set", longMember)
 }
 
 // A node that speaks no protocol version in common with the cluster is told to upgrade one release at a time.
 func TestTooOldNodeIsRefused(t *testing.T) {
 	t.Parallel()
-	c := newCluster(t, 3, "--n", "2")
+	program, c := binaryOf(t, beforeLists), newCluster(t, 3, "--n", "2")
 	old := c.n(3)
-	old.program, c.nodes = binaryOf(t, beforeLists), c.nodes[:2]
+	old.program, c.nodes = program, c.nodes[:2]
 	c.found()
 	old.start()
 	wantEnd(t, old, 1, "upgrade n3 one release at a time")
