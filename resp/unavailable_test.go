@@ -8,6 +8,7 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 )
 
@@ -77,4 +78,26 @@ func TestServeUnavailableEvictsIdleConnections(t *testing.T) {
 	}
 	last.SetDeadline(time.Now().Add(time.Minute))
 	wantReply(t, last, "PING", "-LOADING wait")
+}
+
+// interruptibleListener ends at its first deadline.
+type interruptibleListener struct{ *pipeListener }
+
+func (l interruptibleListener) SetDeadline(time.Time) error { return l.Close() }
+
+func TestServeUnavailableAnswersAtOnce(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		ln := interruptibleListener{newPipeListener()}
+		ctx, end := context.WithCancel(t.Context())
+		var server sync.WaitGroup
+		defer server.Wait()
+		defer end()
+		server.Go(func() { ServeUnavailable(ctx, ln, "LOADING wait") })
+		began, c := time.Now(), ln.dial("127.0.0.1")
+		defer c.Close()
+		if wantReply(t, c, "SET k v", "-LOADING wait"); time.Since(began) > 0 {
+			t.Errorf("the reply took %v", time.Since(began))
+		}
+	})
 }

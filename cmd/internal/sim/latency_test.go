@@ -1,0 +1,117 @@
+package sim
+
+import (
+	"context"
+	"fmt"
+	"net"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
+)
+
+// The tests in this file check in virtual time the bounds that only make test-long asks of real processes.
+
+var threeNodes = []string{"n1", "n2", "n3"}
+
+// Whatever fails, the nodes that run answer every request within the timeout, if only with an error.
+// In the first second of a partition, a request may wait for one leader and then for the next.
+func TestAnswersWithinTheTimeout(t *testing.T) {
+	bound := config.Default().Timeout + 50*time.Millisecond
+	for _, f := range []struct {
+		nodes          int
+		victim, faults string
+	}{
+		{3, "n3", "crash n3"},
+		{3, "n3", "freeze n3"},
+		{3, "", "cut n1 n2|n3"},
+		{3, "", "slow n1 n2 10ms 20ms, slow n1 n3 10ms 20ms, slow n2 n3 10ms 20ms, loss n1 n2 1, loss n1 n3 1, loss n2 n3 1"},
+		{5, "", "cut n1 n2|n3 n4 n5"},
+		{5, "", "cut n1|n2"},
+		{5, "", "cut-one-way n3 n4, cut-one-way n3 n5"},
+		{5, "", "cut n1|n2 n3 n4"},
+	} {
+		faults := strings.Split(f.faults, ", ")
+		t.Run(faults[0], func(t *testing.T) {
+			inCluster(t, []string{"n1", "n2", "n3", "n4", "n5"}[:f.nodes], func(c *Cluster, _ func(string, ...string) (any, error)) {
+				if err := c.AwaitSettled(); err != nil {
+					t.Fatal(err)
+				}
+				ctx, cancel := context.WithTimeout(context.Background(), 5*time.Second)
+				defer cancel()
+				load := Workload{Seed: 1, R: 2, W: 2, N: 3, Clients: 6, Keys: 5, MinThink: 10 * time.Millisecond, MaxThink: 100 * time.Millisecond}
+				h, loaded := NewHistory(), make(chan struct{})
+				go func() {
+					defer close(loaded)
+					load.Run(ctx, c, h)
+				}()
+				time.Sleep(time.Second)
+				c.mustFault(t, faults...)
+				from := time.Duration(0)
+				if strings.HasPrefix(f.faults, "cut") {
+					from = h.Since() + time.Second
+				}
+				<-loaded
+				for _, o := range h.Ops() {
+					if o.Node != f.victim && o.Start >= from && o.End-o.Start > bound {
+						t.Errorf("over the bound of %v: %v", bound, o)
+					}
+				}
+			})
+		})
+	}
+}
+
+// A node that dies or freezes delays a PUBLISH only briefly, and not at all once it is detected.
+func TestPublishBesideAFailedNode(t *testing.T) {
+	for _, fault := range []string{"crash n3", "freeze n3"} {
+		t.Run(fault, func(t *testing.T) {
+			inCluster(t, threeNodes, func(c *Cluster, _ func(string, ...string) (any, error)) {
+				newTracker(t, c, "n2", "SUBSCRIBE news")
+				newTracker(t, c, "n3", "SUBSCRIBE news")
+				publisher := newTracker(t, c, "n1", "PUBLISH news first")
+				c.mustFault(t, fault)
+				begun := time.Now()
+				for range 500 {
+					sent := time.Now()
+					if publisher.do("PUBLISH news m"); time.Since(sent) > 500*time.Millisecond {
+						t.Fatalf("a PUBLISH took %v", time.Since(sent))
+					}
+				}
+				if took := time.Since(begun); took > 10*time.Second {
+					t.Errorf("the messages took %v", took)
+				}
+			})
+		})
+	}
+}
+
+// The other Sentinels stop naming a failed node within the two seconds of docs/guide/sentinel.md.
+func TestSentinelsDropAFailedNode(t *testing.T) {
+	sentinelOf := func(addr string) string {
+		host, _, _ := net.SplitHostPort(addr)
+		return net.JoinHostPort(host, "26379")
+	}
+	o := Options{Seed: 1, Configure: func(_ string, cfg *config.Config) { cfg.SentinelAddr = sentinelOf(cfg.Addr) }}
+	for _, fault := range []string{"crash n3", "stop n3", "freeze n3", "cut n1 n2|n3"} {
+		t.Run(fault, func(t *testing.T) {
+			inClusterWith(t, o, threeNodes, func(c *Cluster, _ func(string, ...string) (any, error)) {
+				client := NewClient(c.Net.Host("client", "127.0.2.30"), sentinelOf(c.Node("n1").Addr()), time.Second)
+				defer client.Close()
+				wantReady := func(nodes int) {
+					t.Helper()
+					if got := FormatReply(client.Do("SENTINEL", "CKQUORUM", "mymaster")); !strings.HasPrefix(got, fmt.Sprintf("OK %d ", nodes)) {
+						t.Fatalf("%s, want %d nodes", got, nodes)
+					}
+				}
+				time.Sleep(10 * time.Second)
+				wantReady(3)
+				due := time.Now().Add(2 * time.Second)
+				c.mustFault(t, fault)
+				time.Sleep(time.Until(due))
+				wantReady(2)
+			})
+		})
+	}
+}
