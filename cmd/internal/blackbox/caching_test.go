@@ -75,7 +75,7 @@ func TestClientsThatCache(t *testing.T) {
 					}
 					if n < least {
 						stale.Add(1)
-						if time.Duration(asked.UnixNano()-failed.Load()) > caught {
+						if tooSlow(time.Duration(asked.UnixNano()-failed.Load()), caught) {
 							// The message is on its way before the write is acknowledged, but the client may not have read it yet.
 							time.Sleep(100 * time.Millisecond)
 							if n, err = client.DoCache(ctx, client.B().Get().Key(key).Cache(), time.Minute).AsInt64(); err == nil && n < least {

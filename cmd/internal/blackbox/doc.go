@@ -8,7 +8,7 @@
 //   - startCluster runs them on loopback, on ports of their own, beside many other tests. Such a
 //     test polls for the expected state with eventually, and makes no assertions about timing.
 //   - startLab runs each in its own network namespace, beside few other tests. It is for network
-//     faults, and for assertions about latency.
+//     faults, and for assertions about latency, which go through tooSlow.
 //
 // A test that needs the whole machine does not call t.Parallel(): it runs alone, before all
 // others. A test that takes long is listed in longest, so that it starts early.

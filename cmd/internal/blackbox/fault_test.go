@@ -21,8 +21,8 @@ const (
 	long  = 7 * time.Second // a fault that outlasts every message
 )
 
-// checkLatency fails the test unless 99.9 % of a period's requests to the given nodes were answered
-// within requestTimeout. It returns these requests, except those that a stall of the machine delayed.
+// checkLatency fails the test if the 99.9th percentile of a period's requests to the given nodes is
+// tooSlow for requestTimeout. It returns these requests, except those that a stall of the machine delayed.
 func (l *load) checkLatency(p period, nodes []string) []op {
 	l.t.Helper()
 	all := p.of(l.h.sorted(), nodes)
@@ -34,7 +34,7 @@ func (l *load) checkLatency(p period, nodes []string) []op {
 		l.t.Logf("%s: NOT JUDGED: the machine or its disk stood still in most requests: it is too busy to tell", p.name)
 		return nil
 	}
-	if p999 > requestTimeout+slack {
+	if tooSlow(p999, requestTimeout+slack) {
 		l.t.Errorf("%s: the 99.9th percentile is %v, over the bound of %v", p.name, p999, requestTimeout)
 	}
 	return ops

@@ -94,9 +94,7 @@ func schedule(t *testing.T, c schedClass) {
 			fmt.Printf("%s: done after %v\n", t.Name(), time.Since(entered).Round(100*time.Millisecond))
 		}
 	})
-	if waited := time.Since(begun); waited > time.Second {
-		t.Logf("has waited %v for other tests", waited.Round(time.Millisecond))
-	}
+	t.Attr("queued", entered.Sub(begun).String()) // for cmd/internal/timedtest
 }
 
 // enter waits for admission. It returns false at once if the test, or its parent, is admitted
@@ -143,6 +141,11 @@ func longOnly(t *testing.T) {
 		t.Skip("left to make test-long")
 	}
 }
+
+// tooSlow reports whether a latency is over its bound, and must fail the test. On a shared machine
+// real time says little, so only make test-long judges it. The simulation checks the same bounds in
+// virtual time, for every change.
+func tooSlow(took, bound time.Duration) bool { return took > bound && !testing.Short() }
 
 func (m *scheduler) leave(name string) {
 	m.mu.Lock()

@@ -214,7 +214,7 @@ func (apps sentinelApps) waitForProgress(when string) {
 	}
 }
 
-// wantPausesWithin fails the test if the program made no progress for longer than limit, not
+// wantPausesWithin fails the test if a pause in the program's progress is tooSlow for limit, not
 // counting stalls of the machine. It returns the longest pause, stalls included.
 func (a *sentinelApp) wantPausesWithin(p period, limit time.Duration) (longest time.Duration) {
 	a.load.t.Helper()
@@ -222,7 +222,7 @@ func (a *sentinelApp) wantPausesWithin(p period, limit time.Duration) (longest t
 		last := p.start
 		for _, line := range a.printed(kind, p.start) {
 			pause, stalled := line.at-last, a.load.stalls.stalledDuring(period{start: last, end: line.at})
-			if pause-stalled > limit {
+			if tooSlow(pause-stalled, limit) {
 				a.load.t.Errorf("%s, from %v on: %s: nothing is %s for %v (the machine stalled for %v), over the bound of %v:\n%s",
 					p.name, p.start, a.name, kind, pause, stalled, limit, a.complaints())
 			}

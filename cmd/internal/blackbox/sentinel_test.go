@@ -43,6 +43,7 @@ type nodeFault struct {
 	// clean says that the node leaves no in-doubt transaction. Otherwise writes may wait for
 	// recovery when it returns (docs/design/transactions.md), beyond the clients' time-outs.
 	clean bool
+	long  bool // for make test-long: clients see the same as with a node that is killed or frozen
 }
 
 func nodeFaults() []nodeFault {
@@ -53,10 +54,10 @@ func nodeFaults() []nodeFault {
 	}
 	return []nodeFault{
 		{name: "killed", begin: func(_ *labCluster, s *server) { s.kill() }, end: restart},
-		{name: "stopped", begin: func(_ *labCluster, s *server) { s.signal(syscall.SIGTERM) }, end: restart, clean: true},
+		{name: "stopped", begin: func(_ *labCluster, s *server) { s.signal(syscall.SIGTERM) }, end: restart, clean: true, long: true},
 		{name: "frozen", begin: func(_ *labCluster, s *server) { s.freeze() }, end: func(_ *labCluster, s *server) { s.thaw() }},
-		{name: "cut_from_peers", begin: func(c *labCluster, s *server) { cutFrom(c, s, c.hosts(1, 2, 3)) }, end: heal},
-		{name: "cut_from_all", begin: func(c *labCluster, s *server) { cutFrom(c, s, c.lab.Hosts) }, end: heal},
+		{name: "cut_from_peers", begin: func(c *labCluster, s *server) { cutFrom(c, s, c.hosts(1, 2, 3)) }, end: heal, long: true},
+		{name: "cut_from_all", begin: func(c *labCluster, s *server) { cutFrom(c, s, c.lab.Hosts) }, end: heal, long: true},
 	}
 }
 
@@ -72,6 +73,9 @@ func TestSentinelFailover(t *testing.T) {
 	table := pauseTable{pauses: map[string][]string{}}
 	for _, fault := range nodeFaults() {
 		t.Run(fault.name, func(t *testing.T) { // one at a time: each runs some twenty processes
+			if fault.long {
+				longOnly(t)
+			}
 			table.add(fault.name, failOver(t, libraries, fault))
 		})
 	}
