@@ -35,7 +35,19 @@ export GOFLAGS := $(shell go env GOFLAGS) -pgo=off
 # `make test`, and the tests that build programs, use the same flags, so that each package is
 # compiled once. Paths are trimmed, so that the build cache serves every checkout, and debug
 # information is left out.
-checks layers lint test-bench dist test-dist test-console test-release units smoke test-faults sim blackbox: export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false
+layers lint test-bench dist test-dist test-console test-release units smoke-sim smoke other-scenarios-a-l other-scenarios-m-z \
+  other-sim other-blackbox sim blackbox timedtest: export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false
+
+# .ci/run replaces it with cmd/internal/timedtest, to find the slowest tests.
+GOTEST := go test
+TIMEDTEST := bin/timedtest
+
+# $(call together,A,B C) makes up to four lists of targets at the same time, and fails if any does.
+together = jobs=(); \
+  for targets in '$(1)' '$(2)' '$(3)' '$(4)'; do \
+    if [ -n "$$targets" ]; then $(MAKE) --no-print-directory $$targets & jobs+=($$!); fi; \
+  done; \
+  status=0; for job in "$${jobs[@]}"; do wait $$job || status=1; done; exit $$status
 
 .PHONY: help
 help: ## List the targets
@@ -59,26 +71,22 @@ dist: ## Build a release in dist: archives, packages, images (PLATFORMS, as in l
 run: build ## Run a cluster of three nodes on ports 7001, 7002 and 7003
 	bin/dynaring local --nodes 3
 
+# .ci/run makes the prerequisites of test and test-faults one by one, to time them: add a new one there too.
 .PHONY: test
-test: checks units smoke ## For every commit: lint, unit tests, some simulations, a short run with real processes; five minutes
+test: checks in-process smoke ## For every commit: lint, unit tests, some simulations, a short run with real processes; five minutes
 
 .PHONY: test-faults
-test-faults: deps test-bench test-dist ## The other simulations and tests with real processes: faults, upgrades, load; ten minutes. CI runs it too
-	@# Simulations share the process's randomness, so they take two processes to use two cores.
-	$(ROOMY) $(SHORT) -timeout 20m -skip '$(SMOKE_SIM)' -run '^TestScenario$$' ./cmd/internal/sim & \
-	if $(ROOMY) $(SHORT) -timeout 20m -skip '$(SMOKE_SIM)|^TestScenario$$' ./cmd/internal/sim; then wait $$!; else wait $$!; exit 1; fi
-	cd cmd/internal/blackbox && $(SHORT) -count=1 -timeout 40m -skip '$(SMOKE_BLACKBOX)'
+test-faults: other-in-process other-blackbox ## The other simulations and tests with real processes: faults, upgrades, load; ten minutes. CI runs it too
 
 .PHONY: test-long
-test-long: deps race ## What takes longer, and everything under -race: before a change to replication is done
+test-long: deps race ## What takes longer, bounds on real time, older releases, and everything under -race: before a change to replication is done
 	go test -vet=off -timeout 20m ./cmd/internal/sim
 	go test -vet=off -count=1 -timeout 20m ./cmd/internal/replay # builds the simulator itself, whatever it is now
-	cd cmd/internal/blackbox && go test -vet=off -race -count=1 -timeout 40m
+	cd cmd/internal/blackbox && go test -vet=off -race -count=1 -timeout 1h
 
 .PHONY: checks
 checks: ## Layers and lint, while the clients are installed
-	@testdata/install-deps.sh & \
-	if $(MAKE) --no-print-directory layers lint; then wait $$!; else wait $$!; exit 1; fi
+	@$(call together,deps,layers lint)
 
 .PHONY: deps
 deps: ## Install the clients that the tests use
@@ -93,11 +101,11 @@ lint: ## gofmt, go vet, staticcheck
 
 .PHONY: layers
 layers: ## Check that arrows between packages point down
-	go test -vet=off -count=1 ./cmd/internal/layers
+	$(GOTEST) -vet=off -count=1 ./cmd/internal/layers
 
 # -short skips the tests of test-long. It also divides the checks of each property by five,
 # although they are quick: so 500 gives the usual 100.
-SHORT := RAPID_CHECKS=500 go test -short -vet=off
+SHORT := RAPID_CHECKS=500 $(GOTEST) -short -vet=off
 # Compilers and tests allocate much and keep little, so rarer garbage collection saves time.
 ROOMY := GOGC=400 GOMEMLIMIT=2GiB
 # Packages start in the order in which they are first named. These are slow, and must not start last.
@@ -114,33 +122,60 @@ units: ## Every package by itself
 test-bench: ## go vet, staticcheck and the tests of the benchmarks' module
 	go -C $(BENCH) vet ./...
 	staticcheck=$$(go tool -n staticcheck) && cd $(BENCH) && "$$staticcheck" ./...
-	go -C $(BENCH) test -vet=off ./...
+	cd $(BENCH) && $(GOTEST) -vet=off ./...
 
 .PHONY: test-dist
 test-dist: ## go vet, staticcheck and the quick tests of the module that builds releases
 	go -C $(DIST) vet ./...
 	staticcheck=$$(go tool -n staticcheck) && cd $(DIST) && "$$staticcheck" ./...
-	go -C $(DIST) test -short -vet=off -count=1 ./...
+	cd $(DIST) && $(GOTEST) -short -vet=off -count=1 ./...
 
 .PHONY: test-console
 test-console: ## The console in headless Chromium, against real processes; skipped without chromium. CI runs it too
 	go -C $(BROWSER_TESTS) vet ./...
 	staticcheck=$$(go tool -n staticcheck) && cd $(BROWSER_TESTS) && "$$staticcheck" ./...
-	go -C $(BROWSER_TESTS) test -vet=off -count=1 -timeout 20m ./...
+	cd $(BROWSER_TESTS) && $(GOTEST) -vet=off -count=1 -timeout 20m ./...
 
 .PHONY: test-release
 test-release: dist ## Run the real image, and install, upgrade and remove the real .deb in a fresh Debian: needs root, mmdebstrap and systemd-nspawn
 	DYNARING_TEST_IMAGE=$$(echo '$(CURDIR)'/dist/*_image_$$(go env GOARCH).tar) \
 	  go -C $(DIST) test -vet=off -count=1 -timeout 1h -v ./...
 
+.PHONY: in-process
+in-process: ## Every package by itself, beside some simulations
+	@$(call together,units,smoke-sim)
+
+.PHONY: other-in-process
+other-in-process: ## The simulations that make test leaves out, beside test-bench and test-dist
+	@$(call together,other-scenarios-a-l,other-scenarios-m-z,other-sim,test-bench test-dist)
+
+# Simulations share the process's randomness, so they take several processes to use several cores.
+SIM := $(ROOMY) $(SHORT) -timeout 20m ./cmd/internal/sim
+.PHONY: smoke-sim other-scenarios-a-l other-scenarios-m-z other-sim
+smoke-sim:
+	$(SIM) -run '$(SMOKE_SIM)'
+other-scenarios-a-l:
+	$(SIM) -skip '$(SMOKE_SIM)' -run '^TestScenario$$/^[a-l]'
+other-scenarios-m-z:
+	$(SIM) -skip '$(SMOKE_SIM)' -run '^TestScenario$$/^[^a-l]'
+other-sim:
+	$(SIM) -skip '$(SMOKE_SIM)|^TestScenario$$'
+
 .PHONY: smoke
-smoke: deps ## Some simulations, and a short run with real processes and clients
-	$(ROOMY) $(SHORT) -run '$(SMOKE_SIM)' ./cmd/internal/sim
+smoke: deps ## A short run with real processes and clients
 	cd cmd/internal/blackbox && $(SHORT) -count=1 -run '$(SMOKE_BLACKBOX)'
+
+.PHONY: other-blackbox
+other-blackbox: deps ## The tests with real processes that make test leaves out
+	cd cmd/internal/blackbox && $(SHORT) -count=1 -timeout 40m -skip '$(SMOKE_BLACKBOX)'
+
+.PHONY: timedtest
+timedtest:
+	go build -o $(TIMEDTEST) ./cmd/internal/timedtest
 
 .PHONY: sim
 sim: ## All simulations: whole clusters in one process, with faults
-	$(ROOMY) $(SHORT) -timeout 20m ./cmd/internal/sim
+	$(SIM)
 
 .PHONY: blackbox
 blackbox: deps ## All tests with real processes and clients

@@ -42,7 +42,7 @@ var lines = [][]string{
 	{"cmd/internal/cli/connect", "cmd/internal/cli/progress", "cmd/internal/cli/reference"},
 	{
 		"cmd/internal/balance", "cmd/internal/cli", "cmd/internal/cli/fork", "cmd/internal/layers",
-		"cmd/internal/netlab", "cmd/internal/replay", "cmd/internal/sim/memdisk",
+		"cmd/internal/netlab", "cmd/internal/replay", "cmd/internal/sim/memdisk", "cmd/internal/timedtest",
 	},
 
 	// A node: its wiring, and the parts that only a whole node needs.

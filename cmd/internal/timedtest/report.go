@@ -1,0 +1,66 @@
+package main
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io"
+	"path"
+	"slices"
+	"strings"
+	"time"
+)
+
+// event is a line of go test -json: see go doc test2json.
+type event struct {
+	Action, Package, Test, Output string
+	Key, Value                    string  // of an attribute
+	Elapsed                       float64 // seconds
+}
+
+// test is a test that has not ended.
+type test struct {
+	pkg, name string
+	output    strings.Builder
+	queued    time.Duration // its attribute "queued": how long it waited for other tests
+}
+
+// report reads events to their end. It copies to out the output of builds, packages, and tests that
+// fail or never end, and writes the tests' times to times.
+func report(events io.Reader, out, times io.Writer) error {
+	var running []*test
+	for in := json.NewDecoder(events); ; {
+		var e event
+		if err := in.Decode(&e); errors.Is(err, io.EOF) {
+			return nil
+		} else if err != nil {
+			return fmt.Errorf("read the output of go test: %w", err)
+		}
+		at := slices.IndexFunc(running, func(t *test) bool { return t.pkg == e.Package && t.name == e.Test })
+		ends := e.Action == "pass" || e.Action == "fail" || e.Action == "skip"
+		switch {
+		case e.Action == "run":
+			running = append(running, &test{pkg: e.Package, name: e.Test})
+		case e.Test == "" && ends: // a panic or a time-out leaves tests without an end
+			running = slices.DeleteFunc(running, func(t *test) bool {
+				if t.pkg == e.Package {
+					fmt.Fprint(out, t.output.String())
+				}
+				return t.pkg == e.Package
+			})
+		case strings.HasPrefix(e.Output, "=== ") || e.Output == "PASS\n": // only -v prints these
+		case at < 0:
+			fmt.Fprint(out, e.Output)
+		case e.Key == "queued":
+			running[at].queued, _ = time.ParseDuration(e.Value)
+		case ends:
+			if e.Action == "fail" {
+				fmt.Fprint(out, running[at].output.String())
+			}
+			fmt.Fprintf(times, "%.1f %s %s\n", max(0, e.Elapsed-running[at].queued.Seconds()), path.Base(e.Package), e.Test)
+			running = slices.Delete(running, at, at+1)
+		default:
+			running[at].output.WriteString(e.Output)
+		}
+	}
+}

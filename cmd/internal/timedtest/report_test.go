@@ -1,0 +1,35 @@
+package main
+
+import (
+	"strings"
+	"testing"
+)
+
+func TestReport(t *testing.T) {
+	t.Parallel()
+	events := `
+{"Action":"build-output","Output":"c.go:1: does not compile\n"}
+{"Action":"run","Package":"m/a","Test":"TestPasses"}
+{"Action":"run","Package":"m/a","Test":"TestFails"}
+{"Action":"run","Package":"m/b","Test":"TestFails"}
+{"Action":"output","Package":"m/a","Test":"TestFails","Output":"=== RUN   TestFails\n"}
+{"Action":"attr","Package":"m/a","Test":"TestPasses","Key":"queued","Value":"1m0s"}
+{"Action":"output","Package":"m/a","Test":"TestPasses","Output":"chatter\n"}
+{"Action":"output","Package":"m/b","Test":"TestFails","Output":"panic: timed out\n"}
+{"Action":"output","Package":"m/a","Test":"TestFails","Output":"got 1, want 2\n"}
+{"Action":"pass","Package":"m/a","Test":"TestPasses","Elapsed":62.5}
+{"Action":"fail","Package":"m/a","Test":"TestFails","Elapsed":1}
+{"Action":"output","Package":"m/a","Output":"FAIL m/a\n"}
+{"Action":"fail","Package":"m/a"}
+{"Action":"fail","Package":"m/b"}`
+	var out, times strings.Builder
+	if err := report(strings.NewReader(events), &out, &times); err != nil {
+		t.Fatal(err)
+	}
+	if want := "c.go:1: does not compile\ngot 1, want 2\nFAIL m/a\npanic: timed out\n"; out.String() != want {
+		t.Errorf("it prints %q, want %q", out.String(), want)
+	}
+	if want := "2.5 a TestPasses\n1.0 a TestFails\n"; times.String() != want {
+		t.Errorf("the times are %q, want %q", times.String(), want)
+	}
+}
