@@ -100,7 +100,7 @@ func TestScanDoesNotSkipDamagedSlot(t *testing.T) {
 	g = damaged(t, fs, g, rowOf(k))
 	defer g.close()
 	for sure := false; !sure; time.Sleep(time.Millisecond) { // until the slot has been recounted
-		_, sure = g.Keys(5, g.now(), 0)
+		_, sure = g.Keys(5, 0, g.now(), 0)
 	}
 	if p, err := g.Scan(t.Context(), wire.ScanRequest{First: 5, Last: 5, DBs: wire.OnlyDB(0), Live: g.now()}); !errors.Is(err, storage.ErrDamaged) {
 		t.Errorf("a scan finds %d keys, %v", len(p.Cells), err)

@@ -113,7 +113,7 @@ func (g *rig) checkKeyCount(k wire.Key) {
 	g.t.Helper()
 	var want wire.KeyCount
 	want.AddCell(g.get(k), g.now())
-	if got, sure := g.Keys(k.Slot, g.now(), g.now()); (sure || want.Live > 0) && got != want {
+	if got, sure := g.Keys(k.Slot, k.DB, g.now(), g.now()); (sure || want.Live > 0) && got != want {
 		g.t.Fatalf("the slot counts %+v, and the whole hash says %+v", got, want)
 	}
 }

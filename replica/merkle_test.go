@@ -47,7 +47,7 @@ func (g *rig) checkTree() {
 		if !ok && g.Slot(slot).Cells == 0 && g.SlotHash(slot) == 0 {
 			continue
 		}
-		if got := g.Summary(slot); got != want {
+		if got := g.Summary(slot); !got.Equal(want) {
 			g.t.Errorf("slot %d: kept %x, its rows say %x", slot, got, want)
 			return
 		}

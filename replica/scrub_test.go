@@ -94,7 +94,7 @@ func TestScrubRepairs(t *testing.T) {
 		if rapid.Bool().Draw(t, "count") {
 			g.spoil(5, func(s *merkle.Summary) { s.Collectable++ })
 		}
-		right := g.Summary(5) == g.found()[5]
+		right := g.Summary(5).Equal(g.found()[5])
 		rows := 0
 		for _, d := range damaged {
 			if d {

@@ -59,9 +59,9 @@ func (b *block) agreed() (n *wire.Counted, ok bool) {
 // counted. Count fails with *route.NoQuorumError if fewer than R of a slot's owners can be
 // reached, and with route.ErrLoading.
 //
-// Owners maintain the counts of database 0, so that no key is read; for other databases they
-// read all keys. If owners disagree, a write is nearly always in flight, so all owners are
-// asked again, slot by slot. Slots on which R owners still disagree are scanned and merged.
+// Owners maintain the counts, so that no key is read. If owners disagree, a write is nearly
+// always in flight, so all owners are asked again, slot by slot. Slots on which R owners still
+// disagree are scanned and merged.
 func (sc *Scanner) Count(ctx context.Context, r int, db uint8, in ...ring.Range) (n wire.KeyCount, err error) {
 	total, err := sc.count(ctx, r, wire.CountRequest{Others: db > 0, DB: db}, in)
 	for _, o := range total.Others {

@@ -200,7 +200,7 @@ func (sc *Scanner) handedOff(expiry wire.Change) bool {
 func (sc *Scanner) scanExpiries(ctx context.Context) error {
 	now := sc.opts.Now().UnixMilli()
 	for slot := range uint16(storage.Slots) {
-		if n, _ := sc.replica.Keys(slot, now, now); n.Expiring == 0 && !sc.replica.HasOtherDBs(slot) {
+		if !sc.replica.MayExpire(slot) {
 			continue
 		}
 		for ask := (wire.ScanRequest{First: slot, Last: slot, Stripped: true, Heads: true, Live: now}); ; {

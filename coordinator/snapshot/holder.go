@@ -120,7 +120,7 @@ func (h *holder) pauseAndCapture(paused context.Context, known []string) (_ *Loc
 	for slot := range local.Slots {
 		if hash := h.replica.SlotHash(uint16(slot)); hash != 0 {
 			sum := h.replica.Summary(uint16(slot))
-			local.Slots[slot] = SlotSummary{Hash: hash, Cells: sum.Cells, Keys: sum.Keys.Keys, OtherDBs: sum.OtherDBs}
+			local.Slots[slot] = SlotSummary{Hash: hash, Cells: sum.Cells, Keys: sum.Keys[0].Keys, OtherDBs: sum.OtherDBs}
 		}
 	}
 	return local, nil

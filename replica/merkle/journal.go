@@ -5,7 +5,9 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"maps"
 	"math/bits"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -21,25 +23,34 @@ import (
 // replayed over a row that is newer, as long as all later entries are replayed too.
 //
 //	leaves   hash 8 × LeavesPerSlot, cells 4, collectable 4, keys 4, expiring 4, ends 8, bytes 8,
-//	         subexpiry 4, and where the slot has others: others 4
+//	         subexpiry 4, and where the slot has others: others 4, databases
 //	journal  entries, one for each leaf: slot | flags 2, leaf | flags 1, hash 6,
 //	         where entryCounts is set: cells, collectable, and where entryOthers is set: others,
 //	         and where entryKeys is set: keys, expiring, ends, subexpiry,
-//	         and where entryBytes is set: bytes
+//	         and where entryBytes is set: bytes, and where entryDBs is set: n, n × database
+//	database its number 1 (not 0), keys, expiring, ends, subexpiry
 //	mark     leavesFormat 1
 //
-// Integers are little-endian; the counts of an entry are varints. The mark is written last.
-// Without it all other rows are void, and Open builds the leaves by reading the cells. So
-// does a release that finds another leavesFormat, which keeps a rollback possible.
+// Integers are little-endian; the counts of an entry and of a database are varints. The mark is
+// written last. Without it all other rows are void, and Open builds the leaves by reading the
+// cells. So does a release that finds another leavesFormat, which keeps a rollback possible.
+//
+// A data directory that is opened in a format before formatAllDBs stores the key counts of
+// database 0 only, under the mark leavesOfMainDB. Open then counts the keys of the other databases.
 const (
-	leavesFormat = 4 // raised with any change of what leaves are made of
-	leavesBytes  = LeavesPerSlot*8 + 4 + 4 + 4 + 4 + 8 + 8 + 4
-	othersBytes  = 4
+	leavesFormat   = 5 // raised with any change of what leaves are made of
+	leavesOfMainDB = 4
+	formatAllDBs   = 5 // of the data directory
+
+	leavesBytes = LeavesPerSlot*8 + 4 + 4 + 4 + 4 + 8 + 8 + 4
+	othersBytes = 4
+	minDBBytes  = 1 + 4
 
 	entryCounts = 1 << 15
 	entryKeys   = 1 << 14
 	entryOthers = 1 << 7 // in the byte of the leaf
 	entryBytes  = 1 << 6 // likewise
+	entryDBs    = 1 << 5 // likewise
 	hashBytes   = hashBits / 8
 
 	// journalLimit is the size of the journal that makes a checkpoint due. A start has to
@@ -59,6 +70,7 @@ type journal struct {
 	bytes  atomic.Int64  // journalled since the last checkpoint
 	due    chan struct{} // holds a token while a checkpoint is due
 	marked atomic.Bool   // the mark is in the store
+	allDBs bool          // the key counts of all databases are stored
 }
 
 // grow counts what a lane has journalled, and requests a checkpoint if it is too much.
@@ -68,51 +80,110 @@ func (j *journal) grow(n int) {
 	}
 }
 
-func appendSummary(dst []byte, summary *Summary) []byte {
+// mark returns the format in which the leaves are stored.
+func (j *journal) mark() byte {
+	if j.allDBs {
+		return leavesFormat
+	}
+	return leavesOfMainDB
+}
+
+func appendKeys(dst []byte, s KeySummary) []byte {
+	dst = binary.AppendUvarint(dst, uint64(s.Keys))
+	dst = binary.AppendUvarint(dst, uint64(s.Expiring))
+	dst = binary.AppendUvarint(dst, s.Ends)
+	return binary.AppendUvarint(dst, uint64(s.Subexpiry))
+}
+
+func readCount(r *codec.Reader) uint32 {
+	n := r.Uint()
+	r.Check(n < 1<<32)
+	return uint32(n)
+}
+
+func readKeys(r *codec.Reader) KeySummary {
+	return KeySummary{readCount(r), readCount(r), r.Uint(), readCount(r)}
+}
+
+// dbKeys is a slot's keys in one database.
+type dbKeys struct {
+	db uint8
+	KeySummary
+}
+
+func readDatabase(r *codec.Reader) dbKeys {
+	d := dbKeys{r.Byte(), readKeys(r)}
+	r.Check(d.db > 0)
+	return d
+}
+
+func appendSummary(dst []byte, summary *Summary, allDBs bool) []byte {
 	for _, h := range summary.Hash {
 		dst = binary.LittleEndian.AppendUint64(dst, h)
 	}
+	main := summary.Keys[0]
 	dst = binary.LittleEndian.AppendUint32(dst, summary.Cells)
 	dst = binary.LittleEndian.AppendUint32(dst, summary.Collectable)
-	dst = binary.LittleEndian.AppendUint32(dst, summary.Keys.Keys)
-	dst = binary.LittleEndian.AppendUint32(dst, summary.Keys.Expiring)
-	dst = binary.LittleEndian.AppendUint64(dst, summary.Keys.Ends)
+	dst = binary.LittleEndian.AppendUint32(dst, main.Keys)
+	dst = binary.LittleEndian.AppendUint32(dst, main.Expiring)
+	dst = binary.LittleEndian.AppendUint64(dst, main.Ends)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(summary.Bytes))
-	dst = binary.LittleEndian.AppendUint32(dst, summary.Keys.Subexpiry)
-	if summary.OtherDBs > 0 {
-		dst = binary.LittleEndian.AppendUint32(dst, summary.OtherDBs)
+	dst = binary.LittleEndian.AppendUint32(dst, main.Subexpiry)
+	if summary.OtherDBs == 0 {
+		return dst // if a lane has just counted a key there, its journal has that too
+	}
+	dst = binary.LittleEndian.AppendUint32(dst, summary.OtherDBs)
+	for _, db := range slices.Sorted(maps.Keys(summary.Keys)) {
+		if db > 0 && allDBs {
+			dst = appendKeys(append(dst, db), summary.Keys[db])
+		}
 	}
 	return dst
 }
 
 func decodeSummary(b []byte) (summary Summary, err error) {
-	if len(b) == leavesBytes+othersBytes {
+	if len(b) >= leavesBytes+othersBytes {
 		summary.OtherDBs = binary.LittleEndian.Uint32(b[leavesBytes:])
 	}
 	if len(b) != leavesBytes && summary.OtherDBs == 0 {
 		return summary, fmt.Errorf("%w: %d bytes of a slot's", errLeaves, len(b))
 	}
+	r := codec.Read(b[min(len(b), leavesBytes+othersBytes):])
 	for i := range summary.Hash {
 		summary.Hash[i] = binary.LittleEndian.Uint64(b[8*i:])
 	}
 	b = b[8*LeavesPerSlot:]
 	summary.Cells, summary.Collectable = binary.LittleEndian.Uint32(b), binary.LittleEndian.Uint32(b[4:])
-	summary.Keys = KeySummary{
+	summary.addKeys(0, KeySummary{
 		Keys: binary.LittleEndian.Uint32(b[8:]), Expiring: binary.LittleEndian.Uint32(b[12:]),
 		Ends: binary.LittleEndian.Uint64(b[16:]), Subexpiry: binary.LittleEndian.Uint32(b[32:]),
-	}
+	})
 	summary.Bytes = int64(binary.LittleEndian.Uint64(b[24:]))
+	for last := uint8(0); len(r.Rest) > 0; {
+		d := readDatabase(&r)
+		if r.Check(d.db > last); r.Bad {
+			return summary, fmt.Errorf("%w: a slot's databases", errLeaves)
+		}
+		summary.addKeys(d.db, d.KeySummary)
+		last = d.db
+	}
 	return summary, nil
 }
 
 // appendChange appends the entries of a change of s.
-func appendChange(dst []byte, n *slotChange, s *slotCounts) []byte {
+func appendChange(dst []byte, n *slotChange, s *slotCounts, allDBs bool) []byte {
 	flags := uint16(0)
 	if n.Cells != s.cells.Load() || n.Collectable != s.collectable.Load() || n.OtherDBs != s.others.Load() {
 		flags = entryCounts
 	}
-	if n.counted {
-		flags |= entryKeys
+	var main KeySummary
+	dbs := 0
+	for i := range n.keys {
+		if n.keys[i].of.db == 0 {
+			flags, main = flags|entryKeys, n.keys[i].stored
+		} else if allDBs {
+			dbs++
+		}
 	}
 	sized := n.Bytes != s.bytes.Load()
 	var buf [8]byte
@@ -120,7 +191,7 @@ func appendChange(dst []byte, n *slotChange, s *slotCounts) []byte {
 		leaf := bits.TrailingZeros16(mask)
 		dst = binary.LittleEndian.AppendUint16(dst, n.slot|flags)
 		others := flags&entryCounts != 0 && n.OtherDBs > 0
-		dst = append(dst, byte(leaf)|entryOthers*byte(count(others))|entryBytes*byte(count(sized)))
+		dst = append(dst, byte(leaf)|entryOthers*byte(count(others))|entryBytes*byte(count(sized))|entryDBs*byte(count(dbs > 0)))
 		binary.LittleEndian.PutUint64(buf[:], n.Hash[leaf])
 		dst = append(dst, buf[:hashBytes]...)
 		if flags&entryCounts != 0 {
@@ -131,15 +202,20 @@ func appendChange(dst []byte, n *slotChange, s *slotCounts) []byte {
 			dst = binary.AppendUvarint(dst, uint64(n.OtherDBs))
 		}
 		if flags&entryKeys != 0 {
-			dst = binary.AppendUvarint(dst, uint64(n.Keys.Keys))
-			dst = binary.AppendUvarint(dst, uint64(n.Keys.Expiring))
-			dst = binary.AppendUvarint(dst, n.Keys.Ends)
-			dst = binary.AppendUvarint(dst, uint64(n.Keys.Subexpiry))
+			dst = appendKeys(dst, main)
 		}
 		if sized {
 			dst = binary.AppendUvarint(dst, uint64(n.Bytes))
 		}
-		flags, sized = 0, false
+		if dbs > 0 {
+			dst = binary.AppendUvarint(dst, uint64(dbs))
+			for _, change := range n.keys {
+				if change.of.db > 0 {
+					dst = appendKeys(append(dst, change.of.db), change.stored)
+				}
+			}
+		}
+		flags, sized, dbs = 0, false, 0
 	}
 	return dst
 }
@@ -152,8 +228,7 @@ type leafEntry struct {
 	counts             bool
 	cells, collectable uint32
 	others             uint32
-	counted            bool
-	keys               KeySummary
+	keys               []dbKeys // reused for the next entry
 	sized              bool
 	bytes              int64
 }
@@ -161,32 +236,32 @@ type leafEntry struct {
 // decodeEntries calls fn with the entries of a journal's row.
 func decodeEntries(b []byte, fn func(leafEntry)) error {
 	r := codec.Read(b)
-	number := func() uint32 {
-		n := r.Uint()
-		r.Check(n < 1<<32)
-		return uint32(n)
-	}
+	var e leafEntry
 	for len(r.Rest) > 0 {
 		slot, leaf := r.Uint16(), r.Byte()
-		e := leafEntry{slot: slot &^ (entryCounts | entryKeys), leaf: int(leaf &^ (entryOthers | entryBytes))}
-		e.counts, e.counted = slot&entryCounts != 0, slot&entryKeys != 0
+		e = leafEntry{slot: slot &^ (entryCounts | entryKeys), leaf: int(leaf &^ (entryOthers | entryBytes | entryDBs)), keys: e.keys[:0]}
 		if h := r.Take(hashBytes); h != nil {
 			var buf [8]byte
 			copy(buf[:], h)
 			e.hash = binary.LittleEndian.Uint64(buf[:])
 		}
-		if e.counts {
-			e.cells, e.collectable = number(), number()
+		if e.counts = slot&entryCounts != 0; e.counts {
+			e.cells, e.collectable = readCount(&r), readCount(&r)
 		}
 		if leaf&entryOthers != 0 {
-			e.others = number()
+			e.others = readCount(&r)
 			r.Check(e.counts)
 		}
-		if e.counted {
-			e.keys = KeySummary{number(), number(), r.Uint(), number()}
+		if slot&entryKeys != 0 {
+			e.keys = append(e.keys, dbKeys{0, readKeys(&r)})
 		}
 		if e.sized = leaf&entryBytes != 0; e.sized {
 			e.bytes = int64(r.Uint())
+		}
+		if leaf&entryDBs != 0 {
+			for range r.Count(minDBBytes) {
+				e.keys = append(e.keys, readDatabase(&r))
+			}
 		}
 		r.Check(e.leaf < LeavesPerSlot)
 		if r.Bad {
@@ -240,7 +315,7 @@ func (k *Maintainer) saveLeaves() (slots []uint16, err error) {
 		s.unsaved.Store(false) // first: later changes are for the next checkpoint
 		slots = append(slots, uint16(i))
 		summary := k.Summary(uint16(i))
-		row, value = rowkey.AppendLeaves(row[:0], uint16(i)), appendSummary(value[:0], &summary)
+		row, value = rowkey.AppendLeaves(row[:0], uint16(i)), appendSummary(value[:0], &summary, k.journal.allDBs)
 		b.Set(row, value)
 		if b.Size() >= checkpointBatch {
 			if err := k.o.Store.Write(b); err != nil {
@@ -263,7 +338,7 @@ func (k *Maintainer) truncateJournal(upTo []uint64) error {
 	}
 	_, end := rowkey.JournalRows()
 	b.DeleteRange(rowkey.AppendJournal(nil, uint16(len(upTo)), 0), end)
-	b.Set(rowkey.AppendLeavesMark(nil), []byte{leavesFormat})
+	b.Set(rowkey.AppendLeavesMark(nil), []byte{k.journal.mark()})
 	return k.o.Store.Write(b)
 }
 

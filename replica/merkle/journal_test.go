@@ -1,7 +1,10 @@
 package merkle
 
 import (
+	"bytes"
 	"errors"
+	"fmt"
+	"maps"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -88,6 +91,48 @@ func TestLeavesAreBuiltOnce(t *testing.T) {
 	g.close()
 }
 
+// A data directory of an older format holds only what the previous release reads, and its other
+// databases are counted at each start. Once it has the new format, their counts are stored.
+func TestOtherDatabasesOfAnOlderFormat(t *testing.T) {
+	t.Parallel()
+	fs := vfs.NewMem()
+	must(t, fs.MkdirAll("data", 0o700))
+	f, err := fs.Create("data/DYNARING", vfs.WriteCategoryUnspecified)
+	must(t, err)
+	_, err = fmt.Fprintf(f, "dynaring data directory, format %d\n", formatAllDBs-1)
+	must(t, errors.Join(err, f.Close()))
+	for round, want := range []byte{leavesOfMainDB, leavesOfMainDB, leavesFormat, leavesFormat} {
+		g := start(t, storage.Options{FS: fs}, 1)
+		for i := range 40 {
+			if i == 20 {
+				must(t, g.checkpoint())
+			}
+			must(t, g.write(lasting(place{slot: uint16(i % 3), db: uint8(i % 4), key: 100*round + i})))
+		}
+		must(t, g.write(write{at: place{slot: 1, db: 1, key: 1}}))
+		var mark byte
+		stored := false // counts of other databases
+		from, _ := rowkey.JournalRows()
+		_, to := rowkey.LeavesRows()
+		must(t, g.store.Scan(t.Context(), from, to, 0, func(row, value []byte, _ error) (bool, error) {
+			if _, isMark, err := rowkey.ParseLeaves(row); err != nil {
+				return true, decodeEntries(value, func(e leafEntry) { stored = stored || len(e.keys) > 0 && e.keys[0].db > 0 })
+			} else if isMark {
+				mark = value[0]
+			}
+			stored = stored || len(value) > leavesBytes+othersBytes
+			return true, nil
+		}))
+		if mark != want || stored != (want == leavesFormat) {
+			t.Errorf("start %d: mark %d, counts of other databases are stored: %v", round, mark, stored)
+		}
+		if round == 1 {
+			must(t, g.store.RaiseFormat(formatAllDBs))
+		}
+		g.close()
+	}
+}
+
 // crashes runs do on a file system and simulates a crash at every every-th change of it. It
 // then calls each with what every crash has left.
 func crashes(t *testing.T, mem *vfs.MemFS, every int, do func(fs vfs.FS), each func(at int, left *vfs.MemFS)) {
@@ -148,7 +193,7 @@ func TestCrashInACheckpoint(t *testing.T) {
 			var work sync.WaitGroup
 			work.Go(func() {
 				for i := range 500 {
-					if err := g.write(lasting(placeOf(i))); err != nil {
+					if err := g.write(lasting(place{placeOf(i / 2).slot, uint8(i % 3), i})); err != nil {
 						t.Error(err)
 					}
 				}
@@ -282,12 +327,14 @@ func TestEntriesRoundTrip(t *testing.T) {
 		for i := range n.Hash {
 			n.Hash[i] = rapid.Uint64Max(1<<hashBits-1).Draw(t, "hash")
 		}
-		if rapid.Bool().Draw(t, "keys") {
-			n.counted, n.Keys = true, KeySummary{rapid.Uint32().Draw(t, "keys"), 7, rapid.Uint64().Draw(t, "ends"), 5}
+		keys, gotKeys := map[uint8]KeySummary{}, map[uint8]KeySummary{}
+		for _, db := range rapid.SliceOfNDistinct(rapid.Uint8(), 0, 3, rapid.ID).Draw(t, "databases") {
+			keys[db] = KeySummary{rapid.Uint32().Draw(t, "keys"), 7, rapid.Uint64().Draw(t, "ends"), 5}
+			n.keys = append(n.keys, keysChange{of: &slotKeys{db: db}, stored: keys[db]})
 		}
 		got := slotChange{slot: n.slot}
 		counted := false
-		err := decodeEntries(appendChange(nil, &n, &kept), func(e leafEntry) {
+		err := decodeEntries(appendChange(nil, &n, &kept, true), func(e leafEntry) {
 			if e.slot != n.slot || e.hash != n.Hash[e.leaf] {
 				t.Fatalf("%+v of %+v", e, n)
 			}
@@ -295,15 +342,15 @@ func TestEntriesRoundTrip(t *testing.T) {
 			if e.counts {
 				counted, got.Cells, got.Collectable, got.OtherDBs = true, e.cells, e.collectable, e.others
 			}
-			if e.counted {
-				got.counted, got.Keys = true, e.keys
+			for _, d := range e.keys {
+				gotKeys[d.db] = d.KeySummary
 			}
 		})
 		if err != nil || got.mask != n.mask {
 			t.Fatalf("%v, leaves %b, want %b", err, got.mask, n.mask)
 		}
-		if got.counted != n.counted || got.Keys != n.Keys {
-			t.Fatalf("keys %+v, want %+v", got.Keys, n.Keys)
+		if !maps.Equal(gotKeys, keys) {
+			t.Fatalf("keys %+v, want %+v", gotKeys, keys)
 		}
 		if counted != (n.Cells != 3 || n.Collectable != 0 || n.OtherDBs != 0) || counted && (got.Cells != n.Cells || got.Collectable != n.Collectable || got.OtherDBs != n.OtherDBs) {
 			t.Fatalf("counted %v: %d %d, want %d %d", counted, got.Cells, got.Collectable, n.Cells, n.Collectable)
@@ -316,11 +363,12 @@ func TestEntriesRoundTrip(t *testing.T) {
 func FuzzJournal(f *testing.F) {
 	n := slotChange{slot: 12182, mask: 1<<3 | 1<<15}
 	n.Hash[3], n.Hash[15], n.Cells = 1<<47, 7, 300
-	f.Add(appendChange(nil, &n, &slotCounts{}))
-	f.Add(appendSummary(nil, &n.Summary))
-	n.OtherDBs = 5
-	f.Add(appendChange(nil, &n, &slotCounts{}))
-	f.Add(appendSummary(nil, &n.Summary))
+	f.Add(appendChange(nil, &n, &slotCounts{}, true))
+	f.Add(appendSummary(nil, &n.Summary, true))
+	n.OtherDBs, n.Keys = 5, map[uint8]KeySummary{3: {Keys: 5}}
+	n.keys = []keysChange{{of: &slotKeys{db: 3}, stored: n.Keys[3]}}
+	f.Add(appendChange(nil, &n, &slotCounts{}, true))
+	f.Add(appendSummary(nil, &n.Summary, true))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		err := decodeEntries(b, func(e leafEntry) {
 			if e.slot >= storage.Slots || e.leaf < 0 || e.leaf >= LeavesPerSlot || e.hash>>hashBits != 0 {
@@ -331,14 +379,14 @@ func FuzzJournal(f *testing.F) {
 			t.Fatal(err)
 		}
 		sums, err := decodeSummary(b)
-		size := len(b)
-		if sums.OtherDBs > 0 {
-			size -= othersBytes
+		if err != nil {
+			if len(b) == leavesBytes || !errors.Is(err, errLeaves) {
+				t.Fatal(err)
+			}
+			return
 		}
-		if (err == nil) != (size == leavesBytes) || err != nil && !errors.Is(err, errLeaves) {
-			t.Fatal(err)
-		}
-		if err == nil && string(appendSummary(nil, &sums)) != string(b) {
+		encoded := appendSummary(nil, &sums, true)
+		if again, err := decodeSummary(encoded); err != nil || !again.Equal(sums) || !bytes.Equal(encoded[:leavesBytes], b[:leavesBytes]) {
 			t.Fatalf("%x", b)
 		}
 	})

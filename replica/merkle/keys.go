@@ -1,12 +1,14 @@
 package merkle
 
 import (
+	"iter"
+	"slices"
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// KeySummary counts a slot's keys in database 0, including expired ones. Like the leaves, it
+// KeySummary counts a slot's keys in one database, including expired ones. Like the leaves, it
 // depends only on the slot's cells. It may also hold the difference that a change makes; its
 // fields then wrap around.
 type KeySummary struct {
@@ -73,12 +75,13 @@ func (s *sharedSummary) store(to KeySummary) {
 // mayExpire reports whether some of the keys may end without a write.
 func (s *sharedSummary) mayExpire() bool { return s.expiring.Load() > 0 || s.subexpiry.Load() > 0 }
 
-// slotKeys counts a slot's keys. Only the slot's lane writes it.
+// slotKeys counts a slot's keys in one database. Only the slot's lane writes it.
 //
 // A key expires without a write, so it stays in the summary. A periodic recount (recount.go)
 // finds how many keys have expired by then. From then on the lane corrects that number when
 // such a key is deleted or rewritten.
 type slotKeys struct {
+	db     uint8
 	stored sharedSummary
 
 	countedAt atomic.Int64  // Unix ms of the last recount
@@ -87,12 +90,70 @@ type slotKeys struct {
 	last      atomic.Int64  // Unix ms: by then all keys have expired
 }
 
-// NoKeys reports whether a slot certainly has no live key at now, so that a scan can skip it.
-// That is safe because a lane raises last before it stores a key, and the summary counts every
-// stored key.
-func (t *Tree) NoKeys(slot uint16, now int64) bool {
-	k := &t.keys[slot]
-	return k.stored.keys.Load() == 0 || k.last.Load() <= now
+// otherKeysOf returns a slot's counts in the databases other than 0.
+func (t *Tree) otherKeysOf(slot uint16) []*slotKeys {
+	if others := t.otherKeys[slot].Load(); others != nil {
+		return *others
+	}
+	return nil
+}
+
+// keysOf returns a slot's count in a database; nil if the slot has had no key there.
+func (t *Tree) keysOf(slot uint16, db uint8) *slotKeys {
+	if db == 0 {
+		return &t.keys[slot]
+	}
+	for _, k := range t.otherKeysOf(slot) {
+		if k.db == db {
+			return k
+		}
+	}
+	return nil
+}
+
+// ensureKeys is keysOf for the slot's lane: it adds the count if there is none.
+func (t *Tree) ensureKeys(slot uint16, db uint8) *slotKeys {
+	k := t.keysOf(slot, db)
+	if k == nil {
+		k = &slotKeys{db: db}
+		k.init()
+		others := append(slices.Clip(t.otherKeysOf(slot)), k)
+		t.otherKeys[slot].Store(&others)
+	}
+	return k
+}
+
+// allKeys yields a slot's counts in all databases.
+func (t *Tree) allKeys(slot uint16) iter.Seq[*slotKeys] {
+	return func(yield func(*slotKeys) bool) {
+		if yield(&t.keys[slot]) {
+			slices.Values(t.otherKeysOf(slot))(yield)
+		}
+	}
+}
+
+// OtherDBs yields the databases other than 0 in which a slot may have keys, in no order.
+func (t *Tree) OtherDBs(slot uint16) iter.Seq[uint8] {
+	return func(yield func(uint8) bool) {
+		for _, k := range t.otherKeysOf(slot) {
+			if !yield(k.db) {
+				return
+			}
+		}
+	}
+}
+
+// MayExpire reports whether some of a slot's keys, in any database, may end without a write.
+func (t *Tree) MayExpire(slot uint16) bool {
+	return t.keys[slot].stored.mayExpire() || slices.ContainsFunc(t.otherKeysOf(slot), func(k *slotKeys) bool { return k.stored.mayExpire() })
+}
+
+// NoKeys reports whether a slot certainly has no live key of a database at now, so that a scan
+// can skip it. That is safe because a lane raises last before it stores a key, and the summary
+// counts every stored key.
+func (t *Tree) NoKeys(slot uint16, db uint8, now int64) bool {
+	k := t.keysOf(slot, db)
+	return k == nil || k.stored.keys.Load() == 0 || k.last.Load() <= now
 }
 
 func (k *slotKeys) summary() KeySummary { return k.stored.load() }
@@ -115,19 +176,41 @@ func (k *slotKeys) init() {
 	k.last.Store(version.Forever)
 }
 
-// publishKeys publishes the key summary that a lane's group has changed.
+// keysChange is a batch's change to a slot's keys in one database.
+type keysChange struct {
+	of      *slotKeys
+	stored  KeySummary // a difference, until Writer.resolve makes it absolute
+	expired KeySummary // the change to the summary of expired keys
+}
+
+// keysChangeOf returns the change of a count, and begins one if there is none.
+func (n *slotChange) keysChangeOf(k *slotKeys) *keysChange {
+	for i := range n.keys {
+		if n.keys[i].of == k {
+			return &n.keys[i]
+		}
+	}
+	n.keys = append(n.keys, keysChange{of: k})
+	return &n.keys[len(n.keys)-1]
+}
+
+// publishKeys publishes the key summaries that a lane's group has changed.
 func (t *Tree) publishKeys(n *slotChange) {
-	k := &t.keys[n.slot]
 	if n.reset {
 		t.abortRecount(n.slot)
-		k.reset(n.Keys)
-		return
 	}
-	k.stored.store(n.Keys)
-	if n.expired != (KeySummary{}) {
-		expired := k.expired.load()
-		expired.add(n.expired)
-		k.expired.store(expired)
+	for i := range n.keys {
+		change, k := &n.keys[i], n.keys[i].of
+		if n.reset {
+			k.reset(change.stored)
+			continue
+		}
+		k.stored.store(change.stored)
+		if change.expired != (KeySummary{}) {
+			expired := k.expired.load()
+			expired.add(change.expired)
+			k.expired.store(expired)
+		}
 	}
 }
 
@@ -146,11 +229,14 @@ func (k *slotKeys) needsRecount(now int64) bool {
 	return k.stored.mayExpire() && (k.next.Load() <= now || now < k.countedAt.Load())
 }
 
-// Keys returns the number of a slot's keys, without those known to have expired by now. Their
-// TTLs are measured against from, which may come from another node's clock. If sure is false,
-// the count may include expired keys.
-func (t *Tree) Keys(slot uint16, now, from int64) (n KeyCount, sure bool) {
-	k := &t.keys[slot]
+// Keys returns the number of a slot's keys in a database, without those known to have expired
+// by now. Their TTLs are measured against from, which may come from another node's clock. If sure
+// is false, the count may include expired keys.
+func (t *Tree) Keys(slot uint16, db uint8, now, from int64) (n KeyCount, sure bool) {
+	k := t.keysOf(slot, db)
+	if k == nil {
+		return n, true
+	}
 	s := k.summary()
 	if now >= k.countedAt.Load() {
 		x := k.expired.load() // may exceed s, as the lane may be about to change both
@@ -166,9 +252,9 @@ func (t *Tree) Keys(slot uint16, now, from int64) (n KeyCount, sure bool) {
 }
 
 // updateKey updates the summary for a key whose lifetime changes.
-func (w *Writer) updateKey(n *slotChange, before, after lifetime) {
-	k := &w.tree.keys[n.slot]
-	if l := w.tree.recount.Load(); l != nil && l.slot == n.slot {
+func (w *Writer) updateKey(n *slotChange, db uint8, before, after lifetime) {
+	k := w.tree.ensureKeys(n.slot, db)
+	if l := w.tree.recount.Load(); l != nil && l.of == k {
 		l.replaceKey(before, after)
 	}
 	if after.end > k.last.Load() {
@@ -178,15 +264,15 @@ func (w *Writer) updateKey(n *slotChange, before, after lifetime) {
 		k.next.Store(after.end)
 		w.tree.noteExpiry(after.end)
 	}
-	n.counted = true
-	n.Keys.sub(before.summary())
-	n.Keys.add(after.summary())
+	change := n.keysChangeOf(k)
+	change.stored.sub(before.summary())
+	change.stored.add(after.summary())
 	seen := k.countedAt.Load()
 	if before.end <= seen {
-		n.expired.sub(before.summary())
+		change.expired.sub(before.summary())
 	}
 	if after.end <= seen {
-		n.expired.add(after.summary())
+		change.expired.add(after.summary())
 	}
 }
 

@@ -37,6 +37,7 @@ type Maintainer struct {
 // it builds the tree from the cells.
 func Open(ctx context.Context, o Options) (*Maintainer, error) {
 	k := &Maintainer{Tree: &Tree{began: time.Now()}, o: o, journal: journal{due: make(chan struct{}, 1)}}
+	k.journal.allDBs = o.Store.Format() >= formatAllDBs
 	k.data.toggled = make(chan struct{}, 1)
 	for lane := range o.Lanes {
 		k.writers = append(k.writers, &Writer{tree: k.Tree, journal: &k.journal, lane: uint16(lane)})
@@ -60,7 +61,7 @@ func (k *Maintainer) load(ctx context.Context) error {
 	for slot := range k.keys {
 		k.keys[slot].init()
 	}
-	rows, bad := k.readLeaves(ctx)
+	mark, rows, bad := k.readLeaves(ctx)
 	if bad != nil && !errors.Is(bad, errLeaves) {
 		return bad
 	}
@@ -80,13 +81,18 @@ func (k *Maintainer) load(ctx context.Context) error {
 		if err := k.build(ctx); err != nil {
 			return err
 		}
+	} else if mark == leavesOfMainDB {
+		if err := k.countOtherDBs(ctx); err != nil {
+			return err
+		}
 	}
-	k.journal.marked.Store(bad == nil)
+	current := bad == nil && mark == k.journal.mark()
+	k.journal.marked.Store(current)
 	for _, w := range k.writers {
 		w.next = next
 		w.published.Store(next)
 	}
-	if bad != nil {
+	if !current {
 		if err := k.checkpoint(); err != nil {
 			k.o.Log.Warn("cannot save the Merkle tree yet", "err", err) // runCheckpoints tries again
 		}
@@ -94,20 +100,21 @@ func (k *Maintainer) load(ctx context.Context) error {
 	return nil
 }
 
-// readLeaves reads the rows of leaves, and returns their number. It returns
+// readLeaves reads the rows of leaves, and returns their format and number. It returns
 // errLeaves if the leaves have to be built from the cells.
-func (k *Maintainer) readLeaves(ctx context.Context) (rows int, err error) {
+func (k *Maintainer) readLeaves(ctx context.Context) (format byte, rows int, err error) {
 	from, to := rowkey.LeavesRows()
-	marked := false
 	err = k.o.Store.Scan(ctx, from, to, 0, func(row, value []byte, _ error) (bool, error) {
 		slot, mark, err := rowkey.ParseLeaves(row)
 		switch {
 		case err != nil:
 			return false, fmt.Errorf("%w: %w", errLeaves, err)
 		case mark:
-			marked = len(value) == 1 && value[0] == leavesFormat
-			return marked, nil
-		case !marked:
+			if len(value) == 1 && (value[0] == leavesFormat || value[0] == leavesOfMainDB) {
+				format = value[0]
+			}
+			return format != 0, nil
+		case format == 0:
 			return false, nil
 		}
 		summary, err := decodeSummary(value)
@@ -117,17 +124,17 @@ func (k *Maintainer) readLeaves(ctx context.Context) (rows int, err error) {
 		}
 		return true, err
 	})
-	if err == nil && !marked {
+	if err == nil && format == 0 {
 		err = fmt.Errorf("%w: none are kept", errLeaves)
 	}
-	return rows, err
+	return format, rows, err
 }
 
 // replayed holds how new each replayed value of a slot is: 1 + the sequence number of the
 // journal row that it came from, 0 for none.
 type replayed [storage.Slots]struct {
 	counts uint64
-	keys   uint64
+	keys   map[uint8]uint64 // by database
 	bytes  uint64
 	hash   [LeavesPerSlot]uint64
 }
@@ -174,9 +181,14 @@ func (t *Tree) replayEntry(seen *replayed, e leafEntry, seq uint64) {
 		t.setCounts(e.slot, e.cells, e.collectable)
 		s.others.Store(e.others)
 	}
-	if e.counted && seq > last.keys {
-		last.keys = seq
-		t.keys[e.slot].reset(e.keys)
+	for _, d := range e.keys {
+		if last.keys == nil {
+			last.keys = map[uint8]uint64{}
+		}
+		if seq > last.keys[d.db] {
+			last.keys[d.db] = seq
+			t.ensureKeys(e.slot, d.db).reset(d.KeySummary)
+		}
 	}
 	if e.sized && seq > last.bytes {
 		last.bytes = seq
@@ -205,4 +217,32 @@ func (k *Maintainer) build(ctx context.Context) error {
 	})
 	k.set(at, &summary)
 	return err
+}
+
+// countOtherDBs counts the keys outside database 0 by reading their cells.
+func (k *Maintainer) countOtherDBs(ctx context.Context) error {
+	for slot := range uint16(storage.Slots) {
+		var found Summary
+		if k.HasOtherDBs(slot) {
+			from, to := rowkey.AppendSlotStart(nil, slot), rowkey.AppendDBStart(nil, slot, 0)
+			err := k.o.Store.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
+				if _, cell, err := storage.DecodeRow(row, value, damaged); err == nil {
+					found.addKeys(rowkey.DBOfCell(row), lifetimeOf(cell, cell.End()).summary())
+				} else {
+					k.o.Damaged(err)
+				}
+				return true, nil
+			})
+			if err != nil {
+				return err
+			}
+		}
+		for db := range found.Keys {
+			k.ensureKeys(slot, db)
+		}
+		for _, keys := range k.otherKeysOf(slot) {
+			keys.reset(found.Keys[keys.db])
+		}
+	}
+	return nil
 }

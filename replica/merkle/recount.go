@@ -18,11 +18,12 @@ const (
 	recountBackoff = 20
 )
 
-// recount counts a slot's expired keys. One recount covers a snapshot of the rows, and another
-// the lane's changes since that snapshot. So their sum is exact, however much is written
-// meanwhile.
+// recount counts a slot's expired keys in one database. One recount covers a snapshot of the
+// rows, and another the lane's changes since that snapshot. So their sum is exact, however much
+// is written meanwhile.
 type recount struct {
 	slot    uint16
+	of      *slotKeys
 	at      int64      // Unix ms: keys that end by then have expired
 	expired KeySummary // the keys that have expired
 	next    int64      // no other key expires before it
@@ -59,9 +60,9 @@ func (t *Tree) abortRecount(slot uint16) {
 	}
 }
 
-// recountSlot counts the expired keys of a slot, while its lane keeps writing.
-func (k *Maintainer) recountSlot(ctx context.Context, slot uint16) error {
-	since := &recount{slot: slot, at: k.o.Now(), next: version.Forever}
+// recountSlot counts the expired keys of a slot in one database, while its lane keeps writing.
+func (k *Maintainer) recountSlot(ctx context.Context, slot uint16, of *slotKeys) error {
+	since := &recount{slot: slot, of: of, at: k.o.Now(), next: version.Forever}
 	var snapshot *storage.Snapshot
 	err := k.o.InLane(slot, func() (err error) {
 		if !k.recount.CompareAndSwap(nil, since) {
@@ -76,7 +77,7 @@ func (k *Maintainer) recountSlot(ctx context.Context, slot uint16) error {
 		return err
 	}
 	rows := recount{at: since.at, next: version.Forever}
-	from, to := rowkey.DBRows(slot, 0)
+	from, to := rowkey.DBRows(slot, of.db)
 	failed := snapshot.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		if _, cell, err := storage.DecodeRow(row, value, damaged); err == nil {
 			rows.add(lifetimeOf(cell, cell.End()))
@@ -95,7 +96,7 @@ func (k *Maintainer) recountSlot(ctx context.Context, slot uint16) error {
 			return failed
 		}
 		rows.expired.add(since.expired)
-		k.keys[slot].setRecount(rows.expired, since.at, min(rows.next, since.next), max(rows.last, since.last))
+		of.setRecount(rows.expired, since.at, min(rows.next, since.next), max(rows.last, since.last))
 		return nil
 	})
 }
@@ -123,25 +124,35 @@ func (k *Maintainer) recountRound(ctx context.Context, now int64) error {
 	k.nextExpiry.Store(version.Forever) // first: lanes lower it meanwhile
 	k.lastRound = now
 	for slot := range uint16(storage.Slots) {
-		at := &k.keys[slot]
-		if !at.stored.mayExpire() {
-			continue // before reading the clock, which would take most of a round
-		}
-		if at.needsRecount(k.o.Now()) {
-			began := time.Now()
-			if err := k.recountSlot(ctx, slot); err != nil && !errors.Is(err, errRecountAborted) {
+		for keys := range k.allKeys(slot) {
+			if !keys.stored.mayExpire() {
+				continue // before reading the clock, which would take most of a round
+			}
+			if err := k.recountIfDue(ctx, slot, keys); err != nil {
 				k.noteExpiry(0) // retry in the next round
 				return fmt.Errorf("slot %d: %w", slot, err)
 			}
-			select {
-			case <-time.After(recountBackoff * time.Since(began)):
-			case <-ctx.Done():
-				return nil
+			if keys.stored.mayExpire() {
+				k.noteExpiry(keys.next.Load())
 			}
-		}
-		if at.stored.mayExpire() {
-			k.noteExpiry(at.next.Load())
 		}
 	}
 	return nil
+}
+
+// recountIfDue is recountSlot if keys may have expired, with the pause that follows it.
+func (k *Maintainer) recountIfDue(ctx context.Context, slot uint16, of *slotKeys) error {
+	if !of.needsRecount(k.o.Now()) {
+		return nil
+	}
+	began := time.Now()
+	if err := k.recountSlot(ctx, slot, of); err != nil && !errors.Is(err, errRecountAborted) {
+		return err
+	}
+	select {
+	case <-time.After(recountBackoff * time.Since(began)):
+		return nil
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }

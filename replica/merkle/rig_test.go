@@ -174,12 +174,18 @@ func sumsIn(t rapid.TB, store *storage.Store) map[uint16]Summary {
 		}
 		if db > 0 {
 			s.OtherDBs++
-		} else if w, ok := cell.Winner(-1); ok {
-			s.Keys.Keys++
+		}
+		if w, ok := cell.Winner(-1); ok {
+			keys := s.Keys[db]
+			keys.Keys++
 			if _, outlives := cell.Winner(1 << 62); !outlives {
-				s.Keys.Expiring++
-				s.Keys.Ends += uint64(w.Version.Expiry)
+				keys.Expiring++
+				keys.Ends += uint64(w.Version.Expiry)
 			}
+			if s.Keys == nil {
+				s.Keys = map[uint8]KeySummary{}
+			}
+			s.Keys[db] = keys
 		}
 		all[slot] = s
 		return true, nil
@@ -202,7 +208,7 @@ func (g *rig) check(all bool) {
 		if _, ok := want[slot]; !ok && !all && g.Slot(slot).Cells == 0 {
 			continue
 		}
-		if got := g.Summary(slot); got != want[slot] {
+		if got := g.Summary(slot); !got.Equal(want[slot]) {
 			g.t.Errorf("slot %d: kept %x, its rows say %x", slot, got, want[slot])
 			return
 		}
@@ -241,39 +247,39 @@ func (g *rig) checkKeys() {
 		next int64
 		last int64
 	}
-	all := map[uint16]expiry{}
+	all := map[place]expiry{}
 	from, to := rowkey.SlotRows(0, storage.Slots-1)
 	err := g.store.Scan(context.Background(), from, to, 0, func(row, value []byte, _ error) (bool, error) {
 		slot, db, _, _ := rowkey.ParseCell(row)
 		cell, err := version.DecodeCell(value)
-		if err != nil || db > 0 {
+		if err != nil || cell.End() == 0 {
 			return true, nil
 		}
-		e, ok := all[slot]
+		at := place{slot: slot, db: db}
+		e, ok := all[at]
 		if !ok {
 			e.next = version.Forever
 		}
 		end := cell.End()
 		e.last = max(e.last, end)
 		switch {
-		case end == 0:
-		case end <= g.keys[slot].countedAt.Load():
+		case end <= g.keysOf(slot, db).countedAt.Load():
 			e.gone, e.ends = e.gone+1, e.ends+uint64(end)
 		default:
 			e.next = min(e.next, end)
 		}
-		all[slot] = e
+		all[at] = e
 		return true, nil
 	})
 	if err != nil {
 		g.t.Fatal(err)
 	}
-	for slot, want := range all {
-		k := &g.keys[slot]
+	for at, want := range all {
+		slot, k := at.slot, g.keysOf(at.slot, at.db)
 		if got := (expiry{k.expired.keys.Load(), k.expired.ends.Load(), k.next.Load(), k.last.Load()}); got.gone != want.gone || got.ends != want.ends || got.next > want.next || got.last < want.last {
 			g.t.Errorf("slot %d, looked at %d: %+v, its rows say %+v", slot, k.countedAt.Load(), got, want)
 		}
-		if want.last > 0 && g.NoKeys(slot, want.last-1) {
+		if want.last > 0 && g.NoKeys(slot, at.db, want.last-1) {
 			g.t.Errorf("scans pass over slot %d, which has a key until %d", slot, want.last)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"maps"
 
 	"github.com/cespare/xxhash/v2"
 
@@ -21,10 +22,10 @@ const LeavesPerSlot = 16
 // (itemOf), so one cheap operation both adds and removes a cell, in any order.
 type Summary struct {
 	Hash               [LeavesPerSlot]uint64
-	Cells, Collectable uint32 // Collectable: tombstones, and cells that expire
-	OtherDBs           uint32 // cells in databases other than 0
-	Keys               KeySummary
-	Bytes              int64 // the DataBytes of the cells of all databases
+	Cells, Collectable uint32               // Collectable: tombstones, and cells that expire
+	OtherDBs           uint32               // cells in databases other than 0
+	Keys               map[uint8]KeySummary // of each database that has keys
+	Bytes              int64                // the DataBytes of the cells of all databases
 }
 
 // hashRow returns the hash that decides a row's leaf and is part of its cell's item. It is
@@ -83,11 +84,25 @@ func (s *Summary) Add(row []byte, c *version.Cell) {
 	s.Cells++
 	s.Collectable += count(isCollectable(c))
 	s.Bytes += DataBytes(row, c)
-	if rowkey.InMainDB(row) {
-		s.Keys.add(lifetimeOf(c, c.End()).summary())
-	} else {
-		s.OtherDBs++
+	s.OtherDBs += count(!rowkey.InMainDB(row))
+	s.addKeys(rowkey.DBOfCell(row), lifetimeOf(c, c.End()).summary())
+}
+
+func (s *Summary) addKeys(db uint8, keys KeySummary) {
+	if keys == (KeySummary{}) {
+		return
 	}
+	if s.Keys == nil {
+		s.Keys = map[uint8]KeySummary{}
+	}
+	keys.add(s.Keys[db])
+	s.Keys[db] = keys
+}
+
+// Equal reports whether two summaries have the same leaves and counts.
+func (s Summary) Equal(o Summary) bool {
+	return s.Hash == o.Hash && s.Cells == o.Cells && s.Collectable == o.Collectable && s.OtherDBs == o.OtherDBs &&
+		s.Bytes == o.Bytes && maps.Equal(s.Keys, o.Keys)
 }
 
 // ScanResult is a slot's summary as computed from its rows.
@@ -128,7 +143,7 @@ func (f *ScanResult) WrongLeaves(kept Summary) (n int) {
 	for i := range f.Hash {
 		n += int(count(f.Hash[i] != kept.Hash[i] && !excused[i]))
 	}
-	if n == 0 && len(f.Damaged) == 0 && f.Summary != kept {
+	if n == 0 && len(f.Damaged) == 0 && !f.Equal(kept) {
 		n = 1 // the hashes match, but the counts do not
 	}
 	return n

@@ -14,17 +14,18 @@ import (
 // writes the slot, through its [Writer], after the store has accepted the cells. Any goroutine
 // may read.
 type Tree struct {
-	began   time.Time // when Open was called
-	data    dataBytes
-	recount atomic.Pointer[recount] // the running one. No pointers below, so the garbage collector skips the rest
-	slots   [storage.Slots]slotCounts
-	hash    [storage.Slots][LeavesPerSlot]atomic.Uint64 // not in slots: a write needs one of the 16
+	began     time.Time // when Open was called
+	data      dataBytes
+	otherKeys [storage.Slots]atomic.Pointer[[]*slotKeys] // of the other databases than 0 that have had keys; copy-on-write
+	recount   atomic.Pointer[recount]                    // the running one. No pointers below, so the garbage collector skips the rest
+	slots     [storage.Slots]slotCounts
+	hash      [storage.Slots][LeavesPerSlot]atomic.Uint64 // not in slots: a write needs one of the 16
 
 	blocks [storage.Slots / BlockSlots]block
 
-	keys       [storage.Slots]slotKeys
-	nextExpiry atomic.Int64 // Unix ms: until then, no further key expires
-	lastRound  int64        // when the latest round of recounts began; only runRecounts uses it
+	keys       [storage.Slots]slotKeys // of database 0
+	nextExpiry atomic.Int64            // Unix ms: until then, no further key expires
+	lastRound  int64                   // when the latest round of recounts began; only runRecounts uses it
 }
 
 // BlockSlots is how many slots a search can skip at once. A block begins at a multiple of it.
@@ -52,7 +53,11 @@ type slotCounts struct {
 // Summary returns a slot's leaves and counts.
 func (t *Tree) Summary(slot uint16) Summary {
 	s := &t.slots[slot]
-	return Summary{t.Leaves(slot), s.cells.Load(), s.collectable.Load(), s.others.Load(), t.keys[slot].summary(), s.bytes.Load()}
+	summary := Summary{Hash: t.Leaves(slot), Cells: s.cells.Load(), Collectable: s.collectable.Load(), OtherDBs: s.others.Load(), Bytes: s.bytes.Load()}
+	for k := range t.allKeys(slot) {
+		summary.addKeys(k.db, k.summary())
+	}
+	return summary
 }
 
 func (t *Tree) set(slot uint16, summary *Summary) {
@@ -62,7 +67,12 @@ func (t *Tree) set(slot uint16, summary *Summary) {
 	}
 	t.setCounts(slot, summary.Cells, summary.Collectable)
 	s.others.Store(summary.OtherDBs)
-	t.keys[slot].reset(summary.Keys)
+	for db := range summary.Keys {
+		t.ensureKeys(slot, db)
+	}
+	for k := range t.allKeys(slot) {
+		k.reset(summary.Keys[k.db])
+	}
 	t.setBytes(slot, summary.Bytes)
 }
 

@@ -34,7 +34,7 @@ func (l *randomRun) start() {
 func drawWrites(t *rapid.T) []write {
 	return rapid.SliceOfN(rapid.Custom(func(t *rapid.T) write {
 		i := rapid.IntRange(0, 9).Draw(t, "key")
-		one := lasting(place{slot: uint16(i % 3), db: uint8(i % 2), key: i})
+		one := lasting(place{slot: uint16(i % 3), db: uint8(i / 3 % 3), key: i})
 		switch rapid.IntRange(0, 3).Draw(t, "do") {
 		case 1:
 			one.w.Tombstone, one.w.Value = true, nil
@@ -56,8 +56,9 @@ func (l *randomRun) step() {
 		beside.Go(func() { _ = g.checkpoint() })
 	case 2:
 		slot := rapid.Uint16Range(0, 2).Draw(t, "looked at")
+		keys := g.ensureKeys(slot, rapid.Uint8Max(2).Draw(t, "database"))
 		beside.Go(func() {
-			if err := g.recountSlot(context.Background(), slot); err != nil && !errors.Is(err, errRecountAborted) {
+			if err := g.recountSlot(context.Background(), slot, keys); err != nil && !errors.Is(err, errRecountAborted) {
 				t.Error(err)
 			}
 		})

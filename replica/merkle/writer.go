@@ -30,12 +30,11 @@ type Writer struct {
 // slotChange is a batch's change to a slot. Until resolve makes it absolute, its hashes and key
 // summary are differences from the published ones.
 type slotChange struct {
-	slot uint16
-	mask uint16 // the leaves that changed; hashes of the others are not valid
-	Summary
-	counted bool       // the keys changed; otherwise Keys is not used
-	expired KeySummary // the change to the summary of expired keys
-	reset   bool       // the last recount is void
+	slot    uint16
+	mask    uint16       // the leaves that changed; hashes of the others are not valid
+	Summary              // without its Keys
+	keys    []keysChange // of the databases whose keys have changed
+	reset   bool         // the last recounts are void
 }
 
 // changeOf returns the change of slot, and begins one if there is none. The pointer is valid until
@@ -53,7 +52,7 @@ func (w *Writer) changeOf(slot uint16) *slotChange {
 	s.changeIndex = int32(len(w.list))
 	n := &w.list[len(w.list)-1]
 	n.slot, n.mask, n.Cells, n.Collectable, n.OtherDBs = slot, 0, s.cells.Load(), s.collectable.Load(), s.others.Load()
-	n.counted, n.Keys, n.expired, n.reset, n.Bytes = false, KeySummary{}, KeySummary{}, false, s.bytes.Load()
+	n.keys, n.reset, n.Bytes = n.keys[:0], false, s.bytes.Load()
 	return n
 }
 
@@ -83,10 +82,12 @@ func (w *Writer) Update(row []byte, slot uint16, was, now *version.Cell) {
 	if before != after {
 		w.resize(n, before, after)
 	}
-	if !rowkey.InMainDB(row) {
+	db := rowkey.DBOfCell(row)
+	if db > 0 {
 		n.OtherDBs += count(now != nil) - count(was != nil)
-	} else if from, to := lifetimeOf(was, before.end), lifetimeOf(now, after.end); from != to {
-		w.updateKey(n, from, to)
+	}
+	if from, to := lifetimeOf(was, before.end), lifetimeOf(now, after.end); from != to {
+		w.updateKey(n, db, from, to)
 	}
 }
 
@@ -97,23 +98,18 @@ type Item struct {
 	size        keySize
 	lifetime    lifetime
 	collectable bool
-	other       bool // the cell is in a database other than 0
+	db          uint8
 }
 
-// End returns when a key of database 0 ends, as [version.Cell.End].
-func (in *Item) End() int64 {
-	if in.other {
-		return 0
-	}
-	return in.size.end
-}
+// End returns when the key ends, as [version.Cell.End].
+func (in *Item) End() int64 { return in.size.end }
 
 // ItemOf returns the item of a cell, which must not be nil.
 func ItemOf(row []byte, c *version.Cell) Item {
 	h, size := hashRow(row), sizeOf(row, c)
 	return Item{
 		hash: h, item: itemOf(h, c), size: size, lifetime: lifetimeOf(c, size.end),
-		collectable: isCollectable(c), other: !rowkey.InMainDB(row),
+		collectable: isCollectable(c), db: rowkey.DBOfCell(row),
 	}
 }
 
@@ -123,21 +119,28 @@ func (w *Writer) Add(slot uint16, in *Item) {
 	n.flip(leafOf(in.hash), in.item)
 	n.Cells++
 	n.Collectable += count(in.collectable)
-	n.OtherDBs += count(in.other)
+	n.OtherDBs += count(in.db > 0)
 	w.resize(n, keySize{}, in.size)
 	if in.End() != 0 {
-		w.updateKey(n, lifetime{}, in.lifetime)
+		w.updateKey(n, in.db, lifetime{}, in.lifetime)
 	}
 }
 
 // Replace overwrites a slot's summary. The batch must not have changed the slot before.
 func (w *Writer) Replace(slot uint16, summary Summary) {
 	n := w.changeOf(slot)
-	n.mask, n.Summary, n.counted, n.reset = 1<<LeavesPerSlot-1, summary, true, true
+	n.mask, n.Summary, n.reset = 1<<LeavesPerSlot-1, summary, true
 	for i := range n.Hash {
 		n.Hash[i] ^= w.tree.hash[slot][i].Load()
 	}
-	n.Keys.sub(w.tree.keys[slot].summary())
+	for db := range summary.Keys {
+		w.tree.ensureKeys(slot, db)
+	}
+	for k := range w.tree.allKeys(slot) {
+		change := n.keysChangeOf(k)
+		change.stored = summary.Keys[k.db]
+		change.stored.sub(k.summary())
+	}
 	for _, h := range w.histograms {
 		h.void.Store(true)
 	}
@@ -153,8 +156,8 @@ func (w *Writer) resolve() {
 			leaf := bits.TrailingZeros16(mask)
 			n.Hash[leaf] ^= w.tree.hash[n.slot][leaf].Load()
 		}
-		if n.counted {
-			n.Keys.add(w.tree.keys[n.slot].summary())
+		for j := range n.keys {
+			n.keys[j].stored.add(n.keys[j].of.summary())
 		}
 	}
 }
@@ -172,7 +175,7 @@ func (w *Writer) Row() (row, value []byte) {
 	w.resolve()
 	w.entry = w.entry[:0]
 	for i := range w.list {
-		w.entry = appendChange(w.entry, &w.list[i], &w.tree.slots[w.list[i].slot])
+		w.entry = appendChange(w.entry, &w.list[i], &w.tree.slots[w.list[i].slot], w.journal.allDBs)
 	}
 	w.row = rowkey.AppendJournal(w.row[:0], w.lane, w.next)
 	return w.row, w.entry
@@ -203,9 +206,7 @@ func (w *Writer) publish() {
 	for i := range w.list {
 		n := &w.list[i]
 		s := &w.tree.slots[n.slot]
-		if n.counted {
-			w.tree.publishKeys(n) // first: a reader that sees the new hash must also count its keys
-		}
+		w.tree.publishKeys(n) // first: a reader that sees the new hash must also count its keys
 		if s.others.Load() != n.OtherDBs {
 			s.others.Store(n.OtherDBs) // first, for the same reason
 		}

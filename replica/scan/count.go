@@ -18,9 +18,9 @@ const (
 	countedSlot = 16
 )
 
-// Count returns the number of live keys in each range, and their TTLs. For database 0 it uses
-// the Merkle tree's counts, so its time does not grow with the number of keys, and keys that
-// have just expired may be counted. For other databases it reads all keys.
+// Count returns the number of live keys in each range, and their TTLs. It uses the Merkle
+// tree's counts, so its time does not grow with the number of keys, and keys that have just
+// expired may be counted.
 func (sc *Scanner) Count(ctx context.Context, c wire.CountRequest) (out []wire.Counted, err error) {
 	out = make([]wire.Counted, len(c.Ranges))
 	now, left := sc.now(), MaxCountedRows
@@ -29,37 +29,43 @@ func (sc *Scanner) Count(ctx context.Context, c wire.CountRequest) (out []wire.C
 		if c.Hashes || out[i].Hash == 0 { // nothing is there
 			continue
 		}
-		if c.Others {
-			if out[i].Others, err = sc.countOthers(ctx, s, c.DB, c.Now); err != nil {
-				return nil, err
+		for slot := int(s.First); slot <= int(s.Last) && err == nil; slot++ {
+			add := func(db uint8) bool {
+				var n wire.KeyCount
+				if n, err = sc.countSlot(ctx, uint16(slot), db, now, c.Now, &left); db == 0 {
+					out[i].Add(n)
+				} else if n.Live > 0 {
+					out[i].Others = wire.AddDB(out[i].Others, wire.DBCount{DB: db, KeyCount: n})
+				}
+				return err == nil
 			}
-			continue
+			if c.Others && c.DB == 0 {
+				sc.tree.OtherDBs(uint16(slot))(add)
+			} else {
+				add(c.DB)
+			}
 		}
-		for slot := int(s.First); slot <= int(s.Last); slot++ {
-			n, err := sc.countSlot(ctx, uint16(slot), now, c.Now, &left)
-			if err != nil {
-				return nil, err
-			}
-			out[i].Add(n)
+		if err != nil {
+			return nil, err
 		}
 	}
 	return out, nil
 }
 
-// countSlot counts the live keys of a slot. It reads the slot's rows only if some may
+// countSlot counts the live keys of a slot in a database. It reads their rows only if some may
 // have expired and left allows that many.
-func (sc *Scanner) countSlot(ctx context.Context, slot uint16, now, from int64, left *int) (wire.KeyCount, error) {
-	n, sure := sc.tree.Keys(slot, now, from)
+func (sc *Scanner) countSlot(ctx context.Context, slot uint16, db uint8, now, from int64, left *int) (wire.KeyCount, error) {
+	n, sure := sc.tree.Keys(slot, db, now, from)
 	rows := int(sc.tree.Slot(slot).Cells) + countedSlot
 	if sure || rows > *left {
 		return n, nil
 	}
 	*left -= rows
-	return sc.countRows(ctx, slot, from)
+	return sc.countRows(ctx, slot, db, from)
 }
 
-func (sc *Scanner) countRows(ctx context.Context, slot uint16, now int64) (n wire.KeyCount, err error) {
-	from, to := rowkey.DBRows(slot, 0)
+func (sc *Scanner) countRows(ctx context.Context, slot uint16, db uint8, now int64) (n wire.KeyCount, err error) {
+	from, to := rowkey.DBRows(slot, db)
 	err = sc.store.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		cell, err := storage.DecodeCell(row, value, damaged)
 		if err != nil {
@@ -72,14 +78,14 @@ func (sc *Scanner) countRows(ctx context.Context, slot uint16, now int64) (n wir
 }
 
 // Most keys are in database 0. A slot counts the cells of all the others together ([merkle.Summary]), so
-// that a scan or a count need not look for them in slots that have none.
+// that a scan need not look for them in slots that have none.
 
 // ranges yields the rows [from, to) of some databases in slots first to last, in as few ranges
 // as possible. The ranges of database 0 may include rows that were written to another database
-// meanwhile. If live is set, it skips the slots of database 0 that have no key at that Unix
+// meanwhile. If live is set, it skips the slots in which the one database has no key at that Unix
 // time in ms.
 func (sc *Scanner) ranges(first, last uint16, of wire.DBs, live int64) iter.Seq2[[]byte, []byte] {
-	empty := func(slot int) bool { return live > 0 && sc.tree.NoKeys(uint16(slot), live) }
+	empty := func(slot int) bool { return live > 0 && sc.tree.NoKeys(uint16(slot), uint8(of-1), live) }
 	return func(yield func(from, to []byte) bool) {
 		if of == wire.AllDBs {
 			yield(rowkey.SlotRows(first, last))
@@ -88,7 +94,7 @@ func (sc *Scanner) ranges(first, last uint16, of wire.DBs, live int64) iter.Seq2
 		for at := int(first); at <= int(last); at++ {
 			slot, db := uint16(at), uint8(of-1)
 			if db > 0 {
-				if sc.tree.HasOtherDBs(slot) && !yield(rowkey.DBRows(slot, db)) {
+				if sc.tree.HasOtherDBs(slot) && !empty(at) && !yield(rowkey.DBRows(slot, db)) {
 					return
 				}
 				continue
@@ -104,36 +110,4 @@ func (sc *Scanner) ranges(first, last uint16, of wire.DBs, live int64) iter.Seq2
 			}
 		}
 	}
-}
-
-// otherRanges yields the rows of all databases but 0.
-func (sc *Scanner) otherRanges(first, last uint16) iter.Seq2[[]byte, []byte] {
-	return func(yield func(from, to []byte) bool) {
-		for slot := int(first); slot <= int(last); slot++ {
-			if at := uint16(slot); sc.tree.HasOtherDBs(at) && !yield(rowkey.AppendSlotStart(nil, at), rowkey.AppendDBStart(nil, at, 0)) {
-				return
-			}
-		}
-	}
-}
-
-// countOthers counts the live keys of some slots in database db or, if db is 0, in all other
-// databases. It reads the rows, because the Merkle tree counts only the keys of database 0.
-func (sc *Scanner) countOthers(ctx context.Context, s wire.SlotRange, db uint8, now int64) (out []wire.DBCount, err error) {
-	ranges := sc.otherRanges(s.First, s.Last)
-	if db > 0 {
-		ranges = sc.ranges(s.First, s.Last, wire.OnlyDB(db), 0)
-	}
-	err = sc.store.ScanRanges(ctx, ranges, func(row, value []byte, damaged error) (bool, error) {
-		n := wire.DBCount{DB: rowkey.DBOfCell(row)}
-		cell, err := storage.DecodeCell(row, value, damaged)
-		if err != nil {
-			return sc.damage.SkipInScan(row, fmt.Errorf("counting cells: %w", err))
-		}
-		if n.AddCell(cell, now); n.Live > 0 {
-			out = wire.AddDB(out, n)
-		}
-		return true, nil
-	})
-	return out, err
 }
