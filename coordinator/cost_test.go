@@ -160,6 +160,25 @@ func newCostKeys(c *meteredCluster, size int) *costKeys {
 
 // fillStream makes a stream whose last entry is pending for the consumer "healthy", and all
 // others for "stuck".
+// leakConsumers gives $leaky a consumer for each tenth element, half of them with a pending entry.
+func (k *costKeys) leakConsumers() {
+	n := k.nodes["n1"]
+	k.run("XGROUP CREATE $leaky group 0 MKSTREAM")
+	p := Pipeline{Cluster: n.Coordinator, Env: k.envs[n], Proto: proto.RESP2}
+	for i := range k.size / 20 {
+		for _, text := range []string{"XADD $leaky * field value", "XREADGROUP GROUP group busy#%d STREAMS $leaky >", "XGROUP CREATECONSUMER $leaky group idle#%d"} {
+			args := k.expand(strings.ReplaceAll(text, "%d", strconv.Itoa(i)))
+			if _, err := p.Add(k.table.Find(args), command.Request{Args: args}, 0); err != nil {
+				k.t.Fatal(err)
+			}
+		}
+	}
+	p.Run(k.t.Context())
+	if got := k.run("XINFO GROUPS $leaky"); got.List()[0].List()[3].Int() != int64(k.size/20*2) {
+		k.t.Fatalf("XINFO GROUPS shows %q, want %d consumers", flat(got), k.size/20*2)
+	}
+}
+
 func (k *costKeys) fillStream() {
 	n := k.nodes["n1"]
 	for from := 1; from <= k.size; from += smallSize {
@@ -176,6 +195,7 @@ func (k *costKeys) fillStream() {
 	k.run("XGROUP CREATE $stream group 0")
 	k.run(fmt.Sprint("XREADGROUP GROUP group stuck COUNT ", k.size-1, " STREAMS $stream >"))
 	k.run("XREADGROUP GROUP group healthy STREAMS $stream >")
+	k.leakConsumers()
 	if pending := k.run("XPENDING $stream group"); pending.List()[0].Int() != int64(k.size) {
 		k.t.Fatalf("%d entries are pending, want %d", pending.List()[0].Int(), k.size)
 	}

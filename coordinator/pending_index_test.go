@@ -142,6 +142,10 @@ func (c *meteredCluster) checkPending(n *node, inMulti bool) {
 	if got := ids(group[11].List()); group[9].Int() != int64(len(all)/4) || !slices.Equal(got, first(all)) {
 		c.t.Fatalf("XINFO shows %d pending entries, from %q on; XPENDING shows %q", group[9].Int(), got, all)
 	}
+	groups := c.must(c.try(n, argsOf("XINFO GROUPS s"), inMulti))
+	if totals := groups.List()[0].List(); totals[3].Int() != int64(len(group[13].List())) || totals[5].Int() != group[9].Int() {
+		c.t.Fatalf("XINFO GROUPS shows %q; XINFO STREAM shows %d consumers and %d pending entries", flat(groups), len(group[13].List()), group[9].Int())
+	}
 	for _, consumer := range group[13].List() {
 		about := consumer.List()
 		own := of[string(about[1].Bytes())]

@@ -20,8 +20,8 @@ type dryRun struct {
 	read []version.Field
 	err  error
 
-	counts map[string][]version.KeyCount // read from secondary indexes, by their IDs
-	last   *secondary.Snapshot           // the index that was used last
+	result *version.QueryResult // what was counted in secondary indexes; nil: nothing
+	last   *secondary.Snapshot  // the index that was used last
 	lastID string
 }
 
@@ -37,8 +37,8 @@ func (l *Loader) loadByDryRun(p *version.Projection) (*version.Cell, error) {
 		return nil, d.err
 	}
 	found := l.Head.With(version.Sorted(d.read))
-	if d.counts != nil {
-		found = found.WithResult(&version.QueryResult{Counts: d.counts})
+	if d.result != nil {
+		found = found.WithResult(d.result)
 	}
 	return found, nil
 }
@@ -98,12 +98,25 @@ func (d *dryRun) Counts(x version.Index) []version.KeyCount {
 	if s == nil {
 		return nil
 	}
-	if d.counts == nil {
-		d.counts = map[string][]version.KeyCount{}
-	}
 	counts := s.Counts()
-	d.counts[x.ID()] = counts
+	d.ensureResult().Counts[x.ID()] = counts
 	return counts
+}
+
+// Cardinality implements [version.IndexSource].
+func (d *dryRun) Cardinality(x version.Index) (n version.Cardinality) {
+	if s := d.index(x); s != nil {
+		n = s.Cardinality()
+		d.ensureResult().Cardinalities[x.ID()] = n
+	}
+	return n
+}
+
+func (d *dryRun) ensureResult() *version.QueryResult {
+	if d.result == nil {
+		d.result = &version.QueryResult{Counts: map[string][]version.KeyCount{}, Cardinalities: map[string]version.Cardinality{}}
+	}
+	return d.result
 }
 
 // Names implements [version.IndexSource].
@@ -143,8 +156,18 @@ func (d *dryRun) index(x version.Index) *secondary.Snapshot {
 }
 
 func (d *dryRun) buildIndex(x version.Index) (*secondary.Snapshot, error) {
-	s, kind := secondary.NewSnapshot(x, d.Head.Digest()), []byte{byte(d.Head.Kind())}
-	return s, d.rows(append(d.rowAt(kind), x.Prefix...), append(d.rowAt(kind), x.End()...), false, func(row, value []byte, damaged error) (bool, error) {
+	s := secondary.NewSnapshot(x, d.Head.Digest())
+	err := d.indexFields(s, x.Prefix)
+	if err == nil && x.KeyPrefix != nil {
+		err = d.indexFields(s, x.KeyPrefix)
+	}
+	return s, err
+}
+
+// indexFields adds the visible fields with a prefix to an index.
+func (d *dryRun) indexFields(s *secondary.Snapshot, prefix []byte) error {
+	kind := []byte{byte(d.Head.Kind())}
+	return d.rows(append(d.rowAt(kind), prefix...), append(d.rowAt(kind), version.PrefixEnd(prefix)...), false, func(row, value []byte, damaged error) (bool, error) {
 		f, err := DecodeField(row, value, damaged)
 		if err != nil {
 			return false, err

@@ -109,7 +109,7 @@ func (c *Cache) Advance(row []byte, w *Write) {
 	for id, h := range c.indexes[string(row)] {
 		entries := 0
 		if next := h.advance(w); next != nil {
-			h.backlog, h.logBytes, entries = nil, 0, next.entries.Len()
+			h.backlog, h.logBytes, entries = nil, 0, max(next.fields, next.counts.Len())
 		} else {
 			h.backlog, h.logBytes = append(h.backlog, w), h.logBytes+w.size()
 		}

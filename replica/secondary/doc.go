@@ -1,6 +1,7 @@
 // Package secondary keeps secondary indexes of large streams in memory: the pending entries of a
-// consumer group, by consumer and by the time of their delivery. With them, a query about one
-// consumer, or about the entries that are idle longest, does not read the others.
+// consumer group, by consumer and by the time of their delivery, and the group's totals. With
+// them, a query about one consumer, about the entries that are idle longest, or about how many
+// consumers there are, does not read the others.
 //
 // An index is built by the first command that needs it, and from then on follows the writes to its
 // stream. It is multi-versioned: each [Snapshot] is an immutable copy-on-write B-tree for one state

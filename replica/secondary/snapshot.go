@@ -13,8 +13,9 @@ import (
 type Snapshot struct {
 	index   version.Index
 	state   uint64
-	entries *btree.BTreeG[entry]
+	entries *btree.BTreeG[entry] // empty if the index has a KeyPrefix
 	counts  *btree.BTreeG[count]
+	fields  int // with the index's Prefix
 	bytes   int
 }
 
@@ -43,28 +44,47 @@ func NewSnapshot(x version.Index, state uint64) *Snapshot {
 	}
 }
 
-// Add adds a field, whose name has the prefix of the index.
+// keyOf returns the key of a field of the index. declared says that the field has the KeyPrefix.
+func (s *Snapshot) keyOf(name, value []byte) (key []byte, declared bool) {
+	if bytes.HasPrefix(name, s.index.Prefix) {
+		return s.index.Key(value), false
+	}
+	return name[len(s.index.KeyPrefix):], true
+}
+
+// Add adds a field, whose name has a prefix of the index.
 func (s *Snapshot) Add(name, value []byte) {
-	key := string(s.index.Key(value))
-	c, known := s.counts.Get(count{key: key})
+	key, declared := s.keyOf(name, value)
+	c, known := s.counts.Get(count{key: string(key)})
 	if !known {
-		c.key = key
+		c.key = string(key)
 		s.bytes += itemBytes + len(key)
 	}
 	c.n++
 	s.counts.ReplaceOrInsert(c)
-	e := entry{c.key, string(name[len(s.index.Prefix):])}
-	s.entries.ReplaceOrInsert(e)
-	s.bytes += itemBytes + len(e.suffix)
+	if !declared {
+		s.fields++
+	}
+	if s.index.KeyPrefix == nil {
+		e := entry{c.key, string(name[len(s.index.Prefix):])}
+		s.entries.ReplaceOrInsert(e)
+		s.bytes += itemBytes + len(e.suffix)
+	}
 }
 
 func (s *Snapshot) remove(name, value []byte) {
-	e, found := s.entries.Delete(entry{string(s.index.Key(value)), string(name[len(s.index.Prefix):])})
-	if !found {
-		return
+	key, declared := s.keyOf(name, value)
+	if s.index.KeyPrefix == nil {
+		e, found := s.entries.Delete(entry{string(key), string(name[len(s.index.Prefix):])})
+		if !found {
+			return
+		}
+		s.bytes -= itemBytes + len(e.suffix)
 	}
-	s.bytes -= itemBytes + len(e.suffix)
-	c, _ := s.counts.Get(count{key: e.key})
+	if !declared {
+		s.fields--
+	}
+	c, _ := s.counts.Get(count{key: string(key)})
 	if c.n--; c.n > 0 {
 		s.counts.ReplaceOrInsert(c)
 		return
@@ -73,12 +93,21 @@ func (s *Snapshot) remove(name, value []byte) {
 	s.bytes -= itemBytes + len(c.key)
 }
 
+// isChangedBy reports whether the write of a field changes the index.
+func (s *Snapshot) isChangedBy(f FieldWrite) bool {
+	overwritten := f.Old != nil && f.New != nil
+	if bytes.HasPrefix(f.Name, s.index.Prefix) {
+		return !overwritten || !bytes.Equal(s.index.Key(f.Old), s.index.Key(f.New))
+	}
+	return !overwritten && s.index.KeyPrefix != nil && bytes.HasPrefix(f.Name, s.index.KeyPrefix)
+}
+
 // after returns the snapshot of the state after a write.
 func (s *Snapshot) after(w *Write) *Snapshot {
 	next := *s
 	next.state = w.To
 	for _, f := range w.Fields {
-		if !bytes.HasPrefix(f.Name, s.index.Prefix) || f.Old != nil && f.New != nil && bytes.Equal(s.index.Key(f.Old), s.index.Key(f.New)) {
+		if !s.isChangedBy(f) {
 			continue
 		}
 		if next.entries == s.entries {
@@ -92,6 +121,11 @@ func (s *Snapshot) after(w *Write) *Snapshot {
 		}
 	}
 	return &next
+}
+
+// Cardinality returns the size of the index.
+func (s *Snapshot) Cardinality() version.Cardinality {
+	return version.Cardinality{Fields: s.fields, Keys: s.counts.Len()}
 }
 
 func (s *Snapshot) nameOf(e entry) []byte {

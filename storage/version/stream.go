@@ -191,14 +191,23 @@ type Index struct {
 	Prefix []byte // not all 0xff
 	Tag    byte   // tells apart the indexes of one prefix: the same prefix and tag have the same Key
 	Key    func(value []byte) []byte
+	// KeyPrefix, if set, names further fields: the rest of each one's name is a key, even if no
+	// field with Prefix has it. Such an index tells only its [Cardinality].
+	KeyPrefix []byte
 }
+
+// Cardinality is how many fields an index has with its Prefix, and how many distinct keys.
+type Cardinality struct{ Fields, Keys int }
 
 // ID identifies the index within its stream.
 func (x Index) ID() string { return string(x.Prefix) + string([]byte{x.Tag}) }
 
 // End returns the first name after all names with the prefix.
-func (x Index) End() []byte {
-	end := bytes.Clone(x.Prefix)
+func (x Index) End() []byte { return PrefixEnd(x.Prefix) }
+
+// PrefixEnd returns the first name after all names with a prefix, which is not all 0xff.
+func PrefixEnd(prefix []byte) []byte {
+	end := bytes.Clone(prefix)
 	for end[len(end)-1] == 0xff {
 		end = end[:len(end)-1]
 	}
@@ -217,6 +226,8 @@ type KeyCount struct {
 type IndexSource interface {
 	// Counts returns all keys of an index, in order.
 	Counts(x Index) []KeyCount
+	// Cardinality returns the size of an index.
+	Cardinality(x Index) Cardinality
 	// Names yields the names of the fields that have a key, in order, from one name on.
 	Names(x Index, key, from []byte) iter.Seq[[]byte]
 	// NamesUpTo yields the names of the fields whose keys are at most last, by key and then by name.
@@ -247,6 +258,28 @@ func (v View) Counts(x Index) []KeyCount {
 		all = append(all, *counts[key])
 	}
 	return all
+}
+
+// Cardinality returns the size of an index that has a KeyPrefix.
+func (v View) Cardinality(x Index) (n Cardinality) {
+	if indexes, ok := v.source.(IndexSource); ok {
+		return indexes.Cardinality(x)
+	}
+	if v.result != nil {
+		return v.result.Cardinalities[x.ID()]
+	}
+	keys := map[string]bool{}
+	v.Walk(x.Prefix, x.End(), false, func(_ []byte, s Visible) bool {
+		keys[string(x.Key(s.Value()))] = true
+		n.Fields++
+		return true
+	})
+	v.Walk(x.KeyPrefix, PrefixEnd(x.KeyPrefix), false, func(name []byte, _ Visible) bool {
+		keys[string(name[len(x.KeyPrefix):])] = true
+		return true
+	})
+	n.Keys = len(keys)
+	return n
 }
 
 // WalkKey is Walk over those fields of an index that have a key.

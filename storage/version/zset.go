@@ -222,7 +222,8 @@ type QueryResult struct {
 	Ranges    []RangeResult // one for each range of the projection
 	Rank      int           // of Projection.RankOf; negative: no such member
 
-	Counts map[string][]KeyCount // of the indexes that Projection.DryRun has counted, by their prefixes
+	Counts        map[string][]KeyCount  // of the indexes that Projection.DryRun has counted, by their IDs
+	Cardinalities map[string]Cardinality // likewise
 }
 
 // RangeResult is the members in a range, or their number.

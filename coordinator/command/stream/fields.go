@@ -127,17 +127,6 @@ func ofGroup(kind byte, group []byte) []byte {
 	return codec.AppendBytes(append(name, kind), group)
 }
 
-// behind returns the first name after all names with a prefix, whose first byte must be below
-// 255.
-func behind(prefix []byte) []byte {
-	next := append([]byte(nil), prefix...)
-	for next[len(next)-1] == 255 {
-		next = next[:len(next)-1]
-	}
-	next[len(next)-1]++
-	return next
-}
-
 // ConsumerKey returns the name of a consumer's field.
 func ConsumerKey(group, consumer []byte) []byte {
 	return append(ofGroup(consumerName, group), consumer...)
@@ -146,7 +135,7 @@ func ConsumerKey(group, consumer []byte) []byte {
 // Consumers returns the names of all consumers' fields of a group: [from, to).
 func Consumers(group []byte) (from, to []byte) {
 	from = ofGroup(consumerName, group)
-	return from, behind(from)
+	return from, version.PrefixEnd(from)
 }
 
 // ConsumerOf extracts a consumer's name from the name of its field.
@@ -199,6 +188,14 @@ func PendingOf(group []byte, from, to ID) (first, behind []byte) {
 // ByConsumer returns the index of a group's pending entries by their consumers.
 func ByConsumer(group []byte) version.Index {
 	return version.Index{Prefix: ofGroup(pendingName, group), Key: func(value []byte) []byte { return DecodePending(value).Consumer }}
+}
+
+// Totals returns the index that counts a group's pending entries and its consumers. A consumer that
+// was deleted on the other side of a network partition counts while it has pending entries.
+func Totals(group []byte) version.Index {
+	x := ByConsumer(group)
+	x.Tag, x.KeyPrefix = 2, ofGroup(consumerName, group)
+	return x
 }
 
 // ByDelivery returns the index of a group's pending entries by the [DeliveryKey] of their times.

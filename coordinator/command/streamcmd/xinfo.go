@@ -217,9 +217,9 @@ func infoGroups(s streamView, _ *command.Call) (command.Reply, error) {
 	x, _ := s.extent()
 	var list []command.Reply
 	for _, g := range s.groups() {
-		members, _, n := s.consumers(g.name, 0)
+		n := s.Cardinality(stream.Totals(g.name))
 		list = append(list, command.Map(
-			field("name"), command.Bulk(g.name), field("consumers"), command.Int(int64(len(members))), field("pending"), command.Int(n),
+			field("name"), command.Bulk(g.name), field("consumers"), command.Int(int64(n.Keys)), field("pending"), command.Int(int64(n.Fields)),
 			field("last-delivered-id"), command.Bulk(g.Last().Text()), field("entries-read"), orNull(g.Read), field("lag"), orNull(x.Lag(g.Read, g.Last()))))
 	}
 	return command.Array(list...), nil
