@@ -13,6 +13,10 @@ import (
 //
 // A read is never deferred past a later write to its slot, which it would then see.
 
+// minResumed is how many calls Resume tries at least. It tries twice as many as have succeeded the
+// last time: if it tried all, a batch of large values would take quadratic time.
+const minResumed = 16
+
 // RunBounded is Run in bounded memory, for a caller that answers the calls in their order. A
 // read may end with quorum.ErrDeferred, or have its reply in Chunked. The calls may share batches
 // with those of other clients.
@@ -37,7 +41,8 @@ func (p *Pipeline) Resume(ctx context.Context) {
 	defer func() { p.Calls = all }()
 	var again []command.Call
 	var places []int
-	for i, held := 0, 0; i < len(all) && held <= quorum.ReadBudget/4; i++ { // held: bytes of later replies that are in memory already
+	most := max(minResumed, 2*p.resumed)
+	for i, held := 0, 0; i < len(all) && len(again) < most && held <= quorum.ReadBudget/4; i++ { // held: bytes of later replies that are in memory already
 		switch c := &all[i]; {
 		case c.Err == quorum.ErrDeferred:
 			c.Release()
@@ -58,6 +63,12 @@ func (p *Pipeline) Resume(ctx context.Context) {
 	}()
 	p.Calls = again
 	p.Run(ctx)
+	p.resumed = 0
+	for i := range again {
+		if again[i].Err != quorum.ErrDeferred {
+			p.resumed++
+		}
+	}
 }
 
 // answerRead runs a call on the cell that was read for it.

@@ -4,26 +4,32 @@ import (
 	"bytes"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"testing"
 	"testing/synctest"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Questions about a string that is too long for the cache are answered from its outline and its
+// Questions about a long string are answered from its outline and its
 // pages as from the whole value, and pages of an earlier value are never used.
 func TestExcerptsAnswerAsWholeValue(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c, random := newMeteredCluster(t), rand.New(rand.NewPCG(3, 4))
-		const pages = 40
+		pages := 0
 		near := func() int { // the edge of a page, or of the value
 			return (random.IntN(2*pages+3)-pages-1)*version.PageBytes + random.IntN(5) - 2
 		}
-		for round := range 3 {
+		for round := range 4 {
+			if pages = 40; round == 0 {
+				pages = 5 // the cache holds it whole
+			}
 			value := make([]byte, pages*version.PageBytes+round-1)
 			for range 2000 {
 				value[min(max(near(), 0), len(value)-1)] = byte(random.Uint32())
@@ -90,4 +96,59 @@ func TestOutlineIsNeverMerged(t *testing.T) {
 			}
 		})
 	}
+}
+
+// runBounded runs n commands as a client's pipeline, and returns the last reply and how many batches
+// that took.
+func (c *meteredCluster) runBounded(at *node, n int, text string) (last []string, batches int) {
+	c.t.Helper()
+	p, args := &Pipeline{Cluster: at.Coordinator, Env: c.envs[at], Proto: proto.RESP2}, argsOf(text)
+	for range n {
+		if _, err := p.Add(c.table.Find(args), command.Request{Args: args}, time.Now().UnixMilli()); err != nil {
+			c.t.Fatal(err)
+		}
+	}
+	p.RunBounded(c.t.Context())
+	for i := range p.Calls {
+		for ; p.Calls[i].Err == quorum.ErrDeferred; batches++ {
+			p.Resume(c.t.Context())
+		}
+		last = flat(c.must(p.Calls[i].Reply, p.Calls[i].Err))
+	}
+	return last, batches + 1
+}
+
+// Small questions about a long string do not use up a pipeline's read budget, whether the cache holds
+// the string whole or in pages.
+func TestSmallQuestionsInAPipeline(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newMeteredCluster(t)
+		n := c.nodes["n1"]
+		for _, size := range []int{100_000, 900_000} {
+			c.do(n, fmt.Sprint("SETRANGE k ", size, " x"))
+			for _, text := range []string{"STRLEN k", "EXISTS k", "TYPE k", "TTL k", "GETRANGE k -3 -1", "GETBIT k 400000", "BITCOUNT k -9 -1", "MEMORY USAGE k"} {
+				want := flat(c.do(n, text))
+				if got, batches := c.runBounded(n, 200, text); batches > 1 || !slices.Equal(got, want) {
+					t.Errorf("%s of %d bytes takes %d batches, and answers %q, want %q", text, size, batches, got, want)
+				}
+			}
+		}
+	})
+}
+
+// A pipeline of large replies tries each read only a few times.
+func TestDeferredReadsTakeLinearWork(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newMeteredCluster(t)
+		n := c.nodes["n1"]
+		c.must(c.try(n, [][]byte{[]byte("HSET"), []byte("k"), []byte("f"), make([]byte, 100_000)}, false))
+		const calls = 1000
+		before := n.Quorums.Counters.Reads.Load()
+		_, batches := c.runBounded(n, calls, "HSTRLEN k f")
+		if tries := n.Quorums.Counters.Reads.Load() - before; batches < 10 || tries > 4*calls {
+			t.Errorf("%d calls take %d batches, and %d tries", calls, batches, tries)
+		}
+	})
 }

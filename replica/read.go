@@ -212,14 +212,15 @@ func (r *Replica) getCached(o *hint.Owner, k wire.Key) (cell *version.Cell, ok b
 	return cell, ok || r.filters.Absent(key)
 }
 
-// getExcerpt is get for a reader that needs only some bytes of a string; nil means all. For a string
-// that is too long for the cache, it may return an excerpt.
+// getExcerpt is get for a reader that needs only some bytes of a string; nil means all. For a long
+// string that is cached, whole or in pages, it returns an excerpt. So the cell's footprint is what the
+// read costs: the whole value only if that was read from the store.
 func (r *Replica) getExcerpt(k wire.Key, wanted version.ByteRange) (*version.Cell, error) {
 	if wanted == nil {
 		return r.get(nil, k)
 	}
 	if cell, ok := r.getCached(nil, k); ok {
-		return cell, nil
+		return cell.Excerpt(wanted), nil
 	}
 	key := r.cache.Key(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key))
 	if excerpt := r.cache.Excerpt(key, wanted); excerpt != nil {

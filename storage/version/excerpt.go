@@ -31,6 +31,25 @@ func (c *Cell) Outline() *Cell {
 	return &Cell{Versions: []Version{v}, enc: bytes.Clone(c.enc[:len(c.enc)-int(v.length)]), digest: c.digest}
 }
 
+// Excerpt returns an excerpt with the wanted bytes, which it shares with the cell. It returns the
+// cell itself if that has no outline, or if more than half of the value is wanted.
+func (c *Cell) Excerpt(wanted ByteRange) *Cell {
+	outline := c.Outline()
+	if outline == nil {
+		return c
+	}
+	value := c.Versions[0].Value
+	switch from, to := wanted(len(value)); {
+	case from >= to:
+		return outline
+	case to-from > len(value)/2:
+		return c
+	default:
+		first := from / PageBytes
+		return outline.WithPages(first, value[first*PageBytes:min(len(value), (to+PageBytes-1)/PageBytes*PageBytes)])
+	}
+}
+
 // WithPages returns an outline with the bytes pages, which begin at page number first.
 func (c *Cell) WithPages(first int, pages []byte) *Cell {
 	next := &singleCell{Cell: *c, one: [1]Version{c.Versions[0]}}

@@ -1,6 +1,8 @@
 package stringcmd
 
 import (
+	"slices"
+
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/proto"
@@ -55,7 +57,11 @@ func getRange(tx *command.Tx, c *command.Call) command.Reply {
 	if !ok || isReversed(from, to) {
 		return command.Bulk(nil)
 	}
-	return command.Bulk(v.Bytes[first-v.Offset : last+1-v.Offset])
+	part := v.Bytes[first-v.Offset : last+1-v.Offset]
+	if int64(len(v.Bytes)) < v.Length {
+		part = slices.Clone(part) // a reply that waits for its client must not keep the whole value in memory
+	}
+	return command.Bulk(part)
 }
 
 // clampRange resolves a range in a value of length n to its first and last position. Negative
