@@ -1,8 +1,11 @@
 package coordinator
 
 import (
+	"bytes"
 	"context"
 	"fmt"
+	"math/rand/v2"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -13,6 +16,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
@@ -103,7 +107,7 @@ func TestWaitQueueIsFair(t *testing.T) {
 			do(r.nodes[r.names[i%5]], fmt.Sprint("RPUSH jobs ", i))
 		}
 		do(r.nodes["n1"], "RPUSH jobs 10 11 12 13 14 15 16 17 18 19 20")
-		time.Sleep(50 * time.Millisecond)
+		time.Sleep(maxHeldPause * 3 / 4) // so none can have needed its timer
 		synctest.Wait()
 		for i, c := range all {
 			if want := fmt.Sprintf("*2 $4 jobs $%d %d", len(fmt.Sprint(i)), i); c.got != want {
@@ -115,6 +119,104 @@ func TestWaitQueueIsFair(t *testing.T) {
 		}
 		if left := do(r.nodes["n2"], "LRANGE jobs 0 -1"); left != "*1 $2 20" {
 			t.Errorf("left are %s", left)
+		}
+	})
+}
+
+// One transaction fills several lists, in one slot or in several. Whatever the delays between the
+// nodes, the clients get what they would get one after the other (invariant: first come, first served).
+func TestWaitOnSeveralKeys(t *testing.T) {
+	for seed := range uint64(4) {
+		keys := [][]string{{"{q}a", "{q}b", "{q}c"}, {"a", "b", "c"}}[seed%2]
+		bubble(t, 3, Options{}, func(r *rig) {
+			do, rnd := r.client(), rand.New(rand.NewPCG(seed, 0))
+			r.setFate(func(_, _ string, _ uint8) fate { return fate{delay: rand.N(3 * time.Millisecond)} })
+			for range 10 {
+				lists, moved := map[string][]string{}, []string{}
+				var fill []string
+				for i := range 1 + rnd.IntN(12) {
+					key := keys[rnd.IntN(3)]
+					lists[key], fill = append(lists[key], fmt.Sprint("job", i)), append(fill, fmt.Sprint("RPUSH ", key, " job", i))
+				}
+				want := map[*waiting]string{}
+				for range 8 {
+					own := slices.Clone(keys)
+					rnd.Shuffle(3, func(i, j int) { own[i], own[j] = own[j], own[i] })
+					own = own[:1+rnd.IntN(3)]
+					line, moves := "BLPOP "+strings.Join(own, " ")+" 0", len(own) == 1 && own[0] == keys[0]
+					if moves {
+						line = "BLMOVE " + own[0] + " {q}done LEFT RIGHT 0"
+					}
+					c := r.wait(r.nodes[r.names[rnd.IntN(3)]], line)
+					time.Sleep(50 * time.Millisecond)
+					want[c] = ""
+					if i := slices.IndexFunc(own, func(k string) bool { return len(lists[k]) > 0 }); i >= 0 {
+						want[c], lists[own[i]] = lists[own[i]][0], lists[own[i]][1:]
+						if moves {
+							moved = append(moved, want[c])
+						}
+					}
+				}
+				r.fillTogether(r.nodes[r.names[rnd.IntN(3)]], fill)
+				time.Sleep(time.Second)
+				for c, job := range want {
+					c.leave()
+					if <-c.gone; strings.Join(jobsIn(c.got), "") != job {
+						t.Fatalf("seed %d: a client has got %q, want %q", seed, c.got, job)
+					}
+				}
+				if got := jobsIn(do(r.nodes["n1"], "LRANGE {q}done 0 -1")); !slices.Equal(got, moved) {
+					t.Fatalf("seed %d: the moved elements are %v, want %v", seed, got, moved)
+				}
+				for _, key := range append(keys, "{q}done") {
+					do(r.nodes["n1"], "DEL "+key)
+				}
+			}
+		})
+	}
+}
+
+var jobName = regexp.MustCompile(`job\d+`)
+
+func jobsIn(reply string) []string { return jobName.FindAllString(reply, -1) }
+
+// fillTogether runs commands in one transaction.
+func (r *rig) fillTogether(n *node, lines []string) {
+	table, _ := waitTable()
+	p := &Pipeline{Cluster: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
+	var all []command.Request
+	for _, line := range lines {
+		all = append(all, command.Request{Args: bytes.Fields([]byte(line))})
+	}
+	err := p.Transact(context.Background(), txn.Options{}, func(*txn.Txn) error {
+		_, err := p.Ask(context.Background(), all...)
+		return err
+	})
+	if err != nil {
+		r.t.Fatal(err)
+	}
+}
+
+// A burst of jobs for many waiting workers takes a few rounds, not one for each worker.
+func TestBurstIsServedConcurrently(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		const workers = 60
+		do, push := r.client(), "RPUSH jobs"
+		var all []*waiting
+		for i := range workers {
+			all, push = append(all, r.wait(r.nodes[r.names[i%3]], "BLPOP urgent jobs 0")), fmt.Sprint(push, " job", i)
+			time.Sleep(10 * time.Millisecond)
+		}
+		r.setFate(func(_, _ string, _ uint8) fate { return fate{delay: time.Millisecond} })
+		do(r.nodes["n1"], push)
+		began := time.Now()
+		for i, c := range all {
+			if <-c.gone; !strings.HasSuffix(c.got, fmt.Sprint(" job", i)) || c.tries > 4 {
+				t.Errorf("worker %d has got %q in %d tries", i, c.got, c.tries)
+			}
+		}
+		if took := time.Since(began); took > 2*workers*time.Millisecond {
+			t.Errorf("the burst has taken %v", took)
 		}
 	})
 }

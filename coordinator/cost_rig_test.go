@@ -181,7 +181,7 @@ func (c *meteredCluster) try(n *node, args [][]byte, inMulti bool) (reply comman
 		if err != nil {
 			return reply, err
 		}
-		words = wait.Attempt(0, waitq.Ticket{}).Request
+		words = wait.Attempt(0, waitq.Turn{}).Request
 	}
 	if cmd.IsMultiKey() && !(inMulti && cmd.InOneSlot(words.Args)) {
 		reply, err = p.MultiKey(context.Background(), cmd, words)

@@ -218,13 +218,13 @@ func (m *multiKey) moveElement() (value command.Reply, err error) {
 	if m.p.txn == nil {
 		return value, errLargeElement
 	}
-	if ticket, _ := waitq.ParseTicket(last); !m.cmd.Blocks() || ticket == (waitq.Ticket{}) {
+	if turn, _ := waitq.ParseTurn(last); !m.cmd.Blocks() || turn == (waitq.Turn{}) {
 		_, err = m.writeAll(m.request(pop, src), m.request(push, dst, found[1].Bytes()))
 		return found[1], err
 	}
 	// The first elements may be reserved for clients that are ahead in the wait queue.
 	if value, err = m.askOne(m.request("b"+pop, src, last)); len(value.List()) == 0 {
-		return command.Reply{}, err
+		return value, err // nothing, or held back
 	}
 	value = value.List()[0].List()[1]
 	_, err = m.writeAll(m.request(push, dst, value.Bytes()))

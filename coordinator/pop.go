@@ -3,6 +3,7 @@ package coordinator
 import (
 	"context"
 	"errors"
+	"slices"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/batcher"
@@ -45,16 +46,17 @@ type popKey struct {
 
 // pop is one command on one key, and its outcome.
 type pop struct {
-	cmd   *command.Command
-	req   command.Request
-	reply command.Reply
-	err   error
+	cmd    *command.Command
+	req    command.Request
+	ticket waitq.Ticket
+	reply  command.Reply
+	err    error
 }
 
 // run makes one attempt of a blocking pop. No calls may be planned.
-func (s *Pops) run(ctx context.Context, p *Pipeline, cmd *command.Command, a *command.Attempt) (command.Reply, error) {
+func (s *Pops) run(ctx context.Context, p *Pipeline, cmd *command.Command, a *command.Attempt, t waitq.Ticket) (command.Reply, error) {
 	if leader, _ := p.Cluster.Route(a.Key.Slot, command.RMW); leader != "" {
-		own := &pop{cmd: cmd, req: a.Request, err: errPopAlone} // it stays so if another client's popAll panics
+		own := &pop{cmd: cmd, req: a.Request, ticket: t, err: errPopAlone} // it stays so if another client's popAll panics
 		s.batcher.Do(popKey{a.Key, p.Proto, p.R, p.W, p.By}, own, 1, func(all []*pop) { popAll(ctx, p, all) })
 		if own.err != errPopAlone && own.err != txn.ErrTooLarge {
 			return own.reply, own.err
@@ -66,6 +68,8 @@ func (s *Pops) run(ctx context.Context, p *Pipeline, cmd *command.Command, a *co
 // popAll runs pops in one transaction, and gives each its outcome.
 func popAll(ctx context.Context, p *Pipeline, all []*pop) {
 	defer p.Reset()
+	// In the order of the queue, so that none holds back another.
+	all = slices.SortedFunc(slices.Values(all), func(a, b *pop) int { return a.ticket.Compare(b.ticket) })
 	ends := make([]int, len(all)) // of each pop's calls
 	err := p.Transact(ctx, txn.Options{Merged: len(all) - 1}, func(t *txn.Txn) error {
 		p.Reset()

@@ -112,6 +112,9 @@ func (w *Waiter) probe(ctx context.Context, p *Pipeline, keys []int) ([]waitq.Fi
 			return found, nil
 		}
 	}
+	if w.queued && w.turn.Order != waitq.Skipping {
+		return fingerprintsOf(askEach(ctx, p, keys, w.wait.ProbeCommitted))
+	}
 	return fingerprintsOf(askEach(ctx, p, keys, w.wait.ProbeKey))
 }
 

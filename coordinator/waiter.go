@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -37,24 +38,31 @@ type Waiter struct {
 	queues WaitQueues
 	cmd    *command.Command
 	client waitq.Client
+	turn   waitq.Turn
 	wait   *command.Blocking
 	queued bool // it is in at least one wait queue
 	served bool // it has popped an element
 
-	claimTimers map[int]*time.Timer // by place: see scheduleClaims
+	held   *heldAttempt        // nil: its last attempt was not held back
+	timers map[int]*time.Timer // by place: see wakeAfter
 
 	mu    sync.Mutex
 	woken []int // the places at which it may find something
 }
 
+// heldAttempt is an attempt that waits for those of earlier clients.
+type heldAttempt struct {
+	place  int
+	called []int         // the places to try if that one turns out to have nothing
+	pause  time.Duration // before it is repeated without a wakeup
+}
+
 // NewWaiter returns the Waiter of a command. wake is called when Try may find something, and
 // must not block.
 func NewWaiter(lines WaitQueues, cmd *command.Command, wait *command.Blocking, wake func()) *Waiter {
-	w := &Waiter{queues: lines, cmd: cmd, wait: wait, woken: make([]int, wait.Keys())}
+	w := &Waiter{queues: lines, cmd: cmd, wait: wait, woken: firstPlaces(wait.Keys())}
 	w.client.Ticket, w.client.Places = lines.NewTicket(), wait.Places()
-	for i := range w.woken {
-		w.woken[i] = i
-	}
+	w.turn.Ticket = w.client.Ticket
 	w.client.Wake = func(i int) {
 		w.mu.Lock()
 		w.woken = append(w.woken, i)
@@ -64,13 +72,22 @@ func NewWaiter(lines WaitQueues, cmd *command.Command, wait *command.Blocking, w
 	return w
 }
 
+// firstPlaces returns the places 0 to n-1.
+func firstPlaces(n int) []int {
+	places := make([]int, n)
+	for i := range places {
+		places[i] = i
+	}
+	return places
+}
+
 // maxLeaveWait bounds the wait in Leave.
 const maxLeaveWait = 100 * time.Millisecond
 
 // Leave ends the wait. It returns once no element is reserved for the client any more:
 // otherwise the client's next command would skip that element, and pop the one after it.
 func (w *Waiter) Leave(ctx context.Context) {
-	for _, t := range w.claimTimers {
+	for _, t := range w.timers {
 		t.Stop()
 	}
 	if !w.queued {
@@ -88,18 +105,37 @@ func (w *Waiter) Leave(ctx context.Context) {
 	}
 }
 
+// Suspend takes a client that pops out of the queues until its next Try, so that it holds back no
+// other client meanwhile. It keeps its ticket.
+func (w *Waiter) Suspend(ctx context.Context) {
+	if w.wait.ReadsStreams() {
+		return
+	}
+	w.Leave(ctx)
+	w.queued, w.held = false, nil
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.woken = firstPlaces(w.wait.Keys())
+}
+
+// Held reports whether a key has elements that the client may get once earlier clients have had
+// their turn. Its wait should not time out then: later clients may have skipped its element.
+func (w *Waiter) Held() bool { return w.held != nil }
+
 // takeWoken returns and clears the places to try, in the order of the command's keys.
 func (w *Waiter) takeWoken() []int {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	called := w.woken
-	w.woken = nil
+	if w.woken = nil; w.held != nil {
+		called = append(called, w.held.called...)
+	}
 	slices.Sort(called)
 	return slices.Compact(called)
 }
 
 // Try runs the command on the keys that may have something, like any other command of the
-// client. ok is false if they have nothing: the client is then queued. No calls may be planned.
+// client. ok is false if they have nothing: the client is then going to be woken. No calls may be planned.
 func (w *Waiter) Try(ctx context.Context, p *Pipeline) (reply command.Reply, ok bool, err error) {
 	defer func() { w.Idle = false }()
 	called := w.takeWoken()
@@ -108,10 +144,11 @@ func (w *Waiter) Try(ctx context.Context, p *Pipeline) (reply command.Reply, ok 
 		reply, err = w.readChanged(ctx, p, called)
 	case reads:
 		reply, err = w.readAll(ctx, p, called)
-	case !w.queued && len(called) == 1:
-		reply, err = w.popOnly(ctx, p, called)
-	default:
-		reply, err = w.popFirst(ctx, p, called, len(called) > 1)
+	case len(called) > 0:
+		if reply, err = w.pop(ctx, p, called); err == nil && w.held != nil {
+			w.awaitTurn(called)
+			return reply, false, nil
+		}
 	}
 	if err == nil && reply.IsNothing() && w.wait.Claims() {
 		w.scheduleClaims(ctx, p, called)
@@ -132,20 +169,75 @@ const minClaimWait = 100 * time.Millisecond
 // scheduleClaims wakes a client in XREADGROUP CLAIM when an entry of some of its streams may have
 // become idle enough. That is no change of the stream, so the slot leader does not wake it.
 func (w *Waiter) scheduleClaims(ctx context.Context, p *Pipeline, keys []int) {
-	if w.claimTimers == nil {
-		w.claimTimers = map[int]*time.Timer{}
-	}
 	idle, err := askEach(ctx, p, keys, w.wait.AskLongestIdle)
 	for at, i := range keys {
 		wait := minClaimWait // after an error, which the next attempt reports if it lasts
 		if err == nil {
 			wait = max(wait, w.wait.UntilClaimable(&idle[at]))
 		}
-		if t := w.claimTimers[i]; t != nil {
-			t.Stop()
-		}
-		w.claimTimers[i] = time.AfterFunc(wait, func() { w.client.Wake(i) })
+		w.wakeAfter(i, wait)
 	}
+}
+
+// wakeAfter wakes the client at a place after some time. It replaces the place's earlier timer.
+func (w *Waiter) wakeAfter(i int, d time.Duration) {
+	if t := w.timers[i]; t != nil {
+		t.Stop()
+	} else if w.timers == nil {
+		w.timers = map[int]*time.Timer{}
+	}
+	w.timers[i] = time.AfterFunc(d, func() { w.client.Wake(i) })
+}
+
+// The pauses between the attempts of a client that is held back, and not woken.
+const (
+	minHeldPause = time.Millisecond
+	maxHeldPause = 100 * time.Millisecond
+)
+
+// awaitTurn arranges for the next attempt of a client that is held back. The leader wakes a queued
+// client, whose timer only covers a change of leader. A client that has just arrived backs off
+// instead: in the queue it would hold back the next arrival, and a backlog would never be popped
+// concurrently again.
+func (w *Waiter) awaitTurn(called []int) {
+	h := w.held
+	h.called, h.pause = called, min(max(2*h.pause, minHeldPause), maxHeldPause)
+	if w.queued {
+		w.queues.Join(&w.client, []int{h.place}, false)
+		h.pause = maxHeldPause
+	}
+	w.wakeAfter(h.place, h.pause)
+}
+
+// pop pops from the first key that has an element for the client. It sets w.held if that is not
+// known yet.
+func (w *Waiter) pop(ctx context.Context, p *Pipeline, called []int) (reply command.Reply, err error) {
+	if p.Env.Upgraded(command.VersionTurns) {
+		if w.turn.Order = waitq.Popping; w.wait.Moves() {
+			w.turn.Order = waitq.Moving
+		}
+	}
+	if h := w.held; h != nil && w.queued { // it is pinned
+		if reply, err = w.popFirst(ctx, p, []int{h.place}, false); err != nil || w.held != nil || !reply.IsNothing() {
+			return reply, err
+		}
+		if w.timers[h.place].Stop(); w.wait.Keys() == 1 {
+			return reply, nil
+		}
+	}
+	switch {
+	case !w.queued && len(called) == 1:
+		return w.popOnly(ctx, p, called)
+	case !w.queued, w.turn.Order == waitq.Skipping:
+		return w.popFirst(ctx, p, called, !w.queued)
+	}
+	// What has woken the client may have filled an earlier key too, whose wakeup is on its way.
+	last := called[len(called)-1]
+	earlier, err := w.existingKeys(ctx, p, firstPlaces(last))
+	if err != nil {
+		return reply, err
+	}
+	return w.popFirst(ctx, p, append(earlier, last), false)
 }
 
 // popOnly is the first try of a client with one key. It probes if the key had nothing the last time.
@@ -158,24 +250,40 @@ func (w *Waiter) popOnly(ctx context.Context, p *Pipeline, key []int) (command.R
 	return reply, err
 }
 
-// popFirst tries keys one after the other, until one has something. With probe, it tries only
-// those that exist.
+// popFirst tries keys one after the other, until one has something or holds the client back. With
+// probe, it tries only those that exist.
 func (w *Waiter) popFirst(ctx context.Context, p *Pipeline, keys []int, probe bool) (reply command.Reply, err error) {
 	if probe {
 		keys, err = w.existingKeys(ctx, p, keys)
 	}
-	for _, i := range keys {
-		t := w.wait.Attempt(i, w.client.Ticket)
-		if w.cmd.Name == "blmove" || w.cmd.Name == "brpoplpush" { // the element is safe in the destination list, even if its reply is lost
-			reply, err = decoded(p.MultiKey(ctx, w.cmd, t.Request))
-		} else {
-			reply, err = decoded(w.queues.Pops().run(ctx, p, w.cmd, &t))
+	before := w.held
+	w.held = nil
+	for at, i := range keys {
+		reply, err = w.attempt(ctx, p, i)
+		if err == command.ErrWrongType && w.queued && !w.wait.Moves() { // a key of another type ends no wait
+			reply, err = command.Reply{}, nil
+		}
+		if reply.Held() == waitq.HeldIfLeft && !w.queued && at == len(keys)-1 { // it has nothing else to wait for
+			return command.Reply{}, nil
+		}
+		if reply.Held() != waitq.NotHeld {
+			w.held = cmp.Or(before, new(heldAttempt))
+			w.held.place = i
 		}
 		if err != nil || !reply.IsNothing() {
 			break
 		}
 	}
 	return reply, err
+}
+
+// attempt runs the command on one key.
+func (w *Waiter) attempt(ctx context.Context, p *Pipeline, i int) (command.Reply, error) {
+	a := w.wait.Attempt(i, w.turn)
+	if w.wait.Moves() { // the element is safe in the destination list, even if its reply is lost
+		return decoded(p.MultiKey(ctx, w.cmd, a.Request))
+	}
+	return decoded(w.queues.Pops().run(ctx, p, w.cmd, &a, w.turn.Ticket))
 }
 
 // decoded decodes a reply that another node may have encoded, and returns an error reply as an error.
@@ -213,7 +321,7 @@ func (w *Waiter) readAll(ctx context.Context, p *Pipeline, all []int) (reply com
 func (w *Waiter) readChanged(ctx context.Context, p *Pipeline, called []int) (reply command.Reply, err error) {
 	// The leader wakes the client once for each change, and may be the only node that has it yet.
 	for _, i := range called {
-		reply, err = w.readStreams(ctx, p, atLeader, w.wait.Attempt(i, w.client.Ticket).Request)
+		reply, err = w.readStreams(ctx, p, atLeader, w.wait.Attempt(i, w.turn).Request)
 		if _, isFault := err.(command.Fault); isFault {
 			there, failed := w.existingKeys(ctx, p, []int{i})
 			if failed != nil {

@@ -62,6 +62,17 @@ func (w *blockedClient) setTimeout(timeout time.Duration, others int64) {
 	}
 }
 
+// maxTurnWait is how long after its timeout a client still waits for its turn at a key that has elements.
+const maxTurnWait = time.Second
+
+// until returns when the wait times out; zero: never.
+func (w *blockedClient) until() time.Time {
+	if w.Held() && !w.deadline.IsZero() {
+		return w.deadline.Add(maxTurnWait)
+	}
+	return w.deadline
+}
+
 const errUnblocked = command.Fault("UNBLOCKED client unblocked via CLIENT UNBLOCK")
 
 var errStopping = errors.New("the server stops")
@@ -136,7 +147,7 @@ func (b *batch) tryAtOnce(c *command.Command, args [][]byte) any {
 	}
 	var reply command.Reply
 	for i := range wait.Keys() {
-		reply, err = b.Pipeline().MultiKey(b.Context, c, wait.Attempt(i, waitq.Ticket{}).Request)
+		reply, err = b.Pipeline().MultiKey(b.Context, c, wait.Attempt(i, waitq.Turn{}).Request)
 		if err == nil {
 			reply, err = reply.Decoded()
 		}
@@ -176,7 +187,8 @@ func (c *conn) awaitUnblock(w *blockedClient) bool {
 			return true
 		case woken:
 			b := c.s.getBatch(c.ctx, c.session)
-			if b.hooked {
+			if b.hooked && b.s.Pause.Holds(w.command.Writes) {
+				w.Suspend(b.Context)
 				b.s.Pause.Wait(b.Context, b.ss.Gone, w.command.Writes)
 			}
 			if err := b.Authorize(w.command, w.args); err != nil {
@@ -188,7 +200,7 @@ func (c *conn) awaitUnblock(w *blockedClient) bool {
 			if c.session.Closed {
 				return false
 			}
-		case errors.Is(err, os.ErrDeadlineExceeded) && !w.deadline.IsZero() && !time.Now().Before(w.deadline):
+		case errors.Is(err, os.ErrDeadlineExceeded) && !w.deadline.IsZero() && !time.Now().Before(w.until()):
 			w.reply, w.done = proto.NullArray{}, true
 			if w.Idle = w.coalesced; w.Idle {
 				c.session.timedOut = time.Now()
@@ -205,7 +217,7 @@ func (c *conn) awaitUnblock(w *blockedClient) bool {
 func (c *conn) sleep(w *blockedClient) error {
 	c.hasDeadline = true
 	for {
-		c.SetReadDeadline(w.deadline)
+		c.SetReadDeadline(w.until())
 		if _, draining := c.draining(); draining {
 			return errStopping
 		}

@@ -7,6 +7,10 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/dynaring/dynaring/coordinator/waitq"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // send sends inline commands.
@@ -71,6 +75,33 @@ func TestBlocked(t *testing.T) {
 		a.hears("*2 $1 m $1 x", ":2", ":3")
 		b.asks("BLMPOP 0 2 l m LEFT COUNT 5", "*2 $1 m *1 $1 y")
 		b.asks("LLEN m", ":0")
+	})
+}
+
+// A key that gets another type while a client waits does not end the wait.
+func TestBlockedBesideAnotherType(t *testing.T) {
+	blocked(t, func(t *testing.T, _ *fakeNode, a, b *talker) {
+		a.send("BLPOP l m 0")
+		synctest.Wait()
+		b.asks("SET l text", "+OK")
+		b.asks("RPUSH m x", ":1")
+		a.hears("*2 $1 m $1 x")
+	})
+}
+
+// A client that is held back behind an earlier one does not time out while the list has an element
+// for it.
+func TestHeldClientOutlastsItsTimeout(t *testing.T) {
+	blocked(t, func(t *testing.T, n *fakeNode, a, b *talker) {
+		slow := &waitq.Client{Ticket: n.NewTicket(), Wake: func(int) {}, Places: []waitq.Place{
+			{Key: waitq.Key{Slot: ring.Slot([]byte("l")), Name: "l"}, Want: waitq.Want{Kind: version.List, Most: 1}},
+		}}
+		n.Join(slow, []int{0}, false)
+		b.asks("RPUSH l x y", ":2")
+		a.send("BLPOP l 0.01")
+		time.Sleep(maxTurnWait / 2)
+		<-n.Leave(slow, false)
+		a.hears("*2 $1 l $1 x")
 	})
 }
 

@@ -54,7 +54,7 @@ func (l *fakeWaitQueues) Pops() *coordinator.Pops { return coordinator.NewPops()
 
 func (l *fakeWaitQueues) Side(uint16) int { return 0 }
 
-func (l *fakeWaitQueues) Take(k waitq.Key, t waitq.Ticket, want waitq.Want, n int) (skip, most int) {
+func (l *fakeWaitQueues) Take(k waitq.Key, t waitq.Turn, want waitq.Want, n int) waitq.Share {
 	return l.leaderSide.Take(k, t, want, n)
 }
 

@@ -128,7 +128,7 @@ func (w *Queues) Leave(client *waitq.Client, idle bool) (acknowledged <-chan str
 }
 
 // Take gives a client its share of a key that this node leads ([waitq.LeaderSide.Take]).
-func (w *Queues) Take(k waitq.Key, t waitq.Ticket, want waitq.Want, n int) (skip, most int) {
+func (w *Queues) Take(k waitq.Key, t waitq.Turn, want waitq.Want, n int) waitq.Share {
 	return w.leader.Take(k, t, want, n)
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/waitq"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -23,6 +24,10 @@ const (
 	errTimeout         = Fault("ERR timeout is not a float or out of range")
 	errNegativeTimeout = Fault("ERR timeout is negative")
 )
+
+// VersionTurns is the peer protocol version that introduced attempts that are held back, and probes
+// that wait for locks.
+const VersionTurns peer.Version = 5
 
 // BlockPolicy describes how a command blocks.
 type BlockPolicy struct {
@@ -165,16 +170,16 @@ func (a *Blocking) key(i int) waitq.Key {
 	return waitq.Key{Slot: ring.Slot(a.keys[i]), DB: a.NonBlocking.DB, Name: string(a.keys[i])}
 }
 
-// Attempt returns the attempt on the i-th key, for the client that holds ticket.
-func (a *Blocking) Attempt(i int, ticket waitq.Ticket) Attempt {
+// Attempt returns the attempt on the i-th key, for the client whose turn is given.
+func (a *Blocking) Attempt(i int, turn waitq.Turn) Attempt {
 	w, args := a.cmd.BlockPolicy, a.NonBlocking.Args
 	switch {
 	case a.ReadsStreams():
 		args = a.readOne(i)
 	case w.OneKey == nil:
-		args = w.withTicket(args, ticket.Arg())
+		args = w.withTicket(args, turn.Arg())
 	default:
-		args = w.withTicket(w.OneKey(args, a.keys[i]), ticket.Arg())
+		args = w.withTicket(w.OneKey(args, a.keys[i]), turn.Arg())
 	}
 	return Attempt{Request: Request{a.NonBlocking.DB, args}, Key: a.key(i)}
 }
@@ -183,22 +188,35 @@ func (a *Blocking) Attempt(i int, ticket waitq.Ticket) Attempt {
 // calls then, which may be nil.
 func WithTicket(then func(*Call) error) func(*Call) error {
 	return func(c *Call) (err error) {
-		if c.ticket, err = waitq.ParseTicket(c.Args[c.BlockPolicy.timeoutAt(c.Args)]); err == nil && then != nil {
+		if c.turn, err = waitq.ParseTurn(c.Args[c.BlockPolicy.timeoutAt(c.Args)]); err == nil && then != nil {
 			err = then(c)
 		}
 		return err
 	}
 }
 
-// Share returns the client's fair share of the n elements in one of the command's keys. Counted
-// from the end at which the client pops, the first skip elements are reserved for clients that
-// have waited longer, and the client may take up to most after them.
-func (s *MultiKey) Share(c *Call, key, n int) (skip, most int) {
+// Moves reports whether the command moves its element to another list.
+func (a *Blocking) Moves() bool { return !a.ReadsStreams() && a.cmd.BlockPolicy.OneKey == nil }
+
+// Share returns the client's share of the n elements in one of the command's keys.
+func (s *MultiKey) Share(c *Call, key, n int) waitq.Share {
 	k, want := &s.keys[s.index[key]], c.BlockPolicy.Want(c.Args)
 	if c.Env.Take == nil {
-		return 0, min(n, int(want.Most))
+		return waitq.Share{Most: min(n, int(want.Most))}
 	}
-	return c.Env.Take(waitq.Key{Slot: k.Slot, DB: k.DB, Name: string(k.Key)}, c.ticket, want, n)
+	return c.Env.Take(waitq.Key{Slot: k.Slot, DB: k.DB, Name: string(k.Key)}, c.turn, want, n)
+}
+
+// HeldBack returns the reply to an attempt that is held back.
+func HeldBack(why waitq.Hold) Reply { return Int(int64(why)) }
+
+// Held returns why the attempt with this reply was held back, if it was. No other reply of a
+// blocking command is a number.
+func (r *Reply) Held() waitq.Hold {
+	if r.kind != integer {
+		return waitq.NotHeld
+	}
+	return waitq.Hold(r.n)
 }
 
 // BlockingPop returns the handler of a blocking pop, which pops from the first key in which the
@@ -214,13 +232,16 @@ func BlockingPop(take func(tx *Tx, c *Call, skip, most int) (told []Reply, place
 			if err := s.Err(); err != nil {
 				return Reply{}, err
 			}
-			skip, most := s.Share(c, n, v.Len())
-			if most == 0 {
+			share := s.Share(c, n, v.Len())
+			if share.Held != waitq.NotHeld {
+				return HeldBack(share.Held), nil
+			}
+			if share.Most == 0 {
 				continue
 			}
-			told, places := take(tx, c, skip, most)
+			told, places := take(tx, c, share.Skip, share.Most)
 			reply := Array(append([]Reply{Bulk(key.Key)}, told...)...)
-			if c.ticket != (waitq.Ticket{}) {
+			if c.turn != (waitq.Turn{}) {
 				reply = Array(reply, places)
 			}
 			return reply, nil

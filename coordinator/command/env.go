@@ -48,7 +48,7 @@ type Env struct {
 	// Side returns this node's side for the stream IDs that it generates in a slot: see package stream.
 	Side func(slot uint16) int
 	// Take is [waitq.LeaderSide.Take].
-	Take func(waitq.Key, waitq.Ticket, waitq.Want, int) (skip, most int)
+	Take func(waitq.Key, waitq.Turn, waitq.Want, int) waitq.Share
 }
 
 // CheckKey returns the error of a key that is too long.

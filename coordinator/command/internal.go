@@ -94,6 +94,10 @@ var internalCommands = []Command{
 		Handler: fingerprint,
 	},
 	{
+		Spec: spec.Spec{Name: probeCommitted, Arity: 2}, Internal: true,
+		Class: RMW, Handler: fingerprint,
+	},
+	{
 		Spec: spec.Spec{Name: Watch, Arity: 2}, Internal: true,
 		NeedsBytes: NoBytes, Handler: watch,
 	},

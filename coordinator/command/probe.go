@@ -15,8 +15,9 @@ import (
 const VersionProbes peer.Version = 4
 
 const (
-	probeKey    = "dynaring.fingerprint" // key: answers the key's fingerprint
-	ProbeStream = "dynaring.drained"     // key id [group consumer]: answers as [Reply.Drained] reads it
+	probeKey       = "dynaring.fingerprint" // key: answers the key's fingerprint
+	probeCommitted = "dynaring.committed"   // key: the same, at the slot leader and after the transaction that holds the slot
+	ProbeStream    = "dynaring.drained"     // key id [group consumer]: answers as [Reply.Drained] reads it
 )
 
 var probeKeyArg = []byte(probeKey)
@@ -57,6 +58,12 @@ func (a *Blocking) ConsumerID() (id uint64, ok bool) {
 // ProbeKey returns the command that answers the [waitq.Fingerprint] of the i-th key. It reads only the key's head.
 func (a *Blocking) ProbeKey(i int) Request {
 	return Request{a.NonBlocking.DB, [][]byte{probeKeyArg, a.keys[i]}}
+}
+
+// ProbeCommitted is ProbeKey for a client that a transaction may have woken. It waits for the slot's
+// lock, and so sees all of that transaction's writes. It needs [VersionTurns].
+func (a *Blocking) ProbeCommitted(i int) Request {
+	return Request{a.NonBlocking.DB, [][]byte{[]byte(probeCommitted), a.keys[i]}}
 }
 
 func fingerprint(tx *Tx, _ *Call) Reply { return Int(int64(waitq.FingerprintOf(tx.cell, tx.Now))) }

@@ -11,7 +11,7 @@
 //	Client.Wake       ◀── Wakeup ───────
 //	the client's command, as any ──────▶ LeaderSide.Take, on the key's lane
 //
-// Only fairness and wakeups depend on a queue. A client pops its element with a command of its own,
+// Only the order and wakeups depend on a queue. A client pops its element with a command of its own,
 // so no element is lost or delivered twice, whatever happens here.
 //
 // A leader remembers the [State] in which it last saw each key. A client for which that state has

@@ -238,36 +238,3 @@ func (l *LeaderSide) Wakeups(k Key, s State) (wakeups []Wakeup) {
 	q.wakeReaders(wake)
 	return wakeups
 }
-
-// Take returns a client's share of a key's n elements, which are of the kind that it wants. The
-// client has to skip the elements reserved for earlier clients that pop from the same end, and
-// gets up to most of the next ones. If most is 0, nothing is left for it. Take is called while
-// the client's command runs on the key's lane.
-func (l *LeaderSide) Take(k Key, t Ticket, want Want, n int) (skip, most int) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	q := l.slots[k.Slot][k]
-	if q == nil {
-		return 0, min(n, int(want.Most))
-	}
-	for i := range q.waiting {
-		w := &q.waiting[i]
-		if n <= 0 || w.Compare(t) >= 0 {
-			break
-		}
-		if w.served || w.Kind != want.Kind {
-			continue
-		}
-		if n -= int(w.Most); w.Last == want.Last {
-			skip += int(w.Most)
-		}
-	}
-	if n <= 0 || skip > MaxReserved {
-		return 0, 0
-	}
-	if at, found := q.find(t); found {
-		q.clearWoken(&q.waiting[at])
-		q.waiting[at].served = true
-	}
-	return skip, min(n, int(want.Most))
-}

@@ -31,29 +31,6 @@ func (t Ticket) Compare(o Ticket) int {
 	return cmp.Or(cmp.Compare(t.Since, o.Since), cmp.Compare(t.Node, o.Node))
 }
 
-// ticketLen is the length of a ticket as an argument of a command.
-const ticketLen = 16
-
-// Arg returns the ticket as an argument of a command.
-func (t Ticket) Arg() []byte {
-	b := binary.BigEndian.AppendUint64(make([]byte, 0, ticketLen), uint64(t.Since))
-	return binary.BigEndian.AppendUint64(b, t.Node)
-}
-
-// ErrTicket is the error of ParseTicket.
-var ErrTicket = errors.New("not a waiting client's ticket")
-
-// ParseTicket reads what Word has written. An empty word is the zero Ticket.
-func ParseTicket(b []byte) (t Ticket, err error) {
-	switch len(b) {
-	case 0:
-		return t, nil
-	case ticketLen:
-		return Ticket{version.Timestamp(binary.BigEndian.Uint64(b)), binary.BigEndian.Uint64(b[8:])}, nil
-	}
-	return t, ErrTicket
-}
-
 // Want is what a client waits for in a key.
 type Want struct {
 	Kind version.Kind

@@ -51,12 +51,12 @@ func TestWire(t *testing.T) {
 func TestTicketIsAWord(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		ticket := drawTicket(t)
-		if got, err := ParseTicket(ticket.Arg()); err != nil || got != ticket {
+		ticket := Turn{drawTicket(t), Order(rapid.IntRange(0, int(Moving)).Draw(t, "order"))}
+		if got, err := ParseTurn(ticket.Arg()); err != nil || got != ticket {
 			t.Fatalf("%v is read as %v, %v", ticket, got, err)
 		}
 	})
-	if _, err := ParseTicket([]byte("0")); err == nil {
+	if _, err := ParseTurn([]byte("0")); err == nil {
 		t.Error("a client's timeout is read as a ticket")
 	}
 }

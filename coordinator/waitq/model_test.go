@@ -2,6 +2,7 @@ package waitq
 
 import (
 	"fmt"
+	"maps"
 	"slices"
 	"testing"
 
@@ -16,7 +17,7 @@ import (
 
 const (
 	modelNodes = 3
-	modelLists = 2
+	modelLists = 3
 )
 
 // model is the whole cluster. Its lists are always the same for all nodes: how they are stored
@@ -31,6 +32,7 @@ type model struct {
 	leads   [modelNodes][modelLists]int
 	mail    []mail // on its way, the oldest first
 	clients []*modelClient
+	popped  []*modelClient // in the order of their pops
 	sent    int
 }
 
@@ -53,8 +55,12 @@ type modelClient struct {
 	Client
 	at     *modelNode
 	woken  map[int]bool // places
-	got    int          // its element; 0: it waits
-	served bool         // it knows that it has one
+	order  Order
+	held   int   // 1 + the place at which it was held back; 0: it was not
+	called []int // the places to try if that has nothing
+	queued bool
+	got    int  // its element; 0: it waits
+	served bool // it knows that it has one
 }
 
 func nodeName(i int) string { return fmt.Sprint("n", i) }
@@ -177,8 +183,8 @@ func (m *model) undelivered(p mail) {
 }
 
 // come has a client wait for lists.
-func (m *model) come(n *modelNode, lists ...int) {
-	c := &modelClient{at: n, woken: map[int]bool{}}
+func (m *model) come(n *modelNode, order Order, lists ...int) {
+	c := &modelClient{at: n, order: order, woken: map[int]bool{}}
 	c.Ticket = Ticket{m.clock(), uint64(n.number)}
 	c.Wake = func(i int) { c.woken[i] = true }
 	for i, list := range lists {
@@ -189,29 +195,59 @@ func (m *model) come(n *modelNode, lists ...int) {
 	m.try(c)
 }
 
-// try has a client run its command on the lists for which it was woken.
+// try has a client make one attempt, as coordinator.Waiter does: at the list where it is pinned, or
+// else at the first that has elements.
 func (m *model) try(c *modelClient) {
 	if c.got != 0 {
 		c.served = true
 		c.at.clientSide.Leave(&c.Client)
 		return
 	}
-	for i := range c.Places {
+	if len(c.woken) == 0 {
+		return
+	}
+	called := slices.Sorted(maps.Keys(c.woken))
+	clear(c.woken)
+	var places []int
+	if c.held > 0 && c.queued {
+		places = append(places, c.held-1)
+	}
+	called, c.held, c.called = append(called, c.called...), 0, nil
+	for i := range slices.Max(called) + 1 {
+		places = append(places, i)
+	}
+	for _, i := range places {
 		p := &c.Places[i]
-		if !c.woken[i] {
-			continue
-		}
-		delete(c.woken, i)
 		list := &m.lists[p.Key.Slot]
 		lead := m.nodes[m.leads[c.at.number][p.Key.Slot]]
-		skip, most := lead.leaderSide.Take(p.Key, c.Ticket, p.Want, len(*list))
-		if most > 0 {
-			c.got = (*list)[skip]
-			*list = slices.Delete(*list, skip, skip+1)
+		s := lead.leaderSide.Take(p.Key, Turn{c.Ticket, c.order}, p.Want, len(*list))
+		switch {
+		case s.Most > 0:
+			c.got = (*list)[s.Skip]
+			*list = slices.Delete(*list, s.Skip, s.Skip+1)
 			m.change(int(p.Key.Slot))
+			m.popped = append(m.popped, c)
 			return // it learns that later
+		case s.Held == HeldIfLeft && !c.queued && i == len(c.Places)-1:
+		case s.Held != NotHeld:
+			if c.held, c.called = i+1, called; c.queued {
+				c.at.clientSide.Join(&c.Client, i)
+			}
+			return
 		}
+	}
+	for _, i := range called {
 		c.at.clientSide.Join(&c.Client, i)
+	}
+	c.queued = true
+}
+
+// fireTimers wakes the clients that are held back: all, or only those that no leader knows.
+func (m *model) fireTimers(all bool) {
+	for _, c := range m.clients {
+		if c.held > 0 && (all || !c.queued) {
+			c.Wake(c.held - 1)
+		}
 	}
 }
 
@@ -229,15 +265,16 @@ func (m *model) step(t *rapid.T) {
 	case 0:
 		m.push(draw("list", modelLists))
 	case 1, 2:
-		m.come(n, draw("list", modelLists))
+		m.come(n, Order(draw("order", 3)), draw("list", modelLists))
 	case 3:
-		m.come(n, 1, 0)
+		m.come(n, Order(draw("order", 2)), 1, 0)
 	case 4, 5:
 		if len(m.mail) > 0 {
 			m.arrive(draw("mail", len(m.mail)), draw("lost", 6) == 5, draw("answer", 6) == 5)
 		}
 	case 6:
 		m.notice(n)
+		m.fireTimers(draw("timers", 4) == 3)
 	case 7:
 		if len(m.clients) > 0 {
 			m.try(m.clients[draw("client", len(m.clients))])
@@ -316,6 +353,10 @@ func TestNobodyWaitsForWhatIsThere(t *testing.T) {
 			}
 			m.settle()
 		}
+		for range m.clients {
+			m.fireTimers(true)
+			m.settle()
+		}
 		for _, c := range m.clients {
 			for i := range c.Places {
 				if list := c.Places[i].Key.Slot; c.got == 0 && len(m.lists[list]) > 0 {
@@ -354,43 +395,83 @@ func (m *model) isTidy() {
 	}
 }
 
-// Without failures, clients at all nodes get the elements in the order in which they came,
-// however late and in which order they are woken.
+// Without failures, clients at all nodes get what they would get if they ran their commands one
+// after the other, in the order in which they came: however late they are woken, and whichever of
+// them time out meanwhile (invariant: first come, first served).
 func TestFirstComeFirstServed(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		m := newModel(t)
 		draw := func(name string, n int) int { return rapid.IntRange(0, n-1).Draw(t, name) }
-		for range 1 + draw("clients", 8) {
-			m.come(m.nodes[draw("node", modelNodes)], 0)
-		}
-		m.settle()
-		want := slices.Clone(m.clients)
-		for pushes := draw("pushes", 8); pushes > 0 || len(m.mail) > 0; {
-			switch draw("step", 5) {
-			case 0:
-				if pushes > 0 {
-					pushes--
-					m.push(0)
-				}
-			case 1:
-				if len(m.mail) > 0 {
-					p := m.mail[draw("mail", len(m.mail))]
-					oldest := slices.IndexFunc(m.mail, func(o mail) bool { return o.from == p.from && o.to == p.to })
-					m.arrive(oldest, false, false)
-				}
-			case 2:
-				m.notice(m.nodes[0])
-			case 3:
-				m.try(m.clients[draw("client", len(m.clients))])
-			case 4:
-				m.come(m.nodes[draw("node", modelNodes)], 0) // later than all others
+		for list := range modelLists {
+			lead := draw("lead", modelNodes)
+			for n := range m.leads {
+				m.leads[n][list] = lead
 			}
 		}
+		come := func(lists int) {
+			keys, order := rapid.Permutation([]int{0, 1, 2}).Draw(t, "lists")[:lists], Popping
+			if lists == 1 && draw("moves", 3) == 2 {
+				order = Moving
+			}
+			m.come(m.nodes[draw("node", modelNodes)], order, keys...)
+		}
+		for range 1 + draw("clients", 8) {
+			come(1 + draw("keys", modelLists))
+		}
 		m.settle()
-		for i, c := range want {
-			if c.got != i+1 && (i < m.next || c.got != 0) {
-				t.Fatalf("client %d has got element %d of %d", i+1, c.got, m.next)
+		for range draw("pushes", 10) { // in one transaction
+			m.push(draw("list", modelLists))
+		}
+		var lists [modelLists][]int
+		for i := range lists {
+			lists[i] = slices.Clone(m.lists[i])
+		}
+		early := m.clock()
+		for range draw("steps", 200) {
+			c := draw("client", len(m.clients))
+			switch draw("step", 12) {
+			case 0, 1, 2:
+				if len(m.mail) > 0 {
+					p := m.mail[draw("mail", len(m.mail))]
+					m.arrive(slices.IndexFunc(m.mail, func(o mail) bool { return o.from == p.from && o.to == p.to }), false, false)
+				}
+			case 3, 4:
+				n := m.nodes[draw("node", modelNodes)]
+				m.notice(n)
+				m.write(n, false)
+			case 5:
+				if len(m.clients) > 1 && m.clients[c].got == 0 && m.clients[c].held == 0 {
+					m.leave(c)
+				}
+			case 6:
+				come(1)
+			default:
+				m.try(m.clients[c])
+			}
+		}
+		m.settle() // without timers: the leaders wake all that they know
+		for _, c := range m.clients {
+			if c.Ticket.Since > early {
+				break // clients that came after the push are concurrent with each other
+			}
+			want := 0
+			for _, p := range c.Places {
+				if list := &lists[p.Key.Slot]; want == 0 && len(*list) > 0 {
+					want, *list = (*list)[0], (*list)[1:]
+				}
+			}
+			if c.got != want {
+				t.Fatalf("client %v has got element %d, want %d", c.Ticket, c.got, want)
+			}
+		}
+		moved := map[Key]int{}
+		for _, c := range m.popped {
+			if k := c.Places[0].Key; c.order == Moving {
+				if c.got < moved[k] {
+					t.Fatalf("element %d was moved after %d", c.got, moved[k])
+				}
+				moved[k] = c.got
 			}
 		}
 	})

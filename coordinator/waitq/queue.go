@@ -24,6 +24,8 @@ type waiter struct {
 	Want
 	woken  bool
 	served bool // it has its element, and is about to leave
+	held   bool // its last attempt was held back, and it has not been woken since
+	pinned bool // it pops from this key and no other, so its elements may be skipped
 	from   *clientNode
 	tried  uint64      // 1 + the queue's changes when it was last woken; 0: it never was
 	seen   Fingerprint // of a stream reader: the state in which it was woken, or which had nothing for it
@@ -32,7 +34,7 @@ type waiter struct {
 // idle reports whether the key is known to have nothing for w.
 func (q *queue) idle(w *waiter) bool {
 	switch {
-	case q.state.Fingerprint == 0 || w.woken || w.served:
+	case q.state.Fingerprint == 0 || w.woken || w.served || w.held:
 		return false
 	case w.Kind == version.Stream:
 		return w.seen == q.state.Fingerprint
@@ -78,16 +80,27 @@ func (q *queue) clearWoken(w *waiter) {
 const MaxReserved = 32
 
 // wakeConsumers wakes the clients that pop, longest waiting first, until all elements are
-// reserved. A client that has found nothing is not woken again before something changes.
+// reserved. A client that has found nothing is not woken again before something changes. One that
+// was held back is woken when no earlier client holds it back, even if nothing is left for it.
 func (q *queue) wakeConsumers(wake func(*waiter)) {
-	if q.state.Kind == version.Stream {
-		return
-	}
-	for i, n := 0, min(q.state.Len, MaxReserved); i < len(q.waiting) && q.reserved < n; i++ {
-		if w := &q.waiting[i]; !w.woken && !w.served && w.Kind == q.state.Kind && w.tried <= q.changes {
-			w.tried = q.changes + 1
+	left, undecided := q.state.Len, false
+	for i := range q.waiting {
+		w := &q.waiting[i]
+		if w.served || w.Kind == version.Stream {
+			continue
+		}
+		hasShare := w.Kind == q.state.Kind && left > 0
+		due := hasShare && q.reserved < MaxReserved && w.tried <= q.changes
+		if w.held {
+			due = !undecided && (!hasShare || q.reserved < MaxReserved)
+		}
+		if due && !w.woken {
+			w.tried, w.held = q.changes+1, false
 			q.reserved += int(w.Most)
 			wake(w)
+		}
+		if hasShare {
+			left, undecided = left-int(w.Most), undecided || !w.pinned
 		}
 	}
 }

@@ -22,7 +22,7 @@ type Backend interface {
 	coordinator.WaitQueues
 	// Take returns how much a blocked client may pop of a key that this node leads
 	// ([waitq.LeaderSide.Take]).
-	Take(k waitq.Key, t waitq.Ticket, want waitq.Want, n int) (skip, most int)
+	Take(k waitq.Key, t waitq.Turn, want waitq.Want, n int) waitq.Share
 	// Side returns a number that differs from that of every other node which may be adding
 	// entries to the streams of a slot, as on the other side of a network partition. It is 0
 	// while nothing fails.

@@ -69,6 +69,12 @@ func (p *Pause) remaining(now time.Time, writes bool) (time.Duration, chan struc
 	return d, p.mu.changed
 }
 
+// Holds reports whether a command would have to wait now.
+func (p *Pause) Holds(writes bool) bool {
+	d, _ := p.remaining(time.Now(), writes)
+	return d > 0
+}
+
 // Wait waits until no pause holds the command back any more, or until ctx ends or gone is
 // closed.
 func (p *Pause) Wait(ctx context.Context, gone <-chan struct{}, writes bool) {

@@ -51,11 +51,11 @@ func panicsOf(nodes []*Node) (total uint64) {
 func plantBugs(n *Node) {
 	world := n.resp.Env()
 	seen, take := world.Seen, world.Take
-	world.Take = func(k waitq.Key, ticket waitq.Ticket, want waitq.Want, n int) (skip, most int) {
+	world.Take = func(k waitq.Key, turn waitq.Turn, want waitq.Want, n int) waitq.Share {
 		if strings.HasSuffix(k.Name, "bug") {
 			panic("planted")
 		}
-		return take(k, ticket, want, n)
+		return take(k, turn, want, n)
 	}
 	world.Missed = func(k wire.Key) {
 		if bytes.HasSuffix(k.Key, []byte("late bug")) {

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -69,10 +70,14 @@ func lMove(s *command.MultiKey, c *command.Call) (command.Reply, error) {
 	from, to := command.EndsOf(c.Args)
 	skip := 0
 	if c.Blocks() {
-		most := 0
-		if skip, most = s.Share(c, 0, v.Len()); most == 0 {
+		share := s.Share(c, 0, v.Len())
+		if share.Held != waitq.NotHeld {
+			return command.HeldBack(share.Held), nil
+		}
+		if share.Most == 0 {
 			return command.Reply{}, nil
 		}
+		skip = share.Skip
 	}
 	place, value := elementFromEnd(v, command.Is(from, "LEFT"), skip)
 	p := version.Push{Values: [][]byte{value}, Left: command.Is(to, "LEFT")}
