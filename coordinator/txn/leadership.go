@@ -110,7 +110,8 @@ func (p *Participant) leadSlots(r *ring.Ring, slots []uint16, forRivals, forTake
 	self := leadership.Candidate{Node: p.router.Self(), Since: began.UnixMilli()}
 	var named []string       // rivals that other rivals have named
 	var waited time.Duration // for takeovers
-	for now := began; ; now = time.Now() {
+	// Each attempt takes the current ring: two callers with different rings would void each other's claims.
+	for now := began; ; now, r = time.Now(), p.router.Ring() {
 		l.resignIfChanged(p.peers, r)
 		if since, ok = l.Enter(slots); ok {
 			return since, true
