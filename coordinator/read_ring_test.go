@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"testing"
+	"time"
 
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/peer"
@@ -88,9 +89,9 @@ func TestReadWiped(t *testing.T) {
 		if c, err := asker.read("k", 2); text(c) != "v" || err != nil {
 			t.Fatal(text(c), err)
 		}
-		r.count(wire.KindRead)
-		if c, err := asker.read("k", 3); text(c) != "v" || err != nil || r.count(wire.KindRead) != 3 {
-			t.Fatal("no fallback was asked in its place", text(c), err)
+		began := time.Now()
+		if c, err := asker.read("k", 3); text(c) != "v" || err != nil || time.Since(began) < route.RingPatience {
+			t.Fatal("a fallback has to answer in its place, but only if the rings go on differing", text(c), err, time.Since(began))
 		}
 		for _, f := range p.Fallbacks() {
 			r.setDown(f, true)

@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 )
 
 // Forward sends commands to node, which Route has chosen, and fills in every command's Reply or
@@ -40,6 +41,7 @@ func (fw *Forwarder) Forward(ctx context.Context, node string, x *Exec) {
 	clear(d.commands)
 	d.open = len(x.Commands)
 	v := fw.router.View()
+	d.ring = v.Ring
 	for i := range x.Commands {
 		cmd := &x.Commands[i]
 		cmd.Reply, cmd.Chunked, cmd.Err, cmd.StandIn = nil, nil, nil, fw.router.NeedsStandIn(&v, cmd.Slot, node)
@@ -49,7 +51,7 @@ func (fw *Forwarder) Forward(ctx context.Context, node string, x *Exec) {
 	d.sendTo(node, d.todo)
 	d.todo = d.todo[:0]
 	d.run()
-	d.ctx, d.x, d.written = nil, nil, nil
+	d.ctx, d.x, d.ring, d.written = nil, nil, nil, nil
 	d.Leave()
 }
 
@@ -78,6 +80,7 @@ type forwardDriver struct {
 	fw       *Forwarder
 	ctx      context.Context // the caller's, while it waits
 	x        *Exec
+	ring     *ring.Ring // under which the commands' nodes were tried
 	commands []forwarded
 	open     int      // commands without an outcome
 	nodes    []string // that commands were sent to

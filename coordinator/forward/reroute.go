@@ -60,6 +60,7 @@ func (d *forwardDriver) reroute(now time.Time) {
 		d.Deadline = d.AtLeast(timeout, now)
 	}
 	for len(d.todo) > 0 {
+		d.followRing()
 		to := d.nextBatch(func(i int32, err error) { d.finishCommand(int(i), nil, err) })
 		d.fw.Counters.Rerouted.Add(uint64(len(d.batch)))
 		switch {
@@ -68,6 +69,21 @@ func (d *forwardDriver) reroute(now time.Time) {
 			d.runHere(d.batch)
 		default:
 			d.sendTo(to, d.batch)
+		}
+	}
+}
+
+// followRing lets refused commands go to any node again once the ring has changed: the node that
+// has refused one may own its slot by now.
+func (d *forwardDriver) followRing() {
+	r := d.fw.router.Ring()
+	if r == d.ring {
+		return
+	}
+	d.ring = r
+	for i := range d.commands {
+		if cmd := &d.commands[i]; cmd.refused {
+			cmd.tried = 0
 		}
 	}
 }

@@ -103,17 +103,12 @@ type walk struct {
 // and returns where.
 func (sc *Scanner) walk(ctx context.Context, w *walk, at Position) (next Position, done bool, err error) {
 	w.manyDead = false
-	v := sc.router.View()
-	if v.Ring == nil {
+	if sc.router.Ring() == nil {
 		return at, false, route.ErrLoading
 	}
 	deadline := sc.router.Deadline(ctx, time.Now())
 	for range maxSpans {
-		last := spanEnd(v.Ring, at.Slot, w.to)
-		request := wire.ScanRequest{
-			First: at.Slot, Last: last, After: at.After, Limit: min(max(w.wanted(), 1), wire.MaxPage), Stripped: true, DBs: w.dbs, Live: w.live,
-		}
-		pages, err := sc.quorums.ScanOwners(ctx, &v, request, w.r, w.askAll, deadline)
+		request, pages, err := sc.scanSpan(ctx, w, at)
 		if err != nil {
 			return at, false, err
 		}
@@ -127,16 +122,36 @@ func (sc *Scanner) walk(ctx context.Context, w *walk, at Position) (next Positio
 		switch {
 		case len(row) > 0:
 			at = Position{slotOf(row, at.Slot), row}
-		case last == w.to:
-			return Position{Slot: last}, true, nil
+		case request.Last == w.to:
+			return Position{Slot: w.to}, true, nil
 		default:
-			at = Position{Slot: last + 1}
+			at = Position{Slot: request.Last + 1}
 		}
 		if w.wanted() <= 0 || w.live > 0 && w.manyDead || time.Until(deadline) < sc.router.Timeout()/2 || ctx.Err() != nil {
 			break
 		}
 	}
 	return at, false, nil
+}
+
+// scanSpan reads a page of the span that begins at a position, and returns each owner's version of it.
+// If the owners change meanwhile, it asks the new ones.
+func (sc *Scanner) scanSpan(ctx context.Context, w *walk, at Position) (wire.ScanRequest, []wire.Page, error) {
+	request := wire.ScanRequest{
+		First: at.Slot, After: at.After, Limit: min(max(w.wanted(), 1), wire.MaxPage), Stripped: true, DBs: w.dbs, Live: w.live,
+	}
+	for began := time.Now(); ; {
+		v := sc.router.View()
+		request.Last = spanEnd(v.Ring, at.Slot, w.to)
+		pages, err := sc.quorums.ScanOwners(ctx, &v, request, w.r, w.askAll, sc.router.Deadline(ctx, time.Now()))
+		if sc.router.AwaitReroute(ctx, err, v.Ring, began) {
+			continue
+		}
+		if err != nil {
+			sc.quorums.Counters.NoQuorum.Add(1)
+		}
+		return request, pages, err
+	}
 }
 
 // eachLive is eachRow for pages of live keys. An owner that omits a key either has its

@@ -133,6 +133,9 @@ func (d *readDriver) collectAnswers() {
 	for n, ok := d.NextAnswer(); ok; n, ok = d.NextAnswer() {
 		l := d.legs[n]
 		g := &d.groups[l.group]
+		if l.group < d.first {
+			continue
+		}
 		if l.Err == nil {
 			l.Err = d.parseAnswer(g, l)
 		}
@@ -152,6 +155,7 @@ func (d *readDriver) collectAnswers() {
 			d.sendRequests(l.group, now)
 			continue
 		}
+		g.notOwner = g.notOwner || route.CodeOf(l.Err) == wire.CodeNotOwner
 		g.tally.recordAnswer(l.pos, l.Err == nil)
 		d.advance(l.group, now)
 	}

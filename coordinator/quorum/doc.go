@@ -9,6 +9,7 @@
 //	poll.go             which nodes answer a read; read.go and ask.go ask them
 //	copies.go           which nodes store a write; write.go and replicate.go send it
 //	read_first.go       the quorum read before a read-modify-write
+//	reroute.go          reading again when a read meets a change of owners
 //	repair.go           read repair
 //	restamp.go          last-writer-wins despite clock skew
 //	request.go          all that the package knows of forwarding and transactions

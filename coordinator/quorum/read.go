@@ -138,9 +138,11 @@ type readDriver struct {
 	ring        *ring.Ring
 	origin      string    // of a forwarded read; "": none
 	began       time.Time // no cell that it reads is older than this
+	rerouteBy   time.Time // until when refused groups are read again (reroute.go)
 	beforeWrite bool      // it reads for a write, so a stand-in's own replica is brought up to date too
 	items       []readItem
 	groups      []readGroup
+	first       int        // the groups before this one are resolved, or rerouted
 	legs        []*readLeg // the requests so far; those beyond its length are kept for reuse
 	open        int        // groups without an outcome
 	loaded      int        // bytes read from the local replica, counted against ReadBudget
@@ -157,6 +159,7 @@ type readItem struct {
 	key        wire.Key
 	projection version.Projection // the fields that are read
 	tag        int                // the caller's index
+	need       int                // R
 	local      *version.Cell      // what this node's replica holds, if it votes
 	withHints  *version.Cell      // local merged with this node's hints, if this node is not an owner
 	cell       *version.Cell      // the answer
@@ -168,7 +171,8 @@ type readItem struct {
 	monotonic  bool
 	err        error
 
-	strict bool // only owners vote
+	strict  bool // only owners vote
+	standIn bool // this node runs the command in place of owners that its origin cannot reach
 }
 
 // readGroup is those keys of a batch that share a request: they have the same owners and R, and
@@ -178,6 +182,8 @@ type readGroup struct {
 	set          int
 	size         int  // of its request, approximately
 	tooFewOwners bool // fewer owners than needed could be reached from the start
+	notOwner     bool // a node has answered that it does not own the slots
+	rerouted     bool // so the items are read again, in other groups
 	items        []int32
 	answers      []*readLeg
 }
@@ -196,6 +202,7 @@ func (d *readDriver) Reset() {
 		clear(g.answers)
 		clear(g.targets)
 		g.answers, g.items, g.poll = g.answers[:0], g.items[:0], poll{targets: g.targets[:0]}
+		g.notOwner, g.rerouted = false, false
 	}
 	for _, l := range d.legs {
 		clear(l.got)
@@ -206,20 +213,27 @@ func (d *readDriver) Reset() {
 	clear(d.answers)
 	d.items, d.groups, d.legs = d.items[:0], d.groups[:0], d.legs[:0]
 	d.asks, d.answers, d.buf = d.asks[:0], d.answers[:0], route.KeepSmall(d.buf)
-	d.ring, d.origin, d.open, d.loaded, d.encoded, d.beforeWrite = nil, "", 0, 0, encoded{group: -1}, false
+	d.ring, d.origin, d.first, d.open, d.loaded, d.encoded, d.beforeWrite = nil, "", 0, 0, 0, encoded{group: -1}, false
 }
 
 // addKey adds a key to the batch, before run. tag is kept for the caller.
 func (d *readDriver) addKey(v *route.View, p *ring.Preference, need int, key wire.Key, projection version.Projection, tag int) {
-	n := len(d.items)
 	d.ring = v.Ring
-	d.items = append(d.items, readItem{key: key, projection: projection, tag: tag})
-	size := askBytes + len(key.Key)
-	for i := range d.groups {
+	d.items = append(d.items, readItem{key: key, projection: projection, tag: tag, need: need})
+	if d.beforeWrite { // only a stand-in writes without being an owner
+		d.items[len(d.items)-1].standIn = !slices.Contains(p.Owners, d.q.router.Self())
+	}
+	d.addToGroup(v, p, int32(len(d.items)-1))
+}
+
+// addToGroup puts the n-th item into a group that has not been polled yet.
+func (d *readDriver) addToGroup(v *route.View, p *ring.Preference, n int32) {
+	need, size := d.items[n].need, askBytes+len(d.items[n].key.Key)
+	for i := d.first; i < len(d.groups); i++ {
 		g := &d.groups[i]
 		if g.set == p.Set && g.tally.need == need && g.size+size <= route.SoftFrameBytes &&
 			(!g.tooFewOwners || slices.Equal(g.fallbacks, p.Fallbacks())) {
-			g.items = append(g.items, int32(n))
+			g.items = append(g.items, n)
 			g.size += size
 			return
 		}
@@ -228,7 +242,7 @@ func (d *readDriver) addKey(v *route.View, p *ring.Preference, need int, key wir
 	g := &d.groups[len(d.groups)-1]
 	g.set, g.size, g.poll = p.Set, size, d.q.newPoll(v, p, need, d.origin, g.targets)
 	g.tooFewOwners = g.tally.outcome() == quorumMissed
-	g.items = append(g.items, int32(n))
+	g.items = append(g.items, n)
 }
 
 // newPoll returns a poll of the owners that can be reached, directly or through origin. It
@@ -258,17 +272,27 @@ const askBytes = 20
 func (d *readDriver) run(ctx context.Context, within route.Limits) {
 	now := time.Now()
 	d.began, d.Limits = now, within
-	d.open = len(d.groups)
+	d.rerouteBy = route.Earlier(now.Add(route.RingPatience), d.Last.Add(-d.q.router.Timeout()))
 	d.warmLocal()
 	d.readLarge()
-	for g := 0; g < len(d.groups); g++ { // readLocal may append some
+	for d.pollGroups(ctx, now); d.reroute(ctx); {
+		d.pollGroups(ctx, time.Now())
+	}
+}
+
+// pollGroups asks the replicas of the groups from d.first on, and resolves these groups. The poll
+// counts as begun at began.
+func (d *readDriver) pollGroups(ctx context.Context, began time.Time) {
+	now := began
+	d.open = len(d.groups) - d.first
+	for g := d.first; g < len(d.groups); g++ { // readLocal may append some
 		if d.readLocal(g); len(d.groups[g].items) == 0 { // all are deferred
 			d.groups[g].result = quorumMet
 			d.open--
 			continue
 		}
 		now = time.Now()
-		if timeout := d.q.router.Timeout(); now.Sub(d.began) > timeout/4 { // this node is busy
+		if timeout := d.q.router.Timeout(); now.Sub(began) > timeout/4 { // this node is busy
 			d.Deadline = d.AtLeast(timeout, now)
 		}
 		if d.groups[g].tooFewOwners {
@@ -283,14 +307,14 @@ func (d *readDriver) run(ctx context.Context, within route.Limits) {
 			break
 		}
 		next := d.Last // silent nodes are given up by then
-		for g := range d.groups {
-			next = d.hedge(g, now, next)
+		for g := d.first; g < len(d.groups); g++ {
+			next = d.hedge(g, began, now, next)
 		}
 		d.Sleep(ctx, next)
 	}
-	d.q.Counters.ReadWaits.Add(now.Sub(d.began), 1)
-	for g := range d.groups {
-		if len(d.groups[g].items) > 0 {
+	d.q.Counters.ReadWaits.Add(now.Sub(began), 1)
+	for g := d.first; g < len(d.groups); g++ {
+		if len(d.groups[g].items) > 0 && !d.groups[g].rerouted {
 			d.resolveGroup(&d.groups[g])
 		}
 	}
@@ -389,6 +413,9 @@ func (d *readDriver) advance(g int, now time.Time) {
 	if group.result != pending {
 		return
 	}
+	if d.awaitsReroute(group, now) {
+		group.result, group.rerouted = quorumMissed, true
+	}
 	group.advance(d.conclusive(group), now, d.q.router)
 	d.sendRequests(g, now)
 	if group.result != pending {
@@ -398,10 +425,10 @@ func (d *readDriver) advance(g int, now time.Time) {
 
 // hedge asks further nodes if a group's answers are late. It returns when to call it again, at
 // the latest at next.
-func (d *readDriver) hedge(g int, now, next time.Time) time.Time {
+func (d *readDriver) hedge(g int, began, now, next time.Time) time.Time {
 	group := &d.groups[g]
 	wide := group.sloppy
-	next = group.hedge(now, d.began.Add(d.Deadline.Sub(d.began)/2), next, d.q.router)
+	next = group.hedge(now, began.Add(d.Deadline.Sub(began)/2), next, d.q.router)
 	if d.sendRequests(g, now) && group.sloppy == wide {
 		d.q.Counters.Hedges.Add(1)
 	}

@@ -98,7 +98,8 @@ func (q *Quorums) restampWrites(ctx context.Context, req *Request, writes []Writ
 			}
 			op.time = times[u.Key.Slot]
 		}
-		again[i] = Write{W: w.W, InTxn: w.InTxn, Bytes: w.Bytes, Update: replica.Update{
+		// Only this node is sure to have the write, so it stands in if it has just handed the slot over.
+		again[i] = Write{W: w.W, StandIn: true, InTxn: w.InTxn, Bytes: w.Bytes, Update: replica.Update{
 			Key: u.Key, Operation: op, Bytes: u.Bytes, Frees: true, Projection: u.Projection, By: u.By,
 		}}
 	}

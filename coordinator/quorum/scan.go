@@ -52,8 +52,7 @@ func (q *Quorums) ScanOwners(ctx context.Context, v *route.View, s wire.ScanRequ
 		d.recordPage(0, page, err)
 	}
 	if d.run(ctx, all); d.result != quorumMet {
-		q.Counters.NoQuorum.Add(1)
-		return nil, &route.NoQuorumError{Op: "scan", Need: d.tally.need, Got: d.tally.reportedVotes()}
+		return nil, &route.NoQuorumError{Op: "scan", Need: d.tally.need, Got: d.tally.reportedVotes(), NotOwner: d.notOwner}
 	}
 	return d.pages, nil
 }
@@ -66,6 +65,7 @@ type scanDriver struct {
 	request  wire.ScanRequest
 	answers  chan pageAnswer
 	pages    []wire.Page
+	notOwner bool // a node has answered that it does not own the slots
 }
 
 // pageAnswer is one owner's answer to a scan.
@@ -99,6 +99,7 @@ func (d *scanDriver) sendRequests() {
 }
 
 func (d *scanDriver) recordPage(pos int, page wire.Page, err error) {
+	d.notOwner = d.notOwner || route.CodeOf(err) == wire.CodeNotOwner
 	if d.tally.recordAnswer(pos, err == nil); err == nil {
 		d.pages = append(d.pages, page)
 	}

@@ -9,6 +9,7 @@
 //	driver.go            the pooled state machine that reads, writes and forwarding build on
 //	proxy.go, relay.go   detours around a partial network partition
 //	refuse.go            refusing reads of slots that this node does not own
+//	ring_change.go       routing a request again when it meets a change of owners
 //	shortage.go          which slots have no quorum now, for health checks
 //	errors.go            the errors of all layers; error_reply.go maps them to RESP
 //

@@ -54,7 +54,9 @@ type NoQuorumError struct {
 	// Unknown: no owner answered a read or a check. The fallbacks hold nothing of the key, but
 	// it may exist.
 	Unknown bool
-	Why     string // the reason that a node gave for refusing; "": none did
+	// NotOwner: a node has answered that it does not own the slot, so its ring differs from this node's.
+	NotOwner bool
+	Why      string // the reason that a node gave for refusing; "": none did
 }
 
 // Error says what was needed and what there was.

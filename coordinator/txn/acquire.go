@@ -127,6 +127,7 @@ func (t *twoPhase) sendPrepare(l *leader, kind MessageKind) error {
 	case r.State == StateFailed:
 		return &route.NoQuorumError{Op: "transaction", Need: 1, Why: r.Reason}
 	case r.State != locktable.Granted:
+		l.refused = r.State == stateElsewhere
 		return ErrRetry
 	default:
 		l.writes = append(l.writes, r.Writes...)

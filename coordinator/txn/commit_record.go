@@ -56,7 +56,11 @@ func (p *Participant) recordHolders(answered []string, need int) []string {
 		v, nodes := p.router.View(), slices.Clone(answered)
 		for _, least := range []route.Health{route.Healthy, route.Suspected, route.Degraded} {
 			for _, m := range v.Ring.Members() {
-				if m.Name != p.router.Self() && p.router.HealthIn(&v, m.Name, nodes) == least {
+				health := p.router.HealthIn(&v, m.Name, nodes)
+				if m.Leaving { // it cannot stop while it holds a record
+					health = min(health, route.Degraded)
+				}
+				if m.Name != p.router.Self() && health == least {
 					nodes = append(nodes, m.Name)
 				}
 			}

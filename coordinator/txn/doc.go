@@ -9,6 +9,7 @@
 //	onephase.go    one-phase commit: one slot, no lock
 //	twophase.go    two-phase commit, first phase: the leaders prepare the commands
 //	acquire.go     takes the slot locks, in lock order; lease.go renews their leases
+//	reroute.go     chooses another owner when a leader cannot prepare
 //	commit.go      second phase: commit record, commit at the leaders, replication
 //	fallback.go    a one-phase commit for each slot, for what is too large
 //	speculate.go   predicts the replies of long scripts, so that their calls travel in batches

@@ -74,7 +74,8 @@ type Options struct {
 	// (resp/script/share.go, coordinator/pop.go). The metrics count each of them.
 	Merged int
 
-	exact bool // no reply is predicted (speculate.go)
+	exact    bool      // no reply is predicted (speculate.go)
+	refusals *refusals // of the earlier attempts (reroute.go)
 }
 
 // Watched is a key, and its state when a client began to watch it: the reply to [command.Watch].
@@ -102,6 +103,7 @@ type BusyPolicy struct {
 // body may run several times, so it must have no effects but through the [Txn].
 func Run(ctx context.Context, cluster Cluster, o Options, body func(*Txn) error) error {
 	t := &Txn{ctx: ctx, cluster: cluster, opts: o}
+	t.opts.refusals = &t.refusals
 	for began := time.Now(); ; {
 		switch err := t.attempt(body); {
 		case t.needsFallback(err):

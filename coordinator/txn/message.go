@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/codec"
@@ -61,6 +62,13 @@ const stateNeverLed = StateRefused + 1
 
 // stateHasLed grants leadership in response to msgLead. To msgLeadV3 that response is Granted.
 const stateHasLed = stateNeverLed + 1
+
+// stateElsewhere says that the participant has prepared nothing, and another owner of the slots
+// has to lead them: it is not an owner in its own ring, or lacks a large key.
+const stateElsewhere = stateHasLed + 1
+
+// versionElsewhere brought stateElsewhere.
+const versionElsewhere peer.Version = 5
 
 // Response is a participant's answer to a Message.
 type Response struct {

@@ -36,17 +36,23 @@ func (p *Participant) prepareCommands(l *lockHolder, node string, m *Message) Re
 	l.lastPrepared, l.lastResponse = m, Response{Writes: p.quorums.WithPiggyback(l.Writes())}
 	l.writes = append(l.writes, l.lastResponse.Writes...)
 	if err := l.Err(); err != nil {
-		l.lastResponse = failedResponse(err)
+		l.lastResponse = p.failedResponse(node, err)
 	}
 	return l.lastResponse
 }
 
-// failedResponse returns the response to a prepare after which the transaction has to abort.
-func failedResponse(err error) Response {
-	if errors.Is(err, panics.ErrContained) {
+// failedResponse returns the response to a node's prepare after which the transaction has to abort.
+func (p *Participant) failedResponse(node string, err error) Response {
+	_, behind := errors.AsType[*route.BehindError](err)
+	switch {
+	case errors.Is(err, panics.ErrContained):
 		return Response{State: StateRefused, Reason: route.PanicReply(err)}
+	case !behind && !errors.Is(err, route.ErrNotOwner):
+		return Response{State: StateFailed, Reason: failureReason(err)}
+	case node == "" || p.peers.Speaks(node, versionElsewhere):
+		return Response{State: stateElsewhere}
 	}
-	return Response{State: StateFailed, Reason: failureReason(err)}
+	return Response{State: locktable.Lost} // the coordinator tries again
 }
 
 // failureReason returns the error text for the client of a failed prepare. The text does not

@@ -156,7 +156,7 @@ func (p *Participant) storeCommitted(ctx context.Context, cells []wire.KeyedCell
 // runInternal routes and runs internal commands, and reports whether all answered OK. like is
 // the template for everything but their arguments.
 func (p *Participant) runInternal(ctx context.Context, commands []command.Request, like forward.Command, w int) bool {
-	groups := map[string][]forward.Command{}
+	groups, routedBy := map[string][]forward.Command{}, p.router.Ring()
 	for _, req := range commands {
 		like.Key = wire.Key{Slot: ring.Slot(req.Args[1]), DB: req.DB, Key: req.Args[1]}
 		like.Slot, like.DB, like.Args = like.Key.Slot, req.DB, req.Args
@@ -173,8 +173,8 @@ func (p *Participant) runInternal(ctx context.Context, commands []command.Reques
 		} else {
 			p.forwarder.Forward(ctx, node, &x)
 		}
-		if !allOK(&x) {
-			return false
+		if !allOK(&x) { // the commands are idempotent
+			return p.router.Ring() != routedBy && p.runInternal(ctx, commands, like, w)
 		}
 	}
 	return true

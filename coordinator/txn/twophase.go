@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
@@ -86,6 +85,9 @@ func NewManager(p *Participant, maxBytes int) *Manager {
 // Begin implements [Cluster].
 func (m *Manager) Begin(o Options) TwoPhase {
 	m.Attempts.Add(uint64(1 + o.Merged))
+	if o.refusals == nil {
+		o.refusals = new(refusals)
+	}
 	t := &twoPhase{
 		m: m, opts: o, began: time.Now(), epoch: m.lockEpoch(),
 		leaderOf: make(map[uint16]*leader, len(o.Slots)), blind: map[quorum.KeyID]bool{},
@@ -121,6 +123,7 @@ type leader struct {
 	slots    []uint16
 	locked   int    // how many of slots are locked
 	asked    bool   // it may hold locks
+	refused  bool   // it has answered stateElsewhere
 	messages uint64 // how many messages it has granted
 
 	writes  []wire.KeyedCell      // prepared
@@ -195,6 +198,9 @@ func (t *twoPhase) prepare(ctx context.Context, b *Batch) error {
 		err = forEach(t.leadersWhere(func(l *leader) bool { return l.prepared < len(l.exec.Commands) }), t.prepareRest)
 	}
 	for _, l := range t.leaders {
+		if l.refused {
+			t.opts.refusals.add(l)
+		}
 		for n, i := range l.index {
 			b.Commands[i].Reply, b.Commands[i].Err = l.exec.Commands[n].Reply, l.exec.Commands[n].Err
 		}
@@ -256,7 +262,7 @@ func (t *twoPhase) addSlot(slot uint16) (*leader, error) {
 	if l := t.leaderOf[slot]; l != nil {
 		return l, nil
 	}
-	node, err := t.m.router.Route(slot, command.RMW)
+	node, err := t.opts.refusals.route(t.m.router, slot)
 	if err != nil {
 		return nil, err
 	}

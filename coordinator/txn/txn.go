@@ -20,6 +20,7 @@ type Txn struct {
 	opts     Options
 	twoPhase TwoPhase // of this attempt; nil: none was begun
 	split    bool     // this attempt is the fallback
+	refusals refusals
 	runState
 }
 
