@@ -111,6 +111,34 @@ func TestFarBehindOwnerForwards(t *testing.T) {
 	}
 }
 
+// An owner that is far behind gets a new write before the peer that it asks. The two have diverged,
+// but the writer has everything, and answers for the whole collection.
+func TestFarBehindOwnerWithTheLatestWrite(t *testing.T) {
+	t.Parallel()
+	for away, lagging := range map[string]string{"n1": "n3", "n3": "n1"} {
+		bubble(t, 3, Options{}, func(r *rig) {
+			do, leader := r.client(), r.nodes["n2"]
+			hset(do, leader, 0, 800, oldValue)
+			time.Sleep(time.Second)
+			r.setDown(away, true)
+			hset(do, leader, 800, 1200, newValue)
+			time.Sleep(time.Second)
+			r.setDown(away, false)
+			r.setFate(func(from, to string, kind uint8) fate {
+				if from == away && to == leader.name && kind == wire.KindRead {
+					return fate{delay: 5 * time.Millisecond} // so that the lagging owner is preferred
+				}
+				return fate{loseRequest: to == lagging && kind == wire.KindApply}
+			})
+			expect(t, do, leader, "HSET k latest x", ":1")
+			for range 10 {
+				expect(t, do, r.nodes[away], "HLEN k", ":1201")
+				time.Sleep(200 * time.Millisecond)
+			}
+		})
+	}
+}
+
 // Two owners were partitioned, and each has taken more writes than it remembers. Before they
 // converge, each still reads what was written to the fields that a command names.
 func TestBothSidesFarBehind(t *testing.T) {

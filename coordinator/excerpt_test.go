@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"bytes"
+	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
@@ -12,6 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -149,6 +151,32 @@ func TestDeferredReadsTakeLinearWork(t *testing.T) {
 		_, batches := c.runBounded(n, calls, "HSTRLEN k f")
 		if tries := n.Quorums.Counters.Reads.Load() - before; batches < 10 || tries > 4*calls {
 			t.Errorf("%d calls take %d batches, and %d tries", calls, batches, tries)
+		}
+	})
+}
+
+// If the peers have a newer value, they send it for each question. The pipeline then defers the rest
+// of its questions, until read repair has made them cheap again.
+func TestSmallQuestionsAtAStaleOwner(t *testing.T) {
+	t.Parallel()
+	bubble(t, 3, Options{}, func(r *rig) {
+		run, stale := r.pipelines(false), r.nodes["n3"]
+		run(r.nodes["n1"], "SET k "+strings.Repeat("o", 20_000))
+		time.Sleep(time.Second)
+		r.setDown("n3", true)
+		run(r.nodes["n1"], "SET k "+strings.Repeat("n", 1<<20))
+		time.Sleep(time.Second)
+		r.setDown("n3", false)
+		reads := slices.Repeat([]quorum.Read{{Key: key("k"), Projection: version.Projection{Head: true, Bytes: version.NoBytes}, MayDefer: true}}, 100)
+		stale.Read(context.Background(), quorum.Request{}, reads)
+		done := slices.DeleteFunc(reads, func(read quorum.Read) bool { return read.Err == quorum.ErrDeferred })
+		if len(done) == 0 || len(done) > serve.MaxAnswerBytes>>20 {
+			t.Errorf("%d reads were not deferred", len(done))
+		}
+		for _, read := range done {
+			if read.Err != nil || read.Cell.Size() < 1<<20 {
+				t.Fatalf("a read finds %d bytes, %v", read.Cell.Size(), read.Err)
+			}
 		}
 	})
 }

@@ -97,12 +97,18 @@ func (it *readItem) buildQuery(here bool, recent int64) wire.Query {
 	if it.local.IsLarge() || it.local.IsCollection() && it.local.WrittenAfter(recent) {
 		a.Observed = it.local.Observed()
 	}
-	if !here || it.diverged {
+	if !here || it.diverged && it.canAskForFields() {
 		a.Names = it.projection.Names
 	} else {
 		a.ForCommand = it.local.IsCollection() || len(it.projection.Names) > 0
 	}
 	return a
+}
+
+// canAskForFields reports whether a peer can send what the command needs of a collection: the fields
+// that it names, or all of them.
+func (it *readItem) canAskForFields() bool {
+	return len(it.projection.Names) > 0 || it.projection.IsWhole() || it.projection.Lazy && !it.local.IsLarge()
 }
 
 // newLeg returns a leg that asks for all n items of its group.
@@ -171,12 +177,17 @@ func (d *readDriver) parseAnswer(g *readGroup, l *readLeg) (err error) {
 	later := l.asked[:0]
 	for i, at := range l.asked {
 		it, a := &d.items[g.items[at]], d.answers[i]
+		if it.err == ErrDeferred || it.mayDefer && a.Status == wire.Deferred { // the batch has taken enough memory
+			l.got[at], it.err = wire.Answer{Status: wire.Same}, ErrDeferred
+			continue
+		}
 		if a.Status == wire.Diverged || a.IsAhead() && (!l.owner || d.q.router.Health(l.Node) <= route.Degraded) {
 			// The replicas have diverged, and the peer cannot run the command instead. So it is
 			// asked again for just the fields that the command needs, if these can be named.
+			// If not, the other owners are asked: this peer may only lack the latest writes.
 			it.diverged, d.encoded.group, a.Status = true, -1, wire.Deferred
-			if len(it.projection.Names) == 0 && !it.projection.IsWhole() && (it.local.IsLarge() || !it.projection.Lazy) {
-				a.Status = wire.Same
+			if !it.canAskForFields() {
+				a.Status, g.asksAll = wire.Same, true
 			}
 		}
 		switch {

@@ -183,6 +183,7 @@ type readGroup struct {
 	size         int  // of its request, approximately
 	tooFewOwners bool // fewer owners than needed could be reached from the start
 	notOwner     bool // a node has answered that it does not own the slots
+	asksAll      bool // a node is far ahead, but cannot run a command instead: another owner may
 	rerouted     bool // so the items are read again, in other groups
 	items        []int32
 	answers      []*readLeg
@@ -202,7 +203,7 @@ func (d *readDriver) Reset() {
 		clear(g.answers)
 		clear(g.targets)
 		g.answers, g.items, g.poll = g.answers[:0], g.items[:0], poll{targets: g.targets[:0]}
-		g.notOwner, g.rerouted = false, false
+		g.notOwner, g.rerouted, g.asksAll = false, false, false
 	}
 	for _, l := range d.legs {
 		clear(l.got)
@@ -342,7 +343,7 @@ func (d *readDriver) readLocal(at int) {
 	}
 	var err error
 	var damaged []int32
-	size := 0
+	size, longest := 0, 0 // of the cells; of the strings of which they are excerpts
 	for _, n := range g.items {
 		it := &d.items[n]
 		if it.mayDefer && d.loaded > ReadBudget {
@@ -364,7 +365,11 @@ func (d *readDriver) readLocal(at int) {
 			break
 		}
 		_, omitted := it.local.Extent()
-		size += len(it.local.Bytes()) + omitted
+		if size += len(it.local.Bytes()); it.mayDefer {
+			longest = max(longest, omitted) // a peer's further ones are deferred
+		} else {
+			size += omitted
+		}
 		if d.loaded += footprint(it.local); it.postponed {
 			d.loaded += it.projection.Limit
 		}
@@ -376,7 +381,7 @@ func (d *readDriver) readLocal(at int) {
 		d.splitDamaged(at, damaged)
 		g, err = &d.groups[at], nil
 	}
-	d.Extend(route.TransferTime(size)) // the other replicas may send about as much
+	d.Extend(route.TransferTime(size + longest)) // the other replicas may send about as much
 	g.tally.markAsked(0)
 	g.tally.recordAnswer(0, err == nil)
 	if err == nil {

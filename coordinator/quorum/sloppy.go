@@ -103,8 +103,11 @@ func (q *Quorums) strictQuorum(v *route.View, p *ring.Preference) int {
 }
 
 // conclusive reports whether a group's answers decide each of its items: an owner has answered,
-// or some node holds a cell.
+// or some node holds a cell, and no answer had to be ignored.
 func (d *readDriver) conclusive(g *readGroup) bool {
+	if g.asksAll {
+		return false
+	}
 	if g.ownerAnswered() {
 		return true
 	}
