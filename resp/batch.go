@@ -39,7 +39,8 @@ type batch struct {
 
 	failed int64 // replies that are errors
 
-	afterCommit [][][]byte // commands that scripts have deferred until their commit
+	afterCommit [][][]byte               // commands that scripts have deferred until their commit
+	scriptCalls []dispatch.MonitoredCall // that monitors see after the command that has run the scripts
 
 	lapStart time.Time // time before this is already counted (timing.go)
 	answered stats.KindCounts
@@ -99,6 +100,7 @@ func (b *batch) add(req *proto.Request) {
 	if row == nil {
 		return
 	}
+	hooked := b.hooked
 	switch on := row.OnKeys; {
 	// Transactions, which coordinator/txn commits. EXEC is among the handlers below.
 	case row.IsScript && !b.hooked:
@@ -124,8 +126,8 @@ func (b *batch) add(req *proto.Request) {
 	default:
 		b.plan(row, args)
 	}
-	if b.hooked {
-		b.feedMonitors(row, b.ss.DB, args)
+	if hooked || b.hooked {
+		b.afterCommand(row, args)
 	}
 }
 
@@ -185,14 +187,10 @@ func (b *batch) admit(req *proto.Request) *dispatch.Command {
 }
 
 // startCommand begins a command that waits for other nodes, such as PUBLISH. Its reply is
-// appended when all commands before it are answered. If the command pushes a message to its own
-// client, the message comes after the earlier replies and before the command's own.
+// appended when all commands before it are answered.
 func (b *batch) startCommand(r *dispatch.Command, args [][]byte) {
-	if len(b.Keys.Calls) > 0 || b.ss.Subscribed {
+	if len(b.Keys.Calls) > 0 {
 		b.flush()
-	}
-	if b.ss.Subscribed {
-		b.sendReplies()
 	}
 	b.steps = append(b.steps, step{row: r, args: args, kind: stepStarted, value: r.Start(&b.Caller, args)})
 }
@@ -246,7 +244,7 @@ func (b *batch) answerAll() {
 	for i := range b.steps {
 		start := b.offset()
 		b.answer(&b.steps[i])
-		if replies += b.offset() - start; start < b.sent { // a streamed reply does most of its work while it is sent
+		if replies += b.offset() - start; start < b.sent || b.steps[i].kind == stepDeferred { // these do their work while they are answered
 			took += b.lap()
 		}
 		b.steps[i].failed = b.endReply(start)

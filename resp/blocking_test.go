@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/waitq"
+	"github.com/dynaring/dynaring/resp/session"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -282,5 +283,30 @@ func TestBlockedWithPendingInput(t *testing.T) {
 		for range sets {
 			a.hears("+OK")
 		}
+	})
+}
+
+// A paused client counts as blocked. One that was blocked before gets its element after the pause.
+func TestPausedClientsAreBlocked(t *testing.T) {
+	blocked(t, func(t *testing.T, n *fakeNode, a, b *talker) {
+		b.asks("CLIENT PAUSE 5000 WRITE", "+OK")
+		a.send("SET k v PX 100")
+		synctest.Wait()
+		if list := b.say("CLIENT LIST")[0]; n.server.Stats().Waiting != 1 || !strings.Contains(list, "flags=b") {
+			t.Errorf("%d clients are blocked: %s", n.server.Stats().Waiting, list)
+		}
+		a.hears("+OK")
+		a.asks("PTTL k", ":100")
+
+		a.send("BLPOP l 0")
+		synctest.Wait()
+		n.server.Pause.Begin(time.Now(), time.Second, false)
+		n.server.Clients.Get(1).Blocked.Load().Wake(session.NotUnblocked)
+		time.Sleep(2 * leaveDelay)
+		if n.leaderSide.HasWaiters() {
+			t.Error("a paused client holds back those of other nodes")
+		}
+		b.asks("RPUSH l x", ":1")
+		a.hears("*2 $1 l $1 x")
 	})
 }

@@ -27,7 +27,7 @@ func (b *batch) modeChanged() {
 }
 
 func (b *batch) needsHooks() bool {
-	return b.ss.Tracking || b.ss.Subscribed || b.ss.Monitor || (b.s.Monitors.Active() || b.s.Pause.Active()) && !b.ss.inProcess
+	return b.ss.Tracking || b.ss.Subscribed || b.ss.holdsPushes || b.ss.Monitor || (b.s.Monitors.Active() || b.s.Pause.Active()) && !b.ss.inProcess
 }
 
 // beforeCommand is the hook before a command. It returns an error if the client may not use the
@@ -42,7 +42,7 @@ func (b *batch) beforeCommand(r *dispatch.Command, args [][]byte) error {
 	case !b.ss.Monitor && b.s.Pause.Active():
 		b.flush()
 		b.sendReplies()
-		b.s.Pause.Wait(b.Context, b.ss.Gone, b.mayWrite(r, args))
+		b.awaitUnpause(b.mayWrite(r, args))
 		b.hooked = b.needsHooks()
 		if err := b.Authorize(r, args); err != nil {
 			return err
@@ -52,6 +52,19 @@ func (b *batch) beforeCommand(r *dispatch.Command, args [][]byte) error {
 		b.TrackReads(r, args)
 	}
 	return nil
+}
+
+// awaitUnpause waits while CLIENT PAUSE holds a command back. The client counts as blocked meanwhile.
+func (b *batch) awaitUnpause(writes bool) {
+	if !b.s.Pause.Holds(writes) {
+		return
+	}
+	b.ss.Paused.Store(true)
+	b.s.Counters.Waiting.Add(1)
+	b.s.Pause.Wait(b.Context, b.ss.Gone, writes)
+	b.s.Counters.Waiting.Add(-1)
+	b.ss.Paused.Store(false)
+	b.lap() // the wait is no work, and the command's relative expiry begins after it
 }
 
 // mayWrite reports whether CLIENT PAUSE WRITE holds a command back.
@@ -65,8 +78,40 @@ func (b *batch) mayWrite(r *dispatch.Command, args [][]byte) bool {
 	return r.Writes
 }
 
-// feedMonitors is the hook after a command has been planned or carried out: it shows the
-// command to the monitors. They do not see administrative commands.
+// afterCommand is the hook after a command has been planned or carried out. It feeds the monitors, and
+// sends the pushes that have to follow the command's reply.
+func (b *batch) afterCommand(r *dispatch.Command, args [][]byte) {
+	if r.Name == "exec" {
+		b.feedScriptCalls()
+	}
+	b.feedMonitors(r, b.ss.DB, args)
+	b.feedScriptCalls()
+	if len(b.OwnMessages) > 0 {
+		b.flush()
+		for _, m := range b.OwnMessages {
+			b.buf = append(b.buf, m.Bytes(b.ss.Protocol)...)
+		}
+		b.OwnMessages = nil
+	}
+	if b.ss.holdsPushes {
+		b.ss.holdsPushes = false
+		b.sendReplies()
+		b.ss.Out.ReleasePushes()
+	}
+}
+
+// feedScriptCalls shows the monitors what the last command's scripts have called.
+func (b *batch) feedScriptCalls() {
+	for _, c := range b.scriptCalls {
+		if b.ScriptSawSecret {
+			c.Args = stats.RedactAll(c.Args)
+		}
+		b.s.Monitors.Feed(b.s.Now(), c.DB, "lua", c.Args)
+	}
+	b.scriptCalls = nil
+}
+
+// feedMonitors shows a command to the monitors. They do not see administrative commands.
 func (b *batch) feedMonitors(r *dispatch.Command, db uint8, args [][]byte) {
 	if !b.s.Monitors.Active() || r.HasFlag("admin") {
 		return

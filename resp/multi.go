@@ -29,9 +29,10 @@ const (
 
 // multiQueue is what a client has queued since MULTI.
 type multiQueue struct {
-	commands []dispatch.Invocation
-	size     int  // bytes
-	broken   bool // a command was refused, so EXEC will fail
+	commands   []dispatch.Invocation
+	size       int  // bytes
+	broken     bool // a command was refused, so EXEC will fail
+	subscribes bool // a command changes the client's subscriptions
 }
 
 const errExecAbort = command.Fault("EXECABORT Transaction discarded because of previous errors.")
@@ -75,7 +76,7 @@ func (b *batch) queueInMulti(r *dispatch.Command, args [][]byte, refused error) 
 
 // add adds a command to the transaction.
 func (t *multiQueue) add(r *dispatch.Command, args [][]byte, most int) error {
-	if r.HasFlag("no_multi") || r.WhileSubscribed && r.Name != "ping" || r.Name == "monitor" {
+	if r.HasFlag("no_multi") || r.Name == "ssubscribe" || r.Name == "monitor" {
 		return dispatch.ErrNotInMulti
 	}
 	size := 0
@@ -85,6 +86,7 @@ func (t *multiQueue) add(r *dispatch.Command, args [][]byte, most int) error {
 	if t.size += size; t.size > most {
 		return command.Fault(fmt.Sprintf("ERR the transaction is larger than the limit of %d bytes: send fewer commands after one MULTI, or send them without MULTI", most))
 	}
+	t.subscribes = t.subscribes || r.WhileSubscribed && r.Name != "ping"
 	if !t.broken { // else EXEC will fail, and needs no commands
 		t.commands = append(t.commands, dispatch.Invocation{Command: r, Args: args})
 	}
@@ -147,19 +149,17 @@ func execMulti(b *batch, _ [][]byte) any {
 		return command.ErrCrossSlot
 	}
 	b.AuthorizeQueued(t.commands)
-	if b.ss.Tracking {
-		for _, c := range t.commands {
-			if c.Denied == nil {
-				b.TrackReads(c.Command, c.Args)
-			}
-		}
-	}
+	undoTracking := b.trackQueued(t.commands)
 	// The reply is not streamed if CLIENT REPLY drops it, which is done as a whole, or if
 	// pushes could come between its parts.
 	out, mute := b.out, b.ss.ReplyMode
-	if mute != session.ReplyOn || b.ss.Subscribed || b.ss.Monitor || b.ss.Tracking {
+	if mute != session.ReplyOn || b.ss.Subscribed || t.subscribes || b.ss.Monitor || b.ss.Tracking {
 		b.out, b.ss.ReplyMode = nil, session.ReplyOn
 	}
 	defer func() { b.out, b.ss.ReplyMode = out, mute }()
-	return b.runMulti(t.commands, keys)
+	reply := b.runMulti(t.commands, keys)
+	if _, committed := reply.(dispatch.NoReply); !committed {
+		undoTracking()
+	}
+	return reply
 }

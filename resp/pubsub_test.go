@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -409,7 +410,14 @@ func TestMessageDuringTransaction(t *testing.T) {
 		c := newTalker(t, l.dial("127.0.0.1"))
 		c.say("HELLO 3", "SUBSCRIBE x", "MULTI")
 		for range asked {
-			c.say("GET big", "PUBLISH x hello")
+			c.say("GET big", "DBSIZE") // which divides the transaction, so that replies and reads alternate
+		}
+		var published atomic.Int32
+		n.fault = func(op string, key []byte) error {
+			if string(key) == "big" && published.Add(1) <= asked {
+				n.server.Hub.Publish(nil, output.Channel, []byte("x"), []byte("hello"))
+			}
+			return nil
 		}
 		fmt.Fprint(c, "EXEC\r\n")
 		for range asked {
@@ -424,5 +432,18 @@ func TestMessageDuringTransaction(t *testing.T) {
 		if err := stop(); err != nil {
 			t.Error(err)
 		}
+	})
+}
+
+// What a client publishes to itself follows the reply of the command that has published it.
+func TestOwnMessageFollowsTheReply(t *testing.T) {
+	blocked(t, func(t *testing.T, _ *fakeNode, a, _ *talker) {
+		const heard = ">3 $7 message $1 x $2 hi"
+		a.say("HELLO 3", "SUBSCRIBE x")
+		a.send("PUBLISH x hi", "MULTI", "PUBLISH x hi", "UNSUBSCRIBE x", "EXEC", "PING")
+		a.hears(":1", heard, "+OK", "+QUEUED", "+QUEUED", "*2 :1 >3 $11 unsubscribe $1 x :0", heard, "+PONG")
+		a.say("SUBSCRIBE x")
+		a.send(`EVAL "return redis.call('publish', 'x', 'hi') + 1" 0`)
+		a.hears(":2", heard)
 	})
 }

@@ -7,6 +7,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/resp/stats"
 )
 
 const errTooLate = "ERR the script has run for more than 1m0s, and was ended: nothing that it did is kept"
@@ -72,4 +74,21 @@ type stallsOnce struct{ once sync.Once }
 func (s *stallsOnce) Write(line []byte) (int, error) {
 	s.once.Do(func() { time.Sleep(50 * time.Millisecond) })
 	return len(line), nil
+}
+
+// The commands that scripts call are in the statistics, and so are their errors: once each.
+func TestScriptCallsAreCounted(t *testing.T) {
+	blocked(t, func(t *testing.T, n *fakeNode, a, _ *talker) {
+		const set = `EVAL "redis.call('set', KEYS[1], 'v') return redis.call('set', KEYS[1], 'w')" 1 k`
+		a.send(set, set, "MULTI", set, "EXEC")
+		a.hears("+OK", "+OK", "+OK", "+QUEUED", "*1 +OK")
+		a.say(`EVAL "redis.pcall('llen', KEYS[1])" 1 k`, `EVAL "redis.call('llen', KEYS[1])" 1 k`, "PING")
+		usage := func(name string) stats.Usage { return n.server.Table.Find([][]byte{[]byte(name)}).Meter.Usage() }
+		if sets, lens := usage("set"), usage("llen"); sets.Calls != 6 || sets.Failed != 0 || lens.Calls != 2 || lens.Failed != 2 {
+			t.Errorf("SET: %+v, LLEN: %+v", sets, lens)
+		}
+		if codes, all := n.server.Errors.Counts(), n.server.Stats().Errors; codes["WRONGTYPE"] != 2 || all != 2 {
+			t.Errorf("%d errors: %v", all, codes)
+		}
+	})
 }

@@ -16,8 +16,8 @@ var commandPrefix = [output.ChannelKinds]string{output.Channel: "", output.Patte
 // the confirmation for each channel before any message of the channel.
 func subscribe(kind output.ChannelKind) func(*batch, [][]byte) any {
 	return func(b *batch, args [][]byte) any {
-		o := b.ss.Out
-		o.HoldPushes()
+		b.ss.Out.HoldPushes()
+		b.ss.holdsPushes = true // afterCommand releases them, in a MULTI after the reply to EXEC
 		for _, name := range args[1:] {
 			if b.s.Hub.Subscribe(b.ss.Subscriber(), kind, string(name)) && pubsub.MatchesEvents(kind, string(name)) {
 				b.s.Feed.Subscribe(wire.Subscription{Events: b.s.Hub.WantedEvents(b.s.Settings().Events)})
@@ -25,7 +25,6 @@ func subscribe(kind output.ChannelKind) func(*batch, [][]byte) any {
 			confirmSubscription(b, "subscribe", name, kind)
 		}
 		b.sendReplies()
-		o.ReleasePushes()
 		b.modeChanged()
 		return dispatch.NoReply{}
 	}

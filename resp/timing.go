@@ -29,7 +29,11 @@ func (b *batch) lap() time.Duration {
 // recordStats counts the commands of the batch's steps, which together took some time.
 func (b *batch) recordStats(took time.Duration) {
 	if b.ss.inProcess {
+		b.Scripts = nil
 		return
+	}
+	if len(b.Scripts) > 0 {
+		b.recordScriptCalls()
 	}
 	b.recordTouches(b.steps, b.ss.Queued.Load() > 0)
 	set, interval := b.s.Settings(), b.s.HotKeys.Interval(b.Now)
@@ -58,6 +62,31 @@ func (b *batch) recordStats(took time.Duration) {
 	if set.SlowerThan >= 0 && took >= set.SlowerThan {
 		b.logSlow(set, took, share)
 	}
+}
+
+// recordScriptCalls counts the commands that the batch's scripts have called, as those of clients are.
+func (b *batch) recordScriptCalls() {
+	for _, s := range b.Scripts {
+		var total int64
+		for _, c := range s.Counts {
+			total += c.Calls
+		}
+		for _, c := range s.Counts {
+			c.Command.Meter.Record(c.Calls, c.Failed, s.Took/time.Duration(total), b.s.Settings().Histograms)
+		}
+		b.s.Counters.Commands.Add(total)
+		for code, n := range s.Errors {
+			for range n {
+				b.s.Errors.Add([]byte(code))
+			}
+			b.s.Counters.Errors.Add(n)
+		}
+		if b.hooked {
+			b.scriptCalls = append(b.scriptCalls, s.Monitored...)
+		}
+	}
+	clear(b.Scripts)
+	b.Scripts = b.Scripts[:0]
 }
 
 // recordTouches tells access tracking of the keys that steps have used. The steps of a transaction
@@ -112,7 +141,7 @@ func (b *batch) logSlow(set *dispatch.Settings, took, share time.Duration) {
 	each := share >= set.SlowerThan
 	for i := range b.steps {
 		st := &b.steps[i]
-		if st.row == nil || st.rejected {
+		if st.row == nil || st.rejected || st.row.Name == "exec" && !st.failed { // its commands have the time
 			continue
 		}
 		if !each {

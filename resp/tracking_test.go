@@ -185,3 +185,30 @@ func (f fakeFeed) Report(n *wire.ChangeBatch) <-chan struct{} {
 func changeOf(key string, by uint64) *wire.ChangeBatch {
 	return &wire.ChangeBatch{Changes: []wire.Change{{Key: wire.Key{Key: []byte(key)}, By: by}}}
 }
+
+// A transaction that turns tracking off and does not commit leaves it on, and no key stale.
+func TestTrackingSurvivesAFailedTransaction(t *testing.T) {
+	blocked(t, func(t *testing.T, _ *fakeNode, a, b *talker) {
+		a.say("HELLO 3", "CLIENT TRACKING ON", "WATCH w")
+		b.say("SET w 1")
+		a.say("MULTI", "CLIENT TRACKING OFF")
+		a.send("EXEC")
+		a.hears("_", ">2 $10 invalidate _")
+		a.asks("CLIENT GETREDIR", ":0")
+	})
+}
+
+// A script's client tracks the keys that the script reads. If the node announces Redis 7.0, it also
+// tracks those that the script declares.
+func TestScriptTracksWhatItReads(t *testing.T) {
+	blocked(t, func(t *testing.T, n *fakeNode, a, _ *talker) {
+		a.say("HELLO 3", "CLIENT TRACKING ON")
+		for i, redis70 := range []bool{false, true} {
+			n.server.AnnouncesRedis70 = func() bool { return redis70 }
+			a.say(`EVAL "return redis.call('get', 'read')" 1 declared`)
+			if _, keys, _, _ := n.server.Tracker.Sizes(); keys != i+1 {
+				t.Errorf("as Redis 7.0: %v; %d keys are tracked", redis70, keys)
+			}
+		}
+	})
+}

@@ -6,6 +6,7 @@ import (
 	"crypto/tls"
 	"encoding/hex"
 	"log/slog"
+	"sync/atomic"
 	"time"
 
 	"github.com/dynaring/dynaring/resp/topology"
@@ -78,6 +79,8 @@ type Admin struct {
 	syncs    syncs
 	memory   memoryUse
 	keyspace [topology.ClusterView + 1]keyspaceCount // by view
+
+	expiredAtReset struct{ keys, fields atomic.Int64 } // the node's counts at the last CONFIG RESETSTAT
 }
 
 // New returns an Admin, or an error if a parameter is wrong.

@@ -201,7 +201,9 @@ func (a *Admin) configRewrite(*dispatch.Caller, [][]byte) any {
 }
 
 // configResetStat resets the counts that INFO shows.
-func configResetStat(c *dispatch.Caller, _ [][]byte) any {
+func (a *Admin) configResetStat(c *dispatch.Caller, _ [][]byte) any {
+	a.expiredAtReset.keys.Store(a.opts.Node.Expired())
+	a.expiredAtReset.fields.Store(a.opts.Node.ExpiredFields())
 	c.Server.ResetStats()
 	return proto.OK
 }

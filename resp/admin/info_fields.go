@@ -97,6 +97,7 @@ func (a *Admin) infoMemory(c *dispatch.Caller) []Field {
 	}
 	percent := func(name string, n, of uint64) Field { return Field{name, fmt.Sprintf("%.2f%%", 100*ratio(n, of))} }
 	dataset := m.used - min(m.used, m.start)
+	scripts, functions, libraries := c.Server.CountScripts()
 	policy := a.config.named("maxmemory-policy")
 	limit, _ := strconv.ParseUint(a.config.named("maxmemory"), 10, 64)
 	return slices.Concat(size("used_memory", m.used), size("used_memory_rss", m.resident), size("used_memory_peak", m.peak),
@@ -113,8 +114,11 @@ func (a *Admin) infoMemory(c *dispatch.Caller) []Field {
 		},
 		size("total_system_memory", m.machine),
 		zeros("used_memory_lua", "used_memory_vm_eval"), []Field{line("used_memory_lua_human", "0B")},
-		zeros("used_memory_scripts_eval", "number_of_cached_scripts", "number_of_functions", "number_of_libraries",
-			"used_memory_vm_functions", "used_memory_vm_total"), []Field{line("used_memory_vm_total_human", "0B")},
+		[]Field{
+			line("used_memory_scripts_eval", 0), line("number_of_cached_scripts", scripts),
+			line("number_of_functions", functions), line("number_of_libraries", libraries),
+		},
+		zeros("used_memory_vm_functions", "used_memory_vm_total"), []Field{line("used_memory_vm_total_human", "0B")},
 		zeros("used_memory_functions", "used_memory_scripts"), []Field{line("used_memory_scripts_human", "0B")},
 		size("maxmemory", limit),
 		[]Field{
@@ -212,8 +216,8 @@ func (a *Admin) infoStats(c *dispatch.Caller) []Field {
 			line("rejected_connections", s.Rejected),
 		},
 		zeros("sync_full", "sync_partial_ok", "sync_partial_err"),
-		[]Field{line("expired_subkeys", a.opts.Node.ExpiredFields())},
-		[]Field{line("expired_keys", a.opts.Node.Expired()), line("expired_stale_perc", "0.00")},
+		[]Field{line("expired_subkeys", a.opts.Node.ExpiredFields()-a.expiredAtReset.fields.Load())},
+		[]Field{line("expired_keys", a.opts.Node.Expired()-a.expiredAtReset.keys.Load()), line("expired_stale_perc", "0.00")},
 		zeros("expired_time_cap_reached_count", "expire_cycle_cpu_milliseconds"),
 		[]Field{line("evicted_keys", s.Evicted)},
 		zeros("evicted_clients", "evicted_scripts",

@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/scriptstore"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -137,3 +138,5 @@ func (s *served) say(lines ...string) string {
 	}
 	return strings.TrimSuffix(string(out), "+OK\r\n")
 }
+
+func (*fakeNode) ScriptStore(k scriptstore.Kind) *scriptstore.Store { return scriptstore.New(k) }

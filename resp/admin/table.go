@@ -145,7 +145,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Flags:   "admin noscript loading stale",
 				Summary: "Zero the counters of INFO", Cost: spec.Local,
 			},
-			Run: configResetStat,
+			Run: a.configResetStat,
 		},
 		{
 			Spec: spec.Spec{

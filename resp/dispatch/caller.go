@@ -33,6 +33,12 @@ type Caller struct {
 	// must have come from the script's text or arguments. No log may show these.
 	ScriptSawSecret bool
 
+	// OwnMessages are what the current command has published to the client's own subscriptions. They
+	// follow its reply.
+	OwnMessages []*output.Message
+	// Scripts are the calls of the scripts that have ended, and are not counted yet.
+	Scripts []*ScriptCalls
+
 	Batch Batch
 }
 

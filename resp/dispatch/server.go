@@ -40,6 +40,9 @@ type Server struct {
 	// AnnouncesRedis70 is [command.Env.AnnouncesRedis70].
 	AnnouncesRedis70 func() bool
 
+	// CountScripts returns how many scripts this node has compiled, and how many functions and libraries there are.
+	CountScripts func() (cached, functions, libraries int)
+
 	NotJoined func() error // says what the node waits for; nil: route.ErrLoading does
 
 	// Configuration.

@@ -16,7 +16,8 @@ import (
 // backpressure which keeps a client from publishing faster than the nodes deliver.
 func publish(kind output.ChannelKind) func(*dispatch.Caller, [][]byte) func() any {
 	return func(c *dispatch.Caller, args [][]byte) func() any {
-		local, remote := c.Server.Hub.Publish(kind, args[1], args[2])
+		local, own, remote := c.Server.Hub.Publish(c.Session.Out, kind, args[1], args[2])
+		c.OwnMessages = append(c.OwnMessages, own...)
 		return func() any {
 			if n := remote(); c.Session.View == topology.PlainView {
 				return local + n

@@ -22,6 +22,12 @@ func (c *cache) get(sha string) *Script {
 	return c.mu.scripts[sha]
 }
 
+func (c *cache) len() int {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	return len(c.mu.scripts)
+}
+
 // add always keeps the new script, even one that is larger than the capacity.
 func (c *cache) add(s *Script) {
 	c.mu.Lock()

@@ -74,6 +74,9 @@ func (e *Engine) errMemory() Fault {
 // Flush empties the cache of scripts.
 func (e *Engine) Flush() { e.cache.clear() }
 
+// Cached returns how many scripts the cache has.
+func (e *Engine) Cached() int { return e.cache.len() }
+
 // Script returns the cached script that has a SHA1, in lower case, or nil.
 func (e *Engine) Script(sha string) *Script { return e.cache.get(sha) }
 

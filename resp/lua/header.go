@@ -3,6 +3,8 @@ package lua
 import (
 	"slices"
 	"strings"
+
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // Flags are what a script or function declares about itself.
@@ -38,7 +40,10 @@ func (f *Flags) scriptHeader(text string) (body string, err error) {
 	if end < 0 {
 		return "", Fault("ERR Invalid script shebang")
 	}
-	words := strings.Fields(text[:end])
+	words := headerWords(text[:end])
+	if words == nil {
+		return "", Fault("ERR Invalid engine in script shebang")
+	}
 	if words[0] != "#!lua" {
 		return "", Fault("ERR Unexpected engine in script shebang: " + words[0])
 	}
@@ -57,6 +62,15 @@ func (f *Flags) scriptHeader(text string) (body string, err error) {
 	return text[end:], nil
 }
 
+// headerWords splits a line #!lua into words, which may be quoted. It returns nil if a quote is open.
+func headerWords(line string) (words []string) {
+	args, _ := proto.SplitLine([]byte(line))
+	for _, a := range args {
+		words = append(words, string(a))
+	}
+	return words
+}
+
 // LibraryName returns the name that a library's text gives it. An error is a Fault.
 func LibraryName(text string) (string, error) {
 	name, _, err := libraryHeader(text)
@@ -72,7 +86,10 @@ func libraryHeader(text string) (name, body string, err error) {
 	if end < 0 {
 		return "", "", Fault("ERR Invalid library metadata")
 	}
-	words := strings.Fields(text[:end])
+	words := headerWords(text[:end])
+	if words == nil {
+		return "", "", Fault("ERR Invalid library metadata")
+	}
 	named := false
 	for _, word := range words[1:] {
 		if len(word) < len("name=") || !strings.EqualFold(word[:len("name=")], "name=") {

@@ -48,7 +48,7 @@ func (o *Outbox) push(p *Message) (over int, limit string) {
 	if o.mu.broken || o.mu.ending {
 		return 0, ""
 	}
-	piece := p.bytes(o.mu.protocol)
+	piece := p.Bytes(o.mu.protocol)
 	if o.mu.held {
 		o.mu.behind = append(o.mu.behind, piece)
 		o.addWaiting(len(piece))
@@ -156,8 +156,8 @@ func EncodedMessage(resp2, resp3 []byte) *Message {
 	return &Message{made: [...][]byte{proto.RESP2: resp2, proto.RESP3: resp3}}
 }
 
-// bytes returns the push as encoded for a protocol. It encodes the push only once.
-func (p *Message) bytes(protocol int) []byte {
+// Bytes returns the push as encoded for a protocol. It encodes the push only once.
+func (p *Message) Bytes(protocol int) []byte {
 	if p.made[protocol] == nil {
 		size := 16
 		for _, part := range p.parts {

@@ -9,14 +9,22 @@ import (
 
 // Publish delivers a message to the subscribers on all nodes, and returns how many subscriptions of
 // this node got it. It sends to the other nodes first, so that they deliver while this node does.
-// remote waits for their answers, and returns the sum of those that come in time.
-func (h *Hub) Publish(kind output.ChannelKind, channel, message []byte) (local int64, remote func() int64) {
+// remote waits for their answers, and returns the sum of those that come in time. The messages for
+// the publisher's own subscriptions are not delivered but returned, as they have to follow its reply.
+func (h *Hub) Publish(from *output.Outbox, kind output.ChannelKind, channel, message []byte) (local int64, own []*output.Message, remote func() int64) {
 	op := broadcast.Publish
 	if kind == output.ShardChannel {
 		op = broadcast.ShardPublish
 	}
 	answers := h.peers.Broadcast(broadcast.Message(op, channel, message))
-	return h.publishLocally(kind, channel, message), func() int64 { return broadcast.Sum(answers()) }
+	local = h.publishTo(func(s Subscriber, m *output.Message, f match) bool {
+		if s.Out != from {
+			return f.deliver(s, m)
+		}
+		own = append(own, m)
+		return true
+	}, kind, channel, message)
+	return local, own, func() int64 { return broadcast.Sum(answers()) }
 }
 
 // EstimateSubscribers returns how many clients have subscribed to a channel by its name: on the

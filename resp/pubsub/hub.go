@@ -105,6 +105,8 @@ type match struct {
 	out  []Subscriber
 }
 
+func (f match) deliver(s Subscriber, m *output.Message) bool { return s.Out.Deliver(m, f.kind, f.name) }
+
 // find returns the subscribers of a channel: first those that named it, then those of
 // patterns that match it.
 func (h *Hub) find(kind output.ChannelKind, channel []byte) (all []match) {
@@ -127,11 +129,11 @@ func (h *Hub) find(kind output.ChannelKind, channel []byte) (all []match) {
 // publishLocally delivers a message to this node's subscribers, and returns how many
 // subscriptions got it. It never waits for a subscriber.
 func (h *Hub) publishLocally(kind output.ChannelKind, channel, message []byte) (n int64) {
-	return h.publishTo(func(Subscriber) bool { return true }, kind, channel, message)
+	return h.publishTo(func(s Subscriber, m *output.Message, f match) bool { return f.deliver(s, m) }, kind, channel, message)
 }
 
-// publishTo is publishLocally for the subscribers that to accepts.
-func (h *Hub) publishTo(to func(Subscriber) bool, kind output.ChannelKind, channel, message []byte) (n int64) {
+// publishTo is publishLocally with a function that delivers to one subscription, and reports whether it has.
+func (h *Hub) publishTo(deliver func(Subscriber, *output.Message, match) bool, kind output.ChannelKind, channel, message []byte) (n int64) {
 	for _, f := range h.find(kind, channel) {
 		var p *output.Message
 		switch f.kind {
@@ -143,7 +145,7 @@ func (h *Hub) publishTo(to func(Subscriber) bool, kind output.ChannelKind, chann
 			p = output.NewMessage([]byte("pmessage"), []byte(f.name), channel, message)
 		}
 		for _, o := range f.out {
-			if to(o) && o.Out.Deliver(p, f.kind, f.name) {
+			if deliver(o, p, f) {
 				n++
 			}
 		}

@@ -52,7 +52,9 @@ func (h *Hub) PublishEvent(e *wire.Event, classes wire.Events, leadsSlot func(ui
 		return
 	}
 	leads := leadsSlot(e.Key.Slot)
-	to := func(s Subscriber) bool { return leads || s.View == topology.PlainView }
+	to := func(s Subscriber, m *output.Message, f match) bool {
+		return (leads || s.View == topology.PlainView) && f.deliver(s, m)
+	}
 	db := strconv.Itoa(int(e.Key.DB)) + "__:"
 	if classes&command.EventKeyspace != 0 {
 		h.publishTo(to, output.Channel, append([]byte(keyspaceChannel+db), e.Key.Key...), []byte(e.Name))

@@ -1,6 +1,7 @@
 package script
 
 import (
+	"bytes"
 	"cmp"
 	"context"
 	"log/slog"
@@ -49,7 +50,8 @@ type Job struct {
 	seemsSlow  bool // it was slow once, in a shared transaction
 
 	reply       proto.Encoded
-	afterCommit [][][]byte // commands that are deferred until the commit
+	afterCommit [][][]byte           // commands that are deferred until the commit
+	called      dispatch.ScriptCalls // in its last run
 	Err         error
 }
 
@@ -106,7 +108,10 @@ func (s *Runner) Prepare(c *dispatch.Caller, r *dispatch.Command, args [][]byte)
 }
 
 func (j *Job) run(ctx context.Context, e *lua.Engine, c lua.Caller) ([]byte, error) {
-	if j.afterCommit = nil; j.function != nil {
+	j.afterCommit, j.called = nil, dispatch.ScriptCalls{Script: j.Args}
+	began := time.Now()
+	defer func() { j.called.Took = time.Since(began) }()
+	if j.function != nil {
 		return e.Call(ctx, j.function, j.keys, j.rest, j.protocol, c)
 	}
 	return e.Run(ctx, j.script, j.keys, j.rest, j.protocol, c)
@@ -118,6 +123,7 @@ func (j *Job) Finish(c *dispatch.Caller) any {
 	if j.Err != nil {
 		return j.Err
 	}
+	c.EndScript(&j.called, bytes.HasPrefix(j.reply, []byte("-")))
 	c.Batch.AfterCommit(j.afterCommit)
 	return &j.reply
 }
@@ -193,7 +199,7 @@ func (r *scriptRun) Do(protocol int, args [][]byte) []byte {
 	}
 	if c.Session.Tracking && row.Cacheable {
 		c.TrackReads(row, args)
-		if !r.hasRead { // as in Redis 7.0, the declared keys count as read
+		if !r.hasRead && c.Server.AnnouncesRedis70() { // there the declared keys count as read
 			r.hasRead = true
 			c.TrackKeys(r.keys)
 		}
@@ -206,6 +212,9 @@ func (r *scriptRun) Do(protocol int, args [][]byte) []byte {
 		r.failed = err
 		r.cancel(err)
 		return abortedReply
+	}
+	if bytes.HasPrefix(r.answer[0], []byte("-")) {
+		r.called.AddError(row, r.answer[0])
 	}
 	return r.answer[0]
 }
@@ -220,10 +229,13 @@ func (r *scriptRun) resolveCall(args [][]byte) (*dispatch.Command, []byte) {
 	if err == nil {
 		err = r.checkGrowth(row, args)
 	}
-	switch {
-	case err != nil:
-		return nil, proto.AppendError(nil, err.Error())
-	case row.Name == "publish" || row.Name == "spublish":
+	if err != nil {
+		reply := proto.AppendError(nil, err.Error())
+		r.called.AddError(nil, reply)
+		return nil, reply
+	}
+	r.called.Add(r.c, row, args)
+	if row.Name == "publish" || row.Name == "spublish" {
 		r.afterCommit = append(r.afterCommit, args)
 		kind := output.Channel
 		if row.Name == "spublish" {

@@ -35,11 +35,20 @@ type Runner struct {
 
 // New returns the runner of a server. A script may hold so many bytes of memory.
 func New(server *dispatch.Server, memory int) *Runner {
-	return &Runner{
+	s := &Runner{
 		engine: lua.New(memory, server.AnnouncedVersion), sharedEngine: lua.New(memory/maxShared, server.AnnouncedVersion),
 		batcher: batcher.Batcher[batchKey, *clientJobs]{MaxSize: maxShared, MaxWait: sharedTimeout},
 		server:  server, Timeout: maxScript, running: map[*running]bool{},
 	}
+	server.CountScripts = s.count
+	return s
+}
+
+// count is [dispatch.Server.CountScripts].
+func (s *Runner) count() (cached, functions, libraries int) {
+	s.syncWithStore()
+	l := s.functions()
+	return s.engine.Cached(), len(l.byName), len(l.all)
 }
 
 // Commands returns the commands of this package.

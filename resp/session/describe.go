@@ -106,7 +106,7 @@ func (c *Client) flags(p Profile, subs [output.ChannelKinds]int) (flags string) 
 		{p.Monitor, "O"},
 		{subs != [output.ChannelKinds]int{}, "P"},
 		{c.Queued.Load() > 0, "x"},
-		{c.Blocked.Load() != nil, "b"},
+		{c.Blocked.Load() != nil || c.Paused.Load(), "b"},
 		{t != nil, "t"},
 		{c.Cache.RedirectBroken(), "R"},
 		{t != nil && t.Broadcast, "B"},

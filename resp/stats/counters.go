@@ -6,7 +6,7 @@ import "sync/atomic"
 type Snapshot struct {
 	Connections, Rejected int64 // accepted; refused by the client limit or protected mode
 	Clients               int64 // connected now
-	Waiting               int64 // of them, blocked on a key
+	Waiting               int64 // of them, blocked on a key or paused
 	Commands, Errors      int64 // carried out for clients; answered with an error
 	Hits, Misses          int64 // keys that reads found; keys that they did not find
 	Evicted               int64 // keys, in the slots that this node leads

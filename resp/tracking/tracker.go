@@ -71,6 +71,15 @@ func (t *Tracker) Disable(c *Client) {
 	}
 }
 
+// Restore gives a client back its earlier mode, which is nil if tracking was off. Changes may have
+// been missed meanwhile, so all keys are invalidated.
+func (t *Tracker) Restore(c *Client, mode *Mode) {
+	if t.Disable(c); mode != nil {
+		t.Enable(c, mode)
+		t.invalidate(c, invalidation{}, 0, nil)
+	}
+}
+
 // RecordReads records keys that a client is about to read, if it may cache them. caching says that
 // CLIENT CACHING applies to the command.
 func (t *Tracker) RecordReads(c *Client, keys [][]byte, caching bool) {

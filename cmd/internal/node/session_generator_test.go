@@ -120,7 +120,8 @@ func (g *sessionGenerator) subscription() {
 	g.say(prefix + "subscribe ch")
 	g.some(3, func() {
 		if g.one(2) {
-			g.say("ping", "ping x", "publish ch hello", "spublish ch hello", prefix+"subscribe ch")
+			// Not to the client itself: Redis 7.0 sends such a message before the reply, and 7.4 after it.
+			g.say("ping", "ping x", "publish other hello", "spublish other hello", prefix+"subscribe ch")
 		} else {
 			g.plain()
 		}

@@ -149,7 +149,7 @@ func (s *streamCommands) next(random *rand.Rand) []string {
 	case n < 29:
 		return append([]string{"xtrim", s.key()}, s.trim()...)
 	case n < 30:
-		args := []string{"xsetid", s.key(), s.id()}
+		args := []string{"eval", setIDAboveDeleted, "1", s.key(), s.id()}
 		if s.IntN(2) == 0 {
 			args = append(args, "entriesadded", s.some(500))
 		}
@@ -160,6 +160,13 @@ func (s *streamCommands) next(random *rand.Rand) []string {
 	}
 	return s.onAny()
 }
+
+// setIDAboveDeleted is XSETID, unless the ID is below a deleted one: only Redis 7.0 takes that.
+const setIDAboveDeleted = `
+local ms, seq = tostring(redis.pcall('xinfo', 'stream', KEYS[1])[10]):match('(%d+)-(%d+)')
+local newMs, newSeq = ARGV[1]:match('^(%d+)-?(%d*)$')
+if ms and newMs and (newMs + 0 < ms + 0 or newMs + 0 == ms + 0 and (tonumber(newSeq) or 0) < seq + 0) then return end
+return redis.pcall('xsetid', KEYS[1], unpack(ARGV))`
 
 // withConsumers puts before a read or a claim the commands that create its consumers. If it found
 // nothing, Redis 7.0 would create none, and later releases would.

@@ -122,6 +122,14 @@ func (o *sortArgs) addBy(pattern, key []byte) {
 	}
 }
 
+// orderSet adapts the arguments to a set, which has no order that could be kept. Redis sorts it
+// alphabetically then in scripts and for STORE, and promises no order otherwise.
+func (o *sortArgs) orderSet() {
+	if o.noSort {
+		o.noSort, o.alpha, o.by = false, true, nil
+	}
+}
+
 // staysInSlot reports whether all keys that a pattern forms are in the hash slot of key: the
 // pattern has a hash tag of that slot before its "*".
 func staysInSlot(pattern, key []byte) bool {
@@ -138,9 +146,9 @@ func sortKey(s *command.MultiKey, c *command.Call) (command.Reply, error) {
 	if err != nil {
 		return command.Reply{}, err
 	}
-	if k, _ := s.Key(0).Kind(); k == version.Set && o.noSort && o.storeAt > 0 { // a set has no order that could be kept
-		o.noSort, o.alpha, o.by = false, true, nil
-	} else if k != version.Set && o.noSort && o.desc {
+	if k, _ := s.Key(0).Kind(); k == version.Set {
+		o.orderSet()
+	} else if o.noSort && o.desc {
 		slices.Reverse(elements)
 	}
 	if !o.noSort {

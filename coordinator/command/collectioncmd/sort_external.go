@@ -55,7 +55,8 @@ func sortExternally(env *command.Env, req command.Request, x command.External) (
 	case version.SortedSet:
 		read.Args[0] = []byte("zrange")
 	case version.Set:
-		read, s.desc = readRequest(req.DB, "smembers", key), s.desc && !s.noSort
+		read = readRequest(req.DB, "smembers", key)
+		s.orderSet()
 	case version.String: // or missing: the key was replaced a moment ago
 		return nil, nil
 	default:

@@ -59,6 +59,7 @@ const (
 	errNoMoreIDs  = command.Fault("ERR The stream has exhausted the last possible ID, unable to add more items")
 	errSetSmaller = command.Fault("ERR The ID specified in XSETID is smaller than the target stream top item")
 	errSetDeleted = command.Fault("ERR The ID specified in XSETID is smaller than the provided max_deleted_entry_id")
+	errSetReuses  = command.Fault("ERR The ID specified in XSETID is smaller than current max_deleted_entry_id")
 	errSetAdded   = command.Fault("ERR The entries_added specified in XSETID is smaller than the target stream length")
 	errAddedSmall = command.Fault("ERR entries_added must be positive")
 )
@@ -316,6 +317,8 @@ func xSetID(tx *command.Tx, c *command.Call) command.Reply {
 		return tx.Fail(errSetSmaller)
 	case w.added >= 0 && int64(s.NumEntries()) > w.added:
 		return tx.Fail(errSetAdded)
+	case w.last.Compare(now.MaxDeleted) < 0:
+		return tx.Fail(errSetReuses)
 	}
 	if now.Last = w.last; w.added >= 0 {
 		now.Added = uint64(w.added)

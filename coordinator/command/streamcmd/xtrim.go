@@ -19,6 +19,7 @@ var trimCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW delete")},
 			Summary: "Drop the oldest entries", Cost: spec.PerItem,
 			CostNote: ackedCostNote,
+			Differs:  "~ removes whole hundreds, as there are no nodes for stream-node-max-entries to size",
 		},
 		Class: command.RMW, Kind: version.Stream, Needs: xTrimProjection, Parse: parseXTrim, Handler: xTrim,
 	},
