@@ -97,6 +97,28 @@ func TestLongScriptIsBatched(t *testing.T) {
 	})
 }
 
+// A prediction is validated wherever its call stands, also if it is sent to its leader by itself. The
+// script's node predicts another ID than the leader gives.
+func TestEveryPredictionIsValidated(t *testing.T) {
+	t.Parallel()
+	bubble(t, 3, Options{}, func(r *rig) {
+		r.transactions()
+		n := r.follower("s")
+		for before := exactCalls - 1; before < exactCalls+8; before++ {
+			var id string
+			r.script(n, func(call caller) {
+				for range before {
+					call("EXISTS {s}other")
+				}
+				id = call("XADD s %d-* f v", before)
+			})
+			if want := fmt.Sprint(before, "-0"); id != want {
+				t.Errorf("after %d calls XADD has answered %s, but stored %s", before, id, want)
+			}
+		}
+	})
+}
+
 // A script's outcome follows from the leaders' replies alone, however wrong the predictions of
 // its node are.
 func TestWrongPredictions(t *testing.T) {

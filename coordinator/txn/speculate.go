@@ -162,15 +162,14 @@ func (s *speculation) sendBatches(ctx context.Context, seen int) error {
 	return nil
 }
 
-// joinBatches returns one batch with the commands of several, which have the same options.
+// joinBatches returns one batch with the commands of several, which have the same options. It copies
+// even a single one, whose predictions the leaders' replies would otherwise overwrite before they are compared.
 func joinBatches(batches []*Batch) *Batch {
 	batch := *batches[0]
-	if len(batches) > 1 {
-		batch.Commands, batch.uses = make([]forward.Command, 0, len(batches)), make([]keyUse, 0, len(batches))
-		for _, x := range batches {
-			batch.Commands, batch.uses = append(batch.Commands, x.Commands...), append(batch.uses, x.uses...)
-			batch.grows = batch.grows || x.grows
-		}
+	batch.Commands, batch.uses = make([]forward.Command, 0, len(batches)), make([]keyUse, 0, len(batches))
+	for _, x := range batches {
+		batch.Commands, batch.uses = append(batch.Commands, x.Commands...), append(batch.uses, x.uses...)
+		batch.grows = batch.grows || x.grows
 	}
 	return &batch
 }
