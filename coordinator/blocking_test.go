@@ -197,6 +197,26 @@ func (r *rig) fillTogether(n *node, lines []string) {
 	}
 }
 
+// A client on a node that has frozen, and is not yet known to be down, holds later clients back only
+// until its wakeup times out.
+func TestFrozenWaiterDelaysOthersBriefly(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		do, owners := r.client(), r.list("jobs").Owners
+		first := r.wait(r.nodes[owners[2]], "BLPOP jobs 0")
+		time.Sleep(100 * time.Millisecond)
+		second := r.wait(r.nodes[owners[0]], "BLPOP jobs 0")
+		time.Sleep(100 * time.Millisecond)
+		r.setFate(func(from, to string, _ uint8) fate { return fate{loseRequest: from == owners[2] || to == owners[2]} })
+		do(r.nodes[owners[0]], "RPUSH jobs job0 job1")
+		time.Sleep(1200 * time.Millisecond)
+		first.leave()
+		second.leave()
+		if <-second.gone; !strings.HasSuffix(second.got, "job0") {
+			t.Errorf("the second client has got %q", second.got)
+		}
+	})
+}
+
 // A burst of jobs for many waiting workers takes a few rounds, not one for each worker.
 func TestBurstIsServedConcurrently(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
