@@ -70,7 +70,7 @@ func TestOlderFormat(t *testing.T) {
 				}
 			}
 			if name == "crashed while it was opened" {
-				if err := writeMarker(fs, testDir, formatFile, formatLine(Format)); err != nil {
+				if err := writeMarker(fs, testDir, formatFile, formatLine(formatHighWater)); err != nil {
 					t.Fatal(err)
 				}
 			}
@@ -82,7 +82,7 @@ func TestOlderFormat(t *testing.T) {
 			if v, m, err := s.GetCell(row("k")); string(v) != "v" || m != (HighWater{Legacy: true}) || err != nil {
 				t.Fatalf("%q, %+v, %v", v, m, err)
 			}
-			if text, err := readMarker(fs, testDir, formatFile); string(text) != formatLine(Format) || err != nil {
+			if text, err := readMarker(fs, testDir, formatFile); string(text) != formatLine(formatHighWater) || err != nil {
 				t.Fatalf("%q, %v", text, err)
 			}
 			put(t, s, "new", "v", true)

@@ -81,7 +81,7 @@ func openLocked(o Options, lock *pebble.Lock) (_ *Store, err error) {
 	}
 	if err == nil && s.Format() < formatHighWater {
 		// From here on an older program would consider rows damaged.
-		err = s.writeFormat(Format)
+		err = s.writeFormat(formatHighWater)
 	}
 	if err == nil {
 		err = s.loadIdentity(stopped)

@@ -22,13 +22,13 @@ type Env struct {
 	Gate     Gate            // nil: all members speak this node's version
 	Access   *access.Tracker // nil: the use of keys is not tracked
 
-	MaxKey        int        // bytes
-	MaxValue      func() int // bytes
-	MaxCollection int        // bytes of a whole collection; 0: MaxBulk
-	Databases     int        // the number of databases
-	Owners        func() int // the replication factor N
-	Cluster       bool       // the cluster view: clients see a Redis Cluster, with only database 0
-	Redis70       bool       // the node announces Redis 7.0, whatever the members speak
+	MaxKey        int         // bytes
+	MaxValue      func() int  // bytes
+	MaxCollection int         // bytes of a whole collection; 0: MaxBulk
+	Databases     int         // the number of databases
+	Owners        func() int  // the replication factor N
+	Cluster       bool        // the cluster view: clients see a Redis Cluster, with only database 0
+	Redis70       func() bool // whether the settings ask for Redis 7.0; nil: never
 
 	// LocalCell returns the cell in this node's own replica, including hints; nil if there is none.
 	LocalCell func(wire.Key) (*version.Cell, error)

@@ -39,7 +39,9 @@ func (env *Env) MayStore(v peer.Version) bool {
 
 // AnnouncesRedis70 reports whether clients are told that this is Redis 7.0. Replies then lack the
 // fields that later releases have added, since some clients refuse fields that they do not know.
-func (env *Env) AnnouncesRedis70() bool { return env.Redis70 || !env.Upgraded(VersionNewerCommands) }
+func (env *Env) AnnouncesRedis70() bool {
+	return !env.Upgraded(VersionNewerCommands) || env.Redis70 != nil && env.Redis70()
+}
 
 // CheckUpgraded refuses a command or option, named by what, while any member speaks a version
 // before v: that member may lead the key's slot, and could not run it.

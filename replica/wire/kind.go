@@ -50,9 +50,10 @@ const (
 	KindBackups                        // what the sender knows of scheduled backups (package backups)
 	KindPeek                           // a page of a value, as the receiver holds it (package explain)
 	KindWorkload                       // statistics of commands and keys (package workload)
-	KindBoundSettings                  // Paxos on max-data and the settings for eviction (package paxos)
+	KindBoundSettings                  // Paxos on the settings of the cluster, such as max-data (package paxos)
 	KindUsage                          // the bytes of the receiver's live data (package maxdata)
 	KindTouch                          // uses of keys, for LRU and LFU eviction (package access)
+	KindRedisVersion                   // the version of Redis that the sender has inherited (package clusterconfig)
 )
 
 // VersionUsers brought KindUsers.

@@ -175,7 +175,7 @@ func newConfig(start map[string]string, o *Options) (*config, error) {
 
 // value returns a parameter's value. The mutex is held.
 func (c *config) value(name string) string {
-	if c.cluster != nil && slices.Contains(bound.ParameterNames, name) {
+	if c.cluster != nil && slices.Contains(ClusterParameterNames, name) {
 		return c.cluster.Parameters()[name]
 	}
 	return c.mu.values[c.byName[name]]
@@ -260,8 +260,14 @@ func (c *config) changed() []Parameter {
 	return out
 }
 
+// RedisVersionName is the parameter that says which version of Redis the cluster announces.
+const RedisVersionName = "announce-redis-version"
+
+// ClusterParameterNames are the parameters that have one value for the whole cluster.
+var ClusterParameterNames = append([]string{RedisVersionName}, bound.ParameterNames...)
+
 // ClusterParameters keeps the parameters that have one value for the whole cluster:
-// [bound.ParameterNames]. It is given only values that have been checked.
+// [ClusterParameterNames]. It is given only values that have been checked.
 type ClusterParameters interface {
 	// SetFile is given values of this node's file and flags: at first, and when they change.
 	SetFile(bound.Parameters)
@@ -275,7 +281,7 @@ type ClusterParameters interface {
 }
 
 func isOfCluster(name string) bool {
-	return slices.Contains(bound.ParameterNames, strings.ToLower(name))
+	return slices.Contains(ClusterParameterNames, strings.ToLower(name))
 }
 
 // useCluster hands the cluster's parameters over to their keeper, with the values that have been

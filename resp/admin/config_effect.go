@@ -20,7 +20,7 @@ var effective = append([]string{
 	"acl-pubsub-default", "acllog-max-len", "busy-reply-threshold", "client-output-buffer-limit", "latency-monitor-threshold", "latency-tracking",
 	"latency-tracking-info-percentiles", "loglevel", "maxclients", "maxmemory-clients", "notify-keyspace-events", "protected-mode",
 	"proto-max-bulk-len", "requirepass", "slowlog-log-slower-than", "slowlog-max-len", "timeout", "tls-cluster", "tracking-table-max-keys",
-}, bound.ParameterNames...)
+}, ClusterParameterNames...)
 
 // Parameters of TLS that are effective while a port speaks TLS, and while tls-cluster is yes.
 var (

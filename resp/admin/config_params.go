@@ -18,6 +18,7 @@ func parameters() []*parameter {
 		number64("active-expire-effort", 1, 1, 10),
 		yesNo("activedefrag", "no").checked(checkDefrag),
 		yesNo("activerehashing", "yes"),
+		choice(RedisVersionName, "7.4", "7.0, 7.4"),
 		fixed("always-show-logo", "no"),
 		yesNo("aof-disable-auto-gc", "no"),
 		yesNo("aof-load-truncated", "yes"),

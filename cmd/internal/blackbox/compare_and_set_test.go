@@ -44,25 +44,6 @@ func TestCompareAndSetLosesNoUpdate(t *testing.T) {
 	}
 }
 
-// checkAnnouncedVersion checks that no node announces Redis 7.4 until the last node is upgraded,
-// and that all do afterwards.
-func (u *upgrade) checkAnnouncedVersion() {
-	u.t.Helper()
-	want := "redis_version:7.4."
-	if u.speaksOnly3() {
-		want = "redis_version:7.0."
-	}
-	for _, s := range u.nodes {
-		eventually(u.t, s.name+" announces "+want, func() error {
-			info, err := s.try("INFO", "server")
-			if err == nil && !strings.Contains(fmt.Sprint(info), want) {
-				err = fmt.Errorf("INFO is %.60q", info)
-			}
-			return err
-		})
-	}
-}
-
 // checkRedis8Strings checks that every node refuses the string commands of Redis 8 until the last
 // node is upgraded, and runs them afterwards.
 func (u *upgrade) checkRedis8Strings() {

@@ -18,11 +18,12 @@ import (
 var olderFormats = []struct {
 	name, commit string
 	has          features
+	announces    string // the version of Redis
 }{
-	{"format2", "75e6c5a53bb2d407875aaf5857403f9c9afca1c4", hasStrings},
-	{"format3", beforeLists, hasHashes},
-	{"format3-lists", protocol3, hasLists},
-	{"format4", "c320fe1d271e04d3c356fc5296a5ae817a83569c", hasFieldExpiry},
+	{"format2", "75e6c5a53bb2d407875aaf5857403f9c9afca1c4", hasStrings, "7.0"},
+	{"format3", beforeLists, hasHashes, "7.0"},
+	{"format3-lists", protocol3, hasLists, "7.0"},
+	{"format4", "c320fe1d271e04d3c356fc5296a5ae817a83569c", hasFieldExpiry, "7.4"},
 }
 
 // newestFormat is the format that this program writes.
@@ -190,30 +191,25 @@ func TestDirectoriesOfOlderFormats(t *testing.T) {
 		t.Run(f.name, func(t *testing.T) {
 			t.Parallel()
 			s := newServer(t, "n1", freePorts(t, 1), "--max-key", "1MiB")
-			kept := filepath.Join(root, "cmd/internal/blackbox/testdata/directories", f.name+".tar.gz")
 			if *remake {
 				s.program = binaryOf(t, f.commit)
 				s.start()
 				eventually(t, "the older program serves", func() error { return s.sees(1) })
 				s.store(f.has)
 				s.terminate()
-				if out, err := exec.Command("tar", "-czf", kept, "-C", s.dataDir(), ".").CombinedOutput(); err != nil {
+				if out, err := exec.Command("tar", "-czf", keptDirectory(f.name), "-C", s.dataDir(), ".").CombinedOutput(); err != nil {
 					t.Fatalf("tar: %v\n%s", err, out)
 				}
 				s.program = binary
 			} else {
-				if err := os.MkdirAll(s.dataDir(), 0o700); err != nil {
-					t.Fatal(err)
-				}
-				if out, err := exec.Command("tar", "-xzf", kept, "-C", s.dataDir()).CombinedOutput(); err != nil {
-					t.Fatalf("tar: %v\n%s", err, out)
-				}
+				s.unpackDirectory(f.name)
 			}
 			for range 2 {
 				s.start()
 				eventually(t, "it serves", func() error { return s.sees(1) })
 				eventually(t, "the format is raised", s.hasFormat(newestFormat))
 				s.wantStored(f.has)
+				wantAnnounced("on this directory", f.announces, s)
 				if got := s.do("INCR", "count"); got != int64(9) {
 					t.Errorf("INCR: %v, want 9", got)
 				}
@@ -224,6 +220,21 @@ func TestDirectoriesOfOlderFormats(t *testing.T) {
 				s.terminate()
 			}
 		})
+	}
+}
+
+func keptDirectory(name string) string {
+	return filepath.Join(root, "cmd/internal/blackbox/testdata/directories", name+".tar.gz")
+}
+
+// unpackDirectory gives the node a data directory of olderFormats, which is that of a cluster with one member, n1.
+func (s *server) unpackDirectory(name string) {
+	s.t.Helper()
+	if err := os.MkdirAll(s.dataDir(), 0o700); err != nil {
+		s.t.Fatal(err)
+	}
+	if out, err := exec.Command("tar", "-xzf", keptDirectory(name), "-C", s.dataDir()).CombinedOutput(); err != nil {
+		s.t.Fatalf("tar: %v\n%s", err, out)
 	}
 }
 

@@ -52,7 +52,7 @@ var lines = [][]string{
 	{"cmd/internal/node/console/access", "cmd/internal/node/console/frame", "cmd/internal/node/console/ringchart"},
 	{"cmd/internal/node/metrics", "cmd/internal/node/workload"},
 	{"cmd/internal/node/status"},
-	{"cmd/internal/node/maxdata", "cmd/internal/node/users"},
+	{"cmd/internal/node/clusterconfig", "cmd/internal/node/maxdata", "cmd/internal/node/users"},
 	{"cmd/internal/node/register"},
 	{"cmd/internal/node/background", "cmd/internal/node/identity", "cmd/internal/node/ports", "cmd/internal/node/readiness"},
 	{"cmd/internal/node/config", "cmd/internal/node/httpapi", "cmd/internal/node/peertls"},

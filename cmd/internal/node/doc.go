@@ -9,6 +9,7 @@
 //	identity               identity fencing and the startup check
 //	membership, upgrade    membership operations, and the version gate
 //	scriptsync, clocksync  replication of the script store, and the cluster time
+//	clusterconfig          the settings that have one value for the whole cluster
 //	background             the anti-entropy workers
 //	slottable              the Redis Cluster slot table
 //	health, httpapi        liveness and readiness, and the HTTP port

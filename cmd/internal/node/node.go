@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/backups"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/clocksync"
+	"github.com/dynaring/dynaring/cmd/internal/node/clusterconfig"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/console"
 	"github.com/dynaring/dynaring/cmd/internal/node/explain"
@@ -89,7 +90,7 @@ type Node struct {
 	scripts    *scriptsync.Syncer
 	users      *users.Table
 	userFile   *userfile.Loader
-	maxData    *maxdata.Table
+	maxData    *clusterconfig.Table
 	usage      *maxdata.Poller
 	backups    *backups.Scheduler
 	clockSync  *clocksync.Syncer

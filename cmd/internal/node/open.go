@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/backups"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/clocksync"
+	"github.com/dynaring/dynaring/cmd/internal/node/clusterconfig"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/explain"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
@@ -160,6 +161,7 @@ func (n *Node) openLayers() (err error) {
 		n.saveLateWrites(err)
 		return err
 	}
+	n.maxData.InheritFromMembers()
 	n.feed = n.newFeed()
 	n.coordinator = coordinator.New(coordinator.Options{
 		Self: n.cfg.Name, R: n.cfg.R, W: n.cfg.W, Timeout: n.cfg.Timeout, Now: n.deps.Now, Panics: n.panics,
@@ -193,7 +195,7 @@ func (n *Node) openUsers() error {
 	return err
 }
 
-// openBound loads max-data and the settings for eviction as this node last knew them.
+// openBound loads the cluster's settings as this node last knew them, and builds the bound on its data.
 func (n *Node) openBound() error {
 	joining, err := identity.IsJoining(n.store)
 	if err != nil {
@@ -209,7 +211,7 @@ func (n *Node) openBound() error {
 		EvictionErr: func() error { return n.evictor.Err() },
 		NeedsProbe:  func() bool { return n.evictor.NeedsProbe() },
 	}}
-	n.maxData, err = maxdata.Open(maxdata.Options{
+	n.maxData, err = clusterconfig.Open(clusterconfig.Options{
 		Joining: joining, Store: n.store, Mesh: &n.mesh, Gate: n.gate, Logger: log,
 		LoginsAreConfirmed: func() bool { return n.resp.Logins.Refresh().State == login.Current },
 		OnChange: func(s *bound.Settings) {
@@ -267,6 +269,7 @@ func (n *Node) openServer() (err error) {
 	if n.resp, err = n.newServer(); err != nil {
 		return err
 	}
+	n.resp.Env().Redis70 = func() bool { return n.cfg.Redis70 || n.maxData.AnnouncesRedis70() }
 	n.coordinator.SetExecutor(coordinator.NewRunner(n.coordinator, n.resp.Env()).Execute)
 	n.expiry = n.newActiveExpiry()
 	n.evictor = n.newEvictor()

@@ -72,10 +72,13 @@ func (n *Node) greet(who peer.Identity, v peer.Version, ask mesh.AskFunc) error 
 	if err := n.membership.PullHistory(ask); err != nil {
 		return err
 	}
+	if err := n.maxData.ExchangeRedisVersion(v, ask); err != nil {
+		return err
+	}
 	if err := n.maxData.Register.Pull(v, ask); err != nil {
 		return err
 	}
-	return n.users.Register.Pull(v, ask)
+	return n.users.Register.Pull(v, ask) // last: a new node serves clients once it knows the users
 }
 
 // servePeer dispatches a peer's request. It runs on the connection's reader, and must not
@@ -116,6 +119,8 @@ func (n *Node) servePeer(req *peer.Request) {
 		n.users.Register.Serve(req)
 	case req.Kind == wire.KindBoundSettings:
 		n.maxData.Register.Serve(req)
+	case req.Kind == wire.KindRedisVersion:
+		n.maxData.ServeRedisVersion(req)
 	case req.Kind == wire.KindUsage:
 		n.usage.Serve(req)
 	case req.Kind == wire.KindBackups:

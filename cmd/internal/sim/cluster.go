@@ -128,23 +128,29 @@ func (n *Node) SetSkew(d time.Duration) { n.skew.Store(int64(d)) }
 
 func (n *Node) now() time.Time { return time.Now().Add(time.Duration(n.skew.Load())) }
 
+// add makes a node with an empty disk, and does not start it.
+func (c *Cluster) add(name string) *Node {
+	n := &Node{Name: name, Disk: memdisk.New(name, c.opts.Seed), ip: nodeIP(c.made)}
+	if c.opts.Lying {
+		n.Disk.Lie()
+	}
+	if c.opts.Older != 0 && c.made%2 == 0 {
+		n.speaks = peer.Range{Oldest: peer.Oldest, Newest: c.opts.Older}
+	}
+	c.mu.Lock()
+	c.nodes[name] = n
+	c.order = append(c.order, name)
+	c.made++
+	c.mu.Unlock()
+	return n
+}
+
 // Start starts a node: a new one if the name is new, else the old one on its disk. The first
 // node founds the cluster. The --join of the others lists the nodes that are there already.
 func (c *Cluster) Start(name string) error {
 	n := c.nodes[name]
 	if n == nil {
-		n = &Node{Name: name, Disk: memdisk.New(name, c.opts.Seed), ip: nodeIP(c.made)}
-		if c.opts.Lying {
-			n.Disk.Lie()
-		}
-		if c.opts.Older != 0 && c.made%2 == 0 {
-			n.speaks = peer.Range{Oldest: peer.Oldest, Newest: c.opts.Older}
-		}
-		c.mu.Lock()
-		c.nodes[name] = n
-		c.order = append(c.order, name)
-		c.made++
-		c.mu.Unlock()
+		n = c.add(name)
 	}
 	if n.Running() {
 		return fmt.Errorf("%s is running", name)

@@ -112,7 +112,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 
 	fs.StringVar(&s.File, "config", "", "`FILE` TOML, in which every flag may be a key; or a redis.conf:\nRedis's lines, and the flags for Sentinel, TLS for clients,\nusers, backups, --http-auth and --peer-tls-transition")
 	fs.Var((*parameters)(&c.RedisConfig), RedisConfigFlag, "`LINE` of redis.conf: a parameter of CONFIG SET that has no flag\n(may be repeated)")
-	fs.BoolVar(&c.Redis70, "announce-redis-7-0", false, "XINFO and CLIENT INFO keep the fields of Redis 7.0, as go-redis\nbefore 9.2 needs; the same on all nodes")
+	fs.BoolVar(&c.Redis70, "announce-redis-7-0", false, "XINFO and CLIENT INFO keep the fields of Redis 7.0, as go-redis\nbefore 9.2 needs, whatever announce-redis-version says")
 	fs.TextVar(&c.LogLevel, "log-level", slog.LevelInfo, "`LEVEL` of the log: debug, info, warn or error")
 }
 

@@ -402,7 +402,7 @@ func (c Config) ChangedParameters(last Config) (groups [][]admin.Parameter) {
 	for _, p := range append(c.Parameters(), c.GivenParameters()...) {
 		repeated := func(q admin.Parameter) bool { return strings.EqualFold(q.Name, p.Name) }
 		switch {
-		case slices.Contains(bound.ParameterNames, strings.ToLower(p.Name)):
+		case slices.Contains(admin.ClusterParameterNames, strings.ToLower(p.Name)):
 			if forCluster = slices.DeleteFunc(forCluster, repeated); !slices.Contains(before, p) {
 				forCluster = append(forCluster, p)
 			}

@@ -1,4 +1,4 @@
-package maxdata
+package clusterconfig
 
 import (
 	"context"
@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
@@ -18,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -45,7 +47,10 @@ type Table struct {
 	// Register has to be run, to serve its requests, and to pull from each new peer.
 	Register *register.Register
 
-	opt Options
+	opt     Options
+	redis70 atomic.Bool // see AnnouncesRedis70
+
+	savedInherited string // what the disk holds; only Open and Run use it
 
 	mu       sync.Mutex
 	file     bound.Parameters // of this node's file and flags
@@ -54,6 +59,9 @@ type Table struct {
 	own      bound.Parameters // that the cluster has yet to take; none while there is a bound
 	inForce  *bound.Settings
 	unseeded bool // the cluster has refused the file's max-data
+
+	inherited    string // see redis_version.go
+	redisVersion string // in force
 }
 
 // Open loads the settings that this node last knew.
@@ -65,8 +73,11 @@ func Open(o Options) (t *Table, err error) {
 		OlderMayJoin: isUnbounded, // a policy alone, which applications set, must not prevent a rollback
 		Store:        o.Store, Mesh: o.Mesh, Gate: o.Gate, Logger: o.Logger,
 	})
+	if err == nil {
+		err = t.loadInherited()
+	}
 	if err != nil {
-		return nil, fmt.Errorf("max-data in the data directory: %w", err)
+		return nil, fmt.Errorf("the cluster's settings in the data directory: %w", err)
 	}
 	return t, nil
 }
@@ -120,10 +131,12 @@ func (t *Table) SetFile(file bound.Parameters) {
 func (t *Table) Parameters() bound.Parameters {
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	all := t.inForce.Parameters()
 	if t.needsSeed() && !t.unseeded {
-		return merge(t.inForce.Parameters(), t.file)
+		all = merge(all, t.file)
 	}
-	return t.inForce.Parameters()
+	all[admin.RedisVersionName] = t.redisVersion
+	return all
 }
 
 // needsSeed reports whether the file has a max-data, and the cluster has never had one. mu is held.
@@ -136,7 +149,9 @@ func (t *Table) needsSeed() bool {
 func (t *Table) refresh() {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	if v := t.Register.Copy(); !v.Uninformed && v.Revision != t.revision {
+	v := t.Register.Copy()
+	t.refreshRedisVersion(v.Data)
+	if !v.Uninformed && v.Revision != t.revision {
 		if cluster, err := decode(v.Data); err != nil {
 			t.opt.Logger.Error("cannot read the cluster's max-data: keeping the previous settings", "err", err)
 		} else {
@@ -181,6 +196,9 @@ func overrules(before, after bound.Parameters, name string) bool {
 // Set changes settings for the whole cluster. If that is not possible, it tries to change them for
 // this node, which then keeps proposing them. Its error is a [command.Fault].
 func (t *Table) Set(ctx context.Context, changes bound.Parameters) error {
+	if err := t.checkRedisVersionSettable(changes); err != nil {
+		return err
+	}
 	file, _, own := t.layers()
 	err := t.changeRegister(ctx, func(cluster bound.Parameters) (bound.Parameters, error) {
 		t.forgetOwn(changes) // now, so that no proposal of an older value can follow this change
@@ -206,7 +224,7 @@ func (t *Table) SetLocally(changes bound.Parameters) (revert func(), ok bool) {
 	defer t.refresh()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	isOurs := func(name string) bool { return !bound.IsKnownToRedis(name) }
+	isOurs := func(name string) bool { return !bound.IsKnownToRedis(name) || name == admin.RedisVersionName }
 	if hasBound(t.cluster) || slices.ContainsFunc(slices.Collect(maps.Keys(changes)), isOurs) {
 		return nil, false
 	}
@@ -269,7 +287,7 @@ func explain(err error) error {
 		return command.Fault(fmt.Sprintf("ERR max-data and evict-databases are refused until all nodes of the cluster run this release: "+
 			"upgrade the others first (%s)", strings.Join(older.Names, ", ")))
 	case errors.Is(err, register.ErrNotMember):
-		return command.Fault(fmt.Sprintf("ERR max-data and evict-databases belong to the cluster, and %v", err))
+		return command.Fault(fmt.Sprintf("ERR max-data, evict-databases and announce-redis-version belong to the cluster, and %v", err))
 	}
 	return command.Fault(fmt.Sprintf("NOQUORUM the cluster's settings were not changed: %v", err))
 }
@@ -290,7 +308,7 @@ func (t *Table) seed(ctx context.Context) error {
 		if _, set := cluster[bound.MaxDataName]; set {
 			return nil, errSeeded
 		}
-		return merge(bound.Defaults().Parameters(), cluster, file, own), nil
+		return merge(bound.Defaults().Parameters(), cluster, file, own, selectRedisVersion(cluster)), nil
 	})
 	if errors.Is(err, errSeeded) {
 		return nil
@@ -340,9 +358,14 @@ func (t *Table) propose(ctx context.Context) error {
 func (t *Table) Run(ctx context.Context) error {
 	var refusal, differences string // the last ones that were logged
 	for {
+		t.InheritFromMembers()
+		t.saveInherited()
 		if err := t.seed(ctx); err != nil && ctx.Err() == nil && err.Error() != refusal {
 			refusal = err.Error()
 			t.opt.Logger.Warn("max-data of the file or flag has no effect until the cluster takes it", "err", err)
+		}
+		if err := t.seedRedisVersion(ctx); err != nil {
+			t.opt.Logger.Debug("the cluster has not taken the version of Redis to announce", "err", err)
 		}
 		if err := t.propose(ctx); err != nil {
 			t.opt.Logger.Debug("the cluster has not taken this node's settings for eviction", "err", err)
@@ -366,7 +389,7 @@ func (t *Table) describeDifferences() string {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	var all []string
-	for _, name := range bound.ParameterNames {
+	for _, name := range admin.ClusterParameterNames {
 		if mine, theirs := t.file[name], t.cluster[name]; mine != "" && theirs != "" && mine != theirs {
 			all = append(all, fmt.Sprintf("%s is %s, not %s", name, theirs, mine))
 		}

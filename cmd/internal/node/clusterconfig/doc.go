@@ -1,0 +1,12 @@
+// Package clusterconfig keeps the parameters of CONFIG that have one value for the whole cluster.
+//
+//	table.go          the parameters, in a replicated register, and how files and flags seed them
+//	redis_version.go  the version of Redis that the cluster announces, and keeps through an upgrade
+//
+// The cluster's value of a setting wins over a node's file or flag. While there is no max-data,
+// the settings for eviction evict nothing, so a node may have values of its own: from its file, or from a
+// CONFIG SET that the cluster could not take. It keeps proposing the latter, and its file's
+// evict-databases. The change that sets max-data makes that node's values the cluster's.
+//
+// An upgrade must never make the cluster announce a newer version of Redis than it did before.
+package clusterconfig
