@@ -3,6 +3,7 @@ package keyspace
 import (
 	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -87,8 +88,23 @@ func (sc *Scanner) count(ctx context.Context, r int, what wire.CountRequest, in 
 		ctx, cancel = context.WithTimeout(ctx, countTimeout)
 		defer cancel()
 	}
-	k := counter{sc: sc, v: &v, r: r, what: what}
-	differing, err := k.countAgreed(ctx, slices.Clone(orAllSlots(in)), countSlots)
+	for failed := (time.Time{}); ; v = sc.router.View() {
+		k := counter{sc: sc, v: &v, r: r, what: what}
+		if err = k.countRanges(ctx, orAllSlots(in)); err == nil {
+			return k.total, nil
+		}
+		if missed, ok := errors.AsType[*route.NoQuorumError](err); ok && k.notOwner {
+			missed.NotOwner = true
+		}
+		if failed = cmp.Or(failed, time.Now()); !sc.router.AwaitReroute(ctx, err, v.Ring, failed) {
+			return none, err
+		}
+	}
+}
+
+// countRanges adds up the keys of ranges of slots, under one ring.
+func (k *counter) countRanges(ctx context.Context, in []ring.Range) error {
+	differing, err := k.countAgreed(ctx, slices.Clone(in), countSlots)
 	for try := 1; err == nil && len(differing) > 0 && try < countTries; try++ {
 		if try > 1 {
 			time.Sleep(countPause * time.Duration(try-1))
@@ -98,20 +114,18 @@ func (sc *Scanner) count(ctx context.Context, r int, what wire.CountRequest, in 
 	for i := 0; err == nil && i < len(differing); i++ {
 		err = k.countMerged(ctx, differing[i])
 	}
-	if err != nil {
-		return none, err
-	}
-	return k.total, nil
+	return err
 }
 
 // counter is the state of one Count.
 type counter struct {
-	sc     *Scanner
-	v      *route.View
-	r      int // as the client has asked for it; 0: the node's R
-	what   wire.CountRequest
-	failed []string // nodes that have failed to answer, and are not asked again
-	total  wire.Counted
+	sc       *Scanner
+	v        *route.View
+	r        int // as the client has asked for it; 0: the node's R
+	what     wire.CountRequest
+	failed   []string // nodes that have failed to answer, and are not asked again
+	notOwner bool     // one of them has answered that it does not own its slots
+	total    wire.Counted
 }
 
 func (k *counter) add(n *wire.Counted) {
@@ -241,7 +255,7 @@ func (k *counter) countBlocks(ctx context.Context, blocks []block) (failed []str
 		},
 		Answer: func(i int, counted []wire.Counted, err error) (stop bool) {
 			if err != nil {
-				failed = append(failed, nodes[i])
+				failed, k.notOwner = append(failed, nodes[i]), k.notOwner || route.CodeOf(err) == wire.CodeNotOwner
 				return false
 			}
 			for j, at := range tasks[order[i]] {

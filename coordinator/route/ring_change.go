@@ -14,8 +14,8 @@ import (
 // again (invariant: planned changes).
 
 const (
-	// RingPatience is for how long a request is routed again. Rings differ for longer only if some
-	// node cannot store the history.
+	// RingPatience is for how long a request waits for the rings to agree. They differ for longer
+	// only if some node cannot store the history.
 	RingPatience = wire.MaxBusy / 2
 	// ringPoll is the shortest pause between two tries under the same ring.
 	ringPoll = 5 * time.Millisecond
@@ -27,12 +27,13 @@ const (
 func (rt *Router) AwaitReroute(ctx context.Context, err error, routedBy *ring.Ring, began time.Time) bool {
 	missed, ok := errors.AsType[*NoQuorumError](err)
 	switch {
-	case !ok || time.Since(began) >= RingPatience || ctx.Err() != nil:
+	case !ok || ctx.Err() != nil:
 		return false
 	case rt.Ring() != routedBy:
 		return true
-	case missed.NotOwner:
-		time.Sleep(max(ringPoll, time.Since(began)/4))
+	case !missed.NotOwner || time.Since(began) >= RingPatience:
+		return false
 	}
-	return missed.NotOwner
+	time.Sleep(max(ringPoll, time.Since(began)/4))
+	return true
 }
