@@ -23,7 +23,7 @@ func (c *checker) writable(names []string, steps []Step, ops []*Op) {
 			steps = steps[1:]
 		}
 		blind := o.Kind == Set || o.Kind == DPut || o.Kind == DDel
-		if !blind || o.Outcome == Acked || !slices.ContainsFunc(unavailable, func(s string) bool { return strings.HasPrefix(o.Err, s) }) {
+		if !blind || !o.isUnavailable() {
 			continue
 		}
 		if o.Start < w.changed+detection || len(steps) > 0 && steps[0].At <= o.End || !w.fine(o.Client, o.Node) {
@@ -33,6 +33,20 @@ func (c *checker) writable(names []string, steps []Step, ops []*Op) {
 			c.report("a write failed, though these could be reached: "+strings.Join(group, " "), o)
 		}
 	}
+}
+
+// undisturbed checks that no operation at one of the nodes that stay has failed for lack of nodes.
+func (c *checker) undisturbed(staying []string, ops []*Op) {
+	for _, o := range ops {
+		if o.isUnavailable() && slices.Contains(staying, o.Node) {
+			c.report("an operation failed, though no node had", o)
+		}
+	}
+}
+
+// isUnavailable reports whether an operation has failed because too few nodes were reachable.
+func (o *Op) isUnavailable() bool {
+	return o.Outcome != Acked && slices.ContainsFunc(unavailable, func(s string) bool { return strings.HasPrefix(o.Err, s) })
 }
 
 // unavailable has the error codes that mean that too few nodes were reachable.

@@ -128,10 +128,16 @@ func (r *Run) size(rng *rand.Rand) {
 	}
 }
 
+// isFaultless reports whether the cluster has to behave as one that nothing happens to. Planned changes
+// are no faults, unless an earlier release takes part in them.
+func (r Run) isFaultless() bool {
+	return r.Calm && (r.Older == 0 || len(r.Chaos.Join) == 0 && !r.Chaos.Change)
+}
+
 // rules returns the guarantees that apply to this run.
 func (r Run) rules(settled ...time.Duration) Rules {
 	rules := Rules{
-		N: min(r.N, r.Nodes), Clocks: r.Chaos.Skews == 0, Latest: r.Chaos.Skews == 0 || r.Calm, Faultless: r.Calm && len(r.Chaos.Join) == 0 && !r.Chaos.Change,
+		N: min(r.N, r.Nodes), Clocks: r.Chaos.Skews == 0, Latest: r.Chaos.Skews == 0 || r.Calm, Faultless: r.isFaultless(),
 		Durable: r.Durability == "always" || r.Durability == "one" && !r.Chaos.Wipe || r.Calm,
 		From:    never, Settled: settled, Healed: never,
 	}

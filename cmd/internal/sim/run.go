@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -78,6 +79,7 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	}
 	res.Broken = append(res.Broken, Check(rules, res.Ops)...)
 	res.Broken = append(res.Broken, r.writable(res)...)
+	res.Broken = append(res.Broken, r.undisturbed(res, c.Names())...)
 	res.Broken = append(res.Broken, res.Users.check()...)
 	return res, err
 }
@@ -89,6 +91,16 @@ func (r Run) writable(res Result) []string {
 	}
 	c := checker{Rules: r.rules()}
 	c.writable(r.names(), res.Steps, res.Ops)
+	return c.violations
+}
+
+// undisturbed checks the invariant of planned changes, in runs without faults. members are those in the end.
+func (r Run) undisturbed(res Result, members []string) []string {
+	if !r.isFaultless() {
+		return nil
+	}
+	c := checker{Rules: r.rules()}
+	c.undisturbed(slices.DeleteFunc(r.names(), func(name string) bool { return !slices.Contains(members, name) }), res.Ops)
 	return c.violations
 }
 
