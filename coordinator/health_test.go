@@ -40,7 +40,7 @@ func TestHangingDiskDegradesNode(t *testing.T) {
 		r.setSync(sick, 3*time.Second)
 		all := put("k", "v")
 		all.W = 3
-		if w := n.write(all); w[0].Err != nil { // covered for being late
+		if w := n.write(all); w[0].Err != nil { // covered once it has failed a probe
 			t.Fatal(w[0].Err)
 		}
 		time.Sleep(route.DefaultTimeout)

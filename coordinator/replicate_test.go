@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 	"testing"
+	"time"
 
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
@@ -66,6 +67,7 @@ func TestReplicateLeavesHints(t *testing.T) {
 				}
 				if silent {
 					r.setFate(only(p.Owners[2], wire.KindApply, fate{loseRequest: true}))
+					r.suspect(300*time.Millisecond, p.Owners[2])
 				} else {
 					r.setDown(p.Owners[2], true)
 				}

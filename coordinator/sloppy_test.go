@@ -10,6 +10,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -136,9 +138,61 @@ func TestCoverIsCovered(t *testing.T) {
 	})
 }
 
-// An owner that is late is covered while the caller waits. It is not an error if the owner
+// Owners that are late but not silent are waited for, so a read at any node sees the write.
+func TestBusyOwnersAreWaitedFor(t *testing.T) {
+	for _, delay := range []time.Duration{50 * time.Millisecond, 1500 * time.Millisecond} {
+		bubble(t, 6, Options{}, func(r *rig) {
+			p := r.list("k")
+			n := r.nodes[p.Owners[0]]
+			r.busy = true
+			r.setFate(func(from, to string, kind uint8) fate {
+				if kind == wire.KindApply || kind == wire.KindRead && slices.Contains(p.Owners, to) && from == p.Owners[2] {
+					return fate{delay: delay}
+				}
+				return fate{}
+			})
+			if w := n.write(put("k", "v")); w[0].Err != nil {
+				t.Fatal(w[0].Err)
+			}
+			for name, other := range r.nodes {
+				if got, err := other.get("k"); got != "v" || err != nil {
+					t.Errorf("%s reads %s, %v", name, got, err)
+				}
+			}
+			if s := n.Stats(); s.HintsSent != 0 {
+				t.Errorf("%+v", s)
+			}
+		})
+	}
+}
+
+// Owners that stay busy for too long make the write uncertain: no hint stands in for them.
+func TestOverloadedOwnersAreNotBypassed(t *testing.T) {
+	for _, f := range []fate{{loseReply: true}, {refuse: peer.ErrOverloaded}} {
+		bubble(t, 6, Options{}, func(r *rig) {
+			r.setFate(func(_, _ string, kind uint8) fate {
+				if kind == wire.KindApply {
+					return f
+				}
+				return fate{}
+			})
+			began := time.Now()
+			err := r.nodes[r.list("k").Owners[0]].write(put("k", "v"))[0].Err
+			if _, ok := err.(*route.UncertainError); !ok || time.Since(began) > wire.MaxBusy {
+				t.Errorf("%v after %v", err, time.Since(began))
+			}
+		})
+	}
+}
+
+// suspect makes nodes unreachable in a moment, as the failure detector does with silent ones.
+func (r *rig) suspect(after time.Duration, names ...string) {
+	time.AfterFunc(after, func() { r.downAll(names...) })
+}
+
+// An owner that falls silent is covered while the caller waits. It is not an error if the owner
 // answers after that.
-func TestLateOwnerIsCovered(t *testing.T) {
+func TestSilentOwnerIsCovered(t *testing.T) {
 	bubble(t, 6, Options{}, func(r *rig) {
 		p := r.list("k")
 		n := r.nodes[p.Owners[0]]
@@ -148,6 +202,7 @@ func TestLateOwnerIsCovered(t *testing.T) {
 			}
 			return fate{}
 		})
+		r.suspect(defaultHedgeDelay/2, p.Owners[1:]...)
 		began := time.Now()
 		w := n.write(put("k", "v"))
 		if w[0].Err != nil {
@@ -175,6 +230,7 @@ func TestLateIsOnlyWhoIsWaitedFor(t *testing.T) {
 		r.setFate(only(p.Owners[1], wire.KindApply, fate{delay: 100 * time.Millisecond}))
 		one, all := put("k", "v"), put("{k}all", "v")
 		one.W, all.W = 1, 3
+		r.suspect(defaultHedgeDelay/2, p.Owners[1])
 		for _, w := range n.write(one, all) {
 			if w.Err != nil {
 				t.Fatal(w.Err)
@@ -345,12 +401,13 @@ func TestCoversFollowTheList(t *testing.T) {
 	})
 }
 
-// This node's own copy is covered as well, where its disk is late to sync it.
+// This node's own copy is covered as well, where its disk is late to sync it and an owner is down.
 func TestOwnCopyIsCovered(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		p := r.list("k")
 		n := r.nodes[p.Owners[0]]
 		r.setSync(n.name, 300*time.Millisecond)
+		r.setDown(p.Owners[1], true)
 		op := put("k", "v")
 		op.W = 3
 		began := time.Now()
@@ -360,7 +417,7 @@ func TestOwnCopyIsCovered(t *testing.T) {
 		if took := time.Since(began); took > defaultHedgeDelay+5*time.Millisecond {
 			t.Fatalf("took %v", took)
 		}
-		if got := r.hintsFor(n.name); !slices.Equal(got, p.Fallbacks()[:1]) {
+		if got := r.hintsFor(n.name); !slices.Equal(got, p.Fallbacks()[1:2]) {
 			t.Fatal(got)
 		}
 	})

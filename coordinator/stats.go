@@ -20,7 +20,7 @@ type Stats struct {
 	Missed        uint64 // copies that neither their owner nor a fallback is known to have stored
 	HintsSent     uint64 // batches of cells sent to fallbacks
 	HintsFailed   uint64 // of those, batches that the fallback did not store
-	LateCovered   uint64 // of those, batches for an owner that was late
+	LateCovered   uint64 // of those, batches for a node that fell silent during the write
 	StandIns      uint64 // operations run as a stand-in for unreachable owners
 	Degraded      int    // nodes that are degraded now, because they cannot store
 	TimesDegraded uint64 // how often a node became degraded

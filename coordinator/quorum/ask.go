@@ -162,6 +162,9 @@ func (d *readDriver) collectAnswers() {
 			continue
 		}
 		g.notOwner = g.notOwner || route.CodeOf(l.Err) == wire.CodeNotOwner
+		if l.Err != nil && route.MayBeOverload(l.Err) {
+			g.overloaded |= bit(l.pos)
+		}
 		g.tally.recordAnswer(l.pos, l.Err == nil)
 		d.advance(l.group, now)
 	}

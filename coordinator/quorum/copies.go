@@ -17,10 +17,13 @@ import (
 // sends what is decided here.
 
 // copies tracks the copies of one group's cells. Each owner is to store one. If an owner fails,
-// or is late while the caller waits, the next fallback covers for it: the fallback stores the
-// copy as a hint. If that fallback fails or is late too, the next one covers for the same
-// owner, until one has the cells or none is left. tally.takeUnsent returns the nodes that the
-// cells have to be sent to.
+// or falls silent while the caller waits, the next fallback covers for it: the fallback stores the
+// copy as a hint. If that fallback fails or is late, the next one covers for the same owner, until
+// one has the cells or none is left. tally.takeUnsent returns the nodes that the cells have to be
+// sent to.
+//
+// Reads ask owners, so a hint counts toward W only if too few owners are left for a quorum. An
+// owner that is merely busy is waited for (invariant: read your writes).
 type copies struct {
 	tally        tally
 	legs         []leg           // by position: the node that made the cells, then the other owners, then fallbacks
@@ -68,7 +71,7 @@ func (k *copies) unacknowledged(self string) (names []string) {
 // peerState is what copies and poll need to know about nodes: a *route.Router.
 type peerState interface {
 	Health(node string) route.Health
-	Congested(node string) bool                       // this node's writes queue for admission there
+	Bypassed(node string) bool                        // it is silent, or is known not to store
 	Progressing(node string, now time.Time) bool      // it may be busy, but completes writes
 	HedgeDelay(node string, kind uint8) time.Duration // when its answer counts as late
 	CanProxy(origin, node string) bool                // origin can proxy requests to node
@@ -85,9 +88,9 @@ func (k *copies) addMissingOwner(owner string) {
 }
 
 // start asks all reachable nodes, and fallbacks for the owners that are unreachable or
-// degraded. lost is for how many unreachable owners there is no fallback.
+// cannot store. lost is for how many unreachable owners there is no fallback.
 func (k *copies) start(now time.Time, o peerState) (lost int) {
-	k.expected = k.tally.voters
+	k.expectOwners(k.tally.voters)
 	for pos, l := range k.legs {
 		if l.node == "" {
 			if !k.replaceOwner(pos, now, o) {
@@ -95,7 +98,7 @@ func (k *copies) start(now time.Time, o peerState) (lost int) {
 			}
 			continue
 		}
-		if pos > 0 && l.owner != "" && o.Health(l.node) == route.Degraded {
+		if pos > 0 && l.owner != "" && !l.proxied && o.Bypassed(l.node) {
 			k.replaceOwner(pos, now, o)
 		}
 		k.askNode(pos, now, o)
@@ -117,10 +120,20 @@ func (k *copies) askNode(pos int, now time.Time, o peerState) {
 	}
 }
 
+// expectOwners sets the owners whose copies are expected, and with them whether hints count.
+func (k *copies) expectOwners(owners uint64) {
+	k.expected, k.tally.strict = owners, k.tally.votes(owners) >= k.tally.need
+}
+
 // replaceOwner stops expecting the copy at pos, has a fallback cover for it, and reports
 // whether one does.
 func (k *copies) replaceOwner(pos int, now time.Time, o peerState) bool {
-	k.expected &^= bit(pos)
+	k.expectOwners(k.expected &^ bit(pos))
+	return k.coverOwner(pos, now, o)
+}
+
+// coverOwner has a fallback store the copy at pos as a hint, and reports whether one does.
+func (k *copies) coverOwner(pos int, now time.Time, o peerState) bool {
 	l := &k.legs[pos]
 	if l.covered || l.owner == "" {
 		return l.covered
@@ -154,7 +167,7 @@ func (k *copies) askFallback(owner string, now time.Time, o peerState) bool {
 			pos = len(k.legs) - 1
 		}
 	}
-	must := k.tally.votes(k.expected) < k.tally.need
+	must := !k.tally.strict
 	if pos == 0 && must && len(k.reserve) > 0 {
 		pos, k.reserve = k.reserve[0], k.reserve[1:]
 		k.tally.resetAnswer(pos)
@@ -168,8 +181,9 @@ func (k *copies) askFallback(owner string, now time.Time, o peerState) bool {
 	return true
 }
 
-// hedge retries late copies through the origin, or has fallbacks cover for them, as long as the
-// quorum is not met. It returns when to call it again, at the latest at next.
+// hedge retries late copies through the origin, or has fallbacks cover for those that are not
+// worth waiting for, as long as the quorum is not met. It returns when to call it again, at the
+// latest at next.
 func (k *copies) hedge(now, next time.Time, o peerState) time.Time {
 	if k.result != pending || k.tally.outcome() == quorumMet { // only awaited copies are missing
 		return next
@@ -180,37 +194,37 @@ func (k *copies) hedge(now, next time.Time, o peerState) time.Time {
 		case l.covered || l.owner == "" || l.hedgeAt.IsZero():
 		case now.Before(l.hedgeAt):
 			next = route.Earlier(next, l.hedgeAt)
-		case k.fallbackCongested(o): // a hint would only add to the overload
-			l.hedgeAt = now.Add(route.FairWait)
-			next = route.Earlier(next, l.hedgeAt)
-		default:
+		case k.retryProxied(pos, now, o):
+		case k.mayBypass(pos, o):
 			l.hedgeAt = time.Time{}
-			if !k.retryProxied(pos, now, o) {
-				k.replaceOwner(pos, now, o)
-			}
+			k.replaceOwner(pos, now, o)
+		default:
+			l.hedgeAt = now.Add(route.PollInterval)
+			next = route.Earlier(next, l.hedgeAt)
 		}
 	}
 	return next
 }
 
-// fallbackCongested reports whether this node's writes already queue for admission at the next
-// fallback. Then a late owner is late because all nodes are busy, and is covered for only once
-// it fails.
-func (k *copies) fallbackCongested(o peerState) bool {
-	for _, n := range k.fallbacks[k.next:] {
-		if n != k.legs[0].node && o.Health(n) > route.Degraded {
-			return o.Congested(n)
-		}
+// mayBypass reports whether a fallback is to cover for a copy that is late.
+func (k *copies) mayBypass(pos int, o peerState) bool {
+	switch l := &k.legs[pos]; {
+	case l.hint:
+		return !k.tally.strict
+	case pos == 0 && k.expected != k.tally.voters: // only its sync is late, but another owner is missing
+		return true
+	default:
+		return o.Bypassed(l.node)
 	}
-	return false
 }
 
 // retryLate sends a failed copy to the same node once more if it failed only for being late:
-// this process was paused, or the node's answer has advanced its clock. It reports whether it
-// does.
+// this process was paused, the node's answer has advanced its clock, or an owner that a fallback
+// could otherwise replace may be busy. It reports whether it does.
 func (k *copies) retryLate(pos int, err error, now time.Time, o peerState) bool {
 	l := &k.legs[pos]
-	late := route.CodeOf(err) == wire.CodeStale || errors.Is(err, peer.ErrLate)
+	late := route.CodeOf(err) == wire.CodeStale || errors.Is(err, peer.ErrLate) ||
+		errors.Is(err, peer.ErrTimeout) && k.result == pending && len(k.fallbacks) > 0 && k.isBusyOwner(pos, err, o)
 	if !late || l.retried || !now.Before(k.expires) {
 		return false
 	}
@@ -243,7 +257,15 @@ func (k *copies) recordFailure(pos int, err error, now time.Time, o peerState) (
 	if l := &k.legs[pos]; l.hint && !l.force && route.CodeOf(err) == wire.CodeHintsFull {
 		k.reserve = append(k.reserve, pos)
 	}
+	if k.isBusyOwner(pos, err, o) {
+		return k.coverOwner(pos, now, o)
+	}
 	return k.replaceOwner(pos, now, o)
+}
+
+// isBusyOwner reports whether an owner's copy has failed only because of the owner's load.
+func (k *copies) isBusyOwner(pos int, err error, o peerState) bool {
+	return pos > 0 && k.expected&bit(pos) != 0 && route.MayBeOverload(err) && !o.Bypassed(k.legs[pos].node)
 }
 
 // decideResult sets the result once it is known, and reports whether this call has set it. A

@@ -15,15 +15,15 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// scripted is a peerState that a golden file sets. By default a node is Healthy, not congested,
-// and makes no progress.
+// scripted is a peerState that a golden file sets. By default a node is Healthy, and
+// makes no progress.
 type scripted struct {
-	stand     map[string]route.Health
-	full, get map[string]bool
+	stand map[string]route.Health
+	get   map[string]bool
 }
 
 func newScripted() *scripted {
-	return &scripted{map[string]route.Health{}, map[string]bool{}, map[string]bool{}}
+	return &scripted{map[string]route.Health{}, map[string]bool{}}
 }
 
 // hear applies a line that describes a node, and reports whether the line is one.
@@ -33,10 +33,6 @@ func (s *scripted) hear(node, what string) bool {
 		s.stand[node] = route.Unreachable
 	case "is degraded":
 		s.stand[node] = route.Degraded
-	case "is congested":
-		s.full[node] = true
-	case "has room":
-		s.full[node] = false
 	case "is busy":
 		s.get[node] = true
 	default:
@@ -51,7 +47,7 @@ func (s *scripted) Health(node string) route.Health {
 	}
 	return route.Healthy
 }
-func (s *scripted) Congested(node string) bool                { return s.full[node] }
+func (s *scripted) Bypassed(node string) bool                 { return s.Health(node) <= route.Degraded }
 func (s *scripted) Progressing(node string, _ time.Time) bool { return s.get[node] }
 func (s *scripted) HedgeDelay(string, uint8) time.Duration    { return 20 * time.Millisecond }
 func (s *scripted) CanProxy(origin, node string) bool         { return origin != "" && origin != node }
@@ -119,6 +115,7 @@ func TestCopies(t *testing.T) {
 				if next := k.hedge(now, last, o); next != last {
 					more = fmt.Sprintf(", looks again after %v", next.Sub(now))
 				}
+				k.decideResult()
 				say(line, more)
 				continue
 			}
@@ -143,7 +140,9 @@ func answerOf(t *testing.T, d *datadriven.TestData, k *copies, node, what string
 	}
 	err := map[string]error{
 		"stores":                nil,
-		"fails":                 peer.ErrTimeout,
+		"fails":                 peer.ErrLost,
+		"times out":             peer.ErrTimeout,
+		"is overloaded":         peer.ErrOverloaded,
 		"refuses further hints": &peer.RemoteError{Code: wire.CodeHintsFull},
 		"gets it too late":      &peer.RemoteError{Code: wire.CodeStale},
 	}

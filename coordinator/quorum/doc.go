@@ -17,15 +17,14 @@
 // # The sloppy quorum
 //
 // A request uses the first N healthy nodes of a key's preference list, instead of the first N. If an
-// owner is down when a write starts, fails, or is late while the caller waits, the next fallback
-// stores the cells as a hint for that owner. Each node is asked once, so acknowledgements come from
-// distinct nodes, and those of fallbacks count like those of owners. A pending owner is sent the
+// owner is silent or cannot store, the next fallback stores the cells as a hint for that owner. Each
+// node is asked once, so acknowledgements come from distinct nodes. Those of fallbacks count only if
+// the remaining owners are fewer than W: a busy owner is waited for. A pending owner is sent the
 // cells too, but has no vote. After W is reached, fallbacks still get hints in the background for
 // owners that fail. For a forwarded command, an owner is first tried through the command's origin.
 //
-// A read asks fallbacks in place of owners that cannot be reached, or that have not answered after
-// half of its time. A hint is as good as an owner's copy, but only an owner can say that there is no
-// cell.
+// A read likewise asks fallbacks only if fewer than R owners are left. A hint is as good as an
+// owner's copy, but only an owner can say that there is no cell.
 //
 // If no owner can be reached, the first reachable fallback runs the command as a stand-in. Its own
 // replica mints the dot, and holds the result until it is handed off (package antientropy). The

@@ -12,9 +12,10 @@ import (
 // peers' state are arguments. ask.go sends what is decided here.
 
 // poll asks nodes until R have answered. It asks only as many as are needed, and one more for
-// each that fails or is late (a hedged request). If too few owners can be reached, or they take
-// too long, fallbacks answer too: the first healthy nodes of the preference list count (Dynamo,
-// section 4.6). tally.takeUnsent returns the nodes that the request has to be sent to.
+// each that fails or is late (a hedged request). If too few owners can be reached,
+// fallbacks answer too: the first healthy nodes of the preference list count (Dynamo, section 4.6).
+// They never answer for an owner that is merely busy (invariant: read your writes).
+// tally.takeUnsent returns the nodes that the request has to be sent to.
 type poll struct {
 	self       string
 	origin     string   // of a forwarded read, which can serve as a proxy; "": none
@@ -22,6 +23,7 @@ type poll struct {
 	owners     uint64   // positions of current owners
 	proxied    uint64   // owners that are asked through the origin
 	askedTwice uint64   // proxied owners whose direct request is still in flight too
+	overloaded uint64   // owners whose failure may be due to their load
 	targets    []string // the other reachable nodes, in the order in which they are asked: owners, then fallbacks
 	next       int      // target to ask next
 	fallbacks  []string
@@ -76,13 +78,24 @@ func (p *poll) addFallbacks(o peerState) {
 	}
 }
 
+// ownersSuffice reports whether the owners that have answered, or are merely busy, are a quorum.
+func (p *poll) ownersSuffice(o peerState) bool {
+	left := p.owners &^ (p.tally.failed &^ p.overloaded)
+	for open := left &^ p.tally.succeeded &^ bit(0); open != 0; open &= open - 1 {
+		if pos := bits.TrailingZeros64(open); o.Bypassed(p.targets[pos-1]) {
+			left &^= bit(pos)
+		}
+	}
+	return p.tally.votes(left) >= p.tally.need
+}
+
 // advance asks as many nodes as the quorum is short of, and sets the result once it is known.
 // settled says that the answers so far are conclusive for every key. If they are not, further
 // nodes are asked even beyond the quorum.
 func (p *poll) advance(settled bool, now time.Time, o peerState) {
 	for p.result == pending {
 		switch result := p.tally.outcome(); {
-		case result == quorumMissed && !p.sloppy:
+		case result == quorumMissed && !p.sloppy && !p.ownersSuffice(o):
 			p.addFallbacks(o)
 		case result == pending && (p.tally.shortfall() == 0 || !p.askNext(now, o)),
 			result == quorumMet && !settled && (p.tally.waiting()&p.tally.voters != 0 || p.askNext(now, o)):
@@ -94,15 +107,18 @@ func (p *poll) advance(settled bool, now time.Time, o peerState) {
 }
 
 // hedge asks one more node when an answer is late. Once the time half has passed, it asks
-// fallbacks too. It returns when to call it again, at the latest at next.
+// fallbacks in place of silent owners. It returns when to call it again, at the latest at next.
 func (p *poll) hedge(now, half, next time.Time, o peerState) time.Time {
 	if p.result != pending {
 		return next
 	}
 	if !p.sloppy && len(p.fallbacks) > 0 {
-		if now.Before(half) {
+		switch {
+		case now.Before(half):
 			next = route.Earlier(next, half)
-		} else {
+		case p.ownersSuffice(o):
+			next = route.Earlier(next, now.Add(route.PollInterval))
+		default:
 			p.addFallbacks(o)
 			for n := p.tally.need - p.tally.acks(); n > 0 && p.askNext(now, o); n-- {
 			}

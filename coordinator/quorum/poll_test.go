@@ -77,6 +77,8 @@ func TestPoll(t *testing.T) {
 			case "answers", "keeps a hint":
 				settled = true
 			case "keeps nothing", "fails":
+			case "times out":
+				p.overloaded |= bit(pos)
 			case "breaks off":
 				p.retryProxied(bit(pos), now, o)
 				say(line, "")
@@ -84,7 +86,7 @@ func TestPoll(t *testing.T) {
 			default:
 				d.Fatalf(t, "%q?", line)
 			}
-			p.tally.recordAnswer(pos, what != "fails")
+			p.tally.recordAnswer(pos, what != "fails" && what != "times out")
 			p.advance(settled, now, o)
 			say(line, "")
 		}

@@ -278,18 +278,15 @@ func (l *writeLeg) answered(r peer.Reply) {
 	switch {
 	case err == nil || group.legs[l.pos].open == 0:
 		d.recordAnswer(l.group, l.pos, err, now)
-	case l.proxied && group.result == pending: // the direct copy may still arrive, but is late
+	case l.proxied && group.result == pending && d.q.router.Bypassed(l.node): // the direct copy may still arrive
 		group.replaceOwner(l.pos, now, d.q.router)
 		d.makeLegs(l.group, now)
+		d.decideGroup(l.group)
 	}
 	next := d.legs[first:]
-	var unconfirmedCells []*unconfirmed
-	if err != nil && d.inTxn && !group.piggybacks && group.result != quorumMet {
-		unconfirmedCells = group.unconfirmedCells(d.appliedAt.Add(wire.OpLifetime))
-		group.piggybacks, group.piggybacked = true, append(group.piggybacked, unconfirmedCells...)
-	}
+	group.lostCopy = group.lostCopy || err != nil
 	d.Mu.Unlock()
-	d.q.piggyback.add(unconfirmedCells)
+	d.updateConfirmation()
 	if err == nil {
 		d.q.router.WriteWindow(l.node).NoteProgress(now)
 		d.claims.forNode(l.node).noteProgress(now)
@@ -371,6 +368,7 @@ func (d *writeDriver) hedge(now, next time.Time) time.Time {
 	for g := range d.groups {
 		next = d.groups[g].hedge(now, next, d.q.router)
 		d.makeLegs(g, now)
+		d.decideGroup(g) // hints that were stored earlier may count now
 	}
 	for _, l := range d.legs[first:] {
 		if l.hint { // else the copy goes to its owner again, through the origin

@@ -28,6 +28,8 @@ type tally struct {
 	groups    *[]ownerGroup
 	fallbacks uint64 // fallbacks, which vote in every group
 	loose     bool   // voters outside a group make up for its missing owners
+	// strict suspends the votes of fallbacks: the owners can form a quorum by themselves.
+	strict bool
 }
 
 // newTally returns a tally of need votes among the voters.
@@ -77,6 +79,9 @@ func (t *tally) acks() int { return t.votes(t.succeeded) }
 
 // votes returns how many votes a set of nodes has.
 func (t *tally) votes(set uint64) int {
+	if t.strict {
+		set &^= t.fallbacks
+	}
 	if t.groups != nil {
 		return t.jointVotes(set & t.voters)
 	}

@@ -17,9 +17,9 @@ import (
 
 // Write applies the operations to the local replica, in order, and replicates the results to
 // the other owners, current and pending. It fills in each outcome: stored on W nodes, which
-// need not include this one, or why not. For an owner that is down, late or fails, a fallback
-// stores a hint, which counts like the owner's copy. That goes on in the background after Write
-// has returned.
+// need not include this one, or why not. For an owner that is silent or fails, a fallback
+// stores a hint, which counts if too few owners are left. That goes on in the background after
+// Write has returned.
 //
 // A node that is not a current owner runs a write only as a stand-in: if it can reach no owner, or
 // the write's origin can reach none.
@@ -390,7 +390,7 @@ func (d *writeDriver) run(ctx context.Context) {
 }
 
 // awaitQuorums waits until every group has its outcome or the time is over. Meanwhile it hedges:
-// fallbacks get the copies of owners that are late.
+// fallbacks get the copies of owners that have fallen silent.
 func (d *writeDriver) awaitQuorums(ctx context.Context, began time.Time) {
 	for paused := false; ; {
 		d.Mu.Lock()

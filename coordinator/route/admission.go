@@ -74,13 +74,6 @@ func (w *baseRTT) queueDelay(took time.Duration, now time.Time) time.Duration {
 // whole window is admitted alone. f.mu is held.
 func (f *Window) fits(cost int) bool { return f.inFlight == 0 || f.inFlight+cost <= f.size }
 
-// hasQueue reports whether requests are waiting for admission at a node that is not stuck.
-func (f *Window) hasQueue() bool {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	return len(f.queue) > 0 && !f.stuck(time.Now())
-}
-
 // begin counts work as in flight. f.mu is held.
 func (f *Window) begin(cost int) {
 	if f.inFlight == 0 {

@@ -31,13 +31,21 @@ const (
 type degradedSet struct {
 	added chan struct{} // capacity 1; a token says that a node was added
 
-	mu    sync.Mutex                           // held to replace nodes
-	nodes atomic.Pointer[map[string]time.Time] // copy on write: when to probe each node
+	mu    sync.Mutex                             // held to replace nodes
+	nodes atomic.Pointer[map[string]degradation] // copy on write
+}
+
+// degradation is the state of one degraded node.
+type degradation struct {
+	probeAt time.Time
+	// confirmed: the node has refused to store, or has failed a probe. A write that has only timed
+	// out does not prove that: the node may be busy.
+	confirmed bool
 }
 
 func (h *degradedSet) init() {
 	h.added = make(chan struct{}, 1)
-	h.nodes.Store(&map[string]time.Time{})
+	h.nodes.Store(&map[string]degradation{})
 }
 
 // contains reports whether the node is degraded. It never blocks.
@@ -46,8 +54,13 @@ func (h *degradedSet) contains(node string) bool {
 	if len(nodes) == 0 {
 		return false
 	}
-	until, ok := nodes[node]
-	return ok && (node != "" || time.Now().Before(until))
+	d, ok := nodes[node]
+	return ok && (node != "" || time.Now().Before(d.probeAt))
+}
+
+// isConfirmed reports whether the node is degraded, and is known not to be merely busy.
+func (h *degradedSet) isConfirmed(node string) bool {
+	return (*h.nodes.Load())[node].confirmed && h.contains(node)
 }
 
 // count returns how many other nodes are degraded.
@@ -61,7 +74,7 @@ func (h *degradedSet) count() (n int) {
 }
 
 // update replaces the set by an edited copy.
-func (h *degradedSet) update(edit func(map[string]time.Time)) {
+func (h *degradedSet) update(edit func(map[string]degradation)) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	nodes := maps.Clone(*h.nodes.Load())
@@ -70,13 +83,16 @@ func (h *degradedSet) update(edit func(map[string]time.Time)) {
 }
 
 // add marks a node as degraded, and reports whether it was not before.
-func (h *degradedSet) add(node string, now time.Time) (isNew bool) {
-	if _, known := (*h.nodes.Load())[node]; known && node != "" {
+func (h *degradedSet) add(node string, now time.Time, confirmed bool) (isNew bool) {
+	if d, known := (*h.nodes.Load())[node]; known && node != "" && (d.confirmed || !confirmed) {
 		return false
 	}
-	h.update(func(nodes map[string]time.Time) {
-		_, known := nodes[node]
-		nodes[node], isNew = now.Add(probeEvery), !known
+	h.update(func(nodes map[string]degradation) {
+		d, known := nodes[node]
+		if d.probeAt, d.confirmed = now.Add(probeEvery), confirmed || d.confirmed; !d.confirmed {
+			d.probeAt = now // writes wait for the outcome
+		}
+		nodes[node], isNew = d, !known
 	})
 	select {
 	case h.added <- struct{}{}:
@@ -87,26 +103,35 @@ func (h *degradedSet) add(node string, now time.Time) (isNew bool) {
 
 // remove marks a node as able to store again.
 func (h *degradedSet) remove(node string) {
-	h.update(func(nodes map[string]time.Time) { delete(nodes, node) })
+	h.update(func(nodes map[string]degradation) { delete(nodes, node) })
+}
+
+// confirm records that a node has failed a probe, if it is still degraded.
+func (h *degradedSet) confirm(node string) {
+	h.update(func(nodes map[string]degradation) {
+		if d, ok := nodes[node]; ok {
+			nodes[node] = degradation{d.probeAt, true}
+		}
+	})
 }
 
 // dueProbes returns the nodes to probe now, and when the next probe is due: the zero time if no
 // node is degraded.
 func (h *degradedSet) dueProbes(now time.Time) (probe []string, next time.Time) {
-	h.update(func(nodes map[string]time.Time) {
-		for node, at := range nodes {
-			over := !at.After(now)
+	h.update(func(nodes map[string]degradation) {
+		for node, d := range nodes {
+			over := !d.probeAt.After(now)
 			if node == "" && over {
 				delete(nodes, node)
 				continue
 			}
 			if over {
 				probe = append(probe, node)
-				at = now.Add(probeEvery)
-				nodes[node] = at
+				d.probeAt = now.Add(probeEvery)
+				nodes[node] = d
 			}
-			if next.IsZero() || at.Before(next) {
-				next = at
+			if next.IsZero() || d.probeAt.Before(next) {
+				next = d.probeAt
 			}
 		}
 	})
@@ -121,8 +146,17 @@ func (rt *Router) PeerName(node string) string {
 	return node
 }
 
-// Congested reports whether this node's writes are queueing for admission at a node.
-func (rt *Router) Congested(node string) bool { return rt.WriteWindow(node).hasQueue() }
+// Bypassed reports whether a fallback may take a node's place in a quorum: the node is silent, or
+// is known not to store. Any other node is waited for, however busy it is.
+func (rt *Router) Bypassed(node string) bool {
+	at := rt.PeerName(node)
+	return at != "" && !rt.peers.Up(at) || rt.degraded.isConfirmed(at)
+}
+
+// MayBeOverload reports whether a healthy node can cause an error of a request by being busy.
+func MayBeOverload(err error) bool {
+	return errors.Is(err, peer.ErrTimeout) || errors.Is(err, peer.ErrOverloaded) || CodeOf(err) == wire.CodeOverloaded
+}
 
 // Progressing reports whether a node that has yet to acknowledge a write is merely busy: it has
 // completed other writes lately.
@@ -167,7 +201,7 @@ func cannotStore(err error, took time.Duration) bool {
 
 // Degrade marks a node as unable to store, until it answers a probe; "" is this node.
 func (rt *Router) Degrade(node string, why error) {
-	if rt.degraded.add(node, time.Now()) && node != "" {
+	if rt.degraded.add(node, time.Now(), !errors.Is(why, peer.ErrTimeout)) && node != "" {
 		rt.Counters.TimesDegraded.Add(1)
 		rt.log.Warn("node is degraded: it cannot store, and is avoided until it answers a probe", "node", node, "err", why)
 	}
@@ -206,6 +240,8 @@ func (rt *Router) probeDue(now time.Time) (next time.Time) {
 			if r.Err == nil {
 				rt.degraded.remove(node)
 				rt.log.Info("degraded node can store again", "node", node)
+			} else if cannotStore(r.Err, probeEvery) {
+				rt.degraded.confirm(node)
 			}
 		})
 	}

@@ -24,7 +24,7 @@ func TestDegradedSet(t *testing.T) {
 			node := fmt.Sprint("n", rapid.IntRange(1, 3).Draw(t, "node"))
 			switch rapid.IntRange(0, 2).Draw(t, "what") {
 			case 0:
-				if news := h.add(node, now); news == failed[node] {
+				if news := h.add(node, now, true); news == failed[node] {
 					t.Fatalf("%s failed, news: %v", node, news)
 				}
 				if !failed[node] {
