@@ -208,3 +208,31 @@ func TestLastSetWinsAcrossSlots(t *testing.T) {
 		time.Sleep(time.Minute)
 	})
 }
+
+// A SET replaces all acknowledged increments, whether its node has them in its cache, on its disk, or
+// not at all. So none of them comes back when the value expires.
+func TestSetReplacesAllIncrements(t *testing.T) {
+	for _, known := range []bool{true, false} {
+		synctest.Test(t, func(t *testing.T) {
+			withRig(t, 3, Options{}, &rig{noCache: true}, func(r *rig) {
+				owners, run := r.list("k").Owners, r.pipelines(false)
+				lead, late := r.nodes[owners[0]], r.nodes[owners[2]]
+				if known {
+					run(lead, "INCR k")
+					time.Sleep(time.Second)
+				}
+				r.setFate(only(late.name, wire.KindApply, fate{loseRequest: true}))
+				run(lead, "INCR k", "INCR k")
+				r.setFate(nil)
+				r.count(wire.KindRead)
+				if err := run(late, "SET k text PX 1000")[0].Failed(); err != nil || r.count(wire.KindRead) == 0 {
+					t.Errorf("known %t: the SET has not read the counter, or has failed: %v", known, err)
+				}
+				time.Sleep(2 * time.Second)
+				if cell, err := lead.read("k", 3); text(cell) != "(none)" || err != nil {
+					t.Errorf("known %t: after its expiry the key is %s, %v", known, text(cell), err)
+				}
+			})
+		})
+	}
+}

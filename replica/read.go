@@ -123,10 +123,19 @@ func (r *Replica) Warm(keys iter.Seq[wire.Key]) {
 	})
 }
 
-// HasIncrements reports whether the cached cell holds increments. It never reads the store.
+// HasIncrements reports whether the cell that is about to be written holds increments. Reading the
+// store costs nothing extra: the write would fetch the cell anyway.
 func (r *Replica) HasIncrements(k wire.Key) bool {
 	var buf [128]byte
-	return r.cache.HasIncrements(r.cache.Key(rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key)))
+	key := r.cache.Key(rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key))
+	if has, cached := r.cache.HasIncrements(key); cached || r.filters.Absent(key) {
+		return has
+	}
+	cell := r.cache.Outline(key)
+	if cell == nil {
+		cell, _ = r.get(nil, k) // the write meets and reports any error
+	}
+	return cell != nil && len(cell.Contributions) > 0
 }
 
 // Hint is a cell that this replica keeps for an owner. Cell is nil if its row cannot be read.

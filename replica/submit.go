@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // rowKey returns the cache key of k's cell, or of its hint for o. It appends the row to *rows,
@@ -211,12 +212,19 @@ func (b *ApplyBatch) run(g *group, n int) error {
 	merged, err := g.merge(b.owner, b.keys[n], &b.Cells[n])
 	if err == nil && b.owner == nil && b.Read.IsZero() {
 		if t := merged.Shadows(b.Cells[n].Cell); t != 0 {
-			b.mu.Lock()
-			defer b.mu.Unlock()
-			b.Shadowed = append(b.Shadowed, wire.Shadowed{Key: b.Cells[n].Key, Time: t})
+			b.addShadowed(n, t)
+		}
+		if merged.Outlives(b.Cells[n].Cell) {
+			b.addShadowed(n, wire.MissedIncrements)
 		}
 	}
 	return err
+}
+
+func (b *ApplyBatch) addShadowed(n int, t version.Timestamp) {
+	b.mu.Lock()
+	defer b.mu.Unlock()
+	b.Shadowed = append(b.Shadowed, wire.Shadowed{Key: b.Cells[n].Key, Time: t})
 }
 
 func (b *ApplyBatch) end(err error) {

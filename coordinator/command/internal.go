@@ -161,6 +161,8 @@ func Restamped(cell *version.Cell, dot version.Dot) (c replica.Change, ok bool) 
 			c = replica.Change{Kind: replica.Put, Value: v.Value, Expiry: v.Expiry, Context: &version.Context{Past: v.Clock(), Seen: v.Seen}}
 			if v.Flags&version.Tombstone != 0 {
 				c.Kind = replica.Delete
+			} else if _, isNumber := version.ParseInteger(v.Value); !isNumber { // no increment can have come after it
+				c.Context.Seen = cell.Context().Seen
 			}
 			return c, true
 		}

@@ -85,8 +85,10 @@ func (d *writeDriver) blindWrites(writes []Write) (blind []blindWrite, shadowed 
 	return blind, slices.Clone(d.shadowed)
 }
 
-// restampWrites stores the writes with these indexes again, with the current timestamp.
-func (q *Quorums) restampWrites(ctx context.Context, req *Request, writes []Write, indexes []int) {
+// restampWrites stores the writes with these indexes again, with the current timestamp. If a replica
+// has increments that a write has missed, the keys are read first.
+func (q *Quorums) restampWrites(ctx context.Context, req *Request, writes []Write, indexes []int, shadowed []wire.Shadowed) {
+	readFirst := slices.ContainsFunc(shadowed, func(s wire.Shadowed) bool { return s.Time == wire.MissedIncrements })
 	req.Shared = false // the writes are stored, so their clients cannot repeat them
 	again, times := make([]Write, len(indexes)), map[uint16]*version.Timestamp{}
 	for i, at := range indexes {
@@ -99,7 +101,7 @@ func (q *Quorums) restampWrites(ctx context.Context, req *Request, writes []Writ
 			op.time = times[u.Key.Slot]
 		}
 		// Only this node is sure to have the write, so it stands in if it has just handed the slot over.
-		again[i] = Write{W: w.W, StandIn: true, InTxn: w.InTxn, Bytes: w.Bytes, Update: replica.Update{
+		again[i] = Write{R: w.R, W: w.W, SetsNumber: readFirst, StandIn: true, InTxn: w.InTxn, Bytes: w.Bytes, Update: replica.Update{
 			Key: u.Key, Operation: op, Bytes: u.Bytes, Frees: true, Projection: u.Projection, By: u.By,
 		}}
 	}

@@ -81,7 +81,7 @@ func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 	d.releaseLeadership()
 	d.Leave()
 	if again := q.findShadowed(blind, shadowed); len(again) > 0 {
-		q.restampWrites(ctx, &req, writes, again)
+		q.restampWrites(ctx, &req, writes, again, shadowed)
 	}
 }
 

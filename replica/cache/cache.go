@@ -125,14 +125,17 @@ func (c *Cache) Peek(k Key) (ok, isLarge bool, ticket uint32) {
 	return false, false, s.gate(k.Hash).ticket
 }
 
-// HasIncrements reports whether a row's cached cell has increments. Like Peek, it neither counts
+// HasIncrements reports whether a row is cached, and its cell has increments. Like Peek, it neither counts
 // nor marks.
-func (c *Cache) HasIncrements(k Key) bool {
+func (c *Cache) HasIncrements(k Key) (has, cached bool) {
 	s := c.shard(k.Hash)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	b := s.index.find(tagOf(k.Hash))
-	return b != nil && b.has(increments) && bytes.Equal(s.row(b), k.Row)
+	if b == nil || b.has(excerpt) || !bytes.Equal(s.row(b), k.Row) {
+		return false, false
+	}
+	return b.has(increments), true
 }
 
 // PeekContent returns the cached content of a row. Like Peek, it neither counts nor marks.

@@ -141,7 +141,7 @@ func TestCacheModel(t *testing.T) {
 				if digest, _, found := c.Digest(k); found != ok || digest != cell.Digest() {
 					t.Fatal("the digest is not that of the cell")
 				}
-				if c.HasIncrements(k) != (cell != nil && len(cell.Contributions) > 0) {
+				if has, _ := c.HasIncrements(k); has != (cell != nil && len(cell.Contributions) > 0) {
 					t.Fatal("the flags are not those of the cell")
 				}
 				if !ok {

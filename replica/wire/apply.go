@@ -36,8 +36,12 @@ func appendCells(dst []byte, cells []KeyedCell) []byte {
 // timestamp.
 type Shadowed struct {
 	Key  Key
-	Time version.Timestamp // of the winning write
+	Time version.Timestamp // of the winning write, or MissedIncrements
 }
+
+// MissedIncrements is the Time of a write that has not seen all increments of its key. Earlier
+// releases take it for an old timestamp.
+const MissedIncrements version.Timestamp = 1
 
 // AppendApplied appends the answer to a KindApply or KindHint request to dst.
 func AppendApplied(dst []byte, took time.Duration, shadowed []Shadowed) []byte {

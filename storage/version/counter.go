@@ -281,5 +281,15 @@ func (c *Cell) HasFirstIncrement() bool {
 	return slices.ContainsFunc(c.Contributions, func(t Contribution) bool { return t.Count == t.From+1 })
 }
 
+// Outlives reports whether c has increments that the version in write has not seen, and that would
+// come back when that version expires.
+func (c *Cell) Outlives(write *Cell) bool {
+	if !c.hasContributions() || len(write.Versions) != 1 || write.Versions[0].Expiry == 0 {
+		return false
+	}
+	seen := write.Versions[0].Seen
+	return slices.ContainsFunc(c.Contributions, func(t Contribution) bool { return t.Count > findSeen(seen, t.Actor).Count })
+}
+
 // hasContributions reports whether the cell has increments, which have no dots of their own.
 func (c *Cell) hasContributions() bool { return c != nil && len(c.Contributions) > 0 }
