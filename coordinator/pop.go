@@ -80,6 +80,9 @@ func popAll(ctx context.Context, p *Pipeline, all []*pop) {
 			}
 			ends[i] = len(p.Calls)
 		}
+		if len(p.Calls) == len(all) { // each pop writes one key
+			t.DeclareWritesIndependent()
+		}
 		return t.Exec(p.Calls) // not Finish, which would allow a one-phase commit
 	})
 	from := 0

@@ -3,7 +3,6 @@ package txn
 import (
 	"context"
 	"errors"
-	"slices"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -105,15 +104,13 @@ func (t *twoPhase) remoteLeaders() []string {
 	return nodes
 }
 
-// needsRecord reports whether the commit needs a commit record to be atomic. It does not if
-// every owner gets all writes that belong together in one short message. That is so if the
-// writes are in one slot, or if they are independent: they come from merged scripts
-// (Options.Merged), none of which spans two slots. A transaction with WATCH always needs a
-// record: if its writes have reached a single owner, a takeover finds them only through the
+// needsRecord reports whether the commit needs a commit record to be atomic. Several writes do,
+// even in one slot: any owner may be the only one that has them, and may pass one of them on before
+// it loses its disk. Only small writes that are independent do not. A transaction with WATCH always
+// needs a record: if its writes have reached a single owner, a takeover finds them only through the
 // record.
 func (t *twoPhase) needsRecord(cells []wire.KeyedCell, independent bool) bool {
-	crossSlot := slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool { return kc.Key.Slot != cells[0].Key.Slot })
-	return crossSlot && !independent || len(t.opts.Watch) > 0 || t.size+t.copied > route.SoftFrameBytes
+	return len(cells) > 1 && !independent || len(t.opts.Watch) > 0 || t.size+t.copied > route.SoftFrameBytes
 }
 
 // commitTimeout returns how long a node may take to store the writes. That may be longer than cells

@@ -121,16 +121,9 @@ func Run(ctx context.Context, cluster Cluster, o Options, body func(*Txn) error)
 }
 
 // needsFallback reports whether a transaction whose attempt has failed is to commit slot by slot.
+// Only its size is a reason: the fallback has no commit record.
 func (t *Txn) needsFallback(err error) bool {
-	switch {
-	case err == nil || t.split:
-		return false
-	case err == ErrTooLarge:
-		return t.opts.AllowSplit || t.oneSlot
-	}
-	// One slot loses no atomicity in the fallback, and there another owner may replace its leader.
-	var noQuorum *route.NoQuorumError
-	return t.oneSlot && errors.As(err, &noQuorum)
+	return err == ErrTooLarge && !t.split && (t.opts.AllowSplit || t.oneSlot)
 }
 
 // attempt runs body and commits, once. It leaves no lock behind, not even if body panics.

@@ -28,7 +28,7 @@ type Txn struct {
 type runState struct {
 	begun       bool        // it has executed calls, and with them the check of the watched keys
 	oneSlot     bool        // its only calls are those of Finish, and they are on one slot
-	independent bool        // see DeclareSlotsIndependent
+	independent bool        // see DeclareWritesIndependent
 	aborted     *AbortError // nil: it may still commit
 }
 
@@ -89,9 +89,8 @@ func (t *Txn) suitsOnePhase(all []*command.Call, calls []command.Call) bool {
 	return !t.copiesBulk(all) && !writesMuch(calls) && (len(t.opts.Watch) == 0 || writesOneValue(calls))
 }
 
-// writesMuch reports whether several calls together write more than a short message holds. While such
-// a message is under way, repair may bring a replica a part of the writes. If the leader crashes then,
-// only a commit record brings the rest.
+// writesMuch reports whether several calls together write more than a short message holds. They take
+// so long to reach a second node that repair in their slot could not wait for that (package unconfirmed).
 func writesMuch(calls []command.Call) bool {
 	const overhead = 64 // about what a write takes in a message besides its arguments
 	size, writes := 0, 0
@@ -153,9 +152,9 @@ func (t *Txn) Abort(cause error) error {
 // calls of each Exec have taken effect when it returns.
 func (t *Txn) IsAtomic() bool { return !t.split }
 
-// DeclareSlotsIndependent says that no write to one slot depends on a write to another one. The
-// commit then needs no commit record.
-func (t *Txn) DeclareSlotsIndependent() { t.independent = true }
+// DeclareWritesIndependent says that each write may take effect by itself, as those of merged scripts
+// that write one key each. The commit then needs no commit record.
+func (t *Txn) DeclareWritesIndependent() { t.independent = true }
 
 // StopSpeculating has to succeed before the body acts outside of the cluster on what it has read.
 func (t *Txn) StopSpeculating() error {

@@ -11,7 +11,6 @@ import (
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/stats"
-	"github.com/dynaring/dynaring/ring"
 )
 
 // Several scripts can share one transaction, which pays because a short script spends most of
@@ -73,8 +72,7 @@ type sharedRun struct {
 	yield     func(dispatch.Invocation) bool
 	lastReply []byte // the reply to its last call
 	finished  bool
-	slot      uint16 // of its last key, plus 1
-	crossSlot bool   // it has used several slots
+	writes    int // how many keys its writing calls have named
 }
 
 // runShared runs jobs in one transaction, and gives each its outcome. If it returns false,
@@ -136,8 +134,8 @@ func (s *sharedTxn) run(t *txn.Txn, jobs []*Job) (err error) {
 			}
 		}
 		if len(callers) == 0 {
-			if !slices.ContainsFunc(s.runs, func(r sharedRun) bool { return r.crossSlot }) {
-				t.DeclareSlotsIndependent()
+			if !slices.ContainsFunc(s.runs, func(r sharedRun) bool { return r.writes > 1 }) {
+				t.DeclareWritesIndependent()
 			}
 			return nil
 		}
@@ -197,14 +195,13 @@ func (s *sharedTxn) mustWait(i int) bool {
 // that a later script has already made.
 func (s *sharedTxn) checkOrder(n int, call dispatch.Invocation) bool {
 	for at := range call.Command.Keys(call.Args) {
-		r, slot := &s.runs[n-1], ring.Slot(call.Args[at])+1
-		r.slot, r.crossSlot = slot, r.crossSlot || r.slot > 0 && r.slot != slot
 		last := s.used[string(call.Args[at])]
 		if last.written > n || call.Command.Writes && last.read > n {
 			return false
 		}
 		if last.read = max(last.read, n); call.Command.Writes {
 			last.written = n
+			s.runs[n-1].writes++
 		}
 		s.used[string(call.Args[at])] = last
 	}

@@ -12,7 +12,8 @@ import (
 const clauses = `
 	locks lock-order renew-lease try-lock learn-slots writes-wait high-water-mark deduplicate
 	reject-old reject-gap checksum record-quorum quorum-before-resolve delete-last delete-record
-	recover quorum-before-recover load-records incarnation-on-expiry incarnation-on-stop pin-slots`
+	recover quorum-before-recover load-records incarnation-on-expiry incarnation-on-stop pin-slots
+	record-in-one-slot`
 
 // run is a committed transaction, or a single command.
 type run struct {
@@ -213,6 +214,9 @@ func TestModel(t *testing.T) {
 	if testing.Short() {
 		seeds = 400
 	}
+	if wrong := play(1071153178886, ""); wrong != nil { // a later write replicates one key of a one-slot transaction
+		t.Fatal(strings.Join(wrong, "; "))
+	}
 	for first, seed := rand.Uint64N(1<<40), uint64(0); seed < seeds; seed++ {
 		if wrong := play(first+seed, ""); wrong != nil {
 			t.Fatalf("seed %d: %s", first+seed, strings.Join(wrong, "; "))
@@ -226,6 +230,7 @@ func TestModelNeedsItsClauses(t *testing.T) {
 	for clause := range strings.FieldsSeq(clauses) {
 		seed := map[string]uint64{ // seeds known to find it
 			"reject-old": 675, "reject-gap": 514686406493, "quorum-before-recover": 873, "pin-slots": 1167,
+			"record-in-one-slot": 1071153178886,
 		}[clause]
 		for ; play(seed, clause) == nil; seed++ {
 			if seed >= 5000 {

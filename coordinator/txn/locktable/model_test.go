@@ -327,11 +327,11 @@ func (a *attempt) renewLeases() {
 	})
 }
 
-// commit replicates the commit record and then the writes. A transaction in one slot needs no
-// record.
+// commit replicates the commit record and then the writes. Every program has several writes, so
+// it needs a record, even in one slot. Package unconfirmed has the model of one-phase commit.
 func (a *attempt) commit(wrote cells) bool {
 	var kept []*reply[bool]
-	if slices.ContainsFunc(a.participants, func(l *participant) bool { return len(a.participants) > 1 || len(l.slots) > 1 }) {
+	if a.w.has("record-in-one-slot") || slices.ContainsFunc(a.participants, func(l *participant) bool { return len(a.participants) > 1 || len(l.slots) > 1 }) {
 		if kept = a.replicateRecord(a.id, wrote); kept == nil && a.w.has("record-quorum") {
 			return false
 		}
