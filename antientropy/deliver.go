@@ -72,6 +72,9 @@ func (d *delivery) sendTo(ctx context.Context, node string, p *shipment) error {
 		// The cells that the receiver already had may not be on its disk yet.
 		probe = probe || len(cells) < len(p.cells)
 	}
+	if err := awaitConfirmed(d.store, cells); err != nil {
+		return err
+	}
 	if err := d.pushCells(ctx, node, cells, p.readAt); err != nil {
 		return err
 	}
@@ -116,6 +119,21 @@ func (d *delivery) appendMissing(ctx context.Context, node string, cells, out []
 		}
 	}
 	return out, nil
+}
+
+// errUnconfirmed: some cells may be a part of a transaction that no other node has yet.
+var errUnconfirmed = errors.New("a transaction has not reached another node yet")
+
+// awaitConfirmed waits until cells that were read from a replica may be sent to other nodes.
+func awaitConfirmed(from *replica.Replica, cells []wire.KeyedCell) error {
+	barrier := from.Unconfirmed.Barrier()
+	for i := range cells {
+		barrier.AddSlot(cells[i].Key.Slot)
+	}
+	if !barrier.Await(wire.BusyDisk) {
+		return errUnconfirmed
+	}
+	return nil
 }
 
 // pushCells sends cells to a node in as many messages as they need, and waits until it has

@@ -112,6 +112,9 @@ func (r *repairer) applyPlan(ctx context.Context, plan *repairPlan, read time.Ti
 	if len(plan.toRemote) == 0 {
 		return nil
 	}
+	if err := awaitConfirmed(r.local, plan.toRemote); err != nil {
+		return err
+	}
 	if err := r.push(ctx, plan.toRemote, read); err != nil {
 		return err
 	}

@@ -42,7 +42,10 @@ func (p *Pipeline) Resume(ctx context.Context) {
 	var again []command.Call
 	var places []int
 	most := max(minResumed, 2*p.resumed)
-	for i, held := 0, 0; i < len(all) && len(again) < most && held <= quorum.ReadBudget/4; i++ { // held: bytes of later replies that are in memory already
+	for i, held := 0, 0; i < len(all) && held <= quorum.ReadBudget/4; i++ { // held: bytes of later replies that are in memory already
+		if len(again) >= most && !sameUnit(&all[i-1], &all[i]) {
+			break
+		}
 		switch c := &all[i]; {
 		case c.Err == quorum.ErrDeferred:
 			c.Release()

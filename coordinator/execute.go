@@ -41,12 +41,11 @@ func (r *Runner) Execute(ctx context.Context, req quorum.Request, x *forward.Exe
 	}
 	var out []byte
 	for all := x.Commands; len(all) > 0; {
-		some := all[:min(len(all), MaxCalls)]
-		if some[0].InTxn { // a transaction is never divided
-			some = all
+		n := min(len(all), MaxCalls)
+		for n < len(all) && (all[0].InTxn || all[n].Slot == all[n-1].Slot) { // a transaction or unit is never divided
+			n++
 		}
-		all = all[len(some):]
-		out = p.execute(ctx, some, out)
+		out, all = p.execute(ctx, all[:n], out), all[n:]
 	}
 	from := 0
 	for i := range x.Commands { // only now: out may have moved while it grew

@@ -28,11 +28,16 @@ func (p *Pipeline) retryRefused(ctx context.Context, wave int32, where placement
 	}
 }
 
+// mayRetry reports whether the i-th call is in a wave, and is retried here. Package txn retries commits.
+func (p *Pipeline) mayRetry(i int, wave int32) bool {
+	return p.spots[i].wave == wave && p.spots[i].group != groupCommit
+}
+
 // reroute assigns other nodes to the calls of a wave that were certainly not started, and reports
 // whether there are any. All calls on one slot go to one node, so that those on a key keep their order.
 func (p *Pipeline) reroute(wave int32, where placement) (any bool) {
 	refused := func(i int) bool {
-		return p.spots[i].wave == wave && p.Calls[i].Err != nil && route.NotStarted(p.Calls[i].Err)
+		return p.mayRetry(i, wave) && p.Calls[i].Err != nil && route.NotStarted(p.Calls[i].Err)
 	}
 	classes := map[uint16]command.Class{}
 	for i := range p.Calls {
@@ -65,7 +70,7 @@ func (p *Pipeline) reroute(wave int32, where placement) (any bool) {
 // whether there are any. A call keeps the error if a later call on its key has run: a retry would
 // reorder the two.
 func (p *Pipeline) resetRefusedByCopy(wave int32) (any bool) {
-	refused := func(i int) bool { return p.spots[i].wave == wave && p.Calls[i].Failed() == txn.ErrCopying }
+	refused := func(i int) bool { return p.mayRetry(i, wave) && p.Calls[i].Failed() == txn.ErrCopying }
 	first := 0
 	for first < len(p.Calls) && !refused(first) {
 		first++

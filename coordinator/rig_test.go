@@ -36,6 +36,8 @@ type rig struct {
 	durability storage.Durability // likewise
 	noCache    bool               // likewise: every read is one of the store
 
+	realReads bool // replicas answer all reads themselves, and not by node.answers
+
 	mixed bool                     // commands are told that some member speaks only the oldest peer version
 	ahead map[string]time.Duration // how far each node's own clock is; nil: they share one
 

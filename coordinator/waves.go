@@ -61,6 +61,11 @@ func (s *scheduler) place(key []byte, group int32, writes bool) int32 {
 	return wave
 }
 
+// postpone moves the last call on a key to a later wave.
+func (s *scheduler) postpone(key []byte, wave int32) {
+	s.entry(maphash.Bytes(s.seed, key)).wave = wave
+}
+
 // entry returns the hash's entry, or a free one with the hash set.
 func (s *scheduler) entry(hash uint64) *scheduled {
 	mask := uint64(len(s.slots) - 1)

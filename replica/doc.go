@@ -28,6 +28,7 @@
 //	txn.go            the participant's side of two-phase commit, with slotlock.go, prepare.go
 //	                  and commit_record.go
 //	read.go           reads through the cache and the Bloom filters
+//	consistent_read.go  reads several keys of a slot at one moment
 //	large.go          large collections in a group; staging.go writes huge ones off the lane
 //	ingest.go         bulk-loads slot ranges; pull.go transfers one large collection
 //	tombstone.go      collects tombstones, and drops delivered hints and strays
@@ -47,6 +48,7 @@
 //	bigkeys                    the list of the largest keys
 //	expiring                   the index of the hashes whose fields expire
 //	hint, recent, changefeed   accounts of hints, the log of recent deltas, the change feed
+//	unconfirmed                the one-phase commits that no second node holds yet
 //	damage, disktime, panics   corrupt rows, disk latency, containment of panics
 //
 // # Hints

@@ -44,6 +44,7 @@ type group struct {
 	diskFull       error // not nil: only writes that free space are accepted
 	arena          collection.Arena
 	keysPerSlot    *perSlot  // see evictMultiKeySlots
+	multiKey       bool      // it has begun to write several keys of a slot: see seqlock
 	staged         []*staged // offered by the current task
 	adopted        []*staged // staged collections whose heads are pending
 	tx             CellTx    // of the current operation
@@ -301,6 +302,10 @@ func (g *group) publish(stored bool) {
 			}
 		}
 	}
+	if g.multiKey {
+		g.multiKey = false
+		g.r.multiKeyGroups.ended.Add(1)
+	}
 }
 
 // readRow returns the content of a row that is neither pending nor cached.
@@ -340,6 +345,10 @@ func (g *group) evictMultiKeySlots() {
 	}
 	for i := range g.pending {
 		if p := &g.pending[i]; p.isKey() && g.keysPerSlot[p.slot] > 1 {
+			if !g.multiKey {
+				g.multiKey = true
+				g.r.multiKeyGroups.begun.Add(1)
+			}
 			g.r.cache.Evict(p.key)
 		}
 	}

@@ -121,6 +121,9 @@ func (l *lane) runUpdates(w *work) {
 		if g.runUpdate(u); g.diskFull != nil && u.Err == g.diskFull {
 			l.counts.refused.Add(1)
 		}
+		if t := w.update.Unconfirmed; t != nil && u.Delta != nil {
+			l.r.Unconfirmed.Add(t, u.Key.Slot)
+		}
 	}
 	l.counts.updates.Add(uint64(w.ops))
 }

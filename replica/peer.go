@@ -80,7 +80,8 @@ func (r forPeers) submitAsync(w work, p *batchRows) {
 	r.submit(w, p)
 }
 
-func (r forPeers) PinSlots(slots []uint16) (unpin func()) {
+// PinSlots keeps tombstone collection out of slots until unpin is called.
+func (r *Replica) PinSlots(slots []uint16) (unpin func()) {
 	for _, slot := range slots {
 		r.records.pins[slot].Add(1)
 	}

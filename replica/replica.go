@@ -24,6 +24,7 @@ import (
 	"github.com/dynaring/dynaring/replica/recent"
 	"github.com/dynaring/dynaring/replica/scan"
 	"github.com/dynaring/dynaring/replica/serve"
+	"github.com/dynaring/dynaring/replica/unconfirmed"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -89,6 +90,9 @@ type Replica struct {
 	maintainer    *merkle.Maintainer
 	server        *serve.Server
 
+	// Unconfirmed are the transactions that other nodes must not get a part of.
+	Unconfirmed unconfirmed.Set
+
 	lanes    []*lane
 	pausing  chan struct{} // a lock: holds a token while somebody may pause lanes
 	cache    *cache.Cache
@@ -100,6 +104,8 @@ type Replica struct {
 	records  commitRecords
 	reads    disktime.Reads
 	syncs    disktime.Syncs
+
+	multiKeyGroups seqlock
 
 	// Large collections:
 	collections *collection.Reader
@@ -156,7 +162,7 @@ func New(o Options) *Replica {
 	r.Scanner = scan.New(r.Tree, r.collections)
 	r.server = serve.New(serve.Options{
 		Replica: forPeers{r}, Store: o.Store, Tree: r.Tree, Scanner: r.Scanner, ErrorCode: errorCode,
-		Pace: o.Pace, Log: o.Logger, Panics: o.Panics,
+		Unconfirmed: &r.Unconfirmed, Pace: o.Pace, Log: o.Logger, Panics: o.Panics,
 	})
 	r.bigKeys = bigkeys.New(bigkeys.Options{Store: o.Store, Head: r.Head, Throttle: r.server.Throttle, Now: r.now, Log: o.Logger})
 	for i := range o.Lanes {

@@ -244,8 +244,8 @@ func (b *batch) runAfterCommit() {
 const maxAtomicKeys = 1 << 16
 
 // needsTransaction reports whether a command that has one call for each key, such as MSET or DEL, needs
-// a transaction to be atomic. It does not if its keys are in one slot and it is small: then its calls
-// are one batch of the slot's lane anyway, and need no leader.
+// a transaction to be atomic. It does not if its keys are in one slot and it is small: the pipeline
+// commits such a command as a unit, together with its neighbours.
 func needsTransaction(r *dispatch.Command, args [][]byte) bool {
 	if r.OnKeys == nil || r.OnKeys.Merge == command.MergeNone || r.OnKeys.Class == command.Reading || len(args) <= r.FirstKey+r.KeyStep {
 		return false

@@ -91,10 +91,10 @@ const quietMillis = 1000
 
 // buildQuery returns the query for an item. here says that this node is an owner. A small
 // collection that was written after the time recent, in Unix ms, is compared by its clock as
-// well as its digest.
+// well as its digest, unless the read has to find the replicas that are behind.
 func (it *readItem) buildQuery(here bool, recent int64) wire.Query {
 	a := wire.Query{Key: it.key, Digest: it.local.Digest()}
-	if it.local.IsLarge() || it.local.IsCollection() && it.local.WrittenAfter(recent) {
+	if it.local.IsLarge() || it.local.IsCollection() && it.local.WrittenAfter(recent) && !it.monotonic {
 		a.Observed = it.local.Observed()
 	}
 	if !here || it.diverged && it.canAskForFields() {

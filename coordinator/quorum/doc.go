@@ -10,7 +10,9 @@
 //	copies.go           which nodes store a write; write.go and replicate.go send it
 //	read_first.go       the quorum read before a read-modify-write
 //	reroute.go          reading again when a read meets a change of owners
-//	repair.go           read repair
+//	unit.go             reading several keys of a slot at one moment
+//	repair.go           read repair; monotonic.go completes it for WATCH
+//	confirm.go          keeping a one-phase commit whole until a second node has it
 //	restamp.go          last-writer-wins despite clock skew
 //	request.go          all that the package knows of forwarding and transactions
 //
@@ -44,6 +46,6 @@
 // local replica once, and other replicas are sent its result, never the operation, however many
 // attempts that takes (invariant: single minting). No cell is sent once wire.OpLifetime has passed
 // since it was written or read here (invariant: no resurrection), except for a commit's first
-// copies, which its commit record protects. Answers arrive on the connections' readers, where nothing
+// copies, which its commit record protects, and those of a stalled transaction, whose slots are pinned. Answers arrive on the connections' readers, where nothing
 // may block.
 package quorum

@@ -38,7 +38,7 @@ type Quorums struct {
 
 	writesInFlight InFlight
 	repairs        repairQueue
-	piggyback      piggyback
+	resends        resendQueue
 	recent         recentCells
 
 	// The pools of drivers are not global, because a driver's timer and channel belong to the
@@ -51,6 +51,7 @@ func New(opts Options, router *route.Router, r *replica.Replica) *Quorums {
 	q := &Quorums{opts: opts, log: opts.Logger, router: router, peers: router.Peers(), replica: r}
 	q.writesInFlight.Init()
 	q.repairs.init(&q.Counters)
+	q.resends.ready = make(chan struct{}, 1)
 	q.readers.New, q.writers.New = q.newReader, q.newWriter
 	return q
 }
@@ -59,6 +60,14 @@ func New(opts Options, router *route.Router, r *replica.Replica) *Quorums {
 // be an argument of New. It must be called before the first write.
 func (q *Quorums) Attach(leadership Leadership, locks SlotLocks) {
 	q.leadership, q.locks = leadership, locks
+}
+
+// Run does the background work until ctx ends: read repair, and sending stalled transactions again.
+func (q *Quorums) Run(ctx context.Context) {
+	var resends sync.WaitGroup
+	defer resends.Wait()
+	resends.Go(func() { q.runResends(ctx) })
+	q.runRepairs(ctx)
 }
 
 // SiblingBuckets is how many numbers of siblings Counters tells apart.
@@ -97,6 +106,9 @@ type Read struct {
 	// ask other owners. So read repair completes before the read returns. WATCH needs that: a GET
 	// that missed a write which WATCH has seen would let EXEC overwrite the write.
 	Monotonic bool
+	// InUnit: the read sees its slot at the same moment as the adjacent reads of that slot that have
+	// InUnit, unless their cells together exceed serve.MaxUnitBytes.
+	InUnit bool
 
 	// The outcome. Cell is the merge of what R owners hold, nil if they hold nothing. If too
 	// few owners answer, fallbacks that hold hints count too, but only an owner can say that

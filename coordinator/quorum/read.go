@@ -56,7 +56,7 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 		need := q.router.ReadQuorum(r.R, p.Width)
 		here := slices.Contains(p.Owners, q.router.Self())
 		q.reportWeakRead(r.Key.Slot, need, p)
-		if need == 1 && here && q.selfIsQuorum(p) && (len(reads) == 1 || !r.Projection.IsWhole() || r.Projection.Limit > 0) { // else readLarge may help
+		if need == 1 && here && !r.InUnit && q.selfIsQuorum(p) && (len(reads) == 1 || !r.Projection.IsWhole() || r.Projection.Limit > 0) { // else readLarge may help
 			if r.MayDefer && loaded > ReadBudget {
 				r.Err = ErrDeferred
 				continue
@@ -73,13 +73,17 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 		}
 		d.addKey(&v, p, need, r.Key, r.Projection, i)
 		it := &d.items[len(d.items)-1]
-		it.mayDefer, it.monotonic = r.MayDefer, r.Monotonic
+		it.mayDefer, it.monotonic, it.inUnit = r.MayDefer, r.Monotonic, r.InUnit
+		d.hasUnits, d.hasMonotonic = d.hasUnits || r.InUnit, d.hasMonotonic || r.Monotonic
 	}
 	if d == nil {
 		return
 	}
 	d.run(ctx, q.router.Bounds(ctx, req.Limits, now))
 	d.repairLocal(ctx)
+	for g := 0; d.hasMonotonic && d.origin != "" && g < len(d.groups); g++ {
+		d.repairHeads(ctx, &d.groups[g])
+	}
 	if len(d.awaitedRepairs) > 0 {
 		q.sendRepairs(d.awaitedRepairs, time.Now().Add(q.router.Timeout()/2))
 		d.awaitedRepairs = nil
@@ -151,6 +155,8 @@ type readDriver struct {
 	asks        []wire.Query
 	answers     []wire.Answer
 
+	hasUnits, hasMonotonic bool // some item has inUnit, or monotonic
+
 	awaitedRepairs []repair // of other owners, for monotonic reads
 }
 
@@ -169,6 +175,7 @@ type readItem struct {
 	postponed  bool               // local is a head, whose fields are loaded once the quorum is met
 	mayDefer   bool
 	monotonic  bool
+	inUnit     bool
 	err        error
 
 	strict  bool // only owners vote
@@ -209,6 +216,7 @@ func (d *readDriver) Reset() {
 		clear(l.got)
 		l.got, l.Body, l.Err = l.got[:0], route.KeepSmall(l.Body), nil
 	}
+	d.hasUnits, d.hasMonotonic = false, false
 	clear(d.items)
 	clear(d.asks)
 	clear(d.answers)
@@ -344,6 +352,7 @@ func (d *readDriver) readLocal(at int) {
 	var err error
 	var damaged []int32
 	size, longest := 0, 0 // of the cells; of the strings of which they are excerpts
+	stamp := d.q.replica.BeginRead()
 	for _, n := range g.items {
 		it := &d.items[n]
 		if it.mayDefer && d.loaded > ReadBudget {
@@ -380,6 +389,9 @@ func (d *readDriver) readLocal(at int) {
 	if len(damaged) > 0 && len(damaged) < len(g.items) && (err == nil || storage.IsDamagedRow(err)) {
 		d.splitDamaged(at, damaged)
 		g, err = &d.groups[at], nil
+	}
+	if err == nil && d.hasUnits && d.q.replica.MayBeTorn(stamp) {
+		d.rereadUnits(g)
 	}
 	d.Extend(route.TransferTime(size + longest)) // the other replicas may send about as much
 	g.tally.markAsked(0)

@@ -107,9 +107,9 @@ func (q *repairQueue) takeAll() []repair {
 	return all
 }
 
-// Run sends read repairs until ctx ends, and then those that are left, for at most one more
+// runRepairs sends read repairs until ctx ends, and then those that are left, for at most one more
 // request's time limit.
-func (q *Quorums) Run(ctx context.Context) {
+func (q *Quorums) runRepairs(ctx context.Context) {
 	for {
 		select {
 		case <-q.repairs.ready:
@@ -130,8 +130,8 @@ func (q *Quorums) Run(ctx context.Context) {
 func (q *Quorums) sendRepairs(all []repair, deadline time.Time) {
 	var wg sync.WaitGroup
 	queued := len(all)
-	now := time.Now()
-	all = slices.DeleteFunc(all, func(r repair) bool { return !now.Before(r.expires()) })
+	confirmBy := time.Now().Add(time.Until(deadline) / 2)
+	all = slices.DeleteFunc(all, func(r repair) bool { return !q.maySendRepair(&r, confirmBy) })
 	q.Counters.RepairsDropped.Add(uint64(queued - len(all)))
 	for len(all) > 0 {
 		node, size := all[0].node, 0
@@ -161,6 +161,16 @@ func (q *Quorums) sendRepairs(all []repair, deadline time.Time) {
 			func(r peer.Reply) { done(r.Err) })
 	}
 	wg.Wait()
+}
+
+// maySendRepair reports whether a repair is recent enough, and carries no part of an unconfirmed
+// transaction. For that it waits until confirmBy.
+func (q *Quorums) maySendRepair(r *repair, confirmBy time.Time) bool {
+	b := q.replica.Unconfirmed.Barrier()
+	if r.node != "" {
+		b.AddSlot(r.cell.Key.Slot)
+	}
+	return b.Await(time.Until(confirmBy)) && time.Now().Before(r.expires())
 }
 
 // countRepairs counts n repairs as done or failed. A failed repair is not retried: the next

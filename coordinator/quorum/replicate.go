@@ -74,6 +74,7 @@ func (d *writeDriver) applied() {
 		d.Wake()
 	}
 	d.Mu.Unlock()
+	d.updateConfirmation()
 }
 
 // delta is what one operation wrote to its key.
@@ -132,9 +133,6 @@ func (d *writeDriver) replicateGroup(g int) {
 func (d *writeDriver) startCopies(g int, cells []wire.KeyedCell, extra time.Duration) {
 	group, now := &d.groups[g], time.Now()
 	group.transferTime, group.expires = extra, d.appliedAt.Add(wire.OpLifetime)
-	for _, u := range group.piggybacked {
-		group.expires = route.Earlier(group.expires, u.expires)
-	}
 	d.q.Counters.Missed.Add(uint64(group.lostPending + group.start(now, d.q.router)))
 	d.awaitCounters(group, cells)
 	d.makeLegs(g, now)
@@ -145,16 +143,9 @@ func (d *writeDriver) startCopies(g int, cells []wire.KeyedCell, extra time.Dura
 func (d *writeDriver) encodeGroup(g *writeGroup) bool {
 	d.cells = d.cells[:0]
 	for _, u := range g.keys {
-		cell, key := d.states[u].cell, d.keys.keys[u].key
-		if cell == nil {
-			continue
+		if cell := d.states[u].cell; cell != nil {
+			d.cells = append(d.cells, wire.KeyedCell{Key: d.keys.keys[u].key, Cell: cell})
 		}
-		if n := len(d.cells); n == 0 || d.cells[n-1].Key.Slot != key.Slot {
-			for _, u := range d.q.piggyback.forSlot(key.Slot) {
-				g.piggybacked, d.cells = append(g.piggybacked, u), append(d.cells, u.cells...)
-			}
-		}
-		d.cells = append(d.cells, wire.KeyedCell{Key: key, Cell: cell})
 	}
 	d.appendFrames(g, d.cells)
 	return len(g.ends) > 0
@@ -308,6 +299,7 @@ func (l *writeLeg) answered(r peer.Reply) {
 // durable takes the local replica's own acknowledgement, on a lane or its syncer.
 func (d *writeDriver) durable(err error) {
 	defer d.Release()
+	defer d.updateConfirmation()
 	d.Mu.Lock()
 	if d.stage == queued { // the replica has refused the batch
 		d.stage, d.refusal, d.open = refused, err, 0
@@ -383,11 +375,6 @@ func (d *writeDriver) hedge(now, next time.Time) time.Time {
 func (d *writeDriver) decideGroup(g int) {
 	if !d.groups[g].decideResult() {
 		return
-	}
-	if d.groups[g].result == quorumMet {
-		for _, u := range d.groups[g].piggybacked {
-			u.confirmed.Store(true)
-		}
 	}
 	if d.open--; d.open == 0 && d.stage != queued {
 		d.Wake()

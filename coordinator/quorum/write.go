@@ -187,10 +187,10 @@ type writeGroup struct {
 	cells []wire.KeyedCell // of a commit; those of a Write are in its keys' states
 
 	// body is the frames to send, each a wire.KindApply request. ends are their end offsets.
-	body        []byte
-	ends        []int
-	piggybacked []*unconfirmed // those in the frames, and, if piggybacks is set, the group's own cells
-	piggybacks  bool
+	body []byte
+	ends []int
+
+	lostCopy bool // some node has not stored what it was sent; guarded by writeDriver.Mu
 }
 
 func (q *Quorums) newWriter() any {
@@ -213,7 +213,7 @@ func (d *writeDriver) Reset() {
 		clear(g.cells)
 		g.cells = g.cells[:0]
 		g.keys, g.body, g.ends = g.keys[:0], route.KeepSmall(g.body), g.ends[:0]
-		g.piggybacked, g.piggybacks = nil, false
+		g.lostCopy = false
 		g.copies = copies{legs: g.legs[:0], hedgeDelays: g.hedgeDelays[:0]}
 	}
 	clear(d.states)
@@ -224,7 +224,7 @@ func (d *writeDriver) Reset() {
 	d.keys.reset(0)
 	d.places, d.ops, d.states, d.groups = d.places[:0], d.ops[:0], d.states[:0], d.groups[:0]
 	d.batch.Ops, d.cells, d.deltas, d.legs, d.claims = d.batch.Ops[:0], d.cells[:0], d.deltas[:0], d.legs[:0], d.claims[:0]
-	d.shadowed, d.lock, d.led = nil, nil, d.led[:0]
+	d.shadowed, d.lock, d.led, d.batch.Unconfirmed = nil, nil, d.led[:0], nil
 	d.inTxn, d.firstHedge, d.stage, d.refusal, d.diskFull, d.open, d.overdue = false, 0, queued, nil, "", 0, false
 }
 
@@ -252,6 +252,9 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 			return &route.NoQuorumError{Op: "transaction", Need: need, Got: g.reached}
 		}
 		return &route.NoQuorumError{Op: "write", Need: need, Got: g.reached}
+	}
+	if err := d.awaitStalled(u.Key.Slot, need); err != nil {
+		return err
 	}
 	if !owner {
 		q.Counters.StandIns.Add(1)
@@ -384,6 +387,7 @@ func (d *writeDriver) fillBatch(writes []Write) bool {
 func (d *writeDriver) run(ctx context.Context) {
 	d.began = time.Now()
 	d.open = len(d.groups)
+	d.trackConfirmation()
 	d.Hold() // released by durable
 	d.q.replica.Update(&d.batch)
 	d.awaitQuorums(ctx, d.began)

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"iter"
 	"slices"
@@ -26,6 +27,13 @@ type slotCommit struct {
 	calls    []*command.Call
 	leader   string // "" is this node
 	reroutes int
+}
+
+// CommitSlots is a one-phase commit of the calls on each slot, for commands that are atomic by
+// themselves and have nothing to do with each other. It fills in each Reply or Err.
+func CommitSlots(ctx context.Context, cluster Cluster, s Session, calls []*command.Call) {
+	t := Txn{ctx: ctx, cluster: cluster, opts: Options{Session: s}, split: true}
+	t.commitSlots(calls)
 }
 
 // commitSlots commits the calls on each slot by themselves, all slots concurrently, and fills in each

@@ -33,12 +33,25 @@ func (p *Participant) prepareCommands(l *lockHolder, node string, m *Message) Re
 	for i := range m.Exec.Commands {
 		l.Fail(m.Exec.Commands[i].Err)
 	}
-	l.lastPrepared, l.lastResponse = m, Response{Writes: p.quorums.WithPiggyback(l.Writes())}
+	l.lastPrepared, l.lastResponse = m, Response{Writes: l.Writes()}
 	l.writes = append(l.writes, l.lastResponse.Writes...)
 	if err := l.Err(); err != nil {
 		l.lastResponse = p.failedResponse(node, err)
+	} else if !p.awaitConfirmed(l.lastResponse.Writes, m.Exec.W) {
+		l.lastResponse = Response{State: locktable.Lost}
 	}
 	return l.lastResponse
+}
+
+// awaitConfirmed waits for the one-phase commits that prepared writes may build on, and reports
+// whether they have reached a second node. The wait is short, and the transaction then restarts: such a
+// commit may itself be waiting for one of the transaction's locks, in another slot.
+func (p *Participant) awaitConfirmed(writes []wire.KeyedCell, w int) bool {
+	b := p.replica.Unconfirmed.Barrier()
+	for i := range writes {
+		b.AddSlot(writes[i].Key.Slot)
+	}
+	return b.IsEmpty() || p.router.WriteQuorum(w, 2) < 2 || b.Await(leadershipWait)
 }
 
 // failedResponse returns the response to a node's prepare after which the transaction has to abort.

@@ -6,11 +6,15 @@ import (
 	"sync"
 
 	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/unconfirmed"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
 // MaxAnswerBytes bounds the answer to a KindRead request. The cell that crosses the bound is the last.
 const MaxAnswerBytes = 16 << 20
+
+// MaxUnitBytes is up to which size the keys of a command on one slot are read at one moment.
+const MaxUnitBytes = 1 << 20
 
 // answerBuffers can be reused at once, because [Responder.Reply] copies the answer.
 var answerBuffers = sync.Pool{New: func() any { return new([]byte) }}
@@ -38,7 +42,8 @@ func (s *Server) answerRead(body []byte, reply Reply, onlyCached bool) bool {
 		s.o.Replica.Warm(request.Keys())
 	}
 	dst := request.BeginAnswer((*buf)[:0])
-	full := false
+	full, barrier, stamp := false, s.o.Unconfirmed.Barrier(), s.o.Replica.BeginRead()
+	adjacent, differs, previous := false, false, -1
 	for q, ok := request.Next(); ok; q, ok = request.Next() {
 		answer := wire.Answer{Status: wire.Deferred}
 		if !full {
@@ -51,14 +56,82 @@ func (s *Server) answerRead(body []byte, reply Reply, onlyCached bool) bool {
 			if !known {
 				return false
 			}
+			if answer.Cell != nil {
+				barrier.AddSlot(q.Key.Slot)
+				differs = true
+			}
+			adjacent, previous = adjacent || previous == int(q.Key.Slot) && !q.Exchange, int(q.Key.Slot)
 		}
 		dst = wire.AppendAnswer(dst, &answer)
 		full = len(dst) >= MaxAnswerBytes
 	}
-	if reply.Send(dst, request.End()); cap(dst) <= maxPooledAnswer {
+	switch err := request.End(); {
+	case err == nil && adjacent && differs && len(dst) <= MaxUnitBytes && s.o.Replica.MayBeTorn(stamp):
+		if onlyCached {
+			return false
+		}
+		s.answerOnLanes(body, reply)
+	case err == nil && !barrier.IsEmpty():
+		reply.sendAfter(barrier, bytes.Clone(dst))
+	default:
+		reply.Send(dst, err)
+	}
+	if cap(dst) <= maxPooledAnswer {
 		*buf = dst
 	}
 	return true
+}
+
+// answerOnLanes answers a well-formed KindRead request so that adjacent keys of a slot, which may be
+// those of one command, are read at one moment.
+func (s *Server) answerOnLanes(body []byte, reply Reply) {
+	queries, stripped, err := wire.DecodeRead(body)
+	answers, barrier := make([]wire.Answer, 0, len(queries)), s.o.Unconfirmed.Barrier()
+	for err == nil && len(answers) < len(queries) {
+		from := len(answers)
+		slot := queries[from].Key.Slot
+		read := func() {
+			for answers = answers[:from]; err == nil && len(answers) < len(queries) && queries[len(answers)].Key.Slot == slot; {
+				var a wire.Answer
+				a, _, err = s.o.Replica.AnswerQuery(queries[len(answers)], stripped, false)
+				answers = append(answers, a)
+			}
+		}
+		stamp := s.o.Replica.BeginRead()
+		if read(); len(answers) > from+1 && s.o.Replica.MayBeTorn(stamp) {
+			s.o.Replica.ReadOnLane(slot, read)
+		}
+		barrier.AddSlot(slot)
+	}
+	if err != nil {
+		reply.Fail(err)
+		return
+	}
+	reply.sendAfter(barrier, wire.AppendAnswers(nil, answers))
+}
+
+// confirmTimeout bounds how long cells wait for the unconfirmed transactions of their slots.
+const confirmTimeout = wire.BusyDisk
+
+// sendAfter sends body once a barrier is open. It does not block.
+func (r Reply) sendAfter(b unconfirmed.Barrier, body []byte) {
+	b.Then(confirmTimeout, func(open bool) {
+		if open {
+			r.Send(body, nil)
+		} else {
+			r.Fail(ErrOverloaded)
+		}
+	})
+}
+
+// sendCells is Send for cells of the slots from first to last, on a worker. It first waits for their
+// unconfirmed transactions.
+func (r Reply) sendCells(first, last uint16, body []byte, err error) (bytes int) {
+	b := r.s.o.Unconfirmed.Barrier()
+	if b.AddSlots(first, last); err == nil && !b.Await(confirmTimeout) {
+		err = ErrOverloaded
+	}
+	return r.Send(body, err)
 }
 
 func (s *Server) serveScan(body []byte, reply Reply) {
@@ -69,7 +142,10 @@ func (s *Server) serveScan(body []byte, reply Reply) {
 	}
 	job := func(ctx context.Context) (bytes int) {
 		page, err := s.o.Scanner.Scan(ctx, request)
-		return reply.Send(wire.AppendPage(nil, page), err)
+		if request.Stripped { // nobody stores such cells
+			return reply.Send(wire.AppendPage(nil, page), err)
+		}
+		return reply.sendCells(request.First, request.Last, wire.AppendPage(nil, page), err)
 	}
 	if request.Stripped { // for a client's SCAN
 		s.submitBulk(reply, func(ctx context.Context) { job(ctx) })
@@ -131,7 +207,7 @@ func (s *Server) serveRows(body []byte, reply Reply) {
 		page := peer.NewPage()
 		defer page.Recycle()
 		page.Bytes, err = s.o.Scanner.AppendRows(ctx, page.Bytes, first, last, after)
-		return reply.Send(page.Bytes, err)
+		return reply.sendCells(first, last, page.Bytes, err)
 	})
 }
 
@@ -145,6 +221,7 @@ func (s *Server) serveFields(body []byte, reply Reply) {
 		return
 	}
 	s.submitPaced(reply, func(ctx context.Context) int {
-		return reply.Send(s.o.Scanner.AppendFields(ctx, nil, k, rowSet, after, fieldsPageBytes))
+		page, err := s.o.Scanner.AppendFields(ctx, nil, k, rowSet, after, fieldsPageBytes)
+		return reply.sendCells(k.Slot, k.Slot, page, err)
 	})
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/scan"
+	"github.com/dynaring/dynaring/replica/unconfirmed"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -24,6 +25,10 @@ type Replica interface {
 	AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.Answer, known bool, err error)
 	// Warm speeds up the queries for a batch of keys that follow at once.
 	Warm(keys iter.Seq[wire.Key])
+	// BeginRead, MayBeTorn and ReadOnLane read several keys of a slot at one moment.
+	BeginRead() (stamp uint64)
+	MayBeTorn(stamp uint64) bool
+	ReadOnLane(slot uint16, read func())
 	// ApplyForPeer merges cells. If owner is not empty, they are hints for that owner.
 	ApplyForPeer(cells []wire.KeyedCell, owner string, ignoreHintLimit bool, sent version.Timestamp, reply Reply)
 	WriteCommitRecordForPeer(record wire.CommitRecord, sent version.Timestamp, reply Reply)
@@ -41,6 +46,8 @@ type Options struct {
 	Store   *storage.Store
 	Tree    *merkle.Tree
 	Scanner *scan.Scanner
+	// Unconfirmed are the transactions whose cells are not sent to peers yet.
+	Unconfirmed *unconfirmed.Set
 	// ErrorCode maps the replica's errors to the codes that peers get.
 	ErrorCode func(error) peer.Code
 	// Pace is called before each paced job with the bytes that earlier jobs have read, and may wait.

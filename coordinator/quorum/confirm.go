@@ -1,0 +1,152 @@
+package quorum
+
+import (
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/unconfirmed"
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+// This file confirms one-phase commits: package unconfirmed says why. A transaction is confirmed once
+// any other node has stored it, or its quorum is met. If a copy fails before that, the transaction is
+// sent again until it is confirmed, whatever its client was told.
+
+const (
+	// resendInterval is the least time between two attempts.
+	resendInterval = 50 * time.Millisecond
+	// maxResends bounds the attempts that fail although another node can be reached.
+	maxResends = 100
+)
+
+// trackConfirmation has the replica note a transaction's batch as unconfirmed. A single write is
+// atomic by itself.
+func (d *writeDriver) trackConfirmation() {
+	if d.inTxn && len(d.batch.Ops) > 1 {
+		d.batch.Unconfirmed = new(unconfirmed.Txn)
+	}
+}
+
+// updateConfirmation confirms or stalls the batch's transaction, as the answers so far say.
+func (d *writeDriver) updateConfirmation() {
+	t := d.batch.Unconfirmed
+	if t == nil {
+		return
+	}
+	var open []*writeGroup
+	failed := false
+	d.Mu.Lock()
+	for i := range d.groups {
+		if g := &d.groups[i]; d.stage != refused && g.result != quorumMet && g.tally.succeeded&^bit(0) == 0 {
+			open, failed = append(open, g), failed || g.lostCopy || g.result == quorumMissed
+		}
+	}
+	ready := d.stage != queued // else some frames may not be encoded yet
+	d.Mu.Unlock()
+	if len(open) == 0 {
+		d.q.replica.Unconfirmed.Confirm(t)
+	} else if failed && ready {
+		d.stall(t, open)
+	}
+}
+
+// stall has the cells of some groups sent again.
+func (d *writeDriver) stall(t *unconfirmed.Txn, groups []*writeGroup) {
+	slots := d.q.replica.Unconfirmed.Stall(t)
+	if slots == nil {
+		return
+	}
+	// The cells may be sent for longer than wire.OpLifetime (invariant: no resurrection).
+	s := stalledTxn{txn: t, unpin: d.q.replica.PinSlots(slots)}
+	for _, g := range groups {
+		from := 0
+		for _, to := range g.ends {
+			cells, _ := wire.DecodeApply(g.body[from:to]) // this node has encoded them
+			s.cells, from = append(s.cells, cells...), to
+		}
+	}
+	d.q.resends.add(s)
+}
+
+// awaitStalled waits until a slot has no stalled transaction, on which a write could build. It leaves
+// half of the request's time for the write. At W = 1 no write waits for another node.
+func (d *writeDriver) awaitStalled(slot uint16, need int) error {
+	b := d.q.replica.Unconfirmed.Barrier()
+	if b.AddStalled(slot); b.IsEmpty() || need < 2 || b.Await(time.Until(d.Deadline)-d.q.router.Timeout()/2) {
+		return nil
+	}
+	d.q.Counters.NoQuorum.Add(1)
+	return &route.NoQuorumError{Op: "write", Need: need, Got: 1}
+}
+
+// stalledTxn is a transaction that has to be sent again. There are few: their slots take no further
+// writes meanwhile.
+type stalledTxn struct {
+	txn   *unconfirmed.Txn
+	cells []wire.KeyedCell
+	unpin func()
+}
+
+// resendQueue holds the stalled transactions that Run has not begun to send.
+type resendQueue struct {
+	ready chan struct{} // capacity 1; a token says that the queue is not empty
+
+	mu    sync.Mutex
+	queue []stalledTxn
+}
+
+func (q *resendQueue) add(s stalledTxn) {
+	q.mu.Lock()
+	q.queue = append(q.queue, s)
+	q.mu.Unlock()
+	select {
+	case q.ready <- struct{}{}:
+	default:
+	}
+}
+
+func (q *resendQueue) takeAll() (all []stalledTxn) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	all, q.queue = q.queue, nil
+	return all
+}
+
+// runResends sends stalled transactions again until ctx ends.
+func (q *Quorums) runResends(ctx context.Context) {
+	var resends sync.WaitGroup
+	defer resends.Wait()
+	for {
+		select {
+		case <-q.resends.ready:
+			for _, s := range q.resends.takeAll() {
+				resends.Go(func() { q.resendTxn(ctx, s) })
+			}
+		case <-ctx.Done():
+			return
+		}
+	}
+}
+
+// resendTxn replicates a transaction until a second node has it. It gives up if the other nodes
+// cannot store: that is more failures than a quorum allows, and their disks may be full until this
+// very slot takes deletes again.
+func (q *Quorums) resendTxn(ctx context.Context, s stalledTxn) {
+	defer s.unpin()
+	own := []Prepared{{Cells: s.cells, Commit: func(done func(error)) { done(nil) }}}
+	isRefusing := func(node string) bool { return q.peers.Up(node) && q.router.Bypassed(node) }
+	for tries, pause := 0, resendInterval; !q.replica.Unconfirmed.Of(s.txn).Await(pause) && ctx.Err() == nil; {
+		p, began := q.router.Ring().Lookup(s.cells[0].Key.Slot), time.Now()
+		if need := q.router.WriteQuorum(2, p.Width); q.router.CountReachable(need, p.Owners, p.HintHolders()) < need {
+			continue
+		}
+		q.replica.Unconfirmed.Before(s.txn).Await(q.router.Timeout() / 4) // bounded: two batches can each be earlier in one slot
+		if tries++; q.Replicate(ctx, 2, own).OK || tries == maxResends || slices.ContainsFunc(p.Owners, isRefusing) {
+			q.replica.Unconfirmed.Confirm(s.txn)
+		}
+		pause = max(resendInterval, min(time.Since(began), q.router.Timeout()))
+	}
+}

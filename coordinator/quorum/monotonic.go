@@ -1,0 +1,49 @@
+package quorum
+
+import (
+	"context"
+
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// repairHeads adds to the awaited repairs of a monotonic read what the owners that have answered lack
+// of a large collection. Their answers only say that they have nothing newer, so it asks for their
+// heads.
+func (d *readDriver) repairHeads(ctx context.Context, g *readGroup) {
+	var asks []wire.Query
+	for _, n := range g.items {
+		if it := &d.items[n]; it.monotonic && it.err == nil && it.cell.IsLarge() {
+			asks = append(asks, wire.Query{Key: it.key, Digest: it.cell.Digest()})
+		}
+	}
+	for _, l := range g.answers {
+		if !l.owner || len(asks) == 0 {
+			continue
+		}
+		body, _, err := peer.Ask(ctx, d.q.peers, l.Node, wire.KindRead, wire.AppendRead(nil, asks, true), d.q.router.Timeout()/2)
+		if err != nil {
+			continue // like any read repair, it may fail with its node
+		}
+		heads, _ := wire.DecodeAnswers(nil, body, len(asks))
+		for i, head := range heads {
+			if head.Status == wire.Same || head.Status == wire.Deferred {
+				continue
+			}
+			if writes := d.q.writesBeyond(asks[i].Key, head.Cell); writes != nil {
+				d.awaitedRepairs = append(d.awaitedRepairs, repair{l.Node, wire.KeyedCell{Key: asks[i].Key, Cell: writes}, d.began})
+			}
+		}
+	}
+}
+
+// writesBeyond returns what a replica with a head lacks of a large collection; nil if it lacks nothing,
+// or so much that it passes its commands on (route.BehindError).
+func (q *Quorums) writesBeyond(key wire.Key, head *version.Cell) *version.Cell {
+	writes, _, ok := q.replica.MissingWrites(key, head.Observed())
+	if own, err := q.replica.Head(key); !ok && err == nil && own.Size() < wire.MinPagedBytes {
+		writes, _ = q.replica.Get(key)
+	}
+	return writes
+}

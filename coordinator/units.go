@@ -1,0 +1,74 @@
+package coordinator
+
+import (
+	"context"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/txn"
+)
+
+// This file keeps a command such as MSET, DEL or MGET atomic in a pipeline, where it has one call for
+// each key (invariant: atomic commit). Adjacent calls of such commands on one slot are a unit, which
+// shares a wave and a batch. A unit of writes is a one-phase commit at the slot's leader. The units of
+// a wave travel together, so they cost a pipeline no round trips of their own.
+
+// unitLen returns how many calls, from the first on, are a unit; 1 if they are none.
+func unitLen(calls []command.Call) (n int) {
+	for n = 1; n < len(calls) && calls[n].Err == nil && sameUnit(&calls[0], &calls[n]); {
+		n++
+	}
+	return n
+}
+
+// sameUnit reports whether two adjacent calls belong to one unit.
+func sameUnit(a, b *command.Call) bool {
+	return a.Command == b.Command && a.Key.Slot == b.Key.Slot && (a.Merge != command.MergeNone || a.Name == command.Cell)
+}
+
+// placeUnit adds the spots of a unit's calls. They get the first wave that suits all of their keys.
+func (p *Pipeline) placeUnit(calls []command.Call, where placement) {
+	at, writes := spot{group: groupCommit, inUnit: len(calls) > 1}, calls[0].Class != command.Reading
+	var err error
+	if !at.inUnit || !writes || where == here { // a node forwards a unit of writes as a transaction
+		at.group, err = p.groupOf(&calls[0], calls[0].Class, where)
+	}
+	at.done = err != nil
+	for i := 0; i < len(calls) && err == nil; i++ {
+		at.wave = max(at.wave, p.waves.place(calls[i].Key.Key, at.group, writes))
+	}
+	for i := range calls {
+		if calls[i].Err = err; at.inUnit && err == nil {
+			p.waves.postpone(calls[i].Key.Key, at.wave)
+		}
+		p.spots = append(p.spots, at)
+	}
+}
+
+// deferWholeUnits defers all reads of a unit if some are deferred. The first unit keeps its replies, so
+// that every run makes progress: it is deferred only for its own size.
+func (p *Pipeline) deferWholeUnits() {
+	for i := len(p.Calls) - 1; i > 0; i-- {
+		if !p.spots[i].inUnit || p.Calls[i].Err != quorum.ErrDeferred {
+			continue
+		}
+		last := i
+		for i > 0 && p.spots[i-1].inUnit && sameUnit(&p.Calls[i-1], &p.Calls[i]) {
+			i--
+		}
+		for n := i; i > 0 && n < last; n++ {
+			p.Calls[n].Release()
+			p.Calls[n].Err = quorum.ErrDeferred
+		}
+	}
+}
+
+// commitUnits runs a wave's units of writes. Their executor is another Pipeline, whose wave is free.
+func (p *Pipeline) commitUnits(ctx context.Context) {
+	if p.committer == nil {
+		p.committer = new(Pipeline)
+	}
+	c := p.committer
+	c.Cluster, c.Env, c.Proto, c.R, c.W, c.By = p.Cluster, p.Env, p.Proto, p.R, p.W, p.By
+	txn.CommitSlots(ctx, p.Cluster, txn.Session{Env: p.Env, W: p.W, Executor: (*executor)(c)}, p.wave.commits)
+}

@@ -1,0 +1,119 @@
+package coordinator
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"sync"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+// lastValues returns the replies to the last n calls of a pipeline.
+func lastValues(t *testing.T, calls []command.Call, n int) (values []string) {
+	t.Helper()
+	for _, c := range calls[len(calls)-n:] {
+		if err := c.Failed(); err != nil {
+			t.Error(err)
+		}
+		reply, _ := c.Reply.Decoded()
+		if list := reply.List(); len(list) == 1 { // another node has answered
+			reply = list[0]
+		}
+		values = append(values, string(reply.Bytes()))
+	}
+	return values
+}
+
+// Wherever an MSET or DEL of one slot stands in a pipeline, each owner gets all of it in one message.
+func TestUnitIsNeverDivided(t *testing.T) {
+	for name, before := range map[string][]string{
+		"behind a read of one key":  {"GET {t}a"},
+		"behind a write of one key": {"INCR {t}a"},
+		"at the end of a batch":     slices.Repeat([]string{"SET {t}other 1"}, MaxCalls-1),
+	} {
+		for _, unit := range []string{"MSET {t}a 7 {t}b 7", "DEL {t}a {t}b"} {
+			bubble(t, 4, Options{}, func(r *rig) {
+				run := r.pipelines(false)
+				for _, n := range r.nodes {
+					run(n, "MSET {t}a 1 {t}b 1")
+					time.Sleep(time.Second)
+					var running sync.WaitGroup
+					running.Go(func() { lastValues(t, run(n, append(before, unit)...), 2) })
+					for range 200 {
+						time.Sleep(100 * time.Microsecond)
+						for _, owner := range r.list("{t}").Owners {
+							a := text(r.nodes[owner].holds("{t}a"))
+							b := text(r.nodes[owner].holds("{t}b"))
+							if a == text(r.nodes[owner].holds("{t}a")) && (a == "1" || a == "2") != (b == "1") && b == text(r.nodes[owner].holds("{t}b")) {
+								t.Fatalf("%s %s, at %s: %s has %s and %s", unit, name, n.name, owner, a, b)
+							}
+						}
+					}
+					running.Wait()
+				}
+			})
+		}
+	}
+}
+
+// The units of a pipeline share their messages, and keep their order among the other commands.
+func TestUnitsArePipelined(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		run := r.pipelines(false)
+		var commands []string
+		for i := range 100 {
+			commands = append(commands, fmt.Sprintf("MSET {%d}a 1 {%d}b 1", i, i))
+		}
+		run(r.nodes["n1"], commands...)
+		if forwards, copies := r.count(wire.KindExec), r.count(wire.KindApply); forwards > 2 || copies > 18 {
+			t.Errorf("100 MSETs took %d forwards and %d copies", forwards, copies)
+		}
+		for _, n := range r.nodes {
+			calls := run(n, "SET {t}a 1", "MSET {t}a 2 {t}b 2", "INCR {t}b", "MSET {t}b 5 {t}c 5", "INCR {t}c", "MGET {t}a {t}b {t}c")
+			if got := strings.Join(lastValues(t, calls, 3), " "); got != "2 5 6" {
+				t.Errorf("%s reads %s", n.name, got)
+			}
+		}
+	})
+}
+
+// An MGET of one slot never sees a part of an MSET, at whichever nodes the two run.
+func TestUnitOfReadsIsASnapshot(t *testing.T) {
+	const keys, rounds = 200, 30
+	bubble(t, 4, Options{}, func(r *rig) {
+		run := r.pipelines(false)
+		r.realReads = true
+		mget := "MGET"
+		for k := range keys {
+			mget += fmt.Sprint(" {t}", k)
+		}
+		var clients sync.WaitGroup
+		var torn atomic.Int32
+		for _, n := range r.nodes {
+			clients.Go(func() {
+				for i := range rounds {
+					mset := "MSET"
+					for k := range keys {
+						mset += fmt.Sprintf(" {t}%d %s.%d", k, n.name, i)
+					}
+					lastValues(t, run(n, mset), keys)
+				}
+			})
+			clients.Go(func() {
+				for range 2 * rounds {
+					if len(slices.Compact(lastValues(t, run(n, mget), keys))) > 1 {
+						torn.Add(1)
+					}
+				}
+			})
+		}
+		if clients.Wait(); torn.Load() > 0 {
+			t.Errorf("%d MGETs have seen a part of an MSET", torn.Load())
+		}
+	})
+}
