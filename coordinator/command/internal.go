@@ -274,7 +274,8 @@ func EvictRequest(k wire.Key, digest uint64) Request {
 
 // EvictStrictlyRequest is [EvictRequest] for a collection that may go only because of its expiry.
 // PERSIST and EXPIRE leave the elements as they are, so a tombstone that has not seen such a
-// write would still remove all of them.
+// write would still remove all of them. A live collection is therefore only made to expire, which
+// loses the merge against both. The same request deletes a collection that has expired.
 func EvictStrictlyRequest(k wire.Key, digest uint64) Request {
 	req := EvictRequest(k, digest)
 	req.Args[0] = []byte(EvictStrictly)
@@ -282,7 +283,7 @@ func EvictStrictlyRequest(k wire.Key, digest uint64) Request {
 }
 
 // evict deletes a key unless it has changed since it was chosen, and answers whether it did. The
-// tombstone is backdated as in deleteSeen, so that a write in flight wins against it.
+// write is backdated as in deleteSeen, so that a write in flight wins against it.
 // A key that expired long ago is deleted too, to free its space, but that is no eviction.
 func evict(tx *Tx, c *Call) Reply {
 	if len(c.Args[2]) != 8 {
@@ -293,7 +294,12 @@ func evict(tx *Tx, c *Call) Reply {
 		return Int(0)
 	}
 	tx.NoEvent = !live
-	tx.Apply(replica.Change{Kind: replica.Delete, Time: tx.cell.Context().Past.Latest() + 1})
+	change := replica.Change{Kind: replica.Delete, Time: tx.cell.Context().Past.Latest() + 1}
+	if kind := tx.cell.Kind(); live && kind != version.String && c.Name == EvictStrictly {
+		const longAgo = 1 // Unix ms: it has passed on every clock, and causes no expired event
+		change.Kind, change.Edit = replica.Edit, &version.Edit{Kind: kind, Expires: true, Expiry: longAgo}
+	}
+	tx.Apply(change)
 	if live && tx.wrote && c.Env.Evicted != nil {
 		c.Env.Evicted()
 	}

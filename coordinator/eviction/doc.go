@@ -5,8 +5,8 @@
 // leaders of their slots ([command.Evict]). A leader deletes a key only if it is still exactly as
 // the node has seen it. So a key is evicted once, however many owners choose it, and a write that
 // the node has not seen survives. The delete is an ordinary tombstone, which anti-entropy spreads.
-// A collection's elements do not survive with an unseen PERSIST. So where the expiry decides, the
-// leader first reads the collection from a strict quorum ([command.EvictStrictly]).
+// A collection's elements would not survive with an unseen PERSIST. So where the expiry decides, a
+// collection is first made to expire, and deleted once all members know that.
 //
 // Victims come from a sweep over the store, like the hand of a CLOCK cache: a key is a victim if its
 // heat is below a cutoff, which is a low quantile of the keys that the sweep has seen before. That
@@ -15,6 +15,7 @@
 //	evictor.go  when to evict, how much, and the batches to the leaders
 //	stagger.go  which of the owners begins
 //	policy.go   which keys may be evicted, and their heat
+//	persist.go  the two phases in which a volatile collection is evicted
 //	sweep.go    the walk over the store
 //	cutoff.go   the quantile
 //	stale.go    the probe that tells whether the replica has missed deletes

@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
@@ -48,6 +49,7 @@ type Replica interface {
 	StoredBytes() int64
 	SlotBytes(slot uint16) int64
 	Head(key wire.Key) (*version.Cell, error)
+	PendingHints(key wire.Key) int
 	Warm(keys iter.Seq[wire.Key])
 }
 
@@ -60,6 +62,10 @@ type Options struct {
 	Usage   UsageFunc
 	Ring    func() *ring.Ring
 	Up      func(node string) bool // whether another node can be reached
+	Peers   peer.Caller
+	// WriteQuorum is [route.Router.WriteQuorum], and ExcessBytes [storage.Store.ExcessBytes].
+	WriteQuorum func(asked, width int) int
+	ExcessBytes func() int64
 	// Pipeline runs the commands. The evictor is its only user.
 	Pipeline *coordinator.Pipeline
 	Logger   *slog.Logger
@@ -77,6 +83,7 @@ type Evictor struct {
 	sweep    *sweep
 	probe    *sweep
 	purge    purge
+	evicted  []evictedBatch // oldest first
 	stagger  stagger
 }
 
@@ -111,7 +118,7 @@ func (e *Evictor) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		state := e.opts.Bound.State()
 		if state.MaxData == 0 {
-			e.sweep, e.probe, e.settings = nil, nil, nil
+			e.sweep, e.probe, e.settings, e.evicted = nil, nil, nil, nil
 			e.last.Store(nil)
 			select {
 			case <-state.Changed():
@@ -188,25 +195,8 @@ func (e *Evictor) isOwnerIn(p *ring.Preference) bool {
 	return slices.Contains(p.Owners, e.opts.Self) || slices.Contains(p.Pending, e.opts.Self)
 }
 
-// lacksMajority reports whether at most half of a slot's owners can be reached.
-func (e *Evictor) lacksMajority(slot uint16) bool {
-	return slices.ContainsFunc(e.opts.Ring().Lookup(slot).QuorumGroups(), func(g ring.Group) bool {
-		up := 0
-		for _, owner := range g.Owners {
-			if owner == e.opts.Self || e.opts.Up(owner) {
-				up++
-			}
-		}
-		return up <= g.Width/2
-	})
-}
-
 // sweepBy returns a new sweep of this node's slots.
-func (e *Evictor) sweepBy(p policy) *sweep {
-	s := newSweep(e.opts.Store, e.opts.Replica, e.owns, p)
-	s.lacksMajority = e.lacksMajority
-	return s
-}
+func (e *Evictor) sweepBy(p policy) *sweep { return newSweep(e.opts.Store, e.opts.Replica, e.owns, p) }
 
 // evictBatch evicts keys of up to about so many bytes.
 func (e *Evictor) evictBatch(ctx context.Context, s *bound.Settings, bytes int64) error {
@@ -219,13 +209,16 @@ func (e *Evictor) evictBatch(ctx context.Context, s *bound.Settings, bytes int64
 		e.settings, e.sweep = s, e.sweepBy(newPolicy(s, e.opts.Usage))
 	}
 	b := batch{maxKeys: maxBatchKeys, maxBytes: bytes}
+	e.sweep.takesCollections = e.mayEvictCollections()
 	if err := e.sweep.fill(ctx, &b, e.now()); err != nil {
 		return fmt.Errorf("cannot read the keys: %w", err)
 	}
 	if e.sweep.exhausted {
 		return ErrNoCandidates
 	}
-	err := e.runOnEach(ctx, b.victims, (*victim).evictRequest)
+	chosen := e.withoutPersisted(ctx, b.victims)
+	err := e.runOnEach(ctx, chosen, (*victim).evictRequest)
+	e.noteEvicted(chosen)
 	remaining := e.dropChanged(b.victims)
 	if len(remaining) > 0 && err == nil {
 		// The leaders have other versions of these keys, or their tombstones have not arrived here.

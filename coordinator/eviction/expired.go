@@ -3,8 +3,10 @@ package eviction
 import (
 	"context"
 	"math"
+	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/bound"
 )
 
@@ -17,7 +19,44 @@ const (
 	expiredDivisor = 4
 	// purgePause separates two checks. After a lap, the pause is at least as long as the lap.
 	purgePause = 2 * time.Second
+	// replicationTime is how long the expiry of an evicted collection may take to reach all owners.
+	// If it takes longer, the collection is left to a lap.
+	replicationTime = 250 * time.Millisecond
 )
+
+// evictedBatch is collections that were made to expire (persist.go).
+type evictedBatch struct {
+	at   time.Time
+	keys []victim
+}
+
+// noteEvicted remembers the collections among victims, for purgeEvicted.
+func (e *Evictor) noteEvicted(victims []victim) {
+	if keys := slices.DeleteFunc(victims, func(v victim) bool { return !v.strict }); len(keys) > 0 {
+		e.evicted = append(e.evicted, evictedBatch{time.Now(), keys})
+	}
+}
+
+// purgeEvicted deletes the collections that were evicted a moment ago. That spares them a lap.
+func (e *Evictor) purgeEvicted(ctx context.Context) {
+	for len(e.evicted) > 0 && time.Since(e.evicted[0].at) >= replicationTime {
+		var keys []victim
+		for ; len(e.evicted) > 0 && len(keys) < maxBatchKeys && time.Since(e.evicted[0].at) >= replicationTime; e.evicted = e.evicted[1:] {
+			for _, v := range e.evicted[0].keys {
+				if cell, err := e.opts.Replica.Head(v.key); err == nil && command.IsLongExpired(cell, e.now()) {
+					v.digest = cell.Digest()
+					keys = append(keys, v)
+				}
+			}
+		}
+		_ = e.deleteExpired(ctx, keys) // a lap finds those that are left
+	}
+}
+
+// deleteExpired replaces expired keys with tombstones.
+func (e *Evictor) deleteExpired(ctx context.Context, keys []victim) error {
+	return e.runOnEach(ctx, e.withoutUnconfirmed(ctx, keys), (*victim).evictRequest)
+}
 
 // purge is one lap of a sweep for expired keys.
 type purge struct {
@@ -26,15 +65,17 @@ type purge struct {
 	notBefore time.Time // of the next lap
 }
 
-// expiredPolicy returns the policy of a sweep that returns the keys that expired a while ago.
+// expiredPolicy returns the policy of a sweep that returns the keys that expired a while ago. Only a
+// volatile policy has to keep a collection for the sake of a PERSIST that it does not know.
 func expiredPolicy(s *bound.Settings) policy {
-	return policy{expired: true, volatile: true, databases: s.Databases, runs: runsOf(&s.Databases), heat: everyKey.heat}
+	return policy{expired: true, volatile: s.Policy.IsVolatile(), databases: s.Databases, runs: runsOf(&s.Databases), heat: everyKey.heat}
 }
 
 // purgeExpired deletes a batch of expired keys if too many have piled up.
 func (e *Evictor) purgeExpired(ctx context.Context, s *bound.Settings) {
+	e.purgeEvicted(ctx)
 	p := &e.purge
-	if p.sweep == nil || p.sweep.policy.databases != s.Databases {
+	if p.sweep == nil || p.sweep.policy.databases != s.Databases || p.sweep.policy.volatile != s.Policy.IsVolatile() {
 		if time.Now().Before(p.notBefore) {
 			return
 		}
@@ -46,9 +87,11 @@ func (e *Evictor) purgeExpired(ctx context.Context, s *bound.Settings) {
 		*p = purge{sweep: e.sweepBy(expiredPolicy(s)), began: time.Now()}
 	}
 	b := batch{maxKeys: maxBatchKeys, maxBytes: math.MaxInt64}
+	allUp := e.countDown() == 0
+	p.sweep.takesCollections = func(uint16) bool { return allUp }
 	err := p.sweep.fill(ctx, &b, e.now())
 	if err == nil {
-		err = e.runOnEach(ctx, b.victims, (*victim).evictRequest)
+		err = e.deleteExpired(ctx, b.victims)
 	}
 	if err == nil && !p.sweep.hasLapped() {
 		e.Wake()

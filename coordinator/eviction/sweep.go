@@ -46,7 +46,7 @@ type victim struct {
 	key    wire.Key
 	digest uint64
 	bytes  int64
-	strict bool // see command.EvictStrictlyRequest
+	strict bool // a collection that may go only because of its expiry (persist.go)
 }
 
 // evictRequest returns the command that evicts the key.
@@ -78,8 +78,8 @@ type sweep struct {
 	owns   func(slot uint16) bool
 	policy policy
 	cutoff cutoff
-	// lacksMajority, if set, reports whether too few of a slot's owners are up for a strict quorum.
-	lacksMajority func(slot uint16) bool
+	// takesCollections, if set, reports whether strict victims may be chosen in a slot.
+	takesCollections func(slot uint16) bool
 
 	buffer version.CellBuffer
 
@@ -140,7 +140,7 @@ func (s *sweep) enterStride() {
 			continue
 		}
 		hash := s.slots.SlotHash(slot) // before the rows are read: a later write changes it
-		if hash == s.barren[slot] || s.policy.volatile && state.Collectable == 0 || !s.owns(slot) {
+		if hash == s.barren[slot] || (s.policy.volatile || s.policy.expired) && state.Collectable == 0 || !s.owns(slot) {
 			adjacent = false
 			continue
 		}
@@ -214,7 +214,7 @@ func (s *sweep) visitRow(b *batch, row, value []byte, now int64) {
 	}
 	s.barren[key.Slot] = 0
 	strict := s.policy.volatile && cell.IsCollection()
-	if strict && s.lacksMajority != nil && s.lacksMajority(key.Slot) {
+	if strict && s.takesCollections != nil && !s.takesCollections(key.Slot) {
 		return // it must not take the place of a victim that can be evicted
 	}
 	s.exhausted = false

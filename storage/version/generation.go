@@ -2,6 +2,7 @@ package version
 
 import (
 	"encoding/binary"
+	"slices"
 
 	"github.com/dynaring/dynaring/storage/codec"
 )
@@ -45,6 +46,12 @@ func GenerationOf(expiry *Field, now int64) (gen Generation, alive bool) {
 		return Generation{Begin: implicitBegin(expiry)}, false
 	}
 	return gen, true
+}
+
+// IsPersisted reports whether a write in the cell has taken a collection's expiry away. The cell
+// may be a delta, or stripped.
+func (c *Cell) IsPersisted() bool {
+	return c.IsCollection() && slices.ContainsFunc(c.expiry().Live, func(v FieldVersion) bool { return generationIn(v.Value).End == 0 })
 }
 
 // implicitBegin returns the Begin of the generation that follows when all siblings of the

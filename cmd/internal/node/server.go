@@ -107,6 +107,7 @@ func (n *Node) newEvictor() *eviction.Evictor {
 	return eviction.New(eviction.Options{
 		Self: n.cfg.Name, Bound: n.bound, Store: n.store, Replica: n.replica, Usage: n.access.Usage, Ring: n.coordinator.Ring,
 		Pipeline: &coordinator.Pipeline{Cluster: n.coordinator, Env: n.resp.Env(), Proto: proto.RESP2},
-		Up:       n.mesh.Peers.Up, Logger: n.log.With("part", "eviction"),
+		Up:       n.mesh.Peers.Up, Peers: &n.mesh.Peers, WriteQuorum: n.coordinator.WriteQuorum, ExcessBytes: n.store.ExcessBytes,
+		Logger: n.log.With("part", "eviction"),
 	})
 }

@@ -205,6 +205,9 @@ func (h *cacheHistory) check(cells Cells, now int64, rules Rules) (broken []stri
 				wrong = "an eviction hides a concurrent write"
 			}
 		}
+		if view, _ := cell.View(now); k.persisted && (cell.End() != version.Forever || view.Len() != 2) {
+			wrong = "a hash whose PERSIST was acknowledged is lost, or a part of it"
+		}
 		if wrong != "" {
 			broken = append(broken, fmt.Sprintf("%s: %s is %s", wrong, k.cellName(), describeCell(cell)))
 		}
@@ -236,7 +239,7 @@ func (h *cacheHistory) String() string {
 		if events += k.events; k.created {
 			created++
 		}
-		if k.pinnedTo != "" {
+		if k.pinnedTo != "" || k.persisted {
 			pinned++
 		}
 		if k.gone {

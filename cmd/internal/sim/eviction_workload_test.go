@@ -36,6 +36,8 @@ type cacheKey struct {
 	name      string
 	created   bool   // its first write was acknowledged
 	protected bool   // no policy of the run may evict it, from its first write on
+	hash      bool   // it was created as a hash with two fields and an expiry
+	persisted bool   // the PERSIST of such a hash was acknowledged
 	pinning   bool   // a pin was sent
 	pinnedTo  string // the value of an acknowledged pin
 	events    int    // how many `evicted` events have named it
@@ -101,12 +103,22 @@ var cacheValue = strings.Repeat("v", cacheValueBytes)
 
 func (h *cacheHistory) createEvictable(rng *rand.Rand) cacheRequest {
 	switch {
+	case h.isVolatile() && rng.IntN(2) == 0:
+		return h.createVolatileHash()
 	case h.isVolatile() || rng.IntN(3) == 0:
 		return h.create(h.db, "SET", cacheValue, "EX", longExpiry)
 	case rng.IntN(2) == 0:
 		return h.create(h.db, "HSET", "a", cacheValue[:cacheValueBytes/2], "b", cacheValue[cacheValueBytes/2:])
 	}
 	return h.create(h.db, "SET", cacheValue)
+}
+
+// createVolatileHash creates a hash and its expiry at once.
+func (h *cacheHistory) createVolatileHash() cacheRequest {
+	const script = "redis.call('HSET', KEYS[1], 'a', ARGV[1], 'b', ARGV[1]) redis.call('EXPIRE', KEYS[1], ARGV[2])"
+	r := h.create(h.db, "EVAL")
+	r.key.hash, r.args = true, []string{"EVAL", script, "1", r.key.name, cacheValue[:cacheValueBytes/2], longExpiry}
+	return r
 }
 
 // createProtected creates a key in the other database, or one without an expiry.
@@ -127,7 +139,7 @@ func (h *cacheHistory) pin(k *cacheKey, persist bool) cacheRequest {
 	if persist {
 		h.persisted++
 		return cacheRequest{k, []string{"PERSIST", k.name}, func(reply any) {
-			if reply == int64(1) {
+			if k.persisted = k.hash && reply == int64(1); !k.hash && reply == int64(1) {
 				k.pinnedTo = cacheValue
 			}
 		}}
