@@ -6,8 +6,11 @@ import (
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
 )
 
 // While nodes disagree on a slot's leader, as they do for a moment after each change, every
@@ -44,4 +47,24 @@ func TestNodesFindDifferentLeaders(t *testing.T) {
 			}
 		}
 	})
+}
+
+// A leader that is too busy to answer a rival's request still leads: no element is popped twice.
+func TestBusyLeaderIsNotSkipped(t *testing.T) {
+	t.Parallel()
+	for _, f := range []fate{{loseRequest: true}, {refuse: peer.ErrOverloaded}} {
+		bubble(t, 3, Options{}, func(r *rig) {
+			leader, rival, _ := r.ownersOf("l")
+			do := r.client()
+			do(leader, "RPUSH l a b")
+			rival.setView(route.View{Ring: rival.View().Ring, Alive: map[string]bool{rival.name: true}})
+			r.setFate(only(leader.name, wire.KindTxn, f))
+			const busyFor = 1200 * time.Millisecond
+			time.AfterFunc(busyFor, func() { r.setFate(nil) })
+			began := time.Now()
+			if popped := do(rival, "LPOP l"); strings.HasPrefix(popped, "$") && time.Since(began) < busyFor {
+				t.Errorf("the rival has popped after %v, while another node was leading", time.Since(began))
+			}
+		})
+	}
 }

@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"errors"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -10,7 +9,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/leadership"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -19,7 +17,7 @@ import (
 // sends them to the first healthy owner, but for a moment after each change two nodes may disagree
 // on which one that is. So a node first requests leadership from its rivals, the other nodes that
 // may be leading the slot (package leadership). It skips a rival that it cannot reach, but only
-// after a takeover (takeover.go).
+// after a takeover (takeover.go). It never skips a rival that is merely busy.
 
 const (
 	// leadershipTimeout bounds how long a write waits for rivals, which may be busy or hold locks.
@@ -157,9 +155,9 @@ func (p *Participant) requestLeadership(self leadership.Candidate, r *ring.Ring,
 			down, granted = append(down, node), granted && (err != nil || a.grantsLeadership())
 		case err == nil:
 			granted = granted && a.grantsLeadership()
-		case errors.Is(err, peer.ErrTimeout) || errors.Is(err, peer.ErrOverloaded):
+		case route.MayBeOverload(err) && p.router.Bypassed(node):
 			l.markAbsent(node, false)
-		default: // the node refuses for now, or the connection is just breaking
+		default: // the node is busy or refuses for now, or the connection is just breaking
 			granted = false
 			time.Sleep(route.PollInterval)
 		}
