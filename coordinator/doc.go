@@ -34,8 +34,8 @@
 //	ask.go         running commands for other commands
 //	transact.go    the way into package txn
 //	multikey.go    RENAME, SMOVE and the like, composed of single-key commands
-//	waiter.go      a blocked client; wait_probe.go avoids work for idle ones, and pop.go
-//	               keeps an element from being lost with its leader
+//	waiter.go      a blocked client; wait_turn.go keeps its place in the order, wait_probe.go avoids
+//	               work for idle ones, and pop.go keeps an element from being lost with its leader
 //
 // The tests here run whole clusters of coordinators in virtual time (rig_test.go).
 //

@@ -108,7 +108,11 @@ func (b *batch) add(req *proto.Request) {
 	case needsTransaction(row, args):
 		b.runNow(row, args, func(_ *dispatch.Caller, args [][]byte) any { return b.writeAtomically(row, args) })
 	case on != nil && on.MayBlock(args):
+		if hooked { // before whatever ends the wait
+			b.feedMonitors(row, b.ss.DB, args)
+		}
 		b.beginWait(row, args)
+		return
 	case row.IsScript, on != nil && row.Run != nil: // or a multi-key command, such as RENAME
 		b.runNow(row, args, row.Run)
 

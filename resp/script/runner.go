@@ -96,8 +96,10 @@ func (s *Runner) find(ctx context.Context, sha string) *lua.Script {
 	if found := s.engine.Script(sha); found != nil {
 		return found
 	}
-	texts := [][]byte{[]byte(text)}
-	if !known && len(sha) == shaLength {
+	var texts [][]byte
+	if known {
+		texts = append(texts, []byte(text))
+	} else if len(sha) == shaLength {
 		for _, answer := range s.server.Cluster.Broadcast(broadcast.Message(broadcast.ScriptText, []byte(sha)))() {
 			if parts, ok := broadcast.SplitParts(answer); ok {
 				texts = append(texts, parts...)

@@ -33,6 +33,7 @@ var dumpCommands = []command.Command{
 				"[IDLETIME seconds:int]@5.0.0 [FREQ frequency:int]@5.0.0",
 			Keys:    spec.Keys{spec.Key(1, "OW update")},
 			Summary: "Import a value exported by DUMP", Cost: spec.ValueSize,
+			Differs: "IDLETIME and FREQ have no effect: the use of keys is not stored with them",
 		},
 		Class: command.RMW, Parse: parseRestore, Handler: restore, Decompresses: true,
 	},
