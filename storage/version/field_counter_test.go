@@ -109,3 +109,27 @@ func TestIncrementsArriveAfterTheirEnd(t *testing.T) {
 		t.Errorf("the number is %s", n)
 	}
 }
+
+// Owners collect at different moments, and one may not at all. A removed counter stays removed when
+// their cells meet, and is gone after two rounds (invariant: no resurrection).
+func TestRemovedCounterIsCollectedByOneOwner(t *testing.T) {
+	var c *Cell
+	for i, n := range []FieldChange{{Add: true, By: 5}, {}} {
+		n.Name = []byte("n")
+		var err error
+		c, _, _, err = c.Edit(Mint{Actor: actorOf(i), Time: Timestamp(i + 1), Now: 1}, Edit{Kind: Hash, Changes: []FieldChange{n, {Name: []byte("other"), Value: []byte("x")}}})
+		if err != nil {
+			t.Fatal(err)
+		}
+	}
+	for round := range 2 {
+		v, _ := Merge(c.WithoutDead(3), c).View(3)
+		if n, ok := v.Get([]byte("n")); ok {
+			t.Errorf("round %d: the counter is back, with %s", round, n)
+		}
+		c = c.WithoutDead(3)
+	}
+	if c.HasDead(3) || c.NumFields() != 1 {
+		t.Errorf("%d fields are left", c.NumFields())
+	}
+}

@@ -31,8 +31,11 @@ func (c *Cell) HasDead(now int64) bool {
 }
 
 // WithoutDead returns the cell after tombstone collection, or nil if nothing is left. It is
-// only safe if every owner has the same copy, no other copy exists, and all owners do the same
-// (invariant: no resurrection).
+// only safe if every owner has the same copy, and no other copy exists (invariant: no resurrection).
+//
+// A removed counter field takes two rounds: its contributions go first, and its tombstone only when
+// no owner has them. A merge with an owner that has not collected brings back contributions, but not
+// a tombstone.
 func (c *Cell) WithoutDead(now int64) *Cell {
 	switch {
 	case !c.hasSiblings(now):
@@ -48,8 +51,12 @@ func (c *Cell) WithoutDead(now int64) *Cell {
 			f.Live = slices.DeleteFunc(slices.Clone(f.Live), func(v FieldVersion) bool { return v.Time < before })
 			f.Contributions = slices.DeleteFunc(slices.Clone(f.Contributions), func(t FieldContribution) bool { return t.Time < before })
 		}
-		if !f.Alive() {
-			f.Live, f.Contributions = nil, nil
+		switch {
+		case f.Alive():
+		case len(f.Contributions) > 0:
+			f.Contributions = nil
+		default:
+			f.Live = nil
 		}
 	}
 	fields = slices.DeleteFunc(fields, func(f Field) bool { return f.empty() })

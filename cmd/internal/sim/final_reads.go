@@ -76,12 +76,21 @@ func (o *Op) shows(cell *version.Cell, now int64) bool {
 	return slices.Equal(want, slices.Sorted(slices.Values(o.Values))) && (collected || sameDots(o.Got.Past, cell.Context().Past))
 }
 
+// isCollectedFrom reports whether a cell is what no, one or two rounds of collection leave of another.
+func isCollectedFrom(is, was *version.Cell, now int64) bool {
+	if is.Digest() == was.Digest() {
+		return true
+	}
+	once := was.WithoutDead(now)
+	return once != nil && (is.Digest() == once.Digest() || is.Digest() == once.WithoutDead(now).Digest())
+}
+
 // unchanged returns a violation for each cell that has changed without a write. Dead parts of a
 // cell may have been collected, and expired fields removed.
 func unchanged(before, after Cells, now int64) (broken []string) {
 	for _, key := range sortedKeys(before) {
 		was, is := before[key], after[key]
-		if is == nil && dead(was, now) || is != nil && (is.Digest() == was.Digest() || is.Digest() == was.WithoutDead(now).Digest()) {
+		if is == nil && dead(was, now) || is != nil && isCollectedFrom(is, was, now) {
 			continue
 		}
 		if was.FieldExpiries().Fields > 0 && maps.Equal(visibleFields(was, now), visibleFields(is, now)) {
