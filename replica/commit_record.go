@@ -6,9 +6,9 @@ import (
 	"errors"
 	"slices"
 	"sync"
-	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
@@ -19,7 +19,7 @@ import (
 // This file stores the commit records of two-phase commit. A commit record holds all writes of
 // one transaction, in whichever slots, in a single row, so the transaction is durable as a
 // whole or not at all. The record is deleted once every owner has stored its share of the
-// writes. Until then the record pins its slots against tombstone collection, as a hint does,
+// writes. Until then the record pins its keys against tombstone collection, as a hint does,
 // because replaying the record could bring back a collected cell (invariant: no resurrection).
 
 // maxCommitRecordBytes bounds the total size of a replica's commit records.
@@ -27,7 +27,7 @@ const maxCommitRecordBytes = 1 << 30
 
 // commitRecords is the in-memory index of the stored commit records.
 type commitRecords struct {
-	pins [storage.Slots]atomic.Int32 // per slot: how many records, slot locks and bulk writes pin it
+	pins *pin.Table // the replica's
 
 	mu    sync.Mutex
 	byID  map[wire.TxnID]*commitRecordInfo
@@ -36,6 +36,7 @@ type commitRecords struct {
 
 type commitRecordInfo struct {
 	slots   []uint16 // may repeat a slot
+	keys    []pin.Key
 	bytes   int
 	touched time.Duration // uptime when the record was last written or claimed for recovery
 }
@@ -68,7 +69,7 @@ func (r *Replica) WriteCommitRecord(b *CommitRecordBatch) {
 func (b *CommitRecordBatch) slot(int) uint16 { return binary.BigEndian.Uint16(b.ID[:]) % storage.Slots }
 
 // run indexes the record before it checks the message's age. Tombstone collection relies on
-// that order: once a slot is seen unpinned, no record that was sent earlier can still arrive.
+// that order: once a key is seen unpinned, no record that was sent earlier can still arrive.
 func (b *CommitRecordBatch) run(g *group, _ int) error {
 	if len(b.Cells) > 0 {
 		err := g.r.records.add(b, g.uptime)
@@ -98,18 +99,12 @@ func (b *CommitRecordBatch) write(to *storage.Batch) {
 // updateIndex completes or undoes the indexing that run began. stored says whether the store
 // accepted the batch.
 func (b *CommitRecordBatch) updateIndex(r *Replica, stored bool) {
-	for _, slot := range r.records.slotsOf(b.ID) {
-		r.hints.Touch(slot, r.Uptime())
-	}
 	if stored == (len(b.Cells) == 0) && (stored || b.isNew) {
-		r.records.remove(b.ID)
+		r.records.remove(b.ID, r.Uptime())
 	}
 }
 
 func (b *CommitRecordBatch) end(err error) { b.Done(err) }
-
-// isPinned reports whether a transaction may hold writes to the slot that some owner lacks.
-func (s *commitRecords) isPinned(slot uint16) bool { return s.pins[slot].Load() > 0 }
 
 // add indexes a record, or refreshes the record's age if it is already indexed.
 func (s *commitRecords) add(b *CommitRecordBatch, now time.Duration) error {
@@ -123,7 +118,7 @@ func (s *commitRecords) add(b *CommitRecordBatch, now time.Duration) error {
 		return serve.ErrOverloaded
 	}
 	b.isNew = true
-	s.insert(b.ID, &commitRecordInfo{slots: slotsOf(b.Cells), bytes: len(b.row), touched: now + wire.StoreTime(b.Cells)})
+	s.insert(b.CommitRecord, len(b.row), now+wire.StoreTime(b.Cells))
 	return nil
 }
 
@@ -134,38 +129,26 @@ func slotsOf(cells []wire.KeyedCell) (slots []uint16) {
 	return slots
 }
 
-// insert indexes a new record and pins its slots. s.mu is held.
-func (s *commitRecords) insert(id wire.TxnID, n *commitRecordInfo) {
-	for _, slot := range n.slots {
-		s.pins[slot].Add(1)
-	}
+// insert indexes a new record and pins its keys. s.mu is held.
+func (s *commitRecords) insert(record wire.CommitRecord, bytes int, touched time.Duration) {
+	n := &commitRecordInfo{slots: slotsOf(record.Cells), keys: pin.KeysOf(record.Cells), bytes: bytes, touched: touched}
+	s.pins.Pin(n.keys...)
 	if s.byID == nil {
 		s.byID = map[wire.TxnID]*commitRecordInfo{}
 	}
-	s.byID[id] = n
+	s.byID[record.ID] = n
 	s.bytes += n.bytes
 }
 
 // remove undoes insert.
-func (s *commitRecords) remove(id wire.TxnID) {
+func (s *commitRecords) remove(id wire.TxnID, now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if old := s.byID[id]; old != nil {
-		for _, slot := range old.slots {
-			s.pins[slot].Add(-1)
-		}
+		s.pins.Unpin(old.keys, now)
 		delete(s.byID, id)
 		s.bytes -= old.bytes
 	}
-}
-
-func (s *commitRecords) slotsOf(id wire.TxnID) []uint16 {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if r := s.byID[id]; r != nil {
-		return r.slots
-	}
-	return nil
 }
 
 // loadCommitRecords indexes the stored records before any lane runs. It deletes damaged
@@ -183,7 +166,7 @@ func (r *Replica) loadCommitRecords() error {
 		}
 		r.records.mu.Lock()
 		defer r.records.mu.Unlock()
-		r.records.insert(all.ID, &commitRecordInfo{slots: slotsOf(all.Cells), bytes: len(value), touched: -time.Hour}) // stale at once
+		r.records.insert(all, len(value), -time.Hour) // stale at once
 		return true, nil
 	})
 	return errors.Join(err, r.store.Write(damagedRows))

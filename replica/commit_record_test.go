@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
@@ -43,7 +44,7 @@ func TestCommitRecord(t *testing.T) {
 		time.Sleep(time.Hour)
 		g = startRig(t, storage.Options{FS: fs}, Options{Lanes: 1})
 		defer g.close()
-		time.Sleep(2 * quietPeriod)
+		time.Sleep(2 * pin.QuietPeriod)
 		ok := slices.Equal(g.ClaimStaleCommitRecords(time.Second), []wire.TxnID{kept.ID})
 		old, err := g.CommitRecord(kept.ID)
 		if err != nil || !ok || old.ID != kept.ID || len(old.Cells) != 2 || old.Cells[1].Cell.Digest() != cells[1].Cell.Digest() {
@@ -64,14 +65,14 @@ func TestCommitRecord(t *testing.T) {
 		if ids := g.ClaimStaleCommitRecords(0); len(ids) > 0 {
 			t.Error("deleted, but found", ids)
 		}
-		time.Sleep(quietPeriod)
+		time.Sleep(pin.QuietPeriod)
 		if a := g.inspect(t, keyOf(2)); a.Recent {
 			t.Error("forgotten long ago:", a)
 		}
 	})
 }
 
-// A commit record that arrives too late is refused, and pins no slot.
+// A commit record that arrives too late is refused, and pins no key.
 func TestLateCommitRecord(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
 	defer g.close()

@@ -49,6 +49,7 @@
 //	expiring                   the index of the hashes whose fields expire
 //	hint, recent, changefeed   accounts of hints, the log of recent deltas, the change feed
 //	unconfirmed                the one-phase commits that no second node holds yet
+//	pin                        the keys whose tombstones must stay, as an old copy may exist
 //	damage, disktime, panics   corrupt rows, disk latency, containment of panics
 //
 // # Hints
@@ -66,8 +67,8 @@
 // batch (invariant: unique dots).
 //
 // Only a message that was sent earlier can bring a collected cell back. So the replica refuses cells
-// that were sent longer than [wire.MaxMessageAge] ago, and Inspect reports slots whose hints have
-// changed too recently for a safe answer (invariant: no resurrection).
+// that were sent longer than [wire.MaxMessageAge] ago, and Inspect reports keys whose other copies have
+// moved too recently for a safe answer (invariant: no resurrection).
 //
 // # What must never happen
 //

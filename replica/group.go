@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/replica/expiring"
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/merkle"
+	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/recent"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
@@ -183,7 +184,7 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 			return g.merge(nil, g.r.cache.Key((*hint.Owner)(nil).AppendRow(nil, &kc.Key)), kc)
 		}
 		p.owner = o
-		g.r.hints.Touch(p.slot, g.uptime)
+		g.r.pins.Touch(pin.KeyOf(kc.Key.DB, kc.Key.Key), g.uptime)
 	}
 	head, mine, cell := p.cell, p.cell, kc.Cell
 	if head.IsLarge() {
@@ -284,7 +285,8 @@ func (g *group) publish(stored bool) {
 		p := &g.pending[i]
 		if p.owner != nil && p.dirty {
 			if stored {
-				g.r.hints.Touch(p.slot, g.r.Uptime())
+				_, _, db, key, _ := rowkey.ParseHint(p.key.Row) // this replica has made the row
+				g.r.pins.Touch(pin.KeyOf(db, key), g.r.Uptime())
 				p.owner.CountChange(p.slot, len(p.key.Row), p.stored, p.cell, g.now)
 			}
 			p.owner.Release(p.slot)

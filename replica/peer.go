@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
@@ -80,17 +81,10 @@ func (r forPeers) submitAsync(w work, p *batchRows) {
 	r.submit(w, p)
 }
 
-// PinSlots keeps tombstone collection out of slots until unpin is called.
-func (r *Replica) PinSlots(slots []uint16) (unpin func()) {
-	for _, slot := range slots {
-		r.records.pins[slot].Add(1)
-	}
-	return func() {
-		for _, slot := range slots {
-			r.hints.Touch(slot, r.Uptime())
-			r.records.pins[slot].Add(-1)
-		}
-	}
+// PinKeys keeps tombstone collection away from keys until unpin is called.
+func (r *Replica) PinKeys(keys []pin.Key) (unpin func()) {
+	r.pins.Pin(keys...)
+	return func() { r.pins.Unpin(keys, r.Uptime()) }
 }
 
 // AnswerQuery answers one query of a peer's read. With stripped, it leaves out the cell's values.

@@ -19,7 +19,7 @@ import (
 type workspace struct {
 	group    *group
 	keys     map[string]*txnKey // by row
-	pins     []*pin             // the long strings among keys
+	pins     []*pinnedString    // the long strings among keys
 	panicked error              // not nil: a step has panicked
 }
 
@@ -30,7 +30,7 @@ type txnKey struct {
 	now       int64             // firstRead in Unix ms: the key's frozen clock, so it cannot expire between two commands
 	deltas    []*Update         // the writes of earlier steps, if the stored cell is a head (see loadKey)
 	step      []*version.Cell   // the writes of the current step
-	pin       *pin              // not nil: a long string of which only excerpts were read at first
+	pin       *pinnedString     // not nil: a long string of which only excerpts were read at first
 }
 
 const (
@@ -248,8 +248,8 @@ func mergeSmall(deltas []*version.Cell) []*version.Cell {
 // excerpts, it pins the string instead: it holds a snapshot of the store, from which it can
 // still load the value if another replica's write replaces it.
 
-// pin is a long string as a transaction first saw it.
-type pin struct {
+// pinnedString is a long string as a transaction first saw it.
+type pinnedString struct {
 	digest   uint64
 	snapshot *storage.Snapshot
 }
@@ -271,7 +271,7 @@ func (t *workspace) readsExcerpt(k *txnKey, u *Update) (ok bool, err error) {
 		if err != nil {
 			return false, err
 		}
-		k.pin = &pin{outline.Digest(), snapshot}
+		k.pin = &pinnedString{outline.Digest(), snapshot}
 		t.pins = append(t.pins, k.pin)
 	}
 	return k.pin.digest == outline.Digest(), nil

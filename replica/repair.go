@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica/damage"
 	"github.com/dynaring/dynaring/replica/expiring"
 	"github.com/dynaring/dynaring/replica/merkle"
+	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
@@ -171,7 +172,7 @@ func (r *Replica) maintainHints(ctx context.Context) {
 // dropDamagedHint marks the owner of a damaged hint for a full compare, and then drops
 // the hint.
 func (r *Replica) dropDamagedHint(row []byte) error {
-	name, slot, _, _, err := rowkey.ParseHint(row)
+	name, slot, db, key, err := rowkey.ParseHint(row)
 	if err != nil {
 		return err
 	}
@@ -192,7 +193,7 @@ func (r *Replica) dropDamagedHint(row []byte) error {
 			return err
 		}
 		r.cache.EvictPrefix(row)
-		r.hints.Touch(slot, r.Uptime())
+		r.pins.Touch(pin.KeyOf(db, key), r.Uptime())
 		o.CountDamaged(slot, len(row)+damaged.Bytes)
 		r.damage.CountDroppedHints(1)
 		return nil

@@ -21,6 +21,7 @@ import (
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/panics"
+	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/recent"
 	"github.com/dynaring/dynaring/replica/scan"
 	"github.com/dynaring/dynaring/replica/serve"
@@ -102,6 +103,7 @@ type Replica struct {
 	bigKeys  *bigkeys.Tracker
 	expiring *expiring.Index
 	records  commitRecords
+	pins     pin.Table
 	reads    disktime.Reads
 	syncs    disktime.Syncs
 
@@ -169,7 +171,7 @@ func New(o Options) *Replica {
 		r.lanes = append(r.lanes, newLane(r, r.maintainer.Writer(i)))
 	}
 	hints, lost, failed := hint.Open(o.Store, resolveLimit(o.HintLimit, hint.DefaultLimit), r.now(), o.Logger)
-	r.hints = hints
+	r.hints, r.records.pins = hints, &r.pins
 	r.damage.CountFound(lost)
 	r.damage.CountDroppedHints(lost)
 	var expiringErr, filterErr error

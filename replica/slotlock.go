@@ -4,6 +4,8 @@ import (
 	"errors"
 	"slices"
 	"sync"
+
+	"github.com/dynaring/dynaring/replica/pin"
 )
 
 // ErrNotShared refuses an operation of a shared batch ([UpdateBatch.Shared]). Nothing of it was
@@ -35,14 +37,14 @@ func (s *slotLocks) deferWork(w *work) bool {
 		if s.holders == nil {
 			s.holders = map[uint16]*Txn{}
 		}
+		state := &b.Txn.lanes[b.Txn.r.laneOf(w, w.at(0))]
+		pinned := len(state.pinned)
 		for n := 0; n < w.ops && !b.Txn.scratch; n++ {
-			slot := b.Ops[w.at(n)].Key.Slot
-			if s.holders[slot] == nil {
-				b.Txn.r.records.pins[slot].Add(1) // prepared writes may outlive OpLifetime (invariant: no resurrection)
-			}
-			s.holders[slot] = b.Txn
+			k := &b.Ops[w.at(n)].Key
+			s.holders[k.Slot], state.pinned = b.Txn, append(state.pinned, pin.KeyOf(k.DB, k.Key))
 		}
-		b.Txn.lanes[b.Txn.r.laneOf(w, w.at(0))].holdsLocks.Store(true)
+		b.Txn.r.pins.Pin(state.pinned[pinned:]...) // prepared writes may outlive OpLifetime (invariant: no resurrection)
+		state.holdsLocks.Store(true)
 		s.steps = append(s.steps, *w)
 	case b.Shared && s.blocker(w) != nil:
 		w.refused(ErrNotShared)
@@ -75,12 +77,12 @@ func (l *lane) releaseLocks(t *Txn) {
 	s := &l.locks
 	state := &t.lanes[slices.Index(l.r.lanes, l)]
 	l.releaseWorkspace(&state.workspace)
+	t.r.pins.Unpin(state.pinned, t.r.Uptime())
+	state.pinned = nil
 	state.holdsLocks.Store(false)
 	for slot, of := range s.holders {
 		if of == t {
 			delete(s.holders, slot)
-			t.r.records.pins[slot].Add(-1)
-			t.r.hints.Touch(slot, t.r.Uptime())
 		}
 	}
 	s.unblockWaiters()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
+	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
@@ -105,11 +106,11 @@ func TestLargeMessage(t *testing.T) {
 	if g.Serve(wire.KindApply, wire.AppendApply(nil, cells), 1, old); (<-old.ch).code != wire.CodeStale || g.get(k) != nil {
 		t.Error("an old message is accepted")
 	}
-	if a := g.ask(wire.KindApply, wire.AppendApply(nil, cells)); a.code != 0 || g.get(k) == nil || g.records.isPinned(k.Slot) {
-		t.Errorf("the answer has code %d, and the slot is held: %v", a.code, g.records.isPinned(k.Slot))
+	if a := g.ask(wire.KindApply, wire.AppendApply(nil, cells)); a.code != 0 || g.get(k) == nil || g.inspect(t, k).Hinted {
+		t.Errorf("the answer has code %d, and the key is held: %v", a.code, g.inspect(t, k).Hinted)
 	}
 	body := wire.AppendCommitRecord(nil, &wire.CommitRecord{Cells: cells})
-	if slots := wire.SlotsOfCells(wire.KindCommitRecord, body); len(slots) != 1 || slots[0] != k.Slot || g.ask(wire.KindCommitRecord, body).code != 0 {
-		t.Errorf("the record is refused, or its slots are %v", slots)
+	if keys := wire.MapKeys(wire.KindCommitRecord, body, pin.KeyOf); len(keys) != 1 || keys[0] != pin.KeyOf(k.DB, k.Key) || g.ask(wire.KindCommitRecord, body).code != 0 {
+		t.Errorf("the record is refused, or its keys are %v", keys)
 	}
 }

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/hint"
+	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
@@ -43,7 +44,7 @@ func (b *DropBatch) run(g *group, n int) error {
 		return err
 	}
 	p.owner = b.owner
-	g.r.hints.Touch(p.slot, g.uptime) // a copy may still be in flight to the owners
+	g.r.pins.Touch(pin.KeyOf(kc.Key.DB, kc.Key.Key), g.uptime) // a copy may still be in flight to the owners
 	same := bytes.Equal(p.cell.Bytes(), kc.Cell.Bytes()) || p.cell.IsLarge() && p.cell.Digest() == kc.Cell.Digest()
 	if p.cell == nil || !same {
 		return nil
@@ -84,22 +85,19 @@ func (b *InspectBatch) run(g *group, n int) error {
 	if err != nil {
 		return err
 	}
+	hinted, err := g.hasHint(k)
+	pinned, recent := g.r.pins.Inspect(pin.KeyOf(k.DB, k.Key), g.uptime)
 	b.Found[n] = wire.Inspected{
-		Digest: p.cell.Digest(), Dead: isCollectable(p.cell, g.now), Recent: g.r.hints.Recent(k.Slot, g.uptime),
-	}
-	if b.Found[n].Hinted, err = g.hasHint(k); g.r.puller.isPulling(b.keys[n].Row) {
-		b.Found[n].Hinted = true // an older copy may be in flight to this replica
+		Digest: p.cell.Digest(), Dead: isCollectable(p.cell, g.now), Recent: recent,
+		Hinted: hinted || pinned || g.r.puller.isPulling(b.keys[n].Row), // a pull may bring an older copy
 	}
 	return err
 }
 
 func (b *InspectBatch) end(err error) { b.Done(err) }
 
-// hasHint reports whether a hint of k is kept for any owner, or a transaction pins k's slot.
+// hasHint reports whether a hint of k is kept for any owner.
 func (g *group) hasHint(k *wire.Key) (bool, error) {
-	if g.r.records.isPinned(k.Slot) {
-		return true, nil
-	}
 	for _, o := range g.r.hints.All() {
 		if !o.Has(k.Slot) {
 			continue

@@ -8,6 +8,7 @@ import (
 	"testing/synctest"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/wire"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -16,9 +17,6 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
-
-// quietPeriod is package hint's quiet period.
-const quietPeriod = wire.MaxMessageAge + wire.OpLifetime
 
 // inspect asks a running replica about k, as a peer does.
 func (g *rig) inspect(t rapid.TB, k wire.Key) wire.Inspected {
@@ -108,7 +106,7 @@ func TestInspectHints(t *testing.T) {
 			}
 		}
 		expect("at the start", k, false, true)
-		time.Sleep(quietPeriod)
+		time.Sleep(pin.QuietPeriod)
 		expect("after a while", k, false, false)
 		f := newForeign(7, 0)
 		f.put(t, "v")
@@ -116,20 +114,20 @@ func TestInspectHints(t *testing.T) {
 			t.Fatal(err)
 		}
 		expect("hinted", k, true, true)
-		expect("the slot", other, false, true)
+		expect("another key of the slot", other, false, false)
 		expect("another slot", keyOf(2), false, false)
-		time.Sleep(quietPeriod)
+		time.Sleep(pin.QuietPeriod)
 		expect("hinted long ago", k, true, false)
 		g.close()
 		g = startRig(t, storage.Options{FS: fs}, Options{Lanes: 2})
 		expect("restarted", k, true, true)
-		time.Sleep(quietPeriod)
+		time.Sleep(pin.QuietPeriod)
 		expect("restarted a while ago", k, true, false)
 		if n, err := g.drop("n2", wire.KeyedCell{Key: k, Cell: f.cell}); n != 1 || err != nil {
 			t.Fatal(n, err)
 		}
 		expect("delivered", k, false, true)
-		time.Sleep(quietPeriod)
+		time.Sleep(pin.QuietPeriod)
 		expect("delivered long ago", k, false, false)
 		g.close()
 	})
@@ -146,7 +144,7 @@ func TestRecentWithinGroup(t *testing.T) {
 		behind := func(what string, queue func(done func(error))) {
 			t.Helper()
 			resume := g.pause(Options{})
-			time.Sleep(quietPeriod)
+			time.Sleep(pin.QuietPeriod)
 			ended := make(chan error, 2)
 			end := func(err error) { ended <- err }
 			queue(end)
@@ -168,9 +166,9 @@ func TestRecentWithinGroup(t *testing.T) {
 		if _, err := group.merge(o, g.cache.Key(o.AppendRow(nil, &k)), &cells[0]); err != nil {
 			t.Fatal(err)
 		}
-		time.Sleep(quietPeriod) // the disk takes its time
+		time.Sleep(pin.QuietPeriod) // the disk takes its time
 		group.publish(true)
-		if !g.hints.Recent(k.Slot, g.Uptime()) {
+		if _, recent := g.pins.Inspect(pin.KeyOf(k.DB, k.Key), g.Uptime()); !recent {
 			t.Error("stored just now, but not recently")
 		}
 		resume()

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -33,6 +34,7 @@ type Txn struct {
 // txnLane is a transaction's state on one lane.
 type txnLane struct {
 	holdsLocks atomic.Bool // the transaction holds slot locks on the lane
+	pinned     []pin.Key   // of its operations, while it holds the locks
 	prepared   []*Update
 	reported   int // how many of prepared Writes has returned
 	workspace

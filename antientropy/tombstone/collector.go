@@ -231,7 +231,8 @@ func (c *Collector) collectDue(ctx context.Context, v *gossip.View) error {
 		if c.views.View().History != v.History {
 			return nil // the next round starts over
 		}
-		sure := c.waiting.completeOldest(conf, c.now())
+		sure, busy := c.waiting.completeOldest(conf, c.now())
+		c.scanner.retryLater(busy, c.store.Uptime())
 		c.recordRefusals(conf, cells)
 		if err := c.dropOnOwners(ctx, v.Ring, sure); err != nil {
 			return err

@@ -9,7 +9,7 @@
 //     a hint of it (protocol.go asks, verdict.go judges).
 //  3. Wait for [SafetyDelay], after which older messages are refused.
 //  4. Barrier: all members have the same ring history, and have synced their logs.
-//  5. Second confirmation: as the first, and no hint of the slot has come or gone recently.
+//  5. Second confirmation: as the first, and no such copy has come or gone recently.
 //  6. Every owner drops the cell if it is still unchanged.
 //
 // docs/design/anti-entropy.md has the proof, and invariant_test.go checks it on a model.

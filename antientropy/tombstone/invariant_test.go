@@ -235,3 +235,16 @@ func TestCollectionWaitsForTheClock(t *testing.T) {
 		}
 	}
 }
+
+// A candidate that is never quiet leaves the waitlist, so that its slot is scanned again (invariant:
+// steady collection).
+func TestBusyCandidateFreesItsSlot(t *testing.T) {
+	c := newWaitlist()
+	c.add([]candidate{{Key: wire.Key{Slot: modelSlot, Key: []byte("k")}}}, moment{})
+	for _, waits := range []int{1, 0} {
+		sure, busy := c.completeOldest(confirmation{verdicts: []verdict{notQuietYet}}, moment{})
+		if len(sure) != 0 || len(busy) != 1-waits || c.slots[modelSlot] != waits {
+			t.Fatalf("%d are sure and %d busy; %d wait, want %d", len(sure), len(busy), c.slots[modelSlot], waits)
+		}
+	}
+}

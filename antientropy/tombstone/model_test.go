@@ -264,7 +264,8 @@ func (w *model) inspect(n *modelNode) {
 		w.state.add(slices.Concat(conf.withVerdict(w.cells, certain), conf.withVerdict(w.cells, notQuietYet)), w.moment())
 		return
 	}
-	for _, c := range w.state.completeOldest(conf, w.moment()) {
+	sure, _ := w.state.completeOldest(conf, w.moment())
+	for _, c := range sure {
 		for _, o := range w.owners() {
 			w.mail = append(w.mail, &message{op: op{from: w.nodes[0], to: o}, sent: w.now, digest: c.Digest})
 		}

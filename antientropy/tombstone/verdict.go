@@ -21,7 +21,7 @@ type verdict uint8
 
 const (
 	refused     verdict = iota // a member may hold another version
-	notQuietYet                // no member does, but hints have moved recently
+	notQuietYet                // no member does, but copies have moved recently
 	certain                    // no member does, and no version can be in flight
 )
 
@@ -108,6 +108,7 @@ type waitlist struct {
 type batch struct {
 	cells []candidate
 	since moment
+	again bool // they have waited once before
 }
 
 // Limits of the waitlist. A later scan finds the candidates that do not fit. As each waits for
@@ -132,12 +133,13 @@ func (c *waitlist) hasRoom() bool { return c.cells < maxWaitingCells && c.bytes 
 
 // add starts the wait of candidates that no member has refused. That includes those with the
 // verdict notQuietYet: only the second confirmation has to be certain.
-func (c *waitlist) add(cells []candidate, now moment) {
-	if len(cells) == 0 {
-		return
+func (c *waitlist) add(cells []candidate, now moment) { c.addBatch(batch{cells: cells, since: now}) }
+
+func (c *waitlist) addBatch(b batch) {
+	if len(b.cells) > 0 {
+		c.batches = append(c.batches, b)
+		c.count(b.cells, 1)
 	}
-	c.batches = append(c.batches, batch{cells, now})
-	c.count(cells, 1)
 }
 
 func (c *waitlist) count(cells []candidate, sign int) {
@@ -166,11 +168,15 @@ func (c *waitlist) due(now moment) (cells []candidate, ok, stuck bool) {
 
 // completeOldest applies the second confirmation to the oldest batch, and returns the
 // candidates that may be dropped. Candidates with the verdict notQuietYet wait again, as if
-// this were their first confirmation.
-func (c *waitlist) completeOldest(conf confirmation, now moment) []candidate {
-	cells := c.batches[0].cells
+// this were their first confirmation, but only once: then they are returned as busy. A slot is not
+// scanned while one of its candidates waits, and a key may never be quiet.
+func (c *waitlist) completeOldest(conf confirmation, now moment) (sure, busy []candidate) {
+	b := c.batches[0]
 	c.batches = c.batches[1:]
-	c.count(cells, -1)
-	c.add(conf.withVerdict(cells, notQuietYet), now)
-	return conf.withVerdict(cells, certain)
+	c.count(b.cells, -1)
+	if busy = conf.withVerdict(b.cells, notQuietYet); !b.again {
+		c.addBatch(batch{cells: busy, since: now, again: true})
+		busy = nil
+	}
+	return conf.withVerdict(b.cells, certain), busy
 }

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/unconfirmed"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -55,12 +56,10 @@ func (d *writeDriver) updateConfirmation() {
 
 // stall has the cells of some groups sent again.
 func (d *writeDriver) stall(t *unconfirmed.Txn, groups []*writeGroup) {
-	slots := d.q.replica.Unconfirmed.Stall(t)
-	if slots == nil {
+	if d.q.replica.Unconfirmed.Stall(t) == nil {
 		return
 	}
-	// The cells may be sent for longer than wire.OpLifetime (invariant: no resurrection).
-	s := stalledTxn{txn: t, unpin: d.q.replica.PinSlots(slots)}
+	s := stalledTxn{txn: t}
 	for _, g := range groups {
 		from := 0
 		for _, to := range g.ends {
@@ -68,6 +67,8 @@ func (d *writeDriver) stall(t *unconfirmed.Txn, groups []*writeGroup) {
 			s.cells, from = append(s.cells, cells...), to
 		}
 	}
+	// The cells may be sent for longer than wire.OpLifetime (invariant: no resurrection).
+	s.unpin = d.q.replica.PinKeys(pin.KeysOf(s.cells))
 	d.q.resends.add(s)
 }
 

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"time"
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
@@ -17,17 +16,12 @@ import (
 // make this node remember.
 const maxOwners = 256
 
-// quietPeriod is how long a slot's hints must be unchanged before an inspection of the slot is
-// conclusive. By then, every message that was in flight has arrived or will be refused.
-const quietPeriod = wire.MaxMessageAge + wire.OpLifetime
-
 // Accounts are the hint accounts of all owners.
 type Accounts struct {
-	store   *storage.Store
-	limit   int64                       // bytes for one owner; 0: none
-	owners  atomic.Pointer[[]*Owner]    // every owner seen so far, sorted by name
-	touched [storage.Slots]atomic.Int64 // by slot: the uptime when a hint was last stored or dropped
-	due     chan struct{}               // see Due
+	store  *storage.Store
+	limit  int64                    // bytes for one owner; 0: none
+	owners atomic.Pointer[[]*Owner] // every owner seen so far, sorted by name
+	due    chan struct{}            // see Due
 
 	mu sync.Mutex // held while owners is replaced
 }
@@ -68,15 +62,6 @@ func (a *Accounts) Owner(name string) *Owner {
 	all = slices.Insert(slices.Clone(all), at, o)
 	a.owners.Store(&all)
 	return o
-}
-
-// Touch records that a hint of slot is being stored or dropped.
-func (a *Accounts) Touch(slot uint16, uptime time.Duration) { a.touched[slot].Store(int64(uptime)) }
-
-// Recent reports whether a hint of slot was stored or dropped so recently that a copy may still
-// be in flight.
-func (a *Accounts) Recent(slot uint16, uptime time.Duration) bool {
-	return uptime-time.Duration(a.touched[slot].Load()) < quietPeriod // never touched: as if at the start
 }
 
 // Name returns the name of the owner.

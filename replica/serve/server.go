@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/scan"
 	"github.com/dynaring/dynaring/replica/unconfirmed"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -34,8 +35,8 @@ type Replica interface {
 	WriteCommitRecordForPeer(record wire.CommitRecord, sent version.Timestamp, reply Reply)
 	InspectForPeer(queries []wire.Query, reply Reply)
 	CollectForPeer(queries []wire.Query, reply Reply)
-	// PinSlots keeps tombstone collection out of slots until unpin is called.
-	PinSlots(slots []uint16) (unpin func())
+	// PinKeys keeps tombstone collection away from keys until unpin is called.
+	PinKeys(keys []pin.Key) (unpin func())
 	// IsStale reports whether a message is too old to be accepted.
 	IsStale(sent version.Timestamp) bool
 }

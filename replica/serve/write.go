@@ -4,6 +4,7 @@ import (
 	"bytes"
 
 	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -15,13 +16,13 @@ const LargeMessage = 4 << 20
 // serveWrite handles a request that carries cells.
 //
 // Decoding and staging a large message may outlast [wire.MaxMessageAge]. So its age is checked on
-// arrival only, and its slots are pinned against tombstone collection until it is answered
+// arrival only, and its keys are pinned against tombstone collection until it is answered
 // (invariant: no resurrection).
 func (s *Server) serveWrite(kind uint8, body []byte, sent version.Timestamp, reply Reply) {
-	var slots []uint16
+	var keys []pin.Key
 	if len(body) >= LargeMessage {
-		slots = wire.SlotsOfCells(kind, body)
-		reply.to = unpinning{reply.to, s.o.Replica.PinSlots(slots)}
+		keys = wire.MapKeys(kind, body, pin.KeyOf)
+		reply.to = unpinning{reply.to, s.o.Replica.PinKeys(keys)}
 	}
 	switch {
 	case s.o.Replica.IsStale(sent):
@@ -30,7 +31,7 @@ func (s *Server) serveWrite(kind uint8, body []byte, sent version.Timestamp, rep
 		s.decodeWrite(kind, body, sent, reply)
 	default:
 		body, sent, reply := bytes.Clone(body), sent, reply // copies, so that only this branch allocates
-		if slots != nil {
+		if keys != nil {
 			sent = 0
 		}
 		s.Offload(func() { s.decodeWrite(kind, body, sent, reply) })
@@ -61,7 +62,7 @@ func (s *Server) decodeWrite(kind uint8, body []byte, sent version.Timestamp, re
 	}
 }
 
-// unpinning is a Responder that unpins slots when it answers.
+// unpinning is a Responder that unpins keys when it answers.
 type unpinning struct {
 	Responder
 	unpin func()

@@ -94,9 +94,9 @@ func DecodeApply(body []byte) ([]KeyedCell, error) {
 	return cells, r.end("cells to apply")
 }
 
-// SlotsOfCells returns the slots of the cells in a KindApply or KindCommitRecord request, with
-// repetitions, and decodes no cell. It returns nil for any other request, or a malformed one.
-func SlotsOfCells(kind uint8, body []byte) []uint16 {
+// MapKeys returns what f makes of the key of each cell in a KindApply or KindCommitRecord request,
+// and decodes no cell. It returns nil for any other request, or a malformed one.
+func MapKeys[T any](kind uint8, body []byte, f func(db uint8, key []byte) T) []T {
 	r := reader{Reader: codec.Read(body)}
 	switch kind {
 	case KindApply:
@@ -106,15 +106,16 @@ func SlotsOfCells(kind uint8, body []byte) []uint16 {
 		return nil
 	}
 	r.Byte() // flags
-	slots := make([]uint16, r.Count(minAppliedBytes))
-	for i := range slots {
-		slots[i] = r.key().Slot
+	all := make([]T, r.Count(minAppliedBytes))
+	for i := range all {
+		k := r.key()
+		all[i] = f(k.DB, k.Key)
 		r.Bytes()
 	}
 	if r.Bad {
 		return nil
 	}
-	return slots
+	return all
 }
 
 // The cells of a message of up to maxSharedFrame bytes share one copy of it. Those of a larger

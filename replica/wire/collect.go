@@ -24,9 +24,9 @@ const (
 type Inspected struct {
 	Digest uint64 // of its own cell, 0: none
 	Dead   bool   // for at least replica.ClockMargin, by this replica's clock; an absent cell is dead too
-	Hinted bool   // the replica also keeps a hint of it for some owner
-	// Recent means that within the last MaxMessageAge + OpLifetime, hints of the cell's slot
-	// were stored or dropped, strays of the slot were dropped, or this replica was started.
+	Hinted bool   // the replica also has another copy: a hint for some owner, or a transaction's
+	// Recent means that within the last MaxMessageAge + OpLifetime such a copy or a stray may have
+	// come or gone, or this replica was started.
 	Recent bool
 }
 

@@ -108,7 +108,7 @@ var lines = [][]string{
 	{"replica/collection"},
 	{
 		"replica/access", "replica/bigkeys", "replica/changefeed", "replica/damage", "replica/disktime", "replica/expiring",
-		"replica/hint",
+		"replica/hint", "replica/pin",
 	},
 	{"replica/filter", "replica/wire"},
 	{
