@@ -40,8 +40,10 @@ type RebalancerOptions struct {
 	// ended, however long they take. Other nodes do the same before they confirm a history.
 	// nil: wait for MaxRequestTime instead.
 	AwaitOldWrites func(context.Context) error
-	Pace           pace.Limiter // nil: unlimited
-	Logger         *slog.Logger // nil: discard
+	// PrepareToLead is called before this node announces that it is ready to own slots; it may be nil.
+	PrepareToLead func()
+	Pace          pace.Limiter // nil: unlimited
+	Logger        *slog.Logger // nil: discard
 }
 
 const (
@@ -144,6 +146,9 @@ func (rb *Rebalancer) transferSlots(ctx context.Context, assigned []ring.Assignm
 	}
 	if err := forEachRange(ctx, assigned, rb.compareRange); err != nil {
 		return err
+	}
+	if rb.opts.PrepareToLead != nil {
+		rb.opts.PrepareToLead()
 	}
 	if err := rb.announceReady(assigned); err != nil {
 		return err

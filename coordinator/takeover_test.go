@@ -41,7 +41,7 @@ func (r *rig) crash(n *node) (restart func()) {
 		r.setDown(n.name, false)
 		for _, other := range r.names {
 			r.cut(other, n.name, false)
-			r.nodes[other].PeerConnected()
+			r.nodes[other].PeerConnected(n.name)
 		}
 		n.Recover()
 	}

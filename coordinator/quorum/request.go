@@ -9,7 +9,6 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/ring"
 )
 
 // Request says on whose behalf a batch of reads or writes runs. The zero Request is that of one of
@@ -42,7 +41,7 @@ type Leadership interface {
 	// AcquireLeadership waits until no other owner has read-modify-writes of the slots under way,
 	// and keeps it so until ReleaseLeadership. since is when this node became their leader, Unix
 	// ms. ok is false if the wait has timed out.
-	AcquireLeadership(r *ring.Ring, slots []uint16) (since int64, ok bool)
+	AcquireLeadership(slots []uint16) (since int64, ok bool)
 	ReleaseLeadership(slots []uint16)
 	// LeaderChanged reports whether another node may have led a slot so recently that a message
 	// from that time can still arrive. since is as AcquireLeadership returns it.
@@ -94,11 +93,10 @@ func (d *writeDriver) distrustOrigin(since int64, writes []Write) {
 // acquireLeadership makes this node the only leader of the slots that have read-modify-writes
 // or transactions in the batch. It reports whether that has succeeded.
 func (d *writeDriver) acquireLeadership(writes []Write) bool {
-	r := d.q.router.Ring()
 	if d.lock != nil { // a lock includes the leadership
 		d.distrustOrigin(d.lock.LeaderSince, writes)
 	}
-	if d.lock != nil || r == nil {
+	if d.lock != nil || d.q.router.Ring() == nil {
 		return true
 	}
 	for i := range writes {
@@ -113,7 +111,7 @@ func (d *writeDriver) acquireLeadership(writes []Write) bool {
 	if len(d.led) == 0 {
 		return true
 	}
-	since, ok := d.q.leadership.AcquireLeadership(r, d.led)
+	since, ok := d.q.leadership.AcquireLeadership(d.led)
 	if !ok {
 		d.led = d.led[:0]
 		return false

@@ -34,6 +34,7 @@ type leaderState struct {
 	ring     atomic.Pointer[ring.Ring] // under which the slots were acquired
 	absent   atomic.Pointer[[]absence] // copy-on-write; nil: none
 	takeover atomic.Pointer[takeover]  // must be complete before any slot is acquired; nil: none
+	met      sync.Map                  // the nodes that this process has been connected to
 
 	lastChange atomic.Int64 // when it last acquired a slot that a rival may have led, Unix ms
 	lastCommit atomic.Int64 // when it last committed as a participant, Unix ms
@@ -61,8 +62,8 @@ type earlierRing struct {
 }
 
 // AcquireLeadership implements [quorum.Leadership].
-func (p *Participant) AcquireLeadership(r *ring.Ring, slots []uint16) (since int64, ok bool) {
-	return p.leadSlots(r, slots, leadershipTimeout, takeoverTimeout)
+func (p *Participant) AcquireLeadership(slots []uint16) (since int64, ok bool) {
+	return p.leadSlots(slots, leadershipTimeout, takeoverTimeout)
 }
 
 // ReleaseLeadership implements [quorum.Leadership].
@@ -74,8 +75,14 @@ func (p *Participant) LeaderChanged(since int64) bool {
 }
 
 // PeerConnected reports a new connection to a peer. The peer may have led this node's slots in the
-// meantime, or may have restarted and lost its locks.
-func (p *Participant) PeerConnected() {
+// meantime, or may have restarted and lost its locks. But a node that is just joining has done
+// neither, so it holds up no write here (invariant: planned changes).
+func (p *Participant) PeerConnected(node string) {
+	if _, met := p.leading.met.LoadOrStore(node, true); !met {
+		if r := p.router.Ring(); r != nil && r.Owned()[node] == 0 {
+			return
+		}
+	}
 	p.leading.epoch.Add(1)
 	p.leading.requireTakeover()
 	p.leading.ResignAll(time.Now().UnixMilli())
@@ -89,11 +96,10 @@ func (p *Participant) lockEpoch() int64 { return p.leading.epoch.Load() }
 // whether it has. It hardly waits for a takeover, whose recovery may need the locks that the
 // transaction holds on other nodes.
 func (p *Participant) leadLockedSlots(l *lockHolder, slots []uint16) bool {
-	r := p.router.Ring()
-	if r == nil {
+	if p.router.Ring() == nil {
 		return false
 	}
-	since, ok := p.leadSlots(r, slots, leadershipWait, route.PollInterval)
+	since, ok := p.leadSlots(slots, leadershipWait, route.PollInterval)
 	if ok { // a duplicate message enters its slots twice, and so they are exited twice
 		l.ledSlots, l.LeaderSince = append(l.ledSlots, slots...), max(l.LeaderSince, since)
 	}
@@ -103,13 +109,13 @@ func (p *Participant) leadLockedSlots(l *lockHolder, slots []uint16) bool {
 // leadSlots makes this node the leader of slots, until the caller exits them. It waits for rivals
 // for at most forRivals, and for takeovers for at most forTakeovers. since is when this node
 // became the leader.
-func (p *Participant) leadSlots(r *ring.Ring, slots []uint16, forRivals, forTakeovers time.Duration) (since int64, ok bool) {
+func (p *Participant) leadSlots(slots []uint16, forRivals, forTakeovers time.Duration) (since int64, ok bool) {
 	l, began := &p.leading, time.Now()
 	self := leadership.Candidate{Node: p.router.Self(), Since: began.UnixMilli()}
 	var named []string       // rivals that other rivals have named
 	var waited time.Duration // for takeovers
-	// Each attempt takes the current ring: two callers with different rings would void each other's claims.
-	for now := began; ; now, r = time.Now(), p.router.Ring() {
+	for now := began; ; now = time.Now() {
+		r := p.router.Ring() // anew each time: callers with different rings would void each other's claims
 		l.resignIfChanged(p.peers, r)
 		if since, ok = l.Enter(slots); ok {
 			return since, true

@@ -62,6 +62,14 @@ func (t *takeover) isComplete() bool {
 	}
 }
 
+// FinishTakeover runs the takeover that is due, if there is one. A node that has just connected to
+// its peers does so before it becomes an owner, so that no client waits for it.
+func (p *Participant) FinishTakeover() {
+	if t := p.leading.takeover.Load(); !t.isComplete() {
+		p.awaitTakeover(t, takeoverTimeout)
+	}
+}
+
 // awaitTakeover starts t if necessary, and reports whether it completes in time.
 func (p *Participant) awaitTakeover(t *takeover, timeout time.Duration) bool {
 	t.start.Do(func() {

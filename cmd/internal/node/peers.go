@@ -58,7 +58,7 @@ func (n *Node) peerOptions(self peer.Identity) peer.Options {
 // greet is the handshake with a peer that this node has just connected to. The connection carries
 // no other requests until it has succeeded.
 func (n *Node) greet(who peer.Identity, v peer.Version, ask mesh.AskFunc) error {
-	defer n.coordinator.PeerConnected()
+	defer n.coordinator.PeerConnected(who.Name)
 	n.failures.Forget(who.Name)
 	if n.fence.Start() != 0 {
 		if err := n.fence.Introduce(who, ask); err != nil {

@@ -64,7 +64,8 @@ func New(o Options) *Workers {
 		Self: self, W: o.Config.W, Pace: b.Pacer, Logger: o.Logger.With("part", "mend"),
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Rebalancer = antientropy.NewRebalancer(antientropy.RebalancerOptions{
-		Self: self, W: o.Config.W, MaxRequestTime: settle, AwaitOldWrites: o.Coordinator.DrainWrites, Pace: b.Pacer, Logger: o.Logger.With("part", "takeover"),
+		Self: self, W: o.Config.W, MaxRequestTime: settle, AwaitOldWrites: o.Coordinator.DrainWrites, PrepareToLead: o.Coordinator.FinishTakeover,
+		Pace: b.Pacer, Logger: o.Logger.With("part", "takeover"),
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip, b.Exchange)
 	b.Handoff = antientropy.NewHandoff(antientropy.HandoffOptions{
 		Self: self, Pace: b.Pacer, SyncReceivers: probe, Logger: o.Logger.With("part", "handoff"),
