@@ -100,7 +100,10 @@ func replies(want any) func(got any, err error) error {
 // that it would have otherwise (invariant: planned changes).
 func TestPlannedChangesCauseNoErrors(t *testing.T) {
 	o := Options{Seed: 1, SyncLow: time.Millisecond, SyncHigh: 5 * time.Millisecond}
-	o.Configure = func(_ string, cfg *config.Config) { cfg.Partitions = 32 } // a scan takes a round trip for each
+	o.Configure = func(_ string, cfg *config.Config) {
+		cfg.Partitions = 32                         // a scan takes a round trip for each
+		cfg.Join = cfg.Join[:min(1, len(cfg.Join))] // the other members learn of a new one by gossip
+	}
 	inClusterWith(t, o, []string{"n1", "n2", "n3"}, func(c *Cluster, ask func(string, ...string) (any, error)) {
 		must := func(err error) {
 			t.Helper()

@@ -71,6 +71,8 @@ func (m *Manager) ServeHistory(req *peer.Request) {
 			req.Fail(codeHistory, err.Error())
 			return
 		}
+		// The sender is about to become an owner, and this node may not have its address yet.
+		m.opt.Mesh.AwaitMember(req.From.Name)
 		ctx, cancel := context.WithTimeout(context.Background(), wire.MaxBusy+m.opt.Timeout)
 		defer cancel()
 		if err := m.opt.Coordinator.DrainWrites(ctx); err != nil {

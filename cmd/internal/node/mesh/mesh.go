@@ -168,6 +168,8 @@ const (
 	// firstPeerTimeout bounds the wait for the first member. Without any answer, the node may
 	// serve with an old ring from which it has since been removed.
 	firstPeerTimeout = 2 * time.Second
+	// connectTimeout is ample for gossip to bring a new member's address, and for the handshake.
+	connectTimeout = 2 * time.Second
 )
 
 // AwaitPeers waits for connections to the other members before clients are served. Otherwise a
@@ -180,6 +182,15 @@ func (m *Mesh) AwaitPeers(ctx context.Context, timeout time.Duration) {
 	began := time.Now()
 	pollUntil(ctx, timeout, func() bool { return !slices.ContainsFunc(others, func(name string) bool { return !m.Peers.Up(name) }) })
 	pollUntil(ctx, firstPeerTimeout-time.Since(began), func() bool { return slices.ContainsFunc(others, m.Peers.Up) || !m.Peers.Connecting() })
+}
+
+// AwaitMember waits up to connectTimeout until a node is up, unless it is no member.
+func (m *Mesh) AwaitMember(name string) {
+	pollUntil(context.Background(), connectTimeout, func() bool {
+		v := m.View()
+		_, member := v.Ring.Member(name)
+		return !member || m.Up(v, name)
+	})
 }
 
 // pollUntil waits until met returns true, but no longer than most.
