@@ -105,9 +105,10 @@ func (d *scanDriver) recordPage(pos int, page wire.Page, err error) {
 	}
 }
 
-// run waits for R pages. With all, it also waits up to scanHedgeDelay for the other owners.
+// run waits for R pages. With all, it also waits up to scanHedgeDelay for the other owners. Requests
+// to busy owners outlast the deadline (wire.Patience).
 func (d *scanDriver) run(ctx context.Context, all bool) {
-	soon := time.Time{}
+	soon, last := time.Time{}, d.deadline.Add(wire.MaxBusy)
 	if all {
 		soon = time.Now().Add(scanHedgeDelay)
 	}
@@ -116,7 +117,7 @@ func (d *scanDriver) run(ctx context.Context, all bool) {
 	for {
 		now := time.Now()
 		d.advance(true, now, scanPeerState{d.q.router})
-		next := d.hedge(now, d.deadline, d.deadline, scanPeerState{d.q.router})
+		next := d.hedge(now, last, last, scanPeerState{d.q.router})
 		d.sendRequests()
 		if d.result != pending {
 			next = route.Earlier(soon, d.deadline)

@@ -125,7 +125,7 @@ const (
 // is busy but alive ([peer.Options]).
 func Patience(kind uint8) peer.DeadlineExtension {
 	switch kind {
-	case KindApply, KindHint, KindRead, KindProxy:
+	case KindApply, KindHint, KindRead, KindScan, KindProxy:
 		return peer.DeadlineExtension{Max: MaxBusy, Idle: BusyDisk}
 	case KindExec: // other owners can run the commands that come next
 		return peer.DeadlineExtension{Max: MaxForwarded, Idle: BusyDisk, Suspect: silentNode}
