@@ -55,7 +55,8 @@ type Exchange struct {
 	counts         exchangeCounts
 	wake           chan struct{} // capacity 1: run the schedule now
 	pulls          chan pullRequest
-	lastFutileWait atomic.Int64 // when waitForInFlightWrite last gave up, Unix ns
+	pulling        chan struct{} // a semaphore of one, around the pull of a large collection
+	lastFutileWait atomic.Int64  // when waitForInFlightWrite last gave up, Unix ns
 
 	mu       sync.Mutex
 	schedule *schedule
@@ -85,7 +86,8 @@ func NewExchange(o ExchangeOptions, store *replica.Replica, peers Peers, views V
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	return &Exchange{
 		opts: o, store: store, peers: peers, views: views,
-		wake: make(chan struct{}, 1), pulls: make(chan pullRequest, maxPullRequests), schedule: newSchedule(o.Self),
+		wake: make(chan struct{}, 1), pulls: make(chan pullRequest, maxPullRequests), pulling: make(chan struct{}, 1),
+		schedule: newSchedule(o.Self),
 	}
 }
 

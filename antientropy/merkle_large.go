@@ -37,6 +37,15 @@ func (e *Exchange) pullCollection(ctx context.Context, from *remoteTree, k wire.
 	if here, err := e.waitForInFlightWrite(ctx, from, k); here || err != nil {
 		return err
 	}
+	select {
+	case e.pulling <- struct{}{}:
+		defer func() { <-e.pulling }()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
+	if merged, err := e.mergeRecentWrites(ctx, from, k); merged || err != nil {
+		return err
+	}
 	err := e.store.PullCollection(ctx, k, func(ctx context.Context, rows uint32, after []byte) (wire.FieldsPage, error) {
 		body, err := from.ask(ctx, wire.KindFields, wire.AppendFieldsRequest(nil, k, rows, after))
 		if err != nil {
@@ -48,6 +57,22 @@ func (e *Exchange) pullCollection(ctx context.Context, from *remoteTree, k wire.
 		return e.pullInOneMessage(ctx, from, k)
 	}
 	return err
+}
+
+// mergeRecentWrites merges the writes to a large collection that this node lacks, and reports whether
+// the peer could tell them. That is so if the collection has just been pulled from another owner, and
+// it is then not pulled again (invariant: repair costs what differs).
+func (e *Exchange) mergeRecentWrites(ctx context.Context, from *remoteTree, k wire.Key) (merged bool, err error) {
+	local, err := e.store.Head(k)
+	if err != nil || !local.IsLarge() {
+		return false, err
+	}
+	read := time.Now()
+	remote, err := from.readCell(ctx, wire.Query{Key: k, Digest: local.Digest(), Observed: local.Observed(), Exchange: true}, false)
+	if err != nil || remote.Cell == nil {
+		return remote.Status == wire.Same && err == nil, err
+	}
+	return true, applyCells(ctx, e.store, []wire.KeyedCell{{Key: k, Cell: remote.Cell}}, read)
 }
 
 // pullInOneMessage is pullCollection for the rare collections that cannot be merged page by

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"context"
 	"errors"
 	"math/bits"
 	"slices"
@@ -47,12 +48,16 @@ func (d *readDriver) sendRequests(g int, now time.Time) bool {
 func (d *readDriver) sendLeg(l *readLeg, now time.Time) {
 	l.Sent = now
 	d.Hold()
-	deadline := d.AtLeast(d.q.router.Timeout()/4, now)
+	d.call(l, d.buf, d.AtLeast(d.q.router.Timeout()/4, now), l.Done)
+}
+
+// call sends a read to a leg's node, by the leg's path.
+func (d *readDriver) call(l *readLeg, body []byte, deadline time.Time, done func(peer.Reply)) {
 	if l.proxied {
-		d.q.router.CallProxied(d.origin, l.Node, wire.KindRead, d.buf, deadline, l.Done)
+		d.q.router.CallProxied(d.origin, l.Node, wire.KindRead, body, deadline, done)
 		return
 	}
-	d.q.peers.Call(l.Node, peer.Foreground, wire.KindRead, d.buf, deadline, l.Done)
+	d.q.peers.Call(l.Node, peer.Foreground, wire.KindRead, body, deadline, done)
 }
 
 // encoded says which request is in a readDriver's buffer, so that a group's request is encoded
@@ -76,7 +81,7 @@ func (d *readDriver) encodeRequest(l *readLeg) {
 	d.encoded = whole
 	d.asks = d.asks[:0]
 	for _, at := range l.asked {
-		d.asks = append(d.asks, d.items[g.items[at]].buildQuery(g.selfIsOwner(), d.began.UnixMilli()-quietMillis))
+		d.asks = append(d.asks, d.items[g.items[at]].buildQuery(d.began.UnixMilli()-quietMillis))
 	}
 	if l.owner {
 		d.buf = wire.AppendRead(d.buf[:0], d.asks, false)
@@ -89,26 +94,20 @@ func (d *readDriver) encodeRequest(l *readLeg) {
 // Replicas nearly always agree on it by then, and sending its clock costs more.
 const quietMillis = 1000
 
-// buildQuery returns the query for an item. here says that this node is an owner. A small
-// collection that was written after the time recent, in Unix ms, is compared by its clock as
-// well as its digest, unless the read has to find the replicas that are behind.
-func (it *readItem) buildQuery(here bool, recent int64) wire.Query {
+// buildQuery returns the query for an item. A small collection that was written after the time recent,
+// in Unix ms, is compared by its clock as well as its digest, unless the read has to find the replicas
+// that are behind.
+func (it *readItem) buildQuery(recent int64) wire.Query {
 	a := wire.Query{Key: it.key, Digest: it.local.Digest()}
 	if it.local.IsLarge() || it.local.IsCollection() && it.local.WrittenAfter(recent) && !it.monotonic {
 		a.Observed = it.local.Observed()
 	}
-	if !here || it.diverged && it.canAskForFields() {
+	if it.standIn || it.diverged && it.canAskForFields() { // the command cannot be passed on
 		a.Names = it.projection.Names
 	} else {
-		a.ForCommand = it.local.IsCollection() || len(it.projection.Names) > 0
+		a.ForCommand = true
 	}
 	return a
-}
-
-// canAskForFields reports whether a peer can send what the command needs of a collection: the fields
-// that it names, or all of them.
-func (it *readItem) canAskForFields() bool {
-	return len(it.projection.Names) > 0 || it.projection.IsWhole() || it.projection.Lazy && !it.local.IsLarge()
 }
 
 // newLeg returns a leg that asks for all n items of its group.
@@ -135,7 +134,7 @@ func (d *readDriver) newLeg(n int) *readLeg {
 }
 
 // collectAnswers counts the answers that have arrived.
-func (d *readDriver) collectAnswers() {
+func (d *readDriver) collectAnswers(ctx context.Context) {
 	for n, ok := d.NextAnswer(); ok; n, ok = d.NextAnswer() {
 		l := d.legs[n]
 		g := &d.groups[l.group]
@@ -143,7 +142,7 @@ func (d *readDriver) collectAnswers() {
 			continue
 		}
 		if l.Err == nil {
-			l.Err = d.parseAnswer(g, l)
+			l.Err = d.parseAnswer(ctx, g, l)
 		}
 		now := time.Now()
 		if l.Err == nil && len(l.asked) > 0 || errors.Is(l.Err, peer.ErrLate) && now.Before(d.Last) {
@@ -172,8 +171,11 @@ func (d *readDriver) collectAnswers() {
 
 // parseAnswer decodes a leg's answer. It leaves in l.asked the items that have to be asked for
 // again.
-func (d *readDriver) parseAnswer(g *readGroup, l *readLeg) (err error) {
+func (d *readDriver) parseAnswer(ctx context.Context, g *readGroup, l *readLeg) (err error) {
 	d.answers, err = wire.DecodeAnswers(d.answers[:0], l.Body, len(l.asked))
+	if err == nil {
+		err = d.resolveWithheld(ctx, g, l)
+	}
 	if err != nil {
 		return err
 	}
@@ -184,17 +186,8 @@ func (d *readDriver) parseAnswer(g *readGroup, l *readLeg) (err error) {
 			l.got[at], it.err = wire.Answer{Status: wire.Same}, ErrDeferred
 			continue
 		}
-		if a.Status == wire.Diverged || a.IsAhead() && (!l.owner || d.q.router.Health(l.Node) <= route.Degraded) {
-			// The replicas have diverged, and the peer cannot run the command instead. So it is
-			// asked again for just the fields that the command needs, if these can be named.
-			// If not, the other owners are asked: this peer may only lack the latest writes.
-			it.diverged, d.encoded.group, a.Status = true, -1, wire.Deferred
-			if !it.canAskForFields() {
-				a.Status, g.asksAll = wire.Same, true
-			}
-		}
 		switch {
-		case a.Status == wire.Deferred:
+		case a.Status == wire.Deferred || a.Status == statusAskAgain:
 			later = append(later, at)
 			continue
 		case a.Status == wire.Same || a.Status == wire.Absent && it.local == nil || a.Cell == nil && a.Observed != nil:

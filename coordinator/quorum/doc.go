@@ -9,6 +9,7 @@
 //	poll.go             which nodes answer a read; read.go and ask.go ask them
 //	copies.go           which nodes store a write; write.go and replicate.go send it
 //	read_first.go       the quorum read before a read-modify-write
+//	large.go            reads of cells that are too large to be sent
 //	reroute.go          reading again when a read meets a change of owners
 //	unit.go             reading several keys of a slot at one moment
 //	repair.go           read repair; monotonic.go completes it for WATCH
@@ -36,9 +37,10 @@
 //
 // A peer that differs sends back a small cell whole. Of a large collection it sends the writes that
 // this node lacks, which the local replica merges before it is read again. An owner that was away
-// for long may lack more writes than its peers remember. Its commands are then forwarded to one of
-// them (route.BehindError) until anti-entropy has caught up. After a network partition both sides
-// may lack many writes: only then do nodes compare single fields, those that a command names.
+// for long may lack more writes than its peers remember, or the whole key. Its commands are then
+// forwarded to one of them (route.BehindError) until anti-entropy has caught up. After a network
+// partition both sides may lack many writes: only then do nodes compare single fields, those that a
+// command names.
 //
 // # Rules
 //

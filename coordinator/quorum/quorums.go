@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 
+	"golang.org/x/sync/singleflight"
+
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
@@ -38,6 +40,7 @@ type Quorums struct {
 
 	writesInFlight InFlight
 	repairs        repairQueue
+	fetches        singleflight.Group // of whole cells, by key (large.go)
 	resends        resendQueue
 	recent         recentCells
 
@@ -106,6 +109,8 @@ type Read struct {
 	// ask other owners. So read repair completes before the read returns. WATCH needs that: a GET
 	// that missed a write which WATCH has seen would let EXEC overwrite the write.
 	Monotonic bool
+	// StandIn is as in [Write]: the read is not passed on with a *route.BehindError.
+	StandIn bool
 	// InUnit: the read sees its slot at the same moment as the adjacent reads of that slot that have
 	// InUnit, unless their cells together exceed serve.MaxUnitBytes.
 	InUnit bool

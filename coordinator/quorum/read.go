@@ -73,13 +73,16 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 		}
 		d.addKey(&v, p, need, r.Key, r.Projection, i)
 		it := &d.items[len(d.items)-1]
-		it.mayDefer, it.monotonic, it.inUnit = r.MayDefer, r.Monotonic, r.InUnit
+		it.mayDefer, it.monotonic, it.inUnit, it.standIn = r.MayDefer, r.Monotonic, r.InUnit, r.StandIn && !here
 		d.hasUnits, d.hasMonotonic = d.hasUnits || r.InUnit, d.hasMonotonic || r.Monotonic
 	}
 	if d == nil {
 		return
 	}
 	d.run(ctx, q.router.Bounds(ctx, req.Limits, now))
+	if d.hasUnits {
+		d.passUnitsOn()
+	}
 	d.repairLocal(ctx)
 	for g := 0; d.hasMonotonic && d.origin != "" && g < len(d.groups); g++ {
 		d.repairHeads(ctx, &d.groups[g])
@@ -310,7 +313,7 @@ func (d *readDriver) pollGroups(ctx context.Context, began time.Time) {
 		d.advance(g, now)
 	}
 	for {
-		d.collectAnswers()
+		d.collectAnswers(ctx)
 		now = time.Now()
 		if d.open == 0 || !now.Before(d.Last) || ctx.Err() != nil {
 			break

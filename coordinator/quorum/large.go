@@ -1,0 +1,178 @@
+package quorum
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"fmt"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file decides what a read does when a peer's cell differs, and is too large for an answer
+// (wire.Query.ForCommand). No client's command has the cell sent for itself (invariant: repair costs
+// what differs):
+//
+//   - If the peer is the one that is behind, the local cell is the answer.
+//   - If this node lacks a collection, the command is passed on to the peer (route.BehindError), and
+//     anti-entropy pulls the collection, page by page.
+//   - If both lack many of the other's writes, they compare the fields that the command names.
+//   - What has no pages, such as a long string, is fetched once for all commands that wait for it.
+
+// isWithheld reports whether a peer has kept its cell out of an answer.
+func isWithheld(a *wire.Answer) bool { return a.IsAhead() || a.Status == wire.Diverged }
+
+// resolveWithheld replaces the withheld cells among a leg's answers. An answer that is still IsAhead
+// passes the command on.
+func (d *readDriver) resolveWithheld(ctx context.Context, g *readGroup, l *readLeg) error {
+	var queries []wire.Query
+	var places []int // of their answers
+	for i, at := range l.asked {
+		switch it, a := &d.items[g.items[at]], &d.answers[i]; {
+		case !isWithheld(a) || it.err == ErrDeferred:
+		case !l.owner:
+			*a = d.askForFields(g, it)
+		case a.IsAhead() && it.local.IsLarge() && d.canRunAt(l): // the peer has compared the clocks
+		default:
+			queries, places = append(queries, wire.Query{Key: it.key, Digest: it.local.Digest()}), append(places, i)
+		}
+	}
+	if len(queries) == 0 {
+		return nil
+	}
+	heads, err := d.askAndWait(l, queries, true)
+	for n := 0; err == nil && n < len(heads); n++ {
+		i := places[n]
+		d.answers[i], err = d.compareHeads(ctx, g, l, &d.items[g.items[l.asked[i]]], &heads[n])
+	}
+	return err
+}
+
+// compareHeads returns the answer that stands for a withheld cell. head has that cell without values.
+func (d *readDriver) compareHeads(ctx context.Context, g *readGroup, l *readLeg, it *readItem, head *wire.Answer) (wire.Answer, error) {
+	switch theirs := head.Cell; {
+	case theirs == nil:
+		return *head, nil
+	case covers(it.local, theirs):
+		return wire.Answer{Status: wire.Absent}, nil // so the peer gets a read repair
+	case theirs.IsCollection() && d.canRunAt(l) && d.q.canCatchUp(it, theirs):
+		return wire.Answer{Status: wire.Delta}, nil
+	case !g.selfIsOwner() || it.local.IsLarge() || theirs.IsCollection() && len(it.projection.Names) > 0:
+		return d.askForFields(g, it), nil
+	}
+	cell, err := d.fetchOnce(ctx, l, it.key, head.Cell)
+	if cell == nil {
+		return wire.Answer{Status: wire.Absent}, err
+	}
+	return wire.Answer{Status: wire.Found, Cell: cell}, err
+}
+
+// passUnitsOn passes on all reads of a unit if one of them is, so that they are still read at one moment.
+func (d *readDriver) passUnitsOn() {
+	behind := map[uint16]error{}
+	for n := range d.items {
+		if _, ok := d.items[n].err.(*route.BehindError); ok && d.items[n].inUnit {
+			behind[d.items[n].key.Slot] = d.items[n].err
+		}
+	}
+	for n := 0; len(behind) > 0 && n < len(d.items); n++ {
+		if it := &d.items[n]; it.inUnit && it.err != ErrDeferred && behind[it.key.Slot] != nil {
+			it.err = behind[it.key.Slot]
+		}
+	}
+}
+
+// covers reports whether a cell has every write of another one.
+func covers(cell, other *version.Cell) bool {
+	observed := cell.Observed()
+	if !cell.IsCollection() {
+		observed = cell.Context().Past
+	}
+	return cell.Digest() == other.Digest() || !other.HasUnobserved(observed)
+}
+
+// canRunAt reports whether the owner that a leg has asked can run a command.
+func (d *readDriver) canRunAt(l *readLeg) bool { return d.q.router.Health(l.Node) > route.Degraded }
+
+// canCatchUp reports whether a peer that has theirs can get what it lacks of an item from this node in
+// one answer, so that it does not pass a command back.
+func (q *Quorums) canCatchUp(it *readItem, theirs *version.Cell) bool {
+	if !it.local.IsLarge() || it.local.Size() < wire.MinPagedBytes || covers(theirs, it.local) {
+		return true
+	}
+	_, _, ok := q.replica.MissingWrites(it.key, theirs.Observed())
+	return ok
+}
+
+// askForFields has a peer that cannot run an item's command asked again, for what the command needs. If
+// the peer cannot send that, the other owners are asked too: one of them may run the command.
+func (d *readDriver) askForFields(g *readGroup, it *readItem) wire.Answer {
+	it.diverged, d.encoded.group = true, -1
+	if !it.canAskForFields() {
+		g.asksAll = true
+		return wire.Answer{Status: wire.Same}
+	}
+	return wire.Answer{Status: statusAskAgain}
+}
+
+// statusAskAgain stands for an answer that has to be asked for again, and must not be deferred. No
+// peer sends it.
+const statusAskAgain = wire.Diverged + 1
+
+// canAskForFields reports whether a peer can send what the command needs of a collection: the fields
+// that it names, or all of them. These would not help a command on a part of a large local collection.
+func (it *readItem) canAskForFields() bool {
+	return len(it.projection.Names) > 0 || it.projection.IsWhole() || !it.local.IsLarge()
+}
+
+// fetchOnce returns a whole cell that has every write of head. Concurrent reads of a key share one
+// fetch, which ends when the local replica has merged the cell.
+func (d *readDriver) fetchOnce(ctx context.Context, l *readLeg, key wire.Key, head *version.Cell) (*version.Cell, error) {
+	for {
+		own := false
+		got, err, _ := d.q.fetches.Do(fmt.Sprintf("%d %s", key.DB, key.Key), func() (any, error) {
+			own = true
+			return d.fetchCell(ctx, l, key, head)
+		})
+		switch cell := got.(*version.Cell); {
+		case own, err == nil && covers(cell, head):
+			return cell, err
+		case !time.Now().Before(d.Last):
+			return nil, errors.Join(err, peer.ErrTimeout)
+		}
+	}
+}
+
+// fetchCell is fetchOnce for one caller.
+func (d *readDriver) fetchCell(ctx context.Context, l *readLeg, key wire.Key, head *version.Cell) (*version.Cell, error) {
+	if local, err := d.q.replica.Head(key); err == nil && covers(local, head) { // an earlier fetch has just ended
+		return d.q.replica.Get(key)
+	}
+	read := time.Now()
+	answers, err := d.askAndWait(l, []wire.Query{{Key: key}}, false)
+	if err != nil || answers[0].Cell == nil {
+		return nil, err
+	}
+	cell := answers[0].Cell
+	// If this fails, the reads merge the cell in memory, and queue a read repair.
+	_ = d.q.catchUp(ctx, []wire.KeyedCell{{Key: cloneKey(key), Cell: cell}}, read, d.Last, d.Last, true)
+	return cell, nil
+}
+
+// askAndWait sends a further read to the owner that a leg has asked, and returns its answers.
+func (d *readDriver) askAndWait(l *readLeg, queries []wire.Query, stripped bool) ([]wire.Answer, error) {
+	replies := make(chan peer.Reply, 1)
+	d.Deadline = d.AtLeast(d.q.router.Timeout(), time.Now())
+	d.call(l, wire.AppendRead(nil, queries, stripped), d.Deadline, func(r peer.Reply) {
+		replies <- peer.Reply{Body: bytes.Clone(r.Body), Err: r.Err}
+	})
+	r := <-replies
+	if r.Err != nil {
+		return nil, r.Err
+	}
+	return wire.DecodeAnswers(nil, r.Body, len(queries))
+}
