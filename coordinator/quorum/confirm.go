@@ -56,7 +56,7 @@ func (d *writeDriver) updateConfirmation() {
 
 // stall has the cells of some groups sent again.
 func (d *writeDriver) stall(t *unconfirmed.Txn, groups []*writeGroup) {
-	if d.q.replica.Unconfirmed.Stall(t) == nil {
+	if !d.q.replica.Unconfirmed.Stall(t) {
 		return
 	}
 	s := stalledTxn{txn: t}

@@ -48,6 +48,7 @@
 // local replica once, and other replicas are sent its result, never the operation, however many
 // attempts that takes (invariant: single minting). No cell is sent once wire.OpLifetime has passed
 // since it was written or read here (invariant: no resurrection), except for a commit's first
-// copies, which its commit record protects, and those of a stalled transaction, whose slots are pinned. Answers arrive on the connections' readers, where nothing
+// copies, which its commit record protects, and those of a stalled transaction, whose keys are pinned.
+// Answers arrive on the connections' readers, where nothing
 // may block.
 package quorum

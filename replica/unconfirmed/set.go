@@ -40,16 +40,16 @@ func (s *Set) Add(t *Txn, slot uint16) {
 	t.slots, s.bySlot[slot] = append(t.slots, slot), append(s.bySlot[slot], t)
 }
 
-// Stall records that a copy of t has failed. It returns t's slots if t is newly stalled, and else nil.
-func (s *Set) Stall(t *Txn) []uint16 {
+// Stall records that a copy of t has failed. It reports whether t is newly stalled.
+func (s *Set) Stall(t *Txn) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if t.stalled || t.confirmed || len(t.slots) == 0 {
-		return nil
+		return false
 	}
 	t.stalled = true
 	s.stalled.Add(1)
-	return t.slots
+	return true
 }
 
 // Confirm removes t, and opens the barriers that wait for nothing else. It is idempotent.

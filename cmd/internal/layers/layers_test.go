@@ -113,7 +113,7 @@ var lines = [][]string{
 	{"replica/filter", "replica/wire"},
 	{
 		"replica/cache", "replica/merkle", "replica/overlay", "replica/panics", "replica/peer", "replica/rank",
-		"replica/recent", "replica/secondary",
+		"replica/recent", "replica/secondary", "replica/unconfirmed",
 	},
 	{"replica/bound", "replica/socket"},
 
