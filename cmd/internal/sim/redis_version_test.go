@@ -84,3 +84,15 @@ func TestAnnouncedVersionIsStable(t *testing.T) {
 		})
 	}
 }
+
+// A node that comes from an older release does not take a cluster of Redis 7.4 back to 7.0.
+func TestOneOldNodeDoesNotLowerTheAnnouncedVersion(t *testing.T) {
+	inCluster(t, threeNodes, func(c *Cluster, _ func(string, ...string) (any, error)) {
+		for _, steps := range [][]string{{"stop n3", "wipe n3", "speak n3 3 3", "start n3"}, {"stop n3", "speak n3 3 5", "start n3"}} {
+			c.mustFault(t, steps...)
+			time.Sleep(5 * time.Second)
+		}
+		defer watchAnnounced(t, c, "7.4")()
+		time.Sleep(2 * time.Second)
+	})
+}
