@@ -248,7 +248,7 @@ func TestRepliesKeepTheFieldsOfRedis70(t *testing.T) {
 	}{
 		{name: "default", want: "7.4. inactive active-time watch= lib-ver="},
 		{name: "during an upgrade", speaks: 3, want: "7.0."},
-		{name: "by the flag", options: Options{Redis70: true}, want: "7.0."},
+		{name: "by a setting", options: Options{Redis70: func() bool { return true }}, want: "7.0."},
 		{name: "go-redis 9.5", setup: []string{goRedis, "CLIENT SETINFO LIB-VER 9.5.1"}, want: "7.4. inactive active-time lib-ver="},
 		{name: "go-redis 9.23", setup: []string{goRedis, "CLIENT SETINFO LIB-VER 9.23.0"}, want: "7.4. inactive active-time watch= lib-ver="},
 	} {

@@ -66,7 +66,7 @@ type Options struct {
 	MaxKey    int           // bytes of a key; 0: DefaultMaxKey
 	Drain     time.Duration // how long a stopping server waits for clients; 0: DefaultDrain
 	Databases int           // of the plain view, at most MaxDatabases; 0: DefaultDatabases
-	Redis70   bool          // announce Redis 7.0, and leave the later fields out of replies
+	Redis70   func() bool   // whether to announce Redis 7.0, and leave the later fields out of replies; nil: never
 
 	// OnDisk: an acknowledged write is on the disk of this node. AllOnDisk: it is on the
 	// disk of every node that acknowledged it.

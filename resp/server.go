@@ -95,7 +95,7 @@ func New(o Options) (*Server, error) {
 		Owners:    func() int { n, _, _ := o.Cluster.Quorum(); return n },
 		ActorName: o.Cluster.ActorName, Seen: o.Cluster.Seen, Events: o.Feed.Events, Missed: s.reportKeyMiss, Databases: o.Databases,
 		Gate: o.Cluster, Take: o.Backend.Take, Side: o.Backend.Side,
-		Access: o.Access, Evicted: func() { s.Counters.Evicted.Add(1) }, Redis70: func() bool { return o.Redis70 },
+		Access: o.Access, Evicted: func() { s.Counters.Evicted.Add(1) }, Redis70: o.Redis70,
 	}
 	clusterEnv := *s.env
 	clusterEnv.Cluster = true

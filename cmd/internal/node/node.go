@@ -90,7 +90,7 @@ type Node struct {
 	scripts    *scriptsync.Syncer
 	users      *users.Table
 	userFile   *userfile.Loader
-	maxData    *clusterconfig.Table
+	settings   *clusterconfig.Table
 	usage      *maxdata.Poller
 	backups    *backups.Scheduler
 	clockSync  *clocksync.Syncer

@@ -161,7 +161,7 @@ func (n *Node) openLayers() (err error) {
 		n.saveLateWrites(err)
 		return err
 	}
-	n.maxData.InheritFromMembers()
+	n.settings.InheritFromMembers()
 	n.feed = n.newFeed()
 	n.coordinator = coordinator.New(coordinator.Options{
 		Self: n.cfg.Name, R: n.cfg.R, W: n.cfg.W, Timeout: n.cfg.Timeout, Now: n.deps.Now, Panics: n.panics,
@@ -211,7 +211,7 @@ func (n *Node) openBound() error {
 		EvictionErr: func() error { return n.evictor.Err() },
 		NeedsProbe:  func() bool { return n.evictor.NeedsProbe() },
 	}}
-	n.maxData, err = clusterconfig.Open(clusterconfig.Options{
+	n.settings, err = clusterconfig.Open(clusterconfig.Options{
 		Joining: joining, Store: n.store, Mesh: &n.mesh, Gate: n.gate, Logger: log,
 		LoginsAreConfirmed: func() bool { return n.resp.Logins.Refresh().State == login.Current },
 		OnChange: func(s *bound.Settings) {
@@ -269,7 +269,6 @@ func (n *Node) openServer() (err error) {
 	if n.resp, err = n.newServer(); err != nil {
 		return err
 	}
-	n.resp.Env().Redis70 = func() bool { return n.cfg.Redis70 || n.maxData.AnnouncesRedis70() }
 	n.coordinator.SetExecutor(coordinator.NewRunner(n.coordinator, n.resp.Env()).Execute)
 	n.expiry = n.newActiveExpiry()
 	n.evictor = n.newEvictor()

@@ -40,8 +40,8 @@ func (n *Node) runPeers(ctx context.Context) error {
 	g.Go(func() error { return n.clockSync.Run(ctx) })
 	g.Go(func() error { return n.scripts.Run(ctx) })
 	g.Go(func() error { return n.users.Register.Run(ctx) })
-	g.Go(func() error { return n.maxData.Register.Run(ctx) })
-	g.Go(func() error { return n.maxData.Run(ctx) })
+	g.Go(func() error { return n.settings.Register.Run(ctx) })
+	g.Go(func() error { return n.settings.Run(ctx) })
 	g.Go(func() error { return n.usage.Run(ctx) })
 	g.Go(func() error { return n.explainer.Run(ctx) })
 	g.Go(func() error { return n.workload.Run(ctx) })
@@ -72,10 +72,10 @@ func (n *Node) greet(who peer.Identity, v peer.Version, ask mesh.AskFunc) error 
 	if err := n.membership.PullHistory(ask); err != nil {
 		return err
 	}
-	if err := n.maxData.ExchangeRedisVersion(v, ask); err != nil {
+	if err := n.settings.ExchangeRedisVersion(v, ask); err != nil {
 		return err
 	}
-	if err := n.maxData.Register.Pull(v, ask); err != nil {
+	if err := n.settings.Register.Pull(v, ask); err != nil {
 		return err
 	}
 	return n.users.Register.Pull(v, ask) // last: a new node serves clients once it knows the users
@@ -118,9 +118,9 @@ func (n *Node) servePeer(req *peer.Request) {
 	case req.Kind == wire.KindUsers:
 		n.users.Register.Serve(req)
 	case req.Kind == wire.KindBoundSettings:
-		n.maxData.Register.Serve(req)
+		n.settings.Register.Serve(req)
 	case req.Kind == wire.KindRedisVersion:
-		n.maxData.ServeRedisVersion(req)
+		n.settings.ServeRedisVersion(req)
 	case req.Kind == wire.KindUsage:
 		n.usage.Serve(req)
 	case req.Kind == wire.KindBackups:

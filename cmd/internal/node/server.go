@@ -27,7 +27,7 @@ func (n *Node) newServer() (*resp.Server, error) {
 	log := n.log.With("part", "resp")
 	a, err := admin.New(admin.Options{
 		Node: cluster{n}, Version: n.cfg.Version, Start: n.startParameters(), Parameters: n.cfg.GivenParameters(), Process: n.process(),
-		Exporter: n.exporter, Backups: n.backups, Workload: n.workload, Cluster: n.maxData,
+		Exporter: n.exporter, Backups: n.backups, Workload: n.workload, Cluster: n.settings,
 		ReloadTLS: n.clientTLSReloader(), DialTLS: certs.DialConfig, Now: n.deps.Now, Logger: log,
 	})
 	if err != nil {
@@ -45,7 +45,7 @@ func (n *Node) newServer() (*resp.Server, error) {
 		OnDisk: n.cfg.Durability != storage.Interval.String(), AllOnDisk: n.cfg.Durability == storage.Always.String(),
 		TempFile: func() (output.TempFile, error) { return n.store.TempFile() },
 		Bound:    n.bound, Renames: n.cfg.Renames, Dial: n.deps.Dial, Now: n.deps.Now, Logger: log, Panics: n.panics, NotJoined: notJoined, KeyRate: n.workload.KeyRate,
-		Access: n.access, Redis70: n.cfg.Redis70,
+		Access: n.access, Redis70: func() bool { return n.cfg.Redis70 || n.settings.AnnouncesRedis70() },
 	})
 }
 
