@@ -40,7 +40,7 @@ type RebalancerOptions struct {
 	// ended, however long they take. Other nodes do the same before they confirm a history.
 	// nil: wait for MaxRequestTime instead.
 	AwaitOldWrites func(context.Context) error
-	// PrepareToLead is called before this node announces that it is ready to own slots; it may be nil.
+	// PrepareToLead is called once all members know that this node is a pending owner; it may be nil.
 	PrepareToLead func()
 	Pace          pace.Limiter // nil: unlimited
 	Logger        *slog.Logger // nil: discard
@@ -139,6 +139,9 @@ func (rb *Rebalancer) transferSlots(ctx context.Context, assigned []ring.Assignm
 	if err := rb.awaitRingBarrier(ctx); err != nil {
 		return err
 	}
+	if rb.opts.PrepareToLead != nil {
+		rb.opts.PrepareToLead()
+	}
 	rb.prunePositions(assigned)
 	rb.progress.begin(assigned)
 	if err := forEachRange(ctx, assigned, rb.pullRange); err != nil {
@@ -146,9 +149,6 @@ func (rb *Rebalancer) transferSlots(ctx context.Context, assigned []ring.Assignm
 	}
 	if err := forEachRange(ctx, assigned, rb.compareRange); err != nil {
 		return err
-	}
-	if rb.opts.PrepareToLead != nil {
-		rb.opts.PrepareToLead()
 	}
 	if err := rb.announceReady(assigned); err != nil {
 		return err
