@@ -110,6 +110,8 @@ func (r forPeers) AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.A
 		return wire.Answer{Status: wire.Same}, true, nil
 	case stripped:
 		return answerWith(cell.Stripped()), true, nil
+	case !cell.IsLarge() && q.ForCommand && q.Observed == nil && cell.Size() >= wire.MinPagedBytes:
+		return wire.Answer{Status: wire.Delta}, true, nil // a long string: the requester's reads share one fetch
 	case !cell.IsLarge():
 		return answerWith(cell), true, nil
 	}

@@ -32,8 +32,9 @@ type Query struct {
 	// Observed is the dots that the requester's copy of a collection has observed. A replica
 	// that has nothing beyond them answers Same.
 	Observed version.DotSet
-	// ForCommand means that the requester is about to run a command. It gets no cell of
-	// MinPagedBytes or more: if it lacks that much, another node should run the command.
+	// ForCommand means that the requester is about to run a command. It gets no collection
+	// of MinPagedBytes or more: if it lacks that much, another node should run the command. Without
+	// Observed it gets no such string either, and has to ask for it again.
 	ForCommand bool
 	// Names restricts the answer for a large collection to these fields.
 	Names [][]byte

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"strconv"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -40,6 +41,11 @@ func TestLargeKeyIsRepairedOnce(t *testing.T) {
 	}{
 		{"list", fillList, readList, 1500 * time.Millisecond, 1.3},
 		{"list that is written", fillList, append(readList, []string{"OK", "LSET", "{q}new", "7", "x"}), 7 * time.Second, 1.3},
+		// A string has no pages: the reads' fetch, read repair and anti-entropy may each send it.
+		{"string", []string{"SET", "{q}old", strings.Repeat("s", largeKeyBytes)}, [][]string{
+			{"(integer) 0", "EXISTS", "{q}old"},
+			{"(integer) " + strconv.Itoa(largeKeyBytes), "STRLEN", "{q}new"},
+		}, time.Second, 5},
 	} {
 		for rank, role := range []string{"leader", "follower"} {
 			t.Run(test.name+" at the "+role, func(t *testing.T) {
