@@ -128,7 +128,7 @@ func TestFormatCoversWhatIsStored(t *testing.T) {
 	for constant := range listed {
 		t.Errorf("%q is gone from the code, but data directories still hold it", constant)
 	}
-	if newest > Format {
+	if newest != Format {
 		t.Errorf("testdata/formats goes up to format %d, and Format is %d", newest, Format)
 	}
 }
