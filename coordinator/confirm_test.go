@@ -2,6 +2,8 @@ package coordinator
 
 import (
 	"errors"
+	"fmt"
+	"sync"
 	"testing"
 	"time"
 
@@ -123,6 +125,30 @@ func TestStalledTransactionBlocksNoRecovery(t *testing.T) {
 		b := lead.replica.Unconfirmed.Barrier()
 		if b.AddSlot(key("{t}").Slot); !b.IsEmpty() {
 			t.Error("the transaction waits for nodes that cannot store")
+		}
+	})
+}
+
+// A transaction is sent as soon as it is visible, and so before any later write, even if another slot of
+// its batch waits for a lock.
+func TestLockedSlotDelaysNoOtherCommit(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		lead, second, _ := r.ownersOf("{t}")
+		run, free := r.pipelines(false), ""
+		for i := 0; free == "" || r.list(free).Owners[0] != lead.name || key(free).Slot%2 == key("{t}").Slot%2; i++ {
+			free = fmt.Sprintf("{%d}", i) // on the other lane
+		}
+		var pipeline sync.WaitGroup
+		defer pipeline.Wait()
+		_, err := r.holdLock(lead, func(int) {
+			pipeline.Go(func() { run(lead, "MSET {t}x 1 {t}y 1", "MSET "+free+"x 1 "+free+"y 1") })
+			time.Sleep(100 * time.Millisecond)
+			if lead.holds(free+"x") != nil && second.holds(free+"x") == nil {
+				t.Error("the leader shows a transaction that it has not sent")
+			}
+		})
+		if err != nil {
+			t.Error(err)
 		}
 	})
 }

@@ -62,7 +62,7 @@ func (r *Replica) WriteCommitRecord(b *CommitRecordBatch) {
 		b.row = wire.AppendApply(nil, b.Cells)
 		w.bytes += len(b.row)
 	}
-	r.pushToLane(r.laneIndex(b.slot(0)), w)
+	r.pushToLane(r.LaneOf(b.slot(0)), w)
 }
 
 // slot maps the transaction ID to a slot, so that one lane handles all changes to a record.

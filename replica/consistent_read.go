@@ -31,7 +31,7 @@ func (r *Replica) ReadOnLane(slot uint16, read func()) {
 		}
 		close(done)
 	}}
-	if !r.lanes[r.laneIndex(slot)].queue.pushFront(visit) {
+	if !r.lanes[r.LaneOf(slot)].queue.pushFront(visit) {
 		return
 	}
 	timer := time.NewTimer(wire.BusyDisk)

@@ -255,7 +255,7 @@ func (ig *ingester) withLanesPaused(all []*ingestJob, fn func() error) error {
 	var affected []*lane
 	for _, t := range all {
 		for i := range t.rows {
-			if l := ig.r.lanes[ig.r.laneIndex(t.rows[i].slot)]; !slices.Contains(affected, l) {
+			if l := ig.r.lanes[ig.r.LaneOf(t.rows[i].slot)]; !slices.Contains(affected, l) {
 				affected = append(affected, l)
 			}
 		}
@@ -338,7 +338,7 @@ func (ig *ingester) indexRows(ready []*ingestJob) (lanes []*lane, cells int) {
 		cells += len(t.rows)
 		for i := range t.rows {
 			in := &t.rows[i]
-			at := ig.r.laneIndex(in.slot)
+			at := ig.r.LaneOf(in.slot)
 			affected[at] = true
 			ig.r.filters.Add(in.slot, in.key.Hash)
 			ig.r.cache.Evict(in.key)

@@ -177,12 +177,13 @@ func (r *Replica) laneOf(w *work, n int) int {
 	case len(r.lanes) == 1 || w.ops == 0:
 		return 0
 	case w.update != nil:
-		return r.laneIndex(w.update.Ops[n].Key.Slot)
+		return r.LaneOf(w.update.Ops[n].Key.Slot)
 	}
-	return r.laneIndex(w.task.slot(n))
+	return r.LaneOf(w.task.slot(n))
 }
 
-func (r *Replica) laneIndex(slot uint16) int { return int(slot) % len(r.lanes) }
+// LaneOf returns the index of the lane that writes a slot.
+func (r *Replica) LaneOf(slot uint16) int { return int(slot) % len(r.lanes) }
 
 func (r *Replica) pushToLane(lane int, w work) {
 	if !r.lanes[lane].queue.push(w) {
@@ -193,7 +194,7 @@ func (r *Replica) pushToLane(lane int, w work) {
 // inLane runs fn on the slot's lane, between its groups, and waits for it.
 func (r *Replica) inLane(slot uint16, fn func(*lane) error) error {
 	done := make(chan error, 1)
-	r.pushToLane(r.laneIndex(slot), work{ops: 1, visit: func(l *lane, err error) {
+	r.pushToLane(r.LaneOf(slot), work{ops: 1, visit: func(l *lane, err error) {
 		if err == nil {
 			err = fn(l)
 		}

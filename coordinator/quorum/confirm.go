@@ -23,6 +23,44 @@ const (
 	maxResends = 100
 )
 
+// spansLanes reports whether writes are transactions on several of the replica's lanes.
+func (q *Quorums) spansLanes(writes []Write) bool {
+	if len(writes) < 2 || !writes[0].InTxn {
+		return false
+	}
+	first := q.replica.LaneOf(writes[0].Update.Key.Slot)
+	for i := range writes {
+		if q.replica.LaneOf(writes[i].Update.Key.Slot) != first {
+			return true
+		}
+	}
+	return false
+}
+
+// writeByLane runs each lane's writes as a batch of their own. A batch is sent once its last lane has
+// applied it, so later writes on a faster lane would overtake a transaction that they build on.
+func (q *Quorums) writeByLane(ctx context.Context, req Request, writes []Write) {
+	byLane := map[int][]int{}
+	for i := range writes {
+		lane := q.replica.LaneOf(writes[i].Update.Key.Slot)
+		byLane[lane] = append(byLane[lane], i)
+	}
+	var batches sync.WaitGroup
+	for _, indexes := range byLane {
+		batches.Go(func() {
+			batch := make([]Write, len(indexes))
+			for n, i := range indexes {
+				batch[n] = writes[i]
+			}
+			q.Write(ctx, req, batch)
+			for n, i := range indexes {
+				writes[i] = batch[n]
+			}
+		})
+	}
+	batches.Wait()
+}
+
 // trackConfirmation has the replica note a transaction's batch as unconfirmed. A single write is
 // atomic by itself.
 func (d *writeDriver) trackConfirmation() {

@@ -33,6 +33,10 @@ import (
 // Under req.Lock the operations are only prepared, and nothing is replicated.
 func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 	defer panics.Escalate()
+	if req.Lock == nil && q.spansLanes(writes) {
+		q.writeByLane(ctx, req, writes)
+		return
+	}
 	d := q.writers.Get().(*writeDriver)
 	d.origin, d.lock, d.batch.Shared = req.Origin, req.Lock, req.Shared
 	if d.lock == nil { // a lock holder skips admission control: other requests are waiting for its lock

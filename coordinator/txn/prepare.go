@@ -44,8 +44,8 @@ func (p *Participant) prepareCommands(l *lockHolder, node string, m *Message) Re
 }
 
 // awaitConfirmed waits for the one-phase commits that prepared writes may build on, and reports
-// whether they have reached a second node. The wait is short, and the transaction then restarts: such a
-// commit may itself be waiting for one of the transaction's locks, in another slot.
+// whether they have reached a second node. The wait is short, because the transaction holds its locks:
+// it then restarts.
 func (p *Participant) awaitConfirmed(writes []wire.KeyedCell, w int) bool {
 	b := p.replica.Unconfirmed.Barrier()
 	for i := range writes {
