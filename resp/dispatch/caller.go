@@ -2,9 +2,11 @@ package dispatch
 
 import (
 	"context"
+	"errors"
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/broadcast"
 	"github.com/dynaring/dynaring/resp/output"
@@ -122,18 +124,31 @@ func (c *Caller) LedSlots() []ring.Range {
 // CountKeys counts the keys of a database that the client sees: on the cluster view, those that this
 // node leads.
 func (c *Caller) CountKeys(ctx context.Context, db uint8) (wire.KeyCount, error) {
+	return c.countKeysAt(ctx, c.Session.R, db)
+}
+
+func (c *Caller) countKeysAt(ctx context.Context, r int, db uint8) (wire.KeyCount, error) {
 	mine := c.LedSlots()
 	if mine != nil && len(mine) == 0 {
 		return wire.KeyCount{}, nil
 	}
-	return c.Server.Backend.Count(ctx, c.Session.R, db, mine...)
+	return c.Server.Backend.Count(ctx, r, db, mine...)
 }
 
-// Keyspace counts the keys that the client sees in each database that has some, in order.
-func (c *Caller) Keyspace(ctx context.Context) (all []wire.DBCount, err error) {
-	main, err := c.CountKeys(ctx, 0)
+// Keyspace counts the keys that the client sees in each database that has some, in order. Without a
+// quorum it takes one owner's word: INFO cannot fail, and no count at all would read as lost data.
+func (c *Caller) Keyspace(ctx context.Context) ([]wire.DBCount, error) {
+	all, err := c.keyspaceAt(ctx, c.Session.R)
+	if missed, ok := errors.AsType[*route.NoQuorumError](err); ok && missed.Got > 0 {
+		return c.keyspaceAt(ctx, 1)
+	}
+	return all, err
+}
+
+func (c *Caller) keyspaceAt(ctx context.Context, r int) (all []wire.DBCount, err error) {
+	main, err := c.countKeysAt(ctx, r, 0)
 	if err == nil && c.Session.View == topology.PlainView && c.Keys.Env.Databases > 1 {
-		all, err = c.Server.Backend.CountOthers(ctx, c.Session.R)
+		all, err = c.Server.Backend.CountOthers(ctx, r)
 	}
 	if err == nil && main.Live > 0 {
 		all = wire.AddDB(all, wire.DBCount{KeyCount: main})
