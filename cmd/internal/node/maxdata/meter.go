@@ -98,6 +98,9 @@ func describeProblem(s *bound.Settings, u bound.Usage, evictionErr error, excess
 	case s.IsFull(u) && !s.Evicts():
 		return fmt.Sprintf("%s has reached max-data (%s), and writes get OOM: "+
 			"raise max-data, delete keys, add a node, or let a maxmemory-policy evict keys", u.Node, limit)
+	case s.IsFull(u) && s.Policy.IsVolatile() && heldUp != "":
+		return fmt.Sprintf("%s has reached max-data (%s) with nothing to evict, and writes get OOM: it may need all members to evict "+
+			"collections (%s). Otherwise raise max-data, or delete keys. Eviction is %s", u.Node, limit, heldUp, DescribeEviction(s))
 	case s.IsFull(u):
 		return fmt.Sprintf("%s has reached max-data (%s) with nothing to evict, and writes get OOM: "+
 			"raise max-data, or delete keys. Eviction is %s; a wider maxmemory-policy or evict-databases would evict the other keys, queues too",
