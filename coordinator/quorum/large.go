@@ -63,11 +63,14 @@ func (d *readDriver) compareHeads(ctx context.Context, g *readGroup, l *readLeg,
 		return wire.Answer{Status: wire.Delta}, nil
 	case !g.selfIsOwner() || it.local.IsLarge() || theirs.IsCollection() && len(it.projection.Names) > 0:
 		return d.askForFields(g, it), nil
+	case it.mayDefer && d.fetched > ReadBudget:
+		return wire.Answer{Status: wire.Deferred}, nil
 	}
 	cell, err := d.fetchOnce(ctx, l, it.key, head.Cell)
 	if cell == nil {
 		return wire.Answer{Status: wire.Absent}, err
 	}
+	d.fetched += footprint(cell)
 	return wire.Answer{Status: wire.Found, Cell: cell}, err
 }
 

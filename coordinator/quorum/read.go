@@ -153,6 +153,7 @@ type readDriver struct {
 	legs        []*readLeg // the requests so far; those beyond its length are kept for reuse
 	open        int        // groups without an outcome
 	loaded      int        // bytes read from the local replica, counted against ReadBudget
+	fetched     int        // bytes of whole cells from peers; counted apart, so that a batch can always fetch one
 	buf         []byte     // a request; encoded says which one
 	encoded     encoded
 	asks        []wire.Query
@@ -225,7 +226,7 @@ func (d *readDriver) Reset() {
 	clear(d.answers)
 	d.items, d.groups, d.legs = d.items[:0], d.groups[:0], d.legs[:0]
 	d.asks, d.answers, d.buf = d.asks[:0], d.answers[:0], route.KeepSmall(d.buf)
-	d.ring, d.origin, d.first, d.open, d.loaded, d.encoded, d.beforeWrite = nil, "", 0, 0, 0, encoded{group: -1}, false
+	d.ring, d.origin, d.first, d.open, d.loaded, d.fetched, d.encoded, d.beforeWrite = nil, "", 0, 0, 0, 0, encoded{group: -1}, false
 }
 
 // addKey adds a key to the batch, before run. tag is kept for the caller.
