@@ -43,7 +43,7 @@ func (p *Pipeline) Resume(ctx context.Context) {
 	var places []int
 	most := max(minResumed, 2*p.resumed)
 	for i, held := 0, 0; i < len(all) && held <= quorum.ReadBudget/4; i++ { // held: bytes of later replies that are in memory already
-		if len(again) >= most && !sameUnit(&all[i-1], &all[i]) {
+		if len(again) >= most && !(all[i].Continues && sameUnit(&all[i-1], &all[i])) {
 			break
 		}
 		switch c := &all[i]; {

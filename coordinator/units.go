@@ -23,7 +23,7 @@ func unitLen(calls []command.Call) (n int) {
 
 // sameUnit reports whether two adjacent calls belong to one unit.
 func sameUnit(a, b *command.Call) bool {
-	return a.Command == b.Command && a.Key.Slot == b.Key.Slot && (a.Merge != command.MergeNone || a.Name == command.Cell)
+	return a.Command == b.Command && a.Key.Slot == b.Key.Slot && (a.Merge != command.MergeNone || a.Name == command.Cell || a.Name == command.Outline)
 }
 
 // placeUnit adds the spots of a unit's calls. They get the first wave that suits all of their keys.
@@ -45,15 +45,15 @@ func (p *Pipeline) placeUnit(calls []command.Call, where placement) {
 	}
 }
 
-// deferWholeUnits defers all reads of a unit if some are deferred. The first unit keeps its replies, so
-// that every run makes progress: it is deferred only for its own size.
+// deferWholeUnits defers all reads of a command in a unit if some are deferred. The first command keeps
+// its replies, so that every run makes progress: it is deferred only for its own size.
 func (p *Pipeline) deferWholeUnits() {
 	for i := len(p.Calls) - 1; i > 0; i-- {
 		if !p.spots[i].inUnit || p.Calls[i].Err != quorum.ErrDeferred {
 			continue
 		}
 		last := i
-		for i > 0 && p.spots[i-1].inUnit && sameUnit(&p.Calls[i-1], &p.Calls[i]) {
+		for i > 0 && p.Calls[i].Continues && sameUnit(&p.Calls[i-1], &p.Calls[i]) {
 			i--
 		}
 		for n := i; i > 0 && n < last; n++ {

@@ -112,7 +112,7 @@ type Read struct {
 	// StandIn is as in [Write]: the read is not passed on with a *route.BehindError.
 	StandIn bool
 	// InUnit: the read sees its slot at the same moment as the adjacent reads of that slot that have
-	// InUnit, unless their cells together exceed serve.MaxUnitBytes.
+	// InUnit.
 	InUnit bool
 
 	// The outcome. Cell is the merge of what R owners hold, nil if they hold nothing. If too

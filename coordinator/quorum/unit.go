@@ -11,7 +11,7 @@ func (d *readDriver) rereadUnits(g *readGroup) {
 		for ; n < len(rest) && d.items[rest[n]].inUnit && d.items[rest[n]].key.Slot == slot; n++ {
 			size += footprint(d.items[rest[n]].local)
 		}
-		if unit := rest[:n]; n > 1 && size <= serve.MaxUnitBytes {
+		if unit := rest[:n]; n > 1 && size <= serve.MaxAnswerBytes {
 			d.q.replica.ReadOnLane(slot, func() {
 				for _, at := range unit {
 					it := &d.items[at]

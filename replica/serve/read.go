@@ -13,9 +13,6 @@ import (
 // MaxAnswerBytes bounds the answer to a KindRead request. The cell that crosses the bound is the last.
 const MaxAnswerBytes = 16 << 20
 
-// MaxUnitBytes is up to which size the keys of a command on one slot are read at one moment.
-const MaxUnitBytes = 1 << 20
-
 // answerBuffers can be reused at once, because [Responder.Reply] copies the answer.
 var answerBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
@@ -66,7 +63,7 @@ func (s *Server) answerRead(body []byte, reply Reply, onlyCached bool) bool {
 		full = len(dst) >= MaxAnswerBytes
 	}
 	switch err := request.End(); {
-	case err == nil && adjacent && differs && len(dst) <= MaxUnitBytes && s.o.Replica.MayBeTorn(stamp):
+	case err == nil && adjacent && differs && s.o.Replica.MayBeTorn(stamp):
 		if onlyCached {
 			return false
 		}
@@ -87,14 +84,16 @@ func (s *Server) answerRead(body []byte, reply Reply, onlyCached bool) bool {
 func (s *Server) answerOnLanes(body []byte, reply Reply) {
 	queries, stripped, err := wire.DecodeRead(body)
 	answers, barrier := make([]wire.Answer, 0, len(queries)), s.o.Unconfirmed.Barrier()
-	for err == nil && len(answers) < len(queries) {
-		from := len(answers)
+	for size := 0; err == nil && len(answers) < len(queries); {
+		from, sizeBefore := len(answers), size
 		slot := queries[from].Key.Slot
 		read := func() {
-			for answers = answers[:from]; err == nil && len(answers) < len(queries) && queries[len(answers)].Key.Slot == slot; {
-				var a wire.Answer
-				a, _, err = s.o.Replica.AnswerQuery(queries[len(answers)], stripped, false)
-				answers = append(answers, a)
+			for answers, size = answers[:from], sizeBefore; err == nil && len(answers) < len(queries) && queries[len(answers)].Key.Slot == slot; {
+				a := wire.Answer{Status: wire.Deferred}
+				if size < MaxAnswerBytes {
+					a, _, err = s.o.Replica.AnswerQuery(queries[len(answers)], stripped, false)
+				}
+				answers, size = append(answers, a), size+len(a.Cell.Bytes())
 			}
 		}
 		stamp := s.o.Replica.BeginRead()
