@@ -38,7 +38,7 @@ func (p *Pipeline) placeUnit(calls []command.Call, where placement) {
 		at.wave = max(at.wave, p.waves.place(calls[i].Key.Key, at.group, writes))
 	}
 	for i := range calls {
-		if calls[i].Err = err; at.inUnit && err == nil {
+		if calls[i].Err = err; at.inUnit && at.wave > 0 {
 			p.waves.postpone(calls[i].Key.Key, at.wave)
 		}
 		p.spots = append(p.spots, at)

@@ -14,6 +14,8 @@ type scheduler struct {
 	slots []scheduled
 	used  int
 	age   uint32 // incremented by reset; entries of another age are free
+
+	onlyReads bool // so all calls share the first wave, and no key is remembered
 }
 
 // scheduled is the wave and group of the last call on a key.
@@ -38,6 +40,9 @@ func (s *scheduler) reset() {
 
 // place returns the wave of the next call, which is on key and runs in group.
 func (s *scheduler) place(key []byte, group int32, writes bool) int32 {
+	if s.onlyReads {
+		return 0
+	}
 	if s.slots == nil {
 		s.slots, s.seed, s.age = make([]scheduled, 64), maphash.MakeSeed(), 1
 	}
