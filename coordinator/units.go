@@ -11,7 +11,8 @@ import (
 // This file keeps a command such as MSET, DEL or MGET atomic in a pipeline, where it has one call for
 // each key (invariant: atomic commit). Adjacent calls of such commands on one slot are a unit, which
 // shares a wave and a batch. A unit of writes is a one-phase commit at the slot's leader. The units of
-// a wave travel together, so they cost a pipeline no round trips of their own.
+// a wave travel together, so they cost a pipeline no round trips of their own. A unit of reads runs at
+// the leader too, without a lock: any other replica may have been repaired with a part of a transaction.
 
 // unitLen returns how many calls, from the first on, are a unit; 1 if they are none.
 func unitLen(calls []command.Call) (n int) {
@@ -30,6 +31,9 @@ func sameUnit(a, b *command.Call) bool {
 func (p *Pipeline) placeUnit(calls []command.Call, where placement) {
 	at, writes := spot{group: groupCommit, inUnit: len(calls) > 1}, calls[0].Class != command.Reading
 	var err error
+	if at.inUnit && where == byClass {
+		where = atLeader
+	}
 	if !at.inUnit || !writes || where == here { // a node forwards a unit of writes as a transaction
 		at.group, err = p.groupOf(&calls[0], calls[0].Class, where)
 	}

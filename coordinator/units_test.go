@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -114,6 +116,45 @@ func TestUnitOfReadsIsASnapshot(t *testing.T) {
 		}
 		if clients.Wait(); torn.Load() > 0 {
 			t.Errorf("%d MGETs have seen a part of an MSET", torn.Load())
+		}
+	})
+}
+
+// Nor does it if an MSET commits while its question is under way, and the replica that answers has been
+// repaired with one of the keys.
+func TestUnitOfReadsBesideAPartialRepair(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		run := r.pipelines(false)
+		r.realReads = true
+		leader, second, lagging := r.ownersOf("{t}")
+		for _, n := range []*node{leader, second} {
+			r.calm()
+			run(leader, "MSET {t}a old {t}b old")
+			time.Sleep(time.Second)
+			r.setFate(func(_, to string, kind uint8) fate {
+				switch toLagging := to == lagging.name; {
+				case kind == wire.KindRead && toLagging:
+					return fate{delay: 20 * time.Millisecond}
+				case kind == wire.KindRead:
+					return fate{refuse: peer.ErrUnreachable}
+				case toLagging:
+					return fate{delay: 100 * time.Millisecond}
+				}
+				return fate{}
+			})
+			var writer sync.WaitGroup
+			writer.Go(func() {
+				time.Sleep(5 * time.Millisecond)
+				lastValues(t, run(leader, "MSET {t}a new {t}b new"), 2)
+				lagging.replica.Apply(&replica.ApplyBatch{Cells: []wire.KeyedCell{{Key: key("{t}a"), Cell: leader.holds("{t}a")}}, Done: func(error) {}})
+			})
+			if got := lastValues(t, run(n, "MGET {t}a {t}b"), 2); got[0] != got[1] {
+				t.Errorf("an MGET at %s sees %q", n.name, got)
+			}
+			writer.Wait()
+			if forwarded := r.count(wire.KindExec) > 0; forwarded != (n != leader) {
+				t.Errorf("an MGET at %s has not run at the leader, %s", n.name, leader.name)
+			}
 		}
 	})
 }

@@ -49,6 +49,8 @@ type Command struct {
 	MayDefer, MayChunk bool
 	// Grows: the command may take disk space. SetsQuorum: Args have an R or W. Neither is sent.
 	Grows, SetsQuorum bool
+	// NoHedge: the read goes to another owner only if the chosen one fails. It is not sent.
+	NoHedge bool
 
 	// Reply is the RESP reply, whole, in the session's protocol.
 	Reply []byte

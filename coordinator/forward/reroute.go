@@ -199,7 +199,7 @@ func (d *forwardDriver) hedge(now time.Time) {
 		}
 		l.hedgeAt = time.Time{}
 		for _, i := range l.idx {
-			if cmd := &d.commands[i]; d.x.Commands[i].Class == command.Reading && !cmd.done && cmd.pending == 1 && !d.keyIsWritten(i) {
+			if cmd := &d.commands[i]; d.x.Commands[i].Class == command.Reading && !d.x.Commands[i].NoHedge && !cmd.done && cmd.pending == 1 && !d.keyIsWritten(i) {
 				d.todo = append(d.todo, i)
 			}
 		}

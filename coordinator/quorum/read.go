@@ -191,11 +191,12 @@ type readItem struct {
 type readGroup struct {
 	poll
 	set          int
-	size         int  // of its request, approximately
-	tooFewOwners bool // fewer owners than needed could be reached from the start
-	notOwner     bool // a node has answered that it does not own the slots
-	asksAll      bool // a node is far ahead, but cannot run a command instead: another owner may
-	rerouted     bool // so the items are read again, in other groups
+	size         int    // of its request, approximately
+	tooFewOwners bool   // fewer owners than needed could be reached from the start
+	notOwner     bool   // a node has answered that it does not own the slots
+	asksAll      bool   // a node is far ahead, but cannot run a command instead: another owner may
+	rerouted     bool   // so the items are read again, in other groups
+	stamp        uint64 // from before the local replica was read: see rereadUnits
 	items        []int32
 	answers      []*readLeg
 }
@@ -356,7 +357,7 @@ func (d *readDriver) readLocal(at int) {
 	var err error
 	var damaged []int32
 	size, longest := 0, 0 // of the cells; of the strings of which they are excerpts
-	stamp := d.q.replica.BeginRead()
+	g.stamp = d.q.replica.BeginRead()
 	for _, n := range g.items {
 		it := &d.items[n]
 		if it.mayDefer && d.loaded > ReadBudget {
@@ -394,7 +395,7 @@ func (d *readDriver) readLocal(at int) {
 		d.splitDamaged(at, damaged)
 		g, err = &d.groups[at], nil
 	}
-	if err == nil && d.hasUnits && d.q.replica.MayBeTorn(stamp) {
+	if err == nil {
 		d.rereadUnits(g)
 	}
 	d.Extend(route.TransferTime(size + longest)) // the other replicas may send about as much
@@ -519,6 +520,9 @@ func (d *readDriver) resolveGroup(g *readGroup) {
 	}
 	d.reportSloppyRead(g)
 	same := !slices.ContainsFunc(g.answers, func(l *readLeg) bool { return !l.same })
+	if !same && g.selfIsOwner() && g.tally.succeeded&bit(0) != 0 {
+		d.rereadUnits(g)
+	}
 	for at, n := range g.items {
 		it := &d.items[n]
 		if it.strict && g.ownerVotes() < g.tally.need {

@@ -1,26 +1,48 @@
 package quorum
 
-import "github.com/dynaring/dynaring/replica/serve"
+import (
+	"slices"
 
-// rereadUnits reads the units among a group's items again, each at one moment: a transaction has
-// become visible while the local replica was read. The other replicas do the same for their answers,
-// and a merge of states without a torn transaction has none either.
+	"github.com/dynaring/dynaring/replica/serve"
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+// rereadUnits reads the units among a group's items again, each at one moment, if a transaction has
+// become visible since they were last read.
+//
+// It is called once more if the peers' answers differ: they can have a part of a later transaction.
+// A unit runs at its slot's leader, which has the whole of that transaction by then.
 func (d *readDriver) rereadUnits(g *readGroup) {
-	for rest := g.items; len(rest) > 0; {
-		slot, n, size := d.items[rest[0]].key.Slot, 0, 0
-		for ; n < len(rest) && d.items[rest[n]].inUnit && d.items[rest[n]].key.Slot == slot; n++ {
-			size += footprint(d.items[rest[n]].local)
+	if !d.hasUnits || !d.q.replica.MayBeTorn(g.stamp) {
+		return
+	}
+	g.stamp = d.q.replica.BeginRead()
+	for from, to := 0, 0; from < len(g.items); from = max(to, from+1) {
+		slot, size := d.items[g.items[from]].key.Slot, 0
+		for to = from; to < len(g.items) && d.items[g.items[to]].inUnit && d.items[g.items[to]].key.Slot == slot; to++ {
+			size += footprint(d.items[g.items[to]].local)
 		}
-		if unit := rest[:n]; n > 1 && size <= serve.MaxAnswerBytes {
+		if to-from > 1 && size <= serve.MaxAnswerBytes {
 			d.q.replica.ReadOnLane(slot, func() {
-				for _, at := range unit {
-					it := &d.items[at]
-					if cell, postponed, err := d.q.replica.GetOrPostpone(it.key, it.projection); err == nil {
-						it.local, it.postponed = cell, postponed
-					}
+				for at := from; at < to; at++ {
+					d.rereadItem(g, at)
 				}
 			})
 		}
-		rest = rest[max(n, 1):]
+	}
+}
+
+// rereadItem reads an item's local cell again. An error leaves the earlier one.
+func (d *readDriver) rereadItem(g *readGroup, at int) {
+	it := &d.items[g.items[at]]
+	if it.err != nil {
+		return
+	}
+	cell, postponed, err := d.q.replica.GetOrPostpone(it.key, it.projection)
+	if err == nil && cell.IsExcerpt() && slices.ContainsFunc(g.answers, func(l *readLeg) bool { return l.got[at].Status != wire.Same }) {
+		cell, err = d.q.replica.Get(it.key) // an excerpt cannot be merged
+	}
+	if err == nil && (len(g.answers) == 0 || cell.IsLarge() == it.local.IsLarge()) { // else the answers do not fit it
+		it.local, it.postponed = cell, postponed
 	}
 }

@@ -39,8 +39,7 @@ func (s *Server) answerRead(body []byte, reply Reply, onlyCached bool) bool {
 		s.o.Replica.Warm(request.Keys())
 	}
 	dst := request.BeginAnswer((*buf)[:0])
-	full, barrier, stamp := false, s.o.Unconfirmed.Barrier(), s.o.Replica.BeginRead()
-	adjacent, differs, previous := false, false, -1
+	full, barrier := false, s.o.Unconfirmed.Barrier()
 	for q, ok := request.Next(); ok; q, ok = request.Next() {
 		answer := wire.Answer{Status: wire.Deferred}
 		if !full {
@@ -55,58 +54,20 @@ func (s *Server) answerRead(body []byte, reply Reply, onlyCached bool) bool {
 			}
 			if answer.Cell != nil {
 				barrier.AddSlot(q.Key.Slot)
-				differs = true
 			}
-			adjacent, previous = adjacent || previous == int(q.Key.Slot) && !q.Exchange, int(q.Key.Slot)
 		}
 		dst = wire.AppendAnswer(dst, &answer)
 		full = len(dst) >= MaxAnswerBytes
 	}
-	switch err := request.End(); {
-	case err == nil && adjacent && differs && s.o.Replica.MayBeTorn(stamp):
-		if onlyCached {
-			return false
-		}
-		s.answerOnLanes(body, reply)
-	case err == nil && !barrier.IsEmpty():
+	if err := request.End(); err == nil && !barrier.IsEmpty() {
 		reply.sendAfter(barrier, bytes.Clone(dst))
-	default:
+	} else {
 		reply.Send(dst, err)
 	}
 	if cap(dst) <= maxPooledAnswer {
 		*buf = dst
 	}
 	return true
-}
-
-// answerOnLanes answers a well-formed KindRead request so that adjacent keys of a slot, which may be
-// those of one command, are read at one moment.
-func (s *Server) answerOnLanes(body []byte, reply Reply) {
-	queries, stripped, err := wire.DecodeRead(body)
-	answers, barrier := make([]wire.Answer, 0, len(queries)), s.o.Unconfirmed.Barrier()
-	for size := 0; err == nil && len(answers) < len(queries); {
-		from, sizeBefore := len(answers), size
-		slot := queries[from].Key.Slot
-		read := func() {
-			for answers, size = answers[:from], sizeBefore; err == nil && len(answers) < len(queries) && queries[len(answers)].Key.Slot == slot; {
-				a := wire.Answer{Status: wire.Deferred}
-				if size < MaxAnswerBytes {
-					a, _, err = s.o.Replica.AnswerQuery(queries[len(answers)], stripped, false)
-				}
-				answers, size = append(answers, a), size+len(a.Cell.Bytes())
-			}
-		}
-		stamp := s.o.Replica.BeginRead()
-		if read(); len(answers) > from+1 && s.o.Replica.MayBeTorn(stamp) {
-			s.o.Replica.ReadOnLane(slot, read)
-		}
-		barrier.AddSlot(slot)
-	}
-	if err != nil {
-		reply.Fail(err)
-		return
-	}
-	reply.sendAfter(barrier, wire.AppendAnswers(nil, answers))
 }
 
 // confirmTimeout bounds how long cells wait for the unconfirmed transactions of their slots.

@@ -26,10 +26,6 @@ type Replica interface {
 	AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.Answer, known bool, err error)
 	// Warm speeds up the queries for a batch of keys that follow at once.
 	Warm(keys iter.Seq[wire.Key])
-	// BeginRead, MayBeTorn and ReadOnLane read several keys of a slot at one moment.
-	BeginRead() (stamp uint64)
-	MayBeTorn(stamp uint64) bool
-	ReadOnLane(slot uint16, read func())
 	// ApplyForPeer merges cells. If owner is not empty, they are hints for that owner.
 	ApplyForPeer(cells []wire.KeyedCell, owner string, ignoreHintLimit bool, sent version.Timestamp, reply Reply)
 	WriteCommitRecordForPeer(record wire.CommitRecord, sent version.Timestamp, reply Reply)
