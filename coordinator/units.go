@@ -14,9 +14,11 @@ import (
 // a wave travel together, so they cost a pipeline no round trips of their own. A unit of reads runs at
 // the leader too, without a lock: any other replica may have been repaired with a part of a transaction.
 
-// unitLen returns how many calls, from the first on, are a unit; 1 if they are none.
-func unitLen(calls []command.Call) (n int) {
-	for n = 1; n < len(calls) && calls[n].Err == nil && sameUnit(&calls[0], &calls[n]); {
+// unitLen returns how many calls, from the first on, are a unit; 1 if they are none. A unit of a client's
+// reads ends with its command, so that reads of one key need not go to the leader.
+func unitLen(calls []command.Call, where placement) (n int) {
+	oneCommand := where == byClass && calls[0].Class == command.Reading && calls[0].Merge != command.MergeNone
+	for n = 1; n < len(calls) && calls[n].Err == nil && sameUnit(&calls[0], &calls[n]) && (calls[n].Continues || !oneCommand); {
 		n++
 	}
 	return n
