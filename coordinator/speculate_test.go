@@ -257,3 +257,20 @@ func costOfLoop(t *testing.T, loop [2]string, n int, multi bool) (cost work) {
 	})
 	return cost
 }
+
+// Only a commit record keeps the writes of a two-phase commit together if a disk is lost, in one slot too.
+func TestScriptInOneSlotHasACommitRecord(t *testing.T) {
+	bubble(t, 3, Options{}, func(r *rig) {
+		r.transactions() // so that the nodes run forwarded commands
+		for _, n := range r.nodes {
+			r.script(n, func(call caller) {
+				call("HSET {s}job at %s", n.name)
+				call("LPUSH {s}queue job")
+			})
+			time.Sleep(time.Second)
+			if r.count(wire.KindCommitRecord) == 0 {
+				t.Errorf("two writes at %s have committed without a record", n.name)
+			}
+		}
+	})
+}
