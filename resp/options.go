@@ -68,6 +68,9 @@ type Options struct {
 	Databases int           // of the plain view, at most MaxDatabases; 0: DefaultDatabases
 	Redis70   func() bool   // whether to announce Redis 7.0, and leave the later fields out of replies; nil: never
 
+	// Standalone makes the plain view say that there is no cluster: see [dispatch.Caller.SeesCluster].
+	Standalone bool
+
 	// OnDisk: an acknowledged write is on the disk of this node. AllOnDisk: it is on the
 	// disk of every node that acknowledged it.
 	OnDisk, AllOnDisk bool

@@ -121,7 +121,7 @@ func (a *Admin) set(list []Parameter, reloadTLS func(TLSSettings) error) (news [
 
 // configGet answers the parameters whose name or alias matches one of the patterns. If both
 // match, it answers the parameter under both.
-func (a *Admin) configGet(_ *dispatch.Caller, args [][]byte) any {
+func (a *Admin) configGet(caller *dispatch.Caller, args [][]byte) any {
 	c := a.config
 	var names []string
 	for _, arg := range args[2:] {
@@ -140,13 +140,27 @@ func (a *Admin) configGet(_ *dispatch.Caller, args [][]byte) any {
 	}
 	values := proto.Map{}
 	for _, name := range names {
-		value := c.named(strings.ToLower(name))
-		if c.byName[strings.ToLower(name)].name == "notify-keyspace-events" {
-			value = shownEvents(value)
-		}
-		values = append(values, name, value)
+		values = append(values, name, c.shown(caller, c.byName[strings.ToLower(name)]))
 	}
 	return values
+}
+
+// shown returns a parameter's value for CONFIG GET. Programs judge by some parameters whether their
+// data are safe, so those say what the node does, whatever they have been set to.
+func (c *config) shown(to *dispatch.Caller, p *parameter) string {
+	switch {
+	case p.name == "appendonly":
+		return yes
+	case p.name == "appendfsync" && c.syncsEveryWrite:
+		return "always"
+	case p.name == "appendfsync":
+		return "everysec"
+	case p.name == "cluster-enabled" && !to.SeesCluster():
+		return no
+	case p.name == "notify-keyspace-events":
+		return shownEvents(c.named(p.name))
+	}
+	return c.named(p.name)
 }
 
 // configSet sets all of the given parameters, or none.

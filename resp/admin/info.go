@@ -172,4 +172,9 @@ func (a *Admin) infoLatencyStats(c *dispatch.Caller) (out []Field) {
 
 func (*Admin) infoCPU(*dispatch.Caller) []Field { return cpuFields() }
 
-func (*Admin) infoCluster(*dispatch.Caller) []Field { return []Field{line("cluster_enabled", 1)} }
+func (*Admin) infoCluster(c *dispatch.Caller) []Field {
+	if !c.SeesCluster() {
+		return zeros("cluster_enabled")
+	}
+	return []Field{line("cluster_enabled", 1)}
+}

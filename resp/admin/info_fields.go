@@ -177,8 +177,9 @@ func (a *Admin) infoPersistence(c *dispatch.Caller) []Field {
 			line("rdb_current_bgsave_time_sec", int64(running/time.Second)),
 			line("rdb_saves", saves.Count),
 		},
-		zeros("rdb_last_cow_size", "rdb_last_load_keys_expired", "rdb_last_load_keys_loaded",
-			"aof_enabled", "aof_rewrite_in_progress", "aof_rewrite_scheduled"),
+		zeros("rdb_last_cow_size", "rdb_last_load_keys_expired", "rdb_last_load_keys_loaded"),
+		[]Field{line("aof_enabled", 1)}, // programs ask this to learn whether writes are logged, and they always are
+		zeros("aof_rewrite_in_progress", "aof_rewrite_scheduled"),
 		[]Field{
 			line("aof_last_rewrite_time_sec", -1),
 			line("aof_current_rewrite_time_sec", -1),
@@ -187,6 +188,7 @@ func (a *Admin) infoPersistence(c *dispatch.Caller) []Field {
 		zeros("aof_rewrites", "aof_rewrites_consecutive_failures"),
 		[]Field{line("aof_last_write_status", "ok")},
 		zeros("aof_last_cow_size", "module_fork_in_progress", "module_fork_last_cow_size"),
+		zeros("aof_current_size", "aof_base_size", "aof_pending_rewrite", "aof_buffer_length", "aof_pending_bio_fsync", "aof_delayed_fsync"),
 	)
 }
 

@@ -102,6 +102,13 @@ func (c *Caller) Value(key []byte) ([]byte, error) {
 	return v[0].Bytes(), nil
 }
 
+// SeesCluster reports whether the client is told that this is a Redis Cluster. By default the plain
+// view says so too, so that cluster clients can start there. But some programs name their keys
+// differently in a cluster, and would not find those that they have written to a lone Redis.
+func (c *Caller) SeesCluster() bool {
+	return c.Session.View == topology.ClusterView || !c.Server.Standalone
+}
+
 // SlotTable returns the slot table as the client is shown it; nil before the node is a member.
 func (c *Caller) SlotTable() *topology.SlotTable { return c.Server.Cluster.Slots().For(c.Session.TLS) }
 

@@ -50,7 +50,8 @@ type Server struct {
 	CurrentSettings *atomic.Pointer[Settings] // see Settings
 	Started         time.Time
 	TempFile        func() (output.TempFile, error)
-	MaxReply        int // bytes of a reply that is put together in memory
+	MaxReply        int  // bytes of a reply that is put together in memory
+	Standalone      bool // see [Caller.SeesCluster]
 
 	// Clients.
 	Logins   *login.Authenticator

@@ -17,10 +17,22 @@ import (
 const (
 	errSlot       = command.Fault("ERR Invalid slot")
 	errSlotNumber = command.Fault("ERR Invalid slot or number of keys")
+	// errNoCluster has the text by which client libraries recognize a lone Redis.
+	errNoCluster = command.Fault("ERR This instance has cluster support disabled")
 	// errNoClusterPort takes the place of an address that no client could use.
 	errNoClusterPort = command.Fault("ERR no reachable node has a port for cluster clients that connect as this one does: " +
 		"see --cluster-addr, and --tls-cluster-addr for TLS")
 )
+
+// onlyInCluster returns a handler that refuses clients who are told that there is no cluster.
+func onlyInCluster(run dispatch.Handler) dispatch.Handler {
+	return func(c *dispatch.Caller, args [][]byte) any {
+		if !c.SeesCluster() {
+			return errNoCluster
+		}
+		return run(c, args)
+	}
+}
 
 // onSlots returns the handler of a command that needs the slot table.
 func onSlots(run func(c *dispatch.Caller, t *topology.SlotTable, args [][]byte) any) dispatch.Handler {

@@ -17,7 +17,13 @@ type Options struct {
 
 // Commands returns the commands of this package, for one server.
 func Commands(o Options) []dispatch.Command {
-	return slices.Concat(connectionCommands(), serverCommands(o), keyspaceCommands(), slotCommands(), pubsubCommands())
+	all := slices.Concat(connectionCommands(), serverCommands(o), keyspaceCommands(), slotCommands(), pubsubCommands())
+	for i, c := range all {
+		if c.Group == "cluster" && c.Run != nil {
+			all[i].Run = onlyInCluster(c.Run)
+		}
+	}
+	return all
 }
 
 // connectionCommands are the commands that inspect or control client connections.

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/fidelity"
@@ -46,7 +47,11 @@ func runServingFor(t *testing.T, needs fidelity.Needs) (*Node, fidelity.Dial) {
 	if needs.Cluster {
 		view = n.ports.Cluster[0]
 	}
-	return n, func() (net.Conn, error) { return net.Dial("tcp", view.Addr().String()) }
+	return n, dialTo(view)
+}
+
+func dialTo(ln net.Listener) fidelity.Dial {
+	return func() (net.Conn, error) { return net.Dial("tcp", ln.Addr().String()) }
 }
 
 // TestLikeRedis sends the scripts of resp/testdata/redis to a real redis-server and to a node,
@@ -226,7 +231,7 @@ const ownParameters = "max-data evict-databases announce-redis-version"
 func TestParametersLikeRedis(t *testing.T) {
 	differ := map[string]bool{
 		"port": true, "dir": true, "unixsocket": true, "cluster-enabled": true, "proto-max-bulk-len": true, "bind": true,
-		"cluster-port": true, "maxmemory-clients": true,
+		"cluster-port": true, "maxmemory-clients": true, "appendonly": true, "appendfsync": true,
 	}
 	all := func(dial fidelity.Dial) map[string]string {
 		m, r := map[string]string{}, ask(t, dial, "CONFIG GET *")
@@ -271,6 +276,48 @@ func TestInfoLikeRedis(t *testing.T) {
 			if strings.HasPrefix(name, "# ") && name != "# Dynaring" && !slices.Contains(want, name) {
 				t.Errorf("INFO %s: %s is too much", args, name)
 			}
+		}
+	}
+}
+
+// With --addr-mode standalone, no question shows a cluster at --addr, while --cluster-addr stays one.
+func TestStandaloneLikeRedis(t *testing.T) {
+	t.Parallel()
+	cfg := config.Default()
+	cfg.Name, cfg.AddrMode = "n1", config.ModeStandalone
+	n := runWith(t, cfg)
+	if !await(t.Context(), n.ready) {
+		t.Fatal("it does not serve")
+	}
+	compareScript(t, startRedis(t), dialTo(n.ports.Plain[0]), scriptOf(
+		"INFO cluster", "CONFIG GET cluster-enabled", "CLUSTER INFO", "CLUSTER SLOTS", "CLUSTER SHARDS", "CLUSTER NODES",
+		"CLUSTER MYID", "CLUSTER KEYSLOT k", "CLUSTER HELP", "CLUSTER FORGET x", "CLUSTER NOPE", "READONLY", "READWRITE", "ASKING",
+		"EVAL return(redis.pcall('cluster','keyslot','k').err~=nil) 0", "MULTI", "CLUSTER INFO", "EXEC",
+	))
+	compareScript(t, startRedisFor(t, fidelity.Needs{Cluster: true}), dialTo(n.ports.Cluster[0]), scriptOf(
+		"INFO cluster", "CONFIG GET cluster-enabled", "CLUSTER KEYSLOT k", "READONLY",
+	))
+}
+
+// INFO and CONFIG say how durable writes are, whatever a client has asked for.
+func TestDurabilityIsReported(t *testing.T) {
+	t.Parallel()
+	for durability, want := range map[string]string{"always": "always", "one": "everysec", "interval": "everysec"} {
+		cfg := config.Default()
+		cfg.Name, cfg.Durability = "n1", durability
+		n := runWith(t, cfg)
+		if !await(t.Context(), n.ready) {
+			t.Fatal("it does not serve")
+		}
+		dial := dialTo(n.ports.Plain[0])
+		ask(t, dial, "CONFIG SET appendonly no appendfsync no")
+		values, info := ask(t, dial, "CONFIG GET appendonly appendfsync"), ask(t, dial, "INFO persistence")
+		got := values.List()
+		if only, sync := string(got[1].Bytes()), string(got[3].Bytes()); only != "yes" || sync != want {
+			t.Errorf("with --durability %s, appendonly is %s and appendfsync %s, want yes and %s", durability, only, sync, want)
+		}
+		if !strings.Contains(string(info.Bytes()), "aof_enabled:1\r\n") {
+			t.Errorf("with --durability %s, INFO says that writes are not logged:\n%s", durability, info.Bytes())
 		}
 	}
 }

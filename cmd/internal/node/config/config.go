@@ -45,6 +45,7 @@ type Config struct {
 
 	Addr        string   // RESP, plain view: host:port, or Off
 	Also        []string // further addresses of the plain view
+	AddrMode    string   // of the plain view: ModeBoth or ModeStandalone
 	ClusterAddr string   // RESP, cluster view; default: Addr's port + 3000
 	ClusterAlso []string // further addresses of the cluster view; default: from Also, likewise
 
@@ -146,10 +147,17 @@ const (
 	maxMaxClients = 1 << 20
 )
 
+// Values of Config.AddrMode.
+const (
+	ModeBoth       = "both"       // cluster clients can start at the plain view
+	ModeStandalone = "standalone" // the plain view says that there is no cluster
+)
+
 // Default returns the settings of a node that is started without flags.
 func Default() Config {
 	return Config{
 		Addr:           "127.0.0.1:6379",
+		AddrMode:       ModeBoth,
 		ClientCerts:    ClientCerts{AuthClients: "yes", AuthClientsUser: "off"},
 		N:              3,
 		R:              2,
