@@ -1,9 +1,11 @@
 package peer
 
 import (
+	"context"
 	"errors"
 	"io"
 	"log/slog"
+	"net"
 	"strings"
 	"testing"
 	"testing/synctest"
@@ -49,6 +51,32 @@ func TestOnConnectRunsBeforeUp(t *testing.T) {
 			t.Error("b is up, and was not what it has to be")
 		}
 	})
+}
+
+// A peer that has moved is reached although DNS still has its old address, whatever is there now.
+func TestStaleDNS(t *testing.T) {
+	for _, old := range []string{"refuses", "silent", "c"} {
+		synctest.Test(t, func(t *testing.T) {
+			n := newNetwork()
+			n.listen("silent")
+			n.node(t, "c", nil)
+			n.node(t, "b", nil, func(o *Options) { o.Listener = n.listen("10.0.0.9:1") })
+			a, _ := n.node(t, "a", nil, func(o *Options) {
+				o.KnownIP = func(string) string { return "10.0.0.9" }
+				o.Dial = func(ctx context.Context, addr string) (net.Conn, error) {
+					return n.dial(ctx, strings.Replace(addr, "b.example:1", old, 1))
+				}
+			})
+			a.SetPeers(map[string]string{"b": "b.example:1", "d": "d.example:1"})
+			time.Sleep(connectTimeout + time.Second)
+			if !a.Up("b") {
+				t.Errorf("the old address is %q: %+v", old, dialledStats(t, a, "b", Foreground))
+			}
+			if s := dialledStats(t, a, "d", Foreground); s.Connected || !strings.Contains(s.LastError, "d.example") {
+				t.Errorf("another node has the IP address of d: %+v", s)
+			}
+		})
+	}
 }
 
 // Each reason is logged once, and only if it tells the operator something new.

@@ -89,6 +89,10 @@ type Options struct {
 	// others that it knows the first, and accepts a proof of any. None: both ends must have none.
 	Secrets func() [][]byte
 
+	// KnownIP returns a peer's IP address from another source than DNS; "" if there is none. It is
+	// dialled when the peer's host name has failed. nil: only the host name is dialled.
+	KnownIP func(name string) string
+
 	// Speaks is the range of protocol versions that this node announces; zero: Oldest to
 	// Newest.
 	Speaks Range

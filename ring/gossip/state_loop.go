@@ -272,8 +272,11 @@ func (loop *stateLoop) install(h *ring.History, r *ring.Ring) {
 
 // publish replaces the view and wakes everybody who waits for a change.
 func (loop *stateLoop) publish() {
-	v := View{Ring: loop.ring, History: loop.history, Members: loop.members(), Alive: map[string]bool{}}
+	v := View{Ring: loop.ring, History: loop.history, Members: loop.members(), Alive: map[string]bool{}, Resolved: map[string]string{}}
 	for _, m := range loop.ring.Members() {
+		if loop.alive[m.Name] && m.Name != loop.g.self.Name {
+			v.Resolved[m.Name] = loop.addrs[m.Name].Addr
+		}
 		v.Alive[m.Name] = loop.alive[m.Name] || m.Name == loop.g.self.Name
 	}
 	old := loop.g.published.Swap(&published{view: v, changed: make(chan struct{})})

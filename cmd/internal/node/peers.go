@@ -30,7 +30,7 @@ func (n *Node) runPeers(ctx context.Context) error {
 		Start: uint64(n.fence.Start()),
 	})
 	o.DeadlineExtension, o.Listener, o.OnConnect, o.Clock = wire.Patience, n.ports.Peer, n.greet, n.clock
-	o.MaxPreauth, o.Logger = config.PreauthFiles(n.deps.OpenFiles), n.log.With("part", "peers")
+	o.KnownIP, o.MaxPreauth, o.Logger = n.mesh.KnownIP, config.PreauthFiles(n.deps.OpenFiles), n.log.With("part", "peers")
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.peerTLS.Run(ctx) })
 	p := peer.New(o, n.servePeer)

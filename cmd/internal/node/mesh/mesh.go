@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"maps"
+	"net"
 	"slices"
 	"time"
 
@@ -141,6 +142,12 @@ func (m *Mesh) LoadingError() error {
 		return waitingError("this node or another one is just joining the cluster, try again shortly")
 	}
 	return route.ErrLoading
+}
+
+// KnownIP returns the IP address at which gossip reaches a member; "" if the member is down.
+func (m *Mesh) KnownIP(name string) string {
+	ip, _, _ := net.SplitHostPort(m.View().Resolved[name])
+	return ip
 }
 
 // TrackAddresses keeps p's peer addresses up to date with the membership until ctx ends.
