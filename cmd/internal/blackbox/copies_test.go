@@ -116,7 +116,7 @@ func TestCopiesOfAllDisks(t *testing.T) {
 		s.start()
 	}
 	for i, s := range staging.nodes {
-		if code := s.wait(); code != 1 {
+		if code := s.wait(); code != 5 {
 			t.Errorf("the copy of %s ends with %d", s.name, code)
 		}
 		if want := "is a copy of the data directory of " + s.name + ", which runs at " + c.nodes[i].addr(); !strings.Contains(s.log(), want) {

@@ -18,13 +18,20 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/settings"
 	"github.com/dynaring/dynaring/cmd/internal/node"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/storage"
 )
 
-// ExitDataGone is the exit code of a node whose data directory was removed, replaced or unmounted.
-// A supervisor should not restart that node: it would create an empty directory.
-const ExitDataGone = 4
+// The exit codes after which a supervisor must not restart the node.
+const (
+	// ExitDataGone: the data directory was removed, replaced or unmounted. A restart would create an
+	// empty one.
+	ExitDataGone = 4
+	// ExitCopy: another process runs on a copy of the data directory, or on its original. A node
+	// that is restarted again and again would take over as soon as that process restarts.
+	ExitCopy = 5
+)
 
 // server is one run of the command.
 type server struct {
@@ -87,15 +94,23 @@ func (a server) serve(ctx context.Context, s settings.Settings, flags map[string
 		log.Info(gone.Error())
 		return nil
 	}
-	if errors.Is(err, storage.ErrGone) {
+	if code, final := finalExitCode(err); final {
 		fmt.Fprintln(a.stderr, "dynaring: "+cli.Explain(err))
-		return cli.ExitCode(ExitDataGone)
+		return code
 	}
 	if err != nil {
 		return err
 	}
 	log.Info("stopped cleanly")
 	return nil
+}
+
+// finalExitCode returns the exit code of an error after which the node must not be restarted.
+func finalExitCode(err error) (_ cli.ExitCode, final bool) {
+	if _, copied := errors.AsType[*identity.CopyError](err); copied {
+		return ExitCopy, true
+	}
+	return ExitDataGone, errors.Is(err, storage.ErrGone)
 }
 
 // explainSandbox adds the remedy to the error of a service that may not write its data directory:

@@ -2,11 +2,31 @@ package serve
 
 import (
 	"errors"
+	"fmt"
 	"io/fs"
+	"os"
 	"strings"
 	"syscall"
 	"testing"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/identity"
+	"github.com/dynaring/dynaring/storage"
 )
+
+func TestTheUnitEndsOnEachFinalExitCode(t *testing.T) {
+	unit, err := os.ReadFile("../../../../packaging/systemd/dynaring.service")
+	if err != nil {
+		t.Fatal(err)
+	}
+	gone, goneIsFinal := finalExitCode(fmt.Errorf("storage: %w", storage.ErrGone))
+	copied, copyIsFinal := finalExitCode(errors.Join(fmt.Errorf("peers: %w", &identity.CopyError{})))
+	if line := fmt.Sprintf("\nRestartPreventExitStatus=%d %d\n", gone, copied); !goneIsFinal || !copyIsFinal || !strings.Contains(string(unit), line) {
+		t.Errorf("final: %v, %v; the unit needs %q", goneIsFinal, copyIsFinal, line)
+	}
+	if _, final := finalExitCode(storage.ErrFailed); final {
+		t.Error("a failed write prevents a restart")
+	}
+}
 
 func TestReadOnlyDirectoryUnderSystemdGetsARemedy(t *testing.T) {
 	const dir = "/srv/dynaring"
