@@ -52,15 +52,19 @@ func (o operator) Status(context.Context) (any, error) {
 }
 
 // Plan answers what it was asked for.
-func (o operator) Plan(_ context.Context, c gossip.Change) (any, error) {
-	if c.Name == "n1" {
-		return nil, dispatch.Refusal{Err: errors.New(c.Name + " is a member already")}
+func (o operator) Plan(_ context.Context, changes []gossip.Change) (any, error) {
+	var asked []string
+	for _, c := range changes {
+		if c.Name == "n1" {
+			return nil, dispatch.Refusal{Err: errors.New(c.Name + " is a member already")}
+		}
+		zone := "as it is"
+		if c.Zone != nil {
+			zone = *c.Zone
+		}
+		asked = append(asked, fmt.Sprintf("%v %s to %q, weight %d, zone %q, force %v", c.Kind, c.Name, c.To, c.Weight, zone, c.Force))
 	}
-	zone := "as it is"
-	if c.Zone != nil {
-		zone = *c.Zone
-	}
-	return fmt.Sprintf("%v %s to %q, weight %d, zone %q, force %v", c.Kind, c.Name, c.To, c.Weight, zone, c.Force), nil
+	return strings.Join(asked, "; "), nil
 }
 
 func (o operator) Init(context.Context) (any, error) {

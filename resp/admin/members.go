@@ -18,8 +18,8 @@ import (
 type Operator interface {
 	// Change changes the membership.
 	Change(context.Context, gossip.Change) error
-	// Plan is a dry run of a change, which may also be a [ring.Join].
-	Plan(context.Context, gossip.Change) (any, error)
+	// Plan is a dry run of one change, or of one or more of the kind [ring.Join].
+	Plan(context.Context, []gossip.Change) (any, error)
 	// Init creates the cluster unless there is one already, and says which cluster there is.
 	Init(context.Context) (any, error)
 	Status(context.Context) (any, error)
@@ -139,9 +139,25 @@ func (a *Admin) dclusterChange(c *dispatch.Caller, args [][]byte) any {
 
 // dclusterPlan shows what a change of the members would do.
 func (a *Admin) dclusterPlan(c *dispatch.Caller, args [][]byte) any {
-	change, err := readChange(args[2:])
-	if err != nil {
-		return err
+	var planned []gossip.Change
+	for _, words := range splitJoins(args[2:]) {
+		change, err := readChange(words)
+		if err != nil {
+			return err
+		}
+		planned = append(planned, change)
 	}
-	return replyOrError(a.opts.Node.Plan(c.Context, change))
+	return replyOrError(a.opts.Node.Plan(c.Context, planned))
+}
+
+// splitJoins splits "JOIN a ZONE z JOIN b" before each JOIN. All keywords are at even positions, so
+// a node or a zone may be called "join". Any other kind of change stays whole.
+func splitJoins(args [][]byte) (each [][][]byte) {
+	start := 0
+	for i := 2; i+1 < len(args) && command.Is(args[0], "JOIN"); i += 2 {
+		if command.Is(args[i], "JOIN") {
+			each, start = append(each, args[start:i]), i
+		}
+	}
+	return append(each, args[start:])
 }

@@ -390,7 +390,7 @@ func (a *Admin) Commands() []dispatch.Command {
 			Spec: spec.Spec{
 				Name: "dcluster|plan", Group: "cluster", Since: spec.Own, Arity: -4,
 				Flags: "loading stale", ACL: "admin dangerous",
-				Syntax:  "change=(JOIN | LEAVE | REMOVE | REPLACE | SET) name [new] [WEIGHT weight:int] [ZONE zone]",
+				Syntax:  "change=(JOIN | LEAVE | REMOVE | REPLACE | SET) name [new] [WEIGHT weight:int] [ZONE zone] [JOIN more=(name [WEIGHT weight:int] [ZONE zone])]...",
 				Summary: "Preview what a membership change would move", Cost: spec.Local,
 			},
 			Run: a.dclusterPlan,

@@ -99,6 +99,6 @@ func (c cluster) Init(ctx context.Context) (any, error) { return c.n.membership.
 func (c cluster) Change(ctx context.Context, change gossip.Change) error {
 	return c.n.membership.Change(ctx, change)
 }
-func (c cluster) Plan(ctx context.Context, change gossip.Change) (any, error) {
-	return c.n.membership.Plan(ctx, change)
+func (c cluster) Plan(ctx context.Context, changes []gossip.Change) (any, error) {
+	return c.n.membership.Plan(ctx, changes)
 }

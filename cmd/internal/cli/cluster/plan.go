@@ -6,6 +6,7 @@ import (
 	"flag"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"time"
 
@@ -17,41 +18,83 @@ import (
 
 // planCommand shows what a membership change would do.
 func (a commands) planCommand() *ffcli.Command {
-	var weight weightFlag
-	var zone string
+	var weights, zones []string
 	var force bool
-	c, node := nodeCommand("plan", "join|leave|remove|set NAME, or replace OLD NEW [-a HOST:PORT]",
+	c, node := nodeCommand("plan", "join NAME..., leave|remove|set NAME, or replace OLD NEW [-a HOST:PORT]",
 		"Show what a change of the members would move, and change nothing.")
 	fs := c.FlagSet
-	fs.Var(&weight, "weight", "`NUMBER` with join and set: its share of the slots, beside the others'")
-	fs.StringVar(&zone, "zone", "", "`NAME` with join and set: its failure domain")
+	c.LongHelp = `With several nodes to join, give --weight and --zone once for all, or once for each:
+  dynaring cluster plan join n4 --zone a n5 --zone b`
+	fs.Func("weight", "`NUMBER` with join and set: its share of the slots, beside the others'", func(s string) error {
+		weights = append(weights, strings.TrimSpace(s))
+		return new(weightFlag).Set(s)
+	})
+	fs.Func("zone", "`NAME` with join and set: its failure domain", func(s string) error {
+		zones = append(zones, s)
+		return nil
+	})
 	fs.BoolVar(&force, "force", false, "with leave and remove: although fewer members stay than there are copies")
 	c.Exec = func(ctx context.Context, args []string) error {
 		names, err := parseInterspersed(fs, args)
 		if err != nil {
 			return err
 		}
-		if len(names) < 2 {
-			return errors.New("say what to plan, as in: dynaring cluster plan leave n2")
+		words, err := planWords(names, weights, zones)
+		if err != nil {
+			return err
 		}
-		var words []any
-		for _, n := range names {
-			words = append(words, n)
+		if force {
+			words = append(words, "FORCE")
 		}
-		words = append(words, optionWords(fs)...)
 		t, err := node.Target()
 		if err != nil {
 			return err
 		}
 		client := t.Client(adminTimeout)
 		defer client.Close()
-		if err := a.plan(ctx, client, words); err != nil {
+		if err := a.plan(ctx, client, words); redis.HasErrorPrefix(err, "syntax error") {
+			return fmt.Errorf("%w. The usage is: %s. Several joins need a node of 0.10.0 or later", t.Explain(err), c.ShortUsage)
+		} else if err != nil {
 			return t.Explain(err)
 		}
 		fmt.Fprintln(a.Stdout, "Nothing was changed.")
 		return nil
 	}
 	return c
+}
+
+// planWords returns the arguments of DCLUSTER PLAN for a change and its names, with the values of
+// --weight and --zone.
+func planWords(args, weights, zones []string) (words []any, _ error) {
+	if len(args) < 2 {
+		return nil, errors.New("say what to plan, as in: dynaring cluster plan leave n2")
+	}
+	changes := [][]string{args[1:]}
+	isKeyword := func(word string) bool { return strings.EqualFold(word, "WEIGHT") || strings.EqualFold(word, "ZONE") }
+	if strings.EqualFold(args[0], "join") && !slices.ContainsFunc(args[2:], isKeyword) {
+		changes = slices.Collect(slices.Chunk(args[1:], 1))
+	}
+	for i, change := range changes {
+		words = append(words, args[0])
+		for _, word := range change {
+			words = append(words, word)
+		}
+		for _, option := range []struct {
+			name   string
+			values []string
+		}{{"weight", weights}, {"zone", zones}} {
+			switch n := len(option.values); {
+			case n == 0:
+			case n == 1 || len(changes) == 1:
+				words = append(words, strings.ToUpper(option.name), option.values[n-1])
+			case n == len(changes):
+				words = append(words, strings.ToUpper(option.name), option.values[i])
+			default:
+				return nil, fmt.Errorf("--%s is given %d times for %d nodes: give it once for all, or once for each", option.name, n, len(changes))
+			}
+		}
+	}
+	return words, nil
 }
 
 // optionWords returns the flags of a change that were given, as arguments of DCLUSTER.

@@ -3,6 +3,7 @@ package cluster
 import (
 	"bytes"
 	"flag"
+	"fmt"
 	"slices"
 	"strings"
 	"testing"
@@ -93,6 +94,24 @@ func TestFlagsAmongArguments(t *testing.T) {
 		words, err := parseInterspersed(fs, fs.Args())
 		if err != nil || !slices.Equal(words, []string{"join", "n4"}) || *zone != "b" {
 			t.Errorf("%v: words %v, zone %q, %v", line, words, *zone, err)
+		}
+	}
+}
+
+func TestPlanWords(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ args, weights, zones, want string }{
+		{"join n4 n5", "", "", "[join n4 join n5]"},
+		{"join n4 n5", "2", "a b", "[join n4 WEIGHT 2 ZONE a join n5 WEIGHT 2 ZONE b]"},
+		{"join n4 n5 n6", "", "a b", "--zone is given 2 times for 3 nodes"},
+		{"join n4", "", "a b", "[join n4 ZONE b]"},
+		{"join n4 zone b", "", "", "[join n4 zone b]"},
+		{"replace n2 n4", "", "", "[replace n2 n4]"},
+		{"join", "", "", "say what to plan"},
+	} {
+		words, err := planWords(strings.Fields(c.args), strings.Fields(c.weights), strings.Fields(c.zones))
+		if got := fmt.Sprint(words, err); !strings.Contains(got, c.want) {
+			t.Errorf("%+v: got %s", c, got)
 		}
 	}
 }

@@ -15,13 +15,17 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 )
 
-// Plan estimates what a membership change would move, once the current transfers are done.
-func (m *Manager) Plan(ctx context.Context, change gossip.Change) (any, error) {
+// maxPlannedJoins bounds the joins of one plan, each of which computes a ring.
+const maxPlannedJoins = 100
+
+// Plan estimates what one membership change, or several joins, would move once the current
+// transfers are done.
+func (m *Manager) Plan(ctx context.Context, changes []gossip.Change) (any, error) {
 	v := m.opt.Mesh.View()
 	if v.Ring == nil {
 		return nil, route.ErrLoading
 	}
-	events, err := m.plannedEvents(v.Ring, change)
+	events, err := m.plannedEvents(v.Ring, changes)
 	if err != nil {
 		return nil, err
 	}
@@ -33,21 +37,15 @@ func (m *Manager) Plan(ctx context.Context, change gossip.Change) (any, error) {
 	if err != nil {
 		return nil, dispatch.Refusal{Err: err}
 	}
-	return estimate(now, then, v.Ring, m.opt.Statuses(ctx, v.Ring), change.Kind), nil
+	return estimate(now, then, v.Ring, m.opt.Statuses(ctx, v.Ring), changes[0].Kind), nil
 }
 
 // plannedEvents returns the events that a change would add to the history. It fails for the same
 // reasons as the change itself.
-func (m *Manager) plannedEvents(r *ring.Ring, change gossip.Change) ([]ring.Event, error) {
-	join := ring.Event{Kind: ring.Join, Name: change.Name, Actor: max(rand.Uint64(), 1), Weight: max(change.Weight, 1)}
+func (m *Manager) plannedEvents(r *ring.Ring, changes []gossip.Change) ([]ring.Event, error) {
+	change := changes[0]
 	if change.Kind == ring.Join {
-		if _, ok := r.Member(change.Name); ok {
-			return nil, dispatch.Refusal{Err: fmt.Errorf("%s is a member already", change.Name)}
-		}
-		if change.Zone != nil {
-			join.Zone = *change.Zone
-		}
-		return []ring.Event{join}, nil
+		return plannedJoins(r, changes)
 	}
 	change.W = m.opt.W
 	e, err := m.opt.Mesh.Gossip.PlanChange(change)
@@ -55,10 +53,35 @@ func (m *Manager) plannedEvents(r *ring.Ring, change gossip.Change) ([]ring.Even
 		return nil, refusal(err)
 	}
 	if change.Kind == ring.Replace && change.To != change.Name {
-		join.Name = change.To // it inherits the slots when it joins
-		return []ring.Event{e, join}, nil
+		return []ring.Event{e, joinEvent(gossip.Change{Name: change.To})}, nil // it inherits the slots when it joins
 	}
 	return []ring.Event{e}, nil
+}
+
+// plannedJoins returns the events of nodes that join in this order.
+func plannedJoins(r *ring.Ring, joins []gossip.Change) (events []ring.Event, _ error) {
+	if len(joins) > maxPlannedJoins {
+		return nil, dispatch.Refusal{Err: fmt.Errorf("a plan takes at most %d joins, not %d", maxPlannedJoins, len(joins))}
+	}
+	for _, join := range joins {
+		if _, ok := r.Member(join.Name); ok {
+			return nil, dispatch.Refusal{Err: fmt.Errorf("%s is a member already", join.Name)}
+		}
+		if slices.ContainsFunc(events, func(e ring.Event) bool { return e.Name == join.Name }) {
+			return nil, dispatch.Refusal{Err: fmt.Errorf("%s is named twice", join.Name)}
+		}
+		events = append(events, joinEvent(join))
+	}
+	return events, nil
+}
+
+// joinEvent returns the event of a new node, with a random actor.
+func joinEvent(join gossip.Change) ring.Event {
+	e := ring.Event{Kind: ring.Join, Name: join.Name, Actor: max(rand.Uint64(), 1), Weight: max(join.Weight, 1)}
+	if join.Zone != nil {
+		e.Zone = *join.Zone
+	}
+	return e
 }
 
 // estimate describes the transfers between the rings now and then. It takes slot sizes and

@@ -75,3 +75,30 @@ moves: [[from n1 to n4 slots 8192 bytes 536870912] [from n2 to n4 slots 4096 byt
 members: [[name n1 zone  weight 1 slots-now 16384 slots-then 8192] [name n2 zone  weight 1 slots-now 16384 slots-then 12288] [name n3 zone  weight 1 slots-now 16384 slots-then 12288] [name n4 zone b weight 1 slots-now 0 slots-then 16384]]
 `)
 }
+
+func TestPlannedJoins(t *testing.T) {
+	v := oneOfThree(t)
+	zone := "b"
+	events, err := plannedJoins(v.Ring, []gossip.Change{{Name: "n4", Zone: &zone}, {Name: "n5", Weight: 2}})
+	if err != nil {
+		t.Fatal(err)
+	}
+	then, err := ring.Forecast(v.History, events...)
+	if err != nil {
+		t.Fatal(err)
+	}
+	n4, _ := then.Member("n4")
+	n5, _ := then.Member("n5")
+	if owned := then.Owned(); n4.Zone != "b" || n5.Weight != 2 || owned["n4"] == 0 || owned["n5"] == 0 {
+		t.Errorf("%+v and %+v own %v", n4, n5, owned)
+	}
+	for want, joins := range map[string][]gossip.Change{
+		"n2 is a member already": {{Name: "n4"}, {Name: "n2"}},
+		"n4 is named twice":      {{Name: "n4"}, {Name: "n5"}, {Name: "n4"}},
+		"at most 100 joins":      make([]gossip.Change, maxPlannedJoins+1),
+	} {
+		if _, err := plannedJoins(v.Ring, joins); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("got %v, want %q", err, want)
+		}
+	}
+}
