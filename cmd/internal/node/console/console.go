@@ -76,7 +76,9 @@ func New(o Options) *Console {
 	mux.Handle("GET /static/{file}", frame.StaticFiles())
 	mux.HandleFunc("GET /login", c.showLogin)
 	mux.HandleFunc("POST /login", c.submitLogin)
-	c.handler = http.NewCrossOriginProtection().Handler(mux)
+	sameOrigin := http.NewCrossOriginProtection()
+	sameOrigin.SetDenyHandler(http.HandlerFunc(c.refuseOtherOrigin))
+	c.handler = sameOrigin.Handler(mux)
 	return c
 }
 
@@ -140,7 +142,7 @@ func (c *Console) refuse(w http.ResponseWriter, r *http.Request, err error) {
 	refusal, _ := errors.AsType[*access.Refusal](err)
 	switch refusal.Status {
 	case http.StatusUnauthorized, http.StatusTooManyRequests:
-		c.askForLogin(w, r, refusal.Status, refusal.Advice)
+		c.askForLogin(w, r, refusal.Status, explainFailedLogin(r, refusal))
 	case http.StatusServiceUnavailable:
 		m := frame.Message{Status: refusal.Status, Title: refusal.Title, Text: refusal.Advice, Refresh: waitingRefresh}
 		if why := c.opts.Condition(); why != nil && access.IsLocal(r) {

@@ -100,6 +100,38 @@ func TestLoginAndLogout(t *testing.T) {
 	expect(t, browse(c, http.MethodGet, "/", nil, inSession), http.StatusUnauthorized, "")
 }
 
+func TestBehindAProxy(t *testing.T) {
+	t.Parallel()
+	c, right := newConsole(login.Current), url.Values{"password": {"pw"}}
+	c.serving.begin(t.Context())
+	for _, host := range []string{"10.0.0.1:8379", "ops.example"} { // by nginx's default, and by $host
+		w := browse(c, http.MethodPost, "/login", right, func(r *http.Request) {
+			r.Host = host
+			r.Header.Set("Origin", "http://ops.example:8080")
+		})
+		if expect(t, w, http.StatusForbidden, "proxy_set_header Host $http_host;"); len(w.Result().Cookies()) > 0 {
+			t.Error("a refused form begins a session")
+		}
+	}
+	fromOtherSite := func(r *http.Request) { r.Header.Set("Sec-Fetch-Site", "cross-site") }
+	expect(t, browse(c, http.MethodPost, "/login", right, fromOtherSite), http.StatusForbidden, "from another site")
+
+	// The proxy has a login of its own, and passes its header on.
+	var cookies []*http.Cookie
+	gated := func(r *http.Request) {
+		r.SetBasicAuth("staff", "gate")
+		for _, cookie := range cookies {
+			r.AddCookie(cookie)
+		}
+	}
+	expect(t, browse(c, http.MethodGet, "/", nil, gated), http.StatusUnauthorized, "proxy_set_header Authorization")
+	expect(t, browse(c, http.MethodPost, "/login", url.Values{"password": {"no"}}, gated), http.StatusUnauthorized, "password is wrong")
+	cookies = browse(c, http.MethodPost, "/login", right, gated).Result().Cookies()
+	expect(t, browse(c, http.MethodGet, "/", nil, gated), http.StatusForbidden, "The user default lacks a permission")
+	cookies[0].Value = "guessed"
+	expect(t, browse(c, http.MethodGet, "/", nil, gated), http.StatusUnauthorized, `name="password"`)
+}
+
 func TestALoginNeverLeadsToAnotherSite(t *testing.T) {
 	t.Parallel()
 	c := newConsole(login.Current)

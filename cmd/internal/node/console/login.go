@@ -2,6 +2,7 @@ package console
 
 import (
 	"errors"
+	"fmt"
 	"net/http"
 	"net/url"
 	"strings"
@@ -29,6 +30,32 @@ func (c *Console) submitLogin(w http.ResponseWriter, r *http.Request) {
 	}
 	w.Header().Set("Location", nextPage(r)) // relative, unlike that of http.Redirect: a proxy may add a prefix
 	w.WriteHeader(http.StatusSeeOther)
+}
+
+// refuseOtherOrigin answers a form that may come from another site (CSRF). Over plain HTTP, browsers
+// send no Sec-Fetch-Site, so the only evidence is that Origin matches Host, which a proxy may rewrite.
+func (c *Console) refuseOtherOrigin(w http.ResponseWriter, r *http.Request) {
+	m := frame.Message{
+		Status: http.StatusForbidden, Title: "This form was sent from another site",
+		Text: "Open the console in a tab of its own, and log in there.",
+	}
+	if r.Header.Get("Sec-Fetch-Site") == "" {
+		m.Title = "The Host header does not match the page that sent this form"
+		m.Text = "If a reverse proxy is in front of the console, it must pass on the browser's Host header, with its port. " +
+			"In nginx, add this beside proxy_pass: proxy_set_header Host $http_host;"
+		m.Detail = fmt.Sprintf("Origin: %.200s, but Host: %.200s", r.Header.Get("Origin"), r.Host)
+	}
+	c.layout.WriteMessage(w, r, m)
+}
+
+// explainFailedLogin returns the text above the form after a failed login. The console never asks a
+// browser for Basic authentication, so such credentials were probably meant for a proxy.
+func explainFailedLogin(r *http.Request, refusal *access.Refusal) string {
+	if _, _, basic := r.BasicAuth(); basic && r.Method != http.MethodPost && frame.WantsHTML(r) {
+		return "The Authorization header of this request was not accepted. Log in here. If a reverse proxy has a login " +
+			`of its own, it should drop that header; in nginx: proxy_set_header Authorization "";`
+	}
+	return refusal.Advice
 }
 
 // askForLogin shows the login form. Programs are also challenged for Basic authentication, but not

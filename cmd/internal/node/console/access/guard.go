@@ -39,18 +39,19 @@ type Visitor struct {
 	CanLogOut bool // has a session
 }
 
-// Identify returns who has sent a request, by the users of this moment.
+// Identify returns who has sent a request, by the users of this moment. A session comes before
+// Basic authentication, because a proxy with a login of its own passes that header on.
 func (g *Guard) Identify(r *http.Request) (Visitor, error) {
 	users, err := g.checkConnection(r)
 	if err != nil {
 		return Visitor{}, err
 	}
+	if l, ok := g.sessions.resume(tokenOf(r), users, time.Now()); ok {
+		return Visitor{Login: l, CanLogOut: true}, checkPasswordless(r, l)
+	}
 	if name, password, ok := r.BasicAuth(); ok {
 		l, err := g.logInByPassword(r, name, password)
 		return Visitor{Login: l}, err
-	}
-	if l, ok := g.sessions.resume(tokenOf(r), users, time.Now()); ok {
-		return Visitor{Login: l, CanLogOut: true}, checkPasswordless(r, l)
 	}
 	if name := commonName(r); name != "" && g.opts.Settings().CertificateUser {
 		if l, ok := g.opts.Logins.ByCertificate(name, r.RemoteAddr); ok {

@@ -112,6 +112,9 @@ func TestWithoutAPasswordOnlyTheOwnMachineIsServed(t *testing.T) {
 		byNginx := newRequest(loopback, "127.0.0.1:8379") // as a bare proxy_pass sends it
 		byNginx.Proto, byNginx.ProtoMinor = "HTTP/1.0", 0
 		n.expect(byNginx, errOtherMachine)
+		browser := []string{"User-Agent: Mozilla/5.0", "Accept: text/html"}
+		n.expect(newRequest(loopback, "127.0.0.1:8379", browser...), errOtherMachine) // as nginx 1.31 sends it
+		n.expect(newRequest(loopback, "127.0.0.1:8379", append(browser, "Connection: keep-alive")...), nil)
 
 		// The default user accepts any password, which therefore proves nothing.
 		n.expect(withPassword(newRequest(otherMachine, "localhost"), "default", "any"), errOtherMachine)

@@ -16,11 +16,17 @@ var proxyHeaders = []string{"Forwarded", "X-Forwarded-For", "X-Forwarded-Host", 
 func IsLocal(r *http.Request) bool { return fromOwnMachine(r) && namesOwnMachine(r) }
 
 // fromOwnMachine reports whether a request's client runs on the node's machine, and is no proxy.
-// By default nginx adds none of proxyHeaders and rewrites Host, but speaks HTTP/1.0, as no browser does.
+// By default nginx adds none of proxyHeaders and rewrites Host. But it speaks HTTP/1.0, as no browser
+// does, or, in newer releases, drops a browser's Connection header.
 func fromOwnMachine(r *http.Request) bool {
-	proxied := !r.ProtoAtLeast(1, 1) ||
+	proxied := !r.ProtoAtLeast(1, 1) || r.ProtoMajor == 1 && isBrowser(r) && r.Header["Connection"] == nil ||
 		slices.ContainsFunc(proxyHeaders, func(name string) bool { return r.Header[name] != nil })
 	return !proxied && isOwnIP(r, remoteAddr(r).AddrPort().Addr())
+}
+
+// isBrowser reports whether a request claims to be a browser's for a page.
+func isBrowser(r *http.Request) bool {
+	return strings.HasPrefix(r.UserAgent(), "Mozilla/") && strings.Contains(r.Header.Get("Accept"), "text/html")
 }
 
 // namesOwnMachine reports whether the Host header is a name that no DNS server can point elsewhere.
