@@ -20,6 +20,9 @@ type Status struct {
 	History uint64          // digest of its ring history
 	Peers   map[string]bool // whether each other member is up
 
+	// Uptime is for how long its process has run; 0 from releases before 0.10.0.
+	Uptime time.Duration `json:",omitempty"`
+
 	// Incompatible explains, by name, why a member is incompatible: no common protocol version, or a
 	// refused certificate. It also lists other clusters that this node has met.
 	Incompatible map[string]string `json:"Apart,omitempty"`

@@ -57,6 +57,18 @@ func (s *server) wantReadyCode(code int, status, reason string) {
 	}
 }
 
+// awaitRollout waits until a rolling restart may go on after this node.
+func (s *server) awaitRollout() {
+	s.t.Helper()
+	eventually(s.t, s.name+" has caught up", func() error {
+		a, err := s.probe("/ready?rollout")
+		if err == nil && a.code != http.StatusOK {
+			err = fmt.Errorf("it says %+v", a)
+		}
+		return err
+	})
+}
+
 // wantClusterState waits until both ports report a cluster state, ok or fail, to Redis Cluster
 // tools.
 func (s *server) wantClusterState(state string) {
@@ -136,21 +148,26 @@ func TestReady(t *testing.T) {
 }
 
 // TestStatusWhileCatchingUp: while a node that has come back lacks writes, the status does not say that all
-// is well.
+// is well, and /ready?rollout fails.
 func TestStatusWhileCatchingUp(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 3)
 	c.n(1).wantStatus(0, "All is well")
-	c.n(3).kill()
-	const keys = 300
-	for i := range keys {
-		c.n(1).do("SET", fmt.Sprint("k", i), "v")
-	}
-	c.n(3).start()
-	c.n(1).wantStatus(0, "All is well")
-	for i := range keys {
-		if got := fmt.Sprint(c.n(3).do("DGET", fmt.Sprint("k", i), "LOCAL")); !strings.Contains(got, "[v]") {
-			t.Fatalf("all is well, and n3 has not got k%d: %s", i, got)
+	for value, await := range map[string]func(){
+		"status":  func() { c.n(1).wantStatus(0, "All is well") },
+		"rollout": c.n(3).awaitRollout,
+	} {
+		c.n(3).kill()
+		const keys = 300
+		for i := range keys {
+			c.n(1).do("SET", fmt.Sprint(value, i), value)
+		}
+		c.n(3).start()
+		await()
+		for i := range keys {
+			if got := fmt.Sprint(c.n(3).do("DGET", fmt.Sprint(value, i), "LOCAL")); !strings.Contains(got, "["+value+"]") {
+				t.Fatalf("the wait for the %s is over, and n3 has not got key %d: %s", value, i, got)
+			}
 		}
 	}
 }
@@ -170,6 +187,9 @@ func TestStartInOrder(t *testing.T) {
 			}
 			return err
 		})
+		if code == http.StatusOK {
+			s.awaitRollout()
+		}
 	}
 	start(c.n(1), http.StatusOK, "loading")
 	start(c.n(2), http.StatusOK, "loading")

@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/console/access"
 	"github.com/dynaring/dynaring/cmd/internal/node/console/frame"
 	"github.com/dynaring/dynaring/cmd/internal/node/httpapi"
+	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/ring/preauth"
 )
@@ -26,8 +27,9 @@ func (n *Node) newHTTP() *httpapi.Server {
 // serveHTTP serves the HTTP port until ctx ends.
 func (n *Node) serveHTTP(ctx context.Context) error {
 	n.log.Info("serving the console", "url", console.URL(n.ports.HTTP.Addr().String(), n.cfg.HTTPAuth && n.clientCerts != nil))
+	gate := &status.RolloutGate{Status: n.status}
 	return n.http.Serve(ctx, n.ports.HTTP, httpapi.Node{
-		Health: n.health, Metrics: n.metrics, Clients: &n.resp.Server, Console: n.console,
+		Health: n.health, Rollout: gate.Ready, Metrics: n.metrics, Clients: &n.resp.Server, Console: n.console,
 	})
 }
 

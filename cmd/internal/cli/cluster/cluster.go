@@ -24,6 +24,7 @@ func Command(out cli.Output) *ffcli.Command {
 	return cli.Group("dynaring cluster", "Found a cluster, ask it about itself, and change its members.", append(a.membersCommands(),
 		a.initCommand(),
 		a.statusCommand(),
+		a.preflightCommand(),
 		a.scaleDownCommand(),
 		a.planCommand(),
 		a.settledCommand(),

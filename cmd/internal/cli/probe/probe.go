@@ -41,7 +41,8 @@ func Command(stdout io.Writer) *ffcli.Command {
 		ShortHelp:  "Check a node's health: the exit code is 0 if it is good, else 1.",
 		LongHelp: `URL is the node's HTTP port, as in http://10.0.0.1:8379. Without it, the port is found
 as serve finds it: from DYNARING_HTTP_ADDR or DYNARING_ADDR, and the file of --config or
-DYNARING_CONFIG. No password is needed, and http:// also works if the port has TLS.`,
+DYNARING_CONFIG. No password is needed, and http:// also works if the port has TLS.
+A URL that ends in /ready?rollout asks whether the node has caught up since its start.`,
 		FlagSet: fs,
 		Exec: func(ctx context.Context, args []string) error {
 			target, err := findPort(args, *file)

@@ -49,7 +49,11 @@ const (
 	conditionNoQuorum     = "noquorum"
 	conditionTakingOver   = "taking-over"
 	conditionLeaving      = "leaving"
+	conditionCatchingUp   = "catching-up"
 )
+
+// OK is the Condition.Status of a node that can serve every key.
+const OK = conditionOK
 
 // Left is the Condition.Status of a node that has left the cluster, and waits to be stopped.
 const Left = "left"
@@ -122,6 +126,13 @@ func (c Condition) Rebalancing() bool { return c.Status == conditionTakingOver }
 // ServesInPart reports whether the node runs, but lacks disk space or a quorum for some slots.
 func (c Condition) ServesInPart() bool {
 	return c.Status == conditionFull || c.Status == conditionNoQuorum
+}
+
+// CatchingUp returns the condition of a node that can serve, but on which a rolling restart must
+// still wait.
+func (c Condition) CatchingUp(reason string) Condition {
+	c.Status, c.Reason = conditionCatchingUp, reason
+	return c
 }
 
 // Loading returns the condition of a node that cannot open its data directory yet.

@@ -3,7 +3,8 @@
 //	/metrics       Prometheus metrics
 //	/health        liveness: 503 only if the disk has failed, as only then a restart helps
 //	/ready         readiness: 200 while the node can serve every key, or waits for the
-//	               first start of other nodes; else 503 with the reason
+//	               first start of other nodes; else 503 with the reason. With ?rollout,
+//	               also 503 until the node has caught up after its start
 //	/debug/pprof/  Go's profiles
 //	/              the console, with all other paths: see package console
 //

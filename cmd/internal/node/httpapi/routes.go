@@ -22,7 +22,7 @@ import (
 // How many requests of a route run at a time. Further profiles are refused; the others wait.
 const (
 	maxScrapes     = 1
-	maxReadyChecks = 16 // one may dial other nodes
+	maxReadyChecks = 16 // one may dial or ask other nodes
 	maxProfiles    = 4
 )
 
@@ -31,7 +31,9 @@ const maxProfileTime = 10 * time.Minute
 
 // Node is what the routes tell about.
 type Node struct {
-	Health  Checker
+	Health Checker
+	// Rollout takes the place of Health.Ready for /ready?rollout.
+	Rollout func(context.Context) (health.Condition, bool)
 	Metrics prometheus.Collector
 	// Clients is the server of the client ports. With Options.Auth, its users, protected mode and
 	// ACL LOG are this port's too.
@@ -73,7 +75,11 @@ func newRoutes(node Node, auth bool) http.Handler {
 		if checks.Acquire(connOf(r).ctx, 1) != nil {
 			return // the connection is closed
 		}
-		c, ready := node.Health.Ready(r.Context())
+		check := node.Health.Ready
+		if r.URL.Query().Has("rollout") {
+			check = node.Rollout
+		}
+		c, ready := check(r.Context())
 		checks.Release(1)
 		writeCondition(w, c, ready, a.allows(r, metricsCommand))
 	})

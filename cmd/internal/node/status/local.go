@@ -48,7 +48,7 @@ func (r *Reporter) Local() antientropy.Status {
 	b, v := r.Workers, r.Mesh.View()
 	s := antientropy.Status{
 		Node: r.Mesh.Self, Now: r.Now().UnixMilli(), History: v.History.Digest(), Peers: map[string]bool{}, Incompatible: r.Mesh.Incompatible(),
-		Hints: r.Replica.HintStats(), Records: r.Replica.NumCommitRecords(),
+		Hints: r.Replica.HintStats(), Records: r.Replica.NumCommitRecords(), Uptime: r.Replica.Uptime(),
 		Scrub: b.Scrubber.Status(), Damage: r.Replica.DamageStats(), BackgroundShare: b.Pacer.Granted(), Rate: b.Pacer.Rate(),
 	}
 	if cells, _ := r.Replica.MayHold(0, ring.Slots-1); cells {

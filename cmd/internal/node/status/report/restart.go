@@ -1,0 +1,47 @@
+package report
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dynaring/dynaring/ring"
+)
+
+// Serves reports whether any member can serve every key.
+func (s Status) Serves() bool {
+	return slices.ContainsFunc(s.Members, func(m Record) bool { return m.Text("condition") == "ok" })
+}
+
+// RestartRisks lists why stopping one more member could cost some keys their quorum. A join or a
+// leave is no risk: the present owners keep their copies until the handover.
+func (s Status) RestartRisks() (risks []string) {
+	var copies int64
+	for _, m := range s.Members {
+		copies += m.Number("slots")
+		name, state := m.Text("name"), stateOf(m)
+		var blind []string
+		for _, o := range Observations(m) {
+			if o.State != "up" {
+				blind = append(blind, o.By)
+			}
+		}
+		switch {
+		case IsDown(m):
+			risks = append(risks, name+" is down")
+		case !answered(m):
+			risks = append(risks, name+" does not answer")
+		case conditionStates[m.Text("condition")] != "":
+			risks = append(risks, fmt.Sprintf("%s cannot serve (%s)", name, state))
+		case len(blind) > 0:
+			risks = append(risks, fmt.Sprintf("%s is not reached by %s", name, strings.Join(blind, ", ")))
+		}
+	}
+	if copies < min(s.About.Number("n"), int64(len(s.Members)))*ring.Slots {
+		risks = append(risks, "some keys lack a copy until their new owner has received them")
+	}
+	for _, t := range s.resyncs() {
+		risks = append(risks, t.Node+" "+t.What)
+	}
+	return risks
+}

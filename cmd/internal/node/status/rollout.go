@@ -1,0 +1,101 @@
+package status
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/cmd/internal/node/health"
+	"github.com/dynaring/dynaring/replica/hint"
+)
+
+// recoveryGrace is how long a new process waits for an older one that cannot serve, which may lack
+// only the new one for its quorum.
+const recoveryGrace = time.Minute
+
+// RolloutGate answers /ready?rollout: readiness for a controller that stops the next node as soon
+// as this one is ready. It adds to /ready that the node has caught up once since its start. The gate
+// never closes again, or the restart of one node would take all others out of their load balancer.
+type RolloutGate struct {
+	Status *Reporter
+	open   atomic.Bool
+}
+
+// Ready returns the node's condition, and whether a rolling restart may go on.
+func (g *RolloutGate) Ready(ctx context.Context) (health.Condition, bool) {
+	r := g.Status
+	c, ready := r.Health.Ready(ctx)
+	if c.Err() != nil || g.open.Load() {
+		return c, ready
+	}
+	current := r.Mesh.View().Ring
+	found := r.Gather(ctx, current)
+	own := r.Local() // after the replies, so that no two nodes take each other for the older one
+	if why := whyNotCaughtUp(&own, r.Mesh.Others(current), found); why != "" {
+		return c.CatchingUp(why), false
+	}
+	g.open.Store(true)
+	return c, true
+}
+
+// whyNotCaughtUp returns what a node still waits for after its start; "" if nothing. found holds
+// the statuses of those other members that have answered.
+//
+// Two rules prevent a deadlock. Nobody waits for a member that no node reaches. And a node waits
+// only while an older process serves the clients: after a first start, or a restart of all nodes,
+// the oldest one is ready at once.
+func whyNotCaughtUp(own *antientropy.Status, others []string, found map[string]antientropy.Status) string {
+	olderServes, allServe := false, true
+	for _, name := range others {
+		s, answered := found[name]
+		if !answered && own.Peers[name] {
+			return name + " has not answered just now"
+		}
+		allServe = allServe && canServe(&s)
+		olderServes = olderServes || answered && isOlder(&s, own) && (canServe(&s) || own.Uptime < recoveryGrace)
+	}
+	if !olderServes {
+		return ""
+	}
+	for _, name := range others {
+		if s, answered := found[name]; answered {
+			if why := whyBehind(own, &s); why != "" {
+				return why
+			}
+		} else if slices.ContainsFunc(others, func(by string) bool { return found[by].Peers[name] }) {
+			return fmt.Sprintf("%s does not reach %s yet", own.Node, name)
+		}
+	}
+	if own.Pending > 0 && allServe { // otherwise the handover may wait for a member that is down
+		return fmt.Sprintf("%s has received %d of the %d slots that it takes over", own.Node, own.Pulled, own.Pending)
+	}
+	return ""
+}
+
+// whyBehind returns what a node waits for from one other member; "" if nothing.
+func whyBehind(own, other *antientropy.Status) string {
+	_, compares := own.Resyncs[other.Node]
+	_, isCompared := other.Resyncs[own.Node]
+	switch {
+	case !other.Peers[own.Node]:
+		return fmt.Sprintf("%s does not reach %s yet", other.Node, own.Node)
+	case !own.Peers[other.Node]:
+		return fmt.Sprintf("%s does not reach %s yet", own.Node, other.Node)
+	case !canServe(other):
+		return "" // with a full disk, say, it would never finish
+	case slices.ContainsFunc(other.Hints, func(h hint.Stats) bool { return h.Owner == own.Node && h.Cells > 0 }):
+		return fmt.Sprintf("%s still has hints for %s", other.Node, own.Node)
+	case (compares || isCompared) && isOlder(other, own):
+		return fmt.Sprintf("%s still compares its data with %s", own.Node, other.Node)
+	}
+	return ""
+}
+
+func canServe(s *antientropy.Status) bool { return s.Condition == health.OK }
+
+// isOlder reports whether a's process has started before b's. A release that reports no uptime is
+// the one that a rolling upgrade replaces.
+func isOlder(a, b *antientropy.Status) bool { return a.Uptime == 0 || a.Uptime > b.Uptime }
