@@ -31,12 +31,14 @@ func sameUnit(a, b *command.Call) bool {
 
 // placeUnit adds the spots of a unit's calls. They get the first wave that suits all of their keys.
 func (p *Pipeline) placeUnit(calls []command.Call, where placement) {
-	at, writes := spot{group: groupCommit, inUnit: len(calls) > 1}, calls[0].Class != command.Reading
+	at, writes := spot{inUnit: len(calls) > 1}, calls[0].Class != command.Reading
 	var err error
-	if at.inUnit && where == byClass {
-		where = atLeader
-	}
-	if !at.inUnit || !writes || where == here { // a node forwards a unit of writes as a transaction
+	switch {
+	case at.inUnit && writes && where != here: // it is forwarded as a transaction
+		at.group = groupCommit
+	case at.inUnit && where == byClass:
+		at.group, err = p.groupOf(&calls[0], calls[0].Class, atLeader)
+	default:
 		at.group, err = p.groupOf(&calls[0], calls[0].Class, where)
 	}
 	at.done = err != nil
@@ -44,7 +46,8 @@ func (p *Pipeline) placeUnit(calls []command.Call, where placement) {
 		at.wave = max(at.wave, p.waves.place(calls[i].Key.Key, at.group, writes))
 	}
 	for i := range calls {
-		if calls[i].Err = err; at.inUnit && at.wave > 0 {
+		calls[i].Err = err
+		if at.inUnit && at.wave > 0 {
 			p.waves.postpone(calls[i].Key.Key, at.wave)
 		}
 		p.spots = append(p.spots, at)

@@ -127,9 +127,23 @@ func TestUnitOfReadsBesideAPartialRepair(t *testing.T) {
 		run := r.pipelines(false)
 		r.realReads = true
 		leader, second, lagging := r.ownersOf("{t}")
-		for _, n := range []*node{leader, second} {
+		for _, c := range []struct {
+			at       *node
+			oldLarge bool // the MSET replaces a large collection
+		}{{leader, false}, {second, false}, {leader, true}} {
+			n := c.at
 			r.calm()
 			run(leader, "MSET {t}a old {t}b old")
+			if c.oldLarge {
+				run(leader, "DEL {t}b")
+				for i := range 300 {
+					run(leader, fmt.Sprintf("HSET {t}b %d %0100d", i, i))
+				}
+				if head, _ := leader.replica.Head(key("{t}b")); !head.IsLarge() {
+					t.Fatal("the hash is not large")
+				}
+			}
+			forwardedBefore := r.count(wire.KindExec)
 			time.Sleep(time.Second)
 			r.setFate(func(_, to string, kind uint8) fate {
 				switch toLagging := to == lagging.name; {
@@ -152,7 +166,7 @@ func TestUnitOfReadsBesideAPartialRepair(t *testing.T) {
 				t.Errorf("an MGET at %s sees %q", n.name, got)
 			}
 			writer.Wait()
-			if forwarded := r.count(wire.KindExec) > 0; forwarded != (n != leader) {
+			if forwarded := r.count(wire.KindExec) > forwardedBefore; forwarded != (n != leader) {
 				t.Errorf("an MGET at %s has not run at the leader, %s", n.name, leader.name)
 			}
 		}

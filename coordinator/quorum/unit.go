@@ -32,17 +32,21 @@ func (d *readDriver) rereadUnits(g *readGroup) {
 	}
 }
 
-// rereadItem reads an item's local cell again. An error leaves the earlier one.
+// rereadItem reads an item's local cell again.
 func (d *readDriver) rereadItem(g *readGroup, at int) {
 	it := &d.items[g.items[at]]
 	if it.err != nil {
 		return
 	}
-	cell, postponed, err := d.q.replica.GetOrPostpone(it.key, it.projection)
-	if err == nil && cell.IsExcerpt() && slices.ContainsFunc(g.answers, func(l *readLeg) bool { return l.got[at].Status != wire.Same }) {
-		cell, err = d.q.replica.Get(it.key) // an excerpt cannot be merged
+	wasLarge := it.local.IsLarge()
+	if it.local, it.postponed, it.err = d.q.replica.GetOrPostpone(it.key, it.projection); it.err != nil {
+		return
 	}
-	if err == nil && (len(g.answers) == 0 || cell.IsLarge() == it.local.IsLarge()) { // else the answers do not fit it
-		it.local, it.postponed = cell, postponed
+	// The peers have answered for the earlier cell. Only a head can be repaired with answers for a head,
+	// and an excerpt cannot be merged at all.
+	differs := slices.ContainsFunc(g.answers, func(l *readLeg) bool { return l.got[at].Status != wire.Same })
+	if differs && (it.local.IsExcerpt() || it.local.IsLarge() && !wasLarge) {
+		it.local, it.err = d.q.replica.Get(it.key)
+		it.postponed = false
 	}
 }
