@@ -130,9 +130,14 @@ zoneFieldPath: metadata.labels['topology.kubernetes.io/zone']
 podDisruptionBudget:
   enabled: true
 
-# How long a restarted pod must be ready before a rolling restart takes the next one. Meanwhile the
-# other nodes hand it the writes that it has missed.
+# How long a restarted pod must be ready before a rolling restart takes the next one: time for clients
+# to find it. Kubernetes 1.33 ignores this. The data do not depend on it, because a pod is ready only
+# when it has caught up.
 minReadySeconds: 15
+
+# Lets `helm upgrade` begin while a member is down, although clients may then get NOQUORUM during each
+# restart. --reuse-values keeps it: set it to false again in the next upgrade.
+skipPreflight: false
 
 serviceAccount:
   annotations: {}            # such as eks.amazonaws.com/role-arn
@@ -145,7 +150,7 @@ extraEnv: []
 extraVolumes: []
 extraVolumeMounts: []
 
-# The remaining values apply to the hook's pod too.
+# The remaining values apply to the hooks' pods too.
 nodeSelector: {}
 tolerations: []
 
@@ -164,7 +169,7 @@ securityContext:
   capabilities:
     drop: [ALL]
 
-# The hook's pod alone.
+# The hooks' pods alone.
 hook:
   podLabels: {}
   podAnnotations: {}         # such as one that keeps a service mesh's sidecar out

@@ -54,6 +54,9 @@ func TestKillAndScale(t *testing.T) {
 	k.pods[podName(0)].Kill()
 	k.deletePod(0)
 	w.awaitWrites(k)
+	if run := k.runHook(three.preflight(), "--wait=0s"); run.succeeded || !strings.Contains(run.log, podName(0)) {
+		t.Fatalf("an upgrade while a pod is down: %+v", run)
+	}
 	k.createPod(0)
 	awaitMembers(k, client)
 
@@ -73,15 +76,15 @@ func TestKillAndScale(t *testing.T) {
 	awaitMembers(k, client)
 
 	// The hook goes by the cluster's number of copies, whatever the values say.
-	if run := k.runHook(withReplicas(t, 2, "--set=copies=2")); run.succeeded || !strings.Contains(run.log, "keeps 3 copies") {
+	if run := k.runHook(withReplicas(t, 2, "--set=copies=2").scaleDown()); run.succeeded || !strings.Contains(run.log, "keeps 3 copies") {
 		t.Fatalf("scaling to two: %+v", run)
 	}
 	awaitMembers(k, client)
 
 	// The hook runs out of time, and the upgrade is repeated. Until their pods are deleted, the
 	// nodes that have left must neither exit, which would restart them, nor get clients.
-	k.runHook(three, "--wait=0s")
-	if run := k.runHook(three); !run.succeeded {
+	k.runHook(three.scaleDown(), "--wait=0s")
+	if run := k.runHook(three.scaleDown()); !run.succeeded {
 		t.Fatalf("scaling to three: %s", run.log)
 	}
 	for _, p := range []*pod{k.pods[podName(3)], k.pods[podName(4)]} {
@@ -174,10 +177,8 @@ func TestHookWithoutACluster(t *testing.T) {
 	three, four := withReplicas(t, 3), withReplicas(t, 4)
 	k := newKubernetes(t)
 	k.objects = maps.Clone(four) // applied, but no pod runs
-	if run := k.runHook(four); !run.succeeded {
-		t.Errorf("an upgrade that deletes no pod: %s", run.log)
-	}
-	if run := k.runHook(three, "--wait=0s"); run.succeeded || !strings.Contains(run.log, serviceHost) {
+	k.upgrade(four)
+	if run := k.runHook(three.scaleDown(), "--wait=0s"); run.succeeded || !strings.Contains(run.log, serviceHost) {
 		t.Errorf("a scale-down: %+v", run)
 	}
 }

@@ -285,11 +285,10 @@ type hookRun struct {
 	succeeded bool
 }
 
-// runHook runs the manifest's hook, as Helm does before it applies the manifest. flags are added
+// runHook runs a hook's Job, as Helm does before it applies the manifest. flags are added
 // to the hook's command.
-func (k *kubernetes) runHook(m manifest, flags ...string) (run hookRun) {
+func (k *kubernetes) runHook(job object, flags ...string) (run hookRun) {
 	k.t.Helper()
-	job := m.hook()
 	template := job.Spec.Template
 	template.Metadata.Name = job.Metadata.Name
 	spec := k.containerSpec(template)
@@ -315,8 +314,10 @@ func (k *kubernetes) runHook(m manifest, flags ...string) (run hookRun) {
 // upgrade is `helm upgrade`.
 func (k *kubernetes) upgrade(m manifest) {
 	k.t.Helper()
-	if run := k.runHook(m); !run.succeeded {
-		k.t.Fatalf("the hook failed: %s", run.log)
+	for _, job := range []object{m.preflight(), m.scaleDown()} {
+		if run := k.runHook(job, "--wait="+patience.String()); !run.succeeded {
+			k.t.Fatalf("%s failed: %s", job.Metadata.Name, run.log)
+		}
 	}
 	k.apply(m)
 }

@@ -135,7 +135,8 @@ type endpoint struct {
 type manifest map[string]object
 
 func (m manifest) statefulSet() object { return m["StatefulSet/"+release] }
-func (m manifest) hook() object        { return m["Job/"+release+"-scale-down"] }
+func (m manifest) scaleDown() object   { return m["Job/"+release+"-scale-down"] }
+func (m manifest) preflight() object   { return m["Job/"+release+"-preflight"] }
 
 func (m manifest) nodeContainer() container {
 	return m.statefulSet().Spec.Template.Spec.Containers[0]

@@ -101,7 +101,7 @@ func TestServicesLeadToTheNodes(t *testing.T) {
 	m := render(t, append([]string{"--set=tls.clients.keepPlainPorts=true"}, everything...)...)
 	for _, name := range []string{release, release + "-headless"} {
 		service := m["Service/"+name]
-		if !selects(service, m.statefulSet().Spec.Template) || selects(service, m.hook().Spec.Template) {
+		if !selects(service, m.statefulSet().Spec.Template) || selects(service, m.scaleDown().Spec.Template) {
 			t.Errorf("%s must select the nodes, and not the hook: %v", name, service.Spec.Selector)
 		}
 		for _, p := range service.Spec.Ports {
@@ -114,8 +114,20 @@ func TestServicesLeadToTheNodes(t *testing.T) {
 
 func TestHookPrecedesUpgradesAndRollbacks(t *testing.T) {
 	t.Parallel()
-	if got := render(t).hook().Metadata.Annotations["helm.sh/hook"]; got != "pre-upgrade,pre-rollback" {
+	if got := render(t).scaleDown().Metadata.Annotations["helm.sh/hook"]; got != "pre-upgrade,pre-rollback" {
 		t.Errorf("the hook runs at %q", got)
+	}
+}
+
+func TestPreflightPrecedesUpgradesUnlessSkipped(t *testing.T) {
+	t.Parallel()
+	if got := render(t).preflight().Metadata.Annotations; got["helm.sh/hook"] != "pre-upgrade" || got["helm.sh/hook-weight"] != "-1" {
+		t.Errorf("its annotations are %v", got)
+	}
+	for _, values := range []string{"skipPreflight=true", "image.tag=0.9.0"} {
+		if m := render(t, "--set="+values); m.preflight().Kind != "" || m.scaleDown().Kind == "" {
+			t.Errorf("%s must leave out the preflight hook alone", values)
+		}
 	}
 }
 

@@ -11,7 +11,7 @@ spec:
   serviceName: {{ include "dynaring.name" . }}-headless
   replicas: {{ int .Values.replicas }}
   # A node is ready only with a quorum, so no pod may wait for another to be ready before it starts.
-  # Rolling restarts still take one pod at a time.
+  # A rolling restart waits for each pod that it has replaced, but not for others: see preflight.yaml.
   podManagementPolicy: Parallel
   minReadySeconds: {{ int .Values.minReadySeconds }}
   selector:
@@ -100,8 +100,9 @@ spec:
             periodSeconds: 10
             timeoutSeconds: 5
             failureThreshold: 6
+          # A new pod is ready when the other nodes reach it, and it has the writes that it has missed.
           readinessProbe:
-            httpGet: {path: /ready, port: http}
+            httpGet: {path: "/ready?rollout", port: http}
             periodSeconds: 2
             timeoutSeconds: 2
             failureThreshold: 2
