@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"sync"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/route"
@@ -17,6 +18,7 @@ var threeWrites = []string{"INCR {t}a", "SET {t}b 1", "HSET {t}c f 1"}
 // wantWholeOrAbsent checks that each node holds all keys of threeWrites, or none of them.
 func (r *rig) wantWholeOrAbsent(when string) (holders int) {
 	r.t.Helper()
+	synctest.Wait() // or a node could store the transaction between the three reads
 	for _, n := range r.nodes {
 		a, b, c := n.keeps("{t}a") != nil, n.keeps("{t}b") != nil, n.keeps("{t}c") != nil
 		if a != b || b != c {
