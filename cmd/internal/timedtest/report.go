@@ -55,12 +55,24 @@ func report(events io.Reader, out, times io.Writer) error {
 			running[at].queued, _ = time.ParseDuration(e.Value)
 		case ends:
 			if e.Action == "fail" {
-				fmt.Fprint(out, running[at].output.String())
+				printFailure(out, running[at].output.String())
 			}
 			fmt.Fprintf(times, "%.1f %s %s\n", max(0, e.Elapsed-running[at].queued.Seconds()), path.Base(e.Package), e.Test)
 			running = slices.Delete(running, at, at+1)
 		default:
 			running[at].output.WriteString(e.Output)
 		}
+	}
+}
+
+// recapLines is how many lines of a long failure are repeated at its end.
+const recapLines = 10
+
+// printFailure prints a failed test's output. The cause comes first, and may be followed by pages of
+// nodes' logs, so it is repeated for readers who are shown only the end.
+func printFailure(out io.Writer, output string) {
+	fmt.Fprint(out, output)
+	if lines := strings.SplitAfter(output, "\n"); len(lines) > 2*recapLines {
+		fmt.Fprint(out, "The output of this test began with:\n", strings.Join(lines[:recapLines], ""))
 	}
 }

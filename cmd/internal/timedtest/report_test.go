@@ -33,3 +33,13 @@ func TestReport(t *testing.T) {
 		t.Errorf("the times are %q, want %q", times.String(), want)
 	}
 }
+
+func TestLongFailureEndsWithItsCause(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	output := "got 1, want 2\n" + strings.Repeat("a line of a log\n", 100)
+	printFailure(&out, output)
+	if recap, ok := strings.CutPrefix(out.String(), output); !ok || !strings.Contains(recap, "got 1, want 2") {
+		t.Errorf("it prints %q", out.String())
+	}
+}
