@@ -68,16 +68,17 @@ func NewClient(options *redis.Options) *redis.Client {
 // ClientOptions returns the options of [Target.Client], for callers that change some.
 func (t Target) ClientOptions(timeout time.Duration) *redis.Options {
 	return &redis.Options{
-		Addr:            t.Addr(),
-		Dialer:          t.dial,
-		OnConnect:       t.logIn,
-		Protocol:        2,
-		DisableIdentity: true,
-		MaxRetries:      -1,
-		DialerRetries:   1,
-		PoolSize:        1,
-		DialTimeout:     dialTimeout,
-		ReadTimeout:     timeout,
+		Addr:             t.Addr(),
+		Dialer:           t.dial,
+		OnConnect:        t.logIn,
+		Protocol:         2,
+		DisableIdentity:  true,
+		MaxRetries:       -1,
+		DialerRetries:    1,
+		PoolSize:         1,
+		PipelinePoolSize: -1, // else pipelines get connections of their own
+		DialTimeout:      dialTimeout,
+		ReadTimeout:      timeout,
 	}
 }
 
