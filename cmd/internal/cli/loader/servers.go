@@ -2,6 +2,7 @@ package loader
 
 import (
 	"context"
+	"fmt"
 	"net"
 	"slices"
 	"strconv"
@@ -56,9 +57,13 @@ func discoverServers(ctx context.Context, target connect.Target) (*servers, erro
 	s.dynaring = err != nil && !strings.Contains(err.Error(), "unknown command")
 	nodes := parseClusterNodes(client.ClusterNodes(ctx).Val())
 	if s.dynaring {
-		s.assignSlots(nodes, probeMembers(ctx, target, MemberAddrs(ctx, client, target.UsesTLS())))
+		identify := clusterNodeID
+		if len(nodes) == 0 { // --addr-mode standalone
+			nodes, identify = ringNodes(ctx, client), memberID
+		}
+		s.assignSlots(nodes, probeMembers(ctx, target, MemberAddrs(ctx, client, target.UsesTLS()), identify))
 	} else if s.sharded = len(nodes) > 0; s.sharded {
-		s.assignSlots(nodes, probeMembers(ctx, target, masterAddrs(nodes)))
+		s.assignSlots(nodes, probeMembers(ctx, target, masterAddrs(nodes), clusterNodeID))
 	}
 	if len(s.addrs) == 0 {
 		s.addrs = []string{target.Addr()}
@@ -81,6 +86,35 @@ func parseClusterNodes(text string) (nodes []clusterNode) {
 		}
 	}
 	return nodes
+}
+
+func clusterNodeID(ctx context.Context, client *redis.Client) string {
+	return client.ClusterMyID(ctx).Val()
+}
+
+// ringNodes stands in for CLUSTER NODES where dynaring refuses that. Its IDs are those of memberID.
+// If the user may not read the ring, the nodes have no slots.
+func ringNodes(ctx context.Context, client *redis.Client) (nodes []clusterNode) {
+	led := map[any][]string{}
+	ranges, _ := client.Do(ctx, "DCLUSTER", "RING").Slice()
+	for _, r := range ranges {
+		fields := fieldsOf(r)
+		if owners, _ := fields["owners"].([]any); len(owners) > 0 {
+			led[owners[0]] = append(led[owners[0]], fmt.Sprint(fields["first"], "-", fields["last"]))
+		}
+	}
+	status := fieldsOf(client.Do(ctx, "DCLUSTER", "STATUS").Val())
+	members, _ := status["members"].([]any)
+	for _, m := range members {
+		name := fieldsOf(m)["name"]
+		nodes = append(nodes, clusterNode{id: fmt.Sprint(status["cluster"], "/", name), slots: led[name]})
+	}
+	return nodes
+}
+
+func memberID(ctx context.Context, client *redis.Client) string {
+	status := fieldsOf(client.Do(ctx, "DCLUSTER", "STATUS").Val())
+	return fmt.Sprint(status["cluster"], "/", status["self"])
 }
 
 func masterAddrs(nodes []clusterNode) (addrs []string) {
@@ -126,7 +160,9 @@ func fieldsOf(reply any) map[string]any {
 
 // probeMembers returns the addresses that answer, by the node ID that they answer with. Behind
 // address translation, a member's address may lead nowhere, or to an unrelated server.
-func probeMembers(ctx context.Context, target connect.Target, addrs []string) map[string]string {
+func probeMembers(
+	ctx context.Context, target connect.Target, addrs []string, identify func(context.Context, *redis.Client) string,
+) map[string]string {
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	ids := make([]string, len(addrs))
@@ -135,7 +171,7 @@ func probeMembers(ctx context.Context, target connect.Target, addrs []string) ma
 		probes.Go(func() {
 			client := target.At(addr).Client(probeTimeout)
 			defer client.Close()
-			ids[i] = client.ClusterMyID(ctx).Val()
+			ids[i] = identify(ctx, client)
 		})
 	}
 	probes.Wait()
