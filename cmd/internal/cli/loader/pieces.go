@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"iter"
+	"math"
 	"slices"
 	"strconv"
 	"strings"
@@ -35,6 +36,47 @@ func ReadPieces(ctx context.Context, c Client, key []byte) iter.Seq2[rdb.Value, 
 	}
 }
 
+// QueueFirstPage adds the command that reads the first page of a key to a pipeline; kind is the
+// reply of TYPE. Once the pipeline has run, the result returns the page, and whether that is the
+// whole value. A hash comes without the expiries of its fields.
+func QueueFirstPage(ctx context.Context, pipe Client, kind, key string) func() (v rdb.Value, whole bool) {
+	if scan, ok := memberScans[kind]; ok {
+		cmd := pipe.Do(ctx, scan.command, key, 0, "count", pageSize)
+		return func() (rdb.Value, bool) {
+			reply, _ := cmd.Slice()
+			if len(reply) != 2 || reply[0] != "0" {
+				return rdb.Value{}, false
+			}
+			v, err := valueOfPage(scan.kind, stringsOf(reply[1]))
+			return v, err == nil && v.Len() > 0
+		}
+	}
+	switch kind {
+	case "string":
+		cmd := pipe.Do(ctx, "get", key)
+		return func() (rdb.Value, bool) { return rdb.Value{String: bytesOf(cmd.Val())}, cmd.Err() == nil }
+	case "list":
+		cmd := pipe.Do(ctx, "lrange", key, 0, pageSize-1)
+		return func() (rdb.Value, bool) {
+			v := rdb.Value{Kind: rdb.List, Elements: stringsOf(cmd.Val())}
+			return v, v.Len() > 0 && v.Len() < pageSize
+		}
+	}
+	return func() (rdb.Value, bool) { return rdb.Value{}, false }
+}
+
+// memberScans are the commands that page through a collection, by the reply of TYPE.
+var memberScans = map[string]struct {
+	command string
+	kind    rdb.Kind
+}{"hash": {"hscan", rdb.Hash}, "set": {"sscan", rdb.Set}, "zset": {"zscan", rdb.SortedSet}}
+
+// ReadStreamState reads what the last piece of a stream has besides entries.
+func ReadStreamState(ctx context.Context, c Client, key []byte) (*rdb.StreamData, error) {
+	r, state := pieceReader{client: c, key: key}, &rdb.StreamData{}
+	return state, r.readStreamState(ctx, state)
+}
+
 // pieceReader reads one key. Its methods return nil as soon as yield returns false.
 type pieceReader struct {
 	client Client
@@ -47,23 +89,20 @@ func (r *pieceReader) readKey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
+	if scan, ok := memberScans[kind]; ok {
+		return r.scanMembers(ctx, scan.command, scan.kind)
+	}
 	switch kind {
 	case "none":
 		return nil
-	case "string":
+	case "string", "bitmap": // Kvrocks tells them apart
 		return r.readString(ctx)
 	case "list":
 		return r.readList(ctx)
-	case "hash":
-		return r.scanMembers(ctx, "hscan", rdb.Hash)
-	case "set":
-		return r.scanMembers(ctx, "sscan", rdb.Set)
-	case "zset":
-		return r.scanMembers(ctx, "zscan", rdb.SortedSet)
 	case "stream":
 		return r.readStream(ctx)
 	}
-	return refusal{fmt.Errorf("a value of the type %s cannot be read in pieces", kind)}
+	return refusal{fmt.Errorf("a value of the type %s is not supported", kind)}
 }
 
 func (r *pieceReader) readString(ctx context.Context) error {
@@ -134,7 +173,7 @@ func (r *pieceReader) readStream(ctx context.Context) error {
 		for _, row := range rows {
 			page.Entries = append(page.Entries, rdb.Entry{ID: idOf(row[0]), Pairs: stringsOf(row[1])})
 		}
-		last := len(rows) < pageSize
+		last := len(rows) < pageSize || page.Entries[pageSize-1].ID == highestID
 		if last {
 			if err := r.readStreamState(ctx, page); err != nil {
 				return err
@@ -143,7 +182,7 @@ func (r *pieceReader) readStream(ctx context.Context) error {
 		if !r.yield(rdb.Value{Kind: rdb.Stream, Stream: page}) || last {
 			return nil
 		}
-		from = "(" + formatID(page.Entries[pageSize-1].ID)
+		from = formatID(nextID(page.Entries[pageSize-1].ID))
 	}
 }
 
@@ -204,10 +243,10 @@ func (r *pieceReader) readGroup(ctx context.Context, g *rdb.Group) error {
 				Delivered: idleSince(row[2]), Times: uint64(intOf(row[3])),
 			})
 		}
-		if len(rows) < pageSize {
+		if len(rows) < pageSize || g.Pending[len(g.Pending)-1].ID == highestID {
 			return err
 		}
-		from = "(" + formatID(g.Pending[len(g.Pending)-1].ID)
+		from = formatID(nextID(g.Pending[len(g.Pending)-1].ID))
 	}
 }
 
@@ -222,6 +261,16 @@ func (r *pieceReader) readRows(ctx context.Context, width int, args ...any) ([][
 		return nil, fmt.Errorf("unexpected reply to %s", args[0])
 	}
 	return rows, err
+}
+
+var highestID = rdb.ID{Ms: math.MaxUint64, Seq: math.MaxUint64}
+
+// nextID is where the next page begins: servers before Redis 6.2 know no exclusive start.
+func nextID(id rdb.ID) rdb.ID {
+	if id.Seq++; id.Seq == 0 {
+		id.Ms++
+	}
+	return id
 }
 
 func idleSince(idle any) int64 { return time.Now().UnixMilli() - intOf(idle) }

@@ -6,8 +6,6 @@ import (
 	"flag"
 	"fmt"
 	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/peterbourgon/ff/v3"
 	"github.com/peterbourgon/ff/v3/ffcli"
@@ -15,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	copyjob "github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 	"github.com/dynaring/dynaring/cmd/internal/destination"
 	"github.com/dynaring/dynaring/coordinator/command"
 )
@@ -52,7 +51,7 @@ func Command(out cli.Output) *ffcli.Command {
 	fs := flag.NewFlagSet("dynaring restore", flag.ContinueOnError)
 	o.node.Register(fs)
 	o.s3.Register(fs)
-	fs.Func("db", "`NUMBERS` only these databases, as in 0,2", o.filter.addDatabases)
+	fs.Func("db", "`NUMBERS` only these databases, as in 0,2", o.filter.databases.Add)
 	fs.Func("match", "`PATTERN` only keys that match, as in KEYS (may be repeated)", o.filter.addPattern)
 	fs.BoolVar(&o.replace, "replace", false, "overwrite keys, functions and users that differ")
 	fs.BoolVar(&o.dryRun, "dry-run", false, "say what would happen, and write nothing")
@@ -85,19 +84,8 @@ func Command(out cli.Output) *ffcli.Command {
 // filter selects keys. An empty list selects all but the bookkeeping of `dynaring copy`, whose
 // checkpoints are true only of the server that they were written to.
 type filter struct {
-	databases []int
+	databases loader.Databases
 	patterns  [][]byte
-}
-
-func (f *filter) addDatabases(list string) error {
-	for word := range strings.SplitSeq(list, ",") {
-		db, err := strconv.Atoi(strings.TrimSpace(word))
-		if err != nil || db < 0 {
-			return fmt.Errorf("%q is not the number of a database: write them as in 0,2", word)
-		}
-		f.databases = append(f.databases, db)
-	}
-	return nil
 }
 
 func (f *filter) addPattern(pattern string) error {
@@ -110,6 +98,6 @@ func (f *filter) isSet() bool { return f.databases != nil || f.patterns != nil }
 func (f *filter) selects(db int, key []byte) bool {
 	matches := func(pattern []byte) bool { return command.Glob(pattern, key) }
 	return !copyjob.IsBookkeeping(key) &&
-		(f.databases == nil || slices.Contains(f.databases, db)) &&
+		f.databases.Include(db) &&
 		(f.patterns == nil || slices.ContainsFunc(f.patterns, matches))
 }
