@@ -62,7 +62,18 @@ func TestFollowKeepsWhatTheSourceHasLost(t *testing.T) {
 
 func startClusterOfOneMaster(t *testing.T, args ...string) *redisServer {
 	t.Helper()
-	r := startMaster(t, append(args, "--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(freePorts(t, 1)))...)
+	r := startMaster(t, append(args, clusterArgs(t)...)...)
+	r.takeAllSlots()
+	return r
+}
+
+func clusterArgs(t *testing.T) []string {
+	return []string{"--cluster-enabled", "yes", "--cluster-port", strconv.Itoa(freePorts(t, 1))}
+}
+
+func (r *redisServer) takeAllSlots() {
+	t := r.t
+	t.Helper()
 	r.do("CLUSTER ADDSLOTSRANGE 0 16383")
 	client := r.rdb(0)
 	eventually(t, "the cluster is up", func() error {
@@ -71,5 +82,4 @@ func startClusterOfOneMaster(t *testing.T, args ...string) *redisServer {
 		}
 		return nil
 	})
-	return r
 }

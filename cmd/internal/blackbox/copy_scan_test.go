@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
 var (
@@ -35,6 +37,7 @@ func TestFollowByScan(t *testing.T) {
 	changes := []string{
 		"INCR n", "RENAME list renamed", "PEXPIRE n 9000000", "MOVE hash 3", "DEL set",
 		"XREADGROUP GROUP g ann STREAMS stream >", "XACK stream g 1-1", "XCLAIM stream g bob 0 2-1",
+		"XGROUP DELCONSUMER stream g bob", "XGROUP SETID stream g 0", "XGROUP DESTROY stream g", "XSETID stream 9-9", "XGROUP CREATE stream h 0",
 	}
 	follow := func(t *testing.T, from string, source func(db int) *redis.Client, more ...string) {
 		to := startRedisServer(t)
@@ -73,6 +76,27 @@ func TestFollowByScan(t *testing.T) {
 		from := startCluster(t, 1).n(1)
 		follow(t, from.addr(), from.database)
 	})
+}
+
+// TestFollowByScanBesideIdleWorker: a stream is the same by XINFO as by DUMP, so that commands which
+// change nothing do not look like writes.
+func TestFollowByScanBesideIdleWorker(t *testing.T) {
+	t.Parallel()
+	for _, release := range []fidelity.Release{{}, fidelity.Redis8, fidelity.Valkey9} {
+		t.Run(release.String(), func(t *testing.T) {
+			t.Parallel()
+			from := startRelease(t, release, withoutConfig...)
+			from.do("XADD s 1-1 f v", "XADD s 2-1 f v", "XDEL s 1-1", "XGROUP CREATE s g 0", "XREADGROUP GROUP g ann STREAMS s >",
+				"XADD plain 1-1 f v")
+			run := startCopy(t, from.addr, startRelease(t, release).addr, "--follow", "--method", "scan")
+			run.waitUntilEqual()
+			worker := from.rdb(0)
+			o := run.interruptDuring(func() { sendAll(t, worker, "XACK s g 9-9", "XGROUP CREATECONSUMER s g ann", "WAIT 9 20") })
+			if o.code != 0 || !strings.Contains(o.stderr, "0 writes") {
+				t.Error(o)
+			}
+		})
+	}
 }
 
 func TestFollowByScanNeedsEvents(t *testing.T) {
@@ -115,7 +139,7 @@ func TestVerifyNamesDifferences(t *testing.T) {
 	for i := range 10 {
 		from.do(fmt.Sprintf("HSET large %d %s", i, strings.Repeat("x", 1<<20)))
 	}
-	if o := dynaring(t, "copy", from.addr, to.addr(), "--verify", "--method", "scan"); o.code != 0 {
+	if o := dynaring(t, "copy", from.addr, to.addr(), "--verify", "--method", "scan"); o.code != 0 || !strings.Contains(o.stderr, "--addr-mode standalone") {
 		t.Fatal(o)
 	}
 	from.do("PFCOUNT cached")

@@ -24,7 +24,7 @@ type redisServer struct {
 }
 
 // withoutPSYNC are the arguments of a redis-server that has no replicas, as in a cloud.
-var withoutPSYNC = []string{"--rename-command", "PSYNC", "", "--rename-command", "SYNC", ""}
+var withoutPSYNC = without("PSYNC", "SYNC")
 
 func startRedisServer(t *testing.T, args ...string) *redisServer {
 	t.Helper()
@@ -59,6 +59,7 @@ func (r *redisServer) start() {
 		r.t.Fatal(err)
 	}
 	client := r.rdb(0)
+	defer client.Close()
 	eventually(r.t, "redis-server answers", func() error { return client.Ping(r.t.Context()).Err() })
 }
 
@@ -84,15 +85,18 @@ func sendAll(t *testing.T, client *redis.Client, commands ...string) {
 	t.Helper()
 	pipe := client.Pipeline()
 	for _, command := range commands {
-		var args []any
-		for word := range strings.FieldsSeq(command) {
-			args = append(args, word)
-		}
-		pipe.Do(t.Context(), args...)
+		pipe.Do(t.Context(), words(command)...)
 	}
 	if _, err := pipe.Exec(t.Context()); err != nil {
 		t.Fatalf("%q: %v", commands, err)
 	}
+}
+
+func words(command string) (args []any) {
+	for word := range strings.FieldsSeq(command) {
+		args = append(args, word)
+	}
+	return args
 }
 
 // runningCopy is a `dynaring copy` in the background.
@@ -156,6 +160,17 @@ func (c *runningCopy) waitUntil(what string, holds func(printed string) bool) {
 func (c *runningCopy) interrupt() outcome {
 	_ = c.cmd.Process.Signal(os.Interrupt) // it may have ended already
 	return c.wait()
+}
+
+// interruptDuring is interrupt while work is done again and again.
+func (c *runningCopy) interruptDuring(work func()) outcome {
+	work()
+	done := make(chan outcome, 1)
+	go func() { done <- c.interrupt() }()
+	for len(done) == 0 {
+		work()
+	}
+	return <-done
 }
 
 func (c *runningCopy) wait() outcome {

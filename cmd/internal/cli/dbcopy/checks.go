@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
 )
 
@@ -36,7 +37,57 @@ func inspectEnds(ctx context.Context, o options) (from, to endpoint.Endpoint, er
 	if to.Replica && !to.Cluster {
 		return from, to, fmt.Errorf("%s is a replica: name its master, or run REPLICAOF NO ONE there", to)
 	}
-	return from, to, nil
+	if err := checkKvrocks(ctx, o, from, to); err != nil {
+		return from, to, err
+	}
+	return from, to, checkSource(ctx, from, o.databases)
+}
+
+// checkKvrocks refuses what Kvrocks cannot do.
+func checkKvrocks(ctx context.Context, o options, from, to endpoint.Endpoint) error {
+	switch {
+	case from.Product == endpoint.Kvrocks && o.follow:
+		return fmt.Errorf("%s is Kvrocks, which has neither the replication stream of Redis, nor keyspace events, nor client "+
+			"tracking, so its changes cannot be followed: stop the writers, and copy with --verify and without --follow", from)
+	case to.Product != endpoint.Kvrocks:
+	case o.follow:
+		return fmt.Errorf("%s is Kvrocks, which --follow cannot write to: stop the writers, and copy with --verify and without --follow", to)
+	default:
+		counts, err := from.KeyCounts(ctx, o.databases)
+		if delete(counts, 0); len(counts) > 0 {
+			return fmt.Errorf("%s is Kvrocks, which would mix the source's databases in one: add --db 0", to)
+		}
+		return from.Explain(err)
+	}
+	return nil
+}
+
+// checkSource refuses a source that lacks a chosen database, or may lack writes of its master.
+func checkSource(ctx context.Context, from endpoint.Endpoint, chosen loader.Databases) error {
+	if err := from.AwaitMaster(ctx); endpoint.IsStale(err) {
+		return fmt.Errorf("%w, so a copy may lack writes: name the master, or, if that is lost, "+
+			"run REPLICAOF NO ONE on the replica", err)
+	} else if err != nil {
+		return from.Explain(err)
+	}
+	if chosen == nil {
+		return nil
+	}
+	conn, err := from.Connect(ctx)
+	if err != nil {
+		return from.Explain(err)
+	}
+	defer conn.Close()
+	found, err := conn.ListDatabases(ctx, chosen)
+	if err != nil {
+		return from.Explain(err)
+	}
+	for _, db := range chosen {
+		if !slices.Contains(found, db) && !slices.Contains(from.Used, db) { // PSYNC needs no SELECT
+			return fmt.Errorf("--db: %s has no database %d, or the user may not select it", from, db)
+		}
+	}
+	return nil
 }
 
 func inspectEnd(ctx context.Context, flags connect.Flags) (endpoint.Endpoint, error) {
@@ -76,11 +127,11 @@ func probeSameDatabase(ctx context.Context, from, to endpoint.Endpoint) error {
 
 // claimTarget takes the lease of a target that is empty, or holds an earlier run from the source.
 func claimTarget(ctx context.Context, j *job.Job) error {
-	lease, err := job.OpenLease(ctx, j.From, j.To)
+	lease, err := job.OpenLease(ctx, j)
 	if err != nil {
 		return j.To.Explain(err)
 	}
-	used, err := describeKeys(ctx, j.To)
+	used, err := describeKeys(ctx, j.To, j.Databases)
 	if err != nil {
 		return j.To.Explain(err)
 	}
@@ -88,6 +139,10 @@ func claimTarget(ctx context.Context, j *job.Job) error {
 	resumed := used != ""
 	if resumed && !j.From.Continues(previous.SourceIDs) && !(j.Replace && previous.Source == j.From.Addr()) {
 		return usedTargetError(j, previous, used)
+	}
+	if resumed && !slices.Equal(previous.Databases, j.Databases) && !j.Replace {
+		return fmt.Errorf("%s is not empty (%s), and its last copy was of %s: choose the same with --db, "+
+			"or add --replace to replace all keys in %s", j.To, used, previous.Databases, j.Databases)
 	}
 	if resumed && previous.CaughtUp && !j.Replace {
 		lease.SetCaughtUp()
@@ -106,21 +161,25 @@ func claimTarget(ctx context.Context, j *job.Job) error {
 }
 
 func usedTargetError(j *job.Job, previous job.Holder, used string) error {
+	flush := "FLUSHALL"
+	if j.Databases != nil {
+		flush = "FLUSHDB in " + j.Databases.String()
+	}
 	switch previous.Source {
 	case "":
 		return fmt.Errorf("%s is not empty (%s): --follow needs an empty target, or its own earlier run; "+
-			"empty it with FLUSHALL, or copy once without --follow", j.To, used)
+			"empty it with %s, or copy once without --follow", j.To, used, flush)
 	case j.From.Addr():
 		return fmt.Errorf("%s holds a copy of %s, which has restarted since or is another server: "+
 			"add --replace to replace all keys of the target (%s)", j.To, j.From, used)
 	}
-	return fmt.Errorf("%s is not empty (%s), and holds a copy of another source, %s: empty it with FLUSHALL",
-		j.To, used, progress.Escape(previous.Source))
+	return fmt.Errorf("%s is not empty (%s), and holds a copy of another source, %s: empty it with %s",
+		j.To, used, progress.Escape(previous.Source), flush)
 }
 
-// describeKeys says where an endpoint has keys besides the bookkeeping; "" if nowhere.
-func describeKeys(ctx context.Context, e endpoint.Endpoint) (string, error) {
-	counts, err := e.KeyCounts(ctx)
+// describeKeys says where an endpoint has keys besides the bookkeeping; "" if in no chosen database.
+func describeKeys(ctx context.Context, e endpoint.Endpoint, chosen loader.Databases) (string, error) {
+	counts, err := e.KeyCounts(ctx, chosen)
 	if err != nil {
 		return "", err
 	}
@@ -146,6 +205,10 @@ func countBookkeeping(ctx context.Context, e endpoint.Endpoint, db int, size int
 	if e.Cluster {
 		return client.Exists(ctx, job.LeaseKey).Result()
 	}
-	keys, err := client.Keys(ctx, job.BookkeepingPrefix+"*").Result()
-	return int64(len(keys)), err
+	names := make(map[string]bool) // SCAN may repeat one, but KEYS is often disabled
+	found := client.Scan(ctx, 0, job.BookkeepingPrefix+"*", maxBookkeepingKeys).Iterator()
+	for found.Next(ctx) {
+		names[found.Val()] = true
+	}
+	return int64(len(names)), found.Err()
 }

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 )
 
 const (
@@ -25,7 +26,8 @@ const (
 
 const longHelp = `
 FROM and TO are Redis, Valkey or dynaring, a cluster by any of its nodes: HOST:PORT, the path
-of a Unix socket, or redis[s]://[USER:PASSWORD@]HOST[:PORT]. All databases are copied.
+of a Unix socket, or redis[s]://[USER:PASSWORD@]HOST[:PORT]. FROM may also be a replica, or
+Kvrocks. Each database is copied to the one with the same number.
 
 To move without stopping: run it with --follow, stop the writers, wait for EQUAL, press Ctrl-C,
 and start the writers on TO. The exit code is 0 only if TO had caught up.
@@ -35,6 +37,7 @@ Each flag can be in the environment: --from-pass as DYNARING_FROM_PASS.`
 // options are the values of the flags.
 type options struct {
 	from, to           connect.Flags
+	databases          loader.Databases
 	follow, replace    bool
 	verify, verifyOnly bool
 	method, spoolDir   string
@@ -50,6 +53,7 @@ func Command(out cli.Output) *ffcli.Command {
 	fs.BoolVar(&o.verify, "verify", false, "compare the types, values and expiries of all keys: after the copy,\nor while following")
 	fs.BoolVar(&o.verifyOnly, "verify-only", false, "compare, and copy nothing")
 	fs.BoolVar(&o.replace, "replace", false, "overwrite keys that TO has already; with --follow, let a later run\nerase what TO has got since")
+	fs.Func("db", "`NUMBERS` only these databases, as in 0,2, and no function libraries", o.databases.Add)
 	fs.StringVar(&o.method, "method", methodAuto, "`NAME` psync (as a replica), scan, or auto: psync where it works")
 	fs.StringVar(&o.spoolDir, "spool-dir", os.TempDir(), "`DIR` where psync keeps the snapshot and the writes that wait")
 	return &ffcli.Command{
@@ -77,7 +81,7 @@ func (o *options) takeArguments(args []string) error {
 	case len(args) != 2:
 		return errors.New("name the source and the target: dynaring copy 127.0.0.1:6379 127.0.0.1:7001")
 	case slices.ContainsFunc(args, oneDatabase.MatchString):
-		return errors.New("all databases are copied, each to the same number: leave the database out of the URL")
+		return errors.New("leave the database out of the URL, and choose it with --db: it is copied to the one with the same number")
 	case !slices.Contains([]string{methodAuto, methodPSYNC, methodScan}, o.method):
 		return fmt.Errorf("--method %q: write auto, psync or scan", o.method)
 	case o.verifyOnly && (o.follow || o.replace):

@@ -20,7 +20,7 @@ const (
 
 // copyByMethod returns when all keys are copied or, if the job follows, when ctx ends.
 func copyByMethod(ctx context.Context, j *job.Job, method string) error {
-	if method == methodScan || method == methodAuto && j.From.Product == endpoint.Dynaring {
+	if method == methodScan || method == methodAuto && !hasPSYNC(j.From) {
 		return copyByScan(ctx, j)
 	}
 	err := copyByPSYNC(ctx, j)
@@ -35,10 +35,14 @@ func copyByMethod(ctx context.Context, j *job.Job, method string) error {
 	return copyByScan(ctx, j)
 }
 
+func hasPSYNC(e endpoint.Endpoint) bool {
+	return e.Product != endpoint.Dynaring && e.Product != endpoint.Kvrocks
+}
+
 func copyByPSYNC(ctx context.Context, j *job.Job) error {
 	switch {
-	case j.From.Product == endpoint.Dynaring:
-		return psync.UnavailableError{Reason: "dynaring has no replication stream"}
+	case !hasPSYNC(j.From):
+		return psync.UnavailableError{Reason: fmt.Sprintf("%s does not have the replication stream of Redis", j.From.Product)}
 	case j.To.Cluster && j.Follow:
 		return psync.UnavailableError{Reason: "the target, as a Redis Cluster or a --cluster-addr, has no transactions across hash slots"}
 	}

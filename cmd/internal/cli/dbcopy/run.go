@@ -11,6 +11,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/verify"
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
@@ -47,6 +48,7 @@ func run(ctx context.Context, o options, out cli.Output) error {
 		return err
 	}
 	j.Status.Notef("copying from %s at %s to %s at %s", j.From.Kind(), j.From, j.To.Kind(), j.To)
+	noteScope(j)
 	work := copyOnce
 	if j.Follow {
 		work = follow
@@ -62,6 +64,28 @@ func run(ctx context.Context, o options, out cli.Output) error {
 	return result.err
 }
 
+// noteScope says what of the source is left out.
+func noteScope(j *job.Job) {
+	if j.Databases != nil {
+		j.Status.Notef("only %s, and no function libraries", j.Databases)
+	}
+	if j.From.Product == endpoint.Dynaring && j.From.Cluster && j.Databases == nil {
+		j.Status.Notef("only database 0: a --cluster-addr shows no other, but a node's --addr does")
+	}
+	if j.From.Product == endpoint.Kvrocks {
+		j.Status.Notef("only the namespace that the password selects: Kvrocks shows no other")
+	}
+}
+
+// addrModeAdvice is for an application that has used a lone Redis, and would now find a cluster.
+func addrModeAdvice(j *job.Job) string {
+	if j.From.Cluster || j.From.SaysCluster || j.To.Product != endpoint.Dynaring || j.To.Cluster || !j.To.SaysCluster {
+		return ""
+	}
+	return "The source is no cluster, but the target reports cluster_enabled:1, so applications such as JuiceFS look for " +
+		"their keys under other names. Start all nodes with --addr-mode standalone before you switch."
+}
+
 func prepareJob(ctx context.Context, o options, status *job.Status) (*job.Job, error) {
 	from, to, err := inspectEnds(ctx, o)
 	if err != nil {
@@ -70,7 +94,7 @@ func prepareJob(ctx context.Context, o options, status *job.Status) (*job.Job, e
 	if err := probeSameDatabase(ctx, from, to); err != nil {
 		return nil, err
 	}
-	j := &job.Job{From: from, To: to, Follow: o.follow, Replace: o.replace, SpoolDir: o.spoolDir, Status: status}
+	j := &job.Job{From: from, To: to, Databases: o.databases, Follow: o.follow, Replace: o.replace, SpoolDir: o.spoolDir, Status: status}
 	if to.Evicts && !o.verify {
 		return nil, fmt.Errorf("%s evicts keys at its maxmemory or max-data, which a copy cannot notice: "+
 			"set the bound after the move, or maxmemory-policy to noeviction, or add --verify", to)
@@ -175,6 +199,9 @@ func printSummary(w io.Writer, j *job.Job, result outcome, took time.Duration) {
 			job.BookkeepingPrefix, j.Lease.DB, job.BookkeepingTTL/(24*time.Hour)))
 	}
 	progress.Summary(w, headline(j.Follow, result), rows...)
+	if advice := addrModeAdvice(j); result.complete && advice != "" {
+		fmt.Fprintln(w, advice)
+	}
 }
 
 func headline(following bool, result outcome) string {

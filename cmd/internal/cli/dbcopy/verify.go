@@ -29,7 +29,9 @@ func verifyOnly(ctx context.Context, o options, status *job.Status, w io.Writer)
 		return err
 	}
 	status.Notef("comparing %s at %s with %s at %s", from.Kind(), from, to.Kind(), to)
-	found, err := compareOnce(ctx, &job.Job{From: from, To: to, Status: status})
+	j := &job.Job{From: from, To: to, Databases: o.databases, Status: status}
+	noteScope(j)
+	found, err := compareOnce(ctx, j)
 	if err != nil {
 		return err
 	}

@@ -7,6 +7,7 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 	"github.com/dynaring/dynaring/resp/proto"
 )
@@ -57,15 +58,17 @@ func TestOverflowChangesAllKeys(t *testing.T) {
 	}
 }
 
-// A group may return to the state of the last poll after its stream was copied in another state.
-func TestCopiedStreamsArePolledAnew(t *testing.T) {
+func TestSilentCommandsAreCounted(t *testing.T) {
 	t.Parallel()
-	announced, invalidated, polled := Key{0, "announced"}, Key{1, "invalidated"}, Key{0, "polled"}
-	g := &groups{hashes: map[Key]uint64{announced: 1, invalidated: 2, polled: 3}, changed: []Key{polled}}
-	batch := Batch{Keys: map[Key]bool{announced: true, {AnyDatabase, invalidated.Name}: true}}
-	g.mergeInto(&batch)
-	if want := (map[Key]uint64{announced: 0, invalidated: 0, polled: 3}); !maps.Equal(g.hashes, want) || !batch.Keys[polled] {
-		t.Errorf("hashes %v, batch %v", g.hashes, batch.Keys)
+	before := countCalls(endpoint.ParseInfo("cmdstat_info:calls=9,usec=1\ncmdstat_xgroup|create:calls=2,usec=1\n" +
+		"cmdstat_xgroup:calls=1,usec=1\ncmdstat_xack:calls=5,usec=1\ncmdstat_cluster|slots:calls=7,usec=1\n"))
+	if want := (calls{group: 5, stream: 3, info: 9}); before != want {
+		t.Errorf("got %+v, want %+v", before, want)
+	}
+	for now, changed := range map[calls]bool{{info: 10, group: 6}: false, {info: 10, database: 1}: true, {info: 1}: true} {
+		if reason := now.wholesaleChange(before); (reason != "") != changed {
+			t.Errorf("%+v: %q", now, reason)
+		}
 	}
 }
 

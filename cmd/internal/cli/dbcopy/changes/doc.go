@@ -13,7 +13,8 @@
 // writes that were acknowledged before, so that none of them is still on its way.
 //
 // Redis announces neither FLUSHALL, FLUSHDB and SWAPDB, nor what XREADGROUP, XACK and XCLAIM do to
-// a consumer group. Sync finds these by their counts in INFO commandstats (silent.go).
+// a consumer group; client tracking also misses XGROUP and XSETID. Sync finds these by their counts
+// in INFO commandstats (silent.go), and then compares the streams with their copies (streams.go).
 //
 // The package must never drop a change silently: when it cannot name the keys, it says that all
 // have changed, or fails.

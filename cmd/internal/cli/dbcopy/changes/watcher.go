@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/keys"
+	"github.com/dynaring/dynaring/coordinator/command/rdb"
 )
 
 var (
@@ -23,7 +24,7 @@ type Watcher struct {
 	source  *keys.Reader
 	masters []*master
 	changed set
-	groups  *groups
+	streams streams
 }
 
 // master is what is watched at one shard.
@@ -36,8 +37,8 @@ type master struct {
 
 // Watch subscribes to the changes of source. Every write after its return will be reported.
 func Watch(ctx context.Context, source *keys.Reader, settings *Settings) (*Watcher, error) {
-	w := &Watcher{source: source, changed: set{limit: maxSetBytes}, groups: newGroups()}
-	for i, shard := range source.Shards {
+	w := &Watcher{source: source, changed: set{limit: maxSetBytes}, streams: streams{copied: make(map[Key]streamState)}}
+	for i, shard := range source.Shards() {
 		m := &master{client: source.Masters()[i]}
 		var err error
 		if source.Endpoint.Product == endpoint.Dynaring {
@@ -68,10 +69,10 @@ func (m *master) watchRedis(ctx context.Context, server connect.Target, settings
 		}
 		return settings.enableEvents(ctx, server, m.client)
 	})
-	if m.configured = err == nil; !keys.IsRefusal(err) {
+	if m.configured = err == nil; !endpoint.IsRefusal(err) {
 		return err
 	}
-	if m.subscription, err = subscribe(ctx, server, (*subscription).subscribeToInvalidations); !keys.IsRefusal(err) {
+	if m.subscription, err = subscribe(ctx, server, (*subscription).subscribeToInvalidations); !endpoint.IsRefusal(err) {
 		return err
 	}
 	m.subscription, err = subscribe(ctx, server, func(s *subscription) error {
@@ -80,7 +81,7 @@ func (m *master) watchRedis(ctx context.Context, server connect.Target, settings
 		}
 		return probeEvents(ctx, s, m.client)
 	})
-	if keys.IsRefusal(err) || errors.Is(err, errEventsOff) {
+	if endpoint.IsRefusal(err) || errors.Is(err, errEventsOff) {
 		return fmt.Errorf("%v: set %s to %s in the server's configuration or parameter group, "+
 			"and give the user the rules &* +@pubsub +client|id +client|tracking", err, eventSetting, neededEvents)
 	}
@@ -95,17 +96,21 @@ func (w *Watcher) Close() {
 	}
 }
 
-// WatchGroups makes Sync report changes to the consumer groups of a stream. Call it whenever a
-// stream has been read.
-func (w *Watcher) WatchGroups(stream Key) {
+// WatchStream makes Sync report changes to the counters and consumer groups of a stream. Call it
+// whenever a stream has been read, with its last piece, or nil if that is not known.
+func (w *Watcher) WatchStream(stream Key, copied *rdb.StreamData) {
 	if w.source.Endpoint.Product != endpoint.Dynaring {
-		w.groups.watch(stream)
+		w.streams.remember(stream, copied)
 	}
 }
 
-// Sync returns when the next Take includes all writes that were acknowledged before the call.
+// Sync returns when the next Take includes all writes that were acknowledged before the call: by
+// the source or, if that is a replica, by its master.
 func (w *Watcher) Sync(ctx context.Context) error {
-	groupsUsed := false
+	if err := w.source.AwaitMasters(ctx); err != nil {
+		return err
+	}
+	var groupsUsed, streamsUsed bool
 	for _, m := range w.masters {
 		if err := m.checkSubscription(ctx); err != nil {
 			return err
@@ -117,16 +122,19 @@ func (w *Watcher) Sync(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		if now.database != m.calls.database {
-			w.changed.addAll("the source has run FLUSHALL, FLUSHDB or SWAPDB")
+		if reason := now.wholesaleChange(*m.calls); reason != "" {
+			w.changed.addAll(reason)
 		}
 		groupsUsed = groupsUsed || now.group != m.calls.group
+		streamsUsed = streamsUsed || now.stream != m.calls.stream
 		*m.calls = now
 	}
-	if groupsUsed && w.groups.overflowed {
+	switch {
+	case !groupsUsed && !streamsUsed:
+	case w.streams.overflowed:
 		w.changed.addAll("the source has too many streams to watch their consumer groups")
-	} else if groupsUsed {
-		if err := w.groups.poll(ctx, w.source); err != nil {
+	default:
+		if err := w.streams.poll(ctx, w.source, streamsUsed, &w.changed); err != nil {
 			return err
 		}
 	}
@@ -147,7 +155,9 @@ func (m *master) checkSubscription(ctx context.Context) error {
 // Take returns the changes since the last call.
 func (w *Watcher) Take() Batch {
 	batch := w.changed.take()
-	w.groups.mergeInto(&batch)
+	if batch.All != "" { // the pass over all keys finds the streams again
+		w.streams = streams{copied: make(map[Key]streamState)}
+	}
 	return batch
 }
 

@@ -16,26 +16,38 @@ func (e Endpoint) Open(db int) redis.UniversalClient {
 	if !e.Cluster {
 		return e.OpenServer(db)
 	}
-	return redis.NewClusterClient(&redis.ClusterOptions{
-		Addrs:     append([]string{e.Addr()}, e.Seeds...),
-		NewClient: func(o *redis.Options) *redis.Client { return e.At(o.Addr).Client(ReplyTimeout) },
-	})
+	return e.openCluster(func(node connect.Target) *redis.Client { return e.openNode(node, func() int { return db }) })
 }
 
 // OpenServer is Open for an endpoint that is no Cluster. When a dynaring node is down, the client
 // connects to another member.
 func (e Endpoint) OpenServer(db int) *redis.Client {
-	options := e.ClientOptions(ReplyTimeout)
+	return e.openNode(e.Target, func() int { return db })
+}
+
+func (e Endpoint) openCluster(openNode func(connect.Target) *redis.Client) *redis.ClusterClient {
+	return redis.NewClusterClient(&redis.ClusterOptions{
+		Addrs:     append([]string{e.Addr()}, e.Seeds...),
+		NewClient: func(o *redis.Options) *redis.Client { return openNode(e.At(o.Addr)) },
+	})
+}
+
+// openNode returns a client that selects the database that db returns whenever it connects.
+func (e Endpoint) openNode(node connect.Target, db func() int) *redis.Client {
+	options := node.ClientOptions(ReplyTimeout)
 	options.ContextTimeoutEnabled = true
 	steps := []func(context.Context, *redis.Conn) error{options.OnConnect}
-	if e.Product == Dynaring {
+	if e.Product == Dynaring && !e.Cluster {
 		f := &failover{endpoint: e, dial: options.Dialer}
 		options.Dialer, options.DialTimeout = f.dialMember, ReplyTimeout
 		steps = append(steps, f.checkMember)
 	}
-	if db != 0 { // the library would select it before our login
-		steps = append(steps, func(ctx context.Context, conn *redis.Conn) error { return conn.Select(ctx, db).Err() })
-	}
+	steps = append(steps, func(ctx context.Context, conn *redis.Conn) error { // the library would select before our login
+		if db := db(); db != 0 {
+			return conn.Select(ctx, db).Err()
+		}
+		return nil
+	})
 	options.OnConnect = func(ctx context.Context, conn *redis.Conn) error {
 		for _, step := range steps {
 			if err := step(ctx, conn); err != nil {

@@ -25,6 +25,7 @@ type Product string
 const (
 	Redis    Product = "Redis"
 	Valkey   Product = "Valkey"
+	Kvrocks  Product = "Kvrocks"
 	Dynaring Product = "dynaring"
 )
 
@@ -36,6 +37,9 @@ type Endpoint struct {
 	Cluster bool // clients have to route by hash slot: Redis Cluster, or a --cluster-addr
 	Replica bool
 	Evicts  bool // it deletes keys when it reaches maxmemory, or max-data
+
+	SaysCluster bool  // INFO has cluster_enabled:1, as dynaring's has without being a Cluster
+	Used        []int // the databases in which this server had keys, by INFO
 
 	// IDs name the data: two endpoints that share one have the same keys.
 	IDs []string
@@ -83,18 +87,27 @@ func (e Endpoint) withClusterNodes(ctx context.Context, client *redis.Client) (E
 // describe reads the fields of INFO.
 func describe(t connect.Target, info Info) (Endpoint, error) {
 	mode := cmp.Or(info["redis_mode"], info["server_mode"])
-	if mode == "sentinel" {
+	switch role := info["role"]; {
+	case mode == "sentinel":
 		return Endpoint{}, connect.ReplyError("this is a Sentinel: name the master that SENTINEL MASTERS shows")
+	case info["redis_version"] == "":
+		return Endpoint{}, connect.ReplyError("its INFO has no redis_version, so copy does not know this kind of server")
+	case role != "" && role != "master" && role != "slave":
+		return Endpoint{}, connect.ReplyError(fmt.Sprintf("its role is %.40q, and copy knows only masters and their replicas", role))
 	}
 	e := Endpoint{
 		Target: t, Product: Redis, Version: info["redis_version"],
 		Cluster: mode == "cluster", Replica: info["role"] == "slave",
-		IDs:      distinct([]string{info["run_id"], info["master_replid"], info["dynaring_cluster"]}),
-		FormerID: info["master_replid2"],
+		IDs:         distinct([]string{info["run_id"], info["master_replid"], info["dynaring_cluster"]}),
+		FormerID:    info["master_replid2"],
+		SaysCluster: info["cluster_enabled"] == "1", Used: info.UsedDatabases(),
 	}
 	limit := "maxmemory"
 	if version, ok := info["valkey_version"]; ok {
 		e.Product, e.Version = Valkey, version
+	}
+	if version, ok := info["kvrocks_version"]; ok {
+		e.Product, e.Version = Kvrocks, version
 	}
 	if version, ok := info["dynaring_version"]; ok {
 		e.Product, e.Version, limit = Dynaring, version, "max_data"
@@ -148,25 +161,6 @@ func (e Endpoint) Shares(ids []string) bool {
 	return slices.ContainsFunc(e.IDs, func(id string) bool { return slices.Contains(ids, id) })
 }
 
-// KeyCounts returns the number of keys in each database that has some.
-func (e Endpoint) KeyCounts(ctx context.Context) (map[int]int64, error) {
-	counts := make(map[int]int64)
-	for db := 0; db == 0 || !e.Cluster; db++ {
-		client := e.Open(db)
-		n, err := client.DBSize(ctx).Result()
-		client.Close()
-		switch {
-		case db > 0 && IsNoSuchDatabase(err):
-			return counts, nil
-		case err != nil:
-			return nil, err
-		case n > 0:
-			counts[db] = n
-		}
-	}
-	return counts, nil
-}
-
 // Info is the reply of INFO, by the names of its fields.
 type Info map[string]string
 
@@ -179,6 +173,18 @@ func ParseInfo(text string) Info {
 		}
 	}
 	return info
+}
+
+// UsedDatabases returns the databases that have keys by the section Keyspace, in ascending order.
+func (i Info) UsedDatabases() (used []int) {
+	for name, value := range i {
+		number, ok := strings.CutPrefix(name, "db")
+		if db, err := strconv.Atoi(number); ok && err == nil && !strings.HasPrefix(value, "keys=0,") {
+			used = append(used, db)
+		}
+	}
+	slices.Sort(used)
+	return used
 }
 
 // Int returns a field that is a number, or 0.

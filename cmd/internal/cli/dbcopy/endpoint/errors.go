@@ -18,7 +18,7 @@ import (
 // transientReplies begin the error replies of a server that may soon answer otherwise.
 var transientReplies = []string{
 	"LOADING", "BUSY ", "TRYAGAIN", "MASTERDOWN", "NOMASTERLINK", "CLUSTERDOWN", "MOVED", "ASK ",
-	"NOQUORUM", "UNCERTAIN", "max number of clients",
+	"NOQUORUM", "UNCERTAIN",
 }
 
 // IsTransient reports whether err is a lost connection, or a reply that is worth a retry.
@@ -30,7 +30,9 @@ func IsTransient(err error) bool {
 	// The library strips the OpError from a failure during a connection's handshake.
 	network = network || errors.Is(err, syscall.ECONNRESET) || errors.Is(err, syscall.EPIPE) ||
 		errors.Is(err, os.ErrDeadlineExceeded)
-	return network || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
+	// A server without room for a connection says so during the handshake, which hides the reply's type.
+	full := strings.Contains(err.Error(), "max number of clients")
+	return network || full || IsStale(err) || errors.Is(err, io.EOF) || errors.Is(err, io.ErrUnexpectedEOF) ||
 		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, redis.ErrClosed) || errors.Is(err, redis.ErrPoolTimeout) ||
 		slices.ContainsFunc(transientReplies, func(prefix string) bool { return redis.HasErrorPrefix(err, prefix) })
 }
@@ -39,6 +41,14 @@ func IsTransient(err error) bool {
 func IsReply(err error) bool {
 	_, ok := errors.AsType[redis.Error](err)
 	return ok
+}
+
+// IsRefusal reports whether err is an error reply that a retry would get again.
+func IsRefusal(err error) bool { return IsReply(err) && !IsTransient(err) }
+
+// IsForbidden reports whether a server will never run a command for this user.
+func IsForbidden(err error) bool {
+	return connect.IsDenied(err) || redis.HasErrorPrefix(err, "unknown command")
 }
 
 // IsNoSuchDatabase reports whether SELECT has failed for another reason than a passing one.

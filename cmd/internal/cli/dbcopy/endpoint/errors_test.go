@@ -1,6 +1,7 @@
 package endpoint
 
 import (
+	"errors"
 	"io"
 	"net"
 	"os"
@@ -16,7 +17,8 @@ func TestIsTransientDuringHandshake(t *testing.T) {
 		os.NewSyscallError("read", syscall.ECONNRESET):      true,
 		os.NewSyscallError("write", syscall.EPIPE):          true,
 		io.EOF: true,
-		os.NewSyscallError("write", syscall.ENOSPC): false,
+		errors.New("ERR max number of clients reached"): true,
+		os.NewSyscallError("write", syscall.ENOSPC):     false,
 	} {
 		if got := IsTransient(err); got != want {
 			t.Errorf("IsTransient(%v) = %v", err, got)

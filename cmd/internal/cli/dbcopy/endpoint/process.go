@@ -10,9 +10,20 @@ type Process struct {
 	RunID  string `json:"run_id"`
 }
 
-// Process returns the process that has answered INFO for the shard.
-func (s Shard) Process(info Info) Process {
-	return Process{Addr: s.Addr(), NodeID: s.NodeID, RunID: info["run_id"]}
+// Processes returns the process that has answered INFO for the shard and, for a replica, those of
+// the masters above it, whose losses become the replica's.
+func (s Shard) Processes(ctx context.Context, info Info) ([]Process, error) {
+	var upstream Upstream
+	defer upstream.Close()
+	chain, err := upstream.Trace(ctx, Server{s.Target, info})
+	if err != nil {
+		return nil, err
+	}
+	processes := []Process{{Addr: s.Addr(), NodeID: s.NodeID, RunID: info["run_id"]}}
+	for _, master := range chain[1:] {
+		processes = append(processes, Process{Addr: master.Addr(), RunID: master.Info["run_id"]})
+	}
+	return processes, nil
 }
 
 // IsSameServer reports whether both have one address, or are one node of a cluster.
@@ -31,12 +42,16 @@ func (e Endpoint) Processes(ctx context.Context) (processes []Process, err error
 	}
 	for _, shard := range shards {
 		client := shard.Client(ReplyTimeout)
-		text, err := client.Info(ctx, "server").Result()
+		text, err := client.Info(ctx).Result()
 		client.Close()
 		if err != nil {
 			return nil, err
 		}
-		processes = append(processes, shard.Process(ParseInfo(text)))
+		found, err := shard.Processes(ctx, ParseInfo(text))
+		if err != nil {
+			return nil, err
+		}
+		processes = append(processes, found...)
 	}
 	return processes, nil
 }

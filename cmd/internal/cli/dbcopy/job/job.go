@@ -4,21 +4,27 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
+	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 )
 
 // Job is one run of `dynaring copy`.
 type Job struct {
-	From, To endpoint.Endpoint
-	Follow   bool
-	Replace  bool   // keys of the target may be overwritten
-	Resumed  bool   // the target holds an earlier run, so it may have keys that the source has deleted
-	SpoolDir string // where the replication stream waits for the target
+	From, To  endpoint.Endpoint
+	Databases loader.Databases
+	Follow    bool
+	Replace   bool   // keys of the target may be overwritten
+	Resumed   bool   // the target holds an earlier run, so it may have keys that the source has deleted
+	SpoolDir  string // where the replication stream waits for the target
 
 	Evictions *endpoint.EvictionWatch // of To
 
 	Status *Status
 	Lease  *Lease // nil unless Follow
 }
+
+// CopiesLibraries reports whether function libraries are copied. They belong to no database, so a
+// copy of chosen databases leaves them alone at both ends.
+func (j *Job) CopiesLibraries() bool { return j.Databases == nil }
 
 // BookkeepingPrefix begins the names of the keys that a copy keeps in its target.
 const BookkeepingPrefix = "dynaring:copy:"

@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
+	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 )
 
 const (
@@ -43,6 +44,8 @@ type Holder struct {
 	CaughtUp bool `json:"caught_up,omitempty"`
 	// Processes are those of the source whose data the target has.
 	Processes []endpoint.Process `json:"processes,omitempty"`
+	// Databases are those that the run writes to. No later run may take others for a copy.
+	Databases loader.Databases `json:"databases,omitempty"`
 }
 
 // Lease is a run's exclusive right to follow into a target. It is changed only under WATCH.
@@ -50,8 +53,9 @@ type Lease struct {
 	Run string // a random name of this run
 	DB  int    // the database of the bookkeeping
 
-	target endpoint.Endpoint
-	found  Holder // by OpenLease
+	target    endpoint.Endpoint
+	databases loader.Databases
+	found     Holder // by OpenLease
 
 	mu        sync.Mutex
 	source    endpoint.Endpoint
@@ -60,9 +64,9 @@ type Lease struct {
 }
 
 // OpenLease reads the target's lease without taking it.
-func OpenLease(ctx context.Context, from, to endpoint.Endpoint) (*Lease, error) {
-	l := &Lease{Run: rand.Text(), target: to, source: from}
-	if !to.Cluster {
+func OpenLease(ctx context.Context, j *Job) (*Lease, error) {
+	l := &Lease{Run: rand.Text(), target: j.To, source: j.From, databases: j.Databases}
+	if !j.To.Cluster {
 		l.DB = bookkeepingDB
 	}
 	err := l.readPrevious(ctx)
@@ -166,7 +170,7 @@ func (l *Lease) store(ctx context.Context, released bool, mayReplace func(Holder
 
 func (l *Lease) compareAndSet(ctx context.Context, client redis.UniversalClient, released bool, mayReplace func(Holder) bool) error {
 	l.mu.Lock()
-	next := Holder{l.Run, l.source.Addr(), l.source.IDs, time.Now().UnixNano(), released, l.caughtUp, l.processes}
+	next := Holder{l.Run, l.source.Addr(), l.source.IDs, time.Now().UnixNano(), released, l.caughtUp, l.processes, l.databases}
 	l.mu.Unlock()
 	value, err := json.Marshal(next)
 	if err != nil {

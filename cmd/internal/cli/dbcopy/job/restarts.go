@@ -39,11 +39,13 @@ func (l *Lease) refuseRestarted(processes []endpoint.Process) error {
 	return nil
 }
 
-// AdmitProcess records a process that has proved, by a partial resync, to have lost nothing.
-func (l *Lease) AdmitProcess(p endpoint.Process) {
+// AdmitProcesses records processes that have proved, by a partial resync, to have lost nothing.
+func (l *Lease) AdmitProcesses(processes []endpoint.Process) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.processes = append(slices.DeleteFunc(slices.Clone(l.processes), p.IsSameServer), p)
+	for _, p := range processes {
+		l.processes = append(slices.DeleteFunc(slices.Clone(l.processes), p.IsSameServer), p)
+	}
 }
 
 // ForgetProcesses accepts the restarts up to now, but no later one.

@@ -2,11 +2,13 @@ package job
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
 )
 
@@ -47,6 +49,7 @@ type State struct {
 	ChangedAt time.Time // when a change was last applied
 
 	Unverified string // why a comparison that was asked for has not confirmed the copy
+	Stale      string // why the source, a replica, may lack writes of its master
 }
 
 // Copied returns how many keys the last pass has copied.
@@ -58,13 +61,15 @@ func (s State) IsEqual(now time.Time) bool {
 }
 
 func (s State) isQuiet(now time.Time) bool {
-	return !s.InPass && now.Sub(s.SyncedAt) < maxSilence && s.SyncedAt.Sub(s.ChangedAt) >= quietPeriod
+	return !s.InPass && s.Stale == "" && now.Sub(s.SyncedAt) < maxSilence && s.SyncedAt.Sub(s.ChangedAt) >= quietPeriod
 }
 
 // Describe returns the state in a few words.
 func (s State) Describe(now time.Time) string {
 	lag := "lag " + progress.Duration(now.Sub(s.SyncedAt))
 	switch {
+	case s.Stale != "":
+		return s.Stale
 	case s.InPass || s.SyncedAt.IsZero():
 		return "not all keys are copied yet"
 	case s.Failures > 0:
@@ -117,7 +122,7 @@ func (s *Status) Interrupt() {
 
 // End ends the pass.
 func (s *Status) End() {
-	s.update(func(state *State) { state.InPass, state.ChangedAt = false, time.Now() })
+	s.update(func(state *State) { state.InPass, state.ChangedAt, state.Stale = false, time.Now(), "" })
 	s.meter.Begin("following", progress.Keys)
 }
 
@@ -138,6 +143,11 @@ func (s *Status) SetUnverified(reason string) {
 	s.update(func(state *State) { state.Unverified = reason })
 }
 
+// SetStale keeps the two from counting as equal, until the reason is "".
+func (s *Status) SetStale(reason string) {
+	s.update(func(state *State) { state.Stale = reason })
+}
+
 // Fail names a key that is not copied.
 func (s *Status) Fail(db int, key []byte, err error) {
 	if s.countFailure(failedKey{db: db, name: string(key)}) {
@@ -149,6 +159,18 @@ func (s *Status) Fail(db int, key []byte, err error) {
 func (s *Status) FailLibrary(name []byte, err error) {
 	if s.countFailure(failedKey{name: string(name), library: true}) {
 		s.Notef("NOT copied: %s, a function library: %v", progress.Quote(name), err)
+	}
+}
+
+// FailLoading names a key or library that a loader has not written.
+func (s *Status) FailLoading(f loader.Failure) {
+	if errors.Is(f.Err, loader.ErrExists) {
+		f.Err = fmt.Errorf("%w: --replace overwrites it", f.Err)
+	}
+	if f.Library {
+		s.FailLibrary(f.Key, f.Err)
+	} else {
+		s.Fail(f.DB, f.Key, f.Err)
 	}
 }
 

@@ -50,12 +50,12 @@ func (e *Ends) Run(ctx context.Context, work func(source, target *Reader) error)
 }
 
 func (e *Ends) attempt(ctx context.Context, work func(source, target *Reader) error) error {
-	source, err := reopen(ctx, &e.from)
+	source, err := e.reopen(ctx, &e.from, sourceSide)
 	if err != nil {
 		return fmt.Errorf("the source %s: %w", e.from, err)
 	}
 	defer source.close()
-	target, err := reopen(ctx, &e.to)
+	target, err := e.reopen(ctx, &e.to, targetSide)
 	if err != nil {
 		return fmt.Errorf("the target %s: %w", e.to, err)
 	}
@@ -69,9 +69,9 @@ func (e *Ends) attempt(ctx context.Context, work func(source, target *Reader) er
 }
 
 // reopen updates an endpoint, which may now be another node of its cluster, and connects to it.
-func reopen(ctx context.Context, e *endpoint.Endpoint) (r *Reader, err error) {
-	if *e, err = e.Refresh(ctx); err != nil {
+func (e *Ends) reopen(ctx context.Context, end *endpoint.Endpoint, s side) (r *Reader, err error) {
+	if *end, err = end.Refresh(ctx); err != nil {
 		return nil, err
 	}
-	return openReader(ctx, *e)
+	return openReader(ctx, *end, s, e.job.Databases)
 }

@@ -2,9 +2,9 @@ package keys
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"iter"
-	"math"
 	"slices"
 
 	"github.com/redis/go-redis/v9"
@@ -12,33 +12,45 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
 )
 
 // PageSize is how many keys are asked for at once.
 const PageSize = 1000
 
-// Reader reads one end of a copy. It is not safe for concurrent use.
+// side tells the two ends of a copy apart.
+type side string
+
+const (
+	sourceSide side = "source"
+	targetSide side = "target"
+)
+
+// Reader reads the chosen databases at one end of a copy. It is not safe for concurrent use.
 type Reader struct {
 	Endpoint endpoint.Endpoint
-	Shards   []endpoint.Shard
 
-	databases []redis.UniversalClient // by their number
-	masters   []*redis.Client         // of Shards
-	servers   []string                // what CheckServers expects
+	side      side
+	chosen    loader.Databases
+	databases []int // those of them that the server has, in ascending order
+	conn      *endpoint.Connection
+
+	upstream endpoint.Upstream
+	replica  bool     // one of the servers is
+	servers  []string // what CheckServers expects
 }
 
-// openReader connects to all databases and shards of an endpoint.
-func openReader(ctx context.Context, e endpoint.Endpoint) (r *Reader, err error) {
-	r = &Reader{Endpoint: e}
-	if r.Shards, err = e.Shards(ctx); err != nil {
+// openReader connects to all shards of an endpoint. A replica has then got all that its master had
+// at the call.
+func openReader(ctx context.Context, e endpoint.Endpoint, s side, chosen loader.Databases) (r *Reader, err error) {
+	r = &Reader{Endpoint: e, side: s, chosen: chosen}
+	if r.conn, err = e.Connect(ctx); err != nil {
 		return nil, err
 	}
-	for _, shard := range r.Shards {
-		r.masters = append(r.masters, shard.Client(endpoint.ReplyTimeout))
+	if r.databases, err = r.conn.ListDatabases(ctx, chosen); err == nil {
+		r.servers, err = r.describeServers(ctx)
 	}
-	if r.servers, err = r.describeServers(ctx); err == nil {
-		err = r.openDatabases(ctx)
+	if err == nil { // last, so that every full resync which r.servers counts has ended
+		err = r.AwaitMasters(ctx)
 	}
 	if err != nil {
 		r.close()
@@ -47,64 +59,46 @@ func openReader(ctx context.Context, e endpoint.Endpoint) (r *Reader, err error)
 	return r, nil
 }
 
-// openDatabases selects one database after the other: CONFIG GET databases may be forbidden.
-func (r *Reader) openDatabases(ctx context.Context) error {
-	for db := 0; db == 0 || !r.Endpoint.Cluster; db++ {
-		client := r.Endpoint.Open(db)
-		if err := client.Ping(ctx).Err(); err != nil {
-			client.Close()
-			if db > 0 && endpoint.IsNoSuchDatabase(err) {
-				return nil
-			}
-			return err
-		}
-		r.databases = append(r.databases, client)
-	}
-	return nil
-}
-
 func (r *Reader) close() {
-	for _, client := range r.databases {
-		client.Close()
-	}
-	for _, client := range r.masters {
-		client.Close()
-	}
+	r.conn.Close()
+	r.upstream.Close()
 }
 
-// Databases returns how many databases the server has. The others count as empty.
-func (r *Reader) Databases() int { return len(r.databases) }
+// Databases returns the chosen databases that the server has. The others count as empty.
+func (r *Reader) Databases() []int { return r.databases }
 
-// Client returns the client of a database that the server has.
-func (r *Reader) Client(db int) redis.UniversalClient { return r.databases[db] }
+func (r *Reader) has(db int) bool {
+	_, found := slices.BinarySearch(r.databases, db)
+	return found
+}
 
-// Masters returns a client for each of r.Shards.
-func (r *Reader) Masters() []*redis.Client { return r.masters }
+// Select returns a client for a database, which is valid until the Reader's next call.
+func (r *Reader) Select(ctx context.Context, db int) (redis.UniversalClient, error) {
+	return r.conn.Keys, r.conn.Select(ctx, db)
+}
 
-// HasKeys reports whether a scan would find a key in a database.
-func (r *Reader) HasKeys(ctx context.Context, db int) (found bool, err error) {
-	for _, server := range r.serversOf(db) {
-		stop := func(_ Page, failure error) bool {
-			found, err = failure == nil, failure
-			return false
-		}
-		if !scanServer(ctx, server, db, stop) {
-			break
-		}
-	}
+// Shards returns the servers that have the keys.
+func (r *Reader) Shards() []endpoint.Shard { return r.conn.Shards }
+
+// Masters returns a client for each shard, in any database.
+func (r *Reader) Masters() []*redis.Client { return r.conn.Masters }
+
+// HasKeys reports whether a scan would find a key in one of the databases.
+func (r *Reader) HasKeys(ctx context.Context, databases ...int) (found bool, err error) {
+	r.scanDatabases(ctx, databases, func(_ Page, failure error) bool {
+		found, err = failure == nil, failure
+		return false
+	})
 	return found, err
 }
 
-// CountAll returns the number of keys in all databases.
+// CountAll returns the number of keys in all databases. That of Kvrocks is an estimate.
 func (r *Reader) CountAll(ctx context.Context) (total int64, err error) {
-	for _, client := range r.databases {
-		n, err := client.DBSize(ctx).Result()
-		if err != nil {
-			return 0, err
-		}
+	counts, err := r.conn.KeyCounts(ctx, r.databases)
+	for _, n := range counts {
 		total += n
 	}
-	return total, nil
+	return total, err
 }
 
 // Page is some keys of one database.
@@ -116,12 +110,8 @@ type Page struct {
 // Scan yields every key that exists from its beginning to its end, some of them twice.
 func (r *Reader) Scan(ctx context.Context) iter.Seq2[Page, error] {
 	return func(yield func(Page, error) bool) {
-		for db := range r.databases {
-			for _, server := range r.serversOf(db) {
-				if !scanServer(ctx, server, db, yield) {
-					return
-				}
-			}
+		if !r.scanDatabases(ctx, r.databases, yield) {
+			return
 		}
 		if err := r.CheckServers(ctx); err != nil {
 			yield(Page{}, err)
@@ -129,67 +119,54 @@ func (r *Reader) Scan(ctx context.Context) iter.Seq2[Page, error] {
 	}
 }
 
-func (r *Reader) serversOf(db int) (servers []redis.Cmdable) {
-	if !r.Endpoint.Cluster {
-		return []redis.Cmdable{r.databases[db]}
+// scanDatabases reports whether it has reached the end.
+func (r *Reader) scanDatabases(ctx context.Context, databases []int, yield func(Page, error) bool) bool {
+	for _, db := range databases {
+		for _, master := range r.conn.Masters {
+			for cursor, more := "0", true; more; more = cursor != "0" {
+				names, next, err := r.scanPage(ctx, master, db, cursor)
+				if (err != nil || len(names) > 0) && !yield(Page{db, names}, err) || err != nil {
+					return false
+				}
+				cursor = next
+			}
+		}
 	}
-	for _, master := range r.masters {
-		servers = append(servers, master)
-	}
-	return servers
+	return true
 }
 
-// scanServer reports whether it has reached the end.
-func scanServer(ctx context.Context, server redis.Cmdable, db int, yield func(Page, error) bool) bool {
-	for cursor := uint64(0); ; {
-		names, next, err := server.Scan(ctx, cursor, "", PageSize).Result()
-		if err != nil {
-			yield(Page{}, err)
-			return false
-		}
-		names = slices.DeleteFunc(names, isInternal)
-		if len(names) > 0 && !yield(Page{db, names}, nil) {
-			return false
-		}
-		if cursor = next; cursor == 0 {
-			return true
+// scanPage takes the cursor as a text, because that of Kvrocks need not be a number.
+func (r *Reader) scanPage(ctx context.Context, master *redis.Client, db int, cursor string) (names []string, next string, err error) {
+	if err := r.conn.Select(ctx, db); err != nil {
+		return nil, "", err
+	}
+	reply, err := master.Do(ctx, "scan", cursor, "count", PageSize).Slice()
+	if err != nil {
+		return nil, "", err
+	}
+	if len(reply) != 2 {
+		return nil, "", errors.New("unexpected reply to SCAN")
+	}
+	found, _ := reply[1].([]any)
+	for _, name := range found {
+		if name, _ := name.(string); !isInternal(name) {
+			names = append(names, name)
 		}
 	}
+	return names, fmt.Sprint(reply[0]), nil
 }
 
 func isInternal(name string) bool { return job.IsBookkeeping(name) || loader.IsTemporary([]byte(name)) }
 
-// CheckServers returns [ErrOutdated] if a server has restarted or hash slots have moved since the
-// Reader was opened. A client reconnects silently, so no other call need fail.
-func (r *Reader) CheckServers(ctx context.Context) error {
-	now, err := r.describeServers(ctx)
-	if err == nil && !slices.Equal(now, r.servers) {
-		return fmt.Errorf("%w: %s has restarted, or its hash slots have moved", ErrOutdated, r.Endpoint)
-	}
-	return err
-}
-
-func (r *Reader) describeServers(ctx context.Context) (facts []string, err error) {
-	for _, master := range r.masters {
-		text, err := master.Info(ctx, "server").Result()
-		if err != nil {
-			return nil, err
-		}
-		facts = append(facts, endpoint.ParseInfo(text)["run_id"])
-	}
-	shards, err := r.Endpoint.Shards(ctx)
-	for _, shard := range shards {
-		facts = append(facts, shard.Addr(), shard.Slots)
-	}
-	return facts, err
-}
-
 // Partition divides the keys of a page into those that exist and those that do not.
 func (r *Reader) Partition(ctx context.Context, p Page) (present, missing []string, err error) {
-	if p.DB >= len(r.databases) {
+	if !r.has(p.DB) {
 		return nil, p.Names, nil
 	}
-	pipe := r.databases[p.DB].Pipeline()
+	if err := r.conn.Select(ctx, p.DB); err != nil {
+		return nil, nil, err
+	}
+	pipe := r.conn.Keys.Pipeline()
 	counts := make([]*redis.IntCmd, len(p.Names))
 	for i, name := range p.Names {
 		counts[i] = pipe.Exists(ctx, name)
@@ -207,32 +184,12 @@ func (r *Reader) Partition(ctx context.Context, p Page) (present, missing []stri
 	return present, missing, nil
 }
 
-// Libraries returns the code of the function libraries, sorted. A server before Redis 7 has none.
-func (r *Reader) Libraries(ctx context.Context) ([]string, error) {
-	if !r.isRedis7() {
-		return nil, nil
-	}
-	payload, err := r.masters[0].FunctionDump(ctx).Bytes()
-	if redis.HasErrorPrefix(err, "unknown command") {
-		return nil, nil
-	}
-	if err != nil {
-		return nil, fmt.Errorf("FUNCTION DUMP: %w", err)
-	}
-	libraries, err := rdb.ParseLibraries(payload, math.MaxInt32)
-	slices.Sort(libraries)
-	return libraries, err
-}
-
 // isRedis7 reports whether the server has the commands of Redis 7.0.
 func (r *Reader) isRedis7() bool {
 	var major int
 	_, _ = fmt.Sscanf(r.Endpoint.Version, "%d", &major) // an odd version counts as old
 	return r.Endpoint.Product != endpoint.Redis || major >= 7
 }
-
-// IsRefusal reports whether err is an error reply that a retry would get again.
-func IsRefusal(err error) bool { return endpoint.IsReply(err) && !endpoint.IsTransient(err) }
 
 // IsGone reports whether a key was deleted or replaced between two commands that read it.
 func IsGone(err error) bool {

@@ -3,11 +3,14 @@ package keys
 import (
 	"context"
 	"errors"
+	"fmt"
 	"iter"
+	"strings"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
 )
@@ -20,7 +23,7 @@ const maxDumpBytes = 8 << 20
 type State struct {
 	Name    string
 	Exists  bool
-	Payload []byte // of DUMP; nil if the key is too large for it, and has to be read in pieces
+	Payload []byte // as of DUMP; nil if the key has to be read in pieces
 	Expiry  int64  // Unix ms; 0: none
 	Err     error  // the server refuses to show this key
 }
@@ -37,7 +40,7 @@ func (r *Reader) Read(ctx context.Context, p Page) iter.Seq2[State, error] {
 		for done := 0; err == nil && done < len(p.Names); {
 			end := done + batchLength(sizes[done:])
 			var states []State
-			states, err = r.dump(ctx, Page{p.DB, p.Names[done:end]}, sizes[done:end])
+			states, err = r.readBatch(ctx, Page{p.DB, p.Names[done:end]}, sizes[done:end])
 			for _, state := range states {
 				if !yield(state, nil) {
 					return
@@ -67,10 +70,13 @@ const unknownSize = maxDumpBytes / 100
 
 func (r *Reader) measure(ctx context.Context, p Page) ([]int64, error) {
 	sizes := make([]int64, len(p.Names))
-	if p.DB >= len(r.databases) {
+	if !r.has(p.DB) {
 		return sizes, nil
 	}
-	pipe := r.databases[p.DB].Pipeline()
+	if err := r.conn.Select(ctx, p.DB); err != nil {
+		return nil, err
+	}
+	pipe := r.conn.Keys.Pipeline()
 	for _, name := range p.Names {
 		pipe.MemoryUsage(ctx, name)
 	}
@@ -83,27 +89,47 @@ func (r *Reader) measure(ctx context.Context, p Page) ([]int64, error) {
 	return sizes, err
 }
 
-func (r *Reader) dump(ctx context.Context, p Page, sizes []int64) ([]State, error) {
+func (r *Reader) readBatch(ctx context.Context, p Page, sizes []int64) ([]State, error) {
 	states := make([]State, len(p.Names))
 	for i, name := range p.Names {
 		states[i].Name = name
 	}
-	if p.DB >= len(r.databases) {
+	if !r.has(p.DB) {
 		return states, nil
 	}
-	pipe, expiryCommand := r.databases[p.DB].Pipeline(), "pttl"
+	read := r.dump
+	if r.Endpoint.Product == endpoint.Kvrocks {
+		read = r.readWithoutDump
+	}
+	if err := r.conn.Select(ctx, p.DB); err != nil {
+		return nil, err
+	}
+	if err := read(ctx, states, sizes); err != nil {
+		return nil, err
+	}
+	for _, s := range states {
+		if concernsAllKeys(s.Err) {
+			return nil, fmt.Errorf("the %s refuses a command without which no key can be read: %w", r.side, r.Endpoint.Explain(s.Err))
+		}
+	}
+	return states, nil
+}
+
+// dump fills the states of keys in the selected database.
+func (r *Reader) dump(ctx context.Context, states []State, sizes []int64) error {
+	pipe, expiryCommand := r.conn.Keys.Pipeline(), "pttl"
 	if r.HasExactExpiries() {
 		expiryCommand = "pexpiretime"
 	}
 	values, expiries := make([]*redis.StringCmd, len(states)), make([]*redis.Cmd, len(states))
-	for i, name := range p.Names {
+	for i, s := range states {
 		if sizes[i] <= maxDumpBytes {
-			values[i] = pipe.Dump(ctx, name)
+			values[i] = pipe.Dump(ctx, s.Name)
 		}
-		expiries[i] = pipe.Do(ctx, expiryCommand, name)
+		expiries[i] = pipe.Do(ctx, expiryCommand, s.Name)
 	}
 	if _, err := execute(ctx, pipe); err != nil {
-		return nil, err
+		return err
 	}
 	epoch := int64(0)
 	if !r.HasExactExpiries() {
@@ -112,7 +138,11 @@ func (r *Reader) dump(ctx context.Context, p Page, sizes []int64) ([]State, erro
 	for i := range states {
 		states[i].fill(values[i], expiries[i], epoch)
 	}
-	return states, nil
+	return nil
+}
+
+func concernsAllKeys(err error) bool {
+	return endpoint.IsForbidden(err) && strings.Contains(err.Error(), " command")
 }
 
 // fill takes the replies for one key. The expiry counts from epoch; value is nil for a large key.
@@ -130,19 +160,30 @@ func (s *State) fill(value *redis.StringCmd, expiry *redis.Cmd, epoch int64) {
 	}
 }
 
-// ReadPieces reads a key that is too large for DUMP.
+// ReadPieces reads a key that has no payload.
 func (r *Reader) ReadPieces(ctx context.Context, db int, name string) iter.Seq2[rdb.Value, error] {
-	return loader.ReadPieces(ctx, r.databases[db], []byte(name))
+	if err := r.conn.Select(ctx, db); err != nil {
+		return func(yield func(rdb.Value, error) bool) { yield(rdb.Value{}, err) }
+	}
+	return loader.ReadPieces(ctx, r.conn.Keys, []byte(name))
+}
+
+// ReadStreamState reads the counters and the consumer groups of a stream.
+func (r *Reader) ReadStreamState(ctx context.Context, db int, name string) (*rdb.StreamData, error) {
+	if err := r.conn.Select(ctx, db); err != nil {
+		return nil, err
+	}
+	return loader.ReadStreamState(ctx, r.conn.Keys, []byte(name))
 }
 
 // execute runs a pipeline. A refusal is left in its command; any other error fails them all.
 func execute(ctx context.Context, pipe redis.Pipeliner) ([]redis.Cmder, error) {
 	replies, err := pipe.Exec(ctx)
-	if isFailure(err) && !IsRefusal(err) {
+	if isFailure(err) && !endpoint.IsRefusal(err) {
 		return nil, err
 	}
 	for _, reply := range replies {
-		if err := reply.Err(); isFailure(err) && !IsRefusal(err) {
+		if err := reply.Err(); isFailure(err) && !endpoint.IsRefusal(err) {
 			return nil, err
 		}
 	}

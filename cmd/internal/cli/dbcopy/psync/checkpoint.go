@@ -2,10 +2,12 @@ package psync
 
 import (
 	"encoding/json"
+	"slices"
 	"strings"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 )
 
 // checkpoint says how much of one master's stream the target has. It is stored in the target, by
@@ -14,9 +16,10 @@ type checkpoint struct {
 	Run      string `json:"run"`
 	Sequence int64  `json:"sequence"` // with Run, it makes each stored value unique
 
-	ReplID  string `json:"replid"`
-	Slots   string `json:"slots,omitempty"`
-	Applied int64  `json:"applied"`
+	ReplID    string           `json:"replid"`
+	Slots     string           `json:"slots,omitempty"`
+	Databases loader.Databases `json:"databases,omitempty"`
+	Applied   int64            `json:"applied"`
 	// Rewind is where a new run reads on. It applies nothing up to Applied, but takes all keys
 	// that were written in between to be in doubt.
 	Rewind position `json:"rewind"`
@@ -38,12 +41,14 @@ func (c checkpoint) encode() string {
 }
 
 // decodeCheckpoint returns a checkpoint that can be resumed from, or else a [resyncError].
-func decodeCheckpoint(text, slots string) (c checkpoint, err error) {
+func decodeCheckpoint(text, slots string, databases loader.Databases) (c checkpoint, err error) {
 	switch {
 	case json.Unmarshal([]byte(text), &c) != nil:
 		return c, resyncError{"the target has no checkpoint to resume from"}
 	case c.Slots != slots:
 		return c, errSlotsMoved
+	case !slices.Equal(c.Databases, databases):
+		return c, resyncError{"the earlier run has copied " + c.Databases.String()}
 	case c.Incomplete:
 		return c, resyncError{"some keys were not copied before"}
 	}

@@ -114,9 +114,11 @@ func (c *copier) prepareTarget(ctx context.Context) error {
 		if err := c.job.Lease.AdmitSource(ctx, source, true); err != nil {
 			return err
 		}
-		if err := flushTarget(ctx, c.job, 0, "flushall"); err != nil {
+		if _, err := eraseTarget(ctx, c.job, c.job.Databases); err != nil {
 			return err
 		}
+	}
+	if c.job.Resumed && c.job.CopiesLibraries() {
 		if err := runAlone(ctx, c.job.To, 0, "function", "flush"); err != nil && !endpoint.IsReply(err) {
 			return err // a reply comes from a target without functions
 		}

@@ -9,5 +9,7 @@
 // value may therefore differ is "in doubt". It is read again from the source, together with the
 // source's offset, and is replaced when the stream reaches that offset.
 //
+// A source that is a replica counts as caught up with only at the offset of its master.
+//
 // It must never skip a write silently, count for the source's WAIT, or offer itself to a Sentinel.
 package psync

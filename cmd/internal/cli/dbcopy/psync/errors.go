@@ -20,7 +20,7 @@ func (e UnavailableError) Error() string { return e.Reason }
 
 // refusal turns the source's final refusal of a command into an [UnavailableError].
 func refusal(command string, err error) error {
-	if !endpoint.IsReply(err) || endpoint.IsTransient(err) {
+	if !endpoint.IsRefusal(err) {
 		return err
 	}
 	return UnavailableError{fmt.Sprintf("the source refuses %s (%.100s)", command, err)}

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 	"github.com/dynaring/dynaring/coordinator/command/rdb/aof"
@@ -140,7 +141,7 @@ func (f *follower) readKeysInDoubt(ctx context.Context) (err error) {
 	case len(f.doubts.keys) == 0 || len(f.recopies) > 0 || !f.lag.isSourceUp():
 		return nil
 	}
-	if f.recopies, err = f.master.readKeys(ctx, f.doubts.pick(keysPerRound)); isForbidden(err) {
+	if f.recopies, err = f.master.readKeys(ctx, f.doubts.pick(keysPerRound)); endpoint.IsForbidden(err) {
 		return f.job.From.Explain(err)
 	}
 	return nil // after any other error, the keys are still in doubt, and are read later
@@ -207,7 +208,9 @@ func (f *follower) readWrites(ctx context.Context) (writes []write, err error) {
 		}
 		for _, c.args = range aof.AsClient(c.args) {
 			c.name = strings.ToLower(string(c.args[0]))
-			writes = append(writes, describeWrite(c, names))
+			if w, concerned := describeWrite(c, names).restrictTo(f.job.Databases); concerned {
+				writes = append(writes, w)
+			}
 		}
 	}
 	return writes, err
@@ -234,7 +237,7 @@ func (f *follower) applyBatch(ctx context.Context, b batch) error {
 			f.byLoader[w.keys[0]] = true
 		case w.recopied, w.isMessage():
 		case w.inexact && len(w.keys) == 0:
-			f.job.Status.Fail(w.db, []byte(w.name), errors.New("the target refuses this command, which names no key"))
+			f.job.Status.Fail(w.db, []byte(w.name), errors.New("this command names no key, and the target cannot repeat it"))
 		default:
 			changes++
 		}
@@ -255,7 +258,7 @@ func (f *follower) nextCheckpoint(b batch) checkpoint {
 	state := f.job.Status.State()
 	f.sequence++
 	return checkpoint{
-		Run: f.job.Lease.Run, Sequence: f.sequence, ReplID: replID, Slots: f.master.slots,
+		Run: f.job.Lease.Run, Sequence: f.sequence, ReplID: replID, Slots: f.master.slots, Databases: f.job.Databases,
 		Applied: b.to.Offset, Rewind: f.doubts.settledUpTo(rewind),
 		SyncedAt: state.SyncedAt, Incomplete: state.Failures > 0,
 	}

@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 )
 
@@ -36,7 +37,10 @@ func (t *lagTracker) watch(ctx context.Context, m *master) error {
 		switch {
 		case err == nil:
 			t.add(s)
-		case errors.Is(err, errSlotsMoved), isForbidden(err):
+			m.status.SetStale("")
+		case endpoint.IsStale(err):
+			m.status.SetStale(err.Error())
+		case errors.Is(err, errSlotsMoved), endpoint.IsForbidden(err):
 			return err
 		}
 		if err := job.Sleep(ctx, sampleInterval); err != nil {

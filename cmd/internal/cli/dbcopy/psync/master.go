@@ -14,6 +14,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 )
@@ -30,6 +31,9 @@ type master struct {
 	spool  *spool
 	status *job.Status
 	lease  *job.Lease // nil unless the job follows
+
+	upstream endpoint.Upstream // of a source that is, or has become, a replica
+	warned   bool              // of min-replicas-to-write
 
 	received     atomic.Int64 // the offset up to which the stream is spooled
 	shuttingDown atomic.Bool
@@ -55,16 +59,19 @@ func (m *master) current() (*redis.Client, *link, string) {
 	return m.client, m.link, m.replID
 }
 
-func (m *master) String() string {
+func (m *master) target() connect.Target {
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	return m.shard.Addr()
+	return m.shard.Target
 }
+
+func (m *master) String() string { return m.target().Addr() }
 
 // interrupt closes the connections.
 func (m *master) interrupt() {
 	client, link, _ := m.current()
 	client.Close()
+	m.upstream.Close()
 	if link != nil {
 		link.close()
 	}
@@ -120,10 +127,14 @@ func (m *master) resume(ctx context.Context, shard endpoint.Shard, replID string
 	if err := checkHistory(info, replID, from, seen); err != nil {
 		return err
 	}
+	processes, err := shard.Processes(ctx, info)
+	if err != nil {
+		return err
+	}
 	if err := m.connect(ctx, shard, replID, from); err != nil {
 		return err
 	}
-	m.lease.AdmitProcess(shard.Process(info))
+	m.lease.AdmitProcesses(processes)
 	return nil
 }
 
@@ -215,7 +226,8 @@ type sample struct {
 	offset int64
 }
 
-// takeSample asks the master for its offset, and checks that it still has the same slots.
+// takeSample asks the master for its offset, and checks that it still has the same slots. Of a
+// replica it returns the offset of the master above, which the target has to reach all the same.
 func (m *master) takeSample(ctx context.Context) (sample, error) {
 	client, link, _ := m.current()
 	at := time.Now()
@@ -230,7 +242,22 @@ func (m *master) takeSample(ctx context.Context) (sample, error) {
 		link.close() // receive looks for the new master
 		return sample{}, errDemoted
 	}
-	return sample{at, historyID(info), info.Int("master_repl_offset")}, m.checkSlots(ctx)
+	m.warnOfMinReplicas(info)
+	chain, err := m.upstream.Trace(ctx, endpoint.Server{Target: m.target(), Info: info})
+	if err != nil {
+		return sample{}, err
+	}
+	return sample{at, historyID(info), chain.Offset()}, m.checkSlots(ctx)
+}
+
+// warnOfMinReplicas goes by a field that INFO has only while the setting is in force. A master
+// counts every replica that sends ACKs, whatever their offset.
+func (m *master) warnOfMinReplicas(info endpoint.Info) {
+	if _, set := info["min_slaves_good_slaves"]; set && info["role"] == "master" && !m.warned {
+		m.warned = true
+		m.status.Notef("WARNING: %s counts this copy as a replica for min-replicas-to-write, so it takes writes with one real "+
+			"replica too few: to avoid that, copy with --method scan", m)
+	}
 }
 
 // errDemoted passes when the link is connected to the new master.

@@ -11,7 +11,6 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 )
@@ -138,14 +137,9 @@ func parseTime(reply any) time.Time {
 	return time.Unix(seconds, micros*int64(time.Microsecond))
 }
 
-// isForbidden reports whether the source will never run a command for this user.
-func isForbidden(err error) bool {
-	return connect.IsDenied(err) || redis.HasErrorPrefix(err, "unknown command")
-}
-
 // checkReadAccess finds out before the copy begins whether keys in doubt can be read.
 func (m *master) checkReadAccess(ctx context.Context) error {
-	if _, err := m.readChunk(ctx, []key{{name: job.LeaseKey}}); isForbidden(err) {
+	if _, err := m.readChunk(ctx, []key{{name: job.LeaseKey}}); endpoint.IsForbidden(err) {
 		return refusal("a command that copying single keys needs", err)
 	}
 	return nil

@@ -10,7 +10,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
-	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 )
 
 // flushTimeout bounds a FLUSHALL of the target. One that is given up too early may go on, and
@@ -47,19 +47,16 @@ func (f *follower) applyFlush(ctx context.Context, c command) error {
 	if err := f.job.Lease.CheckErasable(); err != nil {
 		return fmt.Errorf("the source has run %s: %w", strings.ToUpper(c.name), err)
 	}
-	f.job.Status.Notef("the source has run %s in database %d, and so does the target", strings.ToUpper(c.name), c.db)
-	if c.name == "flushall" || c.db == f.job.Lease.DB {
+	databases := f.job.Databases
+	if c.name == "flushdb" {
+		databases = loader.Databases{c.db}
+	}
+	f.job.Status.Notef("the source has run %s: emptying %s of the target", strings.ToUpper(c.name), databases)
+	checkpoints, err := eraseTarget(ctx, f.job, databases)
+	if checkpoints {
 		f.applier.stored = ""
 	}
-	return flushTarget(ctx, f.job, c.db, c.name)
-}
-
-// flushTarget runs FLUSHALL or FLUSHDB, and stores the lease again.
-func flushTarget(ctx context.Context, j *job.Job, db int, command string) error {
-	if err := runAlone(ctx, j.To, db, command); err != nil {
-		return j.To.Explain(err)
-	}
-	return retry(ctx, func() error { return j.Lease.Renew(ctx) })
+	return err
 }
 
 func (f *follower) applyFunction(ctx context.Context, c command) error {

@@ -89,7 +89,7 @@ func (s *session) loadSnapshots(ctx context.Context, snapshots []snapshot) error
 
 // countKeys returns the number of the source's keys, or 0 if that is not known.
 func (s *session) countKeys(ctx context.Context) (total int64) {
-	counts, _ := s.source.KeyCounts(ctx) // it only serves the progress bar
+	counts, _ := s.source.KeyCounts(ctx, s.job.Databases) // it only serves the progress bar
 	for _, n := range counts {
 		total += n
 	}
@@ -191,7 +191,7 @@ func (f *follower) claimCheckpoint(ctx context.Context) (checkpoint, error) {
 		if err != nil {
 			return checkpoint{}, err
 		}
-		c, err := decodeCheckpoint(text, f.master.slots)
+		c, err := decodeCheckpoint(text, f.master.slots, f.job.Databases)
 		if err != nil {
 			return c, err
 		}

@@ -8,6 +8,7 @@ import (
 	"io"
 	"strconv"
 
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
@@ -25,7 +26,10 @@ func (m *master) downloadSnapshot(ctx context.Context) (snapshot, error) {
 	if err := m.connect(ctx, m.shard, "", 0); err != nil {
 		return snapshot{}, err
 	}
-	_, l, _ := m.current()
+	client, l, _ := m.current()
+	if m.lease != nil { // loading may take hours, and samples are taken only afterwards
+		m.warnOfMinReplicas(endpoint.ParseInfo(client.Info(ctx, "replication").Val()))
+	}
 	size, err := l.receiveSnapshot(countingWriter{m.spool, m.status.Meter().Add})
 	if err == nil {
 		err = m.checkSlots(ctx)
@@ -63,17 +67,13 @@ func openLoader(ctx context.Context, j *job.Job, onKeys func(int)) (*loader.Load
 		return nil, err
 	}
 	return loader.Open(ctx, target.Target, loader.Options{
-		Replace: j.Replace, OnKeys: onKeys,
-		Selects: func(_ int, name []byte) bool { return !job.IsBookkeeping(name) },
-		OnFailure: func(f loader.Failure) {
-			if errors.Is(f.Err, loader.ErrExists) {
-				f.Err = fmt.Errorf("%w: --replace overwrites it", f.Err)
+		Replace: j.Replace, OnKeys: onKeys, OnFailure: j.Status.FailLoading, SkipFunctions: !j.CopiesLibraries(),
+		Selects: func(db int, name []byte) bool {
+			selected := j.Databases.Include(db) && !job.IsBookkeeping(name)
+			if !selected && onKeys != nil {
+				onKeys(-1) // the loader counts the key as done, but it is not copied
 			}
-			if f.Library {
-				j.Status.FailLibrary(f.Key, f.Err)
-				return
-			}
-			j.Status.Fail(f.DB, f.Key, f.Err)
+			return selected
 		},
 	})
 }

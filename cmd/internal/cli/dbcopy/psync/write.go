@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 )
 
 // key is a key of the source.
@@ -94,6 +96,29 @@ func describeWrite(c command, names [][]byte) write {
 		w.depends = asFirstKey
 	}
 	return w
+}
+
+// restrictTo returns what a write means for the chosen databases, and whether it means anything.
+// The target cannot repeat a MOVE or COPY that has one end outside them, so its key there is
+// copied anew. Messages and function libraries belong to no database.
+func (w write) restrictTo(chosen loader.Databases) (write, bool) {
+	switch {
+	case chosen == nil, w.name == "flushall", w.name == "script":
+		return w, true
+	case w.name == "function", w.isMessage():
+		return w, false
+	case w.name == "swapdb":
+		return w, chosen.Include(parseInt(w.arg(1))) || chosen.Include(parseInt(w.arg(2)))
+	case len(w.keys) == 0 && (chosen.Include(w.db) || w.name == "flushdb" || strings.HasPrefix(w.name, "eval")):
+		return w, chosen.Include(w.db)
+	case len(w.keys) == 0: // it may be FLUSHALL under another name
+		return write{command: command{db: chosen[0], name: w.name}, inexact: true}, true
+	}
+	inside := slices.DeleteFunc(slices.Clone(w.keys), func(k key) bool { return !chosen.Include(k.db) })
+	if len(inside) == 0 || len(inside) == len(w.keys) {
+		return w, len(inside) > 0
+	}
+	return write{command: command{db: inside[0].db, name: w.name}, keys: inside, inexact: true}, true
 }
 
 // describeSet describes a SET or MSETEX whose options begin at a position.

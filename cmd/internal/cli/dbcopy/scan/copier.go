@@ -2,6 +2,7 @@ package scan
 
 import (
 	"context"
+	"errors"
 	"slices"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/changes"
@@ -10,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/keys"
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // copier gives keys of the target the state that they have in the source. It lasts as long as its
@@ -39,7 +41,7 @@ func (c *copier) copyAll(ctx context.Context, afterPage func(keys.Page) error) e
 	}
 	for page, err := range c.source.Scan(ctx) {
 		if err == nil {
-			_, err = c.copyPage(ctx, page)
+			err = c.copyPage(ctx, page, func(keys.State) {})
 		}
 		if err != nil {
 			return err
@@ -102,11 +104,11 @@ func (c *copier) deletePage(ctx context.Context, page keys.Page) error {
 	return nil
 }
 
-// copyPage queues the keys of a page that the source has, and returns the others.
-func (c *copier) copyPage(ctx context.Context, page keys.Page) (missing []string, err error) {
+// copyPage queues the keys of a page that the source has, and shows each key to observe.
+func (c *copier) copyPage(ctx context.Context, page keys.Page, observe func(keys.State)) error {
 	if c.reconcile { // a client reconnects unnoticed, also to a server with older values
 		if err := c.source.CheckServers(ctx); err != nil {
-			return nil, err
+			return err
 		}
 	}
 	for state, err := range c.source.Read(ctx, page) {
@@ -116,25 +118,35 @@ func (c *copier) copyPage(ctx context.Context, page keys.Page) (missing []string
 			c.job.Status.Fail(page.DB, []byte(state.Name), state.Err)
 		case state.Exists:
 			err = c.copyKey(ctx, page.DB, state)
-		default:
-			missing = append(missing, state.Name)
 		}
 		if err != nil {
-			return nil, err
+			return err
 		}
+		observe(state)
 	}
-	return missing, nil
+	return nil
 }
 
 func (c *copier) copyKey(ctx context.Context, db int, state keys.State) error {
-	if c.watcher != nil && (state.Payload == nil || rdb.HoldsStream(state.Payload)) {
-		c.watcher.WatchGroups(changes.Key{DB: db, Name: state.Name})
-	}
 	key := loader.Key{DB: db, Name: []byte(state.Name), Expiry: state.Expiry, Payload: state.Payload}
 	if key.Payload != nil {
+		if c.watcher != nil && rdb.HoldsStream(key.Payload) {
+			v, _ := rdb.Parse(key.Payload, proto.MaxBulk) // the loader reports a failure
+			c.watcher.WatchStream(changes.Key{DB: db, Name: state.Name}, v.Stream)
+		}
 		return c.loader.Put(ctx, key)
 	}
-	err := c.loader.PutPieces(ctx, key, c.source.ReadPieces(ctx, db, state.Name))
+	var last rdb.Value
+	err := c.loader.PutPieces(ctx, key, func(yield func(rdb.Value, error) bool) {
+		for piece, err := range c.source.ReadPieces(ctx, db, state.Name) {
+			if last = piece; !yield(piece, err) {
+				return
+			}
+		}
+	})
+	if c.watcher != nil && (last.Stream != nil || keys.IsGone(err)) {
+		c.watcher.WatchStream(changes.Key{DB: db, Name: state.Name}, last.Stream)
+	}
 	switch {
 	case err == nil, ctx.Err() != nil, endpoint.IsTransient(err):
 		return err
@@ -147,8 +159,15 @@ func (c *copier) copyKey(ctx context.Context, db int, state keys.State) error {
 // copyLibraries copies the function libraries if they have changed, or always. A user who may not
 // read them is told so once in each pass.
 func (c *copier) copyLibraries(ctx context.Context, always bool) (changed bool, err error) {
+	if !c.job.CopiesLibraries() {
+		return false, nil
+	}
 	libraries, err := c.source.Libraries(ctx)
-	if keys.IsRefusal(err) {
+	if errors.Is(err, keys.ErrHiddenLibraries) {
+		c.job.Status.FailLibrary([]byte("*"), err)
+		return false, nil
+	}
+	if endpoint.IsRefusal(err) {
 		if always {
 			c.job.Status.Notef("function libraries, if there are any, are NOT copied: %v", err)
 		}
@@ -169,7 +188,7 @@ func (c *copier) copyLibraries(ctx context.Context, always bool) (changed bool, 
 // removeExtraLibraries removes all libraries of the target if it has one that is not wanted.
 func (c *copier) removeExtraLibraries(ctx context.Context, wanted []string) error {
 	found, err := c.target.Libraries(ctx)
-	if keys.IsRefusal(err) && len(c.libraries) == 0 {
+	if endpoint.IsRefusal(err) && len(c.libraries) == 0 {
 		return nil // this user cannot have loaded any
 	}
 	if err != nil || !slices.ContainsFunc(found, func(code string) bool { return !slices.Contains(wanted, code) }) {
@@ -189,7 +208,10 @@ func (c *copier) removeCheckpoints(ctx context.Context) error {
 	if c.target.Endpoint.Cluster {
 		return nil // PSYNC does not write to one
 	}
-	client := c.target.Client(c.job.Lease.DB)
+	client, err := c.target.Select(ctx, c.job.Lease.DB)
+	if err != nil {
+		return err
+	}
 	found := client.Scan(ctx, 0, job.BookkeepingPrefix+"checkpoint*", keys.PageSize).Iterator()
 	for found.Next(ctx) {
 		if err := client.Del(ctx, found.Val()).Err(); err != nil {

@@ -3,8 +3,11 @@ package scan
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
+
+	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/changes"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
@@ -16,6 +19,8 @@ const (
 	roundInterval = 100 * time.Millisecond
 	// databasesInterval is how often a busy source is asked for keys in databases that had none.
 	databasesInterval = 5 * time.Second
+	// maxMirrored bounds the keys whose last state is remembered.
+	maxMirrored = 1 << 16
 )
 
 // allChangedError says why all keys have to be copied again.
@@ -29,8 +34,12 @@ type follower struct {
 
 	// A name without a database is copied in the databases that are in use. The others are
 	// checked for keys before the target counts as synced with a quiet source.
-	inUse     []bool    // by database
-	unchecked time.Time // since when such names wait for that check; zero: none does
+	inUse     map[int]bool // by database
+	unchecked time.Time    // since when such names wait for that check; zero: none does
+
+	// With chosen databases, such a name may be that of a key in another one, whose writers go on.
+	// So a key counts as written only if it differs from the last time, which this map tells.
+	mirrored map[changes.Key]uint64
 }
 
 // follow returns only with an error.
@@ -39,13 +48,13 @@ func follow(ctx context.Context, c *copier, settings *changes.Settings) (err err
 		return err
 	}
 	defer c.watcher.Close()
-	if c.reconcile {
-		if err := c.removeCheckpoints(ctx); err != nil {
-			return err
-		}
+	if len(c.source.Databases()) == 0 {
+		return fmt.Errorf("%s has lost %s", c.source.Endpoint, c.job.Databases)
 	}
-	f := &follower{copier: c, inUse: make([]bool, c.source.Databases())}
-	f.inUse[0] = true
+	if err := c.removeCheckpoints(ctx); err != nil {
+		return err
+	}
+	f := &follower{copier: c, inUse: map[int]bool{c.source.Databases()[0]: true}, mirrored: make(map[changes.Key]uint64)}
 	for {
 		err := f.copyAll(ctx, func(page keys.Page) error { return f.afterPage(ctx, page) })
 		for f.reconcile = true; err == nil; {
@@ -124,16 +133,16 @@ func (f *follower) groupByDatabase(batch changes.Batch) map[int][]string {
 	names := make(map[int][]string)
 	for key := range batch.Keys {
 		if key.DB != changes.AnyDatabase {
-			names[key.DB] = append(names[key.DB], key.Name)
+			if f.job.Databases.Include(key.DB) {
+				names[key.DB] = append(names[key.DB], key.Name)
+			}
 			continue
 		}
 		if f.unchecked.IsZero() {
 			f.unchecked = time.Now()
 		}
-		for db, used := range f.inUse {
-			if used {
-				names[db] = append(names[db], key.Name)
-			}
+		for db := range f.inUse {
+			names[db] = append(names[db], key.Name)
 		}
 	}
 	return names
@@ -142,21 +151,46 @@ func (f *follower) groupByDatabase(batch changes.Batch) map[int][]string {
 // mirrorPage copies or deletes the keys of a page, and returns how many. A key that has expired at
 // both ends is neither, so that expiring sessions do not look like a writer.
 func (f *follower) mirrorPage(ctx context.Context, page keys.Page) (int, error) {
-	missing, err := f.copyPage(ctx, page)
+	var missing []string
+	written := 0
+	err := f.copyPage(ctx, page, func(state keys.State) {
+		if !state.Exists && state.Err == nil {
+			missing = append(missing, state.Name)
+		} else if !f.isAsBefore(page.DB, state) {
+			written++
+		}
+	})
 	if err != nil {
 		return 0, err
 	}
-	deleted, absent, err := f.target.Partition(ctx, keys.Page{DB: page.DB, Names: missing})
+	deleted, _, err := f.target.Partition(ctx, keys.Page{DB: page.DB, Names: missing})
 	if err != nil {
 		return 0, err
 	}
-	return len(page.Names) - len(absent), f.deletePage(ctx, keys.Page{DB: page.DB, Names: deleted})
+	return written + len(deleted), f.deletePage(ctx, keys.Page{DB: page.DB, Names: deleted})
+}
+
+// isAsBefore reports whether a key was mirrored in the same state the last time, and remembers it.
+func (f *follower) isAsBefore(db int, state keys.State) bool {
+	if f.job.Databases == nil || state.Payload == nil {
+		return false
+	}
+	if len(f.mirrored) == maxMirrored {
+		clear(f.mirrored)
+	}
+	key, hash := changes.Key{DB: db, Name: state.Name}, xxhash.Sum64(state.Payload)
+	if f.source.HasExactExpiries() {
+		hash += uint64(state.Expiry)
+	}
+	before := f.mirrored[key]
+	f.mirrored[key] = hash
+	return hash == before
 }
 
 // checkUnusedDatabases returns an allChangedError if one of them has got keys.
 func (f *follower) checkUnusedDatabases(ctx context.Context) (err error) {
-	for db, used := range f.inUse {
-		if used {
+	for _, db := range f.source.Databases() {
+		if f.inUse[db] {
 			continue
 		}
 		found, failed := f.source.HasKeys(ctx, db)

@@ -45,11 +45,11 @@ func copyOnce(ctx context.Context, j *job.Job) error {
 	return keys.NewEnds(j).Run(ctx, func(source, target *keys.Reader) error {
 		if first && !replace {
 			// In a target that was empty, a key that exists is our own: SCAN repeats keys.
-			count, err := target.CountAll(ctx)
+			used, err := target.HasKeys(ctx, target.Databases()...)
 			if err != nil {
 				return err
 			}
-			replace, first = count == 0, false
+			replace, first = !used, false
 		}
 		c, err := openCopier(ctx, j, source, target, replace)
 		if err != nil {
@@ -72,16 +72,7 @@ func refuseEmptySource(ctx context.Context, source *keys.Reader) error {
 }
 
 func openCopier(ctx context.Context, j *job.Job, source, target *keys.Reader, replace bool) (*copier, error) {
-	l, err := loader.Open(ctx, target.Endpoint.Target, loader.Options{
-		Replace: replace,
-		OnFailure: func(f loader.Failure) {
-			if f.Library {
-				j.Status.FailLibrary(f.Key, f.Err)
-				return
-			}
-			j.Status.Fail(f.DB, f.Key, f.Err)
-		},
-	})
+	l, err := loader.Open(ctx, target.Endpoint.Target, loader.Options{Replace: replace, OnFailure: j.Status.FailLoading})
 	if err != nil {
 		return nil, err
 	}

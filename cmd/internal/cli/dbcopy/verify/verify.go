@@ -3,11 +3,13 @@ package verify
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/keys"
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
@@ -50,9 +52,10 @@ func (r *Result) Count() int64 {
 
 // Comparison compares the ends of a job. It is not safe for concurrent use.
 type Comparison struct {
-	ends    *keys.Ends
-	status  *job.Status
-	catchUp func(context.Context) error
+	ends      *keys.Ends
+	libraries bool // they are compared too
+	status    *job.Status
+	catchUp   func(context.Context) error
 
 	suspects          map[key]*suspect
 	compared, unnamed int64
@@ -72,7 +75,7 @@ type suspect struct {
 // New returns a Comparison that calls catchUp before it compares a key again, so that the target
 // can get the writes that are on their way.
 func New(j *job.Job, catchUp func(context.Context) error) *Comparison {
-	return &Comparison{ends: keys.NewEnds(j), status: j.Status, catchUp: catchUp}
+	return &Comparison{ends: keys.NewEnds(j), libraries: j.CopiesLibraries(), status: j.Status, catchUp: catchUp}
 }
 
 // CompareAll compares every key once. It starts again after a lost connection.
@@ -216,14 +219,17 @@ func (c *Comparison) pagesOfSuspects() (pages []keys.Page) {
 }
 
 func (c *Comparison) compareLibraries(ctx context.Context, source, target *keys.Reader) (differ bool, err error) {
+	if !c.libraries {
+		return false, nil
+	}
 	inSource, err := source.Libraries(ctx)
 	var inTarget []string
 	if err == nil {
 		inTarget, err = target.Libraries(ctx)
 	}
-	if keys.IsRefusal(err) {
+	if endpoint.IsRefusal(err) {
 		c.status.Notef("function libraries are NOT compared: %v", err)
-		return len(inSource) > 0, nil
+		return len(inSource) > 0 || errors.Is(err, keys.ErrHiddenLibraries), nil
 	}
 	return !slices.Equal(inSource, inTarget), err
 }

@@ -1,0 +1,45 @@
+package endpoint
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+)
+
+func TestUnknownServersAreRefused(t *testing.T) {
+	t.Parallel()
+	for info, want := range map[string]string{
+		"version:1.0": "no redis_version",
+		"redis_version:6.3.4\nrole:active-replica": "only masters and their replicas",
+		"redis_version:7.0.0\nredis_mode:sentinel": "Sentinel",
+	} {
+		if _, err := describe(connect.Target{}, ParseInfo(info)); err == nil || !strings.Contains(err.Error(), want) {
+			t.Errorf("%q: %v", info, err)
+		}
+	}
+}
+
+func TestCountDatabases(t *testing.T) {
+	t.Parallel()
+	for want := 1; want < 300; want++ {
+		if got := countDatabases(func(db int) bool { return db < want }); got != want {
+			t.Errorf("got %d, want %d", got, want)
+		}
+	}
+}
+
+func TestMasterOnTheReplicasMachine(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ replica, masterHost, want string }{
+		{"db1:7000", "127.0.0.1", "db1:6379"},
+		{"db1:7000", "db2", "db2:6379"},
+		{"127.0.0.1:7000", "::1", "[::1]:6379"},
+		{"/run/redis.sock", "localhost", "localhost:6379"},
+	} {
+		s := Server{connect.Target{}.At(c.replica), Info{"master_host": c.masterHost, "master_port": "6379"}}
+		if got := s.master().Addr(); got != c.want {
+			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}

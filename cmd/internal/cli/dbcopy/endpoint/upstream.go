@@ -1,0 +1,164 @@
+package endpoint
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net"
+	"sync"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+)
+
+const (
+	// maxReplicaLag is how long a replica may take to get a write, and its master to answer.
+	maxReplicaLag = 10 * time.Second
+	// maxChain is how many servers may be above a replica, which also ends a circle of replicas.
+	maxChain = 8
+	// offsetInterval is the time between two looks at a replica that is behind.
+	offsetInterval = 10 * time.Millisecond
+)
+
+// StaleError means that a replica may lack writes of its master. It is transient.
+type StaleError struct{ reason string }
+
+func (e StaleError) Error() string { return e.reason }
+
+// IsStale reports whether err is a [StaleError].
+func IsStale(err error) bool {
+	_, ok := errors.AsType[StaleError](err)
+	return ok
+}
+
+func stalef(format string, args ...any) error { return StaleError{fmt.Sprintf(format, args...)} }
+
+// Server is a server with its answer to INFO.
+type Server struct {
+	connect.Target
+	Info Info
+}
+
+// IsReplica reports whether the server has a master.
+func (s Server) IsReplica() bool { return s.Info["role"] == "slave" }
+
+// master returns the master of a replica. A loopback address means the replica's machine.
+func (s Server) master() connect.Target {
+	host := s.Info["master_host"]
+	if own, _, err := net.SplitHostPort(s.Addr()); err == nil && isLoopback(host) && !isLoopback(own) {
+		host = own
+	}
+	return s.At(net.JoinHostPort(host, s.Info["master_port"]))
+}
+
+func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
+
+// Chain is a server, followed by its master, that one's master, and so on.
+type Chain []Server
+
+// Offset returns how many bytes the last master has written to its replication stream. All
+// servers of a chain count alike.
+func (c Chain) Offset() int64 { return c[len(c)-1].Info.Int("master_repl_offset") }
+
+// Upstream asks the masters above a replica. A replica alone cannot tell whether it is up to date:
+// it calls a silent link "up" for a minute. The zero value is ready for use, and only Close may be
+// called concurrently.
+type Upstream struct {
+	mu      sync.Mutex
+	clients [maxChain]*redis.Client // by their place in the chain
+	closed  bool
+}
+
+// Close closes the connections.
+func (u *Upstream) Close() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	u.closed = true
+	for _, client := range u.clients {
+		if client != nil {
+			client.Close()
+		}
+	}
+}
+
+// Trace returns the chain that begins at a server, or a [StaleError] if one of its links is broken.
+func (u *Upstream) Trace(ctx context.Context, s Server) (Chain, error) {
+	chain := Chain{s}
+	for s.IsReplica() {
+		master := s.master()
+		switch {
+		case s.Info["master_link_status"] != "up":
+			return nil, stalef("the replica %s has no link to its master %s", s.Target, master)
+		case len(chain) > maxChain:
+			return nil, stalef("there are more than %d servers above the replica %s", maxChain, chain[0].Target)
+		}
+		text, err := u.ask(ctx, len(chain)-1, master)
+		if err != nil {
+			return nil, stalef("the master of the replica %s cannot be asked what it has (%v)", s.Target, master.Explain(err))
+		}
+		info := ParseInfo(text)
+		if info["master_replid"] != s.Info["master_replid"] {
+			return nil, stalef("the replica %s has another history than the server at its master's address, %s", s.Target, master)
+		}
+		s = Server{master, info}
+		chain = append(chain, s)
+	}
+	return chain, nil
+}
+
+func (u *Upstream) ask(ctx context.Context, place int, master connect.Target) (string, error) {
+	u.mu.Lock()
+	client := u.clients[place]
+	if client == nil || client.Options().Addr != master.Addr() {
+		if client != nil {
+			client.Close()
+		}
+		if client = master.Client(maxReplicaLag); u.closed {
+			client.Close()
+		}
+		u.clients[place] = client
+	}
+	u.mu.Unlock()
+	return client.Info(ctx).Result()
+}
+
+// AwaitMaster returns when a server has all that its master had at the call, or a [StaleError].
+func (u *Upstream) AwaitMaster(ctx context.Context, server connect.Target, client *redis.Client) error {
+	var first Chain
+	for deadline := time.Now().Add(maxReplicaLag); ; time.Sleep(offsetInterval) {
+		text, err := client.Info(ctx, "replication").Result()
+		if err != nil {
+			return err
+		}
+		s := Server{server, ParseInfo(text)}
+		if !s.IsReplica() {
+			return nil
+		}
+		if first == nil || s.Info["master_link_status"] != "up" || s.Info["master_replid"] != first[0].Info["master_replid"] {
+			if first, err = u.Trace(ctx, s); err != nil {
+				return err
+			}
+			continue // a full resync may have begun since the server has answered
+		}
+		if s.Info.Int("slave_repl_offset") >= first.Offset() {
+			return nil
+		}
+		if time.Now().After(deadline) {
+			return stalef("the replica %s is more than %v behind its master", server, maxReplicaLag)
+		}
+	}
+}
+
+// AwaitMaster is [Upstream.AwaitMaster] for one use. The shards of a cluster are masters.
+func (e Endpoint) AwaitMaster(ctx context.Context) error {
+	if !e.Replica || e.Cluster {
+		return nil
+	}
+	var u Upstream
+	defer u.Close()
+	client := e.Client(ReplyTimeout)
+	defer client.Close()
+	return u.AwaitMaster(ctx, e.Target, client)
+}
