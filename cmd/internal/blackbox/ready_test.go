@@ -187,8 +187,10 @@ func TestStartInOrder(t *testing.T) {
 			}
 			return err
 		})
-		if code == http.StatusOK {
+		if status == "ok" {
 			s.awaitRollout()
+		} else if a, err := s.probe("/ready?rollout"); err != nil || a.code == http.StatusOK {
+			t.Errorf("%s may have stale addresses of running peers, and lets a rollout go on: %+v, %v", s.name, a, err)
 		}
 	}
 	start(c.n(1), http.StatusOK, "loading")

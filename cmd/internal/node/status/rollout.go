@@ -12,8 +12,9 @@ import (
 	"github.com/dynaring/dynaring/replica/hint"
 )
 
-// recoveryGrace is how long a new process waits for an older one that cannot serve, which may lack
-// only the new one for its quorum.
+// recoveryGrace is how long a new process assumes that a missing quorum is about to return: the
+// others may lack only this node, or DNS may have their old addresses, which caches keep for up to
+// 30 seconds. After that, the rolling restart may be what repairs the other nodes.
 const recoveryGrace = time.Minute
 
 // RolloutGate answers /ready?rollout: readiness for a controller that stops the next node as soon
@@ -28,8 +29,11 @@ type RolloutGate struct {
 func (g *RolloutGate) Ready(ctx context.Context) (health.Condition, bool) {
 	r := g.Status
 	c, ready := r.Health.Ready(ctx)
-	if c.Err() != nil || g.open.Load() {
+	if g.open.Load() {
 		return c, ready
+	}
+	if c.Err() != nil { // it may be ready all the same, for peers that seem not to have started
+		return c, ready && r.Replica.Uptime() >= recoveryGrace
 	}
 	current := r.Mesh.View().Ring
 	found := r.Gather(ctx, current)
