@@ -72,6 +72,11 @@ type Status struct {
 	UsersStale     bool   `json:",omitempty"`
 	UsersUnsettled bool   `json:",omitempty"`
 
+	// UsersFile says why the users of the node's file are not in force, if anything is left to do.
+	// UsersFileDue: the node will apply the file by itself.
+	UsersFile    string `json:",omitempty"`
+	UsersFileDue bool   `json:",omitempty"`
+
 	// Disk is set while this node's disk hangs: it says for how long, and what to do.
 	Disk string `json:",omitempty"`
 

@@ -1,6 +1,7 @@
 package acl
 
 import (
+	"errors"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -27,6 +28,26 @@ func TestParseLines(t *testing.T) {
 	users, err = testParser.ParseLines(SplitLines("f", "user default on +get"))
 	if err != nil || fileOf(users) != "user default on resetchannels -@all +get" {
 		t.Errorf("got %v, %v", users, err)
+	}
+}
+
+func TestRulesOfNewerServers(t *testing.T) {
+	t.Parallel()
+	const foreign = "+@json -@search +ft.search +vadd -commandlog|reset"
+	users, err := testParser.ParseLines(SplitLines("f", "user u on alldbs -@all +get "+foreign+" (ALLDBS +get)"))
+	if err != nil {
+		t.Fatal(err)
+	}
+	if got, want := testCatalog.FormatLine(users.Lookup("u")), "user u on resetchannels -@all +get "+foreign+" (resetchannels -@all +get)"; got != want {
+		t.Errorf("got  %s\nwant %s", got, want)
+	}
+	checkListLoads(t, users, testParser)
+	for rule, want := range map[string]error{
+		"db=0,1": errDatabases, "resetdbs": errDatabases, "(DB=1 +get)": errDatabases, "-flushal": errUnknownName, "-@jsno": errUnknownName,
+	} {
+		if _, err := testParser.ParseLines(SplitLines("f", "user u "+rule)); !errors.Is(err, want) {
+			t.Errorf("%s: got %v", rule, err)
+		}
 	}
 }
 

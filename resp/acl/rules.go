@@ -194,7 +194,13 @@ func (p Parser) applySelectorRule(s *selector, rule string) (err error) {
 		s.commands = commandRules{all: true}
 	case "nocommands", "-@all":
 		s.commands = commandRules{}
+	case "alldbs": // Valkey's word for what every selector has
+	case "resetdbs":
+		return errDatabases
 	default:
+		if strings.HasPrefix(lower(rule), "db=") {
+			return errDatabases
+		}
 		switch rule[0] {
 		case '~', '%':
 			err = s.addKeyPattern(rule)
@@ -266,7 +272,7 @@ func checkPattern(pattern string) error {
 func (p Parser) addCommandRule(c *commandRules, rule commandRule) (err error) {
 	if name, isCategory := strings.CutPrefix(lower(rule.name), "@"); isCategory {
 		category := categoryNamed(name)
-		if category == 0 {
+		if category == 0 && !slices.Contains(foreignCategories, name) {
 			return errUnknownName
 		}
 		if p.Commands != nil {
@@ -290,7 +296,7 @@ func (p Parser) resolveCommand(rule commandRule) (string, error) {
 	switch {
 	case p.Commands == nil:
 		return "", errUnknownName
-	case p.Commands.byName[full] != nil:
+	case p.Commands.byName[full] != nil, isForeignCommand(full):
 		return full, nil
 	case bar < 0 || !rule.allow:
 		return "", errUnknownName

@@ -111,6 +111,14 @@ func (u *User) AcceptsHash(hash [sha256.Size]byte) bool {
 	return u.Enabled() && (found == 1 || u.NoPassword())
 }
 
+// acceptsAllOf reports whether u accepts every password that other does.
+func (u *User) acceptsAllOf(other *User) bool {
+	if other.Enabled() && other.NoPassword() {
+		return u.Enabled() && u.NoPassword()
+	}
+	return !other.Enabled() || !slices.ContainsFunc(other.passwords, func(hash passwordHash) bool { return !u.AcceptsHash(hash) })
+}
+
 // WithPassword returns the user with one more password, and without "nopass".
 func (u *User) WithPassword(password string) *User {
 	changed := u.clone()

@@ -125,9 +125,14 @@ func (t *Users) ReplaceAll(other *Users) *Users {
 	return t.deleteUsers(func(u *User) bool { return other.Lookup(u.name) == nil }).replaceUsers(other.sorted)
 }
 
-// RecreateAll is ReplaceAll as ACL LOAD does it: all users but the default user are deleted first,
-// which ends their connections.
-func (t *Users) RecreateAll(other *Users) *Users { return t.ReplaceAll(initial).ReplaceAll(other) }
+// Load is ReplaceAll for the users of a file. A user who loses a way to log in is deleted first,
+// which ends the connections that a leaked password may have opened. The default user cannot be.
+func (t *Users) Load(file *Users) *Users {
+	return t.deleteUsers(func(u *User) bool {
+		next := file.Lookup(u.name)
+		return u.name != DefaultName && (next == nil || !next.acceptsAllOf(u))
+	}).replaceUsers(file.sorted)
+}
 
 // WithRequirePass returns the table as it holds on a node with the setting requirepass: the default
 // user has this password too, and is not "nopass". An empty password changes nothing.

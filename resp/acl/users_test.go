@@ -17,13 +17,28 @@ func TestIDChangesOnlyByDeletion(t *testing.T) {
 	if again.Lookup("u").ID() == id || again.Equal(first) {
 		t.Error("a new user has the ID of the deleted one")
 	}
-	if loaded := first.RecreateAll(first); loaded.Lookup("u").ID() == id || loaded.Default().ID() != first.Default().ID() {
-		t.Error("ACL LOAD must renew all IDs but that of the default user")
-	}
 	reset, _ := testParser.SetUser(again, "u", "reset")
 	for _, later := range []*Users{reset, again.ReplaceAll(first), again.WithRequirePass("a")} {
 		if later.Lookup("u").ID() != again.Lookup("u").ID() {
 			t.Error("a change has changed the ID")
+		}
+	}
+}
+
+func TestLoadRenewsTheIDOfWhoLosesALogin(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		before, after string
+		renewed       bool
+	}{
+		{"on >a", "on >a", false}, {"on >a +get", "on >a >b ~k", false}, {"on >a", "on nopass", false},
+		{"on nopass", "on nopass", false}, {"off >a", "off >b", false},
+		{"on >a >b", "on >b", true}, {"on >a", "off >a", true}, {"on nopass", "on >a", true},
+	} {
+		before, file := tableWith(t, testParser, c.before), tableWith(t, testParser, c.after)
+		after := before.Load(file)
+		if u := after.Lookup("u"); !u.Equal(file.Lookup("u")) || (u.ID() != before.Lookup("u").ID()) != c.renewed {
+			t.Errorf("%+v: got %s with ID %d", c, fileOf(after), u.ID())
 		}
 	}
 }

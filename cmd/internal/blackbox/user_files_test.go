@@ -38,8 +38,27 @@ func (s *server) awaitLogged(text string) {
 	eventually(s.t, s.name+"'s log", func() error { return localCluster{s}.says(text) })
 }
 
-// TestACLFile follows three nodes, each with its own copy of an ACL file: the seed, a restart with
-// an outdated file, SIGHUP, ACL SAVE and ACL LOAD.
+// awaitStatus waits until `cluster status` ends with a code, and says a text.
+func (s *server) awaitStatus(code int, text string) {
+	s.t.Helper()
+	eventually(s.t, "cluster status says "+text, func() error {
+		if o := dynaring(s.t, "cluster", "status", "-a", s.addr(), "--pass", s.pass); o.code != code || !strings.Contains(o.stdout, text) {
+			return fmt.Errorf("%v", o)
+		}
+		return nil
+	})
+}
+
+// restartWithUsers restarts a node whose ACL file is users.acl.
+func (s *server) restartWithUsers(text string) {
+	s.t.Helper()
+	s.terminate()
+	saveText(s.t, filepath.Join(s.dir, "users.acl"), text)
+	s.start()
+}
+
+// TestACLFile follows three nodes, each with its own copy of an ACL file: the seed, a new disk with
+// an outdated file, SIGHUP, ACL SAVE, ACL LOAD, a restart with a changed file, and its rollback.
 func TestACLFile(t *testing.T) {
 	t.Parallel()
 	const users = "\ufeff# saved on Windows\r\nuser ann on >s3cret-a ~* +@all\r\nuser bob on >s3cret-b ~* +@all\r\n"
@@ -68,6 +87,7 @@ func TestACLFile(t *testing.T) {
 	saveText(t, file(2), "user bob on >s3cret-b\n")
 	c.n(2).hangUp("users=ann,bob\n")
 	c.n(2).awaitLogin("bob", "s3cret-b", "WRONGPASS")
+	c.n(1).awaitStatus(3, "the file of users at n2 is not applied: it has changed since the node's start")
 
 	c.n(1).do("ACL", "SAVE")
 	saved, err := os.ReadFile(file(1))
@@ -81,10 +101,21 @@ func TestACLFile(t *testing.T) {
 		t.Errorf("ACL LOAD of a wrong file: %v", err)
 	}
 	c.n(1).awaitLogin("ann", "s3cret-a", "OK")
-	saveText(t, file(1), "user default off\nuser cy on >s3cret-c +ping\n")
+	const loaded = "user cy on >s3cret-c +ping\n"
+	for i := range c.nodes {
+		saveText(t, file(i+1), loaded)
+	}
 	c.n(1).do("ACL", "LOAD")
 	c.n(3).awaitLogin("cy", "s3cret-c", "OK")
 	c.n(3).awaitLogin("ann", "s3cret-a", "WRONGPASS")
+	c.n(1).awaitStatus(0, "All is well")
+
+	c.n(3).restartWithUsers("user cy on >s3cret-new +ping\n")
+	c.n(1).awaitLogin("cy", "s3cret-c", "WRONGPASS")
+	c.n(1).awaitStatus(0, "All is well")
+	c.n(3).restartWithUsers(loaded)
+	c.n(1).awaitStatus(3, "the file of users at n3 is not applied: it was applied before")
+	c.n(3).awaitLogin("cy", "s3cret-new", "OK")
 	for _, s := range c.nodes {
 		if strings.Contains(s.log(), "s3cret") {
 			t.Errorf("%s has logged a password", s.name)
@@ -114,13 +145,13 @@ func TestDifferentFilesSeedOnce(t *testing.T) {
 	})
 }
 
-// TestUserLinesOfRedisConf: the line that Redis generates for the default user does not keep an old
+// TestUserLinesOfRedisConf: the line that Valkey generates for the default user does not keep an old
 // requirepass valid. A rescue password ends a lock-out, and leaves nothing behind.
 func TestUserLinesOfRedisConf(t *testing.T) {
 	t.Parallel()
 	s := newServer(t, "n1", freePorts(t, 1), "--config", "redis.conf")
 	file := filepath.Join(s.dir, "redis.conf")
-	generated := fmt.Sprintf("user default on #%x ~* &* +@all\n", sha256.Sum256([]byte("old")))
+	generated := fmt.Sprintf("user default on #%x ~* &* alldbs +@all\n", sha256.Sum256([]byte("old")))
 	saveText(t, file, generated+"requirepass old\n")
 	s.start()
 	s.wantReady("ok", "")
@@ -155,6 +186,42 @@ func TestUserLinesOfRedisConf(t *testing.T) {
 	if log := s.log(); strings.Contains(log, "s3cret") || !strings.Contains(log, "--rescue-password is set") {
 		t.Error("the log has the password, or no warning")
 	}
+}
+
+// TestACLFileAcrossReleases: the upgrade applies no file, a restart after it does, and a node can
+// still be rolled back.
+func TestACLFileAcrossReleases(t *testing.T) {
+	t.Parallel()
+	longOnly(t)
+	const first, second = "user ann on >1 +@all\n", "user ann on >2 +@all\n"
+	previous, c := previousBinary(t), newCluster(t, 3, "--aclfile", "users.acl")
+	for _, s := range c.nodes {
+		s.program = previous
+		saveText(t, filepath.Join(s.dir, "users.acl"), first)
+	}
+	c.found()
+	c.n(1).awaitLogged("the cluster's users are seeded")
+	for i, text := range []string{second, first, first} {
+		c.n(i + 1).program = binary
+		c.n(i + 1).restartWithUsers(text)
+		c.waitReady()
+		c.n(1).awaitStatus(3, "the file of users at n1 is not applied")
+	}
+	c.n(1).awaitLogin("ann", "1", "OK")
+	c.n(2).awaitLogged("the cluster remembers the files")
+	c.n(2).restartWithUsers(second)
+	c.n(3).awaitLogin("ann", "2", "OK")
+	c.n(1).awaitStatus(0, "All is well")
+
+	c.n(3).terminate()
+	if err := os.RemoveAll(c.n(3).dataDir()); err != nil {
+		t.Fatal(err)
+	}
+	c.n(3).program = previous
+	c.n(3).start()
+	c.waitReady()
+	c.n(3).awaitLogin("ann", "2", "OK")
+	c.n(3).awaitLogin("ann", "1", "WRONGPASS")
 }
 
 // TestSeedWaitsForTheUpgrade: the users of a file hold on their own node while a node of

@@ -24,7 +24,7 @@ const RescueFlag = "rescue-password"
 func registerUsers(fs *flag.FlagSet, c *config.Config) {
 	s := &c.Users
 	fs.StringVar(&c.RescuePassword, RescueFlag, "", "`PASSWORD` after a lock-out: lets the user rescue do everything\nat this node")
-	fs.StringVar(&s.File, "aclfile", "", "`FILE` of users, as in Redis: it seeds the cluster's users once;\nlater, only ACL LOAD applies it")
+	fs.StringVar(&s.File, "aclfile", "", "`FILE` of users, as in Redis: a start applies it if it has changed,\nunless commands have changed the users")
 	fs.Var((*userLines)(&s.Lines), UserFlag, "`RULES` a user in place of that file, as in \"app on #HASH ~* +@all\"\n(may be repeated)")
 }
 
@@ -82,7 +82,7 @@ func (c *redisConf) applyUsers(s *userfile.Source) {
 	}
 }
 
-var allPermissions = regexp.MustCompile(`^ on (nopass |(skip-)?sanitize-payload |#[0-9a-f]{64} |~\* |&\* )*\+@all $`)
+var allPermissions = regexp.MustCompile(`^ on (nopass |(skip-)?sanitize-payload |#[0-9a-f]{64} |~\* |&\* |alldbs )*\+@all $`)
 
 // isGenerated reports whether a user line only describes the default user with all permissions.
 // Redis's CONFIG REWRITE appends such a line to every file. It repeats requirepass, perhaps an old

@@ -136,6 +136,7 @@ func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map
 		"seen-by", seen, "hints-for", hints, "reunions", reunions, "silent", yesIf(silent), "failure", failure,
 		"users-lag", usersLag, "users-stale", yesIf(s.UsersStale),
 		"behind", longestLagOf(m.Name, found).Milliseconds(),
+		"users-file", s.UsersFile, "users-file-due", yesIf(s.UsersFileDue),
 	})
 }
 

@@ -115,6 +115,8 @@ failure:
 users-lag: 2
 users-stale: 
 behind: 0
+users-file: 
+users-file-due: 
 `)
 	silent := lines(c.describe(v, &members[1], has, found))
 	expect(t, "n2, which does not", silent[strings.Index(silent, "hints:"):], `
@@ -153,6 +155,8 @@ failure:
 users-lag: -1
 users-stale: 
 behind: 1500
+users-file: 
+users-file-due: 
 `)
 	expect(t, "versions", divergence(found)+"\n", "1: 99.97%, 2: 0.025%, 4: 0.005%\n")
 }

@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/maxdata"
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/cmd/internal/node/peertls"
+	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
 	"github.com/dynaring/dynaring/cmd/internal/node/users"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/replica"
@@ -37,6 +38,7 @@ type Reporter struct {
 	ClientCerts *certs.Reloader // nil: no port speaks TLS to clients
 	Clock       *clocksync.Syncer
 	Users       *users.Table
+	UserFile    func() userfile.Problem
 	Backups     *backups.Scheduler
 	Bound       *maxdata.Meter
 	Now         func() time.Time
@@ -70,6 +72,8 @@ func (r *Reporter) Local() antientropy.Status {
 	}
 	s.UsersVersion, s.UsersUnsettled = r.Users.Version(), !r.Users.Register.Settled()
 	s.UsersStale = s.UsersVersion > 0 && !r.Users.Register.Copy().Surveyed
+	file := r.UserFile()
+	s.UsersFile, s.UsersFileDue = string(file), file == userfile.Due
 	for _, m := range v.Ring.Members() {
 		if m.Name != r.Mesh.Self {
 			s.Peers[m.Name] = v.Alive[m.Name] && r.Mesh.Peers.Up(m.Name)

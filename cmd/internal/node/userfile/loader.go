@@ -13,131 +13,214 @@ import (
 	"github.com/dynaring/dynaring/resp/login"
 )
 
-// Table is the cluster's table of users.
+// The node's record is a row of data directories from this format on.
+const (
+	recordKey    = "user-file"
+	formatRecord = 5
+)
+
+// Table is the cluster's table of users, with the stored form of a history.
 type Table interface {
 	Users() (*acl.Users, login.State)
+	History() (*acl.Users, []byte)
 	// Learnt is closed once this node knows the cluster's users.
 	Learnt() <-chan struct{}
+	// Changes receives a value after the results of Users or History have changed.
+	Changes() <-chan struct{}
 	// Changed reports whether they have ever been changed, as far as this node knows.
 	Changed() bool
-	// SetInitial sets the users that are in force on this node until then.
-	SetInitial(*acl.Users)
+	// KeepsHistory reports whether all members can store a history. Until then it is dropped.
+	KeepsHistory() bool
+	// SetInitial sets the users that are in force on this node until they are changed.
+	SetInitial(users *acl.Users, history []byte)
 	// Seed makes those the cluster's users, unless these have ever been changed.
 	Seed(ctx context.Context) error
-	ChangeUsers(ctx context.Context, change func(*acl.Users) (*acl.Users, error)) error
+	// ChangeWithHistory changes the latest users and their history at once. It may call change
+	// several times, and may have taken effect although it fails.
+	ChangeWithHistory(ctx context.Context, change func(*acl.Users, []byte) (*acl.Users, []byte)) error
+}
+
+// Store is the node's data directory.
+type Store interface {
+	Format() int
+	GetMeta(key string) ([]byte, error)
+	PutMeta(key string, value []byte) error
 }
 
 // Options configure a [Loader].
 type Options struct {
 	Source Source
 	Table  Table
+	Store  Store
 	Parser func() acl.Parser // with the server's commands and current settings
 	Logger *slog.Logger
 }
 
 // Loader moves users between a node's files and the cluster's table.
 type Loader struct {
-	table    Table
-	parser   func() acl.Parser
-	log      *slog.Logger
-	reloaded chan struct{} // wakes Run
-	saving   sync.Mutex    // keeps an older table from being written last
+	table   Table
+	store   Store
+	parser  func() acl.Parser
+	log     *slog.Logger
+	woken   chan struct{}
+	resumed bool // set by Open: the file is that of the last start
+
+	busy        chan struct{} // a mutex for changes of the record and the ACL file, held across I/O
+	savedRecord []byte
 
 	mu struct {
 		sync.Mutex
-		source Source
-		users  *acl.Users // as the node last read them
+		file   content // as the node last read it; without a digest if there is none
+		record record
 	}
 }
 
 // New returns a Loader, which has to be opened before any other use.
 func New(o Options) *Loader {
-	l := &Loader{table: o.Table, parser: o.Parser, log: o.Logger, reloaded: make(chan struct{}, 1)}
-	l.mu.source = o.Source
+	l := &Loader{table: o.Table, store: o.Store, parser: o.Parser, log: o.Logger, woken: make(chan struct{}, 1), busy: make(chan struct{}, 1)}
+	l.mu.file.source = o.Source
 	return l
 }
 
-func (l *Loader) lastRead() (Source, *acl.Users) {
+func (l *Loader) state() (content, record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	return l.mu.source, l.mu.users
+	return l.mu.file, l.mu.record
 }
 
-func (l *Loader) setLastRead(source Source, users *acl.Users) {
+func (l *Loader) setRecord(r record) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.source, l.mu.users = source, users
+	l.mu.record = r
+}
+
+// settle records that a file agrees with the cluster's users. Lines stay as SIGHUP has last set them.
+func (l *Loader) settle(file content) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if l.mu.record = settledRecord(file); file.source.File != "" {
+		l.mu.file = file
+	}
+}
+
+func (l *Loader) exclusively(ctx context.Context, do func() error) error {
+	select {
+	case l.busy <- struct{}{}:
+		defer func() { <-l.busy }()
+		return do()
+	case <-ctx.Done():
+		return ctx.Err()
+	}
 }
 
 // Open reads the source, and makes its users the table's initial ones.
-func (l *Loader) Open() error {
-	source, _ := l.lastRead()
-	users, err := source.read(l.parser())
-	if err != nil {
-		if !source.Optional {
-			return err
-		}
-		l.log.Warn("ignoring the users of the configuration file, so only --requirepass protects this node", "err", err)
-		users = acl.Initial()
+func (l *Loader) Open() (err error) {
+	if l.savedRecord, err = l.store.GetMeta(recordKey); err != nil {
+		return err
 	}
-	l.setLastRead(source, users)
-	l.table.SetInitial(users)
+	before, _ := l.state()
+	if err := l.read(before.source); err != nil && !before.source.Optional {
+		return err
+	} else if err != nil {
+		l.log.Warn("ignoring the users of the configuration file, so only --requirepass protects this node", "err", err)
+	}
+	r := decode[record](l.savedRecord)
+	if file, _ := l.state(); file.digest != "" {
+		r, l.resumed = r.afterStart(file), file.digest == r.Started
+	}
+	l.setRecord(r)
 	return nil
 }
 
-// Reload reads the source again, as at a start: its users become the table's initial ones, and
-// differences from the cluster's are logged. It does nothing if next names another ACL file, which
-// needs a restart.
+// Reload reads the source again: its users become the table's initial ones, and are compared with
+// the cluster's, but not applied. It does nothing if next names another ACL file, which needs a restart.
 func (l *Loader) Reload(next Source) error {
-	if source, _ := l.lastRead(); next.File != source.File {
+	if file, _ := l.state(); next.File != file.source.File {
 		return nil
 	}
-	users, err := next.read(l.parser())
+	defer l.wake()
+	return l.read(next)
+}
+
+func (l *Loader) read(source Source) error {
+	file, err := source.read(l.parser())
 	if err != nil {
 		return err
 	}
-	l.setLastRead(next, users)
-	l.table.SetInitial(users)
-	if l.table.Changed() {
-		l.warnOfDifferences()
+	var first []byte
+	if !source.isSet() {
+		file.digest = ""
+	} else if !file.empty {
+		first = encode(history{}.with(file.digest, file.users))
 	}
-	select {
-	case l.reloaded <- struct{}{}:
-	default:
-	}
+	l.mu.Lock()
+	l.mu.file = file
+	l.mu.Unlock()
+	l.table.SetInitial(file.users, first)
 	return nil
 }
 
 // Load is ACL LOAD: it replaces all users of the cluster, or changes nothing. It reads the ACL file
 // anew, or takes the user lines as of the start or the last Reload.
 func (l *Loader) Load(ctx context.Context) error {
-	source, _ := l.lastRead()
-	if source.File == "" && len(source.Lines) == 0 {
+	last, _ := l.state()
+	if !last.source.isSet() {
 		return aclcmd.ErrNoFile
 	}
-	users, err := source.read(l.parser())
-	if err != nil {
+	return l.exclusively(ctx, func() error {
+		file, err := last.source.read(l.parser())
+		if err != nil {
+			return err
+		}
+		err = l.table.ChangeWithHistory(ctx, func(users *acl.Users, stored []byte) (*acl.Users, []byte) {
+			users = users.Load(file.users)
+			h := decode[history](stored).with(file.digest, users)
+			h.Overridden = nil // the operator has chosen
+			return users, encode(h)
+		})
+		if err == nil {
+			l.finish(file)
+		}
 		return err
+	})
+}
+
+// finish settles the file of a command that has taken effect.
+func (l *Loader) finish(file content) {
+	if l.settle(file); l.saveRecord() != nil {
+		l.wake() // Run reports the error, and tries again
 	}
-	return l.table.ChangeUsers(ctx, func(now *acl.Users) (*acl.Users, error) { return now.RecreateAll(users), nil })
 }
 
 // Save is ACL SAVE: it replaces the ACL file with the cluster's users.
 func (l *Loader) Save() error {
-	source, _ := l.lastRead()
-	if source.File == "" {
+	last, _ := l.state()
+	if last.source.File == "" {
 		return aclcmd.ErrNoFile
 	}
-	l.saving.Lock()
-	defer l.saving.Unlock()
-	users, state := l.table.Users()
-	if !state.Learnt() {
-		return errors.New("this node has not learnt the cluster's users yet")
-	}
-	var text strings.Builder
-	commands := l.parser().Commands
-	for u := range users.All() {
-		text.WriteString(commands.FormatLine(u) + "\n")
-	}
-	return atomicfile.Replace(source.File, []byte(text.String()))
+	return l.exclusively(context.Background(), func() error {
+		users, state := l.table.Users()
+		if !state.Learnt() {
+			return errors.New("this node has not learnt the cluster's users yet")
+		}
+		var text strings.Builder
+		for u := range users.All() {
+			text.WriteString(l.parser().Commands.FormatLine(u) + "\n")
+		}
+		file, err := last.source.parse(l.parser(), acl.SplitLines(last.source.File, text.String()))
+		if err != nil {
+			return err // the node would not start with this file
+		}
+		_, r := l.state()
+		r.Saving = file.digest // after a crash, the next start must not take the saved file for a change
+		l.setRecord(r)
+		if err := l.saveRecord(); err != nil {
+			return err
+		}
+		if err := atomicfile.Replace(last.source.File, []byte(text.String())); err != nil {
+			return err
+		}
+		l.finish(file)
+		return nil
+	})
 }

@@ -2,6 +2,7 @@ package userfile
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/sha256"
 	"errors"
@@ -16,21 +17,68 @@ import (
 	"time"
 
 	"golang.org/x/text/encoding/unicode"
+	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/aclcmd"
 	"github.com/dynaring/dynaring/resp/login"
 )
 
-// table is a Table in memory, which refuses changes while refusing is set.
-type table struct {
-	users    atomic.Pointer[acl.Users]
-	changed  atomic.Bool
-	refusing atomic.Bool
+var errFault = errors.New("no majority")
+
+// faults fail one of the next writes, to the table or to a disk, and all after it, as a crash does.
+type faults struct {
+	in     int  // how many writes are left up to the first that fails; 0: none does
+	lands  bool // that one takes effect
+	failed atomic.Bool
 }
 
-func (t *table) Users() (*acl.Users, login.State) { return t.users.Load(), login.Current }
-func (t *table) Changed() bool                    { return t.changed.Load() }
+func (f *faults) write(do func()) error {
+	if f.failed.Load() {
+		return errFault
+	}
+	if f.in--; f.in != 0 {
+		do()
+		return nil
+	}
+	if f.failed.Store(true); f.lands {
+		do()
+	}
+	return errFault
+}
+
+// register is the cluster's users in memory.
+type register struct {
+	faults
+	users   *acl.Users // nil: never changed
+	history []byte
+	mixed   bool // a member is of release 0.9.0
+}
+
+// table is one node's Table and Store.
+type table struct {
+	*register
+	initial        *acl.Users
+	initialHistory []byte
+	format         int
+	row            []byte
+}
+
+func (t *table) Users() (*acl.Users, login.State)     { return cmp.Or(t.users, t.initial), login.Current }
+func (t *table) Changes() <-chan struct{}             { return nil }
+func (t *table) Changed() bool                        { return t.users != nil }
+func (t *table) KeepsHistory() bool                   { return !t.mixed }
+func (t *table) SetInitial(u *acl.Users, h []byte)    { t.initial, t.initialHistory = u, h }
+func (t *table) Format() int                          { return t.format }
+func (t *table) GetMeta(string) ([]byte, error)       { return t.row, nil }
+func (t *table) PutMeta(_ string, value []byte) error { return t.write(func() { t.row = value }) }
+
+func (t *table) History() (*acl.Users, []byte) {
+	if t.users == nil {
+		return t.initial, t.initialHistory
+	}
+	return t.users, t.history
+}
 
 func (t *table) Learnt() <-chan struct{} {
 	learnt := make(chan struct{})
@@ -38,40 +86,36 @@ func (t *table) Learnt() <-chan struct{} {
 	return learnt
 }
 
-func (t *table) SetInitial(u *acl.Users) {
-	if !t.Changed() {
-		t.users.Store(u)
-	}
-}
-
 func (t *table) Seed(ctx context.Context) error {
-	return t.ChangeUsers(ctx, func(u *acl.Users) (*acl.Users, error) { return u, nil })
+	return t.ChangeWithHistory(ctx, func(u *acl.Users, h []byte) (*acl.Users, []byte) { return u, h })
 }
 
-func (t *table) ChangeUsers(_ context.Context, change func(*acl.Users) (*acl.Users, error)) error {
-	if t.refusing.Load() {
-		return errors.New("no majority")
+func (t *table) ChangeWithHistory(_ context.Context, change func(*acl.Users, []byte) (*acl.Users, []byte)) error {
+	users, history := change(t.History())
+	if t.mixed {
+		history = nil
 	}
-	next, err := change(t.users.Load())
-	if err == nil {
-		t.users.Store(next)
-		t.changed.Store(true)
-	}
-	return err
+	return t.write(func() { t.users, t.history = users, history })
 }
 
-// rig is a table, an ACL file and a log.
+// rig is a node: a table, an ACL file and a log.
 type rig struct {
-	*testing.T
+	rapid.TB
 	table
 	source Source
 	parser acl.Parser
 	log    bytes.Buffer
+	loader *Loader
+	done   progress
 }
 
 func newRig(t *testing.T, text string) *rig {
-	r := &rig{T: t, source: Source{File: filepath.Join(t.TempDir(), "users.acl")}, parser: acl.Parser{Commands: new(acl.Catalog)}}
-	r.users.Store(acl.Initial())
+	return newMember(t, new(register), filepath.Join(t.TempDir(), "users.acl"), text)
+}
+
+func newMember(t rapid.TB, cluster *register, file, text string) *rig {
+	r := &rig{TB: t, source: Source{File: file}, parser: acl.Parser{Commands: new(acl.Catalog)}}
+	r.table = table{register: cluster, initial: acl.Initial(), format: formatRecord}
 	r.write(text)
 	return r
 }
@@ -87,20 +131,48 @@ func (r *rig) write(text string) { r.must(os.WriteFile(r.source.File, []byte(tex
 
 func (r *rig) open() *Loader {
 	r.Helper()
-	l := New(Options{Source: r.source, Table: r, Parser: func() acl.Parser { return r.parser }, Logger: slog.New(slog.NewTextHandler(&r.log, nil))})
-	r.must(l.Open())
-	return l
+	r.done = progress{}
+	r.loader = New(Options{
+		Source: r.source, Table: &r.table, Store: &r.table, Parser: func() acl.Parser { return r.parser },
+		Logger: slog.New(slog.NewTextHandler(&r.log, nil)),
+	})
+	r.must(r.loader.Open())
+	return r.loader
 }
 
-func (r *rig) delete(name string) {
-	r.must(r.ChangeUsers(r.Context(), func(u *acl.Users) (*acl.Users, error) { return u.Without(name) }))
+// reconcile is one turn of Run.
+func (r *rig) reconcile() error { return r.loader.reconcile(context.Background(), &r.done) }
+
+// restartWith restarts the node with a file.
+func (r *rig) restartWith(text string) {
+	r.Helper()
+	r.write(text)
+	r.open()
+	r.must(r.reconcile())
+}
+
+// setUser is ACL SETUSER.
+func (r *rig) setUser(name string, rules ...string) {
+	r.must(r.ChangeWithHistory(context.Background(), func(u *acl.Users, h []byte) (*acl.Users, []byte) {
+		u, err := r.parser.SetUser(u, name, rules...)
+		r.must(err)
+		return u, h
+	}))
+}
+
+func (r *rig) wantProblem(want Problem) {
+	r.Helper()
+	if got := r.loader.Problem(); got != want {
+		r.Errorf("the problem is %q, want %q", got, want)
+	}
 }
 
 // wantLogins checks which of the passwords 1 to 3 each user accepts.
 func (r *rig) wantLogins(want string) {
 	r.Helper()
 	var got []string
-	for u := range r.users.Load().All() {
+	users, _ := r.Users()
+	for u := range users.All() {
 		login := u.Name() + ":"
 		for _, password := range []string{"1", "2", "3"} {
 			if u.Accepts([]byte(password)) {
@@ -118,11 +190,13 @@ func TestSeedWaitsForTheCluster(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		r := newRig(t, "user ann on >1")
-		r.refusing.Store(true)
-		time.AfterFunc(time.Minute, func() { r.refusing.Store(false) })
+		r.in = 2 // after the record
+		time.AfterFunc(time.Minute, func() { r.failed.Store(false) })
+		ctx, cancel := context.WithTimeout(t.Context(), time.Hour)
+		defer cancel()
 		l := r.open()
 		r.wantLogins("ann:1 default:123")
-		r.must(l.Run(t.Context()))
+		r.must(l.Run(ctx))
 		if log := r.log.String(); !r.Changed() || strings.Count(log, "WARN") != 1 || !strings.Contains(log, "no majority") {
 			t.Errorf("changed: %v, log:\n%s", r.Changed(), log)
 		}
@@ -141,25 +215,6 @@ func TestEmptyFileDoesNotSeed(t *testing.T) {
 	})
 }
 
-// Neither a start nor a SIGHUP changes users that have been seeded; both warn.
-func TestTheClusterWins(t *testing.T) {
-	t.Parallel()
-	r := newRig(t, "user ann on >1")
-	l := r.open()
-	r.write("user ann on >1\nuser bob on >1")
-	r.must(l.Reload(r.source))
-	r.must(l.Run(t.Context()))
-	r.delete("ann")
-	l = r.open()
-	r.must(l.Run(t.Context()))
-	r.write("user ann on >1\nuser bob on >2")
-	r.must(l.Reload(r.source))
-	r.wantLogins("bob:1 default:123")
-	if log := r.log.String(); !strings.Contains(log, "users=ann\n") || !strings.Contains(log, "users=ann,bob\n") {
-		t.Errorf("log:\n%s", log)
-	}
-}
-
 func TestLoadAndSave(t *testing.T) {
 	t.Parallel()
 	r := newRig(t, "user ann on >1")
@@ -176,7 +231,7 @@ func TestLoadAndSave(t *testing.T) {
 	if text, _ := os.ReadFile(r.source.File); bytes.Contains(text, []byte("s3cret")) {
 		t.Errorf("saved %s", text)
 	}
-	r.delete("cy")
+	r.setUser("cy", "off")
 	r.must(l.Load(t.Context()))
 	r.wantLogins("bob:2 cy:3 default:123")
 }
@@ -187,7 +242,7 @@ func TestLoadOfUserLines(t *testing.T) {
 	r := newRig(t, "")
 	r.source = Source{}
 	l := r.open()
-	r.delete("nobody")
+	r.setUser("nobody")
 	if err := l.Load(t.Context()); !errors.Is(err, aclcmd.ErrNoFile) {
 		t.Errorf("without lines: %v", err)
 	}
@@ -199,7 +254,7 @@ func TestLoadOfUserLines(t *testing.T) {
 
 func TestOptionalUsersMayBeUnreadable(t *testing.T) {
 	t.Parallel()
-	r := newRig(t, "user ann +json.get")
+	r := newRig(t, "user ann +nosuch")
 	r.source.Optional = true
 	r.open()
 	if !strings.Contains(r.log.String(), "users.acl:1") {

@@ -49,21 +49,49 @@ func (s Source) name() string {
 	return s.File
 }
 
-// read returns the users that the source defines, with the default user even if no line names it.
-func (s Source) read(p acl.Parser) (*acl.Users, error) {
+// isSet reports whether the node has a source of users at all.
+func (s Source) isSet() bool { return s.File != "" || len(s.Lines) > 0 }
+
+// content is a source as it was read at one time.
+type content struct {
+	source Source
+	users  *acl.Users // with the default user, even if no line names it
+	// digest identifies the users, whatever the comments, the order of lines and the form of
+	// passwords. It depends on neither the node's commands nor its settings, so no upgrade changes it.
+	digest digest
+	// empty means that the users are those of a node without a file: anybody may do everything.
+	empty bool
+}
+
+// read returns the source's present content.
+func (s Source) read(p acl.Parser) (content, error) {
 	if s.File == "" {
-		return p.ParseLines(s.withoutRequirePass())
+		return s.parse(p, s.withoutRequirePass())
 	}
 	if len(s.Lines) > 0 {
-		return nil, fmt.Errorf("%s:%d: users are defined both here and in the aclfile %s: move this user into that file, or set no aclfile",
+		return content{}, fmt.Errorf("%s:%d: users are defined both here and in the aclfile %s: move this user into that file, or set no aclfile",
 			s.Lines[0].File, s.Lines[0].Number, s.File)
 	}
 	lines, err := readLines(s.File)
 	if err != nil {
-		return nil, err
+		return content{}, err
 	}
-	return p.ParseLines(lines)
+	return s.parse(p, lines)
 }
+
+func (s Source) parse(p acl.Parser, lines []acl.Line) (content, error) {
+	users, err := p.ParseLines(lines)
+	if err != nil {
+		return content{}, err
+	}
+	asWritten, err := acl.Parser{}.ParseLines(lines)
+	if err != nil {
+		return content{}, err
+	}
+	return content{s, users, digestOf(asWritten), users.Len() == 1 && users.Default().Unrestricted() && isOpen(users.Default())}, nil
+}
+
+func isOpen(u *acl.User) bool { return u.Enabled() && u.NoPassword() }
 
 func (s Source) withoutRequirePass() []acl.Line {
 	lines := slices.Clone(s.Lines)
@@ -75,10 +103,12 @@ func (s Source) withoutRequirePass() []acl.Line {
 	return lines
 }
 
-// covers reports whether the source says anything about a user. An ACL file stands for all users,
-// lines of the configuration only for those that they name.
-func (s Source) covers(name string) bool {
-	return s.File != "" || slices.ContainsFunc(s.Lines, func(l acl.Line) bool { return l.Words[1] == name })
+// namesInLines returns the users that lines of the configuration name.
+func (s Source) namesInLines() (names []string) {
+	for _, l := range s.Lines {
+		names = append(names, l.Words[1])
+	}
+	return names
 }
 
 var (

@@ -11,6 +11,9 @@ func (t *Table) logChange(before, after snapshot) {
 		before.users = acl.Initial()
 	}
 	set, deleted := diffUsers(before.users, after.users)
+	if before.version > 0 && set == nil && deleted == nil { // only the history has changed
+		return
+	}
 	t.opt.Logger.Info("the cluster's users have changed", "version", after.version, "users", after.users.Len(),
 		"set", acl.ListNames(set), "deleted", acl.ListNames(deleted))
 }

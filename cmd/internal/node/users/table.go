@@ -36,33 +36,34 @@ type Table struct {
 	// Register has to be run, to serve its requests, and to pull from each new peer.
 	Register *register.Register
 
-	opt    Options
-	learnt chan struct{} // closed once the users are learnt
-	now    atomic.Pointer[snapshot]
+	opt     Options
+	learnt  chan struct{} // closed once the users are learnt
+	changes chan struct{}
+	now     atomic.Pointer[snapshot]
 
 	mu      sync.Mutex // orders the changes of now, and guards initial
-	initial *acl.Users
+	initial value
 }
 
 // snapshot is the table at one time.
 type snapshot struct {
-	users   *acl.Users
+	value
 	data    []byte      // of the register, if users was decoded from it
 	version uint64      // 0: never changed, and users is the initial table
 	state   login.State // Loading also stands for Unjoined
 }
 
 // decode reads the register's data, and reuses what has not changed since the snapshot.
-func (s *snapshot) decode(data []byte) (*acl.Users, error) {
+func (s *snapshot) decode(data []byte) (value, error) {
 	if bytes.Equal(data, s.data) {
-		return s.users, nil
+		return s.value, nil
 	}
-	return acl.Decode(data, s.users)
+	return decodeValue(data, s.users)
 }
 
 // Open loads the users that this node last knew.
 func Open(o Options) (t *Table, err error) {
-	t = &Table{opt: o, learnt: make(chan struct{}), initial: acl.Initial()}
+	t = &Table{opt: o, learnt: make(chan struct{}), changes: make(chan struct{}, 1), initial: value{users: acl.Initial()}}
 	t.Register, err = register.Open(register.Options{
 		Name: "users", Kind: wire.KindUsers, Since: wire.VersionUsers, Joining: o.Joining,
 		OnChange: t.refresh, Replacement: t.encodeInitial,
@@ -71,7 +72,7 @@ func Open(o Options) (t *Table, err error) {
 	if err != nil {
 		return nil, fmt.Errorf("the users in the data directory: %w", err)
 	}
-	t.now.Store(&snapshot{users: t.initial})
+	t.now.Store(&snapshot{value: t.initial})
 	t.load()
 	return t, nil
 }
@@ -93,6 +94,10 @@ func (t *Table) Users() (*acl.Users, login.State) {
 // Learnt returns a channel that is closed once the node has learnt the users.
 func (t *Table) Learnt() <-chan struct{} { return t.learnt }
 
+// Changes returns a channel for one reader, which receives a value after the register's data or this
+// node's state have changed.
+func (t *Table) Changes() <-chan struct{} { return t.changes }
+
 // Version counts the changes that have led to the table in force.
 func (t *Table) Version() uint64 { return t.now.Load().version }
 
@@ -100,24 +105,29 @@ func (t *Table) Version() uint64 { return t.now.Load().version }
 func (t *Table) Changed() bool { return t.Version() > 0 }
 
 // SetInitial sets the users that are in force on this node while the cluster's have never been
-// changed. The first change at this node starts from them.
-func (t *Table) SetInitial(users *acl.Users) {
+// changed, and their history. The first change at this node starts from them.
+func (t *Table) SetInitial(users *acl.Users, history []byte) {
 	t.mu.Lock()
-	t.initial = t.initial.ReplaceAll(users)
+	t.initial = value{t.initial.users.ReplaceAll(users), history}
 	t.mu.Unlock()
 	t.refresh()
 }
 
-func (t *Table) initialUsers() *acl.Users {
+// initialValue returns what stands for an empty register.
+func (t *Table) initialValue() value {
+	keeps := t.KeepsHistory()
 	t.mu.Lock()
 	defer t.mu.Unlock()
+	if !keeps {
+		return value{users: t.initial.users}
+	}
 	return t.initial
 }
 
 // encodeInitial returns the initial table as the register's data; nil if none was set.
 func (t *Table) encodeInitial() []byte {
-	if initial := t.initialUsers(); !initial.Equal(acl.Initial()) {
-		return initial.Encode()
+	if initial := t.initialValue(); !initial.users.Equal(acl.Initial()) {
+		return initial.encode()
 	}
 	return nil
 }
@@ -131,6 +141,12 @@ func (t *Table) refresh() {
 	if after.users != before.users || after.state != before.state {
 		t.opt.OnChange()
 	}
+	if after.version != before.version || after.state != before.state {
+		select {
+		case t.changes <- struct{}{}:
+		default:
+		}
+	}
 }
 
 // load updates the snapshot. If the value cannot be read, the node counts as not having learnt it.
@@ -139,19 +155,19 @@ func (t *Table) load() (before, after snapshot) {
 	defer t.mu.Unlock()
 	before = *t.now.Load()
 	v := t.Register.Copy()
-	after = snapshot{users: before.users, version: v.Revision, state: login.LastKnown}
+	after = snapshot{value: before.value, version: v.Revision, state: login.LastKnown}
 	if v.Uninformed {
 		after.state = login.Loading
 	} else if v.Surveyed {
 		after.state = login.Current
 	}
 	if len(v.Data) == 0 {
-		after.users = t.initial
-	} else if users, err := before.decode(v.Data); err != nil {
+		after.value = t.initial
+	} else if decoded, err := before.decode(v.Data); err != nil {
 		t.opt.Logger.Error("cannot read the cluster's users: this node serves no data", "err", err)
 		after.state = login.Loading
 	} else {
-		after.users, after.data = users, v.Data
+		after.value, after.data = decoded, v.Data
 	}
 	t.now.Store(&after)
 	select {
@@ -167,8 +183,15 @@ func (t *Table) load() (before, after snapshot) {
 // ChangeUsers replaces the cluster's users by what change makes of the latest table. change may be
 // called several times. Its error is returned as it is; others are a [command.Fault].
 func (t *Table) ChangeUsers(ctx context.Context, change func(*acl.Users) (*acl.Users, error)) error {
+	return t.change(ctx, func(v value) (_ value, err error) {
+		v.users, err = change(v.users)
+		return v, err
+	})
+}
+
+func (t *Table) change(ctx context.Context, change func(value) (value, error)) error {
 	err := t.Register.Change(ctx, func(data []byte) (_ []byte, err error) {
-		latest := t.initialUsers()
+		latest := t.initialValue()
 		if len(data) > 0 {
 			if latest, err = t.now.Load().decode(data); err != nil {
 				return nil, err
@@ -178,15 +201,15 @@ func (t *Table) ChangeUsers(ctx context.Context, change func(*acl.Users) (*acl.U
 		if err != nil {
 			return nil, err
 		}
-		if len(data) == 0 && next.Equal(latest) && latest.Equal(acl.Initial()) {
+		if len(data) == 0 && next.users.Equal(latest.users) && latest.users.Equal(acl.Initial()) {
 			return nil, nil // still never changed
 		}
-		return next.Encode(), nil
+		return next.encode(), nil
 	})
 	if older := (*register.OlderMembersError)(nil); errors.As(err, &older) {
 		// Nobody can change the users now, so this node's table is the latest.
-		latest, _ := t.Users()
-		if next, err := change(latest); err != nil || next == latest {
+		latest := t.now.Load().value
+		if next, err := change(latest); err != nil || next.users == latest.users {
 			return err
 		}
 	}

@@ -37,6 +37,7 @@ func (s Status) Findings() Findings {
 	for _, m := range s.Members {
 		s.addCondition(m, &out)
 	}
+	s.addUserFiles(&out)
 	for _, why := range s.backups {
 		out.do("%s", Text(why))
 	}

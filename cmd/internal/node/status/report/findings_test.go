@@ -20,7 +20,7 @@ func threeMembers(t *testing.T, changes ...any) Status {
 		m, err := ParseRecord([]any{"name", name, "state", "up", "coming", int64(0), "leaving", "", "heir", "", "condition", "ok", "reason", "", "lost", int64(0),
 			"pulled", int64(0), "pull-rate", int64(0), "pull-left", int64(0), "hints", int64(0), "strays", int64(0), "stray-rate", int64(0),
 			"unstepped", int64(5), "lag", int64(900), "certificate", "", "clock", "", "seen-by", seen, "hints-for", []any{}, "reunions", []any{},
-			"disk", "", "silent", "", "failure", "", "users-lag", int64(0), "users-stale", ""})
+			"disk", "", "silent", "", "failure", "", "users-lag", int64(0), "users-stale", "", "users-file", "", "users-file-due", ""})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -80,6 +80,7 @@ func TestFindings(t *testing.T) {
 		"failed": {threeMembers(t, "n2", "state", "down", "n2", "seen-by", unseen, "n2", "condition", nil, "n2", "failure", "its disk is gone"),
 			ActionNeeded, "To do: n2 has failed: its disk is gone", nil},
 		"its disk hangs":         {threeMembers(t, "n2", "disk", "the disk of n2 has not answered"), ActionNeeded, "To do: the disk of n2 has not answered", nil},
+		"its file is refused":    {threeMembers(t, "n2", "users-file", "it is old"), ActionNeeded, "To do: the file of users at n2 is not applied: it is old. ", nil},
 		"its users may be stale": {threeMembers(t, "n2", "users-stale", "yes"), Converging, "Nothing to do but wait: n2 goes by the users that it last knew", nil},
 		"its users lag":          {threeMembers(t, "n2", "users-lag", int64(2)), Converging, "Nothing to do but wait: n2 has yet to learn the latest changes to the users: it lacks 2", nil},
 		"to be replaced":         {threeMembers(t, "n2", "heir", "n7"), ActionNeeded, "To do: n7 is to take the place of n2: start it with --join", nil},

@@ -1,0 +1,36 @@
+package node
+
+import (
+	"strings"
+	"testing"
+
+	"github.com/dynaring/dynaring/resp/acl"
+)
+
+// TestUsersOfOtherServers: a user with a rule about each command and category of another server
+// loads, in the form in which that server writes it to its ACL file.
+func TestUsersOfOtherServers(t *testing.T) {
+	t.Parallel()
+	n, _ := runServing(t)
+	for _, program := range otherServers() {
+		t.Run(program, func(t *testing.T) {
+			theirs := startServer(t, program)
+			names := sendAll(t, theirs, []string{"COMMAND", "LIST"}, []string{"ACL", "CAT"})
+			var commands [][]string
+			for kind, prefix := range []string{"", "@"} {
+				for _, item := range names[kind].List() {
+					name := prefix + string(item.Bytes())
+					commands = append(commands, []string{"ACL", "SETUSER", name, "on", ">a", "+@all", "-" + name, "(~k +" + name + ")"})
+				}
+			}
+			var lines []string
+			for _, line := range sendAll(t, theirs, append(commands, []string{"ACL", "LIST"})...)[len(commands)].List() {
+				lines = append(lines, string(line.Bytes()))
+			}
+			users, err := n.aclParser().ParseLines(acl.SplitLines(program, strings.Join(lines, "\n")))
+			if err != nil || users.Len() <= len(commands) {
+				t.Errorf("of %d lines for %d names: %v", len(lines), len(commands), err)
+			}
+		})
+	}
+}
