@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/replica/hint"
 )
 
@@ -38,6 +39,8 @@ func (g *RolloutGate) Ready(ctx context.Context) (health.Condition, bool) {
 	current := r.Mesh.View().Ring
 	found := r.Gather(ctx, current)
 	own := r.Local() // after the replies, so that no two nodes take each other for the older one
+	// Slots that it has pulled count in quorums only after their handover.
+	own.Pending = sharesOf(r.Mesh.View().Ring)[own.Node].pending
 	if why := whyNotCaughtUp(&own, r.Mesh.Others(current), found); why != "" {
 		return c.CatchingUp(why), false
 	}
@@ -74,7 +77,7 @@ func whyNotCaughtUp(own *antientropy.Status, others []string, found map[string]a
 		}
 	}
 	if own.Pending > 0 && allServe { // otherwise the handover may wait for a member that is down
-		return fmt.Sprintf("%s has received %d of the %d slots that it takes over", own.Node, own.Pulled, own.Pending)
+		return fmt.Sprintf("%s has yet to take over %s", own.Node, report.Plural(own.Pending, "slot"))
 	}
 	return ""
 }
