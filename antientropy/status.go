@@ -85,6 +85,9 @@ type Status struct {
 	Data, MaxData int64  `json:",omitempty"`
 	Bound         string `json:",omitempty"`
 
+	// Tasks are what the node leaves for the operator to do, a word for each.
+	Tasks []string `json:",omitempty"`
+
 	// Clock is set while this node's clock is skewed: it says by how much, and what to do.
 	Clock string `json:",omitempty"`
 

@@ -111,6 +111,7 @@ func TestSecretRotation(t *testing.T) {
 	// back.
 	c.n(1).configure(`cluster-secret = "NEWER"`)
 	c.n(1).reload("--cluster-secret stays as it was")
+	c.n(2).wantStatus(3, "To do: the last SIGHUP has failed at n1: ")
 	for _, round := range secretRounds(t) {
 		for _, s := range c.nodes[:2] {
 			s.configure(strings.NewReplacer("NEW", "NEWER", "OLD", "NEW").Replace(round))
@@ -123,4 +124,15 @@ func TestSecretRotation(t *testing.T) {
 	n3.configure(`cluster-secret = "NEWER"`)
 	n3.reload(changed)
 	c.n(1).wantStatus(0, "All is well")
+
+	// What a reload leaves to do is reported until it is done, also after a further SIGHUP.
+	for _, step := range []struct{ line, status string }{
+		{`zone = "b"`, "To do: changed settings wait for a restart of n3: "},
+		{`zone = "b"`, "To do: changed settings wait for a restart of n3: "},
+		{`rescue-password = "way in"`, "To do: --rescue-password is set at n3: "},
+	} {
+		n3.configure(`cluster-secret = "NEWER"` + "\n" + step.line)
+		n3.reload("the settings were reloaded")
+		c.n(1).wantStatus(3, step.status)
+	}
 }

@@ -35,6 +35,7 @@ func (n *Node) runPeers(ctx context.Context) error {
 	g.Go(func() error { return n.peerTLS.Run(ctx) })
 	p := peer.New(o, n.servePeer)
 	n.mesh.Peers.Set(p)
+	n.noteTransitions()
 	g.Go(func() error { return p.Run(ctx) })
 	g.Go(func() error { return n.mesh.TrackAddresses(ctx, p) })
 	g.Go(func() error { return n.clockSync.Run(ctx) })

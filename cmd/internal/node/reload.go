@@ -8,6 +8,8 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/status"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/resp/admin"
 )
 
@@ -27,7 +29,18 @@ func (n *Node) Reload(last, next config.Config) error {
 	}
 	files := next.TLSFiles()
 	files.Host = n.cfg.AdvertiseHost
-	return errors.Join(append(errs, n.peerTLS.Reload(context.Background(), files, next.PeerTLSTransition), n.reloadSecrets(next.Secrets()))...)
+	errs = append(errs, n.peerTLS.Reload(context.Background(), files, next.PeerTLSTransition), n.reloadSecrets(next.Secrets()))
+	n.noteTransitions()
+	return errors.Join(errs...)
+}
+
+// ToDo returns the tasks that `cluster status` reports for this node.
+func (n *Node) ToDo() *status.ToDo { return &n.status.ToDo }
+
+// noteTransitions records the settings that must go when their change of the cluster is over.
+func (n *Node) noteTransitions() {
+	n.ToDo().Set(report.SecondSecret, len(*n.secrets.Load()) > 1)
+	n.ToDo().Set(report.TLSTransition, n.peerTLS.Status().Transition)
 }
 
 // setRescuePassword applies --rescue-password, and ends the connections of an earlier one.
@@ -35,6 +48,7 @@ func (n *Node) setRescuePassword(password string) error {
 	if password != "" {
 		n.log.Warn("--rescue-password is set, so the user rescue may do everything at this node: remove it once you are back in")
 	}
+	n.ToDo().Set(report.RescuePassword, password != "")
 	defer n.resp.UsersChanged()
 	return n.resp.Logins.SetRescuePassword(password)
 }

@@ -59,6 +59,8 @@ func checkMembersUp(s report.Status, want int) error {
 const (
 	// statusEvery is how often `status --watch` asks.
 	statusEvery = time.Second
+	// statusTries is how often `status` asks while a member that is up is too slow to answer.
+	statusTries = 4
 	// startTime is how long `status --watch` gives nodes to start.
 	startTime = 5 * time.Second
 )
@@ -82,6 +84,9 @@ For programs, every field as JSON: redis-cli --json DCLUSTER STATUS`
 			return watchStatus(ctx, t, p)
 		}
 		s, err := askStatus(ctx, t)
+		for try := 1; try < statusTries && err == nil && s.Incomplete(); try++ {
+			s, err = askStatus(ctx, t)
+		}
 		if err != nil {
 			return t.Explain(err)
 		}

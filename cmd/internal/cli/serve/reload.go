@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
 )
 
@@ -41,15 +42,17 @@ type reloader struct {
 	log    *slog.Logger
 	notify func(state string) // tells the supervisor
 
-	last   config.Config // as it was read last
-	notes  []string      // that were logged
-	values map[string]string
+	last    config.Config     // as it was read last
+	notes   []string          // that were logged
+	values  map[string]string // of the flags, as they were read last
+	started map[string]string // the same, when the node started
 }
 
 // runWithRestarts runs a node, and runs it again with the latest settings if it stopped in
 // order to restart. A signal that arrives before that restart is a clean stop.
 func (r *reloader) runWithRestarts(ctx context.Context, run func() error) error {
 	for {
+		r.started = r.values
 		err := run()
 		switch {
 		case !identity.NeedsRestart(err):
@@ -92,6 +95,7 @@ func (r *reloader) reload() {
 	}
 	if err != nil {
 		r.log.Error("SIGHUP: invalid configuration, keeping the current settings: " + cli.Explain(err))
+		r.node.ToDo().Set(report.ReloadFailed, true)
 		return
 	}
 	for _, note := range next.Notes {
@@ -100,7 +104,9 @@ func (r *reloader) reload() {
 		}
 	}
 	r.notes = next.Notes
-	switch err := r.node.Reload(r.last, next.Node); {
+	err = r.node.Reload(r.last, next.Node)
+	r.node.ToDo().Set(report.ReloadFailed, err != nil)
+	switch {
 	case err != nil:
 		r.log.Error("SIGHUP: not everything could be reloaded: " + cli.Explain(err))
 	case next.File == "":
@@ -110,10 +116,11 @@ func (r *reloader) reload() {
 	}
 	var later []string
 	for name, value := range flagValues(fs) {
-		if value != r.values[name] && !slices.Contains(reloadable, name) {
+		if value != r.started[name] && !slices.Contains(reloadable, name) {
 			later = append(later, "--"+name)
 		}
 	}
+	r.node.ToDo().Set(report.RestartNeeded, len(later) > 0)
 	if slices.Sort(later); len(later) > 0 {
 		r.log.Warn("these changed settings take effect only after a restart: " + strings.Join(later, ", "))
 	}

@@ -117,6 +117,7 @@ users-stale:
 behind: 0
 users-file: 
 users-file-due: 
+tasks: []
 `)
 	silent := lines(c.describe(v, &members[1], has, found))
 	expect(t, "n2, which does not", silent[strings.Index(silent, "hints:"):], `
@@ -157,6 +158,7 @@ users-stale:
 behind: 1500
 users-file: 
 users-file-due: 
+tasks: []
 `)
 	expect(t, "versions", divergence(found)+"\n", "1: 99.97%, 2: 0.025%, 4: 0.005%\n")
 }

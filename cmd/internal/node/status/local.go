@@ -43,6 +43,7 @@ type Reporter struct {
 	Bound       *maxdata.Meter
 	Now         func() time.Time
 	R, W        int // this node's quorums
+	ToDo        ToDo
 }
 
 // Local returns this node's own status.
@@ -57,6 +58,7 @@ func (r *Reporter) Local() antientropy.Status {
 		s.Stored = r.Store.Metrics().DiskBytes
 	}
 	s.DiskFree, s.DiskSize = r.Store.DiskSpace()
+	s.Tasks = r.tasks(&s)
 	s.Reads = ReadsByVersions(r.Coordinator.Stats())
 	maps.Copy(s.Incompatible, r.Mesh.OtherClusters())
 	secure := r.PeerTLS.Status()

@@ -41,6 +41,8 @@ func (s Status) Findings() Findings {
 	for _, why := range s.backups {
 		out.do("%s", Text(why))
 	}
+	s.addTasks(&out)
+	s.addMissingZones(&out)
 	soon := slices.DeleteFunc(s.links(connecting), func(b link) bool {
 		return slices.Contains(down, b.a) || slices.Contains(down, b.b)
 	})

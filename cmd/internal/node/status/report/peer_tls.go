@@ -6,7 +6,8 @@ import (
 )
 
 // Notes describe a transition to or from TLS between nodes. They are no findings, because
-// operators wait for "All is well" between two nodes of that transition.
+// operators wait for "All is well" between two nodes of that transition. After a day, it is a
+// [Task].
 func (s Status) Notes() (notes []string) {
 	var inTransition []string
 	allEnabled := true

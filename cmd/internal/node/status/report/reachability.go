@@ -31,12 +31,16 @@ func IsDown(m Record) bool {
 	return down > 0 || len(Observations(m)) == 0
 }
 
-// isNewlySilent reports whether the node that was asked has lost a member that all others still see up.
+// isNewlySilent reports whether a member that all others still see up has not answered the node that
+// was asked. Its own problems are unknown then.
 func isNewlySilent(m Record) bool {
 	seen := Observations(m)
-	return m.Text("state") != "up" && !answered(m) && len(seen) > 0 &&
+	return !answered(m) && len(seen) > 0 &&
 		!slices.ContainsFunc(seen, func(s Observation) bool { return s.State != "up" })
 }
+
+// Incomplete reports whether the report of a member is missing that may only have been slow.
+func (s Status) Incomplete() bool { return slices.ContainsFunc(s.Members, isNewlySilent) }
 
 // answered reports whether a member has reported its own status.
 func answered(m Record) bool { return m.Text("condition") != "" }

@@ -1,0 +1,76 @@
+package report
+
+import (
+	"slices"
+	"strings"
+)
+
+// Task is something that a member leaves for the operator to do, although it serves. The values
+// are those of the member's field "tasks".
+type Task string
+
+// The tasks.
+const (
+	ReloadFailed   Task = "reload-failed"
+	RestartNeeded  Task = "restart-needed"
+	RescuePassword Task = "rescue-password"
+	SecondSecret   Task = "cluster-secret-also"
+	TLSTransition  Task = "peer-tls-transition"
+	DiskLow        Task = "disk-low"
+	QuorumOfOne    Task = "quorum-of-one"
+)
+
+// addTasks adds the members' tasks. Members with the same task are one finding.
+func (s Status) addTasks(out *Findings) {
+	var tasks []string
+	for _, m := range s.Members {
+		tasks = append(tasks, m.Texts("tasks")...)
+	}
+	slices.Sort(tasks)
+	for _, task := range slices.Compact(tasks) {
+		at := strings.Join(s.membersWhere(func(m Record) bool { return hasTask(m, Task(task)) }), ", ")
+		switch Task(task) {
+		case ReloadFailed:
+			out.do("the last SIGHUP has failed at %s: the log says why. Mend the configuration, or a restart may fail too, and send SIGHUP again", at)
+		case RestartNeeded:
+			out.do("changed settings wait for a restart of %s: the log names them. Restart one node at a time", at)
+		case RescuePassword:
+			out.do("--rescue-password is set at %s: the user rescue may do everything. Remove it once you are back in, and send SIGHUP", at)
+		case SecondSecret:
+			out.do("--cluster-secret-also has been set for a day at %s: two secrets are valid. Finish the rotation, and remove it", at)
+		case TLSTransition:
+			out.do("--peer-tls-transition has been on for a day at %s: peers without TLS are accepted. Finish the change, and remove it", at)
+		case DiskLow:
+			out.do("under a fifth of the disk is free at %s: enlarge it, or add a node, before writes are refused", at)
+		case QuorumOfOne:
+			if s.quorumOfOneIsLeftOver() {
+				out.do("--r 1 --w 1 is set only at %s: reads can miss acknowledged writes. Restart with the quorums of the other nodes", at)
+			}
+		default:
+			out.do("%s reports a task that this program does not know: ask with a newer one about %s", at, task)
+		}
+	}
+}
+
+func hasTask(m Record, task Task) bool { return slices.Contains(m.Texts("tasks"), string(task)) }
+
+// quorumOfOneIsLeftOver reports whether a member still has the quorums with which it served alone:
+// all members are back, and another one has other quorums. Only members of one release are
+// compared, as older ones report no tasks.
+func (s Status) quorumOfOneIsLeftOver() bool {
+	one := slices.IndexFunc(s.Members, func(m Record) bool { return hasTask(m, QuorumOfOne) })
+	return !slices.ContainsFunc(s.Members, IsDown) && slices.ContainsFunc(s.Members, func(m Record) bool {
+		return answered(m) && !hasTask(m, QuorumOfOne) && m.Text("version") == s.Members[one].Text("version")
+	})
+}
+
+// addMissingZones adds the members without a zone, if others have one. With no more members than
+// copies, zones have no effect.
+func (s Status) addMissingZones(out *Findings) {
+	without := s.membersWhere(func(m Record) bool { return m.Text("zone") == "" && m.Text("leaving") == "" })
+	zoned := slices.ContainsFunc(s.Members, func(m Record) bool { return m.Text("zone") != "" })
+	if len(without) > 0 && zoned && int64(len(s.Members)) > s.About.Number("n") {
+		out.do("other members have a zone, but not %s: copies of a key may share a failure domain. Give each its zone: %s",
+			strings.Join(without, ", "), commandPrefix+"set "+without[0]+" --zone <zone>"+s.Connection)
+	}
+}
