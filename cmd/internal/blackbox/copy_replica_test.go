@@ -92,7 +92,7 @@ func TestFollowThroughResyncAndFailover(t *testing.T) {
 		run.signal(syscall.SIGSTOP)
 		master.do("ACL SETUSER default -psync -sync", "CLIENT KILL TYPE replica", "DEL first", "SET resynced 1")
 		master.do(slices.Repeat([]string{"SET filler " + strings.Repeat("x", 1000)}, 200)...)
-		master.do("ACL SETUSER default +@all")
+		master.do("ACL SETUSER default +psync") // a replica that has fallen back on SYNC cannot fail over
 		replica.waitForKey("resynced")
 		run.signal(syscall.SIGCONT)
 		to.waitForKey("resynced")
