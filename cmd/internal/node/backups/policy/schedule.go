@@ -6,6 +6,7 @@ import (
 	"strconv"
 	"strings"
 	"time"
+	_ "time/tzdata" // for CRON_TZ on a system without zone files, such as the container image
 
 	"github.com/netresearch/go-cron"
 )
