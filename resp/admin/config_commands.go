@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -23,6 +24,9 @@ func (a *Admin) configure() (err error) {
 	maps.Copy(start, a.opts.Start)
 	if level := a.opts.Process.Level; level != nil {
 		start["loglevel"] = LevelName(level.Level())
+	}
+	if a.writesDump() { // jobs find the file by these
+		start["dir"], start["dbfilename"] = filepath.Dir(a.dump().Path()), filepath.Base(a.dump().Path())
 	}
 	if a.config, err = newConfig(start, &a.opts); err != nil {
 		return err

@@ -59,7 +59,7 @@ var safeguards = []safeguard{
 
 	{names: "appendfsync", warning: "writes are not synced on every replica before they are acknowledged: start the node with --durability always",
 		unmet: syncsTooRarely},
-	{names: "save", warning: "no dump.rdb is written: the data directory is always up to date, and --backup-to makes backups: see docs/operate/backup.md"},
+	{names: "save", warning: "no dump.rdb is written at intervals: the data directory is always up to date, and --backup-to makes backups: see docs/operate/backup.md"},
 	{names: "auto-aof-rewrite-*", warning: "there is no append-only file: files are compacted continuously, and --min-free-disk bounds the disk"},
 	{names: "min-replicas-*", warning: "--w says how many nodes must store a write"},
 	{names: "replica-serve-stale-data cluster-allow-* cluster-require-full-coverage cluster-replica-* cluster-migration-barrier",

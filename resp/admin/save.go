@@ -2,6 +2,7 @@ package admin
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"sync"
@@ -27,9 +28,26 @@ type Backups interface {
 	SaveState() (SaveState, bool)
 	// StartBackup returns once a backup has begun, or ErrSaveInProgress.
 	StartBackup(context.Context) error
+	// AcceptBackup ends the warnings about the last backup.
+	AcceptBackup(context.Context)
+	// Dump returns this node's dump file; nil if it knows of none.
+	Dump() Dump
 }
 
-// ErrSaveInProgress is the reply to BGSAVE, also with SCHEDULE, while a backup is in progress.
+// Dump is the file that Redis's SAVE and BGSAVE write, and that operators' jobs copy afterwards.
+type Dump interface {
+	// Path returns the file that this node writes; "" if it writes none.
+	Path() string
+	SaveState() SaveState
+	// StartDump returns where the result will arrive, or ErrSaveInProgress.
+	StartDump() (<-chan error, error)
+	// NoteSave records that a client has asked for a save.
+	NoteSave()
+	// IsStale reports whether that save has left a file of Redis as it was.
+	IsStale() bool
+}
+
+// ErrSaveInProgress is the reply to BGSAVE, also with SCHEDULE, while a save is in progress.
 const ErrSaveInProgress = fault("ERR Background save already in progress")
 
 // syncs remembers the results of the commands that sync the data directory.
@@ -56,53 +74,114 @@ func (a *Admin) backupState() (SaveState, bool) {
 	return a.opts.Backups.SaveState()
 }
 
-// saveState returns the state of the backups or, without a destination, of the syncs. As in
-// Redis, the server's start stands in for a save until there is one.
+func (a *Admin) dump() Dump {
+	if a.opts.Backups == nil {
+		return nil
+	}
+	return a.opts.Backups.Dump()
+}
+
+func (a *Admin) writesDump() bool  { return a.dump() != nil && a.dump().Path() != "" }
+func (a *Admin) isDumpStale() bool { return a.dump() != nil && a.dump().IsStale() }
+
+// saveState returns the state of the dump file, else of the backups, else of the syncs. The file
+// comes first, as a job copies it when LASTSAVE moves. As in Redis, the server's start stands in
+// for a save until there is one.
 func (a *Admin) saveState() SaveState {
-	s, ok := a.backupState()
-	if !ok {
+	s, backsUp := a.backupState()
+	switch {
+	case a.writesDump():
+		s = a.dump().SaveState()
+	case !backsUp:
 		s = a.syncs.state()
 	}
+	s.Failed = s.Failed || a.isDumpStale()
 	if s.Count == 0 {
 		s.Last, s.Took = a.started, -time.Second
 	}
 	return s
 }
 
+func (a *Admin) syncStore() error {
+	if sync := a.opts.Process.Sync; sync != nil {
+		return sync()
+	}
+	return nil
+}
+
 // syncWrites makes sure that all writes are on disk, and answers with a text if that succeeds. It
 // does not take long: acknowledged writes are there already, unless --durability allows a delay.
 func (a *Admin) syncWrites(text proto.Simple) any {
 	a.syncs.warned.Do(func() {
-		a.opts.Logger.Warn("SAVE, BGREWRITEAOF, and BGSAVE without --backup-to only sync the data directory, " +
-			"and write no file that could be a backup: docs/operate/backup.md shows how to make one")
+		a.opts.Logger.Warn("BGREWRITEAOF, SAVE without --save-to, and BGSAVE without that or --backup-to only sync the data directory, " +
+			"and write no file that could be a backup: docs/operate/scheduled-backups.md shows how to make one")
 	})
 	began := a.opts.Now()
-	var err error
-	if sync := a.opts.Process.Sync; sync != nil {
-		err = sync()
-	}
+	err := a.syncStore()
 	now := a.opts.Now()
 	a.syncs.mu.Lock()
 	defer a.syncs.mu.Unlock()
 	if a.syncs.mu.Failed = err != nil; err != nil {
 		return err
 	}
-	a.syncs.mu.Last, a.syncs.mu.Took = now, now.Sub(began)
-	a.syncs.mu.Count++
+	if !a.isDumpStale() { // LASTSAVE would tell a job to copy that file
+		a.syncs.mu.Last, a.syncs.mu.Took = now, now.Sub(began)
+		a.syncs.mu.Count++
+	}
 	return text
 }
 
-func (a *Admin) saveNow(*dispatch.Caller, [][]byte) any { return a.syncWrites(proto.OK) }
+// startDump begins to write the dump file, if there is one to write; else result is nil.
+func (a *Admin) startDump() (result <-chan error, _ error) {
+	if a.dump() != nil {
+		a.dump().NoteSave()
+	}
+	if !a.writesDump() {
+		return nil, nil
+	}
+	return a.dump().StartDump()
+}
+
+func (a *Admin) saveNow(c *dispatch.Caller, _ [][]byte) any {
+	result, err := a.startDump()
+	switch {
+	case err != nil:
+		return err
+	case result == nil:
+		return a.syncWrites(proto.OK)
+	}
+	select {
+	case err = <-result:
+	case <-c.Context.Done():
+		err = c.Context.Err()
+	}
+	if err == nil {
+		err = a.syncStore()
+	}
+	return replyOrError(proto.OK, err)
+}
 
 func (a *Admin) bgSave(c *dispatch.Caller, args [][]byte) any {
 	const started proto.Simple = "Background saving started"
 	if len(args) > 2 || len(args) == 2 && !command.Is(args[1], "SCHEDULE") {
 		return command.ErrSyntax
 	}
-	if _, ok := a.backupState(); ok {
-		return replyOrError(started, a.opts.Backups.StartBackup(c.Context))
+	dumping, err := a.startDump()
+	_, backsUp := a.backupState()
+	switch {
+	case err != nil:
+		return err
+	case backsUp:
+		err = a.opts.Backups.StartBackup(c.Context)
+		if dumping != nil && errors.Is(err, ErrSaveInProgress) {
+			err = nil // a scheduled backup must not cost the job its file
+		}
+	case dumping == nil:
+		return a.syncWrites(started)
+	default:
+		err = a.syncStore()
 	}
-	return a.syncWrites(started)
+	return replyOrError(started, err)
 }
 
 func (a *Admin) bgRewriteAOF(*dispatch.Caller, [][]byte) any {

@@ -45,7 +45,12 @@ func TestShutdownAndSave(t *testing.T) {
 }
 
 // fakeBackups have a destination, and end no backup by themselves.
-type fakeBackups struct{ state atomic.Pointer[SaveState] }
+type fakeBackups struct {
+	state atomic.Pointer[SaveState]
+	dump  Dump
+}
+
+func (b *fakeBackups) Dump() Dump { return b.dump }
 
 func (b *fakeBackups) SaveState() (SaveState, bool) { return *b.state.Load(), true }
 
@@ -56,6 +61,8 @@ func (b *fakeBackups) StartBackup(context.Context) error {
 	b.state.Store(&SaveState{Running: time.Unix(1700000000, 0)})
 	return nil
 }
+
+func (b *fakeBackups) AcceptBackup(context.Context) {}
 
 // With a destination, only a backup counts as a save.
 func TestSavesAreBackups(t *testing.T) {
@@ -80,4 +87,30 @@ func TestSavesAreBackups(t *testing.T) {
 	wantInfo("rdb_bgsave_in_progress:0", "rdb_last_save_time:1700000030", "rdb_last_bgsave_status:err",
 		"rdb_last_bgsave_time_sec:30", "rdb_current_bgsave_time_sec:-1", "rdb_saves:1")
 	wantInfo("aof_last_bgrewrite_status:ok")
+}
+
+// idleDump is a dump file whose saves begin, and never end.
+type idleDump struct{ begun atomic.Int64 }
+
+func (d *idleDump) Path() string         { return "/data/dump.rdb" }
+func (d *idleDump) SaveState() SaveState { return SaveState{} }
+func (d *idleDump) NoteSave()            {}
+func (d *idleDump) IsStale() bool        { return false }
+
+func (d *idleDump) StartDump() (<-chan error, error) {
+	d.begun.Add(1)
+	return make(chan error), nil
+}
+
+// A backup neither keeps a job from its dump file, nor tells it that the file is ready.
+func TestDumpFileComesBeforeBackups(t *testing.T) {
+	t.Parallel()
+	var dump idleDump
+	backups := fakeBackups{dump: &dump}
+	backups.state.Store(&SaveState{Count: 1, Last: time.Unix(1700000030, 0), Running: time.Unix(1700000040, 0)})
+	s := serve(t, topology.PlainView, Options{Backups: &backups})
+	s.expect("BGSAVE", "+Background saving started\r\n", "LASTSAVE", ":1700000000\r\n")
+	if got := dump.begun.Load(); got != 1 {
+		t.Errorf("%d saves have begun", got)
+	}
 }

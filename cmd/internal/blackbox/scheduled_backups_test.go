@@ -133,11 +133,12 @@ func TestPruningSparesWhatIsNotReplaced(t *testing.T) {
 	own := strings.Join(strings.Split(filepath.Base(first), "-")[:2], "-")
 	spared := map[string]string{
 		"dump.rdb": string(content),
-		own + "-20200101T000000.000Z-00000001.rdb":                         string(content), // by the command
-		own + "-20200101T000000.000Z-00000002.auto.rdb":                    "a stranger's",
-		own + "-20200101T000000.000Z-00000003.auto.rdb.saved":              string(content),
-		own + "-29990101T000000.000Z-00000004.auto.rdb":                    string(content), // by a wrong clock
-		"dynaring-0123456789abcdef-20200101T000000.000Z-00000005.auto.rdb": string(content),
+		own + "-20200101T000000.000Z-00000001.rdb":                                string(content), // by the command
+		own + "-20200101T000000.000Z-00000002.bgsave.auto.rdb":                    "a stranger's",
+		own + "-20200101T000000.000Z-00000003.bgsave.auto.rdb.saved":              string(content),
+		own + "-29990101T000000.000Z-00000004.bgsave.auto.rdb":                    string(content), // by a wrong clock
+		"dynaring-0123456789abcdef-20200101T000000.000Z-00000005.bgsave.auto.rdb": string(content),
+		own + "-20200101T000000.000Z-00000006.auto.rdb":                           string(content), // scheduled, or of release 0.9.0
 	}
 	for name, text := range spared {
 		putFile(t, filepath.Join(folder, name), text)
@@ -164,6 +165,89 @@ func TestPruningSparesWhatIsNotReplaced(t *testing.T) {
 			t.Error(err)
 		}
 	}
+}
+
+// After a wrong FLUSHALL, BGSAVEs push out neither the scheduled backup nor the warning.
+func TestBGSAVEsAfterAFlush(t *testing.T) {
+	t.Parallel()
+	folder := t.TempDir()
+	c := newCluster(t, 2, "--backup-keep", "1")
+	c.n(1).args = append(c.n(1).args, "--backup-to", folder)
+	c.found()
+	s := c.n(2) // which has its BGSAVEs made by n1
+	s.awaitSaveInfo("rdb_saves", "1")
+	nightly, next := ownBackups(folder)[0], asMap(s.do("DCLUSTER", "BACKUPS"))["next"]
+	s.do("MSET", "a", "1", "b", "2")
+	s.saveAndWait()
+	full := ownBackups(folder)[1]
+	s.do("FLUSHALL")
+	for range 3 {
+		s.saveAndWait()
+	}
+	s.awaitStatusText(3, `^To do: the last backup has lost most keys: it has 0, and an earlier one has 2`)
+	if files := ownBackups(folder); !slices.Contains(files, nightly) || !slices.Contains(files, full) {
+		t.Errorf("the folder has %q", files)
+	}
+	if got := asMap(c.n(1).do("DCLUSTER", "BACKUPS"))["next"]; got != next {
+		t.Errorf("the next scheduled backup has moved from %v to %v", next, got)
+	}
+}
+
+// The nightly job of a Redis that was replaced in place sees a failure, until save-to renews its file.
+func TestDumpFileOfAReplacedRedis(t *testing.T) {
+	t.Parallel()
+	dir := t.TempDir()
+	conf, dump := filepath.Join(dir, "redis.conf"), filepath.Join(dir, "my.rdb")
+	const old = "REDIS0010\xff"
+	lines := fmt.Sprintf("dir %q\ndbfilename my.rdb\n", dir)
+	putFile(t, conf, lines)
+	putFile(t, dump, old)
+	if err := os.Chmod(dump, 0o640); err != nil {
+		t.Fatal(err)
+	}
+	s := newServer(t, "n1", freePorts(t, 1), "--config", conf)
+	s.start()
+	s.awaitStatusText(0, `^All is well`)
+	s.do("SET", "after-the-move", "1")
+	s.do("BGSAVE")
+	if content, _ := os.ReadFile(dump); string(content) != old || s.saveInfo("rdb_last_bgsave_status") != "err" || s.saveInfo("rdb_saves") != "0" {
+		t.Errorf("the file has %q, and INFO says %v", content, s.do("INFO", "persistence"))
+	}
+	s.terminate()
+	s.start()
+	s.awaitStatusText(3, `^To do: SAVE or BGSAVE at n1 has not renewed the dump file: .*my.rdb is still the file of`)
+	if err := os.Rename(dump, dump+".old"); err != nil {
+		t.Fatal(err)
+	}
+	s.awaitStatusText(0, `^All is well`)
+
+	s.terminate()
+	putFile(t, conf, lines+"save-to my.rdb\n")
+	if err := os.Rename(dump+".old", dump); err != nil {
+		t.Fatal(err)
+	}
+	s.start()
+	s.awaitStatusText(0, `^All is well`)
+	if got := asMap(s.do("CONFIG", "GET", "dir", "dbfilename")); got["dir"] != dir || got["dbfilename"] != "my.rdb" {
+		t.Errorf("CONFIG GET: %v", got)
+	}
+	s.do("BGSAVE")
+	s.awaitSaveInfo("rdb_saves", "1")
+	wantSummary(t, dynaring(t, "backup", dump, "--verify"), "1 key")
+	s.do("SET", "later", "1")
+	s.do("SAVE")
+	wantSummary(t, dynaring(t, "backup", dump, "--verify"), "2 keys")
+	if info, err := os.Stat(dump); err != nil || info.Mode() != 0o640 || s.saveInfo("rdb_last_bgsave_status") != "ok" {
+		t.Errorf("the file is %v, %v, and INFO says %v", info, err, s.do("INFO", "persistence"))
+	}
+
+	if err := errors.Join(os.Remove(dump), os.Mkdir(dump, 0o700)); err != nil {
+		t.Fatal(err)
+	}
+	if _, err := s.try("SAVE"); err == nil || s.saveInfo("rdb_last_bgsave_status") != "err" || s.saveInfo("rdb_saves") != "2" {
+		t.Errorf("SAVE answers %v, and INFO says %v", err, s.do("INFO", "persistence"))
+	}
+	s.awaitStatusText(3, `^To do: SAVE or BGSAVE at n1 has not renewed the dump file: .*not a regular file`)
 }
 
 // A restart repeats no backup, and a fork neither takes its original's backups for its own nor

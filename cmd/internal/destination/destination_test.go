@@ -17,7 +17,19 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/destination/s3test"
 )
+
+const (
+	testKeyID  = s3test.KeyID
+	testSecret = "s3cret"
+)
+
+func startFakeS3(t *testing.T) (*s3test.Server, S3Options) {
+	s := s3test.Start(t)
+	return s, S3Options{Endpoint: s.URL, Region: "test"}
+}
 
 // TestMain hides the machine's own AWS settings.
 func TestMain(m *testing.M) {
@@ -44,7 +56,7 @@ func must[T any](value T, err error) func(*testing.T) T {
 }
 
 func save(ctx context.Context, f *Folder, name string, data []byte) error {
-	u, err := f.Create(ctx, name)
+	u, err := f.Create(ctx, name, 0)
 	if err != nil {
 		return err
 	}
@@ -93,7 +105,7 @@ func inBothStores(t *testing.T, test func(t *testing.T, f *Folder, stored func()
 		t.Parallel()
 		s, o := startFakeS3(t)
 		test(t, must(ParseFolder("s3://bucket/a prefix", o))(t), func() int {
-			objects, uploads := s.keys()
+			objects, uploads := s.Keys()
 			return len(objects) + len(uploads)
 		})
 	})
@@ -106,7 +118,7 @@ func TestOnlyCommitReplacesAFile(t *testing.T) {
 		mustSave(t, f, "b.rdb", old)
 		for _, interrupted := range []bool{false, true} {
 			ctx, cancel := context.WithCancel(t.Context())
-			u := must(f.Create(ctx, "b.rdb"))(t)
+			u := must(f.Create(ctx, "b.rdb", 0))(t)
 			must(u.Write(data[:minPartSize+1]))(t)
 			if cancel(); interrupted && u.Commit() == nil {
 				t.Error("an interrupted upload was committed")
@@ -143,18 +155,19 @@ func TestListAndDelete(t *testing.T) {
 		}
 		later := at.Add(time.Minute)
 		want := []Backup{
-			{NewName(7, at.In(time.FixedZone("east", 3600))) + gzipSuffix, 7, at, 0, false},
-			{NewScheduledName(7, later), 7, later, 1, true},
+			{NewName(7, at.In(time.FixedZone("east", 3600)), Manual) + gzipSuffix, 7, at, 0, Manual},
+			{"dynaring-0000000000000007-20260102T030406.006Z-0123abcd.auto.rdb", 7, at.Add(time.Second), 1, Scheduled}, // of 0.9.0
+			{NewName(7, later, BGSave), 7, later, 1, BGSave},
 		}
-		for _, name := range []string{want[1].Name, want[0].Name, "dump.rdb", want[1].Name + ".sha256"} {
+		for _, name := range []string{want[2].Name, want[1].Name, want[0].Name, "dump.rdb", want[1].Name + ".sha256"} {
 			mustSave(t, f, name, []byte("x"))
 		}
 		want[0].Size = int64(len(load(t, f, want[0].Name)))
-		if got := must(f.List(ctx))(t); !slices.Equal(got, want) || must(f.Newest(ctx))(t) != want[1].Name {
+		if got := must(f.List(ctx))(t); !slices.Equal(got, want) || must(f.Newest(ctx))(t) != want[2].Name {
 			t.Errorf("got %v, want %v", got, want)
 		}
 
-		foreign := NewName(8, at)
+		foreign := NewName(8, at, Manual)
 		mustSave(t, f, foreign, []byte("x"))
 		if _, err := f.Newest(ctx); err == nil || !strings.Contains(err.Error(), foreign) {
 			t.Errorf("with backups of two clusters: %v", err)
@@ -170,7 +183,7 @@ func TestListAndDelete(t *testing.T) {
 func TestNamesOfOneTimeDiffer(t *testing.T) {
 	t.Parallel()
 	at := time.Now()
-	if first, second := NewName(1, at), NewName(1, at); first == second {
+	if first, second := NewName(1, at, Manual), NewName(1, at, Manual); first == second {
 		t.Errorf("two backups got the name %s", first)
 	}
 }
@@ -233,7 +246,7 @@ func TestAbandonedFilesAreRemoved(t *testing.T) {
 	dir := t.TempDir()
 	f, long := must(ParseFolder(dir, S3Options{}))(t), time.Now().Add(-2*abandonedAfter)
 	mustSave(t, f, "old.rdb", nil)
-	running, killed := must(f.Create(t.Context(), "running.rdb"))(t), must(f.Create(t.Context(), "killed.rdb"))(t)
+	running, killed := must(f.Create(t.Context(), "running.rdb", 0))(t), must(f.Create(t.Context(), "killed.rdb", 0))(t)
 	for _, path := range []string{f.Path("old.rdb"), killed.(*fileUpload).file.Name()} {
 		if err := os.Chtimes(path, long, long); err != nil {
 			t.Fatal(err)
@@ -249,10 +262,10 @@ func TestAbandonedUploadsAreAborted(t *testing.T) {
 	t.Parallel()
 	s, o := startFakeS3(t)
 	f := must(ParseFolder("s3://bucket/p", o))(t)
-	running, killed := NewName(1, time.Now()), NewName(1, time.Now().Add(-2*uploadAbandonedAfter))
-	s.uploads = map[string][]byte{"p/" + running: nil, "p/" + killed: nil, "p/foreign": nil}
+	running, killed := NewName(1, time.Now(), Manual), NewName(1, time.Now().Add(-2*uploadAbandonedAfter), BGSave)
+	s.Uploads = map[string][]byte{"p/" + running: nil, "p/" + killed: nil, "p/foreign": nil}
 	mustSave(t, f, "b.rdb", []byte("x"))
-	if _, uploads := s.keys(); !slices.Equal(uploads, []string{"p/" + running, "p/foreign"}) {
+	if _, uploads := s.Keys(); !slices.Equal(uploads, []string{"p/" + running, "p/foreign"}) {
 		t.Errorf("the unfinished uploads are %v", uploads)
 	}
 }
@@ -261,22 +274,44 @@ func TestRefusedPartFailsTheUpload(t *testing.T) {
 	t.Parallel()
 	for part := 1; part <= 2; part++ {
 		s, o := startFakeS3(t)
-		s.failPart = part
+		s.FailPart = part
 		err := save(t.Context(), must(ParseFolder("s3://bucket", o))(t), "b.rdb", make([]byte, minPartSize+1))
-		if objects, uploads := s.keys(); err == nil || !strings.Contains(err.Error(), "QuotaExceeded") || len(objects)+len(uploads) > 0 {
+		if objects, uploads := s.Keys(); err == nil || !strings.Contains(err.Error(), "QuotaExceeded") || len(objects)+len(uploads) > 0 {
 			t.Errorf("part %d: got %v, the objects %v, and the uploads %v", part, err, objects, uploads)
 		}
 	}
 }
 
-func TestLargestUpload(t *testing.T) {
+func TestPartsHoldTwiceTheEstimate(t *testing.T) {
 	t.Parallel()
-	total := int64(0)
-	for n := range maxParts {
-		total += int64(partSize(n))
+	const largest = 1250 << 30 // as the manual says
+	for estimate := int64(1); estimate < 4*largest; estimate += estimate/7 + 1 {
+		if room := int64(partSizeFor(estimate)) * maxParts; room < min(2*estimate, largest) || room > max(3*estimate, minPartSize*maxParts) {
+			t.Fatalf("for an estimate of %d bytes there is room for %d", estimate, room)
+		}
 	}
-	if total>>30 != 867 {
-		t.Errorf("all parts hold %d GiB, which the manual does not say", total>>30)
+	if room := int64(partSizeFor(UnknownSize)) * maxParts; room != largest {
+		t.Errorf("without an estimate there is room for %d GiB", room>>30)
+	}
+}
+
+// Cloudflare R2 refuses an upload unless all parts but the last have one size.
+func TestPartsAreEqual(t *testing.T) {
+	t.Parallel()
+	for size, parts := range map[int]int{3: 1100, minPartSize + 5: 2} {
+		s, o := startFakeS3(t)
+		f, data := must(ParseFolder("s3://bucket", o))(t), randomBytes(size*parts+1)
+		u := must(f.Create(t.Context(), "b.rdb", 0))(t)
+		u.(*multipartUpload).partSize = size
+		for piece := range slices.Chunk(data, 1000) {
+			must(u.Write(piece))(t)
+		}
+		if err := u.Commit(); err != nil || !bytes.Equal(load(t, f, "b.rdb"), data) {
+			t.Fatalf("the object differs: %v", err)
+		}
+		if want := append(slices.Repeat([]int{size}, parts), 1); !slices.Equal(s.PartSizes, want) {
+			t.Errorf("parts of %d bytes: got %v", size, slices.Compact(s.PartSizes))
+		}
 	}
 }
 

@@ -29,7 +29,7 @@ type directory string
 
 func (d directory) path(name string) string { return filepath.Join(string(d), name) }
 
-func (d directory) create(ctx context.Context, name string) (Upload, error) {
+func (d directory) create(ctx context.Context, name string, _ int64) (Upload, error) {
 	path := d.path(name)
 	if target, err := filepath.EvalSymlinks(path); err == nil {
 		path = target

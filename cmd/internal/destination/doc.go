@@ -3,5 +3,6 @@
 // not look into them.
 //
 // It must never let a part of a backup appear under a backup's name, replace a file with less than
-// a whole backup, print a credential, or ask a metadata service unless it is told to.
+// a whole backup, take a failed read for damage, print a credential, or ask a metadata service
+// unless it is told to.
 package destination

@@ -5,9 +5,13 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 )
+
+// UnknownSize is the estimate for a backup that may have any size.
+const UnknownSize = math.MaxInt64
 
 // Folder is a directory, or a prefix in an S3 bucket.
 type Folder struct{ store store }
@@ -15,7 +19,7 @@ type Folder struct{ store store }
 // store is what directories and buckets have in common. Its errors name the place.
 type store interface {
 	path(name string) string
-	create(ctx context.Context, name string) (Upload, error)
+	create(ctx context.Context, name string, estimate int64) (Upload, error)
 	open(ctx context.Context, name string) (_ io.ReadCloser, size int64, _ error)
 	list(ctx context.Context) ([]Backup, error)
 	remove(ctx context.Context, name string) error
@@ -37,8 +41,9 @@ func (f *Folder) Path(name string) string { return f.store.path(name) }
 func (f *Folder) String() string { return f.Path("") }
 
 // Create begins a backup, which is gzipped if its name ends in .gz. ctx bounds the whole upload.
-func (f *Folder) Create(ctx context.Context, name string) (Upload, error) {
-	u, err := f.store.create(ctx, name)
+// estimate is about the most bytes that it will have, or [UnknownSize].
+func (f *Folder) Create(ctx context.Context, name string, estimate int64) (Upload, error) {
+	u, err := f.store.create(ctx, name, estimate)
 	if err != nil || !strings.HasSuffix(name, gzipSuffix) {
 		return u, err
 	}

@@ -5,7 +5,6 @@ import (
 	"math/rand/v2"
 	"regexp"
 	"strconv"
-	"strings"
 	"time"
 )
 
@@ -17,27 +16,32 @@ const (
 	timeLayout = "20060102T150405.000Z"
 )
 
-var namePattern = regexp.MustCompile(`^dynaring-([0-9a-f]{16})-([0-9T.]+Z)-[0-9a-f]{8}(\.auto)?\.rdb(\.gz)?$`)
+var namePattern = regexp.MustCompile(`^dynaring-([0-9a-f]{16})-([0-9T.]+Z)-[0-9a-f]{8}((?:\.bgsave)?\.auto)?\.rdb(\.gz)?$`)
 
-// Backup is a file in a folder whose name is one of [NewName] or [NewScheduledName], gzipped or not.
+// Kind says why a backup was made. It is the part of the name before .rdb.
+type Kind string
+
+// The kinds of backups. Release 0.9.0 names those of BGSAVE as Scheduled. It does not know the names
+// of BGSave, so it neither counts nor prunes those.
+const (
+	Manual    Kind = "" // by `dynaring backup`; never pruned
+	Scheduled Kind = ".auto"
+	BGSave    Kind = ".bgsave.auto"
+)
+
+// Backup is a file in a folder whose name is one of [NewName], gzipped or not.
 type Backup struct {
-	Name      string
-	Cluster   uint64
-	Time      time.Time
-	Size      int64
-	Scheduled bool
+	Name    string
+	Cluster uint64
+	Time    time.Time
+	Size    int64
+	Kind    Kind
 }
 
 // NewName returns a name for a backup of a cluster. Its random part keeps two backups of the
 // same millisecond apart.
-func NewName(cluster uint64, at time.Time) string {
-	return fmt.Sprintf("dynaring-%016x-%s-%08x%s", cluster, at.UTC().Format(timeLayout), rand.Uint32(), rdbSuffix)
-}
-
-// NewScheduledName is like [NewName] for a backup that a cluster makes of itself. Only those are
-// pruned.
-func NewScheduledName(cluster uint64, at time.Time) string {
-	return strings.TrimSuffix(NewName(cluster, at), rdbSuffix) + ".auto" + rdbSuffix
+func NewName(cluster uint64, at time.Time, kind Kind) string {
+	return fmt.Sprintf("dynaring-%016x-%s-%08x%s%s", cluster, at.UTC().Format(timeLayout), rand.Uint32(), kind, rdbSuffix)
 }
 
 // parseName is the inverse of NewName. It leaves the size to the caller.
@@ -48,5 +52,5 @@ func parseName(name string) (_ Backup, ok bool) {
 	}
 	cluster, _ := strconv.ParseUint(parts[1], 16, 64) // the pattern has checked it
 	at, err := time.Parse(timeLayout, parts[2])
-	return Backup{Name: name, Cluster: cluster, Time: at, Scheduled: parts[3] != ""}, err == nil
+	return Backup{Name: name, Cluster: cluster, Time: at, Kind: Kind(parts[3])}, err == nil
 }

@@ -5,10 +5,11 @@ import (
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
+	"io/fs"
 	"net/http"
 	"net/url"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
@@ -17,11 +18,16 @@ import (
 var errBucketName = errors.New("write s3://BUCKET or s3://BUCKET/PREFIX: " +
 	"the server's address goes in --s3-endpoint, and keys in AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
 
+// ErrDenied matches the error of a request that S3's policy does not allow the key.
+var ErrDenied = errors.New("access is denied")
+
 // bucket is a store under a prefix of an S3 bucket.
 type bucket struct {
 	client *minio.Core
 	name   string
 	prefix string // empty, or ends in a slash
+
+	resumeDelay time.Duration // tests shorten it
 }
 
 // newBucket takes BUCKET/PREFIX.
@@ -34,15 +40,10 @@ func newBucket(location string, o S3Options) (*bucket, error) {
 		prefix += "/"
 	}
 	client, err := o.newClient()
-	return &bucket{client: client, name: name, prefix: prefix}, err
+	return &bucket{client: client, name: name, prefix: prefix, resumeDelay: resumeDelay}, err
 }
 
 func (b *bucket) path(name string) string { return "s3://" + b.name + "/" + b.prefix + name }
-
-func (b *bucket) open(ctx context.Context, name string) (io.ReadCloser, int64, error) {
-	body, info, _, err := b.client.GetObject(ctx, b.name, b.prefix+name, minio.GetObjectOptions{})
-	return body, info.Size, b.explain(name, err)
-}
 
 func (b *bucket) list(ctx context.Context) ([]Backup, error) {
 	var backups []Backup
@@ -84,7 +85,7 @@ func (b *bucket) explain(name string, err error) error {
 	}
 	place := fmt.Sprintf("%s at %s", b.path(name), b.client.EndpointURL())
 	if reply, ok := errors.AsType[minio.ErrorResponse](err); ok {
-		return fmt.Errorf("%s: %s", place, replyAdvice(reply))
+		return refusal{place + ": " + replyAdvice(reply), reply.Code}
 	}
 	if _, ok := errors.AsType[*tls.CertificateVerificationError](err); ok {
 		return fmt.Errorf("%s: %w: name its authority's certificate in AWS_CA_BUNDLE", place, errors.Unwrap(err))
@@ -96,6 +97,15 @@ func (b *bucket) explain(name string, err error) error {
 		return fmt.Errorf("%s: no answer from an S3 server (%w): check --s3-endpoint or AWS_ENDPOINT_URL", place, failed.Err)
 	}
 	return fmt.Errorf("%s: %w", place, err)
+}
+
+// refusal is an error reply of S3, reworded.
+type refusal struct{ text, code string }
+
+func (r refusal) Error() string { return r.text }
+
+func (r refusal) Is(target error) bool {
+	return target == ErrDenied && r.code == "AccessDenied" || target == fs.ErrNotExist && r.code == "NoSuchKey"
 }
 
 func replyAdvice(reply minio.ErrorResponse) string {

@@ -14,13 +14,10 @@ import (
 	"golang.org/x/sync/errgroup"
 )
 
-// S3 takes at most maxParts parts, and a backup's size is not known in advance. So parts start
-// small, and double every partsPerSize parts up to maxPartSize: that adds up to 867 GiB.
 const (
-	maxParts     = 10_000
-	minPartSize  = 8 << 20
-	maxPartSize  = 128 << 20
-	partsPerSize = 1000
+	maxParts    = 10_000 // that S3 takes
+	minPartSize = 8 << 20
+	maxPartSize = 128 << 20
 
 	abortTimeout = 10 * time.Second
 
@@ -31,8 +28,13 @@ const (
 
 var errTooLarge = errors.New("the backup is too large for S3: gzip it, or save it to a folder")
 
-// partSize returns the size of the part that follows n others.
-func partSize(n int) int { return min(minPartSize<<(n/partsPerSize), maxPartSize) }
+// partSizeFor returns the size of all parts but the last. Cloudflare R2 takes only equal parts, so it
+// is chosen before the backup's size is known, and leaves room for twice the estimate.
+func partSizeFor(estimate int64) int {
+	const mebibyte = 1 << 20
+	mebibytes := estimate/(maxParts/2)/mebibyte + 1
+	return int(min(max(mebibytes*mebibyte, minPartSize), maxPartSize))
+}
 
 // multipartUpload holds two parts in memory: it fills one while it sends the other.
 type multipartUpload struct {
@@ -40,6 +42,7 @@ type multipartUpload struct {
 	cancel   context.CancelFunc
 	bucket   *bucket
 	name, id string
+	partSize int
 
 	filling, sending []byte
 	started          int                  // parts
@@ -48,7 +51,7 @@ type multipartUpload struct {
 	committed        bool
 }
 
-func (b *bucket) create(ctx context.Context, name string) (Upload, error) {
+func (b *bucket) create(ctx context.Context, name string, estimate int64) (Upload, error) {
 	id, err := b.client.NewMultipartUpload(ctx, b.name, b.prefix+name, minio.PutObjectOptions{})
 	if err == nil && id == "" {
 		err = errors.New("the answer is not that of an S3 server: check --s3-endpoint or AWS_ENDPOINT_URL")
@@ -58,7 +61,7 @@ func (b *bucket) create(ctx context.Context, name string) (Upload, error) {
 	}
 	b.abortAbandoned(ctx)
 	ctx, cancel := context.WithCancel(ctx)
-	return &multipartUpload{ctx: ctx, cancel: cancel, bucket: b, name: name, id: id}, nil
+	return &multipartUpload{ctx: ctx, cancel: cancel, bucket: b, name: name, id: id, partSize: partSizeFor(estimate)}, nil
 }
 
 // abortAbandoned frees the parts of backups whose writers were killed: they are invisible, but
@@ -79,16 +82,20 @@ func (u *multipartUpload) key() string { return u.bucket.prefix + u.name }
 
 func (u *multipartUpload) Write(p []byte) (written int, _ error) {
 	for written < len(p) {
-		if len(u.filling) == partSize(u.started) {
+		if len(u.filling) == u.partSize {
 			if err := u.startPart(); err != nil {
 				return written, err
 			}
 		}
-		size := partSize(u.started)
-		if cap(u.filling) < size {
-			u.filling = make([]byte, 0, size)
+		if len(u.filling) == cap(u.filling) {
+			// A small backup needs no large buffer, whatever its estimate was.
+			size := u.partSize
+			if u.started == 0 && len(u.filling) == 0 {
+				size = min(size, minPartSize)
+			}
+			u.filling = append(make([]byte, 0, size), u.filling...)
 		}
-		n := min(len(p)-written, size-len(u.filling))
+		n := min(len(p)-written, cap(u.filling)-len(u.filling))
 		u.filling = append(u.filling, p[written:written+n]...)
 		written += n
 	}

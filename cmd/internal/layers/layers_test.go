@@ -63,7 +63,7 @@ var lines = [][]string{
 	},
 	{"cmd/internal/node/atomicfile", "cmd/internal/node/backups/policy", "cmd/internal/node/certs/certstest", "cmd/internal/node/mesh"},
 	{"cmd/internal/destination", "cmd/internal/node/status/report"},
-	{"cmd/internal/stall"},
+	{"cmd/internal/destination/s3test", "cmd/internal/stall"},
 
 	// The Redis protocol.
 	{"resp/admin"},

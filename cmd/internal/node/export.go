@@ -39,3 +39,13 @@ func (n *Node) functionLibraries() (texts []string) {
 	}
 	return texts
 }
+
+// dataBytes returns the size of the data of the members that answer, with all replicas counted.
+func (n *Node) dataBytes(ctx context.Context) (bytes int64) {
+	if r := n.mesh.View().Ring; r != nil {
+		for _, member := range n.status.Gather(ctx, r) {
+			bytes += member.Data
+		}
+	}
+	return bytes
+}

@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/background"
 	"github.com/dynaring/dynaring/cmd/internal/node/backups"
@@ -29,7 +28,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/activeexpiry"
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/export"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/bound"
@@ -228,10 +226,7 @@ func (n *Node) openBackups() (err error) {
 	n.backups, err = backups.Open(backups.Options{
 		Settings: n.cfg.Backups, Mesh: &n.mesh, Store: n.store, Serving: n.phase.Serving.Load, Now: n.deps.Now,
 		Logger: n.log.With("part", "backups"),
-		Export: func(ctx context.Context, w io.Writer, version int) error {
-			_, err := n.exporter.ExportOnly(ctx, w, export.Contents{Keys: true, Users: true, Version: version})
-			return err
-		},
+		Source: n.exporter, DataBytes: n.dataBytes,
 	})
 	return err
 }

@@ -27,16 +27,16 @@ const (
 // saveWithFailover tries first, and then the other members. A member that has answered with an
 // error gets another turn, since the cause may have been another member's death.
 func (s *saver) saveWithFailover(ctx context.Context, first connect.Target) error {
-	cluster, others, err := askMembers(ctx, first)
+	c, err := askCluster(ctx, first)
 	if err != nil {
 		return first.Explain(err)
 	}
-	queue := append([]connect.Target{first}, others...)
+	queue := append([]connect.Target{first}, c.others...)
 	var refusal error // the cluster's last word, which says more than a dead member's silence
 	for attempt := 1; ; attempt++ {
 		node := queue[0]
 		queue = queue[1:]
-		err := s.saveFrom(ctx, node, cluster)
+		err := s.saveFrom(ctx, node, c)
 		failed, ok := errors.AsType[nodeError](err)
 		if !ok {
 			return err
@@ -84,15 +84,22 @@ func (e nodeError) explain(node connect.Target) error {
 // permissions are the ACL rules for a backup: the last two are for the users, and for failover.
 const permissions = "+sync +replconf %R~* +acl|list +dcluster|status"
 
-// askMembers returns the id of a node's cluster, and the other members that are up. A node that
-// does not tell may still send a backup, so only errors that rule that out are returned.
-func askMembers(ctx context.Context, node connect.Target) (cluster string, others []connect.Target, _ error) {
+// cluster is what a node tells of its cluster.
+type cluster struct {
+	id     string
+	others []connect.Target // the other members that are up
+	bytes  int64            // of the data of all members, which a backup has only once
+}
+
+// askCluster returns a node's cluster. A node that does not tell may still send a backup, so only
+// errors that rule that out are returned.
+func askCluster(ctx context.Context, node connect.Target) (c cluster, _ error) {
 	client := node.Client(statusTimeout)
 	defer client.Close()
 	defer context.AfterFunc(ctx, func() { client.Close() })()
 	reply, err := client.Do(ctx, "DCLUSTER", "STATUS").Result()
 	if redis.HasErrorPrefix(err, "unknown command") || redis.HasErrorPrefix(err, "WRONGPASS") || redis.HasErrorPrefix(err, "NOAUTH") {
-		return "", nil, err
+		return c, err
 	}
 	status, addrField := fields(reply), "addr"
 	if node.UsesTLS() {
@@ -103,11 +110,13 @@ func askMembers(ctx context.Context, node connect.Target) (cluster string, other
 		member := fields(entry)
 		addr, _ := member[addrField].(string)
 		if addr != "" && member["name"] != status["self"] && member["state"] == "up" {
-			others = append(others, node.At(addr))
+			c.others = append(c.others, node.At(addr))
 		}
+		bytes, _ := member["data-bytes"].(int64)
+		c.bytes += bytes
 	}
-	cluster, _ = status["cluster"].(string)
-	return cluster, others, nil
+	c.id, _ = status["cluster"].(string)
+	return c, nil
 }
 
 // fields reads a map reply, which in RESP2 is alternating keys and values.

@@ -51,7 +51,7 @@ func (c *command) parseOutput(target string) (o output, err error) {
 }
 
 // create begins the upload of the file with this header, and returns its name in the folder.
-func (o output) create(ctx context.Context, h rdbfile.Header) (_ destination.Upload, name string, _ error) {
+func (o output) create(ctx context.Context, h rdbfile.Header, estimate int64) (_ destination.Upload, name string, _ error) {
 	if o.stdout != nil {
 		return stdoutUpload{o.stdout}, "", nil
 	}
@@ -60,9 +60,9 @@ func (o output) create(ctx context.Context, h rdbfile.Header) (_ destination.Upl
 		if err != nil {
 			return nil, "", fmt.Errorf("the node names its cluster %q, which is no cluster id", h.Cluster)
 		}
-		name = destination.NewName(cluster, h.Time) + o.suffix
+		name = destination.NewName(cluster, h.Time, destination.Manual) + o.suffix
 	}
-	upload, err := o.folder.Create(ctx, name)
+	upload, err := o.folder.Create(ctx, name, estimate)
 	return upload, name, err
 }
 

@@ -2,6 +2,7 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -9,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
+	"github.com/dynaring/dynaring/cmd/internal/destination"
 	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
 )
 
@@ -57,8 +59,8 @@ type nodeError struct {
 	midway bool // the output has got a part of the file
 }
 
-// saveFrom makes one attempt. Unless cluster is empty, the node must belong to that cluster.
-func (s *saver) saveFrom(ctx context.Context, node connect.Target, cluster string) error {
+// saveFrom makes one attempt. The node must belong to the cluster, if its id is known.
+func (s *saver) saveFrom(ctx context.Context, node connect.Target, c cluster) error {
 	s.meter.Begin("backing up", progress.Keys)
 	stream, err := node.FetchRDB(ctx, s.rdbVersion)
 	if err != nil {
@@ -71,12 +73,12 @@ func (s *saver) saveFrom(ctx context.Context, node connect.Target, cluster strin
 	t := &tee{from: stream, to: &head}
 	file, err := rdbfile.NewReader(t, rdbfile.Options{})
 	if err == nil {
-		err = checkOrigin(file.Header(), cluster)
+		err = checkOrigin(file.Header(), c.id)
 	}
 	if err != nil {
 		return t.blame(err, false)
 	}
-	upload, name, err := s.output.create(ctx, file.Header())
+	upload, name, err := s.output.create(ctx, file.Header(), cmp.Or(c.bytes, destination.UnknownSize))
 	if err != nil {
 		return err
 	}

@@ -22,7 +22,7 @@ func (c *command) verifyExisting(ctx context.Context, target string) error {
 	}
 	defer source.Close()
 	meter := progress.Start(c.Stderr, "verifying", progress.Bytes)
-	summary, err := verifySource(ctx, source, meter)
+	summary, err := verifyFile(ctx, source, source.Size, meter)
 	took := meter.Stop()
 	if err != nil {
 		return failure(ctx, source.Path+" is not verified", err)
@@ -41,39 +41,26 @@ func (c *command) openSource(ctx context.Context, target string) (*destination.S
 	return &destination.Source{ReadCloser: io.NopCloser(os.Stdin), Path: "on standard input"}, nil
 }
 
-// verifyNew reads back the backup that was just made. If that is damaged, it is deleted, lest it
-// be taken for a backup. If it merely cannot be read, it stays.
-func verifyNew(ctx context.Context, folder *destination.Folder, name string, meter *progress.Meter) (rdbfile.Summary, error) {
-	path := folder.Path(name)
-	unverified := path + " is saved, but not verified"
-	file, size, err := folder.Open(ctx, name)
-	if err != nil {
-		return rdbfile.Summary{}, failure(ctx, unverified, err)
-	}
-	defer file.Close()
+// verifyNew reads back the backup that was just made.
+func verifyNew(ctx context.Context, folder *destination.Folder, name string, meter *progress.Meter) (summary rdbfile.Summary, _ error) {
 	meter.Begin("verifying", progress.Bytes)
-	summary, err := verifySource(ctx, &destination.Source{ReadCloser: file, Size: size}, meter)
-	if _, unreadable := errors.AsType[readError](err); unreadable {
-		return summary, failure(ctx, unverified, err)
-	}
-	if err != nil {
-		return summary, errors.Join(fmt.Errorf("%s: %s was damaged when read back: %w", noBackup, path, err), folder.Delete(ctx, name))
+	err := folder.ReadBack(ctx, name, func(file io.Reader, size int64) (err error) {
+		summary, err = verifyFile(ctx, file, size, meter)
+		return err
+	})
+	switch _, unreadable := errors.AsType[destination.ReadError](err); {
+	case unreadable:
+		return summary, failure(ctx, folder.Path(name)+" is saved, but not verified", err)
+	case err != nil:
+		return summary, fmt.Errorf("%s: %w", noBackup, err)
 	}
 	return summary, nil
 }
 
-// readError is a failure to get at a file's bytes. It says nothing about the file.
-type readError struct{ error }
-
-// verifySource decodes every key of a file, and checks its checksum.
-func verifySource(ctx context.Context, source *destination.Source, meter *progress.Meter) (rdbfile.Summary, error) {
-	meter.SetTotal(source.Size)
-	t := &tee{from: source, to: byteCounter{ctx, meter}}
-	summary, err := rdbfile.Verify(t)
-	if cause := errors.Join(t.readErr, t.writeErr); cause != nil {
-		return summary, readError{cause}
-	}
-	return summary, err
+// verifyFile decodes every key of a file, and checks its checksum.
+func verifyFile(ctx context.Context, file io.Reader, size int64, meter *progress.Meter) (rdbfile.Summary, error) {
+	meter.SetTotal(size)
+	return rdbfile.Verify(io.TeeReader(file, byteCounter{ctx, meter}))
 }
 
 // byteCounter advances a meter, until its context ends.

@@ -32,7 +32,7 @@ var Groups = []cli.FlagGroup{
 	{Title: "The cluster (n, placement, partitions and tokens are fixed when it is founded)", Flags: []string{"join", "first-nodes", "n", "r", "w", "placement", "partitions", "tokens", "weight", "zone"}},
 	{Title: "Data", Flags: []string{"durability", "clock-max", "cache", "min-free-disk", "hint-limit", "whole-limit", "background-p99", "background-rate"}},
 	{Title: "A bounded cache (they seed the cluster's settings once; then CONFIG SET changes those)", Flags: BoundFlags},
-	{Title: "Backups", Flags: BackupFlags},
+	{Title: "Backups", Flags: append([]string{saveToFlag}, BackupFlags...)},
 	{Title: "Safety", Flags: []string{"requirepass", "aclfile", UserFlag, RescueFlag, "protected-mode", renameFlag, "http-auth", "cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca", "peer-tls-transition"}},
 	{Title: "TLS for clients", Flags: []string{"tls-addr", "tls-cluster-addr", "tls-sentinel-addr", "tls-cert-file", "tls-key-file", "tls-key-file-pass",
 		"tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-auth-clients-user"}},
@@ -87,8 +87,9 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 
 	fs.StringVar(&c.Backups.To, "backup-to", "", "`FOLDER` or s3://BUCKET/PREFIX, to which the cluster backs itself up")
 	fs.StringVar(&c.Backups.Schedule, "backup-schedule", c.Backups.Schedule, "`WHEN` an interval (6h), a cron line in UTC (\"0 3 * * *\"),\nor off: only for BGSAVE")
-	fs.Var((*cli.Number)(&c.Backups.Keep), "backup-keep", "`NUMBER` of the cluster's own backups that are kept there")
+	fs.Var((*cli.Number)(&c.Backups.Keep), "backup-keep", "`NUMBER` of scheduled backups that are kept there, and of BGSAVE's")
 	fs.Var((*cli.Number)(&c.Backups.RDBVersion), "backup-rdb-version", "`NUMBER` 10, or 12: Redis 7.4 and later load the expiries of hash fields, Valkey nothing")
+	fs.StringVar(&c.Backups.SaveTo, saveToFlag, "", "`FILE` that SAVE and BGSAVE write, as Redis writes dump.rdb")
 	c.Backups.S3.Register(fs)
 
 	fs.StringVar(&c.RequirePass, "requirepass", "", "`PASSWORD` the password that clients must give")

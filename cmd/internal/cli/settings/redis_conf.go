@@ -48,6 +48,7 @@ func (s *Settings) applyRedisConf(fs *flag.FlagSet, text []byte, set func(flag, 
 	c.applyAddresses()
 	c.applyLineFlags()
 	c.applyDataDir()
+	c.applyDump(&s.Node.Backups)
 	s.Node.RedisConfig = append(c.applyParameters(), s.Node.RedisConfig...)
 	s.Node.Renames = append(c.renames, s.Node.Renames...)
 	c.applyUsers(&s.Node.Users)

@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/cmd/internal/node/backups"
 	"github.com/dynaring/dynaring/coordinator/command/rdb/aof"
 	"github.com/dynaring/dynaring/storage"
 )
@@ -29,6 +30,8 @@ const (
 	defaultAppendDir  = "appendonlydir"
 	defaultAppendFile = "appendonly.aof"
 )
+
+const saveToFlag = "save-to"
 
 // restoreHint says how the data of a Redis gets into a cluster.
 func restoreHint(path string) string {
@@ -77,9 +80,24 @@ func (c *redisConf) noteRedisData(dir string) {
 	if strings.EqualFold(c.last["appendonly"].value(), "yes") {
 		at = len(names)
 	}
-	names = slices.Insert(names, at, cmp.Or(c.last["dbfilename"].value(), defaultSnapshot))
+	names = slices.Insert(names, at, c.snapshotName())
 	if path := firstExisting(dir, names...); path != "" {
 		c.note("the keys in %s are not read: %s", path, restoreHint(path))
+	}
+}
+
+func (c *redisConf) snapshotName() string {
+	return cmp.Or(c.last["dbfilename"].value(), defaultSnapshot)
+}
+
+// applyDump tells the node which file Redis would save to. Like that file, the one of the line
+// save-to lies in dir.
+func (c *redisConf) applyDump(s *backups.Settings) {
+	dir := c.last["dir"].value()
+	s.RedisDump, _ = filepath.Abs(filepath.Join(dir, c.snapshotName())) // fails only without a working directory
+	isRelative := filepath.IsLocal(s.SaveTo) && !strings.ContainsAny(s.SaveTo, "~:")
+	if isRelative && !c.given[saveToFlag] {
+		s.SaveTo = filepath.Join(dir, s.SaveTo)
 	}
 }
 

@@ -2,6 +2,7 @@ package backups
 
 import (
 	"context"
+	"errors"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/destination"
@@ -52,13 +53,15 @@ func (s *Scheduler) watchDestination(ctx context.Context) {
 func checkFolder(ctx context.Context, folder *destination.Folder) error {
 	ctx, cancel := context.WithTimeout(ctx, checkTimeout)
 	defer cancel()
-	upload, err := folder.Create(ctx, "dynaring-check")
+	upload, err := folder.Create(ctx, "dynaring-check", 0)
 	if err != nil {
 		return err
 	}
 	upload.Abort()
-	_, err = folder.List(ctx)
-	return err
+	if _, err := folder.List(ctx); !errors.Is(err, destination.ErrDenied) {
+		return err
+	}
+	return nil // a key that may only write is enough
 }
 
 // setProblem records the result of a check. It reports whether the destination has just begun to

@@ -140,8 +140,15 @@ func (s *Scheduler) haveReported(members []string) bool {
 func (s *Scheduler) view() policy.Cluster {
 	s.mu.Lock()
 	defer s.mu.Unlock()
+	return s.viewLocked()
+}
+
+func (s *Scheduler) viewLocked() policy.Cluster {
 	c := policy.Cluster{History: s.mu.History, Members: []policy.Member{s.selfLocked()}}
 	for _, r := range s.mu.reports {
+		if r.History.Count != c.Count {
+			r.Member.ScheduleCalls = false // a backup that it did not know of may have answered the call
+		}
 		c.Members = append(c.Members, r.Member)
 	}
 	slices.SortFunc(c.Members, func(a, b policy.Member) int { return strings.Compare(a.Name, b.Name) })
@@ -156,11 +163,19 @@ func (s *Scheduler) self() policy.Member {
 }
 
 func (s *Scheduler) selfLocked() policy.Member {
-	m := policy.Member{Name: s.opts.Mesh.Self, Running: s.mu.Running}
+	m := policy.Member{Name: s.opts.Mesh.Self, Running: s.mu.Running, DumpProblem: s.dump.Problem()}
 	t := s.target.Load()
 	if t.destination != nil {
-		m.Destination, m.Problem, m.Due = t.destination.String(), s.mu.problem, s.mu.History.Due(t.schedule, s.mu.Learned)
-		m.Schedule, m.Keep = t.scheduleText, t.keep
+		m.Destination, m.Problem, m.Schedule, m.Keep = t.destination.String(), s.mu.problem, t.scheduleText, t.keep
+		m.Due = s.mu.History.Due(t.schedule, s.mu.Learned)
+		// A backup is not late for the time before the schedule, or for that of the backup before it.
+		for _, earliest := range []time.Time{s.mu.since, s.mu.Learned} {
+			if m.IsDue(earliest) {
+				m.Due = earliest
+			}
+		}
+		scheduled := s.mu.History.ScheduledDue(t.schedule, s.mu.Learned)
+		m.ScheduleCalls = !scheduled.IsZero() && !scheduled.After(s.now())
 	}
 	if s.mu.stalled {
 		m.Problem, m.Due, m.Running = errStalled.Error(), time.Time{}, time.Time{}

@@ -1,7 +1,6 @@
 package backups
 
 import (
-	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -12,6 +11,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/destination"
 	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/resp/admin"
@@ -29,6 +29,8 @@ const (
 	maxReason = 1 << 10
 
 	recordKey = "backups"
+	// formatWarnings is the first format of a data directory that has a policy.Review, and staleKey.
+	formatWarnings = 5
 )
 
 var (
@@ -41,6 +43,7 @@ var (
 type Store interface {
 	GetMeta(key string) ([]byte, error)
 	PutMeta(key string, value []byte) error
+	Format() int
 }
 
 // Options configure a Scheduler.
@@ -48,10 +51,12 @@ type Options struct {
 	Settings Settings
 	Mesh     *mesh.Mesh
 	Store    Store
-	Export   Export
-	Serving  func() bool // whether the node has begun to serve clients
-	Now      func() time.Time
-	Logger   *slog.Logger
+	Source   Source
+	// DataBytes returns the size of the data of all members, which a backup has only once.
+	DataBytes func(context.Context) int64
+	Serving   func() bool // whether the node has begun to serve clients
+	Now       func() time.Time
+	Logger    *slog.Logger
 }
 
 // record is what a member stores, so that a restart neither skips nor repeats a backup.
@@ -65,6 +70,7 @@ type record struct {
 // Scheduler is one member's part in the cluster's backups.
 type Scheduler struct {
 	opts    Options
+	dump    *Dump
 	target  atomic.Pointer[target]
 	begun   chan job      // hands a backup to makeBackups; never full, as one runs at a time
 	changed chan struct{} // there is something to store, and to tell the other members
@@ -74,9 +80,10 @@ type Scheduler struct {
 		sync.Mutex
 		record
 		unsaved bool
-		stalled bool   // the backup in progress was given up, but has not returned
-		problem string // with the destination
-		stamp   stamp  // of the latest own report
+		since   time.Time // when this member began to follow its schedule; no backup was due before
+		stalled bool      // the backup in progress was given up, but has not returned
+		problem string    // with the destination
+		stamp   stamp     // of the latest own report
 		reports map[string]report
 	}
 }
@@ -85,6 +92,7 @@ type Scheduler struct {
 func Open(o Options) (*Scheduler, error) {
 	s := &Scheduler{opts: o, begun: make(chan job, 1), changed: make(chan struct{}, 1), recheck: make(chan struct{}, 1)}
 	s.mu.reports, s.mu.stamp.Process = map[string]report{}, rand.Uint64()
+	s.dump = &Dump{opts: o, rdbVersion: func() int { return s.target.Load().rdbVersion }, changed: s.changed, begun: make(chan chan error, 1)}
 	stored, err := o.Store.GetMeta(recordKey)
 	if err != nil {
 		return nil, err
@@ -97,27 +105,42 @@ func Open(o Options) (*Scheduler, error) {
 	if !r.Running.IsZero() {
 		s.recordFailure(o.Mesh.Self, r.Running, errLost)
 	}
-	return s, s.Configure(o.Settings)
+	return s, errors.Join(s.dump.loadStale(), s.Configure(o.Settings))
 }
 
-// Configure applies new settings. A backup in progress ends under the old ones.
+// Configure applies new settings. A backup in progress ends under the old ones, and Dump keeps
+// its files.
 func (s *Scheduler) Configure(settings Settings) error {
 	t, err := settings.parse()
 	if err != nil {
 		return err
 	}
-	s.target.Store(t)
+	if old := s.target.Swap(t); old == nil || old.destination == nil || old.scheduleText != t.scheduleText {
+		s.beginSchedule()
+	}
 	signal(s.recheck)
 	signal(s.changed)
 	return nil
 }
 
+// Dump returns this member's dump file.
+func (s *Scheduler) Dump() admin.Dump { return s.dump }
+
+// beginSchedule notes that this member follows its schedule from now on.
+func (s *Scheduler) beginSchedule() {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.mu.since = s.now()
+}
+
 // Run makes backups until ctx ends. It then aborts the one in progress, and tells the other
 // members, so that one of them takes over.
 func (s *Scheduler) Run(ctx context.Context) error {
+	s.beginSchedule()
 	var workers sync.WaitGroup
 	workers.Go(func() { s.makeBackups(ctx) })
 	workers.Go(func() { s.watchDestination(ctx) })
+	workers.Go(func() { s.dump.run(ctx) })
 	s.followSchedule(ctx)
 	workers.Wait()
 	if s.saveRecord() {
@@ -143,8 +166,8 @@ func (s *Scheduler) followSchedule(ctx context.Context) {
 		s.forgetAbsent()
 		s.saveRecord()
 		c, now := s.view(), s.now()
-		if !s.opts.Serving() || !c.HasDestination() && exchanged.IsZero() {
-			continue // a cluster that has never had a destination sends no reports
+		if !s.opts.Serving() || !c.HasDestination() && s.dump.Problem() == "" && exchanged.IsZero() {
+			continue // a member that has never had anything to report sends nothing
 		}
 		_, running := c.Runner()
 		due := s.self().IsDue(now)
@@ -190,6 +213,16 @@ func (s *Scheduler) StartBackup(ctx context.Context) error {
 	return nil
 }
 
+// AcceptBackup ends the warnings about the last backup, at all members that are up.
+func (s *Scheduler) AcceptBackup(ctx context.Context) {
+	s.exchangeReports(ctx)
+	s.mu.Lock()
+	s.setHistory(s.mu.History.WithAcceptance())
+	s.mu.Unlock()
+	signal(s.changed)
+	s.exchangeReports(ctx)
+}
+
 // beginBackup returns false if this member has no destination, or a backup in progress already.
 func (s *Scheduler) beginBackup() bool {
 	t := s.target.Load()
@@ -198,9 +231,14 @@ func (s *Scheduler) beginBackup() bool {
 	if t.destination == nil || !s.mu.Running.IsZero() {
 		return false
 	}
+	kind := destination.BGSave
+	if s.viewLocked().ScheduleCalls() {
+		kind = destination.Scheduled
+	}
 	s.mu.Running, s.mu.unsaved = s.now(), true
 	s.begun <- job{
-		target: t, cluster: s.clusterID(), began: s.mu.Running, export: s.opts.Export, log: s.opts.Logger,
+		target: t, cluster: s.clusterID(), began: s.mu.Running, kind: kind, baseline: s.mu.History.Baseline(),
+		source: s.opts.Source, log: s.opts.Logger,
 	}
 	signal(s.changed)
 	return true
@@ -228,12 +266,12 @@ func (s *Scheduler) makeBackup(running context.Context, j job) {
 	})
 	defer watchdog.Stop()
 	j.onProgress = func() { watchdog.Reset(stallLimit) }
+	j.estimate = s.opts.DataBytes(ctx)
 	b, err := j.run(ctx)
 	b.Node, b.Began, b.Ended = s.opts.Mesh.Self, j.began, s.now()
 	switch {
 	case err == nil:
-		s.opts.Logger.Info("backup stored and verified", "file", b.File, "keys", b.Keys,
-			"took", b.Ended.Sub(b.Began).Round(time.Millisecond), "promise", cmp.Or(b.Caveat, "one moment"))
+		j.logBackup(b)
 	case running.Err() != nil:
 		err = errStopped
 		s.opts.Logger.Info("backup aborted, as the node stops")
@@ -289,8 +327,11 @@ func (s *Scheduler) setHistory(h policy.History) {
 // goroutine calls it, so records are stored in order.
 func (s *Scheduler) saveRecord() bool {
 	s.mu.Lock()
-	if now := s.now(); s.mu.Learned.After(now) { // the clock was set back
-		s.mu.Learned = now
+	now := s.now()
+	for _, t := range []*time.Time{&s.mu.Learned, &s.mu.since} {
+		if t.After(now) { // the clock was set back
+			*t = now
+		}
 	}
 	r, unsaved := s.mu.record, s.mu.unsaved
 	s.mu.unsaved = false
@@ -299,6 +340,9 @@ func (s *Scheduler) saveRecord() bool {
 		return false
 	}
 	r.Cluster = s.clusterID()
+	if s.opts.Store.Format() < formatWarnings {
+		r.History.Last.Review = policy.Review{}
+	}
 	encoded, err := json.Marshal(r)
 	if err == nil {
 		err = s.opts.Store.PutMeta(recordKey, encoded)

@@ -3,6 +3,7 @@ package backups
 import (
 	"errors"
 	"fmt"
+	"os"
 	"strings"
 
 	"github.com/dynaring/dynaring/cmd/internal/destination"
@@ -20,6 +21,8 @@ const (
 // maxKeep bounds Settings.Keep, as each backup reads the headers of those before.
 const maxKeep = 1000
 
+var errTilde = errors.New("only a shell expands ~: write the whole path")
+
 // Settings are the values of the flags for backups.
 type Settings struct {
 	To       string // a folder, or s3://BUCKET/PREFIX; "": this member makes no backups
@@ -28,6 +31,9 @@ type Settings struct {
 	Keep     int
 
 	RDBVersion int // 0: the default
+
+	SaveTo    string // the file that SAVE and BGSAVE write; "": none
+	RedisDump string // the file that Redis would write by this node's redis.conf; "": it has none
 }
 
 // target is the parsed form of Settings.
@@ -64,7 +70,21 @@ func (s Settings) parse() (*target, error) {
 	if err := rdbfile.CheckVersion(s.RDBVersion); err != nil && s.RDBVersion != 0 {
 		errs = append(errs, fmt.Errorf("--backup-rdb-version %d: %w", s.RDBVersion, err))
 	}
+	if err := checkSaveTo(s.SaveTo); err != nil {
+		errs = append(errs, fmt.Errorf("--save-to: %w", err))
+	}
 	return &target{destination: folder, schedule: schedule, keep: s.Keep, rdbVersion: s.RDBVersion, scheduleText: s.Schedule}, errors.Join(errs...)
+}
+
+func checkSaveTo(path string) error {
+	info, err := os.Stat(path)
+	switch {
+	case strings.HasPrefix(path, "~"):
+		return errTilde
+	case path == "-", strings.Contains(path, ":/"), strings.HasSuffix(path, "/"), err == nil && !info.Mode().IsRegular():
+		return errors.New("name a file on this machine, such as /var/lib/redis/dump.rdb: --backup-to takes a folder or S3")
+	}
+	return nil
 }
 
 func (s Settings) parseDestination() (*destination.Folder, error) {
@@ -74,7 +94,7 @@ func (s Settings) parseDestination() (*destination.Folder, error) {
 	case s.To == "-", strings.HasSuffix(s.To, ".rdb"), strings.HasSuffix(s.To, ".gz"):
 		return nil, errors.New("name a folder, or s3://BUCKET/PREFIX: each backup gets a file of its own there")
 	case strings.HasPrefix(s.To, "~"):
-		return nil, errors.New("only a shell expands ~: write the whole path")
+		return nil, errTilde
 	}
 	return destination.ParseFolder(s.To, s.S3)
 }

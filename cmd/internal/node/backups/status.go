@@ -45,14 +45,14 @@ func (s Status) Age() time.Duration {
 func (s Status) Summary() string {
 	parts := []string{"none by the cluster itself"}
 	if s.Count > 0 {
-		keys := fmt.Sprintf("%d keys", s.Last.Keys)
-		if s.Last.Keys == 1 {
-			keys = "1 key"
+		state := "verified"
+		if s.Last.Unverified != "" {
+			state = "not verified"
 		}
-		parts[0] = fmt.Sprintf("%v ago by %s, verified, %s: %s", s.Age(), s.Last.Node, keys, s.Last.File)
+		parts[0] = fmt.Sprintf("%v ago by %s, %s, %s: %s", s.Age(), s.Last.Node, state, countKeys(s.Last.Keys), s.Last.File)
 	}
-	if s.Last.Caveat != "" {
-		parts = append(parts, s.Last.Caveat)
+	if caveat := s.caveat(); caveat != "" {
+		parts = append(parts, caveat)
 	}
 	if !s.HasDestination() {
 		return strings.Join(append(parts, "no node that is up has --backup-to"), "; ")
@@ -69,11 +69,36 @@ func (s Status) Summary() string {
 	return strings.Join(parts, "; ")
 }
 
-// Problems returns what an operator has to see to. A cluster without a destination has none, and
-// neither is the first retry of a backup a problem: a rolling restart causes one.
+// caveat returns what is to be known of the last backup, but is no problem. A key that may not read
+// or delete is the operator's choice.
+func (s Status) caveat() string {
+	denied := ""
+	switch {
+	case s.Last.Denied && s.Last.Unverified != "":
+		denied = "the S3 key may not read, so no backup is verified or pruned"
+	case s.Last.Denied:
+		denied = "the S3 key may not list or delete, so no backup is pruned"
+	}
+	return strings.Trim(s.Last.Caveat+"; "+denied, "; ")
+}
+
+func countKeys(n int64) string {
+	if n == 1 {
+		return "1 key"
+	}
+	return fmt.Sprintf("%d keys", n)
+}
+
+// Problems returns what an operator has to see to. It is no problem to have no destination, and
+// neither is the first retry of a backup: a rolling restart causes one.
 func (s Status) Problems() (problems []string) {
+	for _, m := range s.Members {
+		if m.DumpProblem != "" {
+			problems = append(problems, fmt.Sprintf("SAVE or BGSAVE at %s has not renewed the dump file: %s", m.Name, m.DumpProblem))
+		}
+	}
 	if !s.HasDestination() {
-		return nil
+		return problems
 	}
 	_, running := s.Runner()
 	if failure, count := s.LastFailure(); count > 1 || count == 1 && !running {
@@ -87,6 +112,27 @@ func (s Status) Problems() (problems []string) {
 			problems = append(problems, fmt.Sprintf("%s cannot write backups to %s: %s", m.Name, m.Destination, m.Problem))
 		}
 	}
+	return append(problems, s.reviewProblems()...)
+}
+
+// reviewProblems returns what the last backup has left to do.
+func (s Status) reviewProblems() (problems []string) {
+	const accept = "send DCLUSTER ACCEPTBACKUP"
+	b := s.Last
+	if b.Accepted {
+		return nil
+	}
+	if b.Fuller.Keys > 0 {
+		problems = append(problems, fmt.Sprintf("the last backup has lost most keys: it has %d, and an earlier one has %d. "+
+			"If they were deleted by mistake, restore %s and send BGSAVE; if not, %s", b.Keys, b.Fuller.Keys, b.Fuller.File, accept))
+	}
+	if b.Unverified != "" && !b.Denied {
+		problems = append(problems, fmt.Sprintf("the last backup could not be read back at %s: %s. "+
+			"Send BGSAVE for another; or check it with dynaring backup %s --verify, and %s", b.Node, b.Unverified, b.File, accept))
+	}
+	if b.Unpruned != "" && !b.Denied {
+		problems = append(problems, fmt.Sprintf("%s could not prune old backups: %s. Mend that, and %s", b.Node, b.Unpruned, accept))
+	}
 	return problems
 }
 
@@ -96,7 +142,7 @@ func (s Status) Reply() proto.Map {
 	if s.Count > 0 {
 		last = proto.Map{
 			"node", s.Last.Node, "file", s.Last.File, "began", unixMilli(s.Last.Began), "ended", unixMilli(s.Last.Ended),
-			"keys", s.Last.Keys, "caveat", s.Last.Caveat,
+			"keys", s.Last.Keys, "caveat", s.caveat(), "unverified", s.Last.Unverified,
 		}
 	}
 	members, failures := []any{}, []any{}

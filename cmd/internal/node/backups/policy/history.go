@@ -18,13 +18,52 @@ const (
 	overdueAfter = time.Minute
 )
 
-// Backup is a backup that was stored and verified.
+// Backup is a backup that was stored. Release 0.9.0 knows only the fields before Review, and drops
+// the others when it passes a history on.
 type Backup struct {
 	Node         string // that made it
 	File         string // its path or URL
 	Began, Ended time.Time
 	Keys         int64
 	Caveat       string // why it is not one moment; "" if it is
+
+	Review
+}
+
+// Review is what a backup leaves for the schedule and for the operator. The zero value suits a
+// backup of release 0.9.0: it was verified, and counts as scheduled.
+type Review struct {
+	Reviewed bool `json:",omitzero"` // the other fields are known
+	Accepted bool `json:",omitzero"` // the operator has seen to what they report
+
+	BGSave    bool      `json:",omitzero"` // the schedule did not call for it
+	Scheduled time.Time `json:",omitzero"` // with BGSave: when the last scheduled backup began
+
+	Unverified string `json:",omitzero"` // why it was not read back
+	Unpruned   string `json:",omitzero"` // why older backups were not pruned
+	Denied     bool   `json:",omitzero"` // the reason is that the key for S3 may not do that
+
+	Fuller Baseline `json:",omitzero"` // an earlier backup, most of whose keys it has lost
+}
+
+// Baseline is a backup with which later ones are compared.
+type Baseline struct {
+	File string
+	Keys int64
+}
+
+// IsMostlyLost reports whether a backup with so many keys has fewer than half of the baseline's.
+func (b Baseline) IsMostlyLost(keys int64) bool { return 2*keys < b.Keys }
+
+// revision orders the copies of one backup's review.
+func (r Review) revision() int {
+	switch {
+	case r.Accepted:
+		return 2
+	case r.Reviewed:
+		return 1
+	}
+	return 0
 }
 
 // Failure is a member's latest failed attempt.
@@ -44,8 +83,42 @@ type History struct {
 	Failures map[string]Failure // since Last, by member
 }
 
-// WithBackup returns the history after a backup has succeeded.
-func (h History) WithBackup(b Backup) History { return History{Count: h.Count + 1, Last: b} }
+// WithBackup returns the history after a backup has succeeded. It sets b.Reviewed, b.Scheduled and
+// b.Fuller.
+func (h History) WithBackup(b Backup) History {
+	b.Reviewed = true
+	if b.BGSave {
+		// A time in the future would put off the schedule anew with each BGSAVE.
+		b.Scheduled = plausible(h.lastScheduled(), b.Began)
+	}
+	if before := h.Baseline(); before.IsMostlyLost(b.Keys) {
+		b.Fuller = before
+	}
+	return History{Count: h.Count + 1, Last: b}
+}
+
+// Baseline returns the backup with which the next is compared: the last one, or the one before a
+// loss of keys. So further backups do not hide a loss.
+func (h History) Baseline() Baseline {
+	if h.Last.Fuller.Keys > 0 && !h.Last.Accepted {
+		return h.Last.Fuller
+	}
+	return Baseline{File: h.Last.File, Keys: h.Last.Keys}
+}
+
+// WithAcceptance returns the history after the operator has accepted the last backup as it is.
+func (h History) WithAcceptance() History {
+	h.Last.Accepted = h.Last.Reviewed // a copy without its review must not win over those that have it
+	return h
+}
+
+// lastScheduled returns when the last scheduled backup began; the zero time if there is none.
+func (h History) lastScheduled() time.Time {
+	if h.Last.BGSave {
+		return h.Last.Scheduled
+	}
+	return h.Last.Began
+}
 
 // WithFailure returns the history after an attempt has failed. It sets f.Count. An attempt counts
 // once, however many members report it.
@@ -63,7 +136,13 @@ func (h History) Merge(other History) History {
 	switch order := cmp.Or(cmp.Compare(h.Count, other.Count), compareBackups(h.Last, other.Last)); {
 	case order < 0:
 		return other
-	case order > 0, len(other.Failures) == 0:
+	case order > 0:
+		return h
+	}
+	if other.Last.revision() > h.Last.revision() {
+		h.Last = other.Last
+	}
+	if len(other.Failures) == 0 {
 		return h
 	}
 	failures := maps.Clone(other.Failures)
@@ -78,7 +157,7 @@ func (h History) Merge(other History) History {
 
 // Equal reports whether two histories know the same.
 func (h History) Equal(other History) bool {
-	return h.Count == other.Count && compareBackups(h.Last, other.Last) == 0 &&
+	return h.Count == other.Count && compareBackups(h.Last, other.Last) == 0 && h.Last.revision() == other.Last.revision() &&
 		maps.EqualFunc(h.Failures, other.Failures, func(a, b Failure) bool { return compareFailures(a, b) == 0 })
 }
 
@@ -106,30 +185,39 @@ func (h History) LastFailure() (last Failure, count int) {
 	return last, count
 }
 
-// Due returns when the next attempt is due; the zero time if none is. The first backup is due at
-// once. A failed one is retried with backoff, also without a schedule.
+// Due returns when the next attempt is due; the zero time if none is. A failed backup is retried
+// with backoff, also without a schedule.
 //
 // learned is when this member learned of h, by its own clock. It stands in for a recorded time
 // that lies in the future, which would put off all backups until then.
 func (h History) Due(s Schedule, learned time.Time) time.Time {
-	plausible := func(t time.Time) time.Time {
-		if t.Sub(learned) > maxSkew {
-			return learned
-		}
-		return t
+	failure, count := h.LastFailure()
+	if count == 0 {
+		return h.ScheduledDue(s, learned)
 	}
-	if failure, count := h.LastFailure(); count > 0 {
-		ended := plausible(failure.Ended)
-		retry := ended.Add(backoff(count))
-		if next := s.Next(ended); !next.IsZero() && next.Before(retry) {
-			return next
-		}
-		return retry
+	ended := plausible(failure.Ended, learned)
+	retry := ended.Add(backoff(count))
+	if next := s.Next(ended); !next.IsZero() && next.Before(retry) {
+		return next
 	}
-	if h.Count == 0 && !s.IsOff() {
+	return retry
+}
+
+// ScheduledDue is like Due for the schedule alone. The first backup is due at once, and BGSAVE puts
+// off none.
+func (h History) ScheduledDue(s Schedule, learned time.Time) time.Time {
+	if h.lastScheduled().IsZero() && !s.IsOff() {
 		return learned
 	}
-	return s.Next(plausible(h.Last.Began))
+	return s.Next(plausible(h.lastScheduled(), learned))
+}
+
+// plausible returns a recorded time, or now if that lies in the future.
+func plausible(t, now time.Time) time.Time {
+	if t.Sub(now) > maxSkew {
+		return now
+	}
+	return t
 }
 
 // backoff returns the delay after so many failures in a row.

@@ -22,6 +22,12 @@ var (
 			node, at := rapid.SampledFrom(names).Draw(t, "node"), anyTime.Draw(t, "at")
 			if rapid.IntRange(0, 3).Draw(t, "result") == 0 {
 				h = h.WithBackup(Backup{Node: node, Began: at, Ended: at})
+				switch rapid.IntRange(0, 2).Draw(t, "copy") {
+				case 0:
+					h = h.WithAcceptance()
+				case 1:
+					h.Last.Review = Review{} // passed on by release 0.9.0
+				}
 			} else {
 				h = h.WithFailure(Failure{Node: node, Began: at, Ended: at, Reason: rapid.StringMatching("[ab]").Draw(t, "reason")})
 			}
@@ -44,7 +50,7 @@ func TestBackupSupersedesWhatCameBeforeAtAnyTime(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		before, b := anyHistory.Draw(t, "before"), Backup{Node: "n1", Began: anyTime.Draw(t, "began")}
-		if got := before.Merge(before.WithBackup(b)); got.Last != b || len(got.Failures) > 0 {
+		if got := before.Merge(before.WithBackup(b)); got.Last.Node != b.Node || got.Last.Began != b.Began || got.Count != before.Count+1 || len(got.Failures) > 0 {
 			t.Fatalf("%+v", got)
 		}
 	})
@@ -94,5 +100,42 @@ func TestRetriesBackOff(t *testing.T) {
 	}
 	if due := h.WithBackup(Backup{Began: now}).Due(Schedule{}, now); !due.IsZero() {
 		t.Errorf("without a schedule or a failure, a backup is due at %v", due)
+	}
+}
+
+func TestBGSAVEPutsOffNoScheduledBackup(t *testing.T) {
+	t.Parallel()
+	bgsave := func(at time.Time) Backup { return Backup{Began: at, Review: Review{BGSave: true}} }
+	if due := (History{}).WithBackup(bgsave(noon)).Due(hourly, noon); !due.Equal(noon) {
+		t.Errorf("the first is due at %v", due)
+	}
+	for name, h := range map[string]History{
+		"scheduled":        History{}.WithBackup(Backup{Began: noon}),
+		"of release 0.9.0": {Count: 1, Last: Backup{Began: noon}},
+		"by a wrong clock": History{}.WithBackup(Backup{Began: noon.Add(day)}),
+	} {
+		for at := noon; at.Before(noon.Add(2 * time.Hour)); at = at.Add(25 * time.Minute) {
+			if h = h.WithBackup(bgsave(at)); !h.Due(hourly, at).Equal(noon.Add(time.Hour)) {
+				t.Errorf("%s: after a BGSAVE at %v, the next is due at %v", name, at, h.Due(hourly, at))
+			}
+		}
+		if c := (Cluster{h, []Member{{Destination: "/b", Schedule: "1h"}}}); !c.IsBehindSchedule(h.Last.Began) {
+			t.Errorf("%s: BGSAVE hides that the schedule is behind", name)
+		}
+	}
+}
+
+func TestOlderReleaseErasesNoReview(t *testing.T) {
+	t.Parallel()
+	h := History{}.WithBackup(Backup{Began: noon, Keys: 10}).WithBackup(Backup{Began: noon.Add(day)})
+	echo := h
+	echo.Last.Review = Review{}
+	for _, merged := range []History{h.Merge(echo), echo.Merge(h), echo.WithAcceptance().Merge(h)} {
+		if merged.Baseline().Keys != 10 || merged.Equal(echo) {
+			t.Errorf("%+v", merged)
+		}
+	}
+	if got := h.Merge(h.WithAcceptance()).Baseline(); got.Keys != 0 {
+		t.Errorf("after the acceptance, the baseline is %+v", got)
 	}
 }

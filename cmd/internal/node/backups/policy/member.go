@@ -20,6 +20,10 @@ type Member struct {
 	Problem     string    // why it cannot write to its destination
 	Due         time.Time // see History.Due
 	Running     time.Time // when its backup in progress began; zero: it has none
+
+	// Release 0.9.0 lacks these.
+	ScheduleCalls bool   `json:",omitzero"` // its schedule calls for a backup, by its own clock
+	DumpProblem   string `json:",omitzero"` // why SAVE or BGSAVE has not renewed its dump file
 }
 
 // Cluster is one member's view of the cluster's backups.
@@ -78,6 +82,13 @@ func (c Cluster) ShouldBegin(self string, now time.Time) bool {
 // IsDue reports whether the member sees a backup as due at a time.
 func (m Member) IsDue(at time.Time) bool { return !m.Due.IsZero() && !m.Due.After(at) }
 
+// ScheduleCalls reports whether a backup that begins now is a scheduled one, whoever begins it and
+// why. All others are those of BGSAVE. So a retry has the kind of the failed attempt, also at a
+// member with another schedule, and no stream of BGSAVEs keeps the schedule from its turn.
+func (c Cluster) ScheduleCalls() bool {
+	return slices.ContainsFunc(c.Members, func(m Member) bool { return m.ScheduleCalls })
+}
+
 // NextDue returns when the next attempt is due at any member; the zero time if none is.
 func (c Cluster) NextDue() (due time.Time) {
 	for _, m := range c.Members {
@@ -103,6 +114,6 @@ func (c Cluster) IsBehindSchedule(now time.Time) bool {
 		if m.Destination == "" || err != nil || s.IsOff() {
 			return false
 		}
-		return c.Count == 0 || now.After(s.Next(c.Last.Began))
+		return c.lastScheduled().IsZero() || now.After(s.Next(c.lastScheduled()))
 	})
 }

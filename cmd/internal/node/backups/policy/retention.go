@@ -13,7 +13,7 @@ type File struct {
 }
 
 // Obsolete returns the files that are to be pruned, now that the backup verified has been stored
-// and read back.
+// and read back. All are of one kind: scheduled, or of BGSAVE.
 //
 // A file is obsolete when keep newer ones, verified among them, promise at least as much. So the
 // backups of a degraded cluster never push out those that are one moment. A file that is dated

@@ -21,6 +21,7 @@ type backupsPage struct {
 
 type backup struct {
 	Node, File, Caveat string
+	Unverified         string // why it was not read back
 	Began              *moment
 	Took               time.Duration
 	Keys               int64
@@ -71,6 +72,7 @@ func newBackup(record report.Record, now time.Time) *backup {
 	}
 	return &backup{
 		Node: record.Text("node"), File: record.Text("file"), Caveat: record.Text("caveat"), Keys: record.Number("keys"),
-		Began: momentAt(record.Number("began"), now), Took: record.Duration("ended") - record.Duration("began"),
+		Unverified: record.Text("unverified"),
+		Began:      momentAt(record.Number("began"), now), Took: record.Duration("ended") - record.Duration("began"),
 	}
 }
