@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
@@ -142,4 +144,23 @@ func TestCopyFailsWhereItCannotKnow(t *testing.T) {
 		from.do("ACL SETUSER default +@all -psync -" + command)
 		wantFailure(t, "without "+command, dynaring(t, "copy", from.addr, to.addr, "--replace"), want)
 	}
+}
+
+// TestCopyFromAClusterAddr: a --cluster-addr shows only database 0, which must not pass for all.
+func TestCopyFromAClusterAddr(t *testing.T) {
+	t.Parallel()
+	from, to := startCluster(t, 1).nodes[0], startRedisServer(t)
+	set := func(db int) {
+		client := redis.NewClient(&redis.Options{Addr: from.addr(), DB: db})
+		defer client.Close()
+		if err := client.Set(t.Context(), "k", "v", 0).Err(); err != nil {
+			t.Fatal(err)
+		}
+	}
+	set(0)
+	if out := dynaring(t, "copy", from.clusterAddr(), to.addr, "--verify"); out.code != 0 {
+		t.Errorf("with keys in database 0 alone: %+v", out)
+	}
+	set(3)
+	wantFailure(t, "with another database", dynaring(t, "copy", from.clusterAddr(), to.addr, "--verify-only"), "database 3 has keys too")
 }

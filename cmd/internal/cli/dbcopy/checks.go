@@ -70,7 +70,9 @@ func checkSource(ctx context.Context, from endpoint.Endpoint, chosen loader.Data
 	} else if err != nil {
 		return from.Explain(err)
 	}
-	if chosen == nil {
+	if chosen == nil && from.Product == endpoint.Dynaring && from.Cluster {
+		return checkOtherDatabases(ctx, from)
+	} else if chosen == nil {
 		return nil
 	}
 	conn, err := from.Connect(ctx)
@@ -88,6 +90,28 @@ func checkSource(ctx context.Context, from endpoint.Endpoint, chosen loader.Data
 		}
 	}
 	return nil
+}
+
+// checkOtherDatabases refuses a --cluster-addr, which shows only database 0, unless a member's --addr
+// shows that the others are empty.
+func checkOtherDatabases(ctx context.Context, from endpoint.Endpoint) error {
+	client := from.Client(endpoint.ReplyTimeout)
+	defer client.Close()
+	problem := "no member says whether the others have keys"
+	for _, addr := range loader.MemberAddrs(ctx, client, from.UsesTLS()) {
+		member, err := endpoint.Inspect(ctx, from.At(addr))
+		if err != nil || !member.Shares(from.IDs) {
+			continue
+		}
+		counts, err := member.KeyCounts(ctx, nil)
+		if delete(counts, 0); err == nil && len(counts) == 0 {
+			return nil
+		} else if err == nil {
+			problem = fmt.Sprintf("database %d has keys too", slices.Min(slices.Collect(maps.Keys(counts))))
+			break
+		}
+	}
+	return fmt.Errorf("%s is a --cluster-addr, which shows only database 0, and %s: name a node's --addr, or add --db 0", from, problem)
 }
 
 func inspectEnd(ctx context.Context, flags connect.Flags) (endpoint.Endpoint, error) {

@@ -69,9 +69,6 @@ func noteScope(j *job.Job) {
 	if j.Databases != nil {
 		j.Status.Notef("only %s, and no function libraries", j.Databases)
 	}
-	if j.From.Product == endpoint.Dynaring && j.From.Cluster && j.Databases == nil {
-		j.Status.Notef("only database 0: a --cluster-addr shows no other, but a node's --addr does")
-	}
 	if j.From.Product == endpoint.Kvrocks {
 		j.Status.Notef("only the namespace that the password selects: Kvrocks shows no other")
 	}

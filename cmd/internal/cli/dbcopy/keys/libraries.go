@@ -13,8 +13,9 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
 )
 
-// ErrHiddenLibraries means that INFO counts function libraries which the server refuses to show.
-var ErrHiddenLibraries = errors.New("the server has function libraries")
+// ErrHiddenLibraries means that the server refuses to show its function libraries, and INFO does not
+// say that there are none.
+var ErrHiddenLibraries = errors.New("the server has function libraries, or does not say")
 
 // Libraries returns the code of the function libraries, sorted. A server before Redis 7 has none.
 func (r *Reader) Libraries(ctx context.Context) (libraries []string, err error) {
@@ -41,9 +42,8 @@ func (r *Reader) dumpLibraries(ctx context.Context) ([]string, error) {
 			return nil, failure
 		case count == "0", count == "" && redis.HasErrorPrefix(err, "unknown command"):
 			return nil, nil
-		case count != "":
-			return nil, fmt.Errorf("%w, but refuses FUNCTION DUMP: %w", ErrHiddenLibraries, err)
 		}
+		return nil, fmt.Errorf("%w, and refuses FUNCTION DUMP: %w", ErrHiddenLibraries, err)
 	}
 	return nil, fmt.Errorf("FUNCTION DUMP: %w", err)
 }

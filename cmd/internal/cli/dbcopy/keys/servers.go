@@ -39,6 +39,13 @@ func (r *Reader) describeServers(ctx context.Context) (facts []string, err error
 		}
 		r.replica = r.replica || len(chain) > 1
 		facts = append(facts, describeChain(chain)...)
+		if r.side == sourceSide && r.Endpoint.Cluster && r.Endpoint.Product != endpoint.Dynaring {
+			// Keys leave for another master before their slot does, and a SCAN of both may miss them.
+			if text, err = master.Info(ctx, "commandstats").Result(); err != nil {
+				return nil, err
+			}
+			facts = append(facts, endpoint.ParseInfo(text)["cmdstat_restore-asking"])
+		}
 	}
 	shards, err := r.Endpoint.Shards(ctx)
 	for _, shard := range shards {

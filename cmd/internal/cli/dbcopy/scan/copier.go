@@ -156,8 +156,7 @@ func (c *copier) copyKey(ctx context.Context, db int, state keys.State) error {
 	return nil
 }
 
-// copyLibraries copies the function libraries if they have changed, or always. A user who may not
-// read them is told so once in each pass.
+// copyLibraries copies the function libraries if they have changed, or always.
 func (c *copier) copyLibraries(ctx context.Context, always bool) (changed bool, err error) {
 	if !c.job.CopiesLibraries() {
 		return false, nil
@@ -165,12 +164,6 @@ func (c *copier) copyLibraries(ctx context.Context, always bool) (changed bool, 
 	libraries, err := c.source.Libraries(ctx)
 	if errors.Is(err, keys.ErrHiddenLibraries) {
 		c.job.Status.FailLibrary([]byte("*"), err)
-		return false, nil
-	}
-	if endpoint.IsRefusal(err) {
-		if always {
-			c.job.Status.Notef("function libraries, if there are any, are NOT copied: %v", err)
-		}
 		return false, nil
 	}
 	if err != nil || !always && slices.Equal(libraries, c.libraries) {

@@ -9,7 +9,6 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/keys"
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
@@ -227,9 +226,9 @@ func (c *Comparison) compareLibraries(ctx context.Context, source, target *keys.
 	if err == nil {
 		inTarget, err = target.Libraries(ctx)
 	}
-	if endpoint.IsRefusal(err) {
+	if errors.Is(err, keys.ErrHiddenLibraries) {
 		c.status.Notef("function libraries are NOT compared: %v", err)
-		return len(inSource) > 0 || errors.Is(err, keys.ErrHiddenLibraries), nil
+		return true, nil
 	}
 	return !slices.Equal(inSource, inTarget), err
 }
