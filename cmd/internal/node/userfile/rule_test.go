@@ -175,8 +175,9 @@ type modelNode struct {
 	started int          // at its last start, ACL LOAD or ACL SAVE; 0: it has a new disk
 	calm    bool         // no fault has hit that
 	changed map[int]bool // files that it has seen change, and may not have dealt with
-	held    map[int]bool // files that it has had, and that were in force or saved
-	owed    bool         // its file has changed, and has not been in force since
+	// held is the last of its files that was in force while it had it; after a crash, those that may
+	// be. To keep that file, or to go back to it from one that was refused, leaves nothing to do.
+	held map[int]bool
 }
 
 const modelFiles = 9
@@ -192,7 +193,11 @@ func (m *model) table() int {
 	return 0
 }
 
-func (m *model) drawNode() *modelNode { return rapid.SampledFrom(m.nodes).Draw(m.T, "node") }
+func (m *model) drawNode() *modelNode {
+	return m.nodes[rapid.IntRange(0, len(m.nodes)-1).Draw(m.T, "node")]
+}
+
+func (m *model) isInForce(file int) bool { return file == m.table() || file == m.latest }
 
 // remember notes a file that the cluster has applied, or has found to be in force.
 func (m *model) remember(file int) {
@@ -223,15 +228,15 @@ func (m *model) restart(n *modelNode) {
 	} else if m.table() != before {
 		m.Fatalf("file %d is applied, and not remembered", n.file)
 	}
-	if changed {
-		// To take back a change that was refused leaves nothing to do.
-		n.owed = !n.held[n.file] || !n.owed && n.calm
+	if m.table() != before {
+		clear(n.held)
 	}
+	n.held[n.file] = n.held[n.file] || m.isInForce(n.file)
 	if n.calm = !crashed; !crashed {
 		n.started, n.changed = n.file, map[int]bool{}
 	} else if rapid.Bool().Draw(m.T, "other file") { // it is down, and comes back with any file
 		m.edit(n)
-		n.owed, n.started = false, -1 // whether it has recorded the start is unknown
+		n.started = -1 // whether it has recorded the start is unknown
 		m.restart(n)
 	} else {
 		m.restart(n)
@@ -249,10 +254,10 @@ func (m *model) check(*rapid.T) {
 		n.must(n.reconcile())
 	}
 	for i, n := range m.nodes {
-		if n.file == m.table() || n.file == m.latest {
-			n.owed, n.held[n.file] = false, true
+		if m.isInForce(n.file) {
+			n.held = map[int]bool{n.file: true}
 		}
-		if n.owed && n.loader.Problem() == "" {
+		if !n.held[n.file] && n.loader.Problem() == "" {
 			m.Fatalf("node %d has file %d, the table is %d, and all is well", i, n.file, m.table())
 		}
 	}
@@ -300,7 +305,10 @@ func TestModel(t *testing.T) {
 				n.started = n.file
 				m.remember(n.file)
 			},
-			"upgrade": func(*rapid.T) {
+			"upgrade": func(t *rapid.T) {
+				if !m.cluster.mixed {
+					t.Skip("it is over")
+				}
 				m.cluster.mixed = false
 				for _, n := range m.nodes {
 					n.format = formatRecord
