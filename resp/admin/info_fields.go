@@ -248,8 +248,7 @@ func (a *Admin) infoStats(c *dispatch.Caller) []Field {
 var noReplication = strings.Repeat("0", 40)
 
 func (a *Admin) infoReplication(c *dispatch.Caller) []Field {
-	return []Field{
-		line("role", "master"),
+	return append(a.roleFields(c),
 		line("connected_slaves", 0),
 		line("master_failover_state", "no-failover"),
 		line("master_replid", a.runID),
@@ -260,7 +259,7 @@ func (a *Admin) infoReplication(c *dispatch.Caller) []Field {
 		line("repl_backlog_size", a.config.named("repl-backlog-size")),
 		line("repl_backlog_first_byte_offset", 0),
 		line("repl_backlog_histlen", 0),
-	}
+	)
 }
 
 // Counting keys is expensive. Unless the client names the section Keyspace, INFO shows a cached

@@ -435,15 +435,14 @@ func (a *Admin) Commands() []dispatch.Command {
 			},
 			Run: a.dclusterChange,
 		},
-		// Every node takes writes, so none is a replica.
 		{
 			Spec: spec.Spec{
 				Name: "role", Group: "server", Since: "2.8.12", Arity: 1,
 				Flags: "noscript loading stale fast", ACL: "admin dangerous",
 				Summary: "Name this node's role", Cost: spec.Local,
-				Differs: "always master, without replicas",
+				Differs: "master, without replicas; slave to a client that a Sentinel has just given this node as a replica",
 			},
-			Run: dispatch.Always([]any{"master", 0, []any{}}),
+			Run: a.role,
 		},
 		{
 			Spec: spec.Spec{

@@ -7,8 +7,12 @@
 //	server.go     accepts clients, and holds the current view
 //	conn.go       the commands of a connection
 //	query.go      SENTINEL, INFO and ROLE
-//	subscribe.go  subscriptions, and the +switch-master event
+//	subscribe.go  subscriptions
+//	events.go     what subscribers are told when a node drops out
+//	names.go      the master names that have been answered
+//	readers.go    the clients towards which this node plays a replica
+//	news.go       how Sentinels pass on names and readers
 //
 // The port needs no login, as many clients send no password to a Sentinel. So it must never tell
-// more than the nodes' addresses, and never change anything.
+// more than the nodes' addresses, and never change data, or how a node treats other addresses.
 package sentinel

@@ -25,13 +25,14 @@ var help = []proto.Simple{
 	"MASTER name", "    Describe that node.",
 	"MASTERS", "    Describe that node once for each name of --sentinel-name.",
 	"MYID", "    Get this node's id.",
-	"REPLICAS name", "    List nothing: all nodes take writes.",
+	"REPLICAS name", "    List the other ready nodes, for clients that read from replicas.",
 	"SENTINELS name", "    List the Sentinel ports of the other nodes.",
 }
 
 // sentinel serves SENTINEL.
-func (c *conn) sentinel(_ context.Context, args [][]byte) any {
-	v := &c.s.current.Load().View
+func (c *conn) sentinel(ctx context.Context, args [][]byte) any {
+	now := c.s.current.Load()
+	v := &now.View
 	sub := strings.ToLower(string(args[1]))
 	switch sub {
 	case "help", "myid", "masters", "primaries":
@@ -42,6 +43,7 @@ func (c *conn) sentinel(_ context.Context, args [][]byte) any {
 		if len(args) != 3 {
 			return command.ErrArity("sentinel|" + sub)
 		}
+		c.s.noteName(string(args[2]))
 	case "failover", "monitor", "remove", "reset", "set", "config", "flushconfig":
 		return errReadOnly
 	default:
@@ -54,8 +56,6 @@ func (c *conn) sentinel(_ context.Context, args [][]byte) any {
 		return help
 	case "myid":
 		return v.Self.ID
-	case "replicas", "slaves":
-		return []any{}
 	case "sentinels":
 		return c.describePeers(v)
 	case "ckquorum":
@@ -80,11 +80,15 @@ func (c *conn) sentinel(_ context.Context, args [][]byte) any {
 		return all
 	case "master", "primary":
 		return c.describeMaster(v, string(args[2]), m)
+	case "replicas", "slaves":
+		replicas := v.replicasFor(c.from)
+		c.s.announceReader(ctx, now, c.from, replicas)
+		return describeReplicas(replicas, m)
 	}
 	return []string{m.host, m.port}
 }
 
-// describe returns the first fields of a master or a Sentinel. Some clients read them by position.
+// describe returns the first fields of a master, a replica or a Sentinel. Some clients read them by position.
 func describe(name, host, port, id, flags string) proto.Map {
 	return proto.Map{
 		"name", name, "ip", host, "port", port, "runid", id, "flags", flags,
@@ -94,9 +98,20 @@ func describe(name, host, port, id, flags string) proto.Map {
 
 func (c *conn) describeMaster(v *View, name string, m master) proto.Map {
 	return append(describe(name, m.host, m.port, m.ID, "master"),
-		"role-reported", "master", "config-epoch", "0", "num-slaves", "0",
+		"role-reported", "master", "config-epoch", "0", "num-slaves", strconv.Itoa(len(v.replicasFor(c.from))),
 		"num-other-sentinels", strconv.Itoa(len(v.peersFor(c.from))), "quorum", "1",
 	)
+}
+
+func describeReplicas(replicas []master, of master) []any {
+	all := []any{}
+	for _, r := range replicas {
+		all = append(all, append(describe(net.JoinHostPort(r.host, r.port), r.host, r.port, r.ID, "slave"),
+			"role-reported", "slave", "master-link-down-time", "0", "master-link-status", "ok", "master-host", of.host, "master-port", of.port,
+			"slave-priority", "100", "slave-repl-offset", "0", "replica-announced", "1",
+		))
+	}
+	return all
 }
 
 // describePeers lists the other Sentinels. The ready ones come first, as clients try them in order.
@@ -146,7 +161,8 @@ func (c *conn) infoSentinel(v *View) string {
 	var b strings.Builder
 	fmt.Fprintf(&b, "# Sentinel\r\nsentinel_masters:%d\r\nsentinel_tilt:0\r\n", len(c.s.opts.Names))
 	for i, name := range c.s.opts.Names {
-		fmt.Fprintf(&b, "master%d:name=%s,status=%s,address=%s,slaves=0,sentinels=%d\r\n", i, name, status, addr, len(v.peersFor(c.from))+1)
+		fmt.Fprintf(&b, "master%d:name=%s,status=%s,address=%s,slaves=%d,sentinels=%d\r\n",
+			i, name, status, addr, len(v.replicasFor(c.from)), len(v.peersFor(c.from))+1)
 	}
 	return b.String()
 }

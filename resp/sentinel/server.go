@@ -31,13 +31,16 @@ const (
 
 // Options configure a Server.
 type Options struct {
-	// Names are the master's names in SENTINEL MASTERS and in events. Commands that take a name
-	// accept any.
+	// Names are the master's names in SENTINEL MASTERS. Commands that take a name accept any, and
+	// events are sent under those too.
 	Names []string
 	// Version is the version of Redis that clients are told.
 	Version string
 	// CheckPassword returns the error for a client at addr that sends a wrong password.
 	CheckPassword func(ctx context.Context, addr, user string, password []byte) error
+	// Tell gives news to [Server.Hear] at other nodes, and reports whether all have confirmed that.
+	// It waits only briefly.
+	Tell func(ctx context.Context, nodes []string, news []byte) bool
 	// MaxConns is how many clients may be connected. Beyond it, the oldest connection of the
 	// address that has most is closed.
 	MaxConns int
@@ -53,12 +56,18 @@ type Server struct {
 	current atomic.Pointer[snapshot]
 	lastID  atomic.Int64 // of clients
 	asked   atomic.Bool
+
+	answered    nameList
+	nameDropped atomic.Bool
+	readers     recentOrigins
 }
 
 // snapshot is a view, and the signal that it is out of date.
 type snapshot struct {
 	View
 	replaced chan struct{}
+	next     *snapshot     // set before replaced is closed
+	told     recentOrigins // readers that all their replicas have just heard of
 }
 
 // New returns a server that knows no ready node yet.
@@ -68,10 +77,13 @@ func New(o Options) *Server {
 	return s
 }
 
-// Update replaces the view, and tells subscribers whose master is no longer ready. It never waits.
+// Update replaces the view, and tells subscribers of the nodes that have dropped out. It never waits,
+// and must not be called concurrently with itself.
 func (s *Server) Update(v View) {
-	if !v.equal(&s.current.Load().View) {
-		close(s.current.Swap(&snapshot{v, make(chan struct{})}).replaced)
+	if before := s.current.Load(); !v.equal(&before.View) {
+		before.next = &snapshot{View: v, replaced: make(chan struct{})}
+		s.current.Store(before.next)
+		close(before.replaced)
 	}
 }
 

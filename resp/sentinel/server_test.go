@@ -49,7 +49,8 @@ func (l *pipeListener) Close() error {
 // fixture is the Sentinel of n1, in a cluster of three, with the password "secret".
 type fixture struct {
 	*Server
-	ln *pipeListener
+	ln    *pipeListener
+	peers map[string]*Server // that hear its news
 }
 
 func newFixture(t *testing.T) *fixture {
@@ -62,6 +63,14 @@ func newFixture(t *testing.T) *fixture {
 			return nil
 		},
 	})}
+	f.opts.Tell = func(_ context.Context, nodes []string, news []byte) bool {
+		for _, name := range nodes {
+			if peer := f.peers[name]; peer != nil {
+				peer.Hear(news)
+			}
+		}
+		return true
+	}
 	f.setReady(1, 2, 3)
 	var served sync.WaitGroup
 	t.Cleanup(served.Wait)
@@ -145,6 +154,71 @@ func TestTranscripts(t *testing.T) {
 				return c.receive()
 			})
 		})
+	})
+}
+
+// A listed node plays a replica only towards the address that has asked, for a while, and never
+// while it is that address's master.
+func TestListedNodesPlayReplicas(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f, n3 := newFixture(t), New(Options{})
+		f.peers = map[string]*Server{"n3": n3}
+		n3.Update(View{Self: node(3), Ready: nodes(1, 2, 3)})
+		want := func(s *Server, addr, want string) {
+			t.Helper()
+			if host, _, _ := s.MasterOf(addr); host != want {
+				t.Errorf("towards %s, the master is %q, want %q", addr, host, want)
+			}
+		}
+		c := f.connect()
+		for range 3 {
+			want(n3, "192.168.0.1:2", "")
+			fmt.Fprint(c, "SENTINEL REPLICAS x\r\n")
+			c.receive()
+			want(f.Server, "192.168.0.1:2", "")
+			want(n3, "192.168.0.1:2", "10.0.0.1")
+			want(n3, "192.168.0.2:2", "")
+			n3.Update(View{Self: node(3), Ready: nodes(2, 3)})
+			want(n3, "192.168.0.1:2", "")
+			n3.Update(View{Self: node(3), Ready: nodes(1, 2, 3)})
+			time.Sleep(readerTime)
+		}
+	})
+}
+
+func TestNamesSpreadAndAreLimited(t *testing.T) {
+	t.Parallel()
+	options := Options{Names: []string{"own"}, Logger: slog.New(slog.DiscardHandler)}
+	asked, other := New(options), New(options)
+	for _, name := range []string{"", "two words", strings.Repeat("x", maxNameBytes+1)} {
+		asked.noteName(name)
+	}
+	for i := range 2 * maxNames {
+		asked.noteName(fmt.Sprint(i))
+	}
+	news := asked.AppendNews(nil)
+	other.Hear(append(news, 99, 1, 'x', newsName, 200)) // of a later release, and cut off
+	if got := other.eventNames(); len(got) != 1+maxNames || got[0] != "own" || got[1] != "0" {
+		t.Errorf("events are sent under %q", got)
+	}
+}
+
+// A subscriber hears of every loss, however soon the node is back.
+func TestNoLossIsSkipped(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		f := newFixture(t)
+		c := f.connect()
+		fmt.Fprint(c, "SUBSCRIBE +switch-master\r\n")
+		c.receive()
+		for range 10 {
+			f.setReady(1, 3)
+			f.setReady(1, 2, 3)
+		}
+		if got := c.receive(); strings.Count(got, "mymaster 10.0.0.2 6379 10.0.0.1 6379") != 10 {
+			t.Errorf("got %s", got)
+		}
 	})
 }
 

@@ -21,6 +21,7 @@ type Node struct {
 	ID       string // 40 hexadecimal digits
 	Master   Addrs  // of the plain view
 	Sentinel Addrs
+	Replica  bool // it may be listed as one: see readers.go
 }
 
 // Addrs are a node's addresses for one service: host:port, or "" if it has none.
@@ -46,23 +47,36 @@ type master struct {
 	host, port string
 }
 
-// masterFor picks a client's master by rendezvous hashing, so that a node that comes or goes moves
-// only its own clients. A client that came by TLS is never sent to a plain port. A plain client is
-// sent to a TLS port if there is nothing else: several libraries use TLS for the master only.
-func (v *View) masterFor(from origin) (m master, ok bool) {
+// readyFor returns the ready nodes that a client can reach. A client that came by TLS is never sent
+// to a plain port. A plain client is sent to a TLS port if there is nothing else: several libraries
+// use TLS for the master only.
+func (v *View) readyFor(from origin) (ready []master) {
 	byTLS := from.byTLS || !slices.ContainsFunc(v.Ready, func(n Node) bool { return n.Master.Plain != "" })
-	var best uint64
 	for _, n := range v.Ready {
-		host, port, err := net.SplitHostPort(n.Master.forClient(byTLS))
-		if err != nil {
-			continue // it has no such port
+		if host, port, err := net.SplitHostPort(n.Master.forClient(byTLS)); err == nil {
+			ready = append(ready, master{n, host, port})
 		}
+	}
+	return ready
+}
+
+// masterFor picks a client's master by rendezvous hashing, so that a node that comes or goes moves
+// only its own clients.
+func (v *View) masterFor(from origin) (m master, ok bool) {
+	var best uint64
+	for _, n := range v.readyFor(from) {
 		score := xxhash.Sum64String(from.ip + " " + n.Name)
 		if !ok || cmp.Or(cmp.Compare(score, best), cmp.Compare(n.Name, m.Name)) > 0 {
-			m, best, ok = master{n, host, port}, score, true
+			m, best, ok = n, score, true
 		}
 	}
 	return m, ok
+}
+
+// replicasFor returns the ready nodes besides a client's master that can play its replica.
+func (v *View) replicasFor(from origin) []master {
+	m, _ := v.masterFor(from)
+	return slices.DeleteFunc(v.readyFor(from), func(r master) bool { return r.Name == m.Name || !r.Replica })
 }
 
 // isReady reports whether a node is ready, and still has the same addresses.

@@ -11,7 +11,7 @@ import (
 // node returns the node ni, whose host is 10.0.0.i.
 func node(i int) Node {
 	at := func(port int) string { return fmt.Sprintf("10.0.0.%d:%d", i, port) }
-	return Node{Name: fmt.Sprint("n", i), ID: fmt.Sprint("id", i), Master: Addrs{at(6379), at(6380)}, Sentinel: Addrs{at(26379), at(26380)}}
+	return Node{Name: fmt.Sprint("n", i), ID: fmt.Sprint("id", i), Master: Addrs{at(6379), at(6380)}, Sentinel: Addrs{at(26379), at(26380)}, Replica: true}
 }
 
 func nodes(numbers ...int) (all []Node) {

@@ -18,7 +18,8 @@ import (
 // sentinelLibrary is a program in testdata/clients that works through Sentinel, with the settings
 // of docs/guide/sentinel.md. Its last argument is its sentinelSettings. Ten times a second, until
 // it is killed, it adds the next number N to a set, or sends it to a job queue. It prints
-// "acked N" or "failed REASON", and the worker of a job queue prints "done N".
+// "acked N" or "failed REASON", and the worker of a job queue prints "done N". Those in
+// JavaScript and PHP also read from the nodes that SENTINEL REPLICAS lists.
 type sentinelLibrary struct {
 	name    string
 	command []string
@@ -46,7 +47,7 @@ func sentinelLibraries(t *testing.T) []sentinelLibrary {
 	t.Helper()
 	at := func(file string) string { return filepath.Join(root, "testdata", "clients", file) }
 	python := needClient(t, "/usr/bin/python3", "-c", "import celery, redis")
-	node := needClient(t, "node", "--input-type=module", "-e", "import 'ioredis'; import 'bullmq'")
+	node := needClient(t, "node", "--input-type=module", "-e", "import 'ioredis'; import 'redis'; import 'bullmq'")
 	ruby := needClient(t, "ruby", "-e", "require 'redis'")
 	php := needClient(t, "php", "-r", "require 'Predis/Autoloader.php';")
 	inGo := filepath.Join(t.TempDir(), "sentinel")
@@ -56,6 +57,7 @@ func sentinelLibraries(t *testing.T) []sentinelLibrary {
 	return []sentinelLibrary{
 		{name: "redis-py", command: []string{python, at("py/sentinel.py")}},
 		{name: "ioredis", command: []string{node, at("js/sentinel.mjs"), "ioredis"}},
+		{name: "node-redis", command: []string{node, at("js/sentinel.mjs"), "node-redis"}},
 		{name: "go-redis", command: []string{inGo, "go-redis"}},
 		{name: "rueidis", command: []string{inGo, "rueidis"}},
 		{name: "redis-rb", command: []string{ruby, at("ruby/sentinel.rb")}},

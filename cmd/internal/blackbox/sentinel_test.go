@@ -61,7 +61,7 @@ func nodeFaults() []nodeFault {
 	}
 }
 
-// TestSentinelFailover: eight client libraries find a node through Sentinel, each once in plain
+// TestSentinelFailover: nine client libraries find a node through Sentinel, each once in plain
 // text and once with TLS and a restricted user. That node, which is also the first Sentinel of
 // their lists, fails. Every client works again within failoverTime, no acknowledged write is
 // lost, and no client notices the return of a node that was stopped. With -v, the test prints the
@@ -131,7 +131,25 @@ func TestSentinelSpreadsClients(t *testing.T) {
 		}
 	}
 
+	// Only n3 hears the name, and only n1 has the subscriber.
+	asked, listener := c.n(3).sentinelClient(), c.n(1).sentinelClient()
+	defer asked.Close()
+	defer listener.Close()
+	if replicas, err := asked.Replicas(t.Context(), "other").Result(); err != nil || len(replicas) != 2 {
+		t.Errorf("the replicas are %v, %v", replicas, err)
+	}
+	events := listener.Subscribe(t.Context(), "+odown")
+	defer events.Close()
+	if _, err := events.Receive(t.Context()); err != nil {
+		t.Fatal(err)
+	}
 	c.n(3).kill()
+	for _, name := range []string{"mymaster", "other"} {
+		want := fmt.Sprintf("master %s %s %d #quorum 1/1", name, c.n(3).host, labPort)
+		if got, err := events.ReceiveTimeout(t.Context(), time.Minute); !strings.Contains(fmt.Sprint(got), want) {
+			t.Errorf("got the event %v, %v; want %s", got, err, want)
+		}
+	}
 	c.waitForSentinels(2)
 	if got := c.n(1).metrics().values["dynaring_sentinel_ready_nodes"]; got != "2" {
 		t.Errorf("dynaring_sentinel_ready_nodes is %q, want 2", got)

@@ -1,5 +1,5 @@
-// The parts of ioredis and BullMQ in TestSentinelFailover: see sentinel_test.go.
-// usage: node sentinel.mjs ioredis|bullmq SETTINGS
+// The parts of ioredis, node-redis and BullMQ in TestSentinelFailover: see sentinel_test.go.
+// usage: node sentinel.mjs ioredis|node-redis|bullmq SETTINGS
 import { readFileSync } from "node:fs";
 import { setTimeout as sleep } from "node:timers/promises";
 import Redis from "ioredis";
@@ -23,10 +23,35 @@ const options = {
 /** @param {Error} error */
 const report = (error) => console.log("failed", error.message);
 
-/** @returns {(n: number) => Promise<unknown>} */
-function openSet() {
-  const r = new Redis(options).on("error", report);
-  return (n) => r.sadd(key, n);
+/** @param {unknown} found what a replica answers to SISMEMBER after the write */
+function wantFound(found) {
+  if (!found) {
+    console.log("a replica lacks an acknowledged write");
+    process.exit(1);
+  }
+}
+
+/** @returns {Promise<(n: number) => Promise<unknown>>} */
+async function openIoredis() {
+  const master = new Redis(options).on("error", report);
+  const replica = new Redis({ ...options, role: "slave" }).on("error", report);
+  return (n) => master.sadd(key, n).then(() => replica.sismember(key, n)).then(wantFound);
+}
+
+/** @returns {Promise<(n: number) => Promise<unknown>>} */
+async function openNodeRedis() {
+  const { createSentinel } = await import("redis");
+  const socket = { connectTimeout: 500, socketTimeout: 1000, reconnectStrategy: false, ...(tls && { tls: true, ...tls }) };
+  const r = createSentinel({
+    name: "mymaster",
+    sentinelRootNodes: sentinels,
+    replicaPoolSize: 1,
+    scanInterval: 1000,
+    sentinelClientOptions: { pingInterval: 250, socket },
+    nodeClientOptions: { pingInterval: 250, socket, username: username || undefined, password },
+  }).on("error", report);
+  await r.connect();
+  return (n) => r.sAdd(key, String(n)).then(() => r.sIsMember(key, String(n))).then(wantFound);
 }
 
 /** @returns {Promise<(n: number) => Promise<unknown>>} */
@@ -46,7 +71,7 @@ async function openQueue() {
   return (n) => queue.add("job", { n });
 }
 
-const write = client === "bullmq" ? await openQueue() : openSet();
+const write = await { ioredis: openIoredis, "node-redis": openNodeRedis, bullmq: openQueue }[client]();
 for (let n = 0; ; n++, await sleep(100)) {
   await write(n).then(() => console.log(`acked ${n}`), report);
 }

@@ -23,6 +23,7 @@ $settings = json_decode($argv[1], true);
 $r = connect($settings);
 for ($n = 0; ; $n++, usleep(100000)) {
     try {
+        $r->scard($settings['key']); // until its first write, a client reads from a replica
         $r->sadd($settings['key'], [$n]);
         echo "acked $n\n";
     } catch (Predis\PredisException $error) {

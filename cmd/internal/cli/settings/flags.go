@@ -28,7 +28,7 @@ var BoundFlags = []string{bound.MaxDataName, bound.PolicyName, bound.DatabasesNa
 
 // Groups arranges the help; every flag of serve is in one group.
 var Groups = []cli.FlagGroup{
-	{Title: "Who and where", Flags: []string{"name", "addr", "addr-mode", "cluster-addr", "peer-addr", "gossip-addr", "http-addr", "sentinel-addr", "sentinel-name", "advertise-host", "unixsocket", "unixsocketperm", "data-dir"}},
+	{Title: "Who and where", Flags: []string{"name", "addr", "addr-mode", "cluster-addr", "peer-addr", "gossip-addr", "http-addr", "sentinel-addr", "sentinel-name", "sentinel-no-replicas", "advertise-host", "unixsocket", "unixsocketperm", "data-dir"}},
 	{Title: "The cluster (n, placement, partitions and tokens are fixed when it is founded)", Flags: []string{"join", "first-nodes", "n", "r", "w", "placement", "partitions", "tokens", "weight", "zone"}},
 	{Title: "Data", Flags: []string{"durability", "clock-max", "cache", "min-free-disk", "hint-limit", "whole-limit", "background-p99", "background-rate"}},
 	{Title: "A bounded cache (they seed the cluster's settings once; then CONFIG SET changes those)", Flags: BoundFlags},
@@ -55,6 +55,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.StringVar(&c.HTTPAddr, "http-addr", "", "`HOST:PORT` for the console, metrics and health, or off\n(default: --addr's port + 2000)")
 	fs.Var(addresses{&c.SentinelAddr, &c.SentinelAlso}, "sentinel-addr", "`HOST:PORT,…` for clients that ask a Sentinel for their server")
 	fs.Var((*list)(&c.SentinelNames), "sentinel-name", "`NAME,…` of the master, as clients of Sentinel have it\n(default: mymaster)")
+	fs.BoolVar(&c.SentinelNoReplicas, "sentinel-no-replicas", false, "SENTINEL REPLICAS lists no nodes, as clients behind a proxy need")
 	fs.StringVar(&c.AdvertiseHost, "advertise-host", "", "`HOST` the host that other nodes connect to (default: --addr's host)")
 	fs.StringVar(&c.UnixSocket, "unixsocket", "", "`FILE` a Unix socket for clients on this machine, beside --addr")
 	fs.Var((*permissions)(&c.UnixSocketPerm), "unixsocketperm", "`MODE` its permissions, such as 770 (default: by the umask)")

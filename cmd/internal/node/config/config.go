@@ -54,8 +54,9 @@ type Config struct {
 	TLSAddr, TLSClusterAddr, SentinelAddr, TLSSentinelAddr string
 	TLSAlso, TLSClusterAlso, SentinelAlso, TLSSentinelAlso []string
 
-	SentinelNames []string // of the master; none: DefaultSentinelName
-	ClientCerts   ClientCerts
+	SentinelNames      []string // of the master; none: DefaultSentinelName
+	SentinelNoReplicas bool
+	ClientCerts        ClientCerts
 
 	PeerAddr      string // internal protocol; default: Addr's port + 10000
 	GossipAddr    string // memberlist, TCP and UDP; default: Addr's port + 1000

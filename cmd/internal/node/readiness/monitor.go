@@ -16,11 +16,19 @@ import (
 	"github.com/dynaring/dynaring/resp/sentinel"
 )
 
+const (
+	// versionNews brought the Sentinel's news in heartbeats, and with them nodes that play a replica.
+	versionNews peer.Version = 5
+	// tellTimeout is how long a client waits for a node to hear of it. Clients give a Sentinel 200 ms.
+	tellTimeout = 100 * time.Millisecond
+)
+
 // Options configure a [Monitor].
 type Options struct {
 	Mesh     *mesh.Mesh
 	Sentinel *sentinel.Server
 	Health   *health.Checker
+	Replicas bool // the Sentinel lists replicas
 	// DisconnectClients ends the connections of the plain view, after the replies that are due.
 	DisconnectClients func()
 	Logger            *slog.Logger
@@ -130,7 +138,7 @@ func (m *Monitor) exchangeHeartbeats(ctx context.Context) {
 	m.update(func(t *tracker) { own = t.own })
 	ctx, cancel := context.WithTimeout(ctx, roundTime/2)
 	defer cancel()
-	answers := m.opts.Mesh.Ask(ctx, peers, wire.KindHeartbeat, own.encode(), roundTime*silentRounds)
+	answers := m.opts.Mesh.Ask(ctx, peers, wire.KindHeartbeat, m.opts.Sentinel.AppendNews(own.encode()), roundTime*silentRounds)
 	for _, name := range peers {
 		if h, ok := decodeHeartbeat(answers[name]); ok || m.opts.Mesh.Peers.Presence(name) == peer.Gone {
 			m.update(func(t *tracker) { t.hear(name, h) })
@@ -138,11 +146,21 @@ func (m *Monitor) exchangeHeartbeats(ctx context.Context) {
 	}
 }
 
+// Tell sends news of the Sentinel to other nodes at once, and reports whether all have answered.
+func (m *Monitor) Tell(ctx context.Context, nodes []string, news []byte) bool {
+	var own heartbeat
+	m.update(func(t *tracker) { own = t.own })
+	ctx, cancel := context.WithTimeout(ctx, tellTimeout)
+	defer cancel()
+	return len(m.opts.Mesh.Ask(ctx, nodes, wire.KindHeartbeat, append(own.encode(), news...), roundTime*silentRounds)) == len(nodes)
+}
+
 // Serve records a peer's heartbeat, and answers with this node's. A nil monitor belongs to a node
 // without a Sentinel port, which is always Out.
 func (m *Monitor) Serve(req *peer.Request) {
 	var own heartbeat
 	if h, ok := decodeHeartbeat(req.Body); ok && m != nil {
+		m.opts.Sentinel.Hear(req.Body[heartbeatBytes:])
 		m.update(func(t *tracker) {
 			if h.level < t.peers[req.From.Name].level {
 				select {
@@ -170,6 +188,7 @@ func (m *Monitor) view(ready []string) (v sentinel.View) {
 			Name: member.Name, ID: slottable.NodeID(cluster.Ring.Config().Cluster, member.Actor),
 			Master:   sentinel.Addrs{Plain: meta.Addr, TLS: meta.TLSAddr},
 			Sentinel: sentinel.Addrs{Plain: meta.SentinelAddr, TLS: meta.TLSSentinelAddr},
+			Replica:  m.opts.Replicas && peer.Version(meta.Newest) >= versionNews,
 		}
 		switch {
 		case n.Sentinel == sentinel.Addrs{}:

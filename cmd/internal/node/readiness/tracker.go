@@ -47,9 +47,13 @@ func (h heartbeat) encode() []byte {
 	return []byte{byte(h.level), 0}
 }
 
-// decodeHeartbeat skips further bytes, which belong to a later release.
+// heartbeatBytes is the size of a heartbeat. The Sentinel's news follow it, which nodes before
+// versionNews skip.
+const heartbeatBytes = 2
+
+// decodeHeartbeat skips further bytes.
 func decodeHeartbeat(b []byte) (h heartbeat, ok bool) {
-	if len(b) < 2 {
+	if len(b) < heartbeatBytes {
 		return h, false
 	}
 	return heartbeat{min(Level(b[0]), Ready), b[1]&1 != 0}, true
