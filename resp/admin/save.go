@@ -188,6 +188,13 @@ func (a *Admin) bgRewriteAOF(*dispatch.Caller, [][]byte) any {
 	return a.syncWrites("Background append only file rewriting started")
 }
 
+func (a *Admin) acceptBackup(c *dispatch.Caller, _ [][]byte) any {
+	if a.opts.Backups != nil {
+		a.opts.Backups.AcceptBackup(c.Context)
+	}
+	return proto.OK
+}
+
 func (a *Admin) lastSave(*dispatch.Caller, [][]byte) any { return a.saveState().Last.Unix() }
 
 const (

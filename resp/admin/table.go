@@ -35,7 +35,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Flags: "loading stale fast", ACL: "admin dangerous",
 				Tips:    "nondeterministic_output",
 				Summary: "Tell when the last backup ended", Cost: spec.Local,
-				Differs: "without --backup-to, the last SAVE",
+				Differs: "with --save-to, when that file was written; else the last backup; without --backup-to, the last SAVE",
 			},
 			Run: a.lastSave,
 		},
@@ -44,7 +44,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Name: "save", Group: "server", Since: "1.0.0", Arity: 1,
 				Flags:   "admin noscript no_async_loading no_multi",
 				Summary: "Sync this node's writes to disk", Cost: spec.Local,
-				Differs: "writes no snapshot: the data is on disk already, or within a second with --durability interval",
+				Differs: "writes a snapshot only with --save-to: the data is on disk already, or within a second with --durability interval",
 			},
 			Run: a.saveNow,
 		},
@@ -53,7 +53,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Name: "bgsave", Group: "server", Since: "1.0.0", Arity: -1, Flags: "admin noscript no_async_loading",
 				Syntax:  "[SCHEDULE]@3.2.2",
 				Summary: "Start a backup to --backup-to", Cost: spec.Local,
-				Differs: "backs up to --backup-to; without that, same as SAVE",
+				Differs: "backs up to --backup-to, and writes the file of --save-to; without those, same as SAVE",
 			},
 			Run: a.bgSave,
 		},
@@ -61,8 +61,8 @@ func (a *Admin) Commands() []dispatch.Command {
 			Spec: spec.Spec{
 				Name: "bgrewriteaof", Group: "server", Since: "1.0.0", Arity: 1,
 				Flags:   "admin noscript no_async_loading",
-				Summary: "Same as SAVE", Cost: spec.Local,
-				Differs: "syncs as SAVE does, and is done when it answers",
+				Summary: "Sync this node's writes to disk", Cost: spec.Local,
+				Differs: "only syncs, and is done when it answers",
 			},
 			Run: a.bgRewriteAOF,
 		},
@@ -335,6 +335,13 @@ func (a *Admin) Commands() []dispatch.Command {
 				Summary: "Show the last backup, the next, and failures", Cost: spec.Local,
 			},
 			Run: askNode(a.opts.Node.Backups),
+		},
+		{
+			Spec: spec.Spec{
+				Name: "dcluster|acceptbackup", Group: "cluster", Since: spec.Own, Arity: 2, Flags: "admin noscript stale",
+				Summary: "End the warnings about the last backup", Cost: spec.AllNodes,
+			},
+			Run: a.acceptBackup,
 		},
 		{
 			Spec: spec.Spec{

@@ -188,6 +188,8 @@ func TestBGSAVEsAfterAFlush(t *testing.T) {
 	if files := ownBackups(folder); !slices.Contains(files, nightly) || !slices.Contains(files, full) {
 		t.Errorf("the folder has %q", files)
 	}
+	s.do("DCLUSTER", "ACCEPTBACKUP")
+	c.n(1).awaitStatusText(0, `^All is well`)
 	if got := asMap(c.n(1).do("DCLUSTER", "BACKUPS"))["next"]; got != next {
 		t.Errorf("the next scheduled backup has moved from %v to %v", next, got)
 	}
