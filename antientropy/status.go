@@ -85,6 +85,11 @@ type Status struct {
 	Data, MaxData int64  `json:",omitempty"`
 	Bound         string `json:",omitempty"`
 
+	// AddrMode and Databases are settings that have to be the same on all members; zero from releases
+	// before 0.10.0.
+	AddrMode  string `json:",omitempty"`
+	Databases int    `json:",omitempty"`
+
 	// Tasks are what the node leaves for the operator to do, a word for each.
 	Tasks []string `json:",omitempty"`
 

@@ -137,7 +137,7 @@ func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map
 		"users-lag", usersLag, "users-stale", yesIf(s.UsersStale),
 		"behind", longestLagOf(m.Name, found).Milliseconds(),
 		"users-file", s.UsersFile, "users-file-due", yesIf(s.UsersFileDue),
-		"tasks", s.Tasks,
+		"tasks", s.Tasks, "addr-mode", s.AddrMode, "databases", s.Databases,
 	})
 }
 

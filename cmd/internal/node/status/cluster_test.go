@@ -118,6 +118,8 @@ behind: 0
 users-file: 
 users-file-due: 
 tasks: []
+addr-mode: 
+databases: 0
 `)
 	silent := lines(c.describe(v, &members[1], has, found))
 	expect(t, "n2, which does not", silent[strings.Index(silent, "hints:"):], `
@@ -159,6 +161,8 @@ behind: 1500
 users-file: 
 users-file-due: 
 tasks: []
+addr-mode: 
+databases: 0
 `)
 	expect(t, "versions", divergence(found)+"\n", "1: 99.97%, 2: 0.025%, 4: 0.005%\n")
 }

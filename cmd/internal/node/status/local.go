@@ -43,6 +43,8 @@ type Reporter struct {
 	Bound       *maxdata.Meter
 	Now         func() time.Time
 	R, W        int // this node's quorums
+	AddrMode    string
+	Databases   int
 	ToDo        ToDo
 }
 
@@ -58,7 +60,7 @@ func (r *Reporter) Local() antientropy.Status {
 		s.Stored = r.Store.Metrics().DiskBytes
 	}
 	s.DiskFree, s.DiskSize = r.Store.DiskSpace()
-	s.Tasks = r.tasks(&s)
+	s.Tasks, s.AddrMode, s.Databases = r.tasks(&s), r.AddrMode, r.Databases
 	s.Reads = ReadsByVersions(r.Coordinator.Stats())
 	maps.Copy(s.Incompatible, r.Mesh.OtherClusters())
 	secure := r.PeerTLS.Status()

@@ -43,6 +43,8 @@ func (s Status) Findings() Findings {
 	}
 	s.addTasks(&out)
 	s.addMissingZones(&out)
+	s.addDifferingSetting("addr-mode", &out)
+	s.addDifferingSetting("databases", &out)
 	soon := slices.DeleteFunc(s.links(connecting), func(b link) bool {
 		return slices.Contains(down, b.a) || slices.Contains(down, b.b)
 	})

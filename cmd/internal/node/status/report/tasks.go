@@ -74,3 +74,19 @@ func (s Status) addMissingZones(out *Findings) {
 			strings.Join(without, ", "), commandPrefix+"set "+without[0]+" --zone <zone>"+s.Connection)
 	}
 }
+
+// addDifferingSetting adds a flag that has to be the same on all members, if it is not.
+func (s Status) addDifferingSetting(flag string, out *Findings) {
+	var groups []string
+	for _, m := range s.Members {
+		value := m.Text(flag)
+		names := s.membersWhere(func(other Record) bool { return other.Text(flag) == value })
+		if value != "" && value != "0" && names[0] == m.Text("name") {
+			groups = append(groups, value+" at "+strings.Join(names, ", "))
+		}
+	}
+	if len(groups) > 1 {
+		out.do("--%s is %s: a client may not find its keys at another node. Restart one node at a time, until all have the same",
+			flag, strings.Join(groups, ", but "))
+	}
+}

@@ -36,6 +36,9 @@ func TestWhatIsLeftToDoIsNotWell(t *testing.T) {
 		{tasks(n3Down, "quorum-of-one"), "To do: n3 is down"},
 		{with(twoCopies, "zone", "a", "", "b"), "To do: other members have a zone, but not n2: "},
 		{with(threeMembers(t), "zone", "a"), "All is well"},
+		{with(threeMembers(t), "addr-mode", "both", "standalone", "both"), "To do: --addr-mode is both at n1, n3, but standalone at n2: "},
+		{with(threeMembers(t), "databases", int64(16), int64(16), int64(4)), "To do: --databases is 16 at n1, n2, but 4 at n3: "},
+		{with(with(threeMembers(t), "addr-mode", "standalone", ""), "databases", int64(0), int64(16)), "All is well"},
 		{threeMembers(t, "n2", "condition", nil), "Nothing to do but wait: n2 has not answered just now"},
 	} {
 		found := c.s.Findings()
