@@ -108,10 +108,11 @@ type Node struct {
 
 	// Life cycle.
 	phase            health.Phase
-	ready            chan struct{}    // closed once the node is a member and its data can be served
-	clusterViewStart chan clusterView // tells serveClusterView to begin
-	fatal            chan error       // the error after which the node cannot go on
-	shutdown         chan struct{}    // receives a value when a client sends SHUTDOWN
+	ready            chan struct{}     // closed once the node is a member and its data can be served
+	clusterViewStart chan clusterView  // tells serveClusterView to begin
+	fatal            chan error        // the error after which the node cannot go on
+	shutdown         chan struct{}     // receives a value when a client sends SHUTDOWN
+	notReloaded      []admin.Parameter // what the last Reload could not set, and the next one tries again
 }
 
 // New opens a node's data directory and its ports. Run serves; a node that is not run must be

@@ -19,8 +19,12 @@ import (
 // with itself.
 func (n *Node) Reload(last, next config.Config) error {
 	var errs []error
-	for _, together := range next.ChangedParameters(last) {
-		errs = append(errs, n.admin.Set(together))
+	changed := next.ChangedParameters(last, n.notReloaded...)
+	n.notReloaded = nil
+	for _, together := range changed {
+		if err := n.admin.Set(together); err != nil {
+			errs, n.notReloaded = append(errs, err), append(n.notReloaded, together...)
+		}
 	}
 	errs = append(errs, n.clientCerts.Refresh(), n.userFile.Reload(next.Users), n.setRescuePassword(next.RescuePassword))
 	errs = append(errs, n.backups.Configure(next.Backups))

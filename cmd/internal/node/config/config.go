@@ -405,8 +405,11 @@ func (c Config) GivenParameters() []admin.Parameter {
 // ChangedParameters returns the parameters of CONFIG that differ from those in last, grouped as
 // they have to be set: those for TLS together, because a certificate needs its key; those of the
 // cluster together, so that no new max-data evicts by an old policy; and every other one alone.
-func (c Config) ChangedParameters(last Config) (groups [][]admin.Parameter) {
-	before := append(last.Parameters(), last.GivenParameters()...)
+// The parameters of last that could not be set count as changed.
+func (c Config) ChangedParameters(last Config, failed ...admin.Parameter) (groups [][]admin.Parameter) {
+	before := slices.DeleteFunc(append(last.Parameters(), last.GivenParameters()...), func(p admin.Parameter) bool {
+		return slices.Contains(failed, p)
+	})
 	var forTLS, forCluster []admin.Parameter
 	for _, p := range append(c.Parameters(), c.GivenParameters()...) {
 		repeated := func(q admin.Parameter) bool { return strings.EqualFold(q.Name, p.Name) }
