@@ -20,7 +20,7 @@ const (
 	errNoSuchPassword = refusal("The password you are trying to remove from the user does not exist")
 
 	errDatabases = refusal("A user cannot be limited to some databases here: remove Valkey's rules db= and resetdbs, " +
-		"and limit the user by key patterns, or by '-select +select|0 -move -copy -swapdb -flushall'")
+		"and limit the user by key patterns, or to database 0 by '-select +select|0 -move -copy -swapdb -flushall'")
 	errHash = refusal("The password hash must be exactly 64 characters and contain only lowercase " +
 		"hexadecimal characters")
 	errAfterAllKeys = refusal("Adding a pattern after the * pattern (or the 'allkeys' flag) is not valid " +

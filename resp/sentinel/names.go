@@ -1,6 +1,7 @@
 package sentinel
 
 import (
+	"context"
 	"slices"
 	"strings"
 	"sync"
@@ -43,9 +44,20 @@ func (l *nameList) all() []string {
 	return slices.Clip(l.names)
 }
 
-// noteName remembers a name that is being answered.
-func (s *Server) noteName(name string) {
-	if !s.answered.add(name) && !slices.Contains(s.opts.Names, name) && !s.nameDropped.Swap(true) {
+// noteName remembers a name that is being answered. The other Sentinels hear of a new one before the
+// client has its answer, because this node may be the next to fail.
+func (s *Server) noteName(ctx context.Context, v *View, name string) {
+	switch {
+	case slices.Contains(s.answered.all(), name):
+	case s.answered.add(name):
+		var others []string
+		for _, n := range v.Ready {
+			if n.Name != v.Self.Name {
+				others = append(others, n.Name)
+			}
+		}
+		s.opts.Tell(ctx, others, s.appendNews(nil)) // who misses it hears it with a later heartbeat
+	case !slices.Contains(s.opts.Names, name) && !s.nameDropped.Swap(true):
 		s.opts.Logger.Warn("a master name gets no events, because it is too long, has blanks or is one too many: put the clients' names into --sentinel-name")
 	}
 }

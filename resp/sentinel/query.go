@@ -43,7 +43,7 @@ func (c *conn) sentinel(ctx context.Context, args [][]byte) any {
 		if len(args) != 3 {
 			return command.ErrArity("sentinel|" + sub)
 		}
-		c.s.noteName(string(args[2]))
+		c.s.noteName(ctx, v, string(args[2]))
 	case "failover", "monitor", "remove", "reset", "set", "config", "flushconfig":
 		return errReadOnly
 	default:

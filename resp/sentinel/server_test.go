@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"net"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -190,17 +191,25 @@ func TestListedNodesPlayReplicas(t *testing.T) {
 func TestNamesSpreadAndAreLimited(t *testing.T) {
 	t.Parallel()
 	options := Options{Names: []string{"own"}, Logger: slog.New(slog.DiscardHandler)}
-	asked, other := New(options), New(options)
+	told, restarted := New(options), New(options)
+	options.Tell = func(_ context.Context, nodes []string, news []byte) bool {
+		if slices.Equal(nodes, []string{"n2"}) {
+			told.Hear(news)
+		}
+		return true
+	}
+	asked, v := New(options), &View{Self: node(1), Ready: nodes(1, 2)}
 	for _, name := range []string{"", "two words", strings.Repeat("x", maxNameBytes+1)} {
-		asked.noteName(name)
+		asked.noteName(t.Context(), v, name)
 	}
 	for i := range 2 * maxNames {
-		asked.noteName(fmt.Sprint(i))
+		asked.noteName(t.Context(), v, fmt.Sprint(i))
 	}
-	news := asked.AppendNews(nil)
-	other.Hear(append(news, 99, 1, 'x', newsName, 200)) // of a later release, and cut off
-	if got := other.eventNames(); len(got) != 1+maxNames || got[0] != "own" || got[1] != "0" {
-		t.Errorf("events are sent under %q", got)
+	restarted.Hear(append(asked.AppendNews(nil), 99, 1, 'x', newsName, 200)) // of a later release, and cut off
+	for _, s := range []*Server{asked, told, restarted} {
+		if got := s.eventNames(); len(got) != 1+maxNames || got[0] != "own" || got[1] != "0" {
+			t.Errorf("events are sent under %q", got)
+		}
 	}
 }
 
