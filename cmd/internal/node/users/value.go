@@ -12,12 +12,13 @@ import (
 //
 //	table                               as resp/acl encodes it
 //	withHistory  length history  table  since versionHistory and formatHistory
-const (
-	withHistory = 0x80
+const withHistory = 0x80
 
-	versionHistory peer.Version = 5
-	formatHistory               = 5
-)
+// versionHistory is the first protocol version whose nodes read a history.
+const versionHistory peer.Version = 5
+
+// formatHistory is the first format of data directories that may hold one.
+const formatHistory = 5
 
 // value is the register's data.
 type value struct {
