@@ -111,6 +111,7 @@ func describe(t connect.Target, info Info) (Endpoint, error) {
 	}
 	if version, ok := info["dynaring_version"]; ok {
 		e.Product, e.Version, limit = Dynaring, version, "max_data"
+		e.Replica = false // a node only plays one, for clients of Sentinel on this machine
 	}
 	e.Evicts = info.Int(limit) > 0 && info["maxmemory_policy"] != "noeviction"
 	return e, nil

@@ -20,6 +20,14 @@ func TestUnknownServersAreRefused(t *testing.T) {
 	}
 }
 
+func TestANodeIsNoReplica(t *testing.T) {
+	t.Parallel()
+	e, err := describe(connect.Target{}, ParseInfo("redis_version:7.4.7\ndynaring_version:0.10.0\nrole:slave"))
+	if err != nil || e.Replica {
+		t.Errorf("got %+v, %v", e, err)
+	}
+}
+
 func TestCountDatabases(t *testing.T) {
 	t.Parallel()
 	for want := 1; want < 300; want++ {
