@@ -122,6 +122,21 @@ groups:
           description: Backups fail or hang. `dynaring cluster status` names the cause.
           runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-backup-is-old
 
+      # Backups are made, but one has lost most keys or cannot be verified, or a dump file is stale.
+      - alert: DynaringBackupProblem
+        expr: |
+          group by (job, namespace, cluster, cluster_id) (
+            dynaring_node_info{cluster_id!=""} and ignoring (cluster_id, member, version)
+            (dynaring_backup_problems > 0 unless dynaring_backup_due + dynaring_backup_failures > 0)
+          )
+        for: 10m
+        labels:
+          severity: warning
+        annotations:
+          summary: A backup of {{ $labels.job }} needs attention.
+          description: It may have lost keys, or be unverified. `dynaring cluster status` says what to do.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-backup-needs-attention
+
       # A node that is down or full always lags, and has an alert of its own.
       - alert: DynaringReplicationLag
         expr: |

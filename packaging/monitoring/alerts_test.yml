@@ -181,6 +181,23 @@ tests:
         exp_samples:
           - {labels: '{alertname="DynaringBackupOld",cluster_id="a1"}', value: 1}
 
+  - name: the last backup of a1 has lost its keys; those of b1 have begun to fail, which is another alert
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_node_info{instance="1",cluster_id="a1",member="n1"}', values: 1x20}
+      - {series: 'dynaring_backup_problems{instance="1"}', values: 1x20}
+      - {series: 'dynaring_backup_due{instance="1"}', values: 0x20}
+      - {series: 'dynaring_backup_failures{instance="1"}', values: 0x20}
+      - {series: 'dynaring_node_info{instance="2",cluster_id="b1",member="n1"}', values: 1x20}
+      - {series: 'dynaring_backup_problems{instance="2"}', values: 1x20}
+      - {series: 'dynaring_backup_due{instance="2"}', values: 1x20}
+      - {series: 'dynaring_backup_failures{instance="2"}', values: 3x20}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 20m
+        exp_samples:
+          - {labels: '{alertname="DynaringBackupProblem",cluster_id="a1"}', value: 1}
+
   - name: lag is an alert of its own only if no dead node or full disk explains it
     interval: 1m
     input_series:

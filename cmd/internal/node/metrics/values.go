@@ -57,7 +57,7 @@ func (m *Collector) values(s *antientropy.Status) []value {
 		now("users_version", float64(s.UsersVersion), "Changes to the cluster's users that this node knows."),
 		now("backup_age_seconds", backups.Age().Seconds(), "Age of the last backup that the cluster made of itself; -1: there is none."),
 		now("backup_failures", float64(failures), "Attempts that have failed since that backup."),
-		now("backup_problems", float64(len(backups.Problems())), "Findings of cluster status about backups: failed, overdue, or a bad destination."),
+		now("backup_problems", float64(len(backups.Problems())), "Findings of cluster status about backups, such as one that has failed or lost most keys."),
 		now("takeover_slots", float64(s.Pending-s.Pulled), "Slots of which this node is a pending owner, and whose data it does not hold yet."),
 		now("unstepped", float64(s.Unsynced), "Pairs of a slot and another owner not known to be in sync since its last change."),
 		now("strays", float64(s.Strays), "Cells in slots of other nodes."),
