@@ -86,7 +86,7 @@ func (a *Admin) isDumpStale() bool { return a.dump() != nil && a.dump().IsStale(
 
 // saveState returns the state of the dump file, else of the backups, else of the syncs. The file
 // comes first, as a job copies it when LASTSAVE moves. As in Redis, the server's start stands in
-// for a save until there is one.
+// for a save until there is one, but not for the time of that file.
 func (a *Admin) saveState() SaveState {
 	s, backsUp := a.backupState()
 	switch {
@@ -97,7 +97,10 @@ func (a *Admin) saveState() SaveState {
 	}
 	s.Failed = s.Failed || a.isDumpStale()
 	if s.Count == 0 {
-		s.Last, s.Took = a.started, -time.Second
+		s.Took = -time.Second
+	}
+	if s.Count == 0 && (!a.writesDump() || s.Last.IsZero()) {
+		s.Last = a.started
 	}
 	return s
 }

@@ -13,6 +13,7 @@ import (
 	"strings"
 	"sync/atomic"
 	"testing"
+	"time"
 )
 
 const (
@@ -243,13 +244,29 @@ func TestDumpFileOfAReplacedRedis(t *testing.T) {
 		t.Errorf("the file is %v, %v, and INFO says %v", info, err, s.do("INFO", "persistence"))
 	}
 
+	s.terminate()
+	written := time.Unix(1_700_000_000, 0)
+	if err := os.Chtimes(dump, written, written); err != nil {
+		t.Fatal(err)
+	}
+	s.start()
+	if s.awaitStatusText(0, `^All is well`); s.do("LASTSAVE") != written.Unix() {
+		t.Errorf("after a restart LASTSAVE is %v, not the time of the file", s.do("LASTSAVE"))
+	}
+
 	if err := errors.Join(os.Remove(dump), os.Mkdir(dump, 0o700)); err != nil {
 		t.Fatal(err)
 	}
-	if _, err := s.try("SAVE"); err == nil || s.saveInfo("rdb_last_bgsave_status") != "err" || s.saveInfo("rdb_saves") != "2" {
+	if _, err := s.try("SAVE"); err == nil || s.saveInfo("rdb_last_bgsave_status") != "err" || s.saveInfo("rdb_saves") != "0" {
 		t.Errorf("SAVE answers %v, and INFO says %v", err, s.do("INFO", "persistence"))
 	}
 	s.awaitStatusText(3, `^To do: SAVE or BGSAVE at n1 has not renewed the dump file: .*not a regular file`)
+	s.terminate()
+	if err := os.Remove(dump); err != nil {
+		t.Fatal(err)
+	}
+	s.start()
+	s.awaitStatusText(3, `^To do: .* the last save before the node's restart has failed`)
 }
 
 // A restart repeats no backup, and a fork neither takes its original's backups for its own nor

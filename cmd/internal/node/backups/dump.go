@@ -19,7 +19,11 @@ import (
 	"github.com/dynaring/dynaring/resp/admin"
 )
 
-const staleKey = "stale-dump" // in the Store
+// Keys in the Store.
+const (
+	staleKey      = "stale-dump"
+	unfinishedKey = "unfinished-dump" // not empty from the start of a save until one succeeds
+)
 
 const errDumpStopped = command.Fault("ERR this node is shutting down, and writes no file")
 
@@ -81,20 +85,42 @@ func (d *Dump) NoteSave() {
 		return
 	}
 	signal(d.changed)
-	if d.opts.Store.Format() >= formatWarnings {
-		if err := d.opts.Store.PutMeta(staleKey, staleRecord(left)); err != nil { // the next save renews the warning
-			d.opts.Logger.Debug("cannot store that the dump file is stale", "err", err)
-		}
-	}
+	d.remember(staleKey, staleRecord(left))
 }
 
-// loadStale keeps a restart from ending the warning about a file that is still the same.
-func (d *Dump) loadStale() error {
+// load keeps a restart from passing for a save: it neither moves LASTSAVE, nor ends a warning.
+func (d *Dump) load() error {
 	stored, err := d.opts.Store.GetMeta(staleKey)
 	if left := d.findRedisDump(); left != nil && bytes.Equal(stored, staleRecord(left)) {
 		d.stale.Store(&left)
 	}
+	if err != nil || d.Path() == "" {
+		return err
+	}
+	d.mu.Last = d.writtenAt()
+	unfinished, err := d.opts.Store.GetMeta(unfinishedKey)
+	if d.mu.Failed = len(unfinished) > 0; d.mu.Failed {
+		d.failure.Store(new("the last save before the node's restart has failed, or was cut off"))
+	}
 	return err
+}
+
+// writtenAt returns the time of the file that this node writes; zero if there is none.
+func (d *Dump) writtenAt() time.Time {
+	if file, err := os.Stat(d.Path()); err == nil {
+		return file.ModTime()
+	}
+	return time.Time{}
+}
+
+// remember stores what a restart must know. A failure costs only that: the next save stores it anew.
+func (d *Dump) remember(key string, value []byte) {
+	if d.opts.Store.Format() < formatWarnings {
+		return
+	}
+	if err := d.opts.Store.PutMeta(key, value); err != nil {
+		d.opts.Logger.Debug("cannot store the state of the dump file", "err", err)
+	}
 }
 
 func staleRecord(file fs.FileInfo) []byte { return fmt.Append(nil, file.ModTime().UnixNano()) }
@@ -173,9 +199,11 @@ func (d *Dump) recheckStale() {
 // save writes the file, and records the result.
 func (d *Dump) save(ctx context.Context) error {
 	path := d.Path()
+	d.remember(unfinishedKey, []byte{1})
 	written, err := d.writeFile(ctx, path)
 	switch {
 	case err == nil:
+		d.remember(unfinishedKey, nil)
 		d.failure.Store(nil)
 		d.opts.Logger.Info("dump file written", "file", path, "keys", written.Keys, "promise", written.Promise)
 	case ctx.Err() != nil:
@@ -185,11 +213,11 @@ func (d *Dump) save(ctx context.Context) error {
 		d.opts.Logger.Error("cannot write the file of --save-to", "err", err)
 	}
 	signal(d.changed)
-	now := d.opts.Now()
+	now, at := d.opts.Now(), d.writtenAt()
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	if d.mu.Failed = err != nil; err == nil {
-		d.mu.Count, d.mu.Last, d.mu.Took = d.mu.Count+1, now, now.Sub(d.mu.Running)
+		d.mu.Count, d.mu.Last, d.mu.Took = d.mu.Count+1, at, now.Sub(d.mu.Running)
 	}
 	d.mu.Running = time.Time{}
 	return err

@@ -105,7 +105,7 @@ func Open(o Options) (*Scheduler, error) {
 	if !r.Running.IsZero() {
 		s.recordFailure(o.Mesh.Self, r.Running, errLost)
 	}
-	return s, errors.Join(s.dump.loadStale(), s.Configure(o.Settings))
+	return s, errors.Join(s.dump.load(), s.Configure(o.Settings))
 }
 
 // Configure applies new settings. A backup in progress ends under the old ones, and Dump keeps
