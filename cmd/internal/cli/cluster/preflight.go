@@ -65,7 +65,7 @@ func (p preflight) run(ctx context.Context, ask func() (report.Status, error)) e
 		case len(risks) == 0:
 			fmt.Fprintln(p.out, "all members are up: a rolling restart can begin")
 			return nil
-		case late && p.skipUnreachable && !s.Serves():
+		case late && p.skipUnreachable && !s.MayServe():
 			fmt.Fprintf(p.out, "skipped, as no member can serve every key: %s\n", strings.Join(risks, "; "))
 			return nil
 		case late:

@@ -38,6 +38,7 @@ func TestPreflight(t *testing.T) {
 		{[]string{"EOF"}, false, "error: cannot tell"},
 		{[]string{"WRONGPASS"}, true, "error: cannot tell"},
 		{[]string{outage}, true, "skipped"},
+		{[]string{outage + "\nall silent yes"}, true, "could cost the quorum"}, // n1 may be the one that is cut off
 		{[]string{outage}, false, "now: n1 cannot serve (no quorum); n2 is down; n3 is down"},
 	} {
 		synctest.Test(t, func(t *testing.T) {

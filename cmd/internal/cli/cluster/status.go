@@ -83,9 +83,9 @@ For programs, every field as JSON: redis-cli --json DCLUSTER STATUS`
 		if watch {
 			return watchStatus(ctx, t, p)
 		}
-		s, err := askStatus(ctx, t)
+		s, err := askNewest(ctx, t)
 		for try := 1; try < statusTries && err == nil && s.Incomplete(); try++ {
-			s, err = askStatus(ctx, t)
+			s, err = askNewest(ctx, t)
 		}
 		if err != nil {
 			return t.Explain(err)
@@ -112,7 +112,7 @@ func exitCodeOf(severity report.Severity) error {
 func watchStatus(ctx context.Context, t connect.Target, p statusPrinter) error {
 	var trouble time.Time // since when action seems needed; zero: it does not
 	for {
-		s, err := askStatus(ctx, t)
+		s, err := askNewest(ctx, t)
 		found := s.Findings()
 		if err == nil {
 			if p.width > 0 {
@@ -156,6 +156,26 @@ func askStatus(ctx context.Context, t connect.Target) (report.Status, error) {
 	s, err := fetchStatus(ctx, client)
 	s.Connection = t.Args()
 	return s, err
+}
+
+// askNewest is askStatus, but during an upgrade it asks a member that has been upgraded.
+func askNewest(ctx context.Context, t connect.Target) (report.Status, error) {
+	s, err := askStatus(ctx, t)
+	newer, mixed := s.NewerMember()
+	if !mixed {
+		return s, err
+	}
+	addr := newer.Text("addr")
+	if t.UsesTLS() {
+		addr = newer.Text("tls-addr")
+	}
+	if addr != "" {
+		if full, err := askStatus(ctx, t.At(addr)); err == nil && full.About.Text("cluster") == s.About.Text("cluster") {
+			return full, nil
+		}
+	}
+	s.Unasked = newer.Text("name")
+	return s, nil
 }
 
 func (a commands) historyCommand() *ffcli.Command {

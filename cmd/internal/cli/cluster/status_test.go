@@ -83,3 +83,16 @@ func TestPipeIsNoTerminal(t *testing.T) {
 		t.Errorf("a buffer is %d columns wide", width)
 	}
 }
+
+func TestOlderNodeDoesNotSayAllIsWell(t *testing.T) {
+	t.Parallel()
+	for changes, want := range map[string]string{
+		"": "", "n1 protocol 3-5": "", "n3 protocol 3-5": "n3", "n2 protocol 3-5\nn2 down\nn3 protocol 10": "n3",
+	} {
+		s := madeUpStatus(t, 3, changes)
+		newer, _ := s.NewerMember()
+		if s.Unasked = newer.Text("name"); s.Unasked != want || (len(s.Findings()) > 0) != (want != "") {
+			t.Errorf("%q: the newer member is %q, and the findings are %v", changes, s.Unasked, s.Findings())
+		}
+	}
+}

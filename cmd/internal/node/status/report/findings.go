@@ -37,6 +37,9 @@ func (s Status) Findings() Findings {
 	for _, m := range s.Members {
 		s.addCondition(m, &out)
 	}
+	if s.Unasked != "" {
+		out.do("%s runs an older release, and cannot show all problems of %s: ask that node", s.About.Text("self"), s.Unasked)
+	}
 	s.addUserFiles(&out)
 	for _, why := range s.backups {
 		out.do("%s", Text(why))

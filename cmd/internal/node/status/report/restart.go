@@ -8,9 +8,12 @@ import (
 	"github.com/dynaring/dynaring/ring"
 )
 
-// Serves reports whether any member can serve every key.
-func (s Status) Serves() bool {
-	return slices.ContainsFunc(s.Members, func(m Record) bool { return m.Text("condition") == "ok" })
+// MayServe reports whether any member serves every key, or may do so out of reach of the node that
+// was asked.
+func (s Status) MayServe() bool {
+	return slices.ContainsFunc(s.Members, func(m Record) bool {
+		return m.Text("condition") == "ok" || !answered(m) && (!IsDown(m) || m.Text("silent") != "")
+	})
 }
 
 // RestartRisks lists why stopping one more member could cost some keys their quorum. A join or a

@@ -1,5 +1,11 @@
 package report
 
+import (
+	"slices"
+	"strconv"
+	"strings"
+)
+
 // Status is a node's answer to DCLUSTER STATUS.
 type Status struct {
 	About   Record // the node that answered, and its cluster
@@ -8,6 +14,9 @@ type Status struct {
 	// Connection holds the flags by which a suggested command reaches the cluster, each after a
 	// space, as in " -a 10.0.0.1:6379". The caller sets it.
 	Connection string
+
+	// Unasked is a [Status.NewerMember] that the caller could not ask in this node's place.
+	Unasked string
 
 	incompatible []any // messages about members that cannot work together
 	backups      []any // messages about backups that fail
@@ -42,6 +51,24 @@ func Parse(reply any) (Status, error) {
 		}
 	}
 	return s, nil
+}
+
+// NewerMember returns a member that has answered, and runs a later release than the node that was
+// asked. A node passes on only the problems that its own release knows.
+func (s Status) NewerMember() (newer Record, ok bool) {
+	self := slices.IndexFunc(s.Members, func(m Record) bool { return m.Text("name") == s.About.Text("self") })
+	for _, m := range s.Members {
+		if self >= 0 && answered(m) && newestProtocol(m) > newestProtocol(s.Members[self]) {
+			return m, true
+		}
+	}
+	return nil, false
+}
+
+func newestProtocol(m Record) int {
+	versions := m.Text("protocol") // as in "3-5"
+	n, _ := strconv.Atoi(versions[strings.IndexByte(versions, '-')+1:])
+	return n
 }
 
 // HintsHeld returns the hints that a member holds, a record for each owner; none if the member did
