@@ -44,6 +44,8 @@ type Authenticator struct {
 	refreshing sync.Mutex // orders the stores to table, so that an older one never wins; guards undos
 	table      atomic.Pointer[Table]
 	undos      []undo
+
+	revoked atomic.Pointer[string] // a requirepass that the cluster's default user had, and has lost
 }
 
 // New returns an authenticator.
@@ -71,11 +73,30 @@ func (a *Authenticator) refresh() *Table {
 	if t.cluster == cluster && t.State == state && t.requirePass == password {
 		return t
 	}
+	if hasPassword(t.cluster, password) && !hasPassword(cluster, password) {
+		a.revoked.Store(&password)
+	}
 	if t = newTable(cluster, state, t.rescue, password, t.reverts); a.revertDenied(t) {
 		t = newTable(cluster, state, t.rescue, a.opts.RequirePass(), t.reverts+1)
 	}
 	a.table.Store(t)
 	return t
+}
+
+// hasPassword reports whether the default user has been given a password.
+func hasPassword(users *acl.Users, password string) bool {
+	if users == nil {
+		return false
+	}
+	u := users.Lookup(acl.DefaultName)
+	return !u.NoPassword() && u.Accepts([]byte(password))
+}
+
+// KeepsRevokedPassword reports whether requirepass keeps a password valid that the default user has
+// lost since this node's start.
+func (a *Authenticator) KeepsRevokedPassword() bool {
+	t, revoked := a.Refresh(), a.revoked.Load()
+	return revoked != nil && hasPassword(t.Users, *revoked) && !hasPassword(t.cluster, *revoked)
 }
 
 // Users returns the users that are in force on this node.

@@ -264,6 +264,7 @@ func (n *Node) openServer() (err error) {
 	if n.resp, err = n.newServer(); err != nil {
 		return err
 	}
+	n.status.Logins = n.resp.Logins
 	n.coordinator.SetExecutor(coordinator.NewRunner(n.coordinator, n.resp.Env()).Execute)
 	n.expiry = n.newActiveExpiry()
 	n.evictor = n.newEvictor()

@@ -21,6 +21,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage"
 )
@@ -39,6 +40,7 @@ type Reporter struct {
 	Clock       *clocksync.Syncer
 	Users       *users.Table
 	UserFile    func() userfile.Problem
+	Logins      *login.Authenticator // nil: there is none yet
 	Backups     *backups.Scheduler
 	Bound       *maxdata.Meter
 	Now         func() time.Time

@@ -53,6 +53,9 @@ func (r *Reporter) tasks(s *antientropy.Status) []string {
 	if s.DiskFree < s.DiskSize/5 && s.DiskFree < s.Stored { // as the alert DynaringDiskLow
 		tasks = append(tasks, string(report.DiskLow))
 	}
+	if r.Logins != nil && r.Logins.KeepsRevokedPassword() {
+		tasks = append(tasks, string(report.RevokedPassword))
+	}
 	if r.R == 1 && r.W == 1 {
 		tasks = append(tasks, string(report.QuorumOfOne))
 	}

@@ -11,13 +11,14 @@ type Task string
 
 // The tasks.
 const (
-	ReloadFailed   Task = "reload-failed"
-	RestartNeeded  Task = "restart-needed"
-	RescuePassword Task = "rescue-password"
-	SecondSecret   Task = "cluster-secret-also"
-	TLSTransition  Task = "peer-tls-transition"
-	DiskLow        Task = "disk-low"
-	QuorumOfOne    Task = "quorum-of-one"
+	ReloadFailed    Task = "reload-failed"
+	RestartNeeded   Task = "restart-needed"
+	RescuePassword  Task = "rescue-password"
+	RevokedPassword Task = "revoked-password"
+	SecondSecret    Task = "cluster-secret-also"
+	TLSTransition   Task = "peer-tls-transition"
+	DiskLow         Task = "disk-low"
+	QuorumOfOne     Task = "quorum-of-one"
 )
 
 // addTasks adds the members' tasks. Members with the same task are one finding.
@@ -36,6 +37,8 @@ func (s Status) addTasks(out *Findings) {
 			out.do("changed settings wait for a restart of %s: the log names them. Restart one node at a time", at)
 		case RescuePassword:
 			out.do("--rescue-password is set at %s: the user rescue may do everything. Remove it once you are back in, and send SIGHUP", at)
+		case RevokedPassword:
+			out.do("the user default has lost a password, but --requirepass keeps it valid at %s: change or remove that setting at every node", at)
 		case SecondSecret:
 			out.do("--cluster-secret-also has been set for a day at %s: two secrets are valid. Finish the rotation, and remove it", at)
 		case TLSTransition:
