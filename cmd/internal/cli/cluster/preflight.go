@@ -62,6 +62,10 @@ func (p preflight) run(ctx context.Context, ask func() (report.Status, error)) e
 			fmt.Fprintf(p.out, "skipped, as the cluster cannot be asked: %v\n", p.explain(err))
 			return nil
 		case err != nil:
+		case len(risks) == 0 && !s.CanSpareMember():
+			fmt.Fprintf(p.out, "WARNING: all members are up, but with %s and these quorums none can be spared: clients get errors during each restart\n",
+				report.Plural(len(s.Members), "node"))
+			return nil
 		case len(risks) == 0:
 			fmt.Fprintln(p.out, "all members are up: a rolling restart can begin")
 			return nil

@@ -61,3 +61,12 @@ func TestPreflight(t *testing.T) {
 		})
 	}
 }
+
+func TestPreflightWarnsOfASmallCluster(t *testing.T) {
+	t.Parallel()
+	var out strings.Builder
+	err := preflight{out: &out}.run(t.Context(), func() (report.Status, error) { return madeUpStatus(t, 2, ""), nil })
+	if err != nil || !strings.Contains(out.String(), "2 nodes and these quorums none can be spared") {
+		t.Errorf("got %q, %v", &out, err)
+	}
+}

@@ -16,6 +16,11 @@ func (s Status) MayServe() bool {
 	})
 }
 
+// CanSpareMember reports whether the others make up the quorums while one member is stopped.
+func (s Status) CanSpareMember() bool {
+	return s.About.Number("n") > 1 && int64(len(s.Members)) > max(s.About.Number("r"), s.About.Number("w"))
+}
+
 // RestartRisks lists why stopping one more member could cost some keys their quorum. A join or a
 // leave is no risk: the present owners keep their copies until the handover.
 func (s Status) RestartRisks() (risks []string) {
