@@ -3,6 +3,7 @@ package handlers
 import (
 	"cmp"
 	"context"
+	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/txn"
@@ -32,6 +33,8 @@ func flushKeys(c *dispatch.Caller, args [][]byte, dbs wire.DBs) any {
 		return command.ErrSyntax
 	}
 	if mine := c.LedSlots(); mine == nil || len(mine) > 0 {
+		c.Server.Log.Info("a client deletes all keys", "command", strings.ToUpper(string(args[0])), "db", c.Session.DB,
+			"user", c.Session.User.Name(), "addr", c.Session.Addr)
 		invalidateAll(c, wire.TrackingClients) // once, instead of key by key
 		c.Flushing = true
 		err := deleteAll(c, dbs, mine)
