@@ -147,11 +147,13 @@ in-process: ## Every package by itself, beside some simulations
 
 .PHONY: other-in-process
 other-in-process: ## The simulations that make test leaves out, beside test-bench and test-dist
-	@$(call together,other-scenarios-a-l,other-scenarios-m-z,other-sim,test-bench test-dist)
+	@$(call together,other-simulations,test-bench test-dist)
 
 # Simulations share the process's randomness, so they take several processes to use several cores.
 SIM := $(ROOMY) $(SHORT) -timeout 20m ./cmd/internal/sim
-.PHONY: smoke-sim other-scenarios-a-l other-scenarios-m-z other-sim
+.PHONY: smoke-sim other-simulations other-scenarios-a-l other-scenarios-m-z other-sim
+other-simulations:
+	@$(call together,other-scenarios-a-l,other-scenarios-m-z,other-sim)
 smoke-sim:
 	$(SIM) -run '$(SMOKE_SIM)'
 other-scenarios-a-l:
