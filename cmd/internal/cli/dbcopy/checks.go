@@ -170,7 +170,7 @@ func claimTarget(ctx context.Context, j *job.Job) error {
 	}
 	if resumed && previous.CaughtUp && !j.Replace {
 		lease.SetCaughtUp()
-		j.Status.Notef("an earlier run has caught up: only --verify notices writes to the target since then")
+		j.Status.Notef("an earlier run has caught up: only --verify notices all writes to the target since then")
 	}
 	if !resumed || j.Replace {
 		lease.ForgetProcesses()
@@ -232,7 +232,9 @@ func countBookkeeping(ctx context.Context, e endpoint.Endpoint, db int, size int
 	names := make(map[string]bool) // SCAN may repeat one, but KEYS is often disabled
 	found := client.Scan(ctx, 0, job.BookkeepingPrefix+"*", maxBookkeepingKeys).Iterator()
 	for found.Next(ctx) {
-		names[found.Val()] = true
+		if job.IsBookkeeping(found.Val()) {
+			names[found.Val()] = true
+		}
 	}
 	return int64(len(names)), found.Err()
 }

@@ -20,6 +20,8 @@ import (
 const (
 	// drainTimeout is how long the target may take to catch up after Ctrl-C.
 	drainTimeout = 4 * time.Second
+	// confirmTimeout is how long the last look for lost keys may take after that.
+	confirmTimeout = 10 * time.Second
 	// releaseTimeout bounds giving up the lease, which otherwise costs the next run a short wait.
 	releaseTimeout = 2 * time.Second
 )
@@ -125,8 +127,15 @@ func follow(interrupted context.Context, j *job.Job, o options) outcome {
 	var verified atomic.Pointer[verify.Result]
 	if o.verify {
 		j.Status.SetUnverified("not yet verified")
-		group.Go(func() error { return compareWhileFollowing(ctx, j, &verified) })
 	}
+	group.Go(func() error { // one after the other, which spares connections
+		if o.verify {
+			if err := compareWhileFollowing(ctx, j, &verified); err != nil {
+				return err
+			}
+		}
+		return confirmWhileFollowing(ctx, j)
+	})
 	group.Go(func() error { return copyByMethod(ctx, j, o.method) })
 	group.Go(func() error { return j.Lease.Keep(ctx) })
 	group.Go(func() error { j.Status.Show(ctx); return nil })
@@ -156,9 +165,14 @@ func drain(ctx context.Context, status *job.Status) bool {
 	if status.State().InPass {
 		return false
 	}
-	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	catchingUp, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	return status.AwaitEqual(ctx, time.Now()) == nil
+	if status.AwaitCaughtUp(catchingUp, time.Now()) != nil {
+		return false
+	}
+	confirming, cancel := context.WithTimeout(ctx, confirmTimeout)
+	defer cancel()
+	return status.AwaitLastConfirmation(confirming) == nil && status.State().IsEqual(time.Now())
 }
 
 // findEvictions also works after Ctrl-C.
@@ -188,6 +202,8 @@ func printSummary(w io.Writer, j *job.Job, result outcome, took time.Duration) {
 	rows = append(rows, verificationRows(result.verified)...)
 	if result.evicted != "" {
 		rows = append(rows, "EVICTED", result.evicted)
+	} else if state.Objection != "" {
+		rows = append(rows, "NOT EQUAL", state.Objection)
 	}
 	rows = append(rows, "time", progress.Duration(took))
 	if j.Follow {
@@ -209,7 +225,7 @@ func headline(following bool, result outcome) string {
 		return "The copy is complete."
 	case result.verified != nil && result.verified.Count() > 0:
 		return differHeadline
-	case following && result.evicted == "" && !result.state.InPass && !result.state.SyncedAt.IsZero():
+	case following && result.evicted == "" && result.state.Objection == "" && !result.state.InPass && !result.state.SyncedAt.IsZero():
 		now, reason := time.Now(), "the copy has ended early"
 		if !result.state.IsEqual(now) {
 			reason = result.state.Describe(now)

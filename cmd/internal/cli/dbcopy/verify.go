@@ -85,7 +85,7 @@ func compareWhileFollowing(ctx context.Context, j *job.Job, latest *atomic.Point
 		if err != nil {
 			return err
 		}
-		if before := latest.Swap(found); before == nil || before.Count() != found.Count() {
+		if before := latest.Swap(found); found.Count() > 0 && (before == nil || before.Count() != found.Count()) {
 			printDifferences(j.Status, found)
 			noteEvictions(ctx, j)
 		}

@@ -6,6 +6,7 @@ import (
 	"crypto/rand"
 	"errors"
 	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"time"
@@ -26,8 +27,13 @@ const (
 
 var errTemporaryChanged = refusal{errors.New("its temporary key has expired, or another client has changed it: try again")}
 
+// temporaryPattern matches what temporaryName returns.
+var temporaryPattern = regexp.MustCompile(`^` + temporaryPrefix + `[A-Z2-7]{26,}:[0-9a-z]+$`)
+
 // IsTemporary reports whether a key is one in which a loader builds a large value.
-func IsTemporary(key []byte) bool { return bytes.HasPrefix(key, []byte(temporaryPrefix)) }
+func IsTemporary(key []byte) bool {
+	return bytes.HasPrefix(key, []byte(temporaryPrefix)) && temporaryPattern.Match(key)
+}
 
 // temporaryName returns an unused name in a hash slot. It searches for one, because not every key
 // can be put in a hash tag.

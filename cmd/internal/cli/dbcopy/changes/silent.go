@@ -24,6 +24,7 @@ var (
 // calls is how often a server has run the silent commands.
 type calls struct {
 	database, group, stream int64
+	configSet               int64 // before Redis 7 it is not told from CONFIG GET, and stays 0
 	info                    int64 // grows with each of our looks, unless the counts were reset
 }
 
@@ -49,6 +50,8 @@ func countCalls(stats endpoint.Info) (c calls) {
 			c.group += n
 		case slices.Contains(streamCommands, container):
 			c.stream += n
+		case name == "config|set":
+			c.configSet = n
 		case name == "info":
 			c.info = n
 		}

@@ -31,6 +31,7 @@ type Watcher struct {
 type master struct {
 	*subscription
 	client     *redis.Client
+	tracking   bool   // the subscription does not rely on keyspace events
 	configured bool   // the subscription relies on a setting that CONFIG GET shows
 	calls      *calls // at the last Sync; nil for dynaring, which announces every change
 }
@@ -56,13 +57,22 @@ func Watch(ctx context.Context, source *keys.Reader, settings *Settings) (*Watch
 	return w, nil
 }
 
-// watchRedis subscribes in the first way that the server allows.
+// watchRedis subscribes, and then reads the counts, which include our own CONFIG SET.
 func (m *master) watchRedis(ctx context.Context, server connect.Target, settings *Settings) error {
+	if err := m.subscribeToRedis(ctx, server, settings); err != nil {
+		return err
+	}
 	calls, err := readCalls(ctx, m.client)
 	if err != nil {
+		m.conn.Close()
 		return fmt.Errorf("INFO commandstats, without which a FLUSHALL would go unnoticed: %w", err)
 	}
 	m.calls = &calls
+	return nil
+}
+
+// subscribeToRedis subscribes in the first way that the server allows.
+func (m *master) subscribeToRedis(ctx context.Context, server connect.Target, settings *Settings) (err error) {
 	m.subscription, err = subscribe(ctx, server, func(s *subscription) error {
 		if err := s.subscribeToEvents(); err != nil {
 			return err
@@ -73,6 +83,7 @@ func (m *master) watchRedis(ctx context.Context, server connect.Target, settings
 		return err
 	}
 	if m.subscription, err = subscribe(ctx, server, (*subscription).subscribeToInvalidations); !endpoint.IsRefusal(err) {
+		m.tracking = true
 		return err
 	}
 	m.subscription, err = subscribe(ctx, server, func(s *subscription) error {
@@ -124,6 +135,8 @@ func (w *Watcher) Sync(ctx context.Context) error {
 		}
 		if reason := now.wholesaleChange(*m.calls); reason != "" {
 			w.changed.addAll(reason)
+		} else if !m.tracking && now.configSet != m.calls.configSet {
+			w.changed.addAll("the source has run CONFIG SET, which may have turned its keyspace events off for a moment")
 		}
 		groupsUsed = groupsUsed || now.group != m.calls.group
 		streamsUsed = streamsUsed || now.stream != m.calls.stream

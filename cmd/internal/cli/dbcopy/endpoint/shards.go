@@ -35,6 +35,41 @@ func (e Endpoint) Shards(ctx context.Context) ([]Shard, error) {
 	return groupByMaster(e.Target, ranges)
 }
 
+// CheckOwners fails unless all masters of a Redis Cluster, also those without slots, agree with the
+// shards. A master that takes a slot accepts writes to it before any other node has heard of that.
+func (e Endpoint) CheckOwners(ctx context.Context, shards []Shard) error {
+	if !e.Cluster || e.Product == Dynaring {
+		return nil
+	}
+	client := e.Client(ReplyTimeout)
+	nodes, err := client.ClusterNodes(ctx).Result()
+	client.Close()
+	if err != nil {
+		return fmt.Errorf("%s does not name the masters of its cluster: %w", e, err)
+	}
+	for line := range strings.Lines(nodes) {
+		var id, addr, flags string
+		if _, err := fmt.Sscan(line, &id, &addr, &flags); err != nil || strings.TrimPrefix(flags, "myself,") != "master" {
+			continue // a replica, or a master that has failed
+		}
+		master := e
+		addr, _, _ = strings.Cut(addr, "@")
+		if i := slices.IndexFunc(shards, func(s Shard) bool { return s.NodeID == id }); i >= 0 {
+			master.Target = shards[i].Target
+		} else if colon := strings.LastIndex(addr, ":"); colon > 0 && flags == "master" {
+			master.Target = e.At(net.JoinHostPort(addr[:colon], addr[colon+1:]))
+		}
+		seen, err := master.Shards(ctx)
+		if err != nil {
+			return fmt.Errorf("the master %s does not say which hash slots it has: %w", master, err)
+		}
+		if !slices.EqualFunc(seen, shards, func(a, b Shard) bool { return a.NodeID == b.NodeID && a.Slots == b.Slots }) {
+			return fmt.Errorf("%s and %s disagree about the owners of hash slots", e, master)
+		}
+	}
+	return nil
+}
+
 func groupByMaster(asked connect.Target, ranges []redis.ClusterSlot) ([]Shard, error) {
 	slices.SortFunc(ranges, func(a, b redis.ClusterSlot) int { return a.Start - b.Start })
 	var shards []Shard

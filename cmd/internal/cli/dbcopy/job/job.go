@@ -1,7 +1,7 @@
 package job
 
 import (
-	"strings"
+	"regexp"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
@@ -29,7 +29,11 @@ func (j *Job) CopiesLibraries() bool { return j.Databases == nil }
 // BookkeepingPrefix begins the names of the keys that a copy keeps in its target.
 const BookkeepingPrefix = "dynaring:copy:"
 
+// bookkeepingName matches the lease, the checkpoints and the probes.
+var bookkeepingName = regexp.MustCompile(`^` + BookkeepingPrefix + `(lease|checkpoint(:\d+)?|probe:[A-Z2-7]{26,})$`)
+
 // IsBookkeeping reports whether a key is a copy's own. Such keys are neither copied nor compared.
 func IsBookkeeping[Key string | []byte](key Key) bool {
-	return len(key) >= len(BookkeepingPrefix) && strings.HasPrefix(string(key[:len(BookkeepingPrefix)]), BookkeepingPrefix)
+	return len(key) >= len(BookkeepingPrefix) && string(key[:len(BookkeepingPrefix)]) == BookkeepingPrefix &&
+		bookkeepingName.MatchString(string(key))
 }

@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"sync"
-	"sync/atomic"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
@@ -25,8 +24,7 @@ const (
 
 // Status collects what a method reports, and tells the user. It is safe for concurrent use.
 type Status struct {
-	meter    *progress.Meter
-	stopping atomic.Bool
+	meter *progress.Meter
 
 	mu     sync.Mutex
 	state  State
@@ -50,6 +48,10 @@ type State struct {
 
 	Unverified string // why a comparison that was asked for has not confirmed the copy
 	Stale      string // why the source, a replica, may lack writes of its master
+
+	Objection   string    // what the last confirmation has found against equality
+	confirmedAt time.Time // when it began
+	stoppedAt   time.Time // when the user asked the run to end
 }
 
 // Copied returns how many keys the last pass has copied.
@@ -57,7 +59,15 @@ func (s State) Copied() int64 { return max(s.passed-s.failedInPass, 0) }
 
 // IsEqual reports whether the target has caught up with a source that nobody writes to.
 func (s State) IsEqual(now time.Time) bool {
+	return s.isCaughtUp(now) && s.isConfirmed(s.ChangedAt)
+}
+
+func (s State) isCaughtUp(now time.Time) bool {
 	return s.isQuiet(now) && s.Failures == 0 && s.Unverified == ""
+}
+
+func (s State) isConfirmed(since time.Time) bool {
+	return s.confirmedAt.After(since) && s.Objection == ""
 }
 
 func (s State) isQuiet(now time.Time) bool {
@@ -78,6 +88,10 @@ func (s State) Describe(now time.Time) string {
 		return lag + ", " + s.Unverified
 	case s.IsEqual(now):
 		return "equal"
+	case s.Objection != "":
+		return s.Objection
+	case s.isQuiet(now):
+		return lag + ", looking for lost keys"
 	case now.Sub(s.SyncedAt) < maxSilence:
 		return lag + ", the source is being written to"
 	}
@@ -96,10 +110,10 @@ func (s *Status) Meter() *progress.Meter { return s.meter }
 func (s *Status) Notef(format string, args ...any) { s.meter.Printf(format, args...) }
 
 // SetStopping says that the user has asked the run to end.
-func (s *Status) SetStopping() { s.stopping.Store(true) }
+func (s *Status) SetStopping() { s.update(func(state *State) { state.stoppedAt = time.Now() }) }
 
 // IsStopping reports whether it is too late for advice, and for another pass over all keys.
-func (s *Status) IsStopping() bool { return s.stopping.Load() }
+func (s *Status) IsStopping() bool { return !s.State().stoppedAt.IsZero() }
 
 // Begin starts a pass over all keys, of which there are about total.
 func (s *Status) Begin(label string, total int64) {
@@ -146,6 +160,17 @@ func (s *Status) SetUnverified(reason string) {
 // SetStale keeps the two from counting as equal, until the reason is "".
 func (s *Status) SetStale(reason string) {
 	s.update(func(state *State) { state.Stale = reason })
+}
+
+// Confirm records the result of a look at both ends, unless the target was written to since it
+// began, and reports whether it has. The two count as equal only after one without an objection.
+func (s *Status) Confirm(began time.Time, objection string) (recorded bool) {
+	s.update(func(state *State) {
+		if recorded = began.After(state.ChangedAt); recorded {
+			state.confirmedAt, state.Objection = began, objection
+		}
+	})
+	return recorded
 }
 
 // Fail names a key that is not copied.
@@ -223,9 +248,21 @@ func (s *Status) AwaitSynced(ctx context.Context, since time.Time) error {
 	return s.await(ctx, since, func(state State, _ time.Time) bool { return !state.InPass })
 }
 
-// AwaitEqual is AwaitQuiet, and also waits until no key is failed or unverified.
-func (s *Status) AwaitEqual(ctx context.Context, since time.Time) error {
-	return s.await(ctx, since, State.IsEqual)
+// AwaitCaughtUp is AwaitQuiet, and also waits until no key is failed or unverified.
+func (s *Status) AwaitCaughtUp(ctx context.Context, since time.Time) error {
+	return s.await(ctx, since, State.isCaughtUp)
+}
+
+// AwaitUnconfirmed returns when the target has caught up, and a call of Confirm is due.
+func (s *Status) AwaitUnconfirmed(ctx context.Context) error {
+	return s.await(ctx, time.Time{}, func(state State, now time.Time) bool {
+		return state.isCaughtUp(now) && !(state.isConfirmed(state.ChangedAt) && state.isConfirmed(state.stoppedAt))
+	})
+}
+
+// AwaitLastConfirmation returns when Confirm has recorded a look that began after SetStopping.
+func (s *Status) AwaitLastConfirmation(ctx context.Context) error {
+	return s.await(ctx, time.Time{}, func(state State, _ time.Time) bool { return state.confirmedAt.After(state.stoppedAt) })
 }
 
 func (s *Status) await(ctx context.Context, since time.Time, holds func(State, time.Time) bool) error {

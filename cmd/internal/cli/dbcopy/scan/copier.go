@@ -207,6 +207,9 @@ func (c *copier) removeCheckpoints(ctx context.Context) error {
 	}
 	found := client.Scan(ctx, 0, job.BookkeepingPrefix+"checkpoint*", keys.PageSize).Iterator()
 	for found.Next(ctx) {
+		if !job.IsBookkeeping(found.Val()) {
+			continue
+		}
 		if err := client.Del(ctx, found.Val()).Err(); err != nil {
 			return err
 		}
