@@ -169,9 +169,12 @@ func TestMiddleOfLongList(t *testing.T) {
 		t.Fatal(err)
 	}
 	passed, done := 0, make(chan struct{}) // the list is a queue
+	var reads atomic.Int32
+	defer func() { <-done }()
 	go func() {
 		defer close(done)
-		for range 1000 {
+		// The index learns from reads, so the queue goes on until a starved reader has had its turns.
+		for (passed < 1000 || reads.Load() < 100) && !t.Failed() {
 			_, err := g.update(
 				Update{Key: k, Projection: version.Projection{Ranks: []version.Ranks{{From: 0, To: 0}}}, Operation: &listWork{ranks: []version.Ranks{{From: 0, To: 0}}}},
 				Update{Key: k, Projection: version.Projection{Head: true}, Operation: &listWork{push: &version.Push{Values: [][]byte{fmt.Append(nil, n+passed)}}}})
@@ -205,6 +208,7 @@ func TestMiddleOfLongList(t *testing.T) {
 			t.Fatalf("at element %d are %d, after the queue has moved by %d", rank, got, last)
 		}
 		last = got[0] - rank
+		reads.Add(1)
 	}
 	head, err := g.Head(k)
 	if err != nil {
@@ -214,6 +218,36 @@ func TestMiddleOfLongList(t *testing.T) {
 	from, before, ok := g.indexes.Ranks().SeekRank(collection.RowPrefix(row, head.RowSet), head.Digest(), n/2)
 	if !ok || from == nil || n/2-before > 4*rank.MarkSpacing {
 		t.Errorf("to element %d one would have to walk from element %d (%v)", n/2, before, ok)
+	}
+}
+
+// A commit reaches the store before the cache. A reader may have seen it in a snapshot, so the next
+// reader must not be answered from the cached head.
+func TestReadsOfLongListAreMonotonic(t *testing.T) {
+	t.Parallel()
+	g := startRig(t, storage.Options{}, Options{})
+	defer g.close()
+	k := keyOf(1)
+	key := g.cache.Key(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key))
+	if _, err := g.update(Update{Key: k, Operation: &listWork{push: &version.Push{Values: slices.Repeat([][]byte{[]byte("element")}, 2000)}}}); err != nil {
+		t.Fatal(err)
+	}
+	before, _ := g.cache.PeekContent(key)
+	if !before.Cell.IsLarge() {
+		t.Fatal("the cache has no head of the list")
+	}
+	first := []version.Ranks{{From: 0, To: 0}}
+	if _, err := g.update(Update{Key: k, Projection: version.Projection{Ranks: first}, Operation: &listWork{ranks: first}}); err != nil {
+		t.Fatal(err)
+	}
+	g.cache.BeginWrite(key) // put the cache back to where it is in the middle of that commit
+	g.cache.EndWrite(key, before, true)
+	g.cache.BeginWrite(key)
+	defer g.cache.EndWrite(key, before, false)
+	for _, p := range []version.Projection{{Head: true}, {Ranks: first}} {
+		if c, err := g.GetProjection(k, p); err != nil || c.Digest() == before.Cell.Digest() {
+			t.Errorf("%+v is answered from before the commit (%v)", p, err)
+		}
 	}
 }
 

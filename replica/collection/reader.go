@@ -70,23 +70,31 @@ func (r *Reader) Whole(k wire.Key) (*version.Cell, error) {
 
 // Load returns head, or a later state of its key, with the fields that p selects.
 func (r *Reader) Load(k wire.Key, head *version.Cell, p version.Projection) (*version.Cell, error) {
-	switch how := planFor(head, &p, r.Now()); {
+	row, how := rowOf(k), planFor(head, &p, r.Now())
+	if how == byCursor || how == byName {
+		return r.loadLive(row, head, &p, p.Fields())
+	}
+	// Monotonic reads: a commit reaches the store before the cache, and an earlier reader may have
+	// seen it in a snapshot. So no answer may come from a cached head that is being replaced.
+	head, err := r.Cache.CurrentCell(row)
+	if err != nil || !head.IsLarge() {
+		return head, err
+	}
+	switch how = planFor(head, &p, r.Now()); {
 	case how == headOnly || how == byIndex && head.HasRanks(p):
 		return head, nil
 	case how == joinAll:
 		return r.Whole(k)
 	case how == allRows:
-		return r.inSnapshot(rowOf(k), func(l *Loader) (*version.Cell, error) {
+		return r.inSnapshot(row, func(l *Loader) (*version.Cell, error) {
 			fields, err := l.allFields()
 			if err != nil {
 				return nil, err
 			}
 			return l.Head.With(fields), nil // cheaper than a join, which encodes all fields again
 		})
-	case how == byCursor || how == byName:
-		return r.loadLive(rowOf(k), head, &p, p.Fields())
 	}
-	return r.query(rowOf(k), head, &p)
+	return r.query(row, head, &p)
 }
 
 // MayWalkFar reports whether loading p may have to pass any number of expired fields.
