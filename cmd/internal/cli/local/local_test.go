@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"net"
 	"os"
+	"os/signal"
 	"path/filepath"
 	"runtime"
 	"slices"
@@ -107,6 +108,10 @@ func TestSupervisorRestartsCrashedNodes(t *testing.T) {
 func TestSupervisorForwardsHangups(t *testing.T) {
 	runtime.LockOSThread()
 	defer runtime.UnlockOSThread()
+	// Under nohup the shell would inherit an ignored SIGHUP, which it cannot trap.
+	ours := make(chan os.Signal, 1)
+	signal.Notify(ours, syscall.SIGHUP)
+	defer signal.Stop(ours)
 	f := newSupervisor("/bin/sh", func(string, ...any) {})
 	signals, log := make(chan os.Signal), filepath.Join(t.TempDir(), "log")
 	text := func() string { b, _ := os.ReadFile(log); return string(b) }
