@@ -230,7 +230,7 @@ func (o *testCluster) awaitInSync(within time.Duration) {
 		for _, m := range o.nodes {
 			if m.stop != nil {
 				var s Status
-				m.exchange.FillStatus(&s)
+				m.exchange.FillStatus(&s, nil)
 				open, lag = open+s.Unsynced, max(lag, s.Lag)
 			}
 		}
@@ -265,7 +265,7 @@ func (o *testCluster) checkConverged() {
 func (o *testCluster) total() (out ExchangeStatus) {
 	for _, m := range o.nodes {
 		var s Status
-		m.exchange.FillStatus(&s)
+		m.exchange.FillStatus(&s, nil)
 		out.Compared += s.Exchange.Compared
 		out.Differed += s.Exchange.Differed
 		out.Sent += s.Exchange.Sent

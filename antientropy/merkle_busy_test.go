@@ -114,7 +114,7 @@ func TestBusySlotIsComparedOnce(t *testing.T) {
 		time.Sleep(maxCompareDelay * 3 / 2)
 		for _, m := range o.nodes {
 			var s Status
-			if m.exchange.FillStatus(&s); s.Lag > maxCompareDelay || s.Exchange.Differed > 1 {
+			if m.exchange.FillStatus(&s, nil); s.Lag > maxCompareDelay || s.Exchange.Differed > 1 {
 				t.Errorf("%s has listed the slot %d times, and lags by %v", m.name, s.Exchange.Differed, s.Lag)
 			}
 		}

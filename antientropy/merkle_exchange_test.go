@@ -101,7 +101,7 @@ func TestReturningPeerIsUnsynced(t *testing.T) {
 			time.Sleep(time.Millisecond)
 		}
 		var s Status
-		if n1.exchange.FillStatus(&s); s.Unsynced == 0 {
+		if n1.exchange.FillStatus(&s, nil); s.Unsynced == 0 {
 			t.Error("n3 is back, and n1 takes all slots for in sync")
 		}
 	})
@@ -130,7 +130,7 @@ func TestOwnersConvergeAfterAnAbsence(t *testing.T) {
 		o.scatter(random, keys)
 		time.Sleep(10 * time.Second)
 		var s Status
-		if o.nodes[1].exchange.FillStatus(&s); s.Unsynced == 0 || s.Lag < 5*time.Second {
+		if o.nodes[1].exchange.FillStatus(&s, nil); s.Unsynced == 0 || s.Lag < 5*time.Second {
 			t.Errorf("cut off, with %d pairs out of step for %v", s.Unsynced, s.Lag)
 		}
 		o.net.Heal()
@@ -333,12 +333,12 @@ func TestCompareOnRequest(t *testing.T) {
 		defer o.close()
 		o.awaitInSync(30 * time.Second)
 		var before, after Status
-		o.nodes[0].exchange.FillStatus(&before)
+		o.nodes[0].exchange.FillStatus(&before, nil)
 		time.Sleep(time.Minute)
 		if _, err := callNode(context.Background(), o.nodes[1].peers, "n1", wire.KindCompare, nil); err != nil {
 			t.Error(err)
 		}
-		o.nodes[0].exchange.FillStatus(&after)
+		o.nodes[0].exchange.FillStatus(&after, nil)
 		for _, name := range []string{"n2", "n3"} {
 			if d := after.LastFull[name].Sub(before.LastFull[name]); d < 50*time.Second {
 				t.Errorf("%s was compared %v after the last time", name, d)

@@ -50,7 +50,7 @@ var lines = [][]string{
 	{"cmd/internal/node/console"},
 	{"cmd/internal/node/console/keys", "cmd/internal/node/console/operations", "cmd/internal/node/console/overview"},
 	{"cmd/internal/node/console/access", "cmd/internal/node/console/frame", "cmd/internal/node/console/ringchart"},
-	{"cmd/internal/node/metrics", "cmd/internal/node/workload"},
+	{"cmd/internal/node/membership", "cmd/internal/node/metrics", "cmd/internal/node/workload"},
 	{"cmd/internal/node/status"},
 	{"cmd/internal/node/clusterconfig", "cmd/internal/node/maxdata", "cmd/internal/node/users"},
 	{"cmd/internal/node/register"},
@@ -58,7 +58,7 @@ var lines = [][]string{
 	{"cmd/internal/node/config", "cmd/internal/node/httpapi", "cmd/internal/node/peertls"},
 	{
 		"cmd/internal/node/backups", "cmd/internal/node/certs", "cmd/internal/node/clocksync", "cmd/internal/node/explain",
-		"cmd/internal/node/health", "cmd/internal/node/membership", "cmd/internal/node/scriptsync",
+		"cmd/internal/node/health", "cmd/internal/node/scriptsync",
 		"cmd/internal/node/slottable", "cmd/internal/node/upgrade", "cmd/internal/node/userfile",
 	},
 	{"cmd/internal/node/atomicfile", "cmd/internal/node/backups/policy", "cmd/internal/node/certs/certstest", "cmd/internal/node/mesh"},

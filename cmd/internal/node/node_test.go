@@ -12,8 +12,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -122,7 +122,7 @@ func TestStatus(t *testing.T) {
 		t.Fatal("it does not serve")
 	}
 	s := n.status.Local()
-	got, err := antientropy.DecodeStatus(s.Encode())
+	got, err := status.DecodeRecord(s.Encode())
 	if err != nil || got.Node != "n1" || got.Unsynced != 0 || got.Pending != 0 || len(got.Peers) != 0 || got.BackgroundShare <= 0 {
 		t.Errorf("status %+v, %v", got, err)
 	}

@@ -7,8 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -25,7 +25,7 @@ type Options struct {
 	W           int           // the write quorum
 	Timeout     time.Duration // of one request
 	// Statuses asks the members of a ring for their status.
-	Statuses func(context.Context, *ring.Ring) map[string]antientropy.Status
+	Statuses func(context.Context, *ring.Ring) map[string]status.Record
 }
 
 // Manager carries out membership operations on one node.

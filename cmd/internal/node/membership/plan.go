@@ -7,7 +7,7 @@ import (
 	"slices"
 	"strconv"
 
-	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
@@ -86,7 +86,7 @@ func joinEvent(join gossip.Change) ring.Event {
 
 // estimate describes the transfers between the rings now and then. It takes slot sizes and
 // transfer rates from found, the members' statuses.
-func estimate(now, then, present *ring.Ring, found map[string]antientropy.Status, change ring.Kind) proto.Map {
+func estimate(now, then, present *ring.Ring, found map[string]status.Record, change ring.Kind) proto.Map {
 	slotSize := slotSizes(present, found)
 	away := map[string]bool{}
 	for _, name := range present.Names() {
@@ -137,7 +137,7 @@ func estimate(now, then, present *ring.Ring, found map[string]antientropy.Status
 
 // slotSizes returns a function that gives the mean size of a slot on a member's disk. For a
 // member that did not answer, and for "", it gives the mean of the other members.
-func slotSizes(r *ring.Ring, found map[string]antientropy.Status) func(name string) float64 {
+func slotSizes(r *ring.Ring, found map[string]status.Record) func(name string) float64 {
 	owned, each := r.Owned(), map[string]float64{}
 	sum := 0.0
 	for name, s := range found {

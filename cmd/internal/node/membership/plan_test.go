@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -62,7 +62,9 @@ func TestEstimate(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	found := map[string]antientropy.Status{"n1": {Stored: 1 << 30, Rate: 64 << 20}, "n2": {Stored: 1 << 30, Rate: 64 << 20}, "n3": {Stored: 1 << 30, Rate: 64 << 20}}
+	each := status.Record{Stored: 1 << 30}
+	each.Rate = 64 << 20
+	found := map[string]status.Record{"n1": each, "n2": each, "n3": each}
 	expect(t, "a join", lines(estimate(now, then, v.Ring, found, ring.Join)), `
 bytes: 1073741824
 ms: 16000

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -16,13 +15,23 @@ import (
 // joined. Only then are they reported as disconnected.
 const connectGrace = 5 * time.Second
 
+// Why a member is not up. Nodes send these words to each other.
+const (
+	// PeerConnecting: one of the two has only just started, or joined.
+	PeerConnecting = "connecting"
+	// PeerOtherSecret: the node at its address has another cluster secret.
+	PeerOtherSecret = "other-secret"
+	// PeerIncompatible: it runs, and [Mesh.Incompatible] says why the two cannot connect.
+	PeerIncompatible = "apart"
+)
+
 // PeerStates explains, where it can, why members are not up: they are still connecting, have
 // another cluster secret, or are incompatible with this node.
 func (m *Mesh) PeerStates(v *gossip.View, up map[string]bool, now time.Time) map[string]string {
 	out := map[string]string{}
 	for _, e := range v.History.Events() { // no connection is tried before a member's address is known
 		if joined := now.Sub(time.UnixMilli(e.Time.Millis())); e.Kind == ring.Join && joined < connectGrace {
-			out[e.Name] = antientropy.PeerConnecting
+			out[e.Name] = PeerConnecting
 		}
 	}
 	for _, s := range m.Peers.Stats() {
@@ -32,13 +41,13 @@ func (m *Mesh) PeerStates(v *gossip.View, up map[string]bool, now time.Time) map
 		delete(out, s.Name)
 		switch {
 		case s.Incompatible != "" && !s.Connected:
-			out[s.Name] = antientropy.PeerIncompatible
+			out[s.Name] = PeerIncompatible
 		case !s.EverConnected && s.Known < connectGrace, s.Connected && !s.Suspect && s.For < connectGrace:
-			out[s.Name] = antientropy.PeerConnecting
+			out[s.Name] = PeerConnecting
 		}
 	}
 	for _, name := range m.WithOtherSecret() {
-		out[name] = antientropy.PeerOtherSecret
+		out[name] = PeerOtherSecret
 	}
 	maps.DeleteFunc(out, func(name, _ string) bool {
 		isUp, member := up[name]

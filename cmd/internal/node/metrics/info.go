@@ -54,8 +54,8 @@ func (m *Collector) Info() []admin.Section {
 
 // antiEntropyFields returns INFO's fields about hinted handoff, anti-entropy and tombstone
 // collection.
-func antiEntropyFields(s *antientropy.Status) []admin.Field {
-	cells, bytes, oldest := status.HintTotals(s)
+func antiEntropyFields(s *status.Record) []admin.Field {
+	cells, bytes, oldest := s.HintTotals()
 	var full []string
 	for _, h := range s.Hints {
 		if h.Full {
@@ -65,7 +65,7 @@ func antiEntropyFields(s *antientropy.Status) []admin.Field {
 	out := []admin.Field{
 		field("hints", cells),
 		field("hint_bytes", bytes),
-		field("oldest_hint_ms", oldest),
+		field("oldest_hint_ms", oldest.Milliseconds()),
 		field("hints_full_for", strings.Join(full, ",")),
 		field("handoff_delivered", s.Handoff.Cells),
 		field("handoff_delivered_bytes", s.Handoff.Bytes),
@@ -84,7 +84,7 @@ func antiEntropyFields(s *antientropy.Status) []admin.Field {
 
 // lastError returns the latest error of hinted handoff to an owner that still has hints here;
 // "" if there is none.
-func lastError(s *antientropy.Status) string {
+func lastError(s *status.Record) string {
 	var last antientropy.DeliveredHints
 	name := ""
 	for _, h := range s.Hints {

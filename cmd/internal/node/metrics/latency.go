@@ -5,7 +5,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/storage/histogram"
 )
@@ -40,7 +40,7 @@ func (m *Collector) collectLatency(out chan<- prometheus.Metric) {
 }
 
 // collectLag sends how far each other member lags behind this node.
-func collectLag(out chan<- prometheus.Metric, s *antientropy.Status) {
+func collectLag(out chan<- prometheus.Metric, s *status.Record) {
 	desc := prometheus.NewDesc("dynaring_replica_lag_seconds",
 		"Age of the oldest write on this node that the peer has missed, and is not known to have got since. "+
 			"At least the uptime, if the peer is down and has not been compared since the start.", []string{"peer"}, nil)

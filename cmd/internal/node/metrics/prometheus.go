@@ -9,7 +9,6 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
-	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
 	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/replica/hint"
@@ -201,7 +200,7 @@ func (m *Collector) collectAntiEntropy(out chan<- prometheus.Metric, send func(k
 // collectHints sends the hints stored for, and handed off to, each node. Every member has its
 // series even while they are 0: an alert on an absent series never fires, and rate() misses the
 // first increase.
-func (m *Collector) collectHints(out chan<- prometheus.Metric, s *antientropy.Status) {
+func (m *Collector) collectHints(out chan<- prometheus.Metric, s *status.Record) {
 	desc := func(name, help string) *prometheus.Desc {
 		return prometheus.NewDesc("dynaring_"+name, help, []string{"owner"}, nil)
 	}

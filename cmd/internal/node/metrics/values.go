@@ -5,7 +5,7 @@ import (
 	"math"
 	"strconv"
 
-	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/cmd/internal/node/status"
 )
 
 // value is a number that appears both in INFO and as a metric.
@@ -30,7 +30,7 @@ func (v *value) metric() string {
 func (v *value) text() string { return strconv.FormatFloat(math.Round(v.n*100)/100, 'f', -1, 64) }
 
 // values returns the values of the store, of transactions, and of background work.
-func (m *Collector) values(s *antientropy.Status) []value {
+func (m *Collector) values(s *status.Record) []value {
 	cells, mortal := m.Status.Replica.Cells()
 	disk, work := m.Status.Store.Metrics(), m.Status.Coordinator.Stats()
 	users, _ := m.Status.Users.Users()

@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/cmd/internal/node/maxdata"
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/cmd/internal/node/upgrade"
@@ -49,7 +48,7 @@ func (r *Reporter) Cluster(ctx context.Context) (any, error) {
 }
 
 // divergence formats the share of keys read that had at most 1 version, 2, 3 …
-func divergence(found map[string]antientropy.Status) string {
+func divergence(found map[string]Record) string {
 	var reads []uint64
 	all := uint64(0)
 	for _, s := range found {
@@ -109,7 +108,7 @@ func sharesOf(r *ring.Ring) map[string]share {
 }
 
 // describe returns a member's entry in DCLUSTER STATUS. found holds the members' own reports.
-func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map[string]antientropy.Status) proto.Map {
+func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map[string]Record) proto.Map {
 	seen := []any{} // how each member that answered sees this one
 	for _, other := range slices.Sorted(maps.Keys(found)) {
 		if by := found[other]; other != m.Name {
@@ -142,14 +141,14 @@ func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map
 }
 
 // longestLagOf returns for how long a member has lacked a write that another member has.
-func longestLagOf(name string, found map[string]antientropy.Status) (lag time.Duration) {
+func longestLagOf(name string, found map[string]Record) (lag time.Duration) {
 	for _, s := range found {
 		lag = max(lag, s.LagOf(name))
 	}
 	return lag
 }
 
-func latestUsersVersion(found map[string]antientropy.Status) (latest uint64) {
+func latestUsersVersion(found map[string]Record) (latest uint64) {
 	for _, s := range found {
 		latest = max(latest, s.UsersVersion)
 	}
@@ -159,7 +158,7 @@ func latestUsersVersion(found map[string]antientropy.Status) (latest uint64) {
 // whyAbsent returns what the other members know about a member that did not answer: whether it
 // is silent (frozen or partitioned, unlike a process that has ended), and any failure that it
 // reported.
-func whyAbsent(name string, found map[string]antientropy.Status) (silent bool, failure string) {
+func whyAbsent(name string, found map[string]Record) (silent bool, failure string) {
 	if _, answered := found[name]; answered {
 		return false, ""
 	}
@@ -172,12 +171,12 @@ func whyAbsent(name string, found map[string]antientropy.Status) (silent bool, f
 
 // memberValues returns a member's own report as alternating names and values. If the member did
 // not answer, numbers are -1 and texts null.
-func memberValues(s *antientropy.Status, answered bool, has share) proto.Map {
-	cells, bytes, oldest := HintTotals(s)
+func memberValues(s *Record, answered bool, has share) proto.Map {
+	cells, bytes, oldest := s.HintTotals()
 	values := proto.Map{
 		"hints", cells,
 		"hint-bytes", bytes,
-		"oldest-hint", oldest, // ms
+		"oldest-hint", oldest.Milliseconds(), // ms
 		"strays", s.Strays, // cells that it holds although other nodes own their slots
 		"stray-rate", int64(math.Ceil(s.ReturnedStrays.Rate)), // strays returned to their owners per second
 		"unstepped", s.Unsynced, // pairs of a changed slot and a co-owner that are not known to be in sync
@@ -216,7 +215,7 @@ func memberValues(s *antientropy.Status, answered bool, has share) proto.Map {
 }
 
 // diskFree returns the free bytes of a member's file system; -1 if it does not report them.
-func diskFree(s *antientropy.Status) int64 {
+func diskFree(s *Record) int64 {
 	if s.DiskSize == 0 {
 		return -1
 	}
@@ -224,7 +223,7 @@ func diskFree(s *antientropy.Status) int64 {
 }
 
 // hintsFor returns the hints that a member keeps, by owner.
-func hintsFor(s *antientropy.Status) (out []any) {
+func hintsFor(s *Record) (out []any) {
 	for _, h := range s.Hints {
 		if h.Cells > 0 {
 			rate := strconv.FormatFloat(s.Handoff.Owners[h.Owner].Rate, 'f', 1, 64) // cells handed off per second
@@ -236,7 +235,7 @@ func hintsFor(s *antientropy.Status) (out []any) {
 
 // resyncsOf returns the peers that a member has reconnected to, and the progress of its Merkle
 // tree exchange with each.
-func resyncsOf(s *antientropy.Status) (out []any) {
+func resyncsOf(s *Record) (out []any) {
 	for _, name := range slices.Sorted(maps.Keys(s.Resyncs)) {
 		r := s.Resyncs[name]
 		out = append(out, proto.Map{"with", name, "slots", r.Slots, "done", r.Done})
@@ -251,17 +250,9 @@ func yesIf(is bool) string {
 	return ""
 }
 
-// HintTotals returns a member's hints in cells and bytes, and the age of the oldest in ms.
-func HintTotals(s *antientropy.Status) (cells, bytes, oldest int64) {
-	for _, h := range s.Hints {
-		cells, bytes, oldest = cells+h.Cells, bytes+h.Bytes, max(oldest, s.HintAge(h.Oldest).Milliseconds())
-	}
-	return cells, bytes, oldest
-}
-
 // lastFull returns the time, in Unix ms, since which a member has completed a full exchange
 // with every co-owner; 0: it has not yet.
-func lastFull(s *antientropy.Status, partners map[string]bool) (since int64) {
+func lastFull(s *Record, partners map[string]bool) (since int64) {
 	for name := range partners {
 		at, ok := s.LastFull[name]
 		if !ok {
@@ -274,24 +265,8 @@ func lastFull(s *antientropy.Status, partners map[string]bool) (since int64) {
 	return since
 }
 
-// Settled returns 1 if the cluster has converged, or 0 and the reasons why not.
-func (r *Reporter) Settled(ctx context.Context) (any, error) {
-	v := r.Mesh.View()
-	if v.Ring == nil {
-		return nil, r.Mesh.LoadingError()
-	}
-	reply := []any{0}
-	for _, why := range append(antientropy.Unsettled(v.Ring.Names(), r.Gather(ctx, v.Ring)), pendingChanges(v.Ring)...) {
-		reply = append(reply, why)
-	}
-	if len(reply) == 1 {
-		reply[0] = 1
-	}
-	return reply, nil
-}
-
 // peerState returns how the node with status s sees a member.
-func peerState(s *antientropy.Status, member string) string {
+func peerState(s *Record, member string) string {
 	switch {
 	case s.Peers[member]:
 		return "up"
@@ -303,7 +278,7 @@ func peerState(s *antientropy.Status, member string) string {
 
 // incompatibilities returns the members' messages about incompatible nodes and about other
 // clusters, without duplicates, and with only one message about each cluster.
-func incompatibilities(found map[string]antientropy.Status) []string {
+func incompatibilities(found map[string]Record) []string {
 	var out []string
 	clusters := map[string]bool{}
 	for _, name := range slices.Sorted(maps.Keys(found)) {
@@ -319,18 +294,4 @@ func incompatibilities(found map[string]antientropy.Status) []string {
 	}
 	slices.Sort(out)
 	return slices.Compact(out)
-}
-
-// pendingChanges lists the membership changes that are in progress.
-func pendingChanges(r *ring.Ring) []string {
-	var out []string
-	for _, m := range r.Members() {
-		if m.Leaving {
-			out = append(out, m.Name+" is leaving")
-		}
-	}
-	if r.Changing() {
-		out = append(out, "slots are changing hands")
-	}
-	return out
 }

@@ -47,16 +47,19 @@ func expect(t *testing.T, what, got, want string) {
 func TestDescribe(t *testing.T) {
 	c, v := oneOfThree(t)
 	full := time.UnixMilli(1_700_000_000_000)
-	s := antientropy.Status{
-		Node: "n1", Now: 5000, Peers: map[string]bool{"n3": true}, DownReasons: map[string]string{"n2": antientropy.PeerConnecting},
-		Hints:  []hint.Stats{{Owner: "n2", Cells: 3, Bytes: 99, Oldest: 3500}, {Owner: "n3", Stored: 7}},
-		Strays: 1, Unsynced: 2, Lag: 700 * time.Millisecond, Pending: 4, Pulled: 3, Condition: "noquorum", Reason: "n2 cannot be reached",
-		LastFull: map[string]time.Time{"n2": full, "n3": full.Add(time.Second)},
-		Resyncs:  map[string]antientropy.Resync{"n2": {Slots: 8, Done: 4}}, Reads: []uint64{9994, 5, 0, 1},
+	s := Record{
+		Node: "n1", Now: 5000, Peers: map[string]bool{"n3": true}, DownReasons: map[string]string{"n2": mesh.PeerConnecting},
+		Hints:     []hint.Stats{{Owner: "n2", Cells: 3, Bytes: 99, Oldest: 3500}, {Owner: "n3", Stored: 7}},
+		Condition: "noquorum", Reason: "n2 cannot be reached", Reads: []uint64{9994, 5, 0, 1},
 		Stored: 40, DiskFree: 60, DiskSize: 100,
+		Status: antientropy.Status{
+			Strays: 1, Unsynced: 2, Lag: 700 * time.Millisecond, Pending: 4, Pulled: 3,
+			LastFull: map[string]time.Time{"n2": full, "n3": full.Add(time.Second)},
+			Resyncs:  map[string]antientropy.Resync{"n2": {Slots: 8, Done: 4}},
+		},
 	}
 	s.Handoff.Owners = map[string]antientropy.DeliveredHints{"n2": {Rate: 0.25}}
-	found := map[string]antientropy.Status{"n1": s, "n3": {Reads: []uint64{10000}, UsersVersion: 2}}
+	found := map[string]Record{"n1": s, "n3": {Reads: []uint64{10000}, UsersVersion: 2}}
 	members := v.Ring.Members()
 	has := share{owned: 10, pending: 5, with: map[string]bool{"n2": true, "n3": true}}
 	expect(t, "n1, which answers", lines(c.describe(v, &members[0], has, found)), `

@@ -7,7 +7,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/cmd/internal/node/background"
 	"github.com/dynaring/dynaring/cmd/internal/node/backups"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
@@ -51,13 +50,14 @@ type Reporter struct {
 }
 
 // Local returns this node's own status.
-func (r *Reporter) Local() antientropy.Status {
+func (r *Reporter) Local() Record {
 	b, v := r.Workers, r.Mesh.View()
-	s := antientropy.Status{
+	s := Record{
 		Node: r.Mesh.Self, Now: r.Now().UnixMilli(), History: v.History.Digest(), Peers: map[string]bool{}, Incompatible: r.Mesh.Incompatible(),
 		Hints: r.Replica.HintStats(), Records: r.Replica.NumCommitRecords(), Uptime: r.Replica.Uptime(),
-		Scrub: b.Scrubber.Status(), Damage: r.Replica.DamageStats(), BackgroundShare: b.Pacer.Granted(), Rate: b.Pacer.Rate(),
+		Damage: r.Replica.DamageStats(),
 	}
+	s.Scrub, s.BackgroundShare, s.Rate = b.Scrubber.Status(), b.Pacer.Granted(), b.Pacer.Rate()
 	if cells, _ := r.Replica.MayHold(0, ring.Slots-1); cells {
 		s.Stored = r.Store.Metrics().DiskBytes
 	}
@@ -94,7 +94,7 @@ func (r *Reporter) Local() antientropy.Status {
 		s.Rebalance = b.Rebalancer.Progress()
 		s.Pulled = b.Rebalancer.PulledSlots(assigned)
 	}
-	b.Exchange.FillStatus(&s)
+	b.Exchange.FillStatus(&s.Status, s.Peers)
 	s.Strays, s.Tombstones = b.Strays.Count(), b.Collector.Status()
 	s.Data, s.MaxData = r.Bound.Usage().Bytes, r.Bound.Monitor.Settings().MaxData
 	s.Bound = r.Bound.Problem(s.Tombstones.HeldUp)
@@ -124,13 +124,13 @@ func ReadsByVersions(s coordinator.Stats) []uint64 {
 
 // Gather asks all members for their status at once. Members that do not answer in time are left
 // out.
-func (r *Reporter) Gather(ctx context.Context, current *ring.Ring) map[string]antientropy.Status {
-	found := map[string]antientropy.Status{}
+func (r *Reporter) Gather(ctx context.Context, current *ring.Ring) map[string]Record {
+	found := map[string]Record{}
 	if _, member := current.Member(r.Mesh.Self); member {
 		found[r.Mesh.Self] = r.Local()
 	}
 	for name, body := range r.Mesh.Ask(ctx, r.Mesh.Others(current), wire.KindStatus, nil, mesh.AskTimeout) {
-		if s, err := antientropy.DecodeStatus(body); err == nil {
+		if s, err := DecodeRecord(body); err == nil {
 			found[name] = s
 		}
 	}

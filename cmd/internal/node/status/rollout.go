@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/replica/hint"
@@ -54,7 +53,7 @@ func (g *RolloutGate) Ready(ctx context.Context) (health.Condition, bool) {
 // Two rules prevent a deadlock. Nobody waits for a member that no node reaches. And a node waits
 // only while an older process serves the clients: after a first start, or a restart of all nodes,
 // the oldest one is ready at once.
-func whyNotCaughtUp(own *antientropy.Status, others []string, found map[string]antientropy.Status) string {
+func whyNotCaughtUp(own *Record, others []string, found map[string]Record) string {
 	olderServes, allServe := false, true
 	for _, name := range others {
 		s, answered := found[name]
@@ -83,7 +82,7 @@ func whyNotCaughtUp(own *antientropy.Status, others []string, found map[string]a
 }
 
 // whyBehind returns what a node waits for from one other member; "" if nothing.
-func whyBehind(own, other *antientropy.Status) string {
+func whyBehind(own, other *Record) string {
 	_, compares := own.Resyncs[other.Node]
 	_, isCompared := other.Resyncs[own.Node]
 	switch {
@@ -101,8 +100,8 @@ func whyBehind(own, other *antientropy.Status) string {
 	return ""
 }
 
-func canServe(s *antientropy.Status) bool { return s.Condition == health.OK }
+func canServe(s *Record) bool { return s.Condition == health.OK }
 
 // isOlder reports whether a's process has started before b's. A release that reports no uptime is
 // the one that a rolling upgrade replaces.
-func isOlder(a, b *antientropy.Status) bool { return a.Uptime == 0 || a.Uptime > b.Uptime }
+func isOlder(a, b *Record) bool { return a.Uptime == 0 || a.Uptime > b.Uptime }

@@ -13,7 +13,7 @@ import (
 )
 
 // members are statuses by name. A member that is missing does not answer.
-type members map[string]*antientropy.Status
+type members map[string]*Record
 
 var memberNames = []string{"n1", "n2", "n3"}
 
@@ -21,9 +21,9 @@ var memberNames = []string{"n1", "n2", "n3"}
 func afterRestartOfN3() members {
 	all := members{}
 	for _, name := range memberNames {
-		all[name] = &antientropy.Status{
+		all[name] = &Record{
 			Node: name, Condition: "ok", Uptime: time.Hour, Peers: map[string]bool{"n1": true, "n2": true, "n3": true},
-			Resyncs: map[string]antientropy.Resync{},
+			Status: antientropy.Status{Resyncs: map[string]antientropy.Resync{}},
 		}
 	}
 	all["n3"].Uptime = time.Second
@@ -38,7 +38,7 @@ func (all members) stop(name string) {
 }
 
 func (all members) waitOf(name string) string {
-	found := map[string]antientropy.Status{}
+	found := map[string]Record{}
 	for other, s := range all {
 		found[other] = *s
 	}

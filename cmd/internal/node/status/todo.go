@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 )
 
@@ -48,7 +47,7 @@ func (t *ToDo) due() (tasks []string) {
 }
 
 // tasks returns the open tasks of the node whose other status is s.
-func (r *Reporter) tasks(s *antientropy.Status) []string {
+func (r *Reporter) tasks(s *Record) []string {
 	tasks := r.ToDo.due()
 	if s.DiskFree < s.DiskSize/5 && s.DiskFree < s.Stored { // as the alert DynaringDiskLow
 		tasks = append(tasks, string(report.DiskLow))

@@ -6,14 +6,13 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 )
 
 func TestTasks(t *testing.T) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
-		r, s := &Reporter{R: 1, W: 2}, &antientropy.Status{Stored: 5, DiskFree: 10, DiskSize: 100} // others fill the disk
+		r, s := &Reporter{R: 1, W: 2}, &Record{Stored: 5, DiskFree: 10, DiskSize: 100} // others fill the disk
 		want := func(tasks string) {
 			t.Helper()
 			if got := strings.Join(r.tasks(s), " "); got != tasks {

@@ -1,20 +1,41 @@
-package antientropy
+package status
 
 import (
+	"context"
 	"fmt"
 	"maps"
 	"slices"
 	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+	"github.com/dynaring/dynaring/ring"
 )
 
-// maxReasons bounds the result of Unsettled.
+// maxReasons bounds the result of unsettled.
 const maxReasons = 64
 
-// Unsettled returns the reasons why a cluster is not settled, none if it is. A cluster is
+// Settled returns 1 if the cluster has converged, or 0 and the reasons why not.
+func (r *Reporter) Settled(ctx context.Context) (any, error) {
+	v := r.Mesh.View()
+	if v.Ring == nil {
+		return nil, r.Mesh.LoadingError()
+	}
+	reply := []any{0}
+	for _, why := range append(unsettled(v.Ring.Names(), r.Gather(ctx, v.Ring)), pendingChanges(v.Ring)...) {
+		reply = append(reply, why)
+	}
+	if len(reply) == 1 {
+		reply[0] = 1
+	}
+	return reply, nil
+}
+
+// unsettled returns the reasons why a cluster is not settled, none if it is. A cluster is
 // settled when all members answer, see each other, have the same ring history and keep no hints
 // or strays, and the owners of every slot are in sync. found has the members' statuses by name.
-// Unsettled is pure.
-func Unsettled(members []string, found map[string]Status) []string {
+// unsettled is pure.
+func unsettled(members []string, found map[string]Record) []string {
 	var out []string
 	say := func(format string, args ...any) { out = append(out, fmt.Sprintf(format, args...)) }
 	first := "" // the first member that has answered
@@ -39,7 +60,7 @@ func Unsettled(members []string, found map[string]Status) []string {
 			case other == name || s.Peers[other]:
 			case s.Incompatible[other] != "":
 				say("%s does not see %s: %s", name, other, s.Incompatible[other])
-			case s.DownReasons[other] == PeerOtherSecret:
+			case s.DownReasons[other] == mesh.PeerOtherSecret:
 				say("%s does not see %s: the two have different --cluster-secrets, or one has none", name, other)
 			default:
 				say("%s does not see %s", name, other)
@@ -59,49 +80,48 @@ func Unsettled(members []string, found map[string]Status) []string {
 }
 
 // unsettledReasons returns the reasons that concern this node alone.
-func (s *Status) unsettledReasons() []string {
+func (s *Record) unsettledReasons() []string {
 	var out []string
 	say := func(format string, args ...any) { out = append(out, s.Node+" "+fmt.Sprintf(format, args...)) }
 	for _, h := range s.Hints {
 		if h.Cells > 0 {
-			say("keeps %s for %s (%d bytes)", count(h.Cells, "cell"), h.Owner, h.Bytes)
+			say("keeps %s for %s (%d bytes)", report.Plural(int(h.Cells), "cell"), h.Owner, h.Bytes)
 		}
 		if h.Full {
 			say("could not keep everything for %s, which has to compare everything", h.Owner)
 		}
 	}
 	if s.Records > 0 {
-		say("has to finish %s", count(int64(s.Records), "transaction"))
+		say("has to finish %s", report.Plural(s.Records, "transaction"))
 	}
 	if s.UsersUnsettled {
 		say("waits for a vote on the users")
 	}
 	if s.Strays > 0 {
-		say("holds %s of other nodes' slots", count(int64(s.Strays), "cell"))
+		say("holds %s of other nodes' slots", report.Plural(s.Strays, "cell"))
 	}
 	if s.Damage.Now > 0 {
-		say("has %s that the other owners have not replaced yet", count(int64(s.Damage.Now), "damaged row"))
+		say("has %s that the other owners have not replaced yet", report.Plural(s.Damage.Now, "damaged row"))
 	}
 	if s.Pending > 0 {
-		say("has taken over %d of %s", s.Pulled, count(int64(s.Pending), "slot"))
+		say("has taken over %d of %s", s.Pulled, report.Plural(s.Pending, "slot"))
 	}
 	if s.Unsynced > 0 {
-		say("is not known to be in step: %s with another owner, for up to %v", count(int64(s.Unsynced), "slot"), s.Lag.Round(time.Millisecond))
+		say("is not known to be in step: %s with another owner, for up to %v", report.Plural(s.Unsynced, "slot"), s.Lag.Round(time.Millisecond))
 	}
 	return out
 }
 
-func count(n int64, what string) string {
-	if n == 1 {
-		return "1 " + what
+// pendingChanges lists the membership changes that are in progress.
+func pendingChanges(r *ring.Ring) []string {
+	var out []string
+	for _, m := range r.Members() {
+		if m.Leaving {
+			out = append(out, m.Name+" is leaving")
+		}
 	}
-	return fmt.Sprintf("%d %ss", n, what)
-}
-
-// HintAge returns the age of an owner's oldest hint, by the clock of the node that keeps it.
-func (s *Status) HintAge(oldest int64) time.Duration {
-	if oldest == 0 {
-		return 0
+	if r.Changing() {
+		out = append(out, "slots are changing hands")
 	}
-	return max(0, time.Duration(s.Now-oldest)*time.Millisecond)
+	return out
 }
