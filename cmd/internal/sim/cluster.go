@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/cmd/internal/sim/memdisk"
 	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -351,11 +352,11 @@ func (c *Cluster) ready(host *memnet.Host) error {
 		}
 		up := 0
 		for _, m := range members {
-			if m.Up && c.nodes[m.Name].Running() {
+			if m.Up() && c.nodes[m.Name].Running() {
 				up++
 			}
-			if m.Pending > 0 {
-				return fmt.Errorf("%s sees %s as pending owner of %d slots", name, m.Name, m.Pending)
+			if m.Incoming > 0 {
+				return fmt.Errorf("%s sees %s as pending owner of %d slots", name, m.Name, m.Incoming)
 			}
 		}
 		if up < running {
@@ -365,46 +366,19 @@ func (c *Cluster) ready(host *memnet.Host) error {
 	return nil
 }
 
-// Member is a line of DCLUSTER STATUS.
-type Member struct {
-	Name           string
-	Up             bool
-	Slots, Pending int64
-}
-
 // Members asks a node how it sees the cluster.
-func Members(from *memnet.Host, addr string) ([]Member, error) {
+func Members(from *memnet.Host, addr string) ([]report.Member, error) {
 	client := NewClient(from, addr, time.Second)
 	defer client.Close()
 	reply, err := client.Do("DCLUSTER", "STATUS")
 	if err != nil {
 		return nil, err
 	}
-	var members []Member
-	list, _ := fields(reply)["members"].([]any)
-	for _, m := range list {
-		f := fields(m)
-		name, _ := f["name"].(string)
-		slots, _ := f["slots"].(int64)
-		pending, _ := f["coming"].(int64)
-		members = append(members, Member{name, f["state"] == "up", slots, pending})
-	}
-	if len(members) == 0 {
+	s, err := report.Parse(reply)
+	if err != nil || len(s.Members) == 0 {
 		return nil, fmt.Errorf("DCLUSTER STATUS without members: %s", FormatReply(reply, nil))
 	}
-	return members, nil
-}
-
-// fields reads a map as RESP2 sends it: a flat array.
-func fields(reply any) map[string]any {
-	flat, _ := reply.([]any)
-	m := make(map[string]any)
-	for i := 0; i+1 < len(flat); i += 2 {
-		if name, ok := flat[i].(string); ok {
-			m[name] = flat[i+1]
-		}
-	}
-	return m
+	return s.Members, nil
 }
 
 // settleLimit is how long a cluster without faults may take to settle.

@@ -261,3 +261,15 @@ func (s *scenario) info(args []datadriven.CmdArg) (string, error) {
 	}
 	return out.String(), nil
 }
+
+// fields reads a map as RESP2 sends it: a flat array.
+func fields(reply any) map[string]any {
+	flat, _ := reply.([]any)
+	m := make(map[string]any)
+	for i := 0; i+1 < len(flat); i += 2 {
+		if name, ok := flat[i].(string); ok {
+			m[name] = flat[i+1]
+		}
+	}
+	return m
+}

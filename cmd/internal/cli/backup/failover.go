@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 )
 
 const (
@@ -101,30 +102,13 @@ func askCluster(ctx context.Context, node connect.Target) (c cluster, _ error) {
 	if redis.HasErrorPrefix(err, "unknown command") || redis.HasErrorPrefix(err, "WRONGPASS") || redis.HasErrorPrefix(err, "NOAUTH") {
 		return c, err
 	}
-	status, addrField := fields(reply), "addr"
-	if node.UsesTLS() {
-		addrField = "tls-addr"
-	}
-	members, _ := status["members"].([]any)
-	for _, entry := range members {
-		member := fields(entry)
-		addr, _ := member[addrField].(string)
-		if addr != "" && member["name"] != status["self"] && member["state"] == "up" {
+	status, _ := report.Parse(reply)
+	for _, m := range status.Members {
+		if addr := m.ClientAddr(node.UsesTLS()); addr != "" && m.Name != status.Self && m.Up() {
 			c.others = append(c.others, node.At(addr))
 		}
-		bytes, _ := member["data-bytes"].(int64)
-		c.bytes += bytes
+		c.bytes += max(m.Data, 0)
 	}
-	c.id, _ = status["cluster"].(string)
+	c.id = status.Cluster
 	return c, nil
-}
-
-// fields reads a map reply, which in RESP2 is alternating keys and values.
-func fields(reply any) map[string]any {
-	items, _ := reply.([]any)
-	m := map[string]any{}
-	for ; len(items) >= 2; items = items[2:] {
-		m[fmt.Sprint(items[0])] = items[1]
-	}
-	return m
 }

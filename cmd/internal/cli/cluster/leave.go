@@ -31,15 +31,15 @@ const (
 func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name string, until time.Time) error {
 	fmt.Fprintf(a.Stdout, "%s is leaving: the others take over what it owns\n", name)
 	var last report.Status
-	var leaver report.Record
+	var leaver report.Member
 	saidDown := false
 	for time.Now().Before(until) {
 		s, err := refetchStatus(ctx, t, last, name)
 		if err != nil {
 			return fmt.Errorf("%s goes on leaving, but %s does not answer: ask another node with dynaring cluster status: %w", name, t, err)
 		}
-		at := slices.IndexFunc(s.Members, func(m report.Record) bool { return m.Text("name") == name })
-		if at < 0 {
+		m, isMember := s.Member(name)
+		if !isMember {
 			if awaitStop(ctx, leaver) {
 				fmt.Fprintf(a.Stdout, "%s has left, and waits to be stopped: it has --first-nodes, and would join again after a restart\n", name)
 			} else {
@@ -47,8 +47,7 @@ func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name str
 			}
 			return nil
 		}
-		m := s.Members[at]
-		if m.Text("leaving") == "" { // overruled by a concurrent change, after a network partition healed
+		if !m.Leaving { // overruled by a concurrent change, after a network partition healed
 			return fmt.Errorf("%s stays: by way of other members, another one has left or was removed meanwhile, and too few would be left without both: let another node join first, or say --force", name)
 		}
 		if report.IsDown(m) && !saidDown {
@@ -81,13 +80,9 @@ func refetchStatus(ctx context.Context, t connect.Target, s report.Status, leavi
 // the members in s that do not leave. If none answers, the error is that of t.
 func reachMember(ctx context.Context, t connect.Target, s report.Status, leaves func(name string) bool) (*redis.Client, report.Status, error) {
 	addrs := []string{t.Addr()}
-	addrField := "addr"
-	if t.UsesTLS() {
-		addrField = "tls-addr"
-	}
 	for _, m := range s.Members {
-		if !leaves(m.Text("name")) && m.Text("state") == "up" && m.Text(addrField) != "" {
-			addrs = append(addrs, m.Text(addrField))
+		if addr := m.ClientAddr(t.UsesTLS()); !leaves(m.Name) && m.Up() && addr != "" {
+			addrs = append(addrs, addr)
 		}
 	}
 	var failed error
@@ -107,26 +102,20 @@ func reachMember(ctx context.Context, t connect.Target, s report.Status, leaves 
 
 // portsOf returns the addresses on which a member listens. Those that it closes last are at
 // the end.
-func portsOf(m report.Record) (ports []string) {
-	for _, key := range []string{
-		"addr", "tls-addr", "sentinel-addr", "tls-sentinel-addr", "http-addr", "cluster-addr", "tls-cluster-addr",
-		"gossip-addr", "peer-addr",
-	} {
-		if addr := m.Text(key); addr != "" {
-			ports = append(ports, addr)
-		}
-	}
-	return ports
+func portsOf(m report.Member) []string {
+	return slices.DeleteFunc([]string{
+		m.Addr, m.TLSAddr, m.SentinelAddr, m.TLSSentinelAddr, m.HTTPAddr, m.ClusterAddr, m.TLSClusterAddr, m.GossipAddr, m.PeerAddr,
+	}, func(addr string) bool { return addr == "" })
 }
 
 // awaitStop waits until a stopping node's ports refuse connections, as seen from this machine, so
 // that the next program can use them. It returns true if the process stays, to answer probes.
-func awaitStop(ctx context.Context, m report.Record) (stays bool) {
+func awaitStop(ctx context.Context, m report.Member) (stays bool) {
 	ctx, cancel := context.WithTimeout(ctx, stopTime)
 	defer cancel()
 	for _, addr := range portsOf(m) {
 		for isOpen(ctx, addr) {
-			if addr == m.Text("http-addr") && reportsLeft(ctx, addr) {
+			if addr == m.HTTPAddr && reportsLeft(ctx, addr) {
 				return true
 			}
 			select {

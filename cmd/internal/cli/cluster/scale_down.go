@@ -97,10 +97,10 @@ func (set statefulSet) deletes(member string) bool {
 func (set statefulSet) checkHasMember(s report.Status) error {
 	var names []string
 	for _, m := range s.Members {
-		if _, ours := set.podOrdinal(m.Text("name")); ours {
+		if _, ours := set.podOrdinal(m.Name); ours {
 			return nil
 		}
-		names = append(names, m.Text("name"))
+		names = append(names, m.Name)
 	}
 	return fmt.Errorf("no member is called %s-NUMBER: check the name of the StatefulSet, and -a. The members are %s",
 		set.name, strings.Join(names, ", "))
@@ -134,7 +134,7 @@ func (set statefulSet) surplus(s report.Status) (all, untold []string, err error
 	var staying int
 	var stayingDown, surplusDown []string
 	for _, m := range s.Members {
-		name, leaving, down := m.Text("name"), m.Text("leaving") != "", m.Text("state") != "up"
+		name, leaving, down := m.Name, m.Leaving, !m.Up()
 		switch {
 		case set.deletes(name):
 			all = append(all, name)
@@ -151,7 +151,7 @@ func (set statefulSet) surplus(s report.Status) (all, untold []string, err error
 			}
 		}
 	}
-	switch copies := int(s.About.Number("n")); {
+	switch copies := s.N; {
 	case len(untold) > 0 && staying < copies:
 		return nil, nil, fmt.Errorf("without %s there are %d members, and the cluster keeps %d copies of everything: keep more replicas",
 			strings.Join(all, ", "), staying, copies)

@@ -15,19 +15,14 @@ import (
 // statusOfMembers returns the status of a cluster with three copies. members are names, each with
 // ":down" or ":leaving" if that holds.
 func statusOfMembers(members string) report.Status {
-	s := report.Status{About: report.Record{{Key: "n", Value: 3}}}
+	s := report.Status{N: 3}
 	for member := range strings.FieldsSeq(members) {
 		words := strings.Split(member, ":")
-		state, leaving := "up", ""
+		m := report.Member{Name: words[0], State: "up", Leaving: slices.Contains(words, "leaving")}
 		if slices.Contains(words, "down") {
-			state = "down"
+			m.State = "down"
 		}
-		if slices.Contains(words, "leaving") {
-			leaving = "yes"
-		}
-		s.Members = append(s.Members, report.Record{
-			{Key: "name", Value: words[0]}, {Key: "state", Value: state}, {Key: "leaving", Value: leaving},
-		})
+		s.Members = append(s.Members, m)
 	}
 	return s
 }

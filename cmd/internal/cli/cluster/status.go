@@ -42,12 +42,12 @@ func checkMembersUp(s report.Status, want int) error {
 	}
 	up := 0
 	for _, m := range s.Members {
-		if m.Text("state") != "up" {
+		if !m.Up() {
 			continue
 		}
 		up++
-		if pending := m.Text("coming"); pending != "" && pending != "0" {
-			return fmt.Errorf("%s has yet to take over %s slots", m.Text("name"), pending)
+		if m.Incoming > 0 {
+			return fmt.Errorf("%s has yet to take over %d slots", m.Name, m.Incoming)
 		}
 	}
 	if up < want {
@@ -165,16 +165,12 @@ func askNewest(ctx context.Context, t connect.Target) (report.Status, error) {
 	if !mixed {
 		return s, err
 	}
-	addr := newer.Text("addr")
-	if t.UsesTLS() {
-		addr = newer.Text("tls-addr")
-	}
-	if addr != "" {
-		if full, err := askStatus(ctx, t.At(addr)); err == nil && full.About.Text("cluster") == s.About.Text("cluster") {
+	if addr := newer.ClientAddr(t.UsesTLS()); addr != "" {
+		if full, err := askStatus(ctx, t.At(addr)); err == nil && full.Cluster == s.Cluster {
 			return full, nil
 		}
 	}
-	s.Unasked = newer.Text("name")
+	s.Unasked = newer.Name
 	return s, nil
 }
 

@@ -20,9 +20,8 @@ const maxNodes = 16
 // the nodes that are not simply up.
 func (p statusPrinter) printOverview(s report.Status) error {
 	nodes := s.Nodes()
-	mixed := slices.ContainsFunc(nodes, func(n report.Node) bool {
-		return n.Version != "" && n.Version != versionOfSelf(s)
-	})
+	self, _ := s.Member(s.Self)
+	mixed := slices.ContainsFunc(nodes, func(n report.Node) bool { return n.Version != "" && n.Version != self.Version })
 	if len(nodes) > maxNodes && !p.verbose {
 		nodes = slices.DeleteFunc(nodes, func(n report.Node) bool { return n.State == "up" && n.Incoming == 0 })
 	}
@@ -37,20 +36,10 @@ func (p statusPrinter) printOverview(s report.Status) error {
 	if unlisted := len(s.Members) - len(nodes); unlisted > 0 {
 		fmt.Fprintf(p.w, "Up and not listed: %s; --verbose lists all\n", report.Plural(unlisted, "node"))
 	}
-	if backup := s.About.Text("backup"); backup != "" {
-		p.printWrapped("Last backup: ", backup)
+	if s.Backup != "" {
+		p.printWrapped("Last backup: ", s.Backup)
 	}
 	return nil
-}
-
-// versionOfSelf returns the release of the node that answered.
-func versionOfSelf(s report.Status) string {
-	for _, m := range s.Members {
-		if m.Text("name") == s.About.Text("self") {
-			return m.Text("version")
-		}
-	}
-	return ""
 }
 
 // nodeRow returns a node's row in the overview. Cells are empty unless they say something, so
@@ -60,10 +49,7 @@ func nodeRow(n report.Node, withVersion bool) report.Record {
 	if n.Incoming > 0 {
 		slots += fmt.Sprintf(" +%d", n.Incoming)
 	}
-	var disk, waiting, behind, version string
-	if n.DiskFree >= 0 {
-		disk = report.FormatBytes(n.DiskFree)
-	}
+	var waiting, behind, version string
 	if n.HintsWaiting > 0 {
 		waiting = strconv.FormatInt(n.HintsWaiting, 10)
 	}
@@ -74,7 +60,7 @@ func nodeRow(n report.Node, withVersion bool) report.Record {
 		version = n.Version
 	}
 	return newRow("node", n.Name, "state", n.State, "zone", n.Zone, "address", n.Addr, "slots", slots,
-		"data", n.DataUsage(), "disk free", disk, "writes waiting", waiting, "behind by", behind, "version", version)
+		"data", n.DataUsage(), "disk free", ifKnown(n.DiskFree, report.FormatBytes), "writes waiting", waiting, "behind by", behind, "version", version)
 }
 
 // newRow returns a row from headings and cells, alternating.
@@ -94,27 +80,17 @@ func (p statusPrinter) printTable(rows []report.Record) error {
 	return table(p.w, rows)
 }
 
-// column shows a field of DCLUSTER STATUS under a heading that operators know.
-type column struct {
-	heading, field string
-	format         func(n int64) string // for a number; nil prints it as it is
-}
-
-// cell returns the column's text for a record; "" if the value is unknown.
-func (c column) cell(r report.Record) string {
-	text := r.Text(c.field)
-	switch {
-	case text == "" || text == report.Unknown:
+// ifKnown formats a number; "" if the member did not report it.
+func ifKnown[T int64 | time.Duration](n T, format func(T) string) string {
+	if n < 0 {
 		return ""
-	case c.format != nil:
-		return c.format(r.Number(c.field))
 	}
-	return text
+	return format(n)
 }
 
-func formatAge(ms int64) string {
-	return (time.Duration(ms) * time.Millisecond).Round(100 * time.Millisecond).String()
-}
+func formatCount(n int64) string { return strconv.FormatInt(n, 10) }
+
+func formatAge(age time.Duration) string { return age.Round(100 * time.Millisecond).String() }
 
 func formatTime(unixMilli int64) string {
 	if unixMilli == 0 {
@@ -123,51 +99,51 @@ func formatTime(unixMilli int64) string {
 	return time.UnixMilli(unixMilli).UTC().Format(time.RFC3339)
 }
 
-// clusterFacts are the first lines of the details.
-var clusterFacts = []column{
-	{"Cluster ID", "cluster", nil}, {"Asked", "self", nil},
-	{"Replicas (N)", "n", nil}, {"Read quorum (R)", "r", nil}, {"Write quorum (W)", "w", nil},
-	{"Placement", "placement", nil}, {"Partitions", "partitions", nil}, {"Tokens per node", "tokens", nil},
-	{"Peer protocol", "protocol", nil}, {"Siblings per read", "versions-read", nil}, {"Eviction", "eviction", nil},
+// clusterFacts returns the first lines of the details.
+func clusterFacts(s report.Status) report.Record {
+	var tokens string
+	if s.Tokens > 0 {
+		tokens = strconv.Itoa(s.Tokens)
+	}
+	return newRow("Cluster ID", s.Cluster, "Asked", s.Self,
+		"Replicas (N)", strconv.Itoa(s.N), "Read quorum (R)", strconv.Itoa(s.R), "Write quorum (W)", strconv.Itoa(s.W),
+		"Placement", s.Placement, "Partitions", strconv.Itoa(s.Partitions), "Tokens per node", tokens,
+		"Peer protocol", strconv.Itoa(s.Protocol), "Siblings per read", s.VersionsRead, "Eviction", s.Eviction)
 }
 
-// memberTables are the details of the members, in tables narrow enough for a terminal.
-var memberTables = [][]column{
-	{{"version", "version", nil}, {"protocols", "protocol", nil}, {"weight", "weight", nil},
-		{"incarnation", "actor", nil}, {"peer tls", "peer-tls", nil}, {"replaced by", "heir", nil}},
-	{{"clients", "addr", nil}, {"cluster view", "cluster-addr", nil}, {"sentinel", "sentinel-addr", nil}},
-	{{"tls clients", "tls-addr", nil}, {"tls cluster view", "tls-cluster-addr", nil},
-		{"tls sentinel", "tls-sentinel-addr", nil}},
-	{{"peers", "peer-addr", nil}, {"gossip", "gossip-addr", nil}, {"http", "http-addr", nil}},
-	{{"repair lag", "lag", formatAge}, {"slots to compare", "unstepped", nil},
-		{"last full repair", "last-full", formatTime}, {"keys to move", "strays", nil}},
-	{{"disk used", "disk-bytes", report.FormatBytes}, {"lost keys", "lost", nil},
-		{"tombstones purged", "collected", nil}, {"purge blocked", "held-up", nil}},
-}
-
-// hintColumns describe the hints that one member holds for another.
-var hintColumns = []column{
-	{"holds hints for", "owner", nil}, {"writes", "cells", nil}, {"size", "bytes", report.FormatBytes},
-	{"oldest", "age", formatAge}, {"delivered/s", "rate", nil},
+// memberDetails returns a member's row in each of several tables, which are narrow enough for a
+// terminal.
+func memberDetails(m report.Member) []report.Record {
+	var peerTLS string
+	if m.PeerTLS {
+		peerTLS = "yes"
+	}
+	return []report.Record{
+		newRow("version", m.Version, "protocols", m.Protocols, "weight", strconv.Itoa(m.Weight),
+			"incarnation", m.Actor, "peer tls", peerTLS, "replaced by", m.Successor),
+		newRow("clients", m.Addr, "cluster view", m.ClusterAddr, "sentinel", m.SentinelAddr),
+		newRow("tls clients", m.TLSAddr, "tls cluster view", m.TLSClusterAddr, "tls sentinel", m.TLSSentinelAddr),
+		newRow("peers", m.PeerAddr, "gossip", m.GossipAddr, "http", m.HTTPAddr),
+		newRow("repair lag", ifKnown(m.Lag, formatAge), "slots to compare", ifKnown(m.Unsynced, formatCount),
+			"last full repair", ifKnown(m.LastFull, formatTime), "keys to move", ifKnown(m.Strays, formatCount)),
+		newRow("disk used", ifKnown(m.DiskBytes, report.FormatBytes), "lost keys", ifKnown(m.Lost, formatCount),
+			"tombstones purged", ifKnown(m.Collected, formatCount), "purge blocked", m.HeldUp),
+	}
 }
 
 // printDetails prints what --verbose adds to the overview.
 func (p statusPrinter) printDetails(s report.Status) error {
 	fmt.Fprintln(p.w)
 	facts := tabwriter.NewWriter(p.w, 0, 2, 2, ' ', 0)
-	for _, c := range clusterFacts {
-		if cell := c.cell(s.About); cell != "" {
-			fmt.Fprintf(facts, "%s:\t%s\n", c.heading, cell)
+	for _, fact := range clusterFacts(s) {
+		if hasValue(fact) {
+			fmt.Fprintf(facts, "%s:\t%s\n", fact.Key, fact.Value)
 		}
 	}
 	if err := facts.Flush(); err != nil {
 		return err
 	}
-	var tables [][]report.Record
-	for _, columns := range memberTables {
-		tables = append(tables, memberRows(s, columns))
-	}
-	for _, rows := range append(tables, reachabilityRows(s), hintRows(s)) {
+	for _, rows := range append(memberTables(s), reachabilityRows(s), hintRows(s)) {
 		if err := p.printTable(rows); err != nil {
 			return err
 		}
@@ -175,32 +151,27 @@ func (p statusPrinter) printDetails(s report.Status) error {
 	return nil
 }
 
-// detailRow returns the member m's name and the columns of r, and whether any of them has a value.
-func detailRow(m, r report.Record, columns []column) (row report.Record, filled bool) {
-	row = newRow("node", m.Text("name"))
-	for _, c := range columns {
-		cell := c.cell(r)
-		row, filled = append(row, report.Field{Key: c.heading, Value: cell}), filled || cell != ""
-	}
-	return row, filled
-}
+func hasValue(cell report.Field) bool { return cell.Value != "" }
 
-// memberRows returns a row for each member that has a value in one of the columns.
-func memberRows(s report.Status, columns []column) (rows []report.Record) {
+// memberTables returns the tables of memberDetails, without the rows that have no value.
+func memberTables(s report.Status) [][]report.Record {
+	tables := make([][]report.Record, len(memberDetails(report.Member{})))
 	for _, m := range s.Members {
-		if row, filled := detailRow(m, m, columns); filled {
-			rows = append(rows, row)
+		for i, row := range memberDetails(m) {
+			if slices.ContainsFunc(row, hasValue) {
+				tables[i] = append(tables[i], append(newRow("node", m.Name), row...))
+			}
 		}
 	}
-	return rows
+	return tables
 }
 
 // hintRows returns the hints that each member holds for each owner.
 func hintRows(s report.Status) (rows []report.Record) {
 	for _, m := range s.Members {
-		for _, held := range report.HintsHeld(m) {
-			row, _ := detailRow(m, held, hintColumns)
-			rows = append(rows, row)
+		for _, h := range m.HintsFor {
+			rows = append(rows, newRow("node", m.Name, "holds hints for", h.Owner, "writes", formatCount(h.Cells),
+				"size", report.FormatBytes(h.Bytes), "oldest", formatAge(h.Age), "delivered/s", fmt.Sprintf("%.1f", h.Rate)))
 		}
 	}
 	return rows
@@ -211,11 +182,11 @@ func hintRows(s report.Status) (rows []report.Record) {
 func reachabilityRows(s report.Status) (rows []report.Record) {
 	for _, m := range s.Members {
 		observers := map[string][]string{}
-		for _, o := range report.Observations(m) {
+		for _, o := range m.SeenBy {
 			observers[o.Describe()] = append(observers[o.Describe()], o.By)
 		}
 		for _, state := range slices.Sorted(maps.Keys(observers)) {
-			rows = append(rows, newRow("node", m.Text("name"), "seen as", state, "by", listNames(observers[state])))
+			rows = append(rows, newRow("node", m.Name, "seen as", state, "by", listNames(observers[state])))
 		}
 	}
 	return rows

@@ -46,6 +46,7 @@ func madeUpStatus(t *testing.T, members int, changes string) report.Status {
 			"strays", 0, "lost", 0, "collected", 12))
 	}
 	s, err := report.Parse([]any{"cluster", "00c0ffee00c0ffee", "self", "n1", "n", 3, "r", 2, "w", 2,
+		"placement", "equal", "partitions", 4096, "protocol", 4,
 		"members", replies, "backup", "2h0m0s ago by n1, verified, 9 keys: /backups/a.rdb; next in 22h0m0s"})
 	if err != nil {
 		t.Fatal(err)
@@ -91,7 +92,7 @@ func TestOlderNodeDoesNotSayAllIsWell(t *testing.T) {
 	} {
 		s := madeUpStatus(t, 3, changes)
 		newer, _ := s.NewerMember()
-		if s.Unasked = newer.Text("name"); s.Unasked != want || (len(s.Findings()) > 0) != (want != "") {
+		if s.Unasked = newer.Name; s.Unasked != want || (len(s.Findings()) > 0) != (want != "") {
 			t.Errorf("%q: the newer member is %q, and the findings are %v", changes, s.Unasked, s.Findings())
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -103,18 +104,22 @@ func ringNodes(ctx context.Context, client *redis.Client) (nodes []clusterNode) 
 			led[owners[0]] = append(led[owners[0]], fmt.Sprint(fields["first"], "-", fields["last"]))
 		}
 	}
-	status := fieldsOf(client.Do(ctx, "DCLUSTER", "STATUS").Val())
-	members, _ := status["members"].([]any)
-	for _, m := range members {
-		name := fieldsOf(m)["name"]
-		nodes = append(nodes, clusterNode{id: fmt.Sprint(status["cluster"], "/", name), slots: led[name]})
+	status := askStatus(ctx, client)
+	for _, m := range status.Members {
+		nodes = append(nodes, clusterNode{id: status.Cluster + "/" + m.Name, slots: led[m.Name]})
 	}
 	return nodes
 }
 
 func memberID(ctx context.Context, client *redis.Client) string {
-	status := fieldsOf(client.Do(ctx, "DCLUSTER", "STATUS").Val())
-	return fmt.Sprint(status["cluster"], "/", status["self"])
+	status := askStatus(ctx, client)
+	return status.Cluster + "/" + status.Self
+}
+
+// askStatus returns the status of a dynaring cluster; it is empty if the server does not tell.
+func askStatus(ctx context.Context, client *redis.Client) report.Status {
+	status, _ := report.Parse(client.Do(ctx, "DCLUSTER", "STATUS").Val())
+	return status
 }
 
 func masterAddrs(nodes []clusterNode) (addrs []string) {
@@ -134,13 +139,8 @@ func bracketHost(addr string) string {
 
 // MemberAddrs returns the addresses at which the members of a dynaring cluster serve all keys.
 func MemberAddrs(ctx context.Context, client *redis.Client, tls bool) (addrs []string) {
-	field := "addr"
-	if tls {
-		field = "tls-addr"
-	}
-	members, _ := fieldsOf(client.Do(ctx, "DCLUSTER", "STATUS").Val())["members"].([]any)
-	for _, m := range members {
-		if addr, _ := fieldsOf(m)[field].(string); addr != "" {
+	for _, m := range askStatus(ctx, client).Members {
+		if addr := m.ClientAddr(tls); addr != "" {
 			addrs = append(addrs, addr)
 		}
 	}

@@ -193,7 +193,7 @@ func awaitMembers(k *kubernetes, client *redis.Client) {
 			if !k.pods[podName(ordinal)].ready {
 				return fmt.Errorf("%s is not ready", podName(ordinal))
 			}
-			want = append(want, fmt.Sprintf("%s %s up coming=0 leaving=", podName(ordinal), zoneOf(ordinal)))
+			want = append(want, fmt.Sprintf("%s %s up coming=0 leaving=false", podName(ordinal), zoneOf(ordinal)))
 		}
 		reply, err := client.Do(k.t.Context(), "DCLUSTER", "STATUS").Result()
 		if err != nil {
@@ -202,8 +202,8 @@ func awaitMembers(k *kubernetes, client *redis.Client) {
 		s, err := report.Parse(reply)
 		check(k.t, err)
 		for _, m := range s.Members {
-			got = append(got, fmt.Sprintf("%s %s %s coming=%s leaving=%s",
-				m.Text("name"), m.Text("zone"), m.Text("state"), m.Text("coming"), m.Text("leaving")))
+			got = append(got, fmt.Sprintf("%s %s %s coming=%d leaving=%t",
+				m.Name, m.Zone, m.State, m.Incoming, m.Leaving))
 		}
 		if slices.Sort(got); !slices.Equal(got, want) {
 			return fmt.Errorf("the members are %q", got)

@@ -7,14 +7,13 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/maxdata"
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/cmd/internal/node/upgrade"
-	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 )
@@ -27,24 +26,23 @@ func (r *Reporter) Cluster(ctx context.Context) (any, error) {
 		return nil, r.Mesh.LoadingError()
 	}
 	found, shares := r.Gather(ctx, v.Ring), sharesOf(v.Ring)
-	members := []any{}
-	for _, m := range v.Ring.Members() {
-		members = append(members, r.describe(v, &m, shares[m.Name], found))
-	}
-	cfg := v.Ring.Config()
-	reply := proto.Map{
-		"cluster", fmt.Sprintf("%016x", cfg.Cluster), "self", r.Mesh.Self, "n", cfg.N, "r", r.R, "w", r.W,
-		"placement", cfg.Placement, "partitions", cfg.Partitions,
+	cfg, backups := v.Ring.Config(), r.Backups.Status()
+	s := report.Status{
+		Cluster: fmt.Sprintf("%016x", cfg.Cluster), Self: r.Mesh.Self, N: cfg.N, R: r.R, W: r.W,
+		Placement: cfg.Placement, Partitions: cfg.Partitions, Protocol: upgrade.CommonVersion(v),
+		VersionsRead: divergence(found), Incompatible: incompatibilities(found),
+		Backup: backups.Summary(), BackupProblems: backups.Problems(),
 	}
 	if cfg.Placement != ring.PlacementEqual {
-		reply = append(reply, "tokens", cfg.Tokens) // of a node of weight 1
+		s.Tokens = cfg.Tokens
 	}
-	if s := r.Bound.Monitor.Settings(); s.MaxData > 0 {
-		reply = append(reply, "eviction", maxdata.DescribeEviction(s))
+	if settings := r.Bound.Monitor.Settings(); settings.MaxData > 0 {
+		s.Eviction = maxdata.DescribeEviction(settings)
 	}
-	backups := r.Backups.Status()
-	return append(reply, "protocol", upgrade.CommonVersion(v), "versions-read", divergence(found), "apart", incompatibilities(found), "members", members,
-		"backup", backups.Summary(), "backup-problems", backups.Problems()), nil
+	for _, m := range v.Ring.Members() {
+		s.Members = append(s.Members, r.describe(v, &m, shares[m.Name], found))
+	}
+	return s.Reply(), nil
 }
 
 // divergence formats the share of keys read that had at most 1 version, 2, 3 …
@@ -108,36 +106,37 @@ func sharesOf(r *ring.Ring) map[string]share {
 }
 
 // describe returns a member's entry in DCLUSTER STATUS. found holds the members' own reports.
-func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map[string]Record) proto.Map {
-	seen := []any{} // how each member that answered sees this one
+func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map[string]Record) report.Member {
+	s, meta := found[m.Name], v.Members[m.Name] // s has no condition if the member did not answer
+	out := report.Member{
+		Name: m.Name, State: r.Mesh.State(v, m.Name), Actor: fmt.Sprintf("%016x", m.Actor), Zone: m.Zone, Weight: m.Weight,
+		Slots: int64(has.owned), Incoming: int64(has.pending), Leaving: m.Leaving, Successor: m.Successor,
+		Addr: meta.Addr, ClusterAddr: meta.ClusterAddr, PeerAddr: meta.PeerAddr, GossipAddr: meta.GossipAddr, HTTPAddr: meta.HTTPAddr,
+		TLSAddr: meta.TLSAddr, TLSClusterAddr: meta.TLSClusterAddr, SentinelAddr: meta.SentinelAddr, TLSSentinelAddr: meta.TLSSentinelAddr,
+		Version: meta.Version, Protocols: upgrade.VersionsOf(meta).String(),
+
+		Strays: int64(s.Strays), StrayRate: int64(math.Ceil(s.ReturnedStrays.Rate)), HintsFor: hintsFor(&s), Resyncs: resyncsOf(&s),
+		Unsynced: int64(s.Unsynced), Lag: s.Lag, LastFull: lastFull(&s, has.with), Behind: longestLagOf(m.Name, found),
+		Collected: int64(s.Tombstones.Collected), HeldUp: s.Tombstones.HeldUp, Lost: int64(s.Damage.Lost),
+		// The member's ring may be newer than this node's. Slots that are pending only in this
+		// node's ring count as pulled.
+		Pulled:   int64(min(max(s.Pulled+has.pending-s.Pending, 0), has.pending)),
+		PullRate: int64(s.Rebalance.Rate), PullLeft: s.Rebalance.Left,
+
+		Condition: s.Condition, Reason: s.Reason, Certificate: s.Certificate, Clock: s.Clock, Disk: s.Disk,
+		PeerTLS: s.PeerTLS, TLSTransition: s.TLSTransition, PlainPeers: strings.Join(s.PlainPeers, ","),
+		DiskBytes: int64(s.Stored), DiskFree: diskFree(&s), Data: s.Data, MaxData: s.MaxData, Bound: s.Bound,
+		UsersLag: int64(latestUsersVersion(found) - s.UsersVersion), UsersStale: s.UsersStale,
+		UsersFile: s.UsersFile, UsersFileDue: s.UsersFileDue, Tasks: s.Tasks, AddrMode: s.AddrMode, Databases: s.Databases,
+	}
+	out.Hints, out.HintBytes, out.OldestHint = s.HintTotals()
+	out.Silent, out.Failure = whyAbsent(m.Name, found)
 	for _, other := range slices.Sorted(maps.Keys(found)) {
 		if by := found[other]; other != m.Name {
-			seen = append(seen, []string{other, peerState(&by, m.Name)})
+			out.SeenBy = append(out.SeenBy, report.Observation{By: other, State: peerState(&by, m.Name)})
 		}
 	}
-	s, answered := found[m.Name]
-	var hints, reunions any = proto.NullArray{}, proto.NullArray{}
-	if answered {
-		hints, reunions = hintsFor(&s), resyncsOf(&s)
-	}
-	meta, usersLag := v.Members[m.Name], int64(-1)
-	if answered {
-		usersLag = int64(latestUsersVersion(found) - s.UsersVersion)
-	}
-	silent, failure := whyAbsent(m.Name, found)
-	return slices.Concat(proto.Map{
-		"name", m.Name, "state", r.Mesh.State(v, m.Name), "actor", fmt.Sprintf("%016x", m.Actor), "zone", m.Zone, "weight", m.Weight,
-		"slots", has.owned, "coming", has.pending, "leaving", yesIf(m.Leaving), "heir", m.Successor,
-		"addr", meta.Addr, "cluster-addr", meta.ClusterAddr, "peer-addr", meta.PeerAddr, "gossip-addr", meta.GossipAddr, "http-addr", meta.HTTPAddr,
-		"tls-addr", meta.TLSAddr, "tls-cluster-addr", meta.TLSClusterAddr, "sentinel-addr", meta.SentinelAddr, "tls-sentinel-addr", meta.TLSSentinelAddr,
-		"version", meta.Version, "protocol", upgrade.VersionsOf(meta).String(),
-	}, memberValues(&s, answered, has), proto.Map{
-		"seen-by", seen, "hints-for", hints, "reunions", reunions, "silent", yesIf(silent), "failure", failure,
-		"users-lag", usersLag, "users-stale", yesIf(s.UsersStale),
-		"behind", longestLagOf(m.Name, found).Milliseconds(),
-		"users-file", s.UsersFile, "users-file-due", yesIf(s.UsersFileDue),
-		"tasks", s.Tasks, "addr-mode", s.AddrMode, "databases", s.Databases,
-	})
+	return out
 }
 
 // longestLagOf returns for how long a member has lacked a write that another member has.
@@ -169,51 +168,6 @@ func whyAbsent(name string, found map[string]Record) (silent bool, failure strin
 	return silent, failure
 }
 
-// memberValues returns a member's own report as alternating names and values. If the member did
-// not answer, numbers are -1 and texts null.
-func memberValues(s *Record, answered bool, has share) proto.Map {
-	cells, bytes, oldest := s.HintTotals()
-	values := proto.Map{
-		"hints", cells,
-		"hint-bytes", bytes,
-		"oldest-hint", oldest.Milliseconds(), // ms
-		"strays", s.Strays, // cells that it holds although other nodes own their slots
-		"stray-rate", int64(math.Ceil(s.ReturnedStrays.Rate)), // strays returned to their owners per second
-		"unstepped", s.Unsynced, // pairs of a changed slot and a co-owner that are not known to be in sync
-		"lag", s.Lag.Milliseconds(), // age of the oldest such pair
-		"last-full", lastFull(s, has.with),
-		"collected", int64(s.Tombstones.Collected),
-		"lost", int64(s.Damage.Lost), // damaged cells that no other owner holds
-		// The member's ring may be newer than this node's. Slots that are pending only in this
-		// node's ring count as pulled.
-		"pulled", min(max(s.Pulled+has.pending-s.Pending, 0), has.pending),
-		"pull-rate", int64(s.Rebalance.Rate), // bytes a second
-		"pull-left", s.Rebalance.Left.Milliseconds(), // at that rate; 0: not known
-		"held-up", s.Tombstones.HeldUp, // why tombstones cannot be collected
-		"certificate", s.Certificate, // warning of expiry
-		"clock", s.Clock, // warning of clock skew
-		"condition", s.Condition, // "ok", or one word why it cannot serve
-		"reason", s.Reason, // the same as a text for people
-		"disk", s.Disk, // warning of a hung sync
-		"peer-tls", yesIf(s.PeerTLS),
-		"peer-tls-transition", yesIf(s.TLSTransition),
-		"plain-peers", strings.Join(s.PlainPeers, ","),
-		"disk-bytes", int64(s.Stored),
-		"disk-free", diskFree(s),
-		"data-bytes", s.Data,
-		"max-data", s.MaxData,
-		"bound", s.Bound, // why it cannot hold max-data
-	}
-	for i := 1; !answered && i < len(values); i += 2 {
-		if _, text := values[i].(string); text {
-			values[i] = nil
-		} else {
-			values[i] = -1
-		}
-	}
-	return values
-}
-
 // diskFree returns the free bytes of a member's file system; -1 if it does not report them.
 func diskFree(s *Record) int64 {
 	if s.DiskSize == 0 {
@@ -223,11 +177,12 @@ func diskFree(s *Record) int64 {
 }
 
 // hintsFor returns the hints that a member keeps, by owner.
-func hintsFor(s *Record) (out []any) {
+func hintsFor(s *Record) (out []report.HeldHints) {
 	for _, h := range s.Hints {
 		if h.Cells > 0 {
-			rate := strconv.FormatFloat(s.Handoff.Owners[h.Owner].Rate, 'f', 1, 64) // cells handed off per second
-			out = append(out, proto.Map{"owner", h.Owner, "cells", h.Cells, "bytes", h.Bytes, "age", s.HintAge(h.Oldest).Milliseconds(), "rate", rate})
+			out = append(out, report.HeldHints{
+				Owner: h.Owner, Cells: h.Cells, Bytes: h.Bytes, Age: s.HintAge(h.Oldest), Rate: s.Handoff.Owners[h.Owner].Rate,
+			})
 		}
 	}
 	return out
@@ -235,19 +190,12 @@ func hintsFor(s *Record) (out []any) {
 
 // resyncsOf returns the peers that a member has reconnected to, and the progress of its Merkle
 // tree exchange with each.
-func resyncsOf(s *Record) (out []any) {
+func resyncsOf(s *Record) (out []report.Resync) {
 	for _, name := range slices.Sorted(maps.Keys(s.Resyncs)) {
 		r := s.Resyncs[name]
-		out = append(out, proto.Map{"with", name, "slots", r.Slots, "done", r.Done})
+		out = append(out, report.Resync{With: name, Slots: int64(r.Slots), Done: int64(r.Done)})
 	}
 	return out
-}
-
-func yesIf(is bool) string {
-	if is {
-		return "yes"
-	}
-	return ""
 }
 
 // lastFull returns the time, in Unix ms, since which a member has completed a full exchange

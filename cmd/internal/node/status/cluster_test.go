@@ -8,8 +8,8 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/replica/hint"
-	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 )
@@ -27,11 +27,12 @@ func oneOfThree(t *testing.T) (*Reporter, *gossip.View) {
 	return &Reporter{Mesh: &mesh.Mesh{Self: "n1"}}, v
 }
 
-// lines prints a map, a line for each entry.
-func lines(m proto.Map) string {
+// lines prints a member as the reply has it, a line for each field.
+func lines(m report.Member) string {
+	reply, _ := report.ParseRecord(report.Status{Members: []report.Member{m}}.Reply())
 	var out strings.Builder
-	for i := 0; i < len(m); i += 2 {
-		fmt.Fprintf(&out, "%v: %v\n", m[i], m[i+1])
+	for _, f := range reply.Records("members")[0] {
+		fmt.Fprintf(&out, "%v: %v\n", f.Key, f.Value)
 	}
 	return out.String()
 }

@@ -36,10 +36,10 @@ func newNodes(s report.Status) []node {
 	var nodes []node
 	for i, n := range s.Nodes() {
 		m := s.Members[i]
-		next := node{Node: n, Self: n.Name == s.About.Text("self")}
-		next.Percent = math.Round(100 * float64(m.Number("pulled")) / float64(max(n.Incoming, 1)))
-		if addr := m.Text("http-addr"); addr != "" && !next.Self {
-			next.Console = "//" + addr + "/"
+		next := node{Node: n, Self: n.Name == s.Self}
+		next.Percent = math.Round(100 * float64(max(m.Pulled, 0)) / float64(max(n.Incoming, 1)))
+		if m.HTTPAddr != "" && !next.Self {
+			next.Console = "//" + m.HTTPAddr + "/"
 		}
 		nodes = append(nodes, next)
 	}

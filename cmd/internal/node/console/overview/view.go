@@ -1,8 +1,6 @@
 package overview
 
 import (
-	"fmt"
-	"slices"
 	"strings"
 	"time"
 
@@ -21,7 +19,7 @@ type view struct {
 	Findings, Folded report.Findings
 	Notes            []string
 
-	N, R, W int64
+	N, R, W int
 	Totals  totals
 
 	Nodes          []node // by zone and name, as around the ring
@@ -49,7 +47,7 @@ func newView(s report.Status, ranges []ringchart.Range, traffic *trafficHistory)
 	open := min(len(found), maxOpenFindings)
 	v := &view{
 		Tone: tones[found.Severity()], Verdict: found.Verdict(), Findings: found[:open], Folded: found[open:], Notes: s.Notes(),
-		N: s.About.Number("n"), R: s.About.Number("r"), W: s.About.Number("w"),
+		N: s.N, R: s.R, W: s.W,
 		Nodes: newNodes(s), Charts: []lineChart{rateChart(traffic.samples), latencyChart(traffic.samples)},
 		Uncharted: strings.Join(traffic.latest.Unanswered, ", "),
 	}
@@ -84,12 +82,12 @@ func (t *totals) add(n node) {
 
 // connectionFlags returns the flags by which a suggested command reaches the node that has answered.
 func connectionFlags(s report.Status) string {
-	i := slices.IndexFunc(s.Members, func(m report.Record) bool { return m.Text("name") == s.About.Text("self") })
-	switch {
-	case i < 0:
+	switch self, isMember := s.Member(s.Self); {
+	case !isMember:
 		return ""
-	case s.Members[i].Text("addr") == "":
-		return fmt.Sprintf(" -a %s --tls", s.Members[i].Text("tls-addr"))
+	case self.Addr == "":
+		return " -a " + self.TLSAddr + " --tls"
+	default:
+		return " -a " + self.Addr
 	}
-	return " -a " + s.Members[i].Text("addr")
 }

@@ -8,23 +8,12 @@ import (
 
 // Writes after the command has begun do not count, older ones do.
 func TestSettledIgnoresNewerWrites(t *testing.T) {
-	member := func(change ...any) Record {
-		m, err := ParseRecord([]any{"name", "n1", "state", "up", "coming", int64(0), "hints", int64(3), "oldest-hint", int64(900),
-			"strays", int64(0), "unstepped", int64(7), "lag", int64(999), "seen-by", []any{[]any{"n2", "up"}}})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for i := 0; i < len(change); i += 2 {
-			for k := range m {
-				if m[k].Key == change[i] {
-					m[k].Value = change[i+1]
-				}
-			}
-		}
-		return m
+	member := func(change ...any) []any { // of two fields with one name, the first counts
+		return append(change, "name", "n1", "state", "up", "coming", int64(0), "hints", int64(3), "oldest-hint", int64(900),
+			"strays", int64(0), "unstepped", int64(7), "lag", int64(999), "seen-by", []any{[]any{"n2", "up"}})
 	}
 	for _, c := range []struct {
-		member Record
+		member []any
 		want   string
 	}{
 		{member(), ""},
@@ -35,7 +24,7 @@ func TestSettledIgnoresNewerWrites(t *testing.T) {
 		{member("strays", int64(2)), "n1 holds 2 cells of other nodes' slots"},
 		{member("coming", int64(64)), "n1 has yet to take over 64 slots"},
 		{member("lag", int64(-1)), "n1 does not answer"},
-		{append(member(), Field{resyncsField, resyncsOf("n2", 4, 1)}), "n1 compares its data with n2, in case it has missed something"},
+		{member("reunions", resyncsOf("n2", 4, 1)), "n1 compares its data with n2, in case it has missed something"},
 		{member("state", "down"), "n1 is down"},
 		{member("seen-by", []any{[]any{"n2", "down"}}), "n1 is not seen by n2"},
 	} {
@@ -43,8 +32,9 @@ func TestSettledIgnoresNewerWrites(t *testing.T) {
 		if c.want != "" {
 			want = []string{c.want}
 		}
-		if got := (Status{Members: []Record{c.member}}).Backlog(time.Second); !slices.Equal(got, want) {
-			t.Errorf("%v: %q, want %q", c.member, got, want)
+		s, err := Parse([]any{"members", []any{c.member}})
+		if got := s.Backlog(time.Second); err != nil || !slices.Equal(got, want) {
+			t.Errorf("%v: %q, %v, want %q", c.member, got, err, want)
 		}
 	}
 }

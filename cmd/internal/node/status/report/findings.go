@@ -2,6 +2,7 @@ package report
 
 import (
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 )
@@ -20,8 +21,8 @@ const (
 func (s Status) Findings() Findings {
 	var out Findings
 	s.addOutages(&out)
-	for _, why := range s.incompatible {
-		out.do("%s", Text(why))
+	for _, why := range s.Incompatible {
+		out.do("%s", why)
 	}
 	for _, k := range groupLinks(s.links(otherSecret)) {
 		if len(k.others) == 1 {
@@ -38,16 +39,16 @@ func (s Status) Findings() Findings {
 		s.addCondition(m, &out)
 	}
 	if s.Unasked != "" {
-		out.do("%s runs an older release, and cannot show all problems of %s: ask that node", s.About.Text("self"), s.Unasked)
+		out.do("%s runs an older release, and cannot show all problems of %s: ask that node", s.Self, s.Unasked)
 	}
 	s.addUserFiles(&out)
-	for _, why := range s.backups {
-		out.do("%s", Text(why))
+	for _, why := range s.BackupProblems {
+		out.do("%s", why)
 	}
 	s.addTasks(&out)
 	s.addMissingZones(&out)
-	s.addDifferingSetting("addr-mode", &out)
-	s.addDifferingSetting("databases", &out)
+	s.addDifferingSetting("addr-mode", func(m Member) string { return m.AddrMode }, &out)
+	s.addDifferingSetting("databases", func(m Member) string { return strconv.Itoa(m.Databases) }, &out)
 	soon := slices.DeleteFunc(s.links(connecting), func(b link) bool {
 		return slices.Contains(down, b.a) || slices.Contains(down, b.b)
 	})
@@ -55,7 +56,7 @@ func (s Status) Findings() Findings {
 		out.wait("%s is connecting to %s", k.who, strings.Join(k.others, ", "))
 	}
 	for _, m := range s.Members {
-		s.addDeparture(m, slices.Contains(missed, m.Text("name")), &out)
+		s.addDeparture(m, slices.Contains(missed, m.Name), &out)
 	}
 	for _, t := range s.Transfers() {
 		out = append(out, Finding{Severity: Converging, Text: t.String(), Transfer: &t})
@@ -74,11 +75,11 @@ func (s Status) Findings() Findings {
 func (s Status) addAbsent(missed []string, out *Findings) {
 	var ended, silent []string
 	for _, m := range s.Members {
-		switch name := m.Text("name"); {
+		switch name := m.Name; {
 		case !slices.Contains(missed, name):
-		case m.Text("failure") != "":
-			out.do("%s has failed: %s", name, m.Text("failure"))
-		case m.Text("silent") != "":
+		case m.Failure != "":
+			out.do("%s has failed: %s", name, m.Failure)
+		case m.Silent:
 			silent = append(silent, name)
 		default:
 			ended = append(ended, name)
@@ -107,8 +108,8 @@ func (s Status) addAbsent(missed []string, out *Findings) {
 
 // servesEveryKey reports whether all members that are not down say that they serve every key.
 func (s Status) servesEveryKey() bool {
-	return !slices.ContainsFunc(s.Members, func(m Record) bool {
-		return !IsDown(m) && m.Text("condition") != "ok" && m.Text("condition") != "leaving"
+	return !slices.ContainsFunc(s.Members, func(m Member) bool {
+		return !IsDown(m) && m.Condition != "ok" && m.Condition != "leaving"
 	})
 }
 
@@ -118,14 +119,14 @@ func (s Status) addOutages(out *Findings) {
 	who := map[[2]string][]string{}
 	var whys [][2]string
 	for _, m := range s.Members {
-		why := [2]string{m.Text("condition"), m.Text("reason")}
+		why := [2]string{m.Condition, m.Reason}
 		if why[0] != "noquorum" && why[0] != "taking-over" {
 			continue
 		}
 		if who[why] == nil {
 			whys = append(whys, why)
 		}
-		who[why] = append(who[why], m.Text("name"))
+		who[why] = append(who[why], m.Name)
 	}
 	for _, why := range whys {
 		names := strings.Join(who[why], ", ")
@@ -142,16 +143,16 @@ func (s Status) addOutages(out *Findings) {
 // does not need a member that is being replaced, or that is leaving while its slots are
 // transferred.
 func (s Status) down() (down, missed []string) {
-	return s.membersWhere(IsDown), s.membersWhere(func(m Record) bool {
-		return IsDown(m) && m.Text("heir") == "" && (m.Text("leaving") == "" || !s.anyTransfer())
+	return s.membersWhere(IsDown), s.membersWhere(func(m Member) bool {
+		return IsDown(m) && m.Successor == "" && (!m.Leaving || !s.anyTransfer())
 	})
 }
 
 // membersWhere returns the names of the members for which is returns true.
-func (s Status) membersWhere(is func(m Record) bool) (names []string) {
+func (s Status) membersWhere(is func(m Member) bool) (names []string) {
 	for _, m := range s.Members {
 		if is(m) {
-			names = append(names, m.Text("name"))
+			names = append(names, m.Name)
 		}
 	}
 	return names
@@ -159,30 +160,30 @@ func (s Status) membersWhere(is func(m Record) bool) (names []string) {
 
 // addCondition adds the problems that a member reports itself, and the members that cannot
 // reach it.
-func (s Status) addCondition(m Record, out *Findings) {
-	name := m.Text("name")
-	switch m.Text("condition") {
+func (s Status) addCondition(m Member, out *Findings) {
+	name := m.Name
+	switch m.Condition {
 	case "", "ok", "leaving", "noquorum", "taking-over", otherSecretCondition, incompatible: // reported elsewhere
 	case "loading", "stopping":
-		out.wait("%s takes no commands: %s", name, m.Text("reason"))
+		out.wait("%s takes no commands: %s", name, m.Reason)
 	default:
-		out.do("%s cannot serve every key: %s", name, m.Text("reason"))
+		out.do("%s cannot serve every key: %s", name, m.Reason)
 	}
-	if n := m.Number("lost"); n > 0 {
+	if m.Lost > 0 {
 		out.do("%s has %d damaged keys that no other node has: its log names them; write them anew, and look for a failing disk",
-			name, n)
+			name, m.Lost)
 	}
-	for _, what := range []string{"disk", "certificate", "clock", "bound"} {
-		if why := m.Text(what); why != "" && !slices.ContainsFunc(*out, func(f Finding) bool { return f.Text == why }) {
+	for _, why := range []string{m.Disk, m.Certificate, m.Clock, m.Bound} {
+		if why != "" && !slices.ContainsFunc(*out, func(f Finding) bool { return f.Text == why }) {
 			out.do("%s", why) // several members may report the same clock skew
 		}
 	}
-	if m.Text("users-stale") != "" {
+	if m.UsersStale {
 		out.wait("%s goes by the users that it last knew, until it reaches half of the members", name)
 	}
-	if n := m.Number("users-lag"); n > 0 {
+	if m.UsersLag > 0 {
 		out.wait("%s has yet to learn the latest changes to the users: it lacks %d. A node of the previous release never does, and must be upgraded",
-			name, n)
+			name, m.UsersLag)
 	}
 	if isNewlySilent(m) {
 		out.wait("%s has not answered just now, and may be frozen or overloaded: ask again", name)
@@ -194,9 +195,9 @@ func (s Status) addCondition(m Record, out *Findings) {
 }
 
 // addDeparture adds a member that is being replaced, or is leaving.
-func (s Status) addDeparture(m Record, missed bool, out *Findings) {
-	if heir := m.Text("heir"); heir != "" {
-		name := m.Text("name")
+func (s Status) addDeparture(m Member, missed bool, out *Findings) {
+	if heir := m.Successor; heir != "" {
+		name := m.Name
 		cancel := s.command("replace " + name + " --cancel")
 		if IsDown(m) {
 			out.do("%s is down, and %s is to take its place: start %s with --join; or start %s again, and take that back: %s",
@@ -206,45 +207,45 @@ func (s Status) addDeparture(m Record, missed bool, out *Findings) {
 		}
 	}
 	switch {
-	case m.Text("leaving") == "" || missed:
+	case !m.Leaving || missed:
 	case IsDown(m):
 		gone := s.downAndLeaving()
-		switch most := int(s.About.Number("n") - s.About.Number("w")); {
+		switch most := s.N - s.W; {
 		case len(gone) <= most || !s.anyTransfer():
-			out.wait("%s is leaving, and is down: the others take over what it owned", m.Text("name"))
-		case gone[0] == m.Text("name"): // one finding for all of them
+			out.wait("%s is leaving, and is down: the others take over what it owned", m.Name)
+		case gone[0] == m.Name: // one finding for all of them
 			out.do("%s are leaving, and are down: what only they have cannot be taken over. Start one of them again; if they are gone for good, give that up: %s",
 				strings.Join(gone, ", "), s.command("remove "+gone[0]+" --force"))
 		}
 	case len(s.downPendingOwners()) > 0:
-		out.do("%s is leaving, and waits for %s, down now: start them again; or say %s once more, and others that are up take over instead, if %s of them stay",
-			m.Text("name"), strings.Join(s.downPendingOwners(), ", "), s.command("leave "+m.Text("name")), s.About.Text("n"))
+		out.do("%s is leaving, and waits for %s, down now: start them again; or say %s once more, and others that are up take over instead, if %d of them stay",
+			m.Name, strings.Join(s.downPendingOwners(), ", "), s.command("leave "+m.Name), s.N)
 	default:
-		out.wait("%s is leaving: the others take over what it owns, and then it stops", m.Text("name"))
+		out.wait("%s is leaving: the others take over what it owns, and then it stops", m.Name)
 	}
 }
 
 // downAndLeaving returns the members that are leaving and are down.
 func (s Status) downAndLeaving() []string {
-	return s.membersWhere(func(m Record) bool { return IsDown(m) && m.Text("leaving") != "" })
+	return s.membersWhere(func(m Member) bool { return IsDown(m) && m.Leaving })
 }
 
 // downPendingOwners returns the pending owners that are down.
 func (s Status) downPendingOwners() []string {
-	return s.membersWhere(func(m Record) bool { return IsDown(m) && m.Number("coming") > 0 })
+	return s.membersWhere(func(m Member) bool { return IsDown(m) && m.Incoming > 0 })
 }
 
 // addLag adds a member's anti-entropy lag.
-func addLag(m Record, out *Findings) {
-	if m.Number("unstepped") > 0 && m.Duration("lag") >= slowSync {
+func addLag(m Member, out *Findings) {
+	if m.Unsynced > 0 && m.Lag >= slowSync {
 		out.wait("%s compares with the other owners what was written up to %v ago",
-			m.Text("name"), m.Duration("lag").Round(time.Second))
+			m.Name, m.Lag.Round(time.Second))
 	}
 }
 
 // anyTransfer reports whether any member that is up is a pending owner.
 func (s Status) anyTransfer() bool {
-	return slices.ContainsFunc(s.Members, func(m Record) bool { return m.Number("coming") > 0 && !IsDown(m) })
+	return slices.ContainsFunc(s.Members, func(m Member) bool { return m.Incoming > 0 && !IsDown(m) })
 }
 
 // removalCommand returns the command for members that will not come back: remove, or replace if
@@ -252,7 +253,7 @@ func (s Status) anyTransfer() bool {
 // its placeholders.
 func (s Status) removalCommand(name string, down int) string {
 	words := "remove " + name
-	if int64(len(s.Members)-down) < s.About.Number("n") {
+	if len(s.Members)-down < s.N {
 		words = "replace " + name + " <new-name>"
 	}
 	return commandPrefix + words + s.Connection

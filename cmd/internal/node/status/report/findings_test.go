@@ -1,6 +1,7 @@
 package report
 
 import (
+	"slices"
 	"strings"
 	"testing"
 )
@@ -9,7 +10,7 @@ import (
 // member, a field and its value.
 func threeMembers(t *testing.T, changes ...any) Status {
 	t.Helper()
-	s := Status{About: Record{{"n", int64(3)}, {"w", int64(2)}}}
+	var members []any
 	for _, name := range []string{"n1", "n2", "n3"} {
 		var seen []any
 		for _, by := range []string{"n1", "n2", "n3"} {
@@ -17,28 +18,27 @@ func threeMembers(t *testing.T, changes ...any) Status {
 				seen = append(seen, []any{by, "up"})
 			}
 		}
-		m, err := ParseRecord([]any{"name", name, "state", "up", "coming", int64(0), "leaving", "", "heir", "", "condition", "ok", "reason", "", "lost", int64(0),
-			"pulled", int64(0), "pull-rate", int64(0), "pull-left", int64(0), "hints", int64(0), "strays", int64(0), "stray-rate", int64(0),
-			"unstepped", int64(5), "lag", int64(900), "certificate", "", "clock", "", "seen-by", seen, "hints-for", []any{}, "reunions", []any{},
-			"disk", "", "silent", "", "failure", "", "users-lag", int64(0), "users-stale", "", "users-file", "", "users-file-due", ""})
-		if err != nil {
-			t.Fatal(err)
-		}
-		for i := 0; i < len(changes); i += 3 {
-			for k := range m {
-				if name == changes[i] && m[k].Key == changes[i+1] {
-					m[k].Value = changes[i+2]
-				}
+		var m []any // of two fields with one name, the first counts
+		for change := range slices.Chunk(changes, 3) {
+			if change[0] == name {
+				m = append(m, change[1:]...)
 			}
 		}
-		s.Members = append(s.Members, m)
+		members = append(members, append(m, "name", name, "state", "up", "coming", int64(0), "leaving", "", "heir", "", "condition", "ok", "reason", "", "lost", int64(0),
+			"pulled", int64(0), "pull-rate", int64(0), "pull-left", int64(0), "hints", int64(0), "strays", int64(0), "stray-rate", int64(0),
+			"unstepped", int64(5), "lag", int64(900), "certificate", "", "clock", "", "seen-by", seen, "hints-for", []any{}, "reunions", []any{},
+			"disk", "", "silent", "", "failure", "", "users-lag", int64(0), "users-stale", "", "users-file", "", "users-file-due", ""))
+	}
+	s, err := Parse([]any{"n", int64(3), "w", int64(2), "members", members})
+	if err != nil {
+		t.Fatal(err)
 	}
 	return s
 }
 
 // withIncompatible adds a message about incompatible members.
 func (s Status) withIncompatible(why string) Status {
-	s.incompatible = append(s.incompatible, why)
+	s.Incompatible = append(s.Incompatible, why)
 	return s
 }
 
@@ -71,7 +71,7 @@ func TestFindings(t *testing.T) {
 		more []string // the further findings, in order
 	}{
 		"well":       {threeMembers(t), Healthy, "All is well: 3 nodes, 3 copies of every key", nil},
-		"one of two": {Status{About: Record{{"n", int64(3)}}, Members: threeMembers(t).Members[:1]}, Healthy, "All is well: 1 node, 1 copy of every key; with 2 more nodes there would be 3", nil},
+		"one of two": {Status{N: 3, Members: threeMembers(t).Members[:1]}, Healthy, "All is well: 1 node, 1 copy of every key; with 2 more nodes there would be 3", nil},
 		"down": {threeMembers(t, "n2", "state", "down", "n2", "seen-by", unseen, "n2", "condition", nil, "n1", "hints-for", kept(9000), "n1", "lag", int64(99_000)),
 			ActionNeeded, "To do: n2 is down: start it again on its host, where its log says why it stopped. The other nodes serve every key meanwhile. If its disk is lost, start it with an empty --data-dir. Only if it is gone for good: dynaring cluster replace n2 <new-name>", nil},
 		"frozen": {threeMembers(t, "n2", "state", "down", "n2", "seen-by", unseen, "n2", "condition", nil, "n2", "silent", "yes"),

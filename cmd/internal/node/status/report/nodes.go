@@ -37,23 +37,23 @@ func (n Node) DataUsage() string {
 func (s Status) Nodes() []Node {
 	waiting := map[string]int64{}
 	for _, m := range s.Members {
-		for _, h := range HintsHeld(m) {
-			waiting[h.Text("owner")] += h.Number("cells")
+		for _, h := range m.HintsFor {
+			waiting[h.Owner] += h.Cells
 		}
 	}
 	nodes := make([]Node, len(s.Members))
 	for i, m := range s.Members {
 		nodes[i] = Node{
-			Name: m.Text("name"), Zone: m.Text("zone"), Version: m.Text("version"),
-			Addr:  cmp.Or(m.Text("addr"), m.Text("tls-addr")),
+			Name: m.Name, Zone: m.Zone, Version: m.Version,
+			Addr:  cmp.Or(m.Addr, m.TLSAddr),
 			State: stateOf(m), Down: IsDown(m),
-			Slots: m.Number("slots"), Incoming: m.Number("coming"),
-			HintsHeld: m.numberOrUnknown("hints"), HintsWaiting: waiting[m.Text("name")],
-			DiskBytes: m.numberOrUnknown("disk-bytes"), DiskFree: m.numberOrUnknown("disk-free"),
-			Data: m.Number("data-bytes"), MaxData: m.Number("max-data"),
+			Slots: m.Slots, Incoming: m.Incoming,
+			HintsHeld: m.Hints, HintsWaiting: waiting[m.Name],
+			DiskBytes: m.DiskBytes, DiskFree: m.DiskFree,
+			Data: max(m.Data, 0), MaxData: max(m.MaxData, 0),
 		}
 		if IsDown(m) {
-			nodes[i].Behind = m.Duration("behind").Round(time.Second)
+			nodes[i].Behind = m.Behind.Round(time.Second)
 		}
 	}
 	return nodes
@@ -73,16 +73,16 @@ var conditionStates = map[string]string{
 }
 
 // stateOf returns the fact about a member that matters most, in a word or two.
-func stateOf(m Record) string {
-	switch condition := conditionStates[m.Text("condition")]; {
+func stateOf(m Member) string {
+	switch condition := conditionStates[m.Condition]; {
 	case IsDown(m):
 		return "down"
 	case condition != "":
 		return condition
-	case m.Text("state") == "up" || answered(m):
+	case m.Up() || answered(m):
 		return activityOf(m)
 	}
-	for _, o := range Observations(m) {
+	for _, o := range m.SeenBy {
 		if o.State != "up" && o.State != "down" {
 			return o.Describe()
 		}
@@ -91,11 +91,11 @@ func stateOf(m Record) string {
 }
 
 // activityOf returns the state of a member that is up.
-func activityOf(m Record) string {
+func activityOf(m Member) string {
 	switch {
-	case m.Text("leaving") != "":
+	case m.Leaving:
 		return "leaving"
-	case m.Number("coming") > 0 && m.Number("slots") == 0:
+	case m.Incoming > 0 && m.Slots == 0:
 		return "joining"
 	}
 	return "up"

@@ -12,13 +12,13 @@ func (s Status) Notes() (notes []string) {
 	var inTransition []string
 	allEnabled := true
 	for _, m := range s.Members {
-		if m.Text("peer-tls-transition") != "" {
-			inTransition = append(inTransition, m.Text("name"))
+		if m.TLSTransition {
+			inTransition = append(inTransition, m.Name)
 		}
-		if plain := m.Text("plain-peers"); plain != "" {
-			notes = append(notes, fmt.Sprintf("%s is connected without TLS to %s", m.Text("name"), strings.ReplaceAll(plain, ",", ", ")))
+		if m.PlainPeers != "" {
+			notes = append(notes, fmt.Sprintf("%s is connected without TLS to %s", m.Name, strings.ReplaceAll(m.PlainPeers, ",", ", ")))
 		}
-		allEnabled = allEnabled && m.Text("peer-tls") != ""
+		allEnabled = allEnabled && m.PeerTLS
 	}
 	if len(inTransition) == 0 {
 		return notes

@@ -7,21 +7,20 @@ import (
 
 func TestTLSNotes(t *testing.T) {
 	t.Parallel()
-	member := func(name, tls, transition, plain string) Record {
-		return Record{{"name", name}, {"peer-tls", tls}, {"peer-tls-transition", transition}, {"plain-peers", plain}}
+	member := func(name, tls, transition, plain string) Member {
+		return Member{Name: name, Condition: "ok", PeerTLS: tls != "", TLSTransition: transition != "", PlainPeers: plain}
 	}
-	silent := Record{{"name", "n2"}, {"peer-tls", nil}, {"peer-tls-transition", nil}, {"plain-peers", nil}}
-	previousRelease := Record{{"name", "n3"}}
+	silent, previousRelease := Member{Name: "n2"}, Member{Name: "n3", Condition: "ok"}
 	for name, c := range map[string]struct {
-		members []Record
+		members []Member
 		want    []string
 	}{
-		"no TLS": {[]Record{member("n1", "", "", ""), silent, previousRelease}, nil},
-		"TLS":    {[]Record{member("n1", "yes", "", ""), member("n2", "yes", "", "")}, nil},
-		"half way": {[]Record{member("n1", "yes", "yes", "n2,n3"), member("n2", "", "", ""), previousRelease},
+		"no TLS": {[]Member{member("n1", "", "", ""), silent, previousRelease}, nil},
+		"TLS":    {[]Member{member("n1", "yes", "", ""), member("n2", "yes", "", "")}, nil},
+		"half way": {[]Member{member("n1", "yes", "yes", "n2,n3"), member("n2", "", "", ""), previousRelease},
 			[]string{"n1 is connected without TLS to n2, n3", "--peer-tls-transition is on at n1"}},
-		"a member is silent": {[]Record{member("n1", "yes", "yes", ""), silent}, []string{"--peer-tls-transition is on at n1"}},
-		"only the setting is left": {[]Record{member("n1", "yes", "", ""), member("n2", "yes", "yes", "")},
+		"a member is silent": {[]Member{member("n1", "yes", "yes", ""), silent}, []string{"--peer-tls-transition is on at n1"}},
+		"only the setting is left": {[]Member{member("n1", "yes", "", ""), member("n2", "yes", "yes", "")},
 			[]string{"--peer-tls-transition is on at n2, but all nodes use TLS: remove it to refuse plain peers"}},
 	} {
 		if got := (Status{Members: c.members}).Notes(); !slices.Equal(got, c.want) {

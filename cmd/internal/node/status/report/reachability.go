@@ -15,12 +15,12 @@ const (
 )
 
 // IsDown reports whether all observers consider a member down.
-func IsDown(m Record) bool {
-	if m.Text("state") == "up" || answered(m) {
+func IsDown(m Member) bool {
+	if m.Up() || answered(m) {
 		return false
 	}
 	down := 0
-	for _, s := range Observations(m) {
+	for _, s := range m.SeenBy {
 		switch s.State {
 		case "up", otherSecret, incompatible:
 			return false
@@ -28,32 +28,31 @@ func IsDown(m Record) bool {
 			down++
 		}
 	}
-	return down > 0 || len(Observations(m)) == 0
+	return down > 0 || len(m.SeenBy) == 0
 }
 
 // isNewlySilent reports whether a member that all others still see up has not answered the node that
 // was asked. Its own problems are unknown then.
-func isNewlySilent(m Record) bool {
-	seen := Observations(m)
-	return !answered(m) && len(seen) > 0 &&
-		!slices.ContainsFunc(seen, func(s Observation) bool { return s.State != "up" })
+func isNewlySilent(m Member) bool {
+	return !answered(m) && len(m.SeenBy) > 0 &&
+		!slices.ContainsFunc(m.SeenBy, func(s Observation) bool { return s.State != "up" })
 }
 
 // Incomplete reports whether the report of a member is missing that may only have been slow.
 func (s Status) Incomplete() bool { return slices.ContainsFunc(s.Members, isNewlySilent) }
 
 // answered reports whether a member has reported its own status.
-func answered(m Record) bool { return m.Text("condition") != "" }
+func answered(m Member) bool { return m.Condition != "" }
 
 // unreachableFrom returns the members that do not see m although it is up, and are not connecting to
 // it either.
-func (s Status) unreachableFrom(m Record) (by []string) {
+func (s Status) unreachableFrom(m Member) (by []string) {
 	if IsDown(m) {
 		return nil
 	}
-	name := m.Text("name")
+	name := m.Name
 	soon := s.links(connecting)
-	for _, one := range Observations(m) {
+	for _, one := range m.SeenBy {
 		if one.State == "down" && !slices.Contains(soon, newLink(name, one.By)) && (answered(m) || s.seenUp(m)) {
 			by = append(by, one.By)
 		}
@@ -62,8 +61,8 @@ func (s Status) unreachableFrom(m Record) (by []string) {
 }
 
 // seenUp reports whether any node sees a member up.
-func (s Status) seenUp(m Record) bool {
-	return m.Text("state") == "up" || slices.ContainsFunc(Observations(m), func(s Observation) bool { return s.State == "up" })
+func (s Status) seenUp(m Member) bool {
+	return m.Up() || slices.ContainsFunc(m.SeenBy, func(s Observation) bool { return s.State == "up" })
 }
 
 // Observation is the state in which the member By sees another.
@@ -80,17 +79,6 @@ func (o Observation) Describe() string {
 	return o.State
 }
 
-// Observations returns how the other members see m.
-func Observations(m Record) (out []Observation) {
-	seen, _ := itemsOf(m.Value(seenByField))
-	for _, one := range seen {
-		if words, ok := itemsOf(one); ok && len(words) == 2 {
-			out = append(out, Observation{Text(words[0]), Text(words[1])})
-		}
-	}
-	return out
-}
-
 // link is a pair of members, in the order of their names.
 type link struct{ a, b string }
 
@@ -99,8 +87,8 @@ func newLink(a, b string) link { return link{min(a, b), max(a, b)} }
 // links returns the pairs of members in which one sees the other in this state.
 func (s Status) links(state string) (out []link) {
 	for _, m := range s.Members {
-		for _, one := range Observations(m) {
-			if b := newLink(m.Text("name"), one.By); one.State == state && !slices.Contains(out, b) {
+		for _, one := range m.SeenBy {
+			if b := newLink(m.Name, one.By); one.State == state && !slices.Contains(out, b) {
 				out = append(out, b)
 			}
 		}

@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/resp/proto"
 )
 
-// Unknown is the text of a number that a member did not report.
+// Unknown is the text of a number that a node does not know.
 const Unknown = "-1"
 
 // Record is a map in a reply, in the reply's order.
@@ -91,15 +91,12 @@ func (r Record) Value(key string) any {
 func (r Record) Text(key string) string { return Text(r.Value(key)) }
 
 // Number returns the number under key; 0 if it is missing or unknown.
-func (r Record) Number(key string) int64 { return max(r.numberOrUnknown(key), 0) }
-
-// numberOrUnknown returns the number under key; -1 if it is missing or unknown.
-func (r Record) numberOrUnknown(key string) int64 {
+func (r Record) Number(key string) int64 {
 	n, err := strconv.ParseInt(r.Text(key), 10, 64)
 	if err != nil {
-		return -1
+		return 0
 	}
-	return n
+	return max(n, 0)
 }
 
 // Duration returns the milliseconds under key; 0 if they are missing or unknown.

@@ -11,14 +11,14 @@ import (
 // MayServe reports whether any member serves every key, or may do so out of reach of the node that
 // was asked.
 func (s Status) MayServe() bool {
-	return slices.ContainsFunc(s.Members, func(m Record) bool {
-		return m.Text("condition") == "ok" || !answered(m) && (!IsDown(m) || m.Text("silent") != "")
+	return slices.ContainsFunc(s.Members, func(m Member) bool {
+		return m.Condition == "ok" || !answered(m) && (!IsDown(m) || m.Silent)
 	})
 }
 
 // CanSpareMember reports whether the others make up the quorums while one member is stopped.
 func (s Status) CanSpareMember() bool {
-	return s.About.Number("n") > 1 && int64(len(s.Members)) > max(s.About.Number("r"), s.About.Number("w"))
+	return s.N > 1 && len(s.Members) > max(s.R, s.W)
 }
 
 // RestartRisks lists why stopping one more member could cost some keys their quorum. A join or a
@@ -26,10 +26,10 @@ func (s Status) CanSpareMember() bool {
 func (s Status) RestartRisks() (risks []string) {
 	var copies int64
 	for _, m := range s.Members {
-		copies += m.Number("slots")
-		name, state := m.Text("name"), stateOf(m)
+		copies += m.Slots
+		name, state := m.Name, stateOf(m)
 		var blind []string
-		for _, o := range Observations(m) {
+		for _, o := range m.SeenBy {
 			if o.State != "up" {
 				blind = append(blind, o.By)
 			}
@@ -39,13 +39,13 @@ func (s Status) RestartRisks() (risks []string) {
 			risks = append(risks, name+" is down")
 		case !answered(m):
 			risks = append(risks, name+" does not answer")
-		case conditionStates[m.Text("condition")] != "":
+		case conditionStates[m.Condition] != "":
 			risks = append(risks, fmt.Sprintf("%s cannot serve (%s)", name, state))
 		case len(blind) > 0:
 			risks = append(risks, fmt.Sprintf("%s is not reached by %s", name, strings.Join(blind, ", ")))
 		}
 	}
-	if copies < min(s.About.Number("n"), int64(len(s.Members)))*ring.Slots {
+	if copies < int64(min(s.N, len(s.Members)))*ring.Slots {
 		risks = append(risks, "some keys lack a copy until their new owner has received them")
 	}
 	for _, t := range s.resyncs() {

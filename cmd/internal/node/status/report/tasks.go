@@ -25,11 +25,11 @@ const (
 func (s Status) addTasks(out *Findings) {
 	var tasks []string
 	for _, m := range s.Members {
-		tasks = append(tasks, m.Texts("tasks")...)
+		tasks = append(tasks, m.Tasks...)
 	}
 	slices.Sort(tasks)
 	for _, task := range slices.Compact(tasks) {
-		at := strings.Join(s.membersWhere(func(m Record) bool { return hasTask(m, Task(task)) }), ", ")
+		at := strings.Join(s.membersWhere(func(m Member) bool { return hasTask(m, Task(task)) }), ", ")
 		switch Task(task) {
 		case ReloadFailed:
 			out.do("the last SIGHUP has failed at %s: the log says why. Mend the configuration, or a restart may fail too, and send SIGHUP again", at)
@@ -55,36 +55,36 @@ func (s Status) addTasks(out *Findings) {
 	}
 }
 
-func hasTask(m Record, task Task) bool { return slices.Contains(m.Texts("tasks"), string(task)) }
+func hasTask(m Member, task Task) bool { return slices.Contains(m.Tasks, string(task)) }
 
 // quorumOfOneIsLeftOver reports whether a member still has the quorums with which it served alone:
 // all members are back, and another one has other quorums. Only members of one release are
 // compared, as older ones report no tasks.
 func (s Status) quorumOfOneIsLeftOver() bool {
-	one := slices.IndexFunc(s.Members, func(m Record) bool { return hasTask(m, QuorumOfOne) })
-	return !slices.ContainsFunc(s.Members, IsDown) && slices.ContainsFunc(s.Members, func(m Record) bool {
-		return answered(m) && !hasTask(m, QuorumOfOne) && m.Text("version") == s.Members[one].Text("version")
+	one := slices.IndexFunc(s.Members, func(m Member) bool { return hasTask(m, QuorumOfOne) })
+	return !slices.ContainsFunc(s.Members, IsDown) && slices.ContainsFunc(s.Members, func(m Member) bool {
+		return answered(m) && !hasTask(m, QuorumOfOne) && m.Version == s.Members[one].Version
 	})
 }
 
 // addMissingZones adds the members without a zone, if others have one. With no more members than
 // copies, zones have no effect.
 func (s Status) addMissingZones(out *Findings) {
-	without := s.membersWhere(func(m Record) bool { return m.Text("zone") == "" && m.Text("leaving") == "" })
-	zoned := slices.ContainsFunc(s.Members, func(m Record) bool { return m.Text("zone") != "" })
-	if len(without) > 0 && zoned && int64(len(s.Members)) > s.About.Number("n") {
+	without := s.membersWhere(func(m Member) bool { return m.Zone == "" && !m.Leaving })
+	zoned := slices.ContainsFunc(s.Members, func(m Member) bool { return m.Zone != "" })
+	if len(without) > 0 && zoned && len(s.Members) > s.N {
 		out.do("other members have a zone, but not %s: copies of a key may share a failure domain. Give each its zone: %s",
 			strings.Join(without, ", "), commandPrefix+"set "+without[0]+" --zone <zone>"+s.Connection)
 	}
 }
 
 // addDifferingSetting adds a flag that has to be the same on all members, if it is not.
-func (s Status) addDifferingSetting(flag string, out *Findings) {
+func (s Status) addDifferingSetting(flag string, valueOf func(Member) string, out *Findings) {
 	var groups []string
 	for _, m := range s.Members {
-		value := m.Text(flag)
-		names := s.membersWhere(func(other Record) bool { return other.Text(flag) == value })
-		if value != "" && value != "0" && names[0] == m.Text("name") {
+		value := valueOf(m)
+		names := s.membersWhere(func(other Member) bool { return valueOf(other) == value })
+		if value != "" && value != "0" && names[0] == m.Name {
 			groups = append(groups, value+" at "+strings.Join(names, ", "))
 		}
 	}

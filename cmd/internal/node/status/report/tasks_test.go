@@ -1,27 +1,27 @@
 package report
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 )
 
 func TestWhatIsLeftToDoIsNotWell(t *testing.T) {
 	// with gives n1, n2 and n3 a further field.
-	with := func(s Status, key string, values ...any) Status {
+	with := func(key string, values ...any) (changes []any) {
 		for i, v := range values {
-			s.Members[i] = append(s.Members[i], Field{key, v})
+			changes = append(changes, fmt.Sprint("n", i+1), key, v)
+		}
+		return changes
+	}
+	tasks := func(s Status, each ...string) Status {
+		for i, words := range each {
+			s.Members[i].Tasks = strings.Fields(words)
 		}
 		return s
 	}
-	tasks := func(s Status, each ...string) Status {
-		var values []any
-		for _, words := range each {
-			values = append(values, strings.Fields(words))
-		}
-		return with(s, "tasks", values...)
-	}
-	twoCopies := threeMembers(t)
-	twoCopies.About = Record{{"n", 2}}
+	twoCopies := threeMembers(t, with("zone", "a", "", "b")...)
+	twoCopies.N = 2
 	n3Down := threeMembers(t, "n3", "state", "down", "n3", "condition", nil, "n3", "seen-by", seenBy("n1", "down"))
 	for _, c := range []struct {
 		s    Status
@@ -32,13 +32,13 @@ func TestWhatIsLeftToDoIsNotWell(t *testing.T) {
 		{tasks(threeMembers(t), "newer"), "To do: n1 reports a task that this program does not know"},
 		{tasks(threeMembers(t), "quorum-of-one"), "To do: --r 1 --w 1 is set only at n1: "},
 		{tasks(threeMembers(t), "quorum-of-one", "quorum-of-one", "quorum-of-one"), "All is well"},
-		{tasks(with(threeMembers(t), "version", "0.10.0", "0.9.0", "0.9.0"), "quorum-of-one"), "All is well"},
+		{tasks(threeMembers(t, with("version", "0.10.0", "0.9.0", "0.9.0")...), "quorum-of-one"), "All is well"},
 		{tasks(n3Down, "quorum-of-one"), "To do: n3 is down"},
-		{with(twoCopies, "zone", "a", "", "b"), "To do: other members have a zone, but not n2: "},
-		{with(threeMembers(t), "zone", "a"), "All is well"},
-		{with(threeMembers(t), "addr-mode", "both", "standalone", "both"), "To do: --addr-mode is both at n1, n3, but standalone at n2: "},
-		{with(threeMembers(t), "databases", int64(16), int64(16), int64(4)), "To do: --databases is 16 at n1, n2, but 4 at n3: "},
-		{with(with(threeMembers(t), "addr-mode", "standalone", ""), "databases", int64(0), int64(16)), "All is well"},
+		{twoCopies, "To do: other members have a zone, but not n2: "},
+		{threeMembers(t, with("zone", "a")...), "All is well"},
+		{threeMembers(t, with("addr-mode", "both", "standalone", "both")...), "To do: --addr-mode is both at n1, n3, but standalone at n2: "},
+		{threeMembers(t, with("databases", int64(16), int64(16), int64(4))...), "To do: --databases is 16 at n1, n2, but 4 at n3: "},
+		{threeMembers(t, append(with("addr-mode", "standalone", ""), with("databases", int64(0), int64(16))...)...), "All is well"},
 		{threeMembers(t, "n2", "condition", nil), "Nothing to do but wait: n2 has not answered just now"},
 	} {
 		found := c.s.Findings()

@@ -21,13 +21,13 @@ type Transfer struct {
 func (s Status) Transfers() []Transfer {
 	var out []Transfer
 	for _, m := range s.Members {
-		if m.Text("state") != "up" {
+		if !m.Up() {
 			continue
 		}
-		if pending := m.Number("coming"); pending > 0 {
-			out = append(out, slotTransfer(m, pending))
+		if m.Incoming > 0 {
+			out = append(out, slotTransfer(m, m.Incoming))
 		}
-		if h, ok := s.hintedHandoff(m.Text("name")); ok {
+		if h, ok := s.hintedHandoff(m.Name); ok {
 			out = append(out, h)
 		}
 	}
@@ -36,8 +36,8 @@ func (s Status) Transfers() []Transfer {
 		return out // strays may be waiting for an owner that is down
 	}
 	for _, m := range s.Members {
-		if strays := m.Number("strays"); strays > 0 {
-			out = append(out, strayReturn(m, strays))
+		if m.Strays > 0 {
+			out = append(out, strayReturn(m, m.Strays))
 		}
 	}
 	return out
@@ -49,20 +49,16 @@ func (s Status) resyncs() (out []Transfer) {
 	found := map[link][2]int64{} // slots that are compared, and all slots
 	pending := map[string]bool{} // pending owners, which slotTransfer describes already
 	for _, m := range s.Members {
-		pending[m.Text("name")] = m.Number("coming") > 0
+		pending[m.Name] = m.Incoming > 0
 	}
 	for _, m := range s.Members {
-		with, err := ParseRecords(m.Value(resyncsField))
-		if err != nil {
-			continue // it did not answer
-		}
-		for _, r := range with {
-			b := newLink(m.Text("name"), r.Text("with"))
+		for _, r := range m.Resyncs {
+			b := newLink(m.Name, r.With)
 			if pending[b.a] || pending[b.b] {
 				continue
 			}
 			n := found[b]
-			found[b] = [2]int64{n[0] + r.Number("done"), n[1] + r.Number("slots")}
+			found[b] = [2]int64{n[0] + r.Done, n[1] + r.Slots}
 		}
 	}
 	for _, k := range groupLinks(slices.Collect(maps.Keys(found))) {
@@ -80,13 +76,13 @@ func (s Status) resyncs() (out []Transfer) {
 }
 
 // slotTransfer describes a pending owner's progress.
-func slotTransfer(m Record, pending int64) Transfer {
-	name, slots, pulled := m.Text("name"), Plural(int(pending), "slot"), m.Number("pulled")
+func slotTransfer(m Member, pending int64) Transfer {
+	name, slots, pulled := m.Name, Plural(int(pending), "slot"), max(m.Pulled, 0)
 	if pulled >= pending {
 		return Transfer{Node: name, What: "compares with the present owners the " + slots + " that it takes over", Done: -1}
 	}
-	t := Transfer{Node: name, What: "takes over " + slots, Done: float64(pulled) / float64(pending), Left: m.Duration("pull-left")}
-	if rate := m.Number("pull-rate"); rate > 0 {
+	t := Transfer{Node: name, What: "takes over " + slots, Done: float64(pulled) / float64(pending), Left: max(m.PullLeft, 0)}
+	if rate := m.PullRate; rate > 0 {
 		t.Rate = FormatBytes(rate) + "/s"
 	}
 	return t
@@ -98,13 +94,10 @@ func (s Status) hintedHandoff(name string) (Transfer, bool) {
 	var rate float64
 	var oldest time.Duration
 	for _, m := range s.Members {
-		for _, h := range HintsHeld(m) {
-			if h.Text("owner") != name {
-				continue
+		for _, h := range m.HintsFor {
+			if h.Owner == name {
+				cells, rate, oldest = cells+h.Cells, rate+h.Rate, max(oldest, h.Age)
 			}
-			var r float64
-			fmt.Sscan(h.Text("rate"), &r)
-			cells, rate, oldest = cells+h.Number("cells"), rate+r, max(oldest, h.Duration("age"))
 		}
 	}
 	if cells == 0 || oldest < slowHint {
@@ -119,9 +112,9 @@ func (s Status) hintedHandoff(name string) (Transfer, bool) {
 }
 
 // strayReturn describes a member that returns strays to their owners.
-func strayReturn(m Record, strays int64) Transfer {
-	l := Transfer{Node: m.Text("name"), What: "returns " + Plural(int(strays), "key") + " that other nodes own", Done: -1}
-	if rate := m.Number("stray-rate"); rate > 0 {
+func strayReturn(m Member, strays int64) Transfer {
+	l := Transfer{Node: m.Name, What: "returns " + Plural(int(strays), "key") + " that other nodes own", Done: -1}
+	if rate := m.StrayRate; rate > 0 {
 		l.Rate = fmt.Sprintf("%d/s", rate)
 		l.Left = time.Duration(strays) * time.Second / time.Duration(rate)
 	}

@@ -10,18 +10,18 @@ import (
 func (s Status) addUserFiles(out *Findings) {
 	var told []string
 	for _, m := range s.Members {
-		why := m.Text("users-file")
+		why := m.UsersFile
 		if why == "" || slices.Contains(told, why) {
 			continue
 		}
 		told = append(told, why)
-		names := strings.Join(s.membersWhere(func(other Record) bool { return other.Text("users-file") == why }), ", ")
-		if m.Text("users-file-due") != "" {
+		names := strings.Join(s.membersWhere(func(other Member) bool { return other.UsersFile == why }), ", ")
+		if m.UsersFileDue {
 			out.wait("the file of users at %s is not applied yet: %s", names, why)
 			continue
 		}
 		out.do("the file of users at %s is not applied: %s. The log of %s names the users that differ. "+
 			"If the file is right, run ACL LOAD there, which replaces all users; "+
-			"if the cluster is, correct the file and restart, or run ACL SAVE", names, why, m.Text("name"))
+			"if the cluster is, correct the file and restart, or run ACL SAVE", names, why, m.Name)
 	}
 }

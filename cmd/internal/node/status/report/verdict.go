@@ -107,7 +107,7 @@ func (s Status) Headline(found Findings) string {
 	if len(found) > 0 {
 		return found.Verdict() + ": " + found[0].Text
 	}
-	nodes, n := len(s.Members), int(s.About.Number("n"))
+	nodes, n := len(s.Members), s.N
 	line := fmt.Sprintf("%s: %s, %s of every key",
 		found.Verdict(), Plural(nodes, "node"), count(min(nodes, n), "copy", "copies"))
 	if nodes < n {
