@@ -122,8 +122,8 @@ var lines = [][]string{
 	{"ring/gossip/transport"},
 	{"ring", "ring/clustertime", "ring/fencing", "ring/gossip/memnet", "ring/paxos", "ring/preauth"},
 
-	// Storage, and the encoder of replies.
-	{"storage"},
+	// Storage, and the encoding of RESP.
+	{"resp/proto/decode", "storage"},
 	{"resp/proto", "storage/rowkey"},
 	{"storage/storagetest", "storage/version"},
 	{"storage/cleanstop", "storage/codec", "storage/histogram", "storage/inventory", "storage/listpos", "storage/writeback"},
