@@ -14,13 +14,14 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/proto/decode"
 )
 
 // target is the connection to the server that MIGRATE sends keys to. It is a minimal Redis
 // client, for commands whose replies have one line.
 type target struct {
 	conn    net.Conn
-	r       *bufio.Reader
+	replies decode.Reader
 	timeout time.Duration // for each read and write
 	stop    func() bool
 
@@ -67,7 +68,7 @@ func connect(ctx context.Context, s *dispatch.Server, dial Dialer, host, port []
 		}
 		conn = over
 	}
-	t := &target{conn: conn, r: bufio.NewReaderSize(conn, targetLine), timeout: timeout}
+	t := &target{conn: conn, replies: decode.Reader{In: bufio.NewReaderSize(conn, targetLine)}, timeout: timeout}
 	t.stop = context.AfterFunc(ctx, func() { socket.Close() })
 	return t, nil
 }
@@ -99,9 +100,8 @@ func (t *target) queueCommand(words ...[]byte) {
 // readLine reads a line of a reply.
 func (t *target) readLine(until time.Time) ([]byte, error) {
 	t.conn.SetReadDeadline(until)
-	line, err := t.r.ReadSlice('\n')
-	line, whole := bytes.CutSuffix(line, []byte(proto.CRLF))
-	if err != nil || !whole || len(line) == 0 {
+	line, err := t.replies.Line()
+	if err != nil || len(line) == 0 {
 		return nil, errReading
 	}
 	return line, nil

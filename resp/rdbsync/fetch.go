@@ -8,6 +8,8 @@ import (
 	"io"
 	"strconv"
 	"strings"
+
+	"github.com/dynaring/dynaring/resp/proto/decode"
 )
 
 const (
@@ -21,18 +23,12 @@ const (
 	heldBack = maxReason + 2*markLen
 )
 
-// ServerError is the text of an error reply, such as "NOQUORUM ...", or the reason that the
-// server gave for a transfer that it could not finish.
-type ServerError string
-
-// Error returns the server's text.
-func (e ServerError) Error() string { return string(e) }
-
 // Fetch asks a server for its RDB file. conn must be authenticated, and is of no further use
 // afterwards. The caller sets its deadlines, and closes it.
 //
 // The reader yields exactly the file, and [io.EOF] only if the server has sent all of it.
-// Otherwise its error is a [ServerError], the connection's error, or [io.ErrUnexpectedEOF].
+// Otherwise its error is the connection's, [io.ErrUnexpectedEOF], or a [decode.ReplyError]: an error
+// reply, or the server's reason for not finishing the transfer.
 func Fetch(conn io.ReadWriter) (io.Reader, error) { return FetchVersion(conn, 0) }
 
 // FetchVersion is Fetch for a file of an RDB version; 0: the server's default.
@@ -41,46 +37,35 @@ func FetchVersion(conn io.ReadWriter, version int) (io.Reader, error) {
 	if text := strconv.Itoa(version); version != 0 {
 		options = append(options, fmt.Sprintf(requestVersion, len(text), text))
 	}
-	in := bufio.NewReaderSize(conn, bufferBytes)
+	replies := decode.Reader{In: bufio.NewReaderSize(conn, bufferBytes)}
 	if _, err := io.WriteString(conn, strings.Join(options, "")); err != nil {
 		return nil, err
 	}
 	for range options {
-		if _, err := readReply(in); err != nil {
-			return nil, err
+		if _, err := replies.Status(); err != nil {
+			return nil, unexpectedEOF(err)
 		}
 	}
 	if _, err := io.WriteString(conn, requestSync); err != nil {
 		return nil, err
 	}
-	line, err := readReply(in)
+	line, err := replies.Status()
 	if err != nil {
-		return nil, err
+		return nil, unexpectedEOF(err)
 	}
 	mark, ok := strings.CutPrefix(line, header)
 	if !ok || len(mark) != markLen {
 		return nil, fmt.Errorf("the server answered SYNC with %.60q, and not as dynaring does", line)
 	}
-	return &receiver{in: in, mark: []byte(mark)}, nil
+	return &receiver{in: replies.In, mark: []byte(mark)}, nil
 }
 
-// readReply returns the next line that is not empty: empty lines keep the connection alive.
-func readReply(in *bufio.Reader) (string, error) {
-	for {
-		line, err := in.ReadSlice('\n')
-		if errors.Is(err, io.EOF) {
-			err = io.ErrUnexpectedEOF
-		}
-		switch line = bytes.TrimRight(line, "\r\n"); {
-		case err != nil:
-			return "", err
-		case len(line) == 0:
-		case line[0] == '-':
-			return "", ServerError(line[1:])
-		default:
-			return string(line), nil
-		}
+// unexpectedEOF keeps the end of the connection from being taken for the end of the file.
+func unexpectedEOF(err error) error {
+	if errors.Is(err, io.EOF) {
+		return io.ErrUnexpectedEOF
 	}
+	return err
 }
 
 // receiver reads the file of a transfer.
@@ -114,13 +99,10 @@ func (r *receiver) receiveMore() {
 	case err == nil:
 		r.ready = max(0, len(got)-heldBack)
 	default:
-		if errors.Is(err, io.EOF) {
-			err = io.ErrUnexpectedEOF
-		}
 		file, reason, aborted := bytes.Cut(got, trailerStart(r.mark))
 		if aborted {
-			err = ServerError(bytes.TrimRight(reason, "\r\n"))
+			err = decode.ReplyError(bytes.TrimRight(reason, "\r\n"))
 		}
-		r.ready, r.err = len(file), err
+		r.ready, r.err = len(file), unexpectedEOF(err)
 	}
 }

@@ -9,6 +9,8 @@ import (
 	"testing/iotest"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/resp/proto/decode"
 )
 
 // fetchFrom returns what Fetch makes of a server's answer to SYNC.
@@ -38,7 +40,7 @@ func TestOnlyAFinishedTransferEndsWithoutAnError(t *testing.T) {
 			s.Finish()
 		case "abort":
 			s.Abort("NOQUORUM slots\r\n1-5")
-			want = ServerError("NOQUORUM slots  1-5")
+			want = decode.ReplyError("NOQUORUM slots  1-5")
 		case "cut":
 			s.Finish()
 			wire.Truncate(rapid.IntRange(0, wire.Len()-1).Draw(t, "at"))
@@ -55,9 +57,9 @@ func TestOnlyAFinishedTransferEndsWithoutAnError(t *testing.T) {
 	})
 }
 
-func TestAnErrorReplyIsAServerError(t *testing.T) {
+func TestAnErrorReplyIsReturned(t *testing.T) {
 	t.Parallel()
-	if _, err := fetchFrom(strings.NewReader("-LOADING wait\r\n")); err != ServerError("LOADING wait") {
+	if _, err := fetchFrom(strings.NewReader("-LOADING wait\r\n")); err != decode.ReplyError("LOADING wait") {
 		t.Errorf("got %v", err)
 	}
 }

@@ -4,21 +4,17 @@ import (
 	"bufio"
 	"context"
 	"net"
-	"strings"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 	"github.com/tidwall/redcon"
+
+	"github.com/dynaring/dynaring/resp/proto/decode"
 )
 
 // ReplyError is an error reply on a connection of [Target.Dial]. It is a [redis.Error], so
 // [Target.Explain] knows it.
-type ReplyError string
-
-func (e ReplyError) Error() string { return string(e) }
-
-// RedisError marks the error as a server's reply.
-func (ReplyError) RedisError() {}
+type ReplyError = decode.ReplyError
 
 // Dial returns a connection that is logged in, for exchanges that the client library does not
 // know, such as SYNC. It has no deadline.
@@ -61,9 +57,7 @@ func exchange(conn net.Conn, args []any) error {
 	if _, err := conn.Write(request); err != nil {
 		return err
 	}
-	line, err := bufio.NewReader(conn).ReadSlice('\n')
-	if reply, failed := strings.CutPrefix(string(line), "-"); failed && err == nil {
-		return ReplyError(strings.TrimSpace(reply))
-	}
+	replies := decode.Reader{In: bufio.NewReader(conn)}
+	_, err := replies.Status()
 	return err
 }

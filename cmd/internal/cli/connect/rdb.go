@@ -2,7 +2,6 @@ package connect
 
 import (
 	"context"
-	"errors"
 	"io"
 	"time"
 
@@ -22,32 +21,20 @@ func (t Target) FetchRDB(ctx context.Context, version int) (io.ReadCloser, error
 		return nil, err
 	}
 	r := &rdbReader{conn: conn, release: context.AfterFunc(ctx, func() { conn.Close() })}
-	if r.file, err = rdbsync.FetchVersion(stall.Conn{Conn: conn, Timeout: rdbStallTimeout}, version); err != nil {
+	if r.Reader, err = rdbsync.FetchVersion(stall.Conn{Conn: conn, Timeout: rdbStallTimeout}, version); err != nil {
 		r.Close()
-		return nil, asReply(err)
+		return nil, err
 	}
 	return r, nil
 }
 
 type rdbReader struct {
-	file    io.Reader
+	io.Reader
 	conn    io.Closer
 	release func() bool // detaches conn from the context
-}
-
-func (r *rdbReader) Read(p []byte) (int, error) {
-	n, err := r.file.Read(p)
-	return n, asReply(err)
 }
 
 func (r *rdbReader) Close() error {
 	r.release()
 	return r.conn.Close()
-}
-
-func asReply(err error) error {
-	if reply, ok := errors.AsType[rdbsync.ServerError](err); ok {
-		return ReplyError(reply)
-	}
-	return err
 }

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
 	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
+	"github.com/dynaring/dynaring/resp/proto/decode"
 )
 
 const readBuffer = 64 << 10
@@ -101,13 +102,16 @@ func (r *Reader) Offset() int64 {
 	if r.snapshot != nil {
 		return r.before + r.snapshot.Offset()
 	}
-	return r.before + r.commands.offset
+	return r.before + r.commands.Offset
 }
 
 func (r *Reader) beginFile() (err error) {
 	f := r.files[r.current]
 	in := bufio.NewReaderSize(io.LimitReader(f, f.size), readBuffer)
-	r.commands = commandReader{in: in, size: f.size, maxString: int64(cmp.Or(r.options.MaxString, rdbfile.DefaultMaxString))}
+	r.commands = commandReader{size: f.size, Reader: decode.Reader{
+		In: in, MaxString: cmp.Or(r.options.MaxString, rdbfile.DefaultMaxString),
+		Stored: func() int64 { return f.size - r.commands.Offset },
+	}}
 	// An error of Peek comes again with the next read.
 	if head, _ := in.Peek(sniffSize); isSnapshot(head) || filepath.Ext(f.Name()) == ".rdb" {
 		r.snapshot, err = rdbfile.NewEmbeddedReader(in, r.options)
@@ -147,7 +151,7 @@ func (r *Reader) readRecord() error {
 	rec, err := r.snapshot.Next()
 	switch {
 	case err == io.EOF:
-		r.commands.offset, r.snapshot = r.snapshot.Offset(), nil
+		r.commands.Offset, r.snapshot = r.snapshot.Offset(), nil
 	case err != nil:
 		return r.withName(err)
 	default:
@@ -157,7 +161,7 @@ func (r *Reader) readRecord() error {
 }
 
 func (r *Reader) readCommands() (err error) {
-	begin, isLast := r.commands.offset, r.current == len(r.files)-1
+	begin, isLast := r.commands.Offset, r.current == len(r.files)-1
 	r.queued, err = r.commands.readUnit()
 	switch {
 	case err == nil, err == io.EOF && isLast:

@@ -10,11 +10,12 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/proto/decode"
 )
 
 // hear returns what a subscription makes of the bytes from a server.
 func hear(received string) Batch {
-	s := &subscription{reader: bufio.NewReader(strings.NewReader(received)), ended: make(chan struct{})}
+	s := &subscription{reader: decode.Reader{In: bufio.NewReader(strings.NewReader(received))}, ended: make(chan struct{})}
 	changed := &set{limit: maxSetBytes}
 	s.listen(changed)
 	return changed.take()

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"strconv"
 	"strings"
@@ -14,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/resp/proto/decode"
 )
 
 const (
@@ -29,7 +29,7 @@ const (
 // reconnects silently, and rejects the invalidation of all keys.
 type subscription struct {
 	conn   net.Conn
-	reader *bufio.Reader
+	reader decode.Reader
 
 	pongs chan struct{}
 	ended chan struct{} // closed when listen has returned
@@ -42,7 +42,7 @@ func subscribe(ctx context.Context, server connect.Target, prepare func(*subscri
 	if err != nil {
 		return nil, err
 	}
-	s := &subscription{conn: conn, reader: bufio.NewReader(conn), pongs: make(chan struct{}, 1), ended: make(chan struct{})}
+	s := &subscription{conn: conn, reader: decode.Reader{In: bufio.NewReader(conn)}, pongs: make(chan struct{}, 1), ended: make(chan struct{})}
 	defer context.AfterFunc(ctx, func() { conn.Close() })()
 	err = errors.Join(conn.SetDeadline(time.Now().Add(endpoint.ReplyTimeout)), prepare(s), conn.SetDeadline(time.Time{}))
 	if err != nil {
@@ -75,7 +75,7 @@ func (s *subscription) call(command ...string) (any, error) {
 	if err := s.send(command...); err != nil {
 		return nil, err
 	}
-	return readReply(s.reader, maxReplyDepth)
+	return s.reader.Reply(maxReplyDepth)
 }
 
 func (s *subscription) send(command ...string) error {
@@ -88,7 +88,7 @@ func (s *subscription) listen(changed *set) {
 	defer close(s.ended)
 	for {
 		var reply any
-		if reply, s.err = readReply(s.reader, maxReplyDepth); s.err != nil {
+		if reply, s.err = s.reader.Reply(maxReplyDepth); s.err != nil {
 			return
 		}
 		switch m, _ := reply.([]any); {
@@ -147,7 +147,7 @@ func (s *subscription) ping(ctx context.Context) error {
 
 // countEvents counts the queued events of writes to a key, and drops all others.
 func (s *subscription) countEvents(name string) (count int, err error) {
-	for reply, err := s.call("PING"); ; reply, err = readReply(s.reader, maxReplyDepth) {
+	for reply, err := s.call("PING"); ; reply, err = s.reader.Reply(maxReplyDepth) {
 		m, _ := reply.([]any)
 		if err != nil || len(m) != 4 {
 			return count, err
@@ -156,41 +156,4 @@ func (s *subscription) countEvents(name string) (count int, err error) {
 			count++
 		}
 	}
-}
-
-// readReply reads a reply of RESP2: a string, a []any, or nil. An integer is returned as its text.
-func readReply(r *bufio.Reader, depth int) (any, error) {
-	raw, err := r.ReadSlice('\n')
-	if err != nil {
-		return nil, err
-	}
-	kind, line := raw[0], strings.TrimRight(string(raw[1:]), "\r\n")
-	n, err := strconv.Atoi(line)
-	switch {
-	case kind == '+', kind == ':':
-		return line, nil
-	case kind == '-':
-		return nil, connect.ReplyError(line)
-	case kind == '_', err == nil && n < 0:
-		return nil, nil
-	case kind == '$' && err == nil && n <= proto.MaxBulk:
-		text := make([]byte, n+len("\r\n"))
-		_, err := io.ReadFull(r, text)
-		return string(text[:n]), err
-	case kind == '*' && err == nil && depth > 0:
-		return readArray(r, n, depth-1)
-	}
-	return nil, fmt.Errorf("unexpected reply %.40q", raw)
-}
-
-func readArray(r *bufio.Reader, length, depth int) ([]any, error) {
-	elements := []any{}
-	for range length {
-		element, err := readReply(r, depth)
-		if err != nil {
-			return nil, err
-		}
-		elements = append(elements, element)
-	}
-	return elements, nil
 }

@@ -118,7 +118,7 @@ func (f *follower) step(ctx context.Context) error {
 	return nil
 }
 
-func (f *follower) hasInput() bool { return f.stream.in.Buffered() > 0 || f.master.spool.length() > 0 }
+func (f *follower) hasInput() bool { return f.stream.In.Buffered() > 0 || f.master.spool.length() > 0 }
 
 // isRecopyDue reports whether the stream has reached the first recopy. Those that were read from
 // a master that has failed since are dropped: their offsets may now mean other writes.

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
+	"github.com/dynaring/dynaring/resp/proto/decode"
 )
 
 const (
@@ -33,7 +34,7 @@ const (
 // link is one replication connection to a master.
 type link struct {
 	conn    net.Conn
-	in      *bufio.Reader
+	replies decode.Reader
 	release func() bool
 }
 
@@ -51,7 +52,7 @@ func dialLink(ctx context.Context, master connect.Target) (*link, error) {
 		return nil, err
 	}
 	return &link{
-		conn: conn, in: bufio.NewReaderSize(timedReader{conn}, linkBuffer),
+		conn: conn, replies: decode.Reader{In: bufio.NewReaderSize(timedReader{conn}, linkBuffer)},
 		release: context.AfterFunc(ctx, func() { conn.Close() }),
 	}, nil
 }
@@ -111,7 +112,7 @@ func (l *link) call(args ...string) (string, error) {
 	if err := l.send(args...); err != nil {
 		return "", err
 	}
-	return l.readLine()
+	return l.replies.Status()
 }
 
 func (l *link) send(args ...string) error {
@@ -120,35 +121,20 @@ func (l *link) send(args ...string) error {
 	return err
 }
 
-// readLine skips empty lines, by which a master keeps the link alive while it makes the snapshot.
-func (l *link) readLine() (string, error) {
-	for {
-		line, err := l.in.ReadSlice('\n')
-		switch line = bytes.TrimRight(line, "\r\n"); {
-		case err != nil:
-			return "", err
-		case len(line) > 0 && line[0] == '-':
-			return "", connect.ReplyError(line[1:])
-		case len(line) > 0:
-			return string(line), nil
-		}
-	}
-}
-
 // receiveSnapshot writes the RDB file that follows +FULLRESYNC to w, and returns its size.
 func (l *link) receiveSnapshot(w io.Writer) (int64, error) {
-	header, err := l.readLine()
+	header, err := l.replies.Status()
 	if err != nil {
 		return 0, err
 	}
 	if mark, diskless := strings.CutPrefix(header, "$EOF:"); diskless && len(mark) == markLength {
-		return copyUntilMark(w, l.in, []byte(mark))
+		return copyUntilMark(w, l.replies.In, []byte(mark))
 	}
 	size, err := strconv.ParseInt(strings.TrimPrefix(header, "$"), 10, 64)
 	if err != nil || size < 0 {
 		return 0, fmt.Errorf("the source begins its snapshot with %.60q", header)
 	}
-	return io.CopyN(w, l.in, size)
+	return io.CopyN(w, l.replies.In, size)
 }
 
 // copyUntilMark copies a diskless transfer without its mark. The master sends nothing after the

@@ -186,7 +186,7 @@ func (m *master) receiveFromLink(ctx context.Context) error {
 		for l.send("REPLCONF", "ACK", strconv.FormatInt(m.offsetToAck(), 10)) == nil && job.Sleep(ctx, ackInterval) == nil {
 		}
 	})
-	if _, err := l.in.WriteTo(countingWriter{m.spool, func(n int64) { m.received.Add(n) }}); err != nil {
+	if _, err := l.replies.In.WriteTo(countingWriter{m.spool, func(n int64) { m.received.Add(n) }}); err != nil {
 		return err
 	}
 	return io.EOF

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+	"github.com/dynaring/dynaring/resp/proto/decode"
 )
 
 // session is one attempt to copy, with fixed shards. It begins with snapshots, or at the target's
@@ -237,5 +238,7 @@ func (s *session) resyncAll(
 }
 
 func (f *follower) openStream(ctx context.Context, at position) {
-	f.stream = &stream{in: bufio.NewReaderSize(spoolReader{ctx, f.master.spool}, linkBuffer), at: at}
+	spool := f.master.spool
+	in := bufio.NewReaderSize(spoolReader{ctx, spool}, linkBuffer)
+	f.stream = &stream{Reader: decode.Reader{In: in, Offset: at.Offset, Stored: spool.length}, at: at}
 }

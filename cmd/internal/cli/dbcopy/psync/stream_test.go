@@ -12,6 +12,7 @@ import (
 	"github.com/tidwall/redcon"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
+	"github.com/dynaring/dynaring/resp/proto/decode"
 )
 
 func encodeCommands(commands ...string) (encoded []byte) {
@@ -21,11 +22,15 @@ func encodeCommands(commands ...string) (encoded []byte) {
 	return encoded
 }
 
+func streamOf(data []byte) *stream {
+	return &stream{Reader: decode.Reader{In: bufio.NewReader(bytes.NewReader(data))}}
+}
+
 func TestStreamKeepsTransactionsWhole(t *testing.T) {
 	t.Parallel()
 	first := encodeCommands("MULTI", "INCR a", "SELECT 3", "INCR b", "EXEC")
 	cut := encodeCommands("MULTI", "INCR c")
-	s := &stream{in: bufio.NewReader(bytes.NewReader(append(first, cut...)))}
+	s := streamOf(append(first, cut...))
 	got, err := s.readTransaction()
 	if err != nil || len(got) != 2 || got[0].db != 0 || got[1].db != 3 || s.at != (position{int64(len(first)), 3}) {
 		t.Errorf("got %v, %v, at %v", got, err, s.at)
@@ -35,12 +40,20 @@ func TestStreamKeepsTransactionsWhole(t *testing.T) {
 	}
 }
 
+func TestAMalformedStreamIsFinal(t *testing.T) {
+	t.Parallel()
+	const want = `the replication stream has "$-1\r\n" at offset 4: try --method scan`
+	if _, err := streamOf([]byte("*1\r\n$-1\r\n")).readTransaction(); err == nil || err.Error() != want || endpoint.IsTransient(err) {
+		t.Errorf("got %v", err)
+	}
+}
+
 func FuzzStream(f *testing.F) {
 	f.Add(encodeCommands("PING", "SET k v PXAT", "COPY a b DB", "MOVE k", "RESTORE k"))
 	f.Add([]byte("*0\r\n"))
 	f.Add([]byte("*1\r\n$-1\r\n"))
 	f.Fuzz(func(t *testing.T, data []byte) {
-		s := &stream{in: bufio.NewReader(bytes.NewReader(data))}
+		s := streamOf(data)
 		for commands, err := s.readTransaction(); err == nil; commands, err = s.readTransaction() {
 			for _, c := range commands {
 				describeWrite(c, argumentRange(c, 1, 2, 1))

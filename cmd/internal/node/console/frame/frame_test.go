@@ -3,7 +3,7 @@ package frame
 import (
 	"cmp"
 	"context"
-	"reflect"
+	"strings"
 	"sync"
 	"testing"
 	"testing/synctest"
@@ -32,17 +32,11 @@ func TestDuration(t *testing.T) {
 	}
 }
 
-func TestDecodeReply(t *testing.T) {
+func TestAReplyMayHaveALongLine(t *testing.T) {
 	t.Parallel()
-	const data = "*6\r\n+OK\r\n:-1\r\n$3\r\na\r\n\r\n$-1\r\n*-1\r\n*1\r\n-ERR no\r\n"
-	want := []any{"OK", int64(-1), "a\r\n", nil, nil, []any{ReplyError("ERR no")}}
-	if got, rest, err := decodeReply([]byte(data)); err != nil || len(rest) > 0 || !reflect.DeepEqual(got, want) {
-		t.Errorf("got %#v, %q, %v", got, rest, err)
-	}
-	for end := range len(data) {
-		if _, _, err := decodeReply([]byte(data[:end])); err == nil {
-			t.Errorf("%q is accepted", data[:end])
-		}
+	text := "ERR " + strings.Repeat("x", 1<<16)
+	if got, err := decodeReply([]byte("-" + text + "\r\n")); got != nil || err != ReplyError(text) {
+		t.Errorf("got %v, %.40v", got, err)
 	}
 }
 

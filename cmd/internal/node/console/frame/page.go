@@ -55,11 +55,7 @@ type Request struct {
 // Do runs a command. Its reply is a string, an int64, a []any of replies, or nil. An error reply is
 // returned as a [ReplyError].
 func (r *Request) Do(args ...string) (any, error) {
-	reply, _, err := decodeReply(r.Client.Run(r.Context, r.DB, toBytes(args)))
-	if failed, ok := reply.(ReplyError); ok {
-		return nil, failed
-	}
-	return reply, err
+	return decodeReply(r.Client.Run(r.Context, r.DB, toBytes(args)))
 }
 
 // Record runs a command whose reply is a map.
