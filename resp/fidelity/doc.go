@@ -10,7 +10,8 @@
 //	# words      a comment
 //	#! need      what the file's scripts need: "requirepass secret", "cluster" or "alone";
 //	             "server redis 8" or "server valkey 9" for commands newer than Redis 7.0
-//	#~ reason    the next command's reply may differ from Redis's, for this reason
+//	#~ reason    the next command's reply may differ from Redis's, for this reason; the manual shows
+//	             a reason of the form "case: what differs"
 //	~ command    numbers in the reply may differ a little (Tolerance)
 //	%1 command   the elements of the reply may be in any order; %2: in pairs, as of a hash
 //	@c command   send the command on connection c, and read one reply before the next line

@@ -57,12 +57,12 @@ func wantSameNames(t *testing.T, what string, documented, shown []string) {
 	t.Helper()
 	for _, name := range documented {
 		if !slices.Contains(shown, name) {
-			t.Errorf("%s %s is in docs/reference/metrics.md, and an idle node does not have it", what, name)
+			t.Errorf("%s %s is in docs/reference, and an idle node does not have it", what, name)
 		}
 	}
 	for _, name := range shown {
 		if !slices.Contains(documented, name) {
-			t.Errorf("%s %s is not in docs/reference/metrics.md", what, name)
+			t.Errorf("%s %s is not in docs/reference", what, name)
 		}
 	}
 }
@@ -71,10 +71,7 @@ func wantSameNames(t *testing.T, what string, documented, shown []string) {
 // and INFO fields of the manual, and a metric is a counter exactly if its name says so.
 func TestMetricsAreAsDocumented(t *testing.T) {
 	t.Parallel()
-	ofMetrics, ofInfo, found := strings.Cut(manualPage(t, "docs/reference/metrics.md"), "## INFO dynaring")
-	if !found {
-		t.Fatal("docs/reference/metrics.md has no table of INFO's fields")
-	}
+	ofMetrics, ofInfo := manualPage(t, metricsPage)+manualPage(t, replicationMetricsPage), manualPage(t, infoPage)
 	n1 := startCluster(t, 2).n(1)
 	got := n1.metrics()
 	wantSameNames(t, "the metric", namesIn(ofMetrics), slices.Collect(maps.Keys(got.types)))

@@ -101,16 +101,20 @@ var (
 	errorText  = regexp.MustCompile("`(?:[A-Z]+ )?([^`]*)`")
 )
 
-// The table of limits has the values of the constants that it names, and quotes errors that the code has.
+// The tables of limits have the values of the constants that they name, and quote errors that the code has.
 func TestLimitsAreDocumented(t *testing.T) {
 	t.Parallel()
 	const root = "../../.."
 	s := readSource(t, root)
-	page, err := os.ReadFile(filepath.Join(root, "docs/reference/limits.md"))
-	if err != nil {
-		t.Fatal(err)
+	pages, err := fs.Glob(repository, "docs/reference/*limits.md")
+	if len(pages) == 0 {
+		t.Fatalf("there is no page of limits (%v)", err)
 	}
-	for row := range strings.Lines(string(page)) {
+	var tables string
+	for _, page := range pages {
+		tables += readFile(t, page)
+	}
+	for row := range strings.Lines(tables) {
 		columns := strings.Split(row, " | ")
 		if len(columns) < 2 {
 			continue

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"os"
-	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -17,11 +16,11 @@ import (
 	"github.com/dynaring/dynaring/resp/fidelity"
 )
 
-var rewrite = flag.Bool("rewrite", false, "TestCommandReference: regenerate docs/reference/commands.md")
+var rewrite = flag.Bool("rewrite", false, "TestCommandReference: regenerate its pages in docs/reference")
 
-const referencePage = "../../../docs/reference/commands.md"
+const referenceDir = "../../../docs/reference/"
 
-// maxReferenceBytes keeps the page short enough to read.
+// maxReferenceBytes keeps each page short enough to read.
 const maxReferenceBytes = 32_000
 
 // scriptsOf is the directory of the scripts that run against both a redis-server and dynaring.
@@ -38,32 +37,34 @@ var testedElsewhere = map[string]string{
 
 // unsupportedCommands are the commands of Redis that a node does not know, each with the reason. There may be no others.
 var unsupportedCommands = map[string]string{
-	"failover":   "every node takes writes, so there is no master to replace",
-	"psync":      "no node has a log of all writes for a replica to follow",
-	"pfdebug":    "only for Redis's own tests",
-	"pfselftest": "only for Redis's own tests",
+	"failover":   "Every node takes writes, so there is no master to replace.",
+	"psync":      "No node has a log of all writes for a replica to follow.",
+	"pfdebug":    "It serves only Redis's own tests.",
+	"pfselftest": "It serves only Redis's own tests.",
 }
 
-// TestCommandReference generates docs/reference/commands.md from the command table and the scripts,
-// and compares it with the file. With -rewrite it replaces the file.
+// TestCommandReference generates docs/reference/commands.md and docs/reference/differences.md from the
+// command table and the scripts, and compares them with the files. With -rewrite it replaces the files.
 func TestCommandReference(t *testing.T) {
 	scripts, err := fidelity.Load(scriptsOf)
 	if err != nil {
 		t.Fatal(err)
 	}
 	n, _ := runServing(t)
-	page := commandReference(n.resp, scripts)
-	if len(page) > maxReferenceBytes {
-		t.Errorf("the page has %d bytes, more than %d", len(page), maxReferenceBytes)
-	}
-	if *rewrite {
-		if err := os.WriteFile(referencePage, page, 0o644); err != nil {
-			t.Fatal(err)
+	for name, page := range map[string][]byte{
+		"commands.md":    commandsPage(n.resp),
+		"differences.md": differencesPage(t, n.resp, scripts),
+	} {
+		if len(page) > maxReferenceBytes {
+			t.Errorf("%s has %d bytes, more than %d", name, len(page), maxReferenceBytes)
 		}
-		return
-	}
-	if now, err := os.ReadFile(referencePage); err != nil || !bytes.Equal(now, page) {
-		t.Errorf("docs/reference/commands.md is out of date (%v): run go test ./cmd/internal/node -run TestCommandReference -rewrite", err)
+		if *rewrite {
+			if err := os.WriteFile(referenceDir+name, page, 0o644); err != nil {
+				t.Fatal(err)
+			}
+		} else if now, err := os.ReadFile(referenceDir + name); err != nil || !bytes.Equal(now, page) {
+			t.Errorf("docs/reference/%s is out of date (%v): run go test ./cmd/internal/node -run TestCommandReference -rewrite", name, err)
+		}
 	}
 }
 
@@ -108,32 +109,95 @@ func TestScriptsSendEveryCommand(t *testing.T) {
 	}
 }
 
-const referenceIntro = `# Commands
+const commandsIntro = `# Commands
 
-dynaring announces Redis %s, and has its commands except [these](#missing). A reply that Redis 7.0 had stays as it
-was there, but gains the newer fields. Of Redis 8 and Valkey 9 it has the commands marked ‡, and the options SET IFEQ
-(and relatives), BITOP DIFF (likewise), XADD IDMP, XREADGROUP CLAIM, and KEEPREF, DELREF and ACKED.
-It has no JSON, search, vectors or time series.
-
-A test compares replies and errors with a redis-server's byte for byte, in RESP2 and RESP3. They are the same, except
-that fields of a hash and members of a set come in another order, and for the differences in the tables and
-[at the end](#replies-that-differ). A multi-key command is atomic across hash slots,
+dynaring announces Redis %s, and has all of its commands but [a few](differences.md#missing). It has no JSON, search,
+vectors or time series. A command behaves as in Redis unless [Differences from Redis](differences.md) says otherwise,
+and its row here links to that page. A multi-key command is atomic across hash slots,
 [within limits](../guide/transactions.md#limits); see also [all limits](limits.md).
 
-Each section lists the commands that are as in Redis by their cost, and then those that differ or that Redis
-lacks (†). COMMAND DOCS shows every command's summary and arguments, and each command with subcommands has HELP.
-This page is generated from the command table: do not edit it.
+Commands marked ‡ come from Redis 8 or Valkey 9. So do these options: IFEQ and its relatives in SET, DIFF and its
+relatives in BITOP, IDMP in XADD, CLAIM in XREADGROUP, and KEEPREF, DELREF and ACKED in the commands on streams.
+Commands marked † are dynaring's own.
 
-|[cost](../guide/types.md#command-cost)|meaning (\*: with an exception, which COMMAND DOCS gives)|
+COMMAND DOCS shows the arguments of every command, and each command with subcommands has HELP. This page is generated
+from the command table: do not edit it.
+
+|[Cost](../guide/types.md#command-cost)|Meaning|
 |-|-|
 `
 
-func commandReference(server *resp.Server, scripts []fidelity.Script) []byte {
+// commandsPage lists every command with its summary and its cost.
+func commandsPage(server *resp.Server) []byte {
 	var page bytes.Buffer
-	fmt.Fprintf(&page, referenceIntro, dispatch.RedisVersion)
+	fmt.Fprintf(&page, commandsIntro, dispatch.RedisVersion)
 	for _, c := range spec.Costs() {
 		fmt.Fprintf(&page, "|%s|%s|\n", c, c.Meaning())
 	}
+	groups := commandGroups(server)
+	for _, group := range slices.Sorted(maps.Keys(groups)) {
+		fmt.Fprintf(&page, "\n## %s\n\n|Command|Summary|Cost|\n|-|-|-|\n", group)
+		writeRows(&page, groups[group], func(c *spec.Info) string {
+			summary, cost := c.Summary, c.Cost.String()
+			if c.Differs != "" {
+				summary += fmt.Sprintf(" ([differs](differences.md#%s))", group)
+			}
+			if c.CostNote != "" {
+				cost += "; " + c.CostNote
+			}
+			return summary + "|" + cost
+		})
+	}
+	return page.Bytes()
+}
+
+const differencesIntro = `# Differences from Redis
+
+[Commands](commands.md) give the replies and errors of Redis, byte for byte, except as this page says. A test compares
+them with those of a redis-server, in RESP2 and RESP3. Two differences hold throughout:
+
+- The fields of a hash and the members of a set come in another order.
+- A reply that Redis 7.0 had stays as it was there, but gains the fields of newer releases.
+
+[Consistency](../guide/consistency.md) describes what differs when nodes fail or writes are concurrent. This page is
+generated from the command table and the tests: do not edit it.
+
+## Missing
+
+These commands of Redis get the error for an unknown command.
+
+|Command|Why it is missing|
+|-|-|
+`
+
+// differencesPage lists the missing commands, the commands that differ, and the single replies that do.
+func differencesPage(t *testing.T, server *resp.Server, scripts []fidelity.Script) []byte {
+	var page bytes.Buffer
+	page.WriteString(differencesIntro)
+	for _, name := range slices.Sorted(maps.Keys(unsupportedCommands)) {
+		fmt.Fprintf(&page, "|%s|%s|\n", strings.ToUpper(name), unsupportedCommands[name])
+	}
+	page.WriteString("\n## Commands that differ\n")
+	groups := commandGroups(server)
+	for _, group := range slices.Sorted(maps.Keys(groups)) {
+		if differing := slices.DeleteFunc(groups[group], func(c *spec.Info) bool { return c.Differs == "" }); len(differing) > 0 {
+			fmt.Fprintf(&page, "\n### %s\n\n|Command|Difference|\n|-|-|\n", group)
+			writeRows(&page, differing, func(c *spec.Info) string { return c.Differs })
+		}
+	}
+	page.WriteString("\n## Replies that differ\n\n|Case|Difference|\n|-|-|\n")
+	for _, reason := range differingReplies(server, scripts) {
+		name, difference, named := strings.Cut(reason, ": ")
+		if !named {
+			t.Errorf("a script's reason %q names no case for the manual: write it as \"case: what differs\"", reason)
+		}
+		fmt.Fprintf(&page, "|%s|%s|\n", name, difference)
+	}
+	return page.Bytes()
+}
+
+// commandGroups returns the commands that the manual lists, by group and in the order of their titles.
+func commandGroups(server *resp.Server) map[string][]*spec.Info {
 	groups := map[string][]*spec.Info{}
 	for _, c := range server.Commands() {
 		isBare := c.HasSubcommands && c.Cost == 0
@@ -141,100 +205,52 @@ func commandReference(server *resp.Server, scripts []fidelity.Script) []byte {
 			groups[c.Group] = append(groups[c.Group], c.Info)
 		}
 	}
-	for _, group := range slices.Sorted(maps.Keys(groups)) {
-		fmt.Fprintf(&page, "\n## %s\n\n", group)
-		writeGroup(&page, groups[group])
+	for _, commands := range groups {
+		slices.SortFunc(commands, func(a, b *spec.Info) int { return strings.Compare(a.Title(), b.Title()) })
 	}
-	page.WriteString("\n## Missing\n\nThese answer as unknown commands.\n\n")
-	for _, name := range slices.Sorted(maps.Keys(unsupportedCommands)) {
-		fmt.Fprintf(&page, "- %s: %s\n", strings.ToUpper(name), unsupportedCommands[name])
-	}
-	writeDifferences(&page, server, scripts)
-	return page.Bytes()
+	return groups
 }
 
-// writeGroup lists the commands that are as in Redis by their cost, and describes the others.
-func writeGroup(page *bytes.Buffer, commands []*spec.Info) {
-	slices.SortFunc(commands, func(a, b *spec.Info) int { return strings.Compare(a.Title(), b.Title()) })
-	asInRedis := map[spec.Cost][]string{}
-	var others []*spec.Info
-	for _, c := range commands {
-		if c.Since == spec.Own || c.Differs != "" {
-			others = append(others, c)
-		} else {
-			asInRedis[c.Cost] = append(asInRedis[c.Cost], referenceTitle(c))
-		}
-	}
-	for _, cost := range spec.Costs() {
-		if titles := asInRedis[cost]; titles != nil {
-			fmt.Fprintf(page, "- **%s**: %s\n", cost, strings.Join(titles, ", "))
-		}
-	}
-	if others != nil {
-		writeDescriptions(page, others)
-	}
-}
-
-// writeDescriptions writes a table of what our own commands do, and how the others differ from
-// Redis's. Those with the same description share a row.
-func writeDescriptions(page *bytes.Buffer, commands []*spec.Info) {
+// writeRows writes a table's row for each command. Commands with the same description share a row.
+func writeRows(page *bytes.Buffer, commands []*spec.Info, describe func(*spec.Info) string) {
 	var descriptions []string
 	titles := map[string][]string{}
 	for _, c := range commands {
-		description := c.Differs
-		if c.Since == spec.Own {
-			description = strings.TrimSuffix(c.Summary+"; "+c.Differs, "; ")
-		}
-		description += "|" + c.Cost.String()
+		description := describe(c)
 		if titles[description] == nil {
 			descriptions = append(descriptions, description)
 		}
 		titles[description] = append(titles[description], referenceTitle(c))
 	}
-	page.WriteString("\n|command|difference|cost|\n|-|-|-|\n")
 	for _, d := range descriptions {
 		fmt.Fprintf(page, "|%s|%s|\n", strings.Join(titles[d], ", "), d)
 	}
 }
 
-// referenceTitle returns a command's name with the marks that referenceIntro explains.
+// referenceTitle returns a command's name with the marks that commandsIntro explains.
 func referenceTitle(c *spec.Info) string {
-	title := c.Title()
-	if c.CostNote != "" {
-		title += `\*`
+	switch {
+	case c.Since == spec.Own:
+		return c.Title() + " †"
+	case c.Since >= "8":
+		return c.Title() + " ‡"
 	}
-	if c.Since == spec.Own {
-		title += " †"
-	} else if c.Since >= "8" {
-		title += " ‡"
-	}
-	return title
+	return c.Title()
 }
 
-// scriptMarks matches the marks before a command in a script: see package fidelity.
-var scriptMarks = regexp.MustCompile(`^([~@%>]\w* )+`)
-
-// writeDifferences lists the reasons for which the scripts accept a reply that differs from Redis's,
-// each with its first example. It leaves out the commands whose difference a table has described.
-func writeDifferences(page *bytes.Buffer, server *resp.Server, scripts []fidelity.Script) {
-	page.WriteString("\n## Replies that differ\n\n|example|reason|\n|-|-|\n")
-	const maxExample = 48
-	seen := map[string]bool{}
+// differingReplies returns the reasons for which the scripts accept a reply that differs from Redis's.
+// It leaves out the commands whose row describes a difference.
+func differingReplies(server *resp.Server, scripts []fidelity.Script) (reasons []string) {
 	for i := range scripts {
-		var example string
 		var command *spec.Info
 		for _, step := range scripts[i].Steps {
 			if step.Args != nil { // else the step only reads a reply
-				example, command = scriptMarks.ReplaceAllString(step.Text, ""), server.Find(step.Args)
+				command = server.Find(step.Args)
 			}
-			if step.Differs == "" || seen[step.Differs] || command != nil && command.Differs != "" {
-				continue
+			if step.Differs != "" && (command == nil || command.Differs == "") && !slices.Contains(reasons, step.Differs) {
+				reasons = append(reasons, step.Differs)
 			}
-			seen[step.Differs] = true
-			if len(example) > maxExample {
-				example = example[:strings.LastIndexByte(example[:maxExample], ' ')] + " …"
-			}
-			fmt.Fprintf(page, "|`%s`|%s|\n", strings.ReplaceAll(example, "|", `\|`), step.Differs)
 		}
 	}
+	return reasons
 }
