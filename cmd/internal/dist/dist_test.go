@@ -184,6 +184,7 @@ func wantInstalledFiles(t *testing.T, listing string) {
 		`-rw-r--r-- .*/usr/share/man/man1/dynaring.1.gz`,
 		`-rw-r--r-- .*/usr/share/bash-completion/completions/dynaring`,
 		`-rw-r--r-- .*/usr/share/zsh/[a-z-]+/_dynaring`,
+		`-rw-r--r-- .*/usr/share/dynaring/CHANGELOG\.md`,
 		`-rw-r--r-- .*/usr/share/dynaring/docs/operate/runbooks\.md`,
 		`-rw-r--r-- .*/usr/share/dynaring/packaging/monitoring/alerts.yml`,
 		`-rw-r--r-- .*/usr/share/dynaring/packaging/monitoring/dashboard.json`,

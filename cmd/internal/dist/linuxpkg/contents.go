@@ -53,6 +53,7 @@ func (f Format) listContents(s *stage, r *release.Release, p release.Program) fi
 		public(f.license, s.writeFile(r.License)),
 		public(docs+"/"+release.LicensesFile, s.writeFile(p.Licenses)),
 		directory(share),
+		public(share+"/CHANGELOG.md", s.copyFile("CHANGELOG.md")),
 		directory(share + "/packaging"),
 	}
 	// The paths are those of the repository, so that the manual's links and commands work.
