@@ -37,7 +37,7 @@ func TestDamagedDisk(t *testing.T) {
 		damage      func(s *server, pattern string)
 	}{
 		{"tables of a node that is stopped", "*.sst", false, (*server).damage},
-		{"tables of a node that runs", "*.sst", true, (*server).damage},
+		{"tables of a node that runs", "*.sst", true, nil},
 		{"the log of a node that is stopped", "*.log", false, (*server).damage},
 		{"the end of the log of a node that is stopped", "*.log", false, (*server).damageEnd},
 		{"the manifest of a node that is stopped", "MANIFEST-*", false, (*server).damage},
@@ -45,7 +45,11 @@ func TestDamagedDisk(t *testing.T) {
 	} {
 		t.Run(k.name, func(t *testing.T) {
 			t.Parallel()
-			c := startCluster(t, 3)
+			var args []string
+			if k.running {
+				args = []string{"--cache", "8MiB"} // small memtables, so that damageNewTables soon has some
+			}
+			c := startCluster(t, 3, args...)
 			n3 := c.n(3)
 			for i := range damageKeys / damageBatch {
 				eventually(t, "many SET", func() error { // the machine may be busy
@@ -63,11 +67,13 @@ func TestDamagedDisk(t *testing.T) {
 					n3.terminate()
 				}
 			}
-			k.damage(n3, k.files)
-			if !k.running {
+			if k.running {
+				n3.readUntilItEnds(c.damageNewTables(n3))
+			} else {
+				k.damage(n3, k.files)
 				n3.start()
+				n3.readUntilItEnds(func() {})
 			}
-			n3.readUntilItEnds()
 			if code := n3.wait(); code <= 0 {
 				t.Errorf("n3 ended with exit code %d, want one that says that it failed", code)
 			}
@@ -83,10 +89,26 @@ func TestDamagedDisk(t *testing.T) {
 // damage flips bits in the middle of each of the node's files that match pattern.
 func (s *server) damage(pattern string) {
 	s.t.Helper()
-	middle := func(size int64) int64 { return size / 2 }
 	files := slices.DeleteFunc(s.files(pattern), func(name string) bool { return !flip(s.t, name, middle) })
 	if len(files) == 0 {
 		s.t.Fatalf("%s has no file %s that could be damaged", s.name, pattern)
+	}
+}
+
+func middle(size int64) int64 { return size / 2 }
+
+// damageNewTables returns a function that damages each table of a running node once. The node may
+// have a table's blocks in its cache, and then never reads the damage. So each later call also
+// writes other keys, which makes the node flush and compact, and gives it new tables.
+func (c *cluster) damageNewTables(s *server) func() {
+	damaged := map[string]bool{}
+	return func() {
+		for first := 0; len(damaged) > 0 && first < damageKeys; first += damageBatch {
+			_, _ = c.n(1).pipelineBatch(first, func(i int) []any { return []any{"SET", fmt.Sprint("other:", i), damageValue(i)} })
+		}
+		for _, name := range s.files("*.sst") {
+			damaged[name] = damaged[name] || flip(s.t, name, middle)
+		}
 	}
 }
 
@@ -109,11 +131,13 @@ func (s *server) files(pattern string) []string {
 	return files
 }
 
-// flip flips bits somewhere in a file, and reports whether it is large enough.
+// flip flips bits somewhere in a file, and reports whether it still exists and is large enough.
 func flip(t testing.TB, name string, where func(size int64) int64) bool {
 	t.Helper()
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
-	if err != nil {
+	if os.IsNotExist(err) {
+		return false
+	} else if err != nil {
 		t.Fatal(err)
 	}
 	defer f.Close()
@@ -136,12 +160,13 @@ func flip(t testing.TB, name string, where func(size int64) int64) bool {
 }
 
 // readUntilItEnds reads every key through a node and from its own disk, again and again, until
-// the node has ended. All its answers have to be right.
-func (s *server) readUntilItEnds() {
+// the node has ended. All its answers have to be right. Each round begins with a call of before.
+func (s *server) readUntilItEnds(before func()) {
 	s.t.Helper()
 	round := 0
 	eventually(s.t, s.name+" notices the damage", func() error {
 		round++
+		before()
 		for first := 0; first < damageKeys; first += damageBatch {
 			if !s.alive() {
 				return nil
