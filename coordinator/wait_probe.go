@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/waitq"
+	"github.com/dynaring/dynaring/replica/peer"
 )
 
 // This file is how a blocking command finds out cheaply that it has to wait. An idle worker
@@ -188,7 +189,7 @@ func (w *Waiter) mustRun() bool {
 // probeIDs returns the cache keys of the client's keys; nil if probes may not replace its
 // command.
 func (w *Waiter) probeIDs(p *Pipeline) []command.ProbeID {
-	if t := w.wait.Timeout; t > 0 && t < minProbedWait || w.wait.Claims() || !p.Env.Upgraded(command.VersionProbes) {
+	if t := w.wait.Timeout; t > 0 && t < minProbedWait || w.wait.Claims() || !p.Env.Upgraded(peer.VersionProbes) {
 		return nil
 	}
 	questions := make([]command.ProbeID, w.wait.Keys())
@@ -209,7 +210,7 @@ func askEach(ctx context.Context, p *Pipeline, keys []int, words func(i int) com
 
 // existingKeys returns those of some keys that exist.
 func (w *Waiter) existingKeys(ctx context.Context, p *Pipeline, keys []int) (there []int, err error) {
-	if !p.Env.Upgraded(command.VersionProbes) {
+	if !p.Env.Upgraded(peer.VersionProbes) {
 		answers, err := askEach(ctx, p, keys, w.askExists)
 		for at := range answers {
 			if answers[at].Int() > 0 {

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/waitq"
+	"github.com/dynaring/dynaring/replica/peer"
 )
 
 // This file is how a blocked client chooses the key to pop from, and waits for its turn there
@@ -43,7 +44,7 @@ func (w *Waiter) awaitTurn(called []int) {
 // known yet.
 func (w *Waiter) pop(ctx context.Context, p *Pipeline, called []int) (reply command.Reply, err error) {
 	switch {
-	case !p.Env.Upgraded(command.VersionTurns):
+	case !p.Env.Upgraded(peer.VersionTurns):
 		w.turn.Order = waitq.Skipping
 	case w.wait.Moves():
 		w.turn.Order = waitq.Moving

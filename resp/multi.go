@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/session"
@@ -59,7 +60,7 @@ func (b *batch) queueInMulti(r *dispatch.Command, args [][]byte, refused error) 
 	t := b.ss.multi
 	if refused == nil && r.OnKeys != nil && r.IsAfterRedis70() {
 		// An older node does not know the command, and so runs nothing of the transaction either.
-		refused = b.Keys.Env.CheckUpgraded(command.VersionNewerCommands, r.Title())
+		refused = b.Keys.Env.CheckUpgraded(peer.VersionNewerCommands, r.Title())
 	}
 	if refused == nil {
 		most := max(minTransaction, min(maxTransaction, b.s.Settings().TotalOutputLimit/2))

@@ -4,7 +4,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/peer"
@@ -79,7 +78,7 @@ func (w *Queues) sendUpdates(updates []waitq.Update, done ...chan struct{}) {
 // encodeUpdate returns an update's request. A leader of peer version 3 is not told which state
 // stream readers have seen, and so wakes each of them once.
 func (w *Queues) encodeUpdate(u *waitq.Update) (kind uint8, body []byte) {
-	if w.peers.Speaks(u.To, command.VersionProbes) {
+	if w.peers.Speaks(u.To, peer.VersionProbes) {
 		return wire.KindWaitSeen, u.Append(nil)
 	}
 	for i := range u.Changes {

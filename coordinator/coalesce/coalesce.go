@@ -8,7 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -71,7 +71,7 @@ func (c *Coalescer) Write(ctx context.Context, req quorum.Request, ops []quorum.
 func (c *Coalescer) Forward(ctx context.Context, node string, x *forward.Exec) {
 	n, own := c.newNeeds(ctx), x.Commands
 	n.node, n.proto, n.by = node, x.Proto, x.By
-	n.alone = n.alone || !c.router.Peers().Speaks(node, wire.VersionShared)
+	n.alone = n.alone || !c.router.Peers().Speaks(node, peer.VersionShared)
 	for i := range own {
 		cmd := &own[i]
 		n.add(cmd.Slot, cmd.Class, x.R, x.W, forward.EncodedSize(cmd))

@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/waitq"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -24,10 +23,6 @@ const (
 	errTimeout         = Fault("ERR timeout is not a float or out of range")
 	errNegativeTimeout = Fault("ERR timeout is negative")
 )
-
-// VersionTurns is the peer protocol version that introduced attempts that are held back, and probes
-// that wait for locks.
-const VersionTurns peer.Version = 5
 
 // BlockPolicy describes how a command blocks.
 type BlockPolicy struct {

@@ -5,6 +5,7 @@ import (
 	"strconv"
 
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -25,7 +26,7 @@ type CrossSlot struct {
 // PlanCrossSlot parses a multi-key command for a cross-slot run.
 func (env *Env) PlanCrossSlot(cmd *Command, req Request, now int64) (*CrossSlot, error) {
 	c, err := env.planMultiKey(cmd, req, now)
-	return &CrossSlot{MultiKey: c.multi, call: c, partial: env.Upgraded(versionPartialCopies)}, err
+	return &CrossSlot{MultiKey: c.multi, call: c, partial: env.Upgraded(peer.VersionPartialCopies)}, err
 }
 
 // Reads returns the requests that copy the keys.
@@ -144,7 +145,7 @@ const noKind version.Kind = 0xff
 // The flags of a [Change].
 const (
 	changeIfMissing    byte = 1 << iota // it answers null if the key exists
-	changeWithExpiries                  // each field's value is followed by its expiry (VersionFieldExpiry)
+	changeWithExpiries                  // each field's value is followed by its expiry (peer.VersionFieldExpiry)
 )
 
 // changeArgs returns the first arguments of a [Change], which replaces a key by a value of a

@@ -7,14 +7,6 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// VersionLongNames is the peer protocol version that introduced members and fields that are longer
-// than a key.
-const VersionLongNames peer.Version = 4
-
-// VersionNewerCommands is the peer protocol version that introduced the commands and options that
-// Redis and Valkey have added since Redis 7.0.
-const VersionNewerCommands peer.Version = 4
-
 // Gate is the version gate: during a rolling upgrade, a feature is refused until all members speak
 // the version that introduced it. Its methods must not block.
 type Gate interface {
@@ -40,7 +32,7 @@ func (env *Env) MayStore(v peer.Version) bool {
 // AnnouncesRedis70 reports whether clients are told that this is Redis 7.0. Replies then lack the
 // fields that later releases have added, since some clients refuse fields that they do not know.
 func (env *Env) AnnouncesRedis70() bool {
-	return !env.Upgraded(VersionNewerCommands) || env.Redis70 != nil && env.Redis70()
+	return !env.Upgraded(peer.VersionNewerCommands) || env.Redis70 != nil && env.Redis70()
 }
 
 // CheckUpgraded refuses a command or option, named by what, while any member speaks a version
@@ -69,7 +61,7 @@ func errNotUpgraded(what string) Fault {
 // 3, which cannot store it.
 func (env *Env) checkNames(e *version.Edit) error {
 	for i := range e.Changes {
-		if n := len(e.Changes[i].Name); n > env.MaxKey && !env.MayStore(VersionLongNames) {
+		if n := len(e.Changes[i].Name); n > env.MaxKey && !env.MayStore(peer.VersionLongNames) {
 			return Fault(fmt.Sprintf("ERR %s of %d bytes is longer than the limit of %d bytes (--max-key), "+
 				"which holds until all nodes of the cluster run this release: upgrade the others first", ElementNoun(e.Kind), n, env.MaxKey))
 		}
@@ -77,13 +69,9 @@ func (env *Env) checkNames(e *version.Edit) error {
 	return nil
 }
 
-// VersionFieldExpiry is the peer protocol version that introduced fields that expire, and the
-// commands for them.
-const VersionFieldExpiry peer.Version = 4
-
 // checkFieldExpiries refuses an expiry of a field while any member could not store it.
 func (env *Env) checkFieldExpiries(e *version.Edit) error {
-	if setsFieldExpiry(e) && !env.MayStore(VersionFieldExpiry) {
+	if setsFieldExpiry(e) && !env.MayStore(peer.VersionFieldExpiry) {
 		return errNotUpgraded("a field that expires")
 	}
 	return nil
@@ -98,10 +86,7 @@ func setsFieldExpiry(e *version.Edit) bool {
 	return false
 }
 
-// versionShortCursors is the version from which nodes understand short cursors.
-const versionShortCursors peer.Version = 4
-
 // ShortCursors reports whether this node hands out 32-bit scan cursors, which it does once
 // every member can continue them. A node that mistakes a short cursor for a long one goes back
 // in the scan: it repeats elements, but misses none.
-func (env *Env) ShortCursors() bool { return env.Upgraded(versionShortCursors) }
+func (env *Env) ShortCursors() bool { return env.Upgraded(peer.VersionShortCursors) }

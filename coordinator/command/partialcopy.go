@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"cmp"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -17,9 +16,6 @@ import (
 //
 // Outline and Probe answer either as Cell does, or with an array that holds an outline: the
 // cell without its values and fields.
-
-// versionPartialCopies is the peer protocol version that introduced these three commands.
-const versionPartialCopies peer.Version = 4
 
 // maxOutlineBytes is the size up to which Outline answers the whole cell, which saves a second read.
 const maxOutlineBytes = 64 << 10

@@ -4,15 +4,10 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynaring/dynaring/coordinator/waitq"
-	"github.com/dynaring/dynaring/replica/peer"
 )
 
 // This file has probes: plain reads with which a blocking command finds out that it has to
 // wait, without the locks and the transaction of a real attempt.
-
-// VersionProbes is the peer protocol version that introduced probes, and fingerprints in wait
-// queues.
-const VersionProbes peer.Version = 4
 
 const (
 	probeKey       = "dynaring.fingerprint" // key: answers the key's fingerprint
@@ -61,7 +56,7 @@ func (a *Blocking) ProbeKey(i int) Request {
 }
 
 // ProbeCommitted is ProbeKey for a client that a transaction may have woken. It waits for the slot's
-// lock, and so sees all of that transaction's writes. It needs [VersionTurns].
+// lock, and so sees all of that transaction's writes. It needs [peer.VersionTurns].
 func (a *Blocking) ProbeCommitted(i int) Request {
 	return Request{a.NonBlocking.DB, [][]byte{[]byte(probeCommitted), a.keys[i]}}
 }

@@ -154,12 +154,12 @@ func (d *forwardDriver) run() {
 // sendTo sends the commands at index to a node, in as few frames as their size allows.
 func (d *forwardDriver) sendTo(node string, index []int32) {
 	d.markSent(node, index)
-	if !d.fw.peers.Speaks(node, wire.VersionChunks) {
+	if !d.fw.peers.Speaks(node, peer.VersionChunks) {
 		for _, i := range index {
 			d.x.Commands[i].MayChunk = false
 		}
 	}
-	d.x.Shared = d.x.Shared && d.fw.peers.Speaks(node, wire.VersionShared)
+	d.x.Shared = d.x.Shared && d.fw.peers.Speaks(node, peer.VersionShared)
 	now := time.Now()
 	d.Deadline = d.AtLeast(d.fw.router.Timeout()/4, now)
 	for len(index) > 0 {

@@ -201,7 +201,7 @@ func (s *Service) callMember(name string, m message, done func(error)) {
 	switch peers := s.router.Peers(); {
 	case name == s.router.Self():
 		s.handleRequest(request{m, done})
-	case peers.Up(name) && !peers.Speaks(name, wire.VersionSnapshot):
+	case peers.Up(name) && !peers.Speaks(name, peer.VersionSnapshot):
 		done(errOldRelease)
 	default:
 		deadline := time.Now().Add(callTimeout)

@@ -7,7 +7,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -16,9 +15,6 @@ import (
 // The copy is a two-phase commit even in one slot: the leader makes it outside of the lanes, and all
 // owners stage its rows. That may keep the slots locked for longer than a write may wait at a leader.
 // So the leader refuses other writes to these slots with ErrCopying, and their origins retry them.
-
-// versionCopying is the peer version from which an origin retries a write that gets ErrCopying.
-const versionCopying peer.Version = 4
 
 // maxCopyWait is how long a write waits for a bulk copy in its slot.
 const maxCopyWait = time.Minute

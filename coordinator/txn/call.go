@@ -96,7 +96,7 @@ func (p *Participant) broadcast(m *Message, take func(Response) bool) {
 	var nodes []string
 	for _, member := range r.Members() {
 		node := p.router.PeerName(member.Name)
-		if node == "" || p.peers.Up(node) && (m.Kind < msgLead || p.peers.Speaks(node, versionTakeover)) {
+		if node == "" || p.peers.Up(node) && (m.Kind < msgLead || p.peers.Speaks(node, peer.VersionTakeover)) {
 			nodes = append(nodes, node)
 		}
 	}

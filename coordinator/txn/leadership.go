@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/leadership"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -150,7 +151,7 @@ func (p *Participant) requestLeadership(self leadership.Candidate, r *ring.Ring,
 	granted, neverLed := true, true
 	p.callAll(ask, func(node string) (Response, error) {
 		m := &Message{Kind: msgLeadV3, Slots: slots, Mark: uint64(self.Since)}
-		if p.peers.Speaks(node, versionTakeover) {
+		if p.peers.Speaks(node, peer.VersionTakeover) {
 			m.Kind = msgLead
 		}
 		return p.Call(node, m)

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -35,7 +36,7 @@ type lease struct {
 
 // newLease returns a lease with a new transaction id.
 func (t *twoPhase) newLease() *lease {
-	s := &lease{m: t.m, busy: t.opts.Busy, refusesInCopy: t.opts.Env.Upgraded(versionCopying), began: time.Now(), expires: map[string]time.Time{}}
+	s := &lease{m: t.m, busy: t.opts.Busy, refusesInCopy: t.opts.Env.Upgraded(peer.VersionCopying), began: time.Now(), expires: map[string]time.Time{}}
 	binary.LittleEndian.PutUint64(s.id[:], rand.Uint64())
 	binary.LittleEndian.PutUint64(s.id[8:], rand.Uint64())
 	return s

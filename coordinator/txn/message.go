@@ -7,7 +7,6 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/codec"
@@ -43,7 +42,7 @@ const (
 	msgFindRecord                    // return the writes in the transaction's commit record, if there is one
 	msgRecover                       // complete the transactions of all commit records
 	msgLeadV3                        // as msgLead, but the response names no rivals
-	// From versionTakeover on:
+	// From peer.VersionTakeover on:
 	msgLead      // grant the sender the leadership of the slots
 	msgIsRunning // answer Waiting if there is a connection to the subject
 	msgBarrier   // finish the commits in flight, and apply all received writes
@@ -66,9 +65,6 @@ const stateHasLed = stateNeverLed + 1
 // stateElsewhere says that the participant has prepared nothing, and another owner of the slots
 // has to lead them: it is not an owner in its own ring, or lacks a large key.
 const stateElsewhere = stateHasLed + 1
-
-// versionElsewhere brought stateElsewhere.
-const versionElsewhere peer.Version = 5
 
 // Response is a participant's answer to a Message.
 type Response struct {

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica/panics"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -62,7 +63,7 @@ func (p *Participant) failedResponse(node string, err error) Response {
 		return Response{State: StateRefused, Reason: route.PanicReply(err)}
 	case !behind && !errors.Is(err, route.ErrNotOwner):
 		return Response{State: StateFailed, Reason: failureReason(err)}
-	case node == "" || p.peers.Speaks(node, versionElsewhere):
+	case node == "" || p.peers.Speaks(node, peer.VersionElsewhere):
 		return Response{State: stateElsewhere}
 	}
 	return Response{State: locktable.Lost} // the coordinator tries again

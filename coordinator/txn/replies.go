@@ -14,8 +14,6 @@ const (
 	// smallReplyBytes is the limit while some member has the smaller frames of peer version 3. It is
 	// also the limit for the copies that a multi-key command makes of its keys, which are read under lock.
 	smallReplyBytes = 64 << 20
-
-	versionLargeReplies peer.Version = 4
 )
 
 const (
@@ -33,7 +31,7 @@ func LimitReplies(env *command.Env, calls []*command.Call) {
 		n := c.Reply.Size()
 		switch {
 		case size+n <= smallReplyBytes || c.Class != command.Reading || c.Err != nil:
-		case c.Internal || !env.Upgraded(versionLargeReplies):
+		case c.Internal || !env.Upgraded(peer.VersionLargeReplies):
 			c.Reply, c.Err, n = command.Reply{}, ErrLargeReply, 0
 		case size+n > maxReplyBytes:
 			c.Reply, c.Err, n = command.Reply{}, errHugeReply, 0

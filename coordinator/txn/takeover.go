@@ -26,8 +26,6 @@ import (
 // cut-off rival is not fenced, and may go on leading.
 
 const (
-	// versionTakeover is the peer version that has msgLead, msgIsRunning and msgBarrier.
-	versionTakeover peer.Version = 4
 	// disconnectTimeout bounds step 1. A rival that is still running after it counts as cut off.
 	disconnectTimeout = time.Second
 	// disconnectPoll is how often step 1 asks the members.

@@ -24,9 +24,6 @@ const (
 	maxQueued = 1 << 16
 )
 
-// versionTouch brought [wire.KindTouch].
-const versionTouch peer.Version = 4
-
 // Peers reaches the other nodes.
 type Peers interface {
 	peer.Caller
@@ -156,7 +153,7 @@ func (t *Tracker) sendBatches(batches []batch) {
 		switch {
 		case b.owner == t.opts.Self:
 			_ = t.addAll(b.body) // it was just encoded
-		case t.opts.Peers.Up(b.owner) && t.opts.Peers.Speaks(b.owner, versionTouch):
+		case t.opts.Peers.Up(b.owner) && t.opts.Peers.Speaks(b.owner, peer.VersionTouch):
 			sent++
 			t.opts.Peers.Call(b.owner, peer.Foreground, wire.KindTouch, b.body, deadline, func(peer.Reply) { answers <- struct{}{} })
 		}

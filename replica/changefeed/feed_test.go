@@ -30,7 +30,7 @@ type node struct {
 }
 
 func (n *node) Speaks(name string, v peer.Version) bool {
-	return v < wire.VersionReport || !n.old && !n.net.nodes[name].old
+	return v < peer.VersionReport || !n.old && !n.net.nodes[name].old
 }
 
 func (n *node) Up(string) bool { return true }
@@ -46,7 +46,7 @@ func (n *node) Call(to string, _ peer.Class, kind uint8, body []byte, deadline t
 			return
 		}
 		time.Sleep(time.Millisecond)
-		other.serve(n.name, kind, body, &answer{done, n.Speaks(to, wire.VersionReport)})
+		other.serve(n.name, kind, body, &answer{done, n.Speaks(to, peer.VersionReport)})
 	}()
 }
 

@@ -60,7 +60,7 @@ func (f *Feed) Report(n *wire.ChangeBatch) (announced <-chan struct{}) {
 // send sends n to another node, in the newest format that the node reads.
 func (f *Feed) send(to string, n *wire.ChangeBatch, within time.Duration, done func(peer.Reply)) {
 	kind, encode := wire.KindChanges, wire.AppendChanges
-	if f.opts.Peers.Speaks(to, wire.VersionReport) {
+	if f.opts.Peers.Speaks(to, peer.VersionReport) {
 		kind, encode = wire.KindReport, wire.AppendReport
 	}
 	f.opts.Peers.Call(to, peer.Foreground, kind, encode(nil, n), time.Now().Add(within), done)
@@ -186,7 +186,7 @@ func (f *Feed) serve(from string, kind uint8, body []byte, a responder) bool {
 			break
 		}
 		answer := f.acceptSubscription(from, wants)
-		answer.Strict = answer.Strict && a.Speaks(wire.VersionReport)
+		answer.Strict = answer.Strict && a.Speaks(peer.VersionReport)
 		a.Reply(wire.AppendSubscriptionAck(nil, answer))
 	case wire.KindReport, wire.KindChanges:
 		decode := wire.DecodeReport

@@ -43,11 +43,8 @@ func (c Class) String() string {
 // is less than "GET " read as a length, so that stray HTTP is refused at once.
 const MaxFrame = 516 << 20
 
-// Connections of a version before VersionLargeFrames carry no more than OldMaxFrame.
-const (
-	VersionLargeFrames Version = 4
-	OldMaxFrame                = 128 << 20
-)
+// OldMaxFrame is the most that a connection of a version before VersionLargeFrames carries.
+const OldMaxFrame = 128 << 20
 
 // Limits that are not configurable.
 const (

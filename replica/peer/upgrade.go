@@ -25,8 +25,6 @@ import (
 // the link is not affected. A link never moves back to plain text.
 
 const (
-	versionUpgrade Version = 4
-
 	// plainRounds is for how many rounds of keepAliveEvery a plain link may outlive the moment at
 	// which TLS became required. Its dialler tries to upgrade it once in each.
 	plainRounds = 2

@@ -4,7 +4,6 @@ import (
 	"encoding/binary"
 	"math"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
@@ -66,9 +65,6 @@ type Event struct {
 
 // Events is a bit set of event classes and channels, as in notify-keyspace-events.
 type Events uint32
-
-// VersionReport brings KindReport, and the flags in the answer to KindSubscribe.
-const VersionReport peer.Version = 4
 
 // KindReport, and KindChanges for older nodes:
 //

@@ -56,21 +56,6 @@ const (
 	KindRedisVersion                   // the version of Redis that the sender has inherited (package clusterconfig)
 )
 
-// VersionUsers brought KindUsers.
-const VersionUsers peer.Version = 4
-
-// VersionBound brought KindBoundSettings and KindUsage.
-const VersionBound peer.Version = 4
-
-// VersionSnapshot brought KindSnapshot and KindExport.
-const VersionSnapshot peer.Version = 4
-
-// VersionShared brought frames of KindExec that several clients share.
-const VersionShared peer.Version = 4
-
-// VersionChunks brought KindChunk.
-const VersionChunks peer.Version = 4
-
 // Codes of failed requests. Packages above number theirs from CodeOthers.
 const (
 	CodeMalformed  peer.Code = 1 + iota // the request cannot be read: nothing was done

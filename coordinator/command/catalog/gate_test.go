@@ -4,7 +4,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
 	"github.com/dynaring/dynaring/replica/peer"
 )
@@ -35,15 +34,15 @@ func TestLongNamesNeedAllMembers(t *testing.T) {
 		{[]string{"XGROUP", "CREATE", "k", long, "0", "MKSTREAM"}, "name of 12"},
 		{[]string{"RESTORE", "k", "0", payload}, "member of 11"},
 	} {
-		k, gate := newKey(t, 10, 1000), &testGate{speaks: command.VersionLongNames - 1}
+		k, gate := newKey(t, 10, 1000), &testGate{speaks: peer.VersionLongNames - 1}
 		k.Gate = gate
 		got := k.text(c.command...)
 		if !strings.HasPrefix(got, "-ERR "+c.refusal+" bytes is longer than the limit of 10 bytes (--max-key)") ||
-			!strings.HasSuffix(got, "upgrade the others first\r\n") || k.cell != nil || gate.required >= command.VersionLongNames {
+			!strings.HasSuffix(got, "upgrade the others first\r\n") || k.cell != nil || gate.required >= peer.VersionLongNames {
 			t.Errorf("%s during the upgrade: %q, and version %d is required", c.command[0], got, gate.required)
 		}
 		gate.speaks++
-		if got := k.text(c.command...); got[0] == '-' || gate.required != command.VersionLongNames {
+		if got := k.text(c.command...); got[0] == '-' || gate.required != peer.VersionLongNames {
 			t.Errorf("%s after the upgrade: %q, and version %d is required", c.command[0], got, gate.required)
 		}
 	}
@@ -58,7 +57,7 @@ func TestFieldExpiryNeedsAllMembers(t *testing.T) {
 		"HEXPIRE k 0 FIELDS 1 f": false, "HSETEX k FIELDS 1 f v": false, "HTTL k FIELDS 1 f": false,
 		"HPERSIST k FIELDS 1 f": false, "HGETDEL k FIELDS 1 f": false,
 	} {
-		k, gate := newKey(t, 10, 1000), &testGate{speaks: command.VersionFieldExpiry - 1}
+		k, gate := newKey(t, 10, 1000), &testGate{speaks: peer.VersionFieldExpiry - 1}
 		k.Gate = gate
 		k.do("HSET", "k", "f", "old")
 		before := k.cell
@@ -66,7 +65,7 @@ func TestFieldExpiryNeedsAllMembers(t *testing.T) {
 			t.Errorf("%s during the upgrade: %q", line, got)
 		}
 		gate.speaks++
-		if got := k.text(strings.Fields(line)...); got[0] == '-' || (gate.required == command.VersionFieldExpiry) != stores {
+		if got := k.text(strings.Fields(line)...); got[0] == '-' || (gate.required == peer.VersionFieldExpiry) != stores {
 			t.Errorf("%s after the upgrade: %q, and version %d is required", line, got, gate.required)
 		}
 	}
@@ -83,13 +82,13 @@ func (g *upgradingGate) Upgraded(v peer.Version) bool {
 // No idempotent ID is stored while older nodes may still join, even if the upgrade ends meanwhile.
 func TestIdempotentIDsNeedAllMembers(t *testing.T) {
 	t.Parallel()
-	k, gate := newKey(t, 100, 1000), &upgradingGate{testGate{speaks: command.VersionNewerCommands - 1}}
+	k, gate := newKey(t, 100, 1000), &upgradingGate{testGate{speaks: peer.VersionNewerCommands - 1}}
 	k.Gate = gate
 	add := strings.Fields("XADD k IDMP producer 1 * f v")
 	if got := k.text(add...); !strings.HasSuffix(got, "upgrade the others first\r\n") || k.cell != nil {
 		t.Errorf("during the upgrade: %q", got)
 	}
-	if got := k.text(add...); got[0] == '-' || gate.required != command.VersionNewerCommands {
+	if got := k.text(add...); got[0] == '-' || gate.required != peer.VersionNewerCommands {
 		t.Errorf("after the upgrade: %q, and version %d is required", got, gate.required)
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"strconv"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -43,7 +44,7 @@ func parseScan(c *command.Call) error {
 	if o, err := parseScanOptions(c); err == nil {
 		c.Window = min(o.count, command.MaxParts) + version.ScanAhead
 		if o.noValues {
-			return c.Env.CheckUpgraded(command.VersionNewerCommands, "NOVALUES")
+			return c.Env.CheckUpgraded(peer.VersionNewerCommands, "NOVALUES")
 		}
 	}
 	return nil

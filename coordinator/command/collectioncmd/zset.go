@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -300,7 +301,7 @@ func parseRank(c *command.Call) error {
 	case !command.Is(c.Args[3], "WITHSCORE"):
 		return command.ErrSyntax
 	}
-	return c.Env.CheckUpgraded(command.VersionNewerCommands, "WITHSCORE")
+	return c.Env.CheckUpgraded(peer.VersionNewerCommands, "WITHSCORE")
 }
 
 // zRank returns the handler of ZRANK or ZREVRANK.

@@ -7,6 +7,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -34,7 +35,7 @@ const (
 
 // checkUpgraded refuses a command while an older node is a member, which may lead the key's slot.
 func checkUpgraded(c *command.Call) error {
-	return c.Env.CheckUpgraded(command.VersionFieldExpiry, strings.ToUpper(c.Name))
+	return c.Env.CheckUpgraded(peer.VersionFieldExpiry, strings.ToUpper(c.Name))
 }
 
 // parseList returns the fields of a command without options: key FIELDS numfields field...

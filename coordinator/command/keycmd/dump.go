@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/streamcmd"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -221,7 +222,7 @@ func parseRestore(c *command.Call) error {
 
 // checkFieldExpiries refuses a payload with field expiries while an older member may lead its key.
 func checkFieldExpiries(c *command.Call) error {
-	refusal := c.Env.CheckUpgraded(command.VersionFieldExpiry, "a hash with fields that expire")
+	refusal := c.Env.CheckUpgraded(peer.VersionFieldExpiry, "a hash with fields that expire")
 	if refusal == nil || !rdb.MayExpireFields(c.Args[3]) {
 		return nil
 	}
@@ -272,7 +273,7 @@ func parsePayload(env *command.Env, payload []byte) (rdb.Value, error) {
 // checkIdempotence refuses a stream with idempotent IDs until all members are upgraded. If it has
 // only settings, they are dropped meanwhile: without XADD IDMP they have no effect.
 func checkIdempotence(env *command.Env, s *rdb.StreamData) error {
-	err := env.RequireUpgraded(command.VersionNewerCommands, "a stream with the IDs of XADD IDMP")
+	err := env.RequireUpgraded(peer.VersionNewerCommands, "a stream with the IDs of XADD IDMP")
 	if err != nil && len(s.Idempotence.Producers) == 0 {
 		s.Idempotence, err = nil, nil
 	}

@@ -7,6 +7,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -51,7 +52,7 @@ const (
 )
 
 func parseIdempotenceCommand(c *command.Call) error {
-	return c.Env.RequireUpgraded(command.VersionNewerCommands, c.Title())
+	return c.Env.RequireUpgraded(peer.VersionNewerCommands, c.Title())
 }
 
 // message names a message of an idempotent producer. The zero value is any other message.

@@ -6,6 +6,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -120,7 +121,7 @@ func parseXAdd(c *command.Call) error {
 		return err
 	}
 	if a.message.producer != nil {
-		return c.Env.RequireUpgraded(command.VersionNewerCommands, "IDMP or IDMPAUTO")
+		return c.Env.RequireUpgraded(peer.VersionNewerCommands, "IDMP or IDMPAUTO")
 	}
 	return a.checkUpgraded(c)
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -83,7 +84,7 @@ func parseXDelExArgs(c *command.Call) (a xDelExArgs, err error) {
 }
 
 func checkXDelEx(c *command.Call) error {
-	return c.Env.CheckUpgraded(command.VersionNewerCommands, c.Title())
+	return c.Env.CheckUpgraded(peer.VersionNewerCommands, c.Title())
 }
 
 func xDelExProjection(c *command.Call) version.Projection {

@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -64,9 +65,9 @@ func parseXRead(c *command.Call) error {
 	case err != nil:
 		return err
 	case r.Claims:
-		return c.Env.CheckUpgraded(command.VersionNewerCommands, "XREADGROUP CLAIM")
+		return c.Env.CheckUpgraded(peer.VersionNewerCommands, "XREADGROUP CLAIM")
 	case r.Group == nil && slices.ContainsFunc(r.IDs, func(id []byte) bool { return string(id) == "+" }):
-		return c.Env.CheckUpgraded(command.VersionNewerCommands, "XREAD with the ID +")
+		return c.Env.CheckUpgraded(peer.VersionNewerCommands, "XREAD with the ID +")
 	}
 	return nil
 }

@@ -4,6 +4,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -216,7 +217,7 @@ func (t *trimArgs) checkUpgraded(c *command.Call) error {
 	if t.policy == refsUnnamed {
 		return nil
 	}
-	return c.Env.CheckUpgraded(command.VersionNewerCommands, "KEEPREF, DELREF or ACKED")
+	return c.Env.CheckUpgraded(peer.VersionNewerCommands, "KEEPREF, DELREF or ACKED")
 }
 
 // runRetention is how long, in ms, writes from an earlier run of a node may still be in flight.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/replica/peer"
 )
 
 var bitOpCommands = []command.Command{
@@ -122,7 +123,7 @@ func parseBitOp(c *command.Call) error {
 	case op != bitOne && sources < 2:
 		return command.Fault("ERR BITOP " + bitwiseNames[op] + " must be called with at least two source keys.")
 	}
-	return c.Env.CheckUpgraded(command.VersionNewerCommands, "BITOP "+bitwiseNames[i])
+	return c.Env.CheckUpgraded(peer.VersionNewerCommands, "BITOP "+bitwiseNames[i])
 }
 
 // bitOp writes the result of a bitwise operation on some values. Shorter values count as

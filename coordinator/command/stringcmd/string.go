@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -187,7 +188,7 @@ func parseSet(c *command.Call) error {
 		c.Class = command.RMW
 	}
 	if c.Options&setCompare != 0 {
-		return c.Env.CheckUpgraded(command.VersionNewerCommands, "SET with IFEQ, IFNE, IFDEQ or IFDNE")
+		return c.Env.CheckUpgraded(peer.VersionNewerCommands, "SET with IFEQ, IFNE, IFDEQ or IFDNE")
 	}
 	return nil
 }

@@ -16,8 +16,6 @@ import (
 )
 
 const (
-	versionBackups peer.Version = 4 // the first version with wire.KindBackups
-
 	// exchangeEvery is how often reports are exchanged while no backup is due or in progress.
 	exchangeEvery = 10 * time.Second
 	// reportLifetime is how long the report of a member counts that is up, but does not answer.
@@ -126,7 +124,7 @@ func (s *Scheduler) others() []string {
 func (s *Scheduler) reachable() []string {
 	m := s.opts.Mesh
 	v := m.View()
-	return slices.DeleteFunc(s.others(), func(name string) bool { return !m.Up(v, name) || !m.Peers.Speaks(name, versionBackups) })
+	return slices.DeleteFunc(s.others(), func(name string) bool { return !m.Up(v, name) || !m.Peers.Speaks(name, peer.VersionBackups) })
 }
 
 // haveReported reports whether all these members have a current report here.

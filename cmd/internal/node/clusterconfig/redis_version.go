@@ -28,10 +28,6 @@ import (
 // better before it has a quorum. A node that has inherited 7.0 proposes it to the register.
 const redis70, redis74 = "7.0", "7.4"
 
-// versionInherited brought [wire.KindRedisVersion], and nodes that act on announce-redis-version.
-// Nodes of version 4 keep that parameter in the register, and ignore it.
-const versionInherited peer.Version = 5
-
 // inheritedKey names the row of the inherited version. Older releases ignore the row.
 const inheritedKey = "inherited-redis-version"
 
@@ -97,7 +93,7 @@ func (t *Table) inherit(version string) string {
 func (t *Table) InheritFromMembers() {
 	switch {
 	case t.inherit("") != "":
-	case !t.opt.Gate.Upgraded(command.VersionNewerCommands):
+	case !t.opt.Gate.Upgraded(peer.VersionNewerCommands):
 		t.inherit(redis70)
 	case t.opt.Store.Format() == storage.FormatLongRows, t.Register.IsFounder():
 		t.inherit(redis74)
@@ -109,7 +105,7 @@ func (t *Table) InheritFromMembers() {
 func (t *Table) ExchangeRedisVersion(v peer.Version, ask mesh.AskFunc) error {
 	t.InheritFromMembers()
 	mine := t.inherit("")
-	if v < versionInherited || mine == redis74 { // the peer asks, if it needs to know
+	if v < peer.VersionInherited || mine == redis74 { // the peer asks, if it needs to know
 		return nil
 	}
 	theirs, err := ask(wire.KindRedisVersion, []byte(mine))
@@ -149,7 +145,7 @@ func (t *Table) seedRedisVersion(ctx context.Context) error {
 
 // checkRedisVersionSettable refuses a change of the version that some member would ignore.
 func (t *Table) checkRedisVersionSettable(changes bound.Parameters) error {
-	if older := t.opt.Gate.OlderMembers(versionInherited); len(older) > 0 && selectRedisVersion(changes) != nil {
+	if older := t.opt.Gate.OlderMembers(peer.VersionInherited); len(older) > 0 && selectRedisVersion(changes) != nil {
 		return command.Fault("ERR " + admin.RedisVersionName + " is refused until all nodes of the cluster run this release: " +
 			"upgrade the others first (" + strings.Join(older, ", ") + ")")
 	}

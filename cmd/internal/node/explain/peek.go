@@ -18,8 +18,6 @@ import (
 )
 
 const (
-	versionPeek peer.Version = 4 // the first version with wire.KindPeek
-
 	// peekTimeout bounds each of DPEEK's two waits. A replica may have to read a long string from
 	// its disk.
 	peekTimeout = 3 * time.Second
@@ -97,7 +95,7 @@ func (e *Explainer) chooseSource(c comparison, q admin.Peek, request *pageReques
 	}
 	if alive {
 		for _, n := range c.sources(wanted.Dot, e.mesh.Self) {
-			if n.name == e.mesh.Self || e.mesh.Peers.Speaks(n.name, versionPeek) {
+			if n.name == e.mesh.Self || e.mesh.Peers.Speaks(n.name, peer.VersionPeek) {
 				return n.name, nil
 			}
 		}
@@ -112,7 +110,7 @@ func (e *Explainer) fetchPage(ctx context.Context, node string, q pageRequest) a
 	switch {
 	case node == e.mesh.Self:
 		p, err = e.localPage(q)
-	case e.mesh.Peers.Speaks(node, versionPeek):
+	case e.mesh.Peers.Speaks(node, peer.VersionPeek):
 		question, _ := json.Marshal(q) // numbers and bytes always encode
 		err = json.Unmarshal(e.mesh.Ask(ctx, []string{node}, wire.KindPeek, question, peekTimeout)[node], &p)
 	default:

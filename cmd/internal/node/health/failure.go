@@ -13,8 +13,6 @@ import (
 )
 
 const (
-	versionFailure peer.Version = 4 // the first version with wire.KindFailure
-
 	maxFailureReport = 2 << 10 // bytes that are kept of a member's report
 )
 
@@ -50,7 +48,7 @@ func (f *FailureReports) All() map[string]string {
 // ReportFailure tells the other members why this node is about to stop. It is best effort: a member
 // that misses the report only sees the node go down.
 func ReportFailure(m *mesh.Mesh, why error) {
-	to := slices.DeleteFunc(m.Others(m.View().Ring), func(name string) bool { return !m.Peers.Speaks(name, versionFailure) })
+	to := slices.DeleteFunc(m.Others(m.View().Ring), func(name string) bool { return !m.Peers.Speaks(name, peer.VersionFailure) })
 	m.Ask(context.Background(), to, wire.KindFailure, []byte(why.Error()), mesh.AskTimeout)
 }
 

@@ -83,7 +83,7 @@ func (r *refusalLog) observe(now time.Time, s *bound.Settings, usage func() boun
 func (p *Poller) gatherUsage(ctx context.Context) []bound.Usage {
 	m := p.Mesh
 	names := slices.DeleteFunc(m.Others(m.View().Ring), func(name string) bool {
-		return !m.Peers.Up(name) || !m.Peers.Speaks(name, wire.VersionBound)
+		return !m.Peers.Up(name) || !m.Peers.Speaks(name, peer.VersionBound)
 	})
 	answers := m.Ask(ctx, names, wire.KindUsage, nil, pollTimeout)
 	nodes := []bound.Usage{p.pollSelf()}

@@ -17,8 +17,6 @@ import (
 )
 
 const (
-	// versionNews brought the Sentinel's news in heartbeats, and with them nodes that play a replica.
-	versionNews peer.Version = 5
 	// tellTimeout is how long a client waits for a node to hear of it. Clients give a Sentinel 200 ms.
 	tellTimeout = 100 * time.Millisecond
 )
@@ -188,7 +186,7 @@ func (m *Monitor) view(ready []string) (v sentinel.View) {
 			Name: member.Name, ID: slottable.NodeID(cluster.Ring.Config().Cluster, member.Actor),
 			Master:   sentinel.Addrs{Plain: meta.Addr, TLS: meta.TLSAddr},
 			Sentinel: sentinel.Addrs{Plain: meta.SentinelAddr, TLS: meta.TLSSentinelAddr},
-			Replica:  m.opts.Replicas && peer.Version(meta.Newest) >= versionNews,
+			Replica:  m.opts.Replicas && peer.Version(meta.Newest) >= peer.VersionNews,
 		}
 		switch {
 		case n.Sentinel == sentinel.Addrs{}:

@@ -48,7 +48,7 @@ func (h heartbeat) encode() []byte {
 }
 
 // heartbeatBytes is the size of a heartbeat. The Sentinel's news follow it, which nodes before
-// versionNews skip.
+// peer.VersionNews skip.
 const heartbeatBytes = 2
 
 // decodeHeartbeat skips further bytes.

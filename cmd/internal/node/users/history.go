@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/resp/acl"
 )
 
@@ -20,8 +21,8 @@ func (t *Table) History() (*acl.Users, []byte) {
 // heard of keeps it from beginning one.
 func (t *Table) KeepsHistory() bool {
 	v := t.opt.Mesh.View()
-	return v.Ring != nil && t.opt.Gate.Upgraded(versionHistory) &&
-		(t.hasHistory() || v.Speaks(uint8(versionHistory)) && t.opt.Store.Format() >= formatHistory)
+	return v.Ring != nil && t.opt.Gate.Upgraded(peer.VersionHistory) &&
+		(t.hasHistory() || v.Speaks(uint8(peer.VersionHistory)) && t.opt.Store.Format() >= formatHistory)
 }
 
 func (t *Table) hasHistory() bool {
@@ -46,7 +47,7 @@ func (t *Table) ChangeWithHistory(ctx context.Context, change func(*acl.Users, [
 func (t *Table) DropHistoryForOlderMembers(ctx context.Context) error {
 	for {
 		changed, again := t.opt.Mesh.Gossip.Changed(), (<-chan time.Time)(nil)
-		if !t.opt.Gate.Upgraded(versionHistory) {
+		if !t.opt.Gate.Upgraded(peer.VersionHistory) {
 			again = time.After(dropEvery)
 			if t.hasHistory() && t.change(ctx, func(v value) (value, error) { return value{users: v.users}, nil }) == nil {
 				t.opt.Logger.Info("a member runs the previous release: the cluster forgets which files of users it has applied")

@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/register"
 	"github.com/dynaring/dynaring/cmd/internal/node/upgrade"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/login"
@@ -65,7 +66,7 @@ func (s *snapshot) decode(data []byte) (value, error) {
 func Open(o Options) (t *Table, err error) {
 	t = &Table{opt: o, learnt: make(chan struct{}), changes: make(chan struct{}, 1), initial: value{users: acl.Initial()}}
 	t.Register, err = register.Open(register.Options{
-		Name: "users", Kind: wire.KindUsers, Since: wire.VersionUsers, Joining: o.Joining,
+		Name: "users", Kind: wire.KindUsers, Since: peer.VersionUsers, Joining: o.Joining,
 		OnChange: t.refresh, Replacement: t.encodeInitial,
 		Store: o.Store, Mesh: o.Mesh, Gate: o.Gate, Logger: o.Logger,
 	})

@@ -3,7 +3,6 @@ package users
 import (
 	"bytes"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/storage/codec"
 )
@@ -11,11 +10,8 @@ import (
 // The register's data has one of two forms. A table begins with a byte other than withHistory.
 //
 //	table                               as resp/acl encodes it
-//	withHistory  length history  table  since versionHistory and formatHistory
+//	withHistory  length history  table  since peer.VersionHistory and formatHistory
 const withHistory = 0x80
-
-// versionHistory is the first protocol version whose nodes read a history.
-const versionHistory peer.Version = 5
 
 // formatHistory is the first format of data directories that may hold one.
 const formatHistory = 5

@@ -16,9 +16,6 @@ import (
 	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
-// versionWorkload brought wire.KindWorkload.
-const versionWorkload peer.Version = 4
-
 const (
 	// maxEntries is how many keys or commands a member reports.
 	maxEntries = admin.MaxWorkloadEntries
@@ -127,7 +124,7 @@ func survey[T any](ctx context.Context, s *Surveyor, t topic) (answers []answer[
 		return nil, nil, m.LoadingError()
 	}
 	others := slices.DeleteFunc(m.Others(v.Ring), func(name string) bool {
-		return !m.Up(v, name) || !m.Peers.Speaks(name, versionWorkload)
+		return !m.Up(v, name) || !m.Peers.Speaks(name, peer.VersionWorkload)
 	})
 	own := make(chan []byte, 1)
 	go func() { own <- s.answerTopic(ctx, t) }()
@@ -149,6 +146,6 @@ func (s *Surveyor) outdatedAmong(names []string) []string {
 	m := s.opts.Mesh
 	v := m.View()
 	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		return !m.Up(v, name) || peer.Version(v.Members[name].Newest) >= versionWorkload
+		return !m.Up(v, name) || peer.Version(v.Members[name].Newest) >= peer.VersionWorkload
 	})
 }
