@@ -1,7 +1,6 @@
 package node
 
 import (
-	"bytes"
 	"context"
 	"fmt"
 
@@ -33,10 +32,15 @@ func (n *Node) runPeers(ctx context.Context) error {
 	o.KnownIP, o.MaxPreauth, o.Logger = n.mesh.KnownIP, config.PreauthFiles(n.deps.OpenFiles), n.log.With("part", "peers")
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.peerTLS.Run(ctx) })
-	p := peer.New(o, n.servePeer)
+	m := n.newMux()
+	p := peer.New(o, func(req *peer.Request) {
+		if !n.membership.RefuseRemoved(req) {
+			m.Serve(req)
+		}
+	})
 	n.mesh.Peers.Set(p)
 	n.noteTransitions()
-	g.Go(func() error { return p.Run(ctx) })
+	g.Go(func() error { return m.Run(ctx, p.Run) })
 	g.Go(func() error { return n.mesh.TrackAddresses(ctx, p) })
 	g.Go(func() error { return n.clockSync.Run(ctx) })
 	g.Go(func() error { return n.scripts.Run(ctx) })
@@ -44,8 +48,6 @@ func (n *Node) runPeers(ctx context.Context) error {
 	g.Go(func() error { return n.settings.Register.Run(ctx) })
 	g.Go(func() error { return n.settings.Run(ctx) })
 	g.Go(func() error { return n.usage.Run(ctx) })
-	g.Go(func() error { return n.explainer.Run(ctx) })
-	g.Go(func() error { return n.workload.Run(ctx) })
 	g.Go(func() error { return n.exporter.Run(ctx) })
 	return g.Wait()
 }
@@ -82,57 +84,74 @@ func (n *Node) greet(who peer.Identity, v peer.Version, ask mesh.AskFunc) error 
 	return n.users.Register.Pull(v, ask) // last: a new node serves clients once it knows the users
 }
 
-// servePeer dispatches a peer's request. It runs on the connection's reader, and must not
-// block.
-func (n *Node) servePeer(req *peer.Request) {
-	switch {
-	case n.membership.RefuseRemoved(req):
-	case n.coordinator.Serve(req), n.feed.Serve(req):
-	case n.replica.Serve(req.Kind, req.Body, req.Sent, req):
-	case req.Kind == wire.KindExec && !n.phase.Serving.Load(): // still starting: the origin tries another owner
-		req.Fail(wire.CodeLoading, route.ErrLoading.Error())
-	case req.Kind == wire.KindExec:
-		n.coordinator.ServeExec(req)
-	case req.Kind == wire.KindExport:
-		n.exporter.Serve(req.Body, req)
-	case req.Kind == wire.KindHistory:
-		n.membership.ServeHistory(req)
-	case req.Kind == wire.KindGreet:
-		n.membership.ServeGreet(req)
-	case req.Kind == wire.KindFencing:
-		n.fence.Serve(req)
-	case req.Kind == wire.KindClock:
-		n.clockSync.Serve(req)
-	case req.Kind == wire.KindHeartbeat:
-		n.readiness.Serve(req)
-	case req.Kind == wire.KindFailure:
-		n.failures.Serve(req, n.log)
-	case req.Kind == wire.KindStatus && len(req.Body) > 0, req.Kind == wire.KindPeek: // about one key
-		n.explainer.Serve(req)
-	case req.Kind == wire.KindStatus:
+// newMux returns the table of what serves each kind of request. Handlers run on the connection's
+// reader and must not block, except behind m.Queue or m.Go.
+func (n *Node) newMux() *peer.Mux {
+	m := &peer.Mux{Unknown: func(req *peer.Request) {
+		req.Fail(wire.CodeUnknownKind, fmt.Sprintf("%s does not know requests of kind %d: is it an older version?", n.cfg.Name, req.Kind))
+	}}
+
+	// Data.
+	replica := func(req *peer.Request) { n.replica.Serve(req.Kind, req.Body, req.Sent, req) }
+	m.Handle(replica, wire.KindApply, wire.KindHint, wire.KindCommitRecord, wire.KindInspect, wire.KindCollect,
+		wire.KindProbe, wire.KindFields, wire.KindHashes, wire.KindList)
+	m.Handle(func(req *peer.Request) {
+		if !n.coordinator.Serve(req) { // it refuses or relays what this node may not answer
+			replica(req)
+		}
+	}, wire.KindRead, wire.KindScan, wire.KindRows, wire.KindCount)
+	m.Handle(n.serveExec, wire.KindExec)
+	m.Handle(func(req *peer.Request) { n.coordinator.Serve(req) },
+		wire.KindProxy, wire.KindTxn, wire.KindSnapshot, wire.KindChunk, wire.KindWait, wire.KindWaitSeen, wire.KindWake)
+	m.Handle(func(req *peer.Request) { n.feed.Serve(req) }, wire.KindSubscribe, wire.KindReport, wire.KindChanges)
+	m.Handle(func(req *peer.Request) { n.workers.Exchange.Serve(req) }, wire.KindCompare, wire.KindPull)
+	m.Handle(func(req *peer.Request) { req.Reply(n.resp.ReceiveBroadcast(req.Body)) }, wire.KindBroadcast)
+
+	// Members.
+	m.Handle(n.membership.ServeHistory, wire.KindHistory)
+	m.Handle(n.membership.ServeGreet, wire.KindGreet)
+	m.Handle(n.fence.Serve, wire.KindFencing)
+	m.Handle(n.clockSync.Serve, wire.KindClock)
+	m.Handle(n.readiness.Serve, wire.KindHeartbeat)
+	m.Handle(func(req *peer.Request) { n.failures.Serve(req, n.log) }, wire.KindFailure)
+
+	// What all nodes keep.
+	m.Handle(m.Go(n.scripts.Serve), wire.KindScriptStore)
+	m.Handle(m.Go(func(req *peer.Request, body []byte) { n.users.Register.Serve(req, body) }), wire.KindUsers)
+	m.Handle(m.Go(func(req *peer.Request, body []byte) { n.settings.Register.Serve(req, body) }), wire.KindBoundSettings)
+	m.Handle(n.settings.ServeRedisVersion, wire.KindRedisVersion)
+
+	// Eviction and backups.
+	m.Handle(n.usage.Serve, wire.KindUsage)
+	m.Handle(n.access.Serve, wire.KindTouch)
+	m.Handle(n.backups.Serve, wire.KindBackups)
+	m.Handle(func(req *peer.Request) { n.exporter.Serve(req.Body, req) }, wire.KindExport)
+
+	// Operators' questions.
+	explain := m.Queue(1, 64, overloaded("too many DEXPLAIN and DPEEK requests are queued"), n.explainer.Serve)
+	m.Handle(explain, wire.KindPeek)
+	m.Handle(func(req *peer.Request) {
+		if len(req.Body) > 0 { // about one key
+			explain(req)
+			return
+		}
 		s := n.status.Local()
 		req.Reply(s.Encode())
-	case req.Kind == wire.KindCompare, req.Kind == wire.KindPull:
-		n.workers.Exchange.Serve(req)
-	case req.Kind == wire.KindScriptStore:
-		go n.scripts.Serve(req, bytes.Clone(req.Body))
-	case req.Kind == wire.KindUsers:
-		n.users.Register.Serve(req)
-	case req.Kind == wire.KindBoundSettings:
-		n.settings.Register.Serve(req)
-	case req.Kind == wire.KindRedisVersion:
-		n.settings.ServeRedisVersion(req)
-	case req.Kind == wire.KindUsage:
-		n.usage.Serve(req)
-	case req.Kind == wire.KindBackups:
-		n.backups.Serve(req)
-	case req.Kind == wire.KindWorkload:
-		n.workload.Serve(req)
-	case req.Kind == wire.KindTouch:
-		n.access.Serve(req)
-	case req.Kind == wire.KindBroadcast:
-		req.Reply(n.resp.ReceiveBroadcast(req.Body))
-	default:
-		req.Fail(wire.CodeUnknownKind, fmt.Sprintf("%s does not know requests of kind %d: is it an older version?", n.cfg.Name, req.Kind))
+	}, wire.KindStatus)
+	m.Handle(m.Queue(16, 64, overloaded("too many requests for statistics are queued"), n.workload.Serve), wire.KindWorkload)
+	return m
+}
+
+// overloaded returns the refusal of a full queue.
+func overloaded(text string) peer.Handler {
+	return func(req *peer.Request) { req.Fail(wire.CodeOverloaded, text) }
+}
+
+// serveExec hands forwarded commands to the coordinator.
+func (n *Node) serveExec(req *peer.Request) {
+	if !n.phase.Serving.Load() { // still starting: the origin tries another owner
+		req.Fail(wire.CodeLoading, route.ErrLoading.Error())
+		return
 	}
+	n.coordinator.ServeExec(req)
 }

@@ -3,6 +3,7 @@ package explain
 import (
 	"context"
 	"encoding/json"
+	"errors"
 	"fmt"
 	"slices"
 	"strconv"
@@ -20,79 +21,51 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-const (
-	// askTimeout bounds how long DEXPLAIN waits for the replicas' answers.
-	askTimeout = time.Second
-	// maxQueued bounds the queue of requests from other nodes.
-	maxQueued = 64
-)
+// askTimeout bounds how long DEXPLAIN waits for the replicas' answers.
+const askTimeout = time.Second
 
 // Explainer answers DEXPLAIN and DPEEK for clients, and their requests from other nodes.
 type Explainer struct {
 	mesh    *mesh.Mesh
 	replica *replica.Replica
 	now     func() time.Time
-	jobs    chan job
 	names   atomic.Value // actorNames
 }
 
-// New returns an Explainer. Requests of other nodes are answered while Run runs.
+// New returns an Explainer.
 func New(m *mesh.Mesh, r *replica.Replica, now func() time.Time) *Explainer {
-	return &Explainer{mesh: m, replica: r, now: now, jobs: make(chan job, maxQueued)}
+	return &Explainer{mesh: m, replica: r, now: now}
 }
 
-// job is a queued request of another node.
-type job struct {
-	req  *peer.Request
-	read func() (reply any, err error)
-}
-
-// Serve queues another node's request for Run. It runs on the connection's reader, which must
-// not wait for the disk.
-func (e *Explainer) Serve(req *peer.Request) {
-	j := job{req: req}
-	if req.Kind == wire.KindPeek {
-		var q pageRequest
-		if json.Unmarshal(req.Body, &q) == nil && q.Key.Slot < ring.Slots && q.Cursor.Index >= 0 {
-			j.read = func() (any, error) { return e.localPage(q) }
-		}
-	} else if queries, stripped, err := wire.DecodeRead(slices.Clone(req.Body)); err == nil && len(queries) == 1 {
-		j.read = func() (any, error) { return e.localHolding(queries[0], !stripped) }
-	}
-	if j.read == nil {
-		req.Fail(wire.CodeMalformed, "expected a request for one key")
-		return
-	}
-	select {
-	case e.jobs <- j:
-	default:
-		req.Fail(wire.CodeOverloaded, "too many DEXPLAIN and DPEEK requests are queued")
-	}
-}
-
-// Run answers the queued requests until ctx ends.
-func (e *Explainer) Run(ctx context.Context) error {
-	for {
-		select {
-		case j := <-e.jobs:
-			j.answer()
-		case <-ctx.Done():
-			return nil
-		}
-	}
-}
-
-func (j job) answer() {
-	var body []byte
-	reply, err := j.read()
+// Serve answers another node's request. It may block on the disk.
+func (e *Explainer) Serve(_ context.Context, req *peer.Request, body []byte) {
+	reply, err := e.read(req.Kind, body)
 	if err == nil {
 		body, err = json.Marshal(reply)
 	}
-	if err != nil {
-		j.req.Fail(wire.CodeFailed, err.Error())
-		return
+	switch {
+	case errors.Is(err, errNotOneKey):
+		req.Fail(wire.CodeMalformed, err.Error())
+	case err != nil:
+		req.Fail(wire.CodeFailed, err.Error())
+	default:
+		req.Reply(body)
 	}
-	j.req.Reply(body)
+}
+
+var errNotOneKey = errors.New("expected a request for one key")
+
+// read returns what a request asks of the local replica.
+func (e *Explainer) read(kind uint8, body []byte) (any, error) {
+	if kind == wire.KindPeek {
+		var q pageRequest
+		if json.Unmarshal(body, &q) == nil && q.Key.Slot < ring.Slots && q.Cursor.Index >= 0 {
+			return e.localPage(q)
+		}
+	} else if queries, stripped, err := wire.DecodeRead(body); err == nil && len(queries) == 1 {
+		return e.localHolding(queries[0], !stripped)
+	}
+	return nil, errNotOneKey
 }
 
 // askReplicas returns what each node of a key's preference list holds, in the list's order.

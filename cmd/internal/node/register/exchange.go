@@ -18,20 +18,18 @@ const (
 	requestTimeout = 2 * time.Second
 )
 
-// Serve answers another node's request. It does not block.
-func (r *Register) Serve(req *peer.Request) {
-	q, err := paxos.DecodeRequest(req.Body)
+// Serve answers another node's request. It may block on the disk.
+func (r *Register) Serve(req *peer.Request, body []byte) {
+	q, err := paxos.DecodeRequest(body)
 	if err != nil {
 		req.Fail(wire.CodeMalformed, err.Error())
 		return
 	}
-	go func() { // the disk must not hold up the connection's reader
-		if reply, err := r.answer(q); err != nil {
-			req.Fail(wire.CodeFailed, err.Error())
-		} else {
-			req.Reply(reply.Encode())
-		}
-	}()
+	if reply, err := r.answer(q); err != nil {
+		req.Fail(wire.CodeFailed, err.Error())
+	} else {
+		req.Reply(reply.Encode())
+	}
 }
 
 // answer applies a request to this node's acceptor. It returns a vote only when that is on disk.

@@ -6,8 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/replica/bigkeys"
 	"github.com/dynaring/dynaring/replica/peer"
@@ -16,14 +14,8 @@ import (
 	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
-const (
-	// maxEntries is how many keys or commands a member reports.
-	maxEntries = admin.MaxWorkloadEntries
-	// maxServed bounds the requests of other members that are answered at once, and maxQueued
-	// those that wait.
-	maxServed = 16
-	maxQueued = 64
-)
+// maxEntries is how many keys or commands a member reports.
+const maxEntries = admin.MaxWorkloadEntries
 
 // topic is the body of a wire.KindWorkload request. The reply is JSON.
 type topic string
@@ -48,45 +40,15 @@ type Options struct {
 type Surveyor struct {
 	opts        Options
 	started     time.Time
-	requests    chan request
 	frequencies frequencyCache
 }
 
-// request is a queued request of another member.
-type request struct {
-	*peer.Request
-	topic topic
-}
+// New returns a Surveyor.
+func New(o Options) *Surveyor { return &Surveyor{opts: o, started: time.Now()} }
 
-// New returns a Surveyor. Other members are answered while Run runs.
-func New(o Options) *Surveyor {
-	return &Surveyor{opts: o, started: time.Now(), requests: make(chan request, maxQueued)}
-}
-
-// Serve queues another member's request for Run. It runs on the connection's reader.
-func (s *Surveyor) Serve(req *peer.Request) {
-	select {
-	case s.requests <- request{req, topic(req.Body)}:
-	default:
-		req.Fail(wire.CodeOverloaded, "too many requests for statistics are queued")
-	}
-}
-
-// Run answers the queued requests until ctx ends.
-func (s *Surveyor) Run(ctx context.Context) error {
-	var g errgroup.Group
-	g.SetLimit(maxServed)
-	for {
-		select {
-		case req := <-s.requests:
-			g.Go(func() error {
-				req.Reply(s.answerTopic(ctx, req.topic))
-				return nil
-			})
-		case <-ctx.Done():
-			return g.Wait()
-		}
-	}
+// Serve answers another member's request. It may block.
+func (s *Surveyor) Serve(ctx context.Context, req *peer.Request, body []byte) {
+	req.Reply(s.answerTopic(ctx, topic(body)))
 }
 
 // answerTopic returns this node's encoded answer. An empty one counts as no answer.
