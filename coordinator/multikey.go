@@ -53,7 +53,7 @@ func (m *multiKey) run() (reply command.Reply, err error) {
 	if writes && m.cmd.InOneSlot(m.Args) && !command.ReadsTwice(m.Args) {
 		return m.runInOneSlot()
 	}
-	if writesOneKey := m.cmd.Name == "lmpop" || m.cmd.Name == "zmpop"; !writes || writesOneKey || p.txn != nil {
+	if writesOneKey := m.cmd.Compose == command.PopFirst; !writes || writesOneKey || p.txn != nil {
 		return m.compose()
 	}
 	err = p.Transact(m.ctx, txn.Options{AllowSplit: true}, func(*txn.Txn) (err error) {
@@ -76,8 +76,7 @@ func (m *multiKey) runInOneSlot() (reply command.Reply, err error) {
 	return c.Reply, c.Err
 }
 
-// compose runs the command as single-key commands. Most commands run on copies of their keys. Those
-// that need one element of a collection that may be huge have a composition of their own.
+// compose runs the command as single-key commands, in the way that its row says.
 func (m *multiKey) compose() (reply command.Reply, err error) {
 	env := m.p.Env
 	for range maxCreateRaces {
@@ -85,16 +84,16 @@ func (m *multiKey) compose() (reply command.Reply, err error) {
 		if err != nil {
 			return reply, err
 		}
-		switch m.cmd.Name {
-		case "xread", "xreadgroup":
+		switch m.cmd.Compose {
+		case command.ReadStreams:
 			return m.readStreams()
-		case "smove":
+		case command.MoveMember:
 			return m.moveMember()
-		case "lmove", "rpoplpush", "blmove", "brpoplpush":
+		case command.MoveElement:
 			return m.moveElement()
-		case "lmpop", "zmpop":
+		case command.PopFirst:
 			return m.popFirst(plan.Keys())
-		case "georadius", "georadiusbymember":
+		case command.ReadOnlyVariant:
 			if m.cmd.OnlyReads(m.Args) { // it needs one key
 				return m.askOne(m.request(m.cmd.Name+"_ro", m.Args[1:]...))
 			}

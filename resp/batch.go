@@ -6,7 +6,6 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/command/streamcmd"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/proto"
@@ -125,7 +124,7 @@ func (b *batch) add(req *proto.Request) {
 	// Single keys: one call for each key, to be run with the calls of neighbouring commands.
 	case on.Merge != command.MergeNone && len(args) > coordinator.MaxCalls:
 		b.runNow(row, args, func(_ *dispatch.Caller, args [][]byte) any { return b.runInPieces(row, args) })
-	case streamcmd.TrimsAll(args):
+	case on.InPieces != nil && on.InPieces(args):
 		b.runNow(row, args, onBatch((*batch).trimInPieces))
 	default:
 		b.plan(row, args)

@@ -7,7 +7,6 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/command/streamcmd"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
@@ -191,7 +190,7 @@ func (b *batch) trimInPieces(args [][]byte) any {
 			return err
 		}
 		n := replies[0].Int()
-		if trimmed += n; n < streamcmd.MaxTrim {
+		if trimmed += n; n < command.MaxTrim {
 			return trimmed
 		}
 	}

@@ -42,6 +42,11 @@ type Command struct {
 	// MultiHandler replaces Handler for a multi-key command, which needs its keys together, as
 	// RENAME does. If it fails, it must not have written anything.
 	MultiHandler func(s *MultiKey, c *Call) (Reply, error)
+	// Compose says how a multi-key command is composed of single-key commands across slots.
+	Compose Composition
+	// InPieces reports whether the command has to run as a series of [TrimSome], because with these
+	// arguments it may remove any number of entries. It is optional.
+	InPieces func(args [][]byte) bool
 	// ChunkHandler streams the reply from a snapshot if too much would have to be loaded for
 	// Handler. It is optional.
 	ChunkHandler func(f Snapshot, c *Call) (Sequence, error)
@@ -65,6 +70,8 @@ type Command struct {
 
 	// Replaces names the key that a multi-key command overwrites. Only its head is loaded.
 	Replaces Target
+	// CopiesKey marks a command that makes one key of all of another, which may take long.
+	CopiesKey bool
 	// CrossesDBs is set if the one key argument stands for two keys: one in the client's database,
 	// and one in Call.TargetDB.
 	CrossesDBs bool
@@ -78,6 +85,11 @@ type Command struct {
 	Event func(c *Call, key int) string
 	// EventsReversed publishes the event of the last key first.
 	EventsReversed bool
+	// AlwaysCreates marks a write that publishes "new" for a missing key even if it deletes the key
+	// again, because the expiry that it sets has passed.
+	AlwaysCreates bool
+	// Touch says what the command means for LRU and LFU eviction.
+	Touch Touch
 
 	// MayGrow marks a command that can need more disk space, and so is refused on a full disk.
 	// NewTable sets it for commands with the flag "denyoom", and for writes that replace a key:
@@ -88,6 +100,8 @@ type Command struct {
 	Padding func(args [][]byte) int64
 	// Decompresses marks a command that may store many times the bytes of its arguments.
 	Decompresses bool
+	// ExpiryFirst marks a blind write that has an expiry between its key and its value.
+	ExpiryFirst bool
 	// ReadsStrictly marks a read-modify-write that reads its key from a strict quorum: from a
 	// majority of the owners, whatever R is, and never from fallbacks.
 	ReadsStrictly bool
@@ -156,3 +170,27 @@ func (c *Command) KeyPositions(args [][]byte) (at []int) {
 
 // NoBytes is [Command.NeedsBytes] for a command that reads no bytes of a long string.
 func NoBytes(*Call) version.ByteRange { return version.NoBytes }
+
+// Touch is what a command means for the last use and the frequency of its keys.
+type Touch uint8
+
+const (
+	TouchUses     Touch = iota // it uses them, unless the client has set NO-TOUCH
+	TouchAlways                // it uses them in any case
+	TouchNever                 // it only asks about them
+	TouchDeletes               // it ends their history
+	TouchRestores              // it begins the history of its key anew
+)
+
+// Composition is how a multi-key command runs across slots. Most run on copies of their keys. The
+// others need only a little of a collection that may be huge.
+type Composition uint8
+
+const (
+	OnCopies        Composition = iota
+	ReadStreams                 // reads each stream by itself
+	MoveMember                  // moves one member between two sets
+	MoveElement                 // moves one element between two lists
+	PopFirst                    // pops from the first key that is not empty, and writes no other
+	ReadOnlyVariant             // runs as its variant with the suffix _ro if it stores nothing; else on copies
+)

@@ -136,7 +136,7 @@ func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 			tell(eventGeneric, "del")
 		}
 	}
-	created := after || c.Name == "hsetex" // which, with a past time, creates the key and deletes it
+	created := after || c.AlwaysCreates
 	switch {
 	case c.Name == Evict, c.Name == EvictStrictly:
 		tell(eventEvicted, "evicted")

@@ -334,3 +334,7 @@ func FieldContextScope(k wire.Key, kind version.Kind, name []byte) []byte {
 func MemberToken(k wire.Key, member []byte) string {
 	return (version.Context{}).Token(FieldContextScope(k, version.Set, member))
 }
+
+// MaxTrim is the most entries that one [TrimSome] removes: a single write that removed a million
+// would take too long.
+const MaxTrim = 10_000

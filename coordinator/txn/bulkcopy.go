@@ -24,11 +24,7 @@ const MaxCopyPolls = int(maxCopyWait / route.PollInterval)
 
 // copiesKey reports whether a call reads all of its key, to make another key of it.
 func copiesKey(c *command.Call) bool {
-	switch c.Name {
-	case "rename", "renamenx", "copy", "move", command.Cell:
-		return c.Projection().IsWhole()
-	}
-	return false
+	return (c.CopiesKey || c.Name == command.Cell) && c.Projection().IsWhole()
 }
 
 // copiesBulk reports whether one of the calls may copy a very large collection.

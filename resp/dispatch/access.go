@@ -14,19 +14,18 @@ func (c *Caller) AppendTouches(dst []access.Touch, r *Command, db uint8, args []
 	if r.OnKeys == nil {
 		return dst
 	}
-	switch r.Name {
-	case "exists", "type", "ttl", "pttl", "expiretime", "pexpiretime", "memory|usage",
-		"object|encoding", "object|freq", "object|idletime", "object|refcount":
+	switch r.OnKeys.Touch {
+	case command.TouchNever:
 		return dst
-	case "del", "unlink", "getdel":
+	case command.TouchDeletes:
 		for at := range r.Keys(args) {
 			dst = append(dst, access.NewTouch(db, args[at], access.Delete))
 		}
 		return dst
-	case "restore", "restore-asking":
+	case command.TouchRestores:
 		return appendRestored(dst, db, args)
 	}
-	if c.Session.NoTouch && r.Name != "touch" {
+	if c.Session.NoTouch && r.OnKeys.Touch != command.TouchAlways {
 		return dst
 	}
 	for at, key := range r.Keys(args) {

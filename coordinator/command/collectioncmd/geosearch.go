@@ -57,6 +57,7 @@ var geoSearchCommands = []command.Command{
 		},
 		Class: command.RMW, Kind: version.SortedSet, Needs: geoSearchProjection, Replaces: command.LastKey,
 		MultiHandler: geoStore, Event: command.EventNamed("georadiusstore"),
+		Compose: command.ReadOnlyVariant,
 	},
 	{
 		Spec: spec.Spec{
@@ -84,6 +85,7 @@ var geoSearchCommands = []command.Command{
 		},
 		Class: command.RMW, Kind: version.SortedSet, Needs: geoSearchProjection, Replaces: command.LastKey,
 		MultiHandler: geoStore, Event: command.EventNamed("georadiusstore"),
+		Compose: command.ReadOnlyVariant,
 	},
 	{
 		Spec: spec.Spec{

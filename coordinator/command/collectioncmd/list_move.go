@@ -21,6 +21,7 @@ var listMoveCommands = []command.Command{
 		},
 		Class: command.RMW, Kind: version.List, NeedsRanks: lMoveRanks, Parse: parseLMove, MultiHandler: lMove,
 		Event: lMoveEvent, EventsReversed: true,
+		Compose: command.MoveElement,
 	},
 	{
 		Spec: spec.Spec{
@@ -32,6 +33,7 @@ var listMoveCommands = []command.Command{
 		},
 		Class: command.RMW, Kind: version.List, NeedsRanks: lMoveRanks, MultiHandler: lMove, Event: lMoveEvent,
 		EventsReversed: true,
+		Compose:        command.MoveElement,
 	},
 	{
 		Spec: spec.Spec{
@@ -41,7 +43,8 @@ var listMoveCommands = []command.Command{
 			Summary: "Pop from the first list that is not empty", Cost: spec.PerItem,
 		},
 		Class: command.RMW, Kind: version.List, NeedsRanks: lMPopRanks, Parse: parseLMPop, MultiHandler: lMPop,
-		Event: popEvent("LEFT", "lpop", "rpop"),
+		Event:   popEvent("LEFT", "lpop", "rpop"),
+		Compose: command.PopFirst,
 	},
 }
 

@@ -51,6 +51,7 @@ var blockingPopCommands = []command.Command{
 		},
 		Class: command.RMW, Kind: version.List, NeedsRanks: blockedRanks, BlockPolicy: blockForMove,
 		Parse: command.WithTicket(parseLMove), MultiHandler: lMove, Event: lMoveEvent, EventsReversed: true,
+		Compose: command.MoveElement,
 	},
 	{
 		Spec: spec.Spec{
@@ -62,6 +63,7 @@ var blockingPopCommands = []command.Command{
 		},
 		Class: command.RMW, Kind: version.List, NeedsRanks: blockedRanks, BlockPolicy: blockForMove,
 		Parse: command.WithTicket(nil), MultiHandler: lMove, Event: lMoveEvent, EventsReversed: true,
+		Compose: command.MoveElement,
 	},
 	{
 		Spec: spec.Spec{

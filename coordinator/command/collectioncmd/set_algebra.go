@@ -22,6 +22,7 @@ var setAlgebraCommands = []command.Command{
 		},
 		Class: command.RMW, Kind: version.Set, NeedsNames: secondName, MultiHandler: sMove,
 		Event: command.EventsFromTo("srem", "sadd"), MayGrow: true,
+		Compose: command.MoveMember,
 	},
 	{
 		Spec: spec.Spec{

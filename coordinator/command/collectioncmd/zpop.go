@@ -35,7 +35,8 @@ var zPopCommands = []command.Command{
 			Summary: "Pop from the first key that is not empty", Cost: spec.PerItem,
 		},
 		Class: command.RMW, Kind: version.SortedSet, NeedsRanks: zMPopRanks, Parse: parseZMPop, MultiHandler: zMPop,
-		Event: popEvent("MIN", "zpopmin", "zpopmax"),
+		Event:   popEvent("MIN", "zpopmin", "zpopmax"),
+		Compose: command.PopFirst,
 	},
 }
 

@@ -31,7 +31,8 @@ var valueCommands = []command.Command{
 			Summary: "Write fields with an expiry", Cost: spec.PerItem,
 		},
 		Class: command.RMW, Kind: version.Hash, NeedsNames: setGrammar.names, Parse: checkUpgraded, Handler: hSetEx,
-		Event: command.EventNamed("hset"),
+		Event:         command.EventNamed("hset"),
+		AlwaysCreates: true,
 	},
 	{
 		Spec: spec.Spec{

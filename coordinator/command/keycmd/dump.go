@@ -37,6 +37,7 @@ var dumpCommands = []command.Command{
 			Differs: "IDLETIME and FREQ have no effect: the use of keys is not stored with them",
 		},
 		Class: command.RMW, Parse: parseRestore, Handler: restore, Decompresses: true,
+		Touch: command.TouchRestores,
 	},
 	{
 		Spec: spec.Spec{
@@ -48,6 +49,7 @@ var dumpCommands = []command.Command{
 			Summary: "RESTORE, as a Redis Cluster sends it", Cost: spec.ValueSize,
 		},
 		Class: command.RMW, Parse: parseRestore, Handler: restore,
+		Touch: command.TouchRestores,
 	},
 }
 

@@ -57,6 +57,7 @@ var expireCommands = []command.Command{
 			Summary: "Seconds until a key expires", Cost: spec.Constant,
 		},
 		NeedsBytes: command.NoBytes, Handler: ttl(1000, false),
+		Touch: command.TouchNever,
 	},
 	{
 		Spec: spec.Spec{
@@ -67,6 +68,7 @@ var expireCommands = []command.Command{
 			Summary: "Milliseconds until a key expires", Cost: spec.Constant,
 		},
 		NeedsBytes: command.NoBytes, Handler: ttl(1, false),
+		Touch: command.TouchNever,
 	},
 	{
 		Spec: spec.Spec{
@@ -76,6 +78,7 @@ var expireCommands = []command.Command{
 			Summary: "Unix second at which a key expires", Cost: spec.Constant,
 		},
 		NeedsBytes: command.NoBytes, Handler: ttl(1000, true),
+		Touch: command.TouchNever,
 	},
 	{
 		Spec: spec.Spec{
@@ -85,6 +88,7 @@ var expireCommands = []command.Command{
 			Summary: "Unix ms at which a key expires", Cost: spec.Constant,
 		},
 		NeedsBytes: command.NoBytes, Handler: ttl(1, true),
+		Touch: command.TouchNever,
 	},
 	{
 		Spec: spec.Spec{

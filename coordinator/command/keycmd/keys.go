@@ -20,6 +20,7 @@ var keyCommands = []command.Command{
 			CostNote: "but a string, or a collection with counters, costs its size",
 		},
 		Class: command.RMW, Handler: del, Merge: command.MergeSum,
+		Touch: command.TouchDeletes,
 	},
 	{
 		Spec: spec.Spec{
@@ -30,6 +31,7 @@ var keyCommands = []command.Command{
 			Summary: "Same as DEL", Cost: spec.Constant,
 		},
 		Class: command.RMW, Handler: del, Merge: command.MergeSum, Event: command.EventNamed("del"),
+		Touch: command.TouchDeletes,
 	},
 	{
 		Spec: spec.Spec{
@@ -39,7 +41,8 @@ var keyCommands = []command.Command{
 			Summary: "Move a value to another key, replacing it", Cost: spec.ValueSize,
 		},
 		NeedsAll: true, Replaces: command.LastKey, Class: command.RMW, MultiHandler: rename,
-		Event: command.EventsFromTo("rename_from", "rename_to"),
+		Event:     command.EventsFromTo("rename_from", "rename_to"),
+		CopiesKey: true,
 	},
 	{
 		Spec: spec.Spec{
@@ -49,7 +52,8 @@ var keyCommands = []command.Command{
 			Summary: "Move a value to a key that is free", Cost: spec.ValueSize,
 		},
 		NeedsAll: true, Replaces: command.LastKey, Class: command.RMW, MultiHandler: rename,
-		Event: command.EventsFromTo("rename_from", "rename_to"),
+		Event:     command.EventsFromTo("rename_from", "rename_to"),
+		CopiesKey: true,
 	},
 	{
 		Spec: spec.Spec{
@@ -59,7 +63,8 @@ var keyCommands = []command.Command{
 			Summary: "Duplicate a value under another key", Cost: spec.ValueSize,
 		},
 		NeedsAll: true, Replaces: command.LastKey, Class: command.RMW, Parse: parseCopy, MultiHandler: copyKey,
-		Event: command.EventNamed("copy_to"),
+		Event:     command.EventNamed("copy_to"),
+		CopiesKey: true,
 	},
 	{
 		Spec: spec.Spec{
@@ -69,7 +74,8 @@ var keyCommands = []command.Command{
 			Summary: "Transfer a key between databases", Cost: spec.ValueSize,
 		},
 		NeedsAll: true, Replaces: command.LastKey, Class: command.RMW, Parse: parseMove, MultiHandler: move, CrossesDBs: true,
-		Event: command.EventsFromTo("move_from", "move_to"),
+		Event:     command.EventsFromTo("move_from", "move_to"),
+		CopiesKey: true,
 	},
 	{
 		Spec: spec.Spec{
@@ -80,6 +86,7 @@ var keyCommands = []command.Command{
 			Summary: "Count how many of the keys exist", Cost: spec.Constant,
 		},
 		NeedsBytes: command.NoBytes, Handler: exists, Merge: command.MergeSum,
+		Touch: command.TouchNever,
 	},
 	{
 		Spec: spec.Spec{
@@ -90,6 +97,7 @@ var keyCommands = []command.Command{
 			Summary: "Same as EXISTS: no access time is kept", Cost: spec.Constant,
 		},
 		NeedsBytes: command.NoBytes, Handler: exists, Merge: command.MergeSum,
+		Touch: command.TouchAlways,
 	},
 	{
 		Spec: spec.Spec{
@@ -99,6 +107,7 @@ var keyCommands = []command.Command{
 			Summary: "Name the data type of a key", Cost: spec.Constant,
 		},
 		NeedsBytes: command.NoBytes, Handler: typeOf,
+		Touch: command.TouchNever,
 	},
 }
 

@@ -19,6 +19,7 @@ var objectCommands = []command.Command{
 			Differs: "that of a value which Redis 7.0 has just stored",
 		},
 		NeedsBytes: command.NoBytes, Parse: parseEncoding, Handler: ifExists(objectEncoding),
+		Touch: command.TouchNever,
 	},
 	{
 		Spec: spec.Spec{
@@ -30,6 +31,7 @@ var objectCommands = []command.Command{
 			Differs: "without max-data: 0 unless the key is hot; not in transactions",
 		},
 		NeedsBytes: command.NoBytes, Handler: ifExists(objectFreq),
+		Touch: command.TouchNever,
 	},
 	{
 		Spec: spec.Spec{
@@ -41,6 +43,7 @@ var objectCommands = []command.Command{
 			Differs: "always 0 without max-data",
 		},
 		NeedsBytes: command.NoBytes, Handler: ifExists(objectIdleTime),
+		Touch: command.TouchNever,
 	},
 	{
 		Spec: spec.Spec{
@@ -51,6 +54,7 @@ var objectCommands = []command.Command{
 			Summary: "Report the references that Redis would count", Cost: spec.Constant,
 		},
 		NeedsBytes: command.NoBytes, Handler: ifExists(objectRefCount),
+		Touch: command.TouchNever,
 	},
 	{
 		Spec: spec.Spec{
@@ -61,6 +65,7 @@ var objectCommands = []command.Command{
 			Differs: "counts the key, its siblings and their clocks",
 		},
 		NeedsBytes: command.NoBytes, Parse: parseMemoryUsage, Handler: ifExists(memoryUsage),
+		Touch: command.TouchNever,
 	},
 }
 

@@ -25,6 +25,7 @@ var readCommands = []command.Command{
 		},
 		Kind: version.Stream, Needs: xReadProjection, Parse: parseXRead, BlockPolicy: command.BlockOnStreams,
 		MultiHandler: xRead,
+		Compose:      command.ReadStreams,
 	},
 	{
 		Spec: spec.Spec{
@@ -37,6 +38,7 @@ var readCommands = []command.Command{
 		},
 		Class: command.RMW, Kind: version.Stream, Needs: xReadProjection, Parse: parseXRead, BlockPolicy: command.BlockOnStreams,
 		MultiHandler: xRead, Event: newConsumerEvent,
+		Compose: command.ReadStreams,
 	},
 	{
 		Spec: spec.Spec{Name: command.LastID, Arity: 2}, Internal: true,

@@ -23,6 +23,7 @@ var trimCommands = []command.Command{
 			Differs:  "~ removes whole hundreds, as there are no nodes for stream-node-max-entries to size",
 		},
 		Class: command.RMW, Kind: version.Stream, Needs: xTrimProjection, Parse: parseXTrim, Handler: xTrim,
+		InPieces: trimsAll,
 	},
 	{
 		Spec: spec.Spec{Name: command.TrimSome, Arity: -4}, Internal: true,
@@ -45,10 +46,6 @@ const ackedCostNote = "with ACKED, also with the pending entries skipped"
 // trimChunk is the granularity of approximate trimming (~), as in Redis.
 const trimChunk = 100
 
-// MaxTrim is the most entries that one [command.TrimSome] removes: a single write that removed
-// a million would take too long.
-const MaxTrim = 100 * trimChunk
-
 // trimArgs are the parsed trimming options of XADD or XTRIM.
 type trimArgs struct {
 	byLen, byID bool
@@ -56,7 +53,7 @@ type trimArgs struct {
 	minID       stream.ID // MINID
 	approximate bool      // ~
 	limit       int64     // the most entries to remove; 0: no limit
-	stepwise    bool      // remove at most MaxTrim entries; the caller repeats
+	stepwise    bool      // remove at most [command.MaxTrim] entries; the caller repeats
 	policy      refPolicy
 }
 
@@ -127,7 +124,7 @@ func (t *trimArgs) check(limited bool) error {
 	case limited && !t.approximate && (t.byLen || t.byID):
 		return errLimitExact
 	case !limited && t.approximate:
-		t.limit = MaxTrim
+		t.limit = command.MaxTrim
 	}
 	return nil
 }
@@ -158,8 +155,8 @@ func (t *trimArgs) victims(s streamView, id stream.ID, number uint64) (names [][
 	if t.approximate && t.limit > 0 && int64(most) > t.limit {
 		most, all = int(t.limit-t.limit%trimChunk), false
 	}
-	if t.stepwise && most > MaxTrim {
-		most, all = MaxTrim, false
+	if t.stepwise && most > command.MaxTrim {
+		most, all = command.MaxTrim, false
 	}
 	if t.inChunks() && !all && t.byLen {
 		most -= most % trimChunk
@@ -254,12 +251,8 @@ func parseXTrimArgs(args [][]byte) (t trimArgs, err error) {
 	return t, err
 }
 
-// TrimsAll reports whether a command is an XTRIM without a limit on the entries that it
-// removes.
-func TrimsAll(args [][]byte) bool {
-	if !command.Is(args[0], "XTRIM") {
-		return false
-	}
+// trimsAll reports whether an XTRIM has no limit on the entries that it removes.
+func trimsAll(args [][]byte) bool {
 	t, err := parseXTrimArgs(args)
 	return err == nil && t.limit == 0
 }

@@ -57,6 +57,7 @@ var stringCommands = []command.Command{
 			Summary: "Read a string and delete it", Cost: spec.ValueSize,
 		},
 		Class: command.RMW, Handler: getDel, Event: command.EventNamed("del"),
+		Touch: command.TouchDeletes,
 	},
 	{
 		Spec: spec.Spec{
@@ -114,6 +115,7 @@ var stringCommands = []command.Command{
 			Summary: "Write a string that lives for some seconds", Cost: spec.ValueSize,
 		},
 		Class: command.Blind, Parse: parseSetEX, Handler: setEX, Event: command.EventNamed("set"),
+		ExpiryFirst: true,
 	},
 	{
 		Spec: spec.Spec{
@@ -123,6 +125,7 @@ var stringCommands = []command.Command{
 			Summary: "Write a string that lives for some ms", Cost: spec.ValueSize,
 		},
 		Class: command.Blind, Parse: parseSetEX, Handler: setEX, Event: command.EventNamed("set"),
+		ExpiryFirst: true,
 	},
 	{
 		Spec: spec.Spec{
