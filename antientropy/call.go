@@ -8,9 +8,9 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Peers reaches the other nodes. *peer.Peers implements it.
@@ -25,7 +25,7 @@ const callTimeout = 5 * time.Second
 // callNode calls another node and waits for its reply.
 func callNode(ctx context.Context, peers Peers, node string, kind uint8, body []byte) ([]byte, error) {
 	timeout := callTimeout
-	if kind == wire.KindCompare || kind == wire.KindPull {
+	if kind == peer.KindCompare || kind == peer.KindPull {
 		timeout += compareWait
 	}
 	reply, _, err := peer.Ask(ctx, peers, node, kind, body, timeout)
@@ -69,7 +69,7 @@ type Views interface{ View() *gossip.View }
 
 // hasSameHistory reports whether a node has the same ring history as v.
 func hasSameHistory(ctx context.Context, peers Peers, v *gossip.View, node string) (bool, error) {
-	body, err := callNode(ctx, peers, node, wire.KindHistory, nil)
+	body, err := callNode(ctx, peers, node, peer.KindHistory, nil)
 	return err == nil && len(body) == 8 && binary.LittleEndian.Uint64(body) == v.History.Digest(), err
 }
 
@@ -90,7 +90,7 @@ func broadcastHistory(ctx context.Context, peers Peers, v *gossip.View, self str
 			continue
 		}
 		g.Go(func() error {
-			_, err := callNode(ctx, peers, name, wire.KindHistory, history)
+			_, err := callNode(ctx, peers, name, peer.KindHistory, history)
 			return err
 		})
 	}

@@ -15,10 +15,10 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -177,9 +177,9 @@ func (o *testCluster) addrs() map[string]string {
 func (m *testNode) serve(req *peer.Request) {
 	switch {
 	case m.Serve(req.Kind, req.Body, req.Sent, req):
-	case req.Kind == wire.KindCompare, req.Kind == wire.KindPull:
+	case req.Kind == peer.KindCompare, req.Kind == peer.KindPull:
 		m.exchange.Serve(req)
-	case req.Kind == wire.KindHistory:
+	case req.Kind == peer.KindHistory:
 		req.Reply(binary.LittleEndian.AppendUint64(nil, m.all.View().History.Digest()^m.historySalt.Load())) // they share one view
 	default:
 		req.Fail(1, "not known")

@@ -10,9 +10,9 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -186,9 +186,9 @@ func (m *DamageRepairer) fetchFrom(ctx context.Context, owner string, k wire.Key
 	}
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
-	body, err := callNode(ctx, m.peers, owner, wire.KindRead, wire.AppendRead(nil, []wire.Query{{Key: k}}, false))
+	body, err := callNode(ctx, m.peers, owner, peer.KindRead, wire.AppendRead(nil, []wire.Query{{Key: k}}, false))
 	var remote *peer.RemoteError
-	if errors.As(err, &remote) && remote.Code == wire.CodeDamaged {
+	if errors.As(err, &remote) && remote.Code == peer.CodeDamaged {
 		return nil, nil // its copy is damaged too: it has nothing to add
 	}
 	if err != nil {

@@ -9,10 +9,9 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // merger is a Merger for tests.
@@ -106,7 +105,7 @@ type historyRecorder struct {
 }
 
 func (p *historyRecorder) Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
-	if kind == wire.KindHistory {
+	if kind == peer.KindHistory {
 		p.mu.Lock()
 		p.names = append(p.names, to)
 		p.mu.Unlock()

@@ -10,8 +10,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // frameBytes is the target size of one message. The last cell of a message may exceed it.
@@ -81,7 +81,7 @@ func (d *delivery) sendTo(ctx context.Context, node string, p *shipment) error {
 	if !probe {
 		return nil
 	}
-	_, err := callNode(ctx, d.peers, node, wire.KindProbe, nil)
+	_, err := callNode(ctx, d.peers, node, peer.KindProbe, nil)
 	return err
 }
 
@@ -105,7 +105,7 @@ func (d *delivery) appendMissing(ctx context.Context, node string, cells, out []
 	for i := range cells {
 		asks[i] = wire.Query{Key: cells[i].Key, Digest: cells[i].Cell.Digest()}
 	}
-	body, err := callNode(ctx, d.peers, node, wire.KindInspect, wire.AppendQueries(nil, asks))
+	body, err := callNode(ctx, d.peers, node, peer.KindInspect, wire.AppendQueries(nil, asks))
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +146,7 @@ func (d *delivery) pushCells(ctx context.Context, node string, cells []wire.Keye
 			if !isHead(kc) {
 				continue
 			}
-			if _, err := callNode(ctx, d.peers, node, wire.KindPull, wire.AppendQueries(nil, []wire.Query{{Key: kc.Key}})); err != nil {
+			if _, err := callNode(ctx, d.peers, node, peer.KindPull, wire.AppendQueries(nil, []wire.Query{{Key: kc.Key}})); err != nil {
 				return err
 			}
 		}
@@ -157,7 +157,7 @@ func (d *delivery) pushCells(ctx context.Context, node string, cells []wire.Keye
 	for _, f := range frames {
 		// Call timestamps the message before it checks the deadline. So a message with a recent
 		// timestamp never carries cells that were read long ago.
-		d.peers.Call(node, peer.Bulk, wire.KindApply, wire.AppendApply(nil, f), read.Add(wire.OpLifetime),
+		d.peers.Call(node, peer.Bulk, peer.KindApply, wire.AppendApply(nil, f), read.Add(wire.OpLifetime),
 			func(r peer.Reply) { answers <- r.Err })
 	}
 	var failed error

@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // HandoffOptions configure a Handoff.
@@ -314,7 +315,7 @@ func (h *Handoff) requestFullCompare(ctx context.Context, owner string, r *ring.
 	again := time.Duration(0)
 	defer func() { h.releaseCompare(owner, again) }()
 	if _, member := r.Member(owner); member && owner != h.opts.Self {
-		if _, err := callNode(ctx, h.peers, owner, wire.KindCompare, nil); err != nil {
+		if _, err := callNode(ctx, h.peers, owner, peer.KindCompare, nil); err != nil {
 			again = handoffBackoffMax
 			h.opts.Logger.Info("hinted handoff: hints were discarded, and their owner's full comparison failed; will ask again", "err", err)
 			return

@@ -11,8 +11,8 @@ import (
 
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/hint"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -134,7 +134,7 @@ func TestHintsAreDeliveredWhenTheirOwnerReturns(t *testing.T) {
 		}
 		holder.storeHints("n1", cells...)
 		time.Sleep(time.Minute)
-		if holder.numHints() != int64(len(keys)) || net.count(wire.KindApply) > 0 {
+		if holder.numHints() != int64(len(keys)) || net.count(peer.KindApply) > 0 {
 			t.Fatalf("%d of %d hints are left with their owner away", holder.numHints(), len(keys))
 		}
 		n1 := o.node("n1")
@@ -155,7 +155,7 @@ func TestHintsAreDeliveredWhenTheirOwnerReturns(t *testing.T) {
 		if s.Cells != uint64(len(keys)) || s.Owners["n1"].Rate <= 0 || s.Bytes == 0 {
 			t.Errorf("the status says %+v", s)
 		}
-		if probes := net.count(wire.KindProbe); probes < 2 {
+		if probes := net.count(peer.KindProbe); probes < 2 {
 			t.Errorf("%d probes: the owner acknowledges from memory", probes)
 		}
 	})
@@ -172,7 +172,7 @@ func TestHintChangedInFlightIsResent(t *testing.T) {
 		changed := make(chan struct{})
 		var once sync.Once
 		net.set(func(_ string, kind uint8, _ []byte) error {
-			if kind == wire.KindApply {
+			if kind == peer.KindApply {
 				once.Do(func() {
 					holder.storeHints("n1", wire.KeyedCell{Key: keys[0], Cell: next})
 					close(changed)
@@ -187,8 +187,8 @@ func TestHintChangedInFlightIsResent(t *testing.T) {
 		if holder.numHints() > 0 || !n1.has(keys[0], next) {
 			t.Errorf("%d hints are left, the owner has the newer write: %v", holder.numHints(), n1.has(keys[0], next))
 		}
-		if net.count(wire.KindApply) != 2 {
-			t.Errorf("it was sent %d times", net.count(wire.KindApply))
+		if net.count(peer.KindApply) != 2 {
+			t.Errorf("it was sent %d times", net.count(peer.KindApply))
 		}
 	})
 }
@@ -198,7 +198,7 @@ func TestHintsStayUntilTheyAreAcknowledged(t *testing.T) {
 	startHandoff(t, func(t *testing.T, o *testCluster, holder *testNode, keys []wire.Key, net *tap, h *Handoff) {
 		cell := newMinter(101).write(o.t, nil, version.Write{Value: []byte("v")})
 		holder.storeHints("n1", wire.KeyedCell{Key: keys[0], Cell: cell})
-		for _, failing := range []uint8{wire.KindApply, wire.KindProbe} {
+		for _, failing := range []uint8{peer.KindApply, peer.KindProbe} {
 			net.set(func(_ string, kind uint8, _ []byte) error {
 				if kind == failing {
 					return peer.ErrTimeout
@@ -215,7 +215,7 @@ func TestHintsStayUntilTheyAreAcknowledged(t *testing.T) {
 				t.Errorf("the status says %+v", s)
 			}
 		}
-		if n := net.count(wire.KindApply); n < 6 || n > 40 {
+		if n := net.count(peer.KindApply); n < 6 || n > 40 {
 			t.Errorf("in a minute it was sent %d times", n)
 		}
 		net.set(nil)
@@ -294,20 +294,20 @@ func TestOwnerOfTooManyHintsComparesEverything(t *testing.T) {
 		h := NewHandoff(HandoffOptions{Self: holder.name}, holder.Replica, net, o)
 		defer background(h.Run)()
 		time.Sleep(time.Minute)
-		if net.count(wire.KindCompare) > 0 {
+		if net.count(peer.KindCompare) > 0 {
 			t.Error("an owner that is away was asked")
 		}
 		failed := errors.New("not now")
 		net.set(func(_ string, kind uint8, _ []byte) error {
-			if kind == wire.KindCompare {
+			if kind == peer.KindCompare {
 				return failed
 			}
 			return nil
 		})
 		o.node("n1").start()
 		time.Sleep(5 * time.Second)
-		if !full() || net.count(wire.KindCompare) != 1 {
-			t.Errorf("the owner was asked %d times, and failed", net.count(wire.KindCompare))
+		if !full() || net.count(peer.KindCompare) != 1 {
+			t.Errorf("the owner was asked %d times, and failed", net.count(peer.KindCompare))
 		}
 		net.set(nil)
 		time.Sleep(handoffBackoffMax + 10*time.Second)

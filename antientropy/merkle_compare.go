@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Limits of one request in a comparison.
@@ -262,7 +263,7 @@ func (r *remoteTree) ask(ctx context.Context, kind uint8, body []byte) ([]byte, 
 
 // readCell fetches one cell.
 func (r *remoteTree) readCell(ctx context.Context, a wire.Query, stripped bool) (wire.Answer, error) {
-	body, err := r.ask(ctx, wire.KindRead, wire.AppendRead(nil, []wire.Query{a}, stripped))
+	body, err := r.ask(ctx, peer.KindRead, wire.AppendRead(nil, []wire.Query{a}, stripped))
 	if err != nil {
 		return wire.Answer{}, err
 	}
@@ -297,7 +298,7 @@ func (r *remoteTree) leaves(ctx context.Context, slots []uint16) ([]leaves, erro
 }
 
 func (r *remoteTree) fetchHashes(ctx context.Context, ranges []wire.SlotRange, deep bool, n int) ([]uint64, error) {
-	body, err := r.ask(ctx, wire.KindHashes, wire.AppendHashes(nil, ranges, deep))
+	body, err := r.ask(ctx, peer.KindHashes, wire.AppendHashes(nil, ranges, deep))
 	if err != nil {
 		return nil, err
 	}
@@ -309,7 +310,7 @@ func (r *remoteTree) fetchHashes(ctx context.Context, ranges []wire.SlotRange, d
 }
 
 func (r *remoteTree) list(ctx context.Context, slot, set uint16, after []byte) (wire.Listing, error) {
-	body, err := r.ask(ctx, wire.KindList, wire.AppendList(nil, slot, set, after, maxListed))
+	body, err := r.ask(ctx, peer.KindList, wire.AppendList(nil, slot, set, after, maxListed))
 	if err != nil {
 		return wire.Listing{}, err
 	}

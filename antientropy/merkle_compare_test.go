@@ -16,7 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/replica/merkle"
-	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // fakeTree is a Merkle tree without a store: digests by slot and key. It counts the requests to
@@ -306,10 +306,10 @@ func TestCompareGoesOnAfterASlotFails(t *testing.T) {
 func TestErrorsOfASlot(t *testing.T) {
 	for err, want := range map[error]bool{
 		wire.ErrMalformed:                                 true,
-		&peer.RemoteError{Code: wire.CodeRefused}:         true,
-		&peer.RemoteError{Code: wire.CodeFailed}:          true,
-		&peer.RemoteError{Code: wire.CodeClosed}:          false,
-		&peer.RemoteError{Code: wire.CodeOverloaded}:      false,
+		&peer.RemoteError{Code: peer.CodeRefused}:         true,
+		&peer.RemoteError{Code: peer.CodeFailed}:          true,
+		&peer.RemoteError{Code: peer.CodeClosed}:          false,
+		&peer.RemoteError{Code: peer.CodeOverloaded}:      false,
 		peer.ErrTimeout:                                   false,
 		peer.ErrUnreachable:                               false,
 		context.Canceled:                                  false,

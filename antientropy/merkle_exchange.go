@@ -11,9 +11,9 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -110,7 +110,7 @@ func (e *Exchange) Run(ctx context.Context) error {
 	}
 	rounds.Wait()
 	for _, w := range e.close() {
-		w.req.Fail(wire.CodeClosed, "this node is shutting down")
+		w.req.Fail(peer.CodeClosed, "this node is shutting down")
 	}
 	return nil
 }
@@ -189,7 +189,7 @@ func (e *Exchange) runRound(ctx context.Context, r round) {
 				return err
 			}
 			level := slog.LevelWarn
-			if remote := (*peer.RemoteError)(nil); errors.As(err, &remote) && remote.Code == wire.CodeNotOwner {
+			if remote := (*peer.RemoteError)(nil); errors.As(err, &remote) && remote.Code == peer.CodeNotOwner {
 				level = slog.LevelDebug // the two nodes learn of a change of owners at different times
 			}
 			e.opts.Logger.Log(ctx, level, "anti-entropy: cannot compare a slot, will try again", "peer", r.peer, "slot", slot, "err", err)
@@ -221,7 +221,7 @@ func (e *Exchange) runRound(ctx context.Context, r round) {
 func isSlotError(err error) bool {
 	var remote *peer.RemoteError
 	return errors.Is(err, wire.ErrMalformed) || errors.Is(err, replica.ErrNotLarge) || errors.Is(err, replica.ErrReplaced) ||
-		errors.As(err, &remote) && remote.Code != wire.CodeClosed && remote.Code != wire.CodeOverloaded
+		errors.As(err, &remote) && remote.Code != peer.CodeClosed && remote.Code != peer.CodeOverloaded
 }
 
 func (e *Exchange) recordOutcome(r round, slots []uint16, as func(round, []uint16)) {
@@ -275,9 +275,9 @@ func (e *Exchange) serveCompare(req responder) {
 	e.mu.Unlock()
 	switch {
 	case closed:
-		req.Fail(wire.CodeClosed, "this node is shutting down")
+		req.Fail(peer.CodeClosed, "this node is shutting down")
 	case full:
-		req.Fail(wire.CodeOverloaded, "too many pending requests for a full comparison")
+		req.Fail(peer.CodeOverloaded, "too many pending requests for a full comparison")
 	default:
 		e.wakeUp()
 	}
@@ -306,7 +306,7 @@ func (e *Exchange) answerWaiters() {
 		w.req.Reply(nil)
 	}
 	for _, w := range late {
-		w.req.Fail(wire.CodeFailed, "the full comparison with the other owners timed out")
+		w.req.Fail(peer.CodeFailed, "the full comparison with the other owners timed out")
 	}
 }
 
@@ -324,7 +324,7 @@ func (e *Exchange) close() []waiter {
 // been compared with all other owners, and fails it if that takes too long, perhaps because an
 // owner is down. It answers KindPull once this node has merged the sender's large collection.
 func (e *Exchange) Serve(req *peer.Request) {
-	if req.Kind == wire.KindPull {
+	if req.Kind == peer.KindPull {
 		e.servePull(req.From.Name, req.Body, req)
 		return
 	}

@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -335,7 +335,7 @@ func TestCompareOnRequest(t *testing.T) {
 		var before, after Status
 		o.nodes[0].exchange.FillStatus(&before, nil)
 		time.Sleep(time.Minute)
-		if _, err := callNode(context.Background(), o.nodes[1].peers, "n1", wire.KindCompare, nil); err != nil {
+		if _, err := callNode(context.Background(), o.nodes[1].peers, "n1", peer.KindCompare, nil); err != nil {
 			t.Error(err)
 		}
 		o.nodes[0].exchange.FillStatus(&after, nil)
@@ -369,7 +369,7 @@ func (e *Exchange) fillRequestQueue(t *testing.T) {
 		t.Error("too many requests wait")
 	}
 	for _, w := range e.close() {
-		w.req.Fail(wire.CodeClosed, "closed")
+		w.req.Fail(peer.CodeClosed, "closed")
 	}
 	for _, a := range waiting {
 		if err := <-a.ended; err == nil {

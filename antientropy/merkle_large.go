@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Large collections are never pushed. The replica that lacks part of one pulls it, page by
@@ -47,7 +48,7 @@ func (e *Exchange) pullCollection(ctx context.Context, from *remoteTree, k wire.
 		return err
 	}
 	err := e.store.PullCollection(ctx, k, func(ctx context.Context, rows uint32, after []byte) (wire.FieldsPage, error) {
-		body, err := from.ask(ctx, wire.KindFields, wire.AppendFieldsRequest(nil, k, rows, after))
+		body, err := from.ask(ctx, peer.KindFields, wire.AppendFieldsRequest(nil, k, rows, after))
 		if err != nil {
 			return wire.FieldsPage{}, err
 		}
@@ -115,7 +116,7 @@ func (e *Exchange) waitForInFlightWrite(ctx context.Context, from *remoteTree, k
 func (e *Exchange) servePull(from string, body []byte, req responder) {
 	asks, err := wire.DecodeQueries(body)
 	if err != nil || len(asks) != 1 {
-		req.Fail(wire.CodeMalformed, "it does not name one collection")
+		req.Fail(peer.CodeMalformed, "it does not name one collection")
 		return
 	}
 	t := pullRequest{key: asks[0].Key, from: from, req: req}
@@ -123,7 +124,7 @@ func (e *Exchange) servePull(from string, body []byte, req responder) {
 	select {
 	case e.pulls <- t:
 	default:
-		req.Fail(wire.CodeOverloaded, "too many pending requests to pull a large collection")
+		req.Fail(peer.CodeOverloaded, "too many pending requests to pull a large collection")
 	}
 }
 
@@ -134,13 +135,13 @@ func (e *Exchange) runPulls(ctx context.Context) {
 		case <-ctx.Done():
 			for len(e.pulls) > 0 {
 				t := <-e.pulls
-				t.req.Fail(wire.CodeClosed, "this node is shutting down")
+				t.req.Fail(peer.CodeClosed, "this node is shutting down")
 			}
 			return
 		case t := <-e.pulls:
 			from := &remoteTree{name: t.from, peers: e.peers, limiter: e.opts.Pace, bytes: &e.counts.bytes}
 			if err := e.pullCollection(ctx, from, t.key); err != nil {
-				t.req.Fail(wire.CodeFailed, err.Error())
+				t.req.Fail(peer.CodeFailed, err.Error())
 				continue
 			}
 			t.req.Reply(nil)

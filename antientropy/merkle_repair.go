@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -51,7 +52,7 @@ func (r *repairer) repairCells(ctx context.Context, keys []wire.Key) (sure bool,
 		if len(asks) == 0 {
 			break
 		}
-		body, err := r.peer.ask(ctx, wire.KindRead, wire.AppendRead(nil, asks, false))
+		body, err := r.peer.ask(ctx, peer.KindRead, wire.AppendRead(nil, asks, false))
 		if err != nil {
 			return false, err
 		}

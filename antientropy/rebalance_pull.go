@@ -11,9 +11,9 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // source is one owner that a range is pulled from.
@@ -188,7 +188,7 @@ func (rb *Rebalancer) prefetchPage(ctx context.Context, s source, last page) (wa
 
 func (rb *Rebalancer) fetchRows(ctx context.Context, s source, after []byte) (p page, err error) {
 	read := time.Now()
-	body, held, err := peer.Ask(ctx, rb.peers, s.owner, wire.KindRows, wire.AppendRowsRequest(nil, s.slots.Lo, s.slots.Hi, after), callTimeout)
+	body, held, err := peer.Ask(ctx, rb.peers, s.owner, peer.KindRows, wire.AppendRowsRequest(nil, s.slots.Lo, s.slots.Hi, after), callTimeout)
 	if err != nil {
 		return p, err
 	}

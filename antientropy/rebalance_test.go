@@ -10,10 +10,10 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -66,7 +66,7 @@ type scanHookPeers struct {
 }
 
 func (w scanHookPeers) Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
-	if kind == wire.KindScan || kind == wire.KindRows {
+	if kind == peer.KindScan || kind == peer.KindRows {
 		if err := w.scan(to); err != nil {
 			done(peer.Reply{Err: err})
 			return

@@ -6,8 +6,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -72,8 +72,8 @@ func TestStraysThatOwnersHoldAreNotSent(t *testing.T) {
 		holder.put(cells...)
 		time.Sleep(5 * time.Second)
 		o.checkReturned(holder, cells)
-		if net.count(wire.KindApply) > 0 || net.count(wire.KindProbe) == 0 {
-			t.Errorf("%d messages with cells, %d probes", net.count(wire.KindApply), net.count(wire.KindProbe))
+		if net.count(peer.KindApply) > 0 || net.count(peer.KindProbe) == 0 {
+			t.Errorf("%d messages with cells, %d probes", net.count(peer.KindApply), net.count(peer.KindProbe))
 		}
 	})
 }
@@ -82,7 +82,7 @@ func TestStraysThatOwnersHoldAreNotSent(t *testing.T) {
 func TestStraysStayUntilAllOwnersHaveThem(t *testing.T) {
 	startStrays(t, func(t *testing.T, o *testCluster, holder *testNode, cells []wire.KeyedCell, net *tap, s *Strays) {
 		net.set(func(to string, kind uint8, _ []byte) error {
-			if kind == wire.KindApply && to == "n2" {
+			if kind == peer.KindApply && to == "n2" {
 				return peer.ErrTimeout
 			}
 			return nil

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // overload has clients write to nodes that take the time each for one message after another,
@@ -23,7 +24,7 @@ func overload(r *rig, clients, writes int, each time.Duration) (failed int) {
 	r.busy = true
 	r.mu.Unlock()
 	r.setFate(func(_, to string, kind uint8) fate {
-		if kind != wire.KindApply && kind != wire.KindHint {
+		if kind != peer.KindApply && kind != peer.KindHint {
 			return fate{}
 		}
 		mu.Lock()
@@ -138,7 +139,7 @@ func TestOverloadAddsNoWork(t *testing.T) {
 			})
 		}
 		all.Wait()
-		if hints, copies := sent[wire.KindHint], sent[wire.KindApply]; hints > copies/4 {
+		if hints, copies := sent[peer.KindHint], sent[peer.KindApply]; hints > copies/4 {
 			t.Errorf("%d hints beside %d copies, and no node was down", hints, copies)
 		}
 	})

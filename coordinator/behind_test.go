@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // hset writes fields of a large hash, many in a command.
@@ -125,10 +126,10 @@ func TestFarBehindOwnerWithTheLatestWrite(t *testing.T) {
 			time.Sleep(time.Second)
 			r.setDown(away, false)
 			r.setFate(func(from, to string, kind uint8) fate {
-				if from == away && to == leader.name && kind == wire.KindRead {
+				if from == away && to == leader.name && kind == peer.KindRead {
 					return fate{delay: 5 * time.Millisecond} // so that the lagging owner is preferred
 				}
-				return fate{loseRequest: to == lagging && kind == wire.KindApply}
+				return fate{loseRequest: to == lagging && kind == peer.KindApply}
 			})
 			expect(t, do, leader, "HSET k latest x", ":1")
 			for range 10 {
@@ -178,13 +179,13 @@ func TestReadsBeforeForwardedWrites(t *testing.T) {
 		do := r.client()
 		do(r.nodes["n1"], "HSET k a 1")
 		time.Sleep(wire.MaxMessageAge) // else the leader is too new to trust the origins' digests
-		r.count(wire.KindRead)
+		r.count(peer.KindRead)
 		r.everywhere(func(n *node) {
 			for i := range 100 {
 				do(n, fmt.Sprintf("HSET k f %d", i))
 			}
 		})
-		if n := r.count(wire.KindRead); n > 110 { // the leader reads first for its own clients
+		if n := r.count(peer.KindRead); n > 110 { // the leader reads first for its own clients
 			t.Errorf("%d questions for 300 writes", n)
 		}
 	})

@@ -13,8 +13,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -26,7 +26,7 @@ func (agreeable) Up(string) bool                   { return true }
 func (agreeable) Presence(string) peer.Presence    { return peer.Running }
 func (agreeable) Speaks(string, peer.Version) bool { return true }
 func (a agreeable) Call(_ string, _ peer.Class, kind uint8, _ []byte, _ time.Time, done func(peer.Reply)) {
-	if kind == wire.KindRead {
+	if kind == peer.KindRead {
 		done(peer.Reply{Body: a.same})
 		return
 	}

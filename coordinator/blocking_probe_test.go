@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 func leaveAll(clients []*waiting) {
@@ -67,7 +67,7 @@ func TestIdleWorkersShareMessages(t *testing.T) {
 				r.mu.Unlock()
 				leaveAll(first)
 				all := come()
-				for kind, most := range map[uint8]int{wire.KindExec: 0, wire.KindTxn: 0, wire.KindWake: 0, wire.KindWaitSeen: 18, wire.KindRead: 18} {
+				for kind, most := range map[uint8]int{peer.KindExec: 0, peer.KindTxn: 0, peer.KindWake: 0, peer.KindWaitSeen: 18, peer.KindRead: 18} {
 					if n := r.count(kind); n > most {
 						t.Errorf("%d messages of kind %d, want at most %d", n, kind, most)
 					}
@@ -99,7 +99,7 @@ func TestProbesLoseNoWakeUp(t *testing.T) {
 			some := func() *node { return r.nodes[r.names[rng.IntN(nodes)]] }
 			var letters atomic.Int64
 			r.setFate(func(_, _ string, kind uint8) fate {
-				if kind == wire.KindWaitSeen { // a connection keeps the order of updates
+				if kind == peer.KindWaitSeen { // a connection keeps the order of updates
 					return fate{delay: 2*time.Millisecond + time.Duration(letters.Add(1))}
 				}
 				return fate{delay: rand.N(3 * time.Millisecond)}

@@ -17,9 +17,9 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/txn"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // waiting is a client that waits at a node.
@@ -247,7 +247,7 @@ func TestWaitForEntryOnItsWay(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		do := r.client()
 		r.setFate(func(_, _ string, kind uint8) (f fate) {
-			if kind == wire.KindApply {
+			if kind == peer.KindApply {
 				f.delay = 20 * time.Millisecond
 			}
 			return f
@@ -275,7 +275,7 @@ func TestWaitNoLonger(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		do := r.client()
 		r.setFate(func(_, _ string, kind uint8) (f fate) {
-			if kind == wire.KindWait || kind == wire.KindWaitSeen {
+			if kind == peer.KindWait || kind == peer.KindWaitSeen {
 				f.delay = 10 * time.Millisecond
 			}
 			return f
@@ -481,7 +481,7 @@ func TestPopWhileTheLeaderDies(t *testing.T) {
 					dies := time.Now().Add(after)
 					r.setFate(func(_, to string, kind uint8) fate {
 						takes := 2 * time.Millisecond
-						if kind == wire.KindExec { // the leader asks the others
+						if kind == peer.KindExec { // the leader asks the others
 							takes *= 3
 						}
 						return fate{cut: to == leader && time.Until(dies) < takes}
@@ -515,7 +515,7 @@ func TestPopsShareTransactions(t *testing.T) {
 		}
 		var steps atomic.Int32
 		r.setFate(func(_, _ string, kind uint8) fate {
-			if kind == wire.KindTxn {
+			if kind == peer.KindTxn {
 				steps.Add(1)
 			}
 			return fate{}

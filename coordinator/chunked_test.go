@@ -13,8 +13,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/quorum"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // reader sends pipelines as a client's connection does. All of its keys are in the slot of {t}.
@@ -212,7 +212,7 @@ func TestChunkedReplyFailures(t *testing.T) {
 			reply := r.open(r.outsider, proto.RESP2, line)
 			_, err := reply.WriteTo(writerFunc(func(p []byte) error {
 				got = append(got, p...)
-				r.setFate(func(_, _ string, kind uint8) fate { return map[uint8]fate{wire.KindChunk: f}[kind] })
+				r.setFate(func(_, _ string, kind uint8) fate { return map[uint8]fate{peer.KindChunk: f}[kind] })
 				return nil
 			}))
 			if !bytes.HasPrefix(want, got) || (err == nil) != (len(got) == len(want)) || err != nil && !isOwnerLost(err) {

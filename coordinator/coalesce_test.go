@@ -12,8 +12,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // crowd is how many clients send commands at the same time.
@@ -75,13 +75,13 @@ func TestClientsShareMessages(t *testing.T) {
 			}
 		}
 		null := [...]string{"$-1", "_"}
-		r.untilShared(wire.KindApply, func() {
+		r.untilShared(peer.KindApply, func() {
 			together(func(i int) { expect(i, "+OK +OK", fmt.Sprintf("SET s%d old", i), fmt.Sprintf("SET s%d v%02d", i, i)) })
 		})
-		r.untilShared(wire.KindRead, func() {
+		r.untilShared(peer.KindRead, func() {
 			together(func(i int) { expect(i, fmt.Sprintf("$3 v%02d %s", i, null[i%2]), fmt.Sprint("GET s", i), "GET none") })
 		})
-		r.untilShared(wire.KindExec, func() {
+		r.untilShared(peer.KindExec, func() {
 			round++
 			together(func(i int) {
 				want := fmt.Sprintf(":%d :%d %s", round*(i+1)-1, round*(i+1), null[i%2])

@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 var threeWrites = []string{"INCR {t}a", "SET {t}b 1", "HSET {t}c f 1"}
@@ -47,7 +47,7 @@ func TestNobodyGetsHalfATransaction(t *testing.T) {
 			run := r.transactions()
 			r.realReads = true
 			r.setFate(func(_, _ string, kind uint8) fate {
-				if kind == wire.KindApply {
+				if kind == peer.KindApply {
 					return fate{refuse: peer.ErrLost}
 				}
 				return fate{}
@@ -83,7 +83,7 @@ func TestRepairWaitsForTheTransaction(t *testing.T) {
 		r.realReads = true
 		run(lead, "INCR {t}x", "INCR {t}y") // it leads the slot from now on
 		r.setFate(func(_, _ string, kind uint8) fate {
-			if kind == wire.KindApply {
+			if kind == peer.KindApply {
 				return fate{delay: 80 * time.Millisecond}
 			}
 			return fate{}
@@ -107,7 +107,7 @@ func TestStalledTransactionBlocksNoRecovery(t *testing.T) {
 		lead, run := r.nodes[r.list("{t}").Owners[0]], r.transactions()
 		failing := func(f fate) {
 			r.setFate(func(_, _ string, kind uint8) fate {
-				if kind == wire.KindApply || kind == wire.KindProbe {
+				if kind == peer.KindApply || kind == peer.KindProbe {
 					return f
 				}
 				return fate{}
@@ -122,7 +122,7 @@ func TestStalledTransactionBlocksNoRecovery(t *testing.T) {
 		if alone.W = 1; lead.write(alone)[0].Err != nil {
 			t.Error("a write at W = 1 has waited for other nodes")
 		}
-		failing(fate{code: wire.CodeRefused})
+		failing(fate{code: peer.CodeRefused})
 		time.Sleep(time.Second)
 		b := lead.replica.Unconfirmed.Barrier()
 		if b.AddSlot(key("{t}").Slot); !b.IsEmpty() {

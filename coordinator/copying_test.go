@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // RENAME of a very long list is one transaction, beyond the limit for other writes. All owners
@@ -37,7 +38,7 @@ func TestRenameOfLongList(t *testing.T) {
 			r.mu.Unlock()
 			var slow atomic.Int32
 			r.setFate(func(_, _ string, kind uint8) fate {
-				if kind == wire.KindCommitRecord && slow.Add(1) <= 2 { // there and back, longer than a write may wait at a leader
+				if kind == peer.KindCommitRecord && slow.Add(1) <= 2 { // there and back, longer than a write may wait at a leader
 					return fate{delay: wire.MaxForwarded/2 + 50*time.Millisecond}
 				}
 				return fate{}
@@ -65,8 +66,8 @@ func TestRenameOfLongList(t *testing.T) {
 					t.Errorf("%s has another list", owner.name)
 				}
 			}
-			if rows := n.replica.Stats().Writes - written; rows > 10 || r.count(wire.KindCommitRecord) == 0 {
-				t.Errorf("a lane has written %d rows, and %d records were sent", rows, r.count(wire.KindCommitRecord))
+			if rows := n.replica.Stats().Writes - written; rows > 10 || r.count(peer.KindCommitRecord) == 0 {
+				t.Errorf("a lane has written %d rows, and %d records were sent", rows, r.count(peer.KindCommitRecord))
 			}
 		})
 	}

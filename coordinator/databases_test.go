@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/keyspace"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // keysIn returns the keys of a database as a scan from a node finds them.
@@ -76,7 +77,7 @@ func TestDatabases(t *testing.T) {
 			db := []uint8{0, 1, 2, 15}[rnd.IntN(4)]
 			if rnd.IntN(2) == 0 {
 				p := r.list(k)
-				r.setFate(only(p.Owners[rnd.IntN(3)], wire.KindApply, fate{loseRequest: true}))
+				r.setFate(only(p.Owners[rnd.IntN(3)], peer.KindApply, fate{loseRequest: true}))
 			}
 			n := r.nodes[r.names[rnd.IntN(5)]]
 			if rnd.IntN(4) > 0 {

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // DrainWrites waits for the writes that began before it, and for no others. If it gives up, the
@@ -15,7 +15,7 @@ func TestDrainWrites(t *testing.T) {
 		n := r.nodes["n1"]
 		const slow = 100 * time.Millisecond
 		r.setFate(func(_, _ string, kind uint8) (f fate) {
-			if kind == wire.KindApply {
+			if kind == peer.KindApply {
 				f.delay = slow
 			}
 			return f

@@ -13,9 +13,9 @@ import (
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // outsider returns a node that owns nothing of the key, and the key's owners.
@@ -57,7 +57,7 @@ func TestForwardNextOwner(t *testing.T) {
 	for what, f := range refusals {
 		bubble(t, 5, Options{}, func(r *rig) {
 			out, p := r.outsider("k")
-			r.setFate(only(p.Owners[0], wire.KindExec, f))
+			r.setFate(only(p.Owners[0], peer.KindExec, f))
 			if _, err := out.incr("k"); err != nil {
 				t.Fatal(what, err)
 			}
@@ -76,7 +76,7 @@ func TestForwardHere(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		p := r.nodes["n1"].View().Ring.Lookup(key("k").Slot)
 		second := r.nodes[p.Owners[1]]
-		r.setFate(only(p.Owners[0], wire.KindExec, fate{refuse: peer.ErrOverloaded}))
+		r.setFate(only(p.Owners[0], peer.KindExec, fate{refuse: peer.ErrOverloaded}))
 		if v, err := second.incr("k"); v != "1" || err != nil {
 			t.Fatal(v, err)
 		}
@@ -107,7 +107,7 @@ func TestForwardLost(t *testing.T) {
 	for what, f := range map[string]fate{"silent": {loseReply: true}, "cut": {cut: true}, "lost": {loseRequest: true}} {
 		bubble(t, 5, Options{}, func(r *rig) {
 			out, p := r.outsider("k")
-			r.setFate(only(p.Owners[0], wire.KindExec, f))
+			r.setFate(only(p.Owners[0], peer.KindExec, f))
 			began := time.Now()
 			_, err := out.incr("k")
 			var u *route.UncertainError
@@ -143,7 +143,7 @@ func TestForwardRead(t *testing.T) {
 			if err != nil || !strings.Contains(strings.Join(p.Owners, " "), first) {
 				t.Fatal(first, err)
 			}
-			r.setFate(only(first, wire.KindExec, f))
+			r.setFate(only(first, peer.KindExec, f))
 			began := time.Now()
 			if v, err := out.get("k"); v != "v" || err != nil {
 				t.Fatal(what, v, err)
@@ -194,7 +194,7 @@ func TestForwardBound(t *testing.T) {
 // A process that was paused beyond a write's deadline, before it has sent anything, still sends
 // the write.
 func TestWriteAfterPause(t *testing.T) {
-	for _, kind := range []uint8{wire.KindExec, wire.KindApply} {
+	for _, kind := range []uint8{peer.KindExec, peer.KindApply} {
 		bubble(t, 5, Options{}, func(r *rig) {
 			out, _ := r.outsider("k")
 			var once sync.Once
@@ -216,7 +216,7 @@ func TestForwardQuorumError(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		out, _ := r.outsider("k")
 		r.setFate(func(_, _ string, kind uint8) fate {
-			return fate{loseRequest: kind == wire.KindApply || kind == wire.KindHint}
+			return fate{loseRequest: kind == peer.KindApply || kind == peer.KindHint}
 		})
 		v, err := out.set("k", "v")
 		if err != nil || !strings.Contains(v, "stored on 1 of 2 as (") {
@@ -251,7 +251,7 @@ func TestForwardBatch(t *testing.T) {
 		}
 		// The first value fills a frame, so the rest goes in a second one. The four reads
 		// are answered in two frames.
-		if got := r.count(wire.KindExec); got != 3 {
+		if got := r.count(peer.KindExec); got != 3 {
 			t.Fatalf("%d frames", got)
 		}
 	})

@@ -12,8 +12,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -23,7 +22,7 @@ func TestOwnPauseBlamesNobody(t *testing.T) {
 		bubble(t, 3, Options{PausedSince: func(time.Time) bool { return paused }}, func(r *rig) {
 			owners := r.list("k").Owners
 			n := r.nodes[owners[0]]
-			n.Observe(owners[1], wire.KindApply, time.Now().Add(-time.Minute), peer.ErrTimeout)
+			n.Observe(owners[1], peer.KindApply, time.Now().Add(-time.Minute), peer.ErrTimeout)
 			if n.Degraded(owners[1]) == paused {
 				t.Errorf("paused: %v, and the peer is passed over: %v", paused, paused)
 			}
@@ -47,12 +46,12 @@ func TestHangingDiskDegradesNode(t *testing.T) {
 		if s := n.Stats(); !n.Degraded(sick) || s.Degraded != 1 {
 			t.Fatalf("%+v", s)
 		}
-		r.count(wire.KindApply)
+		r.count(peer.KindApply)
 		began := time.Now()
 		if w := n.write(all); w[0].Err != nil {
 			t.Fatal(w[0].Err)
 		}
-		if took := time.Since(began); took > 5*time.Millisecond || r.count(wire.KindApply) != 2 {
+		if took := time.Since(began); took > 5*time.Millisecond || r.count(peer.KindApply) != 2 {
 			t.Fatalf("took %v", took)
 		}
 		if to, err := n.Route(key("k").Slot, command.RMW); to != "" || err != nil {

@@ -16,8 +16,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // checkCluster checks a property on one cluster, in virtual time. Every check
@@ -58,7 +58,7 @@ func (r *rig) roughly(t *rapid.T) {
 		case 4:
 			f.refuse = peer.ErrUnreachable
 		case 5, 6:
-			f.twice = kind != wire.KindExec // what the transport promises
+			f.twice = kind != peer.KindExec // what the transport promises
 		}
 		return f
 	})

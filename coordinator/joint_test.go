@@ -10,8 +10,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // handover returns the rings that a cluster goes through while a member leaves: with the
@@ -52,7 +52,7 @@ func TestWriteWhileASlotChangesOwners(t *testing.T) {
 				n.setView(route.View{Ring: joint})
 			}
 			r.setFate(func(_, to string, kind uint8) fate {
-				if kind == wire.KindApply && to != owners[0] && to != leaver {
+				if kind == peer.KindApply && to != owners[0] && to != leaver {
 					return fate{delay: 100 * time.Millisecond}
 				}
 				return fate{}

@@ -11,14 +11,13 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // slow delays requests that carry values for longer than the time limit of a small request.
 func slow(_, _ string, kind uint8) fate {
-	if kind == wire.KindApply || kind == wire.KindExec {
+	if kind == peer.KindApply || kind == peer.KindExec {
 		return fate{delay: route.DefaultTimeout * 6 / 10} // each way
 	}
 	return fate{}
@@ -51,7 +50,7 @@ func TestLargeWriteHasItsTime(t *testing.T) {
 // One owner's refusal decides that W is missed, but not how many nodes have the write.
 func TestUncertainCountsAfterRefusal(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
-		r.setFate(only("n2", wire.KindApply, fate{refuse: peer.ErrOverloaded}))
+		r.setFate(only("n2", peer.KindApply, fate{refuse: peer.ErrOverloaded}))
 		op := put("k", "v")
 		op.W = 3
 		began := time.Now()
@@ -85,7 +84,7 @@ func TestSmallWriteToLargeCellHasItsTime(t *testing.T) {
 			t.Fatal(w[0].Err)
 		}
 		r.setFate(func(_, _ string, kind uint8) fate {
-			if kind == wire.KindRead {
+			if kind == peer.KindRead {
 				return fate{delay: route.DefaultTimeout * 6 / 10}
 			}
 			return fate{}

@@ -9,8 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // While nodes disagree on a slot's leader, as they do for a moment after each change, every
@@ -58,7 +57,7 @@ func TestBusyLeaderIsNotSkipped(t *testing.T) {
 			do := r.client()
 			do(leader, "RPUSH l a b")
 			rival.setView(route.View{Ring: rival.View().Ring, Alive: map[string]bool{rival.name: true}})
-			r.setFate(only(leader.name, wire.KindTxn, f))
+			r.setFate(only(leader.name, peer.KindTxn, f))
 			const busyFor = 1200 * time.Millisecond
 			time.AfterFunc(busyFor, func() { r.setFate(nil) })
 			began := time.Now()

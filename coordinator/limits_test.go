@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/txn"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // slotCallLimit is how many calls fit into a one-phase commit.
@@ -90,7 +90,7 @@ func TestLargeReadsAreAnsweredAlike(t *testing.T) {
 func TestLargeOneSlotTransactionHasARecord(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		run, n := r.transactions(), r.nodes["n1"]
-		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == wire.KindCommitRecord} })
+		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindCommitRecord} })
 		push := "RPUSH {t}l " + strings.Repeat("x", 1000)
 		if failed := failures(run(n, push, push)); len(failed) > 0 {
 			t.Errorf("a small transaction needs no record: %v", failed)
@@ -105,7 +105,7 @@ func TestLargeOneSlotTransactionHasARecord(t *testing.T) {
 func TestFallbackStopsAfterAFailure(t *testing.T) {
 	bubble(t, 3, Options{MaxTxnBytes: 1 << 10}, func(r *rig) {
 		run := r.transactions()
-		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == wire.KindApply} })
+		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindApply} })
 		calls := run(r.nodes["n1"], append([]string{"INCR other"}, slices.Repeat([]string{"INCR {t}n"}, slotCallLimit+1)...)...)
 		if err := calls[len(calls)-1].Failed(); err == nil || !strings.HasSuffix(err.Error(), "this command was not run") {
 			t.Errorf("the last command: %v", err)

@@ -16,9 +16,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -251,10 +250,10 @@ func TestMultiKeyErrorsAreTrue(t *testing.T) {
 					do(owner, "SET "+keys[1]+" w")
 					reads := 0
 					r.setFate(func(_, _ string, kind uint8) fate {
-						if kind == wire.KindRead {
+						if kind == peer.KindRead {
 							reads++
 						}
-						if kind == wire.KindRead && (reads <= down || reads > down+up) {
+						if kind == peer.KindRead && (reads <= down || reads > down+up) {
 							return fate{refuse: peer.ErrUnreachable}
 						}
 						return fate{}

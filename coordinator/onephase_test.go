@@ -15,9 +15,9 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -118,10 +118,10 @@ func testLargeTransaction(t *testing.T, opts Options, forwards int) {
 				}
 			}
 		}
-		if n := r.count(wire.KindExec); n != forwards {
+		if n := r.count(peer.KindExec); n != forwards {
 			t.Errorf("it was forwarded in %d frames", n)
 		}
-		if n := r.count(wire.KindApply); n != 2 {
+		if n := r.count(peer.KindApply); n != 2 {
 			t.Errorf("it was sent to the other owners in %d frames", n)
 		}
 	})
@@ -205,7 +205,7 @@ func TestWatchedKeyIsTheSameEverywhere(t *testing.T) {
 			do("HINCRBY k a 1")
 			time.Sleep(time.Second)
 			before := r.watched(first, table, "k")
-			r.setFate(only(late, wire.KindApply, fate{loseRequest: true}))
+			r.setFate(only(late, peer.KindApply, fate{loseRequest: true}))
 			do(last)
 			states := map[string]bool{}
 			for _, n := range r.nodes {

@@ -9,9 +9,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Commands on one key that a node has refused keep their order wherever they are rerouted, and
@@ -32,9 +31,9 @@ func TestOrderAfterRefusal(t *testing.T) {
 					r.prefer(n, p, slices.DeleteFunc([]string{p.Owners[0], p.Owners[2], p.Owners[1]}, func(o string) bool { return o == n.name }))
 					r.setFate(func(_, to string, kind uint8) fate {
 						switch {
-						case kind == wire.KindExec && to == p.Owners[0]:
+						case kind == peer.KindExec && to == p.Owners[0]:
 							return fate{refuse: peer.ErrOverloaded}
-						case kind == wire.KindExec && to == p.Owners[1]:
+						case kind == peer.KindExec && to == p.Owners[1]:
 							return fate{delay: 50 * time.Millisecond}
 						}
 						return fate{}
@@ -80,7 +79,7 @@ func TestReadBesideWrite(t *testing.T) {
 			if err != nil || !slices.Contains(p.Owners, first) {
 				t.Fatal(first, err)
 			}
-			r.setFate(only(first, wire.KindExec, c.fate))
+			r.setFate(only(first, peer.KindExec, c.fate))
 			call := run(out, c.commands...)[c.get]
 			if got := string(call.Reply.Append(nil, 2)); call.Err == nil && got != c.want || call.Err != nil && c.want != "" {
 				t.Errorf("%q: GET answers %q, %v", c.commands, got, call.Err)
@@ -97,7 +96,7 @@ func TestOrderAfterOwnRefusal(t *testing.T) {
 		n := r.nodes[p.Owners[0]]
 		run(n, "SET k old")
 		r.prefer(n, p, []string{p.Owners[2], p.Owners[1]})
-		r.setFate(only(p.Owners[1], wire.KindExec, fate{delay: 50 * time.Millisecond}))
+		r.setFate(only(p.Owners[1], peer.KindExec, fate{delay: 50 * time.Millisecond}))
 		r.setFull(n.name, true)
 		for _, c := range run(n, "DEL k", "SET k v") {
 			if c.Err != nil {
@@ -139,8 +138,8 @@ func (r *rig) prefer(n *node, p *ring.Preference, order []string) {
 		}
 		for i, owner := range order {
 			sent := time.Now().Add(-defaultHedgeDelay << (2 * i))
-			n.Observe(owner, wire.KindExec, sent, nil)
-			n.Observe(owner, wire.KindRead, sent, nil)
+			n.Observe(owner, peer.KindExec, sent, nil)
+			n.Observe(owner, peer.KindRead, sent, nil)
 		}
 	}
 }

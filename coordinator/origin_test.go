@@ -12,9 +12,9 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // An owner that forwards an INCR sends its digest of the key. The leader skips the quorum read
@@ -25,11 +25,11 @@ func TestOriginDigestSavesTheRead(t *testing.T) {
 		first, other := owners[0], r.nodes[owners[1]]
 		incr := func(want string, reads int) {
 			t.Helper()
-			r.count(wire.KindRead)
+			r.count(peer.KindRead)
 			if got, err := other.incr("k"); got != want || err != nil {
 				t.Errorf("INCR: %s, %v, want %s", got, err, want)
 			}
-			if n := r.count(wire.KindRead); n != reads {
+			if n := r.count(peer.KindRead); n != reads {
 				t.Errorf("%d reads of other nodes, want %d", n, reads)
 			}
 			time.Sleep(time.Second)
@@ -47,7 +47,7 @@ func TestOriginDigestSavesTheRead(t *testing.T) {
 		set := func(by *node, value, without string) {
 			t.Helper()
 			r.setFate(func(_, to string, kind uint8) (f fate) {
-				if to == without && kind == wire.KindApply {
+				if to == without && kind == peer.KindApply {
 					f.refuse = peer.ErrUnreachable
 				}
 				return f
@@ -76,7 +76,7 @@ func TestHotCounterNeedsNoRead(t *testing.T) {
 		}
 		synctest.Wait() // for the replica that the quorum did not need
 		r.setFate(func(_, _ string, _ uint8) fate { return fate{delay: 5 * time.Millisecond} })
-		r.count(wire.KindRead)
+		r.count(peer.KindRead)
 		const increments = 30
 		var clients sync.WaitGroup
 		for range increments {
@@ -91,7 +91,7 @@ func TestHotCounterNeedsNoRead(t *testing.T) {
 		if got, err := origin.incr("k"); got != strconv.Itoa(increments+2) || err != nil {
 			t.Errorf("INCR: %s, %v, want %d", got, err, increments+2)
 		}
-		if n := r.count(wire.KindRead); n != 0 {
+		if n := r.count(peer.KindRead); n != 0 {
 			t.Errorf("%d reads of other nodes, want none", n)
 		}
 	})
@@ -126,7 +126,7 @@ func TestAnIncrementDuringAHandover(t *testing.T) {
 		}
 		// 1. SET k 10, acknowledged by two of the earlier owners.
 		r.setFate(func(_, to string, kind uint8) (f fate) {
-			if (to == first || to == third) && kind == wire.KindApply {
+			if (to == first || to == third) && kind == peer.KindApply {
 				f.loseRequest = true
 			}
 			return f
@@ -138,7 +138,7 @@ func TestAnIncrementDuringAHandover(t *testing.T) {
 		// 2. The handover begins, and all nodes know.
 		all(joint)
 		r.setFate(func(_, to string, kind uint8) (f fate) {
-			if to == first && kind == wire.KindExec {
+			if to == first && kind == peer.KindExec {
 				f.delay = 150 * time.Millisecond
 			}
 			return f
@@ -165,9 +165,9 @@ func TestAnIncrementAfterAHint(t *testing.T) {
 		o := r.list(k).Owners
 		r.setFate(func(_, to string, kind uint8) (f fate) {
 			switch {
-			case to == o[0] && kind == wire.KindApply:
+			case to == o[0] && kind == peer.KindApply:
 				f.refuse = peer.ErrUnreachable
-			case to == o[2] && kind == wire.KindApply:
+			case to == o[2] && kind == peer.KindApply:
 				f.delay = 30 * time.Millisecond // a packet was lost
 			}
 			return f
@@ -189,7 +189,7 @@ func TestAnIncrementOfWhatIsOnlyAHint(t *testing.T) {
 		const k = "k"
 		o := r.list(k).Owners
 		r.setFate(func(_, to string, kind uint8) (f fate) {
-			if kind == wire.KindApply {
+			if kind == peer.KindApply {
 				f.refuse = peer.ErrUnreachable
 			}
 			return f

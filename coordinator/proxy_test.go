@@ -8,8 +8,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -53,7 +53,7 @@ func TestOriginProxiesBetweenOwners(t *testing.T) {
 					r.cuts = map[[2]string]bool{}
 					r.setFate(func(from, to string, kind uint8) fate {
 						way := [2]string{from, to}
-						r.cuts[way] = r.cuts[way] || cuts[way] && kind == wire.KindTxn
+						r.cuts[way] = r.cuts[way] || cuts[way] && kind == peer.KindTxn
 						return fate{loseRequest: cuts[way]}
 					})
 				}
@@ -88,7 +88,7 @@ func TestLateOwnerCountsAfterFailedProxy(t *testing.T) {
 		joint := r.nodes[p.Fallbacks()[0]]
 		r.setFate(func(from, to string, kind uint8) fate {
 			switch {
-			case kind != wire.KindApply && kind != wire.KindRead:
+			case kind != peer.KindApply && kind != peer.KindRead:
 				return fate{}
 			case from == joint.name:
 				return fate{refuse: peer.ErrOverloaded}
@@ -112,7 +112,7 @@ func TestSlowProxy(t *testing.T) {
 		first, second, joint := p.Owners[0], p.Owners[1], r.nodes[p.Fallbacks()[0]]
 		r.setFate(func(from, to string, kind uint8) fate {
 			switch {
-			case from == joint.name && kind == wire.KindApply:
+			case from == joint.name && kind == peer.KindApply:
 				return fate{delay: 40 * time.Millisecond} // in each direction
 			case from == joint.name || to == joint.name:
 				return fate{}
@@ -147,18 +147,18 @@ func TestProxyRefuses(t *testing.T) {
 			age  time.Duration
 			want peer.Code
 		}{
-			{"n3", wire.KindApply, 0, 0},
-			{"n3", wire.KindApply, 900 * time.Millisecond, 0},
-			{"n3", wire.KindApply, time.Second, wire.CodeNoAnswer},
-			{"n3", wire.KindExec, 0, wire.CodeMalformed},
-			{"n1", wire.KindApply, 0, wire.CodeNoAnswer},
+			{"n3", peer.KindApply, 0, 0},
+			{"n3", peer.KindApply, 900 * time.Millisecond, 0},
+			{"n3", peer.KindApply, time.Second, peer.CodeNoAnswer},
+			{"n3", peer.KindExec, 0, peer.CodeMalformed},
+			{"n1", peer.KindApply, 0, peer.CodeNoAnswer},
 		} {
 			if got := ask(test.to, test.kind, test.age); got != test.want {
 				t.Errorf("%+v: %d", test, got)
 			}
 		}
 		r.setDown("n3", true)
-		if got := ask("n3", wire.KindApply, 0); got != wire.CodeNoAnswer {
+		if got := ask("n3", peer.KindApply, 0); got != peer.CodeNoAnswer {
 			t.Errorf("out of reach: %d", got)
 		}
 	})

@@ -5,9 +5,9 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // A node that owns nothing of the key reads R owners, and their answers alone decide.
@@ -25,7 +25,7 @@ func TestReadNotOwner(t *testing.T) {
 			if c, err := out.read("k", need); text(c) != "v" || err != nil {
 				t.Fatal(text(c), err)
 			}
-			if got := r.count(wire.KindRead); got != need {
+			if got := r.count(peer.KindRead); got != need {
 				t.Fatalf("R=%d asked %d", need, got)
 			}
 		}
@@ -56,12 +56,12 @@ func TestReadAtPendingOwner(t *testing.T) {
 		if _, err := r.nodes[p.Owners[0]].set("k", "v"); err != nil {
 			t.Fatal(err)
 		}
-		r.count(wire.KindRead)
+		r.count(peer.KindRead)
 		coming := r.nodes[p.Pending[0]]
 		if c, err := coming.read("k", 3); text(c) != "v" || err != nil {
 			t.Fatal(text(c), err)
 		}
-		if got := r.count(wire.KindRead); got != 1 {
+		if got := r.count(peer.KindRead); got != 1 {
 			t.Fatalf("%d were asked", got)
 		}
 		r.setDown(p.Owners[0], true)
@@ -102,12 +102,12 @@ func TestReadWiped(t *testing.T) {
 		// The owner still answers reads without values, and reads that ask it as a
 		// stand-in.
 		body := wire.AppendFallbackRead(nil, []wire.Query{{Key: key("k")}})
-		if wiped.RefuseUnowned(wire.KindRead, body, answer(func(peer.Reply) {})) {
+		if wiped.RefuseUnowned(peer.KindRead, body, answer(func(peer.Reply) {})) {
 			t.Fatal("a stand-in is refused")
 		}
 		for _, stripped := range []bool{true, false} {
 			body := wire.AppendRead(nil, []wire.Query{{Key: key("k")}}, stripped)
-			if refused := wiped.RefuseUnowned(wire.KindRead, body, answer(func(peer.Reply) {})); refused == stripped {
+			if refused := wiped.RefuseUnowned(peer.KindRead, body, answer(func(peer.Reply) {})); refused == stripped {
 				t.Fatal(stripped)
 			}
 		}

@@ -13,8 +13,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/keyspace"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -40,7 +39,7 @@ func (r *rig) leaveBehind(writer, name, value string, stale ...string) {
 	r.t.Helper()
 	r.setFate(func(_, to string, kind uint8) fate {
 		for _, s := range stale {
-			if to == s && kind == wire.KindApply {
+			if to == s && kind == peer.KindApply {
 				return fate{loseRequest: true}
 			}
 		}
@@ -54,8 +53,8 @@ func (r *rig) leaveBehind(writer, name, value string, stale ...string) {
 	}
 	time.Sleep(time.Second)
 	r.setFate(nil)
-	r.count(wire.KindRead)
-	r.count(wire.KindApply)
+	r.count(peer.KindRead)
+	r.count(peer.KindApply)
 }
 
 // quorumError checks that err is a NoQuorumError and what it says.
@@ -96,17 +95,17 @@ func TestReadAsksR(t *testing.T) {
 			if _, err := n.read("k", want+1); err != nil {
 				t.Fatal(err)
 			}
-			if got := r.count(wire.KindRead); got != want {
+			if got := r.count(peer.KindRead); got != want {
 				t.Fatalf("R=%d asked %d others", want+1, got)
 			}
 		}
 		first := n.RankedOwners(n.View().Ring, n.View().Ring.Lookup(key("k").Slot))[0]
-		r.setFate(only(first, wire.KindRead, fate{cut: true}))
+		r.setFate(only(first, peer.KindRead, fate{cut: true}))
 		began := time.Now()
 		if _, err := n.read("k", 2); err != nil {
 			t.Fatal(err)
 		}
-		if took := time.Since(began); r.count(wire.KindRead) != 2 || took > 10*time.Millisecond {
+		if took := time.Since(began); r.count(peer.KindRead) != 2 || took > 10*time.Millisecond {
 			t.Fatalf("took %v", took)
 		}
 	})
@@ -183,9 +182,9 @@ func TestReadHedge(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		r.count(wire.KindRead)
+		r.count(peer.KindRead)
 		first := n.RankedOwners(n.View().Ring, n.View().Ring.Lookup(key("k").Slot))[0]
-		r.setFate(only(first, wire.KindRead, fate{delay: 200 * time.Millisecond}))
+		r.setFate(only(first, peer.KindRead, fate{delay: 200 * time.Millisecond}))
 		began := time.Now()
 		if _, err := n.read("k", 2); err != nil {
 			t.Fatal(err)
@@ -193,7 +192,7 @@ func TestReadHedge(t *testing.T) {
 		if took := time.Since(began); took > 10*time.Millisecond {
 			t.Fatalf("took %v", took)
 		}
-		if r.count(wire.KindRead) != 2 || n.Stats().Hedges != 1 {
+		if r.count(peer.KindRead) != 2 || n.Stats().Hedges != 1 {
 			t.Fatalf("%+v", n.Stats())
 		}
 		time.Sleep(time.Second)
@@ -250,7 +249,7 @@ func TestRepairDrain(t *testing.T) {
 			r.leaveBehind("n1", fmt.Sprint("k", i), "v", "n2", "n3")
 		}
 		n := r.nodes["n3"]
-		r.setFate(only("n2", wire.KindApply, fate{cut: true, delay: 100 * time.Millisecond}))
+		r.setFate(only("n2", peer.KindApply, fate{cut: true, delay: 100 * time.Millisecond}))
 		for i := range 40 {
 			if c, err := n.read(fmt.Sprint("k", i), 3); text(c) != "v" || err != nil {
 				t.Fatal(text(c), err)
@@ -292,12 +291,12 @@ func TestReadBatch(t *testing.T) {
 				t.Fatalf("%s: %s, %v", want, got, reads[i].Err)
 			}
 		}
-		if got := r.count(wire.KindRead); got != 3 {
+		if got := r.count(peer.KindRead); got != 3 {
 			t.Fatalf("%d requests", got)
 		}
 		time.Sleep(time.Second)
 		r.nodes["n3"].Read(context.Background(), quorum.Request{}, reads)
-		if got := r.count(wire.KindRead); got != 1 {
+		if got := r.count(peer.KindRead); got != 1 {
 			t.Fatalf("%d requests after the repair", got)
 		}
 	})

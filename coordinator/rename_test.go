@@ -10,8 +10,8 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // renamePaused is RENAME between slots, with something done between its reads and its writes.
@@ -158,8 +158,8 @@ func TestRenameAndFail(t *testing.T) {
 				t.Fatal(got)
 			}
 			r.setFate(func(_, _ string, kind uint8) fate {
-				if kind == wire.KindApply {
-					return fate{code: wire.CodeOverloaded}
+				if kind == peer.KindApply {
+					return fate{code: peer.CodeOverloaded}
 				}
 				return fate{}
 			})

@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // prepare returns a transaction's writes of keys, divided among their leaders as node n sees them. A
@@ -43,7 +44,7 @@ func TestReplicateSendsOneMessageToEachNode(t *testing.T) {
 		n := r.nodes["n1"]
 		got := n.Replicate(context.Background(), 0, r.prepare(n, "", keys...))
 		<-got.Idle
-		if applies, hints := r.count(wire.KindApply), r.count(wire.KindHint); !got.OK || applies != 4 || hints != 0 {
+		if applies, hints := r.count(peer.KindApply), r.count(peer.KindHint); !got.OK || applies != 4 || hints != 0 {
 			t.Errorf("ok: %t, after %d messages and %d hints", got.OK, applies, hints)
 		}
 		for _, k := range keys {
@@ -66,7 +67,7 @@ func TestReplicateLeavesHints(t *testing.T) {
 					n = r.nodes[p.Owners[1]]
 				}
 				if silent {
-					r.setFate(only(p.Owners[2], wire.KindApply, fate{loseRequest: true}))
+					r.setFate(only(p.Owners[2], peer.KindApply, fate{loseRequest: true}))
 					r.suspect(300*time.Millisecond, p.Owners[2])
 				} else {
 					r.setDown(p.Owners[2], true)

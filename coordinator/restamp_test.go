@@ -12,7 +12,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // clocksApart runs a test on three nodes with hours of clock skew, which learn of each other's
@@ -38,7 +38,7 @@ func TestLastSetWins(t *testing.T) {
 				r.roughly(rt)
 				if rough := r.fate; away != "" {
 					r.setFate(func(from, to string, kind uint8) fate {
-						if to == away && kind == wire.KindApply {
+						if to == away && kind == peer.KindApply {
 							return fate{delay: 30 * time.Second}
 						}
 						return rough(from, to, kind)
@@ -82,7 +82,7 @@ func TestLastSetWins(t *testing.T) {
 // missing has a node get the others' writes only after a while.
 func (r *rig) missing(name string) {
 	r.setFate(func(_, to string, kind uint8) fate {
-		if to == name && kind == wire.KindApply {
+		if to == name && kind == peer.KindApply {
 			return fate{delay: 30 * time.Second}
 		}
 		return fate{}
@@ -97,12 +97,12 @@ func TestRestampCost(t *testing.T) {
 			calls      int
 		}{{"n3", "", 2}, {"n1", "", 2}, {"n2", "n3", 2}, {"n3", "", 4}, {"n3", "", 2}, {"n2", "", 2}} {
 			r.missing(step.misses)
-			r.count(wire.KindApply)
+			r.count(peer.KindApply)
 			if err := r.nodes[step.at].write(put("k", step.at))[0].Err; err != nil {
 				t.Fatal(err)
 			}
 			time.Sleep(time.Second)
-			if n := r.count(wire.KindApply); n != step.calls || r.count(wire.KindRead) != 0 {
+			if n := r.count(peer.KindApply); n != step.calls || r.count(peer.KindRead) != 0 {
 				t.Errorf("a SET at %s took %d messages, not %d", step.at, n, step.calls)
 			}
 		}
@@ -221,11 +221,11 @@ func TestSetReplacesAllIncrements(t *testing.T) {
 					run(lead, "INCR k")
 					time.Sleep(time.Second)
 				}
-				r.setFate(only(late.name, wire.KindApply, fate{loseRequest: true}))
+				r.setFate(only(late.name, peer.KindApply, fate{loseRequest: true}))
 				run(lead, "INCR k", "INCR k")
 				r.setFate(nil)
-				r.count(wire.KindRead)
-				if err := run(late, "SET k text PX 1000")[0].Failed(); err != nil || r.count(wire.KindRead) == 0 {
+				r.count(peer.KindRead)
+				if err := run(late, "SET k text PX 1000")[0].Failed(); err != nil || r.count(peer.KindRead) == 0 {
 					t.Errorf("known %t: the SET has not read the counter, or has failed: %v", known, err)
 				}
 				time.Sleep(2 * time.Second)

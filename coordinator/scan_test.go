@@ -13,9 +13,9 @@ import (
 	"github.com/dynaring/dynaring/coordinator/keyspace"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -40,7 +40,7 @@ func (r *rig) scatter(n int) map[string]bool {
 		if at == missing {
 			at = p.Owners[1]
 		}
-		r.setFate(only(missing, wire.KindApply, fate{loseRequest: true}))
+		r.setFate(only(missing, peer.KindApply, fate{loseRequest: true}))
 		if w := r.nodes[at].write(op); w[0].Err != nil {
 			r.t.Fatal(w[0].Err)
 		}
@@ -157,7 +157,7 @@ func TestScanSlow(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		alive := r.scatter(20)
 		for _, f := range []fate{{loseReply: true}, {cut: true}, {delay: 300 * time.Millisecond}} {
-			r.setFate(only("n2", wire.KindScan, f))
+			r.setFate(only("n2", peer.KindScan, f))
 			found := r.nodes["n1"].scanAll(t, 100)
 			for name, lives := range alive {
 				if found[name] != lives {
@@ -165,7 +165,7 @@ func TestScanSlow(t *testing.T) {
 				}
 			}
 		}
-		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == wire.KindScan} })
+		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindScan} })
 		_, err := r.nodes["n1"].ScanPage(context.Background(), 0, 0, keyspace.Position{}, ring.Slots-1, 10)
 		quorumError(t, err, 2, 1)
 	})
@@ -208,7 +208,7 @@ func TestCount(t *testing.T) {
 			}
 		}
 		// A node that fails is replaced, one that is down not asked.
-		r.setFate(only("n3", wire.KindCount, fate{cut: true}))
+		r.setFate(only("n3", peer.KindCount, fate{cut: true}))
 		if got := count(r.nodes["n1"]); got != 100 {
 			t.Fatalf("%d without the answer of n3", got)
 		}
@@ -245,7 +245,7 @@ func TestCountMissesNothing(t *testing.T) {
 		time.Sleep(time.Second)
 		count(wire.KeyCount{Live: 100})
 		r.setFate(func(_, to string, kind uint8) fate {
-			return fate{loseRequest: to == "n1" && kind == wire.KindApply}
+			return fate{loseRequest: to == "n1" && kind == peer.KindApply}
 		})
 		ops := []quorum.Write{put("new", "v"), put("k1", "v"), put("k2", "v")}
 		changeOf(ops[1].Update).Expiry = time.Now().Add(time.Hour).UnixMilli()
@@ -309,12 +309,12 @@ func TestScanOverDeadKeys(t *testing.T) {
 					stale := n == "n3" // it is back, and does not know of the deletes
 					r.setDown("n3", !stale)
 					for range 2 {
-						r.count(wire.KindScan)
+						r.count(peer.KindScan)
 						found := r.nodes[n].scanAll(t, 10)
 						if len(found) != 3 || !found[name(0)] || !found[name(1000)] || !found[name(2000)] {
 							t.Errorf("%s finds %d keys", n, len(found))
 						}
-						if pages := r.count(wire.KindScan); !stale && pages > 5 {
+						if pages := r.count(peer.KindScan); !stale && pages > 5 {
 							t.Errorf("%s has asked for %d pages", n, pages)
 						}
 					}
@@ -342,12 +342,12 @@ func TestPageOverDeadKeys(t *testing.T) {
 			r.setDown(away, true)
 			found, pages := 0, 0
 			for at, done := (keyspace.Position{}), false; !done; pages++ {
-				r.count(wire.KindScan)
+				r.count(peer.KindScan)
 				page, err := r.nodes["n1"].ScanPage(context.Background(), 0, 0, at, ring.Slots-1, 10)
 				if err != nil {
 					t.Fatal(err)
 				}
-				if asked := r.count(wire.KindScan); asked > 2 {
+				if asked := r.count(peer.KindScan); asked > 2 {
 					t.Errorf("page %d has asked %d times", pages, asked)
 				}
 				found, at, done = found+len(page.Keys), page.Next, page.Done

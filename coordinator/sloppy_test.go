@@ -11,9 +11,9 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // list is a key's preference list.
@@ -122,7 +122,7 @@ func TestCoverIsCovered(t *testing.T) {
 		p := r.list("k")
 		n := r.nodes[p.Owners[0]]
 		r.setDown(p.Owners[1], true)
-		r.setFate(only(p.Fallbacks()[0], wire.KindHint, fate{cut: true}))
+		r.setFate(only(p.Fallbacks()[0], peer.KindHint, fate{cut: true}))
 		r.setDown(p.Fallbacks()[1], true)
 		op := put("k", "v")
 		op.W = 3
@@ -146,7 +146,7 @@ func TestBusyOwnersAreWaitedFor(t *testing.T) {
 			n := r.nodes[p.Owners[0]]
 			r.busy = true
 			r.setFate(func(from, to string, kind uint8) fate {
-				if kind == wire.KindApply || kind == wire.KindRead && slices.Contains(p.Owners, to) && from == p.Owners[2] {
+				if kind == peer.KindApply || kind == peer.KindRead && slices.Contains(p.Owners, to) && from == p.Owners[2] {
 					return fate{delay: delay}
 				}
 				return fate{}
@@ -171,7 +171,7 @@ func TestOverloadedOwnersAreNotBypassed(t *testing.T) {
 	for _, f := range []fate{{loseReply: true}, {refuse: peer.ErrOverloaded}} {
 		bubble(t, 6, Options{}, func(r *rig) {
 			r.setFate(func(_, _ string, kind uint8) fate {
-				if kind == wire.KindApply {
+				if kind == peer.KindApply {
 					return f
 				}
 				return fate{}
@@ -197,7 +197,7 @@ func TestSilentOwnerIsCovered(t *testing.T) {
 		p := r.list("k")
 		n := r.nodes[p.Owners[0]]
 		r.setFate(func(_, to string, kind uint8) fate {
-			if kind == wire.KindApply && to != n.name {
+			if kind == peer.KindApply && to != n.name {
 				return fate{delay: 100 * time.Millisecond}
 			}
 			return fate{}
@@ -227,7 +227,7 @@ func TestLateIsOnlyWhoIsWaitedFor(t *testing.T) {
 	bubble(t, 6, Options{}, func(r *rig) {
 		p := r.list("k")
 		n := r.nodes[p.Owners[0]]
-		r.setFate(only(p.Owners[1], wire.KindApply, fate{delay: 100 * time.Millisecond}))
+		r.setFate(only(p.Owners[1], peer.KindApply, fate{delay: 100 * time.Millisecond}))
 		one, all := put("k", "v"), put("{k}all", "v")
 		one.W, all.W = 1, 3
 		r.suspect(defaultHedgeDelay/2, p.Owners[1])
@@ -249,12 +249,12 @@ func TestFailureAfterTheAnswerIsCovered(t *testing.T) {
 	for what, f := range map[string]fate{
 		"silent": {loseRequest: true},
 		"lost":   {cut: true, delay: 100 * time.Millisecond},
-		"failed": {code: wire.CodeFailed, delay: 100 * time.Millisecond},
+		"failed": {code: peer.CodeFailed, delay: 100 * time.Millisecond},
 	} {
 		bubble(t, 6, Options{}, func(r *rig) {
 			p := r.list("k")
 			n := r.nodes[p.Owners[0]]
-			r.setFate(only(p.Owners[2], wire.KindApply, f))
+			r.setFate(only(p.Owners[2], peer.KindApply, f))
 			if w := n.write(put("k", "v")); w[0].Err != nil {
 				t.Fatal(what, w[0].Err)
 			}
@@ -278,18 +278,18 @@ func TestStaleIsSentAgain(t *testing.T) {
 			n := r.nodes[p.Owners[0]]
 			left := times
 			r.setFate(func(_, to string, kind uint8) fate {
-				if to != p.Owners[1] || kind != wire.KindApply || left == 0 {
+				if to != p.Owners[1] || kind != peer.KindApply || left == 0 {
 					return fate{}
 				}
 				left--
-				return fate{code: wire.CodeStale}
+				return fate{code: peer.CodeStale}
 			})
 			op := put("k", "v")
 			op.W = 3
 			if w := n.write(op); w[0].Err != nil {
 				t.Fatal(w[0].Err)
 			}
-			if sent := r.count(wire.KindApply); sent != 3 {
+			if sent := r.count(peer.KindApply); sent != 3 {
 				t.Fatalf("%d messages", sent)
 			}
 			if held, hints := r.nodes[p.Owners[1]].holds("k"), r.hintsFor(p.Owners[1]); (held != nil) != (times == 1) || len(hints) != times-1 {
@@ -357,7 +357,7 @@ func TestFullHintsAreStoredAfterAll(t *testing.T) {
 		if w := n.write(put("{k}fills", "v")); w[0].Err != nil {
 			t.Fatal(w[0].Err)
 		}
-		r.setFate(only(p.Owners[2], wire.KindApply, fate{cut: true, delay: 10 * time.Millisecond}))
+		r.setFate(only(p.Owners[2], peer.KindApply, fate{cut: true, delay: 10 * time.Millisecond}))
 		if w := n.write(put("k", "v")); w[0].Err != nil {
 			t.Fatal(w[0].Err)
 		}

@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/replica/scan"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
@@ -91,7 +92,7 @@ func (r *rig) holdersOf(s *snapshot.Snapshot) (names []string) {
 func (r *rig) setSnapshotFate(f func(to string, n int) fate) {
 	sent := map[string]int{}
 	r.setFate(func(_, to string, kind uint8) fate {
-		if kind != wire.KindSnapshot {
+		if kind != peer.KindSnapshot {
 			return fate{}
 		}
 		sent[to]++
@@ -382,7 +383,7 @@ func TestSnapshotWithoutMembers(t *testing.T) {
 				}
 				r.setSnapshotFate(func(to string, _ int) fate {
 					if to == c.old {
-						return fate{code: wire.CodeUnknownKind}
+						return fate{code: peer.CodeUnknownKind}
 					}
 					return fate{}
 				})

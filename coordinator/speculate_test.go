@@ -12,8 +12,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/txn"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // caller is redis.call: it returns a command's reply as text, of an array that of the first element.
@@ -86,7 +86,7 @@ func TestLongScriptIsBatched(t *testing.T) {
 				call("INCRBY sum %s", call("INCRBY k%d 2", i))
 			}
 		})
-		if sent := r.count(wire.KindTxn) + r.count(wire.KindRead); runs != 1 || sent > calls/3 {
+		if sent := r.count(peer.KindTxn) + r.count(peer.KindRead); runs != 1 || sent > calls/3 {
 			t.Errorf("%d calls took %d runs and %d messages", calls, runs, sent)
 		}
 		if sum := r.number(n, "sum"); sum != calls {
@@ -146,7 +146,7 @@ func TestWrongPredictions(t *testing.T) {
 		t.Run(test.name, func(t *testing.T) {
 			bubble(t, 3, Options{}, func(r *rig) {
 				run, n := r.transactions(), r.follower("missed")
-				r.setFate(func(_, to string, kind uint8) fate { return fate{loseRequest: to == n.name && kind == wire.KindApply} })
+				r.setFate(func(_, to string, kind uint8) fate { return fate{loseRequest: to == n.name && kind == peer.KindApply} })
 				run(n, "INCR missed")
 				r.setFate(nil)
 				var got string
@@ -268,7 +268,7 @@ func TestScriptInOneSlotHasACommitRecord(t *testing.T) {
 				call("LPUSH {s}queue job")
 			})
 			time.Sleep(time.Second)
-			if r.count(wire.KindCommitRecord) == 0 {
+			if r.count(peer.KindCommitRecord) == 0 {
 				t.Errorf("two writes at %s have committed without a record", n.name)
 			}
 		}

@@ -8,7 +8,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 var streamID = regexp.MustCompile(`\d+-\d+`)
@@ -186,7 +186,7 @@ func TestRetryReplicatesUncertainEntry(t *testing.T) {
 			r.calm()
 
 			const message = "XADD s IDMP producer 1 * e v"
-			r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == wire.KindApply} })
+			r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindApply} })
 			if got := do(leader, message); !strings.HasPrefix(got, "UNCERTAIN") {
 				t.Fatalf("the first attempt got %q", got)
 			}

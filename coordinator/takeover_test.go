@@ -14,10 +14,9 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // disconnect keeps one node from calling another, for the reason that why gives.
@@ -172,7 +171,7 @@ func TestLeaderThatIsNotConnectedYet(t *testing.T) {
 		do := r.client()
 		do(leader, "RPUSH l a b")
 		r.connectLater(second, leader)
-		r.fateOf(leader, fate{delay: 50 * time.Millisecond}, wire.KindApply)
+		r.fateOf(leader, fate{delay: 50 * time.Millisecond}, peer.KindApply)
 		first := make(chan string)
 		go func() { first <- do(leader, "LPOP l") }()
 		time.Sleep(10 * time.Millisecond)
@@ -216,7 +215,7 @@ func TestTakeoverWaitsForCommits(t *testing.T) {
 		leader, second, third := r.ownersOf("{t}")
 		first, next := r.watcher(third).read("{t}a", "{t}b"), r.watcher(second).read("{t}a", "{t}c")
 		r.setFate(func(from, _ string, kind uint8) fate {
-			if from == third.name && kind != wire.KindTxn {
+			if from == third.name && kind != peer.KindTxn {
 				return fate{delay: 100 * time.Millisecond}
 			}
 			return fate{}
@@ -248,9 +247,9 @@ func TestGrantWaitsForCommits(t *testing.T) {
 		first, next := r.watcher(leader).read("{t}a", "{t}b"), r.watcher(second).read("{t}a", "{t}c")
 		r.setFate(func(from, to string, kind uint8) fate {
 			switch {
-			case from == leader.name && kind == wire.KindApply:
+			case from == leader.name && kind == peer.KindApply:
 				return fate{delay: 50 * time.Millisecond}
-			case to == leader.name && kind == wire.KindRead:
+			case to == leader.name && kind == peer.KindRead:
 				return fate{refuse: peer.ErrUnreachable}
 			}
 			return fate{}
@@ -279,7 +278,7 @@ func TestUnreplicatedTransactionStaysAborted(t *testing.T) {
 			a, b, c := accounts[0], accounts[1], accounts[2]
 			leader, second, _ := r.ownersOf(a)
 			first := r.watcher(leader).read(a, b)
-			r.fateOf(leader, fate{loseRequest: true}, wire.KindApply, wire.KindCommitRecord)
+			r.fateOf(leader, fate{loseRequest: true}, peer.KindApply, peer.KindCommitRecord)
 			ended := make(chan error)
 			go func() { ended <- first.transfer(a, b) }()
 			time.Sleep(30 * time.Millisecond)
@@ -307,11 +306,11 @@ func TestReadAfterWatchIsNotOlder(t *testing.T) {
 			if forwarded {
 				client, _ = r.outsider("k")
 			}
-			r.fateOf(leader, fate{loseRequest: true}, wire.KindApply, wire.KindHint)
+			r.fateOf(leader, fate{loseRequest: true}, peer.KindApply, peer.KindHint)
 			r.client()(leader, "SET k new")
 			time.Sleep(time.Minute) // the leader no longer takes the others for degraded
 			r.setFate(func(_, _ string, kind uint8) fate {
-				if kind == wire.KindApply {
+				if kind == peer.KindApply {
 					return fate{delay: 20 * time.Millisecond}
 				}
 				return fate{}
@@ -367,7 +366,7 @@ func TestPrepareAfterLeaseHasExpired(t *testing.T) {
 				return fate{refuse: peer.ErrUnreachable}
 			})
 			time.Sleep(txn.LockLease + 200*time.Millisecond)
-			r.fateOf(leader, slow, wire.KindRead)
+			r.fateOf(leader, slow, peer.KindRead)
 		})
 		if after := leader.store.Actor(); err != nil || runs == 1 && after == before {
 			t.Errorf("%d runs: %v; the leader was %v, and is %v", runs, err, before, after)

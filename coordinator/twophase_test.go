@@ -19,9 +19,9 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // number returns what a node reads of a counter.
@@ -229,7 +229,7 @@ func TestSetDuringATransaction(t *testing.T) {
 func TestNoPartBeforeTheRecord(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		run := r.transactions()
-		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == wire.KindCommitRecord} })
+		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindCommitRecord} })
 		for _, c := range run(r.nodes["n1"], "SET a 1", "SET b 1", "SET c 1") {
 			if c.Failed() != txn.ErrUncertain {
 				t.Errorf("%s: %v %v", c.Name, c.Reply, c.Failed())
@@ -254,7 +254,7 @@ func TestNoPartBeforeTheRecord(t *testing.T) {
 // Whatever becomes of the messages between nodes, each transaction takes effect as a whole or
 // not at all, and those that were acknowledged do.
 func TestTransactionsAmongFaults(t *testing.T) {
-	kinds := []uint8{wire.KindTxn, wire.KindCommitRecord, wire.KindApply, wire.KindExec, wire.KindRead}
+	kinds := []uint8{peer.KindTxn, peer.KindCommitRecord, peer.KindApply, peer.KindExec, peer.KindRead}
 	for round := range 30 {
 		bubble(t, 3, Options{}, func(r *rig) {
 			run := r.transactions()

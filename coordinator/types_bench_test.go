@@ -16,8 +16,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -34,9 +33,9 @@ func (direct) Speaks(string, peer.Version) bool { return true }
 func (d direct) Call(to string, _ peer.Class, kind uint8, body []byte, _ time.Time, done func(peer.Reply)) {
 	n, a := d.nodes[to], speaking{answer(done)}
 	switch body = bytes.Clone(body); kind {
-	case wire.KindExec:
+	case peer.KindExec:
 		n.Forwarder.ServeExec(d.from, body, stamp(), a)
-	case wire.KindTxn:
+	case peer.KindTxn:
 		n.Participant.ServeTxn(d.from, body, false, a)
 	default:
 		if !n.replica.Serve(kind, body, stamp(), a) {

@@ -11,8 +11,8 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // lastValues returns the replies to the last n calls of a pipeline.
@@ -72,7 +72,7 @@ func TestUnitsArePipelined(t *testing.T) {
 			commands = append(commands, fmt.Sprintf("MSET {%d}a 1 {%d}b 1", i, i))
 		}
 		run(r.nodes["n1"], commands...)
-		if forwards, copies := r.count(wire.KindExec), r.count(wire.KindApply); forwards > 2 || copies > 18 {
+		if forwards, copies := r.count(peer.KindExec), r.count(peer.KindApply); forwards > 2 || copies > 18 {
 			t.Errorf("100 MSETs took %d forwards and %d copies", forwards, copies)
 		}
 		for _, n := range r.nodes {
@@ -143,13 +143,13 @@ func TestUnitOfReadsBesideAPartialRepair(t *testing.T) {
 					t.Fatal("the hash is not large")
 				}
 			}
-			forwardedBefore := r.count(wire.KindExec)
+			forwardedBefore := r.count(peer.KindExec)
 			time.Sleep(time.Second)
 			r.setFate(func(_, to string, kind uint8) fate {
 				switch toLagging := to == lagging.name; {
-				case kind == wire.KindRead && toLagging:
+				case kind == peer.KindRead && toLagging:
 					return fate{delay: 20 * time.Millisecond}
-				case kind == wire.KindRead:
+				case kind == peer.KindRead:
 					return fate{refuse: peer.ErrUnreachable}
 				case toLagging:
 					return fate{delay: 100 * time.Millisecond}
@@ -166,7 +166,7 @@ func TestUnitOfReadsBesideAPartialRepair(t *testing.T) {
 				t.Errorf("an MGET at %s sees %q", n.name, got)
 			}
 			writer.Wait()
-			if forwarded := r.count(wire.KindExec) > forwardedBefore; forwarded != (n != leader) {
+			if forwarded := r.count(peer.KindExec) > forwardedBefore; forwarded != (n != leader) {
 				t.Errorf("an MGET at %s has not run at the leader, %s", n.name, leader.name)
 			}
 		}

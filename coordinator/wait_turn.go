@@ -7,7 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/waitq"
-	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file is how a blocked client chooses the key to pop from, and waits for its turn there

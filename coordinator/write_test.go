@@ -12,7 +12,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -199,10 +199,10 @@ func TestWriteBatch(t *testing.T) {
 			t.Fatal(w[6].Update.Number)
 		}
 		// Two groups, by W; the keys to check go in one read.
-		if apply, read := r.count(wire.KindApply), r.count(wire.KindRead); apply != 4 || read != 1 {
+		if apply, read := r.count(peer.KindApply), r.count(peer.KindRead); apply != 4 || read != 1 {
 			t.Fatalf("%d applies, %d reads", apply, read)
 		}
-		if w := n.write(asIs); w[0].Err != nil || r.count(wire.KindApply) != 0 {
+		if w := n.write(asIs); w[0].Err != nil || r.count(peer.KindApply) != 0 {
 			t.Fatal(w[0].Err)
 		}
 		time.Sleep(time.Second)
@@ -255,7 +255,7 @@ func TestWriteLarge(t *testing.T) {
 				t.Fatal(w.Err)
 			}
 		}
-		if got := r.count(wire.KindApply); got != 4 {
+		if got := r.count(peer.KindApply); got != 4 {
 			t.Fatalf("%d frames", got)
 		}
 		n := 0
@@ -282,7 +282,7 @@ func TestReadFirst(t *testing.T) {
 		if w[0].Err != nil || w[0].Update.Number != 42 || w[1].Update.Number != 43 {
 			t.Fatal(w[0].Err, w[0].Update.Number, w[1].Update.Number)
 		}
-		if read := r.count(wire.KindRead); read != 1 {
+		if read := r.count(peer.KindRead); read != 1 {
 			t.Fatalf("%d reads", read)
 		}
 		time.Sleep(time.Second)
@@ -296,7 +296,7 @@ func TestReadFirst(t *testing.T) {
 // same batch is not affected.
 func TestReadFirstNoQuorum(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
-		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == wire.KindRead} })
+		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindRead} })
 		op := incr("k")
 		w := r.nodes["n1"].write(op, incr("k"), put("j", "v"))
 		quorumError(t, w[0].Err, 2, 1)
@@ -341,7 +341,7 @@ func TestWriteRefused(t *testing.T) {
 func TestWriteStragglers(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		n := r.nodes["n1"]
-		r.setFate(only("n2", wire.KindApply, fate{delay: 100 * time.Millisecond}))
+		r.setFate(only("n2", peer.KindApply, fate{delay: 100 * time.Millisecond}))
 		if w := n.write(put("k", "v")); w[0].Err != nil {
 			t.Fatal(w[0].Err)
 		}
@@ -369,7 +369,7 @@ func TestOriginHasItsWrites(t *testing.T) {
 			p := r.list("k")
 			first, other := r.nodes[p.Owners[0]], r.nodes[p.Owners[2]]
 			r.setFate(func(_, to string, kind uint8) (f fate) {
-				if to == other.name && kind == wire.KindApply {
+				if to == other.name && kind == peer.KindApply {
 					f.delay = tc.delay
 				}
 				return f
@@ -403,7 +403,7 @@ func TestSetOfACounter(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		r.setFate(func(_, to string, kind uint8) fate {
-			return fate{loseRequest: to == behind.name && kind == wire.KindApply}
+			return fate{loseRequest: to == behind.name && kind == peer.KindApply}
 		})
 		if v, err := first.incr("k"); v != "2" || err != nil {
 			t.Fatal(v, err)

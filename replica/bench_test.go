@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 
@@ -139,7 +140,7 @@ func BenchmarkApply(b *testing.B) {
 					cells[n] = wire.KeyedCell{Key: k, Cell: next}
 				}
 				body = wire.AppendApply(body[:0], cells)
-				g.Serve(wire.KindApply, body, g.clock.Now(), a)
+				g.Serve(peer.KindApply, body, g.clock.Now(), a)
 				if r := <-a.ch; r.err != "" {
 					b.Fatal(r.err)
 				}
@@ -192,7 +193,7 @@ func BenchmarkServeRead(b *testing.B) {
 	b.ReportAllocs()
 	i := 0
 	for b.Loop() {
-		g.Serve(wire.KindRead, bodies[i%len(bodies)], 0, a)
+		g.Serve(peer.KindRead, bodies[i%len(bodies)], 0, a)
 		if r := <-a.ch; r.err != "" || len(r.body) != 1+benchBatch {
 			b.Fatal(fmt.Sprint(r))
 		}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
@@ -36,13 +37,13 @@ func TestHintLimit(t *testing.T) {
 	if stored--; !errors.Is(err, hint.ErrFull) || stored != 3 || !full("n2") {
 		t.Fatalf("%d hints of 900 bytes are below 2000; then %v, marked: %v", stored, err, full("n2"))
 	}
-	if r := g.ask(wire.KindHint, appendHint(nil, "n2", false, []wire.KeyedCell{{Key: keyOf(7), Cell: f.cell}, {Key: keyOf(8), Cell: f.cell}})); r.code != wire.CodeHintsFull {
+	if r := g.ask(peer.KindHint, appendHint(nil, "n2", false, []wire.KeyedCell{{Key: keyOf(7), Cell: f.cell}, {Key: keyOf(8), Cell: f.cell}})); r.code != peer.CodeHintsFull {
 		t.Errorf("a peer is told %d %q", r.code, r.err)
 	}
 	if g.PendingHints(keyOf(7))+g.PendingHints(keyOf(8)) > 0 {
 		t.Error("a refused hint is there")
 	}
-	if r := g.ask(wire.KindHint, appendHint(nil, "n2", true, []wire.KeyedCell{{Key: keyOf(9), Cell: f.cell}})); r.err != "" || g.PendingHints(keyOf(9)) != 1 {
+	if r := g.ask(peer.KindHint, appendHint(nil, "n2", true, []wire.KeyedCell{{Key: keyOf(9), Cell: f.cell}})); r.err != "" || g.PendingHints(keyOf(9)) != 1 {
 		t.Errorf("a hint that must be kept: %d %q", r.code, r.err)
 	}
 	if err := g.hint("n3", false, wire.KeyedCell{Key: keyOf(7), Cell: f.cell}); err != nil || full("n3") {

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/scan"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -23,7 +24,7 @@ import (
 // handOver returns this replica's answer to a KindRows request, decoded.
 func (g *rig) handOver(first, last uint16, after []byte) *wire.Rows {
 	g.t.Helper()
-	a := g.ask(wire.KindRows, wire.AppendRowsRequest(nil, first, last, after))
+	a := g.ask(peer.KindRows, wire.AppendRowsRequest(nil, first, last, after))
 	if a.err != "" {
 		g.t.Fatal(a.err)
 	}

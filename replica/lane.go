@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/merkle"
-	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 )
 

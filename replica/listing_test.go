@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 )
@@ -53,7 +54,7 @@ func TestList(t *testing.T) {
 			if err != nil || limit > 0 && len(l.Items) > limit || pages > n {
 				t.Fatalf("page %d of %d items, %v", pages, len(l.Items), err)
 			}
-			r := g.ask(wire.KindList, wire.AppendList(nil, 5, leaves, after, limit))
+			r := g.ask(peer.KindList, wire.AppendList(nil, 5, leaves, after, limit))
 			if served, err := wire.DecodeListing(r.body); err != nil || !bytes.Equal(wire.AppendListing(nil, served), r.body) || !slices.EqualFunc(served.Items, l.Items, sameListed) {
 				t.Fatalf("served %v, %v %s, want %v", served, err, r.err, l)
 			}
@@ -93,7 +94,7 @@ func TestServeHashes(t *testing.T) {
 		}
 	}
 	ask := func(ranges []wire.SlotRange, deep bool, n int) []uint64 {
-		r := g.ask(wire.KindHashes, wire.AppendHashes(nil, ranges, deep))
+		r := g.ask(peer.KindHashes, wire.AppendHashes(nil, ranges, deep))
 		hashes, err := wire.DecodeHashed(r.body, n)
 		if err != nil {
 			t.Fatal(err, r.err)
@@ -107,8 +108,8 @@ func TestServeHashes(t *testing.T) {
 	if h := ask([]wire.SlotRange{{First: 37, Last: 37}, {First: 1, Last: 1}}, true, 2*merkle.LeavesPerSlot); !slices.Equal(h, slices.Concat(a[:], b[:])) {
 		t.Errorf("leaves: %x", h)
 	}
-	for _, kind := range []uint8{wire.KindHashes, wire.KindList} {
-		if r := g.ask(kind, []byte{9}); r.code != wire.CodeMalformed {
+	for _, kind := range []uint8{peer.KindHashes, peer.KindList} {
+		if r := g.ask(kind, []byte{9}); r.code != peer.CodeMalformed {
 			t.Errorf("kind %d malformed: %+v", kind, r)
 		}
 	}

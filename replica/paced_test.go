@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -37,7 +38,7 @@ func TestTransfersArePaced(t *testing.T) {
 			t.Fatal(err)
 		}
 		scan := func(stripped bool) int {
-			got := g.ask(wire.KindScan, wire.AppendScan(nil, wire.ScanRequest{Last: storage.Slots - 1, Stripped: stripped}))
+			got := g.ask(peer.KindScan, wire.AppendScan(nil, wire.ScanRequest{Last: storage.Slots - 1, Stripped: stripped}))
 			if got.code != 0 {
 				t.Fatal(got.err)
 			}
@@ -46,7 +47,7 @@ func TestTransfersArePaced(t *testing.T) {
 		size := scan(false)
 		synctest.Wait()
 		scan(true)
-		listed := g.ask(wire.KindList, wire.AppendList(nil, k.Slot, 1<<merkle.LeavesPerSlot-1, nil, 0))
+		listed := g.ask(peer.KindList, wire.AppendList(nil, k.Slot, 1<<merkle.LeavesPerSlot-1, nil, 0))
 		synctest.Wait()
 		scan(false)
 		mu.Lock()

@@ -6,10 +6,10 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/hint"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
@@ -23,21 +23,21 @@ type forPeers struct{ *Replica }
 func errorCode(err error) peer.Code {
 	switch {
 	case errors.Is(err, wire.ErrMalformed):
-		return wire.CodeMalformed
+		return peer.CodeMalformed
 	case errors.Is(err, storage.ErrDiskFull):
-		return wire.CodeRefused
+		return peer.CodeRefused
 	case errors.Is(err, serve.ErrOverloaded):
-		return wire.CodeOverloaded
+		return peer.CodeOverloaded
 	case errors.Is(err, hint.ErrFull):
-		return wire.CodeHintsFull
+		return peer.CodeHintsFull
 	case errors.Is(err, ErrStale):
-		return wire.CodeStale
+		return peer.CodeStale
 	case storage.IsDamagedRow(err):
-		return wire.CodeDamaged
+		return peer.CodeDamaged
 	case errors.Is(err, ErrClosed), errors.Is(err, storage.ErrClosed), errors.Is(err, context.Canceled):
-		return wire.CodeClosed
+		return peer.CodeClosed
 	}
-	return wire.CodeFailed
+	return peer.CodeFailed
 }
 
 func (r forPeers) ApplyForPeer(cells []wire.KeyedCell, owner string, ignoreHintLimit bool, sent version.Timestamp, reply serve.Reply) {

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/scan"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
@@ -65,7 +66,7 @@ func TestScan(t *testing.T) {
 		}
 		var before []byte
 		for {
-			r := g.ask(wire.KindScan, wire.AppendScan(nil, s))
+			r := g.ask(peer.KindScan, wire.AppendScan(nil, s))
 			page, err := wire.DecodePage(r.body)
 			if r.err != "" || err != nil || s.Limit > 0 && len(page.Cells) > s.Limit {
 				t.Fatal(r.err, err, len(page.Cells))
@@ -101,7 +102,7 @@ func TestScan(t *testing.T) {
 			}
 		}
 		c := wire.CountRequest{Ranges: []wire.SlotRange{{First: s.First, Last: s.Last}, {First: 0, Last: s.First}}, Now: g.now()}
-		r := g.ask(wire.KindCount, wire.AppendCount(nil, c))
+		r := g.ask(peer.KindCount, wire.AppendCount(nil, c))
 		got, err := wire.DecodeCounted(r.body, c)
 		if err != nil || got[0].Live != count || got[0].Hash != g.RangeHash(s.First, s.Last) {
 			t.Fatalf("counted %v, want %d: %v", got, count, err)
@@ -110,7 +111,7 @@ func TestScan(t *testing.T) {
 		if c.DB = rapid.Uint8Range(0, 3).Draw(t, "database"); c.DB > 0 {
 			others = slices.DeleteFunc(others, func(n wire.DBCount) bool { return n.DB != c.DB })
 		}
-		r = g.ask(wire.KindCount, wire.AppendCount(nil, c))
+		r = g.ask(peer.KindCount, wire.AppendCount(nil, c))
 		if got, err = wire.DecodeCounted(r.body, c); err != nil || !slices.Equal(got[0].Others, others) || got[0].Live != 0 {
 			t.Fatalf("counted %v in database %d, want %v: %v", got, c.DB, others, err)
 		}

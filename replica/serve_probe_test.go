@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -23,17 +24,17 @@ func TestStale(t *testing.T) {
 		send := func(kind uint8, k wire.Key, sent version.Timestamp) answered {
 			cells := []wire.KeyedCell{{Key: k, Cell: f.cell}}
 			body := wire.AppendApply(nil, cells)
-			if kind == wire.KindHint {
+			if kind == peer.KindHint {
 				body = appendHint(nil, "n2", true, cells)
 			}
 			a := newAnswers()
 			g.Serve(kind, body, sent, a)
 			return <-a.ch
 		}
-		for i, kind := range []uint8{wire.KindApply, wire.KindHint} {
+		for i, kind := range []uint8{peer.KindApply, peer.KindHint} {
 			k := keyOf(i)
 			now := g.clock.Now().Millis()
-			if r := send(kind, k, version.TimestampAt(now-wire.MaxMessageAge.Milliseconds()-1)); r.code != wire.CodeStale || r.err == "" {
+			if r := send(kind, k, version.TimestampAt(now-wire.MaxMessageAge.Milliseconds()-1)); r.code != peer.CodeStale || r.err == "" {
 				t.Errorf("kind %d, too old: %+v", kind, r)
 			}
 			if g.held(t, k) != nil {
@@ -44,7 +45,7 @@ func TestStale(t *testing.T) {
 			}
 		}
 		g.clock.Observe(version.TimestampAt(g.now() + 3600_000)) // from a peer whose clock is ahead
-		if r := send(wire.KindApply, keyOf(2), version.TimestampAt(g.now())); r.code != wire.CodeStale {
+		if r := send(peer.KindApply, keyOf(2), version.TimestampAt(g.now())); r.code != peer.CodeStale {
 			t.Errorf("by a wall clock that is behind: %+v", r)
 		}
 	})
@@ -64,7 +65,7 @@ func TestProbe(t *testing.T) {
 			var asked []answers
 			for range 2 * serve.PointWorkers {
 				a := newAnswers()
-				g.Serve(wire.KindProbe, nil, 0, a)
+				g.Serve(peer.KindProbe, nil, 0, a)
 				asked = append(asked, a)
 			}
 			synctest.Wait()
@@ -75,7 +76,7 @@ func TestProbe(t *testing.T) {
 			if answered > 0 {
 				t.Errorf("%d of %d answered while the disk hangs", answered, len(asked))
 			}
-			if r := g.ask(wire.KindRead, wire.AppendRead(nil, []wire.Query{{Key: keyOf(1)}}, false)); r.err != "" {
+			if r := g.ask(peer.KindRead, wire.AppendRead(nil, []wire.Query{{Key: keyOf(1)}}, false)); r.err != "" {
 				t.Errorf("reads have to wait: %+v", r)
 			}
 			fs.syncs.Store(nil)
@@ -85,7 +86,7 @@ func TestProbe(t *testing.T) {
 					t.Errorf("%+v", r)
 				}
 			}
-			if r := g.ask(wire.KindProbe, nil); r.err != "" {
+			if r := g.ask(peer.KindProbe, nil); r.err != "" {
 				t.Errorf("the next: %+v", r)
 			}
 			g.close()
@@ -102,11 +103,11 @@ func TestProbesAreBounded(t *testing.T) {
 	var waiting []answers
 	for range serve.MaxJobs {
 		a := newAnswers()
-		g.Serve(wire.KindProbe, nil, 0, a)
+		g.Serve(peer.KindProbe, nil, 0, a)
 		waiting = append(waiting, a)
 	}
-	g.Serve(wire.KindProbe, nil, 0, last)
-	if r := <-last.ch; r.code != wire.CodeOverloaded {
+	g.Serve(peer.KindProbe, nil, 0, last)
+	if r := <-last.ch; r.code != peer.CodeOverloaded {
 		t.Errorf("%+v", r)
 	}
 	g.run()
@@ -116,7 +117,7 @@ func TestProbesAreBounded(t *testing.T) {
 		}
 	}
 	g.halt()
-	if r := g.ask(wire.KindProbe, nil); r.code != wire.CodeOverloaded {
+	if r := g.ask(peer.KindProbe, nil); r.code != peer.CodeOverloaded {
 		t.Errorf("after the end: %+v", r)
 	}
 	if err := g.store.Close(); err != nil {

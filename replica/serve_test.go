@@ -14,9 +14,9 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -51,7 +51,7 @@ func (g *rig) ask(kind uint8, body []byte) answered {
 // read asks for keys and returns the answers.
 func (g *rig) read(t rapid.TB, asks []wire.Query, stripped bool) []wire.Answer {
 	t.Helper()
-	r := g.ask(wire.KindRead, wire.AppendRead(nil, asks, stripped))
+	r := g.ask(peer.KindRead, wire.AppendRead(nil, asks, stripped))
 	if r.err != "" {
 		t.Fatal(r.err)
 	}
@@ -74,7 +74,7 @@ func TestServeApplyAndRead(t *testing.T) {
 			cells := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) wire.KeyedCell {
 				return wire.KeyedCell{Key: keyOf(rapid.IntRange(0, 5).Draw(t, "key")), Cell: randomCell(t)}
 			}), 0, 6).Draw(t, "cells")
-			if r := g.ask(wire.KindApply, wire.AppendApply(nil, cells)); r.err != "" {
+			if r := g.ask(peer.KindApply, wire.AppendApply(nil, cells)); r.err != "" {
 				t.Fatal(r.err)
 			}
 			for _, kc := range cells {
@@ -122,13 +122,13 @@ func TestServeReadInline(t *testing.T) {
 		}
 		resume := g.pause(Options{})
 		a := newAnswers()
-		g.Serve(wire.KindRead, wire.AppendRead(nil, []wire.Query{{Key: keyOf(1)}}, false), 0, a)
+		g.Serve(peer.KindRead, wire.AppendRead(nil, []wire.Query{{Key: keyOf(1)}}, false), 0, a)
 		if len(a.ch) != 0 || g.Stats().Jobs != 1 {
 			t.Error("a cold cell was read by the handler")
 		}
 		_ = g.get(keyOf(1))
 		a = newAnswers()
-		g.Serve(wire.KindRead, wire.AppendRead(nil, []wire.Query{{Key: keyOf(1)}}, false), 0, a)
+		g.Serve(peer.KindRead, wire.AppendRead(nil, []wire.Query{{Key: keyOf(1)}}, false), 0, a)
 		if len(a.ch) != 1 {
 			t.Error("a hot cell was not answered at once")
 		}
@@ -187,36 +187,36 @@ func TestServeRefuses(t *testing.T) {
 				t.Errorf("%s: code %d %q, want %d", what, r.code, r.err, code)
 			}
 		}
-		for _, kind := range []uint8{wire.KindApply, wire.KindRead, wire.KindScan, wire.KindCount, wire.KindHint, wire.KindInspect, wire.KindCollect} {
-			expect("garbage", g.ask(kind, []byte{9, 9, 9}), wire.CodeMalformed)
-			expect("nothing", g.ask(kind, nil), wire.CodeMalformed)
+		for _, kind := range []uint8{peer.KindApply, peer.KindRead, peer.KindScan, peer.KindCount, peer.KindHint, peer.KindInspect, peer.KindCollect} {
+			expect("garbage", g.ask(kind, []byte{9, 9, 9}), peer.CodeMalformed)
+			expect("nothing", g.ask(kind, nil), peer.CodeMalformed)
 		}
 		damaged := apply()
 		damaged[len(damaged)-len(f.cell.Bytes())+20] ^= 1
-		expect("a damaged cell", g.ask(wire.KindApply, damaged), wire.CodeMalformed)
+		expect("a damaged cell", g.ask(peer.KindApply, damaged), peer.CodeMalformed)
 		if g.get(keyOf(1)) != nil {
 			t.Error("a damaged cell was applied")
 		}
-		for _, kind := range []uint8{0, wire.KindExec, wire.KindHistory, wire.KindStatus, 255} {
+		for _, kind := range []uint8{0, peer.KindExec, peer.KindHistory, peer.KindStatus, 255} {
 			if g.Serve(kind, nil, 0, newAnswers()) {
 				t.Errorf("kind %d is served", kind)
 			}
 		}
 		fs.free.Store(1)
 		time.Sleep(2 * time.Second)
-		expect("a full disk", g.ask(wire.KindApply, apply()), wire.CodeRefused)
+		expect("a full disk", g.ask(peer.KindApply, apply()), peer.CodeRefused)
 		fs.free.Store(1 << 30)
 		time.Sleep(2 * time.Second)
-		expect("space again", g.ask(wire.KindApply, apply()), 0)
+		expect("space again", g.ask(peer.KindApply, apply()), 0)
 		g.pause(Options{CacheBytes: -1})()
 		g.halt()
-		expect("after the end", g.ask(wire.KindApply, apply()), wire.CodeClosed)
-		expect("after the end", g.ask(wire.KindScan, wire.AppendScan(nil, wire.ScanRequest{})), wire.CodeOverloaded)
-		expect("after the end", g.ask(wire.KindRead, wire.AppendRead(nil, []wire.Query{{Key: keyOf(2)}}, false)), 0)
+		expect("after the end", g.ask(peer.KindApply, apply()), peer.CodeClosed)
+		expect("after the end", g.ask(peer.KindScan, wire.AppendScan(nil, wire.ScanRequest{})), peer.CodeOverloaded)
+		expect("after the end", g.ask(peer.KindRead, wire.AppendRead(nil, []wire.Query{{Key: keyOf(2)}}, false)), 0)
 		if err := g.store.Close(); err != nil {
 			t.Fatal(err)
 		}
-		expect("without a store", g.ask(wire.KindRead, wire.AppendRead(nil, []wire.Query{{Key: keyOf(1)}}, false)), wire.CodeClosed)
+		expect("without a store", g.ask(peer.KindRead, wire.AppendRead(nil, []wire.Query{{Key: keyOf(1)}}, false)), peer.CodeClosed)
 	})
 }
 
@@ -255,17 +255,17 @@ func TestOverPeers(t *testing.T) {
 	defer g.close()
 	call := connect(t, func(r *peer.Request) {
 		if !g.Serve(r.Kind, r.Body, r.Sent, r) {
-			r.Fail(wire.CodeOthers, "unknown kind")
+			r.Fail(peer.CodeOthers, "unknown kind")
 		}
 	})
 	f := newForeign(7, 0)
 	for i := range 20 {
 		f.put(t, "theirs")
 		k := keyOf(i % 3)
-		if _, err := call(wire.KindApply, wire.AppendApply(nil, []wire.KeyedCell{{Key: k, Cell: f.cell}})); err != nil {
+		if _, err := call(peer.KindApply, wire.AppendApply(nil, []wire.KeyedCell{{Key: k, Cell: f.cell}})); err != nil {
 			t.Fatal(err)
 		}
-		body, err := call(wire.KindRead, wire.AppendRead(nil, []wire.Query{{Key: k}}, false))
+		body, err := call(peer.KindRead, wire.AppendRead(nil, []wire.Query{{Key: k}}, false))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -275,10 +275,10 @@ func TestOverPeers(t *testing.T) {
 		}
 	}
 	var remote *peer.RemoteError
-	if _, err := call(wire.KindRead, []byte("?")); !errors.As(err, &remote) || remote.Code != wire.CodeMalformed {
+	if _, err := call(peer.KindRead, []byte("?")); !errors.As(err, &remote) || remote.Code != peer.CodeMalformed {
 		t.Errorf("a malformed request: %v", err)
 	}
-	if _, err := call(wire.KindStatus, nil); !errors.As(err, &remote) || remote.Code != wire.CodeOthers {
+	if _, err := call(peer.KindStatus, nil); !errors.As(err, &remote) || remote.Code != peer.CodeOthers {
 		t.Errorf("another's kind: %v", err)
 	}
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
@@ -103,14 +104,14 @@ func TestLargeMessage(t *testing.T) {
 	k := keyOf(1)
 	cells := []wire.KeyedCell{{Key: k, Cell: newCell(t, strings.Repeat("x", serve.LargeMessage))}}
 	old := newAnswers()
-	if g.Serve(wire.KindApply, wire.AppendApply(nil, cells), 1, old); (<-old.ch).code != wire.CodeStale || g.get(k) != nil {
+	if g.Serve(peer.KindApply, wire.AppendApply(nil, cells), 1, old); (<-old.ch).code != peer.CodeStale || g.get(k) != nil {
 		t.Error("an old message is accepted")
 	}
-	if a := g.ask(wire.KindApply, wire.AppendApply(nil, cells)); a.code != 0 || g.get(k) == nil || g.inspect(t, k).Hinted {
+	if a := g.ask(peer.KindApply, wire.AppendApply(nil, cells)); a.code != 0 || g.get(k) == nil || g.inspect(t, k).Hinted {
 		t.Errorf("the answer has code %d, and the key is held: %v", a.code, g.inspect(t, k).Hinted)
 	}
 	body := wire.AppendCommitRecord(nil, &wire.CommitRecord{Cells: cells})
-	if keys := wire.MapKeys(wire.KindCommitRecord, body, pin.KeyOf); len(keys) != 1 || keys[0] != pin.KeyOf(k.DB, k.Key) || g.ask(wire.KindCommitRecord, body).code != 0 {
+	if keys := wire.MapKeys(peer.KindCommitRecord, body, pin.KeyOf); len(keys) != 1 || keys[0] != pin.KeyOf(k.DB, k.Key) || g.ask(peer.KindCommitRecord, body).code != 0 {
 		t.Errorf("the record is refused, or its keys are %v", keys)
 	}
 }

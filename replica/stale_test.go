@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -56,11 +57,11 @@ func TestMessagesThatAgeInTheQueueAreRefused(t *testing.T) {
 		other.put(t, "v")
 		for i, queued := range []time.Duration{wire.MaxMessageAge, wire.MaxMessageAge + time.Millisecond} {
 			resume, a := g.pause(Options{}), newAnswers()
-			g.Serve(wire.KindApply, wire.AppendApply(nil, []wire.KeyedCell{{Key: keyOf(i), Cell: other.cell}}), g.clock.Now(), a)
+			g.Serve(peer.KindApply, wire.AppendApply(nil, []wire.KeyedCell{{Key: keyOf(i), Cell: other.cell}}), g.clock.Now(), a)
 			time.Sleep(queued)
 			resume()
 			want := queued <= wire.MaxMessageAge
-			if r := <-a.ch; (r.err == "") != want || !want && r.code != wire.CodeStale {
+			if r := <-a.ch; (r.err == "") != want || !want && r.code != peer.CodeStale {
 				t.Errorf("queued for %v: %+v", queued, r)
 			}
 			if stored := g.get(keyOf(i)) != nil; stored != want {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
@@ -21,7 +22,7 @@ import (
 // inspect asks a running replica about k, as a peer does.
 func (g *rig) inspect(t rapid.TB, k wire.Key) wire.Inspected {
 	t.Helper()
-	r := g.ask(wire.KindInspect, wire.AppendQueries(nil, []wire.Query{{Key: k}}))
+	r := g.ask(peer.KindInspect, wire.AppendQueries(nil, []wire.Query{{Key: k}}))
 	if r.err != "" {
 		t.Fatal(r.err)
 	}
@@ -35,7 +36,7 @@ func (g *rig) inspect(t rapid.TB, k wire.Key) wire.Inspected {
 // collect asks for the cell of k with this digest to be dropped.
 func (g *rig) collect(t rapid.TB, k wire.Key, digest uint64) bool {
 	t.Helper()
-	r := g.ask(wire.KindCollect, wire.AppendQueries(nil, []wire.Query{{Key: k, Digest: digest}}))
+	r := g.ask(peer.KindCollect, wire.AppendQueries(nil, []wire.Query{{Key: k, Digest: digest}}))
 	if r.err != "" {
 		t.Fatal(r.err)
 	}

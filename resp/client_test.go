@@ -9,8 +9,8 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // TestPause: commands wait for the end of a pause: those that write, or all. A client that is

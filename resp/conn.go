@@ -8,10 +8,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/socket"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/tlsconn"
+	"github.com/dynaring/dynaring/ring/peer/socket"
 )
 
 // conn is a client's connection. It reads a batch of whole commands, carries the batch out, and

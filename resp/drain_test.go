@@ -16,8 +16,8 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/socket"
 	"github.com/dynaring/dynaring/resp/topology"
+	"github.com/dynaring/dynaring/ring/peer/socket"
 )
 
 // closed reports whether the server has closed a connection. Real clients check this too

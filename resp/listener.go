@@ -8,10 +8,10 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/socket"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/tlsconn"
 	"github.com/dynaring/dynaring/resp/topology"
+	"github.com/dynaring/dynaring/ring/peer/socket"
 )
 
 const errMaxClients = command.Fault("ERR max number of clients reached")

@@ -7,11 +7,11 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/txn"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/session"
 	"github.com/dynaring/dynaring/resp/topology"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // The state of MULTI and WATCH on a connection. Commands are queued until EXEC, and

@@ -12,10 +12,10 @@ import (
 	"sync"
 
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // askAll sends a request to all members of the ring concurrently. For this node it calls local
@@ -69,7 +69,7 @@ func (c *Collector) confirmCandidates(ctx context.Context, v *gossip.View, cells
 		defer mu.Unlock()
 		found[node] = answers
 	}
-	err := c.askAll(ctx, v, wire.KindInspect, wire.AppendQueries(nil, cells), func() error {
+	err := c.askAll(ctx, v, peer.KindInspect, wire.AppendQueries(nil, cells), func() error {
 		done := make(chan error, 1)
 		b := &replica.InspectBatch{Queries: cells, Done: func(err error) { done <- err }}
 		c.store.Inspect(b)
@@ -94,7 +94,7 @@ var errHistory = errors.New("knows another history of the ring")
 // and that they have synced their logs.
 func (c *Collector) runBarrier(ctx context.Context, v *gossip.View) error {
 	nothing := func() error { return nil }
-	err := c.askAll(ctx, v, wire.KindHistory, nil, nothing, func(_ string, body []byte) error {
+	err := c.askAll(ctx, v, peer.KindHistory, nil, nothing, func(_ string, body []byte) error {
 		if len(body) != 8 || binary.LittleEndian.Uint64(body) != v.History.Digest() {
 			return errHistory
 		}
@@ -103,7 +103,7 @@ func (c *Collector) runBarrier(ctx context.Context, v *gossip.View) error {
 	if err != nil {
 		return err
 	}
-	return c.askAll(ctx, v, wire.KindProbe, nil, c.store.Sync, func(string, []byte) error { return nil })
+	return c.askAll(ctx, v, peer.KindProbe, nil, c.store.Sync, func(string, []byte) error { return nil })
 }
 
 // dropOnOwners has every owner, this node included, drop the cells whose verdict is certain. If
@@ -132,7 +132,7 @@ func (c *Collector) dropOnOwners(ctx context.Context, r *ring.Ring, cells []cand
 // dropAt has one owner drop cells.
 func (c *Collector) dropAt(ctx context.Context, owner string, cells []candidate) error {
 	if owner != c.opts.Self {
-		_, _, err := peer.Ask(ctx, c.peers, owner, wire.KindCollect, wire.AppendQueries(nil, cells), callLimit)
+		_, _, err := peer.Ask(ctx, c.peers, owner, peer.KindCollect, wire.AppendQueries(nil, cells), callLimit)
 		return err
 	}
 	done := make(chan error, 1)

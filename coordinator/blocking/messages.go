@@ -6,8 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/waitq"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file is the messages of wait queues: a client's node sends updates to the slot leaders,
@@ -28,7 +27,7 @@ func (w *Queues) sendWakeups(node string, all []waitq.Wakeup) {
 		w.wakeClients(all)
 		return
 	}
-	w.peers.Call(node, peer.Foreground, wire.KindWake, waitq.AppendWakeups(nil, all), time.Now().Add(callTimeout), func(r peer.Reply) {
+	w.peers.Call(node, peer.Foreground, peer.KindWake, waitq.AppendWakeups(nil, all), time.Now().Add(callTimeout), func(r peer.Reply) {
 		if r.Err != nil { // if the node is alive, it soon registers its clients again
 			w.enqueue(func() { w.checkKeys(w.leader.Forget(node)) })
 		}
@@ -79,12 +78,12 @@ func (w *Queues) sendUpdates(updates []waitq.Update, done ...chan struct{}) {
 // stream readers have seen, and so wakes each of them once.
 func (w *Queues) encodeUpdate(u *waitq.Update) (kind uint8, body []byte) {
 	if w.peers.Speaks(u.To, peer.VersionProbes) {
-		return wire.KindWaitSeen, u.Append(nil)
+		return peer.KindWaitSeen, u.Append(nil)
 	}
 	for i := range u.Changes {
 		u.Changes[i].Seen = 0
 	}
-	return wire.KindWait, u.Append(nil)
+	return peer.KindWait, u.Append(nil)
 }
 
 // applyUpdate applies a node's update to the queues here, and reports whether its session is
@@ -100,20 +99,20 @@ func (w *Queues) applyUpdate(node string, m *waitq.Message) (known bool) {
 // ServeWait answers a request if it is about wait queues, and reports whether it is. It never blocks.
 func (w *Queues) ServeWait(node string, kind uint8, body []byte, from route.Answerer) bool {
 	switch kind {
-	case wire.KindWait, wire.KindWaitSeen:
+	case peer.KindWait, peer.KindWaitSeen:
 		m, err := waitq.DecodeMessage(body)
 		switch {
 		case err != nil:
-			from.Fail(wire.CodeMalformed, err.Error())
+			from.Fail(peer.CodeMalformed, err.Error())
 		case w.applyUpdate(node, &m):
 			from.Reply(isKnown)
 		default:
 			from.Reply(isUnknown)
 		}
-	case wire.KindWake:
+	case peer.KindWake:
 		wakeups, err := waitq.DecodeWakeups(body)
 		if err != nil {
-			from.Fail(wire.CodeMalformed, err.Error())
+			from.Fail(peer.CodeMalformed, err.Error())
 			break
 		}
 		w.enqueue(func() { w.wakeClients(wakeups) })

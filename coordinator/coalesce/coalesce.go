@@ -8,8 +8,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // errBatchPanicked is the outcome of a forwarded write whose batch has ended in a panic.

@@ -7,9 +7,9 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file keeps a volatile policy from taking a collection whose PERSIST was acknowledged
@@ -146,7 +146,7 @@ func (e *Evictor) readStripped(ctx context.Context, member string, victims []vic
 			v := &victims[asked[0]]
 			queries, size = append(queries, wire.Query{Key: v.key, Digest: v.digest}), size+queryBytes+len(v.key.Key)
 		}
-		body, _, err := peer.Ask(ctx, e.opts.Peers, member, wire.KindRead, wire.AppendRead(nil, queries, true), askTimeout)
+		body, _, err := peer.Ask(ctx, e.opts.Peers, member, peer.KindRead, wire.AppendRead(nil, queries, true), askTimeout)
 		if err != nil {
 			return nil, err
 		}

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/snapshot"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -64,9 +64,9 @@ func (m *member) sendRequest(ctx context.Context, q request, buffer []byte) (rep
 func (m *member) askPeer(ctx context.Context, body []byte) ([]byte, error) {
 	deadline := time.Now().Add(readTimeout)
 	for try := 1; ; try++ {
-		reply, _, err := peer.Ask(ctx, m.exporter.opts.Peers, m.name, wire.KindExport, body, time.Until(deadline))
+		reply, _, err := peer.Ask(ctx, m.exporter.opts.Peers, m.name, peer.KindExport, body, time.Until(deadline))
 		remote, answered := errors.AsType[*peer.RemoteError](err)
-		if err == nil || answered && remote.Code != wire.CodeOverloaded || try == readTries || time.Until(deadline) < readPause {
+		if err == nil || answered && remote.Code != peer.CodeOverloaded || try == readTries || time.Until(deadline) < readPause {
 			return reply, err
 		}
 		select {

@@ -14,7 +14,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/snapshot"
-	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Options configure an Exporter. All are required.

@@ -12,7 +12,7 @@ import (
 // span is the positions in [from, to). A position is a row's key without a prefix.
 type span struct{ from, to []byte }
 
-// request is a request of wire.KindExport: for a page of the rows that have a prefix or, if
+// request is a request of peer.KindExport: for a page of the rows that have a prefix or, if
 // there are no spans, for the member's inventory.
 type request struct {
 	id       snapshot.ID

@@ -11,7 +11,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/snapshot"
 	"github.com/dynaring/dynaring/replica/collection"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
@@ -35,17 +35,17 @@ type job struct {
 	from route.Answerer
 }
 
-// Serve queues another node's request of wire.KindExport for Run. It never blocks.
+// Serve queues another node's request of peer.KindExport for Run. It never blocks.
 func (e *Exporter) Serve(body []byte, from route.Answerer) {
 	q, err := decodeRequest(bytes.Clone(body))
 	if err != nil {
-		from.Fail(wire.CodeMalformed, err.Error())
+		from.Fail(peer.CodeMalformed, err.Error())
 		return
 	}
 	select {
 	case e.jobs <- job{q, from}:
 	default:
-		from.Fail(wire.CodeOverloaded, "too many backups are reading this node")
+		from.Fail(peer.CodeOverloaded, "too many backups are reading this node")
 	}
 }
 
@@ -65,7 +65,7 @@ func (e *Exporter) answerJobs(ctx context.Context) {
 		select {
 		case j := <-e.jobs:
 			if reply, err := e.answerRequest(ctx, j.request, buffer); err != nil {
-				j.from.Fail(wire.CodeFailed, err.Error())
+				j.from.Fail(peer.CodeFailed, err.Error())
 			} else {
 				j.from.Reply(reply)
 				buffer = recycle(reply)

@@ -10,8 +10,8 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file is the origin's end of a chunked reply (chunk_server.go).
@@ -48,7 +48,7 @@ func openRemote(peers route.Peers, node string, id uint64) *remoteReply {
 
 func (r *remoteReply) call(op byte, n uint64, done func(peer.Reply)) {
 	body := binary.LittleEndian.AppendUint64(binary.LittleEndian.AppendUint64([]byte{op}, r.id), n)
-	r.peers.Call(r.node, peer.Foreground, wire.KindChunk, body, time.Now().Add(chunkTimeout), done)
+	r.peers.Call(r.node, peer.Foreground, peer.KindChunk, body, time.Now().Add(chunkTimeout), done)
 }
 
 func (r *remoteReply) renewLease() {

@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -40,7 +41,7 @@ const (
 	maxOpenReplies = 1 << 16
 
 	// codeReplyFault: the text is the error reply for the client.
-	codeReplyFault = wire.CodeNoAnswer + 1
+	codeReplyFault = peer.CodeNoAnswer + 1
 )
 
 const errOpenReplies = command.Fault("ERR the key's owner is already sending its limit of 65536 large replies to other nodes: try again")
@@ -135,12 +136,12 @@ func (r *openReply) handOver(c chunk) error {
 	}
 }
 
-// ServeChunk answers a wire.KindChunk request. It never blocks.
+// ServeChunk answers a peer.KindChunk request. It never blocks.
 func (fw *Forwarder) ServeChunk(body []byte, from route.Answerer) { fw.chunks.serve(body, from) }
 
 func (s *chunkServer) serve(body []byte, from route.Answerer) {
 	if len(body) != chunkRequestSize || body[0] > opClose {
-		from.Fail(wire.CodeMalformed, wire.ErrMalformed.Error())
+		from.Fail(peer.CodeMalformed, wire.ErrMalformed.Error())
 		return
 	}
 	op, id, n := body[0], binary.LittleEndian.Uint64(body[1:]), binary.LittleEndian.Uint64(body[9:])
@@ -154,7 +155,7 @@ func (s *chunkServer) serve(body []byte, from route.Answerer) {
 	switch {
 	case pulls:
 	case r == nil || op == opPull:
-		from.Fail(wire.CodeStale, "no such chunk")
+		from.Fail(peer.CodeStale, "no such chunk")
 	case op == opRenew:
 		r.lease.Reset(chunkLease)
 		from.Reply(nil)
@@ -186,7 +187,7 @@ func (s *chunkServer) pull(r *openReply, n uint64, from route.Answerer) {
 	case <-poll.C:
 		from.Reply([]byte{0})
 	case <-r.ctx.Done():
-		from.Fail(wire.CodeClosed, "the reply was given up")
+		from.Fail(peer.CodeClosed, "the reply was given up")
 	}
 }
 

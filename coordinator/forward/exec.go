@@ -78,7 +78,7 @@ func (cmd *Command) Answer(c *command.Call) {
 // only until it has returned and its chunked replies are closed.
 type Executor func(ctx context.Context, req quorum.Request, x *Exec)
 
-// The wire format of wire.KindExec. Integers are unsigned varints unless a width is given.
+// The wire format of peer.KindExec. Integers are unsigned varints unless a width is given.
 //
 //	request  format 1 (2 if Shared), proto, R, W, left (µs until the deadline), n, n × command,
 //	         and optionally: By 8, any number of Unreachable (length, bytes)

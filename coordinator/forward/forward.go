@@ -11,9 +11,9 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Forward sends commands to node, which Route has chosen, and fills in every command's Reply or
@@ -29,7 +29,7 @@ func (fw *Forwarder) Forward(ctx context.Context, node string, x *Exec) {
 	for i := range x.Commands {
 		size += EncodedSize(&x.Commands[i])
 	}
-	f := fw.router.Window(node, wire.KindExec, false)
+	f := fw.router.Window(node, peer.KindExec, false)
 	f.Admit(ctx, &d.Driver, len(x.Commands), route.Limits{})
 	now := time.Now()
 	defer f.Complete(len(x.Commands), now)
@@ -167,7 +167,7 @@ func (d *forwardDriver) sendTo(node string, index []int32) {
 		l := d.newLeg()
 		l.Node, l.Sent = node, now
 		l.idx = append(l.idx[:0], index[:n]...)
-		l.hedgeAt = now.Add(d.fw.router.HedgeDelay(node, wire.KindExec))
+		l.hedgeAt = now.Add(d.fw.router.HedgeDelay(node, peer.KindExec))
 		index = index[n:]
 		for _, i := range l.idx {
 			d.commands[i].pending++
@@ -176,7 +176,7 @@ func (d *forwardDriver) sendTo(node string, index []int32) {
 		left := d.Deadline.Sub(now)
 		d.buf = AppendExec(d.buf[:0], d.x, l.idx, left-left/8) // the answer has to arrive in time
 		d.Hold()
-		d.fw.peers.Call(node, peer.Foreground, wire.KindExec, d.buf, d.Deadline, l.Done)
+		d.fw.peers.Call(node, peer.Foreground, peer.KindExec, d.buf, d.Deadline, l.Done)
 	}
 }
 
@@ -204,7 +204,7 @@ func (d *forwardDriver) newLeg() *execLeg {
 			if err == peer.ErrTimeout && r.Delay == peer.Busy {
 				err = nil // a busy node is not to be degraded
 			}
-			d.fw.router.Observe(l.Node, wire.KindExec, l.Sent, err)
+			d.fw.router.Observe(l.Node, peer.KindExec, l.Sent, err)
 			d.Deliver(&l.Call, r)
 		}
 		d.legs[len(d.legs)-1] = l
@@ -296,7 +296,7 @@ func (d *forwardDriver) takeChunked(i int, node string, id []byte) {
 // was started.
 func notStarted(err error) bool {
 	switch route.CodeOf(err) {
-	case wire.CodeLoading, wire.CodeMalformed, wire.CodeOverloaded, wire.CodeClosed, wire.CodeStale:
+	case peer.CodeLoading, peer.CodeMalformed, peer.CodeOverloaded, peer.CodeClosed, peer.CodeStale:
 		return true
 	}
 	return peer.NotSent(err)

@@ -10,9 +10,9 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -69,11 +69,11 @@ func (fw *Forwarder) ServeExec(node string, body []byte, sent version.Timestamp,
 	if age > wire.MaxMessageAge {
 		// The origin has long reported these commands as uncertain. To run them now, after a
 		// process was paused, would overwrite what was written since.
-		from.Fail(wire.CodeStale, "the commands were sent too long ago")
+		from.Fail(peer.CodeStale, "the commands were sent too long ago")
 		return
 	}
 	if *s.executor.Load() == nil {
-		from.Fail(wire.CodeLoading, route.ErrLoading.Error())
+		from.Fail(peer.CodeLoading, route.ErrLoading.Error())
 		return
 	}
 	j, _ := s.pool.Get().(*execJob)
@@ -84,7 +84,7 @@ func (fw *Forwarder) ServeExec(node string, body []byte, sent version.Timestamp,
 	j.body = append(j.body[:0], body...)
 	left, err := DecodeExec(j.body, &j.exec, &j.args)
 	if err != nil {
-		from.Fail(wire.CodeMalformed, err.Error())
+		from.Fail(peer.CodeMalformed, err.Error())
 		return
 	}
 	if age >= left {
@@ -99,7 +99,7 @@ func (fw *Forwarder) ServeExec(node string, body []byte, sent version.Timestamp,
 	j.left = left
 	if !s.push(j, fw) {
 		fw.Counters.ServeRefused.Add(1)
-		from.Fail(wire.CodeOverloaded, "too many commands wait on this node")
+		from.Fail(peer.CodeOverloaded, "too many commands wait on this node")
 	}
 }
 

@@ -10,9 +10,9 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -255,7 +255,7 @@ func (k *counter) countBlocks(ctx context.Context, blocks []block) (failed []str
 		},
 		Answer: func(i int, counted []wire.Counted, err error) (stop bool) {
 			if err != nil {
-				failed, k.notOwner = append(failed, nodes[i]), k.notOwner || route.CodeOf(err) == wire.CodeNotOwner
+				failed, k.notOwner = append(failed, nodes[i]), k.notOwner || route.CodeOf(err) == peer.CodeNotOwner
 				return false
 			}
 			for j, at := range tasks[order[i]] {
@@ -275,7 +275,7 @@ func (sc *Scanner) askCounts(ctx context.Context, node string, request wire.Coun
 		return
 	}
 	deadline, _ := ctx.Deadline()
-	sc.peers.Call(node, peer.Bulk, wire.KindCount, wire.AppendCount(nil, request), deadline, func(r peer.Reply) {
+	sc.peers.Call(node, peer.Bulk, peer.KindCount, wire.AppendCount(nil, request), deadline, func(r peer.Reply) {
 		if r.Err != nil {
 			done(nil, r.Err)
 			return

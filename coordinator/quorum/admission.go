@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // costBytes of a value count as much against an admission window as one operation.
@@ -58,7 +58,7 @@ func (s *claims) add(q *Quorums, nodes []string, cost int, forwarded bool) {
 		} else if q.router.IsDegraded(at) || at != "" && !q.peers.Up(at) {
 			continue // no write waits for a degraded or unreachable node
 		} else {
-			*s = append(*s, claim{node: at, flow: q.router.Window(at, wire.KindApply, forwarded), cost: cost, legs: 1})
+			*s = append(*s, claim{node: at, flow: q.router.Window(at, peer.KindApply, forwarded), cost: cost, legs: 1})
 		}
 	}
 }

@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file is the I/O of a quorum read: it sends the digests of the local cells to the nodes
@@ -54,10 +54,10 @@ func (d *readDriver) sendLeg(l *readLeg, now time.Time) {
 // call sends a read to a leg's node, by the leg's path.
 func (d *readDriver) call(l *readLeg, body []byte, deadline time.Time, done func(peer.Reply)) {
 	if l.proxied {
-		d.q.router.CallProxied(d.origin, l.Node, wire.KindRead, body, deadline, done)
+		d.q.router.CallProxied(d.origin, l.Node, peer.KindRead, body, deadline, done)
 		return
 	}
-	d.q.peers.Call(l.Node, peer.Foreground, wire.KindRead, body, deadline, done)
+	d.q.peers.Call(l.Node, peer.Foreground, peer.KindRead, body, deadline, done)
 }
 
 // encoded says which request is in a readDriver's buffer, so that a group's request is encoded
@@ -118,7 +118,7 @@ func (d *readDriver) newLeg(n int) *readLeg {
 		l = &readLeg{Call: route.Call{Index: len(d.legs) - 1}}
 		l.Done = func(r peer.Reply) {
 			if !l.proxied {
-				d.q.router.Observe(l.Node, wire.KindRead, l.Sent, r.Err)
+				d.q.router.Observe(l.Node, peer.KindRead, l.Sent, r.Err)
 			}
 			d.Deliver(&l.Call, r)
 		}
@@ -160,7 +160,7 @@ func (d *readDriver) collectAnswers(ctx context.Context) {
 			d.sendRequests(l.group, now)
 			continue
 		}
-		g.notOwner = g.notOwner || route.CodeOf(l.Err) == wire.CodeNotOwner
+		g.notOwner = g.notOwner || route.CodeOf(l.Err) == peer.CodeNotOwner
 		if l.Err != nil && route.MayBeOverload(l.Err) {
 			g.overloaded |= bit(l.pos)
 		}

@@ -8,8 +8,8 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Prepared is what a cross-slot transaction has written at one slot leader.
@@ -161,7 +161,7 @@ func (d *writeDriver) sendCoalesced(legs []*writeLeg) {
 		default:
 			d.holdFor(some)
 			body := wire.AppendApply(nil, d.cellsOf(some))
-			d.q.peers.Call(some[0].node, peer.Foreground, wire.KindApply, body, some[0].deadline, func(r peer.Reply) { answerAll(some, r) })
+			d.q.peers.Call(some[0].node, peer.Foreground, peer.KindApply, body, some[0].deadline, func(r peer.Reply) { answerAll(some, r) })
 		}
 	}
 }
@@ -171,7 +171,7 @@ func (d *writeDriver) sendCoalesced(legs []*writeLeg) {
 func (d *writeDriver) legsInMessage(legs []*writeLeg) (n int) {
 	for size := 0; n < len(legs) && size < route.SoftFrameBytes; n++ {
 		l, group := legs[n], &d.groups[legs[n].group]
-		if l.node != legs[0].node || l.kind() == wire.KindHint || len(group.ends) > 1 || len(group.body) > peer.OldMaxFrame/2 {
+		if l.node != legs[0].node || l.kind() == peer.KindHint || len(group.ends) > 1 || len(group.body) > peer.OldMaxFrame/2 {
 			break
 		}
 		size += len(group.body)
@@ -204,7 +204,7 @@ func answerAll(legs []*writeLeg, r peer.Reply) {
 // any number of other copies, and the driver is held for each.
 func (d *writeDriver) applyLocally(legs []*writeLeg) {
 	b := &replica.ApplyBatch{Cells: d.cellsOf(legs)}
-	if l := legs[0]; l.kind() == wire.KindHint {
+	if l := legs[0]; l.kind() == peer.KindHint {
 		b.For, b.IgnoreHintLimit = l.owner, l.force
 	}
 	b.Done = func(err error) { answerAll(legs, peer.Reply{Body: wire.AppendApplied(nil, 0, b.Shadowed), Err: err}) }

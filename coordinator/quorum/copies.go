@@ -8,8 +8,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file decides which nodes get a write's copies: the sloppy quorum with hinted handoff
@@ -112,7 +111,7 @@ func (k *copies) askNode(pos int, now time.Time, o peerState) {
 	switch l := &k.legs[pos]; {
 	case len(k.hedgeDelays) == 0:
 	case l.hint:
-		l.hedgeAt = now.Add(o.HedgeDelay(l.node, wire.KindHint) + k.transferTime)
+		l.hedgeAt = now.Add(o.HedgeDelay(l.node, peer.KindHint) + k.transferTime)
 	case l.proxied: // the path is longer, and if a fallback replaced the owner, the client's next command might miss the write
 		l.hedgeAt = now.Add(route.MaxHedgeDelay + k.transferTime)
 	default:
@@ -223,7 +222,7 @@ func (k *copies) mayBypass(pos int, o peerState) bool {
 // could otherwise replace may be busy. It reports whether it does.
 func (k *copies) retryLate(pos int, err error, now time.Time, o peerState) bool {
 	l := &k.legs[pos]
-	late := route.CodeOf(err) == wire.CodeStale || errors.Is(err, peer.ErrLate) ||
+	late := route.CodeOf(err) == peer.CodeStale || errors.Is(err, peer.ErrLate) ||
 		errors.Is(err, peer.ErrTimeout) && k.result == pending && len(k.fallbacks) > 0 && k.isBusyOwner(pos, err, o)
 	if !late || l.retried || !now.Before(k.expires) {
 		return false
@@ -254,7 +253,7 @@ func (k *copies) recordFailure(pos int, err error, now time.Time, o peerState) (
 	if route.CodeOf(err) == 0 && k.retryProxied(pos, now, o) {
 		return true
 	}
-	if l := &k.legs[pos]; l.hint && !l.force && route.CodeOf(err) == wire.CodeHintsFull {
+	if l := &k.legs[pos]; l.hint && !l.force && route.CodeOf(err) == peer.CodeHintsFull {
 		k.reserve = append(k.reserve, pos)
 	}
 	if k.isBusyOwner(pos, err, o) {

@@ -11,8 +11,8 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // scripted is a peerState that a golden file sets. By default a node is Healthy, and
@@ -143,8 +143,8 @@ func answerOf(t *testing.T, d *datadriven.TestData, k *copies, node, what string
 		"fails":                 peer.ErrLost,
 		"times out":             peer.ErrTimeout,
 		"is overloaded":         peer.ErrOverloaded,
-		"refuses further hints": &peer.RemoteError{Code: wire.CodeHintsFull},
-		"gets it too late":      &peer.RemoteError{Code: wire.CodeStale},
+		"refuses further hints": &peer.RemoteError{Code: peer.CodeHintsFull},
+		"gets it too late":      &peer.RemoteError{Code: peer.CodeStale},
 	}
 	failure, known := err[what]
 	switch {

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Round is one scatter-gather: a question for some nodes, whose answers have the type T.

@@ -3,8 +3,8 @@ package quorum
 import (
 	"context"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -22,7 +22,7 @@ func (d *readDriver) repairHeads(ctx context.Context, g *readGroup) {
 		if !l.owner || len(asks) == 0 {
 			continue
 		}
-		body, _, err := peer.Ask(ctx, d.q.peers, l.Node, wire.KindRead, wire.AppendRead(nil, asks, true), d.q.router.Timeout()/2)
+		body, _, err := peer.Ask(ctx, d.q.peers, l.Node, peer.KindRead, wire.AppendRead(nil, asks, true), d.q.router.Timeout()/2)
 		if err != nil {
 			continue // like any read repair, it may fail with its node
 		}

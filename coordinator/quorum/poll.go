@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file decides which nodes answer a read. Like copies.go it is pure: the time and the
@@ -43,7 +43,7 @@ func (p *poll) askNext(now time.Time, o peerState) bool {
 	node := p.targets[p.next]
 	p.next++
 	p.tally.markAsked(p.next)
-	p.hedgeAt = route.Later(p.hedgeAt, now.Add(o.HedgeDelay(node, wire.KindRead)))
+	p.hedgeAt = route.Later(p.hedgeAt, now.Add(o.HedgeDelay(node, peer.KindRead)))
 	return true
 }
 
@@ -58,7 +58,7 @@ func (p *poll) retryProxied(owners uint64, now time.Time, o peerState) (some boo
 		}
 	}
 	if some {
-		p.hedgeAt = route.Later(p.hedgeAt, now.Add(o.HedgeDelay(p.origin, wire.KindRead)))
+		p.hedgeAt = route.Later(p.hedgeAt, now.Add(o.HedgeDelay(p.origin, peer.KindRead)))
 	}
 	return some
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -24,7 +25,7 @@ import (
 // Read returns within the request's time limit, or ctx's if that is earlier. It waits longer,
 // up to wire.MaxBusy, for nodes that are busy but making progress.
 func (q *Quorums) Read(ctx context.Context, req Request, reads []Read) {
-	f, began := q.router.Window("", wire.KindRead, req.Limits.Forwarded()), time.Now()
+	f, began := q.router.Window("", peer.KindRead, req.Limits.Forwarded()), time.Now()
 	if !f.TryAdmit(len(reads)) {
 		d := q.readers.Get().(*readDriver)
 		f.Admit(ctx, &d.Driver, len(reads), req.Limits)

@@ -9,8 +9,8 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -157,7 +157,7 @@ func (q *Quorums) sendRepairs(all []repair, deadline time.Time) {
 			q.replica.Apply(&replica.ApplyBatch{Cells: mine, Done: done})
 			continue
 		}
-		q.peers.Call(node, peer.Bulk, wire.KindApply, wire.AppendApply(nil, mine), until,
+		q.peers.Call(node, peer.Bulk, peer.KindApply, wire.AppendApply(nil, mine), until,
 			func(r peer.Reply) { done(r.Err) })
 	}
 	wg.Wait()

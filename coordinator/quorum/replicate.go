@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -33,9 +33,9 @@ type writeLeg struct {
 
 func (l *writeLeg) kind() uint8 {
 	if l.hint && l.node != l.owner {
-		return wire.KindHint
+		return peer.KindHint
 	}
-	return wire.KindApply
+	return peer.KindApply
 }
 
 // fieldCost is how many bytes of a value take as long to store as one field of a large collection.
@@ -235,7 +235,7 @@ func (d *writeDriver) sendLegs(legs []*writeLeg) {
 		g, from := &d.groups[l.group], 0
 		for _, to := range g.ends {
 			body := g.body[from:to]
-			if from = to; l.kind() == wire.KindHint {
+			if from = to; l.kind() == peer.KindHint {
 				body = wire.AppendHinted(make([]byte, 0, len(body)+maxHintHeader), l.owner, l.force, body)
 			}
 			d.Hold()
@@ -326,7 +326,7 @@ func (d *writeDriver) durable(err error) {
 	own.finishLeg(d.appliedAt.Sub(d.began))
 	d.sendLegs(next)
 	if watched {
-		d.q.router.Observe("", wire.KindApply, d.appliedAt, nil)
+		d.q.router.Observe("", peer.KindApply, d.appliedAt, nil)
 	}
 }
 
@@ -339,7 +339,7 @@ func (d *writeDriver) recordAnswer(g, pos int, err error, now time.Time) {
 		group.tally.recordAnswer(pos, true)
 	case group.retryLate(pos, err, now, d.q.router):
 	default:
-		if route.CodeOf(err) == wire.CodeRefused {
+		if route.CodeOf(err) == peer.CodeRefused {
 			d.diskFull = err.(*peer.RemoteError).Text
 		}
 		if group.legs[pos].hint {

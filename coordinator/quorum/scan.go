@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // scanHedgeDelay is how long a page may take until another owner is asked for it.
@@ -22,7 +22,7 @@ func (q *Quorums) ScanNode(ctx context.Context, node string, s wire.ScanRequest)
 		return q.replica.Scan(ctx, s)
 	}
 	answer := make(chan pageAnswer, 1)
-	q.peers.Call(node, peer.Bulk, wire.KindScan, wire.AppendScan(nil, s), q.router.Deadline(ctx, time.Now()), func(r peer.Reply) {
+	q.peers.Call(node, peer.Bulk, peer.KindScan, wire.AppendScan(nil, s), q.router.Deadline(ctx, time.Now()), func(r peer.Reply) {
 		answer <- pageAnswer{body: bytes.Clone(r.Body), err: r.Err}
 	})
 	return (<-answer).page()
@@ -92,14 +92,14 @@ func (scanPeerState) HedgeDelay(string, uint8) time.Duration { return scanHedgeD
 func (d *scanDriver) sendRequests() {
 	for to := d.tally.takeUnsent(); to != 0; to &= to - 1 {
 		pos := bits.TrailingZeros64(to)
-		d.q.peers.Call(d.targets[pos-1], peer.Bulk, wire.KindScan, wire.AppendScan(nil, d.request), d.deadline, func(r peer.Reply) {
+		d.q.peers.Call(d.targets[pos-1], peer.Bulk, peer.KindScan, wire.AppendScan(nil, d.request), d.deadline, func(r peer.Reply) {
 			d.answers <- pageAnswer{pos, bytes.Clone(r.Body), r.Err}
 		})
 	}
 }
 
 func (d *scanDriver) recordPage(pos int, page wire.Page, err error) {
-	d.notOwner = d.notOwner || route.CodeOf(err) == wire.CodeNotOwner
+	d.notOwner = d.notOwner || route.CodeOf(err) == peer.CodeNotOwner
 	if d.tally.recordAnswer(pos, err == nil); err == nil {
 		d.pages = append(d.pages, page)
 	}

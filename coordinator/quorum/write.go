@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -190,7 +191,7 @@ type writeGroup struct {
 
 	cells []wire.KeyedCell // of a commit; those of a Write are in its keys' states
 
-	// body is the frames to send, each a wire.KindApply request. ends are their end offsets.
+	// body is the frames to send, each a peer.KindApply request. ends are their end offsets.
 	body []byte
 	ends []int
 
@@ -351,8 +352,8 @@ func (d *writeDriver) initTally(g *writeGroup, p *ring.Preference, need, current
 	}
 	g.awaited = d.awaitedOrigin(d.nodes[:current], need)
 	if len(g.fallbacks) > 0 {
-		g.hedgeDelays = q.router.AppendHedgeDelays(g.hedgeDelays, wire.KindApply, q.router.PeerName(writer))
-		g.hedgeDelays = q.router.AppendHedgeDelays(g.hedgeDelays, wire.KindApply, d.nodes...)
+		g.hedgeDelays = q.router.AppendHedgeDelays(g.hedgeDelays, peer.KindApply, q.router.PeerName(writer))
+		g.hedgeDelays = q.router.AppendHedgeDelays(g.hedgeDelays, peer.KindApply, d.nodes...)
 		if late := slices.Min(g.hedgeDelays); d.firstHedge == 0 || late < d.firstHedge {
 			d.firstHedge = late
 		}

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file is admission control: overload slows clients down (backpressure) instead of failing
@@ -190,7 +191,7 @@ func (f *Window) progressing(now time.Time) bool {
 }
 
 // windows holds all admission windows, by node and kind of request. For this node, "",
-// wire.KindApply stands for writes to the local replica, and wire.KindRead for all quorum
+// peer.KindApply stands for writes to the local replica, and peer.KindRead for all quorum
 // reads.
 //
 // Forwarded requests were admitted at their origin, and their time limit is running. So they
@@ -230,7 +231,7 @@ func (s *windows) get(key windowKey) *Window {
 			clear(all) // work in flight is released to the old windows, which are then garbage
 		}
 		f := &Window{size: minWindow, targetDelay: s.timeout / 5}
-		if key.kind == wire.KindExec { // a forwarded write also waits for its replicas' disks
+		if key.kind == peer.KindExec { // a forwarded write also waits for its replicas' disks
 			f.targetDelay = s.timeout / 2
 		}
 		all[key] = f

@@ -7,14 +7,15 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 var (
 	// ErrLoading: the node does not know the ring yet; try again shortly.
-	ErrLoading = errors.New("this node is not a member of a cluster yet, try again shortly. If there is no cluster, found it, once, on any one node: dynaring cluster init -a HOST:PORT")
+	ErrLoading = ring.ErrLoading
 	// ErrNotOwner: this node is not a current owner of the key, so the write's origin has
 	// another ring. The write was not started here, and the origin tries another owner.
 	ErrNotOwner = errors.New("this node is not a present owner of the key: nothing was started here")

@@ -8,8 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 const (
@@ -155,7 +154,7 @@ func (rt *Router) Bypassed(node string) bool {
 
 // MayBeOverload reports whether a healthy node can cause an error of a request by being busy.
 func MayBeOverload(err error) bool {
-	return errors.Is(err, peer.ErrTimeout) || errors.Is(err, peer.ErrOverloaded) || CodeOf(err) == wire.CodeOverloaded
+	return errors.Is(err, peer.ErrTimeout) || errors.Is(err, peer.ErrOverloaded) || CodeOf(err) == peer.CodeOverloaded
 }
 
 // Progressing reports whether a node that has yet to acknowledge a write is merely busy: it has
@@ -172,7 +171,7 @@ func (rt *Router) HedgeDelay(node string, kind uint8) time.Duration {
 
 // WriteWindow returns the admission window for the writes of this node's clients to a node.
 func (rt *Router) WriteWindow(node string) *Window {
-	return rt.windows.forClients(rt.PeerName(node), wire.KindApply)
+	return rt.windows.forClients(rt.PeerName(node), peer.KindApply)
 }
 
 // Observe records how long a peer took to answer a request, and degrades the peer if the error
@@ -184,7 +183,7 @@ func (rt *Router) Observe(node string, kind uint8, sent time.Time, err error) {
 	}
 	took := time.Since(sent)
 	rt.latencies.observe(node, kind, took)
-	if err != nil && kind != wire.KindRead && cannotStore(err, took) && rt.peers.Up(node) {
+	if err != nil && kind != peer.KindRead && cannotStore(err, took) && rt.peers.Up(node) {
 		rt.Degrade(node, err)
 	}
 }
@@ -196,7 +195,7 @@ func (rt *Router) pausedSince(t time.Time) bool {
 // cannotStore reports whether the failure of a write shows that its node cannot store.
 func cannotStore(err error, took time.Duration) bool {
 	code := CodeOf(err)
-	return code == wire.CodeRefused || code == wire.CodeFailed || errors.Is(err, peer.ErrTimeout) && took >= FairWait
+	return code == peer.CodeRefused || code == peer.CodeFailed || errors.Is(err, peer.ErrTimeout) && took >= FairWait
 }
 
 // Degrade marks a node as unable to store, until it answers a probe; "" is this node.
@@ -236,7 +235,7 @@ func (rt *Router) probeDue(now time.Time) (next time.Time) {
 			}
 			continue
 		}
-		rt.peers.Call(node, peer.Foreground, wire.KindProbe, nil, now.Add(probeEvery), func(r peer.Reply) {
+		rt.peers.Call(node, peer.Foreground, peer.KindProbe, nil, now.Add(probeEvery), func(r peer.Reply) {
 			if r.Err == nil {
 				rt.degraded.remove(node)
 				rt.log.Info("degraded node can store again", "node", node)

@@ -7,8 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // degradedSet agrees with a model: a node is degraded from its failure until it is removed, and
@@ -74,13 +73,13 @@ func TestCannotStore(t *testing.T) {
 		{peer.ErrTimeout, FairWait, true},
 		{peer.ErrTimeout, FairWait - 1, false}, // it was not given the time
 		{peer.ErrLost, time.Second, false},
-		{code(wire.CodeFailed), 0, true},
-		{code(wire.CodeRefused), 0, true},
-		{code(wire.CodeOverloaded), 0, false},
-		{code(wire.CodeStale), 0, false},
-		{code(wire.CodeHintsFull), 0, false},
-		{code(wire.CodeClosed), 0, false},
-		{code(wire.CodeLoading), 0, false},
+		{code(peer.CodeFailed), 0, true},
+		{code(peer.CodeRefused), 0, true},
+		{code(peer.CodeOverloaded), 0, false},
+		{code(peer.CodeStale), 0, false},
+		{code(peer.CodeHintsFull), 0, false},
+		{code(peer.CodeClosed), 0, false},
+		{code(peer.CodeLoading), 0, false},
 	} {
 		if got := cannotStore(c.err, c.took); got != c.want {
 			t.Errorf("%v after %v: %v", c.err, c.took, got)

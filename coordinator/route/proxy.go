@@ -5,8 +5,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -74,10 +73,10 @@ func (rt *Router) AppendProxied(dst []string, origin string, nodes []string) []s
 func (rt *Router) CallProxied(origin, to string, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
 	out := codec.AppendBytes(make([]byte, 0, len(to)+len(body)+16), []byte(to))
 	out = binary.AppendUvarint(append(out, kind), uint64(max(0, time.Until(deadline).Microseconds())))
-	rt.peers.Call(origin, peer.Foreground, wire.KindProxy, append(out, body...), deadline, done)
+	rt.peers.Call(origin, peer.Foreground, peer.KindProxy, append(out, body...), deadline, done)
 }
 
-// proxyRequest is a decoded wire.KindProxy request.
+// proxyRequest is a decoded peer.KindProxy request.
 type proxyRequest struct {
 	to   string
 	kind uint8
@@ -90,24 +89,24 @@ func decodeProxy(b []byte) (r proxyRequest, ok bool) {
 	r.to, r.kind = string(d.Bytes()), d.Byte()
 	r.left = time.Duration(min(d.Uint(), uint64(MaxTimeLeft.Microseconds()))) * time.Microsecond
 	r.body = d.Rest
-	return r, !d.Bad && (r.kind == wire.KindRead || r.kind == wire.KindApply)
+	return r, !d.Bad && (r.kind == peer.KindRead || r.kind == peer.KindApply)
 }
 
-// ServeProxy sends the request in a wire.KindProxy message to its target, and returns the answer.
+// ServeProxy sends the request in a peer.KindProxy message to its target, and returns the answer.
 // It never blocks.
 func (rt *Router) ServeProxy(body []byte, sent version.Timestamp, from Answerer) {
 	now := time.Now() // before Age: if this process is paused in between, the request counts as too old
 	r, ok := decodeProxy(body)
 	switch {
 	case !ok:
-		from.Fail(wire.CodeMalformed, "a request to be proxied cannot be read")
+		from.Fail(peer.CodeMalformed, "a request to be proxied cannot be read")
 		return
 	case r.to == rt.opts.Self || !rt.peers.Up(r.to):
-		from.Fail(wire.CodeNoAnswer, r.to+" cannot be reached from here either")
+		from.Fail(peer.CodeNoAnswer, r.to+" cannot be reached from here either")
 		return
 	case rt.proxying.Add(1) > maxProxied:
 		rt.proxying.Add(-1)
-		from.Fail(wire.CodeNoAnswer, "this node passes on too many requests already")
+		from.Fail(peer.CodeNoAnswer, "this node passes on too many requests already")
 		return
 	}
 	rt.peers.Call(r.to, peer.Foreground, r.kind, r.body, now.Add(r.left-rt.replica.MessageAge(sent)), func(reply peer.Reply) {
@@ -118,7 +117,7 @@ func (rt *Router) ServeProxy(body []byte, sent version.Timestamp, from Answerer)
 		case *peer.RemoteError:
 			from.Fail(err.Code, err.Text)
 		default:
-			from.Fail(wire.CodeNoAnswer, r.to+": "+err.Error())
+			from.Fail(peer.CodeNoAnswer, r.to+": "+err.Error())
 		}
 	})
 }

@@ -4,9 +4,9 @@ import (
 	"slices"
 	"sync/atomic"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // RefuseUnowned fails a read, scan or count of slots of which this node is not a current owner,
@@ -18,13 +18,13 @@ import (
 func (rt *Router) RefuseUnowned(kind uint8, body []byte, from Answerer) bool {
 	r := rt.Ring()
 	if r == nil {
-		from.Fail(wire.CodeLoading, ErrLoading.Error())
+		from.Fail(peer.CodeLoading, ErrLoading.Error())
 		return true
 	}
 	if rt.ownership.ownsEverySlot(r, rt.opts.Self) || rt.answersFor(r, kind, body) {
 		return false
 	}
-	from.Fail(wire.CodeNotOwner, "this node is not a present owner of all the slots it was asked about")
+	from.Fail(peer.CodeNotOwner, "this node is not a present owner of all the slots it was asked about")
 	return true
 }
 
@@ -32,15 +32,15 @@ func (rt *Router) RefuseUnowned(kind uint8, body []byte, from Answerer) bool {
 // about. A malformed request is left to the replica.
 func (rt *Router) answersFor(r *ring.Ring, kind uint8, body []byte) bool {
 	switch kind {
-	case wire.KindRead:
+	case peer.KindRead:
 		asks, stripped, err := wire.DecodeRead(body)
 		return err != nil || stripped || wire.IsFallbackRead(body) || !slices.ContainsFunc(asks, func(a wire.Query) bool {
 			return !slices.Contains(r.Lookup(a.Key.Slot).Owners, rt.opts.Self)
 		})
-	case wire.KindScan:
+	case peer.KindScan:
 		s, err := wire.DecodeScan(body)
 		return err != nil || s.Of != wire.ScanOwned || ownsAll(r, rt.opts.Self, s.First, s.Last)
-	case wire.KindRows:
+	case peer.KindRows:
 		first, last, _, err := wire.DecodeRowsRequest(body)
 		return err != nil || ownsAll(r, rt.opts.Self, first, last)
 	default:

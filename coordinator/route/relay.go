@@ -4,9 +4,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // RelayRead relays a fallback read to an owner, and reports whether it does. It does if this
@@ -23,7 +23,7 @@ func (rt *Router) RelayRead(asker string, body []byte, from Answerer, answerLoca
 	}
 	within := rt.opts.Timeout / relayShare
 	late := time.AfterFunc(within, answerLocally) // a call may take longer than its deadline
-	rt.peers.Call(owner, peer.Foreground, wire.KindRead, wire.AsOwnerRead(body), time.Now().Add(within), func(r peer.Reply) {
+	rt.peers.Call(owner, peer.Foreground, peer.KindRead, wire.AsOwnerRead(body), time.Now().Add(within), func(r peer.Reply) {
 		switch inTime := late.Stop(); {
 		case !inTime:
 		case r.Err != nil:

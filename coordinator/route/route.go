@@ -6,8 +6,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // The ranking of owners changes slowly (hysteresis), so that noise does not scatter one key's
@@ -122,9 +122,9 @@ func (rt *Router) RankedOwners(r *ring.Ring, p *ring.Preference) []string {
 	if !due {
 		return order
 	}
-	kind := wire.KindExec // what a non-owner sends to owners
+	kind := peer.KindExec // what a non-owner sends to owners
 	if slices.Contains(p.Owners, rt.opts.Self) {
-		kind = wire.KindRead
+		kind = peer.KindRead
 	}
 	means := make([]time.Duration, len(order))
 	for i, n := range order {

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Peers are the connections to the other nodes: *peer.Peers. This node never calls itself.

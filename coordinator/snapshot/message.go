@@ -4,8 +4,8 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
@@ -23,7 +23,7 @@ const (
 	stepRelease
 )
 
-// message is a request of wire.KindSnapshot. The reply is empty, or a failure.
+// message is a request of peer.KindSnapshot. The reply is empty, or a failure.
 type message struct {
 	step    step
 	id      ID
@@ -55,13 +55,13 @@ func decodeMessage(body []byte) (message, error) {
 func errorCode(err error) peer.Code {
 	switch {
 	case errors.Is(err, ErrTooMany):
-		return wire.CodeOverloaded
+		return peer.CodeOverloaded
 	case errors.Is(err, ErrExpired):
-		return wire.CodeStale
+		return peer.CodeStale
 	case errors.Is(err, errStopping):
-		return wire.CodeClosed
+		return peer.CodeClosed
 	}
-	return wire.CodeFailed
+	return peer.CodeFailed
 }
 
 // decodeError undoes errorCode for the error of a call. A member that is stopping counts as unreachable.
@@ -71,13 +71,13 @@ func decodeError(err error) error {
 		return err
 	}
 	switch remote.Code {
-	case wire.CodeOverloaded:
+	case peer.CodeOverloaded:
 		return ErrTooMany
-	case wire.CodeStale:
+	case peer.CodeStale:
 		return ErrExpired
-	case wire.CodeClosed:
+	case peer.CodeClosed:
 		return peer.ErrUnreachable
-	case wire.CodeUnknownKind:
+	case peer.CodeUnknownKind:
 		return errOldRelease
 	}
 	return errors.New(remote.Text)

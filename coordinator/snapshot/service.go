@@ -9,8 +9,8 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -118,11 +118,11 @@ func (s *Service) addReader(id ID) *holder {
 	return h
 }
 
-// Serve handles another node's request of wire.KindSnapshot. It never blocks.
+// Serve handles another node's request of peer.KindSnapshot. It never blocks.
 func (s *Service) Serve(body []byte, from route.Answerer) {
 	m, err := decodeMessage(body)
 	if err != nil {
-		from.Fail(wire.CodeMalformed, err.Error())
+		from.Fail(peer.CodeMalformed, err.Error())
 		return
 	}
 	s.handleRequest(request{m, func(err error) {

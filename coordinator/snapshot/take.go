@@ -12,9 +12,8 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 const (
@@ -205,6 +204,6 @@ func (s *Service) callMember(name string, m message, done func(error)) {
 		done(errOldRelease)
 	default:
 		deadline := time.Now().Add(callTimeout)
-		peers.Call(name, peer.Foreground, wire.KindSnapshot, m.encode(), deadline, func(r peer.Reply) { done(decodeError(r.Err)) })
+		peers.Call(name, peer.Foreground, peer.KindSnapshot, m.encode(), deadline, func(r peer.Reply) { done(decodeError(r.Err)) })
 	}
 }

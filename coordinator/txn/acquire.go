@@ -10,8 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file is where a two-phase commit takes its slot locks, and releases them if it aborts. A lock
@@ -158,7 +157,7 @@ func (t *twoPhase) abortAtLeader(l *leader) {
 		return
 	}
 	done := make(chan struct{})
-	t.m.peers.Call(l.node, peer.Foreground, wire.KindTxn, abort.append(nil), time.Now().Add(LockLease), func(peer.Reply) { close(done) })
+	t.m.peers.Call(l.node, peer.Foreground, peer.KindTxn, abort.append(nil), time.Now().Add(LockLease), func(peer.Reply) { close(done) })
 	if t.lease.refusal() != "" {
 		<-done
 	}

@@ -9,8 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // maxLockWait bounds how long a transaction waits for its locks. The transactions ahead of it may
@@ -36,7 +35,7 @@ func (p *Participant) Call(node string, m *Message) (a Response, err error) {
 
 // callAsync sends a message without commands to another node. done must not block.
 func (p *Participant) callAsync(node string, m *Message, done func(Response, error)) {
-	p.peers.Call(node, peer.Foreground, wire.KindTxn, m.append(nil), time.Now().Add(lockWait+m.Timeout), func(r peer.Reply) {
+	p.peers.Call(node, peer.Foreground, peer.KindTxn, m.append(nil), time.Now().Add(lockWait+m.Timeout), func(r peer.Reply) {
 		if r.Err != nil {
 			done(Response{}, r.Err)
 		} else {
@@ -59,7 +58,7 @@ func (p *Participant) callWithCommands(node string, m *Message) (Response, error
 	p.forwarder.Annotate(node, &m.Exec, all)
 	m.Timeout += route.TransferTime(size)
 	replies := make(chan peer.Reply, 1)
-	p.peers.Call(node, peer.Foreground, wire.KindTxn, m.append(make([]byte, 0, 64+2*len(m.Slots)+size)), time.Now().Add(maxLockWait), func(r peer.Reply) {
+	p.peers.Call(node, peer.Foreground, peer.KindTxn, m.append(make([]byte, 0, 64+2*len(m.Slots)+size)), time.Now().Add(maxLockWait), func(r peer.Reply) {
 		r.Body = bytes.Clone(r.Body) // decoded on the caller's goroutine, so the connection can go on reading
 		replies <- r
 	})

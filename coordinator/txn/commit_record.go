@@ -9,8 +9,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file replicates commit records. A two-phase commit is decided once W nodes store its
@@ -116,7 +116,7 @@ func (p *Participant) replicateRecord(r *wire.CommitRecord, nodes []string, need
 				storeOwnCopy()
 				return
 			}
-			p.peers.Call(nodes[i], peer.Foreground, wire.KindCommitRecord, body, until, func(reply peer.Reply) {
+			p.peers.Call(nodes[i], peer.Foreground, peer.KindCommitRecord, body, until, func(reply peer.Reply) {
 				if reply.Err == nil {
 					c.addHolder(nodes[i])
 				}
@@ -173,5 +173,5 @@ func (c *recordCopies) deleteAll() {
 
 func (c *recordCopies) deleteAt(node string) {
 	body := wire.AppendCommitRecord(nil, &wire.CommitRecord{ID: c.id})
-	c.p.peers.Call(node, peer.Foreground, wire.KindCommitRecord, body, time.Now().Add(c.p.router.Timeout()), func(peer.Reply) {})
+	c.p.peers.Call(node, peer.Foreground, peer.KindCommitRecord, body, time.Now().Add(c.p.router.Timeout()), func(peer.Reply) {})
 }

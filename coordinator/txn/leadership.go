@@ -9,9 +9,9 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/leadership"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file is slot leadership: one node at a time runs a slot's read-modify-writes. Package route

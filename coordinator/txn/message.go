@@ -12,7 +12,7 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
-// Message is a request to a participant. It travels as wire.KindTxn.
+// Message is a request to a participant. It travels as peer.KindTxn.
 type Message struct {
 	ID   wire.TxnID
 	Kind MessageKind
@@ -74,7 +74,7 @@ type Response struct {
 	rivals []string         // of a granted msgLead: the nodes that may lead the slots
 }
 
-// The encoding of wire.KindTxn:
+// The encoding of peer.KindTxn:
 //
 //	request   id 16, kind 1, mark uvarint, n uvarint, n × slot 2, then
 //	          MsgRenew: the refusal; msgIsRunning: the subject; else: a frame of commands, if any

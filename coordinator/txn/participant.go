@@ -10,7 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // ParticipantOptions configure a Participant.
@@ -99,13 +99,13 @@ func (p *Participant) ServeTxn(node string, body []byte, stale bool, from route.
 	defer t.mu.Unlock()
 	switch {
 	case stale:
-		from.Fail(wire.CodeStale, "the transaction message was sent too long ago")
+		from.Fail(peer.CodeStale, "the transaction message was sent too long ago")
 	case err != nil:
-		from.Fail(wire.CodeMalformed, err.Error())
+		from.Fail(peer.CodeMalformed, err.Error())
 	case t.closed:
-		from.Fail(wire.CodeClosed, replica.ErrClosed.Error())
+		from.Fail(peer.CodeClosed, replica.ErrClosed.Error())
 	case t.messages.Load() >= maxMessages:
-		from.Fail(wire.CodeOverloaded, "too many transactions wait on this node")
+		from.Fail(peer.CodeOverloaded, "too many transactions wait on this node")
 	default:
 		t.messages.Add(1)
 		t.jobs.Go(func() {

@@ -4,7 +4,7 @@ import (
 	"bytes"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // A slot leader answers a batch of a transaction in one frame, as none of its reads can be asked for

@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file is failover. A leader that has crashed cannot grant its slots, and cannot say what it

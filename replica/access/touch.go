@@ -47,7 +47,7 @@ func (t Touch) Setting(kind Kind, value int64) Touch {
 	return t
 }
 
-// A request of kind [wire.KindTouch] is a sequence of
+// A request of kind [peer.KindTouch] is a sequence of
 //
 //	id 8 (little-endian), kind 1, arg (varint)
 func (t *Touch) appendTo(dst []byte) []byte {

@@ -8,9 +8,9 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/bound"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -155,7 +155,7 @@ func (t *Tracker) sendBatches(batches []batch) {
 			_ = t.addAll(b.body) // it was just encoded
 		case t.opts.Peers.Up(b.owner) && t.opts.Peers.Speaks(b.owner, peer.VersionTouch):
 			sent++
-			t.opts.Peers.Call(b.owner, peer.Foreground, wire.KindTouch, b.body, deadline, func(peer.Reply) { answers <- struct{}{} })
+			t.opts.Peers.Call(b.owner, peer.Foreground, peer.KindTouch, b.body, deadline, func(peer.Reply) { answers <- struct{}{} })
 		}
 	}
 	late := time.After(maxWait)
@@ -191,10 +191,10 @@ func encodeByOwner(r *ring.Ring, touches []Touch) (batches []batch) {
 	return batches
 }
 
-// Serve answers a request of kind [wire.KindTouch]. It never blocks.
+// Serve answers a request of kind [peer.KindTouch]. It never blocks.
 func (t *Tracker) Serve(req *peer.Request) {
 	if err := t.addAll(req.Body); err != nil {
-		req.Fail(wire.CodeMalformed, err.Error())
+		req.Fail(peer.CodeMalformed, err.Error())
 		return
 	}
 	req.Reply(nil)

@@ -6,8 +6,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // subscriber is a node that has subscribed to this node's changes.
@@ -59,9 +59,9 @@ func (f *Feed) Report(n *wire.ChangeBatch) (announced <-chan struct{}) {
 
 // send sends n to another node, in the newest format that the node reads.
 func (f *Feed) send(to string, n *wire.ChangeBatch, within time.Duration, done func(peer.Reply)) {
-	kind, encode := wire.KindChanges, wire.AppendChanges
+	kind, encode := peer.KindChanges, wire.AppendChanges
 	if f.opts.Peers.Speaks(to, peer.VersionReport) {
-		kind, encode = wire.KindReport, wire.AppendReport
+		kind, encode = peer.KindReport, wire.AppendReport
 	}
 	f.opts.Peers.Call(to, peer.Foreground, kind, encode(nil, n), time.Now().Add(within), done)
 }
@@ -179,23 +179,23 @@ type responder interface {
 
 func (f *Feed) serve(from string, kind uint8, body []byte, a responder) bool {
 	switch kind {
-	case wire.KindSubscribe:
+	case peer.KindSubscribe:
 		wants, err := wire.DecodeSubscription(body)
 		if err != nil {
-			a.Fail(wire.CodeMalformed, err.Error())
+			a.Fail(peer.CodeMalformed, err.Error())
 			break
 		}
 		answer := f.acceptSubscription(from, wants)
 		answer.Strict = answer.Strict && a.Speaks(peer.VersionReport)
 		a.Reply(wire.AppendSubscriptionAck(nil, answer))
-	case wire.KindReport, wire.KindChanges:
+	case peer.KindReport, peer.KindChanges:
 		decode := wire.DecodeReport
-		if kind == wire.KindChanges {
+		if kind == peer.KindChanges {
 			decode = wire.DecodeChanges
 		}
 		n, err := decode(body)
 		if err != nil {
-			a.Fail(wire.CodeMalformed, err.Error())
+			a.Fail(peer.CodeMalformed, err.Error())
 			break
 		}
 		f.inbox.receive(from, &n, func() { a.Reply(nil) })

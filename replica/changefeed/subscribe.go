@@ -7,8 +7,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 const (
@@ -161,7 +161,7 @@ func (f *Feed) sendSubscription(before, wants wire.Subscription) {
 	f.recordAck("", memberAck{wire.SubscriptionAck{Number: 1, Strict: f.acceptSubscription("", wants).Strict}, round}, relied)
 	body, answered := wire.AppendSubscription(nil, wants), make(chan struct{}, len(others))
 	for _, name := range others {
-		f.opts.Peers.Call(name, peer.Foreground, wire.KindSubscribe, body, time.Now().Add(replyTimeout), func(r peer.Reply) {
+		f.opts.Peers.Call(name, peer.Foreground, peer.KindSubscribe, body, time.Now().Add(replyTimeout), func(r peer.Reply) {
 			answer, err := wire.DecodeSubscriptionAck(r.Body)
 			if r.Err != nil || err != nil {
 				answer = noAck

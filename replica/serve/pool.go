@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Sizes of the worker pools.
@@ -70,7 +70,7 @@ func (p *pool) close() {
 // submitBulk queues a client's long job, or refuses the request if the pool is full.
 func (s *Server) submitBulk(reply Reply, job func(context.Context)) {
 	if !s.bulk.trySubmit(func(ctx context.Context) { reply.guard(func() { job(ctx) }) }) {
-		reply.to.Fail(wire.CodeOverloaded, "too many scans are waiting on this node")
+		reply.to.Fail(peer.CodeOverloaded, "too many scans are waiting on this node")
 	}
 }
 
@@ -91,7 +91,7 @@ func (s *Server) submitPaced(reply Reply, job func(context.Context) (bytes int))
 		p.unpaid.Add(int64(job(ctx)))
 	})
 	if !ok {
-		reply.to.Fail(wire.CodeOverloaded, "too many transfers are waiting on this node")
+		reply.to.Fail(peer.CodeOverloaded, "too many transfers are waiting on this node")
 	}
 }
 

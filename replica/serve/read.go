@@ -5,9 +5,9 @@ import (
 	"context"
 	"sync"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/unconfirmed"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // MaxAnswerBytes bounds the answer to a KindRead request. The cell that crosses the bound is the last.

@@ -9,11 +9,11 @@ import (
 
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/panics"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/scan"
 	"github.com/dynaring/dynaring/replica/unconfirmed"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -149,25 +149,25 @@ func (r Reply) guard(work func()) {
 // the sender's timestamp on the request.
 func (s *Server) Serve(kind uint8, body []byte, sent version.Timestamp, to Responder) bool {
 	switch reply := (Reply{s, to}); kind {
-	case wire.KindApply, wire.KindHint, wire.KindCommitRecord:
+	case peer.KindApply, peer.KindHint, peer.KindCommitRecord:
 		s.serveWrite(kind, body, sent, reply)
-	case wire.KindInspect, wire.KindCollect:
+	case peer.KindInspect, peer.KindCollect:
 		s.serveTombstones(kind, body, reply)
-	case wire.KindProbe:
+	case peer.KindProbe:
 		s.serveProbe(reply)
-	case wire.KindRead:
+	case peer.KindRead:
 		s.serveRead(body, reply)
-	case wire.KindScan:
+	case peer.KindScan:
 		s.serveScan(body, reply)
-	case wire.KindCount:
+	case peer.KindCount:
 		s.serveCount(body, reply)
-	case wire.KindRows:
+	case peer.KindRows:
 		s.serveRows(body, reply)
-	case wire.KindFields:
+	case peer.KindFields:
 		s.serveFields(body, reply)
-	case wire.KindHashes:
+	case peer.KindHashes:
 		s.serveHashes(body, reply)
-	case wire.KindList:
+	case peer.KindList:
 		s.serveList(body, reply)
 	default:
 		return false

@@ -3,9 +3,9 @@ package serve
 import (
 	"bytes"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -26,7 +26,7 @@ func (s *Server) serveWrite(kind uint8, body []byte, sent version.Timestamp, rep
 	}
 	switch {
 	case s.o.Replica.IsStale(sent):
-		reply.to.Fail(wire.CodeStale, "the message was sent too long ago")
+		reply.to.Fail(peer.CodeStale, "the message was sent too long ago")
 	case len(body) < LargeMessage:
 		s.decodeWrite(kind, body, sent, reply)
 	default:
@@ -41,12 +41,12 @@ func (s *Server) serveWrite(kind uint8, body []byte, sent version.Timestamp, rep
 func (s *Server) decodeWrite(kind uint8, body []byte, sent version.Timestamp, reply Reply) {
 	var err error
 	switch kind {
-	case wire.KindCommitRecord:
+	case peer.KindCommitRecord:
 		var record wire.CommitRecord
 		if record, err = wire.DecodeCommitRecord(body); err == nil {
 			s.o.Replica.WriteCommitRecordForPeer(record, sent, reply)
 		}
-	case wire.KindHint:
+	case peer.KindHint:
 		owner, ignoreHintLimit, cells, malformed := wire.DecodeHint(body)
 		if err = malformed; err == nil {
 			s.o.Replica.ApplyForPeer(cells, owner, ignoreHintLimit, sent, reply)
@@ -83,7 +83,7 @@ func (s *Server) serveTombstones(kind uint8, body []byte, reply Reply) {
 	switch queries, err := wire.DecodeQueries(body); {
 	case err != nil:
 		reply.Fail(err)
-	case kind == wire.KindInspect:
+	case kind == peer.KindInspect:
 		s.o.Replica.InspectForPeer(queries, reply)
 	default:
 		s.o.Replica.CollectForPeer(queries, reply)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"time"
 
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -99,8 +100,8 @@ func DecodeApply(body []byte) ([]KeyedCell, error) {
 func MapKeys[T any](kind uint8, body []byte, f func(db uint8, key []byte) T) []T {
 	r := reader{Reader: codec.Read(body)}
 	switch kind {
-	case KindApply:
-	case KindCommitRecord:
+	case peer.KindApply:
+	case peer.KindCommitRecord:
 		r.Take(len(TxnID{}))
 	default:
 		return nil

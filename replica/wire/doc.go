@@ -1,6 +1,7 @@
-// Package wire defines the messages between replicas: the kinds of requests (kind.go), their types,
-// and their encoding. Each request and each answer has an Append function and a Decode function.
+// Package wire defines the messages between replicas, and their encoding. Package peer numbers their
+// kinds. Each request and each answer has an Append function and a Decode function.
 //
+//	protocol.go  how old a message may be, and how long a busy peer is waited for
 //	read.go      digest reads
 //	apply.go     replicated writes, hints and commit records
 //	page.go      scans and bulk transfers

@@ -12,13 +12,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/scriptstore"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // fakeNode is a node whose replicas hold nothing. It claims a key for each slot, and its clock only

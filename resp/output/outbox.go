@@ -9,10 +9,10 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/socket"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/resp/tlsconn"
+	"github.com/dynaring/dynaring/ring/peer/socket"
 )
 
 const (

@@ -3,8 +3,8 @@ package output
 import (
 	"net"
 
-	"github.com/dynaring/dynaring/replica/socket"
 	"github.com/dynaring/dynaring/resp/tlsconn"
+	"github.com/dynaring/dynaring/ring/peer/socket"
 )
 
 // HasInput reports whether a connection has received bytes that were not read yet.

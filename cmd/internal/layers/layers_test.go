@@ -53,15 +53,15 @@ var lines = [][]string{
 	{"cmd/internal/node/membership", "cmd/internal/node/metrics", "cmd/internal/node/workload"},
 	{"cmd/internal/node/status"},
 	{"cmd/internal/node/clusterconfig", "cmd/internal/node/maxdata", "cmd/internal/node/users"},
-	{"cmd/internal/node/register"},
+	{"ring/paxos/register"},
 	{"cmd/internal/node/background", "cmd/internal/node/identity", "cmd/internal/node/ports", "cmd/internal/node/readiness"},
 	{"cmd/internal/node/config", "cmd/internal/node/httpapi", "cmd/internal/node/peertls"},
 	{
-		"cmd/internal/node/backups", "cmd/internal/node/certs", "cmd/internal/node/clocksync", "cmd/internal/node/explain",
+		"cmd/internal/node/backups", "cmd/internal/node/certs", "ring/clustertime/clocksync", "cmd/internal/node/explain",
 		"cmd/internal/node/health", "cmd/internal/node/scriptsync",
-		"cmd/internal/node/slottable", "cmd/internal/node/upgrade", "cmd/internal/node/userfile",
+		"cmd/internal/node/slottable", "ring/upgrade", "cmd/internal/node/userfile",
 	},
-	{"cmd/internal/node/atomicfile", "cmd/internal/node/backups/policy", "cmd/internal/node/certs/certstest", "cmd/internal/node/mesh"},
+	{"cmd/internal/node/atomicfile", "cmd/internal/node/backups/policy", "cmd/internal/node/certs/certstest", "ring/mesh"},
 	{"cmd/internal/destination", "cmd/internal/node/status/report"},
 	{"cmd/internal/destination/s3test", "cmd/internal/stall"},
 
@@ -112,10 +112,10 @@ var lines = [][]string{
 	},
 	{"replica/filter", "replica/wire"},
 	{
-		"replica/cache", "replica/merkle", "replica/overlay", "replica/panics", "replica/peer", "replica/rank",
+		"replica/cache", "replica/merkle", "replica/overlay", "replica/panics", "ring/peer", "replica/rank",
 		"replica/recent", "replica/secondary", "replica/unconfirmed",
 	},
-	{"replica/bound", "replica/socket"},
+	{"replica/bound", "ring/peer/socket"},
 
 	// Membership and placement.
 	{"ring/gossip"},

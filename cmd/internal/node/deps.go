@@ -9,8 +9,8 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Deps are what a node needs from outside: time, disk and network. The zero value means

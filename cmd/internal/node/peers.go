@@ -8,10 +8,10 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // runPeers runs the peer protocol, and the components that depend on it, once the cluster's id
@@ -88,48 +88,48 @@ func (n *Node) greet(who peer.Identity, v peer.Version, ask mesh.AskFunc) error 
 // reader and must not block, except behind m.Queue or m.Go.
 func (n *Node) newMux() *peer.Mux {
 	m := &peer.Mux{Unknown: func(req *peer.Request) {
-		req.Fail(wire.CodeUnknownKind, fmt.Sprintf("%s does not know requests of kind %d: is it an older version?", n.cfg.Name, req.Kind))
+		req.Fail(peer.CodeUnknownKind, fmt.Sprintf("%s does not know requests of kind %d: is it an older version?", n.cfg.Name, req.Kind))
 	}}
 
 	// Data.
 	replica := func(req *peer.Request) { n.replica.Serve(req.Kind, req.Body, req.Sent, req) }
-	m.Handle(replica, wire.KindApply, wire.KindHint, wire.KindCommitRecord, wire.KindInspect, wire.KindCollect,
-		wire.KindProbe, wire.KindFields, wire.KindHashes, wire.KindList)
+	m.Handle(replica, peer.KindApply, peer.KindHint, peer.KindCommitRecord, peer.KindInspect, peer.KindCollect,
+		peer.KindProbe, peer.KindFields, peer.KindHashes, peer.KindList)
 	m.Handle(func(req *peer.Request) {
 		if !n.coordinator.Serve(req) { // it refuses or relays what this node may not answer
 			replica(req)
 		}
-	}, wire.KindRead, wire.KindScan, wire.KindRows, wire.KindCount)
-	m.Handle(n.serveExec, wire.KindExec)
+	}, peer.KindRead, peer.KindScan, peer.KindRows, peer.KindCount)
+	m.Handle(n.serveExec, peer.KindExec)
 	m.Handle(func(req *peer.Request) { n.coordinator.Serve(req) },
-		wire.KindProxy, wire.KindTxn, wire.KindSnapshot, wire.KindChunk, wire.KindWait, wire.KindWaitSeen, wire.KindWake)
-	m.Handle(func(req *peer.Request) { n.feed.Serve(req) }, wire.KindSubscribe, wire.KindReport, wire.KindChanges)
-	m.Handle(func(req *peer.Request) { n.workers.Exchange.Serve(req) }, wire.KindCompare, wire.KindPull)
-	m.Handle(func(req *peer.Request) { req.Reply(n.resp.ReceiveBroadcast(req.Body)) }, wire.KindBroadcast)
+		peer.KindProxy, peer.KindTxn, peer.KindSnapshot, peer.KindChunk, peer.KindWait, peer.KindWaitSeen, peer.KindWake)
+	m.Handle(func(req *peer.Request) { n.feed.Serve(req) }, peer.KindSubscribe, peer.KindReport, peer.KindChanges)
+	m.Handle(func(req *peer.Request) { n.workers.Exchange.Serve(req) }, peer.KindCompare, peer.KindPull)
+	m.Handle(func(req *peer.Request) { req.Reply(n.resp.ReceiveBroadcast(req.Body)) }, peer.KindBroadcast)
 
 	// Members.
-	m.Handle(n.membership.ServeHistory, wire.KindHistory)
-	m.Handle(n.membership.ServeGreet, wire.KindGreet)
-	m.Handle(n.fence.Serve, wire.KindFencing)
-	m.Handle(n.clockSync.Serve, wire.KindClock)
-	m.Handle(n.readiness.Serve, wire.KindHeartbeat)
-	m.Handle(func(req *peer.Request) { n.failures.Serve(req, n.log) }, wire.KindFailure)
+	m.Handle(n.membership.ServeHistory, peer.KindHistory)
+	m.Handle(n.membership.ServeGreet, peer.KindGreet)
+	m.Handle(n.fence.Serve, peer.KindFencing)
+	m.Handle(n.clockSync.Serve, peer.KindClock)
+	m.Handle(n.readiness.Serve, peer.KindHeartbeat)
+	m.Handle(func(req *peer.Request) { n.failures.Serve(req, n.log) }, peer.KindFailure)
 
 	// What all nodes keep.
-	m.Handle(m.Go(n.scripts.Serve), wire.KindScriptStore)
-	m.Handle(m.Go(func(req *peer.Request, body []byte) { n.users.Register.Serve(req, body) }), wire.KindUsers)
-	m.Handle(m.Go(func(req *peer.Request, body []byte) { n.settings.Register.Serve(req, body) }), wire.KindBoundSettings)
-	m.Handle(n.settings.ServeRedisVersion, wire.KindRedisVersion)
+	m.Handle(m.Go(n.scripts.Serve), peer.KindScriptStore)
+	m.Handle(m.Go(func(req *peer.Request, body []byte) { n.users.Register.Serve(req, body) }), peer.KindUsers)
+	m.Handle(m.Go(func(req *peer.Request, body []byte) { n.settings.Register.Serve(req, body) }), peer.KindBoundSettings)
+	m.Handle(n.settings.ServeRedisVersion, peer.KindRedisVersion)
 
 	// Eviction and backups.
-	m.Handle(n.usage.Serve, wire.KindUsage)
-	m.Handle(n.access.Serve, wire.KindTouch)
-	m.Handle(n.backups.Serve, wire.KindBackups)
-	m.Handle(func(req *peer.Request) { n.exporter.Serve(req.Body, req) }, wire.KindExport)
+	m.Handle(n.usage.Serve, peer.KindUsage)
+	m.Handle(n.access.Serve, peer.KindTouch)
+	m.Handle(n.backups.Serve, peer.KindBackups)
+	m.Handle(func(req *peer.Request) { n.exporter.Serve(req.Body, req) }, peer.KindExport)
 
 	// Operators' questions.
 	explain := m.Queue(1, 64, overloaded("too many DEXPLAIN and DPEEK requests are queued"), n.explainer.Serve)
-	m.Handle(explain, wire.KindPeek)
+	m.Handle(explain, peer.KindPeek)
 	m.Handle(func(req *peer.Request) {
 		if len(req.Body) > 0 { // about one key
 			explain(req)
@@ -137,20 +137,20 @@ func (n *Node) newMux() *peer.Mux {
 		}
 		s := n.status.Local()
 		req.Reply(s.Encode())
-	}, wire.KindStatus)
-	m.Handle(m.Queue(16, 64, overloaded("too many requests for statistics are queued"), n.workload.Serve), wire.KindWorkload)
+	}, peer.KindStatus)
+	m.Handle(m.Queue(16, 64, overloaded("too many requests for statistics are queued"), n.workload.Serve), peer.KindWorkload)
 	return m
 }
 
 // overloaded returns the refusal of a full queue.
 func overloaded(text string) peer.Handler {
-	return func(req *peer.Request) { req.Fail(wire.CodeOverloaded, text) }
+	return func(req *peer.Request) { req.Fail(peer.CodeOverloaded, text) }
 }
 
 // serveExec hands forwarded commands to the coordinator.
 func (n *Node) serveExec(req *peer.Request) {
 	if !n.phase.Serving.Load() { // still starting: the origin tries another owner
-		req.Fail(wire.CodeLoading, route.ErrLoading.Error())
+		req.Fail(peer.CodeLoading, route.ErrLoading.Error())
 		return
 	}
 	n.coordinator.ServeExec(req)

@@ -8,7 +8,7 @@ import (
 
 // A second handler for a kind would make newMux panic.
 func TestEachKindHasOneHandler(t *testing.T) {
-	source, err := os.ReadFile("../../../replica/wire/kind.go")
+	source, err := os.ReadFile("../../../ring/peer/kind.go")
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -20,9 +20,9 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/cmd/internal/sim/memdisk"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Time limits, in virtual time.

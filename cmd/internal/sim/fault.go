@@ -7,7 +7,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Fault injects the fault that a line describes. Hosts are nodes or clients, by name.

@@ -7,7 +7,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // watchAnnounced asks the first four nodes for their version of Redis all the time, and fails the test if one

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
-	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Every element may be as large as a value, and RESTORE accepts the DUMP of a key with several such.

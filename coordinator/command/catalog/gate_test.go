@@ -5,7 +5,7 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
-	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // testGate is a cluster whose members all speak some version.

@@ -9,8 +9,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/rdb"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/streamcmd"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 

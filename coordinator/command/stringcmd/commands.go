@@ -4,7 +4,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // checkUpgraded refuses a newer command while it might be forwarded to an older node.

@@ -11,10 +11,10 @@ import (
 	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/antientropy/tombstone"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )

@@ -8,11 +8,10 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 const (
@@ -26,7 +25,7 @@ const (
 
 const errNoAnswer = command.Fault("TRYAGAIN the node that makes the backups has not answered")
 
-// report is both the request and the reply of wire.KindBackups, as JSON.
+// report is both the request and the reply of peer.KindBackups, as JSON.
 type report struct {
 	Stamp   stamp
 	Member  policy.Member
@@ -52,14 +51,14 @@ func (s *Scheduler) Serve(req *peer.Request) {
 
 // exchangeReports sends this member's report to the members that are up, and takes theirs.
 func (s *Scheduler) exchangeReports(ctx context.Context) {
-	for name, reply := range s.opts.Mesh.Ask(ctx, s.reachable(), wire.KindBackups, s.encodeReport(false), mesh.AskTimeout) {
+	for name, reply := range s.opts.Mesh.Ask(ctx, s.reachable(), peer.KindBackups, s.encodeReport(false), mesh.AskTimeout) {
 		s.receiveReport(name, reply)
 	}
 }
 
 // delegateBackup asks another member to begin a backup.
 func (s *Scheduler) delegateBackup(ctx context.Context, member string) error {
-	replies := s.opts.Mesh.Ask(ctx, []string{member}, wire.KindBackups, s.encodeReport(true), delegateTimeout)
+	replies := s.opts.Mesh.Ask(ctx, []string{member}, peer.KindBackups, s.encodeReport(true), delegateTimeout)
 	switch theirs, ok := s.receiveReport(member, replies[member]); {
 	case !ok:
 		return errNoAnswer

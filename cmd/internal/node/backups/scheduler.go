@@ -13,8 +13,8 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/destination"
 	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/ring/mesh"
 )
 
 const (

@@ -5,7 +5,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
+	"github.com/dynaring/dynaring/ring/mesh"
 )
 
 // idleScheduler returns a Scheduler that does not run, and has known a history since now.

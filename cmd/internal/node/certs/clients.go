@@ -15,8 +15,8 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // ClientFiles are the settings of the ports that speak TLS to clients.

@@ -6,12 +6,11 @@ import (
 	"errors"
 	"strings"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/bound"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -108,7 +107,7 @@ func (t *Table) ExchangeRedisVersion(v peer.Version, ask mesh.AskFunc) error {
 	if v < peer.VersionInherited || mine == redis74 { // the peer asks, if it needs to know
 		return nil
 	}
-	theirs, err := ask(wire.KindRedisVersion, []byte(mine))
+	theirs, err := ask(peer.KindRedisVersion, []byte(mine))
 	if _, refused := errors.AsType[*peer.RemoteError](err); refused {
 		return nil
 	}
@@ -116,7 +115,7 @@ func (t *Table) ExchangeRedisVersion(v peer.Version, ask mesh.AskFunc) error {
 	return err
 }
 
-// ServeRedisVersion answers a request of kind [wire.KindRedisVersion]. It does not block.
+// ServeRedisVersion answers a request of kind [peer.KindRedisVersion]. It does not block.
 func (t *Table) ServeRedisVersion(req *peer.Request) {
 	t.InheritFromMembers()
 	req.Reply([]byte(t.inherit(string(req.Body))))

@@ -13,14 +13,13 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
-	"github.com/dynaring/dynaring/cmd/internal/node/register"
-	"github.com/dynaring/dynaring/cmd/internal/node/upgrade"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/bound"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/paxos/register"
+	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/ring/upgrade"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -69,7 +68,7 @@ type Table struct {
 func Open(o Options) (t *Table, err error) {
 	t = &Table{opt: o}
 	t.Register, err = register.Open(register.Options{
-		Name: "bound", Kind: wire.KindBoundSettings, Since: peer.VersionBound, Joining: o.Joining,
+		Name: "bound", Kind: peer.KindBoundSettings, Since: peer.VersionBound, Joining: o.Joining,
 		OnChange: t.refresh, Replacement: func() []byte { return encode(bound.Parameters{}) },
 		OlderMayJoin: isUnbounded, // a policy alone, which applications set, must not prevent a rollback
 		Store:        o.Store, Mesh: o.Mesh, Gate: o.Gate, Logger: o.Logger,

@@ -10,14 +10,14 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -45,9 +45,9 @@ func (e *Explainer) Serve(_ context.Context, req *peer.Request, body []byte) {
 	}
 	switch {
 	case errors.Is(err, errNotOneKey):
-		req.Fail(wire.CodeMalformed, err.Error())
+		req.Fail(peer.CodeMalformed, err.Error())
 	case err != nil:
-		req.Fail(wire.CodeFailed, err.Error())
+		req.Fail(peer.CodeFailed, err.Error())
 	default:
 		req.Reply(body)
 	}
@@ -57,7 +57,7 @@ var errNotOneKey = errors.New("expected a request for one key")
 
 // read returns what a request asks of the local replica.
 func (e *Explainer) read(kind uint8, body []byte) (any, error) {
-	if kind == wire.KindPeek {
+	if kind == peer.KindPeek {
 		var q pageRequest
 		if json.Unmarshal(body, &q) == nil && q.Key.Slot < ring.Slots && q.Cursor.Index >= 0 {
 			return e.localPage(q)
@@ -73,7 +73,7 @@ func (e *Explainer) askReplicas(ctx context.Context, v *gossip.View, q wire.Quer
 	p := v.Ring.Lookup(q.Key.Slot)
 	names := slices.Concat(p.Owners, p.Pending, p.Fallbacks())
 	ask := slices.DeleteFunc(slices.Clone(names), func(name string) bool { return name == e.mesh.Self || !e.mesh.Up(v, name) })
-	answers := e.mesh.Ask(ctx, ask, wire.KindStatus, wire.AppendRead(nil, []wire.Query{q}, !withPreviews), limit)
+	answers := e.mesh.Ask(ctx, ask, peer.KindStatus, wire.AppendRead(nil, []wire.Query{q}, !withPreviews), limit)
 	copies := make([]nodeCopy, len(names))
 	for i, name := range names {
 		var h holding

@@ -78,14 +78,14 @@ func parseCursor(text string) (cursor, error) {
 	return cursor{int(index), position}, nil
 }
 
-// pageRequest is the request of wire.KindPeek, as JSON.
+// pageRequest is the request of peer.KindPeek, as JSON.
 type pageRequest struct {
 	Key    wire.Key
 	Dot    version.Dot // the version of a string; zero: what a plain read of the copy returns
 	Cursor cursor
 }
 
-// page is the reply of wire.KindPeek, as JSON.
+// page is the reply of peer.KindPeek, as JSON.
 type page struct {
 	Type     string // as TYPE answers
 	InHint   bool   // the node holds the value only in a hint

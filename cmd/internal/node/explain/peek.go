@@ -10,10 +10,10 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -112,7 +112,7 @@ func (e *Explainer) fetchPage(ctx context.Context, node string, q pageRequest) a
 		p, err = e.localPage(q)
 	case e.mesh.Peers.Speaks(node, peer.VersionPeek):
 		question, _ := json.Marshal(q) // numbers and bytes always encode
-		err = json.Unmarshal(e.mesh.Ask(ctx, []string{node}, wire.KindPeek, question, peekTimeout)[node], &p)
+		err = json.Unmarshal(e.mesh.Ask(ctx, []string{node}, peer.KindPeek, question, peekTimeout)[node], &p)
 	default:
 		return nil
 	}

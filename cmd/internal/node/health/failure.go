@@ -7,9 +7,8 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 const (
@@ -49,7 +48,7 @@ func (f *FailureReports) All() map[string]string {
 // that misses the report only sees the node go down.
 func ReportFailure(m *mesh.Mesh, why error) {
 	to := slices.DeleteFunc(m.Others(m.View().Ring), func(name string) bool { return !m.Peers.Speaks(name, peer.VersionFailure) })
-	m.Ask(context.Background(), to, wire.KindFailure, []byte(why.Error()), mesh.AskTimeout)
+	m.Ask(context.Background(), to, peer.KindFailure, []byte(why.Error()), mesh.AskTimeout)
 }
 
 // Serve records the report that another member sent with ReportFailure.

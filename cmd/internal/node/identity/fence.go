@@ -10,11 +10,10 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/fencing"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -246,7 +245,7 @@ func (s *Fence) addrOf(name string) string { return s.opt.Mesh.View().Members[na
 // this directory's history, it repeats the claim as a successor of that start.
 func presentClaim(past fencing.History, c fencing.Claim, ask mesh.AskFunc) (fencing.Verdict, fencing.Answer, error) {
 	for again := false; ; again = true {
-		b, err := ask(wire.KindFencing, c.Encode())
+		b, err := ask(peer.KindFencing, c.Encode())
 		if err != nil {
 			return 0, fencing.Answer{}, err
 		}
@@ -290,7 +289,7 @@ func (s *Fence) yield(actor uint64, a fencing.Answer) error {
 func (s *Fence) Serve(req *peer.Request) {
 	c, err := fencing.DecodeClaim(req.Body)
 	if err != nil || uint64(c.Start) != req.From.Start {
-		req.Fail(wire.CodeMalformed, "malformed identity claim")
+		req.Fail(peer.CodeMalformed, "malformed identity claim")
 		return
 	}
 	from := req.From.Actor

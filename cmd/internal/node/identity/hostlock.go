@@ -10,7 +10,7 @@ import (
 	"syscall"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // A duplicate process must also be detected when no other member can tell, because there is

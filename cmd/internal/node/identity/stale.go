@@ -7,9 +7,9 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/antientropy"
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/storage"
 )
 

@@ -10,11 +10,11 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/fencing"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 )
 

@@ -8,12 +8,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/coordinator/eviction"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/storage"
 )
 

@@ -8,8 +8,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/bound"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/codec"
 )
 
@@ -85,7 +84,7 @@ func (p *Poller) gatherUsage(ctx context.Context) []bound.Usage {
 	names := slices.DeleteFunc(m.Others(m.View().Ring), func(name string) bool {
 		return !m.Peers.Up(name) || !m.Peers.Speaks(name, peer.VersionBound)
 	})
-	answers := m.Ask(ctx, names, wire.KindUsage, nil, pollTimeout)
+	answers := m.Ask(ctx, names, peer.KindUsage, nil, pollTimeout)
 	nodes := []bound.Usage{p.pollSelf()}
 	for _, name := range names {
 		if u, ok := decodeUsage(name, answers[name]); ok {

@@ -6,22 +6,22 @@ import (
 	"errors"
 	"slices"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Error codes of the membership protocol.
 const (
-	codeHistory peer.Code = wire.CodeUnknownKind + 1 + iota
+	codeHistory peer.Code = peer.CodeUnknownKind + 1 + iota
 	codeRemoved
 )
 
 // PullHistory merges the membership history of a peer that this node has just connected to. Owners
 // may have changed while the two were disconnected, and this node would still ask the old ones.
 func (m *Manager) PullHistory(ask mesh.AskFunc) error {
-	history, err := ask(wire.KindGreet, binary.LittleEndian.AppendUint64(nil, m.opt.Mesh.View().History.Digest()))
+	history, err := ask(peer.KindGreet, binary.LittleEndian.AppendUint64(nil, m.opt.Mesh.View().History.Digest()))
 	if err != nil || len(history) == 0 {
 		return err
 	}
@@ -49,7 +49,7 @@ func (m *Manager) pullHistories(ctx context.Context) error {
 	digest := binary.LittleEndian.AppendUint64(nil, v.History.Digest())
 	// Members with the same history send nothing. Gossip delivers the histories of members that
 	// do not answer.
-	for _, history := range m.opt.Mesh.Ask(ctx, up, wire.KindGreet, digest, mesh.AskTimeout) {
+	for _, history := range m.opt.Mesh.Ask(ctx, up, peer.KindGreet, digest, mesh.AskTimeout) {
 		if _, err := m.opt.Mesh.Gossip.Merge(history); err != nil {
 			return err
 		}

@@ -3,8 +3,7 @@ package membership
 import (
 	"context"
 
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // RefuseRemoved fails the request of a removed node, and reports whether it did. Such a node
@@ -12,7 +11,7 @@ import (
 // not refused: it still finishes the commands of its last clients.
 func (m *Manager) RefuseRemoved(req *peer.Request) bool {
 	gone, ok := m.opt.Mesh.View().Ring.Removed(req.From.Actor)
-	if !ok || gone.By == gone.Name || req.Kind == wire.KindGreet {
+	if !ok || gone.By == gone.Name || req.Kind == peer.KindGreet {
 		return false
 	}
 	req.Fail(codeRemoved, gone.Name+" is no member of this cluster any more")

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs/certstest"
-	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // fakePeers has fixed connections, and gives every probe the same answer.

@@ -9,11 +9,10 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/cmd/internal/node/slottable"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/sentinel"
+	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 const (
@@ -136,7 +135,7 @@ func (m *Monitor) exchangeHeartbeats(ctx context.Context) {
 	m.update(func(t *tracker) { own = t.own })
 	ctx, cancel := context.WithTimeout(ctx, roundTime/2)
 	defer cancel()
-	answers := m.opts.Mesh.Ask(ctx, peers, wire.KindHeartbeat, m.opts.Sentinel.AppendNews(own.encode()), roundTime*silentRounds)
+	answers := m.opts.Mesh.Ask(ctx, peers, peer.KindHeartbeat, m.opts.Sentinel.AppendNews(own.encode()), roundTime*silentRounds)
 	for _, name := range peers {
 		if h, ok := decodeHeartbeat(answers[name]); ok || m.opts.Mesh.Peers.Presence(name) == peer.Gone {
 			m.update(func(t *tracker) { t.hear(name, h) })
@@ -150,7 +149,7 @@ func (m *Monitor) Tell(ctx context.Context, nodes []string, news []byte) bool {
 	m.update(func(t *tracker) { own = t.own })
 	ctx, cancel := context.WithTimeout(ctx, tellTimeout)
 	defer cancel()
-	return len(m.opts.Mesh.Ask(ctx, nodes, wire.KindHeartbeat, append(own.encode(), news...), roundTime*silentRounds)) == len(nodes)
+	return len(m.opts.Mesh.Ask(ctx, nodes, peer.KindHeartbeat, append(own.encode(), news...), roundTime*silentRounds)) == len(nodes)
 }
 
 // Serve records a peer's heartbeat, and answers with this node's. A nil monitor belongs to a node

@@ -8,10 +8,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/scriptstore"
+	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -124,11 +123,11 @@ func (s *Syncer) Publish(k scriptstore.Kind, items ...scriptstore.Item) error {
 			up = append(up, name)
 		}
 	}
-	s.opt.Mesh.Ask(ctx, up, wire.KindScriptStore, scriptstore.AppendItems([]byte{opStore, byte(k)}, items...), requestTimeout)
+	s.opt.Mesh.Ask(ctx, up, peer.KindScriptStore, scriptstore.AppendItems([]byte{opStore, byte(k)}, items...), requestTimeout)
 	return nil
 }
 
-// A request of wire.KindScriptStore begins with one of these operations and the
+// A request of peer.KindScriptStore begins with one of these operations and the
 // scriptstore.Kind.
 const (
 	opDigest  = iota // does the receiver's digest differ from this one?
@@ -139,7 +138,7 @@ const (
 // Serve answers another node's request. It may block on the disk.
 func (s *Syncer) Serve(req *peer.Request, body []byte) {
 	if len(body) < 2 || body[1] >= byte(scriptstore.Kinds) {
-		req.Fail(wire.CodeMalformed, scriptstore.ErrBad.Error())
+		req.Fail(peer.CodeMalformed, scriptstore.ErrBad.Error())
 		return
 	}
 	k, rest := scriptstore.Kind(body[1]), body[2:]
@@ -153,7 +152,7 @@ func (s *Syncer) Serve(req *peer.Request, body []byte) {
 	case opLacking:
 		items, err := now.MissingFrom(rest, messageBytes)
 		if err != nil {
-			req.Fail(wire.CodeMalformed, err.Error())
+			req.Fail(peer.CodeMalformed, err.Error())
 			return
 		}
 		req.Reply(scriptstore.AppendItems(nil, items...))
@@ -163,7 +162,7 @@ func (s *Syncer) Serve(req *peer.Request, body []byte) {
 			err = s.merge(k, items)
 		}
 		if err != nil {
-			req.Fail(wire.CodeFailed, err.Error())
+			req.Fail(peer.CodeFailed, err.Error())
 			return
 		}
 		req.Reply([]byte{1})
@@ -173,10 +172,10 @@ func (s *Syncer) Serve(req *peer.Request, body []byte) {
 // Pull fetches the items that this node lacks from one peer.
 func (s *Syncer) Pull(ask mesh.AskFunc) error {
 	for k := range scriptstore.Kinds {
-		differs, err := ask(wire.KindScriptStore, binary.LittleEndian.AppendUint64([]byte{opDigest, byte(k)}, s.now[k].Load().Digest()))
+		differs, err := ask(peer.KindScriptStore, binary.LittleEndian.AppendUint64([]byte{opDigest, byte(k)}, s.now[k].Load().Digest()))
 		for err == nil && len(differs) > 0 {
 			var answer []byte
-			if answer, err = ask(wire.KindScriptStore, append([]byte{opLacking, byte(k)}, s.now[k].Load().Summary()...)); err != nil {
+			if answer, err = ask(peer.KindScriptStore, append([]byte{opLacking, byte(k)}, s.now[k].Load().Summary()...)); err != nil {
 				break
 			}
 			var items []scriptstore.Item

@@ -10,12 +10,12 @@ import (
 	"strconv"
 	"sync/atomic"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/mesh"
 )
 
 // Builder makes and caches a node's slot table.

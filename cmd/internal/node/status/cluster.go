@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/maxdata"
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
-	"github.com/dynaring/dynaring/cmd/internal/node/upgrade"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/upgrade"
 )
 
 // Cluster returns the reply of DCLUSTER STATUS: the cluster's settings, and for each member

@@ -7,11 +7,11 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy"
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/mesh"
 )
 
 // oneOfThree is the view of n1 on a cluster whose three members own everything.

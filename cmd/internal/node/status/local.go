@@ -10,18 +10,18 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/background"
 	"github.com/dynaring/dynaring/cmd/internal/node/backups"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
-	"github.com/dynaring/dynaring/cmd/internal/node/clocksync"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
 	"github.com/dynaring/dynaring/cmd/internal/node/maxdata"
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/cmd/internal/node/peertls"
 	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
 	"github.com/dynaring/dynaring/cmd/internal/node/users"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/clustertime/clocksync"
+	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -129,7 +129,7 @@ func (r *Reporter) Gather(ctx context.Context, current *ring.Ring) map[string]Re
 	if _, member := current.Member(r.Mesh.Self); member {
 		found[r.Mesh.Self] = r.Local()
 	}
-	for name, body := range r.Mesh.Ask(ctx, r.Mesh.Others(current), wire.KindStatus, nil, mesh.AskTimeout) {
+	for name, body := range r.Mesh.Ask(ctx, r.Mesh.Others(current), peer.KindStatus, nil, mesh.AskTimeout) {
 		if s, err := DecodeRecord(body); err == nil {
 			found[name] = s
 		}

@@ -12,9 +12,9 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/antientropy/tombstone"
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/mesh"
 )
 
 // A record survives an encoding round trip.

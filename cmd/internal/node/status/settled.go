@@ -7,9 +7,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/mesh"
 )
 
 // maxReasons bounds the result of unsettled.

@@ -7,9 +7,9 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/replica/damage"
 	"github.com/dynaring/dynaring/replica/hint"
+	"github.com/dynaring/dynaring/ring/mesh"
 )
 
 func TestUnsettled(t *testing.T) {

@@ -4,8 +4,8 @@ import (
 	"context"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // dropEvery is how often a node looks for a history while a member cannot read one.

@@ -10,14 +10,13 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
-	"github.com/dynaring/dynaring/cmd/internal/node/register"
-	"github.com/dynaring/dynaring/cmd/internal/node/upgrade"
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/login"
+	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/paxos/register"
+	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/ring/upgrade"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -66,7 +65,7 @@ func (s *snapshot) decode(data []byte) (value, error) {
 func Open(o Options) (t *Table, err error) {
 	t = &Table{opt: o, learnt: make(chan struct{}), changes: make(chan struct{}, 1), initial: value{users: acl.Initial()}}
 	t.Register, err = register.Open(register.Options{
-		Name: "users", Kind: wire.KindUsers, Since: peer.VersionUsers, Joining: o.Joining,
+		Name: "users", Kind: peer.KindUsers, Since: peer.VersionUsers, Joining: o.Joining,
 		OnChange: t.refresh, Replacement: t.encodeInitial,
 		Store: o.Store, Mesh: o.Mesh, Gate: o.Gate, Logger: o.Logger,
 	})

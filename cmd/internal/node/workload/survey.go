@@ -6,18 +6,17 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
 	"github.com/dynaring/dynaring/replica/bigkeys"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // maxEntries is how many keys or commands a member reports.
 const maxEntries = admin.MaxWorkloadEntries
 
-// topic is the body of a wire.KindWorkload request. The reply is JSON.
+// topic is the body of a peer.KindWorkload request. The reply is JSON.
 type topic string
 
 const (
@@ -90,7 +89,7 @@ func survey[T any](ctx context.Context, s *Surveyor, t topic) (answers []answer[
 	})
 	own := make(chan []byte, 1)
 	go func() { own <- s.answerTopic(ctx, t) }()
-	encoded := m.Ask(ctx, others, wire.KindWorkload, []byte(t), mesh.AskTimeout)
+	encoded := m.Ask(ctx, others, peer.KindWorkload, []byte(t), mesh.AskTimeout)
 	encoded[m.Self] = <-own
 	for _, name := range slices.Sorted(slices.Values(v.Ring.Names())) {
 		a := answer[T]{node: name}

@@ -4,10 +4,9 @@ import (
 	"errors"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/paxos"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 const (
@@ -22,11 +21,11 @@ const (
 func (r *Register) Serve(req *peer.Request, body []byte) {
 	q, err := paxos.DecodeRequest(body)
 	if err != nil {
-		req.Fail(wire.CodeMalformed, err.Error())
+		req.Fail(peer.CodeMalformed, err.Error())
 		return
 	}
 	if reply, err := r.answer(q); err != nil {
-		req.Fail(wire.CodeFailed, err.Error())
+		req.Fail(peer.CodeFailed, err.Error())
 	} else {
 		req.Reply(reply.Encode())
 	}

@@ -9,10 +9,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/clustertime"
+	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 const (
@@ -40,7 +39,7 @@ func New(clock *clustertime.Clock, m *mesh.Mesh, log *slog.Logger) *Syncer {
 // right before clients are served.
 func (s *Syncer) SampleNewPeer(who peer.Identity, ask mesh.AskFunc) {
 	asked := s.clock.Monotonic()
-	if answer, err := ask(wire.KindClock, nil); err == nil { // else Run asks again
+	if answer, err := ask(peer.KindClock, nil); err == nil { // else Run asks again
 		s.recordSample(who.Name, answer, asked)
 		s.clock.Compare(s.mesh.Others(s.mesh.View().Ring))
 	}
@@ -63,7 +62,7 @@ func (s *Syncer) recordSample(name string, answer []byte, asked time.Duration) {
 func (s *Syncer) Serve(req *peer.Request) {
 	answer, err := json.Marshal(clockReply{s.clock.Own(), s.clock.Known()})
 	if err != nil {
-		req.Fail(wire.CodeFailed, err.Error()) // a clock beyond the year 9999
+		req.Fail(peer.CodeFailed, err.Error()) // a clock beyond the year 9999
 		return
 	}
 	req.Reply(answer)
@@ -93,7 +92,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 			}
 			heard.Add(1)
 			asked := s.clock.Monotonic()
-			s.mesh.Peers.Call(name, peer.Foreground, wire.KindClock, nil, time.Now().Add(clustertime.Slack/2), func(r peer.Reply) {
+			s.mesh.Peers.Call(name, peer.Foreground, peer.KindClock, nil, time.Now().Add(clustertime.Slack/2), func(r peer.Reply) {
 				defer heard.Done()
 				if r.Err == nil {
 					s.recordSample(name, r.Body, asked)

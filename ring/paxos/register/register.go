@@ -8,11 +8,11 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/mesh"
-	"github.com/dynaring/dynaring/cmd/internal/node/upgrade"
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/paxos"
+	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/ring/upgrade"
 	"github.com/dynaring/dynaring/storage"
 )
 

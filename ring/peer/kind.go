@@ -1,14 +1,7 @@
-package wire
+package peer
 
-import (
-	"errors"
-	"time"
-
-	"github.com/dynaring/dynaring/replica/peer"
-)
-
-// Kinds of requests between nodes. Package serve handles the replica's kinds. The others belong
-// to higher packages; they are numbered here so that no two packages choose the same number.
+// Kinds of requests between nodes. They belong to higher packages, and are
+// numbered here so that no two packages choose the same number.
 const (
 	KindApply         uint8 = 1 + iota // merge cells
 	KindRead                           // compare and fetch cells
@@ -58,15 +51,15 @@ const (
 
 // Codes of failed requests. Packages above number theirs from CodeOthers.
 const (
-	CodeMalformed  peer.Code = 1 + iota // the request cannot be read: nothing was done
-	CodeRefused                         // the disk is full: nothing was stored
-	CodeClosed                          // the node is shutting down: nothing was stored
-	CodeOverloaded                      // a queue is full: nothing was done
-	CodeFailed                          // the store failed: some of it may have been done
-	CodeStale                           // the message is too old: nothing was done, it may be resent
-	CodeHintsFull                       // hints for the owner are at their bound: nothing was stored
-	CodeDamaged                         // a row is damaged: its cell was neither read nor changed
-	CodeOthers     peer.Code = 64
+	CodeMalformed  Code = 1 + iota // the request cannot be read: nothing was done
+	CodeRefused                    // the disk is full: nothing was stored
+	CodeClosed                     // the node is shutting down: nothing was stored
+	CodeOverloaded                 // a queue is full: nothing was done
+	CodeFailed                     // the store failed: some of it may have been done
+	CodeStale                      // the message is too old: nothing was done, it may be resent
+	CodeHintsFull                  // hints for the owner are at their bound: nothing was stored
+	CodeDamaged                    // a row is damaged: its cell was neither read nor changed
+	CodeOthers     Code = 64
 
 	// CodeLoading is a code of the coordinator: it cannot run commands, or answer for slots,
 	// yet. Nothing was started.
@@ -79,41 +72,3 @@ const (
 	// CodeUnknownKind means that the node does not know requests of this kind.
 	CodeUnknownKind = CodeOthers
 )
-
-// ErrMalformed means that a peer's message cannot be decoded.
-var ErrMalformed = errors.New("malformed message")
-
-// MaxMessageAge is how long ago, by the sender's clock, a peer may have sent cells for them
-// to be accepted. OpLifetime is how long cells may stay in memory between being read and
-// being sent. Once both have passed, a dropped cell cannot come back from a queue, or from a
-// process that was frozen (invariant: no resurrection).
-const (
-	MaxMessageAge = 5 * time.Second
-	OpLifetime    = 5 * time.Second
-	// MaxBusy is how long a client's request may take while the nodes that it needs still
-	// answer others. After that, its messages would be too old.
-	MaxBusy = 4 * time.Second
-	// MaxForwarded is the same for commands that another node runs. That node ends them within
-	// MaxBusy, but where all processors are busy its answer may come late.
-	MaxForwarded = MaxBusy * 3 / 2
-	// BusyDisk is how long a node may answer no request of a kind and still count as busy,
-	// not as down. A sync may take long on a disk with much to write, and incoming tables
-	// delay writes.
-	BusyDisk = time.Second
-	// silentNode is how long a node that runs forwarded commands may be completely silent. It
-	// is well below the default timeout: a node that answers other requests for a moment, and
-	// is then lost, must not make a client wait longer.
-	silentNode = 400 * time.Millisecond
-)
-
-// Patience returns how far the deadline of a request of some kind is extended while its target
-// is busy but alive ([peer.Options]).
-func Patience(kind uint8) peer.DeadlineExtension {
-	switch kind {
-	case KindApply, KindHint, KindRead, KindScan, KindProxy:
-		return peer.DeadlineExtension{Max: MaxBusy, Idle: BusyDisk}
-	case KindExec: // other owners can run the commands that come next
-		return peer.DeadlineExtension{Max: MaxForwarded, Idle: BusyDisk, Suspect: silentNode}
-	}
-	return peer.DeadlineExtension{}
-}

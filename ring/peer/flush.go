@@ -6,7 +6,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/socket"
+	"github.com/dynaring/dynaring/ring/peer/socket"
 )
 
 // This file writes a connection's frames.

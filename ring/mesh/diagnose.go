@@ -6,9 +6,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/peer"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // connectGrace is how long two nodes may take to connect after one of them has started or

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/peer"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Asker returns a function that sends a request to one peer, and waits up to limit for the reply.

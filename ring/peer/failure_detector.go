@@ -5,7 +5,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/socket"
+	"github.com/dynaring/dynaring/ring/peer/socket"
 )
 
 // sweep is the timer loop of the failure detector. It times calls out and keeps connections

@@ -8,11 +8,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/peer"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Mesh is one node's access to the other members.
@@ -105,7 +103,7 @@ func (m *Mesh) Broadcast(message []byte) (answers func() [][]byte) {
 		if up {
 			waiting++
 		}
-		m.Peers.Call(name, peer.Foreground, wire.KindBroadcast, message, until, func(r peer.Reply) {
+		m.Peers.Call(name, peer.Foreground, peer.KindBroadcast, message, until, func(r peer.Reply) {
 			switch {
 			case !up:
 			case r.Err != nil:
@@ -125,13 +123,13 @@ func (m *Mesh) Broadcast(message []byte) (answers func() [][]byte) {
 	}
 }
 
-// waitingError is a route.ErrLoading that says what this node waits for.
+// waitingError is a ring.ErrLoading that says what this node waits for.
 type waitingError string
 
 func (e waitingError) Error() string { return string(e) }
 
-// Is reports that it is a route.ErrLoading.
-func (e waitingError) Is(target error) bool { return target == route.ErrLoading }
+// Is reports that it is a ring.ErrLoading.
+func (e waitingError) Is(target error) bool { return target == ring.ErrLoading }
 
 // LoadingError returns the error of a node that is not a member yet.
 func (m *Mesh) LoadingError() error {
@@ -141,7 +139,7 @@ func (m *Mesh) LoadingError() error {
 	if m.Gossip.View().Ring != nil { // there is a cluster, so nobody is to found one
 		return waitingError("this node or another one is just joining the cluster, try again shortly")
 	}
-	return route.ErrLoading
+	return ring.ErrLoading
 }
 
 // KnownIP returns the IP address at which gossip reaches a member; "" if the member is down.

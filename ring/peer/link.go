@@ -7,7 +7,7 @@ import (
 	"sync"
 	"sync/atomic"
 
-	"github.com/dynaring/dynaring/replica/socket"
+	"github.com/dynaring/dynaring/ring/peer/socket"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
