@@ -5,12 +5,12 @@ import (
 	"sync"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // errNotOneKey answers a forwarded command that is not a command on one key here.

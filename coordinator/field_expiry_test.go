@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // addExpiredFields gives the hash h n fields, and returns when they have expired. No node of these

@@ -14,8 +14,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/txn"
-	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // The answers about single consumers, which come from an index, agree on all nodes with the

@@ -5,7 +5,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/storage/rdb"
 )
 
 // RESTORE REPLACE supersedes whatever a key was, even if a node whose clock is hours ahead wrote

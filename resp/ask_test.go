@@ -8,8 +8,8 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // TestAsk runs commands whose replies another one needs, on this node and on others, in both

@@ -6,8 +6,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/resp/output"
-	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/topology"
 )
 

@@ -7,8 +7,8 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/coordinator/command/hyperloglog"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/resp/fidelity"
-	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // TestHyperLogLogLikeRedis adds random elements to HyperLogLogs, until they change from the

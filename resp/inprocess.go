@@ -4,10 +4,10 @@ import (
 	"context"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/login"
-	"github.com/dynaring/dynaring/resp/proto"
 )
 
 const (

@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"testing"
 
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/resp/fidelity"
-	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // likeRedis sends one script of random commands to a real redis-server and to this server, in

@@ -7,7 +7,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/ring/preauth"
 )
 

@@ -3,7 +3,7 @@ package command
 import (
 	"fmt"
 
-	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/storage/version"
 )
 

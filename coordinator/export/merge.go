@@ -9,9 +9,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )

@@ -3,7 +3,7 @@ package collection
 import (
 	"errors"
 
-	"github.com/dynaring/dynaring/replica/overlay"
+	"github.com/dynaring/dynaring/replica/collection/overlay"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )

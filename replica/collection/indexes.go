@@ -3,8 +3,8 @@ package collection
 import (
 	"bytes"
 
-	"github.com/dynaring/dynaring/replica/rank"
-	"github.com/dynaring/dynaring/replica/secondary"
+	"github.com/dynaring/dynaring/replica/collection/rank"
+	"github.com/dynaring/dynaring/replica/collection/secondary"
 	"github.com/dynaring/dynaring/storage/version"
 )
 

@@ -6,8 +6,8 @@ import (
 	"hash/maphash"
 	"slices"
 
+	"github.com/dynaring/dynaring/replica/collection/overlay"
 	"github.com/dynaring/dynaring/replica/damage"
-	"github.com/dynaring/dynaring/replica/overlay"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"

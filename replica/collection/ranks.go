@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/dynaring/dynaring/replica/overlay"
-	"github.com/dynaring/dynaring/replica/rank"
+	"github.com/dynaring/dynaring/replica/collection/overlay"
+	"github.com/dynaring/dynaring/replica/collection/rank"
 	"github.com/dynaring/dynaring/storage/version"
 )
 

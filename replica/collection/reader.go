@@ -5,8 +5,8 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/dynaring/dynaring/replica/collection/rank"
 	"github.com/dynaring/dynaring/replica/damage"
-	"github.com/dynaring/dynaring/replica/rank"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"

@@ -7,7 +7,7 @@ import (
 	"iter"
 	"sort"
 
-	"github.com/dynaring/dynaring/replica/overlay"
+	"github.com/dynaring/dynaring/replica/collection/overlay"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"

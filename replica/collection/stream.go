@@ -4,8 +4,8 @@ import (
 	"bytes"
 	"iter"
 
-	"github.com/dynaring/dynaring/replica/overlay"
-	"github.com/dynaring/dynaring/replica/secondary"
+	"github.com/dynaring/dynaring/replica/collection/overlay"
+	"github.com/dynaring/dynaring/replica/collection/secondary"
 	"github.com/dynaring/dynaring/storage/version"
 )
 

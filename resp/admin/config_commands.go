@@ -12,10 +12,10 @@ import (
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/login"
-	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // configure sets up CONFIG's parameters.

@@ -5,8 +5,8 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/replica/bound"
-	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // Every parameter is of one of three classes, so that none is accepted in silence and then ignored:

@@ -9,8 +9,8 @@ import (
 	"strings"
 	"sync"
 
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // memoryUse remembers how much memory the process used at the start, and at most.

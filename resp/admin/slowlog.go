@@ -1,8 +1,8 @@
 package admin
 
 import (
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/resp/proto"
 )
 
 const errCount = fault("ERR count should be greater than or equal to -1")

@@ -8,12 +8,12 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/export"
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/resp/proto"
 	"github.com/dynaring/dynaring/resp/rdbsync"
+	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
 // This file answers `redis-cli --rdb` and `dynaring backup`. They ask as a replica does, but only

@@ -1,6 +1,6 @@
 package dispatch
 
-import "github.com/dynaring/dynaring/resp/proto"
+import "github.com/dynaring/dynaring/coordinator/command/proto"
 
 // About what a write adds to a node's data besides its arguments: for its key, and for each
 // argument after the first value.

@@ -1,9 +1,9 @@
 package handlers
 
 import (
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // commandDocs answers COMMAND DOCS, from which redis-cli makes its hints.

@@ -4,8 +4,8 @@ import (
 	"bytes"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/resp/proto"
 )
 
 func ping(c *dispatch.Caller, args [][]byte) any {

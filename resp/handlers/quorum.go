@@ -4,8 +4,8 @@ import (
 	"cmp"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // waitTimeout checks the timeout of WAIT, which has no effect: WAIT never has to wait,

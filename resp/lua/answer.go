@@ -3,10 +3,10 @@ package lua
 import (
 	"strings"
 
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/resp/lua/number"
 	"github.com/dynaring/dynaring/resp/lua/stdlib"
 	"github.com/dynaring/dynaring/resp/lua/vm"
-	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // reply encodes the result of the named script, or its error if ok is false.

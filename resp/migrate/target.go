@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/resp/decode"
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/resp/proto"
-	"github.com/dynaring/dynaring/resp/proto/decode"
 )
 
 // target is the connection to the server that MIGRATE sends keys to. It is a minimal Redis

@@ -9,7 +9,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/resp/tlsconn"
 	"github.com/dynaring/dynaring/ring/peer/socket"

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 )
 
 // spoolMemory is how many bytes a spool keeps in memory before it moves them to its file.

@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 )
 
 var errSubscriptions = command.Fault(fmt.Sprintf("ERR a Sentinel takes at most %d subscriptions of %d bytes each", maxSubscriptions, maxChannel))

@@ -5,9 +5,9 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/output"
-	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // Package changefeed announces each write once, and says why no reader misses one. This file

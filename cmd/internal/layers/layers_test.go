@@ -92,9 +92,9 @@ var lines = [][]string{
 		"coordinator/command/stringcmd", "coordinator/route",
 	},
 	{"coordinator/command"},
-	{"coordinator/command/rdb/aof"},
-	{"coordinator/command/rdb/rdbfile"},
-	{"coordinator/command/rdb"},
+	{"cmd/internal/cli/aof"},
+	{"storage/rdb/rdbfile"},
+	{"storage/rdb"},
 	{
 		"coordinator/batcher", "coordinator/command/geo", "coordinator/command/hyperloglog",
 		"coordinator/command/spec", "coordinator/command/stream",
@@ -112,8 +112,8 @@ var lines = [][]string{
 	},
 	{"replica/filter", "replica/wire"},
 	{
-		"replica/cache", "replica/merkle", "replica/overlay", "replica/panics", "ring/peer", "replica/rank",
-		"replica/recent", "replica/secondary", "replica/unconfirmed",
+		"replica/cache", "replica/merkle", "replica/collection/overlay", "replica/panics", "ring/peer", "replica/collection/rank",
+		"replica/recent", "replica/collection/secondary", "replica/unconfirmed",
 	},
 	{"replica/bound", "ring/peer/socket"},
 
@@ -123,8 +123,8 @@ var lines = [][]string{
 	{"ring", "ring/clustertime", "ring/fencing", "ring/gossip/memnet", "ring/paxos", "ring/preauth"},
 
 	// Storage, and the encoding of RESP.
-	{"resp/proto/decode", "storage"},
-	{"resp/proto", "storage/rowkey"},
+	{"resp/decode", "storage"},
+	{"coordinator/command/proto", "storage/rowkey"},
 	{"storage/storagetest", "storage/version"},
 	{"storage/cleanstop", "storage/codec", "storage/histogram", "storage/inventory", "storage/listpos", "storage/writeback"},
 }
@@ -135,9 +135,9 @@ var outside = []string{"cmd/internal/blackbox", "cmd/internal/layers", "cmd/inte
 // pure packages do no I/O and start no goroutine.
 var pure = []string{
 	"cmd/internal/node/backups/policy", "cmd/internal/node/console/ringchart", "cmd/internal/node/status/report",
-	"coordinator/command/geo", "coordinator/command/hyperloglog", "coordinator/command/rdb", "coordinator/command/spec",
+	"coordinator/command/geo", "coordinator/command/hyperloglog", "storage/rdb", "coordinator/command/spec",
 	"coordinator/command/stream", "coordinator/txn/leadership", "coordinator/txn/locktable", "coordinator/waitq",
-	"resp/acl", "resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "resp/proto", "resp/scriptstore",
+	"resp/acl", "resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "coordinator/command/proto", "resp/scriptstore",
 	"ring", "ring/clustertime", "ring/fencing", "ring/paxos", "storage/codec", "storage/listpos", "storage/rowkey", "storage/version",
 }
 

@@ -6,10 +6,10 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
 	"github.com/dynaring/dynaring/resp/fidelity"
 	"github.com/dynaring/dynaring/resp/rdbsync"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 	"github.com/dynaring/dynaring/storage/rowkey"
 )
 

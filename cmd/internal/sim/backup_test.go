@@ -16,9 +16,9 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
-	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
 	"github.com/dynaring/dynaring/resp/rdbsync"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
+	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
 const (

@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/rdb"
 )
 
 // testGate is a cluster whose members all speak some version.

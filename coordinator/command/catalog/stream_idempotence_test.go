@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/coordinator/command/stream"
+	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -76,7 +77,7 @@ func TestRecordsOfStoppedProducersAreRemoved(t *testing.T) {
 	for i := range 200 {
 		s.addMessage(t, fmt.Sprint("stopped", i%20), strconv.Itoa(i))
 	}
-	s.now += 1000 * stream.DefaultIdempotentSeconds
+	s.now += 1000 * rdb.DefaultIdempotentSeconds
 	const messages = 60
 	for i := range messages {
 		s.addMessage(t, "running", strconv.Itoa(i))
@@ -105,7 +106,7 @@ func TestIdempotentIDsAfterAPartition(t *testing.T) {
 		t.Errorf("the retries got %s and %s, want %s and %s", a, b, first, theirs)
 	}
 	here.addMessage(t, "busy", "later")
-	if got, want := here.recordFields(), (1+2*2)+(1+2*stream.DefaultIdempotentIDs); got != want {
+	if got, want := here.recordFields(), (1+2*2)+(1+2*rdb.DefaultIdempotentIDs); got != want {
 		t.Errorf("%d fields are left, want %d", got, want)
 	}
 }

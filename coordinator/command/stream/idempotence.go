@@ -8,6 +8,7 @@ import (
 	"github.com/zeebo/xxh3"
 
 	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -28,14 +29,6 @@ const (
 	producerName     = 7
 	recordName       = 8
 	idempotentIDName = 9
-)
-
-// The limits of XCFGSET, and the settings of a stream without it. They are Redis's.
-const (
-	MaxIdempotentSeconds     = 86400
-	MaxIdempotentIDs         = 10000
-	DefaultIdempotentSeconds = 100
-	DefaultIdempotentIDs     = 100
 )
 
 // IdempotenceKey is the name of the field that has the Idempotence.
@@ -65,7 +58,7 @@ func (x *Idempotence) Value() (b []byte) {
 // DecodeIdempotence decodes the settings and statistics. Of siblings, the latest settings and the
 // highest counts hold.
 func DecodeIdempotence(all version.Visible) Idempotence {
-	x := Idempotence{Seconds: DefaultIdempotentSeconds, MaxIDs: DefaultIdempotentIDs}
+	x := Idempotence{Seconds: rdb.DefaultIdempotentSeconds, MaxIDs: rdb.DefaultIdempotentIDs}
 	for i := range all {
 		r := codec.Read(all[i].Value)
 		seconds, maxIDs := r.Uint(), r.Uint()

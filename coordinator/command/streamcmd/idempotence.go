@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -103,8 +104,8 @@ type setting struct {
 // configure returns the settings after the options of XCFGSET.
 func configure(x stream.Idempotence, options [][]byte) (stream.Idempotence, error) {
 	settings := []setting{
-		{name: "IDMP-DURATION", unit: "seconds", limit: stream.MaxIdempotentSeconds, value: &x.Seconds},
-		{name: "IDMP-MAXSIZE", unit: "entries", limit: stream.MaxIdempotentIDs, value: &x.MaxIDs},
+		{name: "IDMP-DURATION", unit: "seconds", limit: rdb.MaxIdempotentSeconds, value: &x.Seconds},
+		{name: "IDMP-MAXSIZE", unit: "entries", limit: rdb.MaxIdempotentIDs, value: &x.MaxIDs},
 	}
 	if len(options) == 0 {
 		return x, errNoSetting

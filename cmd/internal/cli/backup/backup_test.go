@@ -17,9 +17,9 @@ import (
 	"github.com/tidwall/redcon"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
-	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
 	"github.com/dynaring/dynaring/resp/rdbsync"
+	"github.com/dynaring/dynaring/storage/rdb"
+	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
 const clusterID = "00000000000000aa"

@@ -11,7 +11,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
 	"github.com/dynaring/dynaring/cmd/internal/destination"
-	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
+	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
 var (

@@ -11,7 +11,7 @@ import (
 	"github.com/dustin/go-humanize"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
-	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
+	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
 // printSummary says what a backup holds, and what it promises.

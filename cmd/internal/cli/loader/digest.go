@@ -8,8 +8,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynaring/dynaring/coordinator/command/hyperloglog"
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
-	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/storage/rdb"
 )
 
 // Digest is a hash of a value that does not depend on its encoding, on the order of the members

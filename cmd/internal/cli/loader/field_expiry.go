@@ -9,8 +9,8 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
-	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/storage/rdb"
 )
 
 // Fields expire while two copies of a hash are read. So a comparison leaves out those that expire

@@ -7,8 +7,8 @@ import (
 	"io"
 	"iter"
 
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
-	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
+	"github.com/dynaring/dynaring/storage/rdb"
+	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
 // Load writes the keys and libraries of an RDB file, and flushes. If the file is damaged, the keys

@@ -10,9 +10,9 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
-	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/rdb"
+	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
 // maxQueuedBytes is the memory budget of the writes that are not acknowledged yet. A larger

@@ -10,7 +10,7 @@ import (
 	"math"
 	"os"
 
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/storage/rdb"
 )
 
 // maxSpoolMemory is how much of a large key stays in memory. The rest goes to a temporary file.

@@ -6,8 +6,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/rdb"
 )
 
 func TestSpoolReturnsTheValueInSmallPieces(t *testing.T) {

@@ -13,8 +13,8 @@ import (
 	"syscall"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/cmd/internal/cli/aof"
 	"github.com/dynaring/dynaring/cmd/internal/node/backups"
-	"github.com/dynaring/dynaring/coordinator/command/rdb/aof"
 	"github.com/dynaring/dynaring/storage"
 )
 

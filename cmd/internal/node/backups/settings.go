@@ -8,7 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/destination"
 	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
-	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
+	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
 // The defaults of Settings.

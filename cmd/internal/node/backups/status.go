@@ -8,8 +8,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/resp/admin"
-	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // Status is the state of the cluster's backups, as one member knows it at some time. Backups that

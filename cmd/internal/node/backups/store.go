@@ -14,8 +14,8 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/destination"
 	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
-	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
 	"github.com/dynaring/dynaring/coordinator/export"
+	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
 // Source is the cluster's data.

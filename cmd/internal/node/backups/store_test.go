@@ -18,9 +18,9 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/destination"
 	"github.com/dynaring/dynaring/cmd/internal/destination/s3test"
 	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
-	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
 	"github.com/dynaring/dynaring/coordinator/export"
+	"github.com/dynaring/dynaring/storage/rdb"
+	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
 const testCluster = 0xabc

@@ -6,7 +6,7 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/status"
-	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 )

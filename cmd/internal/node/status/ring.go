@@ -4,7 +4,7 @@ import (
 	"context"
 	"slices"
 
-	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/ring"
 )
 

@@ -5,9 +5,9 @@ import (
 	"context"
 	"slices"
 
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/acl"
-	"github.com/dynaring/dynaring/resp/proto"
 )
 
 // maxClientName is how many bytes of a client's name a member reports.

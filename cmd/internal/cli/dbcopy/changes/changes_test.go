@@ -9,8 +9,8 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
-	"github.com/dynaring/dynaring/resp/proto"
-	"github.com/dynaring/dynaring/resp/proto/decode"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/resp/decode"
 )
 
 // hear returns what a subscription makes of the bytes from a server.

@@ -7,7 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/keys"
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/storage/rdb"
 )
 
 // maxStreams bounds the streams that are watched one by one. Beyond it, any call of groupCommands

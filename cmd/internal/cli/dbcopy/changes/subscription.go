@@ -12,8 +12,8 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
-	"github.com/dynaring/dynaring/resp/proto"
-	"github.com/dynaring/dynaring/resp/proto/decode"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/resp/decode"
 )
 
 const (

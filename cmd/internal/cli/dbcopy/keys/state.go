@@ -12,7 +12,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/storage/rdb"
 )
 
 // maxDumpBytes bounds the values that one pipeline of DUMPs returns, by MEMORY USAGE. A larger key

@@ -8,10 +8,10 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/cli/aof"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
-	"github.com/dynaring/dynaring/coordinator/command/rdb/aof"
 )
 
 const (

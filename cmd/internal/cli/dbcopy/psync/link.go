@@ -16,7 +16,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
-	"github.com/dynaring/dynaring/resp/proto/decode"
+	"github.com/dynaring/dynaring/resp/decode"
 )
 
 const (

@@ -10,7 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
-	"github.com/dynaring/dynaring/resp/proto/decode"
+	"github.com/dynaring/dynaring/resp/decode"
 )
 
 // session is one attempt to copy, with fixed shards. It begins with snapshots, or at the target's

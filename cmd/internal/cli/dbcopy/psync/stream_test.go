@@ -12,7 +12,7 @@ import (
 	"github.com/tidwall/redcon"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
-	"github.com/dynaring/dynaring/resp/proto/decode"
+	"github.com/dynaring/dynaring/resp/decode"
 )
 
 func encodeCommands(commands ...string) (encoded []byte) {

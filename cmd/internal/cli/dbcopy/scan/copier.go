@@ -10,8 +10,8 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/keys"
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
-	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/storage/rdb"
 )
 
 // copier gives keys of the target the state that they have in the source. It lasts as long as its

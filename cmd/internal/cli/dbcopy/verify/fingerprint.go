@@ -9,8 +9,8 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/keys"
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
-	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/storage/rdb"
 )
 
 // expiryTolerance is how far two expiries may differ if a server tells only the time to live.

@@ -8,7 +8,7 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/console/frame"
-	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 )
 
 // fixedReply answers every command alike.

@@ -7,7 +7,7 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/console/frame"
-	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 )
 
 // endlessKeyspace answers SCAN for a database in which the user may read nothing.

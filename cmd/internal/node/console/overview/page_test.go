@@ -12,7 +12,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/console/frame"
 	"github.com/dynaring/dynaring/cmd/internal/node/workload"
-	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 )
 
 // fakeCluster answers the overview's commands. Its clients send 1,000 commands a second.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 )
 
 // In a reply, a struct is a map of its tagged fields, a duration is milliseconds, and a bool is

@@ -5,7 +5,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 )
 
 // fill gives every tagged field below v a value of its own, which is not zero.

@@ -6,7 +6,7 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 )
 
 // Unknown is the text of a number that a node does not know.

@@ -18,7 +18,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/storage/rdb"
 )
 
 // describe prints a key and its value, whatever the order of a set's or hash's elements.

@@ -8,7 +8,7 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/storage/rdb"
 )
 
 // The limits of Header.Aux. Fields beyond them are ignored, as Redis 6's cached scripts.

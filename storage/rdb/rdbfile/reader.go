@@ -12,7 +12,7 @@ import (
 	"iter"
 	"math"
 
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/storage/rdb"
 )
 
 // The defaults of Options.

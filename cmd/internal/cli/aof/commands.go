@@ -7,8 +7,8 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
-	"github.com/dynaring/dynaring/resp/proto/decode"
+	"github.com/dynaring/dynaring/resp/decode"
+	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
 var errNoExec = errors.New("a MULTI without its EXEC")

@@ -8,7 +8,7 @@ import (
 	"io"
 	"strconv"
 
-	"github.com/dynaring/dynaring/resp/proto"
+	"github.com/dynaring/dynaring/coordinator/command/proto"
 )
 
 const (

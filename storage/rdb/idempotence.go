@@ -1,6 +1,12 @@
 package rdb
 
-import "github.com/dynaring/dynaring/coordinator/command/stream"
+// The limits of XCFGSET, and the settings of a stream without it. They are Redis's.
+const (
+	MaxIdempotentSeconds     = 86400
+	MaxIdempotentIDs         = 10000
+	DefaultIdempotentSeconds = 100
+	DefaultIdempotentIDs     = 100
+)
 
 // Idempotence is what a stream keeps for XADD IDMP.
 type Idempotence struct {
@@ -23,13 +29,13 @@ type IdempotentID struct {
 
 // IsDefault reports whether XADD would behave the same without x.
 func (x *Idempotence) IsDefault() bool {
-	return len(x.Producers) == 0 && x.Seconds == stream.DefaultIdempotentSeconds && x.MaxIDs == stream.DefaultIdempotentIDs
+	return len(x.Producers) == 0 && x.Seconds == DefaultIdempotentSeconds && x.MaxIDs == DefaultIdempotentIDs
 }
 
 // Append appends what ends a stream of typeStream4. x may be nil.
 func (x *Idempotence) Append(dst []byte) []byte {
 	if x == nil {
-		x = &Idempotence{Seconds: stream.DefaultIdempotentSeconds, MaxIDs: stream.DefaultIdempotentIDs}
+		x = &Idempotence{Seconds: DefaultIdempotentSeconds, MaxIDs: DefaultIdempotentIDs}
 	}
 	dst = appendLength(AppendNumber(AppendNumber(dst, x.Seconds), x.MaxIDs), len(x.Producers))
 	for _, p := range x.Producers {
@@ -44,8 +50,8 @@ func (x *Idempotence) Append(dst []byte) []byte {
 // idempotence reads what Append writes. It returns nil in place of the default.
 func (r *reader) idempotence() *Idempotence {
 	x := &Idempotence{Seconds: r.count(), MaxIDs: r.count()}
-	r.Check(x.Seconds >= 1 && x.Seconds <= stream.MaxIdempotentSeconds)
-	r.Check(x.MaxIDs >= 1 && x.MaxIDs <= stream.MaxIdempotentIDs)
+	r.Check(x.Seconds >= 1 && x.Seconds <= MaxIdempotentSeconds)
+	r.Check(x.MaxIDs >= 1 && x.MaxIDs <= MaxIdempotentIDs)
 	names := map[string]bool{}
 	for n := r.number(); n > 0 && !r.Bad; n-- {
 		p := r.producer(int(x.MaxIDs))

@@ -10,9 +10,9 @@ import (
 	"os"
 	"path/filepath"
 
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
-	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
-	"github.com/dynaring/dynaring/resp/proto/decode"
+	"github.com/dynaring/dynaring/resp/decode"
+	"github.com/dynaring/dynaring/storage/rdb"
+	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
 const readBuffer = 64 << 10

@@ -11,7 +11,7 @@ import (
 	"testing"
 	"testing/iotest"
 
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
+	"github.com/dynaring/dynaring/storage/rdb"
 )
 
 // handmade returns a file of the given magic and records, with its checksum.

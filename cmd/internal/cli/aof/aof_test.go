@@ -10,8 +10,8 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynaring/dynaring/coordinator/command/rdb"
-	"github.com/dynaring/dynaring/coordinator/command/rdb/rdbfile"
+	"github.com/dynaring/dynaring/storage/rdb"
+	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 
 // commands encodes commands that are separated by commas.
