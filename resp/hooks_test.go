@@ -4,7 +4,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 )
 
 // A poll cannot see a write that is under way, so its bytes stay charged until it has run.
@@ -17,11 +17,11 @@ func TestWriteInFlightHoldsItsCredit(t *testing.T) {
 		"two slots":   {"MSET a " + value + " b v"},
 		"transaction": {"MULTI", "SET a " + value, "EXEC"},
 	} {
-		monitor := bound.NewMonitor()
+		monitor := maxdata.NewMonitor()
 		monitor.Replica.StoredBytes = func() int64 { return 0 }
-		monitor.SetSettings(&bound.Settings{MaxData: 1 << 20})
+		monitor.SetSettings(&maxdata.Settings{MaxData: 1 << 20})
 		pollCredit := func() int64 {
-			monitor.Poll(func() []bound.Usage { return []bound.Usage{{Node: "n1"}} })
+			monitor.Poll(func() []maxdata.Usage { return []maxdata.Usage{{Node: "n1"}} })
 			return monitor.Credit()
 		}
 		idle := pollCredit()

@@ -10,8 +10,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/access"
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/access"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/resp/aclcmd"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -45,7 +45,7 @@ type Options struct {
 	ACLFile aclcmd.File
 
 	// Bound admits the commands that grow data; nil: there is no max-data.
-	Bound *bound.Monitor
+	Bound *maxdata.Monitor
 
 	// Commands are added to the built-in ones. Package admin supplies them.
 	Commands []dispatch.Command
@@ -112,7 +112,7 @@ func (o *Options) check() error {
 		o.TempFile = func() (output.TempFile, error) { return nil, errors.ErrUnsupported }
 	}
 	if o.Bound == nil {
-		o.Bound = bound.NewMonitor()
+		o.Bound = maxdata.NewMonitor()
 	}
 	if o.Now == nil {
 		o.Now = time.Now

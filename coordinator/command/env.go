@@ -7,8 +7,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/coordinator/eviction/access"
 	"github.com/dynaring/dynaring/coordinator/waitq"
-	"github.com/dynaring/dynaring/replica/access"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
 )

@@ -13,7 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -56,7 +56,7 @@ type Replica interface {
 // Options configure an Evictor. All are required.
 type Options struct {
 	Self    string
-	Bound   *bound.Monitor
+	Bound   *maxdata.Monitor
 	Store   Store
 	Replica Replica
 	Usage   UsageFunc
@@ -79,7 +79,7 @@ type Evictor struct {
 	probed atomic.Pointer[probeResult] // nil: there has been no probe
 
 	// Only Run uses these.
-	settings *bound.Settings // that sweep follows
+	settings *maxdata.Settings // that sweep follows
 	sweep    *sweep
 	probe    *sweep
 	purge    purge
@@ -89,7 +89,7 @@ type Evictor struct {
 
 // outcome is the result of a batch. It says nothing about other settings.
 type outcome struct {
-	settings *bound.Settings
+	settings *maxdata.Settings
 	err      error
 }
 
@@ -199,7 +199,7 @@ func (e *Evictor) isOwnerIn(p *ring.Preference) bool {
 func (e *Evictor) sweepBy(p policy) *sweep { return newSweep(e.opts.Store, e.opts.Replica, e.owns, p) }
 
 // evictBatch evicts keys of up to about so many bytes.
-func (e *Evictor) evictBatch(ctx context.Context, s *bound.Settings, bytes int64) error {
+func (e *Evictor) evictBatch(ctx context.Context, s *maxdata.Settings, bytes int64) error {
 	if e.probeIsDue() {
 		if err := e.probeReplica(ctx, s); err != nil {
 			return err

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 )
 
 // Expired keys do not count against the bound, but their values stay on disk until tombstone
@@ -67,12 +67,12 @@ type purge struct {
 
 // expiredPolicy returns the policy of a sweep that returns the keys that expired a while ago. Only a
 // volatile policy has to keep a collection for the sake of a PERSIST that it does not know.
-func expiredPolicy(s *bound.Settings) policy {
+func expiredPolicy(s *maxdata.Settings) policy {
 	return policy{expired: true, volatile: s.Policy.IsVolatile(), databases: s.Databases, runs: runsOf(&s.Databases), heat: everyKey.heat}
 }
 
 // purgeExpired deletes a batch of expired keys if too many have piled up.
-func (e *Evictor) purgeExpired(ctx context.Context, s *bound.Settings) {
+func (e *Evictor) purgeExpired(ctx context.Context, s *maxdata.Settings) {
 	e.purgeEvicted(ctx)
 	p := &e.purge
 	if p.sweep == nil || p.sweep.policy.databases != s.Databases || p.sweep.policy.volatile != s.Policy.IsVolatile() {

@@ -9,8 +9,8 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/replica/access"
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/access"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -22,7 +22,7 @@ import (
 // model is one node's keys in memory, with access tracking and a sweep. It implements Store and Slots.
 type model struct {
 	t        rapid.TB
-	settings *bound.Settings
+	settings *maxdata.Settings
 	table    *access.Table
 	sweep    *sweep
 	now      int64 // Unix ms
@@ -42,11 +42,11 @@ type modelRow struct {
 	cell *version.Cell
 }
 
-func newModel(t rapid.TB, p bound.Policy, databases string) *model {
-	m := &model{t: t, settings: bound.Defaults(), table: access.NewTable(1 << 20)}
+func newModel(t rapid.TB, p maxdata.Policy, databases string) *model {
+	m := &model{t: t, settings: maxdata.Defaults(), table: access.NewTable(1 << 20)}
 	m.now = time.Date(2030, 1, 1, 0, 0, 0, 0, time.UTC).UnixMilli()
 	var err error
-	if m.settings.Databases, err = bound.ParseDatabases(databases); err != nil {
+	if m.settings.Databases, err = maxdata.ParseDatabases(databases); err != nil {
 		t.Fatal(err)
 	}
 	m.settings.Policy = p

@@ -6,8 +6,8 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/access"
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/access"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -19,21 +19,21 @@ type UsageFunc func(key wire.Key, cell *version.Cell, now int64) access.Usage
 type policy struct {
 	volatile  bool // only keys that have an expiry
 	expired   bool // only keys that have expired, instead of live ones
-	databases bound.Databases
+	databases maxdata.Databases
 	runs      []run // of databases
 	// heat is lower for a key that is to be evicted sooner. now is in Unix ms.
 	heat func(key wire.Key, cell *version.Cell, now int64) uint64
 }
 
 // newPolicy returns the policy of settings that evict.
-func newPolicy(s *bound.Settings, usage UsageFunc) policy {
+func newPolicy(s *maxdata.Settings, usage UsageFunc) policy {
 	p, name := policy{volatile: s.Policy.IsVolatile(), databases: s.Databases, runs: runsOf(&s.Databases)}, s.Policy
 	switch {
 	case name.IsLRU(), name.IsLFU():
 		p.heat = func(key wire.Key, cell *version.Cell, now int64) uint64 { return usage(key, cell, now).Heat(name) }
 	case name.IsLRM():
 		p.heat = func(_ wire.Key, cell *version.Cell, _ int64) uint64 { return uint64(access.LastWrite(cell)) }
-	case name == bound.VolatileTTL:
+	case name == maxdata.VolatileTTL:
 		p.heat = func(_ wire.Key, cell *version.Cell, _ int64) uint64 { return uint64(cell.KeyEnd()) }
 	default:
 		p.heat = func(wire.Key, *version.Cell, int64) uint64 { return rand.Uint64() }
@@ -45,7 +45,7 @@ func newPolicy(s *bound.Settings, usage UsageFunc) policy {
 type run struct{ first, last uint8 }
 
 // runsOf returns a set of databases as runs, in the order of their rows: database 0 is the last.
-func runsOf(databases *bound.Databases) (runs []run) {
+func runsOf(databases *maxdata.Databases) (runs []run) {
 	for i := range math.MaxUint8 + 1 {
 		switch db := uint8(i + 1); {
 		case !databases.Contains(db):

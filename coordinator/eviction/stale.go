@@ -6,7 +6,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/storage/rowkey"
 )
@@ -48,14 +48,14 @@ func (e *Evictor) probeIsDue() bool {
 
 // checkExcess does what is left to do under noeviction: it lets Err tell whether the node is over
 // the bound only because it has missed deletes.
-func (e *Evictor) checkExcess(ctx context.Context, s *bound.Settings) {
+func (e *Evictor) checkExcess(ctx context.Context, s *maxdata.Settings) {
 	if e.probeIsDue() && (e.excess(s.MaxData) <= 0 || e.probeReplica(ctx, s) != ErrCatchingUp) {
 		e.last.Store(nil)
 	}
 }
 
 // probeReplica returns [ErrCatchingUp] if this replica has missed many deletes.
-func (e *Evictor) probeReplica(ctx context.Context, s *bound.Settings) error {
+func (e *Evictor) probeReplica(ctx context.Context, s *maxdata.Settings) error {
 	result := &probeResult{down: e.unreachableNodes()}
 	defer func() {
 		result.at = time.Now()
@@ -86,7 +86,7 @@ func (e *Evictor) probeReplica(ctx context.Context, s *bound.Settings) error {
 // isStale judges a probe that has freed some of the bytes that it has sampled. While keys are
 // evicted, every probe frees a few that other owners have just chosen. Under noeviction, the share
 // that it frees only has to explain the excess.
-func (e *Evictor) isStale(s *bound.Settings, freed, sampled int64) bool {
+func (e *Evictor) isStale(s *maxdata.Settings, freed, sampled int64) bool {
 	if s.Evicts() {
 		return freed*staleDivisor > sampled
 	}

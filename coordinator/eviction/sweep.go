@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
@@ -153,7 +153,7 @@ func (s *sweep) enterStride() {
 // addSlot appends the rows of the policy's databases in a slot to s.unread. Where adjacent is true,
 // the last range is extended instead, which saves a seek. It returns adjacent for the next slot.
 func (s *sweep) addSlot(slot uint16, adjacent bool) bool {
-	if s.policy.databases == (bound.Databases{}) || !s.slots.HasOtherDBs(slot) {
+	if s.policy.databases == (maxdata.Databases{}) || !s.slots.HasOtherDBs(slot) {
 		from, to := rowkey.SlotRows(slot, slot)
 		return s.policy.databases.Contains(0) && s.addRange(from, to, adjacent)
 	}

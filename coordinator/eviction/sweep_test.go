@@ -11,16 +11,16 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 func TestEvictsExactlyWhatSettingsAllow(t *testing.T) {
 	t.Parallel()
-	policies := []bound.Policy{
-		bound.AllKeysLRU, bound.AllKeysLFU, bound.AllKeysLRM, bound.AllKeysRandom,
-		bound.VolatileLRU, bound.VolatileLFU, bound.VolatileLRM, bound.VolatileRandom, bound.VolatileTTL,
+	policies := []maxdata.Policy{
+		maxdata.AllKeysLRU, maxdata.AllKeysLFU, maxdata.AllKeysLRM, maxdata.AllKeysRandom,
+		maxdata.VolatileLRU, maxdata.VolatileLFU, maxdata.VolatileLRM, maxdata.VolatileRandom, maxdata.VolatileTTL,
 	}
 	rapid.Check(t, func(t *rapid.T) {
 		p := rapid.SampledFrom(policies).Draw(t, "policy")
@@ -61,7 +61,7 @@ func TestOldestGoFirstWhateverTheirNames(t *testing.T) {
 		},
 	}
 	for title, name := range names {
-		for _, p := range []bound.Policy{bound.AllKeysLRU, bound.VolatileTTL} {
+		for _, p := range []maxdata.Policy{maxdata.AllKeysLRU, maxdata.VolatileTTL} {
 			m, age := newModel(t, p, "all"), map[string]int{}
 			for i := range keys {
 				m.now++
@@ -80,7 +80,7 @@ func TestOldestGoFirstWhateverTheirNames(t *testing.T) {
 func TestKeysThatStayAreReadOnce(t *testing.T) {
 	t.Parallel()
 	const others, volatile = 30_000, 50
-	m := newModel(t, bound.VolatileLRU, "all")
+	m := newModel(t, maxdata.VolatileLRU, "all")
 	for i := range others {
 		m.put(keyIn(1, "other"+strconv.Itoa(i)), version.Write{Tombstone: i%2 == 0})
 	}
@@ -100,7 +100,7 @@ func TestKeysThatStayAreReadOnce(t *testing.T) {
 func TestHitRateIsRedissOnZipfLoad(t *testing.T) {
 	t.Parallel()
 	const keys, capacity, reads = 50_000, 3000, 75_000
-	for _, p := range []bound.Policy{bound.AllKeysLRU, bound.AllKeysLFU} {
+	for _, p := range []maxdata.Policy{maxdata.AllKeysLRU, maxdata.AllKeysLFU} {
 		t.Run(p.String(), func(t *testing.T) {
 			t.Parallel()
 			random := rand.New(rand.NewPCG(1, 2))

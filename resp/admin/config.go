@@ -12,7 +12,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
@@ -264,20 +264,20 @@ func (c *config) changed() []Parameter {
 const RedisVersionName = "announce-redis-version"
 
 // ClusterParameterNames are the parameters that have one value for the whole cluster.
-var ClusterParameterNames = append([]string{RedisVersionName}, bound.ParameterNames...)
+var ClusterParameterNames = append([]string{RedisVersionName}, maxdata.ParameterNames...)
 
 // ClusterParameters keeps the parameters that have one value for the whole cluster:
 // [ClusterParameterNames]. It is given only values that have been checked.
 type ClusterParameters interface {
 	// SetFile is given values of this node's file and flags: at first, and when they change.
-	SetFile(bound.Parameters)
+	SetFile(maxdata.Parameters)
 	// Set changes all of the values or none. Clients may see its error.
-	Set(context.Context, bound.Parameters) error
+	Set(context.Context, maxdata.Parameters) error
 	// SetLocally changes values for this server alone, if they are such that it may. revert is nil
 	// if nothing has changed.
-	SetLocally(bound.Parameters) (revert func(), ok bool)
+	SetLocally(maxdata.Parameters) (revert func(), ok bool)
 	// Parameters returns all values.
-	Parameters() bound.Parameters
+	Parameters() maxdata.Parameters
 }
 
 func isOfCluster(name string) bool {
@@ -291,8 +291,8 @@ func (c *config) useCluster(cluster ClusterParameters) {
 	c.cluster = cluster
 }
 
-func selectClusterParameters(list []Parameter) bound.Parameters {
-	selected := bound.Parameters{}
+func selectClusterParameters(list []Parameter) maxdata.Parameters {
+	selected := maxdata.Parameters{}
 	for _, p := range list {
 		if isOfCluster(p.Name) {
 			selected[p.Name] = p.Value
@@ -302,7 +302,7 @@ func selectClusterParameters(list []Parameter) bound.Parameters {
 }
 
 // checkForCluster returns the parameters that are the cluster's. If there are any, it checks all.
-func (c *config) checkForCluster(list []Parameter) (bound.Parameters, error) {
+func (c *config) checkForCluster(list []Parameter) (maxdata.Parameters, error) {
 	if c.cluster == nil || !slices.ContainsFunc(list, func(p Parameter) bool { return isOfCluster(p.Name) }) {
 		return nil, nil
 	}
@@ -315,13 +315,13 @@ func (c *config) checkForCluster(list []Parameter) (bound.Parameters, error) {
 	}
 	changes := selectClusterParameters(draft.Changed())
 	if err := c.checkSomeDatabaseExists(changes); err != nil {
-		return nil, errConfigSet(bound.DatabasesName, err)
+		return nil, errConfigSet(maxdata.DatabasesName, err)
 	}
 	return changes, nil
 }
 
 // checkSomeDatabaseExists refuses an evict-databases by which no key could ever be evicted.
-func (c *config) checkSomeDatabaseExists(p bound.Parameters) error {
+func (c *config) checkSomeDatabaseExists(p maxdata.Parameters) error {
 	settings, err := p.Settings()
 	if err != nil {
 		return err

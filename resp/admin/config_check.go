@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 )
 
 // memoryUnits are the units of memory sizes, in any case.
@@ -219,7 +219,7 @@ func checkMaxData(_, text string) (string, error) {
 
 // checkPolicy also takes the policies that Redis has added since the version whose error it gives.
 func checkPolicy(_, text string) (string, error) {
-	policy, err := bound.ParsePolicy(text)
+	policy, err := maxdata.ParsePolicy(text)
 	if err != nil {
 		return "", fault("argument(s) must be one of the following: volatile-lru, volatile-lfu, volatile-random, volatile-ttl, " +
 			"allkeys-lru, allkeys-lfu, allkeys-random, noeviction")
@@ -228,7 +228,7 @@ func checkPolicy(_, text string) (string, error) {
 }
 
 func checkDatabases(_, text string) (string, error) {
-	databases, err := bound.ParseDatabases(text)
+	databases, err := maxdata.ParseDatabases(text)
 	if err != nil {
 		return "", fault("argument " + err.Error())
 	}

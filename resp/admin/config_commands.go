@@ -13,7 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/login"
 )
@@ -42,7 +42,7 @@ func (a *Admin) configure() (err error) {
 		all = append(all, news...)
 	}
 	if err := a.config.checkSomeDatabaseExists(selectClusterParameters(a.config.changed())); err != nil {
-		return fmt.Errorf("parameter %q: %w", bound.DatabasesName, err)
+		return fmt.Errorf("parameter %q: %w", maxdata.DatabasesName, err)
 	}
 	if a.opts.Cluster != nil {
 		a.config.useCluster(a.opts.Cluster)

@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command/proto"
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 )
 
 // Every parameter is of one of three classes, so that none is accepted in silence and then ignored:
@@ -100,7 +100,7 @@ func isPercentOfUnlimited(c *config, p *parameter) bool {
 
 // isSetWithoutBound reports whether a parameter asks for eviction, or for a limit, in vain.
 func isSetWithoutBound(c *config, p *parameter) bool {
-	return c.named(p.name) != p.byDefault && c.named(bound.MaxDataName) == "0"
+	return c.named(p.name) != p.byDefault && c.named(maxdata.MaxDataName) == "0"
 }
 
 func exceedsMaxBulk(c *config, p *parameter) bool {
@@ -141,7 +141,7 @@ func (c *config) warning(p *parameter) string {
 	if s == nil || s.unmet == nil && c.named(p.name) == p.byDefault || s.unmet != nil && !s.unmet(c, p) {
 		return ""
 	}
-	if !bound.IsKnownToRedis(p.name) {
+	if !maxdata.IsKnownToRedis(p.name) {
 		return p.name + " is set, but " + s.warning
 	}
 	return p.name + " does not do here what it does in Redis: " + s.warning

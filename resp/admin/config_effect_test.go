@@ -13,7 +13,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command/proto"
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/session"
 	"github.com/dynaring/dynaring/resp/topology"
@@ -45,19 +45,19 @@ func otherValue(p *parameter) (string, bool) {
 }
 
 // clusterParameters holds the parameters of the cluster that have been set.
-type clusterParameters bound.Parameters
+type clusterParameters maxdata.Parameters
 
-func (c clusterParameters) SetFile(file bound.Parameters) { maps.Copy(c, file) }
+func (c clusterParameters) SetFile(file maxdata.Parameters) { maps.Copy(c, file) }
 
-func (c clusterParameters) Set(_ context.Context, changes bound.Parameters) error {
+func (c clusterParameters) Set(_ context.Context, changes maxdata.Parameters) error {
 	maps.Copy(c, changes)
 	return nil
 }
 
-func (clusterParameters) SetLocally(bound.Parameters) (func(), bool) { return nil, false }
+func (clusterParameters) SetLocally(maxdata.Parameters) (func(), bool) { return nil, false }
 
-func (c clusterParameters) Parameters() bound.Parameters {
-	all := bound.Defaults().Parameters()
+func (c clusterParameters) Parameters() maxdata.Parameters {
+	all := maxdata.Defaults().Parameters()
 	maps.Copy(all, c)
 	return all
 }

@@ -4,7 +4,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/access"
+	"github.com/dynaring/dynaring/coordinator/eviction/access"
 )
 
 // AppendTouches appends the uses of keys that a command has made, for LRU and LFU eviction. As in

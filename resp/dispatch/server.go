@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command/spec"
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/hotkeys"
 	"github.com/dynaring/dynaring/resp/login"
@@ -33,7 +33,7 @@ type Server struct {
 	Cluster Cluster
 	Feed    ChangeFeed
 	Users   UserTable
-	Bound   *bound.Monitor
+	Bound   *maxdata.Monitor
 	Log     *slog.Logger
 	Now     func() time.Time // the wall clock
 

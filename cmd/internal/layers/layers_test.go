@@ -52,7 +52,7 @@ var lines = [][]string{
 	{"cmd/internal/node/console/access", "cmd/internal/node/console/frame", "cmd/internal/node/console/ringchart"},
 	{"cmd/internal/node/membership", "cmd/internal/node/metrics", "cmd/internal/node/workload"},
 	{"cmd/internal/node/status"},
-	{"cmd/internal/node/clusterconfig", "cmd/internal/node/maxdata", "cmd/internal/node/users"},
+	{"cmd/internal/node/clusterconfig", "coordinator/eviction/usage", "cmd/internal/node/users"},
 	{"ring/paxos/register"},
 	{"cmd/internal/node/background", "cmd/internal/node/identity", "cmd/internal/node/ports", "cmd/internal/node/readiness"},
 	{"cmd/internal/node/config", "cmd/internal/node/httpapi", "cmd/internal/node/peertls"},
@@ -107,7 +107,7 @@ var lines = [][]string{
 	{"replica/scan"},
 	{"replica/collection"},
 	{
-		"replica/access", "replica/bigkeys", "replica/changefeed", "replica/damage", "replica/disktime", "replica/expiring",
+		"coordinator/eviction/access", "replica/bigkeys", "replica/changefeed", "replica/damage", "replica/disktime", "replica/expiring",
 		"replica/hint", "replica/pin",
 	},
 	{"replica/filter", "replica/wire"},
@@ -115,7 +115,7 @@ var lines = [][]string{
 		"replica/cache", "replica/merkle", "replica/collection/overlay", "replica/panics", "ring/peer", "replica/collection/rank",
 		"replica/recent", "replica/collection/secondary", "replica/unconfirmed",
 	},
-	{"replica/bound", "ring/peer/socket"},
+	{"coordinator/eviction/maxdata", "ring/peer/socket"},
 
 	// Membership and placement.
 	{"ring/gossip"},

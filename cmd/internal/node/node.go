@@ -16,7 +16,6 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
 	"github.com/dynaring/dynaring/cmd/internal/node/httpapi"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
-	"github.com/dynaring/dynaring/cmd/internal/node/maxdata"
 	"github.com/dynaring/dynaring/cmd/internal/node/membership"
 	"github.com/dynaring/dynaring/cmd/internal/node/metrics"
 	"github.com/dynaring/dynaring/cmd/internal/node/peertls"
@@ -31,10 +30,11 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/activeexpiry"
 	"github.com/dynaring/dynaring/coordinator/eviction"
+	"github.com/dynaring/dynaring/coordinator/eviction/access"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
+	"github.com/dynaring/dynaring/coordinator/eviction/usage"
 	"github.com/dynaring/dynaring/coordinator/export"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/access"
-	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/resp"
@@ -67,7 +67,7 @@ type Node struct {
 	panics      *panics.Guard
 	store       *storage.Store
 	replica     *replica.Replica
-	bound       *bound.Monitor
+	bound       *maxdata.Monitor
 	mesh        mesh.Mesh
 	feed        *changefeed.Feed
 	coordinator *coordinator.Coordinator
@@ -91,7 +91,7 @@ type Node struct {
 	users      *users.Table
 	userFile   *userfile.Loader
 	settings   *clusterconfig.Table
-	usage      *maxdata.Poller
+	usage      *usage.Poller
 	backups    *backups.Scheduler
 	clockSync  *clocksync.Syncer
 	readiness  *readiness.Monitor // nil: the node has no Sentinel port
@@ -130,7 +130,7 @@ func New(ctx context.Context, cfg config.Config, deps Deps, log *slog.Logger) (*
 		log = slog.New(slog.DiscardHandler)
 	}
 	n := &Node{
-		cfg: cfg, deps: deps.complete(), log: log, bound: bound.NewMonitor(),
+		cfg: cfg, deps: deps.complete(), log: log, bound: maxdata.NewMonitor(),
 		ready: make(chan struct{}), clusterViewStart: make(chan clusterView, 1), fatal: make(chan error, 1), shutdown: make(chan struct{}, 1),
 	}
 	n.hostLock = identity.NewHostLock(n.deps.Hold)

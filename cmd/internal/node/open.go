@@ -13,7 +13,6 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/explain"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
-	"github.com/dynaring/dynaring/cmd/internal/node/maxdata"
 	"github.com/dynaring/dynaring/cmd/internal/node/membership"
 	"github.com/dynaring/dynaring/cmd/internal/node/metrics"
 	"github.com/dynaring/dynaring/cmd/internal/node/peertls"
@@ -27,9 +26,10 @@ import (
 	"github.com/dynaring/dynaring/coordinator/activeexpiry"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
+	"github.com/dynaring/dynaring/coordinator/eviction/usage"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -199,12 +199,12 @@ func (n *Node) openBound() error {
 	if err != nil {
 		return err
 	}
-	n.bound.Replica = bound.Replica{
+	n.bound.Replica = maxdata.Replica{
 		StoredBytes: n.replica.StoredBytes,
 		Owners:      func(slot uint16) []string { return n.mesh.View().Ring.Lookup(slot).Owners },
 	}
 	log := n.log.With("part", "bound")
-	n.usage = &maxdata.Poller{WakeEvictor: func() { n.evictor.Wake() }, Logger: log, Meter: &maxdata.Meter{
+	n.usage = &usage.Poller{WakeEvictor: func() { n.evictor.Wake() }, Logger: log, Meter: &usage.Meter{
 		Monitor: n.bound, Mesh: &n.mesh, Store: n.store, Replica: n.replica, Now: n.deps.Now,
 		EvictionErr: func() error { return n.evictor.Err() },
 		NeedsProbe:  func() bool { return n.evictor.NeedsProbe() },
@@ -212,7 +212,7 @@ func (n *Node) openBound() error {
 	n.settings, err = clusterconfig.Open(clusterconfig.Options{
 		Joining: joining, Store: n.store, Mesh: &n.mesh, Gate: n.gate, Logger: log,
 		LoginsAreConfirmed: func() bool { return n.resp.Logins.Refresh().State == login.Current },
-		OnChange: func(s *bound.Settings) {
+		OnChange: func(s *maxdata.Settings) {
 			n.replica.TrackExpiredBytes(s.MaxData > 0)
 			n.store.SetDataLimit(s.MaxData)
 			n.bound.SetSettings(s)

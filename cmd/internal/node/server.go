@@ -14,7 +14,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/eviction"
-	"github.com/dynaring/dynaring/replica/access"
+	"github.com/dynaring/dynaring/coordinator/eviction/access"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/admin"

@@ -14,6 +14,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+	"github.com/dynaring/dynaring/storage/bytesize"
 )
 
 // planCommand shows what a membership change would do.
@@ -158,7 +159,7 @@ func printPlan(w io.Writer, plan report.Record) error {
 		for _, row := range rows {
 			for i, p := range row {
 				if p.Key == "bytes" {
-					row[i].Value = report.FormatBytes(row.Number(p.Key))
+					row[i].Value = bytesize.Format(row.Number(p.Key))
 				}
 			}
 		}
@@ -181,7 +182,7 @@ func printPlan(w io.Writer, plan report.Record) error {
 	case bytes == 0:
 		fmt.Fprintln(w, "There is no data yet that would move.")
 	default:
-		fmt.Fprintf(w, "About %s would move%s.\n", report.FormatBytes(bytes), takes)
+		fmt.Fprintf(w, "About %s would move%s.\n", bytesize.Format(bytes), takes)
 	}
 	if plan.Text("estimate") != "" {
 		fmt.Fprintln(w, "This is an estimate: the new node's tokens are drawn when it joins.")

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+	"github.com/dynaring/dynaring/storage/bytesize"
 )
 
 // maxNodes is the largest cluster whose nodes are all listed without --verbose: with more, the
@@ -60,7 +61,7 @@ func nodeRow(n report.Node, withVersion bool) report.Record {
 		version = n.Version
 	}
 	return newRow("node", n.Name, "state", n.State, "zone", n.Zone, "address", n.Addr, "slots", slots,
-		"data", n.DataUsage(), "disk free", ifKnown(n.DiskFree, report.FormatBytes), "writes waiting", waiting, "behind by", behind, "version", version)
+		"data", n.DataUsage(), "disk free", ifKnown(n.DiskFree, bytesize.Format), "writes waiting", waiting, "behind by", behind, "version", version)
 }
 
 // newRow returns a row from headings and cells, alternating.
@@ -126,7 +127,7 @@ func memberDetails(m report.Member) []report.Record {
 		newRow("peers", m.PeerAddr, "gossip", m.GossipAddr, "http", m.HTTPAddr),
 		newRow("repair lag", ifKnown(m.Lag, formatAge), "slots to compare", ifKnown(m.Unsynced, formatCount),
 			"last full repair", ifKnown(m.LastFull, formatTime), "keys to move", ifKnown(m.Strays, formatCount)),
-		newRow("disk used", ifKnown(m.DiskBytes, report.FormatBytes), "lost keys", ifKnown(m.Lost, formatCount),
+		newRow("disk used", ifKnown(m.DiskBytes, bytesize.Format), "lost keys", ifKnown(m.Lost, formatCount),
 			"tombstones purged", ifKnown(m.Collected, formatCount), "purge blocked", m.HeldUp),
 	}
 }
@@ -171,7 +172,7 @@ func hintRows(s report.Status) (rows []report.Record) {
 	for _, m := range s.Members {
 		for _, h := range m.HintsFor {
 			rows = append(rows, newRow("node", m.Name, "holds hints for", h.Owner, "writes", formatCount(h.Cells),
-				"size", report.FormatBytes(h.Bytes), "oldest", formatAge(h.Age), "delivered/s", fmt.Sprintf("%.1f", h.Rate)))
+				"size", bytesize.Format(h.Bytes), "oldest", formatAge(h.Age), "delivered/s", fmt.Sprintf("%.1f", h.Rate)))
 		}
 	}
 	return rows

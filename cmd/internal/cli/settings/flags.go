@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/destination"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/resp/admin"
 )
 
@@ -24,7 +24,7 @@ type Settings struct {
 var BackupFlags = append([]string{"backup-to", "backup-schedule", "backup-keep", "backup-rdb-version"}, destination.S3Flags...)
 
 // BoundFlags are the flags for the bound on each node's data. Each is a parameter of CONFIG.
-var BoundFlags = []string{bound.MaxDataName, bound.PolicyName, bound.DatabasesName}
+var BoundFlags = []string{maxdata.MaxDataName, maxdata.PolicyName, maxdata.DatabasesName}
 
 // Groups arranges the help; every flag of serve is in one group.
 var Groups = []cli.FlagGroup{
@@ -82,9 +82,9 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.Var(orOff{(*period)(&c.BackgroundP99), "write a time as 500us or 10ms, or off"}, "background-p99", "`TIME` that local reads may take, 99 in 100, before repairs and\ntransfers give way; off: they never do")
 	fs.Var(orOff{(*size)(&c.BackgroundRate), "write a size as 100MiB, or off"}, "background-rate", "`SIZE` that repairs and transfers move a second at most, or off")
 
-	fs.Var(parameterValue{bound.MaxDataName, &c.MaxData}, bound.MaxDataName, "`SIZE` of the keys and values on each node, as in 20gb (default: no bound)")
-	fs.Var(parameterValue{bound.PolicyName, &c.MaxMemoryPolicy}, bound.PolicyName, "`POLICY` beyond it, as in Redis: allkeys-lru, volatile-ttl, …\n(default: noeviction)")
-	fs.Var(parameterValue{bound.DatabasesName, &c.EvictDatabases}, bound.DatabasesName, "`NUMBER,…` of the databases whose keys may be evicted (default: all)")
+	fs.Var(parameterValue{maxdata.MaxDataName, &c.MaxData}, maxdata.MaxDataName, "`SIZE` of the keys and values on each node, as in 20gb (default: no bound)")
+	fs.Var(parameterValue{maxdata.PolicyName, &c.MaxMemoryPolicy}, maxdata.PolicyName, "`POLICY` beyond it, as in Redis: allkeys-lru, volatile-ttl, …\n(default: noeviction)")
+	fs.Var(parameterValue{maxdata.DatabasesName, &c.EvictDatabases}, maxdata.DatabasesName, "`NUMBER,…` of the databases whose keys may be evicted (default: all)")
 
 	fs.StringVar(&c.Backups.To, "backup-to", "", "`FOLDER` or s3://BUCKET/PREFIX, to which the cluster backs itself up")
 	fs.StringVar(&c.Backups.Schedule, "backup-schedule", c.Backups.Schedule, "`WHEN` an interval (6h), a cron line in UTC (\"0 3 * * *\"),\nor off: only for BGSAVE")

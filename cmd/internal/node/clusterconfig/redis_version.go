@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -43,9 +43,9 @@ func (t *Table) refreshRedisVersion(data []byte) {
 	}
 }
 
-func selectRedisVersion(p bound.Parameters) bound.Parameters {
+func selectRedisVersion(p maxdata.Parameters) maxdata.Parameters {
 	if version, set := p[admin.RedisVersionName]; set {
-		return bound.Parameters{admin.RedisVersionName: version}
+		return maxdata.Parameters{admin.RedisVersionName: version}
 	}
 	return nil
 }
@@ -123,27 +123,27 @@ func (t *Table) ServeRedisVersion(req *peer.Request) {
 
 // seedRedisVersion writes the file's version, or an inherited 7.0, to a register that has none.
 func (t *Table) seedRedisVersion(ctx context.Context) error {
-	seed := func() bound.Parameters {
+	seed := func() maxdata.Parameters {
 		t.mu.Lock()
 		defer t.mu.Unlock()
 		switch {
 		case t.cluster[admin.RedisVersionName] != "":
 			return nil
 		case t.file[admin.RedisVersionName] == "" && t.inherited == redis70:
-			return bound.Parameters{admin.RedisVersionName: redis70}
+			return maxdata.Parameters{admin.RedisVersionName: redis70}
 		}
 		return selectRedisVersion(t.file)
 	}
 	if seed() == nil {
 		return nil
 	}
-	return t.changeRegister(ctx, func(cluster bound.Parameters) (bound.Parameters, error) {
+	return t.changeRegister(ctx, func(cluster maxdata.Parameters) (maxdata.Parameters, error) {
 		return merge(seed(), cluster), nil // the quorum may have taught this node better
 	})
 }
 
 // checkRedisVersionSettable refuses a change of the version that some member would ignore.
-func (t *Table) checkRedisVersionSettable(changes bound.Parameters) error {
+func (t *Table) checkRedisVersionSettable(changes maxdata.Parameters) error {
 	if older := t.opt.Gate.OlderMembers(peer.VersionInherited); len(older) > 0 && selectRedisVersion(changes) != nil {
 		return command.Fault("ERR " + admin.RedisVersionName + " is refused until all nodes of the cluster run this release: " +
 			"upgrade the others first (" + strings.Join(older, ", ") + ")")

@@ -14,7 +14,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/paxos/register"
@@ -31,7 +31,7 @@ type Options struct {
 	Joining bool // the data directory is new, or a stale copy
 	// OnChange is called with the settings in force, at first and whenever they change. It must not
 	// call the table.
-	OnChange func(*bound.Settings)
+	OnChange func(*maxdata.Settings)
 	// LoginsAreConfirmed reports whether no login is provisional any more. If so, it has reverted
 	// what the denied ones have set.
 	LoginsAreConfirmed func() bool
@@ -53,11 +53,11 @@ type Table struct {
 	savedInherited string // what the disk holds; only Open and Run use it
 
 	mu       sync.Mutex
-	file     bound.Parameters // of this node's file and flags
-	cluster  bound.Parameters // of the register; all of them once max-data has been set
-	revision uint64           // of the register
-	own      bound.Parameters // that the cluster has yet to take; none while there is a bound
-	inForce  *bound.Settings
+	file     maxdata.Parameters // of this node's file and flags
+	cluster  maxdata.Parameters // of the register; all of them once max-data has been set
+	revision uint64             // of the register
+	own      maxdata.Parameters // that the cluster has yet to take; none while there is a bound
+	inForce  *maxdata.Settings
 	unseeded bool // the cluster has refused the file's max-data
 
 	inherited    string // see redis_version.go
@@ -69,7 +69,7 @@ func Open(o Options) (t *Table, err error) {
 	t = &Table{opt: o}
 	t.Register, err = register.Open(register.Options{
 		Name: "bound", Kind: peer.KindBoundSettings, Since: peer.VersionBound, Joining: o.Joining,
-		OnChange: t.refresh, Replacement: func() []byte { return encode(bound.Parameters{}) },
+		OnChange: t.refresh, Replacement: func() []byte { return encode(maxdata.Parameters{}) },
 		OlderMayJoin: isUnbounded, // a policy alone, which applications set, must not prevent a rollback
 		Store:        o.Store, Mesh: o.Mesh, Gate: o.Gate, Logger: o.Logger,
 	})
@@ -82,12 +82,12 @@ func Open(o Options) (t *Table, err error) {
 	return t, nil
 }
 
-func encode(p bound.Parameters) []byte {
+func encode(p maxdata.Parameters) []byte {
 	data, _ := json.Marshal(p) // strings never fail
 	return data
 }
 
-func decode(data []byte) (p bound.Parameters, err error) {
+func decode(data []byte) (p maxdata.Parameters, err error) {
 	if len(data) > 0 {
 		err = json.Unmarshal(data, &p)
 	}
@@ -98,8 +98,8 @@ func decode(data []byte) (p bound.Parameters, err error) {
 }
 
 // merge returns the parameters of all layers. A later layer wins.
-func merge(layers ...bound.Parameters) bound.Parameters {
-	all := bound.Parameters{}
+func merge(layers ...maxdata.Parameters) maxdata.Parameters {
+	all := maxdata.Parameters{}
 	for _, p := range layers {
 		maps.Copy(all, p)
 	}
@@ -107,8 +107,8 @@ func merge(layers ...bound.Parameters) bound.Parameters {
 }
 
 // hasBound reports whether the parameters have a max-data other than 0.
-func hasBound(p bound.Parameters) bool {
-	value, set := p[bound.MaxDataName]
+func hasBound(p maxdata.Parameters) bool {
+	value, set := p[maxdata.MaxDataName]
 	return set && value != "0"
 }
 
@@ -119,7 +119,7 @@ func isUnbounded(data []byte) bool {
 }
 
 // SetFile adds parameters of this node's file and flags, and puts the settings in force.
-func (t *Table) SetFile(file bound.Parameters) {
+func (t *Table) SetFile(file maxdata.Parameters) {
 	t.mu.Lock()
 	t.file = merge(t.file, file)
 	t.mu.Unlock()
@@ -128,7 +128,7 @@ func (t *Table) SetFile(file bound.Parameters) {
 
 // Parameters returns what CONFIG GET shows: the settings in force, or the max-data that this node
 // is about to seed.
-func (t *Table) Parameters() bound.Parameters {
+func (t *Table) Parameters() maxdata.Parameters {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	all := t.inForce.Parameters()
@@ -141,7 +141,7 @@ func (t *Table) Parameters() bound.Parameters {
 
 // needsSeed reports whether the file has a max-data, and the cluster has never had one. mu is held.
 func (t *Table) needsSeed() bool {
-	_, set := t.cluster[bound.MaxDataName]
+	_, set := t.cluster[maxdata.MaxDataName]
 	return !set && hasBound(t.file)
 }
 
@@ -161,13 +161,13 @@ func (t *Table) refresh() {
 	}
 	all := merge(t.file, t.cluster, t.own)
 	if !hasBound(t.cluster) {
-		delete(all, bound.MaxDataName)
+		delete(all, maxdata.MaxDataName)
 	}
 	next, _ := all.Settings() // each layer has been checked
 	if t.inForce == nil || *next != *t.inForce {
 		if next.MaxData > 0 {
 			t.opt.Logger.Info("the cluster's bound on data is in force",
-				bound.MaxDataName, next.MaxData, bound.PolicyName, next.Policy.String(), bound.DatabasesName, next.Databases.String())
+				maxdata.MaxDataName, next.MaxData, maxdata.PolicyName, next.Policy.String(), maxdata.DatabasesName, next.Databases.String())
 		} else if t.inForce != nil && t.inForce.MaxData > 0 {
 			t.opt.Logger.Info("the cluster's bound on data is removed")
 		}
@@ -178,7 +178,7 @@ func (t *Table) refresh() {
 
 // dropOverruled forgets this node's own values of the parameters that the register's next value
 // changes, and all of them if that has a bound. mu is held.
-func (t *Table) dropOverruled(next bound.Parameters) {
+func (t *Table) dropOverruled(next maxdata.Parameters) {
 	maps.DeleteFunc(t.own, func(name, value string) bool {
 		overruled := overrules(t.cluster, next, name)
 		if overruled && next[name] != value {
@@ -189,21 +189,21 @@ func (t *Table) dropOverruled(next bound.Parameters) {
 }
 
 // overrules reports whether a change of the register comes after a node's own value of a parameter.
-func overrules(before, after bound.Parameters, name string) bool {
+func overrules(before, after maxdata.Parameters, name string) bool {
 	return hasBound(after) || after[name] != before[name]
 }
 
 // Set changes settings for the whole cluster. If that is not possible, it tries to change them for
 // this node, which then keeps proposing them. Its error is a [command.Fault].
-func (t *Table) Set(ctx context.Context, changes bound.Parameters) error {
+func (t *Table) Set(ctx context.Context, changes maxdata.Parameters) error {
 	if err := t.checkRedisVersionSettable(changes); err != nil {
 		return err
 	}
 	file, _, own := t.layers()
-	err := t.changeRegister(ctx, func(cluster bound.Parameters) (bound.Parameters, error) {
+	err := t.changeRegister(ctx, func(cluster maxdata.Parameters) (maxdata.Parameters, error) {
 		t.forgetOwn(changes) // now, so that no proposal of an older value can follow this change
 		if hasBound(changes) && !hasBound(cluster) {
-			return merge(bound.Defaults().Parameters(), file, cluster, own, changes), nil
+			return merge(maxdata.Defaults().Parameters(), file, cluster, own, changes), nil
 		}
 		return merge(cluster, changes), nil
 	})
@@ -220,11 +220,11 @@ func (t *Table) Set(ctx context.Context, changes bound.Parameters) error {
 // SetLocally changes settings for this node until the cluster takes them, and returns how to revert
 // that. It takes only Redis's parameters, which applications set and expect to succeed, and only
 // while they evict nothing.
-func (t *Table) SetLocally(changes bound.Parameters) (revert func(), ok bool) {
+func (t *Table) SetLocally(changes maxdata.Parameters) (revert func(), ok bool) {
 	defer t.refresh()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	isOurs := func(name string) bool { return !bound.IsKnownToRedis(name) || name == admin.RedisVersionName }
+	isOurs := func(name string) bool { return !maxdata.IsKnownToRedis(name) || name == admin.RedisVersionName }
 	if hasBound(t.cluster) || slices.ContainsFunc(slices.Collect(maps.Keys(changes)), isOurs) {
 		return nil, false
 	}
@@ -242,7 +242,7 @@ func (t *Table) SetLocally(changes bound.Parameters) (revert func(), ok bool) {
 }
 
 // forgetOwn drops this node's own values of the given parameters.
-func (t *Table) forgetOwn(given bound.Parameters) {
+func (t *Table) forgetOwn(given maxdata.Parameters) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	for name := range given {
@@ -252,7 +252,7 @@ func (t *Table) forgetOwn(given bound.Parameters) {
 
 // layers returns the parameters of the file, of the register, and those of this node that may be
 // proposed: none while a provisional login may have set them.
-func (t *Table) layers() (file, cluster, own bound.Parameters) {
+func (t *Table) layers() (file, cluster, own maxdata.Parameters) {
 	confirmed := t.opt.LoginsAreConfirmed() // not under mu: it may revert
 	t.mu.Lock()
 	defer t.mu.Unlock()
@@ -263,7 +263,7 @@ func (t *Table) layers() (file, cluster, own bound.Parameters) {
 }
 
 // changeRegister is [register.Register.Change] for parameters.
-func (t *Table) changeRegister(ctx context.Context, change func(bound.Parameters) (bound.Parameters, error)) error {
+func (t *Table) changeRegister(ctx context.Context, change func(maxdata.Parameters) (maxdata.Parameters, error)) error {
 	defer t.refresh() // another goroutine may have learnt the value, and not put it in force yet
 	return t.Register.Change(ctx, func(data []byte) ([]byte, error) {
 		cluster, err := decode(data)
@@ -304,11 +304,11 @@ func (t *Table) seed(ctx context.Context) error {
 	if !needed {
 		return nil
 	}
-	err := t.changeRegister(ctx, func(cluster bound.Parameters) (bound.Parameters, error) {
-		if _, set := cluster[bound.MaxDataName]; set {
+	err := t.changeRegister(ctx, func(cluster maxdata.Parameters) (maxdata.Parameters, error) {
+		if _, set := cluster[maxdata.MaxDataName]; set {
 			return nil, errSeeded
 		}
-		return merge(bound.Defaults().Parameters(), cluster, file, own, selectRedisVersion(cluster)), nil
+		return merge(maxdata.Defaults().Parameters(), cluster, file, own, selectRedisVersion(cluster)), nil
 	})
 	if errors.Is(err, errSeeded) {
 		return nil
@@ -322,10 +322,10 @@ func (t *Table) seed(ctx context.Context) error {
 // proposal returns the register's parameters as this node knows them, and what it wants changed: its
 // own values, and the file's evict-databases if the cluster has none. A max-data that is set at
 // another node must spare the same databases.
-func (t *Table) proposal() (known, proposed bound.Parameters) {
+func (t *Table) proposal() (known, proposed maxdata.Parameters) {
 	file, known, proposed := t.layers()
-	if databases := file[bound.DatabasesName]; databases != "" && known[bound.DatabasesName] == "" {
-		proposed = merge(proposed, bound.Parameters{bound.DatabasesName: databases})
+	if databases := file[maxdata.DatabasesName]; databases != "" && known[maxdata.DatabasesName] == "" {
+		proposed = merge(proposed, maxdata.Parameters{maxdata.DatabasesName: databases})
 	}
 	return known, proposed
 }
@@ -335,7 +335,7 @@ func (t *Table) propose(ctx context.Context) error {
 	if _, proposed := t.proposal(); len(proposed) == 0 {
 		return nil
 	}
-	err := t.changeRegister(ctx, func(cluster bound.Parameters) (bound.Parameters, error) {
+	err := t.changeRegister(ctx, func(cluster maxdata.Parameters) (maxdata.Parameters, error) {
 		known, proposed := t.proposal() // a CONFIG SET may have come first
 		next := merge(cluster)
 		for name, value := range proposed {

@@ -15,8 +15,8 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/backups"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/coordinator/txn"
-	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -395,9 +395,9 @@ func (c Config) Parameters() []admin.Parameter {
 // one. Of two with the same name the later one holds.
 func (c Config) GivenParameters() []admin.Parameter {
 	flags := []admin.Parameter{
-		{Name: bound.PolicyName, Value: c.MaxMemoryPolicy},
-		{Name: bound.DatabasesName, Value: c.EvictDatabases},
-		{Name: bound.MaxDataName, Value: c.MaxData},
+		{Name: maxdata.PolicyName, Value: c.MaxMemoryPolicy},
+		{Name: maxdata.DatabasesName, Value: c.EvictDatabases},
+		{Name: maxdata.MaxDataName, Value: c.MaxData},
 	}
 	return slices.Concat(c.RedisConfig, slices.DeleteFunc(flags, func(p admin.Parameter) bool { return p.Value == "" }))
 }

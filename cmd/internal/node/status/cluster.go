@@ -10,8 +10,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/maxdata"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+	"github.com/dynaring/dynaring/coordinator/eviction/usage"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/mesh"
@@ -37,7 +37,7 @@ func (r *Reporter) Cluster(ctx context.Context) (any, error) {
 		s.Tokens = cfg.Tokens
 	}
 	if settings := r.Bound.Monitor.Settings(); settings.MaxData > 0 {
-		s.Eviction = maxdata.DescribeEviction(settings)
+		s.Eviction = usage.DescribeEviction(settings)
 	}
 	for _, m := range v.Ring.Members() {
 		s.Members = append(s.Members, r.describe(v, &m, shares[m.Name], found))

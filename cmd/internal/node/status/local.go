@@ -11,11 +11,11 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/backups"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
-	"github.com/dynaring/dynaring/cmd/internal/node/maxdata"
 	"github.com/dynaring/dynaring/cmd/internal/node/peertls"
 	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
 	"github.com/dynaring/dynaring/cmd/internal/node/users"
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/eviction/usage"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/ring"
@@ -41,7 +41,7 @@ type Reporter struct {
 	UserFile    func() userfile.Problem
 	Logins      *login.Authenticator // nil: there is none yet
 	Backups     *backups.Scheduler
-	Bound       *maxdata.Meter
+	Bound       *usage.Meter
 	Now         func() time.Time
 	R, W        int // this node's quorums
 	AddrMode    string

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/bytesize"
 )
 
 // Node is what an operator first wants to know of a member. Numbers that the member did not report
@@ -30,7 +32,7 @@ func (n Node) DataUsage() string {
 	if n.MaxData == 0 {
 		return ""
 	}
-	return fmt.Sprintf("%.0f%% of %s", 100*float64(n.Data)/float64(n.MaxData), FormatBytes(n.MaxData))
+	return fmt.Sprintf("%.0f%% of %s", 100*float64(n.Data)/float64(n.MaxData), bytesize.Format(n.MaxData))
 }
 
 // Nodes returns the members, in the reply's order.

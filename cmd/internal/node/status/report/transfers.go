@@ -6,6 +6,8 @@ import (
 	"slices"
 	"strings"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/bytesize"
 )
 
 // Transfer is data on its way to or from a node.
@@ -83,7 +85,7 @@ func slotTransfer(m Member, pending int64) Transfer {
 	}
 	t := Transfer{Node: name, What: "takes over " + slots, Done: float64(pulled) / float64(pending), Left: max(m.PullLeft, 0)}
 	if rate := m.PullRate; rate > 0 {
-		t.Rate = FormatBytes(rate) + "/s"
+		t.Rate = bytesize.Format(rate) + "/s"
 	}
 	return t
 }

@@ -1,8 +1,8 @@
-// Package maxdata connects the bound on a node's data (package bound) to the cluster. Package
+// Package usage connects the bound on a node's data (package bound) to the cluster. Package
 // clusterconfig keeps its settings.
 //
 //	meter.go  this node's usage, and why it cannot hold the bound
 //	usage.go  polls the usage of all members
 //
 // A node must never evict or refuse writes by a max-data that the cluster has not chosen.
-package maxdata
+package usage

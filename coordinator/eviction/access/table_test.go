@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -43,7 +43,7 @@ func TestUsageOfOneKey(t *testing.T) {
 		{"read after IDLETIME", []Touch{write.Setting(SetIdleTime, 60), read}, 2000, Usage{start + 1000, 5}},
 		{"clock set back", []Touch{write, read}, -minute, Usage{start + 1000, 6}},
 	} {
-		table, s := NewTable(0), bound.Defaults()
+		table, s := NewTable(0), maxdata.Defaults()
 		for i, touch := range c.touches {
 			table.Add(touch, start+int64(i)*1000, s)
 		}
@@ -56,7 +56,7 @@ func TestUsageOfOneKey(t *testing.T) {
 // Redis's manual gives 10 after 100 hits, 18 after 1,000, and 142 after 100,000.
 func TestFrequencyIsLogarithmic(t *testing.T) {
 	t.Parallel()
-	table, s := NewTable(0), bound.Defaults()
+	table, s := NewTable(0), maxdata.Defaults()
 	for range 100_000 {
 		table.Add(touchOf("k", Read), start, s)
 	}
@@ -67,8 +67,8 @@ func TestFrequencyIsLogarithmic(t *testing.T) {
 
 func TestHotKeySurvivesFloodOfColdOnes(t *testing.T) {
 	t.Parallel()
-	for _, p := range []bound.Policy{bound.AllKeysLRU, bound.AllKeysLFU} {
-		table, s, hot := NewTable(1024), bound.Defaults(), touchOf("hot", Read)
+	for _, p := range []maxdata.Policy{maxdata.AllKeysLRU, maxdata.AllKeysLFU} {
+		table, s, hot := NewTable(1024), maxdata.Defaults(), touchOf("hot", Read)
 		s.Policy = p
 		table.Add(hot.Setting(SetFrequency, 50), start, s)
 		now := start

@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -36,7 +36,7 @@ type Options struct {
 	Self       string
 	Peers      Peers
 	Ring       func() *ring.Ring // returns nil until the node is a member
-	Settings   func() *bound.Settings
+	Settings   func() *maxdata.Settings
 	Now        func() time.Time // cluster time
 	TableBytes int64
 }
@@ -66,7 +66,7 @@ func New(o Options) *Tracker {
 func (t *Tracker) Enabled() bool { return t != nil && t.opts.Settings().MaxData > 0 }
 
 // Policy returns the cluster's maxmemory-policy.
-func (t *Tracker) Policy() bound.Policy { return t.opts.Settings().Policy }
+func (t *Tracker) Policy() maxdata.Policy { return t.opts.Settings().Policy }
 
 // Record queues a copy of touches for the owners of their keys.
 func (t *Tracker) Record(touches []Touch) {

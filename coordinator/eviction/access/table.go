@@ -5,7 +5,7 @@ import (
 	"math/bits"
 	"sync/atomic"
 
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 )
 
 // InitialFrequency is the LFU counter of a new key, as in Redis. It is above 0 so that the key is
@@ -19,7 +19,7 @@ type Usage struct {
 }
 
 // Heat orders keys for an LRU or LFU policy: the key with the lowest heat is evicted first.
-func (u Usage) Heat(p bound.Policy) uint64 {
+func (u Usage) Heat(p maxdata.Policy) uint64 {
 	const timeBits = 56
 	heat := uint64(max(u.Last, 0))
 	if p.IsLFU() {
@@ -68,14 +68,14 @@ func (e entry) holds(id uint64) bool { return e != 0 && fingerprint(uint64(e)) =
 
 func (e entry) state() state { return state(e >> stateShift & 3) }
 
-func (e entry) usage(now int64, s *bound.Settings) Usage {
+func (e entry) usage(now int64, s *maxdata.Settings) Usage {
 	const unused = 64 - tickBits
 	idle := (now/tickMillis - int64(e)) << unused >> unused // signed, in case the clock was set back
 	return decayed(Usage{Last: (now/tickMillis - idle) * tickMillis, Frequency: uint8(e >> tickBits)}, now, s)
 }
 
 // decayed lowers the counter by 1 for each period of lfu-decay-time that has begun since the last use.
-func decayed(u Usage, now int64, s *bound.Settings) Usage {
+func decayed(u Usage, now int64, s *maxdata.Settings) Usage {
 	if period := s.LFUDecay.Milliseconds(); period > 0 && now > u.Last {
 		u.Frequency -= uint8(min(now/period-u.Last/period, int64(u.Frequency)))
 	}
@@ -83,7 +83,7 @@ func decayed(u Usage, now int64, s *bound.Settings) Usage {
 }
 
 // incremented is a step of a Morris counter: the higher it is, the less likely it grows.
-func incremented(counter uint8, draw uint32, s *bound.Settings) uint8 {
+func incremented(counter uint8, draw uint32, s *maxdata.Settings) uint8 {
 	odds := int64(max(int(counter)-InitialFrequency, 0))*int64(s.LFULogFactor) + 1
 	if counter < math.MaxUint8 && int64(draw)*odds < maxDraw {
 		return counter + 1
@@ -115,7 +115,7 @@ func (t *Table) find(id uint64) (entry, *atomic.Uint64) {
 }
 
 // coldest returns the place for a new entry: a free one, or else the coldest of the key's set.
-func (t *Table) coldest(id uint64, now int64, s *bound.Settings) (place *atomic.Uint64) {
+func (t *Table) coldest(id uint64, now int64, s *maxdata.Settings) (place *atomic.Uint64) {
 	set, lowest := t.setOf(id), uint64(math.MaxUint64)
 	for i := range set {
 		e := entry(set[i].Load())
@@ -130,7 +130,7 @@ func (t *Table) coldest(id uint64, now int64, s *bound.Settings) (place *atomic.
 }
 
 // Add records a touch.
-func (t *Table) Add(touch Touch, now int64, s *bound.Settings) {
+func (t *Table) Add(touch Touch, now int64, s *maxdata.Settings) {
 	old, place := t.find(touch.id)
 	if touch.kind == Delete {
 		if place != nil {
@@ -145,7 +145,7 @@ func (t *Table) Add(touch Touch, now int64, s *bound.Settings) {
 }
 
 // touched returns the entry after a touch. e is 0 if the key had none.
-func (e entry) touched(touch Touch, now int64, s *bound.Settings) entry {
+func (e entry) touched(touch Touch, now int64, s *maxdata.Settings) entry {
 	u, was := Usage{Last: now, Frequency: InitialFrequency}, onlyRead
 	if e != 0 {
 		u.Frequency, was = e.usage(now, s).Frequency, e.state()
@@ -168,7 +168,7 @@ func (e entry) touched(touch Touch, now int64, s *bound.Settings) entry {
 }
 
 // Usage returns the usage of the key with a [wire.KeyID], which was last written at lastWrite.
-func (t *Table) Usage(id uint64, lastWrite, now int64, s *bound.Settings) Usage {
+func (t *Table) Usage(id uint64, lastWrite, now int64, s *maxdata.Settings) Usage {
 	e, _ := t.find(id)
 	if e == 0 {
 		return decayed(Usage{Last: lastWrite, Frequency: InitialFrequency}, now, s)

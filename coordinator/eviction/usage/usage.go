@@ -1,4 +1,4 @@
-package maxdata
+package usage
 
 import (
 	"context"
@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/bound"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/codec"
 )
@@ -39,7 +39,7 @@ func (p *Poller) Run(ctx context.Context) error {
 	for {
 		var due <-chan time.Time
 		if p.Monitor.Settings().MaxData > 0 {
-			p.Monitor.Poll(func() []bound.Usage { return p.gatherUsage(ctx) })
+			p.Monitor.Poll(func() []maxdata.Usage { return p.gatherUsage(ctx) })
 			time.Sleep(pollPause)
 		}
 		if s := p.Monitor.Settings(); s.MaxData > 0 || refusals.refusing {
@@ -62,7 +62,7 @@ type refusalLog struct {
 	next     time.Time // no line comes before it
 }
 
-func (r *refusalLog) observe(now time.Time, s *bound.Settings, usage func() bound.Usage) {
+func (r *refusalLog) observe(now time.Time, s *maxdata.Settings, usage func() maxdata.Usage) {
 	if now.Before(r.next) {
 		return
 	}
@@ -79,13 +79,13 @@ func (r *refusalLog) observe(now time.Time, s *bound.Settings, usage func() boun
 }
 
 // gatherUsage returns the usage of this node, and of the members that answer.
-func (p *Poller) gatherUsage(ctx context.Context) []bound.Usage {
+func (p *Poller) gatherUsage(ctx context.Context) []maxdata.Usage {
 	m := p.Mesh
 	names := slices.DeleteFunc(m.Others(m.View().Ring), func(name string) bool {
 		return !m.Peers.Up(name) || !m.Peers.Speaks(name, peer.VersionBound)
 	})
 	answers := m.Ask(ctx, names, peer.KindUsage, nil, pollTimeout)
-	nodes := []bound.Usage{p.pollSelf()}
+	nodes := []maxdata.Usage{p.pollSelf()}
 	for _, name := range names {
 		if u, ok := decodeUsage(name, answers[name]); ok {
 			nodes = append(nodes, u)
@@ -94,7 +94,7 @@ func (p *Poller) gatherUsage(ctx context.Context) []bound.Usage {
 	return nodes
 }
 
-func (p *Poller) pollSelf() bound.Usage {
+func (p *Poller) pollSelf() maxdata.Usage {
 	u := p.Usage()
 	if s := p.Monitor.Settings(); (s.Evicts() || u.Probing) && u.Bytes > s.MaxData {
 		p.WakeEvictor()
@@ -114,7 +114,7 @@ const (
 	flagProbing
 )
 
-func encodeUsage(u bound.Usage) []byte {
+func encodeUsage(u maxdata.Usage) []byte {
 	flags := flagIf(u.Counting, flagCounting) | flagIf(u.Exhausted, flagExhausted) | flagIf(u.CatchingUp, flagCatchingUp) |
 		flagIf(u.Compacting, flagCompacting) | flagIf(u.Probing, flagProbing)
 	return binary.AppendUvarint(binary.AppendUvarint(nil, uint64(u.Bytes)), flags)
@@ -127,10 +127,10 @@ func flagIf(set bool, flag uint64) uint64 {
 	return 0
 }
 
-func decodeUsage(node string, body []byte) (u bound.Usage, ok bool) {
+func decodeUsage(node string, body []byte) (u maxdata.Usage, ok bool) {
 	r := codec.Read(body)
 	bytes, flags := int64(r.Uint()), r.Uint()
-	return bound.Usage{
+	return maxdata.Usage{
 		Node: node, Bytes: bytes,
 		Counting: flags&flagCounting != 0, Exhausted: flags&flagExhausted != 0, CatchingUp: flags&flagCatchingUp != 0,
 		Compacting: flags&flagCompacting != 0, Probing: flags&flagProbing != 0,

@@ -1,4 +1,4 @@
-package maxdata
+package usage
 
 import (
 	"errors"
@@ -8,18 +8,18 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/coordinator/eviction"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/bound"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/bytesize"
 )
 
 // Meter compares this node's data with the bound. Its methods do not block.
 type Meter struct {
-	Monitor *bound.Monitor
+	Monitor *maxdata.Monitor
 	Mesh    *mesh.Mesh
 	Store   *storage.Store
 	Replica *replica.Replica
@@ -55,11 +55,11 @@ func (m *Meter) foreignRanges(r *ring.Ring) []ring.Range {
 }
 
 // Usage returns this node's usage now.
-func (m *Meter) Usage() bound.Usage {
+func (m *Meter) Usage() maxdata.Usage {
 	bytes, exact := m.Replica.LiveBytes(m.Now().UnixMilli())
 	probing := m.NeedsProbe() // first: a probe sets the error before this turns false
 	err := m.EvictionErr()
-	return bound.Usage{
+	return maxdata.Usage{
 		Node: m.Mesh.Self, Bytes: max(0, bytes-m.strayBytes()), Counting: !exact,
 		Exhausted: errors.Is(err, eviction.ErrNoCandidates), CatchingUp: errors.Is(err, eviction.ErrCatchingUp),
 		Compacting: m.Store.CompactionsAreBehind(), Probing: probing,
@@ -90,8 +90,8 @@ func (m *Meter) Problem(heldUp string) string {
 }
 
 // describeProblem is [Meter.Problem] for plain values. excess is that of the data directory.
-func describeProblem(s *bound.Settings, u bound.Usage, evictionErr error, excess int64, heldUp string) string {
-	limit := report.FormatBytes(s.MaxData)
+func describeProblem(s *maxdata.Settings, u maxdata.Usage, evictionErr error, excess int64, heldUp string) string {
+	limit := bytesize.Format(s.MaxData)
 	switch {
 	case s.MaxData == 0:
 		return ""
@@ -109,18 +109,18 @@ func describeProblem(s *bound.Settings, u bound.Usage, evictionErr error, excess
 		return fmt.Sprintf("%s is over max-data (%s) and cannot evict, so writes are slowed: %v", u.Node, limit, evictionErr)
 	case excess > 0 && heldUp != "":
 		return fmt.Sprintf("%s takes %s more disk than max-data (%s) allows, for the tombstones of evicted keys: "+
-			"they are collected once all members are up (%s)", u.Node, report.FormatBytes(excess), limit, heldUp)
+			"they are collected once all members are up (%s)", u.Node, bytesize.Format(excess), limit, heldUp)
 	}
 	return ""
 }
 
 // DescribeEviction names the policy and the databases, as in "by allkeys-lru, in database 0 only".
-func DescribeEviction(s *bound.Settings) string {
+func DescribeEviction(s *maxdata.Settings) string {
 	databases := s.Databases.String()
 	switch {
 	case !s.Evicts():
 		return "off (" + s.Policy.String() + ")"
-	case s.Databases == bound.Databases{}:
+	case s.Databases == maxdata.Databases{}:
 		return fmt.Sprintf("by %s, in all databases", s.Policy)
 	case strings.Contains(databases, ","):
 		return fmt.Sprintf("by %s, in databases %s only", s.Policy, databases)

@@ -1,4 +1,4 @@
-// Package bound is the bound on the bytes of live data on each node: its cluster-wide settings,
+// Package maxdata is the bound on the bytes of live data on each node: its cluster-wide settings,
 // every node's usage, and admission control for commands that grow data.
 //
 //	settings.go    max-data, maxmemory-policy and the other settings, as an immutable value
@@ -11,4 +11,4 @@
 //
 // Admission control applies to clients alone: it must never delay or refuse replication, hinted
 // handoff or repair. Without max-data it must cost a command no more than an atomic load.
-package bound
+package maxdata
