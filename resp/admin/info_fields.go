@@ -12,6 +12,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/backup"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/stats"
@@ -192,7 +193,7 @@ func (a *Admin) infoPersistence(c *dispatch.Caller) []Field {
 	)
 }
 
-func saveStatus(s SaveState) string {
+func saveStatus(s backup.SaveState) string {
 	if s.Failed {
 		return "err"
 	}

@@ -8,47 +8,23 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/backup"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
-// SaveState is what LASTSAVE and the rdb_ fields of INFO tell.
-type SaveState struct {
-	Count   int64         // of the saves that succeeded
-	Last    time.Time     // when the latest of them ended
-	Took    time.Duration // the latest of them
-	Failed  bool          // the latest attempt
-	Running time.Time     // when the save in progress began; zero: there is none
-}
-
 // Backups are the backups that the cluster makes of itself.
 type Backups interface {
 	// SaveState returns false if there is no destination. BGSAVE then only syncs, as SAVE does.
-	SaveState() (SaveState, bool)
+	SaveState() (backup.SaveState, bool)
 	// StartBackup returns once a backup has begun, or ErrSaveInProgress.
 	StartBackup(context.Context) error
 	// AcceptBackup ends the warnings about the last backup.
 	AcceptBackup(context.Context)
 	// Dump returns this node's dump file; nil if it knows of none.
-	Dump() Dump
+	Dump() backup.DumpFile
 }
-
-// Dump is the file that Redis's SAVE and BGSAVE write, and that operators' jobs copy afterwards.
-type Dump interface {
-	// Path returns the file that this node writes; "" if it writes none.
-	Path() string
-	SaveState() SaveState
-	// StartDump returns where the result will arrive, or ErrSaveInProgress.
-	StartDump() (<-chan error, error)
-	// NoteSave records that a client has asked for a save.
-	NoteSave()
-	// IsStale reports whether that save has left a file of Redis as it was.
-	IsStale() bool
-}
-
-// ErrSaveInProgress is the reply to BGSAVE, also with SCHEDULE, while a save is in progress.
-const ErrSaveInProgress = fault("ERR Background save already in progress")
 
 // syncs remembers the results of the commands that sync the data directory.
 type syncs struct {
@@ -56,25 +32,25 @@ type syncs struct {
 
 	mu struct {
 		sync.Mutex
-		SaveState
+		backup.SaveState
 	}
 }
 
-func (s *syncs) state() SaveState {
+func (s *syncs) state() backup.SaveState {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.mu.SaveState
 }
 
 // backupState returns the state of the backups; false if there is no destination.
-func (a *Admin) backupState() (SaveState, bool) {
+func (a *Admin) backupState() (backup.SaveState, bool) {
 	if a.opts.Backups == nil {
-		return SaveState{}, false
+		return backup.SaveState{}, false
 	}
 	return a.opts.Backups.SaveState()
 }
 
-func (a *Admin) dump() Dump {
+func (a *Admin) dump() backup.DumpFile {
 	if a.opts.Backups == nil {
 		return nil
 	}
@@ -87,7 +63,7 @@ func (a *Admin) isDumpStale() bool { return a.dump() != nil && a.dump().IsStale(
 // saveState returns the state of the dump file, else of the backups, else of the syncs. The file
 // comes first, as a job copies it when LASTSAVE moves. As in Redis, the server's start stands in
 // for a save until there is one, but not for the time of that file.
-func (a *Admin) saveState() SaveState {
+func (a *Admin) saveState() backup.SaveState {
 	s, backsUp := a.backupState()
 	switch {
 	case a.writesDump():
@@ -176,7 +152,7 @@ func (a *Admin) bgSave(c *dispatch.Caller, args [][]byte) any {
 		return err
 	case backsUp:
 		err = a.opts.Backups.StartBackup(c.Context)
-		if dumping != nil && errors.Is(err, ErrSaveInProgress) {
+		if dumping != nil && errors.Is(err, backup.ErrSaveInProgress) {
 			err = nil // a scheduled backup must not cost the job its file
 		}
 	case dumping == nil:

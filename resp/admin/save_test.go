@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/backup"
 	"github.com/dynaring/dynaring/resp/topology"
 )
 
@@ -46,19 +47,19 @@ func TestShutdownAndSave(t *testing.T) {
 
 // fakeBackups have a destination, and end no backup by themselves.
 type fakeBackups struct {
-	state atomic.Pointer[SaveState]
-	dump  Dump
+	state atomic.Pointer[backup.SaveState]
+	dump  backup.DumpFile
 }
 
-func (b *fakeBackups) Dump() Dump { return b.dump }
+func (b *fakeBackups) Dump() backup.DumpFile { return b.dump }
 
-func (b *fakeBackups) SaveState() (SaveState, bool) { return *b.state.Load(), true }
+func (b *fakeBackups) SaveState() (backup.SaveState, bool) { return *b.state.Load(), true }
 
 func (b *fakeBackups) StartBackup(context.Context) error {
 	if !b.state.Load().Running.IsZero() {
-		return ErrSaveInProgress
+		return backup.ErrSaveInProgress
 	}
-	b.state.Store(&SaveState{Running: time.Unix(1700000000, 0)})
+	b.state.Store(&backup.SaveState{Running: time.Unix(1700000000, 0)})
 	return nil
 }
 
@@ -68,7 +69,7 @@ func (b *fakeBackups) AcceptBackup(context.Context) {}
 func TestSavesAreBackups(t *testing.T) {
 	t.Parallel()
 	var backups fakeBackups
-	backups.state.Store(&SaveState{})
+	backups.state.Store(&backup.SaveState{})
 	s := serve(t, topology.PlainView, Options{Backups: &backups})
 	wantInfo := func(fields ...string) {
 		t.Helper()
@@ -82,7 +83,7 @@ func TestSavesAreBackups(t *testing.T) {
 		"BGSAVE", "+Background saving started\r\n", "BGSAVE", busy, "BGSAVE SCHEDULE", busy)
 	wantInfo("rdb_bgsave_in_progress:1", "rdb_last_save_time:1700000000", "rdb_last_bgsave_status:ok",
 		"rdb_last_bgsave_time_sec:-1", "rdb_current_bgsave_time_sec:60", "rdb_saves:0")
-	backups.state.Store(&SaveState{Count: 1, Last: time.Unix(1700000030, 0), Took: 30 * time.Second, Failed: true})
+	backups.state.Store(&backup.SaveState{Count: 1, Last: time.Unix(1700000030, 0), Took: 30 * time.Second, Failed: true})
 	s.expect("LASTSAVE", ":1700000030\r\n")
 	wantInfo("rdb_bgsave_in_progress:0", "rdb_last_save_time:1700000030", "rdb_last_bgsave_status:err",
 		"rdb_last_bgsave_time_sec:30", "rdb_current_bgsave_time_sec:-1", "rdb_saves:1")
@@ -92,10 +93,10 @@ func TestSavesAreBackups(t *testing.T) {
 // idleDump is a dump file whose saves begin, and never end.
 type idleDump struct{ begun atomic.Int64 }
 
-func (d *idleDump) Path() string         { return "/data/dump.rdb" }
-func (d *idleDump) SaveState() SaveState { return SaveState{} }
-func (d *idleDump) NoteSave()            {}
-func (d *idleDump) IsStale() bool        { return false }
+func (d *idleDump) Path() string                { return "/data/dump.rdb" }
+func (d *idleDump) SaveState() backup.SaveState { return backup.SaveState{} }
+func (d *idleDump) NoteSave()                   {}
+func (d *idleDump) IsStale() bool               { return false }
 
 func (d *idleDump) StartDump() (<-chan error, error) {
 	d.begun.Add(1)
@@ -107,7 +108,7 @@ func TestDumpFileComesBeforeBackups(t *testing.T) {
 	t.Parallel()
 	var dump idleDump
 	backups := fakeBackups{dump: &dump}
-	backups.state.Store(&SaveState{Count: 1, Last: time.Unix(1700000030, 0), Running: time.Unix(1700000040, 0)})
+	backups.state.Store(&backup.SaveState{Count: 1, Last: time.Unix(1700000030, 0), Running: time.Unix(1700000040, 0)})
 	s := serve(t, topology.PlainView, Options{Backups: &backups})
 	s.expect("BGSAVE", "+Background saving started\r\n", "LASTSAVE", ":1700000000\r\n")
 	if got := dump.begun.Load(); got != 1 {

@@ -7,9 +7,9 @@ import (
 	"strconv"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/backup/export"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
-	"github.com/dynaring/dynaring/coordinator/export"
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/rdbsync"

@@ -57,13 +57,13 @@ var lines = [][]string{
 	{"cmd/internal/node/background", "cmd/internal/node/identity", "cmd/internal/node/ports", "cmd/internal/node/readiness"},
 	{"cmd/internal/node/config", "cmd/internal/node/httpapi", "cmd/internal/node/peertls"},
 	{
-		"cmd/internal/node/backups", "cmd/internal/node/certs", "ring/clustertime/clocksync", "cmd/internal/node/explain",
+		"coordinator/backup", "cmd/internal/node/certs", "ring/clustertime/clocksync", "cmd/internal/node/explain",
 		"cmd/internal/node/health", "cmd/internal/node/scriptsync",
 		"cmd/internal/node/slottable", "ring/upgrade", "cmd/internal/node/userfile",
 	},
-	{"cmd/internal/node/atomicfile", "cmd/internal/node/backups/policy", "cmd/internal/node/certs/certstest", "ring/mesh"},
-	{"cmd/internal/destination", "cmd/internal/node/status/report"},
-	{"cmd/internal/destination/s3test", "cmd/internal/stall"},
+	{"cmd/internal/node/atomicfile", "coordinator/backup/policy", "cmd/internal/node/certs/certstest", "ring/mesh"},
+	{"coordinator/backup/destination", "cmd/internal/node/status/report"},
+	{"coordinator/backup/destination/s3test", "coordinator/backup/stall"},
 
 	// The Redis protocol.
 	{"resp/admin"},
@@ -84,8 +84,8 @@ var lines = [][]string{
 	// The three paths of a command, and the commands on keys.
 	{"coordinator/eviction"},
 	{"coordinator"},
-	{"coordinator/coalesce", "coordinator/export", "coordinator/txn"},
-	{"coordinator/command/catalog", "coordinator/forward", "coordinator/keyspace", "coordinator/snapshot"},
+	{"coordinator/coalesce", "coordinator/backup/export", "coordinator/txn"},
+	{"coordinator/command/catalog", "coordinator/forward", "coordinator/keyspace", "coordinator/backup/snapshot"},
 	{"coordinator/activeexpiry", "coordinator/blocking", "coordinator/command/keycmd", "coordinator/quorum"},
 	{
 		"coordinator/command/collectioncmd", "coordinator/command/fieldcmd", "coordinator/command/streamcmd",
@@ -134,7 +134,7 @@ var outside = []string{"cmd/internal/blackbox", "cmd/internal/layers", "cmd/inte
 
 // pure packages do no I/O and start no goroutine.
 var pure = []string{
-	"cmd/internal/node/backups/policy", "cmd/internal/node/console/ringchart", "cmd/internal/node/status/report",
+	"coordinator/backup/policy", "cmd/internal/node/console/ringchart", "cmd/internal/node/status/report",
 	"coordinator/command/geo", "coordinator/command/hyperloglog", "storage/rdb", "coordinator/command/spec",
 	"coordinator/command/stream", "coordinator/txn/leadership", "coordinator/txn/locktable", "coordinator/waitq",
 	"resp/acl", "resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "coordinator/command/proto", "resp/scriptstore",

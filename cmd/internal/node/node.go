@@ -7,7 +7,6 @@ import (
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/background"
-	"github.com/dynaring/dynaring/cmd/internal/node/backups"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/clusterconfig"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
@@ -29,11 +28,12 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/workload"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/activeexpiry"
+	"github.com/dynaring/dynaring/coordinator/backup"
+	"github.com/dynaring/dynaring/coordinator/backup/export"
 	"github.com/dynaring/dynaring/coordinator/eviction"
 	"github.com/dynaring/dynaring/coordinator/eviction/access"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/coordinator/eviction/usage"
-	"github.com/dynaring/dynaring/coordinator/export"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/panics"
@@ -92,7 +92,7 @@ type Node struct {
 	userFile   *userfile.Loader
 	settings   *clusterconfig.Table
 	usage      *usage.Poller
-	backups    *backups.Scheduler
+	backups    *backup.Scheduler
 	clockSync  *clocksync.Syncer
 	readiness  *readiness.Monitor // nil: the node has no Sentinel port
 

@@ -6,7 +6,6 @@ import (
 	"fmt"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/background"
-	"github.com/dynaring/dynaring/cmd/internal/node/backups"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/clusterconfig"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
@@ -24,6 +23,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/workload"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/activeexpiry"
+	"github.com/dynaring/dynaring/coordinator/backup"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
@@ -223,7 +223,7 @@ func (n *Node) openBound() error {
 
 // openBackups builds the scheduler of the backups that the cluster makes of itself.
 func (n *Node) openBackups() (err error) {
-	n.backups, err = backups.Open(backups.Options{
+	n.backups, err = backup.Open(backup.Options{
 		Settings: n.cfg.Backups, Mesh: &n.mesh, Store: n.store, Serving: n.phase.Serving.Load, Now: n.deps.Now,
 		Logger: n.log.With("part", "backups"),
 		Source: n.exporter, DataBytes: n.dataBytes,

@@ -14,7 +14,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	copyjob "github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
-	"github.com/dynaring/dynaring/cmd/internal/destination"
+	"github.com/dynaring/dynaring/coordinator/backup/destination"
 	"github.com/dynaring/dynaring/coordinator/command"
 )
 

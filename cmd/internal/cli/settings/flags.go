@@ -7,8 +7,8 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
-	"github.com/dynaring/dynaring/cmd/internal/destination"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/coordinator/backup/destination"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/resp/admin"
 )

@@ -14,7 +14,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/cli/aof"
-	"github.com/dynaring/dynaring/cmd/internal/node/backups"
+	"github.com/dynaring/dynaring/coordinator/backup"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -92,7 +92,7 @@ func (c *redisConf) snapshotName() string {
 
 // applyDump tells the node which file Redis would save to. Like that file, the one of the line
 // save-to lies in dir.
-func (c *redisConf) applyDump(s *backups.Settings) {
+func (c *redisConf) applyDump(s *backup.Settings) {
 	dir := c.last["dir"].value()
 	s.RedisDump, _ = filepath.Abs(filepath.Join(dir, c.snapshotName())) // fails only without a working directory
 	isRelative := filepath.IsLocal(s.SaveTo) && !strings.ContainsAny(s.SaveTo, "~:")

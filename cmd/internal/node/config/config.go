@@ -12,9 +12,9 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy/pace"
-	"github.com/dynaring/dynaring/cmd/internal/node/backups"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
+	"github.com/dynaring/dynaring/coordinator/backup"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp"
@@ -90,7 +90,7 @@ type Config struct {
 	// BackgroundRate limits background transfers, in bytes per second; 0: no limit.
 	BackgroundRate int64
 
-	Backups backups.Settings // that the cluster makes of itself
+	Backups backup.Settings // that the cluster makes of itself
 
 	RequirePass   string // password of clients; "" for none
 	ProtectedMode bool   // without a password, serve loopback clients only
@@ -175,7 +175,7 @@ func Default() Config {
 		WholeLimit:     txn.DefaultMaxBytes,
 		BackgroundP99:  pace.DefaultThreshold,
 		BackgroundRate: pace.DefaultMaxRate,
-		Backups:        backups.Settings{Schedule: backups.DefaultSchedule, Keep: backups.DefaultKeep, RDBVersion: backups.DefaultRDBVersion},
+		Backups:        backup.Settings{Schedule: backup.DefaultSchedule, Keep: backup.DefaultKeep, RDBVersion: backup.DefaultRDBVersion},
 		ProtectedMode:  true,
 		Timeout:        500 * time.Millisecond,
 		MaxClients:     10000,

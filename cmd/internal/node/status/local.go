@@ -8,13 +8,13 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/background"
-	"github.com/dynaring/dynaring/cmd/internal/node/backups"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
 	"github.com/dynaring/dynaring/cmd/internal/node/peertls"
 	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
 	"github.com/dynaring/dynaring/cmd/internal/node/users"
 	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/coordinator/backup"
 	"github.com/dynaring/dynaring/coordinator/eviction/usage"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/resp/login"
@@ -40,7 +40,7 @@ type Reporter struct {
 	Users       *users.Table
 	UserFile    func() userfile.Problem
 	Logins      *login.Authenticator // nil: there is none yet
-	Backups     *backups.Scheduler
+	Backups     *backup.Scheduler
 	Bound       *usage.Meter
 	Now         func() time.Time
 	R, W        int // this node's quorums

@@ -1,10 +1,10 @@
-package backups
+package backup
 
 import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
+	"github.com/dynaring/dynaring/coordinator/backup/policy"
 	"github.com/dynaring/dynaring/ring/mesh"
 )
 

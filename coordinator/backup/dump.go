@@ -1,4 +1,4 @@
-package backups
+package backup
 
 import (
 	"bytes"
@@ -13,10 +13,9 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/destination"
+	"github.com/dynaring/dynaring/coordinator/backup/destination"
+	"github.com/dynaring/dynaring/coordinator/backup/export"
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/export"
-	"github.com/dynaring/dynaring/resp/admin"
 )
 
 // Keys in the Store.
@@ -41,7 +40,7 @@ type Dump struct {
 
 	mu struct {
 		sync.Mutex
-		admin.SaveState
+		SaveState
 		stopped bool
 	}
 }
@@ -56,7 +55,7 @@ func (d *Dump) Path() string {
 }
 
 // SaveState returns the state of the file's saves.
-func (d *Dump) SaveState() admin.SaveState {
+func (d *Dump) SaveState() SaveState {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	return d.mu.SaveState
@@ -70,7 +69,7 @@ func (d *Dump) StartDump() (<-chan error, error) {
 	case d.mu.stopped:
 		return nil, errDumpStopped
 	case !d.mu.Running.IsZero():
-		return nil, admin.ErrSaveInProgress
+		return nil, ErrSaveInProgress
 	}
 	d.mu.Running = d.opts.Now()
 	result := make(chan error, 1)

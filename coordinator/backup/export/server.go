@@ -8,8 +8,8 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/backup/snapshot"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/coordinator/snapshot"
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"

@@ -1,4 +1,4 @@
-package backups
+package backup
 
 import (
 	"context"
@@ -7,9 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
+	"github.com/dynaring/dynaring/coordinator/backup/policy"
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
 )
@@ -63,7 +62,7 @@ func (s *Scheduler) delegateBackup(ctx context.Context, member string) error {
 	case !ok:
 		return errNoAnswer
 	case !theirs.Begin:
-		return admin.ErrSaveInProgress
+		return ErrSaveInProgress
 	}
 	return nil
 }

@@ -18,7 +18,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/destination/s3test"
+	"github.com/dynaring/dynaring/coordinator/backup/destination/s3test"
 )
 
 const (

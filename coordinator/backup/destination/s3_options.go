@@ -21,7 +21,7 @@ import (
 	"github.com/minio/minio-go/v7/pkg/credentials"
 	"gopkg.in/ini.v1"
 
-	"github.com/dynaring/dynaring/cmd/internal/stall"
+	"github.com/dynaring/dynaring/coordinator/backup/stall"
 )
 
 const (

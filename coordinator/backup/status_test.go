@@ -1,4 +1,4 @@
-package backups
+package backup
 
 import (
 	"slices"
@@ -6,7 +6,7 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
+	"github.com/dynaring/dynaring/coordinator/backup/policy"
 )
 
 func TestProblems(t *testing.T) {

@@ -1,4 +1,4 @@
-package backups
+package backup
 
 import (
 	"errors"
@@ -6,8 +6,8 @@ import (
 	"os"
 	"strings"
 
-	"github.com/dynaring/dynaring/cmd/internal/destination"
-	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
+	"github.com/dynaring/dynaring/coordinator/backup/destination"
+	"github.com/dynaring/dynaring/coordinator/backup/policy"
 	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 

@@ -1,4 +1,4 @@
-package backups
+package backup
 
 import (
 	"cmp"
@@ -12,9 +12,9 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/destination"
-	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
-	"github.com/dynaring/dynaring/coordinator/export"
+	"github.com/dynaring/dynaring/coordinator/backup/destination"
+	"github.com/dynaring/dynaring/coordinator/backup/export"
+	"github.com/dynaring/dynaring/coordinator/backup/policy"
 	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
 

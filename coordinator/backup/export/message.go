@@ -3,7 +3,7 @@ package export
 import (
 	"encoding/binary"
 
-	"github.com/dynaring/dynaring/coordinator/snapshot"
+	"github.com/dynaring/dynaring/coordinator/backup/snapshot"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/codec"

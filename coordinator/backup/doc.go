@@ -1,4 +1,4 @@
-// Package backups makes a cluster back itself up, on a schedule and for BGSAVE. Package policy
+// Package backup makes a cluster back itself up, on a schedule and for BGSAVE. Package policy
 // decides; this package does the I/O:
 //
 //	settings.go   the destination, the schedule, and how many backups to keep
@@ -12,4 +12,4 @@
 // It must never take a destination from a client or a peer, never remove a file that this cluster
 // did not write, never prune before a newer backup of the same kind was read back, and never delete
 // because a read has failed. A destination that fails must never stop the node.
-package backups
+package backup

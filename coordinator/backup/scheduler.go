@@ -1,4 +1,4 @@
-package backups
+package backup
 
 import (
 	"context"
@@ -11,9 +11,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/destination"
-	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
-	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/coordinator/backup/destination"
+	"github.com/dynaring/dynaring/coordinator/backup/policy"
 	"github.com/dynaring/dynaring/ring/mesh"
 )
 
@@ -124,7 +123,7 @@ func (s *Scheduler) Configure(settings Settings) error {
 }
 
 // Dump returns this member's dump file.
-func (s *Scheduler) Dump() admin.Dump { return s.dump }
+func (s *Scheduler) Dump() DumpFile { return s.dump }
 
 // beginSchedule notes that this member follows its schedule from now on.
 func (s *Scheduler) beginSchedule() {
@@ -197,7 +196,7 @@ func (s *Scheduler) StartBackup(ctx context.Context) error {
 	s.exchangeReports(ctx)
 	c, self := s.view(), s.self()
 	if _, running := c.Runner(); running {
-		return admin.ErrSaveInProgress
+		return ErrSaveInProgress
 	}
 	candidates := c.Candidates()
 	if len(candidates) == 0 {
@@ -207,7 +206,7 @@ func (s *Scheduler) StartBackup(ctx context.Context) error {
 		return s.delegateBackup(ctx, best.Name)
 	}
 	if !s.beginBackup() {
-		return admin.ErrSaveInProgress
+		return ErrSaveInProgress
 	}
 	s.exchangeReports(ctx)
 	return nil

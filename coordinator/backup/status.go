@@ -1,4 +1,4 @@
-package backups
+package backup
 
 import (
 	"fmt"
@@ -7,9 +7,8 @@ import (
 	"strings"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
+	"github.com/dynaring/dynaring/coordinator/backup/policy"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
-	"github.com/dynaring/dynaring/resp/admin"
 )
 
 // Status is the state of the cluster's backups, as one member knows it at some time. Backups that
@@ -24,10 +23,10 @@ func (s *Scheduler) Status() Status { return Status{Cluster: s.view(), Now: s.no
 
 // SaveState returns the status in the terms of LASTSAVE and INFO; false if no member has a
 // destination.
-func (s *Scheduler) SaveState() (admin.SaveState, bool) {
+func (s *Scheduler) SaveState() (SaveState, bool) {
 	c := s.view()
 	runner, _ := c.Runner()
-	return admin.SaveState{
+	return SaveState{
 		Count: int64(c.Count), Last: c.Last.Ended, Took: c.Last.Ended.Sub(c.Last.Began),
 		Failed: len(c.Failures) > 0, Running: runner.Running,
 	}, c.HasDestination()

@@ -8,7 +8,7 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynaring/dynaring/cmd/internal/destination/s3test"
+	"github.com/dynaring/dynaring/coordinator/backup/destination/s3test"
 )
 
 // startDownloads returns a folder with the object b.rdb, whose downloads are resumed without delay.

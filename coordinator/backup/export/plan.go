@@ -5,7 +5,7 @@ import (
 	"log/slog"
 	"slices"
 
-	"github.com/dynaring/dynaring/coordinator/snapshot"
+	"github.com/dynaring/dynaring/coordinator/backup/snapshot"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )

@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/snapshot"
+	"github.com/dynaring/dynaring/coordinator/backup/snapshot"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/codec"

@@ -1,4 +1,4 @@
-package backups
+package backup
 
 import (
 	"bytes"
@@ -15,10 +15,10 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/destination"
-	"github.com/dynaring/dynaring/cmd/internal/destination/s3test"
-	"github.com/dynaring/dynaring/cmd/internal/node/backups/policy"
-	"github.com/dynaring/dynaring/coordinator/export"
+	"github.com/dynaring/dynaring/coordinator/backup/destination"
+	"github.com/dynaring/dynaring/coordinator/backup/destination/s3test"
+	"github.com/dynaring/dynaring/coordinator/backup/export"
+	"github.com/dynaring/dynaring/coordinator/backup/policy"
 	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )

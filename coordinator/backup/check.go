@@ -1,11 +1,11 @@
-package backups
+package backup
 
 import (
 	"context"
 	"errors"
 	"time"
 
-	"github.com/dynaring/dynaring/cmd/internal/destination"
+	"github.com/dynaring/dynaring/coordinator/backup/destination"
 )
 
 const (
