@@ -4,8 +4,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/resp/login"
 )
 
 func TestInProcessClientOnlyReadsWhatItsUserMay(t *testing.T) {

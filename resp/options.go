@@ -13,7 +13,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/eviction/access"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/replica/panics"
-	"github.com/dynaring/dynaring/resp/aclcmd"
+	"github.com/dynaring/dynaring/resp/acl/aclcmd"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/lua"
 	"github.com/dynaring/dynaring/resp/output"

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/stats"
 )
 

@@ -62,7 +62,7 @@ var storedConstants = map[string]*regexp.Regexp{
 	"storage":                    regexp.MustCompile(`^(formatMajor |maxPlace )`),
 	"storage/rowkey":             regexp.MustCompile(`^[kK]ind[A-Z]\w* ['\d]`),
 	"replica/merkle":             regexp.MustCompile(`^leavesFormat `),
-	"cmd/internal/node/users":    regexp.MustCompile(`^withHistory `),
+	"resp/acl/users":             regexp.MustCompile(`^withHistory `),
 	"ring/paxos":                 regexp.MustCompile(`^formatRow `),
 	"storage/version":            regexp.MustCompile(`^format[A-Z]`),
 	"coordinator/command/stream": regexp.MustCompile(`^[a-z]\w*Name `),

@@ -14,8 +14,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
+	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/resp/login"
 )
 
 // configure sets up CONFIG's parameters.

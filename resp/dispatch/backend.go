@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/broadcast"
-	"github.com/dynaring/dynaring/resp/scriptstore"
+	"github.com/dynaring/dynaring/resp/script/scriptstore"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"

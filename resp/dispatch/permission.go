@@ -7,7 +7,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/acl"
-	"github.com/dynaring/dynaring/resp/login"
+	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/resp/stats"
 )
 

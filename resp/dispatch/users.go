@@ -7,7 +7,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/resp/acl"
-	"github.com/dynaring/dynaring/resp/login"
+	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/resp/stats"
 )
 

@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/lua"
-	"github.com/dynaring/dynaring/resp/scriptstore"
+	"github.com/dynaring/dynaring/resp/script/scriptstore"
 )
 
 // The commands EVAL, EVALSHA and SCRIPT. runner.go finds the scripts, and run.go runs them.

@@ -10,7 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/lua"
-	"github.com/dynaring/dynaring/resp/scriptstore"
+	"github.com/dynaring/dynaring/resp/script/scriptstore"
 )
 
 // The function libraries that this node has compiled from the script store.

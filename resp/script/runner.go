@@ -9,7 +9,7 @@ import (
 	"github.com/dynaring/dynaring/resp/broadcast"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/lua"
-	"github.com/dynaring/dynaring/resp/scriptstore"
+	"github.com/dynaring/dynaring/resp/script/scriptstore"
 )
 
 // Runner finds and runs the scripts and functions of one server.

@@ -9,7 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/txn"
-	"github.com/dynaring/dynaring/resp/login"
+	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/pubsub"
 	"github.com/dynaring/dynaring/resp/tlsconn"

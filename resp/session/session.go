@@ -6,7 +6,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/resp/acl"
-	"github.com/dynaring/dynaring/resp/login"
+	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/resp/tracking"

@@ -52,28 +52,28 @@ var lines = [][]string{
 	{"cmd/internal/node/console/access", "cmd/internal/node/console/frame", "cmd/internal/node/console/ringchart"},
 	{"cmd/internal/node/membership", "cmd/internal/node/metrics", "cmd/internal/node/workload"},
 	{"cmd/internal/node/status"},
-	{"cmd/internal/node/clusterconfig", "coordinator/eviction/usage", "cmd/internal/node/users"},
+	{"cmd/internal/node/clusterconfig", "coordinator/eviction/usage", "resp/acl/users"},
 	{"ring/paxos/register"},
 	{"cmd/internal/node/background", "cmd/internal/node/identity", "cmd/internal/node/ports", "cmd/internal/node/readiness"},
 	{"cmd/internal/node/config", "cmd/internal/node/httpapi", "cmd/internal/node/peertls"},
 	{
 		"coordinator/backup", "cmd/internal/node/certs", "ring/clustertime/clocksync", "cmd/internal/node/explain",
-		"cmd/internal/node/health", "cmd/internal/node/scriptsync",
-		"cmd/internal/node/slottable", "ring/upgrade", "cmd/internal/node/userfile",
+		"cmd/internal/node/health", "resp/script/scriptsync",
+		"cmd/internal/node/slottable", "ring/upgrade", "resp/acl/userfile",
 	},
-	{"cmd/internal/node/atomicfile", "coordinator/backup/policy", "cmd/internal/node/certs/certstest", "ring/mesh"},
+	{"storage/atomicfile", "coordinator/backup/policy", "cmd/internal/node/certs/certstest", "ring/mesh"},
 	{"coordinator/backup/destination", "cmd/internal/node/status/report"},
 	{"coordinator/backup/destination/s3test", "coordinator/backup/stall"},
 
 	// The Redis protocol.
 	{"resp/admin"},
 	{"resp"},
-	{"resp/aclcmd", "resp/handlers", "resp/migrate", "resp/script", "resp/sentinel"},
+	{"resp/acl/aclcmd", "resp/handlers", "resp/migrate", "resp/script", "resp/sentinel"},
 	{"resp/dispatch", "resp/lua"},
 	{"resp/lua/stdlib", "resp/session"},
-	{"resp/login", "resp/lua/compiler", "resp/pubsub", "resp/tracking"},
+	{"resp/acl/login", "resp/lua/compiler", "resp/pubsub", "resp/tracking"},
 	{"resp/lua/syntax", "resp/lua/vm", "resp/output"},
-	{"resp/broadcast", "resp/fidelity", "resp/lua/number", "resp/scriptstore", "resp/stats", "resp/tlsconn", "resp/topology"},
+	{"resp/broadcast", "resp/fidelity", "resp/lua/number", "resp/script/scriptstore", "resp/stats", "resp/tlsconn", "resp/topology"},
 	{"resp/acl", "resp/hotkeys", "resp/rdbsync"},
 
 	// Anti-entropy.
@@ -137,7 +137,7 @@ var pure = []string{
 	"coordinator/backup/policy", "cmd/internal/node/console/ringchart", "cmd/internal/node/status/report",
 	"coordinator/command/geo", "coordinator/command/hyperloglog", "storage/rdb", "coordinator/command/spec",
 	"coordinator/command/stream", "coordinator/txn/leadership", "coordinator/txn/locktable", "coordinator/waitq",
-	"resp/acl", "resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "coordinator/command/proto", "resp/scriptstore",
+	"resp/acl", "resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "coordinator/command/proto", "resp/script/scriptstore",
 	"ring", "ring/clustertime", "ring/fencing", "ring/paxos", "storage/codec", "storage/listpos", "storage/rowkey", "storage/version",
 }
 

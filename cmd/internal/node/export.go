@@ -5,7 +5,7 @@ import (
 	"fmt"
 
 	"github.com/dynaring/dynaring/coordinator/backup/export"
-	"github.com/dynaring/dynaring/resp/scriptstore"
+	"github.com/dynaring/dynaring/resp/script/scriptstore"
 )
 
 // newExporter returns the producer of backups.

@@ -10,7 +10,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/console/frame"
 	"github.com/dynaring/dynaring/cmd/internal/node/httpapi"
 	"github.com/dynaring/dynaring/cmd/internal/node/status"
-	"github.com/dynaring/dynaring/resp/login"
+	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/ring/preauth"
 )
 

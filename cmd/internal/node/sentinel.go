@@ -6,8 +6,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/readiness"
+	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/sentinel"
 )
 

@@ -18,7 +18,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
-	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
+	"github.com/dynaring/dynaring/resp/acl/userfile"
 )
 
 // reloadable are the flags that SIGHUP applies. All others need a restart.

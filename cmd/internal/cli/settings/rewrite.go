@@ -14,8 +14,8 @@ import (
 
 	"github.com/BurntSushi/toml"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/atomicfile"
 	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/storage/atomicfile"
 )
 
 // Process returns the process-level operations for CONFIG: the log level, and rewriting the

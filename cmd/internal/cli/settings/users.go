@@ -10,8 +10,8 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
-	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
 	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/resp/acl/userfile"
 )
 
 // UserFlag is the flag for a user line of a redis.conf. It is not called user, because the

@@ -13,11 +13,11 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
-	"github.com/dynaring/dynaring/cmd/internal/node/userfile"
 	"github.com/dynaring/dynaring/coordinator/backup"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp"
+	"github.com/dynaring/dynaring/resp/acl/userfile"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"

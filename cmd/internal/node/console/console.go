@@ -19,7 +19,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/console/keys"
 	"github.com/dynaring/dynaring/cmd/internal/node/console/operations"
 	"github.com/dynaring/dynaring/cmd/internal/node/console/overview"
-	"github.com/dynaring/dynaring/resp/login"
+	"github.com/dynaring/dynaring/resp/acl/login"
 )
 
 // maxPageLoads is how many requests load the same page at a time. The others wait, so a slow page

@@ -14,8 +14,8 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/console/access"
 	"github.com/dynaring/dynaring/cmd/internal/node/console/frame"
 	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/stats"
 )
 

@@ -8,8 +8,8 @@ import (
 	"net/http"
 
 	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/resp/login"
 	"github.com/dynaring/dynaring/resp/stats"
 )
 

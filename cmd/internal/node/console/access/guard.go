@@ -9,8 +9,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/resp/login"
 )
 
 // Options describe the node's client ports, whose protection the console must not undercut.

@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/resp/login"
+	"github.com/dynaring/dynaring/resp/acl/login"
 )
 
 const (

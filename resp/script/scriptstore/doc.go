@@ -1,6 +1,6 @@
 // Package scriptstore is the replicated store of scripts and function libraries: a
 // last-writer-wins map (a CRDT) from names to texts. It does no I/O:
-// cmd/internal/node/scriptsync keeps the stores on disk, and synchronizes those of all nodes.
+// resp/script/scriptsync keeps the stores on disk, and synchronizes those of all nodes.
 //
 // Each change has a stamp that is later than all stamps its node has seen. The latest stamp
 // wins, in whatever order a node receives the changes. A deletion leaves a tombstone, so a node

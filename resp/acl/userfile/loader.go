@@ -7,10 +7,10 @@ import (
 	"strings"
 	"sync"
 
-	"github.com/dynaring/dynaring/cmd/internal/node/atomicfile"
 	"github.com/dynaring/dynaring/resp/acl"
-	"github.com/dynaring/dynaring/resp/aclcmd"
-	"github.com/dynaring/dynaring/resp/login"
+	"github.com/dynaring/dynaring/resp/acl/aclcmd"
+	"github.com/dynaring/dynaring/resp/acl/login"
+	"github.com/dynaring/dynaring/storage/atomicfile"
 )
 
 // The node's record is a row of data directories from this format on.

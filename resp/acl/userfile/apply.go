@@ -6,7 +6,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/resp/acl"
-	"github.com/dynaring/dynaring/resp/login"
+	"github.com/dynaring/dynaring/resp/acl/login"
 )
 
 // retryEvery is how often a node tries again what the cluster or its disk has refused.

@@ -20,8 +20,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/resp/acl"
-	"github.com/dynaring/dynaring/resp/aclcmd"
-	"github.com/dynaring/dynaring/resp/login"
+	"github.com/dynaring/dynaring/resp/acl/aclcmd"
+	"github.com/dynaring/dynaring/resp/acl/login"
 )
 
 var errFault = errors.New("no majority")
