@@ -40,8 +40,8 @@
 //
 // # Packages below
 //
-//	serve, wire, peer          peers' requests: handlers, encoding, transport
-//	collection                 large collections, with overlay, rank and secondary
+//	serve, wire                peers' requests: handlers and encoding
+//	collection                 large collections
 //	scan                       range reads and key counts
 //	merkle                     the Merkle tree for anti-entropy, and the key counts
 //	cache, filter              the cell cache and the Bloom filters

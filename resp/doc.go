@@ -10,6 +10,7 @@
 //	                answers the commands in order
 //	redirect.go     MOVED and CROSSSLOT on the cluster view
 //	hooks.go        extra steps for subscribers, monitors, client-side caching and CLIENT PAUSE
+//	maxdata.go      admission control for max-data; key_usage.go records the uses of keys
 //	transaction.go  runs the commands of a MULTI or a script in a transaction; scripts.go gathers
 //	                scripts that may share one
 //	multikey.go     commands that treat several keys together, such as RENAME and SUNION
@@ -27,12 +28,14 @@
 // drain.go ends the connections when the server stops, and unavailable.go answers clients while the
 // node has no data. inprocess.go runs the commands of the console, which has no connection.
 //
-// All other commands are in other packages. Those on keys are in coordinator/command. The rest are in
+// All other commands are in other packages. Those on keys are in coordinator/command, whose package
+// proto frames commands and encodes replies. The rest are in
 // handlers, script, migrate and admin, which use package dispatch. The remaining subpackages are
 // parts of the server:
 //
-//	proto           the protocol: framing of commands, encoding of replies
-//	login           authentication, and the rate limit of failed logins
+//	acl             users, their rights, and logins
+//	tlsconn         TLS on a client's connection
+//	sentinel        the Sentinel port
 //	session         the state of a connection, and the list of clients
 //	output          a client's output queue, with backpressure
 //	pubsub          publish/subscribe, keyspace notifications, MONITOR
@@ -40,7 +43,8 @@
 //	broadcast       messages to all other nodes, for pubsub and script
 //	topology        the slot table that clients of the cluster view see
 //	stats           counters, latency histograms, the slow log
-//	scriptstore     the replicated store of scripts and function libraries
+//	hotkeys         the most used keys
+//	decode          reads RESP, for tools; rdbsync fetches an RDB file with it
 //	lua             the Lua 5.1 interpreter
 //	fidelity        for tests: compares replies with those of redis-server
 //

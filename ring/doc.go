@@ -11,6 +11,17 @@
 // arc.go tracks the handover, the joint quorum that leads from the current owners to the target
 // owners. docs/design/ring.md has the reasons.
 //
+// The packages below this one are how the members talk and agree:
+//
+//	peer         the transport of requests between nodes
+//	gossip       spreads the history, and detects failed members (SWIM)
+//	mesh         the other members: who is up, and requests to all of them
+//	preauth      bounds the connections that have not authenticated yet
+//	fencing      keeps two processes from using one identity
+//	clustertime  the time that most members agree on; clocksync samples their clocks
+//	paxos        single-value consensus; register adds disk and network
+//	upgrade      the version gate of rolling upgrades
+//
 // The package is pure: it must never read a clock, a disk or a socket, or start a goroutine. A
 // [History] and a [Ring] are immutable. Only a [Replayer] keeps state, as a cache. Liveness
 // plays no part here: no slot moves because a node looks dead.

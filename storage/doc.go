@@ -52,6 +52,17 @@
 // not match the marker of the last clean stop (package cleanstop). A read that finds some fails
 // the store.
 //
+// # Packages below
+//
+//	version, listpos         cells and their merge; the positions of list elements
+//	rowkey, codec            the keys of rows; the encoding of numbers and strings
+//	writeback                buffers the log between syncs
+//	cleanstop, inventory     notice files that were lost or changed
+//	rdb                      Redis's formats for values and files
+//	atomicfile               replaces a file in one step
+//	histogram, bytesize      latencies and sizes, for reports
+//	storagetest              for tests
+//
 // # What it must never do
 //
 // End the process, decide what a write means, hold a lock across I/O, or start a goroutine

@@ -21,6 +21,20 @@
 //	stale.go    the probe that tells whether the replica has missed deletes
 //	expired.go  the purge of expired values
 //
+// The other parts of the feature are below this package:
+//
+//	maxdata  the settings, the usage of all nodes, and admission control for writes
+//	usage    measures this node's usage, and polls that of the other members
+//	access   when and how often keys are used, for LRU and LFU
+//
+// Its hooks elsewhere are:
+//
+//	resp/maxdata.go                  admits, delays or refuses a client's write
+//	resp/key_usage.go                records the uses of keys, which resp/dispatch/access.go lists
+//	coordinator/command/internal.go  the command by which a slot leader deletes a victim
+//	replica/merkle/bytes.go          counts the bytes of live data
+//	cmd/internal/node/clusterconfig  replicates the settings
+//
 // The package must never evict a key without an expiry under a volatile policy, or one outside
 // evict-databases. It must not evict for bytes that the other owners have already freed.
 package eviction

@@ -21,7 +21,8 @@
 //   - A [Snapshot] iterates over a collection that is too large to load.
 //
 // hash.go, list.go, zset.go and stream.go answer the queries of each type, helped by the in-memory
-// [Indexes].
+// [Indexes]: package rank finds an element by its rank, and package secondary caches what is derived
+// from the fields. Package overlay lays uncommitted changes over the stored rows.
 //
 // # Writing
 //

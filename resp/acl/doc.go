@@ -11,6 +11,19 @@
 // covers the reads that a later release adds, and a node passes on rules about commands that it
 // does not know. Only parsing and describing need the node's [Catalog] of commands.
 //
+// The other parts of the feature are below this package:
+//
+//	users     stores the cluster's users, in a register that Paxos replicates (ring/paxos/register)
+//	userfile  applies an ACL file, or the user lines of a configuration
+//	login     authenticates a connection, and delays failed logins
+//	aclcmd    the command ACL
+//
+// Its hooks elsewhere are:
+//
+//	resp/dispatch/permission.go  checks each command
+//	resp/session.go              AUTH and HELLO
+//	cmd/internal/node/peers.go   learns the users from a peer, before the node serves clients
+//
 // The package must never keep a password, only its SHA-256 hash, and never put either into an
 // error. It does no I/O, and a check does not allocate.
 package acl

@@ -27,4 +27,8 @@
 // what [Options].TLS is for. Then come frames, drawn in frame.go, each with the sender's hybrid
 // clock and a checksum. No frame is read before the handshake has succeeded, and until then
 // package preauth bounds a connection. A plain connection can be upgraded to TLS (upgrade.go).
+//
+// kind.go numbers the kinds of requests, and gates.go lists what each version has introduced. A [Mux]
+// hands requests to their handlers: cmd/internal/node/peers.go has the table. Package
+// socket has the system calls, and replica/wire encodes the messages between replicas.
 package peer

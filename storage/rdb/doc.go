@@ -76,4 +76,7 @@
 //
 // An entry of a zipmap is the length of the field (1 byte, or fe and 4 bytes), the field, the
 // length of the value, the number of unused bytes behind it (1 byte), the value, and these.
+//
+// DUMP and RESTORE call this package from coordinator/command/keycmd/dump.go. Package
+// coordinator/backup/export writes whole files, and cmd/internal/cli/loader loads them.
 package rdb

@@ -12,7 +12,9 @@ import (
 	"io"
 	"os"
 	"os/exec"
+	"path"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"sync"
@@ -29,8 +31,8 @@ var lines = [][]string{
 	{"cmd/internal/cli/local"},
 	{"cmd/internal/cli/probe", "cmd/internal/cli/serve"},
 	{
-		"cmd/internal/blackbox", "cmd/internal/cli/backup", "cmd/internal/cli/cluster", "cmd/internal/cli/settings",
-		"cmd/internal/cli/restore", "cmd/internal/cli/simulate", "cmd/internal/sim",
+		"cmd/internal/blackbox", "cmd/internal/cli/backup", "cmd/internal/cli/cluster", "cmd/internal/cli/restore",
+		"cmd/internal/cli/settings", "cmd/internal/cli/simulate", "cmd/internal/sim",
 	},
 	{"cmd/internal/cli/dbcopy"},
 	{"cmd/internal/cli/dbcopy/psync", "cmd/internal/cli/dbcopy/scan", "cmd/internal/cli/dbcopy/verify"},
@@ -41,9 +43,10 @@ var lines = [][]string{
 	{"cmd/internal/cli/loader"},
 	{"cmd/internal/cli/connect", "cmd/internal/cli/progress", "cmd/internal/cli/reference"},
 	{
-		"cmd/internal/balance", "cmd/internal/cli", "cmd/internal/cli/fork", "cmd/internal/layers",
-		"cmd/internal/netlab", "cmd/internal/replay", "cmd/internal/sim/memdisk", "cmd/internal/timedtest",
+		"cmd/internal/balance", "cmd/internal/cli", "cmd/internal/cli/fork", "cmd/internal/layers", "cmd/internal/netlab",
+		"cmd/internal/replay", "cmd/internal/sim/memdisk", "cmd/internal/timedtest",
 	},
+	{"cmd/internal/cli/aof"},
 
 	// A node: its wiring, and the parts that only a whole node needs.
 	{"cmd/internal/node"},
@@ -52,20 +55,19 @@ var lines = [][]string{
 	{"cmd/internal/node/console/access", "cmd/internal/node/console/frame", "cmd/internal/node/console/ringchart"},
 	{"cmd/internal/node/membership", "cmd/internal/node/metrics", "cmd/internal/node/workload"},
 	{"cmd/internal/node/status"},
-	{"cmd/internal/node/clusterconfig", "coordinator/eviction/usage", "resp/acl/users"},
-	{"ring/paxos/register"},
-	{"cmd/internal/node/background", "cmd/internal/node/identity", "cmd/internal/node/ports", "cmd/internal/node/readiness"},
-	{"cmd/internal/node/config", "cmd/internal/node/httpapi", "cmd/internal/node/peertls"},
+	{"cmd/internal/node/clusterconfig"},
 	{
-		"coordinator/backup", "cmd/internal/node/certs", "ring/clustertime/clocksync", "cmd/internal/node/explain",
-		"cmd/internal/node/health", "resp/script/scriptsync",
-		"cmd/internal/node/slottable", "ring/upgrade", "resp/acl/userfile",
+		"cmd/internal/node/background", "cmd/internal/node/identity", "cmd/internal/node/ports",
+		"cmd/internal/node/readiness",
 	},
-	{"storage/atomicfile", "coordinator/backup/policy", "cmd/internal/node/certs/certstest", "ring/mesh"},
-	{"coordinator/backup/destination", "cmd/internal/node/status/report"},
-	{"coordinator/backup/destination/s3test", "coordinator/backup/stall"},
+	{"cmd/internal/node/config", "cmd/internal/node/httpapi", "cmd/internal/node/peertls"},
+	{"cmd/internal/node/certs", "cmd/internal/node/explain", "cmd/internal/node/health", "cmd/internal/node/slottable"},
+	{"cmd/internal/node/certs/certstest"},
+	{"cmd/internal/node/status/report"},
 
 	// The Redis protocol.
+	{"resp/acl/users"},
+	{"resp/acl/userfile", "resp/script/scriptsync"},
 	{"resp/admin"},
 	{"resp"},
 	{"resp/acl/aclcmd", "resp/handlers", "resp/migrate", "resp/script", "resp/sentinel"},
@@ -73,61 +75,82 @@ var lines = [][]string{
 	{"resp/lua/stdlib", "resp/session"},
 	{"resp/acl/login", "resp/lua/compiler", "resp/pubsub", "resp/tracking"},
 	{"resp/lua/syntax", "resp/lua/vm", "resp/output"},
-	{"resp/broadcast", "resp/fidelity", "resp/lua/number", "resp/script/scriptstore", "resp/stats", "resp/tlsconn", "resp/topology"},
+	{
+		"resp/broadcast", "resp/fidelity", "resp/lua/number", "resp/script/scriptstore", "resp/stats", "resp/tlsconn",
+		"resp/topology",
+	},
 	{"resp/acl", "resp/hotkeys", "resp/rdbsync"},
+	{"resp/decode"},
 
 	// Anti-entropy.
 	{"antientropy"},
 	{"antientropy/tombstone"},
 	{"antientropy/pace"},
 
-	// The three paths of a command, and the commands on keys.
+	// The three paths of a command, the commands on keys, backup and eviction.
+	{"coordinator/eviction/usage"},
+	{"coordinator/backup"},
+	{"coordinator/backup/policy"},
+	{"coordinator/backup/destination"},
+	{"coordinator/backup/destination/s3test", "coordinator/backup/stall"},
 	{"coordinator/eviction"},
 	{"coordinator"},
-	{"coordinator/coalesce", "coordinator/backup/export", "coordinator/txn"},
-	{"coordinator/command/catalog", "coordinator/forward", "coordinator/keyspace", "coordinator/backup/snapshot"},
+	{"coordinator/backup/export", "coordinator/coalesce", "coordinator/txn"},
+	{"coordinator/backup/snapshot", "coordinator/command/catalog", "coordinator/forward", "coordinator/keyspace"},
 	{"coordinator/activeexpiry", "coordinator/blocking", "coordinator/command/keycmd", "coordinator/quorum"},
 	{
 		"coordinator/command/collectioncmd", "coordinator/command/fieldcmd", "coordinator/command/streamcmd",
 		"coordinator/command/stringcmd", "coordinator/route",
 	},
 	{"coordinator/command"},
-	{"cmd/internal/cli/aof"},
-	{"storage/rdb/rdbfile"},
-	{"storage/rdb"},
 	{
-		"coordinator/batcher", "coordinator/command/geo", "coordinator/command/hyperloglog",
-		"coordinator/command/spec", "coordinator/command/stream",
-		"coordinator/txn/leadership", "coordinator/txn/locktable", "coordinator/waitq",
+		"coordinator/batcher", "coordinator/command/geo", "coordinator/command/hyperloglog", "coordinator/command/spec",
+		"coordinator/command/stream", "coordinator/txn/leadership", "coordinator/txn/locktable", "coordinator/waitq",
 	},
+	{"coordinator/eviction/access"},
+	{"coordinator/eviction/maxdata"},
+	{"coordinator/command/proto"},
 
-	// The local replica, and the transport between nodes.
+	// The local replica.
 	{"replica"},
 	{"replica/serve"},
 	{"replica/scan"},
 	{"replica/collection"},
 	{
-		"coordinator/eviction/access", "replica/bigkeys", "replica/changefeed", "replica/damage", "replica/disktime", "replica/expiring",
-		"replica/hint", "replica/pin",
+		"replica/bigkeys", "replica/changefeed", "replica/damage", "replica/disktime", "replica/expiring", "replica/hint",
+		"replica/pin",
 	},
 	{"replica/filter", "replica/wire"},
 	{
-		"replica/cache", "replica/merkle", "replica/collection/overlay", "replica/panics", "ring/peer", "replica/collection/rank",
-		"replica/recent", "replica/collection/secondary", "replica/unconfirmed",
+		"replica/cache", "replica/collection/overlay", "replica/collection/rank", "replica/collection/secondary",
+		"replica/merkle", "replica/panics", "replica/recent", "replica/unconfirmed",
 	},
-	{"coordinator/eviction/maxdata", "ring/peer/socket"},
 
-	// Membership and placement.
+	// Membership and placement, and the transport between nodes.
+	{"ring/paxos/register"},
+	{"ring/clustertime/clocksync", "ring/upgrade"},
+	{"ring/mesh"},
+	{"ring/peer"},
+	{"ring/peer/socket"},
 	{"ring/gossip"},
 	{"ring/gossip/transport"},
 	{"ring", "ring/clustertime", "ring/fencing", "ring/gossip/memnet", "ring/paxos", "ring/preauth"},
 
-	// Storage, and the encoding of RESP.
-	{"resp/decode", "storage"},
-	{"coordinator/command/proto", "storage/rowkey"},
+	// Storage.
+	{"storage/atomicfile"},
+	{"storage/rdb/rdbfile"},
+	{"storage/rdb"},
+	{"storage"},
+	{"storage/rowkey"},
 	{"storage/storagetest", "storage/version"},
-	{"storage/cleanstop", "storage/codec", "storage/histogram", "storage/inventory", "storage/listpos", "storage/writeback"},
+	{
+		"storage/bytesize", "storage/cleanstop", "storage/codec", "storage/histogram", "storage/inventory",
+		"storage/listpos", "storage/writeback",
+	},
 }
+
+// folders are the top-level folders with code, the highest first.
+var folders = []string{"cmd", "resp", "antientropy", "coordinator", "replica", "ring", "storage"}
 
 // outside are packages that see dynaring only as its users do.
 var outside = []string{"cmd/internal/blackbox", "cmd/internal/layers", "cmd/internal/netlab", "cmd/internal/replay", "resp/fidelity"}
@@ -246,6 +269,36 @@ func TestArrowsPointDown(t *testing.T) {
 			if slices.Contains(outside, p.name()) && !slices.Contains(outside, name) {
 				t.Errorf("%s imports %s: it must see dynaring only from outside", p.name(), name)
 			}
+		}
+	}
+}
+
+// The lines of a top-level folder stand together, so that no import runs up between two folders.
+func TestFoldersAreLayers(t *testing.T) {
+	var order []string
+	for _, name := range slices.Concat(lines...) {
+		folder, _, _ := strings.Cut(name, "/")
+		order = append(order, folder)
+	}
+	if order = slices.Compact(order); !slices.Equal(order, folders) {
+		t.Errorf("the layers pass through the folders %v, and should through %v", order, folders)
+	}
+}
+
+// A reader of a layer's or a feature's doc.go learns of every package in its folder.
+func TestDocsNameSubpackages(t *testing.T) {
+	_, pkgs := list(t)
+	parents := slices.Concat(folders, []string{
+		"cmd/internal/node", "coordinator/backup", "coordinator/command", "coordinator/eviction", "replica/collection",
+		"resp/acl", "resp/script", "ring/peer", "storage/rdb",
+	})
+	for _, p := range pkgs {
+		parent, name := path.Split(p.name())
+		if parent = path.Clean(parent); parent == "cmd" || !slices.Contains(parents, parent) {
+			continue
+		}
+		if !regexp.MustCompile(`\b` + name + `\b`).MatchString(readFile(t, parent+"/doc.go")) {
+			t.Errorf("%s/doc.go does not name package %s", parent, name)
 		}
 	}
 }

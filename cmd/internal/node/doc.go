@@ -4,18 +4,17 @@
 //
 // The data path is in the top-level packages. What concerns the node as a whole is below this one:
 //
-//	config, ports, certs   settings, listeners, TLS between nodes
-//	mesh                   the other members: who is up, and requests to all of them
+//	config, ports          settings and listeners
+//	certs, peertls         certificates, and TLS between nodes
 //	identity               identity fencing and the startup check
-//	membership, upgrade    membership operations, and the version gate
-//	scriptsync, clocksync  replication of the script store, and the cluster time
+//	membership             membership operations
 //	clusterconfig          the settings that have one value for the whole cluster
 //	background             the anti-entropy workers
 //	slottable              the Redis Cluster slot table
-//	health, httpapi        liveness and readiness, and the HTTP port
-//	console                the web console on the HTTP port
+//	health, readiness      this node's liveness and readiness, and those of the others
+//	httpapi, console       the HTTP port, and the web console on it
 //	status, explain        DCLUSTER STATUS and DEXPLAIN
-//	metrics                Prometheus metrics and INFO
+//	metrics, workload      Prometheus metrics and INFO; the busiest commands and keys
 //
 // The package must only wire: whatever decides something belongs to a component. Time, disk and
 // network come in through [Deps], so that the same assembly runs in the binary and in a simulation.

@@ -6,7 +6,7 @@
 //	monitor.go     the latest settings, and the usage of all nodes
 //	admission.go   backpressure while eviction is behind, and refusal if a node is full
 //
-// Package merkle counts the bytes, and package maxdata of the node replicates the settings and
+// Package merkle counts the bytes, package clusterconfig replicates the settings, and package usage
 // exchanges the usage.
 //
 // Admission control applies to clients alone: it must never delay or refuse replication, hinted

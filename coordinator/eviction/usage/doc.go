@@ -1,4 +1,4 @@
-// Package usage connects the bound on a node's data (package bound) to the cluster. Package
+// Package usage connects the bound on a node's data (package maxdata) to the cluster. Package
 // clusterconfig keeps its settings.
 //
 //	meter.go  this node's usage, and why it cannot hold the bound
