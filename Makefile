@@ -28,14 +28,14 @@ export DYNARING_TEST_CLIENTS ?= required
 # brought in. `make laws` and `make soak` try new seeds.
 export RAPID_SEED ?= 1
 
-# Only the program is compiled with the profile cmd/dynaring/default.pgo. Tests and lint would
+# Only `make build` and releases compile with the profile cmd/dynaring/default.pgo. Tests and lint would
 # otherwise compile every package a second time for it.
 export GOFLAGS := $(shell go env GOFLAGS) -pgo=off
 
-# `make test`, and the tests that build programs, use the same flags, so that each package is
+# `make run`, `make test`, and the tests that build programs, use the same flags, so that each package is
 # compiled once. Paths are trimmed, so that the build cache serves every checkout, and debug
 # information is left out.
-layers lint test-bench dist test-dist test-console test-release units smoke-sim smoke other-scenarios-a-l other-scenarios-m-z \
+run layers lint test-bench dist test-dist test-console test-release units smoke-sim smoke other-scenarios-a-l other-scenarios-m-z \
   other-sim other-blackbox sim blackbox timedtest: export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 
 # .ci/run replaces it with cmd/internal/timedtest, to find the slowest tests.
@@ -68,7 +68,9 @@ dist: ## Build a release in dist: archives, packages, images (PLATFORMS, as in l
 	go -C $(DIST) run . -root '$(CURDIR)' -out '$(CURDIR)/dist' -version '$(VERSION)' -platforms '$(PLATFORMS)'
 
 .PHONY: run
-run: build ## Run a cluster of three nodes on ports 7001, 7002 and 7003
+run: ## Run a cluster of three nodes on ports 7001, 7002 and 7003; unlike make build, without the compiler's profile
+	@echo 'Building bin/dynaring. The first time, Go downloads and compiles the dependencies, which takes some minutes.'
+	go build -ldflags '-X main.version=$(VERSION)' -o bin/dynaring ./cmd/dynaring
 	bin/dynaring local --nodes 3
 
 # .ci/run makes the prerequisites of test and test-faults one by one, to time them: add a new one there too.
