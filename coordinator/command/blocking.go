@@ -95,7 +95,8 @@ func (env *Env) ParseBlocking(cmd *Command, req Request) (a Blocking, err error)
 
 // checkBlocking validates the arguments of a blocking command, and returns its keys.
 func (env *Env) checkBlocking(cmd *Command, req Request) (keys [][]byte, err error) {
-	if err := cmd.Parse(&Call{Command: cmd, Request: req, Env: env}); err != nil {
+	c := Call{Command: cmd, Request: req, Env: env}
+	if err := c.parse(); err != nil {
 		return nil, err
 	}
 	positions := cmd.KeyPositions(req.Args)

@@ -6,6 +6,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -34,6 +35,9 @@ type Command struct {
 	// Parse validates the arguments before any key is touched, and may store results in the
 	// Call. It is optional.
 	Parse func(c *Call) error
+	// Gate is the peer version that introduced the command, which is refused while any member is
+	// older; 0: none. Parse checks the gate of a new option itself ([Env.CheckUpgraded]).
+	Gate peer.Version
 	// Handler runs the command on one key. It accesses the key only through tx, and must not block.
 	Handler func(tx *Tx, c *Call) Reply
 	// Merge is set if the command takes many keys and treats each independently, as MGET does.

@@ -64,10 +64,8 @@ func (s *MultiKey) replacedKey(cmd *Command) (key int, read bool) {
 func (env *Env) planMultiKey(cmd *Command, req Request, now int64) (c Call, err error) {
 	s, args := &MultiKey{Lookups: env.NewLookups(req.DB)}, req.Args
 	c = Call{Command: cmd, Request: req, TargetDB: req.DB, Class: cmd.Class, Env: env, Now: now, multi: s}
-	if cmd.Parse != nil {
-		if err := cmd.Parse(&c); err != nil {
-			return c, err
-		}
+	if err := c.parse(); err != nil {
+		return c, err
 	}
 	type place struct {
 		db  uint8

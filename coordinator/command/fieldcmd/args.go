@@ -7,12 +7,11 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file parses the arguments. Redis checks the key's type before them, so the handlers call
-// the parsers, and Parse only checks the version gate.
+// the parsers, and the rows have no Parse.
 
 // fieldsSyntax is how a command names its fields.
 const fieldsSyntax = "FIELDS fields=(numfields:int field...)"
@@ -32,11 +31,6 @@ const (
 	errConditions   = command.Fault("ERR Multiple condition flags specified")
 	errFieldCount   = command.Fault("ERR invalid number of fields")
 )
-
-// checkUpgraded refuses a command while an older node is a member, which may lead the key's slot.
-func checkUpgraded(c *command.Call) error {
-	return c.Env.CheckUpgraded(peer.VersionFieldExpiry, strings.ToUpper(c.Name))
-}
 
 // parseList returns the fields of a command without options: key FIELDS numfields field...
 func parseList(args [][]byte) (names [][]byte, err error) {

@@ -3,6 +3,7 @@ package fieldcmd
 import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -14,7 +15,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Let fields expire in some seconds", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: expireGrammar.names, Parse: checkUpgraded, Handler: hExpire,
+		Class: command.RMW, Kind: version.Hash, NeedsNames: expireGrammar.names, Gate: peer.VersionFieldExpiry, Handler: hExpire,
 		Event: command.EventNamed(""),
 	},
 	{
@@ -24,7 +25,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Let fields expire in some ms", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: expireGrammar.names, Parse: checkUpgraded, Handler: hExpire,
+		Class: command.RMW, Kind: version.Hash, NeedsNames: expireGrammar.names, Gate: peer.VersionFieldExpiry, Handler: hExpire,
 		Event: command.EventNamed(""),
 	},
 	{
@@ -34,7 +35,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Let fields expire at a Unix second", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: expireGrammar.names, Parse: checkUpgraded, Handler: hExpire,
+		Class: command.RMW, Kind: version.Hash, NeedsNames: expireGrammar.names, Gate: peer.VersionFieldExpiry, Handler: hExpire,
 		Event: command.EventNamed(""),
 	},
 	{
@@ -44,7 +45,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Let fields expire at a Unix ms", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: expireGrammar.names, Parse: checkUpgraded, Handler: hExpire,
+		Class: command.RMW, Kind: version.Hash, NeedsNames: expireGrammar.names, Gate: peer.VersionFieldExpiry, Handler: hExpire,
 		Event: command.EventNamed(""),
 	},
 	{
@@ -55,7 +56,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RO access")},
 			Summary: "Seconds until fields expire", Cost: spec.PerItem,
 		},
-		Kind: version.Hash, NeedsNames: listedNames, Parse: checkUpgraded, Handler: hTTL(1000, false),
+		Kind: version.Hash, NeedsNames: listedNames, Gate: peer.VersionFieldExpiry, Handler: hTTL(1000, false),
 	},
 	{
 		Spec: spec.Spec{
@@ -65,7 +66,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RO access")},
 			Summary: "Milliseconds until fields expire", Cost: spec.PerItem,
 		},
-		Kind: version.Hash, NeedsNames: listedNames, Parse: checkUpgraded, Handler: hTTL(1, false),
+		Kind: version.Hash, NeedsNames: listedNames, Gate: peer.VersionFieldExpiry, Handler: hTTL(1, false),
 	},
 	{
 		Spec: spec.Spec{
@@ -74,7 +75,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RO access")},
 			Summary: "Unix second at which fields expire", Cost: spec.PerItem,
 		},
-		Kind: version.Hash, NeedsNames: listedNames, Parse: checkUpgraded, Handler: hTTL(1000, true),
+		Kind: version.Hash, NeedsNames: listedNames, Gate: peer.VersionFieldExpiry, Handler: hTTL(1000, true),
 	},
 	{
 		Spec: spec.Spec{
@@ -83,7 +84,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RO access")},
 			Summary: "Unix ms at which fields expire", Cost: spec.PerItem,
 		},
-		Kind: version.Hash, NeedsNames: listedNames, Parse: checkUpgraded, Handler: hTTL(1, true),
+		Kind: version.Hash, NeedsNames: listedNames, Gate: peer.VersionFieldExpiry, Handler: hTTL(1, true),
 	},
 	{
 		Spec: spec.Spec{
@@ -92,7 +93,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Cancel the expiry of fields", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: listedNames, Parse: checkUpgraded, Handler: hPersist,
+		Class: command.RMW, Kind: version.Hash, NeedsNames: listedNames, Gate: peer.VersionFieldExpiry, Handler: hPersist,
 	},
 }
 

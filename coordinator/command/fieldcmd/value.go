@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -19,7 +20,7 @@ var valueCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW access update")},
 			Summary: "Read fields, and change their expiry", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: getGrammar.names, Parse: checkUpgraded, Handler: hGetEx,
+		Class: command.RMW, Kind: version.Hash, NeedsNames: getGrammar.names, Gate: peer.VersionFieldExpiry, Handler: hGetEx,
 		Event: command.EventNamed(""),
 	},
 	{
@@ -30,7 +31,7 @@ var valueCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Write fields with an expiry", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: setGrammar.names, Parse: checkUpgraded, Handler: hSetEx,
+		Class: command.RMW, Kind: version.Hash, NeedsNames: setGrammar.names, Gate: peer.VersionFieldExpiry, Handler: hSetEx,
 		Event:         command.EventNamed("hset"),
 		AlwaysCreates: true,
 	},
@@ -41,7 +42,7 @@ var valueCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW access delete")},
 			Summary: "Read fields, and remove them", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: listedNames, Parse: checkUpgraded, Handler: hGetDel,
+		Class: command.RMW, Kind: version.Hash, NeedsNames: listedNames, Gate: peer.VersionFieldExpiry, Handler: hGetDel,
 		Event: command.EventNamed("hdel"),
 	},
 }

@@ -20,7 +20,7 @@ var deleteCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW delete")},
 			Summary: "Delete entries, with regard to consumer groups", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Stream, Needs: xDelExProjection, Parse: checkXDelEx,
+		Class: command.RMW, Kind: version.Stream, Needs: xDelExProjection, Gate: peer.VersionNewerCommands,
 		Handler: xDelEx, Event: command.EventNamed(""),
 	},
 	{
@@ -30,7 +30,7 @@ var deleteCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update delete")},
 			Summary: "Acknowledge entries and delete them", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Stream, Needs: xDelExProjection, Parse: checkXDelEx,
+		Class: command.RMW, Kind: version.Stream, Needs: xDelExProjection, Gate: peer.VersionNewerCommands,
 		Handler: xDelEx, Event: command.EventNamed(""),
 	},
 }
@@ -81,10 +81,6 @@ func parseXDelExArgs(c *command.Call) (a xDelExArgs, err error) {
 		return a, errNoIDs
 	}
 	return a, nil
-}
-
-func checkXDelEx(c *command.Call) error {
-	return c.Env.CheckUpgraded(peer.VersionNewerCommands, c.Title())
 }
 
 func xDelExProjection(c *command.Call) version.Projection {

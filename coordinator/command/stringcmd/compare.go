@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -23,6 +24,7 @@ var compareCommands = []command.Command{
 			Summary: "Delete a key, depending on its value or digest", Cost: spec.ValueSize,
 		},
 		Class: command.RMW, Parse: parseDelEX, Handler: delEX, Event: command.EventNamed("del"),
+		Gate: peer.VersionNewerCommands,
 	},
 	{
 		Spec: spec.Spec{
@@ -31,7 +33,7 @@ var compareCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RM delete")},
 			Summary: "Delete a string if it has a given value", Cost: spec.ValueSize,
 		},
-		Class: command.RMW, Parse: checkUpgraded, Handler: delIfEqual, Event: command.EventNamed("del"),
+		Class: command.RMW, Gate: peer.VersionNewerCommands, Handler: delIfEqual, Event: command.EventNamed("del"),
 	},
 	{
 		Spec: spec.Spec{
@@ -40,7 +42,7 @@ var compareCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RO access")},
 			Summary: "Hash a string with XXH3", Cost: spec.ValueSize,
 		},
-		Parse: checkUpgraded, Handler: digest,
+		Gate: peer.VersionNewerCommands, Handler: digest,
 	},
 }
 
@@ -111,7 +113,7 @@ func parseDelEX(c *command.Call) error {
 	if len(c.Args) != 2 && len(c.Args) != 4 {
 		return command.ErrArity(c.Name)
 	}
-	return checkUpgraded(c)
+	return nil
 }
 
 // delEX handles DELEX. Like Redis, it reports an unknown condition only if the key holds a string.

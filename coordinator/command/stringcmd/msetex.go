@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 var msetExCommands = []command.Command{
@@ -20,6 +21,7 @@ var msetExCommands = []command.Command{
 		},
 		Class: command.RMW, NeedsBytes: setBytes, Parse: parseMSetEX, MultiHandler: msetEX,
 		Event: msetExEvent,
+		Gate:  peer.VersionNewerCommands,
 	},
 }
 
@@ -39,10 +41,7 @@ func parseMSetEX(c *command.Call) error {
 	case 2*pairs > int64(len(c.Args)-msetExPairs):
 		return errMSetExPairs
 	}
-	if err := parseSetOptions(c, msetExPairs+2*int(pairs), setGet|setCompare); err != nil {
-		return err
-	}
-	return checkUpgraded(c)
+	return parseSetOptions(c, msetExPairs+2*int(pairs), setGet|setCompare)
 }
 
 // msetEX handles MSETEX, which writes all keys or none.
