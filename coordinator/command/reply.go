@@ -226,6 +226,12 @@ type Fault string
 
 func (f Fault) Error() string { return string(f) }
 
+// Code returns the error code of the reply, such as WRONGTYPE.
+func (f Fault) Code() string {
+	code, _, _ := strings.Cut(string(f), " ")
+	return code
+}
+
 // Faults in Redis 7's words.
 const (
 	ErrNoKey      = Fault("ERR no such key")

@@ -3,11 +3,9 @@ package txn
 import (
 	"fmt"
 	"slices"
-	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file is the fallback for a transaction that is too large for two-phase commit: a one-phase
@@ -19,14 +17,6 @@ import (
 var errTooManyCalls = command.Fault(fmt.Sprintf("ERR the transaction has more than %d commands on keys of one hash slot: nothing was done to them", maxSlotCalls))
 
 const errEarlierPiece = command.Fault("ERR earlier commands of the transaction on this hash slot failed: this command was not run")
-
-// isClusterError reports whether a call has failed because of nodes, and not by an error of its own such
-// as WRONGTYPE. Another node's errors arrive as text.
-func isClusterError(err error) bool {
-	text, _ := route.Fault(err, version.Actor.String)
-	code, _, _ := strings.Cut(text, " ")
-	return code == "UNCERTAIN" || code == "NOQUORUM" || code == "LOADING" || code == "BUSY" || code == "TRYAGAIN"
-}
 
 // execSplit commits calls slot by slot.
 //
@@ -70,7 +60,7 @@ func (t *Txn) commitInPieces(calls []*command.Call) {
 		t.commitSlots(now)
 		refused := map[uint16]error{}
 		for _, c := range now {
-			if err := c.Failed(); err != nil && (isWatchCheck(c) || isClusterError(err)) {
+			if err := c.Failed(); err != nil && (isWatchCheck(c) || route.IsUnavailable(err)) {
 				refused[c.Key.Slot] = errEarlierPiece
 			}
 		}
