@@ -61,6 +61,18 @@ func InOneFrame(commands []Command) int {
 	return commandsInFrame(len(commands), func(i int) *Command { return &commands[i] })
 }
 
+// InFrames calls send for one frame after the other, with x.Commands cut down to that frame.
+// Concurrent frames would have no order, and their commands may be on one key.
+func (x *Exec) InFrames(send func()) {
+	all := x.Commands
+	for rest := all; len(rest) > 0; {
+		n := InOneFrame(rest)
+		x.Commands, rest = rest[:n], rest[n:]
+		send()
+	}
+	x.Commands = all
+}
+
 // commandsInFrame is InOneFrame of the first n commands that command returns.
 func commandsInFrame(n int, command func(i int) *Command) (k int) {
 	for size := 0; k < n && k < MaxCommands; k++ {

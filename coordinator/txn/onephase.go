@@ -88,13 +88,8 @@ func (t *Txn) runAt(leader string, calls []*command.Call) {
 		return
 	}
 	x := t.execOf(calls)
-	all := x.Commands
-	for rest := all; len(rest) > 0; {
-		n := forward.InOneFrame(rest)
-		x.Commands, rest = rest[:n], rest[n:]
-		t.cluster.Forward(t.ctx, leader, &x)
-	}
-	setReplies(calls, all)
+	x.InFrames(func() { t.cluster.Forward(t.ctx, leader, &x) })
+	setReplies(calls, x.Commands)
 }
 
 // reroute finds another node for a commit that was certainly not started, and reports whether it has.
