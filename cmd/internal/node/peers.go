@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
+	"github.com/dynaring/dynaring/coordinator/backup/export"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/mesh"
@@ -48,7 +49,6 @@ func (n *Node) runPeers(ctx context.Context) error {
 	g.Go(func() error { return n.settings.Register.Run(ctx) })
 	g.Go(func() error { return n.settings.Run(ctx) })
 	g.Go(func() error { return n.usage.Run(ctx) })
-	g.Go(func() error { return n.exporter.Run(ctx) })
 	return g.Wait()
 }
 
@@ -125,7 +125,7 @@ func (n *Node) newMux() *peer.Mux {
 	m.Handle(n.usage.Serve, peer.KindUsage)
 	m.Handle(n.access.Serve, peer.KindTouch)
 	m.Handle(n.backups.Serve, peer.KindBackups)
-	m.Handle(func(req *peer.Request) { n.exporter.Serve(req.Body, req) }, peer.KindExport)
+	m.Handle(m.Queue(export.Workers, export.MaxQueued, overloaded("too many backups are reading this node"), n.exporter.Serve), peer.KindExport)
 
 	// Operators' questions.
 	explain := m.Queue(1, 64, overloaded("too many DEXPLAIN and DPEEK requests are queued"), n.explainer.Serve)

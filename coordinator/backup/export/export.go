@@ -43,11 +43,10 @@ type Options struct {
 // concurrent use.
 type Exporter struct {
 	opts Options
-	jobs chan job
 }
 
-// New returns an Exporter. Other nodes' requests are answered while Run runs.
-func New(o Options) *Exporter { return &Exporter{opts: o, jobs: make(chan job, maxQueued)} }
+// New returns an Exporter.
+func New(o Options) *Exporter { return &Exporter{opts: o} }
 
 // Contents says what a file has besides the functions, and in which form.
 type Contents struct {

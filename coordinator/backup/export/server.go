@@ -1,7 +1,6 @@
 package export
 
 import (
-	"bytes"
 	"context"
 	"runtime"
 	"slices"
@@ -9,7 +8,6 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/backup/snapshot"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
@@ -20,8 +18,6 @@ import (
 const (
 	// pageBytes bounds a page of rows. A large collection of up to this size travels as one row.
 	pageBytes = 256 << 10
-	// maxQueued bounds the queue of other nodes' requests. An export sends one at a time.
-	maxQueued = 4 * snapshot.MaxOpen
 	// maxPaceDelay bounds the delay of a page for the sake of clients: a backup has to end on a busy
 	// cluster too, and its snapshots hold disk space until then.
 	maxPaceDelay = 100 * time.Millisecond
@@ -29,51 +25,32 @@ const (
 	yieldEvery = 64
 )
 
-// job is a queued request of another node.
-type job struct {
-	*request
-	from route.Answerer
-}
+// An export sends one request at a time. Workers is how many requests of other nodes are answered at
+// once, and MaxQueued how many may wait.
+const (
+	Workers   = snapshot.MaxOpen
+	MaxQueued = 4 * snapshot.MaxOpen
+)
 
-// Serve queues another node's request of peer.KindExport for Run. It never blocks.
-func (e *Exporter) Serve(body []byte, from route.Answerer) {
-	q, err := decodeRequest(bytes.Clone(body))
+// pageBuffers holds the *[]byte of pages that have been sent.
+var pageBuffers = sync.Pool{New: func() any { return new([]byte) }}
+
+// Serve answers another node's request of peer.KindExport. It blocks on the disk.
+func (e *Exporter) Serve(ctx context.Context, req *peer.Request, body []byte) {
+	q, err := decodeRequest(body)
 	if err != nil {
-		from.Fail(peer.CodeMalformed, err.Error())
+		req.Fail(peer.CodeMalformed, err.Error())
 		return
 	}
-	select {
-	case e.jobs <- job{q, from}:
-	default:
-		from.Fail(peer.CodeOverloaded, "too many backups are reading this node")
+	buffer := pageBuffers.Get().(*[]byte)
+	defer pageBuffers.Put(buffer)
+	reply, err := e.answerRequest(ctx, q, *buffer)
+	if err != nil {
+		req.Fail(peer.CodeFailed, err.Error())
+		return
 	}
-}
-
-// Run answers other nodes' requests until ctx ends.
-func (e *Exporter) Run(ctx context.Context) error {
-	var workers sync.WaitGroup
-	for range snapshot.MaxOpen {
-		workers.Go(func() { e.answerJobs(ctx) })
-	}
-	workers.Wait()
-	return nil
-}
-
-func (e *Exporter) answerJobs(ctx context.Context) {
-	var buffer []byte
-	for {
-		select {
-		case j := <-e.jobs:
-			if reply, err := e.answerRequest(ctx, j.request, buffer); err != nil {
-				j.from.Fail(peer.CodeFailed, err.Error())
-			} else {
-				j.from.Reply(reply)
-				buffer = recycle(reply)
-			}
-		case <-ctx.Done():
-			return
-		}
-	}
+	req.Reply(reply)
+	*buffer = recycle(reply)
 }
 
 // recycle returns a page as the buffer for the next one, unless a large row has inflated it.
