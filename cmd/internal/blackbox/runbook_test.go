@@ -86,6 +86,7 @@ func TestRunbookIsComplete(t *testing.T) {
 		for _, m := range kind.pattern.FindAllStringSubmatch(productSource(t, kind.dir), -1) {
 			entries[kind.entry(strings.Join(m[1:], ""))] = true
 		}
+		delete(entries, "`SAVE") // a message about that command begins with its name, which is no error code
 		if len(entries) < kind.least {
 			t.Errorf("%s: only %d were found in %s", kind.what, len(entries), kind.dir)
 		}
