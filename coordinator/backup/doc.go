@@ -20,7 +20,8 @@
 // Its hooks elsewhere are:
 //
 //	resp/admin/save.go           SAVE, BGSAVE and LASTSAVE
-//	cmd/internal/node/export.go  wires the exporter, which also answers PSYNC
+//	resp/admin/sync.go           SYNC, which sends an export to a client
+//	cmd/internal/node/open.go    wires the scheduler, and export.go the exporter
 //	coordinator/coordinator.go   creates the snapshot service, which pauses the replica's lanes
 //	cmd/internal/cli/backup      the command dynaring backup; cmd/internal/cli/restore loads a file
 //

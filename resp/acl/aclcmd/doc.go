@@ -1,6 +1,6 @@
 // Package aclcmd implements the subcommands of ACL: those that change the cluster's users, show
-// them, and show what they were denied. Package acl has the rules. ACL LOAD and ACL SAVE need the
-// node's files, and so are in package admin.
+// them, and show what they were denied. Package acl has the rules. ACL LOAD and ACL SAVE (file.go)
+// leave the node's files to package userfile.
 //
 // A change waits for a majority of the members. Like every command without keys, it runs after the
 // commit if it is queued in a MULTI: once, however often the transaction is retried, and with no
