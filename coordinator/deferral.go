@@ -81,7 +81,7 @@ func (p *Pipeline) answerRead(c *command.Call, op *quorum.Read) {
 		c.Err = op.Err
 	case !op.Cell.IsOverLimit():
 		c.ReadChunked(op.Cell, p.Proto)
-	case c.Name == command.Cell:
+	case c.ReturnsCell:
 		c.Err = command.ErrLargeCopy
 	default: // the local replica has merged the quorum's writes, so its snapshot is no older
 		s, err := p.Cluster.Snapshot(c.Key)

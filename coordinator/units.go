@@ -26,7 +26,7 @@ func unitLen(calls []command.Call, where placement) (n int) {
 
 // sameUnit reports whether two adjacent calls belong to one unit.
 func sameUnit(a, b *command.Call) bool {
-	return a.Command == b.Command && a.Key.Slot == b.Key.Slot && (a.Merge != command.MergeNone || a.Name == command.Cell || a.Name == command.Outline)
+	return a.Command == b.Command && a.Key.Slot == b.Key.Slot && (a.Merge != command.MergeNone || a.ReadsSlotTogether)
 }
 
 // placeUnit adds the spots of a unit's calls. They get the first wave that suits all of their keys.

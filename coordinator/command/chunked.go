@@ -168,7 +168,7 @@ func (r *Reply) Chunked(proto int) Chunked {
 // snapshot. 0 means that the projection must be loaded, however large it is.
 func (c *Call) LoadLimit() int {
 	isOne := c.Window > 0 && len(c.Args) == 2 // a single random element is not an aggregate
-	if c.MayChunk && (c.ChunkHandler != nil && !isOne || c.Name == Cell) {
+	if c.MayChunk && (c.ChunkHandler != nil && !isOne || c.ReturnsCell) {
 		return MaxUnchunked
 	}
 	return 0

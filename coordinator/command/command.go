@@ -109,9 +109,17 @@ type Command struct {
 	// ReadsStrictly marks a read-modify-write that reads its key from a strict quorum: from a
 	// majority of the owners, whatever R is, and never from fallbacks.
 	ReadsStrictly bool
+
 	// Internal marks a command that only nodes send. Its spec has only a name and an arity, and its
-	// key is the first argument.
-	Internal bool
+	// key is the first argument. Only internal commands set the rest of this group.
+	Internal           bool
+	ReturnsCell        bool // it replies with a copy of the cell, or fails with [ErrLargeCopy]
+	ReadsSlotTogether  bool // adjacent calls on one slot read it at one moment
+	ReadsMonotonically bool // no later read may see less of the key
+	ChecksWatch        bool // its failure aborts the transaction
+	StoresCommitted    bool // it stores a write of a transaction that has committed
+	publishesNothing   bool // its write causes no keyspace event
+	expiresFields      bool // its own event is the expiry of a hash's fields
 
 	eventClass  wire.Events
 	first, step int // the position of the first key, and the distance to the next

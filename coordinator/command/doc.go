@@ -16,7 +16,7 @@
 //
 // The rest of the package supports blocking commands (blocking.go), replies too large for memory
 // (chunked.go, external.go), keyspace notifications (event.go), and the internal commands that nodes
-// send to each other (internal.go).
+// send to each other (internal.go, evict.go).
 //
 // A handler never blocks, and never sees a socket, a session or a quorum.
 package command

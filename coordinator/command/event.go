@@ -114,7 +114,7 @@ type eventSink interface {
 func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 	wanted := c.Env.wantedEvents()
 	sink, ok := tx.access.(eventSink)
-	if wanted == 0 || !ok || !tx.wrote || tx.NoEvent || tx.err != nil || c.Name == Wipe || c.Name == StoreCell {
+	if wanted == 0 || !ok || !tx.wrote || tx.NoEvent || tx.err != nil || c.publishesNothing {
 		return
 	}
 	tell := func(class wire.Events, name string) {
@@ -131,19 +131,19 @@ func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 	}
 	before, after := tx.Exists(), sink.Next().End() > tx.Now
 	// Only the slot leader publishes the expiry of fields, so that there is one event.
-	if c.Class == RMW && c.Name != RemoveExpired && tx.replacedExpiredFields() {
+	if c.Class == RMW && !c.expiresFields && tx.replacedExpiredFields() {
 		if tell(eventHash, "hexpired"); !before {
 			tell(eventGeneric, "del")
 		}
 	}
 	created := after || c.AlwaysCreates
 	switch {
-	case c.Name == Evict, c.Name == EvictStrictly:
+	case class == eventEvicted:
 		tell(eventEvicted, "evicted")
 		return
 	case created && (!before || slices.Contains(recreatingEvents, name)):
 		tell(eventNew, "new")
-	case !after && tx.deleted && name != "ltrim" && c.Name != RemoveExpired && !strings.HasSuffix(name, "_from"):
+	case !after && tx.deleted && name != "ltrim" && !c.expiresFields && !strings.HasSuffix(name, "_from"):
 		tell(eventGeneric, "del")
 		return
 	}

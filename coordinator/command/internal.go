@@ -26,10 +26,6 @@ const (
 	Drop = "dynaring.drop"
 	Wipe = "dynaring.wipe"
 
-	// The deletes of package eviction.
-	Evict         = "dynaring.evict"
-	EvictStrictly = "dynaring.evictstrictly"
-
 	// Steps of blocking commands, and of a long XTRIM.
 	GiveBack    = "dynaring.giveback"
 	LastID      = "dynaring.lastid"
@@ -50,11 +46,11 @@ const (
 var internalCommands = []Command{
 	{
 		Spec: spec.Spec{Name: Cell, Arity: 2}, Internal: true,
-		NeedsAll: true, Handler: cellOf,
+		NeedsAll: true, CopiesKey: true, ReturnsCell: true, ReadsSlotTogether: true, Handler: cellOf,
 	},
 	{
 		Spec: spec.Spec{Name: Outline, Arity: 2}, Internal: true,
-		Needs: outlineProjection, NeedsBytes: NoBytes, Handler: outlineOf,
+		Needs: outlineProjection, NeedsBytes: NoBytes, ReadsSlotTogether: true, Handler: outlineOf,
 	},
 	{
 		Spec: spec.Spec{Name: Probe, Arity: -4}, Internal: true,
@@ -74,20 +70,12 @@ var internalCommands = []Command{
 	},
 	{
 		Spec: spec.Spec{Name: Wipe, Arity: 3}, Internal: true,
-		Class: Blind, Parse: parseContextArg, Handler: wipe,
+		Class: Blind, Parse: parseContextArg, Handler: wipe, publishesNothing: true,
 	},
 	{
 		Spec: spec.Spec{Name: RemoveExpired, Arity: 3}, Internal: true,
 		Class: RMW, Parse: parseRemoveExpired, Needs: expiredProjection, NeedsBytes: NoBytes, Handler: removeExpired,
-		Event: EventNamed("hexpired"), eventClass: eventHash,
-	},
-	{
-		Spec: spec.Spec{Name: Evict, Arity: 3}, Internal: true,
-		Class: RMW, Handler: evict,
-	},
-	{
-		Spec: spec.Spec{Name: EvictStrictly, Arity: 3}, Internal: true,
-		Class: RMW, ReadsStrictly: true, Handler: evict,
+		Event: EventNamed("hexpired"), eventClass: eventHash, expiresFields: true,
 	},
 	{
 		Spec: spec.Spec{Name: probeKey, Arity: 2}, Internal: true,
@@ -99,15 +87,15 @@ var internalCommands = []Command{
 	},
 	{
 		Spec: spec.Spec{Name: Watch, Arity: 2}, Internal: true,
-		NeedsBytes: NoBytes, Handler: watch,
+		NeedsBytes: NoBytes, ReadsMonotonically: true, Handler: watch,
 	},
 	{
 		Spec: spec.Spec{Name: Unchanged, Arity: 3}, Internal: true,
-		Class: RMW, NeedsBytes: NoBytes, Handler: unchanged,
+		Class: RMW, NeedsBytes: NoBytes, ChecksWatch: true, Handler: unchanged,
 	},
 	{
 		Spec: spec.Spec{Name: StoreCell, Arity: 3}, Internal: true,
-		Class: Blind, Handler: storeCell,
+		Class: Blind, StoresCommitted: true, Handler: storeCell, publishesNothing: true,
 	},
 	{
 		Spec: spec.Spec{Name: Restamp, Arity: 4}, Internal: true,
@@ -265,50 +253,6 @@ func removeExpired(tx *Tx, _ *Call) Reply {
 		tx.Edit(version.Edit{Kind: version.Hash, OnlyExpired: true, Changes: Removals(names)})
 	}
 	return Int(int64(len(names)))
-}
-
-// EvictRequest returns the request that evicts a key if its cell still has a digest.
-func EvictRequest(k wire.Key, digest uint64) Request {
-	return Request{k.DB, [][]byte{[]byte(Evict), k.Key, binary.LittleEndian.AppendUint64(nil, digest)}}
-}
-
-// EvictStrictlyRequest is [EvictRequest] for a collection that may go only because of its expiry.
-// PERSIST and EXPIRE leave the elements as they are, so a tombstone that has not seen such a
-// write would still remove all of them. A live collection is therefore only made to expire, which
-// loses the merge against both. The same request deletes a collection that has expired.
-func EvictStrictlyRequest(k wire.Key, digest uint64) Request {
-	req := EvictRequest(k, digest)
-	req.Args[0] = []byte(EvictStrictly)
-	return req
-}
-
-// evict deletes a key unless it has changed since it was chosen, and answers whether it did. The
-// write is backdated as in deleteSeen, so that a write in flight wins against it.
-// A key that expired long ago is deleted too, to free its space, but that is no eviction.
-func evict(tx *Tx, c *Call) Reply {
-	if len(c.Args[2]) != 8 {
-		return tx.Fail(ErrSyntax)
-	}
-	live := tx.Exists()
-	if !live && !IsLongExpired(tx.cell, tx.Now) || tx.cell.Digest() != binary.LittleEndian.Uint64(c.Args[2]) {
-		return Int(0)
-	}
-	tx.NoEvent = !live
-	change := replica.Change{Kind: replica.Delete, Time: tx.cell.Context().Past.Latest() + 1}
-	if kind := tx.cell.Kind(); live && kind != version.String && c.Name == EvictStrictly {
-		const longAgo = 1 // Unix ms: it has passed on every clock, and causes no expired event
-		change.Kind, change.Edit = replica.Edit, &version.Edit{Kind: kind, Expires: true, Expiry: longAgo}
-	}
-	tx.Apply(change)
-	if live && tx.wrote && c.Env.Evicted != nil {
-		c.Env.Evicted()
-	}
-	return Int(1)
-}
-
-// IsLongExpired reports whether a cell still holds values that have expired by every node's clock.
-func IsLongExpired(c *version.Cell, now int64) bool {
-	return c.End() > 0 && c.End() <= now-replica.ClockMargin.Milliseconds()
 }
 
 // Token encodes a causal context for clients and peers. The token is valid only for key k.

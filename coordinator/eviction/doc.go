@@ -31,7 +31,7 @@
 //
 //	resp/maxdata.go                  admits, delays or refuses a client's write
 //	resp/key_usage.go                records the uses of keys, which resp/dispatch/access.go lists
-//	coordinator/command/internal.go  the command by which a slot leader deletes a victim
+//	coordinator/command/evict.go     the command by which a slot leader deletes a victim
 //	replica/merkle/bytes.go          counts the bytes of live data
 //	cmd/internal/node/clusterconfig  replicates the settings
 //

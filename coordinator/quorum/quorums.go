@@ -152,7 +152,12 @@ type Write struct {
 	// InTxn marks the writes of a transaction. Those on one slot are next to each other in the
 	// batch, and are applied atomically.
 	InTxn bool
-	Bytes int // approximate size of what it carries
+	// Committed marks a cell that the slot's leader has prepared, and whose transaction has
+	// committed. Storing it needs no leadership.
+	Committed bool
+	// OnlyReads marks a read in a transaction, whose errors must not speak of a write.
+	OnlyReads bool
+	Bytes     int // approximate size of what it carries
 
 	// Err is nil if W nodes have stored the write, or there was nothing to store. Otherwise it
 	// is Update.Err (refused, nothing stored), the local replica's refusal, or one of package

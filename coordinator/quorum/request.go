@@ -101,10 +101,7 @@ func (d *writeDriver) acquireLeadership(writes []Write) bool {
 	}
 	for i := range writes {
 		w, slot := &writes[i], writes[i].Update.Key.Slot
-		if call, ok := w.Update.Operation.(*command.Call); ok && call.Name == command.StoreCell { // a committed cell, which was prepared by the leader
-			continue
-		}
-		if (w.ReadFirst || w.InTxn) && (len(d.led) == 0 || d.led[len(d.led)-1] != slot) {
+		if (w.ReadFirst || w.InTxn) && !w.Committed && (len(d.led) == 0 || d.led[len(d.led)-1] != slot) {
 			d.led = append(d.led, slot)
 		}
 	}

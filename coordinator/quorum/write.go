@@ -253,7 +253,7 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 	n := d.groupFor(v, p, need, q.router.Self(), owner)
 	if g := &d.groups[n]; g.reached < need {
 		q.Counters.NoQuorum.Add(1)
-		if call, ok := u.Operation.(*command.Call); ok && call.Class == command.Reading { // a read in a transaction
+		if w.OnlyReads {
 			return &route.NoQuorumError{Op: "transaction", Need: need, Got: g.reached}
 		}
 		return &route.NoQuorumError{Op: "write", Need: need, Got: g.reached}

@@ -24,7 +24,7 @@ const MaxCopyPolls = int(maxCopyWait / route.PollInterval)
 
 // copiesKey reports whether a call reads all of its key, to make another key of it.
 func copiesKey(c *command.Call) bool {
-	return (c.CopiesKey || c.Name == command.Cell) && c.Projection().IsWhole()
+	return c.CopiesKey && c.Projection().IsWhole()
 }
 
 // copiesBulk reports whether one of the calls may copy a very large collection.

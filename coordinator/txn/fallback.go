@@ -25,7 +25,7 @@ const errEarlierPiece = command.Fault("ERR earlier commands of the transaction o
 // that watches one slot is aborted as a whole or not at all.
 func (t *Txn) execSplit(calls []*command.Call) error {
 	n := 0
-	for n < len(calls) && isWatchCheck(calls[n]) {
+	for n < len(calls) && calls[n].ChecksWatch {
 		n++
 	}
 	if n > 0 {
@@ -60,7 +60,7 @@ func (t *Txn) commitInPieces(calls []*command.Call) {
 		t.commitSlots(now)
 		refused := map[uint16]error{}
 		for _, c := range now {
-			if err := c.Failed(); err != nil && (isWatchCheck(c) || route.IsUnavailable(err)) {
+			if err := c.Failed(); err != nil && (c.ChecksWatch || route.IsUnavailable(err)) {
 				refused[c.Key.Slot] = errEarlierPiece
 			}
 		}

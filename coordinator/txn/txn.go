@@ -209,12 +209,10 @@ func appendPointers(dst []*command.Call, calls []command.Call) []*command.Call {
 	return dst
 }
 
-func isWatchCheck(c *command.Call) bool { return c.Name == command.Unchanged }
-
 // checkWatches aborts the transaction if a watched key has changed, or could not be checked.
 func (t *Txn) checkWatches(calls []*command.Call) error {
 	for _, c := range calls {
-		if isWatchCheck(c) && c.Failed() != nil {
+		if c.ChecksWatch && c.Failed() != nil {
 			return t.Abort(c.Failed())
 		}
 	}

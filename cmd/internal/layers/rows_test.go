@@ -7,10 +7,11 @@ import (
 	"testing"
 )
 
-// nameTest matches a comparison of a command's name with a literal, and a switch on the name.
-var nameTest = regexp.MustCompile(`\.Name [!=]= "[a-z]|switch [\w.]+\.Name \{|strings\.\w+\([\w.]+\.Name, "[a-z]`)
+// nameTest matches a comparison of a command's name with a literal or a constant, and a switch on
+// the name.
+var nameTest = regexp.MustCompile(`\.Name [!=]= ("[a-z]|command\.|[A-Z]\w*\b[^.(])|switch [\w.]+\.Name \{|strings\.\w+\([\w.]+\.Name, "[a-z]`)
 
-// General code learns what it needs of a client's command from a field of the command's row.
+// General code learns what it needs of a command from a field of the command's row.
 func TestGeneralCodeNamesNoCommand(t *testing.T) {
 	t.Parallel()
 	isGeneral := func(name string) bool {
