@@ -7,6 +7,8 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dustin/go-humanize/english"
+
 	"github.com/dynaring/dynaring/coordinator/backup/policy"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 )
@@ -48,7 +50,8 @@ func (s Status) Summary() string {
 		if s.Last.Unverified != "" {
 			state = "not verified"
 		}
-		parts[0] = fmt.Sprintf("%v ago by %s, %s, %s: %s", s.Age(), s.Last.Node, state, countKeys(s.Last.Keys), s.Last.File)
+		keys := english.PluralWord(int(s.Last.Keys), "key", "")
+		parts[0] = fmt.Sprintf("%v ago by %s, %s, %d %s: %s", s.Age(), s.Last.Node, state, s.Last.Keys, keys, s.Last.File)
 	}
 	if caveat := s.caveat(); caveat != "" {
 		parts = append(parts, caveat)
@@ -79,13 +82,6 @@ func (s Status) caveat() string {
 		denied = "the S3 key may not list or delete, so no backup is pruned"
 	}
 	return strings.Trim(s.Last.Caveat+"; "+denied, "; ")
-}
-
-func countKeys(n int64) string {
-	if n == 1 {
-		return "1 key"
-	}
-	return fmt.Sprintf("%d keys", n)
 }
 
 // Problems returns what an operator has to see to. It is no problem to have no destination, and

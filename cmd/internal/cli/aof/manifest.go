@@ -41,13 +41,13 @@ func Detect(path string) bool {
 	if len(findManifests(path)) > 0 {
 		return true
 	}
-	head := readHead(path)
+	head := ReadHead(path)
 	return isManifest(path, head) || rdbfile.BeginsWithCommand(head) ||
 		isSnapshot(head) && (bytes.Contains(head, preamble) || filepath.Ext(path) == ".aof")
 }
 
-// readHead returns the start of a regular file, or nil. Reading from a pipe would consume it.
-func readHead(path string) []byte {
+// ReadHead returns the start of a regular file, or nil. Reading from a pipe would consume it.
+func ReadHead(path string) []byte {
 	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
 		return nil
 	}
@@ -94,7 +94,7 @@ func listFiles(path string) ([]string, error) {
 		return nil, fmt.Errorf("%s has no file *.manifest, which lists the append-only files", path)
 	case !info.Mode().IsRegular():
 		return nil, fmt.Errorf("%s is not a regular file: save the append-only file first", path)
-	case isManifest(path, readHead(path)):
+	case isManifest(path, ReadHead(path)):
 		return readManifest(path)
 	case incrementName.MatchString(path):
 		return nil, fmt.Errorf("%s has only the changes since its base file: name the directory with the manifest", path)

@@ -40,6 +40,11 @@ func (t Target) Explain(err error) error {
 	return fmt.Errorf("%s: %w", t, err)
 }
 
+// TransientReplies begin the error replies of a server that may soon answer otherwise.
+var TransientReplies = []string{
+	"NOQUORUM", "UNCERTAIN", "LOADING", "TRYAGAIN", "BUSY ", "MOVED", "ASK ", "CLUSTERDOWN", "MASTERDOWN",
+}
+
 // IsDenied reports whether a node has refused the login, or the user lacks a permission.
 func IsDenied(err error) bool {
 	return redis.HasErrorPrefix(err, "NOAUTH") || redis.HasErrorPrefix(err, "WRONGPASS") || redis.HasErrorPrefix(err, "NOPERM")

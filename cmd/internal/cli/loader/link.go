@@ -150,11 +150,8 @@ func (r refusal) Unwrap() error { return r.error }
 
 // Error replies, by how they begin. Any other concerns only its key.
 var (
-	transientReplies = []string{
-		"NOQUORUM", "UNCERTAIN", "LOADING", "TRYAGAIN", "BUSY ", "MOVED", "ASK ", "CLUSTERDOWN", "MASTERDOWN",
-		"ERR this node", "ERR max number of clients",
-	}
-	finalReplies = []string{
+	transientReplies = append([]string{"ERR this node", "ERR max number of clients"}, connect.TransientReplies...)
+	finalReplies     = []string{
 		"NOAUTH", "WRONGPASS", "READONLY", "OOM", "MISCONF", "NOREPLICAS",
 		"ERR nothing was stored: disk full", "ERR unknown command",
 	}

@@ -11,6 +11,7 @@ import (
 	"unicode/utf8"
 
 	"github.com/dustin/go-humanize"
+	"github.com/dustin/go-humanize/english"
 )
 
 // maxQuoted is how many bytes of a key's name are printed.
@@ -53,16 +54,7 @@ func Escape(text string) string {
 }
 
 // Count returns a number with its noun, as in "1 key" and "1,234 keys".
-func Count[N ~int | ~int64](n N, noun string) string {
-	switch {
-	case n == 1:
-	case strings.HasSuffix(noun, "ry"):
-		noun = strings.TrimSuffix(noun, "y") + "ies"
-	default:
-		noun += "s"
-	}
-	return humanize.Comma(int64(n)) + " " + noun
-}
+func Count[N ~int | ~int64](n N, noun string) string { return english.Plural(int(n), noun, "") }
 
 // Size returns a number of bytes, as in "1.5 MiB".
 func Size(bytes int64) string { return humanize.IBytes(uint64(max(bytes, 0))) }

@@ -4,8 +4,6 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
-	"io"
-	"os"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -20,9 +18,6 @@ import (
 
 // dataFile matches the beginning of a snapshot of Redis or Valkey, and of an append-only file or its manifest.
 var dataFile = regexp.MustCompile(`^(REDIS\d{4}|VALKEY\d{3}|(#TS:\d+\r\n)?\*\d+\r\n\$\d+\r\n|file \S+ seq \d+ type )`)
-
-// dataFileHead is how many bytes dataFile needs at most.
-const dataFileHead = 512
 
 // Redis's default names for its data in its dir.
 const (
@@ -50,23 +45,10 @@ func firstExisting(dir string, names ...string) string {
 
 // findRedisData returns path if it is the data of a Redis, that data if path is Redis's dir, or "".
 func findRedisData(path string) string {
-	if aof.Detect(path) || isDataFile(path) {
+	if aof.Detect(path) || dataFile.Match(aof.ReadHead(path)) {
 		return path
 	}
 	return firstExisting(path, defaultAppendDir, defaultAppendFile, defaultSnapshot)
-}
-
-func isDataFile(path string) bool {
-	if info, err := os.Stat(path); err != nil || !info.Mode().IsRegular() {
-		return false
-	}
-	f, err := os.Open(path)
-	if err != nil {
-		return false
-	}
-	defer f.Close()
-	head, _ := io.ReadAll(io.LimitReader(f, dataFileHead)) // what cannot be read gets no hint
-	return dataFile.Match(head)
 }
 
 // noteRedisData points out the data in a redis.conf's dir. Like Redis, it prefers the append-only

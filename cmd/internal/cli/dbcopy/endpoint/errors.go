@@ -15,13 +15,11 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 )
 
-// transientReplies begin the error replies of a server that may soon answer otherwise.
-var transientReplies = []string{
-	"LOADING", "BUSY ", "TRYAGAIN", "MASTERDOWN", "NOMASTERLINK", "CLUSTERDOWN", "MOVED", "ASK ",
-	"NOQUORUM", "UNCERTAIN",
-}
+// transientReplies include that of a replica which is asked for PSYNC before it has reached its master.
+var transientReplies = append([]string{"NOMASTERLINK"}, connect.TransientReplies...)
 
-// IsTransient reports whether err is a lost connection, or a reply that is worth a retry.
+// IsTransient reports whether err is a lost connection, or a reply that is worth a retry. Unlike
+// the loader, it takes an unknown error as final, because a copy also fails on what it cannot parse.
 func IsTransient(err error) bool {
 	if err == nil || connect.IsTLSMismatch(err) {
 		return false

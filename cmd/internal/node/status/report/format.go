@@ -1,13 +1,13 @@
 package report
 
-import "fmt"
+import (
+	"strconv"
 
-// Plural returns a number with its noun, as in "1 node" and "2 nodes".
-func Plural(n int, noun string) string { return count(n, noun, noun+"s") }
+	"github.com/dustin/go-humanize/english"
+)
 
-func count(n int, one, many string) string {
-	if n == 1 {
-		return "1 " + one
-	}
-	return fmt.Sprintf("%d %s", n, many)
+// Plural returns a number with its noun, as in "1 node" and "2 nodes". The number has no commas, like
+// all others in the status.
+func Plural(n int, noun string) string {
+	return strconv.Itoa(n) + " " + english.PluralWord(n, noun, "")
 }

@@ -109,7 +109,7 @@ func (s Status) Headline(found Findings) string {
 	}
 	nodes, n := len(s.Members), s.N
 	line := fmt.Sprintf("%s: %s, %s of every key",
-		found.Verdict(), Plural(nodes, "node"), count(min(nodes, n), "copy", "copies"))
+		found.Verdict(), Plural(nodes, "node"), Plural(min(nodes, n), "copy"))
 	if nodes < n {
 		line += fmt.Sprintf("; with %s there would be %d", Plural(n-nodes, "more node"), n)
 	}
