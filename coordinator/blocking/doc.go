@@ -10,8 +10,8 @@
 //  1. resp/blocking.go (beginWait) has coordinator/command/blocking.go parse the command, whose row is
 //     in coordinator/command/collectioncmd/pop_blocking.go, and creates a Waiter.
 //  2. coordinator/waiter.go (Waiter.Try) tries to pop. The pop asks the key's queue which elements are
-//     reserved for earlier clients ([Queues.Take], coordinator/waitq/share.go). If it gets an element,
-//     the client is answered at once.
+//     reserved for earlier clients (command.Env.Take is [Queues.Take]; coordinator/waitq/share.go). If
+//     it gets an element, the client is answered at once.
 //  3. Otherwise the client joins the queues of its keys ([Queues.Join], coordinator/waitq/client_side.go),
 //     and messages.go tells their slot leaders (coordinator/waitq/leader_side.go). The client's goroutine
 //     sleeps in a read of its socket (awaitUnblock in resp/blocking.go).

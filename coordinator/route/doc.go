@@ -23,5 +23,15 @@
 // A node whose disk is full, fails or hangs is degraded until it answers a probe. It runs no
 // commands. It is still sent the cells that it owns, but a fallback gets a hint at once.
 //
+// # Who tries again
+//
+// [NotStarted] says that another node may run a command. Five loops try again, each for its own unit:
+//
+//	coordinator/retry.go  single calls, at the origin; a call must not overtake a later one on its key
+//	txn/onephase.go       a slot's calls, only if all were refused, and all together
+//	txn/reroute.go        a two-phase commit, around the leaders that have refused its locks
+//	forward/reroute.go    forwarded commands, within their deadline; it also hedges reads
+//	quorum/reroute.go     a quorum read, which stays at its node and asks the owners of a newer ring
+//
 // The package must never decide who owns a slot, which is the ring's job, or change a cell.
 package route
