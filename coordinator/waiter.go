@@ -51,9 +51,9 @@ type Waiter struct {
 
 // NewWaiter returns the Waiter of a command. wake is called when Try may find something, and
 // must not block.
-func NewWaiter(lines WaitQueues, cmd *command.Command, wait *command.Blocking, wake func()) *Waiter {
-	w := &Waiter{queues: lines, cmd: cmd, wait: wait, woken: firstPlaces(wait.Keys())}
-	w.client.Ticket, w.client.Places = lines.NewTicket(), wait.Places()
+func NewWaiter(queues WaitQueues, cmd *command.Command, wait *command.Blocking, wake func()) *Waiter {
+	w := &Waiter{queues: queues, cmd: cmd, wait: wait, woken: firstPlaces(wait.Keys())}
+	w.client.Ticket, w.client.Places = queues.NewTicket(), wait.Places()
 	w.turn.Ticket = w.client.Ticket
 	w.client.Wake = func(i int) {
 		w.mu.Lock()
@@ -217,12 +217,12 @@ func (w *Waiter) readChanged(ctx context.Context, p *Pipeline, called []int) (re
 	// The leader wakes the client once for each change, and may be the only node that has it yet.
 	for _, i := range called {
 		reply, err = w.readStreams(ctx, p, atLeader, w.wait.Attempt(i, w.turn).Request)
-		if _, isFault := err.(command.Fault); isFault {
+		if fault, ok := err.(command.Fault); ok {
 			there, failed := w.existingKeys(ctx, p, []int{i})
 			if failed != nil {
 				return reply, failed
 			}
-			reply, err = command.Reply{}, w.wait.WakeError(err, len(there) > 0)
+			reply, err = command.Reply{}, w.wait.WakeError(fault, len(there) > 0)
 		}
 		if err != nil || !reply.IsNothing() {
 			break

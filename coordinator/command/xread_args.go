@@ -4,7 +4,6 @@ import (
 	"math"
 	"slices"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/cespare/xxhash/v2"
@@ -255,14 +254,14 @@ func (a *Blocking) UntilClaimable(longestIdle *Reply) time.Duration {
 
 // WakeError translates the error of a woken client's attempt to the error for the client; nil
 // if the client keeps waiting.
-func (a *Blocking) WakeError(err error, exists bool) error {
+func (a *Blocking) WakeError(err Fault, exists bool) error {
 	ofGroup := a.cmd.Class != Reading
 	switch {
 	case err == ErrWrongType && !ofGroup:
 		return nil
 	case err == ErrWrongType, ofGroup && !exists:
 		return errStreamGone
-	case strings.HasPrefix(err.Error(), "NOGROUP"):
+	case err.Code() == "NOGROUP":
 		return errGroupGone
 	}
 	return err

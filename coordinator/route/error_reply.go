@@ -62,14 +62,10 @@ func Fault(err error, name func(version.Actor) string) (text string, known bool)
 func PanicReply(err error) string { return "ERR " + err.Error() + ": nothing was stored" }
 
 // IsUnavailable reports whether a command has failed because of nodes, and not by an error of its
-// own such as WRONGTYPE. Another node's error arrives as a reply, whose code tells.
+// own such as WRONGTYPE. The code of its reply tells, at whichever node the error arose.
 func IsUnavailable(err error) bool {
-	if f, ok := errors.AsType[command.Fault](err); ok {
-		return slices.Contains([]string{"UNCERTAIN", "NOQUORUM", "LOADING", "BUSY", "TRYAGAIN"}, f.Code())
-	}
-	return errors.As(err, new(*NoQuorumError)) || errors.As(err, new(*UncertainError)) ||
-		errors.Is(err, ErrBusy) || errors.Is(err, ErrLoading) || errors.Is(err, ErrNotOwner) ||
-		errors.Is(err, context.DeadlineExceeded) || errors.Is(err, context.Canceled)
+	text, _ := Fault(err, func(version.Actor) string { return "" })
+	return slices.Contains([]string{"UNCERTAIN", "NOQUORUM", "LOADING", "BUSY", "TRYAGAIN"}, command.Fault(text).Code())
 }
 
 // uncertainText prints the write's dot with its node's name instead of the actor's id.
