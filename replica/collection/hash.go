@@ -19,7 +19,7 @@ import (
 // loadExpired returns the head with some of its expired fields, or with their number.
 func (l *Loader) loadExpired(p *version.Projection) (*version.Cell, error) {
 	if all := l.Head.FieldExpiries(); p.Expired == 0 && l.Now >= all.Latest {
-		return l.Head.WithExpiredCount(all.Fields), nil
+		return l.Head.AsHash().WithExpiredCount(all.Fields), nil
 	}
 	o, end := l.indexedOrder(expiries), version.ExpiryPosition(l.Now+1)
 	if p.Expired > 0 {
@@ -36,7 +36,7 @@ func (l *Loader) loadExpired(p *version.Projection) (*version.Cell, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.Head.WithExpiredCount(n), nil
+	return l.Head.AsHash().WithExpiredCount(n), nil
 }
 
 // namesIn returns the names of the first fields with expiry positions in [from, to), at most limit.
@@ -78,7 +78,7 @@ func (l *Loader) TightenExpiryBounds() (*version.Cell, error) {
 	if err := errors.Join(errFirst, errLast); err != nil {
 		return l.Head, err
 	}
-	return l.Head.WithExpiryBounds(earliest, latest), nil
+	return l.Head.AsHash().WithExpiryBounds(earliest, latest), nil
 }
 
 // expiryAtEnd returns the time in the first order row, or in the last.
@@ -121,7 +121,7 @@ func (l *Loader) unexpiredSample(cursor uint64, count, wanted int) ([]version.Fi
 	if found, err = l.sampleByExpiry(count); err != nil {
 		return nil, err
 	}
-	missing := min(wanted-len(found), l.Head.NumPersistentFields())
+	missing := min(wanted-len(found), l.Head.AsHash().NumPersistentFields())
 	if missing <= 0 {
 		return found, nil
 	}
@@ -149,12 +149,12 @@ func (l *Loader) unexpiredNames(now int64, limit int) ([][]byte, error) {
 }
 
 func (l *Loader) isUnexpired(f *version.Field) bool {
-	at := l.Head.FieldExpiry(f)
+	at := l.Head.AsHash().FieldExpiry(f)
 	return at == 0 || at > l.Now
 }
 
 func (l *Loader) isPersistent(f *version.Field) bool {
-	return l.Head.FieldExpiry(f) == 0 && l.isInHash(f)
+	return l.Head.AsHash().FieldExpiry(f) == 0 && l.isInHash(f)
 }
 
 // isInHash reports whether a field is visible in the hash, unless it has expired.

@@ -19,8 +19,8 @@ func (l *Loader) loadElements(p *version.Projection) (*version.Cell, error) {
 	if p.Find != nil {
 		return l.findElements(p.Find)
 	}
-	wanted := l.Head.Elements(*p)
-	if found := l.Head.AtEnds(wanted); found != nil {
+	wanted := l.Head.AsSequence().Elements(*p)
+	if found := l.Head.AsSequence().AtEnds(wanted); found != nil {
 		return found, nil
 	}
 	var fields []version.Field
@@ -32,14 +32,14 @@ func (l *Loader) loadElements(p *version.Projection) (*version.Cell, error) {
 		}
 		fields = append(fields, some...)
 	}
-	return l.Head.WithElements(wanted, fields), nil
+	return l.Head.AsSequence().WithElements(wanted, fields), nil
 }
 
 // elementsAt returns consecutive elements, and teaches the rank index the ranks that it passes.
 func (l *Loader) elementsAt(walk overlay.Walker, s version.Interval) (fields []version.Field, err error) {
 	index, state := &l.Indexes.ranks, l.Stored.Digest()
 	from, to := elementRows(l.Row, l.Head)
-	name, n := RowPrefix(l.Row, l.Head.RowSet), l.Head.NumElements()
+	name, n := RowPrefix(l.Row, l.Head.RowSet), l.Head.AsSequence().NumElements()
 	skip, skipBack := s.At, n-s.At-s.N
 	switch {
 	case !isFarFromEnds(l.Head, s) || l.Head.HasInvisibleRows():
@@ -85,16 +85,16 @@ func (l *Loader) elementsAt(walk overlay.Walker, s version.Interval) (fields []v
 
 // isFarFromEnds reports whether elements lie so far from both ends that the rank index pays off.
 func isFarFromEnds(head *version.Cell, s version.Interval) bool {
-	return min(s.At, head.NumElements()-s.At-s.N) > 2*rank.MarkSpacing
+	return min(s.At, head.AsSequence().NumElements()-s.At-s.N) > 2*rank.MarkSpacing
 }
 
 // WarmRanks makes the first, long walk through a list on the caller's goroutine, so that the lane
 // that needs p finds the list in the rank index.
 func (r *Reader) WarmRanks(k wire.Key, head *version.Cell, p version.Projection) {
-	if !slices.ContainsFunc(head.Elements(p), func(s version.Interval) bool { return isFarFromEnds(head, s) }) {
+	if !slices.ContainsFunc(head.AsSequence().Elements(p), func(s version.Interval) bool { return isFarFromEnds(head, s) }) {
 		return
 	}
-	if row := rowOf(k); !head.HasRanks(p) && !head.IsSortedSet() && !r.Indexes.ranks.Tracks(RowPrefix(row, head.RowSet)) {
+	if row := rowOf(k); !head.AsSequence().HasRanks(p) && !head.IsSortedSet() && !r.Indexes.ranks.Tracks(RowPrefix(row, head.RowSet)) {
 		_, _ = r.query(row, head, &p) // the lane meets and reports the same error
 	}
 }
@@ -103,7 +103,7 @@ func (r *Reader) WarmRanks(k wire.Key, head *version.Cell, p version.Projection)
 // and returns the next n. It calls mark with every [rank.MarkSpacing]-th row that it skips.
 func visibleElements(walk overlay.Walker, head *version.Cell, from, to []byte, back bool, skip, n int, mark func(row []byte, skipped int)) (fields []version.Field, err error) {
 	allVisible, skipped := !head.HasInvisibleRows(), 0
-	fields = make([]version.Field, 0, min(n, head.NumElements()))
+	fields = make([]version.Field, 0, min(n, head.AsSequence().NumElements()))
 	err = walk(from, to, back, func(row, value []byte, damaged error) (bool, error) {
 		if skipped < skip && allVisible {
 			if skipped++; skipped%rank.MarkSpacing == 0 {
@@ -130,7 +130,7 @@ func visibleElements(walk overlay.Walker, head *version.Cell, from, to []byte, b
 
 // elementRows returns the range of rows that holds the visible elements of a list or stream.
 func elementRows(row []byte, head *version.Cell) (from, to []byte) {
-	from, to = head.VisiblePositions()
+	from, to = head.AsSequence().VisiblePositions()
 	return rowkey.AppendField(nil, row, head.RowSet, from), rowkey.AppendField(nil, row, head.RowSet, to)
 }
 
@@ -139,7 +139,7 @@ func elementRows(row []byte, head *version.Cell) (from, to []byte) {
 func (l *Loader) FillEnds(n int) (*version.Cell, error) {
 	head := l.Head
 	for side := range 2 {
-		if !head.LacksEnd(side) {
+		if !head.AsSequence().LacksEnd(side) {
 			continue
 		}
 		from, to := elementRows(l.Row, head)
@@ -147,7 +147,7 @@ func (l *Loader) FillEnds(n int) (*version.Cell, error) {
 		if err != nil {
 			return head, err
 		}
-		head = head.WithEnd(side, fields)
+		head = head.AsSequence().WithEnd(side, fields)
 	}
 	return head, nil
 }
@@ -188,7 +188,7 @@ func (l *Loader) elementRun(wanted []version.Field) (found []version.Field, n in
 // remove. It samples both ends of the rows, which is where such elements lie if the list is always
 // pushed to at one end.
 func (l *Loader) withExpiredElements(head *version.Cell) (*version.Cell, error) {
-	first, end := head.ElementPositions()
+	first, end := head.AsSequence().ElementPositions()
 	var sample []version.Field
 	for _, back := range []bool{false, true} {
 		n := 0
@@ -202,7 +202,7 @@ func (l *Loader) withExpiredElements(head *version.Cell) (*version.Cell, error) 
 			return nil, err
 		}
 	}
-	return head.WithExpired(sample), nil
+	return head.AsSequence().WithExpired(sample), nil
 }
 
 // valueSearch is a linear search for the list elements that equal a value.
@@ -229,7 +229,7 @@ func (l *Loader) findElements(f *version.Find) (*version.Cell, error) {
 		slices.Reverse(s.at)
 		slices.Reverse(s.fields)
 	}
-	return l.Head.WithElements(s.at, s.fields), nil
+	return l.Head.AsSequence().WithElements(s.at, s.fields), nil
 }
 
 func (s *valueSearch) visitRow(row, value []byte, damaged error) (more bool, err error) {
@@ -266,7 +266,7 @@ func (s *valueSearch) visitRow(row, value []byte, damaged error) (more bool, err
 // addElement adds the i-th scanned element to the result.
 func (s *valueSearch) addElement(f version.Field, i int) {
 	if s.Back {
-		i = s.head.NumElements() - 1 - i
+		i = s.head.AsSequence().NumElements() - 1 - i
 	}
 	s.at, s.fields = append(s.at, version.Interval{At: i, N: 1}), append(s.fields, f)
 }

@@ -181,8 +181,8 @@ func (l *Loader) namedFields(wanted []version.Field, budget *loadBudget) (found 
 	for i := 0; i < len(wanted); i++ {
 		f := &wanted[i]
 		switch {
-		case l.Head.IsAtEnd(f):
-			if f = l.Head.AtEnd(f); f != nil {
+		case l.Head.AsSequence().IsAtEnd(f):
+			if f = l.Head.AsSequence().AtEnd(f); f != nil {
 				found = append(found, *f)
 			}
 		case mayWalk && len(wanted)-i >= minElementRun && f.IsElement():

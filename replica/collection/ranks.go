@@ -82,7 +82,7 @@ func (l *Loader) listRanker() overlay.Ranker {
 			return nil
 		}
 		if !index.Tracks(prefix) {
-			index.Track(prefix, stored.Digest(), stored.NumElements())
+			index.Track(prefix, stored.Digest(), stored.AsSequence().NumElements())
 		}
 		from, to := elementRows(c.Row, stored)
 		base = &storedRanker{index: index, name: prefix, state: stored.Digest(), prefix: prefix, from: from, to: to, walk: l.Rows.Walk}

@@ -81,7 +81,7 @@ func (r *Reader) Load(k wire.Key, head *version.Cell, p version.Projection) (*ve
 		return head, err
 	}
 	switch how = planFor(head, &p, r.Now()); {
-	case how == headOnly || how == byIndex && head.HasRanks(p):
+	case how == headOnly || how == byIndex && head.AsSequence().HasRanks(p):
 		return head, nil
 	case how == joinAll:
 		return r.Whole(k)

@@ -66,15 +66,15 @@ func (s *Snapshot) Head() *version.Cell { return s.l.Head }
 // have expired. An error is left for Err.
 func (s *Snapshot) CountedHead(now int64) *version.Cell {
 	head := s.l.Head
-	if !head.IsLarge() || !head.ExpiredCountUnknown(now) {
+	if !head.IsLarge() || !head.AsHash().ExpiredCountUnknown(now) {
 		return head
 	}
 	n, err := s.order(expiries, s.l.Rows.Walk).rankOf(version.ExpiryPosition(now + 1))
 	s.recordError(err)
-	if left := head.FieldExpiries().Fields - n; left <= min(n/sparseRatio, maxListed) && head.NumPersistentFields() == 0 {
+	if left := head.FieldExpiries().Fields - n; left <= min(n/sparseRatio, maxListed) && head.AsHash().NumPersistentFields() == 0 {
 		s.sparseAt = now
 	}
-	return head.WithExpiredCount(n)
+	return head.AsHash().WithExpiredCount(n)
 }
 
 // Whole loads the key's cell with all of its fields.
@@ -162,7 +162,7 @@ func (s *Snapshot) Elements(at int) iter.Seq[[]byte] {
 		if s.recordError(err); err != nil || len(first) == 0 {
 			return
 		}
-		_, end := s.l.Head.VisiblePositions()
+		_, end := s.l.Head.AsSequence().VisiblePositions()
 		s.Walk(first[0].Name, end, false, func(f *version.Field) bool {
 			value, visible := s.l.Head.VisibleValue(f)
 			return !visible || yield(value)

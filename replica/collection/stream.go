@@ -48,8 +48,8 @@ func (d *dryRun) LoadField(f *version.Field) *version.Field {
 	switch {
 	case d.err != nil:
 		return nil
-	case d.Head.IsAtEnd(f):
-		return d.recordField(d.Head.AtEnd(f))
+	case d.Head.AsSequence().IsAtEnd(f):
+		return d.recordField(d.Head.AsSequence().AtEnd(f))
 	case !d.mayReadRows():
 		return nil
 	}
@@ -78,7 +78,7 @@ func (d *dryRun) Walk(from, to []byte, back bool, fn func(*version.Field) bool) 
 		return
 	}
 	visit := func(f *version.Field) bool { return fn(d.recordField(f)) }
-	from, to, done := d.Head.WalkEnds(from, to, back, visit)
+	from, to, done := d.Head.AsSequence().WalkEnds(from, to, back, visit)
 	if done || bytes.Compare(from, to) >= 0 {
 		return
 	}

@@ -209,7 +209,7 @@ func (c *Cell) Stripped() *Cell {
 		vs[i].Value = nil
 	}
 	if c.Collection != nil {
-		return c.StrippedTo(vs)
+		return c.strippedTo(vs)
 	}
 	return NewCell(vs, c.Contributions)
 }

@@ -31,8 +31,20 @@
 // everything up to the highest counter. So a client that has read one lagging replica can never
 // erase a write that it has not seen.
 //
-// A large collection is split into a head and one row per field (head.go), and a command loads only a
-// [Projection] of it. codec.go and field_codec.go draw the encoding.
+// # The parts of a cell
+//
+// Commands read a string with [Cell.Winner] and a collection with [Cell.View], and write with
+// [Cell.Put], [Cell.Increment] and [Cell.Edit]. The other methods serve storage and replication. A large
+// collection is split into a head and one row per field, and a command loads only a [Projection] of it.
+//
+//	what a cell has seen         context.go, observed.go, field_context.go
+//	any head                     head.go, projection.go; merges in head_merge.go and merge_fast.go
+//	a list's or stream's head    [Cell.AsSequence]: ends.go, list.go, stream.go
+//	a hash's head                [Cell.AsHash]: field_expiry.go, field_order.go
+//	a sorted set's head          zset.go
+//	a large key, span by span    transfer.go, merge_paged.go
+//	some pages of a long string  excerpt.go
+//	the encoding                 codec.go, field_codec.go, field_row.go
 //
 // The package is pure. Nothing here reads a clock, a disk or a socket, starts a goroutine, or keeps
 // state between calls ([Clock] excepted, which is told the time by its owner). The same input must

@@ -133,6 +133,13 @@ func (c *Collection) updateEnds(changed []Field, was *Collection, begin Timestam
 	c.ends = now
 }
 
+// SequenceHead is a cell seen as the head of a large list or stream: its elements in their order, and
+// its end caches. The methods for ranks are in list.go, and the walk is in stream.go.
+type SequenceHead struct{ cell *Cell }
+
+// AsSequence returns the head as a [SequenceHead]. It checks nothing: see [Cell.HasEnds].
+func (c *Cell) AsSequence() SequenceHead { return SequenceHead{c} }
+
 // HasEnds reports whether the cell is the head of a large list or stream.
 func (c *Cell) HasEnds() bool {
 	return c.IsLarge() && c.Kind().isOrdered() && (c.of(List).fields == 0 || c.of(Stream).fields == 0)
@@ -140,21 +147,21 @@ func (c *Cell) HasEnds() bool {
 
 // IsAtEnd reports whether a head's end caches tell if an element exists, so that its row need
 // not be read.
-func (c *Cell) IsAtEnd(f *Field) bool {
-	if c.ends == nil || !f.IsElement() || c.HasExpiredFields() {
+func (h SequenceHead) IsAtEnd(f *Field) bool {
+	if h.cell.ends == nil || !f.IsElement() || h.cell.HasExpiredFields() {
 		return false
 	}
-	_, isNew := c.ends.pushedTo(f.Name, f.Name)
-	return isNew || c.ends[0].covers(f.Name, 0) || c.ends[1].covers(f.Name, 1)
+	_, isNew := h.cell.ends.pushedTo(f.Name, f.Name)
+	return isNew || h.cell.ends[0].covers(f.Name, 0) || h.cell.ends[1].covers(f.Name, 1)
 }
 
 // AtEnd returns an element for which IsAtEnd is true, or nil if it does not exist.
-func (c *Cell) AtEnd(f *Field) *Field {
-	if _, isNew := c.ends.pushedTo(f.Name, f.Name); isNew {
+func (h SequenceHead) AtEnd(f *Field) *Field {
+	if _, isNew := h.cell.ends.pushedTo(f.Name, f.Name); isNew {
 		return nil
 	}
-	for side := range c.ends {
-		if e := &c.ends[side]; e.cache.n > 0 && !outside(f.Name[1:], e.bound, side) && e.covers(f.Name, side) {
+	for side := range h.cell.ends {
+		if e := &h.cell.ends[side]; e.cache.n > 0 && !outside(f.Name[1:], e.bound, side) && e.covers(f.Name, side) {
 			if i, found := e.cache.search(f.Name, side); found {
 				return e.cache.field(i)
 			}
@@ -164,12 +171,12 @@ func (c *Cell) AtEnd(f *Field) *Field {
 }
 
 // HasRanks reports whether a list's end caches hold all elements that p selects.
-func (c *Cell) HasRanks(p Projection) bool {
-	if c.ends == nil || p.Find != nil || p.Complement || c.Kind() != List {
+func (h SequenceHead) HasRanks(p Projection) bool {
+	if h.cell.ends == nil || p.Find != nil || p.Complement || h.cell.Kind() != List {
 		return false
 	}
-	n := c.NumElements()
-	return !slices.ContainsFunc(p.Ranks, func(r Ranks) bool { return !c.ends.cover(r.of(n), n) })
+	n := h.NumElements()
+	return !slices.ContainsFunc(p.Ranks, func(r Ranks) bool { return !h.cell.ends.cover(r.of(n), n) })
 }
 
 // cover reports whether the end caches hold an interval of a list of n elements.
@@ -188,16 +195,16 @@ func (e *ends) nearest(i, n int) (endCache, int) {
 
 // LacksEnd reports whether the head of a large list or stream needs the end on a side loaded: 0
 // is left, and 1 is right.
-func (c *Cell) LacksEnd(side int) bool {
-	if !c.HasEnds() || c.NumElements() == 0 {
+func (h SequenceHead) LacksEnd(side int) bool {
+	if !h.cell.HasEnds() || h.NumElements() == 0 {
 		return false
 	}
-	return c.ends == nil || c.ends[side].bound == nil || c.ends[side].cache.n == 0 && c.bytes/int(c.of(c.Kind()).fields) < maxCachedElement/2
+	return h.cell.ends == nil || h.cell.ends[side].bound == nil || h.cell.ends[side].cache.n == 0 && h.cell.bytes/int(h.cell.of(h.cell.Kind()).fields) < maxCachedElement/2
 }
 
-// EndBounds returns two positions between which all visible elements lie, or nil if they are
+// endBounds returns two positions between which all visible elements lie, or nil if they are
 // unknown.
-func (c *Cell) EndBounds() (first, last []byte) {
+func (c *Cell) endBounds() (first, last []byte) {
 	if c.ends == nil {
 		return nil, nil
 	}
@@ -206,8 +213,8 @@ func (c *Cell) EndBounds() (first, last []byte) {
 
 // ElementPositions returns the range of positions [from, to) of a list's elements or a stream's
 // entries.
-func (c *Cell) ElementPositions() (from, to []byte) {
-	k := c.Kind()
+func (h SequenceHead) ElementPositions() (from, to []byte) {
+	k := h.cell.Kind()
 	if k == Stream {
 		return []byte{byte(k), EntryName}, []byte{byte(k), EntryName + 1}
 	}
@@ -215,9 +222,9 @@ func (c *Cell) ElementPositions() (from, to []byte) {
 }
 
 // VisiblePositions is ElementPositions narrowed to the visible elements.
-func (c *Cell) VisiblePositions() (from, to []byte) {
-	from, to = c.ElementPositions()
-	if first, last := c.EndBounds(); last != nil {
+func (h SequenceHead) VisiblePositions() (from, to []byte) {
+	from, to = h.ElementPositions()
+	if first, last := h.cell.endBounds(); last != nil {
 		k := from[:1:1]
 		return append(k, first...), append(append(k, last...), 0)
 	}
@@ -225,15 +232,15 @@ func (c *Cell) VisiblePositions() (from, to []byte) {
 }
 
 // WithEnd returns the head with one end set to fields: its visible elements, outermost first.
-func (c *Cell) WithEnd(side int, fields []Field) *Cell {
+func (h SequenceHead) WithEnd(side int, fields []Field) *Cell {
 	var now ends
-	if c.ends != nil {
-		now = *c.ends
+	if h.cell.ends != nil {
+		now = *h.cell.ends
 	}
 	if now[side] = (end{cache: newEndCache(fields)}); len(fields) > 0 {
 		now[side].bound = bytes.Clone(fields[0].Name[1:])
 	}
-	next := c.cloneHead()
+	next := h.cell.cloneHead()
 	next.ends = &now
 	return next
 }
@@ -244,11 +251,11 @@ func (c *Cell) withEndsFrom(fields []Field) *Cell {
 		return c
 	}
 	fields = ofKind(fields, c.Kind())
-	fields = fields[:min(len(fields), c.NumElements())] // a stream's metadata sorts after its entries
+	fields = fields[:min(len(fields), c.AsSequence().NumElements())] // a stream's metadata sorts after its entries
 	n := min(len(fields), EndCacheLen)
 	right := slices.Clone(fields[len(fields)-n:])
 	slices.Reverse(right)
-	return c.WithEnd(0, fields[:n]).WithEnd(1, right)
+	return c.AsSequence().WithEnd(0, fields[:n]).AsSequence().WithEnd(1, right)
 }
 
 // EndBytes estimates the memory of the end caches.
@@ -261,7 +268,7 @@ func (c *Collection) EndBytes() int {
 
 // ends appends the bounds of both ends.
 func (e *encoder) ends(c *Collection) {
-	first, last := (&Cell{Collection: c}).EndBounds()
+	first, last := (&Cell{Collection: c}).endBounds()
 	e.buf = codec.AppendBytes(codec.AppendBytes(e.buf, first), last)
 }
 

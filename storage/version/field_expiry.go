@@ -170,19 +170,26 @@ func (c *Cell) expiryCount() *expiryCount {
 	return c.of(Hash).expiring
 }
 
+// HashHead is a cell seen as the head of a large hash, which counts its expiring fields without
+// holding them.
+type HashHead struct{ cell *Cell }
+
+// AsHash returns the head as a [HashHead]. It checks nothing.
+func (c *Cell) AsHash() HashHead { return HashHead{c} }
+
 // FieldExpiry returns the expiry with which [Cell.FieldExpiries] counts a field of the cell, or 0
 // if it does not count the field.
-func (c *Cell) FieldExpiry(f *Field) int64 {
+func (h HashHead) FieldExpiry(f *Field) int64 {
 	if !f.hasExpiries() {
 		return 0
 	}
-	begin, _ := c.begin()
+	begin, _ := h.cell.begin()
 	return f.expiry(begin)
 }
 
 // HasLooseExpiryBounds reports whether merges into a head may have removed the field with the
 // earliest or the latest expiry. A head cannot know which field comes next, so the replica must
-// tell it ([Cell.WithExpiryBounds]) before it stores the head. Otherwise the key would outlive its
+// tell it ([HashHead.WithExpiryBounds]) before it stores the head. Otherwise the key would outlive its
 // last field.
 func (c *Cell) HasLooseExpiryBounds() bool {
 	x := c.expiryCount()
@@ -191,29 +198,29 @@ func (c *Cell) HasLooseExpiryBounds() bool {
 
 // WithExpiryBounds returns a head that has expiring fields with their exact earliest and latest
 // expiry. The digest and the loaded fields stay the same.
-func (c *Cell) WithExpiryBounds(earliest, latest int64) *Cell {
-	coll := *c.Collection
-	coll.Fields, coll.kinds = slices.Clone(c.Fields), cloneCounts(nil, c.kinds)
+func (h HashHead) WithExpiryBounds(earliest, latest int64) *Cell {
+	coll := *h.cell.Collection
+	coll.Fields, coll.kinds = slices.Clone(h.cell.Fields), cloneCounts(nil, h.cell.kinds)
 	x := coll.countOf(Hash).expiring
 	x.Earliest, x.Latest, x.loose = earliest, latest, false
-	next := &Cell{Versions: slices.Clone(c.Versions), Contributions: c.Contributions, Collection: &coll}
+	next := &Cell{Versions: slices.Clone(h.cell.Versions), Contributions: h.cell.Contributions, Collection: &coll}
 	next.encode()
 	return next
 }
 
 // ExpiredCountUnknown reports whether the cell is a head of which some fields, but not all, have
 // expired at the Unix time now, in ms. [View.Len] is then an upper bound, unless all fields are
-// loaded or [Cell.WithExpiredCount] has given their number.
-func (c *Cell) ExpiredCountUnknown(now int64) bool {
-	x := c.expiryCount()
-	return x != nil && c.RowSet > 0 && !x.counted && now >= x.Earliest && now < x.Latest
+// loaded or [HashHead.WithExpiredCount] has given their number.
+func (h HashHead) ExpiredCountUnknown(now int64) bool {
+	x := h.cell.expiryCount()
+	return x != nil && h.cell.RowSet > 0 && !x.counted && now >= x.Earliest && now < x.Latest
 }
 
 // WithExpiredCount returns a head that has expiring fields, for a reader that has counted n of
 // them as expired. The loaded fields stay the same. A merge forgets the count.
-func (c *Cell) WithExpiredCount(n int) *Cell {
-	next := c.cloneHead()
-	next.loaded, next.kinds = c.loaded, cloneCounts(nil, c.kinds)
+func (h HashHead) WithExpiredCount(n int) *Cell {
+	next := h.cell.cloneHead()
+	next.loaded, next.kinds = h.cell.loaded, cloneCounts(nil, h.cell.kinds)
 	x := next.countOf(Hash).expiring
 	x.counted, x.expired = true, n
 	return next
@@ -290,7 +297,7 @@ func (c *Cell) ExpiredFields(now int64) iter.Seq[[]byte] {
 }
 
 func (c *Cell) hasFieldExpired(f *Field, now int64) bool {
-	return visibility{now: now}.hasReached(c.FieldExpiry(f))
+	return visibility{now: now}.hasReached(c.AsHash().FieldExpiry(f))
 }
 
 // removeExpiredFields is Edit for [Edit.OnlyExpired]. No client has asked for this write, so it

@@ -23,7 +23,9 @@ func (c *Cell) HasOrderRows() bool {
 func (c *Cell) HasPassedFieldExpiry(now int64) bool { return c.expiryCount().hasExpired(now) }
 
 // NumPersistentFields returns how many fields of the hash's stored generation have no expiry.
-func (c *Cell) NumPersistentFields() int { return int(c.of(Hash).visible) - c.FieldExpiries().Fields }
+func (h HashHead) NumPersistentFields() int {
+	return int(h.cell.of(Hash).visible) - h.cell.FieldExpiries().Fields
+}
 
 // AppendOrderPosition appends to dst the score position or the expiry position of f in the
 // collection whose head is c. It returns nil if f has neither.
@@ -31,7 +33,7 @@ func (c *Cell) AppendOrderPosition(dst []byte, f *Field) []byte {
 	if Kind(f.Name[0]) != Hash {
 		return c.AppendScorePosition(dst, f)
 	}
-	at := c.FieldExpiry(f)
+	at := c.AsHash().FieldExpiry(f)
 	if at == 0 {
 		return nil
 	}

@@ -38,7 +38,7 @@ func (s *splitCell) whole() *Cell {
 // expiries returns the fields' expiries in order, as a replica's index has them.
 func (s *splitCell) expiries() (sorted []int64) {
 	for _, f := range s.fields {
-		if expiry := s.head.FieldExpiry(&f); expiry != 0 {
+		if expiry := s.head.AsHash().FieldExpiry(&f); expiry != 0 {
 			sorted = append(sorted, expiry)
 		}
 	}
@@ -48,11 +48,11 @@ func (s *splitCell) expiries() (sorted []int64) {
 
 // counted returns the head for a reader of its length at the Unix time now, in ms.
 func (s *splitCell) counted(now int64) *Cell {
-	if !s.head.ExpiredCountUnknown(now) {
+	if !s.head.AsHash().ExpiredCountUnknown(now) {
 		return s.head
 	}
 	expired, _ := slices.BinarySearch(s.expiries(), now+1)
-	return s.head.WithExpiredCount(expired)
+	return s.head.AsHash().WithExpiredCount(expired)
 }
 
 // store stores the result of a merge, and splits it if possible.
@@ -66,7 +66,7 @@ func (s *splitCell) store(c *Cell) {
 		}
 		if s.head = c; c.HasLooseExpiryBounds() {
 			expiries := s.expiries()
-			s.head = c.WithExpiryBounds(expiries[0], expiries[len(expiries)-1])
+			s.head = c.AsHash().WithExpiryBounds(expiries[0], expiries[len(expiries)-1])
 		}
 	case c != nil && c.Collection != nil && c.CanSplit():
 		var fields []Field
@@ -233,7 +233,7 @@ func TestHeadHasTheString(t *testing.T) {
 			for _, theirs := range slices.Concat(w.replicas, w.network) {
 				answer := Merge(theirs.cell, written).State()
 				if answer.IsCollection() {
-					answer = answer.StrippedTo(slices.Clone(answer.Versions))
+					answer = answer.strippedTo(slices.Clone(answer.Versions))
 				}
 				answer, err := DecodeCell(answer.Bytes())
 				if err != nil {

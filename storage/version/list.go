@@ -144,7 +144,7 @@ func Intervals(ranks []Ranks, n int) (out []Interval) {
 
 // NumElements returns how many elements of a large list, or entries of a large stream, are
 // visible.
-func (c *Cell) NumElements() int { return int(c.of(c.Kind()).elements()) }
+func (h SequenceHead) NumElements() int { return int(h.cell.of(h.cell.Kind()).elements()) }
 
 // VisibleValue returns a field's value, unless the field belongs to an earlier generation.
 func (c *Cell) VisibleValue(f *Field) (value []byte, ok bool) {
@@ -160,20 +160,20 @@ func (c *Cell) isVisible(f *Field) bool {
 
 // WithExpired returns a list's head with the expired ones among fields loaded too, so that an
 // edit removes them.
-func (c *Cell) WithExpired(fields []Field) *Cell {
-	fields = slices.DeleteFunc(fields, func(f Field) bool { return c.isVisible(&f) })
+func (h SequenceHead) WithExpired(fields []Field) *Cell {
+	fields = slices.DeleteFunc(fields, func(f Field) bool { return h.cell.isVisible(&f) })
 	if len(fields) == 0 {
-		return c
+		return h.cell
 	}
-	next, coll := *c, *c.Collection
-	coll.loaded = union(c.loaded, Sorted(fields), compareFields, func(f, _ Field) Field { return f })
+	next, coll := *h.cell, *h.cell.Collection
+	coll.loaded = union(h.cell.loaded, Sorted(fields), compareFields, func(f, _ Field) Field { return f })
 	next.Collection = &coll
 	return &next
 }
 
 // Elements returns the intervals of a list that p needs loaded.
-func (c *Cell) Elements(p Projection) []Interval {
-	n := c.NumElements()
+func (h SequenceHead) Elements(p Projection) []Interval {
+	n := h.NumElements()
 	wanted := Intervals(p.Ranks, n)
 	if p.Complement && 2*count(wanted) > n {
 		return between(wanted, n)
@@ -202,25 +202,25 @@ func between(all []Interval, n int) (out []Interval) {
 
 // AtEnds returns a list's head with the wanted elements loaded from its end caches, or nil if
 // some are not cached.
-func (c *Cell) AtEnds(wanted []Interval) *Cell {
-	n := c.NumElements()
-	if c.ends == nil || slices.ContainsFunc(wanted, func(s Interval) bool { return !c.ends.cover(s, n) }) {
+func (h SequenceHead) AtEnds(wanted []Interval) *Cell {
+	n := h.NumElements()
+	if h.cell.ends == nil || slices.ContainsFunc(wanted, func(s Interval) bool { return !h.cell.ends.cover(s, n) }) {
 		return nil
 	}
 	fields := make([]Field, 0, count(wanted))
 	for _, s := range wanted {
 		for at := s.At; at < s.At+s.N; at++ {
-			e, i := c.ends.nearest(at, n)
+			e, i := h.cell.ends.nearest(at, n)
 			fields = append(fields, *e.field(i))
 		}
 	}
-	return c.WithElements(wanted, fields)
+	return h.WithElements(wanted, fields)
 }
 
 // WithElements returns a list's head with fields loaded as the elements of the wanted
 // intervals.
-func (c *Cell) WithElements(wanted []Interval, fields []Field) *Cell {
-	next := c.With(fields)
+func (h SequenceHead) WithElements(wanted []Interval, fields []Field) *Cell {
+	next := h.cell.With(fields)
 	next.intervals = wanted
 	return next
 }

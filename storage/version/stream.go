@@ -132,16 +132,16 @@ func (v View) ContiguousDots() DotSet {
 // WalkEnds starts a walk over a large list or stream with the elements in the head's end
 // caches. The arguments are those of [Source.Walk]. It returns the range that is left to read
 // from rows, or done.
-func (c *Cell) WalkEnds(from, to []byte, back bool, fn func(f *Field) bool) (restFrom, restTo []byte, done bool) {
-	first, behind := c.ElementPositions()
-	if !c.HasEnds() || c.ends == nil || c.HasExpiredFields() || bytes.Compare(from, first) < 0 || bytes.Compare(to, behind) > 0 {
+func (h SequenceHead) WalkEnds(from, to []byte, back bool, fn func(f *Field) bool) (restFrom, restTo []byte, done bool) {
+	first, behind := h.ElementPositions()
+	if !h.cell.HasEnds() || h.cell.ends == nil || h.cell.HasExpiredFields() || bytes.Compare(from, first) < 0 || bytes.Compare(to, behind) > 0 {
 		return from, to, false
 	}
 	side := 0 // where the walk begins
 	if back {
 		side = 1
 	}
-	begin, end, total := c.ends[side].cache, c.ends[1-side].cache, c.NumElements()
+	begin, end, total := h.cell.ends[side].cache, h.cell.ends[1-side].cache, h.NumElements()
 	inRange := func(name []byte) bool { return bytes.Compare(name, from) >= 0 && bytes.Compare(name, to) < 0 }
 	visit := func(e endCache, i int) bool { return !inRange(e.name(i)) || fn(e.field(i)) }
 	// A walk from the outermost element, as in every XADD, touches no memory of the far end.
@@ -157,7 +157,7 @@ func (c *Cell) WalkEnds(from, to []byte, back bool, fn func(f *Field) bool) (res
 			return from, to, true
 		}
 	}
-	first, behind = c.VisiblePositions()
+	first, behind = h.VisiblePositions()
 	switch n := begin.n; {
 	case n == total:
 		return from, to, true

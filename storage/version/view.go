@@ -155,7 +155,7 @@ func (v View) At(i int) (name, value []byte) {
 		value, _ = f.value(v.visibility())
 		return f.Name[1:], value
 	}
-	if v.ends != nil && len(v.fields) == 0 { // see Cell.HasRanks
+	if v.ends != nil && len(v.fields) == 0 { // see SequenceHead.HasRanks
 		e, at := v.ends.nearest(i, v.n)
 		name, value = e.at(at)
 		return name[1:], value

@@ -145,7 +145,7 @@ func (b *Bound) position(byName bool, score float64, upper bool) []byte {
 // FirstPosition returns a lower bound for the score positions of a large sorted set. It is
 // stored, so that finding the first member does not scan past a million removed ones.
 func (c *Cell) FirstPosition() []byte {
-	if first, _ := c.EndBounds(); len(first) > 0 && first[0] == inOrder { // else the bound is from when the key was a list
+	if first, _ := c.endBounds(); len(first) > 0 && first[0] == inOrder { // else the bound is from when the key was a list
 		return first
 	}
 	return []byte{inOrder}

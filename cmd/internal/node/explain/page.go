@@ -152,7 +152,7 @@ func pageOfCell(cell *version.Cell, q pageRequest, now int64) (_ page, ok bool) 
 		if view.Kind == version.SortedSet {
 			return pageOfMembers(view, membersFrom(view, q.Cursor.Index), q.Cursor), true
 		}
-		from, to := cell.ElementPositions()
+		from, to := cell.AsSequence().ElementPositions()
 		return pageOfFields(view, fieldsBetween(cell, laterPosition(from, q.Cursor), to), q.Cursor), true
 	}
 	s, ok := cell.Winner(now)
@@ -204,9 +204,9 @@ func (e *Explainer) largePage(q pageRequest, now int64) (p page, err error) {
 
 // storedFields yields the fields of a large collection from a cursor on.
 func storedFields(s *collection.Snapshot, c cursor) iter.Seq[*version.Field] {
-	from, to := s.Head().ElementPositions()
+	from, to := s.Head().AsSequence().ElementPositions()
 	if s.Head().HasEnds() { // a queue has many deleted rows before its first element
-		from, to = s.Head().VisiblePositions()
+		from, to = s.Head().AsSequence().VisiblePositions()
 	}
 	return func(yield func(*version.Field) bool) { s.Walk(laterPosition(from, c), to, false, yield) }
 }
