@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/keyspace"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -307,20 +308,20 @@ func TestLoading(t *testing.T) {
 	bubble(t, 1, Options{}, func(r *rig) {
 		n := r.nodes["n1"]
 		n.setView(route.View{})
-		if _, err := n.read("k", 1); err != route.ErrLoading {
+		if _, err := n.read("k", 1); err != ring.ErrLoading {
 			t.Fatal(err)
 		}
 		writes := []quorum.Write{put("k", "v")}
-		if n.Write(context.Background(), quorum.Request{}, writes); writes[0].Err != route.ErrLoading {
+		if n.Write(context.Background(), quorum.Request{}, writes); writes[0].Err != ring.ErrLoading {
 			t.Fatal(writes[0].Err)
 		}
-		if _, err := n.Route(1, command.Reading); err != route.ErrLoading {
+		if _, err := n.Route(1, command.Reading); err != ring.ErrLoading {
 			t.Fatal(err)
 		}
-		if _, err := n.Count(context.Background(), 0, 0); err != route.ErrLoading {
+		if _, err := n.Count(context.Background(), 0, 0); err != ring.ErrLoading {
 			t.Fatal(err)
 		}
-		if _, err := n.ScanPage(context.Background(), 0, 0, keyspace.Position{}, 0, 10); err != route.ErrLoading {
+		if _, err := n.ScanPage(context.Background(), 0, 0, keyspace.Position{}, 0, 10); err != ring.ErrLoading {
 			t.Fatal(err)
 		}
 	})

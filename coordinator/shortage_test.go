@@ -81,7 +81,7 @@ func TestShortageNamesWhoIsMissing(t *testing.T) {
 			t.Errorf("%v, want %s", err, want)
 		}
 		n.setView(route.View{})
-		if err := n.Shortage(); !errors.Is(err, route.ErrLoading) {
+		if err := n.Shortage(); !errors.Is(err, ring.ErrLoading) {
 			t.Errorf("%v before the ring is known", err)
 		}
 	})

@@ -36,7 +36,7 @@ type Options struct {
 
 	Feed dispatch.ChangeFeed // required
 
-	// NotJoined returns the error for clients while the node is not a member; nil: route.ErrLoading.
+	// NotJoined returns the error for clients while the node is not a member; nil: ring.ErrLoading.
 	NotJoined func() error
 
 	// Users is the cluster's table of users; nil: a table of this server alone, in memory.

@@ -6,9 +6,9 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/quorum"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/session"
+	"github.com/dynaring/dynaring/ring"
 )
 
 // appendReply appends a reply that is a Go value: see [dispatch.Handler].
@@ -47,7 +47,7 @@ func (b *batch) encode(v any) []byte {
 
 // appendError answers with an error, and logs it if clients may not see its text.
 func (b *batch) appendError(err error) {
-	if b.s.NotJoined != nil && err == route.ErrLoading { // whose advice may not fit this node
+	if b.s.NotJoined != nil && err == ring.ErrLoading { // whose advice may not fit this node
 		err = b.s.NotJoined()
 	}
 	text, known := dispatch.ErrorText(err, b.s.Cluster.ActorName)

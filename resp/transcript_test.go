@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/topology"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -166,7 +167,7 @@ func failWith(t *testing.T, c *fakeCluster, d *datadriven.TestData) string {
 		"noquorum":    &route.NoQuorumError{Op: op, Need: 2, Got: 1},
 		"uncertain":   &route.UncertainError{K: 1, W: 2, Dot: version.Dot{Actor: version.Actor{ID: 1, Inc: 2}, Counter: 7}},
 		"lost":        &route.UncertainError{W: 2, Lost: true},
-		"loading":     route.ErrLoading,
+		"loading":     ring.ErrLoading,
 		"notowner":    route.ErrNotOwner,
 		"disk-full":   &storage.DiskFullError{Dir: "/data", Free: 1, Need: 2},
 		"disk-failed": fmt.Errorf("%w: sync", storage.ErrFailed),

@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -79,7 +80,7 @@ func (s *chunkServer) add(reply command.Chunked) (id uint64, err error) {
 	defer s.mu.Unlock()
 	switch {
 	case s.closed:
-		return 0, route.ErrLoading
+		return 0, ring.ErrLoading
 	case len(s.replies) >= maxOpenReplies:
 		return 0, errOpenReplies
 	case s.replies == nil:

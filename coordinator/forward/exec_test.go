@@ -83,7 +83,7 @@ func TestRepliesCodec(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		x := drawExec(t)
 		for i := range x.Commands {
-			x.Commands[i].Err = rapid.SampledFrom([]error{nil, nil, nil, route.ErrNotOwner, route.ErrLoading, errors.New("no")}).Draw(t, "err")
+			x.Commands[i].Err = rapid.SampledFrom([]error{nil, nil, nil, route.ErrNotOwner, ring.ErrLoading, errors.New("no")}).Draw(t, "err")
 		}
 		limit := rapid.IntRange(0, 200).Draw(t, "limit")
 		b := AppendReplies(nil, x, limit)
@@ -91,7 +91,7 @@ func TestRepliesCodec(t *testing.T) {
 		err := eachReply(b, len(x.Commands), func(i int, st status, body []byte) {
 			cmd := &x.Commands[i]
 			switch {
-			case cmd.Err == route.ErrNotOwner || cmd.Err == route.ErrLoading:
+			case cmd.Err == route.ErrNotOwner || cmd.Err == ring.ErrLoading:
 				answered = answered || st != statusNotStarted
 				if st != statusNotStarted {
 					t.Fatal(i, st)

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -73,7 +74,7 @@ func (fw *Forwarder) ServeExec(node string, body []byte, sent version.Timestamp,
 		return
 	}
 	if *s.executor.Load() == nil {
-		from.Fail(peer.CodeLoading, route.ErrLoading.Error())
+		from.Fail(peer.CodeLoading, ring.ErrLoading.Error())
 		return
 	}
 	j, _ := s.pool.Get().(*execJob)
@@ -217,7 +218,7 @@ func (fw *Forwarder) RunLocal(ctx context.Context, req quorum.Request, x *Exec) 
 	exec := *fw.queue.executor.Load()
 	if exec == nil || req.Limits.TooLate(time.Now()) {
 		for i := range x.Commands {
-			x.Commands[i].Err = route.ErrLoading
+			x.Commands[i].Err = ring.ErrLoading
 		}
 		return
 	}

@@ -58,7 +58,7 @@ func (b *block) agreed() (n *wire.Counted, ok bool) {
 // and their times to live, as R owners of each slot know them. Every write and deletion that
 // was acknowledged before is reflected; keys that have expired a moment ago may still be
 // counted. Count fails with *route.NoQuorumError if fewer than R of a slot's owners can be
-// reached, and with route.ErrLoading.
+// reached, and with ring.ErrLoading.
 //
 // Owners maintain the counts, so that no key is read. If owners disagree, a write is nearly
 // always in flight, so all owners are asked again, slot by slot. Slots on which R owners still
@@ -81,7 +81,7 @@ func (sc *Scanner) CountOthers(ctx context.Context, r int) ([]wire.DBCount, erro
 func (sc *Scanner) count(ctx context.Context, r int, what wire.CountRequest, in []ring.Range) (none wire.Counted, err error) {
 	v := sc.router.View()
 	if v.Ring == nil {
-		return none, route.ErrLoading
+		return none, ring.ErrLoading
 	}
 	if _, ok := ctx.Deadline(); !ok {
 		var cancel context.CancelFunc

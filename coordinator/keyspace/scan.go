@@ -7,7 +7,6 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/quorum"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/rowkey"
@@ -41,7 +40,7 @@ type KeyPage struct {
 // ScanPage returns about limit keys of a database, from a position up to the slot to, as R
 // owners of each slot know them: no key is missed that R of its owners hold. A page may have
 // fewer keys, or none, without being the last. ScanPage fails with *route.NoQuorumError if it
-// cannot read anything, and with route.ErrLoading.
+// cannot read anything, and with ring.ErrLoading.
 //
 // Owners skip keys that are dead in their own copies. So a key that is alive only in the merge
 // of two diverged copies, as after a DEL here and an INCR there, is found once these have
@@ -104,7 +103,7 @@ type walk struct {
 func (sc *Scanner) walk(ctx context.Context, w *walk, at Position) (next Position, done bool, err error) {
 	w.manyDead = false
 	if sc.router.Ring() == nil {
-		return at, false, route.ErrLoading
+		return at, false, ring.ErrLoading
 	}
 	deadline := sc.router.Deadline(ctx, time.Now())
 	for range maxSpans {

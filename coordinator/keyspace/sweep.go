@@ -31,11 +31,11 @@ const (
 //
 // A page that cannot be read, or that handle fails on, is tried again a few times; only ctx
 // bounds the whole. Sweep fails before it begins with *route.NoQuorumError if fewer than R of a
-// slot's owners can be reached, and with route.ErrLoading. Calls of handle do not overlap.
+// slot's owners can be reached, and with ring.ErrLoading. Calls of handle do not overlap.
 func (sc *Scanner) Sweep(ctx context.Context, r int, dbs wire.DBs, in []ring.Range, handle func([]wire.KeyedCell) error) error {
 	v := sc.router.View()
 	if v.Ring == nil {
-		return route.ErrLoading
+		return ring.ErrLoading
 	}
 	s := sweeper{sc: sc, ctx: ctx, r: r, dbs: dbs, in: orAllSlots(in), handle: handle, handling: make(chan struct{}, 1)}
 	s.deadBy = sc.opts.Now().Add(-replica.ClockMargin).UnixMilli()

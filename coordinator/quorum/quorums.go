@@ -119,7 +119,7 @@ type Read struct {
 	// few owners answer, fallbacks that hold hints count too, but only an owner can say that
 	// there is no cell.
 	Cell *version.Cell
-	Err  error // *route.NoQuorumError, *route.BehindError, route.ErrLoading or ErrDeferred
+	Err  error // *route.NoQuorumError, *route.BehindError, ring.ErrLoading or ErrDeferred
 }
 
 // Write is one operation to be stored at W.

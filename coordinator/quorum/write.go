@@ -236,7 +236,7 @@ func (d *writeDriver) Reset() {
 // addWrite adds the i-th write to the batch, or returns why it cannot run here and now.
 func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 	if v.Ring == nil {
-		return route.ErrLoading
+		return ring.ErrLoading
 	}
 	q, u := d.q, &w.Update
 	if d.lock == nil {

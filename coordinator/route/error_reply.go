@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/panics"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -30,7 +31,7 @@ func Fault(err error, name func(version.Actor) string) (text string, known bool)
 		return uncertainText(uncertain, name), true
 	case errors.Is(err, ErrBusy):
 		return "NOQUORUM " + err.Error(), true
-	case errors.Is(err, ErrLoading), errors.Is(err, ErrNotOwner):
+	case errors.Is(err, ring.ErrLoading), errors.Is(err, ErrNotOwner):
 		return "LOADING " + err.Error(), true
 	case errors.Is(err, version.ErrBadContext):
 		return "BADCONTEXT " + err.Error(), true

@@ -14,7 +14,7 @@ import (
 )
 
 var (
-	// ErrLoading: the node does not know the ring yet; try again shortly.
+	// ErrLoading is [ring.ErrLoading], which new code names.
 	ErrLoading = ring.ErrLoading
 	// ErrNotOwner: this node is not a current owner of the key, so the write's origin has
 	// another ring. The write was not started here, and the origin tries another owner.
@@ -33,7 +33,7 @@ func NotStarted(err error) bool {
 	if behind := (*BehindError)(nil); errors.As(err, &behind) {
 		return true
 	}
-	return errors.Is(err, ErrNotOwner) || errors.Is(err, ErrLoading) || errors.Is(err, ErrBusy) ||
+	return errors.Is(err, ErrNotOwner) || errors.Is(err, ring.ErrLoading) || errors.Is(err, ErrBusy) ||
 		RefusedLocally(err) || storage.IsDamagedRow(err)
 }
 

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"testing"
 
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -30,7 +31,7 @@ func TestErrorTexts(t *testing.T) {
 			t.Errorf("%q, want %q", got, c.text)
 		}
 	}
-	if errors.Is(ErrNotOwner, ErrLoading) {
+	if errors.Is(ErrNotOwner, ring.ErrLoading) {
 		t.Error("two errors are one")
 	}
 }

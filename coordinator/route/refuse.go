@@ -18,7 +18,7 @@ import (
 func (rt *Router) RefuseUnowned(kind uint8, body []byte, from Answerer) bool {
 	r := rt.Ring()
 	if r == nil {
-		from.Fail(peer.CodeLoading, ErrLoading.Error())
+		from.Fail(peer.CodeLoading, ring.ErrLoading.Error())
 		return true
 	}
 	if rt.ownership.ownsEverySlot(r, rt.opts.Self) || rt.answersFor(r, kind, body) {

@@ -23,7 +23,7 @@ const (
 // Reads and blind writes stay here if this node is a current owner, and otherwise go to the
 // fastest owner. A read-modify-write goes to the slot's Leader. If no owner can be reached, the
 // first reachable node of the preference list's StandIns runs the command. Route fails with
-// *NoQuorumError if there is none, and with ErrLoading.
+// *NoQuorumError if there is none, and with ring.ErrLoading.
 func (rt *Router) Route(slot uint16, class command.Class) (node string, err error) {
 	node, _, err = rt.RouteAround(slot, class, nil)
 	return node, err
@@ -34,7 +34,7 @@ func (rt *Router) Route(slot uint16, class command.Class) (node string, err erro
 func (rt *Router) RouteAround(slot uint16, class command.Class, tried []string) (node string, standIn bool, err error) {
 	v := rt.View()
 	if v.Ring == nil {
-		return "", false, ErrLoading
+		return "", false, ring.ErrLoading
 	}
 	if class != command.Reading && rt.replica.DamagedIn(slot) {
 		others := append(slices.Clone(tried), "") // a write on a damaged row goes to another owner, if there is one

@@ -70,12 +70,12 @@ func (e *ShortageError) failingOps() string {
 	return "reads and writes"
 }
 
-// Shortage returns a *ShortageError if this node could not serve every key now, ErrLoading
+// Shortage returns a *ShortageError if this node could not serve every key now, ring.ErrLoading
 // before it knows the ring, and nil otherwise. It sends no message.
 func (rt *Router) Shortage() error {
 	v := rt.View()
 	if v.Ring == nil {
-		return ErrLoading
+		return ring.ErrLoading
 	}
 	all := clusterHealth{of: map[string]Health{}, leaving: map[string]bool{}}
 	e := ShortageError{Transient: v.Ring.Changing(), In: map[ring.Range]bool{}}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -15,7 +16,7 @@ import (
 func TestIsUnavailable(t *testing.T) {
 	for want, errs := range map[bool][]error{
 		true: {
-			&NoQuorumError{}, &UncertainError{}, ErrBusy, ErrLoading, ErrNotOwner, context.Canceled,
+			&NoQuorumError{}, &UncertainError{}, ErrBusy, ring.ErrLoading, ErrNotOwner, context.Canceled,
 			fmt.Errorf("waiting: %w", context.DeadlineExceeded), command.Fault("TRYAGAIN later"),
 		},
 		false: {command.ErrWrongType, version.ErrOverflow, storage.ErrDiskFull, command.Fault("BUSYKEY exists"), errors.New("BUSY")},

@@ -5,10 +5,10 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/resp/stats"
+	"github.com/dynaring/dynaring/ring"
 )
 
 // A client's command is checked against its user's permissions when it arrives, and again after
@@ -49,7 +49,7 @@ func (c *Caller) Authorize(r *Command, args [][]byte) error {
 		if c.Server.NotJoined != nil {
 			return c.Server.NotJoined()
 		}
-		return route.ErrLoading
+		return ring.ErrLoading
 	case ss.Users.State == login.Loading && !servedWhileLoading(r):
 		return login.ErrLoading
 	case ss.Users.State.Learnt() && ss.User.Unrestricted():

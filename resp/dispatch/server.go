@@ -43,7 +43,7 @@ type Server struct {
 	// CountScripts returns how many scripts this node has compiled, and how many functions and libraries there are.
 	CountScripts func() (cached, functions, libraries int)
 
-	NotJoined func() error // says what the node waits for; nil: route.ErrLoading does
+	NotJoined func() error // says what the node waits for; nil: ring.ErrLoading does
 
 	// Configuration.
 	Table           *Table

@@ -7,7 +7,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/keyspace"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/topology"
@@ -40,7 +39,7 @@ func onSlots(run func(c *dispatch.Caller, t *topology.SlotTable, args [][]byte) 
 		if t := c.SlotTable(); t != nil {
 			return run(c, t, args)
 		}
-		return route.ErrLoading
+		return ring.ErrLoading
 	}
 }
 

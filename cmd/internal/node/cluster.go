@@ -62,7 +62,7 @@ func (c cluster) Members() int {
 // Loading reports whether the node cannot serve its data yet.
 func (c cluster) Loading() bool {
 	_, err := c.n.coordinator.Route(0, command.Reading)
-	return errors.Is(err, route.ErrLoading) || errors.Is(err, route.ErrNotOwner)
+	return errors.Is(err, ring.ErrLoading) || errors.Is(err, route.ErrNotOwner)
 }
 
 // The remaining methods are implemented by the node's components.

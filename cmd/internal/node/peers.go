@@ -9,8 +9,8 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 	"github.com/dynaring/dynaring/coordinator/backup/export"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
 )
@@ -150,7 +150,7 @@ func overloaded(text string) peer.Handler {
 // serveExec hands forwarded commands to the coordinator.
 func (n *Node) serveExec(req *peer.Request) {
 	if !n.phase.Serving.Load() { // still starting: the origin tries another owner
-		req.Fail(peer.CodeLoading, route.ErrLoading.Error())
+		req.Fail(peer.CodeLoading, ring.ErrLoading.Error())
 		return
 	}
 	n.coordinator.ServeExec(req)

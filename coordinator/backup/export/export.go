@@ -12,7 +12,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/backup/snapshot"
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 )
@@ -65,7 +65,7 @@ type Summary struct {
 
 // Export writes the whole cluster to w, as an RDB file. It writes nothing before it has a
 // snapshot with a read quorum of every slot. If it fails later, the file lacks its end. A failure
-// of the cluster is a [command.Fault] or [route.ErrLoading].
+// of the cluster is a [command.Fault] or [ring.ErrLoading].
 //
 // The members hold their snapshots until Export returns, so w must not block for ever.
 func (e *Exporter) Export(ctx context.Context, w io.Writer) (Summary, error) {
@@ -150,7 +150,7 @@ func (e *Exporter) beginFile(w io.Writer, header rdbfile.Header, contents Conten
 // asFault makes an error fit for a client, with the given code unless there is a better one.
 func asFault(err error, code string) error {
 	_, isFault := errors.AsType[command.Fault](err)
-	if isFault || errors.Is(err, route.ErrLoading) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
+	if isFault || errors.Is(err, ring.ErrLoading) || errors.Is(err, context.Canceled) || errors.Is(err, context.DeadlineExceeded) {
 		return err
 	}
 	if _, ok := errors.AsType[*snapshot.NoQuorumError](err); ok {

@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/quorum"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 )
@@ -56,7 +55,7 @@ func (s *Service) Take(ctx context.Context) (*Snapshot, error) {
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		snap := &Snapshot{ID: ID(rand.Uint64()), Ring: s.router.Ring(), service: s}
 		if len(snap.Ring.Members()) == 0 {
-			return nil, route.ErrLoading
+			return nil, ring.ErrLoading
 		}
 		err := snap.runSteps(ctx, absent)
 		if err == nil {

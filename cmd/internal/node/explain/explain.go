@@ -11,7 +11,6 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command/proto"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -100,7 +99,7 @@ func (e *Explainer) Explain(ctx context.Context, key wire.Key, field []byte) (an
 	}
 	v := e.mesh.View()
 	if v.Ring == nil {
-		return nil, route.ErrLoading
+		return nil, ring.ErrLoading
 	}
 	p, replicas := v.Ring.Lookup(key.Slot), []any{}
 	for _, n := range e.askReplicas(ctx, v, q, false, askTimeout) {

@@ -10,9 +10,9 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/admin"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -39,7 +39,7 @@ func (e *Explainer) Peek(ctx context.Context, q admin.Peek) (any, error) {
 	}
 	v := e.mesh.View()
 	if v.Ring == nil {
-		return nil, route.ErrLoading
+		return nil, ring.ErrLoading
 	}
 	c := compareCopies(e.askReplicas(ctx, v, wire.Query{Key: q.Key}, true, peekTimeout))
 	now := e.now().UnixMilli()

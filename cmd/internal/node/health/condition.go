@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/acl/login"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
@@ -95,7 +96,7 @@ func (h *Checker) Condition() Condition {
 		return not(conditionFailed, err.Error())
 	case h.Phase.Stopping.Load():
 		return not(conditionStopping, "the node is shutting down")
-	case errors.Is(short, route.ErrLoading):
+	case errors.Is(short, ring.ErrLoading):
 		return not(conditionLoading, h.Mesh.LoadingError().Error())
 	case !h.Phase.Serving.Load():
 		return not(conditionLoading, "the node has started and is about to take commands")

@@ -9,7 +9,6 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/coordinator"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -62,7 +61,7 @@ func (m *Manager) Init(ctx context.Context) (any, error) {
 // Change carries out an operator's membership change.
 func (m *Manager) Change(ctx context.Context, change gossip.Change) error {
 	if m.opt.Mesh.View().Ring == nil {
-		return route.ErrLoading
+		return ring.ErrLoading
 	}
 	change.W = m.opt.W
 	err := m.opt.Mesh.Gossip.Change(change)

@@ -9,7 +9,6 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -23,7 +22,7 @@ const maxPlannedJoins = 100
 func (m *Manager) Plan(ctx context.Context, changes []gossip.Change) (any, error) {
 	v := m.opt.Mesh.View()
 	if v.Ring == nil {
-		return nil, route.ErrLoading
+		return nil, ring.ErrLoading
 	}
 	events, err := m.plannedEvents(v.Ring, changes)
 	if err != nil {
