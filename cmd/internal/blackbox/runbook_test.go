@@ -11,6 +11,7 @@ import (
 
 const (
 	runbooksPage = "docs/operate/runbooks.md"
+	messagesPage = "docs/operate/status-messages.md"
 	metricsPage  = "docs/reference/metrics.md"
 	statusPage   = "docs/reference/status.md"
 	errorsPage   = "docs/guide/consistency.md"
@@ -33,7 +34,7 @@ var operatorTexts = []struct {
 	pages   []string
 	entry   func(match string) string
 }{
-	{"a line of cluster status", "cmd/internal/node/status/report", regexp.MustCompile(`\b(?:do|wait)\("([^"]*[a-z][^"]*)"|\bWhat: +"([^"]+)"`), 18, []string{runbooksPage}, fixedPart},
+	{"a line of cluster status", "cmd/internal/node/status/report", regexp.MustCompile(`\b(?:do|wait)\("([^"]*[a-z][^"]*)"|\bWhat: +"([^"]+)"`), 18, []string{messagesPage}, fixedPart},
 	{"a metric", "cmd/internal/node/metrics", regexp.MustCompile(`\b(?:gauge|counter|desc)\("(\w+)"|NewDesc\("dynaring_(\w+)"`), 35, metricsPages, metricName},
 	{"an INFO field", "cmd/internal/node/metrics", regexp.MustCompile(`\b(?:now|total)\("(\w+)"|\bname: "(\w+)"`), 24, []string{infoPage}, metricName},
 	{"a metric", "cmd/internal/node/metrics", regexp.MustCompile(`\btotal\("(\w+)"`), 13, metricsPages,
