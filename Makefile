@@ -9,7 +9,8 @@ FUZZTIME ?= 10s
 SESSIONTIME ?= 5m
 PROGRAMS ?= 100000
 ROUNDS ?= 5
-FILL ?= 1000000
+FILL ?= 1500000
+REPAIR ?= 10000000
 PASSED ?= 10000000
 JOIN ?= 10000
 FIGURES ?= 10m
@@ -245,15 +246,22 @@ pgo: build benchtool ## Renew cmd/dynaring/default.pgo, the profile by which the
 	bin/bench -pgo cmd/dynaring/default.pgo
 
 .PHONY: bench
-bench: deps peers headline build-nocgo ## All of docs/reference/performance.md (FILL keys, PASSED elements, JOIN MB, FIGURES 10m): three hours
+bench: deps peers headline build-nocgo ## All of docs/reference/performance.md (FILL and REPAIR keys, PASSED elements, JOIN MB, FIGURES 10m): four hours
 	bin/bench -reads
 	bin/bench -durability
 	bin/bench -latency
 	bin/bench -tail
 	bin/bench -frozen
 	bin/bench -only dynaring -beside bin/dynaring-nocgo -loads SET,GET,INCR,SET/16,GET/16,INCR/16
-	bin/bench -uncached 32
-	bin/bench -uncached 32 -rounds 3 -only dynaring -beside bin/dynaring-nocgo
+	bin/bench -rounds $(ROUNDS) -uncached 16
+	bin/bench -rounds $(ROUNDS) -uncached 16 -disk
+	bin/bench -rounds $(ROUNDS) -uncached 16 -value 100
+	bin/bench -rounds $(ROUNDS) -uncached 16 -value 16384
+	bin/bench -rounds $(ROUNDS) -uncached 16 -hashes
+	bin/bench -rounds $(ROUNDS) -uncached 16 -times 100
+	bin/bench -rounds $(ROUNDS) -uncached 16 -times 100 -disk
+	bin/bench -uncached 16 -only dynaring -beside bin/dynaring-nocgo -loads GET,GET/16,SET,SET/16
+	bin/bench -repair $(REPAIR)
 	bin/bench -footprint 500000 -beside bin/dynaring-nocgo
 	bin/bench -scripts
 	bin/bench -others

@@ -6,19 +6,20 @@
 //
 //	bin/bench -markdown                                 # the headline table
 //	bin/bench -only dynaring -beside OLD -loads SET/16  # a change, against the program without it
+//	bin/bench -uncached 16 -loads GET -profile DIR      # data beyond the cache, with a CPU profile
 //	bin/bench -help                                     # the other measurements
 //
 // Imports point down this list:
 //
 //	compare     systems side by side, in turns
 //	commands    kinds of commands on one cluster
-//	operations  bulk loads, backups, joins, and the paper's figures
+//	operations  bulk loads, backups, joins, repairs, and the paper's figures
 //	eviction    a bounded cache: its size, its rate and its hit rate
 //	pgo         the profile for the compiler
 //	system      starts dynaring, Kvrocks, Redis and etcd
 //	load        generates requests, and times them
 //	measure     options, medians and tables
-//	process     starts programs, and reads their processor time and memory
+//	process     starts programs, and reads their processor time, memory and I/O
 //
 // etcdload, a further module, is optional and loads etcd.
 package main

@@ -15,6 +15,7 @@ import (
 
 	"github.com/redis/go-redis/v9/logging"
 
+	"github.com/dynaring/dynaring/cmd/internal/bench/load"
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
 )
 
@@ -22,6 +23,8 @@ const (
 	defaultClients = 50
 	defaultPort    = 7500
 )
+
+var defaultData = measure.DataSet{Times: 10, ValueSize: 1 << 10}
 
 func main() {
 	logging.Disable() // refused connections are expected while servers start
@@ -38,8 +41,8 @@ func main() {
 // parseFlags returns the measurement that is chosen, and its options.
 func parseFlags(flags *flag.FlagSet, args []string) (m measurement, o measure.Options, err error) {
 	flags.StringVar(&o.Binary, "binary", "bin/dynaring", "the dynaring binary to measure")
-	flags.Func("beside", "another dynaring `binary`, which comparisons add as a system; may be repeated", func(s string) error {
-		o.Beside = append(o.Beside, s)
+	flags.Func("beside", "another dynaring `binary`, which comparisons add as a system; may be repeated, or a list with commas", func(s string) error {
+		o.Beside = append(o.Beside, strings.Split(s, ",")...)
 		return nil
 	})
 	flags.Func("loads", "compare only these `loads`, as in SET,GET/16", func(s string) error {
@@ -51,6 +54,11 @@ func parseFlags(flags *flag.FlagSet, args []string) (m measurement, o measure.Op
 	seconds := flags.Float64("seconds", 0, "length of one turn (default: the measurement's own)")
 	flags.IntVar(&o.Clients, "clients", defaultClients, "connections of the load")
 	flags.BoolVar(&o.Spread, "spread", false, "a comparison spreads the connections over dynaring's nodes, instead of using one")
+	flags.IntVar(&o.Data.Times, "times", defaultData.Times, "with -uncached: the data are so many times the cache")
+	flags.IntVar(&o.Data.ValueSize, "value", defaultData.ValueSize, "with -uncached: the `bytes` of a value")
+	flags.BoolVar(&o.Data.Hashes, "hashes", false, "with -uncached: the values are fields of hashes")
+	flags.BoolVar(&o.Data.Disk, "disk", false, "with -uncached: keep the tables out of the page cache; TMPDIR must be on a disk")
+	flags.StringVar(&o.Profiles, "profile", "", "a comparison also writes a CPU profile of each dynaring under each load to this `folder`")
 	flags.BoolVar(&o.Markdown, "markdown", false, "print the tables as Markdown")
 	flags.IntVar(&o.Port, "port", defaultPort, "the first port to use; each system takes 60")
 	flags.StringVar(&o.Log, "log", "", "write the nodes' logs to this file")
@@ -63,8 +71,13 @@ func parseFlags(flags *flag.FlagSet, args []string) (m measurement, o measure.Op
 		return m, o, fmt.Errorf("%q is not a flag: see -help", flags.Arg(0))
 	case o.Rounds < 0 || *seconds < 0 || o.Clients < 1:
 		return m, o, errors.New("-rounds, -seconds and -clients must be positive")
+	case o.Data.Times < 1 || o.Data.ValueSize < 1 || o.Data.ValueSize > load.MaxValueSize:
+		return m, o, fmt.Errorf("-times and -value must be positive, and -value at most %d", load.MaxValueSize)
 	}
 	m, err = chosen()
+	if err == nil && o.Data != defaultData && m.flag != "uncached" {
+		err = errors.New("-times, -value, -hashes and -disk need -uncached")
+	}
 	o.Rounds = cmp.Or(o.Rounds, m.pace.rounds)
 	o.Turn = cmp.Or(time.Duration(*seconds*float64(time.Second)), m.pace.turn)
 	return m, o, err

@@ -16,6 +16,9 @@ func TestFlagsChooseOneMeasurement(t *testing.T) {
 		"-tail -frozen":                  "-tail and -frozen are two measurements",
 		"-fill 0":                        "use a positive number",
 		"-clients 0":                     "must be positive",
+		"-uncached 16 -hashes -disk":     "uncached: 3 turns of 600ms, size 16",
+		"-uncached 16 -value 0":          "must be positive",
+		"-disk":                          "need -uncached",
 		"tail":                           `"tail" is not a flag`,
 	} {
 		flags := flag.NewFlagSet("bench", flag.ContinueOnError)

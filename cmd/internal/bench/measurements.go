@@ -47,7 +47,7 @@ var measurements = []measurement{
 	{"latency", false, short, compare.Latency, "compare the latency of a single connection"},
 	{"tail", false, medium, compare.Tail, "compare p99.9 under full load"},
 	{"frozen", false, pace{3, 1500 * time.Millisecond}, compare.Frozen, "compare the latency beside a frozen node"},
-	{"uncached", true, pace{7, 600 * time.Millisecond}, compare.Uncached, "compare SET and GET with a cache of so many `MiB`, and ten times as much data"},
+	{"uncached", true, pace{3, 600 * time.Millisecond}, compare.Uncached, "compare reads, writes and counters with a cache of so many `MiB`, and data that outgrow it"},
 	{"footprint", true, short, compare.Footprint, "compare the memory and the disk space for so many `keys`"},
 	{"scripts", false, short, compare.Scripts, "compare short scripts"},
 	{"others", false, pace{3, 400 * time.Millisecond}, compare.Others, "compare with etcd, a synced Redis, and a single one"},
@@ -69,6 +69,7 @@ var measurements = []measurement{
 	{"backup", true, long, operations.Backup, "measure backup and restore of so many `keys`: time, memory, and what clients feel"},
 	{"join", true, long, operations.Join, "measure how fast a node joins three that hold so many `MiB` (less if the disk lacks room)"},
 	{"refill", false, long, operations.Refill, "measure what clients feel while a wiped node is refilled"},
+	{"repair", true, long, operations.Repair, "measure memory, a restart, and the repair of scattered missed writes among so many `keys`"},
 	{"space", true, long, operations.Space, "measure how soon disk space comes back after so many `MiB` were deleted, trimmed or have expired"},
 	{"routes", false, long, operations.Routes, "measure requests through a random node, and through clients that know the owners"},
 

@@ -2,9 +2,7 @@ package compare
 
 import (
 	"context"
-	"fmt"
 	"slices"
-	"strconv"
 
 	"github.com/dynaring/dynaring/cmd/internal/bench/load"
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
@@ -77,28 +75,6 @@ func Frozen(ctx context.Context, o measure.Options) error {
 	return comparison{
 		systems: withKvrocks(o), loads: basicLoads, freeze: true,
 		figures: []figure{p50, p999, longest, rate},
-	}.print(ctx, o)
-}
-
-// The data set of Uncached. Its values are large, so that it is written quickly.
-const (
-	dataPerCache  = 10
-	uncachedValue = 1 << 10 // bytes
-)
-
-// Uncached compares SET and GET of ten times as much data as fits into a cache of o.Size MiB.
-// What the caches miss may still be in the kernel's page cache.
-func Uncached(ctx context.Context, o measure.Options) error {
-	const keysPerMiB = dataPerCache << 20 / uncachedValue
-	if o.Size > load.MaxKeys/keysPerMiB {
-		return fmt.Errorf("-uncached %d: use at most %d", o.Size, load.MaxKeys/keysPerMiB)
-	}
-	set, get := load.NewStrings(o.Size*keysPerMiB, uncachedValue)
-	cache := strconv.Itoa(o.Size)
-	return comparison{
-		systems: append([]system.Spec{system.Kvrocks("--rocksdb.block_cache_size", cache)}, dynaring(o, "", "--cache", cache+"MiB")...),
-		loads:   []load.Load{get.Singly(), get.Pipelined(), set.Singly(), set.Pipelined()},
-		figures: []figure{rate, cpu, p99},
 	}.print(ctx, o)
 }
 

@@ -16,9 +16,6 @@ const footprintRest = 2 * time.Second
 
 // Footprint compares the memory and the disk space that a node takes for o.Size small keys.
 func Footprint(ctx context.Context, o measure.Options) error {
-	if o.Size > load.MaxKeys {
-		return fmt.Errorf("-footprint %d: use at most %d", o.Size, load.MaxKeys)
-	}
 	systems, err := startSystems(ctx, o, usualSystems(o))
 	defer func() { nodesOf(systems).Stop() }()
 	if err != nil {

@@ -3,6 +3,7 @@ package compare
 import (
 	"fmt"
 	"io"
+	"math"
 	"os"
 	"runtime"
 	"slices"
@@ -14,6 +15,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/bench/load"
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
+	"github.com/dynaring/dynaring/cmd/internal/bench/process"
 	"github.com/dynaring/dynaring/cmd/internal/bench/system"
 )
 
@@ -23,6 +25,7 @@ type sample struct {
 	load.Result
 	servers time.Duration // processor time of the system, with what it did after the turn
 	others  time.Duration // processor time of the other systems during the turn
+	io      process.IO    // of the system, with what it did after the turn
 }
 
 // figure is a number that is read from each sample.
@@ -33,15 +36,21 @@ type figure struct {
 }
 
 var (
-	rate = figure{"Requests per second", 0, func(s sample) float64 { return s.Rate(s.load) }}
-	cpu  = figure{"Processor time of all nodes for a request, in µs", 1, func(s sample) float64 {
-		return s.servers.Seconds() * 1e6 / float64(max(s.Sent(s.load)-s.Failed, 1))
-	}}
-	p50     = latency("Median latency", 0.5, 3)
-	p99     = latency("p99", 0.99, 2)
-	p999    = latency("p99.9", 0.999, 1)
-	longest = latency("Longest latency", 1, 1)
+	rate     = figure{"Requests per second", 0, func(s sample) float64 { return s.Rate(s.load) }}
+	cpu      = perRequest("Processor time of all nodes for a request, in µs", func(s sample) float64 { return s.servers.Seconds() * 1e6 })
+	read     = perRequest("Read from files and sockets by all nodes for a request, in KB", func(s sample) float64 { return float64(s.io.Read) / 1e3 })
+	diskRead = perRequest("Read from the disk by all nodes for a request, in KB", func(s sample) float64 { return float64(s.io.DiskRead) / 1e3 })
+	written  = perRequest("Written to files by all nodes for a request, in KB", func(s sample) float64 { return float64(s.io.Written) / 1e3 })
+	p50      = latency("Median latency", 0.5, 3)
+	p99      = latency("p99", 0.99, 2)
+	p999     = latency("p99.9", 0.999, 1)
+	longest  = latency("Longest latency", 1, 1)
 )
+
+// perRequest is a turn's total, divided by the requests that succeeded.
+func perRequest(title string, total func(sample) float64) figure {
+	return figure{title, 1, func(s sample) float64 { return total(s) / float64(max(s.Sent(s.load)-s.Failed, 1)) }}
+}
 
 // latency is a quantile of the time from sending a pipeline until its last reply.
 func latency(title string, quantile float64, decimals int) figure {
@@ -76,7 +85,7 @@ func (r row) cells(f figure) []string {
 	cells := []string{r.name}
 	for i := range r.samples {
 		cell := humanize.FormatFloat("#,###."+strings.Repeat("#", f.decimals), r.median(f, i))
-		if i > 0 {
+		if i > 0 && r.median(f, 0) >= math.Pow10(-f.decimals)/2 { // no ratio to what is printed as 0
 			cell += fmt.Sprintf(" (%.2f)", r.ratio(f, i))
 		}
 		cells = append(cells, cell)
@@ -88,6 +97,7 @@ func (r row) cells(f figure) []string {
 type results struct {
 	systems []*system.System
 	rows    []row
+	memory  []string // of each system in the end
 }
 
 func (r *results) print(w io.Writer, o measure.Options, figures []figure) {
@@ -112,8 +122,21 @@ func (r *results) print(w io.Writer, o measure.Options, figures []figure) {
 		o.Rounds, o.Turn, o.Clients, target, r.describeFailures())
 	clients, others := r.sharesOfMachine()
 	fmt.Fprintf(w, "During turns the load generator took %.0f%% of the machine, and systems at rest %.0f%%.\n", clients, others)
+	fmt.Fprintf(w, "Resident memory of the largest node, in the end and at its peak: %s.\n", strings.Join(r.memory, "; "))
 	fmt.Fprintln(w, describeRun(r.systems))
 }
+
+// describeMemory names a running system's memory.
+func describeMemory(s *system.System) (string, error) {
+	now, err := s.Nodes.Largest(process.Memory)
+	if err != nil {
+		return "", err
+	}
+	peak, err := s.Nodes.Largest(process.PeakMemory)
+	return fmt.Sprintf("%s %d and %d MiB", s.Name, now, peak), err
+}
+
+const noFailures = "none"
 
 // describeFailures says which systems have refused requests.
 func (r *results) describeFailures() string {
@@ -130,7 +153,7 @@ func (r *results) describeFailures() string {
 		}
 	}
 	if list == nil {
-		return "none"
+		return noFailures
 	}
 	return strings.Join(list, "; ")
 }

@@ -1,6 +1,7 @@
 package compare
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -30,13 +31,14 @@ type comparison struct {
 	systems []system.Spec
 	loads   []load.Load
 	freeze  bool     // each load runs a second time, while a node that has no clients is frozen
+	disk    bool     // the tables are kept out of the page cache during turns
 	figures []figure // a table for each
 }
 
 // trial is what happens in a turn. It is a row of the tables.
 type trial struct {
 	load.Load
-	frozen bool
+	frozen, disk bool
 }
 
 func (t trial) String() string {
@@ -78,8 +80,18 @@ func (c comparison) measure(ctx context.Context, o measure.Options) (*results, e
 		if err != nil {
 			return nil, err
 		}
+		if err := writeProfiles(ctx, o, systems, t); err != nil {
+			return nil, err
+		}
 		r.rows = append(r.rows, row)
 		fmt.Fprintf(os.Stderr, "%v: %s\n", time.Since(began).Round(time.Second), strings.Join(row.cells(rate), " | "))
+	}
+	for _, s := range systems {
+		memory, err := describeMemory(s)
+		if err != nil {
+			return nil, cmp.Or(s.Nodes.CheckRunning(), err)
+		}
+		r.memory = append(r.memory, memory)
 	}
 	return r, nil
 }
@@ -92,7 +104,7 @@ func (c comparison) selectTrials(names []string) (trials []trial, err error) {
 		if len(names) > 0 && !slices.Contains(names, l.String()) {
 			continue
 		}
-		trials = append(trials, trial{Load: l})
+		trials = append(trials, trial{Load: l, disk: c.disk})
 		if c.freeze {
 			trials = append(trials, trial{Load: l, frozen: true})
 		}
@@ -164,9 +176,14 @@ func rest(ctx context.Context, s *system.System, period time.Duration) {
 }
 
 // takeRounds gives each system a turn in each round. Another system begins each round.
+// A mix has a first round that does not count, in which the caches take in its hot keys.
 func takeRounds(ctx context.Context, o measure.Options, systems []*system.System, t trial) (row, error) {
 	r := row{name: t.String(), samples: make([][]sample, len(systems))}
-	for round := range o.Rounds {
+	warmUp := 0
+	if t.Mix {
+		warmUp = 1
+	}
+	for round := range warmUp + o.Rounds {
 		for turn := range systems {
 			i := (round + turn) % len(systems)
 			others := nodesOf(slices.Concat(systems[:i], systems[i+1:]))
@@ -174,7 +191,9 @@ func takeRounds(ctx context.Context, o measure.Options, systems []*system.System
 			if err != nil {
 				return r, fmt.Errorf("%s, %v: %w", systems[i].Name, t, err)
 			}
-			r.samples[i] = append(r.samples[i], sample)
+			if round >= warmUp {
+				r.samples[i] = append(r.samples[i], sample)
+			}
 		}
 	}
 	return r, nil
@@ -182,14 +201,17 @@ func takeRounds(ctx context.Context, o measure.Options, systems []*system.System
 
 // takeTurn measures a system once, and leaves it at rest and ready for the next turn.
 func takeTurn(ctx context.Context, s *system.System, others process.Group, t trial, length time.Duration) (sample, error) {
-	thaw := func() {}
-	if t.frozen {
-		thaw = s.Nodes[len(s.Nodes)-1].Freeze()
+	release := func() {}
+	switch {
+	case t.frozen:
+		release = s.Nodes[len(s.Nodes)-1].Freeze()
+	case t.disk:
+		release = s.KeepTablesOnDisk()
 	}
-	own, foreign := s.Nodes.CPUTime(), others.CPUTime()
+	io, own, foreign := s.Nodes.IO(), s.Nodes.CPUTime(), others.CPUTime()
 	result, err := s.Measure(ctx, t.Load, length)
 	foreign = others.CPUTime() - foreign
-	if thaw(); err == nil && t.frozen {
+	if release(); err == nil && t.frozen {
 		err = s.WaitUntilReady(ctx)
 	}
 	if err != nil {
@@ -199,7 +221,7 @@ func takeTurn(ctx context.Context, s *system.System, others process.Group, t tri
 		fmt.Fprintf(os.Stderr, "%s, %v: %d requests failed: %s\n", s.Name, t, result.Failed, result.Error)
 	}
 	rest(ctx, s, restAfterTurn)
-	taken := sample{load: t.Load, Result: result, servers: s.Nodes.CPUTime() - own, others: foreign}
+	taken := sample{load: t.Load, Result: result, servers: s.Nodes.CPUTime() - own, others: foreign, io: s.Nodes.IO().Since(io)}
 	if t.Stock > 0 {
 		err = s.Write(ctx, *t.Filler, result.Sent(t.Load))
 		rest(ctx, s, restAfterTurn)

@@ -14,8 +14,6 @@ import (
 )
 
 const (
-	// zipfExponent is the least that package rand allows, and near the 0.99 of YCSB.
-	zipfExponent = 1.001
 	// keysPerCached is how many keys are requested for each that fits into the cache.
 	keysPerCached = 20
 	// requestsPerCached is how many requests are counted for each key that fits, after as many
@@ -74,7 +72,7 @@ func compareHitRates(ctx context.Context, o measure.Options, policy string) ([]s
 
 // sendZipf warms up caches that hold so many keys, and then counts their hits.
 func sendZipf(ctx context.Context, cached int, caches ...*cache) error {
-	zipf := rand.NewZipf(rand.New(rand.NewPCG(1, 1)), zipfExponent, 1, uint64(keysPerCached*cached))
+	zipf := load.NewZipf(rand.NewPCG(1, 1), keysPerCached*cached)
 	batches, keys := requestsPerCached*cached/lookupBatch+1, make([]int, lookupBatch)
 	for batch := range 2 * batches {
 		for i := range keys {

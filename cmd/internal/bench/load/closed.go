@@ -8,11 +8,9 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math/rand/v2"
 	"net"
 	"os"
 	"slices"
-	"sync/atomic"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -20,8 +18,12 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/bench/process"
 )
 
-// runLimit ends a connection whose server has stopped answering.
-const runLimit = 5 * time.Minute
+const (
+	// runLimit ends a connection whose server has stopped answering.
+	runLimit = 5 * time.Minute
+	// repeatLimit is how long a given number of requests may take.
+	repeatLimit = time.Hour
+)
 
 // Result is what the clients of a closed loop have measured.
 type Result struct {
@@ -44,21 +46,6 @@ type Servers struct {
 	Clients int
 	Wait    bool        // WAIT for a replica after each pipeline of writes
 	TLS     *tls.Config // nil: the ports are plain
-}
-
-// keys chooses the keys that a client requests.
-type keys struct {
-	next func() int  // the number of a key
-	more func() bool // whether to send another pipeline
-}
-
-// inOrder returns keys for at least n requests, with one number after the other. Clients share it.
-func inOrder(l Load, n int) keys {
-	var sent, next atomic.Int64
-	return keys{
-		next: func() int { return int(next.Add(1)) % l.Numbers },
-		more: func() bool { return sent.Add(int64(l.Pipeline)) < int64(n+l.Pipeline) },
-	}
 }
 
 // Fill writes the keys that the requests need.
@@ -85,11 +72,25 @@ func (s Servers) Write(ctx context.Context, r Request, n int) (err error) {
 
 // Repeat sends a request at least n times, for one number after the other. None may fail.
 func (s Servers) Repeat(ctx context.Context, l Load, n int) error {
-	r, err := s.run(ctx, l, inOrder(l, n), runLimit)
-	if err == nil && r.Failed > 0 {
-		err = fmt.Errorf("%v: %d requests failed: %w", l, r.Failed, refusal(r.Error))
+	return s.sendAll(ctx, l, inOrder(l, n))
+}
+
+// Scatter is like Repeat, but the numbers are spread over all that the load has.
+func (s Servers) Scatter(ctx context.Context, l Load, n int) error {
+	return s.sendAll(ctx, l, inOrder(l, n).scattered(l))
+}
+
+func (s Servers) sendAll(ctx context.Context, l Load, k keys) error {
+	r, err := s.run(ctx, l, k, repeatLimit)
+	switch {
+	case err != nil:
+		return err
+	case r.Failed > 0:
+		return fmt.Errorf("%v: %d requests failed: %w", l, r.Failed, refusal(r.Error))
+	case k.more():
+		return fmt.Errorf("%v: only %d requests were answered in %v", l, r.Sent(l), repeatLimit)
 	}
-	return err
+	return nil
 }
 
 // Measure sends a load with random keys for a time. A load with a Stock takes from its keys in
@@ -98,8 +99,7 @@ func (s Servers) Measure(ctx context.Context, l Load, length time.Duration) (Res
 	if l.Stock > 0 {
 		return s.run(ctx, l, inOrder(l, l.Stock), length)
 	}
-	random := keys{next: func() int { return rand.IntN(l.Numbers) }, more: func() bool { return true }}
-	return s.run(ctx, l, random, length)
+	return s.run(ctx, l, atRandom(l), length)
 }
 
 // run sends a load until the keys or the time are used up. Connecting is not timed.
@@ -123,7 +123,7 @@ func (s Servers) run(ctx context.Context, l Load, k keys, length time.Duration) 
 	var clients errgroup.Group
 	for i, conn := range conns {
 		clients.Go(func() (err error) {
-			each[i], err = sendPipelines(conn, newPipeline(l, s.Wait), k, began.Add(length))
+			each[i], err = sendPipelines(conn, newPipelines(l, s.Wait), k, began.Add(length))
 			return err
 		})
 	}
@@ -154,9 +154,10 @@ func (s Servers) loadScript(ctx context.Context, source string) error {
 }
 
 // sendPipelines sends pipelines in a closed loop: each one when the previous one is answered.
-func sendPipelines(conn io.ReadWriter, p pipeline, k keys, end time.Time) (a Result, err error) {
+func sendPipelines(conn io.ReadWriter, pipelines []pipeline, k keys, end time.Time) (a Result, err error) {
 	r := bufio.NewReaderSize(conn, 16<<10)
 	for time.Now().Before(end) && k.more() {
+		p := pipelines[len(a.Times)%len(pipelines)]
 		p.choose(k.next)
 		began := time.Now()
 		if _, err := conn.Write(p.bytes); err != nil {

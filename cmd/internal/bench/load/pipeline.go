@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strconv"
 	"strings"
 )
@@ -15,11 +16,30 @@ type pipeline struct {
 	keys      []int // where the digits of each key begin
 	values    []int // where each value begins
 	valueSize int
+	digits    int // of each key
+	hashes    int // as in Request
 	replies   int
 }
 
+// newPipelines returns the pipelines of a load, which a client sends one after the other.
+func newPipelines(l Load, wait bool) (all []pipeline) {
+	if !l.Mix {
+		return []pipeline{newPipeline(l, wait)}
+	}
+	requests := slices.Repeat([]string{l.Words}, mixPeriod*l.Pipeline)
+	for i := rand.IntN(mixPeriod); i < len(requests); i += mixPeriod { // clients do not write in step
+		requests[i] = l.Filler.Words
+	}
+	for batch := range slices.Chunk(requests, l.Pipeline) {
+		r := l.Request
+		r.Words = strings.Join(batch, " ; ")
+		all = append(all, newPipeline(r.Singly(), wait))
+	}
+	return all
+}
+
 func newPipeline(l Load, wait bool) (p pipeline) {
-	p.valueSize = l.ValueSize
+	p.valueSize, p.digits, p.hashes = l.ValueSize, max(KeyDigits, len(strconv.Itoa(l.Numbers-1))), l.Hashes
 	commands := strings.Split(l.Words, " ; ")
 	for i := range l.Pipeline * len(commands) {
 		words := strings.Fields(commands[i%len(commands)])
@@ -33,7 +53,7 @@ func newPipeline(l Load, wait bool) (p pipeline) {
 			}
 			before, after, numbered := strings.Cut(word, "#")
 			if numbered {
-				word = before + strings.Repeat("0", KeyDigits) + after
+				word = before + strings.Repeat("0", p.digits) + after
 			}
 			p.bytes = fmt.Appendf(p.bytes, "$%d\r\n", len(word))
 			if numbered {
@@ -68,12 +88,20 @@ func (p pipeline) choose(next func() int) {
 	for _, at := range p.values {
 		copy(p.bytes[at:], Value(rand.IntN(len(noise)), p.valueSize))
 	}
-	for _, at := range p.keys {
-		key := next()
-		for digit := at + KeyDigits - 1; digit >= at; digit-- {
-			p.bytes[digit] = byte('0' + key%10)
-			key /= 10
+	for i := 0; i < len(p.keys); i++ {
+		number := next()
+		if p.hashes > 0 {
+			p.putNumber(p.keys[i], number%p.hashes)
+			i, number = i+1, number/p.hashes
 		}
+		p.putNumber(p.keys[i], number)
+	}
+}
+
+func (p pipeline) putNumber(at, number int) {
+	for digit := at + p.digits - 1; digit >= at; digit-- {
+		p.bytes[digit] = byte('0' + number%10)
+		number /= 10
 	}
 }
 

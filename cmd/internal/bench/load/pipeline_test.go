@@ -56,3 +56,37 @@ func TestRepliesOfALoad(t *testing.T) {
 		t.Errorf("a reply that no command has: %v", err)
 	}
 }
+
+func TestKeysOfLargeDataSets(t *testing.T) {
+	t.Parallel()
+	_, get := NewStrings(10*MaxKeys, 1)
+	_, hget := NewFields(10*HashFields, 1)
+	for want, c := range map[string]struct {
+		Request
+		number int
+	}{
+		"GET $13 value:9999999":                 {get, get.Numbers - 1},
+		"HGET $11 hash:000007 $12 field:000098": {hget, 987},
+	} {
+		p := newPipeline(c.Singly(), false)
+		p.choose(func() int { return c.number })
+		if got := strings.Join(strings.Fields(string(p.bytes))[2:], " "); got != want {
+			t.Errorf("%q, not %q", got, want)
+		}
+	}
+}
+
+func TestMixHasNineReadsToOneWrite(t *testing.T) {
+	t.Parallel()
+	for _, l := range Both(NewMix(Get)) {
+		var sent string
+		for _, p := range newPipelines(l, false) {
+			if sent += string(p.bytes); p.replies != l.Pipeline {
+				t.Errorf("%v: %d replies", l, p.replies)
+			}
+		}
+		if gets, sets := strings.Count(sent, "GET"), strings.Count(sent, "$100\r\n"); gets != 9*l.Pipeline || sets != l.Pipeline {
+			t.Errorf("%v: %d reads and %d writes", l, gets, sets)
+		}
+	}
+}

@@ -11,14 +11,21 @@ const (
 	Keys = 100_000
 	// ValueSize is the usual size of a value, in bytes.
 	ValueSize = 100
-	// KeyDigits is how many digits the number in a key has.
+	// MaxValueSize is the size of the largest value, in bytes.
+	MaxValueSize = 256 << 10
+	// KeyDigits is how many digits the number in a key has, unless a request has more than MaxKeys.
 	KeyDigits = 6
 	// MaxKeys is how many numbers these digits can hold.
 	MaxKeys = 1_000_000
 	// Depth is the usual length of a pipeline.
 	Depth = 16
 
+	// HashFields is how many fields each hash of NewFields and NewFieldCounters has: so many that
+	// dynaring gives each field a row.
+	HashFields = 1_000
+
 	collections = 1_000 // lists, sorted sets and streams
+	mixPeriod   = 10    // requests of a mix, of which one is a write
 )
 
 // Request is a template for the commands of a load.
@@ -36,6 +43,10 @@ type Request struct {
 	// Filler has to add more.
 	Stock int
 	Extra int // for a write: how often it is sent before a measurement, beyond once for each key
+	// Hashes is how many hashes the numbers are spread over. If it is set, the two # of a command
+	// stand for the hash and the field of one number.
+	Hashes int
+	Mix    bool // the request is a read with Zipf keys, and one in mixPeriod is its Filler instead
 }
 
 // NewRequest returns a request with values of the usual size.
@@ -64,11 +75,33 @@ func NewStrings(keys, valueSize int) (set, get Request) {
 	return set, Request{Name: "GET", Words: "GET value:#", Numbers: keys, ReadOnly: true, Filler: &set}
 }
 
+// NewFields is like NewStrings, with HSET and HGET of so many fields of hashes.
+func NewFields(fields, valueSize int) (set, get Request) {
+	set = Request{Name: "HSET", Words: "HSET hash:# field:# @", Numbers: fields, ValueSize: valueSize, Hashes: hashesFor(fields)}
+	return set, Request{Name: "HGET", Words: "HGET hash:# field:#", Numbers: fields, Hashes: set.Hashes, ReadOnly: true, Filler: &set}
+}
+
+// NewCounters returns INCR of so many keys.
+func NewCounters(keys int) Request { return NewRequest("INCR", "INCR count:#", keys) }
+
+// NewFieldCounters returns HINCRBY of so many fields of hashes.
+func NewFieldCounters(fields int) Request {
+	return Request{Name: "HINCRBY", Words: "HINCRBY counts:# field:# 1", Numbers: fields, Hashes: hashesFor(fields)}
+}
+
+func hashesFor(fields int) int { return (fields + HashFields - 1) / HashFields }
+
+// NewMix returns nine reads to one write of the keys of a read, with a Zipf distribution.
+func NewMix(read Request) Request {
+	read.Name, read.Mix, read.ReadOnly, read.ValueSize = "MIX", true, false, read.Filler.ValueSize
+	return read
+}
+
 // The requests by which systems are compared. Each write changes something, because Kvrocks
 // skips writes that do not.
 var (
 	Set, Get = NewStrings(Keys, ValueSize)
-	Incr     = NewRequest("INCR", "INCR count:#", Keys)
+	Incr     = NewCounters(Keys)
 	HSet     = NewRequest("HSET", "HSET hash:# field @", Keys)
 	LPush    = newAppend("LPUSH", "LPUSH list:# @")
 	RPop     = Request{Name: "RPOP", Words: "RPOP list:#", Numbers: collections, Filler: &LPush, Stock: 80_000}

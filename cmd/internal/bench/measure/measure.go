@@ -21,10 +21,20 @@ type Options struct {
 	Size     int           // keys, elements or MiB, as the measurement's flag says
 	Only     string        // a part of the name of what is to be measured
 	Loads    []string      // of a comparison, as SET or GET/16; none: all
+	Data     DataSet       // of a comparison beyond the cache
+	Profiles string        // a folder for CPU profiles of a comparison's loads; empty: none are taken
 	Markdown bool
 	Port     int    // the first that servers use
 	Dir      string // for data and logs; it is gone in the end
 	Log      string // a file that gets the nodes' logs instead
+}
+
+// DataSet describes data that outgrow the cache.
+type DataSet struct {
+	Times     int  // the size of the values together, relative to the cache
+	ValueSize int  // bytes
+	Hashes    bool // the values are fields of hashes, not strings
+	Disk      bool // reads wait for the disk, instead of being served by the page cache
 }
 
 // AllTurns returns the length of one turn of each round together.

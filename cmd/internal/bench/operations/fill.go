@@ -43,7 +43,7 @@ func (c fillCase) String() string {
 // Fill writes new keys into empty clusters at full speed, and reports how steady they are:
 // the rate at the start and at the end, error replies, degraded nodes, and memory.
 func Fill(ctx context.Context, o measure.Options) error {
-	rows := [][]string{{"", "keys/s at first", "at the end", "ratio", "lowest", "errors", "degraded", "hints", "memory of a node"}}
+	rows := [][]string{{"", "keys/s at first", "in the last tenth", "as a share of the first", "lowest", "errors", "degraded", "hints", "memory of a node"}}
 	for _, durability := range []string{"interval", "always"} {
 		for _, c := range []fillCase{{durability, o.Clients, 0}, {durability, 1000, 0}, {durability, o.Clients, runtime.NumCPU()}} {
 			if !strings.Contains(c.String(), o.Only) {
@@ -170,7 +170,7 @@ func (f *filling) mark() {
 	}
 }
 
-// report returns the rates at the start and at the end, their ratio, the lowest
+// report returns the rates at the start and in the last tenth, their ratio, the lowest rate
 // of any million keys, and the errors.
 func (f *filling) report() []string {
 	f.mu.Lock()
@@ -187,7 +187,7 @@ func (f *filling) report() []string {
 		return []string{"", "", "", "", fmt.Sprint(f.errors)}
 	}
 	last := min(n, 10)
-	first, end, lowest := rate(0, 1), rate(n-last, n), rate(0, 1)
+	first, end, lowest := rate(0, 1), rate(n-(n+9)/10, n), rate(0, 1)
 	for i := last; i <= n; i++ {
 		lowest = min(lowest, rate(i-last, i))
 	}

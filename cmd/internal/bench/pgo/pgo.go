@@ -5,12 +5,10 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"net/http"
 	"os"
 	"time"
 
 	"github.com/google/pprof/profile"
-	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/cmd/internal/bench/load"
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
@@ -33,16 +31,10 @@ func Record(ctx context.Context, o measure.Options, file string) error {
 	}
 	loads := load.Both(load.Common...)
 	length := max(time.Duration(len(loads))*o.AllTurns(), time.Second)
-	profiles := make([]*profile.Profile, system.Replicas)
-	all, ctx := errgroup.WithContext(ctx)
-	for i, addr := range c.HTTPAddrs() {
-		all.Go(func() (err error) {
-			profiles[i], err = fetchProfile(ctx, addr, length)
-			return err
-		})
-	}
-	all.Go(func() error { return sendLoads(ctx, c, loads, time.Now().Add(length)) })
-	if err := all.Wait(); err != nil {
+	profiles, err := system.Profile(ctx, c.HTTPAddrs(), length, func(ctx context.Context) error {
+		return sendLoads(ctx, c, loads, time.Now().Add(length))
+	})
+	if err != nil {
 		return err
 	}
 	var out bytes.Buffer
@@ -69,23 +61,6 @@ func sendLoads(ctx context.Context, c *system.Cluster, loads []load.Load, until 
 		}
 	}
 	return nil
-}
-
-func fetchProfile(ctx context.Context, addr string, length time.Duration) (*profile.Profile, error) {
-	url := fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%.0f", addr, length.Seconds())
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
-	if err != nil {
-		return nil, err
-	}
-	reply, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer reply.Body.Close()
-	if reply.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s: %s", url, reply.Status)
-	}
-	return profile.Parse(reply.Body)
 }
 
 // writeCompact merges profiles, and keeps only what the compiler reads.

@@ -39,3 +39,14 @@ func TestFrozenProcessIsIdle(t *testing.T) {
 		t.Error(err)
 	}
 }
+
+func TestIOIsAddedUp(t *testing.T) {
+	t.Parallel()
+	var sum IO
+	for range 2 {
+		sum.add("rchar: 10\nwchar: 7\nread_bytes: 20\nwrite_bytes: 30\ncancelled_write_bytes: 7\n")
+	}
+	if got := sum.Since(IO{1, 2, 3}); got != (IO{Read: 19, DiskRead: 38, Written: 57}) {
+		t.Errorf("%+v", got)
+	}
+}

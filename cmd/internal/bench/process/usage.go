@@ -5,6 +5,7 @@ import (
 	"os"
 	"regexp"
 	"strconv"
+	"strings"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -47,4 +48,36 @@ func readStatus(pid int, name string) (mebibytes int, err error) {
 	}
 	kibibytes, err := strconv.Atoi(string(found[1]))
 	return kibibytes >> 10, err
+}
+
+// IO is the input and output of processes, in bytes.
+type IO struct {
+	Read     int64 // by system calls, from files and sockets
+	DiskRead int64 // what the page cache did not have
+	Written  int64 // to files
+}
+
+// Since returns what was added to earlier figures.
+func (n IO) Since(before IO) IO {
+	return IO{n.Read - before.Read, n.DiskRead - before.DiskRead, n.Written - before.Written}
+}
+
+// IO returns the input and output of the running processes.
+func (g Group) IO() (sum IO) {
+	for _, p := range g {
+		text, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", p.PID()))
+		sum.add(string(text))
+	}
+	return sum
+}
+
+// add adds the figures in the text of /proc/PID/io.
+func (n *IO) add(text string) {
+	fields := map[string]*int64{"rchar": &n.Read, "read_bytes": &n.DiskRead, "write_bytes": &n.Written}
+	for line := range strings.Lines(text) {
+		name, value, _ := strings.Cut(strings.TrimSpace(line), ": ")
+		if bytes, err := strconv.ParseInt(value, 10, 64); err == nil && fields[name] != nil {
+			*fields[name] += bytes
+		}
+	}
 }

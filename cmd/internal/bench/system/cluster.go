@@ -54,7 +54,7 @@ func Dynaring(name, binary string, config *tls.Config, args ...string) Spec {
 			servers.Addrs = servers.Addrs[:1]
 		}
 		err := c.startNodes(Replicas)
-		s.Nodes, s.Loader, s.ready = c.Nodes, servers, c.founded
+		s.Nodes, s.HTTPAddrs, s.Loader, s.ready = c.Nodes, c.HTTPAddrs(), servers, c.founded
 		s.Version = "dynaring " + versionOf(binary, "version")
 		return err
 	}}
@@ -155,13 +155,7 @@ func (c *Cluster) WaitForIdle(ctx context.Context) error {
 }
 
 // SumOfInfo adds up a field of INFO over the initial nodes.
-func (c *Cluster) SumOfInfo(ctx context.Context, field string) (sum int64, err error) {
-	for _, addr := range c.Addrs() {
-		info, err := InfoOf(ctx, addr)
-		if err != nil {
-			return 0, err
-		}
-		sum += info[field]
-	}
-	return sum, nil
+func (c *Cluster) SumOfInfo(ctx context.Context, field string) (int64, error) {
+	sum, err := SumOfInfos(ctx, c.Addrs())
+	return sum[field], err
 }

@@ -74,3 +74,18 @@ func InfoOf(ctx context.Context, addr string) (map[string]int64, error) {
 	}
 	return numbers, err
 }
+
+// SumOfInfos adds up the numbers in the INFO of some nodes.
+func SumOfInfos(ctx context.Context, addrs []string) (map[string]int64, error) {
+	sum := make(map[string]int64)
+	for _, addr := range addrs {
+		info, err := InfoOf(ctx, addr)
+		if err != nil {
+			return nil, err
+		}
+		for field, n := range info {
+			sum[field] += n
+		}
+	}
+	return sum, nil
+}

@@ -27,14 +27,15 @@ const (
 
 // System is one of the servers or clusters that are compared.
 type System struct {
-	Name    string
-	Version string        // the program and its release
-	Nodes   process.Group // clients of a single node use the first
+	Name      string
+	Version   string        // the program and its release
+	Nodes     process.Group // clients of a single node use the first
+	HTTPAddrs []string      // where the nodes serve profiles; only dynaring does
 	Loader
 
-	dir   string // the first node's data
-	ready func(ctx context.Context) bool
-	save  func(ctx context.Context) error // nil: a node writes its tables when it starts
+	options measure.Options
+	ready   func(ctx context.Context) bool
+	save    func(ctx context.Context) error // nil: a node writes its tables when it starts
 }
 
 // Loader sends loads to a system, as load.Servers does.
@@ -54,7 +55,7 @@ var ErrMissing = errors.New("not installed")
 
 // Start returns when the system takes writes, and all its nodes are connected.
 func (spec Spec) Start(ctx context.Context, o measure.Options) (*System, error) {
-	s := &System{Name: spec.Name, dir: dataDir(o, 0)}
+	s := &System{Name: spec.Name, options: o}
 	err := spec.launch(s, o)
 	if err == nil {
 		err = s.WaitUntilReady(ctx)
@@ -74,11 +75,12 @@ func (s *System) WaitUntilReady(ctx context.Context) error {
 // DiskUsage returns the bytes of the first node's files, and how many of them hold its data
 // rather than a write-ahead log. It restarts the node if that is what empties its memtables.
 func (s *System) DiskUsage(ctx context.Context) (all, tables int64, err error) {
+	dir := dataDir(s.options, 0)
 	if s.save != nil {
 		err = s.save(ctx)
-		return SpaceOf(s.dir), TablesOf(s.dir), err
+		return SpaceOf(dir), TablesOf(dir), err
 	}
-	all = SpaceOf(s.dir)
+	all = SpaceOf(dir)
 	if err := s.Nodes[0].Restart(); err != nil {
 		return 0, 0, err
 	}
@@ -87,7 +89,7 @@ func (s *System) DiskUsage(ctx context.Context) (all, tables int64, err error) {
 	}
 	// Until a compaction ends, both its input and its output are on disk.
 	err = s.Nodes.WaitForIdle(ctx, time.Second, StartLimit)
-	return all, TablesOf(s.dir), err
+	return all, TablesOf(dir), err
 }
 
 func (s *System) launchNode(o measure.Options, i int, program string, args ...string) error {
