@@ -47,6 +47,7 @@ type testNode struct {
 	clock       *version.Clock
 	peers       *peer.Peers
 	exchange    *Exchange
+	mux         *peer.Mux
 	limit       int64         // the hint limit for each other node; 0: the default
 	wire        atomic.Int64  // bytes sent and received on the connections that it has dialled
 	stop        func()        // nil: not running
@@ -162,6 +163,9 @@ func (m *testNode) start() {
 		},
 	}, m.serve)
 	m.exchange = NewExchange(ExchangeOptions{Self: m.name}, m.Replica, m.peers, m.all)
+	m.mux = new(peer.Mux)
+	m.mux.Handle(m.exchange.ServeCompare, peer.KindCompare)
+	m.mux.Handle(m.mux.Queue(1, 16, func(req *peer.Request) { req.Fail(peer.CodeOverloaded, "too many pulls") }, m.exchange.ServePull), peer.KindPull)
 	m.peers.SetPeers(m.all.addrs())
 	m.run()
 }
@@ -177,8 +181,8 @@ func (o *testCluster) addrs() map[string]string {
 func (m *testNode) serve(req *peer.Request) {
 	switch {
 	case m.Serve(req.Kind, req.Body, req.Sent, req):
-	case req.Kind == peer.KindCompare, req.Kind == peer.KindPull:
-		m.exchange.Serve(req)
+	case m.mux.Handles(req.Kind):
+		m.mux.Serve(req)
 	case req.Kind == peer.KindHistory:
 		req.Reply(binary.LittleEndian.AppendUint64(nil, m.all.View().History.Digest()^m.historySalt.Load())) // they share one view
 	default:
@@ -188,7 +192,8 @@ func (m *testNode) serve(req *peer.Request) {
 
 func (m *testNode) run() {
 	var ends []func()
-	for _, run := range []func(context.Context) error{m.store.Run, m.Run, m.peers.Run, m.exchange.Run} {
+	runPeers := func(ctx context.Context) error { return m.mux.Run(ctx, m.peers.Run) }
+	for _, run := range []func(context.Context) error{m.store.Run, m.Run, runPeers, m.exchange.Run} {
 		ctx, cancel := context.WithCancel(context.Background())
 		var part sync.WaitGroup
 		part.Go(func() {

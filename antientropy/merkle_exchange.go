@@ -54,7 +54,6 @@ type Exchange struct {
 	views          Views
 	counts         exchangeCounts
 	wake           chan struct{} // capacity 1: run the schedule now
-	pulls          chan pullRequest
 	pulling        chan struct{} // a semaphore of one, around the pull of a large collection
 	lastFutileWait atomic.Int64  // when waitForInFlightWrite last gave up, Unix ns
 
@@ -71,13 +70,7 @@ type Exchange struct {
 // waiter is a peer's request for a full comparison that starts no earlier than since.
 type waiter struct {
 	since time.Duration
-	req   responder
-}
-
-// responder is the part of a *peer.Request that answers it.
-type responder interface {
-	Reply(body []byte)
-	Fail(code peer.Code, text string)
+	req   *peer.Request
 }
 
 // NewExchange returns an Exchange that does nothing before Run.
@@ -86,7 +79,7 @@ func NewExchange(o ExchangeOptions, store *replica.Replica, peers Peers, views V
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	return &Exchange{
 		opts: o, store: store, peers: peers, views: views,
-		wake: make(chan struct{}, 1), pulls: make(chan pullRequest, maxPullRequests), pulling: make(chan struct{}, 1),
+		wake: make(chan struct{}, 1), pulling: make(chan struct{}, 1),
 		schedule: newSchedule(o.Self),
 	}
 }
@@ -94,7 +87,6 @@ func NewExchange(o ExchangeOptions, store *replica.Replica, peers Peers, views V
 // Run compares until ctx ends.
 func (e *Exchange) Run(ctx context.Context) error {
 	var rounds sync.WaitGroup
-	rounds.Go(func() { e.runPulls(ctx) })
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
 	for ctx.Err() == nil {
@@ -264,7 +256,9 @@ func (e *Exchange) CompareSoon(slot uint16) {
 	e.wakeUp()
 }
 
-func (e *Exchange) serveCompare(req responder) {
+// ServeCompare answers a KindCompare request once all slots of this node have been compared with all
+// other owners, and fails it if that takes too long, perhaps because an owner is down.
+func (e *Exchange) ServeCompare(req *peer.Request) {
 	now := e.store.Uptime()
 	e.mu.Lock()
 	closed, full := e.closed, len(e.waiting) >= maxWaiting
@@ -318,15 +312,4 @@ func (e *Exchange) close() []waiter {
 	out := e.waiting
 	e.waiting = nil
 	return out
-}
-
-// Serve handles two kinds of request. It answers KindCompare once all slots of this node have
-// been compared with all other owners, and fails it if that takes too long, perhaps because an
-// owner is down. It answers KindPull once this node has merged the sender's large collection.
-func (e *Exchange) Serve(req *peer.Request) {
-	if req.Kind == peer.KindPull {
-		e.servePull(req.From.Name, req.Body, req)
-		return
-	}
-	e.serveCompare(req)
 }

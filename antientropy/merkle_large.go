@@ -14,16 +14,6 @@ import (
 // Large collections are never pushed. The replica that lacks part of one pulls it, page by
 // page.
 
-// maxPullRequests bounds the queued requests of other nodes to pull a collection.
-const maxPullRequests = 16
-
-// pullRequest is another node's request that this node pull a large collection from it.
-type pullRequest struct {
-	key  wire.Key
-	from string
-	req  responder
-}
-
 // A large collection that was written a moment ago is not pulled at once: the write may still
 // be in flight, and may be all that this node lacks. If such a wait times out, as on a node
 // that was down, later pulls do not wait for the next inFlightBackoff.
@@ -112,39 +102,17 @@ func (e *Exchange) waitForInFlightWrite(ctx context.Context, from *remoteTree, k
 	}
 }
 
-// servePull queues a KindPull request, which is answered once the collection has been merged.
-func (e *Exchange) servePull(from string, body []byte, req responder) {
+// ServePull answers a KindPull request once this node has merged the sender's large collection.
+func (e *Exchange) ServePull(ctx context.Context, req *peer.Request, body []byte) {
 	asks, err := wire.DecodeQueries(body)
 	if err != nil || len(asks) != 1 {
 		req.Fail(peer.CodeMalformed, "it does not name one collection")
 		return
 	}
-	t := pullRequest{key: asks[0].Key, from: from, req: req}
-	t.key.Key = append([]byte(nil), t.key.Key...)
-	select {
-	case e.pulls <- t:
-	default:
-		req.Fail(peer.CodeOverloaded, "too many pending requests to pull a large collection")
+	from := &remoteTree{name: req.From.Name, peers: e.peers, limiter: e.opts.Pace, bytes: &e.counts.bytes}
+	if err := e.pullCollection(ctx, from, asks[0].Key); err != nil {
+		req.Fail(peer.CodeFailed, err.Error())
+		return
 	}
-}
-
-// runPulls serves the queued pull requests one at a time, until ctx ends.
-func (e *Exchange) runPulls(ctx context.Context) {
-	for {
-		select {
-		case <-ctx.Done():
-			for len(e.pulls) > 0 {
-				t := <-e.pulls
-				t.req.Fail(peer.CodeClosed, "this node is shutting down")
-			}
-			return
-		case t := <-e.pulls:
-			from := &remoteTree{name: t.from, peers: e.peers, limiter: e.opts.Pace, bytes: &e.counts.bytes}
-			if err := e.pullCollection(ctx, from, t.key); err != nil {
-				t.req.Fail(peer.CodeFailed, err.Error())
-				continue
-			}
-			t.req.Reply(nil)
-		}
-	}
+	req.Reply(nil)
 }

@@ -92,19 +92,21 @@ func (n *Node) newMux() *peer.Mux {
 	}}
 
 	// Data.
+	c := n.coordinator
 	replica := func(req *peer.Request) { n.replica.Serve(req.Kind, req.Body, req.Sent, req) }
 	m.Handle(replica, peer.KindApply, peer.KindHint, peer.KindCommitRecord, peer.KindInspect, peer.KindCollect,
 		peer.KindProbe, peer.KindFields, peer.KindHashes, peer.KindList)
-	m.Handle(func(req *peer.Request) {
-		if !n.coordinator.Serve(req) { // it refuses or relays what this node may not answer
-			replica(req)
-		}
-	}, peer.KindRead, peer.KindScan, peer.KindRows, peer.KindCount)
+	m.Handle(c.ServeRead, peer.KindRead, peer.KindScan, peer.KindRows, peer.KindCount)
 	m.Handle(n.serveExec, peer.KindExec)
-	m.Handle(func(req *peer.Request) { n.coordinator.Serve(req) },
-		peer.KindProxy, peer.KindTxn, peer.KindSnapshot, peer.KindChunk, peer.KindWait, peer.KindWaitSeen, peer.KindWake)
+	m.Handle(func(req *peer.Request) { c.Forwarder.ServeChunk(req.Body, req) }, peer.KindChunk)
+	m.Handle(func(req *peer.Request) { c.ServeProxy(req.Body, req.Sent, req) }, peer.KindProxy)
+	m.Handle(func(req *peer.Request) {
+		c.Participant.ServeTxn(req.From.Name, req.Body, n.replica.IsStale(req.Sent), req)
+	}, peer.KindTxn)
+	m.Handle(func(req *peer.Request) { c.Queues.ServeWait(req.From.Name, req.Kind, req.Body, req) }, peer.KindWait, peer.KindWaitSeen, peer.KindWake)
 	m.Handle(func(req *peer.Request) { n.feed.Serve(req) }, peer.KindSubscribe, peer.KindReport, peer.KindChanges)
-	m.Handle(func(req *peer.Request) { n.workers.Exchange.Serve(req) }, peer.KindCompare, peer.KindPull)
+	m.Handle(n.workers.Exchange.ServeCompare, peer.KindCompare)
+	m.Handle(m.Queue(1, 16, overloaded("too many pending requests to pull a large collection"), n.workers.Exchange.ServePull), peer.KindPull)
 	m.Handle(func(req *peer.Request) { req.Reply(n.resp.ReceiveBroadcast(req.Body)) }, peer.KindBroadcast)
 
 	// Members.
@@ -124,6 +126,7 @@ func (n *Node) newMux() *peer.Mux {
 	// Eviction and backups.
 	m.Handle(n.usage.Serve, peer.KindUsage)
 	m.Handle(n.access.Serve, peer.KindTouch)
+	m.Handle(func(req *peer.Request) { c.Snapshots.Serve(req.Body, req) }, peer.KindSnapshot)
 	m.Handle(n.backups.Serve, peer.KindBackups)
 	m.Handle(m.Queue(export.Workers, export.MaxQueued, overloaded("too many backups are reading this node"), n.exporter.Serve), peer.KindExport)
 
@@ -153,5 +156,5 @@ func (n *Node) serveExec(req *peer.Request) {
 		req.Fail(peer.CodeLoading, ring.ErrLoading.Error())
 		return
 	}
-	n.coordinator.ServeExec(req)
+	n.coordinator.Forwarder.ServeExec(req.From.Name, req.Body, req.Sent, req)
 }
