@@ -68,7 +68,7 @@ func (m *DamageRepairer) Run(ctx context.Context) error {
 	defer lost.Stop()
 	for {
 		select {
-		case <-m.store.DamageDue():
+		case <-m.store.Damage().CellsDue():
 			select {
 			case <-time.After(repairLinger):
 				m.repairRows(ctx, false)
@@ -86,7 +86,7 @@ func (m *DamageRepairer) Run(ctx context.Context) error {
 
 // repairRows tries to repair the damaged rows or, if lost is set, the rows that count as lost.
 func (m *DamageRepairer) repairRows(ctx context.Context, lost bool) {
-	keys := m.store.Damaged(lost)
+	keys := m.store.Damage().Keys(lost)
 	for len(keys) > 0 && ctx.Err() == nil {
 		r := m.views.View().Ring
 		if r == nil {

@@ -48,7 +48,7 @@ func valueOf(t *testing.T, counter uint64, value string) *version.Cell {
 // read while it is being repaired.
 func checkDamage(t *testing.T, m *testNode, found uint64, want damage.Stats) {
 	t.Helper()
-	got := m.DamageStats()
+	got := m.Damage().Stats()
 	if want.Found = got.Found; got != want || got.Found < found {
 		t.Errorf("%+v, want %+v and at least %d found", got, want, found)
 	}
@@ -112,8 +112,8 @@ func TestDamageRepairNeedsEnoughOwners(t *testing.T) {
 			defer n.runDamageRepair(tc.w)()
 			_, _ = n.Get(k)
 			time.Sleep(time.Minute)
-			if _, err := n.Get(k); (err == nil) != tc.repairs || n.DamageStats().Lost > 0 {
-				t.Errorf("W = %d, %d down: %v, %+v", tc.w, tc.down, err, n.DamageStats())
+			if _, err := n.Get(k); (err == nil) != tc.repairs || n.Damage().Stats().Lost > 0 {
+				t.Errorf("W = %d, %d down: %v, %+v", tc.w, tc.down, err, n.Damage().Stats())
 			}
 			for i := range tc.down {
 				o.nodes[2-i].start()
@@ -157,7 +157,7 @@ func TestDamageRepairOfLostCells(t *testing.T) {
 			t.Error("two damaged rows are not repaired from the third")
 		}
 		checkDamage(t, n, 2, damage.Stats{Mended: 1, Lost: 1})
-		if l := n.Damaged(true); len(l) != 1 || !slices.Equal(l[0].Key, lost.Key) {
+		if l := n.Damage().Keys(true); len(l) != 1 || !slices.Equal(l[0].Key, lost.Key) {
 			t.Errorf("%v are lost", l)
 		}
 		if _, err := n.Get(lost); !errors.Is(err, storage.ErrDamaged) {
@@ -166,8 +166,8 @@ func TestDamageRepairOfLostCells(t *testing.T) {
 		o.awaitInSync(time.Minute) // a lost cell does not keep the nodes from settling
 		o.nodes[2].put(wire.KeyedCell{Key: lost, Cell: valueOf(t, 5, "new")})
 		time.Sleep(2 * time.Minute)
-		if !n.has(lost, valueOf(t, 5, "new")) || n.DamageStats().Lost != 0 {
-			t.Errorf("it does not come back: %+v", n.DamageStats())
+		if !n.has(lost, valueOf(t, 5, "new")) || n.Damage().Stats().Lost != 0 {
+			t.Errorf("it does not come back: %+v", n.Damage().Stats())
 		}
 		o.awaitInSync(time.Minute)
 		o.checkConverged()

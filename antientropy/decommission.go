@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -44,7 +45,7 @@ type Snapshots interface {
 // its data. It also removes dead members that have been replaced.
 type Decommission struct {
 	DecommissionOptions
-	store   PendingWork
+	store   *replica.Replica
 	strays  interface{ Count() int }
 	peers   Peers
 	members Merger
@@ -52,14 +53,8 @@ type Decommission struct {
 	idleSince atomic.Int64 // when the node began to wait only for its clients, Unix ns; 0: it still has data or slots
 }
 
-// PendingWork is what a replica still has to deliver or finish. *replica.Replica implements it.
-type PendingWork interface {
-	HintStats() []hint.Stats
-	NumCommitRecords() int
-}
-
 // NewDecommission returns a Decommission that does nothing before Run.
-func NewDecommission(o DecommissionOptions, store PendingWork, strays interface{ Count() int }, peers Peers, members Merger) *Decommission {
+func NewDecommission(o DecommissionOptions, store *replica.Replica, strays interface{ Count() int }, peers Peers, members Merger) *Decommission {
 	return &Decommission{DecommissionOptions: o, store: store, strays: strays, peers: peers, members: members}
 }
 
@@ -149,7 +144,7 @@ func (d *Decommission) otherMemberAlive(v *gossip.View) bool {
 // isDrained reports whether this node has no slots, hints, strays or commit records.
 func (d *Decommission) isDrained(r *ring.Ring) bool {
 	keeps := func(h hint.Stats) bool { return h.Cells > 0 }
-	return ownsNothing(r, d.Self) && d.store.NumCommitRecords() == 0 && !slices.ContainsFunc(d.store.HintStats(), keeps) && d.strays.Count() == 0
+	return ownsNothing(r, d.Self) && d.store.CommitRecords().Len() == 0 && !slices.ContainsFunc(d.store.HintAccounts().Stats(), keeps) && d.strays.Count() == 0
 }
 
 // announceRemoval sends the Remove event to all live members, and applies it here last: the

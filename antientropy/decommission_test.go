@@ -57,7 +57,7 @@ func TestDecommissionNeedsALiveMember(t *testing.T) {
 		d := NewDecommission(DecommissionOptions{
 			Self: "n4", Clock: n4.clock, Logger: slog.New(slog.DiscardHandler), Clients: func() int { return 1 },
 			Snapshots: backups,
-		}, n4, strays, n4.peers, merger{o})
+		}, n4.Replica, strays, n4.peers, merger{o})
 		member := func(after time.Duration) bool {
 			ctx, cancel := context.WithTimeout(t.Context(), after)
 			defer cancel()

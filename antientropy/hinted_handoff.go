@@ -122,7 +122,7 @@ func (h *Handoff) Run(ctx context.Context) error {
 	defer tick.Stop()
 	for {
 		if v := h.views.View(); v.Ring != nil {
-			for _, s := range h.store.HintStats() {
+			for _, s := range h.store.HintAccounts().Stats() {
 				if h.claimDelivery(&s, v) && !deliveries.TryGo(func() error { h.runDelivery(ctx, s.Owner, v.History); return nil }) {
 					h.releaseDelivery(s.Owner)
 				}
@@ -321,5 +321,5 @@ func (h *Handoff) requestFullCompare(ctx context.Context, owner string, r *ring.
 			return
 		}
 	}
-	h.store.ClearFull(owner)
+	h.store.HintAccounts().ClearFull(owner)
 }

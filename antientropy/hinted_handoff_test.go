@@ -53,7 +53,7 @@ func (m *testNode) storeHints(owner string, cells ...wire.KeyedCell) {
 
 // numHints returns how many hints a node keeps.
 func (m *testNode) numHints() (n int64) {
-	for _, s := range m.HintStats() {
+	for _, s := range m.HintAccounts().Stats() {
 		n += s.Cells
 	}
 	return n
@@ -282,7 +282,7 @@ func TestOwnerOfTooManyHintsComparesEverything(t *testing.T) {
 		holder.start()
 		net := &tap{Peers: holder.peers}
 		full := func() bool {
-			return slices.ContainsFunc(holder.HintStats(), func(h hint.Stats) bool { return h.Full })
+			return slices.ContainsFunc(holder.HintAccounts().Stats(), func(h hint.Stats) bool { return h.Full })
 		}
 		w := newMinter(101)
 		for _, k := range keys[:3] {

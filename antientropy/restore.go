@@ -25,13 +25,13 @@ func DropRestoredData(ctx context.Context, r *ring.Ring, self string, store *rep
 			return fmt.Errorf("dropping the restored slots %v: %w", s.Range, err)
 		}
 	}
-	for _, h := range store.HintStats() {
+	for _, h := range store.HintAccounts().Stats() {
 		if err := dropRestoredHints(ctx, r, h.Owner, store); err != nil {
 			return fmt.Errorf("dropping the restored hints for %s: %w", h.Owner, err)
 		}
 	}
 	hasOwners := func(slot uint16) bool { return len(r.Lookup(slot).Owners) > 0 }
-	if err := store.DeleteCommitRecords(hasOwners); err != nil {
+	if err := store.CommitRecords().Delete(hasOwners); err != nil {
 		return fmt.Errorf("dropping the restored commit records: %w", err)
 	}
 	return nil

@@ -34,12 +34,12 @@ func TestDropRestoredData(t *testing.T) {
 			}
 		}
 		done := make(chan error, 1)
-		m.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: wire.TxnID{1}, Cells: cells[:2]}, Done: func(err error) { done <- err }})
-		if err := <-done; err != nil || m.NumCommitRecords() != 1 {
-			t.Fatal(err, m.NumCommitRecords())
+		m.CommitRecords().Write(&replica.CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: wire.TxnID{1}, Cells: cells[:2]}, Done: func(err error) { done <- err }})
+		if err := <-done; err != nil || m.CommitRecords().Len() != 1 {
+			t.Fatal(err, m.CommitRecords().Len())
 		}
-		if err := DropRestoredData(context.Background(), o.View().Ring, m.name, m.Replica); err != nil || m.NumCommitRecords() != 0 {
-			t.Fatalf("%v, records: %d", err, m.NumCommitRecords())
+		if err := DropRestoredData(context.Background(), o.View().Ring, m.name, m.Replica); err != nil || m.CommitRecords().Len() != 0 {
+			t.Fatalf("%v, records: %d", err, m.CommitRecords().Len())
 		}
 		for _, kc := range cells {
 			own, err := m.Get(kc.Key)
@@ -50,7 +50,7 @@ func TestDropRestoredData(t *testing.T) {
 				t.Fatalf("%s: held %v, owned %v", kc.Key.Key, own != nil, owner)
 			}
 		}
-		for _, h := range m.HintStats() {
+		for _, h := range m.HintAccounts().Stats() {
 			if h.Cells != 0 {
 				t.Errorf("hints %+v", h)
 			}

@@ -24,7 +24,7 @@ func (r *rig) list(name string) *ring.Preference {
 // hintsFor names the nodes that keep a hint for an owner.
 func (r *rig) hintsFor(owner string) (keepers []string) {
 	for _, name := range r.names {
-		for _, h := range r.nodes[name].replica.HintStats() {
+		for _, h := range r.nodes[name].replica.HintAccounts().Stats() {
 			if h.Owner == owner && h.Cells > 0 {
 				keepers = append(keepers, name)
 			}
@@ -55,7 +55,7 @@ func TestWriteAvailability(t *testing.T) {
 		p := r.list(name)
 		before := map[string]int64{}
 		for _, n := range r.names {
-			for _, h := range r.nodes[n].replica.HintStats() {
+			for _, h := range r.nodes[n].replica.HintAccounts().Stats() {
 				before[n] += h.Cells
 			}
 		}
@@ -71,7 +71,7 @@ func TestWriteAvailability(t *testing.T) {
 				holders++
 			}
 			var hints int64
-			for _, h := range node.replica.HintStats() {
+			for _, h := range node.replica.HintAccounts().Stats() {
 				hints += h.Cells
 			}
 			if hints > before[n]+1 || hints > before[n] && !slices.Contains(p.Fallbacks(), n) {

@@ -25,8 +25,9 @@ import (
 // maxCommitRecordBytes bounds the total size of a replica's commit records.
 const maxCommitRecordBytes = 1 << 30
 
-// commitRecords is the in-memory index of the stored commit records.
-type commitRecords struct {
+// CommitRecords are a replica's stored commit records, with their index in memory.
+type CommitRecords struct {
+	r    *Replica
 	pins *pin.Table // the replica's
 
 	mu    sync.Mutex
@@ -42,7 +43,7 @@ type commitRecordInfo struct {
 }
 
 // CommitRecordBatch stores a commit record, or deletes the record if the batch has no cells.
-// The batch belongs to the replica from [Replica.WriteCommitRecord] until Done is called. Done
+// The batch belongs to the replica from [CommitRecords.Write] until Done is called. Done
 // is called once, with nil when the change is as durable as the durability mode requires. Done
 // must not block, and must not call the replica's batch methods.
 type CommitRecordBatch struct {
@@ -55,14 +56,17 @@ type CommitRecordBatch struct {
 	isNew bool
 }
 
-// WriteCommitRecord queues b, as Apply does.
-func (r *Replica) WriteCommitRecord(b *CommitRecordBatch) {
+// CommitRecords returns the replica's commit records.
+func (r *Replica) CommitRecords() *CommitRecords { return &r.records }
+
+// Write queues b, as [Replica.Apply] does.
+func (s *CommitRecords) Write(b *CommitRecordBatch) {
 	w := work{task: b, ops: 1, bytes: opBytes}
 	if len(b.Cells) > 0 {
 		b.row = wire.AppendApply(nil, b.Cells)
 		w.bytes += len(b.row)
 	}
-	r.pushToLane(r.LaneOf(b.slot(0)), w)
+	s.r.pushToLane(s.r.LaneOf(b.slot(0)), w)
 }
 
 // slot maps the transaction ID to a slot, so that one lane handles all changes to a record.
@@ -107,7 +111,7 @@ func (b *CommitRecordBatch) updateIndex(r *Replica, stored bool) {
 func (b *CommitRecordBatch) end(err error) { b.Done(err) }
 
 // add indexes a record, or refreshes the record's age if it is already indexed.
-func (s *commitRecords) add(b *CommitRecordBatch, now time.Duration) error {
+func (s *CommitRecords) add(b *CommitRecordBatch, now time.Duration) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if old := s.byID[b.ID]; old != nil {
@@ -130,7 +134,7 @@ func slotsOf(cells []wire.KeyedCell) (slots []uint16) {
 }
 
 // insert indexes a new record and pins its keys. s.mu is held.
-func (s *commitRecords) insert(record wire.CommitRecord, bytes int, touched time.Duration) {
+func (s *CommitRecords) insert(record wire.CommitRecord, bytes int, touched time.Duration) {
 	n := &commitRecordInfo{slots: slotsOf(record.Cells), keys: pin.KeysOf(record.Cells), bytes: bytes, touched: touched}
 	s.pins.Pin(n.keys...)
 	if s.byID == nil {
@@ -141,7 +145,7 @@ func (s *commitRecords) insert(record wire.CommitRecord, bytes int, touched time
 }
 
 // remove undoes insert.
-func (s *commitRecords) remove(id wire.TxnID, now time.Duration) {
+func (s *CommitRecords) remove(id wire.TxnID, now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if old := s.byID[id]; old != nil {
@@ -151,25 +155,25 @@ func (s *commitRecords) remove(id wire.TxnID, now time.Duration) {
 	}
 }
 
-// loadCommitRecords indexes the stored records before any lane runs. It deletes damaged
+// load indexes the stored records before any lane runs. It deletes damaged
 // records: other nodes have copies.
-func (r *Replica) loadCommitRecords() error {
+func (s *CommitRecords) load() error {
 	from, to := rowkey.CommitRecordRows()
-	damagedRows := r.store.NewBatch()
+	damagedRows := s.r.store.NewBatch()
 	damagedRows.MarkFreesSpace()
-	err := r.store.Scan(context.Background(), from, to, 0, func(row, value []byte, damaged error) (bool, error) {
+	err := s.r.store.Scan(context.Background(), from, to, 0, func(row, value []byte, damaged error) (bool, error) {
 		all, err := decodeCommitRecord(row, value, damaged)
 		if err != nil {
-			r.log.Error("deleting a damaged commit record: other nodes have copies", "err", err)
+			s.r.log.Error("deleting a damaged commit record: other nodes have copies", "err", err)
 			damagedRows.Delete(row)
 			return true, nil
 		}
-		r.records.mu.Lock()
-		defer r.records.mu.Unlock()
-		r.records.insert(all, len(value), -time.Hour) // stale at once
+		s.mu.Lock()
+		defer s.mu.Unlock()
+		s.insert(all, len(value), -time.Hour) // stale at once
 		return true, nil
 	})
-	return errors.Join(err, r.store.Write(damagedRows))
+	return errors.Join(err, s.r.store.Write(damagedRows))
 }
 
 func decodeCommitRecord(row, value []byte, damaged error) (record wire.CommitRecord, err error) {
@@ -181,26 +185,26 @@ func decodeCommitRecord(row, value []byte, damaged error) (record wire.CommitRec
 	return record, err
 }
 
-// NumCommitRecords returns how many commit records are stored.
-func (r *Replica) NumCommitRecords() int {
-	r.records.mu.Lock()
-	defer r.records.mu.Unlock()
-	return len(r.records.byID)
+// Len returns how many commit records are stored.
+func (s *CommitRecords) Len() int {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return len(s.byID)
 }
 
-// DeleteCommitRecords deletes every record with a write in a slot for which old returns true.
-func (r *Replica) DeleteCommitRecords(old func(slot uint16) bool) (err error) {
-	r.records.mu.Lock()
+// Delete deletes every record with a write in a slot for which old returns true.
+func (s *CommitRecords) Delete(old func(slot uint16) bool) (err error) {
+	s.mu.Lock()
 	var all []wire.TxnID
-	for id, kept := range r.records.byID {
+	for id, kept := range s.byID {
 		if slices.ContainsFunc(kept.slots, old) {
 			all = append(all, id)
 		}
 	}
-	r.records.mu.Unlock()
+	s.mu.Unlock()
 	done := make(chan error, len(all))
 	for _, id := range all {
-		r.WriteCommitRecord(&CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: id}, Done: func(err error) { done <- err }})
+		s.Write(&CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: id}, Done: func(err error) { done <- err }})
 	}
 	for range all {
 		err = errors.Join(err, <-done)
@@ -208,21 +212,21 @@ func (r *Replica) DeleteCommitRecords(old func(slot uint16) bool) (err error) {
 	return err
 }
 
-// CommitRecord returns a transaction's commit record. The result has no cells if there is none.
-func (r *Replica) CommitRecord(id wire.TxnID) (record wire.CommitRecord, err error) {
+// Get returns a transaction's commit record. The result has no cells if there is none.
+func (s *CommitRecords) Get(id wire.TxnID) (record wire.CommitRecord, err error) {
 	row := rowkey.CommitRecord(id[:])
-	value, err := r.store.Get(row)
+	value, err := s.r.store.Get(row)
 	if value == nil && err == nil {
 		return record, nil
 	}
 	return decodeCommitRecord(row, value, err)
 }
 
-// ClaimStaleCommitRecords returns the IDs of the records that have been neither written nor
+// ClaimStale returns the IDs of the records that have been neither written nor
 // claimed for at least age, and resets their age. A new record's age begins below 0, by the time
 // that its writes may take to be stored.
-func (r *Replica) ClaimStaleCommitRecords(age time.Duration) (ids []wire.TxnID) {
-	now, s := r.Uptime(), &r.records
+func (s *CommitRecords) ClaimStale(age time.Duration) (ids []wire.TxnID) {
+	now := s.r.Uptime()
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for id, record := range s.byID {

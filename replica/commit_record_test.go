@@ -20,7 +20,7 @@ import (
 func (g *rig) record(b CommitRecordBatch) error {
 	done := make(chan error, 1)
 	b.Done = func(err error) { done <- err }
-	g.WriteCommitRecord(&b)
+	g.CommitRecords().Write(&b)
 	return <-done
 }
 
@@ -37,20 +37,20 @@ func TestCommitRecord(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if ids := g.ClaimStaleCommitRecords(time.Second); len(ids) > 0 || g.NumCommitRecords() != 1 {
-			t.Fatal("it is not stale yet", ids, g.NumCommitRecords())
+		if ids := g.CommitRecords().ClaimStale(time.Second); len(ids) > 0 || g.CommitRecords().Len() != 1 {
+			t.Fatal("it is not stale yet", ids, g.CommitRecords().Len())
 		}
 		g.close()
 		time.Sleep(time.Hour)
 		g = startRig(t, storage.Options{FS: fs}, Options{Lanes: 1})
 		defer g.close()
 		time.Sleep(2 * pin.QuietPeriod)
-		ok := slices.Equal(g.ClaimStaleCommitRecords(time.Second), []wire.TxnID{kept.ID})
-		old, err := g.CommitRecord(kept.ID)
+		ok := slices.Equal(g.CommitRecords().ClaimStale(time.Second), []wire.TxnID{kept.ID})
+		old, err := g.CommitRecords().Get(kept.ID)
 		if err != nil || !ok || old.ID != kept.ID || len(old.Cells) != 2 || old.Cells[1].Cell.Digest() != cells[1].Cell.Digest() {
 			t.Fatal(old, ok, err)
 		}
-		if len(g.ClaimStaleCommitRecords(time.Second)) > 0 {
+		if len(g.CommitRecords().ClaimStale(time.Second)) > 0 {
 			t.Error("it was claimed twice")
 		}
 		if a, other := g.inspect(t, keyOf(1)), g.inspect(t, keyOf(3)); !a.Hinted || other.Hinted || other.Recent {
@@ -59,10 +59,10 @@ func TestCommitRecord(t *testing.T) {
 		if err := g.record(CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: kept.ID}}); err != nil {
 			t.Fatal(err)
 		}
-		if a := g.inspect(t, keyOf(2)); a.Hinted || !a.Recent || g.NumCommitRecords() != 0 {
-			t.Error("forgotten just now:", a, g.NumCommitRecords())
+		if a := g.inspect(t, keyOf(2)); a.Hinted || !a.Recent || g.CommitRecords().Len() != 0 {
+			t.Error("forgotten just now:", a, g.CommitRecords().Len())
 		}
-		if ids := g.ClaimStaleCommitRecords(0); len(ids) > 0 {
+		if ids := g.CommitRecords().ClaimStale(0); len(ids) > 0 {
 			t.Error("deleted, but found", ids)
 		}
 		time.Sleep(pin.QuietPeriod)
@@ -81,8 +81,8 @@ func TestLateCommitRecord(t *testing.T) {
 	if err := g.record(b); !errors.Is(err, ErrStale) {
 		t.Error(err)
 	}
-	if a := g.inspect(t, keyOf(1)); a.Hinted || g.NumCommitRecords() != 0 {
-		t.Error(a, g.NumCommitRecords())
+	if a := g.inspect(t, keyOf(1)); a.Hinted || g.CommitRecords().Len() != 0 {
+		t.Error(a, g.CommitRecords().Len())
 	}
 }
 
@@ -98,7 +98,7 @@ func TestDamagedCommitRecord(t *testing.T) {
 	g.close()
 	for range 2 {
 		g = startRig(t, storage.Options{FS: fs}, Options{})
-		if n := g.NumCommitRecords(); n != 0 {
+		if n := g.CommitRecords().Len(); n != 0 {
 			t.Error(n)
 		}
 		g.close()
@@ -119,7 +119,7 @@ func TestCommitRecordDamagedAfterStart(t *testing.T) {
 	if !errors.Is(err, storage.ErrDamaged) || got.ID != stored.ID {
 		t.Fatalf("the damaged record has ID %x, want %x (%v)", got.ID, stored.ID, err)
 	}
-	if err := g.record(CommitRecordBatch{CommitRecord: got}); err != nil || g.NumCommitRecords() != 0 || g.inspect(t, keyOf(1)).Hinted {
-		t.Errorf("%d records are left: %v", g.NumCommitRecords(), err)
+	if err := g.record(CommitRecordBatch{CommitRecord: got}); err != nil || g.CommitRecords().Len() != 0 || g.inspect(t, keyOf(1)).Hinted {
+		t.Errorf("%d records are left: %v", g.CommitRecords().Len(), err)
 	}
 }

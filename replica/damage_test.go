@@ -72,7 +72,7 @@ func TestDamagedRowIsNotAbsent(t *testing.T) {
 	if l, err := g.List(ctx, 5, 1<<merkle.LeavesPerSlot-1, nil, 0); err != nil || len(l.Items) != 1 {
 		t.Errorf("listed %+v, %v", l, err)
 	}
-	if s := g.DamageStats(); s != (damage.Stats{Found: 1, Now: 1}) || !g.DamagedIn(5) || g.DamagedIn(6) {
+	if s := g.Damage().Stats(); s != (damage.Stats{Found: 1, Now: 1}) || !g.Damage().InSlot(5) || g.Damage().InSlot(6) {
 		t.Errorf("%+v", s)
 	}
 	if a := g.store.Actor(); a.Inc != 0 {
@@ -81,7 +81,7 @@ func TestDamagedRowIsNotAbsent(t *testing.T) {
 	if _, err := g.Repair(ctx, []SlotRepair{{Slot: 5, Cells: []wire.KeyedCell{{Key: k, Cell: f.cell}}, Read: time.Now()}}); err != nil || g.value(k) != "theirs" {
 		t.Errorf("mended: %v", err)
 	}
-	if s := g.DamageStats(); s != (damage.Stats{Found: 1, Mended: 1}) || g.DamagedIn(5) {
+	if s := g.Damage().Stats(); s != (damage.Stats{Found: 1, Mended: 1}) || g.Damage().InSlot(5) {
 		t.Errorf("%+v", s)
 	}
 	g.checkTree()
@@ -193,7 +193,7 @@ func TestLostCell(t *testing.T) {
 	if err != nil || errCount != nil || len(page.Cells) != 1 || n[0].Live != 1 {
 		t.Errorf("%d cells, %v; %d keys, %v", len(page.Cells), err, n, errCount)
 	}
-	if s := g.DamageStats(); s != (damage.Stats{Found: 1, Lost: 1}) || g.DamagedIn(5) {
+	if s := g.Damage().Stats(); s != (damage.Stats{Found: 1, Lost: 1}) || g.Damage().InSlot(5) {
 		t.Errorf("%+v", s)
 	}
 	g.checkTree()
@@ -201,7 +201,7 @@ func TestLostCell(t *testing.T) {
 	if err != nil || ops[0].Err != nil || g.value(k) != "new" || ops[0].Dot.Actor.Inc == 0 {
 		t.Errorf("written anew: %+v, %v", ops[0], err)
 	}
-	if s := g.DamageStats(); s != (damage.Stats{Found: 1}) {
+	if s := g.Damage().Stats(); s != (damage.Stats{Found: 1}) {
 		t.Errorf("%+v", s)
 	}
 	g.checkTree()
@@ -279,15 +279,15 @@ func TestDamagedHintIsDropped(t *testing.T) {
 					}
 				}
 				synctest.Wait()
-				s := g.HintStats()
+				s := g.HintAccounts().Stats()
 				want := int64(len(f.cell.Bytes()) + len(rowkey.AppendHint(nil, "n2", keyOf(2).Slot, 0, keyOf(2).Key)))
 				if len(s) != 1 || s[0].Cells != 1 || s[0].Bytes != want || !s[0].Full || len(g.kept(t, "n2", 0)) != 1 {
 					t.Errorf("%+v", s)
 				}
-				if d := g.DamageStats(); d != (damage.Stats{Found: 1, Hints: 1}) {
+				if d := g.Damage().Stats(); d != (damage.Stats{Found: 1, Hints: 1}) {
 					t.Errorf("%+v", d)
 				}
-				if err := g.hint("n2", false, wire.KeyedCell{Key: k, Cell: f.cell}); err != nil || g.HintStats()[0].Cells != 2 {
+				if err := g.hint("n2", false, wire.KeyedCell{Key: k, Cell: f.cell}); err != nil || g.HintAccounts().Stats()[0].Cells != 2 {
 					t.Errorf("hinted again: %v", err)
 				}
 			})

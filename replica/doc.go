@@ -16,7 +16,13 @@
 // Only bulk ingestion bypasses the lanes, and pauses them while it does. A cluster-wide snapshot pauses
 // them too ([Replica.PauseLanes]).
 //
-// Reads need no lane: [Replica.Get] answers from a cache of immutable cells, or else from the store.
+// Reads need no lane: [Reader.Get] answers from a cache of immutable cells, or else from the store.
+//
+// # Parts
+//
+// A [Replica] itself takes the writes. Its other parts have doors of their own: the embedded [Reader],
+// [merkle.Tree] and [scan.Scanner], and [Replica.CommitRecords], [Replica.HintAccounts],
+// [Replica.Damage], [Replica.BigKeys] and [Replica.Expiring].
 //
 // # Files
 //
@@ -27,7 +33,8 @@
 //	highwater.go      keeps dots unique across deletes and restarts
 //	txn.go            the participant's side of two-phase commit, with slotlock.go, prepare.go
 //	                  and commit_record.go
-//	read.go           reads through the cache and the Bloom filters
+//	read.go           the [Reader]: reads through the cache and the Bloom filters, with
+//	                  read_hints.go and prefetch.go
 //	consistent_read.go  reads several keys of a slot at one moment
 //	large.go          large collections in a group; staging.go writes huge ones off the lane
 //	ingest.go         bulk-loads slot ranges; pull.go transfers one large collection
@@ -56,7 +63,7 @@
 //
 // A hint is a cell that is kept for hinted handoff, in a row that names its owner. It is merged,
 // cached and synced like the replica's own cells, but it is not in the Merkle tree, raises no floor,
-// and Get never returns it. [Replica.GetWithHints] and peers' reads return the own cell merged with its
+// and Get never returns it. [Reader.GetWithHints] and peers' reads return the own cell merged with its
 // hints.
 //
 // # Deleting cells

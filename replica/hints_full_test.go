@@ -22,7 +22,7 @@ func TestHintLimit(t *testing.T) {
 	f := newForeign(7, 0)
 	f.put(t, string(make([]byte, 900)))
 	full := func(owner string) bool {
-		for _, s := range g.HintStats() {
+		for _, s := range g.HintAccounts().Stats() {
 			if s.Owner == owner {
 				return s.Full
 			}
@@ -63,7 +63,7 @@ func TestHintLimit(t *testing.T) {
 	if err := g.hint("n2", false, wire.KeyedCell{Key: keyOf(7), Cell: f.cell}); err != nil || !full("n2") {
 		t.Errorf("with room again: %v, marked: %v", err, full("n2"))
 	}
-	g.ClearFull("n2")
+	g.HintAccounts().ClearFull("n2")
 	if full("n2") {
 		t.Error("still marked")
 	}
@@ -94,7 +94,7 @@ func TestDamagedHint(t *testing.T) {
 	g.close()
 	for range 2 { // the second start finds no damage, only the mark
 		g = startRig(t, storage.Options{FS: fs}, Options{})
-		s := g.HintStats()
+		s := g.HintAccounts().Stats()
 		if len(s) != 1 || s[0].Cells != 1 || !s[0].Full || len(g.kept(t, "n2", 0)) != 1 {
 			t.Errorf("%+v", s)
 		}

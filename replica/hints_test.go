@@ -105,7 +105,7 @@ func (m hintModel) check(t *rapid.T, g *rig) {
 		}
 	}
 	stats := map[string]hint.Stats{}
-	for _, s := range g.HintStats() {
+	for _, s := range g.HintAccounts().Stats() {
 		stats[s.Owner] = s
 	}
 	for _, owner := range []string{"a", "b\x00"} {
@@ -219,7 +219,7 @@ func TestHintsSurviveCrash(t *testing.T) {
 				t.Errorf("crash %d: an acknowledged hint of key %d is lost", crash, k)
 			}
 		}
-		if s := after.HintStats(); len(s) != 1 || s[0].Cells < int64(len(want)) {
+		if s := after.HintAccounts().Stats(); len(s) != 1 || s[0].Cells < int64(len(want)) {
 			t.Errorf("crash %d: %+v after %d hints", crash, s, len(want))
 		}
 		after.close()
@@ -299,7 +299,7 @@ func TestOldestHint(t *testing.T) {
 	old.clock = version.NewClock(func() time.Time { return time.UnixMilli(5000) })
 	old.put(t, "old")
 	young.put(t, "young")
-	oldest := func() int64 { return g.HintStats()[0].Oldest }
+	oldest := func() int64 { return g.HintAccounts().Stats()[0].Oldest }
 	if err := g.hint("n2", false, wire.KeyedCell{Key: keyOf(1), Cell: young.cell}, wire.KeyedCell{Key: keyOf(2), Cell: old.cell}); err != nil {
 		t.Fatal(err)
 	}
@@ -312,7 +312,7 @@ func TestOldestHint(t *testing.T) {
 	if want := young.cell.Versions[0].Time.Millis(); oldest() != want {
 		t.Errorf("the oldest is of %d, want %d", oldest(), want)
 	}
-	if s := g.HintStats()[0]; s.Stored != 2 || s.Dropped != 1 {
+	if s := g.HintAccounts().Stats()[0]; s.Stored != 2 || s.Dropped != 1 {
 		t.Errorf("%+v", s)
 	}
 }

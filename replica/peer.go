@@ -56,7 +56,7 @@ func (r forPeers) ApplyForPeer(cells []wire.KeyedCell, owner string, ignoreHintL
 }
 
 func (r forPeers) WriteCommitRecordForPeer(record wire.CommitRecord, sent version.Timestamp, reply serve.Reply) {
-	r.WriteCommitRecord(&CommitRecordBatch{CommitRecord: record, sent: sent, Done: func(err error) { reply.Send(nil, err) }})
+	r.CommitRecords().Write(&CommitRecordBatch{CommitRecord: record, sent: sent, Done: func(err error) { reply.Send(nil, err) }})
 }
 
 func (r forPeers) InspectForPeer(queries []wire.Query, reply serve.Reply) {

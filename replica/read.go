@@ -2,24 +2,40 @@ package replica
 
 import (
 	"fmt"
-	"iter"
 	"slices"
+	"time"
 
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/collection"
+	"github.com/dynaring/dynaring/replica/damage"
+	"github.com/dynaring/dynaring/replica/disktime"
+	"github.com/dynaring/dynaring/replica/filter"
 	"github.com/dynaring/dynaring/replica/hint"
+	"github.com/dynaring/dynaring/replica/merkle"
+	"github.com/dynaring/dynaring/replica/recent"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file reads cells. Reads need no lane: cells are immutable, and come from the cache or else
-// from the store.
+// Reader is the part of a replica that reads cells. Reads need no lane: cells are immutable, and come
+// from the cache or else from the store.
+type Reader struct {
+	store       *storage.Store
+	tree        *merkle.Tree
+	cache       *cache.Cache
+	filters     *filter.Filters
+	collections *collection.Reader
+	hints       *hint.Accounts
+	damage      *damage.Tracker
+	recent      recent.Log // of the writes to large collections
+	reads       disktime.Reads
+}
 
 // Get returns this replica's own cell, or nil if the cell was never written or was dropped. If its
 // row is damaged, the error is [storage.ErrDamaged]: there may be a cell, but its content is unknown.
-func (r *Replica) Get(k wire.Key) (*version.Cell, error) {
+func (r *Reader) Get(k wire.Key) (*version.Cell, error) {
 	cell, err := r.get(nil, k)
 	if err == nil && cell.IsLarge() {
 		return r.collections.Whole(k)
@@ -28,12 +44,12 @@ func (r *Replica) Get(k wire.Key) (*version.Cell, error) {
 }
 
 // Head is Get, but returns only the head of a large collection. A head must not be merged.
-func (r *Replica) Head(k wire.Key) (*version.Cell, error) { return r.get(nil, k) }
+func (r *Reader) Head(k wire.Key) (*version.Cell, error) { return r.get(nil, k) }
 
 // GetProjection is Get for a reader that needs only the projection p. For a large collection it may
 // return a head with some fields loaded, and for a long string an excerpt. Both are only to be read:
 // merged with another cell, they would lose what was not loaded.
-func (r *Replica) GetProjection(k wire.Key, p version.Projection) (*version.Cell, error) {
+func (r *Reader) GetProjection(k wire.Key, p version.Projection) (*version.Cell, error) {
 	cell, err := r.getExcerpt(k, p.Bytes)
 	if err == nil && cell.IsLarge() {
 		return r.collections.Load(k, cell, p)
@@ -43,8 +59,8 @@ func (r *Replica) GetProjection(k wire.Key, p version.Projection) (*version.Cell
 
 // GetLimited is GetProjection for a projection that may have a Limit. If loading would exceed the
 // limit, it returns the head alone ([version.Cell.IsOverLimit]); the caller then reads the fields
-// from a [Replica.Snapshot].
-func (r *Replica) GetLimited(k wire.Key, p version.Projection) (*version.Cell, error) {
+// from a [Reader.Snapshot].
+func (r *Reader) GetLimited(k wire.Key, p version.Projection) (*version.Cell, error) {
 	cell, postponed, err := r.GetOrPostpone(k, p)
 	if postponed {
 		return r.loadLimited(k, cell, p)
@@ -54,7 +70,7 @@ func (r *Replica) GetLimited(k wire.Key, p version.Projection) (*version.Cell, e
 
 // GetOrPostpone is GetLimited for a reader with a deadline. If the load may have to pass any number
 // of expired fields, it is postponed: cell is the head alone, and the caller reads again later.
-func (r *Replica) GetOrPostpone(k wire.Key, p version.Projection) (cell *version.Cell, postponed bool, err error) {
+func (r *Reader) GetOrPostpone(k wire.Key, p version.Projection) (cell *version.Cell, postponed bool, err error) {
 	if p.Limit == 0 {
 		cell, err = r.getExcerpt(k, p.Bytes)
 	} else {
@@ -70,7 +86,7 @@ func (r *Replica) GetOrPostpone(k wire.Key, p version.Projection) (cell *version
 	return cell, false, err
 }
 
-func (r *Replica) loadLimited(k wire.Key, head *version.Cell, p version.Projection) (*version.Cell, error) {
+func (r *Reader) loadLimited(k wire.Key, head *version.Cell, p version.Projection) (*version.Cell, error) {
 	if p.Limit == 0 {
 		return r.collections.Load(k, head, p)
 	}
@@ -78,54 +94,13 @@ func (r *Replica) loadLimited(k wire.Key, head *version.Cell, p version.Projecti
 }
 
 // Snapshot returns a key as it is now. The caller has to close the snapshot.
-func (r *Replica) Snapshot(k wire.Key) (*collection.Snapshot, error) {
+func (r *Reader) Snapshot(k wire.Key) (*collection.Snapshot, error) {
 	return r.collections.Snapshot(k)
-}
-
-// GetWithHints returns all that this replica knows of a cell: its own copy, merged with its hints.
-func (r *Replica) GetWithHints(k wire.Key) (*version.Cell, error) {
-	cell, err := r.headWithHints(k)
-	if err == nil && cell.IsLarge() {
-		return r.collections.Whole(k)
-	}
-	return cell, err
-}
-
-// Digest returns the digest of what [Replica.GetWithHints] returns, 0 for no cell, and the cell's
-// [version.Cell.KnownDots]. It never reads the store: known is false if it would have to.
-func (r *Replica) Digest(k wire.Key) (digest uint64, dots version.DotSet, known bool) {
-	if digest, isCollection, ok := r.cachedDigest(&k); ok && !isCollection {
-		return digest, nil, true
-	}
-	cell, known := r.cachedWithHints(k)
-	return cell.Digest(), cell.KnownDots(), known
-}
-
-// cachedDigest returns the digest of a cached cell without decoding it. ok is false if the cell is not
-// cached, or if hints may add to it.
-func (r *Replica) cachedDigest(k *wire.Key) (digest uint64, isCollection, ok bool) {
-	if r.hasHints(k.Slot) {
-		return 0, false, false
-	}
-	var buf [128]byte
-	return r.cache.Digest(r.cache.Key(rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key)))
-}
-
-// Warm speeds up the reads of a batch of keys that follow at once: see [cache.Cache.Warm].
-func (r *Replica) Warm(keys iter.Seq[wire.Key]) {
-	r.cache.Warm(func(yield func(uint64) bool) {
-		var buf [128]byte
-		for k := range keys {
-			if !yield(r.cache.Key(rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key)).Hash) {
-				return
-			}
-		}
-	})
 }
 
 // HasIncrements reports whether the cell that is about to be written holds increments. Reading the
 // store costs nothing extra: the write would fetch the cell anyway.
-func (r *Replica) HasIncrements(k wire.Key) bool {
+func (r *Reader) HasIncrements(k wire.Key) bool {
 	var buf [128]byte
 	key := r.cache.Key(rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key))
 	if has, cached := r.cache.HasIncrements(key); cached || r.filters.Absent(key) {
@@ -138,31 +113,10 @@ func (r *Replica) HasIncrements(k wire.Key) bool {
 	return cell != nil && len(cell.Contributions) > 0
 }
 
-// Hint is a cell that this replica keeps for an owner. Cell is nil if its row cannot be read.
-type Hint struct {
-	Owner string
-	Cell  *version.Cell
-}
-
-// HintsOf returns the hints that this replica keeps of a key, sorted by owner.
-func (r *Replica) HintsOf(k wire.Key) (hints []Hint) {
-	for _, o := range r.hints.All() {
-		if o.Has(k.Slot) {
-			if cell, err := r.get(o, k); cell != nil || err != nil {
-				hints = append(hints, Hint{o.Name(), cell})
-			}
-		}
-	}
-	return hints
-}
-
-// PendingHints returns for how many owners this replica keeps a hint of the cell.
-func (r *Replica) PendingHints(k wire.Key) int { return len(r.HintsOf(k)) }
-
 // MissingWrites returns the recent writes to a large collection that a replica lacks if it has observed
 // the given dots: a delta to merge, or nil. now is this replica's head. ok is false if the log of
 // recent writes cannot tell; the replicas then have to compare the whole collection.
-func (r *Replica) MissingWrites(k wire.Key, observed version.DotSet) (delta, now *version.Cell, ok bool) {
+func (r *Reader) MissingWrites(k wire.Key, observed version.DotSet) (delta, now *version.Cell, ok bool) {
 	if r.hasHints(k.Slot) {
 		return nil, nil, false // the log does not cover hints
 	}
@@ -178,7 +132,7 @@ const maxGaps = 8
 // be a current owner of the slot. If c is also what this replica holds, the gaps in this node's own
 // counters are not missed writes (see Update.Owner), so they are filled if there are many. DPUT uses
 // the context as its clock, so the gaps then disappear from the cell too.
-func (r *Replica) ReadContext(k wire.Key, c *version.Cell) version.Context {
+func (r *Reader) ReadContext(k wire.Key, c *version.Cell) version.Context {
 	x := c.Context()
 	if !slices.ContainsFunc(x.Past, func(p version.Pair) bool { return len(p.Extra) > maxGaps }) {
 		return x
@@ -186,7 +140,7 @@ func (r *Replica) ReadContext(k wire.Key, c *version.Cell) version.Context {
 	return r.fillGaps(k, c, x)
 }
 
-func (r *Replica) fillGaps(k wire.Key, c *version.Cell, x version.Context) version.Context {
+func (r *Reader) fillGaps(k wire.Key, c *version.Cell, x version.Context) version.Context {
 	key := r.cache.Key(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key))
 	own, ok := r.cache.PeekContent(key)
 	if !ok {
@@ -202,7 +156,7 @@ func (r *Replica) fillGaps(k wire.Key, c *version.Cell, x version.Context) versi
 }
 
 // get returns this replica's own cell or head if o is nil, and otherwise the hint for o.
-func (r *Replica) get(o *hint.Owner, k wire.Key) (*version.Cell, error) {
+func (r *Reader) get(o *hint.Owner, k wire.Key) (*version.Cell, error) {
 	var buf [128]byte
 	key := r.cache.Key(o.AppendRow(buf[:0], &k))
 	cell, ok, ticket := r.cache.Get(key)
@@ -214,7 +168,7 @@ func (r *Replica) get(o *hint.Owner, k wire.Key) (*version.Cell, error) {
 }
 
 // getCached is get without reading the store. ok is false if it would have to.
-func (r *Replica) getCached(o *hint.Owner, k wire.Key) (cell *version.Cell, ok bool) {
+func (r *Reader) getCached(o *hint.Owner, k wire.Key) (cell *version.Cell, ok bool) {
 	var buf [128]byte
 	key := r.cache.Key(o.AppendRow(buf[:0], &k))
 	cell, ok, _ = r.cache.Get(key)
@@ -224,7 +178,7 @@ func (r *Replica) getCached(o *hint.Owner, k wire.Key) (cell *version.Cell, ok b
 // getExcerpt is get for a reader that needs only some bytes of a string; nil means all. For a long
 // string that is cached, whole or in pages, it returns an excerpt. So the cell's footprint is what the
 // read costs: the whole value only if that was read from the store.
-func (r *Replica) getExcerpt(k wire.Key, wanted version.ByteRange) (*version.Cell, error) {
+func (r *Reader) getExcerpt(k wire.Key, wanted version.ByteRange) (*version.Cell, error) {
 	if wanted == nil {
 		return r.get(nil, k)
 	}
@@ -242,49 +196,8 @@ func (r *Replica) getExcerpt(k wire.Key, wanted version.ByteRange) (*version.Cel
 	return cell, err
 }
 
-// hasHints reports whether hints of a slot may be kept for any owner.
-func (r *Replica) hasHints(slot uint16) bool {
-	return slices.ContainsFunc(r.hints.All(), func(o *hint.Owner) bool { return o.Has(slot) })
-}
-
-// headWithHints is [Replica.GetWithHints], but returns only the head of a large collection without hints.
-func (r *Replica) headWithHints(k wire.Key) (*version.Cell, error) {
-	cell, err := r.get(nil, k)
-	for _, o := range r.hints.All() {
-		if err == nil && o.Has(k.Slot) {
-			var hint *version.Cell
-			if hint, err = r.get(o, k); storage.IsDamagedRow(err) {
-				err = nil // a damaged hint will be deleted: it counts as absent
-			}
-			if hint != nil && cell.IsLarge() {
-				cell, err = r.collections.Whole(k)
-			}
-			cell = version.Merge(cell, hint)
-		}
-	}
-	if err != nil {
-		return nil, err
-	}
-	return cell, nil
-}
-
-// cachedWithHints is headWithHints without reading the store. ok is false if it would have to.
-func (r *Replica) cachedWithHints(k wire.Key) (cell *version.Cell, ok bool) {
-	cell, ok = r.getCached(nil, k)
-	for _, o := range r.hints.All() {
-		if ok && o.Has(k.Slot) {
-			var hint *version.Cell
-			if hint, ok = r.getCached(o, k); hint != nil && cell.IsLarge() {
-				return nil, false
-			}
-			cell = version.Merge(cell, hint)
-		}
-	}
-	return cell, ok
-}
-
 // getCurrent returns the cell in a row, at least as new as any row that the caller has read before.
-func (r *Replica) getCurrent(key cache.Key) (*version.Cell, error) {
+func (r *Reader) getCurrent(key cache.Key) (*version.Cell, error) {
 	cell, ok, ticket := r.cache.Current(key)
 	if ok {
 		return cell, nil
@@ -293,7 +206,7 @@ func (r *Replica) getCurrent(key cache.Key) (*version.Cell, error) {
 }
 
 // rowCache is the replica's [collection.Cache].
-type rowCache struct{ r *Replica }
+type rowCache struct{ r *Reader }
 
 func (c rowCache) CurrentCell(row []byte) (*version.Cell, error) {
 	return c.r.getCurrent(c.r.cache.Key(row))
@@ -304,14 +217,14 @@ func (c rowCache) CurrentField(row []byte, rowSet uint32, f *version.Field) (*ve
 }
 
 // fieldKey returns the cache key of a field's row. row is the collection's own row.
-func (r *Replica) fieldKey(row []byte, rowSet uint32, f *version.Field) cache.Key {
+func (r *Reader) fieldKey(row []byte, rowSet uint32, f *version.Field) cache.Key {
 	k := r.cache.Key(collection.AppendFieldRow(nil, row, rowSet, f))
 	k.Uncached = f.IsElement()
 	return k
 }
 
 // fetch reads a row after a cache miss, and caches it.
-func (r *Replica) fetch(key cache.Key, ticket uint32) (*version.Cell, error) {
+func (r *Reader) fetch(key cache.Key, ticket uint32) (*version.Cell, error) {
 	row, err := r.readRow(key)
 	if err == nil {
 		r.cache.Fill(key, row, ticket)
@@ -320,14 +233,14 @@ func (r *Replica) fetch(key cache.Key, ticket uint32) (*version.Cell, error) {
 }
 
 // readRow reads a row from the store, unless the Bloom filter rules it out.
-func (r *Replica) readRow(key cache.Key) (cache.Content, error) {
+func (r *Reader) readRow(key cache.Key) (cache.Content, error) {
 	if r.filters.Absent(key) {
 		return cache.Content{}, nil
 	}
 	row := key.Row
-	begin := r.Uptime()
+	begin := r.tree.Uptime()
 	b, mark, err := r.store.GetCell(row)
-	end := r.Uptime()
+	end := r.tree.Uptime()
 	r.reads.Add(end, end-begin)
 	if b == nil && err == nil {
 		r.filters.NoteMiss(row)
@@ -352,64 +265,10 @@ func (r *Replica) readRow(key cache.Key) (cache.Content, error) {
 	return cache.Content{Cell: cell, HighWater: mark}, nil
 }
 
-// prefetch brings a cell that is about to be written into the cache, on the caller's goroutine, so
-// that its lane need not wait for the disk. It ignores errors: the lane meets and reports them. It
-// returns whether the cell is a head.
-func (r *Replica) prefetch(key cache.Key) (large bool) {
-	ok, large, ticket := r.cache.Peek(key)
-	if !ok && !r.filters.Absent(key) && r.cache.Outline(key) == nil { // else the cache would not keep it
-		cell, _ := r.fetch(key, ticket)
-		large = cell.IsLarge()
-	}
-	return large
-}
+// ReadP99 returns the 99th percentile of the latency of point reads from the store over about the
+// last two seconds, or 0 if there was none. It shows how much of the disk is left for background
+// work. The window is short, so that background work speeds up soon after the disk is free.
+func (r *Reader) ReadP99() time.Duration { return r.reads.P99(r.tree.Uptime()) }
 
-// prefetchFields is prefetch for fields of the large collection in row.
-func (r *Replica) prefetchFields(row cache.Key, fields []version.Field) {
-	if head, ok := r.cache.PeekContent(row); ok && head.Cell.IsLarge() {
-		for i := range fields {
-			if !fields[i].IsElement() { // the cache does not keep elements
-				r.prefetch(r.fieldKey(row.Row, head.Cell.RowSet, &fields[i]))
-			}
-		}
-	}
-}
-
-// mergeNeedsStore reports whether merging c into the large collection in row needs fields that
-// are not cached, and may be stored.
-func (r *Replica) mergeNeedsStore(row cache.Key, c *version.Cell) bool {
-	if len(c.Fields) == 1 && c.Fields[0].IsElement() {
-		return false // a push or a pop, which saves the look-up of the head
-	}
-	head, _ := r.cache.PeekContent(row)
-	if !head.Cell.IsLarge() {
-		return false
-	}
-	return slices.ContainsFunc(fieldsToPrefetch(head.Cell, c), func(f version.Field) bool {
-		if f.IsElement() {
-			return false // the cache does not keep elements
-		}
-		var buf [128]byte
-		key := r.cache.Key(collection.AppendFieldRow(buf[:0], row.Row, head.Cell.RowSet, &f))
-		if r.filters.Absent(key) {
-			return false
-		}
-		ok, _, _ := r.cache.Peek(key)
-		return !ok
-	})
-}
-
-// maxBlindPrefetch is the number of fields from which it pays to check whether a merge reads them.
-const maxBlindPrefetch = 64
-
-// fieldsToPrefetch returns the fields that a merge of c into head is likely to read one by one.
-func fieldsToPrefetch(head, c *version.Cell) []version.Field {
-	if !head.IsLarge() || len(c.Fields) < maxBlindPrefetch {
-		return c.Fields
-	}
-	fields, all := head.FieldsToMerge(c)
-	if all {
-		return nil // one walk reads them all
-	}
-	return fields
-}
+// ReadsAreSlow reports whether point reads from the store have just had to wait for the disk.
+func (r *Reader) ReadsAreSlow() bool { return r.reads.AreSlow(r.tree.Uptime) }

@@ -200,20 +200,8 @@ func (r *Replica) dropDamagedHint(row []byte) error {
 	})
 }
 
-// DamageDue has a token when new damaged cells were found.
-func (r *Replica) DamageDue() <-chan struct{} { return r.damage.CellsDue() }
-
-// Damaged returns the damaged cells in row order: the lost ones, or else those that await repair.
-func (r *Replica) Damaged(lost bool) []wire.Key { return r.damage.Keys(lost) }
-
-// NoteDamage has a row repaired that somebody else has found damaged, as in a snapshot.
-func (r *Replica) NoteDamage(err error) { r.damage.Note(err) }
-
-// DamagedIn reports whether a cell of the slot awaits repair. It is free while no row is damaged.
-func (r *Replica) DamagedIn(slot uint16) bool { return r.damage.InSlot(slot) }
-
-// DamageStats counts the damaged rows.
-func (r *Replica) DamageStats() damage.Stats { return r.damage.Stats() }
+// Damage returns the tracker of the damaged rows.
+func (r *Replica) Damage() *damage.Tracker { return r.damage }
 
 // ScrubResult is what Scrub has found in a slot.
 type ScrubResult struct {

@@ -22,7 +22,6 @@ import (
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/pin"
-	"github.com/dynaring/dynaring/replica/recent"
 	"github.com/dynaring/dynaring/replica/scan"
 	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/unconfirmed"
@@ -72,7 +71,8 @@ type Options struct {
 
 // Replica is this node's replica. Its methods may be used concurrently.
 type Replica struct {
-	store       *storage.Store
+	Reader
+
 	durability  storage.Durability
 	clock       *version.Clock
 	now         func() int64 // Unix ms
@@ -96,25 +96,18 @@ type Replica struct {
 
 	lanes    []*lane
 	pausing  chan struct{} // a lock: holds a token while somebody may pause lanes
-	cache    *cache.Cache
-	filters  *filter.Filters
-	hints    *hint.Accounts
-	damage   *damage.Tracker
 	bigKeys  *bigkeys.Tracker
 	expiring *expiring.Index
-	records  commitRecords
+	records  CommitRecords
 	pins     pin.Table
-	reads    disktime.Reads
 	syncs    disktime.Syncs
 
 	multiKeyGroups seqlock
 
 	// Large collections:
-	collections *collection.Reader
-	indexes     collection.Indexes
-	rowSets     collection.RowSets
-	recent      recent.Log
-	stager      stager
+	indexes collection.Indexes
+	rowSets collection.RowSets
+	stager  stager
 
 	// Transfers from other replicas:
 	ingester ingester
@@ -134,7 +127,7 @@ func New(o Options) *Replica {
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	r := &Replica{
-		store:       o.Store,
+		Reader:      Reader{store: o.Store, cache: cache.New(cmp.Or(o.CacheBytes, cache.DefaultBytes)), damage: damage.NewTracker(o.Logger)},
 		durability:  o.Store.Durability(),
 		clock:       o.Clock,
 		now:         o.Clock.WallMillis,
@@ -142,7 +135,6 @@ func New(o Options) *Replica {
 		maxSiblings: resolveLimit(o.MaxSiblings, DefaultMaxSiblings),
 		log:         o.Logger,
 		panics:      o.Panics,
-		cache:       cache.New(cmp.Or(o.CacheBytes, cache.DefaultBytes)),
 		puller:      puller{running: make(chan struct{}, 1)},
 		isOnlyCopy:  o.IsOnlyCopy,
 		confirming:  make(chan struct{}, 1),
@@ -152,15 +144,15 @@ func New(o Options) *Replica {
 	if o.Now != nil {
 		r.now = func() int64 { return o.Now().UnixMilli() }
 	}
-	r.stager, r.damage = stager{r}, damage.NewTracker(o.Logger)
+	r.stager = stager{r}
 	r.ingester = ingester{r: r, minTable: cmp.Or(o.MinTableBytes, DefaultMinTableBytes)}
-	r.collections = &collection.Reader{Store: o.Store, Cache: rowCache{r}, Indexes: &r.indexes, Damage: r.damage, Now: func() int64 { return r.now() }}
+	r.collections = &collection.Reader{Store: o.Store, Cache: rowCache{&r.Reader}, Indexes: &r.indexes, Damage: r.damage, Now: func() int64 { return r.now() }}
 	inLane := func(slot uint16, do func() error) error { return r.inLane(slot, func(*lane) error { return do() }) }
 	maintainer, err := merkle.Open(context.Background(), merkle.Options{
 		Store: o.Store, Lanes: o.Lanes, Now: r.now, Damaged: r.damage.Note, Log: o.Logger,
 		InLane: inLane,
 	})
-	r.maintainer, r.Tree = maintainer, maintainer.Tree
+	r.maintainer, r.Tree, r.tree = maintainer, maintainer.Tree, maintainer.Tree
 	r.Scanner = scan.New(r.Tree, r.collections)
 	r.server = serve.New(serve.Options{
 		Replica: forPeers{r}, Store: o.Store, Tree: r.Tree, Scanner: r.Scanner, ErrorCode: errorCode,
@@ -171,7 +163,7 @@ func New(o Options) *Replica {
 		r.lanes = append(r.lanes, newLane(r, r.maintainer.Writer(i)))
 	}
 	hints, lost, failed := hint.Open(o.Store, resolveLimit(o.HintLimit, hint.DefaultLimit), r.now(), o.Logger)
-	r.hints, r.records.pins = hints, &r.pins
+	r.hints, r.records.r, r.records.pins = hints, r, &r.pins
 	r.damage.CountFound(lost)
 	r.damage.CountDroppedHints(lost)
 	var expiringErr, filterErr error
@@ -180,7 +172,7 @@ func New(o Options) *Replica {
 		Store: o.Store, Key: r.cache.Key, InLane: inLane, Throttle: r.server.Throttle, Log: o.Logger,
 		Cells: func(slot uint16) int { return int(r.Slot(slot).Cells) },
 	})
-	if err = errors.Join(err, failed, expiringErr, filterErr, deleteLegacyHeadlessRows(o.Store), r.loadCommitRecords(), r.stager.deleteLeftovers()); err != nil {
+	if err = errors.Join(err, failed, expiringErr, filterErr, deleteLegacyHeadlessRows(o.Store), r.records.load(), r.stager.deleteLeftovers()); err != nil {
 		r.initErr = fmt.Errorf("loading the replica: %w", err)
 	}
 	return r
@@ -265,11 +257,8 @@ func (r *Replica) BigKeys() *bigkeys.Tracker { return r.bigKeys }
 // Expiring returns the index of the hashes whose fields expire.
 func (r *Replica) Expiring() *expiring.Index { return r.expiring }
 
-// HintStats counts the hints, by owner.
-func (r *Replica) HintStats() []hint.Stats { return r.hints.Stats() }
-
-// ClearFull records that an owner whose hints were refused has been compared in full.
-func (r *Replica) ClearFull(owner string) { r.hints.ClearFull(owner) }
+// HintAccounts returns the accounts of the hints, by owner.
+func (r *Replica) HintAccounts() *hint.Accounts { return r.hints }
 
 // Serve handles a peer's request if its kind is one of the replica's, and reports whether it is. sent
 // is the sender's timestamp on the request. It is meant to run on the connection's reader: see
@@ -277,14 +266,6 @@ func (r *Replica) ClearFull(owner string) { r.hints.ClearFull(owner) }
 func (r *Replica) Serve(kind uint8, body []byte, sent version.Timestamp, to serve.Responder) bool {
 	return r.server.Serve(kind, body, sent, to)
 }
-
-// ReadP99 returns the 99th percentile of the latency of point reads from the store over about the
-// last two seconds, or 0 if there was none. It shows how much of the disk is left for background
-// work. The window is short, so that background work speeds up soon after the disk is free.
-func (r *Replica) ReadP99() time.Duration { return r.reads.P99(r.Uptime()) }
-
-// ReadsAreSlow reports whether point reads from the store have just had to wait for the disk.
-func (r *Replica) ReadsAreSlow() bool { return r.reads.AreSlow(r.Uptime) }
 
 // DiskHangs reports whether a sync of the disk is overdue by more than extra, or has just been.
 func (r *Replica) DiskHangs(extra time.Duration) bool {

@@ -126,8 +126,8 @@ func TestScrubRepairs(t *testing.T) {
 				t.Fatalf("key %d: %v", i, err)
 			}
 		}
-		if n := len(remedy.Cells); n != left || left != len(g.Damaged(false)) {
-			t.Fatalf("%d cells cannot be read, %d of %+v are known", n, len(g.Damaged(false)), s)
+		if n := len(remedy.Cells); n != left || left != len(g.Damage().Keys(false)) {
+			t.Fatalf("%d cells cannot be read, %d of %+v are known", n, len(g.Damage().Keys(false)), s)
 		}
 		remedy.Slot, remedy.Read = 5, time.Now()
 		if n, err := g.Repair(t.Context(), []SlotRepair{remedy}); err != nil || n != left {
@@ -138,7 +138,7 @@ func TestScrubRepairs(t *testing.T) {
 				t.Fatalf("key %q is %v", remedy.Cells[i].Key.Key, c)
 			}
 		}
-		if again := g.scrub(5); again != (ScrubResult{Cells: s.Cells + left}) || len(g.Damaged(false)) > 0 {
+		if again := g.scrub(5); again != (ScrubResult{Cells: s.Cells + left}) || len(g.Damage().Keys(false)) > 0 {
 			t.Fatalf("in the end: %+v, after %+v", again, s)
 		}
 		g.checkTree()

@@ -36,7 +36,7 @@ func (rt *Router) RouteAround(slot uint16, class command.Class, tried []string) 
 	if v.Ring == nil {
 		return "", false, ring.ErrLoading
 	}
-	if class != command.Reading && rt.replica.DamagedIn(slot) {
+	if class != command.Reading && rt.replica.Damage().InSlot(slot) {
 		others := append(slices.Clone(tried), "") // a write on a damaged row goes to another owner, if there is one
 		if node, standIn, err = rt.chooseNode(&v, v.Ring.Lookup(slot), class, others); err == nil {
 			return node, standIn, nil

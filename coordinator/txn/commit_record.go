@@ -99,7 +99,7 @@ func (p *Participant) replicateRecord(r *wire.CommitRecord, nodes []string, need
 	var ownCopy *replica.CommitRecordBatch // asked for, but not yet queued
 	storeOwnCopy := func() {
 		if mayStore && ownCopy != nil {
-			p.replica.WriteCommitRecord(ownCopy)
+			p.replica.CommitRecords().Write(ownCopy)
 			ownCopy = nil
 		}
 	}
@@ -165,7 +165,7 @@ func (c *recordCopies) deleteAll() {
 	c.deleted = true
 	nodes := slices.Clone(c.remote)
 	c.mu.Unlock()
-	c.p.replica.WriteCommitRecord(&replica.CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: c.id}, Done: func(error) {}})
+	c.p.replica.CommitRecords().Write(&replica.CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: c.id}, Done: func(error) {}})
 	for _, node := range nodes {
 		c.deleteAt(node)
 	}

@@ -45,7 +45,7 @@ func (p *Participant) recoverRecords(ctx context.Context, age time.Duration) {
 	}
 	var group errgroup.Group
 	group.SetLimit(maxRecoveries)
-	for _, id := range p.replica.ClaimStaleCommitRecords(age) {
+	for _, id := range p.replica.CommitRecords().ClaimStale(age) {
 		group.Go(func() error {
 			if ctx.Err() == nil {
 				p.recoverRecord(ctx, id)
@@ -59,7 +59,7 @@ func (p *Participant) recoverRecords(ctx context.Context, age time.Duration) {
 // recoverRecord completes a transaction: it restores the commit record's quorum, stores the writes,
 // and deletes the record. If it fails, the record becomes stale again.
 func (p *Participant) recoverRecord(ctx context.Context, id wire.TxnID) {
-	r, err := p.replica.CommitRecord(id)
+	r, err := p.replica.CommitRecords().Get(id)
 	switch {
 	case err != nil:
 		p.log.Error("deleting a damaged commit record: other nodes have copies", "err", err)
@@ -97,7 +97,7 @@ func (p *Participant) Recover() {
 
 // localRecord returns the writes in a transaction's commit record, if this node has it.
 func (p *Participant) localRecord(id wire.TxnID) []wire.KeyedCell {
-	r, err := p.replica.CommitRecord(id)
+	r, err := p.replica.CommitRecords().Get(id)
 	if err != nil {
 		p.log.Error("cannot read a commit record", "err", err)
 	}

@@ -19,7 +19,7 @@ func (n *Node) newExporter() *export.Exporter {
 		},
 		Pace:     func(ctx context.Context, bytes int) error { return n.workers.Pacer.Wait(ctx, bytes) },
 		TempFile: func() (export.TempFile, error) { return n.store.TempFile() },
-		Damaged:  n.replica.NoteDamage, Now: n.deps.Now, Logger: n.log.With("part", "export"),
+		Damaged:  n.replica.Damage().Note, Now: n.deps.Now, Logger: n.log.With("part", "export"),
 	})
 }
 

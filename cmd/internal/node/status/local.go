@@ -54,8 +54,8 @@ func (r *Reporter) Local() Record {
 	b, v := r.Workers, r.Mesh.View()
 	s := Record{
 		Node: r.Mesh.Self, Now: r.Now().UnixMilli(), History: v.History.Digest(), Peers: map[string]bool{}, Incompatible: r.Mesh.Incompatible(),
-		Hints: r.Replica.HintStats(), Records: r.Replica.NumCommitRecords(), Uptime: r.Replica.Uptime(),
-		Damage: r.Replica.DamageStats(),
+		Hints: r.Replica.HintAccounts().Stats(), Records: r.Replica.CommitRecords().Len(), Uptime: r.Replica.Uptime(),
+		Damage: r.Replica.Damage().Stats(),
 	}
 	s.Scrub, s.BackgroundShare, s.Rate = b.Scrubber.Status(), b.Pacer.Granted(), b.Pacer.Rate()
 	if cells, _ := r.Replica.MayHold(0, ring.Slots-1); cells {
