@@ -70,7 +70,13 @@ type Exchange struct {
 // waiter is a peer's request for a full comparison that starts no earlier than since.
 type waiter struct {
 	since time.Duration
-	req   *peer.Request
+	req   responder
+}
+
+// responder is the part of a *peer.Request that answers it.
+type responder interface {
+	Reply(body []byte)
+	Fail(code peer.Code, text string)
 }
 
 // NewExchange returns an Exchange that does nothing before Run.
@@ -258,7 +264,9 @@ func (e *Exchange) CompareSoon(slot uint16) {
 
 // ServeCompare answers a KindCompare request once all slots of this node have been compared with all
 // other owners, and fails it if that takes too long, perhaps because an owner is down.
-func (e *Exchange) ServeCompare(req *peer.Request) {
+func (e *Exchange) ServeCompare(req *peer.Request) { e.serveCompare(req) }
+
+func (e *Exchange) serveCompare(req responder) {
 	now := e.store.Uptime()
 	e.mu.Lock()
 	closed, full := e.closed, len(e.waiting) >= maxWaiting
