@@ -50,7 +50,7 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 		r := &reads[i]
 		r.Cell, r.Err = nil, nil
 		if v.Ring == nil {
-			r.Err = route.ErrLoading
+			r.Err = ring.ErrLoading
 			continue
 		}
 		p := v.Ring.Lookup(r.Key.Slot)

@@ -14,8 +14,6 @@ import (
 )
 
 var (
-	// ErrLoading is [ring.ErrLoading], which new code names.
-	ErrLoading = ring.ErrLoading
 	// ErrNotOwner: this node is not a current owner of the key, so the write's origin has
 	// another ring. The write was not started here, and the origin tries another owner.
 	ErrNotOwner = errors.New("this node is not a present owner of the key: nothing was started here")
