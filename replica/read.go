@@ -237,9 +237,12 @@ func (r *Reader) readRow(key cache.Key) (cache.Content, error) {
 	if r.filters.Absent(key) {
 		return cache.Content{}, nil
 	}
-	row := key.Row
+	row, get := key.Row, r.store.GetCell
+	if r.filters.Screens(key) {
+		get = r.store.GetLikelyCell
+	}
 	begin := r.tree.Uptime()
-	b, mark, err := r.store.GetCell(row)
+	b, mark, err := get(row)
 	end := r.tree.Uptime()
 	r.reads.Add(end, end-begin)
 	if b == nil && err == nil {

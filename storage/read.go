@@ -29,6 +29,41 @@ func (s *Store) GetCell(row []byte) (value []byte, m HighWater, err error) {
 	return s.read(row)
 }
 
+// GetLikelyCell is GetCell for a row that probably exists. It stops at the first level that has the
+// row, where GetCell seeks in all levels. But an absent row costs it a block (see useL6Filters).
+func (s *Store) GetLikelyCell(row []byte) (value []byte, m HighWater, err error) {
+	if isLong(row) {
+		return s.GetCell(row)
+	}
+	if err := s.begin(); err != nil {
+		return nil, m, err
+	}
+	defer s.refs.release()
+	if stored, buffered := s.buffer.Get(row); buffered {
+		return s.decodeStored(row, stored)
+	}
+	stored, closer, err := s.db.Get(row)
+	if errors.Is(err, pebble.ErrNotFound) {
+		return s.decodeStored(row, nil)
+	}
+	if err == nil {
+		stored = append([]byte{}, stored...)
+		err = closer.Close()
+	}
+	if err != nil {
+		return nil, m, s.readError(err)
+	}
+	return s.decodeStored(row, stored)
+}
+
+// decodeStored counts a point read, and decodes what it has found; nil is an absent row.
+func (s *Store) decodeStored(row, stored []byte) ([]byte, HighWater, error) {
+	if s.reads.add(1, len(stored)); stored == nil {
+		return nil, HighWater{}, nil
+	}
+	return decodeValue(row, stored)
+}
+
 // begin takes a reference to the store, unless it has failed or is closed. The caller must
 // release it.
 func (s *Store) begin() error {
@@ -49,11 +84,7 @@ var useL6Filters = &pebble.IterOptions{UseL6Filters: true}
 // read is GetCell for callers that hold a reference.
 func (s *Store) read(row []byte) (value []byte, m HighWater, err error) {
 	if stored, buffered := s.buffer.Get(row); buffered {
-		s.reads.add(1, len(stored))
-		if stored == nil {
-			return nil, m, nil
-		}
-		return decodeValue(row, stored)
+		return s.decodeStored(row, stored)
 	}
 	it, err := s.db.NewIter(useL6Filters)
 	if err != nil {
@@ -72,13 +103,7 @@ func (s *Store) read(row []byte) (value []byte, m HighWater, err error) {
 	if err != nil {
 		return nil, m, s.readError(err)
 	}
-	s.reads.add(1, len(stored))
-	if stored, m, err = decodeValue(row, stored); err != nil {
-		return nil, m, err
-	}
-	value = make([]byte, len(stored))
-	copy(value, stored)
-	return value, m, nil
+	return s.decodeStored(row, append([]byte{}, stored...))
 }
 
 // Visit is what a scan calls with each row. row and value are valid only until it returns. If

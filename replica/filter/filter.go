@@ -100,6 +100,17 @@ func (s *Filters) Absent(k cache.Key) bool {
 	return f.complete && !f.mayContain(k.Hash)
 }
 
+// Screens reports whether a row that Absent has let pass probably exists: its slot has a complete
+// filter, or no lookup in the slot has missed yet.
+func (s *Filters) Screens(k cache.Key) bool {
+	slot, ok := rowkey.SlotOfRow(k.Row)
+	if !ok || k.Uncached {
+		return false
+	}
+	f := s.slots[slot].Load()
+	return f == nil || f.complete
+}
+
 // NoteMiss records that the store lacked a row, and requests a filter if the row's slot has
 // none.
 func (s *Filters) NoteMiss(row []byte) {
