@@ -246,7 +246,7 @@ pgo: build benchtool ## Renew cmd/dynaring/default.pgo, the profile by which the
 	bin/bench -pgo cmd/dynaring/default.pgo
 
 .PHONY: bench
-bench: deps peers headline build-nocgo ## All of docs/reference/performance.md (FILL and REPAIR keys, PASSED elements, JOIN MB, FIGURES 10m): four hours
+bench: deps peers headline build-nocgo ## All of docs/reference/performance.md (FILL and REPAIR keys, PASSED elements, JOIN MB, FIGURES 10m): some hours
 	bin/bench -reads
 	bin/bench -durability
 	bin/bench -latency

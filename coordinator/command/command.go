@@ -74,7 +74,7 @@ type Command struct {
 
 	// Replaces names the key that a multi-key command overwrites. Only its head is loaded.
 	Replaces Target
-	// CopiesKey marks a command that makes one key of all of another, which may take long.
+	// CopiesKey marks a command that copies all of a key, which may take long.
 	CopiesKey bool
 	// CrossesDBs is set if the one key argument stands for two keys: one in the client's database,
 	// and one in Call.TargetDB.
