@@ -105,8 +105,9 @@ func (n *Node) newMux() *peer.Mux {
 	}, peer.KindTxn)
 	m.Handle(func(req *peer.Request) { c.Queues.ServeWait(req.From.Name, req.Kind, req.Body, req) }, peer.KindWait, peer.KindWaitSeen, peer.KindWake)
 	m.Handle(func(req *peer.Request) { n.feed.Serve(req) }, peer.KindSubscribe, peer.KindReport, peer.KindChanges)
-	m.Handle(n.workers.Exchange.ServeCompare, peer.KindCompare)
-	m.Handle(m.Queue(1, 16, overloaded("too many pending requests to pull a large collection"), n.workers.Exchange.ServePull), peer.KindPull)
+	m.Handle(func(req *peer.Request) { n.workers.Exchange.ServeCompare(req) }, peer.KindCompare)
+	pull := func(ctx context.Context, req *peer.Request, body []byte) { n.workers.Exchange.ServePull(ctx, req, body) }
+	m.Handle(m.Queue(1, 16, overloaded("too many pending requests to pull a large collection"), pull), peer.KindPull)
 	m.Handle(func(req *peer.Request) { req.Reply(n.resp.ReceiveBroadcast(req.Body)) }, peer.KindBroadcast)
 
 	// Members.
