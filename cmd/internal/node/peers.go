@@ -106,7 +106,9 @@ func (n *Node) newMux() *peer.Mux {
 	m.Handle(func(req *peer.Request) { c.Queues.ServeWait(req.From.Name, req.Kind, req.Body, req) }, peer.KindWait, peer.KindWaitSeen, peer.KindWake)
 	m.Handle(func(req *peer.Request) { n.feed.Serve(req) }, peer.KindSubscribe, peer.KindReport, peer.KindChanges)
 	m.Handle(func(req *peer.Request) { n.workers.Exchange.ServeCompare(req) }, peer.KindCompare)
-	pull := func(ctx context.Context, req *peer.Request, body []byte) { n.workers.Exchange.ServePull(ctx, req, body) }
+	pull := func(ctx context.Context, req *peer.Request, body []byte) {
+		n.workers.Exchange.ServePull(ctx, req, body)
+	}
 	m.Handle(m.Queue(1, 16, overloaded("too many pending requests to pull a large collection"), pull), peer.KindPull)
 	m.Handle(func(req *peer.Request) { req.Reply(n.resp.ReceiveBroadcast(req.Body)) }, peer.KindBroadcast)
 
