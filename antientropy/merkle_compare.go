@@ -3,6 +3,7 @@ package antientropy
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"slices"
 	"sync/atomic"
 
@@ -74,7 +75,12 @@ func (c *comparison) run(ctx context.Context, slots []uint16) error {
 	if suspects, err = c.ruleOutWritesInFlight(ctx, suspects); err != nil {
 		return err
 	}
-	for part := range slices.Chunk(suspects, maxLeafSlots) {
+	// A node that has missed writes is compared with all other owners at once. In the same order,
+	// each comparison would list and repair every slot. In random order, the first one does, and
+	// the others find its leaves equal.
+	parts := slices.Collect(slices.Chunk(suspects, maxLeafSlots))
+	rand.Shuffle(len(parts), func(i, j int) { parts[i], parts[j] = parts[j], parts[i] })
+	for _, part := range parts {
 		differing, err := c.compareLeaves(ctx, part)
 		if err != nil {
 			return err
