@@ -185,7 +185,7 @@ func filterRange(from, to []byte, fn Visit) Visit {
 
 // visitStem calls fn with all long rows that have the stem of the iterator's key, in order. It leaves the
 // iterator at the first key behind them.
-func (s *Store) visitStem(it *writeback.Iter, back bool, fn Visit) (more bool, err error) {
+func (s *Store) visitStem(it *writeback.Iter, w walk, fn Visit) (more bool, err error) {
 	stem, _ := cutLong(it.Key())
 	stem = bytes.Clone(stem)
 	var rows []longRow
@@ -202,12 +202,15 @@ func (s *Store) visitStem(it *writeback.Iter, back bool, fn Visit) (more bool, e
 		return false, s.readError(err)
 	}
 	slices.SortFunc(rows, func(a, b longRow) int { return bytes.Compare(a.suffix, b.suffix) })
-	if back {
+	if w.back {
 		slices.Reverse(rows)
 	}
 	row := stem
 	for _, r := range rows {
 		row = append(row[:len(stem)], r.suffix...)
+		if w.where != nil && !w.where(row, len(r.value)) {
+			continue
+		}
 		if more, err := fn(row, r.value, r.damaged); err != nil || !more {
 			return false, err
 		}

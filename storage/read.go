@@ -119,7 +119,7 @@ func (s *Store) Scan(ctx context.Context, from, to []byte, limit int, fn Visit) 
 		return err
 	}
 	defer s.refs.release()
-	return s.scan(ctx, s.buffer, singleRange(from, to), limit, false, fn)
+	return s.scan(ctx, s.buffer, singleRange(from, to), walk{limit: limit}, fn)
 }
 
 // ScanBack is Scan from the last row to the first.
@@ -128,7 +128,21 @@ func (s *Store) ScanBack(ctx context.Context, from, to []byte, limit int, fn Vis
 		return err
 	}
 	defer s.refs.release()
-	return s.scan(ctx, s.buffer, singleRange(from, to), limit, true, fn)
+	return s.scan(ctx, s.buffer, singleRange(from, to), walk{limit: limit, back: true}, fn)
+}
+
+// Where selects rows by their key and the size of their stored value. row is valid only until it
+// returns.
+type Where func(row []byte, size int) bool
+
+// ScanWhere is Scan of the rows that where selects. The values of the other rows are neither loaded
+// nor verified, so their damage goes unnoticed.
+func (s *Store) ScanWhere(ctx context.Context, from, to []byte, where Where, fn Visit) error {
+	if err := s.begin(); err != nil {
+		return err
+	}
+	defer s.refs.release()
+	return s.scan(ctx, s.buffer, singleRange(from, to), walk{where: where}, fn)
 }
 
 // ScanRanges is Scan over several sorted ranges. All rows are from one snapshot, and a range
@@ -138,7 +152,7 @@ func (s *Store) ScanRanges(ctx context.Context, ranges iter.Seq2[[]byte, []byte]
 		return err
 	}
 	defer s.refs.release()
-	return s.scan(ctx, s.buffer, ranges, 0, false, fn)
+	return s.scan(ctx, s.buffer, ranges, walk{}, fn)
 }
 
 func singleRange(from, to []byte) iter.Seq2[[]byte, []byte] {
@@ -158,15 +172,22 @@ type iterable interface {
 	NewIter(lower, upper []byte) (*writeback.Iter, error)
 }
 
-func (s *Store) scan(ctx context.Context, in iterable, ranges iter.Seq2[[]byte, []byte], limit int, back bool, fn Visit) (err error) {
+// walk says which rows of its ranges a scan visits, and in which order.
+type walk struct {
+	limit int   // 0: all
+	where Where // nil: all
+	back  bool
+}
+
+func (s *Store) scan(ctx context.Context, in iterable, ranges iter.Seq2[[]byte, []byte], w walk, fn Visit) (err error) {
 	var it *writeback.Iter
 	defer func() {
 		if it != nil {
 			err = errors.Join(err, it.Close())
 		}
 	}()
-	if limit > 0 {
-		fn = atMost(limit, fn)
+	if w.limit > 0 {
+		fn = atMost(w.limit, fn)
 	}
 	for from, to := range ranges {
 		if lower, upper := keyBounds(from, to); it != nil {
@@ -178,7 +199,7 @@ func (s *Store) scan(ctx context.Context, in iterable, ranges iter.Seq2[[]byte, 
 		if isLong(from) || isLong(to) {
 			visit = filterRange(from, to, fn)
 		}
-		if more, err := s.visitAll(ctx, it, back, visit); err != nil || !more {
+		if more, err := s.visitAll(ctx, it, w, visit); err != nil || !more {
 			return err
 		}
 	}
@@ -195,9 +216,9 @@ func atMost(n int, fn Visit) Visit {
 }
 
 // visitAll calls fn with the rows within the iterator's bounds, until fn wants no more.
-func (s *Store) visitAll(ctx context.Context, it *writeback.Iter, back bool, fn Visit) (more bool, err error) {
+func (s *Store) visitAll(ctx context.Context, it *writeback.Iter, w walk, fn Visit) (more bool, err error) {
 	first := it.First
-	if back {
+	if w.back {
 		first = it.Last
 	}
 	n, size := 0, 0
@@ -210,17 +231,21 @@ func (s *Store) visitAll(ctx context.Context, it *writeback.Iter, back bool, fn 
 			return false, ErrClosed
 		}
 		if isLong(it.Key()) {
-			if more, err := s.visitStem(it, back, fn); err != nil || !more {
+			if more, err := s.visitStem(it, w, fn); err != nil || !more {
 				return false, err
 			}
 			ok = it.Valid()
+			continue
+		}
+		if n++; w.where != nil && !w.where(it.Key(), it.ValueLen()) {
+			ok = it.Next()
 			continue
 		}
 		stored, err := it.ValueAndErr()
 		if err != nil {
 			return false, s.readError(err)
 		}
-		n, size = n+1, size+len(stored)
+		size += len(stored)
 		value, _, damaged := decodeValue(it.Key(), stored)
 		if more, err := fn(it.Key(), value, damaged); err != nil || !more {
 			return false, err
@@ -233,7 +258,7 @@ func (s *Store) visitAll(ctx context.Context, it *writeback.Iter, back bool, fn 
 // readError returns the error of a read. If the error says that files are damaged, the store
 // fails.
 func (s *Store) readError(err error) error {
-	if err = asDamage(err); errors.Is(err, ErrDamaged) {
+	if err = asDamage(err); errors.Is(err, ErrDamaged) || errors.Is(err, ErrFailed) {
 		return s.fault.set("read", err)
 	}
 	return err

@@ -34,7 +34,7 @@ func (n *Snapshot) Scan(ctx context.Context, from, to []byte, limit int, fn Visi
 	if err := n.s.fault.err(); err != nil {
 		return err
 	}
-	return n.s.scan(ctx, n.p, singleRange(from, to), limit, false, fn)
+	return n.s.scan(ctx, n.p, singleRange(from, to), walk{limit: limit}, fn)
 }
 
 // ScanBack is [Store.ScanBack] over the rows of the snapshot.
@@ -42,7 +42,20 @@ func (n *Snapshot) ScanBack(ctx context.Context, from, to []byte, limit int, fn 
 	if err := n.s.fault.err(); err != nil {
 		return err
 	}
-	return n.s.scan(ctx, n.p, singleRange(from, to), limit, true, fn)
+	return n.s.scan(ctx, n.p, singleRange(from, to), walk{limit: limit, back: true}, fn)
+}
+
+// Rows calls fn with each row of the snapshot in [from, to) and the size of its value, which it
+// does not load.
+func (n *Snapshot) Rows(ctx context.Context, from, to []byte, fn func(row []byte, size int)) error {
+	if err := n.s.fault.err(); err != nil {
+		return err
+	}
+	none := func(row []byte, size int) bool {
+		fn(row, size)
+		return false
+	}
+	return n.s.scan(ctx, n.p, singleRange(from, to), walk{where: none}, nil)
 }
 
 // Close releases the snapshot.

@@ -1,6 +1,7 @@
 package filter
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"log/slog"
@@ -186,13 +187,15 @@ func (s *Filters) Run(ctx context.Context) {
 // countFields returns about how many fields in the slot have rows of their own.
 func (s *Filters) countFields(ctx context.Context, slot uint16) (n int, err error) {
 	from, to := rowkey.FieldSlotRows(slot)
-	err = s.Store.Scan(ctx, from, to, maxCapacity, func(row, _ []byte, _ error) (bool, error) {
+	left := maxCapacity
+	err = s.Store.Rows(from, to, func(row []byte) bool {
 		if !rowkey.IsPositional(row) {
 			n++
 		}
-		return true, nil
+		left--
+		return left > 0 && ctx.Err() == nil
 	})
-	return n, err
+	return n, cmp.Or(err, ctx.Err())
 }
 
 // Rebuild builds a new filter for a slot, if one is due. It reads a snapshot, and the lane adds
@@ -241,17 +244,16 @@ func (s *Filters) Rebuild(ctx context.Context, slot uint16) error {
 		return err
 	}
 	read := 0
-	add := func(row, value []byte, _ error) (bool, error) {
+	add := func(row []byte, size int) {
 		if !rowkey.IsPositional(row) { // never looked up by name
 			next.add(s.Key(row).Hash)
 		}
-		read += len(row) + len(value)
-		return true, nil
+		read += len(row) + size
 	}
 	from, to := rowkey.SlotRows(slot, slot)
-	if err = snapshot.Scan(ctx, from, to, 0, add); err == nil {
+	if err = snapshot.Rows(ctx, from, to, add); err == nil {
 		from, to = rowkey.FieldSlotRows(slot)
-		err = snapshot.Scan(ctx, from, to, 0, add)
+		err = snapshot.Rows(ctx, from, to, add)
 	}
 	err = errors.Join(err, snapshot.Close())
 	next.notBefore = time.Now().Add(rebuildBackoff * time.Since(began))

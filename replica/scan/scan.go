@@ -270,7 +270,8 @@ const maxListedRows = 32 << 10
 
 // List returns the keys and digests of the cells in some Merkle leaves of a slot (bit i: leaf
 // i). after is the Next of the previous page, or empty. It returns at most limit cells; 0 means
-// [wire.MaxPage], which is also the maximum. Damaged rows are left out.
+// [wire.MaxPage], which is also the maximum. Damaged rows are left out. Of the slot's other rows it
+// reads only the keys.
 func (sc *Scanner) List(ctx context.Context, slot, leaves uint16, after []byte, limit int) (wire.Listing, error) {
 	from, to := rowkey.SlotRows(slot, slot)
 	from = beyond(after, from)
@@ -283,15 +284,19 @@ func (sc *Scanner) List(ctx context.Context, slot, leaves uint16, after []byte, 
 	var l wire.Listing
 	var last []byte // the row that the page ends with, so far
 	rows, size := 0, 0
-	err := sc.store.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
-		if len(l.Items) == limit || size >= maxPageBytes || rows == maxListedRows {
-			l.Next = bytes.Clone(last)
-			return false, nil
+	full := false
+	inLeaves := func(row []byte, _ int) bool {
+		if full = len(l.Items) == limit || size >= maxPageBytes || rows == maxListedRows; full {
+			return true // so that the visit ends the page
 		}
 		rows++
 		last = append(last[:0], row...)
-		if leaves&(1<<merkle.LeafOf(row)) == 0 {
-			return true, nil
+		return leaves&(1<<merkle.LeafOf(row)) != 0
+	}
+	err := sc.store.ScanWhere(ctx, from, to, inLeaves, func(row, value []byte, damaged error) (bool, error) {
+		if full {
+			l.Next = last
+			return false, nil
 		}
 		_, cell, err := storage.DecodeRow(row, value, damaged)
 		if err != nil {

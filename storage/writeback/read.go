@@ -207,6 +207,15 @@ func (it *Iter) ValueAndErr() ([]byte, error) {
 	return it.base.ValueAndErr()
 }
 
+// ValueLen returns the length of the current value, without loading it.
+func (it *Iter) ValueLen() int {
+	if it.buffered {
+		return len(it.view.value(it.ahead[0]))
+	}
+	value := it.base.LazyValue()
+	return value.Len()
+}
+
 // Error returns the error that has ended the walk, if any.
 func (it *Iter) Error() error { return it.base.Error() }
 
