@@ -139,9 +139,12 @@ func (s *Store) compactRange(ctx context.Context, from, to []byte) error {
 func (s *Store) workingSpace() uint64 {
 	m := s.db.Metrics()
 	upper, all := min(m.Levels[0].TablesSize, int64(m.Levels[0].Sublevels)*s.space.memTable), m.Total().TablesSize
-	for _, l := range m.Levels[1:] {
-		if l.TablesSize > 0 {
-			upper += l.TablesSize
+	for level := 1; level < len(m.Levels); level++ {
+		size := m.Levels[level].TablesSize
+		if level == len(m.Levels)-1 { // L0 is compacted into the bottom level only while that is small
+			size = min(size, 2*s.space.baseLevel)
+		}
+		if upper += size; size > 0 {
 			break
 		}
 	}

@@ -2,6 +2,7 @@ package storage
 
 import (
 	"fmt"
+	"math/rand/v2"
 	"testing"
 	"time"
 
@@ -69,5 +70,26 @@ func TestPebbleTombstonesAreCompacted(t *testing.T) {
 		if time.Since(began) > 30*time.Second {
 			t.Fatalf("a scan passes over %d entries", steps())
 		}
+	}
+}
+
+// When a full disk has been compacted, all rows are in the bottom level. No compaction takes all of
+// that, and if it counted as working space, writes would not resume.
+func TestWorkingSpaceOfACompactedStore(t *testing.T) {
+	t.Parallel()
+	const disk, rows, size = 32 << 20, 8000, 1000
+	mem := vfs.NewMem()
+	mem.TestingSetDiskUsage(vfs.DiskUsage{AvailBytes: disk, TotalBytes: disk})
+	s := opened(t, small(mem))
+	random, value := rand.NewChaCha8([32]byte{}), make([]byte, size)
+	for i := range rows {
+		random.Read(value)
+		put(t, s, fmt.Sprintf("k%04d", i), string(value), false)
+	}
+	if err := s.compactRange(t.Context(), regionStart(0), regionStart(regions)); err != nil {
+		t.Fatal(err)
+	}
+	if working := s.workingSpace(); working > rows*size/4 {
+		t.Errorf("%d bytes of working space for %d bytes of rows", working, rows*size)
 	}
 }

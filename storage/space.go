@@ -166,7 +166,7 @@ func (w *space) mayCompact(n int) bool {
 	return !known || free-int64(n) >= max(deletes, half/8)
 }
 
-// tableRemoved records that a table of n bytes was removed.
+// tableRemoved records that a table or a blob file of n bytes was removed.
 func (w *space) tableRemoved(n int64) {
 	for compacting := w.compactionBytes.Load(); compacting > 0 && !w.compactionBytes.CompareAndSwap(compacting, max(0, compacting-n)); {
 		compacting = w.compactionBytes.Load()
@@ -188,8 +188,9 @@ func (w *space) reserveBytes() uint64 { return min(w.minFree, maxReserve) }
 // errReservedForDeletes ends a compaction for which there is no space.
 var errReservedForDeletes = fmt.Errorf("the rest of the disk is kept for deletes: %w", syscall.ENOSPC)
 
-// tableSizes are the largest sizes, in bytes, of a memtable and of a table at the bottom level.
-type tableSizes struct{ memTable, table int64 }
+// tableSizes are the largest sizes, in bytes, of a memtable, of a table at the bottom level, and of
+// the level into which L0 is compacted.
+type tableSizes struct{ memTable, table, baseLevel int64 }
 
 const (
 	maxTable  = 16 << 20
@@ -209,6 +210,7 @@ func (t *tableSizes) fitToDisk(po *pebble.Options, disk int64) {
 	}
 	t.memTable, t.table = int64(po.MemTableSize), min(maxTable, disk/800)
 	po.LBaseMaxBytes = min(po.LBaseMaxBytes, disk/50)
+	t.baseLevel = po.LBaseMaxBytes
 	for i := range po.TargetFileSizes {
 		po.TargetFileSizes[i] = min(2<<20<<i, t.table) // Pebble's own sizes have no limit
 	}
