@@ -89,7 +89,7 @@ func (s *Store) measureTables() {
 		return
 	}
 	defer s.refs.release()
-	tables := s.db.Metrics().Total().TablesSize
+	tables := tableBytes(s.db.Metrics())
 	s.budget.tables.Store(tables)
 	s.budget.compacted.Store(min(s.budget.compacted.Load(), tables))
 }
@@ -130,7 +130,10 @@ func (s *Store) compactRange(ctx context.Context, from, to []byte) error {
 	if err := s.drain(); err != nil { // the deletes may still be buffered
 		return err
 	}
-	return s.db.Compact(ctx, from, to, false)
+	if err := s.db.Compact(ctx, from, to, false); err != nil {
+		return err
+	}
+	return s.awaitBlobRewrites(ctx)
 }
 
 // workingSpace returns how many bytes flushes and the largest possible compaction may
@@ -138,9 +141,9 @@ func (s *Store) compactRange(ctx context.Context, from, to []byte) error {
 // tables that overlap it.
 func (s *Store) workingSpace() uint64 {
 	m := s.db.Metrics()
-	upper, all := min(m.Levels[0].TablesSize, int64(m.Levels[0].Sublevels)*s.space.memTable), m.Total().TablesSize
+	upper, all := min(m.Levels[0].AggregateSize(), int64(m.Levels[0].Sublevels)*s.space.memTable), tableBytes(m)
 	for level := 1; level < len(m.Levels); level++ {
-		size := m.Levels[level].TablesSize
+		size := m.Levels[level].AggregateSize()
 		if level == len(m.Levels)-1 { // L0 is compacted into the bottom level only while that is small
 			size = min(size, 2*s.space.baseLevel)
 		}

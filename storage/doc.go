@@ -1,7 +1,7 @@
 // Package storage keeps a node's rows on disk, in one Pebble database under one data directory:
 // the node's own cells, its hints, the high-water marks and floors of its dots, Merkle leaves,
 // commit records, and a few named settings. Package rowkey has the layout of the keys, and
-// row_value.go that of the values.
+// row_value.go that of the values. Large values are kept apart from their keys (blob.go).
 //
 // It knows about rows, batches and crashes; it never interprets a cell. It guarantees, in this
 // order:

@@ -110,7 +110,12 @@ func (e *fatalError) Unwrap() error { return e.cause }
 
 // isVital reports whether the store loses data, or does not open, without the file of this name.
 func isVital(name string) bool {
-	return name == formatFile || strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, ".blob") || cleanstop.Covers(name)
+	return name == formatFile || holdsRows(name) || cleanstop.Covers(name)
+}
+
+// holdsRows reports whether the file of this name is a table or a blob file.
+func holdsRows(name string) bool {
+	return strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, blobSuffix)
 }
 
 // verifyInventory returns an error that wraps ErrGone if a vital file is missing or was replaced.

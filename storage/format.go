@@ -27,6 +27,8 @@ const (
 	// FormatLongRows is the format of release 0.9.0, and the first with truncated keys (long_keys.go).
 	FormatLongRows = 4
 
+	formatBlobs = 5 // the first with blob files (blob.go), whose space older programs would not count
+
 	// Format is the newest format, which new directories have.
 	Format = 5
 

@@ -280,7 +280,7 @@ func TestCompactionsGiveWay(t *testing.T) {
 	if _, err := s.compactAll(t.Context(), 0); err != nil {
 		t.Fatal(err)
 	}
-	if tables := s.db.Metrics().Table.Local.LiveSize; tables < keys*size || tables > keys*size*11/10 {
+	if tables := tableBytes(s.db.Metrics()); tables < keys*size || tables > keys*size*11/10 {
 		t.Fatalf("%d bytes are left of %d", tables, keys*size)
 	}
 	want(t, s, fmt.Sprint("k", keys-1), string(value))

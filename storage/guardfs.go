@@ -45,6 +45,9 @@ type guardFS struct {
 	files *inventory.Inventory
 	syncs syncMeter
 
+	rewriting    string       // the input of the blob rewrite in progress
+	flushedBytes atomic.Int64 // written by the flush in progress; Pebble reports only its tables
+
 	shadow      *vfs.MemFS   // holds the files made on a frozen disk
 	shadowFiles atomic.Int32 // how many, at most maxShadowFiles
 
@@ -148,8 +151,12 @@ func (g *guardFS) frozenResult(path string) error {
 	return g.fault.err()
 }
 
-// compaction is the category of the files that Pebble's compactions write.
-const compaction vfs.DiskWriteCategory = "pebble-compaction"
+// The categories of the files that Pebble writes in the background.
+const (
+	flush       vfs.DiskWriteCategory = "pebble-memtable-flush"
+	compaction  vfs.DiskWriteCategory = "pebble-compaction"
+	blobRewrite vfs.DiskWriteCategory = "pebble-blob-file-rewrite"
+)
 
 // create opens a file for writing through open.
 func (g *guardFS) create(what, name string, c vfs.DiskWriteCategory, open func() (vfs.File, error)) (vfs.File, error) {
@@ -158,7 +165,7 @@ func (g *guardFS) create(what, name string, c vfs.DiskWriteCategory, open func()
 	}
 	var f vfs.File
 	short := retryWhenFull
-	if c == compaction {
+	if c == compaction || c == blobRewrite {
 		short = abortWhenFull
 		g.delayCompaction()
 	}
@@ -176,7 +183,9 @@ func (g *guardFS) create(what, name string, c vfs.DiskWriteCategory, open func()
 	switch {
 	case done:
 		g.files.AddOpen(name)
-		return g.wrapFile(f, name, short), nil
+		file := g.wrapFile(f, name, short)
+		file.flushed = c == flush
+		return file, nil
 	case short == abortWhenFull && g.fault.err() == nil:
 		return nil, err
 	case err == nil: // frozen and vital: its writes will be swallowed
@@ -203,7 +212,7 @@ func (g *guardFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	return f, err
 }
 
-func (g *guardFS) wrapFile(f vfs.File, name string, short fullPolicy) vfs.File {
+func (g *guardFS) wrapFile(f vfs.File, name string, short fullPolicy) *guardFile {
 	return &guardFile{File: f, g: g, name: name, policy: short, meter: strings.HasSuffix(name, ".log")}
 }
 
@@ -290,7 +299,7 @@ func (g *guardFS) Remove(name string) error {
 	if err == nil {
 		err = g.FS.Remove(name)
 	}
-	if err == nil && strings.HasSuffix(name, ".sst") {
+	if err == nil && holdsRows(name) {
 		g.space.tableRemoved(info.Size())
 	}
 	return err
@@ -312,10 +321,11 @@ func (g *guardFS) Unwrap() vfs.FS { return g.FS }
 // guardFile is a file (or directory) of the data directory opened for writing.
 type guardFile struct {
 	vfs.File
-	g      *guardFS
-	name   string
-	policy fullPolicy // of its writes
-	meter  bool       // measure its syncs
+	g       *guardFS
+	name    string
+	policy  fullPolicy // of its writes
+	meter   bool       // measure its syncs
+	flushed bool       // a flush writes it
 }
 
 func (f *guardFile) Write(p []byte) (int, error) {
@@ -328,6 +338,8 @@ func (f *guardFile) Write(p []byte) (int, error) {
 		written += n // a short write is continued behind what it has written
 		if f.policy == abortWhenFull {
 			f.g.space.compactionBytes.Add(int64(n))
+		} else if f.flushed {
+			f.g.flushedBytes.Add(int64(n))
 		}
 		return err
 	})

@@ -37,6 +37,7 @@ func openOnDisk(t *testing.T) (s *Store, dir string) {
 	o.Dir = filepath.Join(t.TempDir(), "data")
 	s = open(t, o)
 	put(t, s, "in a table", "v", true)
+	put(t, s, "in a blob file", strings.Repeat("v", minBlobBytes), true)
 	closeStore(t, s)
 	s = open(t, o)
 	t.Cleanup(func() { s.Close() })
@@ -57,6 +58,7 @@ func TestDirectoryGone(t *testing.T) {
 		"emptied":                  removeMatching("*"),
 		"logs deleted":             removeMatching("*.log"),
 		"tables deleted":           removeMatching("*.sst"),
+		"blob files deleted":       removeMatching("*.blob"),
 		"manifest deleted":         removeMatching("MANIFEST-*"),
 		"markers deleted":          removeMatching("marker.*"),
 		"format file deleted":      removeMatching(formatFile),

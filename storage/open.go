@@ -118,10 +118,14 @@ func (s *Store) openPebble(o Options, lock *pebble.Lock) (err error) {
 	po := s.pebbleOptions(o, cache, lock)
 	po.DisableAutomaticCompactions = true
 	db, err := pebble.Open(o.Dir, po)
-	if err == nil {
-		err = db.Close()
-	}
 	if err != nil {
+		return err
+	}
+	blobBytes := db.Metrics().BlobFiles.LiveSize
+	if err := db.Close(); err != nil { // it has removed the obsolete files
+		return err
+	}
+	if err := checkBlobFiles(o.FS, o.Dir, blobBytes); err != nil {
 		return err
 	}
 	po = s.pebbleOptions(o, cache, lock)
@@ -141,25 +145,25 @@ func (s *Store) openDB(po *pebble.Options) (err error) {
 	return err
 }
 
-// events returns the store's listener for Pebble's events. A background error is a flush or a
-// compaction that could not read or write. Pebble would retry it for ever, and the store would
-// stall in the end, so it is fatal. The exception is a lack of space or of file descriptors,
-// which is temporary.
+// backgroundError handles a flush or a compaction that could not read or write. Pebble would retry
+// it for ever, and the store would stall in the end, so it is fatal. The exception is a lack of
+// space or of file descriptors, which is temporary.
+func (s *Store) backgroundError(err error) {
+	if !errors.Is(err, pebble.ErrClosed) && !isExhausted(err) {
+		s.fault.set("background work", err)
+	}
+}
+
+// events returns the store's listener for Pebble's events.
 func (s *Store) events() *pebble.EventListener {
 	f := &s.fault
 	return &pebble.EventListener{
-		BackgroundError: func(err error) {
-			if !errors.Is(err, pebble.ErrClosed) && !isExhausted(err) {
-				f.set("background work", err)
-			}
-		},
-		CompactionBegin: func(pebble.CompactionInfo) { s.space.compacting.Add(1) },
-		CompactionEnd:   func(pebble.CompactionInfo) { s.space.compacting.Add(-1) },
-		FlushEnd: func(info pebble.FlushInfo) {
-			for i := range info.Output {
-				s.budget.addFlush(int64(info.Output[i].Size))
-			}
-		},
+		BackgroundError:      s.backgroundError,
+		CompactionBegin:      func(pebble.CompactionInfo) { s.space.compacting.Add(1) },
+		CompactionEnd:        func(pebble.CompactionInfo) { s.space.compacting.Add(-1) },
+		BlobFileRewriteBegin: s.beginRewrite,
+		BlobFileRewriteEnd:   s.endRewrite,
+		FlushEnd:             func(pebble.FlushInfo) { s.budget.addFlush(s.guard.flushedBytes.Swap(0)) },
 		DataCorruption: func(info pebble.DataCorruptionInfo) {
 			f.set("read", &damagedError{file: info.Path, cause: info.Details})
 		},
@@ -175,7 +179,7 @@ func (s *Store) events() *pebble.EventListener {
 // the caller.
 func (s *Store) pebbleOptions(o Options, cache *pebble.Cache, lock *pebble.Lock) *pebble.Options {
 	po := &pebble.Options{
-		FS:                          s.guard,
+		FS:                          blobGuard{s.guard},
 		Lock:                        lock,
 		Cache:                       cache,
 		MemTableSize:                uint64(o.MemTableBytes),
@@ -190,6 +194,7 @@ func (s *Store) pebbleOptions(o Options, cache *pebble.Cache, lock *pebble.Lock)
 		EventListener:               s.events(),
 		CompactionConcurrencyRange:  s.space.compactionConcurrency,
 	}
+	po.Experimental.ValueSeparationPolicy = s.separationPolicy
 	for i := range po.Levels {
 		po.Levels[i].FilterPolicy = bloom.FilterPolicy(bloomBits)
 		po.Levels[i].BlockSize = blockBytes
@@ -304,7 +309,13 @@ func newReadOnlyStore(o Options, lock *pebble.Lock) (s *Store, err error) {
 	defer cache.Unref()
 	po := s.pebbleOptions(o, cache, lock)
 	po.ReadOnly = true
-	return s, s.openDB(po)
+	if err := s.openDB(po); err != nil {
+		return nil, err
+	}
+	if err := checkBlobFiles(o.FS, o.Dir, s.db.Metrics().BlobFiles.LiveSize); err != nil {
+		return nil, errors.Join(err, s.db.Close())
+	}
+	return s, nil
 }
 
 // GetMeta is Store.GetMeta.

@@ -45,7 +45,7 @@ type Options struct {
 	FS  vfs.FS // nil: the operating system's
 
 	CacheBytes    int64 // blocks read from tables; 0: 64 MiB
-	Tables        int   // sstables that may be open at a time; 0: 1000
+	Tables        int   // sstables and blob files that may be open at a time; 0: 1000
 	MemTableBytes int64 // the size of each of up to memTables memtables; 0: 16 MiB
 
 	// Reclaim is about how long after a mass deletion the store begins to free its space

@@ -166,10 +166,15 @@ func TestReserveIsKept(t *testing.T) {
 // never use more than half of the reserve.
 func TestFullDiskIsEmptied(t *testing.T) {
 	t.Parallel()
-	for _, others := range []bool{false, true} {
-		t.Run(fmt.Sprint("others=", others), func(t *testing.T) {
+	const inTables, inBlobFiles = minBlobBytes - 100, 10_000
+	for _, c := range []struct {
+		others bool
+		large  int
+	}{{false, inTables}, {true, inTables}, {false, inBlobFiles}, {true, inBlobFiles}} {
+		others, large := c.others, c.large
+		t.Run(fmt.Sprint("others=", others, ",bytes=", large), func(t *testing.T) {
 			t.Parallel()
-			const size, reserve, large = 64 << 20, 6 << 20, 10_000
+			const size, reserve = 64 << 20, 6 << 20
 			d := &smallDisk{FS: vfs.NewMem(), size: size, free: size, taken: map[string]int{}}
 			o := small(d)
 			o.MinFreeBytes, o.MemTableBytes = reserve, 0

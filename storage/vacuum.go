@@ -170,7 +170,7 @@ func (v *vacuum) plan(dst []span, counts []int64, in span) (_ []span, err error)
 	if err != nil {
 		return nil, err
 	}
-	if mid := (in.from + in.to) / 2; size > pieceTables*v.s.space.table && mid > in.from {
+	if mid := (in.from + in.to) / 2; size > pieceTables*v.s.space.table && mid > in.from && v.canHalve(in, mid, size) {
 		if dst, err = v.plan(dst, counts, span{in.from, mid}); err != nil {
 			return nil, err
 		}
@@ -180,6 +180,15 @@ func (v *vacuum) plan(dst []span, counts []int64, in span) (_ []span, err error)
 		dst = append(dst, in)
 	}
 	return dst, nil
+}
+
+// canHalve reports whether the sizes of a span's halves are known well enough. Pebble estimates
+// sizes by whole blocks, and one block may refer to megabytes in blob files. Ever smaller parts
+// would seem as large, and so never worth compacting.
+func (v *vacuum) canHalve(in span, mid int, size int64) bool {
+	left, errLeft := v.s.diskUsage(regionStart(in.from), regionStart(mid))
+	right, errRight := v.s.diskUsage(regionStart(mid), regionStart(in.to))
+	return errLeft == nil && errRight == nil && left+right <= size+size/4
 }
 
 // save reads the counts, and stores them if they have changed much, so that a restart does not forget the garbage.

@@ -15,23 +15,27 @@ import (
 // vacuumRig is a store with 4 MiB of values, whose vacuum the test runs round by round.
 type vacuumRig struct {
 	*testing.T
-	fs  vfs.FS
-	s   *Store
-	v   *vacuum
-	now time.Time
+	fs          vfs.FS
+	s           *Store
+	v           *vacuum
+	now         time.Time
+	rows, value int // how many values there are, and their size
 }
 
-const (
-	rigRows  = 1024
-	rigValue = 4 << 10
-	rigBytes = rigRows * rigValue
-)
+const rigBytes = 4 << 20
 
-func newVacuumRig(t *testing.T) *vacuumRig {
-	r := &vacuumRig{T: t, fs: vfs.NewMem()}
+// withVacuumRigs runs a test with values that stay in tables, and with values in blob files.
+func withVacuumRigs(t *testing.T, test func(t *testing.T, r *vacuumRig)) {
+	for _, value := range []int{minBlobBytes / 2, minBlobBytes} {
+		t.Run(fmt.Sprint("bytes=", value), func(t *testing.T) { test(t, newVacuumRig(t, value)) })
+	}
+}
+
+func newVacuumRig(t *testing.T, value int) *vacuumRig {
+	r := &vacuumRig{T: t, fs: vfs.NewMem(), rows: rigBytes / value, value: value}
 	r.open()
 	t.Cleanup(func() { closeStore(t, r.s) })
-	r.write(1, 0, rigValue)
+	r.write(1, 0, r.value)
 	if err := r.s.compactRange(t.Context(), regionStart(0), regionStart(regions)); err != nil {
 		t.Fatal(err)
 	}
@@ -48,8 +52,8 @@ func (r *vacuumRig) open() {
 // write replaces every nth value, of old bytes, by one of size bytes.
 func (r *vacuumRig) write(nth, old, size int) {
 	random, value, b := rand.NewChaCha8([32]byte{}), make([]byte, size), r.s.NewBatch()
-	for i := 0; i < rigRows; i += nth {
-		row := rowkey.AppendCell(nil, uint16(i*Slots/rigRows), 0, fmt.Append(nil, i))
+	for i := 0; i < r.rows; i += nth {
+		row := rowkey.AppendCell(nil, uint16(i*Slots/r.rows), 0, fmt.Append(nil, i))
 		random.Read(value)
 		b.Set(row, value)
 		b.Replaces(row, old)
@@ -78,7 +82,7 @@ func (r *vacuumRig) rounds(n int, busy bool) bool {
 
 func (r *vacuumRig) wantTables(most int64) {
 	r.Helper()
-	if size := r.s.db.Metrics().Total().TablesSize; size > most {
+	if size := tableBytes(r.s.db.Metrics()); size > most {
 		r.Errorf("the tables take %d bytes, want at most %d", size, most)
 	}
 }
@@ -86,46 +90,64 @@ func (r *vacuumRig) wantTables(most int64) {
 func TestVacuumGivesSpaceBack(t *testing.T) {
 	t.Parallel()
 	for _, busy := range []bool{false, true} {
-		r := newVacuumRig(t)
-		r.write(2, rigValue, 10)
-		r.rounds(20, busy)
-		r.wantTables(rigBytes * 6 / 10)
-		compactions, written := r.s.Metrics().Compactions, r.s.written.Load()
-		if r.rounds(20, false) || r.s.Metrics().Compactions != compactions || r.s.written.Load() != written {
-			t.Errorf("busy: %v: the vacuum goes on although nothing is left to do", busy)
-		}
+		withVacuumRigs(t, func(t *testing.T, r *vacuumRig) {
+			r.write(2, r.value, 10)
+			r.rounds(20, busy)
+			r.wantTables(rigBytes * 6 / 10)
+			compactions, written := r.s.Metrics().Compactions, r.s.written.Load()
+			if r.rounds(20, false) || r.s.Metrics().Compactions != compactions || r.s.written.Load() != written {
+				t.Errorf("busy: %v: the vacuum goes on although nothing is left to do", busy)
+			}
+		})
 	}
 }
 
 func TestVacuumLeavesOverwritesToPebbleWhileBusy(t *testing.T) {
 	t.Parallel()
-	r := newVacuumRig(t)
-	r.write(1, rigValue, rigValue)
-	if r.rounds(20, true) {
-		t.Error("a busy store was compacted although its data has not shrunk")
-	}
-	r.rounds(20, false)
-	r.wantTables(rigBytes * 11 / 10)
+	withVacuumRigs(t, func(t *testing.T, r *vacuumRig) {
+		r.write(1, r.value, r.value)
+		if r.rounds(20, true) {
+			t.Error("a busy store was compacted although its data has not shrunk")
+		}
+		r.rounds(20, false)
+		r.wantTables(rigBytes * 11 / 10)
+	})
 }
 
 func TestVacuumKeepsTheBudgetWhileBusy(t *testing.T) {
 	t.Parallel()
-	r := newVacuumRig(t)
-	r.write(1, rigValue, rigValue)
-	if err := r.s.db.Flush(); err != nil { // the tables now take twice rigBytes
-		t.Fatal(err)
-	}
-	r.s.SetDataLimit(2 * rigBytes)
-	r.s.measureTables()
-	if r.rounds(20, true) {
-		t.Error("a busy store was compacted although its budget has room")
-	}
-	r.s.SetDataLimit(rigBytes)
-	r.rounds(1, true)
-	r.wantTables(rigBytes * 11 / 10)
-	if b := r.s.Budget(); b.Tight() || r.s.ExcessBytes() != 0 {
-		t.Errorf("after the compaction: %+v, %d bytes too many", b, r.s.ExcessBytes())
-	}
+	withVacuumRigs(t, func(t *testing.T, r *vacuumRig) {
+		r.write(1, r.value, r.value)
+		if err := r.s.db.Flush(); err != nil { // the tables now take twice rigBytes
+			t.Fatal(err)
+		}
+		r.s.SetDataLimit(2 * rigBytes)
+		r.s.measureTables()
+		if r.rounds(20, true) {
+			t.Error("a busy store was compacted although its budget has room")
+		}
+		r.s.SetDataLimit(rigBytes)
+		r.rounds(1, true)
+		r.wantTables(rigBytes * 11 / 10)
+		if b := r.s.Budget(); b.Tight() || r.s.ExcessBytes() != 0 {
+			t.Errorf("after the compaction: %+v, %d bytes too many", b, r.s.ExcessBytes())
+		}
+	})
+}
+
+// A full pass ends only when the garbage has left the blob files too.
+func TestVacuumKeepsTheBudgetAfterScatteredOverwrites(t *testing.T) {
+	t.Parallel()
+	withVacuumRigs(t, func(t *testing.T, r *vacuumRig) {
+		r.write(2, r.value, r.value)
+		if err := r.s.db.Flush(); err != nil {
+			t.Fatal(err)
+		}
+		r.s.SetDataLimit(rigBytes)
+		r.s.measureTables()
+		r.rounds(1, true)
+		r.wantTables(rigBytes * 12 / 10)
+	})
 }
 
 func TestWritersWaitOnlyForAVacuumThatIsBehind(t *testing.T) {
@@ -155,51 +177,55 @@ func TestWritersWaitOnlyForAVacuumThatIsBehind(t *testing.T) {
 // Tombstones that cannot be collected are no garbage: compacting them again and again would not help.
 func TestBudgetIsExceededByRowsThatAreNoGarbage(t *testing.T) {
 	t.Parallel()
-	r := newVacuumRig(t)
-	r.s.SetDataLimit(rigBytes / 8)
-	r.s.measureTables()
-	compactions := r.s.Metrics().Compactions
-	if r.rounds(20, true); r.s.Metrics().Compactions != compactions || r.s.ExcessBytes() == 0 {
-		t.Errorf("%d compactions, %d bytes too many", r.s.Metrics().Compactions-compactions, r.s.ExcessBytes())
-	}
-	if r.s.SetDataLimit(0); r.s.ExcessBytes() != 0 {
-		t.Errorf("%d bytes too many without a limit", r.s.ExcessBytes())
-	}
+	withVacuumRigs(t, func(t *testing.T, r *vacuumRig) {
+		r.s.SetDataLimit(rigBytes / 8)
+		r.s.measureTables()
+		compactions := r.s.Metrics().Compactions
+		if r.rounds(20, true); r.s.Metrics().Compactions != compactions || r.s.ExcessBytes() == 0 {
+			t.Errorf("%d compactions, %d bytes too many", r.s.Metrics().Compactions-compactions, r.s.ExcessBytes())
+		}
+		if r.s.SetDataLimit(0); r.s.ExcessBytes() != 0 {
+			t.Errorf("%d bytes too many without a limit", r.s.ExcessBytes())
+		}
+	})
 }
 
 func TestVacuumRewritesNotMuchForLittle(t *testing.T) {
 	t.Parallel()
-	r := newVacuumRig(t)
-	if r.write(12, rigValue, 10); r.rounds(20, false) {
-		t.Error("a range was compacted for a twelfth of its size")
-	}
+	withVacuumRigs(t, func(t *testing.T, r *vacuumRig) {
+		if r.write(12, r.value, 10); r.rounds(20, false) {
+			t.Error("a range was compacted for a twelfth of its size")
+		}
+	})
 }
 
 func TestVacuumGoesOnAfterARestart(t *testing.T) {
 	t.Parallel()
-	r := newVacuumRig(t)
-	r.write(1, rigValue, 10)
-	r.v.save()
-	closeStore(t, r.s)
-	r.open()
-	r.rounds(20, false)
-	r.wantTables(rigBytes / 10)
+	withVacuumRigs(t, func(t *testing.T, r *vacuumRig) {
+		r.write(1, r.value, 10)
+		r.v.save()
+		closeStore(t, r.s)
+		r.open()
+		r.rounds(20, false)
+		r.wantTables(rigBytes / 10)
+	})
 }
 
 func TestVacuumWaitsForSnapshots(t *testing.T) {
 	t.Parallel()
-	r := newVacuumRig(t)
-	snapshot, err := r.s.Snapshot()
-	if err != nil {
-		t.Fatal(err)
-	}
-	r.write(1, rigValue, 10)
-	r.rounds(20, false)
-	if err := snapshot.Close(); err != nil {
-		t.Fatal(err)
-	}
-	r.rounds(20, false)
-	r.wantTables(rigBytes / 10)
+	withVacuumRigs(t, func(t *testing.T, r *vacuumRig) {
+		snapshot, err := r.s.Snapshot()
+		if err != nil {
+			t.Fatal(err)
+		}
+		r.write(1, r.value, 10)
+		r.rounds(20, false)
+		if err := snapshot.Close(); err != nil {
+			t.Fatal(err)
+		}
+		r.rounds(20, false)
+		r.wantTables(rigBytes / 10)
+	})
 }
 
 func TestRegionsHoldTheirRows(t *testing.T) {

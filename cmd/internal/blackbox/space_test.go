@@ -8,10 +8,11 @@ import (
 	"testing"
 )
 
-// tableBytes returns the size of a node's tables on disk.
+// tableBytes returns the size of a node's tables and blob files on disk.
 func (s *server) tableBytes() (n int64) {
 	tables, _ := filepath.Glob(filepath.Join(s.dataDir(), "*.sst"))
-	for _, name := range tables {
+	blobs, _ := filepath.Glob(filepath.Join(s.dataDir(), "*.blob"))
+	for _, name := range append(tables, blobs...) {
 		if info, err := os.Stat(name); err == nil { // else a compaction has just removed it
 			n += info.Size()
 		}

@@ -6,7 +6,7 @@ import "log/slog"
 // connections (an eighth, and at least minReservedFiles), and the rest for clients. Otherwise
 // clients could use up the descriptors that the store needs.
 const (
-	maxTables        = 1000 // SSTables that the store keeps open
+	maxTables        = 1000 // SSTables and blob files that the store keeps open
 	tableShare       = 4    // but at most one file in tableShare
 	nodeShare        = 8
 	minReservedFiles = 64
