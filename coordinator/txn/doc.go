@@ -11,6 +11,7 @@
 //	acquire.go     takes the slot locks, in lock order; lease.go renews their leases
 //	reroute.go     chooses another owner when a leader cannot prepare
 //	commit.go      second phase: commit record, commit at the leaders, replication
+//	merge.go       one two-phase commit for the transactions that wait for the same slot
 //	fallback.go    a one-phase commit for each slot, for what is too large
 //	speculate.go   predicts the replies of long scripts, so that their calls travel in batches
 //	bulkcopy.go    RENAME and COPY of very large collections

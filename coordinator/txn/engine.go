@@ -34,6 +34,8 @@ type Cluster interface {
 	MayBeBulk(key wire.Key) bool
 	// Begin begins a two-phase commit.
 	Begin(o Options) TwoPhase
+	// Merger returns the node's Merger.
+	Merger() *Merger
 }
 
 // Session is the client that a transaction runs for.
@@ -69,9 +71,9 @@ type Options struct {
 	AllowSplit bool
 	// Busy says when other writers stop waiting for the transaction's locks.
 	Busy BusyPolicy
-	// Merged is how many further scripts or pops share the transaction. A node merges those
+	// Merged is how many further scripts, pops or MULTIs share the transaction. A node merges those
 	// that are waiting at the same time, much like a group commit, to save messages
-	// (resp/script/share.go, coordinator/pop.go). The metrics count each of them.
+	// (resp/script/share.go, coordinator/pop.go, merge.go). The metrics count each of them.
 	Merged int
 
 	exact    bool      // no reply is predicted (speculate.go)
@@ -96,7 +98,7 @@ type BusyPolicy struct {
 //
 //   - One-phase commit, if body's only calls are those of [Txn.Finish], on one slot, and small. With WATCH
 //     they must also write no more than one value.
-//   - Two-phase commit otherwise.
+//   - Two-phase commit otherwise. Transactions that wait for the same slot may share one (merge.go).
 //   - The fallback, a one-phase commit for each slot, where two-phase commit has failed with
 //     ErrTooLarge and the options allow it.
 //
@@ -104,6 +106,7 @@ type BusyPolicy struct {
 func Run(ctx context.Context, cluster Cluster, o Options, body func(*Txn) error) error {
 	t := &Txn{ctx: ctx, cluster: cluster, opts: o}
 	t.opts.refusals = &t.refusals
+	defer t.forgetWanted()
 	for began := time.Now(); ; {
 		switch err := t.attempt(body); {
 		case t.needsFallback(err):

@@ -70,6 +70,7 @@ type keyUse struct {
 type Manager struct {
 	*Participant // of the same node, which also carries the messages to other participants
 	maxBytes     int
+	merger       *Merger
 
 	// Attempts and Commits count transactions.
 	Attempts, Commits atomic.Uint64
@@ -79,8 +80,11 @@ type Manager struct {
 // NewManager returns the Manager of p's node. A two-phase commit may write maxBytes; 0 means
 // DefaultMaxBytes.
 func NewManager(p *Participant, maxBytes int) *Manager {
-	return &Manager{Participant: p, maxBytes: cmp.Or(maxBytes, DefaultMaxBytes)}
+	return &Manager{Participant: p, maxBytes: cmp.Or(maxBytes, DefaultMaxBytes), merger: NewMerger()}
 }
+
+// Merger implements [Cluster].
+func (m *Manager) Merger() *Merger { return m.merger }
 
 // Begin implements [Cluster].
 func (m *Manager) Begin(o Options) TwoPhase {

@@ -21,6 +21,7 @@ type Txn struct {
 	twoPhase TwoPhase // of this attempt; nil: none was begun
 	split    bool     // this attempt is the fallback
 	refusals refusals
+	wanted   []uint16 // the slots that the Merger counts for it; nil: it has not tried to merge
 	runState
 }
 
@@ -80,6 +81,13 @@ func (t *Txn) Finish(calls []command.Call) error {
 	case t.split:
 		return t.Abort(errTooManyCalls)
 	}
+	if first && t.twoPhase == nil {
+		if err := t.commitMerged(all); err == nil {
+			return nil
+		} else if err != errRunAlone {
+			return t.Abort(err)
+		}
+	}
 	return t.exec(all)
 }
 
@@ -126,6 +134,14 @@ func (t *Txn) exec(calls []*command.Call) error {
 	if t.split {
 		return t.execSplit(calls)
 	}
+	if err := t.prepareCalls(t.ctx, calls); err != nil {
+		return err
+	}
+	return t.checkWatches(calls)
+}
+
+// prepareCalls makes calls a part of the two-phase commit, which it begins if need be.
+func (t *Txn) prepareCalls(ctx context.Context, calls []*command.Call) error {
 	if t.twoPhase == nil {
 		t.twoPhase = t.cluster.Begin(t.opts)
 	}
@@ -133,11 +149,11 @@ func (t *Txn) exec(calls []*command.Call) error {
 		return nil
 	}
 	batch := t.batchOf(calls)
-	if err := t.twoPhase.Prepare(t.ctx, batch); err != nil {
+	if err := t.twoPhase.Prepare(ctx, batch); err != nil {
 		return t.Abort(err)
 	}
 	setReplies(calls, batch.Commands)
-	return t.checkWatches(calls)
+	return nil
 }
 
 // Abort aborts the transaction, and returns the *AbortError. The first cause counts.
