@@ -3,7 +3,9 @@ package coordinator
 import (
 	"context"
 	"fmt"
+	"math/rand/v2"
 	"runtime"
+	"slices"
 	"strconv"
 	"strings"
 	"testing"
@@ -216,6 +218,7 @@ func TestTransactionsAreLinear(t *testing.T) {
 		"last member":    {"ZADD k # #", "ZPOPMAX k"},
 		"ranks":          {"", "ZADD k # #; ZRANK k #; ZCOUNT k 7 #"},
 		"queue":          {"RPUSH k #", "LPOP k; RPUSH k #; LINDEX k 20"},
+		"indexes":        {"RPUSH k # #", "LSET k # #; LINDEX k -#"},
 		"stream":         {"", "XADD k #-1 f v; XRANGE k #-0 + COUNT 1"},
 		"counter":        {"", "INCR k"},
 		"keys of a slot": {"", "SET {k}# #; GET {k}#"},
@@ -272,5 +275,44 @@ func TestScriptInOneSlotHasACommitRecord(t *testing.T) {
 				t.Errorf("two writes at %s have committed without a record", n.name)
 			}
 		}
+	})
+}
+
+// Calls by index find their elements in a long list, whatever the script has done to it before.
+func TestIndexesInAScript(t *testing.T) {
+	t.Parallel()
+	bubble(t, 1, Options{}, func(r *rig) {
+		r.transactions()
+		n := r.nodes["n1"]
+		var stored []string
+		for i := range 3000 {
+			stored = append(stored, fmt.Sprint("e", i))
+		}
+		r.ask(n, "RPUSH k %s", strings.Join(stored, " "))
+		r.script(n, func(call caller) {
+			list, random := slices.Clone(stored), rand.New(rand.NewPCG(1, 2))
+			for i := range 1500 {
+				at, value := random.IntN(len(list)), fmt.Sprint("v", i)
+				switch random.IntN(100) {
+				case 0: // the length stays
+					call("LPUSH k %s", value)
+					call("RPOP k")
+					list = slices.Insert(list[:len(list)-1], 0, value)
+				case 1:
+					call("LREM k 1 %s", list[at])
+					list = slices.Delete(list, at, at+1)
+				case 2:
+					call("LINSERT k BEFORE %s %s", list[at], value)
+					list = slices.Insert(list, at, value)
+				default:
+					if got := call("LINDEX k %d", at); got != list[at] {
+						t.Fatalf("step %d: element %d is %s, not %s", i, at, got, list[at])
+					}
+					at = random.IntN(len(list))
+					call("LSET k %d %s", at, value)
+					list[at] = value
+				}
+			}
+		})
 	})
 }

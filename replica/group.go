@@ -42,6 +42,7 @@ type group struct {
 	splits         int                   // how many of changes are splits
 	loader         collection.Loader     // see loaderFor
 	loaderRows     groupRows
+	bookmarks      collection.Bookmarks
 	diskFull       error // not nil: only writes that free space are accepted
 	arena          collection.Arena
 	keysPerSlot    *perSlot  // see evictMultiKeySlots
@@ -94,7 +95,7 @@ func (g *group) reset() {
 	clear(g.floors)
 	g.retired, g.orphans = g.retired[:0], g.orphans[:0]
 	g.arena.Reset()
-	g.loader, g.loaderRows = collection.Loader{}, groupRows{}
+	g.loader, g.loaderRows, g.bookmarks = collection.Loader{}, groupRows{}, collection.Bookmarks{}
 	clear(g.logEntries)
 	g.logEntries = g.logEntries[:0]
 	clear(g.changes)

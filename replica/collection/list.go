@@ -12,7 +12,7 @@ import (
 )
 
 // This file reads the elements of large lists. The head caches the elements at both ends. Others
-// are found by walking the rows, from the nearer end or from a mark in the rank index.
+// are found by walking the rows, from the nearer end, a mark in the rank index, or a bookmark.
 
 // loadElements returns the head with the elements that p selects.
 func (l *Loader) loadElements(p *version.Projection) (*version.Cell, error) {
@@ -41,16 +41,24 @@ func (l *Loader) elementsAt(walk overlay.Walker, s version.Interval) (fields []v
 	from, to := elementRows(l.Row, l.Head)
 	name, n := RowPrefix(l.Row, l.Head.RowSet), l.Head.AsSequence().NumElements()
 	skip, skipBack := s.At, n-s.At-s.N
-	switch {
+	var bookmarks *listBookmarks
+	if min(skip, skipBack) > bookmarkSpacing && !l.Head.HasInvisibleRows() {
+		bookmarks = l.bookmarks()
+	}
+	switch row, between, behind := bookmarks.nearest(s, min(skip, skipBack)); {
+	case behind:
+		to, skipBack = row, between
+	case row != nil:
+		from, skip = row, between
 	case !isFarFromEnds(l.Head, s) || l.Head.HasInvisibleRows():
 	case l.Changes != nil:
 		if ranks := l.listRanker(); ranks != nil {
-			row, err := ranks.Select(skip)
+			row, err := ranks.Select(skip - bookmarkSpacing) // so that the walk leaves a bookmark
 			if err != nil {
 				return nil, err
 			}
 			if row != nil {
-				from, skip = row, 0
+				from, skip = row, bookmarkSpacing
 			}
 		}
 	default:
@@ -66,16 +74,19 @@ func (l *Loader) elementsAt(walk overlay.Walker, s version.Interval) (fields []v
 		}
 	}
 	var marks []rank.Mark
-	if skipBack < skip {
-		fields, err = visibleElements(walk, l.Head, from, to, true, skipBack, s.N, func(row []byte, skipped int) {
-			marks = append(marks, rank.Mark{Position: bytes.Clone(row[len(name):]), Rank: n - skipped})
-		})
+	back := skipBack < skip
+	fields, err = visibleElements(walk, l.Head, from, to, back, min(skip, skipBack), s.N, func(row []byte, skipped int) {
+		at := s.At - skip + skipped - 1
+		if back {
+			at = s.At + s.N + skipBack - skipped
+		}
+		if bookmarks.note(at, row); skipped%rank.MarkSpacing == 0 {
+			marks = append(marks, rank.Mark{Position: bytes.Clone(row[len(name):]), Rank: at})
+		}
+	})
+	if back {
 		slices.Reverse(fields)
 		slices.Reverse(marks)
-	} else {
-		fields, err = visibleElements(walk, l.Head, from, to, false, skip, s.N, func(row []byte, skipped int) {
-			marks = append(marks, rank.Mark{Position: bytes.Clone(row[len(name):]), Rank: s.At - skip + skipped - 1})
-		})
 	}
 	if len(marks) > 0 && l.Changes == nil {
 		index.AddMarks(name, state, marks)
@@ -100,15 +111,14 @@ func (r *Reader) WarmRanks(k wire.Key, head *version.Cell, p version.Projection)
 }
 
 // visibleElements skips skip visible elements from the start of [from, to), or back from its end,
-// and returns the next n. It calls mark with every [rank.MarkSpacing]-th row that it skips.
-func visibleElements(walk overlay.Walker, head *version.Cell, from, to []byte, back bool, skip, n int, mark func(row []byte, skipped int)) (fields []version.Field, err error) {
+// and returns the next n. Unless some rows are invisible, it calls passed with each row that it skips.
+func visibleElements(walk overlay.Walker, head *version.Cell, from, to []byte, back bool, skip, n int, passed func(row []byte, skipped int)) (fields []version.Field, err error) {
 	allVisible, skipped := !head.HasInvisibleRows(), 0
 	fields = make([]version.Field, 0, min(n, head.AsSequence().NumElements()))
 	err = walk(from, to, back, func(row, value []byte, damaged error) (bool, error) {
 		if skipped < skip && allVisible {
-			if skipped++; skipped%rank.MarkSpacing == 0 {
-				mark(row, skipped)
-			}
+			skipped++
+			passed(row, skipped)
 			return true, nil
 		}
 		f, err := DecodeField(row, value, damaged)

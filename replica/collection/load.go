@@ -19,6 +19,8 @@ type Loader struct {
 	Indexes *Indexes
 	Now     int64 // Unix ms
 
+	Bookmarks *Bookmarks // of the lane's group; nil: none are kept
+
 	// ForWrite marks a lane's load. It also loads the fields that an edit needs beyond the
 	// projection, and never fails because an index is behind.
 	ForWrite bool

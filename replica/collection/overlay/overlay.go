@@ -12,6 +12,7 @@ type Overlay struct {
 	blocks []block  // in the order of their rows; none is empty
 	empty  []span   // ranges in which the merged view has no row; sorted and disjoint
 	spare  []Change // the first block's initial memory, which Reset keeps
+	shifts int
 }
 
 const (
@@ -53,6 +54,7 @@ func (o *Overlay) Put(c Change) {
 		if o.spare == nil {
 			o.spare = make([]Change, 0, firstBlock)
 		}
+		o.noteShift(c.Stored, c.Present)
 		o.blocks = append(o.blocks, block{changes: append(o.spare, c), growth: c.growth()})
 		return
 	}
@@ -60,11 +62,13 @@ func (o *Overlay) Put(c Change) {
 	b := &o.blocks[at.block]
 	if found {
 		old := &b.changes[at.index]
+		o.noteShift(old.Present, c.Present)
 		b.growth -= old.growth()
 		old.Value, old.Present = c.Value, c.Present
 		b.growth += old.growth()
 		return
 	}
+	o.noteShift(c.Stored, c.Present)
 	b.changes, b.growth = slices.Insert(b.changes, at.index, c), b.growth+c.growth()
 	if len(b.changes) == maxBlock {
 		upper := block{changes: append(make([]Change, 0, maxBlock), b.changes[maxBlock/2:]...)}
@@ -73,6 +77,15 @@ func (o *Overlay) Put(c Change) {
 		o.blocks = slices.Insert(o.blocks, at.block+1, upper)
 	}
 }
+
+func (o *Overlay) noteShift(wasPresent, present bool) {
+	if wasPresent != present {
+		o.shifts++
+	}
+}
+
+// Shifts counts the changes that have added or removed a row, and so have shifted the ranks of others.
+func (o *Overlay) Shifts() int { return o.shifts }
 
 // Reset removes all changes. It keeps enough memory for a few new ones.
 func (o *Overlay) Reset() {
