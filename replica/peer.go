@@ -89,6 +89,9 @@ func (r *Replica) PinKeys(keys []pin.Key) (unpin func()) {
 
 // AnswerQuery answers one query of a peer's read. With stripped, it leaves out the cell's values.
 func (r forPeers) AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.Answer, known bool, err error) {
+	if r.hasSameLeaf(&q) {
+		return wire.Answer{Status: wire.Same}, true, nil
+	}
 	if digest, _, ok := r.cachedDigest(&q.Key); ok && digest == q.Digest {
 		return wire.Answer{Status: wire.Same}, true, nil
 	}

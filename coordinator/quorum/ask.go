@@ -63,17 +63,19 @@ func (d *readDriver) call(l *readLeg, body []byte, deadline time.Time, done func
 // encoded says which request is in a readDriver's buffer, so that a group's request is encoded
 // only once for all owners, and once for all fallbacks.
 type encoded struct {
-	group int // -1: something else
-	owner bool
+	group      int // -1: something else
+	owner      bool
+	withLeaves bool
 }
 
 // encodeRequest puts a leg's request into d.buf: its keys, and the digests of their local
-// cells.
+// cells. If the owner may have to read its store, it also gets their Merkle leaves, which can save that.
 func (d *readDriver) encodeRequest(l *readLeg) {
 	g := &d.groups[l.group]
-	whole := encoded{-1, false}
+	withLeaves := l.owner && !l.proxied && d.q.replica.MissesCache() && d.q.peers.Speaks(l.Node, peer.VersionLeaves)
+	whole := encoded{group: -1}
 	if len(l.asked) == len(g.items) {
-		whole = encoded{l.group, l.owner}
+		whole = encoded{l.group, l.owner, withLeaves}
 		if d.encoded == whole {
 			return
 		}
@@ -81,7 +83,11 @@ func (d *readDriver) encodeRequest(l *readLeg) {
 	d.encoded = whole
 	d.asks = d.asks[:0]
 	for _, at := range l.asked {
-		d.asks = append(d.asks, d.items[g.items[at]].buildQuery(d.began.UnixMilli()-quietMillis))
+		query := d.items[g.items[at]].buildQuery(d.began.UnixMilli() - quietMillis)
+		if withLeaves {
+			query.Leaf = d.q.replica.LeafWith(query.Key, query.Digest)
+		}
+		d.asks = append(d.asks, query)
 	}
 	if l.owner {
 		d.buf = wire.AppendRead(d.buf[:0], d.asks, false)

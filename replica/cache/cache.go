@@ -106,10 +106,17 @@ func (c *Cache) Digest(k Key) (digest uint64, isCollection, ok bool) {
 		return 0, false, false
 	}
 	s.countHit(b)
-	if b.class == objectClass {
-		return s.objects[b.at].Cell.Digest(), b.has(collection), true
-	}
-	return version.DigestOf(s.record(b).cell()), b.has(collection), true
+	return s.digest(b), b.has(collection), true
+}
+
+// IsCurrent reports whether a row is cached with the given digest, and no lane is writing it. It
+// neither counts nor marks.
+func (c *Cache) IsCurrent(k Key, digest uint64) bool {
+	s := c.shard(k.Hash)
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	b := s.findAny(k)
+	return b != nil && s.gate(k.Hash).open == 0 && s.digest(b) == digest
 }
 
 // Peek tells a prefetch whether a row is cached, and whether its cell is a head. If ok is false,

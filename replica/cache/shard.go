@@ -66,6 +66,13 @@ func (s *shard) row(b *bucket) []byte {
 	return s.record(b).row()
 }
 
+func (s *shard) digest(b *bucket) uint64 {
+	if b.class == objectClass {
+		return s.objects[b.at].Cell.Digest()
+	}
+	return version.DigestOf(s.record(b).cell())
+}
+
 // findAny returns the bucket of a row, or nil.
 func (s *shard) findAny(k Key) *bucket {
 	if b := s.index.find(tagOf(k.Hash)); b != nil && bytes.Equal(s.row(b), k.Row) {

@@ -28,7 +28,7 @@ type Reads struct {
 		counts histogram.Histogram
 	}
 	mean atomic.Int64 // an exponential moving average; concurrent reads may not all count
-	last atomic.Int64 // the uptime at which the last read ended
+	last atomic.Int64 // the uptime at which the last read ended; 0: there was none
 }
 
 // Add counts a read that ended at the uptime now. Reads that end while a slice is being
@@ -42,13 +42,19 @@ func (t *Reads) Add(now, d time.Duration) {
 	s.counts.Add(d, 1)
 	mean := t.mean.Load()
 	t.mean.Store(mean + (int64(min(d, maxSample))-mean)/meanOfLast)
-	t.last.Store(int64(now))
+	t.last.Store(int64(max(now, 1)))
 }
 
 // AreSlow reports whether the latest reads have waited for the disk. It calls now for the uptime
 // only if they have.
 func (t *Reads) AreSlow(now func() time.Duration) bool {
-	return t.mean.Load() > int64(slowRead) && now()-time.Duration(t.last.Load()) < readSlice
+	return t.mean.Load() > int64(slowRead) && t.AreRecent(now())
+}
+
+// AreRecent reports whether a read has ended shortly before the uptime now.
+func (t *Reads) AreRecent(now time.Duration) bool {
+	last := time.Duration(t.last.Load())
+	return last > 0 && now-last < readSlice
 }
 
 // P99 returns the 99th percentile in the window that ends at the uptime now, or 0 if there was

@@ -113,6 +113,11 @@ func (t *Tree) Leaves(slot uint16) (hashes [LeavesPerSlot]uint64) {
 	return hashes
 }
 
+// Leaf returns the hash of the leaf that a row of a slot belongs to.
+func (t *Tree) Leaf(slot uint16, row []byte) uint64 {
+	return t.hash[slot%storage.Slots][LeafOf(row)].Load()
+}
+
 // SlotHash returns the hash over a slot's leaves, 0 for an empty slot.
 func (t *Tree) SlotHash(slot uint16) uint64 {
 	if !t.blocks[slot%storage.Slots/BlockSlots].hashed.Load() {

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"encoding/binary"
 	"iter"
-	"slices"
 
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
@@ -13,13 +12,15 @@ import (
 // KindRead is a digest read: it compares cells with the requester's digests, and fetches those
 // that differ.
 //
-//	request  flags 1 (1: without values, 2: of a stand-in, 4: of collections), n, n × (key, digest 8,
-//	         and with flag 4: 32 for Exchange, 48 for ForCommand; names n, n × bytes; bytes observed)
+//	request  flags 1 (1: without values, 2: of a stand-in, 4: of collections, 8: with leaves),
+//	         n, n × (key, digest 8; with flag 8: leaf 8;
+//	         with flag 4: 32 for Exchange, 48 for ForCommand; names n, n × bytes; bytes observed)
 //	answer   n, n × (status 1, and if it is Found: cell; if it is Delta: cell, bytes observed)
 const (
 	flagStripped    = 1
 	flagFallback    = 2
 	flagCollections = 4
+	flagLeaves      = 8
 	flagExchange    = 32
 	flagForCommand  = 16
 	minQueryBytes   = minKeyBytes + 8
@@ -29,6 +30,9 @@ const (
 type Query struct {
 	Key    Key
 	Digest uint64 // of the requester's copy; 0: it has none
+	// Leaf is the hash of the key's Merkle leaf on the requester, with that copy in it; 0: not known.
+	// Only a node of [peer.VersionLeaves] may be sent one.
+	Leaf uint64
 	// Observed is the dots that the requester's copy of a collection has observed. A replica
 	// that has nothing beyond them answers Same.
 	Observed version.DotSet
@@ -96,11 +100,18 @@ func AppendRead(dst []byte, queries []Query, stripped bool) []byte {
 }
 
 func appendRead(dst []byte, queries []Query, flags byte) []byte {
-	if !slices.ContainsFunc(queries, func(a Query) bool { return a.Observed != nil || a.Exchange || a.ForCommand || a.Names != nil }) {
-		return AppendQueries(append(dst, flags), queries)
+	for i := range queries {
+		a := &queries[i]
+		flags |= flagIf(a.Leaf != 0, flagLeaves) | flagIf(a.Observed != nil || a.Exchange || a.ForCommand || a.Names != nil, flagCollections)
 	}
-	return appendList(append(dst, flags|flagCollections), queries, func(dst []byte, a *Query) []byte {
-		dst = append(appendHash(appendKey(dst, &a.Key), &a.Digest), flagIf(a.Exchange, flagExchange)|flagIf(a.ForCommand, flagExchange|flagForCommand))
+	return appendList(append(dst, flags), queries, func(dst []byte, a *Query) []byte {
+		if dst = appendHash(appendKey(dst, &a.Key), &a.Digest); flags&flagLeaves != 0 {
+			dst = appendHash(dst, &a.Leaf)
+		}
+		if flags&flagCollections == 0 {
+			return dst
+		}
+		dst = append(dst, flagIf(a.Exchange, flagExchange)|flagIf(a.ForCommand, flagExchange|flagForCommand))
 		dst = appendList(dst, a.Names, func(dst []byte, name *[]byte) []byte { return codec.AppendBytes(dst, *name) })
 		return appendDotSet(dst, a.Observed)
 	})
@@ -128,6 +139,7 @@ type ReadRequest struct {
 	reader
 	Stripped    bool
 	collections bool
+	leaves      bool
 	n           int // queries not yet read
 }
 
@@ -135,8 +147,8 @@ type ReadRequest struct {
 func ParseRead(body []byte) ReadRequest {
 	q := ReadRequest{reader: reader{Reader: codec.Read(body)}}
 	flags := q.Byte()
-	q.Check(flags&^(flagStripped|flagFallback|flagCollections) == 0)
-	q.Stripped, q.collections = flags&flagStripped != 0, flags&flagCollections != 0
+	q.Check(flags&^(flagStripped|flagFallback|flagCollections|flagLeaves) == 0)
+	q.Stripped, q.collections, q.leaves = flags&flagStripped != 0, flags&flagCollections != 0, flags&flagLeaves != 0
 	q.n = q.Count(minQueryBytes)
 	return q
 }
@@ -149,6 +161,9 @@ func (q *ReadRequest) Next() (a Query, ok bool) {
 	}
 	q.n--
 	a = Query{Key: q.key(), Digest: q.Uint64()}
+	if q.leaves {
+		a.Leaf = q.Uint64()
+	}
 	if q.collections {
 		flags := q.Byte()
 		q.Check(flags&^(flagExchange|flagForCommand) == 0)
@@ -171,6 +186,9 @@ func (q *ReadRequest) Keys() iter.Seq[Key] {
 		for range start.n {
 			k := rest.key()
 			rest.Uint64() // the digest
+			if rest.leaves {
+				rest.Uint64()
+			}
 			if rest.collections {
 				rest.Byte()                   // flags
 				for range rest.Count(1) + 1 { // the names, and the observed dots

@@ -1,0 +1,38 @@
+package replica
+
+import (
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/rowkey"
+)
+
+// This file lets a quorum read get by with one read from a store. Two replicas with the same Merkle leaf
+// hold the same cells in it, and all leaves are in memory. So a coordinator sends its leaf with the
+// digest of the cell that it has read, and a replica with the same leaf confirms the read at once.
+
+// MissesCache reports whether rows have just had to be read from the store. Other replicas are then
+// likely to miss their caches too.
+func (r *Reader) MissesCache() bool { return r.reads.AreRecent(r.tree.Uptime()) }
+
+// LeafWith returns the hash of a key's leaf, if it is certain that the leaf holds the cell with the given
+// digest. Otherwise it returns 0. It does so for an absent cell too, because a damaged row is in no leaf
+// and must not count as absent.
+func (r *Reader) LeafWith(k wire.Key, digest uint64) uint64 {
+	var buf [128]byte
+	row := rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key)
+	// The leaf is taken first. A lane changes it before the cache, and keeps the row's gate open until it
+	// has changed both. So if the leaf holds a later cell, the cache does not confirm the digest.
+	if leaf := r.tree.Leaf(k.Slot, row); digest != 0 && r.cache.IsCurrent(r.cache.Key(row), digest) {
+		return leaf
+	}
+	return 0
+}
+
+// hasSameLeaf reports whether the query's leaf shows that this replica has the peer's cell, and no hint
+// can add to it. The tree shows every write before it is acknowledged.
+func (r *Reader) hasSameLeaf(q *wire.Query) bool {
+	if q.Leaf == 0 || r.hasHints(q.Key.Slot) {
+		return false
+	}
+	var buf [128]byte
+	return q.Leaf == r.tree.Leaf(q.Key.Slot, rowkey.AppendCell(buf[:0], q.Key.Slot, q.Key.DB, q.Key.Key))
+}
