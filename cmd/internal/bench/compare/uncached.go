@@ -11,12 +11,8 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/bench/system"
 )
 
-// dynaring's memtables, which Kvrocks gets too.
-const (
-	memTables        = 4
-	cachePerMemTable = 8
-	maxMemTable      = 16 // MiB
-)
+// minCache is the smallest cache of a node, in MiB.
+const minCache = 8
 
 // cachePerCounter is how many bytes of cache there are for each counter at most. Half the cache
 // holds blocks or rows, and a counter takes over 20 bytes in either, so the counters never fit.
@@ -26,8 +22,8 @@ const cachePerCounter = 32
 // Uncached compares dynaring with Kvrocks on the data set o.Data, which outgrows a cache of o.Size
 // MiB. It fails if a request is refused, or a read finds nothing.
 func Uncached(ctx context.Context, o measure.Options) error {
-	if o.Size < cachePerMemTable {
-		return fmt.Errorf("-uncached %d: use at least %d", o.Size, cachePerMemTable)
+	if o.Size < minCache {
+		return fmt.Errorf("-uncached %d: use at least %d", o.Size, minCache)
 	}
 	get, set, incr := uncachedRequests(o.Size, o.Data)
 	c := comparison{
@@ -69,14 +65,13 @@ func uncachedRequests(cache int, data measure.DataSet) (get, set, incr load.Requ
 	return get, set, newCounters(max(values, cache<<20/cachePerCounter))
 }
 
-// kvrocksMemory returns the flags by which Kvrocks's block cache and memtables together take so
-// many MiB, as dynaring's row cache, block cache and memtables do.
+// kvrocksMemory returns the flags by which Kvrocks takes about as much memory as a node with a cache of so
+// many MiB. Its memtables come on top, as a node's do. They are not scaled down with a small cache: Kvrocks
+// needs less memory for everything else.
 func kvrocksMemory(cache int) []string {
-	memTable := min(cache/cachePerMemTable, maxMemTable)
 	return []string{
-		"--rocksdb.block_cache_size", strconv.Itoa(cache - memTables*memTable),
-		"--rocksdb.write_buffer_size", strconv.Itoa(memTable),
-		"--rocksdb.max_write_buffer_number", strconv.Itoa(memTables),
+		"--rocksdb.block_cache_size", strconv.Itoa(cache),
+		"--rocksdb.write_buffer_size", "16", "--rocksdb.max_write_buffer_number", "4",
 		// By default it keeps 16 GiB of old write-ahead logs for its replicas.
 		"--rocksdb.wal_size_limit_mb", "1024", "--rocksdb.wal_ttl_seconds", "60",
 	}

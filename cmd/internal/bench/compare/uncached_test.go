@@ -27,8 +27,8 @@ func TestDataSetOutgrowsTheCache(t *testing.T) {
 func TestKvrocksGetsTheSameMemory(t *testing.T) {
 	t.Parallel()
 	for cache, want := range map[int]string{
-		16:   "block_cache_size 8 write_buffer_size 2 max_write_buffer_number 4 ",
-		1024: "block_cache_size 960 write_buffer_size 16 max_write_buffer_number 4 ",
+		16:   "block_cache_size 16 write_buffer_size 16 max_write_buffer_number 4 ",
+		1024: "block_cache_size 1024 write_buffer_size 16 max_write_buffer_number 4 ",
 	} {
 		if got := strings.ReplaceAll(strings.Join(kvrocksMemory(cache), " "), "--rocksdb.", ""); !strings.HasPrefix(got, want) {
 			t.Errorf("%d MiB: %s", cache, got)
