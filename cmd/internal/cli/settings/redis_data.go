@@ -64,7 +64,7 @@ func (c *redisConf) noteRedisData(dir string) {
 	}
 	names = slices.Insert(names, at, c.snapshotName())
 	if path := firstExisting(dir, names...); path != "" {
-		c.note("the keys in %s are not read: %s", path, restoreHint(path))
+		c.note("the keys in %s are not read. If Redis still runs, move them with dynaring copy; else %s", path, restoreHint(path))
 	}
 }
 
