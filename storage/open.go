@@ -113,7 +113,8 @@ func openLocked(o Options, lock *pebble.Lock) (_ *Store, err error) {
 // compactions. Otherwise Pebble would begin to compact these tables before it has opened
 // everything, and the compaction would panic if the rest of Open failed.
 func (s *Store) openPebble(o Options, lock *pebble.Lock) (err error) {
-	cache := pebble.NewCache(o.CacheBytes)
+	// Pebble takes its memtables out of the block cache, and usually has two.
+	cache := pebble.NewCache(o.CacheBytes + 2*o.MemTableBytes)
 	defer cache.Unref() // Pebble holds its own reference
 	po := s.pebbleOptions(o, cache, lock)
 	po.DisableAutomaticCompactions = true

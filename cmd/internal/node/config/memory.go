@@ -1,15 +1,20 @@
 package config
 
-import "github.com/dynaring/dynaring/resp/lua"
+import (
+	"sort"
+
+	"github.com/dynaring/dynaring/resp/lua"
+)
 
 // This file is the model of a node's memory use. The figures were measured with millions of
 // small keys; clients' input and output buffers come on top.
 
 const (
-	// heapPerCache is how many times Config.CacheBytes the caches may take, garbage included.
-	heapPerCache = 2
-	// fixedMemory is what a node takes besides its caches and memtables.
+	// Garbage may take 1/garbageShare of Config.CacheBytes, on top of the caches.
+	garbageShare = 4
+	// fixedMemory is what a node takes besides its caches and memtables. fixedHeap of it is on Go's heap.
 	fixedMemory = 128 << 20
+	fixedHeap   = 32 << 20
 	// memTables is how many memtables the store has, and maxMemTable their usual size. With
 	// small caches, a memtable is the cache size divided by cachePerTable.
 	memTables     = 4
@@ -22,25 +27,23 @@ func MemTableBytes(cache int64) int64 { return min(maxMemTable, cache/cachePerTa
 
 // MemoryFor returns how much memory a node with caches of this size may take.
 func MemoryFor(cache int64) int64 {
-	return heapPerCache*cache + memTables*MemTableBytes(cache) + fixedMemory
+	return cache + cache/garbageShare + memTables*MemTableBytes(cache) + fixedMemory
 }
 
 // HeapFor returns how much of MemoryFor the Go heap may take.
 func HeapFor(cache int64) int64 {
-	if storeOnHeap {
-		return heapPerCache*cache + memTables*MemTableBytes(cache)
+	heap := MemoryFor(cache) - fixedMemory + fixedHeap
+	if !storeOnHeap {
+		heap -= cache/2 + memTables*MemTableBytes(cache) // the block cache, and the memtables
 	}
-	return heapPerCache*cache - cache/2 // the block cache
+	return heap
 }
 
-// CacheFor is the inverse of MemoryFor: it returns the largest cache size that fits into
+// CacheFor is the inverse of MemoryFor: it returns the largest cache size in whole MiB that fits into
 // memory, and at least MinCache.
 func CacheFor(memory int64) int64 {
-	cache := (memory - fixedMemory) * cachePerTable / (heapPerCache*cachePerTable + memTables)
-	if MemTableBytes(cache) == maxMemTable {
-		cache = (memory - fixedMemory - memTables*maxMemTable) / heapPerCache
-	}
-	return max(MinCache, cache>>20<<20)
+	tooLarge := sort.Search(int(memory>>20), func(mib int) bool { return MemoryFor(int64(mib)<<20) > memory })
+	return max(MinCache, int64(tooLarge-1)<<20)
 }
 
 // minScriptMemory is a script's memory limit on the smallest node.
