@@ -35,7 +35,8 @@
 //	                  and commit_record.go
 //	read.go           the [Reader]: reads through the cache and the Bloom filters, with
 //	                  read_hints.go and prefetch.go
-//	leaf_read.go      confirms a peer's read by its Merkle leaf, without the store
+//	leaf_read.go      confirms a peer's read by its Merkle leaf, without the store; leaf_write.go
+//	                  applies a peer's write in the same way
 //	consistent_read.go  reads several keys of a slot at one moment
 //	large.go          large collections in a group; staging.go writes huge ones off the lane
 //	ingest.go         bulk-loads slot ranges; pull.go transfers one large collection

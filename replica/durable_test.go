@@ -91,7 +91,7 @@ func TestCrashKeepsAcknowledged(t *testing.T) {
 	eachMode(t, func(t *testing.T, mode storage.Durability) {
 		const keys = 20
 		fs := vfs.NewCrashableMem()
-		g := startRig(t, storage.Options{FS: fs, Durability: mode}, Options{Lanes: 2})
+		g := startRig(t, storage.Options{FS: fs, Durability: mode}, Options{Lanes: 2, CacheBytes: 2 << 10}) // most rows miss it
 		own, merged := &ledger{cells: map[int]*version.Cell{}}, &ledger{cells: map[int]*version.Cell{}}
 		var stop atomic.Bool
 		writers := load(g, keys, &stop, own, merged)

@@ -29,7 +29,7 @@ func forgetful(t *testing.T, c *version.Cell, actor version.Actor) (first, secon
 }
 
 // TestHighWaterMark: if the clocks of other nodes have forgotten this actor, its counters continue
-// where they were, even after a clean stop. Other rows are not affected.
+// where they were, even after a clean stop. The floor covers the forgotten dots.
 func TestHighWaterMark(t *testing.T) {
 	fs := vfs.NewMem()
 	g := startRig(t, storage.Options{FS: fs}, Options{})
@@ -64,7 +64,7 @@ func TestHighWaterMark(t *testing.T) {
 	if d := ops[0].Dot; d.Counter != last.Counter+1 {
 		t.Errorf("dot %v after %v", d, last)
 	}
-	if count, d := ops[1].Dot, ops[2].Dot; count.Counter != 1 || d.Counter != 2 {
+	if count, d := ops[1].Dot, ops[2].Dot; count.Counter != last.Counter+1 || d.Counter != last.Counter+2 {
 		t.Errorf("another key of the slot counts its increments from %v, and has dot %v", count, d)
 	}
 }

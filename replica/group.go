@@ -20,36 +20,38 @@ import (
 // set of that batch: each row that the operations have touched, as they have left it so far.
 // The lane reuses its group.
 type group struct {
-	r              *Replica
-	actor          version.Actor // mints the group's dots
-	actorConfirmed bool          // see confirmActor
-	now            int64         // Unix ms
-	uptime         time.Duration // the replica's
-	pending        []pending
-	index          map[uint64]int32      // open addressing: a row's hash → index in pending
-	floors         map[uint16]uint64     // the slot floors that this group raises
-	tree           *merkle.Writer        // the lane's
-	retired        [][2][]byte           // row sets that no head names any more: [from, to)
-	orphans        [][2][]byte           // field rows of lost heads: deleted before any row is written
-	dirty          int                   // how many pending rows differ from the store
-	updated        bool                  // the group has writes that this node coordinates
-	clientID       uint64                // Update.By of the current operation
-	firstRead      version.Timestamp     // when the transaction first read the current key; 0: no transaction
-	records        []*CommitRecordBatch  // commit records to write or delete
-	logEntries     []recent.Change       // for the log of recent writes
-	headsChanged   bool                  // a large collection has been written
-	changes        []*collection.Changes // to the rows of large collections
-	splits         int                   // how many of changes are splits
-	loader         collection.Loader     // see loaderFor
-	loaderRows     groupRows
-	bookmarks      collection.Bookmarks
-	diskFull       error // not nil: only writes that free space are accepted
-	arena          collection.Arena
-	keysPerSlot    *perSlot  // see evictMultiKeySlots
-	multiKey       bool      // it has begun to write several keys of a slot: see seqlock
-	staged         []*staged // offered by the current task
-	adopted        []*staged // staged collections whose heads are pending
-	tx             CellTx    // of the current operation
+	r               *Replica
+	actor           version.Actor // mints the group's dots
+	actorConfirmed  bool          // see confirmActor
+	marksAreCovered bool          // of that actor: see highwater.go
+	missesCache     bool          // see [Reader.MissesCache]
+	now             int64         // Unix ms
+	uptime          time.Duration // the replica's
+	pending         []pending
+	index           map[uint64]int32      // open addressing: a row's hash → index in pending
+	floors          map[uint16]uint64     // the slot floors that this group raises
+	tree            *merkle.Writer        // the lane's
+	retired         [][2][]byte           // row sets that no head names any more: [from, to)
+	orphans         [][2][]byte           // field rows of lost heads: deleted before any row is written
+	dirty           int                   // how many pending rows differ from the store
+	updated         bool                  // the group has writes that this node coordinates
+	clientID        uint64                // Update.By of the current operation
+	firstRead       version.Timestamp     // when the transaction first read the current key; 0: no transaction
+	records         []*CommitRecordBatch  // commit records to write or delete
+	logEntries      []recent.Change       // for the log of recent writes
+	headsChanged    bool                  // a large collection has been written
+	changes         []*collection.Changes // to the rows of large collections
+	splits          int                   // how many of changes are splits
+	loader          collection.Loader     // see loaderFor
+	loaderRows      groupRows
+	bookmarks       collection.Bookmarks
+	diskFull        error // not nil: only writes that free space are accepted
+	arena           collection.Arena
+	keysPerSlot     *perSlot  // see evictMultiKeySlots
+	multiKey        bool      // it has begun to write several keys of a slot: see seqlock
+	staged          []*staged // offered by the current task
+	adopted         []*staged // staged collections whose heads are pending
+	tx              CellTx    // of the current operation
 
 	// isTxn marks a transaction's private group (prepare.go). Such a group is never stored, and
 	// never changes the cache.
@@ -75,8 +77,9 @@ type pending struct {
 
 // begin reads the clocks, and rereads the actor, whose incarnation may have been raised.
 func (g *group) begin() {
-	g.actorConfirmed = g.r.actorConfirmed.Load()
+	g.actorConfirmed, g.marksAreCovered = g.r.actorConfirmed.Load(), g.r.marksAreCovered() // before the actor that they are about
 	g.actor, g.now, g.uptime, g.diskFull = g.r.store.Actor(), g.r.now(), g.r.Uptime(), g.r.diskFull()
+	g.missesCache = g.r.reads.AreRecent(g.uptime)
 }
 
 // maxReusedRows is the most rows of an ordinary group: a write to a large collection has
@@ -176,6 +179,9 @@ const maxHintBytes = 32 << 10
 // merge merges a cell into the replica's own or, if o is not nil, into the hint for o. It
 // returns the result.
 func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged *version.Cell, err error) {
+	if o == nil && kc.Base != nil {
+		g.loadFromBase(key, kc)
+	}
 	p, err := g.load(key, kc.Key.Slot)
 	if err != nil {
 		return nil, err
@@ -240,6 +246,7 @@ func (g *group) store(sync bool) (storage.Commit, error) {
 			b.Delete(p.key.Row)
 		default:
 			b.SetCell(p.key.Row, p.cell.Bytes(), p.highWater)
+			g.coverMark(p)
 		}
 		if p.owner == nil {
 			if p.stored == nil && p.cell != nil && !p.key.Uncached {
@@ -393,7 +400,8 @@ func rowBytes(row []byte, c *version.Cell) int {
 	if c == nil {
 		return 0
 	}
-	return len(row) + len(c.Bytes())
+	_, omitted := c.Extent() // of a base
+	return len(row) + len(c.Bytes()) + omitted
 }
 
 // fieldBytes returns about how many bytes the rows of a head's fields take; 0 for any other cell.

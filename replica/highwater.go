@@ -18,6 +18,10 @@ import (
 //     the key, because the row was not dropped in between. So counters begin at 1.
 //   - A copied data directory continues under a new actor, which has minted nothing yet. So the old
 //     actor's marks are upper bounds for the new actor too.
+//
+// A mark of the current incarnation is also covered: it is no higher than the actor's highest counter in
+// the row's cell, or else than the slot's floor. So the higher of these two can replace a mark that was
+// not read (leaf_write.go): it is at least as high, and a mark that is too high only skips counters.
 
 // confirmActor runs before the first dot after a start is minted. It makes sure that no other copy of
 // this data directory mints under the same actor: either the other members confirm that, or the node
@@ -52,6 +56,27 @@ func (p *pending) highestCounter(a version.Actor) uint64 {
 	}
 	return high
 }
+
+// coverMark raises the slot's floor if a row's new cell no longer shows its mark, as after a writer has
+// truncated the clock.
+func (g *group) coverMark(p *pending) {
+	if m := p.highWater; m.Incarnation == g.actor.Inc && m.Counter > p.cell.Highest(g.actor) && m.Counter > g.floor(p.slot) {
+		g.floors[p.slot] = m.Counter
+	}
+}
+
+// coveringMark returns a mark that can replace the unread one of a row with the cell c. If c does not
+// show the actor, no mark is needed: counters then begin above the floor.
+func (g *group) coveringMark(slot uint16, c *version.Cell) storage.HighWater {
+	high := c.Highest(g.actor)
+	if high == 0 {
+		return storage.HighWater{}
+	}
+	return storage.HighWater{Incarnation: g.actor.Inc, Counter: max(high, g.floor(slot))}
+}
+
+// floor returns a slot's floor, as the group has raised it so far.
+func (g *group) floor(slot uint16) uint64 { return max(g.r.store.Floor(slot), g.floors[slot]) }
 
 // inferHighWater returns the mark of a row in the old data format, which stored none. If the actor
 // that wrote the row is still in use, it may have dropped the key earlier; the floor covers those

@@ -27,12 +27,24 @@ func (r *Reader) LeafWith(k wire.Key, digest uint64) uint64 {
 	return 0
 }
 
-// hasSameLeaf reports whether the query's leaf shows that this replica has the peer's cell, and no hint
-// can add to it. The tree shows every write before it is acknowledged.
-func (r *Reader) hasSameLeaf(q *wire.Query) bool {
-	if q.Leaf == 0 || r.hasHints(q.Key.Slot) {
-		return false
+// KeyLeaf returns the hash of a key's leaf, which shows every write that this replica has acknowledged. It
+// returns 0 if a hint may add to the key, or its row is damaged.
+func (r *Reader) KeyLeaf(k *wire.Key) uint64 {
+	if r.hasHints(k.Slot) {
+		return 0
 	}
 	var buf [128]byte
-	return q.Leaf == r.tree.Leaf(q.Key.Slot, rowkey.AppendCell(buf[:0], q.Key.Slot, q.Key.DB, q.Key.Key))
+	return r.rowLeaf(k.Slot, rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key))
+}
+
+// hasSameLeaf reports whether the query's leaf shows that this replica has exactly the peer's cell.
+func (r *Reader) hasSameLeaf(q *wire.Query) bool { return q.Leaf != 0 && q.Leaf == r.KeyLeaf(&q.Key) }
+
+// rowLeaf returns the hash of a row's leaf, or 0 if the row is known to be damaged. Such a row is left to its
+// repair, although its leaf may still show its cell.
+func (r *Reader) rowLeaf(slot uint16, row []byte) uint64 {
+	if r.damage.Has(row) {
+		return 0
+	}
+	return r.tree.Leaf(slot, row)
 }

@@ -75,7 +75,7 @@ func (tx *CellTx) Change(c Change) error {
 	if delta := u.Delta.Versions; len(delta) > 0 {
 		p.highWater = storage.HighWater{Incarnation: g.actor.Inc, Counter: delta[0].Dot.Counter}
 	}
-	u.Next, g.updated = next, true
+	u.Next, u.Base, g.updated = next, g.baseOf(p), true
 	if !collection.NeedsFieldRows(next) {
 		g.write(p, next)
 		return nil
@@ -119,7 +119,7 @@ func (tx *CellTx) Written() *version.Version { return &tx.u.Delta.Versions[0] }
 // runUpdate runs one operation and fills in its outcome.
 func (g *group) runUpdate(u *Update) {
 	u.Next, u.Delta, u.Dot, u.Number, u.Err = nil, nil, version.Dot{}, 0, nil
-	g.clientID, u.Events = u.By, nil
+	g.clientID, u.Events, u.Base = u.By, nil, nil
 	g.tx = CellTx{g: g, u: u}
 	err := g.admitUpdate(u)
 	if err == nil {
@@ -150,7 +150,7 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 	m := version.Mint{
 		Actor:       g.actor,
 		HighWater:   highWaterDot(r.store, p.highWater),
-		Floor:       max(r.store.Floor(p.slot), g.floors[p.slot]),
+		Floor:       g.floor(p.slot),
 		FillGaps:    u.Owner,
 		Time:        cmp.Or(at, r.clock.Now()),
 		Now:         g.now,

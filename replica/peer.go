@@ -74,7 +74,7 @@ func (r forPeers) CollectForPeer(queries []wire.Query, reply serve.Reply) {
 // submitAsync is submit for the goroutine that reads a connection: a worker reads the cells that are
 // not cached.
 func (r forPeers) submitAsync(w work, p *batchRows) {
-	if p.cold {
+	if p.isCold() {
 		r.server.Offload(func() { r.submit(w, p) })
 		return
 	}
@@ -85,6 +85,17 @@ func (r forPeers) submitAsync(w work, p *batchRows) {
 func (r *Replica) PinKeys(keys []pin.Key) (unpin func()) {
 	r.pins.Pin(keys...)
 	return func() { r.pins.Unpin(keys, r.Uptime()) }
+}
+
+// PrefetchQueries prefetches the cells of those queries that their leaves do not answer.
+func (r forPeers) PrefetchQueries(request wire.ReadRequest) {
+	if !r.ReadsAreSlow() {
+		return
+	}
+	r.Prefetch(func(yield func(wire.Key, *version.Projection) bool) {
+		for q, ok := request.Next(); ok && (r.hasSameLeaf(&q) || yield(q.Key, &version.Projection{})); q, ok = request.Next() {
+		}
+	})
 }
 
 // AnswerQuery answers one query of a peer's read. With stripped, it leaves out the cell's values.

@@ -3,9 +3,11 @@ package replica
 import (
 	"iter"
 	"slices"
+	"sync/atomic"
 
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/collection"
+	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
@@ -25,27 +27,118 @@ func (r *Reader) Warm(keys iter.Seq[wire.Key]) {
 	})
 }
 
-// prefetch brings a cell that is about to be written into the cache, on the caller's goroutine, so
-// that its lane need not wait for the disk. It ignores errors: the lane meets and reports them. It
-// returns whether the cell is a head.
-func (r *Reader) prefetch(key cache.Key) (large bool) {
-	ok, large, ticket := r.cache.Peek(key)
-	if !ok && !r.filters.Absent(key) && r.cache.Outline(key) == nil { // else the cache would not keep it
-		cell, _ := r.fetch(key, ticket)
-		large = cell.IsLarge()
+const (
+	// maxParallelReads is how many rows of one batch are read at the same time.
+	maxParallelReads = 16
+	// maxPrefetchedKeys bounds the keys of a Prefetch, and maxPrefetchedBytes the bytes of their cells:
+	// further ones might evict the first before these are used.
+	maxPrefetchedKeys  = 256
+	maxPrefetchedBytes = 4 << 20
+)
+
+// Prefetch brings the cells of a batch of keys into the cache, with the named fields of large collections.
+// It reads them in parallel, which pays only while [Reader.ReadsAreSlow]. It reports whether it has read
+// any.
+func (r *Reader) Prefetch(keys iter.Seq2[wire.Key, *version.Projection]) (cold bool) {
+	type named struct {
+		row        cache.Key
+		projection *version.Projection
 	}
-	return large
+	var rows, fields []cache.Key
+	var collections []named
+	for k, p := range keys {
+		row := r.cache.Key(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key))
+		if rows = r.appendIfCold(rows, row); len(p.Names) > 0 {
+			collections = append(collections, named{row, p})
+		}
+		if len(rows) == maxPrefetchedKeys {
+			break
+		}
+	}
+	r.prefetchInParallel(rows)
+	for _, c := range collections {
+		if head, _ := r.cache.PeekContent(c.row); head.Cell.IsLarge() && len(fields)+len(c.projection.Names) <= maxPrefetchedKeys {
+			fields = r.appendColdFields(fields, c.row, head.Cell, c.projection.Fields())
+		}
+	}
+	r.prefetchInParallel(fields)
+	return len(rows)+len(fields) > 0
 }
 
-// prefetchFields is prefetch for fields of the large collection in row.
-func (r *Reader) prefetchFields(row cache.Key, fields []version.Field) {
-	if head, ok := r.cache.PeekContent(row); ok && head.Cell.IsLarge() {
-		for i := range fields {
-			if !fields[i].IsElement() { // the cache does not keep elements
-				r.prefetch(r.fieldKey(row.Row, head.Cell.RowSet, &fields[i]))
+// appendIfCold appends a row that is not cached, and may be stored.
+func (r *Reader) appendIfCold(rows []cache.Key, key cache.Key) []cache.Key {
+	if ok, _, _ := r.cache.Peek(key); ok || r.filters.Absent(key) {
+		return rows
+	}
+	return append(rows, key)
+}
+
+// appendColdFields is appendIfCold for fields of the collection in row, if its cell is a head.
+func (r *Reader) appendColdFields(rows []cache.Key, row cache.Key, head *version.Cell, fields []version.Field) []cache.Key {
+	for i := 0; i < len(fields) && head.IsLarge(); i++ {
+		if !fields[i].IsElement() { // the cache does not keep elements
+			rows = r.appendIfCold(rows, r.fieldKey(row.Row, head.RowSet, &fields[i]))
+		}
+	}
+	return rows
+}
+
+// prefetchRows is prefetch for several rows.
+func (r *Reader) prefetchRows(rows []cache.Key) {
+	if len(rows) > 1 && r.ReadsAreSlow() {
+		rows = rows[r.prefetchInParallel(rows):]
+	}
+	for _, key := range rows {
+		r.prefetch(key)
+	}
+}
+
+// prefetchInParallel prefetches rows until it has read maxPrefetchedBytes, and returns how many those are.
+func (r *Reader) prefetchInParallel(rows []cache.Key) int {
+	var taken, bytes atomic.Int64
+	read := func() {
+		for bytes.Load() < maxPrefetchedBytes {
+			at := int(taken.Add(1)) - 1
+			if at >= len(rows) {
+				return
+			}
+			if ok, _, ticket := r.cache.Peek(rows[at]); !ok {
+				bytes.Add(int64(len(r.fetchAhead(rows[at], ticket).Bytes())))
 			}
 		}
 	}
+	var readers panics.Group
+	for range min(len(rows), maxParallelReads) - 1 {
+		readers.Go(read)
+	}
+	func() {
+		defer readers.Wait()
+		read()
+	}()
+	return min(int(taken.Load()), len(rows))
+}
+
+// prefetch brings a cell that is about to be written into the cache, on the caller's goroutine, so
+// that its lane need not wait for the disk. It returns whether the cell is a head.
+func (r *Reader) prefetch(key cache.Key) (large bool) {
+	ok, large, ticket := r.cache.Peek(key)
+	return large || !ok && r.fetchAhead(key, ticket).IsLarge()
+}
+
+// fetchAhead is fetch for a row that is used later. It ignores errors: that use meets and reports them.
+// Of a string that is too long for the cache, it returns the cached outline.
+func (r *Reader) fetchAhead(key cache.Key, ticket uint32) *version.Cell {
+	if r.filters.Absent(key) {
+		return nil
+	}
+	if outline := r.cache.Outline(key); outline != nil {
+		return outline
+	}
+	row, err := r.readRow(key)
+	if err == nil {
+		r.cache.FillAhead(key, row, ticket)
+	}
+	return row.Cell
 }
 
 // mergeNeedsStore reports whether merging c into the large collection in row needs fields that

@@ -106,10 +106,8 @@ func (r *Reader) HasIncrements(k wire.Key) bool {
 	if has, cached := r.cache.HasIncrements(key); cached || r.filters.Absent(key) {
 		return has
 	}
-	cell := r.cache.Outline(key)
-	if cell == nil {
-		cell, _ = r.get(nil, k) // the write meets and reports any error
-	}
+	_, _, ticket := r.cache.Peek(key)
+	cell := r.fetchAhead(cache.Key{Row: rowkey.AppendCell(nil, k.Slot, k.DB, k.Key), Hash: key.Hash}, ticket) // buf must not escape
 	return cell != nil && len(cell.Contributions) > 0
 }
 
@@ -274,4 +272,4 @@ func (r *Reader) readRow(key cache.Key) (cache.Content, error) {
 func (r *Reader) ReadP99() time.Duration { return r.reads.P99(r.tree.Uptime()) }
 
 // ReadsAreSlow reports whether point reads from the store have just had to wait for the disk.
-func (r *Reader) ReadsAreSlow() bool { return r.reads.AreSlow(r.tree.Uptime) }
+func (r *Reader) ReadsAreSlow() bool { return r.store.ReadsWait() && r.MissesCache() }

@@ -29,18 +29,21 @@ const opBytes = 64
 func (r *Replica) Update(b *UpdateBatch) {
 	w := work{update: b, ops: len(b.Ops)}
 	b.rows = b.rows[:0]
+	var fields []cache.Key
 	for i := range b.Ops {
 		u := &b.Ops[i]
 		u.row = r.rowKey(&b.rows, nil, &u.Key)
-		if large := r.prefetch(u.row); large && len(u.Projection.Names) > 0 {
-			r.prefetchFields(u.row, u.Projection.Fields())
-		} else if large && len(u.Projection.Ranks) > 0 {
-			if row, ok := r.cache.PeekContent(u.row); ok && row.Cell.IsLarge() {
-				r.collections.WarmRanks(u.Key, row.Cell, u.Projection)
-			}
-		}
 		w.bytes += opBytes + len(u.row.Row) + u.Bytes
+		if large := r.prefetch(u.row); !large || len(u.Projection.Names)+len(u.Projection.Ranks) == 0 {
+			continue
+		}
+		if head, _ := r.cache.PeekContent(u.row); len(u.Projection.Names) > 0 {
+			fields = r.appendColdFields(fields, u.row, head.Cell, u.Projection.Fields())
+		} else if head.Cell.IsLarge() {
+			r.collections.WarmRanks(u.Key, head.Cell, u.Projection)
+		}
 	}
+	r.prefetchRows(fields)
 	r.enqueue(w)
 }
 
@@ -69,8 +72,8 @@ func (r *Replica) prepareApply(b *ApplyBatch) (w work, err error) {
 	w = r.newWork(b, &b.batchRows, b.owner, len(b.Cells), func(n int) *wire.Key { return &b.Cells[n].Key })
 	for i := range b.Cells {
 		c := b.Cells[i].Cell
-		if w.bytes += len(c.Bytes()); c.IsCollection() && b.large && b.owner == nil && !b.cold {
-			b.cold = r.mergeNeedsStore(b.keys[i], c)
+		if w.bytes += len(c.Bytes()); c.IsCollection() && b.large && b.owner == nil && !b.coldFields {
+			b.coldFields = r.mergeNeedsStore(b.keys[i], c)
 		}
 	}
 	return w, nil
@@ -83,32 +86,43 @@ func (r *Replica) newWork(t task, p *batchRows, o *hint.Owner, n int, key func(i
 	for i := range n {
 		size += rowkey.HeaderLen + len(key(i).Key) + 2 // the least that its row takes
 	}
-	p.rows, p.keys, p.cold, p.large = slices.Grow(p.rows[:0], size), slices.Grow(p.keys[:0], n), false, false
+	*p = batchRows{rows: slices.Grow(p.rows[:0], size), keys: slices.Grow(p.keys[:0], n), cold: p.cold[:0]}
 	w := work{task: t, ops: n}
 	for i := range n {
 		k := r.rowKey(&p.rows, o, key(i))
 		p.keys = append(p.keys, k)
 		ok, large, _ := r.cache.Peek(k)
-		p.cold, p.large = p.cold || !ok && !r.filters.Absent(k), p.large || large
+		if p.large = p.large || large; !ok && r.mustRead(t, i, k) {
+			p.cold = append(p.cold, k)
+		}
 		w.bytes += opBytes + len(k.Row)
 	}
 	return w
 }
 
+// mustRead reports whether a task is likely to read its n-th row, which is not cached, from the store.
+func (r *Replica) mustRead(t task, n int, key cache.Key) bool {
+	if b, ok := t.(*ApplyBatch); ok && b.owner == nil && r.marksAreCovered() && r.storesBase(key, &b.Cells[n]) {
+		return false
+	}
+	return !r.filters.Absent(key)
+}
+
+// isCold reports whether a batch has to wait for the store before it is queued.
+func (p *batchRows) isCold() bool { return len(p.cold) > 0 || p.coldFields }
+
 // submit prefetches w's cells into the cache, and queues w.
 func (r *Replica) submit(w work, p *batchRows) {
-	if p.cold {
-		for _, key := range p.keys {
-			r.prefetch(key)
-		}
-		if b, ok := w.task.(*ApplyBatch); ok && b.owner == nil {
-			for i := range b.Cells {
-				if c := b.Cells[i].Cell; c.IsCollection() {
-					head, _ := r.cache.PeekContent(p.keys[i])
-					r.prefetchFields(p.keys[i], fieldsToPrefetch(head.Cell, c))
-				}
+	r.prefetchRows(p.cold)
+	if b, ok := w.task.(*ApplyBatch); ok && b.owner == nil && p.isCold() {
+		var fields []cache.Key
+		for i := range b.Cells {
+			if c := b.Cells[i].Cell; c.IsCollection() {
+				head, _ := r.cache.PeekContent(p.keys[i])
+				fields = r.appendColdFields(fields, p.keys[i], head.Cell, fieldsToPrefetch(head.Cell, c))
 			}
 		}
+		r.prefetchRows(fields)
 	}
 	r.enqueue(w)
 }

@@ -29,6 +29,10 @@ const (
 
 	formatBlobs = 5 // the first with blob files (blob.go), whose space older programs would not count
 
+	// From FormatCoveredMarks on, each high-water mark of the current incarnation is covered by its row's
+	// cell or by its slot's floor. Older releases do not see to that, so this format begins an incarnation.
+	FormatCoveredMarks = 5
+
 	// Format is the newest format, which new directories have.
 	Format = 5
 
@@ -49,6 +53,11 @@ func (s *Store) Format() int { return int(s.format.Load()) }
 func (s *Store) RaiseFormat(format int) error {
 	if format <= s.Format() {
 		return nil
+	}
+	if s.Format() < FormatCoveredMarks && format >= FormatCoveredMarks {
+		if _, err := s.NextIncarnation(); err != nil { // first: a crash may come between the two
+			return err
+		}
 	}
 	if err := s.beginWrite(); err != nil {
 		return err

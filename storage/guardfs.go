@@ -44,6 +44,7 @@ type guardFS struct {
 	space *space
 	files *inventory.Inventory
 	syncs syncMeter
+	waits diskWaits
 
 	rewriting    string       // the input of the blob rewrite in progress
 	flushedBytes atomic.Int64 // written by the flush in progress; Pebble reports only its tables
@@ -209,7 +210,10 @@ func (g *guardFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 		time.Sleep(filesRetry)
 		f, err = g.FS.Open(name, opts...)
 	}
-	return f, err
+	if err != nil {
+		return nil, err
+	}
+	return g.waits.observe(name, f), nil
 }
 
 func (g *guardFS) wrapFile(f vfs.File, name string, short fullPolicy) *guardFile {

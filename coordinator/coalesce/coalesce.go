@@ -45,6 +45,7 @@ func (c *Coalescer) Read(ctx context.Context, req quorum.Request, ops []quorum.R
 		n.add(ops[i].Key.Slot, command.Reading, ops[i].R, 0, len(ops[i].Key.Key))
 	}
 	n.alone = n.alone || c.router.ReadQuorum(n.r, n.width) == 1 // there is no message to save
+	n.cold = !n.alone && c.replica.ReadsAreSlow() && c.replica.Prefetch(quorum.ReadKeys(ops))
 	c.reads.run(&n, ops, replica.ErrNotShared, func(ops []quorum.Read, _ bool) {
 		c.quorums.Read(ctx, req, ops)
 	})
@@ -61,6 +62,7 @@ func (c *Coalescer) Write(ctx context.Context, req quorum.Request, ops []quorum.
 		n.add(op.Update.Key.Slot, class, op.R, op.W, op.Bytes)
 		n.grows = n.grows || !op.Update.Frees
 	}
+	n.cold = !n.alone && c.replica.ReadsAreSlow() && c.replica.Prefetch(quorum.WrittenKeys(ops))
 	c.writes.run(&n, ops, errBatchPanicked, func(ops []quorum.Write, shared bool) {
 		req.Shared = shared
 		c.quorums.Write(ctx, req, ops)
@@ -71,7 +73,7 @@ func (c *Coalescer) Write(ctx context.Context, req quorum.Request, ops []quorum.
 func (c *Coalescer) Forward(ctx context.Context, node string, x *forward.Exec) {
 	n, own := c.newNeeds(ctx), x.Commands
 	n.node, n.proto, n.by = node, x.Proto, x.By
-	n.alone = n.alone || !c.router.Peers().Speaks(node, peer.VersionShared)
+	n.alone = n.alone || !c.router.Peers().Speaks(node, peer.VersionShared) || c.replica.ReadsAreSlow() // that node's are likely to be too
 	for i := range own {
 		cmd := &own[i]
 		n.add(cmd.Slot, cmd.Class, x.R, x.W, forward.EncodedSize(cmd))
@@ -95,6 +97,7 @@ type batchKey struct {
 	r, w     int
 	reads    bool
 	grows    bool // a write may take disk space
+	cold     bool // this node had to wait for its disk, and other replicas may have to
 	// leader is the first owner, for read-modify-writes. Another node has to take over that owner's
 	// slots first, which may take long.
 	leader string
@@ -116,7 +119,7 @@ type needs struct {
 
 func (c *Coalescer) newNeeds(ctx context.Context) needs {
 	r := c.router.Ring()
-	return needs{batchKey: batchKey{canceled: ctx.Done()}, ring: r, alone: r == nil || c.replica.ReadsAreSlow()}
+	return needs{batchKey: batchKey{canceled: ctx.Done()}, ring: r, alone: r == nil}
 }
 
 // add adds an operation that carries so many bytes.

@@ -7,8 +7,10 @@
 //   - Requests share a batch only if they need the same nodes: the same owners, leader and quorums.
 //     Reads never share one with writes, nor deletes with writes that take space, for which a full
 //     disk refuses the whole message.
-//   - Large requests run by themselves. So do all requests while reads from the disk are slow,
-//     because a batch loads its keys one after the other.
+//   - Large requests run by themselves.
+//   - While reads wait for the disk, each client prefetches its own keys before it joins a batch, and
+//     those that had to read share no batch with those that had not. Forwarded commands then run by
+//     themselves.
 //   - A shared batch never waits for a slot lock ([replica.UpdateBatch.Shared]). Its clients
 //     repeat the refused writes by themselves.
 //   - No batch waits for another. It only yields the processor before it starts, so batches grow

@@ -83,6 +83,7 @@ type Executor func(ctx context.Context, req quorum.Request, x *Exec)
 //	request  format 1 (2 if Shared), proto, R, W, left (µs until the deadline), n, n × command,
 //	         and optionally: By 8, any number of Unreachable (length, bytes)
 //	command  class and flags 1, slot,
+//	         with classWithLeaf: the origin's leaf 8;
 //	         with flagDigest: the origin's digest 8; with flagSeen: its clock (length, bytes);
 //	         with flagDB: database 1; then args n, n × (length, bytes)
 //	replies  format 1, n, n × (status 1, length, bytes)
@@ -96,6 +97,9 @@ const (
 	flagSeen     = 8
 	flagChunks   = 4 // since peer.VersionChunks
 	flagsExec    = flagChunks | flagStandIn | flagInTxn | flagDigest | flagDB | flagSeen
+
+	// classWithLeaf stands for command.RMW, with a Merkle leaf; since peer.VersionLeaves.
+	classWithLeaf = command.RMW + 1
 
 	// MaxCommands bounds the commands of a frame.
 	MaxCommands = 1 << 16
@@ -133,6 +137,9 @@ func AppendExec(dst []byte, x *Exec, index []int32, left time.Duration) []byte {
 	for _, i := range index {
 		cmd := &x.Commands[i]
 		class := byte(cmd.Class)
+		if cmd.OriginState.Leaf != 0 {
+			class = byte(classWithLeaf)
+		}
 		if cmd.StandIn {
 			class |= flagStandIn
 		}
@@ -153,6 +160,9 @@ func AppendExec(dst []byte, x *Exec, index []int32, left time.Duration) []byte {
 		}
 		dst = append(dst, class)
 		dst = binary.AppendUvarint(dst, uint64(cmd.Slot))
+		if cmd.OriginState.Leaf != 0 {
+			dst = binary.LittleEndian.AppendUint64(dst, cmd.OriginState.Leaf)
+		}
 		if cmd.OriginState.Known {
 			dst = binary.LittleEndian.AppendUint64(dst, cmd.OriginState.Digest)
 		}
@@ -205,8 +215,12 @@ func DecodeExec(b []byte, x *Exec, args *[][]byte) (left time.Duration, err erro
 			StandIn: class&flagStandIn != 0, InTxn: class&flagInTxn != 0, MayChunk: class&flagChunks != 0,
 		}
 		slot := d.Uint()
+		if cmd.Class == classWithLeaf {
+			cmd.Class, cmd.OriginState.Leaf = command.RMW, d.Uint64()
+			d.Check(cmd.OriginState.Leaf != 0)
+		}
 		if class&flagDigest != 0 {
-			cmd.OriginState = command.OriginState{Known: true, Digest: d.Uint64()}
+			cmd.OriginState.Known, cmd.OriginState.Digest = true, d.Uint64()
 		}
 		if class&flagSeen != 0 {
 			seen, err := version.DecodeDotSet(d.Bytes())

@@ -35,6 +35,9 @@ func drawExec(t *rapid.T) *Exec {
 			OriginState: held,
 			Reply:       bytes.Draw(t, "reply"),
 		})
+		if cmd := &x.Commands[len(x.Commands)-1]; cmd.Class == command.RMW && !held.Known {
+			cmd.OriginState.Leaf = rapid.Uint64().Draw(t, "leaf")
+		}
 	}
 	return x
 }

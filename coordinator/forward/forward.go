@@ -363,14 +363,18 @@ func (fw *Forwarder) unreachableOwners(dst []string, x *Exec, index []int32, to 
 }
 
 // addOriginStates adds to each read-modify-write the digest of this node's copy of its key, if
-// that can count as a vote (quorum.OriginCounts) and needs no disk read.
-func (fw *Forwarder) addOriginStates(x *Exec, index []int32) {
+// that can count as a vote (quorum.OriginCounts) and needs no disk read. Where it would need one, it adds the
+// key's Merkle leaf.
+func (fw *Forwarder) addOriginStates(node string, x *Exec, index []int32) {
 	v := fw.router.View()
 	for _, i := range index {
 		cmd := &x.Commands[i]
 		cmd.OriginState = command.OriginState{}
 		if cmd.Class == command.RMW && v.Ring != nil && quorum.OriginCounts(v.Ring.Lookup(cmd.Slot), fw.router.Self()) {
-			cmd.OriginState.Digest, cmd.OriginState.Seen, cmd.OriginState.Known = fw.replica.Digest(cmd.Key)
+			held := &cmd.OriginState
+			if held.Digest, held.Seen, held.Known = fw.replica.Digest(cmd.Key); !held.Known && fw.peers.Speaks(node, peer.VersionLeaves) {
+				held.Leaf = fw.replica.KeyLeaf(&cmd.Key)
+			}
 		}
 	}
 }
@@ -378,6 +382,6 @@ func (fw *Forwarder) addOriginStates(x *Exec, index []int32) {
 // Annotate adds to the commands at index what node needs to know of this one, their origin: what it
 // holds of their keys, and which of their owners it cannot reach.
 func (fw *Forwarder) Annotate(node string, x *Exec, index []int32) {
-	fw.addOriginStates(x, index)
+	fw.addOriginStates(node, x, index)
 	x.Unreachable = fw.unreachableOwners(x.Unreachable, x, index, node)
 }

@@ -171,7 +171,7 @@ func (d *writeDriver) sendCoalesced(legs []*writeLeg) {
 func (d *writeDriver) legsInMessage(legs []*writeLeg) (n int) {
 	for size := 0; n < len(legs) && size < route.SoftFrameBytes; n++ {
 		l, group := legs[n], &d.groups[legs[n].group]
-		if l.node != legs[0].node || l.kind() == peer.KindHint || len(group.ends) > 1 || len(group.body) > peer.OldMaxFrame/2 {
+		if l.node != legs[0].node || l.kind() == peer.KindHint || len(group.frames) > 1 || len(group.body) > peer.OldMaxFrame/2 {
 			break
 		}
 		size += len(group.body)

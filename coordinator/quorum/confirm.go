@@ -99,10 +99,9 @@ func (d *writeDriver) stall(t *unconfirmed.Txn, groups []*writeGroup) {
 	}
 	s := stalledTxn{txn: t}
 	for _, g := range groups {
-		from := 0
-		for _, to := range g.ends {
-			cells, _ := wire.DecodeApply(g.body[from:to]) // this node has encoded them
-			s.cells, from = append(s.cells, cells...), to
+		for _, f := range g.frames {
+			cells, _ := wire.DecodeApply(g.body[f.from:f.bases]) // this node has encoded them
+			s.cells = append(s.cells, cells...)
 		}
 	}
 	// The cells may be sent for longer than wire.OpLifetime (invariant: no resurrection).

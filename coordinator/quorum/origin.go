@@ -21,7 +21,8 @@ import (
 //
 // The origin's digest saves the read: in a cluster of no more than N nodes, the origin sends a
 // digest of its copy of the key, and a collection's clock. If this node has all of that, the
-// two nodes are a read quorum of two, and no other node has to be asked before the write.
+// two nodes are a read quorum of two, and no other node has to be asked before the write. For a key
+// that it has not cached, the origin sends its Merkle leaf instead.
 // origin_model_test.go shows why a leader cannot do without both the digest and the read.
 
 // OriginCounts reports whether node and any other owner together hold every acknowledged write,
@@ -36,7 +37,7 @@ func OriginCounts(p *ring.Preference, node string) bool {
 // origin or this node has it.
 func (d *writeDriver) coversOrigin(p *ring.Preference, u int) bool {
 	held := d.states[u].origin
-	if !held.Known || !OriginCounts(p, d.origin) {
+	if !held.Known && held.Leaf == 0 || !OriginCounts(p, d.origin) {
 		return false
 	}
 	own, err := d.q.replica.Head(d.keys.keys[u].key)
@@ -44,6 +45,9 @@ func (d *writeDriver) coversOrigin(p *ring.Preference, u int) bool {
 		return false
 	}
 	d.q.recent.add(own) // the origin holds it until it receives this write
+	if !held.Known {
+		return held.Leaf == d.q.replica.LeafWith(d.keys.keys[u].key, own.Digest())
+	}
 	if len(held.Seen) > 0 && len(held.Seen.Without(own.Observed())) == 0 {
 		return true
 	}

@@ -340,6 +340,9 @@ func (d *readDriver) warmLocal() {
 	if len(d.items) < 2 {
 		return
 	}
+	if !d.beforeWrite && d.q.replica.ReadsAreSlow() { // a write has prefetched its keys
+		d.q.replica.Prefetch(d.localKeys)
+	}
 	d.q.replica.Warm(func(yield func(wire.Key) bool) {
 		for i := range d.items {
 			if !yield(d.items[i].key) {
@@ -347,6 +350,17 @@ func (d *readDriver) warmLocal() {
 			}
 		}
 	})
+}
+
+// localKeys yields the keys that the local replica is to read, with their projections.
+func (d *readDriver) localKeys(yield func(wire.Key, *version.Projection) bool) {
+	for g := range d.groups {
+		for _, n := range d.groups[g].items {
+			if d.groups[g].selfIsOwner() && !yield(d.items[n].key, &d.items[n].projection) {
+				return
+			}
+		}
+	}
 }
 
 // readLocal reads a group's cells from the local replica, and counts that as its vote.

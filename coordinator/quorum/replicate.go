@@ -47,6 +47,9 @@ func (d *writeDriver) applied() {
 	for n := range d.batch.Ops {
 		if op := &d.batch.Ops[n]; op.Err == nil && op.Delta != nil {
 			d.deltas = append(d.deltas, delta{d.ops[n].key, op.Delta})
+			if op.Base != nil {
+				d.states[d.ops[n].key].base = op.Base
+			}
 			size += len(op.Next.Bytes()) + op.Delta.NumFields()*fieldCost // every owner reads and stores that much
 			if d.states[d.ops[n].key].r > 0 {
 				d.q.recent.add(op.Next)
@@ -144,12 +147,16 @@ func (d *writeDriver) encodeGroup(g *writeGroup) bool {
 	d.cells = d.cells[:0]
 	for _, u := range g.keys {
 		if cell := d.states[u].cell; cell != nil {
-			d.cells = append(d.cells, wire.KeyedCell{Key: d.keys.keys[u].key, Cell: cell})
+			d.cells = append(d.cells, wire.KeyedCell{Key: d.keys.keys[u].key, Cell: cell, Base: d.states[u].base})
 		}
 	}
 	d.appendFrames(g, d.cells)
-	return len(g.ends) > 0
+	return len(g.frames) > 0
 }
+
+// frame locates a request in its group's body. It is complete without the bases at its end, which are
+// only for owners that know them.
+type frame struct{ from, bases, to int }
 
 // appendFrames encodes cells into a group's frames.
 func (d *writeDriver) appendFrames(g *writeGroup, cells []wire.KeyedCell) {
@@ -158,8 +165,13 @@ func (d *writeDriver) appendFrames(g *writeGroup, cells []wire.KeyedCell) {
 		if n > 1 && cellsInFrame(cells[:n], peer.OldMaxFrame-frameMargin) < n && !d.takesLargeFrames(g) {
 			n = cellsInFrame(cells, peer.OldMaxFrame-frameMargin)
 		}
+		f := frame{from: len(g.body)}
 		g.body = wire.AppendApply(g.body, cells[:n])
-		g.ends = append(g.ends, len(g.body))
+		if f.bases = len(g.body); f.bases-f.from <= 2*route.SoftFrameBytes { // else there may be no room for them
+			g.body = wire.AppendBases(g.body, cells[:n])
+		}
+		f.to = len(g.body)
+		g.frames = append(g.frames, f)
 		cells = cells[n:]
 	}
 }
@@ -207,7 +219,7 @@ func (d *writeDriver) makeLegs(g int, now time.Time) {
 		}
 		pos := bits.TrailingZeros64(to)
 		group.legs[pos].open++
-		*l = writeLeg{leg: group.legs[pos], d: d, group: g, pos: pos, sent: now, deadline: d.Deadline, done: l.done, unanswered: len(group.ends)}
+		*l = writeLeg{leg: group.legs[pos], d: d, group: g, pos: pos, sent: now, deadline: d.Deadline, done: l.done, unanswered: len(group.frames)}
 		if l.node == d.q.router.Self() {
 			l.unanswered = 1 // the local replica takes no frames
 		}
@@ -232,11 +244,13 @@ func (d *writeDriver) sendLegs(legs []*writeLeg) {
 			continue
 		}
 		d.claims.forNode(l.node).addLeg()
-		g, from := &d.groups[l.group], 0
-		for _, to := range g.ends {
-			body := g.body[from:to]
-			if from = to; l.kind() == peer.KindHint {
+		g := &d.groups[l.group]
+		for _, f := range g.frames {
+			body := g.body[f.from:f.bases]
+			if l.kind() == peer.KindHint {
 				body = wire.AppendHinted(make([]byte, 0, len(body)+maxHintHeader), l.owner, l.force, body)
+			} else if f.to > f.bases && !l.proxied && d.q.peers.Speaks(l.node, peer.VersionLeaves) {
+				body = g.body[f.from:f.to]
 			}
 			d.Hold()
 			if l.proxied {
@@ -311,7 +325,7 @@ func (d *writeDriver) durable(err error) {
 	d.stage = durable
 	now, first, watched := time.Now(), len(d.legs), false
 	for g := range d.groups {
-		if group := &d.groups[g]; len(group.ends) > 0 {
+		if group := &d.groups[g]; len(group.frames) > 0 {
 			watched = watched || len(group.hedgeDelays) > 0
 			d.recordAnswer(g, 0, err, now)
 		}

@@ -2,6 +2,7 @@ package quorum
 
 import (
 	"errors"
+	"iter"
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -9,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // Request says on whose behalf a batch of reads or writes runs. The zero Request is that of one of
@@ -152,5 +154,21 @@ func (l *Lock) IsScratch() bool { return l != nil && l.Scratch }
 func (l *Lock) Fail(err error) {
 	if none := (*route.NoQuorumError)(nil); err != nil && (route.NotStarted(err) || errors.As(err, &none) || errors.Is(err, panics.ErrContained)) {
 		l.failed.CompareAndSwap(nil, &err)
+	}
+}
+
+// ReadKeys yields the keys of reads, with their projections.
+func ReadKeys(reads []Read) iter.Seq2[wire.Key, *version.Projection] {
+	return func(yield func(wire.Key, *version.Projection) bool) {
+		for i := 0; i < len(reads) && yield(reads[i].Key, &reads[i].Projection); i++ {
+		}
+	}
+}
+
+// WrittenKeys yields the keys of writes, with their projections.
+func WrittenKeys(writes []Write) iter.Seq2[wire.Key, *version.Projection] {
+	return func(yield func(wire.Key, *version.Projection) bool) {
+		for i := 0; i < len(writes) && yield(writes[i].Update.Key, &writes[i].Update.Projection); i++ {
+		}
 	}
 }

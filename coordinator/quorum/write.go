@@ -94,6 +94,9 @@ func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 // nothing of the writes.
 func (d *writeDriver) plan(ctx context.Context, v *route.View, writes []Write) {
 	d.keys.reset(len(writes))
+	if len(writes) > 1 && d.q.replica.ReadsAreSlow() {
+		d.q.replica.Prefetch(WrittenKeys(writes))
+	}
 	for i := range writes {
 		w := &writes[i]
 		w.Err = d.addWrite(v, w, i)
@@ -169,8 +172,9 @@ type place struct {
 // carries them to the other owners.
 type keyState struct {
 	cell   *version.Cell
-	r      int  // the R to read it at before the write; 0: it is not read
-	strict bool // as in Write
+	base   *wire.Base // of the first of the deltas in cell; nil: not known
+	r      int        // the R to read it at before the write; 0: it is not read
+	strict bool       // as in Write
 	// fields are the fields that its operations need to know; nil: all.
 	fields   [][]byte
 	origin   command.OriginState
@@ -191,9 +195,9 @@ type writeGroup struct {
 
 	cells []wire.KeyedCell // of a commit; those of a Write are in its keys' states
 
-	// body is the frames to send, each a peer.KindApply request. ends are their end offsets.
-	body []byte
-	ends []int
+	// body is the frames to send, each a peer.KindApply request.
+	body   []byte
+	frames []frame
 
 	lostCopy bool // some node has not stored what it was sent; guarded by writeDriver.Mu
 }
@@ -217,7 +221,7 @@ func (d *writeDriver) Reset() {
 		clear(g.legs)
 		clear(g.cells)
 		g.cells = g.cells[:0]
-		g.keys, g.body, g.ends = g.keys[:0], route.KeepSmall(g.body), g.ends[:0]
+		g.keys, g.body, g.frames = g.keys[:0], route.KeepSmall(g.body), g.frames[:0]
 		g.lostCopy = false
 		g.copies = copies{legs: g.legs[:0], hedgeDelays: g.hedgeDelays[:0]}
 	}

@@ -19,6 +19,7 @@ const DefaultBytes = 256 << 20
 const (
 	shardsPerProc = 16
 	maxShards     = 256
+	minShardBytes = 4 << 10
 	gatesPerShard = 2048 // a power of two
 	// A cell larger than 1/maxEntryShare of its shard is not cached, so that one cell cannot
 	// evict everything else. For such a string, the outline is cached (excerpt.go).
@@ -56,7 +57,7 @@ type Cache struct {
 
 // New returns a cache of at most limit bytes.
 func New(limit int64) *Cache {
-	n := min(maxShards, shardsPerProc*runtime.GOMAXPROCS(0))
+	n := min(maxShards, shardsPerProc*runtime.GOMAXPROCS(0), int(max(limit/minShardBytes, 1)))
 	n = 1 << bits.Len(uint(n-1))
 	c := &Cache{seed: maphash.MakeSeed(), shards: make([]shard, n), shift: 64 - bits.TrailingZeros(uint(n))}
 	for i := range c.shards {
@@ -156,12 +157,17 @@ func (c *Cache) PeekContent(k Key) (content Content, ok bool) {
 
 // Fill caches what a reader has read from the store after a miss, unless the row's gate has
 // moved since.
-func (c *Cache) Fill(k Key, read Content, ticket uint32) {
+func (c *Cache) Fill(k Key, read Content, ticket uint32) { c.fill(k, read, ticket, 0) }
+
+// FillAhead is Fill for a prefetch: the row does not count as read yet.
+func (c *Cache) FillAhead(k Key, read Content, ticket uint32) { c.fill(k, read, ticket, onProbation) }
+
+func (c *Cache) fill(k Key, read Content, ticket uint32, asNew flags) {
 	s := c.shard(k.Hash)
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if g := s.gate(k.Hash); g.open == 0 && g.ticket == ticket && s.find(k) == nil {
-		s.put(k, read)
+		s.put(k, read, asNew)
 	}
 }
 
@@ -187,7 +193,7 @@ func (c *Cache) EndWrite(k Key, now Content, known bool) {
 	g.open--
 	g.ticket++
 	if known {
-		s.put(k, now)
+		s.put(k, now, onProbation|written)
 	}
 }
 

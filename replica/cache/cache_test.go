@@ -54,6 +54,7 @@ func (c *Cache) check(t rapid.TB) {
 
 func (s *shard) check(t rapid.TB) {
 	var used int64
+	var queued probation
 	var perClass [len(s.slabs)]int
 	n := 0
 	for i := range s.index.buckets {
@@ -67,8 +68,14 @@ func (s *shard) check(t rapid.TB) {
 		e := s.copyEntry(b)
 		content, _ := e.decode()
 		class, cost := s.classify(Key{Row: s.row(b)}, content)
-		if class != b.class || cost != s.cost(b) || flagsOf(content.Cell) != b.flags&^visited {
+		if class != b.class || cost != s.cost(b) || flagsOf(content.Cell) != b.flags&^(visited|onProbation|written) {
 			t.Fatalf("an entry of class %d and %d bytes is accounted with %d in %+v", class, cost, s.cost(b), b)
+		}
+		if b.has(onProbation) {
+			if !slices.Contains(s.probation.tags, b.tag) {
+				t.Fatal("an entry on probation is not queued")
+			}
+			queued.entries, queued.bytes = queued.entries+1, queued.bytes+cost
 		}
 		used += cost
 		perClass[class]++
@@ -76,6 +83,9 @@ func (s *shard) check(t rapid.TB) {
 	}
 	if n != s.index.used || used != s.used || used > s.limit || perClass[objectClass] != len(s.objects) {
 		t.Fatalf("%d entries of %d bytes; accounted %d of %d, bound %d", n, used, s.index.used, s.used, s.limit)
+	}
+	if queued.entries != s.probation.entries || queued.bytes != s.probation.bytes {
+		t.Fatalf("%+v are on probation; accounted %+v", queued, s.probation)
 	}
 	for class := objectClass + 1; class < len(s.slabs); class++ {
 		slab, n := &s.slabs[class], perClass[class]
@@ -144,7 +154,9 @@ func TestCacheModel(t *testing.T) {
 				if has, _ := c.HasIncrements(k); has != (cell != nil && len(cell.Contributions) > 0) {
 					t.Fatal("the flags are not those of the cell")
 				}
-				if !ok {
+				if !ok && rapid.Bool().Draw(t, "ahead") {
+					c.FillAhead(k, model[i], ticket)
+				} else if !ok {
 					c.Fill(k, model[i], ticket)
 				}
 			}

@@ -1,5 +1,6 @@
 // Package cache keeps hot cells in memory, so that most reads, and the reads before writes, need no
-// disk. It is a sharded write-through cache with CLOCK eviction.
+// disk. It is a sharded write-through cache with CLOCK eviction. Rows that were only written have a
+// FIFO queue of their own (probation.go).
 //
 // Most entries are records: a row and its cell's encoding, packed into slabs under an index. Neither
 // has pointers, so the garbage collector does not walk them. A hit copies and decodes the cell, which

@@ -21,6 +21,7 @@ func (c *Cache) Outline(k Key) *version.Cell {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if b := s.findAny(k); b != nil && b.has(excerpt) {
+		s.endProbation(b)
 		b.flags |= visited
 		return s.objects[b.at].Cell
 	}
@@ -80,7 +81,7 @@ func (c *Cache) FillPages(k Key, cell *version.Cell, wanted version.ByteRange) {
 		key, content := c.pageKey(k, n), Content{Cell: outline.WithPages(n, slices.Clone(page))}
 		s := c.shard(key.Hash)
 		s.mu.Lock()
-		s.put(key, content)
+		s.put(key, content, 0)
 		s.mu.Unlock()
 	}
 }

@@ -20,12 +20,14 @@ type bucket struct {
 type flags uint8
 
 const (
-	visited    flags = 1 << iota // read or replaced since the hand last passed
-	present                      // the row has a cell
-	collection                   // the cell is a collection
-	large                        // the cell is a head
-	increments                   // the cell has increments
-	excerpt                      // an outline or page of a long string: only Outline and Excerpt find it
+	visited     flags = 1 << iota // read or replaced since the hand last passed
+	present                       // the row has a cell
+	collection                    // the cell is a collection
+	large                         // the cell is a head
+	increments                    // the cell has increments
+	excerpt                       // an outline or page of a long string: only Outline and Excerpt find it
+	onProbation                   // nobody has read the row since it was cached (probation.go)
+	written                       // on probation, and written once
 )
 
 func (b *bucket) has(f flags) bool { return b.flags&f != 0 }

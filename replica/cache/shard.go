@@ -19,6 +19,7 @@ type shard struct {
 	objects     []object                            // without holes, like a slab
 	used, limit int64
 	evictions   uint64
+	probation   probation
 
 	gates [gatesPerShard]gate
 
@@ -91,8 +92,12 @@ func (s *shard) find(k Key) *bucket {
 
 // countHit counts a read of an entry, which protects the entry from the next eviction.
 func (s *shard) countHit(b *bucket) {
-	b.flags |= visited
 	s.hits++
+	if b.has(onProbation) {
+		s.endProbation(b) // the first read: as for a row that it has brought in, only the second counts
+	} else {
+		b.flags |= visited
+	}
 }
 
 // entryCopy is what a reader takes out of a shard, to decode after it has unlocked the shard.
@@ -124,9 +129,10 @@ func (e *entryCopy) decode() (content Content, ok bool) {
 	return Content{Cell: cell, HighWater: e.HighWater}, err == nil
 }
 
-// put caches now for the row, and evicts what no longer fits. A cell that replaces another
-// one counts as visited: it is hot.
-func (s *shard) put(k Key, now Content) {
+// put caches now for the row, and evicts what no longer fits. asNew are the flags of a new entry: none
+// after a read, else those of probation. A cell that replaces one beyond its probation counts as
+// visited: it is hot.
+func (s *shard) put(k Key, now Content, asNew flags) {
 	if k.Uncached {
 		return
 	}
@@ -138,15 +144,18 @@ func (s *shard) put(k Key, now Content) {
 	}
 	fits := cost <= s.limit/maxEntryShare
 	b := bucket{tag: tagOf(k.Hash), class: class, flags: flagsOf(now.Cell)}
-	if old := s.index.find(b.tag); old != nil {
-		if old.has(visited | present) {
+	switch old := s.index.find(b.tag); {
+	case old == nil:
+		b.flags |= asNew
+	case old.has(onProbation) && !old.has(written): // a prefetch has brought it in for this write
+		b.flags |= asNew
+		fallthrough
+	default:
+		if !old.has(onProbation) && old.has(visited|present) {
 			b.flags |= visited
 		}
 		if fits && old.class == class {
-			s.used += cost - s.cost(old)
-			old.flags = b.flags
-			s.setEntry(old, k, now, cost)
-			s.evict()
+			s.replace(old, b.flags, k, now, cost)
 			return
 		}
 		s.remove(old)
@@ -156,8 +165,23 @@ func (s *shard) put(k Key, now Content) {
 		s.evict() // first, so that the new entry is not the victim
 		b.at = s.push(class)
 		s.setEntry(&b, k, now, cost)
-		s.index.add(b)
+		if s.index.add(b); b.has(onProbation) {
+			s.beginProbation(b.tag, cost)
+		}
 	}
+}
+
+// replace overwrites an entry with one of the same class.
+func (s *shard) replace(b *bucket, f flags, k Key, now Content, cost int64) {
+	growth := cost - s.cost(b)
+	if f&onProbation != 0 { // it keeps its place in the queue
+		s.probation.bytes += growth
+	} else {
+		s.endProbation(b)
+	}
+	b.flags, s.used = f, s.used+growth
+	s.setEntry(b, k, now, cost)
+	s.evict()
 }
 
 // classify returns the size class of an entry, and how much memory it takes.
@@ -213,13 +237,14 @@ func (s *shard) cost(b *bucket) int64 {
 
 func (s *shard) evict() {
 	for s.used > s.limit {
-		s.remove(s.index.victim())
+		s.remove(s.victim())
 		s.evictions++
 	}
 }
 
 // remove removes an entry. That invalidates all pointers to buckets.
 func (s *shard) remove(b *bucket) {
+	s.endProbation(b)
 	s.used -= s.cost(b)
 	var moved uint32
 	if b.class == objectClass {

@@ -132,6 +132,16 @@ func (t *Tracker) MarkLost(k *wire.Key) {
 	}
 }
 
+// Has reports whether a row is known to be damaged.
+func (t *Tracker) Has(row []byte) bool {
+	if t.size.Load() == 0 {
+		return false
+	}
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	return t.rows[string(row)] != nil
+}
+
 // IsLost reports whether a row is damaged and no other owner holds its cell.
 func (t *Tracker) IsLost(row []byte) bool { return t.lookup(row).lost }
 

@@ -13,21 +13,12 @@ const (
 	readSlices = 5
 )
 
-// Reads are slow if their moving average exceeds slowRead, which the page cache never takes.
-const (
-	slowRead   = 150 * time.Microsecond
-	meanOfLast = 32 // about how many reads the average covers
-	// maxSample bounds what one read adds to the average: it may only have lost its processor.
-	maxSample = 2 * time.Millisecond
-)
-
 // Reads is a sliding-window histogram of read latencies. The zero value is ready to use.
 type Reads struct {
 	slices [readSlices]struct {
 		number atomic.Int64 // counted from 1 at uptime 0
 		counts histogram.Histogram
 	}
-	mean atomic.Int64 // an exponential moving average; concurrent reads may not all count
 	last atomic.Int64 // the uptime at which the last read ended; 0: there was none
 }
 
@@ -40,15 +31,7 @@ func (t *Reads) Add(now, d time.Duration) {
 		s.counts.Reset()
 	}
 	s.counts.Add(d, 1)
-	mean := t.mean.Load()
-	t.mean.Store(mean + (int64(min(d, maxSample))-mean)/meanOfLast)
 	t.last.Store(int64(max(now, 1)))
-}
-
-// AreSlow reports whether the latest reads have waited for the disk. It calls now for the uptime
-// only if they have.
-func (t *Reads) AreSlow(now func() time.Duration) bool {
-	return t.mean.Load() > int64(slowRead) && t.AreRecent(now())
 }
 
 // AreRecent reports whether a read has ended shortly before the uptime now.

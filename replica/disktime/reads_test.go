@@ -39,27 +39,14 @@ func TestReadTimes(t *testing.T) {
 	})
 }
 
-func TestSlowReads(t *testing.T) {
+func TestRecentReads(t *testing.T) {
 	t.Parallel()
 	var r Reads
-	now := time.Minute
-	check := func(when string, want bool) {
-		if r.AreSlow(func() time.Duration { return now }) != want {
-			t.Errorf("%s: slow is not %v", when, want)
-		}
+	if r.AreRecent(0) {
+		t.Error("before the first read")
 	}
-	add := func(n int, d time.Duration) {
-		for range n {
-			r.Add(now, d)
-		}
+	r.Add(time.Minute, time.Millisecond)
+	if !r.AreRecent(time.Minute+readSlice/2) || r.AreRecent(time.Minute+readSlice) {
+		t.Errorf("a read is not recent for %v", readSlice)
 	}
-	add(100, 30*time.Microsecond)
-	add(1, time.Second)
-	check("one outlier", false)
-	add(5, time.Millisecond)
-	check("a slow disk", true)
-	now += time.Second
-	check("no more reads", false)
-	add(100, 30*time.Microsecond)
-	check("a fast disk again", false)
 }

@@ -102,7 +102,7 @@ func (s *Filters) Absent(k cache.Key) bool {
 }
 
 // Screens reports whether a row that Absent has let pass probably exists: its slot has a complete
-// filter, or no lookup in the slot has missed yet.
+// filter, or none at all. A slot has none until a lookup in it has missed, and the build has begun.
 func (s *Filters) Screens(k cache.Key) bool {
 	slot, ok := rowkey.SlotOfRow(k.Row)
 	if !ok || k.Uncached {

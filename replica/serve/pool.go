@@ -12,7 +12,7 @@ import (
 
 // Sizes of the worker pools.
 const (
-	PointWorkers = 8
+	PointWorkers = 32 // they mostly wait for the disk, which serves many reads at once
 	bulkWorkers  = 2
 	PacedWorkers = 2
 	MaxJobs      = 256 // queued in one pool

@@ -36,6 +36,9 @@ func (s *Server) answerRead(body []byte, reply Reply, onlyCached bool) bool {
 	defer answerBuffers.Put(buf)
 	request := wire.ParseRead(body)
 	if request.Len() > 1 {
+		if !onlyCached {
+			s.o.Replica.PrefetchQueries(request)
+		}
 		s.o.Replica.Warm(request.Keys())
 	}
 	dst := request.BeginAnswer((*buf)[:0])

@@ -26,6 +26,8 @@ type Replica interface {
 	AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.Answer, known bool, err error)
 	// Warm speeds up the queries for a batch of keys that follow at once.
 	Warm(keys iter.Seq[wire.Key])
+	// PrefetchQueries reads what the queries of a request need from the store, if that is faster at once.
+	PrefetchQueries(wire.ReadRequest)
 	// ApplyForPeer merges cells. If owner is not empty, they are hints for that owner.
 	ApplyForPeer(cells []wire.KeyedCell, owner string, ignoreHintLimit bool, sent version.Timestamp, reply Reply)
 	WriteCommitRecordForPeer(record wire.CommitRecord, sent version.Timestamp, reply Reply)

@@ -15,7 +15,7 @@ import (
 // mode requires. It says how long the request waited for a sync, so that a slow disk is not
 // mistaken for overload, and lists the shadowed writes. It is empty if there is nothing to say.
 //
-//	request  flags 1 (none yet), n, n × (key, cell)
+//	request  flags 1 (none yet), n, n × (key, cell), and perhaps n × [Base]
 //	answer   µs, n, n × (key, time)
 const (
 	minAppliedBytes = minKeyBytes + 1
@@ -92,6 +92,12 @@ func DecodeApply(body []byte) ([]KeyedCell, error) {
 	r := reader{Reader: codec.Read(body)}
 	r.Check(r.Byte() == 0)
 	cells := r.cells(shared)
+	if len(r.Rest) > 0 && !r.Bad {
+		if !shared {
+			r.Rest = bytes.Clone(r.Rest)
+		}
+		r.bases(cells)
+	}
 	return cells, r.end("cells to apply")
 }
 

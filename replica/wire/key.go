@@ -28,6 +28,7 @@ func CompareKeys(k, l Key) int {
 type KeyedCell struct {
 	Key  Key
 	Cell *version.Cell
+	Base *Base // of a new write; nil: not known
 }
 
 // DBs selects all databases, or one.

@@ -98,6 +98,36 @@ func TestApplyRoundTrip(t *testing.T) {
 	})
 }
 
+// TestBasesRoundTrip: a base arrives with its leaf, its digest and its size, and without a long value.
+func TestBasesRoundTrip(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		cells := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) KeyedCell {
+			kc := KeyedCell{Key: drawKey(t), Cell: drawCell(t)}
+			if size := rapid.SampledFrom([]int{-1, 0, maxWholeString, maxWholeString + 1, 127, 100_000}).Draw(t, "size"); size >= 0 {
+				cell, _, _, _ := (*version.Cell)(nil).Put(version.Mint{Actor: version.Actor{ID: 9}}, version.Write{Value: make([]byte, size)})
+				kc.Base = &Base{Leaf: rapid.Uint64().Draw(t, "leaf"), Cell: cell}
+			}
+			return kc
+		}), 0, 8).Draw(t, "cells")
+		request := AppendApply(nil, cells)
+		withBases := AppendBases(request, cells)
+		if len(withBases) > len(request)+100*len(cells) {
+			t.Fatalf("the bases of %d cells take %d bytes", len(cells), len(withBases)-len(request))
+		}
+		got := scribbled(t, withBases, DecodeApply)
+		if !sameCells(got, cells) {
+			t.Fatalf("got %v, want %v", got, cells)
+		}
+		for i := range cells {
+			sent, base := cells[i].Base, got[i].Base
+			if (sent == nil) != (base == nil) || sent != nil && (base.Leaf != sent.Leaf || base.Cell.Digest() != sent.Cell.Digest() ||
+				base.Cell.Size() != sent.Cell.Size() || base.Cell.DataBytes() != sent.Cell.DataBytes()) {
+				t.Fatalf("the base %+v arrives as %+v", sent, base)
+			}
+		}
+	})
+}
+
 // appendHinted appends a KindHint request to dst.
 func appendHinted(dst []byte, owner string, must bool, cells []KeyedCell) []byte {
 	return AppendHinted(dst, owner, must, AppendApply(nil, cells))
@@ -177,6 +207,7 @@ func TestReadRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		asks := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Query {
 			a := Query{Key: drawKey(t), Digest: rapid.Uint64().Draw(t, "digest")}
+			a.Leaf = rapid.SampledFrom([]uint64{0, 0, 1 << 47}).Draw(t, "leaf")
 			a.Exchange = rapid.Bool().Draw(t, "both")
 			a.ForCommand = !a.Exchange && rapid.Bool().Draw(t, "runs")
 			for range rapid.IntRange(0, 2).Draw(t, "names") {
@@ -195,7 +226,7 @@ func TestReadRoundTrip(t *testing.T) {
 		}
 		got, gotStripped, err := DecodeRead(AppendRead(nil, asks, stripped))
 		same := slices.EqualFunc(got, asks, func(a, b Query) bool {
-			return a.Digest == b.Digest && sameKey(a.Key, b.Key) && a.Exchange == b.Exchange && a.ForCommand == b.ForCommand && sameDots(a.Observed, b.Observed) &&
+			return a.Digest == b.Digest && a.Leaf == b.Leaf && sameKey(a.Key, b.Key) && a.Exchange == b.Exchange && a.ForCommand == b.ForCommand && sameDots(a.Observed, b.Observed) &&
 				slices.EqualFunc(a.Names, b.Names, bytes.Equal)
 		})
 		if err != nil || gotStripped != stripped || !same {

@@ -35,7 +35,7 @@ const (
 	VersionElsewhere Version = 5 // stateElsewhere of package txn
 	VersionHistory   Version = 5 // a history in the stored users
 	VersionInherited Version = 5 // KindRedisVersion, and acting on announce-redis-version, which version 4 keeps but ignores
-	VersionLeaves    Version = 5 // Merkle leaves in KindRead
+	VersionLeaves    Version = 5 // Merkle leaves in KindRead and KindExec, and bases in KindApply
 	VersionNews      Version = 5 // the Sentinel's news in heartbeats, and nodes that play a replica
 	VersionTurns     Version = 5 // attempts that are held back, and probes that wait for locks
 )

@@ -119,9 +119,9 @@ func incompatibility(err error) string {
 // Speaks reports whether a peer understands what version v introduced. While the peer is not
 // connected, that is only true up to this node's oldest version.
 //
-// A peer may be replaced by an older or newer one between this and a [Peers.Call], so the kind
-// alone must determine the format of a request and its reply. A changed format needs a new
-// kind, and a node serves the kinds of all versions that it speaks.
+// A peer may be replaced by an older or newer one between this and a [Peers.Call], so the request
+// alone must determine its format and that of its reply. A changed format needs a new kind, or a
+// part that older nodes refuse. A node serves the formats of all versions that it speaks.
 func (p *Peers) Speaks(name string, v Version) bool {
 	if r := (*p.table.Load())[name]; r != nil {
 		for i := range r.conns {

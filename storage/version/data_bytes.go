@@ -9,7 +9,7 @@ const counterBytes = 8
 func (c *Cell) DataBytes() int {
 	n := 0
 	for i := range c.Versions {
-		n += len(c.Versions[i].Value)
+		n += max(len(c.Versions[i].Value), int(c.Versions[i].length)) // an excerpt counts as its whole string
 	}
 	if len(c.Contributions) > 0 {
 		n += counterBytes

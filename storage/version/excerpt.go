@@ -1,10 +1,16 @@
 package version
 
-import "bytes"
+import (
+	"bytes"
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+)
 
 // An excerpt is the cell of a long string with only some pages of its value, or none. It has
 // the versions and the digest of the whole cell. Like the head of a large collection it is only
-// to be read: it must not be merged, stored or sent.
+// to be read: it must not be stored, nor merged with a cell that does not replace it.
 
 // PageBytes is the size of a page of an excerpt.
 const PageBytes = 16 << 10
@@ -21,14 +27,40 @@ func (c *Cell) IsExcerpt() bool { return c != nil && len(c.Versions) == 1 && c.V
 // Outline returns the excerpt without any page. It shares no bytes with the cell, and is nil
 // unless the cell is one string of more than a page, without siblings or increments.
 func (c *Cell) Outline() *Cell {
-	if c == nil || c.IsExcerpt() || c.Collection != nil || len(c.Contributions) > 0 || len(c.Versions) != 1 || len(c.Versions[0].Value) <= PageBytes {
+	if c.StringLen() <= PageBytes {
 		return nil
 	}
 	v := c.Versions[0]
 	v.Value, v.length = nil, uint32(len(v.Value))
-	// The value comes last. Without it the encoding is truncated, so no decoder would accept it
-	// as a cell.
-	return &Cell{Versions: []Version{v}, enc: bytes.Clone(c.enc[:len(c.enc)-int(v.length)]), digest: c.digest}
+	return &Cell{Versions: []Version{v}, enc: bytes.Clone(c.OutlineBytes()), digest: c.digest}
+}
+
+// StringLen returns the length of the value if the cell is one whole string, without siblings or
+// increments. Otherwise it returns 0.
+func (c *Cell) StringLen() int {
+	if c == nil || c.IsExcerpt() || c.Collection != nil || len(c.Contributions) > 0 || len(c.Versions) != 1 {
+		return 0
+	}
+	return len(c.Versions[0].Value)
+}
+
+// OutlineBytes returns the cell's encoding without the last [Cell.StringLen] bytes, which are the value.
+// Such an encoding is truncated, so [DecodeCell] refuses it.
+func (c *Cell) OutlineBytes() []byte { return c.enc[:len(c.enc)-c.StringLen()] }
+
+// DecodeOutline decodes the OutlineBytes of a string that is not empty. The outline aliases b.
+func DecodeOutline(b []byte) (*Cell, error) {
+	if len(b) < offsetMeta {
+		return nil, fmt.Errorf("%w: an outline of %d bytes", ErrCorrupt, len(b))
+	}
+	end := int(min(offsetMeta+int64(binary.LittleEndian.Uint32(b[offsetLength:])), int64(len(b))))
+	prefix, n := binary.Uvarint(b[end:]) // of the value: its length plus 1
+	c, err := DecodeCell(slices.Concat(b[:end], []byte{1}))
+	if err != nil || n != len(b)-end || prefix < 2 || prefix > math.MaxUint32 || c.Collection != nil || len(c.Contributions) > 0 || len(c.Versions) != 1 {
+		return nil, fmt.Errorf("%w: not the outline of a string", ErrCorrupt)
+	}
+	c.enc, c.Versions[0].Value, c.Versions[0].length = b, nil, uint32(prefix-1)
+	return c, nil
 }
 
 // Excerpt returns an excerpt with the wanted bytes, which it shares with the cell. It returns the
