@@ -47,6 +47,9 @@ type Deps struct {
 	// MinTableBytes is the size from which transferred rows are ingested as an SSTable; 0:
 	// replica.DefaultMinTableBytes. Simulated nodes hold less than that.
 	MinTableBytes int
+	// RowCacheBytes is the size of the cache of rows; 0: half of Config.CacheBytes. Simulated nodes hold
+	// less than the smallest such half.
+	RowCacheBytes int64
 	// CrashOnPanic lets a panic in a client's command end the process, so that a test cannot miss it.
 	CrashOnPanic bool
 	// Gossip opens memberlist's transport on Config.GossipAddr; nil:

@@ -1,6 +1,7 @@
 package node
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -145,7 +146,7 @@ func (n *Node) openLayers() (err error) {
 		soleInstance = n.fence.SoleInstance
 	}
 	n.replica = replica.New(replica.Options{
-		Store: n.store, Clock: n.clock, Now: n.deps.Now, CacheBytes: n.cfg.CacheBytes / 2,
+		Store: n.store, Clock: n.clock, Now: n.deps.Now, CacheBytes: cmp.Or(n.deps.RowCacheBytes, n.cfg.CacheBytes/2),
 		ClockMax: n.cfg.ClockMax, MaxSiblings: n.cfg.MaxSiblings, HintLimit: n.cfg.HintLimit,
 		Pace:   func(ctx context.Context, bytes int) error { return n.workers.Pacer.Wait(ctx, bytes) },
 		Logger: n.log.With("part", "replica"), MinTableBytes: n.deps.MinTableBytes,

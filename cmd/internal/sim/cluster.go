@@ -169,6 +169,9 @@ func (c *Cluster) Start(name string) error {
 	return err
 }
 
+// tinyCache is the row cache of two nodes in three. It holds about ten rows, so most reads miss it.
+const tinyCache = 2 << 10
+
 // run runs a node on its host and disk, and restarts it if it asks for that.
 func (c *Cluster) run(n *Node) error {
 	log := slog.New(slog.NewTextHandler(c.Log, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", fmt.Sprintf("%s#%d", n.Name, n.starts))
@@ -182,6 +185,9 @@ func (c *Cluster) run(n *Node) error {
 		Gossip: func(addr string) (memberlist.Transport, error) { return host.Gossip(addr) },
 
 		CrashOnPanic: true,
+	}
+	if (c.opts.Seed+uint64(slices.Index(c.order, n.Name)))%3 != 0 {
+		deps.RowCacheBytes = tinyCache
 	}
 	made, err := node.New(context.Background(), cfg, deps, log)
 	if err != nil {
