@@ -106,8 +106,13 @@ func (t *Txn) commitMembers(members []*member) {
 	patient, cancel := context.WithTimeout(t.ctx, mergePatience)
 	defer cancel()
 	members = slices.Clone(members)
+	setOutcome := func(err error) {
+		for _, m := range members {
+			m.err = err
+		}
+	}
 	err := Run(t.ctx, t.cluster, Options{Session: t.opts.Session, exact: true}, func(all *Txn) error {
-		if patient.Err() != nil {
+		if setOutcome(errRunAlone); patient.Err() != nil {
 			return errRunAlone
 		}
 		var calls []*command.Call
@@ -125,13 +130,13 @@ func (t *Txn) commitMembers(members []*member) {
 		case len(members) < n:
 			return ErrRetry
 		}
+		setOutcome(ErrUncertain) // if the commit panics, they must not run again
 		return nil
 	})
-	if err == nil || err == ErrUncertain {
-		for _, m := range members {
-			m.err = err
-		}
+	if err != nil && err != ErrUncertain {
+		err = errRunAlone
 	}
+	setOutcome(err)
 }
 
 func (m *member) hasFailed() bool {
