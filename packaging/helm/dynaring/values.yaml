@@ -20,7 +20,7 @@ fullnameOverride: ""
 clusterDomain: cluster.local
 
 # The caches of a node (--cache). Unless `resources` names the memory, a pod requests, and is
-# limited to, three times this plus 256 MiB. A limit far below 1.25 times this plus 192 MiB is refused.
+# limited to, three times this plus 256 MiB. A limit far below 1.25 times this plus 208 MiB is refused.
 cacheMiB: 256
 resources:
   requests:

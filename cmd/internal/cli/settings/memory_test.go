@@ -38,7 +38,7 @@ func TestDefaultCache(t *testing.T) {
 		advice        string
 	}{
 		{0, 128, 3, ""}, {16384, 2048, 1, ""}, {16384, 682, 3, ""}, {1024, 128, 1, ""}, {512, 128, 1, ""},
-		{256, 73, 1, ""}, {192, 36, 1, ""}, {100, 8, 1, "may need 142 MiB of memory and has 100 MiB, so the system may kill it: give it more memory"},
+		{256, 64, 1, ""}, {192, 27, 1, ""}, {100, 8, 1, "may need 158 MiB of memory and has 100 MiB, so the system may kill it: give it more memory"},
 	} {
 		cache := DefaultCache(c.memory*MiB, c.nodes)
 		advice := MemoryWarning(c.memory*MiB, cache)
@@ -46,7 +46,7 @@ func TestDefaultCache(t *testing.T) {
 			t.Errorf("%d nodes with %d MiB: caches of %d MiB, %q", c.nodes, c.memory, cache/MiB, advice)
 		}
 	}
-	if got := MemoryWarning(192*MiB, 128*MiB); !strings.Contains(got, "need 352 MiB of memory and has 192 MiB") || !strings.Contains(got, "--cache 36MiB") {
+	if got := MemoryWarning(192*MiB, 128*MiB); !strings.Contains(got, "need 368 MiB of memory and has 192 MiB") || !strings.Contains(got, "--cache 27MiB") {
 		t.Error(got)
 	}
 }

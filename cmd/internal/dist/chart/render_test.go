@@ -81,7 +81,7 @@ func TestMemoryLimitFarBelowTheCacheIsRefused(t *testing.T) {
 		"256Mi": true, "0.3G": true, "900m": true, "300000000": true, "0.5Gi": false, "1e9": false, "1Ti": false,
 	} {
 		output, err := runHelm(t, "template", chartDir, "--set", "resources.limits.memory="+limit)
-		if (err != nil) != refused || strings.Contains(output, "a node needs 512Mi") != refused {
+		if (err != nil) != refused || strings.Contains(output, "a node needs 528Mi") != refused {
 			t.Errorf("%s: %v, %q", limit, err, output)
 		}
 	}

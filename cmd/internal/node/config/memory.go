@@ -13,7 +13,7 @@ const (
 	// Garbage may take 1/garbageShare of Config.CacheBytes, on top of the caches.
 	garbageShare = 4
 	// fixedMemory is what a node takes besides its caches and memtables. fixedHeap of it is on Go's heap.
-	fixedMemory = 128 << 20
+	fixedMemory = 144 << 20
 	fixedHeap   = 32 << 20
 	// memTables is how many memtables the store has, and maxMemTable their usual size. With
 	// small caches, a memtable is the cache size divided by cachePerTable.

@@ -52,7 +52,7 @@ kernel would kill the node once the cache fills. Above that, the node's own warn
 {{- $unit := get $units (trimPrefix $number $limit) -}}
 {{- if and $number $unit -}}
   {{- $cache := int .Values.cacheMiB -}}
-  {{- $need := min (add (div (mul 5 $cache) 4) 192) (add (div (mul 7 $cache) 4) 128) -}}
+  {{- $need := min (add (div (mul 5 $cache) 4) 208) (add (div (mul 7 $cache) 4) 144) -}}
   {{- if lt (divf (mulf (float64 $number) $unit) 1048576) (divf (mul 2 $need) 3) -}}
     {{- fail (printf "resources.limits.memory is %s, but with cacheMiB %d a node needs %dMi: raise the limit, or lower cacheMiB" $limit $cache $need) -}}
   {{- end -}}

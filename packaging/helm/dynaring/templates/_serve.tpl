@@ -84,7 +84,7 @@ and the first nodes stay the same for good.
 {{- end }}
 
 {{/*
-The resources of a node. It needs 1.25 times its cache plus 192 MiB, up to its cache again for replies
+The resources of a node. It needs 1.25 times its cache plus 208 MiB, up to its cache again for replies
 that clients have not read, and some memory for each connection.
 */}}
 {{- define "dynaring.resources" -}}
