@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"crypto/tls"
 	"crypto/x509"
+	"errors"
 	"fmt"
 	"io"
 	"net"
@@ -283,10 +284,23 @@ func TestSlowClientsOverTLS(t *testing.T) {
 	for _, leave := range []func(*tls.Conn) error{(*tls.Conn).CloseWrite, func(c *tls.Conn) error { return c.NetConn().Close() }} {
 		blocked := certs.send(t, s.addr(), "BLPOP jobs 0\r\n")
 		s.waitForReply("blocked_clients:1", "INFO", "clients")
+		// The node is frozen until its kernel has both the goodbye and the push, and then finds them at once.
+		// A busy kernel may deliver the push first, and no server could know that the client has left.
+		pusher := certs.send(t, s.addr(), "PING\r\n")
+		replies := bufio.NewReader(pusher)
+		if pong, err := replies.ReadString('\n'); pong != "+PONG\r\n" {
+			t.Fatalf("PING: %q, %v", pong, err)
+		}
+		s.freeze()
 		if err := leave(blocked); err != nil {
 			t.Fatal(err)
 		}
-		s.do("RPUSH", "jobs", "job")
+		awaitUnread(t, blocked)
+		fmt.Fprint(pusher, "RPUSH jobs job\r\n")
+		s.thaw()
+		if pushed, err := replies.ReadString('\n'); pushed != ":1\r\n" {
+			t.Fatalf("RPUSH: %q, %v", pushed, err)
+		}
 		s.waitForReply("^job$", "LPOP", "jobs")
 		s.waitForReply("blocked_clients:0", "INFO", "clients")
 	}
@@ -297,4 +311,18 @@ func TestSlowClientsOverTLS(t *testing.T) {
 	}
 	defer stalled.Close()
 	s.terminate()
+}
+
+// awaitUnread waits until the server's end of a connection has unread bytes, or is no longer established.
+// Without /proc it returns at once.
+func awaitUnread(t *testing.T, client net.Conn) {
+	t.Helper()
+	server, own := client.RemoteAddr().(*net.TCPAddr).Port, client.LocalAddr().(*net.TCPAddr).Port
+	idle := regexp.MustCompile(fmt.Sprintf(`:%04X \w+:%04X 01 \w+:0+ `, server, own))
+	eventually(t, "the server's kernel has what the client has sent", func() error {
+		if sockets, _ := os.ReadFile("/proc/net/tcp"); idle.Match(sockets) {
+			return errors.New("it has received nothing")
+		}
+		return nil
+	})
 }
