@@ -18,6 +18,7 @@ import (
 //	event    [id 8B LE][time 8B LE][kind 1B][u length][body]
 //	found    [cluster 8B LE][u n][s placement, layout][u partitions][u tokens]
 //	join     [s name][actor 8B LE][u weight][s zone]
+//	         with a site: the kind joinSite, and [s site] at the end
 //	ready    [s name][since 8B LE][ranges]
 //	leave    [s name][by 8B LE][u min members][u down][actor 8B LE]…
 //	remove   the same
@@ -50,7 +51,11 @@ func appendEvents(dst []byte, events []Event) []byte {
 func appendEvent(dst []byte, e *Event) []byte {
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(e.ID))
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(e.Time))
-	dst = append(dst, byte(e.Kind))
+	if e.Kind == Join && e.Site != "" {
+		dst = append(dst, byte(joinSite))
+	} else {
+		dst = append(dst, byte(e.Kind))
+	}
 	body := append(appendBody(nil, e), e.Extra...)
 	return append(binary.AppendUvarint(dst, uint64(len(body))), body...)
 }
@@ -67,7 +72,9 @@ func appendBody(dst []byte, e *Event) []byte {
 		dst = codec.AppendBytes(dst, e.Name)
 		dst = binary.LittleEndian.AppendUint64(dst, e.Actor)
 		dst = binary.AppendUvarint(dst, uint64(e.Weight))
-		dst = codec.AppendBytes(dst, e.Zone)
+		if dst = codec.AppendBytes(dst, e.Zone); e.Site != "" {
+			dst = codec.AppendBytes(dst, e.Site)
+		}
 	case Ready:
 		dst = codec.AppendBytes(dst, e.Name)
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(e.Since))
@@ -87,6 +94,10 @@ func appendBody(dst []byte, e *Event) []byte {
 		}
 	case Handover:
 		dst = appendMoves(codec.AppendBytes(dst, e.Name), e.Moves)
+	default:
+		if e.Kind.isAboutSites() {
+			dst = appendSiteEvent(dst, e)
+		}
 	}
 	return dst
 }
@@ -191,11 +202,14 @@ func (d *decoder) event() (e Event) {
 			Tokens:     body.uvarint(Slots),
 		}
 		e.Config.splitPlacement()
-	case Join:
+	case Join, joinSite:
 		e.Name = body.string(MaxName)
 		e.Actor = body.Uint64()
 		e.Weight = body.uvarint(MaxWeight)
-		e.Zone = body.string(MaxZone)
+		if e.Zone = body.string(MaxZone); e.Kind == joinSite {
+			e.Kind, e.Site = Join, body.string(MaxName)
+			body.Check(e.Site != "")
+		}
 	case Ready:
 		e.Name = body.string(MaxName)
 		e.Since = EventID(body.Uint64())
@@ -215,6 +229,10 @@ func (d *decoder) event() (e Event) {
 		}
 	case Handover:
 		e.Name, e.Moves = body.string(MaxName), body.moves()
+	default:
+		if e.Kind.isAboutSites() {
+			body.siteEvent(&e)
+		}
 	}
 	if len(body.Rest) > 0 {
 		e.Extra = slices.Clone(body.Rest)

@@ -11,6 +11,9 @@
 // arc.go tracks the handover, the joint quorum that leads from the current owners to the target
 // owners. docs/design/ring.md has the reasons.
 //
+// A cluster with several sites has one history, and a ring for each site (site*.go). A node's ring
+// is that of its own site, so its quorums, leaders and locks are local. Package sites links them.
+//
 // The packages below this one are how the members talk and agree:
 //
 //	peer         the transport of requests between nodes

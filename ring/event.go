@@ -33,8 +33,9 @@ const (
 
 // String prints the kind's name.
 func (k Kind) String() string {
-	names := [...]string{Found: "found", Join: "join", Ready: "ready", Leave: "leave", Remove: "remove", Replace: "replace", Set: "set", Handover: "handover"}
-	if int(k) < len(names) && k > 0 {
+	names := [...]string{Found: "found", Join: "join", Ready: "ready", Leave: "leave", Remove: "remove", Replace: "replace", Set: "set", Handover: "handover",
+		NameSite: "name-site", AddSite: "add-site", RemoveSite: "remove-site", SetHome: "home", Suspend: "suspend", Resume: "resume", Progress: "progress", Complete: "complete"}
+	if int(k) < len(names) && names[k] != "" {
 		return names[k]
 	}
 	return fmt.Sprintf("kind-%d", uint8(k))
@@ -149,6 +150,9 @@ type Event struct {
 	Since EventID // Ready: the Since of the assignments that it ends
 	Slots []Range // Ready: sorted, without overlaps or neighbours
 
+	Site string     // Join: the site of the node; "": that in which the cluster was founded
+	Of   *SiteEvent // the events about sites (site_event.go)
+
 	// Extra holds the fields that a later format has added, or the whole body of an event of an
 	// unknown kind. It is kept and gossiped.
 	Extra []byte
@@ -178,16 +182,20 @@ func (e *Event) Validate() error {
 	switch {
 	case e.ID == 0:
 		return fmt.Errorf("%w: no id", ErrBadEvent)
-	case e.Kind == 0:
+	case e.Kind == 0 || e.Kind == joinSite:
 		return fmt.Errorf("%w: no kind", ErrBadEvent)
 	case len(e.Name) > MaxName:
 		return fmt.Errorf("%w: the name is longer than %d bytes", ErrBadEvent, MaxName)
 	case len(e.To) > MaxName:
 		return fmt.Errorf("%w: the other name is longer than %d bytes", ErrBadEvent, MaxName)
+	case len(e.Site) > MaxName:
+		return fmt.Errorf("%w: the site is longer than %d bytes", ErrBadEvent, MaxName)
 	case len(e.Zone) > MaxZone:
 		return fmt.Errorf("%w: the zone is longer than %d bytes", ErrBadEvent, MaxZone)
 	case len(e.Extra) > maxExtra:
 		return fmt.Errorf("%w: more than %d extra bytes", ErrBadEvent, maxExtra)
+	case e.Kind.isAboutSites():
+		return e.validateSiteEvent()
 	}
 	switch e.Kind {
 	case Found:

@@ -1,14 +1,15 @@
 package ring
 
 import (
+	"fmt"
 	"slices"
 
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Forecast returns the ring that the history and further changes lead to, once every node has
+// Forecast returns the ring of a site that the history and further changes lead to, once every node has
 // done its part. Changes need no ID and no Time.
-func Forecast(h *History, changes ...Event) (*Ring, error) {
+func Forecast(h *History, site string, changes ...Event) (*Ring, error) {
 	used := map[EventID]bool{0: true}
 	for _, e := range h.Events() {
 		used[e.ID] = true
@@ -33,6 +34,9 @@ func Forecast(h *History, changes ...Event) (*Ring, error) {
 		r, err := replayer.Replay(h)
 		if err != nil {
 			return nil, err
+		}
+		if r = r.OfSite(site); r == nil {
+			return nil, fmt.Errorf("there is no site %q", site)
 		}
 		done := r.outstandingEvents()
 		if len(done) == 0 {

@@ -28,11 +28,11 @@ func TestForecast(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		before, err := Forecast(h)
+		before, err := Forecast(h, "")
 		if err != nil {
 			t.Fatal(err)
 		}
-		after, err := Forecast(h, c.drawChange(t, &fresh))
+		after, err := Forecast(h, "", c.drawChange(t, &fresh))
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -64,7 +64,7 @@ func TestForecast(t *testing.T) {
 // A dead member's data is transferred from the live owners.
 func TestTransfersComeFromLiveOwners(t *testing.T) {
 	c := settledMembers(t, 4)
-	then, err := Forecast(mustHistory(t, c.events...), Event{Kind: Remove, Name: "n2", By: c.actor("n1")})
+	then, err := Forecast(mustHistory(t, c.events...), "", Event{Kind: Remove, Name: "n2", By: c.actor("n1")})
 	if err != nil {
 		t.Fatal(err)
 	}

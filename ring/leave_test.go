@@ -179,7 +179,7 @@ func TestAJoinerThatWasAwayGetsItsShare(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		before, err := Forecast(h) // had it not come back
+		before, err := Forecast(h, "") // had it not come back
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -352,7 +352,7 @@ func TestForecastOfALeave(t *testing.T) {
 	c := settledMembers(t, 4)
 	h := mustHistory(t, c.events...)
 	now := c.ring
-	then, err := Forecast(h, Event{Kind: Leave, Name: "n2", By: c.actor("n1")})
+	then, err := Forecast(h, "", Event{Kind: Leave, Name: "n2", By: c.actor("n1")})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -7,7 +7,8 @@ import (
 	"strings"
 )
 
-// Replay returns the ring that the history gives. Events that make no sense are ignored, so
+// Replay returns the ring that the history gives for its first site; [Ring.Sites] has the others.
+// Events that make no sense are ignored, so
 // that all nodes ignore the same. It only fails if no ring can be made of h at all, with
 // [ErrNoCluster] or [ErrBadConfig].
 func Replay(h *History) (*Ring, error) {
@@ -20,7 +21,7 @@ func Replay(h *History) (*Ring, error) {
 
 // applyEvents applies events to a state. If s is nil, the first usable Found event makes a new
 // state.
-func applyEvents(s *state, events []Event) (*state, error) {
+func applyEvents(s *cluster, events []Event) (*cluster, error) {
 	err := ErrNoCluster
 	for i := range events {
 		e := &events[i]
@@ -32,7 +33,7 @@ func applyEvents(s *state, events []Event) (*state, error) {
 				err = bad
 				continue
 			}
-			s = newState(*e.Config)
+			s = newCluster(*e.Config)
 		}
 	}
 	if s == nil {
@@ -41,8 +42,11 @@ func applyEvents(s *state, events []Event) (*state, error) {
 	return s, nil
 }
 
-// state is the result of a replay so far.
+// state is the result of a replay so far, for one site.
 type state struct {
+	site       site
+	joins      uint64 // a digest of its Join events
+	lostSlots  bool   // the last event has left some slots without an owner that holds their data
 	config     Config
 	layout     *layout
 	members    []Member // by their numbers, in the order of their joins; if gone, without a name
@@ -246,6 +250,7 @@ func (s *state) retarget(event EventID) {
 func (s *state) dropMember(m int16) {
 	for i := range s.arcs {
 		s.arcs[i].dropMember(m)
+		s.lostSlots = s.lostSlots || len(s.arcs[i].groups) == 0
 	}
 }
 

@@ -19,7 +19,7 @@ type Replayer struct {
 
 // checkpoint is the state of a replay after some events. It is immutable.
 type checkpoint struct {
-	state  *state
+	state  *cluster
 	events int
 	size   int // of the events' encoding
 }
@@ -60,7 +60,7 @@ func (r *Replayer) Clone() Replayer {
 }
 
 // latest returns a copy of the newest state, and the number of events that led to it.
-func (r *Replayer) latest() (*state, int) {
+func (r *Replayer) latest() (*cluster, int) {
 	if len(r.checkpoints) == 0 {
 		return nil, 0
 	}
@@ -84,13 +84,13 @@ func (r *Replayer) addCheckpoint(k checkpoint) {
 	})
 }
 
-// clone returns an independent copy. Arcs share what is never changed in place.
+// clone returns an independent copy, but for the removals. Arcs share what is never changed in place.
 func (s *state) clone() *state {
 	c := *s
 	c.layout = s.layout.clone()
 	c.layout.holders, c.layout.seed = c.holders, c.seed
 	c.members, c.arcs, c.leavers = slices.Clone(s.members), slices.Clone(s.arcs), slices.Clone(s.leavers)
-	c.zones, c.successors, c.removed = maps.Clone(s.zones), maps.Clone(s.successors), maps.Clone(s.removed)
+	c.zones, c.successors = maps.Clone(s.zones), maps.Clone(s.successors)
 	return &c
 }
 

@@ -135,7 +135,7 @@ type Segment struct {
 	Preference *Preference
 }
 
-// Ring is the immutable slot table that a history gives.
+// Ring is the immutable slot table that a history gives for one site. Most clusters have no other.
 type Ring struct {
 	config  Config
 	members []Member // sorted by name
@@ -146,12 +146,17 @@ type Ring struct {
 
 	pending, confirming map[string][]Assignment
 	moves               []Move
+
+	site       site
+	restricted bool
+	others     []*Ring
+	all        *allSites
 }
 
 // Config returns what was fixed when the cluster was made.
 func (r *Ring) Config() Config { return r.config }
 
-// Members returns all members, sorted by name, not to be changed. A nil ring has none.
+// Members returns the members of the site, sorted by name, not to be changed. A nil ring has none.
 func (r *Ring) Members() []Member {
 	if r == nil {
 		return nil
@@ -159,7 +164,7 @@ func (r *Ring) Members() []Member {
 	return r.members
 }
 
-// Names returns the names of all members, sorted.
+// Names returns the names of the site's members, sorted.
 func (r *Ring) Names() (names []string) {
 	for _, m := range r.Members() {
 		names = append(names, m.Name)
@@ -167,7 +172,7 @@ func (r *Ring) Names() (names []string) {
 	return names
 }
 
-// Member returns one member.
+// Member returns one member of the site.
 func (r *Ring) Member(name string) (Member, bool) {
 	members := r.Members()
 	i, ok := slices.BinarySearchFunc(members, name, func(m Member, n string) int { return strings.Compare(m.Name, n) })

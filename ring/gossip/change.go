@@ -60,6 +60,9 @@ func (loop *stateLoop) checkChange(c *Change, e *ring.Event) error {
 	v := loop.g.View()
 	m, ok := loop.ring.Member(c.Name)
 	names := loop.ring.Names()
+	if loop.ring.IsRemote(c.Name) {
+		return refuse("%s is in site %s: ask a node of that site", c.Name, loop.ring.SiteOf(c.Name).Site())
+	}
 	if !ok {
 		return refuse("%s is no member of this cluster: these are %s", c.Name, strings.Join(names, ", "))
 	}
@@ -125,6 +128,8 @@ func downMembers(v *View, but string) []ring.Member {
 func (loop *stateLoop) checkEnoughStay(c *Change, v *View) error {
 	left, n := v.Ring.Staying()-1, v.Ring.Config().N
 	switch {
+	case left == 0 && v.Ring.HasOtherSites():
+		return refuse("%s is the last member of its site: ask a node of another site to remove that, with dynaring cluster site remove %s", c.Name, v.Ring.Site())
 	case left == 0:
 		return refuse("%s is the last member: to give the cluster up, stop it", c.Name)
 	case left < n && !c.Force:
@@ -168,7 +173,7 @@ func (loop *stateLoop) checkRemove(c *Change, v *View, m ring.Member) error {
 }
 
 func (loop *stateLoop) checkReplace(c *Change, e *ring.Event, m ring.Member) error {
-	_, member := loop.ring.Member(c.To)
+	member := loop.ring.SiteOf(c.To) != nil
 	switch e.To = c.To; {
 	case c.To == "" || len(c.To) > ring.MaxName:
 		return refuse("the name of the new node must have 1 to %d bytes", ring.MaxName)

@@ -72,7 +72,7 @@ func (loop *stateLoop) load() error {
 	if h.Len() == 0 {
 		return loop.loadVoter()
 	}
-	r, err := loop.rings.Replay(h)
+	r, err := loop.replay(h)
 	if err != nil {
 		return fmt.Errorf("the cluster's history in the data directory: %w", err)
 	}
@@ -80,7 +80,7 @@ func (loop *stateLoop) load() error {
 		return err
 	}
 	loop.g.opts.Clock.Observe(h.Latest())
-	if err := checkMembership(r, *self); err != nil {
+	if err := loop.checkMembership(r); err != nil {
 		return err
 	}
 	loop.g.opts.warnIgnoredFlags(r, self.Name, loop.g.log)
@@ -99,11 +99,12 @@ func (loop *stateLoop) load() error {
 }
 
 // checkMembership returns nil if the ring's member of this node's name is this node.
-func checkMembership(r *ring.Ring, self Meta) error {
+func (loop *stateLoop) checkMembership(r *ring.Ring) error {
+	self := &loop.g.self
 	if gone, ok := r.Removed(self.Actor); ok {
 		return &RemovedError{Name: gone.Name, By: gone.By, At: time.UnixMilli(gone.Time.Millis())}
 	}
-	for _, m := range r.Members() {
+	for _, m := range r.Everyone() {
 		if m.Actor == self.Actor && m.Name != self.Name {
 			return &RenamedError{Name: self.Name, Was: m.Name}
 		}
@@ -115,7 +116,7 @@ func checkMembership(r *ring.Ring, self Meta) error {
 	case m.Actor != self.Actor:
 		return &NameTakenError{Name: m.Name, Actor: m.Actor}
 	}
-	return nil
+	return loop.checkSite(r)
 }
 
 // checkSettings returns a *MismatchError if the operator asked for settings that the cluster
@@ -164,6 +165,9 @@ func (o *Options) foundingEvent(members ...ring.Member) (*ring.History, error) {
 	c := o.Want
 	c.Cluster = randomID()
 	events := append([]ring.Event{{Kind: ring.Found, Config: &c}}, ring.FirstMembers(members)...)
+	if o.Site != "" {
+		events = append(events, ring.Event{Kind: ring.NameSite, Site: o.Site, Of: &ring.SiteEvent{}})
+	}
 	for i := range events {
 		events[i].ID, events[i].Time = ring.EventID(randomID()), o.Clock.Now()
 	}
@@ -182,13 +186,12 @@ func (loop *stateLoop) foundAlone() error {
 	return loop.foundWith(event)
 }
 
-// joinEvent returns the event with which this node joins.
-func (loop *stateLoop) joinEvent() ring.Event {
+// joinEvent returns the event with which this node joins a site.
+func (loop *stateLoop) joinEvent(site *ring.Ring) ring.Event {
 	o := &loop.g.opts
-	return ring.Event{
-		ID: ring.EventID(randomID()), Time: o.Clock.Now(), Kind: ring.Join,
-		Name: loop.g.self.Name, Actor: loop.g.self.Actor, Weight: o.Weight, Zone: o.Zone,
-	}
+	e := site.JoinEvent(ring.Member{Name: loop.g.self.Name, Actor: loop.g.self.Actor, Weight: o.Weight, Zone: o.Zone})
+	e.ID, e.Time = ring.EventID(randomID()), o.Clock.Now()
+	return e
 }
 
 // randomID returns 64 random bits that are not all 0.
@@ -224,19 +227,22 @@ func (loop *stateLoop) joinOffered() error {
 	if err := loop.g.opts.checkSettings(r.Config()); err != nil {
 		return fatal{err}
 	}
+	if r, err = loop.siteToJoin(r); err != nil {
+		return err
+	}
 	loop.g.opts.Clock.Observe(loop.offer.Latest())
 	was, wasMember := r.Member(loop.g.self.Name)
 	isFirst := was.Actor == loop.g.self.Actor // the founding event has made it a member
 	var own []ring.Event
 	if !isFirst {
-		own = append(own, loop.joinEvent())
+		own = append(own, loop.joinEvent(r))
 	}
 	h, err := loop.offer.With(own...)
 	if err != nil {
 		return err
 	}
-	if r, err = loop.rings.Replay(h); err == nil {
-		err = checkMembership(r, loop.g.self)
+	if r, err = loop.replay(h); err == nil {
+		err = loop.checkMembership(r)
 	}
 	if err != nil {
 		return fatal{fmt.Errorf("the cluster does not admit this node: %w", err)}
@@ -246,10 +252,10 @@ func (loop *stateLoop) joinOffered() error {
 	}
 	loop.offer = nil
 	loop.broadcast(own)
-	if c := r.Config(); len(r.Members()) == 1 {
+	if c := r.Config(); len(r.Everyone()) == 1 {
 		loop.g.log.Info("founded a new cluster", "cluster", fmt.Sprintf("%016x", c.Cluster), "with", c.Flags())
 	} else {
-		loop.g.log.Info("joined the cluster", "cluster", fmt.Sprintf("%016x", c.Cluster), "members", len(r.Members()))
+		loop.g.log.Info("joined the cluster", "cluster", fmt.Sprintf("%016x", c.Cluster), "members", len(r.Everyone()))
 	}
 	if wasMember && !isFirst {
 		loop.g.log.Warn("this node was a member before, and its data directory no longer has its data: its keys have one copy less until it has " +
@@ -270,7 +276,7 @@ func (loop *stateLoop) joinIfExpected() error {
 	}
 	wanted := loop.voter.event != nil && loop.voter.event.Cluster() == loop.offer.Cluster()
 	if r, err := loop.rings.Replay(loop.offer); err == nil && !wanted {
-		_, wanted = r.Member(loop.g.self.Name)
+		wanted = r.SiteOf(loop.g.self.Name) != nil
 	}
 	if !wanted {
 		return errNoAnswer

@@ -372,7 +372,7 @@ func (loop *stateLoop) vote(q *vote) (a vote, err error) {
 		a.wants = o.Want.Flags()
 	} else {
 		a.cluster = loop.history.Cluster()
-		_, a.hasName = loop.ring.Member(q.name)
+		a.hasName = loop.ring.SiteOf(q.name) != nil
 	}
 	a.actor, a.name = loop.g.self.Actor, loop.g.self.Name
 	return a, nil

@@ -241,7 +241,7 @@ func (j *joiner) anyAlive(v *View) []string {
 // so this node must have lost its disk. asked are the addresses that were dialled.
 func (j *joiner) checkForeign(ctx context.Context, v *View, asked []string, starts bool) error {
 	for _, o := range j.delegate.foreignClusters() {
-		if len(v.Ring.Members()) == 1 {
+		if len(v.Ring.Everyone()) == 1 {
 			joins := starts && slices.ContainsFunc(asked, func(addr string) bool { return slices.Contains(o.addrs, addr) })
 			missed := j.g.opts.Alone && j.clusterAge(v) < accidentalClusterAge && j.founder.hasOurName(ctx, o)
 			if joins || missed {
@@ -260,7 +260,7 @@ func (j *joiner) checkForeign(ctx context.Context, v *View, asked []string, star
 // members, to start it with --join from now on. Otherwise, if it lost its disk, it would found
 // a cluster of its own.
 func (j *joiner) warnIfNotAlone(v *View) {
-	if n := len(v.Ring.Members()); !j.g.opts.Alone || j.warnedNotAlone || n == 1 || len(v.Members) < n {
+	if n := len(v.Ring.Everyone()); !j.g.opts.Alone || j.warnedNotAlone || n == 1 || len(v.Members) < n {
 		return
 	}
 	var addrs []string

@@ -30,12 +30,13 @@ type stateLoop struct {
 	metas          map[string]Meta               // last known, of this cluster's nodes; until joined, of all
 	addrs          map[string]memberlist.Address // where memberlist reaches them
 	alive          map[string]bool
+	overruled      map[string]bool // see overrules
 	persisted      []byte          // the members, as stored
 	publishedMetas map[string]Meta // the members, as published; nil when that is out of date
 }
 
 func newStateLoop(g *Gossip) *stateLoop {
-	return &stateLoop{g: g, rings: g.opts.replayed.Clone(), metas: map[string]Meta{}, addrs: map[string]memberlist.Address{}, alive: map[string]bool{}}
+	return &stateLoop{g: g, rings: g.opts.replayed.Clone(), metas: map[string]Meta{}, addrs: map[string]memberlist.Address{}, alive: map[string]bool{}, overruled: map[string]bool{}}
 }
 
 // run handles the inbox and the work of other goroutines, until ctx ends or this node loses its
@@ -60,7 +61,9 @@ func (loop *stateLoop) run(ctx context.Context) error {
 			return fail
 		}
 		again = nil
-		if loop.backlog != nil {
+		if len(loop.overruled) > 0 {
+			again = time.After(gossipInterval)
+		} else if loop.backlog != nil {
 			again = time.After(persistRetry)
 		}
 	}
@@ -71,13 +74,13 @@ func (loop *stateLoop) checkStillMember() error {
 	if loop.ring == nil {
 		return nil
 	}
-	return checkMembership(loop.ring, loop.g.self)
+	return loop.checkMembership(loop.ring)
 }
 
 // processInbox applies what memberlist's callbacks left in the inbox.
 func (loop *stateLoop) processInbox() error {
 	nodes, h := loop.g.inbox.drain()
-	changed := false
+	changed := loop.endOverruling()
 	for name, n := range nodes {
 		changed = loop.applyNodeUpdate(name, n) || changed
 	}
@@ -137,19 +140,24 @@ func (loop *stateLoop) applyNodeUpdate(name string, n nodeUpdate) bool {
 		loop.publishedMetas = nil
 	}
 	loop.metas[name], loop.addrs[name], loop.alive[name] = m, n.addr, n.alive
-	if _, member := loop.ring.Member(name); member && flips {
-		switch {
-		case !n.alive && loop.g.opts.Left != nil && loop.g.opts.Left(name):
-			loop.g.log.Info("a member has stopped", "name", name)
-		case !n.alive:
-			loop.g.log.Warn("a member is down", "name", name)
-		case known:
-			loop.g.log.Info("a member is up again", "name", name)
-		default:
-			loop.g.log.Debug("a member is up", "name", name) // the connection to it is logged anyway
-		}
+	if flips && loop.ring.SiteOf(name) != nil && !loop.overrules(name) {
+		loop.logLiveness(name, known)
 	}
 	return !known || old != m || flips
+}
+
+// logLiveness logs that a member has gone down or come up. known says that it was heard of before.
+func (loop *stateLoop) logLiveness(name string, known bool) {
+	switch alive := loop.alive[name]; {
+	case !alive && loop.g.opts.Left != nil && loop.g.opts.Left(name):
+		loop.g.log.Info("a member has stopped", "name", name)
+	case !alive:
+		loop.g.log.Warn("a member is down", "name", name)
+	case known:
+		loop.g.log.Info("a member is up again", "name", name)
+	default:
+		loop.g.log.Debug("a member is up", "name", name) // the connection to it is logged anyway
+	}
 }
 
 // forgetForeignNodes forgets the nodes of all clusters but one.
@@ -199,7 +207,7 @@ func (loop *stateLoop) merge(h *ring.History) (changed bool, err error) {
 
 // commit makes h the history: persisted first, then published.
 func (loop *stateLoop) commit(h *ring.History) error {
-	r, err := loop.rings.Replay(h)
+	r, err := loop.replay(h)
 	if err != nil {
 		return err
 	}
@@ -273,11 +281,11 @@ func (loop *stateLoop) install(h *ring.History, r *ring.Ring) {
 // publish replaces the view and wakes everybody who waits for a change.
 func (loop *stateLoop) publish() {
 	v := View{Ring: loop.ring, History: loop.history, Members: loop.members(), Alive: map[string]bool{}, Resolved: map[string]string{}}
-	for _, m := range loop.ring.Members() {
+	for _, m := range loop.ring.Everyone() {
 		if loop.alive[m.Name] && m.Name != loop.g.self.Name {
 			v.Resolved[m.Name] = loop.addrs[m.Name].Addr
 		}
-		v.Alive[m.Name] = loop.alive[m.Name] || m.Name == loop.g.self.Name
+		v.Alive[m.Name] = loop.alive[m.Name] || m.Name == loop.g.self.Name || loop.overruled[m.Name]
 	}
 	old := loop.g.published.Swap(&published{view: v, changed: make(chan struct{})})
 	close(old.changed)
@@ -289,7 +297,7 @@ func (loop *stateLoop) members() map[string]Meta {
 		return loop.publishedMetas
 	}
 	out := map[string]Meta{}
-	for _, m := range loop.ring.Members() {
+	for _, m := range loop.ring.Everyone() {
 		if meta, ok := loop.metas[m.Name]; ok {
 			out[m.Name] = meta
 		}

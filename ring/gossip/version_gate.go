@@ -46,7 +46,7 @@ func (j *joiner) announceRequiredVersion(ctx context.Context) {
 // of the protocol between nodes. Gossip reaches all members. So a new kind of event, or a
 // new format, may only be gossiped once all of them speak its version.
 func (v *View) Speaks(version uint8) bool {
-	for _, m := range v.Ring.Members() {
+	for _, m := range v.Ring.Everyone() {
 		if max(v.Members[m.Name].Newest, 1) < version {
 			return false
 		}

@@ -29,9 +29,19 @@ const AskTimeout = 500 * time.Millisecond
 // View returns the current membership.
 func (m *Mesh) View() *gossip.View { return m.Gossip.View() }
 
-// Others returns the names of all members but this one.
+// Others returns the names of the site's members but this one.
 func (m *Mesh) Others(r *ring.Ring) []string {
 	return slices.DeleteFunc(r.Names(), func(name string) bool { return name == m.Self })
+}
+
+// AllOthers is Others for the members of all sites.
+func (m *Mesh) AllOthers(r *ring.Ring) (names []string) {
+	for _, member := range r.Everyone() {
+		if member.Name != m.Self {
+			names = append(names, member.Name)
+		}
+	}
+	return names
 }
 
 // Up reports whether a member is usable: gossip considers it alive, and its connection works.
@@ -84,7 +94,7 @@ func (m *Mesh) Ask(ctx context.Context, names []string, kind uint8, question []b
 // longer is soon marked down, and then is not waited for at all.
 const broadcastTimeout = 100 * time.Millisecond
 
-// Broadcast sends a message to all other members, at most once. The result waits for the
+// Broadcast sends a message to the site's other members, at most once. The result waits for the
 // replies of the members that are up, and returns them.
 func (m *Mesh) Broadcast(message []byte) (answers func() [][]byte) {
 	v := m.View()
@@ -123,6 +133,20 @@ func (m *Mesh) Broadcast(message []byte) (answers func() [][]byte) {
 	}
 }
 
+// tellTimeout bounds the wait for the replies that TellOtherSites ignores.
+const tellTimeout = 2 * time.Second
+
+// TellOtherSites sends a request to the members of all other sites that are up, at most once, and waits for nothing.
+func (m *Mesh) TellOtherSites(kind uint8, body []byte) {
+	for _, site := range m.View().Ring.OtherSites() {
+		for _, member := range site.Members() {
+			if m.Peers.Up(member.Name) {
+				m.Peers.Call(member.Name, peer.Foreground, kind, body, time.Now().Add(tellTimeout), func(peer.Reply) {})
+			}
+		}
+	}
+}
+
 // waitingError is a ring.ErrLoading that says what this node waits for.
 type waitingError string
 
@@ -135,6 +159,9 @@ func (e waitingError) Is(target error) bool { return target == ring.ErrLoading }
 func (m *Mesh) LoadingError() error {
 	if text := m.Gossip.Waiting(); text != "" {
 		return waitingError(text)
+	}
+	if err := m.View().Ring.CheckServes(); err != nil {
+		return err
 	}
 	if m.Gossip.View().Ring != nil { // there is a cluster, so nobody is to found one
 		return waitingError("this node or another one is just joining the cluster, try again shortly")

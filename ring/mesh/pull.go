@@ -37,7 +37,7 @@ func (m *Mesh) PullPeriodically(ctx context.Context, every time.Duration, pull f
 		case <-ctx.Done():
 			return
 		}
-		members := m.View().Ring.Members()
+		members := m.View().Ring.Everyone()
 		for range members {
 			next++
 			if name := members[next%len(members)].Name; name != m.Self && m.Peers.Up(name) {

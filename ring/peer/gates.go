@@ -37,5 +37,6 @@ const (
 	VersionInherited Version = 5 // KindRedisVersion, and acting on announce-redis-version, which version 4 keeps but ignores
 	VersionLeaves    Version = 5 // Merkle leaves in KindRead and KindExec, and bases in KindApply
 	VersionNews      Version = 5 // the Sentinel's news in heartbeats, and nodes that play a replica
+	VersionSites     Version = 5 // the events about sites, KindShip and KindSites
 	VersionTurns     Version = 5 // attempts that are held back, and probes that wait for locks
 )

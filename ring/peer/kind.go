@@ -47,6 +47,8 @@ const (
 	KindUsage                          // the bytes of the receiver's live data (package usage)
 	KindTouch                          // uses of keys, for LRU and LFU eviction (package access)
 	KindRedisVersion                   // the version of Redis that the sender has inherited (package clusterconfig)
+	KindShip                           // cells that another site has written, to be stored at W (package sites)
+	KindSites                          // what the receiver has yet to send to each site (package sites)
 )
 
 // Codes of failed requests. Packages above number theirs from CodeOthers.

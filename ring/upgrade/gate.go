@@ -49,7 +49,7 @@ func (g *Gate) Upgraded(version peer.Version) bool { return len(g.OlderMembers(v
 // OlderMembers returns the names of the members that are known not to speak a version.
 func (g *Gate) OlderMembers(version peer.Version) (names []string) {
 	v := g.mesh.View()
-	for _, m := range v.Ring.Members() {
+	for _, m := range v.Ring.Everyone() {
 		if meta, heard := v.Members[m.Name]; heard && VersionsOf(meta).Newest < version {
 			names = append(names, m.Name)
 		}

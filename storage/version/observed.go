@@ -96,3 +96,25 @@ func (c *Cell) observed() DotSet {
 	}
 	return c.clock().Without(c.Missing)
 }
+
+// Actors returns the actors of all writes and increments that the cell holds or has seen, sorted.
+func (c *Cell) Actors() (all []Actor) {
+	for i := range c.Versions {
+		v := &c.Versions[i]
+		all = append(all, v.Dot.Actor)
+		for _, p := range v.Past {
+			all = append(all, p.Actor)
+		}
+		for _, s := range v.Seen {
+			all = append(all, s.Actor)
+		}
+	}
+	for _, t := range c.Contributions {
+		all = append(all, t.Actor, t.Base.Actor)
+	}
+	for _, p := range c.Observed() {
+		all = append(all, p.Actor)
+	}
+	slices.SortFunc(all, Actor.Compare)
+	return slices.Compact(all)
+}

@@ -41,7 +41,7 @@ func (s *Syncer) SampleNewPeer(who peer.Identity, ask mesh.AskFunc) {
 	asked := s.clock.Monotonic()
 	if answer, err := ask(peer.KindClock, nil); err == nil { // else Run asks again
 		s.recordSample(who.Name, answer, asked)
-		s.clock.Compare(s.mesh.Others(s.mesh.View().Ring))
+		s.clock.Compare(s.mesh.AllOthers(s.mesh.View().Ring))
 	}
 }
 
@@ -84,7 +84,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 			continue
 		}
 		var heard sync.WaitGroup
-		others := s.mesh.Others(s.mesh.View().Ring)
+		others := s.mesh.AllOthers(s.mesh.View().Ring)
 		for range min(samplesPerRound, len(others)) {
 			name := others[next%len(others)]
 			if next++; !s.mesh.Peers.Up(name) {

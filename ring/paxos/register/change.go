@@ -281,7 +281,7 @@ func (r *Register) viewCluster() cluster {
 	m := r.opt.Mesh
 	v := m.View()
 	c := cluster{Membership: viewMembership(v), reachableActors: map[uint64]bool{}}
-	for _, member := range v.Ring.Members() {
+	for _, member := range v.Ring.Everyone() {
 		c.names = append(c.names, member.Name)
 		if member.Name == m.Self || m.Peers.Up(member.Name) && m.Peers.Speaks(member.Name, r.opt.Since) {
 			c.reachable, c.reachableActors[member.Actor] = append(c.reachable, member.Name), true
@@ -291,7 +291,7 @@ func (r *Register) viewCluster() cluster {
 }
 
 func viewMembership(v *gossip.View) (m paxos.Membership) {
-	for _, member := range v.Ring.Members() {
+	for _, member := range v.Ring.Everyone() {
 		m.Members = append(m.Members, member.Actor)
 	}
 	slices.Sort(m.Members)

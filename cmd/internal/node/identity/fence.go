@@ -137,7 +137,7 @@ func (s *Fence) SoleInstance() bool {
 		return false
 	}
 	confirms := s.now.Load().confirms
-	for _, m := range v.Ring.Members() {
+	for _, m := range v.Ring.Everyone() {
 		if m.Name != s.opt.Mesh.Self && !confirms[m.Actor] {
 			return false
 		}
@@ -313,6 +313,6 @@ func (s *Fence) Serve(req *peer.Request) {
 // successor returns the actor that has replaced a former member under the same name.
 func (s *Fence) successor(of peer.Identity) (actor uint64, ok bool) {
 	v := s.opt.Mesh.View()
-	m, member := v.Ring.Member(of.Name)
+	m, member := v.Ring.SiteOf(of.Name).Member(of.Name)
 	return m.Actor, member && m.Actor != of.Actor && joinedAs(v.History, of.Actor) == of.Name
 }

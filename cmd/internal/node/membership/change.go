@@ -71,7 +71,7 @@ func (m *Manager) Change(ctx context.Context, change gossip.Change) error {
 	if err == nil && change.Kind == ring.Replace && change.To == change.Name {
 		err = m.checkCancel(ctx, change.Name)
 	}
-	return refusal(err)
+	return Refusal(err)
 }
 
 // checkLeave fails with a *gossip.RefusedError if a leave was overruled by a concurrent change
@@ -99,8 +99,8 @@ func (m *Manager) checkCancel(ctx context.Context, name string) error {
 	return &gossip.RefusedError{Reason: name + " has been replaced already: the new node has just joined"}
 }
 
-// refusal wraps a refused change so that the client is told the reason.
-func refusal(err error) error {
+// Refusal wraps a refused change so that the client is told the reason.
+func Refusal(err error) error {
 	if refused := (*gossip.RefusedError)(nil); errors.As(err, &refused) {
 		return dispatch.Refusal{Err: refused}
 	}

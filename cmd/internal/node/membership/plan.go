@@ -28,11 +28,11 @@ func (m *Manager) Plan(ctx context.Context, changes []gossip.Change) (any, error
 	if err != nil {
 		return nil, err
 	}
-	now, err := ring.Forecast(v.History)
+	now, err := ring.Forecast(v.History, v.Ring.Site())
 	if err != nil {
 		return nil, err
 	}
-	then, err := ring.Forecast(v.History, events...)
+	then, err := ring.Forecast(v.History, v.Ring.Site(), events...)
 	if err != nil {
 		return nil, dispatch.Refusal{Err: err}
 	}
@@ -49,10 +49,10 @@ func (m *Manager) plannedEvents(r *ring.Ring, changes []gossip.Change) ([]ring.E
 	change.W = m.opt.W
 	e, err := m.opt.Mesh.Gossip.PlanChange(change)
 	if err != nil {
-		return nil, refusal(err)
+		return nil, Refusal(err)
 	}
 	if change.Kind == ring.Replace && change.To != change.Name {
-		return []ring.Event{e, joinEvent(gossip.Change{Name: change.To})}, nil // it inherits the slots when it joins
+		return []ring.Event{e, joinEvent(r, gossip.Change{Name: change.To})}, nil // it inherits the slots when it joins
 	}
 	return []ring.Event{e}, nil
 }
@@ -63,20 +63,20 @@ func plannedJoins(r *ring.Ring, joins []gossip.Change) (events []ring.Event, _ e
 		return nil, dispatch.Refusal{Err: fmt.Errorf("a plan takes at most %d joins, not %d", maxPlannedJoins, len(joins))}
 	}
 	for _, join := range joins {
-		if _, ok := r.Member(join.Name); ok {
+		if r.SiteOf(join.Name) != nil {
 			return nil, dispatch.Refusal{Err: fmt.Errorf("%s is a member already", join.Name)}
 		}
 		if slices.ContainsFunc(events, func(e ring.Event) bool { return e.Name == join.Name }) {
 			return nil, dispatch.Refusal{Err: fmt.Errorf("%s is named twice", join.Name)}
 		}
-		events = append(events, joinEvent(join))
+		events = append(events, joinEvent(r, join))
 	}
 	return events, nil
 }
 
 // joinEvent returns the event of a new node, with a random actor.
-func joinEvent(join gossip.Change) ring.Event {
-	e := ring.Event{Kind: ring.Join, Name: join.Name, Actor: max(rand.Uint64(), 1), Weight: max(join.Weight, 1)}
+func joinEvent(r *ring.Ring, join gossip.Change) ring.Event {
+	e := r.JoinEvent(ring.Member{Name: join.Name, Actor: max(rand.Uint64(), 1), Weight: max(join.Weight, 1)})
 	if join.Zone != nil {
 		e.Zone = *join.Zone
 	}

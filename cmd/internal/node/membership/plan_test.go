@@ -54,11 +54,11 @@ func expect(t *testing.T, what, got, want string) {
 
 func TestEstimate(t *testing.T) {
 	v := oneOfThree(t)
-	now, err := ring.Forecast(v.History)
+	now, err := ring.Forecast(v.History, v.Ring.Site())
 	if err != nil {
 		t.Fatal(err)
 	}
-	then, err := ring.Forecast(v.History, ring.Event{Kind: ring.Join, Name: "n4", Actor: 4, Weight: 1, Zone: "b"})
+	then, err := ring.Forecast(v.History, v.Ring.Site(), ring.Event{Kind: ring.Join, Name: "n4", Actor: 4, Weight: 1, Zone: "b"})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -85,7 +85,7 @@ func TestPlannedJoins(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	then, err := ring.Forecast(v.History, events...)
+	then, err := ring.Forecast(v.History, v.Ring.Site(), events...)
 	if err != nil {
 		t.Fatal(err)
 	}
