@@ -1,6 +1,7 @@
 package antientropy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
@@ -40,6 +41,7 @@ type merkleTree interface {
 // that beginning, however it differs before or after.
 type comparison struct {
 	local, remote merkleTree
+	workers       int // 0: compareWorkers
 	// repair brings these cells in sync on both sides. sure is false if the slot must be
 	// compared again to know that they are.
 	repair func(ctx context.Context, keys []wire.Key) (sure bool, err error)
@@ -191,7 +193,7 @@ func (c *comparison) compareLeaves(ctx context.Context, suspects []suspect) ([]s
 // repairSlots finds and repairs the differing cells of several slots at once.
 func (c *comparison) repairSlots(ctx context.Context, differing []suspect) error {
 	g, ctx := errgroup.WithContext(ctx)
-	g.SetLimit(compareWorkers)
+	g.SetLimit(cmp.Or(c.workers, compareWorkers))
 	for _, s := range differing {
 		g.Go(func() error {
 			if err := c.compareKeys(ctx, s.slot, s.leaves); err != nil {

@@ -40,6 +40,9 @@ type ExchangeOptions struct {
 	Self   string
 	Pace   pace.Limiter // nil: unlimited
 	Logger *slog.Logger // nil: discard
+	// Partners returns, by peer, the sorted slots to compare with it; nil: those that both own.
+	Partners func(*ring.Ring) map[string][]uint16
+	Workers  int // differing slots that one comparison repairs at once; 0: compareWorkers
 }
 
 // Exchange is anti-entropy with Merkle trees (Dynamo, SOSP 2007, section 4.7). It compares this
@@ -83,6 +86,9 @@ type responder interface {
 func NewExchange(o ExchangeOptions, store *replica.Replica, peers Peers, views Views) *Exchange {
 	o.Pace = cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{})
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
+	if o.Partners == nil {
+		o.Partners = func(r *ring.Ring) map[string][]uint16 { return sharedSlots(r, o.Self) }
+	}
 	return &Exchange{
 		opts: o, store: store, peers: peers, views: views,
 		wake: make(chan struct{}, 1), pulling: make(chan struct{}, 1),
@@ -142,13 +148,18 @@ func (e *Exchange) updateSchedule(now time.Duration) {
 	r := e.views.View().Ring
 	if r != e.ring {
 		e.ring = r
-		e.schedule.setShared(now, sharedSlots(r, e.opts.Self))
+		e.schedule.setShared(now, e.opts.Partners(r))
 	}
-	for _, m := range r.Members() {
-		if m.Name != e.opts.Self {
-			e.schedule.setPeerUp(now, m.Name, e.peers.Up(m.Name))
-		}
+	for name := range e.schedule.plans {
+		e.schedule.setPeerUp(now, name, e.peers.Up(name))
 	}
+}
+
+// ChoosePartners has [ExchangeOptions.Partners] asked again, although the ring has not changed.
+func (e *Exchange) ChoosePartners() {
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	e.ring = nil
 }
 
 // dueRounds updates the schedule, and returns the rounds that should begin now.
@@ -239,7 +250,7 @@ func (e *Exchange) newComparison(name string, out outcome) *comparison {
 			return by.pushCells(ctx, name, cells, read)
 		}}
 	return &comparison{
-		local: localTree{e.store}, remote: remote, repair: r.repairCells, outcome: out,
+		local: localTree{e.store}, remote: remote, repair: r.repairCells, outcome: out, workers: e.opts.Workers,
 		differed: func(uint16) { e.counts.differed.Add(1) },
 	}
 }

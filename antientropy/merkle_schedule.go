@@ -275,9 +275,12 @@ func (s *schedule) fullySyncedSince(then time.Duration) bool {
 }
 
 // countUnsynced returns how many pairs are not known to be in sync, and for how long the oldest
-// of them has been so.
-func (s *schedule) countUnsynced(now time.Duration, slots changes) (n int, lag time.Duration) {
-	for _, p := range s.plans {
+// of them has been so. If peers are given, only theirs count.
+func (s *schedule) countUnsynced(now time.Duration, slots changes, peers ...string) (n int, lag time.Duration) {
+	for name, p := range s.plans {
+		if len(peers) > 0 && !slices.Contains(peers, name) {
+			continue
+		}
 		for i := range p.blocks {
 			b := &p.blocks[i]
 			if p.canSkip(b, slots) {

@@ -46,7 +46,8 @@ func (p *progress) begin(assigned []ring.Assignment) {
 func (p *progress) advanceTo(a ring.Assignment, next int, now time.Time) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if more := next - int(a.Range.Lo) - p.pulled[a]; more > 0 {
+	pulled, pending := p.pulled[a] // it is not while a site loads
+	if more := next - int(a.Range.Lo) - pulled; pending && more > 0 {
 		p.pulled[a] += more
 		p.slotRate.add(float64(more), now)
 	}

@@ -111,6 +111,12 @@ func (rb *Rebalancer) pullRange(ctx context.Context, a ring.Assignment) error {
 	return nil
 }
 
+// Pull stores every cell that an owner, which may be in another site, holds in a range. Another call for the
+// same change resumes where this one has ended.
+func (rb *Rebalancer) Pull(ctx context.Context, change ring.EventID, slots ring.Range, owner string) error {
+	return rb.withOwner(owner, func() error { return rb.pullFrom(ctx, source{change, slots, owner}) })
+}
+
 // withOwner calls do if the owner is up, and prefixes an error with the owner's name.
 func (rb *Rebalancer) withOwner(owner string, do func() error) error {
 	if !rb.peers.Up(owner) {

@@ -3,6 +3,7 @@ package antientropy
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -15,19 +16,19 @@ import (
 // still alive in the copy, so only they know the slots' contents (invariant: no resurrection).
 //
 // Slots without a current owner are left as they are. That is every slot when a whole cluster
-// is restored from copies.
+// is restored from copies. But if another site is active, that has the contents of all slots.
 func DropRestoredData(ctx context.Context, r *ring.Ring, self string, store *replica.Replica) error {
 	for _, s := range r.Ranges() {
-		if len(s.Preference.Owners) == 0 || s.Preference.Role(self) == ring.Owner {
+		if !hasActiveSite(r) && (len(s.Preference.Owners) == 0 || s.Preference.Role(self) == ring.Owner) {
 			continue
 		}
 		if err := store.ClearRange(ctx, s.Range.Lo, s.Range.Hi); err != nil {
 			return fmt.Errorf("dropping the restored slots %v: %w", s.Range, err)
 		}
 	}
-	for _, h := range store.HintAccounts().Stats() {
-		if err := dropRestoredHints(ctx, r, h.Owner, store); err != nil {
-			return fmt.Errorf("dropping the restored hints for %s: %w", h.Owner, err)
+	for _, o := range slices.Concat(store.HintAccounts().All(), store.HintAccounts().Sites()) {
+		if err := dropRestoredHints(ctx, r, o.Name(), store); err != nil {
+			return fmt.Errorf("dropping the restored hints for %s: %w", o.Name(), err)
 		}
 	}
 	hasOwners := func(slot uint16) bool { return len(r.Lookup(slot).Owners) > 0 }
@@ -35,6 +36,10 @@ func DropRestoredData(ctx context.Context, r *ring.Ring, self string, store *rep
 		return fmt.Errorf("dropping the restored commit records: %w", err)
 	}
 	return nil
+}
+
+func hasActiveSite(r *ring.Ring) bool {
+	return slices.ContainsFunc(r.OtherSites(), func(site *ring.Ring) bool { return site.State() != ring.Loading })
 }
 
 func dropRestoredHints(ctx context.Context, r *ring.Ring, owner string, store *replica.Replica) error {

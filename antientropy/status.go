@@ -68,3 +68,15 @@ func (e *Exchange) FillStatus(s *Status, up map[string]bool) {
 		}
 	}
 }
+
+// Unsynced returns how many slots are not known to be in sync with some peers.
+func (e *Exchange) Unsynced(peers []string) int {
+	now := e.store.Uptime()
+	e.mu.Lock()
+	defer e.mu.Unlock()
+	if len(peers) == 0 {
+		return 0
+	}
+	n, _ := e.schedule.countUnsynced(now, e.store, peers...)
+	return n
+}

@@ -118,7 +118,7 @@ func (g *group) reportChanges(works []work) (announced <-chan struct{}) {
 // feedChange returns the change feed's entry for a pending row; ok is false if there is none.
 // own says that this replica has minted a write to the row.
 func (p *pending) feedChange(own bool) (c wire.Change, ok bool) {
-	if !p.isKey() || p.cell == nil {
+	if _, forSite := p.owner.Site(); !p.isKey() || p.cell == nil || forSite {
 		return c, false
 	}
 	c = wire.Change{By: p.clientID, End: p.cell.KeyEnd(), From: p.stored.Digest(), To: p.cell.Digest()}

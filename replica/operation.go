@@ -147,6 +147,7 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 	if change.Kind == Put || change.Kind == Delete {
 		at = cmp.Or(at, g.firstRead)
 	}
+	otherSites := int(r.otherSites.Load())
 	m := version.Mint{
 		Actor:       g.actor,
 		HighWater:   highWaterDot(r.store, p.highWater),
@@ -154,7 +155,7 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 		FillGaps:    u.Owner,
 		Time:        cmp.Or(at, r.clock.Now()),
 		Now:         g.now,
-		ClockMax:    r.clockMax,
+		ClockMax:    r.clockMax * (1 + otherSites),
 		MaxSiblings: r.maxSiblings,
 	}
 	switch change.Kind {
@@ -165,6 +166,9 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 	case Incr:
 		next, u.Delta, u.Number, err = cell.Increment(m, change.By)
 		u.Dot = version.Dot{Actor: g.actor, Counter: incrementsOf(next, g.actor)}
+		if otherSites > 0 && err == nil && next.Collection == nil {
+			u.Delta = next // in another site it may overtake the SET that it builds on, and no read there would find that
+		}
 	case Edit:
 		next, u.Delta, u.Dot, err = cell.Edit(m, *change.Edit)
 	default:

@@ -77,6 +77,7 @@ type Replica struct {
 	clock       *version.Clock
 	now         func() int64 // Unix ms
 	clockMax    int
+	otherSites  atomic.Int32
 	maxSiblings int
 	log         *slog.Logger
 	panics      *panics.Guard
@@ -236,6 +237,9 @@ func (r *Replica) Sync() error { return r.store.Probe() }
 // SnapshotStore returns the store as it is now. It matches the Merkle tree only while the lanes are
 // paused.
 func (r *Replica) SnapshotStore() (*storage.Snapshot, error) { return r.store.Snapshot() }
+
+// SetSites says how many sites write the keys. Each has its own owners, so clocks get that much more room.
+func (r *Replica) SetSites(n int) { r.otherSites.Store(int32(n - 1)) }
 
 // IsStale reports whether a message with the sender's timestamp sent is too old to be accepted.
 func (r *Replica) IsStale(sent version.Timestamp) bool {

@@ -98,7 +98,7 @@ func (b *InspectBatch) end(err error) { b.Done(err) }
 
 // hasHint reports whether a hint of k is kept for any owner.
 func (g *group) hasHint(k *wire.Key) (bool, error) {
-	for _, o := range g.r.hints.All() {
+	for _, o := range slices.Concat(g.r.hints.All(), g.r.hints.Sites()) {
 		if !o.Has(k.Slot) {
 			continue
 		}

@@ -2,6 +2,7 @@ package resp
 
 import (
 	"cmp"
+	"slices"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator"
@@ -13,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/resp/session"
 	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/resp/topology"
+	"github.com/dynaring/dynaring/ring"
 )
 
 // batch runs a client's pipeline; a single command is a batch of one. It plans commands on
@@ -29,7 +31,8 @@ type batch struct {
 
 	mayStream bool // the current reply is final, so it may be sent while it is made (reply.go)
 
-	hooked bool // see hooks.go
+	hooked bool       // see hooks.go
+	site   *ring.Ring // as of the beginning of the batch
 	// Under max-data: the bytes of the admitted commands that have yet to run, and of those that run.
 	growth, inFlight int
 
@@ -157,6 +160,9 @@ func (b *batch) admit(req *proto.Request) *dispatch.Command {
 			return nil
 		}
 	}
+	if err == nil && b.site.IsRestricted() {
+		err = b.checkSite(row)
+	}
 	if len(b.jobs) > 0 && (err != nil || !row.IsScript) {
 		b.runJobs()
 	}
@@ -187,6 +193,16 @@ func (b *batch) admit(req *proto.Request) *dispatch.Command {
 		return nil
 	}
 	return row
+}
+
+// checkSite returns why this site may not run a command. In a transaction that has queued a SELECT, the
+// commit finds out.
+func (b *batch) checkSite(row *dispatch.Command) error {
+	selects := func(c dispatch.Invocation) bool { return c.Command.Name == "select" }
+	if b.ss.multi != nil && slices.ContainsFunc(b.ss.multi.commands, selects) {
+		return nil
+	}
+	return row.CheckSite(b.site, b.ss.DB)
 }
 
 // startCommand begins a command that waits for other nodes, such as PUBLISH. Its reply is

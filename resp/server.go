@@ -143,7 +143,7 @@ func (s *Server) getBatch(ctx context.Context, ss *connState) *batch {
 	}
 	b.Context, b.ss, b.Session, b.Proto, b.lapStart = ctx, ss, ss.Session, ss.Protocol, s.Now()
 	b.Now = b.lapStart.UnixMilli()
-	b.hooked = b.needsHooks()
+	b.hooked, b.site = b.needsHooks(), s.Cluster.SiteRing()
 	return b
 }
 

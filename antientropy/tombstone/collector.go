@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
@@ -45,6 +46,8 @@ const (
 	// BatchCells and batchBytes bound the candidates of one confirmation.
 	BatchCells = 1024
 	batchBytes = 1 << 20
+	// remoteBatches is how many batches share a confirmation that has to wait for another site.
+	remoteBatches = 8
 	// barrierValidity is how long one barrier serves for second confirmations. It is far below
 	// SafetyDelay, so the barrier is always later than the first confirmation.
 	barrierValidity = 2 * time.Second
@@ -140,6 +143,7 @@ func (s blockers) orNil() error {
 func (c *Collector) runRound(ctx context.Context, v *gossip.View) error {
 	if c.waiting.history != v.History {
 		c.waiting.resetOnRingChange(v.History)
+		c.waiting.twoHops = v.Ring.HasOtherSites()
 		c.scanner.reset()
 		c.pending, c.lastBarrier, c.refused = nil, moment{}, refusals{}
 	}
@@ -172,7 +176,7 @@ var errUnreachable = errors.New("cannot be reached")
 // unreachable returns the members that are down as blockers, or nil if all are up.
 func (c *Collector) unreachable(v *gossip.View) error {
 	down := blockers{}
-	for _, m := range v.Ring.Members() {
+	for _, m := range ring.MembersOf(v.Ring.Scope().Sites) {
 		if m.Name != c.opts.Self && !c.peers.Up(m.Name) {
 			down[m.Name] = errUnreachable
 		}

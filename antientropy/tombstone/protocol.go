@@ -11,6 +11,8 @@ import (
 	"slices"
 	"sync"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -18,11 +20,11 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
-// askAll sends a request to all members of the ring concurrently. For this node it calls local
+// askAll sends a request to all members of the ring's scope concurrently. For this node it calls local
 // instead.
 func (c *Collector) askAll(ctx context.Context, v *gossip.View, kind uint8, body []byte, local func() error, take func(node string, body []byte) error) error {
 	var members []string
-	for _, m := range v.Ring.Members() {
+	for _, m := range ring.MembersOf(v.Ring.Scope().Sites) {
 		members = append(members, m.Name)
 	}
 	failed := forEachNode(slices.Values(members), func(node string) error {
@@ -61,7 +63,28 @@ func forEachNode(nodes iter.Seq[string], do func(node string) error) error {
 }
 
 // confirmCandidates asks all members what they hold of the cells, and returns the resulting confirmation.
+// Several batches are in flight at once.
 func (c *Collector) confirmCandidates(ctx context.Context, v *gossip.View, cells []candidate) (confirmation, error) {
+	all := confirmation{make([]verdict, len(cells)), make([]refusal, len(cells))}
+	err := inBatches(cells, func(at int, batch []candidate) error {
+		conf, err := c.confirmBatch(ctx, v, batch)
+		copy(all.verdicts[at:], conf.verdicts)
+		copy(all.refusals[at:], conf.refusals)
+		return err
+	})
+	return all, err
+}
+
+// inBatches calls do for each batch of cells concurrently, with the index of its first cell.
+func inBatches(cells []candidate, do func(at int, batch []candidate) error) error {
+	var batches errgroup.Group
+	for at := 0; at < len(cells); at += BatchCells {
+		batches.Go(func() error { return do(at, cells[at:min(at+BatchCells, len(cells))]) })
+	}
+	return batches.Wait()
+}
+
+func (c *Collector) confirmBatch(ctx context.Context, v *gossip.View, cells []candidate) (confirmation, error) {
 	var mu sync.Mutex
 	found := map[string][]wire.Inspected{}
 	keep := func(node string, answers []wire.Inspected) {
@@ -110,14 +133,14 @@ func (c *Collector) runBarrier(ctx context.Context, v *gossip.View) error {
 // an owner keeps such a cell, anti-entropy restores it on the other owners, and a later scan
 // finds it again.
 func (c *Collector) dropOnOwners(ctx context.Context, r *ring.Ring, cells []candidate) error {
-	byOwner := map[string][]candidate{}
+	byOwner, scope := map[string][]candidate{}, r.Scope()
 	for _, cell := range cells {
-		for _, owner := range r.Lookup(cell.Key.Slot).Owners {
+		for _, owner := range scope.Owners(cell.Key.Slot) {
 			byOwner[owner] = append(byOwner[owner], cell)
 		}
 	}
 	failed := forEachNode(maps.Keys(byOwner), func(owner string) error {
-		if err := c.dropAt(ctx, owner, byOwner[owner]); err != nil {
+		if err := inBatches(byOwner[owner], func(_ int, batch []candidate) error { return c.dropAt(ctx, owner, batch) }); err != nil {
 			return fmt.Errorf("does not collect: %w", err)
 		}
 		return nil

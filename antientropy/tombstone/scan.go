@@ -99,19 +99,25 @@ func (l *scanTimes) due(s merkle.SlotState, now time.Duration, when scanSchedule
 	return changed && quiet || l.next != 0 && now >= l.next
 }
 
-// collectsSlot reports whether this node collects the slot's cells: it is the first owner, and
-// the owners are not changing.
+// collectsSlot reports whether this node collects the slot's cells: it is the first owner, the slot is
+// in its site's share, and no site's owners are changing or loading.
 func collectsSlot(r *ring.Ring, slot uint16, self string) bool {
-	p := r.Lookup(slot)
-	return len(p.Owners) > 0 && p.Owners[0] == self && !p.Changing()
+	sites := slices.DeleteFunc(slices.Clone(r.Scope().Sites), func(site *ring.Ring) bool { return len(site.Members()) == 0 })
+	if p := r.Lookup(slot); len(p.Owners) == 0 || p.Owners[0] != self || sites[int(slot)%len(sites)] != r {
+		return false
+	}
+	return !slices.ContainsFunc(sites, func(site *ring.Ring) bool { return site.State() == ring.Loading || site.Lookup(slot).Changing() })
 }
 
 // findDead returns dead cells for one confirmation. It returns none if there are none, or none
 // within its scanBudget. It skips slots with waiting candidates, which it would find twice.
 func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16]int) ([]candidate, error) {
 	var found []candidate
-	bytes, read := 0, 0
-	full := func() bool { return len(found) >= BatchCells || bytes >= batchBytes || read >= scanBudget }
+	bytes, read, scope, most := 0, 0, r.Scope(), BatchCells
+	if len(scope.Sites) > 1 {
+		most *= remoteBatches
+	}
+	full := func() bool { return len(found) >= most || bytes >= batchBytes || read >= scanBudget }
 	now, when := f.store.Uptime(), scheduleFor(f.budget())
 	for left := ring.Slots; left > 0; left-- {
 		if left >= merkle.BlockSlots && f.skipBlock() {
@@ -137,7 +143,7 @@ func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16
 			if full() {
 				return found, nil
 			}
-			page, err := f.readPage(ctx, min(scanPage, BatchCells-len(found)), now)
+			page, err := f.readPage(ctx, scope, min(scanPage, most-len(found)), now)
 			if err != nil {
 				f.after = nil
 				f.backOff(slot, now)
@@ -182,10 +188,13 @@ type scannedPage struct {
 
 // readPage reads up to limit cells from where the scan is. It schedules a scan of the slot for when
 // the next of its live cells expires.
-func (f *scanner) readPage(ctx context.Context, limit int, now time.Duration) (page scannedPage, err error) {
+func (f *scanner) readPage(ctx context.Context, scope ring.Scope, limit int, now time.Duration) (page scannedPage, err error) {
 	wall := f.clock.WallMillis() - replica.ClockMargin.Milliseconds()
 	page.next, err = f.store.VisitSlot(ctx, f.at, f.after, limit, func(key wire.Key, c *version.Cell) {
 		page.cells, page.bytes = page.cells+1, page.bytes+len(key.Key)+merkle.KeyOverhead
+		if !scope.Covers(c) {
+			return // the end of the suspension makes every slot due again
+		}
 		if c.HasDead(wall) {
 			key.Key = slices.Clone(key.Key)
 			page.dead = append(page.dead, candidate{Key: key, Digest: c.Digest()})

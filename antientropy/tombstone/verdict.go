@@ -52,14 +52,16 @@ type confirmation struct {
 	refusals []refusal // by candidate: the first member that refused it, and why
 }
 
-// newConfirmation combines the answers of all members of the ring. found has one answer for each
+// newConfirmation combines the answers of all members of the ring's scope. found has one answer for each
 // member and candidate.
 func newConfirmation(r *ring.Ring, cells []candidate, found map[string][]wire.Inspected) confirmation {
 	c := confirmation{verdicts: make([]verdict, len(cells)), refusals: make([]refusal, len(cells))}
+	scope := r.Scope()
+	members := ring.MembersOf(scope.Sites)
 	for i := range cells {
-		owners := r.Lookup(cells[i].Key.Slot).Owners
+		owners := scope.Owners(cells[i].Key.Slot)
 		v := certain
-		for _, m := range r.Members() {
+		for _, m := range members {
 			answers := found[m.Name]
 			if len(answers) != len(cells) {
 				v, c.refusals[i] = refused, refusal{m.Name, notKnown}
@@ -102,13 +104,17 @@ type waitlist struct {
 	cells   int
 	bytes   int
 	slots   map[uint16]int // how many candidates wait in each slot
+	// twoHops: another site relays cells to its owners, so they are under way for twice as long. A candidate
+	// then needs two certain confirmations in a row.
+	twoHops bool
 }
 
 // batch holds candidates that were confirmed at one moment.
 type batch struct {
 	cells []candidate
 	since moment
-	again bool // they have waited once before
+	again bool // they have waited once before, because they were not quiet yet
+	once  bool // their last confirmation was certain
 }
 
 // Limits of the waitlist. A later scan finds the candidates that do not fit. As each waits for
@@ -178,5 +184,9 @@ func (c *waitlist) completeOldest(conf confirmation, now moment) (sure, busy []c
 		c.addBatch(batch{cells: busy, since: now, again: true})
 		busy = nil
 	}
-	return conf.withVerdict(b.cells, certain), busy
+	if sure = conf.withVerdict(b.cells, certain); c.twoHops && !b.once {
+		c.addBatch(batch{cells: sure, since: now, again: b.again, once: true})
+		sure = nil
+	}
+	return sure, busy
 }

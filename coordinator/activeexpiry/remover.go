@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -38,11 +39,13 @@ const (
 	fieldBytes = 32
 )
 
-// Options configure a [Remover]. All are required.
+// Options configure a [Remover]. All but IsReadOnly are required.
 type Options struct {
 	Index *expiring.Index
 	// Leads reports whether this node runs the read-modify-writes of a slot.
 	Leads func(slot uint16) bool
+	// IsReadOnly reports whether a database is left to its home in another site; nil: none is.
+	IsReadOnly func(db uint8) bool
 	// Ask runs commands and returns their replies. If it fails, some may have run all the same.
 	Ask func(context.Context, ...command.Request) ([]command.Reply, error)
 	// Pace returns when background work of so many bytes may proceed, or ctx has ended.
@@ -147,7 +150,7 @@ func (r *Remover) takeSlot(ctx context.Context, slot uint16, now int64, all *out
 // Only a full batch, the sign of a backlog, yields to clients. So events are on time while other
 // background work uses up the pacer's budget.
 func (r *Remover) runBatch(ctx context.Context) (more bool, err error) {
-	batch := r.batch
+	batch := slices.DeleteFunc(r.batch, func(e expiring.Entry) bool { return r.o.IsReadOnly != nil && r.o.IsReadOnly(e.Key.DB) })
 	if r.batch = r.batch[:0]; len(batch) == 0 {
 		return false, nil
 	}

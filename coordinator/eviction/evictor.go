@@ -127,7 +127,7 @@ func (e *Evictor) Run(ctx context.Context) error {
 			continue
 		}
 		if state.Evicts() {
-			e.purgeExpired(ctx, state.Settings)
+			e.purgeExpired(ctx, e.writable(state.Settings))
 			rank := rankIn(e.opts.Ring(), e.opts.Self)
 			if tolerated, due := e.stagger.check(rank, e.excess(state.MaxData), state.MaxData, time.Now()); due {
 				e.evictExcess(ctx, rank, tolerated)
@@ -154,8 +154,8 @@ func (e *Evictor) evictExcess(ctx context.Context, rank, tolerated int64) {
 		if !s.Evicts() || excess <= 0 {
 			return
 		}
-		e.purgeExpired(ctx, s)
-		err := e.evictBatch(ctx, s, min(excess, max((ranks-rank)*slack, excess/batchDivisor)))
+		e.purgeExpired(ctx, e.writable(s))
+		err := e.evictBatch(ctx, e.writable(s), min(excess, max((ranks-rank)*slack, excess/batchDivisor)))
 		if err != nil && excess <= slack {
 			return // the bound holds, or the excess is tolerated for now
 		}
@@ -167,6 +167,17 @@ func (e *Evictor) evictExcess(ctx context.Context, rank, tolerated int64) {
 			}
 		}
 	}
+}
+
+// writable returns the settings without the databases that have their home in another site, which evicts there.
+func (e *Evictor) writable(s *maxdata.Settings) *maxdata.Settings {
+	r := e.opts.Ring()
+	if !r.IsRestricted() {
+		return s
+	}
+	own := *s
+	own.Databases.Exclude(func(db uint8) bool { return r.CheckWrite(db) != nil })
+	return &own
 }
 
 // excess returns by how many bytes the node's data exceed a limit. Strays do not count: they leave

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
+	"github.com/dynaring/dynaring/ring"
 )
 
 // Expired keys do not count against the bound, but their values stay on disk until tombstone
@@ -66,16 +67,17 @@ type purge struct {
 }
 
 // expiredPolicy returns the policy of a sweep that returns the keys that expired a while ago. Only a
-// volatile policy has to keep a collection for the sake of a PERSIST that it does not know.
-func expiredPolicy(s *maxdata.Settings) policy {
-	return policy{expired: true, volatile: s.Policy.IsVolatile(), databases: s.Databases, runs: runsOf(&s.Databases), heat: everyKey.heat}
+// volatile policy has to keep a collection for the sake of a PERSIST that it does not know. But
+// with other sites, every policy has to keep it for the sake of their EXPIRE.
+func expiredPolicy(s *maxdata.Settings, otherSites bool) policy {
+	return policy{expired: true, volatile: s.Policy.IsVolatile() || otherSites, databases: s.Databases, runs: runsOf(&s.Databases), heat: everyKey.heat}
 }
 
 // purgeExpired deletes a batch of expired keys if too many have piled up.
 func (e *Evictor) purgeExpired(ctx context.Context, s *maxdata.Settings) {
 	e.purgeEvicted(ctx)
-	p := &e.purge
-	if p.sweep == nil || p.sweep.policy.databases != s.Databases || p.sweep.policy.volatile != s.Policy.IsVolatile() {
+	p, r := &e.purge, e.opts.Ring()
+	if p.sweep == nil || p.sweep.policy.databases != s.Databases || p.sweep.policy.volatile != (s.Policy.IsVolatile() || r.HasOtherSites()) {
 		if time.Now().Before(p.notBefore) {
 			return
 		}
@@ -84,10 +86,10 @@ func (e *Evictor) purgeExpired(ctx context.Context, s *maxdata.Settings) {
 			*p = purge{notBefore: time.Now().Add(purgePause)}
 			return
 		}
-		*p = purge{sweep: e.sweepBy(expiredPolicy(s)), began: time.Now()}
+		*p = purge{sweep: e.sweepBy(expiredPolicy(s, r.HasOtherSites())), began: time.Now()}
 	}
 	b := batch{maxKeys: maxBatchKeys, maxBytes: math.MaxInt64}
-	allUp := e.countDown() == 0
+	allUp := e.countDown(ring.MembersOf(r.Scope().Sites)) == 0
 	p.sweep.takesCollections = func(uint16) bool { return allUp }
 	err := p.sweep.fill(ctx, &b, e.now())
 	if err == nil {

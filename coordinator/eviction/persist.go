@@ -30,9 +30,9 @@ const (
 	queryBytes = 20
 )
 
-// countDown returns how many members cannot be reached.
-func (e *Evictor) countDown() (down int) {
-	for _, m := range e.opts.Ring().Members() {
+// countDown returns how many of some members cannot be reached.
+func (e *Evictor) countDown(members []ring.Member) (down int) {
+	for _, m := range members {
 		if m.Name != e.opts.Self && !e.opts.Up(m.Name) {
 			down++
 		}
@@ -46,7 +46,7 @@ func (e *Evictor) writeQuorum() int { return e.opts.WriteQuorum(0, e.opts.Ring()
 // mayEvictCollections returns a predicate for the slots whose volatile collections may be evicted
 // now. While a member is down, the second phase has to wait, so the first needs room on the disk.
 func (e *Evictor) mayEvictCollections() func(slot uint16) bool {
-	switch down := e.countDown(); {
+	switch down := e.countDown(e.opts.Ring().Members()); {
 	case down == 0:
 		return func(uint16) bool { return true }
 	case down >= e.writeQuorum() || e.opts.ExcessBytes() > 0:
@@ -69,10 +69,14 @@ func (e *Evictor) hasMajority(slot uint16) bool {
 }
 
 // withoutPersisted returns the victims that are ready for the first phase: no hint or stray takes
-// their expiry away.
+// their expiry away, and no member of another site that can be reached.
 func (e *Evictor) withoutPersisted(ctx context.Context, victims []victim) []victim {
 	r := e.opts.Ring()
+	away := func(m ring.Member) bool {
+		return r.IsRemote(m.Name) && !(e.opts.Up(m.Name) && r.IsLinked(r.SiteOf(m.Name)))
+	}
 	return e.withoutObjections(ctx, victims, poll{
+		members:   slices.DeleteFunc(slices.Clone(r.Everyone()), away),
 		tolerated: e.writeQuorum() - 1,
 		asks:      func(member string, v *victim) bool { return !slices.Contains(r.Lookup(v.key.Slot).Owners, member) },
 		objects:   func(a *wire.Answer) bool { return a.Status == wire.Deferred || a.Cell.IsPersisted() },
@@ -82,16 +86,30 @@ func (e *Evictor) withoutPersisted(ctx context.Context, victims []victim) []vict
 // withoutUnconfirmed returns the expired victims that are ready for the second phase. It asks twice,
 // because a hint may move to its owner between their two answers.
 func (e *Evictor) withoutUnconfirmed(ctx context.Context, victims []victim) []victim {
-	victims = slices.DeleteFunc(victims, func(v victim) bool { return v.strict && e.opts.Replica.PendingHints(v.key) > 0 })
+	scope := e.opts.Ring().Scope()
+	victims = slices.DeleteFunc(victims, func(v victim) bool {
+		return v.strict && (e.opts.Replica.PendingHints(v.key) > 0 || !e.isCovered(scope, v.key))
+	})
 	p := poll{
+		members: ring.MembersOf(scope.Sites),
 		asks:    func(string, *victim) bool { return true },
 		objects: func(a *wire.Answer) bool { return a.Status != wire.Same && a.Status != wire.Absent },
 	}
 	return e.withoutObjections(ctx, e.withoutObjections(ctx, victims, p), p)
 }
 
+// isCovered reports whether no site outside a scope can have extended a key's expiry.
+func (e *Evictor) isCovered(scope ring.Scope, key wire.Key) bool {
+	if scope.Suspension == nil {
+		return true
+	}
+	cell, err := e.opts.Replica.Head(key)
+	return err == nil && cell != nil && scope.Covers(cell)
+}
+
 // poll says which members are asked what they hold of the strict victims, and how their answers count.
 type poll struct {
+	members   []ring.Member
 	tolerated int // members that may be silent
 	asks      func(member string, v *victim) bool
 	objects   func(*wire.Answer) bool
@@ -100,7 +118,7 @@ type poll struct {
 // withoutObjections returns a copy of victims without those to which a member objects. If too many
 // members are silent, that is all strict ones.
 func (e *Evictor) withoutObjections(ctx context.Context, victims []victim, p poll) (left []victim) {
-	members := e.opts.Ring().Members()
+	members := p.members
 	objections, silent := make([][]int, len(members)), make([]bool, len(members))
 	var all sync.WaitGroup
 	for m := range members {

@@ -31,6 +31,9 @@ type Replicated struct {
 	// Idle is closed once every owner has stored its copy or failed to, and so has every fallback that
 	// was asked in an owner's place.
 	Idle <-chan struct{}
+
+	inOtherSite <-chan bool // see AwaitOtherSite
+	until       time.Time
 }
 
 // Replicate stores the cells of a committed transaction at w nodes (0: this node's W). It is the
@@ -38,10 +41,15 @@ type Replicated struct {
 // copies, fallbacks keep hints for the same owners, and it waits for as long. Like any lock holder it
 // skips admission control. Each other node gets its cells in one message, unless they are large.
 func (q *Quorums) Replicate(ctx context.Context, w int, prepared []Prepared) Replicated {
+	return q.replicate(ctx, w, prepared, time.Now(), q.link != nil)
+}
+
+// replicate is Replicate for cells that were fresh at the time began. With ship, they go to the other sites too.
+func (q *Quorums) replicate(ctx context.Context, w int, prepared []Prepared, began time.Time, ship bool) Replicated {
 	d := q.writers.Get().(*writeDriver)
 	defer d.Leave()
 	defer q.writesInFlight.Begin().End()
-	idle, began := make(chan struct{}), time.Now()
+	idle := make(chan struct{})
 	d.origin, d.idle, d.stage, d.appliedAt = "", idle, durable, began
 	d.Limits = q.router.Bounds(ctx, route.Limits{}, d.appliedAt)
 
@@ -66,6 +74,16 @@ func (q *Quorums) Replicate(ctx context.Context, w int, prepared []Prepared) Rep
 		d.commitAtLeaders(prepared)
 		d.sendCoalesced(legs)
 	}
+	if w&route.TwoSites != 0 {
+		d.inOtherSite = make(chan bool, 1)
+	}
+	if ship && v.Ring.HasOtherSites() {
+		var cells []wire.KeyedCell
+		for i := range prepared {
+			cells = append(cells, prepared[i].Cells...)
+		}
+		d.ship(cells, true)
+	}
 	d.awaitQuorums(ctx, began)
 
 	d.Mu.Lock()
@@ -74,7 +92,7 @@ func (q *Quorums) Replicate(ctx context.Context, w int, prepared []Prepared) Rep
 	for g := range d.groups {
 		ok = ok && d.groups[g].tally.outcome() == quorumMet
 	}
-	return Replicated{OK: ok, Shadowed: slices.Clone(d.shadowed), Idle: idle}
+	return Replicated{OK: ok, Shadowed: slices.Clone(d.shadowed), Idle: idle, inOtherSite: d.inOtherSite, until: began.Add(q.router.Timeout() + extra)}
 }
 
 // addPrepared sorts one leader's cells into groups, those of a slot next to each other.

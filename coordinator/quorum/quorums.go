@@ -37,6 +37,7 @@ type Quorums struct {
 	replica    *replica.Replica
 	leadership Leadership
 	locks      SlotLocks
+	link       Link // nil: there are no other sites
 
 	writesInFlight InFlight
 	repairs        repairQueue

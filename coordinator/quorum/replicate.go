@@ -66,6 +66,9 @@ func (d *writeDriver) applied() {
 	for g := range d.groups {
 		d.replicateGroup(g)
 	}
+	if d.ships {
+		d.shipBatch()
+	}
 	for i := range d.claims {
 		if k := &d.claims[i]; k.node != "" { // all of its first legs are sent
 			k.finishLeg(0)

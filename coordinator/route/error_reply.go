@@ -22,6 +22,7 @@ func Fault(err error, name func(version.Actor) string) (text string, known bool)
 	var f command.Fault
 	var uncertain *UncertainError
 	var noQuorum *NoQuorumError
+	var readOnly *ring.ReadOnlyError
 	switch {
 	case errors.As(err, &f):
 		return string(f), true
@@ -29,6 +30,8 @@ func Fault(err error, name func(version.Actor) string) (text string, known bool)
 		return "NOQUORUM " + noQuorum.Error(), true
 	case errors.As(err, &uncertain):
 		return uncertainText(uncertain, name), true
+	case errors.As(err, &readOnly):
+		return "READONLY " + readOnly.Error(), true
 	case errors.Is(err, ErrBusy):
 		return "NOQUORUM " + err.Error(), true
 	case errors.Is(err, ring.ErrLoading), errors.Is(err, ErrNotOwner):

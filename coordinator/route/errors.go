@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -20,6 +21,9 @@ var (
 	// ErrBusy: the request's time was over before it was admitted.
 	ErrBusy = errors.New("the nodes that store the key have too much to do: nothing was stored, try again")
 )
+
+// ErrOneSite is the error of a write under [TwoSites] that no other site has acknowledged in time.
+const ErrOneSite = command.Fault("UNCERTAIN the write is stored in this site, but no other site has acknowledged it: it is sent there when the link allows")
 
 // MaxReroutes is how often a command that was not started is sent to another node.
 const MaxReroutes = 2

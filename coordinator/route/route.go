@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 )
@@ -35,6 +36,9 @@ func (rt *Router) RouteAround(slot uint16, class command.Class, tried []string) 
 	v := rt.View()
 	if v.Ring == nil {
 		return "", false, ring.ErrLoading
+	}
+	if err := v.Ring.CheckServes(); err != nil {
+		return "", false, err
 	}
 	if class != command.Reading && rt.replica.Damage().InSlot(slot) {
 		others := append(slices.Clone(tried), "") // a write on a damaged row goes to another owner, if there is one
@@ -202,15 +206,17 @@ func (rt *Router) Owns(slot uint16) bool {
 
 // Side returns this node's position among the nodes that may add entries to a slot's streams: 0
 // for the usual leader. Nodes on different sides of a network partition use it to make
-// different entry ids.
+// different entry ids, and so do the sites.
 func (rt *Router) Side(slot uint16) int {
 	v := rt.View()
 	if v.Ring == nil {
 		return 0
 	}
 	p := v.Ring.Lookup(slot)
-	if at := slices.Index(p.Owners, rt.opts.Self); at >= 0 {
-		return at
+	at := slices.Index(p.Owners, rt.opts.Self)
+	if at < 0 {
+		at = len(p.Owners) + max(0, slices.Index(p.HintHolders(), rt.opts.Self))
 	}
-	return len(p.Owners) + max(0, slices.Index(p.HintHolders(), rt.opts.Self))
+	const sidesOfSite = stream.Sides / ring.MaxSites
+	return v.Ring.SiteNumber()*sidesOfSite + at%sidesOfSite
 }

@@ -74,7 +74,7 @@ func (e *ShortageError) failingOps() string {
 // before it knows the ring, and nil otherwise. It sends no message.
 func (rt *Router) Shortage() error {
 	v := rt.View()
-	if v.Ring == nil {
+	if v.Ring == nil || v.Ring.State() == ring.Loading {
 		return ring.ErrLoading
 	}
 	all := clusterHealth{of: map[string]Health{}, leaving: map[string]bool{}}

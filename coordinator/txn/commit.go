@@ -38,20 +38,28 @@ func (t *twoPhase) Commit(ctx context.Context, independent bool) error {
 
 func (t *twoPhase) commitWrites(ctx context.Context, record *wire.CommitRecord, independent bool) error {
 	defer panics.Escalate() // from here on a panic cannot be undone by an abort
-	shadowed, err := t.storeWrites(ctx, record, independent)
-	if err == nil && !t.restampWrites(ctx, record.Cells, shadowed) {
+	replicated, err := t.storeWrites(ctx, record, independent)
+	if err != nil {
+		return err
+	}
+	if !t.restampWrites(ctx, record.Cells, replicated.Shadowed) {
 		return ErrUncertain
 	}
-	return err
+	return replicated.AwaitOtherSite(ctx)
 }
 
 // storeWrites checks the locks, replicates the commit record, and stores the writes at their quorums.
 // A barrier waits for all of that (takeover.go). So whoever leads one of the slots next either sees the
 // writes, or has come early enough for the check of the locks to fail.
-func (t *twoPhase) storeWrites(ctx context.Context, record *wire.CommitRecord, independent bool) ([]wire.Shadowed, error) {
+func (t *twoPhase) storeWrites(ctx context.Context, record *wire.CommitRecord, independent bool) (*quorum.Replicated, error) {
 	defer t.m.commits.Begin().End()
 	if !t.holdsLocks() {
 		return nil, ErrRetry
+	}
+	for i := range record.Cells { // after commits.Begin, which a site that closes waits for
+		if err := t.m.router.Ring().CheckWrite(record.Cells[i].Key.DB); err != nil {
+			return nil, err
+		}
 	}
 	need := t.m.router.WriteQuorum(t.opts.W, len(t.m.router.Ring().Members()))
 	others := t.m.recordHolders(t.remoteLeaders(), need)
@@ -81,7 +89,7 @@ func (t *twoPhase) storeWrites(ctx context.Context, record *wire.CommitRecord, i
 			copies.deleteAll()
 		})
 	}
-	return replicated.Shadowed, nil
+	return &replicated, nil
 }
 
 // holdsLocks reports whether all locks will outlast the commit. It renews the leases if one is short, or

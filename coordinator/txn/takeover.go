@@ -139,6 +139,9 @@ func (p *Participant) runBarrier(mark uint64) {
 	p.broadcast(&Message{Kind: msgBarrier, Mark: mark, Timeout: barrierTimeout}, func(Response) bool { return true })
 }
 
+// DrainCommits returns once the commits that this node has begun before it are over, or fails if ctx ends first.
+func (p *Participant) DrainCommits(ctx context.Context) error { return p.commits.Drain(ctx) }
+
 // awaitCommits waits until the commits that this node has begun are stored at their write quorums,
 // and until the local replica has applied all that it has received. After a failure, transactions
 // that have not begun to commit must first confirm their locks.

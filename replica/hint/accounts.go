@@ -20,7 +20,8 @@ const maxOwners = 256
 type Accounts struct {
 	store  *storage.Store
 	limit  int64                    // bytes for one owner; 0: none
-	owners atomic.Pointer[[]*Owner] // every owner seen so far, sorted by name
+	owners atomic.Pointer[[]*Owner] // every node seen so far, sorted by name
+	sites  atomic.Pointer[[]*Owner] // the same for other sites
 	due    chan struct{}            // see Due
 
 	mu sync.Mutex // held while owners is replaced
@@ -42,15 +43,41 @@ type slotAccount struct {
 	oldest atomic.Int64 // Unix ms of the oldest write since cells was 0
 }
 
-// All returns the accounts, by name.
+// All returns the accounts of nodes, by name.
 func (a *Accounts) All() []*Owner { return *a.owners.Load() }
+
+// Sites returns the accounts of other sites, by name. Their hints are copies of writes that this site's
+// owners have, so no read needs them.
+func (a *Accounts) Sites() []*Owner { return *a.sites.Load() }
+
+// sitePrefix begins the name of a site's account. No node's name has a slash.
+const sitePrefix = "site/"
+
+// ForSite returns the owner of the hints for a site.
+func ForSite(site string) string { return sitePrefix + site }
+
+// Site returns the site whose account this is, if it is not a node's. o may be nil.
+func (o *Owner) Site() (site string, ok bool) {
+	if o == nil {
+		return "", false
+	}
+	return strings.CutPrefix(o.name, sitePrefix)
+}
+
+// listOf returns the list in which an owner's account belongs.
+func (a *Accounts) listOf(name string) *atomic.Pointer[[]*Owner] {
+	if strings.HasPrefix(name, sitePrefix) {
+		return &a.sites
+	}
+	return &a.owners
+}
 
 // Owner returns name's account, and opens it if there is none. It returns nil if there are
 // maxOwners others.
 func (a *Accounts) Owner(name string) *Owner {
 	a.mu.Lock()
 	defer a.mu.Unlock()
-	all := a.All()
+	all := *a.listOf(name).Load()
 	at, ok := slices.BinarySearchFunc(all, name, func(o *Owner, name string) int { return strings.Compare(o.name, name) })
 	if ok {
 		return all[at]
@@ -60,7 +87,7 @@ func (a *Accounts) Owner(name string) *Owner {
 	}
 	o := &Owner{name: name}
 	all = slices.Insert(slices.Clone(all), at, o)
-	a.owners.Store(&all)
+	a.listOf(name).Store(&all)
 	return o
 }
 
@@ -75,6 +102,9 @@ func (o *Owner) AppendRow(dst []byte, k *wire.Key) []byte {
 	}
 	return rowkey.AppendHint(dst, o.name, k.Slot, k.DB, k.Key)
 }
+
+// IsEmpty reports whether there are no hints.
+func (o *Owner) IsEmpty() bool { return o.cells.Load() == 0 }
 
 // Has reports whether there may be hints of slot.
 func (o *Owner) Has(slot uint16) bool { return o.slots[slot].cells.Load() > 0 }
@@ -148,19 +178,20 @@ type Stats struct {
 	Stored, Dropped uint64
 }
 
-// Stats returns the numbers by owner, sorted by name. It lists each owner for whom hints
+// Stats returns the numbers by node, sorted by name. It lists each node for whom hints
 // are kept, were stored since the start, or were refused.
 func (a *Accounts) Stats() []Stats {
 	var out []Stats
 	for _, o := range a.All() {
-		if s := o.stats(); s.Full || s.Cells > 0 || s.Stored > 0 {
+		if s := o.Stats(); s.Full || s.Cells > 0 || s.Stored > 0 {
 			out = append(out, s)
 		}
 	}
 	return out
 }
 
-func (o *Owner) stats() Stats {
+// Stats returns the numbers of one account.
+func (o *Owner) Stats() Stats {
 	s := Stats{
 		Owner: o.name, Cells: o.cells.Load(), Bytes: o.bytes.Load(), Full: o.full.Load(),
 		Stored: o.stored.Load(), Dropped: o.dropped.Load(),

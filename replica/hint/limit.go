@@ -35,6 +35,7 @@ const metaFull = "hints refused"
 func Open(store *storage.Store, limit, now int64, log *slog.Logger) (a *Accounts, lost int, err error) {
 	a = &Accounts{store: store, limit: limit, due: make(chan struct{}, 1)}
 	a.owners.Store(new([]*Owner))
+	a.sites.Store(new([]*Owner))
 	marks, err := store.GetMeta(metaFull)
 	if err != nil {
 		return a, 0, err
@@ -102,13 +103,13 @@ func (a *Accounts) Admit(owner string, ignoreHintLimit bool) (*Owner, error) {
 }
 
 // hasRoom reports whether an owner's hints are below the limit and, if the live data is limited,
-// whether all hints are within their share of the disk budget.
+// whether all hints for nodes, or for sites, are within their share of the disk budget.
 func (a *Accounts) hasRoom(o *Owner) bool {
 	if a.limit != 0 && o.bytes.Load() >= a.limit {
 		return false
 	}
 	dataLimit, all := a.store.Budget().DataLimit, int64(0)
-	for _, other := range a.All() {
+	for _, other := range *a.listOf(o.name).Load() {
 		all += other.bytes.Load()
 	}
 	return dataLimit == 0 || all < dataLimit/budgetShare

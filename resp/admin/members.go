@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/sites"
 )
 
 // Operator answers DCLUSTER, DEXPLAIN and DPEEK. Replies are Go values: see [dispatch.Handler].
@@ -20,6 +21,8 @@ type Operator interface {
 	Change(context.Context, gossip.Change) error
 	// Plan is a dry run of one change, or of one or more of the kind [ring.Join].
 	Plan(context.Context, []gossip.Change) (any, error)
+	// ChangeSites begins or plans a change of sites, and says what will happen.
+	ChangeSites(sites.Change) (any, error)
 	// Init creates the cluster unless there is one already, and says which cluster there is.
 	Init(context.Context) (any, error)
 	Status(context.Context) (any, error)

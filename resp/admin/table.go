@@ -387,6 +387,14 @@ func (a *Admin) Commands() []dispatch.Command {
 		},
 		{
 			Spec: spec.Spec{
+				Name: "dcluster|site", Group: "cluster", Since: spec.Own, Arity: -4, Flags: "admin loading stale",
+				Syntax:  "change=(ADD | REMOVE | HOME | SUSPEND | RESUME) name [THIS this] [NODES nodes:int] [DATABASES databases] [FORCE] [PLAN]",
+				Summary: "Add, remove or suspend a site, or make it the home of databases", Cost: spec.AllNodes,
+			},
+			Run: a.dclusterSite,
+		},
+		{
+			Spec: spec.Spec{
 				Name: "dcluster|settled", Group: "cluster", Since: spec.Own, Arity: 2,
 				Flags: "loading stale", ACL: "admin dangerous",
 				Summary: "Tell whether all replicas agree, and if not why", Cost: spec.AllNodes,

@@ -40,6 +40,8 @@ type Peers interface {
 	// that waits a short time for the answers, and leaves out those that come later. The caller may
 	// reuse the message's memory when Broadcast returns.
 	Broadcast(message []byte) (answers func() [][]byte)
+	// TellOtherSites sends a message to the live nodes of other sites, which Broadcast leaves out.
+	TellOtherSites(message []byte)
 }
 
 // Responder answers the messages of some operations on this node.

@@ -58,8 +58,10 @@ type Cluster interface {
 	// Quorum returns the cluster's N and this node's R and W.
 	Quorum() (n, r, w int)
 
-	// Members returns how many nodes the cluster has.
+	// Members returns how many nodes this site has.
 	Members() int
+	// SiteRing returns the ring of this node's site; nil if that is not known yet.
+	SiteRing() *ring.Ring
 	command.Gate
 	// ScriptStore returns this node's replica of the scripts, or of the function libraries.
 	ScriptStore(k scriptstore.Kind) *scriptstore.Store

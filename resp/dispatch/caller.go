@@ -67,6 +67,9 @@ type Invocation struct {
 func (c *Caller) Pipeline() *coordinator.Pipeline {
 	p := &c.Keys
 	p.Proto, p.R, p.W = c.Proto, c.Session.R, c.Session.W
+	if c.Session.Sites > 1 {
+		p.W |= route.TwoSites
+	}
 	switch p.By = 0; {
 	case c.Flushing:
 		p.By = wire.ByFlush

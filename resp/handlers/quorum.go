@@ -74,10 +74,21 @@ func (o Options) waitAOF(c *dispatch.Caller, args [][]byte) any {
 func dquorum(c *dispatch.Caller, args [][]byte) any {
 	if len(args) == 1 {
 		n, r, w := c.Server.Cluster.Quorum()
-		return proto.Map{"R", cmp.Or(c.Session.R, r), "W", cmp.Or(c.Session.W, w), "N", n}
+		reply := proto.Map{"R", cmp.Or(c.Session.R, r), "W", cmp.Or(c.Session.W, w), "N", n}
+		if c.Server.Cluster.SiteRing().HasOtherSites() || c.Session.Sites > 1 {
+			reply = append(reply, "SITES", max(c.Session.Sites, 1))
+		}
+		return reply
 	}
-	r, w := c.Session.R, c.Session.W
+	r, w, sites := c.Session.R, c.Session.W, c.Session.Sites
 	for i := 1; i < len(args); i += 2 {
+		if command.Is(args[i], "SITES") && i+1 < len(args) {
+			var err error
+			if sites, err = parseSites(c, args[i+1]); err != nil {
+				return err
+			}
+			continue
+		}
 		set, name := &r, "R"
 		switch {
 		case command.Is(args[i], "R"):
@@ -95,6 +106,18 @@ func dquorum(c *dispatch.Caller, args [][]byte) any {
 		}
 		*set = n
 	}
-	c.Session.R, c.Session.W = r, w
+	c.Session.R, c.Session.W, c.Session.Sites = r, w, sites
 	return proto.OK
+}
+
+// parseSites reads in how many sites a write has to be stored.
+func parseSites(c *dispatch.Caller, arg []byte) (int, error) {
+	switch n, _ := command.ParseInt(arg); {
+	case n != 1 && n != 2:
+		return 0, command.Fault("ERR SITES must be 1 or 2")
+	case n == 2 && !c.Server.Cluster.SiteRing().HasOtherSites():
+		return 0, command.Fault("ERR SITES 2 needs a second site, and this cluster has one")
+	default:
+		return int(n), nil
+	}
 }

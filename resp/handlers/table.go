@@ -374,8 +374,8 @@ func serverCommands(o Options) []dispatch.Command {
 		{
 			Spec: spec.Spec{
 				Name: "dquorum", Group: "connection", Since: spec.Own, Arity: -1, Flags: "loading stale fast",
-				Syntax:  "[R r:int] [W w:int]",
-				Summary: "Show or change this connection's R and W", Cost: spec.Local,
+				Syntax:  "[R r:int] [W w:int] [SITES sites:int]",
+				Summary: "Show or change this connection's R and W, and in how many sites it stores", Cost: spec.Local,
 			},
 			Run: dquorum,
 		},

@@ -16,7 +16,9 @@ func (h *Hub) Publish(from *output.Outbox, kind output.ChannelKind, channel, mes
 	if kind == output.ShardChannel {
 		op = broadcast.ShardPublish
 	}
-	answers := h.peers.Broadcast(broadcast.Message(op, channel, message))
+	published := broadcast.Message(op, channel, message)
+	answers := h.peers.Broadcast(published)
+	h.peers.TellOtherSites(published)
 	local = h.publishTo(func(s Subscriber, m *output.Message, f match) bool {
 		if s.Out != from {
 			return f.deliver(s, m)

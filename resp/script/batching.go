@@ -66,7 +66,7 @@ func batchKeyOf(c *dispatch.Caller, jobs []*Job) (key batchKey, ok bool) {
 	if slices.ContainsFunc(jobs, func(j *Job) bool { return len(j.slots) == 0 || j.slots[0] != jobs[0].slots[0] }) {
 		return key, false
 	}
-	return batchKey{slot: jobs[0].slots[0], db: c.Session.DB, view: c.Session.View, r: c.Session.R, w: c.Session.W}, true
+	return batchKey{slot: jobs[0].slots[0], db: c.Session.DB, view: c.Session.View, r: c.Session.R, w: c.Pipeline().W}, true
 }
 
 // batchKey is what clients must have in common for their scripts to share a transaction.

@@ -226,6 +226,9 @@ func (r *scriptRun) resolveCall(args [][]byte) (*dispatch.Command, []byte) {
 	if err == nil {
 		err = r.checkKeys(row, args)
 	}
+	if site := r.s.server.Cluster.SiteRing(); err == nil && site.IsRestricted() {
+		err = row.CheckSite(site, r.c.Session.DB)
+	}
 	if err == nil {
 		err = r.checkGrowth(row, args)
 	}

@@ -27,6 +27,7 @@ type Session struct {
 	UnrestrictedIn *login.Table
 
 	R, W       int  // the quorums that DQUORUM has set; 0: the node's
+	Sites      int  // in how many sites DQUORUM has writes stored; 0: one
 	Closed     bool // the connection is to end, as after QUIT: later commands are not served
 	Subscribed bool // the client has a subscription of any kind
 	ReplyMode  ReplyMode

@@ -82,7 +82,8 @@ var lines = [][]string{
 	{"resp/acl", "resp/hotkeys", "resp/rdbsync"},
 	{"resp/decode"},
 
-	// Anti-entropy.
+	// Several sites, and anti-entropy.
+	{"sites"},
 	{"antientropy"},
 	{"antientropy/tombstone"},
 	{"antientropy/pace"},

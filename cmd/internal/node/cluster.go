@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/membership"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -13,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/sites"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -101,4 +103,13 @@ func (c cluster) Change(ctx context.Context, change gossip.Change) error {
 }
 func (c cluster) Plan(ctx context.Context, changes []gossip.Change) (any, error) {
 	return c.n.membership.Plan(ctx, changes)
+}
+
+func (c cluster) SiteRing() *ring.Ring { return c.n.mesh.View().Ring }
+
+func (c cluster) TellOtherSites(message []byte) { c.n.mesh.TellOtherSites(peer.KindBroadcast, message) }
+
+func (c cluster) ChangeSites(change sites.Change) (any, error) {
+	text, err := c.n.sites.Change(change)
+	return text, membership.Refusal(err)
 }

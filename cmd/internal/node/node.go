@@ -44,6 +44,7 @@ import (
 	"github.com/dynaring/dynaring/ring/clustertime/clocksync"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/upgrade"
+	"github.com/dynaring/dynaring/sites"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -72,6 +73,7 @@ type Node struct {
 	feed        *changefeed.Feed
 	coordinator *coordinator.Coordinator
 	workers     *background.Workers
+	sites       *sites.Sites
 	access      *access.Tracker
 	evictor     *eviction.Evictor
 	exporter    *export.Exporter

@@ -41,6 +41,7 @@ import (
 	"github.com/dynaring/dynaring/ring/clustertime/clocksync"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/upgrade"
+	"github.com/dynaring/dynaring/sites"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -172,6 +173,11 @@ func (n *Node) openLayers() (err error) {
 		Config: n.cfg, Replica: n.replica, Coordinator: n.coordinator, Mesh: &n.mesh, Clock: n.clock, Logger: n.log,
 		Budget: n.store.Budget, Clients: func() int { return int(n.resp.Stats().Clients) },
 	})
+	n.sites = sites.New(sites.Options{
+		Name: n.cfg.Site, SuspendAfter: n.cfg.SuspendAfter, ClockMax: n.cfg.ClockMax,
+		Mesh: &n.mesh, Gate: n.gate, Store: n.store, Replica: n.replica, Coordinator: n.coordinator,
+		Rebalancer: n.workers.Rebalancer, Strays: n.workers.Strays, Pace: n.workers.Pacer, Logger: n.log.With("part", "sites"),
+	})
 	n.access = n.newAccessTracker()
 	n.exporter = n.newExporter()
 	return nil
@@ -281,6 +287,7 @@ func (n *Node) newActiveExpiry() *activeexpiry.Remover {
 	return activeexpiry.New(activeexpiry.Options{
 		Index: n.replica.Expiring(), Ask: pipeline.Ask, Pace: n.workers.Pacer.Wait,
 		Now: n.deps.Now, Logger: n.log.With("part", "expiry"),
+		IsReadOnly: func(db uint8) bool { return n.coordinator.Ring().CheckWrite(db) != nil },
 		Leads: func(slot uint16) bool {
 			node, err := n.coordinator.Route(slot, command.RMW)
 			return err == nil && node == ""
@@ -303,6 +310,7 @@ func (n *Node) newGossip() (*gossip.Gossip, error) {
 		Alone:  n.cfg.GossipIsLocal(),
 		Weight: n.cfg.Weight,
 		Zone:   n.cfg.Zone,
+		Site:   n.cfg.Site,
 		Want:   n.cfg.RingConfig(),
 		Explicit: gossip.Explicit{
 			N: n.cfg.Explicit["n"], Placement: n.cfg.Explicit["placement"],
@@ -310,7 +318,7 @@ func (n *Node) newGossip() (*gossip.Gossip, error) {
 		},
 		FirstNodes: firstNodes, FormerCluster: formerCluster, Rejoins: len(firstNodes) < len(n.cfg.FirstNodes),
 		MaxPreauth: config.PreauthFiles(n.deps.OpenFiles),
-		Left:       n.mesh.Peers.Left, CheckCompatible: n.gate.CheckCompatible, RequiredVersion: n.gate.RequiredVersion, RequiredVersionRaised: n.gate.Raised(),
+		Left:       n.mesh.Peers.Left, Connected: n.mesh.Peers.Up, CheckCompatible: n.gate.CheckCompatible, RequiredVersion: n.gate.RequiredVersion, RequiredVersionRaised: n.gate.Raised(),
 		Bind: n.cfg.GossipAddr, Store: n.store, Clock: n.clock, Logger: n.log.With("part", "gossip"),
 	}
 	if n.cfg.Explicit["tokens"] {

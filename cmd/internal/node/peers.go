@@ -35,7 +35,7 @@ func (n *Node) runPeers(ctx context.Context) error {
 	g.Go(func() error { return n.peerTLS.Run(ctx) })
 	m := n.newMux()
 	p := peer.New(o, func(req *peer.Request) {
-		if !n.membership.RefuseRemoved(req) {
+		if !n.membership.RefuseRemoved(req) && !n.sites.RefuseUnlinked(req) {
 			m.Serve(req)
 		}
 	})
@@ -61,7 +61,9 @@ func (n *Node) peerOptions(self peer.Identity) peer.Options {
 // greet is the handshake with a peer that this node has just connected to. The connection carries
 // no other requests until it has succeeded.
 func (n *Node) greet(who peer.Identity, v peer.Version, ask mesh.AskFunc) error {
-	defer n.coordinator.PeerConnected(who.Name)
+	if !n.mesh.View().Ring.IsRemote(who.Name) { // another site has no part in this one's leadership
+		defer n.coordinator.PeerConnected(who.Name)
+	}
 	n.failures.Forget(who.Name)
 	if n.fence.Start() != 0 {
 		if err := n.fence.Introduce(who, ask); err != nil {
@@ -111,6 +113,9 @@ func (n *Node) newMux() *peer.Mux {
 	}
 	m.Handle(m.Queue(1, 16, overloaded("too many pending requests to pull a large collection"), pull), peer.KindPull)
 	m.Handle(func(req *peer.Request) { req.Reply(n.resp.ReceiveBroadcast(req.Body)) }, peer.KindBroadcast)
+
+	m.Handle(func(req *peer.Request) { n.sites.ServeShip(req) }, peer.KindShip)
+	m.Handle(func(req *peer.Request) { n.sites.ServeBacklog(req) }, peer.KindSites)
 
 	// Members.
 	m.Handle(n.membership.ServeHistory, peer.KindHistory)

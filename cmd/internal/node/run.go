@@ -48,6 +48,7 @@ func (n *Node) runParts(ctx context.Context) (err error) {
 	s.start("cluster view", n.serveClusterView)
 	s.start("peers", n.runPeers)
 	s.start("background", n.runBackground)
+	s.start("sites", n.runSites)
 	s.start("coordinator", n.coordinator.Run)
 	s.start("change feed", n.feed.Run)
 	s.start("active expiry", n.runActiveExpiry)
@@ -98,6 +99,14 @@ func (n *Node) runBackground(ctx context.Context) error {
 	g.Go(func() error { return n.users.DropHistoryForOlderMembers(ctx) })
 	g.Go(func() error { return n.gate.RaiseFormat(ctx, n.store, n.log) })
 	return g.Wait()
+}
+
+// runSites links this site to the others, once the node is a member with usable data.
+func (n *Node) runSites(ctx context.Context) error {
+	if !await(ctx, n.ready) {
+		return nil
+	}
+	return n.sites.Run(ctx)
 }
 
 // runActiveExpiry removes expired fields, once the node is a member with usable data.

@@ -63,7 +63,7 @@ func (id ID) String() string { return string(id.Text()) }
 // each node has a side: a number below Sides, which is 0 for the slot leader as long as nothing
 // fails. A node generates only sequence numbers with (seq >> sideBits) % Sides == side.
 const (
-	Sides    = 64
+	Sides    = 512
 	sideBits = 32
 )
 

@@ -142,6 +142,13 @@ func (t *Tracker) sendQueue(spare []Touch) []Touch {
 	if r == nil || len(touches) == 0 {
 		return touches
 	}
+	for _, site := range r.OtherSites() { // an eviction there takes the key here too
+		for _, b := range encodeByOwner(site, touches) {
+			if t.opts.Peers.Up(b.owner) {
+				t.opts.Peers.Call(b.owner, peer.Bulk, peer.KindTouch, b.body, time.Now().Add(sendTimeout), func(peer.Reply) {})
+			}
+		}
+	}
 	t.sendBatches(encodeByOwner(r, touches))
 	return touches
 }

@@ -109,6 +109,13 @@ func ParseDatabases(text string) (Databases, error) {
 // Contains reports whether a database is in the set.
 func (d *Databases) Contains(db uint8) bool { return !d.excluded[db] }
 
+// Exclude takes some databases out of the set.
+func (d *Databases) Exclude(some func(db uint8) bool) {
+	for db := range d.excluded {
+		d.excluded[db] = d.excluded[db] || some(uint8(db))
+	}
+}
+
 // String returns the set in the form that ParseDatabases reads.
 func (d Databases) String() string {
 	if d == (Databases{}) {

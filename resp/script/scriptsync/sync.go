@@ -123,7 +123,9 @@ func (s *Syncer) Publish(k scriptstore.Kind, items ...scriptstore.Item) error {
 			up = append(up, name)
 		}
 	}
-	s.opt.Mesh.Ask(ctx, up, peer.KindScriptStore, scriptstore.AppendItems([]byte{opStore, byte(k)}, items...), requestTimeout)
+	request := scriptstore.AppendItems([]byte{opStore, byte(k)}, items...)
+	s.opt.Mesh.TellOtherSites(peer.KindScriptStore, request)
+	s.opt.Mesh.Ask(ctx, up, peer.KindScriptStore, request, requestTimeout)
 	return nil
 }
 

@@ -21,6 +21,7 @@ import (
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/sites"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -77,6 +78,9 @@ type Config struct {
 	Tokens     int    // tokens of a node of weight 1; for placements that use tokens
 	Weight     int    // share of the ring, relative to the other nodes
 	Zone       string // failure domain: owners are spread over zones
+	Site       string // data centre: each site has its own owners of every key
+	// SuspendAfter is how long another site may be silent before this one goes on without it.
+	SuspendAfter time.Duration
 
 	Durability  string // "always", "one" or "interval"
 	ClockMax    int    // pairs kept in a vector clock
@@ -138,14 +142,16 @@ const (
 	maxAddrs      = 16
 	maxFirstNodes = 64
 	maxClockMax   = 1 << 16
-	maxSiblings   = 1 << 16
-	maxKeySize    = 1 << 20
-	maxValueSize  = 512 << 20 // Redis's own limit
-	MinCache      = 8 << 20
-	minTimeout    = 10 * time.Millisecond
-	minThreshold  = 100 * time.Microsecond
-	maxTimeout    = time.Minute
-	maxMaxClients = 1 << 20
+	// minSuspendAfter is well above the restart of a node.
+	minSuspendAfter = 10 * time.Second
+	maxSiblings     = 1 << 16
+	maxKeySize      = 1 << 20
+	maxValueSize    = 512 << 20 // Redis's own limit
+	MinCache        = 8 << 20
+	minTimeout      = 10 * time.Millisecond
+	minThreshold    = 100 * time.Microsecond
+	maxTimeout      = time.Minute
+	maxMaxClients   = 1 << 20
 )
 
 // Values of Config.AddrMode.
@@ -169,6 +175,7 @@ func Default() Config {
 		Weight:         1,
 		Durability:     "always",
 		ClockMax:       10,
+		SuspendAfter:   sites.DefaultSuspendAfter,
 		CacheBytes:     128 << 20,
 		MinFreeDisk:    64 << 20,
 		HintLimit:      256 << 20,
@@ -252,6 +259,12 @@ func (c Config) validateName() error {
 	}
 	if c.Name != "" && !plainWord(c.Name) {
 		return fmt.Errorf("--name %q: use letters, digits, '.', '-' and '_'", c.Name)
+	}
+	if err := sites.CheckName(c.Site); c.Site != "" && err != nil {
+		return fmt.Errorf("--site: %w", err)
+	}
+	if c.SuspendAfter < minSuspendAfter {
+		return fmt.Errorf("--site-suspend-after is %v, must be at least %v", c.SuspendAfter, minSuspendAfter)
 	}
 	if c.Zone != "" && (len(c.Zone) > maxNameLen || !plainWord(c.Zone)) {
 		return fmt.Errorf("--zone %q: use at most %d letters, digits, '.', '-' and '_'", c.Zone, maxNameLen)

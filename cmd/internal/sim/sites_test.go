@@ -1,0 +1,216 @@
+package sim
+
+import (
+	"fmt"
+	"strings"
+	"sync"
+	"testing"
+	"time"
+)
+
+// localLatency is far more than a command takes within a site, and less than one way to another site.
+const localLatency = 30 * time.Millisecond
+
+// keepBusy runs commands of all paths at a node, until the result is called. That returns how many rounds
+// there were. No command may fail, or wait for another site.
+func (s *siteRun) keepBusy(node string) (stop func() int) {
+	client, done, rounds := s.newClient(node), make(chan struct{}), 0
+	var busy sync.WaitGroup
+	busy.Go(func() {
+		defer client.Close()
+		for ; ; rounds++ {
+			select {
+			case <-done:
+				return
+			case <-time.After(250 * time.Millisecond):
+			}
+			for _, command := range []string{"SET @:# v", "GET @:#", "INCR total", "MSET a@ # b@ #", "SADD set @:#", "PUBLISH news #"} {
+				began := time.Now()
+				_, err := client.Do(strings.Fields(strings.NewReplacer("@", node, "#", fmt.Sprint(rounds)).Replace(command))...)
+				if took := time.Since(began); err != nil || took > localLatency {
+					s.t.Errorf("%s at %s in round %d has taken %v: %v", command, node, rounds, took, err)
+				}
+			}
+		}
+	})
+	return func() int {
+		close(done)
+		busy.Wait()
+		return rounds
+	}
+}
+
+// Both sites take commands at local latency while the link is up, cut and healing, and converge.
+func TestSitesThroughACut(t *testing.T) {
+	inTwoSites(t, nil, func(s *siteRun) {
+		time.Sleep(3 * time.Second)
+		s.want("eu1", "SET doomed v", "OK")
+		if took := s.await("us2", "GET doomed", "v"); took > wanDelay+50*time.Millisecond {
+			t.Errorf("a write has taken %v to the other site", took)
+		}
+		s.each("eu1", 8, "INCR warm:#")
+		stopEU, stopUS := s.keepBusy("eu2"), s.keepBusy("us3")
+		time.Sleep(2 * time.Second)
+		s.cut("us")
+		s.want("us1", "DEL doomed", "(integer) 1")
+		s.each("eu1", 1500, "SET backlog:# v")
+		time.Sleep(12 * time.Second)
+		s.Net.Heal()
+		if took := s.await("us1", "EXISTS backlog:0 backlog:700 backlog:1499", "(integer) 3"); took > 5*time.Second {
+			t.Errorf("the backlog has taken %v", took)
+		}
+		time.Sleep(5 * time.Second)
+		rounds := stopEU() + stopUS()
+		for _, node := range []string{"eu3", "us1"} {
+			s.await(node, "GET total", fmt.Sprint(rounds))
+			s.await(node, "SCARD set", fmt.Sprint("(integer) ", rounds))
+			s.await(node, "DBSIZE", fmt.Sprint("(integer) ", 8+1500+rounds+6))
+			s.want(node, "GET doomed", "(nil)")
+		}
+		s.awaitCollected(1, "eu", "us")
+	})
+}
+
+// A new site serves nothing before it has all data, and a site that leaves takes no write with it.
+func TestSitesComeAndGo(t *testing.T) {
+	inSite(t, 3, nil, func(s *siteRun) {
+		s.each("eu1", 1000, "SET k:# v")
+		s.each("eu1", 3000, "RPUSH list #")
+		s.startSite("us", 2)
+		s.await("us1", "GET k:1", "-LOADING")
+		s.want("eu1", "DQUORUM SITES 2", "-ERR SITES 2 needs a second site")
+		s.want("eu1", "DCLUSTER SITE ADD us", "Nodes that are started")
+		s.await("us1", "DBSIZE", "-LOADING site us has yet to copy")
+		time.Sleep(5 * time.Second)
+		s.want("us2", "GET k:1", "-LOADING site us")
+		s.Net.SetDelay("us3", "eu1", wanDelay, wanDelay)
+		succeed(t, s.Start("us3"))
+		s.await("us3", "LLEN list", "(integer)")
+		s.want("us3", "LLEN list", "(integer) 3000")
+		s.want("us3", "DBSIZE", "(integer) 1001")
+
+		s.cut("eu")
+		s.each("eu2", 100, "SET late:# v")
+		time.Sleep(3 * time.Second)
+		s.want("us1", "DCLUSTER SITE REMOVE eu", "-ERR site eu may have writes that no other site has")
+		s.want("us1", "DCLUSTER SITE REMOVE us", "-ERR us1 is in site us itself")
+		s.Net.Heal()
+		s.await("us1", "DCLUSTER SITE REMOVE eu", "Site eu refuses writes")
+		s.await("eu3", "DEL nothing", "-READONLY site eu is leaving")
+		s.await("us1", "DCLUSTER SITE SUSPEND eu PLAN", "-ERR there is no site eu")
+		s.want("us2", "DBSIZE", "(integer) 1101")
+		time.Sleep(5 * time.Second)
+		if s.Reap(); len(s.nodesOf("eu")) > 0 {
+			t.Errorf("%v still run", s.nodesOf("eu"))
+		}
+	})
+}
+
+// One site at a time writes a database that has a home, so no job is popped twice while the home moves.
+func TestSitesHome(t *testing.T) {
+	inTwoSites(t, nil, func(s *siteRun) {
+		s.want("us1", "DCLUSTER SITE HOME eu DATABASES 0", "All sites refuse")
+		s.await("us1", "DEL jobs", "-READONLY database 0 has its home in site eu")
+		s.await("eu1", "DEL jobs", "(integer) 0")
+		for _, command := range []string{"FLUSHALL", "BLPOP jobs 0", "MSET a 1 b 2", "EVAL return(redis.call('set','a','1')) 0"} {
+			s.want("us1", command, "-READONLY")
+		}
+		s.want("us2", "SELECT 1", "OK")
+		s.want("us2", "SET free v", "OK")
+		s.want("us2", "MOVE free 0", "-READONLY")
+		s.want("us2", "GET free", "v")
+
+		const jobs = 400
+		s.each("eu1", jobs, "RPUSH jobs #")
+		var popped sync.Map
+		var workers sync.WaitGroup
+		for _, node := range s.Names() {
+			client := s.newClient(node)
+			workers.Go(func() {
+				defer client.Close()
+				for until := time.Now().Add(awaitLimit); time.Now().Before(until); time.Sleep(100 * time.Millisecond) {
+					switch job, err := client.Do("LPOP", "jobs"); {
+					case err != nil && !strings.HasPrefix(err.Error(), "READONLY"):
+						t.Errorf("LPOP at %s: %v", node, err)
+					case err != nil:
+						if n, _ := client.Do("LLEN", "jobs"); n == int64(0) {
+							return
+						}
+					case job == nil:
+						return
+					default:
+						if first, twice := popped.LoadOrStore(job, node); twice {
+							t.Errorf("job %v is popped at %v and at %s", job, first, node)
+						}
+					}
+				}
+			})
+			time.Sleep(100 * time.Millisecond)
+		}
+		s.want("eu1", "DCLUSTER SITE HOME us DATABASES 0", "All sites refuse")
+		t.Log("the move has taken", s.await("us1", "DEL nothing", "(integer) 0"))
+		workers.Wait()
+		if last, _ := popped.Load(fmt.Sprint(jobs - 1)); siteOf(fmt.Sprint(last)) != "us" {
+			t.Errorf("the last job is popped at %v", last)
+		}
+
+		s.cut("us")
+		time.Sleep(3 * time.Second)
+		s.want("eu1", "DCLUSTER SITE HOME eu DATABASES 0", "-ERR the home would have to wait")
+		s.want("eu1", "DCLUSTER SITE HOME eu DATABASES 0 FORCE", "Site eu takes the home")
+		s.await("eu2", "RPUSH jobs forced", "(integer) 1")
+		s.Net.Heal()
+		s.await("us1", "DEL nothing", "-READONLY")
+	})
+}
+
+// What two sites have acknowledged survives the loss of the first.
+func TestSitesAcknowledge(t *testing.T) {
+	inTwoSites(t, nil, func(s *siteRun) {
+		s.want("eu2", "DQUORUM SITES 2", "OK")
+		for i, command := range []string{"SET k# v", "INCR k#", "MSET k# v other# v", "HSET k# f v", "EVAL return(redis.call('set',KEYS[1],'v')) 1 k#", "DPUT k# v"} {
+			for n := range 3 { // at different leaders
+				key := fmt.Sprintf("%d%d", i, n)
+				if reply := s.do("eu2", strings.ReplaceAll(command, "#", key)); strings.HasPrefix(reply, "-") {
+					t.Fatalf("%s: %s", command, reply)
+				}
+				s.want("us3", "EXISTS k"+key, "(integer) 1")
+			}
+		}
+		stop := s.keepBusy("eu1")
+		s.cut("eu")
+		for _, command := range []string{"INCR a", "INCR b", "INCR c", "SET d v", "MSET e v f v"} {
+			s.want("eu2", command, "-UNCERTAIN the write is stored in this site")
+		}
+		stop()
+		for _, node := range s.nodesOf("eu") {
+			succeed(t, s.Crash(node, true, 0))
+		}
+		s.await("us1", "DCLUSTER SITE REMOVE eu FORCE", "Site eu is removed at once")
+		s.want("us1", "DEL k00", "(integer) 1")
+		s.awaitCollected(1, "us")
+	})
+}
+
+// While a site is away, the others collect the tombstones of new keys, and keep those of old keys.
+func TestSitesSuspension(t *testing.T) {
+	inTwoSites(t, nil, func(s *siteRun) {
+		s.each("eu1", 50, "SET old:# v")
+		s.await("us1", "DBSIZE", "(integer) 50")
+		s.cut("us")
+		s.await("eu1", "DCLUSTER SITE RESUME us PLAN", "Site us and this one")
+		time.Sleep(15 * time.Second) // until the seal
+		s.each("eu2", 50, "DEL old:#")
+		for _, command := range []string{"SET new:# v", "INCR count:#", "HSET hash:# f v", "DEL new:# count:# hash:#", "SET kept:# v"} {
+			s.each("eu2", 100, command)
+		}
+		s.awaitCollected(300, "eu")
+		if time.Sleep(5 * time.Second); s.collected("eu") != 300 {
+			t.Errorf("%d cells are collected, and 300 were born in the suspension", s.collected("eu"))
+		}
+		s.Net.Heal()
+		t.Log("converged after", s.await("us2", "DBSIZE", "(integer) 100"))
+		s.awaitCollected(350, "eu", "us")
+		s.want("eu3", "DBSIZE", "(integer) 100")
+	})
+}

@@ -1,0 +1,238 @@
+package sites
+
+import (
+	"cmp"
+	"fmt"
+	"slices"
+	"strings"
+
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/peer"
+)
+
+// Change is a change of sites that an operator requests.
+type Change struct {
+	Kind      ring.Kind // AddSite, RemoveSite, SetHome, Suspend or Resume
+	Site      string    // SetHome: "" takes the home away
+	This      string    // AddSite: the name for the existing site, if it has none
+	Nodes     int       // AddSite: how many have to join before it loads; 0: N, or as many as this site has if that is fewer
+	Databases []uint8   // SetHome
+	Force     bool      // RemoveSite, SetHome: do not wait for the other sites
+	DryRun    bool
+}
+
+// NoHome stands for no site where an operator names a home.
+const NoHome = "none"
+
+// maxName bounds the name of a site.
+const maxName = 63
+
+// CheckName returns an error unless a site may have a name.
+func CheckName(name string) error {
+	const allowed = "abcdefghijklmnopqrstuvwxyzABCDEFGHIJKLMNOPQRSTUVWXYZ0123456789-_"
+	if name == "" || len(name) > maxName || strings.Trim(name, allowed) != "" || strings.EqualFold(name, NoHome) {
+		return fmt.Errorf("%q cannot name a site: use 1 to %d letters, digits, '-' and '_', but not %q", name, maxName, NoHome)
+	}
+	return nil
+}
+
+// plan is the events of a change, and what follows from them in whole sentences.
+type plan struct {
+	events []ring.Event
+	text   string
+}
+
+func refuse(format string, args ...any) (plan, error) {
+	return plan{}, &gossip.RefusedError{Reason: fmt.Sprintf(format, args...)}
+}
+
+// Change begins a change, and says what will happen. It returns when the change is on this node's disk,
+// or with a *gossip.RefusedError if the change would do harm or makes no sense.
+func (s *Sites) Change(c Change) (string, error) {
+	v := s.opts.Mesh.View()
+	if v.Ring == nil {
+		return "", s.opts.Mesh.LoadingError()
+	}
+	p, err := s.plan(v, c)
+	if err != nil || c.DryRun {
+		return p.text, err
+	}
+	s.opts.Gate.Require(peer.VersionSites)
+	for _, e := range p.events {
+		if e.Of = cmp.Or(e.Of, new(ring.SiteEvent)); err == nil {
+			err = s.add(e)
+		}
+	}
+	return p.text, err
+}
+
+func (s *Sites) plan(v *gossip.View, c Change) (plan, error) {
+	r, site := v.Ring, v.Ring.OfSite(c.Site)
+	switch older := s.opts.Gate.OlderMembers(peer.VersionSites); {
+	case len(older) > 0:
+		return refuse("sites need this release on all nodes: upgrade %s first", strings.Join(older, ", "))
+	case !v.Speaks(uint8(peer.VersionSites)):
+		return refuse("this node has never heard from some members, which may run an older release: start them first")
+	case c.Kind == ring.AddSite:
+		return s.planAdd(r, c)
+	case c.Kind == ring.SetHome && c.Site == "":
+		return planNoHome(c), nil
+	case r.Site() == "":
+		return refuse("the cluster has one site, which has no name: there is no site %s", c.Site)
+	case site == nil:
+		return refuse("there is no site %s, only %s", c.Site, strings.Join(ring.SiteNames(r.Sites()), ", "))
+	case c.Kind == ring.SetHome:
+		return s.planHome(r, site, c)
+	case site == r:
+		return refuse("%s is in site %s itself: ask a node of another site", s.opts.Mesh.Self, c.Site)
+	case c.Kind == ring.RemoveSite:
+		return s.planRemove(r, site, c)
+	case c.Kind == ring.Suspend:
+		return planSuspend(r, site)
+	}
+	return planResume(r, site)
+}
+
+// obstacle returns why a transition among some sites could not end now; "" if it could.
+func (s *Sites) obstacle(r *ring.Ring, sites ...*ring.Ring) string {
+	var down []string
+	for _, m := range ring.MembersOf(sites) {
+		if !s.isUp(m.Name) {
+			down = append(down, m.Name)
+		}
+	}
+	if len(down) > 0 {
+		return strings.Join(down, ", ") + " cannot be reached"
+	}
+	for _, site := range sites {
+		if !r.IsLinked(site) {
+			return "site " + site.Site() + " is suspended"
+		}
+		if site.Changing() {
+			return "slots are changing their owners in site " + cmp.Or(site.Site(), "this")
+		}
+	}
+	return ""
+}
+
+func (s *Sites) planAdd(r *ring.Ring, c Change) (p plan, _ error) {
+	this := cmp.Or(r.Site(), c.This, s.opts.Name)
+	switch err := cmp.Or(CheckName(c.Site), CheckName(cmp.Or(this, c.Site))); {
+	case err != nil:
+		return refuse("%v", err)
+	case this == "":
+		return refuse("the existing site needs a name too: give it with --this NAME")
+	case c.This != "" && this != c.This, s.opts.Name != "" && this != s.opts.Name:
+		return refuse("%s is in site %s, not in %s", s.opts.Mesh.Self, cmp.Or(r.Site(), s.opts.Name), c.This)
+	case r.OfSite(c.Site) != nil:
+		return refuse("there is a site %s already: a new node joins it with --site %[1]s", c.Site)
+	case len(r.Sites()) == ring.MaxSites:
+		return refuse("a cluster has at most %d sites", ring.MaxSites)
+	case r.Site() == "":
+		p = plan{[]ring.Event{{Kind: ring.NameSite, Site: this}}, fmt.Sprintf("The site of %s is called %s from now on. ", strings.Join(r.Names(), ", "), this)}
+	}
+	if this == c.Site {
+		return plan{p.events, strings.TrimSpace(p.text)}, nil
+	}
+	if why := s.obstacle(r, r.Sites()...); why != "" {
+		return refuse("a new site needs all that every node holds, and %s: try again when that has ended", why)
+	}
+	nodes := cmp.Or(c.Nodes, min(r.Config().N, len(r.Members())))
+	p.events = append(p.events, ring.Event{Kind: ring.AddSite, Site: c.Site, MinMembers: nodes})
+	p.text += fmt.Sprintf("Nodes that are started with --site %s join the new site. Once it has %d of them, it copies all data over the link, and then serves clients.", c.Site, nodes)
+	if len(r.Sites()) == 1 {
+		p.text += " From then on, pops, SET NX and WATCH are exclusive only within a site, unless their database has a home."
+	}
+	return p, nil
+}
+
+func (s *Sites) planRemove(r, site *ring.Ring, c Change) (plan, error) {
+	events, homes := []ring.Event{{Kind: ring.RemoveSite, Site: c.Site, Of: &ring.SiteEvent{Force: c.Force}}}, homesOf(site)
+	heir := slices.IndexFunc(r.Sites(), func(o *ring.Ring) bool { return o != site && o.State() == ring.Active })
+	why := "no other site is active"
+	if heir >= 0 {
+		why = s.obstacle(r, site, r.Sites()[heir])
+	}
+	switch {
+	case site.State() == ring.Loading:
+		return plan{events, fmt.Sprintf("Site %s is still loading, and takes no writes. It is removed at once, and its nodes stop.", c.Site)}, nil
+	case c.Force && why == "" && site.State() == ring.Active:
+		return refuse("site %s answers: remove it without --force, which loses nothing", c.Site)
+	case c.Force:
+		text := fmt.Sprintf("Site %s is removed at once and for good. Writes that have not left it are lost, and its last transactions may remain in part. Never remove this site from that side too.", c.Site)
+		if homes != "" {
+			text += fmt.Sprintf(" Site %s becomes the home of databases %s.", r.Site(), homes)
+		}
+		if heir < 0 {
+			text += fmt.Sprintf(" Site %s is not active yet: all data that it has not copied are lost too.", r.Site())
+		}
+		return plan{events, text}, nil
+	case site.State() == ring.Leaving:
+		return refuse("site %s is leaving already", c.Site)
+	case why != "":
+		return refuse("site %s may have writes that no other site has, and %s. Try again when that has ended. If the site is gone for good, --force gives those writes up", c.Site, why)
+	case homes != "":
+		return refuse("site %s is the home of databases %s: move them first, with dynaring cluster site home %[2]s %s", c.Site, homes, r.Site())
+	}
+	return plan{events, fmt.Sprintf("Site %s refuses writes with READONLY from now on. Once site %s has all of its writes, it is removed and its nodes stop. Move its clients first.", c.Site, r.Sites()[heir].Site())}, nil
+}
+
+func homeEvent(c Change) []ring.Event {
+	return []ring.Event{{Kind: ring.SetHome, Site: c.Site, Of: &ring.SiteEvent{Databases: c.Databases, Force: c.Force}}}
+}
+
+func planNoHome(c Change) plan {
+	return plan{homeEvent(c), fmt.Sprintf("Every site may write databases %s. Pops, SET NX and WATCH are then exclusive only within a site.", listDatabases(c.Databases))}
+}
+
+func (s *Sites) planHome(r, site *ring.Ring, c Change) (plan, error) {
+	involved, changes := []*ring.Ring{site}, false
+	for _, db := range c.Databases {
+		home, moving := r.Home(db)
+		changes = changes || home != c.Site || moving && c.Force
+		for _, o := range site.OtherSites() {
+			if (home == "" || home == o.Site() || moving) && o.State() != ring.Loading && !slices.Contains(involved, o) {
+				involved = append(involved, o)
+			}
+		}
+	}
+	databases, why := listDatabases(c.Databases), s.obstacle(r, involved...)
+	switch {
+	case site.State() != ring.Active:
+		return refuse("site %s is not active, so it cannot be a home", c.Site)
+	case !changes:
+		return refuse("site %s is the home of databases %s already, or is becoming that", c.Site, databases)
+	case c.Force && site != r:
+		return refuse("only site %s itself can take a home by force: ask one of its nodes", c.Site)
+	case c.Force:
+		return plan{homeEvent(c), fmt.Sprintf("Site %s takes the home of databases %s at once, without the writes that have not arrived here. A site that is only cut off goes on writing them until the link is back, so a lock can be held twice and a job can run twice.", c.Site, databases)}, nil
+	case why != "":
+		return refuse("the home would have to wait, and no site could write meanwhile: %s. Try again when that has ended. If the old home is lost, --force takes it at once", why)
+	}
+	return plan{homeEvent(c), fmt.Sprintf("All sites refuse writes to databases %s with READONLY, until site %s has all earlier ones, which takes some seconds. From then on only site %[2]s writes them.", databases, c.Site)}, nil
+}
+
+func planSuspend(r, site *ring.Ring) (plan, error) {
+	if isHeld(r, site) {
+		return refuse("site %s is suspended already", site.Site())
+	}
+	staying := slices.DeleteFunc(slices.Clone(r.Sites()), func(o *ring.Ring) bool { return o == site || !r.IsLinked(o) })
+	return plan{
+		[]ring.Event{{Kind: ring.Suspend, Of: &ring.SiteEvent{Sites: ring.SiteNames(staying), Force: true}}},
+		fmt.Sprintf("No writes pass between site %s and the others, even if it answers, until you say: dynaring cluster site resume %[1]s. No write is lost, and the sites converge after that.", site.Site()),
+	}, nil
+}
+
+func planResume(r, site *ring.Ring) (p plan, _ error) {
+	for _, suspension := range r.Suspensions() {
+		if suspension.Separates(r, site) {
+			p.events = append(p.events, ring.Event{Kind: ring.Resume, Since: suspension.ID})
+		}
+	}
+	if len(p.events) == 0 {
+		return refuse("site %s is not suspended", site.Site())
+	}
+	p.text = fmt.Sprintf("Site %s and this one compare all their data, and converge. If it does not answer, it is suspended again after a while.", site.Site())
+	return p, nil
+}

@@ -1,0 +1,163 @@
+package sites
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/hint"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
+)
+
+// This file is hinted handoff between sites. A hint is for a site, not for one of its nodes. Hints only
+// spare the exchange a walk through all keys: it repairs whatever they do not cover.
+
+const (
+	// handoffPoll is how soon a site's return is noticed.
+	handoffPoll = 250 * time.Millisecond
+	// pageCells bounds a page of hints.
+	pageCells = 512
+	// One round trip carries a window of up to maxWindow pages. The window doubles if the round trip has taken
+	// less than quickWindow, and halves otherwise, so that a slow link gets no message that is too old.
+	maxWindow   = 16
+	quickWindow = time.Second
+)
+
+// runHints stores the cells of failed messages as hints, until ctx ends.
+func (l *link) runHints(ctx context.Context) {
+	for {
+		select {
+		case <-l.lost:
+		case <-ctx.Done():
+			return
+		}
+		l.mu.Lock()
+		failed := l.failed
+		l.failed = nil
+		l.mu.Unlock()
+		for _, m := range failed {
+			l.replica.Apply(&replica.ApplyBatch{Cells: m.cells, For: hint.ForSite(m.site), Read: m.made, Done: func(error) { l.release(m) }})
+		}
+	}
+}
+
+// runHandoff delivers the hints for each site until ctx ends. It drops those for a site that is suspended or gone.
+func (s *Sites) runHandoff(ctx context.Context) error {
+	var passes sync.WaitGroup
+	defer passes.Wait()
+	var busy sync.Map
+	for pace.Sleep(ctx, handoffPoll) == nil {
+		for _, account := range s.opts.Replica.HintAccounts().Sites() {
+			site, _ := account.Site()
+			if to := linkedSite(s.ring(), site); account.IsEmpty() || to != nil && !s.reaches(to) {
+				continue
+			}
+			if _, running := busy.LoadOrStore(site, true); running {
+				continue
+			}
+			passes.Go(func() {
+				defer busy.Delete(site)
+				if err := s.handOff(ctx, site); err != nil {
+					s.opts.Logger.Debug("cannot hand off all hints for a site, will try again", "site", site, "err", err)
+					_ = pace.Sleep(ctx, retryEvery) // the loop notices the end of ctx
+				}
+			})
+		}
+	}
+	return nil
+}
+
+// linkedSite returns the ring of another site; nil if it is gone, or no cell may be sent there.
+func linkedSite(r *ring.Ring, name string) *ring.Ring {
+	if site := r.OfSite(name); site != nil && r.IsLinked(site) {
+		return site
+	}
+	return nil
+}
+
+// reaches reports whether some member of a site is up.
+func (s *Sites) reaches(site *ring.Ring) bool {
+	return slices.ContainsFunc(site.Names(), s.opts.Mesh.Peers.Up)
+}
+
+// handOff makes one pass over the hints for a site. Hints that fail do not hold up the rest.
+func (s *Sites) handOff(ctx context.Context, site string) (failed error) {
+	var after []byte
+	for window := 1; ; {
+		read := time.Now()
+		pages, err := s.readHints(ctx, site, after, window)
+		if err != nil {
+			return err
+		}
+		to := linkedSite(s.ring(), site) // after the read: see Sites.runSeals
+		if to != nil && !s.reaches(to) {
+			return peer.ErrUnreachable
+		}
+		bytes, err := s.deliverHints(site, to, pages, read)
+		if err == nil && time.Since(read) < quickWindow {
+			window = min(2*window, maxWindow)
+		} else {
+			window, failed = max(window/2, 1), err
+		}
+		if after = pages[len(pages)-1].Next; len(after) == 0 {
+			return failed
+		}
+		if err := s.opts.Pace.Wait(ctx, bytes); err != nil {
+			return err
+		}
+	}
+}
+
+// readHints reads at least one page of hints, and at most so many.
+func (s *Sites) readHints(ctx context.Context, site string, after []byte, most int) (pages []wire.Page, _ error) {
+	for {
+		page, err := s.opts.Replica.Hints(ctx, hint.ForSite(site), after, pageCells)
+		if pages, after = append(pages, page), page.Next; err != nil || len(after) == 0 || len(pages) == most {
+			return pages, err
+		}
+	}
+}
+
+// deliverHints sends pages of hints to a site, all at once, and drops those that it has stored. If to is
+// nil, it only drops them.
+func (s *Sites) deliverHints(site string, to *ring.Ring, pages []wire.Page, read time.Time) (bytes int, _ error) {
+	results, parts := make(chan error), 0
+	drop := func(cells []wire.KeyedCell) { // a hint that has changed meanwhile stays
+		done := make(chan error, 1)
+		s.opts.Replica.Drop(&replica.DropBatch{For: hint.ForSite(site), Cells: cells, Done: func(err error) { done <- err }})
+		results <- <-done
+	}
+	for _, page := range pages {
+		if bytes += bytesOf(page.Cells...); to == nil {
+			parts++
+			go drop(page.Cells)
+			continue
+		}
+		p := newPacker(to, &s.opts.Mesh.Peers)
+		p.add(quorum.Shipment{Cells: page.Cells, Made: read})
+		for _, m := range p.messages {
+			parts++
+			answer := make(chan error, 1)
+			m.send(&s.opts.Mesh.Peers, peer.Bulk, read.Add(wire.OpLifetime), func(err error) { answer <- err })
+			go func() {
+				if err := <-answer; err != nil {
+					results <- err
+					return
+				}
+				drop(m.cells)
+			}()
+		}
+	}
+	var all []error
+	for range parts {
+		all = append(all, <-results)
+	}
+	return bytes, errors.Join(all...)
+}

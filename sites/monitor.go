@@ -1,0 +1,194 @@
+package sites
+
+import (
+	"context"
+	"encoding/json"
+	"maps"
+	"slices"
+	"sync"
+	"sync/atomic"
+	"time"
+
+	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/peer"
+)
+
+const (
+	// surveyEvery is the pause between two surveys, and surveyTimeout how long a member may take to answer.
+	surveyEvery   = time.Second
+	surveyTimeout = time.Second
+)
+
+// Backlog is what a site may lack of one node's writes, or of those of several. Nodes send it to each
+// other, so the JSON keys are part of the protocol.
+type Backlog struct {
+	Lag       time.Duration // the age of the oldest write that the site has not acknowledged
+	Hints     int64         // cells
+	HintBytes int64
+	Unsynced  int  // slots that have changed since they were last compared
+	Resyncing bool // not all slots have been compared since the site has come back
+	Reached   bool // some member of the site is up
+}
+
+func (b *Backlog) add(o Backlog) {
+	b.Lag, b.Hints, b.HintBytes, b.Unsynced = max(b.Lag, o.Lag), b.Hints+o.Hints, b.HintBytes+o.HintBytes, b.Unsynced+o.Unsynced
+	b.Resyncing, b.Reached = b.Resyncing || o.Resyncing, b.Reached || o.Reached
+}
+
+// survey is what all members have answered at one time. It is immutable.
+type survey struct {
+	backlogs  map[string]map[string]Backlog // by member and site; only of those that have answered
+	roundTrip map[string]time.Duration      // by member
+	sent      map[string]uint64             // by site: bytes from this node's peer connections, since its start
+}
+
+// answered returns the members of a site that have answered.
+func (s *survey) answered(site *ring.Ring) []string {
+	return slices.DeleteFunc(site.Names(), func(name string) bool { return s.backlogs[name] == nil })
+}
+
+// backlog returns what the site to may lack of the writes of the site from.
+func (s *survey) backlog(from, to *ring.Ring) (sum Backlog) {
+	for _, name := range from.Names() {
+		sum.add(s.backlogs[name][to.Site()])
+	}
+	return sum
+}
+
+// isHandedOff reports whether two sites answer, and neither is handing off many hints to the other.
+func (s *survey) isHandedOff(a, b *ring.Ring) bool {
+	handsOff := func(from, to *ring.Ring) bool {
+		return slices.ContainsFunc(from.Names(), func(name string) bool {
+			backlog := s.backlogs[name][to.Site()]
+			return backlog.Reached && backlog.Hints >= pageCells
+		})
+	}
+	return len(s.answered(b)) > 0 && !handsOff(a, b) && !handsOff(b, a)
+}
+
+// monitor surveys the members of all sites.
+type monitor struct {
+	mesh *mesh.Mesh
+	own  func() map[string]Backlog
+	last atomic.Pointer[survey]
+
+	bytesOut map[connection]uint64 // at the last survey; only runSurvey uses it
+}
+
+// connection names a peer connection.
+type connection struct {
+	peer     string
+	class    peer.Class
+	accepted bool
+}
+
+func newMonitor(m *mesh.Mesh, own func() map[string]Backlog) *monitor {
+	mon := &monitor{mesh: m, own: own}
+	mon.last.Store(new(survey))
+	return mon
+}
+
+func (m *monitor) latest() *survey { return m.last.Load() }
+
+// runSurvey asks all members that are up for their backlogs.
+func (m *monitor) runSurvey(r *ring.Ring) *survey {
+	s := &survey{backlogs: map[string]map[string]Backlog{m.mesh.Self: m.own()}, roundTrip: map[string]time.Duration{}, sent: m.countSent(r)}
+	var mu sync.Mutex
+	var asks sync.WaitGroup
+	for _, name := range m.mesh.AllOthers(r) {
+		if !m.mesh.Peers.Up(name) {
+			continue
+		}
+		asks.Go(func() {
+			began, backlogs := time.Now(), map[string]Backlog{}
+			if body, err := m.mesh.Asker(name, peer.Foreground, surveyTimeout)(peer.KindSites, nil); err == nil && json.Unmarshal(body, &backlogs) == nil {
+				mu.Lock()
+				defer mu.Unlock()
+				s.backlogs[name], s.roundTrip[name] = backlogs, time.Since(began)
+			}
+		})
+	}
+	asks.Wait()
+	m.last.Store(s)
+	return s
+}
+
+// countSent adds what the connections to each other site have sent since the last survey.
+func (m *monitor) countSent(r *ring.Ring) map[string]uint64 {
+	sent, bytesOut := map[string]uint64{}, map[connection]uint64{}
+	maps.Copy(sent, m.latest().sent)
+	for _, c := range m.mesh.Peers.Stats() {
+		if id := (connection{c.Name, c.Class, c.Accepted}); r.IsRemote(c.Name) {
+			before := m.bytesOut[id]
+			if before > c.BytesOut { // it is a new connection
+				before = 0
+			}
+			sent[r.SiteOf(c.Name).Site()] += c.BytesOut - before
+			bytesOut[id] = c.BytesOut
+		}
+	}
+	m.bytesOut = bytesOut
+	return sent
+}
+
+// ServeBacklog answers a request of kind [peer.KindSites] with the backlogs of this node's last survey.
+func (s *Sites) ServeBacklog(req *peer.Request) {
+	body, _ := json.Marshal(s.monitor.latest().backlogs[s.opts.Mesh.Self]) // it cannot fail
+	if string(body) == "null" {
+		body = []byte("{}")
+	}
+	req.Reply(body)
+}
+
+// ownBacklog returns what each other site may lack of this node's writes.
+func (s *Sites) ownBacklog() map[string]Backlog {
+	r, backlogs, up := s.ring(), map[string]Backlog{}, map[string]bool{}
+	for _, m := range r.Everyone() {
+		up[m.Name] = s.opts.Mesh.Peers.Up(m.Name)
+	}
+	var exchange antientropy.Status
+	s.exchange.FillStatus(&exchange, up)
+	for _, site := range r.OtherSites() {
+		b := Backlog{Lag: s.link.lag(site.Site()), Reached: s.reaches(site), Unsynced: s.exchange.Unsynced(site.Names())}
+		for _, name := range site.Names() {
+			_, resyncing := exchange.Resyncs[name]
+			if b.Resyncing = b.Resyncing || resyncing; resyncing || !b.Reached {
+				b.Lag = max(b.Lag, exchange.Missed[name])
+			}
+		}
+		for _, account := range s.opts.Replica.HintAccounts().Sites() {
+			if name, _ := account.Site(); name == site.Site() && !account.IsEmpty() {
+				hints := account.Stats()
+				b.Hints, b.HintBytes = hints.Cells, hints.Bytes
+				if hints.Oldest > 0 {
+					b.Lag = max(b.Lag, time.Since(time.UnixMilli(hints.Oldest)))
+				}
+			}
+		}
+		backlogs[site.Site()] = b
+	}
+	return backlogs
+}
+
+// runMonitor surveys the members until ctx ends, and acts on the answers.
+func (s *Sites) runMonitor(ctx context.Context) error {
+	var up []string
+	for silence := newSilence(); ; {
+		r := s.ring()
+		if s.opts.Replica.SetSites(len(r.Sites())); r.HasOtherSites() {
+			s.opts.Gate.Require(peer.VersionSites)
+			survey := s.monitor.runSurvey(r)
+			if now := slices.Sorted(maps.Keys(survey.backlogs)); !slices.Equal(now, up) {
+				up = now
+				s.exchange.ChoosePartners()
+			}
+			s.suspendOrResume(r, survey, silence)
+		}
+		if pace.Sleep(ctx, surveyEvery) != nil {
+			return nil
+		}
+	}
+}

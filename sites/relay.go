@@ -1,0 +1,139 @@
+package sites
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/pin"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
+)
+
+const (
+	// relayBytes is the size from which further messages wait for the next quorum write.
+	relayBytes = 256 << 10
+	// maxRelayQueue bounds the bytes of the messages that wait in one queue. Further ones are refused.
+	maxRelayQueue = 64 << 20
+)
+
+// relay stores the writes of other sites at this site's W. New writes and hints have a queue and a
+// worker each. A worker stores the messages that wait in one quorum write, as a lane commits a group.
+type relay struct {
+	replica *replica.Replica
+	quorums *quorum.Quorums
+	queues  [peer.Bulk + 1]relayQueue
+}
+
+type relayQueue struct {
+	ready chan struct{} // capacity 1: there are arrivals
+
+	mu       sync.Mutex
+	open     bool // a worker runs
+	arrivals []arrival
+	bytes    int
+}
+
+// arrival is a request of kind [peer.KindShip], which has the form of a KindApply request.
+type arrival struct {
+	req  *peer.Request
+	body []byte
+
+	cells []wire.KeyedCell // once body is decoded
+	err   error
+}
+
+func newRelay(r *replica.Replica, q *quorum.Quorums) *relay {
+	rl := &relay{replica: r, quorums: q}
+	for i := range rl.queues {
+		rl.queues[i].ready = make(chan struct{}, 1)
+	}
+	return rl
+}
+
+// ServeShip queues the cells of another site. It never blocks.
+func (s *Sites) ServeShip(req *peer.Request) {
+	q, a := &s.relay.queues[req.Class], arrival{req: req, body: bytes.Clone(req.Body)}
+	q.mu.Lock()
+	taken := q.open && q.bytes < maxRelayQueue
+	if taken {
+		q.arrivals, q.bytes = append(q.arrivals, a), q.bytes+len(a.body)
+	}
+	q.mu.Unlock()
+	if signal(q.ready); !taken {
+		req.Fail(peer.CodeOverloaded, "this node takes no more writes of other sites now")
+	}
+}
+
+// run stores arrivals until ctx ends, and then those that are left.
+func (rl *relay) run(ctx context.Context) error {
+	var workers sync.WaitGroup
+	for i := range rl.queues {
+		q := &rl.queues[i]
+		workers.Go(func() {
+			for open := true; open; {
+				open = ctx.Err() == nil
+				for some := q.take(open); len(some) > 0; some = q.take(open) {
+					rl.store(context.WithoutCancel(ctx), some)
+				}
+				select {
+				case <-q.ready:
+				case <-ctx.Done():
+				}
+			}
+		})
+	}
+	workers.Wait()
+	return nil
+}
+
+// take removes the next arrivals from the queue. It takes further ones only if open is set.
+func (q *relayQueue) take(open bool) (some []arrival) {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	n, size := 0, 0
+	for ; n < len(q.arrivals) && size < relayBytes; n++ {
+		size += len(q.arrivals[n].body)
+	}
+	some = slices.Clone(q.arrivals[:n])
+	q.arrivals, q.bytes, q.open = slices.Delete(q.arrivals, 0, n), q.bytes-size, open
+	return some
+}
+
+// store stores the cells of the arrivals that are fresh, and answers all.
+func (rl *relay) store(ctx context.Context, arrivals []arrival) {
+	var all []wire.KeyedCell
+	bytes := 0
+	for i := range arrivals {
+		a := &arrivals[i]
+		a.cells, a.err = wire.DecodeApply(a.body)
+		all, bytes = append(all, a.cells...), bytes+len(a.body)
+	}
+	if quorum.TakesLong(all, bytes) {
+		defer rl.replica.PinKeys(pin.KeysOf(all))()
+	}
+	var fresh []*peer.Request
+	all, accepted := all[:0], time.Now() // before the checks of their age
+	for _, a := range arrivals {
+		switch {
+		case a.err != nil:
+			a.req.Fail(peer.CodeMalformed, a.err.Error())
+		case rl.replica.IsStale(a.req.Sent):
+			a.req.Fail(peer.CodeStale, "the message was sent too long ago")
+		default:
+			all, fresh = append(all, a.cells...), append(fresh, a.req)
+		}
+	}
+	stored := len(all) == 0 || rl.quorums.Relay(ctx, all, accepted)
+	for _, req := range fresh {
+		if stored {
+			req.Reply(nil)
+		} else {
+			req.Fail(peer.CodeFailed, "too few nodes of this site have stored the writes")
+		}
+	}
+}

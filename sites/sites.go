@@ -1,0 +1,122 @@
+package sites
+
+import (
+	"context"
+	"log/slog"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/coordinator"
+	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/upgrade"
+	"github.com/dynaring/dynaring/storage"
+)
+
+// DefaultSuspendAfter is how long a site may be silent before the others go on without it.
+const DefaultSuspendAfter = 15 * time.Minute
+
+// Options configure Sites. All but Name are required.
+type Options struct {
+	Name         string // this node's site, as the operator has given it
+	SuspendAfter time.Duration
+	ClockMax     int // the fewest pairs to which this node truncates a clock
+
+	Mesh        *mesh.Mesh
+	Gate        *upgrade.Gate
+	Store       *storage.Store
+	Replica     *replica.Replica
+	Coordinator *coordinator.Coordinator
+	Rebalancer  *antientropy.Rebalancer
+	Strays      *antientropy.Strays
+	Pace        pace.Limiter
+	Logger      *slog.Logger
+}
+
+// Sites is this node's part in linking its site to the others.
+type Sites struct {
+	opts     Options
+	link     *link
+	relay    *relay
+	monitor  *monitor
+	exchange *antientropy.Exchange
+}
+
+// New connects the coordinator's writes to the other sites. Nothing is sent before Run.
+func New(o Options) *Sites {
+	s := &Sites{opts: o, link: newLink(o.Mesh, o.Replica), relay: newRelay(o.Replica, o.Coordinator.Quorums)}
+	s.monitor = newMonitor(o.Mesh, s.ownBacklog)
+	s.exchange = s.newExchange()
+	o.Coordinator.SetLink(s.link)
+	return s
+}
+
+// Run works until ctx ends. The node must be a member. It has to outlast the node's writes.
+func (s *Sites) Run(ctx context.Context) error {
+	g, ctx := errgroup.WithContext(ctx)
+	g.Go(func() error { return s.link.run(ctx) })
+	g.Go(func() error { return s.relay.run(ctx) })
+	if s.awaitSecondSite(ctx) {
+		for _, run := range []func(context.Context) error{s.exchange.Run, s.runMonitor, s.runHandoff, s.runSeals, s.runTransitions} {
+			g.Go(func() error { return run(ctx) })
+		}
+	}
+	return g.Wait()
+}
+
+// awaitSecondSite returns true once there is work to do, or false if ctx ends first.
+func (s *Sites) awaitSecondSite(ctx context.Context) bool {
+	for {
+		changed := s.opts.Mesh.Gossip.Changed()
+		if r := s.ring(); r.HasOtherSites() || len(r.Transitions()) > 0 || len(s.opts.Replica.HintAccounts().Sites()) > 0 {
+			return true
+		}
+		select {
+		case <-changed:
+		case <-ctx.Done():
+			return false
+		}
+	}
+}
+
+func (s *Sites) ring() *ring.Ring { return s.opts.Mesh.View().Ring }
+
+// self returns this node as a member of r's site.
+func (s *Sites) self(r *ring.Ring) ring.Member {
+	m, _ := r.Member(s.opts.Mesh.Self)
+	return m
+}
+
+const (
+	// retryEvery is the pause after a step has failed.
+	retryEvery = time.Second
+	// warnEvery is how long a step may fail before that is logged, and between two such lines.
+	warnEvery = 30 * time.Second
+)
+
+// onViewChange calls do whenever the view has changed, and again after a failure, until ctx ends.
+func (s *Sites) onViewChange(ctx context.Context, what string, do func(context.Context, *ring.Ring) error) error {
+	for quiet := time.Now(); ctx.Err() == nil; {
+		changed, retry := s.opts.Mesh.Gossip.Changed(), (<-chan time.Time)(nil)
+		began := time.Now()
+		if err := do(ctx, s.ring()); err != nil && ctx.Err() == nil {
+			if retry = time.After(retryEvery); began.Sub(quiet) >= warnEvery {
+				quiet = began
+				s.opts.Logger.Warn("cannot "+what+" yet, will try again", "err", err)
+			}
+		}
+		select {
+		case <-changed:
+			if retry == nil {
+				quiet = time.Now()
+			}
+		case <-retry:
+		case <-ctx.Done():
+		}
+	}
+	return nil
+}

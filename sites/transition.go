@@ -1,0 +1,134 @@
+package sites
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dynaring/dynaring/replica/hint"
+	"github.com/dynaring/dynaring/ring"
+)
+
+// pullers is how many ranges of slots are pulled at once, each with one page in flight.
+const pullers = 8
+
+// runTransitions takes this node's steps of each [ring.Transition], until ctx ends.
+func (s *Sites) runTransitions(ctx context.Context) error {
+	return s.onViewChange(ctx, "take this node's step of a change of sites", func(ctx context.Context, r *ring.Ring) (failed error) {
+		for _, t := range r.Transitions() {
+			if t.CanBegin() {
+				failed = errors.Join(failed, s.advance(ctx, r, t))
+			}
+		}
+		return failed
+	})
+}
+
+// advance takes the step that is due, if it is this node's.
+func (s *Sites) advance(ctx context.Context, r *ring.Ring, t *ring.Transition) (err error) {
+	self := s.self(r)
+	step, members := t.Next()
+	switch {
+	case len(members) == 0 && t.To == r && firstUp(r.Names(), s.isUp) == self.Name:
+		s.opts.Logger.Info("a change of sites is complete", "change", describe(t))
+		return s.add(ring.Event{Kind: ring.Complete, Since: t.ID, Of: new(ring.SiteEvent)})
+	case !slices.Contains(members, self.Name):
+		return nil
+	case step == ring.Closed:
+		err = s.close(ctx)
+	case step == ring.Drained:
+		err = s.drain()
+	case step == ring.Fetched:
+		err = s.catchUp(ctx, t, s.slotsLed(r, t.From))
+	case step == ring.Copied:
+		err = s.catchUp(ctx, t, s.slotsFollowed(r))
+	}
+	if err != nil {
+		return fmt.Errorf("%s: %w", describe(t), err)
+	}
+	return s.add(t.Announce(self, step))
+}
+
+func (s *Sites) isUp(node string) bool { return node == s.opts.Mesh.Self || s.opts.Mesh.Peers.Up(node) }
+
+// close waits for the writes that this node has begun under an older ring. Later ones are refused, or shipped.
+func (s *Sites) close(ctx context.Context) error {
+	if err := s.opts.Coordinator.DrainCommits(ctx); err != nil {
+		return err
+	}
+	return s.opts.Coordinator.DrainWrites(ctx)
+}
+
+// drain fails until the owners in this site have all writes that this node holds in their place.
+func (s *Sites) drain() error {
+	s.opts.Coordinator.Recover()
+	if slices.ContainsFunc(s.opts.Replica.HintAccounts().Stats(), func(h hint.Stats) bool { return h.Cells > 0 }) || s.opts.Strays.Count() > 0 {
+		return errors.New("this node still holds writes for other nodes of its site")
+	}
+	return nil
+}
+
+// source is a range of slots, and the nodes whose cells in it this node needs. The first of them is pulled from.
+type source struct {
+	slots ring.Range
+	nodes []string
+}
+
+// slotsLed returns the slots whose first owner this node is, with all their owners in some other sites.
+// So one copy crosses the WAN.
+func (s *Sites) slotsLed(r *ring.Ring, sites []*ring.Ring) (all []source) {
+	for _, own := range r.Ranges() {
+		for slot := own.Range.Lo; slot <= own.Range.Hi && own.Preference.Owners[0] == s.opts.Mesh.Self; slot++ {
+			var nodes []string
+			for _, site := range sites {
+				nodes = append(nodes, site.Lookup(slot).Owners...)
+			}
+			if n := len(all); slot > own.Range.Lo && slices.Equal(all[n-1].nodes, nodes) {
+				all[n-1].slots.Hi = slot
+			} else {
+				all = append(all, source{ring.Range{Lo: slot, Hi: slot}, nodes})
+			}
+		}
+	}
+	return all
+}
+
+// slotsFollowed returns this node's other slots, with their first owners.
+func (s *Sites) slotsFollowed(r *ring.Ring) (all []source) {
+	for _, own := range r.Ranges() {
+		if owners := own.Preference.Owners; slices.Index(owners, s.opts.Mesh.Self) > 0 {
+			all = append(all, source{own.Range, owners[:1]})
+		}
+	}
+	return all
+}
+
+// catchUp returns nil once this node has all that some sources held when it was called. A site that is
+// loading pulls them in bulk first.
+func (s *Sites) catchUp(ctx context.Context, t *ring.Transition, sources []source) error {
+	pulls, pullCtx := errgroup.WithContext(ctx)
+	pulls.SetLimit(pullers)
+	slotsOf := map[string][]uint16{}
+	for _, from := range sources {
+		if t.Kind == ring.AddSite && len(from.nodes) > 0 {
+			pulls.Go(func() error { return s.opts.Rebalancer.Pull(pullCtx, t.ID, from.slots, from.nodes[0]) })
+		}
+		for _, node := range from.nodes {
+			for slot := from.slots.Lo; slot <= from.slots.Hi; slot++ {
+				slotsOf[node] = append(slotsOf[node], slot)
+			}
+		}
+	}
+	if err := pulls.Wait(); err != nil {
+		return err
+	}
+	for node, slots := range slotsOf { // in turn, so that a cell that is missing comes once
+		if err := s.exchange.Compare(ctx, node, slots); err != nil {
+			return err
+		}
+	}
+	return s.opts.Store.Sync()
+}
