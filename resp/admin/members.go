@@ -5,13 +5,13 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dynaring/dynaring/antientropy/sites"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
-	"github.com/dynaring/dynaring/sites"
 )
 
 // Operator answers DCLUSTER, DEXPLAIN and DPEEK. Replies are Go values: see [dispatch.Handler].

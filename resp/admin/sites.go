@@ -5,11 +5,11 @@ import (
 	"math"
 	"strings"
 
+	"github.com/dynaring/dynaring/antientropy/sites"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/sites"
 )
 
 // siteChanges are the changes of sites that clients may request or plan.

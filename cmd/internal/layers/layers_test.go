@@ -82,8 +82,8 @@ var lines = [][]string{
 	{"resp/acl", "resp/hotkeys", "resp/rdbsync"},
 	{"resp/decode"},
 
-	// Several sites, and anti-entropy.
-	{"sites"},
+	// Anti-entropy, within a site and between sites.
+	{"antientropy/sites"},
 	{"antientropy"},
 	{"antientropy/tombstone"},
 	{"antientropy/pace"},

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 
+	"github.com/dynaring/dynaring/antientropy/sites"
 	"github.com/dynaring/dynaring/cmd/internal/node/membership"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
@@ -14,7 +15,6 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/peer"
-	"github.com/dynaring/dynaring/sites"
 	"github.com/dynaring/dynaring/storage/version"
 )
 

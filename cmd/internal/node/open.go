@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 
+	"github.com/dynaring/dynaring/antientropy/sites"
 	"github.com/dynaring/dynaring/cmd/internal/node/background"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/clusterconfig"
@@ -41,7 +42,6 @@ import (
 	"github.com/dynaring/dynaring/ring/clustertime/clocksync"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/upgrade"
-	"github.com/dynaring/dynaring/sites"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )

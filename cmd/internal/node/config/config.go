@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/antientropy/sites"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/coordinator/backup"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
@@ -21,7 +22,6 @@ import (
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/sites"
 	"github.com/dynaring/dynaring/storage"
 )
 
