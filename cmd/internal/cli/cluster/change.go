@@ -20,7 +20,7 @@ var errNotConfirmed = errors.New("nothing was changed: say --yes to do it")
 // membersCommands returns the commands leave, remove, replace and set.
 func (a commands) membersCommands() []*ffcli.Command {
 	var force, cancel bool
-	var weight weightFlag
+	var weight countFlag
 	var zone string
 	forced := func(fs *flag.FlagSet) {
 		fs.BoolVar(&force, "force", false, "although fewer members stay than there are copies, or writes may be lost")
@@ -146,21 +146,21 @@ func (c change) next(names []string) string {
 	return "data moves in the background, see dynaring cluster status"
 }
 
-// weightFlag is the flag for a node's weight; 0: not given.
-type weightFlag int
+// countFlag is a flag for a number from 1, such as a weight; 0: not given.
+type countFlag int
 
-func (v *weightFlag) String() string {
+func (v *countFlag) String() string {
 	if *v == 0 {
 		return ""
 	}
 	return strconv.Itoa(int(*v))
 }
 
-func (v *weightFlag) Set(s string) error {
+func (v *countFlag) Set(s string) error {
 	n, err := strconv.Atoi(strings.TrimSpace(s))
 	if err != nil || n < 1 {
 		return errors.New("write a whole number, 1 or more")
 	}
-	*v = weightFlag(n)
+	*v = countFlag(n)
 	return nil
 }

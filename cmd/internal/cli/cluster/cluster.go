@@ -22,6 +22,7 @@ type commands cli.Output
 func Command(out cli.Output) *ffcli.Command {
 	a := commands(out)
 	return cli.Group("dynaring cluster", "Found a cluster, ask it about itself, and change its members.", append(a.membersCommands(),
+		a.siteCommand(),
 		a.initCommand(),
 		a.statusCommand(),
 		a.preflightCommand(),

@@ -28,7 +28,7 @@ func (a commands) planCommand() *ffcli.Command {
   dynaring cluster plan join n4 --zone a n5 --zone b`
 	fs.Func("weight", "`NUMBER` with join and set: its share of the slots, beside the others'", func(s string) error {
 		weights = append(weights, strings.TrimSpace(s))
-		return new(weightFlag).Set(s)
+		return new(countFlag).Set(s)
 	})
 	fs.Func("zone", "`NAME` with join and set: its failure domain", func(s string) error {
 		zones = append(zones, s)
@@ -102,7 +102,7 @@ func planWords(args, weights, zones []string) (words []any, _ error) {
 func optionWords(fs *flag.FlagSet) (words []any) {
 	fs.Visit(func(f *flag.Flag) {
 		switch {
-		case f.Name == "weight" || f.Name == "zone":
+		case slices.Contains([]string{"weight", "zone", "this", "nodes"}, f.Name):
 			words = append(words, strings.ToUpper(f.Name), f.Value.String())
 		case f.Name == "force" && f.Value.String() == "true":
 			words = append(words, "FORCE")

@@ -25,13 +25,13 @@ func (r *Reporter) Cluster(ctx context.Context) (any, error) {
 	if v.Ring == nil {
 		return nil, r.Mesh.LoadingError()
 	}
-	found, shares := r.Gather(ctx, v.Ring), sharesOf(v.Ring)
-	cfg, backups := v.Ring.Config(), r.Backups.Status()
+	found, everyone := r.gatherEveryone(ctx, v)
+	cfg, shares, backups := v.Ring.Config(), sharesOf(v.Ring), r.Backups.Status()
 	s := report.Status{
 		Cluster: fmt.Sprintf("%016x", cfg.Cluster), Self: r.Mesh.Self, N: cfg.N, R: r.R, W: r.W,
 		Placement: cfg.Placement, Partitions: cfg.Partitions, Protocol: upgrade.CommonVersion(v),
 		VersionsRead: divergence(found), Incompatible: incompatibilities(found),
-		Backup: backups.Summary(), BackupProblems: backups.Problems(),
+		Backup: backups.Summary(), BackupProblems: backups.Problems(), Sites: r.describeSites(v, everyone),
 	}
 	if cfg.Placement != ring.PlacementEqual {
 		s.Tokens = cfg.Tokens

@@ -22,6 +22,7 @@ import (
 	"github.com/dynaring/dynaring/ring/clustertime/clocksync"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/sites"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -32,6 +33,7 @@ type Reporter struct {
 	Replica     *replica.Replica
 	Coordinator *coordinator.Coordinator
 	Workers     *background.Workers
+	Sites       *sites.Sites
 	Health      *health.Checker
 	Failures    *health.FailureReports
 	PeerTLS     *peertls.Policy
@@ -122,14 +124,18 @@ func ReadsByVersions(s coordinator.Stats) []uint64 {
 	return reads
 }
 
-// Gather asks all members for their status at once. Members that do not answer in time are left
-// out.
+// Gather asks all members of this site for their status at once. Members that do not answer in time
+// are left out.
 func (r *Reporter) Gather(ctx context.Context, current *ring.Ring) map[string]Record {
+	return r.gather(ctx, current, r.Mesh.Others(current))
+}
+
+func (r *Reporter) gather(ctx context.Context, current *ring.Ring, others []string) map[string]Record {
 	found := map[string]Record{}
 	if _, member := current.Member(r.Mesh.Self); member {
 		found[r.Mesh.Self] = r.Local()
 	}
-	for name, body := range r.Mesh.Ask(ctx, r.Mesh.Others(current), peer.KindStatus, nil, mesh.AskTimeout) {
+	for name, body := range r.Mesh.Ask(ctx, others, peer.KindStatus, nil, mesh.AskTimeout) {
 		if s, err := DecodeRecord(body); err == nil {
 			found[name] = s
 		}

@@ -1,0 +1,204 @@
+package cluster
+
+import (
+	"context"
+	"flag"
+	"fmt"
+	"math"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/peterbourgon/ff/v3/ffcli"
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli"
+	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
+)
+
+// siteCommand returns `dynaring cluster site`.
+func (a commands) siteCommand() *ffcli.Command {
+	return cli.Group("dynaring cluster site", "Add, remove or suspend a data centre, or give databases a home.",
+		a.siteChangeCommand(siteChange{
+			name: "add", args: "NAME", options: " [--this NAME] [--nodes NUMBER]", outcome: siteAdded,
+			help: "Add a site. Its nodes join with --site NAME, and copy all data.",
+			flags: func(fs *flag.FlagSet) {
+				fs.String("this", "", "`NAME` for the existing site, if it has none yet")
+				fs.Var(new(countFlag), "nodes", "`NUMBER` of nodes that must join before it copies; by default one for each copy of a key")
+			},
+		}),
+		a.siteChangeCommand(siteChange{
+			name: "remove", args: "NAME", options: " [--force]", outcome: siteRemoved,
+			help: "Remove a site once another has all its writes; its nodes stop then.",
+			flags: func(fs *flag.FlagSet) {
+				fs.Bool("force", false, "the site is gone for good: give up the writes that have not left it")
+			},
+		}),
+		a.siteChangeCommand(siteChange{name: "suspend", args: "NAME", help: "Stop replication with a site, until it is resumed. No write is lost."}),
+		a.siteChangeCommand(siteChange{name: "resume", args: "NAME", help: "Replicate with a suspended site again."}),
+		a.siteChangeCommand(siteChange{
+			name: "home", args: "DATABASES NAME", options: " [--force]", outcome: homeMoved,
+			help: "Let only one site write some databases, for queues and locks.",
+			long: "DATABASES is a list such as 1, 0,2-5 or all. With the NAME none, every site may\nwrite them again.",
+			flags: func(fs *flag.FlagSet) {
+				fs.Bool("force", false, "the old home is lost: take it at once, although a lock may be held twice")
+			},
+		}),
+	)
+}
+
+// siteChange describes one of the commands that change the sites.
+type siteChange struct {
+	name, args, options, help, long string
+	flags                           func(*flag.FlagSet)
+	// outcome judges a status in which the site waits for nothing. It returns what the change has achieved, or an
+	// error if another change has overruled it. nil: the command does not wait.
+	outcome func(s report.Status, args []string) (string, error)
+}
+
+func (a commands) siteChangeCommand(c siteChange) *ffcli.Command {
+	var yes bool
+	var wait time.Duration
+	command, node := nodeCommand("site "+c.name, c.args+c.options+" [-a HOST:PORT] --yes", c.help)
+	command.Name, command.LongHelp = c.name, c.long
+	fs := command.FlagSet
+	fs.BoolVar(&yes, "yes", false, "do it")
+	if c.outcome != nil {
+		c.flags(fs)
+		fs.DurationVar(&wait, "wait", 24*time.Hour, "`DURATION` how long to wait until it is complete; it goes on without")
+	}
+	command.Exec = func(ctx context.Context, args []string) error {
+		args, err := parseInterspersed(fs, args)
+		if err != nil {
+			return err
+		}
+		if len(args) != len(strings.Fields(c.args)) {
+			return fmt.Errorf("name the site: dynaring cluster site %s %s", c.name, c.args)
+		}
+		t, err := node.Target()
+		if err != nil {
+			return err
+		}
+		words := c.words(fs, args)
+		if !yes {
+			words = append(words, "PLAN")
+		}
+		switch err := a.requestSiteChange(ctx, t, words); {
+		case err != nil:
+			return err
+		case !yes:
+			return errNotConfirmed
+		case c.outcome == nil:
+			fmt.Fprintln(a.Stdout, "done")
+			return nil
+		case wait <= 0:
+			fmt.Fprintln(a.Stdout, "begun: dynaring cluster status"+t.Args()+" shows how far it is")
+			return nil
+		}
+		return a.awaitSiteChange(ctx, t, c, args, time.Now().Add(wait))
+	}
+	return command
+}
+
+// words returns the change as a command. The site is the last of args.
+func (c siteChange) words(fs *flag.FlagSet, args []string) []any {
+	words := []any{"DCLUSTER", "SITE", strings.ToUpper(c.name), args[len(args)-1]}
+	if len(args) > 1 {
+		words = append(words, "DATABASES", args[0])
+	}
+	return append(words, optionWords(fs)...)
+}
+
+// requestSiteChange sends a change, and prints what follows from it.
+func (a commands) requestSiteChange(ctx context.Context, t connect.Target, words []any) error {
+	client := t.Client(adminTimeout)
+	defer client.Close()
+	text, err := client.Do(ctx, words...).Text()
+	if redis.HasErrorPrefix(err, "unknown subcommand") {
+		return fmt.Errorf("%s runs a release without sites: upgrade all nodes first", t)
+	} else if err != nil {
+		return t.Explain(err)
+	}
+	statusPrinter{w: a.Stdout, width: terminalWidth(a.Stdout)}.printWrapped("", text)
+	return nil
+}
+
+// siteProgressEvery is how often a wait prints figures that change all the time.
+const siteProgressEvery = 10 * time.Second
+
+// awaitSiteChange waits until a change is complete, and all nodes that are up know that: until then, one
+// of them could still refuse a client. An error ends only the wait, not the change.
+func (a commands) awaitSiteChange(ctx context.Context, t connect.Target, c siteChange, args []string, until time.Time) error {
+	var last report.Status
+	var said []string
+	var saidAt time.Time
+	for {
+		s, err := refetchStatus(ctx, t, last, "")
+		if err != nil {
+			return fmt.Errorf("the change goes on, but %s does not answer: ask another node with dynaring cluster status: %w", t, err)
+		}
+		site, _ := s.Site(args[len(args)-1])
+		if len(site.Waits) == 0 && !slices.ContainsFunc(s.Sites, func(o report.Site) bool { return len(o.Unaware) > 0 }) {
+			done, err := c.outcome(s, args)
+			if err == nil {
+				fmt.Fprintln(a.Stdout, "done: "+done)
+			}
+			return err
+		}
+		if !slices.Equal(site.Waits, said) || time.Since(saidAt) >= siteProgressEvery {
+			for _, line := range s.Progress(site) {
+				fmt.Fprintln(a.Stdout, line)
+			}
+			said, saidAt = site.Waits, time.Now()
+		}
+		if last = s; !time.Now().Before(until) {
+			return fmt.Errorf("the change is not complete yet, and goes on: see dynaring cluster status%s", t.Args())
+		}
+		select {
+		case <-time.After(settledEvery):
+		case <-ctx.Done():
+			return ctx.Err()
+		}
+	}
+}
+
+func siteAdded(s report.Status, args []string) (string, error) {
+	if _, ok := s.Site(args[0]); !ok {
+		return "", fmt.Errorf("site %s has been removed meanwhile: see dynaring cluster history", args[0])
+	}
+	return "site " + args[0] + " has all data, and serves clients", nil
+}
+
+func siteRemoved(s report.Status, args []string) (string, error) {
+	if _, ok := s.Site(args[0]); ok {
+		return "", fmt.Errorf("site %s stays, because another change has overruled this one: see dynaring cluster history", args[0])
+	}
+	return "site " + args[0] + " is removed", nil
+}
+
+func homeMoved(s report.Status, args []string) (string, error) {
+	databases, home := args[0], args[1]
+	none := strings.EqualFold(home, "none")
+	asked, _ := maxdata.ParseDatabases(databases) // the node has accepted them
+	for db := range math.MaxUint8 + 1 {
+		if is := homeOf(s, uint8(db)); asked.Contains(uint8(db)) && is != home && (is != "" || !none) {
+			return "", fmt.Errorf("another change has overruled this one for database %d: see dynaring cluster history", db)
+		}
+	}
+	if none {
+		return "every site writes databases " + databases, nil
+	}
+	return "only site " + home + " writes databases " + databases, nil
+}
+
+// homeOf returns the home of a database; "" if it has none.
+func homeOf(s report.Status, db uint8) string {
+	for _, site := range s.Sites {
+		if homes, err := maxdata.ParseDatabases(site.Homes); err == nil && site.Homes != "" && homes.Contains(db) {
+			return site.Name
+		}
+	}
+	return ""
+}
