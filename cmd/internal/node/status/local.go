@@ -7,6 +7,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynaring/dynaring/antientropy/sites"
 	"github.com/dynaring/dynaring/cmd/internal/node/background"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
@@ -22,7 +23,6 @@ import (
 	"github.com/dynaring/dynaring/ring/clustertime/clocksync"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
-	"github.com/dynaring/dynaring/sites"
 	"github.com/dynaring/dynaring/storage"
 )
 
