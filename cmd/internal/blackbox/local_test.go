@@ -8,6 +8,7 @@ import (
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 )
 
 // localCluster is a running `dynaring local`.
@@ -17,7 +18,7 @@ type localCluster struct {
 
 func startLocal(t *testing.T, args ...string) localCluster {
 	t.Helper()
-	port := freePorts(t, 4) // one for a node that is added
+	port := freePorts(t, 4) // one for a node that is added, or two sites of two
 	s := newServer(t, "local", port)
 	s.args = append([]string{"local", "--port", strconv.Itoa(port), "--dir", s.dataDir(), "--timeout", loopbackTimeout}, args...)
 	l := localCluster{s}
@@ -146,6 +147,36 @@ func TestLocal(t *testing.T) {
 		}
 		return nil
 	})
+	l.terminate()
+}
+
+// TestLocalSites: two sites form, are as far apart as asked, and go on with their data.
+func TestLocalSites(t *testing.T) {
+	t.Parallel()
+	const delay = 40 * time.Millisecond
+	l := startLocal(t, "--sites", "2", "--nodes", "2", "--site-delay", delay.String())
+	if err := l.says(fmt.Sprintf("west      127.0.0.1:%d, 127.0.0.1:%d\n", l.port+2, l.port+3)); err != nil {
+		t.Error(err)
+	}
+	arrives := func(value string) {
+		t.Helper()
+		eventually(t, "west has the write", func() error {
+			if got, err := l.node(t, 4).try("GET", "k"); err != nil || got != value {
+				return fmt.Errorf("GET = %v, %v", got, err)
+			}
+			return nil
+		})
+	}
+	began := time.Now()
+	l.node(t, 1).do("SET", "k", "v")
+	if arrives("v"); time.Since(began) < delay {
+		t.Errorf("the write crossed the link in %v", time.Since(began))
+	}
+	l.terminate()
+	l.start()
+	arrives("v")
+	eventually(t, "east serves", func() error { _, err := l.node(t, 1).try("SET", "k", "again"); return err })
+	arrives("again")
 	l.terminate()
 }
 

@@ -63,7 +63,7 @@ var lines = [][]string{
 	{"cmd/internal/node/config", "cmd/internal/node/httpapi", "cmd/internal/node/peertls"},
 	{"cmd/internal/node/certs", "cmd/internal/node/explain", "cmd/internal/node/health", "cmd/internal/node/slottable"},
 	{"cmd/internal/node/certs/certstest"},
-	{"cmd/internal/node/status/report"},
+	{"cmd/internal/node/latency", "cmd/internal/node/status/report"},
 
 	// The Redis protocol.
 	{"resp/acl/users"},

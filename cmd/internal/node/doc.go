@@ -6,6 +6,7 @@
 //
 //	config, ports          settings and listeners
 //	certs, peertls         certificates, and TLS between nodes
+//	latency                the artificial delay between sites, for trials
 //	identity               identity fencing and the startup check
 //	membership             membership operations
 //	clusterconfig          the settings that have one value for the whole cluster

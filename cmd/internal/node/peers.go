@@ -3,11 +3,13 @@ package node
 import (
 	"context"
 	"fmt"
+	"net"
 
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
+	"github.com/dynaring/dynaring/cmd/internal/node/latency"
 	"github.com/dynaring/dynaring/coordinator/backup/export"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -31,6 +33,9 @@ func (n *Node) runPeers(ctx context.Context) error {
 	})
 	o.DeadlineExtension, o.Listener, o.OnConnect, o.Clock = wire.Patience, n.ports.Peer, n.greet, n.clock
 	o.KnownIP, o.MaxPreauth, o.Logger = n.mesh.KnownIP, config.PreauthFiles(n.deps.OpenFiles), n.log.With("part", "peers")
+	if n.cfg.SiteDelay > 0 {
+		o.Dial = n.dialWithSiteDelay
+	}
 	g, ctx := errgroup.WithContext(ctx)
 	g.Go(func() error { return n.peerTLS.Run(ctx) })
 	m := n.newMux()
@@ -50,6 +55,18 @@ func (n *Node) runPeers(ctx context.Context) error {
 	g.Go(func() error { return n.settings.Run(ctx) })
 	g.Go(func() error { return n.usage.Run(ctx) })
 	return g.Wait()
+}
+
+// dialWithSiteDelay connects to a peer, and adds --site-delay if that is in another site.
+func (n *Node) dialWithSiteDelay(ctx context.Context, addr string) (net.Conn, error) {
+	conn, err := n.deps.Dial(ctx, addr)
+	v := n.mesh.View()
+	for name, meta := range v.Members {
+		if err == nil && meta.PeerAddr == addr && v.Ring.IsRemote(name) {
+			return latency.Add(conn, n.cfg.SiteDelay), nil
+		}
+	}
+	return conn, err
 }
 
 // peerOptions returns the options for connecting to other nodes as self.

@@ -19,28 +19,37 @@ import (
 // initIfNew founds the cluster if all its nodes are new. If one of them has a cluster
 // already, the others join it: a node whose folder was emptied must not found another one.
 func (w *watcher) initIfNew(ctx context.Context) error {
+	if w.areNew(ctx, w.configs) {
+		return cluster.Init(ctx, w.target)
+	}
+	return nil
+}
+
+// areNew waits until some nodes answer, and reports whether all of them wait for a cluster. It
+// returns false if one has stopped, which awaitReady reports.
+func (w *watcher) areNew(ctx context.Context, configs []config.Config) bool {
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
 	for {
 		isNew := 0
-		for _, c := range w.configs {
+		for _, c := range configs {
 			if !w.nodes.supervised(c.Name) {
-				return nil // awaitReady reports it
+				return false
 			}
 			err := w.checkServing(ctx, c, 0)
 			if err == nil {
-				return nil
+				return false
 			}
 			if redis.HasErrorPrefix(err, "LOADING") {
 				isNew++
 			}
 		}
-		if isNew == len(w.configs) {
-			return cluster.Init(ctx, w.target)
+		if isNew == len(configs) {
+			return true
 		}
 		select {
 		case <-ctx.Done():
-			return nil
+			return false
 		case <-tick.C:
 		}
 	}

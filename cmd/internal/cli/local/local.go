@@ -25,7 +25,8 @@ import (
 
 // options are the values of the flags of `local`.
 type options struct {
-	nodes  int
+	nodes  int // in each site
+	sites  int
 	port   int
 	dir    string
 	tls    bool
@@ -60,9 +61,10 @@ type runner cli.Output
 // Command returns `dynaring local`.
 func Command(out cli.Output) *ffcli.Command {
 	a := runner(out)
-	o := options{nodes: 3, port: 7001}
+	o := options{nodes: 3, sites: 1, port: 7001}
 	fs := flag.NewFlagSet("dynaring local", flag.ContinueOnError)
-	fs.Var((*cli.Number)(&o.nodes), "nodes", "`NUMBER` nodes, named n1, n2, …")
+	fs.Var((*cli.Number)(&o.nodes), "nodes", "`NUMBER` nodes in each site, named n1, n2, …")
+	fs.Var((*cli.Number)(&o.sites), "sites", "`NUMBER` sites (data centres), named east, west, …; see --site-delay")
 	fs.Var((*cli.Number)(&o.port), "port", "`PORT` n1's port for Redis clients; the others follow")
 	fs.StringVar(&o.dir, "dir", "dynaring-data", "`DIR` where the data is, one folder a node, and the logs")
 	fs.BoolVar(&o.tls, "tls", false, "serve clients, Sentinel and the other nodes by TLS only, with\ncertificates that are made in DIR/tls; --tls-auth-clients is optional")
@@ -73,10 +75,10 @@ func Command(out cli.Output) *ffcli.Command {
 			fs.Var(f.Value, f.Name, f.Usage)
 		}
 	})
-	groups := append([]cli.FlagGroup{{Title: "This cluster", Flags: []string{"nodes", "port", "dir", "tls"}}}, settings.Groups[1:]...)
+	groups := append([]cli.FlagGroup{{Title: "This cluster", Flags: []string{"nodes", "sites", "port", "dir", "tls"}}}, settings.Groups[1:]...)
 	return &ffcli.Command{
 		Name:       "local",
-		ShortUsage: "dynaring local [--nodes 3] [--port 7001] [--tls] [flags of serve]",
+		ShortUsage: "dynaring local [--nodes 3] [--sites 1] [--port 7001] [--tls] [flags of serve]",
 		ShortHelp:  "Run a cluster on this machine, one process a node.",
 		LongHelp: `Starts the nodes, waits until the cluster answers, says how to connect, and later
 what goes wrong. A node that dies is started again; one that is asked to stop stays
@@ -87,7 +89,7 @@ every node. Each node also answers as a Sentinel, at its port + 11000 if that is
 		Options:   o.serve.Sources(fs),
 		UsageFunc: func(c *ffcli.Command) string { return cli.UsageText(c, groups) },
 		Exec: func(ctx context.Context, args []string) error {
-			if err := cli.NoArgs(args); err != nil {
+			if err := cmp.Or(cli.NoArgs(args), o.checkSites()); err != nil {
 				return err
 			}
 			if o.tls {
@@ -111,11 +113,11 @@ func (o options) configs() ([]config.Config, error) {
 		return nil, fmt.Errorf("--nodes %d: use 1 to %d", o.nodes, maxNodes)
 	}
 	if o.serve.Node.CacheBytes == settings.UnsetCache {
-		o.serve.Node.CacheBytes = settings.DefaultCache(settings.AvailableMemory(), o.nodes)
+		o.serve.Node.CacheBytes = settings.DefaultCache(settings.AvailableMemory(), o.total())
 	}
 	var all []config.Config
 	var gossip []string
-	for i := range o.nodes {
+	for i := range o.total() {
 		c, err := o.node(i).Complete()
 		if err != nil {
 			return nil, err
@@ -131,11 +133,15 @@ func (o options) configs() ([]config.Config, error) {
 	return all, nil
 }
 
-// node returns the settings of the node with index i, without the derived ones.
+// node returns the settings of the node with index i, without the derived ones. A node that is added
+// later is in the last site.
 func (o options) node(i int) config.Config {
 	c := o.serve.Node
 	c.Name = fmt.Sprintf("n%d", i+1)
 	c.DataDir = filepath.Join(o.dir, c.Name)
+	if o.sites > 1 {
+		c.Site = siteNames[min(i/o.nodes, o.sites-1)]
+	}
 	sentinelPort := o.port + i + cmp.Or(o.sentinelOffset, sentinelOffsets[0])
 	if o.tls {
 		c.Addr, c.Also = config.Off, nil
@@ -207,6 +213,7 @@ func serveArgs(c config.Config) []string {
 		"--cache=" + strconv.FormatInt(c.CacheBytes, 10),
 		"--weight=1",
 		"--zone=",
+		"--site=" + c.Site,
 		"--config=",
 	}
 }
@@ -236,6 +243,9 @@ func (o options) child(c config.Config) *child {
 		words = append(words, "--tls-addr", addrList(c.TLSAddr, c.TLSAlso), "--tls-sentinel-addr", addrList(c.TLSSentinelAddr, c.TLSSentinelAlso))
 	} else {
 		words = append(words, "--sentinel-addr", addrList(c.SentinelAddr, c.SentinelAlso))
+	}
+	if o.sites > 1 {
+		words = append(words, "--site", c.Site)
 	}
 	words = append(words, "--data-dir", cli.ShellQuote(c.DataDir), "--join", strings.Join(c.Join, ","))
 	return &child{

@@ -27,7 +27,7 @@ func loopbackAddrs(port int) (addr string, also []string) {
 func (o options) freeSentinelOffset() int {
 	for _, offset := range sentinelOffsets {
 		free := true
-		for i := 0; free && i < min(o.nodes, maxNodes); i++ {
+		for i := 0; free && i < min(o.total(), maxNodes); i++ {
 			addr, also := loopbackAddrs(o.port + offset + i)
 			free = tryListen(addr) == nil && tryListen(also[0]) == nil
 		}

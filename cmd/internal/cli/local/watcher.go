@@ -51,6 +51,9 @@ func (w *watcher) awaitReady(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := w.addNewSites(ctx); err != nil {
+		return err
+	}
 	tick := time.NewTicker(pollEvery)
 	defer tick.Stop()
 	for {
@@ -135,9 +138,9 @@ func (w *watcher) askUsable(ctx context.Context, c config.Config) error {
 	if err != nil {
 		return fmt.Errorf("its Sentinel: %w", err)
 	}
-	ready := 0
-	if _, err := fmt.Sscanf(said, "OK %d", &ready); err != nil || ready < len(w.configs) {
-		return fmt.Errorf("its Sentinel knows %d of %d nodes as ready", ready, len(w.configs))
+	ready, want := 0, siteSize(w.configs)
+	if _, err := fmt.Sscanf(said, "OK %d", &ready); err != nil || ready < want {
+		return fmt.Errorf("its Sentinel knows %d of %d nodes as ready", ready, want)
 	}
 	return nil
 }
@@ -179,7 +182,7 @@ func (w *watcher) notReady(ctx context.Context) (missing []string, gone bool) {
 			missing, gone = append(missing, c.Name+" is not running"), true
 			continue
 		}
-		if err := w.checkServing(ctx, c, len(w.configs)); err != nil {
+		if err := w.checkServing(ctx, c, siteSize(w.configs)); err != nil {
 			missing = append(missing, fmt.Sprintf("%s: %v", c.Name, err))
 		}
 	}

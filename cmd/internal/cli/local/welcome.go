@@ -19,7 +19,7 @@ func (a runner) printWelcome(configs []config.Config, o options, needsUser bool,
 	if err != nil {
 		fmt.Fprintf(&b, "\n%v\n", err)
 	} else {
-		fmt.Fprintf(&b, "\nThe cluster is ready: %d nodes, every key on %d of them.\n", len(configs), min(o.serve.Node.N, len(configs)))
+		fmt.Fprintf(&b, "\nThe cluster is ready: %d nodes, every key on %d of them.\n", len(configs), len(bySite(configs))*min(o.serve.Node.N, o.nodes))
 	}
 	login := o.login()
 	if needsUser {
@@ -31,12 +31,13 @@ func (a runner) printWelcome(configs []config.Config, o options, needsUser bool,
 	}
 	client := func(addr string) string { return "redis-cli -p " + portOf(addr) + clientFlags }
 	var sentinels []string
-	for _, c := range configs {
+	for _, c := range configs[:o.nodes] {
 		sentinels = append(sentinels, cmp.Or(c.SentinelAddr, c.TLSSentinelAddr))
 	}
-	first, last := configs[0], configs[len(configs)-1]
+	first, last := configs[0], configs[o.nodes-1] // of one site, so that each reads what the other wrote
 	added := o.node(len(configs))
 	added.Join = first.Join
+	b.WriteString(describeSites(configs, client))
 	fmt.Fprintf(&b, `
 Any node takes any command:
   %[1]s SET greeting hello

@@ -29,7 +29,7 @@ var BoundFlags = []string{maxdata.MaxDataName, maxdata.PolicyName, maxdata.Datab
 // Groups arranges the help; every flag of serve is in one group.
 var Groups = []cli.FlagGroup{
 	{Title: "Who and where", Flags: []string{"name", "addr", "addr-mode", "cluster-addr", "peer-addr", "gossip-addr", "http-addr", "sentinel-addr", "sentinel-name", "sentinel-no-replicas", "advertise-host", "unixsocket", "unixsocketperm", "data-dir"}},
-	{Title: "The cluster (n, placement, partitions and tokens are fixed when it is founded)", Flags: []string{"join", "first-nodes", "n", "r", "w", "placement", "partitions", "tokens", "weight", "zone", "site", "site-suspend-after"}},
+	{Title: "The cluster (n, placement, partitions and tokens are fixed when it is founded)", Flags: []string{"join", "first-nodes", "n", "r", "w", "placement", "partitions", "tokens", "weight", "zone", "site", "site-suspend-after", "site-delay"}},
 	{Title: "Data", Flags: []string{"durability", "clock-max", "cache", "min-free-disk", "hint-limit", "whole-limit", "background-p99", "background-rate"}},
 	{Title: "A bounded cache (they seed the cluster's settings once; then CONFIG SET changes those)", Flags: BoundFlags},
 	{Title: "Backups", Flags: append([]string{saveToFlag}, BackupFlags...)},
@@ -73,6 +73,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 	fs.StringVar(&c.Zone, "zone", c.Zone, "`NAME` failure domain: a key's owners are spread over zones")
 	fs.StringVar(&c.Site, "site", c.Site, "`NAME` data centre: each site has its own copies of every key, and serves its clients by itself")
 	fs.DurationVar(&c.SuspendAfter, "site-suspend-after", c.SuspendAfter, "`TIME` for which another site may be silent before deleted keys free their space without it")
+	fs.DurationVar(&c.SiteDelay, "site-delay", c.SiteDelay, "`TIME` to try sites on one machine: delay what passes between them by this, each way")
 
 	fs.StringVar(&c.Durability, "durability", c.Durability, "`MODE` when a write is on disk: always, one or interval")
 	fs.Var((*cli.Number)(&c.ClockMax), "clock-max", "`NUMBER` pairs kept in a vector clock, the oldest is cut beyond it")

@@ -81,6 +81,8 @@ type Config struct {
 	Site       string // data centre: each site has its own owners of every key
 	// SuspendAfter is how long another site may be silent before this one goes on without it.
 	SuspendAfter time.Duration
+	// SiteDelay is an artificial one-way delay on the peer connections that the node opens to other sites.
+	SiteDelay time.Duration
 
 	Durability  string // "always", "one" or "interval"
 	ClockMax    int    // pairs kept in a vector clock
@@ -144,14 +146,16 @@ const (
 	maxClockMax   = 1 << 16
 	// minSuspendAfter is well above the restart of a node.
 	minSuspendAfter = 10 * time.Second
-	maxSiblings     = 1 << 16
-	maxKeySize      = 1 << 20
-	maxValueSize    = 512 << 20 // Redis's own limit
-	MinCache        = 8 << 20
-	minTimeout      = 10 * time.Millisecond
-	minThreshold    = 100 * time.Microsecond
-	maxTimeout      = time.Minute
-	maxMaxClients   = 1 << 20
+	// maxSiteDelay is beyond any link on earth, and leaves time for a handshake.
+	maxSiteDelay  = 200 * time.Millisecond
+	maxSiblings   = 1 << 16
+	maxKeySize    = 1 << 20
+	maxValueSize  = 512 << 20 // Redis's own limit
+	MinCache      = 8 << 20
+	minTimeout    = 10 * time.Millisecond
+	minThreshold  = 100 * time.Microsecond
+	maxTimeout    = time.Minute
+	maxMaxClients = 1 << 20
 )
 
 // Values of Config.AddrMode.
@@ -265,6 +269,9 @@ func (c Config) validateName() error {
 	}
 	if c.SuspendAfter < minSuspendAfter {
 		return fmt.Errorf("--site-suspend-after is %v, must be at least %v", c.SuspendAfter, minSuspendAfter)
+	}
+	if c.SiteDelay < 0 || c.SiteDelay > maxSiteDelay {
+		return fmt.Errorf("--site-delay is %v, must be from 0 to %v", c.SiteDelay, maxSiteDelay)
 	}
 	if c.Zone != "" && (len(c.Zone) > maxNameLen || !plainWord(c.Zone)) {
 		return fmt.Errorf("--zone %q: use at most %d letters, digits, '.', '-' and '_'", c.Zone, maxNameLen)
