@@ -12,7 +12,7 @@ import (
 // and members that were leaving are gone.
 func TestForecast(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c, fresh := &cluster{t: t}, rapid.IntRange(1, 6).Draw(t, "members")
+		c, fresh := &growingCluster{t: t}, rapid.IntRange(1, 6).Draw(t, "members")
 		e := found(rapid.IntRange(1, 4).Draw(t, "n"), 16)
 		e.Config.Layout = rapid.SampledFrom([]int{LayoutClockwise, LayoutEven}).Draw(t, "layout")
 		c.add(e)

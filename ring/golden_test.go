@@ -73,7 +73,7 @@ func (g *golden) run(t *testing.T, d *datadriven.TestData) string {
 		d.MaybeScanArgs(t, "weight", &e.Weight)
 		d.MaybeScanArgs(t, "zone", &e.Zone)
 	case "next":
-		c := cluster{t: t, events: g.events, ring: g.ring}
+		c := growingCluster{t: t, events: g.events, ring: g.ring}
 		next, ok := c.due()
 		if !ok {
 			return "nothing\n"
@@ -82,7 +82,7 @@ func (g *golden) run(t *testing.T, d *datadriven.TestData) string {
 		g.events, g.ring = c.events, c.ring
 		return fmt.Sprintf("event %d: %v by %s\n", len(g.events), next.Kind, next.Name)
 	case "settle":
-		c := cluster{t: t, events: g.events, ring: g.ring}
+		c := growingCluster{t: t, events: g.events, ring: g.ring}
 		c.allReady()
 		g.events, g.ring = c.events, c.ring
 		return ""

@@ -10,7 +10,7 @@ import (
 
 // drawAllowedChange draws a change that an operator requests on one side of a network partition. ok is
 // false if gossip.Change would refuse it, knowing only that side.
-func (c *cluster) drawAllowedChange(t *rapid.T, fresh *int) (e Event, ok bool) {
+func (c *growingCluster) drawAllowedChange(t *rapid.T, fresh *int) (e Event, ok bool) {
 	members := rapid.SampledFrom(c.ring.Members())
 	m, to := members.Draw(t, "name"), fmt.Sprint("n", rapid.IntRange(1, 9).Draw(t, "to"))
 	e = Event{Name: m.Name, By: members.Draw(t, "by").Actor, Weight: 1}
@@ -38,7 +38,7 @@ func TestTwoSidesLeaveEnoughMembers(t *testing.T) {
 		before := len(c.events)
 		var sides [2][]Event
 		for i := range sides {
-			s := &cluster{t: t, events: slices.Clone(c.events), ring: c.ring, last: uint64(i * 1000)}
+			s := &growingCluster{t: t, events: slices.Clone(c.events), ring: c.ring, last: uint64(i * 1000)}
 			for range rapid.IntRange(1, 4).Draw(t, "steps") {
 				if e, ok := s.drawAllowedChange(t, &fresh); ok {
 					s.add(e)
@@ -49,7 +49,7 @@ func TestTwoSidesLeaveEnoughMembers(t *testing.T) {
 				sides[i][k].Time = c.events[before-1].Time + 1 + sides[i][k].Time%1000
 			}
 		}
-		both := &cluster{t: t, events: mustMerge(t, slices.Concat(c.events, sides[0]), sides[1]).Events(), last: 10000}
+		both := &growingCluster{t: t, events: mustMerge(t, slices.Concat(c.events, sides[0]), sides[1]).Events(), last: 10000}
 		h, err := NewHistory(both.events...)
 		if err != nil {
 			t.Fatal(err)
@@ -150,7 +150,7 @@ func TestLeaveSkipsDownMembers(t *testing.T) {
 }
 
 // readyBut has all members except one do their work, as far as possible.
-func (c *cluster) readyBut(down string) {
+func (c *growingCluster) readyBut(down string) {
 	for {
 		e, ok := c.dueBut(down)
 		if !ok {

@@ -11,10 +11,10 @@ import (
 )
 
 // settledMembers returns a cluster of n members, n1 to n<n>, that has settled.
-func settledMembers(t rapid.TB, n int) *cluster { return settledUnder(t, PlacementEqual, n) }
+func settledMembers(t rapid.TB, n int) *growingCluster { return settledUnder(t, PlacementEqual, n) }
 
-func settledUnder(t rapid.TB, placement string, n int) *cluster {
-	c := &cluster{t: t}
+func settledUnder(t rapid.TB, placement string, n int) *growingCluster {
+	c := &growingCluster{t: t}
 	e := found(3, 16)
 	e.Config.Layout, e.Config.Placement, e.Config.Tokens = LayoutEven, placement, 4
 	c.add(e)
@@ -25,7 +25,7 @@ func settledUnder(t rapid.TB, placement string, n int) *cluster {
 	return c
 }
 
-func (c *cluster) actor(name string) uint64 {
+func (c *growingCluster) actor(name string) uint64 {
 	m, ok := c.ring.Member(name)
 	if !ok {
 		c.t.Fatalf("%s is not a member", name)
@@ -34,13 +34,13 @@ func (c *cluster) actor(name string) uint64 {
 }
 
 // change adds the event of a change that an operator asked a member for.
-func (c *cluster) change(by string, e Event) {
+func (c *growingCluster) change(by string, e Event) {
 	e.By = c.actor(by)
 	c.add(e)
 }
 
 // drawChange draws a random membership change.
-func (c *cluster) drawChange(t *rapid.T, fresh *int) Event {
+func (c *growingCluster) drawChange(t *rapid.T, fresh *int) Event {
 	members := rapid.SampledFrom(c.ring.Members())
 	e := Event{Name: members.Draw(t, "name").Name, By: members.Draw(t, "by").Actor, Weight: 1}
 	if rapid.Bool().Draw(t, "away") {
@@ -110,7 +110,7 @@ func TestOneStepApartQuorumsMeet(t *testing.T) {
 
 // checkSettled checks that all members that were leaving are gone, and that the slots have the
 // owners of the layout.
-func (c *cluster) checkSettled() {
+func (c *growingCluster) checkSettled() {
 	for _, m := range c.ring.Members() {
 		for _, s := range c.ring.Ranges() {
 			if m.Leaving && s.Preference.Role(m.Name) != None {
@@ -126,8 +126,8 @@ func (c *cluster) checkSettled() {
 func TestTwoSidesKeepTheirOwners(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		c, fresh := settledUnder(t, rapid.SampledFrom(Placements).Draw(t, "placement"), rapid.IntRange(2, 5).Draw(t, "members")), 10
-		side := func() *cluster {
-			s := &cluster{t: t, events: slices.Clone(c.events), ring: c.ring}
+		side := func() *growingCluster {
+			s := &growingCluster{t: t, events: slices.Clone(c.events), ring: c.ring}
 			for range rapid.IntRange(0, 15).Draw(t, "steps") {
 				e, due := s.due()
 				if !due || rapid.IntRange(0, 3).Draw(t, "change") == 0 {
@@ -167,7 +167,7 @@ func TestTwoSidesKeepTheirOwners(t *testing.T) {
 		}
 		checkKept(t, a.events, len(c.events), h.Events())
 		checkKept(t, b.events, len(c.events), h.Events())
-		both := &cluster{t: t, events: slices.Clone(h.Events()), ring: r}
+		both := &growingCluster{t: t, events: slices.Clone(h.Events()), ring: r}
 		both.last = 1 << 33
 		both.allReady()
 		both.checkSettled()

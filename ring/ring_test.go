@@ -114,15 +114,15 @@ func TestAnyHistoryGivesARing(t *testing.T) {
 	})
 }
 
-// cluster is a growing history whose members announce everything that they finish.
-type cluster struct {
+// growingCluster is a growing history whose members announce everything that they finish.
+type growingCluster struct {
 	t      rapid.TB
 	events []Event
 	ring   *Ring
 	last   uint64 // the ids that are taken, if they are not as many as events
 }
 
-func (c *cluster) add(e Event) {
+func (c *growingCluster) add(e Event) {
 	c.last = max(c.last, uint64(len(c.events))) + 1
 	e.ID, e.Time = EventID(c.last), version.Timestamp(c.last)
 	c.events = append(c.events, e)
@@ -136,12 +136,12 @@ func (c *cluster) add(e Event) {
 	checkRing(c.t, c.ring)
 }
 
-func (c *cluster) join(name string, weight int, zone string) {
+func (c *growingCluster) join(name string, weight int, zone string) {
 	c.add(Event{Kind: Join, Name: name, Actor: uint64(len(c.events) + 100), Weight: weight, Zone: zone})
 }
 
 // allReady has all members do their work, until nothing changes any more.
-func (c *cluster) allReady() {
+func (c *growingCluster) allReady() {
 	c.readyBut("")
 	if c.ring.Changing() {
 		c.t.Fatal("nobody has anything to do, and slots are still changing")
@@ -149,10 +149,10 @@ func (c *cluster) allReady() {
 }
 
 // due returns an event that some member has to add.
-func (c *cluster) due() (Event, bool) { return c.dueBut("") }
+func (c *growingCluster) due() (Event, bool) { return c.dueBut("") }
 
 // dueBut is like due, but one member is away.
-func (c *cluster) dueBut(down string) (Event, bool) {
+func (c *growingCluster) dueBut(down string) (Event, bool) {
 	for _, m := range c.ring.Members() {
 		if e, ok := c.ring.BackEvent(m.Name); ok && m.Name != down {
 			return e, true
@@ -177,7 +177,7 @@ func (c *cluster) dueBut(down string) (Event, bool) {
 }
 
 // loads returns each member's number of owned partitions.
-func (c *cluster) loads() map[string]int {
+func (c *growingCluster) loads() map[string]int {
 	out := map[string]int{}
 	for p := range c.ring.Config().Partitions {
 		for _, o := range c.ring.Lookup(uint16(p * Slots / c.ring.Config().Partitions)).Owners {
@@ -192,7 +192,7 @@ func (c *cluster) loads() map[string]int {
 func TestPlacementIsEven(t *testing.T) {
 	for _, n := range []int{1, 2, 3, 4, 5} {
 		for _, q := range []int{64, 256} {
-			c := &cluster{t: t}
+			c := &growingCluster{t: t}
 			c.add(found(n, q))
 			for s := 1; s <= 16; s++ {
 				before := c.ring
@@ -240,7 +240,7 @@ func checkOnlyJoinerGains(t *testing.T, name string, before, after *Ring, joiner
 // If the members come from each zone in turn, load is even as well.
 func TestZones(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
-		c := &cluster{t: t}
+		c := &growingCluster{t: t}
 		n := rapid.IntRange(1, 4).Draw(t, "n")
 		c.add(found(n, 64))
 		members := rapid.SliceOfN(rapid.SampledFrom([]string{"", "a", "b", "c", "d"}), 1, 10).Draw(t, "zones")
@@ -264,7 +264,7 @@ func TestZones(t *testing.T) {
 }
 
 func TestZonesInTurnAreEven(t *testing.T) {
-	c := &cluster{t: t}
+	c := &growingCluster{t: t}
 	c.add(found(3, 256))
 	for i := range 9 {
 		c.join(fmt.Sprintf("n%d", i), 1, string("abc"[i%3]))
@@ -279,7 +279,7 @@ func TestZonesInTurnAreEven(t *testing.T) {
 
 func TestWeights(t *testing.T) {
 	for _, weights := range [][]int{{1, 2, 3, 4, 5, 6}, {2, 2, 1, 1, 1, 1, 1}, {1, 2, 1, 2, 1, 2, 1, 2}, {3, 1, 1, 3, 1, 1, 3}} {
-		c := &cluster{t: t}
+		c := &growingCluster{t: t}
 		c.add(found(3, 256))
 		sum := 0
 		for i, w := range weights {
@@ -299,7 +299,7 @@ func TestWeights(t *testing.T) {
 
 // A node with most of the weight owns everything, and no more.
 func TestOneHeavyMember(t *testing.T) {
-	c := &cluster{t: t}
+	c := &growingCluster{t: t}
 	c.add(found(3, 256))
 	for i, w := range []int{1, 1, 1, 1, MaxWeight} {
 		c.join(fmt.Sprintf("n%d", i), w, "")
@@ -317,7 +317,7 @@ func TestOneHeavyMember(t *testing.T) {
 }
 
 func TestLookupDoesNotAllocate(t *testing.T) {
-	c := &cluster{t: t}
+	c := &growingCluster{t: t}
 	c.add(found(3, 256))
 	for i := range 5 {
 		c.join(fmt.Sprintf("n%d", i), 1, "")
@@ -334,14 +334,14 @@ func TestLookupDoesNotAllocate(t *testing.T) {
 }
 
 func TestPartition(t *testing.T) {
-	c := &cluster{t: t}
+	c := &growingCluster{t: t}
 	c.add(found(1, 256))
 	for slot, want := range map[uint16]int{0: 0, 63: 0, 64: 1, 16383: 255} {
 		if got := c.ring.Partition(slot); got != want {
 			t.Errorf("slot %d is in partition %d, want %d", slot, got, want)
 		}
 	}
-	c = &cluster{t: t}
+	c = &growingCluster{t: t}
 	c.add(found(1, 1))
 	if got := c.ring.Partition(16383); got != 0 {
 		t.Errorf("slot 16383 is in partition %d of 1", got)
