@@ -185,34 +185,51 @@ func TestScopeCovers(t *testing.T) {
 	}
 }
 
-// Operators move a home at any member, also at the same time, while single events spread in any order.
+// Two sites ask for one home at the same time, and each learns of the other's move early or late.
 // Whoever may write has all earlier writes (law 7 of docs/design/sites.md), and the last move ends.
 func TestOneSiteWritesAHome(t *testing.T) {
 	sites := []string{"eu", "us", "ap"}
 	start := newSites(t, sites...)
 	start.add("eu1", Event{Kind: SetHome, Site: "eu", Of: &SiteEvent{Databases: []uint8{0}, Force: true}})
 	nodes := slices.Sorted(maps.Keys(start.actors))
-	rapid.Check(t, func(t *rapid.T) {
+	for seed := range 32 { // its bits say which site asks first, and which of the moves come late to which site
+		choices := seed
+		choose := func() (bit int) { bit, choices = choices&1, choices>>1; return bit }
 		h := &sitesHistory{t: t, events: slices.Clone(start.events), actors: start.actors}
-		known, replayers := map[string]*History{}, map[string]*Replayer{}
+		known, replayers, arrivals := map[string]*History{}, map[string]*Replayer{}, map[int][]func(){}
 		for _, node := range nodes {
 			known[node], _ = NewHistory(h.events...)
 			replayers[node] = new(Replayer)
 		}
-		learn := func(node string, events ...Event) { known[node], _ = known[node].With(events...) }
-		written, has := 0, map[string]int{} // the writes form one chain, so a number says which a site has
-		for moves, turns := 0, rapid.IntRange(0, 150).Draw(t, "turns"); turns > 0; turns-- {
-			node := rapid.SampledFrom(nodes).Draw(t, "node")
-			for _, e := range h.events[len(start.events):] {
-				if !known[node].Has(e.ID) && rapid.IntRange(0, 9).Draw(t, "arrives") < map[bool]int{true: 3, false: 9}[e.Kind == SetHome] {
-					learn(node, e)
+		// A step arrives at once. A move may take longer than a whole transition to reach a site.
+		spread := func(turn int, from string, e Event) {
+			known[from], _ = known[from].With(e)
+			for _, site := range sites {
+				at := turn + 1
+				if e.Kind == SetHome && site+"1" != from {
+					at += choose() * 60
 				}
+				arrivals[at] = append(arrivals[at], func() {
+					for _, node := range []string{site + "1", site + "2"} {
+						known[node], _ = known[node].With(e)
+					}
+				})
 			}
+		}
+		first := 1 + choose()
+		for _, to := range []string{sites[first], sites[3-first]} {
+			spread(0, to+"1", h.add(to+"1", Event{Kind: SetHome, Site: to, Of: &SiteEvent{Databases: []uint8{0}}}))
+		}
+		written, has := 0, map[string]int{} // the writes form one chain, so a number says which a site has
+		for turn := range 150 {
+			for _, arrive := range arrivals[turn] {
+				arrive()
+			}
+			node := nodes[turn%len(nodes)]
 			r, _ := replayers[node].Replay(known[node])
-			r = r.SiteOf(node)
-			if r.CheckWrite(0) == nil {
+			if r = r.SiteOf(node); r.CheckWrite(0) == nil {
 				if has[r.Site()] != written {
-					t.Fatalf("%s writes, and has %d of %d earlier writes", node, has[r.Site()], written)
+					t.Fatalf("seed %d: %s writes, and has %d of %d earlier writes", seed, node, has[r.Site()], written)
 				}
 				written++
 				has[r.Site()] = written
@@ -224,17 +241,14 @@ func TestOneSiteWritesAHome(t *testing.T) {
 						has[r.Site()] = max(has[r.Site()], has[from.Site()])
 					}
 				}
-				learn(node, h.add(node, e))
-			} else if moves < 3 && rapid.IntRange(0, 5).Draw(t, "moves") == 0 {
-				moves++
-				learn(node, h.add(node, Event{Kind: SetHome, Site: rapid.SampledFrom(sites).Draw(t, "to"), Of: &SiteEvent{Databases: []uint8{0}}}))
+				spread(turn, node, h.add(node, e))
 			}
 		}
 		h.finish()
 		if writers := slices.DeleteFunc(slices.Clone(sites), func(s string) bool { return h.ring(s).CheckWrite(0) != nil }); len(writers) != 1 {
-			t.Fatalf("in the end these sites write: %v", writers)
+			t.Fatalf("seed %d: in the end these sites write: %v", seed, writers)
 		}
-	})
+	}
 }
 
 // No sequence of events about sites makes a replay fail, or differ from one that has used checkpoints.

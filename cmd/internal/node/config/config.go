@@ -267,9 +267,6 @@ func (c Config) validateName() error {
 	if err := sites.CheckName(c.Site); c.Site != "" && err != nil {
 		return fmt.Errorf("--site: %w", err)
 	}
-	if c.SuspendAfter < minSuspendAfter {
-		return fmt.Errorf("--site-suspend-after is %v, must be at least %v", c.SuspendAfter, minSuspendAfter)
-	}
 	if c.SiteDelay < 0 || c.SiteDelay > maxSiteDelay {
 		return fmt.Errorf("--site-delay is %v, must be from 0 to %v", c.SiteDelay, maxSiteDelay)
 	}
@@ -368,6 +365,9 @@ func (c Config) validateLimits() error {
 	}
 	if c.BackgroundRate != 0 && c.BackgroundRate < pace.MinRate {
 		m.add("--background-rate %d bytes: use at least %d KiB, or off", c.BackgroundRate, pace.MinRate>>10)
+	}
+	if c.SuspendAfter < minSuspendAfter {
+		m.add("--site-suspend-after %v: use at least %v", c.SuspendAfter, minSuspendAfter)
 	}
 	if c.Timeout < minTimeout || c.Timeout > maxTimeout {
 		m.add("--timeout %v: use %v to %v", c.Timeout, minTimeout, maxTimeout)
