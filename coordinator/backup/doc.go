@@ -25,7 +25,7 @@
 //	coordinator/coordinator.go   creates the snapshot service, which pauses the replica's lanes
 //	cmd/internal/cli/backup      the command dynaring backup; cmd/internal/cli/restore loads a file
 //
-// It must never take a destination from a client or a peer, never remove a file that this cluster
-// did not write, never prune before a newer backup of the same kind was read back, and never delete
+// It must never take a destination from a client or a peer, never remove a file of another cluster
+// or site, never prune before a newer backup of the same kind was read back, and never delete
 // because a read has failed. A destination that fails must never stop the node.
 package backup

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/backup/destination"
 	"github.com/dynaring/dynaring/coordinator/backup/policy"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/mesh"
 )
 
@@ -164,6 +165,10 @@ func (s *Scheduler) followSchedule(ctx context.Context) {
 		}
 		s.forgetAbsent()
 		s.saveRecord()
+		if s.opts.Mesh.View().Ring.State() == ring.Loading {
+			s.beginSchedule() // no backup is late for this time
+			continue
+		}
 		c, now := s.view(), s.now()
 		if !s.opts.Serving() || !c.HasDestination() && s.dump.Problem() == "" && exchanged.IsZero() {
 			continue // a member that has never had anything to report sends nothing
@@ -193,6 +198,9 @@ func (s *Scheduler) untilNextTick() time.Duration {
 // StartBackup begins a backup now: at this member, or at another if this one has no working
 // destination. When it returns, the members that are up know of the backup.
 func (s *Scheduler) StartBackup(ctx context.Context) error {
+	if err := s.opts.Mesh.View().Ring.CheckServes(); err != nil {
+		return err
+	}
 	s.exchangeReports(ctx)
 	c, self := s.view(), s.self()
 	if _, running := c.Runner(); running {
@@ -222,12 +230,13 @@ func (s *Scheduler) AcceptBackup(ctx context.Context) {
 	s.exchangeReports(ctx)
 }
 
-// beginBackup returns false if this member has no destination, or a backup in progress already.
+// beginBackup returns false if this member has no destination, or a backup in progress already. It
+// also does while its site is loading: a backup of that would lack keys, and push out whole ones.
 func (s *Scheduler) beginBackup() bool {
-	t := s.target.Load()
+	t, r := s.target.Load(), s.opts.Mesh.View().Ring
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if t.destination == nil || !s.mu.Running.IsZero() {
+	if t.destination == nil || !s.mu.Running.IsZero() || r.State() == ring.Loading {
 		return false
 	}
 	kind := destination.BGSave
@@ -235,10 +244,14 @@ func (s *Scheduler) beginBackup() bool {
 		kind = destination.Scheduled
 	}
 	s.mu.Running, s.mu.unsaved = s.now(), true
-	s.begun <- job{
+	j := job{
 		target: t, cluster: s.clusterID(), began: s.mu.Running, kind: kind, baseline: s.mu.History.Baseline(),
 		source: s.opts.Source, log: s.opts.Logger,
 	}
+	if r != nil {
+		j.site, j.oldestSite = r.Site(), r.Sites()[0] == r
+	}
+	s.begun <- j
 	signal(s.changed)
 	return true
 }

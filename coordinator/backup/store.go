@@ -27,6 +27,8 @@ type Source interface {
 type job struct {
 	*target
 	cluster    uint64
+	site       string // "" if it has no name
+	oldestSite bool   // it prunes the backups from before sites had names, too
 	began      time.Time
 	kind       destination.Kind
 	baseline   policy.Baseline
@@ -39,7 +41,7 @@ type job struct {
 // run stores a backup, reads it back, and prunes the older ones of its kind. A file that cannot be
 // read back is a backup all the same: another would fare no better, and fill the destination.
 func (j job) run(ctx context.Context) (policy.Backup, error) {
-	name := destination.NewName(j.cluster, j.began, j.kind)
+	name := destination.NewName(j.cluster, j.site, j.began, j.kind)
 	written, err := exportedFile{j.destination, name, j.estimate, j.rdbVersion}.write(ctx, j.source, j.onProgress)
 	if err != nil {
 		return policy.Backup{}, err
@@ -104,7 +106,8 @@ func (f exportedFile) write(ctx context.Context, source Source, onProgress func(
 func (j job) pruneFiles(ctx context.Context, verified policy.File, spared string) error {
 	listed, err := j.destination.List(ctx)
 	listed = slices.DeleteFunc(listed, func(b destination.Backup) bool {
-		return b.Kind != j.kind || b.Cluster != j.cluster || b.Name == verified.Name || b.Name == spared
+		ofThisSite := b.Site == j.site || b.Site == "" && j.oldestSite
+		return b.Kind != j.kind || b.Cluster != j.cluster || !ofThisSite || b.Name == verified.Name || b.Name == spared
 	})
 	if err != nil || len(listed) < j.keep {
 		return err

@@ -150,7 +150,7 @@ func TestLocal(t *testing.T) {
 	l.terminate()
 }
 
-// TestLocalSites: two sites form, are as far apart as asked, and go on with their data.
+// TestLocalSites: two sites form, are as far apart as asked, and go on with their data after a restart.
 func TestLocalSites(t *testing.T) {
 	t.Parallel()
 	const delay = 40 * time.Millisecond
@@ -177,6 +177,22 @@ func TestLocalSites(t *testing.T) {
 	arrives("v")
 	eventually(t, "east serves", func() error { _, err := l.node(t, 1).try("SET", "k", "again"); return err })
 	arrives("again")
+
+	// The tools that load keys say where a database can be written.
+	east, west, file := l.node(t, 1).addr(), l.node(t, 3).addr(), filepath.Join(t.TempDir(), "dump.rdb")
+	wantSummary(t, dynaring(t, "backup", file, "-a", east), "1 key")
+	l.node(t, 1).do("SET", "k", "changed")
+	arrives("changed")
+	if o := dynaring(t, "cluster", "site", "home", "0", "east", "-a", east, "--yes"); o.code != 0 {
+		t.Fatal(o)
+	}
+	other := startCluster(t, 1).n(1)
+	other.do("SET", "new", "v")
+	for _, args := range [][]string{{"restore", file, "-a", west, "--replace"}, {"copy", other.addr(), west, "--replace"}} {
+		if o := dynaring(t, args...); o.code != 1 || !strings.Contains(lastLine(o.stderr), "database 0 has its home in site east") {
+			t.Errorf("%s: %v", args[0], o)
+		}
+	}
 	l.terminate()
 }
 

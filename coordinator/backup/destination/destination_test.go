@@ -155,9 +155,9 @@ func TestListAndDelete(t *testing.T) {
 		}
 		later := at.Add(time.Minute)
 		want := []Backup{
-			{NewName(7, at.In(time.FixedZone("east", 3600)), Manual) + gzipSuffix, 7, at, 0, Manual},
-			{"dynaring-0000000000000007-20260102T030406.006Z-0123abcd.auto.rdb", 7, at.Add(time.Second), 1, Scheduled}, // of 0.9.0
-			{NewName(7, later, BGSave), 7, later, 1, BGSave},
+			{NewName(7, "", at.In(time.FixedZone("east", 3600)), Manual) + gzipSuffix, 7, "", at, 0, Manual},
+			{"dynaring-0000000000000007-20260102T030406.006Z-0123abcd.auto.rdb", 7, "", at.Add(time.Second), 1, Scheduled}, // of 0.9.0
+			{NewName(7, "eu-west_1", later, BGSave), 7, "eu-west_1", later, 1, BGSave},
 		}
 		for _, name := range []string{want[2].Name, want[1].Name, want[0].Name, "dump.rdb", want[1].Name + ".sha256"} {
 			mustSave(t, f, name, []byte("x"))
@@ -167,7 +167,13 @@ func TestListAndDelete(t *testing.T) {
 			t.Errorf("got %v, want %v", got, want)
 		}
 
-		foreign := NewName(8, at, Manual)
+		ofOtherSite := NewName(7, "us", at, Scheduled)
+		mustSave(t, f, ofOtherSite, []byte("x"))
+		if _, err := f.Newest(ctx); err == nil || !strings.Contains(err.Error(), ofOtherSite) || f.Delete(ctx, ofOtherSite) != nil {
+			t.Errorf("with backups of two sites: %v", err)
+		}
+
+		foreign := NewName(8, "", at, Manual)
 		mustSave(t, f, foreign, []byte("x"))
 		if _, err := f.Newest(ctx); err == nil || !strings.Contains(err.Error(), foreign) {
 			t.Errorf("with backups of two clusters: %v", err)
@@ -183,7 +189,7 @@ func TestListAndDelete(t *testing.T) {
 func TestNamesOfOneTimeDiffer(t *testing.T) {
 	t.Parallel()
 	at := time.Now()
-	if first, second := NewName(1, at, Manual), NewName(1, at, Manual); first == second {
+	if first, second := NewName(1, "", at, Manual), NewName(1, "", at, Manual); first == second {
 		t.Errorf("two backups got the name %s", first)
 	}
 }
@@ -262,7 +268,7 @@ func TestAbandonedUploadsAreAborted(t *testing.T) {
 	t.Parallel()
 	s, o := startFakeS3(t)
 	f := must(ParseFolder("s3://bucket/p", o))(t)
-	running, killed := NewName(1, time.Now(), Manual), NewName(1, time.Now().Add(-2*uploadAbandonedAfter), BGSave)
+	running, killed := NewName(1, "", time.Now(), Manual), NewName(1, "", time.Now().Add(-2*uploadAbandonedAfter), BGSave)
 	s.Uploads = map[string][]byte{"p/" + running: nil, "p/" + killed: nil, "p/foreign": nil}
 	mustSave(t, f, "b.rdb", []byte("x"))
 	if _, uploads := s.Keys(); !slices.Equal(uploads, []string{"p/" + running, "p/foreign"}) {

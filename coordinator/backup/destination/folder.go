@@ -65,7 +65,8 @@ func (f *Folder) List(ctx context.Context) ([]Backup, error) {
 }
 
 // Newest returns the name of the newest backup. It does not choose between clusters: restoring
-// another cluster's data is worse than an error.
+// another cluster's data is worse than an error. Nor does it choose between sites: the newest may
+// be of a site that was cut off.
 func (f *Folder) Newest(ctx context.Context) (string, error) {
 	backups, err := f.List(ctx)
 	if err != nil {
@@ -75,10 +76,17 @@ func (f *Folder) Newest(ctx context.Context) (string, error) {
 		return "", fmt.Errorf("%s holds no backup with a name like dynaring-CLUSTER-TIME.rdb: name a file", f)
 	}
 	newest := backups[len(backups)-1]
+	var ofSite Backup // the newest that names a site
 	for _, other := range slices.Backward(backups) {
 		if other.Cluster != newest.Cluster {
 			return "", fmt.Errorf("%s holds backups of several clusters: name one, such as %s or %s",
 				f, f.Path(newest.Name), f.Path(other.Name))
+		}
+		if ofSite.Site == "" {
+			ofSite = other
+		} else if other.Site != "" && other.Site != ofSite.Site {
+			return "", fmt.Errorf("%s holds backups of several sites: name one, such as %s or %s",
+				f, f.Path(ofSite.Name), f.Path(other.Name))
 		}
 	}
 	return newest.Name, nil

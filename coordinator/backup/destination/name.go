@@ -16,7 +16,7 @@ const (
 	timeLayout = "20060102T150405.000Z"
 )
 
-var namePattern = regexp.MustCompile(`^dynaring-([0-9a-f]{16})-([0-9T.]+Z)-[0-9a-f]{8}((?:\.bgsave)?\.auto)?\.rdb(\.gz)?$`)
+var namePattern = regexp.MustCompile(`^dynaring-([0-9a-f]{16})(?:-([\w-]+))?-([0-9T.]+Z)-[0-9a-f]{8}((?:\.bgsave)?\.auto)?\.rdb(\.gz)?$`)
 
 // Kind says why a backup was made. It is the part of the name before .rdb.
 type Kind string
@@ -33,15 +33,19 @@ const (
 type Backup struct {
 	Name    string
 	Cluster uint64
+	Site    string // that made it of itself; "" if it had no name, or the backup is Manual
 	Time    time.Time
 	Size    int64
 	Kind    Kind
 }
 
-// NewName returns a name for a backup of a cluster. Its random part keeps two backups of the
-// same millisecond apart.
-func NewName(cluster uint64, at time.Time, kind Kind) string {
-	return fmt.Sprintf("dynaring-%016x-%s-%08x%s%s", cluster, at.UTC().Format(timeLayout), rand.Uint32(), kind, rdbSuffix)
+// NewName returns a name for a backup of a cluster, or of one of its sites. Its random part keeps
+// two backups of the same millisecond apart.
+func NewName(cluster uint64, site string, at time.Time, kind Kind) string {
+	if site != "" {
+		site = "-" + site
+	}
+	return fmt.Sprintf("dynaring-%016x%s-%s-%08x%s%s", cluster, site, at.UTC().Format(timeLayout), rand.Uint32(), kind, rdbSuffix)
 }
 
 // parseName is the inverse of NewName. It leaves the size to the caller.
@@ -51,6 +55,6 @@ func parseName(name string) (_ Backup, ok bool) {
 		return Backup{}, false
 	}
 	cluster, _ := strconv.ParseUint(parts[1], 16, 64) // the pattern has checked it
-	at, err := time.Parse(timeLayout, parts[2])
-	return Backup{Name: name, Cluster: cluster, Time: at, Kind: Kind(parts[3])}, err == nil
+	at, err := time.Parse(timeLayout, parts[3])
+	return Backup{Name: name, Cluster: cluster, Site: parts[2], Time: at, Kind: Kind(parts[4])}, err == nil
 }

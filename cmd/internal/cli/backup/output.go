@@ -60,7 +60,7 @@ func (o output) create(ctx context.Context, h rdbfile.Header, estimate int64) (_
 		if err != nil {
 			return nil, "", fmt.Errorf("the node names its cluster %q, which is no cluster id", h.Cluster)
 		}
-		name = destination.NewName(cluster, h.Time, destination.Manual) + o.suffix
+		name = destination.NewName(cluster, "", h.Time, destination.Manual) + o.suffix
 	}
 	upload, err := o.folder.Create(ctx, name, estimate)
 	return upload, name, err
