@@ -19,6 +19,17 @@ image:
 fullnameOverride: ""
 clusterDomain: cluster.local
 
+# One site of a cluster that is active in several data centres: a release in each Kubernetes cluster,
+# all with the same `copies`, and the same content in auth.existingSecret.
+site:
+  name: ""                   # --site; it cannot be changed later
+  join: []                   # the other sites' headless Services, as HOST:7379
+  # Only the pods of one StatefulSet can found the cluster. In the first site this is "self", and in all
+  # others the name of the first site's StatefulSet, for good. No two sites' StatefulSets may share a name.
+  founder: ""
+  # The domain below which all sites resolve this site's pods, as POD.DOMAIN.
+  podDomain: ""              # default: NAME-headless.NAMESPACE.svc.CLUSTERDOMAIN
+
 # The caches of a node (--cache). Unless `resources` names the memory, a pod requests, and is
 # limited to, three times this plus 256 MiB. A limit far below 1.25 times this plus 208 MiB is refused.
 cacheMiB: 256
@@ -68,7 +79,7 @@ sentinel:
 
 # Each Secret has tls.crt, tls.key and ca.crt, as cert-manager makes it. Renewals need no restart.
 # With NAME as under fullnameOverride, both certificates must be valid for
-#   *.NAME-headless.NAMESPACE.svc.cluster.local
+#   *.NAME-headless.NAMESPACE.svc.cluster.local, or *.DOMAIN with site.podDomain
 # and that for clients also for
 #   NAME.NAMESPACE.svc.cluster.local
 tls:

@@ -30,11 +30,11 @@ func withReplicas(t *testing.T, replicas int, flags ...string) manifest {
 	return render(t, append([]string{values}, flags...)...)
 }
 
-// newPlainClient returns a client of the Service, with the generated password.
-func newPlainClient(k *kubernetes) *redis.Client {
+// newPlainClient returns a client of the Service, with the password in a Secret.
+func newPlainClient(k *kubernetes, secret string) *redis.Client {
 	client := redis.NewClient(&redis.Options{
-		Addr: serviceHost + ":6379", Protocol: 2, Dialer: k.network.DialContext,
-		Password: k.readSecret(keyRef{Name: release, Key: "password"}),
+		Addr: k.objects.name() + "." + domain + ":6379", Protocol: 2, Dialer: k.network.DialContext,
+		Password: k.readSecret(keyRef{Name: secret, Key: "password"}),
 	})
 	k.t.Cleanup(func() { client.Close() })
 	return client
@@ -45,16 +45,16 @@ func TestKillAndScale(t *testing.T) {
 	three, five := withReplicas(t, 3), withReplicas(t, 5)
 	k := newKubernetes(t)
 	k.upgrade(three) // with the hook, which Argo CD also runs before an installation
-	client := newPlainClient(k)
+	client := newPlainClient(k, release)
 	awaitMembers(k, client)
 	w := startWriter(t, client)
 
 	// The first pod dies, and the Service goes on. Its replacement has another address.
 	w.awaitWrites(k)
-	k.pods[podName(0)].Kill()
+	k.pods[k.podName(0)].Kill()
 	k.deletePod(0)
 	w.awaitWrites(k)
-	if run := k.runHook(three.preflight(), "--wait=0s"); run.succeeded || !strings.Contains(run.log, podName(0)) {
+	if run := k.runHook(three.preflight(), "--wait=0s"); run.succeeded || !strings.Contains(run.log, k.podName(0)) {
 		t.Fatalf("an upgrade while a pod is down: %+v", run)
 	}
 	k.createPod(0)
@@ -87,7 +87,7 @@ func TestKillAndScale(t *testing.T) {
 	if run := k.runHook(three.scaleDown()); !run.succeeded {
 		t.Fatalf("scaling to three: %s", run.log)
 	}
-	for _, p := range []*pod{k.pods[podName(3)], k.pods[podName(4)]} {
+	for _, p := range []*pod{k.pods[k.podName(3)], k.pods[k.podName(4)]} {
 		k.await("a live pod that is not ready", func() error {
 			if live := k.runProbe(p, five.nodeContainer().LivenessProbe); live != http.StatusOK || p.ready {
 				return fmt.Errorf("liveness: %d, ready: %v", live, p.ready)
@@ -100,7 +100,7 @@ func TestKillAndScale(t *testing.T) {
 	w.awaitWrites(k)
 
 	// One pod returns with its retained volume, the other with a new one.
-	delete(k.claims, "data-"+podName(4))
+	delete(k.claims, "data-"+k.podName(4))
 	k.upgrade(five)
 	awaitMembers(k, client)
 	w.checkKeys(k)
@@ -164,11 +164,56 @@ func TestSingleNode(t *testing.T) {
 	one := withReplicas(t, 1, "--set=copies=1")
 	k := newKubernetes(t)
 	k.apply(one)
-	w := startWriter(t, newPlainClient(k))
+	w := startWriter(t, newPlainClient(k, release))
 	w.awaitWrites(k)
 	k.deletePod(0)
 	k.createPod(0)
 	w.checkKeys(k)
+}
+
+// The second site is installed first, and must wait rather than found a cluster.
+func TestTwoSites(t *testing.T) {
+	t.Parallel()
+	const common = "--set=copies=2,auth.existingSecret=credentials"
+	first := withReplicas(t, 2, common, "--set=site.name=east,site.founder=self,site.join={west-headless."+domain+":7379}")
+	second := withReplicas(t, 2, common, "--set=fullnameOverride=west,site.name=west,site.founder="+release,
+		"--set=site.join={"+release+"-headless."+domain+":7379}")
+	east := newKubernetes(t)
+	west := newKubernetesIn(t, east.network)
+	for _, k := range []*kubernetes{east, west} {
+		k.createSecret("credentials", map[string]string{"password": "of clients", "cluster-secret": "of the nodes alone"})
+	}
+	awaitWaiting := func(reason string) {
+		t.Helper()
+		west.await(reason, func() error {
+			if err := west.exec("dynaring", "probe", "localhost:8379/ready"); err == nil || !strings.Contains(err.Error(), reason) {
+				return fmt.Errorf("the probe says: %v", err)
+			}
+			return nil
+		})
+	}
+	west.apply(second)
+	awaitWaiting("waits for its cluster")
+	east.apply(first)
+	awaitWaiting("cluster site add west")
+
+	client := newPlainClient(east, "credentials")
+	awaitMembers(east, client)
+	check(t, client.Set(t.Context(), "k", "v", 0).Err())
+	east.await("the site's addition", func() error { return east.exec("dynaring", "cluster", "site", "add", "west", "--yes") })
+	client = newPlainClient(west, "credentials")
+	awaitMembers(west, client)
+	if got, err := client.Get(t.Context(), "k").Result(); got != "v" {
+		t.Errorf("the second site has %q: %v", got, err)
+	}
+
+	// A site can be upgraded and restarted while the other one is away.
+	east.deletePod(0)
+	east.deletePod(1)
+	west.upgrade(second)
+	west.deletePod(1)
+	west.createPod(1)
+	awaitMembers(west, client)
 }
 
 // A cluster that is down must not block the upgrade that mends it, but must block a scale-down.
@@ -190,10 +235,10 @@ func awaitMembers(k *kubernetes, client *redis.Client) {
 	k.await(fmt.Sprint(len(k.pods), " members"), func() error {
 		var want, got []string
 		for ordinal := range len(k.pods) {
-			if !k.pods[podName(ordinal)].ready {
-				return fmt.Errorf("%s is not ready", podName(ordinal))
+			if !k.pods[k.podName(ordinal)].ready {
+				return fmt.Errorf("%s is not ready", k.podName(ordinal))
 			}
-			want = append(want, fmt.Sprintf("%s %s up coming=0 leaving=false", podName(ordinal), zoneOf(ordinal)))
+			want = append(want, fmt.Sprintf("%s %s up coming=0 leaving=false", k.podName(ordinal), zoneOf(ordinal)))
 		}
 		reply, err := client.Do(k.t.Context(), "DCLUSTER", "STATUS").Result()
 		if err != nil {
@@ -224,7 +269,7 @@ func tlsConfigOf(k *kubernetes, e endpoint) *tls.Config {
 
 // scrape fetches the first pod's metrics as a ServiceMonitor says.
 func scrape(k *kubernetes, e endpoint, secure *tls.Config) error {
-	url := fmt.Sprintf("%s://%s:%d%s", e.Scheme, k.pods[podName(0)].Addr(), k.objects.nodeContainer().portNumber(e.Port), e.Path)
+	url := fmt.Sprintf("%s://%s:%d%s", e.Scheme, k.pods[k.podName(0)].Addr(), k.objects.nodeContainer().portNumber(e.Port), e.Path)
 	request, err := http.NewRequestWithContext(k.t.Context(), http.MethodGet, url, nil)
 	check(k.t, err)
 	request.SetBasicAuth(k.readSecret(e.BasicAuth.Username), k.readSecret(e.BasicAuth.Password))

@@ -41,14 +41,18 @@ type pod struct {
 	started, ready bool // as the probes say
 }
 
-func newKubernetes(t *testing.T) *kubernetes {
+func newKubernetes(t *testing.T) *kubernetes { return newKubernetesIn(t, sandbox.NewNetwork(t)) }
+
+func newKubernetesIn(t *testing.T, network *sandbox.Network) *kubernetes {
 	return &kubernetes{
-		t: t, network: sandbox.NewNetwork(t),
+		t: t, network: network,
 		objects: manifest{}, pods: map[string]*pod{}, claims: map[string]string{},
 	}
 }
 
-func podName(ordinal int) string { return release + "-" + strconv.Itoa(ordinal) }
+func (k *kubernetes) podName(ordinal int) string {
+	return k.objects.name() + "-" + strconv.Itoa(ordinal)
+}
 
 func (k *kubernetes) createSecret(name string, values map[string]string) {
 	secret := object{Data: map[string]string{}}
@@ -97,7 +101,7 @@ func (k *kubernetes) apply(m manifest) {
 
 // createPod starts a pod of the StatefulSet, at a new address.
 func (k *kubernetes) createPod(ordinal int) {
-	set, name := k.objects.statefulSet().Spec, podName(ordinal)
+	set, name := k.objects.statefulSet().Spec, k.podName(ordinal)
 	template := set.Template
 	template.Metadata.Name = name
 	template.Metadata.Labels = maps.Clone(template.Metadata.Labels)
@@ -113,10 +117,10 @@ func zoneOf(ordinal int) string { return "zone-" + strconv.Itoa(ordinal%3) }
 
 // deletePod stops a pod with SIGTERM, unless it has been killed.
 func (k *kubernetes) deletePod(ordinal int) {
-	p := k.pods[podName(ordinal)]
-	delete(k.pods, podName(ordinal))
+	p := k.pods[k.podName(ordinal)]
+	delete(k.pods, k.podName(ordinal))
 	k.publishEndpoints()
-	k.network.SetName(k.podHost(podName(ordinal)))
+	k.network.SetName(k.podHost(k.podName(ordinal)))
 	p.Stop()
 }
 
@@ -324,7 +328,7 @@ func (k *kubernetes) upgrade(m manifest) {
 
 // exec is `kubectl exec` in the first pod.
 func (k *kubernetes) exec(argv ...string) error {
-	if output, err := k.pods[podName(0)].Exec(k.t.Context(), argv...); err != nil {
+	if output, err := k.pods[k.podName(0)].Exec(k.t.Context(), argv...); err != nil {
 		return fmt.Errorf("%v: %w: %s", argv, err, output)
 	}
 	return nil

@@ -134,9 +134,19 @@ type endpoint struct {
 // manifest is what helm renders, by KIND/NAME.
 type manifest map[string]object
 
-func (m manifest) statefulSet() object { return m["StatefulSet/"+release] }
-func (m manifest) scaleDown() object   { return m["Job/"+release+"-scale-down"] }
-func (m manifest) preflight() object   { return m["Job/"+release+"-preflight"] }
+func (m manifest) statefulSet() object {
+	for _, o := range m {
+		if o.Kind == "StatefulSet" {
+			return o
+		}
+	}
+	return object{}
+}
+
+// name returns the name of the StatefulSet, with which those of the other objects begin.
+func (m manifest) name() string      { return m.statefulSet().Metadata.Name }
+func (m manifest) scaleDown() object { return m["Job/"+m.name()+"-scale-down"] }
+func (m manifest) preflight() object { return m["Job/"+m.name()+"-preflight"] }
 
 func (m manifest) nodeContainer() container {
 	return m.statefulSet().Spec.Template.Spec.Containers[0]

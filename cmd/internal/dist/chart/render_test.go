@@ -30,6 +30,8 @@ func TestLint(t *testing.T) {
 		{"--set=copies=1,replicas=1,podDisruptionBudget.enabled=false,zoneFieldPath="},
 		{"--set=tls.clients.existingSecret=a,tls.clients.keepPlainPorts=true,tls.peers.existingSecret=b,tls.peers.transition=true"},
 		{"--set=backup.s3.url=s3://a/b,backup.s3.existingSecret=c,backup.s3.endpoint=https://s3.example.com,backup.schedule=0 3 * * *"},
+		{"--set=site.name=west,site.founder=a,site.join={a:7379},auth.existingSecret=b"},
+		{"--set=site=null"}, // as after --reuse-values from an older chart
 		{"--set=image.pullSecrets={a},podLabels.a=b,podAnnotations.a=b,nodeSelector.a=b,tolerations[0].key=a,extraEnv[0].name=A"},
 	} {
 		if output, err := runHelm(t, append([]string{"lint", "--strict", chartDir}, flags...)...); err != nil {
@@ -51,6 +53,24 @@ func TestBadValuesAreRefused(t *testing.T) {
 		"monitoring.dashboard=dashboard.json":         "--set-file",
 	} {
 		if output, err := runHelm(t, "template", chartDir, "--set", values); err == nil || !strings.Contains(output, want) {
+			t.Errorf("%s: %v, %q; want an error with %q", values, err, output, want)
+		}
+	}
+}
+
+func TestASiteThatCouldNotJoinIsRefused(t *testing.T) {
+	t.Parallel()
+	const west = "site.name=west,site.join={a:7379}"
+	for values, want := range map[string]string{
+		"site.join={a:7379}":              "set site.name",
+		"site.join={a}":                   "join",
+		"site.name=west,site.founder=a":   "set site.join",
+		west:                              "could found a second cluster",
+		west + ",site.founder=" + release: "need different names",
+		west + ",site.founder=a":          "the same cluster-secret",
+		"site.name=west,config.site=west": "use the value site.name",
+	} {
+		if output, err := runHelm(t, "template", release, chartDir, "--set", values); err == nil || !strings.Contains(output, want) {
 			t.Errorf("%s: %v, %q; want an error with %q", values, err, output, want)
 		}
 	}
@@ -136,10 +156,13 @@ func TestValuesBecomeFlags(t *testing.T) {
 	args := render(t,
 		`--set-json=config={"max-clients": 1000000, "redis-config": ["a 1", "b 2"], "http-auth": true}`,
 		"--set=backup.s3.url=s3://a/b,backup.schedule=0 3 * * *",
+		"--set=site.name=west,site.founder=a,site.join={a:1,b:2},site.podDomain=west.example,auth.existingSecret=c",
 	).nodeContainer().Args
 	for _, want := range []string{
 		"--max-clients=1000000", "--redis-config=a 1", "--redis-config=b 2", "--http-auth=true",
 		"--backup-to=s3://a/b", "--backup-schedule=0 3 * * *", "--s3-instance-role",
+		"--site=west", "--first-nodes=a-0,a-1,a-2", "--advertise-host=$(POD_NAME).west.example",
+		"--join=dynaring-headless." + domain + ":7379,a:1,b:2",
 	} {
 		if !slices.Contains(args, want) {
 			t.Errorf("%q is not among %q", want, args)

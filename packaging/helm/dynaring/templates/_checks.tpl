@@ -9,6 +9,7 @@ flag that the chart sets itself. No message quotes a value.
   "^cache$" "cacheMiB"
   "^name$" "fullnameOverride"
   "^(join|advertise-host)$" "clusterDomain"
+  "^site$" "site.name"
   "^data-dir$" "persistence"
   "^http-auth$" "http.auth"
   "^(tls-)?cluster-addr$" "clusterView.enabled"
@@ -37,6 +38,27 @@ flag that the chart sets itself. No message quotes a value.
       {{- end -}}
       {{- fail (printf "the chart sets config.%s itself: %s" $flag $advice) -}}
     {{- end -}}
+  {{- end -}}
+{{- end -}}
+{{- end }}
+
+{{/*
+Refuses a site that could never join the others, or would found a second cluster beside them. After
+--reuse-values from an older chart there is no value `site`.
+*/}}
+{{- define "dynaring.checkSite" -}}
+{{- $site := .Values.site | default dict -}}
+{{- if and (or $site.join $site.founder) (not $site.name) -}}
+  {{- fail "set site.name: each site needs a name of its own" -}}
+{{- else if and $site.join (not $site.founder) -}}
+  {{- fail "set site.founder to the name of the first site's StatefulSet, or this site could found a second cluster. In the first site itself, set it to self" -}}
+{{- else if and $site.founder (ne (toString $site.founder) "self") -}}
+  {{- if eq $site.founder (include "dynaring.name" .) -}}
+    {{- fail "site.founder is the name of this StatefulSet too, but the nodes of all sites need different names: choose another release name or fullnameOverride. In the first site itself, set it to self" -}}
+  {{- else if not $site.join -}}
+    {{- fail "set site.join to the headless Service of another site, as HOST:7379" -}}
+  {{- else if not .Values.auth.existingSecret -}}
+    {{- fail "all sites need the same cluster-secret: copy the first site's Secret, and name it in auth.existingSecret" -}}
   {{- end -}}
 {{- end -}}
 {{- end }}

@@ -4,6 +4,12 @@
 {{- .Values.fullnameOverride | default $name | replace "." "-" | trunc 52 | trimSuffix "-" -}}
 {{- end }}
 
+{{/* The name of the StatefulSet whose pods found the cluster: in a further site, that of the first. */}}
+{{- define "dynaring.founder" -}}
+{{- $founder := (.Values.site | default dict).founder | default "self" -}}
+{{- eq $founder "self" | ternary (include "dynaring.name" .) $founder -}}
+{{- end }}
+
 {{/* The DNS name of the clients' Service. */}}
 {{- define "dynaring.host" -}}
 {{ include "dynaring.name" . }}.{{ .Release.Namespace }}.svc.{{ .Values.clusterDomain }}

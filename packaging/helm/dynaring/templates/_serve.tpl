@@ -1,9 +1,11 @@
 {{/*
 The flags of `dynaring serve`, as a YAML list. None depends on `replicas`: scaling restarts no pod,
-and the first nodes stay the same for good.
+and the first nodes stay the same for good. In a further site they are still those of the first site,
+so that it never founds a cluster of its own.
 */}}
 {{- define "dynaring.flags" -}}
 {{- include "dynaring.checkConfig" . }}
+{{- include "dynaring.checkSite" . }}
 {{- include "dynaring.ownFlags" . }}
 {{- range $flag, $values := .Values.config }}
 {{- range kindIs "slice" $values | ternary $values (list $values) }}
@@ -15,14 +17,18 @@ and the first nodes stay the same for good.
 
 {{/* The flags that follow from other values than `config`. */}}
 {{- define "dynaring.ownFlags" -}}
+{{- $site := .Values.site | default dict -}}
 {{- $firstNodes := list -}}
 {{- range until (int .Values.copies) -}}
-{{- $firstNodes = append $firstNodes (printf "%s-%d" (include "dynaring.name" $) .) -}}
+{{- $firstNodes = append $firstNodes (printf "%s-%d" (include "dynaring.founder" $) .) -}}
 {{- end -}}
 - --name=$(POD_NAME)
-- --advertise-host=$(POD_NAME).{{ include "dynaring.podDomain" . }}
-- --join={{ include "dynaring.podDomain" . }}:7379
+- --advertise-host=$(POD_NAME).{{ $site.podDomain | default (include "dynaring.podDomain" .) }}
+- --join={{ include "dynaring.podDomain" . }}:7379{{ range $site.join }},{{ . }}{{ end }}
 - --first-nodes={{ join "," $firstNodes }}
+{{- with $site.name }}
+- --site={{ . }}
+{{- end }}
 - --n={{ int .Values.copies }}
 - --data-dir=/var/lib/dynaring/data
 - --cache={{ int .Values.cacheMiB }}MiB
