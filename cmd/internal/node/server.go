@@ -37,7 +37,7 @@ func (n *Node) newServer() (*resp.Server, error) {
 	n.userFile = userfile.New(userfile.Options{Source: n.cfg.Users, Table: n.users, Store: n.store, Parser: n.aclParser, Logger: n.log.With("part", "users")})
 	n.status.UserFile = n.userFile.Problem
 	var notJoined func() error
-	if len(n.cfg.FirstNodes) > 0 { // otherwise clients are told to run cluster init
+	if len(n.cfg.FirstNodes) > 0 || n.cfg.Site != "" { // otherwise clients are told to run cluster init
 		notJoined = n.mesh.LoadingError
 	}
 	return resp.New(resp.Options{
