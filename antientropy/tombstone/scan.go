@@ -99,14 +99,16 @@ func (l *scanTimes) due(s merkle.SlotState, now time.Duration, when scanSchedule
 	return changed && quiet || l.next != 0 && now >= l.next
 }
 
-// collectsSlot reports whether this node collects the slot's cells: it is the first owner, the slot is
-// in its site's share, and no site's owners are changing or loading.
-func collectsSlot(r *ring.Ring, slot uint16, self string) bool {
+// collectedBy returns whether a node collects a slot's cells: it is the first owner, the slot is in its site's
+// share, and no site's owners are changing or loading.
+func collectedBy(r *ring.Ring, self string) func(slot uint16) bool {
 	sites := slices.DeleteFunc(slices.Clone(r.Scope().Sites), func(site *ring.Ring) bool { return len(site.Members()) == 0 })
-	if p := r.Lookup(slot); len(p.Owners) == 0 || p.Owners[0] != self || sites[int(slot)%len(sites)] != r {
-		return false
+	return func(slot uint16) bool {
+		if p := r.Lookup(slot); len(p.Owners) == 0 || p.Owners[0] != self || sites[int(slot)%len(sites)] != r {
+			return false
+		}
+		return !slices.ContainsFunc(sites, func(site *ring.Ring) bool { return site.State() == ring.Loading || site.Lookup(slot).Changing() })
 	}
-	return !slices.ContainsFunc(sites, func(site *ring.Ring) bool { return site.State() == ring.Loading || site.Lookup(slot).Changing() })
 }
 
 // findDead returns dead cells for one confirmation. It returns none if there are none, or none
@@ -118,7 +120,7 @@ func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16
 		most *= remoteBatches
 	}
 	full := func() bool { return len(found) >= most || bytes >= batchBytes || read >= scanBudget }
-	now, when := f.store.Uptime(), scheduleFor(f.budget())
+	now, when, collects := f.store.Uptime(), scheduleFor(f.budget()), collectedBy(r, f.self)
 	for left := ring.Slots; left > 0; left-- {
 		if left >= merkle.BlockSlots && f.skipBlock() {
 			left -= merkle.BlockSlots - 1
@@ -126,7 +128,7 @@ func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16
 		}
 		slot := f.at
 		l, goesOn := &f.slots[slot], len(f.after) > 0
-		if !goesOn && (!l.due(f.store.Slot(slot), now, when) || waiting[slot] > 0) || !collectsSlot(r, slot, f.self) {
+		if !goesOn && (!l.due(f.store.Slot(slot), now, when) || waiting[slot] > 0) || !collects(slot) {
 			f.nextSlot()
 			continue
 		}
