@@ -157,8 +157,9 @@ type Write struct {
 	// committed. Storing it needs no leadership.
 	Committed bool
 	// OnlyReads marks a read in a transaction, whose errors must not speak of a write.
-	OnlyReads bool
-	Bytes     int // approximate size of what it carries
+	OnlyReads   bool
+	ChecksWatch bool // it writes nothing either
+	Bytes       int  // approximate size of what it carries
 
 	// Err is nil if W nodes have stored the write, or there was nothing to store. Otherwise it
 	// is Update.Err (refused, nothing stored), the local replica's refusal, or one of package

@@ -1,6 +1,7 @@
 package quorum
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math"
@@ -111,7 +112,7 @@ func (q *Quorums) restampWrites(ctx context.Context, req *Request, writes []Writ
 		if uncertain := (*route.UncertainError)(nil); err != nil && !errors.As(err, &uncertain) {
 			err = &route.UncertainError{W: q.router.WriteQuorum(w.W, math.MaxInt), Dot: w.Update.Dot} // stored, but an older write may still hide it
 		}
-		w.Err = err
+		w.Err = cmp.Or(err, w.Err) // a second site may have missed the first attempt
 	}
 }
 

@@ -254,7 +254,7 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 		if err := q.locks.WriteRefusal(u.Key.Slot); err != nil {
 			return err
 		}
-		if err := v.Ring.CheckWrite(u.Key.DB); err != nil && !w.OnlyReads && !w.Committed { // under a lock, the commit checks
+		if err := v.Ring.CheckWrite(u.Key.DB); err != nil && !w.OnlyReads && !w.ChecksWatch && !w.Committed { // under a lock, the commit checks
 			return err
 		}
 		if w.W&route.TwoSites != 0 && d.inOtherSite == nil {

@@ -12,7 +12,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// Errors of [Run]. Nothing has taken effect after any of them, except after ErrUncertain.
+// Errors of [Run]. Nothing has taken effect after any of them, except after those of [MayHaveCommitted].
 var (
 	// ErrRetry says that the transaction has met a lock that it may not wait for, or has lost one.
 	// Run handles it by running the body again. A body may return it to ask for that.
@@ -23,6 +23,11 @@ var (
 
 // ErrUncertain says that the transaction is in doubt: recovery commits all of it, or none of it.
 const ErrUncertain = command.Fault("UNCERTAIN too few nodes answered in time: the transaction takes effect as a whole, now or in a moment, or not at all")
+
+// MayHaveCommitted reports whether a transaction that has ended with err must not run again.
+func MayHaveCommitted(err error) bool {
+	return err == nil || err == ErrUncertain || err == route.ErrOneSite
+}
 
 // Cluster is what a transaction needs of the nodes.
 type Cluster interface {
@@ -143,7 +148,7 @@ func (t *Txn) attempt(body func(*Txn) error) error {
 		return err
 	}
 	err := t.twoPhase.Commit(t.ctx, t.independent)
-	decided = err == nil || err == ErrUncertain
+	decided = MayHaveCommitted(err)
 	return err
 }
 

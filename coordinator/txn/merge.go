@@ -59,7 +59,7 @@ type mergeKey struct {
 type member struct {
 	calls []*command.Call // behind the checks of the watched keys
 	watch []Watched
-	err   error // nil, ErrUncertain or errRunAlone
+	err   error // errRunAlone, or one of [MayHaveCommitted]
 }
 
 // commitMerged commits the only calls of t together with other transactions that want one of its slots,
@@ -133,7 +133,7 @@ func (t *Txn) commitMembers(members []*member) {
 		setOutcome(ErrUncertain) // if the commit panics, they must not run again
 		return nil
 	})
-	if err != nil && err != ErrUncertain {
+	if !MayHaveCommitted(err) {
 		err = errRunAlone
 	}
 	setOutcome(err)

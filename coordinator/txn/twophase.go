@@ -39,7 +39,7 @@ type TwoPhase interface {
 	Verify(ctx context.Context) (replay bool, err error)
 	// StopSpeculating fails unless the run has seen only replies that leaders have confirmed.
 	StopSpeculating() error
-	// Commit commits all prepared writes. After any error but ErrUncertain, nothing has taken effect.
+	// Commit commits all prepared writes. Unless [MayHaveCommitted] says so, nothing has taken effect.
 	// If the writes are independent, each may take effect by itself.
 	Commit(ctx context.Context, independent bool) error
 	// Abort drops the prepared writes and releases the locks. It may be called at any time.

@@ -93,7 +93,7 @@ func (s *Runner) runShared(c *dispatch.Caller, jobs []*Job) bool {
 	for _, j := range jobs {
 		j.Err = err
 	}
-	return err == nil || err == txn.ErrUncertain
+	return txn.MayHaveCommitted(err)
 }
 
 // run runs all scripts to their ends.

@@ -115,6 +115,12 @@ func TestSitesHome(t *testing.T) {
 		for _, command := range []string{"FLUSHALL", "BLPOP jobs 0", "MSET a 1 b 2", "EVAL return(redis.call('set','a','1')) 0"} {
 			s.want("us1", command, "-READONLY")
 		}
+		for _, command := range []string{"GET a", "MGET a b", "PFCOUNT a b", "PFCOUNT a", "SINTER a b", "SORT_RO a", "TOUCH a", "XREAD STREAMS a 0",
+			"EVAL return(redis.call('get','a')) 0", "EVAL return(redis.call('get',KEYS[1])) 1 a", "WATCH a", "MULTI", "GET a", "EXEC"} {
+			if reply := s.do("us1", command); strings.Contains(reply, "READONLY") {
+				t.Errorf("%s: %s", command, reply)
+			}
+		}
 		s.want("us2", "SELECT 1", "OK")
 		s.want("us2", "SET free v", "OK")
 		s.want("us2", "MOVE free 0", "-READONLY")
@@ -167,6 +173,7 @@ func TestSitesHome(t *testing.T) {
 // What two sites have acknowledged survives the loss of the first.
 func TestSitesAcknowledge(t *testing.T) {
 	inTwoSites(t, nil, func(s *siteRun) {
+		time.Sleep(time.Second) // until all nodes know that the new site is active
 		s.want("eu2", "DQUORUM SITES 2", "OK")
 		for i, command := range []string{"SET k# v", "INCR k#", "MSET k# v other# v", "HSET k# f v", "EVAL return(redis.call('set',KEYS[1],'v')) 1 k#", "DPUT k# v"} {
 			for n := range 3 { // at different leaders
@@ -183,6 +190,7 @@ func TestSitesAcknowledge(t *testing.T) {
 			s.want("eu2", command, "-UNCERTAIN the write is stored in this site")
 		}
 		stop()
+		s.wantUncertainToRunOnce("eu2")
 		for _, node := range s.nodesOf("eu") {
 			succeed(t, s.Crash(node, true, 0))
 		}
@@ -190,6 +198,26 @@ func TestSitesAcknowledge(t *testing.T) {
 		s.want("us1", "DEL k00", "(integer) 1")
 		s.awaitCollected(1, "us")
 	})
+}
+
+// wantUncertainToRunOnce has clients that wait for a second site in vain share commits. None may be repeated.
+func (s *siteRun) wantUncertainToRunOnce(node string) {
+	const clients = 6
+	var all sync.WaitGroup
+	for range clients {
+		client := s.newClient(node)
+		all.Go(func() {
+			defer client.Close()
+			_, _ = client.Do("DQUORUM", "SITES", "2") // the errors below show that it has worked
+			_, multi := client.Transaction([]string{"INCR", "once"}, []string{"INCR", "elsewhere"})
+			_, script := client.Do("EVAL", "redis.call('incr', KEYS[1]) return redis.call('incr', KEYS[1])", "1", "once")
+			if !strings.HasPrefix(fmt.Sprint(multi), "UNCERTAIN") || !strings.HasPrefix(fmt.Sprint(script), "UNCERTAIN") {
+				s.t.Errorf("without a second site, MULTI gets %v and a script %v", multi, script)
+			}
+		})
+	}
+	all.Wait()
+	s.want(node, "GET once", fmt.Sprint(3*clients))
 }
 
 // While a site is away, the others collect the tombstones of new keys, and keep those of old keys.
