@@ -140,7 +140,7 @@ func (s *Sites) deliverHints(site string, to *ring.Ring, pages []wire.Page, read
 			go drop(page.Cells)
 			continue
 		}
-		p := newPacker(to, &s.opts.Mesh.Peers)
+		p := newPacker(to, s.opts.Mesh.Peers.Up)
 		p.add(quorum.Shipment{Cells: page.Cells, Made: read})
 		for _, m := range p.messages {
 			parts++

@@ -135,7 +135,7 @@ func (l *link) sendQueue() {
 	var packers []*packer
 	for _, site := range r.OtherSites() {
 		if r.IsLinked(site) && len(site.Members()) > 0 {
-			packers = append(packers, newPacker(site, &l.mesh.Peers))
+			packers = append(packers, newPacker(site, l.mesh.Peers.Up))
 		}
 	}
 	for _, s := range queue {
@@ -223,8 +223,8 @@ type packer struct {
 	receiver map[*ring.Preference]string
 }
 
-func newPacker(site *ring.Ring, peers *mesh.Peers) *packer {
-	return &packer{site: site, up: peers.Up, open: map[string]*message{}, receiver: map[*ring.Preference]string{}}
+func newPacker(site *ring.Ring, up func(node string) bool) *packer {
+	return &packer{site: site, up: up, open: map[string]*message{}, receiver: map[*ring.Preference]string{}}
 }
 
 // add adds a shipment, and returns the message that has its last cell. Cells for one node stay together.
