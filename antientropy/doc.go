@@ -13,8 +13,9 @@
 //     (damage_repair.go) replaces damaged rows from the other owners.
 //   - [Status] (status.go) reports how far all of this is.
 //
-// Package tombstone collects tombstones, and package pace limits the rate of all background
-// work. docs/design/anti-entropy.md has the protocols.
+// Package tombstone collects tombstones, package sites replicates between data centres, and
+// package pace limits the rate of all background work.
+// docs/design/anti-entropy.md has the protocols.
 //
 // These parts move cells, never operations. Cells are CRDTs, so delivering one twice, or out of
 // order, does no harm. A cell that was read here is stored elsewhere within wire.OpLifetime or

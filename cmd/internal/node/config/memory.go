@@ -7,7 +7,8 @@ import (
 )
 
 // This file is the model of a node's memory use. The figures were measured with millions of
-// small keys; clients' input and output buffers come on top.
+// small keys; clients' input and output buffers come on top, and so do the slots' Bloom filters: 2 to 4
+// bytes for a key, and as much garbage.
 
 const (
 	// Garbage may take 1/garbageShare of Config.CacheBytes, on top of the caches.
