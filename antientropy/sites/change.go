@@ -183,7 +183,7 @@ func homeEvent(c Change) []ring.Event {
 }
 
 func planNoHome(c Change) plan {
-	return plan{homeEvent(c), fmt.Sprintf("Every site may write databases %s. Pops, SET NX and WATCH are then exclusive only within a site.", listDatabases(c.Databases))}
+	return plan{homeEvent(c), fmt.Sprintf("Every site may write databases %s. Pops, SET NX and WATCH are then exclusive only within a site.", ListDatabases(c.Databases))}
 }
 
 func (s *Sites) planHome(r, site *ring.Ring, c Change) (plan, error) {
@@ -197,7 +197,7 @@ func (s *Sites) planHome(r, site *ring.Ring, c Change) (plan, error) {
 			}
 		}
 	}
-	databases, why := listDatabases(c.Databases), s.obstacle(r, involved...)
+	databases, why := ListDatabases(c.Databases), s.obstacle(r, involved...)
 	switch {
 	case site.State() != ring.Active:
 		return refuse("site %s is not active, so it cannot be a home", c.Site)

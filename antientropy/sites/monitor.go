@@ -25,16 +25,18 @@ const (
 // Backlog is what a site may lack of one node's writes, or of those of several. Nodes send it to each
 // other, so the JSON keys are part of the protocol.
 type Backlog struct {
-	Lag       time.Duration // the age of the oldest write that the site has not acknowledged
-	Hints     int64         // cells
-	HintBytes int64
-	Unsynced  int  // slots that have changed since they were last compared
-	Resyncing bool // not all slots have been compared since the site has come back
-	Reached   bool // some member of the site is up
+	Lag         time.Duration // the age of the oldest write that the site has not acknowledged
+	Hints       int64         // cells
+	HintBytes   int64
+	Unsynced    int           // slots that have changed since they were last compared
+	UnsyncedFor time.Duration // at most so long ago
+	Resyncing   bool          // not all slots have been compared since the site has come back
+	Reached     bool          // some member of the site is up
 }
 
 func (b *Backlog) add(o Backlog) {
 	b.Lag, b.Hints, b.HintBytes, b.Unsynced = max(b.Lag, o.Lag), b.Hints+o.Hints, b.HintBytes+o.HintBytes, b.Unsynced+o.Unsynced
+	b.UnsyncedFor = max(b.UnsyncedFor, o.UnsyncedFor)
 	b.Resyncing, b.Reached = b.Resyncing || o.Resyncing, b.Reached || o.Reached
 }
 
@@ -152,7 +154,7 @@ func (s *Sites) ownBacklog() map[string]Backlog {
 	var exchange antientropy.Status
 	s.exchange.FillStatus(&exchange, up)
 	for _, site := range r.OtherSites() {
-		b := Backlog{Lag: s.link.lag(site.Site()), Reached: s.reaches(site), Unsynced: s.exchange.Unsynced(site.Names())}
+		b := Backlog{Lag: s.link.lag(site.Site()), Reached: s.reaches(site), Unsynced: s.exchange.Unsynced(site.Names()), UnsyncedFor: exchange.Lag}
 		for _, name := range site.Names() {
 			_, resyncing := exchange.Resyncs[name]
 			if b.Resyncing = b.Resyncing || resyncing; resyncing || !b.Reached {

@@ -3,6 +3,7 @@ package sites
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -31,8 +32,11 @@ type Status struct {
 	Nodes []string // its members
 	Up    []string // those of them that answer
 	Homes string   // the databases whose home it is or becomes, as in "0,2-5"
+	// Moving are those of Homes that no site writes yet.
+	Moving string
 	// Waits says, for each change that is under way for this site, what it waits for.
 	Waits []string
+	Stuck bool // one of these changes cannot end without an operator
 
 	// These are zero for the node's own site.
 	RoundTrip time.Duration
@@ -43,13 +47,16 @@ type Status struct {
 }
 
 // Status describes all sites; none if the cluster has one site without a name. It sends no message.
-func (s *Sites) Status() (all []Status) {
-	r, survey := s.ring(), s.monitor.latest()
+func (s *Sites) Status() []Status { return s.StatusIn(s.ring()) }
+
+// StatusIn is Status for a ring that the caller has read.
+func (s *Sites) StatusIn(r *ring.Ring) (all []Status) {
+	survey := s.monitor.latest()
 	if r == nil || r.Site() == "" {
 		return nil
 	}
 	for _, site := range r.Sites() {
-		st := Status{Name: site.Site(), Own: site == r, Held: isHeld(r, site), Nodes: site.Names(), Homes: homesOf(site)}
+		st := Status{Name: site.Site(), Own: site == r, Held: isHeld(r, site), Nodes: site.Names(), Homes: homesOf(site), Moving: movingTo(site)}
 		for _, name := range st.Nodes {
 			if s.isUp(name) {
 				st.Up = append(st.Up, name)
@@ -64,13 +71,22 @@ func (s *Sites) Status() (all []Status) {
 		}
 		for _, t := range r.Transitions() {
 			if t.Kind == ring.RemoveSite && t.From[0] == site || t.Kind != ring.RemoveSite && t.To == site {
-				st.Waits = append(st.Waits, describe(t)+": "+waitsFor(t))
+				why, stuck := s.waitsFor(t)
+				st.Waits, st.Stuck = append(st.Waits, describe(t)+": "+why), st.Stuck || stuck
 			}
 		}
 		st.State = stateOf(r, site, &st)
 		all = append(all, st)
 	}
 	return all
+}
+
+// Backlogs returns what each other site may lack of this node's writes right now; nil if there is none.
+func (s *Sites) Backlogs() map[string]Backlog {
+	if !s.ring().HasOtherSites() {
+		return nil
+	}
+	return s.ownBacklog()
 }
 
 func stateOf(r, site *ring.Ring, st *Status) State {
@@ -93,45 +109,67 @@ func stateOf(r, site *ring.Ring, st *Status) State {
 func describe(t *ring.Transition) string {
 	switch t.Kind {
 	case ring.AddSite:
-		return "site " + t.To.Site() + " loads"
+		return "site " + t.To.Site() + " is loading"
 	case ring.RemoveSite:
-		return "site " + t.From[0].Site() + " leaves"
+		return "site " + t.From[0].Site() + " is leaving"
 	}
-	return "a home moves to site " + t.To.Site()
+	return "no site writes databases " + movingTo(t.To) + " until their home has moved to site " + t.To.Site()
 }
 
-// waitsFor says what a transition waits for.
-func waitsFor(t *ring.Transition) string {
-	step, members := t.Next()
-	switch names, joined := strings.Join(members, ", "), len(t.To.Members()); {
-	case joined < max(t.MinMembers, 1):
-		return fmt.Sprintf("%d of its %d nodes have joined; start the others with --site %s", joined, max(t.MinMembers, 1), t.To.Site())
-	case !t.CanBegin():
-		return "it waits until no slot is changing its owners"
-	case len(members) == 0:
-		return "it is about to end"
-	case step <= ring.Drained:
-		return "it waits for the last writes of " + names
-	case step == ring.Fetched:
-		return "it waits until " + names + " have fetched what site " + strings.Join(ring.SiteNames(t.From), " and ") + " has"
-	default:
-		return "it waits until " + names + " have copied that within their site"
+// waitsFor says what a transition waits for, and whether that is an operator.
+func (s *Sites) waitsFor(t *ring.Transition) (why string, stuck bool) {
+	down := t.To.Names()
+	for _, from := range t.From {
+		down = append(slices.Clip(down), from.Names()...)
 	}
+	down = slices.DeleteFunc(down, s.isUp)
+	step, members := t.Next()
+	switch names, joined, needed := strings.Join(members, ", "), len(t.To.Members()), max(t.MinMembers, 1); {
+	case joined < needed:
+		return fmt.Sprintf("%d of its %d nodes have joined. Start the rest with --site %s, and --join with addresses of this cluster", joined, needed, t.To.Site()), true
+	case len(down) > 0:
+		return "it waits for " + strings.Join(down, ", ") + ", down or cut off now. " + wayOut(t), true
+	case slices.ContainsFunc(t.From, func(from *ring.Ring) bool { return !from.IsLinked(t.To) }):
+		return "it cannot go on while a site is suspended", true
+	case !t.CanBegin():
+		return "it waits until no slot is changing its owners", false
+	case len(members) == 0:
+		return "it is about to end", false
+	case step <= ring.Drained:
+		return "it waits for the last writes of " + names, false
+	case step == ring.Fetched:
+		return "it waits for " + names + " to fetch what site " + strings.Join(ring.SiteNames(t.From), " and ") + " has", false
+	default:
+		return "it waits for " + names + " to get a copy within the site", false
+	}
+}
+
+// wayOut says how a transition ends if the members that it needs never return.
+func wayOut(t *ring.Transition) string {
+	if t.Kind == ring.SetHome {
+		return "If that lasts, use dynaring cluster site home with --force, at a node of the site that is to write them"
+	}
+	return "If a node is gone for good, remove it at a node of its site, or remove that site"
 }
 
 // homesOf lists the databases whose home a site is, or becomes.
-func homesOf(site *ring.Ring) string {
+func homesOf(site *ring.Ring) string { return listHomes(site, false) }
+
+// movingTo lists the databases whose home a site becomes.
+func movingTo(site *ring.Ring) string { return listHomes(site, true) }
+
+func listHomes(site *ring.Ring, onlyMoving bool) string {
 	var all []uint8
 	for db := range math.MaxUint8 + 1 {
-		if home, _ := site.Home(uint8(db)); home != "" && home == site.Site() {
+		if home, moving := site.Home(uint8(db)); home != "" && home == site.Site() && (moving || !onlyMoving) {
 			all = append(all, uint8(db))
 		}
 	}
-	return listDatabases(all)
+	return ListDatabases(all)
 }
 
-// listDatabases prints sorted databases as "0,2-5", or as "all".
-func listDatabases(all []uint8) string {
+// ListDatabases prints sorted databases as "0,2-5", or as "all".
+func ListDatabases(all []uint8) string {
 	if len(all) > math.MaxUint8 {
 		return "all"
 	}

@@ -41,11 +41,15 @@ groups:
           runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-node-died
 
       # The window keeps nodes that restart one after another from adding up to one long outage.
+      # A new site, which has never served, is no outage.
       - alert: DynaringNoQuorum
         expr: |
           count by (job, namespace, cluster, cluster_id) (
             dynaring_node_info{cluster_id!=""} and ignoring (cluster_id, member, version)
-            (max_over_time(dynaring_ready[2m]) == 0 unless max_over_time(dynaring_disk_full[2m]) == 1)
+            (
+              max_over_time(dynaring_ready[2m]) == 0 unless max_over_time(dynaring_disk_full[2m]) == 1
+              unless (max_over_time(dynaring_ready[1d]) == 0 and ignoring (cluster_id, from, site) dynaring_site_loading == 1)
+            )
           )
         for: 2m
         labels:
@@ -176,3 +180,62 @@ groups:
           summary: A certificate of {{ $labels.member }} in {{ $labels.job }} is about to expire.
           description: Issue a new one. `dynaring cluster status` names the certificate and the date.
           runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#messages-that-need-action
+
+      # A cut gives one alert in each direction. The nodes of a site that is down give none of their own.
+      - alert: DynaringSiteAway
+        expr: max by (job, namespace, cluster, cluster_id, from, site) (dynaring_site_up) == 0
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: Site {{ $labels.from }} of {{ $labels.job }} does not reach site {{ $labels.site }}.
+          description: The link is cut, or the site is down. New writes stay in one site, and databases with a home there cannot be written.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-site-is-away
+
+      # Only the suspension by an operator lasts while the site answers.
+      - alert: DynaringSiteSuspended
+        expr: |
+          max by (job, namespace, cluster, cluster_id, from, site) (dynaring_site_suspended) == 1
+          and max by (job, namespace, cluster, cluster_id, from, site) (dynaring_site_up) == 1
+        for: 1h
+        labels:
+          severity: warning
+        annotations:
+          summary: Replication from site {{ $labels.from }} to site {{ $labels.site }} of {{ $labels.job }} is suspended.
+          description: The sites drift apart until an operator resumes it.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-site-is-suspended
+
+      - alert: DynaringSiteLag
+        expr: |
+          max by (job, namespace, cluster, cluster_id, from, site) (dynaring_site_lag_seconds) > 60
+          and max by (job, namespace, cluster, cluster_id, from, site) (dynaring_site_up) == 1
+          unless max by (job, namespace, cluster, cluster_id, from, site) (dynaring_site_suspended) == 1
+          unless on (cluster_id, site) dynaring_site_loading == 1
+        for: 15m
+        labels:
+          severity: warning
+        annotations:
+          summary: Site {{ $labels.site }} of {{ $labels.job }} lags over a minute behind site {{ $labels.from }}.
+          description: Its clients read old values, and these writes are lost if their site is.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-site-lags
+
+      # Raise `for` if your data take longer to cross the link.
+      - alert: DynaringSiteLoading
+        expr: max by (job, namespace, cluster, cluster_id, site) (dynaring_site_loading) == 1
+        for: 6h
+        labels:
+          severity: warning
+        annotations:
+          summary: Site {{ $labels.site }} of {{ $labels.job }} is still loading.
+          description: It serves no clients, and no site collects tombstones. `dynaring cluster status` says what it waits for.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-change-of-sites-is-stuck
+
+      - alert: DynaringHomeMoving
+        expr: max by (job, namespace, cluster, cluster_id, site) (dynaring_site_home_moving) == 1
+        for: 5m
+        labels:
+          severity: critical
+        annotations:
+          summary: The move of a home to site {{ $labels.site }} of {{ $labels.job }} does not end.
+          description: Writes to its databases get READONLY in every site. `dynaring cluster status` says what it waits for.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#a-change-of-sites-is-stuck

@@ -233,3 +233,48 @@ tests:
           - {labels: '{alertname="DynaringDataDamaged",cluster_id="a1",member="n1"}', value: 1}
           - {labels: '{alertname="DynaringDataDamaged",cluster_id="a1",member="n2"}', value: 1}
           - {labels: '{alertname="DynaringCertificateExpiring",cluster_id="a1",member="n2"}', value: 1}
+
+  - name: a site that is away (a1), held (b1) or lagging (c1) gives one alert; one that only a single node misses (d1) none
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_site_up{instance="1",cluster_id="a1",from="east",site="west"}', values: 0x70}
+      - {series: 'dynaring_site_suspended{instance="1",cluster_id="a1",from="east",site="west"}', values: 1x70}
+      - {series: 'dynaring_site_lag_seconds{instance="1",cluster_id="a1",from="east",site="west"}', values: 0+60x70}
+      - {series: 'dynaring_site_up{instance="2",cluster_id="b1",from="east",site="west"}', values: 1x70}
+      - {series: 'dynaring_site_suspended{instance="2",cluster_id="b1",from="east",site="west"}', values: 1x70}
+      - {series: 'dynaring_site_lag_seconds{instance="2",cluster_id="b1",from="east",site="west"}', values: 0+60x70}
+      - {series: 'dynaring_site_up{instance="3",cluster_id="c1",from="east",site="west"}', values: 1x70}
+      - {series: 'dynaring_site_suspended{instance="3",cluster_id="c1",from="east",site="west"}', values: 0x70}
+      - {series: 'dynaring_site_lag_seconds{instance="3",cluster_id="c1",from="east",site="west"}', values: 0+60x70}
+      - {series: 'dynaring_site_up{instance="4",cluster_id="d1",from="east",site="west"}', values: 0x70}
+      - {series: 'dynaring_site_up{instance="5",cluster_id="d1",from="east",site="west"}', values: 1x70}
+    promql_expr_test:
+      - expr: &firing_sites count by (alertname, cluster_id, site) (ALERTS{alertstate="firing"})
+        eval_time: 70m
+        exp_samples:
+          - {labels: '{alertname="DynaringSiteAway",cluster_id="a1",site="west"}', value: 1}
+          - {labels: '{alertname="DynaringSiteSuspended",cluster_id="b1",site="west"}', value: 1}
+          - {labels: '{alertname="DynaringSiteLag",cluster_id="c1",site="west"}', value: 1}
+
+  - name: a new site (a1) may load for hours; one that loads again (b1) is an outage, and so is a home that does not arrive (c1)
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_node_info{instance="1",cluster_id="a1",member="w1"}', values: 1x370}
+      - {series: 'dynaring_ready{instance="1"}', values: 0x370}
+      - {series: 'dynaring_site_loading{instance="1",cluster_id="a1",from="west",site="west"}', values: 1x370}
+      - {series: 'dynaring_site_up{instance="4",cluster_id="a1",from="east",site="west"}', values: 1x370}
+      - {series: 'dynaring_site_lag_seconds{instance="4",cluster_id="a1",from="east",site="west"}', values: 0+60x370}
+      - {series: 'dynaring_node_info{instance="2",cluster_id="b1",member="w1"}', values: 1x30}
+      - {series: 'dynaring_ready{instance="2"}', values: 1x5 0x24}
+      - {series: 'dynaring_site_loading{instance="2",cluster_id="b1",from="west",site="west"}', values: 0x5 1x24}
+      - {series: 'dynaring_site_home_moving{instance="3",cluster_id="c1",from="east",site="west"}', values: 1x30}
+    promql_expr_test:
+      - expr: *firing_sites
+        eval_time: 30m
+        exp_samples:
+          - {labels: '{alertname="DynaringNoQuorum",cluster_id="b1"}', value: 1}
+          - {labels: '{alertname="DynaringHomeMoving",cluster_id="c1",site="west"}', value: 1}
+      - expr: *firing_sites
+        eval_time: 370m
+        exp_samples:
+          - {labels: '{alertname="DynaringSiteLoading",cluster_id="a1",site="west"}', value: 1}

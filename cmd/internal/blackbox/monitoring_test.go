@@ -63,10 +63,13 @@ type dashboard struct {
 			IncludeAll                  bool
 		}
 	}
-	Panels []struct {
-		Type, Title, Description string
-		Targets                  []struct{ Expr, LegendFormat string }
-	}
+	Panels []dashboardPanel
+}
+
+type dashboardPanel struct {
+	Type, Title, Description string
+	Targets                  []struct{ Expr, LegendFormat string }
+	Panels                   []dashboardPanel // of a collapsed row, which may have no data
 }
 
 func readDashboard(t *testing.T) (d dashboard) {
@@ -116,7 +119,7 @@ func (p *prometheus) checkQueries(c *labCluster) {
 		p.t.Fatal(err)
 	}
 	for _, name := range regexp.MustCompile(`\b(?:dynaring|process)_\w+`).FindAllString(strings.Join(queries, " "), -1) {
-		if !slices.Contains(existing, name) {
+		if !slices.Contains(existing, name) && !siteMetric.MatchString(name) { // see wantSiteMetrics
 			p.t.Errorf("a query names %s, which no node has", name)
 		}
 	}
@@ -217,9 +220,11 @@ func TestAlertsHaveRunbooks(t *testing.T) {
 
 func TestPanelsAreDescribed(t *testing.T) {
 	t.Parallel()
-	for _, panel := range readDashboard(t).Panels {
-		if panel.Type != "row" && (panel.Description == "" || len(panel.Targets) == 0) {
-			t.Errorf("the panel %q lacks a description or a query", panel.Title)
+	for _, outer := range readDashboard(t).Panels {
+		for _, panel := range append(outer.Panels, outer) {
+			if panel.Type != "row" && (panel.Description == "" || len(panel.Targets) == 0) {
+				t.Errorf("the panel %q lacks a description or a query", panel.Title)
+			}
 		}
 	}
 }

@@ -23,16 +23,17 @@ var errUnsettled = errors.New("the cluster has not settled")
 // settledCommand waits until the replicas of every key have converged.
 func (a commands) settledCommand() *ffcli.Command {
 	var wait time.Duration
-	var busy bool
-	c, node := nodeCommand("settled", "[-a HOST:PORT] [--wait 30s] [--busy]", "Wait until all replicas have converged.")
+	var busy, thisSite bool
+	c, node := nodeCommand("settled", "[-a HOST:PORT] [--wait 30s] [--busy] [--this-site]", "Wait until all replicas have converged.")
 	c.FlagSet.DurationVar(&wait, "wait", 0, "`DURATION` how long to wait for it; 0s: ask once")
 	c.FlagSet.BoolVar(&busy, "busy", false, "clients keep writing: wait only for what was written before now")
+	c.FlagSet.BoolVar(&thisSite, "this-site", false, "as --busy, and do not wait for other sites: enough for a rolling restart")
 	c.Exec = withTarget(node, func(ctx context.Context, t connect.Target) error {
 		client := t.Client(adminTimeout)
 		defer client.Close()
 		ask := settled
-		if busy {
-			ask = caughtUpTo(time.Now())
+		if busy = busy || thisSite; busy {
+			ask = caughtUpTo(time.Now(), thisSite)
 		}
 		reasons, err := awaitSettled(ctx, client, ask, time.Now().Add(wait))
 		if err != nil {
@@ -80,10 +81,13 @@ type settledCheck func(ctx context.Context, client *redis.Client) ([]string, err
 
 // caughtUpTo returns a check that every write before moment has reached its owners. While
 // clients write, only this check can succeed.
-func caughtUpTo(moment time.Time) settledCheck {
+func caughtUpTo(moment time.Time, thisSite bool) settledCheck {
 	return func(ctx context.Context, client *redis.Client) ([]string, error) {
 		age := time.Since(moment)
 		s, err := fetchStatus(ctx, client)
+		if thisSite {
+			s.Sites = nil
+		}
 		return s.Backlog(age), err
 	}
 }

@@ -133,24 +133,28 @@ const siteProgressEvery = 10 * time.Second
 func (a commands) awaitSiteChange(ctx context.Context, t connect.Target, c siteChange, args []string, until time.Time) error {
 	var last report.Status
 	var said []string
-	var saidAt time.Time
+	saidAt := time.Now()
 	for {
 		s, err := refetchStatus(ctx, t, last, "")
 		if err != nil {
 			return fmt.Errorf("the change goes on, but %s does not answer: ask another node with dynaring cluster status: %w", t, err)
 		}
 		site, _ := s.Site(args[len(args)-1])
-		if len(site.Waits) == 0 && !slices.ContainsFunc(s.Sites, func(o report.Site) bool { return len(o.Unaware) > 0 }) {
+		lines := s.Progress(site)
+		for _, o := range s.Sites {
+			if len(site.Waits) == 0 && len(o.Unaware) > 0 {
+				lines = append(lines, "waiting for "+strings.Join(o.Unaware, ", ")+" to learn of the change")
+			}
+		}
+		if len(lines) == 0 {
 			done, err := c.outcome(s, args)
 			if err == nil {
 				fmt.Fprintln(a.Stdout, "done: "+done)
 			}
 			return err
 		}
-		if !slices.Equal(site.Waits, said) || time.Since(saidAt) >= siteProgressEvery {
-			for _, line := range s.Progress(site) {
-				fmt.Fprintln(a.Stdout, line)
-			}
+		if len(site.Waits) > 0 && !slices.Equal(site.Waits, said) || time.Since(saidAt) >= siteProgressEvery {
+			fmt.Fprintln(a.Stdout, strings.Join(lines, "\n"))
 			said, saidAt = site.Waits, time.Now()
 		}
 		if last = s; !time.Now().Before(until) {

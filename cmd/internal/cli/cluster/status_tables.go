@@ -1,6 +1,7 @@
 package cluster
 
 import (
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -17,7 +18,7 @@ import (
 // verdict would scroll off a screen of 24 lines.
 const maxNodes = 16
 
-// printOverview prints the table of nodes and the last backup. Of a large cluster it lists only
+// printOverview prints the tables of sites and nodes, and the last backup. Of a large cluster it lists only
 // the nodes that are not simply up.
 func (p statusPrinter) printOverview(s report.Status) error {
 	nodes := s.Nodes()
@@ -30,7 +31,7 @@ func (p statusPrinter) printOverview(s report.Status) error {
 	for _, n := range nodes {
 		rows = append(rows, nodeRow(n, mixed && !p.verbose))
 	}
-	if err := p.printTable(rows); err != nil {
+	if err := errors.Join(p.printTable(siteRows(s)), p.printTable(rows)); err != nil {
 		return err
 	}
 	fmt.Fprintln(p.w)
@@ -41,6 +42,18 @@ func (p statusPrinter) printOverview(s report.Status) error {
 		p.printWrapped("Last backup: ", s.Backup)
 	}
 	return nil
+}
+
+// siteRows returns the table of sites; none if the cluster has no sites.
+func siteRows(s report.Status) (rows []report.Record) {
+	for _, site := range s.SiteRows() {
+		if site.Own {
+			site.Name += " (this)"
+		}
+		rows = append(rows, newRow("site", site.Name, "state", site.State, "nodes up", site.NodesUp,
+			"round trip", site.RoundTrip, "lag", site.Lag, "writes waiting", site.Hints, "home of", site.Homes))
+	}
+	return rows
 }
 
 // nodeRow returns a node's row in the overview. Cells are empty unless they say something, so

@@ -87,7 +87,9 @@ func (h *Checker) Condition() Condition {
 		c.Status, c.Reason = status, reason
 		return c
 	}
-	otherSecret := h.Mesh.WithOtherSecret()
+	isRemote := h.Mesh.View().Ring.IsRemote // a site serves without the others
+	maps.DeleteFunc(incompatible, func(name, _ string) bool { return isRemote(name) })
+	otherSecret := slices.DeleteFunc(h.Mesh.WithOtherSecret(), isRemote)
 	_, users := h.Users()
 	err := h.Store.WriteError()
 	short, shortage := h.Coordinator.Shortage(), (*route.ShortageError)(nil)
@@ -163,7 +165,7 @@ func (h *Checker) waitsForFirstStarts(ctx context.Context, status string) bool {
 	}
 	var missing []string
 	for _, s := range h.Mesh.Peers.Stats() {
-		if s.Accepted || s.Class != peer.Foreground || h.Mesh.Peers.Up(s.Name) {
+		if s.Accepted || s.Class != peer.Foreground || h.Mesh.Peers.Up(s.Name) || h.Mesh.View().Ring.IsRemote(s.Name) {
 			continue
 		}
 		if s.EverConnected {

@@ -20,12 +20,13 @@ func (m *Collector) Info() []admin.Section {
 	v := m.Status.Mesh.View()
 	stats, p := m.Status.Coordinator.Stats(), m.Status.Workers.Rebalancer.Progress()
 	st := m.Status.Local()
+	members, alive := countMembers(v)
 	s := admin.Section{Name: "Dynaring", Fields: []admin.Field{
 		field("node", m.Status.Mesh.Self),
 		field("actor", m.Status.Store.Actor()),
 		field("durability", m.Durability),
-		field("members", len(v.Members)),
-		field("members_alive", v.NumAlive()),
+		field("members", members),
+		field("members_alive", alive),
 		field("forwarded", stats.Forwarded),
 		field("read_repairs", stats.RepairsDone),
 		field("noquorum", stats.NoQuorum),
@@ -41,6 +42,9 @@ func (m *Collector) Info() []admin.Section {
 		cfg := v.Ring.Config()
 		s.Fields = append(s.Fields, field("cluster", fmt.Sprintf("%016x", cfg.Cluster)),
 			field("n", cfg.N), field("r", m.Status.R), field("w", m.Status.W))
+		if site := v.Ring.Site(); site != "" {
+			s.Fields = append(s.Fields, field("site", site))
+		}
 	}
 	for _, v := range m.values(&st) {
 		s.Fields = append(s.Fields, field(v.name, v.text()))

@@ -90,9 +90,10 @@ func (m *Collector) Collect(out chan<- prometheus.Metric) {
 	m.collectBatches(counter)
 	gauge("ready", "Whether the node can serve every key, as /ready says.", oneIf(m.Status.Health.Condition().Err() == nil))
 	gauge("sentinel_ready_nodes", "Nodes that this node's Sentinel names to clients.", float64(m.SentinelNodes()))
-	v := m.Status.Mesh.View()
-	gauge("members", "Members of the cluster.", float64(len(v.Members)))
-	gauge("members_alive", "Members that the gossip believes to be alive.", float64(v.NumAlive()))
+	members, alive := countMembers(m.Status.Mesh.View())
+	gauge("members", "Members of the cluster, or of this node's site.", float64(members))
+	gauge("members_alive", "Members that the gossip believes to be alive.", float64(alive))
+	m.collectSites(out)
 	m.collectAntiEntropy(out, send)
 }
 

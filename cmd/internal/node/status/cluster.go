@@ -25,8 +25,9 @@ func (r *Reporter) Cluster(ctx context.Context) (any, error) {
 	if v.Ring == nil {
 		return nil, r.Mesh.LoadingError()
 	}
-	found, everyone := r.gatherEveryone(ctx, v)
-	cfg, shares, backups := v.Ring.Config(), sharesOf(v.Ring), r.Backups.Status()
+	everyone := r.gatherEveryone(ctx, v.Ring)
+	found, shares := inSite(v.Ring, everyone), sharesOf(v.Ring)
+	cfg, backups := v.Ring.Config(), r.Backups.Status()
 	s := report.Status{
 		Cluster: fmt.Sprintf("%016x", cfg.Cluster), Self: r.Mesh.Self, N: cfg.N, R: r.R, W: r.W,
 		Placement: cfg.Placement, Partitions: cfg.Partitions, Protocol: upgrade.CommonVersion(v),

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dynaring/dynaring/antientropy/sites"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -16,6 +17,7 @@ func (r *Reporter) History(context.Context) (any, error) {
 		return nil, r.Mesh.LoadingError()
 	}
 	reply, names := []any{}, map[uint64]string{} // by actor
+	byID := map[ring.EventID]ring.Event{}
 	for _, e := range v.History.Events() {
 		if e.IsPlaceholder() {
 			continue
@@ -23,9 +25,13 @@ func (r *Reporter) History(context.Context) (any, error) {
 		if e.Kind == ring.Join {
 			names[e.Actor] = e.Name
 		}
+		name, detail := e.Name, eventDetail(&e)
+		if byID[e.ID] = e; e.Of != nil {
+			name, detail = describeSiteEvent(&e, byID[e.Since])
+		}
 		reply = append(reply, proto.Map{
-			"id", e.ID.String(), "time", e.Time.Millis(), "kind", e.Kind.String(), "name", e.Name,
-			"detail", eventDetail(&e), "issuer", names[e.By],
+			"id", e.ID.String(), "time", e.Time.Millis(), "kind", e.Kind.String(), "name", name,
+			"detail", detail, "issuer", names[e.By],
 		})
 	}
 	return reply, nil
@@ -42,6 +48,9 @@ func eventDetail(e *ring.Event) string {
 		return d
 	case ring.Join:
 		d := fmt.Sprintf("actor=%016x weight=%d", e.Actor, e.Weight)
+		if e.Site != "" {
+			d += " site=" + e.Site
+		}
 		if e.Zone != "" {
 			d += " zone=" + e.Zone
 		}
@@ -69,4 +78,30 @@ func eventDetail(e *ring.Event) string {
 		return fmt.Sprintf("slots=%d", n)
 	}
 	return ""
+}
+
+var stepNames = map[ring.Step]string{ring.Closed: "closed", ring.Drained: "drained", ring.Fetched: "fetched", ring.Copied: "copied", ring.Sealed: "sealed"}
+
+// describeSiteEvent returns the site that an event is about, and its details. began is the event that it
+// continues, if any.
+func describeSiteEvent(e *ring.Event, began ring.Event) (site, detail string) {
+	switch e.Kind {
+	case ring.AddSite:
+		detail = fmt.Sprintf("nodes=%d", e.MinMembers)
+	case ring.SetHome:
+		detail = "databases=" + sites.ListDatabases(e.Of.Databases)
+	case ring.Suspend:
+		detail = "going-on=" + strings.Join(e.Of.Sites, ",")
+	case ring.Progress:
+		return began.Site, "of=" + began.Kind.String() + " step=" + stepNames[e.Of.Step]
+	case ring.Complete:
+		return began.Site, "of=" + began.Kind.String()
+	}
+	switch {
+	case e.Of.Force && e.Kind == ring.Suspend:
+		detail += " held"
+	case e.Of.Force:
+		detail += " force"
+	}
+	return e.Site, strings.TrimSpace(detail)
 }

@@ -92,7 +92,7 @@ func (r *Reporter) Local() Record {
 	for _, a := range assigned {
 		s.Pending += a.Range.Len()
 	}
-	if s.Pending > 0 {
+	if s.Sites = r.Sites.Backlogs(); s.Pending > 0 || v.Ring.State() == ring.Loading {
 		s.Rebalance = b.Rebalancer.Progress()
 		s.Pulled = b.Rebalancer.PulledSlots(assigned)
 	}

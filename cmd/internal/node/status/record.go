@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/antientropy/sites"
 	"github.com/dynaring/dynaring/replica/damage"
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -85,6 +86,9 @@ type Record struct {
 	// Reads are the keys that this node has read for clients, by how many versions they
 	// had: none or one, two, three, more.
 	Reads []uint64 `json:",omitempty"`
+
+	// Sites says, by name, what each other site may lack of this node's writes.
+	Sites map[string]sites.Backlog `json:",omitempty"`
 
 	Stored uint64 // bytes on disk; 0 where there are no cells
 

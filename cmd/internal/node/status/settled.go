@@ -21,8 +21,15 @@ func (r *Reporter) Settled(ctx context.Context) (any, error) {
 	if v.Ring == nil {
 		return nil, r.Mesh.LoadingError()
 	}
-	reply := []any{0}
-	for _, why := range append(unsettled(v.Ring.Names(), r.Gather(ctx, v.Ring)), pendingChanges(v.Ring)...) {
+	reply, everyone := []any{0}, r.gatherEveryone(ctx, v.Ring)
+	reasons := unsettledSites(v.Ring, r.Mesh.Self, everyone)
+	for _, site := range r.Sites.StatusIn(v.Ring) {
+		reasons = append(reasons, site.Waits...)
+	}
+	for _, site := range v.Ring.Sites() {
+		reasons = slices.Concat(reasons, unsettled(site.Names(), everyone), pendingChanges(site))
+	}
+	for _, why := range reasons {
 		reply = append(reply, why)
 	}
 	if len(reply) == 1 {
@@ -31,7 +38,7 @@ func (r *Reporter) Settled(ctx context.Context) (any, error) {
 	return reply, nil
 }
 
-// unsettled returns the reasons why a cluster is not settled, none if it is. A cluster is
+// unsettled returns the reasons why a site is not settled, none if it is. A site is
 // settled when all members answer, see each other, have the same ring history and keep no hints
 // or strays, and the owners of every slot are in sync. found has the members' statuses by name.
 // unsettled is pure.
@@ -49,12 +56,7 @@ func unsettled(members []string, found map[string]Record) []string {
 		if first == "" {
 			first = name
 		}
-		if s.History != found[first].History {
-			say("%s knows another history of the ring than %s", name, first)
-		}
-		if s.UsersVersion != found[first].UsersVersion {
-			say("%s knows another version of the users than %s", name, first)
-		}
+		out = append(out, disagreements(name, &s, first, found[first])...)
 		for _, other := range members {
 			switch {
 			case other == name || s.Peers[other]:
@@ -67,7 +69,7 @@ func unsettled(members []string, found map[string]Record) []string {
 			}
 		}
 		for _, other := range slices.Sorted(maps.Keys(s.Incompatible)) {
-			if !slices.Contains(members, other) && !told[other] { // another cluster
+			if !slices.Contains(members, other) && !told[other] { // another cluster, or a node of another site
 				told[other], out = true, append(out, s.Incompatible[other])
 			}
 		}
@@ -75,6 +77,17 @@ func unsettled(members []string, found map[string]Record) []string {
 	}
 	if more := len(out) - maxReasons; more > 0 {
 		out = append(slices.Clip(out[:maxReasons]), fmt.Sprintf("and %d reasons more", more))
+	}
+	return out
+}
+
+// disagreements returns what two members do not agree on.
+func disagreements(name string, s *Record, other string, o Record) (out []string) {
+	if s.History != o.History {
+		out = append(out, name+" knows another history of the ring than "+other)
+	}
+	if s.UsersVersion != o.UsersVersion {
+		out = append(out, name+" knows another version of the users than "+other)
 	}
 	return out
 }
@@ -89,6 +102,18 @@ func (s *Record) unsettledReasons() []string {
 		}
 		if h.Full {
 			say("could not keep everything for %s, which has to compare everything", h.Owner)
+		}
+	}
+	for _, site := range slices.Sorted(maps.Keys(s.Sites)) {
+		switch b := s.Sites[site]; {
+		case !b.Reached:
+			say("does not see site %s", site)
+		case b.Hints > 0:
+			say("keeps %s for site %s (%d bytes)", report.Plural(int(b.Hints), "cell"), site, b.HintBytes)
+		case b.Unsynced > 0 || b.Resyncing:
+			say("has yet to compare %s with site %s", report.Plural(b.Unsynced, "slot"), site)
+		case b.Lag > 0:
+			say("is sending writes to site %s", site)
 		}
 	}
 	if s.Records > 0 {

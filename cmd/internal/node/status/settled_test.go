@@ -7,6 +7,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/antientropy/sites"
 	"github.com/dynaring/dynaring/replica/damage"
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/ring/mesh"
@@ -35,6 +36,9 @@ func TestUnsettled(t *testing.T) {
 		"hints": {func(s *Record) {
 			s.Hints = []hint.Stats{{Owner: "n1", Cells: 1, Bytes: 9}, {Owner: "n3", Cells: 2, Bytes: 20, Full: true}, {Owner: "n4", Dropped: 3}}
 		}, []string{"n2 keeps 1 cell for n1 (9 bytes)", "n2 keeps 2 cells for n3 (20 bytes)", "n2 could not keep everything for n3, which has to compare everything"}},
+		"other sites": {func(s *Record) {
+			s.Sites = map[string]sites.Backlog{"a": {}, "b": {Reached: true, Hints: 2, HintBytes: 9}, "c": {Reached: true, Unsynced: 1}, "d": {Reached: true}}
+		}, []string{"n2 does not see site a", "n2 keeps 2 cells for site b (9 bytes)", "n2 has yet to compare 1 slot with site c"}},
 		"damage": {func(s *Record) { s.Damage = damage.Stats{Found: 9, Now: 2, Lost: 1} },
 			[]string{"n2 has 2 damaged rows that the other owners have not replaced yet"}},
 		"strays":     {func(s *Record) { s.Strays = 3 }, []string{"n2 holds 3 cells of other nodes' slots"}},

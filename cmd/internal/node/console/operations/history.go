@@ -2,6 +2,7 @@ package operations
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"strconv"
 	"strings"
@@ -55,7 +56,7 @@ func loadHistory(r *frame.Request) (any, error) {
 // changesOf describes the events of DCLUSTER HISTORY, the oldest first. The many events by which
 // slots are handed over only count towards the change before them.
 func changesOf(events []report.Record, now time.Time) (changes []change) {
-	n := narrator{members: map[string]bool{}, successors: map[string]string{}}
+	n := narrator{members: map[string]bool{}, successors: map[string]string{}, sites: map[string]string{}}
 	for _, e := range events {
 		at := momentAt(e.Number("time"), now)
 		c, isChange := n.describeEvent(e)
@@ -63,7 +64,7 @@ func changesOf(events []report.Record, now time.Time) (changes []change) {
 		case isChange:
 			c.ID, c.Time, c.Node = e.Text("id"), at, e.Text("name")
 			changes = append(changes, c)
-		case len(changes) > 0 && at != nil && e.Text("detail") != "back":
+		case len(changes) > 0 && at != nil && e.Text("detail") != "back" && e.Text("kind") != "progress":
 			if last := &changes[len(changes)-1]; last.Time != nil {
 				last.Moved = at.Sub(last.Time.Time)
 			}
@@ -76,6 +77,7 @@ func changesOf(events []report.Record, now time.Time) (changes []change) {
 type narrator struct {
 	members    map[string]bool
 	successors map[string]string // by the node that is to be replaced
+	sites      map[string]string // by the member that has named one as it joined; under "", that of the others
 }
 
 // describeEvent returns what an event means. ok is false if it only moves slots.
@@ -101,13 +103,53 @@ func (n narrator) describeEvent(e report.Record) (_ change, ok bool) {
 	case "set":
 		return change{What: "weight or zone set", Detail: describeSettings(detail)}, true
 	}
+	return n.describeSiteEvent(e.Text("kind"), name, detail)
+}
+
+// describeSiteEvent is describeEvent for the events about sites.
+func (n narrator) describeSiteEvent(kind, site, detail string) (_ change, ok bool) {
+	words := append(strings.Fields(detail), "")
+	_, value, _ := strings.Cut(words[0], "=")
+	forced, held := slices.Contains(words, "force"), slices.Contains(words, "held")
+	switch {
+	case kind == "name-site":
+		n.sites[""] = site
+		return change{What: "site named"}, true
+	case kind == "add-site":
+		return change{What: "site added", Tone: "ok", Detail: "It loads once " + value + " of its nodes have joined."}, true
+	case kind == "remove-site":
+		maps.DeleteFunc(n.members, func(name string, _ bool) bool { return cmp.Or(n.sites[name], n.sites[""]) == site })
+		if forced {
+			return change{What: "site removed by force", Tone: "bad", Detail: "The writes that had not left it are given up."}, true
+		}
+		return change{What: "site asked to leave", Tone: "warn"}, true
+	case kind == "home" && site == "":
+		return change{What: "home taken away", Detail: "Every site writes databases " + value + "."}, true
+	case kind == "home" && forced:
+		return change{What: "home taken by force", Tone: "bad", Detail: "Of databases " + value + "."}, true
+	case kind == "home":
+		return change{What: "becomes a home", Detail: "Of databases " + value + "."}, true
+	case kind == "suspend" && held:
+		return change{What: "suspended by an operator", Tone: "warn", Detail: "Going on without the other sites: " + value + "."}, true
+	case kind == "suspend":
+		return change{What: "suspended after a silence", Tone: "warn", Detail: "Going on without the other sites: " + value + "."}, true
+	case kind == "resume":
+		return change{What: "suspension ended", Tone: "ok"}, true
+	case kind == "complete":
+		return change{What: cmp.Or(completions[value], "site has loaded"), Tone: "ok"}, true
+	}
 	return change{}, false
 }
+
+// completions name the end of a change of sites by the kind of event that began it.
+var completions = map[string]string{"remove-site": "site has left", "home": "home has moved"}
 
 func (n narrator) describeJoin(name, detail string) change {
 	if n.members[name] {
 		return change{What: "joined again", Tone: "warn", Detail: "It came back without its data, which the other replicas send it."}
 	}
+	_, site, _ := strings.Cut(detail, " site=")
+	n.sites[name], _, _ = strings.Cut(site, " ")
 	n.members[name] = true
 	c := change{What: "joined", Tone: "ok", Detail: describeSettings(detail)}
 	for old, successor := range n.successors {

@@ -29,6 +29,17 @@ func TestChangesOfMembers(t *testing.T) {
 		{"replace", "n3", "by=n4", "n1", "to be replaced: n4"},
 		{"replace", "n3", "by=n3", "n1", "replacement cancelled"},
 		{"remove", "n3", "", "n1", "removed: By a command at n1"},
+		{"name-site", "east", "", "n1", "site named"},
+		{"add-site", "west", "nodes=1", "n1", "site added: It loads once 1 of"},
+		{"join", "w1", "actor=f weight=1 site=west", "", "joined: weight 1, site west (0s)"},
+		{"progress", "west", "of=add-site step=fetched", "w1", ""},
+		{"complete", "west", "of=add-site", "w1", "site has loaded"},
+		{"home", "west", "databases=0,2-5", "n1", "becomes a home: Of databases 0,2-5."},
+		{"suspend", "", "going-on=east held", "n1", "suspended by an operator: Going on without the other sites: east."},
+		{"suspend", "", "going-on=withheld", "n1", "suspended after a silence"},
+		{"home", "east", "databases=0 force", "n1", "home taken by force: Of databases 0."},
+		{"remove-site", "west", "force", "n1", "site removed by force"},
+		{"join", "w1", "actor=g weight=1", "", "joined: weight 1"},
 	}
 	var events []report.Record
 	var want []string

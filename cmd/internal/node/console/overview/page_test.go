@@ -18,6 +18,7 @@ import (
 // fakeCluster answers the overview's commands. Its clients send 1,000 commands a second.
 type fakeCluster struct {
 	members   []any
+	sites     []any
 	ranges    []any
 	started   time.Time
 	forbidden bool
@@ -45,7 +46,7 @@ func (c *fakeCluster) Run(_ context.Context, _ uint8, args [][]byte) []byte {
 	switch uptime := time.Since(c.started).Milliseconds(); string(args[1]) {
 	case "STATUS":
 		c.asked.Add(1)
-		reply = proto.Map{"self", "n1", "n", 3, "r", 2, "w", 2, "members", c.members}
+		reply = proto.Map{"self", "n1", "n", 3, "r", 2, "w", 2, "members", c.members, "sites", c.sites}
 	case "TRAFFIC":
 		reply = proto.Map{"unanswered", c.silent, "bounds", []any{2000}, "nodes", []any{
 			proto.Map{"name", "n1", "started", 1, "uptime", uptime, "commands", uptime, "buckets", []any{uptime, 0}},
@@ -102,6 +103,26 @@ func TestThePageSaysInWordsWhatThePictureShows(t *testing.T) {
 			})
 		})
 	}
+}
+
+func TestSitesHaveATable(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		c := newFakeCluster(3, nil)
+		if html := render(t, Pages()[0], c); strings.Contains(html, "site") {
+			t.Errorf("the cluster has no sites:\n%s", html)
+		}
+		c.sites = []any{
+			proto.Map{"name", "east", "own", "yes", "state", "active"},
+			proto.Map{"name", "<west>", "state", "away", "nodes", []string{"w1"}, "lag", 61_000, "hints", 7, "hint-bytes", 2048},
+		}
+		html := render(t, Pages()[0], c)
+		for _, want := range []string{"site &lt;west&gt; does not answer", `badge bad">away`, "0 of 1", "1m1s", "7 (2.0 KiB)"} {
+			if !strings.Contains(html, want) || strings.Contains(html, "<west>") {
+				t.Errorf("%q is missing from\n%s", want, html)
+			}
+		}
+	})
 }
 
 func TestChartsNameTheNodesThatTheyLeaveOut(t *testing.T) {

@@ -22,6 +22,7 @@ type view struct {
 	N, R, W int
 	Totals  totals
 
+	Sites          []report.SiteRow
 	Nodes          []node // by zone and name, as around the ring
 	Ring           ringchart.Chart
 	ViewBox        string // of the ring
@@ -47,7 +48,7 @@ func newView(s report.Status, ranges []ringchart.Range, traffic *trafficHistory)
 	open := min(len(found), maxOpenFindings)
 	v := &view{
 		Tone: tones[found.Severity()], Verdict: found.Verdict(), Findings: found[:open], Folded: found[open:], Notes: s.Notes(),
-		N: s.N, R: s.R, W: s.W,
+		N: s.N, R: s.R, W: s.W, Sites: s.SiteRows(),
 		Nodes: newNodes(s), Charts: []lineChart{rateChart(traffic.samples), latencyChart(traffic.samples)},
 		Uncharted: strings.Join(traffic.latest.Unanswered, ", "),
 	}

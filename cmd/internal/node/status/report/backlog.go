@@ -7,7 +7,7 @@ import (
 
 // Backlog lists what members have yet to receive or hand off, ignoring writes younger than age.
 func (s Status) Backlog(age time.Duration) []string {
-	var out []string
+	out := s.siteBacklog(age)
 	say := func(m Member, format string, args ...any) {
 		out = append(out, m.Name+" "+fmt.Sprintf(format, args...))
 	}

@@ -45,6 +45,7 @@ func (s Status) Findings() Findings {
 	for _, why := range s.BackupProblems {
 		out.do("%s", why)
 	}
+	s.addSites(&out)
 	s.addTasks(&out)
 	s.addMissingZones(&out)
 	s.addDifferingSetting("addr-mode", func(m Member) string { return m.AddrMode }, &out)
@@ -165,7 +166,9 @@ func (s Status) addCondition(m Member, out *Findings) {
 	switch m.Condition {
 	case "", "ok", "leaving", "noquorum", "taking-over", otherSecretCondition, incompatible: // reported elsewhere
 	case "loading", "stopping":
-		out.wait("%s takes no commands: %s", name, m.Reason)
+		if m.Condition == "stopping" || s.ownSite().State != siteLoading { // or the site is the finding
+			out.wait("%s takes no commands: %s", name, m.Reason)
+		}
 	default:
 		out.do("%s cannot serve every key: %s", name, m.Reason)
 	}

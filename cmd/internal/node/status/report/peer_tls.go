@@ -5,10 +5,13 @@ import (
 	"strings"
 )
 
-// Notes describe a transition to or from TLS between nodes. They are no findings, because
+// Notes describe what an operator should know, although all may be well.
+func (s Status) Notes() []string { return append(s.tlsNotes(), s.siteNotes()...) }
+
+// tlsNotes describe a transition to or from TLS between nodes. They are no findings, because
 // operators wait for "All is well" between two nodes of that transition. After a day, it is a
 // [Task].
-func (s Status) Notes() (notes []string) {
+func (s Status) tlsNotes() (notes []string) {
 	var inTransition []string
 	allEnabled := true
 	for _, m := range s.Members {

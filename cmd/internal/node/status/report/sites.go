@@ -1,34 +1,50 @@
 package report
 
 import (
+	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/dynaring/dynaring/storage/bytesize"
 )
 
+// The states of a site.
+const (
+	siteActive     = "active"
+	siteLoading    = "loading"
+	siteLeaving    = "leaving"
+	siteCatchingUp = "catching up"
+	siteSuspended  = "suspended"
+)
+
 // Site is a site in [Status], as the node that was asked sees it.
 type Site struct {
-	Name  string   `reply:"name"`
-	Own   bool     `reply:"own"`   // the node that was asked is in it
-	State string   `reply:"state"` // active, loading, leaving, catching up, away or suspended
-	Held  bool     `reply:"held"`  // it is suspended until an operator resumes it
-	Nodes []string `reply:"nodes"`
-	Up    []string `reply:"up"`
-	// Unaware are the nodes that are up, and have not confirmed the history of the node that was asked.
-	Unaware []string `reply:"unaware"`
-	// Ailing are the nodes that say that they cannot serve every key, or have something for the operator to do.
-	Ailing  []string `reply:"ailing"`
+	Name    string   `reply:"name"`
+	Own     bool     `reply:"own"` // the node that was asked is in it
+	State   string   `reply:"state"`
+	Held    bool     `reply:"held"` // it is suspended until an operator resumes it
+	Nodes   []string `reply:"nodes"`
+	Up      []string `reply:"up"`
 	Addr    string   `reply:"addr"` // of a node that is up, for clients
 	TLSAddr string   `reply:"tls-addr"`
-	Homes   string   `reply:"homes"` // the databases whose home it is or becomes, as in "0,2-5" or "all"
-	Waits   []string `reply:"waits"` // for each change under way, "what it does: what it waits for"
-	// Stuck says that one of these changes waits for an operator.
-	Stuck     bool  `reply:"stuck"`
-	DiskBytes int64 `reply:"disk-bytes"` // of the nodes that have answered
+	// Problems are the findings that need action among the nodes of another site, without their advice.
+	Problems []string `reply:"problems"`
 
-	// These are zero for the own site. Lag, Hints and Unsynced are what the site may lack of the own site's
-	// writes, and InboundLag is the other direction.
+	Homes  string   `reply:"homes"`  // the databases whose home it is or becomes, as in "0,2-5" or "all"
+	Moving string   `reply:"moving"` // those of them that no site writes yet
+	Waits  []string `reply:"waits"`  // for each change under way, "what it does: what it waits for"
+	Stuck  bool     `reply:"stuck"`  // one of these changes waits for an operator
+	// Unaware are the nodes that are up, and have not confirmed the history of the node that was asked.
+	Unaware []string `reply:"unaware"`
+
+	// These come from its nodes that have answered. Unsettled is the age of their oldest write that is not
+	// known to be at all owners in all sites.
+	DiskBytes int64         `reply:"disk-bytes"`
+	Received  int64         `reply:"received"` // bytes, while it loads
+	Unsettled time.Duration `reply:"unsettled"`
+
+	// These are zero for the own site. All but InboundLag are about what it may lack of the own site's writes.
 	RoundTrip  time.Duration `reply:"round-trip"`
 	Lag        time.Duration `reply:"lag"` // the age of the oldest write that it has not acknowledged
 	Hints      int64         `reply:"hints"`
@@ -37,9 +53,26 @@ type Site struct {
 	InboundLag time.Duration `reply:"inbound-lag"`
 }
 
+// IsAway reports whether a site has nodes, and none of them answers.
+func (s Site) IsAway() bool { return len(s.Up) == 0 && len(s.Nodes) > 0 }
+
+func (s Site) down() []string {
+	return slices.DeleteFunc(slices.Clone(s.Nodes), func(name string) bool { return slices.Contains(s.Up, name) })
+}
+
 // Site returns the site with a name.
 func (s Status) Site(name string) (_ Site, ok bool) {
-	if i := slices.IndexFunc(s.Sites, func(site Site) bool { return site.Name == name }); i >= 0 {
+	return s.siteWhere(func(site Site) bool { return site.Name == name })
+}
+
+// ownSite returns the site of the node that was asked; zero if the cluster has no sites.
+func (s Status) ownSite() Site {
+	own, _ := s.siteWhere(func(site Site) bool { return site.Own })
+	return own
+}
+
+func (s Status) siteWhere(is func(Site) bool) (_ Site, ok bool) {
+	if i := slices.IndexFunc(s.Sites, is); i >= 0 {
 		return s.Sites[i], true
 	}
 	return Site{}, false
@@ -48,11 +81,184 @@ func (s Status) Site(name string) (_ Site, ok bool) {
 // Progress says what each change of a site waits for, and how much a site that loads has received.
 func (s Status) Progress(site Site) []string {
 	lines := slices.Clone(site.Waits)
-	if len(lines) > 0 && site.State == "loading" && site.DiskBytes > 0 {
-		lines[0] += "; its disks hold " + bytesize.Format(site.DiskBytes)
-		if i := slices.IndexFunc(s.Sites, func(o Site) bool { return o.State == "active" && o.DiskBytes > 0 }); i >= 0 {
-			lines[0] += ", and those of site " + s.Sites[i].Name + " " + bytesize.Format(s.Sites[i].DiskBytes)
+	if len(lines) > 0 && site.Received >= 1<<20 && !site.Stuck {
+		lines[0] += "; its nodes have received " + bytesize.Format(site.Received)
+		if from, ok := s.siteWhere(func(o Site) bool { return o.State != siteLoading && o.DiskBytes > 0 }); ok {
+			lines[0] += ", and those of site " + from.Name + " have " + bytesize.Format(from.DiskBytes) + " on disk"
 		}
 	}
 	return lines
+}
+
+// addSites adds the changes of sites that are under way, and the problems with other sites.
+func (s Status) addSites(out *Findings) {
+	for _, site := range s.Sites {
+		for _, line := range s.Progress(site) {
+			if site.Stuck {
+				*out = append(*out, Finding{Severity: ActionNeeded, Outage: site.Moving != "", Text: line})
+			} else {
+				out.wait("%s", line)
+			}
+		}
+		if !site.Own {
+			s.addLink(site, out)
+			s.addRemoteNodes(site, out)
+		}
+	}
+	if large, small := s.extremeSites(); s.Eviction != "" && len(large.Nodes) > max(len(small.Nodes), s.N) {
+		out.do("site %s holds less under max-data than site %s: it refuses writes first, or evicts keys from all sites. Give both %s",
+			small.Name, large.Name, Plural(len(large.Nodes), "node"))
+	}
+	if vital := s.vitalSites(); len(vital) > 0 && len(s.lastingSites()) > 2 {
+		out.do("site %s has half of all nodes or more: without it, no majority can change users and settings. Add nodes to the other sites", vital[0])
+	}
+}
+
+// addLink adds what keeps writes from passing between the own site and another one.
+func (s Status) addLink(site Site, out *Findings) {
+	name := site.Name
+	if site.Held {
+		out.do("an operator has suspended replication with site %s: no writes pass to it or from it. When they should again: %s", name, s.command("site resume "+name))
+	}
+	switch {
+	case site.IsAway():
+		out.do("site %s does not answer: see whether the link is cut or its nodes are down. %s Only if it is gone for good: %s",
+			name, s.whileAway(site), commandPrefix+"site remove "+name+" --force"+s.Connection)
+		if site.Homes != "" {
+			out.do("site %s is the home of databases %s: clients here cannot write them. If it is lost, take them, although a lock may then be held twice: %s",
+				name, site.Homes, commandPrefix+"site home "+site.Homes+" "+s.ownSite().Name+" --force"+s.Connection)
+		}
+	case site.Held, site.State == siteLoading, s.ownSite().State == siteLoading:
+	case site.State == siteSuspended:
+		out.wait("site %s answers again: its suspension is about to end", name)
+	case site.Hints > 0 && site.Lag >= slowHint:
+		out.wait("site %s lags by %v: it is given %s that it has missed. If that number grows, the link or that site is too slow",
+			name, site.Lag.Round(time.Second), Plural(int(site.Hints), "write"))
+	case site.State == siteCatchingUp && site.Hints == 0:
+		out.wait("site %s catches up: the sites compare their data, with %s to go", name, Plural(int(site.Unsynced), "slot"))
+	case site.Lag >= slowHint:
+		out.wait("site %s lags by %v: if that lasts, the link or that site is too slow", name, site.Lag.Round(time.Second))
+	case site.InboundLag >= slowHint:
+		out.wait("this site lags behind site %s by %v: reads here can miss what was written there since", name, site.InboundLag.Round(time.Second))
+	}
+}
+
+// whileAway says in whole sentences what follows from the absence of a site.
+func (s Status) whileAway(site Site) string {
+	text, nodes, up := "This site goes on, and the two converge when it is back.", 0, 0
+	if site.State == siteSuspended && !site.Held {
+		text = "It is suspended, so that deleted keys free their space here. The sites converge by themselves when it is back."
+	}
+	for _, o := range s.Sites {
+		nodes, up = nodes+len(o.Nodes), up+len(o.Up)
+	}
+	if 2*up <= nodes {
+		text += " Users and settings cannot be changed here meanwhile."
+	}
+	return text
+}
+
+// addRemoteNodes adds the problems of another site's nodes. Only a node of that site has the details.
+func (s Status) addRemoteNodes(site Site, out *Findings) {
+	addr := site.Addr
+	if addr == "" || strings.Contains(s.Connection, " --tls") && site.TLSAddr != "" {
+		addr = site.TLSAddr
+	}
+	words := strings.Split(s.Connection, " ")
+	if i := slices.Index(words, "-a"); i >= 0 {
+		words = slices.Delete(words, i, i+2)
+	}
+	ask := commandPrefix + "status -a " + addr + strings.Join(words, " ")
+	if down := site.down(); len(down) > 0 && !site.IsAway() {
+		out.do("%s does not reach %s in site %s: meanwhile no site collects tombstones. Ask there: %s",
+			s.Self, strings.Join(down, ", "), site.Name, ask)
+	}
+	if len(site.Problems) > 0 {
+		out.do("in site %s, %s: ask there what to do: %s", site.Name, strings.Join(site.Problems, "; "), ask)
+	}
+}
+
+// lastingSites returns the sites that are neither being added nor being removed.
+func (s Status) lastingSites() []Site {
+	return slices.DeleteFunc(slices.Clone(s.Sites), func(o Site) bool { return o.State == siteLoading || o.State == siteLeaving })
+}
+
+// extremeSites returns the lasting sites with the most and with the fewest nodes.
+func (s Status) extremeSites() (large, small Site) {
+	bySize := func(a, b Site) int { return len(a.Nodes) - len(b.Nodes) }
+	if all := s.lastingSites(); len(all) > 0 {
+		large, small = slices.MaxFunc(all, bySize), slices.MinFunc(all, bySize)
+	}
+	return large, small
+}
+
+// vitalSites returns the lasting sites without which the others have no majority of the nodes.
+func (s Status) vitalSites() (names []string) {
+	all, nodes := s.lastingSites(), 0
+	for _, site := range all {
+		nodes += len(site.Nodes)
+	}
+	for _, site := range all {
+		if len(all) > 1 && 2*len(site.Nodes) >= nodes {
+			names = append(names, site.Name)
+		}
+	}
+	return names
+}
+
+// siteNotes describe the limits of a layout that an operator may well have chosen.
+func (s Status) siteNotes() (notes []string) {
+	if vital := s.vitalSites(); len(s.lastingSites()) == 2 {
+		notes = append(notes, "changes to users and settings need a majority of all nodes, so they fail while site "+strings.Join(vital, " or ")+" is away")
+	}
+	if large, small := s.extremeSites(); len(small.Nodes) < len(large.Nodes) {
+		notes = append(notes, fmt.Sprintf("site %s has %s and site %s has %d, but each holds all data and applies all writes",
+			small.Name, Plural(len(small.Nodes), "node"), large.Name, len(large.Nodes)))
+	}
+	return notes
+}
+
+// siteBacklog is [Status.Backlog] between the sites, and within the others.
+func (s Status) siteBacklog(age time.Duration) (out []string) {
+	for _, site := range s.Sites {
+		switch out = append(out, site.Waits...); {
+		case len(s.Sites) == 1:
+		case site.State != siteActive && site.State != siteCatchingUp:
+			out = append(out, "site "+site.Name+" is "+site.State)
+		case !site.Own && len(site.Up) < len(site.Nodes):
+			out = append(out, strings.Join(site.down(), ", ")+" of site "+site.Name+" cannot be reached")
+		case len(site.Unaware) > 0:
+			out = append(out, strings.Join(site.Unaware, ", ")+" of site "+site.Name+" may know another history")
+		case site.Unsettled > 0 && site.Unsettled >= age:
+			out = append(out, fmt.Sprintf("site %s has writes that are not known to be in all sites, for %s", site.Name, site.Unsettled))
+		}
+	}
+	return out
+}
+
+// SiteRow is a site in the words of a table. A cell is empty if it has nothing to say.
+type SiteRow struct {
+	Site
+	NodesUp, RoundTrip, Lag, Hints string
+}
+
+// SiteRows returns the sites, in the reply's order.
+func (s Status) SiteRows() (rows []SiteRow) {
+	for _, site := range s.Sites {
+		row := SiteRow{Site: site, NodesUp: fmt.Sprintf("%d of %d", len(site.Up), len(site.Nodes))}
+		if !site.Own && len(site.Up) > 0 {
+			row.RoundTrip = max(site.RoundTrip, time.Millisecond).String()
+		}
+		if !site.Own && site.State != siteLoading {
+			row.Lag = site.Lag.Round(100 * time.Millisecond).String()
+		}
+		if site.Moving != "" {
+			row.Homes += " (" + site.Moving + " moving)"
+		}
+		if site.Hints > 0 {
+			row.Hints = fmt.Sprintf("%d (%s)", site.Hints, bytesize.Format(site.HintBytes))
+		}
+		rows = append(rows, row)
+	}
+	return rows
 }

@@ -107,9 +107,12 @@ func (s Status) Headline(found Findings) string {
 	if len(found) > 0 {
 		return found.Verdict() + ": " + found[0].Text
 	}
-	nodes, n := len(s.Members), s.N
-	line := fmt.Sprintf("%s: %s, %s of every key",
-		found.Verdict(), Plural(nodes, "node"), Plural(min(nodes, n), "copy"))
+	nodes, n, where := len(s.Members), s.N, ""
+	if len(s.Sites) > 1 {
+		where = fmt.Sprintf("%d sites; this one, %s, has ", len(s.Sites), s.ownSite().Name)
+	}
+	line := fmt.Sprintf("%s: %s%s, %s of every key",
+		found.Verdict(), where, Plural(nodes, "node"), Plural(min(nodes, n), "copy"))
 	if nodes < n {
 		line += fmt.Sprintf("; with %s there would be %d", Plural(n-nodes, "more node"), n)
 	}
