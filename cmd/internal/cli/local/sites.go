@@ -59,6 +59,10 @@ func (w *watcher) addNewSites(ctx context.Context) error {
 				return fmt.Errorf("cannot add site %s: %w. Add it with: dynaring cluster site add %[1]s --yes", name, err)
 			}
 		}
+		if w.denied && w.selfFounding {
+			return fmt.Errorf("the default user may not add sites. Add %s, and any further one, with: dynaring cluster site add %[1]s -a %s --user USER --yes",
+				site[0].Site, w.configs[0].MainAddr())
+		}
 	}
 	return nil
 }
