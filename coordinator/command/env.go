@@ -47,6 +47,8 @@ type Env struct {
 	Evicted func()
 	// Side returns this node's side for the stream IDs that it generates in a slot: see package stream.
 	Side func(slot uint16) int
+	// HasOtherSites reports whether the cluster has several sites.
+	HasOtherSites func() bool
 	// Take is [waitq.LeaderSide.Take].
 	Take func(waitq.Key, waitq.Turn, waitq.Want, int) waitq.Share
 }

@@ -21,6 +21,21 @@ type streamSide struct {
 	last stream.ID       // that it has made
 }
 
+func newStreamSides(t rapid.TB, n int, inSites bool) (sides []*streamSide) {
+	table, err := NewTable()
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i := range n {
+		env := &command.Env{
+			Commands: table, MaxKey: 100, MaxValue: func() int { return 1 << 20 },
+			Side: func(uint16) int { return i }, HasOtherSites: func() bool { return inSites },
+		}
+		sides = append(sides, &streamSide{oneKey: &oneKey{Env: env, now: 1000, node: uint64(i)}})
+	}
+	return sides
+}
+
 func (s *streamSide) Change(c replica.Change) (err error) {
 	m := version.Mint{Actor: version.Actor{ID: 1 + s.node}, Time: version.TimestampAt(s.now), Now: s.now}
 	var delta *version.Cell
@@ -66,15 +81,8 @@ func idsIn(r command.Reply) (ids []string) {
 func TestGroupsGetEverything(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		table, err := NewTable()
-		if err != nil {
-			t.Fatal(err)
-		}
-		sides := make([]*streamSide, 3)
-		for i := range sides {
-			w := &command.Env{Commands: table, MaxKey: 100, MaxValue: func() int { return 1 << 20 }, Side: func(uint16) int { return i }}
-			sides[i] = &streamSide{oneKey: &oneKey{Env: w, now: 1000, node: uint64(i)}}
-		}
+		inSites, tick := rapid.Bool().Draw(t, "in sites"), rapid.SampledFrom([]int{1, 300}).Draw(t, "tick")
+		sides := newStreamSides(t, 3, inSites)
 		one := func(name string, n int) int { return rapid.IntRange(0, n-1).Draw(t, name) }
 		healthy := rapid.Bool().Draw(t, "healthy")
 		sides[0].run(t, "XGROUP", "CREATE", "k", "g", "0", "MKSTREAM")
@@ -89,7 +97,7 @@ func TestGroupsGetEverything(t *testing.T) {
 		}
 		for range one("steps", 60) {
 			s := sides[one("side", len(sides))]
-			clock += int64(one("later", 3))
+			clock += int64(tick * one("later", 3))
 			s.now = clock - int64(one("behind", 3))
 			if healthy {
 				for _, other := range sides {
@@ -133,4 +141,36 @@ func TestGroupsGetEverything(t *testing.T) {
 			}
 		}
 	})
+}
+
+// While two sites add entries, each starts one run a second, whether it sees the other's entries before its
+// next one or only later. A site that is left alone starts none.
+func TestSitesStartOneRunASecond(t *testing.T) {
+	t.Parallel()
+	const seconds, perSecond = 5, 10
+	for _, behind := range []int{0, 4} {
+		sides := newStreamSides(t, 2, true)
+		for i := range 2 * seconds * perSecond {
+			for n, s := range sides {
+				if other := sides[1-n].made; len(other) > behind {
+					s.take(other[len(other)-1-behind])
+				}
+				if s.now += 1000 / perSecond; n == 0 || i < seconds*perSecond {
+					s.run(t, "XADD", "k", "*", "n", "v")
+				}
+			}
+		}
+		for n, s := range sides {
+			runs := 0
+			view, _ := s.cell.View(s.now)
+			for name := range view.All() {
+				if stream.IsRun(name) && stream.IDOf(name).Side() == n {
+					runs++
+				}
+			}
+			if runs < seconds || runs > seconds+1 {
+				t.Errorf("%d entries behind, site %d has started %d runs in %d seconds", behind, n, runs, seconds)
+			}
+		}
+	}
 }

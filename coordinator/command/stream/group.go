@@ -2,6 +2,7 @@ package stream
 
 import (
 	"encoding/binary"
+	"iter"
 	"slices"
 
 	"github.com/dynaring/dynaring/storage/codec"
@@ -69,8 +70,8 @@ func (g *Group) Has(id ID, by version.Dot) bool {
 }
 
 // Begin returns an ID up to which the group has read every entry that the writes in known have
-// added.
-func (g *Group) Begin(known version.DotSet, runs func() []Run) (begin ID) {
+// added. runs are the stream's, the newest first.
+func (g *Group) Begin(known version.DotSet, runs iter.Seq[Run]) (begin ID) {
 	for i := range g.Marks {
 		m := &g.Marks[i]
 		begin = begin.Max(m.begin(known, runs))
@@ -78,14 +79,14 @@ func (g *Group) Begin(known version.DotSet, runs func() []Run) (begin ID) {
 	return begin
 }
 
-func (m *Mark) begin(known version.DotSet, runs func() []Run) ID {
+func (m *Mark) begin(known version.DotSet, runs iter.Seq[Run]) ID {
 	begin := m.ID
 	for _, p := range known.Without(m.Known) {
 		first := p.Lowest() // the actor's first write that the mark lacks
 		if p.Actor == m.By.Actor || p.Actor == m.Top.Actor && first > m.Top.Counter {
 			continue
 		}
-		if from, ok := runOf(runs(), version.Dot{Actor: p.Actor, Counter: first}); ok && from.Compare(begin) <= 0 {
+		if from, ok := runOf(runs, version.Dot{Actor: p.Actor, Counter: first}); ok && from.Compare(begin) <= 0 {
 			begin, _ = from.Before()
 		}
 	}
@@ -94,18 +95,13 @@ func (m *Mark) begin(known version.DotSet, runs func() []Run) ID {
 
 // runOf returns a lower bound for the IDs of entries that were added by a write or by later
 // writes of its actor. ok is false if there can be no such entry.
-func runOf(runs []Run, by version.Dot) (from ID, ok bool) {
-	before := version.Dot{}
-	for _, r := range runs {
-		switch {
-		case r.By.Actor != by.Actor:
-		case r.By.Counter <= by.Counter:
-			if before.IsZero() || r.By.Counter > before.Counter {
-				from, before = r.ID, r.By
-			}
-			ok = true
-		case before.IsZero() && (!ok || r.ID.Compare(from) < 0):
-			from, ok = r.ID, true
+func runOf(runs iter.Seq[Run], by version.Dot) (from ID, ok bool) {
+	for r := range runs {
+		if r.By.Actor != by.Actor {
+			continue
+		}
+		if from, ok = r.ID, true; r.By.Counter <= by.Counter {
+			break
 		}
 	}
 	return from, ok
@@ -121,7 +117,7 @@ func (g *Group) Advance(now Mark) {
 
 // Copied returns the group for a copy of its stream, whose entries all come from one write. If
 // late entries remain, the copied group is positioned before them.
-func (g Group) Copied(known version.DotSet, runs func() []Run) Group {
+func (g Group) Copied(known version.DotSet, runs iter.Seq[Run]) Group {
 	copied := At(Mark{ID: g.Last()}, g.Read)
 	if begin := g.Begin(known, runs); begin.Compare(g.Last()) < 0 {
 		copied = At(Mark{ID: begin}, Unknown)

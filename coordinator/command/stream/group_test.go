@@ -1,6 +1,7 @@
 package stream
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/dynaring/dynaring/storage/version"
@@ -12,7 +13,7 @@ func TestCopiedGroupKeepsItsPlace(t *testing.T) {
 	t.Parallel()
 	by := version.Dot{Actor: version.Actor{ID: 1}, Counter: 3}
 	known := version.DotSet{{Actor: by.Actor, Base: 3}}
-	runs := func() []Run { return []Run{{By: by}} }
+	runs := slices.Values([]Run{{By: by}})
 	middle := ID{Ms: 1, Seq: 1}
 	g := At(Mark{ID: middle, By: by}, Unknown)
 	if begin := g.Begin(known, runs); begin != middle {
@@ -20,5 +21,22 @@ func TestCopiedGroupKeepsItsPlace(t *testing.T) {
 	}
 	if again := g.Copied(known, runs); again.Last() != middle {
 		t.Fatalf("a copy begins at %v", again.Last())
+	}
+}
+
+// A group looks at no run before that of the first write that it lacks.
+func TestBeginStopsAtTheRunOfALateEntry(t *testing.T) {
+	t.Parallel()
+	actor, looked := version.Actor{ID: 1}, 0
+	runs := func(yield func(Run) bool) {
+		for n := uint64(100); n > 0; n-- {
+			if looked++; !yield(Run{ID{Ms: n, Seq: 1}, version.Dot{Actor: actor, Counter: 10 * n}}) {
+				return
+			}
+		}
+	}
+	g := At(Mark{ID: ID{Ms: 200}, Known: version.DotSet{{Actor: actor, Base: 984}}}, Unknown)
+	if begin := g.Begin(version.DotSet{{Actor: actor, Base: 1000}}, runs); begin != (ID{Ms: 98}) || looked != 3 {
+		t.Fatalf("begins at %v, after %d runs", begin, looked)
 	}
 }

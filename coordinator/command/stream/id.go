@@ -92,6 +92,9 @@ func (last ID) Beside(side int) (next ID, ok bool) {
 	return next, true
 }
 
+// Side returns the side that has generated the ID, unless a client has chosen it.
+func (id ID) Side() int { return int(id.Seq >> sideBits % Sides) }
+
 // First returns the side's first ID in a millisecond.
 func First(ms uint64, side int) ID { return ID{ms, uint64(side) << sideBits} }
 

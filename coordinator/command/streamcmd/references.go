@@ -58,9 +58,8 @@ func (s streamView) references(p refPolicy) references {
 	}
 	if p == onlyAcked {
 		r.known = s.ContiguousDots()
-		runs := s.runs()
 		for i := range r.groups {
-			r.groups[i].begin = r.groups[i].Begin(r.known, runs)
+			r.groups[i].begin = r.groups[i].Begin(r.known, s.runs)
 		}
 	}
 	return r

@@ -2,7 +2,6 @@ package streamcmd
 
 import (
 	"bytes"
-	"sync"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
@@ -113,17 +112,16 @@ func stateProjection(*command.Call) version.Projection {
 	return dryRun(func(s streamView) { s.state() })
 }
 
-// runs returns a function that reads the stream's runs ([stream.Run]) on first use.
-func (s streamView) runs() func() []stream.Run {
-	return sync.OnceValue(func() (all []stream.Run) {
-		from, to := stream.Runs()
-		s.Walk(from, to, false, func(name []byte, v version.Visible) bool {
-			for i := range v {
-				all = append(all, stream.Run{ID: stream.IDOf(name), By: v[i].Dot})
+// runs yields the stream's runs, the newest first.
+func (s streamView) runs(yield func(stream.Run) bool) {
+	from, to := stream.Runs()
+	s.Walk(from, to, true, func(name []byte, v version.Visible) bool {
+		for i := range v {
+			if !yield(stream.Run{ID: stream.IDOf(name), By: v[i].Dot}) {
+				return false
 			}
-			return true
-		})
-		return all
+		}
+		return true
 	})
 }
 

@@ -17,11 +17,11 @@ func DumpMetadata(v version.View, now int64) *rdb.StreamData {
 	state, _ := s.state()
 	d := &rdb.StreamData{Last: rdb.ID(state.Last), MaxDeleted: rdb.ID(state.MaxDeleted), Added: state.Added}
 	d.Idempotence = s.records(now).dump()
-	known, runs := s.ContiguousDots(), s.runs()
+	known := s.ContiguousDots()
 	from, to := stream.Groups()
 	s.Walk(from, to, false, func(name []byte, v version.Visible) bool {
 		g := stream.DecodeGroup(v)
-		g = g.Copied(known, runs)
+		g = g.Copied(known, s.runs)
 		d.Groups = append(d.Groups, s.dumpedGroup(name[1:], g))
 		return true
 	})
@@ -84,7 +84,7 @@ func Restore(d *rdb.StreamData) []version.FieldChange {
 // Copy returns the changes that fill an empty stream with a copy of v.
 func Copy(v version.View) (changes []version.FieldChange) {
 	s := streamView{v}
-	known, runs := s.ContiguousDots(), s.runs()
+	known := s.ContiguousDots()
 	changes = append(changes, version.FieldChange{Name: stream.RunKey(stream.ID{}), Value: []byte{}})
 	for name := range s.All() {
 		value := s.Lookup(name)
@@ -93,7 +93,7 @@ func Copy(v version.View) (changes []version.FieldChange) {
 		case stream.IsRun(name):
 			continue
 		case stream.IsGroup(name):
-			g := stream.DecodeGroup(value).Copied(known, runs)
+			g := stream.DecodeGroup(value).Copied(known, s.runs)
 			c.Value = g.Value()
 		}
 		changes = append(changes, c)

@@ -155,10 +155,11 @@ func sideOf(c *command.Call) int {
 func xAddProjection(c *command.Call) version.Projection {
 	a, _ := parseXAddArgs(c.Args) // validated by Parse
 	return dryRun(func(s streamView) {
-		now, _ := s.state()
-		if a.byLen || a.byID {
+		now, last := s.state()
+		if a.byLen || a.byID || hasOtherSites(c) {
 			id, _ := a.next(now.Last, c.Now, sideOf(c))
 			a.victims(s, id, now.Added+1)
+			s.runningActor(c, id, last)
 		}
 		if a.message.producer == nil {
 			return
@@ -203,7 +204,8 @@ func xAdd(tx *command.Tx, c *command.Call) command.Reply {
 		e.Changes = append(e.Changes, stateChange(now))
 	} else {
 		value := stream.AppendEntry(make([]byte, 0, grows+4*len(a.pairs)), now.Added, a.pairs)
-		e.Changes = appendRunStart(append(e.Changes, version.FieldChange{Name: stream.EntryKey(id), Value: value}), id, last)
+		e.Changes = append(e.Changes, version.FieldChange{Name: stream.EntryKey(id), Value: value},
+			version.FieldChange{Name: stream.RunKey(id), Value: []byte{}, SkipFor: s.runningActor(c, id, last)})
 	}
 	if known != nil {
 		e.Changes = append(e.Changes, known.add(a.message, id)...)
@@ -218,14 +220,52 @@ func xAdd(tx *command.Tx, c *command.Call) command.Reply {
 	return command.Bulk(id.Text())
 }
 
-// appendRunStart appends the change that starts a new run ([stream.Run]), which takes effect
-// unless this node added the last entry too.
-func appendRunStart(changes []version.FieldChange, id stream.ID, last entry) []version.FieldChange {
-	c := version.FieldChange{Name: stream.RunKey(id), Value: []byte{}}
+func hasOtherSites(c *command.Call) bool {
+	return c.Env.HasOtherSites != nil && c.Env.HasOtherSites()
+}
+
+const (
+	// runLength is for how many ms an actor keeps its run while other sites add entries too.
+	runLength = 1000
+	// maxRecentRuns bounds the search for that run.
+	maxRecentRuns = 32
+)
+
+// runningActor returns the actor that starts no [stream.Run] if it adds an entry with an ID, because its
+// earlier run goes on. Within one site that is the actor of the last entry.
+//
+// Several sites add entries at once. A run for each change of writer would be one for each entry. And a
+// busy site, whose own entry is always the last, would keep one run, which groups would have to read from its
+// start. So each actor starts a run once in runLength, as long as another actor does.
+func (s streamView) runningActor(c *command.Call, id stream.ID, last entry) (actor version.Actor) {
 	if last.Visible != nil {
-		c.SkipFor = last.Visible[0].Dot.Actor
+		actor = last.Visible[0].Dot.Actor
 	}
-	return append(changes, c)
+	if !hasOtherSites(c) || s.Len() == 0 {
+		return actor
+	}
+	return s.recentRunActor(id, sideOf(c), actor)
+}
+
+// recentRunActor returns the actor of a side's run that is younger than runLength at an ID, or else that of
+// the newest run. If XSETID has set the IDs back, runs say nothing, and it returns lastActor.
+func (s streamView) recentRunActor(id stream.ID, side int, lastActor version.Actor) (newest version.Actor) {
+	seen := 0
+	for r := range s.runs {
+		if r.Compare(id) > 0 {
+			return lastActor
+		}
+		if seen++; seen == 1 {
+			newest = r.By.Actor
+		}
+		if id.Ms-r.Ms >= runLength || seen > maxRecentRuns {
+			break
+		}
+		if r.Side() == side {
+			return r.By.Actor
+		}
+	}
+	return newest
 }
 
 func xLen(tx *command.Tx, _ *command.Call) command.Reply {

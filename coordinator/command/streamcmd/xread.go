@@ -193,7 +193,7 @@ func (r *reader) readNew(s streamView, now int64) (list []command.Reply, changes
 		return nil, nil
 	}
 	g := stream.DecodeGroup(known)
-	from, ok := g.Begin(s.ContiguousDots(), s.runs()).Next()
+	from, ok := g.Begin(s.ContiguousDots(), s.runs).Next()
 	if !ok {
 		return nil, nil
 	}
