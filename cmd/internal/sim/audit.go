@@ -2,6 +2,7 @@ package sim
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -30,8 +31,8 @@ func Audit(rules Rules, disks Holdings, ops []*Op, now int64) []string {
 	return c.violations
 }
 
-// converged checks that all owners of a key hold the same cell, and that no other node holds
-// the key. A dead cell may be in the middle of collection: then only some owners still hold it.
+// converged checks that the owners of a key in all sites hold the same cell, and that no other node
+// holds the key. A dead cell may be in the middle of collection: then only some owners still hold it.
 func (c *checker) converged(disks Holdings, now int64) {
 	r, err := disks.Ring()
 	if err != nil {
@@ -41,7 +42,7 @@ func (c *checker) converged(disks Holdings, now int64) {
 	merged := disks.Merged()
 	for _, key := range sortedKeys(merged) {
 		held := make(map[uint64]bool) // digests; 0: nothing
-		for _, node := range r.Lookup(ring.Slot([]byte(key))).Owners {
+		for _, node := range (ring.Scope{Sites: r.Sites()}).Owners(ring.Slot([]byte(key))) {
 			held[disks[node].Cells[key].Digest()] = true
 		}
 		collecting := len(held) == 2 && held[0] && dead(merged[key], now)
@@ -55,7 +56,7 @@ func (c *checker) converged(disks Holdings, now int64) {
 		}
 	}
 	disks.each(func(node, owner, key string, cell *version.Cell) {
-		switch p := r.Lookup(ring.Slot([]byte(key))); {
+		switch p := cmp.Or(r.SiteOf(node), r).Lookup(ring.Slot([]byte(key))); {
 		case owner != "":
 			c.report(fmt.Sprintf("%s still has a hint of %s for %s: %s", node, key, owner, describeCell(cell)))
 		case p.Role(node) != ring.Owner && p.Role(node) != ring.Pending:
@@ -66,8 +67,8 @@ func (c *checker) converged(disks Holdings, now int64) {
 
 // describe prints what every node holds of a key.
 func (h Holdings) describe(r *ring.Ring, key string) (lines []string) {
-	p := r.Lookup(ring.Slot([]byte(key)))
 	for _, node := range sortedKeys(h) {
+		p := cmp.Or(r.SiteOf(node), r).Lookup(ring.Slot([]byte(key)))
 		if p.Role(node) == ring.Fallback && !h[node].has(key) {
 			continue
 		}

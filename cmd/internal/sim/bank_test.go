@@ -206,31 +206,41 @@ func TestBank(t *testing.T) {
 	if testing.Short() {
 		seeds = seeds[:3]
 	}
-	if *simSeed != 0 {
-		seeds = nil
-		for i := range *simRuns {
-			seeds = append(seeds, *simSeed+uint64(i))
-		}
+	runBankSeeds(t, func(uint64) Sites { return Sites{} }, chosenSeeds(seeds))
+}
+
+// Transactions of several sites are whole in all of them in the end.
+func TestSitesBank(t *testing.T) {
+	seeds := []uint64{1, 2, 3}
+	if testing.Short() || raceEnabled {
+		seeds = seeds[:1]
 	}
+	runBankSeeds(t, func(seed uint64) Sites { return DrawSites(seed, 3) }, chosenSeeds(seeds))
+}
+
+func runBankSeeds(t *testing.T, draw func(uint64) Sites, seeds []uint64) {
 	for _, seed := range seeds {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			defer startWatchdog("the bank")()
 			cryptotest.SetGlobalRandom(t, seed)
-			synctest.Test(t, func(t *testing.T) { runBank(t, seed) })
+			synctest.Test(t, func(t *testing.T) { runBank(t, seed, draw(seed)) })
 		})
 	}
 }
 
-func runBank(t *testing.T, seed uint64) {
+func runBank(t *testing.T, seed uint64, sites Sites) {
 	rng := rand.New(rand.NewPCG(seed, 5))
 	b := &bank{t: t, calm: seed%8 == 0, serializable: seed%8 == 0 || seed%8 == 3, outcomes: map[string]Outcome{}}
+	if sites.Nodes != nil {
+		b.calm, b.serializable = false, false
+	}
 	disks, slowest := rng.IntN(2) == 0, 10*time.Millisecond
 	// No sync delay with disk faults: a disk that regains space syncs with Pebble's locks held,
 	// which would stop virtual time.
 	if disks {
 		slowest = 0
 	}
-	b.c = NewCluster(Options{Seed: seed, SyncLow: slowest / 10, SyncHigh: slowest, Configure: func(_ string, cfg *config.Config) {
+	b.c = NewCluster(Options{Seed: seed, SyncLow: slowest / 10, SyncHigh: slowest, WAN: sites.Delay, SuspendAfter: sites.SuspendAfter, Configure: func(_ string, cfg *config.Config) {
 		cfg.Durability = "always"
 	}})
 	log := new(Log)
@@ -240,15 +250,10 @@ func runBank(t *testing.T, seed uint64) {
 			t.Error(err)
 		}
 	}()
-	for i := range 3 + rng.IntN(3) {
-		if err := b.c.Start(fmt.Sprint("n", i+1)); err != nil {
-			t.Fatal(err)
-		}
-	}
-	if err := b.c.AwaitReady(); err != nil {
+	if err := sites.form(b.c, sites.names(3+rng.IntN(3))); err != nil {
 		t.Fatal(err)
 	}
-	first := NewClient(b.c.Net.Host("first", "127.0.2.31"), b.c.Node("n1").Addr(), changeLimit)
+	first := NewClient(b.c.Net.Host("first", "127.0.2.31"), b.c.Node(b.c.Names()[0]).Addr(), changeLimit)
 	defer first.Close()
 	for i := range elements {
 		for _, line := range []string{fmt.Sprintf("RPUSH l0 e%d", i), fmt.Sprintf("SADD m0 e%d", i)} {
@@ -273,6 +278,7 @@ func runBank(t *testing.T, seed uint64) {
 		b.restart(length)
 	default:
 		steps = Plan(rng, b.c.Names(), names, length, dense, Chaos{Disks: disks, Held: rng.IntN(2) == 0})
+		steps = sites.plan(rng, steps, length, dense)
 	}
 	begin := time.Now()
 	for _, s := range steps {

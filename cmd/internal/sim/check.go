@@ -37,6 +37,10 @@ type Rules struct {
 	Latest bool
 	// Faultless: nothing failed, so every INCR returns a distinct number.
 	Faultless bool
+	// Home: the keys have a home site, and nobody has taken it by force.
+	Home bool
+	// Loads says of a new site when its last node started.
+	Loads map[string]time.Duration
 }
 
 // mustSee reports whether a read must see a write: their quorums overlap, or every owner has
@@ -47,6 +51,8 @@ func (c *checker) mustSee(r, w *Op) bool {
 		return false
 	case c.Durable && w.End < c.Healed && c.Healed <= r.Start:
 		return true
+	case siteOf(r.Node) != siteOf(w.Node) && !c.crossesSites(r, w):
+		return false
 	}
 	return (r.Start >= c.From || c.throughHub(r, w)) && min(w.W, c.N)+min(r.R, c.N) > c.N
 }
@@ -230,11 +236,19 @@ func (c *checker) superseded(s, r *Op, ops []*Op) *Op {
 		if !c.mustSee(r, w) && (len(r.Values) == 0 || !c.final(w, r)) {
 			continue
 		}
-		if s == nil || s.settled() < never && w.Start > s.settled()+clockSlack {
+		if s == nil || s.settled() < never && w.Start > s.settled()+clockSlack && !c.mayOutlive(s, w, r, ops) {
 			return w
 		}
 	}
 	return nil
+}
+
+// mayOutlive reports whether a later write w of another site may have been deleted and collected in a
+// suspension, before it met s.
+func (c *checker) mayOutlive(s, w, r *Op, ops []*Op) bool {
+	return siteOf(s.Node) != siteOf(w.Node) && slices.ContainsFunc(ops, func(o *Op) bool {
+		return o.erases(r) && o.settled() >= w.Start && siteOf(o.Node) != siteOf(s.Node)
+	})
 }
 
 // checkCounter checks that a counter is at least the sum of the increments acknowledged before

@@ -23,7 +23,7 @@ func (c *checker) writable(names []string, steps []Step, ops []*Op) {
 			steps = steps[1:]
 		}
 		blind := o.Kind == Set || o.Kind == DPut || o.Kind == DDel
-		if !blind || !o.isUnavailable() {
+		if !blind || !o.isUnavailable() || o.TwoSites || !slices.Contains(w.names, o.Node) {
 			continue
 		}
 		if o.Start < w.changed+detection || len(steps) > 0 && steps[0].At <= o.End || !w.fine(o.Client, o.Node) {
@@ -38,7 +38,7 @@ func (c *checker) writable(names []string, steps []Step, ops []*Op) {
 // undisturbed checks that no operation at one of the nodes that stay has failed for lack of nodes.
 func (c *checker) undisturbed(staying []string, ops []*Op) {
 	for _, o := range ops {
-		if o.isUnavailable() && slices.Contains(staying, o.Node) {
+		if o.isUnavailable() && slices.Contains(staying, o.Node) && !o.TwoSites {
 			c.report("an operation failed, though no node had", o)
 		}
 	}
@@ -88,7 +88,7 @@ func (w *faultState) apply(s Step) {
 		w.down[a] = true
 	case "start", "thaw":
 		delete(w.down, a)
-		if !slices.Contains(w.names, a) {
+		if !slices.Contains(w.names, a) && siteOf(a) == siteOf(w.names[0]) {
 			w.names = append(w.names, a)
 		}
 		if words[0] == "start" {

@@ -63,6 +63,9 @@ type Options struct {
 	// Listed is how many nodes, n1 and so on, are listed in the --join of every node. They
 	// wait for an Init. 0: the first node founds the cluster.
 	Listed int
+	// WAN is the one-way delay between two sites, and SuspendAfter, unless it is 0, --site-suspend-after. A node's
+	// name says in which site it is: see siteOf.
+	WAN, SuspendAfter time.Duration
 }
 
 // Cluster is a set of simulated nodes, each with its own host and disk. Except for Names and
@@ -137,6 +140,11 @@ func (c *Cluster) add(name string) *Node {
 	}
 	if c.opts.Older != 0 && c.made%2 == 0 {
 		n.speaks = peer.Range{Oldest: peer.Oldest, Newest: c.opts.Older}
+	}
+	if site := siteOf(name); site != "" {
+		for _, other := range outsideSite(site, c.Names()) {
+			c.setDelay(name, other, minDelay, maxDelay)
+		}
 	}
 	c.mu.Lock()
 	c.nodes[name] = n
@@ -216,7 +224,7 @@ func nodeIP(i int) string { return fmt.Sprintf("127.0.0.%d", i+1) }
 func (c *Cluster) config(n *Node) config.Config {
 	cfg := config.Default()
 	cfg.Name, cfg.Addr, cfg.HTTPAddr, cfg.DataDir = n.Name, n.Addr(), config.HTTPOff, memdisk.DataDir
-	cfg.CacheBytes = 8 << 20
+	cfg.CacheBytes, cfg.Site, cfg.SuspendAfter = 8<<20, siteOf(n.Name), cmp.Or(c.opts.SuspendAfter, cfg.SuspendAfter)
 	for i := range c.opts.Listed {
 		cfg.Join = append(cfg.Join, net.JoinHostPort(nodeIP(i), gossipPort))
 	}
@@ -324,7 +332,7 @@ func (c *Cluster) Close() error {
 }
 
 // AwaitReady waits until every running node serves: it is a member, sees all running nodes up,
-// and is not a pending owner.
+// and is not a pending owner, and its site is not loading.
 func (c *Cluster) AwaitReady() error {
 	host := c.Net.Host("ready", "127.0.2.1")
 	var err error
@@ -352,12 +360,22 @@ func (c *Cluster) ready(host *memnet.Host) error {
 		if err := c.Ended(name); err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
-		members, err := Members(host, n.Addr())
+		status, err := Status(host, n.Addr())
 		if err != nil {
 			return fmt.Errorf("%s: %w", name, err)
 		}
 		up := 0
-		for _, m := range members {
+		for _, site := range status.Sites {
+			if site.Own && site.State == "loading" {
+				return fmt.Errorf("%s: %v", name, site.Waits)
+			}
+			for _, other := range site.Up {
+				if !site.Own && c.nodes[other].Running() {
+					up++
+				}
+			}
+		}
+		for _, m := range status.Members {
 			if m.Up() && c.nodes[m.Name].Running() {
 				up++
 			}
@@ -372,19 +390,24 @@ func (c *Cluster) ready(host *memnet.Host) error {
 	return nil
 }
 
-// Members asks a node how it sees the cluster.
+// Members asks a node how it sees the members of its site.
 func Members(from *memnet.Host, addr string) ([]report.Member, error) {
+	s, err := Status(from, addr)
+	return s.Members, err
+}
+
+// Status asks a node how it sees the cluster.
+func Status(from *memnet.Host, addr string) (s report.Status, _ error) {
 	client := NewClient(from, addr, time.Second)
 	defer client.Close()
 	reply, err := client.Do("DCLUSTER", "STATUS")
 	if err != nil {
-		return nil, err
+		return s, err
 	}
-	s, err := report.Parse(reply)
-	if err != nil || len(s.Members) == 0 {
-		return nil, fmt.Errorf("DCLUSTER STATUS without members: %s", FormatReply(reply, nil))
+	if s, err = report.Parse(reply); err != nil || len(s.Members) == 0 {
+		return s, fmt.Errorf("DCLUSTER STATUS without members: %s", FormatReply(reply, nil))
 	}
-	return s.Members, nil
+	return s, nil
 }
 
 // settleLimit is how long a cluster without faults may take to settle.
@@ -399,21 +422,39 @@ func (c *Cluster) AwaitSettled() error {
 	}
 	host := c.Net.Host("settled", "127.0.2.4")
 	var why string
-	var err error
-	for begin := time.Now(); time.Since(begin) < settleLimit; time.Sleep(settlePoll) {
+	for begin, since := time.Now(), time.Now(); time.Since(begin) < settleLimit; time.Sleep(settlePoll) {
 		c.Reap()
-		var settled bool
-		settled, why, err = Settled(host, c.Node(c.Names()[0]).Addr())
-		switch {
-		case settled:
-			return nil
+		switch reasons, err := c.unsettled(host); {
 		case err != nil && !errors.Is(err, ErrLost) && !errors.Is(err, ErrNotSent): // a node that has left stops at any time
 			return err
 		case err != nil:
-			why = err.Error()
+			why, since = err.Error(), time.Now()
+		case reasons != "":
+			why, since = reasons, time.Now()
+		case siteOf(c.Names()[0]) == "" || time.Since(since) > surveyAge:
+			return nil
 		}
 	}
 	return &UnsettledError{Reasons: why}
+}
+
+// unsettled asks the first node of each site why the cluster has not settled. It returns "" if it has.
+func (c *Cluster) unsettled(host *memnet.Host) (string, error) {
+	asked := map[string]bool{}
+	for _, name := range c.Names() {
+		site, addr := siteOf(name), c.Node(name).Addr()
+		if asked[site] {
+			continue
+		}
+		asked[site] = true
+		if settled, why, err := Settled(host, addr); !settled {
+			return cmp.Or(why, "no reason"), err
+		}
+		if why, err := c.unsettledSites(host, name); why != "" || err != nil {
+			return why, err
+		}
+	}
+	return "", nil
 }
 
 // settlePoll is how often a cluster is asked whether it has settled.

@@ -9,6 +9,7 @@
 //	workload*.go           random client operations
 //	random.go, plan.go     derive a run and its fault schedule from a seed; run.go executes it
 //	check*.go              check the invariants on the history
+//	sites.go               several sites: their faults, changes and laws
 //	users.go               changes users meanwhile, and checks what the nodes show
 //	audit.go               checks them on the disks, which holdings.go reads
 //	final_reads.go         checks that reads agree with the disks in the end

@@ -24,6 +24,7 @@ import (
 type evictionRun struct {
 	seed     uint64
 	nodes    int
+	sites    Sites
 	policy   string
 	db       int           // evict-databases
 	length   time.Duration // of a round
@@ -80,15 +81,27 @@ func TestEvictionUnderFaults(t *testing.T) {
 	if testing.Short() || raceEnabled {
 		seeds = []uint64{2, 3}
 	}
-	if *simSeed != 0 {
-		seeds = nil
-		for i := range *simRuns {
-			seeds = append(seeds, *simSeed+uint64(i))
-		}
+	runEvictionSeeds(t, drawEvictionRun, chosenSeeds(seeds))
+}
+
+// TestSitesEvictUnderFaults is TestEvictionUnderFaults with several sites. A hash that one site has
+// persisted must outlive its eviction and the purge in another (law 5 of sites).
+func TestSitesEvictUnderFaults(t *testing.T) {
+	seeds := []uint64{2, 1, 4, 5}
+	if testing.Short() || raceEnabled {
+		seeds = seeds[:1]
 	}
+	runEvictionSeeds(t, func(seed uint64) evictionRun {
+		r := drawEvictionRun(seed)
+		r.sites, r.chaos.Join = DrawSites(seed, max(3, r.nodes-1)), nil
+		return r
+	}, chosenSeeds(seeds))
+}
+
+func runEvictionSeeds(t *testing.T, draw func(uint64) evictionRun, seeds []uint64) {
 	for _, seed := range seeds {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			r, log := drawEvictionRun(seed), new(Log)
+			r, log := draw(seed), new(Log)
 			defer startWatchdog(t.Name())()
 			cryptotest.SetGlobalRandom(t, seed)
 			h := newCacheHistory(r.policy, r.db)
@@ -112,15 +125,10 @@ func TestEvictionUnderFaults(t *testing.T) {
 
 // do executes the run, within a bubble.
 func (r evictionRun) do(h *cacheHistory, log *Log) (res Result, err error) {
-	c := NewCluster(Options{Seed: r.seed, SyncLow: r.syncHigh / 10, SyncHigh: r.syncHigh})
+	c := NewCluster(Options{Seed: r.seed, SyncLow: r.syncHigh / 10, SyncHigh: r.syncHigh, WAN: r.sites.Delay, SuspendAfter: r.sites.SuspendAfter})
 	c.Log = log
 	defer func() { err = errors.Join(err, c.Close()) }()
-	for i := range r.nodes {
-		if err := c.Start(fmt.Sprint("n", i+1)); err != nil {
-			return res, err
-		}
-	}
-	if err := c.AwaitReady(); err != nil {
+	if err := r.sites.form(c, r.sites.names(r.nodes)); err != nil {
 		return res, err
 	}
 	if err := h.setBound(c); err != nil {
@@ -158,6 +166,7 @@ func (r evictionRun) planRound(nodes []string, round int) []Step {
 	if chaos.Change {
 		steps = changes(r.seed, r.length, nodes, steps, false)
 	}
+	steps = r.sites.plan(rand.New(rand.NewPCG(r.seed, 9+uint64(round))), steps, r.length, r.pace)
 	for i := range steps {
 		if words := strings.Fields(steps[i].Fault); r.gentle && words[0] == "crash" {
 			steps[i].Fault = "stop " + words[1]

@@ -239,18 +239,6 @@ func (h *cacheHistory) markGone(c *Cluster) error {
 	return c.AwaitSettled()
 }
 
-// retryAt calls try with a client of a node until it succeeds, or readyLimit has passed.
-func retryAt(c *Cluster, name string, try func(*Client) error) (err error) {
-	client := NewClient(c.Net.Host("operator", "127.0.2.5"), c.Node(name).Addr(), cacheTimeout)
-	defer client.Close()
-	for begin := time.Now(); time.Since(begin) < readyLimit; time.Sleep(settlePoll) {
-		if err = try(client); err == nil {
-			return nil
-		}
-	}
-	return fmt.Errorf("%s, for %v: %w", name, readyLimit, err)
-}
-
 // infoNumber returns a field of a node's INFO.
 func infoNumber(client *Client, field string) (int, error) {
 	info, err := redis.String(client.Do("INFO"))

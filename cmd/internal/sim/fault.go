@@ -31,6 +31,7 @@ import (
 //	skew a DURATION         set how far a's wall clock is ahead
 //	disk a full|room|break|slow [SYNC]
 //	change a leave|remove|replace|set NAME …   ask a for a membership change
+//	change a site home|remove|suspend|resume NAME …   ask a for a change of sites
 //	damage a KEY [b]        flip a bit in a's cell, or in its hint for b, while a is down
 func (c *Cluster) Fault(line string) error {
 	words := strings.Fields(line)
@@ -105,7 +106,7 @@ var faults = map[string]fault{
 		}
 		high, err := time.ParseDuration(args[3])
 		if err == nil {
-			c.Net.SetDelay(args[0], args[1], low, high)
+			c.setDelay(args[0], args[1], low, high)
 		}
 		return err
 	}},

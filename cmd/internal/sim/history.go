@@ -106,6 +106,7 @@ type Op struct {
 	By           int64            // Incr, HIncr; LTrim: how many elements stay
 	TTL          time.Duration    // Set, DPut: 0 for ever; others: the end, from the history's begin
 	R, W         int              // the quorums that it asked for
+	TwoSites     bool             // it was sent under DQUORUM SITES 2
 	Given        *version.Context // DPut, DDel; nil: none
 	Start, End   time.Duration
 
@@ -142,6 +143,9 @@ func (o *Op) String() string {
 		fmt.Fprintf(&b, " R=%d", o.R)
 	} else {
 		fmt.Fprintf(&b, " W=%d", o.W)
+	}
+	if o.TwoSites {
+		b.WriteString(" SITES=2")
 	}
 	fmt.Fprintf(&b, " -> %v", o.Outcome)
 	switch {

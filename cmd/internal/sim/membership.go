@@ -52,11 +52,12 @@ const (
 	changeEvery = time.Second
 )
 
-// changes adds membership changes to the faults of a plan. Unless the run is calm, often one
+// changes adds membership changes in the first site to a plan. Unless the run is calm, often one
 // node dies for good and is removed.
 func changes(seed uint64, length time.Duration, nodes []string, faults []Step, calm bool) []Step {
 	rng := rand.New(rand.NewPCG(seed, 1000))
-	nodes = slices.Clone(nodes)
+	site := siteOf(nodes[0])
+	nodes = inSiteOnly(site, nodes)
 	rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
 	steps := faults
 	step := func(at time.Duration, format string, args ...any) {
@@ -84,10 +85,10 @@ func changes(seed uint64, length time.Duration, nodes []string, faults []Step, c
 		case 1:
 			ask(at, changeTries, "set %s weight %d", name, 2+rng.IntN(2))
 		case 2:
-			ask(at, changeTries, "replace %s r%d", name, i)
-			step(at+memnet.Between(rng, 0, length/4), "start r%d", i)
+			ask(at, changeTries, "replace %s %sr%d", name, site, i)
+			step(at+memnet.Between(rng, 0, length/4), "start %sr%d", site, i)
 		case 3:
-			step(at, "start x%d", i)
+			step(at, "start %sx%d", site, i)
 		}
 	}
 	slices.SortStableFunc(steps, func(a, b Step) int { return cmp.Compare(a.At, b.At) })
@@ -122,7 +123,7 @@ func (c *Cluster) changes(founders int) map[string]int {
 		kinds["join"] = c.made - founders
 	}
 	for _, change := range c.changed {
-		kind, _, _ := strings.Cut(change, " ")
+		kind, _, _ := strings.Cut(strings.Replace(change, "site ", "site-", 1), " ")
 		kinds[kind]++
 	}
 	return kinds

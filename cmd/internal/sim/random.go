@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"github.com/dynaring/dynaring/ring"
@@ -12,7 +13,8 @@ import (
 // Run is one random run. Everything in it follows from the seed; see Draw.
 type Run struct {
 	Seed       uint64
-	Nodes      int
+	Nodes      int // in all sites
+	Sites      Sites
 	N, R, W    int
 	Durability string
 	Placement  string
@@ -21,7 +23,7 @@ type Run struct {
 	Rounds     int           // of faults; between them the cluster converges
 	Pause      time.Duration // after a round, once the cluster has converged
 	Linger     time.Duration // after the last restart, before the final reads
-	Calm       bool          // without faults; nodes may join
+	Calm       bool          // without faults within a site; nodes may join
 	Pace       Pace
 	Chaos      Chaos
 	SyncHigh   time.Duration // the longest sync of a log
@@ -101,6 +103,47 @@ func Draw(seed uint64) Run {
 	return r
 }
 
+// DrawWithSites returns the run of a seed for a cluster with several sites.
+func DrawWithSites(seed uint64) Run {
+	rng := rand.New(rand.NewPCG(seed, 8))
+	oneIn := func(n int) bool { return rng.IntN(n) == 0 }
+	r := Draw(seed)
+	r.Older, r.Load.Hub, r.Load.Transactional, r.Load.TwoSites, r.Calm = 0, "", oneIn(4), rng.IntN(3), oneIn(3)
+	r.Length, r.Pace, r.Load.MinThink, r.Load.MaxThink = 15*time.Second, dense, time.Millisecond, 60*time.Millisecond
+	if r.Rounds = min(r.Rounds, 2); r.Rounds == 1 && oneIn(3) { // keys are born, deleted and collected in a suspension
+		r.Length, r.Pace, r.Load.MinThink, r.Load.MaxThink, r.Load.Fresh = 3*time.Minute, grave, 20*time.Millisecond, 500*time.Millisecond, true
+	}
+	if r.Calm {
+		r.SyncHigh, r.Chaos.Wipe, r.Chaos.Skews = 0, false, 0
+	}
+	for i := range r.Chaos.Join {
+		r.Chaos.Join[i] = siteNames[i] + "9"
+	}
+	least := 3
+	if r.Chaos.Change {
+		least = r.N + 2
+	}
+	r.Sites = DrawSites(seed, least)
+	if r.Chaos.Wipe { // each site keeps a copy
+		for i := range r.Sites.Nodes {
+			r.Sites.Nodes[i] = max(r.Sites.Nodes[i], r.N)
+		}
+	}
+	r.Nodes = len(r.names())
+	switch last, draw := siteNames[len(r.Sites.Nodes)-1], rng.IntN(8); {
+	case draw < 2:
+		r.Sites.Home = true
+	case r.Rounds > 1 || r.Chaos.Wipe || len(r.Chaos.Join) > 0:
+	case draw == 2:
+		r.Sites.Late = last
+	case draw == 3:
+		r.Sites.Leaving = last
+	case draw < 6:
+		r.Sites.Lost, r.Load.TwoSites = "us", 2
+	}
+	return r
+}
+
 // size draws the number of nodes and the length of the run.
 func (r *Run) size(rng *rand.Rand) {
 	r.Nodes, r.Length, r.Pace = 3+rng.IntN(5), 15*time.Second, dense
@@ -147,6 +190,10 @@ func (r Run) rules(settled ...time.Duration) Rules {
 	if r.Calm {
 		rules.From = 0
 	}
+	if r.Sites.Nodes != nil {
+		rules.N, rules.Home = min(r.N, slices.Max(r.Sites.Nodes)), r.Sites.Home
+		rules.Faultless = rules.Faultless && r.Sites.Home
+	}
 	if n := len(settled); n > 0 {
 		rules.Healed = settled[n-1]
 	}
@@ -155,7 +202,11 @@ func (r Run) rules(settled ...time.Duration) Rules {
 
 // String prints the run's parameters.
 func (r Run) String() string {
-	return fmt.Sprintf("seed %d: %d nodes, N/R/W %d/%d/%d, %s, %s, %d×%v, pause %v, linger %v, %d clients, %d keys, fresh=%v, values +%d, calm=%v, older=%v, chaos=%+v, sync≤%v",
-		r.Seed, r.Nodes, r.N, r.R, r.W, r.Durability, r.Placement, r.Rounds, r.Length, r.Pause, r.Linger,
+	sites := ""
+	if r.Sites.Nodes != nil {
+		sites = fmt.Sprintf(" in sites %+v, transactional=%v", r.Sites, r.Load.Transactional)
+	}
+	return fmt.Sprintf("seed %d: %d nodes%s, N/R/W %d/%d/%d, %s, %s, %d×%v, pause %v, linger %v, %d clients, %d keys, fresh=%v, values +%d, calm=%v, older=%v, chaos=%+v, sync≤%v",
+		r.Seed, r.Nodes, sites, r.N, r.R, r.W, r.Durability, r.Placement, r.Rounds, r.Length, r.Pause, r.Linger,
 		r.Load.Clients, r.Load.Keys, r.Load.Fresh, r.Load.Padding, r.Calm, r.Older, r.Chaos, r.SyncHigh)
 }

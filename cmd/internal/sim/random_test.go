@@ -53,16 +53,35 @@ func TestRandom(t *testing.T) {
 	case testing.Short():
 		seeds = shortSeeds
 	}
-	if *simSeed != 0 {
-		seeds = nil
-		for i := range *simRuns {
-			seeds = append(seeds, *simSeed+uint64(i))
-		}
+	runSeeds(t, Draw, chosenSeeds(seeds), "join", "leave", "remove", "replace", "set")
+}
+
+// TestRandomSites is TestRandom with two or three sites, and faults of the link between them.
+func TestRandomSites(t *testing.T) {
+	seeds := []uint64{1, 2, 3, 4, 5, 6}
+	if testing.Short() || raceEnabled {
+		seeds = seeds[:3]
 	}
+	runSeeds(t, DrawWithSites, chosenSeeds(seeds))
+}
+
+// chosenSeeds returns the seeds that the flags ask for, or else some fixed ones.
+func chosenSeeds(fixed []uint64) (seeds []uint64) {
+	if *simSeed == 0 {
+		return fixed
+	}
+	for i := range *simRuns {
+		seeds = append(seeds, *simSeed+uint64(i))
+	}
+	return seeds
+}
+
+// runSeeds runs seeds. Among the fixed ones, some kinds of changes have to take effect.
+func runSeeds(t *testing.T, draw func(uint64) Run, seeds []uint64, kinds ...string) {
 	changed, ran := map[string]int{}, 0
 	for _, seed := range seeds {
 		t.Run(fmt.Sprintf("seed=%d", seed), func(t *testing.T) {
-			for kind, n := range randomRun(t, Draw(seed)) {
+			for kind, n := range randomRun(t, draw(seed)) {
 				changed[kind] += n
 			}
 			ran++
@@ -71,7 +90,7 @@ func TestRandom(t *testing.T) {
 	if *simSeed != 0 || ran < len(seeds) {
 		return
 	}
-	for _, kind := range []string{"join", "leave", "remove", "replace", "set"} {
+	for _, kind := range kinds {
 		if changed[kind] == 0 {
 			t.Errorf("in none of the fixed runs a %s took effect: %v", kind, changed)
 		}
@@ -119,16 +138,20 @@ func randomRun(t *testing.T, r Run) map[string]int {
 		saveLog(t, log, res)
 	}
 	if len(res.Broken) > 0 {
-		t.Errorf("%s\n%s\nfaults:\n%s", replayHint(r.Seed), strings.Join(dropSimilar(res.Broken), "\n"), lines(res.Steps))
+		t.Errorf("%s\n%s\nfaults:\n%s", replayHint(r), strings.Join(dropSimilar(res.Broken), "\n"), lines(res.Steps))
 	}
 	return res.Changes
 }
 
 // replayHint says how to repeat the run of a seed. Natively, goroutines interleave in any order.
 // Only under cmd/internal/replay does a seed always give the same execution.
-func replayHint(seed uint64) string {
-	if *simAgain != "" {
+func replayHint(r Run) string {
+	seed := r.Seed
+	switch {
+	case *simAgain != "":
 		return *simAgain
+	case r.Sites.Nodes != nil:
+		return fmt.Sprintf("go test ./cmd/internal/sim -run 'TestRandomSites$' -sim.seed=%d", seed)
 	}
 	return fmt.Sprintf(`go test ./cmd/internal/sim -run 'TestRandom$' -sim.seed=%d
     may need some runs to fail again; make replay SEED=%d ORDERS=8

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -26,23 +27,22 @@ type Result struct {
 // Do executes the run, within a bubble. It fails if the cluster could not be run to the end.
 // Invariant violations are not errors: they are in the result.
 func (r Run) Do(log *Log) (res Result, err error) {
-	c := NewCluster(Options{Seed: r.Seed, SyncLow: r.SyncHigh / 10, SyncHigh: r.SyncHigh, Lying: r.Lying, Older: r.Older, Tables: r.SyncHigh == 0 && !r.Chaos.Disks, Configure: func(_ string, cfg *config.Config) {
-		cfg.N, cfg.R, cfg.W, cfg.Durability, cfg.ClockMax = r.N, r.R, r.W, r.Durability, manyPairs
-		cfg.Placement = r.Placement
-	}})
+	c := NewCluster(Options{
+		Seed: r.Seed, SyncLow: r.SyncHigh / 10, SyncHigh: r.SyncHigh, Lying: r.Lying, Older: r.Older, Tables: r.SyncHigh == 0 && !r.Chaos.Disks,
+		WAN: r.Sites.Delay, SuspendAfter: r.Sites.SuspendAfter,
+		Configure: func(_ string, cfg *config.Config) {
+			cfg.N, cfg.R, cfg.W, cfg.Durability, cfg.ClockMax = r.N, r.R, r.W, r.Durability, manyPairs
+			cfg.Placement = r.Placement
+		},
+	})
 	c.Log = log
 	defer func() { err = errors.Join(err, c.Close()) }()
-	for i := range r.Nodes {
-		if err := c.Start(fmt.Sprintf("n%d", i+1)); err != nil {
-			return res, err
-		}
-	}
-	if err := c.AwaitReady(); err != nil {
+	if err := r.Sites.form(c, r.names()); err != nil {
 		return res, err
 	}
 	h := NewHistory()
 	r.Load.Known = make(map[string]map[string][]version.Context)
-	res.Users = &UserHistory{clock: h, calm: r.Calm && r.Older == 0 && len(r.Chaos.Join) == 0 && !r.Chaos.Change}
+	res.Users = &UserHistory{clock: h, calm: r.Calm && r.Sites.Nodes == nil && r.Older == 0 && len(r.Chaos.Join) == 0 && !r.Chaos.Change}
 	var settled []time.Duration
 	for round := range r.Rounds {
 		steps, err := r.runWithFaults(c, h, res.Users, round)
@@ -63,6 +63,12 @@ func (r Run) Do(log *Log) (res Result, err error) {
 		time.Sleep(r.Pause)
 	}
 	res.Changes = c.changes(r.Nodes)
+	if r.Sites.Home { // so that any node may consume
+		if err := errors.Join(c.operate("SITE", "HOME", "none", "DATABASES", "0"), c.AwaitSettled()); err != nil {
+			return res, err
+		}
+	}
+	r.Sites.excuseLost(h.Ops())
 	missed, err := r.checkDelivered(c, h)
 	if err == nil {
 		err = c.AwaitSettled()
@@ -74,8 +80,13 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	res.Broken = append(missed, res.Broken...)
 	res.Ops = h.Ops()
 	rules := r.rules(settled...)
-	if rules.Durable {
+	if rules.Durable && r.Sites.Nodes == nil {
 		rules.Hubs = hubSpans(r.names(), res.Steps)
+	}
+	for _, s := range res.Steps {
+		if name, starts := strings.CutPrefix(s.Fault, "start "); starts && r.Sites.Late != "" && siteOf(name) == r.Sites.Late {
+			rules.Loads = map[string]time.Duration{r.Sites.Late: s.At}
+		}
 	}
 	res.Broken = append(res.Broken, Check(rules, res.Ops)...)
 	res.Broken = append(res.Broken, r.writable(res)...)
@@ -90,7 +101,12 @@ func (r Run) writable(res Result) []string {
 		return nil
 	}
 	c := checker{Rules: r.rules()}
-	c.writable(r.names(), res.Steps, res.Ops)
+	for _, site := range append([]string{""}, siteNames...) {
+		if names := inSiteOnly(site, r.staying()); len(names) > 0 {
+			c.N = min(r.N, len(names))
+			c.writable(names, res.Steps, res.Ops)
+		}
+	}
 	return c.violations
 }
 
@@ -100,23 +116,30 @@ func (r Run) undisturbed(res Result, members []string) []string {
 		return nil
 	}
 	c := checker{Rules: r.rules()}
-	c.undisturbed(slices.DeleteFunc(r.names(), func(name string) bool { return !slices.Contains(members, name) }), res.Ops)
+	staying := slices.DeleteFunc(r.staying(), func(name string) bool { return !slices.Contains(members, name) })
+	c.undisturbed(staying, res.Ops)
+	if r.Sites.Nodes != nil && len(r.Chaos.Join) == 0 && !r.Chaos.Change {
+		c.local(2*r.Sites.Delay, staying, res.Ops)
+	}
 	return c.violations
 }
 
 // changesUsers reports whether users are changed in the run. They would keep an older node from
-// joining, and a stale copy that is not recognized has forgotten its votes.
+// joining, and a stale copy that is not recognized has forgotten its votes. A lost site may
+// take a majority with it.
 func (r Run) changesUsers() bool {
-	return !r.Chaos.Rollback && (r.Older == 0 || len(r.Chaos.Join) == 0 && !r.Chaos.Change)
+	return !r.Chaos.Rollback && r.Sites.Lost == "" && (r.Older == 0 || len(r.Chaos.Join) == 0 && !r.Chaos.Change)
 }
 
-// names returns the nodes that are there from the beginning.
-func (r Run) names() []string {
-	names := make([]string, r.Nodes)
-	for i := range names {
-		names[i] = fmt.Sprintf("n%d", i+1)
+// names returns the nodes that are there from the beginning, and those of a late site.
+func (r Run) names() []string { return r.Sites.names(r.Nodes) }
+
+// staying returns these nodes without those of a site that comes or goes.
+func (r Run) staying() []string {
+	if site := r.Sites.changing(); site != "" {
+		return outsideSite(site, r.names())
 	}
-	return names
+	return r.names()
 }
 
 // runWithFaults runs the workload and the faults concurrently. It returns the faults.
@@ -142,6 +165,7 @@ func (r Run) runWithFaults(c *Cluster, h *History, users *UserHistory, round int
 	if chaos.Change {
 		steps = changes(r.Seed, r.Length, c.Names(), steps, r.Calm)
 	}
+	steps = r.Sites.plan(rng, steps, r.Length, r.Pace)
 	ctx, cancel := context.WithTimeout(context.Background(), r.Length)
 	defer cancel()
 	load := r.Load

@@ -23,6 +23,8 @@ type Session struct {
 	R, W int
 	// Transactional makes the operations of one Do a MULTI.
 	Transactional bool
+	// TwoSites asks for DQUORUM SITES 2.
+	TwoSites bool
 
 	history *History
 	client  *Client
@@ -49,9 +51,14 @@ func (s *Session) Close() { s.client.Close() }
 // sets their kinds, keys and arguments. lost is true if the node did not answer.
 func (s *Session) Do(ops ...*Op) (lost bool) {
 	commands := make([][]string, len(ops))
+	twoSites := false
+	if s.TwoSites { // each time, as the connection may be new
+		_, err := s.client.Do("DQUORUM", "SITES", "2")
+		twoSites = err == nil
+	}
 	start := s.history.Since()
 	for i, o := range ops {
-		o.Client, o.Node, o.Start = s.Name, s.node, start
+		o.Client, o.Node, o.Start, o.TwoSites = s.Name, s.node, start, twoSites
 		if o.R == 0 {
 			o.R = s.R
 		} else {

@@ -34,8 +34,8 @@ func inSite(t *testing.T, nodes int, configure func(*config.Config), test func(*
 	cryptotest.SetGlobalRandom(t, *simSeed)
 	synctest.Test(t, func(t *testing.T) {
 		s := &siteRun{t: t, clients: map[string]*Client{}}
-		s.Cluster = NewCluster(Options{Seed: *simSeed, Configure: func(name string, cfg *config.Config) {
-			if cfg.Site, cfg.SuspendAfter = siteOf(name), suspendAfter; configure != nil {
+		s.Cluster = NewCluster(Options{Seed: *simSeed, WAN: wanDelay, SuspendAfter: suspendAfter, Configure: func(_ string, cfg *config.Config) {
+			if configure != nil {
 				configure(cfg)
 			}
 		}})
@@ -63,22 +63,12 @@ func inTwoSites(t *testing.T, configure func(*config.Config), test func(*siteRun
 	})
 }
 
-func siteOf(node string) string { return strings.TrimRight(node, "0123456789") }
-
 // nodesOf returns the nodes of a site.
-func (s *siteRun) nodesOf(site string) []string {
-	return slices.DeleteFunc(s.Names(), func(node string) bool { return siteOf(node) != site })
-}
+func (s *siteRun) nodesOf(site string) []string { return inSiteOnly(site, s.Names()) }
 
 func (s *siteRun) startSite(site string, nodes int) {
 	for i := range nodes {
-		name := fmt.Sprint(site, i+1)
-		for _, other := range s.Names() {
-			if siteOf(other) != site {
-				s.Net.SetDelay(name, other, wanDelay, wanDelay+2*time.Millisecond)
-			}
-		}
-		succeed(s.t, s.Start(name))
+		succeed(s.t, s.Start(fmt.Sprint(site, i+1)))
 	}
 }
 
@@ -94,7 +84,7 @@ func (s *siteRun) addSite(site string, nodes int) {
 
 // cut cuts all links of a site to the others.
 func (s *siteRun) cut(site string) {
-	s.Net.Partition(s.nodesOf(site), slices.DeleteFunc(s.Names(), func(node string) bool { return siteOf(node) == site }))
+	s.Net.Partition(s.nodesOf(site), outsideSite(site, s.Names()))
 }
 
 // client returns the test's connection to a node.

@@ -83,7 +83,6 @@ func TestSitesComeAndGo(t *testing.T) {
 		s.await("us1", "DBSIZE", "-LOADING site us has yet to copy")
 		time.Sleep(5 * time.Second)
 		s.want("us2", "GET k:1", "-LOADING site us")
-		s.Net.SetDelay("us3", "eu1", wanDelay, wanDelay)
 		succeed(t, s.Start("us3"))
 		s.await("us3", "LLEN list", "(integer)")
 		s.want("us3", "LLEN list", "(integer) 3000")

@@ -38,6 +38,8 @@ type Workload struct {
 	Hub string
 	// Transactional: a batch of commands is a MULTI on the keys of one slot.
 	Transactional bool
+	// TwoSites is how many of the clients ask for DQUORUM SITES 2.
+	TwoSites int
 }
 
 // Probabilities, in percent.
@@ -77,7 +79,7 @@ func (w Workload) Run(ctx context.Context, c *Cluster, h *History) {
 			contexts: known,
 			elements: make(map[string][]string),
 		}
-		k.session.Transactional = w.Transactional
+		k.session.Transactional, k.session.TwoSites = w.Transactional, i < w.TwoSites
 		clients.Go(func() { k.run(ctx) })
 	}
 	clients.Wait()
