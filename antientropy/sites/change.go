@@ -109,11 +109,22 @@ func (s *Sites) obstacle(r *ring.Ring, sites ...*ring.Ring) string {
 		if !r.IsLinked(site) {
 			return "site " + site.Site() + " is suspended"
 		}
+		if site.State() == ring.Loading && !isNew(site) {
+			return "site " + site.Site() + " is loading the slots that it has lost"
+		}
 		if site.Changing() {
 			return "slots are changing their owners in site " + cmp.Or(site.Site(), "this")
 		}
 	}
 	return ""
+}
+
+// isNew reports whether a site is loading for the first time, and so has never taken a write. Only the
+// operator's event says how many members a site needs.
+func isNew(site *ring.Ring) bool {
+	return slices.ContainsFunc(site.Transitions(), func(t *ring.Transition) bool {
+		return t.Kind == ring.AddSite && t.To == site && t.MinMembers > 0
+	})
 }
 
 func (s *Sites) planAdd(r *ring.Ring, c Change) (p plan, _ error) {
@@ -155,7 +166,7 @@ func (s *Sites) planRemove(r, site *ring.Ring, c Change) (plan, error) {
 		why = s.obstacle(r, site, r.Sites()[heir])
 	}
 	switch {
-	case site.State() == ring.Loading:
+	case isNew(site):
 		return plan{events, fmt.Sprintf("Site %s is still loading, and takes no writes. It is removed at once, and its nodes stop.", c.Site)}, nil
 	case c.Force && why == "" && site.State() == ring.Active:
 		return refuse("site %s answers: remove it without --force, which loses nothing", c.Site)
@@ -192,7 +203,7 @@ func (s *Sites) planHome(r, site *ring.Ring, c Change) (plan, error) {
 		home, moving := r.Home(db)
 		changes = changes || home != c.Site || moving && c.Force
 		for _, o := range site.OtherSites() {
-			if (home == "" || home == o.Site() || moving) && o.State() != ring.Loading && !slices.Contains(involved, o) {
+			if (home == "" || home == o.Site() || moving) && !isNew(o) && !slices.Contains(involved, o) {
 				involved = append(involved, o)
 			}
 		}

@@ -113,6 +113,9 @@ func DrawWithSites(seed uint64) Run {
 	if r.Rounds = min(r.Rounds, 2); r.Rounds == 1 && oneIn(3) { // keys are born, deleted and collected in a suspension
 		r.Length, r.Pace, r.Load.MinThink, r.Load.MaxThink, r.Load.Fresh = 3*time.Minute, grave, 20*time.Millisecond, 500*time.Millisecond, true
 	}
+	if r.Placement == ring.PlacementTokens && seed%4 > 0 { // its replay takes a quarter of a run
+		r.Placement = ring.PlacementEqual
+	}
 	if r.Calm {
 		r.SyncHigh, r.Chaos.Wipe, r.Chaos.Skews = 0, false, 0
 	}

@@ -95,9 +95,9 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	return res, err
 }
 
-// writable checks the invariant of write availability, in runs without pending owners.
+// writable checks the invariant of write availability, in runs with blind writes and no pending owners.
 func (r Run) writable(res Result) []string {
-	if r.Chaos.Wipe || r.Chaos.Change || len(r.Chaos.Join) > 0 {
+	if r.Chaos.Wipe || r.Chaos.Change || len(r.Chaos.Join) > 0 || r.Load.Transactional {
 		return nil
 	}
 	c := checker{Rules: r.rules()}

@@ -82,6 +82,15 @@ func (s *siteRun) addSite(site string, nodes int) {
 	}
 }
 
+// setHome gives database 0 a home, and waits until all its nodes write.
+func (s *siteRun) setHome(site string) {
+	s.t.Helper()
+	s.want(site+"1", "DCLUSTER SITE HOME "+site+" DATABASES 0", "All sites refuse")
+	for _, node := range s.nodesOf(site) {
+		s.await(node, "DEL nothing", "(integer) 0")
+	}
+}
+
 // cut cuts all links of a site to the others.
 func (s *siteRun) cut(site string) {
 	s.Net.Partition(s.nodesOf(site), outsideSite(site, s.Names()))
@@ -135,6 +144,7 @@ func (s *siteRun) each(node string, n int, command string) {
 	for i := range n {
 		all = append(all, strings.Fields(strings.ReplaceAll(command, "#", fmt.Sprint(i))))
 	}
+	s.await(node, "PING", "PONG") // the node may have restarted
 	for some := range slices.Chunk(all, 200) {
 		replies, err := s.client(node).Pipeline(some...)
 		succeed(s.t, err)
@@ -151,11 +161,11 @@ func (s *siteRun) collected(sites ...string) (n int) {
 	s.t.Helper()
 	for _, site := range sites {
 		for _, node := range s.nodesOf(site) {
-			_, after, _ := strings.Cut(s.do(node, "INFO dynaring"), "dynaring_collected:")
-			some := 0
-			_, err := fmt.Sscan(after, &some)
-			succeed(s.t, err)
-			n += some
+			succeed(s.t, retryAt(s.Cluster, node, func(client *Client) error {
+				some, err := infoNumber(client, "dynaring_collected")
+				n += some
+				return err
+			}))
 		}
 	}
 	return n
