@@ -215,6 +215,34 @@ func TestCollectionWaitsForLateHints(t *testing.T) {
 	}
 }
 
+// A write that another site relays is under way for two safety delays. It is sent, delivered, sent on and
+// delivered again as late as possible, while its tombstone is confirmed as early as possible.
+func TestCollectionWaitsForRelayedWrites(t *testing.T) {
+	w := newWorld(t)
+	first, relay := w.nodes[0], w.nodes[3]
+	w.state.twoHops = true
+	w.write(first, false, func(*modelNode) bool { return false })
+	late := &op{from: first, to: relay, cell: first.own, born: w.now, relayed: true}
+	w.write(first, true, func(*modelNode) bool { return false })
+	for _, n := range w.owners() {
+		n.own = first.own
+	}
+	w.ops = []*op{late}
+	for _, step := range []string{"send all", "deliver all", "send all", "deliver all", "deliver all"} {
+		for range 2 {
+			w.stepAll("confirm")
+			w.stepAll("deliver collects")
+			w.check("a confirmation")
+			w.now += SafetyDelay/4 - time.Millisecond
+		}
+		w.stepAll(step)
+	}
+	w.heal()
+	if w.gone == 0 {
+		t.Error("nothing is collected")
+	}
+}
+
 // While the hybrid clock stands still, because a wall clock was set back, the age of messages
 // is unknown. So no second confirmation is issued.
 func TestCollectionWaitsForTheClock(t *testing.T) {

@@ -56,6 +56,7 @@ type op struct {
 	hint     string // the hint's owner; "": not a hint
 	cell     *version.Cell
 	born     time.Duration
+	relayed  bool  // it crosses to another site: the receiver keeps it in memory, and sends it to the owners
 	drop     *drop // what the sender drops once the receiver has the data
 }
 
@@ -198,7 +199,12 @@ func (w *model) deliver(l *message) {
 			l.to.own = nil
 			w.gone++
 		}
-	case w.now-l.sent <= wire.MaxMessageAge:
+	case w.now-l.sent > wire.MaxMessageAge:
+	case l.relayed:
+		for _, owner := range w.owners() {
+			w.ops = append(w.ops, &op{from: l.to, to: owner, cell: l.cell, born: w.now})
+		}
+	default:
 		w.store(&l.op)
 	}
 }
