@@ -73,7 +73,7 @@ func TestSitesCacheStaysLevel(t *testing.T) {
 	inSite(t, 2, nil, func(s *siteRun) {
 		s.addSite("us", 1)
 		const fit, rounds, perRound = 25, 10, 50
-		value := strings.Repeat("v", 2000)
+		value := strings.Repeat("v", 3000)
 		s.want("eu1", fmt.Sprint("CONFIG SET maxmemory-policy allkeys-lru max-data ", fit*len(value)), "OK")
 		s.each("eu1", fit, "SET old:# "+value)
 		s.cut("us")
@@ -176,7 +176,7 @@ func TestSitesLoseAllDisks(t *testing.T) {
 				s.want("us1", "EXISTS old:1 new:1 new:2", "(integer) 2")
 				succeed(t, s.AwaitSettled())
 				s.want("eu1", "DBSIZE", "(integer) 30")
-				s.want("us2", "DBSIZE", "(integer) 30")
+				s.want("us1", "DBSIZE", "(integer) 30")
 			})
 		})
 	}
