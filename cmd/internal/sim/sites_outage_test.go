@@ -123,6 +123,8 @@ func TestSitesHeldSuspension(t *testing.T) {
 	inTwoSites(t, nil, func(s *siteRun) {
 		s.setHome("eu")
 		blocked := []<-chan string{s.inBackground("eu1", "BLPOP jobs 40"), s.inBackground("eu2", "BLMOVE jobs taken LEFT LEFT 40")}
+		s.want("eu3", "MULTI", "OK")
+		s.want("eu3", "INCR queued", "QUEUED")
 		s.want("eu1", "DCLUSTER SITE SUSPEND us", "No writes pass")
 		time.Sleep(time.Second)
 		const keys = 1500
@@ -140,6 +142,9 @@ func TestSitesHeldSuspension(t *testing.T) {
 		s.setHome("us")
 		s.want("us1", "DBSIZE", fmt.Sprint("(integer) ", keys))
 
+		if got := s.do("eu3", "EXEC"); !strings.Contains(got, "READONLY") {
+			t.Errorf("a transaction that was queued in the old home: %s", got)
+		}
 		s.want("us1", "RPUSH jobs first second", "(integer) 2")
 		for _, reply := range blocked {
 			if got := <-reply; strings.Contains(got, "first") || strings.Contains(got, "second") {
