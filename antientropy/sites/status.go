@@ -137,6 +137,8 @@ func (s *Sites) waitsFor(t *ring.Transition) (why string, stuck bool) {
 		return "it is about to end", false
 	case step <= ring.Drained:
 		return "it waits for the last writes of " + names, false
+	case len(t.From) == 0: // a home in a cluster of one site
+		return "it waits for " + names, false
 	case step == ring.Fetched:
 		return "it waits for " + names + " to fetch what site " + strings.Join(ring.SiteNames(t.From), " and ") + " has", false
 	default:
