@@ -408,10 +408,10 @@ func (n *fakeNode) Sweep(_ context.Context, _ int, dbs wire.DBs, in []ring.Range
 	return nil
 }
 
-// Broadcast calls ReceiveBroadcast of all other nodes at once.
 func (n *fakeNode) SiteRing() *ring.Ring  { return nil }
 func (n *fakeNode) TellOtherSites([]byte) {}
 
+// Broadcast calls ReceiveBroadcast of all other nodes at once.
 func (n *fakeNode) Broadcast(message []byte) func() [][]byte {
 	var answers [][]byte
 	for _, other := range n.nodes {

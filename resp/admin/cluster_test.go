@@ -9,6 +9,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
+	"github.com/dynaring/dynaring/antientropy/sites"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -82,6 +83,8 @@ func (o operator) Change(_ context.Context, m gossip.Change) error {
 	}
 	return nil
 }
+
+func (o operator) ChangeSites(c sites.Change) (any, error) { return fmt.Sprintf("%+v", c), nil }
 
 func (o operator) History(context.Context) (any, error) {
 	return []any{proto.Map{"id", "e1", "time", int64(1)}}, nil

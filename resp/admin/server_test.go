@@ -33,6 +33,8 @@ type fakeNode struct {
 
 func (n *fakeNode) time() time.Time { return time.UnixMilli(n.now.Load()) }
 
+func (n *fakeNode) SiteRing() *ring.Ring { return nil }
+
 func (n *fakeNode) Upgraded(peer.Version) bool { return true }
 
 func (n *fakeNode) Count(_ context.Context, _ int, _ uint8, in ...ring.Range) (k wire.KeyCount, err error) {
