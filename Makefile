@@ -14,6 +14,7 @@ REPAIR ?= 10000000
 PASSED ?= 10000000
 JOIN ?= 10000
 FIGURES ?= 10m
+CUT ?= 10m
 VERSIONTIME ?= 10m
 BLACKBOX := ./cmd/internal/blackbox/...
 # The benchmarks are a module of their own, so that the server does not depend on their libraries.
@@ -246,7 +247,7 @@ pgo: build benchtool ## Renew cmd/dynaring/default.pgo, the profile by which the
 	bin/bench -pgo cmd/dynaring/default.pgo
 
 .PHONY: bench
-bench: deps peers headline build-nocgo ## All of docs/reference/performance.md (FILL and REPAIR keys, PASSED elements, JOIN MB, FIGURES 10m): some hours
+bench: deps peers headline build-nocgo ## All of docs/reference/performance.md (FILL and REPAIR keys, PASSED elements, JOIN MB, FIGURES and CUT 10m): some hours
 	bin/bench -reads
 	bin/bench -durability
 	bin/bench -latency
@@ -284,6 +285,7 @@ bench: deps peers headline build-nocgo ## All of docs/reference/performance.md (
 	bin/bench -bounded 32
 	bin/bench -bounded 256 -loads SET-4KiB
 	bin/bench -zipf 50000
+	bin/bench -sites -cut $(CUT)
 	bin/bench -rounds $(ROUNDS) -backup 1000000
 	bin/bench -rounds $(ROUNDS) -backup 10000000
 	bin/bench -figures $(FIGURES) -charts docs/images

@@ -1,5 +1,5 @@
 // Command bench measures dynaring, and compares it with Kvrocks, Redis and etcd on one machine.
-// It must see dynaring only through its ports, and never import its packages.
+// It must see dynaring only through its ports, and import none of its packages but netlab.
 //
 // It is a module of its own, so that the server does not depend on its libraries. Build it with
 // `make peers build benchtool` and run it from the root of the repository:
@@ -15,6 +15,7 @@
 //	commands    kinds of commands on one cluster
 //	operations  bulk loads, backups, joins, repairs, and the paper's figures
 //	eviction    a bounded cache: its size, its rate and its hit rate
+//	sites       two sites, and the link between them
 //	pgo         the profile for the compiler
 //	system      starts dynaring, Kvrocks, Redis and etcd
 //	load        generates requests, and times them

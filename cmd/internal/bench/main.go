@@ -59,6 +59,7 @@ func parseFlags(flags *flag.FlagSet, args []string) (m measurement, o measure.Op
 	flags.BoolVar(&o.Data.Hashes, "hashes", false, "with -uncached: the values are fields of hashes")
 	flags.BoolVar(&o.Data.Disk, "disk", false, "with -uncached: keep the tables out of the page cache; TMPDIR must be on a disk")
 	flags.StringVar(&o.Profiles, "profile", "", "a comparison also writes a CPU profile of each dynaring under each load to this `folder`")
+	flags.DurationVar(&o.Cut, "cut", 10*time.Minute, "with -sites: how long the link is cut before the sites catch up")
 	flags.BoolVar(&o.Markdown, "markdown", false, "print the tables as Markdown")
 	flags.IntVar(&o.Port, "port", defaultPort, "the first port to use; each system takes 60")
 	flags.StringVar(&o.Log, "log", "", "write the nodes' logs to this file")

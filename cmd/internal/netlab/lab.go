@@ -74,6 +74,9 @@ func (l *Lab) Between(as, bs []*Host, c Condition) {
 // Heal removes all faults.
 func (l *Lab) Heal() { l.Between(l.Hosts, l.Hosts, Condition{}) }
 
+// Carried returns the bytes of all packets that the switch has delivered, with their IP headers.
+func (l *Lab) Carried() int64 { return l.fabric.carried.Load() }
+
 // Host is one network namespace, with mounts of its own.
 type Host struct {
 	number int

@@ -9,6 +9,7 @@ import (
 	"net/netip"
 	"os"
 	"sync"
+	"sync/atomic"
 	"time"
 )
 
@@ -24,6 +25,7 @@ type fabric struct {
 	ports   []port
 	transit []*transit // by destination host
 	seed    uint64
+	carried atomic.Int64 // bytes
 
 	mu         sync.RWMutex
 	conditions map[way]Condition
@@ -112,7 +114,10 @@ func (f *fabric) arrive(to int, p packet) {
 
 // write hands a packet to a host. A device that refuses one has lost it, as
 // networks do.
-func (f *fabric) write(to int, bytes []byte) { _, _ = f.ports[to].Write(bytes) }
+func (f *fabric) write(to int, bytes []byte) {
+	f.carried.Add(int64(len(bytes)))
+	_, _ = f.ports[to].Write(bytes)
+}
 
 // network is where the hosts' addresses are from: 10.77.0.1 and up.
 var network = netip.MustParsePrefix("10.77.0.0/24")

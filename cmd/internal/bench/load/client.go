@@ -1,17 +1,21 @@
 package load
 
 import (
+	"net"
 	"time"
 
 	"github.com/redis/go-redis/v9"
 )
 
+// Dial makes the connections of all clients without TLS. A measurement in a lab replaces it before its first request.
+var Dial = new(net.Dialer).DialContext
+
 // NodeClient returns a client of one node that never retries.
 func NodeClient(addr string) redis.UniversalClient {
-	return redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, Protocol: 2})
+	return redis.NewClient(&redis.Options{Addr: addr, Dialer: Dial, MaxRetries: -1, Protocol: 2})
 }
 
 // PatientClient returns a client of one node, for requests that may take long.
 func PatientClient(addr string) *redis.Client {
-	return redis.NewClient(&redis.Options{Addr: addr, MaxRetries: -1, Protocol: 2, ReadTimeout: time.Minute})
+	return redis.NewClient(&redis.Options{Addr: addr, Dialer: Dial, MaxRetries: -1, Protocol: 2, ReadTimeout: time.Minute})
 }

@@ -141,7 +141,7 @@ func (s Servers) dial(ctx context.Context, addr string) (net.Conn, error) {
 	if s.TLS != nil {
 		return (&tls.Dialer{Config: s.TLS}).DialContext(ctx, "tcp", addr)
 	}
-	return new(net.Dialer).DialContext(ctx, "tcp", addr)
+	return Dial(ctx, "tcp", addr)
 }
 
 func (s Servers) loadScript(ctx context.Context, source string) error {

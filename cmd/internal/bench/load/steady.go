@@ -28,6 +28,8 @@ type Steady struct {
 	Keys      int
 	ValueSize int // bytes
 	Rate      int // requests a second
+	// Send, unless it is nil, replaces the mix of GET and SET. Its requests count as writes.
+	Send func(c redis.UniversalClient, key string) error
 }
 
 // Latencies are what the clients of a load have seen.
@@ -82,9 +84,12 @@ func (l Steady) client(ctx context.Context, number int) (m Latencies) {
 		}
 		key, write, began := Key(rng.IntN(l.Keys)), rng.IntN(steadyWrites) == 0, time.Now()
 		var err error
-		if write {
+		switch {
+		case l.Send != nil:
+			write, err = true, l.Send(c, key)
+		case write:
 			err = c.Set(context.Background(), key, value, 0).Err()
-		} else {
+		default:
 			err = c.Get(context.Background(), key).Err()
 		}
 		took := time.Since(began)

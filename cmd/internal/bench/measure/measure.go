@@ -23,6 +23,7 @@ type Options struct {
 	Loads    []string      // of a comparison, as SET or GET/16; none: all
 	Data     DataSet       // of a comparison beyond the cache
 	Profiles string        // a folder for CPU profiles of a comparison's loads; empty: none are taken
+	Cut      time.Duration // how long the link between two sites is cut before they catch up
 	Markdown bool
 	Port     int    // the first that servers use
 	Dir      string // for data and logs; it is gone in the end

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"syscall"
 	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
 const (
@@ -19,6 +21,7 @@ const (
 
 // Process is a program that was started.
 type Process struct {
+	host  *netlab.Host
 	log   string
 	cmd   *exec.Cmd
 	ended chan struct{}
@@ -27,6 +30,11 @@ type Process struct {
 // Start starts a program that is killed when this process ends. Its output is appended to the
 // file log.
 func Start(log, program string, args ...string) (*Process, error) {
+	return StartOn(nil, log, program, args...)
+}
+
+// StartOn is Start on a host of a lab, or on this machine if host is nil.
+func StartOn(host *netlab.Host, log, program string, args ...string) (*Process, error) {
 	f, err := os.OpenFile(log, os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	if err != nil {
 		return nil, err
@@ -35,15 +43,20 @@ func Start(log, program string, args ...string) (*Process, error) {
 	cmd := exec.Command(program, args...)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // ends a frozen one too
 	cmd.Stdout, cmd.Stderr = f, f
-	if err := cmd.Start(); err != nil {
+	started, ended := make(chan error, 2), make(chan struct{})
+	go func() {
+		defer close(ended)
+		if host != nil {
+			started <- host.Run(cmd, func(err error) { started <- err })
+			return
+		}
+		started <- cmd.Start()
+		cmd.Wait()
+	}()
+	if err := <-started; err != nil {
 		return nil, err
 	}
-	ended := make(chan struct{})
-	go func() {
-		cmd.Wait()
-		close(ended)
-	}()
-	return &Process{log: log, cmd: cmd, ended: ended}, nil
+	return &Process{host: host, log: log, cmd: cmd, ended: ended}, nil
 }
 
 // PID returns the process's ID.
@@ -68,7 +81,7 @@ func (p *Process) Kill() {
 // Restart stops the process, and starts its program again.
 func (p *Process) Restart() error {
 	p.Stop()
-	again, err := Start(p.log, p.cmd.Path, p.cmd.Args[1:]...)
+	again, err := StartOn(p.host, p.log, p.cmd.Path, p.cmd.Args[1:]...)
 	if err == nil {
 		*p = *again
 	}
@@ -92,6 +105,19 @@ func (g Group) Stop() {
 		all.Go(p.Stop)
 	}
 	all.Wait()
+}
+
+// Freeze suspends all processes until thaw is called.
+func (g Group) Freeze() (thaw func()) {
+	var thaws []func()
+	for _, p := range g {
+		thaws = append(thaws, p.Freeze())
+	}
+	return func() {
+		for _, thaw := range thaws {
+			thaw()
+		}
+	}
 }
 
 // CheckRunning returns an error with the end of its log if a process has ended.

@@ -1,6 +1,7 @@
 package system
 
 import (
+	"cmp"
 	"context"
 	"crypto/tls"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/bench/load"
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
 	"github.com/dynaring/dynaring/cmd/internal/bench/process"
+	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
 // The distances of a node's other ports from its port for clients.
@@ -36,6 +38,8 @@ type Cluster struct {
 	measure.Options
 	Args  []string // extra flags for every node
 	Nodes process.Group
+	Host  *netlab.Host // where the nodes run; nil: on loopback
+	Site  string       // begins the names of the nodes, and is their --site
 
 	tls bool // the nodes have TLS ports too
 }
@@ -61,7 +65,15 @@ func Dynaring(name, binary string, config *tls.Config, args ...string) Spec {
 }
 
 // Addr returns a node's address for clients.
-func (c *Cluster) Addr(i int) string { return localAddr(c.Port + i) }
+func (c *Cluster) Addr(i int) string {
+	if c.Host != nil {
+		return fmt.Sprintf("%s:%d", c.Host.Addr(), c.Port+i)
+	}
+	return localAddr(c.Port + i)
+}
+
+// Seed returns an address at which the nodes of another site can join.
+func (c *Cluster) Seed() string { return c.Addr(gossipPort) }
 
 // Addrs returns the initial nodes' addresses for clients.
 func (c *Cluster) Addrs() []string { return c.addrsAt(0) }
@@ -95,10 +107,13 @@ func (c *Cluster) ClusterClient(int) redis.UniversalClient {
 // Start starts a node, which joins the others if it is new.
 func (c *Cluster) Start(i int) error {
 	args := []string{
-		"serve", "--name", fmt.Sprintf("n%d", i+1), "--data-dir", c.Data(i),
+		"serve", "--name", fmt.Sprintf("%s%d", cmp.Or(c.Site, "n"), i+1), "--data-dir", c.Data(i),
 		"--durability", "interval", "--cache", cacheSize,
 		"--addr", c.Addr(i), "--gossip-addr", c.Addr(i + gossipPort), "--peer-addr", c.Addr(i + peerPort),
 		"--cluster-addr", c.Addr(i + clusterPort), "--http-addr", c.Addr(i + httpPort),
+	}
+	if c.Site != "" {
+		args = append(args, "--site", c.Site)
 	}
 	if c.tls {
 		args = append(args, "--tls-addr", c.Addr(i+tlsPort), "--tls-cluster-addr", "off")
@@ -106,7 +121,7 @@ func (c *Cluster) Start(i int) error {
 	for _, seed := range c.addrsAt(gossipPort) {
 		args = append(args, "--join", seed)
 	}
-	p, err := startNode(c.Options, i, c.Binary, append(args, c.Args...)...)
+	p, err := startNode(c.Host, c.Options, i, c.Binary, append(args, c.Args...)...)
 	if err != nil {
 		return err
 	}

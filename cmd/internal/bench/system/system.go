@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/bench/load"
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
 	"github.com/dynaring/dynaring/cmd/internal/bench/process"
+	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
 const (
@@ -93,7 +94,7 @@ func (s *System) DiskUsage(ctx context.Context) (all, tables int64, err error) {
 }
 
 func (s *System) launchNode(o measure.Options, i int, program string, args ...string) error {
-	p, err := startNode(o, i, program, args...)
+	p, err := startNode(nil, o, i, program, args...)
 	if err == nil {
 		s.Nodes = append(s.Nodes, p)
 	}
@@ -101,7 +102,7 @@ func (s *System) launchNode(o measure.Options, i int, program string, args ...st
 }
 
 // startNode starts the program of a system's ith node, which serves clients at o.Port+i.
-func startNode(o measure.Options, i int, program string, args ...string) (*process.Process, error) {
+func startNode(host *netlab.Host, o measure.Options, i int, program string, args ...string) (*process.Process, error) {
 	l, err := net.Listen("tcp", localAddr(o.Port+i))
 	if err != nil {
 		return nil, fmt.Errorf("%w: choose other ports with -port", err)
@@ -110,7 +111,7 @@ func startNode(o measure.Options, i int, program string, args ...string) (*proce
 	if err := os.MkdirAll(dataDir(o, i), 0o700); err != nil {
 		return nil, err
 	}
-	return process.Start(cmp.Or(o.Log, dataDir(o, i)+".log"), program, args...)
+	return process.StartOn(host, cmp.Or(o.Log, dataDir(o, i)+".log"), program, args...)
 }
 
 func localAddr(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }

@@ -1,0 +1,159 @@
+package sites
+
+import (
+	"cmp"
+	"context"
+	"fmt"
+	"net"
+	"slices"
+	"strings"
+	"time"
+
+	"golang.org/x/sync/errgroup"
+
+	"github.com/dynaring/dynaring/cmd/internal/bench/load"
+	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
+	"github.com/dynaring/dynaring/cmd/internal/bench/system"
+	"github.com/dynaring/dynaring/cmd/internal/netlab"
+)
+
+const (
+	// delay is how long a packet takes from one site to the other.
+	delay = 40 * time.Millisecond
+	// arriveLimit is how long writes may take to arrive in the other site.
+	arriveLimit = 30 * time.Minute
+)
+
+var (
+	linkUp  = netlab.Condition{Delay: delay}
+	linkCut = netlab.Condition{Cut: true}
+)
+
+// parts each get a new cluster.
+var parts = []struct {
+	name string
+	run  func(*pair, context.Context) error
+}{
+	{"latency", (*pair).measureLatency},
+	{"readable", (*pair).measureReadable},
+	{"bytes", (*pair).measureBytes},
+	{"catch-up", (*pair).measureCatchUp},
+	{"bounded", (*pair).measureBounded},
+	{"bulk", (*pair).measureBulk},
+}
+
+// Measure runs the parts whose name contains o.Only.
+func Measure(ctx context.Context, o measure.Options) error {
+	if missing := netlab.Missing(); missing != "" {
+		fmt.Println("Sites are left out: they take", missing)
+		return nil
+	}
+	lab, err := netlab.Open(3)
+	if err != nil {
+		return err
+	}
+	defer lab.Close()
+	load.Dial = func(ctx context.Context, network, addr string) (net.Conn, error) {
+		at := slices.IndexFunc(lab.Hosts, func(h *netlab.Host) bool { return strings.HasPrefix(addr, h.Addr()+":") })
+		return lab.Hosts[at].DialContext(ctx, network, addr)
+	}
+	ctx, stop := context.WithCancel(ctx)
+	var switching errgroup.Group
+	switching.Go(func() error { defer stop(); return lab.Run(ctx) })
+	for _, part := range parts {
+		if err == nil && strings.Contains(part.name, o.Only) {
+			p := newPair(o, lab)
+			if err = part.run(p, ctx); err != nil {
+				err = fmt.Errorf("%s: %w", part.name, cmp.Or(p.east.Nodes.CheckRunning(), p.west.Nodes.CheckRunning(), err))
+			}
+			p.west.Stop()
+			p.east.Stop()
+			fmt.Println()
+		}
+	}
+	stop()
+	return cmp.Or(switching.Wait(), err)
+}
+
+// pair is two sites of one cluster.
+type pair struct {
+	measure.Options
+	lab        *netlab.Lab
+	east, west *system.Cluster
+}
+
+func newPair(o measure.Options, lab *netlab.Lab) *pair {
+	p := &pair{Options: o, lab: lab}
+	p.east, p.west = p.nodesOn(0, "east"), p.nodesOn(1, "west")
+	p.west.Args = append(p.west.Args, "--join", p.east.Seed())
+	p.setLink(linkUp)
+	return p
+}
+
+// nodesOn describes three nodes on a host of the lab.
+func (p *pair) nodesOn(host int, site string) *system.Cluster {
+	c := &system.Cluster{Options: p.Options, Host: p.lab.Hosts[host], Site: site}
+	c.Port, c.Args = c.Port+host*system.Ports, []string{"--cluster-secret", "of the benchmark", "--protected-mode", "no"}
+	return c
+}
+
+func (p *pair) setLink(c netlab.Condition) { p.lab.Between(p.lab.Hosts, p.lab.Hosts, c) }
+
+// start returns when both sites serve, and are idle.
+func (p *pair) start(ctx context.Context) error {
+	if err := p.east.Bootstrap(ctx); err != nil {
+		return err
+	}
+	if err := p.addWest(ctx); err != nil {
+		return err
+	}
+	return p.waitUntilLinked(ctx)
+}
+
+// addWest returns when the second site has loaded all data.
+func (p *pair) addWest(ctx context.Context) error {
+	err := do(ctx, p.east, "DCLUSTER", "SITE", "ADD", p.west.Site)
+	for i := 0; i < system.Replicas && err == nil; i++ {
+		err = p.west.Start(i)
+	}
+	if err != nil {
+		return err
+	}
+	return system.WaitFor(ctx, arriveLimit, func() bool {
+		return p.west.Nodes.CheckRunning() != nil || do(ctx, p.west, "EXISTS", "key") == nil
+	})
+}
+
+// waitUntilLinked returns when each node reaches the other site, and all are idle.
+func (p *pair) waitUntilLinked(ctx context.Context) error {
+	for _, addr := range slices.Concat(p.east.Addrs(), p.west.Addrs()) {
+		client := load.PatientClient(addr)
+		defer client.Close()
+		c := client.Conn()
+		defer c.Close()
+		if err := system.WaitFor(ctx, system.StartLimit, func() bool {
+			return c.Do(ctx, "DQUORUM", "SITES", 2).Err() == nil && c.Set(ctx, addr, "", 0).Err() == nil
+		}); err != nil {
+			return err
+		}
+	}
+	return slices.Concat(p.east.Nodes, p.west.Nodes).WaitForIdle(ctx, 2*time.Second, arriveLimit)
+}
+
+// do sends a command to the first node of a site.
+func do(ctx context.Context, site *system.Cluster, args ...any) error {
+	c := load.PatientClient(site.Addr(0))
+	defer c.Close()
+	return c.Do(ctx, args...).Err()
+}
+
+// sleep returns a function that waits for d, or until ctx ends.
+func sleep(ctx context.Context, d time.Duration) func() error {
+	return func() error {
+		select {
+		case <-time.After(d):
+		case <-ctx.Done():
+		}
+		return ctx.Err()
+	}
+}
