@@ -73,7 +73,7 @@ var measurements = []measurement{
 	{"repair", true, long, operations.Repair, "measure memory, a restart, and the repair of scattered missed writes among so many `keys`"},
 	{"space", true, long, operations.Space, "measure how soon disk space comes back after so many `MiB` were deleted, trimmed or have expired"},
 	{"routes", false, long, operations.Routes, "measure requests through a random node, and through clients that know the owners"},
-	{"sites", false, pace{5, time.Second}, sites.Measure, "measure two sites, as root; -only chooses among latency, readable, bytes, catch-up, bounded and bulk"},
+	{"sites", false, pace{5, time.Second}, sites.Measure, "measure two sites, as root; -only chooses among latency, readable, bytes, catch-up, bounded, loading and large"},
 
 	{"bounded", true, long, eviction.Overflow, "measure size and rate while ten times a bound of so many `MiB` is written"},
 	{"zipf", true, long, eviction.HitRate, "compare the hit rate of a cache of so many `keys` with Redis's"},

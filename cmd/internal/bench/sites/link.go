@@ -129,13 +129,34 @@ const (
 	hugeValue = 20_000_000
 )
 
-// measureBulk times what takes long over a slow link.
-func (p *pair) measureBulk(ctx context.Context) error {
-	p.setLink(netlab.Condition{Delay: delay, Rate: slowRate})
+var linkSlow = netlab.Condition{Delay: delay, Rate: slowRate}
+
+// measureLoading times how a new site copies the data over a slow link.
+func (p *pair) measureLoading(ctx context.Context) error {
+	p.setLink(linkSlow)
 	if err := p.east.Bootstrap(ctx); err != nil {
 		return err
 	}
 	if err := load.FillKeys(ctx, p.east.Addrs(), bulkKeys, valueSize); err != nil {
+		return err
+	}
+	began, carried := time.Now(), p.lab.Carried()
+	if err := p.addWest(ctx); err != nil {
+		return err
+	}
+	fmt.Printf("A new site has loaded %d MB in values of 1 KiB in %.0f s. The link of %d MB/s carried %d MB.\n",
+		bulkKeys*valueSize/1_000_000, time.Since(began).Seconds(), slowRate/1_000_000, (p.lab.Carried()-carried)/1e6)
+	if n, err := p.west.NodeClient(0).DBSize(ctx).Result(); n != bulkKeys {
+		return fmt.Errorf("it has %d of %d keys: %v", n, bulkKeys, err)
+	}
+	return nil
+}
+
+// measureLarge times large keys over a slow link.
+func (p *pair) measureLarge(ctx context.Context) error {
+	p.setLink(linkSlow)
+	p.east.Args = append(p.east.Args, "--timeout", "10s")
+	if err := p.start(ctx); err != nil {
 		return err
 	}
 	east, west := load.PatientClient(p.east.Addr(0)), load.PatientClient(p.west.Addr(0))
@@ -161,7 +182,6 @@ func (p *pair) measureBulk(ctx context.Context) error {
 		query []any // is answered with want in the end
 		want  int
 	}{
-		{"a new site loads keys of 1 KiB", bulkKeys * valueSize, func() error { return p.addWest(ctx) }, []any{"DBSIZE"}, bulkKeys},
 		{"one value", hugeValue, func() error { return east.Set(ctx, "value", value, 0).Err() }, []any{"STRLEN", "value"}, hugeValue},
 		{"a million elements are pushed", 16 * longList, push, []any{"LLEN", "list"}, longList},
 		{"that list is renamed", 16 * longList, func() error { return east.Rename(ctx, "list", "renamed").Err() }, []any{"LLEN", "renamed"}, longList},

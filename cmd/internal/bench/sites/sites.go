@@ -39,7 +39,8 @@ var parts = []struct {
 	{"bytes", (*pair).measureBytes},
 	{"catch-up", (*pair).measureCatchUp},
 	{"bounded", (*pair).measureBounded},
-	{"bulk", (*pair).measureBulk},
+	{"loading", (*pair).measureLoading},
+	{"large", (*pair).measureLarge},
 }
 
 // Measure runs the parts whose name contains o.Only.
