@@ -74,8 +74,15 @@ func (l *Lab) Between(as, bs []*Host, c Condition) {
 // Heal removes all faults.
 func (l *Lab) Heal() { l.Between(l.Hosts, l.Hosts, Condition{}) }
 
-// Carried returns the bytes of all packets that the switch has delivered, with their IP headers.
-func (l *Lab) Carried() int64 { return l.fabric.carried.Load() }
+// Carried returns the bytes of all packets that have arrived from a host in from at a host in to, with their IP headers.
+func (l *Lab) Carried(from, to []*Host) (bytes int64) {
+	for _, a := range from {
+		for _, b := range to {
+			bytes += l.fabric.carried[a.number][b.number].Load()
+		}
+	}
+	return bytes
+}
 
 // Host is one network namespace, with mounts of its own.
 type Host struct {

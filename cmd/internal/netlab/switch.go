@@ -25,7 +25,7 @@ type fabric struct {
 	ports   []port
 	transit []*transit // by destination host
 	seed    uint64
-	carried atomic.Int64 // bytes
+	carried [][]atomic.Int64 // bytes, by source and destination
 
 	mu         sync.RWMutex
 	conditions map[way]Condition
@@ -37,7 +37,7 @@ type way struct{ from, to int }
 func newFabric(ports []port, seed uint64) *fabric {
 	f := &fabric{begin: time.Now(), ports: ports, seed: seed, conditions: make(map[way]Condition)}
 	for range ports {
-		f.transit = append(f.transit, newTransit())
+		f.transit, f.carried = append(f.transit, newTransit()), append(f.carried, make([]atomic.Int64, len(ports)))
 	}
 	return f
 }
@@ -98,7 +98,7 @@ func (f *fabric) read(from int) error {
 		switch {
 		case !ok:
 		case at <= now:
-			f.write(to, buf[:n])
+			f.write(from, to, buf[:n])
 		default:
 			f.transit[to].add(packet{at: at, from: from, bytes: append([]byte(nil), buf[:n]...)})
 		}
@@ -108,14 +108,14 @@ func (f *fabric) read(from int) error {
 // arrive delivers a packet when it is due. A cut also drops packets in flight.
 func (f *fabric) arrive(to int, p packet) {
 	if !f.condition(p.from, to).Cut {
-		f.write(to, p.bytes)
+		f.write(p.from, to, p.bytes)
 	}
 }
 
 // write hands a packet to a host. A device that refuses one has lost it, as
 // networks do.
-func (f *fabric) write(to int, bytes []byte) {
-	f.carried.Add(int64(len(bytes)))
+func (f *fabric) write(from, to int, bytes []byte) {
+	f.carried[from][to].Add(int64(len(bytes)))
 	_, _ = f.ports[to].Write(bytes)
 }
 

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"io"
 	"net/http"
+	"os"
 	"regexp"
+	"strings"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/bench/load"
@@ -52,6 +54,7 @@ func (p *pair) measureBounded(ctx context.Context) error {
 			fmt.Sprint(n), fmt.Sprintf("%.0f", time.Since(began).Seconds()), cells,
 			fmt.Sprint(system.AllocatedTo(p.east.Data(0)) >> 20), fmt.Sprint(memory), fmt.Sprint(seen.Failed),
 		})
+		fmt.Fprintln(os.Stderr, strings.Join(rows[len(rows)-1], " | "))
 	}
 	fmt.Printf("One node of a cache of %d MiB, or about %d keys, which takes %d new keys a second.\n\n", bound>>20, bound/cachedSize, load.SteadyRate)
 	p.PrintTable(rows)

@@ -78,17 +78,17 @@ func (p *pair) measureBytes(ctx context.Context) error {
 	if err := p.start(ctx); err != nil {
 		return err
 	}
-	length, w, first := 6*p.AllTurns(), &writer{site: p.east, size: valueSize}, p.lab.Carried()
+	length, w, first := 6*p.AllTurns(), &writer{site: p.east, size: valueSize}, p.carried()
 	if err := sleep(ctx, p.AllTurns())(); err != nil {
 		return err
 	}
-	idle := p.lab.Carried() - first
+	idle := p.carried() - first
 	if err := w.during(ctx, sleep(ctx, length)).Err; err != nil {
 		return err
 	}
 	keys := w.keys()
 	err := waitForKeys(ctx, p.west, keys)
-	each := float64(p.lab.Carried()-first-idle) / float64(len(keys))
+	each := float64(p.carried()-first-idle) / float64(len(keys))
 	fmt.Printf("%d SETs of 1 KiB in %v took %.0f bytes each over the link, %.2f times key and value. Idle sites exchange %.0f bytes a second.\n",
 		len(keys), length, each, each/float64(len(keys[0])+valueSize), float64(idle)/p.AllTurns().Seconds())
 	return err
@@ -105,14 +105,14 @@ func (p *pair) measureCatchUp(ctx context.Context) error {
 		if err := sleep(ctx, p.Cut)(); err != nil {
 			return err
 		}
-		healed, carried, fromEast, fromWest := time.Now(), p.lab.Carried(), east.keys(), west.keys()
+		healed, carried, fromEast, fromWest := time.Now(), p.carried(), east.keys(), west.keys()
 		p.setLink(linkUp)
 		if err := waitForKeys(ctx, p.west, fromEast); err != nil {
 			return err
 		}
 		err := waitForKeys(ctx, p.east, fromWest)
 		fmt.Printf("The %d and %d SETs of 1 KiB that the sites took in a cut of %v had arrived, and been read, %.0f s after it. The link carried %d MiB meanwhile.\n",
-			len(fromEast), len(fromWest), p.Cut, time.Since(healed).Seconds(), (p.lab.Carried()-carried)>>20)
+			len(fromEast), len(fromWest), p.Cut, time.Since(healed).Seconds(), (p.carried()-carried)>>20)
 		return err
 	}
 	var inWest load.Latencies
@@ -140,12 +140,12 @@ func (p *pair) measureLoading(ctx context.Context) error {
 	if err := load.FillKeys(ctx, p.east.Addrs(), bulkKeys, valueSize); err != nil {
 		return err
 	}
-	began, carried := time.Now(), p.lab.Carried()
+	began, carried := time.Now(), p.carried()
 	if err := p.addWest(ctx); err != nil {
 		return err
 	}
 	fmt.Printf("A new site has loaded %d MB in values of 1 KiB in %.0f s. The link of %d MB/s carried %d MB.\n",
-		bulkKeys*valueSize/1_000_000, time.Since(began).Seconds(), slowRate/1_000_000, (p.lab.Carried()-carried)/1e6)
+		bulkKeys*valueSize/1_000_000, time.Since(began).Seconds(), slowRate/1_000_000, (p.carried()-carried)/1e6)
 	if n, err := p.west.NodeClient(0).DBSize(ctx).Result(); n != bulkKeys {
 		return fmt.Errorf("it has %d of %d keys: %v", n, bulkKeys, err)
 	}
@@ -186,7 +186,7 @@ func (p *pair) measureLarge(ctx context.Context) error {
 		{"a million elements are pushed", 16 * longList, push, []any{"LLEN", "list"}, longList},
 		{"that list is renamed", 16 * longList, func() error { return east.Rename(ctx, "list", "renamed").Err() }, []any{"LLEN", "renamed"}, longList},
 	} {
-		began, carried := time.Now(), p.lab.Carried()
+		began, carried := time.Now(), p.carried()
 		err := step.write()
 		if err == nil {
 			err = system.WaitFor(ctx, arriveLimit, func() bool { return west.Do(ctx, step.query...).Val() == int64(step.want) })
@@ -200,7 +200,7 @@ func (p *pair) measureLarge(ctx context.Context) error {
 		}
 		rows = append(rows, []string{
 			step.name, fmt.Sprint(step.bytes / 1e6), fmt.Sprintf("%.1f", took.Seconds()),
-			fmt.Sprintf("%.0f", time.Since(began).Seconds()), fmt.Sprint((p.lab.Carried() - carried) / 1e6),
+			fmt.Sprintf("%.0f", time.Since(began).Seconds()), fmt.Sprint((p.carried() - carried) / 1e6),
 		})
 		fmt.Fprintln(os.Stderr, strings.Join(rows[len(rows)-1], " | "))
 	}

@@ -100,6 +100,9 @@ func (p *pair) nodesOn(host int, site string) *system.Cluster {
 
 func (p *pair) setLink(c netlab.Condition) { p.lab.Between(p.lab.Hosts, p.lab.Hosts, c) }
 
+// carried returns the bytes that have crossed the link, in both directions.
+func (p *pair) carried() int64 { return p.lab.Carried(p.lab.Hosts, p.lab.Hosts) }
+
 // start returns when both sites serve, and are idle.
 func (p *pair) start(ctx context.Context) error {
 	if err := p.east.Bootstrap(ctx); err != nil {

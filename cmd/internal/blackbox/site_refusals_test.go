@@ -1,0 +1,96 @@
+package blackbox
+
+import (
+	"testing"
+)
+
+// joining starts a node on loopback that is to join another one.
+func joining(seed *server, name string, args ...string) *server {
+	seed.t.Helper()
+	s := newServer(seed.t, name, freePorts(seed.t, 1), append([]string{"--join", seed.gossipAddr()}, args...)...)
+	s.start()
+	return s
+}
+
+// TestSiteRefusals: an operator's mistakes with sites get a clear refusal, and lose nothing.
+func TestSiteRefusals(t *testing.T) {
+	t.Parallel()
+	ports := freePorts(t, 2)
+	east, foreign := newServer(t, "east1", ports), newServer(t, "foreign", ports+1, "--site", "west")
+	for _, s := range []*server{east, foreign} {
+		s.start()
+		s.waitFor("OK", "SET", s.name, "its own")
+	}
+
+	// A site that never answers holds nothing up, and can be taken back.
+	east.changeSites("ADD", "north", "THIS", "east")
+	east.waitForSite("north", "loading")
+	east.want("OK", "SET", "east1", "its own")
+	east.wantChangeRefused("is not active", "HOME", "north", "DATABASES", 1)
+	east.changeSites("REMOVE", "north")
+	east.waitForSite("north", "")
+
+	east.changeSites("ADD", "west")
+	west := joining(east, "west1", "--site", "wets")
+	west.wantLogged("the cluster has no site wets, only east, west")
+	west.waitForError("LOADING", "GET", "east1")
+	west.terminate()
+	west.args = append(west.args, "--site", "west")
+	west.start()
+	west.waitFor("its own", "GET", "east1")
+	wantEnd(t, joining(east, "nowhere"), 1, "say with --site which of them nowhere is in")
+
+	foreign.terminate()
+	foreign.args = append(foreign.args, "--join", east.gossipAddr())
+	foreign.start()
+	wantEnd(t, foreign, 1, "a new --data-dir")
+	east.want(nil, "GET", "foreign")
+
+	// The write cannot leave its site, which then stops.
+	east.wantChangeRefused("remove it without --force", "REMOVE", "west", "FORCE")
+	east.terminate()
+	west.want("OK", "SET", "late", "kept")
+	west.terminate()
+	east.start()
+	east.wantChangeRefused("may have writes that no other site has", "REMOVE", "west")
+	east.want(nil, "GET", "late")
+
+	right := west.args
+	west.args = append(west.args, "--site", "east")
+	west.start()
+	wantEnd(t, west, 1, "west1 is a member of site west, and cannot change to --site east")
+	west.args = right
+	west.start()
+	east.changeSites("REMOVE", "west")
+	east.waitForSite("west", "")
+	east.want("kept", "GET", "late")
+	wantEnd(t, west, 0, "removed")
+}
+
+// TestSitesNeedAnUpgrade: a site cannot be added beside a node of the previous release, which cannot join afterwards.
+func TestSitesNeedAnUpgrade(t *testing.T) {
+	t.Parallel()
+	previous, c := previousBinary(t), newCluster(t, 2)
+	c.n(2).program = previous
+	c.found()
+	c.n(2).doWithRetry("SET", "k", "of the previous release")
+	c.n(1).wantChangeRefused("upgrade n2 first", "ADD", "west", "THIS", "east")
+
+	c.n(2).terminate()
+	c.n(1).wantChangeRefused("upgrade n2 first", "ADD", "west", "THIS", "east")
+	c.n(2).program = binary
+	c.n(2).start()
+	c.waitReady()
+	c.n(1).changeSites("ADD", "west", "THIS", "east", "NODES", 1)
+	west := joining(c.n(1), "west1", "--site", "west")
+	west.waitFor("of the previous release", "GET", "k")
+
+	for _, seed := range []*server{c.n(2), west} {
+		old := newServer(t, "old", freePorts(t, 1), "--join", seed.gossipAddr())
+		old.program = previous
+		old.start()
+		old.wantLogged("protocol version")
+		old.kill()
+	}
+	c.waitReady()
+}
