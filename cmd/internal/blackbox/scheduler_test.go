@@ -47,7 +47,7 @@ var longest = []string{
 	// These tolerate many concurrent tests.
 	"TestFidelity", "TestDeletesGiveSpaceBack", "TestDocuments",
 	// These tolerate few. The last one has many clients: it starts when the upgrades end.
-	"TestUpgrade", "TestCutOff", "TestPartitions", "TestClientsFailOver", "TestRollingRestart",
+	"TestUpgrade", "TestShopInTwoSites", "TestCutOff", "TestPartitions", "TestClientsFailOver", "TestRollingRestart",
 	"TestScriptsAmongKills", "TestTransfersAmongKills", "TestClientsThroughChanges",
 }
 

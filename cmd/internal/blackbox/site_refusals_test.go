@@ -64,7 +64,7 @@ func TestSiteRefusals(t *testing.T) {
 	east.changeSites("REMOVE", "west")
 	east.waitForSite("west", "")
 	east.want("kept", "GET", "late")
-	wantEnd(t, west, 0, "removed")
+	wantEnd(t, west, 0, "west1 has left the cluster")
 }
 
 // TestSitesNeedAnUpgrade: a site cannot be added beside a node of the previous release, which cannot join afterwards.

@@ -94,7 +94,7 @@ func (s *server) waitFor(reply any, command ...any) {
 	s.t.Helper()
 	eventually(s.t, fmt.Sprintf("%s answers %v with %v", s.name, command, reply), func() error {
 		if got, err := s.try(command...); err != nil || fmt.Sprint(got) != fmt.Sprint(reply) {
-			return fmt.Errorf("it answers %v, %w", got, err)
+			return fmt.Errorf("it answers %v, %v", got, err)
 		}
 		return nil
 	})
@@ -105,7 +105,7 @@ func (s *server) waitForError(text string, command ...any) {
 	s.t.Helper()
 	eventually(s.t, fmt.Sprintf("%s refuses %v with %q", s.name, command, text), func() error {
 		if got, err := s.try(command...); err == nil || !strings.Contains(err.Error(), text) {
-			return fmt.Errorf("it answers %v, %w", got, err)
+			return fmt.Errorf("it answers %v, %v", got, err)
 		}
 		return nil
 	})
@@ -143,7 +143,7 @@ func (s *server) waitForSite(name, state string) {
 			}
 		}
 		if err != nil || got != state {
-			return fmt.Errorf("it sees %v, %w", sites, err)
+			return fmt.Errorf("it sees %v, %v", sites, err)
 		}
 		return nil
 	})

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
 // branch is the programs of a shop in one site. testdata/clients has them as py/shop.py and js/home.mjs.
@@ -74,7 +76,7 @@ func TestShopInTwoSites(t *testing.T) {
 	c.addWest()
 	operator.changeSites("HOME", "east", "DATABASES", 1)
 	for _, s := range c.west.nodes {
-		s.waitForError("has its home in site east", "COPY", "app:visits", "copy", "DB", 1)
+		s.waitForError("has its home in site east", "COPY", "app:visits", "copy", "DB", 1, "REPLACE")
 	}
 	west := open(c.west)
 	west.shop.waitForLines(6, "acked", "")
@@ -118,7 +120,8 @@ func TestShopInTwoSites(t *testing.T) {
 	east.queue.waitForLines(3, "done", "east")
 	operator.changeSites("REMOVE", "west", "FORCE")
 	operator.waitFor("OK", "ACL", "SETUSER", "auditor") // three nodes are a majority again
-	c.east.settle()
+	c.east.n(3).waitForSite("west", "")
+	east.queue.waitForLines(3, "done", "east")
 }
 
 // wantJobsDone waits until all jobs that were acknowledged so far are done. Only the job that a
@@ -307,5 +310,26 @@ func TestSitesCountThroughRestarts(t *testing.T) {
 				t.Errorf("%s has logged an error", s.name)
 			}
 		}
+	}
+}
+
+// TestLargeValueOverASlowLink: a value that takes the link three of the five seconds that a message may take crosses
+// it once. Further copies, from hints and the Merkle exchange, would share the link, and all be too late.
+func TestLargeValueOverASlowLink(t *testing.T) {
+	t.Parallel()
+	longOnly(t)
+	const size = 3 << 20
+	c := startEast(t)
+	c.addWest()
+	c.east.n(1).waitForSite("west", "active")
+	c.setLink(netlab.Condition{Delay: siteDelay, Rate: size / 3})
+	sent := func() float64 { return float64(c.east.lab.Carried(c.east.hosts(1, 2, 3), c.west.hosts(1, 2, 3))) }
+	before := sent()
+	c.east.n(1).do("SET", "large", strings.Repeat("v", size))
+	c.waitFor(size, "STRLEN", "large")
+	c.east.n(1).waitForSite("west", "active")
+	time.Sleep(10 * time.Second) // for copies that are still on their way
+	if copies := (sent() - before) / size; copies < 1 || copies > 1.5 {
+		t.Errorf("%.1f copies have crossed the link", copies)
 	}
 }
