@@ -43,6 +43,9 @@ type ExchangeOptions struct {
 	// Partners returns, by peer, the sorted slots to compare with it; nil: those that both own.
 	Partners func(*ring.Ring) map[string][]uint16
 	Workers  int // differing slots that one comparison repairs at once; 0: compareWorkers
+	// InFlight is how long a write may be on its way between the partners. Every round waits for that before it
+	// repairs. 0: replicationDelay, and only if this node is being written.
+	InFlight time.Duration
 }
 
 // Exchange is anti-entropy with Merkle trees (Dynamo, SOSP 2007, section 4.7). It compares this
@@ -206,8 +209,8 @@ func (e *Exchange) runRound(ctx context.Context, r round) {
 			return nil
 		},
 	})
-	if changed := e.store.Changed(0, storage.Slots-1); changed > max(0, r.start-replicationDelay) {
-		c.awaitWrites = func(ctx context.Context) error { return pace.Sleep(ctx, replicationDelay) }
+	if changed := e.store.Changed(0, storage.Slots-1); e.opts.InFlight > 0 || changed > max(0, r.start-replicationDelay) {
+		c.awaitWrites = func(ctx context.Context) error { return pace.Sleep(ctx, cmp.Or(e.opts.InFlight, replicationDelay)) }
 	}
 	err := c.run(ctx, r.slots)
 	if err != nil && ctx.Err() == nil {

@@ -4,6 +4,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 )
@@ -16,6 +17,7 @@ const exchangeWorkers = 32
 func (s *Sites) newExchange() *antientropy.Exchange {
 	return antientropy.NewExchange(antientropy.ExchangeOptions{
 		Self: s.opts.Mesh.Self, Pace: s.opts.Pace, Logger: s.opts.Logger, Partners: s.partners, Workers: exchangeWorkers,
+		InFlight: wire.OpLifetime, // else it sends a large value again, and the copies make each other late
 	}, s.opts.Replica, exchangePeers{s}, s.opts.Mesh.Gossip)
 }
 

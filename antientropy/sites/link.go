@@ -25,6 +25,9 @@ const (
 	messageBytes = 256 << 10
 	// shipTimeout is how long a site may take to acknowledge a message. Then its cells become hints.
 	shipTimeout = 2 * time.Second
+	// largeBytes is the size from which a message gets all the time that it may take, and the bulk connection,
+	// where it holds up no small writes and no survey.
+	largeBytes = 1 << 20
 	// maxHeldBytes bounds the cells that the link holds in memory. Further ones are left to the exchange.
 	maxHeldBytes = 64 << 20
 	// cellOverhead is about the memory that a cell takes besides its key and its bytes.
@@ -165,8 +168,11 @@ func (l *link) sendQueue() {
 	l.mu.Unlock()
 	for _, p := range packers {
 		for _, m := range p.messages {
-			until := route.Earlier(m.made.Add(wire.OpLifetime), time.Now().Add(shipTimeout+route.TransferTime(m.bytes)))
-			m.send(&l.mesh.Peers, peer.Foreground, until, func(err error) { l.answered(m, err) })
+			class, until := peer.Bulk, m.made.Add(wire.OpLifetime)
+			if m.bytes < largeBytes {
+				class, until = peer.Foreground, route.Earlier(until, time.Now().Add(shipTimeout))
+			}
+			m.send(&l.mesh.Peers, class, until, func(err error) { l.answered(m, err) })
 		}
 	}
 }
