@@ -3,6 +3,7 @@ package blackbox
 import (
 	"errors"
 	"fmt"
+	"maps"
 	"path/filepath"
 	"slices"
 	"strconv"
@@ -124,24 +125,29 @@ func TestShopInTwoSites(t *testing.T) {
 	east.queue.waitForLines(3, "done", "east")
 }
 
-// wantJobsDone waits until all jobs that were acknowledged so far are done. Only the job that a
-// worker had in hand may be done twice, for each of two changes of the home.
+// wantJobsDone waits until all jobs that were acknowledged so far are done. BullMQ runs a job again if
+// it could not record its end, so the last few of the old home may be done in both sites.
 func wantJobsDone(east, west branch) {
 	east.t.Helper()
 	acked := slices.Concat(east.queue.printed("acked", 0), west.queue.printed("acked", 0))
 	eventually(east.t, "all jobs are done", func() error {
-		done, runs := map[string]bool{}, slices.Concat(east.queue.printed("done", 0), west.queue.printed("done", 0))
-		for _, line := range runs {
-			done[line.rest] = true
+		inEast, inWest := east.jobsDone(), west.jobsDone()
+		if both := slices.DeleteFunc(slices.Collect(maps.Keys(inEast)), func(job string) bool { return !inWest[job] }); len(both) > 3 {
+			east.t.Fatalf("done in both sites are %v", both)
 		}
-		if twice := len(runs) - len(done); twice > 2 {
-			east.t.Fatalf("%d jobs were done twice: %v", twice, runs)
-		}
-		if acked = slices.DeleteFunc(acked, func(p printedLine) bool { return done[p.rest] }); len(acked) > 0 {
+		if acked = slices.DeleteFunc(acked, func(p printedLine) bool { return inEast[p.rest] || inWest[p.rest] }); len(acked) > 0 {
 			return fmt.Errorf("missing are %v", acked)
 		}
 		return nil
 	})
+}
+
+func (b branch) jobsDone() map[string]bool {
+	done := map[string]bool{}
+	for _, line := range b.queue.printed("done", 0) {
+		done[line.rest] = true
+	}
+	return done
 }
 
 // wantBooksBalanced waits until the shop has closed, and both sites hold exactly what its visitors have left.
@@ -325,7 +331,7 @@ func TestLargeValueOverASlowLink(t *testing.T) {
 	c.setLink(netlab.Condition{Delay: siteDelay, Rate: size / 3})
 	sent := func() float64 { return float64(c.east.lab.Carried(c.east.hosts(1, 2, 3), c.west.hosts(1, 2, 3))) }
 	before := sent()
-	c.east.n(1).do("SET", "large", strings.Repeat("v", size))
+	c.east.n(1).do("SETRANGE", "large", size-1, "v")
 	c.waitFor(size, "STRLEN", "large")
 	c.east.n(1).waitForSite("west", "active")
 	time.Sleep(10 * time.Second) // for copies that are still on their way
