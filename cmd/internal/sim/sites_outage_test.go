@@ -32,7 +32,7 @@ func (s *siteRun) audit() {
 }
 
 // Until a site is suspended, no tombstone is collected without it. Nodes of both sites crash in the cut, with
-// writes that they have not sent yet. No node takes a member of its own site for dead when the cut heals.
+// writes that they have not sent yet.
 func TestSitesLongCut(t *testing.T) {
 	inTwoSites(t, func(cfg *config.Config) { cfg.SuspendAfter = time.Hour }, func(s *siteRun) {
 		s.each("eu1", 20, "SET old:# v")
@@ -51,19 +51,31 @@ func TestSitesLongCut(t *testing.T) {
 		if n := s.collected("eu"); n > 0 {
 			t.Errorf("%d tombstones are collected without the other site", n)
 		}
-		_, _ = fmt.Fprintln(s.Log, "the cut heals")
-		stop := s.keepBusy("eu1")
 		s.Net.Heal()
-		time.Sleep(15 * time.Second)
-		stop()
-		_, since, _ := strings.Cut(s.Log.Tail(maxLogLines), "the cut heals")
-		for _, down := range regexp.MustCompile(`msg="a member is down" node=(\w+).* name=(\w+)`).FindAllStringSubmatch(since, -1) {
+		for i := range 20 {
+			s.await("us2", fmt.Sprintf("MGET count:%d old:%[1]d", i), "[2 (nil)]")
+		}
+	})
+}
+
+// A site that is cut off declares the other's members dead, and spreads that when the cut heals. They do not
+// believe it, so no leader moves (law 2 of sites).
+func TestSitesHealMovesNoLeader(t *testing.T) {
+	inTwoSites(t, nil, func(s *siteRun) {
+		for _, length := range []time.Duration{1500, 2000, 2500, 3000, 4000, 6000} {
+			s.cut("us")
+			time.Sleep(length * time.Millisecond)
+			s.Net.Heal()
+			time.Sleep(4 * time.Second)
+		}
+		found := regexp.MustCompile(`msg="a member is down" node=(\w+).* name=(\w+)`).FindAllStringSubmatch(s.Log.Tail(maxLogLines), -1)
+		if len(found) == 0 {
+			t.Error("no cut was noticed")
+		}
+		for _, down := range found {
 			if siteOf(down[1]) == siteOf(down[2]) {
 				t.Errorf("%s takes %s for dead", down[1], down[2])
 			}
-		}
-		for i := range 20 {
-			s.await("us2", fmt.Sprintf("MGET count:%d old:%[1]d", i), "[2 (nil)]")
 		}
 	})
 }
