@@ -116,8 +116,11 @@ func DrawWithSites(seed uint64) Run {
 	if r.Placement == ring.PlacementTokens && seed%4 > 0 { // its replay takes a quarter of a run
 		r.Placement = ring.PlacementEqual
 	}
-	if r.Calm {
+	switch wipes := oneIn(4); {
+	case r.Calm:
 		r.SyncHigh, r.Chaos.Wipe, r.Chaos.Skews = 0, false, 0
+	case wipes && !r.Chaos.Wipe && !r.Chaos.Change && len(r.Chaos.Join) == 0:
+		r.Chaos.Wipe, r.Chaos.Restore = true, oneIn(2)
 	}
 	for i := range r.Chaos.Join {
 		r.Chaos.Join[i] = siteNames[i] + "9"

@@ -155,7 +155,6 @@ func (c *Cluster) unsettledSites(host *memnet.Host, node string) (string, error)
 type sitePlanner struct {
 	planner
 	Sites
-	length time.Duration
 }
 
 // plan adds to some faults those of the link between the sites, and the changes of sites.
@@ -163,24 +162,34 @@ func (s Sites) plan(rng *rand.Rand, faults []Step, length time.Duration, pace Pa
 	if s.Nodes == nil {
 		return faults
 	}
-	p := sitePlanner{planner{Pace: pace, rng: rng, nodes: s.names(0), steps: faults}, s, length}
+	p := sitePlanner{planner{Pace: pace, rng: rng, nodes: s.names(0), steps: faults}, s}
 	for p.at = p.gap(); p.at < length; p.at += p.gap() {
+		p.drawTransition()
 		p.drawLinkFault()
-	}
-	for at := p.gap(); s.Home && at < length; at += 2 * p.gap() {
-		for range 1 + rng.IntN(2) { // two operators at once
-			p.step(at, fmt.Sprintf("change %s site home %s databases 0", p.pick(p.nodes), siteOf(p.pick(p.nodes))))
-		}
 	}
 	switch at := memnet.Between(rng, length/3, length); {
 	case s.Late != "":
 		p.steps = append(p.steps, Joins(rng, length/2, inSiteOnly(s.Late, p.nodes))...)
-	case s.Leaving != "":
-		p.remove(at/2, s.Leaving)
 	case s.Lost != "":
 		p.lose(at)
 	}
 	return inOrder(p.steps)
+}
+
+// drawTransition plans a move of the home, or the removal of the site that leaves, shortly before the next fault
+// of the link. During one it would be refused.
+func (p *sitePlanner) drawTransition() {
+	switch {
+	case p.Home:
+		for range 1 + p.rng.IntN(2) { // two operators at once
+			p.step(p.at, fmt.Sprintf("change %s site home %s databases 0", p.pick(p.nodes), siteOf(p.pick(p.nodes))))
+		}
+	case p.Leaving != "":
+		p.step(p.at, fmt.Sprintf("change %s site remove %s", p.pick(outsideSite(p.Leaving, p.nodes)), p.Leaving))
+	default:
+		return
+	}
+	p.at += p.gap()
 }
 
 // drawLinkFault plans a fault between one site and the others, or one other, or between one node and those.
@@ -237,25 +246,18 @@ func (p *sitePlanner) between(here, there []string, from, until time.Duration, f
 	}
 }
 
-// remove has an operator ask for the removal of a site, at one node of the others after another.
-func (p *sitePlanner) remove(at time.Duration, site string, options ...string) {
-	others := outsideSite(site, p.nodes)
-	for i := range removeTries {
-		words := append([]string{"change", others[i%len(others)], "site remove", site}, options...)
-		p.step(at+time.Duration(i)*changeEvery, strings.Join(words, " "))
-	}
-}
-
 // lose plans the end of the lost site. It takes writes that cannot leave, and dies. Its nodes start again
 // when the faults end, to learn that they are removed.
 func (p *sitePlanner) lose(at time.Duration) {
-	lost, dies := inSiteOnly(p.Lost, p.nodes), at+p.lasts()
-	p.between(lost, outsideSite(p.Lost, p.nodes), at, dies, "cut %s|%s", "")
+	lost, others, dies := inSiteOnly(p.Lost, p.nodes), outsideSite(p.Lost, p.nodes), at+p.lasts()
+	p.between(lost, others, at, dies, "cut %s|%s", "")
 	for _, name := range lost {
 		p.steps = without(p.steps, name)
 		p.step(dies, "crash "+name+" silent")
 	}
-	p.remove(dies+changeEvery, p.Lost, "force")
+	for i := range removeTries {
+		p.step(dies+time.Duration(1+i)*changeEvery, fmt.Sprintf("change %s site remove %s force", others[i%len(others)], p.Lost))
+	}
 }
 
 // excuseLost makes the writes of a lost site uncertain, unless a second site has acknowledged them (law 6
