@@ -59,10 +59,13 @@ type Remover struct {
 	o       Options
 	removed atomic.Int64
 	batch   []expiring.Entry // taken from the index, and not handled yet; only Run uses it
+	// readOnly has, by slot, the earliest expiry that was left to a database's home. Each refresh gives
+	// them back to the index, because the home may move here before it has removed the fields.
+	readOnly map[uint16]int64
 }
 
 // New returns a Remover, which works while Run runs.
-func New(o Options) *Remover { return &Remover{o: o} }
+func New(o Options) *Remover { return &Remover{o: o, readOnly: map[uint16]int64{}} }
 
 // Removed returns how many expired fields the Remover has removed.
 func (r *Remover) Removed() int64 { return r.removed.Load() }
@@ -78,6 +81,7 @@ func (r *Remover) Run(ctx context.Context) error {
 		refresh := time.Since(refreshed) >= refreshEvery
 		if refresh {
 			refreshed = time.Now()
+			r.retryReadOnly()
 		}
 		more, err := r.runRound(ctx, refresh)
 		switch {
@@ -150,7 +154,7 @@ func (r *Remover) takeSlot(ctx context.Context, slot uint16, now int64, all *out
 // Only a full batch, the sign of a backlog, yields to clients. So events are on time while other
 // background work uses up the pacer's budget.
 func (r *Remover) runBatch(ctx context.Context) (more bool, err error) {
-	batch := slices.DeleteFunc(r.batch, func(e expiring.Entry) bool { return r.o.IsReadOnly != nil && r.o.IsReadOnly(e.Key.DB) })
+	batch := slices.DeleteFunc(r.batch, r.leaveToHome)
 	if r.batch = r.batch[:0]; len(batch) == 0 {
 		return false, nil
 	}
@@ -179,6 +183,22 @@ func (r *Remover) runBatch(ctx context.Context) (more bool, err error) {
 		err = r.o.Pace(ctx, len(batch)*keyBytes+fields*fieldBytes)
 	}
 	return more, err
+}
+
+// leaveToHome reports whether a hash is in a database that this site may not write, and notes that.
+func (r *Remover) leaveToHome(e expiring.Entry) bool {
+	if r.o.IsReadOnly == nil || !r.o.IsReadOnly(e.Key.DB) {
+		return false
+	}
+	r.readOnly[e.Key.Slot] = min(e.At, cmp.Or(r.readOnly[e.Key.Slot], e.At))
+	return true
+}
+
+func (r *Remover) retryReadOnly() {
+	for slot, at := range r.readOnly {
+		r.o.Index.Retry(slot, at)
+	}
+	clear(r.readOnly)
 }
 
 // restAfter returns for how long the lanes are left to clients after a full batch. The pacer does not

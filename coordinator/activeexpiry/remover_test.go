@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -26,6 +27,8 @@ type cluster struct {
 	index *expiring.Index
 	// latency is how long a batch takes. It is set before the index wakes the Remover.
 	latency time.Duration
+	// readOnly: the home of the databases is in another site.
+	readOnly atomic.Bool
 
 	mu      sync.Mutex
 	follows bool           // another node leads all slots
@@ -47,7 +50,10 @@ func runRemover(t *testing.T, test func(*testing.T, *cluster)) {
 		if c.index, err = expiring.Open(store); err != nil {
 			t.Fatal(err)
 		}
-		r := New(Options{Index: c.index, Leads: c.leads, Ask: c.ask, Pace: c.pace, Now: time.Now, Logger: slog.New(slog.DiscardHandler)})
+		r := New(Options{
+			Index: c.index, Leads: c.leads, Ask: c.ask, Pace: c.pace, Now: time.Now, Logger: slog.New(slog.DiscardHandler),
+			IsReadOnly: func(uint8) bool { return c.readOnly.Load() },
+		})
 		ctx, stop := context.WithCancel(t.Context())
 		var running sync.WaitGroup
 		running.Go(func() { _ = r.Run(ctx) })
@@ -169,6 +175,16 @@ func TestRetriesAfterFailure(t *testing.T) {
 		c.wantAsked(3*retryPause, 0)
 		c.set(false, nil)
 		c.wantAsked(2*retryPause, 4*maxKeys)
+	})
+}
+
+func TestNewHomeTakesOver(t *testing.T) {
+	runRemover(t, func(_ *testing.T, c *cluster) {
+		c.readOnly.Store(true)
+		c.addHashes(5, time.Second)
+		c.wantAsked(refreshEvery+time.Second, 0)
+		c.readOnly.Store(false)
+		c.wantAsked(refreshEvery, 5)
 	})
 }
 
