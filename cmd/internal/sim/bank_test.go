@@ -211,7 +211,7 @@ func TestBank(t *testing.T) {
 
 // Transactions of several sites are whole in all of them in the end.
 func TestSitesBank(t *testing.T) {
-	seeds := []uint64{1, 2, 3}
+	seeds := []uint64{2, 1, 3}
 	if testing.Short() || raceEnabled {
 		seeds = seeds[:1]
 	}

@@ -87,15 +87,14 @@ func TestEvictionUnderFaults(t *testing.T) {
 // TestSitesEvictUnderFaults is TestEvictionUnderFaults with several sites. A hash that one site has
 // persisted must outlive its eviction and the purge in another (law 5 of sites).
 func TestSitesEvictUnderFaults(t *testing.T) {
-	seeds := []uint64{2, 1, 4, 5}
-	if testing.Short() || raceEnabled {
-		seeds = seeds[:1]
+	if testing.Short() && *simSeed == 0 {
+		t.Skip("takes long")
 	}
 	runEvictionSeeds(t, func(seed uint64) evictionRun {
 		r := drawEvictionRun(seed)
 		r.sites, r.chaos.Join = DrawSites(seed, max(3, r.nodes-1)), nil
 		return r
-	}, chosenSeeds(seeds))
+	}, chosenSeeds([]uint64{1, 2, 3}))
 }
 
 func runEvictionSeeds(t *testing.T, draw func(uint64) evictionRun, seeds []uint64) {

@@ -122,6 +122,9 @@ func DrawWithSites(seed uint64) Run {
 	case wipes && !r.Chaos.Wipe && !r.Chaos.Change && len(r.Chaos.Join) == 0:
 		r.Chaos.Wipe, r.Chaos.Restore = true, oneIn(2)
 	}
+	if r.Chaos.Restore { // the dropped copy is compacted, which syncs with locks held
+		r.SyncHigh = 0
+	}
 	for i := range r.Chaos.Join {
 		r.Chaos.Join[i] = siteNames[i] + "9"
 	}

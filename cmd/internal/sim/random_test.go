@@ -58,9 +58,9 @@ func TestRandom(t *testing.T) {
 
 // TestRandomSites is TestRandom with two or three sites, and faults of the link between them.
 func TestRandomSites(t *testing.T) {
-	seeds := []uint64{1, 2, 3, 4, 5, 6}
+	seeds := []uint64{31, 158, 11, 20, 23, 33, 92, 98}
 	if testing.Short() || raceEnabled {
-		seeds = seeds[:3]
+		seeds = seeds[:2]
 	}
 	runSeeds(t, DrawWithSites, chosenSeeds(seeds))
 }

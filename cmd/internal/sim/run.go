@@ -67,6 +67,7 @@ func (r Run) Do(log *Log) (res Result, err error) {
 		if err := errors.Join(c.operate("SITE", "HOME", "none", "DATABASES", "0"), c.AwaitSettled()); err != nil {
 			return res, err
 		}
+		time.Sleep(15 * time.Second) // fields that expired during a move are removed now, and not during the audit
 	}
 	r.Sites.excuseLost(h.Ops())
 	missed, err := r.checkDelivered(c, h)

@@ -54,7 +54,9 @@ func (s *Session) Do(ops ...*Op) (lost bool) {
 	twoSites := false
 	if s.TwoSites { // each time, as the connection may be new
 		_, err := s.client.Do("DQUORUM", "SITES", "2")
-		twoSites = err == nil
+		if twoSites = err == nil; !twoSites {
+			s.client.Close() // it may have been accepted before
+		}
 	}
 	start := s.history.Since()
 	for i, o := range ops {

@@ -166,7 +166,9 @@ func (u *UserHistory) listAll(c *Cluster) error {
 	for _, name := range c.Names() {
 		client := NewClient(host, c.Node(name).Addr(), requestTimeout)
 		err := u.list(client, name, since)
-		client.Close()
+		if client.Close(); err != nil {
+			time.Sleep(stopLimit)
+		}
 		if c.Reap(); err != nil && slices.Contains(c.Names(), name) { // else it has left meanwhile
 			return fmt.Errorf("ACL LIST at %s: %w", name, err)
 		}
