@@ -174,7 +174,7 @@ func (p *pair) measureLarge(ctx context.Context) error {
 	}
 	value := make([]byte, hugeValue)
 	rand.NewChaCha8([32]byte{}).Read(value)
-	rows := [][]string{{"", "MB", "readable after, s", "idle after, s", "MB over the link"}}
+	rows := [][]string{{"", "MB", "readable after, s", "MB over the link"}}
 	for _, step := range []struct {
 		name  string
 		bytes int
@@ -184,7 +184,6 @@ func (p *pair) measureLarge(ctx context.Context) error {
 	}{
 		{"one value", hugeValue, func() error { return east.Set(ctx, "value", value, 0).Err() }, []any{"STRLEN", "value"}, hugeValue},
 		{"a million elements are pushed", 16 * longList, push, []any{"LLEN", "list"}, longList},
-		{"that list is renamed", 16 * longList, func() error { return east.Rename(ctx, "list", "renamed").Err() }, []any{"LLEN", "renamed"}, longList},
 	} {
 		began, carried := time.Now(), p.carried()
 		err := step.write()
@@ -193,14 +192,14 @@ func (p *pair) measureLarge(ctx context.Context) error {
 		}
 		took := time.Since(began)
 		if err == nil {
-			err = p.waitUntilLinked(ctx)
+			err = sleep(ctx, 10*time.Second)() // needless copies would follow
 		}
 		if err != nil {
 			return fmt.Errorf("%s: %w", step.name, err)
 		}
 		rows = append(rows, []string{
 			step.name, fmt.Sprint(step.bytes / 1e6), fmt.Sprintf("%.1f", took.Seconds()),
-			fmt.Sprintf("%.0f", time.Since(began).Seconds()), fmt.Sprint((p.carried() - carried) / 1e6),
+			fmt.Sprint((p.carried() - carried) / 1e6),
 		})
 		fmt.Fprintln(os.Stderr, strings.Join(rows[len(rows)-1], " | "))
 	}

@@ -103,7 +103,7 @@ func (p *pair) setLink(c netlab.Condition) { p.lab.Between(p.lab.Hosts, p.lab.Ho
 // carried returns the bytes that have crossed the link, in both directions.
 func (p *pair) carried() int64 { return p.lab.Carried(p.lab.Hosts, p.lab.Hosts) }
 
-// start returns when both sites serve, and are idle.
+// start returns when both sites serve.
 func (p *pair) start(ctx context.Context) error {
 	if err := p.east.Bootstrap(ctx); err != nil {
 		return err
@@ -128,7 +128,7 @@ func (p *pair) addWest(ctx context.Context) error {
 	})
 }
 
-// waitUntilLinked returns when each node reaches the other site, and all are idle.
+// waitUntilLinked returns when each node reaches the other site, and neither site lacks writes.
 func (p *pair) waitUntilLinked(ctx context.Context) error {
 	for _, addr := range slices.Concat(p.east.Addrs(), p.west.Addrs()) {
 		client := load.PatientClient(addr)
@@ -136,12 +136,12 @@ func (p *pair) waitUntilLinked(ctx context.Context) error {
 		c := client.Conn()
 		defer c.Close()
 		if err := system.WaitFor(ctx, system.StartLimit, func() bool {
-			return c.Do(ctx, "DQUORUM", "SITES", 2).Err() == nil && c.Set(ctx, addr, "", 0).Err() == nil
+			return c.Do(ctx, "DQUORUM", "SITES", 2).Err() == nil && c.Set(ctx, addr, "", 0).Err() == nil && system.SitesActive(ctx, client)
 		}); err != nil {
 			return err
 		}
 	}
-	return slices.Concat(p.east.Nodes, p.west.Nodes).WaitForIdle(ctx, 2*time.Second, arriveLimit)
+	return nil
 }
 
 // do sends a command to the first node of a site.

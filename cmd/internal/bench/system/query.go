@@ -41,6 +41,16 @@ func Owns(ctx context.Context, addr string, members int) bool {
 	})
 }
 
+// SitesActive reports whether a node sees all sites up, and none of them catching up.
+func SitesActive(ctx context.Context, c redis.UniversalClient) bool {
+	flat, _ := c.Do(ctx, "DCLUSTER", "STATUS").Slice()
+	sites, _ := flatMap(flat)["sites"].([]any)
+	return len(sites) > 0 && !slices.ContainsFunc(sites, func(site any) bool {
+		fields, _ := site.([]any)
+		return flatMap(fields)["state"] != "active"
+	})
+}
+
 // memberStates returns what a node knows of the members; nothing if it does not answer.
 func memberStates(ctx context.Context, c redis.UniversalClient) (all []map[string]any) {
 	flat, _ := c.Do(ctx, "DCLUSTER", "STATUS").Slice()
