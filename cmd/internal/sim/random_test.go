@@ -58,7 +58,7 @@ func TestRandom(t *testing.T) {
 
 // TestRandomSites is TestRandom with two or three sites, and faults of the link between them.
 func TestRandomSites(t *testing.T) {
-	seeds := []uint64{31, 158, 11, 20, 23, 33, 92, 98}
+	seeds := []uint64{31, 23, 11, 20, 158, 33, 92, 98}
 	if testing.Short() || raceEnabled {
 		seeds = seeds[:2]
 	}

@@ -221,6 +221,9 @@ func TestSitesLoadingAgain(t *testing.T) {
 // Of three sites, two take a home at once, and one of them gets it. Then one is away, and the other two
 // collect together.
 func TestSitesThree(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the random runs have three sites too")
+	}
 	inSite(t, 2, nil, func(s *siteRun) {
 		s.addSite("us", 2)
 		s.addSite("ap", 1)
