@@ -208,9 +208,9 @@ func (p *sitePlanner) drawLinkFault() {
 	case 0, 1:
 		fault = "cut-one-way %s %s"
 	case 2:
-		fault, undo = fmt.Sprint("loss %s %s ", 10+p.rng.IntN(50)), "loss %s %s 0"
+		fault, undo = fmt.Sprintf("loss %%s %%s %d", 10+p.rng.IntN(50)), "loss %s %s 0"
 	case 3:
-		fault, undo = fmt.Sprintf("slow %%s %%s 0s %dms", 1+p.rng.IntN(1500)), fmt.Sprint("slow %s %s ", minDelay, " ", maxDelay)
+		fault, undo = fmt.Sprintf("slow %%s %%s 0s %dms", 1+p.rng.IntN(1500)), fmt.Sprintf("slow %%s %%s %v %v", minDelay, maxDelay)
 	case 4:
 		fault, undo = "hold %s %s", "release %s %s"
 	case 5:
