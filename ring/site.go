@@ -24,6 +24,7 @@ type site struct {
 	name     string // "" in a cluster that has never named its only site
 	number   int
 	state    SiteState
+	isNew    bool // it is loading for the first time
 	founding bool // the cluster was founded in it: its members' Join events name no site
 }
 
@@ -49,6 +50,9 @@ func (r *Ring) State() SiteState {
 	}
 	return r.site.state
 }
+
+// IsNew reports whether the site is loading for the first time, and so has never taken a write.
+func (r *Ring) IsNew() bool { return r.site.isNew }
 
 // Sites returns the rings of all sites, this one included, not to be changed. A nil ring has none.
 func (r *Ring) Sites() []*Ring {

@@ -129,7 +129,7 @@ func (c *cluster) applySiteEvent(e *Event, by *state) {
 	s := c.named(e.Site)
 	switch began := find(c.open, func(o *Event) bool { return o.ID == e.Since }); {
 	case e.Kind == AddSite && s == nil && e.Site != "" && by.site.name != "" && len(c.sites) < MaxSites:
-		c.addSite(site{name: e.Site, state: Loading})
+		c.addSite(site{name: e.Site, state: Loading, isNew: true})
 		c.open = append(c.open, e)
 	case e.Kind == RemoveSite && s != nil && s != by:
 		c.removeSite(e, s, by)
@@ -157,7 +157,7 @@ func (c *cluster) end(is func(began *Event) bool) {
 
 func (c *cluster) removeSite(e *Event, s, by *state) {
 	switch {
-	case e.Of.Force || s.site.state == Loading: // a site that is loading takes no writes
+	case e.Of.Force || s.site.isNew:
 		c.dropSite(s, by, e, by.members[by.memberByActor(e.By)].Name)
 	case s.site.state == Active && c.otherActive(s) != nil:
 		s.site.state = Leaving
@@ -189,7 +189,7 @@ func (c *cluster) dropSite(s, heir *state, e *Event, remover string) {
 		return o.Site == s.site.name
 	})
 	if c.otherActive(nil) == nil { // there is no site left to wait for
-		heir.site.state = Active
+		heir.site.state, heir.site.isNew = Active, false
 		c.end(func(o *Event) bool { return o.Kind != SetHome && o.Site == heir.site.name })
 	}
 }
@@ -223,7 +223,7 @@ func (c *cluster) setHome(e *Event) {
 func (c *cluster) complete(began, e *Event, by *state) {
 	switch s := c.named(began.Site); began.Kind {
 	case AddSite:
-		s.site.state = Active
+		s.site.state, s.site.isNew = Active, false
 	case RemoveSite:
 		if s == by {
 			return
@@ -291,7 +291,7 @@ func (c *cluster) transition(e *Event, r *Ring) *Transition {
 		for _, h := range c.homes {
 			wrote = wrote || h.move == e.ID && (h.writers == nil || slices.Contains(h.writers, s.Site()))
 		}
-		return wrote && s.State() != Loading
+		return wrote && !s.IsNew()
 	})
 	return t
 }

@@ -130,6 +130,11 @@ func TestEachSiteHasItsOwnRing(t *testing.T) {
 	if err := h.ring("us").CheckServes(); !errors.Is(err, ErrLoading) {
 		t.Errorf("a site that has lost all disks: %v", err)
 	}
+	h.add("eu1", Event{Kind: RemoveSite, Site: "us"})
+	h.add("eu1", Event{Kind: SetHome, Site: "eu", Of: &SiteEvent{Databases: []uint8{0}}})
+	if us = h.ring("us"); us == nil || !slices.Contains(us.Transitions()[1].From, us) {
+		t.Fatal("a site that loads again is taken to have no writes of its own")
+	}
 	if h.finish(); h.ring("us").State() != Active {
 		t.Error("it does not finish loading")
 	}

@@ -109,7 +109,7 @@ func (s *Sites) obstacle(r *ring.Ring, sites ...*ring.Ring) string {
 		if !r.IsLinked(site) {
 			return "site " + site.Site() + " is suspended"
 		}
-		if site.State() == ring.Loading && !isNew(site) {
+		if site.State() == ring.Loading && !site.IsNew() {
 			return "site " + site.Site() + " is loading the slots that it has lost"
 		}
 		if site.Changing() {
@@ -117,14 +117,6 @@ func (s *Sites) obstacle(r *ring.Ring, sites ...*ring.Ring) string {
 		}
 	}
 	return ""
-}
-
-// isNew reports whether a site is loading for the first time, and so has never taken a write. Only the
-// operator's event says how many members a site needs.
-func isNew(site *ring.Ring) bool {
-	return slices.ContainsFunc(site.Transitions(), func(t *ring.Transition) bool {
-		return t.Kind == ring.AddSite && t.To == site && t.MinMembers > 0
-	})
 }
 
 func (s *Sites) planAdd(r *ring.Ring, c Change) (p plan, _ error) {
@@ -141,7 +133,7 @@ func (s *Sites) planAdd(r *ring.Ring, c Change) (p plan, _ error) {
 	case len(r.Sites()) == ring.MaxSites:
 		return refuse("a cluster has at most %d sites", ring.MaxSites)
 	case r.Site() == "":
-		p = plan{[]ring.Event{{Kind: ring.NameSite, Site: this}}, fmt.Sprintf("The site of %s is called %s from now on. ", strings.Join(r.Names(), ", "), this)}
+		p = plan{[]ring.Event{{Kind: ring.NameSite, Site: this}}, fmt.Sprintf("The site of %s is called %s for good: a site cannot be renamed. ", strings.Join(r.Names(), ", "), this)}
 	}
 	if this == c.Site {
 		return plan{p.events, strings.TrimSpace(p.text)}, nil
@@ -166,8 +158,8 @@ func (s *Sites) planRemove(r, site *ring.Ring, c Change) (plan, error) {
 		why = s.obstacle(r, site, r.Sites()[heir])
 	}
 	switch {
-	case isNew(site):
-		return plan{events, fmt.Sprintf("Site %s is still loading, and takes no writes. It is removed at once, and its nodes stop.", c.Site)}, nil
+	case site.IsNew():
+		return plan{events, fmt.Sprintf("Site %s is still loading, and takes no writes. It is removed at once, and its nodes stop serving.", c.Site)}, nil
 	case c.Force && why == "" && site.State() == ring.Active:
 		return refuse("site %s answers: remove it without --force, which loses nothing", c.Site)
 	case c.Force:
@@ -186,7 +178,7 @@ func (s *Sites) planRemove(r, site *ring.Ring, c Change) (plan, error) {
 	case homes != "":
 		return refuse("site %s is the home of databases %s: move them first, with dynaring cluster site home %[2]s %s", c.Site, homes, r.Site())
 	}
-	return plan{events, fmt.Sprintf("Site %s refuses writes with READONLY from now on. Once site %s has all of its writes, it is removed and its nodes stop. Move its clients first.", c.Site, r.Sites()[heir].Site())}, nil
+	return plan{events, fmt.Sprintf("Site %s refuses writes with READONLY from now on. Once site %s has all of its writes, it is removed and its nodes stop serving. Move its clients first.", c.Site, r.Sites()[heir].Site())}, nil
 }
 
 func homeEvent(c Change) []ring.Event {
@@ -203,7 +195,7 @@ func (s *Sites) planHome(r, site *ring.Ring, c Change) (plan, error) {
 		home, moving := r.Home(db)
 		changes = changes || home != c.Site || moving && c.Force
 		for _, o := range site.OtherSites() {
-			if (home == "" || home == o.Site() || moving) && !isNew(o) && !slices.Contains(involved, o) {
+			if (home == "" || home == o.Site() || moving) && !o.IsNew() && !slices.Contains(involved, o) {
 				involved = append(involved, o)
 			}
 		}

@@ -70,12 +70,15 @@ func (e *RemovedError) Left() bool { return e.Name == e.By }
 // HasLeft follows a node's name in its last message, when it has left the cluster.
 const HasLeft = " has left the cluster"
 
+// WasRemoved follows the name of a node in the message that says that another member has removed it.
+const WasRemoved = " was removed from the cluster"
+
 func (e *RemovedError) Error() string {
 	if e.Left() {
 		return fmt.Sprintf("%s"+HasLeft+", at %s: its data directory is of no use any more; to join again, as a new node, start it with an empty --data-dir",
 			e.Name, e.At.UTC().Format(time.RFC3339))
 	}
-	return fmt.Sprintf("%s was removed from the cluster, at %s by way of %s: the others have taken over what it owned; to join again, as a new node, start it with an empty --data-dir",
+	return fmt.Sprintf("%s"+WasRemoved+", at %s by way of %s: the others have taken over what it owned; to join again, as a new node, start it with an empty --data-dir",
 		e.Name, e.At.UTC().Format(time.RFC3339), e.By)
 }
 

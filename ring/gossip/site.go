@@ -31,9 +31,9 @@ func (loop *stateLoop) siteToJoin(r *ring.Ring) (*ring.Ring, error) {
 	case want == "", r.Site() == "" && len(r.Members()) == 0:
 		return r, nil
 	case site == nil && sites == "":
-		return nil, fmt.Errorf("the cluster has no site %s. If it is a new site, add it: dynaring cluster site add %[1]s. To join the existing nodes, start without --site", want)
+		return nil, fmt.Errorf("the cluster has no site %s. If it is a new site, add it at an existing node: dynaring cluster site add %[1]s. To join the existing nodes, start without --site", want)
 	case site == nil:
-		return nil, fmt.Errorf("the cluster has no site %s, only %s. Check --site or, if it is a new site, add it: dynaring cluster site add %[1]s", want, sites)
+		return nil, fmt.Errorf("the cluster has no site %s, only %s. Check --site or, if it is a new site, add it at an existing node: dynaring cluster site add %[1]s", want, sites)
 	case site.State() == ring.Leaving:
 		return nil, fatal{fmt.Errorf("site %s is leaving the cluster, and takes no new node", want)}
 	default:
