@@ -93,7 +93,10 @@ func (r forPeers) PrefetchQueries(request wire.ReadRequest) {
 		return
 	}
 	r.Prefetch(func(yield func(wire.Key, *version.Projection) bool) {
-		for q, ok := request.Next(); ok && (r.hasSameLeaf(&q) || yield(q.Key, &version.Projection{})); q, ok = request.Next() {
+		for q, ok := request.Next(); ok; q, ok = request.Next() {
+			if !r.hasSameLeaf(&q) && !yield(q.Key, &version.Projection{}) {
+				return
+			}
 		}
 	})
 }

@@ -36,6 +36,11 @@ const (
 	maxPrefetchedBytes = 4 << 20
 )
 
+// prefetchLimit returns how many bytes may be prefetched into a cache: what stays on probation in a small one.
+func prefetchLimit(cacheBytes int64) int64 {
+	return min(maxPrefetchedBytes, cacheBytes/cache.ProbationShare)
+}
+
 // Prefetch brings the cells of a batch of keys into the cache, with the named fields of large collections.
 // It reads them in parallel, which pays only while [Reader.ReadsAreSlow]. It reports whether it has read
 // any.
@@ -93,11 +98,11 @@ func (r *Reader) prefetchRows(rows []cache.Key) {
 	}
 }
 
-// prefetchInParallel prefetches rows until it has read maxPrefetchedBytes, and returns how many those are.
+// prefetchInParallel prefetches rows until it has read its limit, and returns how many those are.
 func (r *Reader) prefetchInParallel(rows []cache.Key) int {
 	var taken, bytes atomic.Int64
 	read := func() {
-		for bytes.Load() < maxPrefetchedBytes {
+		for bytes.Load() <= r.prefetchLimit {
 			at := int(taken.Add(1)) - 1
 			if at >= len(rows) {
 				return

@@ -22,15 +22,16 @@ import (
 // Reader is the part of a replica that reads cells. Reads need no lane: cells are immutable, and come
 // from the cache or else from the store.
 type Reader struct {
-	store       *storage.Store
-	tree        *merkle.Tree
-	cache       *cache.Cache
-	filters     *filter.Filters
-	collections *collection.Reader
-	hints       *hint.Accounts
-	damage      *damage.Tracker
-	recent      recent.Log // of the writes to large collections
-	reads       disktime.Reads
+	store         *storage.Store
+	tree          *merkle.Tree
+	cache         *cache.Cache
+	filters       *filter.Filters
+	collections   *collection.Reader
+	hints         *hint.Accounts
+	damage        *damage.Tracker
+	recent        recent.Log // of the writes to large collections
+	reads         disktime.Reads
+	prefetchLimit int64
 }
 
 // Get returns this replica's own cell, or nil if the cell was never written or was dropped. If its

@@ -147,6 +147,7 @@ func New(o Options) *Replica {
 	}
 	r.stager = stager{r}
 	r.ingester = ingester{r: r, minTable: cmp.Or(o.MinTableBytes, DefaultMinTableBytes)}
+	r.prefetchLimit = prefetchLimit(cmp.Or(o.CacheBytes, cache.DefaultBytes))
 	r.collections = &collection.Reader{Store: o.Store, Cache: rowCache{&r.Reader}, Indexes: &r.indexes, Damage: r.damage, Now: func() int64 { return r.now() }}
 	inLane := func(slot uint16, do func() error) error { return r.inLane(slot, func(*lane) error { return do() }) }
 	maintainer, err := merkle.Open(context.Background(), merkle.Options{

@@ -160,7 +160,10 @@ func (l *Lock) Fail(err error) {
 // ReadKeys yields the keys of reads, with their projections.
 func ReadKeys(reads []Read) iter.Seq2[wire.Key, *version.Projection] {
 	return func(yield func(wire.Key, *version.Projection) bool) {
-		for i := 0; i < len(reads) && yield(reads[i].Key, &reads[i].Projection); i++ {
+		for i := range reads {
+			if !yield(reads[i].Key, &reads[i].Projection) {
+				return
+			}
 		}
 	}
 }
@@ -168,7 +171,10 @@ func ReadKeys(reads []Read) iter.Seq2[wire.Key, *version.Projection] {
 // WrittenKeys yields the keys of writes, with their projections.
 func WrittenKeys(writes []Write) iter.Seq2[wire.Key, *version.Projection] {
 	return func(yield func(wire.Key, *version.Projection) bool) {
-		for i := 0; i < len(writes) && yield(writes[i].Update.Key, &writes[i].Update.Projection); i++ {
+		for i := range writes {
+			if !yield(writes[i].Update.Key, &writes[i].Update.Projection) {
+				return
+			}
 		}
 	}
 }

@@ -6,8 +6,8 @@ import "slices"
 // row begins on probation, in a FIFO queue. A read or a second write ends its probation. While the queue has
 // more than its share of a full shard, evictions take the queue's oldest row.
 
-// probationShare is the inverse of that share. It lets a prefetched row stay until its lane needs it.
-const probationShare = 8
+// ProbationShare is the inverse of that share. It lets a prefetched row stay until its lane needs it.
+const ProbationShare = 8
 
 // probation is a shard's FIFO queue.
 type probation struct {
@@ -47,7 +47,7 @@ func (s *shard) endProbation(b *bucket) {
 
 // victim returns the entry to evict from a shard that is not empty.
 func (s *shard) victim() *bucket {
-	for q := &s.probation; q.bytes > s.limit/probationShare; {
+	for q := &s.probation; q.bytes > s.limit/ProbationShare; {
 		b := s.index.find(q.tags[0])
 		if q.tags = q.tags[1:]; b != nil && b.has(onProbation) {
 			return b
