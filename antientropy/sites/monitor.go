@@ -1,6 +1,7 @@
 package sites
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"maps"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -138,10 +140,9 @@ func (m *monitor) countSent(r *ring.Ring) map[string]uint64 {
 
 // ServeBacklog answers a request of kind [peer.KindSites] with the backlogs of this node's last survey.
 func (s *Sites) ServeBacklog(req *peer.Request) {
-	body, _ := json.Marshal(s.monitor.latest().backlogs[s.opts.Mesh.Self]) // it cannot fail
-	if string(body) == "null" {
-		body = []byte("{}")
-	}
+	backlogs := map[string]Backlog{} // never null, which would read as no answer
+	maps.Copy(backlogs, s.monitor.latest().backlogs[s.opts.Mesh.Self])
+	body, _ := json.Marshal(backlogs) // it cannot fail
 	req.Reply(body)
 }
 
@@ -161,18 +162,27 @@ func (s *Sites) ownBacklog() map[string]Backlog {
 				b.Lag = max(b.Lag, exchange.Missed[name])
 			}
 		}
-		for _, account := range s.opts.Replica.HintAccounts().Sites() {
-			if name, _ := account.Site(); name == site.Site() && !account.IsEmpty() {
-				hints := account.Stats()
-				b.Hints, b.HintBytes = hints.Cells, hints.Bytes
-				if hints.Oldest > 0 {
-					b.Lag = max(b.Lag, time.Since(time.UnixMilli(hints.Oldest)))
-				}
-			}
-		}
+		b.add(s.hintBacklog(site.Site()))
 		backlogs[site.Site()] = b
 	}
 	return backlogs
+}
+
+// hintBacklog returns this node's hints for a site. The hint of a counter or a collection also has earlier
+// writes, which have long arrived. So the lag is at most the time since there were no hints.
+func (s *Sites) hintBacklog(site string) Backlog {
+	for _, account := range s.opts.Replica.HintAccounts().Sites() {
+		if name, _ := account.Site(); name == site && !account.IsEmpty() {
+			hints := account.Stats()
+			since := time.UnixMilli(cmp.Or(hints.Oldest, time.Now().UnixMilli()))
+			if hintless, ok := s.hintless.Load(site); ok {
+				since = route.Later(since, hintless.(time.Time))
+			}
+			return Backlog{Lag: time.Since(since), Hints: hints.Cells, HintBytes: hints.Bytes}
+		}
+	}
+	s.hintless.Store(site, time.Now())
+	return Backlog{}
 }
 
 // runMonitor surveys the members until ctx ends, and acts on the answers.

@@ -3,6 +3,7 @@ package sites
 import (
 	"context"
 	"log/slog"
+	"sync"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -44,6 +45,7 @@ type Sites struct {
 	relay    *relay
 	monitor  *monitor
 	exchange *antientropy.Exchange
+	hintless sync.Map // by site: the time.Time at which there were last no hints for it
 }
 
 // New connects the coordinator's writes to the other sites. Nothing is sent before Run.

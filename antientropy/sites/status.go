@@ -126,7 +126,7 @@ func (s *Sites) waitsFor(t *ring.Transition) (why string, stuck bool) {
 	step, members := t.Next()
 	switch names, joined, needed := strings.Join(members, ", "), len(t.To.Members()), max(t.MinMembers, 1); {
 	case joined < needed:
-		return fmt.Sprintf("%d of its %d nodes have joined. Start the rest with --site %s, and --join with addresses of this cluster", joined, needed, t.To.Site()), true
+		return fmt.Sprintf("%d of its %d nodes have joined. Start the rest with --site %s, and --join with addresses of this cluster. If they run, their logs say what they wait for", joined, needed, t.To.Site()), true
 	case len(down) > 0:
 		return "it waits for " + strings.Join(down, ", ") + ", down or cut off now. " + wayOut(t), true
 	case slices.ContainsFunc(t.From, func(from *ring.Ring) bool { return !from.IsLinked(t.To) }):
