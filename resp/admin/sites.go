@@ -19,10 +19,13 @@ var siteChanges = map[string]ring.Kind{"add": ring.AddSite, "remove": ring.Remov
 const maxSiteNodes = 256
 
 // dclusterSite changes the sites, or with PLAN only checks the change. It answers what will happen.
-func (a *Admin) dclusterSite(_ *dispatch.Caller, args [][]byte) any {
+func (a *Admin) dclusterSite(c *dispatch.Caller, args [][]byte) any {
 	change, err := readSiteChange(args[2:])
 	if err != nil {
 		return err
+	}
+	if n, have := len(change.Databases), c.Keys.Env.Databases; n > 0 && n <= math.MaxUint8 && int(change.Databases[n-1]) >= have { // "all" names every number
+		return dispatch.Refusal{Err: fmt.Errorf("there is no database %d: the last one is %d", change.Databases[n-1], have-1)}
 	}
 	return replyOrError(a.opts.Node.ChangeSites(change))
 }

@@ -108,6 +108,7 @@ func TestSitesComeAndGo(t *testing.T) {
 // One site at a time writes a database that has a home, so no job is popped twice while the home moves.
 func TestSitesHome(t *testing.T) {
 	inTwoSites(t, nil, func(s *siteRun) {
+		s.want("us1", "DCLUSTER SITE HOME eu DATABASES 0,16", "-ERR there is no database 16")
 		s.want("us1", "DCLUSTER SITE HOME eu DATABASES 0", "All sites refuse")
 		s.await("us1", "DEL jobs", "-READONLY database 0 has its home in site eu")
 		s.await("eu1", "DEL jobs", "(integer) 0")

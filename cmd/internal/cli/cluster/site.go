@@ -31,7 +31,7 @@ func (a commands) siteCommand() *ffcli.Command {
 		}),
 		a.siteChangeCommand(siteChange{
 			name: "remove", args: "NAME", options: " [--force]", outcome: siteRemoved,
-			help: "Remove a site once another has all its writes; its nodes stop then.",
+			help: "Remove a site once another has all its writes; its nodes then stop serving.",
 			flags: func(fs *flag.FlagSet) {
 				fs.Bool("force", false, "the site is gone for good: give up the writes that have not left it")
 			},
@@ -75,7 +75,7 @@ func (a commands) siteChangeCommand(c siteChange) *ffcli.Command {
 			return err
 		}
 		if len(args) != len(strings.Fields(c.args)) {
-			return fmt.Errorf("name the site: dynaring cluster site %s %s", c.name, c.args)
+			return fmt.Errorf("the arguments must be: dynaring cluster site %s %s", c.name, c.args)
 		}
 		t, err := node.Target()
 		if err != nil {

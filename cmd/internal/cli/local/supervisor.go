@@ -160,7 +160,8 @@ func (f *supervisor) handleExit(c *child, now time.Time) {
 		f.say("%s has stopped, as its data directory is gone. Put it back if you can. This starts %[1]s again, if need be with an empty one:\n  %s", c.name, c.manualCommand)
 		return
 	}
-	if state.ExitCode() == serve.ExitCopy { // a restart would take over when the other process stops
+	// After ExitCopy, a restart would take over when the other process stops.
+	if state.ExitCode() == serve.ExitCopy || strings.Contains(lastLines(c.log, 1), c.name+gossip.WasRemoved) {
 		c.givenUp.Store(true)
 		f.say("%s has stopped, and is not restarted. Its log ends:\n%s", c.name, lastLines(c.log, 1))
 		return

@@ -157,9 +157,9 @@ func readDirState(v storage.View) (dirState, error) {
 	return dir, nil
 }
 
-// hasLeft reports whether an actor has left the cluster, rather than been removed by another member.
+// hasLeft reports whether an actor has left the cluster, alone or with its site, rather than been removed by another member.
 func hasLeft(h *ring.History, actor uint64) bool {
-	if !slices.ContainsFunc(h.Events(), func(e ring.Event) bool { return e.Kind == ring.Remove && e.By == actor }) {
+	if !slices.ContainsFunc(h.Events(), func(e ring.Event) bool { return e.Kind == ring.Remove && e.By == actor || e.Kind == ring.RemoveSite }) {
 		return false // nearly always, which saves a replay
 	}
 	r, err := ring.Replay(h)
