@@ -4,6 +4,7 @@ import (
 	"context"
 	"encoding/binary"
 	"errors"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -190,6 +191,13 @@ func (s *CommitRecords) Len() int {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return len(s.byID)
+}
+
+// IDs returns the transactions whose commit records are stored.
+func (s *CommitRecords) IDs() []wire.TxnID {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return slices.Collect(maps.Keys(s.byID))
 }
 
 // Delete deletes every record with a write in a slot for which old returns true.

@@ -8,7 +8,10 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/hint"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -40,7 +43,7 @@ func (s *Sites) advance(ctx context.Context, r *ring.Ring, t *ring.Transition) (
 	case step == ring.Closed:
 		err = s.close(ctx)
 	case step == ring.Drained:
-		err = s.drain()
+		err = s.drain(ctx)
 	case step == ring.Fetched:
 		err = s.catchUp(ctx, t, s.slotsLed(r, t.From))
 	case step == ring.Copied:
@@ -62,9 +65,17 @@ func (s *Sites) close(ctx context.Context) error {
 	return s.opts.Coordinator.DrainWrites(ctx)
 }
 
-// drain fails until the owners in this site have all writes that this node holds in their place.
-func (s *Sites) drain() error {
+// drain fails until the owners in this site have all writes that this node holds in their place. Commit records
+// that come later are of other databases, and there may always be some.
+func (s *Sites) drain(ctx context.Context) error {
+	records := s.opts.Replica.CommitRecords()
+	earlier := records.IDs()
 	s.opts.Coordinator.Recover()
+	for slices.ContainsFunc(records.IDs(), func(id wire.TxnID) bool { return slices.Contains(earlier, id) }) {
+		if err := pace.Sleep(ctx, route.PollInterval); err != nil {
+			return err
+		}
+	}
 	if slices.ContainsFunc(s.opts.Replica.HintAccounts().Stats(), func(h hint.Stats) bool { return h.Cells > 0 }) || s.opts.Strays.Count() > 0 {
 		return errors.New("this node still holds writes for other nodes of its site")
 	}
