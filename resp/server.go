@@ -94,8 +94,9 @@ func New(o Options) (*Server, error) {
 		MaxValue:  func() int { return s.Settings().MaxValue },
 		Owners:    func() int { n, _, _ := o.Cluster.Quorum(); return n },
 		ActorName: o.Cluster.ActorName, Seen: o.Cluster.Seen, Events: o.Feed.Events, Missed: s.reportKeyMiss, Databases: o.Databases,
-		Gate: o.Cluster, Take: o.Backend.Take, Side: o.Backend.Side, HasOtherSites: func() bool { return o.Cluster.SiteRing().HasOtherSites() },
-		Access: o.Access, Evicted: func() { s.Counters.Evicted.Add(1) }, Redis70: o.Redis70,
+		Gate: o.Cluster, Take: o.Backend.Take, Side: o.Backend.Side,
+		OtherSitesWrite: func(db uint8) bool { return o.Cluster.SiteRing().OtherSitesWrite(db) },
+		Access:          o.Access, Evicted: func() { s.Counters.Evicted.Add(1) }, Redis70: o.Redis70,
 	}
 	clusterEnv := *s.env
 	clusterEnv.Cluster = true

@@ -139,6 +139,9 @@ func (r *Ring) Home(db uint8) (site string, moving bool) {
 	return h.site, h.move != 0
 }
 
+// OtherSitesWrite reports whether a database has no home, in a cluster with several sites.
+func (r *Ring) OtherSitesWrite(db uint8) bool { return r.HasOtherSites() && r.all.homes[db].site == "" }
+
 // IsRestricted reports whether the site refuses some commands: see [Ring.CheckServes] and [Ring.CheckWrite].
 func (r *Ring) IsRestricted() bool { return r != nil && r.restricted }
 

@@ -64,7 +64,6 @@ type Command struct {
 	NeedsAll      bool                             // every element
 	NeedsNames    func(args [][]byte) [][]byte     // the elements with these names
 	NeedsRanks    func(c *Call) []version.Ranks    // the elements at these ranks
-	OrOtherRanks  bool                             // with NeedsRanks: or all others, if those are fewer
 	NeedsMatches  func(c *Call) *version.Find      // the list elements with a value
 	Needs         func(c *Call) version.Projection // anything else
 	LoadsOperands bool                             // the handler calls [MultiKey.Operands]

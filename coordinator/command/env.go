@@ -47,8 +47,8 @@ type Env struct {
 	Evicted func()
 	// Side returns this node's side for the stream IDs that it generates in a slot: see package stream.
 	Side func(slot uint16) int
-	// HasOtherSites reports whether the cluster has several sites.
-	HasOtherSites func() bool
+	// OtherSitesWrite reports whether other sites may write a database too; nil: none does.
+	OtherSitesWrite func(db uint8) bool
 	// Take is [waitq.LeaderSide.Take].
 	Take func(waitq.Key, waitq.Turn, waitq.Want, int) waitq.Share
 }
@@ -103,4 +103,9 @@ func (env *Env) ParseQuorum(name string, arg []byte) (int, error) {
 		return 0, Fault(fmt.Sprintf("ERR %s must be between 1 and N, which is %d", name, most))
 	}
 	return int(n), nil
+}
+
+// HasOtherWriters reports whether other sites may write the call's key at the same time.
+func (c *Call) HasOtherWriters() bool {
+	return c.Env.OtherSitesWrite != nil && c.Env.OtherSitesWrite(c.Key.DB)
 }

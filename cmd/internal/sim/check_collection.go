@@ -203,7 +203,7 @@ func (k *collection) checkField(r *Op, field, value string) {
 		switch newer, expired := k.overtaken(a, r), k.expired(a, r); {
 		case a.Outcome == Failed:
 			wrong, why = "is there, though its write said that nothing was stored", []*Op{a.Op, r}
-		case a.by != nil && k.knows(r, a.by) && !k.mayBeRewritten(a, r):
+		case a.by != nil && k.knows(r, a.by):
 			wrong, why = "is back, though an acknowledged operation had removed or replaced it", []*Op{a.Op, a.by, r}
 		case newer != nil:
 			wrong, why = "is there in place of a newer value", []*Op{a.Op, newer, r}

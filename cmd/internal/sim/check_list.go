@@ -145,12 +145,3 @@ func (k *collection) checkPoppedOnce() {
 		taken[o.Field] = o
 	}
 }
-
-// mayBeRewritten reports whether an LTRIM in another site may have kept an element without having seen its
-// removal. An LTRIM that keeps few elements writes them again, and add wins.
-func (k *collection) mayBeRewritten(a *addition, r *Op) bool {
-	return slices.ContainsFunc(k.ops, func(o *Op) bool {
-		concurrent := siteOf(o.Node) != siteOf(a.by.Node) && !k.knows(o, a.by)
-		return o.Kind == LTrim && o.wrote() && concurrent && o.settled() >= a.Start && o.Start < r.End
-	})
-}

@@ -48,11 +48,15 @@ func TestSitesThroughACut(t *testing.T) {
 		if took := s.await("us2", "GET doomed", "v"); took > wanDelay+50*time.Millisecond {
 			t.Errorf("a write has taken %v to the other site", took)
 		}
-		s.each("eu1", 8, "INCR warm:#")
+		s.each("eu1", 7, "INCR warm:#")
+		s.each("eu1", 900, "RPUSH list #")
+		s.await("us1", "LLEN list", "(integer) 900")
 		stopEU, stopUS := s.keepBusy("eu2"), s.keepBusy("us3")
 		time.Sleep(2 * time.Second)
 		s.cut("us")
 		s.want("us1", "DEL doomed", "(integer) 1")
+		s.want("us1", "LPOP list", "0")
+		s.want("eu1", "LTRIM list 0 2", "OK")
 		s.each("eu1", 1500, "SET backlog:# v")
 		time.Sleep(12 * time.Second)
 		s.Net.Heal()
@@ -66,6 +70,7 @@ func TestSitesThroughACut(t *testing.T) {
 			s.await(node, "SCARD set", fmt.Sprint("(integer) ", rounds))
 			s.await(node, "DBSIZE", fmt.Sprint("(integer) ", 8+1500+rounds+6))
 			s.want(node, "GET doomed", "(nil)")
+			s.want(node, "LRANGE list 0 -1", "[1 2]")
 		}
 		s.awaitCollected(1, "eu", "us")
 	})

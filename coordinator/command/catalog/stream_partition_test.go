@@ -29,7 +29,7 @@ func newStreamSides(t rapid.TB, n int, inSites bool) (sides []*streamSide) {
 	for i := range n {
 		env := &command.Env{
 			Commands: table, MaxKey: 100, MaxValue: func() int { return 1 << 20 },
-			Side: func(uint16) int { return i }, HasOtherSites: func() bool { return inSites },
+			Side: func(uint16) int { return i }, OtherSitesWrite: func(uint8) bool { return inSites },
 		}
 		sides = append(sides, &streamSide{oneKey: &oneKey{Env: env, now: 1000, node: uint64(i)}})
 	}

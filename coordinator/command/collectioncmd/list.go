@@ -133,7 +133,7 @@ var listCommands = []command.Command{
 			Summary: "Keep only the elements between two positions", Cost: spec.PerItem,
 			CostNote: "here the elements removed or those kept, whichever are fewer",
 		},
-		Class: command.RMW, Kind: version.List, NeedsRanks: trimmedRanks, OrOtherRanks: true, Parse: parseRange,
+		Class: command.RMW, Kind: version.List, NeedsRanks: trimmedRanks, Parse: parseLTrim,
 		Handler: lTrim,
 	},
 	{
@@ -329,7 +329,13 @@ func lRange(tx *command.Tx, c *command.Call) command.Reply {
 	return command.Array(list...)
 }
 
-// lTrim handles LTRIM. If fewer elements stay than go, it replaces the list instead of removing
+// parseLTrim allows LTRIM to write the elements that stay anew, unless another site may be removing them.
+func parseLTrim(c *command.Call) error {
+	c.OrOtherRanks = !c.HasOtherWriters()
+	return parseRange(c)
+}
+
+// lTrim handles LTRIM. If fewer elements stay than go, it may replace the list instead of removing
 // elements, which is cheaper.
 func lTrim(tx *command.Tx, c *command.Call) command.Reply {
 	v := tx.Collection(version.List)
@@ -340,7 +346,7 @@ func lTrim(tx *command.Tx, c *command.Call) command.Reply {
 	case first == end:
 		tx.Delete()
 		return command.OK()
-	case 2*(end-first) < v.Len():
+	case c.OrOtherRanks && 2*(end-first) < v.Len():
 		e := version.Edit{Kind: version.List, Replace: true, Expires: v.Expiry() != 0, Expiry: v.Expiry()}
 		for i := first; i < end; i++ {
 			place, value := v.At(i)

@@ -156,7 +156,7 @@ func xAddProjection(c *command.Call) version.Projection {
 	a, _ := parseXAddArgs(c.Args) // validated by Parse
 	return dryRun(func(s streamView) {
 		now, last := s.state()
-		if a.byLen || a.byID || hasOtherSites(c) {
+		if a.byLen || a.byID || c.HasOtherWriters() {
 			id, _ := a.next(now.Last, c.Now, sideOf(c))
 			a.victims(s, id, now.Added+1)
 			s.runningActor(c, id, last)
@@ -220,10 +220,6 @@ func xAdd(tx *command.Tx, c *command.Call) command.Reply {
 	return command.Bulk(id.Text())
 }
 
-func hasOtherSites(c *command.Call) bool {
-	return c.Env.HasOtherSites != nil && c.Env.HasOtherSites()
-}
-
 const (
 	// runLength is for how many ms an actor keeps its run while other sites add entries too.
 	runLength = 1000
@@ -241,7 +237,7 @@ func (s streamView) runningActor(c *command.Call, id stream.ID, last entry) (act
 	if last.Visible != nil {
 		actor = last.Visible[0].Dot.Actor
 	}
-	if !hasOtherSites(c) || s.Len() == 0 {
+	if !c.HasOtherWriters() || s.Len() == 0 {
 		return actor
 	}
 	return s.recentRunActor(id, sideOf(c), actor)
