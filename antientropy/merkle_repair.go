@@ -166,7 +166,10 @@ func (p *repairPlan) add(k wire.Key, local *version.Cell, remote wire.Answer) (e
 // that this node lacks.
 func (p *repairPlan) addWrites(k wire.Key, local *version.Cell, remote wire.Answer) {
 	if remote.Observed == nil {
-		p.pull = append(p.pull, k)
+		// Either side may be behind. If it is the peer, its slot may not have changed, and so is not due there.
+		if p.pull = append(p.pull, k); local.IsLarge() {
+			p.toRemote = append(p.toRemote, wire.KeyedCell{Key: k, Cell: local})
+		}
 		return
 	}
 	if remote.Cell != nil {
