@@ -91,7 +91,7 @@ func (sc *Scanner) count(ctx context.Context, r int, what wire.CountRequest, in 
 	for failed := (time.Time{}); ; v = sc.router.View() {
 		k := counter{sc: sc, v: &v, r: r, what: what}
 		if err = k.countRanges(ctx, orAllSlots(in)); err == nil {
-			return k.total, nil
+			return k.total, sc.router.Ring().CheckServes() // the site may have lost its last owners meanwhile
 		}
 		if missed, ok := errors.AsType[*route.NoQuorumError](err); ok && k.notOwner {
 			missed.NotOwner = true

@@ -2,6 +2,7 @@ package keyspace
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"slices"
 	"time"
@@ -108,7 +109,7 @@ func (sc *Scanner) walk(ctx context.Context, w *walk, at Position) (next Positio
 	deadline := sc.router.Deadline(ctx, time.Now())
 	for range maxSpans {
 		request, pages, err := sc.scanSpan(ctx, w, at)
-		if err != nil {
+		if err = cmp.Or(err, sc.router.Ring().CheckServes()); err != nil {
 			return at, false, err
 		}
 		var row []byte

@@ -53,6 +53,9 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 			r.Err = ring.ErrLoading
 			continue
 		}
+		if r.Err = v.Ring.CheckServes(); r.Err != nil {
+			continue
+		}
 		p := v.Ring.Lookup(r.Key.Slot)
 		need := q.router.ReadQuorum(r.R, p.Width)
 		here := slices.Contains(p.Owners, q.router.Self())
@@ -93,6 +96,7 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 		d.awaitedRepairs = nil
 	}
 	d.loadPostponed()
+	d.failIfLoading()
 	for n := range d.items {
 		it := &d.items[n]
 		reads[it.tag].Cell, reads[it.tag].Err = it.cell, it.err

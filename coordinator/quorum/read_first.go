@@ -28,6 +28,7 @@ func (d *writeDriver) readFirst(ctx context.Context, v *route.View) {
 		return
 	}
 	rd.run(ctx, within)
+	rd.failIfLoading()
 	for n := range rd.items {
 		it := &rd.items[n]
 		if q, ok := it.err.(*route.NoQuorumError); ok {
