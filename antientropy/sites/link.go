@@ -240,6 +240,9 @@ func (p *packer) add(s quorum.Shipment) (m *message) {
 			delete(p.open, to)
 		}
 	}
+	if len(s.Cells) == 0 { // a client asks whether the site answers
+		return p.messageFor(0, s.Made)
+	}
 	for _, kc := range s.Cells {
 		if m == nil || !s.Together {
 			m = p.messageFor(kc.Key.Slot, s.Made)

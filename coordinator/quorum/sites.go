@@ -39,7 +39,7 @@ func (d *writeDriver) ship(cells []wire.KeyedCell, together bool) {
 	for i := range cells {
 		cells[i].Key.Key, cells[i].Base = bytes.Clone(cells[i].Key.Key), nil
 	}
-	if len(cells) > 0 {
+	if len(cells) > 0 || d.inOtherSite != nil {
 		d.q.link.Ship(Shipment{Cells: cells, Made: d.appliedAt, Together: together || d.inOtherSite != nil, Stored: d.inOtherSite})
 	}
 }
@@ -52,13 +52,24 @@ func (d *writeDriver) shipBatch() {
 			cells = append(cells, wire.KeyedCell{Key: d.keys.keys[u].key, Cell: cell})
 		}
 	}
+	// A write that changes nothing may repeat one that was uncertain, as a second DEL does. So its key goes
+	// as it is. Of a large one, nothing goes, and the reply says only that the other site answers.
+	for n := 0; n < len(d.batch.Ops) && d.inOtherSite != nil; n++ {
+		op, state := &d.batch.Ops[n], d.ops[n].key
+		if d.states[state].cell == nil && op.Next != nil && !op.Next.IsLarge() && !op.Next.IsExcerpt() {
+			cells = append(cells, wire.KeyedCell{Key: op.Key, Cell: op.Next})
+		}
+	}
 	d.ship(cells, false)
 }
 
 // needsOtherSite reports whether a write has succeeded in this site, and has to wait for another one.
 func needsOtherSite(w *Write) bool {
-	return w.W&route.TwoSites != 0 && w.Err == nil && w.Update.Delta != nil
+	return w.W&route.TwoSites != 0 && w.Err == nil && !w.onlyLooks() && (w.Update.Delta != nil || w.Update.Next != nil)
 }
+
+// onlyLooks reports whether a write is a read in a transaction.
+func (w *Write) onlyLooks() bool { return w.OnlyReads || w.ChecksWatch }
 
 // awaitOtherSite fails the writes that need a second site unless stored says in time that they have one.
 func awaitOtherSite(ctx context.Context, writes []Write, stored <-chan bool, until time.Time) {
@@ -91,6 +102,16 @@ func (r *Replicated) AwaitOtherSite(ctx context.Context) error {
 		return route.ErrOneSite
 	}
 	return nil
+}
+
+// failIfLoading fails the reads if the site has begun to load while they ran. They may have waited for the last
+// owner to return, which has lost its disk too. This node learns of that before it can call that owner.
+func (d *readDriver) failIfLoading() {
+	if err := d.q.router.Ring().CheckServes(); err != nil {
+		for n := range d.items {
+			d.items[n].cell, d.items[n].err = nil, err
+		}
+	}
 }
 
 // Relay stores cells that another site has written at this node's W, and sends them to no further site.

@@ -249,15 +249,18 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 	if v.Ring == nil {
 		return ring.ErrLoading
 	}
+	if err := v.Ring.CheckServes(); err != nil && !w.Committed {
+		return err
+	}
 	q, u := d.q, &w.Update
 	if d.lock == nil {
 		if err := q.locks.WriteRefusal(u.Key.Slot); err != nil {
 			return err
 		}
-		if err := v.Ring.CheckWrite(u.Key.DB); err != nil && !w.OnlyReads && !w.ChecksWatch && !w.Committed { // under a lock, the commit checks
+		if err := v.Ring.CheckWrite(u.Key.DB); err != nil && !w.onlyLooks() && !w.Committed { // under a lock, the commit checks
 			return err
 		}
-		if w.W&route.TwoSites != 0 && d.inOtherSite == nil {
+		if w.W&route.TwoSites != 0 && !w.onlyLooks() && d.inOtherSite == nil {
 			d.inOtherSite = make(chan bool, 1)
 		}
 	}

@@ -3,10 +3,12 @@ package handlers
 import (
 	"cmp"
 	"context"
+	"errors"
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -57,16 +59,19 @@ func deleteAll(c *dispatch.Caller, dbs wire.DBs, in []ring.Range) error {
 	}
 	ctx, stop := context.WithCancel(c.Context)
 	defer stop()
-	var aborted error
+	var aborted, inOneSite error
 	err = c.Server.Backend.Sweep(ctx, c.Session.R, dbs, in, func(cells []wire.KeyedCell) error {
 		err := deleteCells(c, cells)
 		if txn.IsAbort(err) { // the sweep would retry the page, while the script still holds its locks
 			aborted = err
 			stop()
 		}
+		if errors.Is(err, route.ErrOneSite) { // the retry no longer finds these keys
+			inOneSite = err
+		}
 		return err
 	})
-	return cmp.Or(aborted, err)
+	return cmp.Or(aborted, err, inOneSite)
 }
 
 // invalidateAll invalidates all keys in the caches of clients, on all nodes.

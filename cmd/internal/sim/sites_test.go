@@ -2,6 +2,7 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
@@ -191,11 +192,12 @@ func TestSitesAcknowledge(t *testing.T) {
 		}
 		stop := s.keepBusy("eu1")
 		s.cut("eu")
-		for _, command := range []string{"INCR a", "INCR b", "INCR c", "SET d v", "MSET e v f v"} {
+		for _, command := range []string{"INCR a", "INCR b", "INCR c", "SET d v", "MSET e v f v", "DEL k01", "DEL k01"} {
 			s.want("eu2", command, "-UNCERTAIN the write is stored in this site")
 		}
 		stop()
 		s.wantUncertainToRunOnce("eu2")
+		s.want("eu2", "FLUSHDB", "-UNCERTAIN")
 		for _, node := range s.nodesOf("eu") {
 			succeed(t, s.Crash(node, true, 0))
 		}
@@ -245,5 +247,61 @@ func TestSitesSuspension(t *testing.T) {
 		t.Log("converged after", s.await("us2", "DBSIZE", "(integer) 100"))
 		s.awaitCollected(350, "eu", "us")
 		s.want("eu3", "DBSIZE", "(integer) 100")
+	})
+}
+
+// An owner that lacks a part of a large collection gets it soon, although nothing tells it to compare.
+func TestSitesRepairAnOwnerThatDoesNotAsk(t *testing.T) {
+	inTwoSites(t, nil, func(s *siteRun) {
+		member := strings.Repeat("m", 1000)
+		s.each("eu1", 1500, "SADD set "+member+"#")
+		s.await("us1", "SCARD set", "(integer) 1500")
+		s.await("eu1", "DCLUSTER SITE SUSPEND us", "No writes pass")
+		s.each("eu1", 300, "SREM set "+member+"#")
+		for _, node := range s.Names() { // which forget their recent writes
+			succeed(t, s.Stop(node))
+			succeed(t, s.Start(node))
+		}
+		time.Sleep(5 * time.Second)
+		s.await("eu1", "DCLUSTER SITE RESUME us", "Site us and this one")
+		for _, node := range s.nodesOf("us") {
+			s.await(node, "DQUORUM R 1", "OK")
+			if took := s.await(node, "SCARD set", "(integer) 1200"); took > time.Minute {
+				t.Errorf("%s has taken %v", node, took)
+			}
+		}
+	})
+}
+
+// No command that waits for the owners of a site gets an answer from their empty disks.
+func TestSitesServeNothingFromEmptyDisks(t *testing.T) {
+	inTwoSites(t, nil, func(s *siteRun) {
+		s.want("eu1", "SET held v", "OK")
+		s.await("us1", "GET held", "v")
+		for _, node := range s.nodesOf("us") {
+			succeed(t, s.Crash(node, false, 0))
+			s.Node(node).Disk.Wipe()
+		}
+		var clients sync.WaitGroup
+		for i, node := range slices.Repeat(s.nodesOf("us"), 3) {
+			client, ask := s.newClient(node), [][]string{{"v", "GET", "held"}, {"(integer) 0", "SETNX", "held", "w"}, {"(integer) 1", "DBSIZE"}}[i/3]
+			clients.Go(func() {
+				defer client.Close()
+				for until := time.Now().Add(awaitLimit); time.Now().Before(until); time.Sleep(5 * time.Millisecond) {
+					if reply, err := client.Do(ask[1:]...); err == nil {
+						if got := FormatReply(reply, nil); got != ask[0] {
+							t.Errorf("%v at %s: %s", ask[1:], node, got)
+						}
+						return
+					}
+				}
+				t.Errorf("%s never serves", node)
+			})
+		}
+		for _, node := range s.nodesOf("us") {
+			succeed(t, s.Start(node))
+			time.Sleep(200 * time.Millisecond)
+		}
+		clients.Wait()
 	})
 }
