@@ -53,7 +53,7 @@ type Options struct {
 	// duration is used instead of P99, so that the pacer notices a machine that is busy with
 	// something else. It may take probeSlack times Threshold: no client waits for it, and
 	// background work alone slows it down. nil: none.
-	Probe func(ctx context.Context) error
+	Probe func(ctx context.Context)
 }
 
 // Pacer is the admission controller for background work (Dynamo, SOSP 2007, section 6.5). It
@@ -111,7 +111,7 @@ func (p *Pacer) readLatency(ctx context.Context) time.Duration {
 		return 0
 	}
 	began := time.Now()
-	_ = p.opts.Probe(ctx) // only the duration matters; others report a failing disk
+	p.opts.Probe(ctx)
 	return time.Since(began) / probeSlack
 }
 

@@ -54,7 +54,7 @@ func TestPacerFollowsReads(t *testing.T) {
 		p := New(Options{
 			MaxRate: ceilingRate,
 			P99:     func() time.Duration { return time.Duration(p99.Load()) },
-			Probe:   func(ctx context.Context) error { return Sleep(ctx, time.Duration(probe.Load())) },
+			Probe:   func(ctx context.Context) { _ = Sleep(ctx, time.Duration(probe.Load())) },
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)

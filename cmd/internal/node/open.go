@@ -171,7 +171,7 @@ func (n *Node) openLayers() (err error) {
 	}, n.replica, &n.mesh.Peers, views{n.mesh.Gossip})
 	n.workers = background.New(background.Options{
 		Config: n.cfg, Replica: n.replica, Coordinator: n.coordinator, Mesh: &n.mesh, Clock: n.clock, Logger: n.log,
-		Budget: n.store.Budget, Clients: func() int { return int(n.resp.Stats().Clients) },
+		Store: n.store, Clients: func() int { return int(n.resp.Stats().Clients) },
 	})
 	n.sites = sites.New(sites.Options{
 		Name: n.cfg.Site, SuspendAfter: n.cfg.SuspendAfter, ClockMax: n.cfg.ClockMax,

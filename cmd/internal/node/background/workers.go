@@ -13,21 +13,21 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // Options configure the [Workers].
 type Options struct {
 	Config      config.Config
+	Store       *storage.Store
 	Replica     *replica.Replica
 	Coordinator *coordinator.Coordinator
 	Mesh        *mesh.Mesh
 	Clock       *version.Clock
-	Budget      func() storage.Budget // the store's
-	Clients     func() int            // how many clients are connected
+	Clients     func() int // how many clients are connected
 	Logger      *slog.Logger
 }
 
@@ -54,7 +54,7 @@ func New(o Options) *Workers {
 	b := new(Workers)
 	b.Pacer = pace.New(pace.Options{
 		Threshold: o.Config.BackgroundP99, Steady: o.Config.BackgroundP99 == 0, MaxRate: o.Config.BackgroundRate,
-		P99: o.Replica.ReadP99, Probe: func(ctx context.Context) error { return probeDisk(ctx, o.Replica) },
+		P99: o.Replica.ReadP99, Probe: func(ctx context.Context) { probeDisk(ctx, o.Store) },
 	})
 	b.Exchange = antientropy.NewExchange(antientropy.ExchangeOptions{
 		Self: self, Pace: b.Pacer, Logger: o.Logger.With("part", "exchange"),
@@ -74,7 +74,7 @@ func New(o Options) *Workers {
 		Self: self, Pace: b.Pacer, MaxRequestTime: settle, SyncReceivers: probe,
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Collector = tombstone.NewCollector(tombstone.Options{
-		Self: self, Clock: o.Clock, Pace: b.Pacer, Budget: o.Budget,
+		Self: self, Clock: o.Clock, Pace: b.Pacer, Budget: o.Store.Budget,
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Decommission = antientropy.NewDecommission(antientropy.DecommissionOptions{
 		Self: self, Clock: o.Clock, Logger: o.Logger.With("part", "members"), Clients: o.Clients,
@@ -83,11 +83,14 @@ func New(o Options) *Workers {
 	return b
 }
 
-// probeDisk reads a row, to give the pacer a sample of read latency.
-func probeDisk(ctx context.Context, r *replica.Replica) error {
-	slot := uint16(time.Now().UnixMilli()) % storage.Slots
-	_, err := r.Scan(ctx, wire.ScanRequest{First: slot, Last: storage.Slots - 1, Limit: 1, Stripped: true})
-	return err
+// probeDisk finds a row, to give the pacer a sample of read latency. It leaves the value alone, which may be
+// large, and would then make the disk seem slow.
+func probeDisk(ctx context.Context, store *storage.Store) {
+	ctx, found := context.WithCancel(ctx)
+	defer found()
+	from, to := rowkey.SlotRows(uint16(time.Now().UnixMilli())%storage.Slots, storage.Slots-1)
+	stop := func([]byte, []byte, error) (bool, error) { return false, nil }
+	_ = store.ScanWhere(ctx, from, to, func([]byte, int) bool { found(); return false }, stop) // others report a failing disk
 }
 
 // Run runs all workers until ctx ends or one of them fails.
