@@ -117,8 +117,8 @@ func TestMissedWrites(t *testing.T) {
 					carry(second, key, m.away)
 					if apart == 1 {
 						c.Fault("heal")
-						for range 5000 { // until it has a quorum, or sees the first owner: repairs take longer
-							_, err := ask(owners[at], "EXISTS", key+"x")
+						for range 5000 { // until the first owner has a quorum, and is seen: repairs take longer
+							_, err := ask(first, "EXISTS", key+"x")
 							if err == nil && (at == 0 || !strings.Contains(explain(t, ask, owners[at], key+"x"), "down")) {
 								break
 							}
