@@ -26,6 +26,7 @@ type delivery struct {
 	// syncReceivers makes every receiver sync its log before the cells are dropped here. It is
 	// set in durability modes in which replicas acknowledge from memory.
 	syncReceivers bool
+	wan           bool // the receivers are in other sites
 }
 
 // shipment is a batch of local cells that all go to the same receivers.
@@ -137,21 +138,29 @@ func awaitConfirmed(from *replica.Replica, cells []wire.KeyedCell) error {
 }
 
 // pushCells sends cells to a node in as many messages as they need, and waits until it has
-// stored them all. For the head of a large collection, it asks the node to pull the collection
-// instead.
+// stored them all. For the head of a large collection, and for a large value that has to
+// cross a WAN, it asks the node to pull the key instead.
 func (d *delivery) pushCells(ctx context.Context, node string, cells []wire.KeyedCell, read time.Time) error {
-	isHead := func(kc wire.KeyedCell) bool { return kc.Cell.IsLarge() }
-	if slices.ContainsFunc(cells, isHead) {
-		for _, kc := range cells {
-			if !isHead(kc) {
-				continue
-			}
-			if _, err := callNode(ctx, d.peers, node, peer.KindPull, wire.AppendQueries(nil, []wire.Query{{Key: kc.Key}})); err != nil {
-				return err
-			}
-		}
-		cells = slices.DeleteFunc(slices.Clone(cells), isHead)
+	isPulled := func(kc wire.KeyedCell) bool { return kc.Cell.IsLarge() || d.wan && cellBytes(&kc) >= frameBytes }
+	if !slices.ContainsFunc(cells, isPulled) {
+		return d.sendFrames(ctx, node, cells, read)
 	}
+	if err := d.sendFrames(ctx, node, slices.DeleteFunc(slices.Clone(cells), isPulled), read); err != nil {
+		return err
+	}
+	for _, kc := range cells {
+		if !isPulled(kc) {
+			continue
+		}
+		if _, err := callNode(ctx, d.peers, node, peer.KindPull, wire.AppendQueries(nil, []wire.Query{{Key: kc.Key}})); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// sendFrames is pushCells for cells that are all sent.
+func (d *delivery) sendFrames(ctx context.Context, node string, cells []wire.KeyedCell, read time.Time) error {
 	frames := splitIntoFrames(cells)
 	answers := make(chan error, len(frames))
 	for _, f := range frames {

@@ -41,7 +41,7 @@ type merkleTree interface {
 // that beginning, however it differs before or after.
 type comparison struct {
 	local, remote merkleTree
-	workers       int // 0: compareWorkers
+	workers       int // slots that are repaired at once; 0: compareWorkers
 	// repair brings these cells in sync on both sides. sure is false if the slot must be
 	// compared again to know that they are.
 	repair func(ctx context.Context, keys []wire.Key) (sure bool, err error)

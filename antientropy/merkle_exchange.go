@@ -42,10 +42,8 @@ type ExchangeOptions struct {
 	Logger *slog.Logger // nil: discard
 	// Partners returns, by peer, the sorted slots to compare with it; nil: those that both own.
 	Partners func(*ring.Ring) map[string][]uint16
-	Workers  int // differing slots that one comparison repairs at once; 0: compareWorkers
-	// InFlight is how long a write may be on its way between the partners. Every round waits for that before it
-	// repairs. 0: replicationDelay, and only if this node is being written.
-	InFlight time.Duration
+	// WAN is set if the partners are in other sites.
+	WAN bool
 }
 
 // Exchange is anti-entropy with Merkle trees (Dynamo, SOSP 2007, section 4.7). It compares this
@@ -91,6 +89,9 @@ func NewExchange(o ExchangeOptions, store *replica.Replica, peers Peers, views V
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	if o.Partners == nil {
 		o.Partners = func(r *ring.Ring) map[string][]uint16 { return sharedSlots(r, o.Self) }
+	}
+	if o.WAN {
+		peers = wanPeers{peers}
 	}
 	return &Exchange{
 		opts: o, store: store, peers: peers, views: views,
@@ -209,8 +210,10 @@ func (e *Exchange) runRound(ctx context.Context, r round) {
 			return nil
 		},
 	})
-	if changed := e.store.Changed(0, storage.Slots-1); e.opts.InFlight > 0 || changed > max(0, r.start-replicationDelay) {
-		c.awaitWrites = func(ctx context.Context) error { return pace.Sleep(ctx, cmp.Or(e.opts.InFlight, replicationDelay)) }
+	if e.opts.WAN { // else it sends a large value again, and the copies make each other late
+		c.awaitWrites = func(ctx context.Context) error { return pace.Sleep(ctx, wire.OpLifetime) }
+	} else if e.store.Changed(0, storage.Slots-1) > max(0, r.start-replicationDelay) {
+		c.awaitWrites = func(ctx context.Context) error { return pace.Sleep(ctx, replicationDelay) }
 	}
 	err := c.run(ctx, r.slots)
 	if err != nil && ctx.Err() == nil {
@@ -246,14 +249,17 @@ func (e *Exchange) recordOutcome(r round, slots []uint16, as func(round, []uint1
 // newComparison returns a comparison with a peer, which repairs both sides.
 func (e *Exchange) newComparison(name string, out outcome) *comparison {
 	remote := &remoteTree{name: name, peers: e.peers, limiter: e.opts.Pace, bytes: &e.counts.bytes}
-	by := delivery{self: e.opts.Self, peers: e.peers}
-	r := repairer{local: e.store, peer: remote, counts: &e.counts, began: e.store.Uptime(),
+	by, workers := delivery{self: e.opts.Self, peers: e.peers, wan: e.opts.WAN}, compareWorkers
+	if e.opts.WAN {
+		workers = wanWorkers
+	}
+	r := repairer{local: e.store, peer: remote, counts: &e.counts, began: e.store.Uptime(), beginRead: e.beginRead,
 		pull: func(ctx context.Context, k wire.Key) error { return e.pullCollection(ctx, remote, k) },
 		push: func(ctx context.Context, cells []wire.KeyedCell, read time.Time) error {
 			return by.pushCells(ctx, name, cells, read)
 		}}
 	return &comparison{
-		local: localTree{e.store}, remote: remote, repair: r.repairCells, outcome: out, workers: e.opts.Workers,
+		local: localTree{e.store}, remote: remote, repair: r.repairCells, outcome: out, workers: workers,
 		differed: func(uint16) { e.counts.differed.Add(1) },
 	}
 }

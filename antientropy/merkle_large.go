@@ -44,7 +44,7 @@ func (e *Exchange) pullCollection(ctx context.Context, from *remoteTree, k wire.
 		}
 		return wire.DecodeFields(body)
 	})
-	if errors.Is(err, replica.ErrGenerations) {
+	if errors.Is(err, replica.ErrGenerations) || errors.Is(err, replica.ErrNotLarge) && e.opts.WAN {
 		return e.pullInOneMessage(ctx, from, k)
 	}
 	return err
@@ -58,23 +58,25 @@ func (e *Exchange) mergeRecentWrites(ctx context.Context, from *remoteTree, k wi
 	if err != nil || !local.IsLarge() {
 		return false, err
 	}
-	read := time.Now()
+	read, end := e.beginRead(k)
+	defer end()
 	remote, err := from.readCell(ctx, wire.Query{Key: k, Digest: local.Digest(), Observed: local.Observed(), Exchange: true}, false)
 	if err != nil || remote.Cell == nil {
 		return remote.Status == wire.Same && err == nil, err
 	}
-	return true, applyCells(ctx, e.store, []wire.KeyedCell{{Key: k, Cell: remote.Cell}}, read)
+	return true, applyCells(ctx, e.store, []wire.KeyedCell{{Key: k, Cell: remote.Cell}}, read())
 }
 
 // pullInOneMessage is pullCollection for the rare collections that cannot be merged page by
-// page.
+// page, and for large values in another site.
 func (e *Exchange) pullInOneMessage(ctx context.Context, from *remoteTree, k wire.Key) error {
-	read := time.Now()
+	read, end := e.beginRead(k)
+	defer end()
 	remote, err := from.readCell(ctx, wire.Query{Key: k}, false)
 	if err != nil || remote.Cell == nil {
 		return err
 	}
-	return applyCells(ctx, e.store, []wire.KeyedCell{{Key: k, Cell: remote.Cell}}, read)
+	return applyCells(ctx, e.store, []wire.KeyedCell{{Key: k, Cell: remote.Cell}}, read())
 }
 
 // waitForInFlightWrite reports whether the local collection equals the peer's. If the peer's

@@ -33,6 +33,8 @@ type repairer struct {
 	pull   func(context.Context, wire.Key) error // pulls a large collection from the peer
 	counts *exchangeCounts
 	began  time.Duration // the uptime at which the comparison began
+
+	beginRead func(...wire.Key) (read func() time.Time, end func()) // [Exchange.beginRead]
 }
 
 // repairCells fetches the peer's cells whose digests differ from the local ones, merges them here,
@@ -46,38 +48,42 @@ type repairer struct {
 func (r *repairer) repairCells(ctx context.Context, keys []wire.Key) (sure bool, err error) {
 	sure = true
 	for len(keys) > 0 {
-		read := time.Now()
-		asks, cells := r.readLocal(keys)
-		sure = sure && len(asks) == len(keys)
-		if len(asks) == 0 {
-			break
-		}
-		body, err := r.peer.ask(ctx, peer.KindRead, wire.AppendRead(nil, asks, false))
-		if err != nil {
+		sureOfThese := false
+		if keys, sureOfThese, err = r.repairOnce(ctx, keys); err != nil {
 			return false, err
 		}
-		answers, err := wire.DecodeAnswers(nil, body, len(asks))
-		if err != nil {
-			return false, fmt.Errorf("%s: %w", r.peer.name, err)
-		}
-		keys = keys[:0:0]
-		plan := repairPlan{local: r.local}
-		for i := range answers {
-			if answers[i].Status == wire.Deferred {
-				keys = append(keys, asks[i].Key)
-				continue
-			}
-			if err := plan.add(asks[i].Key, cells[i], answers[i]); err != nil {
-				return false, err
-			}
-		}
-		written := r.local.Slot(asks[0].Key.Slot).Changed > r.began
-		sure = sure && (!plan.same || written) && len(plan.pull) == 0
-		if err := r.applyPlan(ctx, &plan, read); err != nil {
-			return false, err
-		}
+		sure = sure && sureOfThese
 	}
 	return sure, nil
+}
+
+// repairOnce is repairCells with one request. It returns the keys for which the answer had no room.
+func (r *repairer) repairOnce(ctx context.Context, keys []wire.Key) (deferred []wire.Key, sure bool, err error) {
+	read, end := r.beginRead(keys...)
+	defer end()
+	asks, cells := r.readLocal(keys)
+	if len(asks) == 0 {
+		return nil, false, nil
+	}
+	body, err := r.peer.ask(ctx, peer.KindRead, wire.AppendRead(nil, asks, false))
+	if err != nil {
+		return nil, false, err
+	}
+	answers, err := wire.DecodeAnswers(nil, body, len(asks))
+	if err != nil {
+		return nil, false, fmt.Errorf("%s: %w", r.peer.name, err)
+	}
+	plan := repairPlan{local: r.local}
+	for i := range answers {
+		if answers[i].Status == wire.Deferred {
+			deferred = append(deferred, asks[i].Key)
+		} else if err := plan.add(asks[i].Key, cells[i], answers[i]); err != nil {
+			return nil, false, err
+		}
+	}
+	written := r.local.Slot(asks[0].Key.Slot).Changed > r.began
+	sure = len(asks) == len(keys) && (!plan.same || written) && len(plan.pull) == 0
+	return deferred, sure, r.applyPlan(ctx, &plan, read)
 }
 
 // readLocal reads the local cells (only the heads of large collections), and builds the
@@ -99,8 +105,8 @@ func (r *repairer) readLocal(keys []wire.Key) (asks []wire.Query, cells []*versi
 
 // applyPlan applies a plan here and on the peer. Cells that were read too long ago are refused
 // and left to the next comparison, because their tombstones may have been collected since.
-func (r *repairer) applyPlan(ctx context.Context, plan *repairPlan, read time.Time) error {
-	if err := applyCells(ctx, r.local, plan.toLocal, read); err != nil {
+func (r *repairer) applyPlan(ctx context.Context, plan *repairPlan, read func() time.Time) error {
+	if err := applyCells(ctx, r.local, plan.toLocal, read()); err != nil {
 		return err
 	}
 	r.counts.received.Add(uint64(len(plan.toLocal)))
@@ -116,7 +122,7 @@ func (r *repairer) applyPlan(ctx context.Context, plan *repairPlan, read time.Ti
 	if err := awaitConfirmed(r.local, plan.toRemote); err != nil {
 		return err
 	}
-	if err := r.push(ctx, plan.toRemote, read); err != nil {
+	if err := r.push(ctx, plan.toRemote, read()); err != nil {
 		return err
 	}
 	r.counts.sent.Add(uint64(len(plan.toRemote)))

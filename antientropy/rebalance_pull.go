@@ -21,6 +21,7 @@ type source struct {
 	assignment ring.EventID // the event that made this node a pending owner of the range
 	slots      ring.Range
 	owner      string
+	wan        bool // the owner is in another site
 }
 
 // position is how far a source has been pulled. It is kept when a pull fails, and the next pull
@@ -97,7 +98,7 @@ func (rb *Rebalancer) pullRange(ctx context.Context, a ring.Assignment) error {
 	for i := range owners {
 		// Ranges begin with different owners, to spread the load.
 		owner := owners[(int(a.Range.Lo)/a.Range.Len()+i)%len(owners)]
-		err := rb.withOwner(owner, func() error { return rb.pullFrom(ctx, source{a.Since, a.Range, owner}) })
+		err := rb.withOwner(owner, func() error { return rb.pullFrom(ctx, source{a.Since, a.Range, owner, false}) })
 		if err == nil {
 			failed = nil
 			break
@@ -111,10 +112,11 @@ func (rb *Rebalancer) pullRange(ctx context.Context, a ring.Assignment) error {
 	return nil
 }
 
-// Pull stores every cell that an owner, which may be in another site, holds in a range. Another call for the
-// same change resumes where this one has ended.
+// Pull stores every cell that an owner in another site holds in a range. Another call for the same change
+// resumes where this one has ended. This site must be loading: no tombstone is collected then, so a page may
+// take any time (invariant: no resurrection).
 func (rb *Rebalancer) Pull(ctx context.Context, change ring.EventID, slots ring.Range, owner string) error {
-	return rb.withOwner(owner, func() error { return rb.pullFrom(ctx, source{change, slots, owner}) })
+	return rb.withOwner(owner, func() error { return rb.pullFrom(ctx, source{change, slots, owner, true}) })
 }
 
 // withOwner calls do if the owner is up, and prefixes an error with the owner's name.
@@ -193,8 +195,11 @@ func (rb *Rebalancer) prefetchPage(ctx context.Context, s source, last page) (wa
 }
 
 func (rb *Rebalancer) fetchRows(ctx context.Context, s source, after []byte) (p page, err error) {
-	read := time.Now()
-	body, held, err := peer.Ask(ctx, rb.peers, s.owner, peer.KindRows, wire.AppendRowsRequest(nil, s.slots.Lo, s.slots.Hi, after), callTimeout)
+	read, peers := time.Now(), rb.peers
+	if s.wan {
+		peers = wanPeers{peers}
+	}
+	body, held, err := peer.Ask(ctx, peers, s.owner, peer.KindRows, wire.AppendRowsRequest(nil, s.slots.Lo, s.slots.Hi, after), callTimeout)
 	if err != nil {
 		return p, err
 	}
@@ -208,6 +213,9 @@ func (rb *Rebalancer) fetchRows(ctx context.Context, s source, after []byte) (p 
 	}
 	p.store = func(context.Context) error {
 		defer held.Recycle() // Ingest keeps nothing of it
+		if s.wan {
+			read = time.Now()
+		}
 		return rb.replica.Ingest(rows, read)
 	}
 	return p, nil

@@ -1,24 +1,25 @@
 package sites
 
 import (
+	"context"
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 )
-
-// exchangeWorkers is how many differing slots are repaired at once. Each takes three round trips.
-const exchangeWorkers = 32
 
 // newExchange returns the Merkle exchange with the other sites. It is the same as that within a site, between
 // other pairs of nodes. What it repairs at one owner reaches the others by the exchange within their site.
 func (s *Sites) newExchange() *antientropy.Exchange {
 	return antientropy.NewExchange(antientropy.ExchangeOptions{
-		Self: s.opts.Mesh.Self, Pace: s.opts.Pace, Logger: s.opts.Logger, Partners: s.partners, Workers: exchangeWorkers,
-		InFlight: wire.OpLifetime, // else it sends a large value again, and the copies make each other late
+		Self: s.opts.Mesh.Self, Pace: s.opts.Pace, Logger: s.opts.Logger, Partners: s.partners, WAN: true,
 	}, s.opts.Replica, exchangePeers{s}, s.opts.Mesh.Gossip)
+}
+
+// ServePull answers a KindPull request from another site.
+func (s *Sites) ServePull(ctx context.Context, req *peer.Request, body []byte) {
+	s.exchange.ServePull(ctx, req, body)
 }
 
 // partners returns the slots that this node compares with each node of another site: the first owners

@@ -129,15 +129,18 @@ func (s *Sites) readHints(ctx context.Context, site string, after []byte, most i
 // nil, it only drops them.
 func (s *Sites) deliverHints(site string, to *ring.Ring, pages []wire.Page, read time.Time) (bytes int, _ error) {
 	results, parts := make(chan error), 0
-	drop := func(cells []wire.KeyedCell) { // a hint that has changed meanwhile stays
+	drop := func(cells []wire.KeyedCell) error { // a hint that has changed meanwhile stays
+		if len(cells) == 0 {
+			return nil
+		}
 		done := make(chan error, 1)
 		s.opts.Replica.Drop(&replica.DropBatch{For: hint.ForSite(site), Cells: cells, Done: func(err error) { done <- err }})
-		results <- <-done
+		return <-done
 	}
 	for _, page := range pages {
 		if bytes += bytesOf(page.Cells...); to == nil {
 			parts++
-			go drop(page.Cells)
+			go func() { results <- drop(page.Cells) }()
 			continue
 		}
 		p := newPacker(to, s.opts.Mesh.Peers.Up)
@@ -147,11 +150,11 @@ func (s *Sites) deliverHints(site string, to *ring.Ring, pages []wire.Page, read
 			answer := make(chan error, 1)
 			m.send(&s.opts.Mesh.Peers, peer.Bulk, read.Add(wire.OpLifetime), func(err error) { answer <- err })
 			go func() {
-				if err := <-answer; err != nil {
-					results <- err
-					return
+				err := <-answer
+				if err != nil { // a large value may never be in time, and the exchange has it pulled
+					m.cells = slices.DeleteFunc(m.cells, func(kc wire.KeyedCell) bool { return bytesOf(kc) < largeBytes })
 				}
-				drop(m.cells)
+				results <- errors.Join(err, drop(m.cells))
 			}()
 		}
 	}

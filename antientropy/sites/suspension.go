@@ -2,11 +2,10 @@ package sites
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/antientropy/pace"
-	"github.com/dynaring/dynaring/antientropy/tombstone"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 )
@@ -91,10 +90,9 @@ func (s *Sites) add(e ring.Event) error {
 //
 // No write of a sealed incarnation may reach a site that is away (invariant: no resurrection). A member
 // checks for a suspension after it has read a cell and before it sends it, and all members have announced
-// Closed before one is sealed. But a member checks a request for cells when it arrives, and reads them
-// later. So the seal also waits until no reply to such a request would be accepted any more.
+// Closed before one is sealed.
 func (s *Sites) runSeals(ctx context.Context) error {
-	return s.onViewChange(ctx, "seal a suspension", func(ctx context.Context, r *ring.Ring) error {
+	return s.onViewChange(ctx, "seal a suspension", func(_ context.Context, r *ring.Ring) error {
 		for _, suspension := range r.Suspensions() {
 			step, members := suspension.Next()
 			switch self := s.self(r); {
@@ -102,9 +100,6 @@ func (s *Sites) runSeals(ctx context.Context) error {
 			case step == ring.Closed:
 				return s.add(suspension.Close(self))
 			default:
-				if err := pace.Sleep(ctx, tombstone.SafetyDelay); err != nil {
-					return err
-				}
 				actor, err := s.opts.Store.NextIncarnation()
 				if err != nil {
 					return err
@@ -116,17 +111,15 @@ func (s *Sites) runSeals(ctx context.Context) error {
 	})
 }
 
-// RefuseUnlinked fails a request for cells that a suspension forbids, and reports whether it did. A node
-// that is not known yet may be in any site.
-func (s *Sites) RefuseUnlinked(req *peer.Request) bool {
+// CheckReply fails if a suspension forbids a reply with cells. A node that is not known yet may be in any site.
+func (s *Sites) CheckReply(req *peer.Request) error {
 	switch req.Kind {
 	case peer.KindRead, peer.KindScan, peer.KindRows, peer.KindFields:
 		r := s.ring()
 		if len(r.Suspensions()) == 0 || r.SiteOf(req.From.Name) != nil && r.IsLinked(r.SiteOf(req.From.Name)) {
-			return false
+			return nil
 		}
-		req.Fail(peer.CodeClosed, "a suspension separates the two sites")
-		return true
+		return errors.New("a suspension separates the two sites")
 	}
-	return false
+	return nil
 }

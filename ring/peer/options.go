@@ -104,6 +104,9 @@ type Options struct {
 	// DeadlineExtension returns how far the deadline of a kind of request may be extended. nil:
 	// deadlines are final.
 	DeadlineExtension func(kind uint8) DeadlineExtension
+	// CheckReply is called when the reply to a request is ready. If it fails, the caller gets the error
+	// instead. It must not block. nil: all replies are sent.
+	CheckReply func(*Request) error
 
 	MaxFrame    int // bytes of one message; 0: MaxFrame. The same on every node.
 	MaxQueued   int // bytes of small frames waiting to be written to one connection; 0: 64 MiB

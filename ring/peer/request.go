@@ -34,6 +34,12 @@ type Handler func(*Request)
 // frame, or that comes when too much is queued for a peer that does not read,
 // is dropped, and the caller is told ErrLost.
 func (r *Request) Reply(body []byte) {
+	if r.link != nil && r.link.opt.CheckReply != nil {
+		if err := r.link.opt.CheckReply(r); err != nil {
+			r.Fail(CodeClosed, err.Error())
+			return
+		}
+	}
 	r.answer(frame{typ: frameReply, body: body})
 }
 

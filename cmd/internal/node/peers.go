@@ -33,6 +33,7 @@ func (n *Node) runPeers(ctx context.Context) error {
 	})
 	o.DeadlineExtension, o.Listener, o.OnConnect, o.Clock = wire.Patience, n.ports.Peer, n.greet, n.clock
 	o.KnownIP, o.MaxPreauth, o.Logger = n.mesh.KnownIP, config.PreauthFiles(n.deps.OpenFiles), n.log.With("part", "peers")
+	o.CheckReply = n.sites.CheckReply
 	if n.cfg.SiteDelay > 0 {
 		o.Dial = n.dialWithSiteDelay
 	}
@@ -40,7 +41,7 @@ func (n *Node) runPeers(ctx context.Context) error {
 	g.Go(func() error { return n.peerTLS.Run(ctx) })
 	m := n.newMux()
 	p := peer.New(o, func(req *peer.Request) {
-		if !n.membership.RefuseRemoved(req) && !n.sites.RefuseUnlinked(req) {
+		if !n.membership.RefuseRemoved(req) {
 			m.Serve(req)
 		}
 	})
@@ -125,10 +126,7 @@ func (n *Node) newMux() *peer.Mux {
 	m.Handle(func(req *peer.Request) { c.Queues.ServeWait(req.From.Name, req.Kind, req.Body, req) }, peer.KindWait, peer.KindWaitSeen, peer.KindWake)
 	m.Handle(func(req *peer.Request) { n.feed.Serve(req) }, peer.KindSubscribe, peer.KindReport, peer.KindChanges)
 	m.Handle(func(req *peer.Request) { n.workers.Exchange.ServeCompare(req) }, peer.KindCompare)
-	pull := func(ctx context.Context, req *peer.Request, body []byte) {
-		n.workers.Exchange.ServePull(ctx, req, body)
-	}
-	m.Handle(m.Queue(1, 16, overloaded("too many pending requests to pull a large collection"), pull), peer.KindPull)
+	m.Handle(n.servePull(m), peer.KindPull)
 	m.Handle(func(req *peer.Request) { req.Reply(n.resp.ReceiveBroadcast(req.Body)) }, peer.KindBroadcast)
 
 	m.Handle(func(req *peer.Request) { n.sites.ServeShip(req) }, peer.KindShip)
@@ -168,6 +166,22 @@ func (n *Node) newMux() *peer.Mux {
 	}, peer.KindStatus)
 	m.Handle(m.Queue(16, 64, overloaded("too many requests for statistics are queued"), n.workload.Serve), peer.KindWorkload)
 	return m
+}
+
+// servePull returns the handler of KindPull. Other sites have a queue of their own, because their pulls take long.
+func (n *Node) servePull(m *peer.Mux) peer.Handler {
+	full := overloaded("too many pending requests to pull a large key")
+	local := m.Queue(1, 16, full, func(ctx context.Context, req *peer.Request, body []byte) {
+		n.workers.Exchange.ServePull(ctx, req, body)
+	})
+	remote := m.Queue(1, 64, full, func(ctx context.Context, req *peer.Request, body []byte) { n.sites.ServePull(ctx, req, body) })
+	return func(req *peer.Request) {
+		if n.mesh.View().Ring.IsRemote(req.From.Name) {
+			remote(req)
+		} else {
+			local(req)
+		}
+	}
 }
 
 // overloaded returns the refusal of a full queue.

@@ -305,3 +305,31 @@ func TestSitesServeNothingFromEmptyDisks(t *testing.T) {
 		clients.Wait()
 	})
 }
+
+// A value arrives although it takes longer to cross the link than a message may live.
+func TestSitesSlowLink(t *testing.T) {
+	const size = 8_000_000
+	inSite(t, 3, nil, func(s *siteRun) {
+		set := func(node, key string) {
+			_, err := s.client(node).Do("SET", key, strings.Repeat("v", size))
+			succeed(t, err)
+		}
+		set("eu1", "before")
+		s.startSite("us", 3)
+		for _, eu := range s.nodesOf("eu") {
+			for _, us := range s.nodesOf("us") {
+				s.Net.SetDelay(eu, us, 200*time.Millisecond, 200*time.Millisecond) // a connection then carries 1.3 MB/s
+			}
+		}
+		s.await("eu1", "DCLUSTER SITE ADD us NODES 3", "Nodes that are started")
+		s.await("us1", "STRLEN before", fmt.Sprint("(integer) ", size))
+		time.Sleep(time.Minute) // until the sites have compared all slots, so that only one of them asks now
+		set("us1", "after")
+		s.await("eu1", "STRLEN after", fmt.Sprint("(integer) ", size))
+		time.Sleep(time.Minute)
+		sent := s.Net.Sent()
+		if time.Sleep(20 * time.Second); s.Net.Sent()-sent > size {
+			t.Error("a value is still being sent")
+		}
+	})
+}
