@@ -155,17 +155,20 @@ other-in-process: ## The simulations that make test leaves out, beside test-benc
 
 # Simulations share the process's randomness, so they take several processes to use several cores.
 SIM := $(ROOMY) $(SHORT) -timeout 20m ./cmd/internal/sim
-.PHONY: smoke-sim other-simulations other-scenarios-a-l other-scenarios-m-z other-sim
+.PHONY: smoke-sim other-simulations other-scenarios-a-l other-scenarios-m-z other-sites-and-bank other-sim
 other-simulations:
-	@$(call together,other-scenarios-a-l,other-scenarios-m-z,other-sim)
+	@$(call together,other-scenarios-a-l,other-scenarios-m-z,other-sites-and-bank,other-sim)
 smoke-sim:
 	$(SIM) -run '$(SMOKE_SIM)'
 other-scenarios-a-l:
 	$(SIM) -skip '$(SMOKE_SIM)' -run '^TestScenario$$/^[a-l]'
 other-scenarios-m-z:
 	$(SIM) -skip '$(SMOKE_SIM)' -run '^TestScenario$$/^[^a-l]'
+SITES_AND_BANK := ^TestSites|^TestRandomSites$$|^TestBank$$
+other-sites-and-bank:
+	$(SIM) -skip '$(SMOKE_SIM)' -run '$(SITES_AND_BANK)'
 other-sim:
-	$(SIM) -skip '$(SMOKE_SIM)|^TestScenario$$'
+	$(SIM) -skip '$(SMOKE_SIM)|^TestScenario$$|$(SITES_AND_BANK)'
 
 .PHONY: smoke
 smoke: deps ## A short run with real processes and clients
