@@ -126,6 +126,9 @@ func (k *Maintainer) recountRound(ctx context.Context, now int64) error {
 	for slot := range uint16(storage.Slots) {
 		for keys := range k.allKeys(slot) {
 			if !keys.stored.mayExpire() {
+				if next := keys.next.Load(); next > now { // a lane notes an expiry before it counts the key
+					k.noteExpiry(next)
+				}
 				continue // before reading the clock, which would take most of a round
 			}
 			if err := k.recountIfDue(ctx, slot, keys); err != nil {
