@@ -1,6 +1,7 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"math/rand/v2"
@@ -28,6 +29,7 @@ type Steady struct {
 	Keys      int
 	ValueSize int // bytes
 	Rate      int // requests a second
+	Clients   int // 0: a few. Each waits for its reply, so slow replies take more of them to keep the rate.
 	// Send, unless it is nil, replaces the mix of GET and SET. Its requests count as writes.
 	Send func(c redis.UniversalClient, key string) error
 }
@@ -56,7 +58,8 @@ func Merge(all []Latencies) (m Latencies) {
 func (l Steady) Measure(ctx context.Context, during func() error) (m Latencies) {
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
-	each := make([]Latencies, steadyClients)
+	l.Clients = cmp.Or(l.Clients, steadyClients)
+	each := make([]Latencies, l.Clients)
 	var clients sync.WaitGroup
 	for i := range each {
 		clients.Go(func() { each[i] = l.client(ctx, i) })
@@ -74,7 +77,7 @@ func (l Steady) client(ctx context.Context, number int) (m Latencies) {
 	defer c.Close()
 	rng := rand.New(rand.NewPCG(1, uint64(number)))
 	value := make([]byte, l.ValueSize)
-	tick := time.NewTicker(time.Second * steadyClients / time.Duration(l.Rate))
+	tick := time.NewTicker(time.Second * time.Duration(l.Clients) / time.Duration(l.Rate))
 	defer tick.Stop()
 	for {
 		select {

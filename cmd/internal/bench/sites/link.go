@@ -2,9 +2,11 @@ package sites
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -24,8 +26,9 @@ const (
 
 // writer sets new keys in a site, at a moderate rate.
 type writer struct {
-	site *system.Cluster
-	size int // of a value
+	site    *system.Cluster
+	size    int // of a value
+	clients int // as in load.Steady
 
 	mu    sync.Mutex
 	next  int
@@ -34,7 +37,7 @@ type writer struct {
 
 // during writes while f runs.
 func (w *writer) during(ctx context.Context, f func() error) load.Latencies {
-	return steady(w.site, func(c redis.UniversalClient, _ string) error {
+	l := steady(w.site, func(c redis.UniversalClient, _ string) error {
 		w.mu.Lock()
 		w.next++
 		i := w.next
@@ -47,7 +50,9 @@ func (w *writer) during(ctx context.Context, f func() error) load.Latencies {
 			w.acked = append(w.acked, key)
 		}
 		return err
-	}).Measure(ctx, f)
+	})
+	l.Clients = w.clients
+	return l.Measure(ctx, f)
 }
 
 // keys returns the keys that have been acknowledged so far.
@@ -57,20 +62,16 @@ func (w *writer) keys() []string {
 	return w.acked
 }
 
-// waitForKeys returns when a site has all of some keys.
-func waitForKeys(ctx context.Context, site *system.Cluster, keys []string) error {
+// checkKeys fails unless a site has all of some keys.
+func checkKeys(ctx context.Context, site *system.Cluster, keys []string) error {
 	c := load.PatientClient(site.Addr(0))
 	defer c.Close()
-	return system.WaitFor(ctx, arriveLimit, func() bool {
-		for len(keys) > 0 {
-			some := keys[:min(len(keys), checkBatch)]
-			if c.Exists(ctx, some[0]).Val() == 0 || c.Exists(ctx, some...).Val() < int64(len(some)) {
-				return false
-			}
-			keys = keys[len(some):]
+	for some := range slices.Chunk(keys, checkBatch) {
+		if n, err := c.Exists(ctx, some...).Result(); int(n) < len(some) {
+			return fmt.Errorf("site %s has %d of the %d keys from %s on: %v", site.Site, n, len(some), some[0], err)
 		}
-		return true
-	})
+	}
+	return nil
 }
 
 // measureBytes counts all packets between the sites, in both directions and with their headers.
@@ -87,38 +88,54 @@ func (p *pair) measureBytes(ctx context.Context) error {
 		return err
 	}
 	keys := w.keys()
-	err := waitForKeys(ctx, p.west, keys)
+	err := system.WaitFor(ctx, arriveLimit, func() bool { return checkKeys(ctx, p.west, keys) == nil })
 	each := float64(p.carried()-first-idle) / float64(len(keys))
 	fmt.Printf("%d SETs of 1 KiB in %v took %.0f bytes each over the link, %.2f times key and value. Idle sites exchange %.0f bytes a second.\n",
 		len(keys), length, each, each/float64(len(keys[0])+valueSize), float64(idle)/p.AllTurns().Seconds())
 	return err
 }
 
-// measureCatchUp writes in both sites, during a cut and until each has the other's writes of the cut.
+// measureCatchUp writes in both sites, during a cut and until both report that they have caught up. Reading
+// all keys takes minutes itself. So the link is cut again at that moment, and each must then have them.
 func (p *pair) measureCatchUp(ctx context.Context) error {
 	if err := p.start(ctx); err != nil {
 		return err
 	}
-	east, west := &writer{site: p.east, size: valueSize}, &writer{site: p.west, size: valueSize}
-	cutAndHeal := func() error {
-		p.setLink(linkCut)
-		if err := sleep(ctx, p.Cut)(); err != nil {
-			return err
-		}
-		healed, carried, fromEast, fromWest := time.Now(), p.carried(), east.keys(), west.keys()
-		p.setLink(linkUp)
-		if err := waitForKeys(ctx, p.west, fromEast); err != nil {
-			return err
-		}
-		err := waitForKeys(ctx, p.east, fromWest)
-		fmt.Printf("The %d and %d SETs of 1 KiB that the sites took in a cut of %v had arrived, and been read, %.0f s after it. The link carried %d MiB meanwhile.\n",
-			len(fromEast), len(fromWest), p.Cut, time.Since(healed).Seconds(), (p.carried()-carried)>>20)
+	east, west := &writer{site: p.east, size: valueSize, clients: p.Clients}, &writer{site: p.west, size: valueSize, clients: p.Clients}
+	writeBoth := func(phase string, f func() error) error {
+		began, inWest := time.Now(), load.Latencies{}
+		inEast := east.during(ctx, func() error { inWest = west.during(ctx, f); return inWest.Err })
+		both, took := load.Merge([]load.Latencies{inEast, inWest}), time.Since(began).Seconds()
+		fmt.Printf("%s: %.0f s, with %.0f SETs of 1 KiB a second in each site; p50 %v, p99 %v; %d have failed.\n",
+			phase, took, float64(len(both.All))/2/took, both.All.At(0.5).Round(time.Millisecond/10), both.All.At(0.99).Round(time.Millisecond), both.Failed)
+		return inEast.Err
+	}
+	p.setLink(linkCut)
+	if err := writeBoth("The cut", sleep(ctx, p.Cut)); err != nil {
 		return err
 	}
-	var inWest load.Latencies
-	inEast := east.during(ctx, func() error { inWest = west.during(ctx, cutAndHeal); return inWest.Err })
-	fmt.Printf("%d of %d SETs failed.\n", inEast.Failed+inWest.Failed, east.next+west.next)
-	return inEast.Err
+	fromEast, fromWest := east.keys(), west.keys()
+	p.setLink(linkUp)
+	if err := writeBoth("Catching up", func() error { defer p.setLink(linkCut); return p.waitUntilActive(ctx) }); err != nil {
+		return err
+	}
+	if err := errors.Join(checkKeys(ctx, p.west, fromEast), checkKeys(ctx, p.east, fromWest)); err != nil {
+		return err
+	}
+	fmt.Printf("The %d and %d writes of the cut were in the other site by then.\n", len(fromEast), len(fromWest))
+	return nil
+}
+
+// waitUntilActive returns when each site has reported that the other one lacks none of its writes.
+func (p *pair) waitUntilActive(ctx context.Context) error {
+	for _, site := range []*system.Cluster{p.east, p.west} {
+		c := load.PatientClient(site.Addr(0))
+		defer c.Close()
+		if err := system.WaitFor(ctx, arriveLimit, func() bool { return sleep(ctx, time.Second)() == nil && system.SitesActive(ctx, c) }); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 const (
