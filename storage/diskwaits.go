@@ -2,7 +2,6 @@ package storage
 
 import (
 	"runtime"
-	"strings"
 	"sync/atomic"
 	"time"
 
@@ -42,7 +41,7 @@ func (s *Store) ReadsWait() bool { return s.guard.waits.share.Load() > allWait/8
 
 // observe returns f, which counts its reads in w if it is a table or a blob file.
 func (w *diskWaits) observe(name string, f vfs.File) vfs.File {
-	if !strings.HasSuffix(name, ".sst") && !strings.HasSuffix(name, ".blob") {
+	if !holdsRows(name) {
 		return f
 	}
 	observed := &observedFile{File: f, waits: w}

@@ -115,7 +115,7 @@ func isVital(name string) bool {
 
 // holdsRows reports whether the file of this name is a table or a blob file.
 func holdsRows(name string) bool {
-	return strings.HasSuffix(name, ".sst") || strings.HasSuffix(name, blobSuffix)
+	return strings.HasSuffix(name, tableSuffix) || strings.HasSuffix(name, blobSuffix)
 }
 
 // verifyInventory returns an error that wraps ErrGone if a vital file is missing or was replaced.

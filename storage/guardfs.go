@@ -185,7 +185,9 @@ func (g *guardFS) create(what, name string, c vfs.DiskWriteCategory, open func()
 	case done:
 		g.files.AddOpen(name)
 		file := g.wrapFile(f, name, short)
-		file.flushed = c == flush
+		if file.flushed = c == flush; (c == flush || c == compaction) && strings.HasSuffix(name, tableSuffix) {
+			return newTableFile(file), nil
+		}
 		return file, nil
 	case short == abortWhenFull && g.fault.err() == nil:
 		return nil, err
