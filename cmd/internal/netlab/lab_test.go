@@ -140,6 +140,13 @@ func TestLab(t *testing.T) {
 	}
 }
 
+func TestHostKeepsTheWorkingDirectory(t *testing.T) {
+	h := open(t, 1).Hosts[0]
+	if err := h.Run(exec.Command("test", "-f", "doc.go"), func(error) {}); err != nil {
+		t.Errorf("a relative path is not found on the host: %v", err)
+	}
+}
+
 // TestHostsCommands: commands run inside the host, whose only route is to the switch.
 func TestHostsCommands(t *testing.T) {
 	l := open(t, 1)

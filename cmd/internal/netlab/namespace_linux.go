@@ -84,6 +84,10 @@ func closeAll(files ...*os.File) error {
 
 // do calls f in the namespaces.
 func (n namespace) do(f func() error) error {
+	dir, err := os.Getwd()
+	if err != nil {
+		return fmt.Errorf("netlab: %w", err)
+	}
 	return onThread(func() error {
 		// A thread that shares its root and working directory with others
 		// cannot change its mounts.
@@ -94,6 +98,10 @@ func (n namespace) do(f func() error) error {
 			if err := enter(file); err != nil {
 				return fmt.Errorf("netlab: entering a namespace: %w", err)
 			}
+		}
+		// Entering a mount namespace has changed the working directory to its root.
+		if err := os.Chdir(dir); err != nil {
+			return fmt.Errorf("netlab: entering a namespace: %w", err)
 		}
 		return f()
 	})
