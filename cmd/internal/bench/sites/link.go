@@ -79,11 +79,14 @@ func (p *pair) measureBytes(ctx context.Context) error {
 	if err := p.start(ctx); err != nil {
 		return err
 	}
-	length, w, first := 6*p.AllTurns(), &writer{site: p.east, size: valueSize}, p.carried()
-	if err := sleep(ctx, p.AllTurns())(); err != nil {
-		return err
+	var first int64
+	for range 3 { // only the last pause counts: new sites are not idle, but compare all slots
+		first = p.carried()
+		if err := sleep(ctx, p.AllTurns())(); err != nil {
+			return err
+		}
 	}
-	idle := p.carried() - first
+	length, w, idle := 6*p.AllTurns(), &writer{site: p.east, size: valueSize}, p.carried()-first
 	if err := w.during(ctx, sleep(ctx, length)).Err; err != nil {
 		return err
 	}
