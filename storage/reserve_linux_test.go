@@ -161,6 +161,33 @@ func TestReserveIsKept(t *testing.T) {
 	}
 }
 
+// Writes are refused before they have taken much of the working space, which is never underestimated.
+func TestWritesStopAtTheWorkingSpace(t *testing.T) {
+	t.Parallel()
+	const reserve, room = 6 << 20, 100 << 10
+	d := &smallDisk{FS: vfs.NewMem(), free: 64 << 20, taken: map[string]int{}}
+	o := small(d)
+	o.MinFreeBytes = reserve
+	s := opened(t, o)
+	put(t, s, "k", "v", true)
+	if err := flushMemTable(s); err != nil {
+		t.Fatal(err)
+	}
+	s.space.check()
+	working := s.space.working.Load()
+	if needed := s.workingSpace(); working < needed {
+		t.Errorf("%d bytes are kept for compactions, which need %d", working, needed)
+	}
+	d.leave(int(reserve + working + room - s.space.reserve.held.Load()))
+	s.space.check()
+	value, written := string(make([]byte, 1000)), 0
+	for ; tryPut(s, fmt.Sprint("k", written), value, true) == nil; written += len(value) {
+	}
+	if written < room/2 || written > 2*room {
+		t.Errorf("%d bytes were written where there was room for %d", written, room)
+	}
+}
+
 // The store fills a disk until it refuses rows, and another program may take the last bytes.
 // Every delete is still stored, writes are accepted again, and no row is lost. Compactions
 // never use more than half of the reserve.

@@ -55,8 +55,9 @@ const (
 	// often it checks. Requests have half a second in all.
 	deleteWait, deleteRetry = 400 * time.Millisecond, 10 * time.Millisecond
 
-	// minCredit is the least that is applied between two calls of checkDisk.
-	minCredit = 1 << 20
+	// minCredit is the least that is applied between two calls of checkDisk. Writes can overrun their
+	// limit by twice as much, in the log and in a table, so it must be far below the smallest reserve.
+	minCredit = 64 << 10
 )
 
 // available returns the free space, not counting the reserve's files. known is false if the
@@ -81,7 +82,7 @@ func (w *space) check() {
 		w.compactionBytes.Store(0) // drop the accumulated error
 	}
 	if w.workingSpace != nil && w.minFree > 0 && w.waiters.Load() == 0 {
-		w.working.Store(w.workingSpace() >> 20 << 20)
+		w.working.Store((w.workingSpace() + 1<<20 - 1) >> 20 << 20) // rounded up to whole MiB
 		w.reserve.refill(w.available())
 	}
 	w.checkDisk()
