@@ -125,9 +125,11 @@ func (s *Sites) planAdd(r *ring.Ring, c Change) (p plan, _ error) {
 	case err != nil:
 		return refuse("%v", err)
 	case this == "":
-		return refuse("the existing site needs a name too: give it with --this NAME")
+		return refuse("the existing site, of %s, needs a name too: give it with --this NAME", strings.Join(r.Names(), ", "))
 	case c.This != "" && this != c.This, s.opts.Name != "" && this != s.opts.Name:
 		return refuse("%s is in site %s, not in %s", s.opts.Mesh.Self, cmp.Or(r.Site(), s.opts.Name), c.This)
+	case r.OfSite(c.Site) != nil && r.OfSite(c.Site).IsNew():
+		return refuse("there is a site %s already, which is still loading: see dynaring cluster status", c.Site)
 	case r.OfSite(c.Site) != nil:
 		return refuse("there is a site %s already: a new node joins it with --site %[1]s", c.Site)
 	case len(r.Sites()) == ring.MaxSites:
@@ -136,7 +138,7 @@ func (s *Sites) planAdd(r *ring.Ring, c Change) (p plan, _ error) {
 		p = plan{[]ring.Event{{Kind: ring.NameSite, Site: this}}, fmt.Sprintf("The site of %s is called %s for good: a site cannot be renamed. ", strings.Join(r.Names(), ", "), this)}
 	}
 	if this == c.Site {
-		return plan{p.events, strings.TrimSpace(p.text)}, nil
+		return plan{p.events, p.text + "No site is added."}, nil
 	}
 	if why := s.obstacle(r, r.Sites()...); why != "" {
 		return refuse("a new site needs all that every node holds, and %s: try again when that has ended", why)

@@ -126,9 +126,9 @@ func (s *Sites) waitsFor(t *ring.Transition) (why string, stuck bool) {
 	step, members := t.Next()
 	switch names, joined, needed := strings.Join(members, ", "), len(t.To.Members()), max(t.MinMembers, 1); {
 	case joined < needed:
-		return fmt.Sprintf("%d of its %d nodes have joined. Start the rest with --site %s, and --join with addresses of this cluster. If they run, their logs say what they wait for", joined, needed, t.To.Site()), true
+		return fmt.Sprintf("%d of its %d nodes have joined. Start the rest with --site %s, and --join with addresses of this cluster. If they run, their logs say what they wait for. If the name is wrong: dynaring cluster site remove %[3]s", joined, needed, t.To.Site()), true
 	case len(down) > 0:
-		return "it waits for " + strings.Join(down, ", ") + ", down or cut off now. " + wayOut(t), true
+		return "it waits for " + strings.Join(down, ", ") + ", not answering now. " + wayOut(t), true
 	case slices.ContainsFunc(t.From, func(from *ring.Ring) bool { return !from.IsLinked(t.To) }):
 		return "it cannot go on while a site is suspended", true
 	case !t.CanBegin():
@@ -149,7 +149,7 @@ func (s *Sites) waitsFor(t *ring.Transition) (why string, stuck bool) {
 // wayOut says how a transition ends if the members that it needs never return.
 func wayOut(t *ring.Transition) string {
 	if t.Kind == ring.SetHome {
-		return "If that lasts, use dynaring cluster site home with --force, at a node of the site that is to write them"
+		return "If a site is lost, use dynaring cluster site home with --force, at a node of the site that is to write them"
 	}
 	return "If a node is gone for good, remove it at a node of its site, or remove that site"
 }

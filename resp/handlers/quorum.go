@@ -116,7 +116,7 @@ func parseSites(c *dispatch.Caller, arg []byte) (int, error) {
 	case n != 1 && n != 2:
 		return 0, command.Fault("ERR SITES must be 1 or 2")
 	case n == 2 && !c.Server.Cluster.SiteRing().HasOtherSites():
-		return 0, command.Fault("ERR SITES 2 needs a second site, and this cluster has one")
+		return 0, command.Fault("ERR SITES 2 needs a second site, and this cluster has only one")
 	default:
 		return int(n), nil
 	}

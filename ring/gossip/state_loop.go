@@ -26,6 +26,8 @@ type stateLoop struct {
 	offer   *ring.History // the history that others offer, until joined
 	backlog *ring.History // events that could not be stored; retried later
 	voter   voter         // until joined
+	// unnamedSite is a member of a site that had no name while this node waited for its own site.
+	unnamedSite string
 
 	metas          map[string]Meta               // last known, of this cluster's nodes; until joined, of all
 	addrs          map[string]memberlist.Address // where memberlist reaches them

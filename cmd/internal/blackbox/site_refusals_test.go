@@ -1,6 +1,7 @@
 package blackbox
 
 import (
+	"strings"
 	"testing"
 )
 
@@ -65,6 +66,22 @@ func TestSiteRefusals(t *testing.T) {
 	east.waitForSite("west", "")
 	east.want("kept", "GET", "late")
 	wantEnd(t, west, 0, "west1 has left the cluster")
+}
+
+// TestSiteNamedByMistake: nodes that wait for a new site do not join the existing one if that gets their site's name.
+func TestSiteNamedByMistake(t *testing.T) {
+	t.Parallel()
+	east := startCluster(t, 1).n(1)
+	west := joining(east, "w1", "--site", "west")
+	west.waitForError("the cluster has no site west", "GET", "k")
+	o := dynaring(t, "cluster", "site", "add", "west", "--this", "west", "--yes", "-a", east.addr())
+	if o.code != 0 || !strings.Contains(o.stdout, "done: the cluster's only site is called west") {
+		t.Errorf("naming a site: %s", o)
+	}
+	west.waitForError("west is no new site", "GET", "k")
+	west.terminate()
+	west.start() // it does belong to that site
+	west.waitFor("OK", "SET", "k", "v")
 }
 
 // TestSitesNeedAnUpgrade: a site cannot be added beside a node of the previous release, which cannot join afterwards.

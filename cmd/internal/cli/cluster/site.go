@@ -172,6 +172,9 @@ func siteAdded(s report.Status, args []string) (string, error) {
 	if _, ok := s.Site(args[0]); !ok {
 		return "", fmt.Errorf("site %s has been removed meanwhile: see dynaring cluster history", args[0])
 	}
+	if len(s.Sites) == 1 {
+		return "the cluster's only site is called " + args[0], nil
+	}
 	return "site " + args[0] + " has all data, and serves clients", nil
 }
 
