@@ -206,11 +206,12 @@ func (c *comparison) repairSlots(ctx context.Context, differing []suspect) error
 }
 
 // compareKeys lists the keys and digests in a set of a slot's leaves on both sides, and has the
-// differing cells repaired.
+// differing cells repaired. It goes on if a disk is full, as later cells may be deletes.
 func (c *comparison) compareKeys(ctx context.Context, slot, set uint16) error {
 	c.differed(slot)
 	var local, remote listing
 	var keys []wire.Key
+	var full error
 	allSure := true
 	for !local.ended() || !remote.ended() || len(keys) > 0 {
 		if err := fetchNextPage(ctx, &remote, c.remote, slot, set); err != nil {
@@ -224,11 +225,14 @@ func (c *comparison) compareKeys(ctx context.Context, slot, set uint16) error {
 		for len(keys) >= maxRepair || ended && len(keys) > 0 {
 			n := min(len(keys), maxRepair)
 			sure, err := c.repair(ctx, keys[:n])
-			if err != nil {
+			if err != nil && !isDiskFull(err) {
 				return err
 			}
-			keys, allSure = keys[n:], allSure && sure
+			keys, allSure, full = keys[n:], allSure && sure, cmp.Or(full, err)
 		}
+	}
+	if full != nil {
+		return full
 	}
 	if allSure {
 		c.synced([]uint16{slot})

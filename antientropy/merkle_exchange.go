@@ -194,10 +194,16 @@ func (e *Exchange) dueRounds() []round {
 // runRound compares the due slots with one peer.
 func (e *Exchange) runRound(ctx context.Context, r round) {
 	var failed atomic.Int32
+	var full atomic.Pointer[error] // it fails the round at its end
 	c := e.newComparison(r.peer, outcome{
 		synced: func(slots []uint16) { e.recordOutcome(r, slots, e.schedule.markSynced) },
 		unsure: func(slots []uint16) { e.recordOutcome(r, slots, e.schedule.markUnsure) },
 		failed: func(slot uint16, err error) error {
+			if isDiskFull(err) {
+				full.Store(&err)
+				e.recordOutcome(r, []uint16{slot}, e.schedule.markFailed)
+				return nil
+			}
 			if !isSlotError(err) || failed.Add(1) > maxFailed {
 				return err
 			}
@@ -216,6 +222,9 @@ func (e *Exchange) runRound(ctx context.Context, r round) {
 		c.awaitWrites = func(ctx context.Context) error { return pace.Sleep(ctx, replicationDelay) }
 	}
 	err := c.run(ctx, r.slots)
+	if refusal := full.Load(); err == nil && refusal != nil {
+		err = *refusal
+	}
 	if err != nil && ctx.Err() == nil {
 		level := slog.LevelInfo
 		if !e.peers.Up(r.peer) { // that is logged already
@@ -253,7 +262,8 @@ func (e *Exchange) newComparison(name string, out outcome) *comparison {
 	if e.opts.WAN {
 		workers = wanWorkers
 	}
-	r := repairer{local: e.store, peer: remote, counts: &e.counts, began: e.store.Uptime(), beginRead: e.beginRead,
+	r := repairer{local: e.store, peer: remote, began: e.store.Uptime(), beginRead: e.beginRead,
+		here: receiver{stored: &e.counts.received}, there: receiver{stored: &e.counts.sent},
 		pull: func(ctx context.Context, k wire.Key) error { return e.pullCollection(ctx, remote, k) },
 		push: func(ctx context.Context, cells []wire.KeyedCell, read time.Time) error {
 			return by.pushCells(ctx, name, cells, read)

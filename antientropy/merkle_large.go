@@ -112,9 +112,11 @@ func (e *Exchange) ServePull(ctx context.Context, req *peer.Request, body []byte
 		return
 	}
 	from := &remoteTree{name: req.From.Name, peers: e.peers, limiter: e.opts.Pace, bytes: &e.counts.bytes}
-	if err := e.pullCollection(ctx, from, asks[0].Key); err != nil {
+	if err := e.pullCollection(ctx, from, asks[0].Key); isDiskFull(err) {
+		req.Fail(peer.CodeRefused, err.Error())
+	} else if err != nil {
 		req.Fail(peer.CodeFailed, err.Error())
-		return
+	} else {
+		req.Reply(nil)
 	}
-	req.Reply(nil)
 }

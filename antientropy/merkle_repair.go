@@ -1,6 +1,7 @@
 package antientropy
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"sync/atomic"
@@ -27,12 +28,13 @@ type exchangeCounts struct {
 
 // repairer brings single cells in sync between this node and a peer.
 type repairer struct {
-	local  *replica.Replica
-	peer   *remoteTree
-	push   func(ctx context.Context, cells []wire.KeyedCell, read time.Time) error
-	pull   func(context.Context, wire.Key) error // pulls a large collection from the peer
-	counts *exchangeCounts
-	began  time.Duration // the uptime at which the comparison began
+	local *replica.Replica
+	peer  *remoteTree
+	push  func(ctx context.Context, cells []wire.KeyedCell, read time.Time) error
+	pull  func(context.Context, wire.Key) error // pulls a large collection from the peer
+	began time.Duration                         // the uptime at which the comparison began
+
+	here, there receiver
 
 	beginRead func(...wire.Key) (read func() time.Time, end func()) // [Exchange.beginRead]
 }
@@ -44,17 +46,17 @@ type repairer struct {
 // The keys are of one slot. sure is false if some cells turn out to be equal, because then a
 // listing or this answer was stale, unless the slot is being written: then writes in flight
 // explain it, and the slot will be compared again for their sake. sure is also false after a
-// large collection was pulled, which takes long.
+// large collection was pulled, which takes long. A full disk fails the repair only at its end.
 func (r *repairer) repairCells(ctx context.Context, keys []wire.Key) (sure bool, err error) {
-	sure = true
-	for len(keys) > 0 {
+	var full error
+	for sure = true; len(keys) > 0; {
 		sureOfThese := false
-		if keys, sureOfThese, err = r.repairOnce(ctx, keys); err != nil {
+		if keys, sureOfThese, err = r.repairOnce(ctx, keys); err != nil && !isDiskFull(err) {
 			return false, err
 		}
-		sure = sure && sureOfThese
+		sure, full = sure && sureOfThese, cmp.Or(full, err)
 	}
-	return sure, nil
+	return sure, full
 }
 
 // repairOnce is repairCells with one request. It returns the keys for which the answer had no room.
@@ -63,7 +65,7 @@ func (r *repairer) repairOnce(ctx context.Context, keys []wire.Key) (deferred []
 	defer end()
 	asks, cells := r.readLocal(keys)
 	if len(asks) == 0 {
-		return nil, false, nil
+		return nil, false, r.here.diskFull()
 	}
 	body, err := r.peer.ask(ctx, peer.KindRead, wire.AppendRead(nil, asks, false))
 	if err != nil {
@@ -87,11 +89,12 @@ func (r *repairer) repairOnce(ctx context.Context, keys []wire.Key) (deferred []
 }
 
 // readLocal reads the local cells (only the heads of large collections), and builds the
-// requests for the peer. It skips unreadable cells: the DamageRepairer replaces them.
+// requests for the peer. It skips unreadable cells: the DamageRepairer replaces them. On a full
+// disk it also skips absent cells, whose repair could free no space.
 func (r *repairer) readLocal(keys []wire.Key) (asks []wire.Query, cells []*version.Cell) {
 	for _, k := range keys {
 		c, err := r.local.Head(k)
-		if err != nil {
+		if err != nil || c == nil && r.here.diskFull() != nil {
 			continue
 		}
 		ask := wire.Query{Key: k, Digest: c.Digest(), Exchange: true}
@@ -106,27 +109,29 @@ func (r *repairer) readLocal(keys []wire.Key) (asks []wire.Query, cells []*versi
 // applyPlan applies a plan here and on the peer. Cells that were read too long ago are refused
 // and left to the next comparison, because their tombstones may have been collected since.
 func (r *repairer) applyPlan(ctx context.Context, plan *repairPlan, read func() time.Time) error {
-	if err := applyCells(ctx, r.local, plan.toLocal, read()); err != nil {
+	err := r.applyHere(ctx, plan, read)
+	if err != nil && !isDiskFull(err) || len(plan.toRemote) == 0 {
 		return err
-	}
-	r.counts.received.Add(uint64(len(plan.toLocal)))
-	for _, k := range plan.pull {
-		if err := r.pull(ctx, k); err != nil {
-			return err
-		}
-		r.counts.received.Add(1)
-	}
-	if len(plan.toRemote) == 0 {
-		return nil
 	}
 	if err := awaitConfirmed(r.local, plan.toRemote); err != nil {
 		return err
 	}
-	if err := r.push(ctx, plan.toRemote, read()); err != nil {
+	sent, errThere := r.there.store(plan.toRemote, func(cells []wire.KeyedCell) error { return r.push(ctx, cells, read()) })
+	return cmp.Or(r.peer.chargeBytes(ctx, pageBytes(sent)), errThere, err)
+}
+
+// applyHere is this node's part of applyPlan.
+func (r *repairer) applyHere(ctx context.Context, plan *repairPlan, read func() time.Time) error {
+	if _, err := r.here.store(plan.toLocal, func(cells []wire.KeyedCell) error { return applyCells(ctx, r.local, cells, read()) }); err != nil {
 		return err
 	}
-	r.counts.sent.Add(uint64(len(plan.toRemote)))
-	return r.peer.chargeBytes(ctx, pageBytes(plan.toRemote))
+	for _, k := range plan.pull {
+		if err := r.pull(ctx, k); err != nil {
+			return err
+		}
+		r.here.stored.Add(1)
+	}
+	return nil
 }
 
 // repairPlan lists the transfers that bring two replicas in sync.

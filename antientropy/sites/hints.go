@@ -64,7 +64,9 @@ func (s *Sites) runHandoff(ctx context.Context) error {
 			}
 			passes.Go(func() {
 				defer busy.Delete(site)
-				if err := s.handOff(ctx, site); err != nil {
+				err := s.handOff(ctx, site)
+				s.refusing.Store(site, isRefusal(err))
+				if err != nil {
 					s.opts.Logger.Debug("cannot hand off all hints for a site, will try again", "site", site, "err", err)
 					_ = pace.Sleep(ctx, retryEvery) // the loop notices the end of ctx
 				}
@@ -72,6 +74,12 @@ func (s *Sites) runHandoff(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+// isRefusal reports whether a site has answered that it cannot store hints.
+func isRefusal(err error) bool {
+	var remote *peer.RemoteError
+	return errors.As(err, &remote) && remote.Code == peer.CodeFailed
 }
 
 // linkedSite returns the ring of another site; nil if it is gone, or no cell may be sent there.

@@ -34,12 +34,13 @@ type Backlog struct {
 	UnsyncedFor time.Duration // at most so long ago
 	Resyncing   bool          // not all slots have been compared since the site has come back
 	Reached     bool          // some member of the site is up
+	Refusing    bool          // it does not store this node's hints, as when its disks are full
 }
 
 func (b *Backlog) add(o Backlog) {
 	b.Lag, b.Hints, b.HintBytes, b.Unsynced = max(b.Lag, o.Lag), b.Hints+o.Hints, b.HintBytes+o.HintBytes, b.Unsynced+o.Unsynced
 	b.UnsyncedFor = max(b.UnsyncedFor, o.UnsyncedFor)
-	b.Resyncing, b.Reached = b.Resyncing || o.Resyncing, b.Reached || o.Reached
+	b.Resyncing, b.Reached, b.Refusing = b.Resyncing || o.Resyncing, b.Reached || o.Reached, b.Refusing || o.Refusing
 }
 
 // survey is what all members have answered at one time. It is immutable.
@@ -67,7 +68,7 @@ func (s *survey) isHandedOff(a, b *ring.Ring) bool {
 	handsOff := func(from, to *ring.Ring) bool {
 		return slices.ContainsFunc(from.Names(), func(name string) bool {
 			backlog := s.backlogs[name][to.Site()]
-			return backlog.Reached && backlog.Hints >= pageCells
+			return backlog.Reached && !backlog.Refusing && backlog.Hints >= pageCells
 		})
 	}
 	return len(s.answered(b)) > 0 && !handsOff(a, b) && !handsOff(b, a)
@@ -178,7 +179,8 @@ func (s *Sites) hintBacklog(site string) Backlog {
 			if hintless, ok := s.hintless.Load(site); ok {
 				since = route.Later(since, hintless.(time.Time))
 			}
-			return Backlog{Lag: time.Since(since), Hints: hints.Cells, HintBytes: hints.Bytes}
+			refusing, _ := s.refusing.Load(site)
+			return Backlog{Lag: time.Since(since), Hints: hints.Cells, HintBytes: hints.Bytes, Refusing: refusing == true}
 		}
 	}
 	s.hintless.Store(site, time.Now())

@@ -46,6 +46,7 @@ type Sites struct {
 	monitor  *monitor
 	exchange *antientropy.Exchange
 	hintless sync.Map // by site: the time.Time at which there were last no hints for it
+	refusing sync.Map // by site: true if it has refused hints in the last pass
 }
 
 // New connects the coordinator's writes to the other sites. Nothing is sent before Run.

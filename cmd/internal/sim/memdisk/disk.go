@@ -1,6 +1,7 @@
 package memdisk
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -37,8 +38,9 @@ type Disk struct {
 		rng       *rand.Rand
 		low, high time.Duration // a sync of a log takes this long
 		full      bool
-		broken    error // the error of all writes and syncs
-		lies      bool  // syncs of logs do nothing
+		free      uint64 // see SetFree
+		broken    error  // the error of all writes and syncs
+		lies      bool   // syncs of logs do nothing
 		backup    *vfs.MemFS
 		snapshot  *vfs.MemFS // see Snapshot
 	}
@@ -142,6 +144,13 @@ func (d *Disk) SetFull(full bool) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
 	d.mu.full = full
+}
+
+// SetFree makes the disk report so many free bytes, although all writes succeed; 0: plenty.
+func (d *Disk) SetFree(bytes uint64) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	d.mu.free = bytes
 }
 
 // Break makes every write and sync fail from now on.
@@ -259,7 +268,9 @@ func (f *diskFS) Remove(name string) error {
 }
 
 func (f *diskFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
-	u := vfs.DiskUsage{AvailBytes: roomy, TotalBytes: 2 * roomy, UsedBytes: roomy}
+	f.disk.mu.Lock()
+	u := vfs.DiskUsage{AvailBytes: cmp.Or(f.disk.mu.free, roomy), TotalBytes: 2 * roomy, UsedBytes: roomy}
+	f.disk.mu.Unlock()
 	if full, _ := f.disk.state(f.mem); full {
 		u.AvailBytes = 0
 	}
