@@ -134,7 +134,7 @@ func (s Status) addLink(site Site, out *Findings) {
 	case site.Hints > 0 && site.Lag >= slowHint:
 		out.wait("site %s lags by %v: it is given %s that it has missed. If that number grows, the link or that site is too slow",
 			name, site.Lag.Round(time.Second), Plural(int(site.Hints), "write"))
-	case site.State == siteCatchingUp && site.Hints == 0:
+	case site.State == siteCatchingUp && site.Hints == 0 && site.InboundLag < slowHint:
 		out.wait("site %s catches up: the sites compare their data, with %s to go", name, Plural(int(site.Unsynced), "slot"))
 	case site.Lag >= slowHint:
 		out.wait("site %s lags by %v: if that lasts, the link or that site is too slow", name, site.Lag.Round(time.Second))
