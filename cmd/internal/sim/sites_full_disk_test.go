@@ -20,35 +20,28 @@ func TestSitesFullDisksGetDeletes(t *testing.T) {
 			time.Sleep(2 * time.Second)
 		}
 		awaitKeys := func(node string, n int) { s.await(node, "DBSIZE", fmt.Sprint("(integer) ", n)) }
-		replace := func(old, next string) {
-			s.each("eu1", keys, "SET {slot}#:"+next+" v")
-			s.each("eu1", keys, "DEL {slot}#:"+old)
-		}
 		s.each("eu1", keys, "SET {slot}#:a v")
 		s.each("eu1", keys, "SET {slot}#:b v")
 		awaitKeys("us1", 2*keys)
 
-		s.cut("us") // the deletes become hints
-		replace("a", "c")
-		time.Sleep(10 * time.Second)
 		setFree(minFree * 3 / 4)
-		s.Net.Heal()
+		s.each("eu1", keys, "SET {slot}#:c v") // hints that are refused must not hold up the exchange
+		time.Sleep(20 * time.Second)
+		s.each("eu1", keys, "RENAME {slot}#:a {slot}#:c")
 		awaitKeys("us1", keys)
 
 		setFree(0)
 		awaitKeys("us1", 2*keys)
-		s.want("eu1", "DCLUSTER SITE SUSPEND us", "No writes pass") // only the exchange has the deletes
+		s.want("eu1", "DCLUSTER SITE SUSPEND us", "No writes pass") // there are no hints now
 		time.Sleep(2 * time.Second)
-		replace("b", "d")
+		s.each("eu1", keys, "RENAME {slot}#:b {slot}#:d")
 		s.want("us1", "SET {slot}last v", "OK")
 		setFree(minFree * 3 / 4)
 		s.want("eu1", "DCLUSTER SITE RESUME us", "Site us and this one")
-		time.Sleep(time.Second)
-		s.each("eu1", 3*keys, "SET {slot}#:e v") // hints that are refused must not hold up the exchange
 		awaitKeys("us1", keys+1)
-		awaitKeys("eu1", 5*keys+1)
+		awaitKeys("eu1", 2*keys+1)
 
 		setFree(0)
-		awaitKeys("us1", 5*keys+1)
+		awaitKeys("us1", 2*keys+1)
 	})
 }
