@@ -38,7 +38,7 @@ export GOFLAGS := $(shell go env GOFLAGS) -pgo=off
 # compiled once. Paths are trimmed, so that the build cache serves every checkout, and debug
 # information is left out.
 run layers lint test-bench dist test-dist test-console test-release units smoke-sim smoke other-scenarios-a-l other-scenarios-m-z \
-  other-sim other-blackbox sim blackbox timedtest: export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false
+  other-sites-and-bank other-sim other-blackbox sim blackbox timedtest: export GOFLAGS := $(GOFLAGS) -trimpath -gcflags=all=-dwarf=false
 
 # .ci/run replaces it with cmd/internal/timedtest, to find the slowest tests.
 GOTEST := go test
