@@ -18,10 +18,10 @@ import (
 // with [Peers.Speaks] before a request, and with [Request.Speaks] before a reply.
 type Version uint8
 
-// The versions that this program speaks: its own and those of the last two releases, which allows a
+// The versions that this program speaks: its own and those of the last three releases, which allows a
 // rolling upgrade. A node without a version in this range is refused in the handshake.
 const (
-	Newest Version = 5
+	Newest Version = 6
 	Oldest Version = 3
 )
 

@@ -23,7 +23,8 @@ var olderFormats = []struct {
 	{"format2", "75e6c5a53bb2d407875aaf5857403f9c9afca1c4", hasStrings, "7.0"},
 	{"format3", beforeLists, hasHashes, "7.0"},
 	{"format3-lists", protocol3, hasLists, "7.0"},
-	{"format4", "c320fe1d271e04d3c356fc5296a5ae817a83569c", hasFieldExpiry, "7.4"},
+	{"format4", protocol4, hasFieldExpiry, "7.4"},
+	{"format5", "3ac5f87528b25ae15242ab35d152dd1fa261cb42", hasFieldExpiry, "7.4"},
 }
 
 // newestFormat is the format that this program writes.
@@ -253,7 +254,7 @@ func (s *server) hasFormat(format int) func() error {
 // which its features need, and which it can open again.
 func TestFormatFollowsTheOldestMember(t *testing.T) {
 	t.Parallel()
-	oldest, previous := binaryOf(t, protocol3), previousBinary(t)
+	oldest, previous := binaryOf(t, protocol3), binaryOf(t, protocol4)
 	c := newCluster(t, 2)
 	n1, n2 := c.n(1), c.n(2)
 	n1.program, n2.program = oldest, oldest
@@ -275,11 +276,11 @@ func TestFormatFollowsTheOldestMember(t *testing.T) {
 	run(n2, binary, newestFormat)
 }
 
-// TestEarlierReleasesRefuseTheFormat: earlier releases report that they cannot read this
+// TestEarlierReleasesRefuseTheFormat: releases with older formats report that they cannot read this
 // program's data directory, and leave it unchanged.
 func TestEarlierReleasesRefuseTheFormat(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{previousCommit(t), protocol3, beforeLists} {
+	for _, commit := range []string{protocol4, protocol3, beforeLists} {
 		t.Run(commit[:8], func(t *testing.T) {
 			t.Parallel()
 			earlier, s := binaryOf(t, commit), newServer(t, "n1", freePorts(t, 1))

@@ -18,6 +18,8 @@ const previousFile = "cmd/internal/blackbox/testdata/previous"
 
 // Releases before the previous one.
 const (
+	// protocol4 is release 0.9.0, the last without sites.
+	protocol4 = "c320fe1d271e04d3c356fc5296a5ae817a83569c"
 	// protocol3 is the oldest release that this program works with. It has no users, no TLS for
 	// clients and no backups.
 	protocol3 = "cdbb27bd1204aa90894540d24f63981c2cf4f05a"
@@ -26,15 +28,9 @@ const (
 	beforeLists = "b89b0c0ab42c0c5b576a86d8c29d1e8a36d1035c"
 )
 
-// previousBinary returns the path of the previous release's dynaring.
-func previousBinary(t *testing.T) string {
-	t.Helper()
-	return binaryOf(t, previousCommit(t))
-}
-
 // withEachOlderRelease runs a test with the program of each release that this one works with.
 func withEachOlderRelease(t *testing.T, test func(t *testing.T, program string)) {
-	for name, commit := range map[string]string{"previous": previousCommit(t), "protocol3": protocol3} {
+	for name, commit := range map[string]string{"previous": previousCommit(t), "protocol4": protocol4, "protocol3": protocol3} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, binaryOf(t, commit))
@@ -46,11 +42,11 @@ func withEachOlderRelease(t *testing.T, test func(t *testing.T, program string))
 var releaseBuilds sync.Map
 
 // binaryOf returns the path of the dynaring of an earlier commit. The test is skipped where there is
-// no history. CI has the time to compile one release, so a test that needs another than the previous
+// no history. CI has the time to compile two releases, so a test that needs an older
 // one is left to make test-long.
 func binaryOf(t *testing.T, commit string) string {
 	t.Helper()
-	if commit != previousCommit(t) {
+	if commit != previousCommit(t) && commit != protocol4 {
 		longOnly(t)
 	}
 	build, _ := releaseBuilds.LoadOrStore(commit, sync.OnceValues(func() (string, error) { return buildRelease(commit) }))

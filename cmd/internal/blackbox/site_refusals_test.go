@@ -84,10 +84,10 @@ func TestSiteNamedByMistake(t *testing.T) {
 	west.waitFor("OK", "SET", "k", "v")
 }
 
-// TestSitesNeedAnUpgrade: a site cannot be added beside a node of the previous release, which cannot join afterwards.
+// TestSitesNeedAnUpgrade: a site cannot be added beside a node of 0.9.0, which cannot join afterwards.
 func TestSitesNeedAnUpgrade(t *testing.T) {
 	t.Parallel()
-	previous, c := previousBinary(t), newCluster(t, 2)
+	previous, c := binaryOf(t, protocol4), newCluster(t, 2)
 	c.n(2).program = previous
 	c.found()
 	c.n(2).doWithRetry("SET", "k", "of the previous release")

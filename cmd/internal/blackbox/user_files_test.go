@@ -194,7 +194,7 @@ func TestACLFileAcrossReleases(t *testing.T) {
 	t.Parallel()
 	longOnly(t)
 	const first, second = "user ann on >1 +@all\n", "user ann on >2 +@all\n"
-	previous, c := previousBinary(t), newCluster(t, 3, "--aclfile", "users.acl")
+	previous, c := binaryOf(t, protocol4), newCluster(t, 3, "--aclfile", "users.acl")
 	for _, s := range c.nodes {
 		s.program = previous
 		saveText(t, filepath.Join(s.dir, "users.acl"), first)
