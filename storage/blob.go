@@ -58,6 +58,13 @@ func (s *Store) separationPolicy() pebble.ValueSeparationPolicy {
 // tableBytes returns the size of the tables and their blob files.
 func tableBytes(m *pebble.Metrics) int64 { return m.Total().TablesSize + int64(m.BlobFiles.LiveSize) }
 
+// diskBytes returns the size of all of Pebble's files. Pebble 2.1 starts its count of local blob
+// files at 0 when it opens a directory, so the count of all blob files takes its place. The
+// subtraction is right even after the local count has wrapped around.
+func diskBytes(m *pebble.Metrics) uint64 {
+	return m.DiskSpaceUsage() - m.BlobFiles.Local.LiveSize + m.BlobFiles.LiveSize
+}
+
 // awaitBlobRewrites returns when Pebble has freed the garbage that a manual compaction has left
 // in blob files, or cannot for lack of space. Pebble gives these rewrites the lowest priority, so
 // a vacuum that went on at once would starve them.

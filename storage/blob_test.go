@@ -100,6 +100,39 @@ func TestBlobFilesAreCounted(t *testing.T) {
 	}
 }
 
+// The size on disk has the blob files of an earlier process, and is still right when they are gone.
+func TestDiskBytesAfterRestart(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		o := small(vfs.NewMem())
+		s := open(t, o)
+		putBlobs(t, s, 1, 0)
+		closeStore(t, s)
+		s = opened(t, o)
+		check := func(when string) {
+			synctest.Wait() // for Pebble to remove obsolete files
+			names, _ := o.FS.List(testDir)
+			var want int64
+			for _, name := range names {
+				if info, err := o.FS.Stat(o.FS.PathJoin(testDir, name)); err == nil {
+					want += info.Size()
+				}
+			}
+			if got := s.Metrics().DiskBytes; abs(int64(got)-want) > 2*minBlobBytes {
+				t.Errorf("%s: %d bytes on disk, and the files have %d", when, got, want)
+			}
+		}
+		check("restarted")
+		for key := range blobKeys {
+			put(t, s, fmt.Sprint("k", key), "small", false)
+		}
+		if err := compactEverything(t, s); err != nil {
+			t.Fatal(err)
+		}
+		check("overwritten")
+	})
+}
+
 func TestCheckpointHasBlobFiles(t *testing.T) {
 	t.Parallel()
 	o := small(vfs.NewMem())

@@ -267,7 +267,7 @@ func (s *Store) Metrics() Metrics {
 	p := s.db.Metrics()
 	syncs := s.SyncDurations()
 	return Metrics{
-		DiskBytes:      p.DiskSpaceUsage(),
+		DiskBytes:      diskBytes(p),
 		FreeBytes:      s.space.free.Load(),
 		DiskFull:       s.space.err(false) != nil,
 		RowsRead:       s.reads.rows.Load(),
