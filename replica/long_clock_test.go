@@ -9,6 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -32,7 +33,7 @@ func (n *killable) kill(t *testing.T) {
 // for the fields.
 func TestClocksAfterManyStops(t *testing.T) {
 	stops, most := 100, 1024
-	if testing.Short() {
+	if !testenv.IsLong() {
 		stops = 10
 	}
 	small, large := wire.Key{Slot: 5, Key: []byte("small")}, wire.Key{Slot: 5, Key: []byte("large")}

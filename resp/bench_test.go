@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/topology"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -111,7 +112,7 @@ func BenchmarkBatch(b *testing.B) {
 func BenchmarkServer(b *testing.B) {
 	for _, bench := range benchmarks {
 		b.Run(bench.name, func(b *testing.B) {
-			ln, err := net.Listen("unix", filepath.Join(b.TempDir(), "s"))
+			ln, err := net.Listen("unix", filepath.Join(testenv.SocketDir(b), "s"))
 			if err != nil {
 				b.Fatal(err)
 			}

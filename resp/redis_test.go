@@ -5,7 +5,6 @@ import (
 	"context"
 	"io"
 	"net"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"strings"
@@ -15,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/fidelity"
 	"github.com/dynaring/dynaring/resp/topology"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 func unixDial(socket string) fidelity.Dial {
@@ -59,11 +59,7 @@ func TestProtocolLikeRedis(t *testing.T) {
 
 // startRedis starts a redis-server for the test and returns its socket.
 func startRedis(t *testing.T, password string) string {
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("SKIPPED: redis-server is not installed, nothing to compare with")
-	}
-	socket, stop, err := fidelity.Start(path, t.TempDir(), fidelity.Needs{Password: password})
+	socket, stop, err := fidelity.Start(testenv.Redis7.Need(t), testenv.SocketDir(t), fidelity.Needs{Password: password})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -76,7 +72,7 @@ func startOurs(t *testing.T, opts Options) string {
 	opts.Now = time.Now
 	n := newFake(t, 1, opts).nodes[0]
 	n.wall = true
-	socket := filepath.Join(t.TempDir(), "ours.sock")
+	socket := filepath.Join(testenv.SocketDir(t), "ours.sock")
 	ln, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)

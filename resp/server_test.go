@@ -21,6 +21,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/topology"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // pipeListener accepts the connections that its method dial makes.
@@ -271,7 +272,7 @@ func TestManyClients(t *testing.T) {
 	var done sync.WaitGroup
 	for i := range clients {
 		n := c.nodes[i%len(c.nodes)]
-		socket := filepath.Join(t.TempDir(), "s")
+		socket := filepath.Join(testenv.SocketDir(t), "s")
 		ln, err := net.Listen("unix", socket)
 		if err != nil {
 			t.Fatal(err)

@@ -13,6 +13,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -31,7 +32,7 @@ func TestOwnersStayTheSame(t *testing.T) {
 		for key, value := range map[string]*int{"layout": &c.Layout, "n": &c.N, "partitions": &c.Partitions, "members": &members, "steps": &steps, "lives": &lives} {
 			d.ScanArgs(t, key, value)
 		}
-		if testing.Short() && members > 20 {
+		if !testenv.IsLong() && members > 20 {
 			return d.Expected
 		}
 		var b strings.Builder

@@ -61,7 +61,7 @@
 //	rdb                      Redis's formats for values and files
 //	atomicfile               replaces a file in one step
 //	histogram, bytesize      latencies and sizes, for reports
-//	storagetest              for tests
+//	storagetest, testenv     for tests
 //
 // # What it must never do
 //

@@ -1,58 +1,85 @@
 #!/usr/bin/env bash
-# Installs what the tests drive dynaring with, where it is missing: redis-cli,
-# redis-server (for comparison), the Redis clients of Python, Node, PHP, Ruby and
-# C, openssl, strace, which makes disks slow and has them fail, and the C compiler that
-# Go's race detector links with. For Debian and its kin.
-set -euo pipefail
-cd "$(dirname "$0")/.."
+# Installs the programs that some tests need, where they are missing: from Debian (with root or
+# sudo), from npm, and from conda-forge (with micromamba). It installs whatever it can, and then fails
+# if something is still missing. Package storage/testenv finds the programs.
+set -uo pipefail
+cd "$(dirname "$0")/.." || exit
 
-packages=()
-need() { # need PACKAGE COMMAND…: install PACKAGE if COMMAND fails
-  local package=$1
-  shift
-  "$@" >/dev/null 2>&1 || packages+=("$package")
+tools=${XDG_CACHE_HOME:-$HOME/.cache}/dynaring
+missing=()
+
+has() { command -v "$1" >/dev/null; }
+
+# retry COMMAND… gives a download four attempts.
+retry() {
+  for pause in 5 20 60; do
+    "$@" && return
+    sleep $pause
+  done
+  "$@"
 }
-need redis-tools redis-cli --version
-need openssl openssl version
-need redis-server redis-server --version
-need python3 /usr/bin/python3 --version
-need python3-redis /usr/bin/python3 -c 'import redis'
-need python3-celery /usr/bin/python3 -c 'import celery'
-need python3-django-redis /usr/bin/python3 -c 'import django_redis'
-need nodejs node --version
-need npm npm --version
-need strace strace -V
-need gcc gcc --version
-need libc6-dev test -e /usr/include/stdlib.h
-need libhiredis-dev test -e /usr/include/hiredis/hiredis.h
-need php-cli php --version
-need php-redis php -r 'new Redis();'
-need php-predis test -e /usr/share/php/Predis/Autoloader.php
-need ruby ruby --version
-need ruby-redis ruby -e 'require "redis"'
 
-if ((${#packages[@]} > 0)); then
-  sudo=()
-  if [ "$(id -u)" != 0 ]; then sudo=(sudo); fi
-  if ! command -v apt-get >/dev/null; then
-    echo "please install: ${packages[*]} (this script can only do it with apt-get)" >&2
-    exit 1
-  fi
-  echo "installing ${packages[*]}"
-  "${sudo[@]}" apt-get update -qq
+# debian PACKAGE COMMAND… asks for a package if the command fails.
+packages=()
+debian() { "${@:2}" >/dev/null 2>&1 || packages+=("$1"); }
+debian redis-tools test -x /usr/bin/redis-cli
+debian redis-server test -x /usr/bin/redis-server
+debian python3-redis /usr/bin/python3 -c 'import redis'
+debian python3-celery /usr/bin/python3 -c 'import celery'
+debian python3-django-redis /usr/bin/python3 -c 'import django_redis'
+debian nodejs has node
+debian libc6-dev test -e /usr/include/stdlib.h
+debian libhiredis-dev test -e /usr/include/hiredis/hiredis.h
+debian php-cli has php
+debian php-redis php -r 'new Redis();'
+debian php-predis test -e /usr/share/php/Predis/Autoloader.php
+debian ruby-redis ruby -e 'require "redis"'
+debian groff-base has groff
+debian systemd has systemd-analyze
+for program in chromium gcc git npm openssl rpm ruby strace zsh; do debian $program has $program; done
+
+sudo=
+[ "$(id -u)" = 0 ] || sudo=sudo
+apt=(apt-get -qq -o Acquire::Retries=3 -o DPkg::Lock::Timeout=300)
+install_packages() {
+  $sudo timeout 10m "${apt[@]}" update
   # RUNLEVEL=1 keeps Debian from starting a redis-server of its own.
-  "${sudo[@]}" env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 \
-    apt-get install -y -qq --no-install-recommends "${packages[@]}"
+  $sudo env DEBIAN_FRONTEND=noninteractive RUNLEVEL=1 "${apt[@]}" install -y --no-install-recommends "${packages[@]}" >/dev/null
+}
+if ((${#packages[@]} > 0)); then
+  echo "Installing ${packages[*]}"
+  has apt-get && $sudo true && retry install_packages || missing+=("with apt-get, as root: ${packages[*]}")
 fi
+
+# Prometheus is only unpacked: installing it would start a service.
+unpack_prometheus() (
+  mkdir -p "$tools/prometheus" && cd "$tools/prometheus" && rm -f ./*.deb &&
+    timeout 10m "${apt[@]}" download prometheus && dpkg-deb -x ./*.deb . && ln -sfn usr/bin bin
+)
+has promtool || has "$tools/prometheus/bin/promtool" || { has apt-get && retry unpack_prometheus; } ||
+  missing+=("with apt-get: prometheus")
 
 js=testdata/clients/js
-if [ ! -e $js/node_modules/.package-lock.json ] || [ $js/package-lock.json -nt $js/node_modules/.package-lock.json ]; then
-  npm ci --prefix $js --no-audit --no-fund --loglevel=error
-  touch $js/node_modules/.package-lock.json
-fi
+[ $js/node_modules/.package-lock.json -nt $js/package-lock.json ] ||
+  { has npm && retry npm ci --prefix $js --no-audit --no-fund --loglevel=error; } ||
+  missing+=("with npm: the clients in $js")
 
-# Not to be installed: without them the tests with nodes in network namespaces
-# are skipped.
-if [ "$(id -u)" != 0 ] || [ ! -e /dev/net/tun ]; then
-  echo "Tests in network namespaces will be SKIPPED: they take root and /dev/net/tun." >&2
-fi
+# conda PACKAGE PROGRAM installs what Debian lacks, in a folder of its own.
+create_environment() { rm -rf "$1" && timeout 10m micromamba create -y -q -p "$1" --override-channels -c conda-forge "$2"; }
+conda() {
+  local folder=$tools/${1/=/-}
+  has "$folder/bin/$2" || { has micromamba && retry create_environment "$folder" "$1"; } || missing+=("with micromamba: $1")
+}
+redis-server --version 2>/dev/null | grep -qF v=7.0. || conda redis-server=7.0 redis-server
+conda redis-server=8.8 redis-server
+conda valkey-server=9.1 valkey-server
+has kvrocks || conda kvrocks=2.14 kvrocks
+has weed || conda seaweedfs weed
+has helm || conda kubernetes-helm helm
+has docker-compose || conda docker-compose docker-compose
+
+if ((${#missing[@]} > 0)); then
+  echo "These could not be installed, so their tests will be skipped:"
+  printf '  %s\n' "${missing[@]}"
+  exit 1
+fi >&2

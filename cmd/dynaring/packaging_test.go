@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/cli/settings"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // This file tests what the packages install beside the program.
@@ -82,11 +83,8 @@ func printed(t *testing.T, args ...string) string {
 // is not installed.
 func runProgram(t *testing.T, input, name string, args ...string) string {
 	t.Helper()
-	if _, err := exec.LookPath(name); err != nil {
-		t.Skipf("%s is not installed", name)
-	}
 	var stderr bytes.Buffer
-	cmd := exec.Command(name, args...)
+	cmd := exec.Command(testenv.Need(t, name), args...)
 	cmd.Stdin, cmd.Stderr = strings.NewReader(input), &stderr
 	out, err := cmd.Output()
 	if err != nil || stderr.Len() > 0 {

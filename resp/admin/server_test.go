@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // fakeNode is a node whose replicas hold nothing. It claims a key for each slot, and its clock only
@@ -104,7 +105,7 @@ func serve(t *testing.T, view topology.View, o Options) *served {
 	if err != nil {
 		t.Fatal(err)
 	}
-	socket := filepath.Join(t.TempDir(), "s")
+	socket := filepath.Join(testenv.SocketDir(t), "s")
 	ln, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)

@@ -2,15 +2,11 @@ package fidelity
 
 import (
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"regexp"
-	"strconv"
-	"strings"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
-// Release names a server that is newer than Redis 7.0. The zero value is the redis-server in PATH.
+// Release names a server to compare with. The zero value is Redis 7.0.
 type Release struct {
 	Product string // "redis" or "valkey"
 	Major   int
@@ -39,24 +35,13 @@ func (r Release) String() string {
 	return fmt.Sprint(r.Product, " ", r.Major)
 }
 
-// versionLine matches what a server prints for --version.
-var versionLine = regexp.MustCompile(`^(\w+) server v=(\d+)\.`)
-
-// Program returns the path of the release's server. A newer release is looked for in
-// DYNARING_TEST_SERVERS, a list of programs in the format of PATH.
-func (r Release) Program() (string, error) {
-	if r == (Release{}) {
-		return exec.LookPath("redis-server")
+// Program returns the release's server.
+func (r Release) Program() testenv.Program {
+	switch r {
+	case Redis8:
+		return testenv.Redis8
+	case Valkey9:
+		return testenv.Valkey9
 	}
-	for _, program := range filepath.SplitList(os.Getenv("DYNARING_TEST_SERVERS")) {
-		out, err := exec.Command(program, "--version").Output()
-		if err != nil {
-			return "", fmt.Errorf("DYNARING_TEST_SERVERS: %s: %w", program, err)
-		}
-		m := versionLine.FindStringSubmatch(string(out))
-		if m != nil && strings.EqualFold(m[1], r.Product) && m[2] == strconv.Itoa(r.Major) {
-			return program, nil
-		}
-	}
-	return "", fmt.Errorf("DYNARING_TEST_SERVERS lists no server of %s", r)
+	return testenv.Redis7
 }

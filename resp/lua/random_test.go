@@ -6,11 +6,11 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"os/exec"
 	"strings"
 	"testing"
 
 	"github.com/dynaring/dynaring/resp/fidelity"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 var (
@@ -21,11 +21,7 @@ var (
 
 // startRedis starts a redis-server for a test, and returns its socket.
 func startRedis(t *testing.T) string {
-	path, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("SKIPPED: redis-server is not installed, nothing to compare with")
-	}
-	socket, stop, err := fidelity.Start(path, t.TempDir(), fidelity.Needs{})
+	socket, stop, err := fidelity.Start(testenv.Redis7.Need(t), testenv.SocketDir(t), fidelity.Needs{})
 	if err != nil {
 		t.Fatal(err)
 	}

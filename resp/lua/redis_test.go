@@ -12,6 +12,7 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/resp/fidelity"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestLikeRedis runs the scripts of testdata in this engine and in a real redis-server, for clients
@@ -89,7 +90,7 @@ func command(words ...string) (args [][]byte) {
 
 // serve starts a server that runs scripts with this package, and everything else in a redis-server.
 func serve(t *testing.T, redis string) (socket string) {
-	socket = filepath.Join(t.TempDir(), "ours.sock")
+	socket = filepath.Join(testenv.SocketDir(t), "ours.sock")
 	l, err := net.Listen("unix", socket)
 	if err != nil {
 		t.Fatal(err)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/paxos"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // This file checks the founding by first nodes in every state of a small model, with the real
@@ -274,8 +275,8 @@ func TestFoundingModel(t *testing.T) {
 	} {
 		t.Run(fmt.Sprintf("%d nodes, %d attempts, %d wipes", m.nodes, m.attempts, m.wipes), func(t *testing.T) {
 			t.Parallel()
-			if testing.Short() && m.nodes*m.attempts > 4 {
-				t.Skip("half a million states")
+			if m.nodes*m.attempts > 4 {
+				testenv.Long(t) // half a million states
 			}
 			states, err := m.check(t)
 			if t.Log(states, "states"); err != nil {

@@ -10,6 +10,8 @@ import (
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 const seaweedIdentities = `{"identities": [{"name": "saver", "actions": ["Admin", "Read", "Write", "List"],
@@ -18,10 +20,7 @@ const seaweedIdentities = `{"identities": [{"name": "saver", "actions": ["Admin"
 // startSeaweedFS runs an S3 server with the bucket "bucket" on loopback, and returns its URL.
 func startSeaweedFS(t *testing.T) string {
 	t.Helper()
-	weed, err := exec.LookPath("weed")
-	if err != nil {
-		t.Skip("SeaweedFS (weed) is not installed")
-	}
+	weed := testenv.Need(t, "weed")
 	dir, first := t.TempDir(), freePorts(t, 2)
 	if err := os.WriteFile(filepath.Join(dir, "s3.json"), []byte(seaweedIdentities), 0o600); err != nil {
 		t.Fatal(err)

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // waiter is a client that is blocked on a list.
@@ -60,6 +62,7 @@ func (w *waiter) gets(t *testing.T, list, element string) {
 // Blocked clients at different nodes are served first come, first served, even after the slot
 // leader that held some of the wait queues was killed.
 func TestWaitingClients(t *testing.T) {
+	testenv.Short(t)
 	t.Parallel()
 	c := startCluster(t, 3)
 	const lists = 20

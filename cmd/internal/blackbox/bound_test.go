@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // waitForSetting waits until every node has this value of a parameter of CONFIG.
@@ -184,9 +186,7 @@ func TestMoveIntoASmallerCache(t *testing.T) {
 // TestDjangoCache writes several times the bound through Django's cache, while a node is killed
 // and after it is back.
 func TestDjangoCache(t *testing.T) {
-	if testing.Short() {
-		t.Skip("writes 6 MB from Python")
-	}
+	testenv.Long(t) // writes 6 MB from Python
 	t.Parallel()
 	const maxData = 1 << 20
 	python := needClient(t, "/usr/bin/python3", "-c", "import django_redis")

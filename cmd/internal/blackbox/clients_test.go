@@ -88,7 +88,8 @@ func clientPrograms(t *testing.T, program string) map[string][]string {
 	node := needClient(t, "node", "--input-type=module", "-e", "import 'ioredis'; import 'redis'")
 	needClient(t, "php", "-r", "new Redis();")
 	needClient(t, "ruby", "-e", "require 'redis'")
-	needClient(t, "gcc", "--version")
+	needClient(t, "/usr/bin/python3", "-c", "import redis")
+	needHiredis(t)
 	hiredis := filepath.Join(t.TempDir(), "hiredis")
 	if out, err := exec.Command("gcc", "-O1", "-o", hiredis, at("c", ".c"), "-lhiredis").CombinedOutput(); err != nil {
 		t.Fatalf("%v\n%s", err, out)

@@ -90,7 +90,7 @@ func rueidisAware(t *testing.T, addrs []string) *awareClient {
 // redisCLIAware runs redis-cli -c for each command, as a script does. Where no node
 // answers at one port it tries the next.
 func redisCLIAware(t *testing.T, ports []string) *awareClient {
-	cli := needClient(t, "redis-cli", "--version")
+	cli := needClient(t, "redis-cli")
 	return &awareClient{"redis-cli", 1, func(args ...any) (reply any, err error) {
 		for _, port := range ports {
 			reply, err = redisCLI(cli, port, args)

@@ -311,7 +311,7 @@ func movedTo(err error) (addr string, ok bool) {
 // down.
 func TestRedisClusterTools(t *testing.T) {
 	t.Parallel()
-	cli, bench := needClient(t, "redis-cli", "--version"), needClient(t, "redis-benchmark", "--version")
+	cli, bench := needClient(t, "redis-cli"), needClient(t, "redis-benchmark")
 	c := startCluster(t, 5)
 	port := strconv.Itoa(c.n(2).port + 3000)
 	for i := range 20 {

@@ -13,13 +13,16 @@ import (
 	"github.com/redis/go-redis/v9"
 	"github.com/redis/rueidis"
 	"github.com/rogpeppe/go-internal/testscript"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestRedisCLI runs the scripts of testdata/script: redis-cli against any node
 // of a cluster. P1, P2 and P3 are the nodes' ports.
 func TestRedisCLI(t *testing.T) {
+	testenv.Short(t)
 	t.Parallel()
-	needClient(t, "redis-cli", "--version")
+	needClient(t, "redis-cli")
 	c := startCluster(t, 3)
 	testscript.Run(t, testscript.Params{
 		Dir:                 "testdata/script",
@@ -37,6 +40,7 @@ func TestRedisCLI(t *testing.T) {
 // TestClientLibraries runs the test programs of all client libraries concurrently on one
 // cluster. commands.py and commands.mjs exercise the main commands through each node.
 func TestClientLibraries(t *testing.T) {
+	testenv.Short(t)
 	t.Parallel()
 	c := startCluster(t, 3)
 	commands := func(language string, program ...string) {
@@ -93,6 +97,7 @@ func runProgram(t *testing.T, program ...string) {
 // TestGoRedis uses the typed calls of go-redis through every node, under both
 // protocols.
 func TestGoRedis(t *testing.T) {
+	testenv.Short(t)
 	t.Parallel()
 	c := startCluster(t, 3)
 	for i, s := range c.nodes {

@@ -2,22 +2,16 @@ package blackbox
 
 import (
 	"fmt"
-	"os/exec"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 func startKvrocks(t *testing.T) *redisServer {
 	t.Helper()
-	program, err := exec.LookPath("kvrocks")
-	if err != nil {
-		program, err = exec.LookPath(filepath.Join(root, "bin/kvrocks"))
-	}
-	if err != nil {
-		t.Skip("make kvrocks installs the server")
-	}
+	program := testenv.Need(t, "kvrocks")
 	port := strconv.Itoa(freePorts(t, 1))
 	r := &redisServer{t: t, program: program, addr: "127.0.0.1:" + port}
 	r.args = []string{"--bind", "127.0.0.1", "--port", port, "--dir", t.TempDir(), "--workers", "1"}

@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // startMaster starts a redis-server that sends its snapshot at once.
@@ -319,9 +321,7 @@ func TestCopyLogsInOnEachSide(t *testing.T) {
 // TestFollowRedisCluster goes through a failover and a slot migration.
 func TestFollowRedisCluster(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("it takes over ten seconds")
-	}
+	testenv.Long(t)
 	var nodes []*redisServer
 	var addrs []string
 	for range 4 {
@@ -330,7 +330,7 @@ func TestFollowRedisCluster(t *testing.T) {
 	}
 	id := func(i int) string { return nodes[i].rdb(0).ClusterMyID(t.Context()).Val() }
 	manage := func(args ...string) {
-		cmd := exec.CommandContext(t.Context(), "redis-cli", slices.Concat([]string{"--cluster"}, args, []string{"--cluster-yes"})...)
+		cmd := exec.CommandContext(t.Context(), needClient(t, "redis-cli"), slices.Concat([]string{"--cluster"}, args, []string{"--cluster-yes"})...)
 		if out, err := cmd.CombinedOutput(); err != nil {
 			t.Fatalf("%v: %v\n%s", args, err, out)
 		}

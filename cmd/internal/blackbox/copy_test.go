@@ -12,6 +12,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/resp/fidelity"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // redisServer is a redis-server on loopback, and what it takes to start it again.
@@ -28,18 +29,13 @@ var withoutPSYNC = without("PSYNC", "SYNC")
 
 func startRedisServer(t *testing.T, args ...string) *redisServer {
 	t.Helper()
-	needClient(t, "redis-server", "--version")
-	return startProgram(t, "redis-server", args...)
+	return startProgram(t, testenv.Redis7.Need(t), args...)
 }
 
 // startRelease starts a newer server, or skips the test if there is none.
 func startRelease(t *testing.T, release fidelity.Release, args ...string) *redisServer {
 	t.Helper()
-	program, err := release.Program()
-	if err != nil {
-		t.Skip(err)
-	}
-	return startProgram(t, program, append([]string{"--repl-diskless-sync-delay", "0"}, args...)...)
+	return startProgram(t, release.Program().Need(t), append([]string{"--repl-diskless-sync-delay", "0"}, args...)...)
 }
 
 func startProgram(t *testing.T, program string, args ...string) *redisServer {

@@ -4,6 +4,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestSlowDisk: one node's syncs take three times the request timeout. The other nodes mark it
@@ -23,7 +25,7 @@ func TestSlowDisk(t *testing.T) {
 		t.Run(k.name, func(t *testing.T) {
 			t.Parallel()
 			if k.long {
-				longOnly(t)
+				testenv.Long(t)
 			}
 			c := startLab(t, k.nodes, "--durability", k.durability)
 			l := startLoad(t, c)
@@ -55,7 +57,7 @@ func TestFailingDisk(t *testing.T) {
 		t.Run(durability, func(t *testing.T) {
 			t.Parallel()
 			if durability == "one" {
-				longOnly(t) // a failed sync is the same in all modes that sync at once
+				testenv.Long(t) // a failed sync is the same in all modes that sync at once
 			}
 			c := startLab(t, 3, "--durability", durability)
 			l := startLoad(t, c)

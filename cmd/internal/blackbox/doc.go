@@ -10,6 +10,8 @@
 //   - startLab runs each in its own network namespace, beside few other tests. It is for network
 //     faults, and for assertions about latency, which go through tooSlow.
 //
+// A test that starts nodes is left to make test-medium, unless it begins with testenv.Short.
+//
 // A test that needs the whole machine does not call t.Parallel(): it runs alone, before all
 // others. A test that takes long is listed in longest, so that it starts early.
 package blackbox

@@ -76,7 +76,7 @@ func (b block) run(t *testing.T, c *cluster) string {
 	var cmd *exec.Cmd
 	switch b.language {
 	case "sh":
-		needClient(t, "redis-cli", "--version")
+		needClient(t, "redis-cli")
 		cmd = exec.Command("bash", "-c", terminal+code)
 	case "python":
 		cmd = exec.Command(needClient(t, "/usr/bin/python3", "-c", "import redis"), "-")
@@ -100,7 +100,7 @@ func (b block) run(t *testing.T, c *cluster) string {
 		cmd.Stdin = strings.NewReader(code)
 	case "c":
 		program := filepath.Join(dir, "program")
-		compile := exec.Command(needClient(t, "gcc", "--version"), "-x", "c", "-o", program, "-", "-lhiredis")
+		compile := exec.Command(needHiredis(t), "-x", "c", "-o", program, "-", "-lhiredis")
 		compile.Stdin = strings.NewReader(code)
 		if out, err := compile.CombinedOutput(); err != nil {
 			t.Fatalf("%v\n%s", err, out)

@@ -5,11 +5,14 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestOneOfThreeKilled: with W = R = 2, clients of a three-node cluster do not notice the death
 // of one node, which later rejoins without an operator.
 func TestOneOfThreeKilled(t *testing.T) {
+	testenv.Short(t)
 	t.Parallel()
 	c := startCluster(t, 3)
 	for i := range 50 {
@@ -87,6 +90,7 @@ func TestNoQuorum(t *testing.T) {
 // TestDataSurvives: whatever was acknowledged is there after every node was
 // stopped, or killed, at once.
 func TestDataSurvives(t *testing.T) {
+	testenv.Short(t)
 	t.Parallel()
 	c := startCluster(t, 3)
 	write := func(value string) {

@@ -5,6 +5,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 const (
@@ -75,7 +77,7 @@ func TestNodeKilled(t *testing.T) {
 		t.Run(durability, func(t *testing.T) {
 			t.Parallel()
 			if durability == "one" {
-				longOnly(t) // TestNodeWiped kills one in this mode too
+				testenv.Long(t) // TestNodeWiped kills one in this mode too
 			}
 			c := startLab(t, 3, "--durability", durability)
 			l := startLoad(t, c)
@@ -135,7 +137,7 @@ func TestAllKilled(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			if c.long {
-				longOnly(t)
+				testenv.Long(t)
 			}
 			allKilled(t, c.durability, c.wiped, c.forgets)
 		})

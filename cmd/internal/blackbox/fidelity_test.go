@@ -3,11 +3,11 @@ package blackbox
 import (
 	"fmt"
 	"net"
-	"os"
 	"path/filepath"
 	"testing"
 
 	"github.com/dynaring/dynaring/resp/fidelity"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestFidelity runs the same scripts, in both protocols, round-robin on a cluster of three
@@ -61,16 +61,7 @@ func tcpDial(addr string) fidelity.Dial {
 // startRealRedis runs a redis-server with one database and nothing on disk.
 func startRealRedis(t *testing.T, needs fidelity.Needs) fidelity.Dial {
 	t.Helper()
-	path, err := needs.Server.Program()
-	if err != nil {
-		t.Skipf("SKIPPED: nothing to compare with: %v", err)
-	}
-	dir, err := os.MkdirTemp("", "server") // the test's own directory is too long for a socket path
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	socket, stop, err := fidelity.Start(path, dir, needs)
+	socket, stop, err := fidelity.Start(needs.Server.Program().Need(t), testenv.SocketDir(t), needs)
 	if err != nil {
 		t.Fatal(err)
 	}

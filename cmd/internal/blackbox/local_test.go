@@ -9,6 +9,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // localCluster is a running `dynaring local`.
@@ -91,6 +93,7 @@ func gone(pid int) error {
 // TestLocal runs the README's first command. It starts three nodes, prints what to try, and
 // leaves nothing behind but the data when it is stopped.
 func TestLocal(t *testing.T) {
+	testenv.Short(t)
 	t.Parallel()
 	l := startLocal(t, "--durability", "one")
 	for _, line := range []string{

@@ -25,7 +25,7 @@ func (l localCluster) welcomeLine(pattern string) string {
 // default user, and runs `dynaring cluster` against it, rightly and wrongly.
 func TestLocalWithTLSAndUsers(t *testing.T) {
 	t.Parallel()
-	needClient(t, "redis-cli", "--version")
+	needClient(t, "redis-cli")
 	users := filepath.Join(t.TempDir(), "users.acl")
 	saveText(t, users, "user default off\nuser ops on >s3/cret ~* +@all\nuser app on nopass ~* +@read\n")
 	l := startLocal(t, "--tls", "--aclfile", users, "--tls-auth-clients", "yes")

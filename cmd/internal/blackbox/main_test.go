@@ -7,12 +7,14 @@ import (
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
-	"sync"
 	"testing"
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // binary is the dynaring that the tests run, built once.
@@ -35,7 +37,7 @@ func runTests(m *testing.M) int {
 	dir, err := os.MkdirTemp("", "blackbox-")
 	if err == nil {
 		defer os.RemoveAll(dir)
-		err = errors.Join(liftParallelLimit(), build(dir))
+		err = errors.Join(liftParallelLimit(), build(dir), preferRedis7(dir))
 	}
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "blackbox:", err)
@@ -64,40 +66,39 @@ func build(dir string) error {
 	return nil
 }
 
-// needClient returns the path of a client program. If there is none, the test is skipped, or
-// fails where all clients have to be installed.
-func needClient(t *testing.T, path string, probe ...string) string {
-	t.Helper()
-	found, err := exec.LookPath(path)
-	if err == nil && len(probe) > 0 {
-		err = probeOnce(found, probe)
+// redisTools are the programs that come with Redis. What they print differs between versions.
+var redisTools = []string{"redis-server", "redis-cli", "redis-benchmark", "redis-check-rdb"}
+
+// preferRedis7 puts the tools of Redis 7.0 first in PATH, for scripts that call them by name.
+func preferRedis7(dir string) error {
+	for _, name := range redisTools {
+		if path, err := clientProgram(name).Find(); err == nil {
+			if err := os.Symlink(path, filepath.Join(dir, name)); err != nil {
+				return err
+			}
+		}
 	}
-	switch {
-	case err == nil:
-		return found
-	case os.Getenv("DYNARING_TEST_CLIENTS") == "required":
-		t.Fatalf("%s %s: %v (make deps installs it)", path, strings.Join(probe, " "), err)
-	default:
-		t.Skipf("%s is not installed: make deps", path)
-	}
-	return ""
+	return os.Setenv("PATH", dir+string(filepath.ListSeparator)+os.Getenv("PATH"))
 }
 
-// probes caches a func() error for each check that a client is installed, by command line.
-var probes sync.Map
+func clientProgram(name string, probe ...string) testenv.Program {
+	p := testenv.Program{Name: name, Probe: probe, Dir: filepath.Join(root, "testdata", "clients", "js")}
+	if slices.Contains(redisTools, name) {
+		p.Version = testenv.Redis7.Version
+	}
+	return p
+}
 
-// probeOnce runs a program, unless it has been run with these arguments before: to load a
-// client's libraries takes up to a second.
-func probeOnce(program string, args []string) error {
-	probe, _ := probes.LoadOrStore(fmt.Sprintf("%q %q", program, args), sync.OnceValue(func() error {
-		cmd := exec.Command(program, args...)
-		cmd.Dir = filepath.Join(root, "testdata", "clients", "js")
-		if out, err := cmd.CombinedOutput(); err != nil {
-			return fmt.Errorf("%w\n%s", err, out)
-		}
-		return nil
-	}))
-	return probe.(func() error)()
+// needClient returns the path of a program that succeeds with the probe's arguments, or skips the test.
+func needClient(t *testing.T, name string, probe ...string) string {
+	t.Helper()
+	return clientProgram(name, probe...).Need(t)
+}
+
+// needHiredis returns the path of a C compiler that has hiredis, or skips the test.
+func needHiredis(t *testing.T) string {
+	t.Helper()
+	return needClient(t, "gcc", "-E", "-include", "hiredis/hiredis.h", "-")
 }
 
 const (

@@ -7,6 +7,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestClientsThroughChanges: failover clients and all cluster-aware clients write and read
@@ -14,12 +16,12 @@ import (
 // and a live one, does a rolling restart, and shrinks to three. Only requests in flight to the
 // killed node may fail, and no acknowledged write is lost.
 //
-// Under -short, and for the seldom used placements, each change happens once, and no live node
+// Except in make test-long, and for the seldom used placements, each change happens once, and no live node
 // is replaced.
 func TestClientsThroughChanges(t *testing.T) {
 	t.Parallel()
-	t.Run("equal", func(t *testing.T) { testChanges(t, "equal", testing.Short()) })
-	if testing.Short() {
+	t.Run("equal", func(t *testing.T) { testChanges(t, "equal", !testenv.IsLong()) })
+	if !testenv.IsLong() {
 		return
 	}
 	t.Run("fixed", func(t *testing.T) { testChanges(t, "fixed", true) })

@@ -11,13 +11,15 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestPrometheusWatchesACluster: with a real Prometheus, every query of the dashboard and the rules
 // works, a healthy cluster has no alert, and each fault gives its one alert.
 func TestPrometheusWatchesACluster(t *testing.T) {
 	t.Parallel()
-	program := needPrometheus(t, "prometheus")
+	program := testenv.Need(t, "prometheus")
 	dir := t.TempDir()
 	settings := filepath.Join(dir, "node.toml")
 	putFile(t, settings, "")
@@ -179,7 +181,7 @@ func (p *prometheus) checkPanelData(expr, legend string) error {
 // TestAlertRules runs Prometheus's own checks, and the scenarios that take hours in real time.
 func TestAlertRules(t *testing.T) {
 	t.Parallel()
-	promtool := needPrometheus(t, "promtool")
+	promtool := testenv.Need(t, "promtool")
 	for _, args := range []string{"check config prometheus.yml", "check rules alerts.yml", "test rules alerts_test.yml"} {
 		cmd := exec.Command(promtool, strings.Fields(args)...)
 		cmd.Dir = filepath.Join(root, monitoringFolder)

@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/gomodule/redigo/redis"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // The load of TestSteadyUnderLoad: far more requests are in flight than the nodes can serve
@@ -41,7 +43,7 @@ func TestSteadyUnderLoad(t *testing.T) {
 	} {
 		t.Run(k.name, func(t *testing.T) {
 			if k.long {
-				longOnly(t)
+				testenv.Long(t)
 			}
 			schedule(t, few)
 			c := startCluster(t, k.nodes, "--durability", k.durability)

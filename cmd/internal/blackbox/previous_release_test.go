@@ -11,6 +11,8 @@ import (
 	"strings"
 	"sync"
 	"testing"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // previousFile names the commit of the previous release.
@@ -46,8 +48,9 @@ var releaseBuilds sync.Map
 // one is left to make test-long.
 func binaryOf(t *testing.T, commit string) string {
 	t.Helper()
+	testenv.Medium(t)
 	if commit != previousCommit(t) && commit != protocol4 {
-		longOnly(t)
+		testenv.Long(t)
 	}
 	build, _ := releaseBuilds.LoadOrStore(commit, sync.OnceValues(func() (string, error) { return buildRelease(commit) }))
 	program, err := build.(func() (string, error))()

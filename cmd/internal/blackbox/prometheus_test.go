@@ -8,7 +8,6 @@ import (
 	"net/http"
 	"net/url"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"regexp"
 	"slices"
@@ -27,16 +26,6 @@ func monitoringFile(t *testing.T, name string) string {
 		t.Fatal(err)
 	}
 	return string(text)
-}
-
-// needPrometheus returns the path of a program of Prometheus, or skips the test.
-func needPrometheus(t *testing.T, program string) string {
-	t.Helper()
-	path, err := exec.LookPath(program)
-	if err != nil {
-		t.Skipf("%s is not installed: it is in Debian's package prometheus", program)
-	}
-	return path
 }
 
 // prometheus is a real Prometheus that scrapes a lab's nodes from the clients' host.

@@ -73,6 +73,7 @@ func (s *server) awaitRollout() {
 // tools.
 func (s *server) wantClusterState(state string) {
 	s.t.Helper()
+	needClient(s.t, "redis-cli")
 	covered := map[string]string{"ok": "[OK] All 16384 slots covered.", "fail": "[ERR] Not all 16384 slots are covered by nodes."}[state]
 	for _, port := range []int{s.port, s.port + 3000} {
 		eventually(s.t, fmt.Sprintf("CLUSTER INFO of port %d says %s", port, state), func() error {

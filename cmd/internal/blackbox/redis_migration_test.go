@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestServeRedisConf starts a node with the file that Debian's redis-server has, where it is
@@ -20,7 +22,7 @@ func TestServeRedisConf(t *testing.T) {
 	if err := os.WriteFile(file, append(text, "\nrequirepass \"a b\"\nmaxclients 77\ntimeout 100"...), 0o600); err != nil {
 		t.Fatal(err)
 	}
-	socket := filepath.Join(t.TempDir(), "s")
+	socket := filepath.Join(testenv.SocketDir(t), "s")
 	s := newServer(t, "n1", freePorts(t, 1), "--config", file, "--unixsocket", socket)
 	s.pass = "a b"
 	for _, want := range []string{"100", "200"} { // the second start reads what CONFIG REWRITE wrote

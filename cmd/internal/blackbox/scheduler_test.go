@@ -10,6 +10,8 @@ import (
 	"testing"
 	"testing/synctest"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // schedClass is a scheduling class: how many other tests may run while a test's nodes run.
@@ -83,6 +85,7 @@ var thisMachine = newScheduler()
 // A test calls it itself, first of all, only if it asserts latencies on loopback, or has to be alone.
 func schedule(t *testing.T, c schedClass) {
 	t.Helper()
+	testenv.Medium(t)
 	begun := time.Now()
 	if !thisMachine.enter(t.Name(), c) {
 		return
@@ -94,7 +97,7 @@ func schedule(t *testing.T, c schedClass) {
 			fmt.Printf("%s: done after %v\n", t.Name(), time.Since(entered).Round(100*time.Millisecond))
 		}
 	})
-	t.Attr("queued", entered.Sub(begun).String()) // for cmd/internal/timedtest
+	t.Attr("queued", entered.Sub(begun).String()) // for cmd/internal/testreport
 }
 
 // enter waits for admission. It returns false at once if the test, or its parent, is admitted
@@ -133,19 +136,10 @@ func (m *scheduler) crowded() bool {
 	return m.owners == many
 }
 
-// longOnly leaves a test, or a part of one, to make test-long. Such a test checks little that
-// others do not, and takes too long to run for every change.
-func longOnly(t *testing.T) {
-	t.Helper()
-	if testing.Short() {
-		t.Skip("left to make test-long")
-	}
-}
-
 // tooSlow reports whether a latency is over its bound, and must fail the test. On a shared machine
 // real time says little, so only make test-long judges it. The simulation checks the same bounds in
 // virtual time, for every change.
-func tooSlow(took, bound time.Duration) bool { return took > bound && !testing.Short() }
+func tooSlow(took, bound time.Duration) bool { return took > bound && testenv.IsLong() }
 
 func (m *scheduler) leave(name string) {
 	m.mu.Lock()

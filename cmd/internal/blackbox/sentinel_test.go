@@ -17,6 +17,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/netlab"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 const (
@@ -74,7 +75,7 @@ func TestSentinelFailover(t *testing.T) {
 	for _, fault := range nodeFaults() {
 		t.Run(fault.name, func(t *testing.T) { // one at a time: each runs some twenty processes
 			if fault.long {
-				longOnly(t)
+				testenv.Long(t)
 			}
 			table.add(fault.name, failOver(t, libraries, fault))
 		})

@@ -17,6 +17,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/netlab"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // branch is the programs of a shop in one site. testdata/clients has them as py/shop.py and js/home.mjs.
@@ -217,7 +218,7 @@ func (c twoSites) cutAndDiverge() (wantConverged func()) {
 // and the tombstones of its new keys, and all nodes restart during it.
 func TestSitesAfterASuspension(t *testing.T) {
 	t.Parallel()
-	longOnly(t)
+	testenv.Long(t)
 	c := startEast(t, "--site-suspend-after", "10s")
 	c.addWest()
 	wantConverged := c.cutAndDiverge()
@@ -252,7 +253,7 @@ func TestSitesAfterASuspension(t *testing.T) {
 // and errors (227).
 func TestSitesCountThroughRestarts(t *testing.T) {
 	t.Parallel()
-	longOnly(t)
+	testenv.Long(t)
 	c := startEast(t)
 	c.addWest()
 	var acked, failed atomic.Int64
@@ -323,7 +324,7 @@ func TestSitesCountThroughRestarts(t *testing.T) {
 // it once. Further copies, from hints and the Merkle exchange, would share the link, and all be too late.
 func TestLargeValueOverASlowLink(t *testing.T) {
 	t.Parallel()
-	longOnly(t)
+	testenv.Long(t)
 	const size = 3 << 20
 	c := startEast(t)
 	c.addWest()

@@ -14,6 +14,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 const (
@@ -86,7 +88,7 @@ func (l *ledger) transfers() (byClient []int64) {
 func checkLedger(t *testing.T, file string, acked []int64) {
 	t.Helper()
 	ctx, stop := context.WithCancel(t.Context())
-	socket := filepath.Join(t.TempDir(), "s")
+	socket := filepath.Join(testenv.SocketDir(t), "s")
 	server := exec.CommandContext(ctx, "redis-server", "--port", "0", "--unixsocket", socket, "--save", "",
 		"--dir", filepath.Dir(file), "--dbfilename", filepath.Base(file))
 	if err := server.Start(); err != nil {
@@ -121,8 +123,8 @@ func checkLedger(t *testing.T, file string, acked []int64) {
 // four nodes, none has all slots.
 func TestBackupsUnderLoadAddUp(t *testing.T) {
 	t.Parallel()
-	cli := needClient(t, "redis-cli", "--version")
-	needClient(t, "redis-server", "--version")
+	cli := needClient(t, "redis-cli")
+	needClient(t, "redis-server")
 	schedule(t, few)
 	c := startCluster(t, 4)
 	for list := range ledgerLists {

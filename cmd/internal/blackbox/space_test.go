@@ -6,6 +6,8 @@ import (
 	"os"
 	"path/filepath"
 	"testing"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // tableBytes returns the size of a node's tables and blob files on disk.
@@ -23,9 +25,7 @@ func (s *server) tableBytes() (n int64) {
 // However data is removed, it leaves the disk, although nothing else is written.
 func TestSpaceComesBack(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("expired keys are collected after 20 seconds")
-	}
+	testenv.Long(t) // expired keys are collected after 20 seconds
 	const values, size = 160, 64 << 10
 	set := func(i int, v []byte) []any { return []any{"SET", i, v} }
 	hset := func(i int, v []byte) []any { return []any{"HSET", "k", i, v} }

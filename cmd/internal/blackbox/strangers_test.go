@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // guarded returns the flags of a node with a password, and with far fewer places for clients than a
@@ -124,9 +126,7 @@ func clientHello(t *testing.T, config *tls.Config) string {
 // client of the flooded port is served during the flood, behind the connections that are queued.
 func TestStrangersOnOtherPorts(t *testing.T) {
 	t.Parallel()
-	if testing.Short() {
-		t.Skip("thousands of TLS handshakes take over ten seconds of CPU")
-	}
+	testenv.Long(t) // thousands of TLS handshakes take over ten seconds of CPU
 	s, config := startOnAllPorts(t)
 	hello := clientHello(t, config)
 	// A record of 16 KiB that begins a ClientHello of 64 KiB, and most of a second record.

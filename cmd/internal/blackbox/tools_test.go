@@ -69,7 +69,7 @@ func piped(commands int) string {
 // cluster ports as on a Redis Cluster.
 func TestTools(t *testing.T) {
 	t.Parallel()
-	cli, bench := needClient(t, "redis-cli", "--version"), needClient(t, "redis-benchmark", "--version")
+	cli, bench := needClient(t, "redis-cli"), needClient(t, "redis-benchmark")
 	c := startCluster(t, 3)
 	node := func(i int, args ...string) []string {
 		return append([]string{cli, "-p", strconv.Itoa(c.n(i).port)}, args...)

@@ -10,11 +10,14 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // Clients of all nodes that watch a key, read it and write it back lose no update, and no
 // transaction sees half of another one.
 func TestTransactions(t *testing.T) {
+	testenv.Short(t)
 	t.Parallel()
 	schedule(t, few)
 	c := startCluster(t, 5)

@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // saveText writes a file that a node reads.
@@ -192,7 +194,7 @@ func TestUserLinesOfRedisConf(t *testing.T) {
 // still be rolled back.
 func TestACLFileAcrossReleases(t *testing.T) {
 	t.Parallel()
-	longOnly(t)
+	testenv.Long(t)
 	const first, second = "user ann on >1 +@all\n", "user ann on >2 +@all\n"
 	previous, c := binaryOf(t, protocol4), newCluster(t, 3, "--aclfile", "users.acl")
 	for _, s := range c.nodes {

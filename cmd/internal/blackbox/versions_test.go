@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/netlab"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // The settings of the shop in TestVersionsSeen, which counts the versions of its carts.
@@ -39,7 +40,7 @@ func versionsTime(t *testing.T) time.Duration {
 // paper. Every item that was acknowledged is in its cart at the end.
 func TestVersionsSeen(t *testing.T) {
 	t.Parallel()
-	longOnly(t) // each of its faults has a test of its own
+	testenv.Long(t) // each of its faults has a test of its own
 	c := startLab(t, 5)
 	d := versionsTime(t)
 	l := startWork(t, c, d+loadLongest, func(w *worker) { w.shop() })

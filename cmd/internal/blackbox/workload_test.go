@@ -126,7 +126,7 @@ func TestHotKeysAndSlowCommands(t *testing.T) {
 		t.Errorf("OBJECT FREQ without an LFU policy: %v", err)
 	}
 	n3.do("CONFIG", "SET", "maxmemory-policy", "allkeys-lfu")
-	cli := needClient(t, "redis-cli", "--version")
+	cli := needClient(t, "redis-cli")
 	awaitHot("redis-cli --hotkeys", func() error {
 		out, err := exec.CommandContext(t.Context(), cli, "-h", n3.host, "-p", strconv.Itoa(n3.port), "--hotkeys").CombinedOutput()
 		_, summary, _ := strings.Cut(string(out), "hot key found with counter")

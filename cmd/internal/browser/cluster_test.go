@@ -13,6 +13,8 @@ import (
 	"testing"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // Ports are counted up from a random one, above those of the black-box tests and below the kernel's
@@ -50,7 +52,7 @@ type node struct {
 // there is no browser.
 func startCluster(t *testing.T, size int, password string, args ...string) []*node {
 	if chromium == "" {
-		t.Skip("chromium is not installed")
+		testenv.Need(t, "chromium") // ends the test
 	}
 	var names, seeds []string
 	for i := range size {

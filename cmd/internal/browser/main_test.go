@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 const (
@@ -31,7 +33,7 @@ func TestMain(m *testing.M) {
 
 func runTests(m *testing.M) error {
 	for _, name := range []string{"chromium", "google-chrome"} {
-		if path, err := exec.LookPath(name); err == nil && chromium == "" {
+		if path, err := (testenv.Program{Name: name}).Find(); err == nil && chromium == "" {
 			chromium = path
 		}
 	}

@@ -10,7 +10,7 @@ import (
 // programs set for a service of this name.
 func TestUnknownVariables(t *testing.T) {
 	known := []string{"DYNARING_N", "DYNARING_DATA_DIR"}
-	fine := []string{"PATH=/bin", "DYNARING_N=3", "DYNARING_DATA_DIR=d", "DYNARING=x", "DYNARING_TEST_CLIENTS=required",
+	fine := []string{"PATH=/bin", "DYNARING_N=3", "DYNARING_DATA_DIR=d", "DYNARING=x", "DYNARING_TEST_PROGRAMS=required",
 		"DYNARING_SERVICE_HOST=10.0.0.1", "DYNARING_SERVICE_PORT_REDIS=6379", "DYNARING_PORT=tcp://10.0.0.1:6379",
 		"DYNARING_PORT_6379_TCP_ADDR=10.0.0.1", "DYNARING_0_PORT_6379_TCP=tcp://10.0.0.1:6379"}
 	if err := unknownVariables(fine, known); err != nil {

@@ -12,6 +12,8 @@ import (
 	"syscall"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // laterVersion is the version to which TestDebian upgrades.
@@ -19,10 +21,13 @@ const laterVersion = "99.0.0"
 
 // TestDebian takes the real .deb through its life, in a fresh Debian that runs systemd.
 func TestDebian(t *testing.T) {
-	if testing.Short() || os.Geteuid() != 0 {
-		t.Skip("needs root and some minutes: make test-release")
+	testenv.Long(t)
+	if os.Geteuid() != 0 {
+		t.Skip("a fresh Debian needs root")
 	}
-	requirePrograms(t, "mmdebstrap", "systemd-nspawn", "nsenter", "pgrep")
+	for _, name := range []string{"mmdebstrap", "systemd-nspawn", "nsenter", "pgrep"} {
+		testenv.Need(t, name)
+	}
 	t.Parallel()
 	version := strings.TrimSpace(readFile(t, repository+"/cmd/dynaring/VERSION"))
 	m := bootDebian(t, map[string]string{

@@ -15,6 +15,8 @@ import (
 	"testing"
 
 	"golang.org/x/tools/txtar"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 const (
@@ -70,21 +72,10 @@ func readFile(t *testing.T, path string) string {
 	return string(content)
 }
 
-// requirePrograms skips the test unless the programs are installed.
-func requirePrograms(t *testing.T, names ...string) {
-	t.Helper()
-	for _, name := range names {
-		if _, err := exec.LookPath(name); err != nil {
-			t.Skipf("%s is not installed", name)
-		}
-	}
-}
-
 // runProgram returns the output of a program that must succeed.
 func runProgram(t *testing.T, name string, args ...string) string {
 	t.Helper()
-	requirePrograms(t, name)
-	out, err := exec.Command(name, args...).CombinedOutput()
+	out, err := exec.Command(testenv.Need(t, name), args...).CombinedOutput()
 	if err != nil {
 		t.Fatalf("%s %s: %v\n%s", name, strings.Join(args, " "), err, out)
 	}

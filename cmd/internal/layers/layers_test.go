@@ -44,7 +44,7 @@ var lines = [][]string{
 	{"cmd/internal/cli/connect", "cmd/internal/cli/progress", "cmd/internal/cli/reference"},
 	{
 		"cmd/internal/balance", "cmd/internal/cli", "cmd/internal/cli/fork", "cmd/internal/layers", "cmd/internal/netlab",
-		"cmd/internal/replay", "cmd/internal/sim/memdisk", "cmd/internal/timedtest",
+		"cmd/internal/replay", "cmd/internal/sim/memdisk", "cmd/internal/testreport",
 	},
 	{"cmd/internal/cli/aof"},
 
@@ -148,13 +148,14 @@ var lines = [][]string{
 		"storage/bytesize", "storage/cleanstop", "storage/codec", "storage/histogram", "storage/inventory",
 		"storage/listpos", "storage/writeback",
 	},
+	{"storage/testenv"},
 }
 
 // folders are the top-level folders with code, the highest first.
 var folders = []string{"cmd", "resp", "antientropy", "coordinator", "replica", "ring", "storage"}
 
 // outside are packages that see dynaring only as its users do.
-var outside = []string{"cmd/internal/blackbox", "cmd/internal/layers", "cmd/internal/netlab", "cmd/internal/replay", "resp/fidelity"}
+var outside = []string{"cmd/internal/blackbox", "cmd/internal/layers", "cmd/internal/netlab", "cmd/internal/replay", "resp/fidelity", "storage/testenv"}
 
 // pure packages do no I/O and start no goroutine.
 var pure = []string{
@@ -171,8 +172,11 @@ var impure = []string{"os", "net", "syscall", "log", "os/exec", "net/http", "io/
 // testOnly are libraries that belong into tests.
 var testOnly = []string{
 	"testing", "pgregory.net/rapid", "github.com/cockroachdb/datadriven",
-	"github.com/rogpeppe/go-internal/testscript",
+	"github.com/rogpeppe/go-internal/testscript", module + "/storage/testenv",
 }
+
+// testSupport are the packages that may use them outside their own tests.
+var testSupport = []string{"cmd/internal/sim", "cmd/internal/testreport", "resp/fidelity", "storage/testenv"}
 
 // topLevel are the folders of the repository.
 var topLevel = []string{"antientropy", "cmd", "coordinator", "docs", "packaging", "replica", "resp", "ring", "storage", "testdata"}
@@ -307,7 +311,7 @@ func TestDocsNameSubpackages(t *testing.T) {
 // TestListsNameRealPackages keeps a renamed package from silently losing its checks.
 func TestListsNameRealPackages(t *testing.T) {
 	_, pkgs := list(t)
-	for _, name := range slices.Concat(slices.Concat(lines...), outside, pure) {
+	for _, name := range slices.Concat(slices.Concat(lines...), outside, pure, testSupport) {
 		if !slices.ContainsFunc(pkgs, func(p pkg) bool { return p.name() == name }) {
 			t.Errorf("%s is listed here, but there is no such package", name)
 		}
@@ -317,8 +321,8 @@ func TestListsNameRealPackages(t *testing.T) {
 func TestOnlyTestsUseTestLibraries(t *testing.T) {
 	_, pkgs := list(t)
 	for _, p := range pkgs {
-		if p.name() == "cmd/internal/sim" {
-			continue // it builds clusters for tests
+		if slices.Contains(testSupport, p.name()) {
+			continue
 		}
 		for _, path := range p.Imports {
 			if slices.Contains(testOnly, path) {

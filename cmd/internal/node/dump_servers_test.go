@@ -3,38 +3,18 @@ package node
 import (
 	"fmt"
 	"net"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp/fidelity"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
-// otherServers returns the servers that values are exchanged with: redis-server, and
-// valkey-server or those in DYNARING_TEST_SERVERS, a list in the format of PATH.
-func otherServers() []string {
-	if list := os.Getenv("DYNARING_TEST_SERVERS"); list != "" {
-		return append(filepath.SplitList(list), "redis-server")
-	}
-	return []string{"redis-server", "valkey-server"}
-}
-
-func startServer(t *testing.T, program string) fidelity.Dial {
+func startServer(t *testing.T, program testenv.Program) fidelity.Dial {
 	t.Helper()
-	path, err := exec.LookPath(program)
-	if err != nil {
-		t.Skip(err)
-	}
-	dir, err := os.MkdirTemp("", "server") // the test's own directory is too long for a socket path
-	if err != nil {
-		t.Fatal(err)
-	}
-	t.Cleanup(func() { os.RemoveAll(dir) })
-	socket, stop, err := fidelity.Start(path, dir, fidelity.Needs{})
+	socket, stop, err := fidelity.Start(program.Need(t), testenv.SocketDir(t), fidelity.Needs{})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -64,7 +44,7 @@ var exchangedValues = []exchanged{
 // edgeStrings returns strings with lengths around each boundary between encodings.
 func edgeStrings() (all []string) {
 	edges := []int{1, 63, 125, 253, 4095, 8192, 16378, 16383, 65536}
-	if !testing.Short() {
+	if testenv.IsLong() {
 		edges = append(edges, 2097146)
 	}
 	for _, edge := range edges {
@@ -97,8 +77,8 @@ func withString(lines []string, s string) (commands [][]string) {
 // another server may refuse are streams with a string on whose encoding servers disagree.
 func TestValuesOfOtherServers(t *testing.T) {
 	t.Parallel()
-	for _, program := range otherServers() {
-		t.Run(program, func(t *testing.T) {
+	for _, program := range testenv.Servers {
+		t.Run(program.String(), func(t *testing.T) {
 			t.Parallel()
 			theirs := startServer(t, program)
 			_, ours := runServing(t)

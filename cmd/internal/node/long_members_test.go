@@ -6,6 +6,7 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // stem is longer than a key may be, and than the part of a name that the store's keys have.
@@ -13,9 +14,8 @@ var stem = strings.Repeat("x", 66_000)
 
 // TestLongMembersLikeRedis sends random commands on sorted sets whose members differ only at their ends.
 func TestLongMembersLikeRedis(t *testing.T) {
-	if t.Parallel(); testing.Short() {
-		t.Skip("left to make test-long")
-	}
+	t.Parallel()
+	testenv.Long(t)
 	randomLikeRedis(t, func(random *rand.Rand) []string {
 		words := onSortedSets(random, 12, "#")
 		for i, w := range words {

@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/certs/certstest"
 	"github.com/dynaring/dynaring/resp/fidelity"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // portTo returns a TCP port that proxies to a server, with TLS if secure is set.
@@ -143,9 +144,7 @@ func TestMigrateInScript(t *testing.T) {
 
 // MIGRATE moves keys that are too large to be read in a transaction.
 func TestMigrateLarge(t *testing.T) {
-	if testing.Short() {
-		t.Skip("it moves 70 MB")
-	}
+	testenv.Long(t) // it moves 70 MB
 	t.Parallel()
 	_, ours := runServing(t)
 	real := startRedis(t)

@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/resp/fidelity"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // This file compares a whole node with a real redis-server: the replies to all commands, and
@@ -23,11 +24,7 @@ import (
 func startRedis(t *testing.T) fidelity.Dial { return startRedisFor(t, fidelity.Needs{}) }
 
 func startRedisFor(t *testing.T, needs fidelity.Needs) fidelity.Dial {
-	path, err := needs.Server.Program()
-	if err != nil {
-		t.Skipf("SKIPPED: nothing to compare with: %v", err)
-	}
-	socket, stop, err := fidelity.Start(path, t.TempDir(), needs)
+	socket, stop, err := fidelity.Start(needs.Server.Program().Need(t), testenv.SocketDir(t), needs)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -5,6 +5,7 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestUsersOfOtherServers: a user with a rule about each command and category of another server
@@ -12,8 +13,8 @@ import (
 func TestUsersOfOtherServers(t *testing.T) {
 	t.Parallel()
 	n, _ := runServing(t)
-	for _, program := range otherServers() {
-		t.Run(program, func(t *testing.T) {
+	for _, program := range testenv.Servers {
+		t.Run(program.String(), func(t *testing.T) {
 			theirs := startServer(t, program)
 			names := sendAll(t, theirs, []string{"COMMAND", "LIST"}, []string{"ACL", "CAT"})
 			var commands [][]string
@@ -27,7 +28,7 @@ func TestUsersOfOtherServers(t *testing.T) {
 			for _, line := range sendAll(t, theirs, append(commands, []string{"ACL", "LIST"})...)[len(commands)].List() {
 				lines = append(lines, string(line.Bytes()))
 			}
-			users, err := n.aclParser().ParseLines(acl.SplitLines(program, strings.Join(lines, "\n")))
+			users, err := n.aclParser().ParseLines(acl.SplitLines(program.Name, strings.Join(lines, "\n")))
 			if err != nil || users.Len() <= len(commands) {
 				t.Errorf("of %d lines for %d names: %v", len(lines), len(commands), err)
 			}

@@ -9,6 +9,8 @@ import (
 	"regexp"
 	"strings"
 	"testing"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 var firstSeed = flag.Uint64("replay.seed", 1, "the first seed to try")
@@ -19,9 +21,7 @@ func startHost(t *testing.T, pkg string) *host {
 	if raceEnabled {
 		t.Skip("-race slows the compiler down tenfold, and sees nothing of what it compiles")
 	}
-	if testing.Short() {
-		t.Skip("left to make test-long: it compiles everything for WebAssembly")
-	}
+	testenv.Long(t) // it compiles everything for WebAssembly
 	dir := t.TempDir()
 	binary := filepath.Join(dir, "test.wasm")
 	if err := build(t.Context(), dir, pkg, binary); err != nil {

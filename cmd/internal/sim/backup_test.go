@@ -12,13 +12,13 @@ import (
 	"sync"
 	"testing"
 	"testing/cryptotest"
-	"testing/synctest"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/resp/rdbsync"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 const (
@@ -206,7 +206,7 @@ func TestBackups(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			defer startWatchdog("the backups")()
 			cryptotest.SetGlobalRandom(t, o.Seed)
-			synctest.Test(t, func(t *testing.T) { runBackups(t, o, faults, length, steps) })
+			simulate(t, func(t *testing.T) { runBackups(t, o, faults, length, steps) })
 		})
 	}
 	run("slow links", Options{Seed: 1, SyncHigh: time.Millisecond}, false, length, slowLinks)
@@ -214,7 +214,7 @@ func TestBackups(t *testing.T) {
 	first, runs := uint64(1), 1
 	if *simSeed != 0 {
 		first, runs = *simSeed, *simRuns
-	} else if testing.Short() {
+	} else if !testenv.IsLong() {
 		runs = 0
 	}
 	for seed := first; seed < first+uint64(runs); seed++ {

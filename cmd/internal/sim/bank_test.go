@@ -10,12 +10,12 @@ import (
 	"sync"
 	"testing"
 	"testing/cryptotest"
-	"testing/synctest"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // bank is a set of clients that run cross-slot transactions.
@@ -203,7 +203,7 @@ func (b *bank) check(client *Client) {
 // are also serializable, including during clean restarts.
 func TestBank(t *testing.T) {
 	seeds := []uint64{0, 1, 2, 3}
-	if testing.Short() {
+	if !testenv.IsLong() {
 		seeds = seeds[:3]
 	}
 	runBankSeeds(t, func(uint64) Sites { return Sites{} }, chosenSeeds(seeds))
@@ -212,7 +212,7 @@ func TestBank(t *testing.T) {
 // Transactions of several sites are whole in all of them in the end.
 func TestSitesBank(t *testing.T) {
 	seeds := []uint64{2, 1, 3}
-	if testing.Short() || raceEnabled {
+	if !testenv.IsLong() || raceEnabled {
 		seeds = seeds[:1]
 	}
 	runBankSeeds(t, func(seed uint64) Sites { return DrawSites(seed, 3) }, chosenSeeds(seeds))
@@ -223,7 +223,7 @@ func runBankSeeds(t *testing.T, draw func(uint64) Sites, seeds []uint64) {
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			defer startWatchdog("the bank")()
 			cryptotest.SetGlobalRandom(t, seed)
-			synctest.Test(t, func(t *testing.T) { runBank(t, seed, draw(seed)) })
+			simulate(t, func(t *testing.T) { runBank(t, seed, draw(seed)) })
 		})
 	}
 }

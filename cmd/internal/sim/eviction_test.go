@@ -11,12 +11,12 @@ import (
 	"sync"
 	"testing"
 	"testing/cryptotest"
-	"testing/synctest"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -78,7 +78,7 @@ func drawEvictionRun(seed uint64) evictionRun {
 // TestEvictionUnderFaults writes many times the bound under random faults, and checks the disks.
 func TestEvictionUnderFaults(t *testing.T) {
 	seeds := []uint64{1, 2, 3, 4, 5, 6, 7, 8, 9}
-	if testing.Short() || raceEnabled {
+	if !testenv.IsLong() || raceEnabled {
 		seeds = []uint64{2, 3}
 	}
 	runEvictionSeeds(t, drawEvictionRun, chosenSeeds(seeds))
@@ -87,9 +87,7 @@ func TestEvictionUnderFaults(t *testing.T) {
 // TestSitesEvictUnderFaults is TestEvictionUnderFaults with several sites. A hash that one site has
 // persisted must outlive its eviction and the purge in another (law 5 of sites).
 func TestSitesEvictUnderFaults(t *testing.T) {
-	if testing.Short() && *simSeed == 0 {
-		t.Skip("takes long")
-	}
+	testenv.Long(t)
 	runEvictionSeeds(t, func(seed uint64) evictionRun {
 		r := drawEvictionRun(seed)
 		r.sites, r.chaos.Join = DrawSites(seed, max(3, r.nodes-1)), nil
@@ -105,7 +103,7 @@ func runEvictionSeeds(t *testing.T, draw func(uint64) evictionRun, seeds []uint6
 			cryptotest.SetGlobalRandom(t, seed)
 			h := newCacheHistory(r.policy, r.db)
 			var res Result
-			synctest.Test(t, func(*testing.T) {
+			simulate(t, func(*testing.T) {
 				var err error
 				if res, err = r.do(h, log); err != nil {
 					res.Broken = append(res.Broken, err.Error())
@@ -287,7 +285,7 @@ func TestEvictionCheckerFindsViolations(t *testing.T) {
 // and all tombstones are collected.
 func TestNodeReturnsAfterMuchEviction(t *testing.T) {
 	policies := []string{"allkeys-random", "allkeys-lru"}
-	if testing.Short() {
+	if !testenv.IsLong() {
 		policies = policies[:1]
 	}
 	for _, policy := range policies {

@@ -8,12 +8,10 @@ import (
 	"math/rand/v2"
 	"net"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
@@ -25,6 +23,7 @@ import (
 	"github.com/dynaring/dynaring/resp/rdbsync"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // These tests give the file of SYNC to a real redis-server, and compare what clients read there
@@ -50,7 +49,7 @@ type exportRun struct {
 
 // inFilledCluster runs test on a settled cluster that has keys of all types and sizes.
 func inFilledCluster(t *testing.T, seed uint64, test func(r *exportRun)) {
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		slowRepairs := func(_ string, cfg *config.Config) { cfg.BackgroundRate = pace.MinRate }
 		r := &exportRun{NewCluster(Options{Seed: seed, Configure: slowRepairs}), t, rand.New(rand.NewPCG(seed, 0)), nil}
 		r.reader = r.Net.Host("backup", "127.0.2.31")
@@ -271,15 +270,7 @@ func withoutDerivedFields(reply any) any {
 
 // checkRedisLoads starts a redis-server on a file, and compares what it holds.
 func checkRedisLoads(t *testing.T, file []byte, want map[string]string) {
-	program, err := exec.LookPath("redis-server")
-	if err != nil {
-		t.Skip("redis-server is not installed")
-	}
-	dir, err := os.MkdirTemp("", "export") // the test's own directory is too long for a socket path
-	if err != nil {
-		t.Fatal(err)
-	}
-	defer os.RemoveAll(dir)
+	program, dir := testenv.Redis7.Need(t), testenv.SocketDir(t)
 	if err := os.WriteFile(filepath.Join(dir, "dump.rdb"), file, 0o600); err != nil {
 		t.Fatal(err)
 	}
@@ -317,7 +308,7 @@ func checkRedisLoads(t *testing.T, file []byte, want map[string]string) {
 func TestExportMergesReplicasAndHints(t *testing.T) {
 	t.Parallel()
 	seeds := uint64(4)
-	if testing.Short() {
+	if !testenv.IsLong() {
 		seeds = 1
 	}
 	for seed := range seeds {

@@ -6,7 +6,6 @@ import (
 	"regexp"
 	"slices"
 	"testing"
-	"testing/synctest"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
@@ -22,7 +21,7 @@ func TestFirstNodesWipedWhileFounding(t *testing.T) {
 	for step := range 8 {
 		t.Run(fmt.Sprint(step), func(t *testing.T) {
 			t.Parallel()
-			synctest.Test(t, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
 				c := NewCluster(Options{Seed: uint64(step), Listed: len(names), Configure: func(_ string, cfg *config.Config) {
 					cfg.FirstNodes = names
 				}})

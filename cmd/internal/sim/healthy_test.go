@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"testing"
 	"testing/cryptotest"
-	"testing/synctest"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
@@ -21,7 +20,7 @@ func settledCluster(t *testing.T, nodes int, seeds uint64, test func(t *testing.
 		t.Run(fmt.Sprint("seed=", seed), func(t *testing.T) {
 			defer startWatchdog(t.Name())()
 			cryptotest.SetGlobalRandom(t, seed)
-			synctest.Test(t, func(t *testing.T) {
+			simulate(t, func(t *testing.T) {
 				c := NewCluster(Options{Seed: seed, SyncLow: 100 * time.Microsecond, SyncHigh: time.Millisecond})
 				defer func() { succeed(t, c.Close()) }()
 				for i := range nodes {

@@ -11,6 +11,8 @@ import (
 	"sync/atomic"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // tracker is a RESP3 client that collects its invalidations.
@@ -137,7 +139,7 @@ func TestOneInvalidationPerChange(t *testing.T) {
 				}
 				for i, at := range names {
 					modes := []string{"NOLOOP", "BCAST NOLOOP", "", "BCAST"}
-					if testing.Short() {
+					if !testenv.IsLong() {
 						modes = modes[i%4:][:1]
 					}
 					changeAll(t, c, at, names[(i+1)%len(names)], modes...)

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"testing"
 	"testing/cryptotest"
-	"testing/synctest"
 	"time"
 
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -20,7 +19,7 @@ func inCluster(t *testing.T, names []string, test func(c *Cluster, ask func(at s
 // inClusterWith is inCluster with other options.
 func inClusterWith(t *testing.T, o Options, names []string, test func(c *Cluster, ask func(at string, words ...string) (any, error))) {
 	cryptotest.SetGlobalRandom(t, 1)
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		c := NewCluster(o)
 		defer func() {
 			if err := c.Close(); err != nil {

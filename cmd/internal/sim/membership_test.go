@@ -8,7 +8,6 @@ import (
 	"sync"
 	"testing"
 	"testing/cryptotest"
-	"testing/synctest"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/sim/memdisk"
@@ -19,7 +18,7 @@ import (
 // node leaves, and the other operator is told that the second node stays.
 func TestTwoLeavesAtOnce(t *testing.T) {
 	cryptotest.SetGlobalRandom(t, 1)
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		c := NewCluster(Options{Seed: 1})
 		defer func() {
 			if err := c.Close(); err != nil {
@@ -61,7 +60,7 @@ func TestTwoLeavesAtOnce(t *testing.T) {
 // writes since the removal, and nothing older.
 func TestLateWritesOfRemovedNodes(t *testing.T) {
 	cryptotest.SetGlobalRandom(t, 1)
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		c := NewCluster(Options{Seed: 1})
 		defer func() {
 			if err := c.Close(); err != nil {

@@ -66,7 +66,7 @@ func TestMutationsApply(t *testing.T) {
 // must pass without the patch and fail with it.
 func TestMutants(t *testing.T) {
 	if *simMutants == "" {
-		t.Skip("takes long: see `make mutants`")
+		t.Skip("left to make mutants")
 	}
 	root, all := mutations(t)
 	tree := t.TempDir()

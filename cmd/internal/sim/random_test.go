@@ -10,6 +10,8 @@ import (
 	"testing/cryptotest"
 	"testing/synctest"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 var (
@@ -44,13 +46,21 @@ func startWatchdog(what string) (stop func() bool) {
 	}).Stop
 }
 
+// simulate runs a cluster's test in virtual time. Such a test is medium, unless it begins with
+// testenv.Short.
+func simulate(t *testing.T, test func(*testing.T)) {
+	t.Helper()
+	testenv.Medium(t)
+	synctest.Test(t, test)
+}
+
 // TestRandom runs random faults under a random load and checks the invariants.
 func TestRandom(t *testing.T) {
 	seeds := fixedSeeds
 	switch {
 	case raceEnabled:
 		seeds = seeds[:4]
-	case testing.Short():
+	case !testenv.IsLong():
 		seeds = shortSeeds
 	}
 	runSeeds(t, Draw, chosenSeeds(seeds), "join", "leave", "remove", "replace", "set")
@@ -59,7 +69,7 @@ func TestRandom(t *testing.T) {
 // TestRandomSites is TestRandom with two or three sites, and faults of the link between them.
 func TestRandomSites(t *testing.T) {
 	seeds := []uint64{31, 23, 11, 20, 158, 33, 92, 98}
-	if testing.Short() || raceEnabled {
+	if !testenv.IsLong() || raceEnabled {
 		seeds = seeds[:2]
 	}
 	runSeeds(t, DrawWithSites, chosenSeeds(seeds))
@@ -121,7 +131,7 @@ func randomRun(t *testing.T, r Run) map[string]int {
 	log := new(Log)
 	var res Result
 	begin := time.Now()
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		var err error
 		res, err = r.Do(log)
 		if err != nil {

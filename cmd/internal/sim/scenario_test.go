@@ -5,6 +5,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -17,6 +18,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestScenario plays the scenarios in testdata/scenario, one cluster per file. A scenario may
@@ -74,9 +76,7 @@ func TestScenario(t *testing.T) {
 		if raceEnabled && slices.Contains(long, name) {
 			t.Skip("it would take minutes under -race, and is run without")
 		}
-		if testing.Short() && slices.Contains(longest, name) {
-			t.Skip("left to make test-long")
-		}
+		applyLevel(t, path)
 		defer startWatchdog(path)()
 		cryptotest.SetGlobalRandom(t, 1)
 		synctest.Test(t, func(t *testing.T) {
@@ -87,9 +87,18 @@ func TestScenario(t *testing.T) {
 	})
 }
 
-// longest are run only by make test-long. One of them takes minutes. Shorter scenarios and
-// random runs cover the same as the rest.
-var longest = []string{"fifty", "frozen", "refill", "restorejoin", "tworestores"}
+// applyLevel skips a scenario that is too long for this run. A scenario is medium, unless it has the
+// line "# level: short" or "# level: long".
+func applyLevel(t *testing.T, path string) {
+	switch text, err := os.ReadFile(path); {
+	case err != nil:
+		t.Fatal(err)
+	case strings.Contains(string(text), "# level: long\n"):
+		testenv.Long(t)
+	case !strings.Contains(string(text), "# level: short\n"):
+		testenv.Medium(t)
+	}
+}
 
 // long are scenarios in which background work goes on for a long time.
 var long = []string{

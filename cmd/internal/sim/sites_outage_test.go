@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // sealTime is how long the members take to seal a suspension.
@@ -171,8 +172,8 @@ func TestSitesHeldSuspension(t *testing.T) {
 func TestSitesLoseAllDisks(t *testing.T) {
 	for _, loss := range []string{"restore", "wipe", "setback"} {
 		t.Run(loss, func(t *testing.T) {
-			if testing.Short() && loss != "restore" {
-				t.Skip("one kind of loss will do")
+			if loss != "restore" {
+				testenv.Long(t) // one kind of loss will do
 			}
 			inTwoSites(t, nil, func(s *siteRun) {
 				inAllOfUS := func(faults ...string) {
@@ -221,9 +222,7 @@ func TestSitesLoadingAgain(t *testing.T) {
 // Of three sites, two take a home at once, and one of them gets it. Then one is away, and the other two
 // collect together.
 func TestSitesThree(t *testing.T) {
-	if testing.Short() {
-		t.Skip("the random runs have three sites too")
-	}
+	testenv.Long(t) // the random runs have three sites too
 	inSite(t, 2, nil, func(s *siteRun) {
 		s.addSite("us", 2)
 		s.addSite("ap", 1)

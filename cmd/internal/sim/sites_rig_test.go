@@ -6,7 +6,6 @@ import (
 	"strings"
 	"testing"
 	"testing/cryptotest"
-	"testing/synctest"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
@@ -32,7 +31,7 @@ type siteRun struct {
 func inSite(t *testing.T, nodes int, configure func(*config.Config), test func(*siteRun)) {
 	defer startWatchdog(t.Name())()
 	cryptotest.SetGlobalRandom(t, *simSeed)
-	synctest.Test(t, func(t *testing.T) {
+	simulate(t, func(t *testing.T) {
 		s := &siteRun{t: t, clients: map[string]*Client{}}
 		s.Cluster = NewCluster(Options{Seed: *simSeed, WAN: wanDelay, SuspendAfter: suspendAfter, Configure: func(_ string, cfg *config.Config) {
 			if configure != nil {

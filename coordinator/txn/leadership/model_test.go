@@ -5,6 +5,8 @@ import (
 	"math/rand/v2"
 	"slices"
 	"testing"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // This file models how package txn uses the Table on one slot (leadership.go and takeover.go there),
@@ -205,7 +207,7 @@ func play(seed uint64, without string) *cluster {
 func TestModel(t *testing.T) {
 	t.Parallel()
 	seeds := uint64(5000)
-	if testing.Short() {
+	if !testenv.IsLong() {
 		seeds = 400
 	}
 	updates := 0

@@ -6,6 +6,8 @@ import (
 	"strings"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // clauses are the rules that the protocol cannot do without.
@@ -211,7 +213,7 @@ func play(seed uint64, without string) []string {
 func TestModel(t *testing.T) {
 	t.Parallel()
 	seeds := uint64(10_000)
-	if testing.Short() {
+	if !testenv.IsLong() {
 		seeds = 400
 	}
 	if wrong := play(1071153178886, ""); wrong != nil { // a later write replicates one key of a one-slot transaction

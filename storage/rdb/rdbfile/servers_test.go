@@ -14,18 +14,16 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/storage/rdb"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
-// forEachServer runs a test with redis-server, and with each program in DYNARING_TEST_SERVERS.
+// forEachServer runs a test with each release of Redis and Valkey.
 func forEachServer(t *testing.T, test func(t *testing.T, program string)) {
 	t.Parallel()
-	for _, program := range append(filepath.SplitList(os.Getenv("DYNARING_TEST_SERVERS")), "redis-server") {
-		t.Run(program, func(t *testing.T) {
+	for _, program := range testenv.Servers {
+		t.Run(program.String(), func(t *testing.T) {
 			t.Parallel()
-			if _, err := exec.LookPath(program); err != nil {
-				t.Skip(err)
-			}
-			test(t, program)
+			test(t, program.Need(t))
 		})
 	}
 }
@@ -38,9 +36,7 @@ type server struct {
 
 // startServer starts a server that loads the given file, unless that is nil.
 func startServer(t *testing.T, program string, file []byte) server {
-	dir, err := os.MkdirTemp("", "rdb") // t.TempDir can be too long for a socket
-	must(t, err)
-	t.Cleanup(func() { os.RemoveAll(dir) })
+	dir := testenv.SocketDir(t)
 	if file != nil {
 		must(t, os.WriteFile(filepath.Join(dir, "dump.rdb"), file, 0o600))
 	}

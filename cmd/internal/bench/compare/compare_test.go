@@ -3,7 +3,6 @@ package compare
 import (
 	"errors"
 	"net"
-	"os/exec"
 	"strings"
 	"syscall"
 	"testing"
@@ -12,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/bench/load"
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
 	"github.com/dynaring/dynaring/cmd/internal/bench/system"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // sampleAt is a turn of one second in which SET had the given rate, and one request failed.
@@ -70,9 +70,7 @@ func TestUnknownLoadIsRefused(t *testing.T) {
 // A reply without a value counts as a failure. The turns are long enough to use up the stock.
 func TestPopsFindElements(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("redis-server"); err != nil {
-		t.Skip(err)
-	}
+	testenv.Need(t, "redis-server")
 	l, port := listen(t)
 	l.Close()
 	pop := load.RPop

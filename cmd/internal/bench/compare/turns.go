@@ -126,7 +126,7 @@ func startSystems(ctx context.Context, o measure.Options, specs []system.Spec) (
 		}
 		s, err := spec.Start(ctx, o)
 		if errors.Is(err, system.ErrMissing) {
-			fmt.Fprintf(os.Stderr, "%s is left out: %v; put it in PATH, or run `make deps peers` (Kvrocks needs micromamba)\n", spec.Name, err)
+			fmt.Fprintf(os.Stderr, "%s is left out: %v; put it in PATH, or run `make -k deps peers` (Kvrocks needs micromamba)\n", spec.Name, err)
 			continue
 		}
 		if err != nil {

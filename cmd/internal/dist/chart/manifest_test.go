@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"go.yaml.in/yaml/v3"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 const (
@@ -155,10 +157,7 @@ func (m manifest) nodeContainer() container {
 // runHelm returns what helm prints: its errors and warnings only if it fails.
 func runHelm(t *testing.T, args ...string) (string, error) {
 	t.Helper()
-	if _, err := exec.LookPath("helm"); err != nil {
-		t.Skip("helm is not installed: conda-forge has it as kubernetes-helm")
-	}
-	cmd := exec.Command("helm", args...)
+	cmd := exec.Command(testenv.Need(t, "helm"), args...)
 	cmd.Env = append(os.Environ(), "KUBECONFIG="+os.DevNull)
 	output, err := cmd.Output()
 	if exit, failed := errors.AsType[*exec.ExitError](err); failed {

@@ -11,6 +11,7 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"github.com/dynaring/dynaring/cmd/internal/dist/sandbox"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 const (
@@ -61,10 +62,7 @@ func TestComposeUsesThisVersionAndPublishesOnLoopback(t *testing.T) {
 
 func TestComposeAcceptsTheFile(t *testing.T) {
 	t.Parallel()
-	if _, err := exec.LookPath("docker-compose"); err != nil {
-		t.Skip("docker-compose is not installed")
-	}
-	out, err := exec.Command("docker-compose", "--file", composeFile, "config", "--quiet").CombinedOutput()
+	out, err := exec.Command(testenv.Need(t, "docker-compose"), "--file", composeFile, "config", "--quiet").CombinedOutput()
 	if err != nil {
 		t.Errorf("%v: %s", err, out)
 	}

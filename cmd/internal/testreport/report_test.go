@@ -19,18 +19,32 @@ func TestReport(t *testing.T) {
 {"Action":"output","Package":"m/a","Test":"TestFails","Output":"got 1, want 2\n"}
 {"Action":"pass","Package":"m/a","Test":"TestPasses","Elapsed":62.5}
 {"Action":"fail","Package":"m/a","Test":"TestFails","Elapsed":1}
+{"Action":"run","Package":"m/a","Test":"TestSkips"}
+{"Action":"output","Package":"m/a","Test":"TestSkips","Output":"    a_test.go:7: chatter\n"}
+{"Action":"output","Package":"m/a","Test":"TestSkips","Output":"    a_test.go:8: not installed: zsh\n"}
+{"Action":"output","Package":"m/a","Test":"TestSkips","Output":"--- SKIP: TestSkips (0.00s)\n"}
+{"Action":"skip","Package":"m/a","Test":"TestSkips"}
 {"Action":"output","Package":"m/a","Output":"FAIL m/a\n"}
 {"Action":"fail","Package":"m/a"}
 {"Action":"fail","Package":"m/b"}`
-	var out, times strings.Builder
-	if err := report(strings.NewReader(events), &out, &times); err != nil {
+	var out strings.Builder
+	if err := report(strings.NewReader(events), &out); err != nil {
 		t.Fatal(err)
 	}
-	if want := "c.go:1: does not compile\ngot 1, want 2\nFAIL m/a\npanic: timed out\n"; out.String() != want {
+	want := `c.go:1: does not compile
+got 1, want 2
+FAIL m/a
+panic: timed out
+
+1 tests and subtests passed. The slowest, in seconds:
+    2.5  a TestPasses
+Skipped:
+      1  not installed: zsh
+To install the missing programs, run: make deps
+FAILED: a TestFails
+`
+	if out.String() != want {
 		t.Errorf("it prints %q, want %q", out.String(), want)
-	}
-	if want := "2.5 a TestPasses\n1.0 a TestFails\n"; times.String() != want {
-		t.Errorf("the times are %q, want %q", times.String(), want)
 	}
 }
 

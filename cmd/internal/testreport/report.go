@@ -5,7 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"path"
 	"slices"
 	"strings"
 	"time"
@@ -26,12 +25,14 @@ type test struct {
 }
 
 // report reads events to their end. It copies to out the output of builds, packages, and tests that
-// fail or never end, and writes the tests' times to times.
-func report(events io.Reader, out, times io.Writer) error {
+// fail or never end, and then a summary.
+func report(events io.Reader, out io.Writer) error {
 	var running []*test
+	sum := summary{skipped: map[string]int{}}
 	for in := json.NewDecoder(events); ; {
 		var e event
 		if err := in.Decode(&e); errors.Is(err, io.EOF) {
+			sum.print(out)
 			return nil
 		} else if err != nil {
 			return fmt.Errorf("read the output of go test: %w", err)
@@ -49,6 +50,7 @@ func report(events io.Reader, out, times io.Writer) error {
 				return t.pkg == e.Package
 			})
 		case strings.HasPrefix(e.Output, "=== ") || e.Output == "PASS\n": // only -v prints these
+		case strings.HasSuffix(e.Output, "[no test files]\n"):
 		case at < 0:
 			fmt.Fprint(out, e.Output)
 		case e.Key == "queued":
@@ -57,7 +59,7 @@ func report(events io.Reader, out, times io.Writer) error {
 			if e.Action == "fail" {
 				printFailure(out, running[at].output.String())
 			}
-			fmt.Fprintf(times, "%.1f %s %s\n", max(0, e.Elapsed-running[at].queued.Seconds()), path.Base(e.Package), e.Test)
+			sum.add(running[at], e)
 			running = slices.Delete(running, at, at+1)
 		default:
 			running[at].output.WriteString(e.Output)

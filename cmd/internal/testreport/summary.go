@@ -1,0 +1,71 @@
+package main
+
+import (
+	"cmp"
+	"fmt"
+	"io"
+	"maps"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+
+	"github.com/dynaring/dynaring/storage/testenv"
+)
+
+// slowestShown is how many of the slowest tests a summary names.
+const slowestShown = 10
+
+// summary collects the results of tests and subtests.
+type summary struct {
+	passed  []timing
+	failed  []string
+	skipped map[string]int // by reason
+}
+
+type timing struct {
+	name    string
+	seconds float64
+}
+
+// lastMessage matches the first line of the last message that a test has logged.
+var lastMessage = regexp.MustCompile(`(?s:.*)\.go:\d+: (.*)`)
+
+// add records the event that ends a test.
+func (s *summary) add(t *test, end event) {
+	name := path.Base(t.pkg) + " " + t.name
+	switch end.Action {
+	case "pass":
+		s.passed = append(s.passed, timing{name, end.Elapsed - t.queued.Seconds()})
+	case "fail":
+		s.failed = append(s.failed, name)
+	case "skip":
+		reason := name
+		if m := lastMessage.FindStringSubmatch(t.output.String()); m != nil {
+			reason = cmp.Or(m[1], name)
+		}
+		s.skipped[reason]++
+	}
+}
+
+func (s *summary) print(out io.Writer) {
+	fmt.Fprintf(out, "\n%d tests and subtests passed. The slowest, in seconds:\n", len(s.passed))
+	slices.SortFunc(s.passed, func(a, b timing) int { return cmp.Compare(b.seconds, a.seconds) })
+	for _, t := range s.passed[:min(slowestShown, len(s.passed))] {
+		fmt.Fprintf(out, "%7.1f  %s\n", t.seconds, t.name)
+	}
+	if len(s.skipped) > 0 {
+		fmt.Fprintln(out, "Skipped:")
+	}
+	missing := false
+	for _, reason := range slices.Sorted(maps.Keys(s.skipped)) {
+		fmt.Fprintf(out, "%7d  %s\n", s.skipped[reason], reason)
+		missing = missing || strings.HasPrefix(reason, testenv.NotInstalled)
+	}
+	if missing {
+		fmt.Fprintln(out, "To install the missing programs, run: make deps")
+	}
+	for _, name := range s.failed {
+		fmt.Fprintln(out, "FAILED:", name)
+	}
+}
