@@ -208,7 +208,7 @@ func (e *Exchange) runRound(ctx context.Context, r round) {
 				return err
 			}
 			level := slog.LevelWarn
-			if remote := (*peer.RemoteError)(nil); errors.As(err, &remote) && remote.Code == peer.CodeNotOwner {
+			if isNotOwner(err) {
 				level = slog.LevelDebug // the two nodes learn of a change of owners at different times
 			}
 			e.opts.Logger.Log(ctx, level, "anti-entropy: cannot compare a slot, will try again", "peer", r.peer, "slot", slot, "err", err)

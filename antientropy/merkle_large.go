@@ -1,6 +1,7 @@
 package antientropy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // Large collections are never pushed. The replica that lacks part of one pulls it, page by
@@ -38,14 +40,10 @@ func (e *Exchange) pullCollection(ctx context.Context, from *remoteTree, k wire.
 		return err
 	}
 	err := e.store.PullCollection(ctx, k, func(ctx context.Context, rows uint32, after []byte) (wire.FieldsPage, error) {
-		body, err := from.ask(ctx, peer.KindFields, wire.AppendFieldsRequest(nil, k, rows, after))
-		if err != nil {
-			return wire.FieldsPage{}, err
-		}
-		return wire.DecodeFields(body)
+		return from.readFields(ctx, k, rows, after)
 	})
 	if errors.Is(err, replica.ErrGenerations) || errors.Is(err, replica.ErrNotLarge) && e.opts.WAN {
-		return e.pullInOneMessage(ctx, from, k)
+		return e.pullWhole(ctx, from, k)
 	}
 	return err
 }
@@ -61,22 +59,60 @@ func (e *Exchange) mergeRecentWrites(ctx context.Context, from *remoteTree, k wi
 	read, end := e.beginRead(k)
 	defer end()
 	remote, err := from.readCell(ctx, wire.Query{Key: k, Digest: local.Digest(), Observed: local.Observed(), Exchange: true}, false)
+	if isNotOwner(err) { // releases up to 0.10.0 hand out a stray only in pages
+		return false, nil
+	}
 	if err != nil || remote.Cell == nil {
 		return remote.Status == wire.Same && err == nil, err
 	}
 	return true, applyCells(ctx, e.store, []wire.KeyedCell{{Key: k, Cell: remote.Cell}}, read())
 }
 
-// pullInOneMessage is pullCollection for the rare collections that cannot be merged page by
+// pullWhole is pullCollection for the rare collections that cannot be merged page by
 // page, and for large values in another site.
-func (e *Exchange) pullInOneMessage(ctx context.Context, from *remoteTree, k wire.Key) error {
+func (e *Exchange) pullWhole(ctx context.Context, from *remoteTree, k wire.Key) error {
 	read, end := e.beginRead(k)
 	defer end()
-	remote, err := from.readCell(ctx, wire.Query{Key: k}, false)
+	unpaced := *from // a cell that has waited for the limiter may be too old to be stored
+	unpaced.limiter = pace.Unlimited{}
+	remote, err := unpaced.readCell(ctx, wire.Query{Key: k}, false)
+	if isNotOwner(err) {
+		remote.Cell, err = unpaced.readStray(ctx, k)
+	}
 	if err != nil || remote.Cell == nil {
 		return err
 	}
-	return applyCells(ctx, e.store, []wire.KeyedCell{{Key: k, Cell: remote.Cell}}, read())
+	cells := []wire.KeyedCell{{Key: k, Cell: remote.Cell}}
+	return cmp.Or(applyCells(ctx, e.store, cells, read()), from.limiter.Wait(ctx, pageBytes(cells)))
+}
+
+// readFields fetches one page of a large collection. Any node answers, whether it owns the key or not.
+func (r *remoteTree) readFields(ctx context.Context, k wire.Key, rows uint32, after []byte) (wire.FieldsPage, error) {
+	body, err := r.ask(ctx, peer.KindFields, wire.AppendFieldsRequest(nil, k, rows, after))
+	if err != nil {
+		return wire.FieldsPage{}, err
+	}
+	return wire.DecodeFields(body)
+}
+
+// readStray assembles a whole collection from its pages. That fails if the collection is written
+// meanwhile, which a stray rarely is.
+func (r *remoteTree) readStray(ctx context.Context, k wire.Key) (*version.Cell, error) {
+	page, err := r.readFields(ctx, k, 0, nil)
+	head, fields := page.Head, page.Fields
+	for err == nil && page.More {
+		page, err = r.readFields(ctx, k, page.RowSet, page.After())
+		fields = append(fields, page.Fields...)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if head != nil {
+		if whole := head.Join(fields); whole.Digest() == head.Digest() {
+			return whole, nil
+		}
+	}
+	return nil, replica.ErrNotLarge
 }
 
 // waitForInFlightWrite reports whether the local collection equals the peer's. If the peer's

@@ -111,6 +111,13 @@ func TestReadWiped(t *testing.T) {
 				t.Fatal(stripped)
 			}
 		}
+		held, _ := asker.read("k", 2)
+		for _, exchange := range []bool{true, false} {
+			body := wire.AppendRead(nil, []wire.Query{{Key: key("k"), Observed: held.Context().Past, Exchange: exchange}}, false)
+			if refused := wiped.RefuseUnowned(peer.KindRead, body, answer(func(peer.Reply) {})); refused == exchange {
+				t.Fatal("only anti-entropy may ask for missing writes", exchange)
+			}
+		}
 		wiped.setView(route.View{})
 		if _, err := asker.read("k", 3); err == nil {
 			t.Fatal("a node without a ring answered")

@@ -13,8 +13,10 @@ import (
 // and reports whether it did. A peer with an older ring may ask for cells that this node has
 // given up, or not received yet, and would conclude that they do not exist. It never blocks.
 //
-// Two kinds of read are let through. A read without values counts for no quorum, and shows what
+// Three kinds of read are let through. A read without values counts for no quorum, and shows what
 // a pending owner holds. A fallback read is safe because the asker does not trust its "absent".
+// Anti-entropy's read of the writes that a large collection lacks counts for no quorum either: an
+// owner sends it when this node returns the collection as a stray.
 func (rt *Router) RefuseUnowned(kind uint8, body []byte, from Answerer) bool {
 	r := rt.Ring()
 	if r == nil {
@@ -35,7 +37,8 @@ func (rt *Router) answersFor(r *ring.Ring, kind uint8, body []byte) bool {
 	case peer.KindRead:
 		asks, stripped, err := wire.DecodeRead(body)
 		return err != nil || stripped || wire.IsFallbackRead(body) || !slices.ContainsFunc(asks, func(a wire.Query) bool {
-			return !slices.Contains(r.Lookup(a.Key.Slot).Owners, rt.opts.Self)
+			missingWrites := a.Exchange && a.Observed != nil
+			return !missingWrites && !slices.Contains(r.Lookup(a.Key.Slot).Owners, rt.opts.Self)
 		})
 	case peer.KindScan:
 		s, err := wire.DecodeScan(body)

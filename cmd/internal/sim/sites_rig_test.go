@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 )
 
@@ -176,6 +177,26 @@ func (s *siteRun) awaitCollected(n int, sites ...string) {
 	for began := time.Now(); s.collected(sites...) < n; time.Sleep(time.Second) {
 		if time.Since(began) > awaitLimit {
 			s.t.Fatalf("%v have collected %d cells, want %d", sites, s.collected(sites...), n)
+		}
+	}
+}
+
+// status returns a node's answer to DCLUSTER STATUS.
+func (s *siteRun) status(node string) report.Status {
+	s.t.Helper()
+	reply, err := s.client(node).Do("DCLUSTER", "STATUS")
+	succeed(s.t, err)
+	status, err := report.Parse(reply)
+	succeed(s.t, err)
+	return status
+}
+
+// awaitStatus waits until the status at a node shows something.
+func (s *siteRun) awaitStatus(node, what string, shows func(report.Status) bool) {
+	s.t.Helper()
+	for began := time.Now(); !shows(s.status(node)); time.Sleep(time.Second) {
+		if time.Since(began) > awaitLimit {
+			s.t.Fatalf("%s does not show %s, but %v", node, what, s.status(node).Findings())
 		}
 	}
 }

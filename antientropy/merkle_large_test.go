@@ -1,0 +1,63 @@
+package antientropy
+
+import (
+	"fmt"
+	"sync/atomic"
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// A large collection is pulled from a node that does not own it, even if that node refuses all reads of
+// values, as release 0.10.0 does, and even at the lowest rate.
+func TestPullFromFormerOwner(t *testing.T) {
+	for name, ownGeneration := range map[string]bool{"page by page": false, "with concurrent generations": true} {
+		t.Run(name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				o := startCluster(t, 4)
+				defer o.close()
+				k := testKey(1)
+				p := o.View().Ring.Lookup(k.Slot)
+				owner, former := o.node(p.Owners[0]), o.node(p.Fallbacks()[0])
+				here, there := pagedHash(t, 101, ownGeneration), pagedHash(t, 102, ownGeneration)
+				want := version.Merge(here, there)
+				if want.CanSplit() == ownGeneration {
+					t.Fatal("the generations are not as the test needs them")
+				}
+				owner.put(wire.KeyedCell{Key: k, Cell: here})
+				former.put(wire.KeyedCell{Key: k, Cell: there})
+
+				net := &tap{Peers: owner.peers}
+				net.set(func(_ string, kind uint8, body []byte) error {
+					if kind == peer.KindRead && !wire.ParseRead(body).Stripped {
+						return &peer.RemoteError{Code: peer.CodeNotOwner, Text: "not an owner"}
+					}
+					return nil
+				})
+				from := &remoteTree{name: former.name, peers: net, limiter: pace.New(pace.Options{MaxRate: pace.MinRate}), bytes: new(atomic.Uint64)}
+				if err := owner.exchange.pullCollection(t.Context(), from, k); err != nil {
+					t.Fatal(err)
+				}
+				if !owner.has(k, want) {
+					t.Error("the owner does not have the merge of both copies")
+				}
+			})
+		})
+	}
+}
+
+// pagedHash returns a hash of several pages. With ownGeneration, it follows one that has expired.
+func pagedHash(t *testing.T, actor uint64, ownGeneration bool) *version.Cell {
+	w, fill := newMinter(actor), version.Edit{Kind: version.Hash}
+	for i := range 600 {
+		fill.Changes = append(fill.Changes, version.FieldChange{Name: fmt.Appendf(nil, "%d:%d", actor, i), Value: make([]byte, 4<<10)})
+	}
+	first := w.edit(t, nil, version.Edit{Kind: version.Hash, Changes: fill.Changes[:1], Expires: ownGeneration, Expiry: time.Now().UnixMilli() + 1})
+	time.Sleep(time.Second)
+	return version.Merge(first, w.edit(t, first, fill))
+}
