@@ -104,8 +104,13 @@ func (w *watcher) read(keys ...string) *watcher {
 
 // transfer runs MULTI and EXEC, to set two keys that were read to their old values -1 and +1.
 func (w *watcher) transfer(from, to string) error {
-	for k, by := range map[string]int{from: -1, to: 1} {
-		req := requestOf("set", k, strconv.Itoa(w.values[k]+by))
+	return w.exec(fmt.Sprint("set ", from, " ", w.values[from]-1), fmt.Sprint("set ", to, " ", w.values[to]+1))
+}
+
+// exec runs commands between MULTI and EXEC.
+func (w *watcher) exec(commands ...string) error {
+	for _, line := range commands {
+		req := command.Request{Args: argsOf(line)}
 		if _, err := w.Add(w.Env.Commands.Find(req.Args), req, time.Now().UnixMilli()); err != nil {
 			w.r.t.Fatal(err)
 		}
@@ -293,6 +298,38 @@ func TestUnreplicatedTransactionStaysAborted(t *testing.T) {
 			r.checkSum(second, accounts...)
 		})
 	}
+}
+
+// A watched transaction that may write several values has a commit record, so it stays aborted too. One
+// that writes a single value does without.
+func TestWatchedWritesNeedARecord(t *testing.T) {
+	t.Parallel()
+	bubble(t, 3, Options{}, func(r *rig) {
+		run := r.pipelines(false)
+		for _, c := range []struct {
+			fill         string
+			one, several []string
+		}{
+			{"SET k 1", []string{"SET k 2 EX 100", "INCR k; EXPIRE k 100", "DEL k"}, []string{"MSET k 1 {k}l 1"}},
+			{"HSET k f 1 g 1", []string{"HDEL k f", "HSET k f 2", "HINCRBY k f 1"}, []string{"HDEL k f g", "HSET k f 2 g 2", "HSET k f 2; EXPIRE k 100"}},
+			{"SADD k a b", []string{"SADD k c", "SREM k a", "SPOP k"}, []string{"SADD k c d", "SREM k a b", "SPOP k 2", "SUNIONSTORE k k"}},
+			{"RPUSH k 1 1 2", []string{"RPOP k", "LPUSH k 3"}, []string{"RPOP k 5", "LPUSH k 3 4", "LREM k 0 1", "LTRIM k 0 0", "SORT k STORE k"}},
+			{"ZADD k 1 a 2 b", []string{"ZADD k 3 c", "ZPOPMIN k"}, []string{"ZREM k a b", "ZPOPMAX k 2", "ZREMRANGEBYRANK k 0 1"}},
+			{"XADD k 1 f v; XADD k 2 f v", []string{"XDEL k 1"}, []string{"XDEL k 1 2", "XTRIM k MAXLEN 0"}},
+		} {
+			for _, commands := range slices.Concat(c.one, c.several) {
+				run(r.nodes["n1"], strings.Split("DEL k; "+c.fill, "; ")...)
+				time.Sleep(time.Second)
+				w := r.watcher(r.nodes["n1"])
+				w.watched = []txn.Watched{{Key: []byte("k"), State: w.ask(command.Watch, "k")}}
+				r.count(peer.KindCommitRecord)
+				err := w.exec(strings.Split(commands, "; ")...)
+				if recorded := r.count(peer.KindCommitRecord) > 0; err != nil || recorded != slices.Contains(c.several, commands) {
+					t.Errorf("%s has a commit record: %t, %v", commands, recorded, err)
+				}
+			}
+		}
+	})
 }
 
 // WATCH sees a write that only the leader has so far. The GET after it sees the write too, although

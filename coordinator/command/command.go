@@ -71,6 +71,9 @@ type Command struct {
 	// handler must then read the string with [Tx.Excerpt].
 	NeedsBytes func(c *Call) version.ByteRange
 
+	// OneElementArity is the most arguments, counted as for Arity, with which a write to a collection
+	// changes only one element; 0: it may always change several. See [Command.WritesOneValue].
+	OneElementArity int
 	// Replaces names the key that a multi-key command overwrites. Only its head is loaded.
 	Replaces Target
 	// CopiesKey marks a command that copies all of a key, which may take long.
@@ -158,6 +161,12 @@ func (c *Command) InOneSlot(args [][]byte) bool {
 // OnlyReads reports whether the command with these arguments changes nothing.
 func (c *Command) OnlyReads(args [][]byte) bool {
 	return c.Class == Reading || c.Replaces == LastKey && len(c.KeyPositions(args)) == 1 // SORT or GEORADIUS without STORE
+}
+
+// WritesOneValue reports whether a write with these arguments changes at most one string, or one element
+// of a collection. Deleting a key, or changing its expiry, counts as one value too.
+func (c *Command) WritesOneValue(args [][]byte) bool {
+	return len(args) <= c.OneElementArity || c.Kind == version.String && !c.IsMultiKey() && !c.Decompresses
 }
 
 // ReadsUndeclaredKeys reports whether a command may read keys that it does not name.

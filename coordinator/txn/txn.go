@@ -116,14 +116,15 @@ func writesMuch(calls []command.Call) bool {
 // replicated the writes, they surface after the restart, and each value loses to any newer write. One
 // value is then visible or not. Of two values, such as the halves of a transfer, one might be.
 func writesOneValue(calls []command.Call) bool {
-	const oneElement = 4 // arguments: command, key, field, value
 	var first *command.Call
 	for i := range calls {
 		switch c := &calls[i]; {
 		case c.Class == command.Reading:
-		case first == nil && (c.Kind == version.String || len(c.Args) <= oneElement):
+		case !c.WritesOneValue(c.Args):
+			return false
+		case first == nil:
 			first = c
-		case first == nil || c.Kind != version.String || quorum.KeyIDOf(c.Key) != quorum.KeyIDOf(first.Key):
+		case first.Kind != version.String || c.Kind != version.String || quorum.KeyIDOf(c.Key) != quorum.KeyIDOf(first.Key):
 			return false
 		}
 	}

@@ -22,7 +22,7 @@ var geoCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Store members with their coordinates", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.SortedSet, NeedsNames: scoredMembers, Parse: parseGeoAdd, Handler: zAdd,
+		Class: command.RMW, Kind: version.SortedSet, OneElementArity: 5, NeedsNames: scoredMembers, Parse: parseGeoAdd, Handler: zAdd,
 		Event: command.EventNamed("zadd"),
 	},
 	{

@@ -17,7 +17,7 @@ var hashCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Write fields", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: everySecondName, Parse: parseHSet, Handler: hSet,
+		Class: command.RMW, Kind: version.Hash, OneElementArity: 4, NeedsNames: everySecondName, Parse: parseHSet, Handler: hSet,
 	},
 	{
 		Spec: spec.Spec{
@@ -27,7 +27,7 @@ var hashCommands = []command.Command{
 			Summary: "HSET that answers OK", Cost: spec.PerItem,
 			Deprecated: "4.0.0", ReplacedBy: "HSET",
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: everySecondName, Parse: parseHSet, Handler: hMSet,
+		Class: command.RMW, Kind: version.Hash, OneElementArity: 4, NeedsNames: everySecondName, Parse: parseHSet, Handler: hMSet,
 		Event: command.EventNamed("hset"),
 	},
 	{
@@ -37,7 +37,7 @@ var hashCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW insert")},
 			Summary: "Write a field unless it exists", Cost: spec.Constant,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: oneName, Handler: hSetNX, Event: command.EventNamed("hset"),
+		Class: command.RMW, Kind: version.Hash, OneElementArity: 4, NeedsNames: oneName, Handler: hSetNX, Event: command.EventNamed("hset"),
 	},
 	{
 		Spec: spec.Spec{
@@ -121,7 +121,7 @@ var hashCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW delete")},
 			Summary: "Remove fields", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: allNames, Handler: removeNamed,
+		Class: command.RMW, Kind: version.Hash, OneElementArity: 3, NeedsNames: allNames, Handler: removeNamed,
 	},
 	{
 		Spec: spec.Spec{
@@ -130,7 +130,7 @@ var hashCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW access update")},
 			Summary: "Add an integer to a field", Cost: spec.Constant,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: oneName, Parse: parseHIncrBy, Handler: hIncrBy,
+		Class: command.RMW, Kind: version.Hash, OneElementArity: 4, NeedsNames: oneName, Parse: parseHIncrBy, Handler: hIncrBy,
 	},
 	{
 		Spec: spec.Spec{
@@ -139,7 +139,7 @@ var hashCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW access update")},
 			Summary: "Add a decimal to a field", Cost: spec.Constant,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: oneName, Parse: parseHIncrByFloat, Handler: hIncrByFloat,
+		Class: command.RMW, Kind: version.Hash, OneElementArity: 4, NeedsNames: oneName, Parse: parseHIncrByFloat, Handler: hIncrByFloat,
 	},
 	{
 		Spec: spec.Spec{

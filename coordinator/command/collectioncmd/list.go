@@ -21,7 +21,7 @@ var listCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW insert")},
 			Summary: "Push elements on the left", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.List, Handler: push(true),
+		Class: command.RMW, Kind: version.List, OneElementArity: 3, Handler: push(true),
 	},
 	{
 		Spec: spec.Spec{
@@ -30,7 +30,7 @@ var listCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW insert")},
 			Summary: "Push elements on the right", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.List, Handler: push(false),
+		Class: command.RMW, Kind: version.List, OneElementArity: 3, Handler: push(false),
 	},
 	{
 		Spec: spec.Spec{
@@ -39,7 +39,7 @@ var listCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW insert")},
 			Summary: "LPUSH, but never create the list", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.List, Handler: pushExisting(true), Event: command.EventNamed("lpush"),
+		Class: command.RMW, Kind: version.List, OneElementArity: 3, Handler: pushExisting(true), Event: command.EventNamed("lpush"),
 	},
 	{
 		Spec: spec.Spec{
@@ -48,7 +48,7 @@ var listCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW insert")},
 			Summary: "RPUSH, but never create the list", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.List, Handler: pushExisting(false), Event: command.EventNamed("rpush"),
+		Class: command.RMW, Kind: version.List, OneElementArity: 3, Handler: pushExisting(false), Event: command.EventNamed("rpush"),
 	},
 	{
 		Spec: spec.Spec{
@@ -57,7 +57,7 @@ var listCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW access delete")},
 			Summary: "Pop elements from the left", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.List, NeedsRanks: leftRanks, Parse: parsePop, Handler: pop(true),
+		Class: command.RMW, Kind: version.List, OneElementArity: 2, NeedsRanks: leftRanks, Parse: parsePop, Handler: pop(true),
 	},
 	{
 		Spec: spec.Spec{
@@ -66,7 +66,7 @@ var listCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW access delete")},
 			Summary: "Pop elements from the right", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.List, NeedsRanks: rightRanks, Parse: parsePop, Handler: pop(false),
+		Class: command.RMW, Kind: version.List, OneElementArity: 2, NeedsRanks: rightRanks, Parse: parsePop, Handler: pop(false),
 	},
 	{
 		Spec: spec.Spec{
@@ -103,7 +103,7 @@ var listCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Overwrite the element at a position", Cost: spec.Constant,
 		},
-		Class: command.RMW, Kind: version.List, NeedsRanks: indexRanks, Handler: lSet,
+		Class: command.RMW, Kind: version.List, OneElementArity: 4, NeedsRanks: indexRanks, Handler: lSet,
 	},
 	{
 		Spec: spec.Spec{
@@ -113,7 +113,7 @@ var listCommands = []command.Command{
 			Summary: "Put an element next to a given one", Cost: spec.ValueSize,
 			CostNote: "the list is read only up to the pivot",
 		},
-		Class: command.RMW, Kind: version.List, NeedsMatches: findPivot, Parse: parseLInsert, Handler: lInsert,
+		Class: command.RMW, Kind: version.List, OneElementArity: 5, NeedsMatches: findPivot, Parse: parseLInsert, Handler: lInsert,
 	},
 	{
 		Spec: spec.Spec{

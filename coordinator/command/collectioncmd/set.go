@@ -14,7 +14,7 @@ var setCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW insert")},
 			Summary: "Insert members", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Set, NeedsNames: allNames, Handler: sAdd,
+		Class: command.RMW, Kind: version.Set, OneElementArity: 3, NeedsNames: allNames, Handler: sAdd,
 	},
 	{
 		Spec: spec.Spec{
@@ -23,7 +23,7 @@ var setCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW delete")},
 			Summary: "Take members out", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Set, NeedsNames: allNames, Handler: removeNamed,
+		Class: command.RMW, Kind: version.Set, OneElementArity: 3, NeedsNames: allNames, Handler: removeNamed,
 	},
 	{
 		Spec: spec.Spec{
@@ -70,7 +70,7 @@ var setCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW access delete")},
 			Summary: "Take out members chosen at random", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Set, NeedsAll: true, Parse: parseSPop, Handler: sPop,
+		Class: command.RMW, Kind: version.Set, OneElementArity: 2, NeedsAll: true, Parse: parseSPop, Handler: sPop,
 	},
 	{
 		Spec: spec.Spec{

@@ -20,7 +20,7 @@ var zSetCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Insert members or change their scores", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.SortedSet, NeedsNames: scoredMembers, Parse: parseZAdd, Handler: zAdd,
+		Class: command.RMW, Kind: version.SortedSet, OneElementArity: 4, NeedsNames: scoredMembers, Parse: parseZAdd, Handler: zAdd,
 		Event: zAddEvent,
 	},
 	{
@@ -30,7 +30,7 @@ var zSetCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW access update")},
 			Summary: "Add to a member's score", Cost: spec.Constant,
 		},
-		Class: command.RMW, Kind: version.SortedSet, NeedsNames: secondName, Parse: parseZIncrBy, Handler: zIncrBy,
+		Class: command.RMW, Kind: version.SortedSet, OneElementArity: 4, NeedsNames: secondName, Parse: parseZIncrBy, Handler: zIncrBy,
 		Event: command.EventNamed("zincr"),
 	},
 	{
@@ -40,7 +40,7 @@ var zSetCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW delete")},
 			Summary: "Take members out", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.SortedSet, NeedsNames: allNames, Handler: removeNamed,
+		Class: command.RMW, Kind: version.SortedSet, OneElementArity: 3, NeedsNames: allNames, Handler: removeNamed,
 	},
 	{
 		Spec: spec.Spec{

@@ -48,7 +48,7 @@ var dumpCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "OW update")},
 			Summary: "RESTORE, as a Redis Cluster sends it", Cost: spec.ValueSize,
 		},
-		Class: command.RMW, Parse: parseRestore, Handler: restore,
+		Class: command.RMW, Parse: parseRestore, Handler: restore, Decompresses: true,
 		Touch: command.TouchRestores,
 	},
 }

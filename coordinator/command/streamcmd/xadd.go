@@ -41,7 +41,7 @@ var entryCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW delete")},
 			Summary: "Delete entries by ID", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Stream, Needs: xDelProjection, Handler: xDel,
+		Class: command.RMW, Kind: version.Stream, OneElementArity: 3, Needs: xDelProjection, Handler: xDel,
 	},
 	{
 		Spec: spec.Spec{

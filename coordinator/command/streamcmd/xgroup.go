@@ -65,7 +65,7 @@ var groupCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Acknowledge delivered entries", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Stream, Needs: ackProjection, Handler: xAck, Event: command.EventNamed(""),
+		Class: command.RMW, Kind: version.Stream, OneElementArity: 4, Needs: ackProjection, Handler: xAck, Event: command.EventNamed(""),
 	},
 }
 
