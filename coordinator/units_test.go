@@ -1,6 +1,7 @@
 package coordinator
 
 import (
+	"context"
 	"fmt"
 	"slices"
 	"strings"
@@ -10,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -171,4 +173,55 @@ func TestUnitOfReadsBesideAPartialRepair(t *testing.T) {
 			}
 		}
 	})
+}
+
+// Nor does it if a two-phase commit reaches the other owners first, and read repair carries one of its keys
+// ahead: to the leader, or to the replica that the leader asks. Before the commit, the MGET does not wait.
+func TestUnitOfReadsBesideTwoPhaseCommit(t *testing.T) {
+	t.Parallel()
+	for _, write := range []string{"set", "incrby"} {
+		for _, repaired := range [][]int{{0}, {2}, {0, 2}} { // of the owners
+			bubble(t, 3, Options{}, func(r *rig) {
+				run := r.pipelines(false)
+				r.realReads = true
+				leader, second, _ := r.ownersOf("{t}")
+				run(leader, "MSET {t}a 0 {t}b 0")
+				time.Sleep(time.Second)
+				wantMGet := func(want string, within time.Duration) {
+					began := time.Now()
+					if got := strings.Join(lastValues(t, run(leader, "MGET {t}a {t}b"), 2), " "); got != want || time.Since(began) > within {
+						t.Errorf("%s, repaired %v: MGET sees %s after %v, want %s", write, repaired, got, time.Since(began), want)
+					}
+				}
+				var reader sync.WaitGroup
+				w := r.watcher(second)
+				err := w.Transact(context.Background(), txn.Options{}, func(*txn.Txn) error {
+					w.ask(write, "{t}a", "7")
+					w.ask(write, "{t}b", "7")
+					wantMGet("0 0", 5*time.Millisecond)
+					r.setFate(func(from, to string, kind uint8) fate {
+						if from == second.name && kind != peer.KindCommitRecord {
+							return fate{delay: 100 * time.Millisecond}
+						} else if to == second.name && kind == peer.KindRead {
+							return fate{refuse: peer.ErrUnreachable}
+						}
+						return fate{}
+					})
+					reader.Go(func() {
+						time.Sleep(20 * time.Millisecond)
+						for _, at := range repaired {
+							cells := []wire.KeyedCell{{Key: key("{t}a"), Cell: second.holds("{t}a")}}
+							r.nodes[r.list("{t}").Owners[at]].replica.Apply(&replica.ApplyBatch{Cells: cells, Done: func(error) {}})
+						}
+						time.Sleep(time.Millisecond)
+						wantMGet("7 7", 100*time.Millisecond)
+					})
+					return nil
+				})
+				if reader.Wait(); err != nil {
+					t.Error(err)
+				}
+			})
+		}
+	}
 }

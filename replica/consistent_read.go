@@ -5,20 +5,34 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file lets a command such as MGET see several keys of a slot at one moment. Reads take no lock,
 // so a transaction can become visible between two of them. The reader detects that as with a seqlock,
 // and then reads the keys again on the slot's lane.
 
-// seqlock counts the groups that write several keys of one slot.
+// seqlock counts the groups that write several keys of one slot, and the ends of two-phase commits.
 type seqlock struct{ begun, ended atomic.Uint64 }
+
+// invalidateReads makes the reads that are under way count as torn.
+func (s *seqlock) invalidateReads() {
+	s.begun.Add(1)
+	s.ended.Add(1)
+}
 
 // BeginRead returns what [Replica.MayBeTorn] needs, before the first of several keys is read.
 func (r *Replica) BeginRead() (stamp uint64) { return r.multiKeyGroups.ended.Load() }
 
 // MayBeTorn reports whether the reads since BeginRead may have seen a part of a transaction.
 func (r *Replica) MayBeTorn(stamp uint64) bool { return r.multiKeyGroups.begun.Load() != stamp }
+
+// HasOwnWrite reports whether a cell has a write that this replica has prepared, or has superseded that
+// write. If the replica has begun a new incarnation since the prepare, the answer is always true.
+func (r *Replica) HasOwnWrite(cell, write *version.Cell) bool {
+	self := r.store.Actor()
+	return cell.Highest(self) >= write.Highest(self) && incrementsOf(cell, self) >= incrementsOf(write, self)
+}
 
 // ReadOnLane calls read between two groups of a slot's lane, ahead of the queue. It does not call
 // read if the lane is stopped, or stuck on its disk.

@@ -130,6 +130,7 @@ func (b *commitBatch) end(err error) { b.durable(err) }
 // lane's locks.
 func (b *commitBatch) shareApplied(w *work) {
 	r := b.txn.r
+	r.multiKeyGroups.invalidateReads() // repair may have brought the writes one by one, and left none to this group
 	r.lanes[r.laneOf(w, w.at(0))].releaseLocks(b.txn)
 	if b.left.Add(int32(-w.ops)) == 0 {
 		b.applied()

@@ -54,6 +54,9 @@ type Leadership interface {
 type SlotLocks interface {
 	// AnyLocked reports whether some slot is locked: the replica may then hold writes back.
 	AnyLocked() bool
+	// PreparedWrites returns the writes, in any slot, of the transaction that locks a slot. The caller
+	// must not change them.
+	PreparedWrites(slot uint16) []wire.KeyedCell
 	// WriteRefusal returns the error of writes that must not wait for a slot's lock; mostly nil.
 	WriteRefusal(slot uint16) error
 }

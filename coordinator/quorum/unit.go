@@ -2,34 +2,87 @@ package quorum
 
 import (
 	"slices"
+	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// rereadUnits reads the units among a group's items again, each at one moment, if a transaction has
-// become visible since they were last read.
-//
+// This file gives a unit of reads, such as an MGET of one slot, a snapshot without a lock. The unit runs
+// at the slot's leader, where every transaction that any replica has a part of is either stored or prepared.
+
+// commitPoll is how often a unit looks whether the commit that it waits for has arrived.
+const commitPoll = time.Millisecond
+
+const errCommitIsLate = command.Fault("NOQUORUM a transaction on these keys has not finished its commit in time, try again")
+
+// rereadUnits reads those units among a group's items again that may have seen a part of a transaction.
 // It is called once more if the peers' answers differ: they can have a part of a later transaction.
-// A unit runs at its slot's leader, which has the whole of that transaction by then.
 func (d *readDriver) rereadUnits(g *readGroup) {
-	if !d.hasUnits || !d.q.replica.MayBeTorn(g.stamp) {
+	if !d.hasUnits {
 		return
 	}
-	g.stamp = d.q.replica.BeginRead()
+	stamp := d.q.replica.BeginRead()
 	for from, to := 0, 0; from < len(g.items); from = max(to, from+1) {
 		slot, size := d.items[g.items[from]].key.Slot, 0
 		for to = from; to < len(g.items) && d.items[g.items[to]].inUnit && d.items[g.items[to]].key.Slot == slot; to++ {
 			size += footprint(d.items[g.items[to]].local)
 		}
 		if to-from > 1 && size <= serve.MaxAnswerBytes {
+			d.rereadUnit(g, slot, from, to)
+		}
+	}
+	g.stamp = stamp
+}
+
+// rereadUnit reads the unit g.items[from:to] again, at one moment, if a transaction has become visible
+// since it was last read.
+//
+// A two-phase commit goes to all owners at once, so repair or a peer's answer can bring one of its writes
+// while the others are only prepared here. The transaction is then past its commit point, and the unit
+// waits for the rest. It never waits for a transaction that is still running.
+func (d *readDriver) rereadUnit(g *readGroup, slot uint16, from, to int) {
+	for late := false; !late; late = time.Now().After(d.Last) {
+		prepared := d.q.locks.PreparedWrites(slot) // first: a transaction that has left these is in the seqlock
+		if d.q.replica.MayBeTorn(g.stamp) {
 			d.q.replica.ReadOnLane(slot, func() {
+				prepared = d.q.locks.PreparedWrites(slot)
 				for at := from; at < to; at++ {
 					d.rereadItem(g, at)
 				}
 			})
 		}
+		if !d.hasSeenAny(g, from, to, prepared) {
+			return
+		}
+		time.Sleep(commitPoll)
 	}
+	for _, n := range g.items[from:to] {
+		d.items[n].err = errCommitIsLate
+	}
+}
+
+// hasSeenAny reports whether the local replica or a peer has answered the unit g.items[from:to] with one of
+// the prepared writes.
+func (d *readDriver) hasSeenAny(g *readGroup, from, to int, prepared []wire.KeyedCell) bool {
+	if len(prepared) == 0 {
+		return false
+	}
+	places := make(map[KeyID][]int, to-from)
+	for at := from; at < to; at++ {
+		id := KeyIDOf(d.items[g.items[at]].key)
+		places[id] = append(places[id], at)
+	}
+	for _, write := range prepared {
+		for _, at := range places[KeyIDOf(write.Key)] {
+			peerHasIt := func(l *readLeg) bool { return !l.same && d.q.replica.HasOwnWrite(l.got[at].Cell, write.Cell) }
+			if d.q.replica.HasOwnWrite(d.items[g.items[at]].local, write.Cell) || slices.ContainsFunc(g.answers, peerHasIt) {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 // rereadItem reads an item's local cell again.

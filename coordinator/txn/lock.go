@@ -50,8 +50,8 @@ type lockState struct {
 	rotated                   time.Time // when released was last emptied
 }
 
-// lockHolder is a transaction that holds locks on this node. lockState.mu guards its flags and
-// refusal.
+// lockHolder is a transaction that holds locks on this node. lockState.mu guards its flags, its
+// refusal, and changes of its writes.
 type lockHolder struct {
 	quorum.Lock
 	coordinator string // "" is this node

@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
@@ -73,6 +74,20 @@ func (p *Participant) spawn(job func()) {
 
 // AnyLocked implements [quorum.SlotLocks].
 func (p *Participant) AnyLocked() bool { return p.locks.held.Load() > 0 }
+
+// PreparedWrites implements [quorum.SlotLocks].
+func (p *Participant) PreparedWrites(slot uint16) []wire.KeyedCell {
+	if !p.AnyLocked() {
+		return nil
+	}
+	t := &p.locks
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if id, ok := t.table.Holder(slot); ok && t.holders[id] != nil {
+		return t.holders[id].writes
+	}
+	return nil
+}
 
 // WriteRefusal implements [quorum.SlotLocks].
 func (p *Participant) WriteRefusal(slot uint16) error {

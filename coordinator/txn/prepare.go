@@ -35,7 +35,9 @@ func (p *Participant) prepareCommands(l *lockHolder, node string, m *Message) Re
 		l.Fail(m.Exec.Commands[i].Err)
 	}
 	l.lastPrepared, l.lastResponse = m, Response{Writes: l.Writes()}
+	p.locks.mu.Lock()
 	l.writes = append(l.writes, l.lastResponse.Writes...)
+	p.locks.mu.Unlock()
 	if err := l.Err(); err != nil {
 		l.lastResponse = p.failedResponse(node, err)
 	} else if !p.awaitConfirmed(l.lastResponse.Writes, m.Exec.W) {

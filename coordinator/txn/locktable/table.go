@@ -27,6 +27,7 @@ type Table struct {
 }
 
 type entry struct {
+	id      ID
 	slots   []uint16 // without duplicates
 	granted bool
 	expires time.Time // the end of the lease, unless it is renewed
@@ -43,7 +44,8 @@ func (t *Table) Acquire(id ID, slots []uint16, continues bool, until time.Time, 
 	case e == nil && continues:
 		return Lost
 	case e == nil:
-		if e = new(entry); t.entries == nil {
+		e = &entry{id: id}
+		if t.entries == nil {
 			t.entries, t.queues = map[ID]*entry{}, map[uint16][]*entry{}
 		}
 		t.entries[id] = e
@@ -87,6 +89,14 @@ func (t *Table) Release(id ID) (held bool) {
 func (t *Table) Holds(id ID, slots []uint16) bool {
 	e := t.entries[id]
 	return e != nil && e.granted && slices.ContainsFunc(slots, func(s uint16) bool { return len(t.queues[s]) > 0 && t.queues[s][0] == e })
+}
+
+// Holder returns the transaction that holds the lock on a slot.
+func (t *Table) Holder(slot uint16) (id ID, ok bool) {
+	if q := t.queues[slot]; len(q) > 0 && q[0].granted {
+		return q[0].id, true
+	}
+	return id, false
 }
 
 // Expired returns the holders and waiters whose leases have expired. It does not release them.
