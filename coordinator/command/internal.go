@@ -99,7 +99,7 @@ var internalCommands = []Command{
 	},
 	{
 		Spec: spec.Spec{Name: Restamp, Arity: 4}, Internal: true,
-		Class: Blind, Handler: restamp,
+		Class: RMW, Handler: restamp, // a new leader may have to fetch the write first
 	},
 }
 
@@ -134,7 +134,7 @@ func restamp(tx *Tx, c *Call) Reply {
 		return OK()
 	}
 	if change, ok := Restamped(tx.cell, made.Versions[0].Dot); ok {
-		change.Time = version.Timestamp(at)
+		change.Time, tx.txn = version.Timestamp(at), nil // not the time of this attempt, so that it is idempotent
 		tx.Apply(change)
 		tx.wrote = false // the keyspace event was published with the original write
 	}

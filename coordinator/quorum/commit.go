@@ -85,14 +85,25 @@ func (q *Quorums) replicate(ctx context.Context, w int, prepared []Prepared, beg
 		d.ship(cells, true)
 	}
 	d.awaitQuorums(ctx, began)
+	ok := d.metAllQuorums()
+	if !ok { // a lost leader decides that at once, but the other owners have yet to report their shadowed keys
+		d.awaitLegs(ctx, legs)
+	}
 
 	d.Mu.Lock()
 	defer d.Mu.Unlock()
-	ok := true
-	for g := range d.groups {
-		ok = ok && d.groups[g].tally.outcome() == quorumMet
-	}
 	return Replicated{OK: ok, Shadowed: slices.Clone(d.shadowed), Idle: idle, inOtherSite: d.inOtherSite, until: began.Add(q.router.Timeout() + extra)}
+}
+
+func (d *writeDriver) metAllQuorums() bool {
+	d.Mu.Lock()
+	defer d.Mu.Unlock()
+	for g := range d.groups {
+		if d.groups[g].tally.outcome() != quorumMet {
+			return false
+		}
+	}
+	return true
 }
 
 // addPrepared sorts one leader's cells into groups, those of a slot next to each other.

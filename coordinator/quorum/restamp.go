@@ -39,7 +39,7 @@ type blindWrite struct {
 	index int // the caller's
 	key   wire.Key
 	// withSlot: the write is restamped if any key of its slot is shadowed. That holds for the
-	// writes of a one-slot transaction.
+	// writes of a transaction.
 	withSlot bool
 }
 
@@ -128,10 +128,11 @@ func (q *Quorums) RestampRequests(cells []wire.KeyedCell, isBlind func(wire.Key)
 	seen := map[KeyID]bool{}
 	for i, kc := range slices.Backward(cells) { // only the last write to a key is shown
 		if id := KeyIDOf(kc.Key); !seen[id] && isBlind(kc.Key) {
-			seen[id], blind = true, append(blind, blindWrite{index: i, key: kc.Key})
+			seen[id], blind = true, append(blind, blindWrite{index: i, key: kc.Key, withSlot: true})
 		}
 	}
 	again := q.findShadowed(blind, shadowed)
+	slices.SortFunc(again, func(i, j int) int { return cmp.Compare(cells[i].Key.Slot, cells[j].Key.Slot) }) // a slot's share a frame
 	now := q.replica.Timestamp()
 	for _, i := range again {
 		requests = append(requests, command.RestampRequest(&cells[i], now))

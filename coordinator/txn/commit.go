@@ -165,5 +165,5 @@ var errLockLost = errors.New("the leader no longer holds the transaction's locks
 // other write is concurrent and may win.
 func (t *twoPhase) restampWrites(ctx context.Context, cells []wire.KeyedCell, shadowed []wire.Shadowed) bool {
 	requests := t.m.quorums.RestampRequests(cells, func(k wire.Key) bool { return t.blind[quorum.KeyIDOf(k)] }, shadowed)
-	return len(requests) == 0 || t.m.runInternal(ctx, requests, forward.Command{Class: command.RMW}, t.opts.W) // the leaders have the writes
+	return len(requests) == 0 || t.m.runInternal(ctx, requests, forward.Command{Class: command.RMW, InTxn: true}, t.opts.W)
 }

@@ -2,6 +2,7 @@ package txn
 
 import (
 	"context"
+	"errors"
 	"slices"
 	"time"
 
@@ -11,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -153,16 +155,26 @@ func (p *Participant) storeCommitted(ctx context.Context, cells []wire.KeyedCell
 	return p.runInternal(ctx, parts, forward.Command{Class: command.Blind, InTxn: true}, w)
 }
 
-// runInternal routes and runs internal commands, and reports whether all answered OK. like is
-// the template for everything but their arguments.
+// runInternal routes and runs idempotent internal commands, and reports whether all answered OK. like is
+// the template for everything but their arguments. If a node is lost or the ring changes, it routes them again.
 func (p *Participant) runInternal(ctx context.Context, commands []command.Request, like forward.Command, w int) bool {
+	for range 1 + route.MaxReroutes {
+		if ok, reroute := p.tryInternal(ctx, commands, like, w); !reroute {
+			return ok
+		}
+	}
+	return false
+}
+
+// tryInternal is one attempt of runInternal.
+func (p *Participant) tryInternal(ctx context.Context, commands []command.Request, like forward.Command, w int) (ok, reroute bool) {
 	groups, routedBy := map[string][]forward.Command{}, p.router.Ring()
 	for _, req := range commands {
 		like.Key = wire.Key{Slot: ring.Slot(req.Args[1]), DB: req.DB, Key: req.Args[1]}
 		like.Slot, like.DB, like.Args = like.Key.Slot, req.DB, req.Args
 		node, err := p.router.Route(like.Slot, like.Class)
 		if err != nil {
-			return false
+			return false, false
 		}
 		groups[node] = append(groups[node], like)
 	}
@@ -173,11 +185,17 @@ func (p *Participant) runInternal(ctx context.Context, commands []command.Reques
 		} else {
 			p.forwarder.Forward(ctx, node, &x)
 		}
-		if !allOK(&x) { // the commands are idempotent
-			return p.router.Ring() != routedBy && p.runInternal(ctx, commands, like, w)
+		if !allOK(&x) {
+			return false, p.router.Ring() != routedBy || slices.ContainsFunc(x.Commands, isLostOrNotStarted)
 		}
 	}
-	return true
+	return true, false
+}
+
+// isLostOrNotStarted reports whether a command's node has not answered, or has not run it, as during a takeover.
+func isLostOrNotStarted(cmd forward.Command) bool {
+	uncertain, ok := errors.AsType[*route.UncertainError](cmd.Err)
+	return ok && uncertain.Lost || route.NotStarted(cmd.Err)
 }
 
 // allOK reports whether all commands were answered with OK.
