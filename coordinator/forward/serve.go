@@ -144,11 +144,15 @@ func (s *jobQueue) reportDelays(fw *Forwarder) {
 
 // delayReason returns why commands take long here.
 func (fw *Forwarder) delayReason() peer.Delay {
-	waits := fw.router.WriteWindow("").QueueDelay()
-	if fw.replica.DiskHangs(2 * waits) {
+	if fw.DiskHangs() {
 		return peer.DiskHangs
 	}
 	return peer.Busy
+}
+
+// DiskHangs reports whether this node's disk is slower than its load explains.
+func (fw *Forwarder) DiskHangs() bool {
+	return fw.replica.DiskHangs(2 * fw.router.WriteWindow("").QueueDelay())
 }
 
 // nextJob recycles a worker's previous job, and waits for its next one; nil: the queue is

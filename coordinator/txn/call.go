@@ -3,6 +3,7 @@ package txn
 import (
 	"bytes"
 	"context"
+	"sync/atomic"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/forward"
@@ -33,9 +34,45 @@ func (p *Participant) Call(node string, m *Message) (a Response, err error) {
 	return a, err
 }
 
+// sendMessage sends an encoded message to another node, and calls done once. A participant may take
+// seconds to answer, but one that the failure detector suspects is not waited for. That is safe at any
+// step: before the check of its locks a transaction restarts, and afterwards other owners store its writes.
+func (p *Participant) sendMessage(node string, body []byte, deadline time.Time, done func(peer.Reply)) {
+	stop := afterCondition(
+		func() bool { return !p.peers.Up(node) && p.peers.Presence(node) != peer.Running }, // a node that shuts down still answers
+		func() { done(peer.Reply{Err: peer.ErrTimeout}) },
+	)
+	p.peers.Call(node, peer.Foreground, peer.KindTxn, body, deadline, func(r peer.Reply) {
+		if stop() {
+			done(r)
+		}
+	})
+}
+
+// afterCondition polls a condition, and calls f once it holds. As with [time.AfterFunc], stop reports
+// whether it has prevented that call.
+func afterCondition(holds func() bool, f func()) (stop func() bool) {
+	var over atomic.Bool
+	var poll func()
+	poll = func() {
+		switch {
+		case over.Load():
+		case !holds():
+			time.AfterFunc(route.PollInterval, poll)
+		case !over.Swap(true):
+			f()
+		}
+	}
+	first := time.AfterFunc(route.PollInterval, poll)
+	return func() bool {
+		first.Stop()
+		return !over.Swap(true)
+	}
+}
+
 // callAsync sends a message without commands to another node. done must not block.
 func (p *Participant) callAsync(node string, m *Message, done func(Response, error)) {
-	p.peers.Call(node, peer.Foreground, peer.KindTxn, m.append(nil), time.Now().Add(lockWait+m.Timeout), func(r peer.Reply) {
+	p.sendMessage(node, m.append(nil), time.Now().Add(lockWait+m.Timeout), func(r peer.Reply) {
 		if r.Err != nil {
 			done(Response{}, r.Err)
 		} else {
@@ -58,7 +95,7 @@ func (p *Participant) callWithCommands(node string, m *Message) (Response, error
 	p.forwarder.Annotate(node, &m.Exec, all)
 	m.Timeout += route.TransferTime(size)
 	replies := make(chan peer.Reply, 1)
-	p.peers.Call(node, peer.Foreground, peer.KindTxn, m.append(make([]byte, 0, 64+2*len(m.Slots)+size)), time.Now().Add(maxLockWait), func(r peer.Reply) {
+	p.sendMessage(node, m.append(make([]byte, 0, 64+2*len(m.Slots)+size)), time.Now().Add(maxLockWait), func(r peer.Reply) {
 		r.Body = bytes.Clone(r.Body) // decoded on the caller's goroutine, so the connection can go on reading
 		replies <- r
 	})

@@ -149,6 +149,9 @@ func (t *twoPhase) commitAt(l *leader, timeout time.Duration, done func(error)) 
 		if err == nil && r.State != locktable.Granted {
 			err = errLockLost
 		}
+		if r.State == StateFailed { // it would go on preparing, which needs no disk
+			t.m.router.Degrade(l.node, errors.New(r.Reason))
+		}
 		done(err)
 	}
 	if l.node == "" {

@@ -77,7 +77,7 @@ type lockHolder struct {
 func (p *Participant) grantLocks(node string, m *Message) (*lockHolder, locktable.State) {
 	t, woken := &p.locks, make(chan struct{}, 1)
 	t.mu.Lock()
-	if t.released[m.ID] || t.releasedEarlier[m.ID] || (t.draining || p.opts.Serving != nil && !p.opts.Serving()) && t.holders[m.ID] == nil {
+	if t.isReleased(m.ID) || (t.draining || p.opts.Serving != nil && !p.opts.Serving()) && t.holders[m.ID] == nil {
 		t.mu.Unlock()
 		return nil, locktable.Lost
 	}
@@ -108,7 +108,7 @@ func (p *Participant) grantLocks(node string, m *Message) (*lockHolder, locktabl
 	defer t.mu.Unlock()
 	l := t.holders[m.ID]
 	switch {
-	case l != nil && (l.ending || l.resolving):
+	case t.isReleased(m.ID), l != nil && (l.ending || l.resolving):
 		return nil, locktable.Lost
 	case l != nil && l.preparing:
 		return nil, locktable.Waiting // a duplicate, or a poll by callWithCommands
@@ -212,12 +212,20 @@ func (p *Participant) releaseLocks(id wire.TxnID, l *lockHolder, inDoubt bool) {
 		delete(t.holders, id)
 		t.held.Add(-1)
 	}
+	t.release(id)
+}
+
+// release takes a transaction out of the lock table for good. t.mu is held.
+func (t *lockState) release(id wire.TxnID) {
 	if now := time.Now(); t.released == nil || now.Sub(t.rotated) > wire.MaxMessageAge {
 		t.released, t.releasedEarlier, t.rotated = map[wire.TxnID]bool{}, t.released, now
 	}
 	t.released[id] = true
 	t.table.Release(id)
 }
+
+// isReleased reports whether a transaction has ended here. t.mu is held.
+func (t *lockState) isReleased(id wire.TxnID) bool { return t.released[id] || t.releasedEarlier[id] }
 
 // drainLocks runs at shutdown. It grants no new locks, gives the holders one lease to finish,
 // and aborts the rest as in doubt.

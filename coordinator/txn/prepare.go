@@ -98,7 +98,8 @@ func (p *Participant) endPrepare(id wire.TxnID, l *lockHolder) {
 }
 
 // CommitPrepared stores a transaction's prepared writes, and releases its locks as soon as the
-// writes are visible. done is called when they are durable, and must not block.
+// writes are visible. done is called when they are durable, and must not block. If the disk hangs, done
+// gets StateFailed, so that other owners store the writes and can lead the slots.
 //
 // A sum other than 0 must match the WritesChecksum of the prepared writes. After a restart of
 // this node, a delayed duplicate may have prepared the commands again, with other results.
@@ -119,9 +120,19 @@ func (p *Participant) CommitPrepared(id wire.TxnID, sum uint64, done func(Respon
 	}
 	t.jobs.Add(1)
 	t.mu.Unlock()
-	over := func(a Response) {
+	answer := func(a Response) {
 		p.leading.Exit(l.ledSlots) // leadership outlasts the locks: the other owners may lag
 		done(a)
+	}
+	overdue := time.Now().Add(p.router.Timeout() + wire.StoreTime(l.writes))
+	stop := afterCondition(
+		func() bool { return time.Now().After(overdue) && p.forwarder.DiskHangs() },
+		func() { answer(Response{State: StateFailed, Reason: route.ErrSlowDisk.Error()}) },
+	)
+	over := func(a Response) {
+		if stop() {
+			answer(a)
+		}
 		t.jobs.Done()
 	}
 	if !copying {
@@ -163,8 +174,8 @@ func (p *Participant) abortPrepared(id wire.TxnID, inDoubt bool) {
 	t.mu.Lock()
 	l := t.holders[id]
 	switch {
-	case l == nil:
-		t.table.Release(id)
+	case l == nil: // its lock request may still be on its way
+		t.release(id)
 	case l.ending:
 		l = nil
 	case l.preparing: // the prepare may not have reached the replica yet
