@@ -10,7 +10,7 @@ import (
 
 // This file keeps a command such as MSET, DEL or MGET atomic in a pipeline, where it has one call for
 // each key (invariant: atomic commit). Adjacent calls of such commands on one slot are a unit, which
-// shares a wave and a batch. A unit of writes is a one-phase commit at the slot's leader. The units of
+// shares a wave and a batch. A unit of writes is a transaction at the slot's leader. The units of
 // a wave travel together, so they cost a pipeline no round trips of their own. A unit of reads runs at
 // the leader too, without a lock: any other replica may have been repaired with a part of a transaction.
 
@@ -79,5 +79,5 @@ func (p *Pipeline) commitUnits(ctx context.Context) {
 	}
 	c := p.committer
 	c.Cluster, c.Env, c.Proto, c.R, c.W, c.By = p.Cluster, p.Env, p.Proto, p.R, p.W, p.By
-	txn.CommitSlots(ctx, p.Cluster, txn.Session{Env: p.Env, W: p.W, Executor: (*executor)(c)}, p.wave.commits)
+	txn.CommitUnits(ctx, p.Cluster, txn.Session{Env: p.Env, W: p.W, Executor: (*executor)(c)}, p.wave.commits)
 }

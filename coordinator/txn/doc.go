@@ -1,6 +1,7 @@
 // Package txn is the transaction engine. MULTI, multi-key commands, blocking pops, scripts and MIGRATE
-// all enter it through [Run], which alone chooses between one-phase commit, two-phase commit and the
-// slot-by-slot fallback. docs/design/transactions.md describes the protocols, and each failure.
+// all enter it through [Run], which chooses between one-phase commit, two-phase commit and the
+// slot-by-slot fallback. A pipeline's MSETs and DELs of one slot enter together, through [CommitUnits].
+// docs/design/transactions.md describes the protocols, and each failure.
 //
 // The coordinator is the node that the client is connected to ([Manager]):
 //
@@ -12,6 +13,7 @@
 //	reroute.go     chooses another owner when a leader cannot prepare
 //	commit.go      second phase: commit record, commit at the leaders, replication
 //	merge.go       one two-phase commit for the transactions that wait for the same slot
+//	units.go       MSET and DEL of one slot, which survive the death of their leader
 //	fallback.go    a one-phase commit for each slot, for what is too large
 //	speculate.go   predicts the replies of long scripts, so that their calls travel in batches
 //	bulkcopy.go    RENAME and COPY of very large collections

@@ -98,11 +98,11 @@ type BusyPolicy struct {
 	Reply command.Fault
 }
 
-// Run runs body as a transaction, and commits it unless body or one of its calls aborts it. It is
-// the only entry to the engine, and the only place that chooses a protocol:
+// Run runs body as a transaction, and commits it unless body or one of its calls aborts it. It
+// chooses the protocol:
 //
 //   - One-phase commit, if body's only calls are those of [Txn.Finish], on one slot, and small. With WATCH
-//     they must also write no more than one value.
+//     they must also write no more than one value. For an MSET or DEL, this node must be the leader (units.go).
 //   - Two-phase commit otherwise. Transactions that wait for the same slot may share one (merge.go).
 //   - The fallback, a one-phase commit for each slot, where two-phase commit has failed with
 //     ErrTooLarge and the options allow it.

@@ -2,7 +2,6 @@ package txn
 
 import (
 	"cmp"
-	"context"
 	"errors"
 	"iter"
 	"slices"
@@ -29,13 +28,6 @@ type slotCommit struct {
 	reroutes int
 }
 
-// CommitSlots is a one-phase commit of the calls on each slot, for commands that are atomic by
-// themselves and have nothing to do with each other. It fills in each Reply or Err.
-func CommitSlots(ctx context.Context, cluster Cluster, s Session, calls []*command.Call) {
-	t := Txn{ctx: ctx, cluster: cluster, opts: Options{Session: s}, split: true}
-	t.commitSlots(calls)
-}
-
 // commitSlots commits the calls on each slot by themselves, all slots concurrently, and fills in each
 // Reply or Err. It sorts calls by slot.
 func (t *Txn) commitSlots(calls []*command.Call) {
@@ -46,7 +38,7 @@ func (t *Txn) commitSlots(calls []*command.Call) {
 		if c.leader, err = t.cluster.Route(some[0].Key.Slot, command.RMW); err == nil {
 			commits = append(commits, c)
 		}
-		c.setError(err)
+		setError(c.calls, err)
 	}
 	for polls := 0; len(commits) > 0; {
 		t.sendCommits(commits)
@@ -54,7 +46,7 @@ func (t *Txn) commitSlots(calls []*command.Call) {
 		for _, c := range commits {
 			copying := polls < MaxCopyPolls && c.isRefusedByCopy()
 			if copying || t.reroute(&c) {
-				c.setError(nil)
+				setError(c.calls, nil)
 				retries, wait = append(retries, c), wait || copying
 			}
 		}
@@ -105,7 +97,7 @@ func (t *Txn) reroute(c *slotCommit) bool {
 	}
 	var err error
 	if c.leader, err = t.cluster.Route(c.calls[0].Key.Slot, command.RMW); err != nil && errors.Is(refusal, route.ErrNotOwner) {
-		c.setError(err) // any other refusal says more than the router's error
+		setError(c.calls, err) // any other refusal says more than the router's error
 	}
 	return err == nil
 }
@@ -122,8 +114,8 @@ func (c *slotCommit) allFailed(is func(error) bool) bool {
 	})
 }
 
-func (c *slotCommit) setError(err error) {
-	for _, call := range c.calls {
+func setError(calls []*command.Call, err error) {
+	for _, call := range calls {
 		call.Reply, call.Err = command.Reply{}, err
 	}
 }

@@ -75,6 +75,9 @@ func (t *Txn) Finish(calls []command.Call) error {
 	case !slices.ContainsFunc(all, func(c *command.Call) bool { return !c.Local }): // reads of this node's replica
 		t.opts.Executor.RunSingle(t.ctx, calls)
 		return nil
+	case fits && !t.split && isUnit(all) && !writesMuch(calls):
+		t.commitUnits(all)
+		return nil
 	case fits && (t.split || t.suitsOnePhase(all, calls)):
 		t.commitSlots(all)
 		return t.checkWatches(all)
@@ -82,13 +85,21 @@ func (t *Txn) Finish(calls []command.Call) error {
 		return t.Abort(errTooManyCalls)
 	}
 	if first && t.twoPhase == nil {
-		if err := t.commitMerged(all); err == nil {
-			return nil
-		} else if err != errRunAlone {
-			return t.Abort(err)
-		}
+		return t.execAll(all)
 	}
 	return t.exec(all)
+}
+
+// execAll executes a transaction's only calls. They may share a commit with other transactions (merge.go).
+func (t *Txn) execAll(calls []*command.Call) error {
+	switch err := t.commitMerged(calls); err {
+	case nil:
+		return nil
+	case errRunAlone:
+		return t.exec(calls)
+	default:
+		return t.Abort(err)
+	}
 }
 
 // suitsOnePhase reports whether a transaction on one slot can do without locks and a commit record. all
