@@ -29,9 +29,10 @@ const protectedMode = command.Fault("DENIED Redis is running in protected mode b
 // listener accepts or refuses clients, and drains their connections when the server stops.
 type listener struct {
 	net.Listener
-	s    *Server
-	view topology.View
-	ctx  context.Context // of the clients' commands: it ends after the drain
+	s         *Server
+	view      topology.View
+	replicaOf string          // see [Server.ServeAsReplica]
+	ctx       context.Context // of the clients' commands: it ends after the drain
 
 	mu struct {
 		sync.Mutex
@@ -47,8 +48,8 @@ const (
 	acceptPause    = 10 * time.Millisecond  // after a failed accept: there may be too many open files
 )
 
-func newListener(s *Server, ln net.Listener, view topology.View, work context.Context) *listener {
-	l := &listener{Listener: ln, s: s, view: view, ctx: work}
+func newListener(s *Server, ln net.Listener, view topology.View, replicaOf string, work context.Context) *listener {
+	l := &listener{Listener: ln, s: s, view: view, replicaOf: replicaOf, ctx: work}
 	l.mu.conns = make(map[*conn]struct{})
 	l.mu.empty = make(chan struct{})
 	return l
@@ -141,7 +142,7 @@ func (l *listener) addConn(client net.Conn) *conn {
 	c := &conn{Conn: client, s: l.s, ctx: l.ctx, in: socket.NewReader(client)}
 	c.framer = proto.NewFramer(l.s.Settings().MaxValue)
 	c.session = l.s.newSession(client.RemoteAddr().String(), client.LocalAddr().String())
-	c.session.Socket, c.session.View = client, l.view
+	c.session.Socket, c.session.View, c.session.ReplicaOf = client, l.view, l.replicaOf
 	c.session.Drain, c.session.Closer = c.drain, c.in
 	_, c.session.TLS = client.(*tlsconn.Conn)
 	c.session.Out.Attach(client)

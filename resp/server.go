@@ -109,9 +109,19 @@ func New(o Options) (*Server, error) {
 // for up to Options.Drain (drain.go), and returns nil once every client's goroutine has ended.
 // It may be called for several listeners.
 func (s *Server) Serve(ctx context.Context, ln net.Listener, view topology.View) error {
+	return s.serve(ctx, ln, view, "")
+}
+
+// ServeAsReplica is Serve for the plain view, except that ROLE, INFO and HELLO call the node a
+// replica of master, which is a host:port.
+func (s *Server) ServeAsReplica(ctx context.Context, ln net.Listener, master string) error {
+	return s.serve(ctx, ln, topology.PlainView, master)
+}
+
+func (s *Server) serve(ctx context.Context, ln net.Listener, view topology.View, replicaOf string) error {
 	work, cancel := context.WithCancel(context.WithoutCancel(ctx))
 	defer cancel()
-	l := newListener(s, ln, view, work)
+	l := newListener(s, ln, view, replicaOf, work)
 	shut := make(chan struct{})
 	stop := context.AfterFunc(ctx, func() {
 		if view == topology.ClusterView && s.redirecting.Load() {

@@ -107,9 +107,13 @@ func hello(b *batch, args [][]byte) any {
 		return errHelloNoAuth
 	}
 	setProtocol(b, protocol)
+	role := "master"
+	if b.ss.ReplicaOf != "" {
+		role = "replica"
+	}
 	return proto.Map{
 		"server", "redis", "version", b.s.AnnouncedVersion(), "proto", protocol,
-		"id", b.ss.ID, "mode", b.ss.View.Mode(), "role", "master", "modules", []any{},
+		"id", b.ss.ID, "mode", b.ss.View.Mode(), "role", role, "modules", []any{},
 	}
 }
 

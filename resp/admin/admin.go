@@ -34,10 +34,6 @@ type Options struct {
 	// DialTLS returns a configuration for MIGRATE, which needs it after tls-cluster yes.
 	DialTLS func(TLSSettings) (*tls.Config, error)
 
-	// MasterOf returns the master whose replica this node plays towards the client at addr, for
-	// clients of Sentinel. nil: it never does.
-	MasterOf func(addr string) (host, port string, ok bool)
-
 	Now    func() time.Time // the wall clock
 	Logger *slog.Logger     // nil: discard
 }

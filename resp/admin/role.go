@@ -1,23 +1,22 @@
 package admin
 
 import (
+	"net"
 	"strconv"
 
 	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
-// Every node takes writes, and so is a master. Only clients that read from what a Sentinel lists as
-// replicas are told otherwise, because they refuse a master there.
+// Every node takes writes, and so is a master. Only at its replica port does it call itself a
+// replica, because clients that read from what a Sentinel lists as replicas refuse a master.
 
-func (a *Admin) masterOf(c *dispatch.Caller) (host, port string, ok bool) {
-	if a.opts.MasterOf == nil {
-		return "", "", false
-	}
-	return a.opts.MasterOf(c.Session.Addr)
+func masterOf(c *dispatch.Caller) (host, port string, ok bool) {
+	host, port, err := net.SplitHostPort(c.Session.ReplicaOf)
+	return host, port, err == nil
 }
 
 func (a *Admin) role(c *dispatch.Caller, _ [][]byte) any {
-	host, port, ok := a.masterOf(c)
+	host, port, ok := masterOf(c)
 	if !ok {
 		return []any{"master", 0, []any{}}
 	}
@@ -27,7 +26,7 @@ func (a *Admin) role(c *dispatch.Caller, _ [][]byte) any {
 
 // roleFields begin INFO's section Replication.
 func (a *Admin) roleFields(c *dispatch.Caller) []Field {
-	host, port, ok := a.masterOf(c)
+	host, port, ok := masterOf(c)
 	if !ok {
 		return []Field{line("role", "master")}
 	}

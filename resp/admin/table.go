@@ -455,7 +455,7 @@ func (a *Admin) Commands() []dispatch.Command {
 				Name: "role", Group: "server", Since: "2.8.12", Arity: 1,
 				Flags: "noscript loading stale fast", ACL: "admin dangerous",
 				Summary: "Name this node's role", Cost: spec.Local,
-				Differs: "master, without replicas; slave to a client that a Sentinel has just given this node as a replica",
+				Differs: "master, without replicas; slave at --replica-addr",
 			},
 			Run: a.role,
 		},

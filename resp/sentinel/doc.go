@@ -2,7 +2,7 @@
 // fail over by themselves. Every node takes writes, so there is no election: the "master" of a
 // client is the ready node that its IP address hashes to (view.go). Sentinels that agree on the
 // ready nodes therefore agree on the answer, which matters because some clients drop all their
-// connections whenever it changes.
+// connections whenever it changes. The "replicas" are the other ready nodes, at their replica ports.
 //
 //	server.go     accepts clients, and holds the current view
 //	conn.go       the commands of a connection
@@ -10,9 +10,8 @@
 //	subscribe.go  subscriptions
 //	events.go     what subscribers are told when a node drops out
 //	names.go      the master names that have been answered
-//	readers.go    the clients towards which this node plays a replica
-//	news.go       how Sentinels pass on names and readers
+//	news.go       how Sentinels pass on names
 //
 // The port needs no login, as many clients send no password to a Sentinel. So it must never tell
-// more than the nodes' addresses, and never change data, or how a node treats other addresses.
+// more than the nodes' addresses, and never change data, or how a node treats its clients.
 package sentinel

@@ -24,10 +24,10 @@ func eventsBetween(before, after *View, from origin, name string) (events []even
 	if !ok {
 		return nil
 	}
-	replica := func(channel string, r master) event {
+	replica := func(channel string, r instance) event {
 		return event{channel, fmt.Sprintf("slave %s %s %s @ %s %s %s", net.JoinHostPort(r.host, r.port), r.host, r.port, name, now.host, now.port)}
 	}
-	gone := slices.DeleteFunc(before.readyFor(from), func(m master) bool { return after.isReady(m.Node) })
+	gone := slices.DeleteFunc(before.readyFor(from), func(m instance) bool { return after.isReady(m.Node) })
 	for _, m := range gone {
 		down := fmt.Sprintf("master %s %s %s", name, m.host, m.port)
 		events = append(events, event{"+sdown", down}, event{"+odown", down + " #quorum 1/1"},
@@ -39,6 +39,9 @@ func eventsBetween(before, after *View, from origin, name string) (events []even
 		}
 	}
 	for _, m := range gone {
+		if r, ok := m.asReplica(); ok {
+			m = r
+		}
 		events = append(events, replica("+slave", m), replica("+sdown", m))
 	}
 	return events

@@ -31,8 +31,7 @@ var help = []proto.Simple{
 
 // sentinel serves SENTINEL.
 func (c *conn) sentinel(ctx context.Context, args [][]byte) any {
-	now := c.s.current.Load()
-	v := &now.View
+	v := &c.s.current.Load().View
 	sub := strings.ToLower(string(args[1]))
 	switch sub {
 	case "help", "myid", "masters", "primaries":
@@ -81,9 +80,7 @@ func (c *conn) sentinel(ctx context.Context, args [][]byte) any {
 	case "master", "primary":
 		return c.describeMaster(v, string(args[2]), m)
 	case "replicas", "slaves":
-		replicas := v.replicasFor(c.from)
-		c.s.announceReader(ctx, now, c.from, replicas)
-		return describeReplicas(replicas, m)
+		return describeReplicas(v.replicasFor(c.from), m)
 	}
 	return []string{m.host, m.port}
 }
@@ -96,14 +93,14 @@ func describe(name, host, port, id, flags string) proto.Map {
 	}
 }
 
-func (c *conn) describeMaster(v *View, name string, m master) proto.Map {
+func (c *conn) describeMaster(v *View, name string, m instance) proto.Map {
 	return append(describe(name, m.host, m.port, m.ID, "master"),
 		"role-reported", "master", "config-epoch", "0", "num-slaves", strconv.Itoa(len(v.replicasFor(c.from))),
 		"num-other-sentinels", strconv.Itoa(len(v.peersFor(c.from))), "quorum", "1",
 	)
 }
 
-func describeReplicas(replicas []master, of master) []any {
+func describeReplicas(replicas []instance, of instance) []any {
 	all := []any{}
 	for _, r := range replicas {
 		all = append(all, append(describe(net.JoinHostPort(r.host, r.port), r.host, r.port, r.ID, "slave"),

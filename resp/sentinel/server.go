@@ -38,9 +38,8 @@ type Options struct {
 	Version string
 	// CheckPassword returns the error for a client at addr that sends a wrong password.
 	CheckPassword func(ctx context.Context, addr, user string, password []byte) error
-	// Tell gives news to [Server.Hear] at other nodes, and reports whether all have confirmed that.
-	// It waits only briefly.
-	Tell func(ctx context.Context, nodes []string, news []byte) bool
+	// Tell gives news to [Server.Hear] at other nodes. It waits only briefly.
+	Tell func(ctx context.Context, nodes []string, news []byte)
 	// MaxConns is how many clients may be connected. Beyond it, the oldest connection of the
 	// address that has most is closed.
 	MaxConns int
@@ -59,15 +58,13 @@ type Server struct {
 
 	answered    nameList
 	nameDropped atomic.Bool
-	readers     recentOrigins
 }
 
 // snapshot is a view, and the signal that it is out of date.
 type snapshot struct {
 	View
 	replaced chan struct{}
-	next     *snapshot     // set before replaced is closed
-	told     recentOrigins // readers that all their replicas have just heard of
+	next     *snapshot // set before replaced is closed
 }
 
 // New returns a server that knows no ready node yet.

@@ -50,13 +50,13 @@ func (l *pipeListener) Close() error {
 // fixture is the Sentinel of n1, in a cluster of three, with the password "secret".
 type fixture struct {
 	*Server
-	ln    *pipeListener
-	peers map[string]*Server // that hear its news
+	ln *pipeListener
 }
 
 func newFixture(t *testing.T) *fixture {
 	f := &fixture{ln: &pipeListener{conns: make(chan net.Conn), closed: make(chan struct{})}, Server: New(Options{
 		Names: []string{"mymaster", "jobs"}, Version: "7.0.15", MaxConns: 100, Logger: slog.New(slog.DiscardHandler),
+		Tell: func(context.Context, []string, []byte) {},
 		CheckPassword: func(_ context.Context, _, _ string, password []byte) error {
 			if string(password) != "secret" {
 				return command.Fault("WRONGPASS")
@@ -64,14 +64,6 @@ func newFixture(t *testing.T) *fixture {
 			return nil
 		},
 	})}
-	f.opts.Tell = func(_ context.Context, nodes []string, news []byte) bool {
-		for _, name := range nodes {
-			if peer := f.peers[name]; peer != nil {
-				peer.Hear(news)
-			}
-		}
-		return true
-	}
 	f.setReady(1, 2, 3)
 	var served sync.WaitGroup
 	t.Cleanup(served.Wait)
@@ -158,45 +150,14 @@ func TestTranscripts(t *testing.T) {
 	})
 }
 
-// A listed node plays a replica only towards the address that has asked, for a while, and never
-// while it is that address's master.
-func TestListedNodesPlayReplicas(t *testing.T) {
-	t.Parallel()
-	synctest.Test(t, func(t *testing.T) {
-		f, n3 := newFixture(t), New(Options{})
-		f.peers = map[string]*Server{"n3": n3}
-		n3.Update(View{Self: node(3), Ready: nodes(1, 2, 3)})
-		want := func(s *Server, addr, want string) {
-			t.Helper()
-			if host, _, _ := s.MasterOf(addr); host != want {
-				t.Errorf("towards %s, the master is %q, want %q", addr, host, want)
-			}
-		}
-		c := f.connect()
-		for range 3 {
-			want(n3, "192.168.0.1:2", "")
-			fmt.Fprint(c, "SENTINEL REPLICAS x\r\n")
-			c.receive()
-			want(f.Server, "192.168.0.1:2", "")
-			want(n3, "192.168.0.1:2", "10.0.0.1")
-			want(n3, "192.168.0.2:2", "")
-			n3.Update(View{Self: node(3), Ready: nodes(2, 3)})
-			want(n3, "192.168.0.1:2", "")
-			n3.Update(View{Self: node(3), Ready: nodes(1, 2, 3)})
-			time.Sleep(readerTime)
-		}
-	})
-}
-
 func TestNamesSpreadAndAreLimited(t *testing.T) {
 	t.Parallel()
 	options := Options{Names: []string{"own"}, Logger: slog.New(slog.DiscardHandler)}
 	told, restarted := New(options), New(options)
-	options.Tell = func(_ context.Context, nodes []string, news []byte) bool {
+	options.Tell = func(_ context.Context, nodes []string, news []byte) {
 		if slices.Equal(nodes, []string{"n2"}) {
 			told.Hear(news)
 		}
-		return true
 	}
 	asked, v := New(options), &View{Self: node(1), Ready: nodes(1, 2)}
 	for _, name := range []string{"", "two words", strings.Repeat("x", maxNameBytes+1)} {

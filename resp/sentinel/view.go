@@ -21,7 +21,7 @@ type Node struct {
 	ID       string // 40 hexadecimal digits
 	Master   Addrs  // of the plain view
 	Sentinel Addrs
-	Replica  bool // it may be listed as one: see readers.go
+	Replica  Addrs // where it answers as a replica; none: it is not listed as one
 }
 
 // Addrs are a node's addresses for one service: host:port, or "" if it has none.
@@ -41,20 +41,29 @@ type origin struct {
 	byTLS bool
 }
 
-// master is a node, with the address at which one client reaches it.
-type master struct {
+// instance is a node as a master or a replica, with the address at which one client reaches it.
+type instance struct {
 	Node
 	host, port string
+	byTLS      bool
 }
+
+// instanceAt returns the node at one of its services; ok is false if that has no such address.
+func (n Node) instanceAt(service Addrs, byTLS bool) (_ instance, ok bool) {
+	host, port, err := net.SplitHostPort(service.forClient(byTLS))
+	return instance{n, host, port, byTLS}, err == nil
+}
+
+func (i instance) asReplica() (_ instance, ok bool) { return i.instanceAt(i.Replica, i.byTLS) }
 
 // readyFor returns the ready nodes that a client can reach. A client that came by TLS is never sent
 // to a plain port. A plain client is sent to a TLS port if there is nothing else: several libraries
 // use TLS for the master only.
-func (v *View) readyFor(from origin) (ready []master) {
+func (v *View) readyFor(from origin) (ready []instance) {
 	byTLS := from.byTLS || !slices.ContainsFunc(v.Ready, func(n Node) bool { return n.Master.Plain != "" })
 	for _, n := range v.Ready {
-		if host, port, err := net.SplitHostPort(n.Master.forClient(byTLS)); err == nil {
-			ready = append(ready, master{n, host, port})
+		if m, ok := n.instanceAt(n.Master, byTLS); ok {
+			ready = append(ready, m)
 		}
 	}
 	return ready
@@ -62,7 +71,7 @@ func (v *View) readyFor(from origin) (ready []master) {
 
 // masterFor picks a client's master by rendezvous hashing, so that a node that comes or goes moves
 // only its own clients.
-func (v *View) masterFor(from origin) (m master, ok bool) {
+func (v *View) masterFor(from origin) (m instance, ok bool) {
 	var best uint64
 	for _, n := range v.readyFor(from) {
 		score := xxhash.Sum64String(from.ip + " " + n.Name)
@@ -73,10 +82,20 @@ func (v *View) masterFor(from origin) (m master, ok bool) {
 	return m, ok
 }
 
-// replicasFor returns the ready nodes besides a client's master that can play its replica.
-func (v *View) replicasFor(from origin) []master {
+// replicasFor returns the replica ports of the ready nodes besides a client's master. If none of
+// these nodes has one, as during an upgrade, the master's own takes their place.
+func (v *View) replicasFor(from origin) (replicas []instance) {
 	m, _ := v.masterFor(from)
-	return slices.DeleteFunc(v.readyFor(from), func(r master) bool { return r.Name == m.Name || !r.Replica })
+	ready := v.readyFor(from)
+	for _, n := range ready {
+		if r, ok := n.asReplica(); ok && n.Name != m.Name {
+			replicas = append(replicas, r)
+		}
+	}
+	if r, ok := m.asReplica(); ok && len(replicas) == 0 && len(ready) > 1 {
+		return []instance{r}
+	}
+	return replicas
 }
 
 // isReady reports whether a node is ready, and still has the same addresses.

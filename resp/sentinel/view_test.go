@@ -11,7 +11,7 @@ import (
 // node returns the node ni, whose host is 10.0.0.i.
 func node(i int) Node {
 	at := func(port int) string { return fmt.Sprintf("10.0.0.%d:%d", i, port) }
-	return Node{Name: fmt.Sprint("n", i), ID: fmt.Sprint("id", i), Master: Addrs{at(6379), at(6380)}, Sentinel: Addrs{at(26379), at(26380)}, Replica: true}
+	return Node{Name: fmt.Sprint("n", i), ID: fmt.Sprint("id", i), Master: Addrs{at(6379), at(6380)}, Sentinel: Addrs{at(26379), at(26380)}, Replica: Addrs{at(18379), at(18380)}}
 }
 
 func nodes(numbers ...int) (all []Node) {
@@ -69,6 +69,33 @@ func TestKindOfPort(t *testing.T) {
 	} {
 		if m, _ := (&View{Ready: c.ready}).masterFor(origin{"::1", c.byTLS}); m.host+":"+m.port != c.want {
 			t.Errorf("among %v, TLS %v: got %v, want %s", c.ready, c.byTLS, m, c.want)
+		}
+	}
+}
+
+func TestReplicasAreListedAtTheirOwnPorts(t *testing.T) {
+	t.Parallel()
+	withoutPort := func(n Node) Node { n.Replica = Addrs{}; return n }
+	onlyTLS := func(n Node) Node { n.Master.Plain, n.Replica.Plain = "", ""; return n }
+	for _, c := range []struct {
+		ready []Node
+		byTLS bool
+		want  string
+	}{
+		{nodes(1, 2, 3), false, "[10.0.0.2:18379 10.0.0.3:18379]"},
+		{nodes(1, 2), true, "[10.0.0.2:18380]"},
+		{[]Node{onlyTLS(node(1)), onlyTLS(node(2))}, false, "[10.0.0.2:18380]"},
+		{[]Node{node(1), withoutPort(node(2)), node(3)}, false, "[10.0.0.3:18379]"},
+		{[]Node{node(1), withoutPort(node(2))}, false, "[10.0.0.1:18379]"},
+		{[]Node{withoutPort(node(1)), withoutPort(node(2))}, false, "[]"},
+		{nodes(1), false, "[]"},
+	} {
+		var got []string
+		for _, r := range (&View{Ready: c.ready}).replicasFor(origin{"192.168.0.1", c.byTLS}) { // its master is n1
+			got = append(got, r.host+":"+r.port)
+		}
+		if fmt.Sprint(got) != c.want {
+			t.Errorf("of %v, the replicas are %v, want %s", c.ready, got, c.want)
 		}
 	}
 }

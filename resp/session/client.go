@@ -26,6 +26,7 @@ type Client struct {
 	Closer          io.Closer     // of Socket, whose own Close would wait for the running command; may be nil
 	ConnectedAt     int64         // Unix ms
 	View            topology.View // of its listener
+	ReplicaOf       string        // at a replica port: the host:port that the node names as its master
 	TLS             bool          // it has come by a TLS port
 	Gone            chan struct{} // closed by Kill
 	Out             *output.Outbox

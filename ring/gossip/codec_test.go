@@ -29,7 +29,8 @@ func drawMeta(t *rapid.T) Meta {
 	for _, a := range m.addrs() {
 		*a = addr.Draw(t, "addr")
 	}
-	for _, a := range m.optionalAddrs() {
+	optional, replica := m.optionalAddrs(), m.replicaAddrs()
+	for _, a := range append(optional[:], replica[:]...) {
 		*a = addr.Draw(t, "optional addr")
 	}
 	return m
@@ -58,8 +59,8 @@ func TestMetaWithoutVersions(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	const optionalAddrs, versionsAndStart = 4, 10
-	for _, missing := range []int{optionalAddrs, optionalAddrs + versionsAndStart} {
+	const replicaAddrs, optionalAddrs, versionsAndStart = 2, 4, 10
+	for _, missing := range []int{replicaAddrs, replicaAddrs + optionalAddrs, replicaAddrs + optionalAddrs + versionsAndStart} {
 		if back, err := DecodeMeta(b[:len(b)-missing]); err != nil || back != m {
 			t.Errorf("without the last %d bytes: read %+v, %v", missing, back, err)
 		}

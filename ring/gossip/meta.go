@@ -26,6 +26,7 @@ type Meta struct {
 
 	TLSAddr, TLSClusterAddr       string // the two views, over TLS
 	SentinelAddr, TLSSentinelAddr string
+	ReplicaAddr, TLSReplicaAddr   string
 
 	// Oldest and Newest are the versions of the protocol between nodes that it
 	// speaks.
@@ -47,13 +48,13 @@ var ErrBadMeta = errors.New("bad node metadata")
 // A Meta's encoding. s is a uvarint length and that many bytes.
 //
 //	[format 1][actor 8B LE][cluster 8B LE][s name][s version]
-//	[u hosts][s host]…  [address]×5  [oldest 1B][newest 1B][start 8B LE]  [address]×4
+//	[u hosts][s host]…  [address]×5  [oldest 1B][newest 1B][start 8B LE]  [address]×4  [address]×2
 //	address  [0]                       none
 //	         [1][s text]               not host:port
 //	         [2+i][port 2B BE]         the i-th host
 //
 // Bytes after these fields belong to a later format, and are skipped. Nodes of peer version 3 end
-// after start, and skip the rest: so the last four addresses add no host to the list. In old data
+// after start, and skip the rest: so the last six addresses add no host to the list. In old data
 // directories, and from nodes that are too old to join, the fields from oldest on may be missing.
 const metaFormat = 1
 
@@ -71,6 +72,9 @@ func (m *Meta) addrs() [5]*string {
 func (m *Meta) optionalAddrs() [4]*string {
 	return [4]*string{&m.TLSAddr, &m.TLSClusterAddr, &m.SentinelAddr, &m.TLSSentinelAddr}
 }
+
+// replicaAddrs are the addresses that peer version 6 has added.
+func (m *Meta) replicaAddrs() [2]*string { return [2]*string{&m.ReplicaAddr, &m.TLSReplicaAddr} }
 
 // Encode returns the metadata's encoding; an error says that it is too long.
 func (m Meta) Encode() ([]byte, error) {
@@ -94,6 +98,9 @@ func (m Meta) Encode() ([]byte, error) {
 	}
 	dst = binary.LittleEndian.AppendUint64(append(dst, m.Oldest, m.Newest), m.Start)
 	for _, a := range m.optionalAddrs() {
+		dst = appendAddr(dst, *a, hosts)
+	}
+	for _, a := range m.replicaAddrs() {
 		dst = appendAddr(dst, *a, hosts)
 	}
 	if len(dst) > MaxMeta {
@@ -161,6 +168,11 @@ func DecodeMeta(b []byte) (Meta, error) {
 	}
 	if len(d.Rest) > 0 {
 		for _, a := range m.optionalAddrs() {
+			*a = d.addr(hosts)
+		}
+	}
+	if len(d.Rest) > 0 {
+		for _, a := range m.replicaAddrs() {
 			*a = d.addr(hosts)
 		}
 	}

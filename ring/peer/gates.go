@@ -36,7 +36,12 @@ const (
 	VersionHistory   Version = 5 // a history in the stored users
 	VersionInherited Version = 5 // KindRedisVersion, and acting on announce-redis-version, which version 4 keeps but ignores
 	VersionLeaves    Version = 5 // Merkle leaves in KindRead and KindExec, and bases in KindApply
-	VersionNews      Version = 5 // the Sentinel's news in heartbeats, and nodes that play a replica
+	VersionNews      Version = 5 // the Sentinel's news in heartbeats
 	VersionSites     Version = 5 // the events about sites, KindShip and KindSites
 	VersionTurns     Version = 5 // attempts that are held back, and probes that wait for locks
+)
+
+// What version 6 introduced.
+const (
+	VersionReplicaPort Version = 6 // Sentinels that list replicas at their replica ports
 )

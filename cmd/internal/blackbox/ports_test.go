@@ -9,7 +9,7 @@ import (
 
 // derivedPorts are the offsets of a node's ports from its base port. All of them stay below the
 // kernel's ephemeral range.
-var derivedPorts = []int{0, 1000, 2000, 3000, 10000}
+var derivedPorts = []int{0, 1000, 2000, 3000, 10000, sentinelOffset, replicaOffset}
 
 // portBands are where bands of ports begin. Nodes are given the first portsOfBand ports of a
 // band, so that no port derived from one of them can belong to another node.

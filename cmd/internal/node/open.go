@@ -20,6 +20,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/ports"
 	"github.com/dynaring/dynaring/cmd/internal/node/slottable"
 	"github.com/dynaring/dynaring/cmd/internal/node/status"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/cmd/internal/node/workload"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/activeexpiry"
@@ -279,6 +280,7 @@ func (n *Node) openServer() (err error) {
 		n.console = n.newConsole()
 	}
 	n.openSentinel()
+	n.status.ToDo.Set(report.NoReplicaPort, n.ports.ReplicaFailed)
 	return errors.Join(n.userFile.Open(), n.setRescuePassword(n.cfg.RescuePassword))
 }
 

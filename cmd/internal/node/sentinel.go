@@ -20,7 +20,7 @@ func (n *Node) openSentinel() {
 	n.sentinel = sentinel.New(sentinel.Options{
 		Names: n.cfg.SentinelNames, Version: dispatch.RedisVersion, CheckPassword: n.checkPassword,
 		MaxConns: n.cfg.SentinelConns(n.deps.OpenFiles), Logger: log, Panics: n.panics,
-		Tell: func(ctx context.Context, nodes []string, news []byte) bool { return n.readiness.Tell(ctx, nodes, news) },
+		Tell: func(ctx context.Context, nodes []string, news []byte) { n.readiness.Tell(ctx, nodes, news) },
 	})
 	n.readiness = readiness.New(readiness.Options{
 		Mesh: &n.mesh, Sentinel: n.sentinel, Health: n.health, Replicas: !n.cfg.SentinelNoReplicas,
@@ -34,14 +34,6 @@ func (n *Node) sentinelNodes() int {
 		return 0
 	}
 	return n.sentinel.ReadyNodes()
-}
-
-// masterOf returns the master whose replica this node plays towards the client at addr, if any.
-func (n *Node) masterOf(addr string) (host, port string, ok bool) {
-	if n.sentinel == nil {
-		return "", "", false
-	}
-	return n.sentinel.MasterOf(addr)
 }
 
 // serveSentinel serves the Sentinel ports until ctx ends.

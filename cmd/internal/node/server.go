@@ -28,7 +28,7 @@ func (n *Node) newServer() (*resp.Server, error) {
 	a, err := admin.New(admin.Options{
 		Node: cluster{n}, Version: n.cfg.Version, Start: n.startParameters(), Parameters: n.cfg.GivenParameters(), Process: n.process(),
 		Exporter: n.exporter, Backups: n.backups, Workload: n.workload, Cluster: n.settings,
-		ReloadTLS: n.clientTLSReloader(), DialTLS: certs.DialConfig, MasterOf: n.masterOf, Now: n.deps.Now, Logger: log,
+		ReloadTLS: n.clientTLSReloader(), DialTLS: certs.DialConfig, Now: n.deps.Now, Logger: log,
 	})
 	if err != nil {
 		return nil, err

@@ -47,6 +47,12 @@ func (n *Node) serveRESP(ctx context.Context) error {
 		return nil
 	})
 	g.Go(func() error { return n.serveAt(ctx, n.ports.PlainView(), topology.PlainView) })
+	for _, ln := range n.ports.Replica {
+		g.Go(func() error { return n.resp.ServeAsReplica(ctx, ln, n.ports.Meta().Addr) })
+	}
+	for _, ln := range n.ports.TLSReplica {
+		g.Go(func() error { return n.resp.ServeAsReplica(ctx, ln, n.ports.Meta().TLSAddr) })
+	}
 	if n.console != nil {
 		g.Go(func() error { return n.console.Run(ctx) })
 	}
@@ -85,7 +91,7 @@ func (n *Node) awaitRejoin(ctx context.Context) bool {
 // serveLoading answers every command with LOADING and why, until ctx ends.
 func (n *Node) serveLoading(ctx context.Context, why string) {
 	var servers sync.WaitGroup
-	for _, ln := range slices.Concat(n.ports.PlainView(), n.ports.ClusterView()) {
+	for _, ln := range slices.Concat(n.ports.PlainView(), n.ports.ClusterView(), n.ports.Replica, n.ports.TLSReplica) {
 		servers.Go(func() { resp.ServeUnavailable(ctx, ln, "LOADING "+why) })
 	}
 	servers.Wait()

@@ -74,7 +74,7 @@ service:
 clusterView:
   enabled: false             # port 9379, or 9380 with TLS
 sentinel:
-  enabled: false             # port 26379, or 26380 with TLS
+  enabled: false             # port 26379, or 26380 with TLS; replicas are listed at 18379 or 18380
   masterName: mymaster
 
 # Each Secret has tls.crt, tls.key and ca.crt, as cert-manager makes it. Renewals need no restart.

@@ -105,6 +105,7 @@ func reachMember(ctx context.Context, t connect.Target, s report.Status, leaves 
 func portsOf(m report.Member) []string {
 	return slices.DeleteFunc([]string{
 		m.Addr, m.TLSAddr, m.SentinelAddr, m.TLSSentinelAddr, m.HTTPAddr, m.ClusterAddr, m.TLSClusterAddr, m.GossipAddr, m.PeerAddr,
+		m.ReplicaAddr, m.TLSReplicaAddr,
 	}, func(addr string) bool { return addr == "" })
 }
 

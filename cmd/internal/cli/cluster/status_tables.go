@@ -135,8 +135,8 @@ func memberDetails(m report.Member) []report.Record {
 	return []report.Record{
 		newRow("version", m.Version, "protocols", m.Protocols, "weight", strconv.Itoa(m.Weight),
 			"incarnation", m.Actor, "peer tls", peerTLS, "replaced by", m.Successor),
-		newRow("clients", m.Addr, "cluster view", m.ClusterAddr, "sentinel", m.SentinelAddr),
-		newRow("tls clients", m.TLSAddr, "tls cluster view", m.TLSClusterAddr, "tls sentinel", m.TLSSentinelAddr),
+		newRow("clients", m.Addr, "cluster view", m.ClusterAddr, "sentinel", m.SentinelAddr, "replica", m.ReplicaAddr),
+		newRow("tls clients", m.TLSAddr, "tls cluster view", m.TLSClusterAddr, "tls sentinel", m.TLSSentinelAddr, "tls replica", m.TLSReplicaAddr),
 		newRow("peers", m.PeerAddr, "gossip", m.GossipAddr, "http", m.HTTPAddr),
 		newRow("repair lag", ifKnown(m.Lag, formatAge), "slots to compare", ifKnown(m.Unsynced, formatCount),
 			"last full repair", ifKnown(m.LastFull, formatTime), "keys to move", ifKnown(m.Strays, formatCount)),

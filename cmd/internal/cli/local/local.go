@@ -51,7 +51,7 @@ const (
 // perNode are the flags of serve that local sets for each node itself.
 var perNode = []string{
 	"name", "addr", "cluster-addr", "peer-addr", "gossip-addr", "http-addr",
-	"sentinel-addr", "tls-addr", "tls-cluster-addr", "tls-sentinel-addr",
+	"sentinel-addr", "tls-addr", "tls-cluster-addr", "tls-sentinel-addr", "replica-addr", "tls-replica-addr",
 	"advertise-host", "unixsocket", "unixsocketperm", "join", "first-nodes", "data-dir", "weight", "zone",
 }
 
@@ -198,7 +198,7 @@ func serveArgs(c config.Config) []string {
 		"--name=" + c.Name,
 		"--addr=" + addrList(c.Addr, c.Also),
 		"--tls-addr=" + addrList(c.TLSAddr, c.TLSAlso),
-		"--cluster-addr=", "--tls-cluster-addr=", // as the two above say
+		"--cluster-addr=", "--tls-cluster-addr=", "--replica-addr=", "--tls-replica-addr=", // as the two above say
 		"--sentinel-addr=" + addrList(c.SentinelAddr, c.SentinelAlso),
 		"--tls-sentinel-addr=" + addrList(c.TLSSentinelAddr, c.TLSSentinelAlso),
 		"--peer-addr=" + c.PeerAddr,

@@ -42,6 +42,7 @@ func (o options) freeSentinelOffset() int {
 // may be started then: if another cluster has these ports, the new nodes would join it.
 func checkPortsFree(configs []config.Config) error {
 	for _, c := range configs {
+		c.ReplicaAddr, c.TLSReplicaAddr = config.Off, config.Off // a node starts without them
 		for _, at := range c.Listeners() {
 			if err := tryListen(at.Addr); err != nil {
 				return fmt.Errorf("%s's --%s: %w: does another cluster run on this machine, or a node that was started by hand? "+

@@ -60,19 +60,18 @@ func (c Config) validateAddresses() error {
 			m.add("--%s has %d addresses, at most %d are allowed", p.flag, n, maxAddrs)
 		}
 	}
-	taken := map[int][]Listener{}
+	var taken []Listener
 	for _, l := range c.Listeners() {
-		_, port, err := splitAddr(l.Flag, l.Addr)
-		if err != nil {
+		if _, _, err := splitAddr(l.Flag, l.Addr); err != nil {
 			m = append(m, err)
 			continue
 		}
-		for _, other := range taken[port] {
-			if port != 0 && mayCollide(other.Addr, l.Addr) {
+		for _, other := range taken {
+			if l.mayCollide(other) {
 				m.add("--%s %s and --%s %s collide: give them different ports", other.Flag, other.Addr, l.Flag, l.Addr)
 			}
 		}
-		taken[port] = append(taken[port], l)
+		taken = append(taken, l)
 	}
 	for _, seed := range c.Join {
 		if _, port, err := splitAddr("join", seed); err != nil {
@@ -104,11 +103,11 @@ func (c Config) AdvertisedGossip() string {
 	return net.JoinHostPort(c.AdvertiseHost, port)
 }
 
-// mayCollide reports whether two addresses with the same port may conflict.
-func mayCollide(a, b string) bool {
-	hostA, _, _ := net.SplitHostPort(a)
-	hostB, _, _ := net.SplitHostPort(b)
-	return hostA == hostB || wildcard(hostA) || wildcard(hostB)
+// mayCollide reports whether two listeners may conflict.
+func (l Listener) mayCollide(other Listener) bool {
+	hostA, portA, _ := splitAddr(l.Flag, l.Addr)
+	hostB, portB, _ := splitAddr(other.Flag, other.Addr)
+	return portA != 0 && portA == portB && (hostA == hostB || wildcard(hostA) || wildcard(hostB))
 }
 
 func wildcard(host string) bool {

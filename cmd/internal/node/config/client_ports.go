@@ -21,6 +21,8 @@ const (
 	tlsPort
 	tlsClusterPort
 	tlsSentinelPort
+	replicaPort
+	tlsReplicaPort
 )
 
 func (c *Config) clientPorts() []clientPort {
@@ -31,6 +33,8 @@ func (c *Config) clientPorts() []clientPort {
 		tlsPort:         {"tls-addr", &c.TLSAddr, &c.TLSAlso},
 		tlsClusterPort:  {"tls-cluster-addr", &c.TLSClusterAddr, &c.TLSClusterAlso},
 		tlsSentinelPort: {"tls-sentinel-addr", &c.TLSSentinelAddr, &c.TLSSentinelAlso},
+		replicaPort:     {"replica-addr", &c.ReplicaAddr, &c.ReplicaAlso},
+		tlsReplicaPort:  {"tls-replica-addr", &c.TLSReplicaAddr, &c.TLSReplicaAlso},
 	}
 }
 
@@ -56,14 +60,14 @@ func (p clientPort) addLocalV6() {
 	}
 }
 
-// deriveFrom gives a cluster view without an address one for each address of its plain view.
-func (p clientPort) deriveFrom(plain clientPort) error {
+// deriveFrom gives a port without an address one for each address of the plain view.
+func (p clientPort) deriveFrom(plain clientPort, offset int) error {
 	if *p.first != "" || !IsOn(*plain.first) {
 		return nil
 	}
 	var all []string
 	for _, l := range plain.listeners() {
-		addr, err := derive(p.flag, l, clusterPortOffset)
+		addr, err := derive(p.flag, l, offset)
 		if err != nil {
 			return err
 		}
@@ -79,10 +83,41 @@ func (c *Config) completeClientPorts() error {
 		return errors.New("--addr is off, and --tls-addr is not set: a node needs one of them, also beside a Unix socket")
 	}
 	ports := c.clientPorts()
-	for _, kind := range []int{plainPort, sentinelPort, tlsPort, tlsSentinelPort} {
+	for _, kind := range []int{plainPort, sentinelPort, tlsPort, tlsSentinelPort, replicaPort, tlsReplicaPort} {
 		ports[kind].addLocalV6()
 	}
-	return errors.Join(ports[clusterPort].deriveFrom(ports[plainPort]), ports[tlsClusterPort].deriveFrom(ports[tlsPort]))
+	return errors.Join(
+		ports[clusterPort].deriveFrom(ports[plainPort], clusterPortOffset),
+		ports[tlsClusterPort].deriveFrom(ports[tlsPort], clusterPortOffset),
+	)
+}
+
+// completeReplicaPorts fills in the replica ports that the node's Sentinel may list. All other
+// addresses must be complete.
+func (c *Config) completeReplicaPorts() {
+	if c.SentinelNoReplicas {
+		return
+	}
+	ports := c.clientPorts()
+	if IsOn(c.SentinelAddr) {
+		ports[replicaPort].deriveReplica(ports[plainPort], c.Listeners())
+	}
+	if IsOn(c.SentinelAddr) || IsOn(c.TLSSentinelAddr) {
+		ports[tlsReplicaPort].deriveReplica(ports[tlsPort], c.Listeners())
+	}
+}
+
+// deriveReplica is deriveFrom for a replica port, whose default must not keep a node from starting.
+// If that is too high, or among the node's other ports, the system picks a port.
+func (p clientPort) deriveReplica(plain clientPort, others []Listener) {
+	if *p.first != "" {
+		return
+	}
+	isTaken := func(l Listener) bool { return slices.ContainsFunc(others, l.mayCollide) }
+	if p.deriveFrom(plain, replicaPortOffset) != nil || slices.ContainsFunc(p.listeners(), isTaken) {
+		host, _, _ := net.SplitHostPort(*plain.first)
+		*p.first, *p.also = net.JoinHostPort(host, "0"), nil
+	}
 }
 
 // MainAddr returns the address by which the node is known, and from which the default ports for

@@ -31,6 +31,8 @@ const (
 	httpPortOffset    = 2000
 	clusterPortOffset = 3000
 	peerPortOffset    = 10000
+	// No default port of a second node can be at this offset, unless the two collide elsewhere too.
+	replicaPortOffset = 12000
 )
 
 // Off as an address for clients or for HTTP means that the port is not opened.
@@ -54,6 +56,11 @@ type Config struct {
 	// that TLSClusterAddr derives from TLSAddr as ClusterAddr does from Addr.
 	TLSAddr, TLSClusterAddr, SentinelAddr, TLSSentinelAddr string
 	TLSAlso, TLSClusterAlso, SentinelAlso, TLSSentinelAlso []string
+
+	// Where the node answers as a replica, or Off. Default: the ports of Addr and TLSAddr + 12000,
+	// if its Sentinel lists replicas.
+	ReplicaAddr, TLSReplicaAddr string
+	ReplicaAlso, TLSReplicaAlso []string
 
 	SentinelNames      []string // of the master; none: DefaultSentinelName
 	SentinelNoReplicas bool
@@ -226,6 +233,7 @@ func (c Config) Complete() (Config, error) {
 			return c, err
 		}
 	}
+	c.completeReplicaPorts()
 	c.AdvertiseHost = cmp.Or(c.AdvertiseHost, host)
 	if len(c.SentinelNames) == 0 {
 		c.SentinelNames = []string{DefaultSentinelName}

@@ -33,6 +33,12 @@ func (c Config) validateSentinel() error {
 	if IsOn(c.TLSSentinelAddr) && !IsOn(c.TLSAddr) {
 		return fmt.Errorf("--tls-sentinel-addr %s needs --tls-addr: clients that come by TLS are never sent to a plain port", c.TLSSentinelAddr)
 	}
+	if IsOn(c.ReplicaAddr) && !IsOn(c.Addr) {
+		return fmt.Errorf("--replica-addr %s needs --addr, which it names as its master: for TLS, use --tls-replica-addr", c.ReplicaAddr)
+	}
+	if IsOn(c.TLSReplicaAddr) && !IsOn(c.TLSAddr) {
+		return fmt.Errorf("--tls-replica-addr %s needs --tls-addr, which it names as its master", c.TLSReplicaAddr)
+	}
 	if len(c.SentinelNames) > maxSentinelNames {
 		return fmt.Errorf("--sentinel-name has %d names, at most %d are allowed", len(c.SentinelNames), maxSentinelNames)
 	}

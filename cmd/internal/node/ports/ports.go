@@ -22,12 +22,15 @@ type Set struct {
 	Plain, Cluster, Sentinel     []net.Listener
 	TLS, TLSCluster, TLSSentinel []net.Listener // the same over TLS: see package tlsconn
 	Unix                         []net.Listener // the plain view again; at most one
+	Replica, TLSReplica          []net.Listener // the plain view again, where the node calls itself a replica
 	Peer, HTTP                   net.Listener
+
+	ReplicaFailed bool // a replica port could not be opened
 
 	host, tlsHost string // advertised to other nodes, and to clients that use TLS
 }
 
-// PlainView returns all listeners of the plain view.
+// PlainView returns the listeners of the plain view at which the node is a master.
 func (l *Set) PlainView() []net.Listener { return slices.Concat(l.Plain, l.TLS, l.Unix) }
 
 // ClusterView returns all listeners of the cluster view.
@@ -35,7 +38,11 @@ func (l *Set) ClusterView() []net.Listener { return slices.Concat(l.Cluster, l.T
 
 // Close closes all listeners.
 func (l *Set) Close() {
-	for _, ln := range append(slices.Concat(l.PlainView(), l.ClusterView(), l.Sentinel, l.TLSSentinel), l.Peer, l.HTTP) {
+	closeAll(append(slices.Concat(l.PlainView(), l.ClusterView(), l.Sentinel, l.TLSSentinel, l.Replica, l.TLSReplica), l.Peer, l.HTTP))
+}
+
+func closeAll(all []net.Listener) {
+	for _, ln := range all {
 		if ln != nil {
 			ln.Close()
 		}
@@ -76,13 +83,28 @@ func Open(cfg config.Config, listen func(addr string) (net.Listener, error), tls
 		}
 		return all
 	}
+	optional := func(flag, first string, also []string) []net.Listener {
+		if err != nil {
+			return nil
+		}
+		all := several(flag, first, also)
+		if err == nil {
+			return all
+		}
+		log.Warn("this node starts without a replica port, so Sentinels do not list it as a replica", "err", err)
+		closeAll(all)
+		l.ReplicaFailed, err = true, nil
+		return nil
+	}
 	l.Plain = several("addr", cfg.Addr, cfg.Also)
 	l.Cluster = several("cluster-addr", cfg.ClusterAddr, cfg.ClusterAlso)
 	l.Sentinel = several("sentinel-addr", cfg.SentinelAddr, cfg.SentinelAlso)
 	l.TLS = several("tls-addr", cfg.TLSAddr, cfg.TLSAlso)
 	l.TLSCluster = several("tls-cluster-addr", cfg.TLSClusterAddr, cfg.TLSClusterAlso)
 	l.TLSSentinel = several("tls-sentinel-addr", cfg.TLSSentinelAddr, cfg.TLSSentinelAlso)
-	for _, all := range [][]net.Listener{l.TLS, l.TLSCluster, l.TLSSentinel} {
+	l.Replica = optional("replica-addr", cfg.ReplicaAddr, cfg.ReplicaAlso)
+	l.TLSReplica = optional("tls-replica-addr", cfg.TLSReplicaAddr, cfg.TLSReplicaAlso)
+	for _, all := range [][]net.Listener{l.TLS, l.TLSCluster, l.TLSSentinel, l.TLSReplica} {
 		for i, ln := range all {
 			all[i] = tlsconn.NewListener(ln, tlsConfig, log.With("part", "tls"))
 		}
@@ -131,6 +153,8 @@ func (l *Set) LogAttrs() (attrs []any) {
 	add("tls-addr", l.TLS)
 	add("tls-cluster-addr", l.TLSCluster)
 	add("tls-sentinel-addr", l.TLSSentinel)
+	add("replica-addr", l.Replica)
+	add("tls-replica-addr", l.TLSReplica)
 	return attrs
 }
 
@@ -152,6 +176,7 @@ func (l *Set) Meta() gossip.Meta {
 		Addr: advertised(l.host, l.Plain...), TLSAddr: advertised(l.tlsHost, l.TLS...),
 		ClusterAddr: advertised(l.host, l.Cluster...), TLSClusterAddr: advertised(l.tlsHost, l.TLSCluster...),
 		SentinelAddr: advertised(l.host, l.Sentinel...), TLSSentinelAddr: advertised(l.tlsHost, l.TLSSentinel...),
+		ReplicaAddr: advertised(l.host, l.Replica...), TLSReplicaAddr: advertised(l.tlsHost, l.TLSReplica...),
 		PeerAddr: l.Advertised(l.Peer), HTTPAddr: l.Advertised(l.HTTP),
 	}
 }

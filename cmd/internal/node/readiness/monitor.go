@@ -16,7 +16,7 @@ import (
 )
 
 const (
-	// tellTimeout is how long a client waits for a node to hear of it. Clients give a Sentinel 200 ms.
+	// tellTimeout is how long a client waits for a node to hear of its master name. Clients give a Sentinel 200 ms.
 	tellTimeout = 100 * time.Millisecond
 )
 
@@ -143,13 +143,13 @@ func (m *Monitor) exchangeHeartbeats(ctx context.Context) {
 	}
 }
 
-// Tell sends news of the Sentinel to other nodes at once, and reports whether all have answered.
-func (m *Monitor) Tell(ctx context.Context, nodes []string, news []byte) bool {
+// Tell sends news of the Sentinel to other nodes at once.
+func (m *Monitor) Tell(ctx context.Context, nodes []string, news []byte) {
 	var own heartbeat
 	m.update(func(t *tracker) { own = t.own })
 	ctx, cancel := context.WithTimeout(ctx, tellTimeout)
 	defer cancel()
-	return len(m.opts.Mesh.Ask(ctx, nodes, peer.KindHeartbeat, append(own.encode(), news...), roundTime*silentRounds)) == len(nodes)
+	m.opts.Mesh.Ask(ctx, nodes, peer.KindHeartbeat, append(own.encode(), news...), roundTime*silentRounds)
 }
 
 // Serve records a peer's heartbeat, and answers with this node's. A nil monitor belongs to a node
@@ -157,8 +157,9 @@ func (m *Monitor) Tell(ctx context.Context, nodes []string, news []byte) bool {
 func (m *Monitor) Serve(req *peer.Request) {
 	var own heartbeat
 	if h, ok := decodeHeartbeat(req.Body); ok && m != nil {
-		m.opts.Sentinel.Hear(req.Body[heartbeatBytes:])
+		listed := m.opts.Sentinel.Hear(req.Body[heartbeatBytes:]) && !req.Speaks(peer.VersionReplicaPort)
 		m.update(func(t *tracker) {
+			t.own.hidden = t.own.hidden || listed
 			if h.level < t.peers[req.From.Name].level {
 				select {
 				case m.changed <- struct{}{}:
@@ -185,7 +186,9 @@ func (m *Monitor) view(ready []string) (v sentinel.View) {
 			Name: member.Name, ID: slottable.NodeID(cluster.Ring.Config().Cluster, member.Actor),
 			Master:   sentinel.Addrs{Plain: meta.Addr, TLS: meta.TLSAddr},
 			Sentinel: sentinel.Addrs{Plain: meta.SentinelAddr, TLS: meta.TLSSentinelAddr},
-			Replica:  m.opts.Replicas && peer.Version(meta.Newest) >= peer.VersionNews,
+		}
+		if m.opts.Replicas {
+			n.Replica = sentinel.Addrs{Plain: meta.ReplicaAddr, TLS: meta.TLSReplicaAddr}
 		}
 		switch {
 		case n.Sentinel == sentinel.Addrs{}:

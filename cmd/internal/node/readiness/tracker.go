@@ -34,17 +34,29 @@ const (
 	disconnectRounds = 2 * silentRounds
 )
 
-// heartbeat is what a node says of itself: [level 1B][1 if inUse, else 0].
+// heartbeat is what a node says of itself: [level 1B][flags 1B].
 type heartbeat struct {
 	level Level
 	inUse bool // a client has asked some Sentinel of the cluster for the master
+	// hidden makes a Ready node look Impaired to Sentinels before peer.VersionReplicaPort, so that
+	// they name other nodes. They would list its master port as a replica, which clients refuse.
+	hidden bool
 }
 
+const (
+	flagInUse  = 1 << iota
+	flagHidden // the level is Ready, whatever the first byte says
+)
+
 func (h heartbeat) encode() []byte {
+	var flags byte
 	if h.inUse {
-		return []byte{byte(h.level), 1}
+		flags = flagInUse
 	}
-	return []byte{byte(h.level), 0}
+	if h.hidden && h.level == Ready {
+		return []byte{byte(Impaired), flags | flagHidden}
+	}
+	return []byte{byte(h.level), flags}
 }
 
 // heartbeatBytes is the size of a heartbeat. The Sentinel's news follow it, which nodes before
@@ -56,7 +68,11 @@ func decodeHeartbeat(b []byte) (h heartbeat, ok bool) {
 	if len(b) < heartbeatBytes {
 		return h, false
 	}
-	return heartbeat{min(Level(b[0]), Ready), b[1]&1 != 0}, true
+	h = heartbeat{level: min(Level(b[0]), Ready), inUse: b[1]&flagInUse != 0, hidden: b[1]&flagHidden != 0}
+	if h.hidden {
+		h.level = Ready
+	}
+	return h, true
 }
 
 // tracker holds the levels of a node and its peers.

@@ -114,6 +114,7 @@ func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map
 		Slots: int64(has.owned), Incoming: int64(has.pending), Leaving: m.Leaving, Successor: m.Successor,
 		Addr: meta.Addr, ClusterAddr: meta.ClusterAddr, PeerAddr: meta.PeerAddr, GossipAddr: meta.GossipAddr, HTTPAddr: meta.HTTPAddr,
 		TLSAddr: meta.TLSAddr, TLSClusterAddr: meta.TLSClusterAddr, SentinelAddr: meta.SentinelAddr, TLSSentinelAddr: meta.TLSSentinelAddr,
+		ReplicaAddr: meta.ReplicaAddr, TLSReplicaAddr: meta.TLSReplicaAddr,
 		Version: meta.Version, Protocols: upgrade.VersionsOf(meta).String(),
 
 		Strays: int64(s.Strays), StrayRate: int64(math.Ceil(s.ReturnedStrays.Rate)), HintsFor: hintsFor(&s), Resyncs: resyncsOf(&s),

@@ -124,6 +124,8 @@ users-file-due:
 tasks: []
 addr-mode: 
 databases: 0
+replica-addr: 
+tls-replica-addr: 
 `)
 	silent := lines(c.describe(v, &members[1], has, found))
 	expect(t, "n2, which does not", silent[strings.Index(silent, "hints:"):], `
@@ -167,6 +169,8 @@ users-file-due:
 tasks: []
 addr-mode: 
 databases: 0
+replica-addr: 
+tls-replica-addr: 
 `)
 	expect(t, "versions", divergence(found)+"\n", "1: 99.97%, 2: 0.025%, 4: 0.005%\n")
 }

@@ -60,6 +60,15 @@ helm.sh/chart: {{ .Chart.Name }}-{{ .Chart.Version | replace "+" "_" }}
 - {name: tls-sentinel, port: 26380, flag: tls-sentinel-addr, open: {{ and $tls $sentinel }}}
 {{- end }}
 
+{{/* The replica ports that Sentinels list, likewise. They are the defaults, and so need no flag. */}}
+{{- define "dynaring.replicaPorts" -}}
+{{- range include "dynaring.clientPorts" . | fromYamlArray }}
+{{- if and .open (hasSuffix "redis" .name) $.Values.sentinel.enabled }}
+- {name: {{ replace "redis" "replica" .name }}, port: {{ add (int .port) 12000 }}}
+{{- end }}
+{{- end }}
+{{- end }}
+
 {{/* The environment by which `dynaring cluster` reaches .host and logs in; .root is the chart. */}}
 {{- define "dynaring.operatorEnv" -}}
 {{- $values := .root.Values -}}

@@ -38,6 +38,9 @@ spec:
     - {name: {{ .name }}, port: {{ int .port }}, targetPort: {{ .name }}}
     {{- end }}
     {{- end }}
+    {{- range include "dynaring.replicaPorts" . | fromYamlArray }}
+    - {name: {{ .name }}, port: {{ int .port }}, targetPort: {{ .name }}}
+    {{- end }}
     - {name: http, port: 8379, targetPort: http}
     - {name: peer, port: 16379, targetPort: peer}
     - {name: gossip, port: 7379, targetPort: gossip}

@@ -84,6 +84,9 @@ spec:
             - {name: {{ .name }}, containerPort: {{ int .port }}}
             {{- end }}
             {{- end }}
+            {{- range include "dynaring.replicaPorts" . | fromYamlArray }}
+            - {name: {{ .name }}, containerPort: {{ int .port }}}
+            {{- end }}
             - {name: http, containerPort: 8379}
             - {name: peer, containerPort: 16379}
             - {name: gossip, containerPort: 7379}

@@ -100,6 +100,9 @@ type Member struct {
 	Tasks        []string      `reply:"tasks"`
 	AddrMode     string        `reply:"addr-mode"`
 	Databases    int           `reply:"databases"`
+
+	ReplicaAddr    string `reply:"replica-addr"`
+	TLSReplicaAddr string `reply:"tls-replica-addr"`
 }
 
 // HeldHints are the hints that a member keeps for one owner.

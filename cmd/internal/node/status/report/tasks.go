@@ -19,6 +19,7 @@ const (
 	TLSTransition   Task = "peer-tls-transition"
 	DiskLow         Task = "disk-low"
 	QuorumOfOne     Task = "quorum-of-one"
+	NoReplicaPort   Task = "no-replica-port"
 )
 
 // addTasks adds the members' tasks. Members with the same task are one finding.
@@ -45,6 +46,8 @@ func (s Status) addTasks(out *Findings) {
 			out.do("--peer-tls-transition has been on for a day at %s: peers without TLS are accepted. Finish the change, and remove it", at)
 		case DiskLow:
 			out.do("under a fifth of the disk is free at %s: enlarge it, or add a node, before writes are refused", at)
+		case NoReplicaPort:
+			out.do("a replica port could not be opened at %s: the log says why. Free the port or set --replica-addr, and restart", at)
 		case QuorumOfOne:
 			if s.quorumOfOneIsLeftOver() {
 				out.do("--r 1 --w 1 is set only at %s: reads can miss acknowledged writes. Restart with the quorums of the other nodes", at)

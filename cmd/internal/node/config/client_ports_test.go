@@ -1,0 +1,46 @@
+package config
+
+import (
+	"fmt"
+	"slices"
+	"testing"
+)
+
+func TestDefaultReplicaPorts(t *testing.T) {
+	t.Parallel()
+	for i, c := range []struct {
+		Config
+		want string
+	}{
+		{Config{Addr: "h:6379", TLSAddr: "h:6380"}, `"" [] ""`},
+		{Config{Addr: "localhost:6379", SentinelAddr: "0.0.0.0:26379"}, `"localhost:18379" ["[::1]:18379"] ""`},
+		{Config{Addr: "h:6379", TLSAddr: "h:6380", TLSSentinelAddr: "h:26380"}, `"" [] "h:18380"`},
+		{Config{Addr: Off, TLSAddr: "h:6380", SentinelAddr: "h:26379"}, `"" [] "h:18380"`},
+		{Config{Addr: "h:6379", SentinelAddr: "h:26379", SentinelNoReplicas: true}, `"" [] ""`},
+		{Config{Addr: "h:6379", SentinelAddr: "h:26379", ReplicaAddr: Off}, `"off" [] ""`},
+		{Config{Addr: "h:14379", SentinelAddr: "h:26379"}, `"h:0" [] ""`},
+		{Config{Addr: "h:55000", SentinelAddr: "h:26379"}, `"h:0" [] ""`},
+	} {
+		c.DataDir = "data"
+		full, err := c.Complete()
+		if err == nil {
+			err = full.validateAddresses()
+		}
+		if got := fmt.Sprintf("%q %q %q", full.ReplicaAddr, full.ReplicaAlso, full.TLSReplicaAddr); got != c.want || err != nil {
+			t.Errorf("case %d: got %s, %v; want %s", i, got, err, c.want)
+		}
+	}
+}
+
+// If two nodes fit on a host without replica ports, neither's replica port is a derived port of the other.
+func TestReplicaPortSparesOtherNodes(t *testing.T) {
+	t.Parallel()
+	const localSentinelOffset = 11000
+	offsets := []int{0, gossipPortOffset, httpPortOffset, clusterPortOffset, peerPortOffset, localSentinelOffset}
+	for _, hit := range offsets[1:] {
+		distance := replicaPortOffset - hit
+		if !slices.ContainsFunc(offsets, func(o int) bool { return slices.Contains(offsets, o+distance) }) {
+			t.Errorf("a node takes a port of the node whose ports are %d higher", distance)
+		}
+	}
+}
