@@ -179,7 +179,7 @@ func (b *batch) admit(req *proto.Request) *dispatch.Command {
 		}
 	}
 	switch {
-	case err != nil && b.ss.Closed: // the client's login has ended
+	case b.closeIfKilled(), err != nil && b.ss.Closed: // or the client's login has ended
 		return nil
 	case err != nil && row != nil && row.Name == "exec":
 		err = b.abortMulti(err)
@@ -193,6 +193,16 @@ func (b *batch) admit(req *proto.Request) *dispatch.Command {
 		return nil
 	}
 	return row
+}
+
+// closeIfKilled closes the session if the client has been killed, and reports that. It comes between
+// every wait and the beginning of a command, so a killed client has run a prefix of its pipeline.
+func (b *batch) closeIfKilled() bool {
+	if !b.ss.Killed() {
+		return false
+	}
+	b.ss.Closed = true
+	return true
 }
 
 // checkSite returns why this site may not run a command. In a transaction that has queued a SELECT, the
@@ -209,14 +219,18 @@ func (b *batch) checkSite(row *dispatch.Command) error {
 // appended when all commands before it are answered.
 func (b *batch) startCommand(r *dispatch.Command, args [][]byte) {
 	if len(b.Keys.Calls) > 0 {
-		b.flush()
+		if b.flush(); b.closeIfKilled() {
+			return
+		}
 	}
 	b.steps = append(b.steps, step{row: r, args: args, kind: stepStarted, value: r.Start(&b.Caller, args)})
 }
 
 // runNow runs a command by itself and answers it, after all earlier commands.
 func (b *batch) runNow(r *dispatch.Command, args [][]byte, run dispatch.Handler) {
-	b.flush()
+	if b.flush(); b.closeIfKilled() {
+		return
+	}
 	start := b.offset()
 	var result any
 	b.runAdmitted(func() { result = run(&b.Caller, args) })

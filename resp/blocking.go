@@ -80,7 +80,9 @@ var errStopping = errors.New("the server stops")
 // beginWait carries out a blocking command, and blocks the client if there is nothing for it
 // yet.
 func (b *batch) beginWait(r *dispatch.Command, args [][]byte) {
-	b.flush()
+	if b.flush(); b.closeIfKilled() {
+		return
+	}
 	w := &blockedClient{command: r, args: args}
 	wait, err := b.Keys.Env.ParseBlocking(r.OnKeys, command.Request{DB: b.ss.DB, Args: args})
 	if err != nil {
@@ -109,13 +111,25 @@ func (b *batch) tryBlocked(w *blockedClient, woken bool) {
 	switch {
 	case err != nil:
 		w.reply, w.done = err, true
-	case ok && woken && (output.HungUp(b.ss.Socket) || !b.ss.CatchUp(b.s.Logins)):
+	case ok && woken && (b.ss.Killed() || output.HungUp(b.ss.Socket) || !b.ss.CatchUp(b.s.Logins)):
 		if err := w.GiveBack(b.Context, p, &reply); err != nil {
 			b.s.Log.Error("cannot put back what was popped for a blocked client that has disconnected", "err", err)
 		}
 		b.ss.Closed = true
 	case ok:
 		w.reply, w.done = b.encoded(w.ClientReply(&reply)), true
+	}
+}
+
+// retryBlocked makes another attempt for a client that was woken, if it may still run its command.
+// The attempt counts as a batch, so that CLIENT KILL waits for it.
+func (b *batch) retryBlocked(w *blockedClient) {
+	b.ss.Epoch.Add(1)
+	defer b.ss.Epoch.Add(1)
+	if err := b.Authorize(w.command, w.args); err != nil {
+		w.reply, w.done = err, true
+	} else if !b.closeIfKilled() {
+		b.tryBlocked(w, true)
 	}
 }
 
@@ -191,11 +205,7 @@ func (c *conn) awaitUnblock(w *blockedClient) bool {
 				w.Suspend(b.Context)
 				b.s.Pause.Wait(b.Context, b.ss.Gone, w.command.Writes)
 			}
-			if err := b.Authorize(w.command, w.args); err != nil {
-				w.reply, w.done = err, true
-			} else {
-				b.tryBlocked(w, true)
-			}
+			b.retryBlocked(w)
 			c.s.putBatch(b)
 			if c.session.Closed {
 				return false

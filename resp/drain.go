@@ -174,10 +174,7 @@ func (s *Server) StartRedirecting() {
 	s.redirecting.Store(true)
 	until := time.Now().Add(s.opts.Drain)
 	for _, c := range s.Clients.All() {
-		epoch := c.Epoch.Load()
-		for epoch%2 == 1 && c.Epoch.Load() == epoch && time.Now().Before(until) {
-			time.Sleep(redirectPoll / 10)
-		}
+		c.AwaitBatch(until, nil)
 	}
 }
 

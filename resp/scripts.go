@@ -30,7 +30,9 @@ func (b *batch) runJobs() {
 		return
 	}
 	jobs := b.jobs
-	b.jobs = nil
+	if b.jobs = nil; b.closeIfKilled() {
+		return
+	}
 	for _, j := range b.s.scripts.RunBatch(&b.Caller, jobs, b.runAlone) {
 		b.steps = append(b.steps, step{row: j.Command, args: j.Args, kind: stepStarted, value: func() any { return j.Finish(&b.Caller) }})
 	}

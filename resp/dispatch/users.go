@@ -60,8 +60,7 @@ func (s *Server) UsersChanged() {
 	t := s.Logins.Refresh()
 	for _, c := range s.Clients.All() {
 		if _, ok := c.RenewLogin(s.Logins); !ok && !c.ChangingUsers.Load() {
-			s.Clients.Remove(c) // at once, though its goroutine may end later
-			c.Kill()
+			s.Clients.Kill(c)
 		}
 	}
 	if t.State.Learnt() {
@@ -119,11 +118,12 @@ func (c *Caller) permitCommand(args [][]byte) func(*acl.User) error {
 	}
 }
 
-// WhileChangingUsers calls a function that changes the users. If the change ends the client's own
-// connection, the client gets its reply first.
+// WhileChangingUsers calls a function that changes the users, and waits for the clients that the change
+// has killed. If it ends the client's own connection, the client gets its reply first.
 func (c *Caller) WhileChangingUsers(change func() error) error {
 	c.Session.ChangingUsers.Store(true)
 	err := change()
+	c.Server.Clients.AwaitKilled(c.Session.Client)
 	if c.Session.CatchUp(c.Server.Logins) {
 		c.Session.ChangingUsers.Store(false)
 	}

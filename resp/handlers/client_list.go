@@ -171,8 +171,8 @@ func (f *killFilter) matches(cl *session.Client, now int64) bool {
 		(f.local == nil || string(f.local) == cl.LocalAddr)
 }
 
-// killClients ends the connections that match the filter, and returns how many. The client's own
-// connection ends only after the reply.
+// killClients ends the connections that match the filter, waits for their running commands, and returns
+// how many. The client's own connection ends only after the reply.
 func killClients(c *dispatch.Caller, f *killFilter) (n int64) {
 	now := c.Server.Now().UnixMilli()
 	for _, cl := range c.Server.Clients.All() {
@@ -180,8 +180,7 @@ func killClients(c *dispatch.Caller, f *killFilter) (n int64) {
 		case !f.matches(cl, now):
 			continue
 		case cl != c.Session.Client:
-			c.Server.Clients.Remove(cl) // at once, though its goroutine may end later
-			cl.Kill()
+			c.Server.Clients.Kill(cl)
 		case !f.me:
 			continue
 		default:
@@ -189,5 +188,6 @@ func killClients(c *dispatch.Caller, f *killFilter) (n int64) {
 		}
 		n++
 	}
+	c.Server.Clients.AwaitKilled(c.Session.Client)
 	return n
 }

@@ -47,11 +47,12 @@ type Client struct {
 	// disconnected meanwhile, it does that itself, after the reply.
 	ChangingUsers atomic.Bool
 
+	killed atomic.Bool
+
 	mu struct {
 		sync.Mutex
 		profile Profile
 		login   login.Login
-		killed  bool
 	}
 }
 
@@ -76,13 +77,9 @@ type Profile struct {
 }
 
 // Kill ends the connection at once: nothing more is written to it. Its goroutine
-// ends when it finds the socket closed.
+// finishes the commands that it has begun, begins no other, and ends.
 func (c *Client) Kill() {
-	c.mu.Lock()
-	again := c.mu.killed
-	c.mu.killed = true
-	c.mu.Unlock()
-	if again {
+	if c.killed.Swap(true) {
 		return
 	}
 	close(c.Gone)
@@ -93,10 +90,20 @@ func (c *Client) Kill() {
 }
 
 // Killed reports whether Kill has been called.
-func (c *Client) Killed() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return c.mu.killed
+func (c *Client) Killed() bool { return c.killed.Load() }
+
+// batchPoll is how often AwaitBatch looks at Epoch. Polling costs the awaited client nothing.
+const batchPoll = time.Millisecond
+
+// AwaitBatch waits until the client's current batch has ended, the deadline has passed, or cancel is closed.
+func (c *Client) AwaitBatch(deadline time.Time, cancel <-chan struct{}) {
+	for epoch := c.Epoch.Load(); epoch%2 == 1 && c.Epoch.Load() == epoch && time.Now().Before(deadline); {
+		select {
+		case <-time.After(batchPoll):
+		case <-cancel:
+			return
+		}
+	}
 }
 
 // Published returns the profile as of the connection's last [Session.PublishProfile].

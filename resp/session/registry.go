@@ -2,17 +2,23 @@ package session
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
+	"time"
 
 	"github.com/dynaring/dynaring/resp/tracking"
 )
 
+// MaxKillWait is how long after a kill others wait for the commands that the client had begun.
+const MaxKillWait = 5 * time.Second
+
 // Registry holds the connected clients of a server, by id. The zero value is empty, and its
 // methods may be called from any goroutine.
 type Registry struct {
-	mu   sync.Mutex
-	byID map[int64]*Client
+	mu     sync.Mutex
+	byID   map[int64]*Client
+	killed map[*Client]time.Time // and when, until their goroutines end
 }
 
 // Add registers a client.
@@ -20,7 +26,7 @@ func (r *Registry) Add(c *Client) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if r.byID == nil {
-		r.byID = map[int64]*Client{}
+		r.byID, r.killed = map[int64]*Client{}, map[*Client]time.Time{}
 	}
 	r.byID[c.ID] = c
 }
@@ -30,6 +36,29 @@ func (r *Registry) Remove(c *Client) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	delete(r.byID, c.ID)
+	delete(r.killed, c)
+}
+
+// Kill kills a client, which is no longer listed from now on. It does not wait.
+func (r *Registry) Kill(c *Client) {
+	c.Kill()
+	r.mu.Lock()
+	defer r.mu.Unlock()
+	if r.byID[c.ID] == c {
+		delete(r.byID, c.ID)
+		r.killed[c] = time.Now()
+	}
+}
+
+// AwaitKilled waits until the killed clients have finished the commands that they had begun. It
+// returns early if the waiting client is killed too: two clients may kill each other.
+func (r *Registry) AwaitKilled(waiter *Client) {
+	r.mu.Lock()
+	killed := maps.Clone(r.killed)
+	r.mu.Unlock()
+	for c, at := range killed {
+		c.AwaitBatch(at.Add(MaxKillWait), waiter.Gone)
+	}
 }
 
 // Get returns a connection, nil if there is none with the id.
