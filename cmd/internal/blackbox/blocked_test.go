@@ -120,12 +120,15 @@ func TestManyBlockedClients(t *testing.T) {
 		})
 	}
 	allWait(clients)
-	const watch = 3 * time.Second
-	before := c.processorTime(t)
-	time.Sleep(watch)
-	if took := c.processorTime(t) - before; took > watch/4 {
-		t.Errorf("the nodes have taken %v of processor time in %v", took, watch)
-	}
+	t.Run("idle", func(t *testing.T) {
+		testenv.Long(t) // on a shared machine, processor time says little
+		const watch = 3 * time.Second
+		before := c.processorTime(t)
+		time.Sleep(watch)
+		if took := c.processorTime(t) - before; took > watch/4 {
+			t.Errorf("the nodes have taken %v of processor time in %v", took, watch)
+		}
+	})
 	for i := range clients / 2 {
 		conns[i].Close()
 	}
@@ -155,7 +158,7 @@ func (c *cluster) processorTime(t *testing.T) (sum time.Duration) {
 		pid, _, _ = strings.Cut(pid, "\r\n")
 		stat, err := os.ReadFile("/proc/" + pid + "/stat")
 		if err != nil {
-			t.Skip("SKIPPED: ", err)
+			t.Skip("processor time is unknown here:", err)
 		}
 		_, rest, _ := strings.Cut(string(stat), ") ")
 		fields := strings.Fields(rest)

@@ -134,7 +134,8 @@ func TestClientsOverTLS(t *testing.T) {
 	t.Run("go-redis", func(t *testing.T) {
 		rdb := certs.clusterClient(t, n1.addr())
 		clusterClientPipelines(t, rdb)
-		whileWorking(t, rdb, func() {
+		whileWorking(t, rdb, func(awaitWrites func()) {
+			awaitWrites()
 			c.n(2).terminate()
 			c.n(2).start()
 			c.waitReady()

@@ -163,12 +163,12 @@ func TestClusterClientThroughFailure(t *testing.T) {
 	t.Parallel()
 	c := startCluster(t, 5)
 	victim := c.n(3)
-	whileWorking(t, clusterClient(t, c.n(1), 3), func() {
+	whileWorking(t, clusterClient(t, c.n(1), 3), func(awaitWrites func()) {
 		for range 2 {
-			time.Sleep(time.Second)
+			awaitWrites()
 			victim.kill()
 			eventually(t, "the others lead its slots", func() error { return ledBy(c.n(2), victim, false) })
-			time.Sleep(2 * time.Second)
+			awaitWrites()
 			victim.start()
 			c.waitReady()
 			eventually(t, "it leads its slots again", func() error { return ledBy(c.n(2), victim, true) })
@@ -176,12 +176,12 @@ func TestClusterClientThroughFailure(t *testing.T) {
 	})
 }
 
-// worked is the minimum number of writes per writer for a test to be meaningful.
-const worked = 100
+// worked is how many writes awaitWrites waits for, of one writer after the other.
+const worked = 25
 
 // whileWorking runs do while a client writes and reads without errors. At the end it reads all
 // keys again.
-func whileWorking(t *testing.T, rdb *redis.ClusterClient, do func()) {
+func whileWorking(t *testing.T, rdb *redis.ClusterClient, do func(awaitWrites func())) {
 	t.Helper()
 	stop := make(chan struct{})
 	var writers sync.WaitGroup
@@ -192,16 +192,13 @@ func whileWorking(t *testing.T, rdb *redis.ClusterClient, do func()) {
 	func() {
 		defer writers.Wait()
 		defer close(stop)
-		do()
-		time.Sleep(time.Second)
-		for w := range done {
-			eventually(t, fmt.Sprintf("writer %d gets on", w), func() error {
-				if n := done[w].Load(); n < worked && !t.Failed() {
-					return fmt.Errorf("it came no further than %d", n)
-				}
-				return nil
-			})
+		awaitWrites := func() {
+			for w := range done {
+				awaitProgress(t, &done[w], worked)
+			}
 		}
+		do(awaitWrites)
+		awaitWrites()
 	}()
 	for w := range done {
 		for i := range int(done[w].Load()) {

@@ -9,6 +9,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -109,6 +110,19 @@ const (
 	pollEvery = 20 * time.Millisecond
 	pollMost  = 300 * time.Millisecond
 )
+
+// awaitProgress waits until a client has counted n more operations, so that a fault meets the same
+// load on a fast machine and on a slow one. A client that has failed the test may have stopped.
+func awaitProgress(t *testing.T, done *atomic.Int64, n int64) {
+	t.Helper()
+	before := done.Load()
+	eventually(t, "a client makes progress", func() error {
+		if more := done.Load() - before; more < n && !t.Failed() {
+			return fmt.Errorf("%d of %d operations are done", more, n)
+		}
+		return nil
+	})
+}
 
 // eventually waits until check returns nil.
 func eventually(t *testing.T, what string, check func() error) {

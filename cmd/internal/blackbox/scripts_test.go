@@ -27,6 +27,16 @@ func TestScriptsAmongKills(t *testing.T) {
 	var done sync.WaitGroup
 	var mu sync.Mutex
 	acked, unsure := 0, 0
+	awaitJobs := func(n int) {
+		eventually(t, "the workers make progress", func() error {
+			mu.Lock()
+			defer mu.Unlock()
+			if acked < n {
+				return fmt.Errorf("%d of %d jobs are done", acked, n)
+			}
+			return nil
+		})
+	}
 	for i := range 6 {
 		done.Go(func() {
 			for n := i; ; n++ {
@@ -53,9 +63,9 @@ func TestScriptsAmongKills(t *testing.T) {
 			}
 		})
 	}
-	time.Sleep(300 * time.Millisecond)
+	awaitJobs(jobs / 6)
 	c.n(2).kill()
-	time.Sleep(time.Second)
+	awaitJobs(jobs / 2)
 	c.n(2).start()
 	c.waitReady()
 	done.Wait()

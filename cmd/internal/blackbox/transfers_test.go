@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -23,14 +24,19 @@ func TestTransfersAmongKills(t *testing.T) {
 	ctx, stop := context.WithCancel(t.Context())
 	defer stop()
 	var done sync.WaitGroup
-	moved := make([]int, clients)
+	var moved [clients]atomic.Int64
+	awaitTransfers := func() {
+		for i := range moved {
+			awaitProgress(t, &moved[i], 5)
+		}
+	}
 	for i := range clients {
 		c.n(1).do("MSET", fmt.Sprint("a", i), 0, fmt.Sprint("b", i), 0)
 		done.Go(func() {
 			for n := 0; ctx.Err() == nil; n++ {
 				client := redis.NewClient(c.n((i+n)%3 + 1).options())
 				for ctx.Err() == nil && transfer(client, i) == nil {
-					moved[i]++
+					moved[i].Add(1)
 				}
 				client.Close()
 				time.Sleep(10 * time.Millisecond)
@@ -41,7 +47,7 @@ func TestTransfersAmongKills(t *testing.T) {
 	done.Go(func() { made = c.moveElements(ctx) })
 	c.readSums(clients)
 	for range 3 {
-		time.Sleep(time.Second)
+		awaitTransfers()
 		n := c.n(rand.IntN(3) + 1)
 		n.kill()
 		n.start()
@@ -54,7 +60,7 @@ func TestTransfersAmongKills(t *testing.T) {
 		n.start()
 	}
 	c.waitReady()
-	time.Sleep(time.Second)
+	awaitTransfers()
 	stop()
 	done.Wait()
 	for i := range clients {
@@ -64,8 +70,8 @@ func TestTransfersAmongKills(t *testing.T) {
 				break
 			}
 		}
-		if a+b != 0 || moved[i] == 0 {
-			t.Errorf("after %d transfers the accounts have %d and %d", moved[i], a, b)
+		if a+b != 0 {
+			t.Errorf("after %d transfers the accounts have %d and %d", moved[i].Load(), a, b)
 		}
 	}
 	for _, n := range made {

@@ -7,6 +7,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -31,24 +32,28 @@ func TestUncachedAmongKills(t *testing.T) {
 	for i := range clients {
 		done.Go(func() { clients[i].run(ctx, c) })
 	}
+	awaitWrites := func() {
+		for i := range clients {
+			awaitProgress(t, &clients[i].written, 100)
+		}
+	}
 	for _, victims := range [][]*server{{c.n(3)}, c.nodes} {
-		time.Sleep(2 * time.Second)
+		awaitWrites()
 		for _, s := range victims {
 			s.kill()
 		}
-		time.Sleep(time.Second)
+		if len(victims) == 1 {
+			awaitWrites()
+		}
 		for _, s := range victims {
 			s.start()
 		}
 		c.waitReady()
 	}
-	time.Sleep(2 * time.Second)
+	awaitWrites()
 	stop()
 	done.Wait()
 	for i := range clients {
-		if clients[i].written < 100 {
-			t.Errorf("client %d has written only %d times", i, clients[i].written)
-		}
 		eventually(t, "every key has its last value", func() error { return clients[i].check(c.n(i%3+1).rdb(), 0, keysPerClient) })
 	}
 	eventually(t, "the replicas are equal", c.n(1).settled)
@@ -61,7 +66,7 @@ const keysPerClient = 2500
 type versionedKeys struct {
 	t            *testing.T
 	prefix       string
-	written      int
+	written      atomic.Int64
 	acknowledged [keysPerClient]int
 }
 
@@ -75,7 +80,6 @@ func (k *versionedKeys) load(s *server) {
 			k.t.Errorf("loading: %v", err)
 		}
 	}
-	k.written = 0
 }
 
 // run reads and writes a few keys at a time through any node, until ctx ends.
@@ -102,7 +106,7 @@ func (k *versionedKeys) write(client *redis.Client, from, n int) error {
 	_, err := p.Exec(context.Background())
 	for i := 0; i < n && err == nil; i++ {
 		k.acknowledged[from+i] = version
-		k.written++
+		k.written.Add(1)
 	}
 	return err
 }
