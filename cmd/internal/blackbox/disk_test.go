@@ -87,7 +87,7 @@ func (s *server) fill(leave uint64) (filler string) {
 			var st syscall.Statfs_t
 			if err = syscall.Statfs(s.dataDir(), &st); err == nil {
 				free := st.Bavail*uint64(st.Bsize) - min(leave, st.Bavail*uint64(st.Bsize))
-				err = syscall.Fallocate(int(f.Fd()), 0, 0, int64(free))
+				err = allocate(f, int64(free))
 			}
 		}
 		return errors.Join(err, f.Close())

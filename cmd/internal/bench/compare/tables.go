@@ -8,7 +8,6 @@ import (
 	"runtime"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/dustin/go-humanize"
@@ -192,7 +191,11 @@ func describeMachine() string {
 			break
 		}
 	}
-	var memory syscall.Sysinfo_t
-	_ = syscall.Sysinfo(&memory)
-	return fmt.Sprintf("%d cores (%s) with %.0f GB of memory", runtime.NumCPU(), model, float64(memory.Totalram)*float64(memory.Unit)/(1<<30))
+	machine := fmt.Sprintf("%d cores (%s)", runtime.NumCPU(), model)
+	info, _ = os.ReadFile("/proc/meminfo")
+	var kiB float64
+	if _, err := fmt.Sscanf(string(info), "MemTotal: %f", &kiB); err != nil {
+		return machine
+	}
+	return fmt.Sprintf("%s with %.0f GB of memory", machine, kiB/(1<<20))
 }

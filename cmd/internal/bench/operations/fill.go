@@ -11,13 +11,13 @@ import (
 	"strings"
 	"sync"
 	"sync/atomic"
-	"syscall"
 	"time"
 
 	"github.com/gomodule/redigo/redis"
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
+	"github.com/dynaring/dynaring/cmd/internal/bench/process"
 	"github.com/dynaring/dynaring/cmd/internal/bench/system"
 )
 
@@ -87,7 +87,7 @@ func fillOnce(ctx context.Context, o measure.Options, c fillCase) (row []string,
 // burn keeps a core busy in a process of its own.
 func burn(ctx context.Context) {
 	hog := exec.CommandContext(ctx, "sh", "-c", "while :; do :; done")
-	hog.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL}
+	process.DieWithParent(hog)
 	_ = hog.Run()
 }
 

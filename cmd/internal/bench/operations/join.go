@@ -44,7 +44,7 @@ func Join(ctx context.Context, o measure.Options) error {
 	if err := syscall.Statfs(o.Dir, &disk); err != nil {
 		return err
 	}
-	size := min(int64(o.Size)<<20, int64(disk.Bavail)*disk.Bsize/joinRoom)
+	size := min(int64(o.Size)<<20, int64(disk.Bavail)*int64(disk.Bsize)/joinRoom)
 	if err := c.Bootstrap(ctx); err != nil {
 		return err
 	}

@@ -41,7 +41,7 @@ func StartOn(host *netlab.Host, log, program string, args ...string) (*Process, 
 	}
 	defer f.Close()
 	cmd := exec.Command(program, args...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Pdeathsig: syscall.SIGKILL} // ends a frozen one too
+	DieWithParent(cmd)
 	cmd.Stdout, cmd.Stderr = f, f
 	started, ended := make(chan error, 2), make(chan struct{})
 	go func() {

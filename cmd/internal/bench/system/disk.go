@@ -8,8 +8,6 @@ import (
 	"sync"
 	"syscall"
 	"time"
-
-	"golang.org/x/sys/unix"
 )
 
 // dropEvery is the interval at which KeepTablesOnDisk drops tables from the page cache.
@@ -42,14 +40,14 @@ func isTable(name string) bool {
 }
 
 // DropTables drops the tables in a folder from the page cache, so that reads wait for the disk.
-// It has no effect on a file system in memory.
+// It needs Linux, and has no effect on a file system in memory.
 func DropTables(folder string) {
 	_ = filepath.WalkDir(folder, func(path string, _ fs.DirEntry, _ error) error {
 		if !isTable(path) {
 			return nil
 		}
 		if f, err := os.Open(path); err == nil {
-			_ = unix.Fadvise(int(f.Fd()), 0, 0, unix.FADV_DONTNEED)
+			dropPages(f)
 			f.Close()
 		}
 		return nil // files come and go
