@@ -64,11 +64,12 @@ test-medium test-console: export DYNARING_TEST_LEVEL ?= medium
 test-long test-release laws: export DYNARING_TEST_LEVEL := long
 test test-medium race: export RAPID_STEPS ?= 15
 
-test: ## For every commit: unit tests, some simulations, and real processes; needs only Go
-	$(ROOMY) $(call test,./...)
+# Compiling and linking take most of the time. So the packages in cmd are tested only through whole nodes here.
+test: ## For every commit: the unit tests outside cmd, some simulations, and real processes; needs only Go
+	$(ROOMY) RAPID_CHECKS=20 $(call test,$(BLACKBOX) $(SIM) ./cmd/internal/layers $$(go list ./... | grep -v /cmd/))
 
 # Real processes often wait, and simulations run in virtual time: so these get the processor time that is left.
-test-medium: ## Also the slower unit tests and simulations, faults, upgrades, packages and the console
+test-medium: ## Also the other unit tests and simulations, faults, upgrades, packages and the console
 	$(ROOMY) $(call test,$(UNITS))
 	$(ROOMY) nice -n 19 $(call test,$(SIM)) & status=0; \
 	  $(call test,$(BLACKBOX)) || status=1; \
@@ -93,10 +94,11 @@ race: ## The short tests of the core under the race detector
 deps: ## Install the programs that some tests need: with apt-get, npm and micromamba, as far as they are there
 	testdata/install-deps.sh
 
+# Vet compiles all dependencies. Those for macOS never run, so they are not optimized.
 lint: ## gofmt, go vet for this system and for macOS, staticcheck
 	gofmt -d .
 	export $(ROOMY); staticcheck=$$(go tool -n staticcheck); for module in . $(MODULES); do \
-	  (cd $$module; go vet ./...; GOOS=darwin go vet ./...; "$$staticcheck" ./...); \
+	  (cd $$module; go vet ./...; GOOS=darwin go vet -gcflags='all=-N -l -dwarf=false' ./...; "$$staticcheck" ./...); \
 	done
 
 laws: ## Check every property test with new cases, CHECKS (1000) of each

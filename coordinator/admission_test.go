@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // overload has clients write to nodes that take the time each for one message after another,
@@ -57,6 +58,7 @@ func overload(r *rig, clients, writes int, each time.Duration) (failed int) {
 // Far more work than the nodes can do within a request's time limit just takes longer. Nothing
 // fails, and no node is degraded.
 func TestOverload(t *testing.T) {
+	testenv.Medium(t)
 	bubble(t, 3, Options{}, func(r *rig) {
 		began := time.Now()
 		const clients, each = 600, 10 * time.Millisecond
@@ -77,6 +79,7 @@ func TestOverload(t *testing.T) {
 // Forwarded commands do not queue behind the node's own clients, because their time limit is
 // running.
 func TestOverloadForwards(t *testing.T) {
+	testenv.Medium(t)
 	bubble(t, 3, Options{}, func(r *rig) {
 		var all sync.WaitGroup
 		all.Go(func() {
@@ -100,6 +103,7 @@ func TestOverloadForwards(t *testing.T) {
 
 // If all nodes are late because they are overloaded, fallbacks are not sent hints on top.
 func TestOverloadAddsNoWork(t *testing.T) {
+	testenv.Medium(t)
 	bubble(t, 5, Options{}, func(r *rig) {
 		var mu sync.Mutex
 		free, sent := map[string]time.Time{}, map[uint8]int{}

@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // hset writes fields of a large hash, many in a command.
@@ -84,6 +85,7 @@ var oldValue, newValue = strings.Repeat("o", 2000), strings.Repeat("n", 2000)
 // even as the slot leader. It does not fetch single fields, which every later write would have
 // to store with the head.
 func TestFarBehindOwnerForwards(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for _, away := range []string{"n2", "n3"} { // n2 leads the key
 		bubble(t, 3, Options{}, func(r *rig) {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 func leaveAll(clients []*waiting) {
@@ -93,6 +94,7 @@ func TestIdleWorkersShareMessages(t *testing.T) {
 // However a write and the arrival of a worker interleave, at whichever nodes and with slow
 // messages, the worker gets the job.
 func TestProbesLoseNoWakeUp(t *testing.T) {
+	testenv.Medium(t)
 	for _, nodes := range []int{3, 5} {
 		bubble(t, nodes, Options{}, func(r *rig) {
 			do, rng := r.client(), rand.New(rand.NewPCG(1, uint64(nodes)))
@@ -138,6 +140,7 @@ func TestProbesLoseNoWakeUp(t *testing.T) {
 
 // Whatever ends a stream or a group, all of its consumers are told. Plain readers wait on.
 func TestConsumersAreToldOfTheEnd(t *testing.T) {
+	testenv.Medium(t)
 	const gone, noGroup = "UNBLOCKED the stream key", "NOGROUP the consumer group"
 	for _, c := range []struct{ before, after, want string }{
 		{"", "DEL s", gone},

@@ -20,6 +20,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // waiting is a client that waits at a node.
@@ -464,6 +465,7 @@ func TestWaitCostsLittle(t *testing.T) {
 // Whenever the key's leader dies during the pop of another node's client, the client gets the
 // element, and nobody else does.
 func TestPopWhileTheLeaderDies(t *testing.T) {
+	testenv.Medium(t)
 	for _, c := range []struct{ fill, pop, want, count string }{
 		{"RPUSH jobs a b", "BLPOP jobs 0", "*2 $4 jobs $1 a", "LLEN jobs"},
 		{"RPUSH jobs a b", "BRPOP none jobs 0", "*2 $4 jobs $1 b", "LLEN jobs"},

@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // reader sends pipelines as a client's connection does. All of its keys are in the slot of {t}.
@@ -91,6 +92,7 @@ type writerFunc func(p []byte) error
 func (f writerFunc) Write(p []byte) (int, error) { return len(p), f(p) }
 
 func TestChunkedRepliesEqualWholeOnes(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	bubble(t, 5, Options{}, func(rig *rig) {
 		const n = 5000
@@ -255,6 +257,7 @@ func TestChunkedReplyBeyondItsLimitIsRefusedAtOnce(t *testing.T) {
 // A pipeline of large values holds a few of them at a time, reads each once, and never shows
 // a read the write that comes after it.
 func TestLargeReadsAreDeferred(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for _, readQuorum := range []int{1, 2} {
 		bubble(t, 5, Options{R: readQuorum, W: 3}, func(rig *rig) {

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // coldKeys is how many strings withColdData stores: four times what the caches hold.
@@ -75,6 +76,7 @@ func TestColdKeyIsReadOnce(t *testing.T) {
 
 // A forwarded command on a cold key needs no quorum read, unless its leader has missed a write.
 func TestOriginsLeafSavesTheRead(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	withColdData(t, func(r *rig, send func(...string) string) {
 		var keys []string
@@ -106,6 +108,7 @@ func TestOriginsLeafSavesTheRead(t *testing.T) {
 
 // On a slow disk, a pipeline's keys are read at once, and no client with a cached key waits for them.
 func TestSlowDisk(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	const read = 10 * time.Millisecond
 	withColdData(t, func(r *rig, send func(...string) string) {

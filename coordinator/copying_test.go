@@ -15,12 +15,14 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // RENAME of a very long list is one transaction, beyond the limit for other writes. All owners
 // get the list, and no lane writes its elements. A concurrent write to the slot waits, and
 // comes after it.
 func TestRenameOfLongList(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	const elements = 50_000
 	for _, to := range []string{"{q}paused", "elsewhere"} {

@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // This file proves for the whole table of commands that cost follows the request. The cases are
@@ -221,6 +222,7 @@ func (k *costKeys) cheapest(c *costCase, n *node, inMulti bool) (least effort) {
 // unless its reply or Redis's own complexity grows with the key. That holds through the key's
 // leader, through other nodes, and in a transaction.
 func TestCostFollowsRequest(t *testing.T) {
+	testenv.Medium(t)
 	cases := readCostCases(t)
 	synctest.Test(t, func(t *testing.T) {
 		cluster := newMeteredCluster(t)

@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // addExpiredFields gives the hash h n fields, and returns when they have expired. No node of these
@@ -50,6 +51,7 @@ func (c *meteredCluster) streamed(n *node, line string) string {
 
 // The few fields that have yet to expire are found without a walk past those that have.
 func TestCostOfReadsAmongExpiredFields(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		const expired, mostRows = 10_000, 2500
@@ -84,6 +86,7 @@ func TestCostOfReadsAmongExpiredFields(t *testing.T) {
 // Only a walk finds a field without an expiry among expired ones. However long that takes, the read
 // has its quorum.
 func TestSlowWalkKeepsQuorum(t *testing.T) {
+	testenv.Medium(t)
 	bubble(t, 3, Options{}, func(r *rig) {
 		do, n := r.client(), r.nodes["n1"]
 		do(n, "HSET h kept v")

@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // slotCallLimit is how many calls fit into a one-phase commit.
@@ -29,6 +30,7 @@ func failures(calls []command.Call) map[string]int {
 // A transaction with more calls on a slot than a one-phase commit holds takes effect as a whole, or is
 // refused as a whole, through the slot's leader and through any other node.
 func TestLongTransactionIsAllOrNothing(t *testing.T) {
+	testenv.Medium(t)
 	const n = slotCallLimit + 1
 	long := slices.Repeat([]string{"INCR {t}n"}, n)
 	for name, c := range map[string]struct {
@@ -65,6 +67,7 @@ func TestLongTransactionIsAllOrNothing(t *testing.T) {
 
 // Every node answers a transaction's large reads alike, also where they exceed the limit.
 func TestLargeReadsAreAnsweredAlike(t *testing.T) {
+	testenv.Medium(t)
 	for _, mixed := range []bool{false, true} {
 		bubble(t, 3, Options{}, func(r *rig) {
 			run := r.transactions()
@@ -103,6 +106,7 @@ func TestLargeOneSlotTransactionHasARecord(t *testing.T) {
 
 // In the fallback, a slot's later commands do not run once its earlier ones are in doubt.
 func TestFallbackStopsAfterAFailure(t *testing.T) {
+	testenv.Medium(t)
 	bubble(t, 3, Options{MaxTxnBytes: 1 << 10}, func(r *rig) {
 		run := r.transactions()
 		r.setFate(func(_, _ string, kind uint8) fate { return fate{loseRequest: kind == peer.KindApply} })

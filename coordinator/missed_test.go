@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -48,6 +49,7 @@ func TestDeletionOfWhatWasMissed(t *testing.T) {
 // A scan at an owner that has missed removals and additions finds all that was there before,
 // and still is.
 func TestScanOfWhatChanged(t *testing.T) {
+	testenv.Medium(t)
 	bubble(t, 3, Options{}, func(r *rig) {
 		do := r.client()
 		rng := rand.New(rand.NewPCG(1, 2))

@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -239,6 +240,7 @@ func TestRenameUnderWrites(t *testing.T) {
 // A command that answers NOQUORUM has changed nothing, whenever the other nodes cannot be
 // reached. One that is done in part says so.
 func TestMultiKeyErrorsAreTrue(t *testing.T) {
+	testenv.Medium(t)
 	for _, keys := range [][2]string{{"{s}a", "{s}b"}, {"a", "b"}} {
 		told := map[string]bool{}
 		for down := range 8 {

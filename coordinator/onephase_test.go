@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -79,6 +80,7 @@ func (rigGate) Require(peer.Version)         {}
 // However large a transaction's part on a slot is, it reaches each owner in one frame, and is stored
 // at once everywhere: nobody sees half of it. Over --whole-limit it is forwarded in one frame too.
 func TestLargeTransaction(t *testing.T) {
+	testenv.Medium(t)
 	t.Run("two-phase commit", func(t *testing.T) { testLargeTransaction(t, Options{}, 0) })
 	t.Run("one-phase commit", func(t *testing.T) { testLargeTransaction(t, Options{MaxTxnBytes: 1 << 20}, 1) })
 }

@@ -6,12 +6,15 @@ import (
 	"strings"
 	"testing"
 	"testing/synctest"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // A command that reads only parts of large keys, in one slot or in several, answers and stores
 // the same as when it reads whole copies, as it does across slots while a member speaks only
 // peer version 3.
 func TestPartialOperandsGiveSameResult(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	commands := []string{
 		"SINTER few set", "SINTER set few zset", "SINTER set absent", "SINTER set set few", "SINTER set half", "SINTER absent string",

@@ -16,12 +16,14 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // The answers about single consumers, which come from an index, agree on all nodes with the
 // whole list of pending entries, which does not: whatever was written, rolled back, or has
 // expired.
 func TestPendingIndexAgreesWithList(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		c, random := newMeteredCluster(t), rand.New(rand.NewPCG(1, 2))

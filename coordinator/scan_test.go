@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -283,6 +284,7 @@ func sampleCell(t rapid.TB, value string, dead bool) *version.Cell {
 // What a scan costs depends on the keys that are there, and not on how many were deleted, also
 // if an owner has missed that, or is away. No deleted key is named.
 func TestScanOverDeadKeys(t *testing.T) {
+	testenv.Medium(t)
 	for _, slots := range []string{"many slots", "one slot"} {
 		t.Run(slots, func(t *testing.T) {
 			bubble(t, 3, Options{}, func(r *rig) {

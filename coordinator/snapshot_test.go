@@ -21,6 +21,7 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -165,6 +166,7 @@ func (l *transferLoad) checkSnapshot(r *rig, organiser string) {
 
 // Invariant: consistent snapshot.
 func TestSnapshotsAddUp(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for _, nodes := range []int{1, 3, 5} {
 		bubble(t, nodes, Options{}, func(r *rig) {
@@ -181,6 +183,7 @@ func TestSnapshotsAddUp(t *testing.T) {
 // Whichever message is lost or late, as when a member or the organiser freezes, clients wait for one
 // lease at most, no node counts as degraded, and a later try succeeds.
 func TestSnapshotSurvivesLostSteps(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	fates := map[string]fate{
 		"lost": {loseRequest: true}, "unanswered": {loseReply: true}, "late": {delay: pauseLease + 50*time.Millisecond},

@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // caller is redis.call: it returns a command's reply as text, of an array that of the first element.
@@ -210,6 +211,7 @@ func (r *rig) work() (w work) {
 // Four times the calls in a script, or the commands in a MULTI, cost about four times as much,
 // not sixteen. It counts the allocations of the whole process, so it is not parallel.
 func TestTransactionsAreLinear(t *testing.T) {
+	testenv.Medium(t)
 	for name, loop := range map[string][2]string{ // what fills the key, and the calls
 		"hash":           {"", "HSET k # #; HGET k #"},
 		"small hash":     {"", "HINCRBY k a 1; HSET k b #"},
@@ -280,6 +282,7 @@ func TestScriptInOneSlotHasACommitRecord(t *testing.T) {
 
 // Calls by index find their elements in a long list, whatever the script has done to it before.
 func TestIndexesInAScript(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	bubble(t, 1, Options{}, func(r *rig) {
 		r.transactions()

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 var streamID = regexp.MustCompile(`\d+-\d+`)
@@ -108,6 +109,7 @@ func TestClaimWaitsForIdleEntry(t *testing.T) {
 
 // A large stream that has expired begins anew, and counts only its new entries.
 func TestStreamBeginsAnew(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	bubble(t, 3, Options{}, func(r *rig) {
 		do := r.client()

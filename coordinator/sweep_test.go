@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -35,6 +36,7 @@ func (n *node) wipe(cells []wire.KeyedCell) error {
 // is gone for every reader, also with a node down. It stays gone when that node is back and
 // all hints are delivered.
 func TestSweptKeysStayDeleted(t *testing.T) {
+	testenv.Medium(t)
 	checkCluster(t, 6, func(t *rapid.T, r *rig, k func(string) string) {
 		var names []string
 		for i := range rapid.IntRange(1, 4).Draw(t, "keys") {

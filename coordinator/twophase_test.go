@@ -22,6 +22,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // number returns what a node reads of a counter.
@@ -254,6 +255,7 @@ func TestNoPartBeforeTheRecord(t *testing.T) {
 // Whatever becomes of the messages between nodes, each transaction takes effect as a whole or
 // not at all, and those that were acknowledged do.
 func TestTransactionsAmongFaults(t *testing.T) {
+	testenv.Medium(t)
 	kinds := []uint8{peer.KindTxn, peer.KindCommitRecord, peer.KindApply, peer.KindExec, peer.KindRead}
 	for round := range 30 {
 		bubble(t, 3, Options{}, func(r *rig) {

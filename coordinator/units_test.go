@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // lastValues returns the replies to the last n calls of a pipeline.
@@ -88,6 +89,7 @@ func TestUnitsArePipelined(t *testing.T) {
 
 // An MGET of one slot never sees a part of an MSET, at whichever nodes the two run.
 func TestUnitOfReadsIsASnapshot(t *testing.T) {
+	testenv.Medium(t)
 	const keys, rounds = 200, 30
 	bubble(t, 4, Options{}, func(r *rig) {
 		run := r.pipelines(false)

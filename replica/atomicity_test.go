@@ -6,11 +6,13 @@ import (
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // A reader that sees one of a batch's writes to a slot also sees the others: they may be one
 // transaction. This holds for coordinated writes, replicated writes and hints.
 func TestBatchIsAtomicPerSlot(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	const keys, rounds = 600, 40
 	all := make([]wire.Key, keys)

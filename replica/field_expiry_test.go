@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -144,6 +145,7 @@ func drawFieldWrite(t *rapid.T, k wire.Key, now int64) Update {
 // The length and the end of a hash with expiring fields are exact, however its writes are batched,
 // after a crash, and on a replica that gets the hash by any of the ways in which cells travel.
 func TestExpiringFields(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		o, now := manualClock()
@@ -231,6 +233,7 @@ func (g *rig) loadCounting(k wire.Key, p version.Projection) (*version.Cell, int
 // Only the first count of a large hash's fields walks past the expired ones. After that, neither the
 // length nor a batch of expired fields costs more than two blocks of the rank index.
 func TestCostOfExpiredFields(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	const fields, most = 20_000, 2 * (rank.MarkSpacing + 1)
 	for name, step := range map[string]int64{"one by one": 1, "at once": 0} {

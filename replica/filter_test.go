@@ -8,6 +8,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // minFiltered is the capacity of the smallest filter.
@@ -16,6 +17,7 @@ const minFiltered = 256
 // A Bloom filter has no false negatives, however it was built: from a slot's first rows on,
 // from a scan, or again while rows are written.
 func TestFiltersHaveNoFalseNegatives(t *testing.T) {
+	testenv.Medium(t)
 	rapid.Check(t, func(t *rapid.T) {
 		fs := vfs.NewMem()
 		g := startRig(t, storage.Options{FS: fs}, Options{Lanes: 2, CacheBytes: -1})

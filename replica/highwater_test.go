@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -358,6 +359,7 @@ func (o *ownership) restart(crash bool) {
 // TestOwnersKnowTheirCounters (invariants: convergent merge, unique dots): the counters that an owner adds to a clock
 // belong to writes that the clock's writer has seen, or to no write.
 func TestOwnersKnowTheirCounters(t *testing.T) {
+	testenv.Medium(t)
 	filled := false
 	checkUntil(t, func() bool { return filled }, func(t *rapid.T) {
 		fs := vfs.NewCrashableMem()

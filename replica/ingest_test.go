@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -78,6 +79,7 @@ func (o *owned) all() (out []wire.KeyedCell) {
 // merging all cells, in any order. No reader ever sees an older cell than before. The rig
 // checks the leaves, the counts and the cache when it ends, and again after a restart.
 func TestIngestMerges(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		from := startRig(t, storage.Options{}, Options{})
@@ -242,6 +244,7 @@ func TestIngestVerifiesChecksums(t *testing.T) {
 // TestCrashDuringIngest: after a crash at any moment while tables and writes come in, the next
 // start has leaves that match its rows, and everything that was acknowledged.
 func TestCrashDuringIngest(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	eachMode(t, func(t *testing.T, mode storage.Durability) {
 		o, p := taken(t, 200, 2000)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -51,6 +52,7 @@ func (g *rig) commit(txn *Txn, k wire.Key) *version.Cell {
 
 // A transaction reads its own writes to a long list, at any rank, whether it has found the list or made it.
 func TestTxnReadsOwnListWrites(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		g := startRig(t, storage.Options{}, Options{})
@@ -103,6 +105,7 @@ func TestTxnReadsOwnListWrites(t *testing.T) {
 
 // A transaction reads its own writes to a sorted set, also if another replica's write is merged between its steps.
 func TestTxnReadsOwnSortedSetWrites(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	const n = 2500
 	rapid.Check(t, func(t *rapid.T) {

@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -38,6 +39,7 @@ var errStopped = errors.New("stopped")
 // either, wherever the pull stops. If it completes, the replica has all that the peer had at
 // the beginning, and nothing that the peer had replaced, even if old writes arrive late.
 func TestPullCollection(t *testing.T) {
+	testenv.Medium(t)
 	done, ended := 0, map[string]int{}
 	checkUntil(t, func() bool { return done > 0 }, func(t *rapid.T) {
 		k := keyOf(1)

@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -102,6 +103,7 @@ func TestOrder(t *testing.T) {
 // change the same cell. Their deltas, in any order and repeated, carry to another replica
 // exactly what the last Next holds.
 func TestOutcomes(t *testing.T) {
+	testenv.Medium(t)
 	rapid.Check(t, func(t *rapid.T) {
 		g := startRig(t, storage.Options{}, Options{Lanes: rapid.IntRange(1, 2).Draw(t, "lanes")})
 		defer g.close()

@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -41,6 +42,7 @@ func drawKeys(t *rapid.T) (ops []Update, alive map[string]uint16) {
 
 // TestScan: the pages of a range are its cells, each once, in the store's order.
 func TestScan(t *testing.T) {
+	testenv.Medium(t)
 	rapid.Check(t, func(t *rapid.T) {
 		g := startRig(t, storage.Options{Durability: storage.Interval}, Options{})
 		defer g.close()

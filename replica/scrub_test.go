@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -66,6 +67,7 @@ func inSlot(slot uint16, i int) wire.Key {
 // TestScrubRepairs: Scrub repairs whatever has happened to a slot behind the replica's back, both
 // at once and after a restart. Nothing else changes, and a second Scrub finds no fault.
 func TestScrubRepairs(t *testing.T) {
+	testenv.Medium(t)
 	rapid.Check(t, func(t *rapid.T) {
 		fs := vfs.NewMem()
 		o := Options{Lanes: 2, CacheBytes: rapid.SampledFrom([]int64{-1, 4 << 20}).Draw(t, "cache")}

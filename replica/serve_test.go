@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -65,6 +66,7 @@ func (g *rig) read(t rapid.TB, asks []wire.Query, stripped bool) []wire.Answer {
 // TestServeApplyAndRead: cells arrive by one request and are compared and
 // fetched by another, whether the cache has them or not.
 func TestServeApplyAndRead(t *testing.T) {
+	testenv.Medium(t)
 	rapid.Check(t, func(t *rapid.T) {
 		cache := rapid.SampledFrom([]int64{-1, 4 << 20}).Draw(t, "cache")
 		g := startRig(t, storage.Options{}, Options{CacheBytes: cache, Lanes: rapid.IntRange(1, 2).Draw(t, "lanes")})

@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -42,6 +43,7 @@ func (g *rig) leftovers(k wire.Key) (rows, markers int) {
 // A very large collection that arrives whole is stored without a lane writing its rows. Later writes in the same batch
 // apply to it, it replaces an older one, and it may come twice.
 func TestStaging(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	g := startRig(t, storage.Options{}, Options{})
 	defer g.close()

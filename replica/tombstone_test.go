@@ -16,6 +16,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -264,6 +265,7 @@ func TestHintsRaiseNoFloor(t *testing.T) {
 // dot and no count of increments is minted twice. Another node that has been sent everything
 // has the sum of all increments ever acknowledged.
 func TestDroppedCellsNeverRepeat(t *testing.T) {
+	testenv.Medium(t)
 	dropped, raised := 0, 0
 	checkUntil(t, func() bool { return dropped > 0 && raised > 0 }, func(t *rapid.T) {
 		fs := vfs.NewCrashableMem()

@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -40,6 +41,7 @@ func (g *rig) transact(txn *Txn, ops ...Update) []wire.KeyedCell {
 // A transaction is serialized with all other updates of its slots, and an aborted one has no
 // effect. No dot is minted twice, even if prepared writes are stored much later.
 func TestTxnIsSerializable(t *testing.T) {
+	testenv.Medium(t)
 	const keys, clients, rounds = 3, 4, 12
 	late := 0
 	checkUntil(t, func() bool { return late > 0 }, func(t *rapid.T) {

@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -273,6 +274,7 @@ func (w *scoreWorld) start(i int) {
 // A sorted set's order rows match its visible members, whatever is written, merged, lost in a
 // crash, or expires. Queries through the order give the same answers as on the whole set.
 func TestOrderOfMembers(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		w := &scoreWorld{T: t}

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -39,6 +40,7 @@ func setScore(k wire.Key, i, score int) Update {
 // In a set of thousands of members, ranks and members by their ranks are found with the index, also in groups that have
 // changed the set.
 func TestRanksOfMembers(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		w := &scoreWorld{T: t}
@@ -131,6 +133,7 @@ func TestFirstMembersOfGroup(t *testing.T) {
 // Readers see the members of one state, and never an earlier state than before, while others
 // write. The set is a queue: each new member removes the first one.
 func TestMembersWhileWritten(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for _, n := range []int{500, 5000} {
 		g := startRig(t, storage.Options{}, Options{})

@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/output"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // spoolMemory is how many bytes an output.Spool keeps in memory.
@@ -53,6 +54,7 @@ func TestLongMGetIsRefusedEarly(t *testing.T) {
 // A long reply is made as fast as its client reads. Messages for that client wait behind it, and
 // other clients wait for nothing.
 func TestLongReplyWaitsForItsReader(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for name, ask := range map[string]string{
 		"MGET":  "MGET" + strings.Repeat(" k", 40),

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 const (
@@ -80,6 +81,7 @@ func TestScanCursorOfNothing(t *testing.T) {
 // Every kind of scan returns each element once, whenever an upgrade ends. Until then its
 // cursors are those of peer version 3, and afterwards they survive Lua's numbers.
 func TestCursorsAcrossAnUpgrade(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	const elements = 2*scanSlotMax + 300
 	tag := 0

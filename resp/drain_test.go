@@ -18,6 +18,7 @@ import (
 
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring/peer/socket"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // closed reports whether the server has closed a connection. Real clients check this too
@@ -92,6 +93,7 @@ func TestAStopLosesNoCommand(t *testing.T) {
 // Such a client gets a reply for each command that a stopping server has carried out. This
 // matters because it will send all others again.
 func TestAStopAnswersWhatItHasDone(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for range 10 {
 		n := newFake(t, 1, Options{}).nodes[0]

@@ -9,11 +9,13 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/hyperloglog"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/resp/fidelity"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestHyperLogLogLikeRedis adds random elements to HyperLogLogs, until they change from the
 // sparse to the dense form, and expects exactly the bytes that Redis has.
 func TestHyperLogLogLikeRedis(t *testing.T) {
+	testenv.Medium(t)
 	real, ours := unixDial(startRedis(t, "")), unixDial(startOurs(t, Options{}))
 	random := rand.New(rand.NewPCG(1, 2))
 	for round := range 20 {

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // drawCommand draws a command on a few keys.
@@ -29,6 +30,7 @@ func drawCommand(t *rapid.T) [][]byte {
 // A pipeline has the same replies as its commands one by one, however its keys are spread
 // over the nodes, and even if reads and writes of a key go to different nodes.
 func TestPipelineLikeOneByOne(t *testing.T) {
+	testenv.Medium(t)
 	rapid.Check(t, func(rt *rapid.T) {
 		one, many := newFake(t, 1, Options{}).nodes[0], newFake(t, 3, Options{}).nodes[1]
 		split := rapid.Bool().Draw(rt, "reads elsewhere")

@@ -4,11 +4,14 @@ import (
 	"math/rand/v2"
 	"strconv"
 	"testing"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // TestSortsLikeRedis sorts lists, sets and sorted sets by their elements, by other keys and by
 // fields of hashes.
 func TestSortsLikeRedis(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	likeRedis(t, 8000, func(random *rand.Rand) []string {
 		element := func() string {

@@ -25,6 +25,7 @@ import (
 //
 //	lives placement=<p> layout=<l> n=<n> partitions=<q> members=<m> steps=<s> lives=<count>
 func TestOwnersStayTheSame(t *testing.T) {
+	testenv.Medium(t)
 	datadriven.RunTest(t, "testdata/lives", func(t *testing.T, d *datadriven.TestData) string {
 		c := Config{Cluster: testCluster, Tokens: 8}
 		var members, steps, lives int

@@ -7,6 +7,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // trackedLayout is a layout and the last change that it went through.
@@ -105,6 +107,7 @@ func (g *trackedLayout) checkEven(t rapid.TB) {
 // order they joined and left. A change moves the minimum: what the new member gets, or what the
 // leaving members had.
 func TestEvenAtEverySize(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for _, n := range []int{1, 2, 3, 5} {
 		for _, q := range []int{256, 1024} {

@@ -16,6 +16,8 @@ import (
 
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 const blobKeys = 24
@@ -208,6 +210,7 @@ func TestMissingBlobFileIsFoundAtOpen(t *testing.T) {
 // Whichever operation on a blob file fails, in a compaction that separates values or in a rewrite,
 // no value is lost. After a lack of space no unfinished file stays, and the work is done later.
 func TestEveryFailureOfABlobFile(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for _, failure := range []error{syscall.ENOSPC, errIO} {
 		for _, rewrite := range []bool{false, true} {

@@ -17,6 +17,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -111,6 +112,7 @@ var modes = map[string]struct {
 // After each of many crashes, a store holds exactly the first n batches, where n is at least
 // the number synced and at most the number applied.
 func TestCrashKeepsPrefix(t *testing.T) {
+	testenv.Medium(t)
 	for name, mode := range modes {
 		t.Run(name, func(t *testing.T) {
 			lost := 0
@@ -161,6 +163,7 @@ func TestCrashKeepsPrefix(t *testing.T) {
 // The same with concurrent writers and syncs in flight: no batch for which Wait has returned
 // success is lost.
 func TestCrashUnderConcurrentCommits(t *testing.T) {
+	testenv.Medium(t)
 	for seed := range 5 {
 		rng := rand.New(rand.NewPCG(uint64(seed), 0))
 		fs := vfs.NewCrashableMem()
@@ -231,6 +234,7 @@ func runOnce(fs vfs.FS, batches *int, minted func(version.Actor, int)) error {
 // A crash at any file system operation of a store's first two runs: the store reopens, and if
 // it keeps its actor, it has lost nothing that this actor minted (invariant: unique dots).
 func TestCrashAtEveryOperation(t *testing.T) {
+	testenv.Medium(t)
 	for at, done := 0, false; !done; at++ {
 		rng := rand.New(rand.NewPCG(uint64(at), 3))
 		mem := vfs.NewCrashableMem()

@@ -15,6 +15,8 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 var errIO = errors.New("injected: input/output error")
@@ -81,6 +83,7 @@ func closeBefore(t *testing.T, s *Store, limit time.Duration) error {
 // batch is lost, even in a crash right afterwards. A failed store returns the error to every
 // caller, and calls OnFatal once.
 func TestEveryFailureOfTheDisk(t *testing.T) {
+	testenv.Medium(t)
 	reached := true
 	for at := int64(0); reached; at += 1 + at/40 { // every one at first, then samples
 		for _, forever := range []bool{false, true} {

@@ -14,6 +14,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // longRowOf returns the row of a field whose place is n times the byte fill, and an ending.
@@ -29,6 +30,7 @@ var someRow = rapid.Custom(func(t *rapid.T) []byte {
 
 // Long rows behave like other rows, even while the format is being raised.
 func TestLongRowsAreLikeOthers(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	rapid.Check(t, func(rt *rapid.T) {
 		s, model := openPrevious(t, vfs.NewMem()), map[string]string{}

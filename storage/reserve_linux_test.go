@@ -12,6 +12,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // smallDisk has limited space, for written and for preallocated files.
@@ -192,6 +194,7 @@ func TestWritesStopAtTheWorkingSpace(t *testing.T) {
 // Every delete is still stored, writes are accepted again, and no row is lost. Compactions
 // never use more than half of the reserve.
 func TestFullDiskIsEmptied(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	const inTables, inBlobFiles = minBlobBytes - 100, 10_000
 	for _, c := range []struct {

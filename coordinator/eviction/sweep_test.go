@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -49,6 +50,7 @@ func TestEvictsExactlyWhatSettingsAllow(t *testing.T) {
 
 // Keys are written in the order of i, and expire in that order.
 func TestOldestGoFirstWhateverTheirNames(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	const keys = 12_000
 	names := map[string]func(i int) string{
@@ -98,6 +100,7 @@ func TestKeysThatStayAreReadOnce(t *testing.T) {
 
 // A client reads keys of a Zipf distribution, and writes those that it misses.
 func TestHitRateIsRedissOnZipfLoad(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	const keys, capacity, reads = 50_000, 3000, 75_000
 	for _, p := range []maxdata.Policy{maxdata.AllKeysLRU, maxdata.AllKeysLFU} {

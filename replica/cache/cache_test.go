@@ -15,6 +15,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -391,6 +392,7 @@ func TestDamagedRecordIsAMiss(t *testing.T) {
 // for, and of records the garbage collector scans next to nothing. It measures the whole heap, so it
 // cannot run in parallel.
 func TestMemoryFollowsTheLimit(t *testing.T) {
+	testenv.Medium(t)
 	const limit = 16 << 20
 	heap := func() (live, scanned int64) {
 		runtime.GC()

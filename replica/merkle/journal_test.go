@@ -18,6 +18,7 @@ import (
 
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -162,6 +163,7 @@ func crashes(t *testing.T, mem *vfs.MemFS, every int, do func(fs vfs.FS), each f
 
 // After a crash, the next start finds the leaves, or builds them.
 func TestCrashWhileLeavesAreBuilt(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	mem := vfs.NewCrashableMem()
 	writeWithoutLeaves(t, mem, 0, 1000)

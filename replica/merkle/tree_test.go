@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -84,6 +85,7 @@ func (l *randomRun) stop() {
 // The tree matches the rows after any mix of writes, checkpoints and recounts at any moment,
 // clean stops, crashes that lose unsynced writes, and changes in the number of lanes.
 func TestTreeMatchesRows(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		l := &randomRun{t: t, fs: vfs.NewCrashableMem()}

@@ -8,6 +8,8 @@ import (
 	"sync"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // echo is a Caller whose commands answer their last argument.
@@ -48,6 +50,7 @@ func TestFirstRandomNumber(t *testing.T) {
 // TestMemory: a script that holds too much ends with an error, whatever it holds, and also if it
 // catches the error. What it does not hold any more does not count.
 func TestMemory(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	e := newEngine(8 << 20)
 	for _, text := range []string{

@@ -7,6 +7,8 @@ import (
 	"runtime"
 	"strings"
 	"testing"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // The tests that measure the heap are not parallel.
@@ -32,6 +34,7 @@ func (g *gauge) Do(int, [][]byte) []byte {
 // TestMemoryLimitIsTrue: whatever a script piles up, it is ended before Go's heap holds twice the limit
 // for it, and not long before the limit. A table that doubles needs three times its size at that moment.
 func TestMemoryLimitIsTrue(t *testing.T) {
+	testenv.Medium(t)
 	const limit = 2 << 20
 	for _, item := range []string{
 		`i`, `{}`, `{i, x = i}`, `'key:' .. i`, `(i .. long):sub(1, 8) .. long:sub(1, 300)`, `(i .. long):match('.' .. ('.'):rep(300))`,

@@ -81,6 +81,7 @@ func (r *reference) check(seed uint64, text string) []byte {
 
 // TestRandomPrograms: random valid programs log the same values and errors as in Redis.
 func TestRandomPrograms(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	r := newReference(t)
 	logged := 0

@@ -20,6 +20,7 @@ import (
 // the keys k1 and k2 and the arguments a1, 22 and "". After "--~ reason" the next reply may differ.
 // In functions.lua each script is a library, whose functions the lines with FCALL call.
 func TestLikeRedis(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	real := startRedis(t)
 	ours := serve(t, startRedis(t))

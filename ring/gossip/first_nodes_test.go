@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // firstOptions are those of the i-th node of a cluster whose first nodes are n1, n2 and n3.
@@ -179,6 +180,7 @@ func TestOneFirstNode(t *testing.T) {
 // Whatever links are cut, and whichever nodes crash or lose their disks, there is one cluster as
 // long as one first node keeps its disk.
 func TestFirstNodesThroughFaults(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	for seed := range uint64(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {

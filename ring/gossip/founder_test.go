@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/paxos"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // all starts n new nodes that know of each other and of themselves.
@@ -127,6 +128,7 @@ func TestInitAfterOneWithOtherSettings(t *testing.T) {
 // Whatever links are cut, whichever nodes die and whichever get the init, exactly one cluster
 // results.
 func TestInitThroughFaults(t *testing.T) {
+	testenv.Medium(t)
 	for seed := range uint64(10) {
 		t.Run(fmt.Sprint(seed), func(t *testing.T) {
 			inBubble(t, func(b *bubble) {

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -108,6 +109,7 @@ func TestScaleOfARing(t *testing.T) {
 // computation takes none. All members restart at once, one more joins, and the network is split
 // in halves for a minute. After each step all members must soon agree.
 func TestScale(t *testing.T) {
+	testenv.Medium(t)
 	members := *scaleMembers
 	began := time.Now()
 	history, replayed := grownHistory(t, members, *scalePartitions)

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // expiring is a hash with an expiry at several replicas. A run has two phases: before the
@@ -348,6 +350,7 @@ func FuzzGeneration(f *testing.F) {
 
 // A split collection expires as a whole one does.
 func TestSplitCollectionsExpire(t *testing.T) {
+	testenv.Medium(t)
 	random := rand.New(rand.NewPCG(3, 4))
 	for range 600 {
 		m := newExpiring(random.IntN)

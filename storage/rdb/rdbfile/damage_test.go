@@ -12,6 +12,7 @@ import (
 	"testing/iotest"
 
 	"github.com/dynaring/dynaring/storage/rdb"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // handmade returns a file of the given magic and records, with its checksum.
@@ -148,6 +149,7 @@ func expectDamageNoticed(t *testing.T, file []byte) {
 }
 
 func TestEveryCutAndChangedByteIsNoticedOrHarmless(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	expectDamageNoticed(t, sampleFile(t))
 	expectDamageNoticed(t, gzipped(sampleFile(t)))
