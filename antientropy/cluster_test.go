@@ -4,11 +4,13 @@ import (
 	"context"
 	"encoding/binary"
 	"fmt"
+	"log/slog"
 	"net"
 	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica/wire"
 
 	"github.com/cockroachdb/pebble/v2/vfs"
@@ -47,6 +49,7 @@ type testNode struct {
 	clock       *version.Clock
 	peers       *peer.Peers
 	exchange    *Exchange
+	stalls      *stall.Tracker
 	mux         *peer.Mux
 	limit       int64         // the hint limit for each other node; 0: the default
 	wire        atomic.Int64  // bytes sent and received on the connections that it has dialled
@@ -162,6 +165,7 @@ func (m *testNode) start() {
 			return &meter{Conn: c, bytes: &m.wire}, nil
 		},
 	}, m.serve)
+	m.stalls = stall.NewTracker(m.peers.Up, slog.New(slog.DiscardHandler))
 	m.exchange = NewExchange(ExchangeOptions{Self: m.name}, m.Replica, m.peers, m.all)
 	m.mux = new(peer.Mux)
 	m.mux.Handle(m.exchange.ServeCompare, peer.KindCompare)

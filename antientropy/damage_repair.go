@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -37,9 +38,10 @@ const (
 // DamageRepairerOptions configure a DamageRepairer.
 type DamageRepairerOptions struct {
 	Self   string
-	W      int          // the node's write quorum
-	Pace   pace.Limiter // nil: unlimited
-	Logger *slog.Logger // nil: discard
+	W      int            // the node's write quorum
+	Pace   pace.Limiter   // nil: unlimited
+	Logger *slog.Logger   // nil: discard
+	Stalls *stall.Tracker // nil: none
 }
 
 // DamageRepairer replaces damaged rows with the other owners' copies, as soon as the replica
@@ -87,6 +89,10 @@ func (m *DamageRepairer) Run(ctx context.Context) error {
 // repairRows tries to repair the damaged rows or, if lost is set, the rows that count as lost.
 func (m *DamageRepairer) repairRows(ctx context.Context, lost bool) {
 	keys := m.store.Damage().Keys(lost)
+	var job stall.Job
+	if !lost { // lost rows have a message of their own
+		job = m.opts.Stalls.Job(stall.Repair, "the repair of damaged rows")
+	}
 	for len(keys) > 0 && ctx.Err() == nil {
 		r := m.views.View().Ring
 		if r == nil {
@@ -99,7 +105,7 @@ func (m *DamageRepairer) repairRows(ctx context.Context, lost bool) {
 			read := time.Now()
 			cell, err := m.fetchMerged(ctx, r.Lookup(k.Slot), k)
 			switch {
-			case err != nil:
+			case job.Record(k.Slot, err) != nil:
 				m.opts.Logger.Debug("cannot repair a damaged row yet", "slot", k.Slot, "err", err)
 			case cell == nil && lost: // it is known to be lost
 			default:
@@ -113,7 +119,7 @@ func (m *DamageRepairer) repairRows(ctx context.Context, lost bool) {
 		if n > 0 {
 			m.opts.Logger.Info("repaired damaged rows from the other owners", "rows", n)
 		}
-		if err != nil && ctx.Err() == nil {
+		if job.Record("store", err) != nil && ctx.Err() == nil {
 			m.opts.Logger.Warn("cannot repair damaged rows, will try again", "err", err)
 		}
 	}
@@ -148,9 +154,6 @@ func (b *replacements) add(k wire.Key, cell *version.Cell, read time.Time) {
 	r.Cells = append(r.Cells, wire.KeyedCell{Key: k, Cell: cell})
 }
 
-// errTooFew: too few owners have answered to repair a cell.
-var errTooFew = errors.New("too few of the other owners answer")
-
 // fetchMerged returns the merge of the other owners' copies of a cell. It returns nil if all of
 // them have answered, and none holds the cell.
 func (m *DamageRepairer) fetchMerged(ctx context.Context, p *ring.Preference, k wire.Key) (cell *version.Cell, err error) {
@@ -174,7 +177,7 @@ func (m *DamageRepairer) fetchMerged(ctx context.Context, p *ring.Preference, k 
 		need = others
 	}
 	if got < need {
-		return nil, fmt.Errorf("%w: %d of %d: %w", errTooFew, got, need, failed)
+		return nil, fmt.Errorf("too few of the other owners answer: %d of %d: %w", got, need, failed)
 	}
 	return cell, nil
 }
@@ -182,7 +185,7 @@ func (m *DamageRepairer) fetchMerged(ctx context.Context, p *ring.Preference, k 
 // fetchFrom returns one owner's copy of a cell, its hints included.
 func (m *DamageRepairer) fetchFrom(ctx context.Context, owner string, k wire.Key) (*version.Cell, error) {
 	if !m.peers.Up(owner) {
-		return nil, fmt.Errorf("%s is down", owner)
+		return nil, stall.Unreachable(owner)
 	}
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()

@@ -1,8 +1,10 @@
 package antientropy
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"log/slog"
 	"math/rand/v2"
 	"slices"
@@ -10,8 +12,8 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/storage/version"
@@ -32,6 +34,7 @@ type DecommissionOptions struct {
 	Clients func() int
 	// Snapshots are those that backups read from this node.
 	Snapshots Snapshots
+	Stalls    *stall.Tracker // nil: none
 }
 
 // Snapshots is a member's part in backups. *snapshot.Service implements it.
@@ -49,13 +52,16 @@ type Decommission struct {
 	strays  interface{ Count() int }
 	peers   Peers
 	members Merger
+	job     stall.Job
 
+	held      int          // strays, hints and commit records at the last poll; only Run uses it
 	idleSince atomic.Int64 // when the node began to wait only for its clients, Unix ns; 0: it still has data or slots
 }
 
 // NewDecommission returns a Decommission that does nothing before Run.
 func NewDecommission(o DecommissionOptions, store *replica.Replica, strays interface{ Count() int }, peers Peers, members Merger) *Decommission {
-	return &Decommission{DecommissionOptions: o, store: store, strays: strays, peers: peers, members: members}
+	job := o.Stalls.Job(stall.Leave, "leaving the cluster")
+	return &Decommission{DecommissionOptions: o, store: store, strays: strays, peers: peers, members: members, job: job}
 }
 
 const (
@@ -74,19 +80,19 @@ func (d *Decommission) Run(ctx context.Context) error {
 		if ok {
 			d.removeReplaced(v, m.Actor)
 		}
-		if !ok || !m.Leaving || !d.otherMemberAlive(v) || !d.isDrained(v.Ring) {
+		if drained, obstacle := d.checkDrained(v); !drained {
+			d.job.EndPass(obstacle)
 			d.idleSince.Store(0)
 			continue
 		}
 		if d.idleSince.CompareAndSwap(0, time.Now().UnixNano()) {
+			d.job.EndPass(nil)
 			d.Logger.Info("decommission: all data is handed over; stopping once backups have ended and clients have disconnected", "clients have", clientDrainTime)
 		}
 		if d.Clients != nil && d.Clients() > 0 && time.Since(time.Unix(0, d.idleSince.Load())) < clientDrainTime {
 			continue
 		}
-		if err := d.leaveBetweenBackups(ctx, v, m.Actor); err != nil && ctx.Err() == nil {
-			d.Logger.Warn("decommission: cannot announce this node's removal, will try again", "err", err)
-		}
+		d.job.EndPass(d.leaveBetweenBackups(ctx, v, m.Actor))
 	}
 	return nil
 }
@@ -141,10 +147,30 @@ func (d *Decommission) otherMemberAlive(v *gossip.View) bool {
 	return slices.ContainsFunc(v.Ring.Members(), func(m ring.Member) bool { return m.Name != d.Self && v.Alive[m.Name] })
 }
 
-// isDrained reports whether this node has no slots, hints, strays or commit records.
-func (d *Decommission) isDrained(r *ring.Ring) bool {
-	keeps := func(h hint.Stats) bool { return h.Cells > 0 }
-	return ownsNothing(r, d.Self) && d.store.CommitRecords().Len() == 0 && !slices.ContainsFunc(d.store.HintAccounts().Stats(), keeps) && d.strays.Count() == 0
+// checkDrained reports whether this node is leaving, and has no slots, hints, strays or commit records.
+// There is no obstacle while it sheds them, nor while other members work on its slots: they report their own stalls.
+func (d *Decommission) checkDrained(v *gossip.View) (drained bool, obstacle error) {
+	if m, ok := v.Ring.Member(d.Self); !ok || !m.Leaving {
+		return false, nil
+	}
+	isUp := func(name string) bool { return name == d.Self || d.peers.Up(name) }
+	down := stall.RequireUp(v.Ring.Names(), isUp)
+	if !d.otherMemberAlive(v) {
+		return false, cmp.Or(down, errors.New("gossip knows of no other live member"))
+	}
+	if !ownsNothing(v.Ring, d.Self) {
+		return false, stall.RequireUp(slices.DeleteFunc(slices.Clone(v.Ring.Names()), func(name string) bool {
+			return isUp(name) || len(v.Ring.PendingOf(name))+len(v.Ring.Confirming(name)) == 0
+		}), isUp)
+	}
+	before, strays, records, hints := d.held, d.strays.Count(), d.store.CommitRecords().Len(), 0
+	for _, h := range d.store.HintAccounts().Stats() {
+		hints += int(h.Cells)
+	}
+	if d.held = strays + hints + records; d.held == 0 || d.held < before || v.Ring.Changing() {
+		return d.held == 0, nil
+	}
+	return false, cmp.Or(down, fmt.Errorf("it still holds keys of other nodes (%d), hints (%d) or unfinished transactions (%d)", strays, hints, records))
 }
 
 // announceRemoval sends the Remove event to all live members, and applies it here last: the
@@ -155,8 +181,8 @@ func (d *Decommission) announceRemoval(ctx context.Context, v *gossip.View, acto
 		if m.Name == d.Self || !d.peers.Up(m.Name) {
 			continue
 		}
-		if knows, err := hasSameHistory(ctx, d.peers, v, m.Name); err != nil || !knows {
-			return err
+		if knows, err := hasSameHistory(ctx, d.peers, v, m.Name); !knows {
+			return cmp.Or(err, fmt.Errorf("%s knows another history of the ring", m.Name))
 		}
 	}
 	id := ring.EventID(rand.Uint64())

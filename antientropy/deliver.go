@@ -9,6 +9,7 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -56,7 +57,7 @@ func (d *delivery) deliverAndDrop(ctx context.Context, p shipment, ringUnchanged
 }
 
 // errRingChanged: the ring changed while cells were in flight.
-var errRingChanged = errors.New("the ring has changed meanwhile")
+var errRingChanged = errors.New("the ring has changed meanwhile, or an owner does not confirm it")
 
 // sendTo has one node merge the shipment's cells. A receiver already has most strays, so sendTo
 // first asks which ones it lacks.
@@ -152,7 +153,11 @@ func (d *delivery) pushCells(ctx context.Context, node string, cells []wire.Keye
 		if !isPulled(kc) {
 			continue
 		}
-		if _, err := callNode(ctx, d.peers, node, peer.KindPull, wire.AppendQueries(nil, []wire.Query{{Key: kc.Key}})); err != nil {
+		_, err := callNode(ctx, d.peers, node, peer.KindPull, wire.AppendQueries(nil, []wire.Query{{Key: kc.Key}}))
+		if errors.Is(err, peer.ErrTimeout) { // the node goes on pulling, and reports a failure itself
+			return fmt.Errorf("%w: %w", stall.ErrBusy, err)
+		}
+		if err != nil {
 			return err
 		}
 	}
@@ -195,6 +200,15 @@ func splitIntoFrames(cells []wire.KeyedCell) [][]wire.KeyedCell {
 		cells = cells[n:]
 	}
 	return out
+}
+
+// SlotsOf returns the slot of each cell.
+func SlotsOf(cells []wire.KeyedCell) []uint16 {
+	slots := make([]uint16, len(cells))
+	for i := range cells {
+		slots[i] = cells[i].Key.Slot
+	}
+	return slots
 }
 
 // cellBytes estimates the size of a cell in a message.

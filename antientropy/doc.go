@@ -13,8 +13,8 @@
 //     (damage_repair.go) replaces damaged rows from the other owners.
 //   - [Status] (status.go) reports how far all of this is.
 //
-// Package tombstone collects tombstones, package sites replicates between data centres, and
-// package pace limits the rate of all background work.
+// Package tombstone collects tombstones, package sites replicates between data centres,
+// package pace limits the rate of all background work, and package stall reports work that makes no progress.
 // docs/design/anti-entropy.md has the protocols.
 //
 // These parts move cells, never operations. Cells are CRDTs, so delivering one twice, or out of

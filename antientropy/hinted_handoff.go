@@ -3,7 +3,6 @@ package antientropy
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"log/slog"
 	"slices"
@@ -14,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -29,7 +29,8 @@ type HandoffOptions struct {
 	// SyncReceivers makes an owner sync its log before the hints are dropped. It is for
 	// durability modes in which replicas acknowledge from memory.
 	SyncReceivers bool
-	Logger        *slog.Logger // nil: discard
+	Logger        *slog.Logger   // nil: discard
+	Stalls        *stall.Tracker // nil: none
 }
 
 const (
@@ -123,6 +124,9 @@ func (h *Handoff) Run(ctx context.Context) error {
 	for {
 		if v := h.views.View(); v.Ring != nil {
 			for _, s := range h.store.HintAccounts().Stats() {
+				if _, member := v.Ring.Member(s.Owner); member && s.Cells > 0 && !h.reachable(s.Owner) {
+					h.job(s.Owner).EndPass(stall.Unreachable(s.Owner))
+				}
 				if h.claimDelivery(&s, v) && !deliveries.TryGo(func() error { h.runDelivery(ctx, s.Owner, v.History); return nil }) {
 					h.releaseDelivery(s.Owner)
 				}
@@ -138,6 +142,10 @@ func (h *Handoff) Run(ctx context.Context) error {
 			return nil
 		}
 	}
+}
+
+func (h *Handoff) job(owner string) stall.Job {
+	return h.opts.Stalls.Job(stall.Handoff, "hinted handoff to "+owner)
 }
 
 // reachable reports whether a delivery to the node has a chance.
@@ -188,6 +196,7 @@ func (h *Handoff) releaseDelivery(owner string) {
 // runDelivery makes one pass over an owner's hints, and records the outcome.
 func (h *Handoff) runDelivery(ctx context.Context, owner string, history *ring.History) {
 	err := h.handOffHints(ctx, owner)
+	h.job(owner).EndPass(err)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	r := h.recipient(owner)
@@ -215,9 +224,6 @@ func hintReceivers(r *ring.Ring, owner string, slot uint16) []string {
 	return slices.Concat(p.Owners, p.Pending)
 }
 
-// errUnreachable: a receiver of some hints is down.
-var errUnreachable = errors.New("cannot be reached")
-
 // handOffHints delivers the owner's hints page by page. It skips hints whose receivers are
 // down. Any other failure ends the pass.
 func (h *Handoff) handOffHints(ctx context.Context, owner string) error {
@@ -236,7 +242,7 @@ func (h *Handoff) handOffHints(ctx context.Context, owner string) error {
 			}
 			p.readAt = read
 			switch err := h.deliverShipment(ctx, p, v); {
-			case errors.Is(err, errUnreachable):
+			case stall.IsWait(err):
 				waits = err
 			case err != nil:
 				return err
@@ -272,12 +278,11 @@ func groupByReceivers(r *ring.Ring, owner string, cells []wire.KeyedCell) []ship
 
 // deliverShipment delivers one shipment if all its receivers are up.
 func (h *Handoff) deliverShipment(ctx context.Context, p shipment, v *gossip.View) error {
-	for _, node := range p.to {
-		if !h.reachable(node) {
-			return fmt.Errorf("%s %w", node, errUnreachable)
-		}
+	if err := stall.RequireUp(p.to, h.reachable); err != nil {
+		return err
 	}
-	if err := h.delivery.deliverAndDrop(ctx, p, func() bool { return h.views.View().History == v.History }); err != nil {
+	err := h.delivery.deliverAndDrop(ctx, p, func() bool { return h.views.View().History == v.History })
+	if err = h.job(p.owner).RecordSlots(SlotsOf(p.cells), err); err != nil {
 		return err
 	}
 	h.mu.Lock()

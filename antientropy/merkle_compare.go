@@ -49,6 +49,7 @@ type comparison struct {
 	awaitWrites func(ctx context.Context) error
 	outcome
 	differed func(slot uint16) // called for each slot whose keys are listed
+	repaired func()            // called when some cells have been repaired; it may be nil
 }
 
 // suspect is a slot that may differ.
@@ -227,6 +228,9 @@ func (c *comparison) compareKeys(ctx context.Context, slot, set uint16) error {
 			sure, err := c.repair(ctx, keys[:n])
 			if err != nil && !isDiskFull(err) {
 				return err
+			}
+			if err == nil && c.repaired != nil {
+				c.repaired()
 			}
 			keys, allSure, full = keys[n:], allSure && sure, cmp.Or(full, err)
 		}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -38,8 +39,9 @@ const (
 // ExchangeOptions configure an Exchange.
 type ExchangeOptions struct {
 	Self   string
-	Pace   pace.Limiter // nil: unlimited
-	Logger *slog.Logger // nil: discard
+	Pace   pace.Limiter   // nil: unlimited
+	Logger *slog.Logger   // nil: discard
+	Stalls *stall.Tracker // nil: none
 	// Partners returns, by peer, the sorted slots to compare with it; nil: those that both own.
 	Partners func(*ring.Ring) map[string][]uint16
 	// WAN is set if the partners are in other sites.
@@ -191,15 +193,23 @@ func (e *Exchange) dueRounds() []round {
 	return out
 }
 
-// runRound compares the due slots with one peer.
+// runRound compares the due slots with one peer. Its job is stalled by a slot that always fails, or by
+// rounds that fail without repairing anything.
 func (e *Exchange) runRound(ctx context.Context, r round) {
 	var failed atomic.Int32
 	var full atomic.Pointer[error] // it fails the round at its end
+	job := e.opts.Stalls.Job(stall.Repair, "anti-entropy with "+r.peer)
+	compared := func(as func(round, []uint16)) func([]uint16) {
+		return func(slots []uint16) {
+			e.recordOutcome(r, slots, as)
+			_ = job.RecordSlots(slots, nil)
+		}
+	}
 	c := e.newComparison(r.peer, outcome{
-		synced: func(slots []uint16) { e.recordOutcome(r, slots, e.schedule.markSynced) },
-		unsure: func(slots []uint16) { e.recordOutcome(r, slots, e.schedule.markUnsure) },
+		synced: compared(e.schedule.markSynced),
+		unsure: compared(e.schedule.markUnsure),
 		failed: func(slot uint16, err error) error {
-			if isDiskFull(err) {
+			if err = job.Record(slot, err); isDiskFull(err) {
 				full.Store(&err)
 				e.recordOutcome(r, []uint16{slot}, e.schedule.markFailed)
 				return nil
@@ -216,6 +226,7 @@ func (e *Exchange) runRound(ctx context.Context, r round) {
 			return nil
 		},
 	})
+	c.repaired = func() { _ = job.Record(r.peer, nil) }
 	if e.opts.WAN { // else it sends a large value again, and the copies make each other late
 		c.awaitWrites = func(ctx context.Context) error { return pace.Sleep(ctx, wire.OpLifetime) }
 	} else if e.store.Changed(0, storage.Slots-1) > max(0, r.start-replicationDelay) {
@@ -225,12 +236,10 @@ func (e *Exchange) runRound(ctx context.Context, r round) {
 	if refusal := full.Load(); err == nil && refusal != nil {
 		err = *refusal
 	}
-	if err != nil && ctx.Err() == nil {
-		level := slog.LevelInfo
-		if !e.peers.Up(r.peer) { // that is logged already
-			level = slog.LevelDebug
-		}
-		e.opts.Logger.Log(ctx, level, "anti-entropy: round with a peer failed, will try again", "peer", r.peer, "err", err)
+	if !e.peers.Up(r.peer) { // that is logged already, and all slots are compared anew when it is back
+		job.EndPass(nil)
+	} else if job.Record(r.peer, err) != nil && ctx.Err() == nil {
+		e.opts.Logger.Info("anti-entropy: round with a peer failed, will try again", "peer", r.peer, "err", err)
 	}
 	now := e.store.Uptime()
 	e.mu.Lock()

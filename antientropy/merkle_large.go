@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -148,7 +149,11 @@ func (e *Exchange) ServePull(ctx context.Context, req *peer.Request, body []byte
 		return
 	}
 	from := &remoteTree{name: req.From.Name, peers: e.peers, limiter: e.opts.Pace, bytes: &e.counts.bytes}
-	if err := e.pullCollection(ctx, from, asks[0].Key); isDiskFull(err) {
+	began := time.Now()
+	if err = e.pullCollection(ctx, from, asks[0].Key); err == nil || time.Since(began) >= compareWait { // else the sender records the error
+		_ = e.opts.Stalls.Job(stall.Repair, "the pull of large keys from "+from.name).Record(asks[0].Key.Slot, err)
+	}
+	if isDiskFull(err) {
 		req.Fail(peer.CodeRefused, err.Error())
 	} else if err != nil {
 		req.Fail(peer.CodeFailed, err.Error())

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -42,16 +43,14 @@ type RebalancerOptions struct {
 	AwaitOldWrites func(context.Context) error
 	// PrepareToLead is called once all members know that this node is a pending owner; it may be nil.
 	PrepareToLead func()
-	Pace          pace.Limiter // nil: unlimited
-	Logger        *slog.Logger // nil: discard
+	Pace          pace.Limiter   // nil: unlimited
+	Logger        *slog.Logger   // nil: discard
+	Stalls        *stall.Tracker // nil: none
 }
 
 const (
 	// retryEvery is the pause after a failed attempt.
 	retryEvery = 500 * time.Millisecond
-	// warnAfter is how long attempts may fail before a warning is logged. It is a time, not a
-	// count: every change of the view triggers an attempt, and a new cluster has many at once.
-	warnAfter = 3 * retryEvery
 	// pullers is how many ranges are pulled at once, each with one page in flight and one being
 	// stored. One sync takes long, but several at once take hardly longer.
 	pullers = 4
@@ -68,7 +67,8 @@ type Rebalancer struct {
 	members  Membership
 	comparer Comparer
 
-	progress progress
+	progress           progress
+	transfer, handover stall.Job
 
 	mu        sync.Mutex
 	positions map[source]position
@@ -81,6 +81,8 @@ func NewRebalancer(o RebalancerOptions, r *replica.Replica, peers Peers, members
 	return &Rebalancer{
 		opts: o, replica: r, peers: peers, members: members, comparer: comparer,
 		positions: map[source]position{},
+		transfer:  o.Stalls.Job(stall.Rebalancing, "the transfer of slots"),
+		handover:  o.Stalls.Job(stall.Rebalancing, "the handover of slots"),
 	}
 }
 
@@ -98,8 +100,8 @@ func (rb *Rebalancer) PulledSlots(assigned []ring.Assignment) int {
 // operations need quorums in two groups of owners.
 func (rb *Rebalancer) Run(ctx context.Context) error {
 	var wg sync.WaitGroup
-	wg.Go(func() { rb.onViewChange(ctx, rb.advanceHandover) })
-	rb.onViewChange(ctx, func(ctx context.Context, v *gossip.View) error {
+	wg.Go(func() { rb.onViewChange(ctx, rb.handover, rb.advanceHandover) })
+	rb.onViewChange(ctx, rb.transfer, func(ctx context.Context, v *gossip.View) error {
 		if assigned := v.Ring.PendingOf(rb.opts.Self); len(assigned) > 0 {
 			return rb.transferSlots(ctx, assigned)
 		}
@@ -110,20 +112,14 @@ func (rb *Rebalancer) Run(ctx context.Context) error {
 }
 
 // onViewChange calls do whenever the view has changed, and again after a failure.
-func (rb *Rebalancer) onViewChange(ctx context.Context, do func(context.Context, *gossip.View) error) {
-	var failing time.Time // since when; zero: the last attempt succeeded
+func (rb *Rebalancer) onViewChange(ctx context.Context, job stall.Job, do func(context.Context, *gossip.View) error) {
 	for ctx.Err() == nil {
 		changed := rb.members.Changed()
 		var retry <-chan time.Time
-		if err := do(ctx, rb.members.View()); err != nil && ctx.Err() == nil {
-			level := slog.LevelDebug // connections take a moment when a node starts
-			if failing = cmp.Or(failing, time.Now()); time.Since(failing) >= warnAfter {
-				level = slog.LevelWarn
-			}
-			rb.opts.Logger.Log(ctx, level, "rebalancing: cannot pull this node's slots yet, will try again", "err", err)
+		err := do(ctx, rb.members.View())
+		if job.EndPass(err); err != nil {
+			rb.opts.Logger.Debug("rebalancing: cannot pull this node's slots yet, will try again", "err", err)
 			retry = time.After(retryEvery)
-		} else {
-			failing = time.Time{}
 		}
 		select {
 		case <-ctx.Done():
@@ -136,7 +132,7 @@ func (rb *Rebalancer) onViewChange(ctx context.Context, do func(context.Context,
 // transferSlots first makes sure that new writes are sent here too. Then it pulls the existing
 // data, compares it with the current owners, and announces that the node is ready.
 func (rb *Rebalancer) transferSlots(ctx context.Context, assigned []ring.Assignment) error {
-	if err := rb.awaitRingBarrier(ctx); err != nil {
+	if err := rb.awaitRingBarrier(ctx, rb.transfer); err != nil {
 		return err
 	}
 	if rb.opts.PrepareToLead != nil {
@@ -147,7 +143,7 @@ func (rb *Rebalancer) transferSlots(ctx context.Context, assigned []ring.Assignm
 	if err := forEachRange(ctx, assigned, rb.pullRange); err != nil {
 		return err
 	}
-	if err := forEachRange(ctx, assigned, rb.compareRange); err != nil {
+	if err := rb.compareRanges(ctx, rb.transfer, assigned); err != nil {
 		return err
 	}
 	if err := rb.announceReady(assigned); err != nil {
@@ -160,15 +156,16 @@ func (rb *Rebalancer) transferSlots(ctx context.Context, assigned []ring.Assignm
 
 // awaitRingBarrier spreads this node's ring history, and returns when all writes that live
 // members began under an older history have ended.
-func (rb *Rebalancer) awaitRingBarrier(ctx context.Context) error {
+func (rb *Rebalancer) awaitRingBarrier(ctx context.Context, job stall.Job) error {
 	v := rb.members.View()
 	all, err := broadcastHistory(ctx, rb.peers, v, rb.opts.Self, v.History.Encoded())
-	if err != nil {
+	if err = job.Record("barrier", err); err != nil {
 		return err
 	}
 	if rb.opts.AwaitOldWrites == nil {
 		return pace.Sleep(ctx, rb.opts.MaxRequestTime)
 	}
+	defer job.BeginWait("writes that began under an older ring")()
 	if err := rb.opts.AwaitOldWrites(ctx); err != nil {
 		return err
 	}

@@ -61,10 +61,10 @@ func (rb *Rebalancer) handoversToBegin(v *gossip.View) []ring.Move {
 // confirmHandover makes sure that this node holds all that the old owners have acknowledged,
 // and then announces that.
 func (rb *Rebalancer) confirmHandover(ctx context.Context, slots []ring.Assignment) error {
-	if err := rb.awaitRingBarrier(ctx); err != nil {
+	if err := rb.awaitRingBarrier(ctx, rb.handover); err != nil {
 		return err
 	}
-	if err := forEachRange(ctx, slots, rb.compareRange); err != nil {
+	if err := rb.compareRanges(ctx, rb.handover, slots); err != nil {
 		return err
 	}
 	if err := rb.announceReady(slots); err != nil {

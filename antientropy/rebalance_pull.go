@@ -11,9 +11,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage"
 )
 
 // source is one owner that a range is pulled from.
@@ -98,15 +100,15 @@ func (rb *Rebalancer) pullRange(ctx context.Context, a ring.Assignment) error {
 	for i := range owners {
 		// Ranges begin with different owners, to spread the load.
 		owner := owners[(int(a.Range.Lo)/a.Range.Len()+i)%len(owners)]
-		err := rb.withOwner(owner, func() error { return rb.pullFrom(ctx, source{a.Since, a.Range, owner, false}) })
-		if err == nil {
-			failed = nil
+		err := rb.withOwner(owner, func() error { return rb.pullFrom(ctx, rb.transfer, source{a.Since, a.Range, owner, false}) })
+		if err == nil || errors.Is(err, storage.ErrDiskFull) { // no other owner can help with this node's disk
+			failed = err
 			break
 		}
 		failed = errors.Join(failed, err)
 	}
 	if failed != nil {
-		return fmt.Errorf("slots %v: cannot pull them from any owner: %w", a.Range, failed)
+		return rb.transfer.Record(a.Range, fmt.Errorf("pulling slots %v: %w", a.Range, failed))
 	}
 	rb.progress.advanceTo(a, int(a.Range.Hi)+1, time.Now())
 	return nil
@@ -115,24 +117,21 @@ func (rb *Rebalancer) pullRange(ctx context.Context, a ring.Assignment) error {
 // Pull stores every cell that an owner in another site holds in a range. Another call for the same change
 // resumes where this one has ended. This site must be loading: no tombstone is collected then, so a page may
 // take any time (invariant: no resurrection).
-func (rb *Rebalancer) Pull(ctx context.Context, change ring.EventID, slots ring.Range, owner string) error {
-	return rb.withOwner(owner, func() error { return rb.pullFrom(ctx, source{change, slots, owner, true}) })
+func (rb *Rebalancer) Pull(ctx context.Context, job stall.Job, change ring.EventID, slots ring.Range, owner string) error {
+	return job.Record(slots, rb.withOwner(owner, func() error { return rb.pullFrom(ctx, job, source{change, slots, owner, true}) }))
 }
 
-// withOwner calls do if the owner is up, and prefixes an error with the owner's name.
+// withOwner calls do if the owner is up.
 func (rb *Rebalancer) withOwner(owner string, do func() error) error {
 	if !rb.peers.Up(owner) {
-		return fmt.Errorf("%s is down", owner)
+		return stall.Unreachable(owner)
 	}
-	if err := do(); err != nil {
-		return fmt.Errorf("%s: %w", owner, err)
-	}
-	return nil
+	return do()
 }
 
 // pullFrom stores every cell that one owner holds in the range, page by page. The next page is
 // in flight while one is being stored.
-func (rb *Rebalancer) pullFrom(ctx context.Context, s source) error {
+func (rb *Rebalancer) pullFrom(ctx context.Context, job stall.Job, s source) error {
 	at := rb.position(s)
 	if at.done {
 		return nil
@@ -152,8 +151,9 @@ func (rb *Rebalancer) pullFrom(ctx context.Context, s source) error {
 			next = rb.prefetchPage(ctx, s, p)
 		}
 		if err := p.store(ctx); err != nil {
-			return err
+			return fmt.Errorf("this node cannot store a page: %w", err)
 		}
+		_ = job.Record(s.slots, nil)
 		rb.progress.countPage(p.cells, p.bytes, time.Now())
 		if p.cells > 0 {
 			rb.progress.advanceTo(ring.Assignment{Range: s.slots, Since: s.assignment}, int(p.slot), time.Now())
@@ -205,7 +205,7 @@ func (rb *Rebalancer) fetchRows(ctx context.Context, s source, after []byte) (p 
 	}
 	rows, err := wire.DecodeRows(body, s.slots.Lo, s.slots.Hi)
 	if err != nil {
-		return p, err
+		return p, fmt.Errorf("%s: %w", s.owner, err)
 	}
 	p.after, p.cells, p.bytes = rows.Next(), len(rows.List), len(body)
 	if p.cells > 0 {
@@ -219,6 +219,13 @@ func (rb *Rebalancer) fetchRows(ctx context.Context, s source, after []byte) (p 
 		return rb.replica.Ingest(rows, read)
 	}
 	return p, nil
+}
+
+// compareRanges is compareRange for each assignment.
+func (rb *Rebalancer) compareRanges(ctx context.Context, job stall.Job, assigned []ring.Assignment) error {
+	return forEachRange(ctx, assigned, func(ctx context.Context, a ring.Assignment) error {
+		return job.Record(a, rb.compareRange(ctx, a))
+	})
 }
 
 // compareRange brings this node in sync with the current owners of the range. It compares with

@@ -3,6 +3,7 @@ package antientropy
 import (
 	"time"
 
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/antientropy/tombstone"
 )
 
@@ -23,6 +24,8 @@ type Status struct {
 	// Missed says, by other owner, for how long it has lacked a change of a slot: since it was down,
 	// or could not be repaired.
 	Missed map[string]time.Duration `json:",omitempty"`
+
+	Stalls []stall.Stall `json:",omitempty"`
 
 	LastFull        map[string]time.Time // by other owner: when all shared slots were last in sync
 	Exchange        ExchangeStatus

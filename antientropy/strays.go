@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
@@ -26,7 +27,8 @@ type StraysOptions struct {
 	// MaxRequestTime is longer than any request can take. That long after a ring change, all
 	// requests that began under the older ring have ended.
 	MaxRequestTime time.Duration
-	SyncReceivers  bool // see HandoffOptions.SyncReceivers
+	SyncReceivers  bool           // see HandoffOptions.SyncReceivers
+	Stalls         *stall.Tracker // nil: none
 }
 
 const (
@@ -52,6 +54,7 @@ type Strays struct {
 	peers    Peers
 	views    Views
 	delivery delivery
+	job      stall.Job
 
 	foreignCache atomic.Pointer[foreignSlots] // the last result of foreignRanges
 
@@ -74,14 +77,14 @@ type foreignSlots struct {
 type StraysStatus struct {
 	Cells, Bytes uint64
 	Rate         float64 // cells a second, lately
-	LastError    string  `json:",omitempty"` // of the last round; "": it succeeded
 }
 
 // NewStrays returns Strays that do nothing before Run.
 func NewStrays(o StraysOptions, store *replica.Replica, peers Peers, views Views) *Strays {
 	o.Pace = cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{})
 	by := delivery{self: o.Self, store: store, peers: peers, syncReceivers: o.SyncReceivers}
-	return &Strays{opts: o, store: store, peers: peers, views: views, delivery: by}
+	job := o.Stalls.Job(stall.Handoff, "the return of keys to their owners")
+	return &Strays{opts: o, store: store, peers: peers, views: views, delivery: by, job: job}
 }
 
 // Status returns the counts so far.
@@ -131,13 +134,13 @@ func (s *Strays) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		err := s.returnAll(ctx)
 		wait := straysPoll
-		if err != nil {
+		if err != nil && !stall.IsWait(err) {
 			wait = min(straysBackoff<<min(failures, 10), straysBackoffMax)
 			failures++
 		} else {
 			failures = 0
 		}
-		s.recordOutcome(err)
+		s.job.EndPass(err)
 		if pace.Sleep(ctx, wait) != nil {
 			return nil
 		}
@@ -154,18 +157,8 @@ func (s *Strays) countReturned(cells, bytes int) {
 	s.rate.add(float64(cells), time.Now())
 }
 
-// recordOutcome puts the result of a round into the status.
-func (s *Strays) recordOutcome(err error) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	s.status.LastError = ""
-	if err != nil {
-		s.status.LastError = err.Error()
-	}
-}
-
 // returnAll returns every stray that it finds. It skips slots whose owners are changing, or not
-// all up.
+// all up; the latter is an error at its end.
 func (s *Strays) returnAll(ctx context.Context) error {
 	v := s.views.View()
 	if v.History != s.history {
@@ -175,16 +168,21 @@ func (s *Strays) returnAll(ctx context.Context) error {
 		return nil
 	}
 	p := newStrayPage()
+	var waits error
 	for _, st := range s.foreignRanges(v) {
 		if cells, _ := s.store.MayHold(st.Range.Lo, st.Range.Hi); !cells {
 			continue
 		}
-		if st.Preference.Changing() || !s.allUp(st.Preference.Owners) {
+		if st.Preference.Changing() || len(st.Preference.Owners) == 0 {
 			continue
 		}
 		for slot := int(st.Range.Lo); slot <= int(st.Range.Hi); slot++ {
 			if s.store.Slot(uint16(slot)).Cells == 0 {
 				continue
+			}
+			if down := stall.RequireUp(st.Preference.Owners, s.peers.Up); down != nil {
+				waits = down
+				break
 			}
 			// Scan from this slot to the end of the range that has the same owners.
 			if err := s.scanRange(ctx, v, ring.Range{Lo: uint16(slot), Hi: st.Range.Hi}, st.Preference.Owners, &p); err != nil {
@@ -193,11 +191,7 @@ func (s *Strays) returnAll(ctx context.Context) error {
 			break
 		}
 	}
-	return s.flushPage(ctx, v, &p)
-}
-
-func (s *Strays) allUp(nodes []string) bool {
-	return len(nodes) > 0 && !slices.ContainsFunc(nodes, func(n string) bool { return !s.peers.Up(n) })
+	return cmp.Or(s.flushPage(ctx, v, &p), waits)
 }
 
 // ownersAgreeOnRing reports whether all owners have the same ring history as v. It is called
@@ -262,7 +256,7 @@ func (s *Strays) flushPage(ctx context.Context, v *gossip.View, p *strayPage) er
 	for _, part := range p.shipments {
 		g.Go(func() error {
 			same := func() bool { return s.views.View().History == v.History && s.ownersAgreeOnRing(ctx, v, part.to) }
-			if err := s.delivery.deliverAndDrop(ctx, *part, same); err != nil {
+			if err := s.job.RecordSlots(SlotsOf(part.cells), s.delivery.deliverAndDrop(ctx, *part, same)); err != nil {
 				return err
 			}
 			s.countReturned(len(part.cells), pageBytes(part.cells))

@@ -23,7 +23,7 @@ func startStrays(t *testing.T, test func(t *testing.T, o *testCluster, holder *t
 		}
 		time.Sleep(time.Second) // they find each other
 		net := &tap{Peers: holder.peers}
-		s := NewStrays(StraysOptions{Self: holder.name, MaxRequestTime: time.Second}, holder.Replica, net, o)
+		s := NewStrays(StraysOptions{Self: holder.name, MaxRequestTime: time.Second, Stalls: holder.stalls}, holder.Replica, net, o)
 		defer background(s.Run)()
 		// The ring has been the same for long enough, and no round begins at this moment.
 		time.Sleep(2*time.Second + straysPoll/2)
@@ -54,7 +54,7 @@ func TestStraysAreReturned(t *testing.T) {
 		}
 		time.Sleep(5 * time.Second)
 		o.checkReturned(holder, cells)
-		if st := s.Status(); s.Count() != 0 || st.Cells != uint64(len(cells)) || st.Rate == 0 || st.LastError != "" {
+		if st := s.Status(); s.Count() != 0 || st.Cells != uint64(len(cells)) || st.Rate == 0 || len(holder.stalls.Stalls()) > 0 {
 			t.Errorf("%d strays are left, and the status says %+v", s.Count(), st)
 		}
 	})
@@ -94,9 +94,6 @@ func TestStraysStayUntilAllOwnersHaveThem(t *testing.T) {
 			if slices.Contains(owners(c.Key.Slot).Owners, "n2") && holder.has(c.Key, nil) {
 				t.Fatalf("%s is gone, and n2 does not have it", c.Key.Key)
 			}
-		}
-		if s.Status().LastError == "" {
-			t.Error("the status says nothing of it")
 		}
 		o.node("n2").halt()
 		net.set(nil)

@@ -1,13 +1,16 @@
 package sites
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
 	"sync"
 	"time"
 
+	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/hint"
@@ -65,6 +68,7 @@ func (s *Sites) runHandoff(ctx context.Context) error {
 			passes.Go(func() {
 				defer busy.Delete(site)
 				err := s.handOff(ctx, site)
+				s.handoffJob(site).EndPass(err)
 				s.refusing.Store(site, isRefusal(err))
 				if err != nil {
 					s.opts.Logger.Debug("cannot hand off all hints for a site, will try again", "site", site, "err", err)
@@ -74,6 +78,10 @@ func (s *Sites) runHandoff(ctx context.Context) error {
 		}
 	}
 	return nil
+}
+
+func (s *Sites) handoffJob(site string) stall.Job {
+	return s.opts.Stalls.Job(stall.Handoff, "hinted handoff to site "+site)
 }
 
 // isRefusal reports whether a site has answered that it cannot store hints.
@@ -112,7 +120,7 @@ func (s *Sites) handOff(ctx context.Context, site string) (failed error) {
 		if err == nil && time.Since(read) < quickWindow {
 			window = min(2*window, maxWindow)
 		} else {
-			window, failed = max(window/2, 1), err
+			window, failed = max(window/2, 1), cmp.Or(err, failed)
 		}
 		if after = pages[len(pages)-1].Next; len(after) == 0 {
 			return failed
@@ -158,7 +166,7 @@ func (s *Sites) deliverHints(site string, to *ring.Ring, pages []wire.Page, read
 			answer := make(chan error, 1)
 			m.send(&s.opts.Mesh.Peers, peer.Bulk, read.Add(wire.OpLifetime), func(err error) { answer <- err })
 			go func() {
-				err := <-answer
+				err := s.handoffJob(site).RecordSlots(antientropy.SlotsOf(m.cells), <-answer)
 				if err != nil { // a large value may never be in time, and the exchange has it pulled
 					m.cells = slices.DeleteFunc(m.cells, func(kc wire.KeyedCell) bool { return bytesOf(kc) < largeBytes })
 				}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring"
@@ -35,6 +36,7 @@ type Options struct {
 	Rebalancer  *antientropy.Rebalancer
 	Strays      *antientropy.Strays
 	Pace        pace.Limiter
+	Stalls      *stall.Tracker
 	Logger      *slog.Logger
 }
 
@@ -45,13 +47,15 @@ type Sites struct {
 	relay    *relay
 	monitor  *monitor
 	exchange *antientropy.Exchange
-	hintless sync.Map // by site: the time.Time at which there were last no hints for it
-	refusing sync.Map // by site: true if it has refused hints in the last pass
+	change   stall.Job // this node's steps of all transitions
+	hintless sync.Map  // by site: the time.Time at which there were last no hints for it
+	refusing sync.Map  // by site: true if it has refused hints in the last pass
 }
 
 // New connects the coordinator's writes to the other sites. Nothing is sent before Run.
 func New(o Options) *Sites {
 	s := &Sites{opts: o, link: newLink(o.Mesh, o.Replica), relay: newRelay(o.Replica, o.Coordinator.Quorums)}
+	s.change = o.Stalls.Job(stall.Sites, "the change of sites")
 	s.monitor = newMonitor(o.Mesh, s.ownBacklog)
 	s.exchange = s.newExchange()
 	o.Coordinator.SetLink(s.link)
@@ -94,29 +98,19 @@ func (s *Sites) self(r *ring.Ring) ring.Member {
 	return m
 }
 
-const (
-	// retryEvery is the pause after a step has failed.
-	retryEvery = time.Second
-	// warnEvery is how long a step may fail before that is logged, and between two such lines.
-	warnEvery = 30 * time.Second
-)
+// retryEvery is the pause after a step has failed.
+const retryEvery = time.Second
 
 // onViewChange calls do whenever the view has changed, and again after a failure, until ctx ends.
-func (s *Sites) onViewChange(ctx context.Context, what string, do func(context.Context, *ring.Ring) error) error {
-	for quiet := time.Now(); ctx.Err() == nil; {
+func (s *Sites) onViewChange(ctx context.Context, job stall.Job, do func(context.Context, *ring.Ring) error) error {
+	for ctx.Err() == nil {
 		changed, retry := s.opts.Mesh.Gossip.Changed(), (<-chan time.Time)(nil)
-		began := time.Now()
-		if err := do(ctx, s.ring()); err != nil && ctx.Err() == nil {
-			if retry = time.After(retryEvery); began.Sub(quiet) >= warnEvery {
-				quiet = began
-				s.opts.Logger.Warn("cannot "+what+" yet, will try again", "err", err)
-			}
+		err := do(ctx, s.ring())
+		if job.EndPass(err); err != nil {
+			retry = time.After(retryEvery)
 		}
 		select {
 		case <-changed:
-			if retry == nil {
-				quiet = time.Now()
-			}
 		case <-retry:
 		case <-ctx.Done():
 		}

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 )
@@ -92,7 +93,7 @@ func (s *Sites) add(e ring.Event) error {
 // checks for a suspension after it has read a cell and before it sends it, and all members have announced
 // Closed before one is sealed.
 func (s *Sites) runSeals(ctx context.Context) error {
-	return s.onViewChange(ctx, "seal a suspension", func(_ context.Context, r *ring.Ring) error {
+	return s.onViewChange(ctx, s.opts.Stalls.Job(stall.Sites, "the suspension of a site"), func(_ context.Context, r *ring.Ring) error {
 		for _, suspension := range r.Suspensions() {
 			step, members := suspension.Next()
 			switch self := s.self(r); {

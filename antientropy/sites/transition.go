@@ -9,8 +9,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/coordinator/route"
-	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -20,7 +20,7 @@ const pullers = 8
 
 // runTransitions takes this node's steps of each [ring.Transition], until ctx ends.
 func (s *Sites) runTransitions(ctx context.Context) error {
-	return s.onViewChange(ctx, "take this node's step of a change of sites", func(ctx context.Context, r *ring.Ring) (failed error) {
+	return s.onViewChange(ctx, s.change, func(ctx context.Context, r *ring.Ring) (failed error) {
 		for _, t := range r.Transitions() {
 			if t.CanBegin() {
 				failed = errors.Join(failed, s.advance(ctx, r, t))
@@ -39,7 +39,7 @@ func (s *Sites) advance(ctx context.Context, r *ring.Ring, t *ring.Transition) (
 		s.opts.Logger.Info("a change of sites is complete", "change", describe(t))
 		return s.add(ring.Event{Kind: ring.Complete, Since: t.ID, Of: new(ring.SiteEvent)})
 	case !slices.Contains(members, self.Name):
-		return nil
+		return stall.RequireUp(members, s.isUp)
 	case step == ring.Closed:
 		err = s.close(ctx)
 	case step == ring.Drained:
@@ -59,6 +59,7 @@ func (s *Sites) isUp(node string) bool { return node == s.opts.Mesh.Self || s.op
 
 // close waits for the writes that this node has begun under an older ring. Later ones are refused, or shipped.
 func (s *Sites) close(ctx context.Context) error {
+	defer s.change.BeginWait("writes that began under an older ring")()
 	if err := s.opts.Coordinator.DrainCommits(ctx); err != nil {
 		return err
 	}
@@ -68,6 +69,7 @@ func (s *Sites) close(ctx context.Context) error {
 // drain fails until the owners in this site have all writes that this node holds in their place. Commit records
 // that come later are of other databases, and there may always be some.
 func (s *Sites) drain(ctx context.Context) error {
+	defer s.change.BeginWait("unfinished transactions")()
 	records := s.opts.Replica.CommitRecords()
 	earlier := records.IDs()
 	s.opts.Coordinator.Recover()
@@ -76,8 +78,12 @@ func (s *Sites) drain(ctx context.Context) error {
 			return err
 		}
 	}
-	if slices.ContainsFunc(s.opts.Replica.HintAccounts().Stats(), func(h hint.Stats) bool { return h.Cells > 0 }) || s.opts.Strays.Count() > 0 {
-		return errors.New("this node still holds writes for other nodes of its site")
+	held := s.opts.Strays.Count()
+	for _, h := range s.opts.Replica.HintAccounts().Stats() {
+		held += int(h.Cells)
+	}
+	if held > 0 { // that is a stall only if their number stays the same
+		return s.change.Record(held, errors.New("this node still holds writes for other nodes of its site"))
 	}
 	return nil
 }
@@ -125,7 +131,7 @@ func (s *Sites) catchUp(ctx context.Context, t *ring.Transition, sources []sourc
 	slotsOf := map[string][]uint16{}
 	for _, from := range sources {
 		if t.Kind == ring.AddSite && len(from.nodes) > 0 {
-			pulls.Go(func() error { return s.opts.Rebalancer.Pull(pullCtx, t.ID, from.slots, from.nodes[0]) })
+			pulls.Go(func() error { return s.opts.Rebalancer.Pull(pullCtx, s.change, t.ID, from.slots, from.nodes[0]) })
 		}
 		for _, node := range from.nodes {
 			for slot := from.slots.Lo; slot <= from.slots.Hi; slot++ {
@@ -137,7 +143,7 @@ func (s *Sites) catchUp(ctx context.Context, t *ring.Transition, sources []sourc
 		return err
 	}
 	for node, slots := range slotsOf { // in turn, so that a cell that is missing comes once
-		if err := s.exchange.Compare(ctx, node, slots); err != nil {
+		if err := s.change.Record(node, s.exchange.Compare(ctx, node, slots)); err != nil {
 			return err
 		}
 	}

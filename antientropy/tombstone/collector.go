@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
@@ -27,6 +28,7 @@ type Options struct {
 	Pace  pace.Limiter   // nil: unlimited
 	// Budget returns the store's disk budget; nil: it has none.
 	Budget func() storage.Budget
+	Stalls *stall.Tracker // nil: none
 }
 
 // Peers reaches the other nodes. *peer.Peers implements it.
@@ -60,6 +62,8 @@ type Collector struct {
 	store *replica.Replica
 	peers Peers
 	views Views
+	// job has the failures. A refusal is none: it waits for handoff or repair, which report their own stalls.
+	job stall.Job
 
 	// Only Run uses these.
 	scanner      scanner
@@ -91,8 +95,11 @@ func NewCollector(o Options, store *replica.Replica, peers Peers, views Views) *
 	o.Pace = budgetLimiter{cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{}), o.Budget}
 	o.Clock = cmp.Or(o.Clock, version.NewClock(nil))
 	return &Collector{
-		opts: o, store: store, peers: peers, views: views,
-		scanner: scanner{self: o.Self, store: store, limiter: o.Pace, clock: o.Clock, budget: o.Budget},
+		opts: o, store: store, peers: peers, views: views, job: o.Stalls.Job(stall.Collection, "tombstone collection"),
+		scanner: scanner{
+			self: o.Self, store: store, limiter: o.Pace, clock: o.Clock, budget: o.Budget,
+			job: o.Stalls.Job(stall.Collection, "the search for tombstones"),
+		},
 		waiting: newWaitlist(), blockedSince: map[string]time.Time{},
 	}
 }
@@ -110,7 +117,7 @@ func (c *Collector) Run(ctx context.Context) error {
 		v := c.views.View()
 		if _, member := v.Ring.Member(c.opts.Self); member {
 			err := c.runRound(ctx, v)
-			c.updateStatus(err)
+			c.updateStatus(c.job.Record(roundItem, err))
 		}
 		if pace.Sleep(ctx, collectPoll) != nil {
 			return nil
@@ -118,6 +125,9 @@ func (c *Collector) Run(ctx context.Context) error {
 	}
 	return nil
 }
+
+// roundItem stands for rounds that fail without collecting anything.
+const roundItem = "round"
 
 // blockers is an error that says, by member, why it blocks collection.
 type blockers map[string]error
@@ -128,6 +138,17 @@ func (s blockers) Error() string {
 		out = append(out, fmt.Sprintf("%s %v", name, s[name]))
 	}
 	return strings.Join(out, "; ")
+}
+
+// Unwrap returns the reasons.
+func (s blockers) Unwrap() (all []error) {
+	for name, err := range s {
+		if errors.Is(err, errUnreachable) {
+			err = stall.Unreachable(name)
+		}
+		all = append(all, err)
+	}
+	return all
 }
 
 // orNil returns s as an error, or nil if s names no member.

@@ -134,7 +134,9 @@ func (c *Collector) runBarrier(ctx context.Context, v *gossip.View) error {
 // finds it again.
 func (c *Collector) dropOnOwners(ctx context.Context, r *ring.Ring, cells []candidate) error {
 	byOwner, scope := map[string][]candidate{}, r.Scope()
-	for _, cell := range cells {
+	slots := make([]uint16, len(cells))
+	for i, cell := range cells {
+		slots[i] = cell.Key.Slot
 		for _, owner := range scope.Owners(cell.Key.Slot) {
 			byOwner[owner] = append(byOwner[owner], cell)
 		}
@@ -145,11 +147,11 @@ func (c *Collector) dropOnOwners(ctx context.Context, r *ring.Ring, cells []cand
 		}
 		return nil
 	})
-	if failed != nil {
+	if c.job.RecordSlots(slots, failed) != nil {
 		c.scanner.retryLater(cells, c.store.Uptime())
 		return failed
 	}
-	return ctx.Err()
+	return c.job.Record(roundItem, ctx.Err())
 }
 
 // dropAt has one owner drop cells.

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -42,6 +43,7 @@ type scanner struct {
 	limiter pace.Limiter
 	clock   *version.Clock
 	budget  func() storage.Budget
+	job     stall.Job
 
 	slots [ring.Slots]scanTimes
 	at    uint16 // the scan resumes in this slot, behind the row after
@@ -150,7 +152,7 @@ func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16
 				f.after = nil
 				f.backOff(slot, now)
 				f.retryLater(found, f.store.Uptime())
-				return nil, fmt.Errorf("looking for dead cells: %w", err)
+				return nil, fmt.Errorf("looking for dead cells: %w", f.job.Record(slot, err))
 			}
 			read += pageCost + page.cells
 			found, bytes = append(found, page.dead...), bytes+askBytes(page.dead)
@@ -159,6 +161,7 @@ func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16
 				return nil, err
 			}
 		}
+		_ = f.job.Record(slot, nil)
 		f.nextSlot()
 		now = f.store.Uptime()
 	}

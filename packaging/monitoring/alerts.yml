@@ -159,6 +159,23 @@ groups:
           description: Some writes may have fewer replicas than they should.
           runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#replicas-lag
 
+      # A node that is down or full, and a site that is away, stall work too, and have alerts of their own.
+      - alert: DynaringWorkStalled
+        expr: |
+          (dynaring_node_info and ignoring (cluster_id, member, version) dynaring_stalled_jobs > 0)
+          unless on (cluster_id) (
+            max by (cluster_id, member) (dynaring_member_up) == 0
+            or max by (cluster_id, from, site) (dynaring_site_up) == 0
+            or dynaring_node_info and ignoring (cluster_id, member, version) dynaring_disk_full == 1
+          )
+        for: 5m
+        labels:
+          severity: warning
+        annotations:
+          summary: Background work of {{ $labels.member }} in {{ $labels.job }} makes no progress.
+          description: A change of members or sites, a handoff, a repair or tombstone collection keeps failing. `dynaring cluster status` has the error.
+          runbook_url: https://github.com/dynaring/dynaring/blob/main/docs/operate/runbooks.md#background-work-is-stalled
+
       - alert: DynaringDataDamaged
         expr: |
           dynaring_node_info and ignoring (cluster_id, member, version)

@@ -278,3 +278,20 @@ tests:
         eval_time: 370m
         exp_samples:
           - {labels: '{alertname="DynaringSiteLoading",cluster_id="a1",site="west"}', value: 1}
+
+  - name: stalled work (a1) gives an alert, unless a dead node explains it (b1), or it soon resumes (c1)
+    interval: 1m
+    input_series:
+      - {series: 'dynaring_node_info{instance="1",cluster_id="a1",member="n1"}', values: 1x10}
+      - {series: 'dynaring_stalled_jobs{instance="1"}', values: 0 2x9}
+      - {series: 'dynaring_node_info{instance="2",cluster_id="b1",member="n1"}', values: 1x10}
+      - {series: 'dynaring_stalled_jobs{instance="2"}', values: 0 2x9}
+      - {series: 'dynaring_member_up{instance="2",cluster_id="b1",member="n2"}', values: 0x10}
+      - {series: 'dynaring_node_info{instance="3",cluster_id="c1",member="n1"}', values: 1x10}
+      - {series: 'dynaring_stalled_jobs{instance="3"}', values: 1x3 0x2 1x3}
+    promql_expr_test:
+      - expr: *firing
+        eval_time: 10m
+        exp_samples:
+          - {labels: '{alertname="DynaringWorkStalled",cluster_id="a1",member="n1"}', value: 1}
+          - {labels: '{alertname="DynaringNodeDown",cluster_id="b1",member="n2"}', value: 1}

@@ -86,6 +86,7 @@ var lines = [][]string{
 	{"antientropy/sites"},
 	{"antientropy"},
 	{"antientropy/tombstone"},
+	{"antientropy/stall"},
 	{"antientropy/pace"},
 
 	// The three paths of a command, the commands on keys, backup and eviction.

@@ -177,7 +177,8 @@ func (n *Node) openLayers() (err error) {
 	n.sites = sites.New(sites.Options{
 		Name: n.cfg.Site, SuspendAfter: n.cfg.SuspendAfter, ClockMax: n.cfg.ClockMax,
 		Mesh: &n.mesh, Gate: n.gate, Store: n.store, Replica: n.replica, Coordinator: n.coordinator,
-		Rebalancer: n.workers.Rebalancer, Strays: n.workers.Strays, Pace: n.workers.Pacer, Logger: n.log.With("part", "sites"),
+		Rebalancer: n.workers.Rebalancer, Strays: n.workers.Strays, Pace: n.workers.Pacer, Stalls: n.workers.Stalls,
+		Logger: n.log.With("part", "sites"),
 	})
 	n.access = n.newAccessTracker()
 	n.exporter = n.newExporter()

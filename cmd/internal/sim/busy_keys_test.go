@@ -62,6 +62,7 @@ func TestMembersChangeUnderBusyLargeKeys(t *testing.T) {
 		stop.Store(true)
 		writers.Wait()
 		succeed(t, s.AwaitSettled())
+		s.wantNoStallLogged()
 		for key, c := range busyCollections {
 			s.want("eu2", strings.ReplaceAll(c.count, "KEY", key), fmt.Sprint("(integer) ", busyElements))
 		}

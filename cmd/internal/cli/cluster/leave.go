@@ -32,7 +32,7 @@ func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name str
 	fmt.Fprintf(a.Stdout, "%s is leaving: the others take over what it owns\n", name)
 	var last report.Status
 	var leaver report.Member
-	saidDown := false
+	saidDown, saidStalls := false, map[string]bool{}
 	for time.Now().Before(until) {
 		s, err := refetchStatus(ctx, t, last, name)
 		if err != nil {
@@ -54,6 +54,12 @@ func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name str
 			saidDown = true
 			fmt.Fprintf(a.Stdout, "%s is down: the others take over what it owned, but it is a member until it is started again and leaves by itself. If it is gone for good: %s\n",
 				name, report.ChangeCommand(t.Args(), "remove "+name))
+		}
+		for _, f := range s.StallFindings() {
+			if !saidStalls[f.Problem()] {
+				saidStalls[f.Problem()] = true
+				fmt.Fprintln(a.Stdout, f.Text)
+			}
 		}
 		last, leaver = s, m
 		select {

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy"
 	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/antientropy/tombstone"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/coordinator"
@@ -35,6 +36,7 @@ type Options struct {
 // converge. One pacer throttles all of them in favour of client requests.
 type Workers struct {
 	Pacer          *pace.Pacer
+	Stalls         *stall.Tracker
 	Exchange       *antientropy.Exchange
 	Scrubber       *antientropy.Scrubber
 	DamageRepairer *antientropy.DamageRepairer
@@ -56,29 +58,30 @@ func New(o Options) *Workers {
 		Threshold: o.Config.BackgroundP99, Steady: o.Config.BackgroundP99 == 0, MaxRate: o.Config.BackgroundRate,
 		P99: o.Replica.ReadP99, Probe: func(ctx context.Context) { probeDisk(ctx, o.Store) },
 	})
+	b.Stalls = stall.NewTracker(func(member string) bool { return o.Mesh.Peers.Up(member) }, o.Logger.With("part", "stalls"))
 	b.Exchange = antientropy.NewExchange(antientropy.ExchangeOptions{
-		Self: self, Pace: b.Pacer, Logger: o.Logger.With("part", "exchange"),
+		Self: self, Pace: b.Pacer, Stalls: b.Stalls, Logger: o.Logger.With("part", "exchange"),
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Scrubber = antientropy.NewScrubber(o.Replica, b.Pacer, b.Exchange.CompareSoon, o.Logger.With("part", "scrub"))
 	b.DamageRepairer = antientropy.NewDamageRepairer(antientropy.DamageRepairerOptions{
-		Self: self, W: o.Config.W, Pace: b.Pacer, Logger: o.Logger.With("part", "mend"),
+		Self: self, W: o.Config.W, Pace: b.Pacer, Stalls: b.Stalls, Logger: o.Logger.With("part", "mend"),
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Rebalancer = antientropy.NewRebalancer(antientropy.RebalancerOptions{
 		Self: self, W: o.Config.W, MaxRequestTime: settle, AwaitOldWrites: o.Coordinator.DrainWrites, PrepareToLead: o.Coordinator.FinishTakeover,
-		Pace: b.Pacer, Logger: o.Logger.With("part", "takeover"),
+		Pace: b.Pacer, Stalls: b.Stalls, Logger: o.Logger.With("part", "takeover"),
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip, b.Exchange)
 	b.Handoff = antientropy.NewHandoff(antientropy.HandoffOptions{
-		Self: self, Pace: b.Pacer, SyncReceivers: probe, Logger: o.Logger.With("part", "handoff"),
+		Self: self, Pace: b.Pacer, Stalls: b.Stalls, SyncReceivers: probe, Logger: o.Logger.With("part", "handoff"),
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Strays = antientropy.NewStrays(antientropy.StraysOptions{
-		Self: self, Pace: b.Pacer, MaxRequestTime: settle, SyncReceivers: probe,
+		Self: self, Pace: b.Pacer, Stalls: b.Stalls, MaxRequestTime: settle, SyncReceivers: probe,
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Collector = tombstone.NewCollector(tombstone.Options{
-		Self: self, Clock: o.Clock, Pace: b.Pacer, Budget: o.Store.Budget,
+		Self: self, Clock: o.Clock, Pace: b.Pacer, Stalls: b.Stalls, Budget: o.Store.Budget,
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Decommission = antientropy.NewDecommission(antientropy.DecommissionOptions{
 		Self: self, Clock: o.Clock, Logger: o.Logger.With("part", "members"), Clients: o.Clients,
-		Snapshots: o.Coordinator.Snapshots,
+		Snapshots: o.Coordinator.Snapshots, Stalls: b.Stalls,
 	}, o.Replica, b.Strays, &o.Mesh.Peers, o.Mesh.Gossip)
 	return b
 }
@@ -98,7 +101,7 @@ func (b *Workers) Run(ctx context.Context) error {
 	g, ctx := errgroup.WithContext(ctx)
 	for _, run := range []func(context.Context) error{
 		b.Pacer.Run, b.Exchange.Run, b.Rebalancer.Run, b.Handoff.Run, b.Strays.Run, b.Collector.Run, b.Scrubber.Run,
-		b.DamageRepairer.Run, b.Decommission.Run,
+		b.DamageRepairer.Run, b.Decommission.Run, b.Stalls.Run,
 	} {
 		g.Go(func() error { return run(ctx) })
 	}

@@ -61,6 +61,7 @@ func (m *Collector) values(s *status.Record) []value {
 		now("takeover_slots", float64(s.Pending-s.Pulled), "Slots of which this node is a pending owner, and whose data it does not hold yet."),
 		now("unstepped", float64(s.Unsynced), "Pairs of a slot and another owner not known to be in sync since its last change."),
 		now("strays", float64(s.Strays), "Cells in slots of other nodes."),
+		now("stalled_jobs", float64(len(s.Stalls)), "Background jobs that have made no progress for a minute: cluster status says why."),
 		now("background_share", s.BackgroundShare, "Share of its maximum rate that background work is granted now."),
 		total("exchange_slots", s.Exchange.Compared, "Slots compared with other owners."),
 		total("exchange_differing", s.Exchange.Differed, "Slots found to differ."),

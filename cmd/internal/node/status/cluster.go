@@ -33,6 +33,7 @@ func (r *Reporter) Cluster(ctx context.Context) (any, error) {
 		Placement: cfg.Placement, Partitions: cfg.Partitions, Protocol: upgrade.CommonVersion(v),
 		VersionsRead: divergence(found), Incompatible: incompatibilities(found),
 		Backup: backups.Summary(), BackupProblems: backups.Problems(), Sites: r.describeSites(v, everyone),
+		Stalls: stallsOf(everyone),
 	}
 	if cfg.Placement != ring.PlacementEqual {
 		s.Tokens = cfg.Tokens
@@ -44,6 +45,16 @@ func (r *Reporter) Cluster(ctx context.Context) (any, error) {
 		s.Members = append(s.Members, r.describe(v, &m, shares[m.Name], found))
 	}
 	return s.Reply(), nil
+}
+
+// stallsOf returns the stalled jobs of some members.
+func stallsOf(found map[string]Record) (all []report.Stall) {
+	for _, name := range slices.Sorted(maps.Keys(found)) {
+		for _, s := range found[name].Stalls {
+			all = append(all, report.Stall{Node: name, Work: string(s.Work), Job: s.Job, For: s.For, Error: s.Error, WaitsFor: s.WaitsFor})
+		}
+	}
+	return all
 }
 
 // divergence formats the share of keys read that had at most 1 version, 2, 3 …

@@ -100,7 +100,7 @@ func (r *Reporter) Local() Record {
 	s.Strays, s.Tombstones = b.Strays.Count(), b.Collector.Status()
 	s.Data, s.MaxData = r.Bound.Usage().Bytes, r.Bound.Monitor.Settings().MaxData
 	s.Bound = r.Bound.Problem(s.Tombstones.HeldUp)
-	s.Handoff, s.ReturnedStrays = b.Handoff.Status(), b.Strays.Status()
+	s.Handoff, s.ReturnedStrays, s.Stalls = b.Handoff.Status(), b.Strays.Status(), b.Stalls.Stalls()
 	return s
 }
 

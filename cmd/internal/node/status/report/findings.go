@@ -59,6 +59,7 @@ func (s Status) Findings() Findings {
 	for _, m := range s.Members {
 		s.addDeparture(m, slices.Contains(missed, m.Name), &out)
 	}
+	out = append(out, s.StallFindings()...) // after the findings that may be their cause
 	for _, t := range s.Transfers() {
 		out = append(out, Finding{Severity: Converging, Text: t.String(), Transfer: &t})
 	}

@@ -25,7 +25,8 @@ type Status struct {
 	Members        []Member `reply:"members"`
 	Backup         string   `reply:"backup"`
 	BackupProblems []string `reply:"backup-problems"`
-	Sites          []Site   `reply:"sites,omitzero"` // Members are only those of the own site
+	Sites          []Site   `reply:"sites,omitzero"`  // Members are only those of the own site
+	Stalls         []Stall  `reply:"stalls,omitzero"` // in all sites
 
 	// Connection holds the flags by which a suggested command reaches the cluster, each after a
 	// space, as in " -a 10.0.0.1:6379". The caller sets it.
