@@ -26,7 +26,7 @@ x-node: &node
     # A client of a published port comes from another machine, and so needs a password.
     DYNARING_REQUIREPASS: ${DYNARING_REQUIREPASS:-dynaring}
     DYNARING_PASS: ${DYNARING_REQUIREPASS:-dynaring} # for `docker compose exec`
-    DYNARING_CACHE: 128MiB # each node then needs up to 448 MiB
+    DYNARING_CACHE: 128MiB # each node then needs up to 368 MiB
   healthcheck:
     test: [CMD, dynaring, probe, --ready]
     interval: 2s
