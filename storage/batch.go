@@ -165,6 +165,16 @@ func (s *Store) Apply(b *Batch, sync bool) (Commit, error) {
 	for _, f := range b.floors {
 		s.raiseFloor(f) // first: no reader may see the batch with the old floor
 	}
+	if s.isLarge(b) {
+		// Pebble begins to flush a large batch before it makes the batch visible. If the flush
+		// ended first, it would have dropped the replaced rows, and readers would find older
+		// ones or none (cockroachdb/pebble#6085). A snapshot makes the flush keep them.
+		if err := s.drain(); err != nil {
+			b.Close()
+			return Commit{}, err
+		}
+		defer s.db.NewSnapshot().Close()
+	}
 	var err error
 	if sync {
 		if b.p.Empty() {
@@ -184,6 +194,14 @@ func (s *Store) Apply(b *Batch, sync bool) (Commit, error) {
 		return Commit{}, s.fault.set("apply", err)
 	}
 	return Commit{b: b, sync: sync}, nil
+}
+
+// memTableRowBytes bounds what Pebble reserves in a memtable for a row, besides its key and value.
+const memTableRowBytes = 256
+
+// isLarge reports whether b may bypass Pebble's memtable, as batches from nearly half its size do.
+func (s *Store) isLarge(b *Batch) bool {
+	return int64(b.p.Len())+memTableRowBytes*int64(b.p.Count()) >= s.space.memTable*2/5
 }
 
 // admit checks that b may be applied, and if so takes a reference to the store.
