@@ -60,7 +60,7 @@ type Decommission struct {
 
 // NewDecommission returns a Decommission that does nothing before Run.
 func NewDecommission(o DecommissionOptions, store *replica.Replica, strays interface{ Count() int }, peers Peers, members Merger) *Decommission {
-	job := o.Stalls.Job(stall.Leave, "leaving the cluster")
+	job := o.Stalls.Job(stall.Leave, "the leave of "+o.Self)
 	return &Decommission{DecommissionOptions: o, store: store, strays: strays, peers: peers, members: members, job: job}
 }
 
@@ -74,12 +74,16 @@ const (
 
 // Run ends the membership when it is time to, and returns when ctx ends.
 func (d *Decommission) Run(ctx context.Context) error {
-	for pace.Sleep(ctx, decommissionPoll) == nil {
+	for wasLeaving := false; pace.Sleep(ctx, decommissionPoll) == nil; {
 		v := d.members.View()
 		m, ok := v.Ring.Member(d.Self)
 		if ok {
 			d.removeReplaced(v, m.Actor)
 		}
+		if m.Leaving && !wasLeaving {
+			d.Logger.Info("decommission: this node is leaving, and hands its data over to the others")
+		}
+		wasLeaving = m.Leaving
 		if drained, obstacle := d.checkDrained(v); !drained {
 			d.job.EndPass(obstacle)
 			d.idleSince.Store(0)

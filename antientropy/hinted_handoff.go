@@ -196,7 +196,9 @@ func (h *Handoff) releaseDelivery(owner string) {
 // runDelivery makes one pass over an owner's hints, and records the outcome.
 func (h *Handoff) runDelivery(ctx context.Context, owner string, history *ring.History) {
 	err := h.handOffHints(ctx, owner)
-	h.job(owner).EndPass(err)
+	if _, member := h.views.View().Ring.Member(owner); err != nil || !member || h.reachable(owner) { // else the pass has skipped its hints
+		h.job(owner).EndPass(err)
+	}
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	r := h.recipient(owner)

@@ -134,7 +134,7 @@ func (s *Strays) Run(ctx context.Context) error {
 	for ctx.Err() == nil {
 		err := s.returnAll(ctx)
 		wait := straysPoll
-		if err != nil && !stall.IsWait(err) {
+		if err != nil && err != stall.ErrBusy && !stall.IsWait(err) {
 			wait = min(straysBackoff<<min(failures, 10), straysBackoffMax)
 			failures++
 		} else {
@@ -165,7 +165,7 @@ func (s *Strays) returnAll(ctx context.Context) error {
 		s.history, s.since = v.History, time.Now()
 	}
 	if time.Since(s.since) < s.opts.MaxRequestTime {
-		return nil
+		return stall.ErrBusy
 	}
 	p := newStrayPage()
 	var waits error

@@ -37,8 +37,8 @@ func RequireUp(members []string, isUp func(member string) bool) (down error) {
 // IsWait reports whether an error has no other cause than members that are not up.
 func IsWait(err error) bool { return awaitedMembers(err) != nil }
 
-// ErrBusy marks an attempt that ended while another node was still working on it. It counts neither
-// as a failure nor as progress.
+// ErrBusy marks an attempt that has to wait for requests that some node is still working on. It counts
+// neither as a failure nor as progress.
 var ErrBusy = errors.New("the node is still at work")
 
 // recorded marks an error that is on record for some item.

@@ -121,6 +121,11 @@ func TestStalledByAMemberThatIsDown(t *testing.T) {
 		if status := s.status("eu2"); status.Findings()[0].Problem() != "eu3 is down" || len(status.StallFindings()) != 1 {
 			t.Errorf("the findings are %v", status.Findings())
 		}
+		s.want("eu1", "DCLUSTER LEAVE eu4 FORCE", "OK")
+		time.Sleep(stall.After / 4)
+		if strings.Contains(s.Log.Tail(maxLogLines), "no longer stalled") {
+			t.Errorf("a change of the ring has ended a stall: %v are left", s.status("eu2").Stalls)
+		}
 		succeed(t, s.Start("eu3"))
 		s.awaitAllWell()
 		s.awaitRemoved(t, "eu4", func() { time.Sleep(time.Second) })
