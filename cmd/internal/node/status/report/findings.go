@@ -96,15 +96,15 @@ func (s Status) addAbsent(missed []string, out *Findings) {
 	case 1:
 		out.do("%s is down: start it again on its host, where its log says why it stopped.%s "+
 			"If its disk is lost, start it with an empty --data-dir. Only if it is gone for good: %s",
-			ended[0], meanwhile, s.removalCommand(ended[0], len(missed)))
+			ended[0], meanwhile, s.removalCommand(ended[0]))
 	default:
 		out.do("%s are down: start them again on their hosts, where their logs say why they stopped.%s "+
 			"If one has lost its disk, start it with an empty --data-dir. Only if one is gone for good: %s",
-			strings.Join(ended, ", "), meanwhile, s.removalCommand("<name>", len(missed)))
+			strings.Join(ended, ", "), meanwhile, s.removalCommand("<name>"))
 	}
 	for _, name := range silent {
 		out.do("%s does not answer, and may still be running: see whether its process is frozen, its machine down, or the network cut. "+
-			"It catches up by itself when it is back; if it is gone for good: %s", name, s.removalCommand(name, len(missed)))
+			"It catches up by itself when it is back; if it is gone for good: %s", name, s.removalCommand(name))
 	}
 }
 
@@ -222,11 +222,20 @@ func (s Status) addDeparture(m Member, missed bool, out *Findings) {
 				strings.Join(gone, ", "), s.command("remove "+gone[0]+" --force"))
 		}
 	case len(s.downPendingOwners()) > 0:
-		out.do("%s is leaving, and waits for %s, down now: start them again; or say %s once more, and others that are up take over instead, if %d of them stay",
-			m.Name, strings.Join(s.downPendingOwners(), ", "), s.command("leave "+m.Name), s.N)
+		otherwise := "say"
+		if s.stayingMembers() < s.N {
+			otherwise = "let another node join, say"
+		}
+		out.do("%s is leaving, and waits for %s, down now: start %[2]s again; or %s %s once more, and others that are up take over instead",
+			m.Name, strings.Join(s.downPendingOwners(), ", "), otherwise, s.command("leave "+m.Name))
 	default:
 		out.wait("%s is leaving: the others take over what it owns, and then it stops", m.Name)
 	}
+}
+
+// stayingMembers counts the members that are neither down nor leaving.
+func (s Status) stayingMembers() int {
+	return len(s.membersWhere(func(m Member) bool { return !IsDown(m) && !m.Leaving }))
 }
 
 // downAndLeaving returns the members that are leaving and are down.
@@ -255,9 +264,9 @@ func (s Status) anyTransfer() bool {
 // removalCommand returns the command for members that will not come back: remove, or replace if
 // fewer than N members would be left. It is the last resort, so it lacks --yes, and a shell refuses
 // its placeholders.
-func (s Status) removalCommand(name string, down int) string {
+func (s Status) removalCommand(name string) string {
 	words := "remove " + name
-	if len(s.Members)-down < s.N {
+	if s.stayingMembers() < s.N {
 		words = "replace " + name + " <new-name>"
 	}
 	return commandPrefix + words + s.Connection

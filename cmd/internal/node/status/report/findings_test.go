@@ -164,3 +164,16 @@ func TestSuggestionsNameTheNode(t *testing.T) {
 		}
 	}
 }
+
+// A member that is leaving does not count among those that can take the place of one that is down.
+func TestAdviceCountsOnlyMembersThatStay(t *testing.T) {
+	s := threeMembers(t, "n1", "leaving", "yes", "n2", "state", "down", "n2", "condition", nil, "n2", "coming", int64(100), "n2", "seen-by", seenBy("n1", "down", "n3", "down"))
+	for n, wanted := range map[int][]string{1: {"cluster remove n2", "start n2 again; or say"}, 2: {"cluster replace n2", "or let another node join, say"}} {
+		s.N = n
+		for _, want := range wanted {
+			if !slices.ContainsFunc(s.Findings(), func(f Finding) bool { return strings.Contains(f.Text, want) }) {
+				t.Errorf("at N = %d, no finding says %q: %v", n, want, s.Findings())
+			}
+		}
+	}
+}
