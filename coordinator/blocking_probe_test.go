@@ -74,16 +74,16 @@ func TestIdleWorkersShareMessages(t *testing.T) {
 					}
 				}
 				for _, w := range all {
-					if w.tries != 1 || w.got != "" {
-						t.Fatalf("an idle worker has tried %d times, and got %q", w.tries, w.got)
+					if w.tries.Load() != 1 || w.got() != "" {
+						t.Fatalf("an idle worker has tried %d times, and got %q", w.tries.Load(), w.got())
 					}
 				}
 				do(r.nodes["n2"], c.job)
 				time.Sleep(time.Second / 2)
 				leaveAll(all)
 				for i, w := range all {
-					if want := i == 0 || strings.HasPrefix(c.wait, "XREAD "); strings.Contains(w.got, "job") != want {
-						t.Errorf("worker %d has got %q", i, w.got)
+					if want := i == 0 || strings.HasPrefix(c.wait, "XREAD "); strings.Contains(w.got(), "job") != want {
+						t.Errorf("worker %d has got %q", i, w.got())
 					}
 				}
 			})
@@ -130,8 +130,8 @@ func TestProbesLoseNoWakeUp(t *testing.T) {
 				w := r.waitAs(at, c.wait, idle)
 				<-written
 				time.Sleep(200 * time.Millisecond)
-				if leaveAll([]*waiting{w}); before.got != "" || !strings.Contains(w.got, "job") {
-					t.Fatalf("%s, with a job after %v: got %q, and %q before the job", c.wait, pause, w.got, before.got)
+				if leaveAll([]*waiting{w}); before.got() != "" || !strings.Contains(w.got(), "job") {
+					t.Fatalf("%s, with a job after %v: got %q, and %q before the job", c.wait, pause, w.got(), before.got())
 				}
 			}
 		})
@@ -180,12 +180,12 @@ func TestConsumersAreToldOfTheEnd(t *testing.T) {
 					time.Sleep(1500 * time.Millisecond)
 					leaveAll(append(consumers, reader))
 					for i, w := range consumers {
-						if !strings.HasPrefix(w.got, c.want) || c.want == "" && w.got != "" {
-							t.Errorf("consumer %d has got %q, want %q", i, w.got, c.want)
+						if !strings.HasPrefix(w.got(), c.want) || c.want == "" && w.got() != "" {
+							t.Errorf("consumer %d has got %q, want %q", i, w.got(), c.want)
 						}
 					}
-					if reader.got != "" {
-						t.Errorf("a plain reader has got %q", reader.got)
+					if reader.got() != "" {
+						t.Errorf("a plain reader has got %q", reader.got())
 					}
 				})
 			})

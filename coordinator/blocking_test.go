@@ -29,9 +29,15 @@ type waiting struct {
 	woken chan struct{}
 	leave context.CancelFunc
 	gone  chan struct{} // closed when it has left
-	tries int
-	got   string // its reply; "": it waits
-	after time.Duration
+	tries atomic.Int32
+	reply atomic.Value  // a string
+	after time.Duration // set before reply
+}
+
+// got returns the client's reply; "": it waits.
+func (c *waiting) got() string {
+	reply, _ := c.reply.Load().(string)
+	return reply
 }
 
 // wait has a client wait at a node, until it has something or leaves.
@@ -72,15 +78,16 @@ func (r *rig) waitAs(n *node, line string, idle bool) *waiting {
 		}()
 		began := time.Now()
 		for {
-			c.tries++
+			c.tries.Add(1)
 			reply, ok, err := w.Try(context.Background(), p)
 			if err != nil {
-				c.got = err.Error()
+				c.reply.Store(err.Error())
 				return
 			}
 			if ok {
 				told := w.ClientReply(&reply)
-				c.got, c.after = strings.Join(strings.Fields(string(told.Append(nil, proto.RESP2))), " "), time.Since(began)
+				c.after = time.Since(began)
+				c.reply.Store(strings.Join(strings.Fields(string(told.Append(nil, proto.RESP2))), " "))
 				return
 			}
 			select {
@@ -111,11 +118,11 @@ func TestWaitQueueIsFair(t *testing.T) {
 		time.Sleep(maxHeldPause * 3 / 4) // so none can have needed its timer
 		synctest.Wait()
 		for i, c := range all {
-			if want := fmt.Sprintf("*2 $4 jobs $%d %d", len(fmt.Sprint(i)), i); c.got != want {
-				t.Errorf("client %d has got %q, want %q", i, c.got, want)
+			if want := fmt.Sprintf("*2 $4 jobs $%d %d", len(fmt.Sprint(i)), i); c.got() != want {
+				t.Errorf("client %d has got %q, want %q", i, c.got(), want)
 			}
-			if c.tries > 3 {
-				t.Errorf("client %d has tried %d times", i, c.tries)
+			if c.tries.Load() > 3 {
+				t.Errorf("client %d has tried %d times", i, c.tries.Load())
 			}
 		}
 		if left := do(r.nodes["n2"], "LRANGE jobs 0 -1"); left != "*1 $2 20" {
@@ -162,8 +169,8 @@ func TestWaitOnSeveralKeys(t *testing.T) {
 				time.Sleep(time.Second)
 				for c, job := range want {
 					c.leave()
-					if <-c.gone; strings.Join(jobsIn(c.got), "") != job {
-						t.Fatalf("seed %d: a client has got %q, want %q", seed, c.got, job)
+					if <-c.gone; strings.Join(jobsIn(c.got()), "") != job {
+						t.Fatalf("seed %d: a client has got %q, want %q", seed, c.got(), job)
 					}
 				}
 				if got := jobsIn(do(r.nodes["n1"], "LRANGE {q}done 0 -1")); !slices.Equal(got, moved) {
@@ -212,8 +219,8 @@ func TestFrozenWaiterDelaysOthersBriefly(t *testing.T) {
 		time.Sleep(1200 * time.Millisecond)
 		first.leave()
 		second.leave()
-		if <-second.gone; !strings.HasSuffix(second.got, "job0") {
-			t.Errorf("the second client has got %q", second.got)
+		if <-second.gone; !strings.HasSuffix(second.got(), "job0") {
+			t.Errorf("the second client has got %q", second.got())
 		}
 	})
 }
@@ -232,8 +239,8 @@ func TestBurstIsServedConcurrently(t *testing.T) {
 		do(r.nodes["n1"], push)
 		began := time.Now()
 		for i, c := range all {
-			if <-c.gone; !strings.HasSuffix(c.got, fmt.Sprint(" job", i)) || c.tries > 4 {
-				t.Errorf("worker %d has got %q in %d tries", i, c.got, c.tries)
+			if <-c.gone; !strings.HasSuffix(c.got(), fmt.Sprint(" job", i)) || c.tries.Load() > 4 {
+				t.Errorf("worker %d has got %q in %d tries", i, c.got(), c.tries.Load())
 			}
 		}
 		if took := time.Since(began); took > 2*workers*time.Millisecond {
@@ -263,8 +270,8 @@ func TestWaitForEntryOnItsWay(t *testing.T) {
 			time.Sleep(time.Second)
 			synctest.Wait()
 			for i, c := range all {
-				if c.leave(); !strings.Contains(c.got, "1-1") {
-					t.Errorf("of %s, the client at %s has got %q", key, r.names[i], c.got)
+				if c.leave(); !strings.Contains(c.got(), "1-1") {
+					t.Errorf("of %s, the client at %s has got %q", key, r.names[i], c.got())
 				}
 			}
 		}
@@ -290,8 +297,8 @@ func TestWaitNoLonger(t *testing.T) {
 			do(n, "RPUSH jobs a b")
 			next := r.wait(n, "BLPOP jobs 0")
 			<-next.gone
-			if want := "*2 $4 jobs $1 a"; next.got != want {
-				t.Errorf("%d: the next client at %s has got %q, want %q", i, r.names[i%5], next.got, want)
+			if want := "*2 $4 jobs $1 a"; next.got() != want {
+				t.Errorf("%d: the next client at %s has got %q, want %q", i, r.names[i%5], next.got(), want)
 			}
 			do(n, "DEL jobs")
 		}
@@ -327,8 +334,8 @@ func TestWaitWhileTheLeaderIsLost(t *testing.T) {
 		}
 		synctest.Wait()
 		for i, c := range all {
-			if want := fmt.Sprintf("*2 $4 jobs $1 %d", i); c.got != want {
-				t.Errorf("client %d has got %q, want %q", i, c.got, want)
+			if want := fmt.Sprintf("*2 $4 jobs $1 %d", i); c.got() != want {
+				t.Errorf("client %d has got %q, want %q", i, c.got(), want)
 			}
 		}
 	})
@@ -348,8 +355,8 @@ func TestWaitOrderSurvivesAPushDuringFailover(t *testing.T) {
 		do(r.nodes[owners[1]], "RPUSH jobs a")
 		time.Sleep(time.Second)
 		synctest.Wait()
-		if first.got != "*2 $4 jobs $1 a" || second.got != "" {
-			t.Errorf("the first client has got %q, and the second %q", first.got, second.got)
+		if first.got() != "*2 $4 jobs $1 a" || second.got() != "" {
+			t.Errorf("the first client has got %q, and the second %q", first.got(), second.got())
 		}
 		first.leave()
 		second.leave()
@@ -374,7 +381,7 @@ func TestWakeupsAreNotDelayedByOtherNodes(t *testing.T) {
 			do(r.nodes[owners[1]], "RPUSH jobs a")
 			time.Sleep(50 * time.Millisecond)
 			synctest.Wait()
-			if c.got == "" {
+			if c.got() == "" {
 				t.Errorf("client %d still waits", i)
 			}
 			c.leave()
@@ -449,8 +456,8 @@ func TestWaitCostsLittle(t *testing.T) {
 			t.Errorf("%d messages in 10 seconds", calls)
 		}
 		for _, c := range all {
-			if c.leave(); c.got != "" {
-				t.Errorf("a client has got %s", c.got)
+			if c.leave(); c.got() != "" {
+				t.Errorf("a client has got %s", c.got())
 			}
 		}
 		time.Sleep(10 * time.Second)
@@ -497,8 +504,8 @@ func TestPopWhileTheLeaderDies(t *testing.T) {
 					r.setFate(nil)
 					r.setDown(leader, false)
 					time.Sleep(5 * time.Second)
-					if left := do(r.nodes[leader], c.count); client.got != c.want || left != ":1" {
-						t.Errorf("death after %v: the client has got %q, and %s are left", after, client.got, left)
+					if left := do(r.nodes[leader], c.count); client.got() != c.want || left != ":1" {
+						t.Errorf("death after %v: the client has got %q, and %s are left", after, client.got(), left)
 					}
 				})
 			}
@@ -534,7 +541,7 @@ func TestPopsShareTransactions(t *testing.T) {
 		for _, c := range all {
 			c.leave()
 			<-c.gone
-			got[c.got] = true
+			got[c.got()] = true
 		}
 		if left := do(n, "LLEN jobs"); len(got) != clients || !got[""] || left != ":0" {
 			t.Errorf("%s elements are left, and the clients have got %v", left, got)

@@ -80,8 +80,8 @@ func TestConsumersShareEntries(t *testing.T) {
 		for i := range 10 {
 			do(r.nodes[r.names[i%5]], fmt.Sprintf("XADD s %d-1 e v", i+1))
 			r.calm()
-			if c := all[i]; !strings.Contains(c.got, fmt.Sprintf(" %d-1 ", i+1)) {
-				t.Errorf("the client that came as number %d got %q", i, c.got)
+			if c := all[i]; !strings.Contains(c.got(), fmt.Sprintf(" %d-1 ", i+1)) {
+				t.Errorf("the client that came as number %d got %q", i, c.got())
 			}
 		}
 	})
@@ -101,8 +101,8 @@ func TestClaimWaitsForIdleEntry(t *testing.T) {
 		do(r.nodes["n1"], "XADD s 1-1 e v")
 		<-first.gone
 		<-c.gone
-		if !strings.Contains(c.got, " 1-1 ") || c.after < 90*time.Second || c.after > 91*time.Second || c.tries > 5 {
-			t.Errorf("got %q after %v and %d tries, want the entry after 90s", c.got, c.after, c.tries)
+		if !strings.Contains(c.got(), " 1-1 ") || c.after < 90*time.Second || c.after > 91*time.Second || c.tries.Load() > 5 {
+			t.Errorf("got %q after %v and %d tries, want the entry after 90s", c.got(), c.after, c.tries.Load())
 		}
 	})
 }
