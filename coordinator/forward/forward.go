@@ -149,6 +149,7 @@ func (d *forwardDriver) run() {
 				continue
 			}
 		}
+		d.failOverReads()
 		d.reroute(now)
 		d.hedge(now)
 	}

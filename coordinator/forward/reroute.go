@@ -199,7 +199,11 @@ func (d *forwardDriver) hedge(now time.Time) {
 		}
 		l.hedgeAt = time.Time{}
 		for _, i := range l.idx {
-			if cmd := &d.commands[i]; d.x.Commands[i].Class == command.Reading && !d.x.Commands[i].NoHedge && !cmd.done && cmd.pending == 1 && !d.keyIsWritten(i) {
+			switch {
+			case !d.mayReadElsewhere(i):
+			case d.x.Commands[i].NoHedge:
+				l.hedgeAt = now.Add(route.PollInterval) // for failOverReads
+			default:
 				d.todo = append(d.todo, i)
 			}
 		}
@@ -211,6 +215,27 @@ func (d *forwardDriver) hedge(now time.Time) {
 			d.sendTo(to, d.batch)
 		}
 	}
+}
+
+// failOverReads queues the reads that are never hedged for rerouting, once the failure detector
+// suspects their node. Its silence would otherwise use up all of their time.
+func (d *forwardDriver) failOverReads() {
+	for _, l := range d.legs {
+		if l.hedgeAt.IsZero() || !route.IsSuspected(d.fw.peers, l.Node) {
+			continue
+		}
+		for _, i := range l.idx {
+			if d.x.Commands[i].NoHedge && d.mayReadElsewhere(i) {
+				d.todo = append(d.todo, i)
+			}
+		}
+	}
+}
+
+// mayReadElsewhere reports whether the i-th command is a read that waits for one node, and may go to a second.
+func (d *forwardDriver) mayReadElsewhere(i int32) bool {
+	cmd := &d.commands[i]
+	return d.x.Commands[i].Class == command.Reading && !cmd.done && cmd.pending == 1 && !d.keyIsWritten(i)
 }
 
 // keyIsWritten reports whether the batch writes to the i-th command's key. Then a read must not

@@ -24,6 +24,12 @@ type Peers interface {
 	Presence(name string) peer.Presence
 }
 
+// IsSuspected reports whether a peer is unlikely to answer the calls under way. A peer that shuts down
+// is not up, but still answers them.
+func IsSuspected(peers Peers, name string) bool {
+	return !peers.Up(name) && peers.Presence(name) != peer.Running
+}
+
 // View is the cluster as this node knows it: immutable.
 type View struct {
 	Ring *ring.Ring // nil: not known yet

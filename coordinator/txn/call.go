@@ -39,7 +39,7 @@ func (p *Participant) Call(node string, m *Message) (a Response, err error) {
 // step: before the check of its locks a transaction restarts, and afterwards other owners store its writes.
 func (p *Participant) sendMessage(node string, body []byte, deadline time.Time, done func(peer.Reply)) {
 	stop := afterCondition(
-		func() bool { return !p.peers.Up(node) && p.peers.Presence(node) != peer.Running }, // a node that shuts down still answers
+		func() bool { return route.IsSuspected(p.peers, node) },
 		func() { done(peer.Reply{Err: peer.ErrTimeout}) },
 	)
 	p.peers.Call(node, peer.Foreground, peer.KindTxn, body, deadline, func(r peer.Reply) {
