@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -37,9 +38,10 @@ func (r *rig) loseAt(victim *node, n int32, last fate) (happened func() bool) {
 	return func() bool { return count.Load() >= n }
 }
 
-// At whichever message a slot's leader is lost, an MSET or DEL through another node gives the right
+// At whichever message a slot's leader is lost, an MSET, DEL or EXISTS through another node gives the right
 // reply, and soon. When the leader is back, nothing of the command takes effect a second time.
 func TestUnitSurvivesItsLeader(t *testing.T) {
+	testenv.Medium(t)
 	t.Parallel()
 	faults := map[string]fate{"killed": {cut: true}, "frozen before": {loseRequest: true}, "frozen after": {loseReply: true}}
 	for _, c := range []struct {
@@ -51,6 +53,7 @@ func TestUnitSurvivesItsLeader(t *testing.T) {
 		{name: "MSET", command: "MSET {t}a new {t}b new", replies: "+OK +OK", value: "new", limit: 4 * suspectAfter},
 		{name: "DEL", command: "DEL {t}a {t}b {t}c", replies: ":1 :1 :0", value: "(none)", limit: 4 * suspectAfter},
 		{name: "large DEL", command: "DEL {t}a {t}b {t}c", replies: ":1 :1 :0", value: "(none)", alone: true, limit: 4 * suspectAfter},
+		{name: "EXISTS", command: "EXISTS {t}a {t}b", replies: ":1 :1", value: "old", limit: 4 * suspectAfter},
 		{name: "restamp", command: "MSET {t}a new {t}b new", replies: "+OK +OK", value: "new", shadowed: true, limit: time.Second},
 	} {
 		for fault, last := range faults {
@@ -162,4 +165,32 @@ func TestUnitAvoidsALeaderThatCannotStore(t *testing.T) {
 			time.Sleep(time.Minute)
 		})
 	}
+}
+
+// A pipeline's MSET that waits for a locked slot holds up no client of the pipeline's other slots.
+func TestWaitingUnitBlocksNoOtherSlot(t *testing.T) {
+	t.Parallel()
+	bubble(t, 3, Options{}, func(r *rig) {
+		run := r.pipelines(false)
+		leader, second, third := r.ownersOf("{t}")
+		msets := []string{"MSET {t}a 1 {t}b 1"}
+		for i := 0; len(msets) < 5; i++ {
+			if first, _, _ := r.ownersOf(fmt.Sprintf("{%d}", i)); first == leader {
+				msets = append(msets, fmt.Sprintf("MSET {%d}a 1 {%[1]d}b 1", i))
+			}
+		}
+		slot := run(leader, msets...)[0].Key.Slot
+		if _, err := leader.Call("", &txn.Message{ID: locktable.ID{1}, Kind: txn.MsgLock, Mark: 1, Slots: []uint16{slot}}); err != nil {
+			t.Fatal(err)
+		}
+		var pipeline sync.WaitGroup
+		pipeline.Go(func() { lastValues(t, run(second, msets...), 2*len(msets)) })
+		time.Sleep(100 * time.Millisecond)
+		for _, mset := range msets[1:] {
+			if began := time.Now(); repliesOf(run(third, mset)) != "+OK +OK" || time.Since(began) > 100*time.Millisecond {
+				t.Errorf("%s has failed, or has waited for %v", mset, time.Since(began))
+			}
+		}
+		pipeline.Wait()
+	})
 }

@@ -39,8 +39,8 @@ func (t *twoPhase) lockSlots(ctx context.Context) error {
 	}
 	// Contention is rare, so first try-lock at all leaders at once.
 	now := time.Now()
-	if len(t.leaders) > 1 && now.UnixNano()-t.m.contendedAt.Load() > int64(contentionMemory)*int64(1+t.opts.Merged) {
-		if err := forEach(t.leaders, func(l *leader) error { return t.sendPrepare(l, MsgTryLock) }); err != errLocked {
+	if t.opts.tryLock || len(t.leaders) > 1 && now.UnixNano()-t.m.contendedAt.Load() > int64(contentionMemory)*int64(1+t.opts.Merged) {
+		if err := forEach(t.leaders, func(l *leader) error { return t.sendPrepare(l, MsgTryLock) }); err != errLocked || t.opts.tryLock {
 			return err
 		}
 		t.m.contendedAt.Store(now.UnixNano())

@@ -82,6 +82,7 @@ type Options struct {
 	Merged int
 
 	exact    bool      // no reply is predicted (speculate.go)
+	tryLock  bool      // it fails with errLocked instead of waiting for a lock
 	refusals *refusals // of the earlier attempts (reroute.go)
 }
 

@@ -30,29 +30,24 @@ func isUnit(calls []*command.Call) bool {
 // for one busy slot or a full disk, its units commit in one phase, where each has its own outcome.
 func (t *Txn) commitUnits(calls []*command.Call) {
 	var onePhase []*command.Call
-	byLeader := map[string][]*command.Call{}
-	for some := range slotsOfCalls(calls) {
-		if leader, err := t.cluster.Route(some[0].Key.Slot, command.RMW); err != nil || leader == "" || t.shipsUnchangedKeys(some) {
-			onePhase = append(onePhase, some...)
+	byLeader := map[string][][]*command.Call{}
+	for unit := range slotsOfCalls(calls) {
+		if leader, err := t.cluster.Route(unit[0].Key.Slot, command.RMW); err != nil || leader == "" || t.shipsUnchangedKeys(unit) {
+			onePhase = append(onePhase, unit...)
 		} else {
-			byLeader[leader] = append(byLeader[leader], some...)
+			byLeader[leader] = append(byLeader[leader], unit)
 		}
 	}
 	refused := make(chan []*command.Call, len(byLeader))
 	var leaders panics.Group
 	defer leaders.Wait() // also if this goroutine panics
-	for _, some := range byLeader {
-		leaders.Go(func() {
-			if !t.commitInTwoPhases(some) {
-				refused <- some
-			}
-		})
+	for _, units := range byLeader {
+		leaders.Go(func() { refused <- t.commitInTwoPhases(units) })
 	}
 	t.commitSlots(onePhase)
 	leaders.Wait()
-	close(refused)
-	for some := range refused {
-		t.commitSlots(some) // on this goroutine, as the Executor is not safe for concurrent use
+	for range byLeader {
+		t.commitSlots(<-refused) // on this goroutine, as the Executor is not safe for concurrent use
 	}
 }
 
@@ -62,14 +57,37 @@ func (t *Txn) shipsUnchangedKeys(calls []*command.Call) bool {
 	return t.opts.W&route.TwoSites != 0 && slices.ContainsFunc(calls, func(c *command.Call) bool { return c.Class != command.Blind })
 }
 
-// commitInTwoPhases runs calls as a transaction of their own, and reports whether it may have committed.
-func (t *Txn) commitInTwoPhases(calls []*command.Call) bool {
-	err := Run(t.ctx, t.cluster, Options{Session: t.opts.Session, exact: true}, func(own *Txn) error {
-		own.begun = true
+// commitInTwoPhases runs units, each on another slot, as one transaction. It returns the calls that
+// have certainly not committed.
+//
+// Only a single unit waits for its lock. A request for several locks queues for all of them, so one
+// locked slot would hold up other clients of the others. Several units therefore try-lock, and split on a conflict.
+func (t *Txn) commitInTwoPhases(units [][]*command.Call) (refused []*command.Call) {
+	calls, several := slices.Concat(units...), len(units) > 1
+	err := Run(t.ctx, t.cluster, Options{Session: t.opts.Session, exact: true, tryLock: several}, func(own *Txn) error {
+		if own.begun = true; several {
+			return own.exec(calls)
+		}
 		return own.execAll(calls)
 	})
+	if err == errLocked {
+		return t.commitHalves(units)
+	}
 	if err != nil {
 		setError(calls, err)
 	}
-	return MayHaveCommitted(err)
+	if MayHaveCommitted(err) {
+		return nil
+	}
+	return calls
+}
+
+// commitHalves is commitInTwoPhases for each half of units, concurrently.
+func (t *Txn) commitHalves(units [][]*command.Call) (refused []*command.Call) {
+	var first, second []*command.Call
+	var halves panics.Group
+	halves.Go(func() { first = t.commitInTwoPhases(units[:len(units)/2]) })
+	halves.Go(func() { second = t.commitInTwoPhases(units[len(units)/2:]) })
+	halves.Wait()
+	return append(first, second...)
 }
