@@ -198,11 +198,11 @@ func TestWriteAfterPause(t *testing.T) {
 		bubble(t, 5, Options{}, func(r *rig) {
 			out, _ := r.outsider("k")
 			var once sync.Once
-			r.setFate(func(_, _ string, k uint8) fate {
+			r.setFate(func(_, _ string, k uint8) (f fate) {
 				if k == kind {
-					once.Do(func() { time.Sleep(2 * route.DefaultTimeout) })
+					once.Do(func() { f.pause = 2 * route.DefaultTimeout })
 				}
-				return fate{}
+				return f
 			})
 			if v, err := out.incr("k"); v != "1" || err != nil {
 				t.Fatal(kind, v, err)

@@ -164,9 +164,9 @@ func TestReadAfterPause(t *testing.T) {
 			t.Fatal(err)
 		}
 		var once sync.Once
-		r.setFate(func(string, string, uint8) fate {
-			once.Do(func() { time.Sleep(2 * route.DefaultTimeout) })
-			return fate{}
+		r.setFate(func(string, string, uint8) (f fate) {
+			once.Do(func() { f.pause = 2 * route.DefaultTimeout })
+			return f
 		})
 		if c, err := out.read("k", 2); text(c) != "v" || err != nil {
 			t.Fatal(text(c), err)

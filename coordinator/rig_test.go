@@ -54,6 +54,7 @@ type rig struct {
 // fate is what happens to one call.
 type fate struct {
 	delay       time.Duration // each way; 0: a millisecond
+	pause       time.Duration // the sender stalls so long before it sends
 	refuse      error         // certainly not sent
 	loseRequest bool
 	loseReply   bool      // the caller hears nothing
