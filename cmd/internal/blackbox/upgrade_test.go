@@ -32,7 +32,7 @@ const upgradeKeys = 500
 
 // upgradeFields is how many fields the hashes have before the upgrade, and how long each is: a small
 // hash, one that is stored as a row for each field, and one that nodes hand over page by page.
-var upgradeFields = map[string]struct{ fields, bytes int }{"small": {20, 10}, "large": {200, 100}, "huge": {600, 2000}}
+var upgradeFields = map[string]struct{ fields, bytes int }{"small": {30, 10}, "large": {200, 100}, "huge": {600, 2000}}
 
 // startUpgrade runs three nodes of an earlier release, with data and clients.
 func startUpgrade(t *testing.T, previous string, args ...string) *upgrade {
