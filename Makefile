@@ -56,7 +56,9 @@ run: ## Run a cluster of three nodes on ports 7001, 7002 and 7003; unlike make b
 ROOMY := GOGC=400 GOMEMLIMIT=2GiB
 # $(call test,ARGUMENTS) is go test with a summary. Go's cache of results does not notice that a program
 # was installed, so it is not used.
-test = go run ./cmd/internal/testreport $(1) -vet=off -count=1 -timeout 1h
+test = go run ./cmd/internal/testreport $(1) -vet=off -count=1 -timeout $(TIMEOUT)
+TIMEOUT := 1h
+test race: TIMEOUT := 10m
 UNITS = $$(go list ./... | grep -v -e /sim$$ -e /blackbox$$)
 
 # A test names its own level: see docs/design/testing.md.

@@ -22,6 +22,7 @@ type test struct {
 	pkg, name string
 	output    strings.Builder
 	queued    time.Duration // its attribute "queued": how long it waited for other tests
+	paused    bool          // in t.Parallel
 }
 
 // report reads events to their end. It copies to out the output of builds, packages, and tests that
@@ -42,10 +43,13 @@ func report(events io.Reader, out io.Writer) error {
 		switch {
 		case e.Action == "run":
 			running = append(running, &test{pkg: e.Package, name: e.Test})
+		case at >= 0 && (e.Action == "pause" || e.Action == "cont"):
+			running[at].paused = e.Action == "pause"
 		case e.Test == "" && ends: // a panic or a time-out leaves tests without an end
 			running = slices.DeleteFunc(running, func(t *test) bool {
 				if t.pkg == e.Package {
 					fmt.Fprint(out, t.output.String())
+					sum.addUnfinished(t)
 				}
 				return t.pkg == e.Package
 			})

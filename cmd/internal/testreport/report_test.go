@@ -11,6 +11,8 @@ func TestReport(t *testing.T) {
 {"Action":"build-output","Output":"c.go:1: does not compile\n"}
 {"Action":"run","Package":"m/a","Test":"TestPasses"}
 {"Action":"run","Package":"m/a","Test":"TestFails"}
+{"Action":"run","Package":"m/b","Test":"TestWaits"}
+{"Action":"pause","Package":"m/b","Test":"TestWaits"}
 {"Action":"run","Package":"m/b","Test":"TestFails"}
 {"Action":"output","Package":"m/a","Test":"TestFails","Output":"=== RUN   TestFails\n"}
 {"Action":"attr","Package":"m/a","Test":"TestPasses","Key":"queued","Value":"1m0s"}
@@ -42,6 +44,7 @@ Skipped:
       1  not installed: zsh
 To install the missing programs, run: make deps
 FAILED: a TestFails
+FAILED: b TestFails (did not finish)
 `
 	if out.String() != want {
 		t.Errorf("it prints %q, want %q", out.String(), want)

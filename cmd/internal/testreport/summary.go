@@ -48,6 +48,13 @@ func (s *summary) add(t *test, end event) {
 	}
 }
 
+// addUnfinished records a test whose process has ended before it.
+func (s *summary) addUnfinished(t *test) {
+	if !t.paused {
+		s.failed = append(s.failed, path.Base(t.pkg)+" "+t.name+" (did not finish)")
+	}
+}
+
 func (s *summary) print(out io.Writer) {
 	fmt.Fprintf(out, "\n%d tests and subtests passed. The slowest, in seconds:\n", len(s.passed))
 	slices.SortFunc(s.passed, func(a, b timing) int { return cmp.Compare(b.seconds, a.seconds) })
