@@ -270,7 +270,16 @@ func TestCompactionsGiveWay(t *testing.T) {
 		put(t, s, fmt.Sprint("k", i%keys), string(value), false)
 	}
 	free(1 << 20)
-	if _, err := s.compactAll(t.Context(), 0); !isFull(err) {
+	// If a compaction of Pebble's own is due, that one fails again and again, and this one waits behind it.
+	ctx, cancel := context.WithCancel(t.Context())
+	go func() {
+		defer cancel()
+		for s.guard.compactionFailed.Load() == 0 && ctx.Err() == nil {
+			time.Sleep(spaceRetry)
+		}
+	}()
+	_, err := s.compactAll(ctx, 0)
+	if cancel(); !isFull(err) && !errors.Is(err, context.Canceled) {
 		t.Fatalf("a compaction without room answers %v", err)
 	}
 	if err := s.Sync(); err != nil {
