@@ -160,6 +160,21 @@ func (p DotSet) Without(q DotSet) DotSet {
 	return out
 }
 
+// overlaps reports whether the sets have a dot in common. It does not allocate.
+func (p DotSet) overlaps(q DotSet) bool {
+	for i := range p {
+		if at, ok := q.find(p[i].Actor); ok && (q[at].overlaps(Range{1, p[i].Base}) || slices.ContainsFunc(p[i].Extra, q[at].overlaps)) {
+			return true
+		}
+	}
+	return false
+}
+
+// overlaps reports whether the pair has one of the counters of r, which may be empty.
+func (p *Pair) overlaps(r Range) bool {
+	return r.Lo <= min(r.Hi, p.Base) || slices.ContainsFunc(p.Extra, func(e Range) bool { return max(r.Lo, e.Lo) <= min(r.Hi, e.Hi) })
+}
+
 // withoutPair returns the counters of a that are not in b, a pair of the same actor.
 func withoutPair(a, b Pair) Pair {
 	left := Pair{Actor: a.Actor, Time: a.Time}

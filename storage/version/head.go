@@ -230,9 +230,9 @@ func (c *Cell) With(fields []Field) *Cell {
 	next := c.cloneHead()
 	fields = slices.CompactFunc(fields, func(f, g Field) bool { return compareFields(&f, &g) == 0 })
 	var headFields []Field
-	for _, f := range c.Fields {
-		if _, given := search(fields, &f); given && f.Name[0] != 0 {
-			headFields = append(headFields, f)
+	for i := range fields {
+		if at, found := search(c.Fields, &fields[i]); found && fields[i].Name[0] != 0 {
+			headFields = append(headFields, c.Fields[at])
 		}
 	}
 	next.loaded = withPasts(headFields, fields)

@@ -34,7 +34,7 @@ func (c *Cell) fieldsToMergeSlow(d *Cell) (fields []Field, all bool) {
 	}
 	_, _, known := c.generationWith(d, mine, theirs)
 	isNew := len(theirs.Without(mine)) > 0
-	return c.touchedFields(d, theirs), !known || !d.isDelta() && isNew && len(theirs.Without(theirs.Without(c.clock()))) > 0
+	return c.touchedFields(d, theirs), !known || !d.isDelta() && isNew && theirs.overlaps(c.clock())
 }
 
 // generationWith returns the merged expiry field of the head and d, and its Begin. known is
@@ -63,8 +63,8 @@ func (c *Cell) isCoveredBy(observed DotSet) bool {
 // dots that d has observed.
 func (c *Cell) touchedFields(d *Cell, theirs DotSet) []Field {
 	var known []Field
-	for _, f := range c.Fields {
-		if f.Name[0] != 0 && len(f.Past.Without(f.Past.Without(theirs))) > 0 {
+	for i := range c.Fields {
+		if f := &c.Fields[i]; f.Past.overlaps(theirs) && f.Name[0] != 0 {
 			known = append(known, f.blank())
 		}
 	}
@@ -97,16 +97,9 @@ func (c *Cell) mergeIntoHead(d *Cell) *Cell {
 		return next
 	}
 	coll := c.mutableCopy()
-	coll.Missing, coll.Fields = (&Cell{Versions: versions}).clock().Without(all), nil
+	coll.Missing = (&Cell{Versions: versions}).clock().Without(all)
 	// A reader may have loaded more fields than d names.
 	touched := union(c.touchedFields(d, theirs), c.loaded, compareFields, func(f, _ Field) Field { return f })
-	for _, f := range c.Fields {
-		if _, found := search(touched, &f); f.Name[0] != 0 && !found {
-			if f.Past = f.Past.Without(all); len(f.Past) > 0 {
-				coll.Fields = append(coll.Fields, f)
-			}
-		}
-	}
 	expiry, begin, _ := c.generationWith(d, mine, theirs)
 	if was, _ := c.begin(); was != begin {
 		for i := range coll.kinds {
@@ -118,11 +111,11 @@ func (c *Cell) mergeIntoHead(d *Cell) *Cell {
 		coll.toggleField(&e, -1, begin)
 	}
 	for _, e := range expiry {
-		coll.Fields = append(coll.Fields, e)
 		coll.toggleField(&e, 1, begin)
 	}
 	had := c.lookupFields(touched)
 	loaded := coll.replaceFields(had, mergeFields(had, d.lookupFields(touched), mine, theirs, all), begin)
+	coll.Fields = c.headFieldsAfter(expiry, loaded) // no other field's Past has any of theirs
 	return c.newHead(versions, mergeContributions(c.Contributions, d.Contributions), coll, loaded).orWhole()
 }
 
@@ -149,19 +142,33 @@ func (c *Collection) replaceFields(had, merged []Field, begin Timestamp) []Field
 			*f, merged = merged[0], merged[1:]
 		}
 		c.toggleField(&had[i], -1, begin)
-		if c.toggleField(f, 1, begin); len(f.Past) > 0 {
-			headFields := f.blank()
-			headFields.Past = f.Past
-			c.Fields = append(c.Fields, headFields)
-		}
+		c.toggleField(f, 1, begin)
 	}
 	c.updateEnds(now, &was, begin)
 	return now
 }
 
+// headFieldsAfter returns the head's own fields with another expiry, and with the Pasts of the sorted
+// fields that a merge has changed. A replica that is behind has a Past for each field that was written
+// since, so the unchanged ones are copied in runs.
+func (c *Cell) headFieldsAfter(expiry, changed []Field) []Field {
+	rest := Span{}.Of(c.Fields)
+	out := append(make([]Field, 0, len(expiry)+len(rest)+min(len(rest), len(changed))), expiry...)
+	for i := range changed {
+		f := &changed[i]
+		at, found := search(rest, f)
+		if out, rest = append(out, rest[:at]...), rest[at:]; found {
+			rest = rest[1:]
+		}
+		if len(f.Past) > 0 {
+			out = append(out, Field{Name: f.Name, hash: f.hash, Past: f.Past})
+		}
+	}
+	return append(out, rest...)
+}
+
 // newHead builds the head that a merge has produced, or returns c if nothing has changed.
 func (c *Cell) newHead(versions []Version, contributions []Contribution, coll Collection, loaded []Field) *Cell {
-	slices.SortFunc(coll.Fields, func(f, g Field) int { return compareFields(&f, &g) })
 	next := &Cell{Versions: versions, Contributions: contributions, Collection: &coll}
 	if next.encode(); next.digest == c.digest {
 		return c

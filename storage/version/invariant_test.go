@@ -211,6 +211,9 @@ func TestDotSetIsASet(t *testing.T) {
 				}
 			}
 		}
+		if got, want := p.overlaps(q), len(p.Without(less)) > 0; got != want {
+			t.Fatalf("%v overlaps %v: %v", p, q, got)
+		}
 		if back := less.Union(q); !reflect.DeepEqual(back, u) || len(u.Without(u)) > 0 {
 			t.Fatalf("%v without %v is %v", p, q, less)
 		}

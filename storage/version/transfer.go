@@ -13,8 +13,8 @@ import "slices"
 // expiry.
 type Span struct{ After, Last *Field }
 
-// partition splits sorted fields into those before the span, in it, and after it.
-func (s Span) partition(fields []Field) (before, in, behind []Field) {
+// Of returns those of the sorted fields that lie in the span.
+func (s Span) Of(fields []Field) []Field {
 	from, to := 0, len(fields)
 	switch {
 	case s.After != nil:
@@ -25,7 +25,7 @@ func (s Span) partition(fields []Field) (before, in, behind []Field) {
 	if s.Last != nil {
 		to = max(from, upTo(fields, s.Last))
 	}
-	return fields[:from:from], fields[from:to:to], fields[to:]
+	return fields[from:to:to]
 }
 
 func upTo(fields []Field, last *Field) int {
@@ -34,12 +34,6 @@ func upTo(fields []Field, last *Field) int {
 		at++
 	}
 	return at
-}
-
-// Of returns those of the sorted fields that lie in the span.
-func (s Span) Of(fields []Field) []Field {
-	_, in, _ := s.partition(fields)
-	return in
 }
 
 // KeyDelta returns a delta with only the cell's versions and expiry.
@@ -54,18 +48,17 @@ func (c *Cell) KeyDelta() *Cell {
 // MergeSpan returns the head after merging a peer's fields in a span. peerHead may be current
 // or older. localFields and peerFields are all stored fields in the span.
 func (c *Cell) MergeSpan(peerHead *Cell, s Span, localFields, peerFields []Field) *Cell {
-	before, headFields, behind := s.partition(c.Fields)
 	peerFields = withPasts(s.Of(peerHead.Fields), peerFields)
 	had := slices.Clone(peerFields)
 	for i := range had {
 		had[i] = had[i].blank()
 	}
-	had = union(withPasts(headFields, localFields), had, compareFields, func(f, _ Field) Field { return f })
+	had = union(withPasts(s.Of(c.Fields), localFields), had, compareFields, func(f, _ Field) Field { return f })
 	observed := c.observed()
 	coll := c.mutableCopy()
-	coll.Fields = slices.Concat(before, behind)
 	begin, _ := c.begin()
 	loaded := coll.replaceFields(had, mergeFields(had, peerFields, observed, peerHead.observed(), observed), begin)
+	coll.Fields = c.headFieldsAfter(c.expiries(), loaded)
 	next := c.newHead(slices.Clone(c.Versions), c.Contributions, coll, loaded)
 	if next != c { // nearly all fields are the same on both sides
 		next.loaded = slices.DeleteFunc(loaded, func(f Field) bool {
