@@ -49,6 +49,7 @@ type pull struct {
 	// The slot's lane writes these:
 	rowSet uint32         // of the local head; another number means that the collection was replaced
 	last   *version.Field // the last merged field; nil: none, or all
+	step   int            // how many fields a run merges
 	ended  bool           // nothing is left to merge
 }
 
@@ -71,7 +72,7 @@ func (r *Replica) PullCollection(ctx context.Context, k wire.Key, fetchPage func
 		return ctx.Err()
 	}
 	k.Key = bytes.Clone(k.Key)
-	t := &pull{r: r, key: k, row: r.cache.Key(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)), done: make(chan error, 1)}
+	t := &pull{r: r, key: k, row: r.cache.Key(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)), step: maxGroupOps, done: make(chan error, 1)}
 	r.puller.current.Store(t)
 	defer r.puller.current.Store(nil)
 	page, err := fetchPage(ctx, 0, nil)
@@ -106,7 +107,7 @@ func (t *pull) mergePage() error {
 		if t.rowSet > 0 { // prefetch, so that the lane need not wait for the disk
 			_, s := t.nextFields()
 			from, to := t.rowsOf(s)
-			_ = t.r.store.Scan(context.Background(), from, to, maxGroupOps, func([]byte, []byte, error) (bool, error) { return true, nil })
+			_ = t.r.store.Scan(context.Background(), from, to, t.step, func([]byte, []byte, error) (bool, error) { return true, nil })
 		}
 		var p batchRows
 		t.r.submit(t.r.newWork(t, &p, nil, 1, func(int) *wire.Key { return &t.key }), &p)
@@ -119,8 +120,8 @@ func (t *pull) mergePage() error {
 // nextFields returns the peer's next fields, and a span in which the peer has no others.
 func (t *pull) nextFields() ([]version.Field, version.Span) {
 	fields, s := t.page.Fields, version.Span{After: t.last}
-	if len(fields) > maxGroupOps {
-		fields = fields[:maxGroupOps]
+	if len(fields) > t.step {
+		fields = fields[:t.step]
 	} else if !t.page.More {
 		return fields, s
 	}
@@ -168,14 +169,17 @@ func (t *pull) run(g *group, _ int) error {
 	if !head.IsLarge() || head.RowSet != t.rowSet {
 		return ErrReplaced
 	}
+	// Each run rewrites the head, which grows with every write until the pull ends. Runs of a fixed
+	// size would get ever slower on a busy key.
+	t.step = max(maxGroupOps, head.NumFields())
 	theirs, s := t.nextFields()
 	from, to := t.rowsOf(s)
-	mine, err := g.loaderFor(p, head).FieldsIn(from, to, maxGroupOps)
+	mine, err := g.loaderFor(p, head).FieldsIn(from, to, t.step)
 	if err != nil {
 		g.r.damage.Note(err)
 		return err
 	}
-	if len(mine) == maxGroupOps { // there may be more
+	if len(mine) == t.step { // there may be more
 		s.Last = &mine[len(mine)-1]
 		theirs = s.Of(theirs)
 	}
