@@ -42,7 +42,8 @@ const (
 // Options configure a [Remover]. All but IsReadOnly are required.
 type Options struct {
 	Index *expiring.Index
-	// Leads reports whether this node runs the read-modify-writes of a slot.
+	// Leads reports whether this node runs the read-modify-writes of a slot. It must be false while
+	// Now may be ahead of the majority's time, because a removal cannot be undone.
 	Leads func(slot uint16) bool
 	// IsReadOnly reports whether a database is left to its home in another site; nil: none is.
 	IsReadOnly func(db uint8) bool

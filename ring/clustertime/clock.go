@@ -21,15 +21,16 @@ const (
 	maxShared = 16
 )
 
-// Clock is a node's own clock, corrected by those of the other members. It may be used concurrently.
+// Clock is a node's cluster time. It runs on the monotonic clock, and only Compare sets it: so a step
+// of the node's own clock has no effect unless a majority agrees. It may be used concurrently.
 type Clock struct {
-	own     func() time.Time
-	began   time.Time // the epoch of the monotonic clock
-	applied atomic.Pointer[correction]
+	own       func() time.Time
+	began     time.Time // the epoch of the monotonic clock
+	applied   atomic.Pointer[correction]
+	confirmed atomic.Bool
 
 	mu     sync.Mutex
 	others map[string]sample
-	base   time.Duration // the own clock's offset from the monotonic one at the last Compare
 }
 
 // sample is a member's uncorrected clock.
@@ -38,18 +39,29 @@ type sample struct {
 	indirect bool          // reported by another member
 }
 
-// correction is the offset that is added to the local clock.
+// correction is a reading of the own clock, and the offset that is added to it.
 type correction struct {
-	from, to time.Duration
-	since    time.Duration // on the monotonic clock
-	base     time.Duration // the own clock's offset for which it was made
+	own      time.Time
+	since    time.Duration // when it was read, on the monotonic clock
+	from, to time.Duration // the offset then, and once it has been slewed
 }
 
 // New returns a clock without a correction.
 func New(own func() time.Time) *Clock {
 	c := &Clock{own: own, began: time.Now(), others: map[string]sample{}}
-	c.base = c.offsetOf(own())
+	c.applied.Store(c.readOwn())
 	return c
+}
+
+// readOwn reads the own and the monotonic clock at one moment. It tries again if the process was
+// descheduled in between, because cluster time would keep that error.
+func (c *Clock) readOwn() *correction {
+	for {
+		k := &correction{since: c.Monotonic(), own: c.own()}
+		if c.Monotonic()-k.since < time.Millisecond {
+			return k
+		}
+	}
 }
 
 // Monotonic returns the monotonic time since New.
@@ -63,20 +75,20 @@ func (c *Clock) offsetOf(t time.Time) time.Duration {
 	return time.Duration(t.UnixNano()) - c.Monotonic()
 }
 
-// Now returns cluster time. If the own clock was stepped since the last Compare, it returns the
-// own clock without a correction.
+// Now returns cluster time.
 func (c *Clock) Now() time.Time {
-	t := c.own()
-	k := c.applied.Load()
-	if k == nil || k.isStale(c.offsetOf(t)) {
-		return t
-	}
-	return t.Add(k.at(c.Monotonic()))
+	k, steady := c.applied.Load(), c.Monotonic()
+	return k.own.Add(steady - k.since + k.at(steady))
 }
 
-// isStale reports whether the own clock was stepped since the correction was made.
-func (k *correction) isStale(base time.Duration) bool { return (base - k.base).Abs() > Slack/2 }
+// IsConfirmed reports whether a majority's clocks have reached this node's time since it started. Until
+// then, what seems to have expired may still be alive.
+func (c *Clock) IsConfirmed() bool { return c.confirmed.Load() }
 
+// base returns the own clock's offset from the monotonic one.
+func (k *correction) base() time.Duration { return time.Duration(k.own.UnixNano()) - k.since }
+
+// at returns the offset at a monotonic time.
 func (k *correction) at(steady time.Duration) time.Duration {
 	left := (k.to - k.from).Abs()
 	if left -= (steady - k.since) / slewRatio; left <= 0 || (k.to-k.from).Abs() >= stepThreshold {
@@ -90,9 +102,7 @@ func (k *correction) at(steady time.Duration) time.Duration {
 
 // WasSet reports whether the own clock was stepped since the last Compare.
 func (c *Clock) WasSet() bool {
-	c.mu.Lock()
-	defer c.mu.Unlock()
-	return (c.offsetOf(c.own()) - c.base).Abs() > Slack/2
+	return (c.offsetOf(c.own()) - c.applied.Load().base()).Abs() > Slack/2
 }
 
 // Known returns the current readings of some clocks that this node has sampled itself.
@@ -132,46 +142,54 @@ type Verdict struct {
 	Spread time.Duration // the skew between the two median clocks, if there is no majority; else 0
 }
 
-// Compare corrects the clock by the samples of the members, and forgets those of other nodes. A
-// member that is down still counts: its clock goes on.
+// Compare corrects the clock by the samples of the other members, and forgets those of other nodes. A
+// member that is down still counts: its clock goes on. inSite is the size of this node's site.
 //
-// Cluster time is the median. An even number of clocks has two medians, and every time between
-// them is as good. So a clock between them needs no correction, and neither does a node that
-// has only one other member.
-func (c *Clock) Compare(members []string) Verdict {
+// Cluster time moves only as far as a majority of the clocks demands, which is to the median. Between
+// two medians it stays as it is. The own clock is more precise than a sample, so it counts if it is
+// within Slack of the result.
+func (c *Clock) Compare(others []string, inSite int) (v Verdict) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.base = c.offsetOf(c.own())
-	all := []time.Duration{c.base}
-	for name, h := range c.others {
-		if !slices.Contains(members, name) {
-			delete(c.others, name)
-			continue
+	last, next := c.applied.Load(), c.readOwn()
+	step := next.base() - last.base()
+	next.from, next.to = last.at(next.since)-step, last.to-step
+	// The first clocks that a node learns may be the wrong ones. Other sites may be cut off for long.
+	leads := c.leadsOver(next.base(), others)
+	if majority := max(len(leads), inSite)/2 + 1; majority <= len(leads) {
+		low, high := leads[len(leads)-majority], leads[majority-1]
+		next.to = min(max(next.to, low), high)
+		if high-low >= Slack {
+			v.Spread = high - low
 		}
-		all = append(all, h.offset)
+		if next.to < low+Slack {
+			defer c.confirmed.Store(true) // once Now returns the corrected time
+		}
+	} else if !c.IsConfirmed() {
+		next.to = 0
 	}
-	slices.Sort(all)
-	low, high := all[(len(all)-1)/2], all[len(all)/2]
-	off := c.base - min(max(c.base, low), high)
-	if off.Abs() < Slack {
-		off = 0
+	if next.to.Abs() < Slack {
+		next.to = 0
 	}
-	c.slewTo(-off)
-	v := Verdict{Offset: off}
-	if high-low >= Slack {
-		v.Spread = high - low
+	if !c.IsConfirmed() {
+		next.from = next.to // the time so far was a guess, so there is nothing to slew from
 	}
+	c.applied.Store(next)
+	v.Offset = -next.to
 	return v
 }
 
-// slewTo starts the transition to a new correction. c.mu is held.
-func (c *Clock) slewTo(to time.Duration) {
-	next := &correction{to: to, since: c.Monotonic(), base: c.base}
-	if k := c.applied.Load(); k != nil && !k.isStale(c.base) {
-		next.from = k.at(next.since)
+// leadsOver returns how far each known clock is ahead of the own one, whose offset is base, in
+// ascending order. The own clock is among them. c.mu is held.
+func (c *Clock) leadsOver(base time.Duration, members []string) []time.Duration {
+	leads := []time.Duration{0}
+	for name, s := range c.others {
+		if slices.Contains(members, name) {
+			leads = append(leads, s.offset-base)
+		} else {
+			delete(c.others, name)
+		}
 	}
-	if next.from == 0 && to == 0 {
-		next = nil
-	}
-	c.applied.Store(next)
+	slices.Sort(leads)
+	return leads
 }

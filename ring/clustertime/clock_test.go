@@ -2,6 +2,7 @@ package clustertime
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 	"time"
@@ -38,7 +39,7 @@ func (c *cluster) compare(i int, travel time.Duration) Verdict {
 		c.clocks[i].Observe(name, theirs, nil, asked)
 		members = append(members, name)
 	}
-	return c.clocks[i].Compare(members)
+	return c.clocks[i].Compare(members, len(c.clocks))
 }
 
 // off is how far the i-th member's time is ahead of the true one.
@@ -87,7 +88,7 @@ func TestNoMajorityNoCorrection(t *testing.T) {
 	})
 }
 
-// A clock that is stepped counts at once, until it is compared again. A member that no longer
+// A step of a clock has no effect without a majority. A member that no longer
 // answers still counts.
 func TestClockIsStepped(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
@@ -101,16 +102,18 @@ func TestClockIsStepped(t *testing.T) {
 		c.compare(0, 0)
 		is("compared", 0, false)
 		time.Sleep(24 * time.Hour)
-		c.clocks[0].Compare([]string{"n1", "n2"})
+		c.clocks[0].Compare([]string{"n1", "n2"}, 3)
 		is("a day later", 0, false)
 		c.ahead[0] = 0
 		is("it was put right", 0, true)
 		c.ahead[0] = time.Hour
-		is("it was put wrong", time.Hour, true)
-		c.clocks[0].Compare([]string{"n1", "n2"})
+		is("it was put wrong", 0, true)
+		c.clocks[0].Compare([]string{"n1", "n2"}, 3)
 		is("compared again", 0, false)
-		c.clocks[0].Compare([]string{"n1"})
-		is("one has left", time.Hour, false)
+		c.clocks[0].Compare([]string{"n1"}, 2)
+		is("one has left", 0, false)
+		c.clocks[0].Compare(nil, 1)
+		is("it is alone", time.Hour, false)
 	})
 }
 
@@ -123,12 +126,12 @@ func TestIndirectSamples(t *testing.T) {
 		time.Sleep(time.Hour)
 		late, members := c.clocks[2], []string{"n0", "n1"}
 		late.Observe("n0", c.clocks[0].Own(), c.clocks[0].Known(), late.Monotonic())
-		if v := late.Compare(members); v.Offset != time.Hour || c.off(2) != 0 || len(late.Known()) != 1 {
+		if v := late.Compare(members, 3); v.Offset != time.Hour || c.off(2) != 0 || len(late.Known()) != 1 {
 			t.Errorf("it is off by %v, says %+v, and tells of %v", c.off(2), v, late.Known())
 		}
 		late.Observe("n1", c.clocks[2].Own(), nil, late.Monotonic())
 		late.Observe("n0", c.clocks[0].Own(), c.clocks[0].Known(), late.Monotonic())
-		if v := late.Compare(members); v.Offset != 0 || c.off(2) != time.Hour {
+		if v := late.Compare(members, 3); v.Offset != 0 || c.off(2) != time.Hour {
 			t.Errorf("what n1 itself says does not count: %+v", v)
 		}
 	})
@@ -150,6 +153,36 @@ func TestNeverBackwards(t *testing.T) {
 					last = now
 				}
 			}
+		}
+	})
+}
+
+// However a minority's clocks step, nodes restart and samples are lost, a confirmed time is never ahead,
+// and a time that was confirmed as right stays right.
+func TestMinorityNeverMovesTheTime(t *testing.T) {
+	inBubble(t, func(t *rapid.T) {
+		n := rapid.IntRange(3, 7).Draw(t, "members")
+		c, wasRight := newCluster(make([]time.Duration, n)), make([]bool, n)
+		var names []string
+		for i := range n {
+			names = append(names, fmt.Sprint("n", i))
+		}
+		for range 100 {
+			i, j := rapid.IntRange(0, n-1).Draw(t, "member"), rapid.IntRange(0, n-1).Draw(t, "peer")
+			switch clock, mayBeWrong := c.clocks[i], i < (n-1)/2; {
+			case i == j:
+				c.clocks[i], wasRight[i] = New(clock.own), !mayBeWrong
+			case mayBeWrong && rapid.Bool().Draw(t, "steps"):
+				c.ahead[i] = time.Duration(rapid.IntRange(-2, 2).Draw(t, "hours")) * time.Hour
+			default:
+				clock.Observe(names[j], c.clocks[j].Own(), c.clocks[j].Known(), clock.Monotonic())
+				clock.Compare(slices.Concat(names[:i], names[i+1:]), n)
+			}
+			confirmed := c.clocks[i].IsConfirmed()
+			if off := c.off(i); confirmed && off > 0 || wasRight[i] && off != 0 {
+				t.Fatalf("member %d of %v is off by %v", i, c.ahead, off)
+			}
+			wasRight[i] = wasRight[i] || confirmed && c.off(i) == 0
 		}
 	})
 }

@@ -293,7 +293,7 @@ func (n *Node) newActiveExpiry() *activeexpiry.Remover {
 		IsReadOnly: func(db uint8) bool { return n.coordinator.Ring().CheckWrite(db) != nil },
 		Leads: func(slot uint16) bool {
 			node, err := n.coordinator.Route(slot, command.RMW)
-			return err == nil && node == ""
+			return err == nil && node == "" && n.clusterTime.IsConfirmed()
 		},
 	})
 }

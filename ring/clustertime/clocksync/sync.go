@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"fmt"
 	"log/slog"
+	"math"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -41,7 +42,7 @@ func (s *Syncer) SampleNewPeer(who peer.Identity, ask mesh.AskFunc) {
 	asked := s.clock.Monotonic()
 	if answer, err := ask(peer.KindClock, nil); err == nil { // else Run asks again
 		s.recordSample(who.Name, answer, asked)
-		s.clock.Compare(s.mesh.AllOthers(s.mesh.View().Ring))
+		s.compare()
 	}
 }
 
@@ -68,8 +69,8 @@ func (s *Syncer) Serve(req *peer.Request) {
 	req.Reply(answer)
 }
 
-// Run samples the members' clocks periodically, and at once after this node's clock was
-// stepped.
+// Run samples the members' clocks periodically. It does so at once after this node's clock was
+// stepped, and for as long as no majority has confirmed the time.
 func (s *Syncer) Run(ctx context.Context) error {
 	tick := time.NewTicker(stepCheckEvery)
 	defer tick.Stop()
@@ -80,7 +81,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		if s.clock.Monotonic()-last < sampleEvery && !s.clock.WasSet() {
+		if s.clock.Monotonic()-last < sampleEvery && !s.clock.WasSet() && s.clock.IsConfirmed() {
 			continue
 		}
 		var heard sync.WaitGroup
@@ -100,14 +101,23 @@ func (s *Syncer) Run(ctx context.Context) error {
 			})
 		}
 		heard.Wait()
-		s.correct(others)
+		s.correct()
 		last = s.clock.Monotonic()
 	}
 }
 
+// compare corrects the cluster time by the samples. A node without a ring does not know who counts.
+func (s *Syncer) compare() clustertime.Verdict {
+	r := s.mesh.View().Ring
+	if r == nil {
+		return s.clock.Compare(nil, math.MaxInt)
+	}
+	return s.clock.Compare(s.mesh.AllOthers(r), 1+len(s.mesh.Others(r)))
+}
+
 // correct updates the cluster time, and logs when clock skew begins or ends.
-func (s *Syncer) correct(others []string) {
-	text := skewWarning(s.mesh.Self, s.clock.Compare(others))
+func (s *Syncer) correct() {
+	text := skewWarning(s.mesh.Self, s.compare())
 	if old := s.warning.Swap(&text); old != nil && (*old == "") == (text == "") || old == nil && text == "" {
 		return
 	}
