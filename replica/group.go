@@ -410,5 +410,5 @@ func fieldBytes(c *version.Cell) int { return c.Size() - len(c.Bytes()) }
 // isStale is [Replica.IsStale] for a batch that has waited in queues, where a later inspection
 // of its cells may have overtaken it. A sent of 0 means that no peer sent the batch.
 func (g *group) isStale(sent version.Timestamp) bool {
-	return sent != 0 && tooOld(sent, max(g.now, g.r.clock.Last().Millis()))
+	return sent != 0 && g.r.IsStale(sent)
 }

@@ -244,16 +244,12 @@ func (r *Replica) SetSites(n int) { r.otherSites.Store(int32(n - 1)) }
 
 // IsStale reports whether a message with the sender's timestamp sent is too old to be accepted.
 func (r *Replica) IsStale(sent version.Timestamp) bool {
-	return tooOld(sent, r.clock.Now().Millis())
+	return r.MessageAge(sent) > wire.MaxMessageAge
 }
 
 // MessageAge returns the age of a message with the sender's timestamp sent.
 func (r *Replica) MessageAge(sent version.Timestamp) time.Duration {
-	return time.Duration(r.clock.Now().Millis()-sent.Millis()) * time.Millisecond
-}
-
-func tooOld(sent version.Timestamp, now int64) bool {
-	return now-sent.Millis() > wire.MaxMessageAge.Milliseconds()
+	return r.clock.Age(sent)
 }
 
 // BigKeys returns the tracker of the largest keys.

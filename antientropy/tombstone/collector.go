@@ -229,17 +229,11 @@ func (c *Collector) confirmNewCandidates(ctx context.Context, v *gossip.View) er
 	return nil
 }
 
-// errClock: the hybrid clock, which measures the age of messages, does not advance.
-var errClock = errors.New("sees the cluster's clock stand still: some node's wall clock was set back")
-
 // collectDue obtains the second confirmation of the candidates that are due, and drops those
 // that are certain.
 func (c *Collector) collectDue(ctx context.Context, v *gossip.View) error {
 	for {
-		cells, ok, stuck := c.waiting.due(c.now())
-		if stuck {
-			return blockers{c.opts.Self: errClock}
-		}
+		cells, ok := c.waiting.due(c.now())
 		if !ok {
 			return nil
 		}

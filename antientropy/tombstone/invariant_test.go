@@ -243,8 +243,7 @@ func TestCollectionWaitsForRelayedWrites(t *testing.T) {
 	}
 }
 
-// While the hybrid clock stands still, because a wall clock was set back, the age of messages
-// is unknown. So no second confirmation is issued.
+// The second confirmation also waits for the hybrid clock, by which old messages are refused.
 func TestCollectionWaitsForTheClock(t *testing.T) {
 	c := newWaitlist()
 	cells := []candidate{{Key: wire.Key{Key: []byte("k")}, Digest: 7}}
@@ -252,14 +251,14 @@ func TestCollectionWaitsForTheClock(t *testing.T) {
 	late := time.Minute + SafetyDelay
 	for _, at := range []struct {
 		moment
-		ok, stuck bool
+		ok bool
 	}{
-		{moment{late - 1, 1000 + SafetyDelay.Milliseconds()}, false, false},
-		{moment{late, 999 + SafetyDelay.Milliseconds()}, false, true},
-		{moment{late, 1000 + SafetyDelay.Milliseconds()}, true, false},
+		{moment{late - 1, 1000 + SafetyDelay.Milliseconds()}, false},
+		{moment{late, 999 + SafetyDelay.Milliseconds()}, false},
+		{moment{late, 1000 + SafetyDelay.Milliseconds()}, true},
 	} {
-		if _, ok, stuck := c.due(at.moment); ok != at.ok || stuck != at.stuck {
-			t.Errorf("at %v: due %v, stuck %v", at.moment, ok, stuck)
+		if _, ok := c.due(at.moment); ok != at.ok {
+			t.Errorf("at %v: due %v", at.moment, ok)
 		}
 	}
 }

@@ -286,7 +286,7 @@ func (w *model) collect() {
 	if !n.up || w.asked != nil {
 		return
 	}
-	if cells, ok, _ := w.state.due(w.moment()); ok {
+	if cells, ok := w.state.due(w.moment()); ok {
 		w.cells, w.again, w.asked = cells, true, map[string][]wire.Inspected{}
 		return
 	}

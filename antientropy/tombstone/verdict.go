@@ -89,7 +89,7 @@ func (c *confirmation) withVerdict(cells []candidate, v verdict) (out []candidat
 }
 
 // moment is a time on two clocks: a monotonic one, and the cluster's hybrid clock, which
-// measures the age of messages. The hybrid clock stands still for a while after a wall clock
+// measures the age of messages. The hybrid clock runs slower for a while after a wall clock
 // was set back.
 type moment struct {
 	up    time.Duration
@@ -159,17 +159,16 @@ func (c *waitlist) count(cells []candidate, sign int) {
 	}
 }
 
-// due returns the oldest candidates if they have waited long enough. stuck says that they have
-// by the monotonic clock, but not by the cluster's.
-func (c *waitlist) due(now moment) (cells []candidate, ok, stuck bool) {
+// due returns the oldest candidates if they have waited long enough by both clocks.
+func (c *waitlist) due(now moment) (cells []candidate, ok bool) {
 	if len(c.batches) == 0 || now.up-c.batches[0].since.up < SafetyDelay {
-		return nil, false, false
+		return nil, false
 	}
 	b := &c.batches[0]
 	if now.clock-b.since.clock < SafetyDelay.Milliseconds() {
-		return nil, false, true
+		return nil, false
 	}
-	return b.cells, true, false
+	return b.cells, true
 }
 
 // completeOldest applies the second confirmation to the oldest batch, and returns the

@@ -1,6 +1,7 @@
 package version
 
 import (
+	"math"
 	"sync/atomic"
 	"time"
 )
@@ -22,11 +23,20 @@ func TimestampAt(ms int64) Timestamp { return Timestamp(uint64(ms) << logicBits)
 // Millis returns the timestamp's Unix milliseconds.
 func (t Timestamp) Millis() int64 { return int64(t >> logicBits) }
 
+// aheadPercent is the speed of a Clock that is ahead of its wall clock. If it stood still, messages would
+// not age, and no tombstone could be collected. At full speed, the wall clock would never catch up.
+const aheadPercent = 90
+
 // Clock is a hybrid logical clock: never earlier than the wall clock it is
 // given, nor than any timestamp it has seen. It may be used concurrently.
 type Clock struct {
 	now  func() time.Time
 	last atomic.Uint64
+
+	// While it is ahead, its time is origin plus aheadPercent of the monotonic time since began. origin is in
+	// Unix µs: clocks that rounded to ms would speed each other up.
+	began  time.Time
+	origin atomic.Int64
 }
 
 // NewClock returns a clock over now; nil means time.Now.
@@ -34,19 +44,45 @@ func NewClock(now func() time.Time) *Clock {
 	if now == nil {
 		now = time.Now
 	}
-	return &Clock{now: now}
+	return &Clock{now: now, began: time.Now()}
 }
 
 // Now returns a timestamp later than every one returned or observed before.
 func (c *Clock) Now() Timestamp {
-	wall := uint64(TimestampAt(c.now().UnixMilli()))
+	physical := uint64(TimestampAt(c.physicalMillis(c.WallMillis())))
 	for {
 		last := c.last.Load()
-		next := max(wall, last+1)
+		next := max(physical, last+1)
 		if c.last.CompareAndSwap(last, next) {
 			return Timestamp(next)
 		}
 	}
+}
+
+// physicalMillis returns the clock's time without its logical part, given that of the wall clock.
+func (c *Clock) physicalMillis(wall int64) int64 {
+	last := c.Last().Millis()
+	if wall >= last {
+		return wall
+	}
+	elapsed := time.Since(c.began).Microseconds() * aheadPercent / 100
+	for {
+		origin := c.origin.Load()
+		if next := max(origin, last*1000-elapsed); next == origin || c.origin.CompareAndSwap(origin, next) {
+			return (next + elapsed) / 1000
+		}
+	}
+}
+
+// Age returns how long ago some clock has given out t.
+func (c *Clock) Age(t Timestamp) time.Duration {
+	wall := c.WallMillis()
+	now := c.physicalMillis(wall)
+	ms := now - t.Millis()
+	if now > wall {
+		ms = ms * 100 / aheadPercent
+	}
+	return time.Duration(min(ms, math.MaxInt32)) * time.Millisecond // the bound prevents an overflow
 }
 
 // Last returns the latest timestamp given out or observed, without advancing.

@@ -220,9 +220,7 @@ func (r Run) audit(c *Cluster, h *History, rules Rules) (broken []string, err er
 	now := time.Now().UnixMilli()
 	broken = append(broken, Audit(rules, after, h.Ops(), now)...)
 	broken = append(broken, unchanged(held, after.Merged(), now)...)
-	// If some node's clock was ahead, the cluster's hybrid clock stands still for a while. The
-	// age of a message is then unknown, and nothing is collected.
-	if r.Linger >= collectionLimit && r.Chaos.Skews < time.Minute {
+	if r.Linger >= collectionLimit {
 		broken = append(broken, uncollected(after.Merged(), now)...)
 	}
 	return broken, nil

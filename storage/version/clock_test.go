@@ -1,0 +1,38 @@
+package version
+
+import (
+	"testing"
+	"testing/synctest"
+	"time"
+
+	"pgregory.net/rapid"
+)
+
+// Clocks that are ahead of their wall clocks measure the true age of a message, however often they
+// observe each other. In the end the wall clocks catch up.
+func TestClocksThatAreAhead(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		rapid.Check(struct{ rapid.TB }{t}, func(t *rapid.T) {
+			const lead = time.Hour
+			pause := rapid.OneOf(rapid.IntRange(0, 1500), rapid.IntRange(0, 10_000_000))
+			sleep := func() { time.Sleep(time.Duration(pause.Draw(t, "µs")) * time.Microsecond) }
+			a := NewClock(nil)
+			sleep()
+			b := NewClock(nil)
+			a.Observe(TimestampAt(time.Now().Add(lead).UnixMilli()))
+			sent, began := a.Now(), time.Now()
+			for range 200 {
+				b.Observe(a.Now())
+				if age := b.Age(sent); (age - time.Since(began)).Abs() > 5*time.Millisecond {
+					t.Fatalf("after %v, a message has the age %v", time.Since(began), age)
+				}
+				sleep()
+				a, b = b, a
+			}
+			time.Sleep(lead * 100 / (100 - aheadPercent))
+			if now := a.Now().Millis(); now != a.WallMillis() {
+				t.Fatalf("the clock is still %d ms ahead", now-a.WallMillis())
+			}
+		})
+	})
+}
