@@ -170,6 +170,7 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 			u.Delta = next // in another site it may overtake the SET that it builds on, and no read there would find that
 		}
 	case Edit:
+		m.Time = cell.EditTime(change.Edit, m.Time)
 		next, u.Delta, u.Dot, err = cell.Edit(m, *change.Edit)
 	default:
 		err = ErrBadChange

@@ -95,6 +95,29 @@ func beginOf(expiry *Field) (begin Timestamp, ok bool) {
 // Contains reports whether a version was written in this generation.
 func (l Generation) Contains(v *FieldVersion) bool { return v.Time >= l.Begin }
 
+// EditTime returns the timestamp for an edit at the time t. Generations are told apart by timestamps, and
+// the stored ones may come from a clock that was ahead. An edit with an earlier timestamp could be
+// hidden at once, or set an expiry that hides nothing.
+func (c *Cell) EditTime(e *Edit, t Timestamp) Timestamp {
+	if !c.IsCollection() || !c.hasExpiry() && !e.Expires {
+		return t
+	}
+	var latest Timestamp
+	for i := range c.Versions {
+		latest = max(latest, c.Versions[i].Time)
+	}
+	for i := range c.kinds {
+		latest = max(latest, c.kinds[i].latest)
+	}
+	for _, v := range c.expiry().Live {
+		latest = max(latest, generationIn(v.Value).Begin)
+	}
+	if t < latest { // the writes of a transaction share their timestamp
+		return latest + 1
+	}
+	return t
+}
+
 // nextGeneration returns the generation of a write, and whether the write has to store it in
 // the expiry field. EXPIRE and PERSIST store it with another End. shows says that the
 // collection has visible fields.
