@@ -10,7 +10,8 @@ import (
 const (
 	splitBytes  = 8 << 10
 	splitFields = 64
-	// From wideBytes on, two fields are enough.
+	// Few fields are enough from wideBytes on, and in a hash or set that changes write by write.
+	fewFields = 2
 	wideBytes = 64 << 10
 	// Sorted sets are split earlier: to read a few members in order from an unsplit cell, a
 	// command has to sort all of them.
@@ -35,6 +36,9 @@ func splitThreshold(c *version.Cell) (bytes, fields int) {
 	case version.List, version.Stream:
 		return orderedBytes, orderedFields
 	}
+	if c.IsCollection() && !c.IsWrittenAtOnce() {
+		return splitBytes, fewFields
+	}
 	return splitBytes, splitFields
 }
 
@@ -42,7 +46,7 @@ func splitThreshold(c *version.Cell) (bytes, fields int) {
 func ShouldSplit(c *version.Cell) bool {
 	n := len(c.Bytes())
 	bytes, fields := splitThreshold(c)
-	return n >= bytes && c.CanSplit() && (len(c.Fields) >= fields || n >= wideBytes && len(c.Fields) > 1)
+	return n >= bytes && c.CanSplit() && (len(c.Fields) >= fields || n >= wideBytes && len(c.Fields) >= fewFields)
 }
 
 // NeedsFieldRows reports whether a cell is a head, or is about to be split.

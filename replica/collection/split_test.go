@@ -7,22 +7,26 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-func TestGrowingSortedSetIsSplitEarlier(t *testing.T) {
+func TestGrowingCollectionIsSplitEarlier(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct {
-		members, perWrite int
-		split             bool
+		kind                      version.Kind
+		length, members, perWrite int
+		split                     bool
 	}{
-		{growingFields - 1, 1, false},
-		{growingFields, 1, true},
-		{splitFields, splitFields, false},
-		{2 * splitFields, 2 * splitFields, true},
+		{version.SortedSet, 20, growingFields - 1, 1, false},
+		{version.SortedSet, 20, growingFields, 1, true},
+		{version.SortedSet, 20, splitFields, splitFields, false},
+		{version.SortedSet, 20, 2 * splitFields, 2 * splitFields, true},
+		{version.Hash, 1024, 7, 1, false},
+		{version.Hash, 1024, 8, 1, true},
+		{version.Hash, 1024, 50, 50, false},
 	} {
 		var set *version.Cell
 		for n := 0; n < c.members; {
-			e := version.Edit{Kind: version.SortedSet}
+			e := version.Edit{Kind: c.kind}
 			for ; len(e.Changes) < c.perWrite; n++ {
-				e.Changes = append(e.Changes, version.FieldChange{Name: fmt.Appendf(nil, "member:%020d", n), Value: []byte("1")})
+				e.Changes = append(e.Changes, version.FieldChange{Name: fmt.Appendf(nil, "member:%0*d", c.length, n), Value: []byte("1")})
 			}
 			var err error
 			if set, _, _, err = set.Edit(version.Mint{Actor: version.Actor{ID: 1, Inc: 1}, Time: version.Timestamp(n), Now: 1}, e); err != nil {
