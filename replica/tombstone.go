@@ -197,6 +197,9 @@ func (b *CollectBatch) run(g *group, n int) error {
 
 // hasExpired reports whether a dead cell has expired, as opposed to being deleted.
 func hasExpired(c *version.Cell) bool {
+	if c.HasCounterFields() && !c.HasFields() {
+		return false // the removal of its last field has left no tombstone
+	}
 	return slices.ContainsFunc(c.Versions, func(v version.Version) bool { return v.Flags&version.Tombstone == 0 })
 }
 

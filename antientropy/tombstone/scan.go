@@ -200,7 +200,7 @@ func (f *scanner) readPage(ctx context.Context, scope ring.Scope, limit int, now
 		if !scope.Covers(c) {
 			return // the end of the suspension makes every slot due again
 		}
-		if c.HasDead(wall) {
+		if c.IsWorthCollecting(wall) {
 			key.Key = slices.Clone(key.Key)
 			page.dead = append(page.dead, candidate{Key: key, Digest: c.Digest()})
 		} else if at := expiryOf(c); at > 0 {

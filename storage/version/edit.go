@@ -57,7 +57,7 @@ func (c *FieldChange) expiry() int64 {
 
 // Edit applies an edit under a new dot. Results and errors are those of [Cell.Put]. A change
 // without a context replaces all that this cell holds of its field. An edit that leaves no
-// field deletes the key.
+// field deletes the key, or leaves it without fields, which reads the same.
 func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 	if e.OnlyExpired {
 		return c.removeExpiredFields(m, e.Changes)
@@ -69,7 +69,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 	if e.Push != nil {
 		e.Changes = append(slices.Clip(e.Changes), e.Push.changes(m, was, e.Replace)...)
 	}
-	if alive && was.emptiedBy(e.Changes) || e.Replace && len(e.Changes) == 0 {
+	if alive && !c.keepsMarkers(&e) && was.emptiedBy(e.Changes) || e.Replace && len(e.Changes) == 0 {
 		return c.Put(m, Write{Tombstone: true})
 	}
 	e.Changes = e.changesBy(m.Actor)
@@ -93,7 +93,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 			return next, next, dot, nil
 		}
 	}
-	partial := alive || c.hasExpired(m.Now)
+	partial := alive || c.hasExpired(m.Now) || c.keepsMarkers(&e)
 	var observed DotSet // what the changed fields claim to have observed
 	if partial {
 		observed = v.Past.Without(known.Missing)
@@ -132,6 +132,18 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 		return nil, nil, Dot{}, err
 	}
 	return next, delta, dot, nil
+}
+
+// keepsMarkers reports whether an edit that empties or refills the collection names only its own fields.
+// One that replaced the key would have to write the markers of all removed counters anew.
+func (c *Cell) keepsMarkers(e *Edit) bool {
+	if !c.IsCollection() || c.dead == 0 || e.Replace || !e.Kind.hasCounters() {
+		return false
+	}
+	// Fields that only a replacement would remove must not stay.
+	return !slices.ContainsFunc(c.kinds, func(k kindCount) bool {
+		return k.fields > 0 && (k.kind != e.Kind || k.kind != c.Kind() || k.fields > k.visible || k.expiring != nil)
+	})
 }
 
 // changesBy returns the changes that are not skipped for an actor.

@@ -133,3 +133,43 @@ func TestRemovedCounterIsCollectedByOneOwner(t *testing.T) {
 		t.Errorf("%d fields are left", c.NumFields())
 	}
 }
+
+// editCounters increments or removes the fields from to to-1 of a hash, and returns the hash and the delta.
+func editCounters(t *testing.T, c *Cell, from, to int, add bool) (next, delta *Cell) {
+	t.Helper()
+	e := Edit{Kind: Hash}
+	for i := from; i < to; i++ {
+		e.Changes = append(e.Changes, FieldChange{Name: fmt.Appendf(nil, "%01000d", i), Add: add, By: 1})
+	}
+	next, delta, _, err := c.Edit(Mint{Actor: actorOf(0), Time: 1, Now: 1}, e)
+	if err != nil {
+		t.Fatal(err)
+	}
+	return next, delta
+}
+
+// Emptying and refilling a hash costs the same however many counters it has had.
+func TestRefillNamesOnlyItsFields(t *testing.T) {
+	var c, delta *Cell
+	for i := range 100 {
+		for _, add := range []bool{true, false} {
+			c, delta = editCounters(t, c, i, i+1, add)
+			if _, exists := c.View(1); exists != add || delta.NumFields() != 1 {
+				t.Fatalf("visitor %d, add %v: the hash exists: %v, and the delta has %d fields", i, add, exists, delta.NumFields())
+			}
+		}
+	}
+}
+
+func TestFewRemovedCountersAreNotWorthCollecting(t *testing.T) {
+	for _, c := range []struct {
+		fields, removed int
+		want            bool
+	}{{100, 1, true}, {1800, 200, false}, {1800, 201, true}, {1800, 1800, true}} {
+		hash, _ := editCounters(t, nil, 0, c.fields, true)
+		hash, _ = editCounters(t, hash, 0, c.removed, false)
+		if head, _ := hash.Split(2); head.IsWorthCollecting(1) != c.want {
+			t.Errorf("%d of %d fields are removed: want %v", c.removed, c.fields, c.want)
+		}
+	}
+}

@@ -154,7 +154,7 @@ func (c *Cell) replacedBy(now int64, e *Edit) bool {
 	if e == nil || e.Replace {
 		return true
 	}
-	if e.OnlyExpired {
+	if e.OnlyExpired || c.keepsMarkers(e) {
 		return false
 	}
 	was, alive := c.View(now)

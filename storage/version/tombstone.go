@@ -18,14 +18,31 @@ func (c *Collection) MayHaveDeadFields() bool {
 // HasDead reports whether tombstone collection has anything to remove at the Unix time now, in
 // ms: the whole cell is a tombstone or has expired, or it has removed counters, or fields that
 // are hidden because the key has since expired or changed its type.
-func (c *Cell) HasDead(now int64) bool {
+func (c *Cell) HasDead(now int64) bool { return c.hasDead(now, 0) }
+
+// Collecting a field rewrites its whole collection. So from amortizedBytes on, removed counters stay until
+// there is one for every liveFieldsPerDead fields, and each costs a constant on average.
+const (
+	amortizedBytes    = 1 << 20
+	liveFieldsPerDead = 8
+)
+
+// IsWorthCollecting is HasDead, but ignores a few removed counters in a large hash or sorted set.
+func (c *Cell) IsWorthCollecting(now int64) bool {
+	if c.Size() > amortizedBytes && c.Kind().hasCounters() {
+		return c.hasDead(now, c.of(c.Kind()).fields/liveFieldsPerDead)
+	}
+	return c.HasDead(now)
+}
+
+func (c *Cell) hasDead(now int64, ignoredCounters int32) bool {
 	if !c.hasSiblings(now) {
 		return true
 	}
 	if c.Collection == nil {
 		return false
 	}
-	return c.dead > 0 || slices.ContainsFunc(c.kinds, func(k kindCount) bool {
+	return c.dead > ignoredCounters || slices.ContainsFunc(c.kinds, func(k kindCount) bool {
 		return k.fields > 0 && k.oldest < c.hiddenBefore(k.kind, now)
 	})
 }
