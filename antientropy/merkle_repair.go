@@ -152,7 +152,7 @@ func (p *repairPlan) add(k wire.Key, local *version.Cell, remote wire.Answer) (e
 	case remote.Status == wire.Delta:
 		p.addWrites(k, local, remote)
 		return nil
-	case local.IsLarge() && local.Size() >= wire.MinPagedBytes:
+	case local.IsLarge() && local.Size() >= p.local.Knobs.PagedBytes:
 		if remote.Cell != nil {
 			p.toLocal = append(p.toLocal, wire.KeyedCell{Key: k, Cell: remote.Cell})
 		}

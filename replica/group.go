@@ -172,10 +172,6 @@ func (g *group) write(p *pending, next *version.Cell) {
 	g.setPending(p, next)
 }
 
-// maxHintBytes bounds the hint of a collection, which is never split. Further writes are merged into
-// this replica's own cell, which can be split, and which reaches the owners too.
-const maxHintBytes = 32 << 10
-
 // merge merges a cell into the replica's own or, if o is not nil, into the hint for o. It
 // returns the result.
 func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged *version.Cell, err error) {
@@ -187,7 +183,7 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 		return nil, err
 	}
 	if o != nil {
-		if kc.Cell.IsCollection() && len(p.cell.Bytes()) > maxHintBytes {
+		if kc.Cell.IsCollection() && len(p.cell.Bytes()) > g.r.Knobs.HintBytes {
 			return g.merge(nil, g.r.cache.Key((*hint.Owner)(nil).AppendRow(nil, &kc.Key)), kc)
 		}
 		p.owner = o
@@ -209,7 +205,7 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 	switch {
 	case merged == mine:
 		return merged, nil
-	case o == nil && collection.NeedsFieldRows(merged) || head.IsLarge():
+	case o == nil && collection.NeedsFieldRows(merged, g.r.Knobs.SplitBytes) || head.IsLarge():
 		return merged, g.writeMerged(key, kc.Key.Slot, mine, kc.Cell, merged)
 	}
 	g.write(p, merged)

@@ -155,7 +155,7 @@ func (g *group) writeCollection(key cache.Key, slot uint16, was, next *version.C
 			return err
 		}
 		stream.End(p.stored, p.cell)
-	case collection.ShouldSplit(next):
+	case collection.ShouldSplit(next, g.r.Knobs.SplitBytes):
 		c := g.adoptStaged(p, next)
 		if c == nil {
 			c = collection.Split(p.key.Row, p.slot, g.r.rowSets.Next(p.stored), next)

@@ -76,7 +76,7 @@ func (tx *CellTx) Change(c Change) error {
 		p.highWater = storage.HighWater{Incarnation: g.actor.Inc, Counter: delta[0].Dot.Counter}
 	}
 	u.Next, u.Base, g.updated = next, g.baseOf(p), true
-	if !collection.NeedsFieldRows(next) {
+	if !collection.NeedsFieldRows(next, g.r.Knobs.SplitBytes) {
 		g.write(p, next)
 		return nil
 	}

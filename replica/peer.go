@@ -127,7 +127,7 @@ func (r forPeers) AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.A
 		return wire.Answer{Status: wire.Same}, true, nil
 	case stripped:
 		return answerWith(cell.Stripped()), true, nil
-	case !cell.IsLarge() && q.ForCommand && q.Observed == nil && cell.Size() >= wire.MinPagedBytes:
+	case !cell.IsLarge() && q.ForCommand && q.Observed == nil && cell.Size() >= r.Knobs.PagedBytes:
 		return wire.Answer{Status: wire.Delta}, true, nil // a long string: the requester's reads share one fetch
 	case !cell.IsLarge():
 		return answerWith(cell), true, nil
@@ -138,7 +138,7 @@ func (r forPeers) AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.A
 		}
 	}
 	switch {
-	case (q.Exchange || q.ForCommand) && cell.Size() >= wire.MinPagedBytes:
+	case (q.Exchange || q.ForCommand) && cell.Size() >= r.Knobs.PagedBytes:
 		if q.ForCommand && !q.IsBehind(cell) {
 			return wire.Answer{Status: wire.Diverged}, true, nil
 		}

@@ -72,7 +72,7 @@ func (r *Replica) PullCollection(ctx context.Context, k wire.Key, fetchPage func
 		return ctx.Err()
 	}
 	k.Key = bytes.Clone(k.Key)
-	t := &pull{r: r, key: k, row: r.cache.Key(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)), step: maxGroupOps, done: make(chan error, 1)}
+	t := &pull{r: r, key: k, row: r.cache.Key(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)), step: r.Knobs.PullFields, done: make(chan error, 1)}
 	r.puller.current.Store(t)
 	defer r.puller.current.Store(nil)
 	page, err := fetchPage(ctx, 0, nil)
@@ -171,7 +171,7 @@ func (t *pull) run(g *group, _ int) error {
 	}
 	// Each run rewrites the head, which grows with every write until the pull ends. Runs of a fixed
 	// size would get ever slower on a busy key.
-	t.step = max(maxGroupOps, head.NumFields())
+	t.step = max(t.r.Knobs.PullFields, head.NumFields())
 	theirs, s := t.nextFields()
 	from, to := t.rowsOf(s)
 	mine, err := g.loaderFor(p, head).FieldsIn(from, to, t.step)

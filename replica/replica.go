@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/replica/expiring"
 	"github.com/dynaring/dynaring/replica/filter"
 	"github.com/dynaring/dynaring/replica/hint"
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/pin"
@@ -64,6 +65,7 @@ type Options struct {
 	// MinTableBytes is the size below which another replica's rows are merged rather than
 	// ingested. 0: DefaultMinTableBytes.
 	MinTableBytes int
+	Knobs         knobs.Knobs  // zero: the defaults
 	Logger        *slog.Logger // nil: discard
 	// Panics contains the panics of updates, and of reads for other nodes; nil: they end the process.
 	Panics *panics.Guard
@@ -72,6 +74,9 @@ type Options struct {
 // Replica is this node's replica. Its methods may be used concurrently.
 type Replica struct {
 	Reader
+
+	// Knobs never change.
+	Knobs knobs.Knobs
 
 	durability  storage.Durability
 	clock       *version.Clock
@@ -129,6 +134,7 @@ func New(o Options) *Replica {
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	r := &Replica{
 		Reader:      Reader{store: o.Store, cache: cache.New(cmp.Or(o.CacheBytes, cache.DefaultBytes)), damage: damage.NewTracker(o.Logger)},
+		Knobs:       cmp.Or(o.Knobs, knobs.Default()),
 		durability:  o.Store.Durability(),
 		clock:       o.Clock,
 		now:         o.Clock.WallMillis,
@@ -145,7 +151,7 @@ func New(o Options) *Replica {
 	if o.Now != nil {
 		r.now = func() int64 { return o.Now().UnixMilli() }
 	}
-	r.stager = stager{r}
+	r.stager, r.recent.MinBytes = stager{r}, r.Knobs.RecentBytes
 	r.ingester = ingester{r: r, minTable: cmp.Or(o.MinTableBytes, DefaultMinTableBytes)}
 	r.prefetchLimit = prefetchLimit(cmp.Or(o.CacheBytes, cache.DefaultBytes))
 	r.collections = &collection.Reader{Store: o.Store, Cache: rowCache{&r.Reader}, Indexes: &r.indexes, Damage: r.damage, Now: func() int64 { return r.now() }}
@@ -155,10 +161,10 @@ func New(o Options) *Replica {
 		InLane: inLane,
 	})
 	r.maintainer, r.Tree, r.tree = maintainer, maintainer.Tree, maintainer.Tree
-	r.Scanner = scan.New(r.Tree, r.collections)
+	r.Scanner = scan.New(r.Tree, r.collections, r.Knobs)
 	r.server = serve.New(serve.Options{
 		Replica: forPeers{r}, Store: o.Store, Tree: r.Tree, Scanner: r.Scanner, ErrorCode: errorCode,
-		Unconfirmed: &r.Unconfirmed, Pace: o.Pace, Log: o.Logger, Panics: o.Panics,
+		Unconfirmed: &r.Unconfirmed, Pace: o.Pace, Log: o.Logger, Panics: o.Panics, FieldsPageBytes: r.Knobs.FieldsPageBytes,
 	})
 	r.bigKeys = bigkeys.New(bigkeys.Options{Store: o.Store, Head: r.Head, Throttle: r.server.Throttle, Now: r.now, Log: o.Logger})
 	for i := range o.Lanes {

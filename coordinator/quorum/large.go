@@ -104,7 +104,7 @@ func (d *readDriver) canRunAt(l *readLeg) bool { return d.q.router.Health(l.Node
 // canCatchUp reports whether a peer that has theirs can get what it lacks of an item from this node in
 // one answer, so that it does not pass a command back.
 func (q *Quorums) canCatchUp(it *readItem, theirs *version.Cell) bool {
-	if !it.local.IsLarge() || it.local.Size() < wire.MinPagedBytes || covers(theirs, it.local) {
+	if !it.local.IsLarge() || it.local.Size() < q.replica.Knobs.PagedBytes || covers(theirs, it.local) {
 		return true
 	}
 	_, _, ok := q.replica.MissingWrites(it.key, theirs.Observed())

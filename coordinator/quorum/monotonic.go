@@ -42,7 +42,7 @@ func (d *readDriver) repairHeads(ctx context.Context, g *readGroup) {
 // or so much that it passes its commands on (route.BehindError).
 func (q *Quorums) writesBeyond(key wire.Key, head *version.Cell) *version.Cell {
 	writes, _, ok := q.replica.MissingWrites(key, head.Observed())
-	if own, err := q.replica.Head(key); !ok && err == nil && own.Size() < wire.MinPagedBytes {
+	if own, err := q.replica.Head(key); !ok && err == nil && own.Size() < q.replica.Knobs.PagedBytes {
 		writes, _ = q.replica.Get(key)
 	}
 	return writes

@@ -10,9 +10,8 @@ import (
 const (
 	splitBytes  = 8 << 10
 	splitFields = 64
-	// Few fields are enough from wideBytes on, and in a hash or set that changes write by write.
+	// Few fields are enough in a hash or set that changes write by write.
 	fewFields = 2
-	wideBytes = 64 << 10
 	// Sorted sets are split earlier: to read a few members in order from an unsplit cell, a
 	// command has to sort all of them.
 	sortedBytes = 4 << 10
@@ -42,15 +41,18 @@ func splitThreshold(c *version.Cell) (bytes, fields int) {
 	return splitBytes, splitFields
 }
 
-// ShouldSplit reports whether the fields of a whole cell should move to rows of their own.
-func ShouldSplit(c *version.Cell) bool {
+// ShouldSplit reports whether the fields of a whole cell should move to rows of their own. From
+// wideBytes on, few fields are enough in any collection.
+func ShouldSplit(c *version.Cell, wideBytes int) bool {
 	n := len(c.Bytes())
 	bytes, fields := splitThreshold(c)
-	return n >= bytes && c.CanSplit() && (len(c.Fields) >= fields || n >= wideBytes && len(c.Fields) >= fewFields)
+	return n >= min(bytes, wideBytes) && c.CanSplit() && (len(c.Fields) >= fields || n >= wideBytes && len(c.Fields) >= fewFields)
 }
 
 // NeedsFieldRows reports whether a cell is a head, or is about to be split.
-func NeedsFieldRows(c *version.Cell) bool { return c.IsCollection() && (c.IsLarge() || ShouldSplit(c)) }
+func NeedsFieldRows(c *version.Cell, wideBytes int) bool {
+	return c.IsCollection() && (c.IsLarge() || ShouldSplit(c, wideBytes))
+}
 
 // RowSets allocates row set numbers. A key never gets the same number twice while the process
 // runs, because the cache may still hold rows of a deleted row set.

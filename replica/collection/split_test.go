@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"testing"
 
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -33,7 +34,7 @@ func TestGrowingCollectionIsSplitEarlier(t *testing.T) {
 				t.Fatal(err)
 			}
 		}
-		if got := ShouldSplit(set); got != c.split {
+		if got := ShouldSplit(set, knobs.Default().SplitBytes); got != c.split {
 			t.Errorf("%d members of %d bytes, %d per write: ShouldSplit is %v", c.members, len(set.Bytes()), c.perWrite, got)
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"encoding/binary"
 	"sync"
 
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -16,15 +17,14 @@ const (
 	chunkBytes = 64 << 10
 	// A delta may take 1/sizeDivisor of its collection's size, or Log.MinBytes if that is more.
 	// Beyond that, comparing the fields costs less.
-	sizeDivisor     = 4
-	defaultMinBytes = 64 << 10
+	sizeDivisor = 4
 )
 
 // Log is an append-only log of encoded deltas, in which each entry links to the previous entry
 // of its collection. Appending touches little memory, and the garbage collector has no pointers
 // to scan. The zero Log is empty. Its methods may be used concurrently.
 type Log struct {
-	MinBytes int // the size up to which a delta is always returned; 0: 64 KiB
+	MinBytes int // the size up to which a delta is always returned; 0: the default
 
 	mu            sync.Mutex
 	newest        map[uint64]newest // by the hash of a collection's row
@@ -97,7 +97,7 @@ func (l *Log) Forget(hash uint64) {
 
 // maxDeltaBytes returns the size of the largest delta that is returned for a collection.
 func (l *Log) maxDeltaBytes(head *version.Cell) int {
-	return min(max(cmp.Or(l.MinBytes, defaultMinBytes), head.Size()/sizeDivisor), maxBytes/2)
+	return min(max(cmp.Or(l.MinBytes, knobs.Default().RecentBytes), head.Size()/sizeDivisor), maxBytes/2)
 }
 
 func (l *Log) append(e *entry) link {

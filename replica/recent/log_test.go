@@ -3,6 +3,7 @@ package recent
 import (
 	"testing"
 
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -47,12 +48,12 @@ func TestGaps(t *testing.T) {
 	t.Parallel()
 	for name, between := range map[string]func(*testing.T, *Log, *hash){
 		"a write that it was not told": func(t *testing.T, _ *Log, h *hash) { h.edit(t, 1) },
-		"a write that is too long":     func(t *testing.T, l *Log, h *hash) { l.Add([]Change{h.edit(t, defaultMinBytes)}) },
+		"a write that is too long":     func(t *testing.T, l *Log, h *hash) { l.Add([]Change{h.edit(t, knobs.Default().RecentBytes)}) },
 		"a change of another kind":     func(_ *testing.T, l *Log, h *hash) { l.Forget(h.id) },
 		"another key with its hash":    func(t *testing.T, l *Log, h *hash) { l.Add([]Change{newHash(t, "b", h.id).edit(t, 1)}) },
 		"many writes to another key": func(t *testing.T, l *Log, h *hash) {
 			for other := newHash(t, "b", 2); l.droppedChunks == 0; {
-				l.Add([]Change{other.edit(t, defaultMinBytes/2)})
+				l.Add([]Change{other.edit(t, knobs.Default().RecentBytes/2)})
 			}
 			if len(l.newest) != 1 || l.bytes > maxBytes {
 				t.Errorf("it knows of %d keys in %d bytes", len(l.newest), l.bytes)

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/damage"
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
@@ -17,13 +18,9 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-const (
-	// maxPageBytes bounds a page. The cell that crosses the bound is its last.
-	maxPageBytes = 4 << 20
-	// MaxSkipped bounds the dead cells that a page of live cells skips. That many take about a
-	// millisecond.
-	MaxSkipped = 1024
-)
+// MaxSkipped bounds the dead cells that a page of live cells skips. That many take about a
+// millisecond.
+const MaxSkipped = 1024
 
 // Scanner scans the rows of one replica. It may be used concurrently.
 type Scanner struct {
@@ -32,11 +29,12 @@ type Scanner struct {
 	collections *collection.Reader
 	damage      *damage.Tracker
 	now         func() int64 // Unix ms
+	knobs       knobs.Knobs
 }
 
 // New returns a scanner of the store that collections reads. tree is the store's Merkle tree.
-func New(tree *merkle.Tree, collections *collection.Reader) *Scanner {
-	return &Scanner{store: collections.Store, tree: tree, collections: collections, damage: collections.Damage, now: collections.Now}
+func New(tree *merkle.Tree, collections *collection.Reader, k knobs.Knobs) *Scanner {
+	return &Scanner{store: collections.Store, tree: tree, collections: collections, damage: collections.Damage, now: collections.Now, knobs: k}
 }
 
 // Scan returns one page of this replica's cells, including tombstones unless only live ones are asked
@@ -94,7 +92,7 @@ func (sc *Scanner) page(ctx context.Context, ranges iter.Seq2[[]byte, []byte], s
 	var last []byte
 	size, skipped := 0, 0
 	visit := func(row, value []byte, damaged error) (bool, error) {
-		if len(p.Cells) == limit || size >= maxPageBytes {
+		if len(p.Cells) == limit || size >= sc.knobs.ScanPageBytes {
 			p.Next = last
 			return false, nil
 		}
@@ -112,7 +110,7 @@ func (sc *Scanner) page(ctx context.Context, ranges iter.Seq2[[]byte, []byte], s
 		if kc.Key.Slot < s.First || kc.Key.Slot > s.Last || !s.DBs.Has(kc.Key.DB) {
 			return true, nil // a hint, or a new key of another database
 		}
-		if kc.Cell.IsLarge() && !s.Stripped && !(s.Heads && kc.Cell.Size() >= wire.MinPagedBytes) {
+		if kc.Cell.IsLarge() && !s.Stripped && !(s.Heads && kc.Cell.Size() >= sc.knobs.PagedBytes) {
 			if kc.Cell, err = sc.collections.Whole(kc.Key); err != nil {
 				return sc.damage.SkipInScan(row, err)
 			}
@@ -186,7 +184,7 @@ func (sc *Scanner) AppendRows(ctx context.Context, dst []byte, first, last uint1
 	from = beyond(after, from)
 	begin, rows, more := len(dst), 0, false
 	err := sc.store.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
-		if rows == maxPageRows || len(dst)-begin >= maxPageBytes {
+		if rows == maxPageRows || len(dst)-begin >= sc.knobs.ScanPageBytes {
 			more = true
 			return false, nil
 		}
@@ -198,7 +196,7 @@ func (sc *Scanner) AppendRows(ctx context.Context, dst []byte, first, last uint1
 		}
 		if version.IsHead(value) { // its fields are in other rows
 			head, err := storage.DecodeCell(row, bytes.Clone(value), nil)
-			if err == nil && head.Size() >= wire.MinPagedBytes {
+			if err == nil && head.Size() >= sc.knobs.PagedBytes {
 				return true, nil
 			}
 			if err == nil {
@@ -286,7 +284,7 @@ func (sc *Scanner) List(ctx context.Context, slot, leaves uint16, after []byte, 
 	rows, size := 0, 0
 	full := false
 	inLeaves := func(row []byte, _ int) bool {
-		if full = len(l.Items) == limit || size >= maxPageBytes || rows == maxListedRows; full {
+		if full = len(l.Items) == limit || size >= sc.knobs.ScanPageBytes || rows == maxListedRows; full {
 			return true // so that the visit ends the page
 		}
 		rows++

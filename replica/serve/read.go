@@ -174,9 +174,6 @@ func (s *Server) serveRows(body []byte, reply Reply) {
 	})
 }
 
-// fieldsPageBytes bounds the answer to a KindFields request.
-const fieldsPageBytes = 1 << 20
-
 func (s *Server) serveFields(body []byte, reply Reply) {
 	k, rowSet, after, err := wire.DecodeFieldsRequest(bytes.Clone(body))
 	if err != nil {
@@ -184,7 +181,7 @@ func (s *Server) serveFields(body []byte, reply Reply) {
 		return
 	}
 	s.submitPaced(reply, func(ctx context.Context) int {
-		page, err := s.o.Scanner.AppendFields(ctx, nil, k, rowSet, after, fieldsPageBytes)
+		page, err := s.o.Scanner.AppendFields(ctx, nil, k, rowSet, after, s.o.FieldsPageBytes)
 		return reply.sendCells(k.Slot, k.Slot, page, err)
 	})
 }

@@ -45,6 +45,8 @@ type Options struct {
 	Store   *storage.Store
 	Tree    *merkle.Tree
 	Scanner *scan.Scanner
+	// FieldsPageBytes bounds the answer to a KindFields request.
+	FieldsPageBytes int
 	// Unconfirmed are the transactions whose cells are not sent to peers yet.
 	Unconfirmed *unconfirmed.Set
 	// ErrorCode maps the replica's errors to the codes that peers get.

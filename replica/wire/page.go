@@ -29,7 +29,7 @@ type ScanRequest struct {
 	DBs         DBs // of one database only
 	// Live selects only the cells that are alive at this Unix time in ms; 0: all cells.
 	Live int64
-	// Heads returns only the heads of collections of MinPagedBytes or more. It is for local
+	// Heads returns only the heads of collections of Knobs.PagedBytes or more. It is for local
 	// callers, and is not encoded.
 	Heads bool
 }
@@ -126,15 +126,11 @@ func DecodePage(body []byte) (p Page, err error) {
 //	request  first slot 2, last slot 2, row after
 //	answer   n × (row, value with its checksum), an empty row, more 1
 //
-// Collections of MinPagedBytes or more are left out: anti-entropy later transfers them
+// Collections of Knobs.PagedBytes or more are left out: anti-entropy later transfers them
 // page by page (KindFields).
 //
 // Each value carries the checksum that it had in the store, or a new one that was made after
 // the old one was checked. The receiving node checks it again.
-
-// MinPagedBytes is the size from which a collection is transferred page by page. Smaller ones
-// are sent as one cell.
-const MinPagedBytes = 1 << 20
 
 // Rows is a page of rows in their order, as the other node has stored them.
 type Rows struct {

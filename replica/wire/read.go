@@ -37,13 +37,13 @@ type Query struct {
 	// that has nothing beyond them answers Same.
 	Observed version.DotSet
 	// ForCommand means that the requester is about to run a command. It gets no collection
-	// of MinPagedBytes or more: if it lacks that much, another node should run the command. Without
+	// of Knobs.PagedBytes or more: if it lacks that much, another node should run the command. Without
 	// Observed it gets no such string either, and has to ask for it again.
 	ForCommand bool
 	// Names restricts the answer for a large collection to these fields.
 	Names [][]byte
 	// Exchange means that the requester also wants to know what the replica lacks. It gets no
-	// cell of MinPagedBytes or more.
+	// cell of Knobs.PagedBytes or more.
 	Exchange bool
 }
 

@@ -9,6 +9,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/ring/peer"
 )
@@ -47,6 +48,8 @@ type Deps struct {
 	// MinTableBytes is the size from which transferred rows are ingested as an SSTable; 0:
 	// replica.DefaultMinTableBytes. Simulated nodes hold less than that.
 	MinTableBytes int
+	// Knobs are the thresholds for large cells; zero: the defaults.
+	Knobs knobs.Knobs
 	// RowCacheBytes is the size of the cache of rows; 0: half of Config.CacheBytes. Simulated nodes hold
 	// less than the smallest such half.
 	RowCacheBytes int64

@@ -151,7 +151,7 @@ func (n *Node) openLayers() (err error) {
 		Store: n.store, Clock: n.clock, Now: n.deps.Now, CacheBytes: cmp.Or(n.deps.RowCacheBytes, n.cfg.CacheBytes/2),
 		ClockMax: n.cfg.ClockMax, MaxSiblings: n.cfg.MaxSiblings, HintLimit: n.cfg.HintLimit,
 		Pace:   func(ctx context.Context, bytes int) error { return n.workers.Pacer.Wait(ctx, bytes) },
-		Logger: n.log.With("part", "replica"), MinTableBytes: n.deps.MinTableBytes,
+		Logger: n.log.With("part", "replica"), MinTableBytes: n.deps.MinTableBytes, Knobs: n.deps.Knobs,
 		IsOnlyCopy: soleInstance, Panics: n.panics,
 	})
 	n.gate = upgrade.NewGate(&n.mesh, n.deps.Speaks)

@@ -11,14 +11,13 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
-	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/replica/knobs"
 )
 
 // busyElements of busyElementBytes make a collection that replicas transfer in pages.
-const (
-	busyElements     = 300
-	busyElementBytes = wire.MinPagedBytes / 256
-)
+const busyElements = 300
+
+var busyElementBytes = knobs.Default().PagedBytes / 256
 
 // busyCollection is the commands for one type. KEY, NUMBER and ELEMENT stand for their arguments.
 type busyCollection struct{ add, remove, count string }

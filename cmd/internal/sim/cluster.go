@@ -20,6 +20,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/cmd/internal/sim/memdisk"
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -55,6 +56,8 @@ type Options struct {
 	// disks: the log is then synced with locks held, and a goroutine that sleeps while it holds
 	// a lock stops a bubble's virtual time for ever.
 	Tables bool
+	// Knobs are those of all nodes; zero: the defaults.
+	Knobs knobs.Knobs
 	// Lying disks acknowledge syncs of a log without doing them.
 	Lying bool
 	// Older, if not 0, makes every second node start as an earlier release, which speaks the
@@ -192,7 +195,7 @@ func (c *Cluster) run(n *Node) error {
 		Now: n.now, Speaks: n.speaks, MinTableBytes: least, FS: n.Disk.FS(), Listen: host.Listen, Dial: host.Dial,
 		Gossip: func(addr string) (memberlist.Transport, error) { return host.Gossip(addr) },
 
-		CrashOnPanic: true,
+		CrashOnPanic: true, Knobs: c.opts.Knobs,
 	}
 	if (c.opts.Seed+uint64(slices.Index(c.order, n.Name)))%3 != 0 {
 		deps.RowCacheBytes = tinyCache

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 )
@@ -18,6 +19,7 @@ type Run struct {
 	N, R, W    int
 	Durability string
 	Placement  string
+	Knobs      knobs.Knobs
 	Load       Workload
 	Length     time.Duration // of a round
 	Rounds     int           // of faults; between them the cluster converges
@@ -42,7 +44,7 @@ const collectionLimit = 20 * time.Minute
 func Draw(seed uint64) Run {
 	rng := rand.New(rand.NewPCG(seed, 0))
 	oneIn := func(n int) bool { return rng.IntN(n) == 0 }
-	r := Run{Seed: seed, N: 3, R: 2, W: 2, Durability: "always", Rounds: 1, Calm: oneIn(16)}
+	r := Run{Seed: seed, N: 3, R: 2, W: 2, Durability: "always", Rounds: 1, Calm: oneIn(16), Knobs: drawKnobs(seed)}
 	r.Load = Workload{Seed: seed, Clients: 3 + rng.IntN(5), Keys: 1 + rng.IntN(4), Fresh: oneIn(3)}
 	r.Chaos = Chaos{Disks: oneIn(4), Held: oneIn(3)}
 	r.size(rng)
@@ -101,6 +103,25 @@ func Draw(seed uint64) Run {
 		r.Placement = [...]string{ring.PlacementFixed, ring.PlacementTokens}[rng.IntN(2)]
 	}
 	return r
+}
+
+// drawKnobs shrinks each threshold with a chance of a half, so that small keys take the paths of large ones.
+func drawKnobs(seed uint64) knobs.Knobs {
+	rng, k := rand.New(rand.NewPCG(seed, 20)), knobs.Default()
+	shrink := func(knob *int, to int) {
+		if rng.IntN(2) == 0 {
+			*knob = to
+		}
+	}
+	shrink(&k.SplitBytes, 64)
+	shrink(&k.PagedBytes, 256)
+	shrink(&k.FieldsPageBytes, 256)
+	shrink(&k.PullFields, 2)
+	shrink(&k.ScanPageBytes, 512)
+	shrink(&k.HintBytes, 256)
+	shrink(&k.RecentBytes, 128)
+	k.SplitBytes = min(k.SplitBytes, k.PagedBytes) // only split collections have pages
+	return k
 }
 
 // DrawWithSites returns the run of a seed for a cluster with several sites.
@@ -215,7 +236,7 @@ func (r Run) String() string {
 	if r.Sites.Nodes != nil {
 		sites = fmt.Sprintf(" in sites %+v, transactional=%v", r.Sites, r.Load.Transactional)
 	}
-	return fmt.Sprintf("seed %d: %d nodes%s, N/R/W %d/%d/%d, %s, %s, %d×%v, pause %v, linger %v, %d clients, %d keys, fresh=%v, values +%d, calm=%v, older=%v, chaos=%+v, sync≤%v",
+	return fmt.Sprintf("seed %d: %d nodes%s, N/R/W %d/%d/%d, %s, %s, %d×%v, pause %v, linger %v, %d clients, %d keys, fresh=%v, values +%d, calm=%v, older=%v, chaos=%+v, sync≤%v, knobs=%+v",
 		r.Seed, r.Nodes, sites, r.N, r.R, r.W, r.Durability, r.Placement, r.Rounds, r.Length, r.Pause, r.Linger,
-		r.Load.Clients, r.Load.Keys, r.Load.Fresh, r.Load.Padding, r.Calm, r.Older, r.Chaos, r.SyncHigh)
+		r.Load.Clients, r.Load.Keys, r.Load.Fresh, r.Load.Padding, r.Calm, r.Older, r.Chaos, r.SyncHigh, r.Knobs)
 }

@@ -29,7 +29,7 @@ type Result struct {
 func (r Run) Do(log *Log) (res Result, err error) {
 	c := NewCluster(Options{
 		Seed: r.Seed, SyncLow: r.SyncHigh / 10, SyncHigh: r.SyncHigh, Lying: r.Lying, Older: r.Older, Tables: r.SyncHigh == 0 && !r.Chaos.Disks,
-		WAN: r.Sites.Delay, SuspendAfter: r.Sites.SuspendAfter,
+		WAN: r.Sites.Delay, SuspendAfter: r.Sites.SuspendAfter, Knobs: r.Knobs,
 		Configure: func(_ string, cfg *config.Config) {
 			cfg.N, cfg.R, cfg.W, cfg.Durability, cfg.ClockMax = r.N, r.R, r.W, r.Durability, manyPairs
 			cfg.Placement = r.Placement
