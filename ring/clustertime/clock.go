@@ -19,6 +19,8 @@ const (
 	// maxShared bounds the clocks that a node reports to others. In a large cluster they are a
 	// sufficient sample.
 	maxShared = 16
+	// freshFor is how long a sample is fresh: a little more than a round of samples may take.
+	freshFor = 1500 * time.Millisecond
 )
 
 // Clock is a node's cluster time. It runs on the monotonic clock, and only Compare sets it: so a step
@@ -36,6 +38,7 @@ type Clock struct {
 // sample is a member's uncorrected clock.
 type sample struct {
 	offset   time.Duration // from this node's monotonic clock
+	asked    time.Duration // when, on that clock
 	indirect bool          // reported by another member
 }
 
@@ -128,7 +131,7 @@ func (c *Clock) Observe(member string, theirs time.Time, known map[string]time.T
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	c.others[member] = sample{offset: c.offsetOf(theirs) + travel/2}
+	c.others[member] = sample{offset: c.offsetOf(theirs) + travel/2, asked: asked}
 	for name, at := range known {
 		if old, ok := c.others[name]; !ok || old.indirect {
 			c.others[name] = sample{offset: c.offsetOf(at) + travel/2, indirect: true}
@@ -140,33 +143,39 @@ func (c *Clock) Observe(member string, theirs time.Time, known map[string]time.T
 type Verdict struct {
 	Offset time.Duration // how far it is ahead of cluster time; 0: less than Slack
 	Spread time.Duration // the skew between the two median clocks, if there is no majority; else 0
+
+	// NeedsSamples says that the time would move if all samples were fresh.
+	NeedsSamples bool
 }
 
-// Compare corrects the clock by the samples of the other members, and forgets those of other nodes. A
-// member that is down still counts: its clock goes on. inSite is the size of this node's site.
+// Compare corrects the clock by the samples of the other members, and forgets those of other nodes.
+// inSite is the size of this node's site.
 //
 // Cluster time moves only as far as a majority of the clocks demands, which is to the median. Between
 // two medians it stays as it is. The own clock is more precise than a sample, so it counts if it is
 // within Slack of the result.
+//
+// A member that is down still counts, but its clock may have been set since it was sampled. So only
+// fresh samples confirm a time, or move a confirmed one.
 func (c *Clock) Compare(others []string, inSite int) (v Verdict) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	last, next := c.applied.Load(), c.readOwn()
 	step := next.base() - last.base()
 	next.from, next.to = last.at(next.since)-step, last.to-step
-	// The first clocks that a node learns may be the wrong ones. Other sites may be cut off for long.
-	leads := c.leadsOver(next.base(), others)
-	if majority := max(len(leads), inSite)/2 + 1; majority <= len(leads) {
-		low, high := leads[len(leads)-majority], leads[majority-1]
+	all, fresh := c.leadsOver(next, others)
+	low, high, hasMajority := medians(all, inSite)
+	if high-low >= Slack {
+		v.Spread = high - low
+	}
+	wanted := min(max(next.to, low), high) // without a majority, the own clock
+	switch {
+	case !c.IsConfirmed():
+		next.to = wanted
+	case hasMajority:
+		low, high, _ = medians(slices.Concat(fresh, slices.Repeat([]time.Duration{next.to}, len(all)-len(fresh))), inSite)
 		next.to = min(max(next.to, low), high)
-		if high-low >= Slack {
-			v.Spread = high - low
-		}
-		if next.to < low+Slack {
-			defer c.confirmed.Store(true) // once Now returns the corrected time
-		}
-	} else if !c.IsConfirmed() {
-		next.to = 0
+		v.NeedsSamples = (wanted - next.to).Abs() >= Slack
 	}
 	if next.to.Abs() < Slack {
 		next.to = 0
@@ -175,21 +184,37 @@ func (c *Clock) Compare(others []string, inSite int) (v Verdict) {
 		next.from = next.to // the time so far was a guess, so there is nothing to slew from
 	}
 	c.applied.Store(next)
+	if reached, _, ok := medians(fresh, inSite); ok && next.to < reached+Slack {
+		c.confirmed.Store(true)
+	}
 	v.Offset = -next.to
 	return v
 }
 
-// leadsOver returns how far each known clock is ahead of the own one, whose offset is base, in
-// ascending order. The own clock is among them. c.mu is held.
-func (c *Clock) leadsOver(base time.Duration, members []string) []time.Duration {
-	leads := []time.Duration{0}
+// medians sorts clocks, and returns the latest time that a majority has reached, and the earliest that a
+// majority has not passed. The majority is also one of the site, because the first clocks that a node
+// learns may be the wrong ones. It need not be one of all sites, which may be cut off for long.
+func medians(clocks []time.Duration, inSite int) (low, high time.Duration, ok bool) {
+	majority := max(len(clocks), inSite)/2 + 1
+	if majority > len(clocks) {
+		return 0, 0, false
+	}
+	slices.Sort(clocks)
+	return clocks[len(clocks)-majority], clocks[majority-1], true
+}
+
+// leadsOver returns how far all known clocks, and the freshly sampled ones, are ahead of a reading of the
+// own clock. That clock is among both. c.mu is held.
+func (c *Clock) leadsOver(own *correction, members []string) (all, fresh []time.Duration) {
+	all, fresh = []time.Duration{0}, []time.Duration{0}
 	for name, s := range c.others {
-		if slices.Contains(members, name) {
-			leads = append(leads, s.offset-base)
-		} else {
+		if !slices.Contains(members, name) {
 			delete(c.others, name)
+			continue
+		}
+		if all = append(all, s.offset-own.base()); !s.indirect && own.since-s.asked < freshFor {
+			fresh = append(fresh, s.offset-own.base())
 		}
 	}
-	slices.Sort(leads)
-	return leads
+	return all, fresh
 }

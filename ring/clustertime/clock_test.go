@@ -186,3 +186,19 @@ func TestMinorityNeverMovesTheTime(t *testing.T) {
 		}
 	})
 }
+
+// Two clocks that are wrong one after the other make no majority.
+func TestOldSampleMovesNothing(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		c := newCluster([]time.Duration{0, 0, time.Hour})
+		c.compare(0, 0)
+		time.Sleep(freshFor)
+		c.ahead[0] = time.Hour
+		if v := c.clocks[0].Compare([]string{"n1", "n2"}, 3); c.off(0) != 0 || !v.NeedsSamples {
+			t.Errorf("with an old sample it is off by %v, and says %+v", c.off(0), v)
+		}
+		if v := c.compare(0, 0); c.off(0) != time.Hour || v.NeedsSamples {
+			t.Errorf("with fresh samples it is off by %v, and says %+v", c.off(0), v)
+		}
+	})
+}

@@ -41,8 +41,9 @@ func New(clock *clustertime.Clock, m *mesh.Mesh, log *slog.Logger) *Syncer {
 func (s *Syncer) SampleNewPeer(who peer.Identity, ask mesh.AskFunc) {
 	asked := s.clock.Monotonic()
 	if answer, err := ask(peer.KindClock, nil); err == nil { // else Run asks again
-		s.recordSample(who.Name, answer, asked)
-		s.compare()
+		if s.recordSample(who.Name, answer, asked); !s.clock.IsConfirmed() {
+			s.compare()
+		}
 	}
 }
 
@@ -69,24 +70,29 @@ func (s *Syncer) Serve(req *peer.Request) {
 	req.Reply(answer)
 }
 
-// Run samples the members' clocks periodically. It does so at once after this node's clock was
+// Run samples the members' clocks periodically. It samples all of them at once after this node's clock was
 // stepped, and for as long as no majority has confirmed the time.
 func (s *Syncer) Run(ctx context.Context) error {
 	tick := time.NewTicker(stepCheckEvery)
 	defer tick.Stop()
-	last, next := -sampleEvery, 0
+	last, next, needsAll := -sampleEvery, 0, false
 	for {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			return nil
 		}
-		if s.clock.Monotonic()-last < sampleEvery && !s.clock.WasSet() && s.clock.IsConfirmed() {
+		urgent := s.clock.WasSet() || !s.clock.IsConfirmed()
+		if s.clock.Monotonic()-last < sampleEvery && !urgent {
 			continue
 		}
 		var heard sync.WaitGroup
 		others := s.mesh.AllOthers(s.mesh.View().Ring)
-		for range min(samplesPerRound, len(others)) {
+		samples := min(samplesPerRound, len(others))
+		if urgent || needsAll {
+			samples = len(others)
+		}
+		for range samples {
 			name := others[next%len(others)]
 			if next++; !s.mesh.Peers.Up(name) {
 				continue
@@ -101,8 +107,9 @@ func (s *Syncer) Run(ctx context.Context) error {
 			})
 		}
 		heard.Wait()
-		s.correct()
-		last = s.clock.Monotonic()
+		verdict := s.compare()
+		s.warn(verdict)
+		last, needsAll = s.clock.Monotonic(), verdict.NeedsSamples
 	}
 }
 
@@ -115,9 +122,9 @@ func (s *Syncer) compare() clustertime.Verdict {
 	return s.clock.Compare(s.mesh.AllOthers(r), 1+len(s.mesh.Others(r)))
 }
 
-// correct updates the cluster time, and logs when clock skew begins or ends.
-func (s *Syncer) correct() {
-	text := skewWarning(s.mesh.Self, s.compare())
+// warn logs when clock skew begins or ends.
+func (s *Syncer) warn(v clustertime.Verdict) {
+	text := skewWarning(s.mesh.Self, v)
 	if old := s.warning.Swap(&text); old != nil && (*old == "") == (text == "") || old == nil && text == "" {
 		return
 	}
