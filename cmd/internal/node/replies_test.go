@@ -88,6 +88,14 @@ func TestManyRandomElements(t *testing.T) {
 	fillKey(t, c, "HSET h", "%[1]d %[1]d", 0, size)
 	fillKey(t, c, "ZADD z", "%[1]d %[1]d", 0, size)
 	fillKey(t, c, "HSET small", "%[1]d %[1]d", 0, 10)
+	fillKey(t, c, "HSET aged", "%[1]d %[1]d", 0, 2)
+	const removeCounters = `for i = 1, 2000 do
+		local name = string.rep('x', 1000) .. i
+		redis.call('HINCRBY', KEYS[1], name, 1) redis.call('HDEL', KEYS[1], name)
+	end return 0`
+	if err := c.Eval(t.Context(), removeCounters, []string{"aged"}).Err(); err != nil {
+		t.Fatal(err)
+	}
 	for _, tc := range []struct {
 		line              string
 		n, leastDifferent int
@@ -97,6 +105,7 @@ func TestManyRandomElements(t *testing.T) {
 		{"HRANDFIELD h -2000 WITHVALUES", 2000, 1400},
 		{"ZRANDMEMBER z -40000 WITHSCORES", 40000, size - 30},
 		{"HRANDFIELD small -40000 WITHVALUES", 40000, 10},
+		{"HRANDFIELD aged -40 WITHVALUES", 40, 2},
 	} {
 		got, err := c.Do(t.Context(), argsOf(tc.line)...).StringSlice()
 		different := map[string]bool{}

@@ -90,7 +90,7 @@ func randomChunks(f command.Snapshot, c *command.Call) (command.Sequence, error)
 	size := int64(f.Len())
 	if c.Amount < 0 {
 		rate := min(max(float64(-c.Amount)/float64(size), 1.0/narrowWindow), 1)
-		return drawnWithRepeats(c, f.Rows.Head().Size()/f.Len(), poissonSample(f, rate))
+		return drawnWithRepeats(c, f.Rows.Head().Size()/f.Len(), poissonSample(f, -c.Amount, rate))
 	}
 	n := min(c.Amount, size)
 	return drawnSequence(c, n, selectionSample(f, n, min(size, n*narrowWindow))), nil
@@ -113,14 +113,14 @@ func selectionSample(f command.Snapshot, n, window int64) sampler {
 	}
 }
 
-// poissonSample draws with replacement, without end. It cycles through the collection, takes
+// poissonSample draws at least n elements, with replacement. It cycles through the collection, takes
 // each element a Poisson-distributed number of times, and shuffles as many as fit in memory.
-func poissonSample(f command.Snapshot, rate float64) sampler {
+func poissonSample(f command.Snapshot, n int64, rate float64) sampler {
 	return func(random *rand.Rand) iter.Seq2[[]byte, []byte] {
 		return func(yield func(name, value []byte) bool) {
 			var taken [][2][]byte
 			size, none, start := 0, math.Exp(-rate), random.Uint64()
-			for met := true; met && f.Rows.Err() == nil; {
+			for met := true; met && int64(len(taken)) < n && f.Rows.Err() == nil; {
 				met = false
 				for name, value := range snapshotFieldsFrom(f, start) {
 					met = true
@@ -131,16 +131,25 @@ func poissonSample(f command.Snapshot, rate float64) sampler {
 					if size < command.MaxUnchunked {
 						continue
 					}
-					random.Shuffle(len(taken), func(i, j int) { taken[i], taken[j] = taken[j], taken[i] })
-					for _, e := range taken {
-						if !yield(e[0], e[1]) {
-							return
-						}
+					if !yieldShuffled(taken, random, yield) {
+						return
 					}
 					clear(taken)
 					taken, size = taken[:0], 0
 				}
 			}
+			yieldShuffled(taken, random, yield)
 		}
 	}
+}
+
+// yieldShuffled yields names and values in a random order, and reports whether more are wanted.
+func yieldShuffled(elements [][2][]byte, random *rand.Rand, yield func(name, value []byte) bool) bool {
+	random.Shuffle(len(elements), func(i, j int) { elements[i], elements[j] = elements[j], elements[i] })
+	for _, e := range elements {
+		if !yield(e[0], e[1]) {
+			return false
+		}
+	}
+	return true
 }
