@@ -29,6 +29,7 @@ type Syncer struct {
 	mesh    *mesh.Mesh
 	log     *slog.Logger
 	warning atomic.Pointer[string] // what is wrong with the clock
+	tied    atomic.Bool            // the last comparison found no majority that agrees
 }
 
 // New returns a Syncer that corrects clock.
@@ -41,7 +42,7 @@ func New(clock *clustertime.Clock, m *mesh.Mesh, log *slog.Logger) *Syncer {
 func (s *Syncer) SampleNewPeer(who peer.Identity, ask mesh.AskFunc) {
 	asked := s.clock.Monotonic()
 	if answer, err := ask(peer.KindClock, nil); err == nil { // else Run asks again
-		if s.recordSample(who.Name, answer, asked); !s.clock.IsConfirmed() {
+		if s.recordSample(who.Name, answer, asked); s.lacksMajority() {
 			s.compare()
 		}
 	}
@@ -71,7 +72,7 @@ func (s *Syncer) Serve(req *peer.Request) {
 }
 
 // Run samples the members' clocks periodically. It samples all of them at once after this node's clock was
-// stepped, and for as long as no majority has confirmed the time.
+// stepped, and for as long as no majority agrees on the time.
 func (s *Syncer) Run(ctx context.Context) error {
 	tick := time.NewTicker(stepCheckEvery)
 	defer tick.Stop()
@@ -82,7 +83,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 		case <-ctx.Done():
 			return nil
 		}
-		urgent := s.clock.WasSet() || !s.clock.IsConfirmed()
+		urgent := s.clock.WasSet() || s.lacksMajority()
 		if s.clock.Monotonic()-last < sampleEvery && !urgent {
 			continue
 		}
@@ -119,8 +120,13 @@ func (s *Syncer) compare() clustertime.Verdict {
 	if r == nil {
 		return s.clock.Compare(nil, math.MaxInt)
 	}
-	return s.clock.Compare(s.mesh.AllOthers(r), 1+len(s.mesh.Others(r)))
+	v := s.clock.Compare(s.mesh.AllOthers(r), 1+len(s.mesh.Others(r)))
+	s.tied.Store(v.Spread > 0)
+	return v
 }
+
+// lacksMajority reports whether the time may be wrong: a confirmed time can still be behind.
+func (s *Syncer) lacksMajority() bool { return !s.clock.IsConfirmed() || s.tied.Load() }
 
 // warn logs when clock skew begins or ends.
 func (s *Syncer) warn(v clustertime.Verdict) {
