@@ -220,7 +220,7 @@ func TestExchangeOfLargeCollections(t *testing.T) {
 		one := func(name, value string) version.Edit {
 			return version.Edit{Kind: version.Hash, Changes: []version.FieldChange{{Name: []byte(name), Value: []byte(value)}}}
 		}
-		if differ(largeHash("a")); o.wire() < knobs.Default().PagedBytes {
+		if differ(largeHash("a")); o.wire() < int64(knobs.Default().PagedBytes) {
 			t.Error("the collection is not large")
 		}
 		sent := o.wire()
@@ -289,7 +289,7 @@ func TestExchangeWaitsForWrites(t *testing.T) {
 			o.nodes[1-i%2].put(written)
 			o.awaitInSync(time.Minute)
 			o.checkConverged()
-			if moved := o.wire() - sent; moved > knobs.Default().PagedBytes {
+			if moved := o.wire() - sent; moved > int64(knobs.Default().PagedBytes) {
 				t.Errorf("%d bytes were moved", moved)
 			}
 		}
