@@ -15,9 +15,6 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
-// frameBytes is the target size of one message. The last cell of a message may exceed it.
-const frameBytes = 1 << 20
-
 // delivery sends cells to other nodes, and drops them here once every receiver has acknowledged
 // them. Hinted handoff and the return of strays share it.
 type delivery struct {
@@ -142,7 +139,9 @@ func awaitConfirmed(from *replica.Replica, cells []wire.KeyedCell) error {
 // stored them all. For the head of a large collection, and for a large value that has to
 // cross a WAN, it asks the node to pull the key instead.
 func (d *delivery) pushCells(ctx context.Context, node string, cells []wire.KeyedCell, read time.Time) error {
-	isPulled := func(kc wire.KeyedCell) bool { return kc.Cell.IsLarge() || d.wan && cellBytes(&kc) >= frameBytes }
+	isPulled := func(kc wire.KeyedCell) bool {
+		return kc.Cell.IsLarge() || d.wan && cellBytes(&kc) >= d.store.Knobs.FrameBytes
+	}
 	if !slices.ContainsFunc(cells, isPulled) {
 		return d.sendFrames(ctx, node, cells, read)
 	}
@@ -166,7 +165,7 @@ func (d *delivery) pushCells(ctx context.Context, node string, cells []wire.Keye
 
 // sendFrames is pushCells for cells that are all sent.
 func (d *delivery) sendFrames(ctx context.Context, node string, cells []wire.KeyedCell, read time.Time) error {
-	frames := splitIntoFrames(cells)
+	frames := splitIntoFrames(cells, d.store.Knobs.FrameBytes)
 	answers := make(chan error, len(frames))
 	for _, f := range frames {
 		// Call timestamps the message before it checks the deadline. So a message with a recent
@@ -188,8 +187,9 @@ func (d *delivery) sendFrames(ctx context.Context, node string, cells []wire.Key
 	return failed
 }
 
-// splitIntoFrames divides cells into batches that each fit into one message.
-func splitIntoFrames(cells []wire.KeyedCell) [][]wire.KeyedCell {
+// splitIntoFrames divides cells into batches that each fit into one message. The last cell of a
+// batch may exceed frameBytes.
+func splitIntoFrames(cells []wire.KeyedCell, frameBytes int) [][]wire.KeyedCell {
 	var out [][]wire.KeyedCell
 	for len(cells) > 0 {
 		n, size := 0, 0

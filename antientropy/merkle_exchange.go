@@ -267,7 +267,7 @@ func (e *Exchange) recordOutcome(r round, slots []uint16, as func(round, []uint1
 // newComparison returns a comparison with a peer, which repairs both sides.
 func (e *Exchange) newComparison(name string, out outcome) *comparison {
 	remote := &remoteTree{name: name, peers: e.peers, limiter: e.opts.Pace, bytes: &e.counts.bytes}
-	by, workers := delivery{self: e.opts.Self, peers: e.peers, wan: e.opts.WAN}, compareWorkers
+	by, workers := delivery{self: e.opts.Self, store: e.store, peers: e.peers, wan: e.opts.WAN}, compareWorkers
 	if e.opts.WAN {
 		workers = wanWorkers
 	}

@@ -24,9 +24,6 @@ const (
 	inFlightWait    = 5 * time.Second
 	inFlightPoll    = 100 * time.Millisecond
 	inFlightBackoff = time.Minute
-	// A head records each field that is written while an earlier write is missing. With more of
-	// these, the key is too busy to become equal, and waiting only makes its writes dearer.
-	inFlightFields = 64
 )
 
 // pullCollection merges another node's large collection into the local one.
@@ -124,7 +121,7 @@ func (r *remoteTree) readStray(ctx context.Context, k wire.Key) (*version.Cell, 
 func (e *Exchange) waitForInFlightWrite(ctx context.Context, from *remoteTree, k wire.Key) (here bool, err error) {
 	for n := time.Duration(0); ; n++ {
 		local, err := e.store.Head(k)
-		if err != nil || local.IsLarge() && local.NumFields() > inFlightFields {
+		if err != nil || local.IsLarge() && local.NumFields() > e.store.Knobs.InFlightFields {
 			return false, err
 		}
 		remote, err := from.readCell(ctx, wire.Query{Key: k, Digest: local.Digest()}, true)

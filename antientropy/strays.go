@@ -34,7 +34,7 @@ type StraysOptions struct {
 const (
 	// straysPoll is how often strays are looked for.
 	straysPoll = 250 * time.Millisecond
-	// straysPage and frameBytes bound the cells in flight. Each page costs its receivers a
+	// straysPage and Knobs.FrameBytes bound the cells in flight. Each page costs its receivers a
 	// sync.
 	straysPage = wire.MaxPage
 	// straysInFlight bounds the shipments of a page that are in flight at once.
@@ -237,7 +237,7 @@ func (s *Strays) scanRange(ctx context.Context, v *gossip.View, slots ring.Range
 			return fmt.Errorf("reading strays: %w", err)
 		}
 		p.add(owners, found.Cells, read)
-		if p.cells >= straysPage || p.bytes >= frameBytes {
+		if p.cells >= straysPage || p.bytes >= s.store.Knobs.FrameBytes {
 			if err := s.flushPage(ctx, v, p); err != nil {
 				return err
 			}

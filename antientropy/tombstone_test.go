@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/antientropy/tombstone"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage"
@@ -91,7 +92,7 @@ func heldUp(by map[string]*tombstone.Collector) (all string) {
 // arrive any more. Live cells stay.
 func TestDeadCellsAreCollected(t *testing.T) {
 	startCollect(t, 4, func(t *testing.T, o *testCluster, by map[string]*tombstone.Collector) {
-		const keys, alive = 4 * tombstone.BatchCells, 50
+		keys, alive := 4*knobs.Default().CollectCells, 50
 		w := newMinter(102)
 		for i := range alive {
 			o.putOnOwners(testKey(keys+i), w.write(t, nil, version.Write{Value: []byte("v")}))
@@ -109,7 +110,7 @@ func TestDeadCellsAreCollected(t *testing.T) {
 			t.Errorf("%d cells wait, want %d", waiting, keys)
 		}
 		time.Sleep(5 * time.Second)
-		if collected(by) != keys || o.cells() != 3*alive {
+		if int(collected(by)) != keys || o.cells() != 3*alive {
 			t.Errorf("%d of %d dead cells were collected, %d copies of %d cells are left", collected(by), keys, o.cells(), alive)
 		}
 		if s := heldUp(by); s != "" {
@@ -234,7 +235,7 @@ func TestRingChangeRestartsCollection(t *testing.T) {
 // A slot may have more dead cells than fit into one confirmation or one page.
 func TestCollectionOfOneFullSlot(t *testing.T) {
 	startCollect(t, 3, func(t *testing.T, o *testCluster, by map[string]*tombstone.Collector) {
-		const keys = 3 * tombstone.BatchCells
+		keys := 3 * knobs.Default().CollectCells
 		w := newMinter(101)
 		for i := range keys {
 			k := wire.Key{Key: fmt.Appendf(nil, "{tag}:%d", i)}
@@ -246,7 +247,7 @@ func TestCollectionOfOneFullSlot(t *testing.T) {
 			o.putOnOwners(k, w.write(t, nil, write))
 		}
 		time.Sleep(tombstone.SafetyDelay + 5*time.Second)
-		if collected(by) != keys/3*2 || o.cells() != keys {
+		if int(collected(by)) != keys/3*2 || o.cells() != keys {
 			t.Errorf("%d cells were collected, want %d; %d copies are left, want %d", collected(by), keys/3*2, o.cells(), keys)
 		}
 	})

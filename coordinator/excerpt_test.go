@@ -14,7 +14,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/quorum"
-	"github.com/dynaring/dynaring/replica/serve"
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -170,7 +170,7 @@ func TestSmallQuestionsAtAStaleOwner(t *testing.T) {
 		reads := slices.Repeat([]quorum.Read{{Key: key("k"), Projection: version.Projection{Head: true, Bytes: version.NoBytes}, MayDefer: true}}, 100)
 		stale.Read(context.Background(), quorum.Request{}, reads)
 		done := slices.DeleteFunc(reads, func(read quorum.Read) bool { return read.Err == quorum.ErrDeferred })
-		if len(done) == 0 || len(done) > serve.MaxAnswerBytes>>20 {
+		if len(done) == 0 || len(done) > knobs.Default().AnswerBytes>>20 {
 			t.Errorf("%d reads were not deferred", len(done))
 		}
 		for _, read := range done {

@@ -33,6 +33,7 @@ const (
 
 // Probes is what the probes of a node's clients share. The zero value is ready for use.
 type Probes struct {
+	disabled  bool // no probe replaces a command
 	empty     emptyKeys
 	consumers consumerRuns
 
@@ -189,7 +190,7 @@ func (w *Waiter) mustRun() bool {
 // probeIDs returns the cache keys of the client's keys; nil if probes may not replace its
 // command.
 func (w *Waiter) probeIDs(p *Pipeline) []command.ProbeID {
-	if t := w.wait.Timeout; t > 0 && t < minProbedWait || w.wait.Claims() || !p.Env.Upgraded(peer.VersionProbes) {
+	if t := w.wait.Timeout; t > 0 && t < minProbedWait || w.wait.Claims() || !p.Env.Upgraded(peer.VersionProbes) || w.queues.Probes().disabled {
 		return nil
 	}
 	questions := make([]command.ProbeID, w.wait.Keys())

@@ -60,7 +60,7 @@
 //	unconfirmed                the one-phase commits that no second node holds yet
 //	pin                        the keys whose tombstones must stay, as an old copy may exist
 //	damage, disktime, panics   corrupt rows, disk latency, containment of panics
-//	knobs                      the thresholds for large cells, which the simulation shrinks
+//	knobs                      the thresholds and fast paths that the simulation varies
 //
 // # Hints
 //

@@ -13,7 +13,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/replica/collection"
-	"github.com/dynaring/dynaring/replica/collection/rank"
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
@@ -27,7 +27,7 @@ const expiryEpoch = 1_000_000 // Unix ms at which the clocks of these tests star
 func manualClock() (Options, *atomic.Int64) {
 	now := new(atomic.Int64)
 	now.Store(expiryEpoch)
-	return Options{Lanes: 1, MinTableBytes: 1, Now: func() time.Time { return time.UnixMilli(now.Load()) }}, now
+	return Options{Lanes: 1, Knobs: tablesFrom(1), Now: func() time.Time { return time.UnixMilli(now.Load()) }}, now
 }
 
 // changeFields returns the write that makes a change to each of n fields, from the field with the
@@ -213,7 +213,7 @@ func (c *countedRows) Walk(from, to []byte, back bool, fn storage.Visit) error {
 
 func (g *rig) countingLoader(k wire.Key, head *version.Cell) (*collection.Loader, *countedRows) {
 	row, rows := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key), &countedRows{StoredRows: collection.StoredRows{From: g.store}}
-	return &collection.Loader{Row: row, Head: head, Stored: head, Rows: rows, Indexes: &g.indexes, Now: g.now()}, rows
+	return &collection.Loader{Row: row, Head: head, Stored: head, Rows: rows, Indexes: &g.indexes, Knobs: &g.Knobs, Now: g.now()}, rows
 }
 
 // loadCounting returns a key's head with a projection loaded, and how many rows were walked for that.
@@ -235,7 +235,8 @@ func (g *rig) loadCounting(k wire.Key, p version.Projection) (*version.Cell, int
 func TestCostOfExpiredFields(t *testing.T) {
 	testenv.Medium(t)
 	t.Parallel()
-	const fields, most = 20_000, 2 * (rank.MarkSpacing + 1)
+	const fields = 20_000
+	most := 2 * (knobs.Default().MarkSpacing + 1)
 	for name, step := range map[string]int64{"one by one": 1, "at once": 0} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -278,7 +279,7 @@ func TestCostOfExpiredFields(t *testing.T) {
 // A count that is cut short leaves its progress in the rank index, where any other reader finds it.
 func TestCountsShareTheirWalk(t *testing.T) {
 	t.Parallel()
-	const fields, step = 10_000, rank.MaxCachedBlock
+	const fields, step = 10_000, 2048
 	o, now := manualClock()
 	g, k := startRig(t, storage.Options{}, o), keyOf(1)
 	defer g.close()
@@ -291,7 +292,7 @@ func TestCountsShareTheirWalk(t *testing.T) {
 		l, rows := g.countingLoader(k, head)
 		l.MaxCounted = step
 		got, err := l.Load(counted)
-		if rows.n > step+rank.MarkSpacing+1 {
+		if rows.n > step+g.Knobs.MarkSpacing+1 {
 			t.Fatalf("a step of %d reads %d rows", step, rows.n)
 		}
 		if errors.Is(err, collection.ErrPartlyCounted) {

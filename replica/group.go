@@ -84,7 +84,7 @@ func (g *group) begin() {
 
 // maxReusedRows is the most rows of an ordinary group: a write to a large collection has
 // several.
-const maxReusedRows = 4 * maxGroupOps
+const maxReusedRows = 1024
 
 func (g *group) reset() {
 	if len(g.pending) > maxReusedRows {

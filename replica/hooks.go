@@ -42,6 +42,9 @@ func (g *group) notifySlots() {
 	}
 }
 
+// maxNotifiedChanges bounds the ingested rows in one call of a hook.
+const maxNotifiedChanges = 256
+
 // notifyIngested calls both hooks for rows that were ingested as tables.
 func (h *hooks) notifyIngested(all []*ingestJob) {
 	if fn := h.onSlot.Load(); fn != nil {
@@ -56,7 +59,7 @@ func (h *hooks) notifyIngested(all []*ingestJob) {
 		if key, ok := keyOfRow(in.key.Row); ok {
 			n.Changes = append(n.Changes, wire.Change{Key: key, End: in.End()})
 		}
-		if len(n.Changes) == maxGroupOps {
+		if len(n.Changes) == maxNotifiedChanges {
 			(*fn)(&n)
 			n.Changes = n.Changes[:0]
 		}

@@ -14,7 +14,7 @@ import (
 // The slot hook is called for every stored row, from any source, once readers see the row.
 func TestSlotHook(t *testing.T) {
 	t.Parallel()
-	g := startRig(t, storage.Options{}, Options{Lanes: 2, MinTableBytes: 1})
+	g := startRig(t, storage.Options{}, Options{Lanes: 2, Knobs: tablesFrom(1)})
 	defer g.close()
 	var mu sync.Mutex
 	var heard []uint16
@@ -67,7 +67,7 @@ func TestSlotHook(t *testing.T) {
 func TestChangeHook(t *testing.T) {
 	t.Parallel()
 	for _, mode := range []storage.Durability{storage.Interval, storage.One, storage.Always} {
-		g := startRig(t, storage.Options{Durability: mode}, Options{Lanes: 1, MinTableBytes: 1})
+		g := startRig(t, storage.Options{Durability: mode}, Options{Lanes: 1, Knobs: tablesFrom(1)})
 		news, heard := make(chan wire.ChangeBatch, 10), make(chan struct{})
 		g.OnChanges(func(n *wire.ChangeBatch) <-chan struct{} {
 			n = &wire.ChangeBatch{Changes: slices.Clone(n.Changes)}

@@ -33,9 +33,6 @@ import (
 // time would gain nothing, because the store delays all commits while it ingests.
 
 const (
-	// DefaultMinTableBytes is the size below which rows are merged rather than ingested.
-	// Ingesting a table costs a file and several syncs.
-	DefaultMinTableBytes = 256 << 10
 	// maxBuilds is how often a table is built before its rows are merged after all.
 	maxBuilds = 3
 	// yieldEvery is after how many rows a build lets the goroutines that serve clients run.
@@ -84,7 +81,7 @@ func (r *Replica) Ingest(p *wire.Rows, read time.Time) error {
 			return err
 		}
 		merge = append(merge, known...)
-		if built == maxBuilds || bytesOf(rows) < r.ingester.minTable {
+		if built == maxBuilds || bytesOf(rows) < r.Knobs.TableBytes {
 			merge, rows = append(merge, rows...), nil
 			break
 		}
@@ -180,7 +177,7 @@ func (ig *ingester) buildTable(t *ingestJob) error {
 // mergeRows merges rows through the lanes, in small batches so that clients' writes do not wait
 // long.
 func (ig *ingester) mergeRows(rows []incomingRow, read time.Time) error {
-	for some := range slices.Chunk(rows, maxGroupOps) {
+	for some := range slices.Chunk(rows, ig.r.Knobs.GroupOps) {
 		if err := ig.mergeBatch(some, read); err != nil {
 			return err
 		}
@@ -204,9 +201,8 @@ func (ig *ingester) mergeBatch(rows []incomingRow, read time.Time) error {
 
 // ingester builds tables and links them into the store.
 type ingester struct {
-	r        *Replica
-	minTable int           // Options.MinTableBytes
-	cells    atomic.Uint64 // ingested so far
+	r     *Replica
+	cells atomic.Uint64 // ingested so far
 
 	mu      sync.Mutex
 	waiting []*ingestJob

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -14,6 +15,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs/errorfs"
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/replica/scan"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -90,7 +92,7 @@ func TestIngestMerges(t *testing.T) {
 		}
 		fs := vfs.NewMem()
 		g := startRig(t, storage.Options{FS: fs}, Options{
-			Lanes: rapid.IntRange(1, 3).Draw(t, "lanes"), MinTableBytes: 1,
+			Lanes: rapid.IntRange(1, 3).Draw(t, "lanes"), Knobs: tablesFrom(1),
 			CacheBytes: rapid.SampledFrom([]int64{-1, 64 << 10, 4 << 20}).Draw(t, "cache"),
 		})
 		want := slices.Clone(o.cells)
@@ -213,7 +215,7 @@ func TestIngestRefusesStaleRows(t *testing.T) {
 	_, p := taken(t, 50, 10)
 	synctest.Test(t, func(t *testing.T) {
 		for _, least := range []int{1, 1 << 20} {
-			g := startRig(t, storage.Options{}, Options{MinTableBytes: least})
+			g := startRig(t, storage.Options{}, Options{Knobs: tablesFrom(least)})
 			read := time.Now()
 			time.Sleep(wire.OpLifetime + time.Millisecond)
 			if err := g.Ingest(p, read); !errors.Is(err, ErrStale) {
@@ -230,7 +232,7 @@ func TestIngestRefusesStaleRows(t *testing.T) {
 // TestIngestVerifiesChecksums: a row that differs from what its source had is refused.
 func TestIngestVerifiesChecksums(t *testing.T) {
 	t.Parallel()
-	g := startRig(t, storage.Options{}, Options{MinTableBytes: 1})
+	g := startRig(t, storage.Options{}, Options{Knobs: tablesFrom(1)})
 	defer g.close()
 	for at := range 40 {
 		_, p := taken(t, 1, 20)
@@ -265,7 +267,7 @@ func TestCrashDuringIngest(t *testing.T) {
 			}
 			return nil
 		}))
-		g := startRig(t, storage.Options{FS: fs, Durability: mode}, Options{Lanes: 2, MinTableBytes: 1})
+		g := startRig(t, storage.Options{FS: fs, Durability: mode}, Options{Lanes: 2, Knobs: tablesFrom(1)})
 		var work sync.WaitGroup
 		for _, part := range [][2]int{{0, 50}, {50, 120}, {120, 200}} {
 			work.Go(func() {
@@ -309,4 +311,11 @@ func TestCrashDuringIngest(t *testing.T) {
 			g.close() // close checks the leaves
 		}
 	})
+}
+
+// tablesFrom returns knobs with which rows are ingested from a size on; 0: from the usual one.
+func tablesFrom(bytes int) knobs.Knobs {
+	k := knobs.Default()
+	k.TableBytes = cmp.Or(bytes, k.TableBytes)
+	return k
 }

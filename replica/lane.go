@@ -40,7 +40,7 @@ func (l *lane) run() {
 	var others peer.Yielder
 	for l.queue.wait() {
 		others.Yield()
-		l.process(l.queue.popGroup(l.spareSlice()))
+		l.process(l.queue.popGroup(l.spareSlice(), l.r.Knobs.GroupOps))
 		l.runDeferred()
 	}
 	l.locks.bulkSteps.Wait()

@@ -63,7 +63,7 @@ func (g *group) loaderFor(p *pending, head *version.Cell) *collection.Loader {
 	g.loaderRows = groupRows{g, p.slot}
 	g.loader = collection.Loader{
 		Row: p.key.Row, Head: head, Stored: p.stored, Rows: &g.loaderRows, Changes: p.changesTo(head),
-		Indexes: &g.r.indexes, Bookmarks: &g.bookmarks, Now: g.now, ForWrite: true,
+		Indexes: &g.r.indexes, Knobs: &g.r.Knobs, Bookmarks: &g.bookmarks, Now: g.now, ForWrite: true,
 	}
 	return &g.loader
 }

@@ -13,7 +13,6 @@ import (
 
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/collection"
-	"github.com/dynaring/dynaring/replica/collection/rank"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
@@ -216,7 +215,7 @@ func TestMiddleOfLongList(t *testing.T) {
 	}
 	row := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)
 	from, before, ok := g.indexes.Ranks().SeekRank(collection.RowPrefix(row, head.RowSet), head.Digest(), n/2)
-	if !ok || from == nil || n/2-before > 4*rank.MarkSpacing {
+	if !ok || from == nil || n/2-before > 4*g.Knobs.MarkSpacing {
 		t.Errorf("to element %d one would have to walk from element %d (%v)", n/2, before, ok)
 	}
 }

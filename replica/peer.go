@@ -48,7 +48,7 @@ func (r forPeers) ApplyForPeer(cells []wire.KeyedCell, owner string, ignoreHintL
 	switch w, err := r.prepareApply(b); {
 	case err != nil:
 		reply.Fail(err)
-	case b.owner == nil && AnyStaged(b.Cells):
+	case b.owner == nil && r.AnyStaged(b.Cells):
 		r.stager.apply(b, w)
 	default:
 		r.submitAsync(w, &b.batchRows)

@@ -13,7 +13,6 @@ const (
 	maxQueueOps   = 16 << 10
 	maxQueueBytes = 64 << 20
 	// A group is the work of one storage batch. Larger groups would only add latency.
-	maxGroupOps   = 256
 	maxGroupBytes = 4 << 20
 )
 
@@ -79,11 +78,11 @@ func (q *queue) wait() bool {
 }
 
 // popGroup moves the next group of work to dst, which is empty.
-func (q *queue) popGroup(dst []work) []work {
+func (q *queue) popGroup(dst []work, maxOps int) []work {
 	q.mu.Lock()
 	defer q.mu.Unlock()
 	n, ops, bytes := 0, 0, 0
-	for n < len(q.works) && ops < maxGroupOps && bytes < maxGroupBytes {
+	for n < len(q.works) && ops < maxOps && bytes < maxGroupBytes {
 		ops += q.works[n].ops
 		bytes += q.works[n].bytes
 		n++

@@ -260,7 +260,7 @@ func (r *Reader) readRow(key cache.Key) (cache.Content, error) {
 		mark = inferHighWater(r.store, row, cell)
 	}
 	if cell.HasEnds() {
-		l := collection.Loader{Row: row, Head: cell, Rows: collection.StoredRows{From: r.store}}
+		l := collection.Loader{Row: row, Head: cell, Rows: collection.StoredRows{From: r.store}, Knobs: r.collections.Knobs}
 		cell, err = l.FillEnds(version.EndCacheLen)
 		r.damage.Note(err)
 	}

@@ -61,12 +61,9 @@ type Options struct {
 	IsOnlyCopy func() bool
 	// Pace is called before each read for other nodes' background work, with the number of
 	// bytes read before, and may wait. nil: such reads never wait.
-	Pace func(ctx context.Context, bytes int) error
-	// MinTableBytes is the size below which another replica's rows are merged rather than
-	// ingested. 0: DefaultMinTableBytes.
-	MinTableBytes int
-	Knobs         knobs.Knobs  // zero: the defaults
-	Logger        *slog.Logger // nil: discard
+	Pace   func(ctx context.Context, bytes int) error
+	Knobs  knobs.Knobs  // zero: the defaults
+	Logger *slog.Logger // nil: discard
 	// Panics contains the panics of updates, and of reads for other nodes; nil: they end the process.
 	Panics *panics.Guard
 }
@@ -151,20 +148,24 @@ func New(o Options) *Replica {
 	if o.Now != nil {
 		r.now = func() int64 { return o.Now().UnixMilli() }
 	}
-	r.stager, r.recent.MinBytes = stager{r}, r.Knobs.RecentBytes
-	r.ingester = ingester{r: r, minTable: cmp.Or(o.MinTableBytes, DefaultMinTableBytes)}
+	r.stager, r.ingester = stager{r}, ingester{r: r}
+	r.recent.MinBytes, r.recent.MaxBytes = r.Knobs.RecentBytes, r.Knobs.RecentLogBytes
+	r.indexes.Ranks().MarkSpacing = r.Knobs.MarkSpacing
 	r.prefetchLimit = prefetchLimit(cmp.Or(o.CacheBytes, cache.DefaultBytes))
-	r.collections = &collection.Reader{Store: o.Store, Cache: rowCache{&r.Reader}, Indexes: &r.indexes, Damage: r.damage, Now: func() int64 { return r.now() }}
+	r.collections = &collection.Reader{
+		Store: o.Store, Cache: rowCache{&r.Reader}, Indexes: &r.indexes, Damage: r.damage, Knobs: &r.Knobs,
+		Now: func() int64 { return r.now() },
+	}
 	inLane := func(slot uint16, do func() error) error { return r.inLane(slot, func(*lane) error { return do() }) }
 	maintainer, err := merkle.Open(context.Background(), merkle.Options{
 		Store: o.Store, Lanes: o.Lanes, Now: r.now, Damaged: r.damage.Note, Log: o.Logger,
 		InLane: inLane,
 	})
 	r.maintainer, r.Tree, r.tree = maintainer, maintainer.Tree, maintainer.Tree
-	r.Scanner = scan.New(r.Tree, r.collections, r.Knobs)
+	r.Scanner = scan.New(r.Tree, r.collections)
 	r.server = serve.New(serve.Options{
 		Replica: forPeers{r}, Store: o.Store, Tree: r.Tree, Scanner: r.Scanner, ErrorCode: errorCode,
-		Unconfirmed: &r.Unconfirmed, Pace: o.Pace, Log: o.Logger, Panics: o.Panics, FieldsPageBytes: r.Knobs.FieldsPageBytes,
+		Unconfirmed: &r.Unconfirmed, Pace: o.Pace, Log: o.Logger, Panics: o.Panics, Knobs: &r.Knobs,
 	})
 	r.bigKeys = bigkeys.New(bigkeys.Options{Store: o.Store, Head: r.Head, Throttle: r.server.Throttle, Now: r.now, Log: o.Logger})
 	for i := range o.Lanes {
@@ -177,7 +178,7 @@ func New(o Options) *Replica {
 	var expiringErr, filterErr error
 	r.expiring, expiringErr = expiring.Open(o.Store)
 	r.filters, filterErr = filter.New(filter.Options{
-		Store: o.Store, Key: r.cache.Key, InLane: inLane, Throttle: r.server.Throttle, Log: o.Logger,
+		Store: o.Store, Key: r.cache.Key, InLane: inLane, Throttle: r.server.Throttle, Log: o.Logger, Disabled: r.Knobs.NoFilters,
 		Cells: func(slot uint16) int { return int(r.Slot(slot).Cells) },
 	})
 	if err = errors.Join(err, failed, expiringErr, filterErr, deleteLegacyHeadlessRows(o.Store), r.records.load(), r.stager.deleteLeftovers()); err != nil {
@@ -227,7 +228,7 @@ func (r *Replica) refuseAll() {
 	r.server.Close()
 	for _, l := range r.lanes {
 		l.queue.close()
-		for works := l.queue.popGroup(nil); len(works) > 0; works = l.queue.popGroup(nil) {
+		for works := l.queue.popGroup(nil, r.Knobs.GroupOps); len(works) > 0; works = l.queue.popGroup(nil, r.Knobs.GroupOps) {
 			l.refuse(works, r.initErr)
 		}
 	}

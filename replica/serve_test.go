@@ -14,7 +14,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
@@ -146,7 +145,7 @@ func TestServeDefersFullAnswer(t *testing.T) {
 	defer g.close()
 	const n = 5
 	asks := make([]wire.Query, n)
-	value := strings.Repeat("x", serve.MaxAnswerBytes/3)
+	value := strings.Repeat("x", g.Knobs.AnswerBytes/3)
 	for i := range asks {
 		asks[i].Key = keyOf(i)
 		if _, err := g.update(put(keyOf(i), value)); err != nil {

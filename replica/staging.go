@@ -22,12 +22,8 @@ import (
 // deleted together with the write of the head, or with the rows. So a start can delete whatever a
 // crash has left staged.
 
-const (
-	// stagedFields is the number of fields from which a collection is staged.
-	stagedFields = 16 << 10
-	// stagedPrefix begins the names of markers. A marker's value is the collection's row.
-	stagedPrefix = "staged/"
-)
+// stagedPrefix begins the names of markers. A marker's value is the collection's row.
+const stagedPrefix = "staged/"
 
 // staged is a collection whose rows are in the store, and whose head is not.
 type staged struct {
@@ -39,14 +35,14 @@ type staged struct {
 	adopted bool // the head is stored; the lane sets this before it answers
 }
 
-func needsStaging(c *version.Cell) bool {
-	return c.NumFields() >= stagedFields && !c.IsDelta && c.CanSplit()
+func (r *Replica) needsStaging(c *version.Cell) bool {
+	return c.NumFields() >= r.Knobs.StagedFields && !c.IsDelta && c.CanSplit()
 }
 
 // AnyStaged reports whether replicas stage one of the cells. Storing such a cell takes seconds, but
 // holds up no other key.
-func AnyStaged(cells []wire.KeyedCell) bool {
-	return slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool { return needsStaging(kc.Cell) })
+func (r *Replica) AnyStaged(cells []wire.KeyedCell) bool {
+	return slices.ContainsFunc(cells, func(kc wire.KeyedCell) bool { return r.needsStaging(kc.Cell) })
 }
 
 // stager stages collections for a replica.
@@ -74,7 +70,7 @@ func (st stager) withStaged(cells []wire.KeyedCell, store func([]*staged)) {
 	r := st.r
 	var all []*staged
 	for _, kc := range cells {
-		if !needsStaging(kc.Cell) {
+		if !r.needsStaging(kc.Cell) {
 			continue
 		}
 		row := rowkey.AppendCell(nil, kc.Key.Slot, kc.Key.DB, kc.Key.Key)

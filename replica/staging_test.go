@@ -8,7 +8,6 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynaring/dynaring/replica/pin"
-	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
@@ -49,7 +48,7 @@ func TestStaging(t *testing.T) {
 	defer g.close()
 	k, other := keyOf(1), newForeign(7, 0)
 	for round := range 2 {
-		set := addMembers(k, stagedFields)
+		set := addMembers(k, g.Knobs.StagedFields)
 		changeOf(set).Edit.Replace = true
 		cells := []wire.KeyedCell{other.edit(t, set), other.edit(t, setScore(k, 5, -1)), other.edit(t, setScore(k, 6, 1))}
 		for range 1 + round {
@@ -60,7 +59,7 @@ func TestStaging(t *testing.T) {
 		if g.get(k).Digest() != other.cell.Digest() {
 			t.Fatal("the replicas differ")
 		}
-		if rows, markers := g.leftovers(k); rows != 2*(stagedFields-1) || markers != 0 {
+		if rows, markers := g.leftovers(k); rows != 2*(g.Knobs.StagedFields-1) || markers != 0 {
 			t.Fatalf("round %d: %d rows and %d markers", round, rows, markers)
 		}
 		a := &asked{Projection: version.Projection{Ranks: []version.Ranks{{From: 0, To: 3}}, RankOf: []byte("77")}}
@@ -82,8 +81,8 @@ func TestStagedRowsAreNotLeftBehind(t *testing.T) {
 	defer g.close()
 	k := keyOf(1)
 	var crashed vfs.FS
-	g.stager.withStaged([]wire.KeyedCell{newForeign(7, 0).edit(t, addMembers(k, stagedFields))}, func([]*staged) {
-		if rows, markers := g.leftovers(k); rows != 2*stagedFields || markers != 1 || g.get(k) != nil {
+	g.stager.withStaged([]wire.KeyedCell{newForeign(7, 0).edit(t, addMembers(k, g.Knobs.StagedFields))}, func([]*staged) {
+		if rows, markers := g.leftovers(k); rows != 2*g.Knobs.StagedFields || markers != 1 || g.get(k) != nil {
 			t.Errorf("%d rows are staged with %d markers, and the key is %v", rows, markers, g.get(k))
 		}
 		crashed = fs.CrashClone(vfs.CrashCloneCfg{})
@@ -104,7 +103,7 @@ func TestLargeMessage(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
 	defer g.close()
 	k := keyOf(1)
-	cells := []wire.KeyedCell{{Key: k, Cell: newCell(t, strings.Repeat("x", serve.LargeMessage))}}
+	cells := []wire.KeyedCell{{Key: k, Cell: newCell(t, strings.Repeat("x", g.Knobs.OffloadBytes))}}
 	old := newAnswers()
 	if g.Serve(peer.KindApply, wire.AppendApply(nil, cells), 1, old); (<-old.ch).code != peer.CodeStale || g.get(k) != nil {
 		t.Error("an old message is accepted")

@@ -55,7 +55,7 @@ func (r *Replica) Apply(b *ApplyBatch) {
 		b.end(err)
 		return
 	}
-	if b.owner == nil && AnyStaged(b.Cells) {
+	if b.owner == nil && r.AnyStaged(b.Cells) {
 		r.stager.apply(b, w)
 		return
 	}
@@ -296,7 +296,6 @@ func (r *Replica) PauseLanes(ctx context.Context) error {
 func visitLanes(ctx context.Context, lanes []*lane, push func(*queue, work) bool, stay func()) error {
 	arrived := make(chan error, len(lanes))
 	visit := work{
-		ops: maxGroupOps, // it ends its group, so that later work reads the clock after the visit
 		visit: func(_ *lane, err error) {
 			if arrived <- err; err == nil {
 				stay()
@@ -304,6 +303,7 @@ func visitLanes(ctx context.Context, lanes []*lane, push func(*queue, work) bool
 		},
 	}
 	for _, l := range lanes {
+		visit.ops = l.r.Knobs.GroupOps // it ends its group, so that later work reads the clock after the visit
 		if !push(&l.queue, visit) {
 			return ErrClosed
 		}

@@ -87,7 +87,7 @@ func (t *Txn) Commit(applied func(), durable func(error)) {
 	b.left.Store(int32(w.ops))
 	var bulk []wire.KeyedCell
 	for i := range b.writes {
-		if u := &b.writes[i]; needsStaging(u.Delta) {
+		if u := &b.writes[i]; t.r.needsStaging(u.Delta) {
 			bulk = append(bulk, wire.KeyedCell{Key: u.Key, Cell: u.Delta})
 		}
 	}

@@ -15,10 +15,11 @@ import (
 // file as garbage. Pebble frees it by a blob rewrite, which copies the live values of one file.
 // Wherever the store accounts for the space of its tables, their blob files are included.
 
+// DefaultBlobBytes is the default of Options.BlobBytes. For smaller values, reading a second block costs
+// more than their compactions save.
+const DefaultBlobBytes = 4 << 10
+
 const (
-	// minBlobBytes is the size from which a value is separated. For smaller values, reading a
-	// second block costs more than their compactions save.
-	minBlobBytes = 4 << 10
 	// maxBlobDepth bounds the blob files whose values interleave in one table: beyond it a
 	// compaction copies the values. That keeps the files few, and scans sequential.
 	maxBlobDepth = 40
@@ -37,7 +38,7 @@ const (
 func (s *Store) separationPolicy() pebble.ValueSeparationPolicy {
 	p := pebble.ValueSeparationPolicy{
 		Enabled:               s.Format() >= formatBlobs,
-		MinimumSize:           minBlobBytes,
+		MinimumSize:           s.blobBytes,
 		MaxBlobReferenceDepth: maxBlobDepth,
 		TargetGarbageRatio:    blobGarbage,
 	}

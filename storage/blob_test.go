@@ -24,7 +24,7 @@ const blobKeys = 24
 
 // blobValue is the value of a key in a round of writes. It does not compress.
 func blobValue(key, round int) string {
-	value := make([]byte, minBlobBytes+key*997)
+	value := make([]byte, DefaultBlobBytes+key*997)
 	rand.NewChaCha8([32]byte{byte(key), byte(round)}).Read(value)
 	return string(value)
 }
@@ -97,7 +97,7 @@ func TestBlobFilesAreCounted(t *testing.T) {
 	putBlobs(t, s, 1, 0)
 	flushed := s.Budget().TableBytes
 	s.measureTables()
-	if measured := s.Budget().TableBytes; measured != flushed || measured < blobKeys*minBlobBytes || s.Metrics().DiskBytes < uint64(measured) {
+	if measured := s.Budget().TableBytes; measured != flushed || measured < blobKeys*DefaultBlobBytes || s.Metrics().DiskBytes < uint64(measured) {
 		t.Errorf("%d bytes flushed, %d measured, %d on disk", flushed, measured, s.Metrics().DiskBytes)
 	}
 }
@@ -120,7 +120,7 @@ func TestDiskBytesAfterRestart(t *testing.T) {
 					want += info.Size()
 				}
 			}
-			if got := s.Metrics().DiskBytes; abs(int64(got)-want) > 2*minBlobBytes {
+			if got := s.Metrics().DiskBytes; abs(int64(got)-want) > 2*DefaultBlobBytes {
 				t.Errorf("%s: %d bytes on disk, and the files have %d", when, got, want)
 			}
 		}

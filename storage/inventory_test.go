@@ -37,7 +37,7 @@ func openOnDisk(t *testing.T) (s *Store, dir string) {
 	o.Dir = filepath.Join(t.TempDir(), "data")
 	s = open(t, o)
 	put(t, s, "in a table", "v", true)
-	put(t, s, "in a blob file", strings.Repeat("v", minBlobBytes), true)
+	put(t, s, "in a blob file", strings.Repeat("v", DefaultBlobBytes), true)
 	closeStore(t, s)
 	s = open(t, o)
 	t.Cleanup(func() { s.Close() })

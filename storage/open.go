@@ -140,8 +140,12 @@ func (s *Store) openPebble(o Options, lock *pebble.Lock) (err error) {
 
 // openDB opens the database, with a write-back buffer in front of it.
 func (s *Store) openDB(po *pebble.Options) (err error) {
+	drainBytes := int(po.MemTableSize / drainsPerMemTable)
+	if s.noWriteBack {
+		drainBytes = 0 // no batch fits
+	}
 	if s.db, err = pebble.Open(s.dir, po); err == nil {
-		s.buffer = writeback.New(s.db, int(po.MemTableSize/drainsPerMemTable))
+		s.buffer = writeback.New(s.db, drainBytes)
 	}
 	return err
 }

@@ -47,6 +47,8 @@ type Options struct {
 	CacheBytes    int64 // blocks read from tables; 0: 64 MiB
 	Tables        int   // sstables and blob files that may be open at a time; 0: 1000
 	MemTableBytes int64 // the size of each of up to memTables memtables; 0: 16 MiB
+	BlobBytes     int   // the size from which a value goes to a blob file; 0: DefaultBlobBytes
+	NoWriteBack   bool  // every batch bypasses the write-back buffer
 
 	// Reclaim is about how long after a mass deletion the store begins to free its space
 	// (vacuum.go); 0: only when enough else is written, or the disk is full.
@@ -101,6 +103,9 @@ func (o Options) withDefaults() (Options, error) {
 	o.Dir = o.FS.PathJoin(o.Dir) // cleaned, as Pebble will spell it
 	if o.CacheBytes <= 0 {
 		o.CacheBytes = defaultCacheBytes
+	}
+	if o.BlobBytes <= 0 {
+		o.BlobBytes = DefaultBlobBytes
 	}
 	if o.Tables <= 0 {
 		o.Tables = defaultTables

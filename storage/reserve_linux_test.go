@@ -196,7 +196,7 @@ func TestWritesStopAtTheWorkingSpace(t *testing.T) {
 func TestFullDiskIsEmptied(t *testing.T) {
 	testenv.Medium(t)
 	t.Parallel()
-	const inTables, inBlobFiles = minBlobBytes - 100, 10_000
+	const inTables, inBlobFiles = DefaultBlobBytes - 100, 10_000
 	for _, c := range []struct {
 		others bool
 		large  int

@@ -32,6 +32,8 @@ type Store struct {
 	logger       *slog.Logger
 	durability   Durability
 	reclaimAfter time.Duration // Options.Reclaim
+	blobBytes    int
+	noWriteBack  bool
 
 	db     *pebble.DB
 	buffer *writeback.Buffer // in front of db: see drain
@@ -70,6 +72,7 @@ type Store struct {
 // newStore returns a store that is not open yet.
 func newStore(o Options) *Store {
 	s := &Store{dir: o.Dir, fs: o.FS, logger: o.Logger, durability: o.Durability, newActor: o.NewActor, reclaimAfter: o.Reclaim}
+	s.blobBytes, s.noWriteBack = o.BlobBytes, o.NoWriteBack
 	s.fault.dir, s.fault.logger, s.fault.onFatal = o.Dir, o.Logger, o.OnFatal
 	s.files = inventory.New(o.FS, o.Dir, isVital)
 	s.fault.files = s.files

@@ -26,7 +26,7 @@ const rigBytes = 4 << 20
 
 // withVacuumRigs runs a test with values that stay in tables, and with values in blob files.
 func withVacuumRigs(t *testing.T, test func(t *testing.T, r *vacuumRig)) {
-	for _, value := range []int{minBlobBytes / 2, minBlobBytes} {
+	for _, value := range []int{DefaultBlobBytes / 2, DefaultBlobBytes} {
 		t.Run(fmt.Sprint("bytes=", value), func(t *testing.T) { test(t, newVacuumRig(t, value)) })
 	}
 }

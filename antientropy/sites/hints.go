@@ -168,7 +168,7 @@ func (s *Sites) deliverHints(site string, to *ring.Ring, pages []wire.Page, read
 			go func() {
 				err := s.handoffJob(site).RecordSlots(antientropy.SlotsOf(m.cells), <-answer)
 				if err != nil { // a large value may never be in time, and the exchange has it pulled
-					m.cells = slices.DeleteFunc(m.cells, func(kc wire.KeyedCell) bool { return bytesOf(kc) < largeBytes })
+					m.cells = slices.DeleteFunc(m.cells, func(kc wire.KeyedCell) bool { return bytesOf(kc) < s.opts.Replica.Knobs.FrameBytes })
 				}
 				results <- errors.Join(err, drop(m.cells))
 			}()

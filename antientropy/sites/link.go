@@ -25,9 +25,6 @@ const (
 	messageBytes = 256 << 10
 	// shipTimeout is how long a site may take to acknowledge a message. Then its cells become hints.
 	shipTimeout = 2 * time.Second
-	// largeBytes is the size from which a message gets all the time that it may take, and the bulk connection,
-	// where it holds up no small writes and no survey.
-	largeBytes = 1 << 20
 	// maxHeldBytes bounds the cells that the link holds in memory. Further ones are left to the exchange.
 	maxHeldBytes = 64 << 20
 	// cellOverhead is about the memory that a cell takes besides its key and its bytes.
@@ -169,7 +166,7 @@ func (l *link) sendQueue() {
 	for _, p := range packers {
 		for _, m := range p.messages {
 			class, until := peer.Bulk, m.made.Add(wire.OpLifetime)
-			if m.bytes < largeBytes {
+			if m.bytes < l.replica.Knobs.FrameBytes { // a larger one would hold up small writes and surveys
 				class, until = peer.Foreground, route.Earlier(until, time.Now().Add(shipTimeout))
 			}
 			m.send(&l.mesh.Peers, class, until, func(err error) { l.answered(m, err) })

@@ -113,7 +113,7 @@ func (rl *relay) store(ctx context.Context, arrivals []arrival) {
 		a.cells, a.err = wire.DecodeApply(a.body)
 		all, bytes = append(all, a.cells...), bytes+len(a.body)
 	}
-	if quorum.TakesLong(all, bytes) {
+	if rl.quorums.TakesLong(all, bytes) {
 		defer rl.replica.PinKeys(pin.KeysOf(all))()
 	}
 	var fresh []*peer.Request

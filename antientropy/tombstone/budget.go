@@ -23,12 +23,12 @@ type scanSchedule struct {
 }
 
 // scheduleFor returns the schedule of a store with the given budget.
-func scheduleFor(b storage.Budget) scanSchedule {
+func scheduleFor(b storage.Budget, patience time.Duration) scanSchedule {
 	if b.Tight() {
 		return scanSchedule{patience: SafetyDelay}
 	}
 	rest := time.Duration(b.TableBytes/sweepRate) * time.Second
-	return scanSchedule{rest: min(rest, maxExpiryWait), patience: scanPatience}
+	return scanSchedule{rest: min(rest, maxExpiryWait), patience: patience}
 }
 
 // budgetLimiter paces collection unless the budget is tight. Clients that cause tombstones faster

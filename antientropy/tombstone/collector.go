@@ -45,8 +45,7 @@ const (
 	callLimit = 5 * time.Second
 	// collectPoll is how often a Collector checks for work.
 	collectPoll = 500 * time.Millisecond
-	// BatchCells and batchBytes bound the candidates of one confirmation.
-	BatchCells = 1024
+	// Knobs.CollectCells and batchBytes bound the candidates of one confirmation.
 	batchBytes = 1 << 20
 	// remoteBatches is how many batches share a confirmation that has to wait for another site.
 	remoteBatches = 8

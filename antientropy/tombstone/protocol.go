@@ -66,7 +66,7 @@ func forEachNode(nodes iter.Seq[string], do func(node string) error) error {
 // Several batches are in flight at once.
 func (c *Collector) confirmCandidates(ctx context.Context, v *gossip.View, cells []candidate) (confirmation, error) {
 	all := confirmation{make([]verdict, len(cells)), make([]refusal, len(cells))}
-	err := inBatches(cells, func(at int, batch []candidate) error {
+	err := c.inBatches(cells, func(at int, batch []candidate) error {
 		conf, err := c.confirmBatch(ctx, v, batch)
 		copy(all.verdicts[at:], conf.verdicts)
 		copy(all.refusals[at:], conf.refusals)
@@ -76,10 +76,11 @@ func (c *Collector) confirmCandidates(ctx context.Context, v *gossip.View, cells
 }
 
 // inBatches calls do for each batch of cells concurrently, with the index of its first cell.
-func inBatches(cells []candidate, do func(at int, batch []candidate) error) error {
+func (c *Collector) inBatches(cells []candidate, do func(at int, batch []candidate) error) error {
 	var batches errgroup.Group
-	for at := 0; at < len(cells); at += BatchCells {
-		batches.Go(func() error { return do(at, cells[at:min(at+BatchCells, len(cells))]) })
+	size := c.store.Knobs.CollectCells
+	for at := 0; at < len(cells); at += size {
+		batches.Go(func() error { return do(at, cells[at:min(at+size, len(cells))]) })
 	}
 	return batches.Wait()
 }
@@ -142,7 +143,7 @@ func (c *Collector) dropOnOwners(ctx context.Context, r *ring.Ring, cells []cand
 		}
 	}
 	failed := forEachNode(maps.Keys(byOwner), func(owner string) error {
-		if err := inBatches(byOwner[owner], func(_ int, batch []candidate) error { return c.dropAt(ctx, owner, batch) }); err != nil {
+		if err := c.inBatches(byOwner[owner], func(_ int, batch []candidate) error { return c.dropAt(ctx, owner, batch) }); err != nil {
 			return fmt.Errorf("does not collect: %w", err)
 		}
 		return nil

@@ -17,13 +17,11 @@ import (
 )
 
 const (
-	// A slot that changed is scanned once it has been quiet for scanQuiet, or after scanPatience
-	// if it never is.
-	scanQuiet    = time.Second
-	scanPatience = 30 * time.Second
-	// scanPage is how many cells are read at once. scanBudget is about how many one call of
-	// findDead reads, where each page counts as pageCost extra cells.
-	scanPage   = 512
+	// A slot that changed is scanned once it has been quiet for scanQuiet, or after
+	// Knobs.CollectPatience if it never is.
+	scanQuiet = time.Second
+	// scanBudget is about how many cells one call of findDead reads, where each page counts as
+	// pageCost extra cells.
 	scanBudget = 32 << 10
 	pageCost   = 8
 	// The pause before a slot with a refused candidate is scanned again. It doubles each time,
@@ -117,12 +115,12 @@ func collectedBy(r *ring.Ring, self string) func(slot uint16) bool {
 // within its scanBudget. It skips slots with waiting candidates, which it would find twice.
 func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16]int) ([]candidate, error) {
 	var found []candidate
-	bytes, read, scope, most := 0, 0, r.Scope(), BatchCells
+	bytes, read, scope, most := 0, 0, r.Scope(), f.store.Knobs.CollectCells
 	if len(scope.Sites) > 1 {
 		most *= remoteBatches
 	}
 	full := func() bool { return len(found) >= most || bytes >= batchBytes || read >= scanBudget }
-	now, when, collects := f.store.Uptime(), scheduleFor(f.budget()), collectedBy(r, f.self)
+	now, when, collects := f.store.Uptime(), scheduleFor(f.budget(), f.store.Knobs.CollectPatience), collectedBy(r, f.self)
 	for left := ring.Slots; left > 0; left-- {
 		if left >= merkle.BlockSlots && f.skipBlock() {
 			left -= merkle.BlockSlots - 1
@@ -147,7 +145,7 @@ func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16
 			if full() {
 				return found, nil
 			}
-			page, err := f.readPage(ctx, scope, min(scanPage, most-len(found)), now)
+			page, err := f.readPage(ctx, scope, min(f.store.Knobs.CollectPageCells, most-len(found)), now)
 			if err != nil {
 				f.after = nil
 				f.backOff(slot, now)

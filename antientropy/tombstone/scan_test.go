@@ -10,6 +10,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
+const scanPatience = 30 * time.Second
+
 func TestSlotsAreScannedWhenCellsMayHaveDied(t *testing.T) {
 	const s = time.Second
 	for name, c := range map[string]struct {
@@ -30,7 +32,7 @@ func TestSlotsAreScannedWhenCellsMayHaveDied(t *testing.T) {
 		"not changed since the start":    {scanTimes{last: 5 * s}, merkle.SlotState{Collectable: 1}, 9 * s, false},
 		"gone since something was to be": {scanTimes{last: 5 * s, next: 6 * s}, merkle.SlotState{}, 9 * s, false},
 	} {
-		if got := c.l.due(c.slot, c.now, scheduleFor(storage.Budget{})); got != c.want {
+		if got := c.l.due(c.slot, c.now, scheduleFor(storage.Budget{}, scanPatience)); got != c.want {
 			t.Errorf("%s: due %v", name, got)
 		}
 	}
@@ -52,7 +54,7 @@ func TestScansFollowTheBudget(t *testing.T) {
 		"tight, but scanned a moment ago": {2 * limit, s, false},
 	} {
 		last, now := scanTimes{last: s}, s+c.after
-		when := scheduleFor(storage.Budget{DataLimit: limit, TableBytes: c.tables})
+		when := scheduleFor(storage.Budget{DataLimit: limit, TableBytes: c.tables}, scanPatience)
 		if got := last.due(merkle.SlotState{Collectable: 1, Changed: now}, now, when); got != c.want {
 			t.Errorf("%s: due %v", name, got)
 		}

@@ -3,12 +3,13 @@ package quorum
 import (
 	"errors"
 
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // ReadBudget is how many bytes a batch loads on one node before it defers reads.
-const ReadBudget = 4 << 20
+const ReadBudget = knobs.DefaultReadBudget
 
 // ErrDeferred is the outcome of a read that is put off because its batch has used up
 // ReadBudget. The caller repeats the read once it has sent the earlier replies.

@@ -56,7 +56,7 @@ func (q *Quorums) replicate(ctx context.Context, w int, prepared []Prepared, beg
 	v, staged, extra := q.router.View(), false, time.Duration(0)
 	for i := range prepared {
 		d.addPrepared(&v, w, &prepared[i])
-		staged = staged || replica.AnyStaged(prepared[i].Cells)
+		staged = staged || q.replica.AnyStaged(prepared[i].Cells)
 		extra += wire.StoreTime(prepared[i].Cells)
 	}
 	legs := d.startCommit(extra)

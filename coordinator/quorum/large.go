@@ -63,7 +63,7 @@ func (d *readDriver) compareHeads(ctx context.Context, g *readGroup, l *readLeg,
 		return wire.Answer{Status: wire.Delta}, nil
 	case !g.selfIsOwner() || it.local.IsLarge() || theirs.IsCollection() && len(it.projection.Names) > 0:
 		return d.askForFields(g, it), nil
-	case it.mayDefer && d.fetched > ReadBudget:
+	case it.mayDefer && d.fetched > d.q.replica.Knobs.ReadBudget:
 		return wire.Answer{Status: wire.Deferred}, nil
 	}
 	cell, err := d.fetchOnce(ctx, l, it.key, head.Cell)

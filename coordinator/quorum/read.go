@@ -61,7 +61,7 @@ func (q *Quorums) read(ctx context.Context, req *Request, reads []Read, now time
 		here := slices.Contains(p.Owners, q.router.Self())
 		q.reportWeakRead(r.Key.Slot, need, p)
 		if need == 1 && here && !r.InUnit && q.selfIsQuorum(p) && (len(reads) == 1 || !r.Projection.IsWhole() || r.Projection.Limit > 0) { // else readLarge may help
-			if r.MayDefer && loaded > ReadBudget {
+			if r.MayDefer && loaded > q.replica.Knobs.ReadBudget {
 				r.Err = ErrDeferred
 				continue
 			}
@@ -379,7 +379,7 @@ func (d *readDriver) readLocal(at int) {
 	g.stamp = d.q.replica.BeginRead()
 	for _, n := range g.items {
 		it := &d.items[n]
-		if it.mayDefer && d.loaded > ReadBudget {
+		if it.mayDefer && d.loaded > d.q.replica.Knobs.ReadBudget {
 			it.err = ErrDeferred
 			continue
 		}
@@ -407,7 +407,7 @@ func (d *readDriver) readLocal(at int) {
 			d.loaded += it.projection.Limit
 		}
 	}
-	if d.loaded > ReadBudget {
+	if d.loaded > d.q.replica.Knobs.ReadBudget {
 		g.items = slices.DeleteFunc(g.items, func(n int32) bool { return d.items[n].err == ErrDeferred })
 	}
 	if len(damaged) > 0 && len(damaged) < len(g.items) && (err == nil || storage.IsDamagedRow(err)) {

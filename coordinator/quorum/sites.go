@@ -116,7 +116,7 @@ func (d *readDriver) failIfLoading() {
 
 // Relay stores cells that another site has written at this node's W, and sends them to no further site.
 // It reports whether that has succeeded. accepted is when their message was found to be fresh: they are
-// sent on within [wire.OpLifetime] of it, unless [TakesLong] says that the caller has to pin their keys
+// sent on within [wire.OpLifetime] of it, unless [Quorums.TakesLong] says that the caller has to pin their keys
 // (invariant: no resurrection).
 //
 // For each slot, one owner takes the place of the leader that has made a transaction's cells.
@@ -145,8 +145,8 @@ func (q *Quorums) Relay(ctx context.Context, cells []wire.KeyedCell, accepted ti
 }
 
 // TakesLong reports whether relaying cells of so many bytes may outlast [wire.OpLifetime].
-func TakesLong(cells []wire.KeyedCell, bytes int) bool {
-	return replica.AnyStaged(cells) || wire.MaxBusy+wire.StoreTime(cells)+2*route.TransferTime(bytes) > wire.OpLifetime
+func (q *Quorums) TakesLong(cells []wire.KeyedCell, bytes int) bool {
+	return q.replica.AnyStaged(cells) || wire.MaxBusy+wire.StoreTime(cells)+2*route.TransferTime(bytes) > wire.OpLifetime
 }
 
 // applyAt has a node merge cells that were fresh at the time accepted; "" is this node.

@@ -5,7 +5,6 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
@@ -29,7 +28,7 @@ func (d *readDriver) rereadUnits(g *readGroup) {
 		for to = from; to < len(g.items) && d.items[g.items[to]].inUnit && d.items[g.items[to]].key.Slot == slot; to++ {
 			size += footprint(d.items[g.items[to]].local)
 		}
-		if to-from > 1 && size <= serve.MaxAnswerBytes {
+		if to-from > 1 && size <= d.q.replica.Knobs.AnswerBytes {
 			d.rereadUnit(g, slot, from, to)
 		}
 	}

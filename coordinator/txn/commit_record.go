@@ -132,13 +132,13 @@ func (p *Participant) replicateRecord(r *wire.CommitRecord, nodes []string, need
 // coordinator may have failed before W nodes had it.
 func (p *Participant) rereplicateRecord(r *wire.CommitRecord) *recordCopies {
 	need := p.router.WriteQuorum(0, len(p.router.Ring().Members()))
-	return p.replicateRecord(r, p.placeOwnCopy(p.recordHolders(nil, need), need, false), need, time.Now().Add(p.router.Timeout()+bulkTime(r.Cells)))
+	return p.replicateRecord(r, p.placeOwnCopy(p.recordHolders(nil, need), need, false), need, time.Now().Add(p.router.Timeout()+p.bulkTime(r.Cells)))
 }
 
 // bulkTime returns the extra time that very large collections among cells need to reach another
 // node's disk.
-func bulkTime(cells []wire.KeyedCell) time.Duration {
-	if !replica.AnyStaged(cells) {
+func (p *Participant) bulkTime(cells []wire.KeyedCell) time.Duration {
+	if !p.replica.AnyStaged(cells) {
 		return 0
 	}
 	return wire.StoreTime(cells)

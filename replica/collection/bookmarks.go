@@ -3,7 +3,6 @@ package collection
 import (
 	"bytes"
 
-	"github.com/dynaring/dynaring/replica/collection/rank"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -56,13 +55,12 @@ func (b *listBookmarks) note(index int, row []byte) {
 }
 
 // nearest returns the bookmark that is nearest to s, at or before its start or behind its end, and
-// how many elements lie between them. row is nil unless that is fewer than limit, and than the marks
-// of the rank index would leave.
+// how many elements lie between them. row is nil unless that is fewer than limit.
 func (b *listBookmarks) nearest(s version.Interval, limit int) (row []byte, between int, behind bool) {
 	if b == nil || len(b.rows) == 0 {
 		return nil, 0, false
 	}
-	for n := range min(limit, rank.MarkSpacing) {
+	for n := range limit {
 		if at := s.At - n; at%bookmarkSpacing == 0 && b.rows[at] != nil {
 			return b.rows[at], n, false
 		}

@@ -144,7 +144,7 @@ func (l *Loader) sampleByExpiry(count int) ([]version.Field, error) {
 // unexpiredNames returns the names of the first fields that expire after the Unix time now, in ms.
 func (l *Loader) unexpiredNames(now int64, limit int) ([][]byte, error) {
 	o := l.order(expiries, l.Rows.Walk)
-	o.index = new(rank.Index) // the rows may be newer than the head, so the shared index must not cache them
+	o.index = &rank.Index{MarkSpacing: o.index.MarkSpacing} // the rows may be newer than the head, so the shared index must not cache them
 	return o.namesIn(version.ExpiryPosition(now+1), o.by.to, limit)
 }
 

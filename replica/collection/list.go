@@ -45,12 +45,12 @@ func (l *Loader) elementsAt(walk overlay.Walker, s version.Interval) (fields []v
 	if min(skip, skipBack) > bookmarkSpacing && !l.Head.HasInvisibleRows() {
 		bookmarks = l.bookmarks()
 	}
-	switch row, between, behind := bookmarks.nearest(s, min(skip, skipBack)); {
+	switch row, between, behind := bookmarks.nearest(s, min(skip, skipBack, l.Knobs.MarkSpacing)); {
 	case behind:
 		to, skipBack = row, between
 	case row != nil:
 		from, skip = row, between
-	case !isFarFromEnds(l.Head, s) || l.Head.HasInvisibleRows():
+	case !isFarFromEnds(l.Head, s, l.Knobs.MarkSpacing) || l.Head.HasInvisibleRows():
 	case l.Changes != nil:
 		if ranks := l.listRanker(); ranks != nil {
 			row, err := ranks.Select(skip - bookmarkSpacing) // so that the walk leaves a bookmark
@@ -80,7 +80,7 @@ func (l *Loader) elementsAt(walk overlay.Walker, s version.Interval) (fields []v
 		if back {
 			at = s.At + s.N + skipBack - skipped
 		}
-		if bookmarks.note(at, row); skipped%rank.MarkSpacing == 0 {
+		if bookmarks.note(at, row); skipped%l.Knobs.MarkSpacing == 0 {
 			marks = append(marks, rank.Mark{Position: bytes.Clone(row[len(name):]), Rank: at})
 		}
 	})
@@ -95,14 +95,14 @@ func (l *Loader) elementsAt(walk overlay.Walker, s version.Interval) (fields []v
 }
 
 // isFarFromEnds reports whether elements lie so far from both ends that the rank index pays off.
-func isFarFromEnds(head *version.Cell, s version.Interval) bool {
-	return min(s.At, head.AsSequence().NumElements()-s.At-s.N) > 2*rank.MarkSpacing
+func isFarFromEnds(head *version.Cell, s version.Interval, markSpacing int) bool {
+	return min(s.At, head.AsSequence().NumElements()-s.At-s.N) > 2*markSpacing
 }
 
 // WarmRanks makes the first, long walk through a list on the caller's goroutine, so that the lane
 // that needs p finds the list in the rank index.
 func (r *Reader) WarmRanks(k wire.Key, head *version.Cell, p version.Projection) {
-	if !slices.ContainsFunc(head.AsSequence().Elements(p), func(s version.Interval) bool { return isFarFromEnds(head, s) }) {
+	if !slices.ContainsFunc(head.AsSequence().Elements(p), func(s version.Interval) bool { return isFarFromEnds(head, s, r.Knobs.MarkSpacing) }) {
 		return
 	}
 	if row := rowOf(k); !head.AsSequence().HasRanks(p) && !head.IsSortedSet() && !r.Indexes.ranks.Tracks(RowPrefix(row, head.RowSet)) {

@@ -4,6 +4,7 @@ import (
 	"errors"
 	"math/rand/v2"
 
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
@@ -17,6 +18,7 @@ type Loader struct {
 	Rows    Rows
 	Changes *Changes // uncommitted writes on top of Rows; nil: none
 	Indexes *Indexes
+	Knobs   *knobs.Knobs
 	Now     int64 // Unix ms
 
 	Bookmarks *Bookmarks // of the lane's group; nil: none are kept
@@ -59,13 +61,9 @@ const (
 	byName               // named fields
 )
 
-// maxJoinedBytes bounds the collections that are loaded whole when a cursor page may consist of
-// invisible rows alone.
-const maxJoinedBytes = 1 << 20
-
-func planFor(head *version.Cell, p *version.Projection, now int64) plan {
+func planFor(head *version.Cell, p *version.Projection, now int64, joinedBytes int) plan {
 	switch {
-	case head.VisibleCountUnknown(now) || p.Count > 0 && head.HasInvisibleRows() && head.Size() <= maxJoinedBytes:
+	case head.VisibleCountUnknown(now) || p.Count > 0 && head.HasInvisibleRows() && head.Size() <= joinedBytes:
 		return joinAll // a few fields would not tell what is visible
 	case (p.Counted || p.Expired > 0) && head.HasPassedFieldExpiry(now):
 		return byExpiry
@@ -87,7 +85,7 @@ func planFor(head *version.Cell, p *version.Projection, now int64) plan {
 
 // Load returns the head with the fields that p selects, or the whole cell.
 func (l *Loader) Load(p version.Projection) (*version.Cell, error) {
-	cell, err := l.run(planFor(l.Head, &p, l.Now), &p)
+	cell, err := l.run(planFor(l.Head, &p, l.Now, l.Knobs.JoinedBytes), &p)
 	if err == nil && l.ForWrite && (p.Head || p.SelectsElements() || p.DryRun != nil) && cell.HasEnds() && cell.HasExpiredFields() {
 		return l.withExpiredElements(cell)
 	}

@@ -59,7 +59,7 @@ func (s *storedRanker) countRows(position []byte, n int, more func(rank int, row
 		if damaged != nil || !more(n, row) {
 			return false, damaged
 		}
-		if n > begin && (n-begin)%rank.MarkSpacing == 0 {
+		if n > begin && (n-begin)%s.index.MarkSpacing == 0 {
 			marks = append(marks, rank.Mark{Position: bytes.Clone(row[len(s.prefix):]), Rank: n})
 		}
 		n++

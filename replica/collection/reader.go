@@ -5,8 +5,8 @@ import (
 	"runtime"
 	"slices"
 
-	"github.com/dynaring/dynaring/replica/collection/rank"
 	"github.com/dynaring/dynaring/replica/damage"
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
@@ -26,6 +26,7 @@ type Reader struct {
 	Store   *storage.Store
 	Cache   Cache
 	Indexes *Indexes
+	Knobs   *knobs.Knobs
 	Damage  *damage.Tracker
 	Now     func() int64 // Unix ms
 }
@@ -42,7 +43,7 @@ func (l liveRows) Field(row []byte, rowSet uint32, f *version.Field) (*version.C
 }
 
 func (r *Reader) loader(row []byte, head *version.Cell, rows Rows) Loader {
-	return Loader{Row: row, Head: head, Stored: head, Rows: rows, Indexes: r.Indexes, Now: r.Now()}
+	return Loader{Row: row, Head: head, Stored: head, Rows: rows, Indexes: r.Indexes, Knobs: r.Knobs, Now: r.Now()}
 }
 
 func rowOf(k wire.Key) []byte { return rowkey.AppendCell(nil, k.Slot, k.DB, k.Key) }
@@ -70,7 +71,7 @@ func (r *Reader) Whole(k wire.Key) (*version.Cell, error) {
 
 // Load returns head, or a later state of its key, with the fields that p selects.
 func (r *Reader) Load(k wire.Key, head *version.Cell, p version.Projection) (*version.Cell, error) {
-	row, how := rowOf(k), planFor(head, &p, r.Now())
+	row, how := rowOf(k), planFor(head, &p, r.Now(), r.Knobs.JoinedBytes)
 	if how == byCursor || how == byName {
 		return r.loadLive(row, head, &p, p.Fields())
 	}
@@ -80,7 +81,7 @@ func (r *Reader) Load(k wire.Key, head *version.Cell, p version.Projection) (*ve
 	if err != nil || !head.IsLarge() {
 		return head, err
 	}
-	switch how = planFor(head, &p, r.Now()); {
+	switch how = planFor(head, &p, r.Now(), r.Knobs.JoinedBytes); {
 	case how == headOnly || how == byIndex && head.AsSequence().HasRanks(p):
 		return head, nil
 	case how == joinAll:
@@ -127,10 +128,10 @@ const maxRetries = 10
 // Expired fields are counted in steps that double. So concurrent readers share one walk, and a reader
 // that finds the rank index at another state tries it again before it has walked far.
 func (r *Reader) query(row []byte, head *version.Cell, p *version.Projection) (*version.Cell, error) {
-	for retries, step := 0, rank.MaxCachedBlock; ; {
+	for retries, step := 0, r.Indexes.ranks.MaxCachedBlock(); ; {
 		l := r.loader(row, head, liveRows{r})
 		l.memoryOnly = true
-		how := planFor(head, p, l.Now)
+		how := planFor(head, p, l.Now, r.Knobs.JoinedBytes)
 		found, err := (*version.Cell)(nil), errNotInMemory
 		if how == byExpiry || how == byScore || how == byDryRun {
 			found, err = l.run(how, p)

@@ -13,9 +13,6 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// snapshotPage is how many bytes of rows a snapshot reads with one iterator of the store.
-const snapshotPage = 128 << 10
-
 // Snapshot is one key as it was at one moment, for a reader that goes through a large collection
 // without loading it. Writers never wait for a snapshot, but the store cannot reclaim the disk
 // space of what they overwrite, nor close, until the snapshot is closed.
@@ -242,7 +239,7 @@ func (s *Snapshot) walkPaged(from, to []byte, back bool, fn storage.Visit) error
 			at := len(buf)
 			buf = append(append(buf, row...), value...)
 			page = append(page, pagedRow{buf[at : at+len(row)], buf[at+len(row):], damaged})
-			return len(buf) < snapshotPage, nil
+			return len(buf) < s.r.Knobs.SnapshotPageBytes, nil
 		})
 		if err != nil {
 			return err
@@ -252,7 +249,7 @@ func (s *Snapshot) walkPaged(from, to []byte, back bool, fn storage.Visit) error
 				return err
 			}
 		}
-		if len(buf) < snapshotPage {
+		if len(buf) < s.r.Knobs.SnapshotPageBytes {
 			break
 		}
 		if last := bytes.Clone(page[len(page)-1].row); back {

@@ -142,7 +142,7 @@ func (o *order) membersAt(at, n int) (found []version.Member, err error) {
 		found = append(found, memberAt(position))
 		return len(found) < n
 	}
-	if skipBack := o.Head.NumMembers() - at - n; skipBack < min(at, rank.MarkSpacing) {
+	if skipBack := o.Head.NumMembers() - at - n; skipBack < min(at, o.index.MarkSpacing) {
 		err = o.walkPositions(allFrom, allTo, true, func(position []byte) bool {
 			skipBack--
 			return skipBack >= 0 || add(position)
@@ -199,7 +199,7 @@ func (o *order) membersInRange(a version.MemberRange) (f version.RangeResult, er
 	if bytes.Compare(from, to) >= 0 {
 		return f, nil
 	}
-	if a.Count || a.Skip > rank.MarkSpacing {
+	if a.Count || a.Skip > o.index.MarkSpacing {
 		err = o.rangeByRank(&f, from, to)
 		return f, err
 	}
@@ -267,7 +267,7 @@ func (o *order) seekNear(at int, position []byte) (from []byte, before int, err 
 	switch {
 	case known && from != nil:
 		return from, before, nil
-	case known || o.walksFar() || !o.memoryOnly && o.by.count(o.Head) <= rank.MaxCachedBlock:
+	case known || o.walksFar() || !o.memoryOnly && o.by.count(o.Head) <= o.index.MaxCachedBlock():
 		return o.by.from, 0, nil
 	}
 	return nil, 0, errIndexBehind
@@ -279,7 +279,7 @@ func (o *order) walkRanks(from, to []byte, i int, fn func(i int, position []byte
 	var marks []rank.Mark
 	begin := i
 	err := o.walkPositions(from, to, false, func(position []byte) bool {
-		if i > begin && (i-begin)%rank.MarkSpacing == 0 {
+		if i > begin && (i-begin)%o.index.MarkSpacing == 0 {
 			marks = append(marks, rank.Mark{Position: bytes.Clone(position), Rank: i})
 		}
 		i++
@@ -349,7 +349,7 @@ func (o *order) walkStored(from, to []byte, back bool, fn storage.Visit) error {
 			return errNotInMemory
 		case o.memoryOnly:
 			return errIndexBehind
-		case ok && filled < maxFilledGaps && (gap.MissedBefore || gap.N > rank.MaxCachedBlock):
+		case ok && filled < maxFilledGaps && (gap.MissedBefore || gap.N > o.index.MaxCachedBlock()):
 			filled++
 			if done, err := o.fillGap(gap, from, to, back); err != nil {
 				return err
@@ -380,11 +380,11 @@ func (o *order) fillGap(g *rank.Gap, from, to []byte, back bool) (done bool, err
 	}
 	limit := 0
 	switch {
-	case g.N <= rank.MaxCachedBlock:
+	case g.N <= o.index.MaxCachedBlock():
 	case back && bytes.Compare(to, last) >= 0:
-		limit = rank.MarkSpacing
+		limit = o.index.MarkSpacing
 	case !back && bytes.Compare(from, first) <= 0:
-		limit = rank.MarkSpacing + 1
+		limit = o.index.MarkSpacing + 1
 	default:
 		return false, nil
 	}

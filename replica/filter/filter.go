@@ -33,6 +33,7 @@ type Options struct {
 	InLane   func(slot uint16, do func() error) error // runs do on the slot's lane, between its groups
 	Throttle func(ctx context.Context, bytes int)     // paces the reads of a build
 	Log      *slog.Logger
+	Disabled bool // no filter is built, so no row is ruled out
 }
 
 // Filters are the Bloom filters of all slots. A slot's filter is built when a lookup misses in
@@ -79,7 +80,7 @@ func (f *bloom) mayContain(hash uint64) bool {
 
 // New returns the filters of a store. If the store is empty, they are complete from the start.
 func New(o Options) (*Filters, error) {
-	s := &Filters{Options: o, fresh: true, due: make(chan uint16, maxQueued)}
+	s := &Filters{Options: o, fresh: !o.Disabled, due: make(chan uint16, maxQueued)}
 	from, to := rowkey.SlotRows(0, storage.Slots-1)
 	return s, o.Store.Scan(context.Background(), from, to, 1, func([]byte, []byte, error) (bool, error) {
 		s.fresh = false
@@ -122,6 +123,9 @@ func (s *Filters) NoteMiss(row []byte) {
 
 // requestRebuild queues a slot for a new filter, and reports whether the queue had space.
 func (s *Filters) requestRebuild(slot uint16) bool {
+	if s.Disabled {
+		return false
+	}
 	select {
 	case s.due <- slot:
 		return true

@@ -1,10 +1,49 @@
 package knobs
 
-// Knobs are thresholds. All nodes of a cluster must have the same PagedBytes.
+import (
+	"time"
+
+	"github.com/dynaring/dynaring/storage"
+)
+
+// Knobs are thresholds and switches. All nodes of a cluster must have the same.
 type Knobs struct {
+	// Storing:
+
 	// SplitBytes is the size from which any collection of two fields is split into rows. Most are
 	// split earlier: see package collection.
 	SplitBytes int
+	// StagedFields is the number of fields from which a new collection's rows are written outside its lane.
+	StagedFields int
+	// GroupOps bounds the operations of one storage batch. More would only add latency.
+	GroupOps int
+	// HintBytes bounds the hint of a collection, which is never split. Further writes are merged into
+	// the fallback's own cell, which can be split, and which reaches the owners too.
+	HintBytes int
+	// BlobBytes is [storage.Options.BlobBytes].
+	BlobBytes int
+	// TableBytes is the size from which another replica's rows are ingested as a table, which costs a
+	// file and several syncs. Fewer are merged.
+	TableBytes int
+
+	// Reading:
+
+	// JoinedBytes bounds the collections that are loaded whole when a cursor's page may consist of
+	// invisible rows alone.
+	JoinedBytes int
+	// SnapshotPageBytes is how many bytes of rows a snapshot reads with one iterator of the store.
+	SnapshotPageBytes int
+	// MarkSpacing is the intended number of elements between two marks of the rank index.
+	MarkSpacing int
+	// ReadBudget is how many bytes a batch loads on one node before it defers reads.
+	ReadBudget int
+	// AnswerBytes bounds the answer to a peer's read. The cell that crosses the bound is its last.
+	AnswerBytes int
+	// ScanPageBytes and ScanPageCells bound a page of cells in the same way.
+	ScanPageBytes, ScanPageCells int
+
+	// Transferring:
+
 	// PagedBytes is the size from which a collection is transferred page by page, and no cell is sent
 	// for a single command.
 	PagedBytes int
@@ -12,19 +51,50 @@ type Knobs struct {
 	FieldsPageBytes int
 	// PullFields is how many fields of a page a lane merges at a time, at least.
 	PullFields int
-	// ScanPageBytes bounds a page of cells. The cell that crosses the bound is its last.
-	ScanPageBytes int
-	// HintBytes bounds the hint of a collection, which is never split. Further writes are merged into
-	// the fallback's own cell, which can be split, and which reaches the owners too.
-	HintBytes int
-	// RecentBytes is the size up to which the log of recent writes always returns a delta.
-	RecentBytes int
+	// InFlightFields is how many fields may be written while an earlier write is missing, before a pull
+	// stops waiting for that write. The key is then too busy to become equal.
+	InFlightFields int
+	// RecentLogBytes bounds the log of recent writes, and RecentBytes is the size up to which it always
+	// returns a delta.
+	RecentLogBytes, RecentBytes int
+	// FrameBytes is the target size of a message of hints or strays. A message of that size to another
+	// site gets the bulk connection and all the time that it may take, and such a value is pulled.
+	FrameBytes int
+	// OffloadBytes is the size from which a message is decoded on a worker. On the connection's reader it
+	// would take so long that the sender would miss the answer to a ping.
+	OffloadBytes int
+
+	// Collecting tombstones:
+
+	// CollectCells bounds the candidates of one confirmation, and CollectPageCells the cells that the
+	// search for them reads at once.
+	CollectCells, CollectPageCells int
+	// CollectPatience is after how long a slot that is never quiet is searched.
+	CollectPatience time.Duration
+
+	// Fast paths, which must change no result:
+
+	NoWriteBack  bool // batches without a sync bypass the write-back buffer
+	NoFilters    bool // no Bloom filter rules out absent rows
+	NoLeafWrites bool // a replica reads every row that it merges a write into
+	NoProbes     bool // a blocking command runs even if its keys had nothing the last time
 }
+
+// DefaultReadBudget is the ReadBudget of a real node.
+const DefaultReadBudget = 4 << 20
 
 // Default returns the knobs of a real node.
 func Default() Knobs {
 	return Knobs{
-		SplitBytes: 64 << 10, PagedBytes: 1 << 20, FieldsPageBytes: 1 << 20, PullFields: 256,
-		ScanPageBytes: 4 << 20, HintBytes: 32 << 10, RecentBytes: 64 << 10,
+		SplitBytes: 64 << 10, StagedFields: 16 << 10, GroupOps: 256, HintBytes: 32 << 10,
+		BlobBytes: storage.DefaultBlobBytes, TableBytes: 256 << 10,
+
+		JoinedBytes: 1 << 20, SnapshotPageBytes: 128 << 10, MarkSpacing: 512, ReadBudget: DefaultReadBudget,
+		AnswerBytes: 16 << 20, ScanPageBytes: 4 << 20, ScanPageCells: 1024,
+
+		PagedBytes: 1 << 20, FieldsPageBytes: 1 << 20, PullFields: 256, InFlightFields: 64,
+		RecentLogBytes: 16 << 20, RecentBytes: 64 << 10, FrameBytes: 1 << 20, OffloadBytes: 4 << 20,
+
+		CollectCells: 1024, CollectPageCells: 512, CollectPatience: 30 * time.Second,
 	}
 }

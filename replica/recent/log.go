@@ -6,15 +6,13 @@ import (
 	"encoding/binary"
 	"sync"
 
-	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 const (
-	// maxBytes bounds the log. The oldest entries are dropped first.
-	maxBytes   = 16 << 20
-	chunkBytes = 64 << 10
+	// The log grows and shrinks by 1/chunkDivisor of Log.MaxBytes.
+	chunkDivisor = 256
 	// A delta may take 1/sizeDivisor of its collection's size, or Log.MinBytes if that is more.
 	// Beyond that, comparing the fields costs less.
 	sizeDivisor = 4
@@ -22,9 +20,10 @@ const (
 
 // Log is an append-only log of encoded deltas, in which each entry links to the previous entry
 // of its collection. Appending touches little memory, and the garbage collector has no pointers
-// to scan. The zero Log is empty. Its methods may be used concurrently.
+// to scan. Its methods may be used concurrently.
 type Log struct {
-	MinBytes int // the size up to which a delta is always returned; 0: the default
+	MinBytes int // the size up to which a delta is always returned
+	MaxBytes int // bounds the log; the oldest entries are dropped first
 
 	mu            sync.Mutex
 	newest        map[uint64]newest // by the hash of a collection's row
@@ -83,7 +82,7 @@ func (l *Log) Add(changes []Change) {
 		}
 		l.newest[c.Hash] = newest{l.append(&e), c.Now.Digest()}
 	}
-	for l.bytes > maxBytes {
+	for l.bytes > l.MaxBytes {
 		l.dropChunk()
 	}
 }
@@ -97,13 +96,13 @@ func (l *Log) Forget(hash uint64) {
 
 // maxDeltaBytes returns the size of the largest delta that is returned for a collection.
 func (l *Log) maxDeltaBytes(head *version.Cell) int {
-	return min(max(cmp.Or(l.MinBytes, knobs.Default().RecentBytes), head.Size()/sizeDivisor), maxBytes/2)
+	return min(max(l.MinBytes, head.Size()/sizeDivisor), l.MaxBytes/2)
 }
 
 func (l *Log) append(e *entry) link {
 	size, last := 16+3*binary.MaxVarintLen32+len(e.row)+len(e.head)+len(e.write), len(l.chunks)-1
 	if last < 0 || cap(l.chunks[last])-len(l.chunks[last]) < size {
-		l.chunks, last = append(l.chunks, make([]byte, 0, max(size, chunkBytes))), last+1
+		l.chunks, last = append(l.chunks, make([]byte, 0, max(size, l.MaxBytes/chunkDivisor))), last+1
 		l.bytes += cap(l.chunks[last])
 	}
 	b := l.chunks[last]

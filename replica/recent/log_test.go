@@ -55,13 +55,13 @@ func TestGaps(t *testing.T) {
 			for other := newHash(t, "b", 2); l.droppedChunks == 0; {
 				l.Add([]Change{other.edit(t, knobs.Default().RecentBytes/2)})
 			}
-			if len(l.newest) != 1 || l.bytes > maxBytes {
+			if len(l.newest) != 1 || l.bytes > l.MaxBytes {
 				t.Errorf("it knows of %d keys in %d bytes", len(l.newest), l.bytes)
 			}
 		},
 	} {
 		t.Run(name, func(t *testing.T) {
-			l, h := new(Log), newHash(t, "a", 1)
+			l, h := &Log{MinBytes: knobs.Default().RecentBytes, MaxBytes: knobs.Default().RecentLogBytes}, newHash(t, "a", 1)
 			first := h.head
 			if l.Add([]Change{h.edit(t, 1), h.edit(t, 1)}); h.lacks(l, first) != 2 || h.lacks(l, h.head) != 0 {
 				t.Fatalf("it tells %d of 2 writes, and %d of none", h.lacks(l, first), h.lacks(l, h.head))

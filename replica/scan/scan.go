@@ -29,12 +29,12 @@ type Scanner struct {
 	collections *collection.Reader
 	damage      *damage.Tracker
 	now         func() int64 // Unix ms
-	knobs       knobs.Knobs
+	knobs       *knobs.Knobs
 }
 
 // New returns a scanner of the store that collections reads. tree is the store's Merkle tree.
-func New(tree *merkle.Tree, collections *collection.Reader, k knobs.Knobs) *Scanner {
-	return &Scanner{store: collections.Store, tree: tree, collections: collections, damage: collections.Damage, now: collections.Now, knobs: k}
+func New(tree *merkle.Tree, collections *collection.Reader) *Scanner {
+	return &Scanner{store: collections.Store, tree: tree, collections: collections, damage: collections.Damage, now: collections.Now, knobs: collections.Knobs}
 }
 
 // Scan returns one page of this replica's cells, including tombstones unless only live ones are asked
@@ -85,8 +85,8 @@ func (sc *Scanner) hintPage(ctx context.Context, owner string, s wire.ScanReques
 // page returns the next page of cells in the given row ranges.
 func (sc *Scanner) page(ctx context.Context, ranges iter.Seq2[[]byte, []byte], s wire.ScanRequest) (wire.Page, error) {
 	limit := s.Limit
-	if limit <= 0 || limit > wire.MaxPage {
-		limit = wire.MaxPage
+	if limit <= 0 || limit > sc.knobs.ScanPageCells {
+		limit = sc.knobs.ScanPageCells
 	}
 	var p wire.Page
 	var last []byte
@@ -268,13 +268,13 @@ const maxListedRows = 32 << 10
 
 // List returns the keys and digests of the cells in some Merkle leaves of a slot (bit i: leaf
 // i). after is the Next of the previous page, or empty. It returns at most limit cells; 0 means
-// [wire.MaxPage], which is also the maximum. Damaged rows are left out. Of the slot's other rows it
+// Knobs.ScanPageCells, which is also the maximum. Damaged rows are left out. Of the slot's other rows it
 // reads only the keys.
 func (sc *Scanner) List(ctx context.Context, slot, leaves uint16, after []byte, limit int) (wire.Listing, error) {
 	from, to := rowkey.SlotRows(slot, slot)
 	from = beyond(after, from)
-	if limit <= 0 || limit > wire.MaxPage {
-		limit = wire.MaxPage
+	if limit <= 0 || limit > sc.knobs.ScanPageCells {
+		limit = sc.knobs.ScanPageCells
 	}
 	if leaves == 0 || bytes.Compare(from, to) >= 0 {
 		return wire.Listing{}, nil

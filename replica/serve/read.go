@@ -10,9 +10,6 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
-// MaxAnswerBytes bounds the answer to a KindRead request. The cell that crosses the bound is the last.
-const MaxAnswerBytes = 16 << 20
-
 // answerBuffers can be reused at once, because [Responder.Reply] copies the answer.
 var answerBuffers = sync.Pool{New: func() any { return new([]byte) }}
 
@@ -60,7 +57,7 @@ func (s *Server) answerRead(body []byte, reply Reply, onlyCached bool) bool {
 			}
 		}
 		dst = wire.AppendAnswer(dst, &answer)
-		full = len(dst) >= MaxAnswerBytes
+		full = len(dst) >= s.o.Knobs.AnswerBytes
 	}
 	if err := request.End(); err == nil && !barrier.IsEmpty() {
 		reply.sendAfter(barrier, bytes.Clone(dst))
@@ -181,7 +178,7 @@ func (s *Server) serveFields(body []byte, reply Reply) {
 		return
 	}
 	s.submitPaced(reply, func(ctx context.Context) int {
-		page, err := s.o.Scanner.AppendFields(ctx, nil, k, rowSet, after, s.o.FieldsPageBytes)
+		page, err := s.o.Scanner.AppendFields(ctx, nil, k, rowSet, after, s.o.Knobs.FieldsPageBytes)
 		return reply.sendCells(k.Slot, k.Slot, page, err)
 	})
 }

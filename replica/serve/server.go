@@ -7,6 +7,7 @@ import (
 	"log/slog"
 	"sync"
 
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/pin"
@@ -45,8 +46,7 @@ type Options struct {
 	Store   *storage.Store
 	Tree    *merkle.Tree
 	Scanner *scan.Scanner
-	// FieldsPageBytes bounds the answer to a KindFields request.
-	FieldsPageBytes int
+	Knobs   *knobs.Knobs
 	// Unconfirmed are the transactions whose cells are not sent to peers yet.
 	Unconfirmed *unconfirmed.Set
 	// ErrorCode maps the replica's errors to the codes that peers get.

@@ -9,10 +9,6 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// LargeMessage is the size from which a message is decoded on a worker. On the connection's reader
-// it would take so long that the sender would miss the answer to a ping.
-const LargeMessage = 4 << 20
-
 // serveWrite handles a request that carries cells.
 //
 // Decoding and staging a large message may outlast [wire.MaxMessageAge]. So its age is checked on
@@ -20,14 +16,14 @@ const LargeMessage = 4 << 20
 // (invariant: no resurrection).
 func (s *Server) serveWrite(kind uint8, body []byte, sent version.Timestamp, reply Reply) {
 	var keys []pin.Key
-	if len(body) >= LargeMessage {
+	if len(body) >= s.o.Knobs.OffloadBytes {
 		keys = wire.MapKeys(kind, body, pin.KeyOf)
 		reply.to = unpinning{reply.to, s.o.Replica.PinKeys(keys)}
 	}
 	switch {
 	case s.o.Replica.IsStale(sent):
 		reply.to.Fail(peer.CodeStale, "the message was sent too long ago")
-	case len(body) < LargeMessage:
+	case len(body) < s.o.Knobs.OffloadBytes:
 		s.decodeWrite(kind, body, sent, reply)
 	default:
 		body, sent, reply := bytes.Clone(body), sent, reply // copies, so that only this branch allocates

@@ -45,10 +45,7 @@ type Deps struct {
 	// Speaks is the range of peer protocol versions that the node supports; zero: that of this
 	// program. Another range makes it act as a node of another release.
 	Speaks peer.Range
-	// MinTableBytes is the size from which transferred rows are ingested as an SSTable; 0:
-	// replica.DefaultMinTableBytes. Simulated nodes hold less than that.
-	MinTableBytes int
-	// Knobs are the thresholds for large cells; zero: the defaults.
+	// Knobs are the thresholds and the switches of fast paths; zero: the defaults.
 	Knobs knobs.Knobs
 	// RowCacheBytes is the size of the cache of rows; 0: half of Config.CacheBytes. Simulated nodes hold
 	// less than the smallest such half.

@@ -101,6 +101,7 @@ func (n *Node) openStore(ctx context.Context) error {
 		Tables: tables, MemTableBytes: config.MemTableBytes(n.cfg.CacheBytes),
 		Dir: n.cfg.DataDir, FS: n.deps.FS, CacheBytes: n.cfg.CacheBytes / 2, Durability: durability,
 		Reclaim: n.deps.Reclaim, MinFreeBytes: uint64(n.cfg.MinFreeDisk), Logger: n.log.With("part", "storage"), OnFatal: n.fail,
+		BlobBytes: n.deps.Knobs.BlobBytes, NoWriteBack: n.deps.Knobs.NoWriteBack,
 	}
 	addr := n.ports.Main()
 	startup, err := identity.CheckStartup(ctx, identity.CheckOptions{
@@ -151,7 +152,7 @@ func (n *Node) openLayers() (err error) {
 		Store: n.store, Clock: n.clock, Now: n.deps.Now, CacheBytes: cmp.Or(n.deps.RowCacheBytes, n.cfg.CacheBytes/2),
 		ClockMax: n.cfg.ClockMax, MaxSiblings: n.cfg.MaxSiblings, HintLimit: n.cfg.HintLimit,
 		Pace:   func(ctx context.Context, bytes int) error { return n.workers.Pacer.Wait(ctx, bytes) },
-		Logger: n.log.With("part", "replica"), MinTableBytes: n.deps.MinTableBytes, Knobs: n.deps.Knobs,
+		Logger: n.log.With("part", "replica"), Knobs: n.deps.Knobs,
 		IsOnlyCopy: soleInstance, Panics: n.panics,
 	})
 	n.gate = upgrade.NewGate(&n.mesh, n.deps.Speaks)

@@ -187,15 +187,15 @@ const tinyCache = 2 << 10
 func (c *Cluster) run(n *Node) error {
 	log := slog.New(slog.NewTextHandler(c.Log, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", fmt.Sprintf("%s#%d", n.Name, n.starts))
 	host := n.host
-	least := 0
+	k := cmp.Or(c.opts.Knobs, knobs.Default())
 	if c.opts.Tables {
-		least = 1
+		k.TableBytes = 1
 	}
 	cfg, deps := c.config(n), node.Deps{
-		Now: n.now, Speaks: n.speaks, MinTableBytes: least, FS: n.Disk.FS(), Listen: host.Listen, Dial: host.Dial,
+		Now: n.now, Speaks: n.speaks, FS: n.Disk.FS(), Listen: host.Listen, Dial: host.Dial,
 		Gossip: func(addr string) (memberlist.Transport, error) { return host.Gossip(addr) },
 
-		CrashOnPanic: true, Knobs: c.opts.Knobs,
+		CrashOnPanic: true, Knobs: k,
 	}
 	if (c.opts.Seed+uint64(slices.Index(c.order, n.Name)))%3 != 0 {
 		deps.RowCacheBytes = tinyCache

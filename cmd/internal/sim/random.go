@@ -105,25 +105,6 @@ func Draw(seed uint64) Run {
 	return r
 }
 
-// drawKnobs shrinks each threshold with a chance of a half, so that small keys take the paths of large ones.
-func drawKnobs(seed uint64) knobs.Knobs {
-	rng, k := rand.New(rand.NewPCG(seed, 20)), knobs.Default()
-	shrink := func(knob *int, to int) {
-		if rng.IntN(2) == 0 {
-			*knob = to
-		}
-	}
-	shrink(&k.SplitBytes, 64)
-	shrink(&k.PagedBytes, 256)
-	shrink(&k.FieldsPageBytes, 256)
-	shrink(&k.PullFields, 2)
-	shrink(&k.ScanPageBytes, 512)
-	shrink(&k.HintBytes, 256)
-	shrink(&k.RecentBytes, 128)
-	k.SplitBytes = min(k.SplitBytes, k.PagedBytes) // only split collections have pages
-	return k
-}
-
 // DrawWithSites returns the run of a seed for a cluster with several sites.
 func DrawWithSites(seed uint64) Run {
 	rng := rand.New(rand.NewPCG(seed, 8))
@@ -236,7 +217,7 @@ func (r Run) String() string {
 	if r.Sites.Nodes != nil {
 		sites = fmt.Sprintf(" in sites %+v, transactional=%v", r.Sites, r.Load.Transactional)
 	}
-	return fmt.Sprintf("seed %d: %d nodes%s, N/R/W %d/%d/%d, %s, %s, %d×%v, pause %v, linger %v, %d clients, %d keys, fresh=%v, values +%d, calm=%v, older=%v, chaos=%+v, sync≤%v, knobs=%+v",
+	return fmt.Sprintf("seed %d: %d nodes%s, N/R/W %d/%d/%d, %s, %s, %d×%v, pause %v, linger %v, %d clients, %d keys, fresh=%v, values +%d, calm=%v, older=%v, chaos=%+v, sync≤%v, knobs=%v",
 		r.Seed, r.Nodes, sites, r.N, r.R, r.W, r.Durability, r.Placement, r.Rounds, r.Length, r.Pause, r.Linger,
-		r.Load.Clients, r.Load.Keys, r.Load.Fresh, r.Load.Padding, r.Calm, r.Older, r.Chaos, r.SyncHigh, r.Knobs)
+		r.Load.Clients, r.Load.Keys, r.Load.Fresh, r.Load.Padding, r.Calm, r.Older, r.Chaos, r.SyncHigh, changedKnobs(r.Knobs))
 }

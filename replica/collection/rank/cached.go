@@ -11,15 +11,15 @@ import (
 // from there, need no read from the store.
 
 const (
-	// MaxCachedBlock is the most positions that a block may have to be cached.
-	MaxCachedBlock = 4 * MarkSpacing
-	maxBlock       = 2 * MarkSpacing // a cached block with more positions is split
 	// maxCachedBytes bounds the cached positions of all collections.
 	maxCachedBytes   = 64 << 20
 	positionOverhead = 48 // bytes per cached position, besides its own
 	// maxIdle is how many writes a cached block takes without a read before it is uncached.
 	maxIdle = 1 << 12
 )
+
+// MaxCachedBlock returns the most positions that a block may have to be cached.
+func (x *Index) MaxCachedBlock() int { return 4 * x.MarkSpacing }
 
 // IsLong reports whether a position is too long to be cached or logged. A member may be as
 // large as a value.
@@ -209,10 +209,10 @@ func (x *Index) uncache(blk *block) {
 
 // split divides a cached block that has grown too long.
 func (x *Index) split(b *blocks, i int) {
-	for ; len(b.all[i].cached) > maxBlock; i++ {
+	for ; len(b.all[i].cached) > 2*x.MarkSpacing; i++ {
 		all := b.all[i].cached
-		b.all[i].cached, b.all[i].n = slices.Clone(all[:MarkSpacing]), MarkSpacing
-		b.all = slices.Insert(b.all, i+1, block{from: all[MarkSpacing], n: len(all) - MarkSpacing, cached: all[MarkSpacing:]})
+		b.all[i].cached, b.all[i].n = slices.Clone(all[:x.MarkSpacing]), x.MarkSpacing
+		b.all = slices.Insert(b.all, i+1, block{from: all[x.MarkSpacing], n: len(all) - x.MarkSpacing, cached: all[x.MarkSpacing:]})
 		x.blocks++
 	}
 }

@@ -101,7 +101,7 @@ func (w *cacheWorld) read(back bool) {
 func TestCachedPositions(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		w := &cacheWorld{T: t, states: [][][]byte{nil}}
+		w := &cacheWorld{T: t, x: Index{MarkSpacing: markSpacing}, states: [][][]byte{nil}}
 		for i := range w.one("places", 4000) {
 			w.states[0] = append(w.states[0], binary.BigEndian.AppendUint16(nil, uint16(3*i)))
 		}
@@ -113,7 +113,7 @@ func TestCachedPositions(t *testing.T) {
 			case 0:
 				w.change()
 			case 1:
-				if all := w.states[now]; len(all) > MarkSpacing {
+				if all := w.states[now]; len(all) > markSpacing {
 					at := w.one("mark", len(all))
 					w.x.AddMarks(heldName, uint64(now), []Mark{{all[at], at}})
 				}
@@ -156,7 +156,7 @@ func (w *cacheWorld) check() {
 // The index counts a long position, but keeps no copy of it.
 func TestLongPositionsAreNotCached(t *testing.T) {
 	t.Parallel()
-	var x Index
+	x := Index{MarkSpacing: markSpacing}
 	x.Track(heldName, 1, 1)
 	x.FillGap(heldName, 1, &Gap{N: 1}, [][]byte{[]byte("a")})
 	x.Change(heldName, Change{Was: 1, Now: 2, Added: [][]byte{bytes.Repeat([]byte("b"), 1<<20)}})

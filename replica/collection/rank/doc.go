@@ -2,7 +2,7 @@
 // sorted sets. With it, finding the millionth element takes no walk past all elements before it.
 //
 // The index is built as a side effect of reads. A reader that has to walk far records a mark, a
-// position with its rank, every [MarkSpacing] elements. Marks divide the collection into blocks, and
+// position with its rank, every [Index.MarkSpacing] elements. Marks divide the collection into blocks, and
 // each later write adjusts the count of one block. Nothing is stored: the first walk after a start
 // is a long one.
 //

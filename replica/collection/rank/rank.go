@@ -7,15 +7,13 @@ import (
 	"sync"
 )
 
-// MarkSpacing is the intended number of elements between two marks.
-const MarkSpacing = 512
-
 // maxBlocks bounds the blocks of all collections: about 64 MiB.
 const maxBlocks = 1 << 20
 
-// Index is the rank index of all collections. The zero Index is empty. It may be used
-// concurrently.
+// Index is the rank index of all collections. It may be used concurrently.
 type Index struct {
+	MarkSpacing int // the intended number of elements between two marks; set before the first use
+
 	mu          sync.Mutex
 	collections map[string]*blocks
 	blocks      int
@@ -214,7 +212,7 @@ func (x *Index) AddMarks(name []byte, state uint64, marks []Mark) {
 		marks[i].Rank += added.before(marks[i].Position) - removed.before(marks[i].Position)
 	}
 	x.blocks -= len(b.all)
-	b.divide(marks)
+	b.divide(marks, x.MarkSpacing)
 	x.blocks += len(b.all)
 }
 
@@ -233,13 +231,13 @@ func (b *blocks) since(state uint64) (at int, ok bool) {
 type positions [][]byte
 
 // divide splits blocks at marks, unless that would leave a block too small.
-func (b *blocks) divide(marks []Mark) {
+func (b *blocks) divide(marks []Mark, spacing int) {
 	all, before := make([]block, 0, len(b.all)+len(marks)), 0
 	for i, blk := range b.all {
 		end := before + blk.n
 		for len(marks) > 0 && (i == len(b.all)-1 || bytes.Compare(marks[0].Position, b.all[i+1].from) < 0) {
 			m := marks[0]
-			if marks = marks[1:]; blk.cached == nil && m.Rank-before >= MarkSpacing/2 && end-m.Rank >= MarkSpacing/2 {
+			if marks = marks[1:]; blk.cached == nil && m.Rank-before >= spacing/2 && end-m.Rank >= spacing/2 {
 				all = append(all, block{from: blk.from, n: m.Rank - before})
 				blk.from, before = bytes.Clone(m.Position), m.Rank
 			}

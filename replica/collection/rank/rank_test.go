@@ -9,12 +9,14 @@ import (
 	"pgregory.net/rapid"
 )
 
+const markSpacing = 512
+
 // Whatever is written during walks, the index's answers for the current state are right, and
 // once it tracks a collection it always has that state.
 func TestIndex(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		var x Index
+		x := Index{MarkSpacing: markSpacing}
 		name := []byte("list")
 		place := func(i int) []byte { return binary.BigEndian.AppendUint32(nil, uint32(i)) }
 		states := [][][]byte{nil} // each sorted
@@ -28,7 +30,7 @@ func TestIndex(t *testing.T) {
 			if rapid.Bool().Draw(t, "walk") { // through a state that may have changed meanwhile
 				at := rapid.IntRange(0, now).Draw(t, "state")
 				var marks []Mark
-				for i := MarkSpacing; i < len(states[at]); i += MarkSpacing {
+				for i := markSpacing; i < len(states[at]); i += markSpacing {
 					marks = append(marks, Mark{states[at][i], i})
 				}
 				x.AddMarks(name, uint64(at), marks)
