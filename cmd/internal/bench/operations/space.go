@@ -7,8 +7,6 @@ import (
 	"strconv"
 	"time"
 
-	"github.com/redis/go-redis/v9"
-
 	"github.com/dynaring/dynaring/cmd/internal/bench/load"
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
 	"github.com/dynaring/dynaring/cmd/internal/bench/system"
@@ -18,7 +16,6 @@ import (
 
 const (
 	spaceValue = 16 << 10
-	spaceBatch = 64 // commands of a pipeline
 	spaceLimit = 2 * time.Minute
 )
 
@@ -69,7 +66,7 @@ func (r removal) run(ctx context.Context, c *system.Cluster) (row []string, err 
 	}
 	client, values := load.PatientClient(c.Addr(0)), c.Size<<20/spaceValue
 	defer client.Close()
-	err = sendEach(ctx, client, values, func(i int) []any {
+	err = load.SendEach(ctx, client, values, func(i int) []any {
 		value := make([]byte, spaceValue)
 		rand.Read(value)
 		return r.store(i, value)
@@ -81,7 +78,7 @@ func (r removal) run(ctx context.Context, c *system.Cluster) (row []string, err 
 	if r.once != nil {
 		err = client.Do(ctx, r.once...).Err()
 	} else {
-		err = sendEach(ctx, client, values, r.remove)
+		err = load.SendEach(ctx, client, values, r.remove)
 	}
 	if err != nil {
 		return nil, err
@@ -91,19 +88,6 @@ func (r removal) run(ctx context.Context, c *system.Cluster) (row []string, err 
 		took = strconv.Itoa(int(time.Since(began).Seconds()))
 	}
 	return []string{r.name, fmt.Sprint(before >> 20), fmt.Sprint(largestTables(c) >> 20), took}, ctx.Err()
-}
-
-// sendEach sends n commands, in pipelines.
-func sendEach(ctx context.Context, client *redis.Client, n int, command func(i int) []any) (err error) {
-	for from := 0; from < n && err == nil; from += spaceBatch {
-		_, err = client.Pipelined(ctx, func(p redis.Pipeliner) error {
-			for i := from; i < min(from+spaceBatch, n); i++ {
-				p.Do(ctx, command(i)...)
-			}
-			return nil
-		})
-	}
-	return err
 }
 
 // largestTables returns the bytes of the tables of the node that has most.
