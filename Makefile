@@ -18,6 +18,7 @@ JOIN ?= 10000
 FIGURES ?= 10m
 CUT ?= 10m
 VERSIONTIME ?= 10m
+DURATION ?= 30m
 SIM := ./cmd/internal/sim
 BLACKBOX := ./cmd/internal/blackbox
 BENCH := cmd/internal/bench
@@ -147,6 +148,9 @@ headline: kvrocks build benchtool ## The rates of eight commands beside Kvrocks 
 pgo: build benchtool ## Renew cmd/dynaring/default.pgo, the profile by which the compiler optimizes: two minutes
 	bin/bench -pgo cmd/dynaring/default.pgo
 
+endurance: build benchtool ## Age keys for DURATION (30m) at a fixed RATE while nodes restart, join and leave; check results and costs, and draw bin/endurance.svg
+	bin/bench -markdown -endurance $(DURATION) $(addprefix -rate ,$(RATE)) -charts bin
+
 bench: peers headline build-nocgo ## All of docs/reference/performance.md (FILL and REPAIR keys, PASSED elements, JOIN MB, FIGURES and CUT 10m): some hours
 	-testdata/install-deps.sh
 	bin/bench -reads
@@ -192,6 +196,7 @@ bench: peers headline build-nocgo ## All of docs/reference/performance.md (FILL 
 	bin/bench -figures $(FIGURES) -charts docs/images
 	go test ./antientropy -run '^$$' -bench Million
 	bin/bench -tls
+	bin/bench -endurance $(DURATION) -charts docs/images
 
 scale: ## Rings and gossip of a cluster of MEMBERS (1000), as in docs/design/ring.md: takes 20 GB, and half an hour
 	go test -vet=off -count=1 -v -timeout 3h -run '^TestScaleOfARing$$' ./ring/gossip -gossip.members $(or $(MEMBERS),1000) -gossip.partitions 16384

@@ -14,6 +14,7 @@
 //	compare     systems side by side, in turns
 //	commands    kinds of commands on one cluster
 //	operations  bulk loads, backups, joins, repairs, and the paper's figures
+//	endurance   whether results stay right and costs level, while keys age and nodes come and go
 //	eviction    a bounded cache: its size, its rate and its hit rate
 //	sites       two sites, and the link between them
 //	pgo         the profile for the compiler

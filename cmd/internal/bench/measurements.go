@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/bench/commands"
 	"github.com/dynaring/dynaring/cmd/internal/bench/compare"
+	"github.com/dynaring/dynaring/cmd/internal/bench/endurance"
 	"github.com/dynaring/dynaring/cmd/internal/bench/eviction"
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
 	"github.com/dynaring/dynaring/cmd/internal/bench/operations"
@@ -96,11 +97,19 @@ func defineMeasurements(flags *flag.FlagSet, size *int) (chosen func() (measurem
 			return nil
 		})
 	}
-	charts := flags.String("charts", ".", "with -figures: the folder that gets the charts")
+	charts := flags.String("charts", ".", "with -figures or -endurance: the folder that gets the charts")
 	flags.Func("figures", "draw how long requests take over such a `time`, with durability always and one", func(s string) error {
 		length, err := time.ParseDuration(s)
 		given = append(given, measurement{flag: "figures", run: func(ctx context.Context, o measure.Options) error {
 			return operations.DrawFigures(ctx, o, length, *charts)
+		}})
+		return err
+	})
+	rate := flags.Int("rate", endurance.DefaultRate, "with -endurance: `requests` a second")
+	flags.Func("endurance", "check results and draw costs over such a `time`, while keys age and nodes restart, join and leave", func(s string) error {
+		length, err := time.ParseDuration(s)
+		given = append(given, measurement{flag: "endurance", run: func(ctx context.Context, o measure.Options) error {
+			return endurance.Measure(ctx, o, length, *rate, *charts)
 		}})
 		return err
 	})

@@ -1,0 +1,251 @@
+package endurance
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"log"
+	"math/rand/v2"
+	"os"
+	"path/filepath"
+	"sync"
+	"time"
+
+	"github.com/redis/go-redis/v9"
+
+	"github.com/dynaring/dynaring/cmd/internal/bench/load"
+	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
+	"github.com/dynaring/dynaring/cmd/internal/bench/process"
+	"github.com/dynaring/dynaring/cmd/internal/bench/system"
+)
+
+const (
+	// DefaultRate is the usual number of requests a second.
+	DefaultRate = 500
+
+	clientsPerKind = 2
+	tenths         = 10
+	pointsPerTenth = 12 // of the chart
+	sampleEvery    = 250 * time.Millisecond
+
+	// Clients use the nodes before these two. Those never restart, so that a leak adds up.
+	restarter = system.Replicas - 1
+	joiner    = system.Replicas
+)
+
+// run is one measurement. Its Nodes are those that run at the moment.
+type run struct {
+	*system.Cluster
+	report
+	conns     []*redis.Client
+	apps      []*app
+	latencies recorder
+	began     time.Time
+	tenth     time.Duration
+	current   period
+	cpu       map[*process.Process]time.Duration // at the last sample
+}
+
+// app is a workload with its client.
+type app struct {
+	*client
+	workload
+	next int // item
+}
+
+// Measure runs the workloads, prints their costs, and draws endurance.svg in a folder. It fails if
+// a result was wrong or a goal is missed.
+func Measure(ctx context.Context, o measure.Options, length time.Duration, rate int, folder string) error {
+	if length <= 0 || rate <= 0 {
+		return errors.New("-endurance and -rate must be positive")
+	}
+	if err := os.MkdirAll(folder, 0o755); err != nil {
+		return err
+	}
+	r := &run{
+		Cluster: &system.Cluster{Options: o, Args: []string{"--durability", "always", "--cache", "128MiB"}},
+		report:  report{rate: rate},
+		tenth:   length / tenths,
+		cpu:     make(map[*process.Process]time.Duration),
+	}
+	defer r.Stop()
+	if err := r.Bootstrap(ctx); err != nil {
+		return err
+	}
+	for i := range restarter {
+		r.conns = append(r.conns, load.PatientClient(r.Addr(i)))
+		defer r.conns[i].Close()
+	}
+	if err := r.fillKeys(ctx); err != nil {
+		return err
+	}
+	err := r.runLoad(ctx)
+	if err == nil {
+		err = r.auditKeys(ctx)
+	}
+	for _, a := range r.apps {
+		r.failed, r.wrong, r.unchecked = r.failed+a.failed, r.wrong+a.wrong, r.unchecked+a.unchecked
+	}
+	if len(r.tenths) == 0 {
+		return err
+	}
+	r.print(o)
+	return errors.Join(err, r.checkGoals(), r.saveChart(filepath.Join(folder, "endurance.svg")))
+}
+
+// send sends a command to a random node.
+func (r *run) send(args ...any) (any, error) {
+	return r.conns[rand.IntN(len(r.conns))].Do(context.Background(), args...).Result()
+}
+
+func (r *run) fillKeys(ctx context.Context) error {
+	for i := range clientsPerKind {
+		for _, k := range kinds {
+			c := newClient(fmt.Sprint(k.name, i+1), r.send)
+			a := &app{c, k.create(c, k.items), k.items}
+			if err := load.SendEach(ctx, r.conns[0], k.items, a.fill); err != nil {
+				return fmt.Errorf("filling %s: %w", c.name, err)
+			}
+			r.apps = append(r.apps, a)
+			r.live += float64(k.items*k.itemBytes) / mebibyte
+		}
+	}
+	return nil
+}
+
+func (r *run) runLoad(ctx context.Context) error {
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	r.sampleNodes() // the fill does not count
+	r.began, r.current = time.Now(), period{}
+	gap := time.Second / time.Duration(r.rate)
+	for i, a := range r.apps {
+		a.send = r.latencies.pace(r.send, r.began.Add(gap*time.Duration(i)), gap*time.Duration(len(r.apps)))
+		clients.Go(func() {
+			for ; ctx.Err() == nil; a.next++ {
+				a.step(a.next)
+			}
+		})
+	}
+	for range tenths {
+		if err := r.runTenth(ctx); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// runTenth injects each fault, and waits for its end. If the faults need more time than a tenth
+// has, the tenth gets longer.
+func (r *run) runTenth(ctx context.Context) error {
+	began, first := time.Now(), len(r.points)
+	for _, fault := range []struct {
+		name   string
+		until  time.Duration // percent of the tenth, before which the next fault does not begin
+		inject func(context.Context) error
+	}{
+		{"the kill of n3", 10, r.killNode},
+		{"the restart of n3", 30, r.startNode},
+		{"the join of n4", 50, r.startNode},
+		{"the leave of n4", 100, r.decommissionNode},
+	} {
+		name, injected := fmt.Sprintf("tenth %d: %s", len(r.tenths)+1, fault.name), time.Now()
+		if err := fault.inject(ctx); err != nil {
+			return fmt.Errorf("%s: %w", name, err)
+		}
+		log.Printf("%s took %.1f s", name, time.Since(injected).Seconds())
+		if err := r.sampleUntil(ctx, func() bool { return time.Since(began) >= r.tenth*fault.until/100 }); err != nil {
+			return err
+		}
+	}
+	r.endPoint()
+	r.tenths = append(r.tenths, mergePeriods(r.points[first:]))
+	return nil
+}
+
+func (r *run) killNode(context.Context) error {
+	r.Nodes[restarter].Kill()
+	r.Nodes = r.Nodes[:restarter]
+	return nil
+}
+
+func (r *run) startNode(ctx context.Context) error {
+	if err := r.Start(len(r.Nodes)); err != nil {
+		return err
+	}
+	return r.await(ctx, func() bool { return system.Owns(ctx, r.Addr(0), len(r.Nodes)) })
+}
+
+func (r *run) decommissionNode(ctx context.Context) error {
+	if err := r.Nodes.CheckRunning(); err != nil {
+		return err
+	}
+	if _, err := r.send("DCLUSTER", "LEAVE", "n4"); err != nil {
+		return err
+	}
+	if err := r.await(ctx, func() bool { return system.Owns(ctx, r.Addr(0), system.Replicas) }); err != nil {
+		return errors.Join(err, r.Nodes[joiner:].CheckRunning())
+	}
+	r.Nodes[joiner].Stop()
+	r.Nodes = r.Nodes[:joiner]
+	return os.RemoveAll(r.Data(joiner))
+}
+
+// auditKeys checks that the replicas converge, and that they then hold what the clients expect.
+func (r *run) auditKeys(ctx context.Context) error {
+	if err := system.WaitFor(ctx, system.StartLimit, func() bool { return system.SettledAt(ctx, r.Addr(0), system.Replicas) }); err != nil {
+		return fmt.Errorf("waiting for the replicas to agree: %w", err)
+	}
+	for _, a := range r.apps {
+		failed := a.failed
+		a.send = r.send
+		if a.audit(a.next); a.failed > failed {
+			return fmt.Errorf("%s cannot be read in the end", a.name)
+		}
+	}
+	return nil
+}
+
+// await is sampleUntil with a time limit.
+func (r *run) await(ctx context.Context, done func() bool) error {
+	ctx, cancel := context.WithTimeoutCause(ctx, system.StartLimit, fmt.Errorf("it did not end within %v", system.StartLimit))
+	defer cancel()
+	return r.sampleUntil(ctx, done)
+}
+
+// sampleUntil samples the nodes until done. It fails if a node ends, unless that is the one that leaves.
+func (r *run) sampleUntil(ctx context.Context, done func() bool) error {
+	for !done() {
+		if time.Since(r.began)-r.current.from >= r.tenth/pointsPerTenth && len(r.current.disk) > 0 {
+			r.endPoint()
+		}
+		time.Sleep(sampleEvery)
+		r.sampleNodes()
+		if err := cmp.Or(context.Cause(ctx), r.Nodes[:min(len(r.Nodes), joiner)].CheckRunning()); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func (r *run) sampleNodes() {
+	var memory, disk float64
+	for i, node := range r.Nodes {
+		used := max(r.cpu[node], process.CPUTime(node.PID()))
+		r.current.cpu += used - r.cpu[node]
+		r.cpu[node] = used
+		resident, _ := process.Memory(node.PID()) // 0 for a node that has left
+		memory, disk = max(memory, float64(resident)), max(disk, float64(system.AllocatedTo(r.Data(i)))/mebibyte)
+	}
+	r.current.memory, r.current.disk = append(r.current.memory, memory), append(r.current.disk, disk)
+}
+
+// endPoint makes the current period a point of the chart.
+func (r *run) endPoint() {
+	r.current.to, r.current.times = time.Since(r.began), r.latencies.takeTimes()
+	r.points = append(r.points, r.current)
+	r.current = period{from: r.current.to}
+}
