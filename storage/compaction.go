@@ -19,6 +19,9 @@ import (
 // multiple of their size.
 const pieceTables = 4
 
+// compactionPoll is how often a manual compaction checks whether another one has failed.
+const compactionPoll = spaceRetry / 10
+
 // runCompactions frees disk space and removes Pebble's tombstones, until ctx ends.
 func (s *Store) runCompactions(ctx context.Context) {
 	s.garbage.Store(math.MaxInt64 / 2) // unknown after a restart: assume much
@@ -130,10 +133,31 @@ func (s *Store) compactRange(ctx context.Context, from, to []byte) error {
 	if err := s.drain(); err != nil { // the deletes may still be buffered
 		return err
 	}
-	if err := s.db.Compact(ctx, from, to, false); err != nil {
+	if err := s.awaitCompaction(ctx, from, to); err != nil {
 		return err
 	}
 	return s.awaitBlobRewrites(ctx)
+}
+
+// awaitCompaction runs a manual compaction, and fails as soon as any compaction runs out of space.
+// Pebble retries its own compactions first, so the manual one would wait until there is space again.
+func (s *Store) awaitCompaction(ctx context.Context, from, to []byte) error {
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	before, done := s.guard.compactionFailed.Load(), make(chan error, 1)
+	go func() { done <- s.db.Compact(ctx, from, to, false) }()
+	for s.guard.compactionFailed.Load() == before {
+		select {
+		case err := <-done:
+			return err
+		case <-time.After(compactionPoll):
+		}
+	}
+	cancel()
+	if err := <-done; !errors.Is(err, context.Canceled) {
+		return err
+	}
+	return s.guard.compactionFailed.Load().err
 }
 
 // workingSpace returns how many bytes flushes and the largest possible compaction may

@@ -270,16 +270,7 @@ func TestCompactionsGiveWay(t *testing.T) {
 		put(t, s, fmt.Sprint("k", i%keys), string(value), false)
 	}
 	free(1 << 20)
-	// If a compaction of Pebble's own is due, that one fails again and again, and this one waits behind it.
-	ctx, cancel := context.WithCancel(t.Context())
-	go func() {
-		defer cancel()
-		for s.guard.compactionFailed.Load() == 0 && ctx.Err() == nil {
-			time.Sleep(spaceRetry)
-		}
-	}()
-	_, err := s.compactAll(ctx, 0)
-	if cancel(); !isFull(err) && !errors.Is(err, context.Canceled) {
+	if _, err := s.compactAll(t.Context(), 0); !isFull(err) {
 		t.Fatalf("a compaction without room answers %v", err)
 	}
 	if err := s.Sync(); err != nil {
@@ -296,7 +287,7 @@ func TestCompactionsGiveWay(t *testing.T) {
 }
 
 // Pebble retries a failed compaction at once. After running out of space, a compaction backs
-// off first.
+// off first. A manual compaction does not wait behind these retries.
 func TestCompactionsBackOffWithoutSpace(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		mem := vfs.NewMem()
@@ -320,6 +311,11 @@ func TestCompactionsBackOffWithoutSpace(t *testing.T) {
 		time.Sleep(10 * spaceRetry)
 		if n := begun.Load() - before; n == 0 || n > 2*10 {
 			t.Errorf("%d tables were begun in ten seconds", n)
+		}
+		ctx, cancel := context.WithTimeout(t.Context(), 10*spaceRetry)
+		defer cancel()
+		if _, err := s.compactAll(ctx, 0); !isFull(err) {
+			t.Errorf("a manual compaction behind the retries answers %v", err)
 		}
 	})
 }

@@ -52,8 +52,14 @@ type guardFS struct {
 	shadow      *vfs.MemFS   // holds the files made on a frozen disk
 	shadowFiles atomic.Int32 // how many, at most maxShadowFiles
 
-	compactionFailed atomic.Int64 // when a compaction last ran out of space, in Unix nanoseconds
-	noWait           atomic.Bool  // do not wait for a full disk: the store opens or closes
+	compactionFailed atomic.Pointer[compactionFailure] // the latest; nil: none
+	noWait           atomic.Bool                       // do not wait for a full disk: the store opens or closes
+}
+
+// compactionFailure is a compaction's lack of space or of file descriptors.
+type compactionFailure struct {
+	at  time.Time
+	err error
 }
 
 const (
@@ -98,7 +104,7 @@ func (g *guardFS) guardOp(what, path string, short fullPolicy, op func() error) 
 		err = op()
 	}
 	if short == abortWhenFull && isExhausted(err) {
-		g.compactionFailed.Store(time.Now().UnixNano())
+		g.compactionFailed.Store(&compactionFailure{time.Now(), err})
 		return false, err
 	}
 	if short == retryWhenFull && isExhausted(err) {
@@ -137,8 +143,8 @@ func (g *guardFS) retryUntilAvailable(err error, op func() error) error {
 // delayCompaction delays a new compaction if the last one ran out of space, because Pebble
 // retries at once.
 func (g *guardFS) delayCompaction() {
-	if ago := time.Since(time.Unix(0, g.compactionFailed.Load())); ago < spaceRetry && !g.noWait.Load() {
-		time.Sleep(spaceRetry - ago)
+	if last := g.compactionFailed.Load(); last != nil && !g.noWait.Load() {
+		time.Sleep(spaceRetry - time.Since(last.at))
 	}
 }
 
