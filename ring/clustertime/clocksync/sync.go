@@ -72,19 +72,25 @@ func (s *Syncer) Serve(req *peer.Request) {
 }
 
 // Run samples the members' clocks periodically. It samples all of them at once after this node's clock was
-// stepped, and for as long as no majority agrees on the time.
+// stepped, and for as long as no majority agrees on the time. A tie can last until an operator sets a
+// clock, so its samples back off exponentially.
 func (s *Syncer) Run(ctx context.Context) error {
 	tick := time.NewTicker(stepCheckEvery)
 	defer tick.Stop()
 	last, next, needsAll := -sampleEvery, 0, false
+	var backoff time.Duration
 	for {
 		select {
 		case <-tick.C:
 		case <-ctx.Done():
 			return nil
 		}
-		urgent := s.clock.WasSet() || s.lacksMajority()
-		if s.clock.Monotonic()-last < sampleEvery && !urgent {
+		stepped, waited := s.clock.WasSet(), s.clock.Monotonic()-last
+		if stepped || !s.tied.Load() {
+			backoff = 0
+		}
+		urgent := stepped || s.lacksMajority() && waited >= backoff
+		if waited < sampleEvery && !urgent {
 			continue
 		}
 		var heard sync.WaitGroup
@@ -111,6 +117,7 @@ func (s *Syncer) Run(ctx context.Context) error {
 		verdict := s.compare()
 		s.warn(verdict)
 		last, needsAll = s.clock.Monotonic(), verdict.NeedsSamples
+		backoff = min(max(2*backoff, stepCheckEvery/2), sampleEvery)
 	}
 }
 
