@@ -260,7 +260,7 @@ func TestQuorumErrorsAreTrue(t *testing.T) {
 			var q *route.NoQuorumError
 			var u *route.UncertainError
 			switch {
-			case errors.As(v.w.Err, &q), v.w.Err == route.ErrNotOwner:
+			case errors.As(v.w.Err, &q), v.w.Err == route.ErrNotOwner, v.w.Err == route.ErrBusy:
 				if holders != 0 {
 					t.Fatalf("%d hold %s after %v", holders, v.key, v.w.Err)
 				}
