@@ -134,6 +134,11 @@ func (c *conn) handleInput(n int) socket.Next {
 	return socket.ReadAgain
 }
 
+// newCommandSpool returns the place where a long command waits for its end.
+func (s *Server) newCommandSpool() proto.Spool {
+	return output.NewSpool(output.SpoolOptions{TempFile: s.TempFile, Log: s.Log}, false, proto.RESP2)
+}
+
 // outlasts reports whether the connection stays open after a read has failed.
 func (c *conn) outlasts(err error) bool {
 	if _, draining := c.draining(); draining {
@@ -231,6 +236,7 @@ func (c *conn) setIdleDeadline() {
 // Close writes what is still queued, closes the connection, and removes it from the
 // server's lists of clients, monitors and subscribers.
 func (c *conn) Close() error {
+	c.framer.Close()
 	o := c.session.Out
 	o.Drain()
 	var err error

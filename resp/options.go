@@ -84,7 +84,7 @@ type Options struct {
 	// Dial connects to another server, for MIGRATE; nil: nothing can be reached.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 
-	// TempFile creates scratch space for a large reply; nil: such replies wait in memory.
+	// TempFile creates scratch space for a large reply or a long command; nil: these wait in memory.
 	TempFile func() (output.TempFile, error)
 
 	Now    func() time.Time // the wall clock; nil: time.Now

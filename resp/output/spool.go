@@ -22,7 +22,8 @@ type TempFile interface {
 
 // Spool is a [command.Spool]: an array or set whose length is known only at the end. RESP sends
 // the length first, so the elements wait in a temporary file. If no file can be written, as on
-// a full disk, they wait in memory, up to MaxMemory.
+// a full disk, they wait in memory, up to MaxMemory. As a [proto.Spool] it keeps the bytes of a long
+// command in the same way.
 type Spool struct {
 	opts     SpoolOptions
 	isSet    bool // else the reply is an array
@@ -49,9 +50,8 @@ func NewSpool(opts SpoolOptions, isSet bool, protocol int) *Spool {
 // Add implements [command.Spool].
 func (p *Spool) Add(part command.Reply) error {
 	p.tail = part.Append(p.tail, p.protocol)
-	if p.n++; len(p.tail) >= spoolMemory && p.noFile == nil {
-		p.noFile = p.spill()
-	}
+	p.n++
+	p.spillIfFull()
 	if p.noFile != nil && len(p.tail) > p.opts.MaxMemory {
 		p.opts.Log.Warn("cannot spool a large reply to a temporary file", "err", p.noFile)
 		return command.Fault(fmt.Sprintf("ERR the reply is larger than the limit of %d bytes, and the node cannot write it to its disk: scan instead", p.opts.MaxMemory))
@@ -65,6 +65,31 @@ func (p *Spool) Flush() {
 		p.noFile = p.spill()
 	}
 	p.tail = bytes.Clone(p.tail)
+}
+
+// Append implements [proto.Spool].
+func (p *Spool) Append(raw []byte) {
+	p.tail = append(p.tail, raw...)
+	p.spillIfFull()
+}
+
+// ReadAll implements [proto.Spool].
+func (p *Spool) ReadAll() ([]byte, error) {
+	if p.inFile == 0 {
+		return p.tail, nil
+	}
+	all := make([]byte, p.inFile, int(p.inFile)+len(p.tail))
+	if n, err := p.file.ReadAt(all, 0); n < len(all) {
+		p.opts.Log.Warn("cannot read a long command from its temporary file", "err", err)
+		return nil, err
+	}
+	return append(all, p.tail...), nil
+}
+
+func (p *Spool) spillIfFull() {
+	if len(p.tail) >= spoolMemory && p.noFile == nil {
+		p.noFile = p.spill()
+	}
 }
 
 func (p *Spool) spill() error {

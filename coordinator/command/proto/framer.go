@@ -31,7 +31,7 @@ const tlsHandshake = "\x16\x03"
 
 // Framer cuts a client's bytes into whole commands. It checks every length when it
 // reads the header, takes more memory only as bytes arrive, and skips a command that is
-// beyond the limits without keeping it. It does no I/O: its owner reads from the socket
+// beyond the limits without keeping it. Its owner reads from the socket
 // into Space, and then calls Wrote.
 //
 //	buf  [ … | whole commands of the batch | the one being read | free ]
@@ -39,6 +39,9 @@ const tlsHandshake = "\x16\x03"
 //
 // Offsets are relative to r. Bytes before r are no longer needed.
 type Framer struct {
+	// NewSpool, if set, provides the place where a long command waits for its end (spool.go).
+	NewSpool func() Spool
+
 	maxValue int // bytes of one argument that are kept
 
 	buf  []byte
@@ -46,13 +49,14 @@ type Framer struct {
 	lean bool // the client has not authenticated: buf grows only if one command needs it
 
 	// The command being read.
-	start   int    // its first byte
-	pos     int    // the next byte to look at
-	seen    int    // bytes from pos on that are known to hold no line end
-	left    int    // arguments to come; 0 at a command's start
-	bulk    int    // length of the argument being read; -1 while its header is read
-	skip    int    // bytes of an argument being thrown away
-	refused string // why the command is being thrown away
+	start   int          // its first byte
+	pos     int          // the next byte to look at
+	seen    int          // bytes from pos on that are known to hold no line end
+	left    int          // arguments to come; 0 at a command's start
+	bulk    int          // length of the argument being read; -1 while its header is read
+	skip    int          // bytes of an argument being thrown away, or spooled
+	refused string       // why the command is being thrown away
+	long    *longCommand // nil: it is not being spooled
 
 	spans []span          // arguments of the batch and of the command being read
 	done  []framedCommand // the batch's commands
@@ -65,10 +69,10 @@ type Framer struct {
 type span struct{ off, len uint32 }
 
 // framedCommand is a complete command. Its arguments are at spans[first : first+n], or, for an
-// inline command, in inline.
+// inline or a spooled command, in args.
 type framedCommand struct {
 	first, n int
-	inline   [][]byte
+	args     [][]byte
 	refused  string
 }
 
@@ -169,14 +173,18 @@ func (f *Framer) step(unauth bool) (more bool, err error) {
 // endArgument ends an argument and, if it was the last, the command.
 func (f *Framer) endArgument() {
 	f.bulk = -1
-	if f.left--; f.left == 0 {
+	switch f.left--; {
+	case f.left > 0:
+	case f.long != nil:
+		f.endCommand(f.unspool())
+	default:
 		f.endCommand(framedCommand{first: f.first, n: len(f.spans) - f.first, refused: f.refused})
 	}
 }
 
 // endCommand ends the command being read.
 func (f *Framer) endCommand(c framedCommand) {
-	if c.n > 0 || len(c.inline) > 0 || c.refused != "" {
+	if c.n > 0 || len(c.args) > 0 || c.refused != "" {
 		f.done = append(f.done, c)
 	}
 	f.start, f.first, f.refused = f.pos, len(f.spans), ""
@@ -258,29 +266,38 @@ func (f *Framer) bulkHeader(unauth bool) (more bool, err error) {
 // than its value, and may hold many values, so maxValue does not apply: the command checks what
 // is inside.
 func (f *Framer) atPayload() bool {
-	args := f.spans[f.first:]
-	has := func(i int, word string) bool {
-		arg := f.buf[f.r+int(args[i].off):][:args[i].len]
-		return len(arg) == len(word) && strings.EqualFold(string(arg), word)
-	}
-	return len(args) == 3 && (has(0, "RESTORE") || has(0, "RESTORE-ASKING")) || len(args) == 2 && has(0, "FUNCTION") && has(1, "RESTORE")
+	n := len(f.spans) - f.first
+	return n == 3 && (f.hasWord(0, "RESTORE") || f.hasWord(0, "RESTORE-ASKING")) || n == 2 && f.hasWord(0, "FUNCTION") && f.hasWord(1, "RESTORE")
+}
+
+// hasWord reports whether the i-th argument of the command being read is a word, in any case.
+func (f *Framer) hasWord(i int, word string) bool {
+	at := f.spans[f.first+i]
+	return int(at.len) == len(word) && strings.EqualFold(string(f.buf[f.r+int(at.off):][:at.len]), word)
 }
 
 // beginArgument begins an argument of n bytes. The argument is skipped if it takes the command
 // beyond the limits, or if an earlier one has done so.
 func (f *Framer) beginArgument(n int) {
 	if f.refused == "" {
+		size := f.pos - f.start + n
+		if f.long != nil {
+			size += f.long.size
+		}
 		switch {
 		case n > f.maxValue && !f.atPayload():
 			f.refused = fmt.Sprintf("ERR argument of %d bytes is larger than the limit of %d bytes (--max-value)", n, f.maxValue)
-		case f.pos-f.start+n > MaxCommand+headerAllowance:
+		case size > MaxCommand+headerAllowance:
 			f.refused = fmt.Sprintf("ERR command is larger than the limit of %d bytes", MaxCommand)
+		case size > maxBuffered && f.NewSpool != nil:
+			f.spoolArgument(n)
 		}
 		if f.refused != "" {
 			f.spans = f.spans[:f.first]
+			f.Close()
 		}
 	}
-	if f.refused != "" {
+	if f.refused != "" || f.long != nil {
 		f.skip = n + len(CRLF)
 		return
 	}
@@ -305,7 +322,7 @@ func (f *Framer) inlineCommand() (more bool, err error) {
 	if !ok {
 		return false, protocolError("unbalanced quotes in request")
 	}
-	f.endCommand(framedCommand{inline: args})
+	f.endCommand(framedCommand{args: args})
 	return true, nil
 }
 
@@ -313,6 +330,8 @@ func (f *Framer) inlineCommand() (more bool, err error) {
 func (f *Framer) takeBatch() []Request {
 	if f.refused != "" {
 		f.start = f.pos // the bytes of a refused command are dropped as they arrive
+	} else if f.long != nil {
+		f.spoolBuffered()
 	}
 	clear(f.reqs)
 	f.reqs = f.reqs[:0]
@@ -338,8 +357,8 @@ func (f *Framer) buildRequests(raw []byte) {
 		args[i] = raw[m.off : m.off+m.len : m.off+m.len]
 	}
 	for _, c := range f.done {
-		req := Request{Args: c.inline, Refused: c.refused}
-		if c.inline == nil {
+		req := Request{Args: c.args, Refused: c.refused}
+		if c.args == nil {
 			req.Args = args[c.first : c.first+c.n : c.first+c.n]
 		}
 		f.reqs = append(f.reqs, req)

@@ -30,6 +30,7 @@ const (
 const (
 	readBufferMin = 4 << 10  // size of a new read buffer
 	readBufferMax = 64 << 10 // size that the buffer may grow to, unless a single command is larger
+	maxBuffered   = 4 << 20  // a longer command is spooled until its end has arrived
 	zeroCopySize  = 64 << 10 // a batch of this size or more takes over the buffer, uncopied
 	maxKeptSpans  = 4096     // most spans that a framer keeps memory for between batches
 )
