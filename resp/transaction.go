@@ -124,6 +124,7 @@ func needsEarlierReplies(c dispatch.Invocation) bool {
 // the last batch by execLast. A command that is not on keys is deferred: it runs when it is answered.
 func (b *batch) execute(t *txn.Txn, commands []dispatch.Invocation, execLast func([]command.Call) error) (steps []step, err error) {
 	steps = make([]step, 0, len(commands))
+	b.steps, b.Keys.Calls = slices.Grow(b.steps, len(commands)), slices.Grow(b.Keys.Calls, len(commands))
 	for _, c := range commands {
 		st := step{row: c.Command, args: c.Args}
 		switch {

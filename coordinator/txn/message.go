@@ -151,7 +151,7 @@ func (a *Response) append(dst []byte, x *forward.Exec) []byte {
 	return wire.AppendApply(append(dst, replies...), a.Writes)
 }
 
-// decodeResponse decodes a response, and fills in the replies of x's commands.
+// decodeResponse decodes a response, and fills in the replies of x's commands. The replies alias b.
 func decodeResponse(b []byte, x *forward.Exec) (a Response, err error) {
 	d := codec.Read(b)
 	switch a.State = locktable.State(d.Byte()); a.State {
@@ -168,7 +168,7 @@ func decodeResponse(b []byte, x *forward.Exec) (a Response, err error) {
 		a.Reason = string(d.Rest)
 		return a, nil
 	}
-	replies := append([]byte(nil), d.Bytes()...)
+	replies := d.Bytes()
 	if len(x.Commands) > 0 && !d.Bad {
 		err = forward.DecodeReplies(replies, x)
 	}

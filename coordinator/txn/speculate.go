@@ -33,6 +33,10 @@ const (
 	exactBatches = 64
 	// maxLogBytes bounds the log of a transaction. Beyond it each call goes to its leader by itself.
 	maxLogBytes = 128 << 20
+	// The log may also take no more than minLogBytes, plus bytesPerBatch for each batch. Larger batches gain
+	// little from a saved round trip, and the scratch copy would hold their values too.
+	minLogBytes   = 4 << 20
+	bytesPerBatch = 16 << 10
 	// maxSeedBytes is how much a transaction may have written in those batches, as the scratch copy has to merge that.
 	maxSeedBytes = 4 << 20
 	// loggedBytes is what a command takes in the log besides its arguments and its reply.
@@ -115,7 +119,7 @@ func (s *speculation) appendBatch(ctx context.Context, x *Batch) error {
 	if err := s.sendBatches(ctx, len(s.log)-1); err != nil {
 		return err
 	}
-	over := s.logBytes > maxLogBytes || s.scratch == nil && len(s.log) > exactBatches
+	over := s.logBytes > min(maxLogBytes, minLogBytes+bytesPerBatch*len(s.log)) || s.scratch == nil && len(s.log) > exactBatches
 	switch {
 	case s.wrong && (over || len(s.log) >= s.replayAt):
 		return errMispredicted
