@@ -7,27 +7,23 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 )
 
-// This file bounds the memory that a batch of reads takes. The sizes of values are unknown
-// until they are read. So each node reads until it holds quorum.ReadBudget bytes, and defers
-// the remaining reads. The caller sends the replies that it has, and then resumes the rest.
+// This file bounds the memory that a batch takes. The sizes of values are unknown until they are
+// loaded. So each node runs calls until it has used up a budget of bytes, and defers the remaining
+// calls. The caller sends the replies that it has, and then resumes the rest.
 //
-// A read is never deferred past a later write to its slot, which it would then see.
+// Calls on one key keep their order: once a call is deferred, so are all later waves, and the later
+// batches and frames of its group.
 
 // minResumed is how many calls Resume tries at least. It tries twice as many as have succeeded the
 // last time: if it tried all, a batch of large values would take quadratic time.
 const minResumed = 16
 
 // RunBounded is Run in bounded memory, for a caller that answers the calls in their order. A
-// read may end with quorum.ErrDeferred, or have its reply in Chunked. The calls may share batches
-// with those of other clients.
+// call may end with quorum.ErrDeferred, and a read may have its reply in Chunked. The calls may share
+// batches with those of other clients.
 func (p *Pipeline) RunBounded(ctx context.Context) {
-	var written quorum.SlotSet
-	for i := len(p.Calls) - 1; i >= 0; i-- {
-		if c := &p.Calls[i]; c.Class != command.Reading {
-			written.Add(c.Key.Slot)
-		} else {
-			c.MayChunk, c.MayDefer = true, !written.Has(c.Key.Slot)
-		}
+	for i := range p.Calls {
+		p.Calls[i].MayChunk, p.Calls[i].MayDefer = true, true
 	}
 	p.coalesces = true
 	defer func() { p.coalesces = false }()
@@ -41,7 +37,7 @@ func (p *Pipeline) Resume(ctx context.Context) {
 	defer func() { p.Calls = all }()
 	var again []command.Call
 	var places []int
-	most := max(minResumed, 2*p.resumed)
+	most := max(minResumed, 2*p.finished)
 	for i, held := 0, 0; i < len(all) && held <= quorum.ReadBudget/4; i++ { // held: bytes of later replies that are in memory already
 		if len(again) >= most && !(all[i].Continues && sameUnit(&all[i-1], &all[i])) {
 			break
@@ -56,7 +52,7 @@ func (p *Pipeline) Resume(ctx context.Context) {
 		case c.Chunked != nil:
 			held += quorum.ReadBudget / 8
 		default:
-			held += len(c.Reply.Bytes())
+			held += c.Reply.Size()
 		}
 	}
 	defer func() { // also after a panic, so that Reset finds every chunked reply
@@ -66,11 +62,58 @@ func (p *Pipeline) Resume(ctx context.Context) {
 	}()
 	p.Calls = again
 	p.Run(ctx)
-	p.resumed = 0
-	for i := range again {
-		if again[i].Err != quorum.ErrDeferred {
-			p.resumed++
+}
+
+// limitWaves defers the waves after the given one if that has deferred a call, or if the replies exceed the
+// budget. held is the size of the replies of all earlier waves, and the result includes this wave's.
+func (p *Pipeline) limitWaves(wave int32, held int) int {
+	deferred := false
+	for i := range p.spots {
+		if c := &p.Calls[i]; p.spots[i].wave == wave {
+			held, deferred = held+c.Reply.Size(), deferred || c.Err == quorum.ErrDeferred
 		}
+	}
+	if !deferred && held <= quorum.ReadBudget {
+		return held
+	}
+	p.waves.last = wave
+	for i := range p.spots {
+		switch c, at := &p.Calls[i], &p.spots[i]; {
+		case at.done:
+		case c.MayDefer:
+			c.Err, at.done = quorum.ErrDeferred, true
+		default:
+			p.waves.last = max(p.waves.last, at.wave)
+		}
+	}
+	return held
+}
+
+// replyBytes returns about how long the replies of all calls are once they are encoded.
+func (p *Pipeline) replyBytes() (n int) {
+	for i := range p.Calls {
+		n += replySlack + p.Calls[i].Reply.Size()
+	}
+	return n
+}
+
+// replySlack is how much longer than its Size the encoding of a long string can be.
+const replySlack = 8
+
+// writeSlots runs a transaction's writes, about most at a time. A transaction cannot resume,
+// so the deferred slots are written as soon as the others have freed their memory.
+func (p *Pipeline) writeSlots(ctx context.Context, ops []quorum.Write, most int) {
+	for len(ops) > 0 {
+		n, deferred := p.writeBatch(ctx, ops, most)
+		again := make([]quorum.Write, len(deferred))
+		for k, i := range deferred {
+			again[k] = ops[i]
+		}
+		p.writeSlots(ctx, again, max(minResumed, n-len(deferred)))
+		for k, i := range deferred {
+			ops[i].Err = again[k].Err
+		}
+		ops = ops[n:]
 	}
 }
 

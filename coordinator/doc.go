@@ -30,7 +30,7 @@
 //	pipeline.go    one client's batch of commands, run in waves (waves.go)
 //	units.go       keeping MSET, DEL and MGET on one slot atomic in such a batch
 //	retry.go       running commands again that were refused before they started
-//	deferral.go    bounding the memory of a batch of reads, also for external.go
+//	deferral.go    bounding the memory of a batch, also for external.go
 //	execute.go     running the commands that other nodes forward
 //	ask.go         running commands for other commands
 //	transact.go    the way into package txn

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"slices"
 	"sync"
 
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -45,7 +46,10 @@ func (r *Runner) Execute(ctx context.Context, req quorum.Request, x *forward.Exe
 		for n < len(all) && (all[0].InTxn || all[n].Slot == all[n-1].Slot) { // a transaction or unit is never divided
 			n++
 		}
-		out, all = p.execute(ctx, all[:n], out), all[n:]
+		if out = p.execute(ctx, all[:n], out); forward.DeferRest(all[:n], all[n:]) {
+			break
+		}
+		all = all[n:]
 	}
 	from := 0
 	for i := range x.Commands { // only now: out may have moved while it grew
@@ -60,6 +64,7 @@ func (r *Runner) Execute(ctx context.Context, req quorum.Request, x *forward.Exe
 // execute runs commands, and appends their encoded replies to out.
 func (p *Pipeline) execute(ctx context.Context, some []forward.Command, out []byte) []byte {
 	now := p.Env.Now().UnixMilli()
+	p.Calls = slices.Grow(p.Calls, len(some))
 	for i := range some {
 		cmd := &some[i]
 		if cmd.Err = p.plan(cmd, now); cmd.Err != nil { // a placeholder keeps commands and calls aligned
@@ -73,11 +78,12 @@ func (p *Pipeline) execute(ctx context.Context, some []forward.Command, out []by
 	} else {
 		p.run(ctx, here)
 	}
+	out = slices.Grow(out, p.replyBytes())
 	for i := range some {
 		n := 1 + planned[0].More
 		c, cmd, from := command.Outcome(planned[:n]), &some[i], len(out)
 		planned = planned[n:]
-		if c.Err == quorum.ErrDeferred || cmd.MayDefer && len(out) > forward.MaxReplyBytes {
+		if c.Err == quorum.ErrDeferred || cmd.MayDefer && len(out) > forward.MaxReplyBytes && !forward.WritesTo(some[i:], cmd.Slot) {
 			cmd.Reply, cmd.Err = nil, quorum.ErrDeferred
 			continue
 		}

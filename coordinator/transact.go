@@ -69,20 +69,21 @@ func (e *executor) RunAsLeader(ctx context.Context, calls []*command.Call) {
 	grows := slices.ContainsFunc(calls, func(c *command.Call) bool { return c.Grows() })
 	writes := slices.Grow(p.wave.writes, len(calls))[:len(calls)]
 	for i, c := range calls {
-		if i > 0 && c.Key.Slot == calls[i-1].Key.Slot {
+		sameSlot := i > 0 && c.Key.Slot == calls[i-1].Key.Slot
+		if sameSlot {
 			c.SlotTxn = calls[i-1].SlotTxn
 		} else {
 			c.SlotTxn = new(command.SlotTxn)
 		}
 		op := &writes[i]
 		p.setWrite(op, c)
+		op.Update.MayDefer = !sameSlot && !c.StoresCommitted
 		op.InTxn, op.Update.Frees = true, !grows // a full disk refuses all calls, or none
 		if c.Class == command.Reading {
 			op.R, op.W, op.ReadFirst = cmp.Or(c.Quorum, p.R), p.W, !c.Local
 		}
 	}
-	p.wave.writes = writes
-	p.write(ctx)
+	p.writeSlots(ctx, writes, MaxCalls)
 	for i, c := range calls {
 		c.Err = writes[i].Err
 		p.countLookup(c)

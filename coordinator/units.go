@@ -58,7 +58,7 @@ func (p *Pipeline) placeUnit(calls []command.Call, where placement) {
 // its replies, so that every run makes progress: it is deferred only for its own size.
 func (p *Pipeline) deferWholeUnits() {
 	for i := len(p.Calls) - 1; i > 0; i-- {
-		if !p.spots[i].inUnit || p.Calls[i].Err != quorum.ErrDeferred {
+		if !p.spots[i].inUnit || p.Calls[i].Err != quorum.ErrDeferred || p.Calls[i].Class != command.Reading {
 			continue
 		}
 		last := i

@@ -114,13 +114,21 @@ func (l *lane) process(works []work) {
 	l.commit(works)
 }
 
+// runUpdates runs a batch's operations on this lane. The batch holds the cells that it loads or makes until
+// they are replicated. So beyond the bytes that it carries it has a budget, of which each lane gets its share.
 func (l *lane) runUpdates(w *work) {
 	g := &l.group
+	left, deferring := 2*l.r.Knobs.ReadBudget/max(len(w.update.Ops), 1)*w.ops, false
 	for n := range w.ops {
 		u := &w.update.Ops[w.at(n)]
+		if deferring = deferring || u.MayDefer && left < 0; deferring {
+			u.Next, u.Delta, u.Err = nil, nil, ErrDeferred
+			continue
+		}
 		if g.runUpdate(u); g.diskFull != nil && u.Err == g.diskFull {
 			l.counts.refused.Add(1)
 		}
+		left -= max(g.tx.cell.Footprint(), u.Next.Footprint()) - u.Bytes
 		if t := w.update.Unconfirmed; t != nil && u.Delta != nil {
 			l.r.Unconfirmed.Add(t, u.Key.Slot)
 		}

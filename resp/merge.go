@@ -39,7 +39,10 @@ func (b *batch) beginMerge(r *dispatch.Command, n int) replyMerger {
 func (m *replyMerger) add(calls []command.Call) {
 	for i := range calls {
 		if m.failed {
-			calls[i].Err = nil // if it was deferred, it need not run any more
+			if calls[i].Class == command.Reading {
+				calls[i].Err = nil // if it was deferred, it need not run any more
+			}
+			m.b.resumeDeferred(&calls[i])
 			continue
 		}
 		if err := m.addFirst(calls[i:]); err != nil {

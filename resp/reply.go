@@ -183,10 +183,11 @@ func (b *batch) appendChunked(r command.Chunked) {
 	p.end()
 }
 
-// resumeDeferred runs a call if it was deferred. All calls before it must be answered.
+// resumeDeferred runs a call if it was deferred. All calls before it must be answered. A write runs
+// even if its client is gone, because later writes of the pipeline may have taken effect.
 func (b *batch) resumeDeferred(c *command.Call) {
 	for c.Err == quorum.ErrDeferred {
-		if b.ss.Closed {
+		if b.ss.Closed && c.Class == command.Reading {
 			c.Err = errClientGone
 			return
 		}

@@ -95,11 +95,14 @@ const (
 	flagDigest   = 32
 	flagDB       = 16 // the database is not 0
 	flagSeen     = 8
-	flagChunks   = 4 // since peer.VersionChunks
+	flagChunks   = 4 // since peer.VersionChunks; of a write, since peer.VersionDeferredWrites: it may be deferred
 	flagsExec    = flagChunks | flagStandIn | flagInTxn | flagDigest | flagDB | flagSeen
 
 	// classWithLeaf stands for command.RMW, with a Merkle leaf; since peer.VersionLeaves.
 	classWithLeaf = command.RMW + 1
+
+	// replyOverhead bounds the bytes of a reply's status and length.
+	replyOverhead = 1 + binary.MaxVarintLen32
 
 	// MaxCommands bounds the commands of a frame.
 	MaxCommands = 1 << 16
@@ -113,7 +116,7 @@ type status uint8
 const (
 	statusReply      status = iota // bytes are its reply
 	statusNotStarted               // another node may run it; bytes are why this one cannot store it
-	statusLater                    // a read whose reply did not fit: the origin asks again
+	statusLater                    // deferred, or a read whose reply did not fit: the origin sends it again
 	statusFailed                   // not started, for the reason in bytes
 	statusChunked                  // bytes are the id of its reply (chunk_server.go); only with flagChunks
 	statusNotShared                // replica.ErrNotShared; only with formatShared
@@ -136,6 +139,7 @@ func AppendExec(dst []byte, x *Exec, index []int32, left time.Duration) []byte {
 	dst = binary.AppendUvarint(dst, uint64(len(index)))
 	for _, i := range index {
 		cmd := &x.Commands[i]
+		dst = slices.Grow(dst, EncodedSize(cmd))
 		class := byte(cmd.Class)
 		if cmd.OriginState.Leaf != 0 {
 			class = byte(classWithLeaf)
@@ -236,6 +240,7 @@ func DecodeExec(b []byte, x *Exec, args *[][]byte) (left time.Duration, err erro
 		}
 		cmd.Slot = uint16(slot)
 		from := len(all)
+		all = slices.Grow(all, argc)
 		for range argc {
 			all = append(all, d.Bytes())
 		}
@@ -259,13 +264,14 @@ func DecodeExec(b []byte, x *Exec, args *[][]byte) (left time.Duration, err erro
 // reads of slots that are written after them. Any other read whose reply would make the frame
 // longer than limit gets statusLater, except that the first reply always fits.
 func AppendReplies(dst []byte, x *Exec, limit int) []byte {
-	size := 0
+	size, all := 0, 0
 	for i := range x.Commands {
+		all += replyOverhead + len(x.Commands[i].Reply)
 		if x.Commands[i].Class != command.Reading {
 			size += len(x.Commands[i].Reply)
 		}
 	}
-	dst = append(dst, formatExec)
+	dst = append(slices.Grow(dst, replyOverhead+all), formatExec)
 	dst = binary.AppendUvarint(dst, uint64(len(x.Commands)))
 	for i := range x.Commands {
 		cmd := &x.Commands[i]
@@ -283,7 +289,7 @@ func AppendReplies(dst []byte, x *Exec, limit int) []byte {
 			st, body = statusNotStarted, nil
 		case cmd.Err != nil:
 			st, body = statusFailed, []byte(cmd.Err.Error())
-		case cmd.Class == command.Reading && size > 0 && size+len(body) > limit && !writesTo(x.Commands[i:], cmd.Slot):
+		case cmd.Class == command.Reading && size > 0 && size+len(body) > limit && !WritesTo(x.Commands[i:], cmd.Slot):
 			st, body = statusLater, nil
 		case cmd.Class == command.Reading:
 			size += len(body)
@@ -293,7 +299,8 @@ func AppendReplies(dst []byte, x *Exec, limit int) []byte {
 	return dst
 }
 
-func writesTo(commands []Command, slot uint16) bool {
+// WritesTo reports whether one of the commands writes to a slot.
+func WritesTo(commands []Command, slot uint16) bool {
 	for i := range commands {
 		if c := &commands[i]; c.Class != command.Reading && c.Slot == slot {
 			return true

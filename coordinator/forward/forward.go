@@ -68,9 +68,24 @@ func (x *Exec) InFrames(send func()) {
 	for rest := all; len(rest) > 0; {
 		n := InOneFrame(rest)
 		x.Commands, rest = rest[:n], rest[n:]
-		send()
+		if send(); DeferRest(x.Commands, rest) {
+			break
+		}
 	}
 	x.Commands = all
+}
+
+// DeferRest defers the rest of a batch if one of the commands before it was deferred, which they must not
+// overtake. It reports whether it has done so.
+func DeferRest(before, rest []Command) bool {
+	if len(rest) == 0 || !slices.ContainsFunc(before, func(c Command) bool { return c.Err == quorum.ErrDeferred }) ||
+		slices.ContainsFunc(rest, func(c Command) bool { return !c.MayDefer }) {
+		return false
+	}
+	for i := range rest {
+		rest[i].Err = quorum.ErrDeferred
+	}
+	return true
 }
 
 // commandsInFrame is InOneFrame of the first n commands that command returns.
@@ -167,9 +182,11 @@ func (d *forwardDriver) run() {
 // sendTo sends the commands at index to a node, in as few frames as their size allows.
 func (d *forwardDriver) sendTo(node string, index []int32) {
 	d.markSent(node, index)
-	if !d.fw.peers.Speaks(node, peer.VersionChunks) {
+	if !d.fw.peers.Speaks(node, peer.VersionDeferredWrites) {
+		chunks := d.fw.peers.Speaks(node, peer.VersionChunks)
 		for _, i := range index {
-			d.x.Commands[i].MayChunk = false
+			cmd := &d.x.Commands[i]
+			cmd.MayChunk = cmd.MayChunk && chunks && cmd.Class == command.Reading
 		}
 	}
 	d.x.Shared = d.x.Shared && d.fw.peers.Speaks(node, peer.VersionShared)

@@ -243,15 +243,18 @@ func (fw *Forwarder) RunLocal(ctx context.Context, req quorum.Request, x *Exec) 
 	}
 }
 
-// markDeferrable lets the reads of a frame be deferred, except those whose slot is written
-// later in the frame: deferred, they would see that write.
+// markDeferrable lets the writes of a frame be deferred if their origin allows it. Reads may always be,
+// unless a later write to their slot may not: they would see that write.
 func markDeferrable(commands []Command) {
 	var written quorum.SlotSet
 	for i := len(commands) - 1; i >= 0; i-- {
-		if c := &commands[i]; c.Class != command.Reading {
-			written.Add(c.Slot)
-		} else {
+		switch c := &commands[i]; {
+		case c.Class == command.Reading:
 			c.MayDefer = !written.Has(c.Slot)
+		case c.MayChunk:
+			c.MayDefer = true
+		default:
+			written.Add(c.Slot)
 		}
 	}
 }

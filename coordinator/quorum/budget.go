@@ -1,8 +1,7 @@
 package quorum
 
 import (
-	"errors"
-
+	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
@@ -11,9 +10,9 @@ import (
 // ReadBudget is how many bytes a batch loads on one node before it defers reads.
 const ReadBudget = knobs.DefaultReadBudget
 
-// ErrDeferred is the outcome of a read that is put off because its batch has used up
-// ReadBudget. The caller repeats the read once it has sent the earlier replies.
-var ErrDeferred = errors.New("the read was deferred")
+// ErrDeferred is the outcome of a read or write that is put off because its batch has used up its
+// budget. The caller repeats it once it has sent the earlier replies.
+var ErrDeferred = replica.ErrDeferred
 
 // footprint returns what a cell counts against the read budget.
 func footprint(cell *version.Cell) int {

@@ -56,19 +56,22 @@ func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 		return
 	}
 	if d.fillBatch(writes) {
-		if !d.lock.IsScratch() {
-			q.Counters.Writes.Add(uint64(len(d.batch.Ops)))
-		}
 		if d.lock != nil {
 			d.prepareLocked()
 		} else {
 			d.run(ctx)
 		}
+		var ran uint64
 		for n := range d.batch.Ops {
 			w, op := &writes[d.ops[n].write], &d.batch.Ops[n]
 			u := &w.Update
 			u.Next, u.Delta, u.Dot, u.Number, u.Err = op.Next, op.Delta, op.Dot, op.Number, op.Err
-			w.Err = d.outcome(n)
+			if w.Err = d.outcome(n); w.Err != ErrDeferred {
+				ran++
+			}
+		}
+		if !d.lock.IsScratch() {
+			q.Counters.Writes.Add(ran)
 		}
 	} else {
 		d.claims.releaseAll()

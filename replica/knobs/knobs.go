@@ -35,7 +35,8 @@ type Knobs struct {
 	SnapshotPageBytes int
 	// MarkSpacing is the intended number of elements between two marks of the rank index.
 	MarkSpacing int
-	// ReadBudget is how many bytes a batch loads on one node before it defers reads.
+	// ReadBudget is how many bytes a batch loads on one node before it defers reads. A batch of
+	// writes, which costs a sync, loads twice as many.
 	ReadBudget int
 	// AnswerBytes bounds the answer to a peer's read. The cell that crosses the bound is its last.
 	AnswerBytes int

@@ -43,5 +43,6 @@ const (
 
 // What version 6 introduced.
 const (
-	VersionReplicaPort Version = 6 // Sentinels that list replicas at their replica ports
+	VersionDeferredWrites Version = 6 // forwarded writes that may be deferred
+	VersionReplicaPort    Version = 6 // Sentinels that list replicas at their replica ports
 )
