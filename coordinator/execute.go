@@ -75,10 +75,10 @@ func (p *Pipeline) execute(ctx context.Context, some []forward.Command, out []by
 	planned := p.Calls
 	if some[0].InTxn {
 		(*executor)(p).RunAsLeader(ctx, txn.BySlot(p.Calls))
+		out = slices.Grow(out, p.replyBytes()) // none of them is deferred
 	} else {
 		p.run(ctx, here)
 	}
-	out = slices.Grow(out, p.replyBytes())
 	for i := range some {
 		n := 1 + planned[0].More
 		c, cmd, from := command.Outcome(planned[:n]), &some[i], len(out)
