@@ -81,6 +81,62 @@ func TestOriginProxiesBetweenOwners(t *testing.T) {
 	}
 }
 
+// Gossip takes an owner for down while its probes do not cross the partition. What counts is that the
+// origin reaches the owner.
+func TestProxyToOwnerThatGossipSuspects(t *testing.T) {
+	bubble(t, 5, Options{}, func(r *rig) {
+		first, second, joint := r.apart("k")
+		for _, n := range r.nodes {
+			n.setView(route.View{Ring: n.View().Ring, Alive: map[string]bool{n.name: true, joint.name: true}})
+		}
+		joint.at(first, command.Blind, "SET", "k", "5")
+		time.Sleep(time.Second)
+		if got := text(r.nodes[second].holds("k")); got != "5" {
+			t.Errorf("%s holds %s", second, got)
+		}
+	})
+}
+
+// The other owners fall silent between a command's read and its write.
+func TestProxyToOwnerThatFallsSilent(t *testing.T) {
+	bubble(t, 5, Options{}, func(r *rig) {
+		p := r.list("k")
+		first, joint := p.Owners[0], r.nodes[p.Fallbacks()[0]]
+		joint.at(first, command.RMW, "INCR", "k")
+		r.setFate(func(from, _ string, kind uint8) fate {
+			if from != first || kind != peer.KindRead {
+				return fate{}
+			}
+			for _, other := range p.Owners[1:] {
+				r.cuts[[2]string{first, other}] = true
+			}
+			return fate{loseRequest: true}
+		})
+		joint.at(first, command.RMW, "INCR", "k")
+		if got := joint.at(p.Owners[1], command.Reading, "GET", "k"); got != "2" {
+			t.Errorf("GET: %s", got)
+		}
+	})
+}
+
+// An owner that lacks much of a large collection, and reaches the others only by proxy, does not answer
+// from its own copy.
+func TestFarBehindOwnerBehindProxy(t *testing.T) {
+	t.Parallel()
+	bubble(t, 5, Options{}, func(r *rig) {
+		p := r.list("k")
+		do, joint := r.client(), r.nodes[p.Fallbacks()[0]]
+		hset(do, joint, 0, 800, oldValue)
+		time.Sleep(time.Second)
+		r.setDown(p.Owners[0], true)
+		hset(do, joint, 800, 1200, newValue)
+		time.Sleep(time.Second)
+		r.setDown(p.Owners[0], false)
+		r.apart("k")
+		expect(t, do, joint, "HLEN k", ":1200", "HSET k new x", ":1", "HLEN k", ":1201")
+	})
+}
+
 // A late owner's direct answer still counts if the proxied retry fails at once.
 func TestLateOwnerCountsAfterFailedProxy(t *testing.T) {
 	bubble(t, 4, Options{R: 3, W: 3}, func(r *rig) {

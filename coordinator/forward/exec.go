@@ -25,8 +25,7 @@ type Exec struct {
 	By    uint64 // as in [replica.Update]
 	// Shared says that the commands are those of several clients ([quorum.Request.Shared]).
 	Shared bool
-	// Unreachable are owners that the origin cannot reach either, although gossip believes them
-	// to be alive. Set by Forward.
+	// Unreachable are owners that the origin cannot reach either. Set by Forward.
 	Unreachable []string
 	Commands    []Command
 }

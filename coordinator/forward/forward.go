@@ -361,9 +361,8 @@ func (d *forwardDriver) degradeSlowDisk(l *execLeg) {
 	}
 }
 
-// unreachableOwners returns those owners of the commands that this node cannot reach, although
-// gossip believes them to be alive: they may just have died. The node to must not try to reach
-// them through this one.
+// unreachableOwners returns those owners of the commands that this node cannot reach. The node to
+// must not try to reach them through this one.
 func (fw *Forwarder) unreachableOwners(dst []string, x *Exec, index []int32, to string) []string {
 	dst = dst[:0]
 	v := fw.router.View()
@@ -372,7 +371,7 @@ func (fw *Forwarder) unreachableOwners(dst []string, x *Exec, index []int32, to 
 			break
 		}
 		for _, o := range v.Ring.Lookup(x.Commands[i].Slot).Owners {
-			if o != fw.router.Self() && o != to && !fw.peers.Up(o) && len(dst) < route.MaxNodesPerRequest && !slices.Contains(dst, o) && v.IsAlive(o) {
+			if o != fw.router.Self() && o != to && !fw.peers.Up(o) && len(dst) < route.MaxNodesPerRequest && !slices.Contains(dst, o) {
 				dst = append(dst, o)
 			}
 		}

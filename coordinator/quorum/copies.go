@@ -98,6 +98,9 @@ func (k *copies) start(now time.Time, o peerState) (lost int) {
 			continue
 		}
 		if pos > 0 && l.owner != "" && !l.proxied && o.Bypassed(l.node) {
+			if o.Health(l.node) == route.Unreachable && k.retryProxied(pos, now, o) {
+				continue // it has fallen silent since the legs were chosen
+			}
 			k.replaceOwner(pos, now, o)
 		}
 		k.askNode(pos, now, o)

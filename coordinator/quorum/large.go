@@ -98,8 +98,12 @@ func covers(cell, other *version.Cell) bool {
 	return cell.Digest() == other.Digest() || !other.HasUnobserved(observed)
 }
 
-// canRunAt reports whether the owner that a leg has asked can run a command.
-func (d *readDriver) canRunAt(l *readLeg) bool { return d.q.router.Health(l.Node) > route.Degraded }
+// canRunAt reports whether the owner that a leg has asked can run a command. If only the origin reaches
+// that owner, the origin passes the command on.
+func (d *readDriver) canRunAt(l *readLeg) bool {
+	health := d.q.router.Health(l.Node)
+	return health > route.Degraded || l.proxied && health == route.Unreachable
+}
 
 // canCatchUp reports whether a peer that has theirs can get what it lacks of an item from this node in
 // one answer, so that it does not pass a command back.

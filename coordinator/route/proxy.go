@@ -20,10 +20,11 @@ import (
 // both quorums consist of owners, and so overlap. No node has to keep any state for this.
 //
 // A request is proxied
-//   - if the connection to its owner is down, although gossip believes that owner to be alive;
+//   - if the connection to its owner is down, unless the origin says that its own is too;
 //   - as a second attempt, if the owner is late or the connection breaks.
 //
-// Fallbacks replace an owner only if that fails too.
+// Fallbacks replace an owner only if that fails too. Gossip has no say: it takes a node for down
+// whenever a probe has not crossed the partition.
 
 // maxProxied bounds the requests that this node proxies at a time. It refuses further ones, and
 // fallbacks then replace their owners.
@@ -34,19 +35,20 @@ func (rt *Router) CanProxy(origin, node string) bool {
 	if origin == "" || origin == node || !rt.peers.Up(origin) {
 		return false
 	}
-	if unreachable, _ := rt.unreachable.Load(origin); unreachable != nil && slices.Contains(unreachable.([]string), node) {
-		return false
-	}
-	v := rt.View()
-	return v.IsAlive(node)
+	return !slices.Contains(rt.unreachableFrom(origin), node)
+}
+
+// unreachableFrom returns what NoteUnreachable has last recorded of an origin.
+func (rt *Router) unreachableFrom(origin string) []string {
+	noted, _ := rt.unreachable.Load(origin)
+	nodes, _ := noted.([]string)
+	return nodes
 }
 
 // NoteUnreachable records which owners an origin says that it cannot reach either.
 func (rt *Router) NoteUnreachable(origin string, unreachable []string) {
-	if len(unreachable) > 0 {
+	if !slices.Equal(unreachable, rt.unreachableFrom(origin)) {
 		rt.unreachable.Store(origin, slices.Clone(unreachable))
-	} else if _, noted := rt.unreachable.Load(origin); noted {
-		rt.unreachable.Delete(origin)
 	}
 }
 
