@@ -68,7 +68,7 @@ func TestRandom(t *testing.T) {
 
 // TestRandomSites is TestRandom with two or three sites, and faults of the link between them.
 func TestRandomSites(t *testing.T) {
-	seeds := []uint64{31, 23, 11, 20, 158, 33, 92, 98}
+	seeds := []uint64{31, 23, 11, 20, 158, 33, 92, 98, 5056}
 	if !testenv.IsLong() || raceEnabled {
 		seeds = seeds[:2]
 	}

@@ -169,11 +169,21 @@ func (s Sites) plan(rng *rand.Rand, faults []Step, length time.Duration, pace Pa
 	}
 	switch at := memnet.Between(rng, length/3, length); {
 	case s.Late != "":
-		p.steps = append(p.steps, Joins(rng, length/2, inSiteOnly(s.Late, p.nodes))...)
+		p.startLate(length / 2)
 	case s.Lost != "":
 		p.lose(at)
 	}
 	return inOrder(p.steps)
+}
+
+// startLate plans the starts of the late site's nodes within some time. No operator uses a node before.
+func (p *sitePlanner) startLate(within time.Duration) {
+	for _, start := range Joins(p.rng, within, inSiteOnly(p.Late, p.nodes)) {
+		name := strings.Fields(start.Fault)[1]
+		p.steps = append(slices.DeleteFunc(p.steps, func(s Step) bool {
+			return s.At <= start.At && strings.HasPrefix(s.Fault, "change "+name+" ")
+		}), start)
+	}
 }
 
 // drawTransition plans a move of the home, or the removal of the site that leaves, shortly before the next fault
