@@ -22,8 +22,8 @@ import (
 type bank struct {
 	t            *testing.T
 	c            *Cluster
-	calm         bool // no node fails or stops
-	serializable bool // no node fails, so transactions are serializable
+	calm         bool // no node fails or stops (exception: requests in flight)
+	serializable bool // no node fails, so transactions are serializable (exception: isolation)
 
 	mu        sync.Mutex
 	outcomes  map[string]Outcome // of transfers, by their names
@@ -240,7 +240,7 @@ func runBank(t *testing.T, seed uint64, sites Sites) {
 	if disks {
 		slowest = 0
 	}
-	b.c = NewCluster(Options{Seed: seed, SyncLow: slowest / 10, SyncHigh: slowest, WAN: sites.Delay, SuspendAfter: sites.SuspendAfter, Configure: func(_ string, cfg *config.Config) {
+	b.c = NewCluster(Options{Seed: seed, Knobs: drawKnobs(seed), SyncLow: slowest / 10, SyncHigh: slowest, WAN: sites.Delay, SuspendAfter: sites.SuspendAfter, Configure: func(_ string, cfg *config.Config) {
 		cfg.Durability = "always"
 	}})
 	log := new(Log)

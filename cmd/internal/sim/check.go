@@ -12,8 +12,8 @@ import (
 type Rules struct {
 	N int // the replication factor
 	// From is the time from which quorums are strict: a later read sees every write that was
-	// acknowledged before it, if W + R > N. It is never if fallbacks may stand in for owners,
-	// if owners change, or if crashes lose writes that were acknowledged from memory.
+	// acknowledged before it, if W + R > N. It is never in a run with faults, where
+	// Hubs and [Op.Strict] say which quorums overlap (exception: sloppy quorum).
 	From time.Duration
 	// Settled are the times at which the cluster had converged, with nothing in flight. A
 	// version that was replaced before such a time is never read after it, on any node.
@@ -26,16 +26,18 @@ type Rules struct {
 	// before.
 	Hubs map[string][]span
 	// Wiped is how many disks were lost. A write that at most this many owners acknowledged may
-	// be lost with them.
+	// be lost with them (exception: lost disk).
 	Wiped int
-	// Durable: acknowledged writes are synced.
+	// Durable: acknowledged writes are synced (exception: unsynced writes).
 	Durable bool
-	// Clocks: all wall clocks agree.
+	// Clocks: a majority's wall clocks agree (exception: no majority of clocks). Drift is then how far the
+	// time of a node may be from theirs.
 	Clocks bool
+	Drift  time.Duration
 	// Latest: of two consecutive plain writes the later one wins, whichever nodes coordinated
-	// them, because the clocks agree or the owners reach each other.
+	// them, because the clocks agree or the owners reach each other (exception: last write).
 	Latest bool
-	// Faultless: nothing failed, so every INCR returns a distinct number.
+	// Faultless: nothing failed, so every INCR returns a distinct number (exception: mutual exclusion).
 	Faultless bool
 	// Home: the keys have a home site, and nobody has taken it by force.
 	Home bool
@@ -54,7 +56,7 @@ func (c *checker) mustSee(r, w *Op) bool {
 	case siteOf(r.Node) != siteOf(w.Node) && !c.crossesSites(r, w):
 		return false
 	}
-	return (r.Start >= c.From || c.throughHub(r, w)) && min(w.W, c.N)+min(r.R, c.N) > c.N
+	return (r.Start >= c.From || r.Strict && w.Strict || c.throughHub(r, w)) && min(w.W, c.N)+min(r.R, c.N) > c.N
 }
 
 // final reports whether w had replaced older versions for good before r began: every owner had
@@ -65,9 +67,9 @@ func (c *checker) final(w, r *Op) bool {
 	})
 }
 
-// clockSlack is how far apart two plain writes must be for their timestamps to be ordered, on
+// clockSlack returns how far apart two plain writes must be for their timestamps to be ordered, on
 // nodes that have not exchanged messages.
-const clockSlack = 2 * time.Millisecond
+func (c *checker) clockSlack() time.Duration { return 2*time.Millisecond + c.Drift }
 
 // Check returns the invariant violations in a history, which must be sorted by start.
 func Check(rules Rules, ops []*Op) []string {
@@ -186,7 +188,7 @@ func (c *checker) checkValuesWritten(r *Op, writers map[string]*Op) {
 			c.report(fmt.Sprintf("%q is there, though its write said that nothing was stored", v), w, r)
 		case w.Start > r.End:
 			c.report(fmt.Sprintf("%q was read before it was written", v), r, w)
-		case w.TTL > 0 && w.Outcome == Acked && c.Clocks && r.Start >= w.End+w.TTL:
+		case w.TTL > 0 && w.Outcome == Acked && c.Clocks && r.Start >= w.End+w.TTL+c.Drift:
 			c.report(fmt.Sprintf("%q was read after it had expired", v), w, r)
 		}
 	}
@@ -200,7 +202,7 @@ func (c *checker) checkPlainRead(r *Op, ops []*Op, writers map[string]*Op) {
 		sources = append(sources, writers[r.Values[0]])
 	} else {
 		for _, o := range ops {
-			if o != r && o.erases(r) {
+			if o != r && c.erases(o, r) {
 				sources = append(sources, o)
 			}
 		}
@@ -216,27 +218,27 @@ func (c *checker) checkPlainRead(r *Op, ops []*Op, writers map[string]*Op) {
 }
 
 // erases reports whether o may be the reason why r found nothing.
-func (o *Op) erases(r *Op) bool {
+func (c *checker) erases(o, r *Op) bool {
 	switch {
 	case !o.wrote() || o.Start >= r.End:
 		return false
 	case o.Kind == Del:
 		return true
 	}
-	return o.Kind == Set && o.TTL > 0 && o.Start+o.TTL <= r.End
+	return o.Kind == Set && o.TTL > 0 && o.Start+o.TTL <= r.End+c.Drift
 }
 
 // superseded returns an acknowledged write that r must have seen and that
 // follows s; s is nil for the state before all writes.
 func (c *checker) superseded(s, r *Op, ops []*Op) *Op {
 	for _, w := range ops {
-		if w == s || !w.wrote() || len(r.Values) == 0 && w.erases(r) {
+		if w == s || !w.wrote() || len(r.Values) == 0 && c.erases(w, r) {
 			continue
 		}
 		if !c.mustSee(r, w) && (len(r.Values) == 0 || !c.final(w, r)) {
 			continue
 		}
-		if s == nil || s.settled() < never && w.Start > s.settled()+clockSlack && !c.mayOutlive(s, w, r, ops) {
+		if s == nil || s.settled() < never && w.Start > s.settled()+c.clockSlack() && !c.mayOutlive(s, w, r, ops) {
 			return w
 		}
 	}
@@ -247,7 +249,7 @@ func (c *checker) superseded(s, r *Op, ops []*Op) *Op {
 // suspension, before it met s.
 func (c *checker) mayOutlive(s, w, r *Op, ops []*Op) bool {
 	return siteOf(s.Node) != siteOf(w.Node) && slices.ContainsFunc(ops, func(o *Op) bool {
-		return o.erases(r) && o.settled() >= w.Start && siteOf(o.Node) != siteOf(s.Node)
+		return c.erases(o, r) && o.settled() >= w.Start && siteOf(o.Node) != siteOf(s.Node)
 	})
 }
 

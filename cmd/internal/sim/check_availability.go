@@ -14,8 +14,8 @@ const detection = 10 * time.Second
 // writable checks the invariant of write availability: a blind write succeeds while its
 // coordinator can reach W members. It checks only writes for which that is certain: the node is
 // in a group of members that reach each other and no other node, and that have had time to
-// detect it.
-func (c *checker) writable(names []string, steps []Step, ops []*Op) {
+// detect it. Only the steady nodes count, which are members throughout.
+func (c *checker) writable(names, steady []string, steps []Step, ops []*Op) {
 	w := newFaultState(names)
 	for _, o := range ops {
 		for len(steps) > 0 && steps[0].At <= o.Start {
@@ -23,13 +23,14 @@ func (c *checker) writable(names []string, steps []Step, ops []*Op) {
 			steps = steps[1:]
 		}
 		blind := o.Kind == Set || o.Kind == DPut || o.Kind == DDel
-		if !blind || !o.isUnavailable() || o.TwoSites || !slices.Contains(w.names, o.Node) {
+		if !blind || !o.isUnavailable() || o.TwoSites || !slices.Contains(steady, o.Node) {
 			continue
 		}
 		if o.Start < w.changed+detection || len(steps) > 0 && steps[0].At <= o.End || !w.fine(o.Client, o.Node) {
 			continue
 		}
-		if group := w.island(o.Node); len(group) >= min(o.W, c.N) {
+		group := slices.DeleteFunc(w.island(o.Node), func(name string) bool { return !slices.Contains(steady, name) })
+		if len(group) >= min(o.W, c.N) {
 			c.report("a write failed, though these could be reached: "+strings.Join(group, " "), o)
 		}
 	}
@@ -167,4 +168,52 @@ func (w *faultState) island(node string) []string {
 		}
 	}
 	return group
+}
+
+// markStrict sets [Op.Strict] where so few of a site's nodes had faults, during an operation and shortly
+// before, that no fallback can have voted. A fault of a link counts for both of its ends. A node that has
+// lost its disk stays faulty, and nothing is strict once a disk is set back (exception: outdated copy).
+func markStrict(n int, names []string, steps []Step, ops []*Op) {
+	type period struct {
+		span
+		faulty []string
+	}
+	w, setBack := newFaultState(slices.Clone(names)), never
+	var periods []period
+	for i, s := range steps {
+		w.apply(s)
+		p, words := period{span{s.At, never}, w.faulty()}, strings.Fields(s.Fault)
+		if i+1 < len(steps) {
+			p.to = steps[i+1].At + steps[i+1].Took + detection
+		}
+		if periods = append(periods, p); words[0] == "reset" {
+			periods = append(periods, period{span{s.At, s.At + detection}, words[1:]})
+		}
+		if s.losesDisk() != "" {
+			periods = append(periods, period{span{s.At, never}, words[1:]})
+		}
+		if words[0] == "setback" {
+			setBack = min(setBack, s.At)
+		}
+	}
+	for _, o := range ops {
+		if !slices.Contains(names, o.Node) || o.End >= setBack {
+			continue
+		}
+		var faulty []string
+		for _, p := range periods {
+			if p.from <= o.End && o.Start < p.to {
+				faulty = append(faulty, p.faulty...)
+			}
+		}
+		slices.Sort(faulty)
+		o.Strict = len(slices.Compact(faulty)) <= min(n, len(names))-max(o.R, o.W)
+	}
+}
+
+// faulty returns the nodes that have a fault, or whose link to another working node has one.
+func (w *faultState) faulty() []string {
+	return slices.DeleteFunc(slices.Clone(w.names), func(a string) bool {
+		return w.fine(a, a) && !slices.ContainsFunc(w.names, func(b string) bool { return w.fine(b, b) && !w.fine(a, b) })
+	})
 }

@@ -39,11 +39,11 @@ func (o *Op) adds() bool {
 }
 
 // ends returns the earliest time at which an ExpireAt takes effect; 0 for other operations.
-func (o *Op) ends() time.Duration {
+func (c *checker) ends(o *Op) time.Duration {
 	if o.Kind != ExpireAt {
 		return 0
 	}
-	return o.TTL - clockSlack
+	return o.TTL - c.clockSlack()
 }
 
 // kindsOf returns the data types that a key was used as.
@@ -73,7 +73,7 @@ func (c *checker) checkCollection(ops []*Op) {
 		for _, a := range all {
 			for _, o := range ops {
 				if k.mayEnd(o, a.Op) {
-					a.until = min(a.until, max(o.Start, o.ends()))
+					a.until = min(a.until, max(o.Start, c.ends(o)))
 				}
 				if (a.by == nil || o.End < a.by.End) && k.ended(o, a) {
 					a.by = o
@@ -115,7 +115,7 @@ func (c *checker) mayEnd(o, a *Op) bool {
 	case !o.wrote():
 		return false
 	case o.Kind == ExpireAt:
-		return a.Start < o.TTL || !c.mustSee(a, o)
+		return a.Start < o.TTL+c.Drift || !c.mustSee(a, o)
 	case o.settled() < a.Start:
 		return false
 	case o.Kind.removes(): // a pop with an unknown result is counted by [collection.checkList]
@@ -228,7 +228,7 @@ func (k *collection) overtaken(a *addition, r *Op) *Op {
 		if b.Kind != HSet || b.Outcome != Acked || b.until < r.End || !k.knows(r, b.Op) {
 			continue
 		}
-		later := k.Clocks && a.settled() < never && b.Start > a.settled()+clockSlack
+		later := k.Clocks && a.settled() < never && b.Start > a.settled()+k.clockSlack()
 		if later || a.Kind == HIncr && k.mustSee(a.Op, b.Op) { // the increment was applied on top of b
 			return b.Op
 		}
@@ -240,8 +240,8 @@ func (k *collection) overtaken(a *addition, r *Op) *Op {
 // same expiry time for a key.
 func (k *collection) expired(a *addition, r *Op) *Op {
 	for _, o := range k.ops {
-		if o.Kind == ExpireAt && o.Outcome == Acked && o.wrote() && o.End < o.TTL && r.Start >= o.TTL &&
-			a.settled() < o.TTL-clockSlack && k.knows(r, o) && !k.emptied(o, a) {
+		if o.Kind == ExpireAt && o.Outcome == Acked && o.wrote() && o.End < o.TTL-k.Drift && r.Start >= o.TTL+k.Drift &&
+			a.settled() < o.TTL-k.clockSlack() && k.knows(r, o) && !k.emptied(o, a) {
 			return o
 		}
 	}
@@ -271,7 +271,7 @@ func (k *collection) checkType(r *Op) {
 	}
 	if newest == nil || slices.ContainsFunc(k.ops, func(o *Op) bool {
 		removes := o.Kind == Del || o.Kind == LTrim || o.Kind.removes()
-		return o.wrote() && (removes || o.Kind.of() == r.Kind.of()) && o.settled() >= newest.Start-clockSlack && o.Start < r.End
+		return o.wrote() && (removes || o.Kind.of() == r.Kind.of()) && o.settled() >= newest.Start-k.clockSlack() && o.Start < r.End
 	}) {
 		return
 	}
@@ -390,7 +390,7 @@ func (f fieldHistory) checkValue(r *Op, value string) {
 			continue
 		}
 		why = append(why, o)
-		if o.TTL > 0 && o.TTL <= r.Start {
+		if o.TTL > 0 && o.TTL+f.Drift <= r.Start {
 			continue
 		}
 		by := f.replacer(o, w, r)
@@ -419,7 +419,7 @@ func (f fieldHistory) replacer(o, w, r *Op) *Op {
 			continue
 		}
 		readIt := o == w && by.Kind == HGetEx && by.Value == w.Value
-		mayBeIdle := by.Kind == HSet && by.TTL > 0 && by.TTL <= by.End // if it found no key
+		mayBeIdle := by.Kind == HSet && by.TTL > 0 && by.TTL <= by.End+f.Drift // if it found no key
 		if readIt || f.mustSee(by, o) && !mayBeIdle {
 			return by
 		}
@@ -445,12 +445,12 @@ func (f fieldHistory) mayHaveEnded(o, w, r *Op) bool {
 		return false
 	case o.Kind == HDel:
 		return true
-	case o.TTL == 0 || o.TTL-clockSlack > r.End:
+	case o.TTL == 0 || o.TTL-f.clockSlack() > r.End:
 		return false
 	case o.Kind != HGetEx || o.Outcome != Acked:
 		return true
 	}
 	// An HGETEX that answered an older value had not seen w.
 	read := f.writerOf(o.Value)
-	return read == nil || !f.Clocks || read.settled() >= w.Start-clockSlack
+	return read == nil || !f.Clocks || read.settled() >= w.Start-f.clockSlack()
 }

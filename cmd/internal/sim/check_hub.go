@@ -55,16 +55,18 @@ func hubSpans(names []string, steps []Step) map[string][]span {
 		}
 	}
 	note(0)
+	end := never
 	for _, s := range steps {
 		before := len(w.names)
 		w.apply(s)
 		if len(w.names) > before {
-			return nil // a node has joined, so owners change
+			end = s.At // a node joins, and the hub does not reach it at once
+			break
 		}
 		note(s.At)
 	}
 	for n, from := range since {
-		all[n] = append(all[n], span{from, never})
+		all[n] = append(all[n], span{from, end})
 	}
 	return all
 }

@@ -61,7 +61,7 @@ func (k *collection) precedes(a, b *addition) bool {
 	case a.Kind == LPush:
 		a, b = b, a
 	}
-	return k.Clocks && a.settled() < never && b.Start > a.settled()+clockSlack || k.Faultless && a.Client == b.Client && a.at < b.at
+	return k.Clocks && a.settled() < never && b.Start > a.settled()+k.clockSlack() || k.Faultless && a.Client == b.Client && a.at < b.at
 }
 
 // checkOrder checks that of two pushes to the same end, the later one is nearer to that end.

@@ -80,7 +80,8 @@ func TestWriteAvailabilityCheck(t *testing.T) {
 				ops = append(ops, o)
 			}
 			c := checker{Rules: Rules{N: 3}}
-			c.writable(strings.Fields(lines[0]), steps, ops)
+			names := strings.Fields(lines[0])
+			c.writable(names, names, steps, ops)
 			if len(c.violations) == 0 {
 				return "ok\n"
 			}

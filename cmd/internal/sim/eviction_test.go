@@ -33,7 +33,7 @@ type evictionRun struct {
 	chaos    Chaos
 	syncHigh time.Duration
 	// gentle: nodes stop cleanly instead of crashing, and keep their disks. An `evicted` event
-	// precedes the sync of its tombstone, so only then does it prove an eviction.
+	// precedes the sync of its tombstone, so only then does it prove an eviction (exception: early event).
 	gentle bool
 }
 

@@ -109,6 +109,7 @@ type Op struct {
 	TwoSites     bool             // it was sent under DQUORUM SITES 2
 	Given        *version.Context // DPut, DDel; nil: none
 	Start, End   time.Duration
+	Strict       bool // enough owners worked for its quorums, and reached each other
 
 	Outcome Outcome
 	Err     string          // why it is not Acked

@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/dynaring/dynaring/ring/clustertime"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 )
 
@@ -20,6 +21,14 @@ type Step struct {
 
 // String prints the step as a line of a transcript.
 func (s Step) String() string { return fmt.Sprintf("%v %s", s.At.Round(time.Millisecond), s.Fault) }
+
+// losesDisk returns the node whose disk the step empties or sets back; "" if it does neither.
+func (s Step) losesDisk() string {
+	if fault, node, _ := strings.Cut(s.Fault, " "); fault == "wipe" || fault == "restore" || fault == "setback" {
+		return node
+	}
+	return ""
+}
 
 // Pace is the interval between faults, and their duration.
 type Pace struct{ MinGap, MaxGap, MinFault, MaxFault time.Duration }
@@ -78,6 +87,27 @@ func clockJumps(rng *rand.Rand, length time.Duration, nodes []string, most time.
 		steps = append(steps, Step{At: at, Fault: fmt.Sprintf("skew %s %v", nodes[rng.IntN(len(nodes))], jump)})
 	}
 	return steps
+}
+
+// sampledClockError bounds the error of a node that takes its time from the others: half of the longest
+// round trip that it accepts for a sample.
+const sampledClockError = clustertime.Slack / 4
+
+// withWrongClock adds jumps of one node's wall clock to a plan, which all exceed the tolerated skew. The clock
+// is right whenever the node starts (exception: unconfirmed clock). TestClockSteps starts nodes with wrong
+// clocks beside a majority.
+func withWrongClock(rng *rand.Rand, faults []Step, node string, length, most time.Duration) (steps []Step) {
+	for _, s := range faults {
+		if s.Fault == "start "+node {
+			steps = append(steps, Step{At: s.At, Fault: "skew " + node + " 0s"})
+		}
+		steps = append(steps, s)
+	}
+	for range 5 {
+		jump := memnet.Between(rng, 2*clustertime.Slack, most).Round(time.Millisecond) * time.Duration(1-2*rng.IntN(2))
+		steps = append(steps, Step{At: memnet.Between(rng, 0, length), Fault: fmt.Sprintf("skew %s %v", node, jump)})
+	}
+	return inOrder(steps)
 }
 
 func inOrder(steps []Step) []Step {

@@ -28,6 +28,7 @@ type Run struct {
 	Calm       bool          // without faults within a site; nodes may join
 	Pace       Pace
 	Chaos      Chaos
+	WrongClock time.Duration // how far the wall clock of a single node jumps; 0: it does not
 	SyncHigh   time.Duration // the longest sync of a log
 	Older      peer.Version  // some nodes start as a release that speaks at most this version; 0: none
 	Lying      bool          // disks skip syncs; never drawn, as no code can survive it
@@ -84,7 +85,6 @@ func Draw(seed uint64) Run {
 	}
 	r.Chaos.Rollback = r.Chaos.Restore && rand.New(rand.NewPCG(seed, 3)).IntN(2) == 0
 	r.Load.R, r.Load.W, r.Load.N = r.R, r.W, r.N
-	r.Load.SkipTTL = r.Chaos.Skews > 0
 	if oneIn(3) {
 		r.Older = peer.Oldest + peer.Version(rand.New(rand.NewPCG(seed, 4)).IntN(int(peer.Newest-peer.Oldest)))
 	}
@@ -95,8 +95,11 @@ func Draw(seed uint64) Run {
 	if rng := rand.New(rand.NewPCG(seed, 3)); rng.IntN(6) == 0 && r.Nodes > 3 && !r.Calm && r.Chaos.Skews == 0 && !r.Chaos.Wipe && !r.Chaos.Change && len(r.Chaos.Join) == 0 {
 		r.Load.Hub = fmt.Sprintf("n%d", 1+rng.IntN(r.Nodes))
 	}
-	if rand.New(rand.NewPCG(seed, 6)).IntN(3) == 0 && (r.Older == 0 || len(r.Chaos.Join) == 0 && !r.Chaos.Change) {
-		r.Load.ExpiringFields = 15 // they would keep an older node from joining
+	if rand.New(rand.NewPCG(seed, 6)).IntN(3) == 0 {
+		r.Load.ExpiringFields = 15
+	}
+	if rand.New(rand.NewPCG(seed, 21)).IntN(3) > 0 && (r.N > 1 || !r.Chaos.Change) { // else one node may be left, as its own majority
+		r.WrongClock, r.Chaos.Skews = r.Chaos.Skews, 0
 	}
 	r.Placement = ring.PlacementEqual
 	if rng := rand.New(rand.NewPCG(seed, 2)); rng.IntN(3) == 0 {
@@ -110,7 +113,10 @@ func DrawWithSites(seed uint64) Run {
 	rng := rand.New(rand.NewPCG(seed, 8))
 	oneIn := func(n int) bool { return rng.IntN(n) == 0 }
 	r := Draw(seed)
-	r.Older, r.Load.Hub, r.Load.Transactional, r.Load.TwoSites, r.Calm = 0, "", oneIn(4), rng.IntN(3), oneIn(3)
+	r.Load.Hub, r.Load.Transactional, r.Load.TwoSites, r.Calm = "", oneIn(4), rng.IntN(3), oneIn(3)
+	if r.Older != 0 {
+		r.Older = max(r.Older, peer.VersionSites)
+	}
 	r.Length, r.Pace, r.Load.MinThink, r.Load.MaxThink = 15*time.Second, dense, time.Millisecond, 60*time.Millisecond
 	if r.Rounds = min(r.Rounds, 2); r.Rounds == 1 && oneIn(3) { // keys are born, deleted and collected in a suspension
 		r.Length, r.Pace, r.Load.MinThink, r.Load.MaxThink, r.Load.Fresh = 3*time.Minute, grave, 20*time.Millisecond, 500*time.Millisecond, true
@@ -183,7 +189,7 @@ func (r *Run) size(rng *rand.Rand) {
 }
 
 // isFaultless reports whether the cluster has to behave as one that nothing happens to. Planned changes
-// are no faults, unless an earlier release takes part in them.
+// are no faults, unless an earlier release takes part in them (exception: mixed cluster).
 func (r Run) isFaultless() bool {
 	return r.Calm && (r.Older == 0 || len(r.Chaos.Join) == 0 && !r.Chaos.Change)
 }
@@ -194,6 +200,12 @@ func (r Run) rules(settled ...time.Duration) Rules {
 		N: min(r.N, r.Nodes), Clocks: r.Chaos.Skews == 0, Latest: r.Chaos.Skews == 0 || r.Calm, Faultless: r.isFaultless(),
 		Durable: r.Durability == "always" || r.Durability == "one" && !r.Chaos.Wipe || r.Calm,
 		From:    never, Settled: settled, Healed: never,
+	}
+	if r.WrongClock > 0 {
+		rules.Drift = sampledClockError
+		if r.Calm && r.Sites.Nodes == nil {
+			rules.Drift = maxDelay
+		}
 	}
 	if r.Chaos.Wipe || r.Chaos.Change && !r.Calm {
 		rules.Wiped = 1
@@ -217,7 +229,7 @@ func (r Run) String() string {
 	if r.Sites.Nodes != nil {
 		sites = fmt.Sprintf(" in sites %+v, transactional=%v", r.Sites, r.Load.Transactional)
 	}
-	return fmt.Sprintf("seed %d: %d nodes%s, N/R/W %d/%d/%d, %s, %s, %d×%v, pause %v, linger %v, %d clients, %d keys, fresh=%v, values +%d, calm=%v, older=%v, chaos=%+v, sync≤%v, knobs=%v",
+	return fmt.Sprintf("seed %d: %d nodes%s, N/R/W %d/%d/%d, %s, %s, %d×%v, pause %v, linger %v, %d clients, %d keys, fresh=%v, values +%d, calm=%v, older=%v, chaos=%+v, wrong clock %v, sync≤%v, knobs=%v",
 		r.Seed, r.Nodes, sites, r.N, r.R, r.W, r.Durability, r.Placement, r.Rounds, r.Length, r.Pause, r.Linger,
-		r.Load.Clients, r.Load.Keys, r.Load.Fresh, r.Load.Padding, r.Calm, r.Older, r.Chaos, r.SyncHigh, changedKnobs(r.Knobs))
+		r.Load.Clients, r.Load.Keys, r.Load.Fresh, r.Load.Padding, r.Calm, r.Older, r.Chaos, r.WrongClock, r.SyncHigh, changedKnobs(r.Knobs))
 }

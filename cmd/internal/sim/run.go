@@ -29,7 +29,7 @@ type Result struct {
 func (r Run) Do(log *Log) (res Result, err error) {
 	c := NewCluster(Options{
 		Seed: r.Seed, SyncLow: r.SyncHigh / 10, SyncHigh: r.SyncHigh, Lying: r.Lying, Older: r.Older, Tables: r.SyncHigh == 0 && !r.Chaos.Disks,
-		WAN: r.Sites.Delay, SuspendAfter: r.Sites.SuspendAfter, Knobs: r.Knobs,
+		WAN: r.Sites.Delay, SuspendAfter: r.Sites.SuspendAfter, Knobs: r.Knobs, OlderAmong: r.olderAmong(),
 		Configure: func(_ string, cfg *config.Config) {
 			cfg.N, cfg.R, cfg.W, cfg.Durability, cfg.ClockMax = r.N, r.R, r.W, r.Durability, manyPairs
 			cfg.Placement = r.Placement
@@ -81,8 +81,11 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	res.Broken = append(missed, res.Broken...)
 	res.Ops = h.Ops()
 	rules := r.rules(settled...)
-	if rules.Durable && r.Sites.Nodes == nil {
-		rules.Hubs = hubSpans(r.names(), res.Steps)
+	rules.Hubs = hubSpans(r.names(), res.Steps)
+	if rules.Durable {
+		for _, names := range r.stayingBySite() {
+			markStrict(r.N, names, res.Steps, res.Ops)
+		}
 	}
 	for _, s := range res.Steps {
 		if name, starts := strings.CutPrefix(s.Fault, "start "); starts && r.Sites.Late != "" && siteOf(name) == r.Sites.Late {
@@ -90,23 +93,24 @@ func (r Run) Do(log *Log) (res Result, err error) {
 		}
 	}
 	res.Broken = append(res.Broken, Check(rules, res.Ops)...)
-	res.Broken = append(res.Broken, r.writable(res)...)
+	res.Broken = append(res.Broken, r.writable(res, c.Names())...)
 	res.Broken = append(res.Broken, r.undisturbed(res, c.Names())...)
 	res.Broken = append(res.Broken, res.Users.check()...)
 	return res, err
 }
 
-// writable checks the invariant of write availability, in runs with blind writes and no pending owners.
-func (r Run) writable(res Result) []string {
-	if r.Chaos.Wipe || r.Chaos.Change || len(r.Chaos.Join) > 0 || r.Load.Transactional {
+// writable checks the invariant of write availability. members are those in the end.
+func (r Run) writable(res Result, members []string) []string {
+	if r.Load.Transactional { // no write is blind (exception: commands that read first)
 		return nil
 	}
 	c := checker{Rules: r.rules()}
-	for _, site := range append([]string{""}, siteNames...) {
-		if names := inSiteOnly(site, r.staying()); len(names) > 0 {
-			c.N = min(r.N, len(names))
-			c.writable(names, res.Steps, res.Ops)
-		}
+	for _, names := range r.stayingBySite() {
+		c.N = min(r.N, len(names)+len(r.Chaos.Join))
+		steady := slices.DeleteFunc(slices.Clone(names), func(name string) bool {
+			return !slices.Contains(members, name) || slices.ContainsFunc(res.Steps, func(s Step) bool { return s.losesDisk() == name })
+		})
+		c.writable(names, steady, res.Steps, res.Ops)
 	}
 	return c.violations
 }
@@ -125,11 +129,20 @@ func (r Run) undisturbed(res Result, members []string) []string {
 	return c.violations
 }
 
-// changesUsers reports whether users are changed in the run. They would keep an older node from
-// joining, and a stale copy that is not recognized has forgotten its votes. A lost site may
-// take a majority with it.
-func (r Run) changesUsers() bool {
-	return !r.Chaos.Rollback && r.Sites.Lost == "" && (r.Older == 0 || len(r.Chaos.Join) == 0 && !r.Chaos.Change)
+// changesUsers reports whether users are changed in the run. A stale copy that is not recognized has forgotten
+// its votes (exception: outdated copy), and a lost site may take a majority with it (exception: lost majority).
+func (r Run) changesUsers() bool { return !r.Chaos.Rollback && r.Sites.Lost == "" }
+
+// olderAmong returns [Options.OlderAmong]. Older nodes join only where an older member is certain to remain
+// (exception: older joiner).
+func (r Run) olderAmong() int {
+	switch {
+	case r.Calm && !r.Chaos.Change:
+		return 0
+	case r.Sites.Late != "":
+		return len(r.staying())
+	}
+	return r.Nodes
 }
 
 // names returns the nodes that are there from the beginning, and those of a late site.
@@ -141,6 +154,15 @@ func (r Run) staying() []string {
 		return outsideSite(site, r.names())
 	}
 	return r.names()
+}
+
+// stayingBySite returns the staying nodes by the names of their sites.
+func (r Run) stayingBySite() map[string][]string {
+	sites := map[string][]string{}
+	for _, name := range r.staying() {
+		sites[siteOf(name)] = append(sites[siteOf(name)], name)
+	}
+	return sites
 }
 
 // runWithFaults runs the workload and the faults concurrently. It returns the faults.
@@ -167,10 +189,13 @@ func (r Run) runWithFaults(c *Cluster, h *History, users *UserHistory, round int
 		steps = changes(r.Seed, r.Length, c.Names(), steps, r.Calm)
 	}
 	steps = r.Sites.plan(rng, steps, r.Length, r.Pace)
+	if r.WrongClock > 0 {
+		steps = withWrongClock(rng, steps, r.names()[r.Seed%3], r.Length, r.WrongClock)
+	}
 	ctx, cancel := context.WithTimeout(context.Background(), r.Length)
 	defer cancel()
 	load := r.Load
-	load.Round, load.Wanes = round, round < r.Rounds-1
+	load.Round, load.Wanes, load.SkipTTL = round, round < r.Rounds-1, chaos.Skews > 0
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	clients.Go(func() { load.Run(ctx, c, h) })

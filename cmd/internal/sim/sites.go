@@ -271,7 +271,7 @@ func (p *sitePlanner) lose(at time.Duration) {
 }
 
 // excuseLost makes the writes of a lost site uncertain, unless a second site has acknowledged them (law 6
-// of sites).
+// of sites; exception: lost site).
 func (s Sites) excuseLost(ops []*Op) {
 	for _, o := range ops {
 		if s.Lost != "" && siteOf(o.Node) == s.Lost && o.Outcome == Acked && o.wrote() && !o.TwoSites {

@@ -46,7 +46,7 @@ type listing struct {
 // UserHistory records changes to users, and what nodes have shown.
 type UserHistory struct {
 	clock *History
-	calm  bool // all nodes are always reachable
+	calm  bool // all nodes are always reachable (exception: lost majority)
 
 	mu       sync.Mutex
 	grants   []*grant // each is changed only by its administrator

@@ -21,8 +21,8 @@ type Workload struct {
 	N                  int
 	MinThink, MaxThink time.Duration
 	Padding            int // values get up to this many trailing spaces
-	// SkipTTL leaves out values that expire, for clusters in which any clock may be wrong: "without a
-	// majority, keys expire earlier on some nodes" (docs/operate/status-messages.md). TestClockSteps covers a minority.
+	// SkipTTL leaves out values that expire, for clusters in which any clock may be wrong (exception:
+	// no majority of clocks).
 	SkipTTL bool
 	// ExpiringFields is the percentage of operations on hashes whose fields expire.
 	ExpiringFields int
