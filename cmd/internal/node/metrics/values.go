@@ -45,6 +45,8 @@ func (m *Collector) values(s *status.Record) []value {
 		now("mortal_cells", float64(mortal), "Cells that are tombstones or have an expiry."),
 		now("disk_bytes", float64(disk.DiskBytes), "What the data directory takes on disk, logs included."),
 		now("disk_free_bytes", float64(disk.FreeBytes), "What is free on its file system, the node's reserve included."),
+		total("store_read_rows", disk.RowsRead, "Rows that were looked up or scanned in the store, past the cache of cells."),
+		total("store_read_bytes", disk.BytesRead, "The size of the rows that were read from the store."),
 		now("data_bytes", float64(s.Data), "Keys and values on this node, as max-data counts them."),
 		now("max_data_bytes", float64(s.MaxData), "The setting max-data; 0: no bound."),
 		now("bound_problem", oneIf(s.Bound != ""), "Whether this node cannot hold max-data: cluster status says why."),
