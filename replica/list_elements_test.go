@@ -310,8 +310,7 @@ func BenchmarkList(b *testing.B) {
 	}
 }
 
-// A large list that has expired is written again, and each write removes a few of its old
-// elements.
+// A large list that has expired is written again, and a sweep removes its old elements.
 func TestListOfSeveralGenerations(t *testing.T) {
 	t.Parallel()
 	var now atomic.Int64
@@ -335,6 +334,16 @@ func TestListOfSeveralGenerations(t *testing.T) {
 		now.Add(2 * 3_600_000)
 		for i := range 200 {
 			push(1, &version.Edit{Expires: i == 0 && life < 2, Expiry: now.Load() + 3_600_000})
+		}
+		sweep := Update{Key: k, Projection: version.Projection{Kind: version.List}}
+		e := &version.Edit{Kind: version.List, Sweep: new(version.CommonHistory([]*version.Cell{g.get(k)}))}
+		for _, f := range g.get(k).Fields[1:] {
+			e.Changes, sweep.Projection.Names = append(e.Changes, version.FieldChange{Name: f.Name[1:]}), append(sweep.Projection.Names, f.Name[1:])
+		}
+		if sweep.Operation = (&always{Kind: Edit, Edit: e}); life > 0 {
+			if _, err := g.update(sweep); err != nil {
+				t.Fatal(err)
+			}
 		}
 		if v, _ := g.get(k).View(now.Load()); v.Len() != 200 {
 			t.Fatalf("life %d has %d elements", life, v.Len())

@@ -56,8 +56,8 @@ func (c *Cell) Bytes() []byte {
 }
 
 // Digest returns the hash that replicas compare, or 0 for nil. It covers dots, causal pasts,
-// times, flags, expiries and contributions. It does not cover values, so it stays the same when
-// an expired value's bytes are dropped.
+// times, flags, expiries and contributions. It does not cover values, so an outline or a
+// stripped cell has the same digest.
 func (c *Cell) Digest() uint64 {
 	if c == nil {
 		return 0
@@ -121,13 +121,23 @@ func union[T any](a, b []T, compare func(x, y *T) int, join func(x, y T) T) []T 
 	return append(append(out, a...), b...)
 }
 
-func mergeVersions(a, b []Version) []Version {
-	all := union(a, b, func(v, w *Version) int { return v.Dot.Compare(w.Dot) }, func(v, w Version) Version {
-		if preferred(&w, &v) {
-			return w
+// without is slices.DeleteFunc for a list that is shared. It may return the list.
+func without[T any](list []T, gone func(T) bool) []T {
+	first := slices.IndexFunc(list, gone)
+	if first < 0 {
+		return list
+	}
+	left := list[:first:first]
+	for _, item := range list[first+1:] {
+		if !gone(item) {
+			left = append(left, item)
 		}
-		return v
-	})
+	}
+	return left
+}
+
+func mergeVersions(a, b []Version) []Version {
+	all := union(a, b, func(v, w *Version) int { return v.Dot.Compare(w.Dot) }, mergeCopies)
 	return slices.DeleteFunc(slices.Clone(all), func(v Version) bool { return covered(v.Dot, a) || covered(v.Dot, b) })
 }
 
@@ -141,10 +151,15 @@ func covered(d Dot, vs []Version) bool {
 	return false
 }
 
-// preferred decides between two different copies of one version. They should differ only if one
-// has dropped its value. The order is still total, so that the result of a merge depends only
-// on its input, whatever a damaged node sends.
+// preferred decides between two different copies of one version. They should differ only in their
+// expiry, or if one lacks its value. The order is still total, so that the result of a merge depends
+// only on its input, whatever a damaged node sends.
 func preferred(v, w *Version) bool {
+	for _, lacks := range [...]Flags{bareRenewal, freed} {
+		if v.Flags&lacks != w.Flags&lacks {
+			return v.Flags&lacks == 0
+		}
+	}
 	if (v.Value == nil) != (w.Value == nil) {
 		return v.Value != nil
 	}
@@ -152,7 +167,8 @@ func preferred(v, w *Version) bool {
 }
 
 func sameCopy(v, w Version) bool {
-	return v.Dot == w.Dot && (v.Value == nil) == (w.Value == nil) && v.Time == w.Time && v.Expiry == w.Expiry && bytes.Equal(v.Value, w.Value)
+	return v.Dot == w.Dot && (v.Value == nil) == (w.Value == nil) && v.Time == w.Time && v.Flags == w.Flags &&
+		v.Expiry == w.Expiry && v.Renewed == w.Renewed && bytes.Equal(v.Value, w.Value)
 }
 
 // Highest returns a's highest counter in the cell's clocks, or 0.
@@ -206,7 +222,7 @@ func (c *Cell) Stripped() *Cell {
 	}
 	vs := slices.Clone(c.Versions)
 	for i := range vs {
-		vs[i].Value = nil
+		vs[i].Value, vs[i].page, vs[i].length = nil, 0, 0
 	}
 	if c.Collection != nil {
 		return c.strippedTo(vs)

@@ -18,7 +18,7 @@ import (
 //	meta     actors n, n × (id 8, incarnation)             sorted
 //	         versions n, n × version                       sorted by dot
 //	         contributions n, n × (actor, count, i sum, base)  sorted by actor
-//	version  actor, counter, time 8, flags 1, expiry
+//	version  actor, counter, time 8, flags 1, expiry, and with the flag hasRenewed: renewed 8
 //	         pairs n, n × (actor, base, ranges n, n × (gap, length), time 8)
 //	         seen n, n × (actor, count, i sum)
 //	base     0, or 1 + actor, counter; where the sum began above 0: the same,
@@ -33,6 +33,9 @@ const (
 	offsetLength = offsetDigest + 8
 	offsetMeta   = offsetLength + 4
 )
+
+// hasRenewed is set only in the encoding of a version's flags.
+const hasRenewed Flags = 1 << 6
 
 // DigestOf returns the digest of an encoded cell without decoding it, 0 for
 // bytes too short to be one.
@@ -52,7 +55,9 @@ func (c *Cell) encodedSize() int {
 	size := offsetMeta + 16 + 40*len(c.Contributions)
 	for i := range c.Versions {
 		v := &c.Versions[i]
-		size += 24 + sizeOf(v.Past) + 20*len(v.Seen) + len(v.Value)
+		if size += 24 + sizeOf(v.Past) + 20*len(v.Seen) + len(v.Value); v.Renewed != 0 {
+			size += 8
+		}
 	}
 	if c.Collection != nil {
 		size += c.size()
@@ -104,6 +109,10 @@ func sizeOf(p DotSet) int { return min(24*len(p), 4*len(p)+80) }
 // values appends the versions' values, then points each at its copy. That has to wait until the
 // buffer has stopped growing.
 func (e *encoder) values(vs []Version) {
+	if len(vs) == 1 && vs[0].length > 0 { // an outline
+		e.uint(uint64(vs[0].length) + 1)
+		return
+	}
 	at := len(e.buf)
 	for i := range vs {
 		e.value(vs[i].Value != nil, vs[i].Value)
@@ -211,8 +220,12 @@ func (e *encoder) version(v *Version) {
 	e.actor(v.Dot.Actor)
 	e.uint(v.Dot.Counter)
 	e.time(v.Time)
+	flags := len(e.buf)
 	e.buf = append(e.buf, byte(v.Flags))
-	e.uint(uint64(v.Expiry))
+	if e.uint(uint64(v.Expiry)); v.Renewed != 0 {
+		e.buf[flags] |= byte(hasRenewed)
+		e.time(v.Renewed)
+	}
 	e.past(v.Past)
 	e.seen(v.Seen)
 }

@@ -61,7 +61,7 @@ func (c *Cell) unseenIncrements(v *Version, now int64) (sum int64, any bool) {
 
 // expiredWith reports whether v has expired, and the contribution's increments with it.
 func (v *Version) expiredWith(t *Contribution, now int64) bool {
-	return v.Flags&Tombstone == 0 && v.expired(now) && (t.Base == v.Dot || v.Past.Contains(t.Base))
+	return v.expired(now) && (t.Base == v.Dot || v.Past.Contains(t.Base))
 }
 
 func findSeen(seen []SeenContribution, a Actor) SeenContribution {
@@ -187,7 +187,7 @@ func (c *Cell) withContributions(contributions []Contribution) *Cell {
 // hasDeadSibling reports whether the cell has increments and several versions, of which one is
 // dead.
 func (c *Cell) hasDeadSibling(now int64) bool {
-	return len(c.Contributions) > 0 && len(c.Versions) > 1 && slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Dead(now) })
+	return len(c.Contributions) > 0 && len(c.Versions) > 1 && slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Dead(now) && !v.isBareRenewal() })
 }
 
 // wasReset reports whether the writer of a version that is dead now had seen all of a
@@ -284,7 +284,7 @@ func (c *Cell) HasFirstIncrement() bool {
 // Outlives reports whether c has increments that the version in write has not seen, and that would
 // come back when that version expires.
 func (c *Cell) Outlives(write *Cell) bool {
-	if !c.hasContributions() || len(write.Versions) != 1 || write.Versions[0].Expiry == 0 {
+	if !c.hasContributions() || len(write.Versions) != 1 || write.Versions[0].Expiry == 0 || write.Versions[0].Renewed != 0 {
 		return false
 	}
 	seen := write.Versions[0].Seen

@@ -23,10 +23,7 @@ func (c *Cell) DataBytes() int {
 // visibleBytes returns the bytes of the visible fields of a kind. While fields of an expired
 // generation or of another kind wait for tombstone collection, all count as of the same size.
 func (c *Collection) visibleBytes(k Kind) int {
-	stored, visible := int64(c.dead), int64(c.of(k).visible)
-	for i := range c.kinds {
-		stored += int64(c.kinds[i].fields)
-	}
+	stored, visible := int64(c.storedFields()), int64(c.of(k).visible)
 	if visible == 0 {
 		return 0
 	}

@@ -19,10 +19,11 @@
 //
 //	strings        a multi-value register with dotted version vectors; plain reads resolve siblings
 //	               by last writer wins (version.go, write.go, read.go)
-//	INCR           a PN-counter with observed reset (counter.go, field_counter.go)
+//	INCR           a PN-counter with observed reset (counter.go, field_counter.go, field_run.go)
 //	collections    an add-wins observed-remove map (field.go, edit.go, view.go)
 //	lists          a sequence CRDT whose positions are the field names (list.go)
-//	DEL, expiry    tombstones (tombstone.go), and generations for collections (generation.go)
+//	DEL, expiry    tombstones (tombstone.go, sweep.go), and generations for collections (generation.go)
+//	EXPIRE         a last-writer-wins register in a string's version (renewal.go)
 //	HEXPIRE        an expiry in each version of a field (field_expiry.go)
 //	timestamps     a hybrid logical clock (clock.go)
 //
@@ -38,7 +39,7 @@
 // collection is split into a head and one row per field, and a command loads only a [Projection] of it.
 //
 //	what a cell has seen         context.go, observed.go, field_context.go
-//	any head                     head.go, projection.go; merges in head_merge.go and merge_fast.go
+//	any head                     head.go, head_past.go, projection.go; merges in head_merge.go and merge_fast.go
 //	a list's or stream's head    [Cell.AsSequence]: ends.go, list.go, stream.go
 //	a hash's head                [Cell.AsHash]: field_expiry.go, field_order.go
 //	a sorted set's head          zset.go

@@ -19,6 +19,24 @@ type Edit struct {
 	// OnlyExpired makes the edit remove those of the named fields of a hash that have expired, and
 	// do nothing else. It only frees space. If none has expired, there is no write, and no delta.
 	OnlyExpired bool
+	// Sweep is like OnlyExpired for the fields that it frees ([Stable.Frees]).
+	Sweep *Stable
+
+	// Upgraded says that all nodes can store runs and renewals.
+	Upgraded bool
+	// ExpiryIsFinal says that no other replica has extended an expiry, so what has expired can go.
+	ExpiryIsFinal bool
+}
+
+// ChangesOnlyExpiry reports whether the edit sets or removes no value.
+func (e *Edit) ChangesOnlyExpiry() bool {
+	return !e.Replace && e.Push == nil && (e.Expires || len(e.Changes) > 0) &&
+		!slices.ContainsFunc(e.Changes, func(c FieldChange) bool { return !c.KeepValue })
+}
+
+// DependsOnUpgrade reports whether Upgraded makes a difference to the edit.
+func (e *Edit) DependsOnUpgrade() bool {
+	return e.OnlyExpired || e.ChangesOnlyExpiry() || slices.ContainsFunc(e.Changes, func(c FieldChange) bool { return c.Add || c.KeepValue })
 }
 
 // FieldChange is what an edit does to one field. Without a value, it removes the field.
@@ -37,7 +55,7 @@ type FieldChange struct {
 	Expiry int64
 	// KeepExpiry sets Value, and keeps the field's expiry instead.
 	KeepExpiry bool
-	// KeepValue sets only Expiry. A field that does not exist stays absent.
+	// KeepValue sets only Expiry. A field that does not exist stays absent, and is freed if it has expired.
 	KeepValue bool
 	// Resend changes nothing, but puts the field into the delta, with the dots that it has. So a
 	// quorum that acknowledges this write also holds the field's earlier writes.
@@ -59,8 +77,8 @@ func (c *FieldChange) expiry() int64 {
 // without a context replaces all that this cell holds of its field. An edit that leaves no
 // field deletes the key, or leaves it without fields, which reads the same.
 func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
-	if e.OnlyExpired {
-		return c.removeExpiredFields(m, e.Changes)
+	if e.OnlyExpired || e.Sweep != nil {
+		return c.freeFields(m, &e)
 	}
 	was, alive := c.View(m.Now)
 	if alive = alive && was.Kind == e.Kind && !e.Replace; !alive {
@@ -69,7 +87,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 	if e.Push != nil {
 		e.Changes = append(slices.Clip(e.Changes), e.Push.changes(m, was, e.Replace)...)
 	}
-	if alive && !c.keepsMarkers(&e) && was.emptiedBy(e.Changes) || e.Replace && len(e.Changes) == 0 {
+	if alive && was.emptiedBy(e.Changes) && !c.keepsInvisible(&e, m.Now) || e.Replace && len(e.Changes) == 0 {
 		return c.Put(m, Write{Tombstone: true})
 	}
 	e.Changes = e.changesBy(m.Actor)
@@ -93,7 +111,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 			return next, next, dot, nil
 		}
 	}
-	partial := alive || c.hasExpired(m.Now) || c.keepsMarkers(&e)
+	partial := alive || c.keepsInvisible(&e, m.Now)
 	var observed DotSet // what the changed fields claim to have observed
 	if partial {
 		observed = v.Past.Without(known.Missing)
@@ -106,10 +124,10 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 	}
 	changes = slices.Grow(changes, len(e.Changes))
 	for i := range e.Changes {
-		changes = append(changes, c.changeField(e.Kind, &e.Changes[i], &v, observed, visibility{gen.Begin, m.Now}, partial))
+		changes = append(changes, c.changeField(&e, &e.Changes[i], &v, observed, visibility{gen.Begin, m.Now}, partial))
 	}
-	if partial {
-		changes = c.removeExpired(changes, &v, observed, gen.Begin, m.Now)
+	if alive && e.Upgraded && e.ChangesOnlyExpiry() {
+		v.Time, v.Renewed = c.newest().Time, m.Time // so that a concurrent write of another kind wins
 	}
 	slices.SortFunc(changes, func(f, g Field) int { return compareFields(&f, &g) })
 	quick := false
@@ -134,15 +152,21 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 	return next, delta, dot, nil
 }
 
-// keepsMarkers reports whether an edit that empties or refills the collection names only its own fields.
-// One that replaced the key would have to write the markers of all removed counters anew.
-func (c *Cell) keepsMarkers(e *Edit) bool {
-	if !c.IsCollection() || c.dead == 0 || e.Replace || !e.Kind.hasCounters() {
+// keepsInvisible reports whether an edit that empties or refills the collection names only its own
+// fields, at the Unix time now, in ms. One that replaced the key would remove fields whose expiry another
+// replica may have extended, and would have to name all counters.
+func (c *Cell) keepsInvisible(e *Edit, now int64) bool {
+	switch {
+	case !c.IsCollection() || !c.hasExpiry() && c.dead == 0 && c.expiryCount() == nil:
+		return false
+	case c.hasExpired(now):
+		return !e.ExpiryIsFinal || c.counters > 0 && c.bytes > amortizedBytes
+	case e.Replace || !e.Kind.hasCounters() || c.dead == 0 && !c.expiryCount().hasExpired(now):
 		return false
 	}
 	// Fields that only a replacement would remove must not stay.
 	return !slices.ContainsFunc(c.kinds, func(k kindCount) bool {
-		return k.fields > 0 && (k.kind != e.Kind || k.kind != c.Kind() || k.fields > k.visible || k.expiring != nil)
+		return k.fields > 0 && (k.kind != e.Kind || k.kind != c.Kind() || k.fields > k.visible)
 	})
 }
 
@@ -160,39 +184,40 @@ func (e *Edit) changesBy(a Actor) []FieldChange {
 
 // changeField returns the delta of one field for the write v. observed is what v's writer had
 // observed in all fields.
-func (c *Cell) changeField(k Kind, change *FieldChange, v *Version, observed DotSet, s visibility, partial bool) Field {
-	f := newField(k, change.Name)
-	had := Field{}
+func (c *Cell) changeField(e *Edit, change *FieldChange, v *Version, observed DotSet, s visibility, partial bool) Field {
+	f := newField(e.Kind, change.Name)
+	had := f
 	if known := c.field(&f); known != nil {
 		had = *known
 	}
 	past, seen := had.observed(observed), had.seen()
-	if x := change.Context; x != nil {
-		if past = x.Past; partial {
-			seen = x.Seen
-		} else {
-			seen = unionSeen(seen, x.Seen) // v replaces the whole key
-		}
+	if x := change.Context; x != nil && partial {
+		past, seen = x.Past, x.Seen
+	} else if x != nil { // v replaces the whole key
+		past, seen = past.Union(x.Past), unionSeen(seen, x.Seen)
 	}
-	switch {
+	exists := partial && had.isVisible(s)
+	switch f.Past = past; {
 	case change.Add:
-		if f = increment(f, had, v, change.By, s); len(f.Live) == 0 {
-			return f // an increment of an existing number replaces nothing
-		}
+		f = had.increment(v, change.By, s, past, exists, e.Upgraded)
 	case change.Resend && partial:
 		f.Live, f.Contributions = had.Live, had.Contributions
-	case change.KeepValue && partial && had.isVisible(s):
+	case change.KeepValue && exists && e.Upgraded && had.newest(s) != nil:
+		f.Live = had.renewals(v.Dot, change.expiry(), s)
+	case change.KeepValue && exists:
 		f.Live = []FieldVersion{had.withExpiry(v.Dot, change.expiry(), s)}
+	case change.KeepValue && partial:
+		return had.expiredRemoval(e, v, past, s)
 	case change.Value != nil:
 		f = set(f, v, change.Value)
 		f.Live[0].Seen, f.Live[0].Expiry = seen, change.expiry()
-		if change.KeepExpiry && partial && had.isVisible(s) {
+		if change.KeepExpiry && exists {
 			f.Live[0].Expiry = had.expiry(s.begin)
 		}
 	default:
-		f.Live = removed(seen, v)
+		return had.removal(v, past, seen)
 	}
-	f.Past = past
+	f.keepRuns(&had)
 	return f
 }
 
@@ -201,68 +226,21 @@ func set(f Field, v *Version, value []byte) Field {
 	return f
 }
 
-// removed returns what is left of a field that v removes: nothing, or for a counter a marker
-// with the contributions that v's writer had seen.
-func removed(seen []SeenContribution, v *Version) []FieldVersion {
-	if len(seen) == 0 {
-		return nil
-	}
-	return []FieldVersion{{Dot: v.Dot, Time: v.Time, Seen: seen, Expiry: alwaysExpired}}
-}
-
-// removedBy returns the delta of the field for the write v, which removes it. observed is what v's
-// writer had observed in all fields.
-func (f *Field) removedBy(v *Version, observed DotSet) Field {
-	return Field{Name: f.Name, hash: f.hash, Live: removed(f.seen(), v), Past: f.observed(observed)}
-}
-
-// Fields of an expired generation stay hidden until tombstone collection drops them. That needs
-// a quiet key, and some collections are written all the time. So each write also removes a few
-// fields that expired so long ago that no replica can have extended their generation meanwhile.
-const (
-	removeExpiredAfter = 3_600_000 // ms
-	maxRemovedExpired  = 64
-)
-
-// removeExpired appends to changes the removal of such fields, which were written before begin.
-func (c *Cell) removeExpired(changes []Field, v *Version, observed DotSet, begin Timestamp, now int64) []Field {
-	if begin == 0 {
-		return changes
-	}
-	fields, named := c.fields(), changes
-	if c.IsLarge() {
-		fields = c.loaded
-	}
-	for i := range fields {
-		f := &fields[i]
-		_, latest := f.times()
-		if f.Name[0] == 0 || len(f.Live) == 0 || latest >= begin || latest.Millis() >= now-removeExpiredAfter ||
-			slices.ContainsFunc(named, func(g Field) bool { return compareFields(&g, f) == 0 }) {
-			continue
-		}
-		if len(changes)-len(named) == maxRemovedExpired {
-			break
-		}
-		changes = append(changes, f.removedBy(v, observed))
-	}
-	return changes
-}
-
 // replaceAll returns a cell that removes everything that v's writer had seen, and then applies
 // changes. It also names some unchanged fields: counters, fields that have observed more than
 // the cell, and fields with versions that the cell does not claim to have observed
 // (transfer.go). w says which increments the writer had seen.
 func (c *Cell) replaceAll(v Version, changes []Field, missing DotSet, w Write) *Cell {
+	observed := v.Clock().Without(missing)
 	remove := func(f Field, seen []SeenContribution) {
 		at, found := search(changes, &f)
 		if !found {
-			changes = slices.Insert(changes, at, Field{Name: f.Name, hash: f.hash, Live: removed(seen, &v)})
+			changes = slices.Insert(changes, at, f.removal(&v, observed.Union(f.Past), seen))
 		}
 		changes[at].Past = changes[at].Past.Union(f.Past)
 	}
-	observed := v.Clock().Without(missing)
 	for _, f := range c.fields() {
-		if w.Context == nil && slices.ContainsFunc(f.Live, func(v FieldVersion) bool { return !observed.Contains(v.Dot) }) {
+		if w.Context == nil && !f.isWithin(observed) {
 			f.Past = f.observed(nil)
 		}
 		if len(f.Past) > 0 || f.isCounter() {
@@ -292,7 +270,7 @@ func (w *Write) seenOf(f *Field) []SeenContribution {
 	// The context has no sums, so a contribution counts as seen if its last increment was.
 	known := Field{Live: slices.Clone(f.Live), Contributions: slices.Clone(f.Contributions)}
 	known.Live = slices.DeleteFunc(known.Live, func(v FieldVersion) bool { return !w.Context.has(v.Dot) })
-	known.Contributions = slices.DeleteFunc(known.Contributions, func(t FieldContribution) bool { return !w.Context.has(Dot{t.Actor, t.Last}) })
+	known.Contributions = slices.DeleteFunc(known.Contributions, func(t FieldContribution) bool { return !w.Context.has(t.lastDot()) })
 	return known.seen()
 }
 

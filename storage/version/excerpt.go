@@ -9,8 +9,8 @@ import (
 )
 
 // An excerpt is the cell of a long string with only some pages of its value, or none. It has
-// the versions and the digest of the whole cell. Like the head of a large collection it is only
-// to be read: it must not be stored, nor merged with a cell that does not replace it.
+// the versions and the digest of the whole cell. Like the head of a large collection it never stands
+// in for the cell on another replica, and takes part only in some merges ([Cell.NeedsValue]).
 
 // PageBytes is the size of a page of an excerpt.
 const PageBytes = 16 << 10
@@ -25,7 +25,7 @@ func NoBytes(int) (from, to int) { return 0, 0 }
 func (c *Cell) IsExcerpt() bool { return c != nil && len(c.Versions) == 1 && c.Versions[0].length > 0 }
 
 // Outline returns the excerpt without any page. It shares no bytes with the cell, and is nil
-// unless the cell is one string of more than a page, without siblings or increments.
+// unless the cell is one whole string of more than a page, without siblings or increments.
 func (c *Cell) Outline() *Cell {
 	if c.StringLen() <= PageBytes {
 		return nil
@@ -47,6 +47,26 @@ func (c *Cell) StringLen() int {
 // OutlineBytes returns the cell's encoding without the last [Cell.StringLen] bytes, which are the value.
 // Such an encoding is truncated, so [DecodeCell] refuses it.
 func (c *Cell) OutlineBytes() []byte { return c.enc[:len(c.enc)-c.StringLen()] }
+
+// IsOutline reports whether an encoding ends right after the length of its first value.
+func IsOutline(b []byte) bool {
+	if len(b) < offsetMeta || b[0] != formatCell && b[0] != formatLongClock {
+		return false
+	}
+	values := b[min(offsetMeta+int64(binary.LittleEndian.Uint32(b[offsetLength:])), int64(len(b))):]
+	prefix, n := binary.Uvarint(values)
+	return prefix > 1 && n == len(values)
+}
+
+// NeedsValue reports whether the cell is an outline into which d cannot be merged: d neither replaces
+// the string, nor only changes its expiry.
+func (c *Cell) NeedsValue(d *Cell) bool {
+	if !c.IsExcerpt() || d == nil {
+		return false
+	}
+	dot := c.Versions[0].Dot
+	return !covered(dot, d.Versions) && !(d.IsBlank() && len(d.Versions) == 1 && d.Versions[0].Dot == dot)
+}
 
 // DecodeOutline decodes the OutlineBytes of a string that is not empty. The outline aliases b.
 func DecodeOutline(b []byte) (*Cell, error) {

@@ -23,6 +23,7 @@ type FieldContribution struct {
 	Time  Timestamp
 
 	Expiry int64 // of the field, as the writer of the last increment had seen it; 0: none
+	Run    bool  // a removal drops it (field_run.go)
 }
 
 func (t *FieldContribution) compare(u *FieldContribution) int {
@@ -163,27 +164,30 @@ func (f *Field) lastSeen() (seen []SeenContribution) {
 	return seen
 }
 
-// increment returns the delta of an increment of a field. had is the field's current state: a
-// number, or nothing.
-func increment(f, had Field, v *Version, by int64, s visibility) Field {
-	base, expiry := had.newest(s), int64(0)
-	if had.isVisible(s) {
-		expiry = had.expiry(s.begin)
-	} else {
-		f = set(f, v, []byte{'0'})
-		f.Live[0].Seen = had.seen()
-	}
-	fresh := FieldContribution{Actor: v.Dot.Actor, From: v.Dot.Counter - 1}
+// increment returns the delta of the write v, which adds by to the field. exists says that the field holds
+// a number; past is what it has observed. With mayRun, a new contribution may be a run.
+func (f *Field) increment(v *Version, by int64, s visibility, past DotSet, exists, mayRun bool) Field {
+	delta, base := f.blank(), f.newest(s)
+	fresh := FieldContribution{Actor: v.Dot.Actor, From: v.Dot.Counter - 1, Run: mayRun && !f.isOldCounter()}
 	own := fresh
-	for _, t := range had.Contributions {
+	for _, t := range f.Contributions {
 		if t.Actor != own.Actor {
 			continue
 		}
-		if own = t; !s.counts(&t, &had, base) {
+		if own = t; !s.counts(&t, f, base) {
 			own = fresh
 		}
 	}
-	own.Last, own.Sum, own.Time, own.Expiry = v.Dot.Counter, own.Sum+by, v.Time, expiry
-	f.Contributions = []FieldContribution{own}
-	return f
+	own.Last, own.Sum, own.Time, own.Expiry = v.Dot.Counter, own.Sum+by, v.Time, 0
+	if exists {
+		own.Expiry = f.expiry(s.begin)
+	}
+	switch delta.Contributions = []FieldContribution{own}; {
+	case !exists:
+		delta = set(delta, v, []byte{'0'})
+		delta.Live[0].Seen, delta.Past = f.seen(), past
+	case own.Run: // whoever removes it must have observed its earlier states
+		delta.Live, delta.Past = f.Live, past
+	}
+	return delta
 }

@@ -8,8 +8,9 @@ import (
 
 // The fields of a hash may expire one by one (invariant: deterministic field expiry).
 //
-// An expiry belongs to a field's version, and never changes. HEXPIRE and HPERSIST write a new
-// version that replaces those that they have seen, so a concurrent write survives them. A field
+// An expiry belongs to a field's version, and never changes. HEXPIRE and HPERSIST replace each version
+// that they have seen by a renewal, which names the write of its value as its origin. A write or removal
+// that replaces the origin replaces all its renewals too (invariant: expiry is no write). A field
 // shows the newest of its versions that have not expired, and lasts as long as any of them. Last
 // writer wins, as among a string's siblings, was rejected: an expired version would then hide its
 // siblings, and removing it would change what is visible.
@@ -18,7 +19,9 @@ import (
 // Any other increment expires when its writer expected the field to expire, unless the field was
 // renewed meanwhile. So an increment that knew of no expiry survives it.
 //
-// An expired field stays stored, and counted, until a write removes it ([Edit.OnlyExpired]).
+// An expired field stays stored, and counted, until a write removes it ([Edit.OnlyExpired]). That
+// write must not end a renewal that it has not seen. If there may be one, it leaves a tombstone that keeps
+// the origin, until the sweep.
 
 // visibility decides which versions and increments of a field count. The zero value hides none.
 type visibility struct {
@@ -300,39 +303,44 @@ func (c *Cell) hasFieldExpired(f *Field, now int64) bool {
 	return visibility{now: now}.hasReached(c.AsHash().FieldExpiry(f))
 }
 
-// removeExpiredFields is Edit for [Edit.OnlyExpired]. No client has asked for this write, so it
-// must change nothing that a client can see: it takes the timestamp of the key's newest version,
-// replaces no version of another kind, and leaves no tombstone if it removes the last field.
-func (c *Cell) removeExpiredFields(m Mint, names []FieldChange) (next, delta *Cell, dot Dot, err error) {
-	var expired []*Field
-	for i := range names {
-		if f := c.field(new(newField(Hash, names[i].Name))); f != nil && c.hasFieldExpired(f, m.Now) {
-			expired = append(expired, f)
+// renewals returns the versions by which the write with a dot gives each of the field's values an expiry.
+// A value that has expired gets a tombstone instead.
+func (f *Field) renewals(dot Dot, expiry int64, s visibility) []FieldVersion {
+	var next Field
+	for i := range f.Live {
+		v := &f.Live[i]
+		if v.isTombstone() && v.Origin == nil || v.Time < s.begin {
+			continue
 		}
-	}
-	if len(expired) == 0 {
-		return c, nil, Dot{}, nil
-	}
-	if dot, err = m.next(c.Highest(m.Actor)); err != nil {
-		return nil, nil, Dot{}, err
-	}
-	v := Version{Dot: dot, Flags: Hash.flags()}
-	for i := range c.Versions {
-		if w := &c.Versions[i]; w.Kind() == Hash {
-			v.Past, v.Time, v.Seen = v.Past.Union(w.Clock()), max(v.Time, w.Time), unionSeen(v.Seen, w.Seen)
+		renewal := FieldVersion{Dot: dot, Origin: new(v.origin()), Time: v.Time, Expiry: sweepable}
+		if s.shows(v) {
+			renewal.Value, renewal.Seen, renewal.Expiry = f.valueWithIncrements(v, s), f.seen(), expiry
 		}
+		next.Live = union([]FieldVersion{renewal}, next.Live, (*FieldVersion).compare, copyWithValue) // as in newest
 	}
-	v.Past = v.Past.dropOldTimes()
-	observed, changes := v.Past.Without(c.Missing), make([]Field, len(expired))
-	for i, f := range expired {
-		changes[i] = f.removedBy(&v, observed)
-	}
-	delta = newEdited(v, Collection{Fields: Sorted(changes), Missing: v.Past, IsDelta: true})
-	return Merge(c, delta), delta, dot, nil
+	return next.Live
 }
 
-// withExpiry returns the version that gives the visible field f another expiry. It keeps the
-// timestamp of the value, so that it wins against no write which the value would have lost to.
+// expiredRemoval is [Field.removal] for a field that has expired.
+func (f *Field) expiredRemoval(e *Edit, v *Version, past DotSet, s visibility) Field {
+	delta := f.removal(v, past, f.seen())
+	if e.Upgraded && !e.ExpiryIsFinal {
+		delta.addVersions(f.renewals(v.Dot, 0, s))
+	}
+	return delta
+}
+
+func (f *Field) hasRenewals() bool {
+	for i := range f.Live {
+		if f.Live[i].Origin != nil {
+			return true
+		}
+	}
+	return false
+}
+
+// withExpiry is renewals for a field that shows only increments, or while nodes know no renewals. It keeps
+// the timestamp of the value, so that it wins against no write which the value would have lost to.
 func (f *Field) withExpiry(dot Dot, expiry int64, s visibility) FieldVersion {
 	next := FieldVersion{Dot: dot, Seen: f.seen(), Expiry: expiry}
 	next.Value, _ = f.value(s)

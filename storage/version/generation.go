@@ -104,7 +104,7 @@ func (c *Cell) EditTime(e *Edit, t Timestamp) Timestamp {
 	}
 	var latest Timestamp
 	for i := range c.Versions {
-		latest = max(latest, c.Versions[i].Time)
+		latest = max(latest, c.Versions[i].Written())
 	}
 	for i := range c.kinds {
 		latest = max(latest, c.kinds[i].latest)

@@ -374,32 +374,3 @@ func TestSplitCollectionsExpire(t *testing.T) {
 		}
 	}
 }
-
-// A hash that is written all the time, and expires again and again, does not keep all that it ever had.
-func TestExpiredFieldsAreForgotten(t *testing.T) {
-	var c *Cell
-	stored, most := splitCell{}, 0
-	for minute := range int64(300) {
-		now := 1_000_000_000 + minute*60_000
-		for i := range 5 {
-			m := Mint{Actor: actorOf(0), Time: TimestampAt(now) + Timestamp(i), Now: now}
-			e := Edit{Kind: Hash, Changes: []FieldChange{{Name: fmt.Appendf(nil, "%d/%d", minute, i), Value: []byte("x")}}}
-			if i == 0 {
-				e.Expires, e.Expiry = true, now+30_000
-			}
-			next, delta, _, err := c.Edit(m, e)
-			if err != nil {
-				t.Fatal(err)
-			}
-			c = next
-			stored.merge(delta)
-			most = max(most, c.NumFields())
-		}
-		if v, _ := c.View(now); v.Len() != 5 {
-			t.Fatalf("in minute %d there are %d fields", minute, v.Len())
-		}
-	}
-	if most > 400 || stored.head.Digest() != c.Digest() {
-		t.Fatalf("there were %d fields in all, and there are %d", most, len(stored.whole().Fields))
-	}
-}

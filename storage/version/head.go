@@ -11,8 +11,8 @@ import (
 // head, which is the cell without its fields. Merging a delta into a head needs only the fields
 // that the delta names to be loaded into it.
 //
-// A head has the same digest as the whole cell, so each replica may split and join cells as it
-// likes. A head never stands in for the cell on another replica.
+// A head has the same digest as the whole cell (but see head_past.go), so each replica may split and
+// join cells as it likes. A head never stands in for the cell on another replica.
 
 // summaryRowSet is the RowSet of a summary: a cell that has the counts of its fields, but no
 // rows.
@@ -32,10 +32,11 @@ func (c *Cell) Kind() Kind {
 // NumFields returns how many fields the cell itself has.
 func (c *Cell) NumFields() int { return len(c.fields()) }
 
-// IsWrittenAtOnce reports whether all fields of a collection's kind have the same timestamp.
+// IsWrittenAtOnce reports whether all fields of a collection's kind have the same timestamp, and
+// its expiry has not changed since.
 func (c *Cell) IsWrittenAtOnce() bool {
 	k := c.of(c.Kind())
-	return k.oldest == k.latest
+	return k.oldest == k.latest && c.newest().Renewed <= k.latest
 }
 
 // Size returns about how many bytes the cell takes, with all of its fields.
@@ -154,7 +155,7 @@ func (c *Cell) replacedBy(now int64, e *Edit) bool {
 	if e == nil || e.Replace {
 		return true
 	}
-	if e.OnlyExpired || c.keepsMarkers(e) {
+	if e.OnlyExpired || e.Sweep != nil || c.keepsInvisible(e, now) {
 		return false
 	}
 	was, alive := c.View(now)

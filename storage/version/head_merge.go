@@ -64,7 +64,7 @@ func (c *Cell) isCoveredBy(observed DotSet) bool {
 func (c *Cell) touchedFields(d *Cell, theirs DotSet) []Field {
 	var known []Field
 	for i := range c.Fields {
-		if f := &c.Fields[i]; f.Past.overlaps(theirs) && f.Name[0] != 0 {
+		if f := &c.Fields[i]; f.Past.overlaps(theirs) && f.Name[0] != 0 && !f.standsForSpilled() {
 			known = append(known, f.blank())
 		}
 	}
@@ -115,7 +115,7 @@ func (c *Cell) mergeIntoHead(d *Cell) *Cell {
 	}
 	had := c.lookupFields(touched)
 	loaded := coll.replaceFields(had, mergeFields(had, d.lookupFields(touched), mine, theirs, all), begin)
-	coll.Fields = c.headFieldsAfter(expiry, loaded) // no other field's Past has any of theirs
+	coll.Fields = c.headFieldsAfter(expiry, loaded, all) // no other field's Past has any of theirs
 	return c.newHead(versions, mergeContributions(c.Contributions, d.Contributions), coll, loaded).orWhole()
 }
 
@@ -149,9 +149,8 @@ func (c *Collection) replaceFields(had, merged []Field, begin Timestamp) []Field
 }
 
 // headFieldsAfter returns the head's own fields with another expiry, and with the Pasts of the sorted
-// fields that a merge has changed. A replica that is behind has a Past for each field that was written
-// since, so the unchanged ones are copied in runs.
-func (c *Cell) headFieldsAfter(expiry, changed []Field) []Field {
+// fields that a merge has changed. observed is what all fields have observed after it.
+func (c *Cell) headFieldsAfter(expiry, changed []Field, observed DotSet) []Field {
 	rest := Span{}.Of(c.Fields)
 	out := append(make([]Field, 0, len(expiry)+len(rest)+min(len(rest), len(changed))), expiry...)
 	for i := range changed {
@@ -164,7 +163,7 @@ func (c *Cell) headFieldsAfter(expiry, changed []Field) []Field {
 			out = append(out, Field{Name: f.Name, hash: f.hash, Past: f.Past})
 		}
 	}
-	return append(out, rest...)
+	return appendSpilled(append(out, rest...), c.spilledDots().Without(observed))
 }
 
 // newHead builds the head that a merge has produced, or returns c if nothing has changed.
@@ -179,7 +178,7 @@ func (c *Cell) newHead(versions []Version, contributions []Contribution, coll Co
 
 // orWhole turns a head without field rows back into an ordinary cell.
 func (c *Cell) orWhole() *Cell {
-	if c.isEmpty() {
+	if c.isEmpty() && !c.HasSpilledPasts() {
 		return newCollectionCell(slices.Clone(c.Versions), c.Contributions, c.Fields, c.Missing)
 	}
 	return c

@@ -73,21 +73,23 @@ func (c *Cell) applyNextEditToHead(d *Cell) (next *Cell, ok bool) {
 func (f *Field) applyChange(change *Field, v *Version) (next Field, ok bool) {
 	next, replaces := *change, sameDots(change.Past, v.Past)
 	next.Past = nil
-	if len(next.Live) > 1 || len(next.Live) == 1 && next.Live[0].Dot != v.Dot || !replaces && len(change.Past)+len(next.Live) > 0 {
+	if f == nil {
+		f = &Field{}
+	}
+	if !replaces && len(change.Past)+len(next.Live) > 0 || len(f.Past) > 0 || !f.isWithin(v.Past) { // as during a transfer (transfer.go)
 		return next, false
 	}
-	if f == nil {
-		return next, true
+	if len(change.survivors(v.Past, nil, f)) < len(next.Live) || len(change.survivingContributions(v.Past, nil, f)) < len(next.Contributions) {
+		return next, false // the change carries something that has been collected here
 	}
-	for i := range f.Live {
-		if !v.Past.Contains(f.Live[i].Dot) { // the version came from a running transfer (transfer.go)
-			return next, false
-		}
-	}
-	if next.Contributions = mergeFieldContributions(f.Contributions, next.Contributions); !replaces {
+	kept := f.Contributions
+	if replaces {
+		kept = without(kept, isRun)
+	} else {
 		next.Live = f.Live
 	}
-	return next, len(f.Past) == 0
+	next.Contributions = mergeFieldContributions(kept, next.Contributions)
+	return next, true
 }
 
 // afterEdit is applyNextEdit for a delta that is given as its version and its fields.
@@ -156,7 +158,7 @@ func (c *Cell) isReplacedBy(d *Cell) bool {
 
 // sameFieldVersion compares two versions of a field that is not a counter.
 func sameFieldVersion(v, w FieldVersion) bool {
-	return v.Dot == w.Dot && v.Time == w.Time && v.Expiry == w.Expiry && (v.Value == nil) == (w.Value == nil) && bytes.Equal(v.Value, w.Value)
+	return v.compare(&w) == 0 && v.Time == w.Time && v.Expiry == w.Expiry && (v.Value == nil) == (w.Value == nil) && bytes.Equal(v.Value, w.Value)
 }
 
 // isSeenBy reports whether v's writer had seen exactly the cell's writes, and all fields have
@@ -224,8 +226,6 @@ func (c *Cell) Supersedes(old *Cell) bool {
 	if old.Collection == nil {
 		return len(old.clock().Without(observed)) == 0
 	}
-	hasUnsettled := func(f Field) bool {
-		return slices.ContainsFunc(f.Live, func(v FieldVersion) bool { return !observed.Contains(v.Dot) })
-	}
+	hasUnsettled := func(f Field) bool { return !f.isWithin(observed) }
 	return old.RowSet != summaryRowSet && old.counters == 0 && old.isCoveredBy(observed) && !slices.ContainsFunc(old.Fields, hasUnsettled)
 }

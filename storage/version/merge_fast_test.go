@@ -74,6 +74,7 @@ func TestFastMerges(t *testing.T) {
 				}
 				e.Changes = append(e.Changes, change)
 			}
+			e.Upgraded = rapid.Bool().Draw(t, "upgraded")
 			if _, delta, _, err := (*r).Edit(m, e); err == nil {
 				for i := range replicas {
 					if i == at || one("lost", 8) > 0 {
@@ -123,6 +124,7 @@ func TestOnlyField(t *testing.T) {
 			change := FieldChange{Name: []byte(someFields[one("field", 12)/11]), Value: bytes.Repeat([]byte{byte(i)}, one("length", maxFullStateBytes))}
 			e := Edit{Kind: Hash, Expires: one("expires", 12) == 0, Expiry: 100, Changes: []FieldChange{change}}
 			was := replicas[at]
+			e.Upgraded = rapid.Bool().Draw(t, "upgraded")
 			next, delta, _, err := was.Edit(Mint{Actor: actorOf(at), Time: Timestamp(i + 1), Now: 1}, e)
 			if err != nil {
 				t.Fatal(err)

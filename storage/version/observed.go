@@ -28,9 +28,9 @@ func (c *Cell) Observed() DotSet {
 }
 
 // KnownDots returns the dots that any field of a collection may have observed. It is nil if the
-// cell is not a collection, or has string increments, which have no dots.
+// cell is not a collection, or has increments or renewals of a string, which have no dots.
 func (c *Cell) KnownDots() DotSet {
-	if !c.IsCollection() || c.hasContributions() {
+	if !c.IsCollection() || c.hasContributions() || c.hasRenewedString() {
 		return nil
 	}
 	p := c.clock()
@@ -42,13 +42,33 @@ func (c *Cell) KnownDots() DotSet {
 
 // WrittenAfter reports whether a version of the key was written after a Unix time in ms.
 func (c *Cell) WrittenAfter(ms int64) bool {
-	return slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Time.Millis() > ms })
+	return slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Written().Millis() > ms })
 }
 
 // HasUnobserved reports whether c may have something that a cell which has observed the given
 // dots lacks.
 func (c *Cell) HasUnobserved(observed DotSet) bool {
-	return c.hasContributions() || len(c.observed().Without(observed)) > 0 ||
+	return c.hasContributions() || c.hasRenewedString() || c.hasDotsBeyond(observed)
+}
+
+// Covers reports whether the cell is known to have every write of another one, which may be stripped.
+func (c *Cell) Covers(other *Cell) bool {
+	return c.Digest() == other.Digest() || !other.hasContributions() && c.HasRenewalsOf(other) && !other.hasDotsBeyond(c.observed())
+}
+
+// HasDotsOf reports whether each field is known to have observed what it has in another cell.
+func (c *Cell) HasDotsOf(other *Cell) bool {
+	observed := c.observed()
+	return len(other.observed().Without(observed)) == 0 && !slices.ContainsFunc(other.fields(), func(f Field) bool {
+		if mine := c.field(&f); mine != nil && !f.standsForSpilled() {
+			f.Past = f.Past.Without(mine.Past)
+		}
+		return len(f.Past.Without(observed)) > 0
+	})
+}
+
+func (c *Cell) hasDotsBeyond(observed DotSet) bool {
+	return len(c.observed().Without(observed)) > 0 ||
 		slices.ContainsFunc(c.fields(), func(f Field) bool { return len(f.Past.Without(observed)) > 0 })
 }
 
@@ -63,6 +83,11 @@ func (c *Cell) Fingerprint() uint64 {
 		return 0
 	}
 	b := c.clock().Append(nil)
+	for i := range c.Versions {
+		if renewed := c.Versions[i].Renewed; renewed != 0 {
+			b = binary.BigEndian.AppendUint64(b, uint64(renewed))
+		}
+	}
 	for _, t := range c.Contributions {
 		b = binary.BigEndian.AppendUint64(b, t.Actor.ID)
 		b = binary.BigEndian.AppendUint32(b, t.Actor.Inc)

@@ -42,7 +42,7 @@ func (c *Cell) End() int64 {
 		end = max(v.Expiry, 1)
 	}
 	for len(c.Contributions) > 0 {
-		if _, more := c.unseenIncrements(v, end); !more {
+		if _, more := c.unseenIncrements(v, max(end, LongAgo)); !more {
 			break
 		}
 		if end = c.nextEnd(end); end == Forever {
@@ -85,7 +85,7 @@ func (c *Cell) newest() *Version {
 			best = &c.Versions[i]
 		}
 	}
-	if best.Flags&Tombstone != 0 && c.Collection != nil {
+	if best.Flags&(Tombstone|freed) == Tombstone && c.Collection != nil {
 		best = c.survivor(best)
 	}
 	return best
@@ -94,7 +94,7 @@ func (c *Cell) newest() *Version {
 // Shadows returns the timestamp of a concurrent version in c that wins against the version in
 // write, or 0 if there is none.
 func (c *Cell) Shadows(write *Cell) Timestamp {
-	if write == nil || len(write.Versions) == 0 {
+	if write.IsBlank() || len(write.Versions) == 0 {
 		return 0
 	}
 	v, w := c.newest(), write.newest()

@@ -50,6 +50,7 @@ type twiceWorld struct {
 	seen     []Context
 	numbers  []*Cell
 	log      []string
+	upgraded bool
 }
 
 func (w *twiceWorld) one(name string, n int) int { return rapid.IntRange(0, n-1).Draw(w.T, name) }
@@ -113,6 +114,8 @@ func (w *twiceWorld) write(i int) {
 		if len(e.Changes) == 0 {
 			p.Head = true
 		}
+		w.upgraded = w.upgraded || w.one("upgrade", 3) == 0
+		e.Upgraded, e.ExpiryIsFinal = w.upgraded, !e.OnlyExpired && w.one("final", 2) == 0
 		next, delta, _, err = r.whole.Edit(m, e)
 		cutNext, cutDelta, _, cutErr = r.ready(p, w.now, &e, nil).Edit(m, e)
 		w.log = append(w.log, fmt.Sprintf("%d at %d: %+v", i, w.now, e))
@@ -249,5 +252,6 @@ func TestSplitMatchesWhole(t *testing.T) {
 				}
 			}
 		}
+		w.checkMergeLaws()
 	})
 }

@@ -18,33 +18,40 @@ func (c *Collection) MayHaveDeadFields() bool {
 // HasDead reports whether tombstone collection has anything to remove at the Unix time now, in
 // ms: the whole cell is a tombstone or has expired, or it has removed counters, or fields that
 // are hidden because the key has since expired or changed its type.
-func (c *Cell) HasDead(now int64) bool { return c.hasDead(now, 0) }
+func (c *Cell) HasDead(now int64) bool {
+	return !c.hasSiblings(now) || c.Collection != nil && (c.dead > 0 || slices.ContainsFunc(c.kinds, func(k kindCount) bool {
+		before := c.hiddenBefore(k.kind, now)
+		if c.IsLarge() && before == c.earliestBegin() { // a sweep does not raise a head's oldest timestamp
+			return k.fields > k.visible
+		}
+		return k.fields > 0 && k.oldest < before
+	}))
+}
 
-// Collecting a field rewrites its whole collection. So from amortizedBytes on, removed counters stay until
-// there is one for every liveFieldsPerDead fields, and each costs a constant on average.
+// Finding dead fields takes a walk of their collection. So from amortizedBytes on, they stay until there is
+// one for every liveFieldsPerDead fields, and each costs a constant on average.
 const (
 	amortizedBytes    = 1 << 20
 	liveFieldsPerDead = 8
 )
 
-// IsWorthCollecting is HasDead, but ignores a few removed counters in a large hash or sorted set.
+// IsWorthCollecting is HasDead, but ignores a few invisible fields in a large collection.
 func (c *Cell) IsWorthCollecting(now int64) bool {
-	if c.Size() > amortizedBytes && c.Kind().hasCounters() {
-		return c.hasDead(now, c.of(c.Kind()).fields/liveFieldsPerDead)
+	view, alive := c.View(now)
+	if !alive || c.Size() <= amortizedBytes || c.VisibleCountUnknown(now) {
+		return c.HasDead(now)
 	}
-	return c.HasDead(now)
+	visible := c.of(view.Kind).visible
+	return c.storedFields()-visible > visible/liveFieldsPerDead && c.HasDead(now)
 }
 
-func (c *Cell) hasDead(now int64, ignoredCounters int32) bool {
-	if !c.hasSiblings(now) {
-		return true
+// storedFields counts the fields of all kinds, visible or not.
+func (c *Collection) storedFields() int32 {
+	n := c.dead
+	for i := range c.kinds {
+		n += c.kinds[i].fields
 	}
-	if c.Collection == nil {
-		return false
-	}
-	return c.dead > ignoredCounters || slices.ContainsFunc(c.kinds, func(k kindCount) bool {
-		return k.fields > 0 && k.oldest < c.hiddenBefore(k.kind, now)
-	})
+	return n
 }
 
 // WithoutDead returns the cell after tombstone collection, or nil if nothing is left. It is

@@ -10,11 +10,14 @@ import "slices"
 // its own live versions.
 
 // Span is the fields in (After, Last]; nil means unbounded on that side. No span contains the
-// expiry.
+// expiry, or the field that stands for spilled Pasts.
 type Span struct{ After, Last *Field }
 
 // Of returns those of the sorted fields that lie in the span.
 func (s Span) Of(fields []Field) []Field {
+	if last := len(fields) - 1; last >= 0 && fields[last].standsForSpilled() {
+		fields = fields[:last]
+	}
 	from, to := 0, len(fields)
 	switch {
 	case s.After != nil:
@@ -58,7 +61,7 @@ func (c *Cell) MergeSpan(peerHead *Cell, s Span, localFields, peerFields []Field
 	coll := c.mutableCopy()
 	begin, _ := c.begin()
 	loaded := coll.replaceFields(had, mergeFields(had, peerFields, observed, peerHead.observed(), observed), begin)
-	coll.Fields = c.headFieldsAfter(c.expiries(), loaded)
+	coll.Fields = c.headFieldsAfter(c.expiries(), loaded, observed)
 	next := c.newHead(slices.Clone(c.Versions), c.Contributions, coll, loaded)
 	if next != c { // nearly all fields are the same on both sides
 		next.loaded = slices.DeleteFunc(loaded, func(f Field) bool {
@@ -98,9 +101,14 @@ func (c *Cell) FilterLate(d, peerHead *Cell, last *Field) *Cell {
 		if known := c.field(f); known != nil {
 			had = known
 		}
-		left := f.survivors(observed, nil, had)
-		late = late || len(left) < len(f.Live)
-		f.Live = left
+		live, contributions := f.survivors(observed, nil, had), f.survivingContributions(observed, nil, had)
+		late = late || len(live) < len(f.Live) || len(contributions) < len(f.Contributions)
+		// A version that was only renewed must not look removed.
+		renewals := without(had.Live, func(v FieldVersion) bool {
+			return !f.hasOrigin(v.origin()) || (&Field{Live: live}).hasOrigin(v.origin())
+		})
+		f.Live, f.Contributions = live, contributions
+		f.addVersions(renewals)
 	}
 	switch {
 	case !late:

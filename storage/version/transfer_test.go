@@ -78,7 +78,7 @@ func (w *pagedWorld) write(i int) {
 		w.log = append(w.log, fmt.Sprintf("%d deletes it", i))
 		next, delta, _, err = r.ready(Projection{Head: true}, w.now, nil, nil).Put(m, Write{Tombstone: true})
 	} else {
-		e := Edit{Kind: Hash, Replace: w.one("replace", 20) == 0}
+		e := Edit{Kind: Hash, Upgraded: true, Replace: w.one("replace", 20) == 0}
 		p := Projection{Kind: Hash}
 		for range 1 + w.one("fields", 4) {
 			name := []byte(rapid.SampledFrom(pagedFields).Draw(w.T, "field"))
@@ -88,6 +88,9 @@ func (w *pagedWorld) write(i int) {
 			c := FieldChange{Name: name}
 			if w.one("sets", 3) > 0 {
 				c.Value, c.Expiry = []byte("x"), drawExpiry(w.T, w.now)
+			} else {
+				c.KeepValue = w.one("renews", 2) == 0
+				c.Add = !c.KeepValue && w.one("adds", 2) == 0
 			}
 			e.Changes, p.Names = append(e.Changes, c), append(p.Names, name)
 		}

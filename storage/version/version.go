@@ -13,11 +13,13 @@ type Version struct {
 	Past   DotSet    // the causal past: the dots that the writer had seen, without Dot
 	Time   Timestamp // when the write was coordinated
 	Flags  Flags
-	page   uint16             // in an excerpt: where Value begins, in pages
-	length uint32             // in an excerpt: of the whole value; else 0
-	Expiry int64              // Unix ms from which the version is a tombstone; 0: never
-	Seen   []SeenContribution // the counter contributions that the writer had seen, sorted by actor
-	Value  []byte             // nil in a tombstone, or where it was dropped
+	page   uint16 // in an excerpt: where Value begins, in pages
+	length uint32 // in an excerpt: of the whole value; else 0
+	Expiry int64  // Unix ms from which the version is a tombstone; 0: never
+	// Renewed is when an expiry alone was last changed (renewal.go); 0: never. Time is not changed by that.
+	Renewed Timestamp
+	Seen    []SeenContribution // the counter contributions that the writer had seen, sorted by actor
+	Value   []byte             // nil in a tombstone, or where it was dropped
 }
 
 // Dead reports whether v is a tombstone at the Unix time now, in ms. An expired version becomes
@@ -29,7 +31,12 @@ func (v *Version) Dead(now int64) bool {
 func (v *Version) expired(now int64) bool { return v.Expiry != 0 && now >= v.Expiry }
 
 // Clock returns the version's vector clock: its past and its dot.
-func (v *Version) Clock() DotSet { return v.Past.With(v.Dot, v.Time) }
+func (v *Version) Clock() DotSet {
+	if v.isBareRenewal() {
+		return nil
+	}
+	return v.Past.With(v.Dot, v.Time)
+}
 
 // newer is the last-writer-wins order: by timestamp, and then by dot.
 func (v *Version) newer(w *Version) bool {

@@ -1,0 +1,80 @@
+package version
+
+import (
+	"bytes"
+	"slices"
+)
+
+// While a replica lacks some writes to a collection, every field that a later write touches gets a Past
+// of its own. So that the head stays small, the replica spills these Pasts to rows. The head then records
+// only their union, as the Past of a field that is never written. That field goes, like any Past, once all
+// fields have observed its dots.
+//
+// Such a head has another digest than its whole cell. A merge needs the spilled Pasts of its fields, and a
+// join or a transfer all of them.
+
+// spilledName names that field. It sorts last.
+var spilledName = []byte{byte(LastKind), 0xff}
+
+func (f *Field) standsForSpilled() bool { return bytes.Equal(f.Name, spilledName) }
+
+// spilledDots returns the union of the spilled Pasts.
+func (c *Cell) spilledDots() DotSet {
+	if f := c.fields(); len(f) > 0 && f[len(f)-1].standsForSpilled() {
+		return f[len(f)-1].Past
+	}
+	return nil
+}
+
+// HasSpilledPasts reports whether the cell is a head that has spilled Pasts.
+func (c *Cell) HasSpilledPasts() bool { return c.IsLarge() && len(c.spilledDots()) > 0 }
+
+// appendSpilled appends the field that stands for spilled Pasts, if they have any dots.
+func appendSpilled(fields []Field, dots DotSet) []Field {
+	if len(dots) == 0 {
+		return fields
+	}
+	f := namedField(spilledName)
+	f.Past = dots
+	return append(fields, f)
+}
+
+// SpillPasts returns the head without its fields' Pasts, and those Pasts. Loaded fields stay loaded.
+func (c *Cell) SpillPasts() (head *Cell, pasts []Field) {
+	pasts, dots := Span{}.Of(c.Fields), c.spilledDots()
+	for i := range pasts {
+		dots = dots.Union(pasts[i].Past)
+	}
+	return c.withHeadFields(appendSpilled(c.expiries(), dots)), pasts
+}
+
+// WithPasts returns the head with some sorted Pasts that it has spilled, or with all of them.
+func (c *Cell) WithPasts(pasts []Field, all bool) *Cell {
+	observed, pasts := c.observed(), slices.Clone(pasts)
+	for i := range pasts {
+		pasts[i].Past = pasts[i].Past.Without(observed) // rows are not rewritten when missing writes arrive
+	}
+	fields := slices.Concat(c.expiries(), union(Span{}.Of(c.Fields), pasts, compareFields, mergePasts))
+	if !all {
+		fields = appendSpilled(fields, c.spilledDots())
+	}
+	return c.withHeadFields(fields)
+}
+
+func mergePasts(f, g Field) Field {
+	f.Past = f.Past.Union(g.Past)
+	return f
+}
+
+func (c *Cell) withHeadFields(fields []Field) *Cell {
+	coll := *c.Collection
+	coll.Fields = fields
+	next := &Cell{Versions: slices.Clone(c.Versions), Contributions: c.Contributions, Collection: &coll}
+	next.encode()
+	return next
+}
+
+// PastCell returns the cell for the row of a spilled Past, which holds stored so far.
+func PastCell(past Field, stored *Cell) *Cell {
+	return newCollectionCell(nil, nil, union([]Field{past}, stored.fields(), compareFields, mergePasts), nil)
+}
