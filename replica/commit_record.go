@@ -37,10 +37,11 @@ type CommitRecords struct {
 }
 
 type commitRecordInfo struct {
-	slots   []uint16 // may repeat a slot
-	keys    []pin.Key
-	bytes   int
-	touched time.Duration // uptime when the record was last written or claimed for recovery
+	pinnedAt time.Duration
+	slots    []uint16 // may repeat a slot
+	keys     []pin.Key
+	bytes    int
+	touched  time.Duration // uptime when the record was last written or claimed for recovery
 }
 
 // CommitRecordBatch stores a commit record, or deletes the record if the batch has no cells.
@@ -136,8 +137,8 @@ func slotsOf(cells []wire.KeyedCell) (slots []uint16) {
 
 // insert indexes a new record and pins its keys. s.mu is held.
 func (s *CommitRecords) insert(record wire.CommitRecord, bytes int, touched time.Duration) {
-	n := &commitRecordInfo{slots: slotsOf(record.Cells), keys: pin.KeysOf(record.Cells), bytes: bytes, touched: touched}
-	s.pins.Pin(n.keys...)
+	n := &commitRecordInfo{slots: slotsOf(record.Cells), keys: pin.KeysOf(record.Cells), bytes: bytes, touched: touched, pinnedAt: s.r.Uptime()}
+	s.pins.Pin(n.keys, n.pinnedAt)
 	if s.byID == nil {
 		s.byID = map[wire.TxnID]*commitRecordInfo{}
 	}
@@ -150,7 +151,7 @@ func (s *CommitRecords) remove(id wire.TxnID, now time.Duration) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if old := s.byID[id]; old != nil {
-		s.pins.Unpin(old.keys, now)
+		s.pins.Unpin(old.keys, old.pinnedAt, now)
 		delete(s.byID, id)
 		s.bytes -= old.bytes
 	}

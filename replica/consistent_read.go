@@ -31,7 +31,7 @@ func (r *Replica) MayBeTorn(stamp uint64) bool { return r.multiKeyGroups.begun.L
 // write. If the replica has begun a new incarnation since the prepare, the answer is always true.
 func (r *Replica) HasOwnWrite(cell, write *version.Cell) bool {
 	self := r.store.Actor()
-	return cell.Highest(self) >= write.Highest(self) && incrementsOf(cell, self) >= incrementsOf(write, self)
+	return cell.Highest(self) >= write.Highest(self) && incrementsOf(cell, self) >= incrementsOf(write, self) && cell.HasRenewalsOf(write)
 }
 
 // ReadOnLane calls read between two groups of a slot's lane, ahead of the queue. It does not call

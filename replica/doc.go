@@ -39,6 +39,8 @@
 //	                  applies a peer's write in the same way
 //	consistent_read.go  reads several keys of a slot at one moment
 //	large.go          large collections in a group; staging.go writes huge ones off the lane
+//	spill.go          bounds their heads while the replica is behind
+//	long_string.go    keeps long values apart from their outlines
 //	ingest.go         bulk-loads slot ranges; pull.go transfers one large collection
 //	tombstone.go      collects tombstones, and drops delivered hints and strays
 //	repair.go         scrubs slots and repairs damaged rows

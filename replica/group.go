@@ -110,7 +110,16 @@ func (g *group) reset() {
 // opens the row's gate in the cache. A damaged row is an error, unless its cell is known to be
 // lost. The pointer is valid until the next load.
 func (g *group) load(key cache.Key, slot uint16) (*pending, error) {
+	return g.loadRow(key, slot, withValue)
+}
+
+// loadRow is load for a caller that may need only the outline of a long string. A pending cell stays an
+// outline only if the store has its value in a row of its own.
+func (g *group) loadRow(key cache.Key, slot uint16, need extent) (*pending, error) {
 	at, p := g.findPending(key)
+	if p != nil && need == withValue && p.cell.IsExcerpt() {
+		return p, g.loadValue(p)
+	}
 	if p != nil {
 		return p, nil
 	}
@@ -122,9 +131,9 @@ func (g *group) load(key cache.Key, slot uint16) (*pending, error) {
 	case g.snapshot == nil:
 		row, ok = g.r.cache.PeekContent(key)
 	}
-	if !ok {
+	if !ok || need == outlineOnly && g.r.isLong(row.Cell) { // a new expiry would copy the cached value
 		var err error
-		row, err = g.readRow(key)
+		row, err = g.readRow(key, need)
 		if lost = storage.IsDamagedRow(err) && g.r.damage.IsLost(key.Row); err != nil && !lost {
 			if !g.isTxn {
 				g.r.cache.EndWrite(key, cache.Content{}, false)
@@ -178,7 +187,10 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 	if o == nil && kc.Base != nil {
 		g.loadFromBase(key, kc)
 	}
-	p, err := g.load(key, kc.Key.Slot)
+	p, err := g.loadRow(key, kc.Key.Slot, extent(o != nil))
+	if err == nil && p.cell.NeedsValue(kc.Cell) {
+		err = g.loadValue(p)
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -236,12 +248,7 @@ func (g *group) store(sync bool) (storage.Commit, error) {
 		if !p.dirty {
 			continue
 		}
-		p.countGarbage(b)
-		switch {
-		case p.cell == nil:
-			b.Delete(p.key.Row)
-		default:
-			b.SetCell(p.key.Row, p.cell.Bytes(), p.highWater)
+		if g.r.writeRow(b, p); p.cell != nil {
 			g.coverMark(p)
 		}
 		if p.owner == nil {
@@ -251,6 +258,7 @@ func (g *group) store(sync bool) (storage.Commit, error) {
 			g.tree.Update(p.key.Row, p.slot, p.stored, p.cell)
 			if p.stored.IsCollection() || p.cell.IsCollection() {
 				expiring.UpdateRow(b, p.key.Row, p.stored, p.cell)
+				g.retirePasts(p)
 			}
 		}
 	}
@@ -305,6 +313,7 @@ func (g *group) publish(stored bool) {
 			g.r.bigKeys.Note(p.slot, p.key.Row, p.cell, g.now)
 			if p.owner == nil && p.cell.IsCollection() {
 				g.r.expiring.Note(p.key.Row, p.cell)
+				g.r.spilled.note(p.key.Row, p.cell, true)
 			}
 		}
 	}
@@ -315,7 +324,7 @@ func (g *group) publish(stored bool) {
 }
 
 // readRow returns the content of a row that is neither pending nor cached.
-func (g *group) readRow(key cache.Key) (cache.Content, error) {
+func (g *group) readRow(key cache.Key, need extent) (cache.Content, error) {
 	if c := g.splitOf(key.Row); c != nil {
 		return cache.Content{Cell: c.SplitField(key.Row)}, nil
 	}
@@ -323,7 +332,7 @@ func (g *group) readRow(key cache.Key) (cache.Content, error) {
 		cell, err := collection.ReadCell(g.snapshot, key.Row)
 		return cache.Content{Cell: cell}, err
 	}
-	return g.r.readRow(key)
+	return g.r.readRow(key, need)
 }
 
 // Writes to one slot become visible atomically. A transaction's writes to a slot are in one
@@ -396,12 +405,17 @@ func rowBytes(row []byte, c *version.Cell) int {
 	if c == nil {
 		return 0
 	}
-	_, omitted := c.Extent() // of a base
+	_, omitted := c.Extent() // of an outline
 	return len(row) + len(c.Bytes()) + omitted
 }
 
 // fieldBytes returns about how many bytes the rows of a head's fields take; 0 for any other cell.
-func fieldBytes(c *version.Cell) int { return c.Size() - len(c.Bytes()) }
+func fieldBytes(c *version.Cell) int {
+	if !c.IsLarge() {
+		return 0
+	}
+	return c.Size() - len(c.Bytes())
+}
 
 // isStale is [Replica.IsStale] for a batch that has waited in queues, where a later inspection
 // of its cells may have overtaken it. A sent of 0 means that no peer sent the batch.

@@ -45,9 +45,9 @@ type incomingRow struct {
 	merkle.Item
 	key  cache.Key
 	slot uint16
-	// fieldsExpire marks a hash that needs a row in the index of package expiring. It is merged,
-	// because only a lane writes that row.
-	fieldsExpire bool
+	// needsLane marks a long string, or a hash that belongs in the index of package expiring. It is
+	// merged, because only a lane writes its second row.
+	needsLane bool
 }
 
 // ingestJob is a table on its way into the store.
@@ -70,10 +70,10 @@ func (r *Replica) Ingest(p *wire.Rows, read time.Time) error {
 	}
 	var merge []incomingRow
 	rows = slices.DeleteFunc(rows, func(in incomingRow) bool {
-		if in.fieldsExpire {
+		if in.needsLane {
 			merge = append(merge, in)
 		}
-		return in.fieldsExpire
+		return in.needsLane
 	})
 	for built := 0; len(rows) > 0; built++ {
 		var known []incomingRow
@@ -117,7 +117,7 @@ func (ig *ingester) decodeRows(p *wire.Rows) ([]incomingRow, error) {
 			return nil, fmt.Errorf("%w: a row that was handed over: %w", wire.ErrMalformed, err)
 		}
 		out[i] = incomingRow{SealedRow: s, Item: merkle.ItemOf(s.Row, cell), key: ig.r.cache.Key(s.Row), slot: slot}
-		out[i].fieldsExpire = cell.FieldExpiries().Fields > 0
+		out[i].needsLane = cell.FieldExpiries().Fields > 0 || ig.r.isLong(cell)
 	}
 	return out, nil
 }

@@ -37,7 +37,7 @@ func (s *groupRows) Field(row []byte, rowSet uint32, f *version.Field) (*version
 		if _, p := g.findPending(key); p != nil {
 			return p.cell, nil
 		}
-		content, err := g.readRow(key)
+		content, err := g.readRow(key, withValue)
 		return content.Cell, err
 	}
 	p, err := g.load(key, s.slot)
@@ -124,7 +124,10 @@ func (g *group) rebuild(key cache.Key, slot uint16, other *version.Cell) error {
 	if err != nil || !p.cell.IsLarge() {
 		return err
 	}
-	head := p.cell
+	head, err := g.loaderFor(p, p.cell).HeadWithPasts(version.Span{})
+	if err != nil && !storage.IsDamagedRow(err) {
+		return err
+	}
 	intact, err := g.loaderFor(p, head).IntactFields()
 	if err != nil {
 		return err
@@ -144,11 +147,8 @@ func (g *group) writeCollection(key cache.Key, slot uint16, was, next *version.C
 	case err != nil:
 		return err
 	case next.IsLarge():
-		if p.changesTo(next) == nil {
-			g.addChanges(p, g.arena.NewChanges(p.key.Row, p.slot, next.RowSet))
-		}
 		stream := g.r.indexes.BeginStreamWrite(key.Row, next)
-		if err := g.setFields(p.changes, stream, was, next); err != nil {
+		if err := g.setFields(g.changesOf(p, next), stream, was, next); err != nil {
 			return err
 		}
 		if p, err = g.load(key, slot); err != nil {
@@ -178,6 +178,14 @@ func (g *group) writeCollection(key cache.Key, slot uint16, was, next *version.C
 	return nil
 }
 
+// changesOf is [pending.changesTo], but begins the changes if there are none.
+func (g *group) changesOf(p *pending, head *version.Cell) *collection.Changes {
+	if p.changesTo(head) == nil {
+		g.addChanges(p, g.arena.NewChanges(p.key.Row, p.slot, head.RowSet))
+	}
+	return p.changes
+}
+
 func (g *group) addChanges(p *pending, c *collection.Changes) {
 	p.changes, g.changes = c, append(g.changes, c)
 }
@@ -190,6 +198,11 @@ func (g *group) writeMerged(key cache.Key, slot uint16, from, delta, next *versi
 		return err
 	}
 	was := p.cell
+	if g.mustSpill(was, next) {
+		if next, err = g.spillPasts(p, next); err != nil {
+			return err
+		}
+	}
 	if err := g.writeCollection(key, slot, from, next); err != nil || !was.IsLarge() || g.isTxn {
 		return err
 	}

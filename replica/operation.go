@@ -6,7 +6,6 @@ import (
 
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -57,6 +56,9 @@ func (tx *CellTx) Change(c Change) error {
 			return err
 		}
 	}
+	if c.Edit != nil {
+		c.Edit.ExpiryIsFinal = u.ExpiryIsFinal
+	}
 	if tx.cell.NeedsAll(g.now, c.Edit, c.Context) {
 		whole, err := g.loadWhole(u.row, u.Key.Slot, tx.cell)
 		if err != nil {
@@ -64,17 +66,18 @@ func (tx *CellTx) Change(c Change) error {
 		}
 		tx.cell = whole
 	}
-	p, err := g.load(u.row, u.Key.Slot)
+	p, err := g.loadRow(u.row, u.Key.Slot, extent(c.needsValue()))
 	if err != nil {
 		return err
+	}
+	if tx.cell.IsExcerpt() {
+		tx.cell = p.cell
 	}
 	next, err := g.mint(p, tx.cell, u, c)
-	if err != nil {
+	if err != nil || u.Delta == nil {
 		return err
 	}
-	if delta := u.Delta.Versions; len(delta) > 0 {
-		p.highWater = storage.HighWater{Incarnation: g.actor.Inc, Counter: delta[0].Dot.Counter}
-	}
+	g.raiseMark(p, u.Delta)
 	u.Next, u.Base, g.updated = next, g.baseOf(p), true
 	if !collection.NeedsFieldRows(next, g.r.Knobs.SplitBytes) {
 		g.write(p, next)
@@ -96,7 +99,10 @@ func (tx *CellTx) loadCell() error {
 	if u.Projection.Bytes != nil && tx.cell == nil && tx.loadExcerpt() {
 		return nil
 	}
-	p, err := g.load(u.row, u.Key.Slot)
+	p, err := g.loadRow(u.row, u.Key.Slot, extentOf(&u.Projection))
+	if err == nil && lacksBytes(p.cell, u.Projection.Bytes) {
+		err = g.loadValue(p)
+	}
 	if err != nil {
 		return err
 	}
@@ -109,6 +115,9 @@ func (tx *CellTx) loadCell() error {
 	}
 	return err
 }
+
+// ExpiryIsFinal returns [Update.ExpiryIsFinal].
+func (tx *CellTx) ExpiryIsFinal() bool { return tx.u.ExpiryIsFinal }
 
 // Number returns the result of an Incr.
 func (tx *CellTx) Number() int64 { return tx.u.Number }
@@ -169,6 +178,8 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 		if otherSites > 0 && err == nil && next.Collection == nil {
 			u.Delta = next // in another site it may overtake the SET that it builds on, and no read there would find that
 		}
+	case Renew:
+		next, u.Delta, u.Dot, err = cell.Renew(m, change.Expiry, cell.IsExcerpt() || r.isLong(cell) && !u.WithValue)
 	case Edit:
 		m.Time = cell.EditTime(change.Edit, m.Time)
 		next, u.Delta, u.Dot, err = cell.Edit(m, *change.Edit)
@@ -179,8 +190,8 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 }
 
 // loadExcerpt sets tx.cell to an excerpt if the key is a long string that the group has not
-// loaded, and reports whether it did. If the operation then changes the key, the whole cell is
-// loaded after all.
+// loaded, and reports whether it did. If the operation then changes the key, the group loads
+// it after all.
 func (tx *CellTx) loadExcerpt() bool {
 	g, u := tx.g, tx.u
 	if _, p := g.findPending(u.row); p != nil || g.r.cache.Outline(u.row) == nil {

@@ -83,8 +83,9 @@ func (r forPeers) submitAsync(w work, p *batchRows) {
 
 // PinKeys keeps tombstone collection away from keys until unpin is called.
 func (r *Replica) PinKeys(keys []pin.Key) (unpin func()) {
-	r.pins.Pin(keys...)
-	return func() { r.pins.Unpin(keys, r.Uptime()) }
+	since := r.Uptime()
+	r.pins.Pin(keys, since)
+	return func() { r.pins.Unpin(keys, since, r.Uptime()) }
 }
 
 // PrefetchQueries prefetches the cells of those queries that their leaves do not answer.
@@ -94,7 +95,7 @@ func (r forPeers) PrefetchQueries(request wire.ReadRequest) {
 	}
 	r.Prefetch(func(yield func(wire.Key, *version.Projection) bool) {
 		for q, ok := request.Next(); ok; q, ok = request.Next() {
-			if !r.hasSameLeaf(&q) && !yield(q.Key, &version.Projection{}) {
+			if !r.hasSameLeaf(&q) && !yield(q.Key, &version.Projection{Bytes: version.NoBytes}) {
 				return
 			}
 		}
@@ -113,10 +114,10 @@ func (r forPeers) AnswerQuery(q wire.Query, stripped, onlyCached bool) (a wire.A
 	if onlyCached {
 		cell, known = r.cachedWithHints(q.Key)
 	}
-	if !known && r.hasSameString(&q) {
-		return wire.Answer{Status: wire.Same}, true, nil
+	if !known {
+		cell, known = r.outlineFor(&q, stripped, onlyCached)
 	}
-	if !onlyCached {
+	if !known && !onlyCached {
 		cell, err = r.headWithHints(q.Key)
 		known = true
 	}
@@ -163,14 +164,16 @@ func answerWith(cell *version.Cell) wire.Answer {
 	return wire.Answer{Status: wire.Found, Cell: cell}
 }
 
-// hasSameString reports whether this replica has exactly the peer's version of a long string,
-// and no hint that could add to it. It reads only the cached outline: the cell without its
-// value.
-func (r forPeers) hasSameString(q *wire.Query) bool {
-	if r.hasHints(q.Key.Slot) {
-		return false
+// outlineFor reads a cell without the value of a long string. ok is false if the answer to a query may need
+// more than that.
+func (r forPeers) outlineFor(q *wire.Query, stripped, onlyCached bool) (cell *version.Cell, ok bool) {
+	switch {
+	case r.hasHints(q.Key.Slot):
+	case onlyCached:
+		var buf [128]byte
+		cell = r.cache.Outline(r.cache.Key(rowkey.AppendCell(buf[:0], q.Key.Slot, q.Key.DB, q.Key.Key)))
+	default:
+		cell, _ = r.Outline(q.Key) // the read of the whole cell reports an error
 	}
-	var buf [128]byte
-	outline := r.cache.Outline(r.cache.Key(rowkey.AppendCell(buf[:0], q.Key.Slot, q.Key.DB, q.Key.Key)))
-	return outline != nil && outline.Digest() == q.Digest
+	return cell, cell != nil && (!cell.IsExcerpt() || stripped || cell.Digest() == q.Digest)
 }

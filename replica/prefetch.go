@@ -49,25 +49,31 @@ func (r *Reader) Prefetch(keys iter.Seq2[wire.Key, *version.Projection]) (cold b
 		row        cache.Key
 		projection *version.Projection
 	}
-	var rows, fields []cache.Key
+	var rows, outlines, fields []cache.Key
 	var collections []named
 	for k, p := range keys {
 		row := r.cache.Key(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key))
-		if rows = r.appendIfCold(rows, row); len(p.Names) > 0 {
+		if extentOf(p) == withValue {
+			rows = r.appendIfCold(rows, row)
+		} else {
+			outlines = r.appendIfCold(outlines, row)
+		}
+		if len(p.Names) > 0 {
 			collections = append(collections, named{row, p})
 		}
-		if len(rows) == maxPrefetchedKeys {
+		if len(rows)+len(outlines) == maxPrefetchedKeys {
 			break
 		}
 	}
-	r.prefetchInParallel(rows)
+	r.prefetchInParallel(rows, withValue)
+	r.prefetchInParallel(outlines, outlineOnly)
 	for _, c := range collections {
 		if head, _ := r.cache.PeekContent(c.row); head.Cell.IsLarge() && len(fields)+len(c.projection.Names) <= maxPrefetchedKeys {
 			fields = r.appendColdFields(fields, c.row, head.Cell, c.projection.Fields())
 		}
 	}
-	r.prefetchInParallel(fields)
-	return len(rows)+len(fields) > 0
+	r.prefetchInParallel(fields, withValue)
+	return len(rows)+len(outlines)+len(fields) > 0
 }
 
 // appendIfCold appends a row that is not cached, and may be stored.
@@ -88,18 +94,18 @@ func (r *Reader) appendColdFields(rows []cache.Key, row cache.Key, head *version
 	return rows
 }
 
-// prefetchRows is prefetch for several rows.
+// prefetchRows is prefetch for several rows, of which outlines are enough.
 func (r *Reader) prefetchRows(rows []cache.Key) {
 	if len(rows) > 1 && r.ReadsAreSlow() {
-		rows = rows[r.prefetchInParallel(rows):]
+		rows = rows[r.prefetchInParallel(rows, outlineOnly):]
 	}
 	for _, key := range rows {
-		r.prefetch(key)
+		r.prefetch(key, outlineOnly)
 	}
 }
 
 // prefetchInParallel prefetches rows until it has read its limit, and returns how many those are.
-func (r *Reader) prefetchInParallel(rows []cache.Key) int {
+func (r *Reader) prefetchInParallel(rows []cache.Key, need extent) int {
 	var taken, bytes atomic.Int64
 	read := func() {
 		for bytes.Load() <= r.prefetchLimit {
@@ -108,7 +114,7 @@ func (r *Reader) prefetchInParallel(rows []cache.Key) int {
 				return
 			}
 			if ok, _, ticket := r.cache.Peek(rows[at]); !ok {
-				bytes.Add(int64(len(r.fetchAhead(rows[at], ticket).Bytes())))
+				bytes.Add(int64(len(r.fetchAhead(rows[at], ticket, need).Bytes())))
 			}
 		}
 	}
@@ -125,21 +131,21 @@ func (r *Reader) prefetchInParallel(rows []cache.Key) int {
 
 // prefetch brings a cell that is about to be written into the cache, on the caller's goroutine, so
 // that its lane need not wait for the disk. It returns whether the cell is a head.
-func (r *Reader) prefetch(key cache.Key) (large bool) {
+func (r *Reader) prefetch(key cache.Key, need extent) (large bool) {
 	ok, large, ticket := r.cache.Peek(key)
-	return large || !ok && r.fetchAhead(key, ticket).IsLarge()
+	return large || !ok && r.fetchAhead(key, ticket, need).IsLarge()
 }
 
 // fetchAhead is fetch for a row that is used later. It ignores errors: that use meets and reports them.
-// Of a string that is too long for the cache, it returns the cached outline.
-func (r *Reader) fetchAhead(key cache.Key, ticket uint32) *version.Cell {
+// If the outline of a string is cached, it returns that: the string may be too long for the cache.
+func (r *Reader) fetchAhead(key cache.Key, ticket uint32, need extent) *version.Cell {
 	if r.filters.Absent(key) {
 		return nil
 	}
 	if outline := r.cache.Outline(key); outline != nil {
 		return outline
 	}
-	row, err := r.readRow(key)
+	row, err := r.readRow(key, need)
 	if err == nil {
 		r.cache.FillAhead(key, row, ticket)
 	}

@@ -146,6 +146,13 @@ func (t *workspace) loadKeys(w *work) (bulk bool, err error) {
 func (t *workspace) loadKey(k *txnKey, slot uint16) (*pending, error) {
 	g := t.group
 	_, p := g.findPending(k.row)
+	if p != nil && p.cell.IsExcerpt() { // an earlier step has changed the expiry of a pinned string
+		first, err := collection.ReadCell(k.pin.snapshot, k.row.Row)
+		if err == nil {
+			p.cell = version.Merge(first, p.cell)
+		}
+		return p, err
+	}
 	if p != nil {
 		if !p.stored.IsLarge() || !p.cell.IsLarge() || p.cell.RowSet != p.stored.RowSet {
 			return p, nil

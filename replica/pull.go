@@ -169,8 +169,8 @@ func (t *pull) run(g *group, _ int) error {
 	if !head.IsLarge() || head.RowSet != t.rowSet {
 		return ErrReplaced
 	}
-	// Each run rewrites the head, which grows with every write until the pull ends. Runs of a fixed
-	// size would get ever slower on a busy key.
+	// Each run rewrites the head, which grows with every write while the directory's format allows no
+	// spilled Pasts. Runs of a fixed size would then get ever slower on a busy key.
 	t.step = max(t.r.Knobs.PullFields, head.NumFields())
 	theirs, s := t.nextFields()
 	from, to := t.rowsOf(s)
@@ -182,6 +182,10 @@ func (t *pull) run(g *group, _ int) error {
 	if len(mine) == t.step { // there may be more
 		s.Last = &mine[len(mine)-1]
 		theirs = s.Of(theirs)
+	}
+	if head, err = g.loaderFor(p, head).HeadWithPasts(s); err != nil {
+		g.r.damage.Note(err)
+		return err
 	}
 	if next := head.MergeSpan(t.theirs, s, mine, theirs); next != head {
 		if err = g.writeMerged(t.row, t.key.Slot, head.With(mine), nil, next); err != nil {

@@ -11,6 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/codec"
@@ -44,9 +45,10 @@ func TestPullCollection(t *testing.T) {
 	checkUntil(t, func() bool { return done > 0 }, func(t *rapid.T) {
 		k := keyOf(1)
 		var all [3]*rig // mine, theirs, and a third one that gets the writes to mine
-		fs := vfs.NewMem()
+		fs, thresholds := vfs.NewMem(), knobs.Default()
+		thresholds.HeadFields = rapid.SampledFrom([]int{1, 64}).Draw(t, "fields of a head")
 		for i := range all {
-			all[i] = startRig(t, storage.Options{FS: []vfs.FS{fs, vfs.NewMem(), vfs.NewMem()}[i]}, Options{Lanes: 1})
+			all[i] = startRig(t, storage.Options{FS: []vfs.FS{fs, vfs.NewMem(), vfs.NewMem()}[i]}, Options{Lanes: 1, Knobs: thresholds})
 			defer func() { all[i].close() }()
 		}
 		mine, theirs, shadow := all[0], all[1], all[2]

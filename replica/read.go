@@ -30,6 +30,7 @@ type Reader struct {
 	hints         *hint.Accounts
 	damage        *damage.Tracker
 	recent        recent.Log // of the writes to large collections
+	spilled       spilledHeads
 	reads         disktime.Reads
 	prefetchLimit int64
 }
@@ -108,8 +109,21 @@ func (r *Reader) HasIncrements(k wire.Key) bool {
 		return has
 	}
 	_, _, ticket := r.cache.Peek(key)
-	cell := r.fetchAhead(cache.Key{Row: rowkey.AppendCell(nil, k.Slot, k.DB, k.Key), Hash: key.Hash}, ticket) // buf must not escape
+	cell := r.fetchAhead(cache.Key{Row: rowkey.AppendCell(nil, k.Slot, k.DB, k.Key), Hash: key.Hash}, ticket, outlineOnly) // buf must not escape
 	return cell != nil && len(cell.Contributions) > 0
+}
+
+// HeadExpiresWithin reports whether the cache has the head of a large collection that has expired, or
+// is about to.
+func (r *Reader) HeadExpiresWithin(k wire.Key, d time.Duration) bool {
+	var buf [128]byte
+	key := r.cache.Key(rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key))
+	if _, isLarge, _ := r.cache.Peek(key); !isLarge {
+		return false
+	}
+	head, _ := r.cache.PeekContent(key)
+	end := head.Cell.KeyEnd()
+	return end > 0 && end != version.Forever && end <= r.collections.Now()+d.Milliseconds()
 }
 
 // MissingWrites returns the recent writes to a large collection that a replica lacks if it has observed
@@ -144,7 +158,7 @@ func (r *Reader) fillGaps(k wire.Key, c *version.Cell, x version.Context) versio
 	own, ok := r.cache.PeekContent(key)
 	if !ok {
 		var err error
-		if own, err = r.readRow(key); err != nil {
+		if own, err = r.readRow(key, outlineOnly); err != nil {
 			return x // a read of the cell itself reports the error
 		}
 	}
@@ -163,7 +177,7 @@ func (r *Reader) get(o *hint.Owner, k wire.Key) (*version.Cell, error) {
 		return cell, nil
 	}
 	// Build the row again: if buf went to the store, it would escape to the heap on hits too.
-	return r.fetch(cache.Key{Row: o.AppendRow(nil, &k), Hash: key.Hash}, ticket)
+	return r.fetch(cache.Key{Row: o.AppendRow(nil, &k), Hash: key.Hash}, ticket, withValue)
 }
 
 // getCached is get without reading the store. ok is false if it would have to.
@@ -188,8 +202,11 @@ func (r *Reader) getExcerpt(k wire.Key, wanted version.ByteRange) (*version.Cell
 	if excerpt := r.cache.Excerpt(key, wanted); excerpt != nil {
 		return excerpt, nil
 	}
-	cell, err := r.get(nil, k)
-	if err == nil {
+	cell, err := r.Outline(k)
+	if lacksBytes(cell, wanted) {
+		cell, err = r.get(nil, k)
+	}
+	if err == nil && !cell.IsExcerpt() {
 		r.cache.FillPages(key, cell, wanted)
 	}
 	return cell, err
@@ -201,7 +218,7 @@ func (r *Reader) getCurrent(key cache.Key) (*version.Cell, error) {
 	if ok {
 		return cell, nil
 	}
-	return r.fetch(key, ticket)
+	return r.fetch(key, ticket, withValue)
 }
 
 // rowCache is the replica's [collection.Cache].
@@ -223,8 +240,8 @@ func (r *Reader) fieldKey(row []byte, rowSet uint32, f *version.Field) cache.Key
 }
 
 // fetch reads a row after a cache miss, and caches it.
-func (r *Reader) fetch(key cache.Key, ticket uint32) (*version.Cell, error) {
-	row, err := r.readRow(key)
+func (r *Reader) fetch(key cache.Key, ticket uint32, need extent) (*version.Cell, error) {
+	row, err := r.readRow(key, need)
 	if err == nil {
 		r.cache.Fill(key, row, ticket)
 	}
@@ -232,16 +249,16 @@ func (r *Reader) fetch(key cache.Key, ticket uint32) (*version.Cell, error) {
 }
 
 // readRow reads a row from the store, unless the Bloom filter rules it out.
-func (r *Reader) readRow(key cache.Key) (cache.Content, error) {
+func (r *Reader) readRow(key cache.Key, need extent) (cache.Content, error) {
 	if r.filters.Absent(key) {
 		return cache.Content{}, nil
 	}
-	row, get := key.Row, r.store.GetCell
-	if r.filters.Screens(key) {
-		get = r.store.GetLikelyCell
+	row, get := key.Row, r.store.GetWhole
+	if need == outlineOnly && !r.damage.Has(row) { // else the damage may be in the value
+		get = r.store.GetOutline
 	}
 	begin := r.tree.Uptime()
-	b, mark, err := get(row)
+	b, mark, err := get(row, r.filters.Screens(key))
 	end := r.tree.Uptime()
 	r.reads.Add(end, end-begin)
 	if b == nil && err == nil {
@@ -259,7 +276,7 @@ func (r *Reader) readRow(key cache.Key) (cache.Content, error) {
 	if mark.Legacy {
 		mark = inferHighWater(r.store, row, cell)
 	}
-	if cell.HasEnds() {
+	if r.spilled.note(row, cell, false); cell.HasEnds() {
 		l := collection.Loader{Row: row, Head: cell, Rows: collection.StoredRows{From: r.store}, Knobs: r.collections.Knobs}
 		cell, err = l.FillEnds(version.EndCacheLen)
 		r.damage.Note(err)

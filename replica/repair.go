@@ -115,7 +115,7 @@ func (l *lane) repairRows(ctx context.Context, slot uint16, cells map[string]*ve
 			b.DeleteRange(from, to)
 			r.cache.EvictPrefix(from[:len(row)])
 		}
-		b.SetCell(row, good.Cell.Bytes(), good.HighWater)
+		r.writeRow(b, &pending{key: r.cache.Key(row), slot: slot, cell: good.Cell, highWater: good.HighWater, lost: true})
 		expiring.UpdateRow(b, row, nil, good.Cell) // the next scrub deletes the damaged cell's row
 		defer r.expiring.Note(row, good.Cell)
 		f.Add(row, good.Cell)
@@ -181,7 +181,7 @@ func (r *Replica) dropDamagedHint(row []byte) error {
 		return err
 	}
 	return r.inLane(slot, func(*lane) error {
-		_, err := r.readRow(r.cache.Key(row))
+		_, err := r.readRow(r.cache.Key(row), withValue)
 		var damaged *storage.DamagedRowError
 		if !errors.As(err, &damaged) {
 			return err // the hint has been rewritten, or is gone

@@ -167,7 +167,7 @@ func New(o Options) *Replica {
 		Replica: forPeers{r}, Store: o.Store, Tree: r.Tree, Scanner: r.Scanner, ErrorCode: errorCode,
 		Unconfirmed: &r.Unconfirmed, Pace: o.Pace, Log: o.Logger, Panics: o.Panics, Knobs: &r.Knobs,
 	})
-	r.bigKeys = bigkeys.New(bigkeys.Options{Store: o.Store, Head: r.Head, Throttle: r.server.Throttle, Now: r.now, Log: o.Logger})
+	r.bigKeys = bigkeys.New(bigkeys.Options{Store: o.Store, Head: r.Outline, Throttle: r.server.Throttle, Now: r.now, Log: o.Logger})
 	for i := range o.Lanes {
 		r.lanes = append(r.lanes, newLane(r, r.maintainer.Writer(i)))
 	}
@@ -214,6 +214,7 @@ func (r *Replica) Run(ctx context.Context) error {
 	workers.Go(func() { r.filters.Run(ctx) })
 	workers.Go(func() { r.bigKeys.Run(ctx) })
 	workers.Go(func() { r.maintainHints(ctx) })
+	workers.Go(func() { r.unspillQuietHeads(ctx) })
 	<-ctx.Done()
 	workers.Wait() // first, as they may still send work to the lanes
 	for _, l := range r.lanes {

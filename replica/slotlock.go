@@ -39,11 +39,14 @@ func (s *slotLocks) deferWork(w *work) bool {
 		}
 		state := &b.Txn.lanes[b.Txn.r.laneOf(w, w.at(0))]
 		pinned := len(state.pinned)
+		if pinned == 0 {
+			state.pinnedAt = b.Txn.r.Uptime()
+		}
 		for n := 0; n < w.ops && !b.Txn.scratch; n++ {
 			k := &b.Ops[w.at(n)].Key
 			s.holders[k.Slot], state.pinned = b.Txn, append(state.pinned, pin.KeyOf(k.DB, k.Key))
 		}
-		b.Txn.r.pins.Pin(state.pinned[pinned:]...) // prepared writes may outlive OpLifetime (invariant: no resurrection)
+		b.Txn.r.pins.Pin(state.pinned[pinned:], state.pinnedAt) // prepared writes may outlive OpLifetime (invariant: no resurrection)
 		state.holdsLocks.Store(true)
 		s.steps = append(s.steps, *w)
 	case b.Shared && s.blocker(w) != nil:
@@ -77,7 +80,7 @@ func (l *lane) releaseLocks(t *Txn) {
 	s := &l.locks
 	state := &t.lanes[slices.Index(l.r.lanes, l)]
 	l.releaseWorkspace(&state.workspace)
-	t.r.pins.Unpin(state.pinned, t.r.Uptime())
+	t.r.pins.Unpin(state.pinned, state.pinnedAt, t.r.Uptime())
 	state.pinned = nil
 	state.holdsLocks.Store(false)
 	for slot, of := range s.holders {

@@ -34,7 +34,7 @@ func (r *Replica) Update(b *UpdateBatch) {
 		u := &b.Ops[i]
 		u.row = r.rowKey(&b.rows, nil, &u.Key)
 		w.bytes += opBytes + len(u.row.Row) + u.Bytes
-		if large := r.prefetch(u.row); !large || len(u.Projection.Names)+len(u.Projection.Ranks) == 0 {
+		if large := r.prefetch(u.row, extentOf(&u.Projection)); !large || len(u.Projection.Names)+len(u.Projection.Ranks) == 0 {
 			continue
 		}
 		if head, _ := r.cache.PeekContent(u.row); len(u.Projection.Names) > 0 {

@@ -81,12 +81,15 @@ func (b *InspectBatch) slot(n int) uint16 { return b.Queries[n].Key.Slot }
 
 func (b *InspectBatch) run(g *group, n int) error {
 	k := &b.Queries[n].Key
-	p, err := g.load(b.keys[n], k.Slot)
+	p, err := g.loadRow(b.keys[n], k.Slot, outlineOnly)
 	if err != nil {
 		return err
 	}
 	hinted, err := g.hasHint(k)
 	pinned, recent := g.r.pins.Inspect(pin.KeyOf(k.DB, k.Key), g.uptime)
+	if b.Queries[n].Digest == 0 {
+		pinned = g.r.pins.HasOldPin(pin.KeyOf(k.DB, k.Key), g.uptime)
+	}
 	b.Found[n] = wire.Inspected{
 		Digest: p.cell.Digest(), Dead: isCollectable(p.cell, g.now), Recent: recent,
 		Hinted: hinted || pinned || g.r.puller.isPulling(b.keys[n].Row), // a pull may bring an older copy
@@ -123,7 +126,7 @@ func (g *group) trimHints() {
 	}
 	for i := range len(g.pending) { // the loop adds hints
 		p := g.pending[i]
-		if p.owner != nil || !p.isKey() || p.cell == nil || p.cell.IsLarge() || p.cell.End() > g.now {
+		if p.owner != nil || !p.isKey() || p.cell == nil || p.cell.IsLarge() || p.cell.IsExcerpt() || p.cell.End() > g.now {
 			continue
 		}
 		for _, o := range owners {
@@ -165,7 +168,7 @@ func (b *CollectBatch) slot(n int) uint16 { return b.Queries[n].Key.Slot }
 
 func (b *CollectBatch) run(g *group, n int) error {
 	a := &b.Queries[n]
-	p, err := g.load(b.keys[n], a.Key.Slot)
+	p, err := g.loadRow(b.keys[n], a.Key.Slot, outlineOnly)
 	if err != nil {
 		return err
 	}

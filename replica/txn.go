@@ -4,10 +4,10 @@ import (
 	"slices"
 	"sync"
 	"sync/atomic"
+	"time"
 
 	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -33,8 +33,9 @@ type Txn struct {
 
 // txnLane is a transaction's state on one lane.
 type txnLane struct {
-	holdsLocks atomic.Bool // the transaction holds slot locks on the lane
-	pinned     []pin.Key   // of its operations, while it holds the locks
+	holdsLocks atomic.Bool   // the transaction holds slot locks on the lane
+	pinned     []pin.Key     // of its operations, while it holds the locks
+	pinnedAt   time.Duration // when the first was pinned
 	prepared   []*Update
 	reported   int // how many of prepared Writes has returned
 	workspace
@@ -195,12 +196,11 @@ func (g *group) mergeOwnWrite(u *Update, delta *version.Cell) error {
 	if _, err := g.merge(nil, u.row, &wire.KeyedCell{Key: u.Key, Cell: delta}); err != nil {
 		return err
 	}
-	p, err := g.load(u.row, u.Key.Slot)
+	p, err := g.loadRow(u.row, u.Key.Slot, outlineOnly)
 	if err != nil {
 		return err
 	}
-	if high := delta.Highest(g.actor); high > 0 && p.cell != nil && (p.highWater.Incarnation != g.actor.Inc || p.highWater.Counter < high) {
-		p.highWater = storage.HighWater{Incarnation: g.actor.Inc, Counter: high}
+	if p.cell != nil && g.raiseMark(p, delta) {
 		g.setPending(p, p.cell)
 	}
 	u.Next, u.Delta, g.updated = p.cell, delta, true

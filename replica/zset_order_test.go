@@ -39,7 +39,7 @@ func (g *rig) checkOrders() {
 			got[string(row)] = true
 			return true, nil
 		}
-		if damaged != nil {
+		if damaged != nil || rowkey.IsPast(row) {
 			return true, nil // other checks cover that
 		}
 		if name == nil || !bytes.HasPrefix(row, name) { // the next collection

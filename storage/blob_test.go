@@ -44,7 +44,7 @@ func putBlobs(t *testing.T, s *Store, nth, round int) {
 func wantBlobs(t *testing.T, s *Store) {
 	t.Helper()
 	for key := range blobKeys {
-		if got, _, err := s.GetLikelyCell(row(fmt.Sprint("k", key))); string(got) != blobValue(key, 1-key%2) {
+		if got, _, err := s.GetWhole(row(fmt.Sprint("k", key)), true); string(got) != blobValue(key, 1-key%2) {
 			t.Fatalf("key %d has a wrong value of %d bytes, %v", key, len(got), err)
 		}
 	}
@@ -160,9 +160,9 @@ func TestDamagedBlobFile(t *testing.T) {
 	}
 	goOn := func(_, _ []byte, _ error) (bool, error) { return true, nil }
 	for name, find := range map[string]func(*testing.T, *Store){
-		"GetCell":       each((*Store).GetCell),
-		"GetLikelyCell": each((*Store).GetLikelyCell),
-		"Scan":          func(t *testing.T, s *Store) { _ = s.Scan(t.Context(), nil, nil, 0, goOn) },
+		"GetCell":  each((*Store).GetCell),
+		"GetWhole": each(func(s *Store, row []byte) ([]byte, HighWater, error) { return s.GetWhole(row, true) }),
+		"Scan":     func(t *testing.T, s *Store) { _ = s.Scan(t.Context(), nil, nil, 0, goOn) },
 		"a rewrite": func(t *testing.T, s *Store) {
 			putBlobs(t, s, 2, 1)
 			_ = compactEverything(t, s)

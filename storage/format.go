@@ -33,8 +33,12 @@ const (
 	// cell or by its slot's floor. Older releases do not see to that, so this format begins an incarnation.
 	FormatCoveredMarks = 5
 
+	// FormatOutlines is the first format with rows for values (long_strings.go) and for spilled Pasts,
+	// and with renewals and runs in its cells.
+	FormatOutlines = 6
+
 	// Format is the newest format, which new directories have.
-	Format = 5
+	Format = 6
 
 	adviceOlder = "replace one node after the other: move its directory away, start it with an empty one, under its name and with --join, " +
 		"and wait until DCLUSTER SETTLED says 1; or start the version of dynaring that wrote it"

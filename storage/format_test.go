@@ -59,12 +59,12 @@ func TestRaiseFormat(t *testing.T) {
 
 // storedConstants match "name value" of the constants that end up on disk, by package.
 var storedConstants = map[string]*regexp.Regexp{
-	"storage":                    regexp.MustCompile(`^(formatMajor |maxPlace |blobSuffix )`),
-	"storage/rowkey":             regexp.MustCompile(`^[kK]ind[A-Z]\w* ['\d]`),
+	"storage":                    regexp.MustCompile(`^(formatMajor |maxPlace |blobSuffix |valueSuffix )`),
+	"storage/rowkey":             regexp.MustCompile(`^[kK]ind[A-Z]\w* ['\d]|^placePast `),
 	"replica/merkle":             regexp.MustCompile(`^leavesFormat `),
 	"resp/acl/users":             regexp.MustCompile(`^withHistory `),
 	"ring/paxos":                 regexp.MustCompile(`^formatRow `),
-	"storage/version":            regexp.MustCompile(`^format[A-Z]`),
+	"storage/version":            regexp.MustCompile(`^(format[A-Z]|bareRenewal |freed |hasRenewed |runMark |sweepable )`),
 	"coordinator/command/stream": regexp.MustCompile(`^[a-z]\w*Name `),
 }
 

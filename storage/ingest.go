@@ -128,7 +128,7 @@ func (s *Store) Rows(from, to []byte, fn func(row []byte) (more bool)) error {
 	if err != nil {
 		return s.readError(err)
 	}
-	for ok := it.First(); ok && fn(it.Key()); ok = it.Next() {
+	for ok := it.First(); ok && (isValueRow(it.Key()) || fn(it.Key())); ok = it.Next() {
 	}
 	return errors.Join(s.readError(it.Error()), it.Close())
 }

@@ -22,23 +22,12 @@ func (s *Store) Get(row []byte) ([]byte, error) {
 
 // GetCell is Get for the row of a cell, with its high-water mark.
 func (s *Store) GetCell(row []byte) (value []byte, m HighWater, err error) {
-	if err := s.begin(); err != nil {
-		return nil, HighWater{}, err
-	}
-	defer s.refs.release()
-	return s.read(row)
+	return s.GetWhole(row, false)
 }
 
-// GetLikelyCell is GetCell for a row that probably exists. It stops at the first level that has the
-// row, where GetCell seeks in all levels. But an absent row costs it a block (see useL6Filters).
-func (s *Store) GetLikelyCell(row []byte) (value []byte, m HighWater, err error) {
-	if isLong(row) {
-		return s.GetCell(row)
-	}
-	if err := s.begin(); err != nil {
-		return nil, m, err
-	}
-	defer s.refs.release()
+// readLikely is read for a row that probably exists. It stops at the first level that has the row, where
+// read seeks in all levels. But an absent row costs it a block (see useL6Filters).
+func (s *Store) readLikely(row []byte) (value []byte, m HighWater, err error) {
 	if stored, buffered := s.buffer.Get(row); buffered {
 		return s.decodeStored(row, stored)
 	}
@@ -81,7 +70,7 @@ func (s *Store) begin() error {
 // write of a new key looks for such a row.
 var useL6Filters = &pebble.IterOptions{UseL6Filters: true}
 
-// read is GetCell for callers that hold a reference.
+// read is GetOutline for callers that hold a reference.
 func (s *Store) read(row []byte) (value []byte, m HighWater, err error) {
 	if stored, buffered := s.buffer.Get(row); buffered {
 		return s.decodeStored(row, stored)
@@ -128,21 +117,21 @@ func (s *Store) ScanBack(ctx context.Context, from, to []byte, limit int, fn Vis
 		return err
 	}
 	defer s.refs.release()
-	return s.scan(ctx, s.buffer, singleRange(from, to), walk{limit: limit, back: true}, fn)
+	return s.scan(ctx, s.buffer, singleRange(from, to), walk{limit: limit, back: true, outlines: true}, fn)
 }
 
 // Where selects rows by their key and the size of their stored value. row is valid only until it
 // returns.
 type Where func(row []byte, size int) bool
 
-// ScanWhere is Scan of the rows that where selects. The values of the other rows are neither loaded
+// ScanWhere is ScanOutlines of the rows that where selects. The values of the other rows are neither loaded
 // nor verified, so their damage goes unnoticed.
 func (s *Store) ScanWhere(ctx context.Context, from, to []byte, where Where, fn Visit) error {
 	if err := s.begin(); err != nil {
 		return err
 	}
 	defer s.refs.release()
-	return s.scan(ctx, s.buffer, singleRange(from, to), walk{where: where}, fn)
+	return s.scan(ctx, s.buffer, singleRange(from, to), walk{where: where, outlines: true}, fn)
 }
 
 // ScanRanges is Scan over several sorted ranges. All rows are from one snapshot, and a range
@@ -174,9 +163,10 @@ type iterable interface {
 
 // walk says which rows of its ranges a scan visits, and in which order.
 type walk struct {
-	limit int   // 0: all
-	where Where // nil: all
-	back  bool
+	limit    int   // 0: all
+	where    Where // nil: all
+	back     bool
+	outlines bool // long strings are not joined (long_strings.go)
 }
 
 func (s *Store) scan(ctx context.Context, in iterable, ranges iter.Seq2[[]byte, []byte], w walk, fn Visit) (err error) {
@@ -190,6 +180,9 @@ func (s *Store) scan(ctx context.Context, in iterable, ranges iter.Seq2[[]byte, 
 		fn = atMost(w.limit, fn)
 	}
 	for from, to := range ranges {
+		if isValueRow(to) { // the range ends with a key, and has to include its value
+			to = valueRow(to)
+		}
 		if lower, upper := keyBounds(from, to); it != nil {
 			it.SetBounds(lower, upperBound(upper))
 		} else if it, err = in.NewIter(lower, upperBound(upper)); err != nil {
@@ -237,6 +230,10 @@ func (s *Store) visitAll(ctx context.Context, it *writeback.Iter, w walk, fn Vis
 			ok = it.Valid()
 			continue
 		}
+		if isValueRow(it.Key()) {
+			ok = it.Next()
+			continue
+		}
 		if n++; w.where != nil && !w.where(it.Key(), it.ValueLen()) {
 			ok = it.Next()
 			continue
@@ -247,6 +244,13 @@ func (s *Store) visitAll(ctx context.Context, it *writeback.Iter, w walk, fn Vis
 		}
 		size += len(stored)
 		value, _, damaged := decodeValue(it.Key(), stored)
+		if !w.outlines && holdsOutline(it.Key(), value) {
+			if more, err := s.visitString(it, value, fn); err != nil || !more {
+				return false, err
+			}
+			ok = it.Valid()
+			continue
+		}
 		if more, err := fn(it.Key(), value, damaged); err != nil || !more {
 			return false, err
 		}
@@ -307,7 +311,7 @@ func DecodeCell(row, value []byte, damaged error) (*version.Cell, error) {
 	if damaged != nil {
 		return nil, damaged
 	}
-	cell, err := version.DecodeCell(value)
+	cell, err := version.DecodeStored(value)
 	if err == nil && cell == nil {
 		err = version.ErrCorrupt
 	}

@@ -47,8 +47,8 @@ func TestPointReadsSeeTheLastWrite(t *testing.T) {
 				t.Fatal(err)
 			}
 			for i, want := range values {
-				for _, get := range []func([]byte) ([]byte, HighWater, error){s.GetCell, s.GetLikelyCell} {
-					if got, mark, err := get(rowOf(i)); err != nil || !bytes.Equal(got, want) || (got == nil) != (want == nil) || mark != marks[i] {
+				for _, likely := range []bool{false, true} {
+					if got, mark, err := s.GetWhole(rowOf(i), likely); err != nil || !bytes.Equal(got, want) || (got == nil) != (want == nil) || mark != marks[i] {
 						t.Fatalf("row %d: %q, %v, %v; want %q, %v", i, got, mark, err, want, marks[i])
 					}
 				}

@@ -42,7 +42,7 @@ func (n *Snapshot) ScanBack(ctx context.Context, from, to []byte, limit int, fn 
 	if err := n.s.fault.err(); err != nil {
 		return err
 	}
-	return n.s.scan(ctx, n.p, singleRange(from, to), walk{limit: limit, back: true}, fn)
+	return n.s.scan(ctx, n.p, singleRange(from, to), walk{limit: limit, back: true, outlines: true}, fn)
 }
 
 // Rows calls fn with each row of the snapshot in [from, to) and the size of its value, which it

@@ -150,7 +150,7 @@ type candidate struct {
 
 func (t *Tracker) readPage(ctx context.Context, from, to []byte) (p page, err error) {
 	now := t.opts.Now()
-	err = t.opts.Store.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
+	err = t.opts.Store.ScanOutlines(ctx, from, to, func(row, value []byte, damaged error) (bool, error) {
 		if p.rows == pageRows || p.bytes >= pageBytes {
 			p.next = bytes.Clone(row)
 			return false, nil

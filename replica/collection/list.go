@@ -194,27 +194,6 @@ func (l *Loader) elementRun(wanted []version.Field) (found []version.Field, n in
 	return found, n
 }
 
-// withExpiredElements adds to a head a few elements of an expired generation, for the edit to
-// remove. It samples both ends of the rows, which is where such elements lie if the list is always
-// pushed to at one end.
-func (l *Loader) withExpiredElements(head *version.Cell) (*version.Cell, error) {
-	first, end := head.AsSequence().ElementPositions()
-	var sample []version.Field
-	for _, back := range []bool{false, true} {
-		n := 0
-		err := l.walk(l.rowAt(first), l.rowAt(end), back, func(row, value []byte, damaged error) (bool, error) {
-			f, err := DecodeField(row, value, damaged)
-			sample = append(sample, f)
-			n++
-			return n < expirySample/2, err
-		})
-		if err != nil {
-			return nil, err
-		}
-	}
-	return head.AsSequence().WithExpired(sample), nil
-}
-
 // valueSearch is a linear search for the list elements that equal a value.
 type valueSearch struct {
 	*version.Find

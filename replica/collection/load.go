@@ -2,7 +2,6 @@ package collection
 
 import (
 	"errors"
-	"math/rand/v2"
 
 	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/storage"
@@ -23,8 +22,7 @@ type Loader struct {
 
 	Bookmarks *Bookmarks // of the lane's group; nil: none are kept
 
-	// ForWrite marks a lane's load. It also loads the fields that an edit needs beyond the
-	// projection, and never fails because an index is behind.
+	// ForWrite marks a lane's load. It never fails because an index is behind.
 	ForWrite bool
 
 	// MaxCounted bounds the order rows that a count of expired fields walks: beyond it, the load fails
@@ -85,11 +83,7 @@ func planFor(head *version.Cell, p *version.Projection, now int64, joinedBytes i
 
 // Load returns the head with the fields that p selects, or the whole cell.
 func (l *Loader) Load(p version.Projection) (*version.Cell, error) {
-	cell, err := l.run(planFor(l.Head, &p, l.Now, l.Knobs.JoinedBytes), &p)
-	if err == nil && l.ForWrite && (p.Head || p.SelectsElements() || p.DryRun != nil) && cell.HasEnds() && cell.HasExpiredFields() {
-		return l.withExpiredElements(cell)
-	}
-	return cell, err
+	return l.run(planFor(l.Head, &p, l.Now, l.Knobs.JoinedBytes), &p)
 }
 
 func (l *Loader) run(how plan, p *version.Projection) (*version.Cell, error) {
@@ -113,19 +107,8 @@ func (l *Loader) run(how plan, p *version.Projection) (*version.Cell, error) {
 		}
 		return l.Head.With(fields), nil
 	}
-	fields := p.Fields()
-	if l.ForWrite && l.Head.HasExpiredFields() { // an edit removes the expired fields that it has loaded
-		sample, err := l.page(p.Kind, rand.Uint64(), expirySample, l.FieldsIn)
-		if err != nil {
-			return nil, err
-		}
-		fields = version.Sorted(append(fields, sample...))
-	}
-	return l.LoadFields(fields)
+	return l.LoadFields(p.Fields())
 }
-
-// expirySample is how many fields an edit samples in order to remove the expired ones among them.
-const expirySample = 4
 
 // Whole returns the whole cell.
 func (l *Loader) Whole() (*version.Cell, error) {
@@ -133,7 +116,11 @@ func (l *Loader) Whole() (*version.Cell, error) {
 	if err != nil {
 		return nil, err
 	}
-	return l.Head.Join(fields), nil
+	head, err := l.HeadWithPasts(version.Span{})
+	if err != nil {
+		return nil, err
+	}
+	return head.Join(fields), nil
 }
 
 func (l *Loader) allFields() ([]version.Field, error) {
@@ -165,14 +152,18 @@ func (l *Loader) FieldsIn(from, to []byte, limit int) (fields []version.Field, e
 
 // LoadFields returns the head with those of the wanted fields that exist. wanted is sorted.
 func (l *Loader) LoadFields(wanted []version.Field) (*version.Cell, error) {
+	head, err := l.headWithPastsOf(wanted)
+	if err != nil {
+		return nil, err
+	}
 	found, err := l.namedFields(wanted, nil)
 	switch {
 	case err != nil:
 		return nil, err
 	case len(found) == 0: // as for every push: no copy is needed
-		return l.Head.WithoutLoaded(), nil
+		return head.WithoutLoaded(), nil
 	}
-	return l.Head.With(found), nil
+	return head.With(found), nil
 }
 
 // namedFields returns those of the wanted fields that exist. wanted is sorted.

@@ -235,7 +235,7 @@ func (o *orderCheck) visitRow(row, value []byte, damaged error) (err error) {
 		}
 	}
 	switch {
-	case o.head == nil:
+	case o.head == nil, rowkey.IsPast(row):
 	case damaged != nil:
 		o.head = nil // the whole collection will be repaired
 	case rowkey.IsOrder(row):

@@ -208,6 +208,10 @@ func (r *Reader) LoadForPeer(k wire.Key, head *version.Cell, names [][]byte) (*v
 		}
 	}
 	fields = version.Sorted(fields)
+	if head.HasSpilledPasts() {
+		cell, err := r.inSnapshot(row, func(l *Loader) (*version.Cell, error) { return l.LoadFields(fields) })
+		return cell, fields, err
+	}
 	cell, err := r.loadLive(row, head, &p, fields)
 	return cell, fields, err
 }

@@ -42,11 +42,11 @@ func splitThreshold(c *version.Cell) (bytes, fields int) {
 }
 
 // ShouldSplit reports whether the fields of a whole cell should move to rows of their own. From
-// wideBytes on, few fields are enough in any collection.
+// wideBytes on, few fields are enough in any collection, and one in a hash.
 func ShouldSplit(c *version.Cell, wideBytes int) bool {
 	n := len(c.Bytes())
 	bytes, fields := splitThreshold(c)
-	return n >= min(bytes, wideBytes) && c.CanSplit() && (len(c.Fields) >= fields || n >= wideBytes && len(c.Fields) >= fewFields)
+	return n >= min(bytes, wideBytes) && c.CanSplit() && (len(c.Fields) >= fields || n >= wideBytes && (len(c.Fields) >= fewFields || c.Kind() == version.Hash && c.HasFields()))
 }
 
 // NeedsFieldRows reports whether a cell is a head, or is about to be split.

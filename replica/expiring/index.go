@@ -182,7 +182,7 @@ func slotRows(slot uint16) (from, to []byte) {
 // eachExpectedRow calls fn with the rows that the intact cells of a slot need.
 func eachExpectedRow(ctx context.Context, snapshot *storage.Snapshot, slot uint16, fn func(row []byte)) error {
 	from, to := rowkey.SlotRows(slot, slot)
-	return snapshot.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
+	return snapshot.ScanOutlines(ctx, from, to, func(row, value []byte, damaged error) (bool, error) {
 		if cell, err := storage.DecodeCell(row, value, damaged); err == nil {
 			if at := firstExpiry(row, cell); at != 0 {
 				fn(rowkey.Expiring(row, at))

@@ -164,7 +164,7 @@ func (o *Owner) add(slot uint16, row int, c *version.Cell, now int64) {
 // only increments, which carry no time.
 func oldestWrite(c *version.Cell, now int64) int64 {
 	for i := range c.Versions {
-		now = min(now, c.Versions[i].Time.Millis())
+		now = min(now, c.Versions[i].Written().Millis())
 	}
 	return max(now, 1)
 }

@@ -20,6 +20,9 @@ type Knobs struct {
 	// HintBytes bounds the hint of a collection, which is never split. Further writes are merged into
 	// the fallback's own cell, which can be split, and which reaches the owners too.
 	HintBytes int
+	// ValueRowBytes is the length above which a string's value gets a row of its own, and stays at home
+	// when its expiry changes. It exceeds the length of any number.
+	ValueRowBytes int
 	// BlobBytes is [storage.Options.BlobBytes].
 	BlobBytes int
 	// TableBytes is the size from which another replica's rows are ingested as a table, which costs a
@@ -52,9 +55,9 @@ type Knobs struct {
 	FieldsPageBytes int
 	// PullFields is how many fields of a page a lane merges at a time, at least.
 	PullFields int
-	// InFlightFields is how many fields may be written while an earlier write is missing, before a pull
-	// stops waiting for that write. The key is then too busy to become equal.
-	InFlightFields int
+	// HeadFields is how many fields may be written while an earlier write is missing, before the head
+	// spills their Pasts to rows, and a pull stops waiting for that write.
+	HeadFields int
 	// RecentLogBytes bounds the log of recent writes, and RecentBytes is the size up to which it always
 	// returns a delta.
 	RecentLogBytes, RecentBytes int
@@ -68,7 +71,7 @@ type Knobs struct {
 	// Collecting tombstones:
 
 	// CollectCells bounds the candidates of one confirmation, and CollectPageCells the cells that the
-	// search for them reads at once.
+	// search for them reads at once, and the fields that one write sweeps.
 	CollectCells, CollectPageCells int
 	// CollectPatience is after how long a slot that is never quiet is searched.
 	CollectPatience time.Duration
@@ -88,12 +91,12 @@ const DefaultReadBudget = 4 << 20
 func Default() Knobs {
 	return Knobs{
 		SplitBytes: 64 << 10, StagedFields: 16 << 10, GroupOps: 256, HintBytes: 32 << 10,
-		BlobBytes: storage.DefaultBlobBytes, TableBytes: 256 << 10,
+		ValueRowBytes: 16 << 10, BlobBytes: storage.DefaultBlobBytes, TableBytes: 256 << 10,
 
 		JoinedBytes: 1 << 20, SnapshotPageBytes: 128 << 10, MarkSpacing: 512, ReadBudget: DefaultReadBudget,
 		AnswerBytes: 16 << 20, ScanPageBytes: 4 << 20, ScanPageCells: 1024,
 
-		PagedBytes: 1 << 20, FieldsPageBytes: 1 << 20, PullFields: 256, InFlightFields: 64,
+		PagedBytes: 1 << 20, FieldsPageBytes: 1 << 20, PullFields: 256, HeadFields: 64,
 		RecentLogBytes: 16 << 20, RecentBytes: 64 << 10, FrameBytes: 1 << 20, OffloadBytes: 4 << 20,
 
 		CollectCells: 1024, CollectPageCells: 512, CollectPatience: 30 * time.Second,

@@ -205,7 +205,7 @@ func (k *Maintainer) scanLane(ctx context.Context, w *Writer, h *expiryHistogram
 	}
 	for i := 0; i < len(slots) && err == nil; i++ {
 		from, to := rowkey.SlotRows(slots[i], slots[i])
-		err = snapshot.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
+		err = snapshot.ScanOutlines(ctx, from, to, func(row, value []byte, damaged error) (bool, error) {
 			if _, cell, err := storage.DecodeRow(row, value, damaged); err == nil {
 				h.add(sizeOf(row, cell))
 			} else {

@@ -202,7 +202,7 @@ func (k *Maintainer) build(ctx context.Context) error {
 	from, to := rowkey.SlotRows(0, storage.Slots-1)
 	var summary Summary
 	at := uint16(0)
-	err := k.o.Store.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
+	err := k.o.Store.ScanOutlines(ctx, from, to, func(row, value []byte, damaged error) (bool, error) {
 		slot, cell, err := storage.DecodeRow(row, value, damaged)
 		if err != nil {
 			k.o.Damaged(err)
@@ -225,7 +225,7 @@ func (k *Maintainer) countOtherDBs(ctx context.Context) error {
 		var found Summary
 		if k.HasOtherDBs(slot) {
 			from, to := rowkey.AppendSlotStart(nil, slot), rowkey.AppendDBStart(nil, slot, 0)
-			err := k.o.Store.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
+			err := k.o.Store.ScanOutlines(ctx, from, to, func(row, value []byte, damaged error) (bool, error) {
 				if _, cell, err := storage.DecodeRow(row, value, damaged); err == nil {
 					found.addKeys(rowkey.DBOfCell(row), lifetimeOf(cell, cell.End()).summary())
 				} else {

@@ -78,7 +78,7 @@ func (k *Maintainer) recountSlot(ctx context.Context, slot uint16, of *slotKeys)
 	}
 	rows := recount{at: since.at, next: version.Forever}
 	from, to := rowkey.DBRows(slot, of.db)
-	failed := snapshot.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
+	failed := snapshot.ScanOutlines(ctx, from, to, func(row, value []byte, damaged error) (bool, error) {
 		if _, cell, err := storage.DecodeRow(row, value, damaged); err == nil {
 			rows.add(lifetimeOf(cell, cell.End()))
 		} else {

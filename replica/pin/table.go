@@ -43,10 +43,30 @@ type Table struct{ shards [shards]shard }
 
 type shard struct {
 	mu     sync.Mutex
-	counts map[Key]int32 // of pins
-	grown  bool          // counts has had more than maxIdleCounts
+	counts map[Key]count
+	grown  bool // counts has had more than maxIdleCounts
 	// The touches of two successive periods, each at least a QuietPeriod long.
 	current, previous filter
+}
+
+// count counts the pins of a key, and among them those that began in the last two epochs.
+type count struct {
+	all   int32
+	epoch int32 // of young[0]; young[1] is of the one before
+	young [2]int32
+}
+
+// add returns the count with n more pins that began at the time since.
+func (c count) add(n int32, since time.Duration) count {
+	epoch := int32(since / (QuietPeriod / 2))
+	for range min(epoch-c.epoch, 2) {
+		c.young = [2]int32{0, c.young[0]}
+	}
+	c.all, c.epoch = c.all+n, max(c.epoch, epoch)
+	if age := c.epoch - epoch; age < 2 {
+		c.young[age] += n
+	}
+	return c
 }
 
 // filter is a Bloom filter with one hash function. Each period has another function, so a key that
@@ -98,25 +118,25 @@ func (t *Table) Touch(k Key, now time.Duration) {
 	s.touch(k, now)
 }
 
-// Pin pins keys until Unpin. A key may be pinned several times.
-func (t *Table) Pin(keys ...Key) {
+// Pin pins keys until Unpin, which must get the same time since. A key may be pinned several times.
+func (t *Table) Pin(keys []Key, since time.Duration) {
 	for _, k := range keys {
 		s := t.lockShard(k)
 		if s.counts == nil {
-			s.counts = map[Key]int32{}
+			s.counts = map[Key]count{}
 		}
-		s.counts[k]++
+		s.counts[k] = s.counts[k].add(1, since)
 		s.grown = s.grown || len(s.counts) > maxIdleCounts
 		s.mu.Unlock()
 	}
 }
 
 // Unpin undoes Pin, and touches the keys.
-func (t *Table) Unpin(keys []Key, now time.Duration) {
+func (t *Table) Unpin(keys []Key, since, now time.Duration) {
 	for _, k := range keys {
 		s := t.lockShard(k)
 		s.touch(k, now)
-		if s.counts[k]--; s.counts[k] == 0 {
+		if s.counts[k] = s.counts[k].add(-1, since); s.counts[k].all == 0 {
 			delete(s.counts, k)
 		}
 		if s.grown && len(s.counts) == 0 {
@@ -131,5 +151,14 @@ func (t *Table) Unpin(keys []Key, now time.Duration) {
 func (t *Table) Inspect(k Key, now time.Duration) (pinned, recent bool) {
 	s := t.lockShard(k)
 	defer s.mu.Unlock()
-	return s.counts[k] > 0, now < QuietPeriod || s.current.hasRecent(k, now) || s.previous.hasRecent(k, now)
+	return s.counts[k].all > 0, now < QuietPeriod || s.current.hasRecent(k, now) || s.previous.hasRecent(k, now)
+}
+
+// HasOldPin reports whether a key may have a pin that began over QuietPeriod ago, or before the start of
+// the replica. A busy key may always have young ones.
+func (t *Table) HasOldPin(k Key, now time.Duration) bool {
+	s := t.lockShard(k)
+	defer s.mu.Unlock()
+	c := s.counts[k].add(0, now)
+	return now < 2*QuietPeriod && c.all > 0 || c.all > c.young[0]+c.young[1]
 }

@@ -2,6 +2,7 @@ package pin
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
@@ -18,25 +19,30 @@ func TestTableAgainstExactModel(t *testing.T) {
 		for i := range keys {
 			keys[i] -= keys[i] % shards // in one shard
 		}
-		pins, touched, now := map[Key]int{}, map[Key]time.Duration{}, time.Duration(0)
+		pins, touched, now := map[Key][]time.Duration{}, map[Key]time.Duration{}, time.Duration(0)
 		for range 100 {
 			now += time.Duration(rapid.IntRange(0, 6).Draw(t, "seconds")) * time.Second
 			k := rapid.SampledFrom(keys).Draw(t, "key")
 			switch step := rapid.IntRange(0, 3).Draw(t, "step"); {
 			case step == 0:
-				table.Pin(k)
-				pins[k]++
-			case step == 1 && pins[k] > 0:
-				table.Unpin([]Key{k}, now)
-				pins[k], touched[k] = pins[k]-1, now
+				table.Pin([]Key{k}, now)
+				pins[k] = append(pins[k], now)
+			case step == 1 && len(pins[k]) > 0:
+				i := rapid.IntRange(0, len(pins[k])-1).Draw(t, "pin")
+				table.Unpin([]Key{k}, pins[k][i], now)
+				pins[k], touched[k] = slices.Delete(pins[k], i, i+1), now
 			case step == 2:
 				table.Touch(k, now)
 				touched[k] = now
 			}
 			for _, k := range keys {
 				pinned, recent := table.Inspect(k, now)
-				if ago := now - touched[k]; pinned != (pins[k] > 0) || ago < QuietPeriod && !recent {
-					t.Fatalf("%d pins, touched %v ago: pinned %v, recent %v", pins[k], ago, pinned, recent)
+				if ago := now - touched[k]; pinned != (len(pins[k]) > 0) || ago < QuietPeriod && !recent {
+					t.Fatalf("%d pins, touched %v ago: pinned %v, recent %v", len(pins[k]), ago, pinned, recent)
+				}
+				age, isOld := now-slices.Min(append(pins[k], now)), table.HasOldPin(k, now)
+				if age > QuietPeriod && !isOld || age < QuietPeriod/2 && now > 2*QuietPeriod && isOld {
+					t.Fatalf("the oldest pin began %v ago, and is old: %v", age, isOld)
 				}
 			}
 		}

@@ -66,7 +66,7 @@ func (sc *Scanner) countSlot(ctx context.Context, slot uint16, db uint8, now, fr
 
 func (sc *Scanner) countRows(ctx context.Context, slot uint16, db uint8, now int64) (n wire.KeyCount, err error) {
 	from, to := rowkey.DBRows(slot, db)
-	err = sc.store.Scan(ctx, from, to, 0, func(row, value []byte, damaged error) (bool, error) {
+	err = sc.store.ScanOutlines(ctx, from, to, func(row, value []byte, damaged error) (bool, error) {
 		cell, err := storage.DecodeCell(row, value, damaged)
 		if err != nil {
 			return sc.damage.SkipInScan(row, fmt.Errorf("counting cells: %w", err))

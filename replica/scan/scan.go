@@ -47,13 +47,13 @@ func (sc *Scanner) Scan(ctx context.Context, s wire.ScanRequest) (wire.Page, err
 }
 
 // VisitSlot is Scan of one slot for a caller that keeps few of its cells: it calls visit with up to
-// limit of them, beginning behind the row after, and copies nothing. A large collection is its head.
-// The key and the cell are valid only until visit returns. next is as [wire.Page.Next].
+// limit of them, beginning behind the row after, and copies nothing. A large collection is its head,
+// and a long string its outline. The key and the cell are valid only until visit returns. next is as [wire.Page.Next].
 func (sc *Scanner) VisitSlot(ctx context.Context, slot uint16, after []byte, limit int, visit func(wire.Key, *version.Cell)) (next []byte, err error) {
 	var buffer version.CellBuffer
 	var last []byte
 	from, to := rowkey.SlotRows(slot, slot)
-	err = sc.store.Scan(ctx, beyond(after, from), to, 0, func(row, value []byte, damaged error) (bool, error) {
+	err = sc.store.ScanOutlines(ctx, beyond(after, from), to, func(row, value []byte, damaged error) (bool, error) {
 		if limit == 0 {
 			next = last
 			return false, nil
@@ -127,7 +127,11 @@ func (sc *Scanner) page(ctx context.Context, ranges iter.Seq2[[]byte, []byte], s
 			}
 		}
 	}
-	if err := sc.store.ScanRanges(ctx, left, visit); err != nil {
+	scan := sc.store.ScanRanges
+	if s.Stripped {
+		scan = sc.store.ScanOutlinesIn
+	}
+	if err := scan(ctx, left, visit); err != nil {
 		return wire.Page{}, err
 	}
 	return p, nil
@@ -226,6 +230,9 @@ func (sc *Scanner) wholeRow(row []byte) ([]byte, error) {
 func (sc *Scanner) AppendFields(ctx context.Context, dst []byte, k wire.Key, rowSet uint32, after []byte, maxBytes int) ([]byte, error) {
 	row := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)
 	head, err := sc.collections.Cache.CurrentCell(row)
+	if rowSet == 0 && head.HasSpilledPasts() {
+		head, err = sc.collections.HeadWithPasts(k)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -40,7 +40,7 @@ func (b *Base) encode() (form byte, cell []byte) {
 	if b == nil || b.Cell.Collection != nil {
 		return noBase, nil
 	}
-	if form, cell = wholeBase, b.Cell.Bytes(); b.Cell.StringLen() > maxWholeString {
+	if form, cell = wholeBase, b.Cell.Bytes(); b.Cell.IsExcerpt() || b.Cell.StringLen() > maxWholeString {
 		form, cell = outlineBase, b.Cell.OutlineBytes()
 	}
 	if len(cell) > maxBaseBytes {

@@ -30,8 +30,8 @@ type Inspected struct {
 	Recent bool
 }
 
-// AppendQueries appends a KindInspect or KindCollect request to dst. KindInspect ignores the
-// digests; KindCollect drops only cells that still have them.
+// AppendQueries appends a KindInspect or KindCollect request to dst. KindCollect drops only cells
+// that still have their digests. For a digest of 0, KindInspect may leave young pins out.
 func AppendQueries(dst []byte, queries []Query) []byte {
 	return appendList(dst, queries, func(dst []byte, a *Query) []byte { return appendHash(appendKey(dst, &a.Key), &a.Digest) })
 }

@@ -45,4 +45,5 @@ const (
 const (
 	VersionDeferredWrites Version = 6 // forwarded writes that may be deferred
 	VersionReplicaPort    Version = 6 // Sentinels that list replicas at their replica ports
+	VersionRenewals       Version = 6 // renewals and runs in cells
 )

@@ -77,7 +77,7 @@ func (g *Gate) Raised() <-chan struct{} { return g.raised }
 func (g *Gate) RequiredVersion() uint8 { return uint8(g.required.Load()) }
 
 // formats maps each protocol version to the format of the data directory that its features need.
-var formats = map[peer.Version]int{4: storage.FormatLongRows, 5: storage.Format}
+var formats = map[peer.Version]int{4: storage.FormatLongRows, 5: storage.FormatCoveredMarks, 6: storage.FormatOutlines}
 
 // allowedFormat returns the newest format that all members can open; 0 if that is none of formats.
 func (g *Gate) allowedFormat() (allowed int) {

@@ -14,6 +14,7 @@ import (
 // Rows are told apart by their first byte:
 //
 //	'c' slot(2, big endian) key"   → a cell, its high-water mark, checksum
+//	'c' slot(2) key" 0x00          → the value of a long string (storage/long_strings.go)
 //	'e' …                          → a field of a large collection, see KindField
 //	'f' slot(2, big endian)        → the slot's floor (8, big endian)
 //	'h' owner' slot(2) key"        → a hint, checksum
@@ -211,6 +212,7 @@ func DBRows(slot uint16, db uint8) (from, to []byte) {
 
 // The fields of a large collection have rows of their own:
 //
+//	'e' slot(2) key" rows(4) 0 place → a cell with one field's spilled Past, checksum
 //	'e' slot(2) key" rows(4) place  → a cell with one field, checksum
 //	'e' slot(2) key" rows(4) order  → nothing but a checksum
 //
@@ -234,7 +236,21 @@ func FieldPrefixLen(cell []byte) int { return len(cell) + 4 }
 
 // FieldRows returns the rows of all fields of a collection: [from, to).
 func FieldRows(cell []byte, rows uint32) (from, to []byte) {
-	return AppendField(nil, cell, rows, nil), AppendField(nil, cell, rows, []byte{version.FirstOrder})
+	return AppendField(nil, cell, rows, []byte{placePast + 1}), AppendField(nil, cell, rows, []byte{version.FirstOrder})
+}
+
+// placePast precedes a field's place in the row of its spilled Past.
+const placePast = 0x00
+
+// PastRows returns the rows of a collection's spilled Pasts: [from, to). from is also their prefix.
+func PastRows(cell []byte, rows uint32) (from, to []byte) {
+	return AppendField(nil, cell, rows, []byte{placePast}), AppendField(nil, cell, rows, []byte{placePast + 1})
+}
+
+// IsPast reports whether a row is that of a spilled Past.
+func IsPast(row []byte) bool {
+	rest, ok := AfterKey(row)
+	return ok && len(rest) > 4 && rest[4] == placePast
 }
 
 // OrderRows returns the order rows of a collection: [from, to).

@@ -158,19 +158,6 @@ func (c *Cell) isVisible(f *Field) bool {
 	return ok
 }
 
-// WithExpired returns a list's head with the expired ones among fields loaded too, so that an
-// edit removes them.
-func (h SequenceHead) WithExpired(fields []Field) *Cell {
-	fields = slices.DeleteFunc(fields, func(f Field) bool { return h.cell.isVisible(&f) })
-	if len(fields) == 0 {
-		return h.cell
-	}
-	next, coll := *h.cell, *h.cell.Collection
-	coll.loaded = union(h.cell.loaded, Sorted(fields), compareFields, func(f, _ Field) Field { return f })
-	next.Collection = &coll
-	return &next
-}
-
 // Elements returns the intervals of a list that p needs loaded.
 func (h SequenceHead) Elements(p Projection) []Interval {
 	n := h.NumElements()

@@ -24,11 +24,14 @@ var olderFormats = []struct {
 	{"format3", beforeLists, hasHashes, "7.0"},
 	{"format3-lists", protocol3, hasLists, "7.0"},
 	{"format4", protocol4, hasFieldExpiry, "7.4"},
-	{"format5", "3ac5f87528b25ae15242ab35d152dd1fa261cb42", hasFieldExpiry, "7.4"},
+	{"format5", protocol5, hasFieldExpiry, "7.4"},
 }
 
+// protocol5 is the commit of release 0.10.0.
+const protocol5 = "3ac5f87528b25ae15242ab35d152dd1fa261cb42"
+
 // newestFormat is the format that this program writes.
-const newestFormat = 5
+const newestFormat = 6
 
 // features is what a release can store. Each includes those before it.
 type features int
@@ -280,7 +283,7 @@ func TestFormatFollowsTheOldestMember(t *testing.T) {
 // program's data directory, and leave it unchanged.
 func TestEarlierReleasesRefuseTheFormat(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{protocol4, protocol3, beforeLists} {
+	for _, commit := range []string{protocol5, protocol4, protocol3, beforeLists} {
 		t.Run(commit[:8], func(t *testing.T) {
 			t.Parallel()
 			earlier, s := binaryOf(t, commit), newServer(t, "n1", freePorts(t, 1))

@@ -374,9 +374,6 @@ func testUpgrade(t *testing.T, previous string) {
 		for _, s := range u.nodes {
 			eventually(t, s.name+" has raised its format", s.hasFormat(newestFormat))
 		}
-		if u.began == 5 { // 0.10.0 has the same format
-			u.rollBack(u.n(2), previous)
-		}
 	})
 	// The reverse order, in a cluster whose fallbacks keep hints. Midway the cluster stays
 	// mixed, and a node of each release loses its disk.

@@ -35,7 +35,7 @@ func drawKnobs(seed uint64) knobs.Knobs {
 	shrink(&k.ReadBudget, 1<<10)
 	shrink(&k.AnswerBytes, 256)
 	shrink(&k.ScanPageCells, 2)
-	shrink(&k.InFlightFields, 2)
+	shrink(&k.HeadFields, 2)
 	shrink(&k.FrameBytes, 512)
 	shrink(&k.OffloadBytes, 256)
 	shrink(&k.CollectCells, 2)
@@ -46,6 +46,7 @@ func drawKnobs(seed uint64) knobs.Knobs {
 	for _, off := range []*bool{&k.NoWriteBack, &k.NoFilters, &k.NoLeafWrites, &k.NoProbes} {
 		*off = rng.IntN(4) == 0
 	}
+	shrink(&k.ValueRowBytes, 48)
 	k.SplitBytes = min(k.SplitBytes, k.PagedBytes) // only split collections have pages
 	return k
 }

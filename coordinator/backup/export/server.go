@@ -140,10 +140,11 @@ func joinIfSmall(rows *storage.Snapshot, key, encoded []byte) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
-	if head.Size() > pageBytes {
-		return encoded, nil
-	}
 	loader := collection.Loader{Row: key, Head: head, Stored: head, Rows: collection.StoredRows{From: rows}}
+	if head.Size() > pageBytes {
+		head, err = loader.HeadWithPasts(version.Span{})
+		return head.Bytes(), err
+	}
 	whole, err := loader.Whole()
 	return whole.Bytes(), err
 }
