@@ -51,7 +51,7 @@ func LateWrites(ctx context.Context, store *replica.Replica, since, now int64, t
 // not written after since. Increments have no timestamp, so later increments of an older
 // counter are not found.
 func replayCommands(kc wire.KeyedCell, since, now int64) [][]string {
-	if !slices.ContainsFunc(kc.Cell.Versions, func(v version.Version) bool { return v.Time.Millis() > since }) {
+	if !slices.ContainsFunc(kc.Cell.Versions, func(v version.Version) bool { return v.Written().Millis() > since }) {
 		return nil
 	}
 	s, alive := kc.Cell.Winner(now)

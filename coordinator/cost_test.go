@@ -31,11 +31,9 @@ const (
 // costExceptions are the commands that cost the size of a key although Redis's do not.
 // docs/guide/types.md repeats the list.
 var costExceptions = map[string][]string{
-	"moving or copying a key": {"rename", "renamenx", "move", "copy"},
-	"changing a large string": {
-		"append", "setrange", "setbit", "bitfield", "expire", "pexpire", "expireat", "pexpireat", "persist",
-		"set", "setex", "psetex", "mset", "del", "unlink", "dput", "ddel",
-	},
+	"moving or copying a key":             {"rename", "renamenx", "move", "copy"},
+	"deleting a collection with counters": {"del", "unlink"},
+	"changing a large string":             {"append", "setrange", "setbit", "bitfield", "dput", "ddel"},
 }
 
 // A growth says how much more a command may cost on the large key than on the small one.

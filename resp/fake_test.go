@@ -204,6 +204,8 @@ func (t *fakeCellAccess) Change(c replica.Change) (err error) {
 	switch c.Kind {
 	case replica.Incr:
 		next, t.u.Delta, t.u.Number, err = t.cell.Increment(t.m, c.By)
+	case replica.Renew:
+		next, t.u.Delta, t.u.Dot, err = t.cell.Renew(t.m, c.Expiry, false)
 	case replica.Edit:
 		next, t.u.Delta, t.u.Dot, err = t.cell.Edit(t.m, *c.Edit)
 	default:

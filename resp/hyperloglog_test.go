@@ -90,7 +90,9 @@ func TestConcurrentPFAdds(t *testing.T) {
 	if got := n.do(ss, words("GET h")); !bytes.Contains(got, union.Bytes()[16:]) {
 		t.Errorf("GET h: %q", got)
 	}
-	expect("EXPIRE h 100", ":1\r\n") // writes the value again
+	expect("EXPIRE h 100", ":1\r\n")
+	expect("PFCOUNT h", number)
+	expect("PFMERGE h h", "+OK\r\n") // writes the value again
 	expect("PFCOUNT h", number)
 	if siblings := string(n.do(ss, words("DGET h"))); siblings[:4] != "*2\r\n" || bytes.Count([]byte(siblings), []byte("HYLL")) != 1 {
 		t.Errorf("DGET h: %q", siblings)

@@ -289,7 +289,7 @@ func (w *Queues) checkKeys(keys []waitq.Key) {
 			continue
 		}
 		key := wire.Key{Slot: k.Slot, DB: k.DB, Key: []byte(k.Name)}
-		cell, err := w.replica.Head(key)
+		cell, err := w.replica.Outline(key)
 		if err == nil && !cell.IsLarge() {
 			cell, err = w.replica.GetWithHints(key)
 		}

@@ -121,7 +121,7 @@ type Command struct {
 	ChecksWatch        bool // its failure aborts the transaction
 	StoresCommitted    bool // it stores a write of a transaction that has committed
 	publishesNothing   bool // its write causes no keyspace event
-	expiresFields      bool // its own event is the expiry of a hash's fields
+	RemovesExpired     bool // its own event is the expiry of a hash's fields
 
 	eventClass  wire.Events
 	first, step int // the position of the first key, and the distance to the next

@@ -131,7 +131,7 @@ func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 	}
 	before, after := tx.Exists(), sink.Next().End() > tx.Now
 	// Only the slot leader publishes the expiry of fields, so that there is one event.
-	if c.Class == RMW && !c.expiresFields && tx.replacedExpiredFields() {
+	if c.Class == RMW && !c.RemovesExpired && tx.replacedExpiredFields() {
 		if tell(eventHash, "hexpired"); !before {
 			tell(eventGeneric, "del")
 		}
@@ -143,7 +143,7 @@ func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 		return
 	case created && (!before || slices.Contains(recreatingEvents, name)):
 		tell(eventNew, "new")
-	case !after && tx.deleted && name != "ltrim" && !c.expiresFields && !strings.HasSuffix(name, "_from"):
+	case !after && tx.deleted && name != "ltrim" && !c.RemovesExpired && !strings.HasSuffix(name, "_from"):
 		tell(eventGeneric, "del")
 		return
 	}

@@ -6,6 +6,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -19,11 +20,11 @@ const (
 var evictCommands = []Command{
 	{
 		Spec: spec.Spec{Name: Evict, Arity: 3}, Internal: true,
-		Class: RMW, Handler: evict, eventClass: eventEvicted,
+		Class: RMW, NeedsBytes: NoBytes, Handler: evict, eventClass: eventEvicted,
 	},
 	{
 		Spec: spec.Spec{Name: EvictStrictly, Arity: 3}, Internal: true,
-		Class: RMW, ReadsStrictly: true, Handler: evict, eventClass: eventEvicted,
+		Class: RMW, NeedsBytes: NoBytes, ReadsStrictly: true, Handler: evict, eventClass: eventEvicted,
 	},
 }
 
@@ -56,8 +57,11 @@ func evict(tx *Tx, c *Call) Reply {
 	tx.NoEvent = !live
 	change := replica.Change{Kind: replica.Delete, Time: tx.cell.Context().Past.Latest() + 1}
 	if kind := tx.cell.Kind(); live && kind != version.String && c.ReadsStrictly {
-		const longAgo = 1 // Unix ms: it has passed on every clock, and causes no expired event
-		change.Kind, change.Edit = replica.Edit, &version.Edit{Kind: kind, Expires: true, Expiry: longAgo}
+		change.Kind, change.Edit = replica.Edit, &version.Edit{Kind: kind, Expires: true, Expiry: version.LongAgo} // it causes no expired event
+	} else if kind == version.String && tx.cell.End() != version.Forever && c.Env.MayStore(peer.VersionRenewals) {
+		if delta := tx.cell.FreeValues(); delta != nil { // a tombstone would win against a concurrent PERSIST
+			change = replica.Change{Kind: replica.Merge, Cell: delta}
+		}
 	}
 	tx.Apply(change)
 	if live && tx.wrote && c.Env.Evicted != nil {

@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -75,7 +76,7 @@ var internalCommands = []Command{
 	{
 		Spec: spec.Spec{Name: RemoveExpired, Arity: 3}, Internal: true,
 		Class: RMW, Parse: parseRemoveExpired, Needs: expiredProjection, NeedsBytes: NoBytes, Handler: removeExpired,
-		Event: EventNamed("hexpired"), eventClass: eventHash, expiresFields: true,
+		Event: EventNamed("hexpired"), eventClass: eventHash, RemovesExpired: true,
 	},
 	{
 		Spec: spec.Spec{Name: probeKey, Arity: 2}, Internal: true,
@@ -145,7 +146,7 @@ func restamp(tx *Tx, c *Call) Reply {
 // itself. ok is false if that version has been superseded.
 func Restamped(cell *version.Cell, dot version.Dot) (c replica.Change, ok bool) {
 	for i := 0; cell != nil && i < len(cell.Versions); i++ {
-		if v := &cell.Versions[i]; v.Dot == dot && v.Kind() == version.String {
+		if v := &cell.Versions[i]; v.Dot == dot && (v.Flags == 0 || v.Flags == version.Tombstone) {
 			c = replica.Change{Kind: replica.Put, Value: v.Value, Expiry: v.Expiry, Context: &version.Context{Past: v.Clock(), Seen: v.Seen}}
 			if v.Flags&version.Tombstone != 0 {
 				c.Kind = replica.Delete
@@ -237,12 +238,14 @@ func hasFieldsToRemove(c *version.Cell, now int64) bool {
 	return c.HasPassedFieldExpiry(now) && c.Kind() == version.Hash && c.KeyEnd() > now
 }
 
-func removeExpired(tx *Tx, _ *Call) Reply {
+func removeExpired(tx *Tx, c *Call) Reply {
 	cell := tx.cell
 	if !hasFieldsToRemove(cell, tx.Now) {
 		return Int(0)
 	}
-	if cell.End() <= tx.Now && len(cell.Versions) == 1 && !cell.HasExpiredFields() {
+	local, _ := tx.access.(*replica.CellTx)
+	mayMissRenewals := local != nil && !local.ExpiryIsFinal() && c.Env.Upgraded(peer.VersionRenewals)
+	if cell.End() <= tx.Now && !mayMissRenewals && len(cell.Versions) == 1 && !cell.HasExpiredFields() {
 		// One tombstone replaces all fields, however many. It is backdated as in deleteSeen, and a
 		// concurrent write to a field survives it.
 		tx.Apply(replica.Change{Kind: replica.Delete, Time: cell.Versions[0].Time + 1})

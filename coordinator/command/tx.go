@@ -1,8 +1,12 @@
 package command
 
 import (
+	"bytes"
+	"slices"
+
 	"github.com/dynaring/dynaring/coordinator/command/hyperloglog"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -106,14 +110,40 @@ func (tx *Tx) Expiry() int64 {
 func (tx *Tx) Expire(at int64) {
 	if k, _ := tx.Kind(); k != version.String {
 		tx.Edit(version.Edit{Kind: k, Expires: true, Expiry: at})
-		return
+	} else if tx.cell.IsExcerpt() || tx.env.MayStore(peer.VersionRenewals) {
+		tx.Apply(replica.Change{Kind: replica.Renew, Expiry: at})
+	} else {
+		tx.Put(tx.winner.Value, at) // this folds a counter's increments into its value
 	}
-	tx.Put(tx.winner.Value, at) // this folds a counter's increments into its value
+}
+
+// BytesToRenew is [Command.NeedsBytes] for a command that calls [Tx.Expire]. Beside older members that
+// rewrites the string.
+func BytesToRenew(c *Call) version.ByteRange {
+	if c.Env.MayStore(peer.VersionRenewals) {
+		return version.NoBytes
+	}
+	return nil
 }
 
 // Edit changes a collection. An element without a value is removed; values must not be nil.
 func (tx *Tx) Edit(e version.Edit) {
+	if e.Kind == version.Hash && !e.OnlyExpired && !e.Replace && hasFieldsToRemove(tx.cell, tx.Now) && !tx.Exists() {
+		e.Changes = tx.withExpiredFields(e.Changes)
+	}
 	tx.Apply(replica.Change{Kind: replica.Edit, Edit: &e})
+}
+
+// withExpiredFields has the changes that refill a hash free its loaded fields that have expired. The
+// refill publishes their expiry, so [RemoveExpired] should not find them.
+func (tx *Tx) withExpiredFields(changes []version.FieldChange) []version.FieldChange {
+	all := slices.Clip(changes)
+	for name := range tx.cell.ExpiredFields(tx.Now) {
+		if !slices.ContainsFunc(changes, func(c version.FieldChange) bool { return bytes.Equal(c.Name, name) }) {
+			all = append(all, version.FieldChange{Name: name, KeepValue: true})
+		}
+	}
+	return all
 }
 
 // Replacement returns the edit that replaces a key by an empty collection. expiry is in Unix
@@ -150,12 +180,15 @@ func (tx *Tx) Apply(c replica.Change) {
 	if tx.txn != nil {
 		c.Time = tx.txn.time
 	}
+	if c.Edit != nil && c.Edit.DependsOnUpgrade() {
+		c.Edit.Upgraded = tx.env.MayStore(peer.VersionRenewals)
+	}
 	err := tx.access.Change(c)
 	tx.edit, tx.wrote, tx.deleted = c.Edit, err == nil, c.Kind == replica.Delete
 	if err != nil {
 		tx.err = err
-	} else if tx.txn != nil && c.Kind != replica.Incr && c.Kind != replica.Merge {
-		tx.txn.time = tx.access.Written().Time
+	} else if tx.txn != nil && c.Kind != replica.Incr && c.Kind != replica.Merge && c.Kind != replica.Renew {
+		tx.txn.time = tx.access.Written().Written()
 	}
 }
 

@@ -117,7 +117,7 @@ func (m *model) evict(n int) (evicted []wire.Key) {
 	return evicted
 }
 
-func (m *model) ScanRanges(_ context.Context, ranges iter.Seq2[[]byte, []byte], fn storage.Visit) error {
+func (m *model) ScanOutlinesIn(_ context.Context, ranges iter.Seq2[[]byte, []byte], fn storage.Visit) error {
 	slotOf := func(row []byte) int { return int(row[1])<<8 | int(row[2]) }
 	for from, to := range ranges {
 		for slot := slotOf(from); slot <= min(slotOf(to), storage.Slots-1); slot++ {

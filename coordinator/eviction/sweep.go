@@ -31,7 +31,7 @@ const (
 
 // Store is the node's rows: *storage.Store.
 type Store interface {
-	ScanRanges(ctx context.Context, ranges iter.Seq2[[]byte, []byte], fn storage.Visit) error
+	ScanOutlinesIn(ctx context.Context, ranges iter.Seq2[[]byte, []byte], fn storage.Visit) error
 }
 
 // Slots summarizes the node's slots: *merkle.Tree.
@@ -184,7 +184,7 @@ func (s *sweep) readStride(ctx context.Context, b *batch, now int64) error {
 			s.unread = s.unread[1:]
 		}
 	}
-	return s.store.ScanRanges(ctx, ranges, func(row, value []byte, damaged error) (bool, error) {
+	return s.store.ScanOutlinesIn(ctx, ranges, func(row, value []byte, damaged error) (bool, error) {
 		if b.isFull() {
 			s.unread[0][0] = bytes.Clone(row)
 			return false, nil

@@ -57,7 +57,7 @@ func (d *readDriver) compareHeads(ctx context.Context, g *readGroup, l *readLeg,
 	switch theirs := head.Cell; {
 	case theirs == nil:
 		return *head, nil
-	case covers(it.local, theirs):
+	case it.local.Covers(theirs):
 		return wire.Answer{Status: wire.Absent}, nil // so the peer gets a read repair
 	case theirs.IsCollection() && d.canRunAt(l) && d.q.canCatchUp(it, theirs):
 		return wire.Answer{Status: wire.Delta}, nil
@@ -89,15 +89,6 @@ func (d *readDriver) passUnitsOn() {
 	}
 }
 
-// covers reports whether a cell has every write of another one.
-func covers(cell, other *version.Cell) bool {
-	observed := cell.Observed()
-	if !cell.IsCollection() {
-		observed = cell.Context().Past
-	}
-	return cell.Digest() == other.Digest() || !other.HasUnobserved(observed)
-}
-
 // canRunAt reports whether the owner that a leg has asked can run a command. If only the origin reaches
 // that owner, the origin passes the command on.
 func (d *readDriver) canRunAt(l *readLeg) bool {
@@ -108,7 +99,7 @@ func (d *readDriver) canRunAt(l *readLeg) bool {
 // canCatchUp reports whether a peer that has theirs can get what it lacks of an item from this node in
 // one answer, so that it does not pass a command back.
 func (q *Quorums) canCatchUp(it *readItem, theirs *version.Cell) bool {
-	if !it.local.IsLarge() || it.local.Size() < q.replica.Knobs.PagedBytes || covers(theirs, it.local) {
+	if !it.local.IsLarge() || it.local.Size() < q.replica.Knobs.PagedBytes || theirs.Covers(it.local) {
 		return true
 	}
 	_, _, ok := q.replica.MissingWrites(it.key, theirs.Observed())
@@ -146,7 +137,7 @@ func (d *readDriver) fetchOnce(ctx context.Context, l *readLeg, key wire.Key, he
 			return d.fetchCell(ctx, l, key, head)
 		})
 		switch cell := got.(*version.Cell); {
-		case own, err == nil && covers(cell, head):
+		case own, err == nil && cell.Covers(head):
 			return cell, err
 		case !time.Now().Before(d.Last):
 			return nil, errors.Join(err, peer.ErrTimeout)
@@ -156,7 +147,7 @@ func (d *readDriver) fetchOnce(ctx context.Context, l *readLeg, key wire.Key, he
 
 // fetchCell is fetchOnce for one caller.
 func (d *readDriver) fetchCell(ctx context.Context, l *readLeg, key wire.Key, head *version.Cell) (*version.Cell, error) {
-	if local, err := d.q.replica.Head(key); err == nil && covers(local, head) { // an earlier fetch has just ended
+	if local, err := d.q.replica.Head(key); err == nil && local.Covers(head) { // an earlier fetch has just ended
 		return d.q.replica.Get(key)
 	}
 	read := time.Now()

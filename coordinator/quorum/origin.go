@@ -40,7 +40,7 @@ func (d *writeDriver) coversOrigin(p *ring.Preference, u int) bool {
 	if !held.Known && held.Leaf == 0 || !OriginCounts(p, d.origin) {
 		return false
 	}
-	own, err := d.q.replica.Head(d.keys.keys[u].key)
+	own, err := d.q.replica.Outline(d.keys.keys[u].key)
 	if err != nil {
 		return false
 	}

@@ -156,6 +156,8 @@ type Write struct {
 	// Committed marks a cell that the slot's leader has prepared, and whose transaction has
 	// committed. Storing it needs no leadership.
 	Committed bool
+	// RemovesExpired marks the removal of a hash's expired fields (final_expiry.go).
+	RemovesExpired bool
 	// OnlyReads marks a read in a transaction, whose errors must not speak of a write.
 	OnlyReads   bool
 	ChecksWatch bool // it writes nothing either
@@ -166,6 +168,20 @@ type Write struct {
 	// route's errors: *NoQuorumError, ErrNotOwner, ErrLoading, ErrBusy (nothing stored) or
 	// *UncertainError. route.NotStarted tells whether another node may run the write.
 	Err error
+}
+
+// FreeSpace runs updates that change nothing that a client can see, and returns the first error. They
+// need neither their slots' leadership, nor their databases' home.
+func (q *Quorums) FreeSpace(ctx context.Context, updates []replica.Update) (err error) {
+	writes := make([]Write, len(updates))
+	for i := range updates {
+		writes[i] = Write{Update: updates[i], Committed: true}
+	}
+	q.Write(ctx, Request{}, writes)
+	for i := 0; i < len(writes) && err == nil; i++ {
+		err = writes[i].Err
+	}
+	return err
 }
 
 // DrainWrites returns once all writes that began before it are over. From then on no write is

@@ -565,7 +565,7 @@ func (d *readDriver) resolveGroup(g *readGroup) {
 			continue
 		}
 		it.cell = version.Merge(version.Merge(it.cell, it.withHints), newer)
-		if it.cell == nil && !g.ownerAnswered() {
+		if it.cell.IsBlank() && !g.ownerAnswered() {
 			d.q.Counters.NoQuorum.Add(1)
 			it.err = &route.NoQuorumError{Op: "read", Need: g.tally.need, Unknown: true}
 		}

@@ -62,7 +62,7 @@ func (q *Quorums) mustReadFirst(w *Write) bool {
 	if w.Seen == nil {
 		return false
 	}
-	head, err := q.replica.Head(key)
+	head, err := q.replica.Outline(key)
 	return err == nil && !head.HasObserved(w.Seen)
 }
 

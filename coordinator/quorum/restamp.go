@@ -103,7 +103,7 @@ func (q *Quorums) restampWrites(ctx context.Context, req *Request, writes []Writ
 		}
 		// Only this node is sure to have the write, so it stands in if it has just handed the slot over.
 		again[i] = Write{R: w.R, W: w.W, SetsNumber: readFirst, StandIn: true, InTxn: w.InTxn, Bytes: w.Bytes, Update: replica.Update{
-			Key: u.Key, Operation: op, Bytes: u.Bytes, Frees: true, Projection: u.Projection, By: u.By,
+			Key: u.Key, Operation: op, Bytes: u.Bytes, Frees: true, Projection: version.Projection{Head: true}, By: u.By,
 		}}
 	}
 	q.Write(ctx, *req, again)

@@ -113,8 +113,8 @@ func (d *readDriver) conclusive(g *readGroup) bool {
 	}
 	for at, n := range g.items {
 		it := &d.items[n]
-		if it.local == nil && it.withHints == nil &&
-			!slices.ContainsFunc(g.answers, func(l *readLeg) bool { return !l.same && l.got[at].Cell != nil }) {
+		if it.local.IsBlank() && it.withHints.IsBlank() &&
+			!slices.ContainsFunc(g.answers, func(l *readLeg) bool { return !l.same && !l.got[at].Cell.IsBlank() }) {
 			return false
 		}
 	}

@@ -111,6 +111,7 @@ func (d *writeDriver) plan(ctx context.Context, v *route.View, writes []Write) {
 	d.readSlotsTogether(writes)
 	d.readFirst(ctx, v)
 	d.failSlotsTogether(writes)
+	d.confirmExpiries(v, writes)
 }
 
 // refuseAll ends a batch of which nothing was begun.
@@ -189,6 +190,8 @@ type keyState struct {
 	origin   command.OriginState
 	diverged bool  // the replicas have diverged, and only fields were compared
 	err      error // why the key could not be read first
+
+	expiryIsFinal bool // see confirmExpiries
 }
 
 // writeGroup is those operations of a batch that are replicated together: they have the same
@@ -406,7 +409,11 @@ func (d *writeDriver) fillBatch(writes []Write) bool {
 		}
 		d.ops = append(d.ops, pl)
 		d.batch.Ops = append(d.batch.Ops, w.Update)
-		d.batch.Ops[len(d.batch.Ops)-1].Owner = d.groups[d.keys.keys[pl.key].group].owner
+		op := &d.batch.Ops[len(d.batch.Ops)-1]
+		op.Owner, op.ExpiryIsFinal = d.groups[d.keys.keys[pl.key].group].owner, d.states[pl.key].expiryIsFinal
+		if w.W&route.TwoSites != 0 && !w.onlyLooks() { // the other site must be able to read the key by itself
+			op.WithValue, op.Projection.Bytes = true, nil
+		}
 	}
 	return len(d.ops) > 0
 }

@@ -14,9 +14,8 @@ var expireCommands = []command.Command{
 			Syntax:  "key seconds:int condition=[NX | XX | GT | LT]@7.0.0",
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Let a key expire in some seconds", Cost: spec.Constant,
-			CostNote: "but a string is rewritten, which costs its size",
 		},
-		Class: command.RMW, Parse: parseExpire, Handler: expire,
+		Class: command.RMW, NeedsBytes: command.BytesToRenew, Parse: parseExpire, Handler: expire,
 	},
 	{
 		Spec: spec.Spec{
@@ -24,9 +23,8 @@ var expireCommands = []command.Command{
 			Syntax:  "key milliseconds:int condition=[NX | XX | GT | LT]@7.0.0",
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Let a key expire in some ms", Cost: spec.Constant,
-			CostNote: "but a string is rewritten, which costs its size",
 		},
-		Class: command.RMW, Parse: parseExpire, Handler: expire, Event: command.EventNamed("expire"),
+		Class: command.RMW, NeedsBytes: command.BytesToRenew, Parse: parseExpire, Handler: expire, Event: command.EventNamed("expire"),
 	},
 	{
 		Spec: spec.Spec{
@@ -34,9 +32,8 @@ var expireCommands = []command.Command{
 			Syntax:  "key unix-time-seconds:time condition=[NX | XX | GT | LT]@7.0.0",
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Let a key expire at a Unix second", Cost: spec.Constant,
-			CostNote: "but a string is rewritten, which costs its size",
 		},
-		Class: command.RMW, Parse: parseExpire, Handler: expire, Event: command.EventNamed("expire"),
+		Class: command.RMW, NeedsBytes: command.BytesToRenew, Parse: parseExpire, Handler: expire, Event: command.EventNamed("expire"),
 	},
 	{
 		Spec: spec.Spec{
@@ -44,9 +41,8 @@ var expireCommands = []command.Command{
 			Syntax:  "key unix-time-milliseconds:time condition=[NX | XX | GT | LT]@7.0.0",
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Let a key expire at a Unix ms", Cost: spec.Constant,
-			CostNote: "but a string is rewritten, which costs its size",
 		},
-		Class: command.RMW, Parse: parseExpire, Handler: expire, Event: command.EventNamed("expire"),
+		Class: command.RMW, NeedsBytes: command.BytesToRenew, Parse: parseExpire, Handler: expire, Event: command.EventNamed("expire"),
 	},
 	{
 		Spec: spec.Spec{
@@ -96,9 +92,8 @@ var expireCommands = []command.Command{
 			Syntax:  "key",
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Cancel the expiry of a key", Cost: spec.Constant,
-			CostNote: "but a string is rewritten, which costs its size",
 		},
-		Class: command.RMW, Handler: persist,
+		Class: command.RMW, NeedsBytes: command.BytesToRenew, Handler: persist,
 	},
 }
 

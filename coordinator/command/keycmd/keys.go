@@ -17,9 +17,9 @@ var keyCommands = []command.Command{
 			Syntax:  "key...",
 			Keys:    spec.Keys{spec.KeyRange(1, -1, 1, "RM delete")},
 			Summary: "Delete keys", Cost: spec.Constant,
-			CostNote: "but a string, or a collection with counters, costs its size",
+			CostNote: "but a collection with counters costs its size",
 		},
-		Class: command.RMW, Handler: del, Merge: command.MergeSum,
+		Class: command.RMW, NeedsBytes: command.NoBytes, Handler: del, Merge: command.MergeSum,
 		Touch: command.TouchDeletes,
 	},
 	{
@@ -30,7 +30,7 @@ var keyCommands = []command.Command{
 			Keys:    spec.Keys{spec.KeyRange(1, -1, 1, "RM delete")},
 			Summary: "Same as DEL", Cost: spec.Constant,
 		},
-		Class: command.RMW, Handler: del, Merge: command.MergeSum, Event: command.EventNamed("del"),
+		Class: command.RMW, NeedsBytes: command.NoBytes, Handler: del, Merge: command.MergeSum, Event: command.EventNamed("del"),
 		Touch: command.TouchDeletes,
 	},
 	{

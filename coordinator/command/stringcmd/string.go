@@ -391,7 +391,7 @@ func getEX(tx *command.Tx, c *command.Call) command.Reply {
 	case expiry != 0 && expiry <= c.Clock(tx):
 		tx.Delete()
 	default:
-		tx.Put(v, expiry)
+		tx.Expire(expiry)
 	}
 	return command.BulkOrNull(v, ok)
 }

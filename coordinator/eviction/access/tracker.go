@@ -221,7 +221,7 @@ func (t *Tracker) Usage(key wire.Key, cell *version.Cell, now int64) Usage {
 // not count.
 func LastWrite(cell *version.Cell) (at int64) {
 	for i := range cell.Versions {
-		at = max(at, cell.Versions[i].Time.Millis())
+		at = max(at, cell.Versions[i].Written().Millis())
 	}
 	return at
 }
