@@ -14,6 +14,8 @@ import (
 	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/pin"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -29,6 +31,11 @@ type Options struct {
 	// Budget returns the store's disk budget; nil: it has none.
 	Budget func() storage.Budget
 	Stalls *stall.Tracker // nil: none
+	// Write runs updates at this node, and replicates them.
+	Write func(context.Context, []replica.Update) error
+	// MayFreeValues reports whether all members can store freed values, and a majority has confirmed
+	// this node's time; nil: never.
+	MayFreeValues func() bool
 }
 
 // Peers reaches the other nodes. *peer.Peers implements it.
@@ -66,6 +73,8 @@ type Collector struct {
 
 	// Only Run uses these.
 	scanner      scanner
+	expired      *scanner // of freeExpiredValues; nil while all members are there
+	sweeps       sweeps
 	waiting      *waitlist
 	pending      []candidate // found, not confirmed yet
 	lastBarrier  moment      // when the last barrier that succeeded began
@@ -96,7 +105,7 @@ func NewCollector(o Options, store *replica.Replica, peers Peers, views Views) *
 	return &Collector{
 		opts: o, store: store, peers: peers, views: views, job: o.Stalls.Job(stall.Collection, "tombstone collection"),
 		scanner: scanner{
-			self: o.Self, store: store, limiter: o.Pace, clock: o.Clock, budget: o.Budget,
+			store: store, limiter: o.Pace, clock: o.Clock, budget: o.Budget,
 			job: o.Stalls.Job(stall.Collection, "the search for tombstones"),
 		},
 		waiting: newWaitlist(), blockedSince: map[string]time.Time{},
@@ -166,12 +175,19 @@ func (c *Collector) runRound(ctx context.Context, v *gossip.View) error {
 		c.waiting.twoHops = v.Ring.HasOtherSites()
 		c.scanner.reset()
 		c.pending, c.lastBarrier, c.refused = nil, moment{}, refusals{}
+		c.sweeps = sweeps{keys: map[pin.Key]bool{}}
 	}
-	if down := c.unreachable(v); down != nil {
+	down := c.unreachable(v)
+	if down == nil && v.Ring.Scope().Suspension == nil || c.opts.MayFreeValues == nil {
+		c.expired = nil
+	} else if err := c.freeExpiredValues(ctx, v.Ring); err != nil {
+		return err
+	}
+	if down != nil {
 		// Members that cannot be reached matter only if there is something to collect.
 		if c.waiting.cells == 0 && len(c.pending) == 0 {
 			var err error
-			if c.pending, err = c.scanner.findDead(ctx, v.Ring, c.waiting.slots); err != nil {
+			if c.pending, err = c.findDead(ctx, v.Ring); err != nil {
 				return err
 			}
 		}
@@ -183,7 +199,25 @@ func (c *Collector) runRound(ctx context.Context, v *gossip.View) error {
 	if err := c.collectDue(ctx, v); err != nil {
 		return err
 	}
-	return c.confirmNewCandidates(ctx, v)
+	return cmp.Or(c.confirmNewCandidates(ctx, v), c.runSweeps(ctx, v))
+}
+
+// findDead returns the candidates for one confirmation, and begins the sweeps of the collections with dead
+// fields that it passes.
+func (c *Collector) findDead(ctx context.Context, r *ring.Ring) ([]candidate, error) {
+	scope := r.Scope()
+	s := search{cells: c.store.Knobs.CollectCells, inSlot: collectedBy(r, c.opts.Self), waiting: c.waiting.slots}
+	if len(scope.Sites) > 1 {
+		s.cells *= remoteBatches
+	}
+	s.wants = func(key wire.Key, cell *version.Cell, deadBy int64) bool {
+		if !scope.Covers(cell) || !cell.IsWorthCollecting(deadBy) { // the end of a suspension makes every slot due again
+			return false
+		}
+		isSwept := cell.IsCollection() && cell.HasInvisibleRows() && c.sweeps.add(key)
+		return !isSwept || !c.isSweptFirst(cell)
+	}
+	return c.scanner.find(ctx, s)
 }
 
 // now returns the current moment.
@@ -210,7 +244,7 @@ func (c *Collector) confirmNewCandidates(ctx context.Context, v *gossip.View) er
 		cells := c.pending
 		if c.pending = nil; cells == nil {
 			var err error
-			if cells, err = c.scanner.findDead(ctx, v.Ring, c.waiting.slots); err != nil || len(cells) == 0 {
+			if cells, err = c.findDead(ctx, v.Ring); err != nil || len(cells) == 0 {
 				return err
 			}
 		}
@@ -236,11 +270,8 @@ func (c *Collector) collectDue(ctx context.Context, v *gossip.View) error {
 		if !ok {
 			return nil
 		}
-		if now := c.now(); c.lastBarrier == (moment{}) || now.up-c.lastBarrier.up > barrierValidity {
-			if err := c.runBarrier(ctx, v); err != nil {
-				return err
-			}
-			c.lastBarrier = now
+		if err := c.passBarrier(ctx, v); err != nil {
+			return err
 		}
 		conf, err := c.confirmCandidates(ctx, v, cells)
 		if err != nil {

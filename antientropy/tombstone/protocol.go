@@ -33,7 +33,7 @@ func (c *Collector) askAll(ctx context.Context, v *gossip.View, kind uint8, body
 		}
 		answer, _, err := peer.Ask(ctx, c.peers, node, kind, body, callLimit)
 		if err != nil {
-			return fmt.Errorf("does not answer: %w", cmp.Or(errors.Unwrap(err), err)) // without its name
+			return errNoAnswer(err)
 		}
 		return take(node, answer)
 	})
@@ -41,6 +41,11 @@ func (c *Collector) askAll(ctx context.Context, v *gossip.View, kind uint8, body
 		return ctx.Err()
 	}
 	return failed
+}
+
+// errNoAnswer returns a failed call's error without the member's name.
+func errNoAnswer(err error) error {
+	return fmt.Errorf("does not answer: %w", cmp.Or(errors.Unwrap(err), err))
 }
 
 // forEachNode calls do for all nodes concurrently. It returns nil, or the nodes that failed as
@@ -67,7 +72,8 @@ func forEachNode(nodes iter.Seq[string], do func(node string) error) error {
 func (c *Collector) confirmCandidates(ctx context.Context, v *gossip.View, cells []candidate) (confirmation, error) {
 	all := confirmation{make([]verdict, len(cells)), make([]refusal, len(cells))}
 	err := c.inBatches(cells, func(at int, batch []candidate) error {
-		conf, err := c.confirmBatch(ctx, v, batch)
+		found, err := c.inspect(ctx, v, batch)
+		conf := newConfirmation(v.Ring, batch, found)
 		copy(all.verdicts[at:], conf.verdicts)
 		copy(all.refusals[at:], conf.refusals)
 		return err
@@ -85,7 +91,8 @@ func (c *Collector) inBatches(cells []candidate, do func(at int, batch []candida
 	return batches.Wait()
 }
 
-func (c *Collector) confirmBatch(ctx context.Context, v *gossip.View, cells []candidate) (confirmation, error) {
+// inspect returns, by member, what it holds of each cell.
+func (c *Collector) inspect(ctx context.Context, v *gossip.View, cells []candidate) (map[string][]wire.Inspected, error) {
 	var mu sync.Mutex
 	found := map[string][]wire.Inspected{}
 	keep := func(node string, answers []wire.Inspected) {
@@ -105,14 +112,21 @@ func (c *Collector) confirmBatch(ctx context.Context, v *gossip.View, cells []ca
 		keep(node, answers)
 		return err
 	})
-	if err != nil {
-		return confirmation{}, err
-	}
-	return newConfirmation(v.Ring, cells, found), nil
+	return found, err
 }
 
 // errHistory: a member has another ring history than this node.
 var errHistory = errors.New("knows another history of the ring")
+
+// passBarrier runs the barrier, unless the last one is still valid.
+func (c *Collector) passBarrier(ctx context.Context, v *gossip.View) (err error) {
+	if now := c.now(); c.lastBarrier == (moment{}) || now.up-c.lastBarrier.up > barrierValidity {
+		if err = c.runBarrier(ctx, v); err == nil {
+			c.lastBarrier = now
+		}
+	}
+	return err
+}
 
 // runBarrier makes sure that all members have the same ring history, so that no member is left out,
 // and that they have synced their logs.

@@ -20,7 +20,7 @@ const (
 	// A slot that changed is scanned once it has been quiet for scanQuiet, or after
 	// Knobs.CollectPatience if it never is.
 	scanQuiet = time.Second
-	// scanBudget is about how many cells one call of findDead reads, where each page counts as
+	// scanBudget is about how many cells one call of find reads, where each page counts as
 	// pageCost extra cells.
 	scanBudget = 32 << 10
 	pageCost   = 8
@@ -33,10 +33,9 @@ const (
 	maxExpiryWait = 10 * time.Minute
 )
 
-// scanner finds dead cells in the slots whose first owner this node is. It cycles through all
-// slots, and skips those in which nothing can have died since the last scan.
+// scanner finds dead cells in the local replica. It cycles through all slots,
+// and skips those in which nothing can have died since the last scan.
 type scanner struct {
-	self    string
 	store   *replica.Replica
 	limiter pace.Limiter
 	clock   *version.Clock
@@ -111,16 +110,25 @@ func collectedBy(r *ring.Ring, self string) func(slot uint16) bool {
 	}
 }
 
-// findDead returns dead cells for one confirmation. It returns none if there are none, or none
-// within its scanBudget. It skips slots with waiting candidates, which it would find twice.
-func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16]int) ([]candidate, error) {
+// search says what a scanner looks for.
+type search struct {
+	cells   int // at most
+	inSlot  func(slot uint16) bool
+	waiting map[uint16]int // slots with candidates that would be found twice
+	// wants is given [scanner.deadBy], and must not keep its other arguments.
+	wants func(key wire.Key, cell *version.Cell, deadBy int64) bool
+}
+
+// deadBy returns the Unix time in ms at which a cell must have been dead to be dead on every node now.
+func (f *scanner) deadBy() int64 { return f.clock.WallMillis() - replica.ClockMargin.Milliseconds() }
+
+// find returns the next cells that a search wants. It returns none if there are none, or none within its
+// scanBudget.
+func (f *scanner) find(ctx context.Context, s search) ([]candidate, error) {
 	var found []candidate
-	bytes, read, scope, most := 0, 0, r.Scope(), f.store.Knobs.CollectCells
-	if len(scope.Sites) > 1 {
-		most *= remoteBatches
-	}
-	full := func() bool { return len(found) >= most || bytes >= batchBytes || read >= scanBudget }
-	now, when, collects := f.store.Uptime(), scheduleFor(f.budget(), f.store.Knobs.CollectPatience), collectedBy(r, f.self)
+	bytes, read := 0, 0
+	full := func() bool { return len(found) >= s.cells || bytes >= batchBytes || read >= scanBudget }
+	now, when := f.store.Uptime(), scheduleFor(f.budget(), f.store.Knobs.CollectPatience)
 	for left := ring.Slots; left > 0; left-- {
 		if left >= merkle.BlockSlots && f.skipBlock() {
 			left -= merkle.BlockSlots - 1
@@ -128,7 +136,7 @@ func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16
 		}
 		slot := f.at
 		l, goesOn := &f.slots[slot], len(f.after) > 0
-		if !goesOn && (!l.due(f.store.Slot(slot), now, when) || waiting[slot] > 0) || !collects(slot) {
+		if !goesOn && (!l.due(f.store.Slot(slot), now, when) || s.waiting[slot] > 0) || !s.inSlot(slot) {
 			f.nextSlot()
 			continue
 		}
@@ -145,7 +153,7 @@ func (f *scanner) findDead(ctx context.Context, r *ring.Ring, waiting map[uint16
 			if full() {
 				return found, nil
 			}
-			page, err := f.readPage(ctx, scope, min(f.store.Knobs.CollectPageCells, most-len(found)), now)
+			page, err := f.readPage(ctx, s, min(f.store.Knobs.CollectPageCells, s.cells-len(found)), now)
 			if err != nil {
 				f.after = nil
 				f.backOff(slot, now)
@@ -191,17 +199,14 @@ type scannedPage struct {
 
 // readPage reads up to limit cells from where the scan is. It schedules a scan of the slot for when
 // the next of its live cells expires.
-func (f *scanner) readPage(ctx context.Context, scope ring.Scope, limit int, now time.Duration) (page scannedPage, err error) {
-	wall := f.clock.WallMillis() - replica.ClockMargin.Milliseconds()
+func (f *scanner) readPage(ctx context.Context, s search, limit int, now time.Duration) (page scannedPage, err error) {
+	wall := f.deadBy()
 	page.next, err = f.store.VisitSlot(ctx, f.at, f.after, limit, func(key wire.Key, c *version.Cell) {
 		page.cells, page.bytes = page.cells+1, page.bytes+len(key.Key)+merkle.KeyOverhead
-		if !scope.Covers(c) {
-			return // the end of the suspension makes every slot due again
-		}
-		if c.IsWorthCollecting(wall) {
+		if s.wants(key, c, wall) {
 			key.Key = slices.Clone(key.Key)
 			page.dead = append(page.dead, candidate{Key: key, Digest: c.Digest()})
-		} else if at := expiryOf(c); at > 0 {
+		} else if at := expiryOf(c); at > wall {
 			in := max(time.Duration(at-wall)*time.Millisecond, time.Second)
 			f.slots[f.at].scanBy(now + min(in, maxExpiryWait))
 		}

@@ -96,6 +96,11 @@ type moment struct {
 	clock int64 // ms
 }
 
+// isAfter reports whether a delay has passed between an earlier moment and m, by both clocks.
+func (m moment) isAfter(since moment, delay time.Duration) bool {
+	return m.up-since.up >= delay && m.clock-since.clock >= delay.Milliseconds()
+}
+
 // waitlist holds the candidates that have their first confirmation, until the second is due. It
 // is pure: the caller passes in the time.
 type waitlist struct {
@@ -161,14 +166,10 @@ func (c *waitlist) count(cells []candidate, sign int) {
 
 // due returns the oldest candidates if they have waited long enough by both clocks.
 func (c *waitlist) due(now moment) (cells []candidate, ok bool) {
-	if len(c.batches) == 0 || now.up-c.batches[0].since.up < SafetyDelay {
+	if len(c.batches) == 0 || !now.isAfter(c.batches[0].since, SafetyDelay) {
 		return nil, false
 	}
-	b := &c.batches[0]
-	if now.clock-b.since.clock < SafetyDelay.Milliseconds() {
-		return nil, false
-	}
-	return b.cells, true
+	return c.batches[0].cells, true
 }
 
 // completeOldest applies the second confirmation to the oldest batch, and returns the

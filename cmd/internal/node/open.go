@@ -42,6 +42,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/clustertime/clocksync"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/ring/upgrade"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -174,6 +175,7 @@ func (n *Node) openLayers() (err error) {
 	n.workers = background.New(background.Options{
 		Config: n.cfg, Replica: n.replica, Coordinator: n.coordinator, Mesh: &n.mesh, Clock: n.clock, Logger: n.log,
 		Store: n.store, Clients: func() int { return int(n.resp.Stats().Clients) },
+		MayFreeValues: func() bool { return n.clusterTime.IsConfirmed() && n.resp.Env().MayStore(peer.VersionRenewals) },
 	})
 	n.sites = sites.New(sites.Options{
 		Name: n.cfg.Site, SuspendAfter: n.cfg.SuspendAfter, ClockMax: n.cfg.ClockMax,

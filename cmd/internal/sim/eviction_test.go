@@ -378,8 +378,11 @@ func TestExpiredValuesArePurgedWhileANodeIsDown(t *testing.T) {
 			t.Fatal(err)
 		}
 		for i := range cacheKeys / 2 {
-			db := i % 10 / 9 // a few in the other database
-			err := retryAt(c, "n1", func(client *Client) error { return h.send(client, h.create(db, "SET", cacheValue, "EX", "1")) })
+			db, value := i%10/9, cacheValue // a few in the other database
+			if i%10 >= 8 {
+				value = "too short for the collector to free"
+			}
+			err := retryAt(c, "n1", func(client *Client) error { return h.send(client, h.create(db, "SET", value, "EX", "1")) })
 			if err != nil {
 				t.Fatal(err)
 			}

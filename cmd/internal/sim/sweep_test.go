@@ -1,0 +1,67 @@
+package sim
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+	"time"
+)
+
+// One site counts, and the other removes the counters. Their tombstones go although transactions always
+// have the key pinned, and no removed increment comes back (invariant: steady cost).
+func TestSweepOfBusyKey(t *testing.T) {
+	inTwoSites(t, nil, func(s *siteRun) {
+		s.want("eu1", "HINCRBY k contested 100", "(integer) 100")
+		s.await("us1", "HGET k contested", "100")
+		s.cut("us")
+		s.want("us1", "HDEL k contested", "(integer) 1")
+		s.want("eu1", "HINCRBY k contested 1", "(integer) 101")
+		s.Net.Heal()
+		for i := range 800 {
+			for _, command := range []string{"MULTI", "HINCRBY k " + agingElement(i) + " 1", "INCR visits", "EXEC"} {
+				s.do("eu1", command)
+			}
+			time.Sleep(300 * time.Millisecond)
+			s.await("us1", "HDEL k "+agingElement(i), "(integer) 1")
+		}
+		for _, node := range s.Names() {
+			s.await(node, "HLEN k", "(integer) 1")
+			s.want(node, "HSTRLEN k contested", "(integer) 1")
+			if stored, _ := s.storedAt(node); stored[rowsStored] > 250 {
+				t.Errorf("%s keeps %d rows", node, stored[rowsStored])
+			}
+		}
+	})
+}
+
+// While a site is cut off, the other frees what has expired. What the first has renewed meanwhile returns whole.
+func TestRenewalsOutlastFreedValues(t *testing.T) {
+	inTwoSites(t, nil, func(s *siteRun) {
+		value := strings.Repeat("v", 20_000)
+		s.each("eu1", 20, "SET page# "+value+" EX 10")
+		s.each("eu1", 2, "HSETEX hash EX 10 FIELDS 1 f# v")
+		s.each("eu1", 100, "SADD set #"+agingElement(0))
+		s.want("eu1", "EXPIRE set 10", "(integer) 1")
+		time.Sleep(2 * time.Second)
+		s.cut("us")
+		for _, renewal := range []string{"PERSIST page0", "HPERSIST hash FIELDS 1 f0", "PERSIST set"} {
+			s.do("us1", renewal)
+		}
+		time.Sleep(30 * time.Second)
+		s.want("eu1", "EXISTS page0 hash set", "(integer) 0")
+		s.want("eu1", "HSET hash new v", "(integer) 1")
+		s.want("eu1", "SADD set new", "(integer) 1")
+		for _, node := range s.nodesOf("eu") {
+			if stored, _ := s.storedAt(node); stored[bytesStored] > 3*len(value) {
+				t.Errorf("%s keeps %d bytes", node, stored[bytesStored])
+			}
+		}
+		s.Net.Heal()
+		for _, node := range s.Names() {
+			s.await(node, "STRLEN page0", fmt.Sprint("(integer) ", len(value)))
+			s.await(node, "HLEN hash", "(integer) 2")
+			s.await(node, "SCARD set", "(integer) 101")
+			s.want(node, "EXISTS page1", "(integer) 0")
+		}
+	})
+}
