@@ -91,9 +91,11 @@ func (s *siteRun) rotateElements(key string, c busyCollection, filled func(), st
 // awaitHandedOver waits until there are so many members, and each holds its own slots and no others.
 func (s *siteRun) awaitHandedOver(members int) {
 	s.t.Helper()
-	s.awaitStatus("eu1", "the end of the change", func(st report.Status) bool {
-		return len(st.Members) == members && !slices.ContainsFunc(st.Members, func(m report.Member) bool {
-			return m.Slots == 0 || m.Incoming != 0 || m.Strays != 0
-		})
+	s.awaitStatus("eu1", "the end of the change", func(st report.Status) bool { return isHandedOver(st, members) })
+}
+
+func isHandedOver(st report.Status, members int) bool {
+	return len(st.Members) == members && !slices.ContainsFunc(st.Members, func(m report.Member) bool {
+		return m.Slots == 0 || m.Incoming != 0 || m.Strays != 0
 	})
 }

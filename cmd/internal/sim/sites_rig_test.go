@@ -30,15 +30,21 @@ type siteRun struct {
 
 // inSite runs a test on a cluster of so many nodes in the site eu. configure may be nil.
 func inSite(t *testing.T, nodes int, configure func(*config.Config), test func(*siteRun)) {
+	o := Options{Seed: *simSeed}
+	if configure != nil {
+		o.Configure = func(_ string, cfg *config.Config) { configure(cfg) }
+	}
+	inSiteWith(t, nodes, o, test)
+}
+
+// inSiteWith is inSite with any options but those of the link between sites.
+func inSiteWith(t *testing.T, nodes int, o Options, test func(*siteRun)) {
 	defer startWatchdog(t.Name())()
-	cryptotest.SetGlobalRandom(t, *simSeed)
+	cryptotest.SetGlobalRandom(t, o.Seed)
+	o.WAN, o.SuspendAfter = wanDelay, suspendAfter
 	simulate(t, func(t *testing.T) {
 		s := &siteRun{t: t, clients: map[string]*Client{}}
-		s.Cluster = NewCluster(Options{Seed: *simSeed, WAN: wanDelay, SuspendAfter: suspendAfter, Configure: func(_ string, cfg *config.Config) {
-			if configure != nil {
-				configure(cfg)
-			}
-		}})
+		s.Cluster = NewCluster(o)
 		s.clientHost = s.Net.Host("clients", "127.0.1.1")
 		defer func() {
 			for _, c := range s.clients {

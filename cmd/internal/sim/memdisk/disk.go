@@ -30,7 +30,8 @@ const (
 // discards unsynced data. Faults may be injected while a node runs on it. No operation waits
 // with the mutex held.
 type Disk struct {
-	name string
+	name   string
+	logged atomic.Int64
 
 	mu struct {
 		sync.Mutex
@@ -88,6 +89,9 @@ func (d *Disk) Backup() error {
 	d.mu.backup = mem
 	return err
 }
+
+// Logged returns how many bytes have ever been written to the disk's write-ahead logs.
+func (d *Disk) Logged() int64 { return d.logged.Load() }
 
 // Image returns a file system with what a crash would leave of this disk now.
 func (d *Disk) Image() *vfs.MemFS {
@@ -306,6 +310,7 @@ func (f *diskFile) Write(p []byte) (n int, err error) {
 		n, err = f.File.Write(p)
 		if f.log {
 			f.fs.logBytes.Add(int64(n))
+			f.fs.disk.logged.Add(int64(n))
 		}
 		return err
 	})
