@@ -11,6 +11,7 @@
 //	check*.go              check the invariants on the history
 //	sites.go               several sites: their faults, changes and laws
 //	users.go               changes users meanwhile, and checks what the nodes show
+//	renewals.go            renews logins while they end, and checks that they stay ended
 //	audit.go               checks them on the disks, which holdings.go reads
 //	final_reads.go         checks that reads agree with the disks in the end
 //
@@ -24,5 +25,5 @@
 //
 // Code in a bubble must not wait with a mutex held, must not wait for anything outside the bubble,
 // and must have ended when the test does. The package must never reach into a node: it changes the
-// node's environment, sends requests as a client, and reads the disks of stopped nodes.
+// node's environment, sends requests as a client, and reads copies of its disk.
 package sim

@@ -43,9 +43,10 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	h := NewHistory()
 	r.Load.Known = make(map[string]map[string][]version.Context)
 	res.Users = &UserHistory{clock: h, calm: r.Calm && r.Sites.Nodes == nil && r.Older == 0 && len(r.Chaos.Join) == 0 && !r.Chaos.Change}
+	logins := &logins{clock: h}
 	var settled []time.Duration
 	for round := range r.Rounds {
-		steps, err := r.runWithFaults(c, h, res.Users, round)
+		steps, err := r.runWithFaults(c, h, res.Users, logins, round)
 		res.Steps = append(res.Steps, steps...)
 		if err == nil {
 			err = c.Repair()
@@ -71,6 +72,7 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	}
 	r.Sites.excuseLost(h.Ops())
 	missed, err := r.checkDelivered(c, h)
+	missed = append(missed, r.checkLogins(c, logins)...)
 	if err == nil {
 		err = c.AwaitSettled()
 	}
@@ -166,7 +168,7 @@ func (r Run) stayingBySite() map[string][]string {
 }
 
 // runWithFaults runs the workload and the faults concurrently. It returns the faults.
-func (r Run) runWithFaults(c *Cluster, h *History, users *UserHistory, round int) (done []Step, err error) {
+func (r Run) runWithFaults(c *Cluster, h *History, users *UserHistory, logins *logins, round int) (done []Step, err error) {
 	rng := rand.New(rand.NewPCG(r.Seed, 1+uint64(round)))
 	chaos := r.Chaos
 	if round > 0 {
@@ -199,6 +201,7 @@ func (r Run) runWithFaults(c *Cluster, h *History, users *UserHistory, round int
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	clients.Go(func() { load.Run(ctx, c, h) })
+	clients.Go(func() { logins.run(ctx, c, r.Seed+uint64(round), r.Length) })
 	if r.changesUsers() {
 		clients.Go(func() { users.run(ctx, c, r.Seed+uint64(round), r.Length) })
 	}
