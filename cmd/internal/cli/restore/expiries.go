@@ -30,7 +30,7 @@ func postponeExpiry(name string, args [][]byte) bool {
 	if err != nil || name == "restore" && expiry == 0 {
 		return false
 	}
-	if expiry = postponeTime(expiry, postponement/unit); RemovesExpired(name) {
+	if expiry = postponeTime(expiry, postponement/unit); expiresFields(name) {
 		expiry = min(expiry, rdb.MaxFieldExpiry/unit)
 	}
 	args[at] = strconv.AppendInt(nil, expiry, 10)

@@ -17,8 +17,8 @@ import (
 // fieldsPerScan is the COUNT of HSCAN. A page of keys asks for that many of each hash at once.
 const fieldsPerScan = 256
 
-// RemovesExpired reports whether a logged command's expiry is that of fields.
-func RemovesExpired(name string) bool {
+// expiresFields reports whether a logged command's expiry is that of fields.
+func expiresFields(name string) bool {
 	return name == "hpexpireat" || name == "hexpireat" || name == "hsetex"
 }
 

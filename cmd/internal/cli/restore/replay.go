@@ -272,7 +272,7 @@ func (p *replayer) queueCommand(ctx context.Context, logDB int, args [][]byte) e
 		args[arg.at], p.postponed[target] = fmt.Append(nil, target), true
 	}
 	if postponeExpiry(name, args) {
-		p.postponed[db], p.fieldsPostponed = true, p.fieldsPostponed || RemovesExpired(name)
+		p.postponed[db], p.fieldsPostponed = true, p.fieldsPostponed || expiresFields(name)
 	}
 	if name == "restore" && len(args) > 3 {
 		args[3] = p.postponePayload(db, args[3])
