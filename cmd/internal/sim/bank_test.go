@@ -235,11 +235,6 @@ func runBank(t *testing.T, seed uint64, sites Sites) {
 		b.calm, b.serializable = false, false
 	}
 	disks, slowest := rng.IntN(2) == 0, 10*time.Millisecond
-	// No sync delay with disk faults: a disk that regains space syncs with Pebble's locks held,
-	// which would stop virtual time.
-	if disks {
-		slowest = 0
-	}
 	b.c = NewCluster(Options{Seed: seed, Knobs: drawKnobs(seed), SyncLow: slowest / 10, SyncHigh: slowest, WAN: sites.Delay, SuspendAfter: sites.SuspendAfter, Configure: func(_ string, cfg *config.Config) {
 		cfg.Durability = "always"
 	}})

@@ -159,6 +159,7 @@ var faults = map[string]fault{
 		d := c.nodes[args[0]].Disk
 		switch args[1] {
 		case "full":
+			d.SetSyncDelay(0, 0) // the store will compact, which syncs with locks held
 			d.SetFull(true)
 		case "room":
 			d.SetFull(false)
