@@ -174,3 +174,30 @@ func parseDots(s string) version.DotSet {
 	}
 	return past
 }
+
+func TestStrictQuorums(t *testing.T) {
+	t.Parallel()
+	const s = time.Second
+	steps := []Step{
+		{At: 10 * s, Fault: "crash n2"}, {At: 20 * s, Fault: "start n2"}, {At: 21 * s, Fault: "freeze n3"}, {At: 40 * s, Fault: "thaw n3"},
+		{At: 60 * s, Fault: "cut n2|n3"}, {At: 61 * s, Fault: "heal"}, {At: 80 * s, Fault: "cut c1|n1"},
+	}
+	for name, c := range map[string]struct {
+		at   time.Duration
+		w    int
+		want bool
+	}{
+		"no fault":                           {5 * s, 3, true},
+		"one node down":                      {15 * s, 2, true},
+		"one node down, and all are needed":  {15 * s, 3, false},
+		"a second one, just after the first": {22 * s, 2, false},
+		"a second one, long after the first": {35 * s, 2, true},
+		"a cut has just healed":              {62 * s, 2, false},
+		"only a client is cut off":           {85 * s, 3, true},
+	} {
+		o := &Op{Node: "n1", R: 2, W: c.w, Start: c.at, End: c.at + time.Millisecond}
+		if markStrict(3, []string{"n1", "n2", "n3", "n4"}, steps, []*Op{o}); o.Strict != c.want {
+			t.Errorf("%s: strict is %v", name, o.Strict)
+		}
+	}
+}

@@ -122,7 +122,7 @@ func runEvictionSeeds(t *testing.T, draw func(uint64) evictionRun, seeds []uint6
 
 // do executes the run, within a bubble.
 func (r evictionRun) do(h *cacheHistory, log *Log) (res Result, err error) {
-	c := NewCluster(Options{Seed: r.seed, SyncLow: r.syncHigh / 10, SyncHigh: r.syncHigh, WAN: r.sites.Delay, SuspendAfter: r.sites.SuspendAfter})
+	c := NewCluster(Options{Seed: r.seed, Knobs: drawKnobs(r.seed), SyncLow: r.syncHigh / 10, SyncHigh: r.syncHigh, WAN: r.sites.Delay, SuspendAfter: r.sites.SuspendAfter})
 	c.Log = log
 	defer func() { err = errors.Join(err, c.Close()) }()
 	if err := r.sites.form(c, r.sites.names(r.nodes)); err != nil {

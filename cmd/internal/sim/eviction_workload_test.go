@@ -255,6 +255,9 @@ func awaitBound(c *Cluster) error {
 	if err := c.AwaitSettled(); err != nil {
 		return err
 	}
+	if err := c.AwaitReady(); err != nil { // a node that has just left is still running
+		return err
+	}
 	for _, name := range c.Names() {
 		err := retryAt(c, name, func(client *Client) error {
 			used, err := infoNumber(client, "used_data")

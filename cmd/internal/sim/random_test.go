@@ -29,8 +29,8 @@ var (
 // draw. shortSeeds cover it too, with a quarter of the work, and are run every time. Under
 // -race only the first ones are run. `make soak` runs new seeds.
 var (
-	fixedSeeds = append(shortSeeds, 3, 4, 9, 10, 19, 25, 33, 39)
-	shortSeeds = []uint64{2, 17, 59, 24, 47, 53}
+	fixedSeeds = append(shortSeeds, 3, 4, 6, 9, 10, 19, 25, 33, 39)
+	shortSeeds = []uint64{2, 17, 59, 24, 47, 53, 37}
 )
 
 // hang is a run's limit in real time. A synctest bubble stops for ever if a goroutine waits
