@@ -11,7 +11,7 @@
 //	check*.go              check the invariants on the history
 //	sites.go               several sites: their faults, changes and laws
 //	users.go               changes users meanwhile, and checks what the nodes show
-//	renewals.go            renews logins while they end, and checks that they stay ended
+//	renewals.go            renews logins while they end or expire, and checks the outcome
 //	audit.go               checks them on the disks, which holdings.go reads
 //	final_reads.go         checks that reads agree with the disks in the end
 //

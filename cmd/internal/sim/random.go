@@ -64,6 +64,8 @@ func Draw(seed uint64) Run {
 	}
 	if oneIn(8) {
 		r.Load.Padding = 1 << (8 + rng.IntN(6))
+	} else if r.Knobs.ValueRowBytes < knobs.Default().ValueRowBytes { // half of the strings are long
+		r.Load.Padding = 2 * r.Knobs.ValueRowBytes
 	}
 	if !oneIn(3) {
 		r.SyncHigh = time.Duration(1+rng.IntN(20)) * time.Millisecond

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -12,95 +13,143 @@ import (
 )
 
 // This file has clients that renew a login at some nodes while they end it at another, and checks that the
-// login stays ended (invariant: expiry is no write).
+// login stays ended (invariant: expiry is no write). Other logins are extended just before they expire, and
+// have to last (invariant: no lost writes).
 
-// loginKind is the commands on a login of one type. KEY stands for its key, and its value is "old". Its expiries
-// lie beyond any run.
+// loginKind is the commands on a login of one type. See [login.expand] for their placeholders. The expiries of
+// the renewals lie beyond any run.
 type loginKind struct {
 	create, read string
 	renewals     []string
-	endings      []loginEnding
+	endings      []loginChange
+	extension    loginChange
 }
 
-// loginEnding is a command that replaces or removes a login, and the reply which proves that it has seen the login.
-type loginEnding struct{ command, proof string }
+// loginChange is a command that changes a login, and the reply which proves that it has seen the login.
+type loginChange struct{ command, proof string }
 
 var loginKinds = []loginKind{
 	{
-		"SET KEY old EX 1000000", "GET KEY",
+		"SET KEY VALUE PX LIFE", "GET KEY",
 		[]string{"EXPIRE KEY 2000000", "EXPIRE KEY 500000", "GETEX KEY EX 3000000", "PERSIST KEY"},
-		[]loginEnding{{"DEL KEY", "(integer) 1"}, {"GETDEL KEY", "old"}, {"SET KEY new XX", "OK"}, {"SET KEY new XX PX 1", "OK"}},
+		[]loginChange{{"DEL KEY", "(integer) 1"}, {"GETDEL KEY", "VALUE"}, {"SET KEY new XX", "OK"}, {"SET KEY new XX PX 1", "OK"}},
+		loginChange{"EXPIRE KEY 2000000", "(integer) 1"},
 	},
 	{
-		"HSETEX KEY EX 1000000 FIELDS 2 f old g other", "HGET KEY f",
+		"HSETEX KEY PX LIFE FIELDS 2 f VALUE g other", "HGET KEY f",
 		[]string{"HEXPIRE KEY 2000000 FIELDS 1 f", "HGETEX KEY EX 500000 FIELDS 1 f", "HPERSIST KEY FIELDS 1 f", "EXPIRE KEY 2000000"},
-		[]loginEnding{
+		[]loginChange{
 			{"DEL KEY", "(integer) 1"}, {"HDEL KEY f", "(integer) 1"}, {"HSET KEY f new", "(integer) 0"},
 			{"HSETEX KEY FXX PX 1 FIELDS 1 f new", "(integer) 1"},
 		},
+		loginChange{"HGETEX KEY EX 2000000 FIELDS 1 f", "[VALUE]"},
 	},
 }
 
 // A round has loginsPerRound logins. Each is renewed renewalsPerLogin times, within an eighth of the round.
 const (
-	loginsPerRound   = 40
+	loginsPerRound   = 60
 	renewalsPerLogin = 4
 )
 
-// endedLogin is a login whose end was acknowledged.
-type endedLogin struct {
-	read, ending, node string
-	at                 time.Duration
+// login is one key.
+type login struct {
+	loginKind
+	key, value string
+	life       time.Duration
+
+	// The ending or extension that was acknowledged, if any:
+	change loginChange
+	node   string
+	at     time.Duration
 }
 
-// logins records the logins that have ended.
-type logins struct {
-	clock *History
+// newLogin returns a login that outlasts any run. Its value has so many further bytes.
+func newLogin(kind loginKind, key string, padding int) *login {
+	return &login{loginKind: kind, key: key, value: "old" + strings.Repeat(".", padding), life: farAhead}
+}
 
-	mu    sync.Mutex
-	ended []endedLogin
+// expand replaces KEY, VALUE and LIFE in a command or a reply.
+func (l *login) expand(text string) string {
+	return strings.NewReplacer("KEY", l.key, "VALUE", l.value, "LIFE", fmt.Sprint(l.life.Milliseconds())).Replace(text)
+}
+
+// logins are those of a run.
+type logins struct {
+	cluster *Cluster
+	clock   *History
+	host    *memnet.Host
+	all     []*login
+}
+
+func newLogins(c *Cluster, h *History) *logins {
+	return &logins{cluster: c, clock: h, host: c.Net.Host("logins", "127.0.7.1")}
 }
 
 // run begins logins for a round, which ends with ctx.
-func (l *logins) run(ctx context.Context, c *Cluster, seed uint64, length time.Duration) {
-	var all sync.WaitGroup
-	defer all.Wait()
-	host := c.Net.Host("logins", "127.0.7.1")
+func (ls *logins) run(ctx context.Context, seed uint64, length time.Duration) {
+	var clients sync.WaitGroup
+	defer clients.Wait()
+	pause := length / 8 / renewalsPerLogin
 	for i := range uint64(loginsPerRound) {
 		rng := rand.New(rand.NewPCG(seed, 3000+i))
-		all.Go(func() {
-			if sleep(ctx, memnet.Between(rng, 0, length)) {
-				l.live(ctx, c, host, rng, fmt.Sprintf("login%d.%d", seed, i), length/8/renewalsPerLogin)
+		l := newLogin(loginKinds[rng.IntN(len(loginKinds))], fmt.Sprint("login", len(ls.all)), 300*rng.IntN(2))
+		ls.all = append(ls.all, l)
+		clients.Go(func() {
+			switch {
+			case !sleep(ctx, memnet.Between(rng, 0, length-2*pause)):
+			case i%3 == 0:
+				ls.extend(ctx, rng, l, pause)
+			default:
+				ls.end(ctx, rng, l, pause)
 			}
 		})
 	}
 }
 
-// live creates a login, and renews it at random nodes. One of the renewals races with its end.
-func (l *logins) live(ctx context.Context, c *Cluster, host *memnet.Host, rng *rand.Rand, key string, pause time.Duration) {
-	kind := loginKinds[rng.IntN(len(loginKinds))]
-	anyNode := func() string { names := c.Names(); return names[rng.IntN(len(names))] }
-	send := func(node, command string) string {
-		client := NewClient(host, c.Node(node).Addr(), requestTimeout)
-		defer client.Close()
-		return FormatReply(client.Do(strings.Fields(strings.Replace(command, "KEY", key, 1))...))
-	}
-	if reply := send(anyNode(), kind.create); reply != "OK" && reply != "(integer) 1" {
-		return // it may take effect at any time
+// end creates a login, and renews it at random nodes. One of the renewals races with its end.
+func (ls *logins) end(ctx context.Context, rng *rand.Rand, l *login, pause time.Duration) {
+	if !ls.create(ls.anyNode(rng), l) {
+		return
 	}
 	var renewals sync.WaitGroup
 	defer renewals.Wait()
-	for i, last := 0, rng.IntN(renewalsPerLogin); i < renewalsPerLogin && sleep(ctx, pause); i++ {
-		node, renewal := anyNode(), kind.renewals[rng.IntN(len(kind.renewals))]
-		if renewals.Go(func() { send(node, renewal) }); i != last {
-			continue
-		}
-		if node, e := anyNode(), kind.endings[rng.IntN(len(kind.endings))]; send(node, e.command) == e.proof {
-			l.mu.Lock()
-			l.ended = append(l.ended, endedLogin{strings.Replace(kind.read, "KEY", key, 1), e.command, node, l.clock.Since()})
-			l.mu.Unlock()
+	for i, racing := 0, rng.IntN(renewalsPerLogin); i < renewalsPerLogin && sleep(ctx, pause); i++ {
+		node, renewal := ls.anyNode(rng), l.renewals[rng.IntN(len(l.renewals))]
+		if renewals.Go(func() { ls.send(node, l, renewal) }); i == racing {
+			ls.change(ls.anyNode(rng), l, l.endings[rng.IntN(len(l.endings))])
 		}
 	}
+}
+
+// extend creates a login, and extends it a moment before it expires.
+func (ls *logins) extend(ctx context.Context, rng *rand.Rand, l *login, pause time.Duration) {
+	if l.life = pause + memnet.Between(rng, 0, 50*time.Millisecond); ls.create(ls.anyNode(rng), l) && sleep(ctx, pause) {
+		ls.change(ls.anyNode(rng), l, l.extension)
+	}
+}
+
+// create reports whether the login certainly exists. Otherwise its write may take effect at any time.
+func (ls *logins) create(node string, l *login) bool {
+	reply := ls.send(node, l, l.create)
+	return reply == "OK" || reply == "(integer) 1"
+}
+
+func (ls *logins) change(node string, l *login, c loginChange) {
+	if ls.send(node, l, c.command) == l.expand(c.proof) {
+		l.change, l.node, l.at = c, node, ls.clock.Since()
+	}
+}
+
+func (ls *logins) anyNode(rng *rand.Rand) string {
+	names := ls.cluster.Names()
+	return names[rng.IntN(len(names))]
+}
+
+func (ls *logins) send(node string, l *login, command string) (reply string) {
+	client := NewClient(ls.host, ls.cluster.Node(node).Addr(), requestTimeout)
+	defer client.Close()
+	return FormatReply(client.Do(strings.Fields(l.expand(command))...))
 }
 
 // sleep reports whether some time has passed before ctx has ended.
@@ -113,19 +162,26 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// checkLogins returns the ended logins that a settled cluster shows again.
-func (r Run) checkLogins(c *Cluster, l *logins) (broken []string) {
-	if rules := r.rules(); !rules.Durable || r.W <= rules.Wiped || r.Older != 0 { // an older node rewrites the value (exception: mixed cluster)
+// checkLogins returns the changes to logins that a settled cluster does not show.
+func (r Run) checkLogins(ls *logins) (broken []string) {
+	if rules := r.rules(); !rules.Durable || r.W <= rules.Wiped {
 		return nil
 	}
-	client := NewClient(c.Net.Host("logins", "127.0.7.1"), c.Node(c.Names()[0]).Addr(), requestTimeout)
-	defer client.Close()
-	for _, e := range l.ended {
-		if r.Sites.Lost != "" && siteOf(e.node) == r.Sites.Lost {
-			continue // the end may not have left its site (exception: lost site)
+	for _, l := range ls.all {
+		want := []string{"(nil)", "new"}
+		switch {
+		case l.node == "":
+			continue
+		case r.Sites.Lost != "" && siteOf(l.node) == r.Sites.Lost:
+			continue // the change may not have left its site (exception: lost site)
+		case l.change == l.extension:
+			want = []string{l.value}
+		case r.Older != 0:
+			continue // a renewal rewrites the value (exception: mixed cluster)
 		}
-		if value, err := client.Do(strings.Fields(e.read)...); value == "old" || err != nil {
-			broken = append(broken, fmt.Sprintf("a renewal has undone %q of %v at %s: %s answers %s", e.ending, e.at, e.node, e.read, FormatReply(value, err)))
+		if got := ls.send(ls.cluster.Names()[0], l, l.read); !slices.Contains(want, got) {
+			broken = append(broken, fmt.Sprintf("a change to a login is undone: %q of %v at %s, on %d bytes; now it is %.40s",
+				l.expand(l.change.command), l.at, l.node, len(l.value), got))
 		}
 	}
 	return broken

@@ -2,9 +2,10 @@ package sim
 
 import (
 	"fmt"
-	"strings"
 	"testing"
 	"time"
+
+	"github.com/dynaring/dynaring/replica/knobs"
 )
 
 // One side of a partition ends logins in every way, and the other renews them in every way, earlier or later. Afterwards
@@ -23,17 +24,20 @@ func TestRenewalsUndoNothing(t *testing.T) {
 
 // renewalRace is a login with one ending and one renewal.
 type renewalRace struct {
-	loginKind
-	ending      loginEnding
+	*login
+	ending      loginChange
 	renewal     string
 	renewsFirst bool
 }
 
 func renewalRaces() (all []renewalRace) {
 	for _, kind := range loginKinds {
-		for _, ending := range append([]loginEnding{{"SET KEY new", "OK"}}, kind.endings...) {
+		for _, ending := range append([]loginChange{{"SET KEY new", "OK"}}, kind.endings...) {
 			for _, renewal := range kind.renewals {
-				all = append(all, renewalRace{kind, ending, renewal, true}, renewalRace{kind, ending, renewal, false})
+				for variant := range 4 { // short or long, renewed first or last
+					l := newLogin(kind, fmt.Sprint("login", len(all)), variant/2*knobs.Default().ValueRowBytes)
+					all = append(all, renewalRace{l, ending, renewal, variant%2 == 0})
+				}
 			}
 		}
 	}
@@ -42,35 +46,34 @@ func renewalRaces() (all []renewalRace) {
 
 func (s *siteRun) renewApart(ender, renewer string, cut func()) {
 	races := renewalRaces()
-	on := func(i int, command string) string { return strings.Replace(command, "KEY", fmt.Sprint("login", i), 1) }
 	renew := func(first bool) {
-		for i, r := range races {
+		for _, r := range races {
 			if r.renewsFirst == first {
-				s.each(renewer, 1, on(i, r.renewal))
-				s.want(renewer, on(i, r.read), "old")
+				s.each(renewer, 1, r.expand(r.renewal))
+				s.want(renewer, r.expand(r.read), "old")
 			}
 		}
 		time.Sleep(time.Second)
 	}
-	for i, r := range races {
-		s.each(ender, 1, on(i, r.create))
+	for _, r := range races {
+		s.each(ender, 1, r.expand(r.create))
 	}
 	succeed(s.t, s.AwaitSettled())
 	cut()
 	time.Sleep(detection)
 	renew(true)
 	var want []string
-	for i, r := range races {
-		s.want(ender, on(i, r.ending.command), r.ending.proof)
+	for _, r := range races {
+		s.want(ender, r.expand(r.ending.command), r.expand(r.ending.proof))
 		time.Sleep(10 * time.Millisecond) // some new values expire
-		want = append(want, s.do(ender, on(i, r.read)))
+		want = append(want, s.do(ender, r.expand(r.read)))
 	}
 	renew(false)
 	s.Net.Heal()
 	succeed(s.t, s.AwaitSettled())
 	for i, r := range races {
-		if got := s.do(renewer, on(i, r.read)); got != want[i] {
-			s.t.Errorf("%s beside %s (first: %v): %s answers %.20s, want %.20s", r.ending.command, r.renewal, r.renewsFirst, r.read, got, want[i])
+		if got := s.do(renewer, r.expand(r.read)); got != want[i] {
+			s.t.Errorf("%s beside %s (first: %v, %d bytes): %s answers %.20s, want %.20s", r.ending.command, r.renewal, r.renewsFirst, len(r.value), r.read, got, want[i])
 		}
 	}
 }

@@ -43,7 +43,7 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	h := NewHistory()
 	r.Load.Known = make(map[string]map[string][]version.Context)
 	res.Users = &UserHistory{clock: h, calm: r.Calm && r.Sites.Nodes == nil && r.Older == 0 && len(r.Chaos.Join) == 0 && !r.Chaos.Change}
-	logins := &logins{clock: h}
+	logins := newLogins(c, h)
 	var settled []time.Duration
 	for round := range r.Rounds {
 		steps, err := r.runWithFaults(c, h, res.Users, logins, round)
@@ -72,7 +72,7 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	}
 	r.Sites.excuseLost(h.Ops())
 	missed, err := r.checkDelivered(c, h)
-	missed = append(missed, r.checkLogins(c, logins)...)
+	missed = append(missed, r.checkLogins(logins)...)
 	if err == nil {
 		err = c.AwaitSettled()
 	}
@@ -201,7 +201,7 @@ func (r Run) runWithFaults(c *Cluster, h *History, users *UserHistory, logins *l
 	var clients sync.WaitGroup
 	defer clients.Wait()
 	clients.Go(func() { load.Run(ctx, c, h) })
-	clients.Go(func() { logins.run(ctx, c, r.Seed+uint64(round), r.Length) })
+	clients.Go(func() { logins.run(ctx, r.Seed+uint64(round), r.Length) })
 	if r.changesUsers() {
 		clients.Go(func() { users.run(ctx, c, r.Seed+uint64(round), r.Length) })
 	}
