@@ -39,14 +39,14 @@ func (c *checker) converged(disks Holdings, now int64) {
 		c.report(err.Error())
 		return
 	}
-	merged := disks.Merged()
+	merged, freeing := disks.Merged(), disks.beingFreed(now)
 	for _, key := range sortedKeys(merged) {
 		held := make(map[uint64]bool) // digests; 0: nothing
 		for _, node := range (ring.Scope{Sites: r.Sites()}).Owners(ring.Slot([]byte(key))) {
 			held[disks[node].Cells[key].Digest()] = true
 		}
 		collecting := len(held) == 2 && held[0] && dead(merged[key], now)
-		if len(held) > 1 && !collecting {
+		if len(held) > 1 && !collecting && !freeing[key] {
 			c.report(fmt.Sprintf("the owners of %s differ:\n    %s", key, strings.Join(disks.describe(r, key), "\n    ")))
 		}
 	}
@@ -57,6 +57,7 @@ func (c *checker) converged(disks Holdings, now int64) {
 	}
 	disks.each(func(node, owner, key string, cell *version.Cell) {
 		switch p := cmp.Or(r.SiteOf(node), r).Lookup(ring.Slot([]byte(key))); {
+		case owner != "" && freeing[key]:
 		case owner != "":
 			c.report(fmt.Sprintf("%s still has a hint of %s for %s: %s", node, key, owner, describeCell(cell)))
 		case p.Role(node) != ring.Owner && p.Role(node) != ring.Pending:
@@ -64,6 +65,20 @@ func (c *checker) converged(disks Holdings, now int64) {
 		}
 	})
 }
+
+// beingFreed returns the strings that have expired on every disk, and whose value some node has freed. The
+// nodes stop one after the other, and begin to free values as soon as the first is away.
+func (h Holdings) beingFreed(now int64) map[string]bool {
+	freed, alive := map[string]bool{}, map[string]bool{}
+	h.each(func(_, _, key string, cell *version.Cell) {
+		alive[key] = alive[key] || !dead(cell, now)
+		freed[key] = !alive[key] && (freed[key] || slices.ContainsFunc(cell.Versions, isFreed))
+	})
+	return freed
+}
+
+// isFreed reports whether [version.Cell.FreeValues] has reached this copy of a version.
+func isFreed(v version.Version) bool { return v.Renewed != 0 && v.Expiry == version.LongAgo }
 
 // describe prints what every node holds of a key.
 func (h Holdings) describe(r *ring.Ring, key string) (lines []string) {
@@ -134,7 +149,7 @@ func (c *checker) checkUniqueDots(key string, a, b *version.Cell) {
 	for i := range b.Versions {
 		v := &b.Versions[i]
 		w := findDot(a, v.Dot)
-		if w == nil {
+		if w == nil || isFreed(*v) || isFreed(*w) {
 			continue
 		}
 		bothThere := v.Value != nil && w.Value != nil

@@ -86,11 +86,14 @@ func isCollectedFrom(is, was *version.Cell, now int64) bool {
 }
 
 // unchanged returns a violation for each cell that has changed without a write. Dead parts of a
-// cell may have been collected, and expired fields removed.
+// cell may have been collected, expired values freed, and expired fields removed.
 func unchanged(before, after Cells, now int64) (broken []string) {
 	for _, key := range sortedKeys(before) {
 		was, is := before[key], after[key]
 		if is == nil && dead(was, now) || is != nil && isCollectedFrom(is, was, now) {
+			continue
+		}
+		if dead(was, now) && dead(is, now) && slices.ContainsFunc(is.Versions, isFreed) {
 			continue
 		}
 		if was.FieldExpiries().Fields > 0 && maps.Equal(visibleFields(was, now), visibleFields(is, now)) {

@@ -70,6 +70,7 @@ func (r Run) Do(log *Log) (res Result, err error) {
 		}
 		time.Sleep(15 * time.Second) // fields that expired during a move are removed now, and not during the audit
 	}
+	awaitFieldExpiries(h)
 	r.Sites.excuseLost(h.Ops())
 	missed, err := r.checkDelivered(c, h)
 	missed = append(missed, r.checkLogins(logins)...)
@@ -99,6 +100,16 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	res.Broken = append(res.Broken, r.undisturbed(res, c.Names())...)
 	res.Broken = append(res.Broken, res.Users.check()...)
 	return res, err
+}
+
+// awaitFieldExpiries waits until the workload's fields have expired. Their removals are writes, which must not
+// fall between the stops of two nodes for the audit.
+func awaitFieldExpiries(h *History) {
+	for _, o := range h.Ops() {
+		if o.expiresField() && o.TTL < farAhead {
+			time.Sleep(o.TTL + 2*time.Second - h.Since())
+		}
+	}
 }
 
 // writable checks the invariant of write availability. members are those in the end.
