@@ -41,10 +41,17 @@ func (g *Gate) CheckCompatible(m gossip.Meta) error {
 		peer.DescribeVersionMismatch(g.mesh.Self, g.speaks, m.Name, theirs))
 }
 
-// Upgraded reports whether all members speak a version. Members that have been down since this
-// node joined do not count, because their release is unknown here. If such a member is older,
-// it receives the data that it cannot hold once it is upgraded.
-func (g *Gate) Upgraded(version peer.Version) bool { return len(g.OlderMembers(version)) == 0 }
+// Upgraded reports whether all members speak a version. The release of a member that has been down since
+// this node joined is unknown here. Up to version 5 such a member does not count, because users choose
+// those features: if it is older, it receives the data that it cannot hold once it is upgraded. Later
+// versions change what everyday commands store, so it counts as older until the cluster requires them.
+func (g *Gate) Upgraded(version peer.Version) bool {
+	if version < peer.VersionRenewals {
+		return len(g.OlderMembers(version)) == 0
+	}
+	v := g.mesh.View()
+	return VersionsOf(v.Members[g.mesh.Self]).Oldest >= version || v.Ring != nil && v.Speaks(uint8(version))
+}
 
 // OlderMembers returns the names of the members that are known not to speak a version.
 func (g *Gate) OlderMembers(version peer.Version) (names []string) {

@@ -303,3 +303,30 @@ func TestEarlierReleasesRefuseTheFormat(t *testing.T) {
 		})
 	}
 }
+
+// TestAbsentMemberMayBeOlder: a node that has never met a member stores nothing that 0.10.0 cannot read.
+func TestAbsentMemberMayBeOlder(t *testing.T) {
+	t.Parallel()
+	previous, c := binaryOf(t, protocol5), newCluster(t, 4)
+	old, late := c.n(3), c.n(4)
+	old.program, c.nodes = previous, c.nodes[:3]
+	c.found()
+	old.terminate()
+	late.start()
+	eventually(t, "the new node has its slots", func() error {
+		members, err := late.members()
+		if m := members[late.name]; err != nil || m["slots"] == "0" || m["coming"] != "0" {
+			return fmt.Errorf("%v: %v", m, err)
+		}
+		return nil
+	})
+	for i := range 100 {
+		late.want(1, "INCR", fmt.Sprint(i))
+		late.want(1, "EXPIRE", fmt.Sprint(i), "9999")
+	}
+	old.start()
+	eventually(t, "the old node is back", func() error { return old.sees(4) })
+	for i := range 100 {
+		eventually(t, "the old node reads a key", func() error { _, err := old.try("GET", fmt.Sprint(i)); return err })
+	}
+}
