@@ -51,8 +51,8 @@ func LateWrites(ctx context.Context, store *replica.Replica, since, now int64, t
 // not written after since. Increments have no timestamp, so later increments of an older
 // counter are not found.
 func replayCommands(kc wire.KeyedCell, since, now int64) [][]string {
-	if !slices.ContainsFunc(kc.Cell.Versions, func(v version.Version) bool { return v.Written().Millis() > since }) {
-		return nil
+	if !slices.ContainsFunc(kc.Cell.Versions, func(v version.Version) bool { return v.Time.Millis() > since }) {
+		return replayRenewals(kc, since, now)
 	}
 	s, alive := kc.Cell.Winner(now)
 	if !alive {
@@ -71,10 +71,29 @@ func replayCommands(kc wire.KeyedCell, since, now int64) [][]string {
 		return commands
 	}
 	args := []string{"SET", string(kc.Key.Key), string(s.Value)}
-	if s.Version.Expiry > 0 {
-		args = append(args, "PXAT", strconv.FormatInt(s.Version.Expiry, 10))
+	if expiry := kc.Cell.ExpiryOf(s, now); expiry > 0 {
+		args = append(args, "PXAT", strconv.FormatInt(expiry, 10))
 	}
 	return [][]string{args}
+}
+
+// replayRenewals is replayCommands for a cell of which at most expiries have changed after since.
+func replayRenewals(kc wire.KeyedCell, since, now int64) (commands [][]string) {
+	at := slices.IndexFunc(kc.Cell.Versions, func(v version.Version) bool { return v.Renewed.Millis() > since && v.Expiry != version.LongAgo })
+	if at < 0 {
+		return nil
+	}
+	key, expiry := string(kc.Key.Key), kc.Cell.Versions[at].Expiry
+	if v, ok := kc.Cell.View(now); ok {
+		commands, expiry = replayFieldExpiries(key, v), v.Expiry()
+	}
+	switch {
+	case expiry > 0:
+		return append(commands, []string{"PEXPIREAT", key, strconv.FormatInt(expiry, 10)})
+	case kc.Cell.Versions[at].Kind() == version.String || kc.Cell.IsPersisted():
+		return append(commands, []string{"PERSIST", key})
+	}
+	return commands
 }
 
 // replayStream returns the commands that add a stream's entries, and create its consumer groups

@@ -22,3 +22,17 @@ func TestLateWritesKeepTheExpiriesOfFields(t *testing.T) {
 		t.Errorf("got %s, want %s", got, want)
 	}
 }
+
+// A hint may have nothing but the renewal of a long string.
+func TestLateRenewalsWriteNoValue(t *testing.T) {
+	t.Parallel()
+	mint := version.Mint{Actor: version.Actor{ID: 1}, Time: version.TimestampAt(1000), Now: 1000}
+	cell, _, _, _ := (*version.Cell)(nil).Put(mint, version.Write{Value: []byte("v")})
+	mint.Time = version.TimestampAt(3000)
+	whole, bare, _, _ := cell.Renew(mint, 9000, true)
+	for cell, want := range map[*version.Cell]string{whole: "[[PEXPIREAT k 9000]]", bare: "[[PEXPIREAT k 9000]]", whole.FreeValues(): "[]"} {
+		if got := fmt.Sprint(replayCommands(wire.KeyedCell{Key: wire.Key{Key: []byte("k")}, Cell: cell}, 2000, 4000)); got != want {
+			t.Errorf("got %s, want %s", got, want)
+		}
+	}
+}

@@ -217,7 +217,7 @@ func (f *scanner) readPage(ctx context.Context, s search, limit int, now time.Du
 // expiryOf returns the Unix ms at which all of the cell's versions have expired, 0 if one of
 // them never expires.
 func expiryOf(c *version.Cell) (at int64) {
-	if c.Collection != nil {
+	if c.Collection != nil || len(c.Contributions) > 0 && len(c.Versions) <= 1 {
 		if at = c.End(); at == version.Forever {
 			at = 0
 		}

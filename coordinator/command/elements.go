@@ -129,7 +129,11 @@ func (tx *Tx) RemoveElements(kind version.Kind, names [][]byte) (removed int) {
 		if _, again := done[string(name)]; again {
 			continue
 		}
-		if _, known := v.Get(name); known {
+		_, known := v.Get(name)
+		if known {
+			removed++
+		}
+		if known || kind == version.Hash && tx.cell.MayBeRenewedField(name) { // as in DeleteExpired
 			if done != nil {
 				done[string(name)] = 0
 			}
@@ -137,9 +141,10 @@ func (tx *Tx) RemoveElements(kind version.Kind, names [][]byte) (removed int) {
 		}
 	}
 	if len(e.Changes) > 0 {
+		tx.NoEvent = tx.NoEvent || removed == 0
 		tx.Edit(e)
 	}
-	return len(e.Changes)
+	return removed
 }
 
 // Limits for replies that can repeat an element, and so be larger than the key.

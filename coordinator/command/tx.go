@@ -103,7 +103,7 @@ func (tx *Tx) Expiry() int64 {
 	case k != version.String:
 		return tx.View().Expiry()
 	}
-	return ExpiryOf(tx.winner, tx.Now)
+	return tx.cell.ExpiryOf(tx.winner, tx.Now)
 }
 
 // Expire sets the key's expiry in Unix ms; 0 removes it.
@@ -163,6 +163,15 @@ func (tx *Tx) Replace(value []byte) { tx.Put(value, tx.Expiry()) }
 // Delete deletes the key.
 func (tx *Tx) Delete() { tx.Apply(replica.Change{Kind: replica.Delete}) }
 
+// DeleteExpired is Delete for a key that does not exist. If the key has only expired, a renewal that is
+// unknown here would otherwise bring it back.
+func (tx *Tx) DeleteExpired() {
+	if tx.cell.MayBeRenewed() && !hasFieldsToRemove(tx.cell, tx.Now) { // their expiry has yet to be published
+		tx.NoEvent = true
+		tx.Delete()
+	}
+}
+
 // Incr adds to the key's counter, and returns the sum. Concurrent increments all count.
 func (tx *Tx) Incr(by int64) int64 {
 	if tx.cell != nil && tx.cell.Collection != nil {
@@ -190,15 +199,6 @@ func (tx *Tx) Apply(c replica.Change) {
 	} else if tx.txn != nil && c.Kind != replica.Incr && c.Kind != replica.Merge && c.Kind != replica.Renew {
 		tx.txn.time = tx.access.Written().Written()
 	}
-}
-
-// ExpiryOf returns the expiry of a sibling in Unix ms; 0: never. Increments that have outlived
-// their version do not expire.
-func ExpiryOf(s version.Sibling, now int64) int64 {
-	if s.Version.Dead(now) {
-		return 0
-	}
-	return s.Version.Expiry
 }
 
 // Winner returns the sibling that plain reads see: the newest (last writer wins). If that is a

@@ -86,6 +86,7 @@ func (e *expiryIndex) record(k *wire.Key, at, now int64) {
 	known, ok := e.byKey[string(e.name)]
 	switch {
 	case !e.enabled || ok && known == at:
+	case at == 0 && ok && known <= now: // it was deleted after it had expired
 	case at < now-maxExpiryAge.Milliseconds() || at >= e.horizon: // which includes at == 0
 		delete(e.byKey, string(e.name))
 	default:

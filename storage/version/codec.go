@@ -22,7 +22,8 @@ import (
 //	         pairs n, n × (actor, base, ranges n, n × (gap, length), time 8)
 //	         seen n, n × (actor, count, i sum)
 //	base     0, or 1 + actor, counter; where the sum began above 0: the same,
-//	         its first number higher by actors + 1, and from
+//	         its first number higher by actors + 1, and from; after a renewal: the same,
+//	         its first number higher by twice as much, and expiry, renewed 8
 //	values   for each version: 0 where there is none, or 1 + length, bytes
 //
 // "actor" is an index into actors. A range's gap is its Lo less the end before
@@ -269,6 +270,9 @@ func (e *encoder) base(t Contribution) {
 	if !t.Base.IsZero() {
 		at = uint64(e.index(t.Base.Actor)) + 1
 	}
+	if t.Renewed != 0 {
+		at += 2 * uint64(len(e.actors)+1)
+	}
 	if t.From > 0 {
 		e.uint(at + uint64(len(e.actors)) + 1)
 	} else {
@@ -279,5 +283,9 @@ func (e *encoder) base(t Contribution) {
 	}
 	if t.From > 0 {
 		e.uint(t.From)
+	}
+	if t.Renewed != 0 {
+		e.uint(uint64(t.Expiry))
+		e.time(t.Renewed)
 	}
 }

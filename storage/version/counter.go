@@ -30,6 +30,10 @@ type Contribution struct {
 	// collected with their cell (invariant: unique dots). A writer that has seen no more than
 	// From has seen nothing of Sum. 0: Sum began with the first increment.
 	From uint64
+	// Expiry and Renewed are those of the counter's last renewal, if any. They count only for increments
+	// that outlive their version, as after a concurrent DEL.
+	Expiry  int64
+	Renewed Timestamp
 }
 
 // unseenIncrements returns the sum of the increments that v's writer had not seen, and whether
@@ -39,7 +43,7 @@ type Contribution struct {
 func (c *Cell) unseenIncrements(v *Version, now int64) (sum int64, any bool) {
 	for i := range c.Contributions {
 		t := &c.Contributions[i]
-		seen, gone := findSeen(v.Seen, t.Actor), v.expiredWith(t, now)
+		seen, gone := findSeen(v.Seen, t.Actor), v.expiredWith(t, now) || t.Expiry != 0 && now >= t.Expiry && v.Dead(now)
 		for j := range c.Versions {
 			if w := &c.Versions[j]; len(c.Versions) > 1 && w.Dead(now) {
 				gone = gone || w.expiredWith(t, now)
@@ -127,12 +131,8 @@ func (c *Cell) Increment(m Mint, by int64) (next, delta *Cell, number int64, err
 	}
 	var made *Cell
 	was := c
-	if !ok || c.hasDeadSibling(m.Now) {
-		w := Write{Value: s.Value}
-		if !s.Version.Dead(m.Now) {
-			w.Expiry = s.Version.Expiry
-		}
-		next, d, _, err := c.Put(m, w)
+	if !ok || c.hasDeadSibling(m.Now) || s.Version.Dead(m.Now) && c.hasRenewedIncrements() {
+		next, d, _, err := c.Put(m, Write{Value: s.Value, Expiry: c.ExpiryOf(s, m.Now)})
 		if err != nil {
 			return nil, nil, 0, err
 		}
@@ -142,6 +142,9 @@ func (c *Cell) Increment(m Mint, by int64) (next, delta *Cell, number int64, err
 		return nil, nil, 0, ErrOverflow
 	}
 	own := c.nextContribution(m, by, s.Version.Dot, was)
+	if own.Expiry, own.Renewed = 0, s.Version.Renewed; own.Renewed != 0 && !s.Version.Dead(m.Now) {
+		own.Expiry = s.Version.Expiry
+	}
 	if made != nil {
 		delta = made.withContributions([]Contribution{own})
 	} else {
@@ -191,11 +194,11 @@ func (c *Cell) hasDeadSibling(now int64) bool {
 }
 
 // wasReset reports whether the writer of a version that is dead now had seen all of a
-// contribution. That excludes increments on a version that has expired since: another node may
-// have extended that version's expiry.
+// contribution, or whether it has expired with a renewed version. If the version has no renewal, a node of
+// an older release may have extended the expiry with a version of its own, which outlasts this one.
 func (c *Cell) wasReset(t *Contribution, now int64) bool {
 	return c != nil && slices.ContainsFunc(c.Versions, func(v Version) bool {
-		return v.Dead(now) && findSeen(v.Seen, t.Actor).Count >= t.Count
+		return v.Dead(now) && findSeen(v.Seen, t.Actor).Count >= t.Count || v.Renewed != 0 && v.expiredWith(t, now)
 	})
 }
 
@@ -246,10 +249,11 @@ func mergeContributions(a, b []Contribution) []Contribution {
 	})
 }
 
-// compareContributions orders two contributions of one actor: by count, and then by the other
-// fields, which differ only after corruption.
+// compareContributions orders two contributions of one actor: by count, by renewal, and then by the
+// other fields, which differ only after corruption.
 func compareContributions(a, b Contribution) int {
-	return cmp.Or(cmp.Compare(a.Count, b.Count), cmp.Compare(a.Sum, b.Sum), a.Base.Compare(b.Base), cmp.Compare(a.From, b.From))
+	return cmp.Or(cmp.Compare(a.Count, b.Count), cmp.Compare(a.Renewed, b.Renewed), cmp.Compare(a.Expiry, b.Expiry),
+		cmp.Compare(a.Sum, b.Sum), a.Base.Compare(b.Base), cmp.Compare(a.From, b.From))
 }
 
 // IncrementCount returns the highest count of a's increments that the cell records.

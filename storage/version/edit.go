@@ -166,7 +166,7 @@ func (c *Cell) keepsInvisible(e *Edit, now int64) bool {
 	}
 	// Fields that only a replacement would remove must not stay.
 	return !slices.ContainsFunc(c.kinds, func(k kindCount) bool {
-		return k.fields > 0 && (k.kind != e.Kind || k.kind != c.Kind() || k.fields > k.visible)
+		return k.fields > 0 && (k.kind != e.Kind || k.kind != c.Kind())
 	})
 }
 

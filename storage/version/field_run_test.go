@@ -124,6 +124,7 @@ func sweepAll(t *testing.T, c *Cell, now int64) *Cell {
 }
 
 // However a counter is removed, its own actor leaves nothing, and another one only what a sweep takes.
+// A string keeps that until it is quiet: it gets no further fields.
 func TestRemovedRunsLeaveNothing(t *testing.T) {
 	t.Parallel()
 	counted := editedBy(t, nil, 0, 1, Edit{Changes: []FieldChange{adds("n", 1), adds("m", 1)}, Upgraded: true})
@@ -143,7 +144,7 @@ func TestRemovedRunsLeaveNothing(t *testing.T) {
 			if left := c.field(n); (left != nil) != (remover == 1) {
 				t.Errorf("%s by actor %d leaves %+v", how, remover, left)
 			}
-			if swept := sweepAll(t, c, 3); swept.field(n) != nil || swept.End() != c.End() || swept.Kind() != c.Kind() {
+			if swept := sweepAll(t, c, 3); swept.field(n) != nil && how != "SET" || len(swept.Siblings(3)) != len(c.Siblings(3)) || swept.End() != c.End() || swept.Kind() != c.Kind() {
 				t.Errorf("%s by actor %d is swept to %+v", how, remover, swept)
 			}
 		}

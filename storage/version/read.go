@@ -52,6 +52,14 @@ func (c *Cell) End() int64 {
 	return end
 }
 
+// ExpiryOf returns the expiry of one of a string's siblings at the Unix time now, in ms; 0: never.
+func (c *Cell) ExpiryOf(s Sibling, now int64) int64 {
+	if !s.Version.Dead(now) {
+		return s.Version.Expiry
+	}
+	return c.End() % Forever // of increments that have outlived their version
+}
+
 // KeyEnd is End if the expiries of a hash's fields are ignored: when the key itself expires.
 func (c *Cell) KeyEnd() int64 {
 	if c.Kind() == Hash {
@@ -60,11 +68,16 @@ func (c *Cell) KeyEnd() int64 {
 	return c.End()
 }
 
-// nextEnd returns when the next version expires after a time: Forever if none does.
+// nextEnd returns when the next version or contribution expires after a time: Forever if none does.
 func (c *Cell) nextEnd(after int64) int64 {
 	next := int64(Forever)
 	for i := range c.Versions {
 		if e := c.Versions[i].Expiry; e > after {
+			next = min(next, e)
+		}
+	}
+	for i := range c.Contributions {
+		if e := c.Contributions[i].Expiry; e > after {
 			next = min(next, e)
 		}
 	}

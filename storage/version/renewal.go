@@ -60,13 +60,18 @@ func (c *Cell) Renew(m Mint, expiry int64, bare bool) (next, delta *Cell, dot Do
 			renewals = append(renewals, v.bareRenewal())
 		}
 	}
-	delta = NewCell(renewals, nil)
+	contributions := slices.Clone(c.Contributions)
+	for i := range contributions {
+		t := &contributions[i]
+		t.Expiry, t.Renewed = expiry, max(m.Time, t.Renewed+1)
+	}
+	delta = NewCell(renewals, contributions)
 	next = Merge(c, delta)
 	winner, _ := c.Winner(m.Now)
 	switch {
-	case winner.Version.Dead(m.Now) || next.End() != cmp.Or(expiry, Forever):
-		// Increments have outlived their version, and need one that can expire. It takes the old
-		// timestamp, so that concurrent writes win against it.
+	case winner.Version.Dead(m.Now) || c.HasFields():
+		// Increments have outlived their version, or the string hides a collection that would outlive it.
+		// The new version takes the old timestamp, so that concurrent writes win against it.
 		m.Time = cmp.Or(winner.Version.Time, m.Time)
 		return c.Put(m, Write{Value: winner.Value, Expiry: expiry})
 	case !bare && !next.IsLarge():
@@ -107,6 +112,28 @@ func (c *Cell) HasRenewalsOf(other *Cell) bool {
 		}
 		return w.Renewed != 0 && (c == nil || !slices.ContainsFunc(c.Versions, hasIt))
 	})
+}
+
+// LacksValue reports whether the version is a copy without its value, as opposed to a delete.
+func (v *Version) LacksValue() bool { return v.Flags&(bareRenewal|freed) != 0 }
+
+// MayBeRenewed reports whether a key that is absent now has only expired. Another replica may then have
+// extended its expiry.
+func (c *Cell) MayBeRenewed() bool {
+	return c.End() > 0 || c != nil && (c.IsCollection() && c.dead > 0 && c.Kind() == Hash || c.newest().Flags&freed != 0)
+}
+
+// MayBeRenewedField is MayBeRenewed for a field of a hash.
+func (c *Cell) MayBeRenewedField(name []byte) bool {
+	if !c.IsCollection() || c.dead == 0 {
+		return false
+	}
+	f := c.field(new(newField(Hash, name)))
+	return f != nil && !f.Alive() && f.hasRenewals()
+}
+
+func (c *Cell) hasRenewedIncrements() bool {
+	return slices.ContainsFunc(c.Contributions, func(t Contribution) bool { return t.Renewed != 0 })
 }
 
 // hasRenewedString reports whether a string in the cell has a renewal.

@@ -192,3 +192,47 @@ func TestRenewalsOfFields(t *testing.T) {
 		w.checkMergeLaws()
 	})
 }
+
+// limit is INCR and PEXPIRE 100 by an actor.
+func limit(c *Cell, actor int, now int64) *Cell {
+	c, _, _, _ = c.Increment(mintAt(actor, now), 1)
+	c, _, _, _ = c.Renew(mintAt(actor, now), now+100, false)
+	return c
+}
+
+func TestExpiredWindowsDoNotCountAgain(t *testing.T) {
+	t.Parallel()
+	var c *Cell
+	for window := range int64(50) {
+		c = limit(limit(c, 0, 1+1000*window), 0, 2+1000*window)
+	}
+	if s, _ := Merge(c, limit(nil, 1, 49_003)).Winner(49_004); string(s.Value) != "3" {
+		t.Errorf("the last window has had 3 requests, and counts %s", s.Value)
+	}
+}
+
+func TestIncrementsThatSurviveDeleteKeepTheirExpiry(t *testing.T) {
+	t.Parallel()
+	c := limit(nil, 0, 1)
+	deleted, _, _, _ := c.Put(mintAt(1, 2), Write{Tombstone: true})
+	c, err := DecodeCell(Merge(limit(c, 0, 3), deleted).Bytes())
+	if s, _ := c.Winner(4); err != nil || string(s.Value) != "1" || c.ExpiryOf(s, 4) != 103 || !c.HasDead(103) {
+		t.Fatalf("%v: the counter is %q until %d", err, s.Value, c.End())
+	}
+	if c, _, n, _ := c.Increment(mintAt(1, 5), 1); n != 2 || c.End() != 103 {
+		t.Errorf("after another increment, it is %d until %d", n, c.End())
+	}
+}
+
+func TestRenewalSurvivesRefillBesideHiddenFields(t *testing.T) {
+	t.Parallel()
+	field := func(name string, expiry int64) []FieldChange {
+		return []FieldChange{{Name: []byte(name), Value: []byte("x"), Expiry: expiry}}
+	}
+	c := editedBy(t, nil, 0, 1, Edit{Changes: field("hidden", 0), Expires: true, Expiry: 5})
+	c = editedBy(t, c, 0, 10, Edit{Changes: field("f", 100)})
+	persisted := editedBy(t, c, 0, 11, Edit{Changes: []FieldChange{{Name: []byte("f"), KeepValue: true}}, Upgraded: true})
+	if valueAt(Merge(persisted, editedBy(t, c, 1, 200, Edit{Changes: field("g", 0)})), "f", 201) != "x" {
+		t.Error("the persistent field is gone")
+	}
+}

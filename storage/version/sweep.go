@@ -45,7 +45,7 @@ func (s *Stable) Frees(f *Field) bool {
 // must change nothing that a client can see: it takes the timestamp of the key's newest version,
 // replaces no version of another kind, and leaves no tombstone if it removes the last field.
 func (c *Cell) freeFields(m Mint, e *Edit) (next, delta *Cell, dot Dot, err error) {
-	if !c.IsCollection() {
+	if !c.IsCollection() || e.Sweep != nil && c.Kind() == String && c.End() > m.Now { // a string would get a sibling
 		return c, nil, Dot{}, nil
 	}
 	if dot, err = m.next(c.Highest(m.Actor)); err != nil {

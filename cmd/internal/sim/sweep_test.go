@@ -34,21 +34,24 @@ func TestSweepOfBusyKey(t *testing.T) {
 	})
 }
 
-// While a site is cut off, the other frees what has expired. What the first has renewed meanwhile returns whole.
+// While a site is cut off, the other frees what has expired. What the first has renewed meanwhile returns whole,
+// unless it was deleted.
 func TestRenewalsOutlastFreedValues(t *testing.T) {
 	inTwoSites(t, nil, func(s *siteRun) {
 		value := strings.Repeat("v", 20_000)
 		s.each("eu1", 20, "SET page# "+value+" EX 10")
-		s.each("eu1", 2, "HSETEX hash EX 10 FIELDS 1 f# v")
+		s.each("eu1", 3, "HSETEX hash EX 10 FIELDS 1 f# v")
 		s.each("eu1", 100, "SADD set #"+agingElement(0))
 		s.want("eu1", "EXPIRE set 10", "(integer) 1")
 		time.Sleep(2 * time.Second)
 		s.cut("us")
-		for _, renewal := range []string{"PERSIST page0", "HPERSIST hash FIELDS 1 f0", "PERSIST set"} {
+		for _, renewal := range []string{"PERSIST page0", "PERSIST page2", "HPERSIST hash FIELDS 2 f0 f2", "PERSIST set"} {
 			s.do("us1", renewal)
 		}
 		time.Sleep(30 * time.Second)
 		s.want("eu1", "EXISTS page0 hash set", "(integer) 0")
+		s.want("eu1", "DEL page2", "(integer) 0")
+		s.want("eu1", "HDEL hash f2", "(integer) 0")
 		s.want("eu1", "HSET hash new v", "(integer) 1")
 		s.want("eu1", "SADD set new", "(integer) 1")
 		for _, node := range s.nodesOf("eu") {
@@ -61,7 +64,7 @@ func TestRenewalsOutlastFreedValues(t *testing.T) {
 			s.await(node, "STRLEN page0", fmt.Sprint("(integer) ", len(value)))
 			s.await(node, "HLEN hash", "(integer) 2")
 			s.await(node, "SCARD set", "(integer) 101")
-			s.want(node, "EXISTS page1", "(integer) 0")
+			s.await(node, "EXISTS page1 page2", "(integer) 0")
 		}
 	})
 }

@@ -106,7 +106,7 @@ func (g *merger) writeCell(key rdbfile.Key, cell *version.Cell) error {
 	if !ok || winner.Version.Kind() != version.String {
 		return nil
 	}
-	key.Expiry = command.ExpiryOf(winner, g.now)
+	key.Expiry = cell.ExpiryOf(winner, g.now)
 	if len(cell.Versions) > 1 {
 		key.Siblings = losingSiblings(cell, winner, g.now)
 	}
@@ -119,7 +119,7 @@ func losingSiblings(cell *version.Cell, winner version.Sibling, now int64) (othe
 	slices.SortStableFunc(all, func(a, b version.Sibling) int { return cmp.Compare(a.Version.Time, b.Version.Time) })
 	for _, s := range all {
 		if s.Version.Dot != winner.Version.Dot && s.Version.Kind() == version.String {
-			others = append(others, rdbfile.Sibling{Value: s.Value, Expiry: command.ExpiryOf(s, now)})
+			others = append(others, rdbfile.Sibling{Value: s.Value, Expiry: cell.ExpiryOf(s, now)})
 		}
 	}
 	return others

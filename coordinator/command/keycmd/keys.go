@@ -242,6 +242,8 @@ func del(tx *command.Tx, _ *command.Call) command.Reply {
 	ok := tx.Exists()
 	if ok {
 		tx.Delete()
+	} else {
+		tx.DeleteExpired()
 	}
 	return command.Bool(ok)
 }

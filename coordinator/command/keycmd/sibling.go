@@ -97,7 +97,7 @@ func dget(tx *command.Tx, c *command.Call) command.Reply {
 	var values []command.Reply
 	for _, s := range tx.Cell().Siblings(tx.Now) {
 		if s.Version.Kind() == version.String { // skip collections, which the newest string hides
-			values = append(values, siblingReply(c, command.Bulk(s.Value), s.Version, command.ExpiryOf(s, tx.Now)))
+			values = append(values, siblingReply(c, command.Bulk(s.Value), s.Version, tx.Cell().ExpiryOf(s, tx.Now)))
 		}
 	}
 	seen := c.Env.Seen(c.Key, tx.Cell())

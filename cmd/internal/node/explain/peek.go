@@ -144,7 +144,8 @@ func (e *Explainer) describeVersions(c comparison, now int64) []any {
 		}
 		kind := v.Kind().String()
 		switch {
-		case v.Flags&version.Tombstone != 0:
+		case v.LacksValue() && v.Expiry != version.LongAgo: // a string of which only the expiry has arrived
+		case v.Flags == version.Tombstone:
 			kind = "deleted"
 		case v.Dead(now):
 			kind = "expired"
