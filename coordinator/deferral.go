@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/replica/budget"
 )
 
 // This file bounds the memory that a batch takes. The sizes of values are unknown until they are
@@ -101,20 +102,31 @@ func (p *Pipeline) replyBytes() (n int) {
 const replySlack = 8
 
 // writeSlots runs a transaction's writes, about most at a time. A transaction cannot resume,
-// so the deferred slots are written as soon as the others have freed their memory.
-func (p *Pipeline) writeSlots(ctx context.Context, ops []quorum.Write, most int) {
-	for len(ops) > 0 {
+// so the deferred slots are written as soon as the others have freed their memory. Their replies stay:
+// held is the size of those so far, and the result includes those of ops. Once the replies take
+// too much memory, the remaining slots are refused.
+func (p *Pipeline) writeSlots(ctx context.Context, ops []quorum.Write, most, held int) int {
+	for len(ops) > 0 && p.Env.RequestMemory.Allows(budget.PerCarriedByte*held) {
 		n, deferred := p.writeBatch(ctx, ops, most)
+		for i := range n {
+			held += ops[i].Update.Operation.(*command.Call).ReplySize()
+		}
 		again := make([]quorum.Write, len(deferred))
 		for k, i := range deferred {
 			again[k] = ops[i]
 		}
-		p.writeSlots(ctx, again, max(minResumed, n-len(deferred)))
+		held = p.writeSlots(ctx, again, max(minResumed, n-len(deferred)), held)
 		for k, i := range deferred {
 			ops[i].Err = again[k].Err
 		}
 		ops = ops[n:]
 	}
+	for i := range ops {
+		if ops[i].Err = budget.ErrExceeded; p.request.Lock != nil {
+			p.request.Lock.Fail(ops[i].Err)
+		}
+	}
+	return held
 }
 
 // answerRead runs a call on the cell that was read for it.

@@ -58,7 +58,7 @@ func (s *Pops) run(ctx context.Context, p *Pipeline, cmd *command.Command, a *co
 	if leader, _ := p.Cluster.Route(a.Key.Slot, command.RMW); leader != "" {
 		own := &pop{cmd: cmd, req: a.Request, ticket: t, err: errPopAlone} // it stays so if another client's popAll panics
 		s.batcher.Do(popKey{a.Key, p.Proto, p.R, p.W, p.By}, own, 1, func(all []*pop) { popAll(ctx, p, all) })
-		if own.err != errPopAlone && own.err != txn.ErrTooLarge {
+		if own.err != errPopAlone && own.err != txn.ErrTooLarge && own.err != command.ErrRequestMemory {
 			return own.reply, own.err
 		}
 	}

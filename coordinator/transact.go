@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/replica/budget"
 )
 
 // This file connects a Pipeline to the transaction engine, package txn.
@@ -77,15 +78,17 @@ func (e *executor) RunAsLeader(ctx context.Context, calls []*command.Call) {
 		}
 		op := &writes[i]
 		p.setWrite(op, c)
-		op.Update.MayDefer = !sameSlot && !c.StoresCommitted
+		op.Update.MayDefer, op.Update.InTxn = !sameSlot && !c.StoresCommitted, !c.StoresCommitted
 		op.InTxn, op.Update.Frees = true, !grows // a full disk refuses all calls, or none
 		if c.Class == command.Reading {
 			op.R, op.W, op.ReadFirst = cmp.Or(c.Quorum, p.R), p.W, !c.Local
 		}
 	}
-	p.writeSlots(ctx, writes, MaxCalls)
+	p.writeSlots(ctx, writes, MaxCalls, 0)
 	for i, c := range calls {
-		c.Err = writes[i].Err
+		if c.Err = writes[i].Err; c.Err == budget.ErrExceeded {
+			c.Reply, c.Err = command.Reply{}, command.ErrRequestMemory
+		}
 		p.countLookup(c)
 	}
 	clear(writes)

@@ -63,6 +63,7 @@
 //	pin                        the keys whose tombstones must stay, as an old copy may exist
 //	damage, disktime, panics   corrupt rows, disk latency, containment of panics
 //	knobs                      the thresholds and fast paths that the simulation varies
+//	budget                     the memory that one request may take; cost.go counts it
 //
 // # Hints
 //

@@ -52,6 +52,7 @@ type group struct {
 	staged          []*staged // offered by the current task
 	adopted         []*staged // staged collections whose heads are pending
 	tx              CellTx    // of the current operation
+	cost            cost
 
 	// isTxn marks a transaction's private group (prepare.go). Such a group is never stored, and
 	// never changes the cache.
@@ -98,6 +99,7 @@ func (g *group) reset() {
 	clear(g.floors)
 	g.retired, g.orphans = g.retired[:0], g.orphans[:0]
 	g.arena.Reset()
+	g.cost = cost{}
 	g.loader, g.loaderRows, g.bookmarks = collection.Loader{}, groupRows{}, collection.Bookmarks{}
 	clear(g.logEntries)
 	g.logEntries = g.logEntries[:0]
@@ -141,6 +143,7 @@ func (g *group) loadRow(key cache.Key, slot uint16, need extent) (*pending, erro
 			return nil, err
 		}
 	}
+	g.cost.loaded += heldCost(row.Cell)
 	return g.addPending(at, pending{key: key, slot: slot, stored: row.Cell, cell: row.Cell, highWater: row.HighWater, fillCache: !ok && !lost, lost: lost}), nil
 }
 

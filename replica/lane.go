@@ -1,9 +1,11 @@
 package replica
 
 import (
+	"cmp"
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
@@ -90,7 +92,9 @@ func (l *lane) process(works []work) {
 			continue
 		}
 		if w.update != nil {
-			if err := l.r.panics.Catch(func() { l.runUpdates(w) }); err != nil {
+			var refusal error
+			panicked := l.r.panics.Catch(func() { refusal = l.runUpdates(w) })
+			if err := cmp.Or(panicked, refusal); err != nil {
 				l.rollBack(works[:i+1], err)
 				i = -1 // run the remaining work again
 			}
@@ -116,7 +120,9 @@ func (l *lane) process(works []work) {
 
 // runUpdates runs a batch's operations on this lane. The batch holds the cells that it loads or makes until
 // they are replicated. So beyond the bytes that it carries it has a budget, of which each lane gets its share.
-func (l *lane) runUpdates(w *work) {
+//
+// A transaction cannot be deferred midway. If it takes too much memory, the group has to be rolled back.
+func (l *lane) runUpdates(w *work) error {
 	g := &l.group
 	left, deferring := 2*l.r.Knobs.ReadBudget/max(len(w.update.Ops), 1)*w.ops, false
 	for n := range w.ops {
@@ -125,8 +131,16 @@ func (l *lane) runUpdates(w *work) {
 			u.Next, u.Delta, u.Err = nil, nil, ErrDeferred
 			continue
 		}
+		if n == 0 || u.Key.Slot != w.update.Ops[w.at(n-1)].Key.Slot {
+			g.cost = cost{}
+		}
 		if g.runUpdate(u); g.diskFull != nil && u.Err == g.diskFull {
 			l.counts.refused.Add(1)
+		}
+		if u.InTxn {
+			if g.countResult(u); !l.r.RequestMemory.Allows(g.cost.total()) {
+				return budget.ErrExceeded
+			}
 		}
 		left -= max(g.tx.cell.Footprint(), u.Next.Footprint()) - u.Bytes
 		if t := w.update.Unconfirmed; t != nil && u.Delta != nil {
@@ -134,6 +148,7 @@ func (l *lane) runUpdates(w *work) {
 		}
 	}
 	l.counts.updates.Add(uint64(w.ops))
+	return nil
 }
 
 // commit stores the group, makes it visible to readers, and answers the callers: at once if
@@ -187,7 +202,7 @@ func (l *lane) refuse(works []work, err error) {
 	l.recycle(works)
 }
 
-// rollBack discards the lane's group after an update has panicked, as the update may have left
+// rollBack discards the lane's group after an update has panicked or run out of memory, which leaves
 // the group half changed. works are those that have run in the group, the culprit last. The
 // culprit is refused whole, so that no part of its transaction is stored. The work of other
 // clients stays in works, to run again; background tasks fail, and are retried by their owners.
@@ -200,7 +215,7 @@ func (l *lane) rollBack(works []work, cause error) {
 		w := &works[i]
 		isCulprit := i == len(works)-1
 		if isCulprit && w.update.Shared {
-			cause = ErrNotShared // only the client that causes the panic is to fail
+			cause = ErrNotShared // only the client that is the cause is to fail
 		}
 		if w.err = nil; isCulprit || !w.repeatable() {
 			l.counts.refused.Add(uint64(w.ops))

@@ -62,6 +62,7 @@ func (g *group) loadValue(p *pending) error {
 	stored, err := g.readRow(p.key, withValue)
 	if err == nil {
 		p.cell = version.Merge(stored.Cell, p.cell)
+		g.cost.loaded += heldCost(p.cell)
 	}
 	return err
 }

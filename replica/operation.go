@@ -77,6 +77,9 @@ func (tx *CellTx) Change(c Change) error {
 	if err != nil || u.Delta == nil {
 		return err
 	}
+	if err := g.countWrite(p, u, next); err != nil {
+		return err
+	}
 	g.raiseMark(p, u.Delta)
 	u.Next, u.Base, g.updated = next, g.baseOf(p), true
 	if !collection.NeedsFieldRows(next, g.r.Knobs.SplitBytes) {
@@ -111,6 +114,9 @@ func (tx *CellTx) loadCell() error {
 	}
 	tx.from = p.cell
 	if tx.cell = p.cell; tx.cell.IsLarge() {
+		if err := g.checkLoad(u, tx.cell); err != nil {
+			return err
+		}
 		tx.cell, err = g.loadLarge(u.row, u.Key.Slot, tx.cell, func(l *collection.Loader) (*version.Cell, error) { return l.Load(u.Projection) })
 	}
 	return err

@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"slices"
 
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -119,6 +120,7 @@ func (t *workspace) loadKeys(w *work) (bulk bool, err error) {
 		if k == nil {
 			k = &txnKey{row: cache.Key{Row: bytes.Clone(u.row.Row), Hash: u.row.Hash}, firstRead: g.r.clock.Now(), now: g.now}
 			t.keys[string(k.row.Row)] = k
+			g.cost.loaded += budget.PerEntry + budget.PerCarriedByte*len(k.row.Row)
 		}
 		u.row = k.row // the group outlives the batch's memory
 		if ok, err := t.readsExcerpt(k, u); err != nil {
@@ -128,13 +130,14 @@ func (t *workspace) loadKeys(w *work) (bulk bool, err error) {
 			continue
 		}
 		p, err := t.loadKey(k, u.Key.Slot)
-		if err != nil {
+		if err = cmp.Or(err, g.chargeStep(w.update)); err != nil {
 			return false, err
 		}
 		bulk = bulk || u.Bytes >= BulkBytes || (u.Projection.IsWhole() || u.Projection.Lazy) && p.cell.IsLarge() && p.cell.Size() >= BulkBytes
 	}
 	for i := 0; bulk && err == nil && i < len(excerpts); i++ { // off the lane, the cached outlines may change
 		_, err = t.loadKey(t.keys[string(excerpts[i].row.Row)], excerpts[i].Key.Slot)
+		err = cmp.Or(err, g.chargeStep(w.update))
 	}
 	return bulk, err
 }
@@ -150,6 +153,7 @@ func (t *workspace) loadKey(k *txnKey, slot uint16) (*pending, error) {
 		first, err := collection.ReadCell(k.pin.snapshot, k.row.Row)
 		if err == nil {
 			p.cell = version.Merge(first, p.cell)
+			g.cost.loaded += heldCost(p.cell)
 		}
 		return p, err
 	}
@@ -182,13 +186,14 @@ func (g *group) forgetKey(cell []byte) {
 	from, to := rowkey.AllFieldRows(cell)
 	for i := range g.pending {
 		if row := g.pending[i].key.Row; bytes.Equal(row, cell) || bytes.Compare(row, from) >= 0 && bytes.Compare(row, to) < 0 {
+			g.cost.loaded -= heldCost(g.pending[i].stored)
 			g.pending[i] = pending{}
 		}
 	}
 	g.changes = slices.DeleteFunc(g.changes, func(c *collection.Changes) bool { return bytes.Equal(c.Row, cell) })
 }
 
-// runStep runs the operations of w, whose keys are loaded.
+// runStep runs the operations of w, whose keys are loaded. After an error the transaction must abort.
 func (t *txnLane) runStep(w *work) error {
 	g := t.group
 	for n := range w.ops {
@@ -196,6 +201,10 @@ func (t *txnLane) runStep(w *work) error {
 		k := t.keys[string(u.row.Row)]
 		g.firstRead, g.now = k.firstRead, k.now
 		g.runUpdate(u)
+		g.countResult(u)
+		if err := g.chargeStep(w.update); err != nil {
+			return err
+		}
 	}
 	t.recordWrites(w) // only now: an operation may also change the cells of those before it
 	return nil

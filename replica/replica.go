@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/bigkeys"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/damage"
@@ -55,6 +56,8 @@ type Options struct {
 	// HintLimit bounds the hints for one owner, in bytes; 0: hint.DefaultLimit;
 	// < 0: no bound.
 	HintLimit int64
+	// RequestMemory bounds what a client's write or transaction may take.
+	RequestMemory budget.Limit
 	// IsOnlyCopy reports whether it is certain that no other copy of the data directory has
 	// been written to since this one was stopped. It is called once, before the first write.
 	// nil: it is certain.
@@ -72,8 +75,9 @@ type Options struct {
 type Replica struct {
 	Reader
 
-	// Knobs never change.
-	Knobs knobs.Knobs
+	// These never change.
+	Knobs         knobs.Knobs
+	RequestMemory budget.Limit
 
 	durability  storage.Durability
 	clock       *version.Clock
@@ -143,6 +147,8 @@ func New(o Options) *Replica {
 		isOnlyCopy:  o.IsOnlyCopy,
 		confirming:  make(chan struct{}, 1),
 		pausing:     make(chan struct{}, 1),
+
+		RequestMemory: o.RequestMemory,
 	}
 	r.actorConfirmed.Store(o.IsOnlyCopy == nil)
 	if o.Now != nil {

@@ -28,7 +28,8 @@ type Txn struct {
 	rejection atomic.Pointer[error] // see RejectWaiters
 	lanes     []txnLane             // indexed by lane; only that lane writes its entry
 
-	scratch bool // see NewScratch
+	scratch    bool         // see NewScratch
+	loadedCost atomic.Int64 // of all workspaces
 }
 
 // txnLane is a transaction's state on one lane.

@@ -141,7 +141,7 @@ func (s *Server) refusal(c net.Conn) command.Fault {
 func (l *listener) addConn(client net.Conn) *conn {
 	c := &conn{Conn: client, s: l.s, ctx: l.ctx, in: socket.NewReader(client)}
 	c.framer = proto.NewFramer(l.s.Settings().MaxValue)
-	c.framer.NewSpool = l.s.newCommandSpool
+	c.framer.NewSpool, c.framer.RequestMemory = l.s.newCommandSpool, l.s.env.RequestMemory
 	c.session = l.s.newSession(client.RemoteAddr().String(), client.LocalAddr().String())
 	c.session.Socket, c.session.View, c.session.ReplicaOf = client, l.view, l.replicaOf
 	c.session.Drain, c.session.Closer = c.drain, c.in

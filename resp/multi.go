@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/session"
 	"github.com/dynaring/dynaring/resp/topology"
@@ -32,6 +33,7 @@ const (
 type multiQueue struct {
 	commands   []dispatch.Invocation
 	size       int  // bytes
+	cost       int  // bytes of memory that EXEC takes for the calls
 	broken     bool // a command was refused, so EXEC will fail
 	subscribes bool // a command changes the client's subscriptions
 }
@@ -61,6 +63,11 @@ func (b *batch) queueInMulti(r *dispatch.Command, args [][]byte, refused error) 
 	if refused == nil && r.OnKeys != nil && r.IsAfterRedis70() {
 		// An older node does not know the command, and so runs nothing of the transaction either.
 		refused = b.Keys.Env.CheckUpgraded(peer.VersionNewerCommands, r.Title())
+	}
+	if refused == nil {
+		if t.cost += callsCost(r, args); !b.Keys.Env.RequestMemory.Allows(t.cost + budget.PerCarriedByte*t.size) {
+			refused = command.ErrRequestMemory
+		}
 	}
 	if refused == nil {
 		most := max(minTransaction, min(maxTransaction, b.s.Settings().TotalOutputLimit/2))

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/eviction/access"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/resp/acl/aclcmd"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -62,6 +63,8 @@ type Options struct {
 
 	// ScriptMemory is how many bytes a script may hold; 0: lua.DefaultMemory.
 	ScriptMemory int
+	// RequestMemory bounds what one command or transaction may take.
+	RequestMemory budget.Limit
 
 	MaxKey    int           // bytes of a key; 0: DefaultMaxKey
 	Drain     time.Duration // how long a stopping server waits for clients; 0: DefaultDrain

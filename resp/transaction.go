@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/script"
 	"github.com/dynaring/dynaring/ring"
@@ -125,6 +126,7 @@ func needsEarlierReplies(c dispatch.Invocation) bool {
 func (b *batch) execute(t *txn.Txn, commands []dispatch.Invocation, execLast func([]command.Call) error) (steps []step, err error) {
 	steps = make([]step, 0, len(commands))
 	b.steps, b.Keys.Calls = slices.Grow(b.steps, len(commands)), slices.Grow(b.Keys.Calls, len(commands))
+	var replies replyTally
 	for _, c := range commands {
 		st := step{row: c.Command, args: c.Args}
 		switch {
@@ -144,7 +146,12 @@ func (b *batch) execute(t *txn.Txn, commands []dispatch.Invocation, execLast fun
 			if steps, err = b.executePlanned(steps, t.Exec); err != nil {
 				return nil, err
 			}
-			reply := b.call(c.Command, c.Args)
+			var reply any = command.ErrRequestMemory
+			if b.Keys.Env.RequestMemory.Allows(replies.cost(steps)) {
+				reply = b.call(c.Command, c.Args)
+			} else if t.IsAtomic() {
+				reply = t.Abort(command.ErrRequestMemory)
+			}
 			if err := abortOf(reply); err != nil {
 				return nil, err
 			}
@@ -159,6 +166,22 @@ func (b *batch) execute(t *txn.Txn, commands []dispatch.Invocation, execLast fun
 		b.steps[len(b.steps)-1].db = b.ss.DB
 	}
 	return b.executePlanned(steps, execLast)
+}
+
+// replyTally adds up the replies that a transaction keeps from one batch of calls to the next.
+type replyTally struct{ steps, bytes int }
+
+// cost returns the memory that the replies of steps take. The steps begin with those of the last call.
+func (t *replyTally) cost(steps []step) int {
+	for ; t.steps < len(steps); t.steps++ {
+		switch reply := steps[t.steps].value.(type) {
+		case *command.Reply:
+			t.bytes += reply.Size()
+		case *proto.Encoded:
+			t.bytes += len(*reply)
+		}
+	}
+	return budget.PerCarriedByte * t.bytes
 }
 
 // abortOf returns a handler's reply as an error if it says that the transaction is aborted.
@@ -259,10 +282,22 @@ func needsTransaction(r *dispatch.Command, args [][]byte) bool {
 	return !(small && r.OnKeys.InOneSlot(args)) && len(args)/r.KeyStep <= maxAtomicKeys
 }
 
+// callsCost estimates the memory that the calls of a command take in a transaction.
+func callsCost(r *dispatch.Command, args [][]byte) int {
+	keys := 0
+	for range r.Keys(args) {
+		keys++
+	}
+	return budget.PerCall * max(keys, 1)
+}
+
 // writeAtomically runs a cross-slot write as a transaction.
 func (b *batch) writeAtomically(r *dispatch.Command, args [][]byte) any {
 	p := b.Pipeline()
 	defer p.Reset()
+	if !p.Env.RequestMemory.Allows(callsCost(r, args)) {
+		return command.ErrRequestMemory
+	}
 	_, err := p.Add(r.OnKeys, command.Request{DB: b.ss.DB, Args: args}, b.Now)
 	if err == nil {
 		err = p.RunAtomic(b.Context)

@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/eviction/access"
 	"github.com/dynaring/dynaring/coordinator/waitq"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -21,6 +22,8 @@ type Env struct {
 	Log      *slog.Logger
 	Gate     Gate            // nil: all members speak this node's version
 	Access   *access.Tracker // nil: the use of keys is not tracked
+
+	RequestMemory budget.Limit
 
 	MaxKey        int         // bytes
 	MaxValue      func() int  // bytes
@@ -53,6 +56,9 @@ type Env struct {
 	Take func(waitq.Key, waitq.Turn, waitq.Want, int) waitq.Share
 }
 
+// ErrRequestMemory is the reply for [budget.ErrExceeded].
+const ErrRequestMemory = Fault("ERR " + budget.Refusal)
+
 // CheckKey returns the error of a key that is too long.
 func (env *Env) CheckKey(k []byte) error {
 	if len(k) > env.MaxKey {
@@ -69,6 +75,8 @@ func (env *Env) CheckLength(n int64) error {
 		return ErrTooLong
 	case n > limit:
 		return Fault(fmt.Sprintf("ERR value of %d bytes would be longer than the limit of %d bytes (--max-value)", n, limit))
+	case !env.RequestMemory.Allows(budget.PerStoredByte * int(n)):
+		return ErrRequestMemory
 	}
 	return nil
 }

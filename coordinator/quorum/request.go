@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
@@ -155,7 +156,7 @@ func (l *Lock) IsScratch() bool { return l != nil && l.Scratch }
 // Fail records err as the reason to abort the transaction. It ignores nil, and a command's own
 // error, such as WRONGTYPE, which is an ordinary reply.
 func (l *Lock) Fail(err error) {
-	if none := (*route.NoQuorumError)(nil); err != nil && (route.NotStarted(err) || errors.As(err, &none) || errors.Is(err, panics.ErrContained)) {
+	if none := (*route.NoQuorumError)(nil); err != nil && (route.NotStarted(err) || errors.As(err, &none) || errors.Is(err, panics.ErrContained) || err == budget.ErrExceeded) {
 		l.failed.CompareAndSwap(nil, &err)
 	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -42,7 +43,7 @@ func Fault(err error, name func(version.Actor) string) (text string, known bool)
 		return string(command.ErrNotInteger), true
 	case errors.Is(err, version.ErrOverflow):
 		return string(command.ErrOverflow), true
-	case errors.Is(err, version.ErrTooManySiblings):
+	case errors.Is(err, version.ErrTooManySiblings), errors.Is(err, budget.ErrExceeded):
 		return "ERR " + err.Error(), true
 	case errors.Is(err, storage.ErrDiskFull), errors.Is(err, storage.ErrBatchTooLarge):
 		return "ERR nothing was stored: " + err.Error(), true

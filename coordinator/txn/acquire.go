@@ -10,6 +10,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
+	"github.com/dynaring/dynaring/replica/budget"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
@@ -116,7 +118,8 @@ func (t *twoPhase) sendPrepare(l *leader, kind MessageKind) error {
 	if t.copies { // renewals announce a long copy, so they begin before the leader has answered
 		t.lease.extend(l.node, time.Time{})
 	}
-	switch r, err := t.m.Call(l.node, msg); {
+	r, err := t.m.Call(l.node, msg)
+	switch {
 	case err != nil:
 		return ErrRetry // the slots may have another leader by then
 	case r.State == locktable.Waiting:
@@ -128,12 +131,26 @@ func (t *twoPhase) sendPrepare(l *leader, kind MessageKind) error {
 	case r.State != locktable.Granted:
 		l.refused = r.State == stateElsewhere
 		return ErrRetry
-	default:
-		l.writes = append(l.writes, r.Writes...)
 	}
+	l.writes = append(l.writes, r.Writes...)
 	l.messages++
 	l.locked, l.prepared = len(l.slots), l.prepared+len(msg.Exec.Commands)
 	t.lease.extend(l.node, now)
+	return t.countReceived(msg.Exec.Commands, r.Writes)
+}
+
+// countReceived counts a leader's response, and fails if the responses to the batch take too much memory.
+func (t *twoPhase) countReceived(answered []forward.Command, writes []wire.KeyedCell) error {
+	size := 0
+	for i := range answered {
+		size += len(answered[i].Reply)
+	}
+	for i := range writes {
+		size += len(writes[i].Cell.Bytes())
+	}
+	if !t.m.replica.RequestMemory.Allows(budget.PerCarriedByte * int(t.received.Add(int64(size)))) {
+		return command.ErrRequestMemory
+	}
 	return nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -25,6 +26,9 @@ const commitMargin = LockLease / 4
 func (t *twoPhase) Commit(ctx context.Context, independent bool) error {
 	if t.failed != nil {
 		return t.failed
+	}
+	if !t.m.replica.RequestMemory.Allows(budget.PerStoredByte * (t.size + t.copied)) {
+		return command.ErrRequestMemory
 	}
 	record := wire.CommitRecord{ID: t.lease.id, Frees: !t.grows, Cells: t.allWrites()}
 	if len(record.Cells) == 0 {

@@ -60,7 +60,7 @@ func (t *Txn) commitInPieces(calls []*command.Call) {
 		t.commitSlots(now)
 		refused := map[uint16]error{}
 		for _, c := range now {
-			if err := c.Failed(); err != nil && (c.ChecksWatch || route.IsUnavailable(err)) {
+			if err := c.Failed(); err != nil && (c.ChecksWatch || route.IsUnavailable(err) || err == command.ErrRequestMemory) {
 				refused[c.Key.Slot] = errEarlierPiece
 			}
 		}

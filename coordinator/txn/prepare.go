@@ -7,10 +7,12 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -63,6 +65,8 @@ func (p *Participant) failedResponse(node string, err error) Response {
 	switch {
 	case errors.Is(err, panics.ErrContained):
 		return Response{State: StateRefused, Reason: route.PanicReply(err)}
+	case err == budget.ErrExceeded:
+		return Response{State: StateRefused, Reason: string(command.ErrRequestMemory)}
 	case !behind && !errors.Is(err, route.ErrNotOwner):
 		return Response{State: StateFailed, Reason: failureReason(err)}
 	case node == "" || p.peers.Speaks(node, peer.VersionElsewhere):

@@ -114,6 +114,8 @@ type twoPhase struct {
 	leaderOf map[uint16]*leader
 	failed   error // of a Prepare
 
+	received atomic.Int64 // bytes of the replies and writes that the current batch has got from all leaders
+
 	size   int                   // bytes of prepared writes, without those in copied
 	copies bool                  // a command has copied a key
 	copied int                   // bytes of large collections that were written since
@@ -183,6 +185,7 @@ func (t *twoPhase) Prepare(ctx context.Context, b *Batch) error {
 }
 
 func (t *twoPhase) prepare(ctx context.Context, b *Batch) error {
+	t.received.Store(0)
 	t.grows = t.grows || b.grows
 	for _, u := range b.uses {
 		if _, used := t.blind[quorum.KeyIDOf(u.key)]; !used {

@@ -12,8 +12,8 @@ import (
 
 var errOverLimit = errors.New("the projection is larger than its limit")
 
-// minLoadedBytes returns a lower bound, from the head alone, on the memory that loading p takes.
-func minLoadedBytes(head *version.Cell, p *version.Projection, now int64) int {
+// MinLoadedBytes returns a lower bound, from the head alone, on the memory that loading p takes.
+func MinLoadedBytes(head *version.Cell, p *version.Projection, now int64) int {
 	v, _ := head.View(now)
 	if p.IsWhole() {
 		return head.Size() + v.Len()*version.FieldOverhead

@@ -107,7 +107,7 @@ func (r *Reader) MayWalkFar(head *version.Cell, p *version.Projection) bool {
 // LoadWithinLimit is Load for a projection with a Limit. If loading would exceed the limit, it
 // returns the head alone ([version.Cell.IsOverLimit]); the caller then reads from a [Snapshot].
 func (r *Reader) LoadWithinLimit(k wire.Key, head *version.Cell, p version.Projection) (*version.Cell, error) {
-	if minLoadedBytes(head, &p, r.Now()) <= p.Limit {
+	if MinLoadedBytes(head, &p, r.Now()) <= p.Limit {
 		if cell, err := r.Load(k, head, p); !errors.Is(err, errOverLimit) {
 			return cell, err
 		}

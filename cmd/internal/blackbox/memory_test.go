@@ -8,6 +8,8 @@ import (
 	"strings"
 	"testing"
 
+	"github.com/redis/go-redis/v9"
+
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -47,4 +49,51 @@ func TestMemoryStaysAsPlanned(t *testing.T) {
 		pipeline = fmt.Appendf(pipeline, "SETRANGE k%d %d x\r\n", i, size-1)
 	}
 	exchange(net.Buffers{pipeline}, keys, fmt.Sprint(":", size))
+}
+
+// A short transaction that would take hundreds of megabytes is refused as it runs, whichever node leads it
+// and however it commits. None of its writes is stored, and another client's writes to its slot all are.
+func TestCostlyTransactionsAreRefused(t *testing.T) {
+	testenv.Medium(t)
+	t.Parallel()
+	const plannedMiB, mostFiles = 64*7/4 + 144, 1000
+	const nodes, size, commands = 2, 1 << 20, 500
+	cluster := startCluster(t, nodes, "--cache", "64MiB", "--request-memory", "64MiB", "--timeout", "4s")
+	cluster.n(1).do("SETRANGE", "{a}large", size, "x")
+	kinds := map[string]func(i int) []any{
+		"versions": func(i int) []any { return []any{"SETRANGE", "{a}large", 0, i} },
+		"new keys": func(i int) []any { return []any{"SETRANGE", fmt.Sprint("{a}", i), size, "x"} },
+		"replies":  func(int) []any { return []any{"GET", "{a}large"} },
+		"scripts":  func(int) []any { return []any{"EVAL", "return redis.call('GET', KEYS[1])", 1, "{a}large"} },
+	}
+	var increments int64
+	for n := 1; n <= nodes; n++ {
+		s := cluster.n(n)
+		client := redis.NewClient(&redis.Options{Addr: s.addr(), ReadTimeout: -1})
+		defer client.Close()
+		for kind, command := range kinds {
+			for _, first := range []string{"{a}first", "{b}first"} {
+				tx := client.TxPipeline()
+				tx.Set(t.Context(), first, 1, 0)
+				for i := range commands {
+					tx.Do(t.Context(), command(i)...)
+				}
+				done := make(chan error, 1)
+				go func() {
+					_, err := tx.Exec(t.Context())
+					done <- err
+				}()
+				for len(done) == 0 {
+					increments++
+					s.want(increments, "INCR", "{a}counter")
+				}
+				if err := <-done; err == nil || !strings.Contains(err.Error(), "--request-memory") {
+					t.Fatalf("%s after %s at n%d: %v", kind, first, n, err)
+				}
+				s.want(int64(0), "EXISTS", first, "{a}0")
+				s.want("\x00", "GETRANGE", "{a}large", 0, 0)
+				s.wantBounded(mostFiles, plannedMiB)
+			}
+		}
+	}
 }

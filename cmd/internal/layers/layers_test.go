@@ -127,7 +127,7 @@ var lines = [][]string{
 		"replica/cache", "replica/collection/overlay", "replica/collection/rank", "replica/collection/secondary",
 		"replica/merkle", "replica/panics", "replica/recent", "replica/unconfirmed",
 	},
-	{"replica/knobs"},
+	{"replica/budget", "replica/knobs"},
 
 	// Membership and placement, and the transport between nodes.
 	{"ring/paxos/register"},

@@ -31,6 +31,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/eviction/usage"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/changefeed"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -151,7 +152,7 @@ func (n *Node) openLayers() (err error) {
 	}
 	n.replica = replica.New(replica.Options{
 		Store: n.store, Clock: n.clock, Now: n.deps.Now, CacheBytes: cmp.Or(n.deps.RowCacheBytes, n.cfg.CacheBytes/2),
-		ClockMax: n.cfg.ClockMax, MaxSiblings: n.cfg.MaxSiblings, HintLimit: n.cfg.HintLimit,
+		ClockMax: n.cfg.ClockMax, MaxSiblings: n.cfg.MaxSiblings, HintLimit: n.cfg.HintLimit, RequestMemory: budget.Limit(n.cfg.RequestMemory),
 		Pace:   func(ctx context.Context, bytes int) error { return n.workers.Pacer.Wait(ctx, bytes) },
 		Logger: n.log.With("part", "replica"), Knobs: n.deps.Knobs,
 		IsOnlyCopy: soleInstance, Panics: n.panics,

@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/eviction"
 	"github.com/dynaring/dynaring/coordinator/eviction/access"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/acl/userfile"
@@ -44,8 +45,9 @@ func (n *Node) newServer() (*resp.Server, error) {
 		Backend: n.coordinator, Users: n.users, ACLFile: n.userFile, Cluster: cluster{n}, Feed: n.feed, Commands: a.Commands(), Settings: a.Settings(),
 		MaxClients: n.maxClients, MaxKey: int(n.cfg.MaxKey), Databases: n.cfg.Databases, ScriptMemory: config.ScriptMemory(n.cfg.CacheBytes),
 		OnDisk: n.cfg.Durability != storage.Interval.String(), AllOnDisk: n.cfg.Durability == storage.Always.String(),
-		TempFile: func() (output.TempFile, error) { return n.store.TempFile() },
-		Bound:    n.bound, Renames: n.cfg.Renames, Dial: n.deps.Dial, Now: n.deps.Now, Logger: log, Panics: n.panics, NotJoined: notJoined, KeyRate: n.workload.KeyRate,
+		RequestMemory: budget.Limit(n.cfg.RequestMemory),
+		TempFile:      func() (output.TempFile, error) { return n.store.TempFile() },
+		Bound:         n.bound, Renames: n.cfg.Renames, Dial: n.deps.Dial, Now: n.deps.Now, Logger: log, Panics: n.panics, NotJoined: notJoined, KeyRate: n.workload.KeyRate,
 		Access: n.access, Redis70: func() bool { return n.cfg.Redis70 || n.settings.AnnouncesRedis70() },
 		Standalone: n.cfg.AddrMode == config.ModeStandalone,
 	})

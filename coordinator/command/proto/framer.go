@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"strings"
 
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -41,6 +42,8 @@ const tlsHandshake = "\x16\x03"
 type Framer struct {
 	// NewSpool, if set, provides the place where a long command waits for its end (spool.go).
 	NewSpool func() Spool
+	// RequestMemory refuses a command whose headers show that it would take more memory.
+	RequestMemory budget.Limit
 
 	maxValue int // bytes of one argument that are kept
 
@@ -57,6 +60,7 @@ type Framer struct {
 	skip    int          // bytes of an argument being thrown away, or spooled
 	refused string       // why the command is being thrown away
 	long    *longCommand // nil: it is not being spooled
+	shape   shape        // zero until the command is longer than readBufferMax
 
 	spans []span          // arguments of the batch and of the command being read
 	done  []framedCommand // the batch's commands
@@ -187,7 +191,7 @@ func (f *Framer) endCommand(c framedCommand) {
 	if c.n > 0 || len(c.args) > 0 || c.refused != "" {
 		f.done = append(f.done, c)
 	}
-	f.start, f.first, f.refused = f.pos, len(f.spans), ""
+	f.start, f.first, f.refused, f.shape = f.pos, len(f.spans), "", shape{}
 }
 
 // line returns the bytes from pos to the next end byte, and moves past that and the
@@ -289,6 +293,8 @@ func (f *Framer) beginArgument(n int) {
 			f.refused = fmt.Sprintf("ERR argument of %d bytes is larger than the limit of %d bytes (--max-value)", n, f.maxValue)
 		case size > MaxCommand+headerAllowance:
 			f.refused = fmt.Sprintf("ERR command is larger than the limit of %d bytes", MaxCommand)
+		case size > readBufferMax && !f.RequestMemory.Allows(f.cost(size, n)):
+			f.refused = "ERR " + budget.Refusal
 		case size > maxBuffered && f.NewSpool != nil:
 			f.spoolArgument(n)
 		}
@@ -302,6 +308,41 @@ func (f *Framer) beginArgument(n int) {
 		return
 	}
 	f.bulk = n
+}
+
+// cost estimates the memory that the command being read would take, if it has size bytes up to the
+// end of an argument of n bytes.
+func (f *Framer) cost(size, n int) int {
+	if f.shape.args == 0 {
+		f.shape = f.readShape()
+	}
+	if f.shape.elements > 0 {
+		return budget.PerStoredByte*size + budget.PerEntry*f.shape.elements
+	}
+	return max(budget.PerStoredByte*n, budget.PerCarriedByte*size) + budget.PerArgument*f.shape.args
+}
+
+// shape is what the beginning of a command says about all of it.
+type shape struct {
+	args     int
+	elements int // that it may add to a key, about
+}
+
+// argsPerElement has the commands that add many elements to one key.
+var argsPerElement = map[string]int{
+	"LPUSH": 1, "LPUSHX": 1, "RPUSH": 1, "RPUSHX": 1, "SADD": 1,
+	"HSET": 2, "HMSET": 2, "HSETEX": 2, "ZADD": 2, "GEOADD": 3,
+}
+
+// readShape returns the shape of the command being read, which is not being spooled yet.
+func (f *Framer) readShape() shape {
+	s := shape{args: len(f.spans) - f.first + f.left}
+	for name, n := range argsPerElement {
+		if len(f.spans) > f.first && f.hasWord(0, name) {
+			s.elements = s.args / n
+		}
+	}
+	return s
 }
 
 func (f *Framer) inlineCommand() (more bool, err error) {

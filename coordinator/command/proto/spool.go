@@ -23,14 +23,13 @@ type Spool interface {
 type longCommand struct {
 	spool Spool
 	size  int // bytes in the spool
-	args  int
 	room  int // bytes that further arguments may have
 }
 
 // spoolArgument begins an argument of n bytes of a long command.
 func (f *Framer) spoolArgument(n int) {
 	if f.long == nil {
-		f.long = &longCommand{spool: f.NewSpool(), args: len(f.spans) - f.first + f.left, room: f.roomForElements()}
+		f.long = &longCommand{spool: f.NewSpool(), room: f.roomForElements()}
 		f.spans = f.spans[:f.first]
 	}
 	if f.long.room -= n; f.long.room < 0 {
@@ -68,7 +67,7 @@ func (f *Framer) unspool() framedCommand {
 	if err != nil {
 		return framedCommand{refused: errSpoolLost}
 	}
-	args := make([][]byte, f.long.args)
+	args := make([][]byte, f.shape.args)
 	_, raw = cutHeader(raw)
 	for i := range args {
 		n, rest := cutHeader(raw)

@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strings"
 	"testing"
+
+	"github.com/dynaring/dynaring/replica/budget"
 )
 
 // memorySpools counts the spools that are open, and fails their reads with err.
@@ -31,6 +33,7 @@ func TestLongCommandsAreSpooled(t *testing.T) {
 	for name, c := range map[string]struct {
 		args    []string
 		err     error
+		memory  budget.Limit
 		refused string
 	}{
 		"one value":      {args: []string{"SET", "k", value, "", "GET"}},
@@ -40,6 +43,10 @@ func TestLongCommandsAreSpooled(t *testing.T) {
 		"longer push":    {args: []string{"lpush", "k", half, half, "x", "y"}, refused: "ERR one command cannot add"},
 		"equal members":  {args: []string{"SADD", "k", half, half, half}},
 		"late excess":    {args: []string{"MSET", "a", value, "b", value + "x"}, refused: "ERR argument of"},
+		"enough memory":  {args: []string{"MSET", "a", half, "b", half}, memory: 64 << 20},
+		"costly value":   {args: []string{"SET", "k", value}, memory: 64 << 20, refused: "ERR the request needs"},
+		"costly fields":  {args: []string{"hset", "k", "a", half, "b", half}, memory: 64 << 20, refused: "ERR the request needs"},
+		"many members":   {args: slices.Repeat([]string{"SADD"}, 100_000), memory: 64 << 20, refused: "ERR the request needs"},
 		"disk fails":     {args: []string{"SET", "k", value}, err: io.ErrUnexpectedEOF, refused: errSpoolLost},
 	} {
 		const ping = "*1\r\n$4\r\nPING\r\n"
@@ -48,6 +55,7 @@ func TestLongCommandsAreSpooled(t *testing.T) {
 			sent = AppendBulkString(sent, arg)
 		}
 		f, spools := NewFramer(maxValue), memorySpools{err: c.err}
+		f.RequestMemory = c.memory
 		f.NewSpool = func() Spool {
 			spools.open++
 			return &spools

@@ -112,9 +112,7 @@ func (o options) configs() ([]config.Config, error) {
 	if o.nodes < 1 || o.nodes > maxNodes {
 		return nil, fmt.Errorf("--nodes %d: use 1 to %d", o.nodes, maxNodes)
 	}
-	if o.serve.Node.CacheBytes == settings.UnsetCache {
-		o.serve.Node.CacheBytes = settings.DefaultCache(settings.AvailableMemory(), o.total())
-	}
+	settings.DivideMemory(&o.serve.Node, o.total())
 	var all []config.Config
 	var gossip []string
 	for i := range o.total() {
@@ -211,6 +209,7 @@ func serveArgs(c config.Config) []string {
 		"--first-nodes=",
 		"--data-dir=" + c.DataDir,
 		"--cache=" + strconv.FormatInt(c.CacheBytes, 10),
+		"--request-memory=" + strconv.FormatInt(c.RequestMemory, 10),
 		"--weight=1",
 		"--zone=",
 		"--site=" + c.Site,

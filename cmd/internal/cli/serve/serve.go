@@ -78,7 +78,7 @@ func (a server) serve(ctx context.Context, s settings.Settings, flags map[string
 	for _, note := range s.Notes {
 		log.Warn(note, "file", s.File)
 	}
-	if advice := settings.MemoryWarning(settings.AvailableMemory(), s.Node.CacheBytes); advice != "" {
+	if advice := settings.MemoryWarning(settings.AvailableMemory(), s.Node.CacheBytes, s.Node.RequestMemory); advice != "" {
 		log.Warn(advice)
 	}
 	ctx, stop := cli.UntilSignal(ctx, func(text string) { log.Info(text) })

@@ -36,7 +36,7 @@ var Groups = []cli.FlagGroup{
 	{Title: "Safety", Flags: []string{"requirepass", "aclfile", UserFlag, RescueFlag, "protected-mode", renameFlag, "http-auth", "cluster-secret", "cluster-secret-also", "tls-cert", "tls-key", "tls-ca", "peer-tls-transition"}},
 	{Title: "TLS for clients", Flags: []string{"tls-addr", "tls-cluster-addr", "tls-sentinel-addr", "tls-replica-addr", "tls-cert-file", "tls-key-file", "tls-key-file-pass",
 		"tls-ca-cert-file", "tls-ca-cert-dir", "tls-auth-clients", "tls-auth-clients-user"}},
-	{Title: "Limits (beyond them: a clear error)", Flags: []string{"timeout", "max-clients", "max-value", "max-key", "max-siblings", "databases"}},
+	{Title: "Limits (beyond them: a clear error)", Flags: []string{"timeout", "max-clients", "request-memory", "max-value", "max-key", "max-siblings", "databases"}},
 	{Title: "The process", Flags: []string{"config", "log-level", "redis-config", "announce-redis-7-0"}},
 }
 
@@ -78,7 +78,7 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 
 	fs.StringVar(&c.Durability, "durability", c.Durability, "`MODE` when a write is on disk: always, one or interval")
 	fs.Var((*cli.Number)(&c.ClockMax), "clock-max", "`NUMBER` pairs kept in a vector clock, the oldest is cut beyond it")
-	c.CacheBytes = UnsetCache // until it is known how many nodes share the machine
+	c.CacheBytes = unsetSize // until it is known how many nodes share the machine
 	fs.Var((*cacheSize)(&c.CacheBytes), "cache", "`SIZE` caches in memory")
 	fs.Var((*size)(&c.MinFreeDisk), "min-free-disk", "`SIZE` disk space to be left: writes are refused below it")
 	fs.Var((*size)(&c.WholeLimit), "whole-limit", "`SIZE` of what a transaction on keys of several hash slots\nmay write and still take effect as a whole,\nand of what a script may write")
@@ -113,6 +113,8 @@ func (s *Settings) Register(fs *flag.FlagSet) {
 
 	fs.Var((*period)(&c.Timeout), "timeout", "`TIME` bound of one request, as in 500ms or 2s")
 	fs.Var((*cli.Number)(&c.MaxClients), "max-clients", "`NUMBER` client connections")
+	c.RequestMemory = unsetSize
+	fs.Var((*requestMemory)(&c.RequestMemory), "request-memory", "`SIZE` memory that one command or transaction may take;\n0: no limit")
 	fs.Var((*size)(&c.MaxValue), "max-value", "`SIZE` a value, field or member")
 	fs.Var((*size)(&c.MaxKey), "max-key", "`SIZE` a key")
 	fs.Var((*cli.Number)(&c.MaxSiblings), "max-siblings", "`NUMBER` versions that a write may leave in a key")
@@ -152,9 +154,7 @@ func (s *Settings) Resolve(fs *flag.FlagSet) {
 		return isClientTLSFlag(name) && (c.Explicit[name] || fs.Set(name, p.Value) == nil)
 	})
 	resolveSingleNode(c)
-	if c.CacheBytes == UnsetCache {
-		c.CacheBytes = DefaultCache(AvailableMemory(), 1)
-	}
+	DivideMemory(c, 1)
 	if c.N < 1 {
 		return // Validate reports it
 	}

@@ -41,12 +41,15 @@ func TestDefaultCache(t *testing.T) {
 		{256, 64, 1, ""}, {192, 27, 1, ""}, {100, 8, 1, "may need 158 MiB of memory and has 100 MiB, so the system may kill it: give it more memory"},
 	} {
 		cache := DefaultCache(c.memory*MiB, c.nodes)
-		advice := MemoryWarning(c.memory*MiB, cache)
+		advice := MemoryWarning(c.memory*MiB, cache, defaultRequestMemory(c.memory*MiB, cache))
 		if cache != c.cache*MiB || !strings.HasSuffix(advice, c.advice) || (advice == "") != (c.advice == "") {
 			t.Errorf("%d nodes with %d MiB: caches of %d MiB, %q", c.nodes, c.memory, cache/MiB, advice)
 		}
 	}
-	if got := MemoryWarning(192*MiB, 128*MiB); !strings.Contains(got, "need 368 MiB of memory and has 192 MiB") || !strings.Contains(got, "--cache 27MiB") {
+	if got := MemoryWarning(192*MiB, 128*MiB, 64*MiB); !strings.Contains(got, "need 368 MiB of memory and has 192 MiB") || !strings.Contains(got, "--cache 27MiB") {
+		t.Error(got)
+	}
+	if got := MemoryWarning(640*MiB, 128*MiB, 1024*MiB); !strings.Contains(got, "need 1328 MiB") || !strings.Contains(got, "--request-memory 336MiB") {
 		t.Error(got)
 	}
 }

@@ -198,14 +198,26 @@ func (v *size) Set(s string) error {
 	return nil
 }
 
-// cacheSize is the size of the caches, or UnsetCache.
+// requestMemory is the value of --request-memory, or unsetSize.
+type requestMemory int64
+
+func (v *requestMemory) String() string {
+	if *v == unsetSize {
+		return "what the caches leave"
+	}
+	return (*size)(v).String()
+}
+
+func (v *requestMemory) Set(s string) error { return (*size)(v).Set(s) }
+
+// cacheSize is the size of the caches, or unsetSize.
 type cacheSize int64
 
-// UnsetCache is the value of --cache when it is not set.
-const UnsetCache = math.MinInt64
+// unsetSize is the value of --cache or --request-memory when it is not set.
+const unsetSize = math.MinInt64
 
 func (v *cacheSize) String() string {
-	if *v == UnsetCache {
+	if *v == unsetSize {
 		return "an eighth of the memory"
 	}
 	return (*size)(v).String()

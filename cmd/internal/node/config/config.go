@@ -120,12 +120,13 @@ type Config struct {
 
 	PeerTLSTransition bool // a node with these files also works with peers that have none
 
-	Timeout     time.Duration // of one request
-	MaxClients  int           // client connections
-	MaxValue    int64         // bytes of a value
-	MaxKey      int64         // bytes of a key
-	MaxSiblings int           // versions that a client write may leave in a cell
-	Databases   int           // how many databases clients of the plain view can select
+	Timeout       time.Duration // of one request
+	MaxClients    int           // client connections
+	MaxValue      int64         // bytes of a value
+	RequestMemory int64         // bytes that one command or transaction may take; 0: no limit
+	MaxKey        int64         // bytes of a key
+	MaxSiblings   int           // versions that a client write may leave in a cell
+	Databases     int           // how many databases clients of the plain view can select
 
 	Redis70 bool // announce Redis 7.0, and leave the later fields out of replies
 
@@ -381,6 +382,9 @@ func (c Config) validateLimits() error {
 		m.add("--timeout %v: use %v to %v", c.Timeout, minTimeout, maxTimeout)
 	}
 	m.upTo("max-clients", c.MaxClients, maxMaxClients)
+	if c.RequestMemory != 0 && c.RequestMemory < MinRequestMemory {
+		m.add("--request-memory %d bytes: use at least %d MiB, or 0 for no limit", c.RequestMemory, MinRequestMemory>>20)
+	}
 	if c.MaxValue < 1 || c.MaxValue > maxValueSize {
 		m.add("--max-value %d bytes: use 1 byte to %d MiB", c.MaxValue, maxValueSize>>20)
 	}

@@ -26,7 +26,10 @@ const (
 // MemTableBytes returns the size of a memtable for a given cache size.
 func MemTableBytes(cache int64) int64 { return min(maxMemTable, cache/cachePerTable) }
 
-// MemoryFor returns how much memory a node with caches of this size may take.
+// MinRequestMemory is the least Config.RequestMemory. It is a part of fixedMemory.
+const MinRequestMemory = 64 << 20
+
+// MemoryFor returns how much memory a node with caches of this size, and MinRequestMemory, may take.
 func MemoryFor(cache int64) int64 {
 	return cache + cache/garbageShare + memTables*MemTableBytes(cache) + fixedMemory
 }

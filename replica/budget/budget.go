@@ -1,0 +1,33 @@
+package budget
+
+import "errors"
+
+// Costs, in bytes of memory.
+const (
+	// PerHeldByte is for a value that a transaction loads, and for each version that it makes.
+	PerHeldByte = 2
+	// PerCarriedByte is for arguments and replies, which are copied on their way between nodes.
+	PerCarriedByte = 4
+	// PerStoredByte is for what one commit writes. The messages to the replicas, the write-ahead log and
+	// each stage of the store's flush have a copy.
+	PerStoredByte = 20
+
+	// PerArgument is for each argument of a command.
+	PerArgument = 128
+	// PerEntry is for each element that a command adds, and for each key that a transaction has used.
+	PerEntry = 1 << 10
+	// PerCall is for each command or key that a transaction runs at once.
+	PerCall = 6 << 10
+)
+
+// Refusal is the text of ErrExceeded.
+const Refusal = "the request needs more memory than --request-memory allows: nothing was stored"
+
+// ErrExceeded refuses a request that costs more than the Limit.
+var ErrExceeded = errors.New(Refusal)
+
+// Limit is how many bytes of memory a request may cost. The zero Limit allows everything.
+type Limit int64
+
+// Allows reports whether a cost is within the limit.
+func (l Limit) Allows(cost int) bool { return l == 0 || Limit(cost) <= l }

@@ -1,0 +1,73 @@
+package replica
+
+import (
+	"github.com/dynaring/dynaring/replica/budget"
+	"github.com/dynaring/dynaring/replica/collection"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file counts the memory that a transaction takes while its operations run: the sizes of values
+// are unknown before.
+
+// cost is the memory that a group's operations have taken, as package budget estimates it.
+type cost struct {
+	loaded  int // rows, which stay until the group ends
+	results int // versions and replies, which stay until the batch ends
+	stored  int // what the commit will take
+}
+
+func (c *cost) total() int { return c.loaded + c.results + c.stored }
+
+func heldCost(c *version.Cell) int { return budget.PerHeldByte * len(c.Bytes()) }
+
+// checkLoad fails if a collection's head shows that an operation of a transaction would load too much of it.
+func (g *group) checkLoad(u *Update, head *version.Cell) error {
+	if !u.InTxn || u.Projection.Head || u.Projection.Complement {
+		return nil
+	}
+	size := collection.MinLoadedBytes(head, &u.Projection, g.now)
+	v, _ := head.View(g.now)
+	for _, ranks := range version.Intervals(u.Projection.Ranks, v.Len()) {
+		size += ranks.N * (head.Size() / max(v.Len(), 1))
+	}
+	if g.r.RequestMemory.Allows(budget.PerHeldByte * size) {
+		return nil
+	}
+	g.cost.results += budget.PerHeldByte * size // so that the whole transaction is refused
+	return budget.ErrExceeded
+}
+
+// countResult counts what the operation that has just run leaves behind.
+func (g *group) countResult(u *Update) {
+	if g.tx.cell.IsLarge() { // its fields are loaded for each operation
+		g.cost.results += budget.PerHeldByte * g.tx.cell.Footprint()
+	}
+	if op, ok := u.Operation.(interface{ ReplySize() int }); ok {
+		g.cost.results += budget.PerCarriedByte * op.ReplySize()
+	}
+}
+
+// countWrite counts a write that is about to make next of p's cell. It refuses a single command that
+// is too large. A transaction is refused as a whole, once the operation has returned.
+func (g *group) countWrite(p *pending, u *Update, next *version.Cell) error {
+	size := len(u.Delta.Bytes())
+	if !u.InTxn && !u.Frees && !g.r.RequestMemory.Allows(budget.PerStoredByte*size) {
+		return budget.ErrExceeded
+	}
+	if p.dirty && !next.IsCollection() { // only the last version of a string is stored
+		size = max(0, size-len(p.cell.Bytes()))
+	}
+	g.cost.results += heldCost(next)
+	g.cost.stored += budget.PerStoredByte * size
+	return nil
+}
+
+// chargeStep moves the cost of a workspace to its transaction, whose lanes share one limit. The cost of
+// the commit is left to the coordinator, which may yet split the transaction.
+func (g *group) chargeStep(b *UpdateBatch) error {
+	total := b.Txn.loadedCost.Add(int64(g.cost.loaded)) + b.resultsCost.Add(int64(g.cost.results))
+	if g.cost = (cost{}); !g.r.RequestMemory.Allows(int(total)) {
+		return budget.ErrExceeded
+	}
+	return nil
+}
