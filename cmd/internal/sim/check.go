@@ -41,6 +41,8 @@ type Rules struct {
 	Faultless bool
 	// Home: the keys have a home site, and nobody has taken it by force.
 	Home bool
+	// Suspends: a site may have been suspended.
+	Suspends bool
 	// Loads says of a new site when its last node started.
 	Loads map[string]time.Duration
 }
@@ -248,7 +250,7 @@ func (c *checker) superseded(s, r *Op, ops []*Op) *Op {
 // mayOutlive reports whether a later write w of another site may have been deleted and collected in a
 // suspension, before it met s.
 func (c *checker) mayOutlive(s, w, r *Op, ops []*Op) bool {
-	return siteOf(s.Node) != siteOf(w.Node) && slices.ContainsFunc(ops, func(o *Op) bool {
+	return c.mayBeCollectedApart(w, s) && slices.ContainsFunc(ops, func(o *Op) bool {
 		return c.erases(o, r) && o.settled() >= w.Start && siteOf(o.Node) != siteOf(s.Node)
 	})
 }

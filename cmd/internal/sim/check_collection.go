@@ -241,7 +241,7 @@ func (k *collection) overtaken(a *addition, r *Op) *Op {
 func (k *collection) expired(a *addition, r *Op) *Op {
 	for _, o := range k.ops {
 		if o.Kind == ExpireAt && o.Outcome == Acked && o.wrote() && o.End < o.TTL-k.Drift && r.Start >= o.TTL+k.Drift &&
-			a.settled() < o.TTL-k.clockSlack() && k.knows(r, o) && !k.emptied(o, a) {
+			a.settled() < o.TTL-k.clockSlack() && k.knows(r, o) && !k.emptied(o, a) && !k.mayBeCollectedApart(o, a.Op) {
 			return o
 		}
 	}

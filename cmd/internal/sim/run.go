@@ -84,6 +84,7 @@ func (r Run) Do(log *Log) (res Result, err error) {
 	res.Broken = append(missed, res.Broken...)
 	res.Ops = h.Ops()
 	rules := r.rules(settled...)
+	rules.Suspends = r.Sites.SuspendAfter < time.Hour || slices.ContainsFunc(res.Steps, func(s Step) bool { return strings.Contains(s.Fault, "suspend") })
 	rules.Hubs = hubSpans(r.names(), res.Steps)
 	if rules.Durable {
 		for _, names := range r.stayingBySite() {

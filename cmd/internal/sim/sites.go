@@ -289,6 +289,12 @@ func (c *checker) crossesSites(r, w *Op) bool {
 	return c.Home && !r.Kind.reads() && r.Outcome == Acked || w.End < c.Loads[siteOf(r.Node)]
 }
 
+// mayBeCollectedApart reports whether the key that w has written may have been collected in w's site before it met
+// another write (exception: suspension).
+func (c *checker) mayBeCollectedApart(w, other *Op) bool {
+	return c.Suspends && siteOf(w.Node) != siteOf(other.Node) && !c.mustSee(w, other)
+}
+
 // local checks that no operation has waited for a round trip to another site (law 2 of sites).
 func (c *checker) local(roundTrip time.Duration, staying []string, ops []*Op) {
 	for _, o := range ops {
