@@ -86,7 +86,7 @@ func isCollectedFrom(is, was *version.Cell, now int64) bool {
 }
 
 // unchanged returns a violation for each cell that has changed without a write. Dead parts of a
-// cell may have been collected, expired values freed, and expired fields removed.
+// cell may have been collected or swept, expired values freed, and expired fields removed.
 func unchanged(before, after Cells, now int64) (broken []string) {
 	for _, key := range sortedKeys(before) {
 		was, is := before[key], after[key]
@@ -96,7 +96,8 @@ func unchanged(before, after Cells, now int64) (broken []string) {
 		if dead(was, now) && dead(is, now) && slices.ContainsFunc(is.Versions, isFreed) {
 			continue
 		}
-		if was.FieldExpiries().Fields > 0 && maps.Equal(visibleFields(was, now), visibleFields(is, now)) {
+		losesFields := was.FieldExpiries().Fields > 0 || was.IsCollection() && was.HasDead(now)
+		if losesFields && maps.Equal(visibleFields(was, now), visibleFields(is, now)) {
 			continue
 		}
 		broken = append(broken, fmt.Sprintf("%s has changed without a write:\n    was %s\n    is  %s", key, describeCell(was), describeCell(is)))
