@@ -29,6 +29,7 @@ var keyCommands = []command.Command{
 			Syntax:  "key...",
 			Keys:    spec.Keys{spec.KeyRange(1, -1, 1, "RM delete")},
 			Summary: "Same as DEL", Cost: spec.Constant,
+			CostNote: "but a collection with counters costs its size",
 		},
 		Class: command.RMW, NeedsBytes: command.NoBytes, Handler: del, Merge: command.MergeSum, Event: command.EventNamed("del"),
 		Touch: command.TouchDeletes,
