@@ -188,7 +188,8 @@ func (s *Filters) Run(ctx context.Context) {
 	}
 }
 
-// countFields returns about how many fields in the slot have rows of their own.
+// countFields returns about how many fields in the slot have rows of their own. Rows that no filter
+// holds count a little too: a rebuild walks them, so it must get rarer as they grow.
 func (s *Filters) countFields(ctx context.Context, slot uint16) (n int, err error) {
 	from, to := rowkey.FieldSlotRows(slot)
 	left := maxCapacity
@@ -199,7 +200,8 @@ func (s *Filters) countFields(ctx context.Context, slot uint16) (n int, err erro
 		left--
 		return left > 0 && ctx.Err() == nil
 	})
-	return n, cmp.Or(err, ctx.Err())
+	const walkedPerField = 16
+	return max(n, (maxCapacity-left)/walkedPerField), cmp.Or(err, ctx.Err())
 }
 
 // Rebuild builds a new filter for a slot, if one is due. It reads a snapshot, and the lane adds
