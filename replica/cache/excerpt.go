@@ -9,8 +9,8 @@ import (
 
 // This file caches strings that are too long for one entry. The row's entry holds the string's
 // outline, behind the same gate as any cell. Each page of the value has an entry of its own.
-// Pages need no gate: each carries its cell's digest, and is valid only while the outline has
-// the same digest.
+// Pages need no gate: each carries its version's dot, and is valid only while the outline has
+// the same dot. So a new expiry keeps them.
 
 // The pages that one miss brings in take at most 1/maxPagedShare of the cache.
 const maxPagedShare = 4
@@ -50,7 +50,7 @@ func (c *Cache) Excerpt(k Key, wanted version.ByteRange) *version.Cell {
 	first := from / version.PageBytes
 	for n := first; n*version.PageBytes < to; n++ {
 		page := c.Outline(c.pageKey(k, n))
-		if page == nil || page.Digest() != outline.Digest() {
+		if page == nil || page.Versions[0].Dot != outline.Versions[0].Dot {
 			return nil
 		}
 		pages = append(pages, page.Versions[0].Value)
