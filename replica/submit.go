@@ -225,6 +225,9 @@ func (b *ApplyBatch) run(g *group, n int) error {
 	}
 	g.staged = b.staged
 	merged, err := g.merge(b.owner, b.keys[n], &b.Cells[n])
+	if err == nil && b.Read.IsZero() && merged.AwaitsValueOf(b.Cells[n].Cell) {
+		b.addShadowed(n, wire.MissingValue)
+	}
 	if err == nil && b.owner == nil && b.Read.IsZero() {
 		if t := merged.Shadows(b.Cells[n].Cell); t != 0 {
 			b.addShadowed(n, t)

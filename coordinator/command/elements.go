@@ -133,7 +133,7 @@ func (tx *Tx) RemoveElements(kind version.Kind, names [][]byte) (removed int) {
 		if known {
 			removed++
 		}
-		if known || kind == version.Hash && tx.cell.MayBeRenewedField(name) { // as in DeleteExpired
+		if known || tx.cell.MayBeRenewedField(kind, name, tx.Now) { // as in DeleteExpired
 			if done != nil {
 				done[string(name)] = 0
 			}

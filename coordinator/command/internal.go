@@ -134,12 +134,21 @@ func restamp(tx *Tx, c *Call) Reply {
 	if len(made.Versions) == 0 {
 		return OK()
 	}
-	if change, ok := Restamped(tx.cell, made.Versions[0].Dot); ok {
+	change, ok := Restamped(tx.cell, made.Versions[0].Dot)
+	if made.IsBlank() { // a renewal that has not found its value
+		change, ok = Resent(tx.cell)
+	}
+	if ok {
 		change.Time, tx.txn = version.Timestamp(at), nil // not the time of this attempt, so that it is idempotent
 		tx.Apply(change)
 		tx.wrote = false // the keyspace event was published with the original write
 	}
 	return OK()
+}
+
+// Resent returns the change that replicates a string's whole cell. ok is false if there is none.
+func Resent(cell *version.Cell) (c replica.Change, ok bool) {
+	return replica.Change{Kind: replica.Merge, Cell: cell}, !cell.IsBlank() && !cell.IsLarge()
 }
 
 // Restamped returns the change that replaces the value or tombstone with a dot by a copy of

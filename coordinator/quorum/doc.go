@@ -15,6 +15,8 @@
 //	repair.go           read repair; monotonic.go completes it for WATCH
 //	confirm.go          keeping a one-phase commit whole until a second node has it
 //	restamp.go          last-writer-wins despite clock skew
+//	resend.go           values for the replicas that a renewal has reached first
+//	final_expiry.go     whether expired data can go at once
 //	request.go          all that the package knows of forwarding and transactions
 //
 // # The sloppy quorum

@@ -52,6 +52,9 @@ func (q *Quorums) findShadowed(writes []blindWrite, shadowed []wire.Shadowed) (a
 	}
 	byKey, bySlot := map[KeyID]version.Timestamp{}, map[uint16]version.Timestamp{}
 	for _, s := range shadowed {
+		if s.Time == wire.MissingValue {
+			continue
+		}
 		id := KeyIDOf(s.Key)
 		byKey[id], bySlot[s.Key.Slot] = max(byKey[id], s.Time), max(bySlot[s.Key.Slot], s.Time)
 	}
@@ -90,7 +93,6 @@ func (d *writeDriver) blindWrites(writes []Write) (blind []blindWrite, shadowed 
 // has increments that a write has missed, the keys are read first.
 func (q *Quorums) restampWrites(ctx context.Context, req *Request, writes []Write, indexes []int, shadowed []wire.Shadowed) {
 	readFirst := slices.ContainsFunc(shadowed, func(s wire.Shadowed) bool { return s.Time == wire.MissedIncrements })
-	req.Shared = false // the writes are stored, so their clients cannot repeat them
 	again, times := make([]Write, len(indexes)), map[uint16]*version.Timestamp{}
 	for i, at := range indexes {
 		w, u := &writes[at], &writes[at].Update
@@ -106,18 +108,25 @@ func (q *Quorums) restampWrites(ctx context.Context, req *Request, writes []Writ
 			Key: u.Key, Operation: op, Bytes: u.Bytes, Frees: true, Projection: version.Projection{Head: true}, By: u.By,
 		}}
 	}
-	q.Write(ctx, *req, again)
+	q.writeAgain(ctx, *req, writes, indexes, again)
+}
+
+// writeAgain runs a further write for each of the stored writes with these indexes, which is uncertain
+// unless that succeeds.
+func (q *Quorums) writeAgain(ctx context.Context, req Request, writes []Write, indexes []int, again []Write) {
+	req.Shared = false // the writes are stored, so their clients cannot repeat them
+	q.Write(ctx, req, again)
 	for i, at := range indexes {
 		w, err := &writes[at], again[i].Err
 		if uncertain := (*route.UncertainError)(nil); err != nil && !errors.As(err, &uncertain) {
-			err = &route.UncertainError{W: q.router.WriteQuorum(w.W, math.MaxInt), Dot: w.Update.Dot} // stored, but an older write may still hide it
+			err = &route.UncertainError{W: q.router.WriteQuorum(w.W, math.MaxInt), Dot: w.Update.Dot}
 		}
 		w.Err = cmp.Or(err, w.Err) // a second site may have missed the first attempt
 	}
 }
 
-// RestampRequests returns the commands that restamp a committed transaction's shadowed writes.
-// The caller has the slot leaders run the commands. cells are the transaction's writes, in
+// RestampRequests returns the commands that restamp a committed transaction's shadowed writes, and send
+// the values that its renewals have not found. The caller has the slot leaders run the commands. cells are the transaction's writes, in
 // order. isBlind reports whether the transaction wrote a key without reading it first. If it
 // did read the key, the shadowing write was concurrent, and may win.
 func (q *Quorums) RestampRequests(cells []wire.KeyedCell, isBlind func(wire.Key) bool, shadowed []wire.Shadowed) (requests []command.Request) {
@@ -132,6 +141,7 @@ func (q *Quorums) RestampRequests(cells []wire.KeyedCell, isBlind func(wire.Key)
 		}
 	}
 	again := q.findShadowed(blind, shadowed)
+	again = append(again, renewalsWithoutValue(shadowed, len(cells), func(i int) wire.KeyedCell { return cells[i] })...)
 	slices.SortFunc(again, func(i, j int) int { return cmp.Compare(cells[i].Key.Slot, cells[j].Key.Slot) }) // a slot's share a frame
 	now := q.replica.Timestamp()
 	for _, i := range again {

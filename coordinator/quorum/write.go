@@ -95,6 +95,9 @@ func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 	if again := q.findShadowed(blind, shadowed); len(again) > 0 {
 		q.restampWrites(ctx, &req, writes, again, shadowed)
 	}
+	if len(shadowed) > 0 {
+		q.resendValues(ctx, req, writes, shadowed)
+	}
 }
 
 // plan sorts the writes into groups, and reads the keys that have to be read first. It stores

@@ -37,12 +37,15 @@ func appendCells(dst []byte, cells []KeyedCell) []byte {
 // timestamp.
 type Shadowed struct {
 	Key  Key
-	Time version.Timestamp // of the winning write, or MissedIncrements
+	Time version.Timestamp // of the winning write, or MissedIncrements, or MissingValue
 }
 
 // MissedIncrements is the Time of a write that has not seen all increments of its key. Earlier
 // releases take it for an old timestamp.
 const MissedIncrements version.Timestamp = 1
+
+// MissingValue is the Time of a renewal that has come without its value, which the node lacks.
+const MissingValue version.Timestamp = 2
 
 // AppendApplied appends the answer to a KindApply or KindHint request to dst.
 func AppendApplied(dst []byte, took time.Duration, shadowed []Shadowed) []byte {

@@ -34,6 +34,10 @@ func (e *Edit) ChangesOnlyExpiry() bool {
 		!slices.ContainsFunc(e.Changes, func(c FieldChange) bool { return !c.KeepValue })
 }
 
+func (e *Edit) onlyRemoves() bool {
+	return !slices.ContainsFunc(e.Changes, func(c FieldChange) bool { return !c.Removes() })
+}
+
 // DependsOnUpgrade reports whether Upgraded makes a difference to the edit.
 func (e *Edit) DependsOnUpgrade() bool {
 	return e.OnlyExpired || e.ChangesOnlyExpiry() || slices.ContainsFunc(e.Changes, func(c FieldChange) bool { return c.Add || c.KeepValue })
@@ -105,6 +109,8 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 	gen, write := nextGeneration(c.expiry(), m, alive)
 	if e.Expires {
 		gen.End, write = e.Expiry, true
+	} else if !alive && c.hasExpired(m.Now) && c.keepsInvisible(&e, m.Now) && e.onlyRemoves() {
+		write = false // a new generation would take away the expiry of a concurrent renewal
 	}
 	if alive && len(e.Changes) == 1 && !e.Expires {
 		if next = c.afterSet(&v, was.field(e.Changes[0].Name), &e.Changes[0]); next != nil {
@@ -161,7 +167,7 @@ func (c *Cell) keepsInvisible(e *Edit, now int64) bool {
 		return false
 	case c.hasExpired(now):
 		return !e.ExpiryIsFinal || c.counters > 0 && c.bytes > amortizedBytes
-	case e.Replace || !e.Kind.hasCounters() || c.dead == 0 && !c.expiryCount().hasExpired(now):
+	case e.Replace, !c.HasExpiredFields() && (!e.Kind.hasCounters() || c.dead == 0 && !c.expiryCount().hasExpired(now)):
 		return false
 	}
 	// Fields that only a replacement would remove must not stay.

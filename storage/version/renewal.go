@@ -117,19 +117,26 @@ func (c *Cell) HasRenewalsOf(other *Cell) bool {
 // LacksValue reports whether the version is a copy without its value, as opposed to a delete.
 func (v *Version) LacksValue() bool { return v.Flags&(bareRenewal|freed) != 0 }
 
+// AwaitsValueOf reports whether the cell, into which a renewal was merged, lacks that version's value.
+func (c *Cell) AwaitsValueOf(renewal *Cell) bool {
+	return renewal != nil && renewal.IsBlank() &&
+		slices.ContainsFunc(c.Versions, func(v Version) bool { return v.LacksValue() && v.Expiry != LongAgo })
+}
+
 // MayBeRenewed reports whether a key that is absent now has only expired. Another replica may then have
 // extended its expiry.
 func (c *Cell) MayBeRenewed() bool {
 	return c.End() > 0 || c != nil && (c.IsCollection() && c.dead > 0 && c.Kind() == Hash || c.newest().Flags&freed != 0)
 }
 
-// MayBeRenewedField is MayBeRenewed for a field of a hash.
-func (c *Cell) MayBeRenewedField(name []byte) bool {
-	if !c.IsCollection() || c.dead == 0 {
+// MayBeRenewedField is MayBeRenewed for an absent field, at the Unix time now, in ms. It leaves out a field
+// whose own expiry has yet to be published by its removal.
+func (c *Cell) MayBeRenewedField(k Kind, name []byte, now int64) bool {
+	if !c.IsCollection() || c.dead == 0 && !c.hasExpiry() {
 		return false
 	}
-	f := c.field(new(newField(Hash, name)))
-	return f != nil && !f.Alive() && f.hasRenewals()
+	f := c.field(new(newField(k, name)))
+	return f != nil && (f.Alive() || f.hasRenewals()) && (!c.hasFieldExpired(f, now) || c.hasExpired(now))
 }
 
 func (c *Cell) hasRenewedIncrements() bool {

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"errors"
 	"fmt"
 	"strings"
 	"testing"
@@ -53,7 +54,10 @@ func TestRenewalsOutlastFreedValues(t *testing.T) {
 		s.want("eu1", "DEL page2", "(integer) 0")
 		s.want("eu1", "HDEL hash f2", "(integer) 0")
 		s.want("eu1", "HSET hash new v", "(integer) 1")
-		s.want("eu1", "SADD set new", "(integer) 1")
+		s.want("eu1", "SREM set 0"+agingElement(0), "(integer) 0")
+		for _, command := range []string{"SADD set brief", "SREM set brief", "SADD set new"} {
+			s.want("eu1", command, "(integer) 1")
+		}
 		for _, node := range s.nodesOf("eu") {
 			if stored, _ := s.storedAt(node); stored[bytesStored] > 3*len(value) {
 				t.Errorf("%s keeps %d bytes", node, stored[bytesStored])
@@ -63,8 +67,38 @@ func TestRenewalsOutlastFreedValues(t *testing.T) {
 		for _, node := range s.Names() {
 			s.await(node, "STRLEN page0", fmt.Sprint("(integer) ", len(value)))
 			s.await(node, "HLEN hash", "(integer) 2")
-			s.await(node, "SCARD set", "(integer) 101")
+			s.await(node, "SCARD set", "(integer) 100")
 			s.await(node, "EXISTS page1 page2", "(integer) 0")
 		}
 	})
+}
+
+// One absent node can have acknowledged no renewal, so expired fields leave nothing.
+func TestFieldsExpireWhileANodeIsDown(t *testing.T) {
+	inSite(t, 3, nil, func(s *siteRun) {
+		succeed(s.t, s.Stop("eu3"))
+		s.want("eu1", "HSET k live v", "(integer) 1")
+		s.each("eu1", 300, "HSETEX k EX 2 FIELDS 1 #"+agingElement(0)+" v")
+		time.Sleep(5 * time.Second)
+		if stored, _ := s.storedAt("eu1"); stored[rowsStored] > 2 {
+			t.Errorf("%d rows are left", stored[rowsStored])
+		}
+	})
+}
+
+// A replica that counts for a renewal's quorum has the value too (invariant: no lost writes).
+func TestRenewalBringsItsValue(t *testing.T) {
+	const keys, length = 10, 20_000
+	for _, renewal := range []string{"PERSIST k#", "EVAL redis.call('persist',KEYS[1])redis.call('incr',KEYS[2]) 2 k# other"} {
+		inSite(t, 4, nil, func(s *siteRun) {
+			s.each("eu1", keys, "SET k# "+strings.Repeat("v", length)+" EX 100")
+			succeed(s.t, errors.Join(s.AwaitSettled(), s.Stop("eu3"), s.Stop("eu4")))
+			s.each("eu1", keys, renewal)
+			for _, node := range []string{"eu1", "eu2"} {
+				if stored, _ := s.storedAt(node); stored[bytesStored] < keys*length {
+					t.Errorf("after %s, %s has %d bytes", renewal, node, stored[bytesStored])
+				}
+			}
+		})
+	}
 }
