@@ -12,14 +12,15 @@ import (
 
 // What has expired is normally only hidden, because another replica may have extended the expiry. This
 // file asks the other members first, so that a write can drop it at once (version.Edit.ExpiryIsFinal).
-// Fewer than W of them may be silent, so the answers meet every write quorum. Otherwise the write goes
-// ahead, and leaves the hidden fields to the sweep.
+// Every member that may be running has to answer: its clients may write at W = 1. Fewer than W may have
+// stopped, so the answers meet every write quorum. Otherwise the write goes ahead, and leaves the hidden
+// fields to the sweep.
 
 // expiresSoon is how long before a collection's expiry a write counts as the first after it. The write
 // has yet to wait for its lane.
 const expiresSoon = 50 * time.Millisecond
 
-// confirmExpiries marks the keys with expired data of which the local replica has every acknowledged write.
+// confirmExpiries marks the keys with expired data of which the local replica has every write that the others have.
 func (d *writeDriver) confirmExpiries(v *route.View, writes []Write) {
 	var queries []wire.Query
 	var states []int32 // of the queries
@@ -41,7 +42,8 @@ func (d *writeDriver) confirmExpiries(v *route.View, writes []Write) {
 	}
 	others := slices.DeleteFunc(v.Ring.Names(), func(name string) bool { return name == d.q.router.Self() })
 	need := len(others) - tolerated
-	if others = slices.DeleteFunc(others, func(name string) bool { return d.q.router.HealthIn(v, name, nil) != route.Healthy }); len(others) < need {
+	others = slices.DeleteFunc(others, func(name string) bool { return d.q.peers.Presence(name) == peer.Gone })
+	if len(others) < need || slices.ContainsFunc(others, func(name string) bool { return d.q.router.HealthIn(v, name, nil) != route.Healthy }) {
 		return
 	}
 	all := d.askBriefly(others, queries)
@@ -49,7 +51,7 @@ func (d *writeDriver) confirmExpiries(v *route.View, writes []Write) {
 		hasMore := func(answers []wire.Answer) bool {
 			return answers[i].Status != wire.Same && answers[i].Status != wire.Absent
 		}
-		d.states[u].expiryIsFinal = len(all) >= need && !slices.ContainsFunc(all, hasMore)
+		d.states[u].expiryIsFinal = len(all) == len(others) && !slices.ContainsFunc(all, hasMore)
 	}
 }
 
