@@ -46,7 +46,13 @@ func splitThreshold(c *version.Cell) (bytes, fields int) {
 func ShouldSplit(c *version.Cell, wideBytes int) bool {
 	n := len(c.Bytes())
 	bytes, fields := splitThreshold(c)
-	return n >= min(bytes, wideBytes) && c.CanSplit() && (len(c.Fields) >= fields || n >= wideBytes && (len(c.Fields) >= fewFields || c.Kind() == version.Hash && c.HasFields()))
+	if n >= wideBytes {
+		bytes, fields = wideBytes, fewFields
+		if c.Kind() == version.Hash && c.DataBytes() >= wideBytes { // a long vector clock would stay in the head
+			fields = 1
+		}
+	}
+	return n >= bytes && c.CanSplit() && len(c.Fields) >= fields
 }
 
 // NeedsFieldRows reports whether a cell is a head, or is about to be split.
