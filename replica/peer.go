@@ -173,7 +173,10 @@ func (r forPeers) outlineFor(q *wire.Query, stripped, onlyCached bool) (cell *ve
 		var buf [128]byte
 		cell = r.cache.Outline(r.cache.Key(rowkey.AppendCell(buf[:0], q.Key.Slot, q.Key.DB, q.Key.Key)))
 	default:
-		cell, _ = r.Outline(q.Key) // the read of the whole cell reports an error
+		var err error
+		if cell, err = r.Outline(q.Key); cell == nil {
+			return nil, err == nil // the read of the whole cell reports an error
+		}
 	}
 	return cell, cell != nil && (!cell.IsExcerpt() || stripped || cell.Digest() == q.Digest)
 }
