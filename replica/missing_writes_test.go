@@ -67,6 +67,10 @@ func TestRecentWrites(t *testing.T) {
 					continue
 				}
 				told++
+				loader, _ := both[1-i].countingLoader(k, now)
+				if now, err = loader.HeadWithPasts(version.Span{}); err != nil {
+					t.Fatal(err)
+				}
 				if mine := both[1-i].get(k); now.Digest() != mine.Digest() {
 					t.Fatal("it is not what the replica has")
 				}
