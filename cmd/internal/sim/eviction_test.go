@@ -377,11 +377,9 @@ func TestExpiredValuesArePurgedWhileANodeIsDown(t *testing.T) {
 		if err := errors.Join(h.setBound(c), c.Stop("n3")); err != nil {
 			t.Fatal(err)
 		}
-		for i := range cacheKeys / 2 {
-			db, value := i%10/9, cacheValue // a few in the other database
-			if i%10 >= 8 {
-				value = "too short for the collector to free"
-			}
+		value := cacheValue[:200] // too short for the collector to free
+		for i := range cacheBound / 2 / len(value) {
+			db := i % 10 / 9 // a few in the other database
 			err := retryAt(c, "n1", func(client *Client) error { return h.send(client, h.create(db, "SET", value, "EX", "1")) })
 			if err != nil {
 				t.Fatal(err)
