@@ -12,9 +12,8 @@ import (
 
 // What has expired is normally only hidden, because another replica may have extended the expiry. This
 // file asks the other members first, so that a write can drop it at once (version.Edit.ExpiryIsFinal).
-// Every member that may be running has to answer: its clients may write at W = 1. Fewer than W may have
-// stopped, so the answers meet every write quorum. Otherwise the write goes ahead, and leaves the hidden
-// fields to the sweep.
+// Every member has to answer, because its clients may have written at W = 1. Otherwise the write goes
+// ahead, and leaves the hidden fields to the sweep.
 
 // expiresSoon is how long before a collection's expiry a write counts as the first after it. The write
 // has yet to wait for its lane.
@@ -24,7 +23,6 @@ const expiresSoon = 50 * time.Millisecond
 func (d *writeDriver) confirmExpiries(v *route.View, writes []Write) {
 	var queries []wire.Query
 	var states []int32 // of the queries
-	tolerated := 0
 	for _, pl := range d.places {
 		w, key := &writes[pl.write], d.keys.keys[pl.key].key
 		if !w.ReadFirst || d.ships || d.lock.IsScratch() ||
@@ -34,16 +32,13 @@ func (d *writeDriver) confirmExpiries(v *route.View, writes []Write) {
 		p := v.Ring.Lookup(key.Slot)
 		if head, err := d.q.replica.Outline(key); err == nil && !p.Changing() && slices.Contains(p.Owners, d.q.router.Self()) {
 			queries, states = append(queries, wire.Query{Key: key, Digest: head.Digest(), Observed: head.Observed()}), append(states, pl.key)
-			tolerated = d.q.router.WriteQuorum(0, p.Width) - 1
 		}
 	}
 	if len(queries) == 0 {
 		return
 	}
 	others := slices.DeleteFunc(v.Ring.Names(), func(name string) bool { return name == d.q.router.Self() })
-	need := len(others) - tolerated
-	others = slices.DeleteFunc(others, func(name string) bool { return d.q.peers.Presence(name) == peer.Gone })
-	if len(others) < need || slices.ContainsFunc(others, func(name string) bool { return d.q.router.HealthIn(v, name, nil) != route.Healthy }) {
+	if slices.ContainsFunc(others, func(name string) bool { return d.q.router.HealthIn(v, name, nil) != route.Healthy }) {
 		return
 	}
 	all := d.askBriefly(others, queries)
