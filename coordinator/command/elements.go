@@ -133,7 +133,7 @@ func (tx *Tx) RemoveElements(kind version.Kind, names [][]byte) (removed int) {
 		if known {
 			removed++
 		}
-		if known || tx.cell.MayBeRenewedField(kind, name, tx.Now) { // as in DeleteExpired
+		if known || tx.cell.MayBeRenewedField(kind, name, tx.Now) { // as in DeleteIfAny
 			if done != nil {
 				done[string(name)] = 0
 			}

@@ -163,13 +163,15 @@ func (tx *Tx) Replace(value []byte) { tx.Put(value, tx.Expiry()) }
 // Delete deletes the key.
 func (tx *Tx) Delete() { tx.Apply(replica.Change{Kind: replica.Delete}) }
 
-// DeleteExpired is Delete for a key that does not exist. If the key has only expired, a renewal that is
-// unknown here would otherwise bring it back.
-func (tx *Tx) DeleteExpired() {
-	if tx.cell.MayBeRenewed() && !hasFieldsToRemove(tx.cell, tx.Now) { // their expiry has yet to be published
-		tx.NoEvent = true
+// DeleteIfAny deletes the key, and reports whether it existed. It also deletes one that has only expired,
+// because a renewal that is unknown here would otherwise bring it back.
+func (tx *Tx) DeleteIfAny() (existed bool) {
+	existed = tx.Exists()
+	if existed || tx.cell.MayBeRenewed() && !hasFieldsToRemove(tx.cell, tx.Now) { // their expiry has yet to be published
+		tx.NoEvent = !existed
 		tx.Delete()
 	}
+	return existed
 }
 
 // Incr adds to the key's counter, and returns the sum. Concurrent increments all count.

@@ -208,7 +208,7 @@ func (c *Cell) changeField(e *Edit, change *FieldChange, v *Version, observed Do
 		f = had.increment(v, change.By, s, past, exists, e.Upgraded)
 	case change.Resend && partial:
 		f.Live, f.Contributions = had.Live, had.Contributions
-	case change.KeepValue && exists && e.Upgraded && had.newest(s) != nil:
+	case change.KeepValue && exists && e.Upgraded:
 		f.Live = had.renewals(v.Dot, change.expiry(), s)
 	case change.KeepValue && exists:
 		f.Live = []FieldVersion{had.withExpiry(v.Dot, change.expiry(), s)}

@@ -304,7 +304,7 @@ func (c *Cell) hasFieldExpired(f *Field, now int64) bool {
 }
 
 // renewals returns the versions by which the write with a dot gives each of the field's values an expiry.
-// A value that has expired gets a tombstone instead.
+// A value that has expired gets a tombstone instead. If the field shows only increments, one of them is the origin.
 func (f *Field) renewals(dot Dot, expiry int64, s visibility) []FieldVersion {
 	var next Field
 	for i := range f.Live {
@@ -317,6 +317,14 @@ func (f *Field) renewals(dot Dot, expiry int64, s visibility) []FieldVersion {
 			renewal.Value, renewal.Seen, renewal.Expiry = f.valueWithIncrements(v, s), f.seen(), expiry
 		}
 		next.Live = union([]FieldVersion{renewal}, next.Live, (*FieldVersion).compare, copyWithValue) // as in newest
+	}
+	for _, t := range f.Contributions {
+		if f.newest(s) == nil && s.counts(&t, f, nil) && t.Last > findSeen(f.lastSeen(), t.Actor).Count {
+			renewal := f.withExpiry(dot, expiry, s)
+			renewal.Origin = new(t.lastDot())
+			next.addVersions([]FieldVersion{renewal})
+			break
+		}
 	}
 	return next.Live
 }
@@ -339,7 +347,7 @@ func (f *Field) hasRenewals() bool {
 	return false
 }
 
-// withExpiry is renewals for a field that shows only increments, or while nodes know no renewals. It keeps
+// withExpiry returns a version with what the field shows, and no origin, which older nodes can store. It keeps
 // the timestamp of the value, so that it wins against no write which the value would have lost to.
 func (f *Field) withExpiry(dot Dot, expiry int64, s visibility) FieldVersion {
 	next := FieldVersion{Dot: dot, Seen: f.seen(), Expiry: expiry}

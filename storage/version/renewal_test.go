@@ -236,3 +236,28 @@ func TestRenewalSurvivesRefillBesideHiddenFields(t *testing.T) {
 		t.Error("the persistent field is gone")
 	}
 }
+
+// A field that shows only the increments which have outlived an HDEL is renewed like any other.
+func TestRenewalOfSurvivingFieldIncrements(t *testing.T) {
+	t.Parallel()
+	apply := func(c *Cell, actor int, now int64, change FieldChange) *Cell {
+		change.Name = []byte("f")
+		return editedBy(t, c, actor, now, Edit{Changes: []FieldChange{change}, Upgraded: true})
+	}
+	c := apply(nil, 0, 1, FieldChange{Add: true, By: 1})
+	c = Merge(apply(c, 1, 2, FieldChange{}), apply(c, 0, 3, FieldChange{Add: true, By: 5}))
+	renewed := apply(c, 2, 5, FieldChange{KeepValue: true, Expiry: 500})
+	for actor := range 2 {
+		for want, other := range map[[2]string]*Cell{
+			{"5", ""}:  c,
+			{"", ""}:   apply(c, actor, 4, FieldChange{}),
+			{"x", "x"}: apply(c, actor, 4, FieldChange{Value: []byte("x")}),
+			{"7", "2"}: apply(c, actor, 4, FieldChange{Add: true, By: 2}),
+		} {
+			merged := Merge(renewed, other)
+			if got := [2]string{valueAt(merged, "f", 6), valueAt(merged, "f", 500)}; got != want {
+				t.Errorf("before and after its expiry, the field is %q; want %q", got, want)
+			}
+		}
+	}
+}

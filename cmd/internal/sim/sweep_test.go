@@ -46,12 +46,14 @@ func TestRenewalsOutlastFreedValues(t *testing.T) {
 		s.want("eu1", "EXPIRE set 10", "(integer) 1")
 		time.Sleep(2 * time.Second)
 		s.cut("us")
-		for _, renewal := range []string{"PERSIST page0", "PERSIST page2", "HPERSIST hash FIELDS 2 f0 f2", "PERSIST set"} {
+		for _, renewal := range []string{"PERSIST page0", "PERSIST page2", "PERSIST page3", "PERSIST page4", "HPERSIST hash FIELDS 2 f0 f2", "PERSIST set"} {
 			s.do("us1", renewal)
 		}
 		time.Sleep(30 * time.Second)
 		s.want("eu1", "EXISTS page0 hash set", "(integer) 0")
 		s.want("eu1", "DEL page2", "(integer) 0")
+		s.want("eu1", "GETDEL page3", "(nil)")
+		s.want("eu1", "DELEX page4", "(integer) 0")
 		s.want("eu1", "HDEL hash f2", "(integer) 0")
 		s.want("eu1", "HSET hash new v", "(integer) 1")
 		s.want("eu1", "SREM set 0"+agingElement(0), "(integer) 0")
@@ -68,19 +70,30 @@ func TestRenewalsOutlastFreedValues(t *testing.T) {
 			s.await(node, "STRLEN page0", fmt.Sprint("(integer) ", len(value)))
 			s.await(node, "HLEN hash", "(integer) 2")
 			s.await(node, "SCARD set", "(integer) 100")
-			s.await(node, "EXISTS page1 page2", "(integer) 0")
+			s.await(node, "EXISTS page1 page2 page3 page4", "(integer) 0")
 		}
 	})
 }
 
-// One absent node can have acknowledged no renewal, so expired fields leave nothing.
+// A stopped node may hold the only copy of a renewal. So an expired field leaves a marker without its value,
+// until that node has returned (invariant: no lost writes).
 func TestFieldsExpireWhileANodeIsDown(t *testing.T) {
+	const fields, length = 300, 2000
 	inSite(t, 3, nil, func(s *siteRun) {
-		succeed(s.t, s.Stop("eu3"))
 		s.want("eu1", "HSET k live v", "(integer) 1")
-		s.each("eu1", 300, "HSETEX k EX 2 FIELDS 1 #"+agingElement(0)+" v")
-		time.Sleep(5 * time.Second)
-		if stored, _ := s.storedAt("eu1"); stored[rowsStored] > 2 {
+		s.each("eu1", fields, "HSETEX k EX 60 FIELDS 1 f# "+strings.Repeat("v", length))
+		succeed(s.t, errors.Join(s.AwaitSettled(), s.Stop("eu1"), s.Stop("eu2")))
+		s.want("eu3", "DQUORUM R 1 W 1", "OK")
+		s.do("eu3", "HPERSIST k FIELDS 1 f0")
+		succeed(s.t, errors.Join(s.Stop("eu3"), s.Start("eu1"), s.Start("eu2")))
+		time.Sleep(70 * time.Second)
+		if stored, _ := s.storedAt("eu1"); stored[bytesStored] > fields*length/10 {
+			t.Errorf("%d bytes are left", stored[bytesStored])
+		}
+		succeed(s.t, s.Start("eu3"))
+		time.Sleep(3 * time.Minute)
+		s.want("eu2", "HSTRLEN k f0", fmt.Sprint("(integer) ", length))
+		if stored, _ := s.storedAt("eu1"); stored[rowsStored] > 3 {
 			t.Errorf("%d rows are left", stored[rowsStored])
 		}
 	})

@@ -112,9 +112,13 @@ func hGetDel(tx *command.Tx, c *command.Call) command.Reply {
 		return tx.Fail(err)
 	}
 	list := make([]command.Reply, len(names))
+	tx.NoEvent = true
 	for i, name := range names {
-		if f, ok := hash.get(name); ok {
-			list[i] = command.Bulk(f.value)
+		f, ok := hash.get(name)
+		if ok {
+			list[i], tx.NoEvent = command.Bulk(f.value), false
+		}
+		if ok || tx.Cell().MayBeRenewedField(version.Hash, name, tx.Now) { // as in HDEL
 			hash.remove(name)
 		}
 	}

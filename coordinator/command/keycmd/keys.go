@@ -240,11 +240,5 @@ func typeOf(tx *command.Tx, _ *command.Call) command.Reply {
 }
 
 func del(tx *command.Tx, _ *command.Call) command.Reply {
-	ok := tx.Exists()
-	if ok {
-		tx.Delete()
-	} else {
-		tx.DeleteExpired()
-	}
-	return command.Bool(ok)
+	return command.Bool(tx.DeleteIfAny())
 }

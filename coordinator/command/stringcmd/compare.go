@@ -119,8 +119,11 @@ func parseDelEX(c *command.Call) error {
 // delEX handles DELEX. Like Redis, it reports an unknown condition only if the key holds a string.
 func delEX(tx *command.Tx, c *command.Call) command.Reply {
 	kind, exists := tx.Kind()
-	if !exists || len(c.Args) == 2 {
-		return deleteIf(tx, exists)
+	switch {
+	case len(c.Args) == 2:
+		return command.Bool(tx.DeleteIfAny())
+	case !exists:
+		return command.Int(0)
 	}
 	how, known := comparisonOf(c.Args[2])
 	switch {

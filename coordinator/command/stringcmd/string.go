@@ -310,9 +310,7 @@ func getSet(tx *command.Tx, c *command.Call) command.Reply {
 
 func getDel(tx *command.Tx, _ *command.Call) command.Reply {
 	old, ok := tx.Get()
-	if ok {
-		tx.Delete()
-	}
+	tx.DeleteIfAny()
 	return command.BulkOrNull(old, ok)
 }
 
