@@ -136,6 +136,8 @@ func (p *Pipeline) answerRead(c *command.Call, op *quorum.Read) {
 		c.Err = op.Err
 	case !op.Cell.IsOverLimit():
 		c.ReadChunked(op.Cell, p.Proto)
+	case op.Projection.Limit == 0:
+		c.Err = command.ErrRequestMemory
 	case c.ReturnsCell:
 		c.Err = command.ErrLargeCopy
 	default: // the local replica has merged the quorum's writes, so its snapshot is no older

@@ -20,21 +20,14 @@ func (c *cost) total() int { return c.loaded + c.results + c.stored }
 
 func heldCost(c *version.Cell) int { return budget.PerHeldByte * len(c.Bytes()) }
 
-// checkLoad fails if a collection's head shows that an operation of a transaction would load too much of it.
-func (g *group) checkLoad(u *Update, head *version.Cell) error {
-	if !u.InTxn || u.Projection.Head || u.Projection.Complement {
-		return nil
+// loadWithinBudget loads an operation's projection into a head, unless that takes too much memory.
+func (g *group) loadWithinBudget(u *Update, head *version.Cell) (*version.Cell, error) {
+	u.Projection.MaxHeld = g.r.RequestMemory.MaxHeld()
+	cell, err := g.loadLarge(u.row, u.Key.Slot, head, func(l *collection.Loader) (*version.Cell, error) { return l.Load(u.Projection) })
+	if err == budget.ErrExceeded && u.InTxn {
+		g.cost.results += int(g.r.RequestMemory) + 1 // so that the whole transaction is refused
 	}
-	size := collection.MinLoadedBytes(head, &u.Projection, g.now)
-	v, _ := head.View(g.now)
-	for _, ranks := range version.Intervals(u.Projection.Ranks, v.Len()) {
-		size += ranks.N * (head.Size() / max(v.Len(), 1))
-	}
-	if g.r.RequestMemory.Allows(budget.PerHeldByte * size) {
-		return nil
-	}
-	g.cost.results += budget.PerHeldByte * size // so that the whole transaction is refused
-	return budget.ErrExceeded
+	return cell, err
 }
 
 // countResult counts what the operation that has just run leaves behind.

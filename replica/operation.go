@@ -114,10 +114,7 @@ func (tx *CellTx) loadCell() error {
 	}
 	tx.from = p.cell
 	if tx.cell = p.cell; tx.cell.IsLarge() {
-		if err := g.checkLoad(u, tx.cell); err != nil {
-			return err
-		}
-		tx.cell, err = g.loadLarge(u.row, u.Key.Slot, tx.cell, func(l *collection.Loader) (*version.Cell, error) { return l.Load(u.Projection) })
+		tx.cell, err = g.loadWithinBudget(u, tx.cell)
 	}
 	return err
 }

@@ -65,7 +65,7 @@ func (r *Reader) GetProjection(k wire.Key, p version.Projection) (*version.Cell,
 func (r *Reader) GetLimited(k wire.Key, p version.Projection) (*version.Cell, error) {
 	cell, postponed, err := r.GetOrPostpone(k, p)
 	if postponed {
-		return r.loadLimited(k, cell, p)
+		return r.collections.LoadWithinLimit(k, cell, p)
 	}
 	return cell, err
 }
@@ -84,15 +84,8 @@ func (r *Reader) GetOrPostpone(k wire.Key, p version.Projection) (cell *version.
 	if r.collections.MayWalkFar(cell, &p) {
 		return cell, true, nil
 	}
-	cell, err = r.loadLimited(k, cell, p)
+	cell, err = r.collections.LoadWithinLimit(k, cell, p)
 	return cell, false, err
-}
-
-func (r *Reader) loadLimited(k wire.Key, head *version.Cell, p version.Projection) (*version.Cell, error) {
-	if p.Limit == 0 {
-		return r.collections.Load(k, head, p)
-	}
-	return r.collections.LoadWithinLimit(k, head, p)
 }
 
 // Snapshot returns a key as it is now. The caller has to close the snapshot.

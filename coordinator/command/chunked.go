@@ -165,7 +165,7 @@ func (r *Reply) Chunked(proto int) Chunked {
 }
 
 // LoadLimit returns the Limit for the call's projection: beyond it, the call reads from a
-// snapshot. 0 means that the projection must be loaded, however large it is.
+// snapshot. 0 means that the projection must be loaded.
 func (c *Call) LoadLimit() int {
 	isOne := c.Window > 0 && len(c.Args) == 2 // a single random element is not an aggregate
 	if c.MayChunk && (c.ChunkHandler != nil && !isOne || c.ReturnsCell) {

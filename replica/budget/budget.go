@@ -31,3 +31,6 @@ type Limit int64
 
 // Allows reports whether a cost is within the limit.
 func (l Limit) Allows(cost int) bool { return l == 0 || Limit(cost) <= l }
+
+// MaxHeld returns how many bytes of a collection's elements a command may load; 0: any number.
+func (l Limit) MaxHeld() int { return int(l) / PerCarriedByte }

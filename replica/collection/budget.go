@@ -3,6 +3,7 @@ package collection
 import (
 	"errors"
 
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/collection/overlay"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
@@ -12,8 +13,8 @@ import (
 
 var errOverLimit = errors.New("the projection is larger than its limit")
 
-// MinLoadedBytes returns a lower bound, from the head alone, on the memory that loading p takes.
-func MinLoadedBytes(head *version.Cell, p *version.Projection, now int64) int {
+// minLoadedBytes returns a lower bound, from the head alone, on the memory that loading p takes.
+func minLoadedBytes(head *version.Cell, p *version.Projection, now int64) int {
 	v, _ := head.View(now)
 	if p.IsWhole() {
 		return head.Size() + v.Len()*version.FieldOverhead
@@ -63,4 +64,19 @@ func (b *loadBudget) meter(walk overlay.Walker) overlay.Walker {
 			return fn(row, value, damaged)
 		})
 	}
+}
+
+// heldBytes counts the fields that a load keeps, against [version.Projection.MaxHeld].
+type heldBytes struct {
+	limit, sum int
+	err        error // budget.ErrExceeded, once a field has not fitted
+}
+
+// add counts a field of the given size, and reports whether the load may go on.
+func (h *heldBytes) add(bytes int) bool {
+	if h.limit > 0 && h.sum > h.limit {
+		h.err = budget.ErrExceeded
+	}
+	h.sum += bytes + version.FieldOverhead
+	return h.err == nil
 }

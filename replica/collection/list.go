@@ -2,6 +2,7 @@ package collection
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/dynaring/dynaring/replica/collection/overlay"
@@ -75,7 +76,7 @@ func (l *Loader) elementsAt(walk overlay.Walker, s version.Interval) (fields []v
 	}
 	var marks []rank.Mark
 	back := skipBack < skip
-	fields, err = visibleElements(walk, l.Head, from, to, back, min(skip, skipBack), s.N, func(row []byte, skipped int) {
+	fields, err = l.visibleElements(walk, l.Head, from, to, back, min(skip, skipBack), s.N, func(row []byte, skipped int) {
 		at := s.At - skip + skipped - 1
 		if back {
 			at = s.At + s.N + skipBack - skipped
@@ -112,9 +113,9 @@ func (r *Reader) WarmRanks(k wire.Key, head *version.Cell, p version.Projection)
 
 // visibleElements skips skip visible elements from the start of [from, to), or back from its end,
 // and returns the next n. Unless some rows are invisible, it calls passed with each row that it skips.
-func visibleElements(walk overlay.Walker, head *version.Cell, from, to []byte, back bool, skip, n int, passed func(row []byte, skipped int)) (fields []version.Field, err error) {
+func (l *Loader) visibleElements(walk overlay.Walker, head *version.Cell, from, to []byte, back bool, skip, n int, passed func(row []byte, skipped int)) (fields []version.Field, err error) {
 	allVisible, skipped := !head.HasInvisibleRows(), 0
-	fields = make([]version.Field, 0, min(n, head.AsSequence().NumElements()))
+	fields = make([]version.Field, 0, min(n, head.AsSequence().NumElements(), cmp.Or(l.held.limit/version.FieldOverhead, n)))
 	err = walk(from, to, back, func(row, value []byte, damaged error) (bool, error) {
 		if skipped < skip && allVisible {
 			skipped++
@@ -133,9 +134,9 @@ func visibleElements(walk overlay.Walker, head *version.Cell, from, to []byte, b
 			return true, nil
 		}
 		fields = append(fields, f)
-		return len(fields) < n, nil
+		return l.held.add(len(value)) && len(fields) < n, nil
 	})
-	return fields, err
+	return fields, cmp.Or(err, l.held.err)
 }
 
 // elementRows returns the range of rows that holds the visible elements of a list or stream.
@@ -153,7 +154,7 @@ func (l *Loader) FillEnds(n int) (*version.Cell, error) {
 			continue
 		}
 		from, to := elementRows(l.Row, head)
-		fields, err := visibleElements(l.walk, head, from, to, side == 1, 0, n, nil)
+		fields, err := l.visibleElements(l.walk, head, from, to, side == 1, 0, n, nil)
 		if err != nil {
 			return head, err
 		}
@@ -198,6 +199,7 @@ func (l *Loader) elementRun(wanted []version.Field) (found []version.Field, n in
 type valueSearch struct {
 	*version.Find
 	head    *version.Cell
+	held    *heldBytes
 	matches int
 	scanned int // visible elements, matching or not
 
@@ -209,7 +211,7 @@ type valueSearch struct {
 
 // findElements returns the head with the elements that f finds.
 func (l *Loader) findElements(f *version.Find) (*version.Cell, error) {
-	s := &valueSearch{Find: f, head: l.Head, at: []version.Interval{}}
+	s := &valueSearch{Find: f, head: l.Head, held: &l.held, at: []version.Interval{}}
 	from, to := elementRows(l.Row, l.Head)
 	if err := l.walk(from, to, f.Back, s.visitRow); err != nil {
 		return nil, err
@@ -236,6 +238,9 @@ func (s *valueSearch) visitRow(row, value []byte, damaged error) (more bool, err
 			s.addElement(f, s.scanned)
 			return false, nil
 		case bytes.Equal(visible, s.Value):
+			if !s.held.add(len(value)) {
+				return false, s.held.err
+			}
 			if s.matches++; s.Neighbours && s.scanned > 0 {
 				prev, err := DecodeField(s.prevRow, s.prevValue, nil)
 				if err != nil {

@@ -1,6 +1,7 @@
 package collection
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/dynaring/dynaring/replica/knobs"
@@ -29,6 +30,7 @@ type Loader struct {
 	// with [ErrPartlyCounted]. 0: no limit.
 	MaxCounted int
 
+	held        heldBytes
 	memoryOnly  bool // fail with errNotInMemory rather than walk rows
 	ignoreIndex bool // walk any distance rather than fail with errIndexBehind
 }
@@ -87,6 +89,9 @@ func (l *Loader) Load(p version.Projection) (*version.Cell, error) {
 }
 
 func (l *Loader) run(how plan, p *version.Projection) (*version.Cell, error) {
+	if how != joinAll { // which the command has not asked for
+		l.held = heldBytes{limit: p.MaxHeld}
+	}
 	switch how {
 	case joinAll, allRows:
 		return l.Whole()
@@ -145,9 +150,9 @@ func (l *Loader) FieldsIn(from, to []byte, limit int) (fields []version.Field, e
 	err = l.walk(from, to, false, func(row, value []byte, damaged error) (bool, error) {
 		f, err := DecodeField(row, value, damaged)
 		fields = append(fields, f)
-		return len(fields) != limit, err
+		return l.held.add(len(value)) && len(fields) != limit, err
 	})
-	return fields, err
+	return fields, cmp.Or(err, l.held.err)
 }
 
 // LoadFields returns the head with those of the wanted fields that exist. wanted is sorted.
@@ -187,8 +192,11 @@ func (l *Loader) namedFields(wanted []version.Field, budget *loadBudget) (found 
 			if err != nil {
 				return nil, err
 			}
-			if cell != nil {
-				found = append(found, cell.Fields[0])
+			if cell == nil {
+				continue
+			}
+			if found = append(found, cell.Fields[0]); !l.held.add(len(cell.Bytes())) {
+				return nil, l.held.err
 			}
 		}
 	}
@@ -199,6 +207,7 @@ func (l *Loader) namedFields(wanted []version.Field, budget *loadBudget) (found 
 // visible, or the page holds all fields.
 func (l *Loader) visiblePage(p version.Projection) ([]version.Field, error) {
 	for ; ; p.Count *= 4 {
+		l.held.sum = 0
 		found, err := l.selectedPage(&p)
 		if err != nil || len(found) < p.Count || p.MinVisible == 0 {
 			return found, err

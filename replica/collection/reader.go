@@ -5,6 +5,7 @@ import (
 	"runtime"
 	"slices"
 
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/damage"
 	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -88,6 +89,7 @@ func (r *Reader) Load(k wire.Key, head *version.Cell, p version.Projection) (*ve
 		return r.Whole(k)
 	case how == allRows:
 		return r.inSnapshot(row, func(l *Loader) (*version.Cell, error) {
+			l.held.limit = p.MaxHeld
 			fields, err := l.allFields()
 			if err != nil {
 				return nil, err
@@ -104,10 +106,17 @@ func (r *Reader) MayWalkFar(head *version.Cell, p *version.Projection) bool {
 		head.FieldExpiries().Fields > minSearched && head.HasPassedFieldExpiry(r.Now())
 }
 
-// LoadWithinLimit is Load for a projection with a Limit. If loading would exceed the limit, it
-// returns the head alone ([version.Cell.IsOverLimit]); the caller then reads from a [Snapshot].
+// LoadWithinLimit is Load for a projection with a Limit or MaxHeld. If loading would exceed the limit, it
+// returns the head alone ([version.Cell.IsOverLimit]); the caller then reads from a [Snapshot], or refuses.
 func (r *Reader) LoadWithinLimit(k wire.Key, head *version.Cell, p version.Projection) (*version.Cell, error) {
-	if MinLoadedBytes(head, &p, r.Now()) <= p.Limit {
+	if p.Limit == 0 {
+		cell, err := r.Load(k, head, p)
+		if errors.Is(err, budget.ErrExceeded) {
+			return head.OverLimit(), nil
+		}
+		return cell, err
+	}
+	if minLoadedBytes(head, &p, r.Now()) <= p.Limit {
 		if cell, err := r.Load(k, head, p); !errors.Is(err, errOverLimit) {
 			return cell, err
 		}
@@ -164,6 +173,7 @@ func (r *Reader) query(row []byte, head *version.Cell, p *version.Projection) (*
 func (r *Reader) loadLive(row []byte, head *version.Cell, p *version.Projection, named []version.Field) (*version.Cell, error) {
 	for {
 		l := r.loader(row, head, liveRows{r})
+		l.held.limit = p.MaxHeld
 		var found []version.Field
 		var err error
 		if p.Count > 0 {

@@ -88,6 +88,9 @@ func (d *dryRun) Walk(from, to []byte, back bool, fn func(*version.Field) bool) 
 	}
 	d.err = d.rows(d.rowAt(from), d.rowAt(to), back, func(row, value []byte, damaged error) (bool, error) {
 		f, err := DecodeField(row, value, damaged)
+		if !d.held.add(len(value)) {
+			return false, d.held.err
+		}
 		return err == nil && visit(&f), err
 	})
 }

@@ -2,6 +2,7 @@ package collection
 
 import (
 	"bytes"
+	"cmp"
 	"slices"
 
 	"github.com/dynaring/dynaring/replica/collection/overlay"
@@ -64,6 +65,7 @@ func (l *Loader) loadMembers(p *version.Projection) (*version.Cell, error) {
 	case err != nil:
 		return nil, err
 	case l.ForWrite: // an edit needs the fields of all members that it may change
+		l.held.sum = 0
 		head, err := l.LoadFields(version.Sorted(append(named, result.Fields()...)))
 		if err != nil {
 			return nil, err
@@ -140,7 +142,7 @@ func (o *order) lookupMember(name []byte) (m *version.Field, position []byte, er
 func (o *order) membersAt(at, n int) (found []version.Member, err error) {
 	add := func(position []byte) bool {
 		found = append(found, memberAt(position))
-		return len(found) < n
+		return o.held.add(len(position)) && len(found) < n
 	}
 	if skipBack := o.Head.NumMembers() - at - n; skipBack < min(at, o.index.MarkSpacing) {
 		err = o.walkPositions(allFrom, allTo, true, func(position []byte) bool {
@@ -156,7 +158,7 @@ func (o *order) membersAt(at, n int) (found []version.Member, err error) {
 		}
 		err = o.walkRanks(from, allTo, before, func(i int, position []byte) bool { return i < at || add(position) })
 	}
-	if err == nil && len(found) < n {
+	if err = cmp.Or(err, o.held.err); err == nil && len(found) < n {
 		err = storage.DamagedRow(o.name, 0, "the order of a sorted set has fewer members than the set")
 	}
 	return found, err
@@ -210,9 +212,9 @@ func (o *order) membersInRange(a version.MemberRange) (f version.RangeResult, er
 			return true
 		}
 		f.Members = append(f.Members, memberAt(position))
-		return a.Limit == 0 || len(f.Members) < a.Limit
+		return o.held.add(len(position)) && (a.Limit == 0 || len(f.Members) < a.Limit)
 	})
-	return f, err
+	return f, cmp.Or(err, o.held.err)
 }
 
 // rangeByRank answers a range query that counts members, or skips many, from the ranks of its bounds.

@@ -46,6 +46,9 @@ type Projection struct {
 
 	// Limit bounds the bytes that a reader loads of a large collection; 0: no limit.
 	Limit int
+	// MaxHeld is like Limit, but counts only what is selected, and allows one field of any size. It is for
+	// commands that cannot read from a snapshot instead, and are refused.
+	MaxHeld int
 }
 
 // Find is a search for elements of a list.
@@ -82,7 +85,7 @@ func (p Projection) AffectedBy(writes *Cell) bool {
 const FieldOverhead = 256
 
 // OverLimit returns the head, marked to say that its projection was not loaded because it
-// exceeds Projection.Limit.
+// exceeds Projection.Limit or MaxHeld.
 func (c *Cell) OverLimit() *Cell {
 	next := c.cloneHead()
 	next.overLimit = true
