@@ -8,6 +8,8 @@ const (
 	PerHeldByte = 2
 	// PerCarriedByte is for arguments and replies, which are copied on their way between nodes.
 	PerCarriedByte = 4
+	// PerSelectedByte is for the elements that a command loads, and its reply or its removal of them.
+	PerSelectedByte = 8
 	// PerStoredByte is for what one commit writes. The messages to the replicas, the write-ahead log and
 	// each stage of the store's flush have a copy.
 	PerStoredByte = 20
@@ -33,4 +35,4 @@ type Limit int64
 func (l Limit) Allows(cost int) bool { return l == 0 || Limit(cost) <= l }
 
 // MaxHeld returns how many bytes of a collection's elements a command may load; 0: any number.
-func (l Limit) MaxHeld() int { return int(l) / PerCarriedByte }
+func (l Limit) MaxHeld() int { return int(l) / PerSelectedByte }

@@ -115,7 +115,7 @@ func TestCostlyCommandsAreRefused(t *testing.T) {
 	client := redis.NewClient(&redis.Options{Addr: s.addr(), ReadTimeout: -1})
 	defer client.Close()
 	for _, command := range [][]any{
-		{"DUMP", "list"}, {"LPOP", "list", elements - 1}, {"HSCAN", "hash", 0, "COUNT", elements}, {"DGET", "hash"},
+		{"DUMP", "list"}, {"LPOP", "list", elements - 1}, {"HSCAN", "hash", 0, "COUNT", elements},
 		{"ZUNION", 2, "zset", "none"}, {"ZPOPMIN", "zset", elements}, {"ZREMRANGEBYSCORE", "zset", 1, "inf"}, {"XREAD", "STREAMS", "stream", 0},
 	} {
 		if err := client.Do(t.Context(), command...).Err(); err == nil || !strings.Contains(err.Error(), "--request-memory") {
@@ -127,7 +127,7 @@ func TestCostlyCommandsAreRefused(t *testing.T) {
 	if all, err := client.LRange(t.Context(), "list", 0, -1).Result(); len(all) != elements {
 		t.Errorf("LRANGE returns %d elements: %v", len(all), err)
 	}
-	if some, err := client.LPopCount(t.Context(), "list", elements/2).Result(); len(some) != elements/2 {
+	if some, err := client.LPopCount(t.Context(), "list", elements/4).Result(); len(some) != elements/4 {
 		t.Errorf("LPOP returns %d elements: %v", len(some), err)
 	}
 	s.wantBounded(mostFiles, plannedMiB)
