@@ -18,7 +18,7 @@ import (
 //	meta     actors n, n × (id 8, incarnation)             sorted
 //	         versions n, n × version                       sorted by dot
 //	         contributions n, n × (actor, count, i sum, base)  sorted by actor
-//	version  actor, counter, time 8, flags 1, expiry, and with the flag hasRenewed: renewed 8
+//	version  actor, counter, time 8, flags 1, expiry, with the flag hasRenewed: renewed 8, with hasRule: rule
 //	         pairs n, n × (actor, base, ranges n, n × (gap, length), time 8)
 //	         seen n, n × (actor, count, i sum)
 //	base     0, or 1 + actor, counter; where the sum began above 0: the same,
@@ -35,8 +35,11 @@ const (
 	offsetMeta   = offsetLength + 4
 )
 
-// hasRenewed is set only in the encoding of a version's flags.
-const hasRenewed Flags = 1 << 6
+// These are set only in the encoding of a version's flags.
+const (
+	hasRenewed Flags = 1 << 6
+	hasRule    Flags = 1 << 7
+)
 
 // DigestOf returns the digest of an encoded cell without decoding it, 0 for
 // bytes too short to be one.
@@ -226,6 +229,10 @@ func (e *encoder) version(v *Version) {
 	if e.uint(uint64(v.Expiry)); v.Renewed != 0 {
 		e.buf[flags] |= byte(hasRenewed)
 		e.time(v.Renewed)
+	}
+	if v.Rule != LastWriter {
+		e.buf[flags] |= byte(hasRule)
+		e.uint(uint64(v.Rule))
 	}
 	e.past(v.Past)
 	e.seen(v.Seen)

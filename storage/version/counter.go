@@ -30,29 +30,18 @@ type Contribution struct {
 	// collected with their cell (invariant: unique dots). A writer that has seen no more than
 	// From has seen nothing of Sum. 0: Sum began with the first increment.
 	From uint64
-	// Expiry and Renewed are those of the counter's last renewal, if any. They count only for increments
+	// Expiry is the counter's, and Renewed is when it was set. They count only for increments
 	// that outlive their version, as after a concurrent DEL.
 	Expiry  int64
 	Renewed Timestamp
 }
 
-// unseenIncrements returns the sum of the increments that v's writer had not seen, and whether
-// there are any. Increments that were deleted by a dead sibling count for no version: those
-// that its writer had seen and, if it has expired, those that were applied on it or on
-// something older.
+// unseenIncrements returns the sum of the increments that count on top of v, and whether there are any.
 func (c *Cell) unseenIncrements(v *Version, now int64) (sum int64, any bool) {
 	for i := range c.Contributions {
 		t := &c.Contributions[i]
-		seen, gone := findSeen(v.Seen, t.Actor), v.expiredWith(t, now) || t.Expiry != 0 && now >= t.Expiry && v.Dead(now)
-		for j := range c.Versions {
-			if w := &c.Versions[j]; len(c.Versions) > 1 && w.Dead(now) {
-				gone = gone || w.expiredWith(t, now)
-				if s := findSeen(w.Seen, t.Actor); s.Count > seen.Count {
-					seen = s
-				}
-			}
-		}
-		if gone || t.Count <= seen.Count {
+		seen := c.cancelledPart(t, v, now)
+		if t.Count <= seen.Count {
 			continue
 		}
 		if seen.Count <= t.From {
@@ -61,6 +50,35 @@ func (c *Cell) unseenIncrements(v *Version, now int64) (sum int64, any bool) {
 		sum, any = sum+t.Sum-seen.Sum, true
 	}
 	return sum, any
+}
+
+// cancelledPart returns how much of a contribution does not count on top of v: what v's writer had seen, what
+// any sibling has deleted or reset, or all of it if it has expired.
+func (c *Cell) cancelledPart(t *Contribution, v *Version, now int64) (seen SeenContribution) {
+	if c.hasContributionExpired(t, v, now) {
+		seen = SeenContribution{t.Actor, t.Count, t.Sum}
+	}
+	for i := range c.Versions {
+		w := &c.Versions[i]
+		if s := findSeen(w.Seen, t.Actor); s.Count > seen.Count && (w.Dot == v.Dot || w.Rule != LastWriter || w.Dead(now)) {
+			seen = s
+		}
+	}
+	return seen
+}
+
+// hasContributionExpired reports whether increments have expired with the version that they were applied on.
+// If that was replaced, their own expiry holds, unless v is a value that was set in time to keep them.
+func (c *Cell) hasContributionExpired(t *Contribution, v *Version, now int64) bool {
+	isKept := v.Rule != Initial && v.Time.Millis() < t.Expiry
+	for i := range c.Versions {
+		w := &c.Versions[i]
+		if w.expiredWith(t, now) {
+			return true
+		}
+		isKept = isKept || w.Dot == t.Base && !w.Dead(now)
+	}
+	return t.Expiry != 0 && now >= t.Expiry && (v.Dead(now) || !isKept)
 }
 
 // expiredWith reports whether v has expired, and the contribution's increments with it.
@@ -117,9 +135,7 @@ func formatInteger(n int64) []byte {
 // Increment adds by to m.Actor's contribution. It returns the new cell, the delta, and the
 // number that a plain read now returns. It fails with [ErrNotInteger] or [ErrOverflow].
 //
-// On an absent or expired cell it first writes a version that holds 0. If the cell has dead
-// siblings, it first writes a version that holds the current number, because the dead siblings
-// have deleted some increments.
+// Unless a live version shows, it first writes one that holds 0.
 func (c *Cell) Increment(m Mint, by int64) (next, delta *Cell, number int64, err error) {
 	s, ok := c.Winner(m.Now)
 	if !ok {
@@ -131,8 +147,8 @@ func (c *Cell) Increment(m Mint, by int64) (next, delta *Cell, number int64, err
 	}
 	var made *Cell
 	was := c
-	if !ok || c.hasDeadSibling(m.Now) || s.Version.Dead(m.Now) && c.hasRenewedIncrements() {
-		next, d, _, err := c.Put(m, Write{Value: s.Value, Expiry: c.ExpiryOf(s, m.Now)})
+	if w, needed := c.baseOfIncrement(m, s, ok); needed {
+		next, d, _, err := c.Put(m, w)
 		if err != nil {
 			return nil, nil, 0, err
 		}
@@ -144,6 +160,8 @@ func (c *Cell) Increment(m Mint, by int64) (next, delta *Cell, number int64, err
 	own := c.nextContribution(m, by, s.Version.Dot, was)
 	if own.Expiry, own.Renewed = 0, s.Version.Renewed; own.Renewed != 0 && !s.Version.Dead(m.Now) {
 		own.Expiry = s.Version.Expiry
+	} else if m.Rule == Initial && s.Version.Expiry != 0 {
+		own.Expiry, own.Renewed = s.Version.Expiry, s.Version.Time
 	}
 	if made != nil {
 		delta = made.withContributions([]Contribution{own})
@@ -151,6 +169,28 @@ func (c *Cell) Increment(m Mint, by int64) (next, delta *Cell, number int64, err
 		delta = NewCell(nil, []Contribution{own})
 	}
 	return c.mergeContribution(own), delta, number + by, nil
+}
+
+// baseOfIncrement returns the version that has to be written before an increment of s, if any.
+func (c *Cell) baseOfIncrement(m Mint, s Sibling, exists bool) (w Write, needed bool) {
+	switch {
+	case !exists:
+		return Write{Value: s.Value}, true
+	case m.Rule != Initial: // beside older nodes, the number so far replaces the dead siblings
+		return Write{Value: s.Value, Expiry: c.ExpiryOf(s, m.Now)}, c.hasDeadSibling(m.Now)
+	case !s.Version.Dead(m.Now):
+		return w, false
+	}
+	// Increments have outlived their version. They stay increments, so that a concurrent reset still finds them.
+	x := c.Context()
+	x.Seen = slices.Clone(x.Seen)
+	for i := range x.Seen {
+		if t := c.contributionOf(x.Seen[i].Actor); t != nil {
+			x.Seen[i] = c.cancelledPart(t, s.Version, m.Now)
+		}
+	}
+	x.Seen = without(x.Seen, func(s SeenContribution) bool { return s.Count == 0 })
+	return Write{Value: []byte("0"), Expiry: c.ExpiryOf(s, m.Now), Context: &x}, true
 }
 
 // singleCounter holds a counter in one allocation. Nearly every counter has one version, and one
@@ -193,13 +233,14 @@ func (c *Cell) hasDeadSibling(now int64) bool {
 	return len(c.Contributions) > 0 && len(c.Versions) > 1 && slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Dead(now) && !v.isBareRenewal() })
 }
 
-// wasReset reports whether the writer of a version that is dead now had seen all of a
-// contribution, or whether it has expired with a renewed version. If the version has no renewal, a node of
-// an older release may have extended the expiry with a version of its own, which outlasts this one.
-func (c *Cell) wasReset(t *Contribution, now int64) bool {
-	return c != nil && slices.ContainsFunc(c.Versions, func(v Version) bool {
-		return v.Dead(now) && findSeen(v.Seen, t.Actor).Count >= t.Count || v.Renewed != 0 && v.expiredWith(t, now)
-	})
+// wasReset reports whether the writer of a version that is dead now had seen all of a contribution, or whether
+// it has expired. But an older node may have extended the expiry with a version of its own, which needs the sum.
+func (c *Cell) wasReset(t *Contribution, m Mint) bool {
+	if c == nil {
+		return false
+	}
+	hasDeleted := func(v Version) bool { return v.Dead(m.Now) && findSeen(v.Seen, t.Actor).Count >= t.Count }
+	return m.Rule == Initial && c.hasContributionExpired(t, c.newest(), m.Now) || slices.ContainsFunc(c.Versions, hasDeleted)
 }
 
 // nextContribution returns m.Actor's contribution after one more increment, applied on base.
@@ -219,7 +260,7 @@ func (c *Cell) nextContribution(m Mint, by int64, base Dot, was *Cell) Contribut
 			own.Count, own.Sum, own.From = s.Count, s.Sum, 0
 		}
 	}
-	if was.wasReset(&own, m.Now) {
+	if was.wasReset(&own, m) {
 		own.Sum, own.From = 0, own.Count
 	}
 	if own.Count <= m.Floor && c.contributionOf(m.Actor) == nil {
@@ -297,3 +338,8 @@ func (c *Cell) Outlives(write *Cell) bool {
 
 // hasContributions reports whether the cell has increments, which have no dots of their own.
 func (c *Cell) hasContributions() bool { return c != nil && len(c.Contributions) > 0 }
+
+// IsCounter reports whether the cell has increments of a string, or a version that has seen some.
+func (c *Cell) IsCounter() bool {
+	return c.hasContributions() || c != nil && slices.ContainsFunc(c.Versions, func(v Version) bool { return len(v.Seen) > 0 })
+}

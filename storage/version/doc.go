@@ -18,7 +18,7 @@
 // # The techniques
 //
 //	strings        a multi-value register with dotted version vectors; plain reads resolve siblings
-//	               by last writer wins (version.go, write.go, read.go)
+//	               by last writer wins, or another [Rule] (version.go, write.go, read.go, rule.go)
 //	INCR           a PN-counter with observed reset (counter.go, field_counter.go, field_run.go)
 //	collections    an add-wins observed-remove map (field.go, edit.go, view.go)
 //	lists          a sequence CRDT whose positions are the field names (list.go)

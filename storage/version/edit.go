@@ -22,7 +22,9 @@ type Edit struct {
 	// Sweep is like OnlyExpired for the fields that it frees ([Stable.Frees]).
 	Sweep *Stable
 
-	// Upgraded says that all nodes can store runs and renewals.
+	// Rule is that of the values which the edit sets: LastWriter, Greater or Less.
+	Rule Rule
+	// Upgraded says that all nodes can store runs, renewals and rules.
 	Upgraded bool
 	// ExpiryIsFinal says that no other replica has extended an expiry, so what has expired can go.
 	ExpiryIsFinal bool
@@ -38,9 +40,10 @@ func (e *Edit) onlyRemoves() bool {
 	return !slices.ContainsFunc(e.Changes, func(c FieldChange) bool { return !c.Removes() })
 }
 
-// DependsOnUpgrade reports whether Upgraded makes a difference to the edit.
-func (e *Edit) DependsOnUpgrade() bool {
-	return e.OnlyExpired || e.ChangesOnlyExpiry() || slices.ContainsFunc(e.Changes, func(c FieldChange) bool { return c.Add || c.KeepValue })
+// DependsOnUpgrade reports whether Upgraded makes a difference to the edit of a cell.
+func (e *Edit) DependsOnUpgrade(c *Cell) bool {
+	return e.Rule != LastWriter || c.IsCollection() && (c.counters > 0 || c.hasExpiry()) ||
+		e.OnlyExpired || e.ChangesOnlyExpiry() || slices.ContainsFunc(e.Changes, func(c FieldChange) bool { return c.Add || c.KeepValue })
 }
 
 // FieldChange is what an edit does to one field. Without a value, it removes the field.
@@ -112,7 +115,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 	} else if !alive && c.hasExpired(m.Now) && c.keepsInvisible(&e, m.Now) && e.onlyRemoves() {
 		write = false // a new generation would take away the expiry of a concurrent renewal
 	}
-	if alive && len(e.Changes) == 1 && !e.Expires {
+	if alive && len(e.Changes) == 1 && !e.Expires && e.Rule == LastWriter {
 		if next = c.afterSet(&v, was.field(e.Changes[0].Name), &e.Changes[0]); next != nil {
 			return next, next, dot, nil
 		}
@@ -124,6 +127,9 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 	}
 	var changes []Field
 	if write {
+		if e.Upgraded {
+			gen.Former = latestEnd(c.expiry())
+		}
 		f := set(namedField(expiryName), &v, gen.value())
 		f.Past = c.expiry().observed(observed)
 		changes = append(changes, f)
@@ -205,7 +211,7 @@ func (c *Cell) changeField(e *Edit, change *FieldChange, v *Version, observed Do
 	exists := partial && had.isVisible(s)
 	switch f.Past = past; {
 	case change.Add:
-		f = had.increment(v, change.By, s, past, exists, e.Upgraded)
+		return had.increment(v, change.By, s, past, exists, e.Upgraded)
 	case change.Resend && partial:
 		f.Live, f.Contributions = had.Live, had.Contributions
 	case change.KeepValue && exists && e.Upgraded:
@@ -215,11 +221,16 @@ func (c *Cell) changeField(e *Edit, change *FieldChange, v *Version, observed Do
 	case change.KeepValue && partial:
 		return had.expiredRemoval(e, v, past, s)
 	case change.Value != nil:
-		f = set(f, v, change.Value)
-		f.Live[0].Seen, f.Live[0].Expiry = seen, change.expiry()
+		value := FieldVersion{Dot: v.Dot, Time: v.Time, Value: change.Value, Expiry: change.expiry()}
 		if change.KeepExpiry && exists {
-			f.Live[0].Expiry = had.expiry(s.begin)
+			value.Expiry = had.expiry(s.begin)
 		}
+		if e.Upgraded {
+			value.extra = ruleExtras[e.Rule]
+			return had.reset(v, past, seen, value)
+		}
+		value.Seen = seen
+		f.Live = []FieldVersion{value}
 	default:
 		return had.removal(v, past, seen)
 	}
@@ -297,6 +308,9 @@ func (c *Cell) CounterFields() *Cell {
 func (c *Cell) replaceCollection(m Mint, v Version, missing DotSet, w Write) (delta *Cell) {
 	var changes []Field
 	if gen, ok := c.lastGeneration(m.Now); ok {
+		if gen.End != 0 { // it then has the latest End, so only a stored Former is later
+			gen.Former = latestEnd(c.expiry())
+		}
 		changes = append(changes, set(namedField(expiryName), &v, gen.value()))
 	}
 	return c.replaceAll(v, changes, missing, w)

@@ -169,9 +169,9 @@ func (f *Field) lastSeen() (seen []SeenContribution) {
 func (f *Field) increment(v *Version, by int64, s visibility, past DotSet, exists, mayRun bool) Field {
 	delta, base := f.blank(), f.newest(s)
 	fresh := FieldContribution{Actor: v.Dot.Actor, From: v.Dot.Counter - 1, Run: mayRun && !f.isOldCounter()}
-	own := fresh
+	own, resets := fresh, mayRun && !exists
 	for _, t := range f.Contributions {
-		if t.Actor != own.Actor {
+		if t.Actor != own.Actor || resets {
 			continue
 		}
 		if own = t; !s.counts(&t, f, base) {
@@ -183,11 +183,16 @@ func (f *Field) increment(v *Version, by int64, s visibility, past DotSet, exist
 		own.Expiry = f.expiry(s.begin)
 	}
 	switch delta.Contributions = []FieldContribution{own}; {
+	case resets:
+		zero := f.reset(v, past, f.seen(), FieldVersion{Dot: v.Dot, Time: v.Time, Value: []byte{'0'}, extra: ruleExtras[Initial]})
+		delta.Live, delta.Past = zero.Live, past
+		return delta
 	case !exists:
 		delta = set(delta, v, []byte{'0'})
 		delta.Live[0].Seen, delta.Past = f.seen(), past
 	case own.Run: // whoever removes it must have observed its earlier states
 		delta.Live, delta.Past = f.Live, past
 	}
+	delta.keepRuns(f)
 	return delta
 }

@@ -264,7 +264,7 @@ func (c *Collection) hashEnd() (end int64) {
 	}
 	if last < Forever {
 		if next := c.lastFieldEnd(implicitBegin(&c.Fields[0])); next > last {
-			return next
+			return min(next, endOfImplicit(&c.Fields[0], c.of(Hash).latest))
 		}
 	}
 	return end
@@ -309,10 +309,13 @@ func (f *Field) renewals(dot Dot, expiry int64, s visibility) []FieldVersion {
 	var next Field
 	for i := range f.Live {
 		v := &f.Live[i]
-		if v.isTombstone() && v.Origin == nil || v.Time < s.begin {
+		if v.Expiry == alwaysExpired { // it may stand for a reset
+			next.addVersions(f.Live[i : i+1 : i+1])
+		}
+		if v.cancelsIncrements() || v.Time < s.begin {
 			continue
 		}
-		renewal := FieldVersion{Dot: dot, Origin: new(v.origin()), Time: v.Time, Expiry: sweepable}
+		renewal := FieldVersion{Dot: dot, extra: &fieldExtra{v.origin(), v.rule()}, Time: v.Time, Expiry: sweepable}
 		if s.shows(v) {
 			renewal.Value, renewal.Seen, renewal.Expiry = f.valueWithIncrements(v, s), f.seen(), expiry
 		}
@@ -321,7 +324,7 @@ func (f *Field) renewals(dot Dot, expiry int64, s visibility) []FieldVersion {
 	for _, t := range f.Contributions {
 		if f.newest(s) == nil && s.counts(&t, f, nil) && t.Last > findSeen(f.lastSeen(), t.Actor).Count {
 			renewal := f.withExpiry(dot, expiry, s)
-			renewal.Origin = new(t.lastDot())
+			renewal.extra = &fieldExtra{t.lastDot(), Initial}
 			next.addVersions([]FieldVersion{renewal})
 			break
 		}
@@ -340,7 +343,7 @@ func (f *Field) expiredRemoval(e *Edit, v *Version, past DotSet, s visibility) F
 
 func (f *Field) hasRenewals() bool {
 	for i := range f.Live {
-		if f.Live[i].Origin != nil {
+		if f.Live[i].isRenewal() {
 			return true
 		}
 	}

@@ -20,7 +20,7 @@ func isRun(t FieldContribution) bool    { return t.Run }
 func isNotRun(t FieldContribution) bool { return !t.Run }
 
 // cancelsRuns reports whether the version is the tombstone of runs.
-func (v *FieldVersion) cancelsRuns() bool { return v.Expiry == sweepable && v.Origin == nil }
+func (v *FieldVersion) cancelsRuns() bool { return v.Expiry == sweepable && !v.isRenewal() }
 
 // isOldCounter reports whether the field has, or refers to, contributions that are not runs.
 func (f *Field) isOldCounter() bool {
@@ -82,5 +82,13 @@ func (f *Field) removal(v *Version, past DotSet, seen []SeenContribution) Field 
 	if all := unionSeen(cancelled, seen); !slices.Equal(all, cancelled) {
 		delta.Live = []FieldVersion{{Dot: v.Dot, Time: v.Time, Seen: all, Expiry: mark}}
 	}
+	return delta
+}
+
+// reset returns the delta of the write v, which replaces the field by a value. It removes the increments in seen
+// rather than only hide them behind the value, because a sibling may win.
+func (f *Field) reset(v *Version, past DotSet, seen []SeenContribution, value FieldVersion) Field {
+	delta := f.removal(v, past, seen)
+	delta.addVersions([]FieldVersion{value})
 	return delta
 }

@@ -10,11 +10,11 @@ import (
 	"pgregory.net/rapid"
 )
 
-// withoutRemoved returns the history without the increments that any removal has seen.
+// withoutRemoved returns the history without the increments that any removal or value has seen.
 func (h countHistory) withoutRemoved() countHistory {
 	left := maps.Clone(h)
 	for _, e := range h {
-		maps.DeleteFunc(left, func(id effectID, _ *countEffect) bool { return id.adds && e.removes && e.seen[id] })
+		maps.DeleteFunc(left, func(id effectID, _ *countEffect) bool { return id.adds && e.seen[id] })
 	}
 	return left
 }
@@ -58,6 +58,7 @@ func (w *runWorld) write(i int) {
 	case 3:
 		e.Changes[0].Value, effects[0].amount = []byte("1000"), 1000
 	default:
+		effects[0].time = 0 // the initial 0 loses against any value
 		if _, exists := history.withoutRemoved().number(0); exists {
 			effects = nil
 		}
@@ -80,7 +81,7 @@ func (w *runWorld) sweep(i int) {
 	}
 }
 
-// A counter shows its newest value, plus the increments that neither that value's writer nor any removal
+// A counter shows its newest value, plus the increments that neither a value's writer nor a removal
 // had seen, however its tombstones are swept (invariant: exactly-once increments).
 func TestRuns(t *testing.T) {
 	t.Parallel()

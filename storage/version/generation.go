@@ -15,6 +15,9 @@ import (
 type Generation struct {
 	Begin Timestamp // fields written earlier are hidden
 	End   int64     // Unix ms from which everything is hidden; 0: never
+	// Former is the latest End that this one has replaced. A writer that has missed the change still
+	// expects its fields to expire then.
+	Former int64
 }
 
 // expiryMargin is a margin for clock skew, in ms. If a field's writer did not know of the
@@ -43,7 +46,10 @@ func GenerationOf(expiry *Field, now int64) (gen Generation, alive bool) {
 		}
 	}
 	if !alive && len(expiry.Live) > 0 {
-		return Generation{Begin: implicitBegin(expiry)}, false
+		if gen = implicitGeneration(expiry); gen.End != 0 && now >= gen.End {
+			gen = Generation{Begin: TimestampAt(gen.End + expiryMargin)}
+		}
+		return gen, false
 	}
 	return gen, true
 }
@@ -52,6 +58,36 @@ func GenerationOf(expiry *Field, now int64) (gen Generation, alive bool) {
 // may be a delta, or stripped.
 func (c *Cell) IsPersisted() bool {
 	return c.IsCollection() && slices.ContainsFunc(c.expiry().Live, func(v FieldVersion) bool { return generationIn(v.Value).End == 0 })
+}
+
+// implicitGeneration returns the generation that follows when all siblings of the expiry have ended. If it
+// ends too, another follows, which does not.
+func implicitGeneration(expiry *Field) Generation {
+	gen := Generation{Begin: implicitBegin(expiry)}
+	if end := latestEnd(expiry); end > gen.Begin.Millis() {
+		gen.End = end
+	}
+	return gen
+}
+
+// endOfImplicit returns until when a field that was written at a time shows in the implicit generations.
+func endOfImplicit(expiry *Field, written Timestamp) int64 {
+	switch gen := implicitGeneration(expiry); {
+	case written < gen.Begin:
+		return 0
+	case gen.End != 0 && written.Millis()-expiryMargin < gen.End:
+		return gen.End
+	}
+	return Forever
+}
+
+// latestEnd returns the latest expiry that a collection has or has had, in Unix ms.
+func latestEnd(expiry *Field) (end int64) {
+	for i := range expiry.Live {
+		l := generationIn(expiry.Live[i].Value)
+		end = max(end, l.End, l.Former)
+	}
+	return end
 }
 
 // implicitBegin returns the Begin of the generation that follows when all siblings of the
@@ -161,7 +197,11 @@ func (c *Cell) lastGeneration(now int64) (gen Generation, ok bool) {
 
 // value encodes the generation as the value of the expiry field.
 func (l Generation) value() []byte {
-	return binary.AppendUvarint(binary.AppendUvarint(nil, uint64(l.End)), uint64(l.Begin))
+	b := binary.AppendUvarint(binary.AppendUvarint(nil, uint64(l.End)), uint64(l.Begin))
+	if l.Former > l.End {
+		b = binary.AppendUvarint(b, uint64(l.Former))
+	}
+	return b
 }
 
 // generationIn decodes what value has returned. DecodeCell refuses cells with anything else.
@@ -174,6 +214,9 @@ func parseGeneration(b []byte) (l Generation, ok bool) {
 	r := codec.Read(b)
 	end := r.Uint()
 	l = Generation{End: int64(end), Begin: Timestamp(r.Uint())}
-	r.Check(end <= maxCounter)
+	if r.Check(end <= maxCounter); len(r.Rest) > 0 {
+		l.Former = int64(r.Uint())
+		r.Check(l.Former > l.End)
+	}
 	return l, r.Done()
 }

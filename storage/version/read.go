@@ -54,10 +54,10 @@ func (c *Cell) End() int64 {
 
 // ExpiryOf returns the expiry of one of a string's siblings at the Unix time now, in ms; 0: never.
 func (c *Cell) ExpiryOf(s Sibling, now int64) int64 {
-	if !s.Version.Dead(now) {
-		return s.Version.Expiry
+	if s.Version.Dead(now) || c.hasContributions() && len(c.Versions) > 1 && s.Version == c.newest() {
+		return c.End() % Forever // increments may outlive the version
 	}
-	return c.End() % Forever // of increments that have outlived their version
+	return s.Version.Expiry
 }
 
 // KeyEnd is End if the expiries of a hash's fields are ignored: when the key itself expires.
@@ -97,6 +97,9 @@ func (c *Cell) newest() *Version {
 		if c.Versions[i].newer(best) {
 			best = &c.Versions[i]
 		}
+	}
+	if best.Rule == Initial && len(c.Versions) > 1 {
+		return c.setValue(best)
 	}
 	if best.Flags&(Tombstone|freed) == Tombstone && c.Collection != nil {
 		best = c.survivor(best)

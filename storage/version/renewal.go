@@ -60,17 +60,18 @@ func (c *Cell) Renew(m Mint, expiry int64, bare bool) (next, delta *Cell, dot Do
 			renewals = append(renewals, v.bareRenewal())
 		}
 	}
+	winner, _ := c.Winner(m.Now)
 	contributions := slices.Clone(c.Contributions)
 	for i := range contributions {
-		t := &contributions[i]
-		t.Expiry, t.Renewed = expiry, max(m.Time, t.Renewed+1)
+		if t := &contributions[i]; !c.hasContributionExpired(t, winner.Version, m.Now) {
+			t.Expiry, t.Renewed = expiry, max(m.Time, t.Renewed+1)
+		}
 	}
 	delta = NewCell(renewals, contributions)
 	next = Merge(c, delta)
-	winner, _ := c.Winner(m.Now)
 	switch {
-	case winner.Version.Dead(m.Now) || c.HasFields():
-		// Increments have outlived their version, or the string hides a collection that would outlive it.
+	case c.HasFields():
+		// The string hides a collection that would outlive it.
 		// The new version takes the old timestamp, so that concurrent writes win against it.
 		m.Time = cmp.Or(winner.Version.Time, m.Time)
 		return c.Put(m, Write{Value: winner.Value, Expiry: expiry})
@@ -137,10 +138,6 @@ func (c *Cell) MayBeRenewedField(k Kind, name []byte, now int64) bool {
 	}
 	f := c.field(new(newField(k, name)))
 	return f != nil && (f.Alive() || f.hasRenewals()) && (!c.hasFieldExpired(f, now) || c.hasExpired(now))
-}
-
-func (c *Cell) hasRenewedIncrements() bool {
-	return slices.ContainsFunc(c.Contributions, func(t Contribution) bool { return t.Renewed != 0 })
 }
 
 // hasRenewedString reports whether a string in the cell has a renewal.

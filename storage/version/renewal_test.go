@@ -193,9 +193,15 @@ func TestRenewalsOfFields(t *testing.T) {
 	})
 }
 
+func upgradedMintAt(actor int, now int64) Mint {
+	m := mintAt(actor, now)
+	m.Rule = Initial
+	return m
+}
+
 // limit is INCR and PEXPIRE 100 by an actor.
 func limit(c *Cell, actor int, now int64) *Cell {
-	c, _, _, _ = c.Increment(mintAt(actor, now), 1)
+	c, _, _, _ = c.Increment(upgradedMintAt(actor, now), 1)
 	c, _, _, _ = c.Renew(mintAt(actor, now), now+100, false)
 	return c
 }
@@ -219,7 +225,7 @@ func TestIncrementsThatSurviveDeleteKeepTheirExpiry(t *testing.T) {
 	if s, _ := c.Winner(4); err != nil || string(s.Value) != "1" || c.ExpiryOf(s, 4) != 103 || !c.HasDead(103) {
 		t.Fatalf("%v: the counter is %q until %d", err, s.Value, c.End())
 	}
-	if c, _, n, _ := c.Increment(mintAt(1, 5), 1); n != 2 || c.End() != 103 {
+	if c, _, n, _ := c.Increment(upgradedMintAt(1, 5), 1); n != 2 || c.End() != 103 {
 		t.Errorf("after another increment, it is %d until %d", n, c.End())
 	}
 }

@@ -13,6 +13,7 @@ type Version struct {
 	Past   DotSet    // the causal past: the dots that the writer had seen, without Dot
 	Time   Timestamp // when the write was coordinated
 	Flags  Flags
+	Rule   Rule
 	page   uint16 // in an excerpt: where Value begins, in pages
 	length uint32 // in an excerpt: of the whole value; else 0
 	Expiry int64  // Unix ms from which the version is a tombstone; 0: never

@@ -250,8 +250,8 @@ func (c *Collection) keyEnd(k Kind) (end int64) {
 			end = max(end, cmp.Or(l.End, Forever))
 		}
 	}
-	if last < Forever && fields.latest >= implicitBegin(&c.Fields[0]) {
-		return Forever // a field was written after the last generation ended
+	if last < Forever {
+		return max(end, endOfImplicit(&c.Fields[0], fields.latest)) // a field may have been written after the last generation ended
 	}
 	return end
 }

@@ -27,6 +27,8 @@ type Mint struct {
 	Now         int64     // Unix ms: decides what has expired
 	ClockMax    int       // pairs kept in a clock; 0: all
 	MaxSiblings int       // versions kept in a cell; 0: all
+	// Rule is that of the string which the write makes, if any. For an increment it is Initial, once all nodes can store that.
+	Rule Rule
 }
 
 // Write is a value or a tombstone to be put into a cell.
@@ -53,7 +55,7 @@ func (c *Cell) Put(m Mint, w Write) (next, delta *Cell, dot Dot, err error) {
 	v := Version{Dot: dot, Past: seen.Past, Time: m.Time, Expiry: w.Expiry, Seen: seen.Seen}
 	if w.Tombstone {
 		v.Flags, v.Expiry = Tombstone, 0
-	} else if v.Value = w.Value; v.Value == nil {
+	} else if v.Value, v.Rule = w.Value, m.Rule; v.Value == nil {
 		v.Value = []byte{}
 	}
 	if (c == nil || c.Collection == nil) && len(seen.Missing) == 0 && w.CounterFields == nil {
