@@ -169,6 +169,7 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 		Now:         g.now,
 		ClockMax:    r.clockMax * (1 + otherSites),
 		MaxSiblings: r.maxSiblings,
+		Rule:        change.Rule,
 	}
 	switch change.Kind {
 	case Put:

@@ -12,11 +12,16 @@ import (
 // SetElements sets elements of a collection, and returns how many are new. values is nil for a
 // set. If a name is repeated, its last value wins.
 func (tx *Tx) SetElements(kind version.Kind, names, values [][]byte) (added int) {
+	return tx.SetElementsWithRule(kind, version.LastWriter, names, values)
+}
+
+// SetElementsWithRule is SetElements for values that resolve with concurrent ones by a rule.
+func (tx *Tx) SetElementsWithRule(kind version.Kind, rule version.Rule, names, values [][]byte) (added int) {
 	v := tx.Collection(kind)
 	if tx.err != nil {
 		return 0
 	}
-	e := version.Edit{Kind: kind, Changes: make([]version.FieldChange, 0, len(names))}
+	e := version.Edit{Kind: kind, Rule: rule, Changes: make([]version.FieldChange, 0, len(names))}
 	at := newNameIndex(names)
 	grows := 0
 	for i, name := range names {

@@ -156,7 +156,7 @@ func Resent(cell *version.Cell) (c replica.Change, ok bool) {
 func Restamped(cell *version.Cell, dot version.Dot) (c replica.Change, ok bool) {
 	for i := 0; cell != nil && i < len(cell.Versions); i++ {
 		if v := &cell.Versions[i]; v.Dot == dot && (v.Flags == 0 || v.Flags == version.Tombstone) {
-			c = replica.Change{Kind: replica.Put, Value: v.Value, Expiry: v.Expiry, Context: &version.Context{Past: v.Clock(), Seen: v.Seen}}
+			c = replica.Change{Kind: replica.Put, Value: v.Value, Expiry: v.Expiry, Rule: v.Rule, Context: &version.Context{Past: v.Clock(), Seen: v.Seen}}
 			if v.Flags&version.Tombstone != 0 {
 				c.Kind = replica.Delete
 			} else if _, isNumber := version.ParseInteger(v.Value); !isNumber { // no increment can have come after it

@@ -4,7 +4,6 @@ import (
 	"bytes"
 	"slices"
 
-	"github.com/dynaring/dynaring/coordinator/command/hyperloglog"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
@@ -160,6 +159,11 @@ func (tx *Tx) Put(value []byte, expiry int64) {
 // Replace is Put, but keeps the key's expiry.
 func (tx *Tx) Replace(value []byte) { tx.Put(value, tx.Expiry()) }
 
+// ReplaceBitmap is Replace for a value whose bits merge with those of concurrent ones.
+func (tx *Tx) ReplaceBitmap(value []byte) {
+	tx.Apply(replica.Change{Kind: replica.Put, Value: value, Expiry: tx.Expiry(), Rule: version.BitUnion})
+}
+
 // Delete deletes the key.
 func (tx *Tx) Delete() { tx.Apply(replica.Change{Kind: replica.Delete}) }
 
@@ -179,7 +183,7 @@ func (tx *Tx) Incr(by int64) int64 {
 	if tx.cell != nil && tx.cell.Collection != nil {
 		tx.Get() // fails if the collection is still live
 	}
-	tx.Apply(replica.Change{Kind: replica.Incr, By: by})
+	tx.Apply(replica.Change{Kind: replica.Incr, By: by, Rule: version.Initial})
 	return tx.access.Number()
 }
 
@@ -191,8 +195,14 @@ func (tx *Tx) Apply(c replica.Change) {
 	if tx.txn != nil {
 		c.Time = tx.txn.time
 	}
-	if c.Edit != nil && c.Edit.DependsOnUpgrade() {
+	if c.Edit != nil && c.Edit.DependsOnUpgrade(tx.cell) {
 		c.Edit.Upgraded = tx.env.MayStore(peer.VersionRenewals)
+	}
+	if c.Kind == replica.Put && c.Rule == version.LastWriter && tx.cell.IsCounter() {
+		c.Rule = version.Reset
+	}
+	if c.Rule != version.LastWriter && !tx.env.MayStore(peer.VersionRenewals) {
+		c.Rule = version.LastWriter
 	}
 	err := tx.access.Change(c)
 	tx.edit, tx.wrote, tx.deleted = c.Edit, err == nil, c.Kind == replica.Delete
@@ -201,34 +211,6 @@ func (tx *Tx) Apply(c replica.Change) {
 	} else if tx.txn != nil && c.Kind != replica.Incr && c.Kind != replica.Merge && c.Kind != replica.Renew {
 		tx.txn.time = tx.access.Written().Written()
 	}
-}
-
-// Winner returns the sibling that plain reads see: the newest (last writer wins). If that is a
-// HyperLogLog, the other HyperLogLog siblings are merged into it, as a CRDT, so that
-// concurrently added elements all count.
-func Winner(c *version.Cell, now int64) (version.Sibling, bool) {
-	s, ok := c.Winner(now)
-	if !ok || len(c.Versions) == 1 || !hyperloglog.Is(s.Value) {
-		return s, ok
-	}
-	sketch, err := hyperloglog.Parse(s.Value)
-	if err != nil {
-		return s, ok
-	}
-	for _, sibling := range c.Siblings(now) {
-		if sibling.Version == s.Version {
-			continue
-		}
-		other, err := hyperloglog.Parse(sibling.Value)
-		if err != nil {
-			continue
-		}
-		if err := sketch.Merge(other); err != nil {
-			return s, ok // damaged: PFCOUNT will report it
-		}
-	}
-	s.Value = sketch.Bytes()
-	return s, ok
 }
 
 // Err returns the error that the command has failed with; nil if it has not.

@@ -86,12 +86,14 @@ func TestShopInTwoSites(t *testing.T) {
 
 	t.Log("the link is cut")
 	wantConverged := c.cutAndDiverge()
+	wantMerged := c.countOnBothSides()
 	operator.wantChangeRefused("cannot be reached", "HOME", "west", "DATABASES", 1)
 	east.shop.waitForLines(12, "acked", "")
 	west.shop.waitForLines(12, "acked", "")
 	wantHome(east, west)
 	c.heal()
 	wantConverged()
+	wantMerged()
 	if worked := slices.Concat(west.queue.printed("acked", 0), west.queue.printed("done", 0)); len(worked) > 0 {
 		t.Errorf("the queue has worked outside its home: %v", worked)
 	}
@@ -191,6 +193,39 @@ func wantBooksBalanced(c twoSites, branches ...branch) {
 			}
 			return nil
 		})
+	}
+}
+
+// countOnBothSides uses rate limiters, counters, a leaderboard, a bitmap and a profile in two sites that are cut off.
+func (c twoSites) countOnBothSides() (wantMerged func()) {
+	c.east.t.Helper()
+	for i, site := range c.both() {
+		s := site.n(2)
+		for _, window := range []int{50, 50, 600_000} {
+			s.waitFor(0, "EXISTS", "limit", "limits")
+			s.do("INCRBY", "limit", 5)
+			s.do("PEXPIRE", "limit", window, "NX")
+			s.do("HINCRBY", "limits", "ann", 5)
+			s.do("PEXPIRE", "limits", window, "NX")
+		}
+		for _, command := range [][]any{
+			{"INCR", "idle"}, {"PEXPIRE", "idle", 1 + 600_000*i},
+			{"INCRBY", "today", 100}, {"SET", "today", 0}, {"INCR", "today"},
+			{"HINCRBY", "profile", "quota", 100}, {"HSET", "profile", "quota", 0, site.name, "yes"}, {"HINCRBY", "profile", "quota", 1},
+			{"ZADD", "scores", "GT", 100 - 95*i, "best"}, {"ZADD", "scores", "LT", 7 + i, "fastest"}, {"ZINCRBY", "scores", 4, "sum"},
+			{"SETBIT", "active", 1_000_000 * (1 - i), 1}, {"PFADD", "visitors", site.name},
+		} {
+			s.do(command...)
+		}
+	}
+	return func() {
+		c.east.t.Helper()
+		c.waitFor("[10 2 1]", "MGET", "limit", "today", "idle")
+		c.waitFor(10, "HGET", "limits", "ann")
+		c.waitFor("[2 yes yes]", "HMGET", "profile", "quota", "east", "west")
+		c.waitFor("[100 7 8]", "ZMSCORE", "scores", "best", "fastest", "sum")
+		c.waitFor(2, "BITCOUNT", "active")
+		c.waitFor(2, "PFCOUNT", "visitors")
 	}
 }
 

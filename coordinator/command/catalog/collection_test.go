@@ -34,10 +34,16 @@ func (k *oneKey) Number() int64             { return 0 }
 func (k *oneKey) Written() *version.Version { return nil }
 
 func (k *oneKey) Change(c replica.Change) (err error) {
-	m := version.Mint{Actor: version.Actor{ID: 1 + k.node}, Time: version.TimestampAt(k.now), Now: k.now}
+	m := version.Mint{Actor: version.Actor{ID: 1 + k.node}, Time: version.TimestampAt(k.now), Now: k.now, Rule: c.Rule}
 	switch c.Kind {
 	case replica.Edit:
 		k.cell, _, _, err = k.cell.Edit(m, *c.Edit)
+	case replica.Renew:
+		k.cell, _, _, err = k.cell.Renew(m, c.Expiry, false)
+	case replica.Incr:
+		var delta *version.Cell
+		_, delta, _, err = k.cell.Increment(m, c.By)
+		k.cell = version.Merge(k.cell, delta)
 	case replica.Delete:
 		k.cell, _, _, err = k.cell.Put(m, version.Write{Tombstone: true})
 	default:

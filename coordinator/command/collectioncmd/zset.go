@@ -183,6 +183,17 @@ func zAddAllows(c *command.Call, old, score float64, known bool) bool {
 	return c.Options&ifNew == 0
 }
 
+// zAddRule makes GT and LT hold against concurrent scores too.
+func zAddRule(c *command.Call) version.Rule {
+	switch {
+	case c.Options&ifGreater != 0:
+		return version.Greater
+	case c.Options&ifLess != 0:
+		return version.Less
+	}
+	return version.LastWriter
+}
+
 // zAdd handles ZADD and GEOADD. It answers the number of new members; with CH, of new or
 // changed ones.
 func zAdd(tx *command.Tx, c *command.Call) command.Reply {
@@ -214,7 +225,7 @@ func zAdd(tx *command.Tx, c *command.Call) command.Reply {
 		}
 		names, values = append(names, name), append(values, version.FormatScore(score))
 	}
-	added := tx.SetElements(version.SortedSet, names, values)
+	added := tx.SetElementsWithRule(version.SortedSet, zAddRule(c), names, values)
 	tx.NoEvent = added+changed == 0
 	if c.Options&countChanged != 0 {
 		added += changed
