@@ -148,7 +148,7 @@ headline: kvrocks build benchtool ## The rates of eight commands beside Kvrocks 
 pgo: build benchtool ## Renew cmd/dynaring/default.pgo, the profile by which the compiler optimizes: two minutes
 	bin/bench -pgo cmd/dynaring/default.pgo
 
-endurance: build benchtool ## Age keys for DURATION (30m) at a fixed RATE while nodes restart, join and leave; check results and costs, and draw bin/endurance.svg
+endurance: build benchtool ## Age keys for DURATION (30m) at a fixed RATE while nodes restart, join and leave, and two sites are cut; check results and costs, and draw bin/endurance.svg
 	bin/bench -markdown -endurance $(DURATION) $(addprefix -rate ,$(RATE)) -charts bin
 
 bench: peers headline build-nocgo ## All of docs/reference/performance.md (FILL and REPAIR keys, PASSED elements, JOIN MB, FIGURES and CUT 10m): some hours

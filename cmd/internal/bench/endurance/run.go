@@ -9,6 +9,7 @@ import (
 	"math/rand/v2"
 	"os"
 	"path/filepath"
+	"slices"
 	"sync"
 	"time"
 
@@ -17,12 +18,14 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/bench/load"
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
 	"github.com/dynaring/dynaring/cmd/internal/bench/process"
+	"github.com/dynaring/dynaring/cmd/internal/bench/sites"
 	"github.com/dynaring/dynaring/cmd/internal/bench/system"
+	"github.com/dynaring/dynaring/cmd/internal/netlab"
 )
 
 const (
 	// DefaultRate is the usual number of requests a second.
-	DefaultRate = 500
+	DefaultRate = 200
 
 	clientsPerKind = 2
 	tenths         = 10
@@ -34,11 +37,13 @@ const (
 	joiner    = system.Replicas
 )
 
-// run is one measurement. Its Nodes are those that run at the moment.
+// run is one measurement. Its Nodes are those of the first site that run at the moment.
 type run struct {
 	*system.Cluster
 	report
-	conns     []*redis.Client
+	others    process.Group // the nodes of the second site
+	setCut    func(bool)
+	conns     [clientsPerKind]siteClients
 	apps      []*app
 	latencies recorder
 	began     time.Time
@@ -52,6 +57,7 @@ type app struct {
 	*client
 	workload
 	next int // item
+	site int
 }
 
 // Measure runs the workloads, prints their costs, and draws endurance.svg in a folder. It fails if
@@ -63,19 +69,31 @@ func Measure(ctx context.Context, o measure.Options, length time.Duration, rate 
 	if err := os.MkdirAll(folder, 0o755); err != nil {
 		return err
 	}
-	r := &run{
-		Cluster: &system.Cluster{Options: o, Args: []string{"--durability", "always", "--cache", "128MiB"}},
-		report:  report{rate: rate},
-		tenth:   length / tenths,
-		cpu:     make(map[*process.Process]time.Duration),
+	r := &run{report: report{rate: rate}, tenth: length / tenths, cpu: make(map[*process.Process]time.Duration)}
+	args := []string{"--durability", "always", "--cache", "128MiB"}
+	missing := netlab.Missing()
+	if missing == "" {
+		return sites.With(ctx, o, args, func(ctx context.Context, east, west *system.Cluster, setCut func(bool)) error {
+			r.Cluster, r.others, r.setCut = east, west.Nodes, setCut
+			return r.measure(ctx, folder, east, west)
+		})
 	}
+	fmt.Println("The second site is left out: it takes", missing)
+	r.Cluster, r.setCut = &system.Cluster{Options: o, Args: args}, func(bool) {}
 	defer r.Stop()
 	if err := r.Bootstrap(ctx); err != nil {
 		return err
 	}
-	for i := range restarter {
-		r.conns = append(r.conns, load.PatientClient(r.Addr(i)))
-		defer r.conns[i].Close()
+	return r.measure(ctx, folder, r.Cluster, r.Cluster)
+}
+
+// measure has one client of each kind work in each of two sites, which may be the same.
+func (r *run) measure(ctx context.Context, folder string, in ...*system.Cluster) error {
+	for s, site := range in {
+		for i := range restarter {
+			r.conns[s] = append(r.conns[s], load.PatientClient(site.Addr(i)))
+			defer r.conns[s][i].Close()
+		}
 	}
 	if err := r.fillKeys(ctx); err != nil {
 		return err
@@ -90,21 +108,24 @@ func Measure(ctx context.Context, o measure.Options, length time.Duration, rate 
 	if len(r.tenths) == 0 {
 		return err
 	}
-	r.print(o)
+	r.print(r.Options)
 	return errors.Join(err, r.checkGoals(), r.saveChart(filepath.Join(folder, "endurance.svg")))
 }
 
+// siteClients are the clients of the nodes of one site.
+type siteClients []*redis.Client
+
 // send sends a command to a random node.
-func (r *run) send(args ...any) (any, error) {
-	return r.conns[rand.IntN(len(r.conns))].Do(context.Background(), args...).Result()
+func (s siteClients) send(args ...any) (any, error) {
+	return s[rand.IntN(len(s))].Do(context.Background(), args...).Result()
 }
 
 func (r *run) fillKeys(ctx context.Context) error {
 	for i := range clientsPerKind {
 		for _, k := range kinds {
-			c := newClient(fmt.Sprint(k.name, i+1), r.send)
-			a := &app{c, k.create(c, k.items), k.items}
-			if err := load.SendEach(ctx, r.conns[0], k.items, a.fill); err != nil {
+			c := newClient(fmt.Sprint(k.name, i+1), r.conns[i].send)
+			a := &app{c, k.create(c, k.items), k.items, i}
+			if err := load.SendEach(ctx, r.conns[i][0], k.items, a.fill); err != nil {
 				return fmt.Errorf("filling %s: %w", c.name, err)
 			}
 			r.apps = append(r.apps, a)
@@ -123,7 +144,7 @@ func (r *run) runLoad(ctx context.Context) error {
 	r.began, r.current = time.Now(), period{}
 	gap := time.Second / time.Duration(r.rate)
 	for i, a := range r.apps {
-		a.send = r.latencies.pace(r.send, r.began.Add(gap*time.Duration(i)), gap*time.Duration(len(r.apps)))
+		a.send = r.latencies.pace(a.send, r.began.Add(gap*time.Duration(i)), gap*time.Duration(len(r.apps)))
 		clients.Go(func() {
 			for ; ctx.Err() == nil; a.next++ {
 				a.step(a.next)
@@ -147,10 +168,12 @@ func (r *run) runTenth(ctx context.Context) error {
 		until  time.Duration // percent of the tenth, before which the next fault does not begin
 		inject func(context.Context) error
 	}{
-		{"the kill of n3", 10, r.killNode},
-		{"the restart of n3", 30, r.startNode},
-		{"the join of n4", 50, r.startNode},
-		{"the leave of n4", 100, r.decommissionNode},
+		{"the cut of the link", 15, r.cutLink},
+		{"the catch-up", 25, r.healLink},
+		{"the kill of a node", 35, r.killNode},
+		{"its restart", 45, r.startNode},
+		{"the join of a node", 60, r.startNode},
+		{"its leave", 100, r.decommissionNode},
 	} {
 		name, injected := fmt.Sprintf("tenth %d: %s", len(r.tenths)+1, fault.name), time.Now()
 		if err := fault.inject(ctx); err != nil {
@@ -166,6 +189,18 @@ func (r *run) runTenth(ctx context.Context) error {
 	return nil
 }
 
+func (r *run) cutLink(context.Context) error {
+	r.setCut(true)
+	return nil
+}
+
+func (r *run) healLink(ctx context.Context) error {
+	r.setCut(false)
+	return r.await(ctx, func() bool {
+		return len(r.others) == 0 || system.SitesActive(ctx, r.conns[0][0]) && system.SitesActive(ctx, r.conns[1][0])
+	})
+}
+
 func (r *run) killNode(context.Context) error {
 	r.Nodes[restarter].Kill()
 	r.Nodes = r.Nodes[:restarter]
@@ -176,17 +211,17 @@ func (r *run) startNode(ctx context.Context) error {
 	if err := r.Start(len(r.Nodes)); err != nil {
 		return err
 	}
-	return r.await(ctx, func() bool { return system.Owns(ctx, r.Addr(0), len(r.Nodes)) })
+	return r.await(ctx, func() bool { return system.Owns(ctx, r.Addr(0), len(r.Nodes)+len(r.others)) })
 }
 
 func (r *run) decommissionNode(ctx context.Context) error {
 	if err := r.Nodes.CheckRunning(); err != nil {
 		return err
 	}
-	if _, err := r.send("DCLUSTER", "LEAVE", "n4"); err != nil {
+	if _, err := r.conns[0].send("DCLUSTER", "LEAVE", r.Name(joiner)); err != nil {
 		return err
 	}
-	if err := r.await(ctx, func() bool { return system.Owns(ctx, r.Addr(0), system.Replicas) }); err != nil {
+	if err := r.await(ctx, func() bool { return system.Owns(ctx, r.Addr(0), system.Replicas+len(r.others)) }); err != nil {
 		return errors.Join(err, r.Nodes[joiner:].CheckRunning())
 	}
 	r.Nodes[joiner].Stop()
@@ -194,14 +229,14 @@ func (r *run) decommissionNode(ctx context.Context) error {
 	return os.RemoveAll(r.Data(joiner))
 }
 
-// auditKeys checks that the replicas converge, and that they then hold what the clients expect.
+// auditKeys checks that the replicas converge, and that the other site then holds what the clients expect.
 func (r *run) auditKeys(ctx context.Context) error {
-	if err := system.WaitFor(ctx, system.StartLimit, func() bool { return system.SettledAt(ctx, r.Addr(0), system.Replicas) }); err != nil {
+	if err := system.WaitFor(ctx, system.StartLimit, func() bool { return system.SettledAt(ctx, r.Addr(0), system.Replicas+len(r.others)) }); err != nil {
 		return fmt.Errorf("waiting for the replicas to agree: %w", err)
 	}
 	for _, a := range r.apps {
 		failed := a.failed
-		a.send = r.send
+		a.send = r.conns[1-a.site].send
 		if a.audit(a.next); a.failed > failed {
 			return fmt.Errorf("%s cannot be read in the end", a.name)
 		}
@@ -224,7 +259,7 @@ func (r *run) sampleUntil(ctx context.Context, done func() bool) error {
 		}
 		time.Sleep(sampleEvery)
 		r.sampleNodes()
-		if err := cmp.Or(context.Cause(ctx), r.Nodes[:min(len(r.Nodes), joiner)].CheckRunning()); err != nil {
+		if err := cmp.Or(context.Cause(ctx), r.Nodes[:min(len(r.Nodes), joiner)].CheckRunning(), r.others.CheckRunning()); err != nil {
 			return err
 		}
 	}
@@ -233,12 +268,14 @@ func (r *run) sampleUntil(ctx context.Context, done func() bool) error {
 
 func (r *run) sampleNodes() {
 	var memory, disk float64
-	for i, node := range r.Nodes {
+	for i, node := range slices.Concat(r.Nodes, r.others) {
 		used := max(r.cpu[node], process.CPUTime(node.PID()))
 		r.current.cpu += used - r.cpu[node]
 		r.cpu[node] = used
 		resident, _ := process.Memory(node.PID()) // 0 for a node that has left
-		memory, disk = max(memory, float64(resident)), max(disk, float64(system.AllocatedTo(r.Data(i)))/mebibyte)
+		if memory = max(memory, float64(resident)); i < len(r.Nodes) {
+			disk = max(disk, float64(system.AllocatedTo(r.Data(i)))/mebibyte)
+		}
 	}
 	r.current.memory, r.current.disk = append(r.current.memory, memory), append(r.current.disk, disk)
 }

@@ -49,6 +49,30 @@ func Measure(ctx context.Context, o measure.Options) error {
 		fmt.Println("Sites are left out: they take", missing)
 		return nil
 	}
+	for _, part := range parts {
+		if strings.Contains(part.name, o.Only) {
+			if err := withPair(ctx, o, part.run); err != nil {
+				return fmt.Errorf("%s: %w", part.name, err)
+			}
+			fmt.Println()
+		}
+	}
+	return nil
+}
+
+// With calls run once two sites serve, whose nodes have extra flags. setCut cuts or heals their link.
+func With(ctx context.Context, o measure.Options, args []string, run func(ctx context.Context, east, west *system.Cluster, setCut func(bool)) error) error {
+	return withPair(ctx, o, func(p *pair, ctx context.Context) error {
+		p.east.Args, p.west.Args = append(p.east.Args, args...), append(p.west.Args, args...)
+		if err := p.start(ctx); err != nil {
+			return err
+		}
+		return run(ctx, p.east, p.west, func(cut bool) { p.setLink(netlab.Condition{Delay: delay, Cut: cut}) })
+	})
+}
+
+// withPair calls run with a new lab, and stops the nodes that it has started there.
+func withPair(ctx context.Context, o measure.Options, run func(*pair, context.Context) error) error {
 	lab, err := netlab.Open(3)
 	if err != nil {
 		return err
@@ -61,17 +85,12 @@ func Measure(ctx context.Context, o measure.Options) error {
 	ctx, stop := context.WithCancel(ctx)
 	var switching errgroup.Group
 	switching.Go(func() error { defer stop(); return lab.Run(ctx) })
-	for _, part := range parts {
-		if err == nil && strings.Contains(part.name, o.Only) {
-			p := newPair(o, lab)
-			if err = part.run(p, ctx); err != nil {
-				err = fmt.Errorf("%s: %w", part.name, cmp.Or(p.east.Nodes.CheckRunning(), p.west.Nodes.CheckRunning(), err))
-			}
-			p.west.Stop()
-			p.east.Stop()
-			fmt.Println()
-		}
+	p := newPair(o, lab)
+	if err = run(p, ctx); err != nil {
+		err = cmp.Or(p.east.Nodes.CheckRunning(), p.west.Nodes.CheckRunning(), err)
 	}
+	p.west.Stop()
+	p.east.Stop()
 	stop()
 	return cmp.Or(switching.Wait(), err)
 }

@@ -64,6 +64,9 @@ func Dynaring(name, binary string, config *tls.Config, args ...string) Spec {
 	}}
 }
 
+// Name returns a node's name.
+func (c *Cluster) Name(i int) string { return fmt.Sprintf("%s%d", cmp.Or(c.Site, "n"), i+1) }
+
 // Addr returns a node's address for clients.
 func (c *Cluster) Addr(i int) string {
 	if c.Host != nil {
@@ -107,7 +110,7 @@ func (c *Cluster) ClusterClient(int) redis.UniversalClient {
 // Start starts a node, which joins the others if it is new.
 func (c *Cluster) Start(i int) error {
 	args := []string{
-		"serve", "--name", fmt.Sprintf("%s%d", cmp.Or(c.Site, "n"), i+1), "--data-dir", c.Data(i),
+		"serve", "--name", c.Name(i), "--data-dir", c.Data(i),
 		"--durability", "interval", "--cache", cacheSize,
 		"--addr", c.Addr(i), "--gossip-addr", c.Addr(i + gossipPort), "--peer-addr", c.Addr(i + peerPort),
 		"--cluster-addr", c.Addr(i + clusterPort), "--http-addr", c.Addr(i + httpPort),
