@@ -15,7 +15,7 @@ func TestConcurrentScoresMerge(t *testing.T) {
 	t.Parallel()
 	for _, c := range []struct{ one, other, want string }{
 		{"ZADD k 2 m", "ZADD k 3 m", "3"},
-		{"ZADD k 3 m", "ZADD k GT 2 m", "2"}, // the newer one counts, not the greater one
+		{"ZADD k 3 m", "ZADD k GT 2 m", "3"}, // the newer one counts only if it is greater
 		{"ZINCRBY k 2 m", "ZINCRBY k 3 m", "6"},
 		{"ZINCRBY k 2 m", "ZADD k INCR -3 m", "0"},
 		{"ZINCRBY k 2 m", "ZADD k 10 m", "12"},
