@@ -20,7 +20,7 @@ import (
 //
 //	[format 3][cluster 8B LE][the history's digest 8B LE][address]
 //
-// Formats 2 and 4 are Paxos messages (paxos.go).
+// Formats 2 and 4 are Paxos messages (paxos.go), and format 5 is a beacon (beacon.go).
 const (
 	stateFormat  = 1
 	digestFormat = 3

@@ -32,12 +32,14 @@ type delegate struct {
 	votes    chan<- vote
 	diverged chan<- string // addresses of members whose history differs
 	offers   chan struct{} // capacity 1: a new node was offered a history
+	beacons  beacons
 
 	mu         sync.Mutex
 	self       Meta
 	encoded    []byte
 	candidate  uint64 // the cluster that this node is about to join, while self has none
 	foreign    map[uint64]ForeignCluster
+	newcomers  map[string]newcomer
 	joinErrors map[string]error // why this node cannot join, by the address of the other node
 }
 
@@ -104,8 +106,12 @@ func (d *delegate) NodeMeta(int) []byte {
 	return d.encoded
 }
 
-// NotifyMsg implements memberlist.Delegate: an event that was broadcast, or a vote.
+// NotifyMsg implements memberlist.Delegate: an event that was broadcast, a vote or a beacon.
 func (d *delegate) NotifyMsg(b []byte) {
+	if len(b) > 0 && b[0] == beaconFormat {
+		d.beacons.reset(string(b[1:]))
+		return
+	}
 	if !isVote(b) {
 		d.receive(bytes.Clone(b))
 		return
@@ -212,7 +218,9 @@ func (d *delegate) NotifyMerge(peers []*memberlist.Node) error {
 		case err != nil:
 			return fmt.Errorf("%s: %w", p.Name, err)
 		case m.Cluster == 0:
-			if d.self.Cluster == 0 && m.Actor != d.self.Actor {
+			if d.self.Cluster != 0 {
+				d.recordNewcomer(m)
+			} else if m.Actor != d.self.Actor {
 				d.addJoinError(p, &newcomerError{Name: m.Name, Addr: p.Address(), sameName: m.Name == d.self.Name})
 			}
 			return fmt.Errorf("%s: %w", p.Name, errJoining)

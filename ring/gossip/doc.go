@@ -11,7 +11,7 @@
 // (paxos.go, founder.go), so that there cannot be two.
 // A new node finds its cluster through its seeds (seeds.go) and adds its Join event
 // (enroll.go). A member keeps redialling lost members (reconnect.go). change.go checks an
-// operator's changes.
+// operator's changes. For the status, beacon.go detects blocked UDP, and newcomer.go the nodes that wait to join.
 //
 // The package must never move ownership by itself (a node that looks dead is only marked as
 // down), merge two clusters, or make a restarting member wait for other nodes.

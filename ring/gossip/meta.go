@@ -33,6 +33,9 @@ type Meta struct {
 	Oldest, Newest uint8
 
 	Start uint64 // identifies this start of the node (package fencing)
+
+	// WantedSite is its --site while it is joining; set by this package. It is left out if it does not fit.
+	WantedSite string
 }
 
 // MainAddr returns the address by which a node is known: that of its plain view, over TLS if it has
@@ -48,7 +51,7 @@ var ErrBadMeta = errors.New("bad node metadata")
 // A Meta's encoding. s is a uvarint length and that many bytes.
 //
 //	[format 1][actor 8B LE][cluster 8B LE][s name][s version]
-//	[u hosts][s host]…  [address]×5  [oldest 1B][newest 1B][start 8B LE]  [address]×4  [address]×2
+//	[u hosts][s host]…  [address]×5  [oldest 1B][newest 1B][start 8B LE]  [address]×4  [address]×2  [s wanted site, if cluster is 0]
 //	address  [0]                       none
 //	         [1][s text]               not host:port
 //	         [2+i][port 2B BE]         the i-th host
@@ -105,6 +108,9 @@ func (m Meta) Encode() ([]byte, error) {
 	}
 	if len(dst) > MaxMeta {
 		return nil, fmt.Errorf("%w: name and addresses take %d bytes, at most %d can be sent: use shorter host names", ErrBadMeta, len(dst), MaxMeta)
+	}
+	if with := codec.AppendBytes(dst, m.WantedSite); m.Cluster == 0 && len(with) <= MaxMeta {
+		return with, nil
 	}
 	return dst, nil
 }
@@ -175,6 +181,9 @@ func DecodeMeta(b []byte) (Meta, error) {
 		for _, a := range m.replicaAddrs() {
 			*a = d.addr(hosts)
 		}
+	}
+	if len(d.Rest) > 0 && m.Cluster == 0 {
+		m.WantedSite = d.string()
 	}
 	if d.Bad {
 		return Meta{}, fmt.Errorf("%w: damaged", ErrBadMeta)

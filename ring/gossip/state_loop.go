@@ -268,7 +268,7 @@ func (loop *stateLoop) install(h *ring.History, r *ring.Ring) {
 		loop.forgetForeignNodes(h.Cluster())
 	}
 	loop.history, loop.ring, loop.publishedMetas = h, r, nil
-	loop.g.self.Cluster = h.Cluster()
+	loop.g.self.Cluster, loop.g.self.WantedSite = h.Cluster(), ""
 	loop.publish()
 	if _, ok := r.Member(loop.g.self.Name); !ok {
 		return
