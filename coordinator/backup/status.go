@@ -112,23 +112,32 @@ func (s Status) Problems() (problems []string) {
 
 // reviewProblems returns what the last backup has left to do.
 func (s Status) reviewProblems() (problems []string) {
-	const accept = "send DCLUSTER ACCEPTBACKUP"
+	const acceptCommand = "send DCLUSTER ACCEPTBACKUP"
 	b := s.Last
 	if b.Accepted {
 		return nil
 	}
 	if b.Fuller.Keys > 0 {
 		problems = append(problems, fmt.Sprintf("the last backup has lost most keys: it has %d, and an earlier one has %d. "+
-			"If they were deleted by mistake, restore %s and send BGSAVE; if not, %s", b.Keys, b.Fuller.Keys, b.Fuller.File, accept))
+			"If they were deleted by mistake, restore %s and send BGSAVE; if not, %s", b.Keys, b.Fuller.Keys, b.Fuller.File, acceptCommand))
 	}
 	if b.Unverified != "" && !b.Denied {
 		problems = append(problems, fmt.Sprintf("the last backup could not be read back at %s: %s. "+
-			"Send BGSAVE for another; or check it with dynaring backup %s --verify, and %s", b.Node, b.Unverified, b.File, accept))
+			"Send BGSAVE for another; or check it with %s, and %s", b.Node, b.Unverified, verifyCommand(b), acceptCommand))
 	}
 	if b.Unpruned != "" && !b.Denied {
-		problems = append(problems, fmt.Sprintf("%s could not prune old backups: %s. Mend that, and %s", b.Node, b.Unpruned, accept))
+		problems = append(problems, fmt.Sprintf("%s could not prune old backups: %s. Mend that, and %s", b.Node, b.Unpruned, acceptCommand))
 	}
 	return problems
+}
+
+// verifyCommand returns the command line that checks a backup. The operator's shell need not know the node's S3 server.
+func verifyCommand(b policy.Backup) string {
+	line := "dynaring backup '" + strings.ReplaceAll(b.File, "'", `'\''`) + "'"
+	if b.Endpoint != "" {
+		line += " --s3-endpoint " + b.Endpoint
+	}
+	return line + " --verify"
 }
 
 // Reply returns the reply of DCLUSTER BACKUPS. Times are Unix ms, and 0 stands for none.

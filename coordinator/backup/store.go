@@ -57,6 +57,7 @@ func (j job) run(ctx context.Context) (policy.Backup, error) {
 	})
 	switch _, unreadable := errors.AsType[destination.ReadError](err); {
 	case unreadable && ctx.Err() == nil && !errors.Is(err, fs.ErrNotExist):
+		b.Endpoint = j.destination.Endpoint()
 		b.Unverified, b.Denied = reasonOf(err), errors.Is(err, destination.ErrDenied)
 		return b, nil
 	case err != nil:

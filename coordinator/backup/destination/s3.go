@@ -114,3 +114,11 @@ func replyAdvice(reply minio.ErrorResponse) string {
 	}
 	return fmt.Sprintf("the server answers with status %d, %.50q: %.200q", reply.StatusCode, reply.Code, reply.Message)
 }
+
+// Endpoint returns the URL of the folder's S3 server; "" if it is a directory.
+func (f *Folder) Endpoint() string {
+	if b, ok := f.store.(*bucket); ok {
+		return b.client.EndpointURL().String()
+	}
+	return ""
+}

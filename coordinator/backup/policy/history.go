@@ -40,6 +40,7 @@ type Review struct {
 	Scheduled time.Time `json:",omitzero"` // with BGSave: when the last scheduled backup began
 
 	Unverified string `json:",omitzero"` // why it was not read back
+	Endpoint   string `json:",omitzero"` // with Unverified: the S3 server that has the file
 	Unpruned   string `json:",omitzero"` // why older backups were not pruned
 	Denied     bool   `json:",omitzero"` // the reason is that the key for S3 may not do that
 
