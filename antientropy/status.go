@@ -72,14 +72,13 @@ func (e *Exchange) FillStatus(s *Status, up map[string]bool) {
 	}
 }
 
-// Unsynced returns how many slots are not known to be in sync with some peers.
-func (e *Exchange) Unsynced(peers []string) int {
+// Unsynced returns how many slots are not known to be in sync with some peers, and for how long.
+func (e *Exchange) Unsynced(peers []string) (int, time.Duration) {
 	now := e.store.Uptime()
 	e.mu.Lock()
 	defer e.mu.Unlock()
 	if len(peers) == 0 {
-		return 0
+		return 0, 0
 	}
-	n, _ := e.schedule.countUnsynced(now, e.store, peers...)
-	return n
+	return e.schedule.countUnsynced(now, e.store, peers...)
 }

@@ -7,6 +7,7 @@
 //	relay.go       stores the writes of other sites at this site's W
 //	exchange.go    Merkle anti-entropy between sites, which repairs whatever else is lost
 //	monitor.go     asks all members for their backlog, and so knows which sites answer
+//	gap.go         tells which site lacks writes that are not in flight
 //	suspension.go  goes on without a site that is away, so that tombstones can be collected
 //	transition.go  loads a new site, moves a home, and drains a site that leaves
 //	change.go      checks an operator's changes; status.go reports on all of this

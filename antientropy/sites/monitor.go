@@ -35,6 +35,11 @@ type Backlog struct {
 	Resyncing   bool          // not all slots have been compared since the site has come back
 	Reached     bool          // some member of the site is up
 	Refusing    bool          // it does not store this node's hints, as when its disks are full
+
+	// These are about one node, and are not added up.
+	Gap          Gap
+	GapOpenFor   time.Duration // 0 once it is closed
+	GapClosedFor time.Duration // 0 while it is open
 }
 
 func (b *Backlog) add(o Backlog) {
@@ -57,8 +62,15 @@ func (s *survey) answered(site *ring.Ring) []string {
 
 // backlog returns what the site to may lack of the writes of the site from.
 func (s *survey) backlog(from, to *ring.Ring) (sum Backlog) {
+	var missedFor time.Duration
 	for _, name := range from.Names() {
-		sum.add(s.backlogs[name][to.Site()])
+		b := s.backlogs[name][to.Site()]
+		if sum.add(b); b.Gap == KnownGap {
+			missedFor = max(missedFor, b.GapOpenFor)
+		}
+	}
+	if sum.Hints == 0 { // what is missing is left to the exchange
+		sum.Lag = max(sum.Lag, min(missedFor, sum.UnsyncedFor))
 	}
 	return sum
 }
@@ -156,14 +168,21 @@ func (s *Sites) ownBacklog() map[string]Backlog {
 	var exchange antientropy.Status
 	s.exchange.FillStatus(&exchange, up)
 	for _, site := range r.OtherSites() {
-		b := Backlog{Lag: s.link.lag(site.Site()), Reached: s.reaches(site), Unsynced: s.exchange.Unsynced(site.Names()), UnsyncedFor: exchange.Lag}
+		b := Backlog{Lag: s.link.lag(site.Site()), Reached: s.reaches(site)}
+		b.Unsynced, b.UnsyncedFor = s.exchange.Unsynced(site.Names())
+		var missed time.Duration
 		for _, name := range site.Names() {
 			_, resyncing := exchange.Resyncs[name]
 			if b.Resyncing = b.Resyncing || resyncing; resyncing || !b.Reached {
-				b.Lag = max(b.Lag, exchange.Missed[name])
+				missed = max(missed, exchange.Missed[name])
 			}
 		}
 		b.add(s.hintBacklog(site.Site()))
+		cutOff := !b.Reached || !r.IsLinked(site)
+		s.gaps.sample(site.Site(), &b, cutOff, s.opts.Coordinator.Stats().Writes)
+		if cutOff || b.Gap == KnownGap { // else the slots may have changed by that site's own hints
+			b.Lag = max(b.Lag, missed)
+		}
 		backlogs[site.Site()] = b
 	}
 	return backlogs
@@ -199,6 +218,7 @@ func (s *Sites) runMonitor(ctx context.Context) error {
 				up = now
 				s.exchange.ChoosePartners()
 			}
+			s.closeGaps(r, survey)
 			s.suspendOrResume(r, survey, silence)
 		}
 		if pace.Sleep(ctx, surveyEvery) != nil {

@@ -46,6 +46,7 @@ type Sites struct {
 	link     *link
 	relay    *relay
 	monitor  *monitor
+	gaps     gaps
 	exchange *antientropy.Exchange
 	change   stall.Job // this node's steps of all transitions
 	hintless sync.Map  // by site: the time.Time at which there were last no hints for it
@@ -57,6 +58,7 @@ func New(o Options) *Sites {
 	s := &Sites{opts: o, link: newLink(o.Mesh, o.Replica), relay: newRelay(o.Replica, o.Coordinator.Quorums)}
 	s.change = o.Stalls.Job(stall.Sites, "the change of sites")
 	s.monitor = newMonitor(o.Mesh, s.ownBacklog)
+	s.gaps.bySite = map[string]gap{}
 	s.exchange = s.newExchange()
 	o.Coordinator.SetLink(s.link)
 	return s

@@ -2,6 +2,7 @@ package sites
 
 import (
 	"fmt"
+	"maps"
 	"math"
 	"slices"
 	"strings"
@@ -18,7 +19,7 @@ const (
 	Active     State = "active"
 	Loading    State = "loading"     // it is new, or has lost slots, and serves nothing yet
 	Leaving    State = "leaving"     // it takes no writes, and will be removed
-	CatchingUp State = "catching up" // it has come back, and may lack writes of this site
+	CatchingUp State = "catching up" // it may lack writes of another site that are not in flight
 	Away       State = "away"        // none of its members answers
 	Suspended  State = "suspended"   // no cell passes between it and this site
 )
@@ -35,8 +36,12 @@ type Status struct {
 	// Moving are those of Homes that no site writes yet.
 	Moving string
 	// Waits says, for each change that is under way for this site, what it waits for.
-	Waits []string
-	Stuck bool // one of these changes cannot end without an operator
+	Waits     []string
+	Stuck     bool // one of these changes cannot end without an operator
+	Vacancies int  // nodes that have to join before it loads
+
+	Behind []string // the sites whose writes it may lack, although it reaches them
+	CutOff []string // the sites with which it exchanges no writes, although this node's site does with both
 
 	// These are zero for the node's own site.
 	RoundTrip time.Duration
@@ -50,11 +55,20 @@ type Status struct {
 func (s *Sites) Status() []Status { return s.StatusIn(s.ring()) }
 
 // StatusIn is Status for a ring that the caller has read.
-func (s *Sites) StatusIn(r *ring.Ring) (all []Status) {
-	survey := s.monitor.latest()
+func (s *Sites) StatusIn(r *ring.Ring) []Status { return s.StatusWith(r, nil) }
+
+// Report is what a member has just said of itself.
+type Report struct {
+	Backlogs  map[string]Backlog
+	RepairLag time.Duration // of the exchange within its site
+}
+
+// StatusWith is StatusIn with some members' reports, by name, in the place of their answers to the last survey.
+func (s *Sites) StatusWith(r *ring.Ring, reports map[string]Report) (all []Status) {
 	if r == nil || r.Site() == "" {
 		return nil
 	}
+	survey := s.monitor.latest().updated(reports)
 	for _, site := range r.Sites() {
 		st := Status{Name: site.Site(), Own: site == r, Held: isHeld(r, site), Nodes: site.Names(), Homes: homesOf(site), Moving: movingTo(site)}
 		for _, name := range st.Nodes {
@@ -73,12 +87,38 @@ func (s *Sites) StatusIn(r *ring.Ring) (all []Status) {
 			if t.Kind == ring.RemoveSite && t.From[0] == site || t.Kind != ring.RemoveSite && t.To == site {
 				why, stuck := s.waitsFor(t)
 				st.Waits, st.Stuck = append(st.Waits, describe(t)+": "+why), st.Stuck || stuck
+				st.Vacancies = max(st.Vacancies, t.MinMembers-len(t.To.Members()))
+			}
+		}
+		for _, other := range site.OtherSites() {
+			switch {
+			case !s.isInTouch(r, site) || !s.isInTouch(r, other):
+			case !st.Own && other != r && (!site.IsLinked(other) || len(survey.answered(site)) > 0 && !survey.backlog(site, other).Reached):
+				st.CutOff = append(st.CutOff, other.Site())
+			case survey.isBehind(site, other, reports):
+				st.Behind = append(st.Behind, other.Site())
 			}
 		}
 		st.State = stateOf(r, site, &st)
 		all = append(all, st)
 	}
 	return all
+}
+
+// updated returns a copy of the survey that has the backlogs of some reports.
+func (s *survey) updated(reports map[string]Report) *survey {
+	next := *s
+	next.backlogs = map[string]map[string]Backlog{}
+	maps.Copy(next.backlogs, s.backlogs)
+	for name, report := range reports {
+		next.backlogs[name] = report.Backlogs
+	}
+	return &next
+}
+
+// isInTouch reports whether a site has loaded, and is this node's site or exchanges writes with it.
+func (s *Sites) isInTouch(r, site *ring.Ring) bool {
+	return site.State() != ring.Loading && (site == r || r.IsLinked(site) && s.reaches(site))
 }
 
 // Backlogs returns what each other site may lack of this node's writes right now; nil if there is none.
@@ -99,7 +139,7 @@ func stateOf(r, site *ring.Ring, st *Status) State {
 		return Loading
 	case site.State() == ring.Leaving:
 		return Leaving
-	case st.Backlog.Hints > 0 || st.Backlog.Resyncing:
+	case len(st.Behind) > 0:
 		return CatchingUp
 	}
 	return Active
@@ -126,9 +166,9 @@ func (s *Sites) waitsFor(t *ring.Transition) (why string, stuck bool) {
 	step, members := t.Next()
 	switch names, joined, needed := strings.Join(members, ", "), len(t.To.Members()), max(t.MinMembers, 1); {
 	case joined < needed:
-		return fmt.Sprintf("%d of its %d nodes have joined. Start the rest with --site %s, and --join with addresses of this cluster. If they run, their logs say what they wait for. If the name is wrong: dynaring cluster site remove %[3]s", joined, needed, t.To.Site()), true
+		return fmt.Sprintf("%d of its %d nodes have joined. Start the rest with --site %s, and --join with addresses of this cluster. If they run, their logs say what they wait for", joined, needed, t.To.Site()), true
 	case len(down) > 0:
-		return "it waits for " + strings.Join(down, ", ") + ", not answering now. " + wayOut(t), true
+		return "it waits for " + strings.Join(down, ", ") + ", not answering now. If a node is gone for good, remove it at a node of its site, or remove that site", true
 	case slices.ContainsFunc(t.From, func(from *ring.Ring) bool { return !from.IsLinked(t.To) }):
 		return "it cannot go on while a site is suspended", true
 	case !t.CanBegin():
@@ -144,14 +184,6 @@ func (s *Sites) waitsFor(t *ring.Transition) (why string, stuck bool) {
 	default:
 		return "it waits for " + names + " to get a copy within the site", false
 	}
-}
-
-// wayOut says how a transition ends if the members that it needs never return.
-func wayOut(t *ring.Transition) string {
-	if t.Kind == ring.SetHome {
-		return "If a site is lost, use dynaring cluster site home with --force, at a node of the site that is to write them"
-	}
-	return "If a node is gone for good, remove it at a node of its site, or remove that site"
 }
 
 // homesOf lists the databases whose home a site is, or becomes.

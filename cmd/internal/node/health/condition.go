@@ -56,6 +56,9 @@ const (
 // OK is the Condition.Status of a node that can serve every key.
 const OK = conditionOK
 
+// DiskFull is the Condition.Status of a node that stores only deletes.
+const DiskFull = conditionFull
+
 // Left is the Condition.Status of a node that has left the cluster, and waits to be stopped.
 const Left = "left"
 

@@ -33,7 +33,7 @@ func (r *Reporter) Cluster(ctx context.Context) (any, error) {
 		Placement: cfg.Placement, Partitions: cfg.Partitions, Protocol: upgrade.CommonVersion(v),
 		VersionsRead: divergence(found), Incompatible: incompatibilities(found),
 		Backup: backups.Summary(), BackupProblems: backups.Problems(), Sites: r.describeSites(v, everyone),
-		Stalls: stallsOf(everyone),
+		Stalls: stallsOf(everyone), Newcomers: newcomersOf(everyone), BlockedUDP: blockedUDP(everyone), NoPassword: lackingPassword(everyone),
 	}
 	if cfg.Placement != ring.PlacementEqual {
 		s.Tokens = cfg.Tokens
@@ -143,6 +143,9 @@ func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map
 		UsersFile: s.UsersFile, UsersFileDue: s.UsersFileDue, Tasks: s.Tasks, AddrMode: s.AddrMode, Databases: s.Databases,
 	}
 	out.Hints, out.HintBytes, out.OldestHint = s.HintTotals()
+	if s.Condition == "" {
+		out.SoleSlots = v.Ring.SlotsOnlyOn(m.Name, r.W)
+	}
 	out.Silent, out.Failure = whyAbsent(m.Name, found)
 	for _, other := range slices.Sorted(maps.Keys(found)) {
 		if by := found[other]; other != m.Name {

@@ -24,7 +24,7 @@ func oneOfThree(t *testing.T) (*Reporter, *gossip.View) {
 		})
 	}
 	v.History, v.Ring = replay(t, events)
-	return &Reporter{Mesh: &mesh.Mesh{Self: "n1"}}, v
+	return &Reporter{Mesh: &mesh.Mesh{Self: "n1"}, W: 2}, v
 }
 
 // lines prints a member as the reply has it, a line for each field.
@@ -126,6 +126,7 @@ addr-mode:
 databases: 0
 replica-addr: 
 tls-replica-addr: 
+sole-slots: 0
 `)
 	silent := lines(c.describe(v, &members[1], has, found))
 	expect(t, "n2, which does not", silent[strings.Index(silent, "hints:"):], `
@@ -171,6 +172,7 @@ addr-mode:
 databases: 0
 replica-addr: 
 tls-replica-addr: 
+sole-slots: 0
 `)
 	expect(t, "versions", divergence(found)+"\n", "1: 99.97%, 2: 0.025%, 4: 0.005%\n")
 }

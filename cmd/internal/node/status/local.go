@@ -80,6 +80,11 @@ func (r *Reporter) Local() Record {
 	}
 	s.UsersVersion, s.UsersUnsettled = r.Users.Version(), !r.Users.Register.Settled()
 	s.UsersStale = s.UsersVersion > 0 && !r.Users.Register.Copy().Surveyed
+	if r.Logins != nil && r.Logins.Refresh().State.Learnt() {
+		_, admitted := r.Logins.Anonymous()
+		s.AsksPassword = new(!admitted)
+	}
+	s.Unheard, s.SendsBeacons, s.Newcomers = r.Mesh.Gossip.Unheard(), true, r.Mesh.Gossip.Newcomers()
 	file := r.UserFile()
 	s.UsersFile, s.UsersFileDue = string(file), file == userfile.Due
 	for _, m := range v.Ring.Members() {
@@ -127,15 +132,15 @@ func ReadsByVersions(s coordinator.Stats) []uint64 {
 // Gather asks all members of this site for their status at once. Members that do not answer in time
 // are left out.
 func (r *Reporter) Gather(ctx context.Context, current *ring.Ring) map[string]Record {
-	return r.gather(ctx, current, r.Mesh.Others(current))
+	return r.gather(ctx, current, r.Mesh.Others(current), mesh.AskTimeout)
 }
 
-func (r *Reporter) gather(ctx context.Context, current *ring.Ring, others []string) map[string]Record {
+func (r *Reporter) gather(ctx context.Context, current *ring.Ring, others []string, timeout time.Duration) map[string]Record {
 	found := map[string]Record{}
 	if _, member := current.Member(r.Mesh.Self); member {
 		found[r.Mesh.Self] = r.Local()
 	}
-	for name, body := range r.Mesh.Ask(ctx, others, peer.KindStatus, nil, mesh.AskTimeout) {
+	for name, body := range r.Mesh.Ask(ctx, others, peer.KindStatus, nil, timeout) {
 		if s, err := DecodeRecord(body); err == nil {
 			found[name] = s
 		}

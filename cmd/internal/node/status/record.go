@@ -33,6 +33,11 @@ type Record struct {
 	// Silent are the members that neither answer this node nor refuse its connections.
 	Silent []string `json:",omitempty"`
 
+	// Unheard are the members of all sites whose UDP beacons do not arrive. Only those with SendsBeacons count.
+	Unheard      []string `json:",omitempty"`
+	SendsBeacons bool     `json:",omitempty"`
+	// Newcomers has, by name, the --site of the nodes that ask this one, and do not join.
+	Newcomers map[string]string `json:",omitempty"`
 	// Failures are the errors that members reported before they stopped, by name.
 	Failures map[string]string `json:",omitempty"`
 
@@ -59,6 +64,8 @@ type Record struct {
 	UsersStale     bool   `json:",omitempty"`
 	UsersUnsettled bool   `json:",omitempty"`
 
+	// AsksPassword says whether clients have to log in; nil until it has learnt the users, and before 0.11.0.
+	AsksPassword *bool `json:",omitempty"`
 	// UsersFile says why the users of the node's file are not in force, if anything is left to do.
 	// UsersFileDue: the node will apply the file by itself.
 	UsersFile    string `json:",omitempty"`

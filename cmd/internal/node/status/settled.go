@@ -23,8 +23,11 @@ func (r *Reporter) Settled(ctx context.Context) (any, error) {
 	}
 	reply, everyone := []any{0}, r.gatherEveryone(ctx, v.Ring)
 	reasons := unsettledSites(v.Ring, r.Mesh.Self, everyone)
-	for _, site := range r.Sites.StatusIn(v.Ring) {
+	for _, site := range r.sitesNow(v.Ring, everyone) {
 		reasons = append(reasons, site.Waits...)
+		if len(site.Behind) > 0 {
+			reasons = append(reasons, "site "+site.Name+" is catching up")
+		}
 	}
 	for _, site := range v.Ring.Sites() {
 		reasons = slices.Concat(reasons, unsettled(site.Names(), everyone), pendingChanges(site))

@@ -6,17 +6,33 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/antientropy/sites"
+	"github.com/dynaring/dynaring/cmd/internal/node/health"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/mesh"
 )
 
 // gatherEveryone is Gather for the members of all sites. Of the other sites it asks only the members that are
 // up, so that a cut does not slow the status down.
 func (r *Reporter) gatherEveryone(ctx context.Context, current *ring.Ring) map[string]Record {
+	var roundTrip time.Duration
+	for _, site := range r.Sites.StatusIn(current) {
+		roundTrip = max(roundTrip, site.RoundTrip)
+	}
 	return r.gather(ctx, current, slices.DeleteFunc(r.Mesh.AllOthers(current), func(name string) bool {
 		return current.IsRemote(name) && !r.Mesh.Peers.Up(name)
-	}))
+	}), mesh.AskTimeout+roundTrip)
+}
+
+// sitesNow returns the state of the sites as of the members' records.
+func (r *Reporter) sitesNow(current *ring.Ring, everyone map[string]Record) []sites.Status {
+	reports := map[string]sites.Report{}
+	for name, s := range everyone {
+		reports[name] = sites.Report{Backlogs: s.Sites, RepairLag: s.Lag}
+	}
+	return r.Sites.StatusWith(current, reports)
 }
 
 // inSite returns the reports of one site's members.
@@ -28,10 +44,10 @@ func inSite(site *ring.Ring, everyone map[string]Record) map[string]Record {
 
 // describeSites returns the sites' entries in DCLUSTER STATUS.
 func (r *Reporter) describeSites(v *gossip.View, everyone map[string]Record) (all []report.Site) {
-	for _, site := range r.Sites.StatusIn(v.Ring) {
+	for _, site := range r.sitesNow(v.Ring, everyone) {
 		out := report.Site{
 			Name: site.Name, Own: site.Own, State: string(site.State), Held: site.Held, Nodes: site.Nodes, Up: site.Up,
-			Homes: site.Homes, Moving: site.Moving, Waits: site.Waits, Stuck: site.Stuck,
+			Homes: site.Homes, Moving: site.Moving, Waits: site.Waits, Stuck: site.Stuck, Vacancies: site.Vacancies, Behind: site.Behind,
 			RoundTrip: site.RoundTrip, Lag: site.Backlog.Lag, InboundLag: site.Inbound.Lag,
 			Hints: site.Backlog.Hints, HintBytes: site.Backlog.HintBytes, Unsynced: int64(site.Backlog.Unsynced),
 		}
@@ -40,6 +56,11 @@ func (r *Reporter) describeSites(v *gossip.View, everyone map[string]Record) (al
 			s, answered := everyone[name]
 			if !answered || s.History != v.History.Digest() {
 				out.Unaware = append(out.Unaware, name)
+			}
+			if !answered {
+				out.Silent = append(out.Silent, name)
+			} else if s.Condition == health.DiskFull {
+				out.Full = append(out.Full, name)
 			}
 			if out.Addr+out.TLSAddr == "" {
 				out.Addr, out.TLSAddr = v.Members[name].Addr, v.Members[name].TLSAddr
@@ -51,6 +72,9 @@ func (r *Reporter) describeSites(v *gossip.View, everyone map[string]Record) (al
 		}
 		if !site.Own {
 			out.Problems = r.problemsOf(v, of, inSite(of, everyone))
+		}
+		for _, other := range site.CutOff {
+			out.Problems = append(out.Problems, "no writes pass to site "+other)
 		}
 		all = append(all, out)
 	}

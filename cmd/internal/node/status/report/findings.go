@@ -45,7 +45,10 @@ func (s Status) Findings() Findings {
 	for _, why := range s.BackupProblems {
 		out.do("%s", why)
 	}
+	s.addMissingPasswords(&out)
 	s.addSites(&out)
+	s.addNewcomers(&out)
+	s.addBlockedUDP(&out)
 	s.addTasks(&out)
 	s.addMissingZones(&out)
 	s.addDifferingSetting("addr-mode", func(m Member) string { return m.AddrMode }, &out)
@@ -95,16 +98,16 @@ func (s Status) addAbsent(missed []string, out *Findings) {
 	case 0:
 	case 1:
 		out.do("%s is down: start it again on its host, where its log says why it stopped.%s "+
-			"If its disk is lost, start it with an empty --data-dir. Only if it is gone for good: %s",
-			ended[0], meanwhile, s.removalCommand(ended[0]))
+			"If its disk is lost, start it with an empty --data-dir. Only if it is gone for good%s: %s",
+			ended[0], meanwhile, s.removalRisk(ended[0]), s.removalCommand(ended[0]))
 	default:
 		out.do("%s are down: start them again on their hosts, where their logs say why they stopped.%s "+
-			"If one has lost its disk, start it with an empty --data-dir. Only if one is gone for good: %s",
-			strings.Join(ended, ", "), meanwhile, s.removalCommand("<name>"))
+			"If one has lost its disk, start it with an empty --data-dir. Only if one is gone for good%s: %s",
+			strings.Join(ended, ", "), meanwhile, s.removalRisk(ended...), s.removalCommand(ended...))
 	}
 	for _, name := range silent {
 		out.do("%s does not answer, and may still be running: see whether its process is frozen, its machine down, or the network cut. "+
-			"It catches up by itself when it is back; if it is gone for good: %s", name, s.removalCommand(name))
+			"It catches up by itself when it is back; if it is gone for good%s: %s", name, s.removalRisk(name), s.removalCommand(name))
 	}
 }
 
@@ -202,12 +205,11 @@ func (s Status) addCondition(m Member, out *Findings) {
 func (s Status) addDeparture(m Member, missed bool, out *Findings) {
 	if heir := m.Successor; heir != "" {
 		name := m.Name
-		cancel := s.command("replace " + name + " --cancel")
 		if IsDown(m) {
 			out.do("%s is down, and %s is to take its place: start %s with --join; or start %s again, and take that back: %s",
-				name, heir, heir, name, cancel)
+				name, heir, heir, name, s.command("replace "+name+" --cancel"))
 		} else {
-			out.do("%s is to take the place of %s: start it with --join; or take that back: %s", heir, name, cancel)
+			out.do("%s is to take the place of %s: start it with --join; or take that back: %s", heir, name, s.command("replace "+name+" --cancel"))
 		}
 	}
 	switch {
@@ -215,19 +217,22 @@ func (s Status) addDeparture(m Member, missed bool, out *Findings) {
 	case IsDown(m):
 		gone := s.downAndLeaving()
 		switch most := s.N - s.W; {
+		case len(gone) <= most && m.SoleSlots > 0:
+			out.do("%s is down, and cannot hand over what only it has: start it again; if it is gone for good, give that up: %s", m.Name, s.removalCommand(m.Name))
 		case len(gone) <= most || !s.anyTransfer():
 			out.wait("%s is leaving, and is down: the others take over what it owned", m.Name)
 		case gone[0] == m.Name: // one finding for all of them
 			out.do("%s are leaving, and are down: what only they have cannot be taken over. Start one of them again; if they are gone for good, give that up: %s",
-				strings.Join(gone, ", "), s.command("remove "+gone[0]+" --force"))
+				strings.Join(gone, ", "), s.planCommand("remove "+gone[0]+" --force"))
 		}
 	case len(s.downPendingOwners()) > 0:
 		otherwise := "say"
 		if s.stayingMembers() < s.N {
 			otherwise = "let another node join, say"
 		}
-		out.do("%s is leaving, and waits for %s, down now: start %[2]s again; or %s %s once more, and others that are up take over instead",
-			m.Name, strings.Join(s.downPendingOwners(), ", "), otherwise, s.command("leave "+m.Name))
+		out.do("%s is leaving, and waits for %s, down now: start %[2]s again; or %s %s once more, and others that are up take over instead. "+
+			"It may not stop until %[2]s is back or removed",
+			m.Name, strings.Join(s.downPendingOwners(), ", "), otherwise, s.command("leave "+m.Name+" --wait 0"))
 	default:
 		out.wait("%s is leaving: the others take over what it owns, and then it stops", m.Name)
 	}
@@ -261,16 +266,37 @@ func (s Status) anyTransfer() bool {
 	return slices.ContainsFunc(s.Members, func(m Member) bool { return m.Incoming > 0 && !IsDown(m) })
 }
 
-// removalCommand returns the command for members that will not come back: remove, or replace if
-// fewer than N members would be left. It is the last resort, so it lacks --yes, and a shell refuses
-// its placeholders.
-func (s Status) removalCommand(name string) string {
-	words := "remove " + name
-	if s.stayingMembers() < s.N {
-		words = "replace " + name + " <new-name>"
+// removalCommand returns the command for one of some members that will not come back: remove, or
+// replace if fewer than N members would be left. A member that is leaving cannot be replaced.
+func (s Status) removalCommand(names ...string) string {
+	name := "<name>"
+	if len(names) == 1 {
+		name = names[0]
 	}
-	return commandPrefix + words + s.Connection
+	switch {
+	case s.needsReplacement(names):
+		return s.planCommand("replace " + name + " <new-name>")
+	case s.removalRisk(names...) != "":
+		return s.planCommand("remove " + name + " --force")
+	}
+	return s.planCommand("remove " + name)
 }
+
+func (s Status) needsReplacement(names []string) bool {
+	return s.stayingMembers() < s.N && slices.ContainsFunc(s.Members, func(m Member) bool { return slices.Contains(names, m.Name) && !m.Leaving })
+}
+
+// removalRisk says what the removal of one of some members gives up; "" if nothing.
+func (s Status) removalRisk(names ...string) string {
+	if !s.needsReplacement(names) && slices.ContainsFunc(s.Members, func(m Member) bool { return slices.Contains(names, m.Name) && m.SoleSlots > 0 }) {
+		return ", give up the writes that only it has"
+	}
+	return ""
+}
+
+// planCommand returns the command line of a change that the operator has to weigh first. It lacks
+// --yes, so it shows its plan, and a shell refuses its placeholders.
+func (s Status) planCommand(words string) string { return commandPrefix + words + s.Connection }
 
 // command returns the command line of a membership change, addressed to the node that was
 // asked.

@@ -151,8 +151,8 @@ func TestFindings(t *testing.T) {
 func TestSuggestionsNameTheNode(t *testing.T) {
 	dead := []any{"n2", "state", "down", "n2", "condition", nil, "n2", "seen-by", seenBy("n1", "down", "n3", "down")}
 	for want, s := range map[string]Status{
-		"dynaring cluster replace n2 <new-name> -a 10.0.0.1:7001": threeMembers(t, dead...),
-		"dynaring cluster leave n3 -a 10.0.0.1:7001 --yes":        threeMembers(t, append(dead, "n2", "coming", int64(9), "n3", "leaving", "yes")...),
+		"dynaring cluster replace n2 <new-name> -a 10.0.0.1:7001":   threeMembers(t, dead...),
+		"dynaring cluster leave n3 --wait 0 -a 10.0.0.1:7001 --yes": threeMembers(t, append(dead, "n2", "coming", int64(9), "n3", "leaving", "yes")...),
 	} {
 		s.Connection = " -a 10.0.0.1:7001"
 		var lines []string

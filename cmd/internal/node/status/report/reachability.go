@@ -39,7 +39,9 @@ func isNewlySilent(m Member) bool {
 }
 
 // Incomplete reports whether the report of a member is missing that may only have been slow.
-func (s Status) Incomplete() bool { return slices.ContainsFunc(s.Members, isNewlySilent) }
+func (s Status) Incomplete() bool {
+	return slices.ContainsFunc(s.Members, isNewlySilent) || slices.ContainsFunc(s.Sites, func(site Site) bool { return !site.Own && len(site.Silent) > 0 })
+}
 
 // answered reports whether a member has reported its own status.
 func answered(m Member) bool { return m.Condition != "" }

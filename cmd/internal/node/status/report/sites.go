@@ -51,10 +51,18 @@ type Site struct {
 	HintBytes  int64         `reply:"hint-bytes"`
 	Unsynced   int64         `reply:"unsynced"` // slots
 	InboundLag time.Duration `reply:"inbound-lag"`
+
+	Behind    []string `reply:"behind"`    // the sites whose writes it may lack, other than those in flight
+	Full      []string `reply:"full"`      // its nodes whose disks are full
+	Silent    []string `reply:"silent"`    // its nodes that are up, and have not answered
+	Vacancies int      `reply:"vacancies"` // nodes that have to join before it loads
 }
 
 // IsAway reports whether a site has nodes, and none of them answers.
 func (s Site) IsAway() bool { return len(s.Up) == 0 && len(s.Nodes) > 0 }
+
+// isLasting reports whether a site is neither being added nor being removed.
+func (s Site) isLasting() bool { return s.State != siteLoading && s.State != siteLeaving }
 
 func (s Site) down() []string {
 	return slices.DeleteFunc(slices.Clone(s.Nodes), func(name string) bool { return slices.Contains(s.Up, name) })
@@ -94,11 +102,14 @@ func (s Status) Progress(site Site) []string {
 func (s Status) addSites(out *Findings) {
 	for _, site := range s.Sites {
 		for _, line := range s.Progress(site) {
-			if site.Stuck {
-				*out = append(*out, Finding{Severity: ActionNeeded, Outage: site.Moving != "", Text: line})
-			} else {
-				out.wait("%s", line)
-			}
+			s.addChange(site, line, out)
+		}
+		if len(site.Full) > 0 && len(s.Sites) > 1 {
+			out.do("site %s is full at %s: a node with a full disk stores only deletes, also from other sites. Delete keys, free space, or enlarge the disk",
+				site.Name, strings.Join(site.Full, ", "))
+		}
+		if site.Own && len(site.Behind) > 0 {
+			out.wait("site %s catches up: reads here can miss writes of site %s", site.Name, strings.Join(site.Behind, ", "))
 		}
 		if !site.Own {
 			s.addLink(site, out)
@@ -114,6 +125,30 @@ func (s Status) addSites(out *Findings) {
 	}
 }
 
+// addChange adds a line about a change of a site, with the way out if the change is stuck.
+func (s Status) addChange(site Site, line string, out *Findings) {
+	at := s // a site cannot remove itself
+	other, found := s.siteWhere(func(o Site) bool { return o.isLasting() && len(o.Up) > 0 })
+	if site.Own && found {
+		at = s.askedIn(other)
+	}
+	switch {
+	case !site.Stuck:
+		out.wait("%s", line)
+	case site.Vacancies > 0 && found:
+		out.do("%s. If the name is wrong: %s", line, at.planCommand("site remove "+site.Name))
+	case site.Moving != "" && s.ownSite().isLasting():
+		out.do("%s. This site can take the home at once, although a lock may then be held twice: %s", line, s.takeHomeCommand(site.Moving))
+	default:
+		out.do("%s", line)
+	}
+	(*out)[len(*out)-1].Outage = site.Stuck && site.Moving != ""
+}
+
+func (s Status) takeHomeCommand(databases string) string {
+	return s.planCommand("site home " + databases + " " + s.ownSite().Name + " --force")
+}
+
 // addLink adds what keeps writes from passing between the own site and another one.
 func (s Status) addLink(site Site, out *Findings) {
 	name := site.Name
@@ -123,23 +158,34 @@ func (s Status) addLink(site Site, out *Findings) {
 	switch {
 	case site.IsAway():
 		out.do("site %s does not answer: see whether the link is cut or its nodes are down. %s Only if it is gone for good: %s",
-			name, s.whileAway(site), commandPrefix+"site remove "+name+" --force"+s.Connection)
-		if site.Homes != "" {
+			name, s.whileAway(site), s.planCommand("site remove "+name+" --force"))
+		if site.Homes != "" && s.ownSite().isLasting() {
 			out.do("site %s is the home of databases %s: clients here cannot write them. If it is lost, take them, although a lock may then be held twice: %s",
-				name, site.Homes, commandPrefix+"site home "+site.Homes+" "+s.ownSite().Name+" --force"+s.Connection)
+				name, site.Homes, s.takeHomeCommand(site.Homes))
 		}
 	case site.Held, site.State == siteLoading, s.ownSite().State == siteLoading:
 	case site.State == siteSuspended:
 		out.wait("site %s answers again: its suspension is about to end", name)
-	case site.Hints > 0 && site.Lag >= slowHint:
-		out.wait("site %s lags by %v: it is given %s that it has missed. If that number grows, the link or that site is too slow",
-			name, site.Lag.Round(time.Second), Plural(int(site.Hints), "write"))
-	case site.State == siteCatchingUp && site.Hints == 0 && site.InboundLag < slowHint:
+	default:
+		addSiteLag(site, out)
+	}
+}
+
+// addSiteLag adds what another site that answers lacks, and how far the own site is behind it.
+func addSiteLag(site Site, out *Findings) {
+	switch name, lag := site.Name, site.Lag.Round(time.Second); {
+	case site.Hints > 0:
+		out.wait("site %s lags by %v: it is given %s that it has missed. If that number grows, the link is too slow, or that site is slow or full",
+			name, lag, Plural(int(site.Hints), "write"))
+	case site.State == siteCatchingUp && site.Unsynced > 0:
 		out.wait("site %s catches up: the sites compare their data, with %s to go", name, Plural(int(site.Unsynced), "slot"))
+	case site.State == siteCatchingUp:
+		out.wait("site %s catches up: reads there can miss writes of other sites", name)
 	case site.Lag >= slowHint:
-		out.wait("site %s lags by %v: if that lasts, the link or that site is too slow", name, site.Lag.Round(time.Second))
-	case site.InboundLag >= slowHint:
-		out.wait("this site lags behind site %s by %v: reads here can miss what was written there since", name, site.InboundLag.Round(time.Second))
+		out.wait("site %s lags by %v: if that lasts, the link or that site is too slow", name, lag)
+	}
+	if site.InboundLag >= slowHint {
+		out.wait("this site lags behind site %s by %v: reads here can miss what was written there since", site.Name, site.InboundLag.Round(time.Second))
 	}
 }
 
@@ -158,8 +204,8 @@ func (s Status) whileAway(site Site) string {
 	return text
 }
 
-// addRemoteNodes adds the problems of another site's nodes. Only a node of that site has the details.
-func (s Status) addRemoteNodes(site Site, out *Findings) {
+// askedIn returns the status with commands that go to a node of another site.
+func (s Status) askedIn(site Site) Status {
 	addr := site.Addr
 	if addr == "" || strings.Contains(s.Connection, " --tls") && site.TLSAddr != "" {
 		addr = site.TLSAddr
@@ -168,19 +214,29 @@ func (s Status) addRemoteNodes(site Site, out *Findings) {
 	if i := slices.Index(words, "-a"); i >= 0 {
 		words = slices.Delete(words, i, i+2)
 	}
-	ask := commandPrefix + "status -a " + addr + strings.Join(words, " ")
+	s.Connection = " -a " + addr + strings.Join(words, " ")
+	return s
+}
+
+func (s Status) statusCommand() string { return commandPrefix + "status" + s.Connection }
+
+// addRemoteNodes adds the problems of another site's nodes. Only a node of that site has the details.
+func (s Status) addRemoteNodes(site Site, out *Findings) {
 	if down := site.down(); len(down) > 0 && !site.IsAway() {
 		out.do("%s does not reach %s in site %s: meanwhile no site collects tombstones. Ask there: %s",
-			s.Self, strings.Join(down, ", "), site.Name, ask)
+			s.Self, strings.Join(down, ", "), site.Name, s.askedIn(site).statusCommand())
 	}
 	if len(site.Problems) > 0 {
-		out.do("in site %s, %s: ask there what to do: %s", site.Name, strings.Join(site.Problems, "; "), ask)
+		out.do("in site %s, %s: ask there what to do: %s", site.Name, strings.Join(site.Problems, "; "), s.askedIn(site).statusCommand())
+	}
+	if len(site.Silent) > 0 {
+		out.wait("no answer just now from %s in site %s: ask again", strings.Join(site.Silent, ", "), site.Name)
 	}
 }
 
 // lastingSites returns the sites that are neither being added nor being removed.
 func (s Status) lastingSites() []Site {
-	return slices.DeleteFunc(slices.Clone(s.Sites), func(o Site) bool { return o.State == siteLoading || o.State == siteLeaving })
+	return slices.DeleteFunc(slices.Clone(s.Sites), func(o Site) bool { return !o.isLasting() })
 }
 
 // extremeSites returns the lasting sites with the most and with the fewest nodes.

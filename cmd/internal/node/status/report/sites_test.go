@@ -29,7 +29,7 @@ func TestSiteFindings(t *testing.T) {
 		texts  []string // a part of the headline, and of each further finding
 	}{
 		"well":         {func(*Status, *Site) {}, Healthy, []string{"All is well: 2 sites; this one, east, has 3 nodes"}},
-		"a fresh hint": {func(_ *Status, w *Site) { w.State, w.Hints, w.Lag = "catching up", 9, 2*time.Second }, Healthy, []string{"All is well"}},
+		"a fresh hint": {func(_ *Status, w *Site) { w.State, w.Hints, w.Lag = "catching up", 9, 2*time.Second }, Converging, []string{"site west lags by 2s"}},
 		"lags": {func(_ *Status, w *Site) { w.State, w.Hints, w.Lag = "catching up", 9, time.Minute },
 			Converging, []string{"site west lags by 1m0s: it is given 9 writes"}},
 		"lags in memory": {func(_ *Status, w *Site) { w.Lag = time.Minute }, Converging, []string{"site west lags by 1m0s"}},

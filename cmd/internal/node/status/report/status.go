@@ -28,6 +28,11 @@ type Status struct {
 	Sites          []Site   `reply:"sites,omitzero"`  // Members are only those of the own site
 	Stalls         []Stall  `reply:"stalls,omitzero"` // in all sites
 
+	// These cover all sites too.
+	Newcomers  []Newcomer   `reply:"newcomers,omitzero"`
+	BlockedUDP []BlockedUDP `reply:"blocked-udp,omitzero"`
+	NoPassword []string     `reply:"no-password,omitzero"` // the members that ask for none, if others do
+
 	// Connection holds the flags by which a suggested command reaches the cluster, each after a
 	// space, as in " -a 10.0.0.1:6379". The caller sets it.
 	Connection string
@@ -104,6 +109,8 @@ type Member struct {
 
 	ReplicaAddr    string `reply:"replica-addr"`
 	TLSReplicaAddr string `reply:"tls-replica-addr"`
+
+	SoleSlots int `reply:"sole-slots"` // if it did not answer: the slots in which it may have the only copy of a write
 }
 
 // HeldHints are the hints that a member keeps for one owner.

@@ -77,7 +77,7 @@ func (s Status) addMissingZones(out *Findings) {
 	zoned := slices.ContainsFunc(s.Members, func(m Member) bool { return m.Zone != "" })
 	if len(without) > 0 && zoned && len(s.Members) > s.N {
 		out.do("other members have a zone, but not %s: copies of a key may share a failure domain. Give each its zone: %s",
-			strings.Join(without, ", "), commandPrefix+"set "+without[0]+" --zone <zone>"+s.Connection)
+			strings.Join(without, ", "), s.planCommand("set "+without[0]+" --zone <zone>"))
 	}
 }
 
