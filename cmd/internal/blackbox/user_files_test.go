@@ -51,6 +51,15 @@ func (s *server) awaitStatus(code int, text string) {
 	})
 }
 
+// followAdvice runs a command that a finding names, and waits until all is well.
+func (s *server) followAdvice(finding, command, subcommand string) {
+	s.t.Helper()
+	s.awaitStatus(3, finding)
+	s.awaitStatus(3, "run "+command+" "+subcommand)
+	s.do(command, subcommand)
+	s.awaitStatus(0, "All is well")
+}
+
 // restartWithUsers restarts a node whose ACL file is users.acl.
 func (s *server) restartWithUsers(text string) {
 	s.t.Helper()
@@ -118,6 +127,10 @@ func TestACLFile(t *testing.T) {
 	c.n(3).restartWithUsers(loaded)
 	c.n(1).awaitStatus(3, "the file of users at n3 is not applied: it was applied before")
 	c.n(3).awaitLogin("cy", "s3cret-new", "OK")
+	c.n(3).followAdvice("the file of users at n3 is not applied", "ACL", "SAVE")
+	c.n(3).restartWithUsers(loaded)
+	c.n(3).followAdvice("the file of users at n3 is not applied", "ACL", "LOAD")
+	c.n(1).awaitLogin("cy", "s3cret-c", "OK")
 	for _, s := range c.nodes {
 		if strings.Contains(s.log(), "s3cret") {
 			t.Errorf("%s has logged a password", s.name)

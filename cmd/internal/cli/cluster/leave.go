@@ -4,7 +4,6 @@ import (
 	"context"
 	"encoding/json"
 	"fmt"
-	"net"
 	"net/http"
 	"slices"
 	"time"
@@ -136,7 +135,9 @@ func awaitStop(ctx context.Context, m report.Member) (stays bool) {
 }
 
 func isOpen(ctx context.Context, addr string) bool {
-	conn, err := (&net.Dialer{Timeout: time.Second}).DialContext(ctx, "tcp", addr)
+	ctx, cancel := context.WithTimeout(ctx, time.Second)
+	defer cancel()
+	conn, err := connect.DialContext(ctx, "tcp", addr)
 	if err == nil {
 		conn.Close()
 	}

@@ -15,6 +15,9 @@ import (
 // dialTimeout bounds connecting, with the TLS handshake.
 const dialTimeout = 4 * time.Second
 
+// DialContext opens the connections to nodes. The simulation replaces it, to run commands on its own network.
+var DialContext = new(net.Dialer).DialContext
+
 // Target is a node, and what it takes to connect to it and log in.
 type Target struct {
 	flags Flags       // Node is not a URL
@@ -85,7 +88,7 @@ func (t Target) ClientOptions(timeout time.Duration) *redis.Options {
 func (t Target) dial(ctx context.Context, network, addr string) (net.Conn, error) {
 	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
 	defer cancel()
-	conn, err := new(net.Dialer).DialContext(ctx, network, addr)
+	conn, err := DialContext(ctx, network, addr)
 	if err != nil || t.tls == nil {
 		return conn, err
 	}
