@@ -37,8 +37,8 @@ type gap struct {
 	lastWrite      time.Time // no later write is in the gap
 
 	// These are as of the last sample.
-	cutOff bool
-	writes uint64
+	cutOff         bool
+	writes, hinted uint64
 }
 
 func (g *gap) isOpen() bool { return g.kind != NoGap && g.closed.IsZero() }
@@ -57,19 +57,20 @@ type gaps struct {
 	bySite map[string]gap
 }
 
-// sample updates a site's gap from its backlog and the count of this node's writes, and adds the gap to the backlog.
-func (gs *gaps) sample(site string, b *Backlog, cutOff bool, writes uint64) {
+// sample updates a site's gap from its backlog, and adds the gap to the backlog. writes and hinted count this node's writes
+// and its hints for the site since its start: hints can come, overflow and go between two samples.
+func (gs *gaps) sample(site string, b *Backlog, cutOff bool, writes, hinted uint64) {
 	gs.mu.Lock()
 	defer gs.mu.Unlock()
 	g := gs.bySite[site]
 	switch {
-	case b.Hints > 0, (cutOff || g.cutOff) && writes != g.writes:
+	case b.Hints > 0, hinted != g.hinted, (cutOff || g.cutOff) && writes != g.writes:
 		g.extend(KnownGap)
 	case g.isOpen():
 	case b.Resyncing, cutOff, g.kind == NoGap:
 		g.extend(PossibleGap)
 	}
-	g.cutOff, g.writes = cutOff, writes
+	g.cutOff, g.writes, g.hinted = cutOff, writes, hinted
 	gs.bySite[site] = g
 	if g.isOpen() {
 		b.Gap, b.GapOpenFor = g.kind, time.Since(g.opened)
@@ -86,6 +87,16 @@ func (gs *gaps) closeUntil(site string, synced time.Time) {
 		g.closed = time.Now()
 		gs.bySite[site] = g
 	}
+}
+
+// countHinted returns how many hints this node has stored for a site since its start.
+func (s *Sites) countHinted(site string) uint64 {
+	for _, account := range s.opts.Replica.HintAccounts().Sites() {
+		if name, _ := account.Site(); name == site {
+			return account.Stats().Stored
+		}
+	}
+	return 0
 }
 
 // closeGaps closes the gaps that the exchange has repaired. That takes the word of the whole site, because the node

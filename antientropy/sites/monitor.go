@@ -179,7 +179,7 @@ func (s *Sites) ownBacklog() map[string]Backlog {
 		}
 		b.add(s.hintBacklog(site.Site()))
 		cutOff := !b.Reached || !r.IsLinked(site)
-		s.gaps.sample(site.Site(), &b, cutOff, s.opts.Coordinator.Stats().Writes)
+		s.gaps.sample(site.Site(), &b, cutOff, s.opts.Coordinator.Stats().Writes, s.countHinted(site.Site()))
 		if cutOff || b.Gap == KnownGap { // else the slots may have changed by that site's own hints
 			b.Lag = max(b.Lag, missed)
 		}
