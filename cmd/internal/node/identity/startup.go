@@ -60,6 +60,7 @@ type dirState struct {
 	record fencing.Record
 	was    gossip.Meta       // its addresses at the last run
 	others map[string]string // the other members' peer addresses, by name
+	inSite []string          // those of others that are in the member's site; nil without sites
 	left   bool              // the member has left the cluster
 	old    bool              // the last start ended with an OutdatedError
 }
@@ -117,7 +118,7 @@ func (c *check) askMembers(s *Startup, dir dirState) (answered bool, err error) 
 	if dir.old {
 		patience = takeoverGrace // an answer is certain, but may take long
 	}
-	err = c.decide(s, &found, p, len(dir.others), patience)
+	err = c.decide(s, &found, p, dir, patience)
 	cancel()
 	err = errors.Join(err, <-ended)
 	return len(found.verdicts) > 0, err
@@ -147,27 +148,29 @@ func readDirState(v storage.View) (dirState, error) {
 	}
 	dir.old = len(last) > 0 && bytes.Equal(last, dir.record.Encode())
 	dir.self = peer.Identity{Cluster: h.Cluster(), Name: joinedAs(h, actor.ID), Actor: actor.ID}
-	dir.left = hasLeft(h, actor.ID)
+	r := replayIfNeeded(h, actor.ID)
+	gone, removed := r.Removed(actor.ID)
+	dir.left = removed && gone.By == gone.Name // alone or with its site, rather than removed by another member
 	dir.was = members[dir.self.Name]
 	for name, m := range members {
 		if name != dir.self.Name && m.PeerAddr != "" {
 			dir.others[name] = m.PeerAddr
+			if r.HasOtherSites() && r.SiteOf(name) == r.SiteOf(dir.self.Name) {
+				dir.inSite = append(dir.inSite, name)
+			}
 		}
 	}
 	return dir, nil
 }
 
-// hasLeft reports whether an actor has left the cluster, alone or with its site, rather than been removed by another member.
-func hasLeft(h *ring.History, actor uint64) bool {
-	if !slices.ContainsFunc(h.Events(), func(e ring.Event) bool { return e.Kind == ring.Remove && e.By == actor || e.Kind == ring.RemoveSite }) {
-		return false // nearly always, which saves a replay
+// replayIfNeeded returns the history's ring if the actor may have left, or the cluster may have sites.
+// Otherwise it returns nil, which saves most starts a replay.
+func replayIfNeeded(h *ring.History, actor uint64) *ring.Ring {
+	if !slices.ContainsFunc(h.Events(), func(e ring.Event) bool { return e.Kind == ring.Remove && e.By == actor || e.Kind == ring.AddSite }) {
+		return nil
 	}
-	r, err := ring.Replay(h)
-	if err != nil {
-		return false
-	}
-	gone, ok := r.Removed(actor)
-	return ok && gone.By == gone.Name
+	r, _ := ring.Replay(h) // gossip says what is wrong with a history
+	return r
 }
 
 // errAsked closes a connection once the member has answered the claim.
@@ -191,8 +194,8 @@ func (f *answers) add(name string, v fencing.Verdict, a fencing.Answer) {
 	}
 }
 
-// count returns how many members have answered, and how many gave each refusing verdict.
-func (f *answers) count() (all, taken, older, passed int, by fencing.Answer) {
+// count returns how many members gave each refusing verdict.
+func (f *answers) count() (taken, older, passed int, by fencing.Answer) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for v := range maps.Values(f.verdicts) {
@@ -205,15 +208,34 @@ func (f *answers) count() (all, taken, older, passed int, by fencing.Answer) {
 			passed++
 		}
 	}
-	return len(f.verdicts), taken, older, passed, f.taken
+	return taken, older, passed, f.taken
+}
+
+// findStale reports whether a majority of some members has found the directory stale, and whether one
+// still may.
+func (f *answers) findStale(members []string) (found, possible bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	older, silent := 0, 0
+	for _, name := range members {
+		if v, answered := f.verdicts[name]; !answered {
+			silent++
+		} else if v == fencing.Stale {
+			older++
+		}
+	}
+	return fencing.MustRejoinEmpty(older, len(members)), fencing.MustRejoinEmpty(older+silent, len(members))
 }
 
 // decide waits until the verdicts are conclusive, and records the outcome in s. It waits for
-// silent members no longer than patience.
-func (c *check) decide(s *Startup, found *answers, p *peer.Peers, others int, patience time.Duration) error {
-	began := time.Now()
+// silent members no longer than patience. A majority within the member's site is conclusive too: the
+// other sites may be away, or may have missed the directory's later starts.
+func (c *check) decide(s *Startup, found *answers, p *peer.Peers, dir dirState, patience time.Duration) error {
+	began, others := time.Now(), slices.Collect(maps.Keys(dir.others))
 	for ; c.ctx.Err() == nil; c.pause(checkPoll) {
-		all, taken, older, passed, by := found.count()
+		stale, mayBeStale := found.findStale(others)
+		staleInSite, mayBeStaleInSite := found.findStale(dir.inSite)
+		taken, older, passed, by := found.count()
 		silent := slices.ContainsFunc(p.Stats(), func(s peer.Stats) bool { return s.Class == peer.Foreground && s.Dials == 0 })
 		late := time.Since(began)
 		if late > checkTimeout {
@@ -225,10 +247,10 @@ func (c *check) decide(s *Startup, found *answers, p *peer.Peers, others int, pa
 				return err
 			}
 			continue
-		case passed > 0 || fencing.MustRejoinEmpty(older, others):
+		case passed > 0 || stale || staleInSite:
 			s.Stale = true
 			c.opt.Logger.Warn("this data directory is a stale copy: rejoining as if the disk had been lost, and fetching the current data from the other members")
-		case older > 0 && fencing.MustRejoinEmpty(older+others-all, others) && late < takeoverGrace:
+		case older > 0 && (mayBeStale || mayBeStaleInSite) && late < takeoverGrace:
 			continue // the missing answers may still decide it
 		case older > 0:
 			s.insist = true
