@@ -55,7 +55,7 @@ type Acceptor struct {
 	// Uninformed: the node is new, or has lost its state, so Chosen must not be used. That ends with
 	// a [Survey] or a round of its own, as one node alone may have missed a change. It also ends
 	// when an informed node knows of no data: a cluster that does not use the register must not
-	// depend on a quorum.
+	// depend on a quorum. With several sites, package register may end it after a survey of one site.
 	Uninformed bool
 	// Amnesiac: the node has lost votes, and kept its actor. It counts in no majority until a
 	// proposal of its own is chosen, which ends every instance that it may have voted in.

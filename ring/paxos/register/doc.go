@@ -4,6 +4,7 @@
 //	register.go  this node's acceptor, and its rows
 //	exchange.go  requests to and from other nodes
 //	change.go    the proposer: a client's change, and the rounds that a node runs by itself
+//	site.go      what a new node goes by while other sites are away
 //
 // The proposer pushes a chosen value to all members before it replies. Nodes also compare their
 // values when they connect, and periodically.

@@ -47,7 +47,9 @@ func (r *Register) answer(q paxos.Request) (reply paxos.Reply, err error) {
 func (r *Register) learn(reply paxos.Reply) {
 	learnt := r.update(func(a *paxos.Acceptor) {
 		if a.LearnFrom(reply); r.survey != nil {
-			r.survey.Add(reply)
+			if r.survey.Add(reply); reply.Informed {
+				r.informed.Add(reply)
+			}
 		}
 	})
 	if learnt {

@@ -45,6 +45,7 @@ type Register struct {
 	mu       sync.Mutex
 	acceptor paxos.Acceptor // may be ahead of the disk
 	survey   paxos.Survey   // nil once it is complete
+	informed paxos.Survey   // those in survey that go by their value
 
 	saving chan struct{}  // a mutex for stored, held across a disk write
 	stored paxos.Acceptor // what the disk holds
@@ -56,7 +57,7 @@ type Register struct {
 // Open loads a register from disk.
 func Open(o Options) (*Register, error) {
 	r := &Register{
-		opt: o, actor: o.Store.Actor().ID, survey: paxos.Survey{},
+		opt: o, actor: o.Store.Actor().ID, survey: paxos.Survey{}, informed: paxos.Survey{},
 		saving: make(chan struct{}, 1), proposing: make(chan struct{}, 1), voted: make(chan struct{}, 1),
 	}
 	var rows paxos.Rows
@@ -133,8 +134,10 @@ func (r *Register) checkSurvey() {
 	}
 	a := &r.acceptor
 	r.survey.Add(a.Answer(r.actor, a.NewRequest(paxos.Learn)))
-	if r.survey.IsComplete(viewMembership(r.opt.Mesh.View()), a.Chosen.Voters) {
+	if v := r.opt.Mesh.View(); r.survey.IsComplete(viewMembership(v), a.Chosen.Voters) {
 		r.endSurvey()
+	} else if a.Uninformed && isInformedBySite(v, r.actor, r.survey, r.informed) {
+		a.Uninformed = false
 	}
 }
 
