@@ -120,7 +120,7 @@ func (c *Caller) ClientInfo() string { return strings.TrimSuffix(c.Describe(c.Se
 // to connect to a node, to find out what is wrong with it, or to stop it. MULTI is among them, so
 // that the commands after it never run outside a transaction.
 func servedWhileLoading(r *Command) bool {
-	return r.Group == "connection" && !r.HasFlag("admin") || r.Info.Container == "dcluster" && r.HasFlag("loading") ||
+	return r.Group == "connection" && !r.HasFlag("admin") || r.Info.Container == "dcluster" && r.HasFlag("loading") && r.Name != "dcluster|site" ||
 		slices.Contains([]string{"info", "shutdown", "multi", "exec", "discard"}, r.Name) || strings.HasSuffix(r.Name, "|help")
 }
 
