@@ -20,6 +20,9 @@ func (c *Command) CheckSite(r *ring.Ring, db uint8) error {
 }
 
 func (c *Command) checkSite(r *ring.Ring, db uint8) error {
+	if c.changesMembers() {
+		return nil
+	}
 	switch {
 	case r.State() == ring.Loading && !c.HasFlag("loading"):
 		return r.CheckServes()
@@ -33,4 +36,14 @@ func (c *Command) checkSite(r *ring.Ring, db uint8) error {
 		return r.CheckWrite(db)
 	}
 	return nil
+}
+
+// changesMembers reports whether a command changes the site's members. A loading site runs it, as it may be
+// waiting for a dead one. The flag "loading" would also open it at a node that has yet to learn the users.
+func (c *Command) changesMembers() bool {
+	switch c.Name {
+	case "dcluster|leave", "dcluster|remove", "dcluster|replace", "dcluster|set":
+		return true
+	}
+	return false
 }
