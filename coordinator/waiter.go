@@ -4,6 +4,7 @@ import (
 	"context"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -45,6 +46,8 @@ type Waiter struct {
 	held   *heldAttempt        // nil: its last attempt was not held back
 	timers map[int]*time.Timer // by place: see wakeAfter
 
+	refusal atomic.Pointer[error] // why it may wait no longer
+
 	mu    sync.Mutex
 	woken []int // the places at which it may find something
 }
@@ -60,6 +63,12 @@ func NewWaiter(queues WaitQueues, cmd *command.Command, wait *command.Blocking, 
 		w.woken = append(w.woken, i)
 		w.mu.Unlock()
 		wake()
+	}
+	if cmd.Class != command.Reading {
+		w.client.Refuse = func(err error) {
+			w.refusal.Store(&err)
+			wake()
+		}
 	}
 	return w
 }
@@ -130,6 +139,9 @@ func (w *Waiter) takeWoken() []int {
 // client. ok is false if they have nothing: the client is then going to be woken. No calls may be planned.
 func (w *Waiter) Try(ctx context.Context, p *Pipeline) (reply command.Reply, ok bool, err error) {
 	defer func() { w.Idle = false }()
+	if refusal := w.refusal.Load(); refusal != nil {
+		return reply, true, *refusal
+	}
 	called := w.takeWoken()
 	switch reads := w.wait.ReadsStreams(); {
 	case reads && w.queued:

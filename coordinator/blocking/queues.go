@@ -229,6 +229,7 @@ func (w *Queues) onTick() {
 		}
 	}
 	w.followRouting()
+	w.followHomes()
 	if keys := w.deferred; !time.Now().Before(w.graceEnd) {
 		w.deferred = nil
 		w.checkKeys(keys)
@@ -247,6 +248,21 @@ func (w *Queues) followRouting() {
 		w.previous, w.routing, w.graceEnd = w.routing, now, time.Now().Add(failoverGrace)
 		w.clients.Reroute()
 	}
+}
+
+// followHomes ends the waits of clients that can no longer pop in this site, so that they go to the new
+// home. It runs at every tick, because a client may join the queues just after the ring has changed.
+func (w *Queues) followHomes() {
+	r := w.router.Ring()
+	if !r.IsRestricted() {
+		return
+	}
+	w.clients.RefuseWriters(func(db uint8) error {
+		if home, moving := r.Home(db); moving && home == r.Site() {
+			return nil
+		}
+		return r.CheckWrite(db)
+	})
 }
 
 // isFailingOver reports whether this node has just begun to lead a slot in place of its first

@@ -13,6 +13,8 @@ type Client struct {
 	// Wake is called when there may be something for the client in the i-th of its places. It must not
 	// block.
 	Wake func(i int)
+	// Refuse ends the wait of a command that writes; nil if it only reads. It must not block.
+	Refuse func(error)
 }
 
 // Place is a client's place in one key's wait queue.
@@ -120,6 +122,18 @@ func (d *ClientSide) Reroute() {
 				d.removePlace(c, p)
 				d.addPlace(c, p)
 			}
+		}
+	}
+}
+
+// RefuseWriters ends the waits of the clients that would write a database for which check fails.
+func (d *ClientSide) RefuseWriters(check func(db uint8) error) {
+	for _, c := range d.clients {
+		if c.Refuse == nil {
+			continue
+		}
+		if err := check(c.Places[0].Key.DB); err != nil {
+			c.Refuse(err)
 		}
 	}
 }
