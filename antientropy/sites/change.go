@@ -72,7 +72,7 @@ func (s *Sites) plan(v *gossip.View, c Change) (plan, error) {
 	switch older := s.opts.Gate.OlderMembers(peer.VersionSites); {
 	case len(older) > 0:
 		return refuse("sites need this release on all nodes: upgrade %s first", strings.Join(older, ", "))
-	case !v.Speaks(uint8(peer.VersionSites)):
+	case !r.HasOtherSites() && !v.Speaks(uint8(peer.VersionSites)): // a fork or a new node never hears from a lost site
 		return refuse("this node has never heard from some members, which may run an older release: start them first")
 	case c.Kind == ring.AddSite:
 		return s.planAdd(r, c)
@@ -161,7 +161,7 @@ func (s *Sites) planRemove(r, site *ring.Ring, c Change) (plan, error) {
 	}
 	switch {
 	case site.IsNew():
-		return plan{events, fmt.Sprintf("Site %s is still loading, and takes no writes. It is removed at once, and its nodes stop serving.", c.Site)}, nil
+		return plan{append(holdsWithout(site), events...), fmt.Sprintf("Site %s is still loading, and takes no writes. It is removed at once, and its nodes stop serving.", c.Site)}, nil
 	case c.Force && why == "" && site.State() == ring.Active:
 		return refuse("site %s answers: remove it without --force, which loses nothing", c.Site)
 	case c.Force:
@@ -172,7 +172,7 @@ func (s *Sites) planRemove(r, site *ring.Ring, c Change) (plan, error) {
 		if heir < 0 {
 			text += fmt.Sprintf(" Site %s is not active yet: all data that it has not copied are lost too.", r.Site())
 		}
-		return plan{events, text}, nil
+		return plan{append(holdsWithout(site), events...), text}, nil
 	case site.State() == ring.Leaving:
 		return refuse("site %s is leaving already", c.Site)
 	case why != "":
@@ -180,7 +180,11 @@ func (s *Sites) planRemove(r, site *ring.Ring, c Change) (plan, error) {
 	case homes != "":
 		return refuse("site %s is the home of databases %s: move them first, with dynaring cluster site home %[2]s %s", c.Site, homes, r.Site())
 	}
-	return plan{events, fmt.Sprintf("Site %s refuses writes with READONLY from now on. Once site %s has all of its writes, it is removed and its nodes stop serving. Move its clients first.", c.Site, r.Sites()[heir].Site())}, nil
+	text := fmt.Sprintf("Site %s refuses writes with READONLY from now on. Once site %s has all of its writes, it is removed and its nodes stop serving. Move its clients first.", c.Site, r.Sites()[heir].Site())
+	if len(holdsWithout(site)) > 0 { // to renew them now would keep its last writes from leaving it
+		text += " WARNING: the removal also resumes the sites that you have suspended."
+	}
+	return plan{events, text}, nil
 }
 
 func homeEvent(c Change) []ring.Event {
@@ -215,23 +219,65 @@ func (s *Sites) planHome(r, site *ring.Ring, c Change) (plan, error) {
 	case why != "":
 		return refuse("the home would have to wait, and no site could write meanwhile: %s. Try again when that has ended. If the old home is lost, --force takes it at once", why)
 	}
-	return plan{homeEvent(c), fmt.Sprintf("All sites refuse writes to databases %s with READONLY, until site %s has all earlier ones, which takes some seconds. From then on only site %[2]s writes them.", databases, c.Site)}, nil
+	duration := ", which takes some seconds"
+	if slices.ContainsFunc(involved[1:], func(from *ring.Ring) bool { return s.isCatchingUp(site, from) || s.isCatchingUp(from, site) }) {
+		duration = ". WARNING: the sites are still catching up, in all databases, and the move waits for that, which can take minutes. To keep the outage short, first run dynaring cluster settled --busy --wait 1h"
+	}
+	return plan{homeEvent(c), fmt.Sprintf("All sites refuse writes to databases %s with READONLY, until site %s has all earlier ones%s. From then on only site %[2]s writes them.", databases, c.Site, duration)}, nil
 }
 
+// isCatchingUp reports whether a site may lack more of another one's writes than those in flight.
+func (s *Sites) isCatchingUp(site, from *ring.Ring) bool {
+	backlog := s.monitor.latest().backlog(from, site)
+	return backlog.Hints > 0 || backlog.Resyncing || !backlog.Reached
+}
+
+// holdEvent returns the event of an operator's suspension, in which some sites go on.
+func holdEvent(staying []*ring.Ring) ring.Event {
+	return ring.Event{Kind: ring.Suspend, Of: &ring.SiteEvent{Sites: ring.SiteNames(staying), Force: true}}
+}
+
+// holdsWithout returns the events that renew the operator's suspensions which the removal of a site would
+// end, because the site is among those that go on.
+func holdsWithout(site *ring.Ring) (events []ring.Event) {
+	for _, s := range site.Suspensions() {
+		if i := slices.Index(s.Sites, site); s.Held && i >= 0 && len(s.Sites) > 1 {
+			events = append(events, holdEvent(slices.Concat(s.Sites[:i], s.Sites[i+1:])))
+		}
+	}
+	return events
+}
+
+// planSuspend leaves out only the named site, so that each site is resumed by itself. If others are away or
+// suspended too, suspendOrResume adds a suspension without all of them.
 func planSuspend(r, site *ring.Ring) (plan, error) {
 	if isHeld(r, site) {
 		return refuse("site %s is suspended already", site.Site())
 	}
-	staying := slices.DeleteFunc(slices.Clone(r.Sites()), func(o *ring.Ring) bool { return o == site || !r.IsLinked(o) })
 	return plan{
-		[]ring.Event{{Kind: ring.Suspend, Of: &ring.SiteEvent{Sites: ring.SiteNames(staying), Force: true}}},
+		[]ring.Event{holdEvent(site.OtherSites())},
 		fmt.Sprintf("No writes pass between site %s and the others, even if it answers, until you say: dynaring cluster site resume %[1]s. No write is lost, and the sites converge after that.", site.Site()),
 	}, nil
 }
 
+// planResume ends the suspensions between this site and another one. If an operator has suspended both
+// among further sites, this one stays suspended.
 func planResume(r, site *ring.Ring) (p plan, _ error) {
+	holdsSite := func(s *ring.Suspension) bool { return s.Held && s.Separates(r, site) && slices.Contains(s.Sites, r) }
+	keepsOwn, stays := len(r.Sites()) > 2 && slices.ContainsFunc(r.Suspensions(), holdsSite), false
 	for _, suspension := range r.Suspensions() {
-		if suspension.Separates(r, site) {
+		switch {
+		case !suspension.Separates(r, site):
+		case suspension.Held && !holdsSite(suspension) && keepsOwn:
+			stays = true
+		default:
+			if suspension.Held && len(suspension.Sites)+1 < len(r.Sites()) { // 0.10.0 held several sites with one event
+				resumed := site
+				if !holdsSite(suspension) {
+					resumed = r
+				}
+				p.events = append(p.events, holdEvent(append(slices.Clip(suspension.Sites), resumed)))
+			}
 			p.events = append(p.events, ring.Event{Kind: ring.Resume, Since: suspension.ID})
 		}
 	}
@@ -239,5 +285,8 @@ func planResume(r, site *ring.Ring) (p plan, _ error) {
 		return refuse("site %s is not suspended", site.Site())
 	}
 	p.text = fmt.Sprintf("Site %s and this one compare all their data, and converge. If it does not answer, it is suspended again after a while.", site.Site())
+	if stays {
+		p.text = fmt.Sprintf("Site %s is resumed, but site %s itself stays suspended.", site.Site(), r.Site())
+	}
 	return p, nil
 }
