@@ -2,6 +2,7 @@ package export
 
 import (
 	"encoding/binary"
+	"fmt"
 	"log/slog"
 	"slices"
 
@@ -139,6 +140,10 @@ func (p *plan) promise() rdbfile.Promise {
 	read := *p.snapshot
 	read.Missing = p.missing
 	promise := rdbfile.Promise{Moment: read.Consistent(), Reason: read.Promise()}
+	if read.Ring.HasOtherSites() {
+		promise.Site = read.Ring.Site()
+		promise.Reason += fmt.Sprintf(". That holds only for the writes of site %s: it may lack those of other sites, or have their transactions in part", promise.Site)
+	}
 	for _, a := range p.missing {
 		promise.Missing = append(promise.Missing, a.Member)
 	}

@@ -100,6 +100,7 @@ type Promise struct {
 	Moment  bool     `json:"moment"`            // it is a snapshot of one moment
 	Missing []string `json:"missing,omitempty"` // the members that were not read
 	Reason  string   `json:"reason,omitempty"`  // why it is not of one moment
+	Site    string   `json:"site,omitempty"`    // the one of several sites for whose writes the promise holds
 }
 
 // Key is what a file says about a key besides its value.

@@ -74,6 +74,8 @@ func describePromise(s rdbfile.Summary) string {
 	switch p := s.Promise; {
 	case s.Header.Cluster == "":
 		return "" // the file of another server
+	case p.Moment && p.Site != "":
+		return "one moment of site " + p.Site + ": every write that this site had acknowledged; those of other sites may be missing, and their transactions in part"
 	case p.Moment:
 		return "one moment: every write that was acknowledged before it, and no transaction in part"
 	case p.Reason != "":
