@@ -41,6 +41,8 @@ func (l *Loader) LoadRecord(ctx context.Context, r *rdbfile.Record, pieces iter.
 		return l.PutFunctions(ctx, []string{string(r.Data)})
 	case r.Type == rdbfile.UsersRecord && l.opts.OnUsers != nil:
 		l.opts.OnUsers(r.Data)
+	case r.Type == rdbfile.ModuleRecord && l.opts.OnModuleData != nil:
+		l.opts.OnModuleData(r.Unsupported)
 	}
 	return nil
 }

@@ -18,6 +18,8 @@ const (
 	// pipelines get more time, at minBytesPerSecond.
 	replyTimeout      = 10 * time.Second
 	minBytesPerSecond = 256 << 10
+	// stopGrace is how long a loader that stops still reads replies, to count the keys that it has sent.
+	stopGrace = 2 * time.Second
 
 	maxOutage      = 60 * time.Second // without progress at any member, before the loader gives up
 	minBackoff     = 20 * time.Millisecond
@@ -79,13 +81,16 @@ func (k *link) noteProgress() { k.failing = time.Time{} }
 // try runs one attempt. The client library cannot interrupt a read, so a timeout or the end of
 // ctx closes the connection.
 func (k *link) try(ctx context.Context, db int, attempt func() error) error {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
 	if k.client == nil {
 		k.client = k.target.Client(-1)
 		k.conn, k.db = k.client.Conn(), 0
 	}
 	client := k.client
 	abort := func() { client.Close() }
-	defer context.AfterFunc(ctx, abort)()
+	defer context.AfterFunc(ctx, func() { time.AfterFunc(stopGrace, abort) })()
 	k.watchdog = time.AfterFunc(replyTimeout, abort)
 	err := k.selectDatabase(ctx, db)
 	if err == nil {

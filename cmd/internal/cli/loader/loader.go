@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/redis/go-redis/v9"
 	"golang.org/x/sync/semaphore"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
@@ -35,6 +36,7 @@ type Options struct {
 	Selects       func(db int, key []byte) bool
 	SkipFunctions bool
 	OnUsers       func(encoded []byte) // must copy what it keeps
+	OnModuleData  func(what error)     // it belongs to no key, and is left out
 
 	// These are called one at a time, and must not call the Loader.
 	OnFailure func(Failure)
@@ -68,6 +70,7 @@ type Counts struct {
 	Filtered int64
 	Existing int64 // failed with ErrExists
 	Failed   int64 // for any other reason
+	Unsure   int64 // sent, and without an outcome when the loader stopped
 
 	SiblingsDropped int64 // keys written without their siblings, which the target cannot hold
 	Libraries       int64 // loaded, or found equal
@@ -215,4 +218,22 @@ func (l *Loader) CheckDatabase(ctx context.Context, db int) error {
 	link := l.servers.linkFor(0)
 	defer link.disconnect()
 	return link.retry(ctx, db, func() error { return nil })
+}
+
+// CheckWritable returns the READONLY reply of a dynaring site that may not write a database, and nil in every
+// other case. It asks with a RESTORE that is invalid, so it changes nothing, and needs no further permission.
+func (l *Loader) CheckWritable(ctx context.Context, db int, key []byte) (refused error) {
+	if !l.servers.dynaring {
+		return nil
+	}
+	link := l.servers.linkFor(l.servers.writerOf(ring.Slot(key)))
+	defer link.disconnect()
+	_ = link.retry(ctx, db, func() error { // the writes report any other error
+		err := link.conn.Do(ctx, "restore", key, -1, "").Err()
+		if redis.HasErrorPrefix(err, "READONLY") {
+			refused = err
+		}
+		return err
+	})
+	return refused
 }

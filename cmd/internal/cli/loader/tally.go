@@ -15,6 +15,7 @@ const (
 	equal
 	expired
 	filtered
+	unsure
 )
 
 // tally counts outcomes, and reports them to the callbacks. These run under its mutex, so that
@@ -38,7 +39,7 @@ func (t *tally) countKey(o outcome) {
 	c := &t.counts
 	*[...]*int64{
 		written: &c.Written, replaced: &c.Replaced, deleted: &c.Deleted,
-		equal: &c.Equal, expired: &c.Expired, filtered: &c.Filtered,
+		equal: &c.Equal, expired: &c.Expired, filtered: &c.Filtered, unsure: &c.Unsure,
 	}[o]++
 	if t.opts.OnKeys != nil {
 		t.opts.OnKeys(1)

@@ -61,6 +61,9 @@ type write struct {
 	barrier chan<- struct{} // if set, this is no write: signal when all before it are done
 }
 
+// stores reports whether the next step is a RESTORE.
+func (w *write) stores() bool { return w.step == stepCreate || w.step == stepOverwrite }
+
 func (w *write) size() int64 {
 	const overhead = 512 // of this entry and its commands in the client library
 	n := overhead + len(w.Name) + len(w.Payload)
@@ -108,6 +111,9 @@ func (wr *writer) run(ctx context.Context) error {
 		for _, w := range batch {
 			w.spool.close()
 			weight += w.weight
+			if w.unsure && w.step != stepDone {
+				wr.finish(w, unsure)
+			}
 		}
 		wr.budget.Release(weight)
 		if err != nil {
@@ -216,6 +222,9 @@ func (wr *writer) writeDatabase(ctx context.Context, writes []*write) error {
 
 // sendSteps pipelines the next step of each write. Its error is transient or final.
 func (wr *writer) sendSteps(ctx context.Context, writes []*write) (worst error) {
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
 	pipe := wr.link.conn.Pipeline()
 	var size int64
 	for _, w := range writes {
@@ -226,7 +235,7 @@ func (wr *writer) sendSteps(ctx context.Context, writes []*write) (worst error) 
 	replies, err := pipe.Exec(ctx)
 	if err != nil && (!isReply(err) || !slices.ContainsFunc(replies, hasFailed)) { // the connection or the login
 		for _, w := range writes {
-			w.unsure = w.unsure || w.step == stepCreate
+			w.unsure = w.unsure || w.stores()
 		}
 		return err
 	}
@@ -278,7 +287,7 @@ func (wr *writer) afterWrite(w *write, err error) error {
 	case IsRefusal(err) && w.step != stepDelete:
 		return wr.recode(w, err)
 	default:
-		w.unsure = w.unsure || w.step == stepCreate
+		w.unsure = w.unsure || w.stores() && IsTransient(err)
 		return err
 	}
 	return nil

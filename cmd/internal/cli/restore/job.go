@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"strconv"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli"
@@ -34,6 +35,7 @@ type job struct {
 
 	evictions *endpoint.EvictionWatch
 
+	writable      map[int]bool // by database, once the target was asked
 	namedExisting int
 	encodedUsers  []byte // from the file; nil if it has none
 }
@@ -43,7 +45,7 @@ func run(ctx context.Context, o options, source string, stderr io.Writer) error 
 	if err != nil {
 		return err
 	}
-	j := &job{options: o, target: target, report: report{source: source, dryRun: o.dryRun, hasFilter: o.filter.isSet()}}
+	j := &job{options: o, target: target, writable: map[int]bool{}, report: report{source: source, dryRun: o.dryRun, hasFilter: o.filter.isSet()}}
 	j.meter = progress.Start(stderr, "verifying", progress.Bytes)
 	if aof.Detect(source) {
 		err = j.replayLog(ctx, source)
@@ -72,9 +74,10 @@ func run(ctx context.Context, o options, source string, stderr io.Writer) error 
 func (j *job) openLoader(ctx context.Context) (err error) {
 	j.loader, err = loader.Open(ctx, j.target, loader.Options{
 		Replace: j.replace, KeepEqual: true, DryRun: j.dryRun,
-		Selects:       j.filter.selects,
+		Selects:       func(db int, key []byte) bool { return j.selects(ctx, db, key) },
 		SkipFunctions: j.skipsFunctions(),
 		OnUsers:       func(encoded []byte) { j.encodedUsers = append([]byte{}, encoded...) },
+		OnModuleData:  func(what error) { j.report.notef("left out: %v", what) },
 		OnFailure:     j.nameFailure,
 		OnKeys:        func(n int) { j.meter.Add(int64(n)) },
 	})
@@ -87,6 +90,26 @@ func (j *job) openLoader(ctx context.Context) (err error) {
 		}
 	}
 	return err
+}
+
+// selects reports whether to restore a key, and counts those that only another site can restore.
+func (j *job) selects(ctx context.Context, db int, key []byte) bool {
+	if !j.filter.selects(db, key) {
+		return false
+	}
+	writable, asked := j.writable[db]
+	if !asked {
+		err := j.loader.CheckWritable(ctx, db, key)
+		writable, j.writable[db] = err == nil, err == nil
+		if err != nil {
+			j.report.readOnlyDatabases = append(j.report.readOnlyDatabases, strconv.Itoa(db))
+			j.meter.Printf("not restored: database %d: %v", db, err)
+		}
+	}
+	if !writable {
+		j.report.readOnly++
+	}
+	return writable
 }
 
 // skipsFunctions reports whether only some keys are wanted. Functions belong to no key.

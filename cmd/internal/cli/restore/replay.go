@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"math"
 	"slices"
 	"strings"
 
@@ -58,6 +59,9 @@ func (j *job) replayLog(ctx context.Context, path string) error {
 	if err := j.checkDatabases(ctx, survey.highestDB, ""); err != nil {
 		return err
 	}
+	if err := j.checkHomes(ctx, survey); err != nil {
+		return err
+	}
 	client := j.target.Client(replyTimeout)
 	defer client.Close()
 	defer context.AfterFunc(ctx, func() { client.Close() })()
@@ -80,17 +84,35 @@ func (j *job) replayLog(ctx context.Context, path string) error {
 	return nil
 }
 
+// checkHomes fails unless this site may write all databases of a log, as a replay cannot leave any out.
+func (j *job) checkHomes(ctx context.Context, s *logSurvey) error {
+	for db := range math.MaxUint8 + 1 {
+		if s.flushesAll && j.loader.CheckDatabase(ctx, db) != nil {
+			break
+		}
+		if !s.flushesAll && !s.written[s.swaps.at(db)] {
+			continue
+		}
+		if err := j.loader.CheckWritable(ctx, db, nil); err != nil {
+			return fmt.Errorf("a log is replayed whole, in a site that may write all its databases: %w", err)
+		}
+	}
+	return nil
+}
+
 // logSurvey is what the first pass over a log has found.
 type logSurvey struct {
 	steps        int64 // keys and commands
 	highestDB    int
-	swaps        permutation // the effect of all SWAPDB commands
+	swaps        permutation  // the effect of all SWAPDB commands
+	written      map[int]bool // the databases, by their numbers before the first SWAPDB
+	flushesAll   bool
 	hasFunctions bool
 	cutTail      error
 }
 
 func surveyLog(ctx context.Context, r *aof.Reader, meter *progress.Meter) (*logSurvey, error) {
-	s := &logSurvey{swaps: permutation{}}
+	s := &logSurvey{swaps: permutation{}, written: map[int]bool{}}
 	meter.SetTotal(r.Size())
 	for ctx.Err() == nil {
 		e, err := r.Next()
@@ -104,17 +126,18 @@ func surveyLog(ctx context.Context, r *aof.Reader, meter *progress.Meter) (*logS
 			return nil, err
 		case e.Record != nil && e.Record.Type == rdbfile.KeyRecord:
 			s.steps++
+			s.written[s.swaps.at(e.Record.DB)] = true
 		}
 		s.highestDB = max(s.highestDB, e.DB)
 		for _, args := range asClient(e.Commands) {
-			s.addCommand(args)
+			s.addCommand(e.DB, args)
 		}
 		meter.Set(r.Offset())
 	}
 	return nil, ctx.Err()
 }
 
-func (s *logSurvey) addCommand(args [][]byte) {
+func (s *logSurvey) addCommand(db int, args [][]byte) {
 	s.steps++
 	name := commandName(args)
 	s.hasFunctions = s.hasFunctions || name == "function"
@@ -122,8 +145,16 @@ func (s *logSurvey) addCommand(args [][]byte) {
 	for _, arg := range dbs {
 		s.highestDB = max(s.highestDB, arg.db)
 	}
-	if name == "swapdb" && len(dbs) == 2 {
+	switch {
+	case name == "swapdb" && len(dbs) == 2:
 		s.swaps.swap(dbs[0].db, dbs[1].db)
+	case name == "flushall":
+		s.flushesAll = true
+	case name != "function" && name != "script":
+		s.written[s.swaps.at(db)] = true
+		for _, arg := range dbs {
+			s.written[s.swaps.at(arg.db)] = true
+		}
 	}
 }
 

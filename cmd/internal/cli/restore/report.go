@@ -25,6 +25,9 @@ type report struct {
 	hasFilter bool   // without one, only the bookkeeping of a copy is left out
 	evicted   string // see [endpoint.EvictionWatch.Problem]
 
+	readOnly          int64 // those of the Filtered keys that this site may not write
+	readOnlyDatabases []string
+
 	commands, failedCommands int64
 	expiredInLog             int64
 	users, failedUsers       int64
@@ -51,7 +54,7 @@ func (r *report) describeFile(s rdbfile.Summary, o *options) {
 }
 
 func (r *report) isComplete() bool {
-	return !r.isCut && r.evicted == "" && r.Existing+r.Failed+r.LibrariesFailed+r.failedCommands+r.failedUsers == 0
+	return !r.isCut && r.evicted == "" && r.readOnly+r.Existing+r.Failed+r.LibrariesFailed+r.failedCommands+r.failedUsers == 0
 }
 
 // print writes the summary. err is what has ended the restore early, if anything.
@@ -72,10 +75,12 @@ func (r *report) print(w io.Writer, took time.Duration, err error) {
 		restored, joinParts(written, countIf(r.Libraries, "function library", ""), countIf(r.users, "user", "")),
 		replaced, countIf(r.Replaced, "key", ""),
 		replayed, countIf(r.commands, "command", ""),
+		"perhaps restored", countIf(r.Unsure, "key", ", sent but not acknowledged"),
 		"equal", countIf(r.Equal, "key", ", skipped"),
 		"expired", countIf(r.Expired, "key", ", skipped"),
 		"expired", countIf(r.expiredInLog, "key", ", deleted after the replay"),
-		filtered, countIf(r.Filtered, "key", whyFiltered),
+		filtered, countIf(r.Filtered-r.readOnly, "key", whyFiltered),
+		"NOT restored", countIf(r.readOnly, "key", " that this site may not write: restore in the home, with --db "+strings.Join(r.readOnlyDatabases, ",")),
 		"NOT restored", countIf(r.Existing, "key", " with other contents in the cluster: --replace overwrites"),
 		"NOT restored", joinParts(countIf(r.Failed, "key", ""), countIf(r.LibrariesFailed, "function library", ""),
 			countIf(r.failedUsers, "user", ""), countIf(r.failedCommands, "command", "")),

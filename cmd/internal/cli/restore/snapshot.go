@@ -49,7 +49,7 @@ func (j *job) restoreSnapshot(ctx context.Context, name string) error {
 		return j.explainFile(err)
 	case j.users:
 		return j.restoreUsers(ctx)
-	case j.skipsFunctions() && j.loader.Counts().Filtered == r.Summary().Keys:
+	case j.skipsFunctions() && j.loader.Counts().Filtered-j.report.readOnly == r.Summary().Keys:
 		j.report.begun = false
 		return fmt.Errorf("no key in the file matches --db and --match: it has %s", progress.Count(r.Summary().Keys, "key"))
 	}
