@@ -78,6 +78,9 @@ func (m *multiKey) runInOneSlot() (reply command.Reply, err error) {
 
 // compose runs the command as single-key commands, in the way that its row says.
 func (m *multiKey) compose() (reply command.Reply, err error) {
+	if t := m.p.txn; t != nil && !m.cmd.OnlyReads(m.Args) && !m.cmd.Blocks() {
+		t.DeclareWrite()
+	}
 	env := m.p.Env
 	for range maxCreateRaces {
 		plan, err := env.PlanCrossSlot(m.cmd, m.Request, env.Now().UnixMilli()) // it checks the arguments

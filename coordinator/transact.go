@@ -91,6 +91,7 @@ func (e *executor) RunAsLeader(ctx context.Context, calls []*command.Call) {
 		}
 		p.countLookup(c)
 	}
+	p.deliverPops(calls...)
 	clear(writes)
 	p.wave.writes = writes[:0]
 	txn.LimitReplies(p.Env, calls)

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 )
 
@@ -269,6 +270,8 @@ func (w *Waiter) GiveBack(ctx context.Context, p *Pipeline, got *command.Reply) 
 	if !ok {
 		return nil
 	}
-	_, err := p.Ask(ctx, words)
-	return err
+	if _, err := p.Ask(ctx, words); err != route.ErrOneSite {
+		return err
+	}
+	return nil
 }

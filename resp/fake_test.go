@@ -255,6 +255,8 @@ func (n *fakeNode) Forward(ctx context.Context, node string, x *forward.Exec) {
 func (n *fakeNode) MayBeBulk(wire.Key) bool { return false }
 
 // Merger returns one that merges nothing, as fakeTwoPhase cannot abort.
+func (n *fakeNode) ReachesOtherSite() bool { return false }
+
 func (n *fakeNode) Merger() *txn.Merger { return txn.NewMerger() }
 
 func (n *fakeNode) Begin(txn.Options) txn.TwoPhase {

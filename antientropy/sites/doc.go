@@ -14,7 +14,8 @@
 //
 // What the history says of sites is in package ring (site*.go). The hooks elsewhere are:
 //
-//   - coordinator/quorum/sites.go ships and relays cells, and waits for a second site.
+//   - coordinator/quorum/sites.go ships and relays cells.
+//   - The files second_site.go in coordinator, quorum and txn wait for a second site.
 //   - [ring.Ring.CheckWrite] guards writes in quorum and txn; resp asks it early, for a clear reply.
 //   - antientropy/tombstone and coordinator/eviction ask the members of a [ring.Scope].
 //   - ring/gossip/site.go chooses a new node's site, and keeps rumours from moving local leaders.

@@ -164,7 +164,7 @@ func (s *Sites) deliverHints(site string, to *ring.Ring, pages []wire.Page, read
 		for _, m := range p.messages {
 			parts++
 			answer := make(chan error, 1)
-			m.send(&s.opts.Mesh.Peers, peer.Bulk, read.Add(wire.OpLifetime), func(err error) { answer <- err })
+			m.send(&s.opts.Mesh.Peers, peer.Bulk, read.Add(wire.OpLifetime), func(r peer.Reply) { answer <- r.Err })
 			go func() {
 				err := s.handoffJob(site).RecordSlots(antientropy.SlotsOf(m.cells), <-answer)
 				if err != nil { // a large value may never be in time, and the exchange has it pulled

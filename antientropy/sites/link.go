@@ -1,6 +1,8 @@
 package sites
 
 import (
+	"bytes"
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -55,17 +57,31 @@ type message struct {
 	bytes    int
 	made     time.Time // of its oldest cell
 	receipts []*receipt
+
+	dependencies []wire.KeyedCell // of the shipments that clients wait for
+	checked      bool             // its receiver was asked to check them
 }
 
-// receipt tells a client that waits whether any site has stored its shipment.
+// receipt gives a client that waits the first answer of a site that lacks nothing, or else that of any site that
+// has stored its shipment.
 type receipt struct {
-	stored chan<- bool
-	open   atomic.Int32 // sites that have yet to answer; negative once one has stored it
+	to      chan<- quorum.Receipt
+	open    atomic.Int32 // sites that have yet to answer; negative once the client has its answer
+	lacking atomic.Pointer[quorum.Receipt]
 }
 
-func (r *receipt) answer(stored bool) {
-	if stored && r.open.Swap(-1) > 0 || !stored && r.open.Add(-1) == 0 {
-		r.stored <- stored
+func (r *receipt) answer(a quorum.Receipt) {
+	if a.Site != nil && len(a.Lacks) == 0 {
+		if r.open.Swap(-1) > 0 {
+			r.to <- a
+		}
+		return
+	}
+	if a.Site != nil {
+		r.lacking.Store(&a)
+	}
+	if r.open.Add(-1) == 0 {
+		r.to <- *cmp.Or(r.lacking.Load(), &a)
 	}
 }
 
@@ -85,9 +101,9 @@ func (l *link) Ship(s quorum.Shipment) {
 	}
 	l.mu.Unlock()
 	switch signal(l.queued); {
-	case s.Stored == nil:
+	case s.Receipt == nil:
 	case full:
-		s.Stored <- false
+		s.Receipt <- quorum.Receipt{}
 	default:
 		signal(l.urgent)
 	}
@@ -141,18 +157,21 @@ func (l *link) sendQueue() {
 	for _, s := range queue {
 		bytes += bytesOf(s.Cells...)
 		var waiting *receipt
-		if s.Stored != nil {
-			waiting = &receipt{stored: s.Stored}
+		if s.Receipt != nil {
+			waiting = &receipt{to: s.Receipt}
 			waiting.open.Store(1)
 		}
 		for _, p := range packers {
+			if s.OnlyTo != "" && s.OnlyTo != p.site.Site() {
+				continue
+			}
 			if m := p.add(s); waiting != nil && p.site.State() == ring.Active {
 				waiting.open.Add(1)
-				m.receipts = append(m.receipts, waiting)
+				m.receipts, m.dependencies = append(m.receipts, waiting), append(m.dependencies, s.Dependencies...)
 			}
 		}
 		if waiting != nil {
-			waiting.answer(false) // it fails now if there is no site to wait for
+			waiting.answer(quorum.Receipt{}) // it fails now if there is no site to wait for
 		}
 	}
 	l.mu.Lock()
@@ -169,17 +188,18 @@ func (l *link) sendQueue() {
 			if m.bytes < l.replica.Knobs.FrameBytes { // a larger one would hold up small writes and surveys
 				class, until = peer.Foreground, route.Earlier(until, time.Now().Add(shipTimeout))
 			}
-			m.send(&l.mesh.Peers, class, until, func(err error) { l.answered(m, err) })
+			m.send(&l.mesh.Peers, class, until, func(r peer.Reply) { l.answered(m, p.site, r) })
 		}
 	}
 }
 
 // answered ends a message, or has its cells stored as hints. It never blocks.
-func (l *link) answered(m *message, err error) {
+func (l *link) answered(m *message, site *ring.Ring, reply peer.Reply) {
+	answer := m.receiptFrom(site, reply)
 	for _, r := range m.receipts {
-		r.answer(err == nil)
+		r.answer(answer)
 	}
-	if err == nil {
+	if reply.Err == nil {
 		l.release(m)
 		return
 	}
@@ -209,12 +229,27 @@ func (l *link) lag(site string) (lag time.Duration) {
 }
 
 // send sends a message, and calls done once its cells are stored at the other site's W, or may not be.
-func (m *message) send(peers peer.Caller, class peer.Class, until time.Time, done func(error)) {
-	if m.to == "" {
-		done(peer.ErrUnreachable)
-		return
+func (m *message) send(peers *mesh.Peers, class peer.Class, until time.Time, done func(peer.Reply)) {
+	switch m.checked = len(m.dependencies) > 0 && peers.Speaks(m.to, peer.VersionDependencies); {
+	case m.to == "":
+		done(peer.Reply{Err: peer.ErrUnreachable})
+	case m.checked:
+		peers.Call(m.to, class, peer.KindShipChecked, wire.AppendShipChecked(nil, m.cells, m.dependencies), until, done)
+	default:
+		peers.Call(m.to, class, peer.KindShip, wire.AppendApply(nil, m.cells), until, done)
 	}
-	peers.Call(m.to, class, peer.KindShip, wire.AppendApply(nil, m.cells), until, func(r peer.Reply) { done(r.Err) })
+}
+
+// receiptFrom reads a site's reply to the message.
+func (m *message) receiptFrom(site *ring.Ring, reply peer.Reply) quorum.Receipt {
+	var lacks []wire.Query
+	if m.checked && reply.Err == nil {
+		lacks, _, reply.Err = wire.DecodeRead(bytes.Clone(reply.Body))
+	}
+	if reply.Err != nil {
+		return quorum.Receipt{}
+	}
+	return quorum.Receipt{Site: site, Lacks: lacks, Unchecked: len(m.dependencies) > 0 && !m.checked}
 }
 
 // packer puts shipments for one site into messages.
@@ -237,7 +272,7 @@ func (p *packer) add(s quorum.Shipment) (m *message) {
 			delete(p.open, to)
 		}
 	}
-	if len(s.Cells) == 0 { // a client asks whether the site answers
+	if len(s.Cells) == 0 { // it has only dependencies
 		return p.messageFor(0, s.Made)
 	}
 	for _, kc := range s.Cells {

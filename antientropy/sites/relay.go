@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
@@ -24,9 +25,11 @@ const (
 // relay stores the writes of other sites at this site's W. New writes and hints have a queue and a
 // worker each. A worker stores the messages that wait in one quorum write, as a lane commits a group.
 type relay struct {
+	mesh    *mesh.Mesh
 	replica *replica.Replica
 	quorums *quorum.Quorums
 	queues  [peer.Bulk + 1]relayQueue
+	checks  sync.WaitGroup // of dependencies; the requests in flight on a connection bound them
 }
 
 type relayQueue struct {
@@ -38,17 +41,18 @@ type relayQueue struct {
 	bytes    int
 }
 
-// arrival is a request of kind [peer.KindShip], which has the form of a KindApply request.
+// arrival is a request of kind [peer.KindShip], which has the form of a KindApply request, or of
+// kind [peer.KindShipChecked].
 type arrival struct {
 	req  *peer.Request
 	body []byte
 
-	cells []wire.KeyedCell // once body is decoded
-	err   error
+	cells, dependencies []wire.KeyedCell // once body is decoded
+	err                 error
 }
 
-func newRelay(r *replica.Replica, q *quorum.Quorums) *relay {
-	rl := &relay{replica: r, quorums: q}
+func newRelay(m *mesh.Mesh, r *replica.Replica, q *quorum.Quorums) *relay {
+	rl := &relay{mesh: m, replica: r, quorums: q}
 	for i := range rl.queues {
 		rl.queues[i].ready = make(chan struct{}, 1)
 	}
@@ -88,6 +92,7 @@ func (rl *relay) run(ctx context.Context) error {
 		})
 	}
 	workers.Wait()
+	rl.checks.Wait()
 	return nil
 }
 
@@ -110,13 +115,17 @@ func (rl *relay) store(ctx context.Context, arrivals []arrival) {
 	bytes := 0
 	for i := range arrivals {
 		a := &arrivals[i]
-		a.cells, a.err = wire.DecodeApply(a.body)
+		if a.req.Kind == peer.KindShipChecked {
+			a.cells, a.dependencies, a.err = wire.DecodeShipChecked(a.body)
+		} else {
+			a.cells, a.err = wire.DecodeApply(a.body)
+		}
 		all, bytes = append(all, a.cells...), bytes+len(a.body)
 	}
 	if rl.quorums.TakesLong(all, bytes) {
 		defer rl.replica.PinKeys(pin.KeysOf(all))()
 	}
-	var fresh []*peer.Request
+	var fresh []arrival
 	all, accepted := all[:0], time.Now() // before the checks of their age
 	for _, a := range arrivals {
 		switch {
@@ -125,15 +134,20 @@ func (rl *relay) store(ctx context.Context, arrivals []arrival) {
 		case rl.replica.IsStale(a.req.Sent):
 			a.req.Fail(peer.CodeStale, "the message was sent too long ago")
 		default:
-			all, fresh = append(all, a.cells...), append(fresh, a.req)
+			all, fresh = append(all, a.cells...), append(fresh, a)
 		}
 	}
 	stored := len(all) == 0 || rl.quorums.Relay(ctx, all, accepted)
-	for _, req := range fresh {
-		if stored {
-			req.Reply(nil)
-		} else {
-			req.Fail(peer.CodeFailed, "too few nodes of this site have stored the writes")
+	for _, a := range fresh {
+		switch {
+		case !stored:
+			a.req.Fail(peer.CodeFailed, "too few nodes of this site have stored the writes")
+		case a.req.Kind == peer.KindShipChecked: // not on this worker: the check may wait for a later arrival
+			rl.checks.Go(func() {
+				a.req.Reply(wire.AppendRead(nil, rl.quorums.CheckDependencies(ctx, rl.mesh.View().Ring, a.dependencies), false))
+			})
+		default:
+			a.req.Reply(nil)
 		}
 	}
 }

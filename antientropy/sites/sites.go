@@ -55,7 +55,7 @@ type Sites struct {
 
 // New connects the coordinator's writes to the other sites. Nothing is sent before Run.
 func New(o Options) *Sites {
-	s := &Sites{opts: o, link: newLink(o.Mesh, o.Replica), relay: newRelay(o.Replica, o.Coordinator.Quorums)}
+	s := &Sites{opts: o, link: newLink(o.Mesh, o.Replica), relay: newRelay(o.Mesh, o.Replica, o.Coordinator.Quorums)}
 	s.change = o.Stalls.Job(stall.Sites, "the change of sites")
 	s.monitor = newMonitor(o.Mesh, s.ownBacklog)
 	s.gaps.bySite = map[string]gap{}

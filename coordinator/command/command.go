@@ -85,6 +85,9 @@ type Command struct {
 	UndeclaredKeys func(args [][]byte) bool
 	// BlockPolicy is set for a blocking command.
 	BlockPolicy *BlockPolicy
+	// Pops marks a command that takes jobs from a queue, and answers with them. NewTable sets it for
+	// blocking writes.
+	Pops bool
 
 	// Event names the keyspace event for a change to the key-th key; "" suppresses the event. By
 	// default the event has the command's name. Spaces separate several events.

@@ -29,6 +29,8 @@ const (
 // is handed off meanwhile is not missed. A copy counts as alive for replica.ClockMargin after
 // its expiry, because of clock skew.
 //
+// With [route.TwoSites] in r, dead cells count too: another site may not have their tombstones yet.
+//
 // A page that cannot be read, or that handle fails on, is tried again a few times; only ctx
 // bounds the whole. Sweep fails before it begins with *route.NoQuorumError if fewer than R of a
 // slot's owners can be reached, and with ring.ErrLoading. Calls of handle do not overlap.
@@ -37,7 +39,8 @@ func (sc *Scanner) Sweep(ctx context.Context, r int, dbs wire.DBs, in []ring.Ran
 	if v.Ring == nil {
 		return ring.ErrLoading
 	}
-	s := sweeper{sc: sc, ctx: ctx, r: r, dbs: dbs, in: orAllSlots(in), handle: handle, handling: make(chan struct{}, 1)}
+	r, withDead := r&^route.TwoSites, r&route.TwoSites != 0
+	s := sweeper{sc: sc, ctx: ctx, r: r, withDead: withDead, dbs: dbs, in: orAllSlots(in), handle: handle, handling: make(chan struct{}, 1)}
 	s.deadBy = sc.opts.Now().Add(-replica.ClockMargin).UnixMilli()
 	if err := sc.checkReachable(&v, r, s.in); err != nil {
 		return err
@@ -90,12 +93,13 @@ func halves(in []ring.Range) (parts [2][]ring.Range) {
 
 // sweeper is the state of one Sweep.
 type sweeper struct {
-	sc     *Scanner
-	ctx    context.Context
-	r      int // as the client has asked for it; 0: the node's R
-	dbs    wire.DBs
-	in     []ring.Range
-	deadBy int64 // Unix ms: what had expired by then is dead
+	sc       *Scanner
+	ctx      context.Context
+	r        int // as the client has asked for it; 0: the node's R
+	dbs      wire.DBs
+	in       []ring.Range
+	deadBy   int64 // Unix ms: what had expired by then is dead
+	withDead bool
 
 	handle   func([]wire.KeyedCell) error
 	handling chan struct{} // a semaphore of one, around handle
@@ -151,7 +155,7 @@ func (s *sweeper) sweepOwned(in []ring.Range) error {
 func (s *sweeper) ownedPage(at Position, to uint16) (page sweepPage, err error) {
 	w := walk{r: s.r, dbs: s.dbs, to: to, askAll: true, wanted: func() int { return wire.MaxPage - len(page.cells) }}
 	w.found = func(key wire.Key, copies []*version.Cell) {
-		if slices.ContainsFunc(copies, s.alive) {
+		if slices.ContainsFunc(copies, s.wants) {
 			page.cells = append(page.cells, wire.KeyedCell{Key: key, Cell: version.MergeAll(copies)})
 		}
 	}
@@ -162,7 +166,7 @@ func (s *sweeper) ownedPage(at Position, to uint16) (page sweepPage, err error) 
 	return page, err
 }
 
-func (s *sweeper) alive(c *version.Cell) bool { return len(c.Siblings(s.deadBy)) > 0 }
+func (s *sweeper) wants(c *version.Cell) bool { return s.withDead || len(c.Siblings(s.deadBy)) > 0 }
 
 // errHandoffsUnread: a node has failed to list its hints or strays.
 var errHandoffsUnread = errors.New("a node's hints and strays cannot be read")
@@ -214,7 +218,7 @@ func (s *sweeper) handoffPage(node string, scan wire.ScanRequest, at Position) (
 	page := sweepPage{next: Position{After: got.Next}, done: len(got.Next) == 0}
 	for _, kc := range got.Cells {
 		in := slices.ContainsFunc(s.in, func(r ring.Range) bool { return r.Contains(kc.Key.Slot) })
-		if in && s.dbs.Has(kc.Key.DB) && s.alive(kc.Cell) {
+		if in && s.dbs.Has(kc.Key.DB) && s.wants(kc.Cell) {
 			page.cells = append(page.cells, kc)
 		}
 	}

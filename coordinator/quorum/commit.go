@@ -32,20 +32,21 @@ type Replicated struct {
 	// was asked in an owner's place.
 	Idle <-chan struct{}
 
-	inOtherSite <-chan bool // see AwaitOtherSite
-	until       time.Time
+	otherSite *siteWait // see AwaitOtherSite
+	until     time.Time
 }
 
 // Replicate stores the cells of a committed transaction at w nodes (0: this node's W). It is the
 // second half of Write, with the slot leaders in the place of the local replica: the same nodes get
 // copies, fallbacks keep hints for the same owners, and it waits for as long. Like any lock holder it
 // skips admission control. Each other node gets its cells in one message, unless they are large.
-func (q *Quorums) Replicate(ctx context.Context, w int, prepared []Prepared) Replicated {
-	return q.replicate(ctx, w, prepared, time.Now(), q.link != nil)
+// dependencies are those of a transaction that waits for a second site.
+func (q *Quorums) Replicate(ctx context.Context, w int, prepared []Prepared, dependencies ...Dependency) Replicated {
+	return q.replicate(ctx, w, prepared, dependencies, time.Now(), q.link != nil)
 }
 
 // replicate is Replicate for cells that were fresh at the time began. With ship, they go to the other sites too.
-func (q *Quorums) replicate(ctx context.Context, w int, prepared []Prepared, began time.Time, ship bool) Replicated {
+func (q *Quorums) replicate(ctx context.Context, w int, prepared []Prepared, dependencies []Dependency, began time.Time, ship bool) Replicated {
 	d := q.writers.Get().(*writeDriver)
 	defer d.Leave()
 	defer q.writesInFlight.Begin().End()
@@ -75,7 +76,7 @@ func (q *Quorums) replicate(ctx context.Context, w int, prepared []Prepared, beg
 		d.sendCoalesced(legs)
 	}
 	if w&route.TwoSites != 0 {
-		d.inOtherSite = make(chan bool, 1)
+		d.otherSite = newSiteWait(dependencies)
 	}
 	if ship && v.Ring.HasOtherSites() {
 		var cells []wire.KeyedCell
@@ -92,7 +93,7 @@ func (q *Quorums) replicate(ctx context.Context, w int, prepared []Prepared, beg
 
 	d.Mu.Lock()
 	defer d.Mu.Unlock()
-	return Replicated{OK: ok, Shadowed: slices.Clone(d.shadowed), Idle: idle, inOtherSite: d.inOtherSite, until: began.Add(q.router.Timeout() + extra)}
+	return Replicated{OK: ok, Shadowed: slices.Clone(d.shadowed), Idle: idle, otherSite: d.otherSite, until: began.Add(q.router.Timeout() + extra)}
 }
 
 func (d *writeDriver) metAllQuorums() bool {

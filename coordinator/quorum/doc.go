@@ -17,6 +17,7 @@
 //	restamp.go          last-writer-wins despite clock skew
 //	resend.go           values for the replicas that a renewal has reached first
 //	final_expiry.go     whether expired data can go at once
+//	second_site.go      the wait for a second site; sites.go ships and relays cells
 //	request.go          all that the package knows of forwarding and transactions
 //
 // # The sloppy quorum

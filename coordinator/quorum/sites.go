@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
@@ -27,8 +28,12 @@ type Shipment struct {
 	Made time.Time
 	// Together: the cells travel in one message. Those of one slot always do.
 	Together bool
-	// Stored, unless it is nil, has room for one value: whether W nodes of another site have the cells.
-	Stored chan<- bool
+	// OnlyTo names the only site that gets the cells; "": all do.
+	OnlyTo string
+	// Receipt, unless it is nil, has room for the one answer. The other site then checks that it has the
+	// Dependencies, which are stripped cells (second_site.go).
+	Receipt      chan<- Receipt
+	Dependencies []wire.KeyedCell
 }
 
 // SetLink has writes sent to the other sites. It must be called before the first write.
@@ -39,8 +44,10 @@ func (d *writeDriver) ship(cells []wire.KeyedCell, together bool) {
 	for i := range cells {
 		cells[i].Key.Key, cells[i].Base = bytes.Clone(cells[i].Key.Key), nil
 	}
-	if len(cells) > 0 || d.inOtherSite != nil {
-		d.q.link.Ship(Shipment{Cells: cells, Made: d.appliedAt, Together: together || d.inOtherSite != nil, Stored: d.inOtherSite})
+	if s := (Shipment{Cells: cells, Made: d.appliedAt, Together: together}); d.otherSite != nil {
+		d.q.link.Ship(d.otherSite.attach(s))
+	} else if len(cells) > 0 {
+		d.q.link.Ship(s)
 	}
 }
 
@@ -52,57 +59,34 @@ func (d *writeDriver) shipBatch() {
 			cells = append(cells, wire.KeyedCell{Key: d.keys.keys[u].key, Cell: cell})
 		}
 	}
-	// A write that changes nothing may repeat one that was uncertain, as a second DEL does. So its key goes
-	// as it is. Of a large one, nothing goes, and the reply says only that the other site answers.
-	for n := 0; n < len(d.batch.Ops) && d.inOtherSite != nil; n++ {
-		op, state := &d.batch.Ops[n], d.ops[n].key
-		if d.states[state].cell == nil && op.Next != nil && !op.Next.IsLarge() && !op.Next.IsExcerpt() {
-			cells = append(cells, wire.KeyedCell{Key: op.Key, Cell: op.Next})
-		}
+	if d.otherSite != nil {
+		d.otherSite.dependencies = d.dependencies()
 	}
 	d.ship(cells, false)
 }
 
-// needsOtherSite reports whether a write has succeeded in this site, and has to wait for another one.
-func needsOtherSite(w *Write) bool {
-	return w.W&route.TwoSites != 0 && w.Err == nil && !w.onlyLooks() && (w.Update.Delta != nil || w.Update.Next != nil)
+// dependencies returns the state in which the batch has left the keys that a second site must have.
+func (d *writeDriver) dependencies() (all []Dependency) {
+	seen := make([]bool, len(d.states))
+	for n := len(d.batch.Ops) - 1; n >= 0; n-- {
+		if op, key := &d.batch.Ops[n], d.ops[n].key; d.states[key].twoSites && op.Next != nil && !seen[key] {
+			seen[key], all = true, append(all, Dependency{KeyedCell: wire.KeyedCell{Key: cloneKey(op.Key), Cell: op.Next.Stripped()}})
+		}
+	}
+	return all
+}
+
+// ReachesOtherSite reports whether W nodes of another site that could confirm a write are up.
+func (q *Quorums) ReachesOtherSite() bool {
+	r := q.router.Ring()
+	return slices.ContainsFunc(r.OtherSites(), func(site *ring.Ring) bool {
+		need := q.router.WriteQuorum(0, len(site.Members()))
+		return r.IsLinked(site) && site.State() == ring.Active && q.router.CountReachable(need, site.Names()) >= need
+	})
 }
 
 // onlyLooks reports whether a write is a read in a transaction.
 func (w *Write) onlyLooks() bool { return w.OnlyReads || w.ChecksWatch }
-
-// awaitOtherSite fails the writes that need a second site unless stored says in time that they have one.
-func awaitOtherSite(ctx context.Context, writes []Write, stored <-chan bool, until time.Time) {
-	waits := slices.ContainsFunc(writes, func(w Write) bool { return needsOtherSite(&w) })
-	if !waits || awaitStored(ctx, stored, until) {
-		return
-	}
-	for i := range writes {
-		if needsOtherSite(&writes[i]) {
-			writes[i].Err = route.ErrOneSite
-		}
-	}
-}
-
-func awaitStored(ctx context.Context, stored <-chan bool, until time.Time) bool {
-	late := time.NewTimer(time.Until(until))
-	defer late.Stop()
-	select {
-	case ok := <-stored:
-		return ok
-	case <-late.C:
-	case <-ctx.Done():
-	}
-	return false
-}
-
-// AwaitOtherSite returns [route.ErrOneSite] if the commit was to be stored in two sites, and is not in time.
-func (r *Replicated) AwaitOtherSite(ctx context.Context) error {
-	if r.inOtherSite != nil && !awaitStored(ctx, r.inOtherSite, r.until) {
-		return route.ErrOneSite
-	}
-	return nil
-}
 
 // failIfLoading fails the reads if the site has begun to load while they ran. They may have waited for the last
 // owner to return, which has lost its disk too. This node learns of that before it can call that owner.
@@ -141,7 +125,7 @@ func (q *Quorums) Relay(ctx context.Context, cells []wire.KeyedCell, accepted ti
 	for i, p := range all {
 		all[i].Commit = func(done func(error)) { q.applyAt(p.Leader, p.Cells, accepted, done) }
 	}
-	return q.replicate(ctx, 0, all, accepted, false).OK
+	return q.replicate(ctx, 0, all, nil, accepted, false).OK
 }
 
 // TakesLong reports whether relaying cells of so many bytes may outlast [wire.OpLifetime].

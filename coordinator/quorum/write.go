@@ -86,11 +86,11 @@ func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 	}
 	d.awaitFollowers()
 	blind, shadowed := d.blindWrites(writes)
-	inOtherSite := d.inOtherSite
+	otherSite := d.otherSite
 	d.releaseLeadership()
 	d.Leave()
-	if inOtherSite != nil {
-		awaitOtherSite(ctx, writes, inOtherSite, now.Add(q.router.Timeout()))
+	if otherSite != nil {
+		q.awaitOtherSite(ctx, &req, writes, otherSite, now)
 	}
 	if again := q.findShadowed(blind, shadowed); len(again) > 0 {
 		q.restampWrites(ctx, &req, writes, again, shadowed)
@@ -134,27 +134,27 @@ func (d *writeDriver) refuseAll(writes []Write, err error) {
 // belongs to the replica's lanes.
 type writeDriver struct {
 	route.Driver
-	q           *Quorums
-	origin      string // of forwarded writes; "": none
-	lock        *Lock  // of the cross-slot transaction that the writes belong to; nil: none
-	claims      claims
-	led         []uint16 // slots whose leadership is held until the writes are over
-	keys        keyset
-	places      []place    // of the writes that are not refused yet
-	ops         []place    // of the batch's operations
-	states      []keyState // by index in keys
-	groups      []writeGroup
-	nodes       []string // scratch for groupFor: the other reachable nodes, current owners first
-	batch       replica.UpdateBatch
-	cells       []wire.KeyedCell
-	deltas      []delta
-	inTxn       bool          // the writes are a transaction's
-	firstHedge  time.Duration // the shortest hedge delay of any leg; 0: there are no fallbacks
-	began       time.Time     // when the batch was given to the local replica
-	appliedAt   time.Time     // when it was applied there
-	ships       bool          // there are other sites
-	inOtherSite chan bool     // see Shipment.Stored; nil: no write waits for another site
-	idle        chan struct{} // of a commit: closed once no message is under way any more
+	q          *Quorums
+	origin     string // of forwarded writes; "": none
+	lock       *Lock  // of the cross-slot transaction that the writes belong to; nil: none
+	claims     claims
+	led        []uint16 // slots whose leadership is held until the writes are over
+	keys       keyset
+	places     []place    // of the writes that are not refused yet
+	ops        []place    // of the batch's operations
+	states     []keyState // by index in keys
+	groups     []writeGroup
+	nodes      []string // scratch for groupFor: the other reachable nodes, current owners first
+	batch      replica.UpdateBatch
+	cells      []wire.KeyedCell
+	deltas     []delta
+	inTxn      bool          // the writes are a transaction's
+	firstHedge time.Duration // the shortest hedge delay of any leg; 0: there are no fallbacks
+	began      time.Time     // when the batch was given to the local replica
+	appliedAt  time.Time     // when it was applied there
+	ships      bool          // there are other sites
+	otherSite  *siteWait     // nil: no write waits for another site
+	idle       chan struct{} // of a commit: closed once no message is under way any more
 	// Guarded by Mu, as Limits are from run on.
 	legs     []*writeLeg
 	stage    stage
@@ -195,6 +195,7 @@ type keyState struct {
 	err      error // why the key could not be read first
 
 	expiryIsFinal bool // see confirmExpiries
+	twoSites      bool // an operation on it waits for a second site
 }
 
 // writeGroup is those operations of a batch that are replicated together: they have the same
@@ -248,7 +249,7 @@ func (d *writeDriver) Reset() {
 	d.keys.reset(0)
 	d.places, d.ops, d.states, d.groups = d.places[:0], d.ops[:0], d.states[:0], d.groups[:0]
 	d.batch.Ops, d.cells, d.deltas, d.legs, d.claims = d.batch.Ops[:0], d.cells[:0], d.deltas[:0], d.legs[:0], d.claims[:0]
-	d.ships, d.inOtherSite = false, nil
+	d.ships, d.otherSite = false, nil
 	d.shadowed, d.lock, d.led, d.batch.Unconfirmed = nil, nil, d.led[:0], nil
 	d.inTxn, d.firstHedge, d.stage, d.refusal, d.diskFull, d.open, d.overdue = false, 0, queued, nil, "", 0, false
 }
@@ -269,8 +270,8 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 		if err := v.Ring.CheckWrite(u.Key.DB); err != nil && !w.onlyLooks() && !w.Committed { // under a lock, the commit checks
 			return err
 		}
-		if w.W&route.TwoSites != 0 && !w.onlyLooks() && d.inOtherSite == nil {
-			d.inOtherSite = make(chan bool, 1)
+		if w.W&route.TwoSites != 0 && !w.onlyLooks() && d.otherSite == nil {
+			d.otherSite = newSiteWait(nil)
 		}
 	}
 	p := v.Ring.Lookup(u.Key.Slot)
@@ -414,7 +415,10 @@ func (d *writeDriver) fillBatch(writes []Write) bool {
 		d.batch.Ops = append(d.batch.Ops, w.Update)
 		op := &d.batch.Ops[len(d.batch.Ops)-1]
 		op.Owner, op.ExpiryIsFinal = d.groups[d.keys.keys[pl.key].group].owner, d.states[pl.key].expiryIsFinal
-		if w.W&route.TwoSites != 0 && !w.onlyLooks() { // the other site must be able to read the key by itself
+		if w.W&route.TwoSites == 0 {
+			continue
+		}
+		if d.states[pl.key].twoSites = true; !w.onlyLooks() { // the other site must be able to read the key by itself
 			op.WithValue, op.Projection.Bytes = true, nil
 		}
 	}

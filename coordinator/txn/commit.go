@@ -31,12 +31,25 @@ func (t *twoPhase) Commit(ctx context.Context, independent bool) error {
 		return command.ErrRequestMemory
 	}
 	record := wire.CommitRecord{ID: t.lease.id, Frees: !t.grows, Cells: t.allWrites()}
-	if len(record.Cells) == 0 {
-		t.Abort() // it has only read
-	} else if err := t.commitWrites(ctx, &record, independent); err != nil {
+	if len(record.Cells) == 0 && !t.isWrite {
+		t.used = nil // no read waits for another site
+	}
+	dependencies, known, err := t.readDependencies(ctx)
+	if err != nil {
 		return err
 	}
-	t.m.Commits.Add(uint64(1 + t.opts.Merged))
+	if t.dependencies = dependencies; len(record.Cells) == 0 {
+		t.Abort() // it has only read
+		err = t.m.quorums.AwaitDependencies(ctx, dependencies)
+	} else {
+		err = t.commitWrites(ctx, &record, independent)
+	}
+	if err != nil {
+		return err
+	}
+	if t.m.Commits.Add(uint64(1 + t.opts.Merged)); !known {
+		return route.ErrOneSite
+	}
 	return nil
 }
 
@@ -49,7 +62,7 @@ func (t *twoPhase) commitWrites(ctx context.Context, record *wire.CommitRecord, 
 	if !t.restampWrites(ctx, record.Cells, replicated.Shadowed) {
 		return ErrUncertain
 	}
-	return replicated.AwaitOtherSite(ctx)
+	return t.m.quorums.AwaitOtherSite(ctx, replicated)
 }
 
 // storeWrites checks the locks, replicates the commit record, and stores the writes at their quorums.
@@ -82,8 +95,8 @@ func (t *twoPhase) storeWrites(ctx context.Context, record *wire.CommitRecord, i
 			return nil, ErrUncertain // the nodes that hold the record recover the transaction
 		}
 	}
-	replicated := t.m.quorums.Replicate(ctx, t.opts.W, t.commitRequests(timeout))
-	if !replicated.OK && !t.m.storeCommitted(ctx, record.Cells, t.opts.W) { // a leader is lost: any owner will do
+	replicated := t.m.quorums.Replicate(ctx, t.opts.W, t.commitRequests(timeout), t.dependencies...)
+	if !replicated.OK && !t.m.storeCommitted(ctx, record.Cells, t.opts.W&^route.TwoSites) { // a leader is lost: any owner will do
 		return nil, ErrUncertain
 	}
 	if copies != nil {

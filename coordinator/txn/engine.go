@@ -37,6 +37,8 @@ type Cluster interface {
 	Forward(ctx context.Context, node string, x *forward.Exec)
 	// MayBeBulk reports whether a key may be a very large collection. It asks no other node.
 	MayBeBulk(key wire.Key) bool
+	// ReachesOtherSite reports whether a second site may confirm a write now.
+	ReachesOtherSite() bool
 	// Begin begins a two-phase commit.
 	Begin(o Options) TwoPhase
 	// Merger returns the node's Merger.
@@ -149,7 +151,9 @@ func (t *Txn) attempt(body func(*Txn) error) error {
 		return err
 	}
 	err := t.twoPhase.Commit(t.ctx, t.independent)
-	decided = MayHaveCommitted(err)
+	if decided = MayHaveCommitted(err); err == route.ErrOneSite && t.popped {
+		return nil
+	}
 	return err
 }
 

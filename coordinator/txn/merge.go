@@ -68,6 +68,9 @@ func (t *Txn) commitMerged(calls []*command.Call) error {
 	if t.wanted != nil || t.split || len(calls) > maxMemberSize || slices.ContainsFunc(calls, copiesKey) {
 		return errRunAlone
 	}
+	if t.popsInTwoSites(calls) { // it may succeed without a second site, and the other transactions may not
+		return errRunAlone
+	}
 	x, size := t.opts.Executor.NewExec(), 0
 	key := mergeKey{canceled: t.ctx.Done(), proto: x.Proto, r: x.R, w: x.W, by: x.By}
 	slots := make([]uint16, len(calls))

@@ -173,7 +173,7 @@ func joinBatches(batches []*Batch) *Batch {
 	batch.Commands, batch.uses = make([]forward.Command, 0, len(batches)), make([]keyUse, 0, len(batches))
 	for _, x := range batches {
 		batch.Commands, batch.uses = append(batch.Commands, x.Commands...), append(batch.uses, x.uses...)
-		batch.grows = batch.grows || x.grows
+		batch.grows, batch.isWrite = batch.grows || x.grows, batch.isWrite || x.isWrite
 	}
 	return &batch
 }

@@ -56,6 +56,8 @@ type Batch struct {
 	forward.Exec
 	uses  []keyUse // of each call
 	grows bool     // some command needs more space than it frees
+	// isWrite: some command is a write, even if it changes nothing. A blocking one that finds nothing is not.
+	isWrite bool
 }
 
 // keyUse is what a call does to its key.
@@ -121,6 +123,11 @@ type twoPhase struct {
 	copied int                   // bytes of large collections that were written since
 	grows  bool                  // as in Batch
 	blind  map[quorum.KeyID]bool // of each key: its first use was a blind write
+
+	// For a second site (second_site.go).
+	isWrite      bool // as in Batch
+	used         []wire.Key
+	dependencies []quorum.Dependency
 }
 
 // leader is a participant of the transaction: a node that leads some of its slots.
@@ -186,10 +193,11 @@ func (t *twoPhase) Prepare(ctx context.Context, b *Batch) error {
 
 func (t *twoPhase) prepare(ctx context.Context, b *Batch) error {
 	t.received.Store(0)
-	t.grows = t.grows || b.grows
+	t.grows, t.isWrite = t.grows || b.grows, t.isWrite || b.isWrite
 	for _, u := range b.uses {
 		if _, used := t.blind[quorum.KeyIDOf(u.key)]; !used {
 			t.blind[quorum.KeyIDOf(u.key)] = u.blind
+			t.noteUse(u.key)
 		}
 		t.copies = t.copies || u.copies
 	}

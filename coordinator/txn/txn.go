@@ -30,6 +30,8 @@ type runState struct {
 	begun       bool        // it has executed calls, and with them the check of the watched keys
 	oneSlot     bool        // its only calls are those of Finish, and they are on one slot
 	independent bool        // see DeclareWritesIndependent
+	isWrite     bool        // see DeclareWrite
+	popped      bool        // its replies have a job, so they are delivered even if no second site confirms it
 	aborted     *AbortError // nil: it may still commit
 }
 
@@ -165,6 +167,7 @@ func (t *Txn) prepareCalls(ctx context.Context, calls []*command.Call) error {
 		return t.Abort(err)
 	}
 	setReplies(calls, batch.Commands)
+	t.popped = t.popped || t.opts.needsTwoSites() && slices.ContainsFunc(calls, (*command.Call).HasPopped)
 	return nil
 }
 
@@ -227,7 +230,11 @@ func (t *Txn) withWatches(calls []command.Call) ([]*command.Call, error) {
 		}
 	}
 	t.begun = true
-	return appendPointers(appendPointers(make([]*command.Call, 0, len(checks)+len(calls)), checks), calls), nil
+	all := appendPointers(appendPointers(make([]*command.Call, 0, len(checks)+len(calls)), checks), calls)
+	if t.popsInTwoSites(all) && !t.cluster.ReachesOtherSite() {
+		return nil, t.Abort(route.ErrNoOtherSite)
+	}
+	return all, nil
 }
 
 func appendPointers(dst []*command.Call, calls []command.Call) []*command.Call {
@@ -262,9 +269,10 @@ func (t *Txn) execOf(calls []*command.Call) forward.Exec {
 
 // batchOf returns calls in the form in which two-phase commit prepares them.
 func (t *Txn) batchOf(calls []*command.Call) *Batch {
-	b := &Batch{Exec: t.execOf(calls), uses: make([]keyUse, len(calls))}
+	b := &Batch{Exec: t.execOf(calls), uses: make([]keyUse, len(calls)), isWrite: t.isWrite}
 	for i, c := range calls {
 		b.grows = b.grows || c.Grows()
+		b.isWrite = b.isWrite || c.Class != command.Reading && !c.ChecksWatch && !c.Blocks()
 		b.uses[i] = keyUse{key: c.Key, blind: c.Class == command.Blind && c.Seen() == nil, copies: copiesKey(c)}
 	}
 	return b

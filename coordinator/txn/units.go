@@ -5,7 +5,6 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/panics"
 )
 
@@ -32,7 +31,7 @@ func (t *Txn) commitUnits(calls []*command.Call) {
 	var onePhase []*command.Call
 	byLeader := map[string][][]*command.Call{}
 	for unit := range slotsOfCalls(calls) {
-		if leader, err := t.cluster.Route(unit[0].Key.Slot, command.RMW); err != nil || leader == "" || t.shipsUnchangedKeys(unit) {
+		if leader, err := t.cluster.Route(unit[0].Key.Slot, command.RMW); err != nil || leader == "" {
 			onePhase = append(onePhase, unit...)
 		} else {
 			byLeader[leader] = append(byLeader[leader], unit)
@@ -49,12 +48,6 @@ func (t *Txn) commitUnits(calls []*command.Call) {
 	for range byLeader {
 		t.commitSlots(<-refused) // on this goroutine, as the Executor is not safe for concurrent use
 	}
-}
-
-// shipsUnchangedKeys reports whether calls may change nothing, as a repeated DEL does, and yet must wait
-// until a second site has their keys. Only one-phase commit sends keys that it has not changed.
-func (t *Txn) shipsUnchangedKeys(calls []*command.Call) bool {
-	return t.opts.W&route.TwoSites != 0 && slices.ContainsFunc(calls, func(c *command.Call) bool { return c.Class != command.Blind })
 }
 
 // commitInTwoPhases runs units, each on another slot, as one transaction. It returns the calls that

@@ -36,6 +36,7 @@ func messages(t testing.TB) []message {
 		{"rows to ask for", AppendRowsRequest(nil, 1, 2, []byte("r")), func(b []byte) error { _, _, _, err := DecodeRowsRequest(b); return err }},
 		{"rows", rows, func(b []byte) error { _, err := DecodeRows(b, 7, 9); return err }},
 		{"apply", AppendApply(nil, cells), func(b []byte) error { _, err := DecodeApply(b); return err }},
+		{"shipped", AppendShipChecked(nil, cells, cells), func(b []byte) error { _, _, err := DecodeShipChecked(b); return err }},
 		{"record", AppendCommitRecord(nil, &CommitRecord{ID: TxnID{1, 2}, Cells: cells}), func(b []byte) error { _, err := DecodeCommitRecord(b); return err }},
 		{"page", AppendPage(nil, Page{Cells: cells, Next: []byte("n")}), func(b []byte) error { _, err := DecodePage(b); return err }},
 		{"read", AppendRead(nil, []Query{{Key: key}}, true), func(b []byte) error { _, _, err := DecodeRead(b); return err }},

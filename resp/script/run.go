@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
+	"slices"
 	"strings"
 	"time"
 
@@ -151,6 +152,9 @@ func (s *Runner) Run(c *dispatch.Caller, j *Job) any {
 	db := c.Session.DB
 	err := c.Pipeline().Transact(c.Context, txn.Options{Slots: j.slots, Busy: BusyPolicy(c, j.function != nil)}, func(*txn.Txn) (err error) {
 		c.Batch.Reset()
+		if err := declareWrites(c, j); err != nil {
+			return err
+		}
 		now.wrote.Store(false)
 		run := &scriptRun{Job: j, s: s, c: c, running: now}
 		run.ctx, run.cancel = context.WithCancelCause(ctx)
@@ -173,6 +177,18 @@ func (s *Runner) Run(c *dispatch.Caller, j *Job) any {
 	}
 	j.Err = nil
 	return j.Finish(c)
+}
+
+// declareWrites has a second site confirm the keys of jobs, unless they only read.
+func declareWrites(c *dispatch.Caller, jobs ...*Job) error {
+	if c.Session.Sites < 2 || !slices.ContainsFunc(jobs, func(j *Job) bool { return !j.readOnly }) {
+		return nil
+	}
+	var keys [][]byte
+	for _, j := range jobs {
+		keys = append(keys, j.keys...)
+	}
+	return c.Pipeline().DeclareWrites(c.Context, c.Session.DB, keys)
 }
 
 // BusyPolicy returns when other writers stop waiting for the locks of a long script or function.

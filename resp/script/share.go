@@ -101,6 +101,9 @@ func (s *sharedTxn) run(t *txn.Txn, jobs []*Job) (err error) {
 	if s.c.Context.Err() != nil {
 		return errCannotShare
 	}
+	if err := declareWrites(s.c, jobs...); err != nil {
+		return err
+	}
 	ctx, end := context.WithCancelCause(context.Background())
 	slow := time.AfterFunc(sharedTimeout, func() { end(errCannotShare) })
 	defer slow.Stop()
@@ -248,6 +251,8 @@ func (r *sharedRun) Do(protocol int, args [][]byte) []byte {
 	case reply != nil:
 		return reply
 	case protocol != proto.RESP2 || !isShareable(row, args):
+		r.cancel(errCannotShare)
+	case r.c.Session.Sites > 1 && row.OnKeys != nil && row.OnKeys.Pops: // only a pop may succeed without a second site
 		r.cancel(errCannotShare)
 	case r.yield(dispatch.Invocation{Command: row, Args: args}):
 		return r.lastReply

@@ -44,6 +44,7 @@ const (
 // What version 6 introduced.
 const (
 	VersionDeferredWrites Version = 6 // forwarded writes that may be deferred
+	VersionDependencies   Version = 6 // KindShipChecked
 	VersionReplicaPort    Version = 6 // Sentinels that list replicas at their replica ports
 	VersionRenewals       Version = 6 // renewals and runs in cells
 )

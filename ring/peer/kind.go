@@ -49,6 +49,7 @@ const (
 	KindRedisVersion                   // the version of Redis that the sender has inherited (package clusterconfig)
 	KindShip                           // cells that another site has written, to be stored at W (package sites)
 	KindSites                          // what the receiver has yet to send to each site (package sites)
+	KindShipChecked                    // KindShip, with a check of the dependencies of its cells (package sites)
 )
 
 // Codes of failed requests. Packages above number theirs from CodeOthers.

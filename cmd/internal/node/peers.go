@@ -129,7 +129,7 @@ func (n *Node) newMux() *peer.Mux {
 	m.Handle(n.servePull(m), peer.KindPull)
 	m.Handle(func(req *peer.Request) { req.Reply(n.resp.ReceiveBroadcast(req.Body)) }, peer.KindBroadcast)
 
-	m.Handle(func(req *peer.Request) { n.sites.ServeShip(req) }, peer.KindShip)
+	m.Handle(func(req *peer.Request) { n.sites.ServeShip(req) }, peer.KindShip, peer.KindShipChecked)
 	m.Handle(func(req *peer.Request) { n.sites.ServeBacklog(req) }, peer.KindSites)
 
 	// Members.

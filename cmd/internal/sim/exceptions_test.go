@@ -27,6 +27,7 @@ var exceptions = map[string]struct{ page, sentence string }{
 	"sloppy quorum":            {"guide/consistency.md", "Each side sees only its own writes, because fallbacks are outside the overlap of R and W."},
 	"suspension":               {"guide/sites.md", "a value that another site wrote meanwhile can appear"},
 	"unconfirmed clock":        {"operate/failures.md", "A node that has started goes by its own clock until a majority of the members agrees on the time."},
+	"unconfirmed pop":          {"design/invariants.md", "A pop that no second site confirms is answered all the same"},
 	"unsynced writes":          {"operate/durability.md", "Unsynced writes are lost on that node by `kill -9` as well as by a power failure."},
 }
 

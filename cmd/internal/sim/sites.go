@@ -271,10 +271,10 @@ func (p *sitePlanner) lose(at time.Duration) {
 }
 
 // excuseLost makes the writes of a lost site uncertain, unless a second site has acknowledged them (law 6
-// of sites; exception: lost site).
+// of sites; exception: lost site). A pop is delivered without that (exception: unconfirmed pop).
 func (s Sites) excuseLost(ops []*Op) {
 	for _, o := range ops {
-		if s.Lost != "" && siteOf(o.Node) == s.Lost && o.Outcome == Acked && o.wrote() && !o.TwoSites {
+		if s.Lost != "" && siteOf(o.Node) == s.Lost && o.Outcome == Acked && o.wrote() && (!o.TwoSites || o.Kind.pops()) {
 			o.Outcome, o.Err = Uncertain, "its site is lost"
 		}
 	}

@@ -57,7 +57,7 @@ var listCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW access delete")},
 			Summary: "Pop elements from the left", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.List, OneElementArity: 2, NeedsRanks: leftRanks, Parse: parsePop, Handler: pop(true),
+		Class: command.RMW, Pops: true, Kind: version.List, OneElementArity: 2, NeedsRanks: leftRanks, Parse: parsePop, Handler: pop(true),
 	},
 	{
 		Spec: spec.Spec{
@@ -66,7 +66,7 @@ var listCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW access delete")},
 			Summary: "Pop elements from the right", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.List, OneElementArity: 2, NeedsRanks: rightRanks, Parse: parsePop, Handler: pop(false),
+		Class: command.RMW, Pops: true, Kind: version.List, OneElementArity: 2, NeedsRanks: rightRanks, Parse: parsePop, Handler: pop(false),
 	},
 	{
 		Spec: spec.Spec{

@@ -70,7 +70,7 @@ var setCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW access delete")},
 			Summary: "Take out members chosen at random", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Set, OneElementArity: 2, NeedsAll: true, Parse: parseSPop, Handler: sPop,
+		Class: command.RMW, Pops: true, Kind: version.Set, OneElementArity: 2, NeedsAll: true, Parse: parseSPop, Handler: sPop,
 	},
 	{
 		Spec: spec.Spec{

@@ -16,7 +16,7 @@ var zPopCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW access delete")},
 			Summary: "Pop the lowest members", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.SortedSet, OneElementArity: 2, NeedsRanks: leftRanks, Parse: parseZPop, Handler: zPop,
+		Class: command.RMW, Pops: true, Kind: version.SortedSet, OneElementArity: 2, NeedsRanks: leftRanks, Parse: parseZPop, Handler: zPop,
 	},
 	{
 		Spec: spec.Spec{
@@ -25,7 +25,7 @@ var zPopCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW access delete")},
 			Summary: "Pop the highest members", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.SortedSet, OneElementArity: 2, NeedsRanks: rightRanks, Parse: parseZPop, Handler: zPop,
+		Class: command.RMW, Pops: true, Kind: version.SortedSet, OneElementArity: 2, NeedsRanks: rightRanks, Parse: parseZPop, Handler: zPop,
 	},
 	{
 		Spec: spec.Spec{
@@ -34,7 +34,7 @@ var zPopCommands = []command.Command{
 			Keys:    spec.Keys{spec.CountedKeys(1, "RW access delete")},
 			Summary: "Pop from the first key that is not empty", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.SortedSet, NeedsRanks: zMPopRanks, Parse: parseZMPop, MultiHandler: zMPop,
+		Class: command.RMW, Pops: true, Kind: version.SortedSet, NeedsRanks: zMPopRanks, Parse: parseZMPop, MultiHandler: zMPop,
 		Event:   popEvent("MIN", "zpopmin", "zpopmax"),
 		Compose: command.PopFirst,
 	},

@@ -1,0 +1,302 @@
+package quorum
+
+import (
+	"bytes"
+	"context"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file is the wait for a second site ([route.TwoSites]). A delta alone may be unreadable there, and a
+// retry may have no delta at all. So the other site makes a causal dependency check: it confirms a write
+// only if W of its owners also have the state of each key that the write has used. What they lack is
+// sent after it (invariant: no lost writes).
+
+const (
+	// maxSiteRepairs is how often a write sends what the other site lacks.
+	maxSiteRepairs = 2
+	// A check is repeated every checkPoll for checkPatience, because earlier writes may still be on their
+	// way from other coordinators.
+	checkPoll     = 10 * time.Millisecond
+	checkPatience = 50 * time.Millisecond
+)
+
+// Dependency is the state of a key that a write has used. Its cell is stripped.
+type Dependency struct {
+	wire.KeyedCell
+	Holder string // a node of this site that has the state; "": this node
+}
+
+// Receipt is the answer of the other sites to a shipment.
+type Receipt struct {
+	Site *ring.Ring // whose W nodes have stored the cells; nil: there is none
+	// Lacks fetches what that site lacks of the dependencies, also of those of other shipments.
+	Lacks []wire.Query
+	// Unchecked: its node is too old to check dependencies.
+	Unchecked bool
+}
+
+// siteWait is a shipment that a client waits for.
+type siteWait struct {
+	receipt      chan Receipt
+	dependencies []Dependency // that are not confirmed yet
+}
+
+func newSiteWait(dependencies []Dependency) *siteWait {
+	return &siteWait{receipt: make(chan Receipt, 1), dependencies: dependencies}
+}
+
+// attach returns s as the shipment that is waited for. Dependencies that its own cells include need no
+// check, which holds for most strings and small collections.
+func (w *siteWait) attach(s Shipment) Shipment {
+	last := make(map[KeyID]*version.Cell, len(s.Cells))
+	for _, kc := range s.Cells {
+		last[KeyIDOf(kc.Key)] = kc.Cell
+	}
+	w.dependencies = slices.DeleteFunc(w.dependencies, func(d Dependency) bool { return last[KeyIDOf(d.Key)].Includes(d.Cell) })
+	s.Together, s.Receipt, s.Dependencies = true, w.receipt, w.states()
+	return s
+}
+
+func (w *siteWait) states() (all []wire.KeyedCell) {
+	for _, d := range w.dependencies {
+		all = append(all, d.KeyedCell)
+	}
+	return all
+}
+
+// keepLacking drops the dependencies that lacks does not name, and returns the queries for the rest, by holder.
+func (w *siteWait) keepLacking(lacks []wire.Query) map[string][]wire.Query {
+	byKey, byHolder := map[KeyID]wire.Query{}, map[string][]wire.Query{}
+	for _, query := range lacks {
+		byKey[KeyIDOf(query.Key)] = query
+	}
+	w.dependencies = slices.DeleteFunc(w.dependencies, func(d Dependency) bool {
+		query, lacking := byKey[KeyIDOf(d.Key)]
+		if lacking {
+			byHolder[d.Holder] = append(byHolder[d.Holder], query)
+		}
+		return !lacking
+	})
+	return byHolder
+}
+
+// awaitSite reports whether another site has stored a shipment in time, and returns the dependencies that it
+// may still lack then.
+func (q *Quorums) awaitSite(ctx context.Context, w *siteWait, until time.Time) (stored bool, lacking []Dependency) {
+	ctx, cancel := context.WithDeadline(ctx, until)
+	defer cancel()
+	for repairs := 0; ; repairs++ {
+		var r Receipt
+		select {
+		case r = <-w.receipt:
+		case <-ctx.Done():
+		}
+		if r.Site == nil {
+			return repairs > 0, lacking
+		}
+		if r.Unchecked {
+			r.Lacks = q.CheckDependencies(ctx, r.Site, w.states())
+		}
+		lacks := w.keepLacking(r.Lacks)
+		if lacking = slices.Clone(w.dependencies); len(lacking) == 0 || repairs == maxSiteRepairs {
+			return true, lacking
+		}
+		repair := Shipment{Made: time.Now(), OnlyTo: r.Site.Site()} // a third site may lack the first shipment
+		repair.Cells = q.readLacking(ctx, lacks)
+		q.link.Ship(w.attach(repair))
+	}
+}
+
+// readLacking reads recent writes, or whole cells, from their holders. A collection that has to be pulled in
+// pages is left to anti-entropy, as is whatever cannot be read.
+func (q *Quorums) readLacking(ctx context.Context, byHolder map[string][]wire.Query) (cells []wire.KeyedCell) {
+	for holder, queries := range byHolder {
+		answers, _ := q.readNode(ctx, holder, queries, false)
+		for i, a := range answers {
+			if a.Cell != nil {
+				cells = append(cells, wire.KeyedCell{Key: queries[i].Key, Cell: a.Cell})
+			}
+		}
+	}
+	return cells
+}
+
+// needsOtherSite reports whether a write has succeeded in this site, and has to wait for another one.
+func needsOtherSite(w *Write) bool {
+	return w.W&route.TwoSites != 0 && w.Err == nil && !w.onlyLooks() && (w.Update.Delta != nil || w.Update.Next != nil)
+}
+
+// awaitOtherSite fails the writes that need a second site, unless that confirms them in time. A dependency
+// that it lacks fails all writes of the slot, which may be a transaction.
+func (q *Quorums) awaitOtherSite(ctx context.Context, req *Request, writes []Write, w *siteWait, began time.Time) {
+	if !slices.ContainsFunc(writes, func(w Write) bool { return needsOtherSite(&w) }) {
+		return
+	}
+	until := began.Add(q.router.Timeout())
+	if l := req.Limits; l.Forwarded() { // the reply of a pop must reach its origin
+		until = route.Earlier(until, route.Later(l.Deadline, l.Last))
+	}
+	stored, lacking := q.awaitSite(ctx, w, until)
+	for i := range writes {
+		inSlot := func(d Dependency) bool { return d.Key.Slot == writes[i].Update.Key.Slot }
+		if needsOtherSite(&writes[i]) && (!stored || slices.ContainsFunc(lacking, inSlot)) {
+			writes[i].Err = route.ErrOneSite
+		}
+	}
+}
+
+// AwaitOtherSite returns [route.ErrOneSite] if a commit was to be stored in two sites, and is not in time.
+func (q *Quorums) AwaitOtherSite(ctx context.Context, r *Replicated) error {
+	if r.otherSite != nil {
+		if stored, lacking := q.awaitSite(ctx, r.otherSite, r.until); !stored || len(lacking) > 0 {
+			return route.ErrOneSite
+		}
+	}
+	return nil
+}
+
+// AwaitDependencies is AwaitOtherSite for a transaction that has changed nothing.
+func (q *Quorums) AwaitDependencies(ctx context.Context, dependencies []Dependency) error {
+	if len(dependencies) == 0 {
+		return nil
+	}
+	w, now := newSiteWait(dependencies), time.Now()
+	q.link.Ship(w.attach(Shipment{Made: now}))
+	return q.AwaitOtherSite(ctx, &Replicated{otherSite: w, until: now.Add(q.router.Timeout())})
+}
+
+// ReadDependencies returns the state that a node holds of some keys; "" is this node.
+func (q *Quorums) ReadDependencies(ctx context.Context, holder string, keys []wire.Key) (all []Dependency, _ error) {
+	states, err := q.readStates(ctx, holder, keys)
+	for i, state := range states {
+		if state != nil {
+			all = append(all, Dependency{wire.KeyedCell{Key: keys[i], Cell: state}, holder})
+		}
+	}
+	return all, err
+}
+
+// CheckDependencies returns a query for each dependency that fewer than W owners in a site are known to have.
+func (q *Quorums) CheckDependencies(ctx context.Context, site *ring.Ring, dependencies []wire.KeyedCell) (lacks []wire.Query) {
+	open := make([]dependencyCheck, len(dependencies))
+	for i := range open {
+		open[i].KeyedCell = dependencies[i]
+	}
+	for began := time.Now(); ; time.Sleep(checkPoll) {
+		q.pollOwners(ctx, site, open)
+		if open = slices.DeleteFunc(open, dependencyCheck.isMet); len(open) == 0 || time.Since(began) >= checkPatience {
+			break
+		}
+	}
+	for _, c := range open {
+		lacks = append(lacks, wire.Query{Key: c.Key, Observed: c.observed, Exchange: true})
+	}
+	return lacks
+}
+
+// dependencyCheck counts the owners that have a dependency.
+type dependencyCheck struct {
+	wire.KeyedCell
+	need, have, answers int
+	observed            version.DotSet // by all owners that have answered
+}
+
+func (c dependencyCheck) isMet() bool { return c.have >= c.need }
+
+func (c *dependencyCheck) recordAnswer(held *version.Cell) {
+	if held.Includes(c.Cell) {
+		c.have++
+	}
+	if c.answers++; c.answers == 1 {
+		c.observed = held.Observed()
+	}
+	c.observed = c.observed.Without(c.observed.Without(held.Observed()))
+}
+
+// pollOwners begins the checks anew, and asks all owners until all checks are met.
+func (q *Quorums) pollOwners(ctx context.Context, site *ring.Ring, checks []dependencyCheck) {
+	var nodes []string
+	keys, owned := map[string][]wire.Key{}, map[string][]*dependencyCheck{}
+	for i, c := range checks {
+		owners := site.Lookup(c.Key.Slot).Owners
+		checks[i] = dependencyCheck{KeyedCell: c.KeyedCell, need: max(1, q.router.WriteQuorum(0, len(owners)))}
+		for _, owner := range owners {
+			if owner = q.router.PeerName(owner); keys[owner] == nil {
+				nodes = append(nodes, owner)
+			}
+			keys[owner], owned[owner] = append(keys[owner], c.Key), append(owned[owner], &checks[i])
+		}
+	}
+	var asks sync.WaitGroup
+	defer asks.Wait()
+	ctx, cancel := context.WithCancel(ctx)
+	defer cancel()
+	Gather(ctx, Round[[]*version.Cell]{
+		Nodes: nodes, Up: q.peers.Up,
+		Ask: func(i int, done func([]*version.Cell, error)) {
+			asks.Go(func() { done(q.readStates(ctx, nodes[i], keys[nodes[i]])) })
+		},
+		Answer: func(i int, states []*version.Cell, _ error) bool {
+			for n, state := range states {
+				owned[nodes[i]][n].recordAnswer(state)
+			}
+			return !slices.ContainsFunc(checks, func(c dependencyCheck) bool { return !c.isMet() })
+		},
+	})
+}
+
+// readStates returns the stripped cells that a node holds of some keys.
+func (q *Quorums) readStates(ctx context.Context, node string, keys []wire.Key) (states []*version.Cell, _ error) {
+	queries := make([]wire.Query, len(keys))
+	for i := range keys {
+		queries[i].Key = keys[i]
+	}
+	for len(states) < len(keys) {
+		answers, err := q.readNode(ctx, node, queries[len(states):], true)
+		if err != nil {
+			return nil, err
+		}
+		for i := 0; i < len(answers) && answers[i].Status != wire.Deferred; i++ {
+			states = append(states, answers[i].Cell)
+		}
+	}
+	return states, nil
+}
+
+// readNode sends one KindRead request to a node, and waits for its answers; "" is this node.
+func (q *Quorums) readNode(ctx context.Context, node string, queries []wire.Query, stripped bool) ([]wire.Answer, error) {
+	ctx, cancel := context.WithTimeout(ctx, wire.MaxBusy)
+	defer cancel()
+	body, replies := wire.AppendRead(nil, queries, stripped), make(replyChan, 1)
+	if node == "" {
+		q.replica.Serve(peer.KindRead, body, 0, replies)
+	} else {
+		q.peers.Call(node, peer.Foreground, peer.KindRead, body, q.router.Deadline(ctx, time.Now()), replies.put)
+	}
+	select {
+	case r := <-replies:
+		if r.Err != nil {
+			return nil, r.Err
+		}
+		return wire.DecodeAnswers(nil, r.Body, len(queries))
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// replyChan takes one answer, of a peer or of the local replica.
+type replyChan chan peer.Reply
+
+func (c replyChan) put(r peer.Reply)  { c <- peer.Reply{Body: bytes.Clone(r.Body), Err: r.Err} }
+func (c replyChan) Reply(body []byte) { c.put(peer.Reply{Body: body}) }
+func (c replyChan) Fail(code peer.Code, text string) {
+	c.put(peer.Reply{Err: &peer.RemoteError{Code: code, Text: text}})
+}
