@@ -38,6 +38,17 @@ const (
 	delegateVersion = 1
 )
 
+// farProbeInterval is enough for the longest round trip between sites.
+const farProbeInterval = time.Second
+
+// probeInterval returns the time in which a member has to answer a probe. Memberlist has only one for all members.
+func (g *Gossip) probeInterval() time.Duration {
+	if g.opts.Site == "" {
+		return probeInterval
+	}
+	return min(max(g.opts.Timeout, probeInterval), farProbeInterval)
+}
+
 // listen opens the transport and fills in this node's gossip address.
 func (g *Gossip) listen(ctx context.Context) (*transport.Transport, *memberlist.Config, error) {
 	if t := g.opts.Transport; t != nil {
@@ -161,7 +172,7 @@ func (g *Gossip) config(ip net.IP, port int) *memberlist.Config {
 	c := memberlist.DefaultLANConfig()
 	c.Name = g.self.Name
 	c.AdvertiseAddr, c.AdvertisePort, c.BindPort = ip.String(), port, port
-	c.ProbeInterval, c.ProbeTimeout = probeInterval, probeTimeout
+	c.ProbeInterval, c.ProbeTimeout = g.probeInterval(), probeTimeout+g.probeInterval()-probeInterval
 	c.SuspicionMult, c.AwarenessMaxMultiplier = suspicionMult, maxHealthMult
 	c.GossipInterval, c.GossipToTheDeadTime = gossipInterval, gossipDead
 	c.PushPullInterval, c.TCPTimeout = pushPullEvery, streamTimeout
@@ -187,7 +198,7 @@ func (g *Gossip) shutdown(m *memberlist.Memberlist, l *transport.Transport, good
 	}
 	l.AwaitStreams()
 	if g.inbox.sawOthers() {
-		time.Sleep(probeInterval * time.Duration(1+m.GetHealthScore()))
+		time.Sleep(g.probeInterval() * time.Duration(1+m.GetHealthScore()))
 	}
 }
 

@@ -183,7 +183,7 @@ func (l *link) checkSilence(now, tick int64, inFlight, timedOut bool) (again boo
 	case s.quiet >= int64(pingAfter) && l.hasUnread():
 		s.reset(now) // the peer has answered, but this process has not read it yet
 		return true
-	case s.quiet >= s.limit(), timedOut && s.quiet >= int64(pingAfter)+s.pingDelay:
+	case s.quiet >= s.limit() && s.quiet >= int64(suspectAfter)+l.distance(), timedOut && s.quiet >= int64(pingAfter)+s.pingDelay:
 		l.markSuspect(asked)
 		s.pinged = false
 		return inFlight
@@ -229,9 +229,9 @@ func (l *link) markSuspect(since int64) {
 // whether it has to be called again soon.
 func (l *link) expireCalls(now, tick int64, scratch []call) (busy bool, _ []call) {
 	l.updateActivity(tick)
-	unread := sync.OnceValue(l.hasUnread)
+	unread, distance := sync.OnceValue(l.hasUnread), l.distance()
 	l.mu.Lock()
-	expired := l.mu.calls.expire(now, func(c *call) int64 {
+	expired := l.mu.calls.expire(now-distance, func(c *call) int64 {
 		if more := l.deadlineExtension(c, now); more > 0 || !unread() {
 			return more
 		}

@@ -1,6 +1,7 @@
 package peer
 
 import (
+	"cmp"
 	"sync"
 	"time"
 )
@@ -12,6 +13,8 @@ type latency struct {
 	mu    sync.Mutex
 	all   average
 	kinds [latencyKinds]average
+	// least follows the quickest recent replies, which have waited for nothing but the network.
+	least int64
 }
 
 // latencyKinds is how many kinds are tracked separately. Kinds that are equal modulo
@@ -42,7 +45,23 @@ func (l *latency) observe(kind uint8, ns int64) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	l.all.add(ns)
+	sample := min(ns, int64(maxRoundTrip))
+	l.least = min(sample, cmp.Or(l.least, sample)*3/4+sample/4)
 	l.kinds[kind%latencyKinds].add(ns)
+}
+
+// maxRoundTrip bounds the time that is allowed for the way to another site and back.
+const maxRoundTrip = time.Second
+
+// distance returns the round trip to a dialled peer in another site, and 0 for one in this site. Time limits
+// are chosen for one site, so the sweeper adds it to all of them.
+func (l *link) distance() int64 {
+	if l.opt.IsRemote == nil || !l.opt.IsRemote(l.remoteID.Name) {
+		return 0
+	}
+	l.latency.mu.Lock()
+	defer l.latency.mu.Unlock()
+	return l.latency.least
 }
 
 func (l *latency) overall() average {

@@ -89,6 +89,9 @@ type Options struct {
 	// KnownIP returns a peer's IP address from another source than DNS; "" if there is none. It is
 	// dialled when the peer's host name has failed. nil: only the host name is dialled.
 	KnownIP func(name string) string
+	// IsRemote reports whether a peer is in another site. Its calls time out a round trip after their
+	// deadlines. nil: no peer is.
+	IsRemote func(name string) bool
 
 	// Speaks is the range of protocol versions that this node announces; zero: Oldest to
 	// Newest.

@@ -326,7 +326,7 @@ func (n *Node) newGossip() (*gossip.Gossip, error) {
 		FirstNodes: firstNodes, FormerCluster: formerCluster, Rejoins: len(firstNodes) < len(n.cfg.FirstNodes),
 		MaxPreauth: config.PreauthFiles(n.deps.OpenFiles),
 		Left:       n.mesh.Peers.Left, Connected: n.mesh.Peers.Up, CheckCompatible: n.gate.CheckCompatible, RequiredVersion: n.gate.RequiredVersion, RequiredVersionRaised: n.gate.Raised(),
-		Bind: n.cfg.GossipAddr, Store: n.store, Clock: n.clock, Logger: n.log.With("part", "gossip"),
+		Timeout: n.cfg.Timeout, Bind: n.cfg.GossipAddr, Store: n.store, Clock: n.clock, Logger: n.log.With("part", "gossip"),
 	}
 	if n.cfg.Explicit["tokens"] {
 		o.Explicit.Tokens = n.cfg.Tokens

@@ -34,6 +34,7 @@ func (n *Node) runPeers(ctx context.Context) error {
 	o.DeadlineExtension, o.Listener, o.OnConnect, o.Clock = wire.Patience, n.ports.Peer, n.greet, n.clock
 	o.KnownIP, o.MaxPreauth, o.Logger = n.mesh.KnownIP, config.PreauthFiles(n.deps.OpenFiles), n.log.With("part", "peers")
 	o.CheckReply = n.sites.CheckReply
+	o.IsRemote = func(name string) bool { return n.mesh.View().Ring.IsRemote(name) }
 	if n.cfg.SiteDelay > 0 {
 		o.Dial = n.dialWithSiteDelay
 	}

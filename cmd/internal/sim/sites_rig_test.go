@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strings"
@@ -37,11 +38,11 @@ func inSite(t *testing.T, nodes int, configure func(*config.Config), test func(*
 	inSiteWith(t, nodes, o, test)
 }
 
-// inSiteWith is inSite with any options but those of the link between sites.
+// inSiteWith is inSite with any options but SuspendAfter.
 func inSiteWith(t *testing.T, nodes int, o Options, test func(*siteRun)) {
 	defer startWatchdog(t.Name())()
 	cryptotest.SetGlobalRandom(t, o.Seed)
-	o.WAN, o.SuspendAfter = wanDelay, suspendAfter
+	o.WAN, o.SuspendAfter = cmp.Or(o.WAN, wanDelay), suspendAfter
 	simulate(t, func(t *testing.T) {
 		s := &siteRun{t: t, clients: map[string]*Client{}}
 		s.Cluster = NewCluster(o)

@@ -154,8 +154,8 @@ const (
 	maxClockMax   = 1 << 16
 	// minSuspendAfter is well above the restart of a node.
 	minSuspendAfter = 10 * time.Second
-	// maxSiteDelay is beyond any link on earth, and leaves time for a handshake.
-	maxSiteDelay  = 200 * time.Millisecond
+	// maxSiteDelay is half of the longest round trip between sites, which leaves time for a handshake.
+	maxSiteDelay  = 300 * time.Millisecond
 	maxSiblings   = 1 << 16
 	maxKeySize    = 1 << 20
 	maxValueSize  = 512 << 20 // Redis's own limit
