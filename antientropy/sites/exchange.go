@@ -13,7 +13,7 @@ import (
 // other pairs of nodes. What it repairs at one owner reaches the others by the exchange within their site.
 func (s *Sites) newExchange() *antientropy.Exchange {
 	return antientropy.NewExchange(antientropy.ExchangeOptions{
-		Self: s.opts.Mesh.Self, Pace: s.opts.Pace, Logger: s.opts.Logger, Stalls: s.opts.Stalls, Partners: s.partners, WAN: true,
+		Self: s.opts.Mesh.Self, Pace: s.throttle, Logger: s.opts.Logger, Stalls: s.opts.Stalls, Partners: s.partners, WAN: true,
 	}, s.opts.Replica, exchangePeers{s}, s.opts.Mesh.Gossip)
 }
 

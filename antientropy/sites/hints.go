@@ -27,9 +27,10 @@ const (
 	handoffPoll = 250 * time.Millisecond
 	// pageCells bounds a page of hints.
 	pageCells = 512
-	// One round trip carries a window of up to maxWindow pages. The window doubles if the round trip has taken
+	// One round trip carries a window of minWindow to maxWindow hints. The window doubles if the round trip has taken
 	// less than quickWindow, and halves otherwise, so that a slow link gets no message that is too old.
-	maxWindow   = 16
+	minWindow   = 32
+	maxWindow   = 16 * pageCells
 	quickWindow = time.Second
 )
 
@@ -106,8 +107,8 @@ func (s *Sites) reaches(site *ring.Ring) bool {
 // handOff makes one pass over the hints for a site. Hints that fail do not hold up the rest.
 func (s *Sites) handOff(ctx context.Context, site string) (failed error) {
 	var after []byte
-	for window := 1; ; {
-		read := time.Now()
+	for window := pageCells; ; {
+		read, sent := time.Now(), window
 		pages, err := s.readHints(ctx, site, after, window)
 		if err != nil {
 			return err
@@ -120,22 +121,26 @@ func (s *Sites) handOff(ctx context.Context, site string) (failed error) {
 		if err == nil && time.Since(read) < quickWindow {
 			window = min(2*window, maxWindow)
 		} else {
-			window, failed = max(window/2, 1), cmp.Or(err, failed)
+			window, failed = max(window/2, minWindow), cmp.Or(err, failed)
 		}
 		if after = pages[len(pages)-1].Next; len(after) == 0 {
 			return failed
 		}
-		if err := s.opts.Pace.Wait(ctx, bytes); err != nil {
+		if took := time.Since(read); bytes > 0 { // a larger window would be a burst that clients' writes wait behind
+			granted := s.throttle.Rate() * 2 * took.Seconds()
+			window = max(minWindow, int(min(float64(window), granted*float64(sent)/float64(bytes))))
+		}
+		if err := s.throttle.Wait(ctx, bytes); err != nil {
 			return err
 		}
 	}
 }
 
-// readHints reads at least one page of hints, and at most so many.
+// readHints reads at least one page, and at most so many hints.
 func (s *Sites) readHints(ctx context.Context, site string, after []byte, most int) (pages []wire.Page, _ error) {
 	for {
-		page, err := s.opts.Replica.Hints(ctx, hint.ForSite(site), after, pageCells)
-		if pages, after = append(pages, page), page.Next; err != nil || len(after) == 0 || len(pages) == most {
+		page, err := s.opts.Replica.Hints(ctx, hint.ForSite(site), after, min(most, pageCells))
+		if pages, after = append(pages, page), page.Next; err != nil || len(after) == 0 || (len(pages)+1)*pageCells > most {
 			return pages, err
 		}
 	}
@@ -164,7 +169,12 @@ func (s *Sites) deliverHints(site string, to *ring.Ring, pages []wire.Page, read
 		for _, m := range p.messages {
 			parts++
 			answer := make(chan error, 1)
-			m.send(&s.opts.Mesh.Peers, peer.Bulk, read.Add(wire.OpLifetime), func(r peer.Reply) { answer <- r.Err })
+			m.send(&s.opts.Mesh.Peers, peer.Bulk, read.Add(wire.OpLifetime), func(r peer.Reply) {
+				if string(r.Body) == slowDown {
+					s.throttle.SlowDown()
+				}
+				answer <- r.Err
+			})
 			go func() {
 				err := s.handoffJob(site).RecordSlots(antientropy.SlotsOf(m.cells), <-answer)
 				if err != nil { // a large value may never be in time, and the exchange has it pulled

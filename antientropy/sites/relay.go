@@ -7,6 +7,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/pin"
@@ -20,16 +21,19 @@ const (
 	relayBytes = 256 << 10
 	// maxRelayQueue bounds the bytes of the messages that wait in one queue. Further ones are refused.
 	maxRelayQueue = 64 << 20
+	// slowDown acknowledges hints that slow the writes of this node's clients. Older nodes ignore it.
+	slowDown = "slow"
 )
 
 // relay stores the writes of other sites at this site's W. New writes and hints have a queue and a
 // worker each. A worker stores the messages that wait in one quorum write, as a lane commits a group.
 type relay struct {
-	mesh    *mesh.Mesh
-	replica *replica.Replica
-	quorums *quorum.Quorums
-	queues  [peer.Bulk + 1]relayQueue
-	checks  sync.WaitGroup // of dependencies; the requests in flight on a connection bound them
+	mesh     *mesh.Mesh
+	replica  *replica.Replica
+	quorums  *quorum.Quorums
+	throttle *pace.Throttle
+	queues   [peer.Bulk + 1]relayQueue
+	checks   sync.WaitGroup // of dependencies; the requests in flight on a connection bound them
 }
 
 type relayQueue struct {
@@ -51,8 +55,8 @@ type arrival struct {
 	err                 error
 }
 
-func newRelay(m *mesh.Mesh, r *replica.Replica, q *quorum.Quorums) *relay {
-	rl := &relay{mesh: m, replica: r, quorums: q}
+func newRelay(m *mesh.Mesh, r *replica.Replica, q *quorum.Quorums, t *pace.Throttle) *relay {
+	rl := &relay{mesh: m, replica: r, quorums: q, throttle: t}
 	for i := range rl.queues {
 		rl.queues[i].ready = make(chan struct{}, 1)
 	}
@@ -146,6 +150,8 @@ func (rl *relay) store(ctx context.Context, arrivals []arrival) {
 			rl.checks.Go(func() {
 				a.req.Reply(wire.AppendRead(nil, rl.quorums.CheckDependencies(ctx, rl.mesh.View().Ring, a.dependencies), false))
 			})
+		case a.req.Class == peer.Bulk && rl.throttle.Receive(len(a.body)):
+			a.req.Reply([]byte(slowDown))
 		default:
 			a.req.Reply(nil)
 		}

@@ -22,11 +22,12 @@ import (
 // DefaultSuspendAfter is how long a site may be silent before the others go on without it.
 const DefaultSuspendAfter = 15 * time.Minute
 
-// Options configure Sites. All but Name are required.
+// Options configure Sites. All but Name and Steady are required.
 type Options struct {
 	Name         string // this node's site, as the operator has given it
 	SuspendAfter time.Duration
-	ClockMax     int // the fewest pairs to which this node truncates a clock
+	ClockMax     int  // the fewest pairs to which this node truncates a clock
+	Steady       bool // a catch-up does not yield to clients' writes
 
 	Mesh        *mesh.Mesh
 	Gate        *upgrade.Gate
@@ -45,6 +46,7 @@ type Sites struct {
 	opts     Options
 	link     *link
 	relay    *relay
+	throttle *pace.Throttle // of hinted handoff and the exchange
 	monitor  *monitor
 	gaps     gaps
 	exchange *antientropy.Exchange
@@ -55,7 +57,9 @@ type Sites struct {
 
 // New connects the coordinator's writes to the other sites. Nothing is sent before Run.
 func New(o Options) *Sites {
-	s := &Sites{opts: o, link: newLink(o.Mesh, o.Replica), relay: newRelay(o.Mesh, o.Replica, o.Coordinator.Quorums)}
+	s := &Sites{opts: o, link: newLink(o.Mesh, o.Replica)}
+	s.throttle = pace.NewThrottle(o.Pace, s.writeWaits)
+	s.relay = newRelay(o.Mesh, o.Replica, o.Coordinator.Quorums, s.throttle)
 	s.change = o.Stalls.Job(stall.Sites, "the change of sites")
 	s.monitor = newMonitor(o.Mesh, s.ownBacklog)
 	s.gaps.bySite = map[string]gap{}
@@ -70,6 +74,9 @@ func (s *Sites) Run(ctx context.Context) error {
 	g.Go(func() error { return s.link.run(ctx) })
 	g.Go(func() error { return s.relay.run(ctx) })
 	if s.awaitSecondSite(ctx) {
+		if !s.opts.Steady {
+			g.Go(func() error { return s.throttle.Run(ctx) })
+		}
 		for _, run := range []func(context.Context) error{s.exchange.Run, s.runMonitor, s.runHandoff, s.runSeals, s.runTransitions} {
 			g.Go(func() error { return run(ctx) })
 		}
@@ -90,6 +97,14 @@ func (s *Sites) awaitSecondSite(ctx context.Context) bool {
 			return false
 		}
 	}
+}
+
+// writeWaits is what the throttle watches. A transition is not throttled, because clients are refused until it ends.
+func (s *Sites) writeWaits() (total time.Duration, writes int64) {
+	if total, writes = s.opts.Coordinator.TakeWriteWaits(); len(s.ring().Transitions()) > 0 {
+		return 0, 0
+	}
+	return total, writes
 }
 
 func (s *Sites) ring() *ring.Ring { return s.opts.Mesh.View().Ring }

@@ -78,7 +78,7 @@ func (q *Quorums) replicate(ctx context.Context, w int, prepared []Prepared, dep
 	if w&route.TwoSites != 0 {
 		d.otherSite = newSiteWait(dependencies)
 	}
-	if ship && v.Ring.HasOtherSites() {
+	if d.ships = ship && v.Ring.HasOtherSites(); d.ships {
 		var cells []wire.KeyedCell
 		for i := range prepared {
 			cells = append(cells, prepared[i].Cells...)

@@ -40,6 +40,7 @@ type Quorums struct {
 	link       Link // nil: there are no other sites
 
 	writesInFlight InFlight
+	waited, waits  atomic.Int64 // see TakeWriteWaits
 	repairs        repairQueue
 	fetches        singleflight.Group // of whole cells, by key (large.go)
 	resends        resendQueue

@@ -76,6 +76,12 @@ func (d *writeDriver) dependencies() (all []Dependency) {
 	return all
 }
 
+// TakeWriteWaits returns how long this site's own writes have waited for their quorums since the last call, and
+// how many batches they were. Nothing is counted without other sites.
+func (q *Quorums) TakeWriteWaits() (total time.Duration, batches int64) {
+	return time.Duration(q.waited.Swap(0)), q.waits.Swap(0)
+}
+
 // ReachesOtherSite reports whether W nodes of another site that could confirm a write are up.
 func (q *Quorums) ReachesOtherSite() bool {
 	r := q.router.Ring()

@@ -152,7 +152,7 @@ type writeDriver struct {
 	firstHedge time.Duration // the shortest hedge delay of any leg; 0: there are no fallbacks
 	began      time.Time     // when the batch was given to the local replica
 	appliedAt  time.Time     // when it was applied there
-	ships      bool          // there are other sites
+	ships      bool          // the writes are new, and there are other sites
 	otherSite  *siteWait     // nil: no write waits for another site
 	idle       chan struct{} // of a commit: closed once no message is under way any more
 	// Guarded by Mu, as Limits are from run on.
@@ -464,6 +464,10 @@ func (d *writeDriver) awaitQuorums(ctx context.Context, began time.Time) {
 		switch {
 		case done:
 			d.q.Counters.WriteWaits.Add(now.Sub(began), 1)
+			if d.ships {
+				d.q.waited.Add(int64(now.Sub(began)))
+				d.q.waits.Add(1)
+			}
 			if late {
 				d.degradeIfStuck(now, applied, d.appliedAt, route.ErrSlowDisk)
 			}

@@ -179,7 +179,7 @@ func (n *Node) openLayers() (err error) {
 		MayFreeValues: func() bool { return n.clusterTime.IsConfirmed() && n.resp.Env().MayStore(peer.VersionRenewals) },
 	})
 	n.sites = sites.New(sites.Options{
-		Name: n.cfg.Site, SuspendAfter: n.cfg.SuspendAfter, ClockMax: n.cfg.ClockMax,
+		Name: n.cfg.Site, SuspendAfter: n.cfg.SuspendAfter, ClockMax: n.cfg.ClockMax, Steady: n.cfg.BackgroundP99 == 0,
 		Mesh: &n.mesh, Gate: n.gate, Store: n.store, Replica: n.replica, Coordinator: n.coordinator,
 		Rebalancer: n.workers.Rebalancer, Strays: n.workers.Strays, Pace: n.workers.Pacer, Stalls: n.workers.Stalls,
 		Logger: n.log.With("part", "sites"),

@@ -98,7 +98,7 @@ func (p *pair) measureBytes(ctx context.Context) error {
 	return err
 }
 
-// measureCatchUp writes in both sites, during a cut and until both report that they have caught up. Reading
+// measureCatchUp writes in both sites, from before a cut until both report that they have caught up. Reading
 // all keys takes minutes itself. So the link is cut again at that moment, and each must then have them.
 func (p *pair) measureCatchUp(ctx context.Context) error {
 	if err := p.start(ctx); err != nil {
@@ -112,6 +112,9 @@ func (p *pair) measureCatchUp(ctx context.Context) error {
 		fmt.Printf("%s: %.0f s, with %.0f SETs of 1 KiB a second in each site; p50 %v, p99 %v; %d have failed.\n",
 			phase, took, float64(len(both.All))/2/took, both.All.At(0.5).Round(time.Millisecond/10), both.All.At(0.99).Round(time.Millisecond), both.Failed)
 		return inEast.Err
+	}
+	if err := writeBoth("Before the cut", sleep(ctx, p.Cut/10)); err != nil {
+		return err
 	}
 	p.setLink(linkCut)
 	if err := writeBoth("The cut", sleep(ctx, p.Cut)); err != nil {
