@@ -73,19 +73,21 @@ func TestPacker(t *testing.T) {
 	})
 }
 
-// A client that waits gets one answer: yes with the first site that has stored its write, else no with the last.
+// A client that waits gets one answer: that of the first site that lacks nothing, else the best with the last.
 func TestReceipt(t *testing.T) {
+	site := siteOf(t, 1)
+	kinds := []quorum.Receipt{{Site: site}, {Site: site, Lacks: make([]wire.Query, 1)}, {}} // the best first
 	rapid.Check(t, func(t *rapid.T) {
-		answers, stored := rapid.SliceOfN(rapid.Bool(), 1, ring.MaxSites).Draw(t, "answers"), make(chan bool, 2)
-		r := receipt{stored: stored}
+		answers, told := rapid.SliceOfN(rapid.IntRange(0, len(kinds)-1), 1, ring.MaxSites).Draw(t, "answers"), make(chan quorum.Receipt, 2)
+		r := receipt{to: told}
 		r.open.Store(int32(len(answers)))
-		for i, ok := range answers {
-			r.answer(ok)
-			if decided := slices.Contains(answers[:i+1], true) || i == len(answers)-1; decided != (len(stored) == 1) {
-				t.Fatalf("after %v the client has %d answers", answers[:i+1], len(stored))
+		for i, kind := range answers {
+			r.answer(kinds[kind])
+			if decided := slices.Contains(answers[:i+1], 0) || i == len(answers)-1; decided != (len(told) == 1) {
+				t.Fatalf("after %v the client has %d answers", answers[:i+1], len(told))
 			}
 		}
-		if got := <-stored; got != slices.Contains(answers, true) {
+		if got, want := <-told, kinds[slices.Min(answers)]; got.Site != want.Site || len(got.Lacks) != len(want.Lacks) {
 			t.Fatalf("the client is told %v", got)
 		}
 	})
