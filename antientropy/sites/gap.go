@@ -79,6 +79,16 @@ func (gs *gaps) sample(site string, b *Backlog, cutOff bool, writes, hinted uint
 	}
 }
 
+// extendAll notes that all sites have missed a write.
+func (gs *gaps) extendAll() {
+	gs.mu.Lock()
+	defer gs.mu.Unlock()
+	for site, g := range gs.bySite {
+		g.extend(KnownGap)
+		gs.bySite[site] = g
+	}
+}
+
 // closeUntil closes a site's gap if the site has all writes until some time, and the gap has no later ones.
 func (gs *gaps) closeUntil(site string, synced time.Time) {
 	gs.mu.Lock()

@@ -41,6 +41,7 @@ type link struct {
 	replica        *replica.Replica
 	queued, urgent chan struct{} // capacity 1: there are shipments; a client waits for one
 	lost           chan struct{} // capacity 1: there are failed messages
+	overflowed     atomic.Bool   // a shipment was dropped since the last backlog
 
 	mu       sync.Mutex
 	queue    []quorum.Shipment
@@ -98,6 +99,8 @@ func (l *link) Ship(s quorum.Shipment) {
 	full := l.held >= maxHeldBytes
 	if !full {
 		l.queue, l.held = append(l.queue, s), l.held+bytesOf(s.Cells...)
+	} else {
+		l.overflowed.Store(true)
 	}
 	l.mu.Unlock()
 	switch signal(l.queued); {

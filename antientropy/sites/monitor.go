@@ -167,6 +167,9 @@ func (s *Sites) ownBacklog() map[string]Backlog {
 	}
 	var exchange antientropy.Status
 	s.exchange.FillStatus(&exchange, up)
+	if s.link.overflowed.Swap(false) {
+		s.gaps.extendAll()
+	}
 	for _, site := range r.OtherSites() {
 		b := Backlog{Lag: s.link.lag(site.Site()), Reached: s.reaches(site)}
 		b.Unsynced, b.UnsyncedFor = s.exchange.Unsynced(site.Names())
