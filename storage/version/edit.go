@@ -127,7 +127,9 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 	}
 	var changes []Field
 	if write {
-		if e.Upgraded {
+		if e.Expires && e.Expiry == 0 { // after a PERSIST, writers expect no expiry
+			gen.Former = 0
+		} else if e.Upgraded {
 			gen.Former = latestEnd(c.expiry())
 		}
 		f := set(namedField(expiryName), &v, gen.value())

@@ -240,3 +240,18 @@ func TestMergeMakesNoKeyPermanent(t *testing.T) {
 		}))
 	}
 }
+
+// A side that has missed a short expiry writes after it. Its field lasts as long as that side expects.
+func TestLateWriteKeepsItsOwnExpiry(t *testing.T) {
+	t.Parallel()
+	for start, want := range map[string]string{"EXPIREAT k 100": ":100\r\n", "EXPIREAT k 100; PERSIST k": ":-1\r\n"} {
+		for _, missed := range []string{"EXPIRE k 1", "DEL k; HSET k f v; EXPIRE k 1", "EXPIRE k 1; DEL k"} {
+			base := newKey(t, 100, 100).after(0, 1000, "HSET k f v; "+start)
+			late := base.after(1, 50_000, "HSET k late v")
+			late.cell = version.Merge(late.cell, base.after(0, 2000, missed).cell)
+			if got := late.script("HLEN k; EXPIRETIME k"); got != ":1\r\n"+want {
+				t.Errorf("after %q and %q: %q", start, missed, got)
+			}
+		}
+	}
+}
