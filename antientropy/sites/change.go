@@ -55,6 +55,9 @@ func (s *Sites) Change(c Change) (string, error) {
 		return "", s.opts.Mesh.LoadingError()
 	}
 	p, err := s.plan(v, c)
+	if err == nil && leavesOneSite(v.Ring, c) {
+		p.text += " Without a second site, clients under DQUORUM SITES 2 get UNCERTAIN for writes, and cannot pop: switch them to SITES 1."
+	}
 	if err != nil || c.DryRun {
 		return p.text, err
 	}
@@ -65,6 +68,11 @@ func (s *Sites) Change(c Change) (string, error) {
 		}
 	}
 	return p.text, err
+}
+
+// leavesOneSite reports whether a change has this site go on without the only other one.
+func leavesOneSite(r *ring.Ring, c Change) bool {
+	return len(r.Sites()) == 2 && !r.OtherSites()[0].IsNew() && (c.Kind == ring.RemoveSite || c.Kind == ring.Suspend || c.Force)
 }
 
 func (s *Sites) plan(v *gossip.View, c Change) (plan, error) {
