@@ -138,6 +138,8 @@ func TestSitesHeldSuspension(t *testing.T) {
 		blocked := []<-chan string{s.inBackground("eu1", "BLPOP jobs 40"), s.inBackground("eu2", "BLMOVE jobs taken LEFT LEFT 40")}
 		s.want("eu3", "MULTI", "OK")
 		s.want("eu3", "INCR queued", "QUEUED")
+		s.want("eu2", "MULTI", "OK")
+		s.want("eu2", "MSET in one another slot", "QUEUED")
 		s.want("eu1", "DCLUSTER SITE SUSPEND us", "No writes pass")
 		time.Sleep(time.Second)
 		const keys = 1500
@@ -155,8 +157,10 @@ func TestSitesHeldSuspension(t *testing.T) {
 		s.setHome("us")
 		s.want("us1", "DBSIZE", fmt.Sprint("(integer) ", keys))
 
-		if got := s.do("eu3", "EXEC"); !strings.Contains(got, "READONLY") {
-			t.Errorf("a transaction that was queued in the old home: %s", got)
+		for _, node := range []string{"eu3", "eu2"} { // in one phase, and in two
+			if got := s.do(node, "EXEC"); !strings.Contains(got, "READONLY") {
+				t.Errorf("a transaction that was queued at %s in the old home: %s", node, got)
+			}
 		}
 		s.want("us1", "RPUSH jobs first second", "(integer) 2")
 		for _, reply := range blocked {
