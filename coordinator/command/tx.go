@@ -159,9 +159,9 @@ func (tx *Tx) Put(value []byte, expiry int64) {
 // Replace is Put, but keeps the key's expiry.
 func (tx *Tx) Replace(value []byte) { tx.Put(value, tx.Expiry()) }
 
-// ReplaceBitmap is Replace for a value whose bits merge with those of concurrent ones.
-func (tx *Tx) ReplaceBitmap(value []byte) {
-	tx.Apply(replica.Change{Kind: replica.Put, Value: value, Expiry: tx.Expiry(), Rule: version.BitUnion})
+// ReplaceWithRule is Replace for a value that resolves with concurrent ones by a rule.
+func (tx *Tx) ReplaceWithRule(rule version.Rule, value []byte) {
+	tx.Apply(replica.Change{Kind: replica.Put, Value: value, Expiry: tx.Expiry(), Rule: rule})
 }
 
 // Delete deletes the key.

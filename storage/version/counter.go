@@ -68,17 +68,17 @@ func (c *Cell) cancelledPart(t *Contribution, v *Version, now int64) (seen SeenC
 }
 
 // hasContributionExpired reports whether increments have expired with the version that they were applied on.
-// If that was replaced, their own expiry holds, unless v is a value that was set in time to keep them.
+// If that was replaced, their own expiry holds, as it does if v is dead.
 func (c *Cell) hasContributionExpired(t *Contribution, v *Version, now int64) bool {
-	isKept := v.Rule != Initial && v.Time.Millis() < t.Expiry
+	hasBase := false
 	for i := range c.Versions {
 		w := &c.Versions[i]
 		if w.expiredWith(t, now) {
 			return true
 		}
-		isKept = isKept || w.Dot == t.Base && !w.Dead(now)
+		hasBase = hasBase || w.Dot == t.Base && !w.Dead(now)
 	}
-	return t.Expiry != 0 && now >= t.Expiry && (v.Dead(now) || !isKept)
+	return t.Expiry != 0 && now >= t.Expiry && (v.Dead(now) || !hasBase)
 }
 
 // expiredWith reports whether v has expired, and the contribution's increments with it.

@@ -112,8 +112,10 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 	gen, write := nextGeneration(c.expiry(), m, alive)
 	if e.Expires {
 		gen.End, write = e.Expiry, true
-	} else if !alive && c.hasExpired(m.Now) && c.keepsInvisible(&e, m.Now) && e.onlyRemoves() {
-		write = false // a new generation would take away the expiry of a concurrent renewal
+	} else if !alive && e.onlyRemoves() { // a new generation would take away the expiry of a concurrent write
+		if write = false; !c.keepsInvisible(&e, m.Now) {
+			gen, write = c.lastGeneration(m.Now)
+		}
 	}
 	if alive && len(e.Changes) == 1 && !e.Expires && e.Rule == LastWriter {
 		if next = c.afterSet(&v, was.field(e.Changes[0].Name), &e.Changes[0]); next != nil {

@@ -58,6 +58,10 @@ func (c *Collection) hasExpiry() bool {
 // add counts a new field.
 func (k *kindCount) add(f *Field, begin Timestamp) {
 	oldest, latest := f.times()
+	if len(f.Live) > 1 { // a late tombstone must not make an expired field look as if it were written since
+		values := Field{Live: without(f.Live, func(v FieldVersion) bool { return v.isTombstone() }), Contributions: f.Contributions}
+		_, latest = values.times()
+	}
 	if k.fields == 0 || oldest < k.oldest {
 		k.oldest = oldest
 	}

@@ -37,14 +37,14 @@ func (s visibility) shows(v *FieldVersion) bool {
 // counts reports whether a contribution to the field f is added to its version v, which is nil if
 // the field shows none.
 func (s visibility) counts(t *FieldContribution, f *Field, v *FieldVersion) bool {
-	return t.Time >= s.begin && (!s.hasReached(t.Expiry) || v != nil && s.wasRenewed(f, v, t.Expiry))
+	return t.Time >= s.begin && (!s.hasReached(t.Expiry) || v != nil && s.wasRenewed(f, v, t))
 }
 
-// wasRenewed reports whether the field has outlived an expiry: the value of its version v is from
-// before that time, and no version has expired.
-func (s visibility) wasRenewed(f *Field, v *FieldVersion, expiry int64) bool {
+// wasRenewed reports whether the field has outlived t's expiry: the value of its version v is from
+// before that time, and no version has expired. Before there were runs, a renewal looked like any value.
+func (s visibility) wasRenewed(f *Field, v *FieldVersion, t *FieldContribution) bool {
 	isExpired := func(w FieldVersion) bool { return !w.isTombstone() && s.hasReached(w.Expiry) }
-	return v.Time.Millis() < expiry && !slices.ContainsFunc(f.Live, isExpired)
+	return (v.isRenewal() || !t.Run) && v.Time.Millis() < t.Expiry && !slices.ContainsFunc(f.Live, isExpired)
 }
 
 func (s visibility) hasReached(expiry int64) bool { return expiry != 0 && s.now >= expiry }

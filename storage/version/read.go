@@ -98,8 +98,8 @@ func (c *Cell) newest() *Version {
 			best = &c.Versions[i]
 		}
 	}
-	if best.Rule == Initial && len(c.Versions) > 1 {
-		return c.setValue(best)
+	if best.Rule != LastWriter && len(c.Versions) > 1 {
+		return c.applyRule(best)
 	}
 	if best.Flags&(Tombstone|freed) == Tombstone && c.Collection != nil {
 		best = c.survivor(best)

@@ -21,10 +21,27 @@ const (
 	// Greater and Less win against older siblings only with a higher or lower score, as ZADD GT and LT do.
 	Greater
 	Less
-	// BitUnion is read as the OR of all such siblings.
+	// BitUnion and SketchUnion are read as the union of all such siblings that are live, so the one that
+	// expires last stands for them.
 	BitUnion
+	SketchUnion
 	knownRules
 )
+
+// applyRule returns the sibling that plain reads use, given the newest one.
+func (c *Cell) applyRule(best *Version) *Version {
+	switch best.Rule {
+	case Initial:
+		return c.setValue(best)
+	case BitUnion, SketchUnion:
+		for i := range c.Versions {
+			if v := &c.Versions[i]; v.Rule == best.Rule && cmp.Or(v.Expiry, Forever) > cmp.Or(best.Expiry, Forever) {
+				best = v
+			}
+		}
+	}
+	return best
+}
 
 // setValue returns the sibling against which the newest version of a string, an [Initial] one, loses; or else that
 // version. The sibling must not have expired, or have been overwritten, before the counter began.

@@ -68,6 +68,7 @@ var mergeRules = []struct{ name, one, other, start string }{
 	{"The newest write decides the type.", `^SET `, `^([HLRXZ]|GEO|SADD|SREM|SPOP)`, ``},
 	{"A removal deletes only what its node has seen.", removal, `^(LSET|LINSERT|XDEL|XACKDEL|X(AUTO)?CLAIM|XGROUP|XSETID)`, ``},
 	{"What survives a removal keeps its expiry.", removal, addition, `EXPIRE`},
+	{"What survives a removal keeps its expiry.", `^(P?SETEX|SET|GETSET) `, `^(INCR|DECR)`, `EXPIRE`},
 	{"An increment outlives an expiry that its node did not know.", `^(INCR|DECR)`, `^P?SETEX`, `^$`},
 	{"An increment outlives an expiry that its node did not know.", `^HINCRBY`, `^H(P?EXPIRE|[GS]ETEX)`, ``},
 	{"A field lasts as long as any of its values.", `^HSETEX`, `^HSET`, ``},
@@ -199,7 +200,7 @@ func TestResetIncrementsStayGone(t *testing.T) {
 					reset[k.node] |= shown
 					k.script(script)
 				} else {
-					if shown == 0 {
+					if k.script(of.read) == "$-1\r\n" {
 						reset[k.node] = known[k.node]
 					}
 					if k.script(script); count(k) != shown+bit {
@@ -251,6 +252,42 @@ func TestLateWriteKeepsItsOwnExpiry(t *testing.T) {
 			late.cell = version.Merge(late.cell, base.after(0, 2000, missed).cell)
 			if got := late.script("HLEN k; EXPIRETIME k"); got != ":1\r\n"+want {
 				t.Errorf("after %q and %q: %q", start, missed, got)
+			}
+		}
+	}
+}
+
+// One side has seen its data expire, while the other has gone on.
+func TestOneSideHasExpired(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct{ start, expires, lasts, read, want string }{
+		{"SETBIT k 0 1; EXPIRE k 6", "SETBIT k 1 1", "SETBIT k 2 1; EXPIRE k 900", "BITCOUNT k", ":2"},
+		{"PFADD k a; EXPIRE k 6", "PFADD k b", "PFADD k c; EXPIRE k 900", "PFCOUNT k", ":2"},
+		{"", "INCRBY k 50; EXPIRE k 6", "INCR k; EXPIRE k 900", "GET k", "$1 1"},
+		{"INCR k; EXPIRE k 6", "INCRBY k 50", "SET k 0", "GET k", "$1 0"},
+		{"INCR k; EXPIRE k 6", "INCRBY k 50", "EXPIRE k 900", "GET k", "$2 51"},
+		{"HINCRBY k f 1; HEXPIRE k 6 FIELDS 1 f", "HINCRBY k f 50", "HSET k f 0", "HGET k f", "$1 0"},
+		{"HINCRBY k f 1; HEXPIRE k 6 FIELDS 1 f", "HINCRBY k f 50", "HEXPIRE k 900 FIELDS 1 f", "HGET k f", "$2 51"},
+	} {
+		for _, at := range []int64{2000, 4000} {
+			k := newKey(t, 100, 1<<20).after(0, 1000, c.start)
+			k.cell, k.now = version.Merge(k.after(0, 3000, c.lasts).cell, k.after(1, at, c.expires).cell), 20_000
+			if got := strings.Join(strings.Fields(k.script(c.read)), " "); got != c.want {
+				t.Errorf("%+v at %d: %q", c, at, got)
+			}
+		}
+	}
+}
+
+// Removing an element that has expired makes no concurrent one permanent.
+func TestLateRemovalKeepsTheExpiry(t *testing.T) {
+	t.Parallel()
+	for _, removal := range []string{"HDEL k f", "HSET k g v; EXPIRE k 6; HDEL k g; HDEL k f"} {
+		k := newKey(t, 100, 100).after(0, 1000, "HINCRBY k f 1; EXPIRE k 6")
+		other := newKey(t, 100, 100).after(2, 55_000, "HSET k f v; EXPIRE k 6")
+		for _, at := range []int64{50_000, 90_000} {
+			if end := version.Merge(k.after(1, at, removal).cell, other.cell).End(); end == version.Forever {
+				t.Errorf("after %q at %d, the key is permanent", removal, at)
 			}
 		}
 	}

@@ -115,7 +115,7 @@ func setBit(tx *command.Tx, c *command.Call) command.Reply {
 	old, _ := tx.Get()
 	v := grown(old, int(c.Amount>>3)+1)
 	setBitAt(v, c.Amount, c.Args[3][0]-'0')
-	tx.ReplaceBitmap(v)
+	tx.ReplaceWithRule(version.BitUnion, v)
 	tx.NoEvent = bytes.Equal(v, old)
 	return command.Int(int64(bitAt(old, c.Amount)))
 }

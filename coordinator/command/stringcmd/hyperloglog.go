@@ -6,6 +6,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/hyperloglog"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 var hyperLogLogCommands = []command.Command{
@@ -82,7 +83,7 @@ func pfAdd(tx *command.Tx, c *command.Call) command.Reply {
 	}
 	if changed {
 		sketch.Outdate()
-		tx.Replace(sketch.Bytes())
+		tx.ReplaceWithRule(version.SketchUnion, sketch.Bytes())
 	}
 	return command.Bool(changed)
 }
@@ -135,7 +136,7 @@ func storeMerged(tx *command.Tx, all []*hyperloglog.Sketch) error {
 	err := all[0].Merge(all[1:]...)
 	if err == nil {
 		all[0].Outdate()
-		tx.Replace(all[0].Bytes())
+		tx.ReplaceWithRule(version.SketchUnion, all[0].Bytes())
 	}
 	return sketchFault(err)
 }
