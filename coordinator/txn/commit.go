@@ -185,5 +185,9 @@ var errLockLost = errors.New("the leader no longer holds the transaction's locks
 // other write is concurrent and may win.
 func (t *twoPhase) restampWrites(ctx context.Context, cells []wire.KeyedCell, shadowed []wire.Shadowed) bool {
 	requests := t.m.quorums.RestampRequests(cells, func(k wire.Key) bool { return t.blind[quorum.KeyIDOf(k)] }, shadowed)
-	return len(requests) == 0 || t.m.runInternal(ctx, requests, forward.Command{Class: command.RMW, InTxn: true}, t.opts.W)
+	w := t.opts.W
+	if t.pops { // the loss of the other site must not cost the job
+		w &^= route.TwoSites
+	}
+	return len(requests) == 0 || t.m.runInternal(ctx, requests, forward.Command{Class: command.RMW, InTxn: true}, w)
 }

@@ -58,6 +58,7 @@ type Batch struct {
 	grows bool     // some command needs more space than it frees
 	// isWrite: some command is a write, even if it changes nothing. A blocking one that finds nothing is not.
 	isWrite bool
+	pops    bool // some command is a pop that waits for a second site
 }
 
 // keyUse is what a call does to its key.
@@ -125,9 +126,9 @@ type twoPhase struct {
 	blind  map[quorum.KeyID]bool // of each key: its first use was a blind write
 
 	// For a second site (second_site.go).
-	isWrite      bool // as in Batch
-	used         []wire.Key
-	dependencies []quorum.Dependency
+	isWrite, pops bool // as in Batch
+	used          []wire.Key
+	dependencies  []quorum.Dependency
 }
 
 // leader is a participant of the transaction: a node that leads some of its slots.
@@ -193,7 +194,7 @@ func (t *twoPhase) Prepare(ctx context.Context, b *Batch) error {
 
 func (t *twoPhase) prepare(ctx context.Context, b *Batch) error {
 	t.received.Store(0)
-	t.grows, t.isWrite = t.grows || b.grows, t.isWrite || b.isWrite
+	t.grows, t.isWrite, t.pops = t.grows || b.grows, t.isWrite || b.isWrite, t.pops || b.pops
 	for _, u := range b.uses {
 		if _, used := t.blind[quorum.KeyIDOf(u.key)]; !used {
 			t.blind[quorum.KeyIDOf(u.key)] = u.blind

@@ -269,7 +269,7 @@ func (t *Txn) execOf(calls []*command.Call) forward.Exec {
 
 // batchOf returns calls in the form in which two-phase commit prepares them.
 func (t *Txn) batchOf(calls []*command.Call) *Batch {
-	b := &Batch{Exec: t.execOf(calls), uses: make([]keyUse, len(calls)), isWrite: t.isWrite}
+	b := &Batch{Exec: t.execOf(calls), uses: make([]keyUse, len(calls)), isWrite: t.isWrite, pops: t.popsInTwoSites(calls)}
 	for i, c := range calls {
 		b.grows = b.grows || c.Grows()
 		b.isWrite = b.isWrite || c.Class != command.Reading && !c.ChecksWatch && !c.Blocks()
