@@ -37,7 +37,7 @@ func startApp(t *testing.T, name string) *app {
 		return conn.Do(ctx, args...).Result()
 	})
 	k := kinds[slices.IndexFunc(kinds, func(k kind) bool { return k.name == name })]
-	a := &app{c, k.create(c, testItems), testItems}
+	a := &app{c, k.create(c, testItems), testItems, 0}
 	if err := load.SendEach(ctx, conn, testItems, a.fill); err != nil {
 		t.Fatal(err)
 	}
