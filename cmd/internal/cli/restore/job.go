@@ -1,6 +1,7 @@
 package restore
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -36,6 +37,7 @@ type job struct {
 	evictions *endpoint.EvictionWatch
 
 	writable      map[int]bool // by database, once the target was asked
+	refusal       error        // why the last of them is not writable
 	namedExisting int
 	encodedUsers  []byte // from the file; nil if it has none
 }
@@ -66,7 +68,7 @@ func run(ctx context.Context, o options, source string, stderr io.Writer) error 
 	}
 	j.report.print(stderr, took, err)
 	if err == nil && !j.report.isComplete() {
-		return cli.ExitCode(1)
+		return cmp.Or[error](j.refusal, cli.ExitCode(1))
 	}
 	return err
 }
@@ -104,6 +106,7 @@ func (j *job) selects(ctx context.Context, db int, key []byte) bool {
 		if err != nil {
 			j.report.readOnlyDatabases = append(j.report.readOnlyDatabases, strconv.Itoa(db))
 			j.meter.Printf("not restored: database %d: %v", db, err)
+			j.refusal = err
 		}
 	}
 	if !writable {
