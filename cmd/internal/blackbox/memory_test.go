@@ -104,25 +104,34 @@ func TestCostlyCommandsAreRefused(t *testing.T) {
 	t.Parallel()
 	const plannedMiB, mostFiles = 64*7/4 + 144, 1000
 	const elements, size = 400, 60_000
+	const members, memberSize = 30, 1000 // for each element
 	s := startCluster(t, 1, "--cache", "64MiB", "--request-memory", "64MiB", "--timeout", "4s").n(1)
+	s.kill()
+	s.env = append(s.env, "GOGC=", "GOMEMLIMIT=") // those of the tests would override the node's own limit
+	s.start()
+	s.waitFor("OK", "SET", "ready", "")
 	for i := range elements {
 		element := fmt.Sprintf("%0*d", size, i)
 		s.do("RPUSH", "list", element)
 		s.do("HSET", "hash", i, element)
-		s.do("ZADD", "zset", i, element)
+		add := []any{"ZADD", "zset"}
+		for j := range members {
+			add = append(add, i, fmt.Sprintf("%0*d", memberSize, i*members+j))
+		}
+		s.do(add...)
 		s.do("XADD", "stream", "*", "f", element)
 	}
 	client := redis.NewClient(&redis.Options{Addr: s.addr(), ReadTimeout: -1})
 	defer client.Close()
 	for _, command := range [][]any{
 		{"DUMP", "list"}, {"LPOP", "list", elements - 1}, {"HSCAN", "hash", 0, "COUNT", elements},
-		{"ZUNION", 2, "zset", "none"}, {"ZPOPMIN", "zset", elements}, {"ZREMRANGEBYSCORE", "zset", 1, "inf"}, {"XREAD", "STREAMS", "stream", 0},
+		{"ZUNION", 2, "zset", "none"}, {"ZPOPMIN", "zset", elements * members}, {"ZREMRANGEBYSCORE", "zset", 1, "inf"}, {"XREAD", "STREAMS", "stream", 0},
 	} {
 		if err := client.Do(t.Context(), command...).Err(); err == nil || !strings.Contains(err.Error(), "--request-memory") {
 			t.Errorf("%v: %v", command, err)
 		}
 	}
-	s.want(int64(elements), "ZCARD", "zset")
+	s.want(int64(elements*members), "ZCARD", "zset")
 	s.want(int64(elements-1), "LPOS", "list", fmt.Sprintf("%0*d", size, elements-1))
 	if all, err := client.LRange(t.Context(), "list", 0, -1).Result(); len(all) != elements {
 		t.Errorf("LRANGE returns %d elements: %v", len(all), err)
