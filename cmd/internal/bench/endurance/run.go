@@ -211,7 +211,7 @@ func (r *run) startNode(ctx context.Context) error {
 	if err := r.Start(len(r.Nodes)); err != nil {
 		return err
 	}
-	return r.await(ctx, func() bool { return system.Owns(ctx, r.Addr(0), len(r.Nodes)+len(r.others)) })
+	return r.await(ctx, func() bool { return system.Owns(ctx, r.Addr(0), len(r.Nodes)) })
 }
 
 func (r *run) decommissionNode(ctx context.Context) error {
@@ -221,7 +221,7 @@ func (r *run) decommissionNode(ctx context.Context) error {
 	if _, err := r.conns[0].send("DCLUSTER", "LEAVE", r.Name(joiner)); err != nil {
 		return err
 	}
-	if err := r.await(ctx, func() bool { return system.Owns(ctx, r.Addr(0), system.Replicas+len(r.others)) }); err != nil {
+	if err := r.await(ctx, func() bool { return system.Owns(ctx, r.Addr(0), system.Replicas) }); err != nil {
 		return errors.Join(err, r.Nodes[joiner:].CheckRunning())
 	}
 	r.Nodes[joiner].Stop()
@@ -231,7 +231,7 @@ func (r *run) decommissionNode(ctx context.Context) error {
 
 // auditKeys checks that the replicas converge, and that the other site then holds what the clients expect.
 func (r *run) auditKeys(ctx context.Context) error {
-	if err := system.WaitFor(ctx, system.StartLimit, func() bool { return system.SettledAt(ctx, r.Addr(0), system.Replicas+len(r.others)) }); err != nil {
+	if err := system.WaitFor(ctx, system.StartLimit, func() bool { return system.SettledAt(ctx, r.Addr(0), system.Replicas) }); err != nil {
 		return fmt.Errorf("waiting for the replicas to agree: %w", err)
 	}
 	for _, a := range r.apps {
