@@ -41,12 +41,10 @@ const (
 // farProbeInterval is enough for the longest round trip between sites.
 const farProbeInterval = time.Second
 
-// probeInterval returns the time in which a member has to answer a probe. Memberlist has only one for all members.
+// probeInterval returns the time in which a member has to answer a probe. Memberlist has only one for all members,
+// and fixes it at the start, when a node cannot know whether a far site will join. A timeout is three round trips or more.
 func (g *Gossip) probeInterval() time.Duration {
-	if g.opts.Site == "" {
-		return probeInterval
-	}
-	return min(max(g.opts.Timeout, probeInterval), farProbeInterval)
+	return min(max(g.opts.Timeout/2, probeInterval), farProbeInterval)
 }
 
 // listen opens the transport and fills in this node's gossip address.
