@@ -34,6 +34,7 @@ debian php-cli has php
 debian php-redis php -r 'new Redis();'
 debian php-predis test -e /usr/share/php/Predis/Autoloader.php
 debian ruby-redis ruby -e 'require "redis"'
+debian ruby-sidekiq has sidekiq
 debian groff-base has groff
 debian systemd has systemd-analyze
 for program in chromium gcc git npm openssl rpm ruby strace zsh; do debian $program has $program; done

@@ -54,6 +54,7 @@ func parseFlags(flags *flag.FlagSet, args []string) (m measurement, o measure.Op
 	seconds := flags.Float64("seconds", 0, "length of one turn (default: the measurement's own)")
 	flags.IntVar(&o.Clients, "clients", defaultClients, "connections of the load")
 	flags.BoolVar(&o.Spread, "spread", false, "a comparison spreads the connections over dynaring's nodes, instead of using one")
+	flags.BoolVar(&o.Unsynced, "unsynced", false, "no system syncs a write before it answers; by default each puts it on two disks")
 	flags.IntVar(&o.Data.Times, "times", defaultData.Times, "with -uncached: the data are so many times the cache")
 	flags.IntVar(&o.Data.ValueSize, "value", defaultData.ValueSize, "with -uncached: the `bytes` of a value")
 	flags.BoolVar(&o.Data.Hashes, "hashes", false, "with -uncached: the values are fields of hashes")

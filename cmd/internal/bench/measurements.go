@@ -44,6 +44,9 @@ var (
 // measurements begin with the default.
 var measurements = []measurement{
 	{"headline", false, pace{7, 300 * time.Millisecond}, compare.Headline, "compare the rates of eight commands with Kvrocks and Redis (the default)"},
+	{"half", false, medium, compare.HalfLoad, "compare p99.9 at half of each system's rate"},
+	{"jobs", true, medium, compare.Jobs, "compare how fast BullMQ and Sidekiq run so many `jobs`"},
+	{"counts", false, short, compare.Counts, "count the syncs, wakeups, allocations and written bytes of a request"},
 	{"reads", false, short, compare.Reads, "compare GET at R = 1"},
 	{"durability", false, short, compare.Durability, "compare the durabilities one and always with interval"},
 	{"latency", false, short, compare.Latency, "compare the latency of a single connection"},
@@ -52,7 +55,7 @@ var measurements = []measurement{
 	{"uncached", true, pace{3, 600 * time.Millisecond}, compare.Uncached, "compare reads, writes and counters with a cache of so many `MiB`, and data that outgrow it"},
 	{"footprint", true, short, compare.Footprint, "compare the memory and the disk space for so many `keys`"},
 	{"scripts", false, short, compare.Scripts, "compare short scripts"},
-	{"others", false, pace{3, 400 * time.Millisecond}, compare.Others, "compare with etcd, a synced Redis, and a single one"},
+	{"others", false, pace{3, 400 * time.Millisecond}, compare.Others, "compare with etcd, and with a single Redis"},
 	{"tls", false, short, compare.TLS, "compare GET and SET over TLS with plain connections"},
 
 	{"collections", false, long, commands.Collections, "measure hashes and sets, and large ones relative to small ones"},

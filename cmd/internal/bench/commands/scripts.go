@@ -168,7 +168,7 @@ func rowOfTimes(name string, took, other time.Duration) []string {
 func bulkOfQueues(ctx context.Context, c *system.Cluster) ([][]string, error) {
 	beside := c.Options
 	beside.Port += system.Ports
-	reference, err := system.Redis("Redis", 1).Start(ctx, beside)
+	reference, err := system.SingleRedis().Start(ctx, beside)
 	if err != nil {
 		return nil, err
 	}

@@ -75,7 +75,7 @@ func TestPopsFindElements(t *testing.T) {
 	l.Close()
 	pop := load.RPop
 	pop.Stock = 3 * pop.Numbers
-	r, err := comparison{systems: []system.Spec{system.Redis("Redis", 1)}, loads: load.Both(pop)}.
+	r, err := comparison{systems: []system.Spec{system.SingleRedis()}, loads: load.Both(pop)}.
 		measure(t.Context(), measure.Options{Rounds: 3, Turn: time.Minute, Clients: 7, Port: port, Dir: t.TempDir()})
 	if err != nil {
 		t.Fatal(err)

@@ -19,24 +19,51 @@ func dynaring(o measure.Options, variant string, args ...string) []system.Spec {
 	return specs
 }
 
-// usualSystems returns Kvrocks, to which ratios refer, dynaring, and Redis.
+// usualSystems returns dynaring and its peers. Ratios refer to the first: Redis, or without syncs Kvrocks,
+// as Redis then has no data on disk.
 func usualSystems(o measure.Options) []system.Spec {
-	return append(withKvrocks(o), system.RedisWait())
+	if o.Unsynced {
+		return append(withKvrocks(o), system.ReplicatedRedis())
+	}
+	return append(withRedis(o), system.Kvrocks())
 }
 
 func withKvrocks(o measure.Options) []system.Spec {
 	return append([]system.Spec{system.Kvrocks()}, dynaring(o, "")...)
 }
 
+func withRedis(o measure.Options) []system.Spec {
+	return append([]system.Spec{system.ReplicatedRedis()}, dynaring(o, "")...)
+}
+
+// withClusterClients adds cluster clients of dynaring to the usual systems. Those of a peer would send
+// everything to its one master, as plain clients do.
+func withClusterClients(o measure.Options) []system.Spec {
+	return append(usualSystems(o), dynaring(o, "")[0].WithClusterClients())
+}
+
 // Headline compares the rates of the common commands.
 func Headline(ctx context.Context, o measure.Options) error {
-	return comparison{systems: usualSystems(o), loads: load.Both(load.Common...), figures: []figure{rate, cpu}}.print(ctx, o)
+	return comparison{systems: withClusterClients(o), loads: load.Both(load.Common...), figures: []figure{rate, cpu}}.print(ctx, o)
+}
+
+// HalfLoad compares the slowest replies while each system serves half the rate that it can.
+func HalfLoad(ctx context.Context, o measure.Options) error {
+	return comparison{systems: withClusterClients(o), loads: basicLoads, halfLoad: true, figures: []figure{p999, p50, rate}}.print(ctx, o)
+}
+
+// Counts shows what a write costs dynaring, in figures that vary less than its rate.
+func Counts(ctx context.Context, o measure.Options) error {
+	return comparison{
+		systems: dynaring(o, ""), loads: load.Both(load.Common...), counts: true,
+		figures: []figure{rate, cpu, syncs, wakeups, allocations, written},
+	}.print(ctx, o)
 }
 
 // Reads compares GET at R = 1 with GET at R = 2, and with the other systems.
 func Reads(ctx context.Context, o measure.Options) error {
 	return comparison{
-		systems: slices.Concat(withKvrocks(o), dynaring(o, ", R = 1", "--r", "1"), []system.Spec{system.RedisWait()}),
+		systems: slices.Concat(withKvrocks(o), dynaring(o, ", R = 1", "--r", "1"), []system.Spec{system.ReplicatedRedis()}),
 		loads:   load.Both(load.Get),
 		figures: []figure{rate, cpu},
 	}.print(ctx, o)
@@ -51,8 +78,8 @@ func Durability(ctx context.Context, o measure.Options) error {
 	return c.print(ctx, o)
 }
 
-// basicLoads are a blind write, a read, and a read-modify-write, one at a time.
-var basicLoads = []load.Load{load.Set.Singly(), load.Get.Singly(), load.Incr.Singly()}
+// basicLoads are a blind write, a read, and two read-modify-writes, one at a time.
+var basicLoads = []load.Load{load.Set.Singly(), load.Get.Singly(), load.Incr.Singly(), load.HSet.Singly()}
 
 // Latency compares how long a single connection waits for each reply.
 func Latency(ctx context.Context, o measure.Options) error {
@@ -87,15 +114,11 @@ func Scripts(ctx context.Context, o measure.Options) error {
 	return comparison{systems: usualSystems(o), loads: load.Both(oneKey, twoKeys), figures: []figure{rate, cpu}}.print(ctx, o)
 }
 
-// Others compares dynaring with Redis as it is also run, and with etcd.
+// Others compares dynaring with a Redis that promises nothing, and with etcd.
 func Others(ctx context.Context, o measure.Options) error {
 	o.Spread = true // as etcd's clients are
 	return comparison{
-		systems: slices.Concat([]system.Spec{system.RedisWait()}, dynaring(o, ""), []system.Spec{
-			system.Redis("Redis, WAIT 1, synced", system.Replicas, "--appendonly", "yes", "--appendfsync", "always"),
-			system.Redis("Redis, one server", 1),
-			system.Etcd(),
-		}),
+		systems: append(dynaring(o, ""), system.SingleRedis(), system.Etcd()),
 		loads:   load.Both(load.Set, load.Get, load.Incr),
 		figures: []figure{rate, cpu, p99},
 	}.print(ctx, o)

@@ -25,6 +25,7 @@ type sample struct {
 	servers time.Duration // processor time of the system, with what it did after the turn
 	others  time.Duration // processor time of the other systems during the turn
 	io      process.IO    // of the system, with what it did after the turn
+	counts  system.Counts // likewise
 }
 
 // figure is a number that is read from each sample.
@@ -35,15 +36,18 @@ type figure struct {
 }
 
 var (
-	rate     = figure{"Requests per second", 0, func(s sample) float64 { return s.Rate(s.load) }}
-	cpu      = perRequest("Processor time of all nodes for a request, in µs", func(s sample) float64 { return s.servers.Seconds() * 1e6 })
-	read     = perRequest("Read from files and sockets by all nodes for a request, in KB", func(s sample) float64 { return float64(s.io.Read) / 1e3 })
-	diskRead = perRequest("Read from the disk by all nodes for a request, in KB", func(s sample) float64 { return float64(s.io.DiskRead) / 1e3 })
-	written  = perRequest("Written to files by all nodes for a request, in KB", func(s sample) float64 { return float64(s.io.Written) / 1e3 })
-	p50      = latency("Median latency", 0.5, 3)
-	p99      = latency("p99", 0.99, 2)
-	p999     = latency("p99.9", 0.999, 1)
-	longest  = latency("Longest latency", 1, 1)
+	rate        = figure{"Requests per second", 0, func(s sample) float64 { return s.Rate(s.load) }}
+	cpu         = perRequest("Processor time of all nodes for a request, in µs", func(s sample) float64 { return s.servers.Seconds() * 1e6 })
+	read        = perRequest("Read from files and sockets by all nodes for a request, in KB", func(s sample) float64 { return float64(s.io.Read) / 1e3 })
+	diskRead    = perRequest("Read from the disk by all nodes for a request, in KB", func(s sample) float64 { return float64(s.io.DiskRead) / 1e3 })
+	written     = perRequest("Written to files by all nodes for a request, in KB", func(s sample) float64 { return float64(s.io.Written) / 1e3 })
+	syncs       = perRequest("Syncs of all nodes' logs for 1,000 requests", func(s sample) float64 { return s.counts.Syncs * 1e3 })
+	wakeups     = perRequest("Wakeups of all nodes' threads for 1,000 requests", func(s sample) float64 { return s.counts.Wakeups * 1e3 })
+	allocations = perRequest("Allocations of all nodes for a request", func(s sample) float64 { return s.counts.Allocations })
+	p50         = latency("Median latency", 0.5, 3)
+	p99         = latency("p99", 0.99, 2)
+	p999        = latency("p99.9", 0.999, 1)
+	longest     = latency("Longest latency", 1, 1)
 )
 
 // perRequest is a turn's total, divided by the requests that succeeded.
@@ -99,7 +103,7 @@ type results struct {
 	memory  []string // of each system in the end
 }
 
-func (r *results) print(w io.Writer, o measure.Options, figures []figure) {
+func (r *results) printTables(w io.Writer, o measure.Options, figures []figure) {
 	header := []string{""}
 	for _, s := range r.systems {
 		header = append(header, s.Name)
@@ -113,6 +117,11 @@ func (r *results) print(w io.Writer, o measure.Options, figures []figure) {
 		measure.WriteTable(w, table, o.Markdown)
 		fmt.Fprintln(w)
 	}
+}
+
+// print writes the tables, and how they were measured.
+func (r *results) print(w io.Writer, o measure.Options, figures []figure) {
+	r.printTables(w, o, figures)
 	target := "one node"
 	if o.Spread {
 		target = "all nodes that take writes"

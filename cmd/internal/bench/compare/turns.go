@@ -28,17 +28,19 @@ const (
 
 // comparison is a set of loads that each of some systems gets.
 type comparison struct {
-	systems []system.Spec
-	loads   []load.Load
-	freeze  bool     // each load runs a second time, while a node that has no clients is frozen
-	disk    bool     // the tables are kept out of the page cache during turns
-	figures []figure // a table for each
+	systems  []system.Spec
+	loads    []load.Load
+	freeze   bool     // each load runs a second time, while a node that has no clients is frozen
+	disk     bool     // the tables are kept out of the page cache during turns
+	halfLoad bool     // each system gets half the rate that it has reached in a first round
+	counts   bool     // the nodes' metrics are read around each turn
+	figures  []figure // a table for each
 }
 
 // trial is what happens in a turn. It is a row of the tables.
 type trial struct {
 	load.Load
-	frozen, disk bool
+	frozen, disk, halfLoad, counts bool
 }
 
 func (t trial) String() string {
@@ -104,7 +106,7 @@ func (c comparison) selectTrials(names []string) (trials []trial, err error) {
 		if len(names) > 0 && !slices.Contains(names, l.String()) {
 			continue
 		}
-		trials = append(trials, trial{Load: l, disk: c.disk})
+		trials = append(trials, trial{Load: l, disk: c.disk, halfLoad: c.halfLoad, counts: c.counts})
 		if c.freeze {
 			trials = append(trials, trial{Load: l, frozen: true})
 		}
@@ -126,7 +128,7 @@ func startSystems(ctx context.Context, o measure.Options, specs []system.Spec) (
 		}
 		s, err := spec.Start(ctx, o)
 		if errors.Is(err, system.ErrMissing) {
-			fmt.Fprintf(os.Stderr, "%s is left out: %v; put it in PATH, or run `make -k deps peers` (Kvrocks needs micromamba)\n", spec.Name, err)
+			fmt.Fprintf(os.Stderr, "%s is left out: %v; put it in PATH, or run `make -k deps peers` (Kvrocks and a recent Redis need micromamba)\n", spec.Name, err)
 			continue
 		}
 		if err != nil {
@@ -176,23 +178,27 @@ func rest(ctx context.Context, s *system.System, period time.Duration) {
 }
 
 // takeRounds gives each system a turn in each round. Another system begins each round.
-// A mix has a first round that does not count, in which the caches take in its hot keys.
+// A mix has a first round that does not count, in which the caches take in its hot keys. At half load
+// that round finds the full rates.
 func takeRounds(ctx context.Context, o measure.Options, systems []*system.System, t trial) (row, error) {
 	r := row{name: t.String(), samples: make([][]sample, len(systems))}
-	warmUp := 0
-	if t.Mix {
+	warmUp, rates := 0, make([]float64, len(systems))
+	if t.Mix || t.halfLoad {
 		warmUp = 1
 	}
 	for round := range warmUp + o.Rounds {
 		for turn := range systems {
 			i := (round + turn) % len(systems)
 			others := nodesOf(slices.Concat(systems[:i], systems[i+1:]))
+			t.Rate = rates[i]
 			sample, err := takeTurn(ctx, systems[i], others, t, o.Turn)
 			if err != nil {
 				return r, fmt.Errorf("%s, %v: %w", systems[i].Name, t, err)
 			}
 			if round >= warmUp {
 				r.samples[i] = append(r.samples[i], sample)
+			} else if t.halfLoad {
+				rates[i] = rate.of(sample) / 2
 			}
 		}
 	}
@@ -208,6 +214,10 @@ func takeTurn(ctx context.Context, s *system.System, others process.Group, t tri
 	case t.disk:
 		release = s.KeepTablesOnDisk()
 	}
+	var before system.Counts
+	if t.counts {
+		before = s.Counts(ctx)
+	}
 	io, own, foreign := s.Nodes.IO(), s.Nodes.CPUTime(), others.CPUTime()
 	result, err := s.Measure(ctx, t.Load, length)
 	foreign = others.CPUTime() - foreign
@@ -222,6 +232,9 @@ func takeTurn(ctx context.Context, s *system.System, others process.Group, t tri
 	}
 	rest(ctx, s, restAfterTurn)
 	taken := sample{load: t.Load, Result: result, servers: s.Nodes.CPUTime() - own, others: foreign, io: s.Nodes.IO().Since(io)}
+	if t.counts {
+		taken.counts = s.Counts(ctx).Since(before)
+	}
 	if t.Stock > 0 {
 		err = s.Write(ctx, *t.Filler, result.Sent(t.Load))
 		rest(ctx, s, restAfterTurn)

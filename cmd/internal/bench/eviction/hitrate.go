@@ -47,7 +47,7 @@ func compareHitRates(ctx context.Context, o measure.Options, policy string) ([]s
 		return nil, err
 	}
 	o.Port += system.Ports
-	single, err := system.Redis("Redis", 1).Start(ctx, o)
+	single, err := system.SingleRedis().Start(ctx, o)
 	if err != nil {
 		return nil, err
 	}

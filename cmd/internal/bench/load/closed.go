@@ -1,13 +1,12 @@
 package load
 
 import (
-	"bufio"
 	"cmp"
 	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
-	"io"
+	"math/rand/v2"
 	"net"
 	"os"
 	"slices"
@@ -44,7 +43,8 @@ func (r Result) Rate(l Load) float64 { return float64(r.Sent(l)-r.Failed) / r.To
 type Servers struct {
 	Addrs   []string
 	Clients int
-	Wait    bool        // WAIT for a replica after each pipeline of writes
+	Wait    string      // the command that waits for replicas, after each pipeline of writes
+	Cluster bool        // each client connects to all addresses, and sends a command to the master of its slot
 	TLS     *tls.Config // nil: the ports are plain
 }
 
@@ -107,7 +107,15 @@ func (s Servers) run(ctx context.Context, l Load, k keys, length time.Duration) 
 	if err := s.loadScript(ctx, l.Script); err != nil {
 		return Result{}, err
 	}
-	conns := make([]net.Conn, s.Clients)
+	masters, err := s.findMasters(ctx)
+	if err != nil {
+		return Result{}, err
+	}
+	perClient := 1
+	if s.Cluster {
+		perClient = len(s.Addrs)
+	}
+	conns := make([]connection, s.Clients*perClient)
 	for i := range conns {
 		conn, err := s.dial(ctx, s.Addrs[i%len(s.Addrs)])
 		if err != nil {
@@ -116,18 +124,18 @@ func (s Servers) run(ctx context.Context, l Load, k keys, length time.Duration) 
 		defer conn.Close()
 		defer context.AfterFunc(ctx, func() { conn.Close() })()
 		conn.SetDeadline(time.Now().Add(length + runLimit))
-		conns[i] = conn
+		conns[i] = newConnection(conn)
 	}
-	each := make([]Result, len(conns))
+	each := make([]Result, s.Clients)
 	began, before := time.Now(), process.CPUTime(os.Getpid())
 	var clients errgroup.Group
-	for i, conn := range conns {
+	for i := range each {
 		clients.Go(func() (err error) {
-			each[i], err = sendPipelines(conn, newPipelines(l, s.Wait), k, began.Add(length))
+			each[i], err = s.sendPipelines(router{conns[i*perClient:][:perClient], masters}, l, k, began.Add(length))
 			return err
 		})
 	}
-	err := clients.Wait()
+	err = clients.Wait()
 	sum := Result{Took: time.Since(began), Used: process.CPUTime(os.Getpid()) - before}
 	for _, r := range each {
 		sum.Times = append(sum.Times, r.Times...)
@@ -154,28 +162,30 @@ func (s Servers) loadScript(ctx context.Context, source string) error {
 }
 
 // sendPipelines sends pipelines in a closed loop: each one when the previous one is answered.
-func sendPipelines(conn io.ReadWriter, pipelines []pipeline, k keys, end time.Time) (a Result, err error) {
-	r := bufio.NewReaderSize(conn, 16<<10)
-	for time.Now().Before(end) && k.more() {
+//
+// At a given rate, pipelines are due at random times, as in a Poisson process. One that a slow reply has
+// held up counts its latency from when it was due, or a stall would show in only one sample (coordinated omission).
+func (s Servers) sendPipelines(to router, l Load, k keys, end time.Time) (a Result, err error) {
+	pipelines, due := newPipelines(l, s.Wait), time.Now()
+	for err == nil && time.Now().Before(end) && k.more() {
 		p := pipelines[len(a.Times)%len(pipelines)]
 		p.choose(k.next)
 		began := time.Now()
-		if _, err := conn.Write(p.bytes); err != nil {
-			return a, err
+		if l.Rate > 0 {
+			due = due.Add(time.Duration(rand.ExpFloat64() * float64(s.Clients*l.Pipeline) / l.Rate * float64(time.Second)))
+			began = sleepUntil(due)
 		}
-		for range p.replies {
-			err := readReply(r)
-			if err == nil {
-				continue
-			}
-			var refused refusal
-			if !errors.As(err, &refused) {
-				return a, err
-			}
-			a.Failed++
-			a.Error = string(refused)
-		}
+		err = to.exchange(p, &a)
 		a.Times = append(a.Times, time.Since(began))
 	}
-	return a, nil
+	return a, err
+}
+
+// sleepUntil returns due if that has passed, and otherwise the time of waking: a late timer is not the server's fault.
+func sleepUntil(due time.Time) time.Time {
+	if left := time.Until(due); left > 0 {
+		time.Sleep(left)
+		return time.Now()
+	}
+	return due
 }

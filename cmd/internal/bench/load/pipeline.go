@@ -18,11 +18,14 @@ type pipeline struct {
 	valueSize int
 	digits    int // of each key
 	hashes    int // as in Request
-	replies   int
+	commands  []command
 }
 
+// command locates a command, and its first argument, in the bytes of a pipeline.
+type command struct{ from, key, keyEnd, to int }
+
 // newPipelines returns the pipelines of a load, which a client sends one after the other.
-func newPipelines(l Load, wait bool) (all []pipeline) {
+func newPipelines(l Load, wait string) (all []pipeline) {
 	if !l.Mix {
 		return []pipeline{newPipeline(l, wait)}
 	}
@@ -38,13 +41,16 @@ func newPipelines(l Load, wait bool) (all []pipeline) {
 	return all
 }
 
-func newPipeline(l Load, wait bool) (p pipeline) {
+func newPipeline(l Load, wait string) (p pipeline) {
 	p.valueSize, p.digits, p.hashes = l.ValueSize, max(KeyDigits, len(strconv.Itoa(l.Numbers-1))), l.Hashes
-	commands := strings.Split(l.Words, " ; ")
-	for i := range l.Pipeline * len(commands) {
-		words := strings.Fields(commands[i%len(commands)])
+	commands := slices.Repeat(strings.Split(l.Words, " ; "), l.Pipeline)
+	if wait != "" && !l.ReadOnly {
+		commands = append(commands, wait)
+	}
+	for _, text := range commands {
+		words, at := strings.Fields(text), command{from: len(p.bytes)}
 		p.bytes = fmt.Appendf(p.bytes, "*%d\r\n", len(words))
-		for _, word := range words {
+		for i, word := range words {
 			if word == "@" {
 				p.bytes = fmt.Appendf(p.bytes, "$%d\r\n", l.ValueSize)
 				p.values = append(p.values, len(p.bytes))
@@ -59,13 +65,13 @@ func newPipeline(l Load, wait bool) (p pipeline) {
 			if numbered {
 				p.keys = append(p.keys, len(p.bytes)+len(before))
 			}
+			if i == 1 {
+				at.key, at.keyEnd = len(p.bytes), len(p.bytes)+len(word)
+			}
 			p.bytes = append(append(p.bytes, word...), "\r\n"...)
 		}
-	}
-	p.replies = l.Pipeline * len(commands)
-	if wait && !l.ReadOnly {
-		p.bytes = append(p.bytes, "*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n"...)
-		p.replies++
+		at.to = len(p.bytes)
+		p.commands = append(p.commands, at)
 	}
 	return p
 }

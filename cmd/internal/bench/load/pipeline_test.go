@@ -11,15 +11,15 @@ func TestPipelineIsWhatServersRead(t *testing.T) {
 	t.Parallel()
 	next := 41
 	count := func() int { next++; return next }
-	p := newPipeline(Load{Incr, 2}, true)
+	p := newPipeline(Load{Request: Incr, Pipeline: 2}, "WAIT 1 0")
 	p.choose(count)
 	want := "*2\r\n$4\r\nINCR\r\n$12\r\ncount:000042\r\n*2\r\n$4\r\nINCR\r\n$12\r\ncount:000043\r\n" +
 		"*3\r\n$4\r\nWAIT\r\n$1\r\n1\r\n$1\r\n0\r\n"
-	if string(p.bytes) != want || p.replies != 3 {
-		t.Errorf("%q, %d replies", p.bytes, p.replies)
+	if string(p.bytes) != want || len(p.commands) != 3 {
+		t.Errorf("%q, %d replies", p.bytes, len(p.commands))
 	}
 
-	p = newPipeline(Set.Singly(), false)
+	p = newPipeline(Set.Singly(), "")
 	for range 2 { // the second one is written over the first
 		p.choose(count)
 	}
@@ -28,7 +28,7 @@ func TestPipelineIsWhatServersRead(t *testing.T) {
 		t.Errorf("%q", s)
 	}
 
-	if p := newPipeline(Get.Singly(), true); p.replies != 1 {
+	if p := newPipeline(Get.Singly(), "WAIT 1 0"); len(p.commands) != 1 {
 		t.Errorf("a read waits for replicas: %q", p.bytes)
 	}
 }
@@ -37,7 +37,7 @@ func TestPipelineIsWhatServersRead(t *testing.T) {
 func TestEveryRequestCanBeSent(t *testing.T) {
 	t.Parallel()
 	for _, r := range Common {
-		newPipeline(r.Pipelined(), false).choose(func() int { return 1 })
+		newPipeline(r.Pipelined(), "").choose(func() int { return 1 })
 	}
 }
 
@@ -68,7 +68,7 @@ func TestKeysOfLargeDataSets(t *testing.T) {
 		"GET $13 value:9999999":                 {get, get.Numbers - 1},
 		"HGET $11 hash:000007 $12 field:000098": {hget, 987},
 	} {
-		p := newPipeline(c.Singly(), false)
+		p := newPipeline(c.Singly(), "")
 		p.choose(func() int { return c.number })
 		if got := strings.Join(strings.Fields(string(p.bytes))[2:], " "); got != want {
 			t.Errorf("%q, not %q", got, want)
@@ -80,9 +80,9 @@ func TestMixHasNineReadsToOneWrite(t *testing.T) {
 	t.Parallel()
 	for _, l := range Both(NewMix(Get)) {
 		var sent string
-		for _, p := range newPipelines(l, false) {
-			if sent += string(p.bytes); p.replies != l.Pipeline {
-				t.Errorf("%v: %d replies", l, p.replies)
+		for _, p := range newPipelines(l, "") {
+			if sent += string(p.bytes); len(p.commands) != l.Pipeline {
+				t.Errorf("%v: %d replies", l, len(p.commands))
 			}
 		}
 		if gets, sets := strings.Count(sent, "GET"), strings.Count(sent, "$100\r\n"); gets != 9*l.Pipeline || sets != l.Pipeline {

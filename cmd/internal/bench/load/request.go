@@ -123,20 +123,21 @@ func (r Request) Fill() (filler Request, times int) {
 // Load is what the clients of a closed loop send.
 type Load struct {
 	Request
-	Pipeline int // requests that a client sends together
+	Pipeline int     // requests that a client sends together
+	Rate     float64 // requests a second of all clients; 0: as many as are answered
 }
 
 // Singly returns the load of one request at a time.
-func (r Request) Singly() Load { return Load{r, 1} }
+func (r Request) Singly() Load { return Load{Request: r, Pipeline: 1} }
 
 // Pipelined returns the load of Depth requests at a time.
-func (r Request) Pipelined() Load { return Load{r, Depth} }
+func (r Request) Pipelined() Load { return Load{Request: r, Pipeline: Depth} }
 
 // Both returns the loads of the requests, first singly and then pipelined.
 func Both(requests ...Request) (loads []Load) {
 	for _, pipeline := range []int{1, Depth} {
 		for _, r := range requests {
-			loads = append(loads, Load{r, pipeline})
+			loads = append(loads, Load{Request: r, Pipeline: pipeline})
 		}
 	}
 	return loads

@@ -18,6 +18,7 @@ type Options struct {
 	Turn     time.Duration // how long one system gets one load in a round
 	Clients  int           // connections
 	Spread   bool          // a comparison connects to all of dynaring's nodes, not to one
+	Unsynced bool          // no system syncs a write before it answers
 	Size     int           // keys, elements or MiB, as the measurement's flag says
 	Only     string        // a part of the name of what is to be measured
 	Loads    []string      // of a comparison, as SET or GET/16; none: all

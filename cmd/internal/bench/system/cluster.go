@@ -32,8 +32,7 @@ const (
 	cacheSize = "1GiB"
 )
 
-// Cluster is a set of dynaring's nodes that are started and stopped individually. Its durability
-// is interval, unless Args say otherwise.
+// Cluster is a set of dynaring's nodes that are started and stopped individually.
 type Cluster struct {
 	measure.Options
 	Args  []string // extra flags for every node
@@ -60,6 +59,15 @@ func Dynaring(name, binary string, config *tls.Config, args ...string) Spec {
 		err := c.startNodes(Replicas)
 		s.Nodes, s.HTTPAddrs, s.Loader, s.ready = c.Nodes, c.HTTPAddrs(), servers, c.founded
 		s.Version = "dynaring " + versionOf(binary, "version")
+		return err
+	}}
+}
+
+// WithClusterClients returns dynaring with clients that send each command to the leader of its slot.
+func (spec Spec) WithClusterClients() Spec {
+	return Spec{spec.Name + ", cluster clients", func(s *System, o measure.Options) error {
+		err := spec.launch(s, o)
+		s.Loader = load.Servers{Addrs: (&Cluster{Options: o}).addrsAt(clusterPort), Clients: o.Clients, Cluster: true}
 		return err
 	}}
 }
@@ -110,10 +118,12 @@ func (c *Cluster) ClusterClient(int) redis.UniversalClient {
 // Start starts a node, which joins the others if it is new.
 func (c *Cluster) Start(i int) error {
 	args := []string{
-		"serve", "--name", c.Name(i), "--data-dir", c.Data(i),
-		"--durability", "interval", "--cache", cacheSize,
+		"serve", "--name", c.Name(i), "--data-dir", c.Data(i), "--cache", cacheSize,
 		"--addr", c.Addr(i), "--gossip-addr", c.Addr(i + gossipPort), "--peer-addr", c.Addr(i + peerPort),
 		"--cluster-addr", c.Addr(i + clusterPort), "--http-addr", c.Addr(i + httpPort),
+	}
+	if c.Unsynced {
+		args = append(args, "--durability", "interval")
 	}
 	if c.Site != "" {
 		args = append(args, "--site", c.Site)

@@ -3,7 +3,6 @@ package system
 import (
 	"context"
 	"fmt"
-	"net/http"
 	"time"
 
 	"github.com/google/pprof/profile"
@@ -26,18 +25,9 @@ func Profile(ctx context.Context, httpAddrs []string, length time.Duration, duri
 }
 
 func fetchProfile(ctx context.Context, addr string, length time.Duration) (*profile.Profile, error) {
-	url := fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%.0f", addr, length.Seconds())
-	request, err := http.NewRequestWithContext(ctx, http.MethodGet, url, nil)
+	data, err := fetch(ctx, fmt.Sprintf("http://%s/debug/pprof/profile?seconds=%.0f", addr, length.Seconds()))
 	if err != nil {
 		return nil, err
 	}
-	reply, err := http.DefaultClient.Do(request)
-	if err != nil {
-		return nil, err
-	}
-	defer reply.Body.Close()
-	if reply.StatusCode != http.StatusOK {
-		return nil, fmt.Errorf("%s: %s", url, reply.Status)
-	}
-	return profile.Parse(reply.Body)
+	return profile.ParseData(data)
 }

@@ -2,6 +2,8 @@ package system
 
 import (
 	"context"
+	"fmt"
+	"regexp"
 	"slices"
 	"strconv"
 	"strings"
@@ -11,13 +13,18 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
 )
 
-// Kvrocks is a master with two replicas, for which writes do not wait.
+// Kvrocks is a master with two replicas. Writes wait until the master and one replica have synced them, or
+// with Options.Unsynced for neither. A sync blocks its worker, so it takes many workers to share one.
 func Kvrocks(args ...string) Spec {
 	return Spec{"Kvrocks", func(s *System, o measure.Options) error {
-		master := localAddr(o.Port)
-		s.Loader = load.Servers{Addrs: []string{master}, Clients: o.Clients}
-		s.ready = func(ctx context.Context) bool { return kvrocksCaughtUp(ctx, master) }
-		return s.launchMaster(o, "kvrocks", Replicas, append([]string{"--log-dir", "stdout"}, args...))
+		master := load.Servers{Addrs: []string{s.Addr()}, Clients: o.Clients}
+		args := append([]string{"--log-dir", "stdout"}, args...)
+		if !o.Unsynced {
+			master.Wait = "WAIT 1 1000" // without a timeout, the last WAIT of a turn sometimes never returns
+			args = append(args, "--workers", "16", "--rocksdb.write_options.sync", "yes", "--replication-group-sync", "yes")
+		}
+		s.Loader, s.ready = master, func(ctx context.Context) bool { return kvrocksCaughtUp(ctx, s.Addr()) }
+		return s.launchMaster(o, "kvrocks", Replicas, args)
 	}}
 }
 
@@ -28,14 +35,31 @@ func kvrocksCaughtUp(ctx context.Context, master string) bool {
 	return strings.Count(c.Info(ctx, "replication").Val(), ",lag=0") == Replicas-1
 }
 
-// RedisWait is a master with two replicas. Writes wait for one of them, as they do at W = 2.
-func RedisWait() Spec { return Redis("Redis, WAIT 1", Replicas) }
+// withoutWaitAOF matches the versions of Redis before 7.2.
+var withoutWaitAOF = regexp.MustCompile(`^([0-6]|7\.0)\.`)
 
-// Redis is a master and nodes-1 replicas. With replicas, writes wait for one of them.
-func Redis(name string, nodes int, args ...string) Spec {
-	return Spec{name, func(s *System, o measure.Options) error {
-		master := localAddr(o.Port)
-		s.Loader = load.Servers{Addrs: []string{master}, Clients: o.Clients, Wait: nodes > 1}
+// ReplicatedRedis is a master with two replicas. Writes wait until the master and one replica have synced
+// them, or with Options.Unsynced until one replica has them in memory.
+func ReplicatedRedis() Spec {
+	return Spec{"Redis", func(s *System, o measure.Options) error {
+		if o.Unsynced {
+			return newRedis(Replicas, "WAIT 1 0").launch(s, o)
+		}
+		if program, err := findProgram(o, "redis-server"); err == nil && withoutWaitAOF.MatchString(versionOf(program, "--version")) {
+			return fmt.Errorf("%s has no WAITAOF, and Redis 7.2 or later is %w", program, ErrMissing)
+		}
+		return newRedis(Replicas, "WAITAOF 1 1 0", "--appendonly", "yes", "--appendfsync", "always").launch(s, o)
+	}}
+}
+
+// SingleRedis is one server that keeps its data in memory alone.
+func SingleRedis() Spec { return Spec{"Redis, one server", newRedis(1, "").launch} }
+
+// newRedis is a master and nodes-1 replicas. wait is as in [load.Servers].
+func newRedis(nodes int, wait string, args ...string) Spec {
+	return Spec{"Redis", func(s *System, o measure.Options) error {
+		master := s.Addr()
+		s.Loader = load.Servers{Addrs: []string{master}, Clients: o.Clients, Wait: wait}
 		s.ready = func(ctx context.Context) bool { return redisCaughtUp(ctx, master, nodes-1) }
 		s.save = func(ctx context.Context) error {
 			c := load.PatientClient(master)

@@ -68,6 +68,9 @@ func (spec Spec) Start(ctx context.Context, o measure.Options) (*System, error) 
 	return s, nil
 }
 
+// Addr returns the address of the node that plain clients use.
+func (s *System) Addr() string { return localAddr(s.options.Port) }
+
 // WaitUntilReady returns when all nodes are connected and have the same data.
 func (s *System) WaitUntilReady(ctx context.Context) error {
 	return waitForNodes(ctx, s.Nodes, s.ready)

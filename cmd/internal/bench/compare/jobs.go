@@ -1,0 +1,76 @@
+package compare
+
+import (
+	"context"
+	"fmt"
+	"os"
+	"os/exec"
+	"strconv"
+	"time"
+
+	"github.com/dynaring/dynaring/cmd/internal/bench/load"
+	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
+	"github.com/dynaring/dynaring/cmd/internal/bench/process"
+	"github.com/dynaring/dynaring/cmd/internal/bench/system"
+)
+
+// application is a program that adds jobs to a queue while it works them off. It takes an address and the
+// number of jobs, checks that each job has run, and prints how many seconds that took.
+type application struct{ name, library, interpreter, program string }
+
+var applications = []application{
+	{"BullMQ", "require.resolve('./testdata/clients/js/node_modules/bullmq')", "node", "testdata/clients/js/throughput.mjs"},
+	{"Sidekiq", "require 'sidekiq'", "ruby", "testdata/clients/ruby/throughput.rb"},
+}
+
+// Jobs compares how fast job queues run o.Size jobs. Their libraries never wait for a replica, so Redis
+// answers them when a write is on one disk.
+func Jobs(ctx context.Context, o measure.Options) error {
+	systems, err := startSystems(ctx, o, withRedis(o))
+	defer func() { nodesOf(systems).Stop() }()
+	if err != nil {
+		return err
+	}
+	r := results{systems: systems}
+	for _, a := range applications {
+		if exec.CommandContext(ctx, a.interpreter, "-e", a.library).Run() != nil {
+			fmt.Fprintf(os.Stderr, "%s is left out: `make deps` installs it\n", a.name)
+			continue
+		}
+		for _, s := range systems {
+			s.Loader = jobLoader{s.Loader, a, s.Addr(), o.Size}
+		}
+		t := trial{Load: load.Request{Name: a.name}.Singly()}
+		row, err := takeRounds(ctx, o, systems, t)
+		if err == nil {
+			err = writeProfiles(ctx, o, systems, t)
+		}
+		if err != nil {
+			return err
+		}
+		r.rows = append(r.rows, row)
+	}
+	r.printTables(os.Stdout, o, []figure{{"Jobs per second", 0, rate.of}, {"Processor time of all nodes for a job, in µs", 0, cpu.of}})
+	fmt.Println(describeRun(systems))
+	return nil
+}
+
+// jobLoader makes a turn one run of an application, and each job a request.
+type jobLoader struct {
+	system.Loader
+	application
+	addr string
+	jobs int
+}
+
+func (l jobLoader) Measure(ctx context.Context, _ load.Load, _ time.Duration) (load.Result, error) {
+	program := exec.CommandContext(ctx, l.interpreter, l.program, l.addr, strconv.Itoa(l.jobs))
+	program.Stderr = os.Stderr
+	process.DieWithParent(program)
+	out, err := program.Output()
+	var seconds float64
+	if err == nil {
+		_, err = fmt.Sscan(string(out), &seconds)
+	}
+	return load.Result{Times: make(load.Times, l.jobs), Took: time.Duration(seconds * float64(time.Second))}, err
+}

@@ -1,0 +1,94 @@
+package load
+
+import (
+	"bufio"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+)
+
+const slots = 16384
+
+// router is the connections of one client.
+type router struct {
+	conns   []connection
+	masters []int // the connection of each slot; nil: there is only one
+}
+
+// connection has one server's share of a pipeline.
+type connection struct {
+	w       io.Writer
+	r       *bufio.Reader
+	out     []byte
+	replies int
+}
+
+func newConnection(c io.ReadWriter) connection {
+	return connection{w: c, r: bufio.NewReaderSize(c, 16<<10)}
+}
+
+// exchange sends a pipeline to all its servers at once, reads their replies, and counts the refusals.
+func (r router) exchange(p pipeline, counts *Result) error {
+	for _, at := range p.commands {
+		c := &r.conns[0]
+		if r.masters != nil {
+			c = &r.conns[r.masters[slotOf(p.bytes[at.key:at.keyEnd])]]
+		}
+		c.out, c.replies = append(c.out, p.bytes[at.from:at.to]...), c.replies+1
+	}
+	for _, c := range r.conns {
+		if c.replies == 0 {
+			continue
+		}
+		if _, err := c.w.Write(c.out); err != nil {
+			return err
+		}
+	}
+	for i := range r.conns {
+		c := &r.conns[i]
+		for c.out = c.out[:0]; c.replies > 0; c.replies-- {
+			err := readReply(c.r)
+			if refused, ok := errors.AsType[refusal](err); ok {
+				counts.Failed, counts.Error = counts.Failed+1, string(refused)
+			} else if err != nil {
+				return err
+			}
+		}
+	}
+	return nil
+}
+
+// findMasters returns the index in s.Addrs of each slot's master, or nil for plain clients.
+func (s Servers) findMasters(ctx context.Context) ([]int, error) {
+	if !s.Cluster {
+		return nil, nil
+	}
+	c := PatientClient(s.Addrs[0])
+	defer c.Close()
+	ranges, err := c.ClusterSlots(ctx).Result()
+	masters := make([]int, slots)
+	for _, r := range ranges {
+		master := slices.Index(s.Addrs, r.Nodes[0].Addr)
+		if master < 0 {
+			return nil, fmt.Errorf("the master %s is none of %v", r.Nodes[0].Addr, s.Addrs)
+		}
+		for slot := r.Start; slot <= r.End; slot++ {
+			masters[slot] = master
+		}
+	}
+	return masters, err
+}
+
+// slotOf returns the slot of a key without a hash tag, by CRC-16/XMODEM.
+func slotOf(key []byte) int {
+	var crc uint16
+	for _, b := range key {
+		crc ^= uint16(b) << 8
+		for range 8 {
+			crc = crc<<1 ^ 0x1021*(crc>>15)
+		}
+	}
+	return int(crc % slots)
+}

@@ -1,0 +1,52 @@
+package load
+
+import (
+	"io"
+	"slices"
+	"strings"
+	"testing"
+	"testing/synctest"
+	"time"
+)
+
+type duplex struct {
+	io.Reader
+	io.Writer
+}
+
+func TestCommandsGoToTheMastersOfTheirSlots(t *testing.T) {
+	t.Parallel()
+	var first, second strings.Builder
+	r := router{masters: make([]int, slots), conns: []connection{
+		newConnection(duplex{strings.NewReader(":1\r\n"), &first}),
+		newConnection(duplex{strings.NewReader("-ERR\r\n:1\r\n"), &second}),
+	}}
+	r.masters[12182] = 1 // the slot of foo
+	var counts Result
+	err := r.exchange(newPipeline(NewRequest("", "INCR foo ; INCR bar ; INCR foo", 1).Singly(), ""), &counts)
+	if err != nil || counts.Failed != 1 || strings.Count(second.String(), "foo") != 2 || first.String() != "*2\r\n$4\r\nINCR\r\n$3\r\nbar\r\n" {
+		t.Errorf("%v, %+v, %q, %q", err, counts, &first, &second)
+	}
+}
+
+// stallsOnce is a server whose first reply takes a second.
+type stallsOnce struct{ stalled bool }
+
+func (s *stallsOnce) Read(p []byte) (int, error) {
+	if !s.stalled {
+		s.stalled = true
+		time.Sleep(time.Second)
+	}
+	return copy(p, ":1\r\n"), nil
+}
+
+func TestStallDelaysAllRequestsThatWereDue(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, to := Load{Request: Incr, Pipeline: 1, Rate: 1000}, router{conns: []connection{newConnection(duplex{new(stallsOnce), io.Discard})}}
+		r, err := Servers{Clients: 1}.sendPipelines(to, l, atRandom(l), time.Now().Add(10*time.Second))
+		if slices.Sort(r.Times); err != nil || len(r.Times) < 9000 || len(r.Times) > 11000 || r.Times.At(0.99) < time.Second/2 || r.Times.At(0.8) > 0 {
+			t.Errorf("%v; %d requests, p80 %v, p99 %v", err, len(r.Times), r.Times.At(0.8), r.Times.At(0.99))
+		}
+	})
+}
