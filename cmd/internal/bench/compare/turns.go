@@ -10,8 +10,6 @@ import (
 	"strings"
 	"time"
 
-	"golang.org/x/sync/errgroup"
-
 	"github.com/dynaring/dynaring/cmd/internal/bench/load"
 	"github.com/dynaring/dynaring/cmd/internal/bench/measure"
 	"github.com/dynaring/dynaring/cmd/internal/bench/process"
@@ -150,22 +148,16 @@ func nodesOf(systems []*system.System) (nodes process.Group) {
 	return nodes
 }
 
-// fillSystems sends a write to all systems at once, and lets them finish their background work.
+// fillSystems sends a write to each system, and lets it finish its background work. All at once would
+// overload the machine, and a fill in which a request fails begins again.
 func fillSystems(ctx context.Context, systems []*system.System, write load.Request, times int) error {
-	var all errgroup.Group
 	for _, s := range systems {
-		all.Go(func() error {
-			if err := s.Write(ctx, write, times); err != nil {
-				return fmt.Errorf("%s: %w", s.Name, err)
-			}
-			return nil
-		})
-	}
-	if err := all.Wait(); err != nil {
-		return err
-	}
-	for _, s := range systems {
+		began := time.Now()
+		if err := s.Write(ctx, write, times); err != nil {
+			return fmt.Errorf("%s: %w", s.Name, err)
+		}
 		rest(ctx, s, restAfterFill)
+		fmt.Fprintf(os.Stderr, "%s is filled for %s in %.1f s\n", s.Name, write.Name, time.Since(began).Seconds())
 	}
 	return nil
 }

@@ -66,6 +66,7 @@ func (s Servers) Write(ctx context.Context, r Request, n int) (err error) {
 		if err = s.Repeat(ctx, r.Pipelined(), n); !errors.As(err, new(refusal)) {
 			break
 		}
+		fmt.Fprintln(os.Stderr, "a fill has failed:", err)
 	}
 	return err
 }
