@@ -293,9 +293,9 @@ func TestEmptyBatchSyncs(t *testing.T) {
 	want(t, opened(t, small(fs.CrashClone(vfs.CrashCloneCfg{}))), "k", "v")
 }
 
-// Whatever syncs the log also puts the batches in the write-back buffer on disk, and so does Run
+// Whatever syncs the log also puts the unsynced batches on disk, and so does Run
 // within a second.
-func TestSyncsCoverBufferedBatches(t *testing.T) {
+func TestSyncsCoverUnsyncedBatches(t *testing.T) {
 	t.Parallel()
 	for name, syncLog := range map[string]func(*Store) error{
 		"Sync":            (*Store).Sync,
@@ -315,9 +315,6 @@ func TestSyncsCoverBufferedBatches(t *testing.T) {
 				fs := vfs.NewCrashableMem()
 				s := opened(t, small(fs))
 				put(t, s, "k", "v", false)
-				if _, buffered := s.buffer.Get(row("k")); !buffered {
-					t.Fatal("the batch is not buffered")
-				}
 				if err := syncLog(s); err != nil {
 					t.Fatal(err)
 				}
@@ -327,20 +324,20 @@ func TestSyncsCoverBufferedBatches(t *testing.T) {
 	}
 }
 
-// While another goroutine drains the write-back buffer, readers see all applied batches, and a
+// While another goroutine syncs the log, readers see all applied batches, and a
 // crash leaves a prefix of them.
-func TestCrashDuringDrains(t *testing.T) {
+func TestCrashDuringSyncs(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 0))
 	fs := vfs.NewCrashableMem()
 	s := opened(t, small(fs))
-	var drains errgroup.Group
+	var syncs errgroup.Group
 	for n := 1; n <= 300; n++ {
 		if err := s.Write(modelBatch(s, n)); err != nil {
 			t.Fatal(err)
 		}
 		if rng.IntN(2) == 0 {
-			drains.Go(s.drain)
+			syncs.Go(s.Sync)
 		}
 		if visible := checkPrefix(t, s); visible != n {
 			t.Fatalf("%d batches applied, %d visible", n, visible)
@@ -351,7 +348,7 @@ func TestCrashDuringDrains(t *testing.T) {
 			closeStore(t, crashed)
 		}
 	}
-	if err := drains.Wait(); err != nil {
+	if err := syncs.Wait(); err != nil {
 		t.Fatal(err)
 	}
 }
