@@ -13,14 +13,14 @@ import (
 // scripts that follow each other in a pipeline, and those of this node's clients that would
 // wait for the same slot lock anyway.
 
-// excludeFor is how long a script runs alone after it has failed to share a transaction.
-const excludeFor = 5 * time.Second
+// rememberFor is how long a script is expected to conflict again, or to be unable to share a transaction.
+const rememberFor = 5 * time.Second
 
 // MaxBatch is how many jobs RunBatch takes.
 const MaxBatch = maxShared
 
 // MayShare reports whether a script or function may share a transaction with others.
-func (s *Runner) MayShare(name string) bool { return s.excluded.mayShare(name) }
+func (s *Runner) MayShare(name string) bool { return !s.excluded.has(name) }
 
 // Name returns the SHA1 of the job's script, or the name of its function.
 func (j *Job) Name() string { return j.name }
@@ -83,28 +83,28 @@ type clientJobs struct {
 	done bool // the jobs have their outcomes; else each has to run alone
 }
 
-// exclusions are the scripts that may not share a transaction for now.
-type exclusions struct {
+// recentScripts is a set of scripts that forgets them.
+type recentScripts struct {
 	mu    sync.Mutex
 	names map[string]bool // SHA1s and names of functions
-	until time.Time       // when all exclusions end
+	until time.Time       // when all are forgotten
 }
 
-// exclude makes a script run alone for up to excludeFor.
-func (s *exclusions) exclude(name string) {
+// add remembers a script for up to rememberFor.
+func (s *recentScripts) add(name string) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.names == nil {
-		s.names, s.until = map[string]bool{}, time.Now().Add(excludeFor)
+		s.names, s.until = map[string]bool{}, time.Now().Add(rememberFor)
 	}
 	s.names[name] = true
 }
 
-func (s *exclusions) mayShare(name string) bool {
+func (s *recentScripts) has(name string) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if s.names != nil && time.Now().After(s.until) {
 		s.names = nil
 	}
-	return !s.names[name]
+	return s.names[name]
 }

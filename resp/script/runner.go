@@ -21,7 +21,8 @@ type Runner struct {
 	engine       *lua.Engine
 	sharedEngine *lua.Engine // for scripts that share a transaction: less memory each
 	batcher      batcher.Batcher[batchKey, *clientJobs]
-	excluded     exclusions
+	excluded     recentScripts // could not share a transaction, and so run alone
+	conflicted   recentScripts // have conflicted, and so wait for those with a common key
 	server       *dispatch.Server
 	loaded       functions
 

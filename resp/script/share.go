@@ -88,6 +88,9 @@ func (s *Runner) runShared(c *dispatch.Caller, jobs []*Job) bool {
 		slots = append(slots, j.slots...)
 	}
 	shared := sharedTxn{runner: s, c: c}
+	if slices.ContainsFunc(jobs, func(j *Job) bool { return s.conflicted.has(j.name) }) {
+		shared.concurrency = disjointKeys
+	}
 	err := c.Pipeline().Transact(outer, txn.Options{Slots: slots, Merged: len(jobs) - 1}, func(t *txn.Txn) error { return shared.run(t, jobs) })
 	c.Batch.Reset()
 	for _, j := range jobs {
@@ -131,6 +134,7 @@ func (s *sharedTxn) run(t *txn.Txn, jobs []*Job) (err error) {
 				continue
 			case !s.checkOrder(i+1, call):
 				s.concurrency++
+				s.runner.conflicted.add(jobs[i].name)
 				return txn.ErrRetry
 			default:
 				calls, callers = append(calls, call), append(callers, &s.runs[i])
@@ -176,7 +180,7 @@ func (s *sharedTxn) nextCall(i int) (call dispatch.Invocation, ok bool) {
 // again when it runs alone.
 func (r *scriptRun) recordSlow() {
 	if r.seemsSlow || r.took > surelySlow {
-		r.s.excluded.exclude(r.name)
+		r.s.excluded.add(r.name)
 	}
 	r.seemsSlow = true
 }
@@ -221,7 +225,7 @@ func (s *sharedTxn) executeRound(calls []dispatch.Invocation, callers []*sharedR
 	}
 	for i, r := range callers {
 		if r.lastReply = replies[i]; len(r.lastReply) == 0 || r.lastReply[0] == '-' {
-			s.runner.excluded.exclude(r.name)
+			s.runner.excluded.add(r.name)
 			return errCannotShare
 		}
 	}
@@ -233,7 +237,7 @@ func (r *sharedRun) calls(yield func(dispatch.Invocation) bool) {
 	r.yield = yield
 	var err error
 	if r.reply, err = r.run(r.ctx, r.s.sharedEngine, r); err != nil && r.yield != nil {
-		r.s.excluded.exclude(r.name)
+		r.s.excluded.add(r.name)
 	}
 	if err != nil {
 		r.cancel(errCannotShare)
