@@ -31,6 +31,9 @@ import (
 const (
 	// exactBatches is how many batches of a transaction are never predicted. Most scripts end before.
 	exactBatches = 64
+	// exactMergedBatches takes its place where merged scripts run one after the other, as those of one job
+	// queue do. Together they are almost sure to make many more calls.
+	exactMergedBatches = 8
 	// maxLogBytes bounds the log of a transaction. Beyond it each call goes to its leader by itself.
 	maxLogBytes = 128 << 20
 	// The log may also take no more than minLogBytes, plus bytesPerBatch for each batch. Larger batches gain
@@ -64,6 +67,7 @@ type speculation struct {
 	sent     int    // batches before this one have the leaders' replies
 	unsent   volume // of the others
 
+	long     bool  // it has passed the batches that are never predicted
 	wrong    bool  // the current run has seen a wrong prediction
 	replayAt int   // the length of the log at which such a run is ended early
 	ended    error // why the current run cannot go on
@@ -104,8 +108,11 @@ func sameOptions(x, y *Batch) bool {
 
 // appendBatch adds a batch to the log, and gives it predicted replies or real ones.
 func (s *speculation) appendBatch(ctx context.Context, x *Batch) error {
-	if len(s.log) == exactBatches && s.size+s.copied < maxSeedBytes {
-		s.scratch = s.m.newScratch(s.allWrites())
+	serial := s.opts.Merged > 0 && len(x.Commands) == 1
+	if !s.long && (len(s.log) >= exactBatches || serial && len(s.log) >= exactMergedBatches) {
+		if s.long = true; s.size+s.copied < maxSeedBytes {
+			s.scratch = s.m.newScratch(s.allWrites())
+		}
 	}
 	if s.scratch != nil && slices.ContainsFunc(x.uses, s.m.copiesLocalBulk) {
 		s.dropScratch() // to copy twice would cost more than all round trips
@@ -119,7 +126,7 @@ func (s *speculation) appendBatch(ctx context.Context, x *Batch) error {
 	if err := s.sendBatches(ctx, len(s.log)-1); err != nil {
 		return err
 	}
-	over := s.logBytes > min(maxLogBytes, minLogBytes+bytesPerBatch*len(s.log)) || s.scratch == nil && len(s.log) > exactBatches
+	over := s.logBytes > min(maxLogBytes, minLogBytes+bytesPerBatch*len(s.log)) || s.scratch == nil && s.long
 	switch {
 	case s.wrong && (over || len(s.log) >= s.replayAt):
 		return errMispredicted
