@@ -6,7 +6,7 @@ import { Queue, Worker } from "bullmq";
 const [host, port] = process.argv[2].split(":");
 const count = Number(process.argv[3]);
 const concurrency = 25;
-const name = `{throughput-${process.pid}}`;
+const name = "{mail}";
 const connection = { host, port: Number(port) };
 
 /** @type {Set<number>} */

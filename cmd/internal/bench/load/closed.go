@@ -22,6 +22,8 @@ const (
 	runLimit = 5 * time.Minute
 	// repeatLimit is how long a given number of requests may take.
 	repeatLimit = time.Hour
+	// fillClients is how many connections prepare a system at least, so that they share its syncs.
+	fillClients = 50
 )
 
 // Result is what the clients of a closed loop have measured.
@@ -62,6 +64,7 @@ func (s Servers) Fill(ctx context.Context, requests ...Request) error {
 // Write sends a write at least n times, for one number after the other. It begins again if any
 // fail: on a busy machine, nodes may take each other for dead.
 func (s Servers) Write(ctx context.Context, r Request, n int) (err error) {
+	s.Clients = max(s.Clients, fillClients)
 	for range MaxTries {
 		if err = s.Repeat(ctx, r.Pipelined(), n); !errors.As(err, new(refusal)) {
 			break
