@@ -28,7 +28,10 @@ const (
 
 // Result is what the clients of a closed loop have measured.
 type Result struct {
-	Times  Times         // of each pipeline
+	Times Times // of each pipeline
+	// Late is how many pipelines were answered after the end. They count only with their wait until then: the
+	// last WAIT of a load can take a second, because no later write makes the replica answer.
+	Late   int
 	Failed int           // requests
 	Error  string        // one of the error replies
 	Took   time.Duration // all together
@@ -39,7 +42,9 @@ type Result struct {
 func (r Result) Sent(l Load) int { return len(r.Times) * l.Pipeline }
 
 // Rate returns the requests of a load that succeeded in a second.
-func (r Result) Rate(l Load) float64 { return float64(r.Sent(l)-r.Failed) / r.Took.Seconds() }
+func (r Result) Rate(l Load) float64 {
+	return float64(r.Sent(l)-r.Late*l.Pipeline-r.Failed) / r.Took.Seconds()
+}
 
 // Servers speak the Redis protocol. Connections are spread evenly over their addresses.
 type Servers struct {
@@ -140,9 +145,9 @@ func (s Servers) run(ctx context.Context, l Load, k keys, length time.Duration) 
 		})
 	}
 	err = clients.Wait()
-	sum := Result{Took: time.Since(began), Used: process.CPUTime(os.Getpid()) - before}
+	sum := Result{Took: min(time.Since(began), length), Used: process.CPUTime(os.Getpid()) - before}
 	for _, r := range each {
-		sum.Times = append(sum.Times, r.Times...)
+		sum.Times, sum.Late = append(sum.Times, r.Times...), sum.Late+r.Late
 		sum.Failed, sum.Error = sum.Failed+r.Failed, cmp.Or(sum.Error, r.Error)
 	}
 	slices.Sort(sum.Times)
@@ -180,7 +185,11 @@ func (s Servers) sendPipelines(to router, l Load, k keys, end time.Time) (a Resu
 			began = sleepUntil(due)
 		}
 		err = to.exchange(p, &a)
-		a.Times = append(a.Times, time.Since(began))
+		took := time.Since(began)
+		if left := max(end.Sub(began), 0); took > left {
+			took, a.Late = left, a.Late+1
+		}
+		a.Times = append(a.Times, took)
 	}
 	return a, err
 }
