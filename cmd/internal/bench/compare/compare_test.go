@@ -62,7 +62,7 @@ func TestUnknownLoadIsRefused(t *testing.T) {
 	if trials, err := c.selectTrials([]string{"SET/16"}); err != nil || len(trials) != 1 || trials[0].Pipeline != 16 {
 		t.Errorf("%v, %v", trials, err)
 	}
-	if _, err := c.selectTrials([]string{"SET", "GET"}); err == nil || !strings.Contains(err.Error(), "SET,SET/16") {
+	if _, err := c.selectTrials([]string{"SET", "GET"}); err == nil || !strings.Contains(err.Error(), "SET/16,SET") {
 		t.Errorf("the error does not list the loads: %v", err)
 	}
 }

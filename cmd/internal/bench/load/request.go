@@ -133,9 +133,10 @@ func (r Request) Singly() Load { return Load{Request: r, Pipeline: 1} }
 // Pipelined returns the load of Depth requests at a time.
 func (r Request) Pipelined() Load { return Load{Request: r, Pipeline: Depth} }
 
-// Both returns the loads of the requests, first singly and then pipelined.
+// Both returns the loads of the requests, first pipelined and then singly. Syncs matter most to single
+// requests, and by then a store has written enough to recycle its logs, as it does in production.
 func Both(requests ...Request) (loads []Load) {
-	for _, pipeline := range []int{1, Depth} {
+	for _, pipeline := range []int{Depth, 1} {
 		for _, r := range requests {
 			loads = append(loads, Load{Request: r, Pipeline: pipeline})
 		}
