@@ -29,12 +29,17 @@ const exactCalls = 64
 // returns how often body has run.
 func (r *rig) script(n *node, body func(call caller)) (runs int) {
 	r.t.Helper()
+	return r.scriptWith(n, txn.Options{}, body)
+}
+
+func (r *rig) scriptWith(n *node, o txn.Options, body func(call caller)) (runs int) {
+	r.t.Helper()
 	table, err := catalog.NewTable()
 	if err != nil {
 		r.t.Fatal(err)
 	}
 	p := Pipeline{Cluster: n.Coordinator, Env: r.env(n, table), Proto: proto.RESP2}
-	err = p.Transact(context.Background(), txn.Options{}, func(*txn.Txn) (failed error) {
+	err = p.Transact(context.Background(), o, func(*txn.Txn) (failed error) {
 		runs++
 		body(func(format string, args ...any) string {
 			if failed != nil {
@@ -97,6 +102,23 @@ func TestLongScriptIsBatched(t *testing.T) {
 		}
 		time.Sleep(time.Second)
 		r.atRest()
+	})
+}
+
+// Merged scripts that run one after the other do not pay a round trip for each of their first calls.
+func TestMergedScriptsAreBatchedEarly(t *testing.T) {
+	t.Parallel()
+	bubble(t, 3, Options{}, func(r *rig) {
+		r.transactions()
+		n := r.follower("sum")
+		r.scriptWith(n, txn.Options{Merged: 7}, func(call caller) {
+			for range exactCalls {
+				call("INCR sum")
+			}
+		})
+		if sent, sum := r.count(peer.KindTxn), r.number(n, "sum"); sent > exactCalls/3 || sum != exactCalls {
+			t.Errorf("%d calls took %d messages, and add up to %d", exactCalls, sent, sum)
+		}
 	})
 }
 
