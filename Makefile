@@ -134,16 +134,22 @@ benchtool: ## Build bin/bench, which runs single benchmarks: see bin/bench -help
 # A module of its own, so that bench builds without etcd.
 ETCD := go -C $(BENCH)/etcdload build -o $(CURDIR)/bin
 
-kvrocks: ## Install Kvrocks in bin, if micromamba is there; bench leaves it out otherwise
-	@command -v kvrocks >/dev/null || [ -x bin/kvrocks ] || \
-	  { command -v micromamba >/dev/null && micromamba create -y -q -p $(CURDIR)/bin/conda -c conda-forge 'kvrocks=2.14' >&2 && ln -sf conda/bin/kvrocks bin/; } || \
-	  echo "Kvrocks is not in PATH, and micromamba is missing or has failed: bench will leave it out" >&2
+servers: ## Install Kvrocks and Redis 8.8 in bin, if micromamba is there; otherwise bench takes those in PATH, or leaves them out
+	@[ -x bin/kvrocks -a -x bin/redis-server ] || { command -v micromamba >/dev/null && \
+	  micromamba create -y -q -p $(CURDIR)/bin/conda --override-channels -c conda-forge kvrocks=2.14 redis-server=8.8 >&2 && \
+	  ln -sf conda/bin/kvrocks conda/bin/redis-server bin/; } || \
+	  echo "micromamba is missing or has failed: bench needs Kvrocks, and Redis 7.2 or later, in PATH" >&2
 
-peers: kvrocks ## Kvrocks and etcd, for bench to compare with; bench leaves out what cannot be had
+peers: servers ## Those and etcd, for bench to compare with; bench leaves out what cannot be had
 	@$(ETCD)/etcdload . && $(ETCD)/etcd go.etcd.io/etcd/server/v3 || echo "etcd cannot be built: bench will leave it out" >&2
 
-headline: kvrocks build benchtool ## The rates of eight commands beside Kvrocks and Redis, as Markdown (BESIDE another binary): five minutes
-	bin/bench -markdown $(addprefix -beside ,$(BESIDE))
+COMPARE = bin/bench -markdown $(addprefix -beside ,$(BESIDE))
+
+headline: servers build benchtool ## Commands and job queues beside Redis and Kvrocks, with writes on two disks and without syncs (BESIDE another binary): a quarter of an hour
+	$(COMPARE)
+	$(COMPARE) -half
+	$(COMPARE) -jobs 2000
+	$(COMPARE) -unsynced
 
 pgo: build benchtool ## Renew cmd/dynaring/default.pgo, the profile by which the compiler optimizes: two minutes
 	bin/bench -pgo cmd/dynaring/default.pgo
