@@ -11,7 +11,7 @@ import (
 func TestFlagsChooseOneMeasurement(t *testing.T) {
 	t.Parallel()
 	for args, want := range map[string]string{
-		"":                               "headline: 7 turns of 300ms, size 0",
+		"":                               "headline: 5 turns of 400ms, size 0",
 		"-fill 9 -rounds 2 -seconds 0.5": "fill: 2 turns of 500ms, size 9",
 		"-tail -frozen":                  "-tail and -frozen are two measurements",
 		"-fill 0":                        "use a positive number",

@@ -43,7 +43,7 @@ var (
 
 // measurements begin with the default.
 var measurements = []measurement{
-	{"headline", false, pace{7, 300 * time.Millisecond}, compare.Headline, "compare the rates of eight commands with Kvrocks and Redis (the default)"},
+	{"headline", false, pace{5, 400 * time.Millisecond}, compare.Headline, "compare the rates of eight commands with Kvrocks and Redis (the default)"},
 	{"half", false, medium, compare.HalfLoad, "compare p99.9 at half of each system's rate"},
 	{"jobs", true, medium, compare.Jobs, "compare how fast BullMQ and Sidekiq run so many `jobs`"},
 	{"counts", false, short, compare.Counts, "count the syncs, wakeups, allocations and written bytes of a request"},

@@ -67,15 +67,18 @@ func (s Servers) findMasters(ctx context.Context) ([]int, error) {
 	}
 	c := PatientClient(s.Addrs[0])
 	defer c.Close()
-	ranges, err := c.ClusterSlots(ctx).Result()
+	shards, err := c.ClusterShards(ctx).Result()
 	masters := make([]int, slots)
-	for _, r := range ranges {
-		master := slices.Index(s.Addrs, r.Nodes[0].Addr)
-		if master < 0 {
-			return nil, fmt.Errorf("the master %s is none of %v", r.Nodes[0].Addr, s.Addrs)
+	for _, shard := range shards {
+		addr := fmt.Sprint(shard.Nodes[0].Endpoint, ":", shard.Nodes[0].Port)
+		master := slices.Index(s.Addrs, addr)
+		if master < 0 || shard.Nodes[0].Role != "master" {
+			return nil, fmt.Errorf("%s is no master among %v", addr, s.Addrs)
 		}
-		for slot := r.Start; slot <= r.End; slot++ {
-			masters[slot] = master
+		for _, r := range shard.Slots {
+			for slot := r.Start; slot <= r.End; slot++ {
+				masters[slot] = master
+			}
 		}
 	}
 	return masters, err
