@@ -169,6 +169,10 @@ func (s *Store) Apply(b *Batch, sync bool) (Commit, error) {
 		// Pebble begins to flush a large batch before it makes the batch visible. If the flush
 		// ended first, it would have dropped the replaced rows, and readers would find older
 		// ones or none (cockroachdb/pebble#6085). A snapshot makes the flush keep them.
+		if err := s.drain(); err != nil {
+			b.Close()
+			return Commit{}, err
+		}
 		defer s.db.NewSnapshot().Close()
 	}
 	var err error
@@ -176,9 +180,11 @@ func (s *Store) Apply(b *Batch, sync bool) (Commit, error) {
 		if b.p.Empty() {
 			_ = b.p.LogData(nil, nil) // so that there is something to sync
 		}
-		err = s.db.ApplyNoSyncWait(b.p, pebble.Sync)
+		if err = s.drain(); err == nil {
+			err = s.db.ApplyNoSyncWait(b.p, pebble.Sync)
+		}
 	} else {
-		err = s.db.Apply(b.p, pebble.NoSync)
+		err = s.buffer.Write(b.p)
 		if !s.unsynced.Load() {
 			s.unsynced.Store(true)
 		}

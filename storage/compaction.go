@@ -130,6 +130,9 @@ func (s *Store) compactRange(ctx context.Context, from, to []byte) error {
 		return err
 	}
 	defer s.refs.release()
+	if err := s.drain(); err != nil { // the deletes may still be buffered
+		return err
+	}
 	if err := s.awaitCompaction(ctx, from, to); err != nil {
 		return err
 	}

@@ -21,6 +21,9 @@ func TestPebbleTombstonesAreCompacted(t *testing.T) {
 	s := opened(t, o)
 	const slot = 7
 	steps := func() int {
+		if err := s.drain(); err != nil {
+			t.Fatal(err)
+		}
 		from, to := rowkey.SlotRows(slot, slot)
 		it, err := s.db.NewIter(&pebble.IterOptions{LowerBound: from, UpperBound: to})
 		if err != nil {

@@ -293,9 +293,9 @@ func TestEmptyBatchSyncs(t *testing.T) {
 	want(t, opened(t, small(fs.CrashClone(vfs.CrashCloneCfg{}))), "k", "v")
 }
 
-// Whatever syncs the log also puts the unsynced batches on disk, and so does Run
+// Whatever syncs the log also puts the batches in the write-back buffer on disk, and so does Run
 // within a second.
-func TestSyncsCoverUnsyncedBatches(t *testing.T) {
+func TestSyncsCoverBufferedBatches(t *testing.T) {
 	t.Parallel()
 	for name, syncLog := range map[string]func(*Store) error{
 		"Sync":            (*Store).Sync,
@@ -315,6 +315,9 @@ func TestSyncsCoverUnsyncedBatches(t *testing.T) {
 				fs := vfs.NewCrashableMem()
 				s := opened(t, small(fs))
 				put(t, s, "k", "v", false)
+				if _, buffered := s.buffer.Get(row("k")); !buffered {
+					t.Fatal("the batch is not buffered")
+				}
 				if err := syncLog(s); err != nil {
 					t.Fatal(err)
 				}
@@ -324,20 +327,20 @@ func TestSyncsCoverUnsyncedBatches(t *testing.T) {
 	}
 }
 
-// While another goroutine syncs the log, readers see all applied batches, and a
+// While another goroutine drains the write-back buffer, readers see all applied batches, and a
 // crash leaves a prefix of them.
-func TestCrashDuringSyncs(t *testing.T) {
+func TestCrashDuringDrains(t *testing.T) {
 	t.Parallel()
 	rng := rand.New(rand.NewPCG(1, 0))
 	fs := vfs.NewCrashableMem()
 	s := opened(t, small(fs))
-	var syncs errgroup.Group
+	var drains errgroup.Group
 	for n := 1; n <= 300; n++ {
 		if err := s.Write(modelBatch(s, n)); err != nil {
 			t.Fatal(err)
 		}
 		if rng.IntN(2) == 0 {
-			syncs.Go(s.Sync)
+			drains.Go(s.drain)
 		}
 		if visible := checkPrefix(t, s); visible != n {
 			t.Fatalf("%d batches applied, %d visible", n, visible)
@@ -348,7 +351,7 @@ func TestCrashDuringSyncs(t *testing.T) {
 			closeStore(t, crashed)
 		}
 	}
-	if err := syncs.Wait(); err != nil {
+	if err := drains.Wait(); err != nil {
 		t.Fatal(err)
 	}
 }

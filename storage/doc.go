@@ -23,8 +23,8 @@
 //	interval  about the last second
 //
 // "About the last second" is what was applied since [Store.Run] last synced. A crash of the
-// process and one of the machine are alike here, because batches without a sync wait in
-// the buffer of Pebble's log.
+// process and one of the machine are alike here, because batches without a sync wait in a
+// write-back buffer (package writeback).
 //
 // # Damaged rows
 //
@@ -56,6 +56,7 @@
 //
 //	version, listpos         cells and their merge; the positions of list elements
 //	rowkey, codec            the keys of rows; the encoding of numbers and strings
+//	writeback                buffers the log between syncs
 //	cleanstop, inventory     notice files that were lost or changed
 //	rdb                      Redis's formats for values and files
 //	atomicfile               replaces a file in one step

@@ -86,5 +86,8 @@ func wantText(t testing.TB, err error, parts ...string) {
 
 // flushMemTable writes all that has been applied into tables.
 func flushMemTable(s *Store) error {
+	if err := s.drain(); err != nil {
+		return err
+	}
 	return s.db.Flush()
 }

@@ -87,7 +87,7 @@ func (s *Store) writeIdentity(actor version.Actor) error {
 	v := binary.BigEndian.AppendUint64(nil, actor.ID)
 	v = binary.BigEndian.AppendUint32(v, actor.Inc)
 	v = binary.BigEndian.AppendUint32(v, s.legacyInc)
-	if err := s.db.Set([]byte{rowkey.KindIdentity}, v, pebble.Sync); err != nil {
+	if err := s.setSynced([]byte{rowkey.KindIdentity}, v); err != nil {
 		return err
 	}
 	return s.fault.err()

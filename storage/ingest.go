@@ -124,7 +124,7 @@ func (s *Store) Rows(from, to []byte, fn func(row []byte) (more bool)) error {
 		return err
 	}
 	defer s.refs.release()
-	it, err := s.db.NewIter(bounds(from, to))
+	it, err := s.buffer.NewIter(from, upperBound(to))
 	if err != nil {
 		return s.readError(err)
 	}

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/writeback"
 )
 
 // The row of a field ends with the field's name, which may be as large as a value. Pebble is
@@ -30,6 +31,9 @@ import (
 // maxPlace is a little more than the place of a name of 64 KiB. A shorter stem would save space, but
 // a scan would have to sort all members that share a score and a shorter prefix.
 const maxPlace = 64<<10 + 64
+
+// Long keys are never in the write-back buffer, so they are looked up in Pebble alone.
+const _ = uint(maxPlace - writeback.MaxKeyBytes)
 
 const suffixLengthBytes = 4
 
@@ -181,11 +185,11 @@ func filterRange(from, to []byte, fn Visit) Visit {
 
 // visitStem calls fn with all long rows that have the stem of the iterator's key, in order. It leaves the
 // iterator at the first key behind them.
-func (s *Store) visitStem(it *pebble.Iterator, w walk, fn Visit) (more bool, err error) {
+func (s *Store) visitStem(it *writeback.Iter, w walk, fn Visit) (more bool, err error) {
 	stem, _ := cutLong(it.Key())
 	stem = bytes.Clone(stem)
 	var rows []longRow
-	for ok := true; ok && len(it.Key()) > len(stem) && bytes.HasPrefix(it.Key(), stem); ok = w.advance(it) {
+	for ok := true; ok && len(it.Key()) > len(stem) && bytes.HasPrefix(it.Key(), stem); ok = it.Next() {
 		stored, err := it.ValueAndErr()
 		if err != nil {
 			return false, s.readError(err)

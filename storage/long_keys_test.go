@@ -84,7 +84,7 @@ func wantScan(t *rapid.T, s *Store, model map[string]string, from, to []byte) {
 // fieldKeys returns the keys that Pebble has for fields.
 func fieldKeys(t *testing.T, s *Store) (keys [][]byte) {
 	t.Helper()
-	it, err := s.db.NewIter(bounds([]byte{rowkey.KindField}, []byte{rowkey.KindField + 1}))
+	it, err := s.buffer.NewIter([]byte{rowkey.KindField}, []byte{rowkey.KindField + 1})
 	if err != nil {
 		t.Fatal(err)
 	}

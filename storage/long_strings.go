@@ -6,10 +6,9 @@ import (
 	"iter"
 	"slices"
 
-	"github.com/cockroachdb/pebble/v2"
-
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/writeback"
 )
 
 // A long string may take two rows: the key's row holds its outline, and the very next row its value. The
@@ -66,7 +65,7 @@ func (s *Store) GetWhole(row []byte, likely bool) (value []byte, m HighWater, er
 		return nil, m, err
 	}
 	defer s.refs.release()
-	it, err := s.db.NewIter(bounds(row, valueRow(valueRow(row))))
+	it, err := s.buffer.NewIter(row, valueRow(valueRow(row)))
 	if err != nil {
 		return nil, m, s.readError(err)
 	}
@@ -86,7 +85,7 @@ func (s *Store) GetWhole(row []byte, likely bool) (value []byte, m HighWater, er
 
 // appendValue moves an iterator on from a key's row, and appends the value that it finds to a copy of that
 // row's outline. Damage to the value counts as damage to the key's row.
-func (s *Store) appendValue(outline, row []byte, it *pebble.Iterator) ([]byte, error) {
+func (s *Store) appendValue(outline, row []byte, it *writeback.Iter) ([]byte, error) {
 	outline = bytes.Clone(outline)
 	if !it.Next() || !bytes.Equal(it.Key(), valueRow(row)) {
 		if err := it.Error(); err != nil {
@@ -107,7 +106,7 @@ func (s *Store) appendValue(outline, row []byte, it *pebble.Iterator) ([]byte, e
 }
 
 // visitString calls fn with the whole string at whose outline an iterator is, and leaves that at the next row.
-func (s *Store) visitString(it *pebble.Iterator, outline []byte, fn Visit) (more bool, err error) {
+func (s *Store) visitString(it *writeback.Iter, outline []byte, fn Visit) (more bool, err error) {
 	row := bytes.Clone(it.Key())
 	value, err := s.appendValue(outline, row, it)
 	if err != nil && !IsDamagedRow(err) {
@@ -127,7 +126,7 @@ func (s *Store) ScanOutlinesIn(ctx context.Context, ranges iter.Seq2[[]byte, []b
 		return err
 	}
 	defer s.refs.release()
-	return s.scan(ctx, s.db, ranges, walk{outlines: true}, fn)
+	return s.scan(ctx, s.buffer, ranges, walk{outlines: true}, fn)
 }
 
 // ScanOutlines is [Store.ScanOutlines] over the rows of the snapshot.

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/writeback"
 )
 
 // Open opens the data directory o.Dir, which is initialised if it is absent or empty. It locks
@@ -129,12 +130,24 @@ func (s *Store) openPebble(o Options, lock *pebble.Lock) (err error) {
 		return err
 	}
 	po = s.pebbleOptions(o, cache, lock)
-	if s.db, err = pebble.Open(o.Dir, po); err != nil {
+	if err := s.openDB(po); err != nil {
 		return err
 	}
 	po.EnsureDefaults()
 	s.tableOptions = po.MakeWriterOptions(0, s.db.TableFormat())
 	return nil
+}
+
+// openDB opens the database, with a write-back buffer in front of it.
+func (s *Store) openDB(po *pebble.Options) (err error) {
+	drainBytes := int(po.MemTableSize / drainsPerMemTable)
+	if s.noWriteBack {
+		drainBytes = 0 // no batch fits
+	}
+	if s.db, err = pebble.Open(s.dir, po); err == nil {
+		s.buffer = writeback.New(s.db, drainBytes)
+	}
+	return err
 }
 
 // backgroundError handles a flush or a compaction that could not read or write. Pebble would retry
@@ -301,7 +314,7 @@ func newReadOnlyStore(o Options, lock *pebble.Lock) (s *Store, err error) {
 	defer cache.Unref()
 	po := s.pebbleOptions(o, cache, lock)
 	po.ReadOnly = true
-	if s.db, err = pebble.Open(o.Dir, po); err != nil {
+	if err := s.openDB(po); err != nil {
 		return nil, err
 	}
 	if err := checkBlobFiles(o.FS, o.Dir, s.db.Metrics().BlobFiles.LiveSize); err != nil {

@@ -48,6 +48,7 @@ type Options struct {
 	Tables        int   // sstables and blob files that may be open at a time; 0: 1000
 	MemTableBytes int64 // the size of each of up to memTables memtables; 0: 16 MiB
 	BlobBytes     int   // the size from which a value goes to a blob file; 0: DefaultBlobBytes
+	NoWriteBack   bool  // every batch bypasses the write-back buffer
 
 	// Reclaim is about how long after a mass deletion the store begins to free its space
 	// (vacuum.go); 0: only when enough else is written, or the disk is full.
@@ -75,6 +76,9 @@ const (
 	indexBytes    = 256 << 10 // one level of index for all but the largest tables
 	l0Compact     = 12        // L0 sublevels before a compaction; fewer mean more write amplification
 	l0Stop        = 64        // L0 sublevels at which writes stall
+
+	// drainsPerMemTable sizes the write-back buffer: 1 MiB for the default memtable.
+	drainsPerMemTable = 16
 
 	// formatMajor is Pebble's own format; raising it makes the directory
 	// unreadable to older programs, so Format has to be raised too.

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/writeback"
 )
 
 // Get returns a copy of row's value, or nil, nil if the row does not exist (an empty value is
@@ -27,6 +28,9 @@ func (s *Store) GetCell(row []byte) (value []byte, m HighWater, err error) {
 // readLikely is read for a row that probably exists. It stops at the first level that has the row, where
 // read seeks in all levels. But an absent row costs it a block (see useL6Filters).
 func (s *Store) readLikely(row []byte) (value []byte, m HighWater, err error) {
+	if stored, buffered := s.buffer.Get(row); buffered {
+		return s.decodeStored(row, stored)
+	}
 	stored, closer, err := s.db.Get(row)
 	if errors.Is(err, pebble.ErrNotFound) {
 		return s.decodeStored(row, nil)
@@ -68,6 +72,9 @@ var useL6Filters = &pebble.IterOptions{UseL6Filters: true}
 
 // read is GetOutline for callers that hold a reference.
 func (s *Store) read(row []byte) (value []byte, m HighWater, err error) {
+	if stored, buffered := s.buffer.Get(row); buffered {
+		return s.decodeStored(row, stored)
+	}
 	it, err := s.db.NewIter(useL6Filters)
 	if err != nil {
 		return nil, m, s.readError(err)
@@ -101,7 +108,7 @@ func (s *Store) Scan(ctx context.Context, from, to []byte, limit int, fn Visit) 
 		return err
 	}
 	defer s.refs.release()
-	return s.scan(ctx, s.db, singleRange(from, to), walk{limit: limit}, fn)
+	return s.scan(ctx, s.buffer, singleRange(from, to), walk{limit: limit}, fn)
 }
 
 // ScanBack is Scan from the last row to the first.
@@ -110,7 +117,7 @@ func (s *Store) ScanBack(ctx context.Context, from, to []byte, limit int, fn Vis
 		return err
 	}
 	defer s.refs.release()
-	return s.scan(ctx, s.db, singleRange(from, to), walk{limit: limit, back: true, outlines: true}, fn)
+	return s.scan(ctx, s.buffer, singleRange(from, to), walk{limit: limit, back: true, outlines: true}, fn)
 }
 
 // Where selects rows by their key and the size of their stored value. row is valid only until it
@@ -124,7 +131,7 @@ func (s *Store) ScanWhere(ctx context.Context, from, to []byte, where Where, fn 
 		return err
 	}
 	defer s.refs.release()
-	return s.scan(ctx, s.db, singleRange(from, to), walk{where: where, outlines: true}, fn)
+	return s.scan(ctx, s.buffer, singleRange(from, to), walk{where: where, outlines: true}, fn)
 }
 
 // ScanRanges is Scan over several sorted ranges. All rows are from one snapshot, and a range
@@ -134,7 +141,7 @@ func (s *Store) ScanRanges(ctx context.Context, ranges iter.Seq2[[]byte, []byte]
 		return err
 	}
 	defer s.refs.release()
-	return s.scan(ctx, s.db, ranges, walk{}, fn)
+	return s.scan(ctx, s.buffer, ranges, walk{}, fn)
 }
 
 func singleRange(from, to []byte) iter.Seq2[[]byte, []byte] {
@@ -149,9 +156,9 @@ func upperBound(to []byte) []byte {
 	return to
 }
 
-// bounds returns the options of an iterator over the rows in [from, to).
-func bounds(from, to []byte) *pebble.IterOptions {
-	return &pebble.IterOptions{LowerBound: from, UpperBound: upperBound(to)}
+// iterable is the current rows, or those of a snapshot.
+type iterable interface {
+	NewIter(lower, upper []byte) (*writeback.Iter, error)
 }
 
 // walk says which rows of its ranges a scan visits, and in which order.
@@ -162,16 +169,8 @@ type walk struct {
 	outlines bool // long strings are not joined (long_strings.go)
 }
 
-// advance moves an iterator on in the direction of the walk.
-func (w walk) advance(it *pebble.Iterator) bool {
-	if w.back {
-		return it.Prev()
-	}
-	return it.Next()
-}
-
-func (s *Store) scan(ctx context.Context, in pebble.Reader, ranges iter.Seq2[[]byte, []byte], w walk, fn Visit) (err error) {
-	var it *pebble.Iterator
+func (s *Store) scan(ctx context.Context, in iterable, ranges iter.Seq2[[]byte, []byte], w walk, fn Visit) (err error) {
+	var it *writeback.Iter
 	defer func() {
 		if it != nil {
 			err = errors.Join(err, it.Close())
@@ -186,7 +185,7 @@ func (s *Store) scan(ctx context.Context, in pebble.Reader, ranges iter.Seq2[[]b
 		}
 		if lower, upper := keyBounds(from, to); it != nil {
 			it.SetBounds(lower, upperBound(upper))
-		} else if it, err = in.NewIter(bounds(lower, upper)); err != nil {
+		} else if it, err = in.NewIter(lower, upperBound(upper)); err != nil {
 			return err
 		}
 		visit := fn
@@ -210,7 +209,7 @@ func atMost(n int, fn Visit) Visit {
 }
 
 // visitAll calls fn with the rows within the iterator's bounds, until fn wants no more.
-func (s *Store) visitAll(ctx context.Context, it *pebble.Iterator, w walk, fn Visit) (more bool, err error) {
+func (s *Store) visitAll(ctx context.Context, it *writeback.Iter, w walk, fn Visit) (more bool, err error) {
 	first := it.First
 	if w.back {
 		first = it.Last
@@ -232,12 +231,11 @@ func (s *Store) visitAll(ctx context.Context, it *pebble.Iterator, w walk, fn Vi
 			continue
 		}
 		if isValueRow(it.Key()) {
-			ok = w.advance(it)
+			ok = it.Next()
 			continue
 		}
-		n++
-		if lazy := it.LazyValue(); w.where != nil && !w.where(it.Key(), lazy.Len()) {
-			ok = w.advance(it)
+		if n++; w.where != nil && !w.where(it.Key(), it.ValueLen()) {
+			ok = it.Next()
 			continue
 		}
 		stored, err := it.ValueAndErr()
@@ -256,7 +254,7 @@ func (s *Store) visitAll(ctx context.Context, it *pebble.Iterator, w walk, fn Vi
 		if more, err := fn(it.Key(), value, damaged); err != nil || !more {
 			return false, err
 		}
-		ok = w.advance(it)
+		ok = it.Next()
 	}
 	return true, s.readError(it.Error())
 }
@@ -277,7 +275,7 @@ func (s *Store) PutMeta(key string, value []byte) error {
 		return err
 	}
 	defer s.refs.release()
-	if err := s.db.Set(metaRow(key), value, pebble.Sync); err != nil {
+	if err := s.setSynced(metaRow(key), value); err != nil {
 		return s.fault.set("store "+key, err)
 	}
 	return s.fault.err()

@@ -11,7 +11,7 @@ import (
 	"github.com/dynaring/dynaring/storage/rowkey"
 )
 
-// Both point reads return a row's last write, whether that is in a memtable or in a table.
+// Both point reads return a row's last write, whether that is buffered, in a memtable or in a table.
 func TestPointReadsSeeTheLastWrite(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
@@ -36,7 +36,11 @@ func TestPointReadsSeeTheLastWrite(t *testing.T) {
 				b.DeleteRange(rowkey.SlotRows(uint16(i), uint16(i)))
 			}
 			err := s.Write(b)
-			if err == nil && rapid.Bool().Draw(t, "flush") {
+			depth := rapid.IntRange(0, 2).Draw(t, "buffer, memtable or table")
+			if err == nil && depth > 0 {
+				err = s.drain()
+			}
+			if err == nil && depth > 1 {
 				err = s.db.Flush()
 			}
 			if err != nil {

@@ -5,13 +5,15 @@ import (
 	"fmt"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/dynaring/dynaring/storage/writeback"
 )
 
 // Snapshot is the store as it was at one moment. It must be closed: the store's own Close waits
 // for it, and it keeps compactions from freeing what it can see.
 type Snapshot struct {
 	s *Store
-	p *pebble.Snapshot
+	p *writeback.Snapshot
 }
 
 // Snapshot returns the store as it is now.
@@ -19,7 +21,12 @@ func (s *Store) Snapshot() (*Snapshot, error) {
 	if err := s.begin(); err != nil {
 		return nil, err
 	}
-	return &Snapshot{s: s, p: s.db.NewSnapshot()}, nil
+	p, err := s.buffer.NewSnapshot()
+	if err != nil {
+		s.refs.release()
+		return nil, err
+	}
+	return &Snapshot{s: s, p: p}, nil
 }
 
 // Scan is [Store.Scan] over the rows of the snapshot.
@@ -69,6 +76,9 @@ func (s *Store) Checkpoint(dir string) error {
 	dir = s.fs.PathJoin(dir)
 	if s.guard.owns(dir) {
 		return fmt.Errorf("checkpoint into %s: it lies in the data directory", dir)
+	}
+	if err := s.drain(); err != nil {
+		return err
 	}
 	err := s.db.Checkpoint(dir, pebble.WithFlushedWAL())
 	if err == nil {

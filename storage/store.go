@@ -16,6 +16,7 @@ import (
 
 	"github.com/dynaring/dynaring/storage/histogram"
 	"github.com/dynaring/dynaring/storage/inventory"
+	"github.com/dynaring/dynaring/storage/writeback"
 )
 
 // Slots is the number of slots, as in Redis Cluster. Each has a floor (see Store.Floor).
@@ -32,14 +33,16 @@ type Store struct {
 	durability   Durability
 	reclaimAfter time.Duration // Options.Reclaim
 	blobBytes    int
+	noWriteBack  bool
 
-	db    *pebble.DB
-	lock  *pebble.Lock
-	guard *guardFS
-	files *inventory.Inventory
-	fault fault
-	space space
-	refs  refCount
+	db     *pebble.DB
+	buffer *writeback.Buffer // in front of db: see drain
+	lock   *pebble.Lock
+	guard  *guardFS
+	files  *inventory.Inventory
+	fault  fault
+	space  space
+	refs   refCount
 
 	format      atomic.Int32 // as on disk
 	actorID     uint64
@@ -69,7 +72,7 @@ type Store struct {
 // newStore returns a store that is not open yet.
 func newStore(o Options) *Store {
 	s := &Store{dir: o.Dir, fs: o.FS, logger: o.Logger, durability: o.Durability, newActor: o.NewActor, reclaimAfter: o.Reclaim}
-	s.blobBytes = o.BlobBytes
+	s.blobBytes, s.noWriteBack = o.BlobBytes, o.NoWriteBack
 	s.fault.dir, s.fault.logger, s.fault.onFatal = o.Dir, o.Logger, o.OnFatal
 	s.files = inventory.New(o.FS, o.Dir, isVital)
 	s.fault.files = s.files
@@ -93,7 +96,7 @@ func (s *Store) Close() error {
 		return nil
 	}
 	s.verifyFiles() // a directory that lacks files must not get the marker
-	err := s.db.Close()
+	err := errors.Join(s.drain(), s.db.Close())
 	if fault := s.fault.err(); fault != nil {
 		err = fault
 	}
@@ -123,6 +126,7 @@ func (s *Store) Run(ctx context.Context) error {
 	ctx, end := context.WithCancel(ctx)
 	defer end()
 	if !s.readOnly {
+		background.Go(func() { s.runDrains(ctx) })
 		background.Go(func() { s.runCompactions(ctx) })
 	}
 	tick := time.NewTicker(syncEvery)
@@ -163,10 +167,47 @@ func (s *Store) Sync() error {
 
 // syncLog puts everything that has been applied on disk.
 func (s *Store) syncLog() error {
+	if err := s.drain(); err != nil {
+		return err
+	}
 	if err := s.db.LogData(nil, pebble.Sync); err != nil {
 		return s.fault.set("sync", err)
 	}
 	return s.fault.err()
+}
+
+// drain hands Pebble the batches that were applied without a sync. It has to precede every sync
+// and every direct write, so that a crash loses only a suffix of the batches.
+func (s *Store) drain() error {
+	if err := s.buffer.Drain(); err != nil {
+		return s.fault.set("apply", err)
+	}
+	return nil
+}
+
+// runDrains drains the write-back buffer whenever that is due, until ctx ends or the store is
+// closed or has failed.
+func (s *Store) runDrains(ctx context.Context) {
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-s.buffer.Due():
+		}
+		if s.begin() != nil {
+			return
+		}
+		_ = s.drain() // an error fails the store, which Run reports
+		s.refs.release()
+	}
+}
+
+// setSynced stores one row, and returns when it is on disk with all that was applied before.
+func (s *Store) setSynced(row, value []byte) error {
+	if err := s.drain(); err != nil {
+		return err
+	}
+	return s.db.Set(row, value, pebble.Sync)
 }
 
 // Probe writes an empty entry to the log, and returns when the disk has synced it. If that

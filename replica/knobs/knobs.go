@@ -78,6 +78,7 @@ type Knobs struct {
 
 	// Fast paths, which must change no result:
 
+	NoWriteBack  bool // batches without a sync bypass the write-back buffer
 	NoFilters    bool // no Bloom filter rules out absent rows
 	NoLeafWrites bool // a replica reads every row that it merges a write into
 	NoProbes     bool // a blocking command runs even if its keys had nothing the last time

@@ -148,7 +148,7 @@ var lines = [][]string{
 	{"storage/storagetest", "storage/version"},
 	{
 		"storage/bytesize", "storage/cleanstop", "storage/codec", "storage/histogram", "storage/inventory",
-		"storage/listpos",
+		"storage/listpos", "storage/writeback",
 	},
 	{"storage/testenv"},
 }

@@ -103,7 +103,7 @@ func (n *Node) openStore(ctx context.Context) error {
 		Tables: tables, MemTableBytes: config.MemTableBytes(n.cfg.CacheBytes),
 		Dir: n.cfg.DataDir, FS: n.deps.FS, CacheBytes: n.cfg.CacheBytes / 2, Durability: durability,
 		Reclaim: n.deps.Reclaim, MinFreeBytes: uint64(n.cfg.MinFreeDisk), Logger: n.log.With("part", "storage"), OnFatal: n.fail,
-		BlobBytes: n.deps.Knobs.BlobBytes,
+		BlobBytes: n.deps.Knobs.BlobBytes, NoWriteBack: n.deps.Knobs.NoWriteBack,
 	}
 	addr := n.ports.Main()
 	startup, err := identity.CheckStartup(ctx, identity.CheckOptions{

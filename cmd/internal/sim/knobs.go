@@ -43,8 +43,7 @@ func drawKnobs(seed uint64) knobs.Knobs {
 	if rng.IntN(2) == 0 {
 		k.CollectPatience = time.Second
 	}
-	rng.IntN(4) // free for the next switch: without this draw, the seeds that tests name would have other knobs
-	for _, off := range []*bool{&k.NoFilters, &k.NoLeafWrites, &k.NoProbes} {
+	for _, off := range []*bool{&k.NoWriteBack, &k.NoFilters, &k.NoLeafWrites, &k.NoProbes} {
 		*off = rng.IntN(4) == 0
 	}
 	shrink(&k.ValueRowBytes, 48)
