@@ -166,6 +166,8 @@ bench: peers headline build-nocgo ## All of docs/reference/performance.md (FILL 
 	bin/bench -frozen
 	bin/bench -only dynaring -beside bin/dynaring-nocgo -loads SET,GET,INCR,SET/16,GET/16,INCR/16
 	bin/bench -rounds $(ROUNDS) -uncached 16
+	bin/bench -rounds $(ROUNDS) -uncached 16 -unsynced
+	bin/bench -rounds $(ROUNDS) -uncached 16 -unsynced -hashes
 	bin/bench -rounds $(ROUNDS) -uncached 16 -disk
 	bin/bench -rounds $(ROUNDS) -uncached 16 -value 100
 	bin/bench -rounds $(ROUNDS) -uncached 16 -value 16384
@@ -196,7 +198,7 @@ bench: peers headline build-nocgo ## All of docs/reference/performance.md (FILL 
 	bin/bench -bounded 32
 	bin/bench -bounded 256 -loads SET-4KiB
 	bin/bench -zipf 50000
-	bin/bench -sites -cut $(CUT)
+	bin/bench -sites -unsynced -cut $(CUT)
 	bin/bench -rounds $(ROUNDS) -backup 1000000
 	bin/bench -rounds $(ROUNDS) -backup 10000000
 	bin/bench -figures $(FIGURES) -charts docs/images
