@@ -56,7 +56,7 @@ func HalfLoad(ctx context.Context, o measure.Options) error {
 func Counts(ctx context.Context, o measure.Options) error {
 	return comparison{
 		systems: dynaring(o, ""), loads: load.Both(load.Common...), counts: true,
-		figures: []figure{rate, cpu, syncs, wakeups, allocations, written},
+		figures: []figure{rate, cpu, syncs, writes, wakeups, allocations, written},
 	}.print(ctx, o)
 }
 
@@ -85,6 +85,9 @@ var basicLoads = []load.Load{load.Set.Singly(), load.Get.Singly(), load.Incr.Sin
 func Latency(ctx context.Context, o measure.Options) error {
 	o.Clients = 1
 	c := comparison{systems: usualSystems(o), figures: []figure{p50, p99}}
+	if !o.Unsynced {
+		c.systems = withKvrocks(o) // a lone WAITAOF takes up to a second, which is longer than a turn
+	}
 	c.loads = append(slices.Clone(basicLoads), load.LPush.Singly())
 	return c.print(ctx, o)
 }

@@ -29,8 +29,7 @@ const (
 // Result is what the clients of a closed loop have measured.
 type Result struct {
 	Times Times // of each pipeline
-	// Late is how many pipelines were answered after the end. They count only with their wait until then: the
-	// last WAIT of a load can take a second, because no later write makes the replica answer.
+	// Late is how many requests did not fail, but were answered after the end, or confirmed by no replica.
 	Late   int
 	Failed int           // requests
 	Error  string        // one of the error replies
@@ -43,7 +42,7 @@ func (r Result) Sent(l Load) int { return len(r.Times) * l.Pipeline }
 
 // Rate returns the requests of a load that succeeded in a second.
 func (r Result) Rate(l Load) float64 {
-	return float64(r.Sent(l)-r.Late*l.Pipeline-r.Failed) / r.Took.Seconds()
+	return float64(r.Sent(l)-r.Late-r.Failed) / r.Took.Seconds()
 }
 
 // Servers speak the Redis protocol. Connections are spread evenly over their addresses.
@@ -184,10 +183,15 @@ func (s Servers) sendPipelines(to router, l Load, k keys, end time.Time) (a Resu
 			due = due.Add(time.Duration(rand.ExpFloat64() * float64(s.Clients*l.Pipeline) / l.Rate * float64(time.Second)))
 			began = sleepUntil(due)
 		}
-		err = to.exchange(p, &a)
-		took := time.Since(began)
-		if left := max(end.Sub(began), 0); took > left {
-			took, a.Late = left, a.Late+1
+		var confirmed bool
+		failed := a.Failed
+		confirmed, err = to.exchange(p, &a)
+		took, left := time.Since(began), max(end.Sub(began), 0)
+		if took > left || !confirmed {
+			a.Late += max(l.Pipeline-(a.Failed-failed), 0)
+		}
+		if p.waits {
+			took = min(took, left) // the last WAIT can take a second, as no later write makes the replica answer
 		}
 		a.Times = append(a.Times, took)
 	}

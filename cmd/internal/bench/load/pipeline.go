@@ -19,6 +19,7 @@ type pipeline struct {
 	digits    int // of each key
 	hashes    int // as in Request
 	commands  []command
+	waits     bool // the last command waits for a replica
 }
 
 // command locates a command, and its first argument, in the bytes of a pipeline.
@@ -44,7 +45,7 @@ func newPipelines(l Load, wait string) (all []pipeline) {
 func newPipeline(l Load, wait string) (p pipeline) {
 	p.valueSize, p.digits, p.hashes = l.ValueSize, max(KeyDigits, len(strconv.Itoa(l.Numbers-1))), l.Hashes
 	commands := slices.Repeat(strings.Split(l.Words, " ; "), l.Pipeline)
-	if wait != "" && !l.ReadOnly {
+	if p.waits = wait != "" && !l.ReadOnly; p.waits {
 		commands = append(commands, wait)
 	}
 	for _, text := range commands {

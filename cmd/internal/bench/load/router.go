@@ -30,7 +30,8 @@ func newConnection(c io.ReadWriter) connection {
 }
 
 // exchange sends a pipeline to all its servers at once, reads their replies, and counts the refusals.
-func (r router) exchange(p pipeline, counts *Result) error {
+// confirmed is false if the pipeline's WAIT has timed out.
+func (r router) exchange(p pipeline, counts *Result) (confirmed bool, err error) {
 	for _, at := range p.commands {
 		c := &r.conns[0]
 		if r.masters != nil {
@@ -43,21 +44,26 @@ func (r router) exchange(p pipeline, counts *Result) error {
 			continue
 		}
 		if _, err := c.w.Write(c.out); err != nil {
-			return err
+			return false, err
 		}
 	}
+	confirmed = true
 	for i := range r.conns {
 		c := &r.conns[i]
 		for c.out = c.out[:0]; c.replies > 0; c.replies-- {
+			if p.waits && c.replies == 1 {
+				replicas, _ := c.r.Peek(2)
+				confirmed = string(replicas) != ":0"
+			}
 			err := readReply(c.r)
 			if refused, ok := errors.AsType[refusal](err); ok {
 				counts.Failed, counts.Error = counts.Failed+1, string(refused)
 			} else if err != nil {
-				return err
+				return false, err
 			}
 		}
 	}
-	return nil
+	return confirmed, nil
 }
 
 // findMasters returns the index in s.Addrs of each slot's master, or nil for plain clients.

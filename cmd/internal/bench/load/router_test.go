@@ -23,7 +23,7 @@ func TestCommandsGoToTheMastersOfTheirSlots(t *testing.T) {
 	}}
 	r.masters[12182] = 1 // the slot of foo
 	var counts Result
-	err := r.exchange(newPipeline(NewRequest("", "INCR foo ; INCR bar ; INCR foo", 1).Singly(), ""), &counts)
+	_, err := r.exchange(newPipeline(NewRequest("", "INCR foo ; INCR bar ; INCR foo", 1).Singly(), ""), &counts)
 	if err != nil || counts.Failed != 1 || strings.Count(second.String(), "foo") != 2 || first.String() != "*2\r\n$4\r\nINCR\r\n$3\r\nbar\r\n" {
 		t.Errorf("%v, %+v, %q, %q", err, counts, &first, &second)
 	}
@@ -49,4 +49,25 @@ func TestStallDelaysAllRequestsThatWereDue(t *testing.T) {
 			t.Errorf("%v; %d requests, p80 %v, p99 %v", err, len(r.Times), r.Times.At(0.8), r.Times.At(0.99))
 		}
 	})
+}
+
+func TestStallThatOutlastsTheTurnCountsInFull(t *testing.T) {
+	t.Parallel()
+	synctest.Test(t, func(t *testing.T) {
+		l, to := Incr.Singly(), router{conns: []connection{newConnection(duplex{new(stallsOnce), io.Discard})}}
+		r, err := Servers{Clients: 1}.sendPipelines(to, l, atRandom(l), time.Now().Add(time.Millisecond))
+		if err != nil || r.Late != 1 || !slices.Equal(r.Times, Times{time.Second}) {
+			t.Errorf("%v, %+v", err, r)
+		}
+	})
+}
+
+func TestOnlyConfirmedWritesCountInTheRate(t *testing.T) {
+	t.Parallel()
+	replies := strings.NewReader(":0\r\n:1\r\n" + ":1\r\n:0\r\n" + "-ERR\r\n:0\r\n")
+	l, to := Incr.Singly(), router{conns: []connection{newConnection(duplex{replies, io.Discard})}}
+	r, err := Servers{Clients: 1, Wait: "WAIT 1 1"}.sendPipelines(to, l, inOrder(l, 3), time.Now().Add(time.Hour))
+	if r.Took = time.Second; err != nil || r.Rate(l) != 1 {
+		t.Errorf("%v, %+v", err, r)
+	}
 }

@@ -12,11 +12,11 @@ import (
 )
 
 // Counts are events of all of dynaring's nodes.
-type Counts struct{ Syncs, Wakeups, Allocations float64 }
+type Counts struct{ Syncs, Writes, Wakeups, Allocations float64 }
 
 // Since returns what was added to earlier counts.
 func (c Counts) Since(before Counts) Counts {
-	return Counts{c.Syncs - before.Syncs, c.Wakeups - before.Wakeups, c.Allocations - before.Allocations}
+	return Counts{c.Syncs - before.Syncs, c.Writes - before.Writes, c.Wakeups - before.Wakeups, c.Allocations - before.Allocations}
 }
 
 // Counts returns the counts of the nodes that answer.
@@ -25,6 +25,8 @@ func (s *System) Counts(ctx context.Context) (sum Counts) {
 		metrics, _ := fetch(ctx, "http://"+addr+"/metrics")
 		sum.Syncs += numberAfter(metrics, "dynaring_sync_duration_seconds_count")
 		sum.Allocations += numberAfter(metrics, "go_memstats_mallocs_total")
+		calls, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", s.Nodes[i].PID()))
+		sum.Writes += numberAfter(calls, "syscw")
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", s.Nodes[i].PID()))
 		for _, thread := range threads {
 			status, _ := os.ReadFile(thread)

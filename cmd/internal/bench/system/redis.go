@@ -43,21 +43,21 @@ var withoutWaitAOF = regexp.MustCompile(`^([0-6]|7\.0)\.`)
 func ReplicatedRedis() Spec {
 	return Spec{"Redis", func(s *System, o measure.Options) error {
 		if o.Unsynced {
-			return newRedis(Replicas, "WAIT 1 0").launch(s, o)
+			return launchRedis(Replicas, "WAIT 1 0")(s, o)
 		}
 		if program, err := findProgram(o, "redis-server"); err == nil && withoutWaitAOF.MatchString(versionOf(program, "--version")) {
 			return fmt.Errorf("%s has no WAITAOF, and Redis 7.2 or later is %w", program, ErrMissing)
 		}
-		return newRedis(Replicas, "WAITAOF 1 1 0", "--appendonly", "yes", "--appendfsync", "always").launch(s, o)
+		return launchRedis(Replicas, "WAITAOF 1 1 0", "--appendonly", "yes", "--appendfsync", "always")(s, o)
 	}}
 }
 
 // SingleRedis is one server that keeps its data in memory alone.
-func SingleRedis() Spec { return Spec{"Redis, one server", newRedis(1, "").launch} }
+func SingleRedis() Spec { return Spec{"Redis, one server", launchRedis(1, "")} }
 
-// newRedis is a master and nodes-1 replicas. wait is as in [load.Servers].
-func newRedis(nodes int, wait string, args ...string) Spec {
-	return Spec{"Redis", func(s *System, o measure.Options) error {
+// launchRedis starts a master and nodes-1 replicas. wait is as in [load.Servers].
+func launchRedis(nodes int, wait string, args ...string) func(*System, measure.Options) error {
+	return func(s *System, o measure.Options) error {
 		master := s.Addr()
 		s.Loader = load.Servers{Addrs: []string{master}, Clients: o.Clients, Wait: wait}
 		s.ready = func(ctx context.Context) bool { return redisCaughtUp(ctx, master, nodes-1) }
@@ -68,7 +68,7 @@ func newRedis(nodes int, wait string, args ...string) Spec {
 		}
 		args := append([]string{"--save", "", "--repl-diskless-sync-delay", "0"}, args...)
 		return s.launchMaster(o, "redis-server", nodes, args)
-	}}
+	}
 }
 
 // redisCaughtUp reports whether a write reaches so many replicas.
