@@ -42,7 +42,7 @@ var (
 	diskRead    = perRequest("Read from the disk by all nodes for a request, in KB", func(s sample) float64 { return float64(s.io.DiskRead) / 1e3 })
 	written     = perRequest("Written to files by all nodes for a request, in KB", func(s sample) float64 { return float64(s.io.Written) / 1e3 })
 	syncs       = perRequest("Syncs of all nodes' logs for 1,000 requests", func(s sample) float64 { return s.counts.Syncs * 1e3 })
-	writes      = perRequest("Writes of all nodes to sockets and files for 1,000 requests", func(s sample) float64 { return s.counts.Writes * 1e3 })
+	writes      = perRequest("Writes of all nodes to their peers' sockets for 1,000 requests", func(s sample) float64 { return s.counts.Writes * 1e3 })
 	wakeups     = perRequest("Wakeups of all nodes' threads for 1,000 requests", func(s sample) float64 { return s.counts.Wakeups * 1e3 })
 	allocations = perRequest("Allocations of all nodes for a request", func(s sample) float64 { return s.counts.Allocations })
 	p50         = latency("Median latency", 0.5, 3)

@@ -25,8 +25,7 @@ func (s *System) Counts(ctx context.Context) (sum Counts) {
 		metrics, _ := fetch(ctx, "http://"+addr+"/metrics")
 		sum.Syncs += numberAfter(metrics, "dynaring_sync_duration_seconds_count")
 		sum.Allocations += numberAfter(metrics, "go_memstats_mallocs_total")
-		calls, _ := os.ReadFile(fmt.Sprintf("/proc/%d/io", s.Nodes[i].PID()))
-		sum.Writes += numberAfter(calls, "syscw")
+		sum.Writes += numberAfter(metrics, "dynaring_peer_writes_total")
 		threads, _ := filepath.Glob(fmt.Sprintf("/proc/%d/task/*/status", s.Nodes[i].PID()))
 		for _, thread := range threads {
 			status, _ := os.ReadFile(thread)
