@@ -10,13 +10,7 @@ VERSION ?=
 FUZZTIME ?= 10s
 SESSIONTIME ?= 5m
 PROGRAMS ?= 100000
-ROUNDS ?= 5
-FILL ?= 1500000
-REPAIR ?= 10000000
-PASSED ?= 10000000
-JOIN ?= 10000
-FIGURES ?= 10m
-CUT ?= 10m
+FIGURES ?= 1m
 VERSIONTIME ?= 10m
 DURATION ?= 30m
 SIM := ./cmd/internal/sim
@@ -157,53 +151,21 @@ pgo: build benchtool ## Renew cmd/dynaring/default.pgo, the profile by which the
 endurance: build benchtool ## Age keys for DURATION (30m) at a fixed RATE while nodes restart, join and leave, and two sites are cut; check results and costs, and draw bin/endurance.svg
 	bin/bench -markdown -endurance $(DURATION) $(addprefix -rate ,$(RATE)) -charts bin
 
-bench: peers headline build-nocgo ## All of docs/reference/performance.md (FILL and REPAIR keys, PASSED elements, JOIN MB, FIGURES and CUT 10m): some hours
-	-testdata/install-deps.sh
-	bin/bench -reads
-	bin/bench -durability
-	bin/bench -latency
-	bin/bench -tail
-	bin/bench -frozen
-	bin/bench -only dynaring -beside bin/dynaring-nocgo -loads SET,GET,INCR,SET/16,GET/16,INCR/16
-	bin/bench -rounds $(ROUNDS) -uncached 16
-	bin/bench -rounds $(ROUNDS) -uncached 16 -unsynced
-	bin/bench -rounds $(ROUNDS) -uncached 16 -unsynced -hashes
-	bin/bench -rounds $(ROUNDS) -uncached 16 -disk
-	bin/bench -rounds $(ROUNDS) -uncached 16 -value 100
-	bin/bench -rounds $(ROUNDS) -uncached 16 -value 16384
-	bin/bench -rounds $(ROUNDS) -uncached 16 -hashes
-	bin/bench -rounds $(ROUNDS) -uncached 16 -times 100
-	bin/bench -rounds $(ROUNDS) -uncached 16 -times 100 -disk
-	bin/bench -uncached 16 -only dynaring -beside bin/dynaring-nocgo -loads GET,GET/16,SET,SET/16
-	bin/bench -repair $(REPAIR)
-	bin/bench -footprint 500000 -beside bin/dynaring-nocgo
-	bin/bench -scripts
-	bin/bench -others
-	bin/bench -rounds $(ROUNDS) -refill
-	bin/bench -fill $(FILL)
-	bin/bench -join $(JOIN)
-	bin/bench -rounds $(ROUNDS) -routes
-	bin/bench -rounds $(ROUNDS) -collections
-	bin/bench -rounds $(ROUNDS) -lists
-	bin/bench -rounds $(ROUNDS) -scores
-	bin/bench -rounds $(ROUNDS) -streams
-	bin/bench -rounds $(ROUNDS) -passed $(PASSED)
-	bin/bench -rounds $(ROUNDS) -workers
-	bin/bench -calls 100000
-	bin/bench -rename 1000000
-	bin/bench -rounds $(ROUNDS) -transactions
-	bin/bench -rounds $(ROUNDS) -replies 1000000
-	bin/bench -idle 400
-	bin/bench -space 200
-	bin/bench -bounded 32
-	bin/bench -bounded 256 -loads SET-4KiB
-	bin/bench -zipf 50000
-	bin/bench -sites -unsynced -cut $(CUT)
-	bin/bench -rounds $(ROUNDS) -backup 1000000
-	bin/bench -rounds $(ROUNDS) -backup 10000000
+bench: headline ## All figures of docs/reference/performance.md, and the slow operations of the limits: about two hours
+	bin/bench -latency -only dynaring
+	for data in '' -hashes; do for syncs in '' -unsynced; do bin/bench -uncached 16 -seconds 1.5 $$data $$syncs; done; done
+	bin/bench -sites -only latency
+	bin/bench -sites -only readable
+	bin/bench -unsynced -footprint 500000
 	bin/bench -figures $(FIGURES) -charts docs/images
-	go test ./antientropy -run '^$$' -bench Million
-	bin/bench -tls
+	bin/bench -unsynced -frozen
+	bin/bench -unsynced -calls 100000
+	bin/bench -unsynced -rename 1000000
+	bin/bench -unsynced -bounded 32
+	bin/bench -unsynced -uncached 16 -disk
+	bin/bench -unsynced -uncached 16 -times 100
+	bin/bench -unsynced -sites -only catch-up -cut 40s
+	bin/bench -unsynced -join 10000
 	bin/bench -endurance $(DURATION) -charts docs/images
 
 scale: ## Rings and gossip of a cluster of MEMBERS (1000), as in docs/design/ring.md: takes 20 GB, and half an hour
