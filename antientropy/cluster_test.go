@@ -10,19 +10,20 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/antientropy/stall"
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // testCluster is the nodes n1, n2, … of one ring. Each node has a replica and an Exchange, on
@@ -46,7 +47,7 @@ type testNode struct {
 	all         *testCluster
 	fs          vfs.FS
 	store       *storage.Store
-	clock       *version.Clock
+	clock       *hlc.Clock
 	peers       *peer.Peers
 	exchange    *Exchange
 	stalls      *stall.Tracker
@@ -99,7 +100,7 @@ func (o *testCluster) allReady() {
 func (o *testCluster) Add(e ring.Event) error {
 	o.mu.Lock()
 	defer o.mu.Unlock()
-	e.ID, e.Time = ring.EventID(len(o.events)+1), version.Timestamp(len(o.events)+1)
+	e.ID, e.Time = ring.EventID(len(o.events)+1), hlc.Timestamp(len(o.events)+1)
 	e.Slots = ring.JoinRanges(e.Slots)
 	o.events = append(o.events, e)
 	v := &gossip.View{Alive: map[string]bool{}}
@@ -148,7 +149,7 @@ func (m *testNode) start() {
 	if err != nil {
 		t.Fatal(err)
 	}
-	m.clock = version.NewClock(nil)
+	m.clock = hlc.NewClock(nil)
 	m.Replica = replica.New(replica.Options{Store: m.store, Clock: m.clock, CacheBytes: 4 << 20, HintLimit: m.limit})
 	m.host = m.all.net.Host(m.name, m.name)
 	listener, err := m.host.Listen(m.addr())
@@ -311,13 +312,13 @@ func (m *meter) Write(b []byte) (int, error) {
 
 // minter creates versions as a coordinator would.
 type minter struct {
-	actor version.Actor
-	clock *version.Clock
+	actor vclock.Actor
+	clock *hlc.Clock
 	floor uint64
 }
 
 func newMinter(id uint64) *minter {
-	return &minter{actor: version.Actor{ID: id}, clock: version.NewClock(nil)}
+	return &minter{actor: vclock.Actor{ID: id}, clock: hlc.NewClock(nil)}
 }
 
 // write returns the cell after a write on top of cur.

@@ -13,6 +13,8 @@ import (
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/storagetest"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // damage flips a bit in the rows of some keys. The node must be stopped.
@@ -36,7 +38,7 @@ func (m *testNode) runDamageRepair(w int) (stop func()) {
 func valueOf(t *testing.T, counter uint64, value string) *version.Cell {
 	t.Helper()
 	c, _, _, err := (*version.Cell)(nil).Put(
-		version.Mint{Actor: version.Actor{ID: 99}, Floor: counter - 1, Time: version.TimestampAt(int64(counter))},
+		version.Mint{Actor: vclock.Actor{ID: 99}, Floor: counter - 1, Time: hlc.TimestampAt(int64(counter))},
 		version.Write{Value: []byte(value)})
 	if err != nil {
 		t.Fatal(err)

@@ -16,7 +16,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Merger merges ring histories into this node's. *gossip.Gossip implements it.
@@ -28,7 +28,7 @@ type Merger interface {
 // DecommissionOptions configure a Decommission.
 type DecommissionOptions struct {
 	Self   string
-	Clock  *version.Clock // must have observed the ring's history
+	Clock  *hlc.Clock // must have observed the ring's history
 	Logger *slog.Logger
 	// Clients returns how many clients are connected; nil: clients are not waited for.
 	Clients func() int

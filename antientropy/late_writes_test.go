@@ -6,11 +6,13 @@ import (
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 func TestLateWritesKeepTheExpiriesOfFields(t *testing.T) {
 	t.Parallel()
-	mint := version.Mint{Actor: version.Actor{ID: 1}, Time: version.TimestampAt(1000), Now: 1000}
+	mint := version.Mint{Actor: vclock.Actor{ID: 1}, Time: hlc.TimestampAt(1000), Now: 1000}
 	cell, _, _, err := (*version.Cell)(nil).Edit(mint, version.Edit{Kind: version.Hash, Changes: []version.FieldChange{
 		{Name: []byte("f"), Value: []byte("v"), Expiry: 9000},
 	}})
@@ -26,9 +28,9 @@ func TestLateWritesKeepTheExpiriesOfFields(t *testing.T) {
 // A hint may have nothing but the renewal of a long string.
 func TestLateRenewalsWriteNoValue(t *testing.T) {
 	t.Parallel()
-	mint := version.Mint{Actor: version.Actor{ID: 1}, Time: version.TimestampAt(1000), Now: 1000}
+	mint := version.Mint{Actor: vclock.Actor{ID: 1}, Time: hlc.TimestampAt(1000), Now: 1000}
 	cell, _, _, _ := (*version.Cell)(nil).Put(mint, version.Write{Value: []byte("v")})
-	mint.Time = version.TimestampAt(3000)
+	mint.Time = hlc.TimestampAt(3000)
 	whole, bare, _, _ := cell.Renew(mint, 9000, true)
 	for cell, want := range map[*version.Cell]string{whole: "[[PEXPIREAT k 9000]]", bare: "[[PEXPIREAT k 9000]]", whole.FreeValues(): "[]"} {
 		if got := fmt.Sprint(replayCommands(wire.KeyedCell{Key: wire.Key{Key: []byte("k")}, Cell: cell}, 2000, 4000)); got != want {

@@ -22,6 +22,7 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // effort is the counted work of all nodes of a cluster, by the kinds below.
@@ -84,7 +85,7 @@ func newSkewedCluster(t *testing.T, ahead map[string]time.Duration) *meteredClus
 	if err != nil {
 		t.Fatal(err)
 	}
-	r := &rig{t: t, nodes: map[string]*node{}, clock: version.NewClock(nil), names: []string{"n1", "n2", "n3"}}
+	r := &rig{t: t, nodes: map[string]*node{}, clock: hlc.NewClock(nil), names: []string{"n1", "n2", "n3"}}
 	c := &meteredCluster{rig: r, t: t, table: table, envs: map[*node]*command.Env{}}
 	for _, name := range r.names {
 		store, err := storage.Open(storage.Options{Dir: "data", FS: vfs.NewMem(), Durability: storage.Interval})
@@ -94,7 +95,7 @@ func newSkewedCluster(t *testing.T, ahead map[string]time.Duration) *meteredClus
 		n := &node{rig: r, name: name, store: store, view: route.View{Ring: settledRing(t, 3, r.names...)}}
 		clock := r.clock
 		if by, own := ahead[name]; own {
-			clock = version.NewClock(func() time.Time { return time.Now().Add(by) })
+			clock = hlc.NewClock(func() time.Time { return time.Now().Add(by) })
 		}
 		n.replica = replica.New(replica.Options{Store: store, Clock: clock, CacheBytes: meteredCache})
 		n.Coordinator = New(Options{Self: name}, n.replica, meteredPeers{direct{r.nodes, name}, &c.sent}, n)

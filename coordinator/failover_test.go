@@ -14,7 +14,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/testenv"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // suspectAfter is how long the rig's nodes take to suspect a node that has fallen silent.
@@ -69,7 +69,7 @@ func TestUnitSurvivesItsLeader(t *testing.T) {
 						run(leader, "MSET {t}a old {t}b old")
 						if time.Sleep(time.Second); c.shadowed {
 							r.setFate(only(leader.name, peer.KindApply, fate{loseRequest: true}))
-							second.replica.ObserveTimestamp(version.TimestampAt(time.Now().Add(time.Minute).UnixMilli()))
+							second.replica.ObserveTimestamp(hlc.TimestampAt(time.Now().Add(time.Minute).UnixMilli()))
 							second.write(put("{t}a", "ahead"))
 						}
 						happened, began := r.loseAt(leader, at, last), time.Now()

@@ -19,7 +19,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/testenv"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // client returns a function that carries out a command through a node, and returns its reply. A
@@ -58,7 +58,7 @@ func (r *rig) client() func(n *node, line string) string {
 			err = replies[0].Fault()
 		}
 		if err != nil {
-			text, _ := route.Fault(err, version.Actor.String)
+			text, _ := route.Fault(err, vclock.Actor.String)
 			return text
 		}
 		return strings.ReplaceAll(strings.TrimSpace(string(replies[0].Append(nil, proto.RESP2))), "\r\n", " ")

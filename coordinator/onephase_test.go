@@ -20,6 +20,7 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // transactions makes all nodes of a rig run commands as real ones do. It returns a function
@@ -66,7 +67,7 @@ func (r *rig) env(n *node, table *command.Table) *command.Env {
 		Databases: 16, Commands: table, Now: time.Now, Log: slog.New(slog.DiscardHandler), LocalCell: n.replica.GetWithHints,
 		MaxKey: 1 << 10, MaxValue: func() int { return 1 << 20 }, Owners: func() int { return 3 }, Take: n.Take, Side: n.Side,
 		Gate:      rigGate{r},
-		ActorName: func(version.Actor) string { return "" },
+		ActorName: func(vclock.Actor) string { return "" },
 		Seen:      func(_ wire.Key, c *version.Cell) version.Context { return c.Context() },
 	}
 }

@@ -10,7 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // apart partitions the owners of a key from each other, and all fallbacks but one from the
@@ -191,7 +191,7 @@ func TestProxyRefuses(t *testing.T) {
 		ask := func(to string, kind uint8, age time.Duration) peer.Code {
 			answered := make(chan peer.Reply, 1)
 			asker := capture{link{r, "n2"}, func(body []byte) {
-				n.ServeProxy(body, version.TimestampAt(time.Now().Add(-age).UnixMilli()), answer(func(rep peer.Reply) { answered <- rep }))
+				n.ServeProxy(body, hlc.TimestampAt(time.Now().Add(-age).UnixMilli()), answer(func(rep peer.Reply) { answered <- rep }))
 			}}
 			route.New(route.Options{}, nil, asker, n).CallProxied("n1", to, kind, wire.AppendApply(nil, nil), time.Now().Add(time.Second), nil)
 			return route.CodeOf((<-answered).Err)

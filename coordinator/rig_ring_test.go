@@ -4,7 +4,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // settledRing is the ring of members that have all become owners.
@@ -48,7 +48,7 @@ func foundation(n int, names ...string) []ring.Event {
 func replay(t rapid.TB, events []ring.Event) *ring.Ring {
 	t.Helper()
 	for i := range events {
-		events[i].ID, events[i].Time = ring.EventID(i+1), version.Timestamp(i+1)
+		events[i].ID, events[i].Time = ring.EventID(i+1), hlc.Timestamp(i+1)
 	}
 	h, err := ring.NewHistory(events...)
 	if err != nil {

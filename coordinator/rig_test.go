@@ -20,6 +20,7 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // rig is a cluster in one process: replicas over stores in memory, and a
@@ -30,7 +31,7 @@ type rig struct {
 	names []string
 	stop  context.CancelFunc
 	done  sync.WaitGroup
-	clock *version.Clock // of all nodes, as if frames carried it
+	clock *hlc.Clock // of all nodes, as if frames carried it
 
 	hintLimit  int64              // of all nodes
 	durability storage.Durability // likewise
@@ -120,7 +121,7 @@ func bubbleOne(t *testing.T, n int, test func(r *rig)) {
 
 // withRig runs a test on r. The caller has set those fields of r that are not as usual.
 func withRig(t rapid.TB, n int, opts Options, r *rig, test func(r *rig)) {
-	r.t, r.nodes, r.clock = t, map[string]*node{}, version.NewClock(nil)
+	r.t, r.nodes, r.clock = t, map[string]*node{}, hlc.NewClock(nil)
 	r.down, r.cuts, r.calls = map[string]bool{}, map[[2]string]bool{}, map[uint8]int{}
 	for i := range n {
 		r.names = append(r.names, fmt.Sprintf("n%d", i+1))
@@ -149,7 +150,7 @@ func (r *rig) start(ctx context.Context, name string, opts Options, table *ring.
 	n := &node{rig: r, name: name, disk: disk, store: store, view: route.View{Ring: table}, stopped: make(chan struct{})}
 	clock := r.clock
 	if r.ahead != nil {
-		clock = version.NewClock(func() time.Time { return time.Now().Add(r.ahead[name]) })
+		clock = hlc.NewClock(func() time.Time { return time.Now().Add(r.ahead[name]) })
 	}
 	n.replica = replica.New(replica.Options{Store: store, Clock: clock, Lanes: 2, CacheBytes: cache, HintLimit: r.hintLimit})
 	opts.Self = name

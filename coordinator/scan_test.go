@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // scatter writes keys, some deleted, each missing at one of its owners or at
@@ -274,7 +275,7 @@ func TestCountNeedsR(t *testing.T) {
 func sampleCell(t rapid.TB, value string, dead bool) *version.Cell {
 	t.Helper()
 	var none *version.Cell
-	c, _, _, err := none.Put(version.Mint{Actor: version.Actor{ID: 1}, Time: 1}, version.Write{Value: []byte(value), Tombstone: dead})
+	c, _, _, err := none.Put(version.Mint{Actor: vclock.Actor{ID: 1}, Time: 1}, version.Write{Value: []byte(value), Tombstone: dead})
 	if err != nil {
 		t.Fatal(err)
 	}

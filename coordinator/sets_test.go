@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // everywhere runs a client on each node at once, and waits for all.
@@ -115,7 +116,7 @@ func TestCountWhereReplicasDiffer(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		for i, node := range []string{"n1", "n2"} {
 			e := version.Edit{Kind: version.Set, Changes: []version.FieldChange{{Name: []byte(node), Value: []byte{}}}}
-			m := version.Mint{Actor: version.Actor{ID: uint64(90 + i)}, Time: 1, Now: 1}
+			m := version.Mint{Actor: vclock.Actor{ID: uint64(90 + i)}, Time: 1, Now: 1}
 			cell, _, _, err := (*version.Cell)(nil).Edit(m, e)
 			if err != nil {
 				t.Fatal(err)

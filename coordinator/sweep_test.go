@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // wipe deletes what a sweep shows, as FLUSHALL does.
@@ -117,7 +118,7 @@ func TestSweepMeetsEveryCopy(t *testing.T) {
 		place(fallbacks[0], owners[1], cell("{k}hint"))
 		place(fallbacks[1], "", cell("{k}stray"))
 		place(owners[0], "", cell("{k}deleted"))
-		gone, _, _, err := cell("")[0].Cell.Put(version.Mint{Actor: version.Actor{ID: 2}, Time: 2}, version.Write{Tombstone: true})
+		gone, _, _, err := cell("")[0].Cell.Put(version.Mint{Actor: vclock.Actor{ID: 2}, Time: 2}, version.Write{Tombstone: true})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -18,7 +18,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // direct is the Peers of a node in a cluster whose nodes call each other in one process, without delay.
@@ -46,7 +46,7 @@ func (d direct) Call(to string, _ peer.Class, kind uint8, body []byte, _ time.Ti
 
 // benchCluster starts three nodes, and returns a function that runs a pipeline through one of them.
 func benchCluster(b *testing.B) func(lines ...string) []command.Call {
-	r := &rig{t: b, nodes: map[string]*node{}, clock: version.NewClock(nil), names: []string{"n1", "n2", "n3"}}
+	r := &rig{t: b, nodes: map[string]*node{}, clock: hlc.NewClock(nil), names: []string{"n1", "n2", "n3"}}
 	ctx, stop := context.WithCancel(context.Background())
 	for _, name := range r.names {
 		store, err := storage.Open(storage.Options{Dir: b.TempDir(), FS: vfs.Default, Durability: storage.Interval})

@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 func put(name, value string) quorum.Write {
@@ -43,7 +44,7 @@ func (r *rig) nowhere(name string) {
 
 // holders counts the nodes that hold a version or an increment with the dot, as
 // their own or for another.
-func (r *rig) holders(name string, dot version.Dot) (count int) {
+func (r *rig) holders(name string, dot vclock.Dot) (count int) {
 	for _, n := range r.nodes {
 		if c := n.keeps(name); c != nil && c.Highest(dot.Actor) >= dot.Counter {
 			count++

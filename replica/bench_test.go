@@ -6,14 +6,14 @@ import (
 	"sync/atomic"
 	"testing"
 
-	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/ring/peer"
-
 	"github.com/cockroachdb/pebble/v2/vfs"
 
 	"github.com/dynaring/dynaring/replica/cache"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 const (
@@ -133,7 +133,7 @@ func BenchmarkApply(b *testing.B) {
 					k := keyNames[(i*benchBatch+n)%benchKeys]
 					// A cell as another node mints it: a successor of all that it has seen.
 					next, _, _, err := (*version.Cell)(nil).Put(version.Mint{Actor: f.actor, Floor: uint64(now), Time: now},
-						version.Write{Value: value, Context: &version.Context{Past: version.DotSet{{Actor: f.actor, Base: uint64(now), Time: now}}}})
+						version.Write{Value: value, Context: &version.Context{Past: vclock.DotSet{{Actor: f.actor, Base: uint64(now), Time: now}}}})
 					if err != nil {
 						b.Fatal(err)
 					}

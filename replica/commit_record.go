@@ -14,7 +14,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // This file stores the commit records of two-phase commit. A commit record holds all writes of
@@ -53,7 +53,7 @@ type CommitRecordBatch struct {
 	Own  bool // this node coordinates the transaction, and syncs as the coordinator of a write does
 	Done func(error)
 
-	sent  version.Timestamp // when a peer sent it; 0: it comes from this node
+	sent  hlc.Timestamp // when a peer sent it; 0: it comes from this node
 	row   []byte
 	isNew bool
 }

@@ -13,7 +13,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // record writes or deletes a commit record, and waits.
@@ -76,7 +76,7 @@ func TestCommitRecord(t *testing.T) {
 func TestLateCommitRecord(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
 	defer g.close()
-	late := version.TimestampAt(time.Now().Add(-time.Minute).UnixMilli())
+	late := hlc.TimestampAt(time.Now().Add(-time.Minute).UnixMilli())
 	b := CommitRecordBatch{CommitRecord: wire.CommitRecord{ID: wire.TxnID{7}, Cells: []wire.KeyedCell{{Key: keyOf(1), Cell: newCell(t, "a")}}}, sent: late}
 	if err := g.record(b); !errors.Is(err, ErrStale) {
 		t.Error(err)

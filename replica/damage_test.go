@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/storagetest"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // damaged restarts g with an empty cache, after one bit of each of the rows was changed.
@@ -120,7 +121,7 @@ func TestRepairedRowsMintNewDots(t *testing.T) {
 		g := startRig(t, storage.Options{FS: fs}, Options{})
 		defer func() { g.close() }()
 		k := inSlot(5, 1)
-		used := map[version.Dot]bool{}
+		used := map[vclock.Dot]bool{}
 		write := func(what string) *version.Cell {
 			u := put(k, what)
 			if rapid.Bool().Draw(t, what+" counts") {

@@ -5,18 +5,18 @@ import (
 	"fmt"
 	"testing"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // forgetful returns two successors of c, written by other nodes that truncate clocks to one
 // pair. The second replaces the first, and its clock no longer has actor.
-func forgetful(t *testing.T, c *version.Cell, actor version.Actor) (first, second *version.Cell) {
+func forgetful(t *testing.T, c *version.Cell, actor vclock.Actor) (first, second *version.Cell) {
 	a, b := newForeign(7, 1), newForeign(8, 1)
 	a.cell = c
 	a.put(t, "a")
@@ -34,7 +34,7 @@ func TestHighWaterMark(t *testing.T) {
 	fs := vfs.NewMem()
 	g := startRig(t, storage.Options{FS: fs}, Options{})
 	k := keyOf(1)
-	var last version.Dot
+	var last vclock.Dot
 	for range 5 {
 		ops, err := g.update(put(k, "mine"))
 		if err != nil {

@@ -14,6 +14,8 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // group is the work that a lane commits as one storage batch (group commit). It is the write
@@ -21,7 +23,7 @@ import (
 // The lane reuses its group.
 type group struct {
 	r               *Replica
-	actor           version.Actor // mints the group's dots
+	actor           vclock.Actor  // mints the group's dots
 	actorConfirmed  bool          // see confirmActor
 	marksAreCovered bool          // of that actor: see highwater.go
 	missesCache     bool          // see [Reader.MissesCache]
@@ -36,7 +38,7 @@ type group struct {
 	dirty           int                   // how many pending rows differ from the store
 	updated         bool                  // the group has writes that this node coordinates
 	clientID        uint64                // Update.By of the current operation
-	firstRead       version.Timestamp     // when the transaction first read the current key; 0: no transaction
+	firstRead       hlc.Timestamp         // when the transaction first read the current key; 0: no transaction
 	records         []*CommitRecordBatch  // commit records to write or delete
 	logEntries      []recent.Change       // for the log of recent writes
 	headsChanged    bool                  // a large collection has been written
@@ -422,6 +424,6 @@ func fieldBytes(c *version.Cell) int {
 
 // isStale is [Replica.IsStale] for a batch that has waited in queues, where a later inspection
 // of its cells may have overtaken it. A sent of 0 means that no peer sent the batch.
-func (g *group) isStale(sent version.Timestamp) bool {
+func (g *group) isStale(sent hlc.Timestamp) bool {
 	return sent != 0 && g.r.IsStale(sent)
 }

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // This file keeps dots unique across deletes and restarts (invariant: unique dots).
@@ -41,15 +42,15 @@ func (g *group) confirmActor() error {
 }
 
 // highWaterDot returns a mark as a dot of the actor that it belongs to.
-func highWaterDot(store *storage.Store, m storage.HighWater) version.Dot {
+func highWaterDot(store *storage.Store, m storage.HighWater) vclock.Dot {
 	if m.Counter == 0 {
-		return version.Dot{}
+		return vclock.Dot{}
 	}
-	return version.Dot{Actor: version.Actor{ID: store.Actor().ID, Inc: m.Incarnation}, Counter: m.Counter}
+	return vclock.Dot{Actor: vclock.Actor{ID: store.Actor().ID, Inc: m.Incarnation}, Counter: m.Counter}
 }
 
 // highestCounter returns the highest counter of a, for dots or increments, that the row shows.
-func (p *pending) highestCounter(a version.Actor) uint64 {
+func (p *pending) highestCounter(a vclock.Actor) uint64 {
 	high := max(p.cell.Highest(a), p.cell.IncrementCount(a))
 	if p.highWater.Incarnation == a.Inc {
 		high = max(high, p.highWater.Counter)
@@ -112,7 +113,7 @@ func inferHighWater(store *storage.Store, row []byte, c *version.Cell) storage.H
 }
 
 // incrementsOf returns the count in a's contribution to the cell's counter.
-func incrementsOf(c *version.Cell, a version.Actor) uint64 {
+func incrementsOf(c *version.Cell, a vclock.Actor) uint64 {
 	if c != nil {
 		for _, t := range c.Contributions {
 			if t.Actor == a {

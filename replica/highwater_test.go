@@ -10,14 +10,14 @@ import (
 	"testing"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // ranges counts the ranges of all clocks of a cell.
@@ -202,14 +202,14 @@ type ownership struct {
 	so     storage.Options
 	owner  bool
 	others [2]*foreign
-	seen   map[version.Dot]map[version.Dot]bool // by dot: itself, and what its writer had seen
-	old    []version.Context                    // contexts of readers; see had
-	had    []map[version.Dot]bool
+	seen   map[vclock.Dot]map[vclock.Dot]bool // by dot: itself, and what its writer had seen
+	old    []version.Context                  // contexts of readers; see had
+	had    []map[vclock.Dot]bool
 	filled bool
 }
 
-func (o *ownership) of(c *version.Cell) map[version.Dot]bool {
-	out := map[version.Dot]bool{}
+func (o *ownership) of(c *version.Cell) map[vclock.Dot]bool {
+	out := map[vclock.Dot]bool{}
 	if c != nil {
 		for i := range c.Versions {
 			maps.Copy(out, o.seen[c.Versions[i].Dot])
@@ -219,7 +219,7 @@ func (o *ownership) of(c *version.Cell) map[version.Dot]bool {
 }
 
 // check fails if a clock holds a write that its writer has not seen.
-func (o *ownership) check(what string, past version.DotSet, had map[version.Dot]bool) {
+func (o *ownership) check(what string, past vclock.DotSet, had map[vclock.Dot]bool) {
 	o.t.Helper()
 	for d := range o.seen {
 		if past.Contains(d) && !had[d] {
@@ -228,7 +228,7 @@ func (o *ownership) check(what string, past version.DotSet, had map[version.Dot]
 	}
 }
 
-func (o *ownership) wrote(c *version.Cell, had map[version.Dot]bool) {
+func (o *ownership) wrote(c *version.Cell, had map[vclock.Dot]bool) {
 	v := &c.Versions[0]
 	if o.seen[v.Dot] != nil {
 		o.t.Fatalf("%v was minted twice", v.Dot)
@@ -336,7 +336,7 @@ func (o *ownership) step() {
 }
 
 // at returns the index of the newest version of an actor.
-func at(c *version.Cell, a version.Actor) (newest int) {
+func at(c *version.Cell, a vclock.Actor) (newest int) {
 	for i := range c.Versions {
 		if c.Versions[i].Dot.Actor == a {
 			newest = i
@@ -363,7 +363,7 @@ func TestOwnersKnowTheirCounters(t *testing.T) {
 	filled := false
 	checkUntil(t, func() bool { return filled }, func(t *rapid.T) {
 		fs := vfs.NewCrashableMem()
-		o := &ownership{t: t, fs: fs, owner: true, seen: map[version.Dot]map[version.Dot]bool{},
+		o := &ownership{t: t, fs: fs, owner: true, seen: map[vclock.Dot]map[vclock.Dot]bool{},
 			so:     storage.Options{FS: fs, Durability: storage.Durability(rapid.IntRange(0, 2).Draw(t, "mode"))},
 			others: [2]*foreign{newForeign(7, 0), newForeign(8, rapid.SampledFrom([]int{0, 1}).Draw(t, "clock-max"))},
 		}

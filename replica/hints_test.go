@@ -21,6 +21,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // hint keeps cells for owner and waits.
@@ -296,7 +297,7 @@ func TestOldestHint(t *testing.T) {
 	g := startRig(t, storage.Options{}, Options{})
 	defer g.close()
 	old, young := newForeign(7, 0), newForeign(8, 0)
-	old.clock = version.NewClock(func() time.Time { return time.UnixMilli(5000) })
+	old.clock = hlc.NewClock(func() time.Time { return time.UnixMilli(5000) })
 	old.put(t, "old")
 	young.put(t, "young")
 	oldest := func() int64 { return g.HintAccounts().Stats()[0].Oldest }

@@ -22,6 +22,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // handOver returns this replica's answer to a KindRows request, decoded.
@@ -47,7 +48,7 @@ type owned struct {
 func drawOwned(t *rapid.T, n int) (o owned) {
 	clock := newForeign(9, 0).clock
 	for i := range n {
-		f := &foreign{actor: version.Actor{ID: 9}, clock: clock}
+		f := &foreign{actor: vclock.Actor{ID: 9}, clock: clock}
 		w := version.Write{Value: fmt.Appendf(nil, "%d", i)}
 		switch rapid.IntRange(0, 4).Draw(t, "cell") {
 		case 0:
@@ -107,7 +108,7 @@ func TestIngestMerges(t *testing.T) {
 		}
 		work.Go(func() {
 			for n, i := range live {
-				f := &foreign{cell: want[i], actor: version.Actor{ID: uint64(100 + n)}, clock: from.clock}
+				f := &foreign{cell: want[i], actor: vclock.Actor{ID: uint64(100 + n)}, clock: from.clock}
 				if n%3 == 0 {
 					f.cell = nil // this write has not seen the cell
 				}
@@ -279,7 +280,7 @@ func TestCrashDuringIngest(t *testing.T) {
 		work.Go(func() {
 			for n := range 60 {
 				i := n%40*5 + 2 + n%3 // no key of slots 0 and 1, so the first table needs no merge
-				f := &foreign{cell: o.cells[i], actor: version.Actor{ID: uint64(100 + n)}, clock: g.clock}
+				f := &foreign{cell: o.cells[i], actor: vclock.Actor{ID: uint64(100 + n)}, clock: g.clock}
 				f.put(t, "live")
 				if err := g.apply(wire.KeyedCell{Key: o.keys[i], Cell: f.cell}); err != nil {
 					t.Error(err)

@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // replicate sends a write with its base, as a coordinator does.
@@ -96,7 +97,7 @@ func TestUnreadRowsKeepDotsUnique(t *testing.T) {
 		defer func() { g.close() }()
 		others := []*foreign{newForeign(1, 1), newForeign(2, 2), newForeign(3, 0)}
 		var want *version.Cell
-		var last version.Dot
+		var last vclock.Dot
 		var late []wire.KeyedCell
 		deliver := func(kc wire.KeyedCell) {
 			reads := g.store.Metrics().RowsRead
@@ -123,7 +124,7 @@ func TestUnreadRowsKeepDotsUnique(t *testing.T) {
 				}
 				kc, m := wire.KeyedCell{Key: k, Base: baseAt(k, f.cell)}, f.mint()
 				m.Floor = uint64(step)
-				m.HighWater = version.Dot{Actor: f.actor, Counter: m.Floor}
+				m.HighWater = vclock.Dot{Actor: f.actor, Counter: m.Floor}
 				next, delta, _, err := f.cell.Increment(m, 1)
 				if err != nil || rapid.IntRange(0, 3).Draw(t, "kind") > 0 {
 					next, delta, _, _ = f.cell.Put(m, version.Write{Value: []byte(value)})

@@ -7,6 +7,7 @@ import (
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // This file runs one operation in a group: it loads the operation's projection, and mints its
@@ -130,7 +131,7 @@ func (tx *CellTx) Written() *version.Version { return &tx.u.Delta.Versions[0] }
 
 // runUpdate runs one operation and fills in its outcome.
 func (g *group) runUpdate(u *Update) {
-	u.Next, u.Delta, u.Dot, u.Number, u.Err = nil, nil, version.Dot{}, 0, nil
+	u.Next, u.Delta, u.Dot, u.Number, u.Err = nil, nil, vclock.Dot{}, 0, nil
 	g.clientID, u.Events, u.Base = u.By, nil, nil
 	g.tx = CellTx{g: g, u: u}
 	err := g.admitUpdate(u)
@@ -142,7 +143,7 @@ func (g *group) runUpdate(u *Update) {
 		err = u.Operation.Run(&g.tx)
 	}
 	if err != nil {
-		u.Next, u.Delta, u.Dot, u.Number, u.Err = nil, nil, version.Dot{}, 0, err
+		u.Next, u.Delta, u.Dot, u.Number, u.Err = nil, nil, vclock.Dot{}, 0, err
 	}
 }
 
@@ -178,7 +179,7 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 		next, u.Delta, u.Dot, err = cell.Put(m, version.Write{Tombstone: true, Context: change.Context, CounterFields: change.CounterFields})
 	case Incr:
 		next, u.Delta, u.Number, err = cell.Increment(m, change.By)
-		u.Dot = version.Dot{Actor: g.actor, Counter: incrementsOf(next, g.actor)}
+		u.Dot = vclock.Dot{Actor: g.actor, Counter: incrementsOf(next, g.actor)}
 		if otherSites > 0 && err == nil && next.Collection == nil {
 			u.Delta = next // in another site it may overtake the SET that it builds on, and no read there would find that
 		}

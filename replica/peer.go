@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // forPeers is the replica as package serve sees it: it turns peers' requests into batches for the
@@ -40,7 +41,7 @@ func errorCode(err error) peer.Code {
 	return peer.CodeFailed
 }
 
-func (r forPeers) ApplyForPeer(cells []wire.KeyedCell, owner string, ignoreHintLimit bool, sent version.Timestamp, reply serve.Reply) {
+func (r forPeers) ApplyForPeer(cells []wire.KeyedCell, owner string, ignoreHintLimit bool, sent hlc.Timestamp, reply serve.Reply) {
 	b := &ApplyBatch{Cells: cells, For: owner, IgnoreHintLimit: ignoreHintLimit, sent: sent}
 	b.Done = func(err error) {
 		reply.Send(wire.AppendApplied(nil, time.Duration(b.syncTime.Load()), b.Shadowed), err)
@@ -55,7 +56,7 @@ func (r forPeers) ApplyForPeer(cells []wire.KeyedCell, owner string, ignoreHintL
 	}
 }
 
-func (r forPeers) WriteCommitRecordForPeer(record wire.CommitRecord, sent version.Timestamp, reply serve.Reply) {
+func (r forPeers) WriteCommitRecordForPeer(record wire.CommitRecord, sent hlc.Timestamp, reply serve.Reply) {
 	r.CommitRecords().Write(&CommitRecordBatch{CommitRecord: record, sent: sent, Done: func(err error) { reply.Send(nil, err) }})
 }
 

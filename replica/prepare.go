@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // workspace is a transaction's uncommitted state on one lane. It has a private group, which
@@ -27,11 +28,11 @@ type workspace struct {
 // txnKey is a key that a transaction has read or written.
 type txnKey struct {
 	row       cache.Key
-	firstRead version.Timestamp // when the transaction first saw the key
-	now       int64             // firstRead in Unix ms: the key's frozen clock, so it cannot expire between two commands
-	deltas    []*Update         // the writes of earlier steps, if the stored cell is a head (see loadKey)
-	step      []*version.Cell   // the writes of the current step
-	pin       *pinnedString     // not nil: a long string of which only excerpts were read at first
+	firstRead hlc.Timestamp   // when the transaction first saw the key
+	now       int64           // firstRead in Unix ms: the key's frozen clock, so it cannot expire between two commands
+	deltas    []*Update       // the writes of earlier steps, if the stored cell is a head (see loadKey)
+	step      []*version.Cell // the writes of the current step
+	pin       *pinnedString   // not nil: a long string of which only excerpts were read at first
 }
 
 const (

@@ -7,6 +7,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // observe is an operation that only reads its cell.
@@ -27,7 +28,7 @@ func TestTransactionPinsLongString(t *testing.T) {
 	k := wire.Key{Slot: 1, Key: []byte("long")}
 	var cell *version.Cell
 	replace := func(letter string) {
-		m := version.Mint{Actor: version.Actor{ID: 99}, Time: g.clock.Now()}
+		m := version.Mint{Actor: vclock.Actor{ID: 99}, Time: g.clock.Now()}
 		cell, _, _, _ = cell.Put(m, version.Write{Value: []byte(strings.Repeat(letter, 100_000))})
 		done := make(chan error, 1)
 		g.Apply(&ApplyBatch{Cells: []wire.KeyedCell{{Key: k, Cell: cell}}, Done: func(err error) { done <- err }})

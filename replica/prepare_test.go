@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // step prepares operations as one step of a transaction.
@@ -132,10 +133,10 @@ func TestTxnReadsOwnSortedSetWrites(t *testing.T) {
 					t.Fatal("the concurrent write has failed", err)
 				}
 			}
-			at, score := n-1-some.Draw(t, "at"), version.Bound{Score: float64(some.Draw(t, "from"))}
+			at, score := n-1-some.Draw(t, "at"), zset.Bound{Score: float64(some.Draw(t, "from"))}
 			p := version.Projection{
 				Ranks: []version.Ranks{{From: at, To: at + 3}}, RankOf: fmt.Append(nil, at),
-				Ranges: []version.MemberRange{{From: score, To: version.Bound{None: true}, Count: true}, {From: version.Bound{None: true}, To: score, Back: true, Limit: 2}},
+				Ranges: []zset.Range{{From: score, To: zset.Bound{None: true}, Count: true}, {From: zset.Bound{None: true}, To: score, Back: true, Limit: 2}},
 			}
 			part, whole := &asked{Projection: p}, &asked{Projection: p}
 			g.step(txn, Update{Key: k, Projection: p, Operation: part})

@@ -4,7 +4,7 @@ import (
 	"slices"
 	"sync"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // Bounds of a lane's queue. They are generous, because a caller beyond them blocks, and with it
@@ -185,7 +185,7 @@ func (w *work) refused(err error) {
 	if w.update != nil {
 		for n := range w.ops {
 			u := &w.update.Ops[w.at(n)]
-			u.Next, u.Delta, u.Dot, u.Number, u.Err = nil, nil, version.Dot{}, 0, err
+			u.Next, u.Delta, u.Dot, u.Number, u.Err = nil, nil, vclock.Dot{}, 0, err
 		}
 	}
 	if w.fanIn == nil {

@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // Reader is the part of a replica that reads cells. Reads need no lane: cells are immutable, and come
@@ -122,7 +123,7 @@ func (r *Reader) HeadExpiresWithin(k wire.Key, d time.Duration) bool {
 // MissingWrites returns the recent writes to a large collection that a replica lacks if it has observed
 // the given dots: a delta to merge, or nil. now is this replica's head. ok is false if the log of
 // recent writes cannot tell; the replicas then have to compare the whole collection.
-func (r *Reader) MissingWrites(k wire.Key, observed version.DotSet) (delta, now *version.Cell, ok bool) {
+func (r *Reader) MissingWrites(k wire.Key, observed vclock.DotSet) (delta, now *version.Cell, ok bool) {
 	if r.hasHints(k.Slot) {
 		return nil, nil, false // the log does not cover hints
 	}
@@ -140,7 +141,7 @@ const maxGaps = 8
 // the context as its clock, so the gaps then disappear from the cell too.
 func (r *Reader) ReadContext(k wire.Key, c *version.Cell) version.Context {
 	x := c.Context()
-	if !slices.ContainsFunc(x.Past, func(p version.Pair) bool { return len(p.Extra) > maxGaps }) {
+	if !slices.ContainsFunc(x.Past, func(p vclock.Pair) bool { return len(p.Extra) > maxGaps }) {
 		return x
 	}
 	return r.fillGaps(k, c, x)

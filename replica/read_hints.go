@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // This file reads a cell together with its hints.
@@ -23,7 +24,7 @@ func (r *Reader) GetWithHints(k wire.Key) (*version.Cell, error) {
 
 // Digest returns the digest of what [Reader.GetWithHints] returns, 0 for no cell, and the cell's
 // [version.Cell.KnownDots]. It never reads the store: known is false if it would have to.
-func (r *Reader) Digest(k wire.Key) (digest uint64, dots version.DotSet, known bool) {
+func (r *Reader) Digest(k wire.Key) (digest uint64, dots vclock.DotSet, known bool) {
 	if digest, isCollection, ok := r.cachedDigest(&k); ok && !isCollection {
 		return digest, nil, true
 	}

@@ -29,7 +29,7 @@ import (
 	"github.com/dynaring/dynaring/replica/unconfirmed"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Defaults of Options.
@@ -43,7 +43,7 @@ type Options struct {
 	Store *storage.Store
 	// Clock is the hybrid logical clock that stamps versions and the frames to peers. nil: a
 	// new one over Now.
-	Clock *version.Clock
+	Clock *hlc.Clock
 	// Now is the wall clock that expiries are compared with; nil: Clock's.
 	Now func() time.Time
 	// Lanes is how many goroutines write; 0: half of GOMAXPROCS, at least 1.
@@ -80,7 +80,7 @@ type Replica struct {
 	RequestMemory budget.Limit
 
 	durability  storage.Durability
-	clock       *version.Clock
+	clock       *hlc.Clock
 	now         func() int64 // Unix ms
 	clockMax    int
 	otherSites  atomic.Int32
@@ -127,7 +127,7 @@ type Replica struct {
 // once, but only Run does the work.
 func New(o Options) *Replica {
 	if o.Clock == nil {
-		o.Clock = version.NewClock(o.Now)
+		o.Clock = hlc.NewClock(o.Now)
 	}
 	if o.Lanes <= 0 {
 		o.Lanes = max(1, runtime.GOMAXPROCS(0)/2)
@@ -257,12 +257,12 @@ func (r *Replica) SnapshotStore() (*storage.Snapshot, error) { return r.store.Sn
 func (r *Replica) SetSites(n int) { r.otherSites.Store(int32(n - 1)) }
 
 // IsStale reports whether a message with the sender's timestamp sent is too old to be accepted.
-func (r *Replica) IsStale(sent version.Timestamp) bool {
+func (r *Replica) IsStale(sent hlc.Timestamp) bool {
 	return r.MessageAge(sent) > wire.MaxMessageAge
 }
 
 // MessageAge returns the age of a message with the sender's timestamp sent.
-func (r *Replica) MessageAge(sent version.Timestamp) time.Duration {
+func (r *Replica) MessageAge(sent hlc.Timestamp) time.Duration {
 	return r.clock.Age(sent)
 }
 
@@ -278,7 +278,7 @@ func (r *Replica) HintAccounts() *hint.Accounts { return r.hints }
 // Serve handles a peer's request if its kind is one of the replica's, and reports whether it is. sent
 // is the sender's timestamp on the request. It is meant to run on the connection's reader: see
 // package serve.
-func (r *Replica) Serve(kind uint8, body []byte, sent version.Timestamp, to serve.Responder) bool {
+func (r *Replica) Serve(kind uint8, body []byte, sent hlc.Timestamp, to serve.Responder) bool {
 	return r.server.Serve(kind, body, sent, to)
 }
 
@@ -294,10 +294,10 @@ func (r *Replica) DiskHangs(extra time.Duration) bool {
 }
 
 // Timestamp returns a timestamp that is later than any that this node has seen.
-func (r *Replica) Timestamp() version.Timestamp { return r.clock.Now() }
+func (r *Replica) Timestamp() hlc.Timestamp { return r.clock.Now() }
 
 // ObserveTimestamp makes every later write newer than t.
-func (r *Replica) ObserveTimestamp(t version.Timestamp) { r.clock.Observe(t) }
+func (r *Replica) ObserveTimestamp(t hlc.Timestamp) { r.clock.Observe(t) }
 
 // Stats are a replica's gauges, marked "now", and its counters since New.
 type Stats struct {

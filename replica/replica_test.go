@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // appendTo is a read-modify-write: it appends token to the value.
@@ -221,14 +222,14 @@ func TestCountsOnce(t *testing.T) {
 		const keys, clients, each, others = 6, 4, 60, 40
 		var seen [keys]struct {
 			sync.Mutex
-			dots map[version.Dot]bool
+			dots map[vclock.Dot]bool
 		}
 		var wg sync.WaitGroup
 		for k := range keys {
 			if _, err := g.update(put(keyOf(k), "0")); err != nil {
 				t.Fatal(err)
 			}
-			seen[k].dots = map[version.Dot]bool{}
+			seen[k].dots = map[vclock.Dot]bool{}
 			f := newForeign(77, 0)
 			f.cell = g.get(keyOf(k))
 			var cells []wire.KeyedCell

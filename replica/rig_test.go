@@ -7,13 +7,14 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // rig is a running replica over a store of its own.
@@ -165,13 +166,13 @@ func covers(a, b *version.Cell) bool {
 // foreign is the replica of one cell at another node.
 type foreign struct {
 	cell  *version.Cell
-	actor version.Actor
-	clock *version.Clock
+	actor vclock.Actor
+	clock *hlc.Clock
 	max   int // pairs in a clock
 }
 
 func newForeign(id uint64, clockMax int) *foreign {
-	return &foreign{actor: version.Actor{ID: id}, clock: version.NewClock(nil), max: clockMax}
+	return &foreign{actor: vclock.Actor{ID: id}, clock: hlc.NewClock(nil), max: clockMax}
 }
 
 func (f *foreign) mint() version.Mint {
@@ -222,8 +223,8 @@ func randomCell(t *rapid.T) *version.Cell {
 	var c *version.Cell
 	for i := range rapid.IntRange(1, 4).Draw(t, "writes") {
 		m := version.Mint{
-			Actor: version.Actor{ID: rapid.Uint64Range(1, 3).Draw(t, "actor")},
-			Time:  version.TimestampAt(int64(1000 + i)),
+			Actor: vclock.Actor{ID: rapid.Uint64Range(1, 3).Draw(t, "actor")},
+			Time:  hlc.TimestampAt(int64(1000 + i)),
 			Now:   1000,
 		}
 		var next *version.Cell

@@ -10,7 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // TestStale: cells that a peer sent too long ago, by the clock that the two nodes share, are
@@ -21,7 +21,7 @@ func TestStale(t *testing.T) {
 		defer g.close()
 		f := newForeign(7, 0)
 		f.put(t, "v")
-		send := func(kind uint8, k wire.Key, sent version.Timestamp) answered {
+		send := func(kind uint8, k wire.Key, sent hlc.Timestamp) answered {
 			cells := []wire.KeyedCell{{Key: k, Cell: f.cell}}
 			body := wire.AppendApply(nil, cells)
 			if kind == peer.KindHint {
@@ -34,18 +34,18 @@ func TestStale(t *testing.T) {
 		for i, kind := range []uint8{peer.KindApply, peer.KindHint} {
 			k := keyOf(i)
 			now := g.clock.Now().Millis()
-			if r := send(kind, k, version.TimestampAt(now-wire.MaxMessageAge.Milliseconds()-1)); r.code != peer.CodeStale || r.err == "" {
+			if r := send(kind, k, hlc.TimestampAt(now-wire.MaxMessageAge.Milliseconds()-1)); r.code != peer.CodeStale || r.err == "" {
 				t.Errorf("kind %d, too old: %+v", kind, r)
 			}
 			if g.held(t, k) != nil {
 				t.Errorf("kind %d: it was stored all the same", kind)
 			}
-			if r := send(kind, k, version.TimestampAt(now-wire.MaxMessageAge.Milliseconds())); r.err != "" || g.held(t, k) == nil {
+			if r := send(kind, k, hlc.TimestampAt(now-wire.MaxMessageAge.Milliseconds())); r.err != "" || g.held(t, k) == nil {
 				t.Errorf("kind %d, just in time: %+v", kind, r)
 			}
 		}
-		g.clock.Observe(version.TimestampAt(g.now() + 3600_000)) // from a peer whose clock is ahead
-		if r := send(peer.KindApply, keyOf(2), version.TimestampAt(g.now())); r.code != peer.CodeStale {
+		g.clock.Observe(hlc.TimestampAt(g.now() + 3600_000)) // from a peer whose clock is ahead
+		if r := send(peer.KindApply, keyOf(2), hlc.TimestampAt(g.now())); r.code != peer.CodeStale {
 			t.Errorf("by a wall clock that is behind: %+v", r)
 		}
 	})

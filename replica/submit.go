@@ -10,7 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/rowkey"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // rowKey returns the cache key of k's cell, or of its hint for o. It appends the row to *rows,
@@ -239,7 +239,7 @@ func (b *ApplyBatch) run(g *group, n int) error {
 	return err
 }
 
-func (b *ApplyBatch) addShadowed(n int, t version.Timestamp) {
+func (b *ApplyBatch) addShadowed(n int, t hlc.Timestamp) {
 	b.mu.Lock()
 	defer b.mu.Unlock()
 	b.Shadowed = append(b.Shadowed, wire.Shadowed{Key: b.Cells[n].Key, Time: t})

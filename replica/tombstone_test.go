@@ -8,16 +8,16 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/pin"
-	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/ring/peer"
-
 	"github.com/cockroachdb/pebble/v2/vfs"
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/replica/pin"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // inspect asks a running replica about k, as a peer does.
@@ -226,7 +226,7 @@ func TestDroppedFloor(t *testing.T) {
 		t.Fatal("not collected")
 	}
 	again, err := g.update(put(k, "4"))
-	if err != nil || again[0].Dot != (version.Dot{Actor: actor, Counter: 4}) {
+	if err != nil || again[0].Dot != (vclock.Dot{Actor: actor, Counter: 4}) {
 		t.Errorf("dot %v, %v", again[0].Dot, err)
 	}
 	if n, err := g.drop("", wire.KeyedCell{Key: k, Cell: again[0].Next}); n != 1 || err != nil {
@@ -236,7 +236,7 @@ func TestDroppedFloor(t *testing.T) {
 	g = startRig(t, storage.Options{FS: fs}, Options{})
 	defer g.close()
 	again, err = g.update(put(k, "5"))
-	if err != nil || again[0].Dot != (version.Dot{Actor: actor, Counter: 5}) {
+	if err != nil || again[0].Dot != (vclock.Dot{Actor: actor, Counter: 5}) {
 		t.Errorf("after a restart: dot %v, %v", again[0].Dot, err)
 	}
 }

@@ -21,6 +21,7 @@ import (
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // checkOrders checks that the order rows of all large collections match their fields.
@@ -114,7 +115,7 @@ func (a *asked) ask(c *version.Cell, now int64) string {
 	among := a.Ranges
 	if a.Around != nil {
 		if value, ok := v.Get(a.Around.Name); ok {
-			score, _ := version.ParseScore(value)
+			score, _ := zset.ParseScore(value)
 			among = a.Around.Ranges(score)
 		}
 	}
@@ -131,13 +132,13 @@ func (a *asked) ask(c *version.Cell, now int64) string {
 	return s.String()
 }
 
-func nameOf(a *version.MemberRange) string {
+func nameOf(a *zset.Range) string {
 	b := *a
 	b.From.Name, b.To.Name = nil, nil
 	return fmt.Sprintf("among %+v", b)
 }
 
-func textOf(m version.Member) string { return fmt.Sprintf("%.20s at %v", m.Name, m.Score) }
+func textOf(m zset.Member) string { return fmt.Sprintf("%.20s at %v", m.Name, m.Score) }
 
 // scoreWorld is a sorted set on two replicas, which get each other's writes now and then.
 type scoreWorld struct {
@@ -199,12 +200,12 @@ func (w *scoreWorld) change() Update {
 // question returns some queries: once with their projection, and once on the whole set.
 func (w *scoreWorld) question() (ask, whole Update) {
 	var p version.Projection
-	bound := func() version.Bound {
-		score, _ := version.ParseScore(w.score())
-		return version.Bound{Score: score, Name: memberName(w.one("name", 150)), Open: w.one("open", 2) == 0, None: w.one("none", 5) == 0}
+	bound := func() zset.Bound {
+		score, _ := zset.ParseScore(w.score())
+		return zset.Bound{Score: score, Name: memberName(w.one("name", 150)), Open: w.one("open", 2) == 0, None: w.one("none", 5) == 0}
 	}
-	among := func() version.MemberRange {
-		return version.MemberRange{From: bound(), To: bound(), Back: w.one("back", 2) == 0, Skip: w.one("skip", 3), Limit: w.one("most", 3), Count: w.one("count", 3) == 0}
+	among := func() zset.Range {
+		return zset.Range{From: bound(), To: bound(), Back: w.one("back", 2) == 0, Skip: w.one("skip", 3), Limit: w.one("most", 3), Count: w.one("count", 3) == 0}
 	}
 	switch w.one("question", 5) {
 	case 0:
@@ -213,12 +214,12 @@ func (w *scoreWorld) question() (ask, whole Update) {
 		p.RankOf = memberName(w.one("rank of", 150))
 	case 2:
 		a := among()
-		p.Around = &version.RangesAround{Name: memberName(w.one("around", 150)), Ranges: func(score float64) []version.MemberRange {
-			a.From = version.Bound{Score: score}
-			return []version.MemberRange{a}
+		p.Around = &zset.RangesAround{Name: memberName(w.one("around", 150)), Ranges: func(score float64) []zset.Range {
+			a.From = zset.Bound{Score: score}
+			return []zset.Range{a}
 		}}
 	default:
-		p.Ranges = []version.MemberRange{among(), among()}
+		p.Ranges = []zset.Range{among(), among()}
 	}
 	return Update{Key: keyOf(1), Projection: p, Operation: &asked{Projection: p}}, Update{Key: keyOf(1), Operation: &asked{Projection: p, whole: true}}
 }
@@ -370,8 +371,8 @@ func TestOrderIsRebuilt(t *testing.T) {
 		t.Fatal(err)
 	}
 	row := rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)
-	some := version.MemberRange{From: version.Bound{Score: 3}, To: version.Bound{Score: 9}}
-	from, to := some.Positions(version.Member{})
+	some := zset.Range{From: zset.Bound{Score: 3}, To: zset.Bound{Score: 9}}
+	from, to := some.Positions(zset.Member{})
 	b := mine.store.NewBatch()
 	b.DeleteRange(rowkey.AppendField(nil, row, head.RowSet, from), rowkey.AppendField(nil, row, head.RowSet, to))
 	if err := mine.store.Write(b); err != nil {

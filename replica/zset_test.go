@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // addMembers adds the members 0 to n-1 to a sorted set, in a random order.
@@ -56,16 +57,16 @@ func TestRanksOfMembers(t *testing.T) {
 		}
 		question := func() version.Projection {
 			at, score := w.one("at", n), float64(w.one("from", n))
-			from, to := version.Bound{Score: score}, version.Bound{Score: score + float64(w.one("width", n))}
+			from, to := zset.Bound{Score: score}, zset.Bound{Score: score + float64(w.one("width", n))}
 			switch w.one("question", 4) {
 			case 0:
 				return version.Projection{Ranks: []version.Ranks{{From: at, To: at + 9}}}
 			case 1:
 				return version.Projection{RankOf: fmt.Append(nil, at)}
 			case 2:
-				return version.Projection{Ranges: []version.MemberRange{{From: from, To: to, Count: true}}}
+				return version.Projection{Ranges: []zset.Range{{From: from, To: to, Count: true}}}
 			}
-			return version.Projection{Ranges: []version.MemberRange{{From: from, To: to, Back: w.one("back", 2) == 0, Skip: w.one("skip", n), Limit: 5}}}
+			return version.Projection{Ranges: []zset.Range{{From: from, To: to, Back: w.one("back", 2) == 0, Skip: w.one("skip", n), Limit: 5}}}
 		}
 		for range 1 + w.one("groups", 4) {
 			var ops []Update
@@ -196,7 +197,7 @@ func TestMembersWhileWritten(t *testing.T) {
 		if err != nil {
 			t.Fatal(err)
 		}
-		if m, ok := version.ParseScorePosition(head.FirstPosition()); !ok || int(m.Score) < passed-collection.FirstPositionEvery {
+		if m, ok := zset.ParsePosition(head.FirstPosition()); !ok || int(m.Score) < passed-collection.FirstPositionEvery {
 			t.Errorf("the first member is said to be at %x, after %d have gone", head.FirstPosition(), passed)
 		}
 	}
@@ -254,10 +255,10 @@ func BenchmarkMembers(b *testing.B) {
 				{"ZREVRANGE 0 9", func(int) version.Projection { return version.Projection{Ranks: []version.Ranks{{From: -10, To: -1}}} }},
 				{"ZRANK", func(i int) version.Projection { return version.Projection{RankOf: fmt.Append(nil, i)} }},
 				{"ZRANGEBYSCORE", func(i int) version.Projection {
-					return version.Projection{Ranges: []version.MemberRange{{From: version.Bound{Score: float64(i)}, To: version.Bound{None: true}, Limit: 1}}}
+					return version.Projection{Ranges: []zset.Range{{From: zset.Bound{Score: float64(i)}, To: zset.Bound{None: true}, Limit: 1}}}
 				}},
 				{"ZCOUNT", func(i int) version.Projection {
-					return version.Projection{Ranges: []version.MemberRange{{From: version.Bound{Score: float64(i)}, To: version.Bound{None: true}, Count: true}}}
+					return version.Projection{Ranges: []zset.Range{{From: zset.Bound{Score: float64(i)}, To: zset.Bound{None: true}, Count: true}}}
 				}},
 			} {
 				b.Run(fmt.Sprint(n, " busy=", busy, " ", q.name), func(b *testing.B) {

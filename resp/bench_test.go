@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // nothing is a backend that answers at once, so that benchmarks measure only this package.
@@ -53,7 +54,7 @@ func (noCellAccess) Change(replica.Change) error { return nil }
 func newNothing(b *testing.B) *Server {
 	fake := newFake(b, 1, Options{}).nodes[0]
 	cell, _, _, err := (*version.Cell)(nil).Put(
-		version.Mint{Actor: version.Actor{ID: 1}, Time: 1}, version.Write{Value: []byte("0123456789abcdef")})
+		version.Mint{Actor: vclock.Actor{ID: 1}, Time: 1}, version.Write{Value: []byte("0123456789abcdef")})
 	if err != nil {
 		b.Fatal(err)
 	}

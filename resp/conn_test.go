@@ -17,7 +17,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/session"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/codec"
 )
 
 const maxInline = 64 << 10
@@ -82,7 +82,7 @@ func referenceArray(b []byte, unauth bool) (req proto.Request, n int, err error)
 	if err != nil || n == 0 {
 		return req, 0, err
 	}
-	count, ok := version.ParseInteger(line[1:])
+	count, ok := codec.ParseInteger(line[1:])
 	switch {
 	case !ok || count >= 1<<31:
 		return req, 0, errProtocol("invalid multibulk length")
@@ -101,7 +101,7 @@ func referenceArray(b []byte, unauth bool) (req proto.Request, n int, err error)
 			}
 			return req, 0, errProtocol("expected '$', got '" + got + "'")
 		}
-		size, ok := version.ParseInteger(line[1:])
+		size, ok := codec.ParseInteger(line[1:])
 		switch {
 		case !ok || size < 0 || size > 512<<20:
 			return req, 0, errProtocol("invalid bulk length")

@@ -28,6 +28,8 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // fakeCluster is a cluster whose nodes share one store in memory, which keeps cells as a
@@ -40,7 +42,7 @@ type fakeCluster struct {
 	cells map[string]*version.Cell // by cellName
 	now   time.Time
 	wall  bool // use the wall clock, not now
-	clock *version.Clock
+	clock *hlc.Clock
 }
 
 // fakeNode is one node: a Backend and a Cluster over the store.
@@ -48,7 +50,7 @@ type fakeNode struct {
 	speaks peer.Version // what all members speak; 0: every version
 	*fakeCluster
 	name   string
-	actor  version.Actor
+	actor  vclock.Actor
 	server *Server
 
 	// fault, if set, returns the error of an operation on a key. If that is nil, the
@@ -89,10 +91,10 @@ func keyOf(name string) (k wire.Key) {
 // newFake returns a cluster of nodes n1, n2, … that share opts.
 func newFake(t testing.TB, nodes int, opts Options) *fakeCluster {
 	c := &fakeCluster{cells: map[string]*version.Cell{}, now: time.UnixMilli(1_700_000_000_000)}
-	c.clock = version.NewClock(c.time)
+	c.clock = hlc.NewClock(c.time)
 	c.fakeWaitQueues = newFakeWaitQueues(c)
 	for i := range nodes {
-		n := &fakeNode{fakeCluster: c, name: fmt.Sprintf("n%d", i+1), actor: version.Actor{ID: uint64(i + 1)}}
+		n := &fakeNode{fakeCluster: c, name: fmt.Sprintf("n%d", i+1), actor: vclock.Actor{ID: uint64(i + 1)}}
 		o := opts
 		o.Backend, o.Cluster, o.Feed = n, n, fakeFeed{c}
 		if o.Now == nil {
@@ -304,7 +306,7 @@ func (n *fakeNode) StoreScripts(scriptstore.Kind, ...scriptstore.Item) error { r
 
 func (n *fakeNode) Seen(_ wire.Key, cell *version.Cell) version.Context { return cell.Context() }
 
-func (n *fakeNode) ActorName(a version.Actor) string {
+func (n *fakeNode) ActorName(a vclock.Actor) string {
 	name := fmt.Sprintf("n%d", a.ID)
 	if a.Inc > 0 {
 		name += fmt.Sprintf("/%d", a.Inc)
@@ -460,7 +462,7 @@ func faultIs(err error, code string) bool {
 	if err == nil {
 		return false
 	}
-	text, _ := dispatch.ErrorText(err, version.Actor.String)
+	text, _ := dispatch.ErrorText(err, vclock.Actor.String)
 	return strings.HasPrefix(text, code+" ")
 }
 

@@ -18,7 +18,7 @@ import (
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // TestTranscripts replays sessions. Each file is a cluster of its own:
@@ -165,7 +165,7 @@ func failWith(t *testing.T, c *fakeCluster, d *datadriven.TestData) string {
 	err, ok := map[string]error{
 		"nothing":     nil,
 		"noquorum":    &route.NoQuorumError{Op: op, Need: 2, Got: 1},
-		"uncertain":   &route.UncertainError{K: 1, W: 2, Dot: version.Dot{Actor: version.Actor{ID: 1, Inc: 2}, Counter: 7}},
+		"uncertain":   &route.UncertainError{K: 1, W: 2, Dot: vclock.Dot{Actor: vclock.Actor{ID: 1, Inc: 2}, Counter: 7}},
 		"lost":        &route.UncertainError{W: 2, Lost: true},
 		"loading":     ring.ErrLoading,
 		"notowner":    route.ErrNotOwner,

@@ -6,7 +6,7 @@ import (
 	"math/rand/v2"
 	"testing"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // A cluster with LayoutClockwise keeps exactly its ring as long as it only grows. The hashes
@@ -27,7 +27,7 @@ func TestClockwiseRingsNeverChange(t *testing.T) {
 	for i, want := range want {
 		events := []Event{found(1+rnd.IntN(5), 1<<rnd.IntN(11))}
 		add := func(e Event) {
-			e.ID, e.Time = EventID(len(events)+1), version.Timestamp(len(events)+1)
+			e.ID, e.Time = EventID(len(events)+1), hlc.Timestamp(len(events)+1)
 			events = append(events, e)
 		}
 		weights, zones := 1+rnd.IntN(4), 1+rnd.IntN(5)

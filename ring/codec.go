@@ -8,7 +8,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/storage/codec"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // A history's encoding. u are uvarints in their shortest form, s a uvarint
@@ -189,7 +189,7 @@ const maxBody = Slots*(8+3*MaxN+16) + 2*MaxName + maxExtra
 
 func (d *decoder) event() (e Event) {
 	e.ID = EventID(d.Uint64())
-	e.Time = version.Timestamp(d.Uint64())
+	e.Time = hlc.Timestamp(d.Uint64())
 	e.Kind = Kind(d.Byte())
 	body := decoder{codec.Read(d.Take(d.uvarint(maxBody)))}
 	switch e.Kind {

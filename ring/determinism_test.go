@@ -14,7 +14,7 @@ import (
 
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/testenv"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // A cluster's owners follow from its history, and every release has to compute the same
@@ -62,7 +62,7 @@ func newLife(c Config, seed uint64) *randomCluster {
 }
 
 func (l *randomCluster) add(e Event) {
-	e.ID, e.Time = EventID(len(l.events)+1), version.Timestamp(len(l.events)+1)
+	e.ID, e.Time = EventID(len(l.events)+1), hlc.Timestamp(len(l.events)+1)
 	l.events = append(l.events, e)
 	l.state.apply(&e)
 }

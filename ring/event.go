@@ -7,7 +7,7 @@ import (
 	"math/bits"
 	"slices"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // EventID names an event: 64 random bits, not 0.
@@ -129,7 +129,7 @@ func (r Range) String() string {
 // the others are zero.
 type Event struct {
 	ID   EventID
-	Time version.Timestamp // later than that of every event its issuer had seen
+	Time hlc.Timestamp // later than that of every event its issuer had seen
 	Kind Kind
 
 	Config *Config // Found

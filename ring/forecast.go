@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Forecast returns the ring of a site that the history and further changes lead to, once every node has
@@ -21,7 +21,7 @@ func Forecast(h *History, site string, changes ...Event) (*Ring, error) {
 				next++
 			}
 			used[next] = true
-			events[i].ID, events[i].Time = next, h.Latest()+1+version.Timestamp(i)
+			events[i].ID, events[i].Time = next, h.Latest()+1+hlc.Timestamp(i)
 		}
 		h, err = h.With(events...)
 		return err

@@ -6,7 +6,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // The first ring has nothing to hand over, and its owners are in as many zones as possible.
@@ -22,7 +22,7 @@ func TestFirstMembersOwnTheFirstRing(t *testing.T) {
 		}
 		events := append([]Event{{Kind: Found, Config: &c}}, FirstMembers(members)...)
 		for i := range events {
-			events[i].ID, events[i].Time = EventID(i+1), version.Timestamp(i+1)
+			events[i].ID, events[i].Time = EventID(i+1), hlc.Timestamp(i+1)
 		}
 		h, err := NewHistory(events...)
 		if err != nil {

@@ -8,7 +8,7 @@ import (
 
 	"github.com/cockroachdb/datadriven"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // TestGolden plays the histories in testdata. Events get the ids and times 1,
@@ -41,7 +41,7 @@ type golden struct {
 }
 
 func (g *golden) run(t *testing.T, d *datadriven.TestData) string {
-	e := Event{ID: EventID(len(g.events) + 1), Time: version.Timestamp(len(g.events) + 1)}
+	e := Event{ID: EventID(len(g.events) + 1), Time: hlc.Timestamp(len(g.events) + 1)}
 	if len(d.CmdArgs) > 0 {
 		e.Name = d.CmdArgs[0].Key
 	}

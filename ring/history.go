@@ -8,7 +8,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Bounds of a history. MaxHistoryBytes stays below what memberlist's push/pull
@@ -199,7 +199,7 @@ func (h *History) Cluster() uint64 {
 }
 
 // Latest returns the time of the last event.
-func (h *History) Latest() version.Timestamp {
+func (h *History) Latest() hlc.Timestamp {
 	if h.Len() == 0 {
 		return 0
 	}

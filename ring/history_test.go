@@ -9,7 +9,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 const testCluster = 0xc105
@@ -43,7 +43,7 @@ func drawEvents(t *rapid.T) []Event {
 	return rapid.SliceOfN(rapid.Custom(func(t *rapid.T) Event {
 		e := Event{
 			ID:   EventID(rapid.Uint64Range(1, 40).Draw(t, "id")),
-			Time: version.Timestamp(rapid.Uint64Range(1, 20).Draw(t, "time")),
+			Time: hlc.Timestamp(rapid.Uint64Range(1, 20).Draw(t, "time")),
 			Kind: Kind(rapid.SampledFrom([]byte{1, 2, 2, 2, 2, 3, 3, 3, 4, 5, 6, 7, 8, 8, 200}).Draw(t, "kind")),
 		}
 		if rapid.IntRange(0, 9).Draw(t, "later") == 0 {

@@ -7,7 +7,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // settledMembers returns a cluster of n members, n1 to n<n>, that has settled.
@@ -222,7 +222,7 @@ func mustMerge(t rapid.TB, a, b []Event) *History {
 func TestARemovedNodeRemovesNobody(t *testing.T) {
 	c := settledMembers(t, 4)
 	c.change("n1", Event{Kind: Remove, Name: "n2"})
-	c.events = append(c.events, Event{ID: 1000, Time: version.Timestamp(len(c.events) + 1), Kind: Remove, Name: "n1", By: 0})
+	c.events = append(c.events, Event{ID: 1000, Time: hlc.Timestamp(len(c.events) + 1), Kind: Remove, Name: "n1", By: 0})
 	c.events[len(c.events)-1].By = settledMembers(t, 4).actor("n2")
 	c.ring = mustReplay(t, mustHistory(t, c.events...))
 	if _, ok := c.ring.Member("n1"); !ok {

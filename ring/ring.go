@@ -5,7 +5,7 @@ import (
 	"strings"
 	"sync/atomic"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Role is a node's role for a slot.
@@ -119,7 +119,7 @@ type Member struct {
 type Removal struct {
 	Name string // its name at the time
 	By   string // the member that was asked to do it
-	Time version.Timestamp
+	Time hlc.Timestamp
 }
 
 // Assignment is a range of which a node is a pending owner. The node has to pull the range,

@@ -8,7 +8,7 @@ import (
 
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // checkRing checks what holds for every ring, whatever its history.
@@ -124,7 +124,7 @@ type growingCluster struct {
 
 func (c *growingCluster) add(e Event) {
 	c.last = max(c.last, uint64(len(c.events))) + 1
-	e.ID, e.Time = EventID(c.last), version.Timestamp(c.last)
+	e.ID, e.Time = EventID(c.last), hlc.Timestamp(c.last)
 	c.events = append(c.events, e)
 	h, err := NewHistory(c.events...)
 	if err != nil {
@@ -354,7 +354,7 @@ func grownHistory(b *testing.B, members, partitions int) *History {
 	events[0].Config.Layout = LayoutEven
 	var replayer Replayer
 	add := func(e Event) {
-		e.ID, e.Time = EventID(len(events)+1), version.Timestamp(len(events)+1)
+		e.ID, e.Time = EventID(len(events)+1), hlc.Timestamp(len(events)+1)
 		events = append(events, e)
 	}
 	for i := range members {
@@ -414,7 +414,7 @@ func BenchmarkReplayThousandJoins(b *testing.B) {
 		events := []Event{found(3, q)}
 		events[0].Config.Layout = LayoutEven
 		for i := range 1000 {
-			events = append(events, Event{ID: EventID(i + 2), Time: version.Timestamp(i + 2), Kind: Join, Name: fmt.Sprintf("n%03d", i), Actor: uint64(i + 1), Weight: 1})
+			events = append(events, Event{ID: EventID(i + 2), Time: hlc.Timestamp(i + 2), Kind: Join, Name: fmt.Sprintf("n%03d", i), Actor: uint64(i + 1), Weight: 1})
 		}
 		h := mustHistory(b, events...)
 		b.Run(fmt.Sprintf("partitions=%d", q), func(b *testing.B) {

@@ -4,6 +4,8 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // Suspension is a time in which some sites go on without the others: no cell passes between the two
@@ -11,7 +13,7 @@ import (
 // tombstones of keys that were born since, because no other site has seen them.
 type Suspension struct {
 	ID    EventID
-	Since version.Timestamp
+	Since hlc.Timestamp
 	Sites []*Ring // those that go on
 	// Held: an operator has asked for it, so it does not end when the other sites answer again.
 	Held bool
@@ -71,7 +73,7 @@ func (s Scope) Covers(c *version.Cell) bool {
 		return true
 	}
 	actors := c.Actors()
-	return !slices.ContainsFunc(actors, func(a version.Actor) bool {
+	return !slices.ContainsFunc(actors, func(a vclock.Actor) bool {
 		seal := s.Suspension.marks[a.ID]
 		return seal == nil || seal.Epoch != s.Suspension.epoch || seal.Step != Sealed || a.Inc < seal.Incarnation || len(actors) >= seal.ClockMax
 	})

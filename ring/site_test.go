@@ -11,6 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // sitesHistory is a growing history whose nodes are named after their sites.
@@ -39,7 +41,7 @@ func newSites(t rapid.TB, sites ...string) *sitesHistory {
 // stamp completes an event of a node, which is later than all others.
 func (h *sitesHistory) stamp(by string, e Event) Event {
 	n := uint64(len(h.events) + 1)
-	e.ID, e.Time = EventID(n*0x9e3779b97f4a7c15), version.Timestamp(n)
+	e.ID, e.Time = EventID(n*0x9e3779b97f4a7c15), hlc.Timestamp(n)
 	if e.Kind.isAboutSites() && e.Of == nil {
 		e.Of = new(SiteEvent)
 	}
@@ -160,14 +162,14 @@ func TestScopeCovers(t *testing.T) {
 	h.add("eu1", Event{Kind: Suspend, Of: &SiteEvent{Sites: []string{"eu"}}})
 	eu1, _ := h.ring("eu").Member("eu1")
 	seal := func(incarnation uint32) { h.add("eu1", h.ring("eu").Suspensions()[0].Seal(eu1, incarnation, 3)) }
-	covers := func(writers ...version.Actor) bool {
+	covers := func(writers ...vclock.Actor) bool {
 		var cell *version.Cell
 		for _, a := range writers {
 			cell, _, _, _ = cell.Put(version.Mint{Actor: a, Time: 1}, version.Write{Tombstone: true})
 		}
 		return h.ring("eu").Scope().Covers(cell)
 	}
-	own := func(incarnation uint32) version.Actor { return version.Actor{ID: eu1.Actor, Inc: incarnation} }
+	own := func(incarnation uint32) vclock.Actor { return vclock.Actor{ID: eu1.Actor, Inc: incarnation} }
 	if covers(own(5)) {
 		t.Error("a cell is covered before the seal")
 	}
@@ -175,7 +177,7 @@ func TestScopeCovers(t *testing.T) {
 	for name, c := range map[string][2]bool{
 		"sealed incarnations":    {covers(own(5), own(6)), true},
 		"an earlier incarnation": {covers(own(4), own(5)), false},
-		"another site's write":   {covers(version.Actor{ID: h.actors["us1"], Inc: 9}, own(5)), false},
+		"another site's write":   {covers(vclock.Actor{ID: h.actors["us1"], Inc: 9}, own(5)), false},
 		"a clock that is full":   {covers(own(5), own(6), own(7)), false},
 	} {
 		if c[0] != c[1] {

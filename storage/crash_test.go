@@ -18,7 +18,7 @@ import (
 
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/testenv"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // The crash model: batch n (from 1 on) writes its number into several rows, and as its slot's
@@ -212,7 +212,7 @@ func TestCrashUnderConcurrentCommits(t *testing.T) {
 
 // runOnce opens a store, applies batches and closes it. Before each batch it calls minted with the
 // actor and the number of batches so far.
-func runOnce(fs vfs.FS, batches *int, minted func(version.Actor, int)) error {
+func runOnce(fs vfs.FS, batches *int, minted func(vclock.Actor, int)) error {
 	s, err := Open(small(fs))
 	if err != nil {
 		return err
@@ -239,8 +239,8 @@ func TestCrashAtEveryOperation(t *testing.T) {
 		rng := rand.New(rand.NewPCG(uint64(at), 3))
 		mem := vfs.NewCrashableMem()
 		var crashed *vfs.MemFS
-		minted := map[version.Actor]int{} // as it was at the crash
-		var atCrash map[version.Actor]int
+		minted := map[vclock.Actor]int{} // as it was at the crash
+		var atCrash map[vclock.Actor]int
 		ops, batches := 0, 0
 		var mu sync.Mutex
 		hook := errorfs.InjectorFunc(func(op errorfs.Op) error {
@@ -255,7 +255,7 @@ func TestCrashAtEveryOperation(t *testing.T) {
 			return nil
 		})
 		for range 2 {
-			err := runOnce(errorfs.Wrap(mem, hook), &batches, func(a version.Actor, n int) {
+			err := runOnce(errorfs.Wrap(mem, hook), &batches, func(a vclock.Actor, n int) {
 				mu.Lock()
 				defer mu.Unlock()
 				minted[a] = n
@@ -406,7 +406,7 @@ func TestNextIncarnation(t *testing.T) {
 	s := open(t, small(fs))
 	first := s.Actor()
 	var mu sync.Mutex
-	given := map[version.Actor]bool{first: true}
+	given := map[vclock.Actor]bool{first: true}
 	for crash := range 4 {
 		var raisers sync.WaitGroup
 		for range 4 {

@@ -11,7 +11,7 @@ import (
 	"github.com/cockroachdb/pebble/v2"
 
 	"github.com/dynaring/dynaring/storage/rowkey"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // loadIdentity determines the actor under which this Open mints dots, and stores it before
@@ -31,7 +31,7 @@ func (s *Store) loadIdentity(stopped string) error {
 	case !found, copied:
 		// A copy gets a new actor, because the original may still be running.
 		s.fresh = !found
-		actor = version.Actor{ID: newActorID()}
+		actor = vclock.Actor{ID: newActorID()}
 	case stopped == actor.String():
 		if !id.noLegacyInc {
 			s.setActor(actor)
@@ -50,7 +50,7 @@ func (s *Store) loadIdentity(stopped string) error {
 	return err
 }
 
-func (s *Store) setActor(a version.Actor) {
+func (s *Store) setActor(a vclock.Actor) {
 	s.actorID = a.ID
 	s.incarnation.Store(a.Inc)
 }
@@ -61,9 +61,9 @@ func (s *Store) setActor(a version.Actor) {
 //
 // The last field is missing in format 2.
 type identity struct {
-	version.Actor        // that last opened the directory
-	legacyInc     uint32 // the last incarnation that wrote rows without high-water marks
-	noLegacyInc   bool   // legacyInc is not stored yet
+	vclock.Actor        // that last opened the directory
+	legacyInc    uint32 // the last incarnation that wrote rows without high-water marks
+	noLegacyInc  bool   // legacyInc is not stored yet
 }
 
 func (s *Store) readIdentity() (id identity, found bool, err error) {
@@ -83,7 +83,7 @@ func (s *Store) readIdentity() (id identity, found bool, err error) {
 }
 
 // writeIdentity stores actor durably.
-func (s *Store) writeIdentity(actor version.Actor) error {
+func (s *Store) writeIdentity(actor vclock.Actor) error {
 	v := binary.BigEndian.AppendUint64(nil, actor.ID)
 	v = binary.BigEndian.AppendUint32(v, actor.Inc)
 	v = binary.BigEndian.AppendUint32(v, s.legacyInc)
@@ -106,27 +106,27 @@ func newActorID() uint64 {
 
 // Actor is the actor under which dots are minted now: the directory's random id
 // and its incarnation, which counts unclean stops and calls of NextIncarnation.
-func (s *Store) Actor() version.Actor {
-	return version.Actor{ID: s.actorID, Inc: s.incarnation.Load()}
+func (s *Store) Actor() vclock.Actor {
+	return vclock.Actor{ID: s.actorID, Inc: s.incarnation.Load()}
 }
 
 // LegacyActor is the last actor that wrote rows without high-water marks (format 2). The cell
 // of such a row shows every dot that this actor minted for it.
-func (s *Store) LegacyActor() version.Actor {
-	return version.Actor{ID: s.actorID, Inc: s.legacyInc}
+func (s *Store) LegacyActor() vclock.Actor {
+	return vclock.Actor{ID: s.actorID, Inc: s.legacyInc}
 }
 
 // NextIncarnation durably raises the incarnation of the directory's actor, and returns the new
 // actor. It is for a replica that no longer knows the highest counters of the current actor
 // (invariant: unique dots).
-func (s *Store) NextIncarnation() (version.Actor, error) { return s.raiseIncarnation(1) }
+func (s *Store) NextIncarnation() (vclock.Actor, error) { return s.raiseIncarnation(1) }
 
 // maxIncarnationJump bounds the random step of SeparateIncarnation.
 const maxIncarnationJump = 1 << 16
 
 // SeparateIncarnation is NextIncarnation with a random step, for when a copy of the directory
 // may do the same. The two will hardly ever get the same incarnation.
-func (s *Store) SeparateIncarnation() (version.Actor, error) {
+func (s *Store) SeparateIncarnation() (vclock.Actor, error) {
 	if s.incarnation.Load() > math.MaxUint32/2 {
 		return s.raiseIncarnation(1) // tens of thousands of starts on a directory: its numbers must not run out
 	}
@@ -134,9 +134,9 @@ func (s *Store) SeparateIncarnation() (version.Actor, error) {
 }
 
 // raiseIncarnation durably raises the incarnation by the given step.
-func (s *Store) raiseIncarnation(by uint32) (version.Actor, error) {
+func (s *Store) raiseIncarnation(by uint32) (vclock.Actor, error) {
 	if err := s.beginWrite(); err != nil {
-		return version.Actor{}, err
+		return vclock.Actor{}, err
 	}
 	defer s.refs.release()
 	s.raising <- struct{}{} // two at once could reach the disk in the wrong order
@@ -144,7 +144,7 @@ func (s *Store) raiseIncarnation(by uint32) (version.Actor, error) {
 	next := s.Actor()
 	next.Inc += by
 	if err := s.writeIdentity(next); err != nil {
-		return version.Actor{}, s.fault.set("store the incarnation", err)
+		return vclock.Actor{}, s.fault.set("store the incarnation", err)
 	}
 	s.incarnation.Store(next.Inc)
 	return next, nil

@@ -9,7 +9,7 @@ import (
 	"github.com/cockroachdb/pebble/v2/bloom"
 	"github.com/cockroachdb/pebble/v2/vfs"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 	"github.com/dynaring/dynaring/storage/writeback"
 )
 
@@ -327,7 +327,7 @@ func newReadOnlyStore(o Options, lock *pebble.Lock) (s *Store, err error) {
 func (v View) GetMeta(key string) ([]byte, error) { return v.s.GetMeta(key) }
 
 // Actor returns the directory's actor, the zero one if it has none yet.
-func (v View) Actor() (version.Actor, error) {
+func (v View) Actor() (vclock.Actor, error) {
 	id, _, err := v.s.readIdentity()
 	return id.Actor, err
 }

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // siteOf returns the ring of a site with so many nodes, n0 and so on.
@@ -23,7 +24,7 @@ func siteOf(t *testing.T, nodes int) *ring.Ring {
 	config := &ring.Config{Cluster: 1, N: 2, Placement: ring.PlacementEqual, Partitions: 16, Layout: ring.LayoutEven}
 	events := append([]ring.Event{{Kind: ring.Found, Config: config}}, ring.FirstMembers(members)...)
 	for i := range events {
-		events[i].ID, events[i].Time = ring.EventID(i+1), version.Timestamp(i+1)
+		events[i].ID, events[i].Time = ring.EventID(i+1), hlc.Timestamp(i+1)
 	}
 	h, err := ring.NewHistory(events...)
 	if err != nil {

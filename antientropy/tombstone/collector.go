@@ -21,13 +21,14 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Options configure a Collector.
 type Options struct {
 	Self  string
-	Clock *version.Clock // the one that the peers' frames carry
-	Pace  pace.Limiter   // nil: unlimited
+	Clock *hlc.Clock   // the one that the peers' frames carry
+	Pace  pace.Limiter // nil: unlimited
 	// Budget returns the store's disk budget; nil: it has none.
 	Budget func() storage.Budget
 	Stalls *stall.Tracker // nil: none
@@ -101,7 +102,7 @@ func NewCollector(o Options, store *replica.Replica, peers Peers, views Views) *
 		o.Budget = func() storage.Budget { return storage.Budget{} }
 	}
 	o.Pace = budgetLimiter{cmp.Or[pace.Limiter](o.Pace, pace.Unlimited{}), o.Budget}
-	o.Clock = cmp.Or(o.Clock, version.NewClock(nil))
+	o.Clock = cmp.Or(o.Clock, hlc.NewClock(nil))
 	return &Collector{
 		opts: o, store: store, peers: peers, views: views, job: o.Stalls.Job(stall.Collection, "tombstone collection"),
 		scanner: scanner{

@@ -6,12 +6,13 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/wire"
-
 	"pgregory.net/rapid"
 
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // model is a model of tombstone collection for one cell: what each node has on disk, in memory
@@ -26,7 +27,7 @@ type model struct {
 	nodes       []*modelNode
 	ops         []*op
 	mail        []*message
-	overwritten version.DotSet // the union of the causal contexts of all writes
+	overwritten vclock.DotSet // the union of the causal contexts of all writes
 	writes      int
 
 	state *waitlist // of the first owner
@@ -40,7 +41,7 @@ type model struct {
 // modelNode is one node.
 type modelNode struct {
 	name    string
-	actor   version.Actor
+	actor   vclock.Actor
 	owner   bool
 	up      bool
 	started time.Duration
@@ -87,7 +88,7 @@ func newWorld(t rapid.TB) *model {
 	p := w.ring.Lookup(modelSlot)
 	for i, name := range slices.Concat(p.Owners, p.Fallbacks()) {
 		w.nodes = append(w.nodes, &modelNode{
-			name: name, actor: version.Actor{ID: uint64(i + 1)}, owner: i < len(p.Owners), up: true, hints: map[string]*version.Cell{},
+			name: name, actor: vclock.Actor{ID: uint64(i + 1)}, owner: i < len(p.Owners), up: true, hints: map[string]*version.Cell{},
 		})
 	}
 	return w
@@ -106,7 +107,7 @@ func (w *model) write(n *modelNode, tombstone bool, hinted func(owner *modelNode
 		return
 	}
 	w.writes++
-	m := version.Mint{Actor: n.actor, Floor: n.minted, Time: version.TimestampAt(w.now.Milliseconds()), Now: w.now.Milliseconds()}
+	m := version.Mint{Actor: n.actor, Floor: n.minted, Time: hlc.TimestampAt(w.now.Milliseconds()), Now: w.now.Milliseconds()}
 	next, delta, dot, err := n.own.Put(m, version.Write{Tombstone: tombstone, Value: []byte{byte(w.writes)}})
 	if err != nil {
 		w.fail("a write: %v", err)
@@ -367,7 +368,7 @@ func settledHistory(t rapid.TB, n int, names ...string) settled {
 // replayEvents numbers the events and replays them.
 func replayEvents(events []ring.Event) (settled, error) {
 	for i := range events {
-		events[i].ID, events[i].Time = ring.EventID(i+1), version.Timestamp(i+1)
+		events[i].ID, events[i].Time = ring.EventID(i+1), hlc.Timestamp(i+1)
 	}
 	h, err := ring.NewHistory(events...)
 	if err != nil {

@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 const (
@@ -38,7 +39,7 @@ const (
 type scanner struct {
 	store   *replica.Replica
 	limiter pace.Limiter
-	clock   *version.Clock
+	clock   *hlc.Clock
 	budget  func() storage.Budget
 	job     stall.Job
 

@@ -8,6 +8,8 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 const scanPatience = 30 * time.Second
@@ -80,9 +82,9 @@ func TestRefusedSlotsBackOff(t *testing.T) {
 }
 
 func TestExpiryOf(t *testing.T) {
-	clock, floor := version.NewClock(nil), uint64(0)
+	clock, floor := hlc.NewClock(nil), uint64(0)
 	write := func(w version.Write) *version.Cell { // concurrent with all earlier writes
-		mint := version.Mint{Actor: version.Actor{ID: 101}, Floor: floor, Time: clock.Now(), Now: clock.WallMillis(), ClockMax: 10}
+		mint := version.Mint{Actor: vclock.Actor{ID: 101}, Floor: floor, Time: clock.Now(), Now: clock.WallMillis(), ClockMax: 10}
 		cell, _, dot, err := (*version.Cell)(nil).Put(mint, w)
 		if err != nil {
 			t.Fatal(err)

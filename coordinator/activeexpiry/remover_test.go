@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // cluster stands for all that a Remover talks to. Its commands change nothing.
@@ -102,7 +103,7 @@ func (c *cluster) set(follows bool, err error) {
 // addHashes indexes n hashes in three slots, whose fields all expire after ttl.
 func (c *cluster) addHashes(n int, ttl time.Duration) {
 	e := version.Edit{Kind: version.Hash, Changes: []version.FieldChange{{Name: []byte("f"), Value: []byte("v"), Expiry: time.Now().Add(ttl).UnixMilli()}}}
-	cell, _, _, err := (*version.Cell)(nil).Edit(version.Mint{Actor: version.Actor{ID: 1}, Time: 1}, e)
+	cell, _, _, err := (*version.Cell)(nil).Edit(version.Mint{Actor: vclock.Actor{ID: 1}, Time: 1}, e)
 	if err != nil {
 		c.t.Fatal(err)
 	}

@@ -6,12 +6,12 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/codec"
 )
 
 // ParseInt reads a 64-bit decimal as Redis does.
 func ParseInt(b []byte) (int64, error) {
-	n, ok := version.ParseInteger(b)
+	n, ok := codec.ParseInteger(b)
 	if !ok {
 		return 0, ErrNotInteger
 	}
@@ -108,7 +108,7 @@ func Quote[T string | []byte](arg T) string {
 
 // ParseInt32 reads a decimal number that has to fit 32 bits, as in Redis.
 func ParseInt32(b []byte) (int64, error) {
-	n, ok := version.ParseInteger(b)
+	n, ok := codec.ParseInteger(b)
 	switch {
 	case !ok:
 		return 0, ErrNotInteger

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -213,7 +214,7 @@ func change(tx *Tx, c *Call) Reply {
 		f := version.FieldChange{Name: field[0], Value: field[1]}
 		if len(field) > 2 {
 			var ok bool
-			if f.Expiry, ok = version.ParseInteger(field[2]); !ok {
+			if f.Expiry, ok = codec.ParseInteger(field[2]); !ok {
 				return tx.Fail(ErrSyntax)
 			}
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // Env is what commands need to know about the node that they run on. Its functions may be called
@@ -36,7 +37,7 @@ type Env struct {
 	// LocalCell returns the cell in this node's own replica, including hints; nil if there is none.
 	LocalCell func(wire.Key) (*version.Cell, error)
 	// ActorName names an actor for clients: "n1", "n1/2".
-	ActorName func(version.Actor) string
+	ActorName func(vclock.Actor) string
 	// Seen returns the causal context for a client that has read a cell, which is never nil.
 	Seen func(wire.Key, *version.Cell) version.Context
 

@@ -10,7 +10,10 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // The internal commands: steps of client commands that nodes send to each other. Clients cannot
@@ -121,7 +124,7 @@ func storeCell(tx *Tx, c *Call) Reply {
 
 // RestampRequest returns the request that gives a transaction's write to one key a later
 // timestamp, so that a concurrent write does not shadow it.
-func RestampRequest(kc *wire.KeyedCell, at version.Timestamp) Request {
+func RestampRequest(kc *wire.KeyedCell, at hlc.Timestamp) Request {
 	return Request{kc.Key.DB, [][]byte{[]byte(Restamp), kc.Key.Key, kc.Cell.Bytes(), strconv.AppendInt(nil, int64(at), 10)}}
 }
 
@@ -139,7 +142,7 @@ func restamp(tx *Tx, c *Call) Reply {
 		change, ok = Resent(tx.cell)
 	}
 	if ok {
-		change.Time, tx.txn = version.Timestamp(at), nil // not the time of this attempt, so that it is idempotent
+		change.Time, tx.txn = hlc.Timestamp(at), nil // not the time of this attempt, so that it is idempotent
 		tx.Apply(change)
 		tx.wrote = false // the keyspace event was published with the original write
 	}
@@ -153,13 +156,13 @@ func Resent(cell *version.Cell) (c replica.Change, ok bool) {
 
 // Restamped returns the change that replaces the value or tombstone with a dot by a copy of
 // itself. ok is false if that version has been superseded.
-func Restamped(cell *version.Cell, dot version.Dot) (c replica.Change, ok bool) {
+func Restamped(cell *version.Cell, dot vclock.Dot) (c replica.Change, ok bool) {
 	for i := 0; cell != nil && i < len(cell.Versions); i++ {
 		if v := &cell.Versions[i]; v.Dot == dot && (v.Flags == 0 || v.Flags == version.Tombstone) {
 			c = replica.Change{Kind: replica.Put, Value: v.Value, Expiry: v.Expiry, Rule: v.Rule, Context: &version.Context{Past: v.Clock(), Seen: v.Seen}}
 			if v.Flags&version.Tombstone != 0 {
 				c.Kind = replica.Delete
-			} else if _, isNumber := version.ParseInteger(v.Value); !isNumber { // no increment can have come after it
+			} else if _, isNumber := codec.ParseInteger(v.Value); !isNumber { // no increment can have come after it
 				c.Context.Seen = cell.Context().Seen
 			}
 			return c, true

@@ -9,7 +9,7 @@ import (
 	"strconv"
 	"strings"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 const (
@@ -136,7 +136,7 @@ func AppendScore(dst []byte, f float64) []byte {
 	case math.IsInf(f, -1):
 		return append(dst, "-inf"...)
 	}
-	if n, whole := version.ScoreAsInteger(f); whole && n != 0 { // a faster way to the same digits; 0 may have a sign
+	if n, whole := zset.ScoreAsInteger(f); whole && n != 0 { // a faster way to the same digits; 0 may have a sign
 		return strconv.AppendInt(dst, n, 10)
 	}
 	return strconv.AppendFloat(dst, f, 'g', 17, 64)

@@ -5,6 +5,8 @@ import (
 	"cmp"
 
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // This file lets a [CrossSlot] command copy only what it needs of large keys, with three
@@ -115,7 +117,7 @@ func probe(tx *Tx, c *Call) Reply {
 	if len(e.Changes) == 0 {
 		return Reply{}
 	}
-	found, _, _, err := (*version.Cell)(nil).Edit(version.Mint{Actor: version.Actor{ID: 1}, Time: version.TimestampAt(tx.Now), Now: tx.Now}, e)
+	found, _, _, err := (*version.Cell)(nil).Edit(version.Mint{Actor: vclock.Actor{ID: 1}, Time: hlc.TimestampAt(tx.Now), Now: tx.Now}, e)
 	if err != nil {
 		return tx.Fail(err)
 	}

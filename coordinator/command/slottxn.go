@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"encoding/binary"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // SlotTxn is the state that the calls of a single-slot transaction share. The replica runs
@@ -13,7 +13,7 @@ import (
 // transactions write the same keys, plain reads show the same transaction in all of these keys.
 type SlotTxn struct {
 	changed bool
-	time    version.Timestamp // 0: nothing was written yet
+	time    hlc.Timestamp // 0: nothing was written yet
 }
 
 // ErrChanged answers the calls that are skipped because a watched key has changed. The client

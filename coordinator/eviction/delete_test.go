@@ -8,6 +8,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 const (
@@ -29,8 +31,8 @@ func (l *leader) Change(c replica.Change) (err error) {
 	return err
 }
 
-func mintAt(node uint64, at version.Timestamp) version.Mint {
-	return version.Mint{Actor: version.Actor{ID: node, Inc: 1}, Time: at, Now: deleteNow}
+func mintAt(node uint64, at hlc.Timestamp) version.Mint {
+	return version.Mint{Actor: vclock.Actor{ID: node, Inc: 1}, Time: at, Now: deleteNow}
 }
 
 // evict runs the eviction of a cell that a sweep has seen, and returns how many keys it has counted.
@@ -54,12 +56,12 @@ func (l *leader) evict(t *rapid.T, seen *version.Cell) (counted int) {
 func TestUnseenWriteSurvivesEviction(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
-		written := version.TimestampAt(rapid.Int64Range(1, deleteNow-1).Draw(t, "written"))
+		written := hlc.TimestampAt(rapid.Int64Range(1, deleteNow-1).Draw(t, "written"))
 		seen, _, _, err := (*version.Cell)(nil).Put(mintAt(1, written), version.Write{Value: []byte("old"), Expiry: deleteExpiry})
 		if err != nil {
 			t.Fatal(err)
 		}
-		at := version.TimestampAt(rapid.Int64Range(written.Millis()+1, deleteNow).Draw(t, "raced"))
+		at := hlc.TimestampAt(rapid.Int64Range(written.Millis()+1, deleteNow).Draw(t, "raced"))
 		_, race, _, err := seen.Put(mintAt(2, at), version.Write{Value: []byte("new")})
 		if err != nil {
 			t.Fatal(err)

@@ -17,6 +17,8 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // model is one node's keys in memory, with access tracking and a sweep. It implements Store and Slots.
@@ -74,7 +76,7 @@ func (s *modelSlot) search(row []byte) (at int, found bool) {
 
 // put stores a version of a key that has none.
 func (m *model) put(k wire.Key, w version.Write) {
-	cell, _, _, err := (*version.Cell)(nil).Put(version.Mint{Actor: version.Actor{ID: 1, Inc: 1}, Time: version.TimestampAt(m.now)}, w)
+	cell, _, _, err := (*version.Cell)(nil).Put(version.Mint{Actor: vclock.Actor{ID: 1, Inc: 1}, Time: hlc.TimestampAt(m.now)}, w)
 	if err != nil {
 		m.t.Fatal(err)
 	}

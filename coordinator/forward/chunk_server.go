@@ -16,7 +16,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // This file is the owner's end of a chunked reply to a forwarded read. The owner answers the
@@ -180,7 +180,7 @@ func (s *chunkServer) pull(r *openReply, n uint64, from route.Answerer) {
 			from.Reply(c.answer)
 			return
 		}
-		text, known := route.Fault(c.err, version.Actor.String)
+		text, known := route.Fault(c.err, vclock.Actor.String)
 		if !known {
 			s.log.Error("a large reply for another node failed", "err", c.err)
 		}

@@ -170,7 +170,7 @@ func AppendExec(dst []byte, x *Exec, index []int32, left time.Duration) []byte {
 			dst = binary.LittleEndian.AppendUint64(dst, cmd.OriginState.Digest)
 		}
 		if cmd.OriginState.Seen != nil {
-			dst = cmd.OriginState.Seen.Append(dst)
+			dst = version.AppendDotSet(dst, cmd.OriginState.Seen)
 		}
 		if cmd.DB > 0 {
 			dst = append(dst, cmd.DB)

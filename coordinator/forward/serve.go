@@ -14,7 +14,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 const (
@@ -64,7 +64,7 @@ func (s *jobQueue) init() { s.filled.L = &s.mu }
 
 // ServeExec queues a frame of commands that a node has forwarded. It never blocks: a worker of Run
 // runs the commands, and beyond a bound they are refused.
-func (fw *Forwarder) ServeExec(node string, body []byte, sent version.Timestamp, from route.Answerer) {
+func (fw *Forwarder) ServeExec(node string, body []byte, sent hlc.Timestamp, from route.Answerer) {
 	s := &fw.queue
 	age := fw.replica.MessageAge(sent)
 	if age > wire.MaxMessageAge {

@@ -17,7 +17,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Frames beyond the queue's bound are refused as not started.
@@ -34,7 +34,7 @@ func TestServeBound(t *testing.T) {
 		answers := make(chan peer.Reply, 2*maxQueuedJobs)
 		const sent = maxQueuedJobs + 2*execWorkers
 		for range sent {
-			fw.ServeExec("", body, version.TimestampAt(time.Now().UnixMilli()), answer(func(r peer.Reply) { answers <- r }))
+			fw.ServeExec("", body, hlc.TimestampAt(time.Now().UnixMilli()), answer(func(r peer.Reply) { answers <- r }))
 		}
 		time.Sleep(10 * time.Millisecond)
 		refused := len(answers)
@@ -58,7 +58,7 @@ func TestServeBound(t *testing.T) {
 // A frame that cannot be read is refused.
 func TestServeMalformed(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
-		startForwarder(t).ServeExec("", []byte{1, 2}, version.TimestampAt(time.Now().UnixMilli()), answer(func(a peer.Reply) {
+		startForwarder(t).ServeExec("", []byte{1, 2}, hlc.TimestampAt(time.Now().UnixMilli()), answer(func(a peer.Reply) {
 			if !notStarted(a.Err) {
 				t.Error(a.Err)
 			}
@@ -78,7 +78,7 @@ func TestServeStale(t *testing.T) {
 		})
 		body := AppendExec(nil, &Exec{Commands: []Command{{Args: [][]byte{[]byte("PING")}}}}, []int32{0}, time.Second)
 		for _, age := range []time.Duration{wire.MaxMessageAge, wire.MaxMessageAge + time.Millisecond} {
-			sent := version.TimestampAt(time.Now().Add(-age).UnixMilli())
+			sent := hlc.TimestampAt(time.Now().Add(-age).UnixMilli())
 			answers := make(chan peer.Reply, 1)
 			fw.ServeExec("", body, sent, answer(func(r peer.Reply) { answers <- r }))
 			if a := <-answers; (age > wire.MaxMessageAge) != (a.Err != nil && notStarted(a.Err)) {
@@ -104,7 +104,7 @@ func TestServeLateWithoutOriginState(t *testing.T) {
 		incr := Command{Args: [][]byte{[]byte("INCR"), []byte("k")}, OriginState: command.OriginState{Known: true, Digest: 7}}
 		body := AppendExec(nil, &Exec{Commands: []Command{incr}}, []int32{0}, time.Second)
 		for age, want := range map[time.Duration]bool{time.Second - time.Millisecond: true, time.Second: false} {
-			fw.ServeExec("", body, version.TimestampAt(time.Now().Add(-age).UnixMilli()), answer(func(peer.Reply) {}))
+			fw.ServeExec("", body, hlc.TimestampAt(time.Now().Add(-age).UnixMilli()), answer(func(peer.Reply) {}))
 			if got := <-known; got != want {
 				t.Errorf("%v old: the origin's digest counts: %v", age, got)
 			}

@@ -12,6 +12,8 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // eachRow loses nothing: going on from its next row, page after page, gives each live key
@@ -68,7 +70,7 @@ func TestEachRow(t *testing.T) {
 func sampleCell(t rapid.TB, value string, dead bool) *version.Cell {
 	t.Helper()
 	var none *version.Cell
-	c, _, _, err := none.Put(version.Mint{Actor: version.Actor{ID: 1}, Time: 1}, version.Write{Value: []byte(value), Tombstone: dead})
+	c, _, _, err := none.Put(version.Mint{Actor: vclock.Actor{ID: 1}, Time: 1}, version.Write{Value: []byte(value), Tombstone: dead})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -119,7 +121,7 @@ func foundedRing(t *testing.T, names ...string) *ring.Ring {
 	}
 	for {
 		for i := range events {
-			events[i].ID, events[i].Time = ring.EventID(i+1), version.Timestamp(i+1)
+			events[i].ID, events[i].Time = ring.EventID(i+1), hlc.Timestamp(i+1)
 		}
 		history, err := ring.NewHistory(events...)
 		if err != nil {

@@ -7,6 +7,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // Replicas set, increment and merge a key in any order. A remembered cell is covered exactly if
@@ -20,8 +22,8 @@ func TestRecentCellsCoverOnlyWhatAddsNothing(t *testing.T) {
 		values := rapid.SampledFrom([][]byte{[]byte("7"), bytes.Repeat([]byte("x"), 2*maxRecentBytes)})
 		for step := range rapid.IntRange(1, 12).Draw(t, "steps") {
 			at := node.Draw(t, "node")
-			cell, actor := replicas[at], version.Actor{ID: uint64(at + 1)}
-			mint := version.Mint{Actor: actor, Floor: cell.Highest(actor), Time: version.TimestampAt(int64(step + 1))}
+			cell, actor := replicas[at], vclock.Actor{ID: uint64(at + 1)}
+			mint := version.Mint{Actor: actor, Floor: cell.Highest(actor), Time: hlc.TimestampAt(int64(step + 1))}
 			switch rapid.SampledFrom([]string{"SET", "INCR", "merge"}).Draw(t, "step") {
 			case "SET":
 				var err error

@@ -21,6 +21,7 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // The queue of repairs merges repairs of the same key on the same node, keeps others apart,
@@ -30,7 +31,7 @@ func TestRepairQueue(t *testing.T) {
 	var stats Counters
 	q.init(&stats)
 	a := sampleCell(t, "a", false)
-	b, _, _, err := (*version.Cell)(nil).Put(version.Mint{Actor: version.Actor{ID: 2}, Time: 2}, version.Write{Value: []byte("b")})
+	b, _, _, err := (*version.Cell)(nil).Put(version.Mint{Actor: vclock.Actor{ID: 2}, Time: 2}, version.Write{Value: []byte("b")})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -164,7 +165,7 @@ func startReplica(t *testing.T) *replica.Replica {
 func sampleCell(t rapid.TB, value string, dead bool) *version.Cell {
 	t.Helper()
 	var none *version.Cell
-	c, _, _, err := none.Put(version.Mint{Actor: version.Actor{ID: 1}, Time: 1}, version.Write{Value: []byte(value), Tombstone: dead})
+	c, _, _, err := none.Put(version.Mint{Actor: vclock.Actor{ID: 1}, Time: 1}, version.Write{Value: []byte(value), Tombstone: dead})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -12,6 +12,8 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // One restamp is enough: a write that shadows the restamped write is concurrent with it, and
@@ -50,7 +52,7 @@ func (q *Quorums) findShadowed(writes []blindWrite, shadowed []wire.Shadowed) (a
 	if len(writes) == 0 {
 		return nil
 	}
-	byKey, bySlot := map[KeyID]version.Timestamp{}, map[uint16]version.Timestamp{}
+	byKey, bySlot := map[KeyID]hlc.Timestamp{}, map[uint16]hlc.Timestamp{}
 	for _, s := range shadowed {
 		if s.Time == wire.MissingValue {
 			continue
@@ -93,13 +95,13 @@ func (d *writeDriver) blindWrites(writes []Write) (blind []blindWrite, shadowed 
 // has increments that a write has missed, the keys are read first.
 func (q *Quorums) restampWrites(ctx context.Context, req *Request, writes []Write, indexes []int, shadowed []wire.Shadowed) {
 	readFirst := slices.ContainsFunc(shadowed, func(s wire.Shadowed) bool { return s.Time == wire.MissedIncrements })
-	again, times := make([]Write, len(indexes)), map[uint16]*version.Timestamp{}
+	again, times := make([]Write, len(indexes)), map[uint16]*hlc.Timestamp{}
 	for i, at := range indexes {
 		w, u := &writes[at], &writes[at].Update
 		op := &restampOp{dot: u.Dot}
 		if w.InTxn {
 			if times[u.Key.Slot] == nil {
-				times[u.Key.Slot] = new(version.Timestamp)
+				times[u.Key.Slot] = new(hlc.Timestamp)
 			}
 			op.time = times[u.Key.Slot]
 		}
@@ -152,8 +154,8 @@ func (q *Quorums) RestampRequests(cells []wire.KeyedCell, isBlind func(wire.Key)
 
 // restampOp replaces a value by itself, with a later timestamp.
 type restampOp struct {
-	dot  version.Dot
-	time *version.Timestamp // shared by a transaction's writes to the slot; nil: there is no transaction
+	dot  vclock.Dot
+	time *hlc.Timestamp // shared by a transaction's writes to the slot; nil: there is no transaction
 }
 
 // Run does nothing if the value was replaced meanwhile.

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // This file is the wait for a second site ([route.TwoSites]). A delta alone may be unreadable there, and a
@@ -206,7 +207,7 @@ func (q *Quorums) CheckDependencies(ctx context.Context, site *ring.Ring, depend
 type dependencyCheck struct {
 	wire.KeyedCell
 	need, have, answers int
-	observed            version.DotSet // by all owners that have answered
+	observed            vclock.DotSet // by all owners that have answered
 }
 
 func (c dependencyCheck) isMet() bool { return c.have >= c.need }

@@ -15,11 +15,12 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // Fault maps an error to the text of its RESP error reply; there is no other such table. name
 // prints an actor. known is false for an unexpected error, which the caller has to log.
-func Fault(err error, name func(version.Actor) string) (text string, known bool) {
+func Fault(err error, name func(vclock.Actor) string) (text string, known bool) {
 	var f command.Fault
 	var uncertain *UncertainError
 	var noQuorum *NoQuorumError
@@ -69,12 +70,12 @@ func PanicReply(err error) string { return "ERR " + err.Error() + ": nothing was
 // IsUnavailable reports whether a command has failed because of nodes, and not by an error of its
 // own such as WRONGTYPE. The code of its reply tells, at whichever node the error arose.
 func IsUnavailable(err error) bool {
-	text, _ := Fault(err, func(version.Actor) string { return "" })
+	text, _ := Fault(err, func(vclock.Actor) string { return "" })
 	return slices.Contains([]string{"UNCERTAIN", "NOQUORUM", "LOADING", "BUSY", "TRYAGAIN"}, command.Fault(text).Code())
 }
 
 // uncertainText prints the write's dot with its node's name instead of the actor's id.
-func uncertainText(e *UncertainError, name func(version.Actor) string) string {
+func uncertainText(e *UncertainError, name func(vclock.Actor) string) string {
 	text := "UNCERTAIN " + e.Error()
 	if !e.Dot.IsZero() && !e.Lost {
 		text = strings.Replace(text, e.Dot.String(), fmt.Sprintf("(%s,%d)", name(e.Dot.Actor), e.Dot.Counter), 1)

@@ -11,7 +11,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 var (
@@ -91,9 +91,9 @@ func (e *NoQuorumError) Error() string {
 // UncertainError says that fewer than W nodes have acknowledged a write. The write may yet take
 // effect, so it must not be repeated blindly.
 type UncertainError struct {
-	K   int         // nodes known to have stored the write
-	W   int         // nodes needed
-	Dot version.Dot // of the write; the zero Dot for an increment, or where it is unknown
+	K   int        // nodes known to have stored the write
+	W   int        // nodes needed
+	Dot vclock.Dot // of the write; the zero Dot for an increment, or where it is unknown
 	// Lost: the node that ran the command did not answer. The write may be stored on any
 	// number of replicas; K is then 0.
 	Lost bool

@@ -5,12 +5,12 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // The errors' texts are what users get to read.
 func TestErrorTexts(t *testing.T) {
-	dot := version.Dot{Actor: version.Actor{ID: 0xab, Inc: 1}, Counter: 3}
+	dot := vclock.Dot{Actor: vclock.Actor{ID: 0xab, Inc: 1}, Counter: 3}
 	for _, c := range []struct {
 		err  error
 		text string

@@ -7,7 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/codec"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // This file lets an owner that runs a forwarded command use the command's origin as a proxy to
@@ -96,7 +96,7 @@ func decodeProxy(b []byte) (r proxyRequest, ok bool) {
 
 // ServeProxy sends the request in a peer.KindProxy message to its target, and returns the answer.
 // It never blocks.
-func (rt *Router) ServeProxy(body []byte, sent version.Timestamp, from Answerer) {
+func (rt *Router) ServeProxy(body []byte, sent hlc.Timestamp, from Answerer) {
 	now := time.Now() // before Age: if this process is paused in between, the request counts as too old
 	r, ok := decodeProxy(body)
 	switch {

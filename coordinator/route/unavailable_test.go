@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // An error counts the same where it arises, and as the reply that another node receives.
@@ -22,7 +23,7 @@ func TestIsUnavailable(t *testing.T) {
 		false: {command.ErrWrongType, version.ErrOverflow, storage.ErrDiskFull, command.Fault("BUSYKEY exists"), errors.New("BUSY")},
 	} {
 		for _, err := range errs {
-			reply, _ := Fault(err, version.Actor.String)
+			reply, _ := Fault(err, vclock.Actor.String)
 			if IsUnavailable(err) != want || IsUnavailable(command.Fault(reply)) != want {
 				t.Errorf("%q: want %v, as an error and as a reply", reply, want)
 			}

@@ -3,7 +3,7 @@ package waitq
 import (
 	"slices"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Client is a client that waits for one of several keys, at this node.
@@ -31,7 +31,7 @@ type ClientSide struct {
 	// Route returns the leader of a slot; "": there is none now.
 	Route func(slot uint16) string
 	// Clock returns a timestamp that is later than all before it.
-	Clock func() version.Timestamp
+	Clock func() hlc.Timestamp
 
 	clients  map[Ticket]*Client
 	sessions map[string]*leaderSession

@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Key names a key that clients wait for.
@@ -22,7 +23,7 @@ type Key struct {
 // Ticket orders the waiting clients of all nodes: the time of a client's arrival, and a number
 // of its node that makes it unique. The zero Ticket comes before all others.
 type Ticket struct {
-	Since version.Timestamp
+	Since hlc.Timestamp
 	Node  uint64
 }
 
@@ -118,7 +119,7 @@ func appendPlace(dst []byte, t Ticket, k *Key) []byte {
 }
 
 func readPlace(r *codec.Reader) (t Ticket, k Key) {
-	t = Ticket{version.Timestamp(r.Uint64()), r.Uint64()}
+	t = Ticket{hlc.Timestamp(r.Uint64()), r.Uint64()}
 	k = Key{Slot: r.Uint16(), DB: r.Byte()}
 	r.Check(k.Slot < ring.Slots)
 	k.Name = string(r.Bytes())

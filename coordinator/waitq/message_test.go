@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 func drawKey(t *rapid.T) Key {
@@ -15,7 +16,7 @@ func drawKey(t *rapid.T) Key {
 }
 
 func drawTicket(t *rapid.T) Ticket {
-	return Ticket{version.Timestamp(rapid.Uint64().Draw(t, "since")), rapid.Uint64().Draw(t, "node")}
+	return Ticket{hlc.Timestamp(rapid.Uint64().Draw(t, "since")), rapid.Uint64().Draw(t, "node")}
 }
 
 // Messages survive a round trip, and truncated ones are refused.

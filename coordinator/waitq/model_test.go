@@ -9,6 +9,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // This file runs LeaderSide and ClientSide on a model: lists that clients push to and wait for
@@ -24,7 +25,7 @@ const (
 // is not at stake here. But a node may notice late that a list has changed.
 type model struct {
 	t     rapid.TB
-	now   version.Timestamp
+	now   hlc.Timestamp
 	lists [modelLists][]int // numbers of elements, in the order in which they were pushed
 	next  int               // element
 	nodes [modelNodes]*modelNode
@@ -75,7 +76,7 @@ func newModel(t rapid.TB) *model {
 	return m
 }
 
-func (m *model) clock() version.Timestamp { m.now++; return m.now }
+func (m *model) clock() hlc.Timestamp { m.now++; return m.now }
 
 func (m *model) start(i int) {
 	m.nodes[i] = &modelNode{number: i, clientSide: ClientSide{Clock: m.clock}}

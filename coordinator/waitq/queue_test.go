@@ -7,6 +7,7 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // While a key has nothing, clients join and leave its queue in any order without a read of the
@@ -18,9 +19,9 @@ func TestIdleClientsNeedNoRead(t *testing.T) {
 		key, state := Key{Name: "k"}, State{Kind: version.Stream, Len: 3, Fingerprint: 7}
 		l.ApplyMessage("n1", &Message{First: true, Changes: []Change{{Key: key, Want: Want{Kind: version.List, Most: 1}}}})
 		l.Wakeups(key, state)
-		want := []version.Timestamp{0}
+		want := []hlc.Timestamp{0}
 		for range 300 {
-			since := version.Timestamp(rapid.IntRange(1, 1000).Draw(t, "since"))
+			since := hlc.Timestamp(rapid.IntRange(1, 1000).Draw(t, "since"))
 			at, waits := slices.BinarySearch(want, since)
 			c := Change{Key: key, Ticket: Ticket{Since: since}, Want: Want{Kind: version.List, Most: 1}, Left: waits}
 			if since%2 == 0 {
@@ -35,7 +36,7 @@ func TestIdleClientsNeedNoRead(t *testing.T) {
 				want = slices.Insert(want, at, since)
 			}
 		}
-		if got := l.slots[0][key].waiting; !slices.EqualFunc(got, want, func(w waiter, since version.Timestamp) bool { return w.Since == since }) {
+		if got := l.slots[0][key].waiting; !slices.EqualFunc(got, want, func(w waiter, since hlc.Timestamp) bool { return w.Since == since }) {
 			t.Fatalf("the queue is %v, want %v", got, want)
 		}
 	})

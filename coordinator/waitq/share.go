@@ -4,7 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // This file decides which elements a client may pop (invariant: first come, first served).
@@ -60,7 +60,7 @@ func ParseTurn(b []byte) (t Turn, err error) {
 	case len(b) != ticketLen:
 		return t, ErrTurn
 	}
-	t.Ticket = Ticket{version.Timestamp(binary.BigEndian.Uint64(b)), binary.BigEndian.Uint64(b[8:])}
+	t.Ticket = Ticket{hlc.Timestamp(binary.BigEndian.Uint64(b)), binary.BigEndian.Uint64(b[8:])}
 	return t, nil
 }
 

@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // rig is a tracker over a store, to which the test writes as a lane would.
@@ -77,7 +78,7 @@ func (r *rig) head(k wire.Key) (*version.Cell, error) {
 
 func stringCell(t rapid.TB, size int, expiry int64) *version.Cell {
 	cell, _, _, err := (*version.Cell)(nil).Put(
-		version.Mint{Actor: version.Actor{ID: 1}, Time: 1}, version.Write{Value: make([]byte, size), Expiry: expiry})
+		version.Mint{Actor: vclock.Actor{ID: 1}, Time: 1}, version.Write{Value: make([]byte, size), Expiry: expiry})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -195,7 +196,7 @@ func TestElementsOfAStreamAreItsEntries(t *testing.T) {
 	defer r.close()
 	entry := version.FieldChange{Name: make([]byte, 17), Value: make([]byte, startFloor)}
 	metadata := version.FieldChange{Name: []byte{0xff}, Value: []byte{1}}
-	cell, _, _, err := (*version.Cell)(nil).Edit(version.Mint{Actor: version.Actor{ID: 1}, Time: 1},
+	cell, _, _, err := (*version.Cell)(nil).Edit(version.Mint{Actor: vclock.Actor{ID: 1}, Time: 1},
 		version.Edit{Kind: version.Stream, Changes: []version.FieldChange{entry, metadata}})
 	if err != nil {
 		t.Fatal(err)

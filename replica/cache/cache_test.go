@@ -17,12 +17,14 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // numbered returns a cell that tells its number by its timestamp.
 func numbered(t testing.TB, n uint64, size int) *version.Cell {
 	c, _, _, err := (*version.Cell)(nil).Put(
-		version.Mint{Actor: version.Actor{ID: 1}, Floor: n, Time: version.Timestamp(n)}, version.Write{Value: make([]byte, size)})
+		version.Mint{Actor: vclock.Actor{ID: 1}, Floor: n, Time: hlc.Timestamp(n)}, version.Write{Value: make([]byte, size)})
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -105,7 +107,7 @@ func anyContent(t *rapid.T, step int) Content {
 	c := Content{HighWater: storage.HighWater{
 		Counter: uint64(step), Incarnation: rapid.Uint32().Draw(t, "incarnation"), Legacy: step%16 == 15,
 	}}
-	m := version.Mint{Actor: version.Actor{ID: 1}, Time: version.Timestamp(step)}
+	m := version.Mint{Actor: vclock.Actor{ID: 1}, Time: hlc.Timestamp(step)}
 	switch size := rapid.SampledFrom([]int{-1, 0, 40, maxRecordBytes, 9000}).Draw(t, "at most"); size {
 	case -1:
 	case 0:

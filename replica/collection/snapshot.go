@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // Snapshot is one key as it was at one moment, for a reader that goes through a large collection
@@ -168,14 +169,14 @@ func (s *Snapshot) Elements(at int) iter.Seq[[]byte] {
 }
 
 // MembersFrom yields the members of a sorted set from rank at on, upwards or back.
-func (s *Snapshot) MembersFrom(at int, back bool) iter.Seq[version.Member] {
-	return func(yield func(version.Member) bool) {
+func (s *Snapshot) MembersFrom(at int, back bool) iter.Seq[zset.Member] {
+	return func(yield func(zset.Member) bool) {
 		first, err := s.order(scores, s.l.Rows.Walk).membersAt(at, 1)
 		if s.recordError(err); err != nil {
 			return
 		}
-		bound := version.Bound{Name: first[0].Name}
-		rest := version.MemberRange{From: bound, To: version.Bound{None: true}, ByName: true}
+		bound := zset.Bound{Name: first[0].Name}
+		rest := zset.Range{From: bound, To: zset.Bound{None: true}, ByName: true}
 		if back {
 			rest.From, rest.To, rest.Back = rest.To, bound, true
 		}
@@ -184,8 +185,8 @@ func (s *Snapshot) MembersFrom(at int, back bool) iter.Seq[version.Member] {
 }
 
 // MembersAmong returns the members of a sorted set between two bounds.
-func (s *Snapshot) MembersAmong(a *version.MemberRange) iter.Seq[version.Member] {
-	return func(yield func(version.Member) bool) {
+func (s *Snapshot) MembersAmong(a *zset.Range) iter.Seq[zset.Member] {
+	return func(yield func(zset.Member) bool) {
 		first, err := s.order(scores, s.l.Rows.Walk).membersAt(0, 1)
 		if s.recordError(err); err == nil {
 			s.walkMembers(a, first[0], yield)
@@ -194,7 +195,7 @@ func (s *Snapshot) MembersAmong(a *version.MemberRange) iter.Seq[version.Member]
 }
 
 // walkMembers yields the members in a range. Bounds that are names take the score of like.
-func (s *Snapshot) walkMembers(a *version.MemberRange, like version.Member, yield func(version.Member) bool) {
+func (s *Snapshot) walkMembers(a *zset.Range, like zset.Member, yield func(zset.Member) bool) {
 	from, to := a.Positions(like)
 	skip, found := a.Skip, 0
 	s.recordError(s.order(scores, s.walkPaged).walkPositions(from, to, a.Back, func(position []byte) bool {
@@ -203,7 +204,7 @@ func (s *Snapshot) walkMembers(a *version.MemberRange, like version.Member, yiel
 			return true
 		}
 		found++
-		m, _ := version.ParseScorePosition(position)
+		m, _ := zset.ParsePosition(position)
 		return yield(m) && found != a.Limit
 	}))
 }

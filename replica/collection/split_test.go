@@ -6,6 +6,8 @@ import (
 
 	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 func TestGrowingCollectionIsSplitEarlier(t *testing.T) {
@@ -30,7 +32,7 @@ func TestGrowingCollectionIsSplitEarlier(t *testing.T) {
 				e.Changes = append(e.Changes, version.FieldChange{Name: fmt.Appendf(nil, "member:%0*d", c.length, n), Value: []byte("1")})
 			}
 			var err error
-			if set, _, _, err = set.Edit(version.Mint{Actor: version.Actor{ID: 1, Inc: 1}, Time: version.Timestamp(n), Now: 1}, e); err != nil {
+			if set, _, _, err = set.Edit(version.Mint{Actor: vclock.Actor{ID: 1, Inc: 1}, Time: hlc.Timestamp(n), Now: 1}, e); err != nil {
 				t.Fatal(err)
 			}
 		}

@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/replica/collection/rank"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // This file finds members of large sorted sets by score and by rank. It reads the order rows
@@ -26,7 +27,7 @@ type order struct {
 }
 
 // All members' score positions lie in [allFrom, allTo).
-var allFrom, allTo = (&version.MemberRange{From: version.Bound{None: true}, To: version.Bound{None: true}}).Positions(version.Member{})
+var allFrom, allTo = (&zset.Range{From: zset.Bound{None: true}, To: zset.Bound{None: true}}).Positions(zset.Member{})
 
 func (l *Loader) order(by *sortKey, rows overlay.Walker) *order {
 	row, rowSet := l.Row, l.Head.RowSet
@@ -103,7 +104,7 @@ func (o *order) runQueries(p *version.Projection) (result *version.QueryResult, 
 		if err != nil {
 			return nil, nil, err
 		}
-		if center, ok := version.ParseScorePosition(position); ok {
+		if center, ok := zset.ParsePosition(position); ok {
 			named, ranges = append(named, *m), p.Around.Ranges(center.Score)
 		}
 	}
@@ -139,7 +140,7 @@ func (o *order) lookupMember(name []byte) (m *version.Field, position []byte, er
 }
 
 // membersAt returns n members from rank at on. If there are fewer, order rows are missing.
-func (o *order) membersAt(at, n int) (found []version.Member, err error) {
+func (o *order) membersAt(at, n int) (found []zset.Member, err error) {
 	add := func(position []byte) bool {
 		found = append(found, memberAt(position))
 		return o.held.add(len(position)) && len(found) < n
@@ -165,8 +166,8 @@ func (o *order) membersAt(at, n int) (found []version.Member, err error) {
 }
 
 // memberAt returns a copy of the member at a score position.
-func memberAt(position []byte) version.Member {
-	m, _ := version.ParseScorePosition(bytes.Clone(position))
+func memberAt(position []byte) zset.Member {
+	m, _ := zset.ParsePosition(bytes.Clone(position))
 	return m
 }
 
@@ -187,9 +188,9 @@ func (o *order) rankOf(position []byte) (n int, err error) {
 }
 
 // membersInRange returns the members between two bounds, or their number.
-func (o *order) membersInRange(a version.MemberRange) (f version.RangeResult, err error) {
-	f.MemberRange = a
-	var first version.Member
+func (o *order) membersInRange(a zset.Range) (f zset.RangeResult, err error) {
+	f.Range = a
+	var first zset.Member
 	if a.ByName && o.Head.NumMembers() > 0 {
 		some, err := o.membersAt(0, 1)
 		if err != nil {
@@ -218,7 +219,7 @@ func (o *order) membersInRange(a version.MemberRange) (f version.RangeResult, er
 }
 
 // rangeByRank answers a range query that counts members, or skips many, from the ranks of its bounds.
-func (o *order) rangeByRank(f *version.RangeResult, from, to []byte) error {
+func (o *order) rangeByRank(f *zset.RangeResult, from, to []byte) error {
 	first, err := o.rankOf(from)
 	if err != nil {
 		return err

@@ -20,6 +20,7 @@ import (
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // writeWithoutLeaves puts the cells of keys first to last-1 into a store without updating its leaves, as in
@@ -28,7 +29,7 @@ func writeWithoutLeaves(t testing.TB, fs vfs.FS, first, last int) {
 	t.Helper()
 	s, err := storage.Open(storage.Options{Dir: "data", FS: fs})
 	must(t, err)
-	cell, _, _, err := (*version.Cell)(nil).Put(version.Mint{Actor: version.Actor{ID: 7}}, version.Write{Value: []byte("v")})
+	cell, _, _, err := (*version.Cell)(nil).Put(version.Mint{Actor: vclock.Actor{ID: 7}}, version.Write{Value: []byte("v")})
 	must(t, err)
 	b := s.NewBatch()
 	for i := first; i < last; i++ {

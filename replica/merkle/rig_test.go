@@ -15,6 +15,8 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // rig is a tree over a store of its own, with lanes that write the cells.
@@ -125,7 +127,7 @@ func (g *rig) writeIn(w *Writer, one write) error {
 	if one.w == nil {
 		b.Delete(row)
 	} else {
-		now, _, _, err = was.Put(version.Mint{Actor: version.Actor{ID: 7}, Time: version.TimestampAt(1000)}, *one.w)
+		now, _, _, err = was.Put(version.Mint{Actor: vclock.Actor{ID: 7}, Time: hlc.TimestampAt(1000)}, *one.w)
 		if err != nil {
 			return err
 		}

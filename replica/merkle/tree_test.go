@@ -16,6 +16,8 @@ import (
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/testenv"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // randomRun is a tree under random work. It is stopped, crashed and started again with other
@@ -109,7 +111,7 @@ func TestLeafHash(t *testing.T) {
 	g := start(t, storage.Options{FS: vfs.NewMem()}, 1)
 	defer g.close()
 	cell, _, _, err := (*version.Cell)(nil).Put(
-		version.Mint{Actor: version.Actor{ID: 7}, Time: version.TimestampAt(1000), Now: 1000}, version.Write{Value: []byte("v")})
+		version.Mint{Actor: vclock.Actor{ID: 7}, Time: hlc.TimestampAt(1000), Now: 1000}, version.Write{Value: []byte("v")})
 	must(t, err)
 	item := ItemOf(rowkey.AppendCell(nil, 12182, 0, []byte("foo")), cell)
 	w := g.Writer(0)

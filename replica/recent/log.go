@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 const (
@@ -146,7 +147,7 @@ func (l *Log) dropChunk() {
 // Since returns the delta that brings a replica, which has observed the given dots, up to the
 // head now. The delta is nil if the replica lacks nothing. ok is false if the log does not
 // reach back that far.
-func (l *Log) Since(row []byte, hash uint64, observed version.DotSet) (writes, now *version.Cell, ok bool) {
+func (l *Log) Since(row []byte, hash uint64, observed vclock.DotSet) (writes, now *version.Cell, ok bool) {
 	encoded, now := l.since(row, hash, observed)
 	if now == nil {
 		return nil, nil, false
@@ -165,7 +166,7 @@ func (l *Log) Since(row []byte, hash uint64, observed version.DotSet) (writes, n
 }
 
 // since follows the links back. Lanes wait for l.mu, so it is only held to find each entry.
-func (l *Log) since(row []byte, hash uint64, observed version.DotSet) (writes [][]byte, now *version.Cell) {
+func (l *Log) since(row []byte, hash uint64, observed vclock.DotSet) (writes [][]byte, now *version.Cell) {
 	l.mu.Lock()
 	last := l.newest[hash].at
 	l.mu.Unlock()

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/knobs"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // hash is a large hash whose writes are logged.
@@ -22,7 +23,7 @@ func newHash(t *testing.T, name string, id uint64) *hash {
 
 // edit adds a field with a value of so many bytes.
 func (h *hash) edit(t *testing.T, size int) Change {
-	m := version.Mint{Actor: version.Actor{ID: 1}, Time: 1}
+	m := version.Mint{Actor: vclock.Actor{ID: 1}, Time: 1}
 	name := []byte{byte(h.head.Highest(m.Actor)), byte(h.head.Highest(m.Actor) >> 8)}
 	next, write, _, err := h.head.Edit(m, version.Edit{Kind: version.Hash, Changes: []version.FieldChange{{Name: name, Value: make([]byte, size)}}})
 	if err != nil {

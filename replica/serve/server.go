@@ -16,7 +16,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Replica is what a Server needs of the replica: everything that involves its cache or its lanes.
@@ -30,14 +30,14 @@ type Replica interface {
 	// PrefetchQueries reads what the queries of a request need from the store, if that is faster at once.
 	PrefetchQueries(wire.ReadRequest)
 	// ApplyForPeer merges cells. If owner is not empty, they are hints for that owner.
-	ApplyForPeer(cells []wire.KeyedCell, owner string, ignoreHintLimit bool, sent version.Timestamp, reply Reply)
-	WriteCommitRecordForPeer(record wire.CommitRecord, sent version.Timestamp, reply Reply)
+	ApplyForPeer(cells []wire.KeyedCell, owner string, ignoreHintLimit bool, sent hlc.Timestamp, reply Reply)
+	WriteCommitRecordForPeer(record wire.CommitRecord, sent hlc.Timestamp, reply Reply)
 	InspectForPeer(queries []wire.Query, reply Reply)
 	CollectForPeer(queries []wire.Query, reply Reply)
 	// PinKeys keeps tombstone collection away from keys until unpin is called.
 	PinKeys(keys []pin.Key) (unpin func())
 	// IsStale reports whether a message is too old to be accepted.
-	IsStale(sent version.Timestamp) bool
+	IsStale(sent hlc.Timestamp) bool
 }
 
 // Options of a Server.
@@ -151,7 +151,7 @@ func (r Reply) guard(work func()) {
 
 // Serve handles a request if its kind is one of the replica's, and reports whether it is. sent is
 // the sender's timestamp on the request.
-func (s *Server) Serve(kind uint8, body []byte, sent version.Timestamp, to Responder) bool {
+func (s *Server) Serve(kind uint8, body []byte, sent hlc.Timestamp, to Responder) bool {
 	switch reply := (Reply{s, to}); kind {
 	case peer.KindApply, peer.KindHint, peer.KindCommitRecord:
 		s.serveWrite(kind, body, sent, reply)

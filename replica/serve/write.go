@@ -6,7 +6,7 @@ import (
 	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // serveWrite handles a request that carries cells.
@@ -14,7 +14,7 @@ import (
 // Decoding and staging a large message may outlast [wire.MaxMessageAge]. So its age is checked on
 // arrival only, and its keys are pinned against tombstone collection until it is answered
 // (invariant: no resurrection).
-func (s *Server) serveWrite(kind uint8, body []byte, sent version.Timestamp, reply Reply) {
+func (s *Server) serveWrite(kind uint8, body []byte, sent hlc.Timestamp, reply Reply) {
 	var keys []pin.Key
 	if len(body) >= s.o.Knobs.OffloadBytes {
 		keys = wire.MapKeys(kind, body, pin.KeyOf)
@@ -34,7 +34,7 @@ func (s *Server) serveWrite(kind uint8, body []byte, sent version.Timestamp, rep
 	}
 }
 
-func (s *Server) decodeWrite(kind uint8, body []byte, sent version.Timestamp, reply Reply) {
+func (s *Server) decodeWrite(kind uint8, body []byte, sent hlc.Timestamp, reply Reply) {
 	var err error
 	switch kind {
 	case peer.KindCommitRecord:

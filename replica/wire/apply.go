@@ -8,7 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/codec"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // KindApply asks a replica to merge cells. The answer comes when they are as durable as the
@@ -37,15 +37,15 @@ func appendCells(dst []byte, cells []KeyedCell) []byte {
 // timestamp.
 type Shadowed struct {
 	Key  Key
-	Time version.Timestamp // of the winning write, or MissedIncrements, or MissingValue
+	Time hlc.Timestamp // of the winning write, or MissedIncrements, or MissingValue
 }
 
 // MissedIncrements is the Time of a write that has not seen all increments of its key. Earlier
 // releases take it for an old timestamp.
-const MissedIncrements version.Timestamp = 1
+const MissedIncrements hlc.Timestamp = 1
 
 // MissingValue is the Time of a renewal that has come without its value, which the node lacks.
-const MissingValue version.Timestamp = 2
+const MissingValue hlc.Timestamp = 2
 
 // AppendApplied appends the answer to a KindApply or KindHint request to dst.
 func AppendApplied(dst []byte, took time.Duration, shadowed []Shadowed) []byte {
@@ -70,8 +70,8 @@ func DecodeShadowed(answer []byte) ([]Shadowed, error) {
 	r := reader{Reader: codec.Read(bytes.Clone(answer[n:]))}
 	all := make([]Shadowed, r.Count(minKeyBytes+1))
 	for i := range all {
-		all[i] = Shadowed{Key: r.key(), Time: version.Timestamp(r.Uint())}
-		r.Check(all[i].Time < version.MaxTimestamp)
+		all[i] = Shadowed{Key: r.key(), Time: hlc.Timestamp(r.Uint())}
+		r.Check(all[i].Time < hlc.MaxTimestamp)
 	}
 	return all, r.end("shadowed writes")
 }

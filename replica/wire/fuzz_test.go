@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // message is a well-formed message, and its decoder.
@@ -23,7 +24,7 @@ type message struct {
 
 // messages returns one message of each kind.
 func messages(t testing.TB) []message {
-	cell, _, _, err := (*version.Cell)(nil).Put(version.Mint{Actor: version.Actor{ID: 1}}, version.Write{Value: []byte("v")})
+	cell, _, _, err := (*version.Cell)(nil).Put(version.Mint{Actor: vclock.Actor{ID: 1}}, version.Write{Value: []byte("v")})
 	if err != nil {
 		t.Fatal(err)
 	}

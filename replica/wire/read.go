@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // KindRead is a digest read: it compares cells with the requester's digests, and fetches those
@@ -35,7 +36,7 @@ type Query struct {
 	Leaf uint64
 	// Observed is the dots that the requester's copy of a collection has observed. A replica
 	// that has nothing beyond them answers Same.
-	Observed version.DotSet
+	Observed vclock.DotSet
 	// ForCommand means that the requester is about to run a command. It gets no collection
 	// of Knobs.PagedBytes or more: if it lacks that much, another node should run the command. Without
 	// Observed it gets no such string either, and has to ask for it again.
@@ -86,7 +87,7 @@ type Answer struct {
 	// Observed is, for Delta, the dots that the replica has observed. It is nil if the
 	// replica's log does not reach back far enough, and the collection is too large for an
 	// answer: KindFields has to fetch it.
-	Observed version.DotSet
+	Observed vclock.DotSet
 }
 
 // IsAhead reports whether the requester lacks more than the replica's log of recent writes
@@ -257,15 +258,15 @@ func DecodeAnswers(dst []Answer, body []byte, n int) ([]Answer, error) {
 	return dst, r.end("cells that were read")
 }
 
-func appendDotSet(dst []byte, p version.DotSet) []byte {
+func appendDotSet(dst []byte, p vclock.DotSet) []byte {
 	if p == nil {
 		return append(dst, 0)
 	}
-	return p.Append(dst)
+	return version.AppendDotSet(dst, p)
 }
 
 // dotSet reads what appendDotSet has appended.
-func (r *reader) dotSet() version.DotSet {
+func (r *reader) dotSet() vclock.DotSet {
 	b := r.Bytes()
 	if len(b) == 0 {
 		return nil

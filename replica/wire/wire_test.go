@@ -13,6 +13,8 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // drawCell builds a cell by a few random writes of random actors.
@@ -20,8 +22,8 @@ func drawCell(t *rapid.T) *version.Cell {
 	var c *version.Cell
 	for i := range rapid.IntRange(1, 4).Draw(t, "writes") {
 		m := version.Mint{
-			Actor: version.Actor{ID: rapid.Uint64Range(1, 3).Draw(t, "actor")},
-			Time:  version.TimestampAt(int64(1000 + i)),
+			Actor: vclock.Actor{ID: rapid.Uint64Range(1, 3).Draw(t, "actor")},
+			Time:  hlc.TimestampAt(int64(1000 + i)),
 			Now:   1000,
 		}
 		var next *version.Cell
@@ -81,7 +83,7 @@ func TestApplyRoundTrip(t *testing.T) {
 			return KeyedCell{Key: drawKey(t), Cell: drawCell(t)}
 		}), 0, 8).Draw(t, "cells")
 		if n := len(cells); n > 0 && rapid.Bool().Draw(t, "large") {
-			big, _, _, err := cells[0].Cell.Put(version.Mint{Actor: version.Actor{ID: 9}}, version.Write{Value: make([]byte, maxSharedFrame)})
+			big, _, _, err := cells[0].Cell.Put(version.Mint{Actor: vclock.Actor{ID: 9}}, version.Write{Value: make([]byte, maxSharedFrame)})
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -104,7 +106,7 @@ func TestBasesRoundTrip(t *testing.T) {
 		cells := rapid.SliceOfN(rapid.Custom(func(t *rapid.T) KeyedCell {
 			kc := KeyedCell{Key: drawKey(t), Cell: drawCell(t)}
 			if size := rapid.SampledFrom([]int{-1, 0, maxWholeString, maxWholeString + 1, 127, 100_000}).Draw(t, "size"); size >= 0 {
-				cell, _, _, _ := (*version.Cell)(nil).Put(version.Mint{Actor: version.Actor{ID: 9}}, version.Write{Value: make([]byte, size)})
+				cell, _, _, _ := (*version.Cell)(nil).Put(version.Mint{Actor: vclock.Actor{ID: 9}}, version.Write{Value: make([]byte, size)})
 				kc.Base = &Base{Leaf: rapid.Uint64().Draw(t, "leaf"), Cell: cell}
 			}
 			return kc
@@ -201,7 +203,7 @@ func TestCollectRoundTrip(t *testing.T) {
 }
 
 // sameDots compares two sets, whatever their times.
-func sameDots(p, q version.DotSet) bool { return len(p.Without(q)) == 0 && len(q.Without(p)) == 0 }
+func sameDots(p, q vclock.DotSet) bool { return len(p.Without(q)) == 0 && len(q.Without(p)) == 0 }
 
 func TestReadRoundTrip(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {

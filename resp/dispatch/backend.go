@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/resp/topology"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // Backend runs commands on keys, and scans the keyspace of the whole cluster. It is implemented
@@ -54,7 +55,7 @@ type Cluster interface {
 	// of the key. The cell must not be nil.
 	Seen(key wire.Key, cell *version.Cell) version.Context
 	// ActorName returns the name of an actor, made of its node's name: "n1", "n1/2".
-	ActorName(a version.Actor) string
+	ActorName(a vclock.Actor) string
 	// Quorum returns the cluster's N and this node's R and W.
 	Quorum() (n, r, w int)
 

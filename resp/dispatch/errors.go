@@ -8,7 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/stats"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // ErrOOM refuses a command that grows data beyond max-data. Clients know it by Redis's words.
@@ -72,7 +72,7 @@ func Quote(b []byte, n int) string { return command.Quote(b[:min(n, len(b))]) }
 // ErrorText returns the text that a client gets for an error. name returns the name of an
 // actor. known is false if the text hides the error from the client: the caller should log the
 // error then.
-func ErrorText(err error, name func(version.Actor) string) (text string, known bool) {
+func ErrorText(err error, name func(vclock.Actor) string) (text string, known bool) {
 	var refusal Refusal
 	if errors.As(err, &refusal) {
 		return "ERR " + strings.ReplaceAll(refusal.Error(), "\n", " "), true

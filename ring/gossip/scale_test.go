@@ -10,7 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/testenv"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // `make scale` measures with these; docs/design/ring.md has the figures.
@@ -26,7 +26,7 @@ func grownHistory(t *testing.T, members, partitions int) (h *ring.History, repla
 	last := uint64(0)
 	add := func(e ring.Event) {
 		last++
-		e.ID, e.Time, e.Slots = ring.EventID(last), version.Timestamp(last), ring.JoinRanges(e.Slots)
+		e.ID, e.Time, e.Slots = ring.EventID(last), hlc.Timestamp(last), ring.JoinRanges(e.Slots)
 		var err error
 		if h, err = h.With(e); err == nil {
 			r, err = replayer.Replay(h)

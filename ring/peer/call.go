@@ -4,7 +4,7 @@ import (
 	"bytes"
 	"fmt"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // This file is the client side of a link: it sends requests and receives their replies.
@@ -30,7 +30,7 @@ func (r *Reply) Keep() (body []byte, page *Page) {
 
 // call queues a request, and keeps done until it is answered. If it returns an error, the
 // request was certainly not sent, and done is not called.
-func (l *link) call(kind uint8, body []byte, stamp version.Timestamp, now, deadline int64, done func(Reply)) error {
+func (l *link) call(kind uint8, body []byte, stamp hlc.Timestamp, now, deadline int64, done func(Reply)) error {
 	if len(body) > l.maxBody() {
 		return ErrTooLarge
 	}

@@ -7,7 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // A frame, integers little endian:
@@ -51,7 +51,7 @@ const (
 // frame is a decoded frame. Its body aliases the bytes it was decoded from.
 type frame struct {
 	typ, kind uint8
-	clock     version.Timestamp
+	clock     hlc.Timestamp
 	id        uint64
 	body      []byte
 	page      **Page // received: the reader's page, which holds the body if it is large
@@ -103,7 +103,7 @@ func decodeFrame(b []byte) (frame, error) {
 	f := frame{
 		typ:   payload[0],
 		kind:  payload[1],
-		clock: version.Timestamp(binary.LittleEndian.Uint64(payload[2:])),
+		clock: hlc.Timestamp(binary.LittleEndian.Uint64(payload[2:])),
 	}
 	id, n := binary.Uvarint(payload[10:])
 	switch {
@@ -111,7 +111,7 @@ func decodeFrame(b []byte) (frame, error) {
 		return frame{}, &ProtocolError{"frame with a malformed id"}
 	case f.typ == 0 || f.typ >= frameTypes:
 		return frame{}, &ProtocolError{fmt.Sprintf("frame of unknown type %d", f.typ)}
-	case f.clock >= version.MaxTimestamp:
+	case f.clock >= hlc.MaxTimestamp:
 		return frame{}, &ProtocolError{"frame with an impossible clock"}
 	}
 	f.id, f.body = id, payload[10+n:]

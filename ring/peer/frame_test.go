@@ -15,14 +15,14 @@ import (
 	"github.com/cockroachdb/datadriven"
 	"pgregory.net/rapid"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 func drawFrame(t *rapid.T) frame {
 	return frame{
 		typ:   rapid.Uint8Range(1, frameTypes-1).Draw(t, "type"),
 		kind:  rapid.Uint8().Draw(t, "kind"),
-		clock: version.Timestamp(rapid.Uint64Range(0, uint64(version.MaxTimestamp)-1).Draw(t, "clock")),
+		clock: hlc.Timestamp(rapid.Uint64Range(0, uint64(hlc.MaxTimestamp)-1).Draw(t, "clock")),
 		id:    rapid.Uint64().Draw(t, "id"),
 		body:  rapid.SliceOfN(rapid.Byte(), 0, 300).Draw(t, "body"),
 	}
@@ -164,7 +164,7 @@ func TestWireForm(t *testing.T) {
 		case "frame":
 			b := appendFrame(nil, frame{
 				typ: uint8(num("type")), kind: uint8(num("kind")), id: num("id"),
-				clock: version.Timestamp(num("clock")), body: []byte(d.Input),
+				clock: hlc.Timestamp(num("clock")), body: []byte(d.Input),
 			})
 			addChecksums(b)
 			return fmt.Sprintf("%x\n", b)

@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 func TestTooManyInFlight(t *testing.T) {
@@ -234,7 +234,7 @@ func TestProtocolErrorEndsOneConnection(t *testing.T) {
 		"a reply":  func() []byte { f := appendFrame(nil, frame{typ: frameReply, id: 1}); addChecksums(f); return f },
 		"no type":  func() []byte { f := appendFrame(nil, frame{typ: 99, id: 1}); addChecksums(f); return f },
 		"clock": func() []byte {
-			f := appendFrame(nil, frame{typ: framePing, clock: version.MaxTimestamp})
+			f := appendFrame(nil, frame{typ: framePing, clock: hlc.MaxTimestamp})
 			addChecksums(f)
 			return f
 		},

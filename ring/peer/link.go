@@ -8,7 +8,7 @@ import (
 	"sync/atomic"
 
 	"github.com/dynaring/dynaring/ring/peer/socket"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // link is one open connection, dialled or accepted. It has two goroutines: the reader, on which
@@ -68,7 +68,7 @@ type link struct {
 		waiting  bool         // the reader waits on resume
 		draining bool         // shutting down: nothing new, close when all is answered
 		goodbye  bool         // the accepting end has said goodbye
-		bye      version.Timestamp
+		bye      hlc.Timestamp
 		err      error     // why the link failed; nothing is queued any more
 		calls    callTable // dialled: requests in flight
 		serving  int       // accepted: requests whose reply is due
@@ -362,7 +362,7 @@ func (l *link) send(f frame) (end uint64) {
 	return end
 }
 
-func (l *link) stamp() version.Timestamp { return l.opt.Clock.Now() }
+func (l *link) stamp() hlc.Timestamp { return l.opt.Clock.Now() }
 
 // signal wakes the current or next waiter on a channel of capacity 1.
 func signal(c chan struct{}) {

@@ -8,7 +8,7 @@ import (
 	"net"
 	"time"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Identity is who one end of a connection is.
@@ -101,8 +101,8 @@ type Options struct {
 	// may change while the node runs: see upgrade.go for the connections that are open then.
 	TLS func() TLS
 
-	Clock  *version.Clock // sent in every frame, and advanced by every frame; nil: a new one
-	Logger *slog.Logger   // nil: discard
+	Clock  *hlc.Clock   // sent in every frame, and advanced by every frame; nil: a new one
+	Logger *slog.Logger // nil: discard
 
 	// DeadlineExtension returns how far the deadline of a kind of request may be extended. nil:
 	// deadlines are final.
@@ -139,7 +139,7 @@ func (o Options) withDefaults() Options {
 		o.TLS = func() TLS { return TLS{} }
 	}
 	if o.Clock == nil {
-		o.Clock = version.NewClock(nil)
+		o.Clock = hlc.NewClock(nil)
 	}
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

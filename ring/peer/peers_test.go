@@ -9,7 +9,7 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 func TestCallAndReply(t *testing.T) {
@@ -81,8 +81,8 @@ func TestUnknownPeerIsUnreachableAtOnce(t *testing.T) {
 func TestCallsCarryTheClock(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
-		ahead := version.NewClock(func() time.Time { return time.Now().Add(time.Hour) })
-		behind := version.NewClock(nil)
+		ahead := hlc.NewClock(func() time.Time { return time.Now().Add(time.Hour) })
+		behind := hlc.NewClock(nil)
 		a, _ := n.node(t, "a", nil, func(o *Options) { o.Clock = ahead })
 		n.node(t, "b", nil, func(o *Options) { o.Clock = behind })
 		a.SetPeers(map[string]string{"b": "b"})
@@ -101,7 +101,7 @@ func TestFrozenWhileCalling(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		n := newNetwork()
 		var frozen atomic.Bool
-		clock := version.NewClock(func() time.Time {
+		clock := hlc.NewClock(func() time.Time {
 			if frozen.CompareAndSwap(true, false) {
 				time.Sleep(time.Minute) // in the middle of Call, which has just asked for the time
 			}

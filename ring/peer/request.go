@@ -4,7 +4,7 @@ import (
 	"fmt"
 	"sync/atomic"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // This file is the server side of a link: it runs requests and sends their handler's answers.
@@ -16,7 +16,7 @@ type Request struct {
 	Kind  uint8
 	Body  []byte // valid only until the handler returns
 	// Sent is the sender's clock when it queued the request.
-	Sent version.Timestamp
+	Sent hlc.Timestamp
 
 	link     *link
 	id       uint64

@@ -4,6 +4,9 @@ import (
 	"bytes"
 	"cmp"
 	"slices"
+
+	"github.com/dynaring/dynaring/storage/version/sorted"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // Cell is the state of one key, and the unit that is stored, replicated and repaired: its
@@ -98,51 +101,13 @@ func Merge(a, b *Cell) *Cell {
 	return NewCell(versions, contributions)
 }
 
-// union merges two lists that are sorted by compare, and combines equal items with join. It may
-// return one of the lists.
-func union[T any](a, b []T, compare func(x, y *T) int, join func(x, y T) T) []T {
-	if len(a) == 0 {
-		return b
-	}
-	if len(b) == 0 {
-		return a
-	}
-	out := make([]T, 0, max(len(a), len(b)))
-	for len(a) > 0 && len(b) > 0 {
-		switch c := compare(&a[0], &b[0]); {
-		case c < 0:
-			out, a = append(out, a[0]), a[1:]
-		case c > 0:
-			out, b = append(out, b[0]), b[1:]
-		default:
-			out, a, b = append(out, join(a[0], b[0])), a[1:], b[1:]
-		}
-	}
-	return append(append(out, a...), b...)
-}
-
-// without is slices.DeleteFunc for a list that is shared. It may return the list.
-func without[T any](list []T, gone func(T) bool) []T {
-	first := slices.IndexFunc(list, gone)
-	if first < 0 {
-		return list
-	}
-	left := list[:first:first]
-	for _, item := range list[first+1:] {
-		if !gone(item) {
-			left = append(left, item)
-		}
-	}
-	return left
-}
-
 func mergeVersions(a, b []Version) []Version {
-	all := union(a, b, func(v, w *Version) int { return v.Dot.Compare(w.Dot) }, mergeCopies)
+	all := sorted.Union(a, b, func(v, w *Version) int { return v.Dot.Compare(w.Dot) }, mergeCopies)
 	return slices.DeleteFunc(slices.Clone(all), func(v Version) bool { return covered(v.Dot, a) || covered(v.Dot, b) })
 }
 
 // covered reports whether d is in the causal past of any of vs.
-func covered(d Dot, vs []Version) bool {
+func covered(d vclock.Dot, vs []Version) bool {
 	for i := range vs {
 		if vs[i].Past.Contains(d) {
 			return true
@@ -172,7 +137,7 @@ func sameCopy(v, w Version) bool {
 }
 
 // Highest returns a's highest counter in the cell's clocks, or 0.
-func (c *Cell) Highest(a Actor) uint64 {
+func (c *Cell) Highest(a vclock.Actor) uint64 {
 	if c == nil {
 		return 0
 	}

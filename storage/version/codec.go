@@ -6,6 +6,9 @@ import (
 	"sync"
 
 	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // A cell's encoding, the same on disk and between nodes. Integers are unsigned varints (i:
@@ -74,7 +77,7 @@ func (c *Cell) encodedSize() int {
 func (c *Cell) encodeIn(buf []byte, loose bool) {
 	format := c.format()
 	e := encoder{buf: append(buf, make([]byte, offsetMeta)...), compact: format != formatCell, loose: loose}
-	table := actorTables.Get().(*[actorTableSize]Actor)
+	table := actorTables.Get().(*[actorTableSize]vclock.Actor)
 	e.actors = table[:0]
 	c.collectActors(&e)
 	e.actorTable()
@@ -108,7 +111,7 @@ func (c *Cell) encodeIn(buf []byte, loose bool) {
 
 // sizeOf estimates the encoded size of a dot set with its actors. A long set has several actors
 // per node.
-func sizeOf(p DotSet) int { return min(24*len(p), 4*len(p)+80) }
+func sizeOf(p vclock.DotSet) int { return min(24*len(p), 4*len(p)+80) }
 
 // values appends the versions' values, then points each at its copy. That has to wait until the
 // buffer has stopped growing.
@@ -166,17 +169,17 @@ func (c *Cell) collectActors(e *encoder) {
 const actorTableSize = 8
 
 // actorTables pools the actor tables: every write and every message encodes or decodes cells.
-var actorTables = sync.Pool{New: func() any { return new([actorTableSize]Actor) }}
+var actorTables = sync.Pool{New: func() any { return new([actorTableSize]vclock.Actor) }}
 
 // encoder appends the parts that cells and contexts share.
 type encoder struct {
 	buf     []byte
-	actors  []Actor
+	actors  []vclock.Actor
 	compact bool // use the compact dot sets of collections (dotset_codec.go)
 	loose   bool // fields do not alias the encoding
 }
 
-func (e *encoder) addPast(p DotSet) {
+func (e *encoder) addPast(p vclock.DotSet) {
 	for i := range p {
 		if !e.compact || i == 0 || p[i].Actor.ID != p[i-1].Actor.ID {
 			e.actors = append(e.actors, p[i].Actor)
@@ -192,7 +195,7 @@ func (e *encoder) addSeen(seen []SeenContribution) {
 
 func (e *encoder) actorTable() {
 	if len(e.actors) > 1 {
-		slices.SortFunc(e.actors, Actor.Compare)
+		slices.SortFunc(e.actors, vclock.Actor.Compare)
 		e.actors = slices.Compact(e.actors)
 	}
 	if e.compact {
@@ -206,17 +209,17 @@ func (e *encoder) actorTable() {
 	}
 }
 
-func (e *encoder) uint(n uint64)    { e.buf = binary.AppendUvarint(e.buf, n) }
-func (e *encoder) int(n int64)      { e.buf = binary.AppendVarint(e.buf, n) }
-func (e *encoder) time(t Timestamp) { e.buf = binary.LittleEndian.AppendUint64(e.buf, uint64(t)) }
-func (e *encoder) actor(a Actor)    { e.uint(uint64(e.index(a))) }
+func (e *encoder) uint(n uint64)        { e.buf = binary.AppendUvarint(e.buf, n) }
+func (e *encoder) int(n int64)          { e.buf = binary.AppendVarint(e.buf, n) }
+func (e *encoder) time(t hlc.Timestamp) { e.buf = binary.LittleEndian.AppendUint64(e.buf, uint64(t)) }
+func (e *encoder) actor(a vclock.Actor) { e.uint(uint64(e.index(a))) }
 
 // index returns where an actor is in the table.
-func (e *encoder) index(a Actor) int {
+func (e *encoder) index(a vclock.Actor) int {
 	if len(e.actors) <= actorTableSize {
 		return slices.Index(e.actors, a)
 	}
-	i, _ := slices.BinarySearchFunc(e.actors, a, Actor.Compare)
+	i, _ := slices.BinarySearchFunc(e.actors, a, vclock.Actor.Compare)
 	return i
 }
 
@@ -238,7 +241,7 @@ func (e *encoder) version(v *Version) {
 	e.seen(v.Seen)
 }
 
-func (e *encoder) past(p DotSet) {
+func (e *encoder) past(p vclock.DotSet) {
 	if e.compact {
 		e.clock(p)
 		return
@@ -254,7 +257,7 @@ func (e *encoder) past(p DotSet) {
 }
 
 // ranges appends a pair's Extra.
-func (e *encoder) ranges(p *Pair) {
+func (e *encoder) ranges(p *vclock.Pair) {
 	end := p.Base
 	for _, r := range p.Extra {
 		e.uint(r.Lo - end)

@@ -4,30 +4,31 @@ import (
 	"encoding/base64"
 	"encoding/binary"
 	"fmt"
-	"slices"
 
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // Context is a causal context: exactly the dots that a reader has seen, and the counter
 // contributions. A write with that context replaces what the reader saw, and nothing else. The
 // zero Context has seen nothing.
 type Context struct {
-	Past    DotSet
+	Past    vclock.DotSet
 	Seen    []SeenContribution // sorted by actor
-	Missing DotSet             // the dots of Past that the reader of a collection had not observed in all fields
+	Missing vclock.DotSet      // the dots of Past that the reader of a collection had not observed in all fields
 }
 
 // has reports whether the reader has seen a write in all fields that it touched.
-func (x *Context) has(d Dot) bool { return x.Past.Contains(d) && !x.Missing.Contains(d) }
+func (x *Context) has(d vclock.Dot) bool { return x.Past.Contains(d) && !x.Missing.Contains(d) }
 
 // HasObserved reports whether the cell has observed every write in a context.
 func (c *Cell) HasObserved(x *Context) bool { return len(x.Past.Without(c.observed())) == 0 }
 
 // With returns the context of a writer that has seen x and written d at t.
-func (x Context) With(d Dot, t Timestamp) Context {
+func (x Context) With(d vclock.Dot, t hlc.Timestamp) Context {
 	return Context{Past: x.Past.With(d, t), Seen: x.Seen, Missing: x.Missing}
 }
 
@@ -49,11 +50,8 @@ func (x Context) Union(y Context) Context {
 // It is only correct for the context of a whole cell that holds, itself or in its causal past,
 // every write that d's actor ever made to it. Only that actor's replica can know this, and only
 // for its own counters: a gap in another actor's counters may be a write in flight.
-func (x Context) FillGaps(d Dot) Context {
-	if i, ok := x.Past.find(d.Actor); ok && len(x.Past[i].Extra) > 0 {
-		x.Past = slices.Clone(x.Past)
-		x.Past[i] = unionPair(x.Past[i], Pair{Actor: d.Actor, Base: d.Counter})
-	}
+func (x Context) FillGaps(d vclock.Dot) Context {
+	x.Past = x.Past.FillGaps(d)
 	return x
 }
 
@@ -78,9 +76,9 @@ const (
 // Token prints the context as an opaque token that is bound to key.
 func (x Context) Token(key []byte) string {
 	e := encoder{buf: []byte{formatContext}}
-	if len(x.Missing) > 0 || x.Past.lacksOldTimes() {
+	if len(x.Missing) > 0 || x.Past.LacksOldTimes() {
 		e.buf[0], e.compact = formatPartial, true
-		x.Past = x.Past.dropOldTimes()
+		x.Past = x.Past.DropOldTimes()
 	}
 	e.addPast(x.Past)
 	e.addPast(x.Missing)

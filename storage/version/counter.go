@@ -4,12 +4,16 @@ import (
 	"cmp"
 	"math"
 	"slices"
-	"strconv"
+
+	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/sorted"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // SeenContribution is how much of one actor's contribution a writer had seen.
 type SeenContribution struct {
-	Actor Actor
+	Actor vclock.Actor
 	Count uint64 // increments
 	Sum   int64  // their sum, modulo 2^64
 }
@@ -22,10 +26,10 @@ type SeenContribution struct {
 // A contribution is never reset. A SET or DEL instead records the contributions that it has
 // seen (observed reset), and a read adds only the rest to the version's value.
 type Contribution struct {
-	Actor Actor
-	Count uint64 // increments
-	Sum   int64  // their sum, modulo 2^64
-	Base  Dot    // the version that the last increment was applied on
+	Actor vclock.Actor
+	Count uint64     // increments
+	Sum   int64      // their sum, modulo 2^64
+	Base  vclock.Dot // the version that the last increment was applied on
 	// From is the count at which Sum restarted, because the earlier increments were deleted, or
 	// collected with their cell (invariant: unique dots). A writer that has seen no more than
 	// From has seen nothing of Sum. 0: Sum began with the first increment.
@@ -33,7 +37,7 @@ type Contribution struct {
 	// Expiry is the counter's, and Renewed is when it was set. They count only for increments
 	// that outlive their version, as after a concurrent DEL.
 	Expiry  int64
-	Renewed Timestamp
+	Renewed hlc.Timestamp
 }
 
 // unseenIncrements returns the sum of the increments that count on top of v, and whether there are any.
@@ -86,50 +90,13 @@ func (v *Version) expiredWith(t *Contribution, now int64) bool {
 	return v.expired(now) && (t.Base == v.Dot || v.Past.Contains(t.Base))
 }
 
-func findSeen(seen []SeenContribution, a Actor) SeenContribution {
+func findSeen(seen []SeenContribution, a vclock.Actor) SeenContribution {
 	for _, s := range seen {
 		if s.Actor == a {
 			return s
 		}
 	}
 	return SeenContribution{Actor: a}
-}
-
-// maxIntegerLen is the length of the longest 64-bit decimal.
-const maxIntegerLen = len("-9223372036854775808")
-
-// maxSafeDigits is the most digits that cannot overflow 64 bits.
-const maxSafeDigits = 18
-
-// ParseInteger reads a value as Redis does: a signed 64-bit decimal in its
-// only canonical form, without spaces, plus sign or leading zeros.
-func ParseInteger(b []byte) (int64, bool) {
-	if len(b) == 0 || len(b) > maxIntegerLen {
-		return 0, false
-	}
-	digits := b
-	if b[0] == '-' {
-		digits = b[1:]
-	}
-	if len(digits) == 0 || digits[0] == '0' && len(b) > 1 {
-		return 0, false
-	}
-	var sum int64
-	for _, c := range digits {
-		if c < '0' || c > '9' {
-			return 0, false
-		}
-		sum = 10*sum + int64(c-'0')
-	}
-	if len(digits) == len(b) && len(b) <= maxSafeDigits { // such as every length in a request
-		return sum, true
-	}
-	n, err := strconv.ParseInt(string(b), 10, 64)
-	return n, err == nil
-}
-
-func formatInteger(n int64) []byte {
-	return strconv.AppendInt(make([]byte, 0, maxIntegerLen), n, 10)
 }
 
 // Increment adds by to m.Actor's contribution. It returns the new cell, the delta, and the
@@ -142,7 +109,7 @@ func (c *Cell) Increment(m Mint, by int64) (next, delta *Cell, number int64, err
 		s = Sibling{Version: &Version{}, Value: []byte("0")}
 	}
 	var isNumber bool
-	if number, isNumber = ParseInteger(s.Value); !isNumber {
+	if number, isNumber = codec.ParseInteger(s.Value); !isNumber {
 		return nil, nil, 0, ErrNotInteger
 	}
 	var made *Cell
@@ -189,7 +156,7 @@ func (c *Cell) baseOfIncrement(m Mint, s Sibling, exists bool) (w Write, needed 
 			x.Seen[i] = c.cancelledPart(t, s.Version, m.Now)
 		}
 	}
-	x.Seen = without(x.Seen, func(s SeenContribution) bool { return s.Count == 0 })
+	x.Seen = sorted.Without(x.Seen, func(s SeenContribution) bool { return s.Count == 0 })
 	return Write{Value: []byte("0"), Expiry: c.ExpiryOf(s, m.Now), Context: &x}, true
 }
 
@@ -250,7 +217,7 @@ func (c *Cell) wasReset(t *Contribution, m Mint) bool {
 // increments up to the floor were collected with their cell. If the whole contribution was
 // reset, its sum restarts: the dead version that records the reset may be replaced now, and a
 // node that never saw that version must not add the old sum again.
-func (c *Cell) nextContribution(m Mint, by int64, base Dot, was *Cell) Contribution {
+func (c *Cell) nextContribution(m Mint, by int64, base vclock.Dot, was *Cell) Contribution {
 	own := Contribution{Actor: m.Actor}
 	if held := c.contributionOf(m.Actor); held != nil {
 		own = *held
@@ -272,7 +239,7 @@ func (c *Cell) nextContribution(m Mint, by int64, base Dot, was *Cell) Contribut
 	return own
 }
 
-func (c *Cell) contributionOf(a Actor) *Contribution {
+func (c *Cell) contributionOf(a vclock.Actor) *Contribution {
 	for i := range c.Contributions {
 		if c.Contributions[i].Actor == a {
 			return &c.Contributions[i]
@@ -282,7 +249,7 @@ func (c *Cell) contributionOf(a Actor) *Contribution {
 }
 
 func mergeContributions(a, b []Contribution) []Contribution {
-	return union(a, b, func(t, u *Contribution) int { return t.Actor.Compare(u.Actor) }, func(t, u Contribution) Contribution {
+	return sorted.Union(a, b, func(t, u *Contribution) int { return t.Actor.Compare(u.Actor) }, func(t, u Contribution) Contribution {
 		if compareContributions(u, t) > 0 {
 			return u
 		}
@@ -298,7 +265,7 @@ func compareContributions(a, b Contribution) int {
 }
 
 // IncrementCount returns the highest count of a's increments that the cell records.
-func (c *Cell) IncrementCount(a Actor) uint64 {
+func (c *Cell) IncrementCount(a vclock.Actor) uint64 {
 	if c == nil {
 		return 0
 	}
@@ -313,7 +280,7 @@ func (c *Cell) IncrementCount(a Actor) uint64 {
 }
 
 func unionSeen(a, b []SeenContribution) []SeenContribution {
-	return union(a, b, func(s, t *SeenContribution) int { return s.Actor.Compare(t.Actor) }, func(s, t SeenContribution) SeenContribution {
+	return sorted.Union(a, b, func(s, t *SeenContribution) int { return s.Actor.Compare(t.Actor) }, func(s, t SeenContribution) SeenContribution {
 		if t.Count > s.Count {
 			return t
 		}

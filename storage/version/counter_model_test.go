@@ -10,6 +10,9 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // countEffect is what a write does to the number in a field: it sets it, removes it, or adds to it.
@@ -19,12 +22,12 @@ type countEffect struct {
 	life    int   // the hash's generation in which it was written
 	amount  int64 // that is set or added
 	removes bool
-	time    Timestamp
+	time    hlc.Timestamp
 	seen    map[effectID]bool // by the writer; only of an effect that sets or removes
 }
 
 type effectID struct {
-	dot  Dot
+	dot  vclock.Dot
 	adds bool
 }
 
@@ -145,7 +148,7 @@ func (w *countWorld) check(c countCopy) {
 func (w *countWorld) mint(i int) Mint {
 	w.now++
 	w.writes++
-	return Mint{Actor: actorOf(i), Time: TimestampAt(w.now) + Timestamp(w.writes), Now: w.now, Floor: w.highest[i]}
+	return Mint{Actor: actorOf(i), Time: hlc.TimestampAt(w.now) + hlc.Timestamp(w.writes), Now: w.now, Floor: w.highest[i]}
 }
 
 // edit changes the hash at a replica. A change of the number must be the first one. read is what its
@@ -208,7 +211,7 @@ func (w *countWorld) delete(i int, read *countRead) {
 }
 
 // written stores a write at its replica, sends it to the network, and has a client read the result.
-func (w *countWorld) written(i int, next *Cell, sent countCopy, dot Dot) {
+func (w *countWorld) written(i int, next *Cell, sent countCopy, dot vclock.Dot) {
 	r := &w.replicas[i]
 	*r = countCopy{next, r.history.with(sent.history)}
 	if sent.cell == next { // it is the whole hash

@@ -4,13 +4,17 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // Invariant: exactly-once increments. An INCR on a deleted counter replaces the tombstone. The
 // increments that the tombstone had deleted stay deleted, also on nodes that never saw the
 // tombstone.
 func TestCountingAgainBringsNothingBack(t *testing.T) {
-	at := func(m Mint, ms int64) Mint { m.Time, m.Now = TimestampAt(ms), ms; return m }
+	at := func(m Mint, ms int64) Mint { m.Time, m.Now = hlc.TimestampAt(ms), ms; return m }
 	counted := incr(t, nil, at(n1, 10), 3, 3)
 	expiring := must(t)(counted.Put(at(n1, 15), Write{Value: []byte("3"), Expiry: 20}))
 	for name, dead := range map[string]*Cell{
@@ -30,7 +34,7 @@ func TestCountingAgainBringsNothingBack(t *testing.T) {
 // Invariant: exactly-once increments. A node increments a key that has expired there, while
 // another node has extended the expiry. The earlier increments are not lost.
 func TestCountingAgainLosesNothing(t *testing.T) {
-	at := func(m Mint, ms int64) Mint { m.Time, m.Now = TimestampAt(ms), ms; return m }
+	at := func(m Mint, ms int64) Mint { m.Time, m.Now = hlc.TimestampAt(ms), ms; return m }
 	limited := must(t)((*Cell)(nil).Put(at(n1, 10), Write{Value: []byte("1"), Expiry: 20}))
 	longer := must(t)(limited.Put(at(n2, 100), Write{Value: []byte("1"), Expiry: 1000}))
 	counted := incr(t, limited, at(n1, 16), 10, 11)
@@ -44,9 +48,9 @@ func TestCountingAgainLosesNothing(t *testing.T) {
 func TestWhatIsCounted(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var cells [3]*Cell
-		gone := map[Dot]uint64{} // by dot of a delete: how many increments it has deleted
+		gone := map[vclock.Dot]uint64{} // by dot of a delete: how many increments it has deleted
 		var counts uint64
-		clock := NewClock(nil)
+		clock := hlc.NewClock(nil)
 		deletes := func(c *Cell) (n uint64) {
 			for d, k := range gone {
 				if c.Context().Past.Contains(d) {
@@ -86,7 +90,7 @@ func TestWhatIsCounted(t *testing.T) {
 			if !ok {
 				continue
 			}
-			n, _ := ParseInteger(s.Value)
+			n, _ := codec.ParseInteger(s.Value)
 			for k, deleted := uint64(0), deletes(c); k < 31; k++ {
 				if d := n >> (2 * k) & 3; d > 1 || d == 1 && k < deleted {
 					t.Fatalf("increment %d is in it %d times, %d were deleted: %d", k+1, d, deleted, n)

@@ -5,15 +5,18 @@ import (
 	"errors"
 	"math"
 	"testing"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 var (
-	n1 = Mint{Actor: actorOf(0), Time: TimestampAt(100), Now: 100}
-	n2 = Mint{Actor: actorOf(1), Time: TimestampAt(200), Now: 200}
+	n1 = Mint{Actor: actorOf(0), Time: hlc.TimestampAt(100), Now: 100}
+	n2 = Mint{Actor: actorOf(1), Time: hlc.TimestampAt(200), Now: 200}
 )
 
-func must(t *testing.T) func(next, delta *Cell, dot Dot, err error) *Cell {
-	return func(next, _ *Cell, _ Dot, err error) *Cell {
+func must(t *testing.T) func(next, delta *Cell, dot vclock.Dot, err error) *Cell {
+	return func(next, _ *Cell, _ vclock.Dot, err error) *Cell {
 		t.Helper()
 		if err != nil {
 			t.Fatal(err)
@@ -192,7 +195,7 @@ func TestDeletedIncrementsStayDeleted(t *testing.T) {
 		t.Run(name, func(t *testing.T) {
 			wantWinner(t, dead, late, "(absent)")
 			m := n2
-			m.Time, m.Now = TimestampAt(late), late
+			m.Time, m.Now = hlc.TimestampAt(late), late
 			set := Merge(dead, must(t)((*Cell)(nil).Put(m, Write{Value: []byte("5")})))
 			wantWinner(t, set, late, "5")
 			wantWinner(t, incr(t, set, m, 1, 6), late, "6")

@@ -25,12 +25,9 @@
 //	DEL, expiry    tombstones (tombstone.go, sweep.go), and generations for collections (generation.go)
 //	EXPIRE         a last-writer-wins register in a string's version (renewal.go)
 //	HEXPIRE        an expiry in each version of a field (field_expiry.go)
-//	timestamps     a hybrid logical clock (clock.go)
+//	timestamps     a hybrid logical clock (package hlc)
 //
-// The words are those of the Dynamo paper (SOSP 2007, sections 4.4 and 4.5), with one refinement. A
-// version's causal past is the exact set of dots that its writer had seen ([DotSet]), and not
-// everything up to the highest counter. So a client that has read one lagging replica can never
-// erase a write that it has not seen.
+// The words are those of the Dynamo paper (SOSP 2007, sections 4.4 and 4.5). Package vclock has its clocks.
 //
 // # The parts of a cell
 //
@@ -48,6 +45,6 @@
 //	the encoding                 codec.go, field_codec.go, field_row.go
 //
 // The package is pure. Nothing here reads a clock, a disk or a socket, starts a goroutine, or keeps
-// state between calls ([Clock] excepted, which is told the time by its owner). The same input must
+// state between calls. The same input must
 // give the same bytes on every node, because replicas compare their cells by digest.
 package version

@@ -7,6 +7,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // This file encodes the dot sets of collections compactly. A string's clock is truncated when
@@ -27,41 +28,8 @@ import (
 //
 // The actor table lists only each node's first actor in a past.
 
-// dropOldTimes returns p as a collection stores it: with a time only for each node's newest
-// incarnation. Times only decide which pairs are truncated first if the key becomes a string,
-// and earlier incarnations are older anyway.
-func (p DotSet) dropOldTimes() DotSet {
-	if !p.olderHas(isTime) {
-		return p
-	}
-	p = slices.Clone(p)
-	for i := range p[1:] {
-		if p[i].Actor.ID == p[i+1].Actor.ID {
-			p[i].Time = 0
-		}
-	}
-	return p
-}
-
-// lacksOldTimes reports whether dropOldTimes has removed a time from p. A string's pairs all
-// have times.
-func (p DotSet) lacksOldTimes() bool { return p.olderHas(func(t Timestamp) bool { return !isTime(t) }) }
-
-// olderHas reports whether the predicate such holds for the time of any pair that is not the
-// last pair of its node.
-func (p DotSet) olderHas(such func(Timestamp) bool) bool {
-	for i := 1; i < len(p); i++ {
-		if p[i-1].Actor.ID == p[i].Actor.ID && such(p[i-1].Time) {
-			return true
-		}
-	}
-	return false
-}
-
-func isTime(t Timestamp) bool { return t != 0 }
-
-// ofNode returns how many pairs the first node has.
-func (p DotSet) ofNode() int {
+// firstNodeLen returns how many pairs the first node has.
+func firstNodeLen(p vclock.DotSet) int {
 	n := 1
 	for n < len(p) && p[n].Actor.ID == p[0].Actor.ID {
 		n++
@@ -110,26 +78,26 @@ func (d *decoder) nodeTable() {
 
 // later returns the actor of node id whose incarnation is *next + leftOut, and advances *next
 // past it.
-func (d *decoder) later(id uint64, next *uint64, leftOut uint64) Actor {
+func (d *decoder) later(id uint64, next *uint64, leftOut uint64) vclock.Actor {
 	d.Check(leftOut <= math.MaxUint32 && *next+leftOut <= math.MaxUint32)
 	if d.Bad {
-		return Actor{}
+		return vclock.Actor{}
 	}
 	inc := *next + leftOut
 	*next = inc + 1
-	return Actor{ID: id, Inc: uint32(inc)}
+	return vclock.Actor{ID: id, Inc: uint32(inc)}
 }
 
 // clock appends the past of a version.
-func (e *encoder) clock(p DotSet) {
-	all := p.olderHas(isTime)
+func (e *encoder) clock(p vclock.DotSet) {
+	all := p.HasOldTimes()
 	if all {
 		e.uint(2*uint64(len(p)) + 1)
 	} else {
 		e.uint(2 * uint64(len(p)))
 	}
 	for len(p) > 0 {
-		n := p.ofNode()
+		n := firstNodeLen(p)
 		e.node(p[:n], all)
 		if !all {
 			e.time(p[n-1].Time)
@@ -139,17 +107,17 @@ func (e *encoder) clock(p DotSet) {
 }
 
 // dots appends a past without its times.
-func (e *encoder) dots(p DotSet) {
+func (e *encoder) dots(p vclock.DotSet) {
 	e.uint(2 * uint64(len(p)))
 	for len(p) > 0 {
-		n := p.ofNode()
+		n := firstNodeLen(p)
 		e.node(p[:n], false)
 		p = p[n:]
 	}
 }
 
 // node appends the pairs of one node.
-func (e *encoder) node(p DotSet, timed bool) {
+func (e *encoder) node(p vclock.DotSet, timed bool) {
 	e.actor(p[0].Actor)
 	e.uint(uint64(len(p) - 1))
 	next := p[0].Actor.Inc
@@ -171,15 +139,15 @@ func (e *encoder) node(p DotSet, timed bool) {
 }
 
 // clock reads the past of a version.
-func (d *decoder) clock() DotSet {
+func (d *decoder) clock() vclock.DotSet {
 	n := d.Uint()
 	p := d.nodes(n/2, true, n%2 == 1)
-	d.Check(n%2 == 0 || p.olderHas(isTime))
+	d.Check(n%2 == 0 || p.HasOldTimes())
 	return p
 }
 
 // dots reads a past without times, or else the odd number that refers to another dot set.
-func (d *decoder) dots() (p DotSet, other uint64) {
+func (d *decoder) dots() (p vclock.DotSet, other uint64) {
 	n := d.Uint()
 	if n%2 == 1 {
 		return nil, n
@@ -189,11 +157,11 @@ func (d *decoder) dots() (p DotSet, other uint64) {
 
 // nodes reads n pairs, each of which takes at least a byte. With timed, each node's last pair
 // has a time; with all, every pair has.
-func (d *decoder) nodes(n uint64, timed, all bool) DotSet {
+func (d *decoder) nodes(n uint64, timed, all bool) vclock.DotSet {
 	if d.Check(n <= uint64(len(d.Rest))); d.Bad || n == 0 {
 		return nil
 	}
-	p := make(DotSet, 0, n)
+	p := make(vclock.DotSet, 0, n)
 	for uint64(len(p)) < n && !d.Bad {
 		a := d.actor()
 		d.Check(len(p) == 0 || p[len(p)-1].Actor.ID < a.ID)
@@ -210,7 +178,7 @@ func (d *decoder) nodes(n uint64, timed, all bool) DotSet {
 }
 
 // incarnation reads the pair of a node's next incarnation, or of a later one.
-func (d *decoder) incarnation(id uint64, next *uint64, first bool) (p Pair) {
+func (d *decoder) incarnation(id uint64, next *uint64, first bool) (p vclock.Pair) {
 	leftOut := uint64(0)
 	if p.Base = d.counter(); p.Base == 0 {
 		leftOut = d.Uint()
@@ -224,16 +192,16 @@ func (d *decoder) incarnation(id uint64, next *uint64, first bool) (p Pair) {
 	return p
 }
 
-// Append appends the set's encoding, prefixed with its length.
-func (p DotSet) Append(dst []byte) []byte {
+// AppendDotSet appends a set's encoding, prefixed with its length.
+func AppendDotSet(dst []byte, p vclock.DotSet) []byte {
 	at := len(dst)
-	dst = p.encodeIn(dst)
+	dst = encodeDotSet(dst, p)
 	var buf [binary.MaxVarintLen64]byte
 	return slices.Insert(dst, at, binary.AppendUvarint(buf[:0], uint64(len(dst)-at))...)
 }
 
-func (p DotSet) encodeIn(dst []byte) []byte {
-	table := actorTables.Get().(*[actorTableSize]Actor)
+func encodeDotSet(dst []byte, p vclock.DotSet) []byte {
+	table := actorTables.Get().(*[actorTableSize]vclock.Actor)
 	defer actorTables.Put(table)
 	e := encoder{buf: dst, actors: table[:0], compact: true}
 	e.addPast(p)
@@ -242,10 +210,10 @@ func (p DotSet) encodeIn(dst []byte) []byte {
 	return e.buf
 }
 
-// DecodeDotSet reads what [DotSet.Append] has written after the length. It fails with
+// DecodeDotSet reads what [AppendDotSet] has written after the length. It fails with
 // [ErrCorrupt].
-func DecodeDotSet(b []byte) (DotSet, error) {
-	table := actorTables.Get().(*[actorTableSize]Actor)
+func DecodeDotSet(b []byte) (vclock.DotSet, error) {
+	table := actorTables.Get().(*[actorTableSize]vclock.Actor)
 	defer actorTables.Put(table)
 	d := decoder{Reader: codec.Read(b), actors: table[:0], compact: true}
 	d.actorTable()

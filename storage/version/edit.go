@@ -3,6 +3,8 @@ package version
 import (
 	"bytes"
 	"slices"
+
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // Edit is a command's change to a collection. If the key is absent or of another kind, it
@@ -56,7 +58,7 @@ type FieldChange struct {
 	Add bool
 	By  int64
 	// SkipFor names an actor for which the change is skipped.
-	SkipFor Actor
+	SkipFor vclock.Actor
 
 	// Expiry is when the field of a hash expires, in Unix ms; 0: never. Add keeps the expiry.
 	Expiry int64
@@ -83,7 +85,7 @@ func (c *FieldChange) expiry() int64 {
 // Edit applies an edit under a new dot. Results and errors are those of [Cell.Put]. A change
 // without a context replaces all that this cell holds of its field. An edit that leaves no
 // field deletes the key, or leaves it without fields, which reads the same.
-func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
+func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot vclock.Dot, err error) {
 	if e.OnlyExpired || e.Sweep != nil {
 		return c.freeFields(m, &e)
 	}
@@ -105,10 +107,10 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 		}
 	}
 	if dot, err = m.next(highest); err != nil {
-		return nil, nil, Dot{}, err
+		return nil, nil, vclock.Dot{}, err
 	}
 	known := c.Context()
-	v := Version{Dot: dot, Past: known.Past.dropOldTimes(), Time: m.Time, Flags: e.Kind.flags(), Seen: known.Seen}
+	v := Version{Dot: dot, Past: known.Past.DropOldTimes(), Time: m.Time, Flags: e.Kind.flags(), Seen: known.Seen}
 	gen, write := nextGeneration(c.expiry(), m, alive)
 	if e.Expires {
 		gen.End, write = e.Expiry, true
@@ -123,7 +125,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 		}
 	}
 	partial := alive || c.keepsInvisible(&e, m.Now)
-	var observed DotSet // what the changed fields claim to have observed
+	var observed vclock.DotSet // what the changed fields claim to have observed
 	if partial {
 		observed = v.Past.Without(known.Missing)
 	}
@@ -163,7 +165,7 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot Dot, err error) {
 		next = Merge(c, delta)
 	}
 	if err := next.checkSiblings(c, e, m.MaxSiblings); err != nil {
-		return nil, nil, Dot{}, err
+		return nil, nil, vclock.Dot{}, err
 	}
 	return next, delta, dot, nil
 }
@@ -187,8 +189,8 @@ func (c *Cell) keepsInvisible(e *Edit, now int64) bool {
 }
 
 // changesBy returns the changes that are not skipped for an actor.
-func (e *Edit) changesBy(a Actor) []FieldChange {
-	unless := func(c FieldChange) bool { return c.SkipFor == a && a != (Actor{}) }
+func (e *Edit) changesBy(a vclock.Actor) []FieldChange {
+	unless := func(c FieldChange) bool { return c.SkipFor == a && a != (vclock.Actor{}) }
 	switch at := slices.IndexFunc(e.Changes, unless); at {
 	case -1:
 		return e.Changes
@@ -200,7 +202,7 @@ func (e *Edit) changesBy(a Actor) []FieldChange {
 
 // changeField returns the delta of one field for the write v. observed is what v's writer had
 // observed in all fields.
-func (c *Cell) changeField(e *Edit, change *FieldChange, v *Version, observed DotSet, s visibility, partial bool) Field {
+func (c *Cell) changeField(e *Edit, change *FieldChange, v *Version, observed vclock.DotSet, s visibility, partial bool) Field {
 	f := newField(e.Kind, change.Name)
 	had := f
 	if known := c.field(&f); known != nil {
@@ -251,7 +253,7 @@ func set(f Field, v *Version, value []byte) Field {
 // changes. It also names some unchanged fields: counters, fields that have observed more than
 // the cell, and fields with versions that the cell does not claim to have observed
 // (transfer.go). w says which increments the writer had seen.
-func (c *Cell) replaceAll(v Version, changes []Field, missing DotSet, w Write) *Cell {
+func (c *Cell) replaceAll(v Version, changes []Field, missing vclock.DotSet, w Write) *Cell {
 	observed := v.Clock().Without(missing)
 	remove := func(f Field, seen []SeenContribution) {
 		at, found := search(changes, &f)
@@ -309,7 +311,7 @@ func (c *Cell) CounterFields() *Cell {
 
 // replaceCollection returns Put's delta for a key that is or was a collection: v replaces all
 // of it. missing is the dots that v's writer had not observed in all fields.
-func (c *Cell) replaceCollection(m Mint, v Version, missing DotSet, w Write) (delta *Cell) {
+func (c *Cell) replaceCollection(m Mint, v Version, missing vclock.DotSet, w Write) (delta *Cell) {
 	var changes []Field
 	if gen, ok := c.lastGeneration(m.Now); ok {
 		if gen.End != 0 { // it then has the latest End, so only a stored Former is later

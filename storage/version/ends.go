@@ -9,6 +9,8 @@ import (
 
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/listpos"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // Nearly all commands on a list or stream work at its ends. So the head of a large one caches
@@ -59,7 +61,7 @@ func (e *end) isAffectedBy(name []byte, side int) bool {
 
 // applyChanges returns the end after the sorted elements in changed have changed. The
 // collection had n visible elements before, and its generation begins at begin.
-func (e end) applyChanges(changed []Field, side, n int, begin Timestamp) end {
+func (e end) applyChanges(changed []Field, side, n int, begin hlc.Timestamp) end {
 	nth := func(i int) *Field { return &changed[side*(len(changed)-1)+(1-2*side)*i] } // from the outside
 	reached := 0
 	for reached < len(changed) && (e.cache.n == n || e.isAffectedBy(nth(reached).Name, side)) {
@@ -100,7 +102,7 @@ func (e end) applyChanges(changed []Field, side, n int, begin Timestamp) end {
 
 // updateEnds applies changed fields, which are sorted and already counted, to both ends. was is
 // the collection before the change.
-func (c *Collection) updateEnds(changed []Field, was *Collection, begin Timestamp) {
+func (c *Collection) updateEnds(changed []Field, was *Collection, begin hlc.Timestamp) {
 	k, some := List, ofKind(changed, List)
 	entries := ofKind(changed, Stream)
 	if len(some) == 0 {
@@ -355,8 +357,8 @@ func (e endCache) name(i int) []byte {
 func (e endCache) field(i int) *Field {
 	b, f := e.element(i), new(singleField)
 	name, value := e.at(i)
-	actor := Actor{ID: binary.LittleEndian.Uint64(b), Inc: binary.LittleEndian.Uint32(b[8:])}
-	f.live[0] = FieldVersion{Dot: Dot{actor, binary.LittleEndian.Uint64(b[12:])}, Time: Timestamp(binary.LittleEndian.Uint64(b[20:])), Value: value}
+	actor := vclock.Actor{ID: binary.LittleEndian.Uint64(b), Inc: binary.LittleEndian.Uint32(b[8:])}
+	f.live[0] = FieldVersion{Dot: vclock.Dot{Actor: actor, Counter: binary.LittleEndian.Uint64(b[12:])}, Time: hlc.Timestamp(binary.LittleEndian.Uint64(b[20:])), Value: value}
 	f.fields[0] = Field{Name: name, hash: hashName(name), Live: f.live[:]}
 	return &f.fields[0]
 }

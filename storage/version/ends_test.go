@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // splitList is a large list as a replica has it: the head, and its elements in rows of their own.
@@ -84,7 +86,7 @@ func TestEndsOfLists(t *testing.T) {
 			}
 		}()
 		for i := range rapid.IntRange(1, 60).Draw(t, "steps") {
-			m := Mint{Actor: actorOf(0), Time: Timestamp(i + 2), Now: 1}
+			m := Mint{Actor: actorOf(0), Time: hlc.Timestamp(i + 2), Now: 1}
 			v, _ := whole.View(1)
 			before = append(before, [2]*Cell{l.head, whole})
 			e := Edit{Kind: List}

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
+
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // This file serves clients that read all siblings of a field, and resolve them themselves.
@@ -46,7 +48,7 @@ func (v View) Siblings(name []byte) (out []FieldVersion) {
 	}
 	if value, ok := f.value(v.visibility()); ok && len(out) == 0 {
 		last := slices.MaxFunc(f.Contributions, func(t, u FieldContribution) int { return cmp.Compare(t.Time, u.Time) })
-		out = append(out, FieldVersion{Dot: Dot{last.Actor, last.Last}, Time: last.Time, Value: value, Expiry: v.ExpiryOf(f)})
+		out = append(out, FieldVersion{Dot: vclock.Dot{Actor: last.Actor, Counter: last.Last}, Time: last.Time, Value: value, Expiry: v.ExpiryOf(f)})
 	}
 	return out
 }
@@ -61,7 +63,7 @@ func (c *Cell) FieldVersions(name []byte) *Cell {
 				versions = append(versions, Version{Dot: known.Live[i].Dot, Time: known.Live[i].Time})
 			}
 			for _, t := range known.Contributions {
-				versions = append(versions, Version{Dot: Dot{t.Actor, t.Last}, Time: t.Time})
+				versions = append(versions, Version{Dot: vclock.Dot{Actor: t.Actor, Counter: t.Last}, Time: t.Time})
 			}
 		}
 	}

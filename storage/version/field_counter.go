@@ -3,6 +3,12 @@ package version
 import (
 	"cmp"
 	"slices"
+
+	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/sorted"
+	"github.com/dynaring/dynaring/storage/version/vclock"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // FieldContribution is one actor's entry in the PN-counter of a field, as a [Contribution] is
@@ -16,11 +22,11 @@ import (
 // previous one is invisible unless another node has extended the expiry, so that one is kept, and
 // older ones are dropped.
 type FieldContribution struct {
-	Actor Actor
+	Actor vclock.Actor
 	From  uint64 // the counter just before the first increment's dot
 	Last  uint64 // the counter of the last increment's dot
 	Sum   int64  // modulo 2^64
-	Time  Timestamp
+	Time  hlc.Timestamp
 
 	Expiry int64 // of the field, as the writer of the last increment had seen it; 0: none
 	Run    bool  // a removal drops it (field_run.go)
@@ -34,7 +40,7 @@ func (t *FieldContribution) compare(u *FieldContribution) int {
 const keptContributions = 2
 
 func mergeFieldContributions(a, b []FieldContribution) []FieldContribution {
-	all := union(a, b, (*FieldContribution).compare, func(t, u FieldContribution) FieldContribution {
+	all := sorted.Union(a, b, (*FieldContribution).compare, func(t, u FieldContribution) FieldContribution {
 		if u.Last > t.Last {
 			return u
 		}
@@ -50,7 +56,7 @@ func mergeFieldContributions(a, b []FieldContribution) []FieldContribution {
 
 // HasIncrementsBy reports whether the cell may have increments by a. For a head with counter
 // fields, any write by a counts.
-func (c *Cell) HasIncrementsBy(a Actor) bool {
+func (c *Cell) HasIncrementsBy(a vclock.Actor) bool {
 	return c.IncrementCount(a) > 0 || c.IsLarge() && c.counters > 0 && c.Highest(a) > 0 || slices.ContainsFunc(c.fields(), func(f Field) bool {
 		return slices.ContainsFunc(f.Contributions, func(t FieldContribution) bool { return t.Actor == a })
 	})
@@ -112,18 +118,18 @@ func (f *Field) value(s visibility) (value []byte, ok bool) {
 	if !more {
 		return nil, false
 	}
-	return formatInteger(sum), true
+	return codec.FormatInteger(sum), true
 }
 
 // valueWithIncrements returns a version's value plus the increments that its writer had not
 // seen.
 func (f *Field) valueWithIncrements(v *FieldVersion, s visibility) []byte {
 	if sum, more := f.unseenIncrements(v, s); more {
-		if own, isNumber := ParseInteger(v.Value); isNumber {
-			return formatInteger(own + sum)
+		if own, isNumber := codec.ParseInteger(v.Value); isNumber {
+			return codec.FormatInteger(own + sum)
 		}
 		if Kind(f.Name[0]) == SortedSet {
-			return FormatScore(scoreIn(v.Value) + float64(sum))
+			return zset.FormatScore(zset.ScoreIn(v.Value) + float64(sum))
 		}
 	}
 	return v.Value
@@ -136,7 +142,7 @@ func (f *Field) isCounter() bool {
 
 // visibleIn reports whether the field has a value in the generation that begins at begin, if its
 // own expiry is ignored.
-func (f *Field) visibleIn(begin Timestamp) bool { return f.isVisible(visibility{begin: begin}) }
+func (f *Field) visibleIn(begin hlc.Timestamp) bool { return f.isVisible(visibility{begin: begin}) }
 
 // isVisible reports whether the field has a value.
 func (f *Field) isVisible(s visibility) bool {
@@ -166,7 +172,7 @@ func (f *Field) lastSeen() (seen []SeenContribution) {
 
 // increment returns the delta of the write v, which adds by to the field. exists says that the field holds
 // a number; past is what it has observed. With mayRun, a new contribution may be a run.
-func (f *Field) increment(v *Version, by int64, s visibility, past DotSet, exists, mayRun bool) Field {
+func (f *Field) increment(v *Version, by int64, s visibility, past vclock.DotSet, exists, mayRun bool) Field {
 	delta, base := f.blank(), f.newest(s)
 	fresh := FieldContribution{Actor: v.Dot.Actor, From: v.Dot.Counter - 1, Run: mayRun && !f.isOldCounter()}
 	own, resets := fresh, mayRun && !exists

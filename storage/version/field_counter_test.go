@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Increments add up, whatever else happens to their field at the same time, and none counts twice.
@@ -34,7 +36,7 @@ func TestConcurrentIncrements(t *testing.T) {
 				check(*r)
 				continue
 			}
-			at := Timestamp(n + 1)
+			at := hlc.Timestamp(n + 1)
 			sets := countEffect{time: at, seen: r.history.seen()}
 			e := Edit{Kind: Hash, Changes: []FieldChange{{Name: []byte("n")}, {Name: []byte("other"), Value: []byte("x")}}}
 			by, exists := int64(0), false
@@ -93,7 +95,7 @@ func TestConcurrentIncrements(t *testing.T) {
 // A replica receives the removal of a counter, then a new counter, and then the first counter's
 // increments. These do not count.
 func TestIncrementsArriveAfterTheirEnd(t *testing.T) {
-	edit := func(c *Cell, actor int, at Timestamp, n FieldChange) (next, delta *Cell) {
+	edit := func(c *Cell, actor int, at hlc.Timestamp, n FieldChange) (next, delta *Cell) {
 		n.Name = []byte("n")
 		next, delta, _, err := c.Edit(Mint{Actor: actorOf(actor), Time: at, Now: 1}, Edit{Kind: Hash, Changes: []FieldChange{n, {Name: []byte("other"), Value: []byte("x")}}})
 		if err != nil {
@@ -117,7 +119,7 @@ func TestRemovedCounterIsCollectedByOneOwner(t *testing.T) {
 	for i, n := range []FieldChange{{Add: true, By: 5}, {}} {
 		n.Name = []byte("n")
 		var err error
-		c, _, _, err = c.Edit(Mint{Actor: actorOf(i), Time: Timestamp(i + 1), Now: 1}, Edit{Kind: Hash, Changes: []FieldChange{n, {Name: []byte("other"), Value: []byte("x")}}})
+		c, _, _, err = c.Edit(Mint{Actor: actorOf(i), Time: hlc.Timestamp(i + 1), Now: 1}, Edit{Kind: Hash, Changes: []FieldChange{n, {Name: []byte("other"), Value: []byte("x")}}})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -3,6 +3,9 @@ package version
 import (
 	"math"
 	"slices"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/sorted"
 )
 
 // kindCount counts the live fields of one kind. A collection nearly always has one kind; it has
@@ -10,9 +13,9 @@ import (
 type kindCount struct {
 	kind           Kind
 	fields         int32
-	visible        int32     // in the generation of Collection.begin
-	metadata       int32     // of the visible fields, those of a stream that are not entries
-	oldest, latest Timestamp // of their versions
+	visible        int32         // in the generation of Collection.begin
+	metadata       int32         // of the visible fields, those of a stream that are not entries
+	oldest, latest hlc.Timestamp // of their versions
 
 	expiring *expiryCount // of the visible fields of a hash, those that expire; nil: none
 }
@@ -56,10 +59,10 @@ func (c *Collection) hasExpiry() bool {
 }
 
 // add counts a new field.
-func (k *kindCount) add(f *Field, begin Timestamp) {
+func (k *kindCount) add(f *Field, begin hlc.Timestamp) {
 	oldest, latest := f.times()
 	if len(f.Live) > 1 { // a late tombstone must not make an expired field look as if it were written since
-		values := Field{Live: without(f.Live, func(v FieldVersion) bool { return v.isTombstone() }), Contributions: f.Contributions}
+		values := Field{Live: sorted.Without(f.Live, func(v FieldVersion) bool { return v.isTombstone() }), Contributions: f.Contributions}
 		_, latest = values.times()
 	}
 	if k.fields == 0 || oldest < k.oldest {
@@ -88,12 +91,12 @@ func (c *Collection) recount() {
 
 // toggleField adds a field to the aggregates if by is 1, and removes it if by is -1. The
 // generation begins at begin.
-func (c *Collection) toggleField(f *Field, by int32, begin Timestamp) {
+func (c *Collection) toggleField(f *Field, by int32, begin hlc.Timestamp) {
 	c.sum ^= f.sum()
 	c.countField(f, by, begin)
 }
 
-func (c *Collection) countField(f *Field, by int32, begin Timestamp) {
+func (c *Collection) countField(f *Field, by int32, begin hlc.Timestamp) {
 	if len(f.Live)+len(f.Contributions) == 0 {
 		return // the field has only a Past
 	}

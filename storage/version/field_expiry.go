@@ -4,6 +4,10 @@ import (
 	"cmp"
 	"iter"
 	"slices"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/sorted"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // The fields of a hash may expire one by one (invariant: deterministic field expiry).
@@ -25,8 +29,8 @@ import (
 
 // visibility decides which versions and increments of a field count. The zero value hides none.
 type visibility struct {
-	begin Timestamp // of the generation
-	now   int64     // Unix ms
+	begin hlc.Timestamp // of the generation
+	now   int64         // Unix ms
 }
 
 // shows reports whether a version has a value, is of the generation, and has not expired.
@@ -51,7 +55,7 @@ func (s visibility) hasReached(expiry int64) bool { return expiry != 0 && s.now 
 
 // end returns the Unix ms from which the field has no value in the generation that begins at
 // begin: Forever, or 0 if it has none at any time.
-func (f *Field) end(begin Timestamp) (end int64) {
+func (f *Field) end(begin hlc.Timestamp) (end int64) {
 	s := visibility{begin: begin}
 	for i := range f.Live {
 		if v := &f.Live[i]; s.shows(v) {
@@ -71,7 +75,7 @@ func (f *Field) end(begin Timestamp) (end int64) {
 }
 
 // expiry is end, but 0 for a field that does not expire.
-func (f *Field) expiry(begin Timestamp) int64 {
+func (f *Field) expiry(begin hlc.Timestamp) int64 {
 	if !f.hasExpiries() {
 		return 0
 	}
@@ -272,7 +276,7 @@ func (c *Collection) hashEnd() (end int64) {
 
 // lastFieldEnd returns when the last field of a whole hash ends in the generation that begins at
 // begin.
-func (c *Collection) lastFieldEnd(begin Timestamp) (end int64) {
+func (c *Collection) lastFieldEnd(begin hlc.Timestamp) (end int64) {
 	fields := ofKind(c.Fields, Hash)
 	for i := 0; i < len(fields) && end < Forever; i++ {
 		end = max(end, fields[i].end(begin))
@@ -305,7 +309,7 @@ func (c *Cell) hasFieldExpired(f *Field, now int64) bool {
 
 // renewals returns the versions by which the write with a dot gives each of the field's values an expiry.
 // A value that has expired gets a tombstone instead. If the field shows only increments, one of them is the origin.
-func (f *Field) renewals(dot Dot, expiry int64, s visibility) []FieldVersion {
+func (f *Field) renewals(dot vclock.Dot, expiry int64, s visibility) []FieldVersion {
 	var next Field
 	for i := range f.Live {
 		v := &f.Live[i]
@@ -319,7 +323,7 @@ func (f *Field) renewals(dot Dot, expiry int64, s visibility) []FieldVersion {
 		if s.shows(v) {
 			renewal.Value, renewal.Seen, renewal.Expiry = f.valueWithIncrements(v, s), f.seen(), expiry
 		}
-		next.Live = union([]FieldVersion{renewal}, next.Live, (*FieldVersion).compare, copyWithValue) // as in newest
+		next.Live = sorted.Union([]FieldVersion{renewal}, next.Live, (*FieldVersion).compare, copyWithValue) // as in newest
 	}
 	for _, t := range f.Contributions {
 		if f.newest(s) == nil && s.counts(&t, f, nil) && t.Last > findSeen(f.lastSeen(), t.Actor).Count {
@@ -333,7 +337,7 @@ func (f *Field) renewals(dot Dot, expiry int64, s visibility) []FieldVersion {
 }
 
 // expiredRemoval is [Field.removal] for a field that has expired.
-func (f *Field) expiredRemoval(e *Edit, v *Version, past DotSet, s visibility) Field {
+func (f *Field) expiredRemoval(e *Edit, v *Version, past vclock.DotSet, s visibility) Field {
 	delta := f.removal(v, past, f.seen())
 	if e.Upgraded && !e.ExpiryIsFinal {
 		delta.addVersions(f.renewals(v.Dot, 0, s))
@@ -352,7 +356,7 @@ func (f *Field) hasRenewals() bool {
 
 // withExpiry returns a version with what the field shows, and no origin, which older nodes can store. It keeps
 // the timestamp of the value, so that it wins against no write which the value would have lost to.
-func (f *Field) withExpiry(dot Dot, expiry int64, s visibility) FieldVersion {
+func (f *Field) withExpiry(dot vclock.Dot, expiry int64, s visibility) FieldVersion {
 	next := FieldVersion{Dot: dot, Seen: f.seen(), Expiry: expiry}
 	next.Value, _ = f.value(s)
 	if v := f.newest(s); v != nil {

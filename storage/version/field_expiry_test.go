@@ -11,6 +11,9 @@ import (
 	"unsafe"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // fieldState is a field as a client reads it.
@@ -164,8 +167,8 @@ func TestFieldExpiryWithoutConcurrency(t *testing.T) {
 // fieldWrite is a write to one field in the model of concurrent writes.
 type fieldWrite struct {
 	fieldState
-	time     Timestamp
-	dot      Dot
+	time     hlc.Timestamp
+	dot      vclock.Dot
 	removes  bool
 	by       int64 // of an increment, which replaces nothing
 	replaces writeSet
@@ -298,7 +301,7 @@ func (s writeSet) readCounter(now int64) (f fieldState, exists bool) {
 	if exists = newest != nil; exists {
 		expiry = cmp.Or(expiry, Forever)
 	}
-	latest, sum := map[Actor]*fieldWrite{}, int64(0)
+	latest, sum := map[vclock.Actor]*fieldWrite{}, int64(0)
 	for w := range s {
 		if l := latest[w.dot.Actor]; w.by != 0 && (l == nil || l.dot.Counter < w.dot.Counter) {
 			latest[w.dot.Actor] = w

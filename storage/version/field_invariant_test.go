@@ -9,17 +9,20 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // collected is a cell, beside the writes that it is made of.
 type collected struct {
 	cell   *Cell
-	writes map[Dot]bool
-	partly map[string]map[Dot]bool // further writes, which only single fields have observed
+	writes map[vclock.Dot]bool
+	partly map[string]map[vclock.Dot]bool // further writes, which only single fields have observed
 }
 
 // known returns the writes that a field of the cell has observed.
-func (c *collected) known(k Kind, name string) map[Dot]bool {
+func (c *collected) known(k Kind, name string) map[vclock.Dot]bool {
 	out := maps.Clone(c.writes)
 	maps.Copy(out, c.partly[string(newField(k, []byte(name)).Name)])
 	return out
@@ -35,7 +38,7 @@ func (p Projection) of(c *Cell) *Cell {
 
 // part returns the delta that a peer gets when it reads one field.
 func (c *collected) part(name string) collected {
-	p := collected{Projection{Names: [][]byte{[]byte(name)}}.of(c.cell), map[Dot]bool{}, map[string]map[Dot]bool{}}
+	p := collected{Projection{Names: [][]byte{[]byte(name)}}.of(c.cell), map[vclock.Dot]bool{}, map[string]map[vclock.Dot]bool{}}
 	if c.cell == nil || c.cell.Collection == nil {
 		return *c
 	}
@@ -54,8 +57,8 @@ type fieldWorld struct {
 	*rapid.T
 	replicas []collected
 	network  []collected
-	sets     map[Dot]map[string]bool
-	replaces map[Dot]map[string]map[Dot]bool // by write and field
+	sets     map[vclock.Dot]map[string]bool
+	replaces map[vclock.Dot]map[string]map[vclock.Dot]bool // by write and field
 	reads    []fieldRead
 	log      []string
 }
@@ -65,7 +68,7 @@ type fieldRead struct {
 	kind   Kind
 	name   string
 	seen   Context
-	writes map[Dot]bool // to the field, whether they were live or replaced
+	writes map[vclock.Dot]bool // to the field, whether they were live or replaced
 }
 
 var someFields = []string{"", "a", "b"}
@@ -74,19 +77,19 @@ var someFields = []string{"", "a", "b"}
 var named = []Kind{Hash, Set, SortedSet}
 
 // seen returns the writes to a field that are in a cell, or replaced by one that is.
-func (w *fieldWorld) seen(c collected, k Kind, name string) map[Dot]bool {
+func (w *fieldWorld) seen(c collected, k Kind, name string) map[vclock.Dot]bool {
 	out := w.replaced(c, k, name)
 	for d := range c.known(k, name) {
 		if w.sets[d][name] {
 			out[d] = true
 		}
 	}
-	maps.DeleteFunc(out, func(d Dot, _ bool) bool { return w.kindOf(d) != k })
+	maps.DeleteFunc(out, func(d vclock.Dot, _ bool) bool { return w.kindOf(d) != k })
 	return out
 }
 
-func (w *fieldWorld) replaced(c collected, k Kind, name string) map[Dot]bool {
-	out := map[Dot]bool{}
+func (w *fieldWorld) replaced(c collected, k Kind, name string) map[vclock.Dot]bool {
+	out := map[vclock.Dot]bool{}
 	for d := range c.known(k, name) {
 		maps.Copy(out, w.replaces[d][name])
 	}
@@ -98,7 +101,7 @@ func (w *fieldWorld) check(c collected) {
 	w.checkDeleted(c.cell)
 	for _, name := range someFields {
 		for _, kind := range named {
-			want, got := map[Dot]bool{}, map[Dot]bool{}
+			want, got := map[vclock.Dot]bool{}, map[vclock.Dot]bool{}
 			gone := w.replaced(c, kind, name)
 			for d := range c.known(kind, name) {
 				if w.sets[d][name] && !gone[d] && w.kindOf(d) == kind {
@@ -147,7 +150,7 @@ func (w *fieldWorld) read() {
 
 // given returns what a client has read of a field, or nothing.
 func (w *fieldWorld) given(k Kind, name string) fieldRead {
-	known := []fieldRead{{kind: k, name: name, writes: map[Dot]bool{}}}
+	known := []fieldRead{{kind: k, name: name, writes: map[vclock.Dot]bool{}}}
 	for _, r := range w.reads {
 		if r.kind == k && r.name == name {
 			known = append(known, r)
@@ -156,7 +159,7 @@ func (w *fieldWorld) given(k Kind, name string) fieldRead {
 	return known[rapid.IntRange(0, len(known)-1).Draw(w.T, "context")]
 }
 
-func (w *fieldWorld) kindOf(d Dot) Kind {
+func (w *fieldWorld) kindOf(d vclock.Dot) Kind {
 	switch {
 	case d.Counter%5 == 0:
 		return Set
@@ -167,7 +170,7 @@ func (w *fieldWorld) kindOf(d Dot) Kind {
 }
 
 // expiryOf returns when the fields that a write sets expire: never, or after all writes.
-func (w *fieldWorld) expiryOf(d Dot) int64 {
+func (w *fieldWorld) expiryOf(d vclock.Dot) int64 {
 	if w.kindOf(d) != Hash {
 		return 0
 	}
@@ -175,12 +178,12 @@ func (w *fieldWorld) expiryOf(d Dot) int64 {
 }
 
 func (w *fieldWorld) merge(a, b collected) collected {
-	c := collected{Merge(a.cell, b.cell), maps.Clone(a.writes), map[string]map[Dot]bool{}}
+	c := collected{Merge(a.cell, b.cell), maps.Clone(a.writes), map[string]map[vclock.Dot]bool{}}
 	maps.Copy(c.writes, b.writes)
 	for _, from := range [...]collected{a, b} {
 		for f, writes := range from.partly {
 			if c.partly[f] == nil {
-				c.partly[f] = map[Dot]bool{}
+				c.partly[f] = map[vclock.Dot]bool{}
 			}
 			maps.Copy(c.partly[f], writes)
 		}
@@ -192,10 +195,10 @@ func (w *fieldWorld) merge(a, b collected) collected {
 // write has replica i edit the collection, or write or delete a string.
 func (w *fieldWorld) write(i int) {
 	r := &w.replicas[i]
-	m := Mint{Actor: actorOf(i), Time: Timestamp(len(w.sets) + 1), Now: 1}
-	dot := Dot{m.Actor, r.cell.Highest(m.Actor) + 1}
+	m := Mint{Actor: actorOf(i), Time: hlc.Timestamp(len(w.sets) + 1), Now: 1}
+	dot := vclock.Dot{Actor: m.Actor, Counter: r.cell.Highest(m.Actor) + 1}
 	e, sets, all := Edit{Kind: w.kindOf(dot)}, map[string]bool{}, true
-	given, resent := map[string]fieldRead{}, map[string]map[Dot]bool{}
+	given, resent := map[string]fieldRead{}, map[string]map[vclock.Dot]bool{}
 	var next, delta *Cell
 	var err error
 	if do := rapid.IntRange(0, 9).Draw(w.T, "write"); do < 2 {
@@ -230,7 +233,7 @@ func (w *fieldWorld) write(i int) {
 	if err != nil || w.sets[dot] != nil {
 		w.Fatalf("%v again, %v", dot, err)
 	}
-	replaces := map[string]map[Dot]bool{}
+	replaces := map[string]map[vclock.Dot]bool{}
 	for _, name := range someFields {
 		if all || slices.ContainsFunc(e.Changes, func(c FieldChange) bool { return string(c.Name) == name && !c.Resend }) {
 			replaces[name] = w.seen(*r, e.Kind, name)
@@ -242,19 +245,19 @@ func (w *fieldWorld) write(i int) {
 		}
 		if read, ok := given[name]; ok {
 			if !all {
-				replaces[name] = map[Dot]bool{} // but what the client has seen
+				replaces[name] = map[vclock.Dot]bool{} // but what the client has seen
 			}
 			maps.Copy(replaces[name], read.writes)
 			next := fieldRead{read.kind, name, read.seen.With(dot, m.Time), maps.Clone(read.writes)}
 			if sets[name] {
-				maps.Copy(next.writes, map[Dot]bool{dot: true})
+				maps.Copy(next.writes, map[vclock.Dot]bool{dot: true})
 			}
 			defer func() { w.reads = append(w.reads, next) }()
 		}
 	}
 	w.sets[dot], w.replaces[dot] = sets, replaces
 	w.log = append(w.log, fmt.Sprintf("%v: %+v, all %v, past %v", dot, e, all, delta.Versions[0].Past))
-	sent := collected{delta, map[Dot]bool{dot: true}, resent}
+	sent := collected{delta, map[vclock.Dot]bool{dot: true}, resent}
 	if delta == next { // it is the whole cell
 		maps.Copy(sent.writes, r.writes)
 		sent.partly = r.partly
@@ -269,9 +272,9 @@ func (w *fieldWorld) write(i int) {
 }
 
 func newFieldWorld(t *rapid.T) *fieldWorld {
-	w := &fieldWorld{T: t, sets: map[Dot]map[string]bool{}, replaces: map[Dot]map[string]map[Dot]bool{}}
+	w := &fieldWorld{T: t, sets: map[vclock.Dot]map[string]bool{}, replaces: map[vclock.Dot]map[string]map[vclock.Dot]bool{}}
 	for range rapid.IntRange(1, 3).Draw(t, "replicas") {
-		w.replicas = append(w.replicas, collected{writes: map[Dot]bool{}})
+		w.replicas = append(w.replicas, collected{writes: map[vclock.Dot]bool{}})
 	}
 	for range rapid.IntRange(0, 25).Draw(t, "steps") {
 		i := rapid.IntRange(0, len(w.replicas)-1).Draw(t, "at")
@@ -301,7 +304,7 @@ func newFieldWorld(t *rapid.T) *fieldWorld {
 func TestCollections(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newFieldWorld(t)
-		all := collected{writes: map[Dot]bool{}}
+		all := collected{writes: map[vclock.Dot]bool{}}
 		for _, c := range slices.Concat(w.replicas, w.network) {
 			all = w.merge(all, c)
 		}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // A field of a large collection is stored as a cell that has nothing else.
@@ -36,7 +37,7 @@ func DecodeField(b []byte) (Field, error) {
 	if len(b) < offsetMeta+fieldMeta || b[0] != formatCollection || binary.LittleEndian.Uint32(b[offsetLength:]) != fieldMeta {
 		return Field{}, fmt.Errorf("%w: it holds no field", ErrCorrupt)
 	}
-	table := actorTables.Get().(*[actorTableSize]Actor)
+	table := actorTables.Get().(*[actorTableSize]vclock.Actor)
 	defer actorTables.Put(table)
 	d := decoder{Reader: codec.Read(b[offsetMeta+fieldMeta:]), actors: table[:0], compact: true}
 	d.Check(d.Uint() == 0) // the row set

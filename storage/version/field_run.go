@@ -1,6 +1,11 @@
 package version
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/dynaring/dynaring/storage/version/sorted"
+	"github.com/dynaring/dynaring/storage/version/vclock"
+)
 
 // A run is a contribution that a removal can drop. It merges as a version does, under the dot of its last
 // increment. So a delta has to carry the runs that survive in its fields.
@@ -14,7 +19,7 @@ import "slices"
 // drops those, so their tombstones are not swept.
 
 // lastDot returns the dot of the contribution's last increment.
-func (t *FieldContribution) lastDot() Dot { return Dot{t.Actor, t.Last} }
+func (t *FieldContribution) lastDot() vclock.Dot { return vclock.Dot{Actor: t.Actor, Counter: t.Last} }
 
 func isRun(t FieldContribution) bool    { return t.Run }
 func isNotRun(t FieldContribution) bool { return !t.Run }
@@ -36,8 +41,8 @@ func (f *Field) isOldCounter() bool {
 }
 
 // survivingContributions is [Field.survivors] for contributions.
-func (f *Field) survivingContributions(observed, here DotSet, there *Field) []FieldContribution {
-	return without(f.Contributions, func(t FieldContribution) bool {
+func (f *Field) survivingContributions(observed, here vclock.DotSet, there *Field) []FieldContribution {
+	return sorted.Without(f.Contributions, func(t FieldContribution) bool {
 		return t.Run && (observed.Contains(t.lastDot()) || here.Contains(t.lastDot())) &&
 			!slices.ContainsFunc(there.Contributions, func(u FieldContribution) bool { return u.compare(&t) == 0 })
 	})
@@ -45,13 +50,13 @@ func (f *Field) survivingContributions(observed, here DotSet, there *Field) []Fi
 
 // keepRuns adds to the delta f the runs of had and their tombstones, if f would otherwise drop them.
 func (f *Field) keepRuns(had *Field) {
-	runs := without(had.Contributions, func(t FieldContribution) bool { return !t.Run || !f.Past.Contains(t.lastDot()) })
+	runs := sorted.Without(had.Contributions, func(t FieldContribution) bool { return !t.Run || !f.Past.Contains(t.lastDot()) })
 	f.Contributions = mergeFieldContributions(runs, f.Contributions)
 	f.addVersions(had.runTombstones(f.Past))
 }
 
 // runTombstones returns the field's tombstones of runs whose dots are in a set.
-func (f *Field) runTombstones(in DotSet) (found []FieldVersion) {
+func (f *Field) runTombstones(in vclock.DotSet) (found []FieldVersion) {
 	for i := range f.Live {
 		if v := &f.Live[i]; v.cancelsRuns() && in.Contains(v.Dot) {
 			found = append(found, *v)
@@ -62,7 +67,7 @@ func (f *Field) runTombstones(in DotSet) (found []FieldVersion) {
 
 // removal returns the delta of the field for the write v, which removes the versions in past and the
 // increments in seen.
-func (f *Field) removal(v *Version, past DotSet, seen []SeenContribution) Field {
+func (f *Field) removal(v *Version, past vclock.DotSet, seen []SeenContribution) Field {
 	delta, hasOwnRun := Field{Name: f.Name, hash: f.hash, Past: past}, false
 	for _, t := range f.Contributions {
 		isSeen, isObserved := t.Last <= findSeen(seen, t.Actor).Count, past.Contains(t.lastDot())
@@ -77,7 +82,7 @@ func (f *Field) removal(v *Version, past DotSet, seen []SeenContribution) Field 
 	case f.isOldCounter() || len(f.seen()) == 0: // or else a client has seen increments that are unknown here
 		mark = alwaysExpired
 	case !hasOwnRun:
-		seen = without(seen, func(s SeenContribution) bool { return s.Actor == v.Dot.Actor })
+		seen = sorted.Without(seen, func(s SeenContribution) bool { return s.Actor == v.Dot.Actor })
 	}
 	if all := unionSeen(cancelled, seen); !slices.Equal(all, cancelled) {
 		delta.Live = []FieldVersion{{Dot: v.Dot, Time: v.Time, Seen: all, Expiry: mark}}
@@ -87,7 +92,7 @@ func (f *Field) removal(v *Version, past DotSet, seen []SeenContribution) Field 
 
 // reset returns the delta of the write v, which replaces the field by a value. It removes the increments in seen
 // rather than only hide them behind the value, because a sibling may win.
-func (f *Field) reset(v *Version, past DotSet, seen []SeenContribution, value FieldVersion) Field {
+func (f *Field) reset(v *Version, past vclock.DotSet, seen []SeenContribution, value FieldVersion) Field {
 	delta := f.removal(v, past, seen)
 	delta.addVersions([]FieldVersion{value})
 	return delta

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // withoutRemoved returns the history without the increments that any removal or value has seen.
@@ -130,7 +132,7 @@ func TestRemovedRunsLeaveNothing(t *testing.T) {
 	t.Parallel()
 	counted := editedBy(t, nil, 0, 1, Edit{Changes: []FieldChange{adds("n", 1), adds("m", 1)}, Upgraded: true})
 	for remover := range 2 {
-		m := Mint{Actor: actorOf(remover), Time: TimestampAt(2), Now: 2}
+		m := Mint{Actor: actorOf(remover), Time: hlc.TimestampAt(2), Now: 2}
 		put := func(w Write) *Cell {
 			next, _, _, _ := counted.Put(m, w)
 			return next

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // someWrite makes one of the writes that leave the most metadata: to strings, counters, and
@@ -56,7 +58,7 @@ func TestFingerprint(t *testing.T) {
 			i := rapid.IntRange(0, 2).Draw(t, "at")
 			switch do := rapid.IntRange(0, 4).Draw(t, "do"); {
 			case do < 2:
-				next, delta := replicas[i].someWrite(t, Mint{Actor: actorOf(i), Time: Timestamp(n + 1), Now: 1})
+				next, delta := replicas[i].someWrite(t, Mint{Actor: actorOf(i), Time: hlc.Timestamp(n + 1), Now: 1})
 				replicas[i], network = next, append(network, delta, next)
 			case do == 2:
 				network = append(network, Projection{Names: [][]byte{[]byte("a")}}.of(replicas[i]))

@@ -6,6 +6,8 @@ import (
 	"reflect"
 	"slices"
 	"testing"
+
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 func FuzzDecodeCell(f *testing.F) {
@@ -21,7 +23,7 @@ func FuzzDecodeCell(f *testing.F) {
 	f.Add(h.Bytes())
 	f.Add(delta.Stripped().Bytes())
 	for i := range 6 {
-		h, delta, _, _ = h.Edit(Mint{Actor: Actor{ID: uint64(i % 2), Inc: uint32(i * i)}, Time: 5, Floor: 7}, Edit{Kind: Hash, Changes: changes[1:]})
+		h, delta, _, _ = h.Edit(Mint{Actor: vclock.Actor{ID: uint64(i % 2), Inc: uint32(i * i)}, Time: 5, Floor: 7}, Edit{Kind: Hash, Changes: changes[1:]})
 	}
 	f.Add(h.Bytes())
 	f.Add(delta.Bytes())
@@ -106,17 +108,17 @@ func FuzzParseContext(f *testing.F) {
 }
 
 func FuzzDecodeDotSet(f *testing.F) {
-	f.Add(DotSet{{Actor: Actor{1, 0}, Base: 5}, {Actor: Actor{1, 1}, Base: 300}, {Actor: Actor{1, 9}, Extra: []Range{{7, 8}}}}.encodeIn(nil))
+	f.Add(encodeDotSet(nil, vclock.DotSet{{Actor: vclock.Actor{ID: 1, Inc: 0}, Base: 5}, {Actor: vclock.Actor{ID: 1, Inc: 1}, Base: 300}, {Actor: vclock.Actor{ID: 1, Inc: 9}, Extra: []vclock.Range{{Lo: 7, Hi: 8}}}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		p, err := DecodeDotSet(b)
 		if err != nil {
 			return
 		}
-		if again, err := DecodeDotSet(p.encodeIn(nil)); err != nil || !sameDots(again, p) {
+		if again, err := DecodeDotSet(encodeDotSet(nil, p)); err != nil || !vclock.Equal(again, p) {
 			t.Fatalf("%v is read as %v, %v", p, again, err)
 		}
 		for i := range p {
-			if i > 0 && p[i-1].Actor.Compare(p[i].Actor) >= 0 || !p.Contains(Dot{p[i].Actor, p[i].Highest()}) {
+			if i > 0 && p[i-1].Actor.Compare(p[i].Actor) >= 0 || !p.Contains(vclock.Dot{Actor: p[i].Actor, Counter: p[i].Highest()}) {
 				t.Fatalf("%v is not a past", p)
 			}
 		}

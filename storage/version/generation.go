@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Generation is the lifetime of a collection with an expiry. It is stored as the value of a
@@ -13,8 +14,8 @@ import (
 // generation, which hides the old fields instead of removing them (invariant: deterministic
 // expiry).
 type Generation struct {
-	Begin Timestamp // fields written earlier are hidden
-	End   int64     // Unix ms from which everything is hidden; 0: never
+	Begin hlc.Timestamp // fields written earlier are hidden
+	End   int64         // Unix ms from which everything is hidden; 0: never
 	// Former is the latest End that this one has replaced. A writer that has missed the change still
 	// expects its fields to expire then.
 	Former int64
@@ -47,7 +48,7 @@ func GenerationOf(expiry *Field, now int64) (gen Generation, alive bool) {
 	}
 	if !alive && len(expiry.Live) > 0 {
 		if gen = implicitGeneration(expiry); gen.End != 0 && now >= gen.End {
-			gen = Generation{Begin: TimestampAt(gen.End + expiryMargin)}
+			gen = Generation{Begin: hlc.TimestampAt(gen.End + expiryMargin)}
 		}
 		return gen, false
 	}
@@ -71,7 +72,7 @@ func implicitGeneration(expiry *Field) Generation {
 }
 
 // endOfImplicit returns until when a field that was written at a time shows in the implicit generations.
-func endOfImplicit(expiry *Field, written Timestamp) int64 {
+func endOfImplicit(expiry *Field, written hlc.Timestamp) int64 {
 	switch gen := implicitGeneration(expiry); {
 	case written < gen.Begin:
 		return 0
@@ -94,16 +95,16 @@ func latestEnd(expiry *Field) (end int64) {
 // expiry have ended. Their Ends are wall clock times, and timestamps can stay ahead of those
 // for long if one clock was briefly wrong. So the next generation also begins after the last
 // write to the expiry.
-func implicitBegin(expiry *Field) (begin Timestamp) {
+func implicitBegin(expiry *Field) (begin hlc.Timestamp) {
 	for i := range expiry.Live {
 		v := &expiry.Live[i]
-		begin = max(begin, v.Time, TimestampAt(generationIn(v.Value).End))
+		begin = max(begin, v.Time, hlc.TimestampAt(generationIn(v.Value).End))
 	}
-	return begin + TimestampAt(expiryMargin)
+	return begin + hlc.TimestampAt(expiryMargin)
 }
 
 // begin returns the Begin of the stored generation. ok is false if siblings disagree about it.
-func (c *Collection) begin() (begin Timestamp, ok bool) {
+func (c *Collection) begin() (begin hlc.Timestamp, ok bool) {
 	if len(c.Fields) == 0 || c.Fields[0].Name[0] != 0 {
 		return 0, true
 	}
@@ -117,7 +118,7 @@ func (c *Cell) SameGeneration(d *Cell) bool {
 	return agreed && too && mine == its
 }
 
-func beginOf(expiry *Field) (begin Timestamp, ok bool) {
+func beginOf(expiry *Field) (begin hlc.Timestamp, ok bool) {
 	for i := range expiry.Live {
 		l := generationIn(expiry.Live[i].Value)
 		if i > 0 && l.Begin != begin {
@@ -134,11 +135,11 @@ func (l Generation) Contains(v *FieldVersion) bool { return v.Time >= l.Begin }
 // EditTime returns the timestamp for an edit at the time t. Generations are told apart by timestamps, and
 // the stored ones may come from a clock that was ahead. An edit with an earlier timestamp could be
 // hidden at once, or set an expiry that hides nothing.
-func (c *Cell) EditTime(e *Edit, t Timestamp) Timestamp {
+func (c *Cell) EditTime(e *Edit, t hlc.Timestamp) hlc.Timestamp {
 	if !c.IsCollection() || !c.hasExpiry() && !e.Expires {
 		return t
 	}
-	var latest Timestamp
+	var latest hlc.Timestamp
 	for i := range c.Versions {
 		latest = max(latest, c.Versions[i].Written())
 	}
@@ -168,7 +169,7 @@ func nextGeneration(expiry *Field, m Mint, shows bool) (gen Generation, write bo
 	case !alive:
 		// Later writes by others, which did not know of the expiry, belong to the new
 		// generation too.
-		return Generation{Begin: min(max(m.Time, TimestampAt(m.Now)), gen.Begin)}, true // a write may be backdated
+		return Generation{Begin: min(max(m.Time, hlc.TimestampAt(m.Now)), gen.Begin)}, true // a write may be backdated
 	}
 	// A new collection keeps Begin, even if it is 0: another replica may have started a new
 	// generation, which would hide fields that this write had not seen.
@@ -213,7 +214,7 @@ func generationIn(b []byte) Generation {
 func parseGeneration(b []byte) (l Generation, ok bool) {
 	r := codec.Read(b)
 	end := r.Uint()
-	l = Generation{End: int64(end), Begin: Timestamp(r.Uint())}
+	l = Generation{End: int64(end), Begin: hlc.Timestamp(r.Uint())}
 	if r.Check(end <= maxCounter); len(r.Rest) > 0 {
 		l.Former = int64(r.Uint())
 		r.Check(l.Former > l.End)

@@ -4,13 +4,15 @@ import (
 	"bytes"
 	"fmt"
 	"testing"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // editedBy returns the cell after an edit of a hash by an actor, at a Unix time in ms.
 func editedBy(t *testing.T, c *Cell, actor int, now int64, e Edit) *Cell {
 	t.Helper()
 	e.Kind = Hash
-	next, _, _, err := c.Edit(Mint{Actor: actorOf(actor), Time: TimestampAt(now), Now: now}, e)
+	next, _, _, err := c.Edit(Mint{Actor: actorOf(actor), Time: hlc.TimestampAt(now), Now: now}, e)
 	if err != nil {
 		t.Fatal(err)
 	}
@@ -128,7 +130,7 @@ func TestDeleteOfCountsElsewhere(t *testing.T) {
 	seen := more.Context()
 	w := Write{Tombstone: true, Context: &seen, CounterFields: more.CounterFields()}
 	for name, at := range map[string]*Cell{"nil": nil, "base": base, "more": more} {
-		next, deletion, _, err := at.Put(Mint{Actor: actorOf(2), Time: TimestampAt(4), Now: 4}, w)
+		next, deletion, _, err := at.Put(Mint{Actor: actorOf(2), Time: hlc.TimestampAt(4), Now: 4}, w)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -192,7 +194,7 @@ func TestOldContextAfterDelete(t *testing.T) {
 func TestWritesAfterAnUnknownEnd(t *testing.T) {
 	edit := func(c *Cell, i int, now int64, e Edit) *Cell {
 		e.Kind = Hash
-		next, _, _, err := c.Edit(Mint{Actor: actorOf(i), Time: TimestampAt(now), Now: now}, e)
+		next, _, _, err := c.Edit(Mint{Actor: actorOf(i), Time: hlc.TimestampAt(now), Now: now}, e)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -11,6 +11,8 @@ import (
 	"pgregory.net/rapid"
 
 	"github.com/dynaring/dynaring/storage/testenv"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // expiring is a hash with an expiry at several replicas. A run has two phases: before the
@@ -20,14 +22,14 @@ type expiring struct {
 	replicas []*expiringCopy
 	network  []*Cell
 	now      int64
-	written  map[Dot]int64 // when
+	written  map[vclock.Dot]int64 // when
 	log      []string
 }
 
 type expiringCopy struct {
-	actor Actor
+	actor vclock.Actor
 	cell  *Cell
-	time  *Clock
+	time  *hlc.Clock
 }
 
 const (
@@ -37,12 +39,12 @@ const (
 )
 
 func newExpiring(choose func(n int) int) *expiring {
-	m := &expiring{choose: choose, now: 1, written: map[Dot]int64{}}
+	m := &expiring{choose: choose, now: 1, written: map[vclock.Dot]int64{}}
 	for i := range 3 {
 		// Wall clocks differ a little, but have all passed the end when the second part begins.
 		skew := int64(choose(3))
 		r := &expiringCopy{actor: actorOf(i)}
-		r.time = NewClock(func() time.Time { return time.UnixMilli(m.now + skew) })
+		r.time = hlc.NewClock(func() time.Time { return time.UnixMilli(m.now + skew) })
 		m.replicas = append(m.replicas, r)
 	}
 	return m
@@ -181,7 +183,7 @@ func TestMoreTimeIsNotForgotten(t *testing.T) {
 			continue
 		}
 		m.edit(r, Edit{Expires: true, Expiry: farAway * int64(m.choose(2))})
-		had := map[Dot]bool{}
+		had := map[vclock.Dot]bool{}
 		m.each(func(by *expiringCopy, v *FieldVersion, shown bool) { had[v.Dot] = had[v.Dot] || by == r })
 		deleted := false
 		m.after(func() { deleted = deleted || strings.Contains(m.log[len(m.log)-1], "Replace:true") })
@@ -197,7 +199,7 @@ func TestMoreTimeIsNotForgotten(t *testing.T) {
 func TestLateWritesOutliveTheEnd(t *testing.T) {
 	edit := func(c *Cell, i int, now int64, e Edit) (next, delta *Cell) {
 		e.Kind = Hash
-		next, delta, _, err := c.Edit(Mint{Actor: actorOf(i), Time: TimestampAt(now), Now: now}, e)
+		next, delta, _, err := c.Edit(Mint{Actor: actorOf(i), Time: hlc.TimestampAt(now), Now: now}, e)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -236,11 +238,11 @@ func TestEndAfterClockWasAhead(t *testing.T) {
 		"twice": func(now int64) int64 { return now / 1000 * 2 * expiryMargin },
 	} {
 		var c *Cell
-		clock := Timestamp(0)
+		clock := hlc.Timestamp(0)
 		edit := func(now int64, e Edit) {
 			t.Helper()
 			e.Kind = Hash
-			clock = max(clock+1, TimestampAt(now+ahead(now)))
+			clock = max(clock+1, hlc.TimestampAt(now+ahead(now)))
 			var err error
 			if c, _, _, err = c.Edit(Mint{Actor: actorOf(int(now % 3)), Time: clock, Now: now}, e); err != nil {
 				t.Fatal(err)
@@ -271,7 +273,7 @@ func TestDeleteLeavesTheEnd(t *testing.T) {
 	const first, second = 50_000, 90_000
 	write := func(c *Cell, i int, now int64, e Edit) *Cell {
 		e.Kind = Hash
-		next, _, _, err := c.Edit(Mint{Actor: actorOf(i), Time: TimestampAt(now), Now: now}, e)
+		next, _, _, err := c.Edit(Mint{Actor: actorOf(i), Time: hlc.TimestampAt(now), Now: now}, e)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -280,7 +282,7 @@ func TestDeleteLeavesTheEnd(t *testing.T) {
 	set := func(name string) []FieldChange { return []FieldChange{{Name: []byte(name), Value: []byte("x")}} }
 	known := write(nil, 0, 1000, Edit{Changes: set("a"), Expires: true, Expiry: first})
 	put := func(c *Cell, i int, now int64, w Write) *Cell {
-		next, _, _, err := c.Put(Mint{Actor: actorOf(i), Time: TimestampAt(now), Now: now}, w)
+		next, _, _, err := c.Put(Mint{Actor: actorOf(i), Time: hlc.TimestampAt(now), Now: now}, w)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -319,7 +321,7 @@ func TestGenerationEnd(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		var all *Cell
 		for i := range rapid.IntRange(1, 4).Draw(t, "siblings") {
-			m := Mint{Actor: actorOf(i), Time: Timestamp(i + 1), Now: rapid.Int64Range(0, 9).Draw(t, "now")}
+			m := Mint{Actor: actorOf(i), Time: hlc.Timestamp(i + 1), Now: rapid.Int64Range(0, 9).Draw(t, "now")}
 			changes := []FieldChange{{Name: []byte{'a' + byte(i)}, Value: []byte{}}}
 			var c *Cell
 			for range 2 {

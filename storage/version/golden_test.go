@@ -6,6 +6,9 @@ import (
 	"testing"
 
 	"github.com/cockroachdb/datadriven"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // TestGolden replays histories of one cell on named nodes:
@@ -26,10 +29,10 @@ import (
 //	clock now=T
 func TestGolden(t *testing.T) {
 	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
-		cells, contexts, names := map[string]*Cell{}, map[string]Context{}, map[Actor]string{}
+		cells, contexts, names := map[string]*Cell{}, map[string]Context{}, map[vclock.Actor]string{}
 		clockMax, clock := 0, int64(0)
-		actor := func(node string) Actor {
-			a := Actor{ID: uint64(node[len(node)-1])}
+		actor := func(node string) vclock.Actor {
+			a := vclock.Actor{ID: uint64(node[len(node)-1])}
 			names[a] = node
 			return a
 		}
@@ -46,7 +49,7 @@ func TestGolden(t *testing.T) {
 				return "ok"
 			case "put", "delete":
 				clock++
-				m := Mint{Actor: actor(node), Time: TimestampAt(clock), ClockMax: clockMax}
+				m := Mint{Actor: actor(node), Time: hlc.TimestampAt(clock), ClockMax: clockMax}
 				w := Write{Value: []byte(value), Tombstone: d.Cmd == "delete"}
 				if x := contexts[context]; context != "" {
 					w.Context = &x
@@ -66,7 +69,7 @@ func TestGolden(t *testing.T) {
 				if d.Cmd != "remove-expired" {
 					e = Edit{Kind: Hash, Changes: []FieldChange{scanChange(t, d)}}
 				}
-				cells[node], _ = mustEdit(t, cells[node], Mint{Actor: actor(node), Time: TimestampAt(clock), Now: clock}, e)
+				cells[node], _ = mustEdit(t, cells[node], Mint{Actor: actor(node), Time: hlc.TimestampAt(clock), Now: clock}, e)
 				return "ok"
 			case "hgetall":
 				return describeHash(cells[node], clock)
@@ -78,7 +81,7 @@ func TestGolden(t *testing.T) {
 				contexts[as] = cells[node].Context()
 				var out strings.Builder
 				for _, s := range cells[node].Siblings(0) {
-					clock := FormatClock(s.Version.Clock(), func(a Actor) string { return names[a] })
+					clock := vclock.Format(s.Version.Clock(), func(a vclock.Actor) string { return names[a] })
 					fmt.Fprintf(&out, "%s %s\n", s.Value, clock)
 				}
 				return out.String()

@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // A write needs space exactly if it brings a value or an increment. A write that is already
@@ -15,7 +17,7 @@ func TestGrowsWith(t *testing.T) {
 		if c.GrowsWith(c) {
 			t.Fatal("a cell enlarges itself")
 		}
-		m := Mint{Actor: Actor{ID: 99}, Time: w.clock.Now(), Now: w.now}
+		m := Mint{Actor: vclock.Actor{ID: 99}, Time: w.clock.Now(), Now: w.now}
 		value := rapid.SliceOfN(rapid.Byte(), 30, 40).Draw(t, "value") // no other one is that long
 		_, put, _, err := c.Put(m, Write{Value: value})
 		if err != nil {
@@ -35,7 +37,7 @@ func TestGrowsWith(t *testing.T) {
 
 // The same for the fields of a hash.
 func TestFieldsGrowWith(t *testing.T) {
-	m := Mint{Actor: Actor{ID: 9}, Time: 1 << 40, Now: 1}
+	m := Mint{Actor: vclock.Actor{ID: 9}, Time: 1 << 40, Now: 1}
 	edit := func(c *Cell, changes ...FieldChange) (next, delta *Cell) {
 		t.Helper()
 		next, delta, _, err := c.Edit(m, Edit{Kind: Hash, Changes: changes})

@@ -4,6 +4,8 @@ import (
 	"cmp"
 	"encoding/binary"
 	"slices"
+
+	"github.com/dynaring/dynaring/storage/version/sorted"
 )
 
 // This file handles collections that are too large to rewrite whenever a field changes. A
@@ -122,7 +124,7 @@ func (c *Cell) FieldDelta(fields []Field) *Cell {
 			fields[i] = *known
 		}
 	}
-	return c.deltaOf(union(append(c.expiries(), c.loaded...), fields, compareFields, func(f, _ Field) Field { return f }))
+	return c.deltaOf(sorted.Union(append(c.expiries(), c.loaded...), fields, compareFields, func(f, _ Field) Field { return f }))
 }
 
 // LookupField returns the cell's own or loaded field with f's name, or nil.
@@ -254,7 +256,7 @@ func (c *Cell) cloneHead() *Cell {
 // withPasts adds to stored fields their Field.Past: the extra dots that each has observed. The
 // head records these, and the fields' rows do not.
 func withPasts(headFields, stored []Field) []Field {
-	return union(headFields, stored, compareFields, func(f, g Field) Field {
+	return sorted.Union(headFields, stored, compareFields, func(f, g Field) Field {
 		g.Past = f.Past
 		return g
 	})

@@ -1,6 +1,12 @@
 package version
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/sorted"
+	"github.com/dynaring/dynaring/storage/version/vclock"
+)
 
 // This file merges cells into heads. mergeFields merges the loaded fields, as in every merge;
 // this file keeps the head's aggregates up to date.
@@ -34,13 +40,13 @@ func (c *Cell) fieldsToMergeSlow(d *Cell) (fields []Field, all bool) {
 	}
 	_, _, known := c.generationWith(d, mine, theirs)
 	isNew := len(theirs.Without(mine)) > 0
-	return c.touchedFields(d, theirs), !known || !d.isDelta() && isNew && theirs.overlaps(c.clock())
+	return c.touchedFields(d, theirs), !known || !d.isDelta() && isNew && theirs.Overlaps(c.clock())
 }
 
 // generationWith returns the merged expiry field of the head and d, and its Begin. known is
 // true if the generation stays the same, or a new one hides all fields. Otherwise it takes all
 // fields to tell which are visible.
-func (c *Cell) generationWith(d *Cell, mine, theirs DotSet) (expiry []Field, begin Timestamp, known bool) {
+func (c *Cell) generationWith(d *Cell, mine, theirs vclock.DotSet) (expiry []Field, begin hlc.Timestamp, known bool) {
 	expiry = mergeFields(c.expiries(), d.expiries(), mine, theirs, mine.Union(theirs))
 	if len(expiry) > 0 {
 		if begin, known = beginOf(&expiry[0]); !known {
@@ -54,22 +60,22 @@ func (c *Cell) generationWith(d *Cell, mine, theirs DotSet) (expiry []Field, beg
 
 // isCoveredBy reports whether observed contains every dot that any field of the head has
 // observed.
-func (c *Cell) isCoveredBy(observed DotSet) bool {
+func (c *Cell) isCoveredBy(observed vclock.DotSet) bool {
 	return len(c.observed().Without(observed)) == 0 && !slices.ContainsFunc(c.Fields, func(f Field) bool { return len(f.Past.Without(observed)) > 0 })
 }
 
 // touchedFields returns the fields that a merge with d may change: d's own fields, and blanks
 // for the fields of the head that d may have removed, because their Past overlaps theirs, the
 // dots that d has observed.
-func (c *Cell) touchedFields(d *Cell, theirs DotSet) []Field {
+func (c *Cell) touchedFields(d *Cell, theirs vclock.DotSet) []Field {
 	var known []Field
 	for i := range c.Fields {
-		if f := &c.Fields[i]; f.Past.overlaps(theirs) && f.Name[0] != 0 && !f.standsForSpilled() {
+		if f := &c.Fields[i]; f.Past.Overlaps(theirs) && f.Name[0] != 0 && !f.standsForSpilled() {
 			known = append(known, f.blank())
 		}
 	}
 	fields := slices.DeleteFunc(slices.Clone(d.fields()), func(f Field) bool { return f.Name[0] == 0 })
-	return union(fields, known, compareFields, func(f, _ Field) Field { return f })
+	return sorted.Union(fields, known, compareFields, func(f, _ Field) Field { return f })
 }
 
 // mutableCopy returns a copy of a head's Collection with its own counts and nothing loaded.
@@ -99,7 +105,7 @@ func (c *Cell) mergeIntoHead(d *Cell) *Cell {
 	coll := c.mutableCopy()
 	coll.Missing = (&Cell{Versions: versions}).clock().Without(all)
 	// A reader may have loaded more fields than d names.
-	touched := union(c.touchedFields(d, theirs), c.loaded, compareFields, func(f, _ Field) Field { return f })
+	touched := sorted.Union(c.touchedFields(d, theirs), c.loaded, compareFields, func(f, _ Field) Field { return f })
 	expiry, begin, _ := c.generationWith(d, mine, theirs)
 	if was, _ := c.begin(); was != begin {
 		for i := range coll.kinds {
@@ -134,7 +140,7 @@ func (c *Cell) lookupFields(fields []Field) []Field {
 // replaceFields updates the aggregates and the ends for a merge that has turned the fields had
 // into merged. had is sorted, with a blank for each field that did not exist. It returns the
 // new state of each field in had; a removed one is blank.
-func (c *Collection) replaceFields(had, merged []Field, begin Timestamp) []Field {
+func (c *Collection) replaceFields(had, merged []Field, begin hlc.Timestamp) []Field {
 	now, was := make([]Field, len(had)), Collection{kinds: slices.Clone(c.kinds)}
 	for i := range had {
 		f := &now[i]
@@ -150,7 +156,7 @@ func (c *Collection) replaceFields(had, merged []Field, begin Timestamp) []Field
 
 // headFieldsAfter returns the head's own fields with another expiry, and with the Pasts of the sorted
 // fields that a merge has changed. observed is what all fields have observed after it.
-func (c *Cell) headFieldsAfter(expiry, changed []Field, observed DotSet) []Field {
+func (c *Cell) headFieldsAfter(expiry, changed []Field, observed vclock.DotSet) []Field {
 	rest := Span{}.Of(c.Fields)
 	out := append(make([]Field, 0, len(expiry)+len(rest)+min(len(rest), len(changed))), expiry...)
 	for i := range changed {

@@ -3,6 +3,9 @@ package version
 import (
 	"bytes"
 	"slices"
+
+	"github.com/dynaring/dynaring/storage/version/sorted"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // While a replica lacks some writes to a collection, every field that a later write touches gets a Past
@@ -19,7 +22,7 @@ var spilledName = []byte{byte(LastKind), 0xff}
 func (f *Field) standsForSpilled() bool { return bytes.Equal(f.Name, spilledName) }
 
 // spilledDots returns the union of the spilled Pasts.
-func (c *Cell) spilledDots() DotSet {
+func (c *Cell) spilledDots() vclock.DotSet {
 	if f := c.fields(); len(f) > 0 && f[len(f)-1].standsForSpilled() {
 		return f[len(f)-1].Past
 	}
@@ -30,7 +33,7 @@ func (c *Cell) spilledDots() DotSet {
 func (c *Cell) HasSpilledPasts() bool { return c.IsLarge() && len(c.spilledDots()) > 0 }
 
 // appendSpilled appends the field that stands for spilled Pasts, if they have any dots.
-func appendSpilled(fields []Field, dots DotSet) []Field {
+func appendSpilled(fields []Field, dots vclock.DotSet) []Field {
 	if len(dots) == 0 {
 		return fields
 	}
@@ -54,7 +57,7 @@ func (c *Cell) WithPasts(pasts []Field, all bool) *Cell {
 	for i := range pasts {
 		pasts[i].Past = pasts[i].Past.Without(observed) // rows are not rewritten when missing writes arrive
 	}
-	fields := slices.Concat(c.expiries(), union(Span{}.Of(c.Fields), pasts, compareFields, mergePasts))
+	fields := slices.Concat(c.expiries(), sorted.Union(Span{}.Of(c.Fields), pasts, compareFields, mergePasts))
 	if !all {
 		fields = appendSpilled(fields, c.spilledDots())
 	}
@@ -76,5 +79,5 @@ func (c *Cell) withHeadFields(fields []Field) *Cell {
 
 // PastCell returns the cell for the row of a spilled Past, which holds stored so far.
 func PastCell(past Field, stored *Cell) *Cell {
-	return newCollectionCell(nil, nil, union([]Field{past}, stored.fields(), compareFields, mergePasts), nil)
+	return newCollectionCell(nil, nil, sorted.Union([]Field{past}, stored.fields(), compareFields, mergePasts), nil)
 }

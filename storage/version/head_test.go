@@ -9,6 +9,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // splitCell is a split collection as a replica stores it: a head, and its fields.
@@ -221,7 +223,7 @@ func TestFieldReadMeetsDelete(t *testing.T) {
 func TestHeadHasTheString(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		w := newFieldWorld(t)
-		_, written, _, err := w.replicas[0].cell.Put(Mint{Actor: actorOf(0), Time: Timestamp(len(w.sets) + 1), Now: 1}, Write{Value: []byte("x")})
+		_, written, _, err := w.replicas[0].cell.Put(Mint{Actor: actorOf(0), Time: hlc.Timestamp(len(w.sets) + 1), Now: 1}, Write{Value: []byte("x")})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -5,6 +5,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // A cell includes what it has merged, and to merge a cell that it includes changes nothing that a client sees.
@@ -14,7 +16,7 @@ func TestIncludes(t *testing.T) {
 		for n := range rapid.IntRange(1, 25).Draw(t, "steps") {
 			i := rapid.IntRange(0, 2).Draw(t, "at")
 			if rapid.Bool().Draw(t, "writes") {
-				next, delta := replicas[i].someWrite(t, Mint{Actor: actorOf(i), Time: Timestamp(n + 1), Now: 1})
+				next, delta := replicas[i].someWrite(t, Mint{Actor: actorOf(i), Time: hlc.Timestamp(n + 1), Now: 1})
 				replicas[i], network = next, append(network, delta, next)
 			} else {
 				replicas[i] = Merge(replicas[i], network[rapid.IntRange(0, len(network)-1).Draw(t, "message")]).State()

@@ -4,31 +4,34 @@ import (
 	"bytes"
 	"maps"
 	"math/rand/v2"
-	"reflect"
+	"slices"
 	"strconv"
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // world is a set of replicas of one cell that write and exchange in a random
 // order, beside a naive model that remembers every write and what it had seen.
 type world struct {
 	replicas []*Cell
-	model    map[Dot]map[Dot]bool // dot → every dot in its past
-	clock    *Clock
+	model    map[vclock.Dot]map[vclock.Dot]bool // dot → every dot in its past
+	clock    *hlc.Clock
 	now      int64
 }
 
 // actorOf returns one of a few actors. Every second one is a later incarnation of the one before it.
-func actorOf(i int) Actor { return Actor{ID: uint64(i/2 + 1), Inc: uint32(i % 2)} }
+func actorOf(i int) vclock.Actor { return vclock.Actor{ID: uint64(i/2 + 1), Inc: uint32(i % 2)} }
 
 func (w *world) mint(i int) Mint {
 	return Mint{Actor: actorOf(i), Time: w.clock.Now(), Now: w.now}
 }
 
-func (w *world) seen(x Context) map[Dot]bool {
-	out := map[Dot]bool{}
+func (w *world) seen(x Context) map[vclock.Dot]bool {
+	out := map[vclock.Dot]bool{}
 	for d := range w.model {
 		if x.Past.Contains(d) {
 			out[d] = true
@@ -40,8 +43,8 @@ func (w *world) seen(x Context) map[Dot]bool {
 func newWorld(t *rapid.T) *world {
 	w := &world{
 		replicas: make([]*Cell, rapid.IntRange(1, 4).Draw(t, "replicas")),
-		model:    map[Dot]map[Dot]bool{},
-		clock:    NewClock(nil),
+		model:    map[vclock.Dot]map[vclock.Dot]bool{},
+		clock:    hlc.NewClock(nil),
 		now:      1_000_000,
 	}
 	for range rapid.IntRange(0, 40).Draw(t, "steps") {
@@ -115,7 +118,7 @@ func TestMergeKeepsWhatNobodyReplaced(t *testing.T) {
 		for _, c := range w.replicas {
 			all = Merge(all, c)
 		}
-		want := map[Dot]bool{}
+		want := map[vclock.Dot]bool{}
 		for d := range w.model {
 			want[d] = true
 		}
@@ -188,38 +191,6 @@ func TestCodecRoundTrip(t *testing.T) {
 	})
 }
 
-// DotSet against a plain set of dots.
-func TestDotSetIsASet(t *testing.T) {
-	rapid.Check(t, func(t *rapid.T) {
-		draw := func(name string) (DotSet, map[Dot]bool) {
-			var p DotSet
-			set := map[Dot]bool{}
-			for range rapid.IntRange(0, 20).Draw(t, name) {
-				d := Dot{actorOf(rapid.IntRange(0, 2).Draw(t, "actor")), uint64(rapid.IntRange(1, 9).Draw(t, "n"))}
-				p, set[d] = p.With(d, 1), true
-			}
-			return p, set
-		}
-		p, a := draw("p")
-		q, b := draw("q")
-		u, less := p.Union(q), p.Without(q)
-		for i := range 3 {
-			for n := uint64(1); n < 11; n++ {
-				d := Dot{actorOf(i), n}
-				if p.Contains(d) != a[d] || u.Contains(d) != (a[d] || b[d]) || less.Contains(d) != (a[d] && !b[d]) {
-					t.Fatalf("%v: %v in p, %v in the union, %v in the difference", d, p.Contains(d), u.Contains(d), less.Contains(d))
-				}
-			}
-		}
-		if got, want := p.overlaps(q), len(p.Without(less)) > 0; got != want {
-			t.Fatalf("%v overlaps %v: %v", p, q, got)
-		}
-		if back := less.Union(q); !reflect.DeepEqual(back, u) || len(u.Without(u)) > 0 {
-			t.Fatalf("%v without %v is %v", p, q, less)
-		}
-	})
-}
-
 // Invariant: unique dots. When other actors truncate clocks, a cell forgets how far an actor
 // has come. Its row's high-water mark does not.
 func TestDotsNeverRepeatUnderTruncation(t *testing.T) {
@@ -227,9 +198,9 @@ func TestDotsNeverRepeatUnderTruncation(t *testing.T) {
 	checkUntil(t, func() bool { return sank }, func(t *rapid.T) {
 		const actors = 4
 		cells := make([]*Cell, actors)
-		rows := make([]Dot, actors)
-		minted := map[Dot]bool{}
-		clock := NewClock(nil)
+		rows := make([]vclock.Dot, actors)
+		minted := map[vclock.Dot]bool{}
+		clock := hlc.NewClock(nil)
 		for range rapid.IntRange(1, 100).Draw(t, "steps") {
 			i := rapid.IntRange(0, actors-1).Draw(t, "at")
 			if rapid.Bool().Draw(t, "merge") {
@@ -239,7 +210,7 @@ func TestDotsNeverRepeatUnderTruncation(t *testing.T) {
 			}
 			m := Mint{Actor: actorOf(i), HighWater: rows[i], Time: clock.Now(), ClockMax: 1}
 			next, _, dot, err := cells[i].Put(m, Write{Value: []byte("x")})
-			if err != nil || dot != (Dot{actorOf(i), rows[i].Counter + 1}) || minted[dot] {
+			if err != nil || dot != (vclock.Dot{Actor: actorOf(i), Counter: rows[i].Counter + 1}) || minted[dot] {
 				t.Fatalf("%v after %v (%v)", dot, rows[i], err)
 			}
 			if len(next.Versions[0].Clock()) > 1+actors {
@@ -252,7 +223,7 @@ func TestDotsNeverRepeatUnderTruncation(t *testing.T) {
 }
 
 // ranges counts the ranges of all pairs of a clock.
-func ranges(p DotSet) (n int) {
+func ranges(p vclock.DotSet) (n int) {
 	for i := range p {
 		n += len(p[i].Extra) + min(1, int(p[i].Base))
 	}
@@ -267,10 +238,10 @@ func TestWholeClocks(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		const actors = 3
 		var cells [actors]*Cell
-		var rows [actors]Dot
-		seen := map[Dot]map[Dot]bool{} // by dot: what its writer had seen, that dot too
-		of := func(c *Cell) map[Dot]bool {
-			out := map[Dot]bool{}
+		var rows [actors]vclock.Dot
+		seen := map[vclock.Dot]map[vclock.Dot]bool{} // by dot: what its writer had seen, that dot too
+		of := func(c *Cell) map[vclock.Dot]bool {
+			out := map[vclock.Dot]bool{}
 			for i := range c.Versions {
 				maps.Copy(out, seen[c.Versions[i].Dot])
 			}
@@ -286,7 +257,7 @@ func TestWholeClocks(t *testing.T) {
 			if rows[i].Counter > 0 && rapid.Bool().Draw(t, "recorded") {
 				m.HighWater = rows[i]
 			}
-			w, had := Write{Value: []byte("x")}, map[Dot]bool{}
+			w, had := Write{Value: []byte("x")}, map[vclock.Dot]bool{}
 			if rapid.Bool().Draw(t, "with a context") {
 				w.Context = &Context{}
 				if rapid.Bool().Draw(t, "of the cell") && cells[i] != nil {
@@ -305,7 +276,7 @@ func TestWholeClocks(t *testing.T) {
 					t.Fatalf("%v has %v in its past: %v; its writer had seen it: %v", dot, d, past.Contains(d), had[d])
 				}
 			}
-			if at, ok := past.find(m.HighWater.Actor); ok && len(had) > 0 && ranges(past[at:at+1]) > 1 {
+			if at := slices.IndexFunc(past, func(p vclock.Pair) bool { return p.Actor == m.HighWater.Actor }); at >= 0 && len(had) > 0 && ranges(past[at:at+1]) > 1 {
 				t.Fatalf("%v has seen %v, in several ranges", dot, past)
 			}
 			had[dot] = true
@@ -350,7 +321,7 @@ func TestIncrementsAddUp(t *testing.T) {
 func TestEnd(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		cells := make([]*Cell, 3)
-		clock := NewClock(nil)
+		clock := hlc.NewClock(nil)
 		for range rapid.IntRange(0, 12).Draw(t, "steps") {
 			i := rapid.IntRange(0, 2).Draw(t, "at")
 			m := Mint{Actor: actorOf(i), Time: clock.Now(), Now: rapid.Int64Range(1, 9).Draw(t, "now")}

@@ -8,6 +8,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynaring/dynaring/storage/listpos"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // A list is a sequence CRDT with dense position identifiers, as in Logoot: each element is a
@@ -67,7 +68,7 @@ func (p *Push) originByContent() (time, writer uint64) {
 		_, _ = h.Write(length[:]) // a hash never fails
 		_, _ = h.Write(value)
 	}
-	return h.Sum64() >> logicBits, h.Sum64()
+	return h.Sum64() >> 16, h.Sum64()
 }
 
 // neighbours returns the positions between which a push inserts its first value, and which of
@@ -87,7 +88,7 @@ func (v View) neighbours(p *Push) (from, to []byte, toIsNewer bool) {
 	case p.Left:
 		at = 0
 	}
-	latest := Timestamp(0)
+	latest := hlc.Timestamp(0)
 	if at > 0 {
 		from = v.fields[at-1].Name[1:]
 		_, latest = v.fields[at-1].times()

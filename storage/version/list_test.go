@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // elements returns a list as plain commands see it.
@@ -53,7 +55,7 @@ func TestListOrder(t *testing.T) {
 					e.Push = &Push{Values: values[:1]}
 				}
 			}
-			m := Mint{Actor: actorOf(rapid.IntRange(0, 2).Draw(t, "actor")), Time: rapid.Map(rapid.IntRange(1, 9), func(n int) Timestamp { return Timestamp(n) }).Draw(t, "time"), Now: 1}
+			m := Mint{Actor: actorOf(rapid.IntRange(0, 2).Draw(t, "actor")), Time: rapid.Map(rapid.IntRange(1, 9), func(n int) hlc.Timestamp { return hlc.Timestamp(n) }).Draw(t, "time"), Now: 1}
 			next, _, _, err := c.Edit(m, e)
 			if err != nil {
 				t.Fatal(err)
@@ -75,7 +77,7 @@ func TestListsOfTwoSides(t *testing.T) {
 		pushed := 0
 		for i := range rapid.IntRange(1, 40).Draw(t, "steps") {
 			at := rapid.IntRange(0, 1).Draw(t, "side")
-			m := Mint{Actor: actorOf(at), Time: Timestamp(rapid.IntRange(1, 9).Draw(t, "time")), Now: 1}
+			m := Mint{Actor: actorOf(at), Time: hlc.Timestamp(rapid.IntRange(1, 9).Draw(t, "time")), Now: 1}
 			e := Edit{Kind: List}
 			switch list := elements(sides[at]); {
 			case rapid.IntRange(0, 4).Draw(t, "meet") == 0:
@@ -127,7 +129,7 @@ func TestConcurrentReplacementsOfAList(t *testing.T) {
 		for _, v := range values {
 			e.Push.Values = append(e.Push.Values, []byte(v))
 		}
-		next, _, _, err := (*Cell)(nil).Edit(Mint{Actor: actorOf(actor), Time: Timestamp(1 + actor), Now: 1}, e)
+		next, _, _, err := (*Cell)(nil).Edit(Mint{Actor: actorOf(actor), Time: hlc.Timestamp(1 + actor), Now: 1}, e)
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // maxClock is how many bytes the clock of a collection may take, whatever has happened to it.
@@ -21,7 +24,7 @@ type old struct {
 
 func (o *old) mint(i, inc int) Mint {
 	o.now++
-	return Mint{Actor: Actor{ID: uint64(i+1) << 60, Inc: uint32(inc)}, Time: TimestampAt(o.now), Now: o.now}
+	return Mint{Actor: vclock.Actor{ID: uint64(i+1) << 60, Inc: uint32(inc)}, Time: hlc.TimestampAt(o.now), Now: o.now}
 }
 
 // write has one node write a few times. The others get most of it later, with what it has then.
@@ -43,8 +46,8 @@ func (o *old) write(i, inc, writes int) {
 // skip makes as many writes of a node as would take too long here. All of them are replaced by now.
 func (o *old) skip(i, inc int, writes uint64) {
 	c, m := o.replicas[i], o.mint(i, inc)
-	v := Version{Dot: Dot{m.Actor, c.Highest(m.Actor) + writes + 1}, Time: m.Time, Flags: Hash.flags()}
-	v.Past = c.clock().Union(DotSet{{Actor: m.Actor, Base: v.Dot.Counter - 1, Time: m.Time - 1}}).dropOldTimes()
+	v := Version{Dot: vclock.Dot{Actor: m.Actor, Counter: c.Highest(m.Actor) + writes + 1}, Time: m.Time, Flags: Hash.flags()}
+	v.Past = c.clock().Union(vclock.DotSet{{Actor: m.Actor, Base: v.Dot.Counter - 1, Time: m.Time - 1}}).DropOldTimes()
 	o.replicas[i] = Merge(c, newCollectionCell([]Version{v}, nil, nil, c.Missing))
 }
 
@@ -87,7 +90,7 @@ func TestClockOfManyStops(t *testing.T) {
 	x := next.FieldContext(Hash, []byte("field1"))
 	for what, n := range map[string]int{
 		"the key's row": head(next), "a write": len(delta.Bytes()), "a read of a field": len(Projection{Kind: Hash, Names: [][]byte{[]byte("field1")}}.of(next).Bytes()),
-		"what a reader has": len(next.Observed().encodeIn(nil)), "the deleted key": len(deleted.Bytes()), "a client's context": len(x.Token(nil)) * 3 / 4,
+		"what a reader has": len(encodeDotSet(nil, next.Observed())), "the deleted key": len(deleted.Bytes()), "a client's context": len(x.Token(nil)) * 3 / 4,
 	} {
 		t.Logf("%s takes %d bytes", what, n)
 		if n > maxClock {
@@ -98,20 +101,20 @@ func TestClockOfManyStops(t *testing.T) {
 
 // someDotSet returns a clock with whatever can be in one: holes, actors that are not there, and all
 // counters and times.
-func someDotSet(t *rapid.T) (p DotSet) {
+func someDotSet(t *rapid.T) (p vclock.DotSet) {
 	counter := rapid.OneOf(rapid.Uint64Range(1, 5), rapid.Uint64Range(1, maxCounter/16))
 	for range rapid.IntRange(0, 3).Draw(t, "nodes") {
-		a := Actor{ID: rapid.OneOf(rapid.Uint64Range(0, 2), rapid.Uint64()).Draw(t, "id"), Inc: rapid.OneOf(rapid.Uint32Range(0, 2), rapid.Uint32()).Draw(t, "first")}
+		a := vclock.Actor{ID: rapid.OneOf(rapid.Uint64Range(0, 2), rapid.Uint64()).Draw(t, "id"), Inc: rapid.OneOf(rapid.Uint32Range(0, 2), rapid.Uint32()).Draw(t, "first")}
 		for range rapid.IntRange(1, 12).Draw(t, "incarnations") {
-			pair := Pair{Actor: a, Base: rapid.OneOf(rapid.Just(uint64(0)), counter).Draw(t, "base")}
+			pair := vclock.Pair{Actor: a, Base: rapid.OneOf(rapid.Just(uint64(0)), counter).Draw(t, "base")}
 			end := pair.Base
 			for range rapid.SampledFrom([]int{0, 0, 0, 1, 3}).Draw(t, "ranges") {
-				r := Range{Lo: end + 1 + counter.Draw(t, "gap")}
+				r := vclock.Range{Lo: end + 1 + counter.Draw(t, "gap")}
 				r.Hi = r.Lo + counter.Draw(t, "length") - 1
 				pair.Extra, end = append(pair.Extra, r), r.Hi
 			}
-			if pair.Time = Timestamp(rapid.SampledFrom([]uint64{0, 0, 1, 1 << 63}).Draw(t, "time")); end > 0 {
-				p = p.Union(DotSet{pair})
+			if pair.Time = hlc.Timestamp(rapid.SampledFrom([]uint64{0, 0, 1, 1 << 63}).Draw(t, "time")); end > 0 {
+				p = p.Union(vclock.DotSet{pair})
 			}
 			if a.Inc += rapid.SampledFrom([]uint32{1, 1, 1, 2, 9, 1 << 31}).Draw(t, "next"); a.Inc == 0 {
 				break
@@ -126,19 +129,19 @@ func someDotSet(t *rapid.T) (p DotSet) {
 func TestDotSetsOfCollections(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p, q := someDotSet(t), someDotSet(t)
-		if read, err := DecodeDotSet(p.encodeIn(nil)); err != nil || !sameDots(read, p) || len(read) != len(p) {
+		if read, err := DecodeDotSet(encodeDotSet(nil, p)); err != nil || !vclock.Equal(read, p) || len(read) != len(p) {
 			t.Fatalf("%v is read as %v, %v", p, read, err)
 		}
-		v := Version{Dot: Dot{Actor{7, 7}, maxCounter}, Past: p, Time: 5, Flags: Hash.flags()}
-		missing := rapid.SampledFrom([]DotSet{nil, p, v.Clock(), q}).Draw(t, "missing")
+		v := Version{Dot: vclock.Dot{Actor: vclock.Actor{ID: 7, Inc: 7}, Counter: maxCounter}, Past: p, Time: 5, Flags: Hash.flags()}
+		missing := rapid.SampledFrom([]vclock.DotSet{nil, p, v.Clock(), q}).Draw(t, "missing")
 		f := set(newField(Hash, []byte("f")), &v, []byte("x"))
-		f.Past = rapid.SampledFrom([]DotSet{nil, missing, q}).Draw(t, "past")
+		f.Past = rapid.SampledFrom([]vclock.DotSet{nil, missing, q}).Draw(t, "past")
 		c := newCollectionCell([]Version{v}, nil, []Field{f}, missing)
 		read, err := DecodeCell(slices.Clone(c.Bytes()))
 		if err != nil {
 			t.Fatal(err)
 		}
-		if !slices.EqualFunc(read.Versions[0].Past, p, samePair) || !sameDots(read.Missing, missing) || !sameDots(read.Fields[0].Past, f.Past) {
+		if !slices.EqualFunc(read.Versions[0].Past, p, samePair) || !vclock.Equal(read.Missing, missing) || !vclock.Equal(read.Fields[0].Past, f.Past) {
 			t.Fatalf("%+v is read as %+v", c, read)
 		}
 		again := newCollectionCell(slices.Clone(read.Versions), nil, slices.Clone(read.Fields), read.Missing)
@@ -151,26 +154,28 @@ func TestDotSetsOfCollections(t *testing.T) {
 			t.Fatalf("%+v is read as %+v, %v", gone, read, err)
 		}
 		x := Context{Past: p, Missing: missing}
-		if read, err := ParseContext(x.Token(nil), nil); err != nil || !sameDots(read.Past, p) || !sameDots(read.Missing, missing) {
+		if read, err := ParseContext(x.Token(nil), nil); err != nil || !vclock.Equal(read.Past, p) || !vclock.Equal(read.Missing, missing) {
 			t.Fatalf("%+v is read as %+v, %v", x, read, err)
 		}
 	})
 }
 
-func samePair(a, b Pair) bool { return sameDots(DotSet{a}, DotSet{b}) && a.Time == b.Time }
+func samePair(a, b vclock.Pair) bool {
+	return vclock.Equal(vclock.DotSet{a}, vclock.DotSet{b}) && a.Time == b.Time
+}
 
 // The cost of a write to a hash that three nodes write, each of which was killed several times
 // before.
 func BenchmarkOldClock(b *testing.B) {
 	for _, n := range []int{1, 2, 100} {
 		var c *Cell
-		at := Timestamp(0)
+		at := hlc.Timestamp(0)
 		for i := range 6 * n {
 			at++
-			m := Mint{Actor: Actor{ID: uint64(i/2%3+1) << 60, Inc: uint32(i / 6)}, Time: at, Now: 1}
+			m := Mint{Actor: vclock.Actor{ID: uint64(i/2%3+1) << 60, Inc: uint32(i / 6)}, Time: at, Now: 1}
 			c, _, _, _ = c.Edit(m, Edit{Kind: Hash, Changes: []FieldChange{{Name: fmt.Appendf(nil, "field%d", at%10), Value: make([]byte, 20)}}})
 		}
-		m := Mint{Actor: Actor{ID: 1 << 60, Inc: uint32(n - 1)}, Time: 1 << 30, Now: 1}
+		m := Mint{Actor: vclock.Actor{ID: 1 << 60, Inc: uint32(n - 1)}, Time: 1 << 30, Now: 1}
 		e := Edit{Kind: Hash, Changes: []FieldChange{{Name: []byte("field1"), Value: make([]byte, 20)}}}
 		next, delta, _, _ := c.Edit(m, e)
 		run := func(name string, f func()) {
@@ -193,7 +198,7 @@ func BenchmarkOldClock(b *testing.B) {
 func TestTruncationDropsTheOldest(t *testing.T) {
 	rapid.Check(t, func(t *rapid.T) {
 		p, limit, kept := someDotSet(t), rapid.IntRange(0, 12).Draw(t, "limit"), rapid.Uint64().Draw(t, "kept")
-		keep := func(pair Pair) bool { return (pair.Highest()+uint64(pair.Actor.Inc))&kept&1 == 1 }
+		keep := func(pair vclock.Pair) bool { return (pair.Highest()+uint64(pair.Actor.Inc))&kept&1 == 1 }
 		want := slices.Clone(p)
 		for len(want) > limit {
 			oldest := -1
@@ -207,7 +212,7 @@ func TestTruncationDropsTheOldest(t *testing.T) {
 			}
 			want = slices.Delete(want, oldest, oldest+1)
 		}
-		if got := p.truncate(limit, keep); !slices.EqualFunc(got, want, samePair) {
+		if got := p.Truncate(limit, keep); !slices.EqualFunc(got, want, samePair) {
 			t.Fatalf("%v is cut to %v, should be %v", p, got, want)
 		}
 	})

@@ -3,6 +3,9 @@ package version
 import (
 	"bytes"
 	"slices"
+
+	"github.com/dynaring/dynaring/storage/version/sorted"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // This file has the fast paths of Merge for collections. In most merges, a write meets exactly
@@ -30,7 +33,7 @@ func (c *Cell) isEdit() bool { return c.isOneWrite() && len(c.Contributions) == 
 // isOneWrite reports whether the cell is the delta of one edit: outside its own fields it has
 // observed only its own dot.
 func (c *Cell) isOneWrite() bool {
-	return c.isDelta() && len(c.Versions) == 1 && sameDots(c.Missing, c.Versions[0].Past)
+	return c.isDelta() && len(c.Versions) == 1 && vclock.Equal(c.Missing, c.Versions[0].Past)
 }
 
 // applyNextEditToHead is applyNextEdit for a head into which d's fields are loaded.
@@ -39,7 +42,7 @@ func (c *Cell) applyNextEditToHead(d *Cell) (next *Cell, ok bool) {
 		return nil, false
 	}
 	v, was := &d.Versions[0], &c.Versions[0]
-	if v.Kind() != was.Kind() || !isClock(v.Past, was) || v.Past.Contains(v.Dot) {
+	if v.Kind() != was.Kind() || !vclock.EqualWith(v.Past, was.Past, was.Dot) || v.Past.Contains(v.Dot) {
 		return nil, false
 	}
 	begin, ok := c.begin()
@@ -71,7 +74,7 @@ func (c *Cell) applyNextEditToHead(d *Cell) (next *Cell, ok bool) {
 // applyChange returns the field f, which may be nil, after v's change. ok is false unless v's
 // writer had seen all versions of f, and either replaces or only increments them.
 func (f *Field) applyChange(change *Field, v *Version) (next Field, ok bool) {
-	next, replaces := *change, sameDots(change.Past, v.Past)
+	next, replaces := *change, vclock.Equal(change.Past, v.Past)
 	next.Past = nil
 	if f == nil {
 		f = &Field{}
@@ -84,7 +87,7 @@ func (f *Field) applyChange(change *Field, v *Version) (next Field, ok bool) {
 	}
 	kept := f.Contributions
 	if replaces {
-		kept = without(kept, isRun)
+		kept = sorted.Without(kept, isRun)
 	} else {
 		next.Live = f.Live
 	}
@@ -164,7 +167,7 @@ func sameFieldVersion(v, w FieldVersion) bool {
 // isSeenBy reports whether v's writer had seen exactly the cell's writes, and all fields have
 // observed them.
 func (c *Cell) isSeenBy(v *Version) bool {
-	return c.isSimple() && isClock(v.Past, &c.Versions[0]) && !v.Past.Contains(v.Dot)
+	return c.isSimple() && vclock.EqualWith(v.Past, c.Versions[0].Past, c.Versions[0].Dot) && !v.Past.Contains(v.Dot)
 }
 
 func (c *Cell) isSimple() bool { return c.Collection != nil && c.simple }
@@ -188,22 +191,6 @@ func (c *Cell) looksSimple() bool {
 		}
 	}
 	return true
-}
-
-// isClock reports whether p has the dots of a version's clock, and no others.
-func isClock(p DotSet, v *Version) bool {
-	at, had := v.Past.find(v.Dot.Actor)
-	left, now := v.Past[at:], Pair{Actor: v.Dot.Actor, Base: v.Dot.Counter}
-	if had {
-		left = left[1:]
-	}
-	if len(p) != at+1+len(left) || !sameDots(p[:at], v.Past[:at]) || !sameDots(p[at+1:], left) {
-		return false
-	}
-	if was := v.Past[at : len(v.Past)-len(left)]; v.Dot.Counter != was.Highest(v.Dot.Actor)+1 || had && len(was[0].Extra) > 0 {
-		now = was.With(v.Dot, 0)[0] // rare: the actor has skipped counters
-	}
-	return sameDots(p[at:at+1], DotSet{now})
 }
 
 // From manyFields fields on, a merge first checks whether it can adopt a cell without copying

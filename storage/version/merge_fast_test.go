@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // mergeFast merges two cells by a fast path, if one applies.
@@ -51,7 +54,7 @@ func TestFastMerges(t *testing.T) {
 				*r = try(*r, cells[one("cell", len(cells))])
 				continue
 			}
-			m := Mint{Actor: actorOf(at), Time: Timestamp(i + 1), Now: 1, Floor: uint64(one("floor", 8) / 7)}
+			m := Mint{Actor: actorOf(at), Time: hlc.Timestamp(i + 1), Now: 1, Floor: uint64(one("floor", 8) / 7)}
 			e := Edit{Kind: Hash, Expires: one("expires", 8) == 0, Expiry: int64(one("expiry", 2)) * 100}
 			if one("set", 8) == 0 {
 				e.Kind = Set
@@ -125,7 +128,7 @@ func TestOnlyField(t *testing.T) {
 			e := Edit{Kind: Hash, Expires: one("expires", 12) == 0, Expiry: 100, Changes: []FieldChange{change}}
 			was := replicas[at]
 			e.Upgraded = rapid.Bool().Draw(t, "upgraded")
-			next, delta, _, err := was.Edit(Mint{Actor: actorOf(at), Time: Timestamp(i + 1), Now: 1}, e)
+			next, delta, _, err := was.Edit(Mint{Actor: actorOf(at), Time: hlc.Timestamp(i + 1), Now: 1}, e)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -157,17 +160,17 @@ func TestFastMergesOfAnything(t *testing.T) {
 	tried := 0
 	rapid.Check(t, func(t *rapid.T) {
 		one := func(name string, n int) int { return rapid.IntRange(0, n-1).Draw(t, name) }
-		past := func(name string) (p DotSet) {
+		past := func(name string) (p vclock.DotSet) {
 			for i := range 2 {
 				if n := one(name, 4); n > 0 {
-					p = p.Union(DotSet{{Actor: actorOf(i), Base: uint64(n)}})
+					p = p.Union(vclock.DotSet{{Actor: actorOf(i), Base: uint64(n)}})
 				}
 			}
 			return p
 		}
-		make := func(known DotSet) *Cell {
-			v := Version{Dot: Dot{actorOf(one("actor", 2)), uint64(1 + one("counter", 3))}, Past: known, Time: 1, Flags: Hash.flags()}
-			var missing DotSet
+		make := func(known vclock.DotSet) *Cell {
+			v := Version{Dot: vclock.Dot{Actor: actorOf(one("actor", 2)), Counter: uint64(1 + one("counter", 3))}, Past: known, Time: 1, Flags: Hash.flags()}
+			var missing vclock.DotSet
 			if one("partly", 2) == 0 {
 				missing = v.Past
 			}
@@ -180,7 +183,7 @@ func TestFastMergesOfAnything(t *testing.T) {
 				switch one("live", 12) {
 				case 0:
 				case 1:
-					f.Live = []FieldVersion{{Dot: Dot{actorOf(one("actor", 2)), uint64(1 + one("counter", 3))}, Time: 1, Value: []byte("x")}}
+					f.Live = []FieldVersion{{Dot: vclock.Dot{Actor: actorOf(one("actor", 2)), Counter: uint64(1 + one("counter", 3))}, Time: 1, Value: []byte("x")}}
 				default:
 					f.Live = []FieldVersion{{Dot: v.Dot, Time: 1, Value: []byte("x")}}
 				}
@@ -212,7 +215,7 @@ func TestNextWriteKeepsPulledFields(t *testing.T) {
 		if c == nil {
 			changes = append(changes, FieldChange{Name: []byte("long"), Value: make([]byte, maxFullStateBytes)})
 		}
-		next, delta, _, err := c.Edit(Mint{Actor: actorOf(actor), Time: Timestamp(1 + actor), Now: 1}, Edit{Kind: Hash, Changes: changes})
+		next, delta, _, err := c.Edit(Mint{Actor: actorOf(actor), Time: hlc.Timestamp(1 + actor), Now: 1}, Edit{Kind: Hash, Changes: changes})
 		if err != nil {
 			t.Fatal(err)
 		}

@@ -5,6 +5,8 @@ import (
 	"iter"
 	"slices"
 	"sort"
+
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // This file merges copies of a collection that is too large to load. Each field merges by itself
@@ -22,14 +24,14 @@ type Copy struct {
 // PagedMerge is the [Merge] of copies of one key, as a [Source] of its fields.
 type PagedMerge struct {
 	copies   []Copy
-	observed []DotSet // by each copy
-	upTo     []DotSet // by each copy or one before it
+	observed []vclock.DotSet // by each copy
+	upTo     []vclock.DotSet // by each copy or one before it
 }
 
 // NewPagedMerge returns the merge of at least one copy. No cell may be nil.
 func NewPagedMerge(copies []Copy) *PagedMerge {
 	m := &PagedMerge{copies: slices.Clone(copies)}
-	var all DotSet
+	var all vclock.DotSet
 	for i, c := range copies {
 		if !c.Cell.IsLarge() {
 			m.copies[i].Walk = c.Cell.walkOwnFields
@@ -151,7 +153,7 @@ func firstField(fields []*Field, back bool) (first *Field) {
 // copy's walk has found of it.
 func (m *PagedMerge) mergeField(name *Field, stored []*Field) Field {
 	var merged []Field
-	var observed DotSet
+	var observed vclock.DotSet
 	for i, c := range m.copies {
 		state := name.blank()
 		if stored[i] != nil {

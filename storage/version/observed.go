@@ -7,6 +7,7 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // deltaOf returns a delta with c's state of the given fields.
@@ -20,7 +21,7 @@ func (c *Cell) deltaOf(fields []Field) *Cell {
 
 // Observed returns the dots that all fields of a collection have observed (field.go). It is nil
 // if the cell is not a collection.
-func (c *Cell) Observed() DotSet {
+func (c *Cell) Observed() vclock.DotSet {
 	if !c.IsCollection() {
 		return nil
 	}
@@ -29,7 +30,7 @@ func (c *Cell) Observed() DotSet {
 
 // KnownDots returns the dots that any field of a collection may have observed. It is nil if the
 // cell is not a collection, or has increments or renewals of a string, which have no dots.
-func (c *Cell) KnownDots() DotSet {
+func (c *Cell) KnownDots() vclock.DotSet {
 	if !c.IsCollection() || c.hasContributions() || c.hasRenewedString() {
 		return nil
 	}
@@ -47,7 +48,7 @@ func (c *Cell) WrittenAfter(ms int64) bool {
 
 // HasUnobserved reports whether c may have something that a cell which has observed the given
 // dots lacks.
-func (c *Cell) HasUnobserved(observed DotSet) bool {
+func (c *Cell) HasUnobserved(observed vclock.DotSet) bool {
 	return c.hasContributions() || c.hasRenewedString() || c.hasDotsBeyond(observed)
 }
 
@@ -67,7 +68,7 @@ func (c *Cell) HasDotsOf(other *Cell) bool {
 	})
 }
 
-func (c *Cell) hasDotsBeyond(observed DotSet) bool {
+func (c *Cell) hasDotsBeyond(observed vclock.DotSet) bool {
 	return len(c.observed().Without(observed)) > 0 ||
 		slices.ContainsFunc(c.fields(), func(f Field) bool { return len(f.Past.Without(observed)) > 0 })
 }
@@ -82,7 +83,7 @@ func (c *Cell) Fingerprint() uint64 {
 	if c == nil {
 		return 0
 	}
-	b := c.clock().Append(nil)
+	b := AppendDotSet(nil, c.clock())
 	for i := range c.Versions {
 		if renewed := c.Versions[i].Renewed; renewed != 0 {
 			b = binary.BigEndian.AppendUint64(b, uint64(renewed))
@@ -94,18 +95,18 @@ func (c *Cell) Fingerprint() uint64 {
 		b = binary.BigEndian.AppendUint64(b, t.Count)
 	}
 	if c.Collection != nil && len(c.Missing) > 0 {
-		b = c.Missing.Append(b)
+		b = AppendDotSet(b, c.Missing)
 	}
 	for _, f := range c.fields() {
 		if len(f.Past) > 0 {
-			b = f.Past.Append(codec.AppendBytes(b, f.Name))
+			b = AppendDotSet(codec.AppendBytes(b, f.Name), f.Past)
 		}
 	}
 	return xxhash.Sum64(b)
 }
 
 // clock returns the dots of the clocks of all versions.
-func (c *Cell) clock() (p DotSet) {
+func (c *Cell) clock() (p vclock.DotSet) {
 	if c != nil {
 		for i := range c.Versions {
 			p = p.Union(c.Versions[i].Clock())
@@ -115,7 +116,7 @@ func (c *Cell) clock() (p DotSet) {
 }
 
 // observed returns the dots that all fields have observed.
-func (c *Cell) observed() DotSet {
+func (c *Cell) observed() vclock.DotSet {
 	if c == nil || c.Collection == nil {
 		return c.clock() // writing a string, or deleting the key, removes all fields
 	}
@@ -123,7 +124,7 @@ func (c *Cell) observed() DotSet {
 }
 
 // Actors returns the actors of all writes and increments that the cell holds or has seen, sorted.
-func (c *Cell) Actors() (all []Actor) {
+func (c *Cell) Actors() (all []vclock.Actor) {
 	for i := range c.Versions {
 		v := &c.Versions[i]
 		all = append(all, v.Dot.Actor)
@@ -140,6 +141,6 @@ func (c *Cell) Actors() (all []Actor) {
 	for _, p := range c.Observed() {
 		all = append(all, p.Actor)
 	}
-	slices.SortFunc(all, Actor.Compare)
+	slices.SortFunc(all, vclock.Actor.Compare)
 	return slices.Compact(all)
 }

@@ -3,6 +3,8 @@ package version
 import (
 	"bytes"
 	"slices"
+
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // Projection selects what a command needs loaded of a large collection or a long string; the
@@ -35,8 +37,8 @@ type Projection struct {
 	Find *Find
 
 	// These select members of a sorted set by score or name.
-	Ranges []MemberRange
-	Around *RangesAround
+	Ranges []zset.Range
+	Around *zset.RangesAround
 	// RankOf asks for the rank of a member.
 	RankOf []byte
 
@@ -116,7 +118,7 @@ func (c *Cell) Footprint() int {
 	return n
 }
 
-func footprintOf(members []Member) (n int) {
+func footprintOf(members []zset.Member) (n int) {
 	for i := range members {
 		n += FieldOverhead + len(members[i].Name)
 	}

@@ -1,6 +1,11 @@
 package version
 
-import "math"
+import (
+	"math"
+
+	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+)
 
 // Sibling is one value of a cell as a reader sees it. For a counter, Value is its number. A
 // collection has none: see [Cell.View].
@@ -109,7 +114,7 @@ func (c *Cell) newest() *Version {
 
 // Shadows returns the timestamp of a concurrent version in c that wins against the version in
 // write, or 0 if there is none.
-func (c *Cell) Shadows(write *Cell) Timestamp {
+func (c *Cell) Shadows(write *Cell) hlc.Timestamp {
 	if write.IsBlank() || len(write.Versions) == 0 {
 		return 0
 	}
@@ -166,10 +171,10 @@ func (c *Cell) render(v *Version, now int64) (Sibling, bool) {
 	}
 	own, isNumber := int64(0), dead
 	if !dead {
-		own, isNumber = ParseInteger(v.Value)
+		own, isNumber = codec.ParseInteger(v.Value)
 	}
 	if !isNumber {
 		return Sibling{Version: v, Value: v.Value}, true
 	}
-	return Sibling{Version: v, Value: formatInteger(own + sum)}, true
+	return Sibling{Version: v, Value: codec.FormatInteger(own + sum)}, true
 }

@@ -3,6 +3,9 @@ package version
 import (
 	"cmp"
 	"slices"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // A change of a string's expiry, a renewal, mints no version. The expiry is a last-writer-wins
@@ -22,7 +25,7 @@ const (
 const LongAgo = 1
 
 // Written returns when the version, or else its expiry, was last written.
-func (v *Version) Written() Timestamp { return max(v.Time, v.Renewed) }
+func (v *Version) Written() hlc.Timestamp { return max(v.Time, v.Renewed) }
 
 func (v *Version) isBareRenewal() bool { return v.Flags&bareRenewal != 0 }
 
@@ -52,7 +55,7 @@ func mergeCopies(v, w Version) Version {
 
 // Renew gives all live siblings of a string an expiry, in Unix ms; 0: none. The key must exist. Results
 // and errors are those of [Cell.Put]. With bare, the delta has no value, and the cell may be an outline.
-func (c *Cell) Renew(m Mint, expiry int64, bare bool) (next, delta *Cell, dot Dot, err error) {
+func (c *Cell) Renew(m Mint, expiry int64, bare bool) (next, delta *Cell, dot vclock.Dot, err error) {
 	var renewals []Version
 	for _, v := range c.Versions {
 		if v.Kind() == String && !v.Dead(m.Now) {

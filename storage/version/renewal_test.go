@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // Whatever arrives, in any order and however often, a string has the versions that it would have without
@@ -18,7 +21,7 @@ func TestRenewalsOfStrings(t *testing.T) {
 	type state struct{ cell, unrenewed *Cell }
 	merge := func(a, b state) state { return state{Merge(a.cell, b.cell), Merge(a.unrenewed, b.unrenewed)} }
 	rapid.Check(t, func(t *rapid.T) {
-		w, expiries := &twiceWorld{T: t, now: 1}, map[Dot]int64{}
+		w, expiries := &twiceWorld{T: t, now: 1}, map[vclock.Dot]int64{}
 		var replicas [3]state
 		network := []state{{}}
 		for step := range rapid.IntRange(5, 30).Draw(t, "steps") {
@@ -45,7 +48,7 @@ func TestRenewalsOfStrings(t *testing.T) {
 			got, _ := r.cell.Winner(w.now)
 			want, _ := r.unrenewed.Winner(w.now)
 			if !bytes.Equal(got.Value, want.Value) || len(r.cell.Siblings(w.now)) != len(r.unrenewed.Siblings(w.now)) ||
-				!sameDots(r.cell.Context().Past, r.unrenewed.Context().Past) || !r.cell.Covers(sent.cell) {
+				!vclock.Equal(r.cell.Context().Past, r.unrenewed.Context().Past) || !r.cell.Covers(sent.cell) {
 				t.Fatalf("the string is %+v, and without renewals %+v", r.cell, r.unrenewed)
 			}
 		}
@@ -75,7 +78,7 @@ func (w *twiceWorld) checkMergeLaws() {
 }
 
 func mintAt(actor int, now int64) Mint {
-	return Mint{Actor: actorOf(actor), Time: TimestampAt(now), Now: now}
+	return Mint{Actor: actorOf(actor), Time: hlc.TimestampAt(now), Now: now}
 }
 
 // A value that was freed after its expiry returns only if a replica has renewed it.

@@ -3,6 +3,8 @@ package version
 import (
 	"cmp"
 	"slices"
+
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // Rule says how plain reads resolve a version with its siblings. It records what the write meant, so that the
@@ -83,9 +85,9 @@ func (v *FieldVersion) winsAgainst(older *FieldVersion) bool {
 	case Initial:
 		return false
 	case Greater:
-		return scoreIn(v.Value) > scoreIn(older.Value)
+		return zset.ScoreIn(v.Value) > zset.ScoreIn(older.Value)
 	case Less:
-		return scoreIn(v.Value) < scoreIn(older.Value)
+		return zset.ScoreIn(v.Value) < zset.ScoreIn(older.Value)
 	}
 	return true
 }

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // twice is a key on two replicas that get the same writes: one stores it whole, and the other
@@ -46,7 +48,7 @@ type twiceWorld struct {
 	replicas []twice
 	network  []*Cell
 	now      int64
-	time     Timestamp
+	time     hlc.Timestamp
 	seen     []Context
 	numbers  []*Cell
 	log      []string
@@ -60,7 +62,7 @@ func (w *twiceWorld) fail(format string, args ...any) {
 }
 
 func (w *twiceWorld) mint(i int) Mint {
-	w.time = max(w.time+1, TimestampAt(w.now))
+	w.time = max(w.time+1, hlc.TimestampAt(w.now))
 	return Mint{Actor: actorOf(i), Time: w.time, Now: w.now}
 }
 

@@ -4,9 +4,10 @@ import (
 	"bytes"
 	"iter"
 	"maps"
-	"math"
 	"slices"
 	"sort"
+
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // This file is how commands read a stream: field by field, by name or in the order of the
@@ -109,24 +110,11 @@ func (v View) NumEntries() int { return v.n - int(v.metadata) }
 
 // ContiguousDots returns the dots that the collection has observed, for each actor only up to the first
 // that is missing.
-func (v View) ContiguousDots() DotSet {
+func (v View) ContiguousDots() vclock.DotSet {
 	if !v.cell.IsCollection() {
 		return nil
 	}
-	known, missing := v.cell.observed(), v.cell.Missing
-	if len(missing) == 0 {
-		return known
-	}
-	var out DotSet
-	for _, pair := range known {
-		if at, found := missing.find(pair.Actor); found {
-			pair = withoutPair(pair, Pair{Extra: []Range{{missing[at].Lowest(), math.MaxUint64 - 1}}})
-		}
-		if pair.Highest() > 0 {
-			out = append(out, pair)
-		}
-	}
-	return out
+	return v.cell.observed().Before(v.cell.Missing)
 }
 
 // WalkEnds starts a walk over a large list or stream with the elements in the head's end

@@ -3,6 +3,9 @@ package version
 import (
 	"math"
 	"slices"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // This file has the writes that only free space: the removal of a hash's expired fields, and the sweep of
@@ -11,8 +14,8 @@ import (
 // Stable is the causally stable part of a collection's history: no write that is concurrent with it can
 // arrive any more. Package antientropy/tombstone establishes that.
 type Stable struct {
-	Dots  DotSet
-	Begin Timestamp // of a generation
+	Dots  vclock.DotSet
+	Begin hlc.Timestamp // of a generation
 }
 
 // CommonHistory returns what all of the given copies of a collection have observed. They may be stripped.
@@ -25,7 +28,7 @@ func CommonHistory(copies []*Cell) Stable {
 }
 
 // earliestBegin returns the timestamp before which fields are hidden, whatever the time is.
-func (c *Cell) earliestBegin() Timestamp {
+func (c *Cell) earliestBegin() hlc.Timestamp {
 	gen, _ := GenerationOf(c.expiry(), 0)
 	return gen.Begin
 }
@@ -44,12 +47,12 @@ func (s *Stable) Frees(f *Field) bool {
 // freeFields is Edit for [Edit.OnlyExpired] and [Edit.Sweep]. No client has asked for this write, so it
 // must change nothing that a client can see: it takes the timestamp of the key's newest version,
 // replaces no version of another kind, and leaves no tombstone if it removes the last field.
-func (c *Cell) freeFields(m Mint, e *Edit) (next, delta *Cell, dot Dot, err error) {
+func (c *Cell) freeFields(m Mint, e *Edit) (next, delta *Cell, dot vclock.Dot, err error) {
 	if !c.IsCollection() || e.Sweep != nil && c.Kind() == String && c.End() > m.Now { // a string would get a sibling
-		return c, nil, Dot{}, nil
+		return c, nil, vclock.Dot{}, nil
 	}
 	if dot, err = m.next(c.Highest(m.Actor)); err != nil {
-		return nil, nil, Dot{}, err
+		return nil, nil, vclock.Dot{}, err
 	}
 	v := Version{Dot: dot, Flags: e.Kind.flags()}
 	for i := range c.Versions {
@@ -58,7 +61,7 @@ func (c *Cell) freeFields(m Mint, e *Edit) (next, delta *Cell, dot Dot, err erro
 			v.Time, v.Renewed = max(v.Time, w.Time), max(v.Renewed, w.Renewed)
 		}
 	}
-	v.Past = v.Past.dropOldTimes()
+	v.Past = v.Past.DropOldTimes()
 	var changes []Field
 	var stable Stable
 	if e.Sweep != nil {
@@ -75,7 +78,7 @@ func (c *Cell) freeFields(m Mint, e *Edit) (next, delta *Cell, dot Dot, err erro
 		}
 	}
 	if len(changes) == 0 {
-		return c, nil, Dot{}, nil
+		return c, nil, vclock.Dot{}, nil
 	}
 	delta = newEdited(v, Collection{Fields: Sorted(changes), Missing: v.Past, IsDelta: true})
 	return Merge(c, delta), delta, dot, nil

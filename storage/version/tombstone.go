@@ -3,6 +3,8 @@ package version
 import (
 	"math"
 	"slices"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // MayHaveDeadFields reports whether some fields of the collection may be dead, or may die,
@@ -88,7 +90,7 @@ func (c *Cell) WithoutDead(now int64) *Cell {
 }
 
 // hiddenBefore returns the timestamp before which the fields of a kind are invisible.
-func (c *Cell) hiddenBefore(k Kind, now int64) Timestamp {
+func (c *Cell) hiddenBefore(k Kind, now int64) hlc.Timestamp {
 	gen, _ := GenerationOf(c.expiry(), now)
 	if c.newest().Kind() != k && !slices.ContainsFunc(c.Versions, func(v Version) bool { return v.Kind() == k }) {
 		return math.MaxInt64

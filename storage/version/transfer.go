@@ -1,6 +1,10 @@
 package version
 
-import "slices"
+import (
+	"slices"
+
+	"github.com/dynaring/dynaring/storage/version/sorted"
+)
 
 // This file merges a peer's large collection in place, one span of fields at a time, while both
 // sides keep writing. Each field merges as always. But a head cannot record that only a span of
@@ -56,7 +60,7 @@ func (c *Cell) MergeSpan(peerHead *Cell, s Span, localFields, peerFields []Field
 	for i := range had {
 		had[i] = had[i].blank()
 	}
-	had = union(withPasts(s.Of(c.Fields), localFields), had, compareFields, func(f, _ Field) Field { return f })
+	had = sorted.Union(withPasts(s.Of(c.Fields), localFields), had, compareFields, func(f, _ Field) Field { return f })
 	observed := c.observed()
 	coll := c.mutableCopy()
 	begin, _ := c.begin()
@@ -104,7 +108,7 @@ func (c *Cell) FilterLate(d, peerHead *Cell, last *Field) *Cell {
 		live, contributions := f.survivors(observed, nil, had), f.survivingContributions(observed, nil, had)
 		late = late || len(live) < len(f.Live) || len(contributions) < len(f.Contributions)
 		// A version that was only renewed must not look removed.
-		renewals := without(had.Live, func(v FieldVersion) bool {
+		renewals := sorted.Without(had.Live, func(v FieldVersion) bool {
 			return !f.hasOrigin(v.origin()) || (&Field{Live: live}).hasOrigin(v.origin())
 		})
 		f.Live, f.Contributions = live, contributions

@@ -9,6 +9,9 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // paged is a hash at a replica that pulls other replicas' copies in place, field by field,
@@ -174,7 +177,7 @@ func (w *pagedWorld) check(i int) {
 	}
 	for _, name := range pagedFields {
 		f := newField(Hash, []byte(name))
-		dots := func(c *Cell) (dots []Dot) {
+		dots := func(c *Cell) (dots []vclock.Dot) {
 			if f := c.field(&f); f != nil {
 				for _, v := range f.Live {
 					dots = append(dots, v.Dot)
@@ -234,7 +237,7 @@ func TestTransfer(t *testing.T) {
 func TestPartialTransfer(t *testing.T) {
 	edit := func(c *Cell, actor int, e Edit) (next, delta *Cell) {
 		e.Kind = Hash
-		next, delta, _, err := c.Edit(Mint{Actor: actorOf(actor), Time: Timestamp(c.Highest(actorOf(actor)) + 1), Now: 1}, e)
+		next, delta, _, err := c.Edit(Mint{Actor: actorOf(actor), Time: hlc.Timestamp(c.Highest(actorOf(actor)) + 1), Now: 1}, e)
 		if err != nil {
 			t.Fatal(err)
 		}

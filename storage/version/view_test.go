@@ -7,6 +7,9 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // TestScanFindsWhatStays: a scan finds every field that is there all the time, whatever is added
@@ -21,7 +24,7 @@ func TestScanFindsWhatStays(t *testing.T) {
 			for _, name := range names {
 				e.Changes = append(e.Changes, FieldChange{Name: []byte(name), Value: value})
 			}
-			next, _, _, err := c.Edit(Mint{Actor: Actor{ID: 1}, Time: TimestampAt(now), Now: now}, e)
+			next, _, _, err := c.Edit(Mint{Actor: vclock.Actor{ID: 1}, Time: hlc.TimestampAt(now), Now: now}, e)
 			if err != nil {
 				t.Fatal(err)
 			}
@@ -67,7 +70,7 @@ func TestScanFindsWhatStays(t *testing.T) {
 func TestAtIsLikeAll(t *testing.T) {
 	var c *Cell
 	edit := func(now int64, e Edit) {
-		next, _, _, err := c.Edit(Mint{Actor: Actor{ID: 1}, Time: TimestampAt(now), Now: now}, e)
+		next, _, _, err := c.Edit(Mint{Actor: vclock.Actor{ID: 1}, Time: hlc.TimestampAt(now), Now: now}, e)
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -78,7 +81,7 @@ func TestAtIsLikeAll(t *testing.T) {
 	edit(30, Edit{Kind: Set, Changes: []FieldChange{field("e"), field("b"), field("f")}})
 	edit(31, Edit{Kind: Set, Changes: []FieldChange{{Name: []byte("n"), Add: true, By: 1}}})
 	// A writer that had seen the counter, but none of the other node's increments, removes it.
-	removed, _, _, err := c.Edit(Mint{Actor: Actor{ID: 2}, Time: TimestampAt(32), Now: 32}, Edit{Kind: Set, Changes: []FieldChange{{Name: []byte("n")}}})
+	removed, _, _, err := c.Edit(Mint{Actor: vclock.Actor{ID: 2}, Time: hlc.TimestampAt(32), Now: 32}, Edit{Kind: Set, Changes: []FieldChange{{Name: []byte("n")}}})
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -8,6 +8,8 @@ import (
 	"testing"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // drawScore returns a score, and one of its texts.
@@ -19,41 +21,44 @@ func drawScore(t *rapid.T) (score float64, text []byte) {
 // Score positions sort like their members, and decode to them.
 func TestOrderOfMembers(t *testing.T) {
 	t.Parallel()
+	if want := FirstOrder | byte(SortedSet); zset.Prefix != want {
+		t.Errorf("score positions begin with %#x, and the order rows of sorted sets with %#x", zset.Prefix, want)
+	}
 	rapid.Check(t, func(t *rapid.T) {
-		var all [2]Member
+		var all [2]zset.Member
 		for i := range all {
 			want, text := drawScore(t)
-			score, ok := ParseScore(text)
+			score, ok := zset.ParseScore(text)
 			if !ok || score != want {
 				t.Fatalf("%s is read as %v (%v)", text, score, ok)
 			}
-			all[i] = Member{rapid.SliceOfN(rapid.Byte(), 0, 3).Draw(t, "name"), score}
-			at := all[i].appendScorePosition(nil)
-			if got, ok := ParseScorePosition(at); !ok || got.compare(all[i]) != 0 {
+			all[i] = zset.Member{Name: rapid.SliceOfN(rapid.Byte(), 0, 3).Draw(t, "name"), Score: score}
+			at := all[i].AppendPosition(nil)
+			if got, ok := zset.ParsePosition(at); !ok || got.Compare(all[i]) != 0 {
 				t.Fatalf("%v has the place %x, which is that of %v (%v)", all[i], at, got, ok)
 			}
 		}
-		if a, b := all[0].compare(all[1]), bytes.Compare(all[0].appendScorePosition(nil), all[1].appendScorePosition(nil)); a != b {
+		if a, b := all[0].Compare(all[1]), bytes.Compare(all[0].AppendPosition(nil), all[1].AppendPosition(nil)); a != b {
 			t.Fatalf("%v and %v compare as %d, and their places as %d", all[0], all[1], a, b)
 		}
 	})
 	for _, text := range []string{"", "one", "nan", "1 "} {
-		if score, ok := ParseScore([]byte(text)); ok || score != 0 {
+		if score, ok := zset.ParseScore([]byte(text)); ok || score != 0 {
 			t.Errorf("%q is read as %v", text, score)
 		}
 	}
 }
 
 // drawRange returns a range, and the members in it, found one by one.
-func drawRange(t *rapid.T, sorted []Member) (a MemberRange, want []Member) {
-	bound := func() (b Bound) {
+func drawRange(t *rapid.T, sorted []zset.Member) (a zset.Range, want []zset.Member) {
+	bound := func() (b zset.Bound) {
 		b.Score, _ = drawScore(t)
 		b.Name = rapid.SliceOfN(rapid.ByteRange('a', 'd'), 0, 2).Draw(t, "bound")
 		b.Open, b.None = rapid.Bool().Draw(t, "open"), rapid.IntRange(0, 4).Draw(t, "none") == 0
 		return b
 	}
-	a = MemberRange{From: bound(), To: bound(), Back: rapid.Bool().Draw(t, "back"), Skip: rapid.IntRange(0, 3).Draw(t, "skip"), Limit: rapid.IntRange(0, 3).Draw(t, "most")}
-	a.ByName = !slices.ContainsFunc(sorted, func(m Member) bool { return m.Score != sorted[0].Score })
+	a = zset.Range{From: bound(), To: bound(), Back: rapid.Bool().Draw(t, "back"), Skip: rapid.IntRange(0, 3).Draw(t, "skip"), Limit: rapid.IntRange(0, 3).Draw(t, "most")}
+	a.ByName = !slices.ContainsFunc(sorted, func(m zset.Member) bool { return m.Score != sorted[0].Score })
 	for _, m := range sorted {
 		from, to := 0, 0
 		if a.ByName {
@@ -97,11 +102,11 @@ func TestMembers(t *testing.T) {
 			}
 			c, all[name] = next, score
 		}
-		var want []Member
+		var want []zset.Member
 		for name, score := range all {
-			want = append(want, Member{[]byte(name), score})
+			want = append(want, zset.Member{Name: []byte(name), Score: score})
 		}
-		slices.SortFunc(want, func(a, b Member) int {
+		slices.SortFunc(want, func(a, b zset.Member) int {
 			if a.Score != b.Score {
 				return cmpFloats(a.Score, b.Score)
 			}
@@ -110,7 +115,7 @@ func TestMembers(t *testing.T) {
 		v, _ := c.View(1)
 		m := v.Members()
 		for i := range want {
-			if got := m.At(i); got.compare(want[i]) != 0 || m.Len() != len(want) {
+			if got := m.At(i); got.Compare(want[i]) != 0 || m.Len() != len(want) {
 				t.Fatalf("member %d of %d is %v, not %v", i, m.Len(), got, want[i])
 			}
 			if rank, ok := m.Rank(want[i].Name); !ok || rank != i {
@@ -126,8 +131,8 @@ func TestMembers(t *testing.T) {
 		}
 		from, to := a.Positions(want[0])
 		for _, m := range want {
-			at := m.appendScorePosition(nil)
-			inside := slices.ContainsFunc(some, func(s Member) bool { return s.compare(m) == 0 })
+			at := m.AppendPosition(nil)
+			inside := slices.ContainsFunc(some, func(s zset.Member) bool { return s.Compare(m) == 0 })
 			if (bytes.Compare(at, from) >= 0 && bytes.Compare(at, to) < 0) != inside {
 				t.Fatalf("%v has the place %x; %+v are the places from %x to %x", m, at, a, from, to)
 			}
@@ -139,7 +144,7 @@ func TestMembers(t *testing.T) {
 		if a.Limit > 0 {
 			some = some[:min(a.Limit, len(some))]
 		}
-		if got := m.InRange(&a); !slices.EqualFunc(got, some, func(a, b Member) bool { return a.compare(b) == 0 }) {
+		if got := m.InRange(&a); !slices.EqualFunc(got, some, func(a, b zset.Member) bool { return a.Compare(b) == 0 }) {
 			t.Fatalf("of %v there are %v among %+v, not %v", want, got, a, some)
 		}
 	})

@@ -146,9 +146,10 @@ var lines = [][]string{
 	{"storage"},
 	{"storage/rowkey"},
 	{"storage/storagetest", "storage/version"},
+	{"storage/version/vclock", "storage/version/zset"},
 	{
 		"storage/bytesize", "storage/cleanstop", "storage/codec", "storage/histogram", "storage/inventory",
-		"storage/listpos", "storage/writeback",
+		"storage/listpos", "storage/version/hlc", "storage/version/sorted", "storage/writeback",
 	},
 	{"storage/testenv"},
 }
@@ -166,6 +167,7 @@ var pure = []string{
 	"coordinator/command/stream", "coordinator/txn/leadership", "coordinator/txn/locktable", "coordinator/waitq",
 	"resp/acl", "resp/lua/compiler", "resp/lua/number", "resp/lua/stdlib", "resp/lua/syntax", "coordinator/command/proto", "resp/script/scriptstore",
 	"ring", "ring/clustertime", "ring/fencing", "ring/paxos", "storage/codec", "storage/listpos", "storage/rowkey", "storage/version",
+	"storage/version/hlc", "storage/version/sorted", "storage/version/vclock", "storage/version/zset",
 }
 
 // impure are the standard packages whose import gives a pure package away.

@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // cluster presents the node to the RESP server and its administrative commands, which see it
@@ -82,7 +83,7 @@ func (c cluster) StoreScripts(k scriptstore.Kind, items ...scriptstore.Item) err
 	return c.n.scripts.Publish(k, items...)
 }
 
-func (c cluster) ActorName(a version.Actor) string { return c.n.explainer.ActorName(a) }
+func (c cluster) ActorName(a vclock.Actor) string { return c.n.explainer.ActorName(a) }
 func (c cluster) Explain(ctx context.Context, key wire.Key, field []byte) (any, error) {
 	return c.n.explainer.Explain(ctx, key, field)
 }

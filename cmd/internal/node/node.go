@@ -46,7 +46,7 @@ import (
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/upgrade"
 	"github.com/dynaring/dynaring/storage"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Node is one member of a cluster. It holds the components, and has no logic of its own.
@@ -64,7 +64,7 @@ type Node struct {
 
 	// The data path, from the bottom up.
 	clusterTime *clustertime.Clock
-	clock       *version.Clock
+	clock       *hlc.Clock
 	panics      *panics.Guard
 	store       *storage.Store
 	replica     *replica.Replica

@@ -46,7 +46,7 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/ring/upgrade"
 	"github.com/dynaring/dynaring/storage"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // open builds the components from the bottom up: each step uses those before it.
@@ -142,7 +142,7 @@ func (n *Node) openLayers() (err error) {
 	if !n.deps.CrashOnPanic {
 		n.panics = panics.NewGuard(n.cfg.Name, n.log)
 	}
-	n.clock = version.NewClock(n.deps.Now)
+	n.clock = hlc.NewClock(n.deps.Now)
 	if n.scripts, err = scriptsync.Open(scriptsync.Options{Store: n.store, Clock: n.clock, Mesh: &n.mesh, Logger: n.log}); err != nil {
 		return err
 	}

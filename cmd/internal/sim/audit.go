@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // Audit returns the invariant violations on the disks. ops is what the clients did. The cluster
@@ -198,7 +199,7 @@ func (c *checker) checkNoResurrection(cell *version.Cell, siblings []*sibling) {
 	}
 }
 
-func findDot(cell *version.Cell, d version.Dot) *version.Version {
+func findDot(cell *version.Cell, d vclock.Dot) *version.Version {
 	if cell == nil {
 		return nil
 	}

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // TestAudit corrupts the disks of a cluster in every way that an invariant forbids, and
@@ -57,7 +58,7 @@ func judge(t *testing.T, disks Holdings, ops []*Op) {
 	}
 	owners := r.Lookup(ring.Slot([]byte("k"))).Owners
 	other := r.Lookup(ring.Slot([]byte("k"))).Fallbacks()[0]
-	old := version.NewCell([]version.Version{{Dot: version.Dot{Actor: version.Actor{ID: 7}, Counter: 1}, Time: 1, Value: []byte("old")}}, nil)
+	old := version.NewCell([]version.Version{{Dot: vclock.Dot{Actor: vclock.Actor{ID: 7}, Counter: 1}, Time: 1, Value: []byte("old")}}, nil)
 	deleted := disks[r.Lookup(ring.Slot([]byte("dead"))).Owners[0]].Cells["dead"]
 	gone := version.NewCell([]version.Version{{Dot: *firstDot(ops, DPut, "dead"), Time: 1, Value: []byte("v")}}, nil)
 	for name, tc := range map[string]struct {
@@ -99,7 +100,7 @@ func every(h Holdings, change func(Cells)) {
 }
 
 // firstDot returns the dot of the first acknowledged operation of a kind.
-func firstDot(ops []*Op, kind Kind, key string) *version.Dot {
+func firstDot(ops []*Op, kind Kind, key string) *vclock.Dot {
 	for _, o := range ops {
 		if d, ok := o.dot(); ok && o.Kind == kind && o.Key == key {
 			return &d

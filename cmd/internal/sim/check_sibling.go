@@ -4,13 +4,13 @@ import (
 	"fmt"
 	"slices"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // sibling is an acknowledged DPut or DDel, and what may have replaced it.
 type sibling struct {
 	*Op
-	dot version.Dot
+	dot vclock.Dot
 	// first is the earliest write that had seen the sibling, nil if there is none. Until
 	// it starts, the sibling must be there.
 	first *Op
@@ -26,7 +26,7 @@ type sibling struct {
 // in its reply is exactly the given context plus this dot.
 func (c *checker) siblings(ops []*Op) []*sibling {
 	var all []*sibling
-	minted := make(map[version.Dot]*Op)
+	minted := make(map[vclock.Dot]*Op)
 	for _, o := range ops {
 		if o.Outcome != Acked || o.Kind != DPut && o.Kind != DDel {
 			continue
@@ -61,8 +61,8 @@ func (c *checker) siblings(ops []*Op) []*sibling {
 
 // endings returns the writes that may vanish without a trace: deletes, values that expire, and
 // writes that one of these may have replaced.
-func endings(ops []*Op, minted map[version.Dot]*Op) map[*Op]bool {
-	dots := make(map[*Op]version.Dot)
+func endings(ops []*Op, minted map[vclock.Dot]*Op) map[*Op]bool {
+	dots := make(map[*Op]vclock.Dot)
 	for d, o := range minted {
 		dots[o] = d
 	}
@@ -94,8 +94,8 @@ func (s *sibling) replacedBy(o *Op) {
 }
 
 // dot returns the dot of an acknowledged DPut or DDel.
-func (o *Op) dot() (d version.Dot, ok bool) {
-	var given version.DotSet
+func (o *Op) dot() (d vclock.Dot, ok bool) {
+	var given vclock.DotSet
 	if o.Given != nil {
 		given = o.Given.Past
 	}
@@ -104,15 +104,15 @@ func (o *Op) dot() (d version.Dot, ok bool) {
 			if ok {
 				return d, false
 			}
-			d, ok = version.Dot{Actor: p.Actor, Counter: n}, true
+			d, ok = vclock.Dot{Actor: p.Actor, Counter: n}, true
 		}
 	}
 	return d, ok && sameDots(o.Got.Past, given.With(d, 0))
 }
 
 // sameDots reports whether two dot sets are equal.
-func sameDots(a, b version.DotSet) bool {
-	return slices.EqualFunc(a, b, func(p, q version.Pair) bool {
+func sameDots(a, b vclock.DotSet) bool {
+	return slices.EqualFunc(a, b, func(p, q vclock.Pair) bool {
 		return p.Actor == q.Actor && p.Base == q.Base && slices.Equal(p.Extra, q.Extra)
 	})
 }

@@ -10,6 +10,7 @@ import (
 	"github.com/cockroachdb/datadriven"
 
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // TestCheck judges histories that are written down in testdata/check. A line
@@ -153,11 +154,11 @@ func parseOp(line string) (*Op, error) {
 }
 
 // parseDots reads a:2,4-4;b:1.
-func parseDots(s string) version.DotSet {
-	var past version.DotSet
+func parseDots(s string) vclock.DotSet {
+	var past vclock.DotSet
 	for _, pair := range strings.Split(s, ";") {
 		actor, ranges, _ := strings.Cut(pair, ":")
-		a := version.Actor{ID: uint64(actor[0]-'a'+0xa) << 60}
+		a := vclock.Actor{ID: uint64(actor[0]-'a'+0xa) << 60}
 		for _, r := range strings.Split(ranges, ",") {
 			lo, hi, ok := strings.Cut(r, "-")
 			first, _ := strconv.ParseUint(lo, 10, 64)
@@ -168,7 +169,7 @@ func parseDots(s string) version.DotSet {
 				first = 1
 			}
 			for n := first; n <= last; n++ {
-				past = past.With(version.Dot{Actor: a, Counter: n}, 0)
+				past = past.With(vclock.Dot{Actor: a, Counter: n}, 0)
 			}
 		}
 	}

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // Kind is the type of a client operation. Most keys see only one family: Set, Get and Del; Incr
@@ -166,7 +167,7 @@ func (o *Op) String() string {
 }
 
 // dots prints a dot set in full, with each actor's id abbreviated.
-func dots(p version.DotSet) string {
+func dots(p vclock.DotSet) string {
 	var b strings.Builder
 	b.WriteByte('{')
 	for i, pair := range p {

@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // contextOf returns the context that a reply brought.
@@ -113,7 +114,7 @@ func showCell(r *ring.Ring, cell *version.Cell) string {
 		} else if v.Kind() != version.String {
 			value = v.Kind().String()
 		}
-		words = append(words, value+" "+version.FormatClock(v.Clock(), func(a version.Actor) string {
+		words = append(words, value+" "+vclock.Format(v.Clock(), func(a vclock.Actor) string {
 			name := cmp.Or(names[a.ID], "gone")
 			if a.Inc > 0 {
 				name += fmt.Sprintf("/%d", a.Inc)

@@ -8,6 +8,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // A sorted set has the invariants of a hash of numbers, with members as fields and scores as
@@ -49,8 +50,8 @@ func (o *Op) parseZSet(reply []any) bool {
 	return o.parseElements(reply, 2) && slices.IsSortedFunc(o.Values, func(a, b string) int {
 		first, one, _ := strings.Cut(a, "=")
 		second, other, _ := strings.Cut(b, "=")
-		m, _ := version.ParseScore([]byte(one))
-		n, _ := version.ParseScore([]byte(other))
+		m, _ := zset.ParseScore([]byte(one))
+		n, _ := zset.ParseScore([]byte(other))
 		return cmp.Or(cmp.Compare(m, n), bytes.Compare([]byte(first), []byte(second)))
 	})
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // oneKey runs commands on a single cell in memory. It implements [command.CellAccess].
@@ -34,7 +36,7 @@ func (k *oneKey) Number() int64             { return 0 }
 func (k *oneKey) Written() *version.Version { return nil }
 
 func (k *oneKey) Change(c replica.Change) (err error) {
-	m := version.Mint{Actor: version.Actor{ID: 1 + k.node}, Time: version.TimestampAt(k.now), Now: k.now, Rule: c.Rule}
+	m := version.Mint{Actor: vclock.Actor{ID: 1 + k.node}, Time: hlc.TimestampAt(k.now), Now: k.now, Rule: c.Rule}
 	switch c.Kind {
 	case replica.Edit:
 		k.cell, _, _, err = k.cell.Edit(m, *c.Edit)

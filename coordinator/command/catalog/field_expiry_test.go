@@ -9,13 +9,14 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // DGET shows when the value of a field ends: by its own expiry or by the key's, whichever is first.
 func TestFieldSiblingShowsItsExpiry(t *testing.T) {
 	t.Parallel()
 	k := newKey(t, 10, 1000)
-	k.ActorName = func(version.Actor) string { return "n1" }
+	k.ActorName = func(vclock.Actor) string { return "n1" }
 	k.do("HSET", "k", "f", "v")
 	for _, c := range []struct {
 		line string

@@ -11,6 +11,8 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // streamSide is a node with a replica of a stream. Its deltas reach other nodes late, in any order,
@@ -37,7 +39,7 @@ func newStreamSides(t rapid.TB, n int, inSites bool) (sides []*streamSide) {
 }
 
 func (s *streamSide) Change(c replica.Change) (err error) {
-	m := version.Mint{Actor: version.Actor{ID: 1 + s.node}, Time: version.TimestampAt(s.now), Now: s.now}
+	m := version.Mint{Actor: vclock.Actor{ID: 1 + s.node}, Time: hlc.TimestampAt(s.now), Now: s.now}
 	var delta *version.Cell
 	if s.cell, delta, _, err = s.cell.Edit(m, *c.Edit); err == nil {
 		s.made = append(s.made, delta)

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // Concurrent changes of one member, on two sides of a network partition. The member begins with the
@@ -50,9 +51,9 @@ func TestConcurrentScoresMerge(t *testing.T) {
 			t.Errorf("%s, and %s: the score is %q, and should be %q", c.one, c.other, got.Bytes(), c.want)
 		}
 		one.do("ZINCRBY", "k", "1", "m")
-		old, _ := version.ParseScore([]byte(c.want))
+		old, _ := zset.ParseScore([]byte(c.want))
 		next := one.do("ZSCORE", "k", "m")
-		if score, _ := version.ParseScore(next.Bytes()); score != old+1 {
+		if score, _ := zset.ParseScore(next.Bytes()); score != old+1 {
 			t.Errorf("%s, and %s, and then one more is %v", c.one, c.other, score)
 		}
 	}

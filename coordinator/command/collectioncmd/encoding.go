@@ -1,6 +1,9 @@
 package collectioncmd
 
-import "github.com/dynaring/dynaring/storage/version"
+import (
+	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version"
+)
 
 // The limits by which Redis chooses the encoding of a collection.
 const (
@@ -24,7 +27,7 @@ func Encoding(v version.View) string {
 			return "hashtable"
 		}
 		for name := range v.All() {
-			if _, number := version.ParseInteger(name); !number {
+			if _, number := codec.ParseInteger(name); !number {
 				return "hashtable"
 			}
 		}

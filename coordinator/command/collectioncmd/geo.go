@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/geo"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // This file has the GEO commands on named members. A position is stored as the score of a
@@ -102,7 +103,7 @@ func parseGeoAdd(c *command.Call) error {
 		if err != nil {
 			return err
 		}
-		args = append(args, version.FormatScore(p.Score()), rest[2])
+		args = append(args, zset.FormatScore(p.Score()), rest[2])
 	}
 	c.Args = args
 	return parseZAdd(c)
@@ -115,7 +116,7 @@ func mapPositions(tx *command.Tx, names [][]byte, fn func(p geo.Position, ok boo
 	list := make([]command.Reply, len(names))
 	for i, name := range names {
 		value, ok := v.Get(name)
-		score, _ := version.ParseScore(value)
+		score, _ := zset.ParseScore(value)
 		list[i] = fn(geo.At(score), ok)
 	}
 	return command.Array(list...)

@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/geo"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // This file has GEOSEARCH, GEORADIUS and their variants.
@@ -297,10 +298,10 @@ func (s *geoQuery) check() error {
 }
 
 // scoreRanges returns score ranges that cover the area, and some of its surroundings.
-func (s *geoQuery) scoreRanges() (all []version.MemberRange) {
+func (s *geoQuery) scoreRanges() (all []zset.Range) {
 	area := s.area(s.center)
 	for _, r := range area.Scores() {
-		all = append(all, version.MemberRange{From: version.Bound{Score: r.Min}, To: version.Bound{Score: r.Max, Open: true}})
+		all = append(all, zset.Range{From: zset.Bound{Score: r.Min}, To: zset.Bound{Score: r.Max, Open: true}})
 	}
 	return all
 }
@@ -312,7 +313,7 @@ func geoSearchProjection(c *command.Call) version.Projection {
 		member = name
 		return geo.Position{}, true
 	})
-	around := func(score float64) []version.MemberRange {
+	around := func(score float64) []zset.Range {
 		if err != nil {
 			return nil
 		}
@@ -321,7 +322,7 @@ func geoSearchProjection(c *command.Call) version.Projection {
 	}
 	switch {
 	case s.from == fromMember:
-		return version.Projection{Around: &version.RangesAround{Name: member, Ranges: around}}
+		return version.Projection{Around: &zset.RangesAround{Name: member, Ranges: around}}
 	case err != nil:
 		return version.Projection{Head: true}
 	}
@@ -330,7 +331,7 @@ func geoSearchProjection(c *command.Call) version.Projection {
 
 // nearby is a member in the area.
 type nearby struct {
-	version.Member
+	zset.Member
 	at     geo.Position
 	meters float64
 }
@@ -345,7 +346,7 @@ func runSearch(tx *command.Tx, c *command.Call) (s geoQuery, found []nearby, err
 	if tx.Exists() {
 		locate = func(member []byte) (geo.Position, bool) {
 			value, ok := v.Get(member)
-			score, _ := version.ParseScore(value)
+			score, _ := zset.ParseScore(value)
 			return geo.At(score), ok
 		}
 	}
@@ -437,7 +438,7 @@ func geoStore(of *command.MultiKey, c *command.Call) (command.Reply, error) {
 	case dst < 0: // STORE was given twice
 		return command.Reply{}, command.ErrSyntax
 	}
-	members := make([]version.Member, len(found))
+	members := make([]zset.Member, len(found))
 	for i, f := range found {
 		if members[i] = f.Member; s.storeDist {
 			members[i].Score = f.meters / s.unit

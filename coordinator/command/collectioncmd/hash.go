@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -260,7 +261,7 @@ func incrField(tx *command.Tx, name []byte, by int64) int64 {
 		grows = len(name) + command.ElementBytes
 	} else {
 		var isNumber bool
-		if n, isNumber = version.ParseInteger(old); !isNumber {
+		if n, isNumber = codec.ParseInteger(old); !isNumber {
 			tx.Fail(errHashInteger)
 			return 0
 		}

@@ -6,7 +6,7 @@ import (
 	"strconv"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // This file parses the bounds of ranges in sorted sets, and formats scores.
@@ -21,14 +21,14 @@ func scoreReply(value []byte, ok bool) command.Reply {
 	if !ok {
 		return command.Reply{}
 	}
-	score, _ := version.ParseScore(value)
+	score, _ := zset.ParseScore(value)
 	return command.Score(score)
 }
 
 // scannedScore formats a score for ZSCAN. Redis stores the scores of a small sorted set as
 // integers where it can, and so prints them without an exponent.
 func scannedScore(value []byte, isSmall bool) []byte {
-	score, _ := version.ParseScore(value)
+	score, _ := zset.ParseScore(value)
 	if isSmall && score == math.Trunc(score) && math.Abs(score) <= math.MaxInt64/2+1 {
 		return strconv.AppendInt(nil, int64(score), 10)
 	}
@@ -36,7 +36,7 @@ func scannedScore(value []byte, isSmall bool) []byte {
 }
 
 // scoreBound parses one end of a score range. A leading "(" makes it exclusive.
-func scoreBound(arg []byte) (b version.Bound, err error) {
+func scoreBound(arg []byte) (b zset.Bound, err error) {
 	var ok bool
 	arg, b.Open = bytes.CutPrefix(arg, []byte("("))
 	if b.Score, _, ok = command.ParseLooseDouble(arg); !ok {
@@ -47,7 +47,7 @@ func scoreBound(arg []byte) (b version.Bound, err error) {
 
 // nameBound parses one end of a lexicographic range: "[name" is inclusive, "(name" exclusive,
 // and "-" and "+" are unbounded.
-func nameBound(arg []byte) (b version.Bound, err error) {
+func nameBound(arg []byte) (b zset.Bound, err error) {
 	switch text := command.Quote(string(arg)); {
 	case text == "-" || text == "+":
 		b.None, b.Name = true, arg[:1]

@@ -6,6 +6,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // This file has the chunk handlers ([command.Command.ChunkHandler]), which stream the elements
@@ -133,7 +134,7 @@ func zRangeChunks(f command.Snapshot, c *command.Call) (command.Sequence, error)
 
 // inSnapshot returns the members from the start of the range on, and how many of them are in
 // the range.
-func (r *zRangeArgs) inSnapshot(f command.Snapshot) (found iter.Seq[version.Member], n int) {
+func (r *zRangeArgs) inSnapshot(f command.Snapshot) (found iter.Seq[zset.Member], n int) {
 	if r.by != byRank {
 		found = f.Rows.MembersAmong(&r.among)
 		for range found {

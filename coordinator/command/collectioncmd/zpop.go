@@ -4,6 +4,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // This file has the commands that pop the lowest or highest members of a sorted set.
@@ -67,8 +68,8 @@ func zPop(tx *command.Tx, c *command.Call) command.Reply {
 }
 
 // membersAtEnd returns n members from the low or the high end, after skipping skip.
-func membersAtEnd(m version.Members, highest bool, skip, n int) []version.Member {
-	found := make([]version.Member, n)
+func membersAtEnd(m version.Members, highest bool, skip, n int) []zset.Member {
+	found := make([]zset.Member, n)
 	for i := range found {
 		at := skip + i
 		if highest {
@@ -80,7 +81,7 @@ func membersAtEnd(m version.Members, highest bool, skip, n int) []version.Member
 }
 
 // nestedMembersReply answers an array of [member, score] arrays, in RESP2 too.
-func nestedMembersReply(members []version.Member) command.Reply {
+func nestedMembersReply(members []zset.Member) command.Reply {
 	list := make([]command.Reply, 0, len(members))
 	for _, m := range members {
 		list = append(list, command.Array(command.Bulk(m.Name), command.Score(m.Score)))

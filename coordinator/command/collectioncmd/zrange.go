@@ -4,6 +4,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // This file has the commands on a range of a sorted set: by rank, by score or by name.
@@ -174,9 +175,9 @@ var rangeForms = map[string]rangeForm{
 type zRangeArgs struct {
 	rangeForm
 	withScores bool
-	ranks      [1]version.Ranks    // ascending ranks, if the range is by rank
-	among      version.MemberRange // otherwise
-	isEmpty    bool                // the bounds alone make the range empty
+	ranks      [1]version.Ranks // ascending ranks, if the range is by rank
+	among      zset.Range       // otherwise
+	isEmpty    bool             // the bounds alone make the range empty
 }
 
 func parseZRange(c *command.Call) error {
@@ -209,7 +210,7 @@ func parseZRangeArgs(c *command.Call) (r zRangeArgs, err error) {
 	if r.by == byName {
 		bound = nameBound
 	}
-	a := version.MemberRange{ByName: r.by == byName, Back: r.back, Skip: int(offset), Limit: int(max(limit, 0)), Count: r.counts}
+	a := zset.Range{ByName: r.by == byName, Back: r.back, Skip: int(offset), Limit: int(max(limit, 0)), Count: r.counts}
 	if a.From, err = bound(first); err == nil {
 		a.To, err = bound(last)
 	}
@@ -268,12 +269,12 @@ func zRangeProjection(c *command.Call) version.Projection {
 	case r.by == byRank:
 		return version.Projection{Ranks: r.ranks[:]}
 	default:
-		return version.Projection{Ranges: []version.MemberRange{r.among}}
+		return version.Projection{Ranges: []zset.Range{r.among}}
 	}
 }
 
 // membersIn returns the members in the range, in its order.
-func (r *zRangeArgs) membersIn(m version.Members) (found []version.Member) {
+func (r *zRangeArgs) membersIn(m version.Members) (found []zset.Member) {
 	switch {
 	case r.isEmpty:
 		return nil
@@ -299,7 +300,7 @@ func zRange(tx *command.Tx, c *command.Call) command.Reply {
 }
 
 // membersReply answers members in their order.
-func membersReply(members []version.Member, withScores bool) command.Reply {
+func membersReply(members []zset.Member, withScores bool) command.Reply {
 	list := make([]command.Reply, 0, 2*len(members))
 	for _, m := range members {
 		if list = append(list, command.Bulk(m.Name)); withScores {
@@ -328,7 +329,7 @@ func zRemRange(tx *command.Tx, c *command.Call) command.Reply {
 	return command.Int(int64(removeMembers(tx, r.membersIn(tx.Collection(version.SortedSet).Members()))))
 }
 
-func removeMembers(tx *command.Tx, members []version.Member) (removed int) {
+func removeMembers(tx *command.Tx, members []zset.Member) (removed int) {
 	names := make([][]byte, len(members))
 	for i := range members {
 		names[i] = members[i].Name
@@ -343,10 +344,10 @@ func zRangeStore(s *command.MultiKey, c *command.Call) (command.Reply, error) {
 }
 
 // storeMembers replaces the key by a sorted set of members, and answers their number.
-func storeMembers(tx *command.Tx, members []version.Member) (command.Reply, error) {
+func storeMembers(tx *command.Tx, members []zset.Member) (command.Reply, error) {
 	e, size := command.Replacement(version.SortedSet, 0), 0
 	for _, m := range members {
-		e.Changes = append(e.Changes, version.FieldChange{Name: m.Name, Value: version.FormatScore(m.Score)})
+		e.Changes = append(e.Changes, version.FieldChange{Name: m.Name, Value: zset.FormatScore(m.Score)})
 		size += len(m.Name) + command.ElementBytes
 	}
 	return tx.StoreResult(e, len(members), size)

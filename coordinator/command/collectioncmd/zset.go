@@ -7,6 +7,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // This file has the commands on named members of a sorted set.
@@ -212,7 +213,7 @@ func zAdd(tx *command.Tx, c *command.Call) command.Reply {
 		if !known {
 			var value []byte
 			value, known = v.Get(name)
-			old, _ = version.ParseScore(value)
+			old, _ = zset.ParseScore(value)
 		}
 		if !zAddAllows(c, old, score, known) {
 			continue
@@ -223,7 +224,7 @@ func zAdd(tx *command.Tx, c *command.Call) command.Reply {
 		if len(pairs) > 2 {
 			scores[string(name)] = score
 		}
-		names, values = append(names, name), append(values, version.FormatScore(score))
+		names, values = append(names, name), append(values, zset.FormatScore(score))
 	}
 	added := tx.SetElementsWithRule(version.SortedSet, zAddRule(c), names, values)
 	tx.NoEvent = added+changed == 0
@@ -246,7 +247,7 @@ func incrScore(tx *command.Tx, c *command.Call, pair [][]byte) command.Reply {
 	by, _ := command.ParseScore(pair[0]) // validated by Parse
 	name := pair[1]
 	value, known := tx.Collection(version.SortedSet).Get(name)
-	old, _ := version.ParseScore(value)
+	old, _ := zset.ParseScore(value)
 	sum := by
 	if known {
 		sum += old
@@ -261,7 +262,7 @@ func incrScore(tx *command.Tx, c *command.Call, pair [][]byte) command.Reply {
 	}
 	change := version.FieldChange{Name: name}
 	if change.By, change.Add = integerIncrement(old, by); !change.Add {
-		change.Value = version.FormatScore(sum)
+		change.Value = zset.FormatScore(sum)
 	}
 	e, grows := version.Edit{Kind: version.SortedSet, Changes: []version.FieldChange{change}}, 0
 	if !known {
@@ -280,7 +281,7 @@ func incrScore(tx *command.Tx, c *command.Call, pair [][]byte) command.Reply {
 // Otherwise the caller stores the sum.
 func integerIncrement(old, by float64) (n int64, ok bool) {
 	for _, number := range []float64{old, old + by, by} {
-		if n, ok = version.ScoreAsInteger(number); !ok {
+		if n, ok = zset.ScoreAsInteger(number); !ok {
 			return 0, false
 		}
 	}

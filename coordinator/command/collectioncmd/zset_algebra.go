@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // This file has the union, intersection and difference of sorted sets. Operands may also be
@@ -189,7 +190,7 @@ type weighted struct {
 func (w *weighted) score(name []byte) (score float64, ok bool) {
 	value, ok := w.Get(name)
 	if score = 1; w.Kind == version.SortedSet {
-		score, _ = version.ParseScore(value)
+		score, _ = zset.ParseScore(value)
 	}
 	return score * w.weight, ok
 }
@@ -213,14 +214,14 @@ func combineSortedSets(s *command.MultiKey, c *command.Call, n int) (o combineAr
 
 // members computes the scores of the named members, and sorts them. Like Redis, it aggregates
 // from the smallest set to the largest, which affects rounding.
-func (o *combineArgs) members(names iter.Seq[[]byte], sets []weighted) (out []version.Member) {
+func (o *combineArgs) members(names iter.Seq[[]byte], sets []weighted) (out []zset.Member) {
 	if o.weighs {
 		slices.SortStableFunc(sets, func(a, b weighted) int { return cmp.Compare(a.Size, b.Size) })
 	} else {
 		sets = sets[:1]
 	}
 	for name := range names {
-		m, found := version.Member{Name: name}, false
+		m, found := zset.Member{Name: name}, false
 		for i := range sets {
 			score, ok := sets[i].score(name)
 			switch {
@@ -233,7 +234,7 @@ func (o *combineArgs) members(names iter.Seq[[]byte], sets []weighted) (out []ve
 		}
 		out = append(out, m)
 	}
-	version.SortMembers(out)
+	zset.Sort(out)
 	return out
 }
 

@@ -7,7 +7,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/codec"
 )
 
 // This file parses the arguments. Redis checks the key's type before them, so the handlers call
@@ -34,7 +34,7 @@ const (
 
 // parseList returns the fields of a command without options: key FIELDS numfields field...
 func parseList(args [][]byte) (names [][]byte, err error) {
-	switch n, ok := version.ParseInteger(args[3]); {
+	switch n, ok := codec.ParseInteger(args[3]); {
 	case !command.Is(args[2], "FIELDS"):
 		return nil, errNoList
 	case !ok || n < 1:
@@ -164,7 +164,7 @@ func (g *grammar) parseFields(r *request, name string, args [][]byte) (rest [][]
 	case len(args) == 0:
 		return nil, command.ErrArity(name)
 	}
-	n, ok := version.ParseInteger(args[0])
+	n, ok := codec.ParseInteger(args[0])
 	if !ok || n < 1 || n > math.MaxInt32 {
 		return nil, g.errCount
 	}

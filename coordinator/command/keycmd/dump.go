@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 var dumpCommands = []command.Command{
@@ -136,7 +137,7 @@ func DumpElement(v *rdb.Value, name, value []byte, expiry int64) {
 	case rdb.List:
 		v.Elements = append(v.Elements, value)
 	case rdb.SortedSet:
-		score, _ := version.ParseScore(value)
+		score, _ := zset.ParseScore(value)
 		v.Members, v.Scores = append(v.Members, name), append(v.Scores, score)
 	case rdb.Stream:
 		if name[0] == version.EntryName {
@@ -159,7 +160,7 @@ func putRestored(tx *command.Tx, v *rdb.Value, expiry int64) {
 	case rdb.SortedSet:
 		e.Kind = version.SortedSet
 		for i, name := range v.Members {
-			e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: version.FormatScore(v.Scores[i])})
+			e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: zset.FormatScore(v.Scores[i])})
 		}
 	case rdb.Hash:
 		e.Kind = version.Hash

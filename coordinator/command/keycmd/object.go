@@ -4,6 +4,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/collectioncmd"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -91,7 +92,7 @@ const ErrNoFreq = command.Fault("ERR access frequency is not tracked: use DCLUST
 
 // EncodingOf returns the encoding that Redis would use for a string.
 func EncodingOf(value []byte) string {
-	_, number := version.ParseInteger(value)
+	_, number := codec.ParseInteger(value)
 	switch {
 	case number:
 		return "int"
@@ -132,7 +133,7 @@ func objectRefCount(tx *command.Tx, _ *command.Call) command.Reply {
 		return command.Int(1)
 	}
 	v, _ := tx.Excerpt()
-	if n, number := version.ParseInteger(v.Bytes); number && n >= 0 && n < sharedBelow {
+	if n, number := codec.ParseInteger(v.Bytes); number && n >= 0 && n < sharedBelow {
 		return command.Int(sharedCount)
 	}
 	return command.Int(1)

@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/streamcmd"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 var siblingCommands = []command.Command{
@@ -123,7 +124,7 @@ func contextReply(seen *version.Context, c *command.Call) command.Reply {
 
 // clockReply answers a version's vector clock: pairs of a node's name and a
 // counter, by name.
-func clockReply(v *version.Version, name func(version.Actor) string) command.Reply {
+func clockReply(v *version.Version, name func(vclock.Actor) string) command.Reply {
 	type entry struct {
 		name    string
 		counter uint64

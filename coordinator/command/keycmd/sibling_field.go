@@ -7,6 +7,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/streamcmd"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // This file has DGET, DPUT and DDEL with FIELD. They work on the siblings of one hash field,
@@ -102,7 +103,7 @@ func dputField(tx *command.Tx, c *command.Call, value []byte) command.Reply {
 		if err != nil {
 			return tx.Fail(err)
 		}
-		value = version.FormatScore(score)
+		value = zset.FormatScore(score)
 	}
 	name := c.Args[c.FieldAt]
 	e := version.Edit{Kind: k, Changes: []version.FieldChange{{Name: name, Value: value, Context: c.Context}}}

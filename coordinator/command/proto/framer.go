@@ -6,7 +6,7 @@ import (
 	"strings"
 
 	"github.com/dynaring/dynaring/replica/budget"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/codec"
 )
 
 // Request is one whole command as a client sent it. The receiver may keep its
@@ -225,7 +225,7 @@ func (f *Framer) arrayHeader(unauth bool) (more bool, err error) {
 		}
 		return false, nil
 	}
-	n, ok := version.ParseInteger(line[1:])
+	n, ok := codec.ParseInteger(line[1:])
 	switch {
 	case !ok || n > maxArgs:
 		return false, protocolError("invalid multibulk length")
@@ -255,7 +255,7 @@ func (f *Framer) bulkHeader(unauth bool) (more bool, err error) {
 		}
 		return false, protocolError(fmt.Sprintf("expected '$', got '%s'", []byte{got}))
 	}
-	n, ok := version.ParseInteger(line[1:])
+	n, ok := codec.ParseInteger(line[1:])
 	switch {
 	case !ok || n < 0 || n > MaxBulk && (n > MaxPayload || !f.atPayload()):
 		return false, protocolError("invalid bulk length")

@@ -5,7 +5,7 @@ import (
 	"fmt"
 	"math"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/codec"
 )
 
 // RESP does not announce the size of a command, so any argument may take it beyond the limits. A long
@@ -79,7 +79,7 @@ func (f *Framer) unspool() framedCommand {
 // cutHeader returns the number in a header that the framer has checked, and the bytes after the header.
 func cutHeader(b []byte) (n int, rest []byte) {
 	end := bytes.IndexByte(b, '\r')
-	number, _ := version.ParseInteger(b[1:end])
+	number, _ := codec.ParseInteger(b[1:end])
 	return int(number), b[end+len(CRLF):]
 }
 

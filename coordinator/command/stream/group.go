@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // A group reads entries in ID order. As long as one node leads the stream, each new entry has a
@@ -22,25 +23,25 @@ import (
 // Mark says that a group has read every entry up to ID whose write is in Known.
 type Mark struct {
 	ID
-	Known version.DotSet
+	Known vclock.DotSet
 	// By is the write that made the mark. Its node knew all entries that it had added before,
 	// and those that it adds later have higher IDs. Zero stands for the write of the field that
 	// holds the mark.
-	By version.Dot
+	By vclock.Dot
 	// Top is the write that had added the last entry at that time. Entries that its node adds
 	// later have higher IDs too.
-	Top version.Dot
+	Top vclock.Dot
 }
 
 // has reports whether the entry with an ID, added by a write, counts as read.
-func (m *Mark) has(id ID, by version.Dot) bool {
+func (m *Mark) has(id ID, by vclock.Dot) bool {
 	return id.Compare(m.ID) <= 0 && (by == m.By || m.Known.Contains(by))
 }
 
 // Run records that a node began to add entries at ID, with the write By.
 type Run struct {
 	ID
-	By version.Dot
+	By vclock.Dot
 }
 
 // Group is a consumer group. An entry counts as read if any mark says so. There are several
@@ -65,13 +66,13 @@ func (g *Group) Last() (last ID) {
 }
 
 // Has reports whether the entry with an ID, added by a write, counts as read.
-func (g *Group) Has(id ID, by version.Dot) bool {
+func (g *Group) Has(id ID, by vclock.Dot) bool {
 	return slices.ContainsFunc(g.Marks, func(m Mark) bool { return m.has(id, by) })
 }
 
 // Begin returns an ID up to which the group has read every entry that the writes in known have
 // added. runs are the stream's, the newest first.
-func (g *Group) Begin(known version.DotSet, runs iter.Seq[Run]) (begin ID) {
+func (g *Group) Begin(known vclock.DotSet, runs iter.Seq[Run]) (begin ID) {
 	for i := range g.Marks {
 		m := &g.Marks[i]
 		begin = begin.Max(m.begin(known, runs))
@@ -79,14 +80,14 @@ func (g *Group) Begin(known version.DotSet, runs iter.Seq[Run]) (begin ID) {
 	return begin
 }
 
-func (m *Mark) begin(known version.DotSet, runs iter.Seq[Run]) ID {
+func (m *Mark) begin(known vclock.DotSet, runs iter.Seq[Run]) ID {
 	begin := m.ID
 	for _, p := range known.Without(m.Known) {
 		first := p.Lowest() // the actor's first write that the mark lacks
 		if p.Actor == m.By.Actor || p.Actor == m.Top.Actor && first > m.Top.Counter {
 			continue
 		}
-		if from, ok := runOf(runs, version.Dot{Actor: p.Actor, Counter: first}); ok && from.Compare(begin) <= 0 {
+		if from, ok := runOf(runs, vclock.Dot{Actor: p.Actor, Counter: first}); ok && from.Compare(begin) <= 0 {
 			begin, _ = from.Before()
 		}
 	}
@@ -95,7 +96,7 @@ func (m *Mark) begin(known version.DotSet, runs iter.Seq[Run]) ID {
 
 // runOf returns a lower bound for the IDs of entries that were added by a write or by later
 // writes of its actor. ok is false if there can be no such entry.
-func runOf(runs iter.Seq[Run], by version.Dot) (from ID, ok bool) {
+func runOf(runs iter.Seq[Run], by vclock.Dot) (from ID, ok bool) {
 	for r := range runs {
 		if r.By.Actor != by.Actor {
 			continue
@@ -117,7 +118,7 @@ func (g *Group) Advance(now Mark) {
 
 // Copied returns the group for a copy of its stream, whose entries all come from one write. If
 // late entries remain, the copied group is positioned before them.
-func (g Group) Copied(known version.DotSet, runs iter.Seq[Run]) Group {
+func (g Group) Copied(known vclock.DotSet, runs iter.Seq[Run]) Group {
 	copied := At(Mark{ID: g.Last()}, g.Read)
 	if begin := g.Begin(known, runs); begin.Compare(g.Last()) < 0 {
 		copied = At(Mark{ID: begin}, Unknown)
@@ -132,21 +133,21 @@ func (g *Group) Value() []byte {
 	for i := range g.Marks {
 		m := &g.Marks[i]
 		b = appendDot(appendDot(appendID(b, m.ID), m.By), m.Top)
-		b = m.Known.Append(b)
+		b = version.AppendDotSet(b, m.Known)
 	}
 	return b
 }
 
-func appendDot(dst []byte, d version.Dot) []byte {
+func appendDot(dst []byte, d vclock.Dot) []byte {
 	if dst = binary.AppendUvarint(dst, d.Counter); d.IsZero() {
 		return dst
 	}
 	return binary.AppendUvarint(binary.LittleEndian.AppendUint64(dst, d.Actor.ID), uint64(d.Actor.Inc))
 }
 
-func dotIn(r *codec.Reader) (d version.Dot) {
+func dotIn(r *codec.Reader) (d vclock.Dot) {
 	if d.Counter = r.Uint(); d.Counter > 0 {
-		d.Actor = version.Actor{ID: r.Uint64(), Inc: uint32(r.Uint())}
+		d.Actor = vclock.Actor{ID: r.Uint64(), Inc: uint32(r.Uint())}
 	}
 	return d
 }

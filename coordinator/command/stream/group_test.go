@@ -4,15 +4,15 @@ import (
 	"slices"
 	"testing"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // A restored or copied stream is created by one write. Its node's earlier writes to the key
 // must not count as late entries.
 func TestCopiedGroupKeepsItsPlace(t *testing.T) {
 	t.Parallel()
-	by := version.Dot{Actor: version.Actor{ID: 1}, Counter: 3}
-	known := version.DotSet{{Actor: by.Actor, Base: 3}}
+	by := vclock.Dot{Actor: vclock.Actor{ID: 1}, Counter: 3}
+	known := vclock.DotSet{{Actor: by.Actor, Base: 3}}
 	runs := slices.Values([]Run{{By: by}})
 	middle := ID{Ms: 1, Seq: 1}
 	g := At(Mark{ID: middle, By: by}, Unknown)
@@ -27,16 +27,16 @@ func TestCopiedGroupKeepsItsPlace(t *testing.T) {
 // A group looks at no run before that of the first write that it lacks.
 func TestBeginStopsAtTheRunOfALateEntry(t *testing.T) {
 	t.Parallel()
-	actor, looked := version.Actor{ID: 1}, 0
+	actor, looked := vclock.Actor{ID: 1}, 0
 	runs := func(yield func(Run) bool) {
 		for n := uint64(100); n > 0; n-- {
-			if looked++; !yield(Run{ID{Ms: n, Seq: 1}, version.Dot{Actor: actor, Counter: 10 * n}}) {
+			if looked++; !yield(Run{ID{Ms: n, Seq: 1}, vclock.Dot{Actor: actor, Counter: 10 * n}}) {
 				return
 			}
 		}
 	}
-	g := At(Mark{ID: ID{Ms: 200}, Known: version.DotSet{{Actor: actor, Base: 984}}}, Unknown)
-	if begin := g.Begin(version.DotSet{{Actor: actor, Base: 1000}}, runs); begin != (ID{Ms: 98}) || looked != 3 {
+	g := At(Mark{ID: ID{Ms: 200}, Known: vclock.DotSet{{Actor: actor, Base: 984}}}, Unknown)
+	if begin := g.Begin(vclock.DotSet{{Actor: actor, Base: 1000}}, runs); begin != (ID{Ms: 98}) || looked != 3 {
 		t.Fatalf("begins at %v, after %d runs", begin, looked)
 	}
 }

@@ -5,7 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // This file has KEEPREF, DELREF and ACKED. A consumer group references an entry until it has
@@ -37,7 +37,7 @@ func (p refPolicy) readsGroups() bool { return p == deleteRefs || p == onlyAcked
 // references tells which entries the consumer groups of a stream still need.
 type references struct {
 	s      streamView
-	known  version.DotSet
+	known  vclock.DotSet
 	groups []groupPosition
 }
 
@@ -83,7 +83,7 @@ func (r *references) needsEntry(e entry, acking []byte) bool {
 }
 
 // hasPassed reports whether XREADGROUP will never deliver an entry to the group as a new one.
-func (g *groupPosition) hasPassed(e entry, known version.DotSet) bool {
+func (g *groupPosition) hasPassed(e entry, known vclock.DotSet) bool {
 	by := e.Visible[0].Dot
 	return g.Has(e.id, by) || e.id.Compare(g.begin) <= 0 && known.Contains(by)
 }

@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 var entryCommands = []command.Command{
@@ -233,7 +234,7 @@ const (
 // Several sites add entries at once. A run for each change of writer would be one for each entry. And a
 // busy site, whose own entry is always the last, would keep one run, which groups would have to read from its
 // start. So each actor starts a run once in runLength, as long as another actor does.
-func (s streamView) runningActor(c *command.Call, id stream.ID, last entry) (actor version.Actor) {
+func (s streamView) runningActor(c *command.Call, id stream.ID, last entry) (actor vclock.Actor) {
 	if last.Visible != nil {
 		actor = last.Visible[0].Dot.Actor
 	}
@@ -245,7 +246,7 @@ func (s streamView) runningActor(c *command.Call, id stream.ID, last entry) (act
 
 // recentRunActor returns the actor of a side's run that is younger than runLength at an ID, or else that of
 // the newest run. If XSETID has set the IDs back, runs say nothing, and it returns lastActor.
-func (s streamView) recentRunActor(id stream.ID, side int, lastActor version.Actor) (newest version.Actor) {
+func (s streamView) recentRunActor(id stream.ID, side int, lastActor vclock.Actor) (newest vclock.Actor) {
 	seen := 0
 	for r := range s.runs {
 		if r.Compare(id) > 0 {

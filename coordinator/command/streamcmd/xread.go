@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // This file has XREAD and XREADGROUP. Their arguments are parsed in package command, which also
@@ -199,7 +200,7 @@ func (r *reader) readNew(s streamView, now int64) (list []command.Reply, changes
 	}
 	top, x, last, full, late := g.Last(), stream.Extent{}, entry{}, false, false
 	var reached stream.ID
-	var given []version.Dot
+	var given []vclock.Dot
 	s.eachEntry(from, stream.Last, false, func(e entry) bool {
 		switch {
 		case full && e.id.Compare(top) > 0:

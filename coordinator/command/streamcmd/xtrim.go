@@ -6,6 +6,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // This file has XTRIM, and the trimming that XADD shares with it.
@@ -226,7 +227,7 @@ func (s streamView) oldRuns(first entry) (names [][]byte) {
 	if first.Visible == nil {
 		return nil
 	}
-	last := map[version.Actor][]byte{}
+	last := map[vclock.Actor][]byte{}
 	from, to := stream.Runs()
 	s.Walk(from, to, false, func(name []byte, v version.Visible) bool {
 		if stream.IDOf(name).Compare(first.id) > 0 || v[0].Time.Millis() > first.Visible[0].Time.Millis()-runRetention {

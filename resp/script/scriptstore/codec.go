@@ -6,7 +6,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/storage/codec"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // ErrBad is the error for malformed bytes.
@@ -37,9 +37,9 @@ func (it *Item) appendStamp(dst []byte) []byte {
 
 func readStamp(r *codec.Reader) (it Item) {
 	it.Name = string(r.Bytes())
-	it.Time = version.Timestamp(r.Uint64())
+	it.Time = hlc.Timestamp(r.Uint64())
 	it.By = r.Uint64()
-	r.Check(it.Time < version.MaxTimestamp)
+	r.Check(it.Time < hlc.MaxTimestamp)
 	return it
 }
 

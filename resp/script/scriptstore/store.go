@@ -8,7 +8,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Everything is the name of the tombstone that deletes all older items: SCRIPT FLUSH or
@@ -35,7 +35,7 @@ const (
 
 // Stamp orders changes: by time, then by actor. No two changes have the same stamp.
 type Stamp struct {
-	Time version.Timestamp
+	Time hlc.Timestamp
 	By   uint64
 }
 

@@ -12,7 +12,7 @@ import (
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 const (
@@ -28,7 +28,7 @@ const (
 // Options configure a [Syncer].
 type Options struct {
 	Store  *storage.Store
-	Clock  *version.Clock // stamps changes
+	Clock  *hlc.Clock // stamps changes
 	Mesh   *mesh.Mesh
 	Logger *slog.Logger
 }

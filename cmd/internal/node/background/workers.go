@@ -17,7 +17,7 @@ import (
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
-	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Options configure the [Workers].
@@ -27,7 +27,7 @@ type Options struct {
 	Replica     *replica.Replica
 	Coordinator *coordinator.Coordinator
 	Mesh        *mesh.Mesh
-	Clock       *version.Clock
+	Clock       *hlc.Clock
 	Clients     func() int // how many clients are connected
 	Logger      *slog.Logger
 

@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // How a node's own copy compares with the merge of all copies and hints.
@@ -79,7 +80,7 @@ func (c comparison) versions() (all []version.Version) {
 }
 
 // winner returns the dot of the version that plain reads use, alive or not.
-func (c comparison) winner(now int64) version.Dot {
+func (c comparison) winner(now int64) vclock.Dot {
 	if s, alive := c.merged.Winner(now); alive && !s.Version.Dot.IsZero() {
 		return s.Version.Dot
 	}
@@ -88,11 +89,11 @@ func (c comparison) winner(now int64) version.Dot {
 			return v.Dot
 		}
 	}
-	return version.Dot{}
+	return vclock.Dot{}
 }
 
 // stateOfVersion returns one of the version constants.
-func (c comparison) stateOfVersion(dot, winner version.Dot) string {
+func (c comparison) stateOfVersion(dot, winner vclock.Dot) string {
 	switch {
 	case dot == winner:
 		return versionWinner
@@ -104,7 +105,7 @@ func (c comparison) stateOfVersion(dot, winner version.Dot) string {
 
 // preview returns the best preview of a version: that of a current copy, whose value includes
 // all increments, and else the longest.
-func (c comparison) preview(dot version.Dot) (best prefix, ok bool) {
+func (c comparison) preview(dot vclock.Dot) (best prefix, ok bool) {
 	for i := range c.copies {
 		n := &c.copies[i]
 		at := slices.IndexFunc(n.Previews, func(p preview) bool { return p.Dot == dot })
@@ -121,7 +122,7 @@ func (c comparison) preview(dot version.Dot) (best prefix, ok bool) {
 
 // sources returns the nodes from which a version can be read, the best first: a current copy,
 // another copy, a hint. Among equals, self comes first.
-func (c comparison) sources(dot version.Dot, self string) []*nodeCopy {
+func (c comparison) sources(dot vclock.Dot, self string) []*nodeCopy {
 	var nodes []*nodeCopy
 	rank := map[*nodeCopy]int{}
 	for i := range c.copies {
@@ -152,7 +153,7 @@ func versionsOf(c *version.Cell) []version.Version {
 	return c.Versions
 }
 
-func hasDot(versions []version.Version, dot version.Dot) bool {
+func hasDot(versions []version.Version, dot vclock.Dot) bool {
 	return slices.ContainsFunc(versions, func(v version.Version) bool { return v.Dot == dot })
 }
 

@@ -5,11 +5,13 @@ import (
 	"testing"
 
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // written returns the version that an actor has written at a time, after seeing others.
-func written(actor uint64, at version.Timestamp, seen ...version.Version) version.Version {
-	v := version.Version{Dot: version.Dot{Actor: version.Actor{ID: actor}, Counter: 1}, Time: at}
+func written(actor uint64, at hlc.Timestamp, seen ...version.Version) version.Version {
+	v := version.Version{Dot: vclock.Dot{Actor: vclock.Actor{ID: actor}, Counter: 1}, Time: at}
 	for i := range seen {
 		v.Past = v.Past.Union(seen[i].Clock())
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // askTimeout bounds how long DEXPLAIN waits for the replicas' answers.
@@ -127,7 +128,7 @@ func (e *Explainer) describe(n nodeCopy) proto.Map {
 // formatClocks prints the clocks of versions.
 func (e *Explainer) formatClocks(versions []version.Version) (out []string) {
 	for i := range versions {
-		out = append(out, version.FormatClock(versions[i].Clock(), e.ActorName))
+		out = append(out, vclock.Format(versions[i].Clock(), e.ActorName))
 	}
 	return out
 }
@@ -139,7 +140,7 @@ type actorNames struct {
 }
 
 // ActorName returns an actor in readable form, by the name of its node: "n1", "n1/2".
-func (e *Explainer) ActorName(a version.Actor) string {
+func (e *Explainer) ActorName(a vclock.Actor) string {
 	h := e.mesh.View().History
 	names, _ := e.names.Load().(actorNames)
 	if names.history != h {

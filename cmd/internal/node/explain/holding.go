@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // previewBytes is how much of each version's value DPEEK shows.
@@ -25,7 +26,7 @@ type holding struct {
 
 // preview is the beginning of one version's value.
 type preview struct {
-	Dot   version.Dot
+	Dot   vclock.Dot
 	Value prefix
 }
 

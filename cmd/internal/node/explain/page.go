@@ -15,6 +15,8 @@ import (
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
+	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 // The limits of a page.
@@ -81,7 +83,7 @@ func parseCursor(text string) (cursor, error) {
 // pageRequest is the request of peer.KindPeek, as JSON.
 type pageRequest struct {
 	Key    wire.Key
-	Dot    version.Dot // the version of a string; zero: what a plain read of the copy returns
+	Dot    vclock.Dot // the version of a string; zero: what a plain read of the copy returns
 	Cursor cursor
 }
 
@@ -197,7 +199,7 @@ func (e *Explainer) largePage(q pageRequest, now int64) (p page, err error) {
 	case view.Kind != version.SortedSet:
 		return pageOfFields(view.WithSource(snapshot), storedFields(snapshot, q.Cursor), q.Cursor), nil
 	case q.Cursor.Index >= view.Len():
-		return pageOfMembers(view, slices.Values([]version.Member(nil)), q.Cursor), nil
+		return pageOfMembers(view, slices.Values([]zset.Member(nil)), q.Cursor), nil
 	}
 	return pageOfMembers(view, snapshot.MembersFrom(q.Cursor.Index, false), q.Cursor), nil
 }
@@ -233,8 +235,8 @@ func laterPosition(first []byte, c cursor) []byte {
 }
 
 // membersFrom yields the members of a loaded sorted set from a rank on.
-func membersFrom(view version.View, rank int) iter.Seq[version.Member] {
-	return func(yield func(version.Member) bool) {
+func membersFrom(view version.View, rank int) iter.Seq[zset.Member] {
+	return func(yield func(zset.Member) bool) {
 		members := view.Members()
 		for i := rank; i < members.Len() && yield(members.At(i)); i++ {
 		}
@@ -242,10 +244,10 @@ func membersFrom(view version.View, rank int) iter.Seq[version.Member] {
 }
 
 // pageOfMembers returns a page of a sorted set.
-func pageOfMembers(view version.View, members iter.Seq[version.Member], c cursor) page {
+func pageOfMembers(view version.View, members iter.Seq[zset.Member], c cursor) page {
 	p, read := page{Type: view.Kind.String(), Length: view.Len(), From: c.Index}, 0
 	for m := range members {
-		p.Elements = append(p.Elements, newElement(string(version.FormatScore(m.Score)), m.Name))
+		p.Elements = append(p.Elements, newElement(string(zset.FormatScore(m.Score)), m.Name))
 		if read += len(m.Name); read >= maxReadBytes || len(p.Elements) == maxPageElements {
 			break
 		}

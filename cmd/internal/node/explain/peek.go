@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 const (
@@ -175,7 +176,7 @@ func (e *Explainer) describeIncrements(cell *version.Cell) []any {
 }
 
 // formatDot prints a dot as "n1:7".
-func (e *Explainer) formatDot(d version.Dot) string {
+func (e *Explainer) formatDot(d vclock.Dot) string {
 	return e.ActorName(d.Actor) + ":" + strconv.FormatUint(d.Counter, 10)
 }
 
@@ -189,14 +190,14 @@ func (e *Explainer) formatDots(versions []version.Version) (dots []string) {
 // formatPair prints one actor's entry in a vector clock as "n1:7". If the writer has missed some
 // of that actor's writes, it prints those that it has seen: "n1:1-3,7". The highest counter alone
 // would make siblings look as if one had seen the other.
-func (e *Explainer) formatPair(p version.Pair) string {
+func (e *Explainer) formatPair(p vclock.Pair) string {
 	const mostRanges = 4
 	if len(p.Extra) == 0 {
-		return e.formatDot(version.Dot{Actor: p.Actor, Counter: p.Base})
+		return e.formatDot(vclock.Dot{Actor: p.Actor, Counter: p.Base})
 	}
 	ranges := p.Extra
 	if p.Base > 0 {
-		ranges = slices.Concat([]version.Range{{Lo: 1, Hi: p.Base}}, ranges)
+		ranges = slices.Concat([]vclock.Range{{Lo: 1, Hi: p.Base}}, ranges)
 	}
 	var parts []string
 	if len(ranges) > mostRanges {

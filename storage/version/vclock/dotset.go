@@ -1,10 +1,14 @@
-package version
+package vclock
 
 import (
 	"cmp"
 	"fmt"
+	"math"
 	"slices"
 	"strings"
+
+	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/version/sorted"
 )
 
 // Range is the counters Lo to Hi, both included; Lo ≤ Hi.
@@ -18,7 +22,7 @@ type Pair struct {
 	Actor Actor
 	Base  uint64
 	Extra []Range
-	Time  Timestamp
+	Time  hlc.Timestamp
 }
 
 // Highest returns the pair's highest counter.
@@ -37,7 +41,8 @@ func (p Pair) Lowest() uint64 {
 	return p.Extra[0].Lo
 }
 
-func (p Pair) contains(counter uint64) bool {
+// Contains reports whether the pair has a counter.
+func (p Pair) Contains(counter uint64) bool {
 	if counter <= p.Base {
 		return counter > 0
 	}
@@ -50,7 +55,7 @@ func (p Pair) contains(counter uint64) bool {
 }
 
 // DotSet is an exact set of dots: a version vector with exceptions. It has one Pair per actor,
-// sorted by actor. No function of this package modifies a DotSet that it was given.
+// sorted by actor.
 type DotSet []Pair
 
 func (p DotSet) find(a Actor) (int, bool) {
@@ -69,7 +74,7 @@ func (p DotSet) find(a Actor) (int, bool) {
 // Contains reports whether d is in the set.
 func (p DotSet) Contains(d Dot) bool {
 	i, ok := p.find(d.Actor)
-	return ok && p[i].contains(d.Counter)
+	return ok && p[i].Contains(d.Counter)
 }
 
 // Highest returns the highest counter of a in the set, 0 if it has none.
@@ -81,7 +86,7 @@ func (p DotSet) Highest(a Actor) uint64 {
 }
 
 // Latest returns the timestamp of the newest write, or 0 if that is unknown.
-func (p DotSet) Latest() (t Timestamp) {
+func (p DotSet) Latest() (t hlc.Timestamp) {
 	for i := range p {
 		t = max(t, p[i].Time)
 	}
@@ -89,7 +94,7 @@ func (p DotSet) Latest() (t Timestamp) {
 }
 
 // With returns p with the dot d, minted at t.
-func (p DotSet) With(d Dot, t Timestamp) DotSet {
+func (p DotSet) With(d Dot, t hlc.Timestamp) DotSet {
 	i, ok := p.find(d.Actor)
 	if !ok {
 		q := make(DotSet, 0, len(p)+1)
@@ -106,7 +111,7 @@ func (p DotSet) With(d Dot, t Timestamp) DotSet {
 	return q
 }
 
-func singlePair(d Dot, t Timestamp) Pair {
+func singlePair(d Dot, t hlc.Timestamp) Pair {
 	if d.Counter == 1 {
 		return Pair{Actor: d.Actor, Base: 1, Time: t}
 	}
@@ -115,7 +120,7 @@ func singlePair(d Dot, t Timestamp) Pair {
 
 // Union returns the dots of both sets.
 func (p DotSet) Union(q DotSet) DotSet {
-	return union(p, q, func(a, b *Pair) int { return a.Actor.Compare(b.Actor) }, unionPair)
+	return sorted.Union(p, q, func(a, b *Pair) int { return a.Actor.Compare(b.Actor) }, unionPair)
 }
 
 // unionPair joins two pairs of one actor.
@@ -160,8 +165,8 @@ func (p DotSet) Without(q DotSet) DotSet {
 	return out
 }
 
-// overlaps reports whether the sets have a dot in common. It does not allocate.
-func (p DotSet) overlaps(q DotSet) bool {
+// Overlaps reports whether the sets have a dot in common. It does not allocate.
+func (p DotSet) Overlaps(q DotSet) bool {
 	for i := range p {
 		if at, ok := q.find(p[i].Actor); ok && (q[at].overlaps(Range{1, p[i].Base}) || slices.ContainsFunc(p[i].Extra, q[at].overlaps)) {
 			return true
@@ -208,42 +213,61 @@ func (p Pair) ranges() []Range {
 	return append([]Range{{1, p.Base}}, p.Extra...)
 }
 
-// truncate returns p without its oldest pairs, so that limit are left. A pair for which keep
-// returns true stays, so the limit may be exceeded.
-func (p DotSet) truncate(limit int, keep func(Pair) bool) DotSet {
-	if len(p) <= limit {
+// FillGaps returns p with all counters of d's actor up to d, if p has gaps in that actor's counters.
+func (p DotSet) FillGaps(d Dot) DotSet {
+	if i, ok := p.find(d.Actor); ok && len(p[i].Extra) > 0 {
+		p = slices.Clone(p)
+		p[i] = unionPair(p[i], Pair{Actor: d.Actor, Base: d.Counter})
+	}
+	return p
+}
+
+// Before returns the dots of p that are lower than all dots of their actor in q.
+func (p DotSet) Before(q DotSet) (out DotSet) {
+	if len(q) == 0 {
 		return p
 	}
-	var buf [16]Timestamp
-	times := buf[:0] // of the pairs that may be dropped
-	for i := range p {
-		if !keep(p[i]) {
-			times = append(times, p[i].Time)
+	for _, pair := range p {
+		if at, found := q.find(pair.Actor); found {
+			pair = withoutPair(pair, Pair{Extra: []Range{{q[at].Lowest(), math.MaxUint64 - 1}}})
+		}
+		if pair.Highest() > 0 {
+			out = append(out, pair)
 		}
 	}
-	over := min(len(p)-limit, len(times))
-	if over == 0 {
-		return p
-	}
-	slices.Sort(times)
-	newest := times[over-1]
-	older, _ := slices.BinarySearch(times, newest)
-	over -= older // how many pairs with the time newest are dropped
-	return slices.DeleteFunc(slices.Clone(p), func(pair Pair) bool {
-		if pair.Time > newest || keep(pair) {
-			return false
-		}
-		if pair.Time == newest {
-			over--
-			return over >= 0
-		}
-		return true
+	return out
+}
+
+// Equal reports whether two sets have the same dots, whatever their times.
+func Equal(p, q DotSet) bool {
+	return SameSlice(p, q) || slices.EqualFunc(p, q, func(a, b Pair) bool {
+		return a.Actor == b.Actor && a.Base == b.Base && slices.Equal(a.Extra, b.Extra)
 	})
 }
 
-// FormatClock prints a vector clock as the paper does, each actor by its
+// SameSlice reports whether p and q share their memory, as equal dot sets nearly always do.
+func SameSlice(p, q DotSet) bool { return len(p) == len(q) && (len(p) == 0 || &p[0] == &q[0]) }
+
+// EqualWith reports whether p has the dots of q and d, and no others. Unlike [DotSet.With], it
+// hardly ever allocates.
+func EqualWith(p, q DotSet, d Dot) bool {
+	at, had := q.find(d.Actor)
+	left, now := q[at:], Pair{Actor: d.Actor, Base: d.Counter}
+	if had {
+		left = left[1:]
+	}
+	if len(p) != at+1+len(left) || !Equal(p[:at], q[:at]) || !Equal(p[at+1:], left) {
+		return false
+	}
+	if was := q[at : len(q)-len(left)]; d.Counter != was.Highest(d.Actor)+1 || had && len(was[0].Extra) > 0 {
+		now = was.With(d, 0)[0] // rare: the actor has skipped counters
+	}
+	return Equal(p[at:at+1], DotSet{now})
+}
+
+// Format prints a vector clock as the paper does, each actor by its
 // highest counter, ordered by name: "[(n1,2),(n2,1)]".
-func FormatClock(p DotSet, name func(Actor) string) string {
+func Format(p DotSet, name func(Actor) string) string {
 	pairs := make([]string, len(p))
 	for i := range p {
 		pairs[i] = fmt.Sprintf("(%s,%d)", name(p[i].Actor), p[i].Highest())
