@@ -205,7 +205,7 @@ func (e *Edit) changesBy(a vclock.Actor) []FieldChange {
 func (c *Cell) changeField(e *Edit, change *FieldChange, v *Version, observed vclock.DotSet, s visibility, partial bool) Field {
 	f := newField(e.Kind, change.Name)
 	had := f
-	if known := c.field(&f); known != nil {
+	if known := c.LookupField(&f); known != nil {
 		had = *known
 	}
 	past, seen := had.observed(observed), had.seen()
@@ -271,7 +271,7 @@ func (c *Cell) replaceAll(v Version, changes []Field, missing vclock.DotSet, w W
 		}
 	}
 	for _, f := range w.CounterFields.fields() {
-		if known := c.field(&f); known == nil || len(known.Past) == 0 && !known.isCounter() {
+		if known := c.LookupField(&f); known == nil || len(known.Past) == 0 && !known.isCounter() {
 			f.Past = nil
 			remove(f, f.seen())
 		}
@@ -287,7 +287,7 @@ func (w *Write) seenOf(f *Field) []SeenContribution {
 	if w.Context == nil {
 		return f.seen()
 	}
-	if known := w.CounterFields.field(f); known != nil {
+	if known := w.CounterFields.LookupField(f); known != nil {
 		return known.seen()
 	}
 	// The context has no sums, so a contribution counts as seen if its last increment was.
@@ -322,8 +322,8 @@ func (c *Cell) replaceCollection(m Mint, v Version, missing vclock.DotSet, w Wri
 	return c.replaceAll(v, changes, missing, w)
 }
 
-// field returns the cell's field with f's name, or nil.
-func (c *Cell) field(f *Field) *Field {
+// LookupField returns the cell's own or loaded field with f's name, or nil.
+func (c *Cell) LookupField(f *Field) *Field {
 	if c == nil || c.Collection == nil {
 		return nil
 	}

@@ -206,7 +206,7 @@ func (h SequenceHead) LacksEnd(side int) bool {
 
 // endBounds returns two positions between which all visible elements lie, or nil if they are
 // unknown.
-func (c *Cell) endBounds() (first, last []byte) {
+func (c *Collection) endBounds() (first, last []byte) {
 	if c.ends == nil {
 		return nil, nil
 	}
@@ -270,7 +270,7 @@ func (c *Collection) EndBytes() int {
 
 // ends appends the bounds of both ends.
 func (e *encoder) ends(c *Collection) {
-	first, last := (&Cell{Collection: c}).endBounds()
+	first, last := c.endBounds()
 	e.buf = codec.AppendBytes(codec.AppendBytes(e.buf, first), last)
 }
 

@@ -18,19 +18,10 @@ func (c *Cell) FieldContext(k Kind, name []byte) Context {
 		return x // what the fields of all kinds have observed
 	}
 	f := newField(k, name)
-	if had := c.field(&f); had != nil {
+	if had := c.LookupField(&f); had != nil {
 		x.Past, x.Seen = had.observed(x.Past), had.seen()
 	}
 	return x
-}
-
-// NewestKind returns the kind of the key's newest version, even if that is a collection without
-// fields. It is String if the kind is unknown.
-func (c *Cell) NewestKind() Kind {
-	if v := c.newest(); v != nil {
-		return v.Kind()
-	}
-	return String
 }
 
 // Siblings returns a field's live versions, sorted by dot. Each value includes the increments
@@ -58,7 +49,7 @@ func (v View) Siblings(name []byte) (out []FieldVersion) {
 func (c *Cell) FieldVersions(name []byte) *Cell {
 	var versions []Version
 	for _, f := range (Projection{Names: [][]byte{name}}).Fields() {
-		if known := c.field(&f); known != nil {
+		if known := c.LookupField(&f); known != nil {
 			for i := range known.Live {
 				versions = append(versions, Version{Dot: known.Live[i].Dot, Time: known.Live[i].Time})
 			}
@@ -79,10 +70,10 @@ func (c *Cell) checkSiblings(was *Cell, e Edit, limit int) error {
 			continue
 		}
 		f, had := newField(e.Kind, e.Changes[i].Name), 0
-		if known := was.field(&f); known != nil {
+		if known := was.LookupField(&f); known != nil {
 			had = len(known.Live)
 		}
-		if now := c.field(&f); now != nil && len(now.Live) > max(limit, had) {
+		if now := c.LookupField(&f); now != nil && len(now.Live) > max(limit, had) {
 			return fmt.Errorf("%w (the limit is %d)", ErrTooManySiblings, limit)
 		}
 	}

@@ -210,9 +210,7 @@ func (h HashHead) WithExpiryBounds(earliest, latest int64) *Cell {
 	coll.Fields, coll.kinds = slices.Clone(h.cell.Fields), cloneCounts(nil, h.cell.kinds)
 	x := coll.countOf(Hash).expiring
 	x.Earliest, x.Latest, x.loose = earliest, latest, false
-	next := &Cell{Versions: slices.Clone(h.cell.Versions), Contributions: h.cell.Contributions, Collection: &coll}
-	next.encode()
-	return next
+	return h.cell.withCollection(&coll)
 }
 
 // ExpiredCountUnknown reports whether the cell is a head of which some fields, but not all, have

@@ -109,7 +109,7 @@ func (w *fieldWorld) check(c collected) {
 				}
 			}
 			f := newField(kind, []byte(name))
-			if had := c.cell.field(&f); had != nil {
+			if had := c.cell.LookupField(&f); had != nil {
 				for _, v := range had.Live {
 					if got[v.Dot] = true; string(v.Value) != v.Dot.String() || v.Expiry != w.expiryOf(v.Dot) {
 						w.Fatalf("%v has the value %q until %d", v.Dot, v.Value, v.Expiry)

@@ -144,10 +144,10 @@ func TestRemovedRunsLeaveNothing(t *testing.T) {
 			"DDEL": put(Write{Tombstone: true, Context: new(counted.Context())}),
 		} {
 			n := new(newField(Hash, []byte("n")))
-			if left := c.field(n); (left != nil) != (remover == 1) {
+			if left := c.LookupField(n); (left != nil) != (remover == 1) {
 				t.Errorf("%s by actor %d leaves %+v", how, remover, left)
 			}
-			if swept := sweepAll(t, c, 3); swept.field(n) != nil && how != "SET" || len(swept.Siblings(3)) != len(c.Siblings(3)) || swept.End() != c.End() || swept.Kind() != c.Kind() {
+			if swept := sweepAll(t, c, 3); swept.LookupField(n) != nil && how != "SET" || len(swept.Siblings(3)) != len(c.Siblings(3)) || swept.End() != c.End() || swept.Kind() != c.Kind() {
 				t.Errorf("%s by actor %d is swept to %+v", how, remover, swept)
 			}
 		}

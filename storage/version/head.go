@@ -23,7 +23,8 @@ const summaryRowSet = 1
 // IsCollection reports whether the cell has a [Collection].
 func (c *Cell) IsCollection() bool { return c != nil && c.Collection != nil }
 
-// Kind returns the key's kind according to its newest version.
+// Kind returns the kind of the key's newest version, even if that is a collection without fields. It is
+// String if the kind is unknown.
 func (c *Cell) Kind() Kind {
 	if c == nil {
 		return String
@@ -120,15 +121,12 @@ func (c *Cell) Whole() *Cell {
 func (c *Cell) FieldDelta(fields []Field) *Cell {
 	for i, f := range fields {
 		fields[i] = f.blank()
-		if known := c.field(&f); known != nil {
+		if known := c.LookupField(&f); known != nil {
 			fields[i] = *known
 		}
 	}
 	return c.deltaOf(sorted.Union(append(c.expiries(), c.loaded...), fields, compareFields, func(f, _ Field) Field { return f }))
 }
-
-// LookupField returns the cell's own or loaded field with f's name, or nil.
-func (c *Cell) LookupField(f *Field) *Field { return c.field(f) }
 
 // WithoutLoaded returns the head without its loaded fields.
 func (c *Cell) WithoutLoaded() *Cell {
@@ -203,23 +201,21 @@ func (c *Cell) CanSplit() bool {
 // which is above 1.
 func (c *Cell) Split(rows uint32) (head *Cell, fields []Field) {
 	coll := *c.Collection
-	coll.RowSet, coll.Fields = rows, nil
+	coll.RowSet, coll.Fields = rows, c.headFields()
 	fields = make([]Field, 0, len(c.Fields))
 	for _, f := range c.Fields {
-		if f.Name[0] == 0 {
-			coll.Fields = append(coll.Fields, f)
-			continue
-		}
-		if len(f.Past) > 0 {
-			coll.Fields = append(coll.Fields, Field{Name: f.Name, hash: f.hash, Past: f.Past})
-		}
-		if f.Past = nil; !f.empty() {
+		if f.Past = nil; f.Name[0] != 0 && !f.empty() {
 			fields = append(fields, f)
 		}
 	}
-	head = &Cell{Versions: slices.Clone(c.Versions), Contributions: c.Contributions, Collection: &coll}
-	head.encode()
-	return head.withEndsFrom(fields), fields
+	return c.withCollection(&coll).withEndsFrom(fields), fields
+}
+
+// withCollection returns a cell with c's versions and contributions. It takes ownership of coll and its Fields.
+func (c *Cell) withCollection(coll *Collection) *Cell {
+	next := &Cell{Versions: slices.Clone(c.Versions), Contributions: c.Contributions, Collection: coll}
+	next.encode()
+	return next
 }
 
 // Join returns the whole cell of a head. fields are all fields of its row set, sorted.

@@ -95,7 +95,7 @@ func (c *Cell) mergeIntoHead(d *Cell) *Cell {
 	versions := mergeVersions(c.Versions, d.Versions)
 	if c.isCoveredBy(theirs) {
 		// d has observed everything in the head, so it holds every field that survives.
-		missing := (&Cell{Versions: versions}).clock().Without(all)
+		missing := clockOf(versions).Without(all)
 		next := newCollectionCell(versions, mergeContributions(c.Contributions, d.Contributions), mergeFields(c.expiries(), d.fields(), nil, theirs, all), missing)
 		if next.digest == c.digest {
 			return c
@@ -103,7 +103,7 @@ func (c *Cell) mergeIntoHead(d *Cell) *Cell {
 		return next
 	}
 	coll := c.mutableCopy()
-	coll.Missing = (&Cell{Versions: versions}).clock().Without(all)
+	coll.Missing = clockOf(versions).Without(all)
 	// A reader may have loaded more fields than d names.
 	touched := sorted.Union(c.touchedFields(d, theirs), c.loaded, compareFields, func(f, _ Field) Field { return f })
 	expiry, begin, _ := c.generationWith(d, mine, theirs)
@@ -130,7 +130,7 @@ func (c *Cell) lookupFields(fields []Field) []Field {
 	out := make([]Field, len(fields))
 	for i := range fields {
 		out[i] = fields[i].blank()
-		if f := c.field(&fields[i]); f != nil {
+		if f := c.LookupField(&fields[i]); f != nil {
 			out[i] = *f
 		}
 	}

@@ -72,9 +72,7 @@ func mergePasts(f, g Field) Field {
 func (c *Cell) withHeadFields(fields []Field) *Cell {
 	coll := *c.Collection
 	coll.Fields = fields
-	next := &Cell{Versions: slices.Clone(c.Versions), Contributions: c.Contributions, Collection: &coll}
-	next.encode()
-	return next
+	return c.withCollection(&coll)
 }
 
 // PastCell returns the cell for the row of a spilled Past, which holds stored so far.

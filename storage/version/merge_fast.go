@@ -52,7 +52,7 @@ func (c *Cell) applyNextEditToHead(d *Cell) (next *Cell, ok bool) {
 	e := newCollectionCellOf(v, c.Collection)
 	loaded := make([]Field, len(d.Fields))
 	for i := range d.Fields {
-		known := c.field(&d.Fields[i])
+		known := c.LookupField(&d.Fields[i])
 		if loaded[i], ok = known.applyChange(&d.Fields[i], v); !ok || loaded[i].Name[0] == 0 {
 			return nil, false
 		}

@@ -81,7 +81,7 @@ func (m *PagedMerge) Sample(now int64) *Cell {
 			fields = append(fields, *f)
 		}
 	}
-	missing := (&Cell{Versions: versions}).clock().Without(m.upTo[len(m.upTo)-1])
+	missing := clockOf(versions).Without(m.upTo[len(m.upTo)-1])
 	return newCollectionCell(versions, contributions, fields, missing)
 }
 

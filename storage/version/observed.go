@@ -61,7 +61,7 @@ func (c *Cell) Covers(other *Cell) bool {
 func (c *Cell) HasDotsOf(other *Cell) bool {
 	observed := c.observed()
 	return len(other.observed().Without(observed)) == 0 && !slices.ContainsFunc(other.fields(), func(f Field) bool {
-		if mine := c.field(&f); mine != nil && !f.standsForSpilled() {
+		if mine := c.LookupField(&f); mine != nil && !f.standsForSpilled() {
 			f.Past = f.Past.Without(mine.Past)
 		}
 		return len(f.Past.Without(observed)) > 0
@@ -106,11 +106,17 @@ func (c *Cell) Fingerprint() uint64 {
 }
 
 // clock returns the dots of the clocks of all versions.
-func (c *Cell) clock() (p vclock.DotSet) {
-	if c != nil {
-		for i := range c.Versions {
-			p = p.Union(c.Versions[i].Clock())
-		}
+func (c *Cell) clock() vclock.DotSet {
+	if c == nil {
+		return nil
+	}
+	return clockOf(c.Versions)
+}
+
+// clockOf returns the union of the siblings' vector clocks.
+func clockOf(siblings []Version) (p vclock.DotSet) {
+	for i := range siblings {
+		p = p.Union(siblings[i].Clock())
 	}
 	return p
 }

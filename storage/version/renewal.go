@@ -139,7 +139,7 @@ func (c *Cell) MayBeRenewedField(k Kind, name []byte, now int64) bool {
 	if !c.IsCollection() || c.dead == 0 && !c.hasExpiry() {
 		return false
 	}
-	f := c.field(new(newField(k, name)))
+	f := c.LookupField(new(newField(k, name)))
 	return f != nil && (f.Alive() || f.hasRenewals()) && (!c.hasFieldExpired(f, now) || c.hasExpired(now))
 }
 

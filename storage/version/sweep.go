@@ -69,7 +69,7 @@ func (c *Cell) freeFields(m Mint, e *Edit) (next, delta *Cell, dot vclock.Dot, e
 	}
 	observed := c.observed()
 	for i := range e.Changes {
-		switch f := c.field(new(newField(e.Kind, e.Changes[i].Name))); {
+		switch f := c.LookupField(new(newField(e.Kind, e.Changes[i].Name))); {
 		case f == nil:
 		case stable.Frees(f):
 			changes = append(changes, Field{Name: f.Name, hash: f.hash, Past: f.observed(observed)})

@@ -82,7 +82,7 @@ func (c *Cell) FinishTransfer(peerHead *Cell) *Cell {
 	observed := c.observed().Union(peerHead.observed())
 	versions := mergeVersions(c.Versions, peerHead.Versions)
 	coll := c.mutableCopy()
-	coll.Missing = (&Cell{Versions: versions}).clock().Without(observed)
+	coll.Missing = clockOf(versions).Without(observed)
 	coll.Fields = slices.Clone(c.Fields)
 	for i := range coll.Fields {
 		coll.Fields[i].Past = coll.Fields[i].Past.Without(observed)
@@ -102,7 +102,7 @@ func (c *Cell) FilterLate(d, peerHead *Cell, last *Field) *Cell {
 	done := Span{Last: last}.Of(fields)
 	for i := range done {
 		f, had := &done[i], &Field{}
-		if known := c.field(f); known != nil {
+		if known := c.LookupField(f); known != nil {
 			had = known
 		}
 		live, contributions := f.survivors(observed, nil, had), f.survivingContributions(observed, nil, had)

@@ -178,7 +178,7 @@ func (w *pagedWorld) check(i int) {
 	for _, name := range pagedFields {
 		f := newField(Hash, []byte(name))
 		dots := func(c *Cell) (dots []vclock.Dot) {
-			if f := c.field(&f); f != nil {
+			if f := c.LookupField(&f); f != nil {
 				for _, v := range f.Live {
 					dots = append(dots, v.Dot)
 				}

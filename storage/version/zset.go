@@ -44,11 +44,10 @@ func (c *Cell) WithFirstPosition(position []byte) *Cell {
 	if c.of(List).fields+c.of(Stream).fields > 0 {
 		return c
 	}
-	next, coll := *c, c.mutableCopy()
+	coll := c.mutableCopy()
 	coll.ends = &ends{{bound: bytes.Clone(position[:min(len(position), MaxFirstPosition)])}, {bound: []byte{zset.Prefix + 1}}}
-	next.Versions, coll.Fields, next.Collection = slices.Clone(c.Versions), slices.Clone(c.Fields), &coll
-	next.encode()
-	return &next
+	coll.Fields = slices.Clone(c.Fields)
+	return c.withCollection(&coll)
 }
 
 // Members gives access to a sorted set by score. For a large set it can only answer the queries

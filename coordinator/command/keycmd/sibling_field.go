@@ -56,7 +56,7 @@ func dgetField(tx *command.Tx, c *command.Call) command.Reply {
 			values = append(values, siblingReply(c, command.Bulk(s.Value), &version.Version{Dot: s.Dot, Time: s.Time}, expiry))
 		}
 	}
-	k = tx.Cell().NewestKind()
+	k = tx.Cell().Kind()
 	seen := tx.Cell().FieldContext(k, name)
 	return command.Array(fieldToken(c, &seen, k), command.Array(values...))
 }
@@ -91,7 +91,7 @@ func dputField(tx *command.Tx, c *command.Call, value []byte) command.Reply {
 	k, ok := tx.Kind()
 	switch {
 	case !ok:
-		k = cmp.Or(c.ContextKind, tx.Cell().NewestKind(), version.Hash)
+		k = cmp.Or(c.ContextKind, tx.Cell().Kind(), version.Hash)
 	case k == version.String, k == version.List, k == version.Stream, c.ContextKind != version.String && c.ContextKind != k:
 		return tx.Fail(command.ErrWrongType)
 	}
