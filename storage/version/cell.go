@@ -2,10 +2,8 @@ package version
 
 import (
 	"bytes"
-	"cmp"
 	"slices"
 
-	"github.com/dynaring/dynaring/storage/version/sorted"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
@@ -20,34 +18,6 @@ type Cell struct {
 
 	enc    []byte
 	digest uint64
-}
-
-// NewCell builds a cell, taking ownership of both slices. It sorts them but does not merge: the
-// caller vouches that no version is in another's causal past. It returns nil if both are empty.
-func NewCell(versions []Version, contributions []Contribution) *Cell {
-	if len(versions) == 0 && len(contributions) == 0 {
-		return nil
-	}
-	slices.SortFunc(versions, func(a, b Version) int { return a.Dot.Compare(b.Dot) })
-	slices.SortFunc(contributions, func(a, b Contribution) int { return a.Actor.Compare(b.Actor) })
-	c := &Cell{Versions: versions, Contributions: contributions}
-	c.encode()
-	return c
-}
-
-// singleCell holds a cell and its only version in one allocation. Nearly every cell has one
-// version.
-type singleCell struct {
-	Cell
-	one [1]Version
-}
-
-// newSingle returns the cell that holds v alone.
-func newSingle(v Version) *Cell {
-	c := &singleCell{one: [1]Version{v}}
-	c.Versions = c.one[:]
-	c.encode()
-	return &c.Cell
 }
 
 // Bytes returns the cell's canonical encoding, not to be changed; nil for nil.
@@ -66,90 +36,6 @@ func (c *Cell) Digest() uint64 {
 		return 0
 	}
 	return c.digest
-}
-
-// Merge is the join of the semilattice. It returns every version of a and b whose dot is in no
-// other version's causal past, each actor's later contribution, and the merged fields. It is
-// commutative, associative and idempotent (invariant: convergent merge). If the result equals a
-// or b, that pointer is returned.
-func Merge(a, b *Cell) *Cell {
-	switch {
-	case a == nil:
-		return b
-	case b == nil || a == b || a.digest == b.digest && bytes.Equal(a.enc, b.enc):
-		return a
-	case a.Collection != nil || b.Collection != nil:
-		return mergeCollections(a, b)
-	case len(a.Versions) == 1 && len(b.Versions) == 0 && len(b.Contributions) == 1: // the delta of an INCR
-		return a.mergeContribution(b.Contributions[0])
-	}
-	if len(a.Contributions)+len(b.Contributions) == 0 && len(a.Versions) == 1 && len(b.Versions) == 1 {
-		// Nearly every merge: one write replaces another.
-		switch v, w := &a.Versions[0], &b.Versions[0]; {
-		case w.Past.Contains(v.Dot) && !v.Past.Contains(w.Dot):
-			return b
-		case v.Past.Contains(w.Dot) && !w.Past.Contains(v.Dot):
-			return a
-		}
-	}
-	contributions, versions := mergeContributions(a.Contributions, b.Contributions), mergeVersions(a.Versions, b.Versions)
-	for _, c := range [...]*Cell{a, b} {
-		if slices.Equal(contributions, c.Contributions) && slices.EqualFunc(versions, c.Versions, sameCopy) {
-			return c
-		}
-	}
-	return NewCell(versions, contributions)
-}
-
-func mergeVersions(a, b []Version) []Version {
-	all := sorted.Union(a, b, func(v, w *Version) int { return v.Dot.Compare(w.Dot) }, mergeCopies)
-	return slices.DeleteFunc(slices.Clone(all), func(v Version) bool { return covered(v.Dot, a) || covered(v.Dot, b) })
-}
-
-// covered reports whether d is in the causal past of any of vs.
-func covered(d vclock.Dot, vs []Version) bool {
-	for i := range vs {
-		if vs[i].Past.Contains(d) {
-			return true
-		}
-	}
-	return false
-}
-
-// preferred decides between two different copies of one version. They should differ only in their
-// expiry, or if one lacks its value. The order is still total, so that the result of a merge depends
-// only on its input, whatever a damaged node sends.
-func preferred(v, w *Version) bool {
-	for _, lacks := range [...]Flags{bareRenewal, freed} {
-		if v.Flags&lacks != w.Flags&lacks {
-			return v.Flags&lacks == 0
-		}
-	}
-	if (v.Value == nil) != (w.Value == nil) {
-		return v.Value != nil
-	}
-	return cmp.Or(cmp.Compare(v.Time, w.Time), cmp.Compare(v.Expiry, w.Expiry), bytes.Compare(v.Value, w.Value)) > 0
-}
-
-func sameCopy(v, w Version) bool {
-	return v.Dot == w.Dot && (v.Value == nil) == (w.Value == nil) && v.Time == w.Time && v.Flags == w.Flags &&
-		v.Expiry == w.Expiry && v.Renewed == w.Renewed && bytes.Equal(v.Value, w.Value)
-}
-
-// Highest returns a's highest counter in the cell's clocks, or 0.
-func (c *Cell) Highest(a vclock.Actor) uint64 {
-	if c == nil {
-		return 0
-	}
-	var h uint64
-	for i := range c.Versions {
-		v := &c.Versions[i]
-		if v.Dot.Actor == a {
-			h = max(h, v.Dot.Counter)
-		}
-		h = max(h, v.Past.Highest(a))
-	}
-	return h
 }
 
 // Context returns the causal context of a reader of the cell: every version's clock, tombstones
@@ -179,31 +65,135 @@ func (c *Cell) Context() Context {
 	return x
 }
 
-// Stripped returns the cell without its values' bytes, under the same digest:
-// enough to tell which keys are alive, and of which kind they are.
-func (c *Cell) Stripped() *Cell {
+// Highest returns a's highest counter in the cell's clocks, or 0.
+func (c *Cell) Highest(a vclock.Actor) uint64 {
+	if c == nil {
+		return 0
+	}
+	var h uint64
+	for i := range c.Versions {
+		v := &c.Versions[i]
+		if v.Dot.Actor == a {
+			h = max(h, v.Dot.Counter)
+		}
+		h = max(h, v.Past.Highest(a))
+	}
+	return h
+}
+
+// clock returns the dots of the clocks of all versions.
+func (c *Cell) clock() vclock.DotSet {
 	if c == nil {
 		return nil
 	}
-	vs := slices.Clone(c.Versions)
-	for i := range vs {
-		vs[i].Value, vs[i].page, vs[i].length = nil, 0, 0
-	}
-	if c.Collection != nil {
-		return c.strippedTo(vs)
-	}
-	return NewCell(vs, c.Contributions)
+	return clockOf(c.Versions)
 }
 
-// MergeAll merges cells pairwise, as a tree. Merging them one by one would copy each field of a
-// collection again and again.
-func MergeAll(cells []*Cell) *Cell {
-	switch n := len(cells); n {
-	case 0:
-		return nil
-	case 1:
-		return cells[0]
-	default:
-		return Merge(MergeAll(cells[:n/2]), MergeAll(cells[n/2:]))
+// IsExcerpt reports whether the cell is an excerpt.
+func (c *Cell) IsExcerpt() bool { return c != nil && len(c.Versions) == 1 && c.Versions[0].length > 0 }
+
+// IsCollection reports whether the cell has a [Collection].
+func (c *Cell) IsCollection() bool { return c != nil && c.Collection != nil }
+
+// IsLarge reports whether the cell is a head. A head has only the fields that were loaded into
+// it.
+func (c *Cell) IsLarge() bool { return c != nil && c.Collection != nil && c.RowSet > summaryRowSet }
+
+func (c *Cell) isDelta() bool { return c != nil && c.Collection != nil && c.IsDelta }
+
+// observed returns the dots that all fields have observed.
+func (c *Cell) observed() vclock.DotSet {
+	if c == nil || c.Collection == nil {
+		return c.clock() // writing a string, or deleting the key, removes all fields
 	}
+	return c.clock().Without(c.Missing)
+}
+
+// Observed returns the dots that all fields of a collection have observed (collection.go). It is nil
+// if the cell is not a collection.
+func (c *Cell) Observed() vclock.DotSet {
+	if !c.IsCollection() {
+		return nil
+	}
+	return c.observed()
+}
+
+// fields returns the cell's fields.
+func (c *Cell) fields() []Field {
+	if c == nil || c.Collection == nil {
+		return nil
+	}
+	return c.Fields
+}
+
+// NumFields returns how many fields the cell itself has.
+func (c *Cell) NumFields() int { return len(c.fields()) }
+
+// HasFields reports whether the key has live fields of any kind, including expired ones.
+func (c *Cell) HasFields() bool {
+	return c != nil && c.Collection != nil && c.hasFields()
+}
+
+// HasCounterFields reports whether the cell is a collection with counter fields.
+func (c *Cell) HasCounterFields() bool { return c.IsCollection() && c.counters > 0 }
+
+// HasExpiredFields reports whether fields of an earlier generation are still stored.
+func (c *Cell) HasExpiredFields() bool {
+	return slices.ContainsFunc(c.kinds, func(k kindCount) bool { return k.fields > k.visible })
+}
+
+// HasInvisibleRows reports whether some field rows are invisible: expired fields, or removed
+// counters. A sample of rows may then contain no visible field.
+func (c *Cell) HasInvisibleRows() bool { return c.dead > 0 || c.HasExpiredFields() }
+
+// LookupField returns the cell's own or loaded field with f's name, or nil.
+func (c *Cell) LookupField(f *Field) *Field {
+	if c == nil || c.Collection == nil {
+		return nil
+	}
+	for _, fields := range [...][]Field{c.loaded, c.Fields} {
+		if at, found := search(fields, f); found {
+			return &fields[at]
+		}
+	}
+	return nil
+}
+
+// expiry returns the field that holds the [Generation]. It may be empty.
+func (c *Cell) expiry() *Field {
+	if f := c.fields(); len(f) > 0 && bytes.Equal(f[0].Name, expiryName) {
+		return &f[0]
+	}
+	return &Field{}
+}
+
+// expiries returns the expiry field as a list of at most one.
+func (c *Cell) expiries() []Field {
+	if e := c.expiry(); !e.empty() {
+		return []Field{*e}
+	}
+	return nil
+}
+
+func (c *Cell) isSimple() bool { return c.Collection != nil && c.simple }
+
+// looksSimple reports whether the cell is a whole collection with one version, whose clock is
+// exactly what all fields have observed.
+func (c *Cell) looksSimple() bool {
+	if c.RowSet > 0 || c.IsDelta || len(c.Versions) != 1 || len(c.Contributions)+len(c.Missing) > 0 {
+		return false
+	}
+	v := &c.Versions[0]
+	for i := range c.Fields {
+		f := &c.Fields[i]
+		if len(f.Past) > 0 {
+			return false
+		}
+		for j := range f.Live {
+			if d := f.Live[j].Dot; d != v.Dot && !v.Past.Contains(d) {
+				return false
+			}
+		}
+	}
+	return true
 }

@@ -3,12 +3,6 @@ package version
 import (
 	"encoding/binary"
 	"slices"
-	"sync"
-
-	"github.com/cespare/xxhash/v2"
-
-	"github.com/dynaring/dynaring/storage/version/hlc"
-	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // A cell's encoding, the same on disk and between nodes. Integers are unsigned varints (i:
@@ -44,6 +38,71 @@ const (
 	hasRule    Flags = 1 << 7
 )
 
+// A collection is encoded as a cell in format 2, with the actor tables and dot sets
+// of codec_clock_compact.go. Its meta continues after the contributions, and its fields follow the
+// versions' values:
+//
+//	meta     … missing: dots, or if there is one version, 1 for its past, 3 for its clock
+//	         fields n, n × (name, past: dots, or 1 for missing)        the fields that have a past
+//	         sum 8, of all fields with their dots
+//	values   … row set, and if that is not 0 (head.go):
+//	                  for the expiry, hashes and sets: fields n, and if there are any, visible,
+//	                  oldest 8, latest 8; then dead; counters; bytes
+//	         actors, as at the beginning
+//	         fields n, n × (name, versions n, n × (actor, counter, time 8, value))
+//	         the fields that have versions. For a counter, n is higher by 2^20; before each value
+//	         come 0, or 1 if it was removed, and what was seen; and then the contributions:
+//	         n × (actor, last, from, i sum, time 8)
+//	         If any of them has an expiry, n is higher by 2^21, and an expiry follows each time.
+//	         If it has runs, renewals or rules, n is higher by 2^22. Each version's time is then preceded
+//	         by twice its rule, or 1 more and its origin (actor, counter), and each contribution ends with 1
+//	         if it is a run, or else 0. A tombstone that can be swept has 2 in place of 1.
+//
+// Format 6 is for heads whose counts do not fit format 3. Each count is preceded by its kind,
+// and 0 ends them, so the format allows for kinds that this program does not know. The bounds
+// of both ends follow. Format 7 is format 6 for a hash with expiring fields: their number, and
+// their earliest and latest expiry, follow bytes.
+//
+// Format 4 is for a string or tombstone that has the long clock of a former collection. Its
+// meta is that of format 1, but with the compact actor table and dot sets.
+const (
+	formatCollection = 2
+	formatHead       = 3 // a head that counts hashes and sets
+	formatLongClock  = 4
+	formatDelta      = 5 // as format 2: see Collection.IsDelta
+	formatCounted    = 6 // a head with fields of other kinds
+	formatExpiring   = 7 // a head with fields that expire
+)
+
+func (c *Cell) format() byte {
+	switch {
+	case c.Collection == nil:
+		for i := range c.Versions {
+			if c.Versions[i].Past.LacksOldTimes() {
+				return formatLongClock
+			}
+		}
+		return formatCell
+	case c.RowSet > 0 && c.fitsFormat3():
+		return formatHead
+	case c.RowSet > 0 && c.of(Hash).expiring != nil:
+		return formatExpiring
+	case c.RowSet > 0:
+		return formatCounted
+	case c.IsDelta:
+		return formatDelta
+	}
+	return formatCollection
+}
+
+// format3Kinds bounds the kinds that a head of format 3 counts: the expiry, hashes and sets.
+const format3Kinds = Set + 1
+
+// fitsFormat3 reports whether format 3 can hold all counts.
+func (c *Collection) fitsFormat3() bool {
+	return !slices.ContainsFunc(c.kinds, func(k kindCount) bool { return k.kind >= format3Kinds && k.fields > 0 || k.expiring != nil })
+}
+
 // DigestOf returns the digest of an encoded cell without decoding it, 0 for
 // bytes too short to be one.
 func DigestOf(encoded []byte) uint64 {
@@ -53,249 +112,17 @@ func DigestOf(encoded []byte) uint64 {
 	return binary.LittleEndian.Uint64(encoded[offsetDigest:])
 }
 
-// encode fills in enc and digest and makes the values alias enc. So it writes to Versions and
-// Fields, which no other cell may share.
-func (c *Cell) encode() { c.encodeIn(make([]byte, 0, c.encodedSize()), false) }
-
-// encodedSize is about how long the encoding will be.
-func (c *Cell) encodedSize() int {
-	size := offsetMeta + 16 + 40*len(c.Contributions)
-	for i := range c.Versions {
-		v := &c.Versions[i]
-		if size += 24 + sizeOf(v.Past) + 20*len(v.Seen) + len(v.Value); v.Renewed != 0 {
-			size += 8
-		}
-	}
-	if c.Collection != nil {
-		size += c.size()
-	}
-	return size
+// IsHead reports whether an encoded cell is a head.
+func IsHead(encoded []byte) bool {
+	return len(encoded) > 0 && (encoded[0] == formatHead || encoded[0] == formatCounted || encoded[0] == formatExpiring)
 }
 
-// encodeIn is encode into the capacity of the empty buf, if that is enough. With loose, the
-// names and values of fields do not alias the encoding, and the fields are not counted.
-func (c *Cell) encodeIn(buf []byte, loose bool) {
-	format := c.format()
-	e := encoder{buf: append(buf, make([]byte, offsetMeta)...), compact: format != formatCell, loose: loose}
-	table := actorTables.Get().(*[actorTableSize]vclock.Actor)
-	e.actors = table[:0]
-	c.collectActors(&e)
-	e.actorTable()
-	e.uint(uint64(len(c.Versions)))
-	for i := range c.Versions {
-		e.version(&c.Versions[i])
+// IsOutline reports whether an encoding ends right after the length of its first value.
+func IsOutline(b []byte) bool {
+	if len(b) < offsetMeta || b[0] != formatCell && b[0] != formatLongClock {
+		return false
 	}
-	e.uint(uint64(len(c.Contributions)))
-	for _, t := range c.Contributions {
-		e.actor(t.Actor)
-		e.uint(t.Count)
-		e.int(t.Sum)
-		e.base(t)
-	}
-	e.buf[0] = format
-	if c.Collection != nil {
-		c.meta(&e)
-	}
-	meta := e.buf[offsetMeta:]
-	c.digest = xxhash.Sum64(meta)
-	binary.LittleEndian.PutUint64(e.buf[offsetDigest:], c.digest)
-	binary.LittleEndian.PutUint32(e.buf[offsetLength:], uint32(len(meta)))
-	e.values(c.Versions)
-	if c.Collection != nil {
-		c.Collection.fields(&e)
-		c.simple = !loose && c.looksSimple()
-	}
-	c.enc = e.buf
-	actorTables.Put(table)
-}
-
-// sizeOf estimates the encoded size of a dot set with its actors. A long set has several actors
-// per node.
-func sizeOf(p vclock.DotSet) int { return min(24*len(p), 4*len(p)+80) }
-
-// values appends the versions' values, then points each at its copy. That has to wait until the
-// buffer has stopped growing.
-func (e *encoder) values(vs []Version) {
-	if len(vs) == 1 && vs[0].length > 0 { // an outline
-		e.uint(uint64(vs[0].length) + 1)
-		return
-	}
-	at := len(e.buf)
-	for i := range vs {
-		e.value(vs[i].Value != nil, vs[i].Value)
-	}
-	for i := range vs {
-		n, w := binary.Uvarint(e.buf[at:])
-		at += w
-		if n > 0 {
-			end := at + int(n-1)
-			vs[i].Value = e.buf[at:end:end]
-			at = end
-		}
-	}
-}
-
-// value appends 0 if there is no value, or else 1 + the length of b, and b.
-func (e *encoder) value(there bool, b []byte) {
-	if !there {
-		e.uint(0)
-		return
-	}
-	e.uint(uint64(len(b)) + 1)
-	e.buf = append(e.buf, b...)
-}
-
-func (c *Cell) collectActors(e *encoder) {
-	for i := range c.Versions {
-		v := &c.Versions[i]
-		e.actors = append(e.actors, v.Dot.Actor)
-		e.addPast(v.Past)
-		e.addSeen(v.Seen)
-	}
-	for _, t := range c.Contributions {
-		e.actors = append(e.actors, t.Actor)
-		if !t.Base.IsZero() {
-			e.actors = append(e.actors, t.Base.Actor)
-		}
-	}
-	if c.Collection != nil {
-		c.Collection.collectActors(e)
-	}
-}
-
-// actorTableSize is the initial size of the actor table, which is enough for most cells. The
-// table is not a field of the encoder or decoder, because these would then escape to the heap
-// with it.
-const actorTableSize = 8
-
-// actorTables pools the actor tables: every write and every message encodes or decodes cells.
-var actorTables = sync.Pool{New: func() any { return new([actorTableSize]vclock.Actor) }}
-
-// encoder appends the parts that cells and contexts share.
-type encoder struct {
-	buf     []byte
-	actors  []vclock.Actor
-	compact bool // use the compact dot sets of collections (dotset_codec.go)
-	loose   bool // fields do not alias the encoding
-}
-
-func (e *encoder) addPast(p vclock.DotSet) {
-	for i := range p {
-		if !e.compact || i == 0 || p[i].Actor.ID != p[i-1].Actor.ID {
-			e.actors = append(e.actors, p[i].Actor)
-		}
-	}
-}
-
-func (e *encoder) addSeen(seen []SeenContribution) {
-	for _, s := range seen {
-		e.actors = append(e.actors, s.Actor)
-	}
-}
-
-func (e *encoder) actorTable() {
-	if len(e.actors) > 1 {
-		slices.SortFunc(e.actors, vclock.Actor.Compare)
-		e.actors = slices.Compact(e.actors)
-	}
-	if e.compact {
-		e.nodeTable()
-		return
-	}
-	e.uint(uint64(len(e.actors)))
-	for _, a := range e.actors {
-		e.buf = binary.BigEndian.AppendUint64(e.buf, a.ID)
-		e.uint(uint64(a.Inc))
-	}
-}
-
-func (e *encoder) uint(n uint64)        { e.buf = binary.AppendUvarint(e.buf, n) }
-func (e *encoder) int(n int64)          { e.buf = binary.AppendVarint(e.buf, n) }
-func (e *encoder) time(t hlc.Timestamp) { e.buf = binary.LittleEndian.AppendUint64(e.buf, uint64(t)) }
-func (e *encoder) actor(a vclock.Actor) { e.uint(uint64(e.index(a))) }
-
-// index returns where an actor is in the table.
-func (e *encoder) index(a vclock.Actor) int {
-	if len(e.actors) <= actorTableSize {
-		return slices.Index(e.actors, a)
-	}
-	i, _ := slices.BinarySearchFunc(e.actors, a, vclock.Actor.Compare)
-	return i
-}
-
-func (e *encoder) version(v *Version) {
-	e.actor(v.Dot.Actor)
-	e.uint(v.Dot.Counter)
-	e.time(v.Time)
-	flags := len(e.buf)
-	e.buf = append(e.buf, byte(v.Flags))
-	if e.uint(uint64(v.Expiry)); v.Renewed != 0 {
-		e.buf[flags] |= byte(hasRenewed)
-		e.time(v.Renewed)
-	}
-	if v.Rule != LastWriter {
-		e.buf[flags] |= byte(hasRule)
-		e.uint(uint64(v.Rule))
-	}
-	e.past(v.Past)
-	e.seen(v.Seen)
-}
-
-func (e *encoder) past(p vclock.DotSet) {
-	if e.compact {
-		e.clock(p)
-		return
-	}
-	e.uint(uint64(len(p)))
-	for i := range p {
-		e.actor(p[i].Actor)
-		e.uint(p[i].Base)
-		e.uint(uint64(len(p[i].Extra)))
-		e.ranges(&p[i])
-		e.time(p[i].Time)
-	}
-}
-
-// ranges appends a pair's Extra.
-func (e *encoder) ranges(p *vclock.Pair) {
-	end := p.Base
-	for _, r := range p.Extra {
-		e.uint(r.Lo - end)
-		e.uint(r.Hi - r.Lo)
-		end = r.Hi
-	}
-}
-
-func (e *encoder) seen(seen []SeenContribution) {
-	e.uint(uint64(len(seen)))
-	for _, s := range seen {
-		e.actor(s.Actor)
-		e.uint(s.Count)
-		e.int(s.Sum)
-	}
-}
-
-func (e *encoder) base(t Contribution) {
-	at := uint64(0)
-	if !t.Base.IsZero() {
-		at = uint64(e.index(t.Base.Actor)) + 1
-	}
-	if t.Renewed != 0 {
-		at += 2 * uint64(len(e.actors)+1)
-	}
-	if t.From > 0 {
-		e.uint(at + uint64(len(e.actors)) + 1)
-	} else {
-		e.uint(at)
-	}
-	if !t.Base.IsZero() {
-		e.uint(t.Base.Counter)
-	}
-	if t.From > 0 {
-		e.uint(t.From)
-	}
-	if t.Renewed != 0 {
-		e.uint(uint64(t.Expiry))
-		e.time(t.Renewed)
-	}
+	values := b[min(offsetMeta+int64(binary.LittleEndian.Uint32(b[offsetLength:])), int64(len(b))):]
+	prefix, n := binary.Uvarint(values)
+	return prefix > 1 && n == len(values)
 }

@@ -15,36 +15,43 @@
 //	└─ Collection      only for a hash, set, list, sorted set or stream
 //	     Fields        name → live versions (Dot, Time, Expiry, Value), contributions
 //
-// # The techniques
+// # Reading order
 //
-//	strings        a multi-value register with dotted version vectors; plain reads resolve siblings
-//	               by last writer wins, or another [Rule] (version.go, write.go, read.go, rule.go)
-//	INCR           a PN-counter with observed reset (counter.go, field_counter.go, field_run.go)
-//	collections    an add-wins observed-remove map (field.go, edit.go, view.go)
-//	lists          a sequence CRDT whose positions are the field names (list.go)
-//	DEL, expiry    tombstones (tombstone.go, sweep.go), and generations for collections (generation.go)
-//	EXPIRE         a last-writer-wins register in a string's version (renewal.go)
-//	HEXPIRE        an expiry in each version of a field (field_expiry.go)
-//	timestamps     a hybrid logical clock (package hlc)
+// The first two steps are all of the Dynamo paper's data versioning (SOSP 2007, section 4.4).
 //
-// The words are those of the Dynamo paper (SOSP 2007, sections 4.4 and 4.5). Package vclock has its clocks.
+// Dots and clocks are packages below this one. Package vclock has the vector clocks, and package hlc
+// the timestamps. Package sorted merges the slices that everything here consists of.
 //
-// # The parts of a cell
+// Versions make a string a multi-value register:
 //
-// Commands read a string with [Cell.Winner] and a collection with [Cell.View], and write with
-// [Cell.Put], [Cell.Increment] and [Cell.Edit]. The other methods serve storage and replication. A large
-// collection is split into a head and one row per field, and a command loads only a [Projection] of it.
+//	version.go            one write, with its dotted version vector; version_mint.go gives it its dot
+//	version_siblings.go   which versions survive a merge
+//	version_context.go    what a reader has seen, and its write replaces
+//	cell.go               the state of a key; cell_new.go builds it
+//	cell_read.go          the paper's get: [Cell.Siblings], and [Cell.Winner] for plain reads
+//	cell_write.go         the paper's put: [Cell.Put]
+//	cell_merge.go         [Merge]
+//	cell_*.go             expiry, tombstones, comparisons, sizes, and excerpts of long strings
 //
-//	what a cell has seen         context.go, observed.go, field_context.go
-//	any head                     head.go, head_past.go, projection.go; merges in head_merge.go and merge_fast.go
-//	a list's or stream's head    [Cell.AsSequence]: ends.go, list.go, stream.go
-//	a hash's head                [Cell.AsHash]: field_expiry.go, field_order.go
-//	a sorted set's head          zset.go
-//	a large key, span by span    transfer.go, merge_paged.go
-//	some pages of a long string  excerpt.go
-//	the encoding                 codec.go, field_codec.go, field_row.go
+// Counters are PN-counters with observed reset: counter.go, counter_read.go and counter_write.go.
 //
-// The package is pure. Nothing here reads a clock, a disk or a socket, starts a goroutine, or keeps
-// state between calls. The same input must
-// give the same bytes on every node, because replicas compare their cells by digest.
+// Collections are add-wins observed-remove maps. Where the files above meet one, they hand it on to these:
+//
+//	kind.go               the types of keys
+//	field*.go             one field: its versions and increments, order, merge, reads and writes
+//	generation.go         the lifetime of a collection that expires
+//	collection*.go        all fields of a key: [Cell.View] reads them, and [Cell.Edit] writes them
+//	list.go, stream*.go   what these types add; zset.go does so with package zset
+//
+// A large collection is split into a head and one row per field:
+//
+//	head*.go              heads, their merges, and the [Projection] that a command loads into one
+//	transfer.go           merges another replica's copy, span by span
+//
+// The codecs can be read last: codec.go draws the layout, and codec_*.go write and read it.
+//
+// # What it must never do
+//
+// Nothing here reads a clock, a disk or a socket, starts a goroutine, or keeps state between calls. The
+// same input must give the same bytes on every node, because replicas compare their cells by digest.
 package version

@@ -1,53 +1,174 @@
 package version
 
 import (
+	"bytes"
+	"cmp"
 	"encoding/binary"
 	"slices"
+	"sort"
+
+	"github.com/cespare/xxhash/v2"
 )
 
-// Each field of a large hash that expires has an expiry position for its order row, as a member of
-// a sorted set has a score position (zset.go). Expiry positions sort by time, and then by name.
+// This file names fields, and sorts them in the same order on every node, in a cell and on disk.
+
+// expiryName is the name of the field that holds the collection's [Generation]. It sorts first.
+var expiryName = []byte{0}
+
+// spilledName names that field. It sorts last.
+var spilledName = []byte{byte(LastKind), 0xff}
+
+func (f *Field) standsForSpilled() bool { return bytes.Equal(f.Name, spilledName) }
+
+// newField returns a field without versions.
+func newField(k Kind, name []byte) Field {
+	return namedField(append(append(make([]byte, 0, 1+len(name)), byte(k)), name...))
+}
+
+func namedField(name []byte) Field { return Field{Name: name, hash: hashName(name)} }
+
+// hashName returns a field's sort key, which is the same on every node: a hash of the name
+// without its kind or, for lists and streams, the first bytes of the name.
+func hashName(name []byte) uint64 {
+	if !Kind(name[0]).isOrdered() {
+		return HashOf(name[1:])
+	}
+	var first [8]byte
+	copy(first[:], name[1:])
+	return binary.BigEndian.Uint64(first[:])
+}
+
+func compareFields(f, g *Field) int {
+	if c := cmp.Or(cmp.Compare(f.Name[0], g.Name[0]), cmp.Compare(f.hash, g.hash)); c != 0 {
+		return c
+	}
+	return bytes.Compare(f.Name, g.Name)
+}
+
+// search returns the index at which f is, or would be, in sorted fields.
+// slices.BinarySearchFunc would make f escape to the heap.
+func search(fields []Field, f *Field) (at int, found bool) {
+	end := len(fields)
+	for at < end {
+		middle := int(uint(at+end) / 2)
+		switch c := compareFields(&fields[middle], f); {
+		case c == 0:
+			return middle, true
+		case c < 0:
+			at = middle + 1
+		default:
+			end = middle
+		}
+	}
+	return at, false
+}
+
+// HashOf returns the hash by which the fields of a hash or set are sorted, on every node.
+func HashOf(name []byte) uint64 { return xxhash.Sum64(name) }
+
+// Sorted sorts fields in place, and removes duplicates.
+func Sorted(fields []Field) []Field {
+	slices.SortFunc(fields, func(f, g Field) int { return compareFields(&f, &g) })
+	return slices.CompactFunc(fields, func(f, g Field) bool { return compareFields(&f, &g) == 0 })
+}
+
+// ofKind returns those fields that are of a kind.
+func ofKind(fields []Field, k Kind) []Field {
+	if n := len(fields); n == 0 || Kind(fields[0].Name[0]) == k && Kind(fields[n-1].Name[0]) == k {
+		return fields
+	}
+	from := sort.Search(len(fields), func(i int) bool { return Kind(fields[i].Name[0]) >= k })
+	to := sort.Search(len(fields), func(i int) bool { return Kind(fields[i].Name[0]) > k })
+	return fields[from:to]
+}
+
+// Span is the fields in (After, Last]; nil means unbounded on that side. No span contains the
+// expiry, or the field that stands for spilled Pasts.
+type Span struct{ After, Last *Field }
+
+// Of returns those of the sorted fields that lie in the span.
+func (s Span) Of(fields []Field) []Field {
+	if last := len(fields) - 1; last >= 0 && fields[last].standsForSpilled() {
+		fields = fields[:last]
+	}
+	from, to := 0, len(fields)
+	switch {
+	case s.After != nil:
+		from = upTo(fields, s.After)
+	case to > 0 && fields[0].Name[0] == 0:
+		from = 1
+	}
+	if s.Last != nil {
+		to = max(from, upTo(fields, s.Last))
+	}
+	return fields[from:to:to]
+}
+
+func upTo(fields []Field, last *Field) int {
+	at, found := search(fields, last)
+	if found {
+		at++
+	}
+	return at
+}
+
+// AppendPosition appends the field's position to dst: the suffix of its row. Positions sort
+// like fields.
+func (f *Field) AppendPosition(dst []byte) []byte {
+	if Kind(f.Name[0]).isOrdered() {
+		return append(dst, f.Name...)
+	}
+	return append(binary.BigEndian.AppendUint64(append(dst, f.Name[0]), f.hash), f.Name[1:]...)
+}
+
+// PositionLen returns the length of the field's position.
+func (f *Field) PositionLen() int {
+	if Kind(f.Name[0]).isOrdered() {
+		return len(f.Name)
+	}
+	return len(f.Name) + 8
+}
+
+// IsElement reports whether the field is a list's element or a stream's entry. These are read
+// by position, not by name.
+func (f *Field) IsElement() bool { return IsElement(f.Name) }
+
+// IsElement is [Field.IsElement] for a position.
+func IsElement(position []byte) bool {
+	k := Kind(position[0])
+	return k == List || k == Stream && position[1] == EntryName
+}
+
+// EntryName is the first byte of the names of a stream's entries. The stream's metadata, such
+// as its consumer groups, sorts after them. So all of a stream's fields are of one kind.
+const EntryName = 0
+
+// isStreamMetadata returns 1 if the field belongs to a stream and is not an entry, and else 0.
+func (f *Field) isStreamMetadata() int32 {
+	if Kind(f.Name[0]) == Stream && f.Name[1] != EntryName {
+		return 1
+	}
+	return 0
+}
+
 const (
-	inExpiryOrder     = FirstOrder | byte(Hash)
-	expiryPositionLen = 1 + 8 // without the name
+	// cursorBits is how many bits of a field's hash make a cursor.
+	cursorBits = 53
+	// LastCursor is the highest cursor.
+	LastCursor = 1<<cursorBits - 1
+	// CursorStep divides the cursors that Scan returns, so that 32 bits of a cursor are enough for a client to keep.
+	CursorStep = 1 << (cursorBits - 32)
+	// ScanAhead is how many fields beyond its count Scan may look at, to find the end of a page.
+	ScanAhead = 8
 )
 
-// HasOrderRows reports whether the cell is the head of a sorted set, or of a hash with fields that
-// expire.
-func (c *Cell) HasOrderRows() bool {
-	return c.IsSortedSet() || c.IsLarge() && c.FieldExpiries().Fields > 0
-}
+func (f *Field) cursor() uint64 { return f.hash >> (64 - cursorBits) }
 
-// HasPassedFieldExpiry reports whether the expiry of any field of the hash has passed at the Unix time
-// now, in ms.
-func (c *Cell) HasPassedFieldExpiry(now int64) bool { return c.expiryCount().hasExpired(now) }
-
-// NumPersistentFields returns how many fields of the hash's stored generation have no expiry.
-func (h HashHead) NumPersistentFields() int {
-	return int(h.cell.of(Hash).visible) - h.cell.FieldExpiries().Fields
-}
-
-// AppendOrderPosition appends to dst the score position or the expiry position of f in the
-// collection whose head is c. It returns nil if f has neither.
-func (c *Cell) AppendOrderPosition(dst []byte, f *Field) []byte {
-	if Kind(f.Name[0]) != Hash {
-		return c.AppendScorePosition(dst, f)
+// AppendStart appends to dst the lowest position of a kind's fields from a cursor on. Beyond
+// the last cursor, that is the start of the next kind.
+func AppendStart(dst []byte, k Kind, cursor uint64) []byte {
+	if cursor > LastCursor {
+		return append(dst, byte(k)+1)
 	}
-	at := c.AsHash().FieldExpiry(f)
-	if at == 0 {
-		return nil
-	}
-	return append(appendExpiry(dst, at), f.Name[1:]...)
-}
-
-// ExpiryPosition returns the lower bound of the expiry positions from a Unix time in ms on.
-func ExpiryPosition(at int64) []byte { return appendExpiry(nil, at) }
-
-func appendExpiry(dst []byte, at int64) []byte {
-	return binary.BigEndian.AppendUint64(append(slices.Grow(dst, expiryPositionLen), inExpiryOrder), uint64(at))
-}
-
-// ParseExpiryPosition returns the time and the name in a field's expiry position.
-func ParseExpiryPosition(position []byte) (at int64, name []byte) {
-	return int64(binary.BigEndian.Uint64(position[1:])), position[expiryPositionLen:]
+	return binary.BigEndian.AppendUint64(append(dst, byte(k)), cursor<<(64-cursorBits))
 }

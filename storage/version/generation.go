@@ -2,7 +2,6 @@ package version
 
 import (
 	"encoding/binary"
-	"slices"
 
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version/hlc"
@@ -55,12 +54,6 @@ func GenerationOf(expiry *Field, now int64) (gen Generation, alive bool) {
 	return gen, true
 }
 
-// IsPersisted reports whether a write in the cell has taken a collection's expiry away. The cell
-// may be a delta, or stripped.
-func (c *Cell) IsPersisted() bool {
-	return c.IsCollection() && slices.ContainsFunc(c.expiry().Live, func(v FieldVersion) bool { return generationIn(v.Value).End == 0 })
-}
-
 // implicitGeneration returns the generation that follows when all siblings of the expiry have ended. If it
 // ends too, another follows, which does not.
 func implicitGeneration(expiry *Field) Generation {
@@ -103,21 +96,6 @@ func implicitBegin(expiry *Field) (begin hlc.Timestamp) {
 	return begin + hlc.TimestampAt(expiryMargin)
 }
 
-// begin returns the Begin of the stored generation. ok is false if siblings disagree about it.
-func (c *Collection) begin() (begin hlc.Timestamp, ok bool) {
-	if len(c.Fields) == 0 || c.Fields[0].Name[0] != 0 {
-		return 0, true
-	}
-	return beginOf(&c.Fields[0])
-}
-
-// SameGeneration reports whether the generations of two collections have the same Begin.
-func (c *Cell) SameGeneration(d *Cell) bool {
-	mine, agreed := c.begin()
-	its, too := d.begin()
-	return agreed && too && mine == its
-}
-
 func beginOf(expiry *Field) (begin hlc.Timestamp, ok bool) {
 	for i := range expiry.Live {
 		l := generationIn(expiry.Live[i].Value)
@@ -131,29 +109,6 @@ func beginOf(expiry *Field) (begin hlc.Timestamp, ok bool) {
 
 // Contains reports whether a version was written in this generation.
 func (l Generation) Contains(v *FieldVersion) bool { return v.Time >= l.Begin }
-
-// EditTime returns the timestamp for an edit at the time t. Generations are told apart by timestamps, and
-// the stored ones may come from a clock that was ahead. An edit with an earlier timestamp could be
-// hidden at once, or set an expiry that hides nothing.
-func (c *Cell) EditTime(e *Edit, t hlc.Timestamp) hlc.Timestamp {
-	if !c.IsCollection() || !c.hasExpiry() && !e.Expires {
-		return t
-	}
-	var latest hlc.Timestamp
-	for i := range c.Versions {
-		latest = max(latest, c.Versions[i].Written())
-	}
-	for i := range c.kinds {
-		latest = max(latest, c.kinds[i].latest)
-	}
-	for _, v := range c.expiry().Live {
-		latest = max(latest, generationIn(v.Value).Begin)
-	}
-	if t < latest { // the writes of a transaction share their timestamp
-		return latest + 1
-	}
-	return t
-}
 
 // nextGeneration returns the generation of a write, and whether the write has to store it in
 // the expiry field. EXPIRE and PERSIST store it with another End. shows says that the
@@ -174,26 +129,6 @@ func nextGeneration(expiry *Field, m Mint, shows bool) (gen Generation, write bo
 	// A new collection keeps Begin, even if it is 0: another replica may have started a new
 	// generation, which would hide fields that this write had not seen.
 	return Generation{Begin: gen.Begin}, len(expiry.Live) > 0
-}
-
-// lastGeneration returns the generation that a DEL, or any write that replaces the whole key,
-// leaves in the expiry field. Concurrent writes to the collection then still expire with it. ok
-// is false if there is no expiry.
-func (c *Cell) lastGeneration(now int64) (gen Generation, ok bool) {
-	expiry := c.expiry()
-	gen, alive := GenerationOf(expiry, now)
-	if alive || len(expiry.Live) == 0 {
-		return gen, len(expiry.Live) > 0
-	}
-	if _, shows := c.View(now); shows {
-		return gen, true // the implicit next generation has begun
-	}
-	gen = generationIn(expiry.Live[0].Value)
-	for _, v := range expiry.Live[1:] {
-		l := generationIn(v.Value)
-		gen = Generation{Begin: min(gen.Begin, l.Begin), End: max(gen.End, l.End)}
-	}
-	return gen, true
 }
 
 // value encodes the generation as the value of the expiry field.

@@ -58,12 +58,6 @@ func (c *Cell) generationWith(d *Cell, mine, theirs vclock.DotSet) (expiry []Fie
 	return expiry, begin, begin == was || hidesAll
 }
 
-// isCoveredBy reports whether observed contains every dot that any field of the head has
-// observed.
-func (c *Cell) isCoveredBy(observed vclock.DotSet) bool {
-	return len(c.observed().Without(observed)) == 0 && !slices.ContainsFunc(c.Fields, func(f Field) bool { return len(f.Past.Without(observed)) > 0 })
-}
-
 // touchedFields returns the fields that a merge with d may change: d's own fields, and blanks
 // for the fields of the head that d may have removed, because their Past overlaps theirs, the
 // dots that d has observed.
@@ -76,13 +70,6 @@ func (c *Cell) touchedFields(d *Cell, theirs vclock.DotSet) []Field {
 	}
 	fields := slices.DeleteFunc(slices.Clone(d.fields()), func(f Field) bool { return f.Name[0] == 0 })
 	return sorted.Union(fields, known, compareFields, func(f, _ Field) Field { return f })
-}
-
-// mutableCopy returns a copy of a head's Collection with its own counts and nothing loaded.
-func (c *Collection) mutableCopy() Collection {
-	coll := *c
-	coll.loaded, coll.intervals, coll.result, coll.kinds = nil, nil, nil, cloneCounts(nil, c.kinds)
-	return coll
 }
 
 // mergeIntoHead is Merge for a head into which the FieldsToMerge are loaded.

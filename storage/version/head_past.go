@@ -1,7 +1,6 @@
 package version
 
 import (
-	"bytes"
 	"slices"
 
 	"github.com/dynaring/dynaring/storage/version/sorted"
@@ -15,11 +14,6 @@ import (
 //
 // Such a head has another digest than its whole cell. A merge needs the spilled Pasts of its fields, and a
 // join or a transfer all of them.
-
-// spilledName names that field. It sorts last.
-var spilledName = []byte{byte(LastKind), 0xff}
-
-func (f *Field) standsForSpilled() bool { return bytes.Equal(f.Name, spilledName) }
 
 // spilledDots returns the union of the spilled Pasts.
 func (c *Cell) spilledDots() vclock.DotSet {

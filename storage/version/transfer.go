@@ -13,36 +13,6 @@ import (
 // observed, as if those writes were still in flight. A field always counts as having observed
 // its own live versions.
 
-// Span is the fields in (After, Last]; nil means unbounded on that side. No span contains the
-// expiry, or the field that stands for spilled Pasts.
-type Span struct{ After, Last *Field }
-
-// Of returns those of the sorted fields that lie in the span.
-func (s Span) Of(fields []Field) []Field {
-	if last := len(fields) - 1; last >= 0 && fields[last].standsForSpilled() {
-		fields = fields[:last]
-	}
-	from, to := 0, len(fields)
-	switch {
-	case s.After != nil:
-		from = upTo(fields, s.After)
-	case to > 0 && fields[0].Name[0] == 0:
-		from = 1
-	}
-	if s.Last != nil {
-		to = max(from, upTo(fields, s.Last))
-	}
-	return fields[from:to:to]
-}
-
-func upTo(fields []Field, last *Field) int {
-	at, found := search(fields, last)
-	if found {
-		at++
-	}
-	return at
-}
-
 // KeyDelta returns a delta with only the cell's versions and expiry.
 func (c *Cell) KeyDelta() *Cell {
 	gen := namedField(expiryName)

@@ -299,7 +299,7 @@ func TestDocsNameSubpackages(t *testing.T) {
 	_, pkgs := list(t)
 	parents := slices.Concat(folders, []string{
 		"cmd/internal/node", "coordinator/backup", "coordinator/command", "coordinator/eviction", "replica/collection",
-		"resp/acl", "resp/script", "ring/peer", "storage/rdb",
+		"resp/acl", "resp/script", "ring/peer", "storage/rdb", "storage/version",
 	})
 	for _, p := range pkgs {
 		parent, name := path.Split(p.name())

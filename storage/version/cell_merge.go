@@ -1,0 +1,64 @@
+package version
+
+import (
+	"bytes"
+	"slices"
+)
+
+// Merge is the join of the semilattice. It returns every version of a and b whose dot is in no
+// other version's causal past, each actor's later contribution, and the merged fields. It is
+// commutative, associative and idempotent (invariant: convergent merge). If the result equals a
+// or b, that pointer is returned.
+func Merge(a, b *Cell) *Cell {
+	switch {
+	case a == nil:
+		return b
+	case b == nil || a == b || a.digest == b.digest && bytes.Equal(a.enc, b.enc):
+		return a
+	case a.Collection != nil || b.Collection != nil:
+		return mergeCollections(a, b)
+	case len(a.Versions) == 1 && len(b.Versions) == 0 && len(b.Contributions) == 1: // the delta of an INCR
+		return a.mergeContribution(b.Contributions[0])
+	}
+	if len(a.Contributions)+len(b.Contributions) == 0 && len(a.Versions) == 1 && len(b.Versions) == 1 {
+		// Nearly every merge: one write replaces another.
+		switch v, w := &a.Versions[0], &b.Versions[0]; {
+		case w.Past.Contains(v.Dot) && !v.Past.Contains(w.Dot):
+			return b
+		case v.Past.Contains(w.Dot) && !w.Past.Contains(v.Dot):
+			return a
+		}
+	}
+	contributions, versions := mergeContributions(a.Contributions, b.Contributions), mergeVersions(a.Versions, b.Versions)
+	for _, c := range [...]*Cell{a, b} {
+		if slices.Equal(contributions, c.Contributions) && slices.EqualFunc(versions, c.Versions, sameCopy) {
+			return c
+		}
+	}
+	return NewCell(versions, contributions)
+}
+
+// mergeContribution returns c merged with t: c itself if it has t, or a later state of it.
+func (c *Cell) mergeContribution(t Contribution) *Cell {
+	held := c.contributionOf(t.Actor)
+	switch {
+	case held != nil && compareContributions(*held, t) >= 0:
+		return c
+	case held != nil && len(c.Contributions) == 1 && len(c.Versions) == 1 && c.Collection == nil:
+		return newSingleCounter(&c.Versions[0], t)
+	}
+	return c.withContributions(mergeContributions(c.Contributions, []Contribution{t}))
+}
+
+// MergeAll merges cells pairwise, as a tree. Merging them one by one would copy each field of a
+// collection again and again.
+func MergeAll(cells []*Cell) *Cell {
+	switch n := len(cells); n {
+	case 0:
+		return nil
+	case 1:
+		return cells[0]
+	default:
+		return Merge(MergeAll(cells[:n/2]), MergeAll(cells[n/2:]))
+	}
+}

@@ -1,0 +1,184 @@
+package version
+
+import (
+	"encoding/binary"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/cespare/xxhash/v2"
+
+	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version/vclock"
+)
+
+// DecodeCell decodes a complete encoding. The cell aliases b, which must not change afterwards.
+// It fails with [ErrCorrupt], and returns nil for no bytes.
+func DecodeCell(b []byte) (*Cell, error) { return decodeCell(b, nil, nil) }
+
+// DecodeStored is DecodeCell for a key's row, which may hold an outline.
+func DecodeStored(b []byte) (*Cell, error) {
+	if IsOutline(b) {
+		return DecodeOutline(b)
+	}
+	return DecodeCell(b)
+}
+
+// CellBuffer saves a scan the allocation of each string's cell.
+type CellBuffer struct {
+	cell singleCell
+	past [3]vclock.Pair // a version has usually seen the writes of no more nodes than own its key
+}
+
+// Decode is [DecodeStored]. The cell, and merges with it, are valid only until the next call.
+func (buf *CellBuffer) Decode(b []byte) (*Cell, error) {
+	if IsOutline(b) {
+		return DecodeOutline(b)
+	}
+	buf.cell = singleCell{}
+	return decodeCell(b, &buf.cell, buf.past[:])
+}
+
+func decodeCell(b []byte, reuse *singleCell, pairs []vclock.Pair) (*Cell, error) {
+	if len(b) == 0 {
+		return nil, nil
+	}
+	if len(b) < offsetMeta || b[0] < formatCell || b[0] > formatExpiring {
+		return nil, fmt.Errorf("%w: %d bytes of format %d", ErrCorrupt, len(b), b[0])
+	}
+	length := binary.LittleEndian.Uint32(b[offsetLength:])
+	if uint64(length) > uint64(len(b)-offsetMeta) {
+		return nil, fmt.Errorf("%w: metadata of %d bytes in %d", ErrCorrupt, length, len(b))
+	}
+	meta := b[offsetMeta : offsetMeta+int(length)]
+	digest := DigestOf(b)
+	if xxhash.Sum64(meta) != digest {
+		return nil, fmt.Errorf("%w: digest mismatch", ErrCorrupt)
+	}
+	collected := b[0] != formatCell && b[0] != formatLongClock
+	cell, one := emptyCell(collected, reuse)
+	cell.enc, cell.digest = b, digest
+	table := actorTables.Get().(*[actorTableSize]vclock.Actor)
+	defer actorTables.Put(table)
+	d := decoder{Reader: codec.Read(meta), actors: table[:0], pairs: pairs, compact: b[0] != formatCell}
+	d.actorTable()
+	if n := d.Count(minVersionBytes); n == 1 {
+		cell.Versions = one
+	} else if n > 1 {
+		cell.Versions = make([]Version, n)
+	}
+	for i := range cell.Versions {
+		d.version(&cell.Versions[i])
+		d.Check(i == 0 || cell.Versions[i-1].Dot.Compare(cell.Versions[i].Dot) < 0)
+	}
+	cell.Contributions = d.contributions()
+	if collected {
+		d.collection(cell.Collection, cell.Versions)
+		cell.IsDelta = b[0] == formatDelta
+	}
+	d.Check(len(d.Rest) == 0 && (len(cell.Versions)+len(cell.Contributions) > 0 || collected))
+	d.Rest = b[offsetMeta+int(length):]
+	for i := range cell.Versions {
+		cell.Versions[i].Value = d.value()
+		d.Check(collected || cell.Versions[i].Kind() == String)
+	}
+	if collected {
+		d.fields(cell.Collection, b[0])
+		cell.simple = !d.Bad && cell.looksSimple()
+	}
+	d.Check(len(d.Rest) == 0 && (b[0] == formatCell || b[0] == cell.format()))
+	if d.Bad {
+		return nil, fmt.Errorf("%w: malformed metadata", ErrCorrupt)
+	}
+	return cell, nil
+}
+
+// emptyCell returns a cell, and a slice in the same allocation for a single version.
+// A string's cell is reuse, unless that is nil.
+func emptyCell(collected bool, reuse *singleCell) (c *Cell, one []Version) {
+	if !collected {
+		if reuse == nil {
+			reuse = new(singleCell)
+		}
+		return &reuse.Cell, reuse.one[:]
+	}
+	s := new(collectionCell)
+	s.collection.kinds = s.kinds[:0]
+	s.Collection = &s.collection
+	return &s.Cell, s.one[:]
+}
+
+func (d *decoder) version(v *Version) {
+	v.Dot = vclock.Dot{Actor: d.actor(), Counter: d.counter()}
+	v.Time = d.time()
+	v.Flags = Flags(d.Byte())
+	expiry := d.Uint()
+	v.Expiry = int64(expiry)
+	if v.Flags&hasRenewed != 0 {
+		v.Flags, v.Renewed = v.Flags&^hasRenewed, d.time()
+		d.Check(v.Renewed != 0)
+	}
+	if v.Flags&hasRule != 0 {
+		v.Flags, v.Rule = v.Flags&^hasRule, Rule(d.Byte())
+		d.Check(v.Rule != LastWriter && v.Rule < knownRules)
+	}
+	lacksValue := v.Renewed != 0 && (v.Flags == Tombstone|bareRenewal || v.Flags == Tombstone|freed)
+	d.Check(lacksValue || v.Flags&^(Tombstone|kindMask<<kindShift) == 0)
+	d.Check(v.Dot.Counter > 0 && v.Kind() < knownKinds && expiry <= math.MaxInt64)
+	v.Past = d.past()
+	v.Seen = d.seen()
+}
+
+func (d *decoder) contributions() []Contribution {
+	contributions := items[Contribution](d, minContributionBytes)
+	for i := range contributions {
+		t := Contribution{Actor: d.actor(), Count: d.counter(), Sum: d.Int()}
+		d.base(&t)
+		d.Check(i == 0 || contributions[i-1].Actor.Compare(t.Actor) < 0)
+		contributions[i] = t
+	}
+	return contributions
+}
+
+func (d *decoder) base(t *Contribution) {
+	at, n := d.Uint(), uint64(len(d.actors))
+	renewed := at >= 2*(n+1)
+	if renewed {
+		at -= 2 * (n + 1)
+	}
+	later := at > n // From follows
+	if later {
+		at -= n + 1
+	}
+	if at > n {
+		d.Check(false)
+		return
+	}
+	if at > 0 {
+		t.Base = vclock.Dot{Actor: d.actors[at-1], Counter: d.counter()}
+		d.Check(t.Base.Counter > 0)
+	}
+	if later {
+		t.From = d.counter()
+		d.Check(t.From > 0 && t.From < t.Count)
+	}
+	if renewed {
+		t.Expiry, t.Renewed = d.expiry(), d.time()
+		d.Check(t.Renewed != 0)
+	}
+}
+
+// DecodeOutline decodes the OutlineBytes of a string that is not empty. The outline aliases b.
+func DecodeOutline(b []byte) (*Cell, error) {
+	if len(b) < offsetMeta {
+		return nil, fmt.Errorf("%w: an outline of %d bytes", ErrCorrupt, len(b))
+	}
+	end := int(min(offsetMeta+int64(binary.LittleEndian.Uint32(b[offsetLength:])), int64(len(b))))
+	prefix, n := binary.Uvarint(b[end:]) // of the value: its length plus 1
+	c, err := DecodeCell(slices.Concat(b[:end], []byte{1}))
+	if err != nil || n != len(b)-end || prefix < 2 || prefix > math.MaxUint32 || c.Collection != nil || len(c.Contributions) > 0 || len(c.Versions) != 1 {
+		return nil, fmt.Errorf("%w: not the outline of a string", ErrCorrupt)
+	}
+	c.enc, c.Versions[0].Value, c.Versions[0].length = b, nil, uint32(prefix-1)
+	return c, nil
+}
