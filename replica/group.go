@@ -318,7 +318,7 @@ func (g *group) publish(stored bool) {
 			g.r.bigKeys.Note(p.slot, p.key.Row, p.cell, g.now)
 			if p.owner == nil && p.cell.IsCollection() {
 				g.r.expiring.Note(p.key.Row, p.cell)
-				g.r.spilled.note(p.key.Row, p.cell, true)
+				g.r.spilled.Note(p.key.Row, p.cell, true)
 			}
 		}
 	}

@@ -131,7 +131,7 @@ func (tx *CellTx) Written() *version.Version { return &tx.u.Delta.Versions[0] }
 
 // runUpdate runs one operation and fills in its outcome.
 func (g *group) runUpdate(u *Update) {
-	u.Next, u.Delta, u.Dot, u.Number, u.Err = nil, nil, vclock.Dot{}, 0, nil
+	u.resetOutcome(nil)
 	g.clientID, u.Events, u.Base = u.By, nil, nil
 	g.tx = CellTx{g: g, u: u}
 	err := g.admitUpdate(u)
@@ -143,7 +143,7 @@ func (g *group) runUpdate(u *Update) {
 		err = u.Operation.Run(&g.tx)
 	}
 	if err != nil {
-		u.Next, u.Delta, u.Dot, u.Number, u.Err = nil, nil, vclock.Dot{}, 0, err
+		u.resetOutcome(err)
 	}
 }
 

@@ -34,23 +34,30 @@ var (
 // puller runs one pull at a time.
 type puller struct {
 	running chan struct{}
-	current atomic.Pointer[pull]
+	current atomic.Pointer[pullProgress]
 }
 
-// pull is the transfer of one collection. As a [task], each run merges a few fields.
-type pull struct {
-	r      *Replica
-	key    wire.Key
+// pullProgress is what other writes must know of the transfer of a large collection (pull.go).
+type pullProgress struct {
 	row    cache.Key
-	theirs *version.Cell   // the peer's head when the pull began
-	page   wire.FieldsPage // its fields are those that are not merged yet
-	done   chan error
+	theirs *version.Cell // the peer's head when the pull began
 
 	// The slot's lane writes these:
 	rowSet uint32         // of the local head; another number means that the collection was replaced
 	last   *version.Field // the last merged field; nil: none, or all
-	step   int            // how many fields a run merges
-	ended  bool           // nothing is left to merge
+}
+
+// pull is the transfer of one collection. As a [task], each run merges a few fields.
+type pull struct {
+	pullProgress
+	r    *Replica
+	key  wire.Key
+	page wire.FieldsPage // its fields are those that are not merged yet
+	done chan error
+
+	// The slot's lane writes these:
+	step  int  // how many fields a run merges
+	ended bool // nothing is left to merge
 }
 
 // isPulling reports whether the collection in a row is being pulled. An older copy than this
@@ -72,8 +79,9 @@ func (r *Replica) PullCollection(ctx context.Context, k wire.Key, fetchPage func
 		return ctx.Err()
 	}
 	k.Key = bytes.Clone(k.Key)
-	t := &pull{r: r, key: k, row: r.cache.Key(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key)), step: r.Knobs.PullFields, done: make(chan error, 1)}
-	r.puller.current.Store(t)
+	t := &pull{r: r, key: k, step: r.Knobs.PullFields, done: make(chan error, 1)}
+	t.row = r.cache.Key(rowkey.AppendCell(nil, k.Slot, k.DB, k.Key))
+	r.puller.current.Store(&t.pullProgress)
 	defer r.puller.current.Store(nil)
 	page, err := fetchPage(ctx, 0, nil)
 	if err != nil {

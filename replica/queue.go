@@ -3,8 +3,6 @@ package replica
 import (
 	"slices"
 	"sync"
-
-	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // Bounds of a lane's queue. They are generous, because a caller beyond them blocks, and with it
@@ -119,7 +117,8 @@ func (q *queue) stats() (ops, bytes int) {
 }
 
 // task is any batch but an UpdateBatch. If its cells belong to several lanes, they run it
-// concurrently, each with its own share of the operations.
+// concurrently, each with its own share of the operations. If it has a method shareApplied(*work), each
+// lane calls that once its share is visible.
 type task interface {
 	slot(n int) uint16         // of the n-th operation
 	run(g *group, n int) error // runs the n-th operation; if it fails, the others still run
@@ -151,15 +150,8 @@ func (w *work) at(n int) int {
 func (w *work) applied() {
 	switch {
 	case w.update == nil:
-		switch b := w.task.(type) {
-		case *ApplyBatch:
-			if b.Applied != nil && w.err == nil {
-				b.Applied(w.ops)
-			}
-		case *commitBatch:
-			if w.err == nil {
-				b.shareApplied(w)
-			}
+		if b, ok := w.task.(interface{ shareApplied(*work) }); ok && w.err == nil {
+			b.shareApplied(w)
 		}
 	case w.fanIn != nil:
 		w.fanIn.applied(w.update, true)
@@ -184,8 +176,7 @@ func (w *work) finished(err error) {
 func (w *work) refused(err error) {
 	if w.update != nil {
 		for n := range w.ops {
-			u := &w.update.Ops[w.at(n)]
-			u.Next, u.Delta, u.Dot, u.Number, u.Err = nil, nil, vclock.Dot{}, 0, err
+			w.update.Ops[w.at(n)].resetOutcome(err)
 		}
 	}
 	if w.fanIn == nil {

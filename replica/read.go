@@ -31,7 +31,7 @@ type Reader struct {
 	hints         *hint.Accounts
 	damage        *damage.Tracker
 	recent        recent.Log // of the writes to large collections
-	spilled       spilledHeads
+	spilled       collection.SpilledHeads
 	reads         disktime.Reads
 	prefetchLimit int64
 }
@@ -270,7 +270,7 @@ func (r *Reader) readRow(key cache.Key, need extent) (cache.Content, error) {
 	if mark.Legacy {
 		mark = inferHighWater(r.store, row, cell)
 	}
-	if r.spilled.note(row, cell, false); cell.HasEnds() {
+	if r.spilled.Note(row, cell, false); cell.HasEnds() {
 		l := collection.Loader{Row: row, Head: cell, Rows: collection.StoredRows{From: r.store}, Knobs: r.collections.Knobs}
 		cell, err = l.FillEnds(version.EndCacheLen)
 		r.damage.Note(err)

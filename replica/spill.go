@@ -2,7 +2,6 @@ package replica
 
 import (
 	"context"
-	"sync"
 	"time"
 
 	"github.com/dynaring/dynaring/replica/cache"
@@ -18,37 +17,6 @@ import (
 
 // unspillAfter is how long a key must be quiet for that, at least.
 const unspillAfter = 2 * time.Second
-
-// spilledHeads are the heads with spilled Pasts that were written or read since the start.
-type spilledHeads struct {
-	mu   sync.Mutex
-	busy map[string]bool // by row: since the last call of takeQuiet
-}
-
-func (s *spilledHeads) note(row []byte, head *version.Cell, written bool) {
-	if !head.HasSpilledPasts() {
-		return
-	}
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	if s.busy == nil {
-		s.busy = map[string]bool{}
-	}
-	s.busy[string(row)] = written || s.busy[string(row)]
-}
-
-// takeQuiet returns and forgets the rows that were not written since its last call.
-func (s *spilledHeads) takeQuiet() (rows [][]byte) {
-	s.mu.Lock()
-	defer s.mu.Unlock()
-	for row, busy := range s.busy {
-		if s.busy[row] = false; !busy {
-			rows = append(rows, []byte(row))
-			delete(s.busy, row)
-		}
-	}
-	return rows
-}
 
 // mustSpill reports whether a merge that has turned was into next has made a head too large.
 func (g *group) mustSpill(was, next *version.Cell) bool {
@@ -94,7 +62,7 @@ func (r *Replica) unspillQuietHeads(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		for _, row := range r.spilled.takeQuiet() {
+		for _, row := range r.spilled.TakeQuiet() {
 			slot, _ := rowkey.SlotOfCell(row)
 			r.damage.Note(r.inLane(slot, func(l *lane) error { return l.group.unspill(r.cache.Key(row), slot) }))
 		}
@@ -106,7 +74,7 @@ func (g *group) unspill(key cache.Key, slot uint16) error {
 	if err != nil || !p.cell.HasSpilledPasts() {
 		return err
 	}
-	g.r.spilled.note(key.Row, p.cell, false) // in case that the group is not stored
+	g.r.spilled.Note(key.Row, p.cell, false) // in case that the group is not stored
 	head, err := g.loaderFor(p, p.cell).HeadWithPasts(version.Span{})
 	if err != nil {
 		return err

@@ -245,6 +245,12 @@ func (b *ApplyBatch) addShadowed(n int, t hlc.Timestamp) {
 	b.Shadowed = append(b.Shadowed, wire.Shadowed{Key: b.Cells[n].Key, Time: t})
 }
 
+func (b *ApplyBatch) shareApplied(w *work) {
+	if b.Applied != nil {
+		b.Applied(w.ops)
+	}
+}
+
 func (b *ApplyBatch) end(err error) {
 	if b.Done != nil {
 		b.Done(err)

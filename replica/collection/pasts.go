@@ -2,6 +2,7 @@ package collection
 
 import (
 	"slices"
+	"sync"
 
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
@@ -65,4 +66,36 @@ func (l *Loader) appendPasts(pasts []version.Field, from, to []byte) (_ []versio
 // HeadWithPasts returns a key's head with all its Pasts, or its cell if that is not split.
 func (r *Reader) HeadWithPasts(k wire.Key) (*version.Cell, error) {
 	return r.inSnapshot(rowOf(k), func(l *Loader) (*version.Cell, error) { return l.HeadWithPasts(version.Span{}) })
+}
+
+// SpilledHeads are the heads with spilled Pasts that were written or read since the start.
+type SpilledHeads struct {
+	mu   sync.Mutex
+	busy map[string]bool // by row: since the last call of TakeQuiet
+}
+
+// Note records that a row was read or written, if its cell is such a head.
+func (s *SpilledHeads) Note(row []byte, head *version.Cell, written bool) {
+	if !head.HasSpilledPasts() {
+		return
+	}
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.busy == nil {
+		s.busy = map[string]bool{}
+	}
+	s.busy[string(row)] = written || s.busy[string(row)]
+}
+
+// TakeQuiet returns and forgets the rows that were not written since its last call.
+func (s *SpilledHeads) TakeQuiet() (rows [][]byte) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for row, busy := range s.busy {
+		if s.busy[row] = false; !busy {
+			rows = append(rows, []byte(row))
+			delete(s.busy, row)
+		}
+	}
+	return rows
 }
