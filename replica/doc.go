@@ -26,28 +26,24 @@
 //
 // # Files
 //
-//	replica.go        options, wiring, statistics
-//	batch.go          the batches that callers submit; submit.go routes them to lanes
-//	lane.go           a lane's loop, between queue.go and syncer.go
-//	group.go          the write set of one storage batch; operation.go runs one update in it
-//	highwater.go      keeps dots unique across deletes and restarts
-//	txn.go            the participant's side of two-phase commit, with slotlock.go, prepare.go
-//	                  and commit_record.go
-//	read.go           the [Reader]: reads through the cache and the Bloom filters, with
-//	                  read_hints.go and prefetch.go
-//	leaf_read.go      confirms a peer's read by its Merkle leaf, without the store; leaf_write.go
-//	                  applies a peer's write in the same way
-//	consistent_read.go  reads several keys of a slot at one moment
-//	large.go          large collections in a group; staging.go writes huge ones off the lane
-//	spill.go          bounds their heads while the replica is behind
-//	long_string.go    keeps long values apart from their outlines
-//	ingest.go         bulk-loads slot ranges; pull.go transfers one large collection
-//	tombstone.go      collects tombstones, and drops delivered hints and strays
-//	repair.go         scrubs slots and repairs damaged rows
-//	diskfull.go       admission control for a full disk
-//	hooks.go          tells blocked clients and the change feed of stored writes
-//	peer.go           connects package serve to the lanes and the cache
-//	legacy.go         cleans up older data directories
+// From the bottom up:
+//
+//	replica.go, batch.go  the state that all parts share, and the batches that callers submit
+//	read*.go              the [Reader]: reads through the cache and the Bloom filters
+//	group*.go             the write set of one storage batch: its rows, operations, merges and commit
+//	highwater.go          keeps dots unique across deletes and restarts
+//	leaf_*.go             confirm a peer's read, and apply its write, by a Merkle leaf instead of the store
+//	lane*.go              the single writers, each with a queue of work, a loop and a syncer
+//	diskfull.go           admission control for a full disk
+//	hooks.go              tells blocked clients and the change feed of stored writes
+//	submit.go             turns batches into work; staging.go writes huge collections off the lane
+//	txn*.go               the participant's side of two-phase commit: lock, prepare, record, commit
+//	ingest.go, pull*.go   receive a range of slots, and one large collection
+//	tombstone.go          collects tombstones, and drops delivered hints and strays
+//	repair.go             scrubs slots and repairs damaged rows
+//	spill.go, legacy.go   tidy up after missed writes, and after older releases
+//	peer.go               connects package serve to the lanes and the cache
+//	run.go                options, wiring, statistics
 //
 // # Packages below
 //
@@ -63,7 +59,7 @@
 //	pin                        the keys whose tombstones must stay, as an old copy may exist
 //	damage, disktime, panics   corrupt rows, disk latency, containment of panics
 //	knobs                      the thresholds and fast paths that the simulation varies
-//	budget                     the memory that one request may take; cost.go counts it
+//	budget                     the memory that one request may take; group_cost.go counts it
 //
 // # Hints
 //

@@ -1,16 +1,14 @@
 package replica
 
 import (
+	"bytes"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/collection"
-	"github.com/dynaring/dynaring/replica/expiring"
-	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/merkle"
-	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/recent"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
@@ -56,27 +54,25 @@ type group struct {
 	tx              CellTx    // of the current operation
 	cost            cost
 
-	// isTxn marks a transaction's private group (prepare.go). Such a group is never stored, and
+	// isTxn marks a transaction's private group (txn_prepare.go). Such a group is never stored, and
 	// never changes the cache.
 	isTxn    bool
 	snapshot *storage.Snapshot // what a transaction reads while it runs off its lane; nil: the store
 }
 
-// pending is one row of a group.
-type pending struct {
-	key       cache.Key
-	slot      uint16
-	stored    *version.Cell // as the store has it
-	cell      *version.Cell
-	logged    *version.Cell // the last head that is in group.logEntries
-	highWater storage.HighWater
-	owner     *hint.Owner         // whose hint it is; nil: the replica's own
-	dirty     bool                // cell has to be written to the store
-	fillCache bool                // cell has to be put into the cache
-	clientID  uint64              // Update.By of all writers; 0: they differ
-	lost      bool                // the row is damaged, and its cell is lost: a write treats it as absent
-	changes   *collection.Changes // to the field rows, if cell is a head
+// cost is the memory that a group's operations have taken, as package budget estimates it.
+type cost struct {
+	loaded  int // rows, which stay until the group ends
+	results int // versions and replies, which stay until the batch ends
+	stored  int // what the commit will take
 }
+
+func (c *cost) total() int { return c.loaded + c.results + c.stored }
+
+func heldCost(c *version.Cell) int { return budget.PerHeldByte * len(c.Bytes()) }
+
+// perSlot counts the keys of each slot that a group writes, up to 2.
+type perSlot [storage.Slots]uint8
 
 // begin reads the clocks, and rereads the actor, whose incarnation may have been raised.
 func (g *group) begin() {
@@ -149,6 +145,44 @@ func (g *group) loadRow(key cache.Key, slot uint16, need extent) (*pending, erro
 	return g.addPending(at, pending{key: key, slot: slot, stored: row.Cell, cell: row.Cell, highWater: row.HighWater, fillCache: !ok && !lost, lost: lost}), nil
 }
 
+// loadValue gives a pending outline its value. The outline may have a later expiry than the stored one.
+func (g *group) loadValue(p *pending) error {
+	stored, err := g.readRow(p.key, withValue)
+	if err == nil {
+		p.cell = version.Merge(stored.Cell, p.cell)
+		g.cost.loaded += heldCost(p.cell)
+	}
+	return err
+}
+
+// readRow returns the content of a row that is neither pending nor cached.
+func (g *group) readRow(key cache.Key, need extent) (cache.Content, error) {
+	if c := g.splitOf(key.Row); c != nil {
+		return cache.Content{Cell: c.SplitField(key.Row)}, nil
+	}
+	if g.snapshot != nil {
+		cell, err := collection.ReadCell(g.snapshot, key.Row)
+		return cache.Content{Cell: cell}, err
+	}
+	return g.r.readRow(key, need)
+}
+
+// splitOf returns the changes that have split the collection of a field's row in this group, or nil.
+func (g *group) splitOf(fieldRow []byte) *collection.Changes {
+	if g.splits == 0 {
+		return nil
+	}
+	row, ok := rowkey.CellOfField(fieldRow)
+	if !ok {
+		return nil
+	}
+	_, p := g.findPending(g.r.cache.Key(row))
+	if p == nil || p.changes == nil || !p.changes.IsNew() || !bytes.HasPrefix(fieldRow, collection.RowPrefix(row, p.changes.RowSet)) {
+		return nil
+	}
+	return p.changes
+}
+
 // findPending returns a row's pending entry, or nil and the free key in g.index for it.
 func (g *group) findPending(key cache.Key) (at uint64, p *pending) {
 	for at = key.Hash; ; at++ {
@@ -186,49 +220,6 @@ func (g *group) write(p *pending, next *version.Cell) {
 	g.setPending(p, next)
 }
 
-// merge merges a cell into the replica's own or, if o is not nil, into the hint for o. It
-// returns the result.
-func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged *version.Cell, err error) {
-	if o == nil && kc.Base != nil {
-		g.loadFromBase(key, kc)
-	}
-	p, err := g.loadRow(key, kc.Key.Slot, extent(o != nil))
-	if err == nil && p.cell.NeedsValue(kc.Cell) {
-		err = g.loadValue(p)
-	}
-	if err != nil {
-		return nil, err
-	}
-	if o != nil {
-		if kc.Cell.IsCollection() && len(p.cell.Bytes()) > g.r.Knobs.HintBytes {
-			return g.merge(nil, g.r.cache.Key((*hint.Owner)(nil).AppendRow(nil, &kc.Key)), kc)
-		}
-		p.owner = o
-		g.r.pins.Touch(pin.KeyOf(kc.Key.DB, kc.Key.Key), g.uptime)
-	}
-	head, mine, cell := p.cell, p.cell, kc.Cell
-	if head.IsLarge() {
-		if mine, err = g.loadForMerge(key, kc.Key.Slot, mine, cell); err != nil {
-			return nil, err
-		}
-		if !g.isTxn {
-			cell = g.r.puller.filterLate(key.Row, mine, cell)
-		}
-	}
-	merged = version.Merge(mine, cell)
-	if o == nil {
-		merged = merged.State()
-	}
-	switch {
-	case merged == mine:
-		return merged, nil
-	case o == nil && collection.NeedsFieldRows(merged, g.r.Knobs.SplitBytes) || head.IsLarge():
-		return merged, g.writeMerged(key, kc.Key.Slot, mine, kc.Cell, merged)
-	}
-	g.write(p, merged)
-	return merged, nil
-}
-
 // setPending makes next the pending content of any row, without write's bookkeeping.
 func (g *group) setPending(p *pending, next *version.Cell) {
 	p.cell = next
@@ -240,190 +231,79 @@ func (g *group) setPending(p *pending, next *version.Cell) {
 	}
 }
 
-// store hands the dirty rows to the store as one batch, together with the changed Merkle
-// leaves. Readers see the new leaves once the store has the batch.
-func (g *group) store(sync bool) (storage.Commit, error) {
-	b := g.r.store.NewBatch()
-	for _, rows := range g.orphans {
-		b.DeleteRange(rows[0], rows[1])
-	}
-	g.writeChanges(b)
-	for i := range g.pending {
-		p := &g.pending[i]
-		if !p.dirty {
-			continue
-		}
-		if g.r.writeRow(b, p); p.cell != nil {
-			g.coverMark(p)
-		}
-		if p.owner == nil {
-			if p.stored == nil && p.cell != nil && !p.key.Uncached {
-				g.r.filters.Add(p.slot, p.key.Hash)
-			}
-			g.tree.Update(p.key.Row, p.slot, p.stored, p.cell)
-			if p.stored.IsCollection() || p.cell.IsCollection() {
-				expiring.UpdateRow(b, p.key.Row, p.stored, p.cell)
-				g.retirePasts(p)
-			}
-		}
-	}
-	g.tree.Write(b)
-	for _, record := range g.records {
-		record.write(b)
-	}
-	for slot, floor := range g.floors {
-		b.SetFloor(slot, floor)
-	}
-	for _, rows := range g.retired { // last, after what the group has written to these rows
-		b.DeleteRange(rows[0], rows[1])
-	}
-	if g.diskFull != nil {
-		b.MarkFreesSpace()
-	}
-	g.evictMultiKeySlots()
-	c, err := g.r.store.Apply(b, sync)
-	g.tree.End(err)
-	return c, err
-}
-
-// publish ends the group: it updates the cache, the hint accounts and the indexes, and closes
-// the gates of all rows. stored says whether the store has accepted the batch.
-func (g *group) publish(stored bool) {
-	if stored {
-		g.publishLarge()
-		for _, s := range g.adopted {
-			s.adopted = true
-		}
-	}
-	for _, record := range g.records {
-		record.updateIndex(g.r, stored)
-	}
-	for i := range g.pending {
-		p := &g.pending[i]
-		if p.owner != nil && p.dirty {
-			if stored {
-				_, _, db, key, _ := rowkey.ParseHint(p.key.Row) // this replica has made the row
-				g.r.pins.Touch(pin.KeyOf(db, key), g.r.Uptime())
-				p.owner.CountChange(p.slot, len(p.key.Row), p.stored, p.cell, g.now)
-			}
-			p.owner.Release(p.slot)
-		}
-		if p.lost && p.dirty && stored {
-			g.r.damage.Forget(string(p.key.Row))
-		}
-		if !p.key.Uncached { // else the row has no gate
-			g.r.cache.EndWrite(p.key, cache.Content{Cell: p.cell, HighWater: p.highWater}, stored && p.fillCache)
-		}
-		if p.dirty && stored {
-			g.r.bigKeys.Note(p.slot, p.key.Row, p.cell, g.now)
-			if p.owner == nil && p.cell.IsCollection() {
-				g.r.expiring.Note(p.key.Row, p.cell)
-				g.r.spilled.Note(p.key.Row, p.cell, true)
-			}
-		}
-	}
-	if g.multiKey {
-		g.multiKey = false
-		g.r.multiKeyGroups.ended.Add(1)
-	}
-}
-
-// readRow returns the content of a row that is neither pending nor cached.
-func (g *group) readRow(key cache.Key, need extent) (cache.Content, error) {
-	if c := g.splitOf(key.Row); c != nil {
-		return cache.Content{Cell: c.SplitField(key.Row)}, nil
-	}
-	if g.snapshot != nil {
-		cell, err := collection.ReadCell(g.snapshot, key.Row)
-		return cache.Content{Cell: cell}, err
-	}
-	return g.r.readRow(key, need)
-}
-
-// Writes to one slot become visible atomically. A transaction's writes to a slot are in one
-// group, so the store has all of them or none. The cache, however, is updated row by row. So
-// that no reader sees new rows next to old ones, these rows are evicted before the store gets
-// the batch: until a row is cached again, readers go to the store.
-
-// perSlot counts the keys of each slot that a group writes, up to 2.
-type perSlot [storage.Slots]uint8
-
-// evictMultiKeySlots evicts the keys of each slot in which the group writes more than one key.
-// Field rows need no eviction: readers never get a field that is older than its head
-// ([collection.Cache]).
-func (g *group) evictMultiKeySlots() {
-	if g.dirty < 2 {
-		return
-	}
-	if g.keysPerSlot == nil {
-		g.keysPerSlot = new(perSlot)
-	}
-	for i := range g.pending {
-		if p := &g.pending[i]; p.isKey() {
-			g.keysPerSlot[p.slot] = min(g.keysPerSlot[p.slot]+1, 2)
-		}
-	}
-	for i := range g.pending {
-		if p := &g.pending[i]; p.isKey() && g.keysPerSlot[p.slot] > 1 {
-			if !g.multiKey {
-				g.multiKey = true
-				g.r.multiKeyGroups.begun.Add(1)
-			}
-			g.r.cache.Evict(p.key)
-		}
-	}
-	for i := range g.pending {
-		g.keysPerSlot[g.pending[i].slot] = 0
-	}
-}
-
-// isKey reports whether p is a changed key or hint, as opposed to a field.
-func (p *pending) isKey() bool { return p.dirty && (p.owner != nil || rowkey.IsCell(p.key.Row)) }
-
-// countGarbage tells b how many bytes a dirty row makes obsolete, so that the store schedules
-// compactions.
-func (p *pending) countGarbage(b *storage.Batch) {
-	row := p.key.Row
-	was := rowBytes(row, p.stored)
-	b.Replaces(row, was)
-	if rowkey.IsField(row) {
-		return // the head accounts for the size of all fields
-	}
-	b.Resizes(row, was, rowBytes(row, p.cell))
-	if !p.stored.IsLarge() && !p.cell.IsLarge() {
-		return
-	}
-	fields, _ := rowkey.FieldSlotRows(p.slot)
-	b.Resizes(fields, fieldBytes(p.stored), fieldBytes(p.cell))
-	switch {
-	case !p.stored.IsLarge():
-	case !p.cell.IsLarge() || p.cell.RowSet != p.stored.RowSet: // one range deletion removes all fields
-		b.Replaces(fields, fieldBytes(p.stored))
-	case p.changes != nil && p.changes.RemovedElements > 0: // element rows are not loaded, so their sizes are estimated
-		v, _ := p.stored.View(0)
-		usual := fieldBytes(p.stored) / max(v.Len(), 1)
-		b.Replaces(fields, max(p.changes.RemovedElements*usual, fieldBytes(p.stored)-fieldBytes(p.cell)))
-	}
-}
-
-func rowBytes(row []byte, c *version.Cell) int {
-	if c == nil {
-		return 0
-	}
-	_, omitted := c.Extent() // of an outline
-	return len(row) + len(c.Bytes()) + omitted
-}
-
-// fieldBytes returns about how many bytes the rows of a head's fields take; 0 for any other cell.
-func fieldBytes(c *version.Cell) int {
-	if !c.IsLarge() {
-		return 0
-	}
-	return c.Size() - len(c.Bytes())
-}
-
 // isStale is [Replica.IsStale] for a batch that has waited in queues, where a later inspection
 // of its cells may have overtaken it. A sent of 0 means that no peer sent the batch.
 func (g *group) isStale(sent hlc.Timestamp) bool {
 	return sent != 0 && g.r.IsStale(sent)
+}
+
+// retireRowSet schedules the deletion of the field rows that p no longer needs once it holds next.
+func (g *group) retireRowSet(p *pending, next *version.Cell) {
+	g.headsChanged = g.headsChanged || p.cell.IsLarge()
+	if p.lost && !p.dirty && rowkey.IsCell(p.key.Row) { // the lost head's fields may still be there
+		from, to := rowkey.AllFieldRows(p.key.Row)
+		g.orphans = append(g.orphans, [2][]byte{from, to})
+	}
+	if p.owner == nil && p.cell.IsLarge() && !(next.IsLarge() && next.RowSet == p.cell.RowSet) {
+		from, to := rowkey.GenerationRows(p.key.Row, p.cell.RowSet)
+		g.retired = append(g.retired, [2][]byte{from, to})
+		g.r.rowSets.Retire(p.cell.RowSet)
+		g.r.indexes.ForgetStream(p.key.Row)
+		if g.r.damage.InFields(p.key.Row) {
+			g.r.damage.Forget(string(p.key.Row))
+		}
+	}
+}
+
+// groupRows is the [collection.Rows] of one slot in a group.
+type groupRows struct {
+	g    *group
+	slot uint16
+}
+
+// Walk visits the rows without the group's changes, which the Loader applies itself.
+func (s *groupRows) Walk(from, to []byte, back bool, fn storage.Visit) error {
+	if s.g.snapshot != nil {
+		return collection.StoredRows{From: s.g.snapshot}.Walk(from, to, back, fn)
+	}
+	return collection.StoredRows{From: s.g.r.store}.Walk(from, to, back, fn)
+}
+
+// Field returns a field's cell with the group's changes. The row becomes pending, unless it is an
+// element's.
+func (s *groupRows) Field(row []byte, rowSet uint32, f *version.Field) (*version.Cell, error) {
+	g, key := s.g, s.g.fieldKey(row, rowSet, f)
+	if key.Uncached {
+		if _, p := g.findPending(key); p != nil {
+			return p.cell, nil
+		}
+		content, err := g.readRow(key, withValue)
+		return content.Cell, err
+	}
+	p, err := g.load(key, s.slot)
+	if err != nil {
+		return nil, err
+	}
+	return p.cell, nil
+}
+
+// fieldKey is [Replica.fieldKey] for a key that is needed only until the group is reset.
+func (g *group) fieldKey(row []byte, rowSet uint32, f *version.Field) cache.Key {
+	if g.isTxn { // a script may read any number of fields before its group is reset
+		return g.r.fieldKey(row, rowSet, f)
+	}
+	k := g.r.cache.Key(g.arena.FieldRow(row, rowSet, f))
+	k.Uncached = f.IsElement()
+	return k
+}
+
+// loaderFor returns a loader for head, which is a state of the pending row p. The group has only one
+// loader, so that no write allocates one: the result is valid until the next call.
+func (g *group) loaderFor(p *pending, head *version.Cell) *collection.Loader {
+	g.loaderRows = groupRows{g, p.slot}
+	g.loader = collection.Loader{
+		Row: p.key.Row, Head: head, Stored: p.stored, Rows: &g.loaderRows, Changes: p.changesTo(head),
+		Indexes: &g.r.indexes, Knobs: &g.r.Knobs, Bookmarks: &g.bookmarks, Now: g.now, ForWrite: true,
+	}
+	return &g.loader
 }

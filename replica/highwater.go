@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"encoding/binary"
-
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/version/vclock"
@@ -39,23 +37,6 @@ func (g *group) confirmActor() error {
 	r.actorConfirmed.Store(true)
 	g.actor, g.actorConfirmed = r.store.Actor(), true
 	return nil
-}
-
-// highWaterDot returns a mark as a dot of the actor that it belongs to.
-func highWaterDot(store *storage.Store, m storage.HighWater) vclock.Dot {
-	if m.Counter == 0 {
-		return vclock.Dot{}
-	}
-	return vclock.Dot{Actor: vclock.Actor{ID: store.Actor().ID, Inc: m.Incarnation}, Counter: m.Counter}
-}
-
-// highestCounter returns the highest counter of a, for dots or increments, that the row shows.
-func (p *pending) highestCounter(a vclock.Actor) uint64 {
-	high := max(p.cell.Highest(a), p.cell.IncrementCount(a))
-	if p.highWater.Incarnation == a.Inc {
-		high = max(high, p.highWater.Counter)
-	}
-	return high
 }
 
 // raiseMark has a row's mark cover the dots of this actor in a delta, and reports whether that changes it.
@@ -95,22 +76,6 @@ func (g *group) coveringMark(slot uint16, c *version.Cell) storage.HighWater {
 
 // floor returns a slot's floor, as the group has raised it so far.
 func (g *group) floor(slot uint16) uint64 { return max(g.r.store.Floor(slot), g.floors[slot]) }
-
-// inferHighWater returns the mark of a row in the old data format, which stored none. If the actor
-// that wrote the row is still in use, it may have dropped the key earlier; the floor covers those
-// dots, so the mark is at least the floor. If a crash has ended that actor, it may have minted more
-// than the disk shows, but it mints no more.
-func inferHighWater(store *storage.Store, row []byte, c *version.Cell) storage.HighWater {
-	writer := store.LegacyActor()
-	high := c.Highest(writer)
-	if high == 0 {
-		return storage.HighWater{}
-	}
-	if writer == store.Actor() {
-		high = max(high, store.Floor(binary.BigEndian.Uint16(row[1:])))
-	}
-	return storage.HighWater{Incarnation: writer.Inc, Counter: high}
-}
 
 // incrementsOf returns the count in a's contribution to the cell's counter.
 func incrementsOf(c *version.Cell, a vclock.Actor) uint64 {

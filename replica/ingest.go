@@ -368,3 +368,30 @@ func (ig *ingester) ingestTables(ready []*ingestJob, lanes []*lane) error {
 	}
 	return ig.r.store.Ingest(tables)
 }
+
+// maxNotifiedChanges bounds the ingested rows in one call of a hook.
+const maxNotifiedChanges = 256
+
+// notifyIngested calls both hooks for rows that were ingested as tables.
+func (h *hooks) notifyIngested(all []*ingestJob) {
+	if fn := h.onSlot.Load(); fn != nil {
+		eachRow(all, func(in *incomingRow) { (*fn)(in.slot) })
+	}
+	fn := h.onChanges.Load()
+	if fn == nil {
+		return
+	}
+	var n wire.ChangeBatch
+	eachRow(all, func(in *incomingRow) {
+		if key, ok := keyOfRow(in.key.Row); ok {
+			n.Changes = append(n.Changes, wire.Change{Key: key, End: in.End()})
+		}
+		if len(n.Changes) == maxNotifiedChanges {
+			(*fn)(&n)
+			n.Changes = n.Changes[:0]
+		}
+	})
+	if len(n.Changes) > 0 {
+		(*fn)(&n)
+	}
+}

@@ -1,14 +1,9 @@
 package replica
 
 import (
-	"cmp"
 	"sync/atomic"
-	"time"
 
-	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/merkle"
-	"github.com/dynaring/dynaring/ring/peer"
-	"github.com/dynaring/dynaring/storage"
 )
 
 // lane is the single writer of every n-th slot, where n is the number of lanes. See doc.go.
@@ -36,20 +31,6 @@ func newLane(r *Replica, w *merkle.Writer) *lane {
 	return l
 }
 
-// run works until the queue is closed and drained.
-func (l *lane) run() {
-	defer close(l.commits.pending)
-	var others peer.Yielder
-	for l.queue.wait() {
-		others.Yield()
-		l.process(l.queue.popGroup(l.spareSlice(), l.r.Knobs.GroupOps))
-		l.runDeferred()
-	}
-	l.locks.bulkSteps.Wait()
-	l.unpinAll()
-	l.refuse(l.locks.blocked, ErrClosed)
-}
-
 func (l *lane) spareSlice() []work {
 	select {
 	case s := <-l.free:
@@ -67,133 +48,6 @@ func (l *lane) recycle(works []work) {
 	}
 }
 
-// process runs works as one group, and commits it.
-func (l *lane) process(works []work) {
-	g := &l.group
-	defer g.reset()
-	g.begin()
-	for i := range works {
-		if w := &works[i]; w.visit != nil {
-			w.visit(l, nil)
-			*w = work{} // it has been answered
-		}
-	}
-	l.r.cache.Warm(rowHashes(works))
-	for i := 0; i < len(works); i++ {
-		w := &works[i]
-		if l.locks.deferWork(w) {
-			*w = work{}
-			continue
-		}
-		if err := g.admitBatch(w); err != nil {
-			l.counts.refused.Add(uint64(w.ops))
-			w.refused(err)
-			*w = work{}
-			continue
-		}
-		if w.update != nil {
-			var refusal error
-			panicked := l.r.panics.Catch(func() { refusal = l.runUpdates(w) })
-			if err := cmp.Or(panicked, refusal); err != nil {
-				l.rollBack(works[:i+1], err)
-				i = -1 // run the remaining work again
-			}
-			continue
-		}
-		if w.task == nil {
-			continue
-		}
-		g.clientID = 0
-		for n := range w.ops {
-			if err := w.task.run(g, w.at(n)); err != nil {
-				w.err = err
-			}
-		}
-		if _, ok := w.task.(*ApplyBatch); ok {
-			l.counts.applies.Add(uint64(w.ops))
-		}
-	}
-	g.trimHints()
-	l.counts.groups.Add(1)
-	l.commit(works)
-}
-
-// runUpdates runs a batch's operations on this lane. The batch holds the cells that it loads or makes until
-// they are replicated. So beyond the bytes that it carries it has a budget, of which each lane gets its share.
-//
-// A transaction cannot be deferred midway. If it takes too much memory, the group has to be rolled back.
-func (l *lane) runUpdates(w *work) error {
-	g := &l.group
-	left, deferring := 2*l.r.Knobs.ReadBudget/max(len(w.update.Ops), 1)*w.ops, false
-	for n := range w.ops {
-		u := &w.update.Ops[w.at(n)]
-		if deferring = deferring || u.MayDefer && left < 0; deferring {
-			u.Next, u.Delta, u.Err = nil, nil, ErrDeferred
-			continue
-		}
-		if n == 0 || u.Key.Slot != w.update.Ops[w.at(n-1)].Key.Slot {
-			g.cost = cost{}
-		}
-		if g.runUpdate(u); g.diskFull != nil && u.Err == g.diskFull {
-			l.counts.refused.Add(1)
-		}
-		if u.InTxn {
-			if g.countResult(u); !l.r.RequestMemory.Allows(g.cost.total()) {
-				return budget.ErrExceeded
-			}
-		}
-		left -= max(g.tx.cell.Footprint(), u.Next.Footprint()) - u.Bytes
-		if t := w.update.Unconfirmed; t != nil && u.Delta != nil {
-			l.r.Unconfirmed.Add(t, u.Key.Slot)
-		}
-	}
-	l.counts.updates.Add(uint64(w.ops))
-	return nil
-}
-
-// commit stores the group, makes it visible to readers, and answers the callers: at once if
-// they need no sync, and else through the syncer. If the change feed has subscribers to wait
-// for, all callers are answered through the syncer.
-func (l *lane) commit(works []work) {
-	g, f := &l.group, pendingCommit{works: works}
-	var failed error
-	if g.dirty > 0 || len(g.records) > 0 {
-		var err error
-		f.synced = l.r.durability == storage.Always || l.r.durability == storage.One && g.updated
-		if f.commit, err = g.store(f.synced); err != nil {
-			g.publish(false)
-			l.refuse(works, err)
-			return
-		}
-		l.counts.writes.Add(uint64(g.dirty))
-		if !f.synced {
-			failed = f.commit.Wait() // there is no sync to wait for; this closes the batch
-		}
-	}
-	g.publish(true)
-	g.notifySlots()
-	if failed == nil {
-		f.announced = g.reportChanges(works)
-	}
-	deferred := false
-	for i := range works {
-		w := &works[i]
-		f.bytes += int64(w.bytes)
-		w.applied()
-		if l.awaitsSync(w) || f.announced != nil {
-			deferred = true
-		} else {
-			w.finished(failed)
-		}
-	}
-	if deferred || f.synced {
-		f.began = time.Now()
-		l.commits.push(f)
-		return
-	}
-	l.recycle(works)
-}
-
 func (l *lane) refuse(works []work, err error) {
 	for i := range works {
 		l.counts.refused.Add(uint64(works[i].ops))
@@ -202,34 +56,62 @@ func (l *lane) refuse(works []work, err error) {
 	l.recycle(works)
 }
 
-// rollBack discards the lane's group after an update has panicked or run out of memory, which leaves
-// the group half changed. works are those that have run in the group, the culprit last. The
-// culprit is refused whole, so that no part of its transaction is stored. The work of other
-// clients stays in works, to run again; background tasks fail, and are retried by their owners.
-func (l *lane) rollBack(works []work, cause error) {
-	g := &l.group
-	g.publish(false)
-	g.reset()
-	g.begin()
-	for i := range works {
-		w := &works[i]
-		isCulprit := i == len(works)-1
-		if isCulprit && w.update.Shared {
-			cause = ErrNotShared // only the client that is the cause is to fail
+// enqueue hands w to its lane. If several lanes own its cells, each gets its share of w.
+func (r *Replica) enqueue(w work) {
+	first, mixed := r.laneOf(&w, 0), false
+	for n := 1; n < w.ops && !mixed; n++ {
+		mixed = r.laneOf(&w, n) != first
+	}
+	if !mixed {
+		r.pushToLane(first, w)
+		return
+	}
+	shares := make([][]int32, len(r.lanes))
+	lanes := 0
+	for n := range w.ops {
+		at := r.laneOf(&w, n)
+		if shares[at] == nil {
+			lanes++
 		}
-		if w.err = nil; isCulprit || !w.repeatable() {
-			l.counts.refused.Add(uint64(w.ops))
-			w.refused(cause)
-			*w = work{}
+		shares[at] = append(shares[at], int32(n))
+	}
+	w.fanIn = newFanIn(lanes)
+	bytes := w.bytes / w.ops
+	for at, share := range shares {
+		if share != nil {
+			w.share, w.ops, w.bytes = share, len(share), bytes*len(share)
+			r.pushToLane(at, w)
 		}
 	}
 }
 
-// repeatable reports whether w may run again after its first run was discarded.
-func (w *work) repeatable() bool {
-	switch w.task.(type) {
-	case nil, *ApplyBatch, *CommitRecordBatch, *commitBatch:
-		return true
+func (r *Replica) laneOf(w *work, n int) int {
+	switch {
+	case len(r.lanes) == 1 || w.ops == 0:
+		return 0
+	case w.update != nil:
+		return r.LaneOf(w.update.Ops[n].Key.Slot)
 	}
-	return false
+	return r.LaneOf(w.task.slot(n))
+}
+
+// LaneOf returns the index of the lane that writes a slot.
+func (r *Replica) LaneOf(slot uint16) int { return int(slot) % len(r.lanes) }
+
+func (r *Replica) pushToLane(lane int, w work) {
+	if !r.lanes[lane].queue.push(w) {
+		w.refused(ErrClosed)
+	}
+}
+
+// inLane runs fn on the slot's lane, between its groups, and waits for it.
+func (r *Replica) inLane(slot uint16, fn func(*lane) error) error {
+	done := make(chan error, 1)
+	r.pushToLane(r.LaneOf(slot), work{ops: 1, visit: func(l *lane, err error) {
+		if err == nil {
+			err = fn(l)
+		}
+		done <- err
+	}})
+	return <-done
 }

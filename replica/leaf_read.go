@@ -9,10 +9,6 @@ import (
 // hold the same cells in it, and all leaves are in memory. So a coordinator sends its leaf with the
 // digest of the cell that it has read, and a replica with the same leaf confirms the read at once.
 
-// MissesCache reports whether rows have just had to be read from the store. Other replicas are then
-// likely to miss their caches too.
-func (r *Reader) MissesCache() bool { return r.reads.AreRecent(r.tree.Uptime()) }
-
 // LeafWith returns the hash of a key's leaf, if it is certain that the leaf holds the cell with the given
 // digest. Otherwise it returns 0. It does so for an absent cell too, because a damaged row is in no leaf
 // and must not count as absent.

@@ -3,7 +3,6 @@ package replica
 import (
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -44,6 +43,3 @@ func (g *group) loadFromBase(key cache.Key, kc *wire.KeyedCell) {
 	}
 	g.addPending(at, pending{key: key, slot: kc.Key.Slot, stored: row.Cell, cell: row.Cell, highWater: row.HighWater})
 }
-
-// marksAreCovered reports whether the high-water marks of the current incarnation can be inferred.
-func (r *Reader) marksAreCovered() bool { return r.store.Format() >= storage.FormatCoveredMarks }

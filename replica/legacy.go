@@ -12,8 +12,24 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
+// inferHighWater returns the mark of a row in the old data format, which stored none. If the actor
+// that wrote the row is still in use, it may have dropped the key earlier; the floor covers those
+// dots, so the mark is at least the floor. If a crash has ended that actor, it may have minted more
+// than the disk shows, but it mints no more.
+func inferHighWater(store *storage.Store, row []byte, c *version.Cell) storage.HighWater {
+	writer := store.LegacyActor()
+	high := c.Highest(writer)
+	if high == 0 {
+		return storage.HighWater{}
+	}
+	if writer == store.Actor() {
+		high = max(high, store.Floor(binary.BigEndian.Uint16(row[1:])))
+	}
+	return storage.HighWater{Incarnation: writer.Inc, Counter: high}
+}
+
 // Older data directories may hold a row set without a head: older releases received a peer's large
-// collection into a new row set, and wrote the head last. This file deletes what an unclean stop has
+// collection into a new row set, and wrote the head last. What follows deletes what an unclean stop has
 // left of that.
 
 // metaHeadlessRows is the store's row that names the last such row set.

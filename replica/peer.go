@@ -6,7 +6,6 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/hint"
-	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/serve"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -80,13 +79,6 @@ func (r forPeers) submitAsync(w work, p *batchRows) {
 		return
 	}
 	r.submit(w, p)
-}
-
-// PinKeys keeps tombstone collection away from keys until unpin is called.
-func (r *Replica) PinKeys(keys []pin.Key) (unpin func()) {
-	since := r.Uptime()
-	r.pins.Pin(keys, since)
-	return func() { r.pins.Unpin(keys, since, r.Uptime()) }
 }
 
 // PrefetchQueries prefetches the cells of those queries that their leaves do not answer.

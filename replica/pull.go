@@ -4,9 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
-	"sync/atomic"
 
-	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
@@ -31,22 +29,6 @@ var (
 	ErrGenerations = errors.New("the collection has concurrent generations: it can only be merged as a whole")
 )
 
-// puller runs one pull at a time.
-type puller struct {
-	running chan struct{}
-	current atomic.Pointer[pullProgress]
-}
-
-// pullProgress is what other writes must know of the transfer of a large collection (pull.go).
-type pullProgress struct {
-	row    cache.Key
-	theirs *version.Cell // the peer's head when the pull began
-
-	// The slot's lane writes these:
-	rowSet uint32         // of the local head; another number means that the collection was replaced
-	last   *version.Field // the last merged field; nil: none, or all
-}
-
 // pull is the transfer of one collection. As a [task], each run merges a few fields.
 type pull struct {
 	pullProgress
@@ -58,14 +40,6 @@ type pull struct {
 	// The slot's lane writes these:
 	step  int  // how many fields a run merges
 	ended bool // nothing is left to merge
-}
-
-// isPulling reports whether the collection in a row is being pulled. An older copy than this
-// replica's may then be in flight, so its tombstones must not be collected (invariant: no
-// resurrection).
-func (p *puller) isPulling(row []byte) bool {
-	t := p.current.Load()
-	return t != nil && bytes.Equal(t.row.Row, row)
 }
 
 // PullCollection merges a peer's large collection into this replica's. fetchPage requests the
@@ -238,14 +212,4 @@ func (t *pull) begin(g *group) error {
 	}
 	t.rowSet = head.RowSet
 	return err
-}
-
-// filterLate returns c without the field versions that the running pull has found replaced.
-// head has the fields loaded that c names.
-func (p *puller) filterLate(row []byte, head, c *version.Cell) *version.Cell {
-	t := p.current.Load()
-	if t == nil || !bytes.Equal(t.row.Row, row) || t.last == nil || !head.IsLarge() || head.RowSet != t.rowSet {
-		return c
-	}
-	return head.FilterLate(c, t.theirs, t.last)
 }

@@ -49,6 +49,20 @@ func (r *Reader) Get(k wire.Key) (*version.Cell, error) {
 // Head is Get, but returns only the head of a large collection. A head must not be merged.
 func (r *Reader) Head(k wire.Key) (*version.Cell, error) { return r.get(nil, k) }
 
+// Outline is [Reader.Head], but may return only the outline of a long string.
+func (r *Reader) Outline(k wire.Key) (*version.Cell, error) {
+	var buf [128]byte
+	key := r.cache.Key(rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key))
+	cell, ok, ticket := r.cache.Get(key)
+	if ok {
+		return cell, nil
+	}
+	if outline := r.cache.Outline(key); outline != nil {
+		return outline, nil
+	}
+	return r.fetch(cache.Key{Row: rowkey.AppendCell(nil, k.Slot, k.DB, k.Key), Hash: key.Hash}, ticket, outlineOnly) // buf must not escape
+}
+
 // GetProjection is Get for a reader that needs only the projection p. For a large collection it may
 // return a head with some fields loaded, and for a long string an excerpt. Both are only to be read:
 // merged with another cell, they would lose what was not loaded.
@@ -92,19 +106,6 @@ func (r *Reader) GetOrPostpone(k wire.Key, p version.Projection) (cell *version.
 // Snapshot returns a key as it is now. The caller has to close the snapshot.
 func (r *Reader) Snapshot(k wire.Key) (*collection.Snapshot, error) {
 	return r.collections.Snapshot(k)
-}
-
-// HasIncrements reports whether the cell that is about to be written holds increments. Reading the
-// store costs nothing extra: the write would fetch the cell anyway.
-func (r *Reader) HasIncrements(k wire.Key) bool {
-	var buf [128]byte
-	key := r.cache.Key(rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key))
-	if has, cached := r.cache.HasIncrements(key); cached || r.filters.Absent(key) {
-		return has
-	}
-	_, _, ticket := r.cache.Peek(key)
-	cell := r.fetchAhead(cache.Key{Row: rowkey.AppendCell(nil, k.Slot, k.DB, k.Key), Hash: key.Hash}, ticket, outlineOnly) // buf must not escape
-	return cell != nil && len(cell.Contributions) > 0
 }
 
 // HeadExpiresWithin reports whether the cache has the head of a large collection that has expired, or
@@ -285,3 +286,50 @@ func (r *Reader) ReadP99() time.Duration { return r.reads.P99(r.tree.Uptime()) }
 
 // ReadsAreSlow reports whether point reads from the store have just had to wait for the disk.
 func (r *Reader) ReadsAreSlow() bool { return r.store.ReadsWait() && r.MissesCache() }
+
+// MissesCache reports whether rows have just had to be read from the store. Other replicas are then
+// likely to miss their caches too.
+func (r *Reader) MissesCache() bool { return r.reads.AreRecent(r.tree.Uptime()) }
+
+// hasHints reports whether hints of a slot may be kept for any owner.
+func (r *Reader) hasHints(slot uint16) bool {
+	return slices.ContainsFunc(r.hints.All(), func(o *hint.Owner) bool { return o.Has(slot) })
+}
+
+// marksAreCovered reports whether the high-water marks of the current incarnation can be inferred.
+func (r *Reader) marksAreCovered() bool { return r.store.Format() >= storage.FormatCoveredMarks }
+
+// highWaterDot returns a mark as a dot of the actor that it belongs to.
+func highWaterDot(store *storage.Store, m storage.HighWater) vclock.Dot {
+	if m.Counter == 0 {
+		return vclock.Dot{}
+	}
+	return vclock.Dot{Actor: vclock.Actor{ID: store.Actor().ID, Inc: m.Incarnation}, Counter: m.Counter}
+}
+
+// extent is how much of a long string is read.
+type extent bool
+
+const (
+	withValue   extent = true
+	outlineOnly extent = false
+)
+
+// extentOf returns what has to be read first for a projection.
+func extentOf(p *version.Projection) extent { return p.Bytes == nil }
+
+// isLong reports whether a cell is a string whose value gets a row of its own, or the outline of one.
+func (r *Reader) isLong(c *version.Cell) bool {
+	_, omitted := c.Extent()
+	return max(omitted, c.StringLen()) > r.collections.Knobs.ValueRowBytes
+}
+
+// lacksBytes reports whether a cell is an outline, and some bytes of its value are wanted.
+func lacksBytes(c *version.Cell, wanted version.ByteRange) bool {
+	if !c.IsExcerpt() {
+		return false
+	}
+	_, length := c.Extent()
+	from, to := wanted(length)
+	return from < to
+}

@@ -1,9 +1,6 @@
 package replica
 
 import (
-	"slices"
-
-	"github.com/dynaring/dynaring/replica/hint"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
@@ -62,11 +59,6 @@ func (r *Reader) HintsOf(k wire.Key) (hints []Hint) {
 
 // PendingHints returns for how many owners this replica keeps a hint of the cell.
 func (r *Reader) PendingHints(k wire.Key) int { return len(r.HintsOf(k)) }
-
-// hasHints reports whether hints of a slot may be kept for any owner.
-func (r *Reader) hasHints(slot uint16) bool {
-	return slices.ContainsFunc(r.hints.All(), func(o *hint.Owner) bool { return o.Has(slot) })
-}
 
 // headWithHints is [Reader.GetWithHints], but returns only the head of a large collection without hints.
 func (r *Reader) headWithHints(k wire.Key) (*version.Cell, error) {

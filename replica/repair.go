@@ -200,9 +200,6 @@ func (r *Replica) dropDamagedHint(row []byte) error {
 	})
 }
 
-// Damage returns the tracker of the damaged rows.
-func (r *Replica) Damage() *damage.Tracker { return r.damage }
-
 // ScrubResult is what Scrub has found in a slot.
 type ScrubResult struct {
 	Cells        int

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"bytes"
 	"errors"
 	"fmt"
 	"slices"
@@ -24,16 +23,6 @@ import (
 
 // stagedPrefix begins the names of markers. A marker's value is the collection's row.
 const stagedPrefix = "staged/"
-
-// staged is a collection whose rows are in the store, and whose head is not.
-type staged struct {
-	whole   *version.Cell
-	changes *collection.Changes // a group that adopts the rows works on a copy
-	hashes  []uint64            // of the rows that belong in the Bloom filter
-	first   []byte              // one of the rows
-
-	adopted bool // the head is stored; the lane sets this before it answers
-}
 
 func (r *Replica) needsStaging(c *version.Cell) bool {
 	return c.NumFields() >= r.Knobs.StagedFields && !c.IsDelta && c.CanSplit()
@@ -134,30 +123,4 @@ func (st stager) deleteLeftovers() error {
 			st.deleteRows(row, rowSet)
 		}
 	})
-}
-
-// adoptStaged returns the staged split of the whole cell that p is about to hold, or nil if its rows
-// are not staged.
-func (g *group) adoptStaged(p *pending, whole *version.Cell) *collection.Changes {
-	at := slices.IndexFunc(g.staged, func(s *staged) bool { return s.whole == whole && bytes.Equal(s.changes.Row, p.key.Row) })
-	if at < 0 || p.lost {
-		return nil
-	}
-	s := g.staged[at]
-	if row, err := g.r.store.Get(s.first); row == nil || err != nil {
-		return nil // the key was damaged, and all of its field rows were deleted
-	}
-	g.adopted = append(g.adopted, s)
-	c := *s.changes
-	return &c
-}
-
-// commitAdopted adds the adopted rows to the Bloom filters, and deletes their markers in b.
-func (g *group) commitAdopted(b *storage.Batch) {
-	for _, s := range g.adopted {
-		for _, hash := range s.hashes {
-			g.r.filters.Add(s.changes.Slot, hash)
-		}
-		b.DeleteMetaPrefix(markerName(s.changes.RowSet))
-	}
 }

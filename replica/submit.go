@@ -1,8 +1,6 @@
 package replica
 
 import (
-	"context"
-	"iter"
 	"slices"
 	"time"
 
@@ -20,9 +18,6 @@ func (r *Replica) rowKey(rows *[]byte, o *hint.Owner, k *wire.Key) cache.Key {
 	*rows = o.AppendRow(*rows, k)
 	return r.cache.Key((*rows)[at:len(*rows):len(*rows)])
 }
-
-// opBytes is what an operation takes in a queue besides its row and value.
-const opBytes = 64
 
 // Update queues b. It blocks only while the queue is full. Once Run is over,
 // b is refused with ErrClosed, on the caller's goroutine.
@@ -108,9 +103,6 @@ func (r *Replica) mustRead(t task, n int, key cache.Key) bool {
 	return !r.filters.Absent(key)
 }
 
-// isCold reports whether a batch has to wait for the store before it is queued.
-func (p *batchRows) isCold() bool { return len(p.cold) > 0 || p.coldFields }
-
 // submit prefetches w's cells into the cache, and queues w.
 func (r *Replica) submit(w work, p *batchRows) {
 	r.prefetchRows(p.cold)
@@ -125,96 +117,6 @@ func (r *Replica) submit(w work, p *batchRows) {
 		r.prefetchRows(fields)
 	}
 	r.enqueue(w)
-}
-
-// rowHashes yields the hashes of the rows that the updates, merges and collections of
-// tombstones among works name.
-func rowHashes(works []work) iter.Seq[uint64] {
-	return func(yield func(uint64) bool) {
-		for i := range works {
-			w := &works[i]
-			for n := range w.ops {
-				if hash, ok := w.rowHash(n); ok && !yield(hash) {
-					return
-				}
-			}
-		}
-	}
-}
-
-func (w *work) rowHash(n int) (hash uint64, ok bool) {
-	switch b := w.task.(type) {
-	case *ApplyBatch:
-		return b.keys[w.at(n)].Hash, true
-	case *InspectBatch:
-		return b.keys[w.at(n)].Hash, true
-	case *CollectBatch:
-		return b.keys[w.at(n)].Hash, true
-	}
-	if w.update != nil {
-		return w.update.Ops[w.at(n)].row.Hash, true
-	}
-	return 0, false
-}
-
-// enqueue hands w to its lane. If several lanes own its cells, each gets its share of w.
-func (r *Replica) enqueue(w work) {
-	first, mixed := r.laneOf(&w, 0), false
-	for n := 1; n < w.ops && !mixed; n++ {
-		mixed = r.laneOf(&w, n) != first
-	}
-	if !mixed {
-		r.pushToLane(first, w)
-		return
-	}
-	shares := make([][]int32, len(r.lanes))
-	lanes := 0
-	for n := range w.ops {
-		at := r.laneOf(&w, n)
-		if shares[at] == nil {
-			lanes++
-		}
-		shares[at] = append(shares[at], int32(n))
-	}
-	w.fanIn = newFanIn(lanes)
-	bytes := w.bytes / w.ops
-	for at, share := range shares {
-		if share != nil {
-			w.share, w.ops, w.bytes = share, len(share), bytes*len(share)
-			r.pushToLane(at, w)
-		}
-	}
-}
-
-func (r *Replica) laneOf(w *work, n int) int {
-	switch {
-	case len(r.lanes) == 1 || w.ops == 0:
-		return 0
-	case w.update != nil:
-		return r.LaneOf(w.update.Ops[n].Key.Slot)
-	}
-	return r.LaneOf(w.task.slot(n))
-}
-
-// LaneOf returns the index of the lane that writes a slot.
-func (r *Replica) LaneOf(slot uint16) int { return int(slot) % len(r.lanes) }
-
-func (r *Replica) pushToLane(lane int, w work) {
-	if !r.lanes[lane].queue.push(w) {
-		w.refused(ErrClosed)
-	}
-}
-
-// inLane runs fn on the slot's lane, between its groups, and waits for it.
-func (r *Replica) inLane(slot uint16, fn func(*lane) error) error {
-	done := make(chan error, 1)
-	r.pushToLane(r.LaneOf(slot), work{ops: 1, visit: func(l *lane, err error) {
-		if err == nil {
-			err = fn(l)
-		}
-		done <- err
-	}})
-	return <-done
 }
 
 func (b *ApplyBatch) slot(n int) uint16 { return b.Cells[n].Key.Slot }
@@ -255,77 +157,4 @@ func (b *ApplyBatch) end(err error) {
 	if b.Done != nil {
 		b.Done(err)
 	}
-}
-
-// AwaitQueued waits until readers see the outcome of every batch that was queued before the call,
-// except for updates that wait for a slot lock. It fails if ctx ends first.
-func (r *Replica) AwaitQueued(ctx context.Context) error {
-	for range 2 { // a visit runs before the batches of its own group, and after earlier groups
-		visited := make(chan struct{}, len(r.lanes))
-		for at := range r.lanes {
-			r.pushToLane(at, work{ops: 1, visit: func(*lane, error) { visited <- struct{}{} }})
-		}
-		for range r.lanes {
-			select {
-			case <-visited:
-			case <-ctx.Done():
-				return ctx.Err()
-			}
-		}
-	}
-	return nil
-}
-
-// ReservePause waits for the exclusive right to call [Replica.PauseLanes], and then until every lane has
-// ended its current group, which may be a very large one. Until release is called no table is ingested,
-// but clients are not held up.
-func (r *Replica) ReservePause(ctx context.Context) (release func(), err error) {
-	select {
-	case r.pausing <- struct{}{}:
-	case <-ctx.Done():
-		return nil, ctx.Err()
-	}
-	release = func() { <-r.pausing }
-	if err := visitLanes(ctx, r.lanes, (*queue).pushFront, func() {}); err != nil {
-		release()
-		return nil, err
-	}
-	return release, nil
-}
-
-// PauseLanes stops every lane after its current group, and returns when all have stopped. They resume
-// when ctx ends, and not before. Until then no cell, hint or commit record changes. The caller must have
-// reserved the pause: two callers could deadlock on each other's lanes.
-func (r *Replica) PauseLanes(ctx context.Context) error {
-	return visitLanes(ctx, r.lanes, (*queue).pushFront, func() { <-ctx.Done() })
-}
-
-// visitLanes has each lane call stay between two groups, and returns when all have begun to. push queues
-// the visits.
-func visitLanes(ctx context.Context, lanes []*lane, push func(*queue, work) bool, stay func()) error {
-	arrived := make(chan error, len(lanes))
-	visit := work{
-		visit: func(_ *lane, err error) {
-			if arrived <- err; err == nil {
-				stay()
-			}
-		},
-	}
-	for _, l := range lanes {
-		visit.ops = l.r.Knobs.GroupOps // it ends its group, so that later work reads the clock after the visit
-		if !push(&l.queue, visit) {
-			return ErrClosed
-		}
-	}
-	for range lanes {
-		select {
-		case err := <-arrived:
-			if err != nil {
-				return err
-			}
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
-	return nil
 }

@@ -2,20 +2,22 @@ package replica
 
 import (
 	"slices"
-	"sync"
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // Txn is this replica's part of a two-phase commit. It begins with the first [UpdateBatch] that
-// names it. Each such batch locks its slots (slotlock.go): other updates to them wait until
+// names it. Each such batch locks its slots (txn_lock.go): other updates to them wait until
 // Commit or Close.
 //
-// The batches are prepared, not stored (prepare.go): dots are minted, and each operation sees
+// The batches are prepared, not stored (txn_prepare.go): dots are minted, and each operation sees
 // the earlier ones. Other owners may still write a key meanwhile. The transaction keeps the
 // state that it read first, and timestamps its own writes at that read, so the other write is
 // ordered after the transaction.
@@ -40,6 +42,37 @@ type txnLane struct {
 	prepared   []*Update
 	reported   int // how many of prepared Writes has returned
 	workspace
+}
+
+// workspace is a transaction's uncommitted state on one lane. It has a private group, which
+// lasts from the transaction's first step to its end. So a step reads the earlier steps'
+// writes, at a cost that does not depend on their number.
+type workspace struct {
+	group    *group
+	keys     map[string]*txnKey // by row
+	pins     []*pinnedString    // the long strings among keys
+	panicked error              // not nil: a step has panicked
+}
+
+// txnKey is a key that a transaction has read or written.
+type txnKey struct {
+	row       cache.Key
+	firstRead hlc.Timestamp   // when the transaction first saw the key
+	now       int64           // firstRead in Unix ms: the key's frozen clock, so it cannot expire between two commands
+	deltas    []*Update       // the writes of earlier steps, if the stored cell is a head (see loadKey)
+	step      []*version.Cell // the writes of the current step
+	pin       *pinnedString   // not nil: a long string of which only excerpts were read at first
+}
+
+// For repeatable reads, a transaction keeps each key that it reads in its group. For a long
+// string that would cost the string's length. So as long as the transaction reads only
+// excerpts, it pins the string instead: it holds a snapshot of the store, from which it can
+// still load the value if another replica's write replaces it.
+
+// pinnedString is a long string as a transaction first saw it.
+type pinnedString struct {
+	digest   uint64
+	snapshot *storage.Snapshot
 }
 
 // NewTxn returns a transaction that holds no lock yet. It may have only one batch in flight.
@@ -67,95 +100,6 @@ func (t *Txn) Writes() (cells []wire.KeyedCell) {
 	return cells
 }
 
-// Commit stores the prepared writes. Each lane releases its locks once its share is visible.
-// The callbacks are as Applied and Durable of an [UpdateBatch]. No batch of t may be in flight.
-func (t *Txn) Commit(applied func(), durable func(error)) {
-	b := &commitBatch{txn: t, applied: applied, durable: durable}
-	w := work{task: b}
-	for i := range t.lanes {
-		b.writes = slices.Grow(b.writes, len(t.lanes[i].prepared))
-		for _, u := range t.lanes[i].prepared {
-			b.writes = append(b.writes, *u)
-		}
-	}
-	for i := range b.writes {
-		w.bytes += opBytes + len(b.writes[i].Delta.Bytes())
-	}
-	if w.ops = len(b.writes); w.ops == 0 {
-		applied()
-		durable(nil)
-		return
-	}
-	b.left.Store(int32(w.ops))
-	var bulk []wire.KeyedCell
-	for i := range b.writes {
-		if u := &b.writes[i]; t.r.needsStaging(u.Delta) {
-			bulk = append(bulk, wire.KeyedCell{Key: u.Key, Cell: u.Delta})
-		}
-	}
-	if bulk == nil {
-		t.r.enqueue(w)
-		return
-	}
-	t.r.server.Offload(func() {
-		stored := make(chan error, 1)
-		var err error
-		t.r.stager.withStaged(bulk, func(all []*staged) {
-			b.staged, b.durable = all, func(err error) { stored <- err }
-			t.r.enqueue(w)
-			err = <-stored
-		})
-		durable(err)
-	})
-}
-
-// commitBatch is the [task] that stores a transaction's prepared writes.
-type commitBatch struct {
-	txn     *Txn
-	writes  []Update
-	staged  []*staged
-	left    atomic.Int32 // writes that are not visible yet
-	applied func()
-	durable func(error)
-}
-
-func (b *commitBatch) slot(n int) uint16 { return b.writes[n].Key.Slot }
-
-func (b *commitBatch) run(g *group, n int) error {
-	g.clientID, g.staged = b.writes[n].By, b.staged
-	return g.mergeOwnWrite(&b.writes[n], b.writes[n].Delta)
-}
-
-func (b *commitBatch) end(err error) { b.durable(err) }
-
-// shareApplied runs on a lane whose share of the batch has become visible, and releases that
-// lane's locks.
-func (b *commitBatch) shareApplied(w *work) {
-	r := b.txn.r
-	r.multiKeyGroups.invalidateReads() // repair may have brought the writes one by one, and left none to this group
-	r.lanes[r.laneOf(w, w.at(0))].releaseLocks(b.txn)
-	if b.left.Add(int32(-w.ops)) == 0 {
-		b.applied()
-	}
-}
-
-// RejectWaiters fails with err all updates that wait for t's locks, now or later. If err is
-// nil, updates wait again.
-func (t *Txn) RejectWaiters(err error) {
-	if err == nil {
-		t.rejection.Store(nil)
-		return
-	}
-	t.rejection.Store(&err)
-	for at := range t.r.lanes {
-		t.r.pushToLane(at, work{ops: 1, visit: func(l *lane, err error) {
-			if err == nil {
-				l.locks.unblockWaiters()
-			}
-		}})
-	}
-}
-
 // HoldsLocks reports whether t still holds a slot lock. If it does not, Close(false) does not
 // block.
 func (t *Txn) HoldsLocks() bool {
@@ -165,45 +109,4 @@ func (t *Txn) HoldsLocks() bool {
 		}
 	}
 	return false
-}
-
-// Close ends the transaction and releases its locks. lost means that the prepared writes may
-// yet be stored somewhere, though not by t's Commit. The node then moves to its next
-// incarnation, because it must not mint their dots again (invariant: unique dots).
-func (t *Txn) Close(lost bool) (err error) {
-	if lost {
-		_, err = t.r.store.NextIncarnation() // on an error the store has failed, and refuses the waiters
-	}
-	var lanes sync.WaitGroup
-	for at := range t.r.lanes {
-		if !t.lanes[at].holdsLocks.Load() {
-			continue
-		}
-		lanes.Add(1)
-		t.r.pushToLane(at, work{ops: 1, visit: func(l *lane, err error) {
-			if err == nil {
-				l.releaseLocks(t)
-			}
-			lanes.Done()
-		}})
-	}
-	lanes.Wait()
-	return err
-}
-
-// mergeOwnWrite merges a delta that this node has minted for u's key, and raises the row's
-// high-water mark to cover it.
-func (g *group) mergeOwnWrite(u *Update, delta *version.Cell) error {
-	if _, err := g.merge(nil, u.row, &wire.KeyedCell{Key: u.Key, Cell: delta}); err != nil {
-		return err
-	}
-	p, err := g.loadRow(u.row, u.Key.Slot, outlineOnly)
-	if err != nil {
-		return err
-	}
-	if p.cell != nil && g.raiseMark(p, delta) {
-		g.setPending(p, p.cell)
-	}
-	u.Next, u.Delta, g.updated = p.cell, delta, true
-	return nil
 }

@@ -9,31 +9,9 @@ import (
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
-	"github.com/dynaring/dynaring/storage/version/hlc"
 )
-
-// workspace is a transaction's uncommitted state on one lane. It has a private group, which
-// lasts from the transaction's first step to its end. So a step reads the earlier steps'
-// writes, at a cost that does not depend on their number.
-type workspace struct {
-	group    *group
-	keys     map[string]*txnKey // by row
-	pins     []*pinnedString    // the long strings among keys
-	panicked error              // not nil: a step has panicked
-}
-
-// txnKey is a key that a transaction has read or written.
-type txnKey struct {
-	row       cache.Key
-	firstRead hlc.Timestamp   // when the transaction first saw the key
-	now       int64           // firstRead in Unix ms: the key's frozen clock, so it cannot expire between two commands
-	deltas    []*Update       // the writes of earlier steps, if the stored cell is a head (see loadKey)
-	step      []*version.Cell // the writes of the current step
-	pin       *pinnedString   // not nil: a long string of which only excerpts were read at first
-}
 
 const (
 	// maxSpareGroups is how many groups a lane keeps for later transactions.
@@ -258,17 +236,6 @@ func mergeSmall(deltas []*version.Cell) []*version.Cell {
 		merged, deltas = append(merged, version.MergeAll(deltas[:n])), deltas[n:]
 	}
 	return merged
-}
-
-// For repeatable reads, a transaction keeps each key that it reads in its group. For a long
-// string that would cost the string's length. So as long as the transaction reads only
-// excerpts, it pins the string instead: it holds a snapshot of the store, from which it can
-// still load the value if another replica's write replaces it.
-
-// pinnedString is a long string as a transaction first saw it.
-type pinnedString struct {
-	digest   uint64
-	snapshot *storage.Snapshot
 }
 
 // readsExcerpt reports whether an operation can run without loading its key, because the cache

@@ -8,73 +8,11 @@ import (
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/recent"
 	"github.com/dynaring/dynaring/storage"
-	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file reads and writes large collections in a group (see package collection). The head and
 // the named fields are pending rows like any other; the rest is in the head's [collection.Changes].
-
-// groupRows is the [collection.Rows] of one slot in a group.
-type groupRows struct {
-	g    *group
-	slot uint16
-}
-
-// Walk visits the rows without the group's changes, which the Loader applies itself.
-func (s *groupRows) Walk(from, to []byte, back bool, fn storage.Visit) error {
-	if s.g.snapshot != nil {
-		return collection.StoredRows{From: s.g.snapshot}.Walk(from, to, back, fn)
-	}
-	return collection.StoredRows{From: s.g.r.store}.Walk(from, to, back, fn)
-}
-
-// Field returns a field's cell with the group's changes. The row becomes pending, unless it is an
-// element's.
-func (s *groupRows) Field(row []byte, rowSet uint32, f *version.Field) (*version.Cell, error) {
-	g, key := s.g, s.g.fieldKey(row, rowSet, f)
-	if key.Uncached {
-		if _, p := g.findPending(key); p != nil {
-			return p.cell, nil
-		}
-		content, err := g.readRow(key, withValue)
-		return content.Cell, err
-	}
-	p, err := g.load(key, s.slot)
-	if err != nil {
-		return nil, err
-	}
-	return p.cell, nil
-}
-
-// fieldKey is [Replica.fieldKey] for a key that is needed only until the group is reset.
-func (g *group) fieldKey(row []byte, rowSet uint32, f *version.Field) cache.Key {
-	if g.isTxn { // a script may read any number of fields before its group is reset
-		return g.r.fieldKey(row, rowSet, f)
-	}
-	k := g.r.cache.Key(g.arena.FieldRow(row, rowSet, f))
-	k.Uncached = f.IsElement()
-	return k
-}
-
-// loaderFor returns a loader for head, which is a state of the pending row p. The group has only one
-// loader, so that no write allocates one: the result is valid until the next call.
-func (g *group) loaderFor(p *pending, head *version.Cell) *collection.Loader {
-	g.loaderRows = groupRows{g, p.slot}
-	g.loader = collection.Loader{
-		Row: p.key.Row, Head: head, Stored: p.stored, Rows: &g.loaderRows, Changes: p.changesTo(head),
-		Indexes: &g.r.indexes, Knobs: &g.r.Knobs, Bookmarks: &g.bookmarks, Now: g.now, ForWrite: true,
-	}
-	return &g.loader
-}
-
-// changesTo returns the group's changes to the row set of head, or nil.
-func (p *pending) changesTo(head *version.Cell) *collection.Changes {
-	if c := p.changes; c != nil && head.IsLarge() && c.RowSet == head.RowSet {
-		return c
-	}
-	return nil
-}
 
 // loadLarge runs load on the head of a key. If load meets damaged fields that no other owner holds,
 // loadLarge drops these fields and tries again.
@@ -267,67 +205,46 @@ func (g *group) setField(c *collection.Changes, p *pending, next *version.Cell) 
 	c.SetField(p.key.Row, next, p.stored != nil)
 }
 
-// splitOf returns the changes that have split the collection of a field's row in this group, or nil.
-func (g *group) splitOf(fieldRow []byte) *collection.Changes {
-	if g.splits == 0 {
-		return nil
-	}
-	row, ok := rowkey.CellOfField(fieldRow)
-	if !ok {
-		return nil
-	}
-	_, p := g.findPending(g.r.cache.Key(row))
-	if p == nil || p.changes == nil || !p.changes.IsNew() || !bytes.HasPrefix(fieldRow, collection.RowPrefix(row, p.changes.RowSet)) {
-		return nil
-	}
-	return p.changes
+// mustSpill reports whether a merge that has turned was into next has made a head too large.
+func (g *group) mustSpill(was, next *version.Cell) bool {
+	return next.IsLarge() && next.NumFields() > max(g.r.Knobs.HeadFields, was.NumFields()) &&
+		!g.isTxn && g.r.store.Format() >= storage.FormatOutlines
 }
 
-// retireRowSet schedules the deletion of the field rows that p no longer needs once it holds next.
-func (g *group) retireRowSet(p *pending, next *version.Cell) {
-	g.headsChanged = g.headsChanged || p.cell.IsLarge()
-	if p.lost && !p.dirty && rowkey.IsCell(p.key.Row) { // the lost head's fields may still be there
-		from, to := rowkey.AllFieldRows(p.key.Row)
-		g.orphans = append(g.orphans, [2][]byte{from, to})
-	}
-	if p.owner == nil && p.cell.IsLarge() && !(next.IsLarge() && next.RowSet == p.cell.RowSet) {
-		from, to := rowkey.GenerationRows(p.key.Row, p.cell.RowSet)
-		g.retired = append(g.retired, [2][]byte{from, to})
-		g.r.rowSets.Retire(p.cell.RowSet)
-		g.r.indexes.ForgetStream(p.key.Row)
-		if g.r.damage.InFields(p.key.Row) {
-			g.r.damage.Forget(string(p.key.Row))
+// spillPasts makes the Pasts of the next head of p pending rows, and returns the head without them.
+func (g *group) spillPasts(p *pending, next *version.Cell) (*version.Cell, error) {
+	c := g.changesOf(p, next)
+	next, pasts := next.SpillPasts()
+	for _, past := range pasts {
+		key := g.r.cache.Key(collection.PastRow(c.Row, c.RowSet, &past))
+		key.Uncached = true
+		at, row := g.findPending(key)
+		if row == nil {
+			stored, err := g.r.readRow(key, withValue)
+			if err != nil {
+				return nil, err
+			}
+			row = g.addPending(at, pending{key: key, slot: c.Slot, stored: stored.Cell, cell: stored.Cell})
+		}
+		if cell := version.PastCell(past, row.cell); cell.Digest() != row.cell.Digest() {
+			g.setField(c, row, cell)
 		}
 	}
+	return next, nil
 }
 
-// writeChanges adds the rows that are not pending cells to b: split fields and order rows. Pending
-// fields are newer, and must follow in b.
-func (g *group) writeChanges(b *storage.Batch) {
-	for _, c := range g.changes {
-		c.WriteBatch(b, func(row []byte) { g.r.filters.Add(c.Slot, g.r.cache.Key(row).Hash) })
+// adoptStaged returns the staged split of the whole cell that p is about to hold, or nil if its rows
+// are not staged.
+func (g *group) adoptStaged(p *pending, whole *version.Cell) *collection.Changes {
+	at := slices.IndexFunc(g.staged, func(s *staged) bool { return s.whole == whole && bytes.Equal(s.changes.Row, p.key.Row) })
+	if at < 0 || p.lost {
+		return nil
 	}
-	g.commitAdopted(b)
-}
-
-// publishLarge updates the log of recent writes and the rank index once the group is stored. It runs
-// before anybody can see or acknowledge the writes, so the log covers every acknowledged write.
-func (g *group) publishLarge() {
-	if !g.headsChanged {
-		return
+	s := g.staged[at]
+	if row, err := g.r.store.Get(s.first); row == nil || err != nil {
+		return nil // the key was damaged, and all of its field rows were deleted
 	}
-	g.r.recent.Add(g.logEntries)
-	hasRanks := !g.r.indexes.Ranks().Empty()
-	for i := range g.pending {
-		p := &g.pending[i]
-		if !p.dirty {
-			continue
-		}
-		if p.cell != p.logged && p.cell.IsLarge() || p.stored.IsLarge() && !p.cell.IsLarge() {
-			g.r.recent.Forget(p.key.Hash) // it has changed in a way that the log cannot replay
-		}
-		if hasRanks && p.owner == nil && p.stored.IsLarge() {
-			g.r.indexes.UpdateRanks(p.key.Row, p.stored, p.cell, p.changesTo(p.cell))
-		}
-	}
+	g.adopted = append(g.adopted, s)
+	c := *s.changes
+	return &c
 }

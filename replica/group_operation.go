@@ -217,3 +217,8 @@ func (tx *CellTx) Emit(e wire.Event) {
 	e.Key.Key = bytes.Clone(e.Key.Key)
 	tx.u.Events = append(tx.u.Events, e)
 }
+
+// needsValue reports whether a change may leave a string's value in its cell, beside something else.
+func (c *Change) needsValue() bool {
+	return c.Kind != Renew && (c.Kind != Put && c.Kind != Delete || c.Context != nil)
+}

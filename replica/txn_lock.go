@@ -1,16 +1,11 @@
 package replica
 
 import (
-	"errors"
 	"slices"
 	"sync"
 
 	"github.com/dynaring/dynaring/replica/pin"
 )
-
-// ErrNotShared refuses an operation of a shared batch ([UpdateBatch.Shared]). Nothing of it was
-// stored, and its client repeats it in a batch of its own.
-var ErrNotShared = errors.New("the operation cannot share a batch with those of other clients")
 
 // slotLocks is a lane's table of slot locks, and the work that waits for them. It only keeps
 // this node's other updates out of a locked slot: replicated writes are still merged, and which
@@ -104,28 +99,19 @@ func (s *slotLocks) unblockWaiters() {
 	})
 }
 
-// runDeferred runs the deferred steps and unblocked updates between two groups of the queue.
-// The next transaction's first step comes from the queue after that, so no update waits for
-// more than one transaction.
-func (l *lane) runDeferred() {
-	for s := &l.locks; len(s.steps)+len(s.unblocked) > 0; {
-		steps, unblocked := s.steps, s.unblocked
-		s.steps, s.unblocked = nil, nil
-		unblocked = slices.DeleteFunc(unblocked, func(w work) bool {
-			if t := s.blocker(&w); t != nil {
-				if err := t.rejection.Load(); err != nil {
-					l.counts.refused.Add(uint64(w.ops))
-					w.refused(*err)
-					return true
-				}
+// RejectWaiters fails with err all updates that wait for t's locks, now or later. If err is
+// nil, updates wait again.
+func (t *Txn) RejectWaiters(err error) {
+	if err == nil {
+		t.rejection.Store(nil)
+		return
+	}
+	t.rejection.Store(&err)
+	for at := range t.r.lanes {
+		t.r.pushToLane(at, work{ops: 1, visit: func(l *lane, err error) {
+			if err == nil {
+				l.locks.unblockWaiters()
 			}
-			return false // process checks the locks again
-		})
-		for i := range steps {
-			l.prepareStep(&steps[i])
-		}
-		if len(unblocked) > 0 {
-			l.process(append(l.spareSlice(), unblocked...))
-		}
+		}})
 	}
 }

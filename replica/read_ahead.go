@@ -190,3 +190,16 @@ func fieldsToPrefetch(head, c *version.Cell) []version.Field {
 	}
 	return fields
 }
+
+// HasIncrements reports whether the cell that is about to be written holds increments. Reading the
+// store costs nothing extra: the write would fetch the cell anyway.
+func (r *Reader) HasIncrements(k wire.Key) bool {
+	var buf [128]byte
+	key := r.cache.Key(rowkey.AppendCell(buf[:0], k.Slot, k.DB, k.Key))
+	if has, cached := r.cache.HasIncrements(key); cached || r.filters.Absent(key) {
+		return has
+	}
+	_, _, ticket := r.cache.Peek(key)
+	cell := r.fetchAhead(cache.Key{Row: rowkey.AppendCell(nil, k.Slot, k.DB, k.Key), Hash: key.Hash}, ticket, outlineOnly) // buf must not escape
+	return cell != nil && len(cell.Contributions) > 0
+}

@@ -9,17 +9,6 @@ import (
 // This file counts the memory that a transaction takes while its operations run: the sizes of values
 // are unknown before.
 
-// cost is the memory that a group's operations have taken, as package budget estimates it.
-type cost struct {
-	loaded  int // rows, which stay until the group ends
-	results int // versions and replies, which stay until the batch ends
-	stored  int // what the commit will take
-}
-
-func (c *cost) total() int { return c.loaded + c.results + c.stored }
-
-func heldCost(c *version.Cell) int { return budget.PerHeldByte * len(c.Bytes()) }
-
 // loadWithinBudget loads an operation's projection into a head, unless that takes too much memory.
 func (g *group) loadWithinBudget(u *Update, head *version.Cell) (*version.Cell, error) {
 	u.Projection.MaxHeld = g.r.RequestMemory.MaxHeld()

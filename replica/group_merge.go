@@ -1,0 +1,70 @@
+package replica
+
+import (
+	"github.com/dynaring/dynaring/replica/cache"
+	"github.com/dynaring/dynaring/replica/collection"
+	"github.com/dynaring/dynaring/replica/hint"
+	"github.com/dynaring/dynaring/replica/pin"
+	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// merge merges a cell into the replica's own or, if o is not nil, into the hint for o. It
+// returns the result.
+func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged *version.Cell, err error) {
+	if o == nil && kc.Base != nil {
+		g.loadFromBase(key, kc)
+	}
+	p, err := g.loadRow(key, kc.Key.Slot, extent(o != nil))
+	if err == nil && p.cell.NeedsValue(kc.Cell) {
+		err = g.loadValue(p)
+	}
+	if err != nil {
+		return nil, err
+	}
+	if o != nil {
+		if kc.Cell.IsCollection() && len(p.cell.Bytes()) > g.r.Knobs.HintBytes {
+			return g.merge(nil, g.r.cache.Key((*hint.Owner)(nil).AppendRow(nil, &kc.Key)), kc)
+		}
+		p.owner = o
+		g.r.pins.Touch(pin.KeyOf(kc.Key.DB, kc.Key.Key), g.uptime)
+	}
+	head, mine, cell := p.cell, p.cell, kc.Cell
+	if head.IsLarge() {
+		if mine, err = g.loadForMerge(key, kc.Key.Slot, mine, cell); err != nil {
+			return nil, err
+		}
+		if !g.isTxn {
+			cell = g.r.puller.filterLate(key.Row, mine, cell)
+		}
+	}
+	merged = version.Merge(mine, cell)
+	if o == nil {
+		merged = merged.State()
+	}
+	switch {
+	case merged == mine:
+		return merged, nil
+	case o == nil && collection.NeedsFieldRows(merged, g.r.Knobs.SplitBytes) || head.IsLarge():
+		return merged, g.writeMerged(key, kc.Key.Slot, mine, kc.Cell, merged)
+	}
+	g.write(p, merged)
+	return merged, nil
+}
+
+// mergeOwnWrite merges a delta that this node has minted for u's key, and raises the row's
+// high-water mark to cover it.
+func (g *group) mergeOwnWrite(u *Update, delta *version.Cell) error {
+	if _, err := g.merge(nil, u.row, &wire.KeyedCell{Key: u.Key, Cell: delta}); err != nil {
+		return err
+	}
+	p, err := g.loadRow(u.row, u.Key.Slot, outlineOnly)
+	if err != nil {
+		return err
+	}
+	if p.cell != nil && g.raiseMark(p, delta) {
+		g.setPending(p, p.cell)
+	}
+	u.Next, u.Delta, g.updated = p.cell, delta, true
+	return nil
+}

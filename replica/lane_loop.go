@@ -1,0 +1,243 @@
+package replica
+
+import (
+	"cmp"
+	"iter"
+	"slices"
+	"time"
+
+	"github.com/dynaring/dynaring/replica/budget"
+	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage"
+)
+
+// This file is a lane's goroutine. It takes work off the queue, runs it as a group, and commits that.
+
+// run works until the queue is closed and drained.
+func (l *lane) run() {
+	defer close(l.commits.pending)
+	var others peer.Yielder
+	for l.queue.wait() {
+		others.Yield()
+		l.process(l.queue.popGroup(l.spareSlice(), l.r.Knobs.GroupOps))
+		l.runDeferred()
+	}
+	l.locks.bulkSteps.Wait()
+	l.unpinAll()
+	l.refuse(l.locks.blocked, ErrClosed)
+}
+
+// runDeferred runs the deferred steps and unblocked updates between two groups of the queue.
+// The next transaction's first step comes from the queue after that, so no update waits for
+// more than one transaction.
+func (l *lane) runDeferred() {
+	for s := &l.locks; len(s.steps)+len(s.unblocked) > 0; {
+		steps, unblocked := s.steps, s.unblocked
+		s.steps, s.unblocked = nil, nil
+		unblocked = slices.DeleteFunc(unblocked, func(w work) bool {
+			if t := s.blocker(&w); t != nil {
+				if err := t.rejection.Load(); err != nil {
+					l.counts.refused.Add(uint64(w.ops))
+					w.refused(*err)
+					return true
+				}
+			}
+			return false // process checks the locks again
+		})
+		for i := range steps {
+			l.prepareStep(&steps[i])
+		}
+		if len(unblocked) > 0 {
+			l.process(append(l.spareSlice(), unblocked...))
+		}
+	}
+}
+
+// process runs works as one group, and commits it.
+func (l *lane) process(works []work) {
+	g := &l.group
+	defer g.reset()
+	g.begin()
+	for i := range works {
+		if w := &works[i]; w.visit != nil {
+			w.visit(l, nil)
+			*w = work{} // it has been answered
+		}
+	}
+	l.r.cache.Warm(rowHashes(works))
+	for i := 0; i < len(works); i++ {
+		w := &works[i]
+		if l.locks.deferWork(w) {
+			*w = work{}
+			continue
+		}
+		if err := g.admitBatch(w); err != nil {
+			l.counts.refused.Add(uint64(w.ops))
+			w.refused(err)
+			*w = work{}
+			continue
+		}
+		if w.update != nil {
+			var refusal error
+			panicked := l.r.panics.Catch(func() { refusal = l.runUpdates(w) })
+			if err := cmp.Or(panicked, refusal); err != nil {
+				l.rollBack(works[:i+1], err)
+				i = -1 // run the remaining work again
+			}
+			continue
+		}
+		if w.task == nil {
+			continue
+		}
+		g.clientID = 0
+		for n := range w.ops {
+			if err := w.task.run(g, w.at(n)); err != nil {
+				w.err = err
+			}
+		}
+		if _, ok := w.task.(*ApplyBatch); ok {
+			l.counts.applies.Add(uint64(w.ops))
+		}
+	}
+	g.trimHints()
+	l.counts.groups.Add(1)
+	l.commit(works)
+}
+
+// runUpdates runs a batch's operations on this lane. The batch holds the cells that it loads or makes until
+// they are replicated. So beyond the bytes that it carries it has a budget, of which each lane gets its share.
+//
+// A transaction cannot be deferred midway. If it takes too much memory, the group has to be rolled back.
+func (l *lane) runUpdates(w *work) error {
+	g := &l.group
+	left, deferring := 2*l.r.Knobs.ReadBudget/max(len(w.update.Ops), 1)*w.ops, false
+	for n := range w.ops {
+		u := &w.update.Ops[w.at(n)]
+		if deferring = deferring || u.MayDefer && left < 0; deferring {
+			u.Next, u.Delta, u.Err = nil, nil, ErrDeferred
+			continue
+		}
+		if n == 0 || u.Key.Slot != w.update.Ops[w.at(n-1)].Key.Slot {
+			g.cost = cost{}
+		}
+		if g.runUpdate(u); g.diskFull != nil && u.Err == g.diskFull {
+			l.counts.refused.Add(1)
+		}
+		if u.InTxn {
+			if g.countResult(u); !l.r.RequestMemory.Allows(g.cost.total()) {
+				return budget.ErrExceeded
+			}
+		}
+		left -= max(g.tx.cell.Footprint(), u.Next.Footprint()) - u.Bytes
+		if t := w.update.Unconfirmed; t != nil && u.Delta != nil {
+			l.r.Unconfirmed.Add(t, u.Key.Slot)
+		}
+	}
+	l.counts.updates.Add(uint64(w.ops))
+	return nil
+}
+
+// commit stores the group, makes it visible to readers, and answers the callers: at once if
+// they need no sync, and else through the syncer. If the change feed has subscribers to wait
+// for, all callers are answered through the syncer.
+func (l *lane) commit(works []work) {
+	g, f := &l.group, pendingCommit{works: works}
+	var failed error
+	if g.dirty > 0 || len(g.records) > 0 {
+		var err error
+		f.synced = l.r.durability == storage.Always || l.r.durability == storage.One && g.updated
+		if f.commit, err = g.store(f.synced); err != nil {
+			g.publish(false)
+			l.refuse(works, err)
+			return
+		}
+		l.counts.writes.Add(uint64(g.dirty))
+		if !f.synced {
+			failed = f.commit.Wait() // there is no sync to wait for; this closes the batch
+		}
+	}
+	g.publish(true)
+	g.notifySlots()
+	if failed == nil {
+		f.announced = g.reportChanges(works)
+	}
+	deferred := false
+	for i := range works {
+		w := &works[i]
+		f.bytes += int64(w.bytes)
+		w.applied()
+		if l.awaitsSync(w) || f.announced != nil {
+			deferred = true
+		} else {
+			w.finished(failed)
+		}
+	}
+	if deferred || f.synced {
+		f.began = time.Now()
+		l.commits.push(f)
+		return
+	}
+	l.recycle(works)
+}
+
+// rollBack discards the lane's group after an update has panicked or run out of memory, which leaves
+// the group half changed. works are those that have run in the group, the culprit last. The
+// culprit is refused whole, so that no part of its transaction is stored. The work of other
+// clients stays in works, to run again; background tasks fail, and are retried by their owners.
+func (l *lane) rollBack(works []work, cause error) {
+	g := &l.group
+	g.publish(false)
+	g.reset()
+	g.begin()
+	for i := range works {
+		w := &works[i]
+		isCulprit := i == len(works)-1
+		if isCulprit && w.update.Shared {
+			cause = ErrNotShared // only the client that is the cause is to fail
+		}
+		if w.err = nil; isCulprit || !w.repeatable() {
+			l.counts.refused.Add(uint64(w.ops))
+			w.refused(cause)
+			*w = work{}
+		}
+	}
+}
+
+// repeatable reports whether w may run again after its first run was discarded.
+func (w *work) repeatable() bool {
+	switch w.task.(type) {
+	case nil, *ApplyBatch, *CommitRecordBatch, *commitBatch:
+		return true
+	}
+	return false
+}
+
+// rowHashes yields the hashes of the rows that the updates, merges and collections of
+// tombstones among works name.
+func rowHashes(works []work) iter.Seq[uint64] {
+	return func(yield func(uint64) bool) {
+		for i := range works {
+			w := &works[i]
+			for n := range w.ops {
+				if hash, ok := w.rowHash(n); ok && !yield(hash) {
+					return
+				}
+			}
+		}
+	}
+}
+
+func (w *work) rowHash(n int) (hash uint64, ok bool) {
+	switch b := w.task.(type) {
+	case *ApplyBatch:
+		return b.keys[w.at(n)].Hash, true
+	case *InspectBatch:
+		return b.keys[w.at(n)].Hash, true
+	case *CollectBatch:
+		return b.keys[w.at(n)].Hash, true
+	}
+	if w.update != nil {
+		return w.update.Ops[w.at(n)].row.Hash, true
+	}
+	return 0, false
+}

@@ -1,0 +1,105 @@
+package replica
+
+import (
+	"slices"
+	"sync"
+	"sync/atomic"
+
+	"github.com/dynaring/dynaring/replica/wire"
+)
+
+// Commit stores the prepared writes. Each lane releases its locks once its share is visible.
+// The callbacks are as Applied and Durable of an [UpdateBatch]. No batch of t may be in flight.
+func (t *Txn) Commit(applied func(), durable func(error)) {
+	b := &commitBatch{txn: t, applied: applied, durable: durable}
+	w := work{task: b}
+	for i := range t.lanes {
+		b.writes = slices.Grow(b.writes, len(t.lanes[i].prepared))
+		for _, u := range t.lanes[i].prepared {
+			b.writes = append(b.writes, *u)
+		}
+	}
+	for i := range b.writes {
+		w.bytes += opBytes + len(b.writes[i].Delta.Bytes())
+	}
+	if w.ops = len(b.writes); w.ops == 0 {
+		applied()
+		durable(nil)
+		return
+	}
+	b.left.Store(int32(w.ops))
+	var bulk []wire.KeyedCell
+	for i := range b.writes {
+		if u := &b.writes[i]; t.r.needsStaging(u.Delta) {
+			bulk = append(bulk, wire.KeyedCell{Key: u.Key, Cell: u.Delta})
+		}
+	}
+	if bulk == nil {
+		t.r.enqueue(w)
+		return
+	}
+	t.r.server.Offload(func() {
+		stored := make(chan error, 1)
+		var err error
+		t.r.stager.withStaged(bulk, func(all []*staged) {
+			b.staged, b.durable = all, func(err error) { stored <- err }
+			t.r.enqueue(w)
+			err = <-stored
+		})
+		durable(err)
+	})
+}
+
+// commitBatch is the [task] that stores a transaction's prepared writes.
+type commitBatch struct {
+	txn     *Txn
+	writes  []Update
+	staged  []*staged
+	left    atomic.Int32 // writes that are not visible yet
+	applied func()
+	durable func(error)
+}
+
+func (b *commitBatch) slot(n int) uint16 { return b.writes[n].Key.Slot }
+
+func (b *commitBatch) run(g *group, n int) error {
+	g.clientID, g.staged = b.writes[n].By, b.staged
+	return g.mergeOwnWrite(&b.writes[n], b.writes[n].Delta)
+}
+
+func (b *commitBatch) end(err error) { b.durable(err) }
+
+// shareApplied runs on a lane whose share of the batch has become visible, and releases that
+// lane's locks.
+func (b *commitBatch) shareApplied(w *work) {
+	r := b.txn.r
+	r.multiKeyGroups.invalidateReads() // repair may have brought the writes one by one, and left none to this group
+	r.lanes[r.laneOf(w, w.at(0))].releaseLocks(b.txn)
+	if b.left.Add(int32(-w.ops)) == 0 {
+		b.applied()
+	}
+}
+
+// Close ends the transaction and releases its locks. lost means that the prepared writes may
+// yet be stored somewhere, though not by t's Commit. The node then moves to its next
+// incarnation, because it must not mint their dots again (invariant: unique dots).
+func (t *Txn) Close(lost bool) (err error) {
+	if lost {
+		_, err = t.r.store.NextIncarnation() // on an error the store has failed, and refuses the waiters
+	}
+	var lanes sync.WaitGroup
+	for at := range t.r.lanes {
+		if !t.lanes[at].holdsLocks.Load() {
+			continue
+		}
+		lanes.Add(1)
+		t.r.pushToLane(at, work{ops: 1, visit: func(l *lane, err error) {
+			if err == nil {
+				l.releaseLocks(t)
+			}
+			lanes.Done()
+		}})
+	}
+	lanes.Wait()
+	return err
+}
