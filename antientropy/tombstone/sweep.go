@@ -44,7 +44,7 @@ type sweep struct {
 
 // sweeps are the keys before each step. They start over when the ring changes.
 type sweeps struct {
-	found, waiting, confirmed []sweep
+	found, waiting, confirmed []*sweep
 	keys                      map[pin.Key]bool // of found and waiting
 }
 
@@ -53,16 +53,17 @@ func (s *sweeps) add(k wire.Key) bool {
 	id := pin.KeyOf(k.DB, k.Key)
 	if !s.keys[id] && len(s.keys) < maxSweeps {
 		k.Key = bytes.Clone(k.Key)
-		s.found, s.keys[id] = append(s.found, sweep{key: k}), true
+		s.found, s.keys[id] = append(s.found, &sweep{key: k}), true
 	}
 	return s.keys[id]
 }
 
 // takeDue removes and returns some of the keys that have waited for sweepDelay.
-func (s *sweeps) takeDue(now moment) (due []sweep) {
+func (s *sweeps) takeDue(now moment) (due []*sweep) {
 	for len(s.waiting) > 0 && len(due) < sweepKeys && now.isAfter(s.waiting[0].since, sweepDelay) {
 		delete(s.keys, pin.KeyOf(s.waiting[0].key.DB, s.waiting[0].key.Key))
-		due, s.waiting = append(due, s.waiting[0]), s.waiting[1:]
+		due = append(due, s.waiting[0])
+		s.waiting[0], s.waiting = nil, s.waiting[1:] // so that its heads do not outlive the sweep
 	}
 	return due
 }
@@ -85,7 +86,7 @@ func (c *Collector) runSweeps(ctx context.Context, v *gossip.View) error {
 		some := s.found[:min(len(s.found), sweepKeys)]
 		if err = c.readHeads(ctx, v.Ring, some); err == nil {
 			for _, one := range some {
-				s.waiting = append(s.waiting, sweep{key: one.key, stable: version.CommonHistory(one.heads), since: c.now()})
+				s.waiting = append(s.waiting, &sweep{key: one.key, stable: version.CommonHistory(one.heads), since: c.now()})
 			}
 			s.found = s.found[len(some):]
 		}
@@ -93,7 +94,7 @@ func (c *Collector) runSweeps(ctx context.Context, v *gossip.View) error {
 	return err
 }
 
-func queriesOf(all []sweep) []wire.Query {
+func queriesOf(all []*sweep) []wire.Query {
 	queries := make([]wire.Query, len(all))
 	for i := range all {
 		queries[i].Key = all[i].key
@@ -102,7 +103,7 @@ func queriesOf(all []sweep) []wire.Query {
 }
 
 // confirmStable takes steps 2 and 3, and returns the keys that have passed.
-func (c *Collector) confirmStable(ctx context.Context, v *gossip.View, due []sweep) (passed []sweep, err error) {
+func (c *Collector) confirmStable(ctx context.Context, v *gossip.View, due []*sweep) (passed []*sweep, err error) {
 	if err := c.passBarrier(ctx, v); err != nil {
 		return nil, err
 	}
@@ -127,12 +128,12 @@ func (c *Collector) confirmStable(ctx context.Context, v *gossip.View, due []swe
 }
 
 // readHeads gives each sweep the stripped cells of all its key's owners, in all sites.
-func (c *Collector) readHeads(ctx context.Context, r *ring.Ring, all []sweep) error {
+func (c *Collector) readHeads(ctx context.Context, r *ring.Ring, all []*sweep) error {
 	byOwner, scope := map[string][]*sweep{}, r.Scope()
-	for i := range all {
-		all[i].heads = nil
-		for _, owner := range scope.Owners(all[i].key.Slot) {
-			byOwner[owner] = append(byOwner[owner], &all[i])
+	for _, s := range all {
+		s.heads = nil
+		for _, owner := range scope.Owners(s.key.Slot) {
+			byOwner[owner] = append(byOwner[owner], s)
 		}
 	}
 	var mu sync.Mutex
@@ -158,15 +159,11 @@ func (c *Collector) readHeadsAt(ctx context.Context, owner string, all []*sweep)
 		head, err := c.store.Outline(all[0].key)
 		return []*version.Cell{head.Stripped()}, err
 	}
-	queries := make([]wire.Query, len(all))
-	for i, s := range all {
-		queries[i].Key = s.key
-	}
-	body, _, err := peer.Ask(ctx, c.peers, owner, peer.KindRead, wire.AppendRead(nil, queries, true), callLimit)
+	body, _, err := peer.Ask(ctx, c.peers, owner, peer.KindRead, wire.AppendRead(nil, queriesOf(all), true), callLimit)
 	if err != nil {
 		return nil, errNoAnswer(err)
 	}
-	answers, err := wire.DecodeAnswers(nil, body, len(queries))
+	answers, err := wire.DecodeAnswers(nil, body, len(all))
 	for i := 0; i < len(answers) && answers[i].Status != wire.Deferred; i++ {
 		heads = append(heads, answers[i].Cell)
 	}
@@ -175,7 +172,7 @@ func (c *Collector) readHeadsAt(ctx context.Context, owner string, all []*sweep)
 
 // sweepFields takes step 4. A large key in which it finds nothing has dead fields of an older form, or of
 // another type. It becomes a candidate, which is rewritten if it is quiet.
-func (c *Collector) sweepFields(ctx context.Context, all []sweep) error {
+func (c *Collector) sweepFields(ctx context.Context, all []*sweep) error {
 	var batch []replica.Update
 	var last *removal // of the batch's last update
 	fields := 0
@@ -184,8 +181,8 @@ func (c *Collector) sweepFields(ctx context.Context, all []sweep) error {
 		batch, last, fields = nil, nil, 0
 		return err
 	}
-	for i := range all {
-		s, found := &all[i], false
+	for _, s := range all {
+		found := false
 		head, err := c.walkFreed(s, func(kind version.Kind, name []byte) error {
 			if found = true; last == nil || last.sweep != s || last.edit.Kind != kind {
 				last = &removal{s, version.Edit{Kind: kind, Sweep: &s.stable}}
