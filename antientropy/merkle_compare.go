@@ -43,8 +43,8 @@ type comparison struct {
 	local, remote merkleTree
 	workers       int // slots that are repaired at once; 0: compareWorkers
 	// repair brings these cells in sync on both sides. sure is false if the slot must be
-	// compared again to know that they are.
-	repair func(ctx context.Context, keys []wire.Key) (sure bool, err error)
+	// compared again to know that they are. It leaves the deferred keys to another call.
+	repair func(ctx context.Context, keys []wire.Key) (deferred []wire.Key, sure bool, err error)
 	// awaitWrites gives writes in flight the time to arrive. nil: none are expected.
 	awaitWrites func(ctx context.Context) error
 	outcome
@@ -211,7 +211,7 @@ func (c *comparison) repairSlots(ctx context.Context, differing []suspect) error
 func (c *comparison) compareKeys(ctx context.Context, slot, set uint16) error {
 	c.differed(slot)
 	var local, remote listing
-	var keys []wire.Key
+	var keys, batch []wire.Key
 	var full error
 	allSure := true
 	for !local.ended() || !remote.ended() || len(keys) > 0 {
@@ -223,16 +223,19 @@ func (c *comparison) compareKeys(ctx context.Context, slot, set uint16) error {
 		}
 		keys = diffListings(keys, &local, &remote)
 		ended := local.ended() && remote.ended()
-		for len(keys) >= maxRepair || ended && len(keys) > 0 {
-			n := min(len(keys), maxRepair)
-			sure, err := c.repair(ctx, keys[:n])
+		for len(batch) > 0 || len(keys) >= maxRepair || ended && len(keys) > 0 {
+			if len(batch) == 0 {
+				n := min(len(keys), maxRepair)
+				batch, keys = keys[:n], keys[n:]
+			}
+			deferred, sure, err := c.repair(ctx, batch)
 			if err != nil && !isDiskFull(err) {
 				return err
 			}
 			if err == nil && c.repaired != nil {
 				c.repaired()
 			}
-			keys, allSure, full = keys[n:], allSure && sure, cmp.Or(full, err)
+			batch, allSure, full = deferred, allSure && sure, cmp.Or(full, err)
 		}
 	}
 	if full != nil {

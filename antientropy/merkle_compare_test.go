@@ -99,13 +99,13 @@ func compareDuringWrites(t rapid.TB, mine, theirs *fakeTree, slots []uint16, awa
 	c := comparison{
 		local: mine, remote: theirs, differed: func(uint16) {}, awaitWrites: awaitWrites,
 		outcome: outcome{say(&synced), say(&unsure), func(_ uint16, err error) error { return err }},
-		repair: func(_ context.Context, keys []wire.Key) (bool, error) {
+		repair: func(_ context.Context, keys []wire.Key) ([]wire.Key, bool, error) {
 			mine.mu.Lock()
 			defer mine.mu.Unlock()
 			theirs.mu.Lock()
 			defer theirs.mu.Unlock()
 			if len(keys) > maxRepair {
-				return false, errors.New("too many repairs at once")
+				return nil, false, errors.New("too many repairs at once")
 			}
 			for _, k := range keys {
 				best := max(mine.slots[k.Slot][string(k.Key)], theirs.slots[k.Slot][string(k.Key)])
@@ -117,7 +117,7 @@ func compareDuringWrites(t rapid.TB, mine, theirs *fakeTree, slots []uint16, awa
 				}
 			}
 			mine.repairs += len(keys)
-			return true, nil
+			return nil, true, nil
 		},
 	}
 	if err := c.run(context.Background(), slots); err != nil {
@@ -271,11 +271,11 @@ func TestCompareGoesOnAfterASlotFails(t *testing.T) {
 	var synced, failed []uint16
 	c := comparison{
 		local: sides[0], remote: sides[1], differed: func(uint16) {},
-		repair: func(_ context.Context, keys []wire.Key) (bool, error) {
+		repair: func(_ context.Context, keys []wire.Key) ([]wire.Key, bool, error) {
 			if keys[0].Slot%50 == 7 {
-				return false, errors.New("failed")
+				return nil, false, errors.New("failed")
 			}
-			return true, nil
+			return nil, true, nil
 		},
 		outcome: outcome{
 			synced: func(slots []uint16) {

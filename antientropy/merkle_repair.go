@@ -46,21 +46,8 @@ type repairer struct {
 // The keys are of one slot. sure is false if some cells turn out to be equal, because then a
 // listing or this answer was stale, unless the slot is being written: then writes in flight
 // explain it, and the slot will be compared again for their sake. sure is also false after a
-// large collection was pulled, which takes long. A full disk fails the repair only at its end.
-func (r *repairer) repairCells(ctx context.Context, keys []wire.Key) (sure bool, err error) {
-	var full error
-	for sure = true; len(keys) > 0; {
-		sureOfThese := false
-		if keys, sureOfThese, err = r.repairOnce(ctx, keys); err != nil && !isDiskFull(err) {
-			return false, err
-		}
-		sure, full = sure && sureOfThese, cmp.Or(full, err)
-	}
-	return sure, full
-}
-
-// repairOnce is repairCells with one request. It returns the keys for which the answer had no room.
-func (r *repairer) repairOnce(ctx context.Context, keys []wire.Key) (deferred []wire.Key, sure bool, err error) {
+// large collection was pulled, which takes long. deferred are the keys for which the answer had no room.
+func (r *repairer) repairCells(ctx context.Context, keys []wire.Key) (deferred []wire.Key, sure bool, err error) {
 	read, end := r.beginRead(keys...)
 	defer end()
 	asks, cells := r.readLocal(keys)
