@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/keyspace"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -101,7 +102,7 @@ func TestDatabases(t *testing.T) {
 		}
 		r.checkDBs(want)
 		time.Sleep(2 * time.Second)
-		if err := r.nodes["n2"].Sweep(context.Background(), 0, wire.OnlyDB(1), nil, func(cells []wire.KeyedCell) error {
+		if err := r.nodes["n2"].Sweep(context.Background(), route.Quorum{}, wire.OnlyDB(1), nil, func(cells []wire.KeyedCell) error {
 			for _, kc := range cells {
 				seen := kc.Cell.Context()
 				if got := do(r.nodes["n2"], fmt.Sprintf("%d: %s %s %s", kc.Key.DB, command.Wipe, kc.Key.Key, command.Token(&seen, kc.Key))); got != "+OK" {

@@ -36,7 +36,7 @@ func (r *Runner) Execute(ctx context.Context, req quorum.Request, x *forward.Exe
 		p = &Pipeline{Cluster: r.cluster, Env: r.env}
 	}
 	p.request = req
-	p.Proto, p.R, p.W, p.By = proto.RESP2, x.R, x.W, x.By
+	p.Proto, p.Quorum, p.By = proto.RESP2, x.Quorum, x.By
 	if x.Proto == proto.RESP3 {
 		p.Proto = proto.RESP3
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/batcher"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 )
@@ -40,8 +41,9 @@ func (c *Coordinator) Pops() *Pops { return c.pops }
 // popKey is what pops must have in common to share a transaction.
 type popKey struct {
 	waitq.Key
-	proto, r, w int
-	by          uint64
+	proto  int
+	quorum route.Quorum
+	by     uint64
 }
 
 // pop is one command on one key, and its outcome.
@@ -57,7 +59,7 @@ type pop struct {
 func (s *Pops) run(ctx context.Context, p *Pipeline, cmd *command.Command, a *command.Attempt, t waitq.Ticket) (command.Reply, error) {
 	if leader, _ := p.Cluster.Route(a.Key.Slot, command.RMW); leader != "" {
 		own := &pop{cmd: cmd, req: a.Request, ticket: t, err: errPopAlone} // it stays so if another client's popAll panics
-		s.batcher.Do(popKey{a.Key, p.Proto, p.R, p.W, p.By}, own, 1, func(all []*pop) { popAll(ctx, p, all) })
+		s.batcher.Do(popKey{a.Key, p.Proto, p.Quorum, p.By}, own, 1, func(all []*pop) { popAll(ctx, p, all) })
 		if own.err != errPopAlone && own.err != txn.ErrTooLarge && own.err != command.ErrRequestMemory {
 			return own.reply, own.err
 		}

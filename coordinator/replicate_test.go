@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -42,7 +43,7 @@ func TestReplicateSendsOneMessageToEachNode(t *testing.T) {
 			keys = append(keys, fmt.Sprint("k", i))
 		}
 		n := r.nodes["n1"]
-		got := n.Replicate(context.Background(), 0, r.prepare(n, "", keys...))
+		got := n.Replicate(context.Background(), route.Quorum{}, r.prepare(n, "", keys...))
 		<-got.Idle
 		if applies, hints := r.count(peer.KindApply), r.count(peer.KindHint); !got.OK || applies != 4 || hints != 0 {
 			t.Errorf("ok: %t, after %d messages and %d hints", got.OK, applies, hints)
@@ -72,7 +73,7 @@ func TestReplicateLeavesHints(t *testing.T) {
 				} else {
 					r.setDown(p.Owners[2], true)
 				}
-				got := n.Replicate(context.Background(), 3, r.prepare(n, "", "k"))
+				got := n.Replicate(context.Background(), route.Quorum{W: 3}, r.prepare(n, "", "k"))
 				if keepers := r.hintsFor(p.Owners[2]); !got.OK || len(keepers) != 1 {
 					t.Errorf("silent %t, at the fallback %t: ok %t, hints at %v", silent, atFallback, got.OK, keepers)
 				}
@@ -86,12 +87,12 @@ func TestReplicateNeedsTheLeaderAndW(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
 		owners := r.list("k").Owners
 		n := r.nodes[owners[1]]
-		if n.Replicate(context.Background(), 2, r.prepare(n, owners[0], "k")).OK {
+		if n.Replicate(context.Background(), route.Quorum{W: 2}, r.prepare(n, owners[0], "k")).OK {
 			t.Error("two owners make up for the leader")
 		}
 		r.setDown(owners[2], true)
 		for w, want := range map[int]bool{2: true, 3: false} {
-			if got := n.Replicate(context.Background(), w, r.prepare(n, "", "k")); got.OK != want {
+			if got := n.Replicate(context.Background(), route.Quorum{W: w}, r.prepare(n, "", "k")); got.OK != want {
 				t.Errorf("with two of three owners at W = %d: ok %t", w, got.OK)
 			}
 		}
@@ -107,7 +108,7 @@ func TestReplicateReportsShadowedWrites(t *testing.T) {
 				t.Fatal(err)
 			}
 			prepared := r.prepare(n, "", "k")
-			shadowed := n.Replicate(context.Background(), 2, prepared).Shadowed
+			shadowed := n.Replicate(context.Background(), route.Quorum{W: 2}, prepared).Shadowed
 			for blind, want := range map[bool]int{true: 1, false: 0} {
 				if got := n.RestampRequests(prepared[0].Cells, func(wire.Key) bool { return blind }, shadowed); len(got) != want {
 					t.Errorf("at owner %d, blind %t: %d writes are restamped", at, blind, len(got))

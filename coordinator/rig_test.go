@@ -236,11 +236,11 @@ func (n *node) execute(ctx context.Context, req quorum.Request, x *forward.Exec)
 			n.Read(ctx, req, reads)
 			cmd.Reply, cmd.Err = []byte(text(reads[0].Cell)), reads[0].Err
 		case "SET":
-			writes := []quorum.Write{{Update: replica.Update{Key: key, Operation: &always{Kind: replica.Put, Value: cmd.Args[2]}}, W: x.W, StandIn: cmd.StandIn}}
+			writes := []quorum.Write{{Update: replica.Update{Key: key, Operation: &always{Kind: replica.Put, Value: cmd.Args[2]}}, Quorum: x.Quorum, StandIn: cmd.StandIn}}
 			n.Write(ctx, req, writes)
 			cmd.Reply, cmd.Err = []byte("OK"), writes[0].Err
 		case "INCR":
-			writes := []quorum.Write{{Update: replica.Update{Key: key, Operation: &always{Kind: replica.Incr, By: 1}}, R: x.R, W: x.W, ReadFirst: true, StandIn: cmd.StandIn, OriginState: cmd.OriginState}}
+			writes := []quorum.Write{{Update: replica.Update{Key: key, Operation: &always{Kind: replica.Incr, By: 1}}, Quorum: x.Quorum, ReadFirst: true, StandIn: cmd.StandIn, OriginState: cmd.OriginState}}
 			n.Write(ctx, req, writes)
 			cmd.Reply, cmd.Err = fmt.Append(nil, writes[0].Update.Number), writes[0].Err
 		}
@@ -281,7 +281,7 @@ func (n *node) runW(w int, class command.Class, args ...string) (string, error) 
 	for _, a := range args {
 		cmd.Args = append(cmd.Args, []byte(a))
 	}
-	x := &forward.Exec{Proto: 2, W: w, Commands: []forward.Command{cmd}}
+	x := &forward.Exec{Proto: 2, Quorum: route.Quorum{W: w}, Commands: []forward.Command{cmd}}
 	for tries := 0; ; tries++ {
 		to, err := n.Route(cmd.Slot, class)
 		switch {

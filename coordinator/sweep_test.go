@@ -70,7 +70,7 @@ func TestSweptKeysStayDeleted(t *testing.T) {
 		down := rapid.SampledFrom(append([]string{""}, r.names...)).Draw(t, "down at the sweep")
 		r.setDown(down, true)
 		by := rapid.SampledFrom(slices.DeleteFunc(slices.Clone(r.names), func(n string) bool { return n == down })).Draw(t, "by")
-		if err := r.nodes[by].Sweep(context.Background(), 0, wire.AllDBs, nil, r.nodes[by].wipe); err != nil {
+		if err := r.nodes[by].Sweep(context.Background(), route.Quorum{}, wire.AllDBs, nil, r.nodes[by].wipe); err != nil {
 			t.Fatal(err)
 		}
 		check := func(when string) {
@@ -137,7 +137,7 @@ func TestSweepMeetsEveryCopy(t *testing.T) {
 		for _, n := range r.nodes {
 			for _, in := range [][]ring.Range{nil, {{Lo: slot, Hi: slot}}} {
 				var got []string
-				err := n.Sweep(context.Background(), 0, wire.AllDBs, in, func(cells []wire.KeyedCell) error {
+				err := n.Sweep(context.Background(), route.Quorum{}, wire.AllDBs, in, func(cells []wire.KeyedCell) error {
 					for _, kc := range cells {
 						got = append(got, string(kc.Key.Key))
 					}
@@ -149,7 +149,7 @@ func TestSweepMeetsEveryCopy(t *testing.T) {
 					t.Fatalf("%s finds %q, %v", n.name, got, err)
 				}
 			}
-			err := n.Sweep(context.Background(), 0, wire.AllDBs, []ring.Range{{Lo: slot + 1, Hi: slot + 9}}, func([]wire.KeyedCell) error {
+			err := n.Sweep(context.Background(), route.Quorum{}, wire.AllDBs, []ring.Range{{Lo: slot + 1, Hi: slot + 9}}, func([]wire.KeyedCell) error {
 				return errors.New("there is something")
 			})
 			if err != nil {
@@ -172,7 +172,7 @@ func TestSweepFailures(t *testing.T) {
 		time.Sleep(time.Second)
 		calls, seen := 0, map[string]bool{}
 		began := time.Now()
-		err := n.Sweep(context.Background(), 0, wire.AllDBs, nil, func(cells []wire.KeyedCell) error {
+		err := n.Sweep(context.Background(), route.Quorum{}, wire.AllDBs, nil, func(cells []wire.KeyedCell) error {
 			time.Sleep(route.DefaultTimeout)
 			if calls++; calls%3 != 0 {
 				return errors.New("not now")
@@ -186,15 +186,15 @@ func TestSweepFailures(t *testing.T) {
 			t.Fatal(err, len(seen))
 		}
 		never := errors.New("never")
-		if err := n.Sweep(context.Background(), 0, wire.AllDBs, nil, func([]wire.KeyedCell) error { return never }); !errors.Is(err, never) {
+		if err := n.Sweep(context.Background(), route.Quorum{}, wire.AllDBs, nil, func([]wire.KeyedCell) error { return never }); !errors.Is(err, never) {
 			t.Fatal(err)
 		}
 		r.setDown("n2", true)
-		if err := n.Sweep(context.Background(), 0, wire.AllDBs, nil, n.wipe); err != nil {
+		if err := n.Sweep(context.Background(), route.Quorum{}, wire.AllDBs, nil, n.wipe); err != nil {
 			t.Fatal(err)
 		}
 		r.setDown("n3", true)
-		err = n.Sweep(context.Background(), 0, wire.AllDBs, nil, func([]wire.KeyedCell) error {
+		err = n.Sweep(context.Background(), route.Quorum{}, wire.AllDBs, nil, func([]wire.KeyedCell) error {
 			t.Error("it has begun")
 			return nil
 		})
@@ -203,7 +203,7 @@ func TestSweepFailures(t *testing.T) {
 		stop()
 		r.setDown("n3", false)
 		calls = 0
-		if err := n.Sweep(ctx, 0, wire.AllDBs, nil, func([]wire.KeyedCell) error { calls++; return never }); calls > 2 {
+		if err := n.Sweep(ctx, route.Quorum{}, wire.AllDBs, nil, func([]wire.KeyedCell) error { calls++; return never }); calls > 2 {
 			t.Fatal(calls, err)
 		}
 	})

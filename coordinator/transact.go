@@ -26,7 +26,7 @@ func (p *Pipeline) Transact(ctx context.Context, o txn.Options, body func(*txn.T
 		}
 		return nil
 	}
-	o.Session = txn.Session{Env: p.Env, W: p.W, Executor: (*executor)(p)}
+	o.Session = txn.Session{Env: p.Env, Quorum: p.Quorum, Executor: (*executor)(p)}
 	defer func() { p.txn = nil }()
 	return txn.Run(ctx, p.Cluster, o, func(t *txn.Txn) error {
 		if p.txn = nil; t.IsAtomic() { // in the fallback, what body nests commits by itself
@@ -52,7 +52,7 @@ func (p *Pipeline) RunAtomic(ctx context.Context) error {
 type executor Pipeline
 
 func (e *executor) NewExec() forward.Exec {
-	return forward.Exec{Proto: e.Proto, R: e.R, W: e.W, By: e.By}
+	return forward.Exec{Proto: e.Proto, Quorum: e.Quorum, By: e.By}
 }
 
 func (e *executor) RunSingle(ctx context.Context, calls []command.Call) {

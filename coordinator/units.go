@@ -78,6 +78,6 @@ func (p *Pipeline) commitUnits(ctx context.Context) {
 		p.committer = new(Pipeline)
 	}
 	c := p.committer
-	c.Cluster, c.Env, c.Proto, c.R, c.W, c.By = p.Cluster, p.Env, p.Proto, p.R, p.W, p.By
-	txn.CommitUnits(ctx, p.Cluster, txn.Session{Env: p.Env, W: p.W, Executor: (*executor)(c)}, p.wave.commits)
+	c.Cluster, c.Env, c.Proto, c.Quorum, c.By = p.Cluster, p.Env, p.Proto, p.Quorum, p.By
+	txn.CommitUnits(ctx, p.Cluster, txn.Session{Env: p.Env, Quorum: p.Quorum, Executor: (*executor)(c)}, p.wave.commits)
 }

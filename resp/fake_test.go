@@ -232,7 +232,7 @@ func (n *fakeNode) Forward(ctx context.Context, node string, x *forward.Exec) {
 	n.calls.forwards++
 	n.calls.Unlock()
 	var sent forward.Exec
-	sent.Proto, sent.R, sent.W = x.Proto, x.R, x.W
+	sent.Proto, sent.Quorum = x.Proto, x.Quorum
 	for _, cmd := range x.Commands {
 		args := make([][]byte, len(cmd.Args))
 		for i, a := range cmd.Args {
@@ -400,7 +400,7 @@ func (n *fakeNode) Seek(_ context.Context, _ int, db uint8, slot uint16, is func
 	return nil, nil
 }
 
-func (n *fakeNode) Sweep(_ context.Context, _ int, dbs wire.DBs, in []ring.Range, handle func([]wire.KeyedCell) error) error {
+func (n *fakeNode) Sweep(_ context.Context, _ route.Quorum, dbs wire.DBs, in []ring.Range, handle func([]wire.KeyedCell) error) error {
 	for keys := range slices.Chunk(n.liveIn(dbs, in), 7) {
 		var cells []wire.KeyedCell
 		for _, key := range keys {

@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/dispatch"
 )
 
@@ -114,7 +115,7 @@ func (b *batch) valueSizes(keys [][]byte, most int) (sum int, err error) {
 	const framing = len("$12345\r\n\r\n")
 	env := *b.Keys.Env
 	env.Missed = nil // the command itself reports the keys that it misses
-	p := coordinator.Pipeline{Cluster: b.Keys.Cluster, Env: &env, Proto: b.Proto, R: b.ss.R}
+	p := coordinator.Pipeline{Cluster: b.Keys.Cluster, Env: &env, Proto: b.Proto, Quorum: route.Quorum{R: b.ss.R}}
 	strlen, name := env.Commands.Named("strlen"), []byte("strlen")
 	for some := range slices.Chunk(keys, coordinator.MaxCalls) {
 		p.Reset()

@@ -309,7 +309,7 @@ func TestExecute(t *testing.T) {
 		}
 		return nil
 	}
-	x := &forward.Exec{Proto: 3, R: 1, W: 3}
+	x := &forward.Exec{Proto: 3, Quorum: route.Quorum{R: 1, W: 3}}
 	for _, line := range []string{
 		"SET a 1", "GET a", "GET none", "SET moved 1", "INCR a", "MGET a", "DEL a", "SET a", "FLUSHALL", "GET moved", "nonsense",
 	} {

@@ -42,9 +42,9 @@ func New(rt *route.Router, r *replica.Replica, q *quorum.Quorums, fw *forward.Fo
 func (c *Coalescer) Read(ctx context.Context, req quorum.Request, ops []quorum.Read) {
 	n := c.newNeeds(ctx)
 	for i := range ops {
-		n.add(ops[i].Key.Slot, command.Reading, ops[i].R, 0, len(ops[i].Key.Key))
+		n.add(ops[i].Key.Slot, command.Reading, route.Quorum{R: ops[i].R}, len(ops[i].Key.Key))
 	}
-	n.alone = n.alone || c.router.ReadQuorum(n.r, n.width) == 1 // there is no message to save
+	n.alone = n.alone || c.router.ReadQuorum(n.quorum.R, n.width) == 1 // there is no message to save
 	n.cold = !n.alone && c.replica.ReadsAreSlow() && c.replica.Prefetch(quorum.ReadKeys(ops))
 	c.reads.run(&n, ops, replica.ErrNotShared, func(ops []quorum.Read, _ bool) {
 		c.quorums.Read(ctx, req, ops)
@@ -59,7 +59,7 @@ func (c *Coalescer) Write(ctx context.Context, req quorum.Request, ops []quorum.
 		if op.ReadFirst {
 			class = command.RMW
 		}
-		n.add(op.Update.Key.Slot, class, op.R, op.W, op.Bytes)
+		n.add(op.Update.Key.Slot, class, op.Quorum, op.Bytes)
 		n.grows = n.grows || !op.Update.Frees
 	}
 	n.cold = !n.alone && c.replica.ReadsAreSlow() && c.replica.Prefetch(quorum.WrittenKeys(ops))
@@ -76,7 +76,7 @@ func (c *Coalescer) Forward(ctx context.Context, node string, x *forward.Exec) {
 	n.alone = n.alone || !c.router.Peers().Speaks(node, peer.VersionShared) || c.replica.ReadsAreSlow() // that node's are likely to be too
 	for i := range own {
 		cmd := &own[i]
-		n.add(cmd.Slot, cmd.Class, x.R, x.W, forward.EncodedSize(cmd))
+		n.add(cmd.Slot, cmd.Class, x.Quorum, forward.EncodedSize(cmd))
 		n.grows, n.alone = n.grows || cmd.Grows, n.alone || cmd.SetsQuorum
 	}
 	var afterPanic error = errBatchPanicked
@@ -94,7 +94,7 @@ func (c *Coalescer) Forward(ctx context.Context, node string, x *forward.Exec) {
 type batchKey struct {
 	canceled <-chan struct{} // of their contexts: the batch runs under one of them
 	owners   int             // as [ring.Preference.Set]
-	r, w     int
+	quorum   route.Quorum
 	reads    bool
 	grows    bool // a write may take disk space
 	cold     bool // this node had to wait for its disk, and other replicas may have to
@@ -123,16 +123,16 @@ func (c *Coalescer) newNeeds(ctx context.Context) needs {
 }
 
 // add adds an operation that carries so many bytes.
-func (n *needs) add(slot uint16, class command.Class, r, w, bytes int) {
+func (n *needs) add(slot uint16, class command.Class, asked route.Quorum, bytes int) {
 	if n.alone {
 		return
 	}
 	p, reads := n.ring.Lookup(slot), class == command.Reading
 	if n.size == 0 {
-		n.owners, n.width, n.r, n.w, n.reads = p.Set, p.Width, r, w, reads
+		n.owners, n.width, n.quorum, n.reads = p.Set, p.Width, asked, reads
 	}
 	n.size += 1 + bytes/unitBytes
-	n.alone = n.size > maxRequestSize || n.owners != p.Set || n.r != r || n.w != w || n.reads != reads
+	n.alone = n.size > maxRequestSize || n.owners != p.Set || n.quorum != asked || n.reads != reads
 	if class == command.RMW && len(p.Owners) > 0 {
 		n.alone = n.alone || n.leader != "" && n.leader != p.Owners[0]
 		n.leader = p.Owners[0]

@@ -21,8 +21,8 @@ import (
 // the commands itself, and never forwards them again.
 type Exec struct {
 	Proto int    // the session's RESP protocol: 2 or 3
-	R, W  int    // the session's; 0: the default of the node that runs them
 	By    uint64 // as in [replica.Update]
+	route.Quorum
 	// Shared says that the commands are those of several clients ([quorum.Request.Shared]).
 	Shared bool
 	// Unreachable are owners that the origin cannot reach either. Set by Forward.
@@ -97,6 +97,9 @@ const (
 	flagChunks   = 4 // since peer.VersionChunks; of a write, since peer.VersionDeferredWrites: it may be deferred
 	flagsExec    = flagChunks | flagStandIn | flagInTxn | flagDigest | flagDB | flagSeen
 
+	// flagTwoSites is a bit of W, above every quorum ([ring.MaxN]).
+	flagTwoSites = 32
+
 	// classWithLeaf stands for command.RMW, with a Merkle leaf; since peer.VersionLeaves.
 	classWithLeaf = command.RMW + 1
 
@@ -133,7 +136,11 @@ func AppendExec(dst []byte, x *Exec, index []int32, left time.Duration) []byte {
 	dst = append(dst, format)
 	dst = binary.AppendUvarint(dst, uint64(max(0, x.Proto)))
 	dst = binary.AppendUvarint(dst, uint64(max(0, x.R)))
-	dst = binary.AppendUvarint(dst, uint64(max(0, x.W)))
+	w := max(0, x.W)
+	if x.TwoSites {
+		w |= flagTwoSites
+	}
+	dst = binary.AppendUvarint(dst, uint64(w))
 	dst = binary.AppendUvarint(dst, uint64(max(0, left.Microseconds())))
 	dst = binary.AppendUvarint(dst, uint64(len(index)))
 	for _, i := range index {
@@ -207,6 +214,7 @@ func DecodeExec(b []byte, x *Exec, args *[][]byte) (left time.Duration, err erro
 		return 0, errBadExec
 	}
 	x.Proto, x.R, x.W = readSmall(&d), readSmall(&d), readSmall(&d)
+	x.W, x.TwoSites = x.W&^flagTwoSites, x.W&flagTwoSites != 0
 	micros := d.Uint()
 	n := readCount(&d, MaxCommands, 3)
 	x.Commands = slices.Grow(x.Commands[:0], n)

@@ -16,9 +16,12 @@ import (
 
 func drawExec(t *rapid.T) *Exec {
 	x := &Exec{
-		Proto:  rapid.IntRange(2, 3).Draw(t, "proto"),
-		R:      rapid.IntRange(0, 5).Draw(t, "R"),
-		W:      rapid.IntRange(0, 5).Draw(t, "W"),
+		Proto: rapid.IntRange(2, 3).Draw(t, "proto"),
+		Quorum: route.Quorum{
+			R:        rapid.IntRange(0, 5).Draw(t, "R"),
+			W:        rapid.IntRange(0, ring.MaxN).Draw(t, "W"),
+			TwoSites: rapid.Bool().Draw(t, "two sites"),
+		},
 		Shared: rapid.Bool().Draw(t, "shared"),
 	}
 	bytes := rapid.SliceOfN(rapid.Byte(), 0, 40)
@@ -56,7 +59,7 @@ func TestExecCodec(t *testing.T) {
 		}
 		b := AppendExec(nil, x, index, 1500*time.Microsecond)
 		left, err := DecodeExec(b, &got, &args)
-		if err != nil || left != 1500*time.Microsecond || got.Proto != x.Proto || got.R != x.R || got.W != x.W || got.Shared != x.Shared {
+		if err != nil || left != 1500*time.Microsecond || got.Proto != x.Proto || got.Quorum != x.Quorum || got.Shared != x.Shared {
 			t.Fatal(left, err, got)
 		}
 		if len(got.Commands) != len(index) {
@@ -132,8 +135,16 @@ func TestRepliesCodec(t *testing.T) {
 	})
 }
 
+// Nodes of every release read the wait for a second site from the same bit of W.
+func TestQuorumOnTheWire(t *testing.T) {
+	x := &Exec{Proto: 2, Quorum: route.Quorum{R: 1, W: 3, TwoSites: true}}
+	if got, want := string(AppendExec(nil, x, nil, 0)), "\x01\x02\x01\x23\x00\x00"; got != want {
+		t.Errorf("got % x, want % x", got, want)
+	}
+}
+
 func FuzzExec(f *testing.F) {
-	x := &Exec{Proto: 3, R: 2, Commands: []Command{
+	x := &Exec{Proto: 3, Quorum: route.Quorum{R: 2}, Commands: []Command{
 		{Slot: 7, Class: command.RMW, Args: [][]byte{[]byte("INCR"), []byte("k")}},
 		{Slot: 16383, Args: [][]byte{[]byte("GET"), {}}},
 	}}

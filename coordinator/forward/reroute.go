@@ -160,7 +160,7 @@ func (d *forwardDriver) triedBy(set uint64) []string {
 // runHere runs commands on this node, to which they were rerouted.
 func (d *forwardDriver) runHere(index []int32) {
 	d.markSent("", index)
-	sub := Exec{Proto: d.x.Proto, R: d.x.R, W: d.x.W, By: d.x.By, Shared: d.x.Shared}
+	sub := Exec{Proto: d.x.Proto, Quorum: d.x.Quorum, By: d.x.By, Shared: d.x.Shared}
 	for _, i := range index {
 		sub.Commands = append(sub.Commands, d.x.Commands[i])
 	}

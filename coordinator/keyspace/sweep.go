@@ -29,20 +29,19 @@ const (
 // is handed off meanwhile is not missed. A copy counts as alive for replica.ClockMargin after
 // its expiry, because of clock skew.
 //
-// With [route.TwoSites] in r, dead cells count too: another site may not have their tombstones yet.
+// With asked.TwoSites, dead cells count too: another site may not have their tombstones yet.
 //
 // A page that cannot be read, or that handle fails on, is tried again a few times; only ctx
 // bounds the whole. Sweep fails before it begins with *route.NoQuorumError if fewer than R of a
 // slot's owners can be reached, and with ring.ErrLoading. Calls of handle do not overlap.
-func (sc *Scanner) Sweep(ctx context.Context, r int, dbs wire.DBs, in []ring.Range, handle func([]wire.KeyedCell) error) error {
+func (sc *Scanner) Sweep(ctx context.Context, asked route.Quorum, dbs wire.DBs, in []ring.Range, handle func([]wire.KeyedCell) error) error {
 	v := sc.router.View()
 	if v.Ring == nil {
 		return ring.ErrLoading
 	}
-	r, withDead := r&^route.TwoSites, r&route.TwoSites != 0
-	s := sweeper{sc: sc, ctx: ctx, r: r, withDead: withDead, dbs: dbs, in: orAllSlots(in), handle: handle, handling: make(chan struct{}, 1)}
+	s := sweeper{sc: sc, ctx: ctx, r: asked.R, withDead: asked.TwoSites, dbs: dbs, in: orAllSlots(in), handle: handle, handling: make(chan struct{}, 1)}
 	s.deadBy = sc.opts.Now().Add(-replica.ClockMargin).UnixMilli()
-	if err := sc.checkReachable(&v, r, s.in); err != nil {
+	if err := sc.checkReachable(&v, s.r, s.in); err != nil {
 		return err
 	}
 	if err := s.sweepHandoffs(&v); err != nil {

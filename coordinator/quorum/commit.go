@@ -36,17 +36,17 @@ type Replicated struct {
 	until     time.Time
 }
 
-// Replicate stores the cells of a committed transaction at w nodes (0: this node's W). It is the
+// Replicate stores the cells of a committed transaction at the quorum that is asked for. It is the
 // second half of Write, with the slot leaders in the place of the local replica: the same nodes get
 // copies, fallbacks keep hints for the same owners, and it waits for as long. Like any lock holder it
 // skips admission control. Each other node gets its cells in one message, unless they are large.
 // dependencies are those of a transaction that waits for a second site.
-func (q *Quorums) Replicate(ctx context.Context, w int, prepared []Prepared, dependencies ...Dependency) Replicated {
-	return q.replicate(ctx, w, prepared, dependencies, time.Now(), q.link != nil)
+func (q *Quorums) Replicate(ctx context.Context, asked route.Quorum, prepared []Prepared, dependencies ...Dependency) Replicated {
+	return q.replicate(ctx, asked, prepared, dependencies, time.Now(), q.link != nil)
 }
 
 // replicate is Replicate for cells that were fresh at the time began. With ship, they go to the other sites too.
-func (q *Quorums) replicate(ctx context.Context, w int, prepared []Prepared, dependencies []Dependency, began time.Time, ship bool) Replicated {
+func (q *Quorums) replicate(ctx context.Context, asked route.Quorum, prepared []Prepared, dependencies []Dependency, began time.Time, ship bool) Replicated {
 	d := q.writers.Get().(*writeDriver)
 	defer d.Leave()
 	defer q.writesInFlight.Begin().End()
@@ -56,7 +56,7 @@ func (q *Quorums) replicate(ctx context.Context, w int, prepared []Prepared, dep
 
 	v, staged, extra := q.router.View(), false, time.Duration(0)
 	for i := range prepared {
-		d.addPrepared(&v, w, &prepared[i])
+		d.addPrepared(&v, asked.W, &prepared[i])
 		staged = staged || q.replica.AnyStaged(prepared[i].Cells)
 		extra += wire.StoreTime(prepared[i].Cells)
 	}
@@ -75,7 +75,7 @@ func (q *Quorums) replicate(ctx context.Context, w int, prepared []Prepared, dep
 		d.commitAtLeaders(prepared)
 		d.sendCoalesced(legs)
 	}
-	if w&route.TwoSites != 0 {
+	if asked.TwoSites {
 		d.otherSite = newSiteWait(dependencies)
 	}
 	if d.ships = ship && v.Ring.HasOtherSites(); d.ships {

@@ -182,7 +182,7 @@ func (q *Quorums) resendTxn(ctx context.Context, s stalledTxn) {
 			continue
 		}
 		q.replica.Unconfirmed.Before(s.txn).Await(q.router.Timeout() / 4) // bounded: two batches can each be earlier in one slot
-		if tries++; q.Replicate(ctx, 2, own).OK || tries == maxResends || slices.ContainsFunc(p.Owners, isRefusing) {
+		if tries++; q.Replicate(ctx, route.Quorum{W: 2}, own).OK || tries == maxResends || slices.ContainsFunc(p.Owners, isRefusing) {
 			q.replica.Unconfirmed.Confirm(s.txn)
 		}
 		pause = max(resendInterval, min(time.Since(began), q.router.Timeout()))

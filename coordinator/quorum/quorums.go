@@ -126,8 +126,8 @@ type Read struct {
 
 // Write is one operation to be stored at W.
 type Write struct {
-	Update replica.Update // its key and closures are used until Quorums.Write returns
-	R, W   int            // 0: the node's own; capped by the preference list's width
+	Update       replica.Update // its key and closures are used until Quorums.Write returns
+	route.Quorum                // capped by the preference list's width
 	// ReadFirst reads the key at R before the operation, as a read-modify-write must. What
 	// other replicas have beyond the local one is merged into it first.
 	ReadFirst bool

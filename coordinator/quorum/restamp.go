@@ -106,7 +106,7 @@ func (q *Quorums) restampWrites(ctx context.Context, req *Request, writes []Writ
 			op.time = times[u.Key.Slot]
 		}
 		// Only this node is sure to have the write, so it stands in if it has just handed the slot over.
-		again[i] = Write{R: w.R, W: w.W, SetsNumber: readFirst, StandIn: true, InTxn: w.InTxn, Bytes: w.Bytes, Update: replica.Update{
+		again[i] = Write{Quorum: w.Quorum, SetsNumber: readFirst, StandIn: true, InTxn: w.InTxn, Bytes: w.Bytes, Update: replica.Update{
 			Key: u.Key, Operation: op, Bytes: u.Bytes, Frees: true, Projection: version.Projection{Head: true}, By: u.By,
 		}}
 	}

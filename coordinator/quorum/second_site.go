@@ -15,7 +15,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
-// This file is the wait for a second site ([route.TwoSites]). A delta alone may be unreadable there, and a
+// This file is the wait for a second site ([route.Quorum.TwoSites]). A delta alone may be unreadable there, and a
 // retry may have no delta at all. So the other site makes a causal dependency check: it confirms a write
 // only if W of its owners also have the state of each key that the write has used. What they lack is
 // sent after it (invariant: no lost writes).
@@ -132,7 +132,7 @@ func (q *Quorums) readLacking(ctx context.Context, byHolder map[string][]wire.Qu
 
 // needsOtherSite reports whether a write has succeeded in this site, and has to wait for another one.
 func needsOtherSite(w *Write) bool {
-	return w.W&route.TwoSites != 0 && w.Err == nil && !w.onlyLooks() && (w.Update.Delta != nil || w.Update.Next != nil)
+	return w.TwoSites && w.Err == nil && !w.onlyLooks() && (w.Update.Delta != nil || w.Update.Next != nil)
 }
 
 // awaitOtherSite fails the writes that need a second site, unless that confirms them in time. A dependency

@@ -131,7 +131,7 @@ func (q *Quorums) Relay(ctx context.Context, cells []wire.KeyedCell, accepted ti
 	for i, p := range all {
 		all[i].Commit = func(done func(error)) { q.applyAt(p.Leader, p.Cells, accepted, done) }
 	}
-	return q.replicate(ctx, 0, all, nil, accepted, false).OK
+	return q.replicate(ctx, route.Quorum{}, all, nil, accepted, false).OK
 }
 
 // TakesLong reports whether relaying cells of so many bytes may outlast [wire.OpLifetime].

@@ -270,7 +270,7 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 		if err := v.Ring.CheckWrite(u.Key.DB); err != nil && !w.onlyLooks() && !w.Committed { // under a lock, the commit checks
 			return err
 		}
-		if w.W&route.TwoSites != 0 && !w.onlyLooks() && d.otherSite == nil {
+		if w.TwoSites && !w.onlyLooks() && d.otherSite == nil {
 			d.otherSite = newSiteWait(nil)
 		}
 	}
@@ -415,7 +415,7 @@ func (d *writeDriver) fillBatch(writes []Write) bool {
 		d.batch.Ops = append(d.batch.Ops, w.Update)
 		op := &d.batch.Ops[len(d.batch.Ops)-1]
 		op.Owner, op.ExpiryIsFinal = d.groups[d.keys.keys[pl.key].group].owner, d.states[pl.key].expiryIsFinal
-		if w.W&route.TwoSites == 0 {
+		if !w.TwoSites {
 			continue
 		}
 		if d.states[pl.key].twoSites = true; !w.onlyLooks() { // the other site must be able to read the key by itself

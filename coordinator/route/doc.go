@@ -2,6 +2,7 @@
 // is the lowest layer of the coordinator. Its one type with state is [Router].
 //
 //	route.go, leader.go  which node runs a command; which node leads a slot
+//	quorum.go            R and W
 //	health.go            degraded nodes, which can be reached but cannot store
 //	latency.go           response times, from which hedge delays follow
 //	admission.go         admission windows: backpressure instead of timeouts

@@ -22,10 +22,10 @@ var (
 	ErrBusy = errors.New("the nodes that store the key have too much to do: nothing was stored, try again")
 )
 
-// ErrOneSite is the error of a write under [TwoSites] that no other site has acknowledged in time.
+// ErrOneSite is the error of a write under [Quorum.TwoSites] that no other site has acknowledged in time.
 const ErrOneSite = command.Fault("UNCERTAIN the write is stored in this site, but no other site has acknowledged it: it is sent there when the link allows")
 
-// ErrNoOtherSite refuses a pop under [TwoSites].
+// ErrNoOtherSite refuses a pop under [Quorum.TwoSites].
 const ErrNoOtherSite = command.Fault("NOQUORUM no other site can be reached: nothing was popped, try again or use DQUORUM SITES 1")
 
 // MaxReroutes is how often a command that was not started is sent to another node.

@@ -47,10 +47,6 @@ const (
 	DefaultQuorum  = 2 // R and W
 )
 
-// TwoSites is a flag in the W of a request: W nodes of another site have to store the write too. It is above
-// every quorum, and travels wherever W does.
-const TwoSites = 2 * ring.MaxN
-
 // SoftFrameBytes is the size at which a request, or a batch of cells, continues in another
 // frame. It is far below any transport's limit, and far above what one pipeline needs.
 const SoftFrameBytes = 1 << 20
@@ -131,19 +127,3 @@ func (rt *Router) View() View { return rt.views.View() }
 
 // Ring returns the current ring; nil: it is not known yet.
 func (rt *Router) Ring() *ring.Ring { return rt.views.View().Ring }
-
-// ReadQuorum returns the R of a request that asks for so many answers (0: this node's R), capped
-// by the width of its preference list.
-func (rt *Router) ReadQuorum(asked, width int) int { return quorumSize(asked, rt.opts.R, width) }
-
-// WriteQuorum is ReadQuorum for W.
-func (rt *Router) WriteQuorum(asked, width int) int {
-	return quorumSize(asked&^TwoSites, rt.opts.W, width)
-}
-
-func quorumSize(asked, own, width int) int {
-	if asked <= 0 {
-		asked = own
-	}
-	return max(1, min(asked, width))
-}

@@ -95,8 +95,8 @@ func (t *twoPhase) storeWrites(ctx context.Context, record *wire.CommitRecord, i
 			return nil, ErrUncertain // the nodes that hold the record recover the transaction
 		}
 	}
-	replicated := t.m.quorums.Replicate(ctx, t.opts.W, t.commitRequests(timeout), t.dependencies...)
-	if !replicated.OK && !t.m.storeCommitted(ctx, record.Cells, t.opts.W&^route.TwoSites) { // a leader is lost: any owner will do
+	replicated := t.m.quorums.Replicate(ctx, t.opts.Quorum, t.commitRequests(timeout), t.dependencies...)
+	if !replicated.OK && !t.m.storeCommitted(ctx, record.Cells, t.opts.W) { // a leader is lost: any owner will do
 		return nil, ErrUncertain
 	}
 	if copies != nil {
@@ -185,9 +185,7 @@ var errLockLost = errors.New("the leader no longer holds the transaction's locks
 // other write is concurrent and may win.
 func (t *twoPhase) restampWrites(ctx context.Context, cells []wire.KeyedCell, shadowed []wire.Shadowed) bool {
 	requests := t.m.quorums.RestampRequests(cells, func(k wire.Key) bool { return t.blind[quorum.KeyIDOf(k)] }, shadowed)
-	w := t.opts.W
-	if t.pops { // the loss of the other site must not cost the job
-		w &^= route.TwoSites
-	}
-	return len(requests) == 0 || t.m.runInternal(ctx, requests, forward.Command{Class: command.RMW, InTxn: true}, w)
+	// A pop does not wait for the other site, whose loss must not cost the job.
+	asked := route.Quorum{W: t.opts.W, TwoSites: t.opts.TwoSites && !t.pops}
+	return len(requests) == 0 || t.m.runInternal(ctx, requests, forward.Command{Class: command.RMW, InTxn: true}, asked)
 }

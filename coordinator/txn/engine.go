@@ -47,8 +47,8 @@ type Cluster interface {
 
 // Session is the client that a transaction runs for.
 type Session struct {
-	Env *command.Env
-	W   int // of the commit; 0: the node's own
+	Env          *command.Env
+	route.Quorum // of the commit
 	// Executor runs the calls that need no message to another node.
 	Executor Executor
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/batcher"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/storage"
 )
 
@@ -47,10 +48,11 @@ func NewMerger() *Merger {
 
 // mergeKey is what transactions must have in common to be merged.
 type mergeKey struct {
-	slot        uint16          // the most contended of their slots
-	canceled    <-chan struct{} // of their contexts: the commit runs under one of them
-	proto, r, w int
-	by          uint64
+	slot     uint16          // the most contended of their slots
+	canceled <-chan struct{} // of their contexts: the commit runs under one of them
+	proto    int
+	quorum   route.Quorum
+	by       uint64
 	// A read must not become uncertain with a write, nor a delete be refused for a full disk.
 	writes, grows bool
 }
@@ -72,7 +74,7 @@ func (t *Txn) commitMerged(calls []*command.Call) error {
 		return errRunAlone
 	}
 	x, size := t.opts.Executor.NewExec(), 0
-	key := mergeKey{canceled: t.ctx.Done(), proto: x.Proto, r: x.R, w: x.W, by: x.By}
+	key := mergeKey{canceled: t.ctx.Done(), proto: x.Proto, quorum: x.Quorum, by: x.By}
 	slots := make([]uint16, len(calls))
 	for i, c := range calls {
 		slots[i], size = c.Key.Slot, size+1+c.Size()/mergeUnitBytes

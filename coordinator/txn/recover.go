@@ -152,14 +152,14 @@ func (p *Participant) storeCommitted(ctx context.Context, cells []wire.KeyedCell
 	for i := range cells {
 		parts[i] = command.StoreCellRequest(&cells[i])
 	}
-	return p.runInternal(ctx, parts, forward.Command{Class: command.Blind, InTxn: true}, w)
+	return p.runInternal(ctx, parts, forward.Command{Class: command.Blind, InTxn: true}, route.Quorum{W: w})
 }
 
 // runInternal routes and runs idempotent internal commands, and reports whether all answered OK. like is
 // the template for everything but their arguments. If a node is lost or the ring changes, it routes them again.
-func (p *Participant) runInternal(ctx context.Context, commands []command.Request, like forward.Command, w int) bool {
+func (p *Participant) runInternal(ctx context.Context, commands []command.Request, like forward.Command, asked route.Quorum) bool {
 	for range 1 + route.MaxReroutes {
-		if ok, reroute := p.tryInternal(ctx, commands, like, w); !reroute {
+		if ok, reroute := p.tryInternal(ctx, commands, like, asked); !reroute {
 			return ok
 		}
 	}
@@ -167,7 +167,7 @@ func (p *Participant) runInternal(ctx context.Context, commands []command.Reques
 }
 
 // tryInternal is one attempt of runInternal.
-func (p *Participant) tryInternal(ctx context.Context, commands []command.Request, like forward.Command, w int) (ok, reroute bool) {
+func (p *Participant) tryInternal(ctx context.Context, commands []command.Request, like forward.Command, asked route.Quorum) (ok, reroute bool) {
 	groups, routedBy := map[string][]forward.Command{}, p.router.Ring()
 	for _, req := range commands {
 		like.Key = wire.Key{Slot: ring.Slot(req.Args[1]), DB: req.DB, Key: req.Args[1]}
@@ -179,7 +179,7 @@ func (p *Participant) tryInternal(ctx context.Context, commands []command.Reques
 		groups[node] = append(groups[node], like)
 	}
 	for node, some := range groups {
-		x := forward.Exec{Proto: proto.RESP2, W: w, Commands: some}
+		x := forward.Exec{Proto: proto.RESP2, Quorum: asked, Commands: some}
 		if node == "" {
 			p.forwarder.RunLocal(ctx, quorum.Request{Limits: forward.LocalLimits(time.Now(), p.router.Timeout())}, &x)
 		} else {

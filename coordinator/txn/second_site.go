@@ -11,22 +11,20 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 )
 
-// This file is what [route.TwoSites] adds to a transaction. The second site must have all keys that the
+// This file is what [route.Quorum.TwoSites] adds to a transaction. The second site must have all keys that the
 // transaction has used, even if it has changed none: it may repeat one that was uncertain.
-
-func (s *Session) needsTwoSites() bool { return s.W&route.TwoSites != 0 }
 
 // DeclareWrite says that the next calls belong to a write command, even if they only read.
 func (t *Txn) DeclareWrite() { t.isWrite = true }
 
 // popsInTwoSites reports whether one of the calls is a pop that has to wait for a second site.
 func (t *Txn) popsInTwoSites(calls []*command.Call) bool {
-	return t.opts.needsTwoSites() && slices.ContainsFunc(calls, func(c *command.Call) bool { return c.Pops })
+	return t.opts.TwoSites && slices.ContainsFunc(calls, func(c *command.Call) bool { return c.Pops })
 }
 
 // noteUse records the first use of a key.
 func (t *twoPhase) noteUse(key wire.Key) {
-	if t.opts.needsTwoSites() {
+	if t.opts.TwoSites {
 		key.Key = bytes.Clone(key.Key)
 		t.used = append(t.used, key)
 	}

@@ -103,7 +103,7 @@ func (s *speculation) replayBatch(x *Batch) error {
 }
 
 func sameOptions(x, y *Batch) bool {
-	return x.Proto == y.Proto && x.R == y.R && x.W == y.W && x.By == y.By
+	return x.Proto == y.Proto && x.Quorum == y.Quorum && x.By == y.By
 }
 
 // appendBatch adds a batch to the log, and gives it predicted replies or real ones.
@@ -258,7 +258,7 @@ func (op merge) Run(tx *replica.CellTx) error {
 func (m *Manager) predictReplies(scratch *quorum.Lock, x *forward.Exec) bool {
 	own, isForeign := x, func(cmd forward.Command) bool { return !m.router.Owns(cmd.Slot) }
 	if slices.ContainsFunc(x.Commands, isForeign) {
-		own = &forward.Exec{Proto: x.Proto, R: x.R, W: x.W, Commands: slices.DeleteFunc(slices.Clone(x.Commands), isForeign)}
+		own = &forward.Exec{Proto: x.Proto, Quorum: x.Quorum, Commands: slices.DeleteFunc(slices.Clone(x.Commands), isForeign)}
 	}
 	if len(own.Commands) > 0 {
 		m.forwarder.RunLocal(context.Background(), quorum.Request{Limits: forward.LocalLimits(time.Now(), m.router.Timeout()), Lock: scratch}, own)

@@ -260,7 +260,7 @@ func (t *twoPhase) distributeBatch(b *Batch) error {
 		}
 		size += forward.EncodedSize(&cmd)
 		cmd.StandIn = router.NeedsStandIn(&v, cmd.Slot, cmp.Or(l.node, self))
-		l.exec.Proto, l.exec.R, l.exec.W, l.exec.By = b.Proto, b.R, b.W, b.By
+		l.exec.Proto, l.exec.Quorum, l.exec.By = b.Proto, b.Quorum, b.By
 		if share := 1 + len(b.Commands)/2; cap(l.index) == 0 {
 			l.index, l.exec.Commands = make([]int, 0, share), make([]forward.Command, 0, share)
 		}

@@ -167,7 +167,7 @@ func (t *Txn) prepareCalls(ctx context.Context, calls []*command.Call) error {
 		return t.Abort(err)
 	}
 	setReplies(calls, batch.Commands)
-	t.popped = t.popped || t.opts.needsTwoSites() && slices.ContainsFunc(calls, (*command.Call).HasPopped)
+	t.popped = t.popped || t.opts.TwoSites && slices.ContainsFunc(calls, (*command.Call).HasPopped)
 	return nil
 }
 

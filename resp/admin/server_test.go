@@ -12,6 +12,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp"
 	"github.com/dynaring/dynaring/resp/dispatch"
@@ -54,7 +55,7 @@ func (n *fakeNode) CountOthers(context.Context, int) ([]wire.DBCount, error) {
 	return []wire.DBCount{{DB: 3, KeyCount: wire.KeyCount{Live: 5, Expiring: 2, TTL: 9, Subexpiry: 1}}}, nil
 }
 
-func (n *fakeNode) Sweep(context.Context, int, wire.DBs, []ring.Range, func([]wire.KeyedCell) error) error {
+func (n *fakeNode) Sweep(context.Context, route.Quorum, wire.DBs, []ring.Range, func([]wire.KeyedCell) error) error {
 	n.now.Add(n.took.Load())
 	return nil
 }

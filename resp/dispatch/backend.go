@@ -6,6 +6,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/keyspace"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/broadcast"
@@ -43,7 +44,7 @@ type Backend interface {
 	// Sweep calls handle, page by page, with every cell of the databases in the ranges of slots
 	// (nil: in all slots) that is live on some reachable replica. Each cell is merged from its
 	// replicas, and has no value. Sweep may retry a page on which handle has failed.
-	Sweep(ctx context.Context, r int, dbs wire.DBs, in []ring.Range, handle func(cells []wire.KeyedCell) error) error
+	Sweep(ctx context.Context, asked route.Quorum, dbs wire.DBs, in []ring.Range, handle func(cells []wire.KeyedCell) error) error
 }
 
 // Cluster is what the server needs to know of this node and of the other members.

@@ -66,10 +66,7 @@ type Invocation struct {
 // Pipeline returns Keys, set up with the session's protocol, quorums and writer id.
 func (c *Caller) Pipeline() *coordinator.Pipeline {
 	p := &c.Keys
-	p.Proto, p.R, p.W = c.Proto, c.Session.R, c.Session.W
-	if c.Session.Sites > 1 {
-		p.W |= route.TwoSites
-	}
+	p.Proto, p.Quorum = c.Proto, c.Session.Quorum
 	switch p.By = 0; {
 	case c.Flushing:
 		p.By = wire.ByFlush

@@ -60,15 +60,15 @@ func deleteAll(c *dispatch.Caller, dbs wire.DBs, in []ring.Range) error {
 	ctx, stop := context.WithCancel(c.Context)
 	defer stop()
 	var aborted, inOneSite error
-	defer func(sites int) { c.Session.Sites = sites }(c.Session.Sites)
-	err = c.Server.Backend.Sweep(ctx, c.Session.R|c.Pipeline().W&route.TwoSites, dbs, in, func(cells []wire.KeyedCell) error {
+	defer func(was bool) { c.Session.TwoSites = was }(c.Session.TwoSites)
+	err = c.Server.Backend.Sweep(ctx, c.Session.Quorum, dbs, in, func(cells []wire.KeyedCell) error {
 		err := deleteCells(c, cells)
 		if txn.IsAbort(err) { // the sweep would retry the page, while the script still holds its locks
 			aborted = err
 			stop()
 		}
 		if errors.Is(err, route.ErrOneSite) { // that decides the reply, so the rest need not wait
-			inOneSite, c.Session.Sites = err, 1
+			inOneSite, c.Session.TwoSites = err, false
 		}
 		return err
 	})

@@ -75,25 +75,27 @@ func dquorum(c *dispatch.Caller, args [][]byte) any {
 	if len(args) == 1 {
 		n, r, w := c.Server.Cluster.Quorum()
 		reply := proto.Map{"R", cmp.Or(c.Session.R, r), "W", cmp.Or(c.Session.W, w), "N", n}
-		if c.Server.Cluster.SiteRing().HasOtherSites() || c.Session.Sites > 1 {
-			reply = append(reply, "SITES", max(c.Session.Sites, 1))
+		if c.Session.TwoSites {
+			reply = append(reply, "SITES", 2)
+		} else if c.Server.Cluster.SiteRing().HasOtherSites() {
+			reply = append(reply, "SITES", 1)
 		}
 		return reply
 	}
-	r, w, sites := c.Session.R, c.Session.W, c.Session.Sites
+	asked := c.Session.Quorum
 	for i := 1; i < len(args); i += 2 {
 		if command.Is(args[i], "SITES") && i+1 < len(args) {
 			var err error
-			if sites, err = parseSites(c, args[i+1]); err != nil {
+			if asked.TwoSites, err = parseSites(c, args[i+1]); err != nil {
 				return err
 			}
 			continue
 		}
-		set, name := &r, "R"
+		set, name := &asked.R, "R"
 		switch {
 		case command.Is(args[i], "R"):
 		case command.Is(args[i], "W"):
-			set, name = &w, "W"
+			set, name = &asked.W, "W"
 		default:
 			return command.ErrSyntax
 		}
@@ -106,18 +108,18 @@ func dquorum(c *dispatch.Caller, args [][]byte) any {
 		}
 		*set = n
 	}
-	c.Session.R, c.Session.W, c.Session.Sites = r, w, sites
+	c.Session.Quorum = asked
 	return proto.OK
 }
 
-// parseSites reads in how many sites a write has to be stored.
-func parseSites(c *dispatch.Caller, arg []byte) (int, error) {
+// parseSites reads whether a write has to be stored in one site or in two.
+func parseSites(c *dispatch.Caller, arg []byte) (two bool, _ error) {
 	switch n, _ := command.ParseInt(arg); {
 	case n != 1 && n != 2:
-		return 0, command.Fault("ERR SITES must be 1 or 2")
+		return false, command.Fault("ERR SITES must be 1 or 2")
 	case n == 2 && !c.Server.Cluster.SiteRing().HasOtherSites():
-		return 0, command.Fault("ERR SITES 2 needs a second site, and this cluster has only one")
+		return false, command.Fault("ERR SITES 2 needs a second site, and this cluster has only one")
 	default:
-		return int(n), nil
+		return n == 2, nil
 	}
 }

@@ -7,6 +7,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/keyspace"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/ring"
@@ -104,7 +105,7 @@ func uncommittedKeyDelta(c *dispatch.Caller) (n int64, err error) {
 	if err != nil {
 		return 0, err
 	}
-	others := coordinator.Pipeline{Cluster: c.Keys.Cluster, Env: c.Keys.Env, Proto: c.Proto, R: c.Session.R}
+	others := coordinator.Pipeline{Cluster: c.Keys.Cluster, Env: c.Keys.Env, Proto: c.Proto, Quorum: route.Quorum{R: c.Session.R}}
 	before, err := others.Ask(c.Context, exist...)
 	for i := range before {
 		n += now[i].Int() - before[i].Int()

@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/topology"
 )
@@ -66,15 +67,15 @@ func batchKeyOf(c *dispatch.Caller, jobs []*Job) (key batchKey, ok bool) {
 	if slices.ContainsFunc(jobs, func(j *Job) bool { return len(j.slots) == 0 || j.slots[0] != jobs[0].slots[0] }) {
 		return key, false
 	}
-	return batchKey{slot: jobs[0].slots[0], db: c.Session.DB, view: c.Session.View, r: c.Session.R, w: c.Pipeline().W}, true
+	return batchKey{slot: jobs[0].slots[0], db: c.Session.DB, view: c.Session.View, quorum: c.Session.Quorum}, true
 }
 
 // batchKey is what clients must have in common for their scripts to share a transaction.
 type batchKey struct {
-	slot uint16
-	db   uint8
-	view topology.View
-	r, w int
+	slot   uint16
+	db     uint8
+	view   topology.View
+	quorum route.Quorum
 }
 
 // clientJobs is the jobs of one client that are not answered yet.

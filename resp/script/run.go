@@ -181,7 +181,7 @@ func (s *Runner) Run(c *dispatch.Caller, j *Job) any {
 
 // declareWrites has a second site confirm the keys of jobs, unless they only read.
 func declareWrites(c *dispatch.Caller, jobs ...*Job) error {
-	if c.Session.Sites < 2 || !slices.ContainsFunc(jobs, func(j *Job) bool { return !j.readOnly }) {
+	if !c.Session.TwoSites || !slices.ContainsFunc(jobs, func(j *Job) bool { return !j.readOnly }) {
 		return nil
 	}
 	var keys [][]byte

@@ -256,7 +256,7 @@ func (r *sharedRun) Do(protocol int, args [][]byte) []byte {
 		return reply
 	case protocol != proto.RESP2 || !isShareable(row, args):
 		r.cancel(errCannotShare)
-	case r.c.Session.Sites > 1 && row.OnKeys != nil && row.OnKeys.Pops: // only a pop may succeed without a second site
+	case r.c.Session.TwoSites && row.OnKeys != nil && row.OnKeys.Pops: // only a pop may succeed without a second site
 		r.cancel(errCannotShare)
 	case r.yield(dispatch.Invocation{Command: row, Args: args}):
 		return r.lastReply

@@ -5,6 +5,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/acl/login"
 	"github.com/dynaring/dynaring/resp/output"
@@ -26,8 +27,8 @@ type Session struct {
 	// commands need no check.
 	UnrestrictedIn *login.Table
 
-	R, W       int  // the quorums that DQUORUM has set; 0: the node's
-	Sites      int  // in how many sites DQUORUM has writes stored; 0: one
+	route.Quorum // as DQUORUM has set it
+
 	Closed     bool // the connection is to end, as after QUIT: later commands are not served
 	Subscribed bool // the client has a subscription of any kind
 	ReplyMode  ReplyMode

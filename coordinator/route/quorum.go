@@ -1,0 +1,22 @@
+package route
+
+// Quorum is how many replicas a client waits for (Dynamo, section 4.5).
+type Quorum struct {
+	R, W int // 0: the default of the node that runs the request
+	// TwoSites makes a write wait until a quorum of another site has stored it too.
+	TwoSites bool
+}
+
+// ReadQuorum returns the R of a request that asks for so many answers (0: this node's R), capped
+// by the width of its preference list.
+func (rt *Router) ReadQuorum(asked, width int) int { return quorumSize(asked, rt.opts.R, width) }
+
+// WriteQuorum is ReadQuorum for W.
+func (rt *Router) WriteQuorum(asked, width int) int { return quorumSize(asked, rt.opts.W, width) }
+
+func quorumSize(asked, own, width int) int {
+	if asked <= 0 {
+		asked = own
+	}
+	return max(1, min(asked, width))
+}
