@@ -150,7 +150,9 @@ func TestLastTransactionWins(t *testing.T) {
 				writes := make([]quorum.Write, len(keys))
 				for i, name := range keys {
 					writes[i] = put(name, n.name)
-					writes[i].InTxn, writes[i].ReadFirst, writes[i].Restamp = true, reads[i], !reads[i]
+					if writes[i].InTxn = true; reads[i] {
+						writes[i].Mode = quorum.ReadModifyWrite
+					}
 				}
 				all.Go(func() {
 					n.write(writes...)

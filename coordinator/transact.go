@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
+	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/budget"
 )
@@ -81,7 +82,9 @@ func (e *executor) RunAsLeader(ctx context.Context, calls []*command.Call) {
 		op.Update.MayDefer, op.Update.InTxn = !sameSlot && !c.StoresCommitted, !c.StoresCommitted
 		op.InTxn, op.Update.Frees = true, !grows // a full disk refuses all calls, or none
 		if c.Class == command.Reading {
-			op.R, op.W, op.ReadFirst = cmp.Or(c.Quorum, p.R), p.W, !c.Local
+			if op.R, op.W = cmp.Or(c.Quorum, p.R), p.W; !c.Local {
+				op.Mode = quorum.OrderedRead
+			}
 		}
 	}
 	p.writeSlots(ctx, writes, MaxCalls, 0)

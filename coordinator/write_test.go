@@ -18,11 +18,11 @@ import (
 )
 
 func put(name, value string) quorum.Write {
-	return quorum.Write{Restamp: true, Update: replica.Update{Key: key(name), Operation: &always{Kind: replica.Put, Value: []byte(value)}, Bytes: len(value)}}
+	return quorum.Write{Mode: quorum.Overwrite, Update: replica.Update{Key: key(name), Operation: &always{Kind: replica.Put, Value: []byte(value)}, Bytes: len(value)}}
 }
 
 func incr(name string) quorum.Write {
-	return quorum.Write{ReadFirst: true, Update: replica.Update{Key: key(name), Operation: &always{Kind: replica.Incr, By: 1}}}
+	return quorum.Write{Mode: quorum.ReadModifyWrite, Update: replica.Update{Key: key(name), Operation: &always{Kind: replica.Incr, By: 1}}}
 }
 
 // write carries out operations at n as one batch.
@@ -222,7 +222,7 @@ func TestWriteBatch(t *testing.T) {
 // another key, and an operation that writes nothing.
 func TestWriteScattered(t *testing.T) {
 	bubble(t, 3, Options{}, func(r *rig) {
-		nothing := quorum.Write{ReadFirst: true, Update: replica.Update{Key: key("c"), Operation: untouched{}}}
+		nothing := quorum.Write{Mode: quorum.ReadModifyWrite, Update: replica.Update{Key: key("c"), Operation: untouched{}}}
 		for i, w := range r.nodes["n1"].write(put("a", "100"), put("b", "x"), incr("a"), nothing) {
 			if w.Err != nil {
 				t.Fatal(i, w.Err)

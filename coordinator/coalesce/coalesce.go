@@ -56,7 +56,7 @@ func (c *Coalescer) Write(ctx context.Context, req quorum.Request, ops []quorum.
 	n := c.newNeeds(ctx)
 	for i := range ops {
 		op, class := &ops[i], command.Blind
-		if op.ReadFirst {
+		if op.Mode.ReadsFirst() {
 			class = command.RMW
 		}
 		n.add(op.Update.Key.Slot, class, op.Quorum, op.Bytes)

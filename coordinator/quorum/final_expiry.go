@@ -25,8 +25,8 @@ func (d *writeDriver) confirmExpiries(v *route.View, writes []Write) {
 	var states []int32 // of the queries
 	for _, pl := range d.places {
 		w, key := &writes[pl.write], d.keys.keys[pl.key].key
-		if !w.ReadFirst || d.ships || d.lock.IsScratch() ||
-			!w.RemovesExpired && !d.q.replica.HeadExpiresWithin(key, expiresSoon) || slices.Contains(states, pl.key) {
+		if !w.Mode.ReadsFirst() || d.ships || d.lock.IsScratch() ||
+			w.Mode != RemoveExpired && !d.q.replica.HeadExpiresWithin(key, expiresSoon) || slices.Contains(states, pl.key) {
 			continue
 		}
 		p := v.Ring.Lookup(key.Slot)

@@ -128,23 +128,14 @@ type Read struct {
 type Write struct {
 	Update       replica.Update // its key and closures are used until Quorums.Write returns
 	route.Quorum                // capped by the preference list's width
-	// ReadFirst reads the key at R before the operation, as a read-modify-write must. What
-	// other replicas have beyond the local one is merged into it first.
-	ReadFirst bool
-	// Strict makes that read a strict quorum, whatever R is: a majority of the owners has to
-	// answer, and so has every healthy owner. The answers of fallbacks do not count.
-	Strict bool
-	// SetsNumber: the write sets a number. Its key is read first too, as it may be a counter at
-	// other replicas.
+	Mode         Mode
+	// SetsNumber: the write sets a number. Its key is read first in any mode, as it may be a counter
+	// at other replicas.
 	SetsNumber bool
 	// Seen is the causal context that the client has sent, if any. If the local replica lacks a
 	// part of it, the key is read first too: the replica may lack more that the write has to
 	// remove.
 	Seen *version.Context
-	// Restamp: once the write is acknowledged, plain reads must show it instead of any write
-	// that was acknowledged before it began, whatever the clocks say (restamp.go). Other writes
-	// keep their timestamps.
-	Restamp bool
 	// StandIn lets this node run the write although it is not a current owner, because the
 	// origin can reach no owner.
 	StandIn bool
@@ -154,15 +145,7 @@ type Write struct {
 	// InTxn marks the writes of a transaction. Those on one slot are next to each other in the
 	// batch, and are applied atomically.
 	InTxn bool
-	// Committed marks a cell that the slot's leader has prepared, and whose transaction has
-	// committed. Storing it needs no leadership.
-	Committed bool
-	// RemovesExpired marks the removal of a hash's expired fields (final_expiry.go).
-	RemovesExpired bool
-	// OnlyReads marks a read in a transaction, whose errors must not speak of a write.
-	OnlyReads   bool
-	ChecksWatch bool // it writes nothing either
-	Bytes       int  // approximate size of what it carries
+	Bytes int // approximate size of what it carries
 
 	// Err is nil if W nodes have stored the write, or there was nothing to store. Otherwise it
 	// is Update.Err (refused, nothing stored), the local replica's refusal, or one of package
@@ -176,7 +159,7 @@ type Write struct {
 func (q *Quorums) FreeSpace(ctx context.Context, updates []replica.Update) (err error) {
 	writes := make([]Write, len(updates))
 	for i := range updates {
-		writes[i] = Write{Update: updates[i], Committed: true}
+		writes[i] = Write{Update: updates[i], Mode: Committed}
 	}
 	q.Write(ctx, Request{}, writes)
 	for i := 0; i < len(writes) && err == nil; i++ {

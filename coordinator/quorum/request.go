@@ -107,7 +107,7 @@ func (d *writeDriver) acquireLeadership(writes []Write) bool {
 	}
 	for i := range writes {
 		w, slot := &writes[i], writes[i].Update.Key.Slot
-		if (w.ReadFirst || w.InTxn) && !w.Committed && (len(d.led) == 0 || d.led[len(d.led)-1] != slot) {
+		if (w.Mode.ReadsFirst() || w.InTxn) && w.Mode != Committed && (len(d.led) == 0 || d.led[len(d.led)-1] != slot) {
 			d.led = append(d.led, slot)
 		}
 	}

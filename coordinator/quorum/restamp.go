@@ -84,7 +84,7 @@ func (d *writeDriver) blindWrites(writes []Write) (blind []blindWrite, shadowed 
 	for _, pl := range d.ops {
 		w, state := &writes[pl.write], &d.states[pl.key]
 		wasRead := state.r > 0 && state.err == nil // then the write has seen all that was acknowledged
-		if w.Restamp && w.Err == nil && !wasRead {
+		if w.Mode == Overwrite && w.Err == nil && !wasRead {
 			blind = append(blind, blindWrite{pl.write, w.Update.Key, w.InTxn})
 		}
 	}

@@ -91,9 +91,6 @@ func (q *Quorums) ReachesOtherSite() bool {
 	})
 }
 
-// onlyLooks reports whether a write is a read in a transaction.
-func (w *Write) onlyLooks() bool { return w.OnlyReads || w.ChecksWatch }
-
 // failIfLoading fails the reads if the site has begun to load while they ran. They may have waited for the last
 // owner to return, which has lost its disk too. This node learns of that before it can call that owner.
 func (d *readDriver) failIfLoading() {

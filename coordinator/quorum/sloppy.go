@@ -86,7 +86,7 @@ func (g *readGroup) ownerVotes() int {
 	return strict.votes(strict.succeeded & g.owners)
 }
 
-// strictQuorum returns the R of [Write.Strict]. An owner that is not healthy may never answer, so
+// strictQuorum returns the R of a [Strict] write. An owner that is not healthy may never answer, so
 // it is only needed for the majority.
 func (q *Quorums) strictQuorum(v *route.View, p *ring.Preference) int {
 	least := p.Width

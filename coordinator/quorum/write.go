@@ -259,7 +259,7 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 	if v.Ring == nil {
 		return ring.ErrLoading
 	}
-	if err := v.Ring.CheckServes(); err != nil && !w.Committed {
+	if err := v.Ring.CheckServes(); err != nil && w.Mode != Committed {
 		return err
 	}
 	q, u := d.q, &w.Update
@@ -267,10 +267,10 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 		if err := q.locks.WriteRefusal(u.Key.Slot); err != nil {
 			return err
 		}
-		if err := v.Ring.CheckWrite(u.Key.DB); err != nil && !w.onlyLooks() && !w.Committed { // under a lock, the commit checks
+		if err := v.Ring.CheckWrite(u.Key.DB); err != nil && w.Mode.stores() && w.Mode != Committed { // under a lock, the commit checks
 			return err
 		}
-		if w.TwoSites && !w.onlyLooks() && d.otherSite == nil {
+		if w.TwoSites && w.Mode.stores() && d.otherSite == nil {
 			d.otherSite = newSiteWait(nil)
 		}
 	}
@@ -283,7 +283,7 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 	n := d.groupFor(v, p, need, q.router.Self(), owner)
 	if g := &d.groups[n]; g.reached < need {
 		q.Counters.NoQuorum.Add(1)
-		if w.OnlyReads {
+		if w.Mode.isRead() {
 			return &route.NoQuorumError{Op: "transaction", Need: need, Got: g.reached}
 		}
 		return &route.NoQuorumError{Op: "write", Need: need, Got: g.reached}
@@ -304,10 +304,10 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 	} else {
 		state.fields = nil
 	}
-	if !d.lock.IsScratch() && (w.ReadFirst || owner && q.mustReadFirst(w)) {
+	if !d.lock.IsScratch() && (w.Mode.ReadsFirst() || owner && q.mustReadFirst(w)) {
 		d.states[at].r = max(d.states[at].r, q.router.ReadQuorum(w.R, p.Width))
 	}
-	if w.Strict {
+	if w.Mode == Strict {
 		d.states[at].r, d.states[at].strict = max(d.states[at].r, q.strictQuorum(v, p)), true
 	}
 	d.places = append(d.places, place{i, at})
@@ -397,7 +397,7 @@ func (d *writeDriver) initTally(g *writeGroup, p *ring.Preference, need, current
 // write from running. An error that reroutes one write to another node applies to all writes of
 // the key, so that they keep their order.
 func (d *writeDriver) readFirstError(w *Write, pl place) error {
-	if err := d.states[pl.key].err; err != nil && (w.ReadFirst || route.NotStarted(err)) {
+	if err := d.states[pl.key].err; err != nil && (w.Mode.ReadsFirst() || route.NotStarted(err)) {
 		return err
 	}
 	return nil
@@ -418,7 +418,7 @@ func (d *writeDriver) fillBatch(writes []Write) bool {
 		if !w.TwoSites {
 			continue
 		}
-		if d.states[pl.key].twoSites = true; !w.onlyLooks() { // the other site must be able to read the key by itself
+		if d.states[pl.key].twoSites = true; w.Mode.stores() { // the other site must be able to read the key by itself
 			op.WithValue, op.Projection.Bytes = true, nil
 		}
 	}
