@@ -3,7 +3,6 @@ package antientropy
 import (
 	"context"
 	"encoding/binary"
-	"errors"
 	"time"
 
 	"golang.org/x/sync/errgroup"
@@ -31,12 +30,6 @@ func callNode(ctx context.Context, peers Peers, node string, kind uint8, body []
 	}
 	reply, _, err := peer.Ask(ctx, peers, node, kind, body, timeout)
 	return reply, err
-}
-
-// isNotOwner reports whether a node has refused a read because it does not own the slot.
-func isNotOwner(err error) bool {
-	var remote *peer.RemoteError
-	return errors.As(err, &remote) && remote.Code == peer.CodeNotOwner
 }
 
 // applyCells merges cells into the local replica, and waits until they are as durable as the

@@ -190,8 +190,7 @@ func (m *DamageRepairer) fetchFrom(ctx context.Context, owner string, k wire.Key
 	ctx, cancel := context.WithTimeout(ctx, repairTimeout)
 	defer cancel()
 	body, err := callNode(ctx, m.peers, owner, peer.KindRead, wire.AppendRead(nil, []wire.Query{{Key: k}}, false))
-	var remote *peer.RemoteError
-	if errors.As(err, &remote) && remote.Code == peer.CodeDamaged {
+	if peer.CodeOf(err) == peer.CodeDamaged {
 		return nil, nil // its copy is damaged too: it has nothing to add
 	}
 	if err != nil {

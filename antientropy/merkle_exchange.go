@@ -218,7 +218,7 @@ func (e *Exchange) runRound(ctx context.Context, r round) {
 				return err
 			}
 			level := slog.LevelWarn
-			if isNotOwner(err) {
+			if peer.CodeOf(err) == peer.CodeNotOwner {
 				level = slog.LevelDebug // the two nodes learn of a change of owners at different times
 			}
 			e.opts.Logger.Log(ctx, level, "anti-entropy: cannot compare a slot, will try again", "peer", r.peer, "slot", slot, "err", err)
@@ -252,9 +252,9 @@ func (e *Exchange) runRound(ctx context.Context, r round) {
 // isSlotError reports whether an error may concern one slot only: the peer has answered, and is
 // neither stopping nor overloaded.
 func isSlotError(err error) bool {
-	var remote *peer.RemoteError
+	code := peer.CodeOf(err)
 	return errors.Is(err, wire.ErrMalformed) || errors.Is(err, replica.ErrNotLarge) || errors.Is(err, replica.ErrReplaced) ||
-		errors.As(err, &remote) && remote.Code != peer.CodeClosed && remote.Code != peer.CodeOverloaded
+		code != 0 && code != peer.CodeClosed && code != peer.CodeOverloaded
 }
 
 func (e *Exchange) recordOutcome(r round, slots []uint16, as func(round, []uint16)) {

@@ -17,8 +17,7 @@ import (
 
 // isDiskFull reports whether the disk of this node, or of a peer, has refused a write.
 func isDiskFull(err error) bool {
-	var remote *peer.RemoteError
-	return errors.Is(err, storage.ErrDiskFull) || errors.As(err, &remote) && remote.Code == peer.CodeRefused
+	return errors.Is(err, storage.ErrDiskFull) || peer.CodeOf(err) == peer.CodeRefused
 }
 
 // mayAddValue reports whether a cell can need more space at a replica, whatever that holds.

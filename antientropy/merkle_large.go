@@ -60,7 +60,7 @@ func (e *Exchange) mergeRecentWrites(ctx context.Context, from *remoteTree, k wi
 	read, end := e.beginRead(k)
 	defer end()
 	remote, err := from.readCell(ctx, wire.Query{Key: k, Digest: local.Digest(), Observed: local.Observed(), Exchange: true}, false)
-	if isNotOwner(err) { // releases up to 0.10.0 hand out a stray only in pages
+	if peer.CodeOf(err) == peer.CodeNotOwner { // releases up to 0.10.0 hand out a stray only in pages
 		return false, nil
 	}
 	if err != nil || remote.Cell == nil {
@@ -77,7 +77,7 @@ func (e *Exchange) pullWhole(ctx context.Context, from *remoteTree, k wire.Key) 
 	unpaced := *from // a cell that has waited for the limiter may be too old to be stored
 	unpaced.limiter = pace.Unlimited{}
 	remote, err := unpaced.readCell(ctx, wire.Query{Key: k}, false)
-	if isNotOwner(err) {
+	if peer.CodeOf(err) == peer.CodeNotOwner {
 		remote.Cell, err = unpaced.readStray(ctx, k)
 	}
 	if err != nil || remote.Cell == nil {

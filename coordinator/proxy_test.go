@@ -194,7 +194,7 @@ func TestProxyRefuses(t *testing.T) {
 				n.ServeProxy(body, hlc.TimestampAt(time.Now().Add(-age).UnixMilli()), answer(func(rep peer.Reply) { answered <- rep }))
 			}}
 			route.New(route.Options{}, nil, asker, n).CallProxied("n1", to, kind, wire.AppendApply(nil, nil), time.Now().Add(time.Second), nil)
-			return route.CodeOf((<-answered).Err)
+			return peer.CodeOf((<-answered).Err)
 		}
 		r.setDown("n3", false)
 		for _, test := range []struct {

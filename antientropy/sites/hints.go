@@ -70,7 +70,7 @@ func (s *Sites) runHandoff(ctx context.Context) error {
 				defer busy.Delete(site)
 				err := s.handOff(ctx, site)
 				s.handoffJob(site).EndPass(err)
-				s.refusing.Store(site, isRefusal(err))
+				s.refusing.Store(site, peer.CodeOf(err) == peer.CodeFailed) // it has answered that it cannot store hints
 				if err != nil {
 					s.opts.Logger.Debug("cannot hand off all hints for a site, will try again", "site", site, "err", err)
 					_ = pace.Sleep(ctx, retryEvery) // the loop notices the end of ctx
@@ -83,12 +83,6 @@ func (s *Sites) runHandoff(ctx context.Context) error {
 
 func (s *Sites) handoffJob(site string) stall.Job {
 	return s.opts.Stalls.Job(stall.Handoff, "hinted handoff to site "+site)
-}
-
-// isRefusal reports whether a site has answered that it cannot store hints.
-func isRefusal(err error) bool {
-	var remote *peer.RemoteError
-	return errors.As(err, &remote) && remote.Code == peer.CodeFailed
 }
 
 // linkedSite returns the ring of another site; nil if it is gone, or no cell may be sent there.

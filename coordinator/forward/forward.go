@@ -325,7 +325,7 @@ func (d *forwardDriver) takeChunked(i int, node string, id []byte) {
 // notStarted reports whether a frame's error says that none of its commands
 // was started.
 func notStarted(err error) bool {
-	switch route.CodeOf(err) {
+	switch peer.CodeOf(err) {
 	case peer.CodeLoading, peer.CodeMalformed, peer.CodeOverloaded, peer.CodeClosed, peer.CodeStale:
 		return true
 	}

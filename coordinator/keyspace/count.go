@@ -255,7 +255,7 @@ func (k *counter) countBlocks(ctx context.Context, blocks []block) (failed []str
 		},
 		Answer: func(i int, counted []wire.Counted, err error) (stop bool) {
 			if err != nil {
-				failed, k.notOwner = append(failed, nodes[i]), k.notOwner || route.CodeOf(err) == peer.CodeNotOwner
+				failed, k.notOwner = append(failed, nodes[i]), k.notOwner || peer.CodeOf(err) == peer.CodeNotOwner
 				return false
 			}
 			for j, at := range tasks[order[i]] {

@@ -162,11 +162,11 @@ func (d *readDriver) collectAnswers(ctx context.Context) {
 		case g.askedTwice&bit(l.pos) != 0:
 			g.askedTwice &^= bit(l.pos) // the node was asked both directly and by proxy: the other request may still succeed
 			continue
-		case route.CodeOf(l.Err) == 0 && g.retryProxied(bit(l.pos), now, d.q.router):
+		case peer.CodeOf(l.Err) == 0 && g.retryProxied(bit(l.pos), now, d.q.router):
 			d.sendRequests(l.group, now)
 			continue
 		}
-		g.notOwner = g.notOwner || route.CodeOf(l.Err) == peer.CodeNotOwner
+		g.notOwner = g.notOwner || peer.CodeOf(l.Err) == peer.CodeNotOwner
 		if l.Err != nil && route.MayBeOverload(l.Err) {
 			g.overloaded |= bit(l.pos)
 		}

@@ -225,7 +225,7 @@ func (k *copies) mayBypass(pos int, o peerState) bool {
 // could otherwise replace may be busy. It reports whether it does.
 func (k *copies) retryLate(pos int, err error, now time.Time, o peerState) bool {
 	l := &k.legs[pos]
-	late := route.CodeOf(err) == peer.CodeStale || errors.Is(err, peer.ErrLate) ||
+	late := peer.CodeOf(err) == peer.CodeStale || errors.Is(err, peer.ErrLate) ||
 		errors.Is(err, peer.ErrTimeout) && k.result == pending && len(k.fallbacks) > 0 && k.isBusyOwner(pos, err, o)
 	if !late || l.retried || !now.Before(k.expires) {
 		return false
@@ -253,10 +253,10 @@ func (k *copies) retryProxied(pos int, now time.Time, o peerState) bool {
 // retried or a fallback covers for it.
 func (k *copies) recordFailure(pos int, err error, now time.Time, o peerState) (covered bool) {
 	k.tally.recordAnswer(pos, false)
-	if route.CodeOf(err) == 0 && k.retryProxied(pos, now, o) {
+	if peer.CodeOf(err) == 0 && k.retryProxied(pos, now, o) {
 		return true
 	}
-	if l := &k.legs[pos]; l.hint && !l.force && route.CodeOf(err) == peer.CodeHintsFull {
+	if l := &k.legs[pos]; l.hint && !l.force && peer.CodeOf(err) == peer.CodeHintsFull {
 		k.reserve = append(k.reserve, pos)
 	}
 	if k.isBusyOwner(pos, err, o) {

@@ -356,8 +356,8 @@ func (d *writeDriver) recordAnswer(g, pos int, err error, now time.Time) {
 		group.tally.recordAnswer(pos, true)
 	case group.retryLate(pos, err, now, d.q.router):
 	default:
-		if route.CodeOf(err) == peer.CodeRefused {
-			d.diskFull = err.(*peer.RemoteError).Text
+		if remote, ok := err.(*peer.RemoteError); ok && remote.Code == peer.CodeRefused {
+			d.diskFull = remote.Text
 		}
 		if group.legs[pos].hint {
 			d.q.Counters.HintsFailed.Add(1)

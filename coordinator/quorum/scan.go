@@ -99,7 +99,7 @@ func (d *scanDriver) sendRequests() {
 }
 
 func (d *scanDriver) recordPage(pos int, page wire.Page, err error) {
-	d.notOwner = d.notOwner || route.CodeOf(err) == peer.CodeNotOwner
+	d.notOwner = d.notOwner || peer.CodeOf(err) == peer.CodeNotOwner
 	if d.tally.recordAnswer(pos, err == nil); err == nil {
 		d.pages = append(d.pages, page)
 	}

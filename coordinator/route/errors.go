@@ -9,7 +9,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
@@ -131,14 +130,6 @@ type BehindError struct{ Node string }
 
 func (e *BehindError) Error() string {
 	return "this node has missed too much of the key, but " + e.Node + " can run the command: nothing was started here"
-}
-
-// CodeOf returns the code of an error that a peer has answered, and 0 for any other error.
-func CodeOf(err error) peer.Code {
-	if remote, ok := err.(*peer.RemoteError); ok {
-		return remote.Code
-	}
-	return 0
 }
 
 // ErrSlowDisk is the reason for degrading a node whose disk has held up a write.

@@ -154,7 +154,7 @@ func (rt *Router) Bypassed(node string) bool {
 
 // MayBeOverload reports whether a healthy node can cause an error of a request by being busy.
 func MayBeOverload(err error) bool {
-	return errors.Is(err, peer.ErrTimeout) || errors.Is(err, peer.ErrOverloaded) || CodeOf(err) == peer.CodeOverloaded
+	return errors.Is(err, peer.ErrTimeout) || errors.Is(err, peer.ErrOverloaded) || peer.CodeOf(err) == peer.CodeOverloaded
 }
 
 // Progressing reports whether a node that has yet to acknowledge a write is merely busy: it has
@@ -194,7 +194,7 @@ func (rt *Router) pausedSince(t time.Time) bool {
 
 // cannotStore reports whether the failure of a write shows that its node cannot store.
 func cannotStore(err error, took time.Duration) bool {
-	code := CodeOf(err)
+	code := peer.CodeOf(err)
 	return code == peer.CodeRefused || code == peer.CodeFailed || errors.Is(err, peer.ErrTimeout) && took >= FairWait
 }
 

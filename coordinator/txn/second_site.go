@@ -7,8 +7,8 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file is what [route.Quorum.TwoSites] adds to a transaction. The second site must have all keys that the
@@ -37,7 +37,7 @@ func (t *twoPhase) readDependencies(ctx context.Context) (all []quorum.Dependenc
 		l := t.leaders[i]
 		keys := slices.DeleteFunc(slices.Clone(t.used), func(k wire.Key) bool { return t.leaderOf[k.Slot] != l })
 		some, err := t.m.quorums.ReadDependencies(ctx, l.node, keys)
-		if route.CodeOf(err) != 0 {
+		if peer.CodeOf(err) != 0 {
 			return nil, false, nil
 		} else if err != nil { // the leader is lost
 			return nil, false, ErrRetry

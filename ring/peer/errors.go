@@ -44,6 +44,14 @@ func (e *RemoteError) Error() string {
 	return "it answered: " + e.Text
 }
 
+// CodeOf returns the code of an error that a peer has answered, and 0 for any other error.
+func CodeOf(err error) Code {
+	if remote, ok := errors.AsType[*RemoteError](err); ok {
+		return remote.Code
+	}
+	return 0
+}
+
 // Why a handshake failed, to be compared with errors.Is.
 var (
 	ErrNotPeer       = errors.New("not a dynaring peer port")

@@ -2,7 +2,6 @@ package export
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 	"time"
@@ -65,8 +64,8 @@ func (m *member) askPeer(ctx context.Context, body []byte) ([]byte, error) {
 	deadline := time.Now().Add(readTimeout)
 	for try := 1; ; try++ {
 		reply, _, err := peer.Ask(ctx, m.exporter.opts.Peers, m.name, peer.KindExport, body, time.Until(deadline))
-		remote, answered := errors.AsType[*peer.RemoteError](err)
-		if err == nil || answered && remote.Code != peer.CodeOverloaded || try == readTries || time.Until(deadline) < readPause {
+		code := peer.CodeOf(err)
+		if err == nil || code != 0 && code != peer.CodeOverloaded || try == readTries || time.Until(deadline) < readPause {
 			return reply, err
 		}
 		select {

@@ -1,7 +1,6 @@
 package register
 
 import (
-	"errors"
 	"time"
 
 	"github.com/dynaring/dynaring/ring/mesh"
@@ -87,7 +86,7 @@ func (r *Register) Pull(v peer.Version, ask mesh.AskFunc) error {
 	}
 	a := r.snapshot()
 	_, err := r.exchange(ask, a.NewRequest(paxos.Learn), a.Chosen)
-	if refusal := (*peer.RemoteError)(nil); errors.As(err, &refusal) {
+	if peer.CodeOf(err) != 0 { // the peer has refused
 		return nil
 	}
 	return err

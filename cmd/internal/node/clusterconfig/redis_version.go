@@ -3,7 +3,6 @@ package clusterconfig
 import (
 	"cmp"
 	"context"
-	"errors"
 	"strings"
 
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -108,7 +107,7 @@ func (t *Table) ExchangeRedisVersion(v peer.Version, ask mesh.AskFunc) error {
 		return nil
 	}
 	theirs, err := ask(peer.KindRedisVersion, []byte(mine))
-	if _, refused := errors.AsType[*peer.RemoteError](err); refused {
+	if peer.CodeOf(err) != 0 { // the peer has refused
 		return nil
 	}
 	t.inherit(string(theirs))
