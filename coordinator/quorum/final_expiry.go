@@ -1,13 +1,14 @@
 package quorum
 
 import (
-	"bytes"
+	"context"
 	"slices"
 	"time"
 
+	"golang.org/x/sync/errgroup"
+
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // What has expired is normally only hidden, because another replica may have extended the expiry. This
@@ -20,7 +21,7 @@ import (
 const expiresSoon = 50 * time.Millisecond
 
 // confirmExpiries marks the keys with expired data of which the local replica has every write that the others have.
-func (d *writeDriver) confirmExpiries(v *route.View, writes []Write) {
+func (d *writeDriver) confirmExpiries(ctx context.Context, v *route.View, writes []Write) {
 	var queries []wire.Query
 	var states []int32 // of the queries
 	for _, pl := range d.places {
@@ -41,34 +42,25 @@ func (d *writeDriver) confirmExpiries(v *route.View, writes []Write) {
 	if slices.ContainsFunc(others, func(name string) bool { return d.q.router.HealthIn(v, name, nil) != route.Healthy }) {
 		return
 	}
-	all := d.askBriefly(others, queries)
+	// The members get a small part of the write's time. Their calls keep its deadline, and so do not time out.
+	brief, cancel := context.WithDeadline(ctx, d.Deadline)
+	defer cancel()
+	defer time.AfterFunc(min(originWait, time.Until(d.Deadline)/4), cancel).Stop()
+	all, asked := make([][]wire.Answer, len(others)), queries // capturing queries would cost every write an allocation
+	var reads errgroup.Group
+	for i, member := range others {
+		reads.Go(func() (err error) {
+			all[i], err = d.q.readNode(brief, member, asked, true)
+			return err
+		})
+	}
+	if reads.Wait() != nil {
+		return
+	}
 	for i, u := range states {
 		hasMore := func(answers []wire.Answer) bool {
 			return answers[i].Status != wire.Same && answers[i].Status != wire.Absent
 		}
-		d.states[u].expiryIsFinal = len(all) == len(others) && !slices.ContainsFunc(all, hasMore)
+		d.states[u].expiryIsFinal = !slices.ContainsFunc(all, hasMore)
 	}
-}
-
-// askBriefly reads stripped cells from members, and returns the answers that come in a small part of the
-// write's time.
-func (d *writeDriver) askBriefly(members []string, queries []wire.Query) (all [][]wire.Answer) {
-	request, replies := wire.AppendRead(nil, queries, true), make(chan peer.Reply, len(members))
-	for _, member := range members {
-		d.q.peers.Call(member, peer.Foreground, peer.KindRead, request, d.Deadline, func(r peer.Reply) {
-			replies <- peer.Reply{Body: bytes.Clone(r.Body), Err: r.Err}
-		})
-	}
-	late := time.After(min(originWait, time.Until(d.Deadline)/4))
-	for range members {
-		select {
-		case r := <-replies:
-			if answers, err := wire.DecodeAnswers(nil, r.Body, len(queries)); r.Err == nil && err == nil {
-				all = append(all, answers)
-			}
-		case <-late:
-			return all
-		}
-	}
-	return all
 }

@@ -114,7 +114,7 @@ func (d *writeDriver) plan(ctx context.Context, v *route.View, writes []Write) {
 	d.readSlotsTogether(writes)
 	d.readFirst(ctx, v)
 	d.failSlotsTogether(writes)
-	d.confirmExpiries(v, writes)
+	d.confirmExpiries(ctx, v, writes)
 }
 
 // refuseAll ends a batch of which nothing was begun.
