@@ -10,6 +10,10 @@
 //     blocking pops and scripts take this path.
 //   - Keyspace: SCAN, DBSIZE and FLUSHDB cover many slots, through package keyspace.
 //
+// To follow a write such as DPUT, begin in pipeline.go. groupOf asks [route.Router.Route] for an owner
+// of the key. If that is another node, package forward takes the command to its [Runner.Execute]. At the
+// owner, setWrite makes the command a [quorum.Write], and package quorum describes the remaining steps.
+//
 // # Packages
 //
 // [Coordinator] only wires these. Each may import those below it, and none above.
@@ -30,6 +34,7 @@
 //	pipeline.go    one client's batch of commands, run in waves (waves.go)
 //	units.go       keeping MSET, DEL and MGET on one slot atomic in such a batch
 //	retry.go       running commands again that were refused before they started
+//	second_site.go pops and scripts that wait for a second site
 //	deferral.go    bounding the memory of a batch, also for external.go
 //	execute.go     running the commands that other nodes forward
 //	ask.go         running commands for other commands

@@ -18,6 +18,9 @@
 //	reply.go        encodes the replies, and streams large ones
 //	timing.go       records how long the commands took
 //
+// A command on one key, such as DPUT, leaves this package in batch.go: runBounded hands it to a
+// [coordinator.Pipeline], whose package describes the way from there to the replicas.
+//
 // Commands that change the state of the connection are here too; table.go lists them:
 //
 //	session.go      HELLO, AUTH, SELECT, RESET

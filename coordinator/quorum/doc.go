@@ -3,12 +3,28 @@
 // one command is a batch of one. [Quorums.Replicate] is the second half of Write, for the commit of
 // a cross-slot transaction. [Gather] asks nodes any other question, and counts their answers.
 //
+// # The life of a write
+//
+// These are the steps of the paper's put, as a DPUT takes them with N = 3 and W = 2. The other modes
+// of a write add to them (mode.go).
+//
+//  1. [Quorums.Write] finds the key's owners in its preference list (write.go: addWrite, groupFor).
+//  2. [replica.Replica.Update] runs the command on this node, mints the new version's dot, and stores it.
+//  3. While the local disk syncs, the version goes to the other two owners (replicate.go: applied,
+//     sendLegs). Their package replica/serve has it merged and synced, and then acknowledges it.
+//  4. The local sync and each acknowledgement are one vote (replicate.go: durable, answered).
+//  5. Write returns at the second vote (write.go: awaitQuorums). The third copy completes in the
+//     background, or becomes a hint.
+//
+// # Files
+//
 // The decisions are pure, with golden files in testdata, and drivers do the I/O:
 //
 //	tally.go, joint.go  counting votes, also while a slot changes owners
 //	poll.go             which nodes answer a read; read.go and ask.go ask them
 //	copies.go           which nodes store a write; write.go and replicate.go send it
 //	read_first.go       the quorum read before a read-modify-write
+//	read_node.go        reading one node, without a quorum
 //	large.go            reads of cells that are too large to be sent
 //	reroute.go          reading again when a read meets a change of owners
 //	unit.go             reading several keys of a slot at one moment

@@ -111,6 +111,8 @@ type BusyPolicy struct {
 //     ErrTooLarge and the options allow it.
 //
 // body may run several times, so it must have no effects but through the [Txn].
+//
+// The engine's other entry is [CommitUnits], for the MSETs and DELs of a pipeline.
 func Run(ctx context.Context, cluster Cluster, o Options, body func(*Txn) error) error {
 	t := &Txn{ctx: ctx, cluster: cluster, opts: o}
 	t.opts.refusals = &t.refusals
