@@ -1,5 +1,5 @@
-// Package merkle is a replica's Merkle tree for anti-entropy: by comparing their trees, two replicas
-// find where they differ without reading a cell.
+// Package merkle is a replica's Merkle tree: by comparing their trees, two replicas find where they
+// differ without reading a cell (Dynamo, section 4.7).
 //
 //	[Tree.RangeHash]  a range of slots
 //	[Tree.SlotHash]   one slot
@@ -14,6 +14,28 @@
 // Each lane reports a batch's changes to its [Writer], which adds one journal row to that batch. So
 // the tree always matches the store, even after a crash. A [Maintainer] loads the tree, checkpoints
 // it (journal.go), and runs the recounts.
+//
+// # What depends on the tree
+//
+// Equal hashes must mean equal cells. A wrong hash does more than delay a repair:
+//
+//   - Anti-entropy skips what has equal hashes, within a site and between sites (antientropy, replica/serve).
+//   - A replica with the same leaf confirms a quorum read without reading the row (replica/leaf_read.go;
+//     invariant: read your writes). Packages quorum and forward of the coordinator send the leaves.
+//   - A replica with the same leaf merges a write into the sender's copy of the cell instead of its own
+//     (replica/leaf_write.go; invariants: no lost writes, unique dots).
+//   - DBSIZE and backups take one owner's word for the owners with the same hash (coordinator/keyspace,
+//     coordinator/backup), and eviction tells by the hash that a slot has not changed.
+//
+// The counts must be right too, because slots that they show as empty are skipped:
+//
+//   - by SCAN and DBSIZE (replica/scan), and by expiry notifications (coordinator/keyspace);
+//   - by tombstone collection and the return of strays (antientropy).
+//
+// The sums of bytes decide when coordinator/eviction evicts keys or refuses writes. The scrub compares the
+// tree with the store (replica/repair.go), and a node's status and metrics show the counts.
+//
+// # Rules
 //
 // The tree must never show a change that the store has not accepted. Its hashes must be equal on all
 // nodes that hold the same cells, whatever their release: changing what a leaf covers needs a new
