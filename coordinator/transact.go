@@ -1,13 +1,11 @@
 package coordinator
 
 import (
-	"cmp"
 	"context"
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
-	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/budget"
 )
@@ -81,11 +79,6 @@ func (e *executor) RunAsLeader(ctx context.Context, calls []*command.Call) {
 		p.setWrite(op, c)
 		op.Update.MayDefer, op.Update.InTxn = !sameSlot && !c.StoresCommitted, !c.StoresCommitted
 		op.InTxn, op.Update.Frees = true, !grows // a full disk refuses all calls, or none
-		if c.Class == command.Reading {
-			if op.R, op.W = cmp.Or(c.Quorum, p.R), p.W; !c.Local {
-				op.Mode = quorum.OrderedRead
-			}
-		}
 	}
 	p.writeSlots(ctx, writes, MaxCalls, 0)
 	for i, c := range calls {
