@@ -76,7 +76,7 @@ func (p *Participant) callAsync(node string, m *Message, done func(Response, err
 		if r.Err != nil {
 			done(Response{}, r.Err)
 		} else {
-			done(decodeResponse(r.Body, &m.Exec))
+			done(DecodeResponse(r.Body, &m.Exec))
 		}
 	})
 }
@@ -108,7 +108,7 @@ func (p *Participant) callWithCommands(node string, m *Message) (Response, error
 			if r.Err != nil {
 				return Response{}, r.Err
 			}
-			return decodeResponse(r.Body, &m.Exec)
+			return DecodeResponse(r.Body, &m.Exec)
 		case <-timer.C:
 		}
 		if last || !p.peers.Up(node) {

@@ -25,7 +25,7 @@ type Message struct {
 	Timeout time.Duration
 	args    [][]byte
 	Refusal string // MsgRenew: the error for others who want the locks; "": they wait
-	subject string // msgIsRunning: the node in question
+	Subject string // msgIsRunning: the node in question
 }
 
 // MessageKind says what a Message asks for.
@@ -94,7 +94,7 @@ func (m *Message) append(dst []byte) []byte {
 	case MsgRenew:
 		return append(dst, m.Refusal...)
 	case msgIsRunning:
-		return append(dst, m.subject...)
+		return append(dst, m.Subject...)
 	}
 	if len(m.Exec.Commands) > 0 {
 		all := make([]int32, len(m.Exec.Commands))
@@ -106,7 +106,8 @@ func (m *Message) append(dst []byte) []byte {
 	return dst
 }
 
-func decodeMessage(b []byte) (*Message, error) {
+// DecodeMessage decodes a request of kind peer.KindTxn.
+func DecodeMessage(b []byte) (*Message, error) {
 	m := &Message{}
 	if len(b) < len(m.ID)+1 || b[len(m.ID)] >= byte(messageKinds) {
 		return nil, errBadMessage
@@ -126,7 +127,7 @@ func decodeMessage(b []byte) (*Message, error) {
 	case MsgRenew:
 		m.Refusal, d.Rest = string(d.Rest), nil
 	case msgIsRunning:
-		m.subject, d.Rest = string(d.Rest), nil
+		m.Subject, d.Rest = string(d.Rest), nil
 	}
 	if len(d.Rest) == 0 {
 		return m, nil
@@ -151,8 +152,8 @@ func (a *Response) append(dst []byte, x *forward.Exec) []byte {
 	return wire.AppendApply(append(dst, replies...), a.Writes)
 }
 
-// decodeResponse decodes a response, and fills in the replies of x's commands. The replies alias b.
-func decodeResponse(b []byte, x *forward.Exec) (a Response, err error) {
+// DecodeResponse decodes a response, and fills in the replies of x's commands. The replies alias b.
+func DecodeResponse(b []byte, x *forward.Exec) (a Response, err error) {
 	d := codec.Read(b)
 	switch a.State = locktable.State(d.Byte()); a.State {
 	case locktable.Granted:

@@ -101,7 +101,7 @@ func (p *Participant) WriteRefusal(slot uint16) error {
 // wire.MaxMessageAge. ServeTxn never blocks.
 func (p *Participant) ServeTxn(node string, body []byte, stale bool, from route.Answerer) {
 	t := &p.locks
-	m, err := decodeMessage(body)
+	m, err := DecodeMessage(body)
 	if err == nil && !stale && (m.Kind == msgLead || m.Kind == msgLeadV3) { // also during shutdown, so that others can take over
 		p.grantLeadership(node, m, from)
 		return
@@ -146,7 +146,7 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 		p.recoverLocal()
 		return a
 	case msgIsRunning:
-		return p.answerIsRunning(m.subject)
+		return p.answerIsRunning(m.Subject)
 	case msgBarrier:
 		p.awaitCommits(m.Mark)
 		return a

@@ -119,7 +119,7 @@ func (l *leaderState) hasLeft(node string) bool {
 
 // isRunning reports whether any reachable member, this node included, has a connection to a node.
 func (p *Participant) isRunning(node string) (running bool) {
-	p.broadcast(&Message{Kind: msgIsRunning, subject: node}, func(a Response) bool {
+	p.broadcast(&Message{Kind: msgIsRunning, Subject: node}, func(a Response) bool {
 		running = a.State == locktable.Waiting
 		return !running
 	})
