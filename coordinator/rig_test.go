@@ -39,6 +39,8 @@ type rig struct {
 
 	realReads bool // replicas answer all reads themselves, and not by node.answers
 
+	tracer *tracer // sees every call; nil: none does
+
 	mixed bool                     // commands are told that some member speaks only the oldest peer version
 	ahead map[string]time.Duration // how far each node's own clock is; nil: they share one
 

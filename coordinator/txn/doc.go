@@ -1,7 +1,8 @@
 // Package txn is the transaction engine. MULTI, multi-key commands, blocking pops, scripts and MIGRATE
 // all enter it through [Run], which chooses between one-phase commit, two-phase commit and the
 // slot-by-slot fallback. A pipeline's MSETs and DELs of one slot enter together, through [CommitUnits].
-// docs/design/transactions.md describes the protocols, and each failure.
+// docs/design/transactions.md describes the protocols, and each failure. The files in
+// coordinator/testdata/traces show their messages, one by one.
 //
 // The coordinator is the node that the client is connected to ([Manager]):
 //
