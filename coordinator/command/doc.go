@@ -6,7 +6,7 @@
 // The commands themselves are in packages stringcmd, keycmd, collectioncmd, fieldcmd and streamcmd, and
 // package catalog assembles their rows into a [Table]. Package spec has the descriptive part of a row,
 // and package proto frames commands and encodes replies. Packages geo, hyperloglog and stream have
-// the algorithms and encodings of those types.
+// the algorithms and encodings of those types, and package datatype has a row for each type of key.
 //
 // A handler runs in one of three ways:
 //

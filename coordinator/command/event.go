@@ -52,13 +52,6 @@ var groupEvents = map[string]wire.Events{
 	"hash": eventHash, "sorted-set": eventSortedSet, "geo": eventSortedSet, "stream": eventStream,
 }
 
-// kindEvents maps the type of a key to an event class, for internal commands, which have no
-// group.
-var kindEvents = map[version.Kind]wire.Events{
-	version.String: eventString, version.List: eventList, version.Set: eventSet, version.Hash: eventHash, version.SortedSet: eventSortedSet,
-	version.Stream: eventStream,
-}
-
 // genericEvents are in the generic class, whichever command causes them.
 var genericEvents = []string{"del", "expire", "persist", "rename_from", "rename_to", "copy_to", "move_from", "move_to", "restore"}
 
@@ -126,8 +119,8 @@ func (c *Call) publishEvents(tx *Tx, to eventSink, key wire.Key, n int) {
 		}
 	}
 	name, class := c.eventName(n), c.eventClass
-	if class == 0 { // an internal command
-		class = kindEvents[sink.Next().Kind()]
+	if class == 0 { // an internal command, or one of a group that has no class of its own
+		class = c.Env.Commands.kindEvents[sink.Next().Kind()]
 	}
 	before, after := tx.Exists(), sink.Next().End() > tx.Now
 	// Only the slot leader publishes the expiry of fields, so that there is one event.

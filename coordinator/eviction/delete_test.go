@@ -37,7 +37,7 @@ func mintAt(node uint64, at hlc.Timestamp) version.Mint {
 
 // evict runs the eviction of a cell that a sweep has seen, and returns how many keys it has counted.
 func (l *leader) evict(t *rapid.T, seen *version.Cell) (counted int) {
-	commands, err := command.NewTable(nil)
+	commands, err := command.NewTable(nil, nil)
 	if err != nil {
 		t.Fatal(err)
 	}

@@ -383,3 +383,13 @@ func (r *reader) count() uint64 {
 	r.Check(form == 0)
 	return n
 }
+
+// RaiseEntriesAdded makes a stream's count of added entries cover those that it has, and those
+// that a group has read. Both sides of a network partition count only their own, and readers of
+// RDB refuse such a contradiction.
+func (s *StreamData) RaiseEntriesAdded(entries int) {
+	s.Added = max(s.Added, uint64(entries))
+	for _, g := range s.Groups {
+		s.Added = max(s.Added, uint64(max(g.Read, 0)))
+	}
+}

@@ -100,6 +100,7 @@ var lines = [][]string{
 	{"coordinator/backup/export", "coordinator/coalesce", "coordinator/txn"},
 	{"coordinator/backup/snapshot", "coordinator/command/catalog", "coordinator/forward", "coordinator/keyspace"},
 	{"coordinator/activeexpiry", "coordinator/blocking", "coordinator/command/keycmd", "coordinator/quorum"},
+	{"coordinator/command/datatype"},
 	{
 		"coordinator/command/collectioncmd", "coordinator/command/fieldcmd", "coordinator/command/streamcmd",
 		"coordinator/command/stringcmd", "coordinator/route",

@@ -253,7 +253,7 @@ func readEverything(t *testing.T, c *Client) map[string]string {
 }
 
 // withoutDerivedFields drops from a reply of XINFO what each server computes in its own way,
-// the count that keycmd.RaiseEntriesAdded corrects, and the active times, which RDB 10 lacks.
+// the count that RaiseEntriesAdded corrects, and the active times, which RDB 10 lacks.
 func withoutDerivedFields(reply any) any {
 	items, _ := reply.([]any)
 	for i := range items {

@@ -8,7 +8,7 @@ import (
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/command/keycmd"
+	"github.com/dynaring/dynaring/coordinator/command/datatype"
 	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
 	"github.com/dynaring/dynaring/storage/rowkey"
@@ -100,7 +100,7 @@ func (g *merger) writeMerged(ctx context.Context, key rdbfile.Key, copies []keyC
 func (g *merger) writeCell(key rdbfile.Key, cell *version.Cell) error {
 	if view, ok := cell.View(g.now); ok {
 		key.Expiry = view.Expiry()
-		return g.out.WriteKey(key, keycmd.DumpCollection(view, g.now))
+		return g.out.WriteKey(key, datatype.Dump(view, g.now))
 	}
 	winner, ok := command.Winner(cell, g.now)
 	if !ok || winner.Version.Kind() != version.String {

@@ -8,7 +8,7 @@ import (
 	"iter"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/command/keycmd"
+	"github.com/dynaring/dynaring/coordinator/command/datatype"
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/rdb/rdbfile"
@@ -69,7 +69,7 @@ func (g *merger) writeLarge(ctx context.Context, key rdbfile.Key, heads []keyCop
 		return g.writeCell(key, sample)
 	}
 	key.Expiry, view = view.Expiry(), view.WithSource(merged)
-	empty, fields := keycmd.DumpWithoutElements(view, g.now), visibleFields(view, merged)
+	empty, fields := datatype.Of(view.Kind).DumpWithoutElements(view, g.now), visibleFields(view, merged)
 
 	// The file has the outline of the value first. Reading all elements before writing any also
 	// means that the key can be read again from others if a member is lost.
@@ -131,7 +131,7 @@ func (g *merger) writePages(key rdbfile.Key, outline rdb.Outline, empty rdb.Valu
 		}
 		return empty
 	}
-	page, size := newPage(), 0
+	t, page, size := datatype.OfRDB(empty.Kind), newPage(), 0
 	for name, value := range all {
 		if size >= pageBytes {
 			if err := g.out.WritePage(page); err != nil {
@@ -139,14 +139,14 @@ func (g *merger) writePages(key rdbfile.Key, outline rdb.Outline, empty rdb.Valu
 			}
 			page, size = newPage(), 0
 		}
-		keycmd.DumpElement(&page, name, value, 0) // the outline has the expiries
+		t.DumpElement(&page, name, value, 0) // the outline has the expiries
 		size += len(name) + len(value) + elementOverhead
 	}
 	if err := readErr(); err != nil {
 		return err
 	}
 	if empty.Kind == rdb.Stream { // the last page has the groups
-		keycmd.RaiseEntriesAdded(empty.Stream, outline.Count)
+		empty.Stream.RaiseEntriesAdded(outline.Count)
 		empty.Stream.Entries, page = page.Stream.Entries, empty
 	}
 	if err := g.out.WritePage(page); err != nil {

@@ -12,31 +12,29 @@ const (
 	maxPackedBytes = 64  // of a field's name, or of its value
 )
 
-// EncodingWindow is how many elements [Encoding] needs: beyond that, the number alone decides.
+// EncodingWindow is how many elements can affect an encoding: beyond that, the number alone decides.
 const EncodingWindow = max(maxIntset, maxPacked) + 1
 
-// Encoding returns the encoding that Redis would use for a collection.
-func Encoding(v version.View) string {
-	switch v.Kind {
-	case version.List:
-		return "quicklist"
-	case version.Stream:
-		return "stream"
-	case version.Set:
-		if v.Len() > maxIntset {
+// SetEncoding returns the encoding that Redis would use for a set.
+func SetEncoding(v version.View) string {
+	if v.Len() > maxIntset {
+		return "hashtable"
+	}
+	for name := range v.All() {
+		if _, number := codec.ParseInteger(name); !number {
 			return "hashtable"
 		}
-		for name := range v.All() {
-			if _, number := codec.ParseInteger(name); !number {
-				return "hashtable"
-			}
-		}
-		return "intset"
 	}
-	large := "hashtable"
-	if v.Kind == version.SortedSet {
-		large = "skiplist"
-	}
+	return "intset"
+}
+
+// HashEncoding returns the encoding that Redis would use for a hash.
+func HashEncoding(v version.View) string { return listpackOr("hashtable", v) }
+
+// SortedSetEncoding returns the encoding that Redis would use for a sorted set.
+func SortedSetEncoding(v version.View) string { return listpackOr("skiplist", v) }
+
+func listpackOr(large string, v version.View) string {
 	if v.Len() > maxPacked {
 		return large
 	}
@@ -54,6 +52,8 @@ func Encoding(v version.View) string {
 // isPacked reports whether Redis would use a compact encoding, which its SCAN returns in one
 // step.
 func isPacked(v version.View) bool {
-	encoding := Encoding(v)
-	return encoding == "listpack" || encoding == "listpackex" || encoding == "intset"
+	if v.Kind == version.Set {
+		return SetEncoding(v) == "intset"
+	}
+	return listpackOr("", v) != ""
 }

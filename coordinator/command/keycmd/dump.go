@@ -6,13 +6,12 @@ import (
 	"math"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/datatype"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
-	"github.com/dynaring/dynaring/coordinator/command/streamcmd"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/version"
-	"github.com/dynaring/dynaring/storage/version/zset"
 )
 
 var dumpCommands = []command.Command{
@@ -80,98 +79,18 @@ func dumpValue(tx *command.Tx) (v rdb.Value) {
 		v.String, _ = tx.Get()
 		return v
 	}
-	return DumpCollection(tx.View(), tx.Now)
-}
-
-// DumpCollection converts a fully loaded collection to the value of a DUMP payload.
-func DumpCollection(view version.View, now int64) rdb.Value {
-	v := DumpWithoutElements(view, now)
-	expires := view.HasFieldExpiries()
-	for name, value := range view.All() {
-		var expiry int64
-		if expires {
-			expiry, _ = view.FieldExpiry(name)
-		}
-		DumpElement(&v, name, value, expiry)
-	}
-	if v.Kind == rdb.Stream {
-		RaiseEntriesAdded(v.Stream, len(v.Stream.Entries))
-	}
-	return v
-}
-
-// RaiseEntriesAdded makes a stream's count of added entries cover those that it has, and those
-// that a group has read. Both sides of a network partition count only their own, and readers of
-// RDB refuse such a contradiction.
-func RaiseEntriesAdded(s *rdb.StreamData, entries int) {
-	s.Added = max(s.Added, uint64(entries))
-	for _, g := range s.Groups {
-		s.Added = max(s.Added, uint64(max(g.Read, 0)))
-	}
-}
-
-// DumpWithoutElements returns an empty value of a collection's kind. That of a stream has
-// everything but its entries.
-func DumpWithoutElements(view version.View, now int64) rdb.Value {
-	switch view.Kind {
-	case version.Hash:
-		return rdb.Value{Kind: rdb.Hash}
-	case version.Set:
-		return rdb.Value{Kind: rdb.Set}
-	case version.List:
-		return rdb.Value{Kind: rdb.List}
-	case version.SortedSet:
-		return rdb.Value{Kind: rdb.SortedSet}
-	}
-	return rdb.Value{Kind: rdb.Stream, Stream: streamcmd.DumpMetadata(view, now)}
-}
-
-// DumpElement appends a visible field of a collection to v, unless it is a stream's metadata.
-// Only the field of a hash can have an expiry.
-func DumpElement(v *rdb.Value, name, value []byte, expiry int64) {
-	switch v.Kind {
-	case rdb.Hash:
-		v.AddField(name, value, expiry)
-	case rdb.Set:
-		v.Members = append(v.Members, name)
-	case rdb.List:
-		v.Elements = append(v.Elements, value)
-	case rdb.SortedSet:
-		score, _ := zset.ParseScore(value)
-		v.Members, v.Scores = append(v.Members, name), append(v.Scores, score)
-	case rdb.Stream:
-		if name[0] == version.EntryName {
-			v.Stream.Entries = append(v.Stream.Entries, streamcmd.DumpEntry(name, value))
-		}
-	}
+	return datatype.Dump(tx.View(), tx.Now)
 }
 
 // putRestored replaces the key by the value of a payload.
 func putRestored(tx *command.Tx, v *rdb.Value, expiry int64) {
-	e := command.Replacement(version.Set, expiry)
-	switch v.Kind {
-	case rdb.String:
+	if v.Kind == rdb.String {
 		tx.Put(v.String, expiry)
 		return
-	case rdb.Set:
-		for _, name := range v.Members {
-			e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: []byte{}})
-		}
-	case rdb.SortedSet:
-		e.Kind = version.SortedSet
-		for i, name := range v.Members {
-			e.Changes = append(e.Changes, version.FieldChange{Name: name, Value: zset.FormatScore(v.Scores[i])})
-		}
-	case rdb.Hash:
-		e.Kind = version.Hash
-		for i := 0; i < len(v.Pairs); i += 2 {
-			e.Changes = append(e.Changes, version.FieldChange{Name: v.Pairs[i], Value: v.Pairs[i+1], Expiry: v.FieldExpiry(i / 2)})
-		}
-	case rdb.Stream:
-		e.Kind, e.Changes = version.Stream, streamcmd.Restore(v.Stream)
-	case rdb.List:
-		e.Kind, e.Push = version.List, &version.Push{Values: v.Elements}
 	}
+	t := datatype.OfRDB(v.Kind)
+	e := command.Replacement(t.Kind, expiry)
+	t.Restore(&e, v)
 	if err := tx.CheckLimits(&e, 0); err != nil {
 		tx.Fail(err)
 		return
@@ -293,6 +212,9 @@ func restore(tx *command.Tx, c *command.Call) command.Reply {
 	v, expiry, err := restoredValue(c)
 	if v.HasFieldExpiries() {
 		v = v.WithoutExpired(c.Clock(tx))
+	}
+	if t := datatype.OfRDB(v.Kind); err == nil && t.Gate != 0 {
+		err = c.Env.RequireUpgraded(t.Gate, "a "+t.Title)
 	}
 	if err == nil && v.Stream != nil && v.Stream.Idempotence != nil {
 		err = checkIdempotence(c.Env, v.Stream)

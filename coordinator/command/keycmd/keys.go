@@ -2,8 +2,8 @@ package keycmd
 
 import (
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/datatype"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
-	"github.com/dynaring/dynaring/coordinator/command/streamcmd"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -207,26 +207,7 @@ func copyValue(tx *command.Tx, from *command.Tx, expiry int64) {
 		return
 	}
 	e := command.Replacement(k, expiry)
-	if k == version.Stream {
-		e.Changes = streamcmd.Copy(from.View())
-		tx.Edit(e)
-		return
-	}
-	if k == version.List {
-		e.Push = &version.Push{}
-	}
-	v := from.View()
-	for name, value := range v.All() {
-		if k == version.List {
-			e.Push.Values = append(e.Push.Values, value)
-			continue
-		}
-		change := version.FieldChange{Name: name, Value: value}
-		if v.HasFieldExpiries() {
-			change.Expiry, _ = v.FieldExpiry(name)
-		}
-		e.Changes = append(e.Changes, change)
-	}
+	datatype.Of(k).Copy(&e, from.View())
 	tx.Edit(e)
 }
 

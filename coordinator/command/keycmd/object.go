@@ -3,6 +3,7 @@ package keycmd
 import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/collectioncmd"
+	"github.com/dynaring/dynaring/coordinator/command/datatype"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/rowkey"
@@ -120,7 +121,7 @@ func parseEncoding(c *command.Call) error {
 
 func objectEncoding(tx *command.Tx, _ *command.Call) command.Reply {
 	if k, _ := tx.Kind(); k != version.String {
-		return command.Bulk([]byte(collectioncmd.Encoding(tx.View())))
+		return command.Bulk([]byte(datatype.Of(k).Encoding(tx.View())))
 	}
 	if v, _ := tx.Excerpt(); v.IsShort() {
 		return command.Bulk([]byte(EncodingOf(v.Bytes)))

@@ -5,6 +5,7 @@ import (
 	"fmt"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/datatype"
 	"github.com/dynaring/dynaring/coordinator/command/streamcmd"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/version/zset"
@@ -28,21 +29,21 @@ func isCollection(tx *command.Tx) bool {
 // errNeedsField returns the error of a command that has no FIELD, but needs one.
 func errNeedsField(tx *command.Tx, do, form string) command.Fault {
 	k, _ := tx.Kind()
-	switch k {
-	case version.Stream:
+	t := datatype.Of(k)
+	switch {
+	case k == version.Stream:
 		return "WRONGTYPE the key is a stream: the versions of an entry can only be read, with DGET key ID id"
-	case version.List:
-		return "WRONGTYPE the key is a list: the versions of its elements cannot be read or written one by one"
+	case !t.HasNamedElements():
+		return command.Fault(fmt.Sprintf("WRONGTYPE the key is a %s: the versions of its elements cannot be read or written one by one", k))
 	}
-	element := command.ElementNoun(k)
-	return command.Fault(fmt.Sprintf("WRONGTYPE the key is a %s: %s one %s of it, with %s %s", k, do, element, form, element))
+	return command.Fault(fmt.Sprintf("WRONGTYPE the key is a %s: %s one %s of it, with %s %s", k, do, t.Element, form, t.Element))
 }
 
 // dgetField answers the context and all live values of a field. A value expires by itself, or with
 // the key.
 func dgetField(tx *command.Tx, c *command.Call) command.Reply {
 	k, ok := tx.Kind()
-	if ok && (k == version.String || k == version.List || k == version.Stream) {
+	if ok && !datatype.Of(k).HasNamedElements() {
 		return tx.Fail(command.ErrWrongType)
 	}
 	var values []command.Reply
@@ -92,7 +93,7 @@ func dputField(tx *command.Tx, c *command.Call, value []byte) command.Reply {
 	switch {
 	case !ok:
 		k = cmp.Or(c.ContextKind, tx.Cell().Kind(), version.Hash)
-	case k == version.String, k == version.List, k == version.Stream, c.ContextKind != version.String && c.ContextKind != k:
+	case !datatype.Of(k).HasNamedElements(), c.ContextKind != version.String && c.ContextKind != k:
 		return tx.Fail(command.ErrWrongType)
 	}
 	if k == version.Set && len(value) > 0 {

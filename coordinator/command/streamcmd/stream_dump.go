@@ -6,13 +6,16 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// DumpEntry converts the field of an entry for a DUMP payload.
-func DumpEntry(name, value []byte) rdb.Entry {
-	return rdb.Entry{ID: rdb.ID(stream.IDOf(name)), Pairs: stream.DecodeEntry(value).Pairs()}
+// DumpEntry appends a field to the value of a DUMP payload, if the field is an entry.
+func DumpEntry(dst *rdb.Value, name, value []byte, _ int64) {
+	if name[0] == version.EntryName {
+		entry := rdb.Entry{ID: rdb.ID(stream.IDOf(name)), Pairs: stream.DecodeEntry(value).Pairs()}
+		dst.Stream.Entries = append(dst.Stream.Entries, entry)
+	}
 }
 
 // DumpMetadata converts a stream, without its entries, for a DUMP payload.
-func DumpMetadata(v version.View, now int64) *rdb.StreamData {
+func DumpMetadata(dst *rdb.Value, v version.View, now int64) {
 	s := streamView{v}
 	state, _ := s.state()
 	d := &rdb.StreamData{Last: rdb.ID(state.Last), MaxDeleted: rdb.ID(state.MaxDeleted), Added: state.Added}
@@ -25,7 +28,7 @@ func DumpMetadata(v version.View, now int64) *rdb.StreamData {
 		d.Groups = append(d.Groups, s.dumpedGroup(name[1:], g))
 		return true
 	})
-	return d
+	dst.Stream = d
 }
 
 func (s streamView) dumpedGroup(name []byte, of stream.Group) rdb.Group {
@@ -55,8 +58,9 @@ func (s streamView) dumpedGroup(name []byte, of stream.Group) rdb.Group {
 	return g
 }
 
-// Restore returns the changes that fill an empty stream from the value of a DUMP payload.
-func Restore(d *rdb.StreamData) []version.FieldChange {
+// Restore gives an edit the changes that fill an empty stream from the value of a DUMP payload.
+func Restore(edit *version.Edit, v *rdb.Value) {
+	d := v.Stream
 	changes := []version.FieldChange{
 		stateChange(stream.State{Last: stream.ID(d.Last), MaxDeleted: stream.ID(d.MaxDeleted), Added: d.Added}),
 		{Name: stream.RunKey(stream.ID{}), Value: []byte{}},
@@ -78,14 +82,14 @@ func Restore(d *rdb.StreamData) []version.FieldChange {
 			add(stream.PendingKey(g.Name, stream.ID(p.ID)), pending.Value())
 		}
 	}
-	return append(changes, restoreRecords(d.Idempotence)...)
+	edit.Changes = append(changes, restoreRecords(d.Idempotence)...)
 }
 
-// Copy returns the changes that fill an empty stream with a copy of v.
-func Copy(v version.View) (changes []version.FieldChange) {
+// Copy gives an edit the changes that fill an empty stream with a copy of v.
+func Copy(edit *version.Edit, v version.View) {
 	s := streamView{v}
 	known := s.ContiguousDots()
-	changes = append(changes, version.FieldChange{Name: stream.RunKey(stream.ID{}), Value: []byte{}})
+	edit.Changes = append(edit.Changes, version.FieldChange{Name: stream.RunKey(stream.ID{}), Value: []byte{}})
 	for name := range s.All() {
 		value := s.Lookup(name)
 		c := version.FieldChange{Name: name, Value: value.Value()}
@@ -96,7 +100,6 @@ func Copy(v version.View) (changes []version.FieldChange) {
 			g := stream.DecodeGroup(value).Copied(known, s.runs)
 			c.Value = g.Value()
 		}
-		changes = append(changes, c)
+		edit.Changes = append(edit.Changes, c)
 	}
-	return changes
 }
