@@ -19,7 +19,7 @@ func TestLateWritesKeepTheExpiriesOfFields(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	got := fmt.Sprint(replayCommands(wire.KeyedCell{Key: wire.Key{Key: []byte("k")}, Cell: cell}, 0, 1000))
+	got := fmt.Sprintf("%s", replayCommands(wire.KeyedCell{Key: wire.Key{Key: []byte("k")}, Cell: cell}, 0, 1000))
 	if want := "[[HSET k f v] [HPEXPIREAT k 9000 FIELDS 1 f]]"; got != want {
 		t.Errorf("got %s, want %s", got, want)
 	}
@@ -33,7 +33,7 @@ func TestLateRenewalsWriteNoValue(t *testing.T) {
 	mint.Time = hlc.TimestampAt(3000)
 	whole, bare, _, _ := cell.Renew(mint, 9000, true)
 	for cell, want := range map[*version.Cell]string{whole: "[[PEXPIREAT k 9000]]", bare: "[[PEXPIREAT k 9000]]", whole.FreeValues(): "[]"} {
-		if got := fmt.Sprint(replayCommands(wire.KeyedCell{Key: wire.Key{Key: []byte("k")}, Cell: cell}, 2000, 4000)); got != want {
+		if got := fmt.Sprintf("%s", replayCommands(wire.KeyedCell{Key: wire.Key{Key: []byte("k")}, Cell: cell}, 2000, 4000)); got != want {
 			t.Errorf("got %s, want %s", got, want)
 		}
 	}

@@ -103,6 +103,28 @@ func (v *Value) Len() int {
 	return len(v.Members) + len(v.Pairs)/2 + len(v.Elements)
 }
 
+// Slice returns the elements of a collection from index i up to j.
+func (v Value) Slice(i, j int) Value {
+	switch v.Kind {
+	case Hash:
+		if v.Pairs = v.Pairs[2*i : 2*j]; v.Expiries != nil {
+			v.Expiries = v.Expiries[i:j]
+		}
+	case List:
+		v.Elements = v.Elements[i:j]
+	case Set:
+		v.Members = v.Members[i:j]
+	case SortedSet:
+		v.Members, v.Scores = v.Members[i:j], v.Scores[i:j]
+	case Stream:
+		entries := v.Stream.Entries[i:j]
+		v.Stream = &StreamData{Entries: entries, Last: entries[j-i-1].ID, Added: uint64(j - i)}
+	default:
+		panic("rdb: the kind has no elements to slice")
+	}
+	return v
+}
+
 // Append appends the payload of a value, in the oldest form that can express it. Redis
 // refuses an empty collection.
 func Append(dst []byte, v Value) []byte {
@@ -132,11 +154,13 @@ func appendElements(dst []byte, v *Value) []byte {
 		return appendStrings(dst, v.Pairs)
 	case List:
 		return appendStrings(dst, v.Elements)
+	case SortedSet:
+		for i, member := range v.Members {
+			dst = appendScore(AppendString(dst, member), v.Scores[i])
+		}
+		return dst
 	}
-	for i, member := range v.Members {
-		dst = appendScore(AppendString(dst, member), v.Scores[i])
-	}
-	return dst
+	panic("rdb: the kind has no encoding of its elements")
 }
 
 // Parse decodes a payload, unless its [Value.Size] exceeds limit. The value may share the

@@ -7,6 +7,7 @@ import (
 
 	"github.com/cespare/xxhash/v2"
 
+	"github.com/dynaring/dynaring/coordinator/command/datatype"
 	"github.com/dynaring/dynaring/coordinator/command/hyperloglog"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/storage/rdb"
@@ -21,7 +22,7 @@ import (
 // even a replica of Redis differs from its master.
 type Digest struct {
 	sum      uint64 // of the hashes of all elements
-	elements uint64 // of a list
+	elements uint64 // of a sequence
 	buf      []byte
 }
 
@@ -56,6 +57,14 @@ func (d *Digest) Add(v rdb.Value) {
 		}
 	case rdb.Stream:
 		d.addStream(v.Stream)
+	default: // a type without a case of its own is compared by the RDB encodings of its elements
+		t := datatype.OfRDB(v.Kind)
+		for i := range v.Len() {
+			if !t.HasNamedElements() {
+				d.elements++
+			}
+			d.addElement('r', d.elements, 0, rdb.Append(nil, v.Slice(i, i+1)))
+		}
 	}
 }
 

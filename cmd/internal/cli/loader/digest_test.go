@@ -39,7 +39,7 @@ func TestDigestSeesEveryElement(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		v := drawCollection(t)
-		if Equal(v, sliceValue(v, 1, v.Len())) || Equal(v, sliceValue(v, 0, v.Len()-1)) {
+		if Equal(v, v.Slice(1, v.Len())) || Equal(v, v.Slice(0, v.Len()-1)) {
 			t.Fatal("a missing element goes unnoticed")
 		}
 	})
@@ -55,10 +55,10 @@ func TestOrderMattersOnlyInLists(t *testing.T) {
 		at := rapid.IntRange(1, v.Len()-1).Draw(t, "at")
 		var whole, inOrder, swapped Digest
 		whole.Add(v)
-		inOrder.Add(sliceValue(v, 0, at))
-		inOrder.Add(sliceValue(v, at, v.Len()))
-		swapped.Add(sliceValue(v, at, v.Len()))
-		swapped.Add(sliceValue(v, 0, at))
+		inOrder.Add(v.Slice(0, at))
+		inOrder.Add(v.Slice(at, v.Len()))
+		swapped.Add(v.Slice(at, v.Len()))
+		swapped.Add(v.Slice(0, at))
 		if inOrder.Sum() != whole.Sum() || (swapped.Sum() == whole.Sum()) == (v.Kind == rdb.List) {
 			t.Fatalf("whole %x, in two pieces %x, swapped %x", whole.Sum(), inOrder.Sum(), swapped.Sum())
 		}

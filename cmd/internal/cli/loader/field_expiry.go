@@ -9,6 +9,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/dynaring/dynaring/coordinator/command/datatype"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/storage/rdb"
 )
@@ -44,14 +45,9 @@ func (b *builder) expireFields(ctx context.Context) error {
 		if err != nil {
 			return err
 		}
-		byExpiry := map[int64][][]byte{}
-		for i, expiry := range piece.Expiries {
-			byExpiry[expiry] = append(byExpiry[expiry], piece.Pairs[2*i])
-		}
-		delete(byExpiry, 0)
 		pipe := b.link.conn.Pipeline()
-		for expiry, fields := range byExpiry {
-			pipe.Do(ctx, appendArgs([]any{"hpexpireat", b.name, expiry, "fields", len(fields)}, fields)...)
+		for _, c := range datatype.ExpireFields(b.name, &piece) {
+			pipe.Do(ctx, c...)
 		}
 		pipe.Expire(ctx, b.name, temporaryTTL)
 		b.link.allowBytes(maxBatchBytes)

@@ -13,6 +13,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/dynaring/dynaring/coordinator/command/datatype"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/rdb"
 )
@@ -95,7 +96,7 @@ func (wr *writer) prepareBuilder(ctx context.Context, w *write) error {
 	if w.builds++; w.builds > maxBuilds {
 		return refusal{fmt.Errorf("it was interrupted %d times: try again when the cluster is healthy", maxBuilds)}
 	}
-	w.builder = &builder{link: wr.link, name: temporaryName(w.slot), spool: w.spool, now: wr.Now}
+	w.builder = &builder{link: wr.link, name: temporaryName(w.slot), typ: datatype.OfRDB(w.spool.kind), spool: w.spool, now: wr.Now}
 	return nil
 }
 
@@ -117,6 +118,7 @@ func (wr *writer) removeTemporary(ctx context.Context, db int, name string) {
 type builder struct {
 	link  *link
 	name  string
+	typ   *datatype.Type
 	spool *spool
 	now   func() time.Time
 
@@ -136,7 +138,7 @@ func (b *builder) resume(ctx context.Context) (bool, error) {
 	switch {
 	case err != nil || length < b.length:
 		return false, err
-	case !b.appends() || b.inDoubt == 0 && length == b.length:
+	case b.typ.HasNamedElements() || b.inDoubt == 0 && length == b.length:
 	case length == b.length+b.inDoubt:
 		b.stored++
 	default:
@@ -146,10 +148,8 @@ func (b *builder) resume(ctx context.Context) (bool, error) {
 	return true, nil
 }
 
-func (b *builder) appends() bool { return b.spool.kind == rdb.List || b.spool.kind == rdb.Stream }
-
 func (b *builder) readLength(ctx context.Context) (int64, error) {
-	return b.link.conn.Do(ctx, collectionCommands[b.spool.kind].length, b.name).Int64()
+	return b.link.conn.Do(ctx, b.typ.Length, b.name).Int64()
 }
 
 func (b *builder) build(ctx context.Context) (err error) {
@@ -228,56 +228,28 @@ func (b *builder) createStream(ctx context.Context) error {
 	return err
 }
 
-var collectionCommands = map[rdb.Kind]struct{ add, length string }{
-	rdb.Hash:      {"hset", "hlen"},
-	rdb.List:      {"rpush", "llen"},
-	rdb.Set:       {"sadd", "scard"},
-	rdb.SortedSet: {"zadd", "zcard"},
-	rdb.Stream:    {"xadd", "xlen"},
-}
-
 func (b *builder) extend(ctx context.Context, v rdb.Value) error {
 	size, _ := v.Size()
 	b.link.allowBytes(int64(size))
 	pipe := b.link.conn.Pipeline()
 	var added *redis.Cmd
-	if v.Kind == rdb.Stream {
-		for _, e := range v.Stream.Entries {
-			pipe.Do(ctx, appendArgs([]any{"xadd", b.name, formatID(e.ID)}, e.Pairs)...)
-		}
-	} else {
-		added = pipe.Do(ctx, appendElements([]any{collectionCommands[v.Kind].add, b.name}, v)...)
+	commands := b.typ.Rebuild(b.name, &v)
+	for _, c := range commands {
+		added = pipe.Do(ctx, c...)
 	}
 	pipe.Expire(ctx, b.name, temporaryTTL)
 	n := int64(v.Len())
 	if err := firstError(pipe.Exec(ctx)); err != nil {
-		if added == nil || !redis.HasErrorPrefix(added.Err(), "NOQUORUM") { // else nothing was stored
+		if len(commands) > 1 || !redis.HasErrorPrefix(added.Err(), "NOQUORUM") { // else nothing was stored
 			b.inDoubt = n
 		}
 		return err
 	}
-	if !b.appends() {
+	if b.typ.HasNamedElements() {
 		n, _ = added.Int64() // HSCAN and its kin may return a member twice
 	}
 	b.length += n
 	return nil
-}
-
-func appendElements(args []any, v rdb.Value) []any {
-	if v.Kind != rdb.SortedSet {
-		return appendArgs(appendArgs(appendArgs(args, v.Pairs), v.Elements), v.Members)
-	}
-	for i, member := range v.Members {
-		args = append(args, strconv.FormatFloat(v.Scores[i], 'g', -1, 64), member)
-	}
-	return args
-}
-
-func appendArgs(args []any, words [][]byte) []any {
-	for _, w := range words {
-		args = append(args, w)
-	}
-	return args
 }
 
 func formatID(id rdb.ID) string { return fmt.Sprintf("%d-%d", id.Ms, id.Seq) }

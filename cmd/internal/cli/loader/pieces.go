@@ -13,7 +13,9 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/dynaring/dynaring/coordinator/command/datatype"
 	"github.com/dynaring/dynaring/storage/rdb"
+	"github.com/dynaring/dynaring/storage/version"
 )
 
 // pageSize is how many elements one command reads.
@@ -40,14 +42,15 @@ func ReadPieces(ctx context.Context, c Client, key []byte) iter.Seq2[rdb.Value, 
 // reply of TYPE. Once the pipeline has run, the result returns the page, and whether that is the
 // whole value. A hash comes without the expiries of its fields.
 func QueueFirstPage(ctx context.Context, pipe Client, kind, key string) func() (v rdb.Value, whole bool) {
-	if scan, ok := memberScans[kind]; ok {
-		cmd := pipe.Do(ctx, scan.command, key, 0, "count", pageSize)
+	if t, ok := scannedType(kind); ok {
+		cmd := pipe.Do(ctx, t.Scan, key, 0, "count", pageSize)
 		return func() (rdb.Value, bool) {
 			reply, _ := cmd.Slice()
 			if len(reply) != 2 || reply[0] != "0" {
 				return rdb.Value{}, false
 			}
-			v, err := valueOfPage(scan.kind, stringsOf(reply[1]))
+			v := rdb.Value{Kind: t.RDB}
+			err := t.ParseScan(&v, stringsOf(reply[1]))
 			return v, err == nil && v.Len() > 0
 		}
 	}
@@ -65,11 +68,12 @@ func QueueFirstPage(ctx context.Context, pipe Client, kind, key string) func() (
 	return func() (rdb.Value, bool) { return rdb.Value{}, false }
 }
 
-// memberScans are the commands that page through a collection, by the reply of TYPE.
-var memberScans = map[string]struct {
-	command string
-	kind    rdb.Kind
-}{"hash": {"hscan", rdb.Hash}, "set": {"sscan", rdb.Set}, "zset": {"zscan", rdb.SortedSet}}
+// scannedType returns the type that a reply of TYPE names, if it is read with a cursor.
+func scannedType(name string) (*datatype.Type, bool) {
+	kind, ok := version.KindNamed(name)
+	t := datatype.Of(kind)
+	return t, ok && t.Scan != ""
+}
 
 // ReadStreamState reads what the last piece of a stream has besides entries.
 func ReadStreamState(ctx context.Context, c Client, key []byte) (*rdb.StreamData, error) {
@@ -89,8 +93,8 @@ func (r *pieceReader) readKey(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	if scan, ok := memberScans[kind]; ok {
-		return r.scanMembers(ctx, scan.command, scan.kind)
+	if t, ok := scannedType(kind); ok {
+		return r.scanMembers(ctx, t)
 	}
 	switch kind {
 	case "none":
@@ -125,16 +129,17 @@ func (r *pieceReader) readList(ctx context.Context) error {
 	}
 }
 
-func (r *pieceReader) scanMembers(ctx context.Context, command string, kind rdb.Kind) error {
+func (r *pieceReader) scanMembers(ctx context.Context, t *datatype.Type) error {
 	for cursor := any("0"); ; {
-		reply, err := r.client.Do(ctx, command, r.key, cursor, "count", pageSize).Slice()
+		reply, err := r.client.Do(ctx, t.Scan, r.key, cursor, "count", pageSize).Slice()
 		if err != nil {
 			return err
 		}
 		if len(reply) != 2 {
-			return fmt.Errorf("unexpected reply to %s", command)
+			return fmt.Errorf("unexpected reply to %s", t.Scan)
 		}
-		v, err := valueOfPage(kind, stringsOf(reply[1]))
+		v := rdb.Value{Kind: t.RDB}
+		err = t.ParseScan(&v, stringsOf(reply[1]))
 		if len(v.Pairs) > 0 {
 			v, err = r.withFieldExpiries(ctx, v)
 		}
@@ -142,25 +147,6 @@ func (r *pieceReader) scanMembers(ctx context.Context, command string, kind rdb.
 			return err
 		}
 	}
-}
-
-func valueOfPage(kind rdb.Kind, words [][]byte) (rdb.Value, error) {
-	v := rdb.Value{Kind: kind}
-	switch kind {
-	case rdb.Hash:
-		v.Pairs = words
-	case rdb.Set:
-		v.Members = words
-	case rdb.SortedSet:
-		for i := 0; i+1 < len(words); i += 2 {
-			score, err := strconv.ParseFloat(string(words[i+1]), 64)
-			if err != nil {
-				return v, err
-			}
-			v.Members, v.Scores = append(v.Members, words[i]), append(v.Scores, score)
-		}
-	}
-	return v, nil
 }
 
 func (r *pieceReader) readStream(ctx context.Context) error {

@@ -152,26 +152,6 @@ func (s *spool) close() {
 	}
 }
 
-// sliceValue returns the elements of a collection from index i up to j.
-func sliceValue(v rdb.Value, i, j int) rdb.Value {
-	switch v.Kind {
-	case rdb.Hash:
-		if v.Pairs = v.Pairs[2*i : 2*j]; v.Expiries != nil {
-			v.Expiries = v.Expiries[i:j]
-		}
-	case rdb.List:
-		v.Elements = v.Elements[i:j]
-	case rdb.Set:
-		v.Members = v.Members[i:j]
-	case rdb.SortedSet:
-		v.Members, v.Scores = v.Members[i:j], v.Scores[i:j]
-	case rdb.Stream:
-		entries := v.Stream.Entries[i:j]
-		v.Stream = &rdb.StreamData{Entries: entries, Last: entries[j-i-1].ID, Added: uint64(j - i)}
-	}
-	return v
-}
-
 // splitValue divides the elements of a collection into pieces of at most limit bytes. A larger
 // element is a piece by itself.
 func splitValue(v rdb.Value, limit int) iter.Seq[rdb.Value] {
@@ -179,17 +159,17 @@ func splitValue(v rdb.Value, limit int) iter.Seq[rdb.Value] {
 	return func(yield func(rdb.Value) bool) {
 		from, size, n := 0, 0, v.Len()
 		for i := range n {
-			element := sliceValue(v, i, i+1)
+			element := v.Slice(i, i+1)
 			elementSize, _ := element.Size()
 			if size += elementSize + overhead; size > limit && i > from {
-				if !yield(sliceValue(v, from, i)) {
+				if !yield(v.Slice(from, i)) {
 					return
 				}
 				from, size = i, elementSize+overhead
 			}
 		}
 		if from < n {
-			yield(sliceValue(v, from, n))
+			yield(v.Slice(from, n))
 		}
 	}
 }

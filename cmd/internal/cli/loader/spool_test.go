@@ -23,7 +23,7 @@ func TestSpoolReturnsTheValueInSmallPieces(t *testing.T) {
 			if err != nil {
 				t.Fatal(err)
 			}
-			if size, _ := piece.Size(); size > limit && piece.Len() > 1 || !Equal(piece, sliceValue(v, at, at+piece.Len())) {
+			if size, _ := piece.Size(); size > limit && piece.Len() > 1 || !Equal(piece, v.Slice(at, at+piece.Len())) {
 				t.Fatalf("the piece at %d has %d bytes: %v", at, size, piece)
 			}
 			at += piece.Len()

@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/keys"
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
+	"github.com/dynaring/dynaring/coordinator/command/datatype"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/storage/rdb"
 )
@@ -16,14 +17,9 @@ import (
 // expiryTolerance is how far two expiries may differ if a server tells only the time to live.
 const expiryTolerance = 2 * time.Second
 
-var typeNames = map[rdb.Kind]string{
-	rdb.String: "string", rdb.List: "list", rdb.Set: "set",
-	rdb.Hash: "hash", rdb.SortedSet: "sorted set", rdb.Stream: "stream",
-}
-
 // fingerprint is what is compared of a key. The zero value is a key that does not exist.
 type fingerprint struct {
-	kind       string // a value of typeNames
+	kind       string // the title of its type
 	digest     uint64
 	expiry     int64  // Unix ms; 0: none
 	unreadable string // why the other fields are unknown
@@ -44,7 +40,7 @@ func describeDifference(source, target fingerprint, tolerance time.Duration) str
 		return "it is only in the target"
 	case source.kind != target.kind:
 		return fmt.Sprintf("it is a %s in the source, and a %s in the target", source.kind, target.kind)
-	case source.digest != target.digest && source.kind == typeNames[rdb.Hash]:
+	case source.digest != target.digest && source.kind == datatype.OfRDB(rdb.Hash).Title:
 		return "the hash has other contents, or its fields expire at other times"
 	case source.digest != target.digest:
 		return fmt.Sprintf("the %s has other contents", source.kind)
@@ -92,7 +88,7 @@ func takeFingerprint(ctx context.Context, r *keys.Reader, db int, state keys.Sta
 			return
 		}
 		digest.Add(piece)
-		f = fingerprint{kind: typeNames[piece.Kind], digest: digest.Sum(), expiry: state.Expiry}
+		f = fingerprint{kind: datatype.OfRDB(piece.Kind).Title, digest: digest.Sum(), expiry: state.Expiry}
 	}
 	if state.Payload != nil {
 		value, err := rdb.Parse(state.Payload, proto.MaxBulk)
