@@ -280,7 +280,8 @@ func pageOfFields(view version.View, fields iter.Seq[*version.Field], c cursor) 
 	return p
 }
 
-// elementOf returns the element that a visible field stands for.
+// elementOf returns the element that a visible field stands for. A type without a form of its own is
+// shown as it is stored, with the names and values of its fields.
 func elementOf(view version.View, f *version.Field, value []byte) element {
 	name := f.Name[1:]
 	switch view.Kind {

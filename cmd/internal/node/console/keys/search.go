@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/console/frame"
+	"github.com/dynaring/dynaring/coordinator/command/datatype"
 	"github.com/dynaring/dynaring/resp/handlers"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -24,9 +25,6 @@ const (
 	// maxScanCount is the largest COUNT. A scan works up to it while it finds nothing.
 	maxScanCount = 2000
 )
-
-// keyTypes are the types by which a search can filter.
-var keyTypes = []string{"string", "hash", "list", "set", "zset", "stream"}
 
 var errScanReply = errors.New("the reply of SCAN is not a cursor and keys")
 
@@ -112,9 +110,12 @@ func loadSearch(r *frame.Request) (any, error) {
 	if err := selectDatabase(r); err != nil {
 		return nil, err
 	}
-	p := &searchPage{Match: r.Query.Get("match"), Type: r.Query.Get("type"), Types: keyTypes, DB: int(r.DB), Databases: r.Databases}
-	if p.Type != "" && !slices.Contains(keyTypes, p.Type) {
-		return nil, frame.BadRequest("The type must be one of " + strings.Join(keyTypes, ", ") + ".")
+	p := &searchPage{Match: r.Query.Get("match"), Type: r.Query.Get("type"), DB: int(r.DB), Databases: r.Databases}
+	for _, t := range datatype.All {
+		p.Types = append(p.Types, t.Kind.String())
+	}
+	if p.Type != "" && !slices.Contains(p.Types, p.Type) {
+		return nil, frame.BadRequest("The type must be one of " + strings.Join(p.Types, ", ") + ".")
 	}
 	glob, key, exact := parsePattern(p.Match)
 	if exact && p.Match != "" && r.Check("DPEEK", key) == nil {
