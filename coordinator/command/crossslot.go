@@ -189,7 +189,7 @@ func parseChange(c *Call) (err error) {
 	switch k, n := version.Kind(c.Args[2][0]), len(c.Args)-4; {
 	case k == noKind && n > 0:
 		return c.parseContextAt(4)
-	case k == noKind, k == version.String && n != 1, k != version.String && k != version.List && n%argsPerField(c) != 0:
+	case k > version.LastKind, k == version.String && n != 1, k != version.String && k != version.List && n%argsPerField(c) != 0:
 		return ErrSyntax
 	}
 	c.Expiry, err = ParseInt(c.Args[3])

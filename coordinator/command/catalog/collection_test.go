@@ -246,3 +246,13 @@ func TestIncrementsOfFields(t *testing.T) {
 	b.do("HINCRBY", "k", "n", "1")
 	meet("$1\r\n2\r\n")
 }
+
+// No node could decode the cell.
+func TestChangeRefusesUnknownKinds(t *testing.T) {
+	t.Parallel()
+	k := newKey(t, 100, 1000)
+	how := string([]byte{byte(version.LastKind + 1), 0})
+	if got := k.text(command.Change, "k", how, "0", "f", "v"); got != "-ERR syntax error\r\n" || k.cell != nil {
+		t.Errorf("got %q, and the cell %v", got, k.cell)
+	}
+}
