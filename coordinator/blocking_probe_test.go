@@ -68,7 +68,7 @@ func TestIdleWorkersShareMessages(t *testing.T) {
 				r.mu.Unlock()
 				leaveAll(first)
 				all := come()
-				for kind, most := range map[uint8]int{peer.KindExec: 0, peer.KindTxn: 0, peer.KindWake: 0, peer.KindWaitSeen: 18, peer.KindRead: 18} {
+				for kind, most := range map[uint8]int{peer.KindExec: 0, peer.KindTxn: 0, peer.KindWake: 0, peer.KindWait: 18, peer.KindRead: 18} {
 					if n := r.count(kind); n > most {
 						t.Errorf("%d messages of kind %d, want at most %d", n, kind, most)
 					}
@@ -101,7 +101,7 @@ func TestProbesLoseNoWakeUp(t *testing.T) {
 			some := func() *node { return r.nodes[r.names[rng.IntN(nodes)]] }
 			var letters atomic.Int64
 			r.setFate(func(_, _ string, kind uint8) fate {
-				if kind == peer.KindWaitSeen { // a connection keeps the order of updates
+				if kind == peer.KindWait { // a connection keeps the order of updates
 					return fate{delay: 2*time.Millisecond + time.Duration(letters.Add(1))}
 				}
 				return fate{delay: rand.N(3 * time.Millisecond)}

@@ -283,7 +283,7 @@ func TestWaitNoLonger(t *testing.T) {
 	bubble(t, 5, Options{}, func(r *rig) {
 		do := r.client()
 		r.setFate(func(_, _ string, kind uint8) (f fate) {
-			if kind == peer.KindWait || kind == peer.KindWaitSeen {
+			if kind == peer.KindWait {
 				f.delay = 10 * time.Millisecond
 			}
 			return f

@@ -48,8 +48,6 @@ type meteredCluster struct {
 	table *command.Table
 	envs  map[*node]*command.Env
 	sent  atomic.Uint64
-
-	lastRelease atomic.Bool // commands are told that a member speaks only the previous peer version
 }
 
 // meteredCache is the size of each node's cache of cells.
@@ -68,14 +66,6 @@ func (m meteredPeers) Call(to string, class peer.Class, kind uint8, body []byte,
 		done(r)
 	})
 }
-
-// releaseGate says that all members speak the newest version, unless last is set.
-type releaseGate struct {
-	command.Gate
-	last *atomic.Bool
-}
-
-func (g releaseGate) Upgraded(v peer.Version) bool { return v <= peer.Oldest || !g.last.Load() }
 
 func newMeteredCluster(t *testing.T) *meteredCluster { return newSkewedCluster(t, nil) }
 
@@ -101,7 +91,6 @@ func newSkewedCluster(t *testing.T, ahead map[string]time.Duration) *meteredClus
 		n.Coordinator = New(Options{Self: name}, n.replica, meteredPeers{direct{r.nodes, name}, &c.sent}, n)
 		r.nodes[name], c.envs[n] = n, r.env(n, table)
 		c.envs[n].MaxValue = func() int { return 64 << 20 }
-		c.envs[n].Gate = releaseGate{c.envs[n].Gate, &c.lastRelease}
 		n.SetExecutor(NewRunner(n.Coordinator, c.envs[n]).Execute)
 	}
 	ctx, stop := context.WithCancel(context.Background())

@@ -1,7 +1,6 @@
 package coordinator
 
 import (
-	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -65,27 +64,20 @@ func TestLongTransactionIsAllOrNothing(t *testing.T) {
 	}
 }
 
-// Every node answers a transaction's large reads alike, also where they exceed the limit.
+// Every node answers a transaction's large reads, also beyond the limit for the copies of keys.
 func TestLargeReadsAreAnsweredAlike(t *testing.T) {
 	testenv.Medium(t)
-	for _, mixed := range []bool{false, true} {
-		bubble(t, 3, Options{}, func(r *rig) {
-			run := r.transactions()
-			r.mixed = mixed
-			if failed := failures(run(r.nodes["n1"], "SET k "+strings.Repeat("x", 1<<20))); len(failed) > 0 {
-				t.Fatal(failed)
+	bubble(t, 3, Options{}, func(r *rig) {
+		run := r.transactions()
+		if failed := failures(run(r.nodes["n1"], "SET k "+strings.Repeat("x", 1<<20))); len(failed) > 0 {
+			t.Fatal(failed)
+		}
+		for _, n := range r.nodes {
+			if failed := failures(run(n, slices.Repeat([]string{"GET k"}, 70)...)); len(failed) > 0 {
+				t.Errorf("through %s: %v", n.name, failed)
 			}
-			want := map[string]int{}
-			if mixed { // the older nodes' frames are smaller
-				want[txn.ErrLargeReply.Error()] = 7
-			}
-			for _, n := range r.nodes {
-				if got := failures(run(n, slices.Repeat([]string{"GET k"}, 70)...)); !maps.Equal(got, want) {
-					t.Errorf("through %s (mixed: %t): %v, want %v", n.name, mixed, got, want)
-				}
-			}
-		})
-	}
+		}
+	})
 }
 
 // A transaction that writes megabytes to one slot has a commit record, without which a crash of its

@@ -7,12 +7,12 @@ import (
 	"testing"
 	"testing/synctest"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // A command that reads only parts of large keys, in one slot or in several, answers and stores
-// the same as when it reads whole copies, as it does across slots while a member speaks only
-// peer version 3.
+// the same as when it reads whole copies, as it does across slots if its row allows nothing else.
 func TestPartialOperandsGiveSameResult(t *testing.T) {
 	testenv.Medium(t)
 	t.Parallel()
@@ -60,9 +60,11 @@ func TestPartialOperandsGiveSameResult(t *testing.T) {
 		}
 		for i, text := range commands {
 			n := c.nodes[c.names[i%3]]
-			c.lastRelease.Store(true)
+			row := c.table.Find(argsOf(text))
+			partial := *row
+			row.LoadsOperands, row.Needs, row.NeedsBytes, row.Replaces = false, nil, nil, command.NoKey
 			want := run(n, text, "", false)
-			c.lastRelease.Store(false)
+			*row = partial
 			for _, way := range []struct {
 				tag     string
 				inMulti bool

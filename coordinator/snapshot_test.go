@@ -369,14 +369,12 @@ func TestSnapshotWithoutMembers(t *testing.T) {
 		nodes   int
 		opts    Options
 		down    []string
-		old     string
 		promise string
 		failure string
 	}{
 		{name: "one down", nodes: 3, down: []string{"n1"}, promise: "without n1 (it does not answer): it has every write acknowledged"},
-		{name: "one old", nodes: 3, old: "n2", promise: "without n2 (it runs the previous release): it has every write acknowledged"},
 		{name: "as many as W", nodes: 3, opts: Options{R: 1}, down: []string{"n1", "n2"}, promise: "lacks writes that only missing members hold"},
-		{name: "down and old", nodes: 3, down: []string{"n1"}, old: "n2", failure: "16384 slots (0-16383) have no read quorum without n1 (it does not answer), n2 (it runs"},
+		{name: "two of three", nodes: 3, down: []string{"n1", "n2"}, failure: "16384 slots (0-16383) have no read quorum without n1 (it does not answer), n2 (it"},
 		{name: "two of five", nodes: 5, down: []string{"n1", "n2"}, failure: "have no read quorum without n1 (it does not answer), n2 (it"},
 	} {
 		t.Run(c.name, func(t *testing.T) {
@@ -384,12 +382,6 @@ func TestSnapshotWithoutMembers(t *testing.T) {
 				for _, name := range c.down {
 					r.setDown(name, true)
 				}
-				r.setSnapshotFate(func(to string, _ int) fate {
-					if to == c.old {
-						return fate{code: peer.CodeUnknownKind}
-					}
-					return fate{}
-				})
 				s, err := r.nodes["n3"].Snapshots.Take(context.Background())
 				if short, ok := errors.AsType[*snapshot.NoQuorumError](err); ok && c.failure != "" {
 					r.checkShortage(short, c.failure)

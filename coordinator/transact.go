@@ -90,5 +90,5 @@ func (e *executor) RunAsLeader(ctx context.Context, calls []*command.Call) {
 	p.deliverPops(calls...)
 	clear(writes)
 	p.wave.writes = writes[:0]
-	txn.LimitReplies(p.Env, calls)
+	txn.LimitReplies(calls)
 }

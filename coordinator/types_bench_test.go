@@ -31,7 +31,7 @@ func (direct) Up(string) bool                   { return true }
 func (direct) Presence(string) peer.Presence    { return peer.Running }
 func (direct) Speaks(string, peer.Version) bool { return true }
 func (d direct) Call(to string, _ peer.Class, kind uint8, body []byte, _ time.Time, done func(peer.Reply)) {
-	n, a := d.nodes[to], speaking{answer(done)}
+	n, a := d.nodes[to], answer(done)
 	switch body = bytes.Clone(body); kind {
 	case peer.KindExec:
 		n.Forwarder.ServeExec(d.from, body, stamp(), a)

@@ -8,7 +8,6 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/waitq"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file is how a blocking command finds out cheaply that it has to wait. An idle worker
@@ -189,8 +188,8 @@ func (w *Waiter) mustRun() bool {
 
 // probeIDs returns the cache keys of the client's keys; nil if probes may not replace its
 // command.
-func (w *Waiter) probeIDs(p *Pipeline) []command.ProbeID {
-	if t := w.wait.Timeout; t > 0 && t < minProbedWait || w.wait.Claims() || !p.Env.Upgraded(peer.VersionProbes) || w.queues.Probes().disabled {
+func (w *Waiter) probeIDs() []command.ProbeID {
+	if t := w.wait.Timeout; t > 0 && t < minProbedWait || w.wait.Claims() || w.queues.Probes().disabled {
 		return nil
 	}
 	questions := make([]command.ProbeID, w.wait.Keys())
@@ -211,15 +210,6 @@ func askEach(ctx context.Context, p *Pipeline, keys []int, words func(i int) com
 
 // existingKeys returns those of some keys that exist.
 func (w *Waiter) existingKeys(ctx context.Context, p *Pipeline, keys []int) (there []int, err error) {
-	if !p.Env.Upgraded(peer.VersionProbes) {
-		answers, err := askEach(ctx, p, keys, w.askExists)
-		for at := range answers {
-			if answers[at].Int() > 0 {
-				there = append(there, keys[at])
-			}
-		}
-		return there, err
-	}
 	found, err := w.probe(ctx, p, keys)
 	for at := range found {
 		if found[at] != waitq.Absent {
@@ -227,11 +217,6 @@ func (w *Waiter) existingKeys(ctx context.Context, p *Pipeline, keys []int) (the
 		}
 	}
 	return there, err
-}
-
-func (w *Waiter) askExists(i int) command.Request {
-	k := &w.client.Places[i].Key
-	return command.Request{DB: k.DB, Args: [][]byte{[]byte("exists"), []byte(k.Name)}}
 }
 
 // stillDrained reports whether probes show that none of the client's streams has anything. It

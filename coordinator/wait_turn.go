@@ -76,7 +76,7 @@ func (w *Waiter) pop(ctx context.Context, p *Pipeline, called []int) (reply comm
 
 // popOnly is the first try of a client with one key. It probes if the key had nothing the last time.
 func (w *Waiter) popOnly(ctx context.Context, p *Pipeline, key []int) (command.Reply, error) {
-	questions, cache := w.probeIDs(p), &w.queues.Probes().empty
+	questions, cache := w.probeIDs(), &w.queues.Probes().empty
 	reply, err := w.popFirst(ctx, p, key, len(cache.lookup(questions)) > 0)
 	for _, q := range questions {
 		cache.record(q, command.Drained{}, err == nil && reply.IsNothing())

@@ -207,7 +207,7 @@ func decoded(reply command.Reply, err error) (command.Reply, error) {
 
 // readAll is the first try of a client that reads streams: on all of them together.
 func (w *Waiter) readAll(ctx context.Context, p *Pipeline, all []int) (reply command.Reply, err error) {
-	questions := w.probeIDs(p)
+	questions := w.probeIDs()
 	if drained, err := w.stillDrained(ctx, p, all, questions); drained || err != nil {
 		return reply, err
 	}

@@ -10,7 +10,6 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/resp/dispatch"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // TestPause: commands wait for the end of a pause: those that write, or all. A client that is
@@ -242,18 +241,15 @@ func TestRepliesKeepTheFieldsOfRedis70(t *testing.T) {
 	for _, c := range []struct {
 		name    string
 		options Options
-		speaks  peer.Version
 		setup   []string
 		want    string
 	}{
 		{name: "default", want: "7.4. inactive active-time watch= lib-ver="},
-		{name: "during an upgrade", speaks: 3, want: "7.0."},
 		{name: "by a setting", options: Options{Redis70: func() bool { return true }}, want: "7.0."},
 		{name: "go-redis 9.5", setup: []string{goRedis, "CLIENT SETINFO LIB-VER 9.5.1"}, want: "7.4. inactive active-time lib-ver="},
 		{name: "go-redis 9.23", setup: []string{goRedis, "CLIENT SETINFO LIB-VER 9.23.0"}, want: "7.4. inactive active-time watch= lib-ver="},
 	} {
 		n := newFake(t, 1, c.options).nodes[0]
-		n.speaks = c.speaks
 		client := n.client()
 		for _, line := range append(c.setup, "XGROUP CREATE s g 0 MKSTREAM", "XGROUP CREATECONSUMER s g c") {
 			n.do(client, words(line))

@@ -13,8 +13,8 @@ import (
 const (
 	// scanSlotMax is how many more keys a SCAN reads to reach the end of a slot.
 	scanSlotMax = 1024
-	// The bits of a cursor below its slot, in both formats.
-	shortCursor, longCursor = 32, 39
+	// hashBits are the bits of a cursor below its slot.
+	hashBits = 32
 )
 
 // TestScanOfOneSlotAnywhere: every call of a SCAN may go to another node, or to
@@ -66,31 +66,27 @@ func TestScanCursorOfNothing(t *testing.T) {
 	n := newFake(t, 1, Options{}).nodes[0]
 	n.do(n.client(), words("SET k v"))
 	slot := uint64(7629) // of k
-	for _, cursor := range []uint64{slot<<longCursor | 12345, slot << longCursor, (slot-1)<<longCursor | 1, slot, slot<<shortCursor | 54321} {
+	for _, cursor := range []uint64{(slot-1)<<hashBits | 54321, slot, slot<<hashBits | 54321} {
 		if got := bulks(n.do(n.client(), words(fmt.Sprintf("SCAN %d", cursor)))); len(got) != 2 || got[1] != "k" {
 			t.Errorf("%d: %q", cursor, got)
 		}
 	}
-	for _, cursor := range []uint64{(slot + 1) << longCursor, slot + 1, math.MaxUint64, math.MaxInt64, ring.Slots << longCursor} {
+	for _, cursor := range []uint64{(slot+1)<<hashBits | 54321, slot + 1, math.MaxUint64, math.MaxInt64, ring.Slots << hashBits} {
 		if got := bulks(n.do(n.client(), words(fmt.Sprintf("SCAN %d", cursor)))); len(got) != 1 || got[0] != "0" {
 			t.Errorf("%d: %q", cursor, got)
 		}
 	}
 }
 
-// Every kind of scan returns each element once, whenever an upgrade ends. Until then its
-// cursors are those of peer version 3, and afterwards they survive Lua's numbers.
-func TestCursorsAcrossAnUpgrade(t *testing.T) {
+// Every kind of scan returns each element once, even if the node restarts between its calls, and its
+// cursors survive Lua's numbers.
+func TestCursorsAcrossRestarts(t *testing.T) {
 	testenv.Medium(t)
 	t.Parallel()
 	const elements = 2*scanSlotMax + 300
-	tag := 0
-	for s := uint16(0); s == 0 || s >= 128; s = ring.Slot(fmt.Append(nil, tag)) { // where long cursors look like short ones
-		tag++
-	}
 	n := newFake(t, 1, Options{}).nodes[0]
 	for i := range elements {
-		key := fmt.Sprintf("e{%d}%d", tag, i)
+		key := fmt.Sprint("e{tag}", i)
 		if i < 200 {
 			key = fmt.Sprint("e", i)
 		}
@@ -104,33 +100,26 @@ func TestCursorsAcrossAnUpgrade(t *testing.T) {
 		n.do(n.client(), words(string(fill)))
 	}
 	for _, scan := range []string{"SCAN %s COUNT 20", "HSCAN h %s COUNT 300", "SSCAN s %s COUNT 300", "ZSCAN z %s COUNT 300"} {
-		for ends := range 6 {
-			seen := map[string]bool{}
-			for cursor, calls := "0", 0; calls == 0 || cursor != "0"; calls++ {
-				upgrading := calls < ends
-				if n.speaks = 4; upgrading {
-					n.speaks = 3
-				}
-				n.restart(t)
-				reply := bulks(n.do(n.client(), words(fmt.Sprintf(scan, cursor)+" MATCH e*")))
-				cursor = reply[0]
-				if number, _ := strconv.ParseFloat(cursor, 64); upgrading && number > 0 && number < 1<<32 ||
-					!upgrading && fmt.Sprintf("%.14g", number) != cursor {
-					t.Fatalf("%s: cursor %s, upgrading: %v", scan, cursor, upgrading)
-				}
-				for _, e := range reply[1:] {
-					if e[0] != 'e' {
-						continue // a value
-					}
-					if seen[e] {
-						t.Fatalf("%s, upgraded after %d calls: %s came twice", scan, ends, e)
-					}
-					seen[e] = true
-				}
+		seen := map[string]bool{}
+		for cursor, calls := "0", 0; calls == 0 || cursor != "0"; calls++ {
+			n.restart(t)
+			reply := bulks(n.do(n.client(), words(fmt.Sprintf(scan, cursor)+" MATCH e*")))
+			cursor = reply[0]
+			if number, _ := strconv.ParseFloat(cursor, 64); fmt.Sprintf("%.14g", number) != cursor {
+				t.Fatalf("%s: cursor %s", scan, cursor)
 			}
-			if len(seen) != elements {
-				t.Errorf("%s, upgraded after %d calls: %d of %d elements", scan, ends, len(seen), elements)
+			for _, e := range reply[1:] {
+				if e[0] != 'e' {
+					continue // a value
+				}
+				if seen[e] {
+					t.Fatalf("%s: %s came twice", scan, e)
+				}
+				seen[e] = true
 			}
+		}
+		if len(seen) != elements {
+			t.Errorf("%s: %d of %d elements", scan, len(seen), elements)
 		}
 	}
 }

@@ -47,7 +47,6 @@ type fakeCluster struct {
 
 // fakeNode is one node: a Backend and a Cluster over the store.
 type fakeNode struct {
-	speaks peer.Version // what all members speak; 0: every version
 	*fakeCluster
 	name   string
 	actor  vclock.Actor
@@ -298,8 +297,8 @@ func (n *fakeNode) Local(key wire.Key) (*version.Cell, error) {
 	return n.cells[cellName(key)], nil
 }
 
-func (n *fakeNode) Upgraded(v peer.Version) bool { return n.speaks == 0 || v <= n.speaks }
-func (n *fakeNode) Require(peer.Version)         {}
+func (n *fakeNode) Upgraded(peer.Version) bool { return true }
+func (n *fakeNode) Require(peer.Version)       {}
 
 func (n *fakeNode) ScriptStore(k scriptstore.Kind) *scriptstore.Store        { return scriptstore.New(k) }
 func (n *fakeNode) StoreScripts(scriptstore.Kind, ...scriptstore.Item) error { return nil }

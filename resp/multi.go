@@ -12,7 +12,6 @@ import (
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/session"
 	"github.com/dynaring/dynaring/resp/topology"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // The state of MULTI and WATCH on a connection. Commands are queued until EXEC, and
@@ -60,10 +59,6 @@ func (ss *connState) endMulti() {
 // the queue, EXEC will fail.
 func (b *batch) queueInMulti(r *dispatch.Command, args [][]byte, refused error) error {
 	t := b.ss.multi
-	if refused == nil && r.OnKeys != nil && r.IsAfterRedis70() {
-		// An older node does not know the command, and so runs nothing of the transaction either.
-		refused = b.Keys.Env.CheckUpgraded(peer.VersionNewerCommands, r.Title())
-	}
 	if refused == nil {
 		if t.cost += callsCost(r, args); !b.Keys.Env.RequestMemory.Allows(t.cost + budget.PerCarriedByte*t.size) {
 			refused = command.ErrRequestMemory

@@ -97,22 +97,3 @@ func TestHelloInMulti(t *testing.T) {
 		}
 	}
 }
-
-// During an upgrade, a transaction with a command that older nodes lack does nothing, as on them.
-func TestNewerCommandAbortsTransactionDuringUpgrade(t *testing.T) {
-	t.Parallel()
-	n := newFake(t, 1, Options{}).nodes[0]
-	n.speaks = 3
-	client := n.client()
-	for _, step := range []struct{ line, want string }{
-		{"MULTI", "+OK"},
-		{"HSET h f v", "+QUEUED"},
-		{"HEXPIRE h 9 FIELDS 1 f", "-ERR HEXPIRE is refused until all nodes"},
-		{"EXEC", "-EXECABORT"},
-		{"EXISTS h", ":0"},
-	} {
-		if got := string(n.do(client, words(step.line))); !strings.HasPrefix(got, step.want) {
-			t.Errorf("%s: %q, want %q", step.line, got, step.want)
-		}
-	}
-}

@@ -252,6 +252,9 @@ func (s *Store) beginWrite() error {
 	return s.begin()
 }
 
+// IsReadOnly reports whether the store was opened on a full disk. It then writes nothing until [ErrReopen].
+func (s *Store) IsReadOnly() bool { return s.readOnly }
+
 // canReopen reports whether there is space to open a read-only directory for writing.
 func (s *Store) canReopen() bool {
 	if !s.readOnly {

@@ -118,11 +118,11 @@ func (s *Scheduler) others() []string {
 	return nil
 }
 
-// reachable returns the other members that are up, and know of backups.
+// reachable returns the other members that are up.
 func (s *Scheduler) reachable() []string {
 	m := s.opts.Mesh
 	v := m.View()
-	return slices.DeleteFunc(s.others(), func(name string) bool { return !m.Up(v, name) || !m.Peers.Speaks(name, peer.VersionBackups) })
+	return slices.DeleteFunc(s.others(), func(name string) bool { return !m.Up(v, name) })
 }
 
 // haveReported reports whether all these members have a current report here.

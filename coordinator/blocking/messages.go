@@ -61,8 +61,7 @@ func (w *Queues) sendUpdates(updates []waitq.Update, done ...chan struct{}) {
 			answered()
 			continue
 		}
-		kind, body := w.encodeUpdate(&u)
-		w.peers.Call(u.To, peer.Foreground, kind, body, time.Now().Add(callTimeout), func(r peer.Reply) {
+		w.peers.Call(u.To, peer.Foreground, peer.KindWait, u.Append(nil), time.Now().Add(callTimeout), func(r peer.Reply) {
 			defer answered()
 			switch {
 			case r.Err != nil:
@@ -72,18 +71,6 @@ func (w *Queues) sendUpdates(updates []waitq.Update, done ...chan struct{}) {
 			}
 		})
 	}
-}
-
-// encodeUpdate returns an update's request. A leader of peer version 3 is not told which state
-// stream readers have seen, and so wakes each of them once.
-func (w *Queues) encodeUpdate(u *waitq.Update) (kind uint8, body []byte) {
-	if w.peers.Speaks(u.To, peer.VersionProbes) {
-		return peer.KindWaitSeen, u.Append(nil)
-	}
-	for i := range u.Changes {
-		u.Changes[i].Seen = 0
-	}
-	return peer.KindWait, u.Append(nil)
 }
 
 // applyUpdate applies a node's update to the queues here, and reports whether its session is
@@ -99,7 +86,7 @@ func (w *Queues) applyUpdate(node string, m *waitq.Message) (known bool) {
 // ServeWait answers a request if it is about wait queues, and reports whether it is. It never blocks.
 func (w *Queues) ServeWait(node string, kind uint8, body []byte, from route.Answerer) bool {
 	switch kind {
-	case peer.KindWait, peer.KindWaitSeen:
+	case peer.KindWait:
 		m, err := waitq.DecodeMessage(body)
 		switch {
 		case err != nil:

@@ -9,7 +9,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // errBatchPanicked is the outcome of a forwarded write whose batch has ended in a panic.
@@ -73,7 +72,7 @@ func (c *Coalescer) Write(ctx context.Context, req quorum.Request, ops []quorum.
 func (c *Coalescer) Forward(ctx context.Context, node string, x *forward.Exec) {
 	n, own := c.newNeeds(ctx), x.Commands
 	n.node, n.proto, n.by = node, x.Proto, x.By
-	n.alone = n.alone || !c.router.Peers().Speaks(node, peer.VersionShared) || c.replica.ReadsAreSlow() // that node's are likely to be too
+	n.alone = n.alone || c.replica.ReadsAreSlow() // that node's are likely to be too
 	for i := range own {
 		cmd := &own[i]
 		n.add(cmd.Slot, cmd.Class, x.Quorum, forward.EncodedSize(cmd))

@@ -5,7 +5,6 @@ import (
 	"strconv"
 
 	"github.com/dynaring/dynaring/replica"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -21,13 +20,12 @@ type CrossSlot struct {
 	*MultiKey
 	call    Call
 	changes []deferredWrite
-	partial bool // all members can serve partial copies (partialcopy.go)
 }
 
 // PlanCrossSlot parses a multi-key command for a cross-slot run.
 func (env *Env) PlanCrossSlot(cmd *Command, req Request, now int64) (*CrossSlot, error) {
 	c, err := env.planMultiKey(cmd, req, now)
-	return &CrossSlot{MultiKey: c.multi, call: c, partial: env.Upgraded(peer.VersionPartialCopies)}, err
+	return &CrossSlot{MultiKey: c.multi, call: c}, err
 }
 
 // Reads returns the requests that copy the keys.
@@ -68,7 +66,7 @@ func (l *deferredWrite) Change(c replica.Change) error {
 // Run runs the handler, given the replies to Reads.
 func (a *CrossSlot) Run(read []Reply) (Reply, error) {
 	a.txs, a.copies, a.Lookups.found = make([]Tx, len(read)), make([]keyCopy, len(read)), nil
-	source := a.selectedKey()
+	source := a.sourceKey(a.call.Command)
 	for i := range read {
 		if i == source {
 			continue
@@ -146,7 +144,7 @@ const noKind version.Kind = 0xff
 // The flags of a [Change].
 const (
 	changeIfMissing    byte = 1 << iota // it answers null if the key exists
-	changeWithExpiries                  // each field's value is followed by its expiry (peer.VersionFieldExpiry)
+	changeWithExpiries                  // each field's value is followed by its expiry
 )
 
 // changeArgs returns the first arguments of a [Change], which replaces a key by a value of a
@@ -165,6 +163,15 @@ func elementsOf(e *version.Edit) (args [][]byte) {
 		args = append(args, c.Name, c.Value)
 	}
 	return args
+}
+
+func setsFieldExpiry(e *version.Edit) bool {
+	for i := range e.Changes {
+		if e.Changes[i].Expiry != 0 {
+			return true
+		}
+	}
+	return false
 }
 
 func expiringFieldsOf(e *version.Edit) (args [][]byte) {

@@ -67,17 +67,10 @@ func newNameIndex(names [][]byte) map[string]int {
 // ElementBytes estimates the storage overhead of an element, beyond its name and value.
 const ElementBytes = 16
 
-// CheckLimits checks an edit that adds grows bytes to a collection. It fails if an older member
-// could not store it, if several new elements together exceed the limit on a value, or if
-// the collection would exceed its limit. An edit that does not grow the collection is allowed
-// even if the collection is already too large.
+// CheckLimits checks an edit that adds grows bytes to a collection. It fails if several new elements
+// together exceed the limit on a value, or if the collection would exceed its limit. An edit that
+// does not grow the collection is allowed even if the collection is already too large.
 func (tx *Tx) CheckLimits(e *version.Edit, grows int) error {
-	if err := tx.env.checkNames(e); err != nil {
-		return err
-	}
-	if err := tx.env.checkFieldExpiries(e); err != nil {
-		return err
-	}
 	if limit := tx.env.MaxValue(); grows > limit && addsSeveral(e) {
 		return Fault(fmt.Sprintf("ERR one command cannot add %d bytes to a %s, the limit is %d (--max-value): add fewer elements at a time", grows, e.Kind, limit))
 	}
@@ -112,17 +105,6 @@ func (tx *Tx) StoreResult(e version.Edit, n, bytes int) (Reply, error) {
 		tx.Delete()
 	}
 	return Int(int64(n)), nil
-}
-
-// ElementNoun returns what error messages call an element of a collection.
-func ElementNoun(k version.Kind) string {
-	switch k {
-	case version.Hash:
-		return "field"
-	case version.Stream:
-		return "name"
-	}
-	return "member"
 }
 
 // RemoveElements removes elements of a collection, and returns how many there were.

@@ -118,3 +118,7 @@ func (env *Env) ParseQuorum(name string, arg []byte) (int, error) {
 func (c *Call) HasOtherWriters() bool {
 	return c.Env.OtherSitesWrite != nil && c.Env.OtherSitesWrite(c.Key.DB)
 }
+
+// AnnouncesRedis70 reports whether clients are told that this is Redis 7.0. Replies then lack the
+// fields that later releases have added, since some clients refuse fields that they do not know.
+func (env *Env) AnnouncesRedis70() bool { return env.Redis70 != nil && env.Redis70() }

@@ -39,8 +39,8 @@ func (a *CrossSlot) firstRead(key int) [][]byte {
 	c, name := &a.call, Cell
 	replaced, alsoRead := a.replacedKey(c.Command)
 	switch {
-	case !a.partial || len(a.keys) == 1 || key == replaced && alsoRead:
-	case key == a.selectedKey():
+	case len(a.keys) == 1 || key == replaced && alsoRead:
+	case key == a.sourceKey(c.Command):
 		return append([][]byte{[]byte(Select), a.keys[key].Key}, c.Args...)
 	case key == replaced || c.LoadsOperands || c.NeedsBytes != nil:
 		name = Outline
@@ -131,14 +131,6 @@ func (s *MultiKey) sourceKey(cmd *Command) int {
 		return 1 - replaced
 	}
 	return -1
-}
-
-// selectedKey returns the key that is read with Select; -1 if there is none.
-func (a *CrossSlot) selectedKey() int {
-	if !a.partial {
-		return -1
-	}
-	return a.sourceKey(a.call.Command)
 }
 
 // planSelect parses the client's command, which follows the key in the arguments of Select.

@@ -88,13 +88,13 @@ type Executor func(ctx context.Context, req quorum.Request, x *Exec)
 //	replies  format 1, n, n × (status 1, length, bytes)
 const (
 	formatExec   = 1
-	formatShared = 2 // since peer.VersionShared
+	formatShared = 2
 	flagStandIn  = 128
 	flagInTxn    = 64
 	flagDigest   = 32
 	flagDB       = 16 // the database is not 0
 	flagSeen     = 8
-	flagChunks   = 4 // since peer.VersionChunks; of a write, since peer.VersionDeferredWrites: it may be deferred
+	flagChunks   = 4 // of a write, since peer.VersionDeferredWrites: it may be deferred
 	flagsExec    = flagChunks | flagStandIn | flagInTxn | flagDigest | flagDB | flagSeen
 
 	// flagTwoSites is a bit of W, above every quorum ([ring.MaxN]).

@@ -183,13 +183,11 @@ func (d *forwardDriver) run() {
 func (d *forwardDriver) sendTo(node string, index []int32) {
 	d.markSent(node, index)
 	if !d.fw.peers.Speaks(node, peer.VersionDeferredWrites) {
-		chunks := d.fw.peers.Speaks(node, peer.VersionChunks)
 		for _, i := range index {
 			cmd := &d.x.Commands[i]
-			cmd.MayChunk = cmd.MayChunk && chunks && cmd.Class == command.Reading
+			cmd.MayChunk = cmd.MayChunk && cmd.Class == command.Reading
 		}
 	}
-	d.x.Shared = d.x.Shared && d.fw.peers.Speaks(node, peer.VersionShared)
 	now := time.Now()
 	d.Deadline = d.AtLeast(d.fw.router.Timeout()/4, now)
 	for len(index) > 0 {

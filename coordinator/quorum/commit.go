@@ -196,12 +196,15 @@ func (d *writeDriver) sendCoalesced(legs []*writeLeg) {
 	}
 }
 
+// maxSharingBytes is the size beyond which a group's cells get a message of their own.
+const maxSharingBytes = 64 << 20
+
 // legsInMessage returns how many legs, from the first on, share a message. A hint never does: it is for
 // one owner.
 func (d *writeDriver) legsInMessage(legs []*writeLeg) (n int) {
 	for size := 0; n < len(legs) && size < route.SoftFrameBytes; n++ {
 		l, group := legs[n], &d.groups[legs[n].group]
-		if l.node != legs[0].node || l.kind() == peer.KindHint || len(group.frames) > 1 || len(group.body) > peer.OldMaxFrame/2 {
+		if l.node != legs[0].node || l.kind() == peer.KindHint || len(group.frames) > 1 || len(group.body) > maxSharingBytes {
 			break
 		}
 		size += len(group.body)

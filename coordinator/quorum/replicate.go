@@ -165,9 +165,6 @@ type frame struct{ from, bases, to int }
 func (d *writeDriver) appendFrames(g *writeGroup, cells []wire.KeyedCell) {
 	for len(cells) > 0 {
 		n := cellsInFrame(cells, peer.MaxFrame-frameMargin)
-		if n > 1 && cellsInFrame(cells[:n], peer.OldMaxFrame-frameMargin) < n && !d.takesLargeFrames(g) {
-			n = cellsInFrame(cells, peer.OldMaxFrame-frameMargin)
-		}
 		f := frame{from: len(g.body)}
 		g.body = wire.AppendApply(g.body, cells[:n])
 		if f.bases = len(g.body); f.bases-f.from <= 2*route.SoftFrameBytes { // else there may be no room for them
@@ -199,13 +196,6 @@ func cellsInFrame(cells []wire.KeyedCell, limit int) (n int) {
 		size += more
 	}
 	return n
-}
-
-// takesLargeFrames reports whether all nodes that a group's cells can be sent to now accept frames of
-// peer.MaxFrame.
-func (d *writeDriver) takesLargeFrames(g *writeGroup) bool {
-	isOld := func(node string) bool { return d.q.peers.Up(node) && !d.q.peers.Speaks(node, peer.VersionLargeFrames) }
-	return !slices.ContainsFunc(g.fallbacks, isOld) && !slices.ContainsFunc(g.legs, func(l leg) bool { return l.proxied || isOld(l.node) })
 }
 
 // makeLegs appends a leg to d.legs for each node that a group's copies have newly chosen. d.Mu

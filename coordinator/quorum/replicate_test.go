@@ -14,7 +14,7 @@ func TestASlotStaysInOneFrame(t *testing.T) {
 	megabyte := sampleCell(t, strings.Repeat("x", 1<<20), false)
 	cells := slices.Repeat([]wire.KeyedCell{{Key: wire.Key{Slot: 1}, Cell: megabyte}}, 200)
 	cells = append(cells, wire.KeyedCell{Key: wire.Key{Slot: 2}, Cell: megabyte})
-	for limit, want := range map[int]int{peer.MaxFrame - frameMargin: 200, peer.OldMaxFrame - frameMargin: 126, 100: 1} {
+	for limit, want := range map[int]int{peer.MaxFrame - frameMargin: 200, 128<<20 - frameMargin: 126, 100: 1} {
 		if got := cellsInFrame(cells, limit); got != want {
 			t.Errorf("%d cells in a frame of %d bytes, want %d", got, limit, want)
 		}

@@ -122,7 +122,7 @@ func (p *Participant) callWithCommands(node string, m *Message) (Response, error
 	}
 }
 
-// broadcast sends a message to all reachable members that know its kind, this node included, and
+// broadcast sends a message to all reachable members, this node included, and
 // passes their responses to take for as long as take returns true.
 func (p *Participant) broadcast(m *Message, take func(Response) bool) {
 	r := p.router.Ring()
@@ -132,7 +132,7 @@ func (p *Participant) broadcast(m *Message, take func(Response) bool) {
 	var nodes []string
 	for _, member := range r.Members() {
 		node := p.router.PeerName(member.Name)
-		if node == "" || p.peers.Up(node) && (m.Kind < msgLead || p.peers.Speaks(node, peer.VersionTakeover)) {
+		if node == "" || p.peers.Up(node) {
 			nodes = append(nodes, node)
 		}
 	}

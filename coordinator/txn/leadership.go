@@ -11,7 +11,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file is slot leadership: one node at a time runs a slot's read-modify-writes. Package route
@@ -150,11 +149,7 @@ func (p *Participant) requestLeadership(self leadership.Candidate, r *ring.Ring,
 	ask := slices.DeleteFunc(slices.Clone(rivals), func(node string) bool { return node == self.Node || l.isPaused(node) })
 	granted, neverLed := true, true
 	p.callAll(ask, func(node string) (Response, error) {
-		m := &Message{Kind: msgLeadV3, Slots: slots, Mark: uint64(self.Since)}
-		if p.peers.Speaks(node, peer.VersionTakeover) {
-			m.Kind = msgLead
-		}
-		return p.Call(node, m)
+		return p.Call(node, &Message{Kind: msgLead, Slots: slots, Mark: uint64(self.Since)})
 	}, func(node string, a Response, err error) bool {
 		switch {
 		case !p.peers.Up(node): // also if it has answered: PeerConnected is then still to come
@@ -183,7 +178,7 @@ func (p *Participant) requestLeadership(self leadership.Candidate, r *ring.Ring,
 }
 
 func (a *Response) grantsLeadership() bool {
-	return a.State == locktable.Granted || a.State == stateHasLed || a.State == stateNeverLed
+	return a.State == stateHasLed || a.State == stateNeverLed
 }
 
 // grantLeadership answers a rival's request as soon as this node's updates of the slots are over,
@@ -193,11 +188,8 @@ func (p *Participant) grantLeadership(node string, m *Message, from route.Answer
 	l.noteRival(node, r, m.Slots)
 	respond := func(state locktable.State) {
 		a := Response{State: state}
-		switch {
-		case m.Kind == msgLead && state != locktable.Waiting:
+		if state != locktable.Waiting {
 			a.rivals = l.rivals(r, m.Slots)
-		case state == stateHasLed:
-			a.State = locktable.Granted
 		}
 		from.Reply(a.append(nil, &m.Exec))
 	}

@@ -13,7 +13,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // lease is the coordinator's view of a transaction's lock leases. A leader that hears nothing for
@@ -23,8 +22,6 @@ type lease struct {
 	m    *Manager
 	id   wire.TxnID
 	busy BusyPolicy
-	// refusesInCopy: all members retry a write that gets ErrCopying.
-	refusesInCopy bool
 
 	mu        sync.Mutex
 	began     time.Time            // for the BusyPolicy; moved forward by the time of long copies
@@ -36,7 +33,7 @@ type lease struct {
 
 // newLease returns a lease with a new transaction id.
 func (t *twoPhase) newLease() *lease {
-	s := &lease{m: t.m, busy: t.opts.Busy, refusesInCopy: t.opts.Env.Upgraded(peer.VersionCopying), began: time.Now(), expires: map[string]time.Time{}}
+	s := &lease{m: t.m, busy: t.opts.Busy, began: time.Now(), expires: map[string]time.Time{}}
 	binary.LittleEndian.PutUint64(s.id[:], rand.Uint64())
 	binary.LittleEndian.PutUint64(s.id[8:], rand.Uint64())
 	return s
@@ -85,7 +82,7 @@ func (s *lease) refusal() command.Fault {
 	switch {
 	case cmp.Or(s.copyBegan, time.Now()).Sub(s.began) >= s.busy.After && s.busy.Reply != "":
 		return s.busy.Reply
-	case s.refusesInCopy && !s.copyBegan.IsZero() && time.Since(s.copyBegan) > leaseCheckInterval:
+	case !s.copyBegan.IsZero() && time.Since(s.copyBegan) > leaseCheckInterval:
 		return ErrCopying
 	}
 	return ""

@@ -41,11 +41,10 @@ const (
 	MsgAbort                         // discard the prepared writes, and unlock
 	msgFindRecord                    // return the writes in the transaction's commit record, if there is one
 	msgRecover                       // complete the transactions of all commit records
-	msgLeadV3                        // as msgLead, but the response names no rivals
-	// From peer.VersionTakeover on:
-	msgLead      // grant the sender the leadership of the slots
-	msgIsRunning // answer Waiting if there is a connection to the subject
-	msgBarrier   // finish the commits in flight, and apply all received writes
+	msgRetired                       // no longer sent, and refused
+	msgLead                          // grant the sender the leadership of the slots
+	msgIsRunning                     // answer Waiting if there is a connection to the subject
+	msgBarrier                       // finish the commits in flight, and apply all received writes
 	messageKinds
 )
 
@@ -59,7 +58,7 @@ const StateRefused = StateFailed + 1
 // stateNeverLed grants leadership, and says that the granting node has never led the slots.
 const stateNeverLed = StateRefused + 1
 
-// stateHasLed grants leadership in response to msgLead. To msgLeadV3 that response is Granted.
+// stateHasLed grants leadership in response to msgLead.
 const stateHasLed = stateNeverLed + 1
 
 // stateElsewhere says that the participant has prepared nothing, and another owner of the slots
@@ -109,7 +108,7 @@ func (m *Message) append(dst []byte) []byte {
 // DecodeMessage decodes a request of kind peer.KindTxn.
 func DecodeMessage(b []byte) (*Message, error) {
 	m := &Message{}
-	if len(b) < len(m.ID)+1 || b[len(m.ID)] >= byte(messageKinds) {
+	if len(b) < len(m.ID)+1 || b[len(m.ID)] >= byte(messageKinds) || b[len(m.ID)] == byte(msgRetired) {
 		return nil, errBadMessage
 	}
 	d := codec.Read(append([]byte(nil), b...))

@@ -102,7 +102,7 @@ func (p *Participant) WriteRefusal(slot uint16) error {
 func (p *Participant) ServeTxn(node string, body []byte, stale bool, from route.Answerer) {
 	t := &p.locks
 	m, err := DecodeMessage(body)
-	if err == nil && !stale && (m.Kind == msgLead || m.Kind == msgLeadV3) { // also during shutdown, so that others can take over
+	if err == nil && !stale && m.Kind == msgLead { // also during shutdown, so that others can take over
 		p.grantLeadership(node, m, from)
 		return
 	}

@@ -40,8 +40,7 @@
 //   - A weak read, such as one at R = 1, can miss a majority. The replica that serves it flags its
 //     next reports of the slot (reads.go), and these are announced.
 //   - A sloppy read, which fallbacks answer, can miss any owner. Its node says so at the next
-//     heartbeat: clients are fully invalidated, and for a while every report is announced. The same
-//     holds while a member speaks peer version 3, whose reports have no digests.
+//     heartbeat: clients are fully invalidated, and for a while every report is announced.
 //   - The owners of a slot change, or too few can be reached. Every report of the slot is announced.
 //
 // model_test.go checks these rules for every order of writes, copies, reports and reads.

@@ -23,14 +23,9 @@ type node struct {
 	*Feed
 	net   *network
 	name  string
-	old   bool // it speaks peer version 3
 	wants wire.Subscription
 	heard []string // keys, names of events, and "all"
 	fn    func(*wire.ChangeBatch) (heard <-chan struct{})
-}
-
-func (n *node) Speaks(name string, v peer.Version) bool {
-	return v < peer.VersionReport || !n.old && !n.net.nodes[name].old
 }
 
 func (n *node) Up(string) bool { return true }
@@ -46,18 +41,16 @@ func (n *node) Call(to string, _ peer.Class, kind uint8, body []byte, deadline t
 			return
 		}
 		time.Sleep(time.Millisecond)
-		other.serve(n.name, kind, body, &answer{done, n.Speaks(to, peer.VersionReport)})
+		other.serve(n.name, kind, body, &answer{done})
 	}()
 }
 
 type answer struct {
-	done    func(peer.Reply)
-	current bool
+	done func(peer.Reply)
 }
 
-func (a *answer) Speaks(peer.Version) bool { return a.current }
-func (a *answer) Reply(body []byte)        { a.done(peer.Reply{Body: body}) }
-func (a *answer) Fail(peer.Code, string)   { a.done(peer.Reply{Err: peer.ErrUnreachable}) }
+func (a *answer) Reply(body []byte)      { a.done(peer.Reply{Body: body}) }
+func (a *answer) Fail(peer.Code, string) { a.done(peer.Reply{Err: peer.ErrUnreachable}) }
 
 // start returns running nodes, and a function that stops them.
 func start(names ...string) (*network, func()) {

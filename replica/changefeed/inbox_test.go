@@ -10,15 +10,12 @@ import (
 )
 
 // withSubscriber runs test with the owners a, b and c, and with their subscriber d.
-func withSubscriber(t *testing.T, prepare func(c *node), test func(t *testing.T, a, b, c, d *node)) {
+func withSubscriber(t *testing.T, test func(t *testing.T, a, b, c, d *node)) {
 	t.Parallel()
 	synctest.Test(t, func(t *testing.T) {
 		net, stop := start("a", "b", "c", "d")
 		defer stop()
 		d := net.nodes["d"]
-		if prepare != nil {
-			prepare(net.nodes["c"])
-		}
 		d.set(func() { d.wants.Changes = true })
 		d.Subscribe(d.wants)
 		test(t, net.nodes["a"], net.nodes["b"], net.nodes["c"], d)
@@ -41,7 +38,7 @@ func replicate(to uint64, nodes ...*node) time.Duration {
 }
 
 func TestWriterWaitsForMajority(t *testing.T) {
-	withSubscriber(t, nil, func(t *testing.T, a, b, c, d *node) {
+	withSubscriber(t, func(t *testing.T, a, b, c, d *node) {
 		if took := replicate(1, a, b, c); took != 11*time.Millisecond {
 			t.Errorf("the writer waits for %v, and not until the second owner has reported", took)
 		}
@@ -61,7 +58,7 @@ func TestWriterWaitsForMajority(t *testing.T) {
 }
 
 func TestLateRepairIsAnnounced(t *testing.T) {
-	withSubscriber(t, nil, func(t *testing.T, a, b, c, d *node) {
+	withSubscriber(t, func(t *testing.T, a, b, c, d *node) {
 		replicate(1, a, b)
 		time.Sleep(time.Minute)
 		if took := c.report(change(wire.Replicated, 1)); took != time.Millisecond {
@@ -73,7 +70,7 @@ func TestLateRepairIsAnnounced(t *testing.T) {
 }
 
 func TestExpiryWaitsForAllOwners(t *testing.T) {
-	withSubscriber(t, nil, func(t *testing.T, a, b, c, d *node) {
+	withSubscriber(t, func(t *testing.T, a, b, c, d *node) {
 		d.report(change(wire.Expiry, 5))
 		a.report(change(wire.Expiry, 5))
 		b.report(change(wire.Expiry, 5))
@@ -91,7 +88,7 @@ func TestExpiryWaitsForAllOwners(t *testing.T) {
 }
 
 func TestWeakReadIsAnnouncedAgain(t *testing.T) {
-	withSubscriber(t, nil, func(t *testing.T, a, b, c, d *node) {
+	withSubscriber(t, func(t *testing.T, a, b, c, d *node) {
 		replicate(1, a, b)
 		c.WeakRead(0)
 		c.report(change(wire.Replicated, 1))
@@ -106,7 +103,7 @@ func TestWeakReadIsAnnouncedAgain(t *testing.T) {
 func TestSloppyReadEndsDeduplication(t *testing.T) {
 	for _, reader := range []string{"c", "d"} {
 		t.Run(reader, func(t *testing.T) {
-			withSubscriber(t, nil, func(t *testing.T, a, b, c, d *node) {
+			withSubscriber(t, func(t *testing.T, a, b, c, d *node) {
 				d.net.nodes[reader].SloppyRead()
 				time.Sleep(2 * heartbeat)
 				d.hears(t, "a sloppy read", "all")
@@ -121,17 +118,9 @@ func TestSloppyReadEndsDeduplication(t *testing.T) {
 	}
 }
 
-// A version 3 peer does not flag weak reads, and its reports have no digests.
-func TestOlderNode(t *testing.T) {
-	withSubscriber(t, func(c *node) { c.old = true }, func(t *testing.T, a, b, c, d *node) {
-		replicate(1, a, b, c)
-		d.hears(t, "three owners", "k", "k", "k")
-	})
-}
-
 // A node that may have lost what it has reported no longer counts toward a majority.
 func TestRestartForgetsVotes(t *testing.T) {
-	withSubscriber(t, nil, func(t *testing.T, a, b, c, d *node) {
+	withSubscriber(t, func(t *testing.T, a, b, c, d *node) {
 		replicate(1, a, b)
 		b.removeSubscribers(func(*subscriber) bool { return true })
 		time.Sleep(2 * heartbeat)

@@ -57,13 +57,9 @@ func (f *Feed) Report(n *wire.ChangeBatch) (announced <-chan struct{}) {
 	return w.done
 }
 
-// send sends n to another node, in the newest format that the node reads.
+// send sends n to another node.
 func (f *Feed) send(to string, n *wire.ChangeBatch, within time.Duration, done func(peer.Reply)) {
-	kind, encode := peer.KindChanges, wire.AppendChanges
-	if f.opts.Peers.Speaks(to, peer.VersionReport) {
-		kind, encode = peer.KindReport, wire.AppendReport
-	}
-	f.opts.Peers.Call(to, peer.Foreground, kind, encode(nil, n), time.Now().Add(within), done)
+	f.opts.Peers.Call(to, peer.Foreground, peer.KindReport, wire.AppendReport(nil, n), time.Now().Add(within), done)
 }
 
 // dropChanges moves a subscriber to a new epoch, and sends it only events until it renews its
@@ -174,7 +170,6 @@ func (f *Feed) Serve(req *peer.Request) bool {
 type responder interface {
 	Reply(body []byte)
 	Fail(code peer.Code, text string)
-	Speaks(v peer.Version) bool
 }
 
 func (f *Feed) serve(from string, kind uint8, body []byte, a responder) bool {
@@ -185,15 +180,9 @@ func (f *Feed) serve(from string, kind uint8, body []byte, a responder) bool {
 			a.Fail(peer.CodeMalformed, err.Error())
 			break
 		}
-		answer := f.acceptSubscription(from, wants)
-		answer.Strict = answer.Strict && a.Speaks(peer.VersionReport)
-		a.Reply(wire.AppendSubscriptionAck(nil, answer))
-	case peer.KindReport, peer.KindChanges:
-		decode := wire.DecodeReport
-		if kind == peer.KindChanges {
-			decode = wire.DecodeChanges
-		}
-		n, err := decode(body)
+		a.Reply(wire.AppendSubscriptionAck(nil, f.acceptSubscription(from, wants)))
+	case peer.KindReport:
+		n, err := wire.DecodeReport(body)
 		if err != nil {
 			a.Fail(peer.CodeMalformed, err.Error())
 			break

@@ -27,7 +27,6 @@ const (
 // Peers are the other nodes ([peer.Peers]).
 type Peers interface {
 	Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply))
-	Speaks(name string, v peer.Version) bool
 	Up(name string) bool
 }
 

@@ -66,66 +66,43 @@ type Event struct {
 // Events is a bit set of event classes and channels, as in notify-keyspace-events.
 type Events uint32
 
-// KindReport, and KindChanges for older nodes:
+// KindReport carries a ChangeBatch.
 //
 //	request  all 1, by 8, n, n × change, n, n × (class, bytes name, key)
 //	answer   nothing
-//
-//	change of KindReport  key, by 8, from 8, to 8, source 1, flags 1 (1: weak read)
-//	change of KindChanges    bytes key, by 8
+//	change   key, by 8, from 8, to 8, source 1, flags 1 (1: weak read)
 const (
 	minReportOnWire = minKeyBytes + 3*8 + 2
-	minChangeOnWire = 1 + 8
 	minEventOnWire  = 1 + 1 + minKeyBytes
 )
 
 // AppendReport appends a KindReport request to dst.
 func AppendReport(dst []byte, n *ChangeBatch) []byte {
-	return appendChangeBatch(dst, n, func(dst []byte, c *Change) []byte {
+	dst = binary.LittleEndian.AppendUint64(append(dst, byte(n.All)), n.By)
+	dst = appendList(dst, n.Changes, func(dst []byte, c *Change) []byte {
 		dst = appendKey(dst, &c.Key)
 		for _, number := range [...]uint64{c.By, c.From, c.To} {
 			dst = binary.LittleEndian.AppendUint64(dst, number)
 		}
 		return append(dst, byte(c.Source), flagIf(c.WeakRead, 1))
 	})
+	return appendList(dst, n.Events, func(dst []byte, e *Event) []byte {
+		return appendKey(codec.AppendBytes(binary.AppendUvarint(dst, uint64(e.Class)), e.Name), &e.Key)
+	})
 }
 
 // DecodeReport reads a KindReport request. The keys share its memory.
-func DecodeReport(body []byte) (ChangeBatch, error) {
-	return decodeChangeBatch(body, minReportOnWire, func(r *reader) Change {
+func DecodeReport(body []byte) (n ChangeBatch, err error) {
+	r := reader{Reader: codec.Read(body)}
+	n.All, n.By = ClientSet(r.Byte()), r.Uint64()
+	r.Check(n.All <= AllClients)
+	n.Changes = list(&r, minReportOnWire, func() Change {
 		c := Change{Key: r.key(), By: r.Uint64(), From: r.Uint64(), To: r.Uint64(), Source: Source(r.Byte())}
 		flags := r.Byte()
 		r.Check(c.Source <= Expiry && flags <= 1)
 		c.WeakRead = flags == 1
 		return c
 	})
-}
-
-// AppendChanges appends a KindChanges request to dst.
-func AppendChanges(dst []byte, n *ChangeBatch) []byte {
-	return appendChangeBatch(dst, n, func(dst []byte, c *Change) []byte {
-		return binary.LittleEndian.AppendUint64(codec.AppendBytes(dst, c.Key.Key), c.By)
-	})
-}
-
-// DecodeChanges reads a KindChanges request. The keys share its memory.
-func DecodeChanges(body []byte) (ChangeBatch, error) {
-	return decodeChangeBatch(body, minChangeOnWire, func(r *reader) Change { return Change{Key: Key{Key: r.Bytes()}, By: r.Uint64()} })
-}
-
-func appendChangeBatch(dst []byte, n *ChangeBatch, change func([]byte, *Change) []byte) []byte {
-	dst = binary.LittleEndian.AppendUint64(append(dst, byte(n.All)), n.By)
-	dst = appendList(dst, n.Changes, change)
-	return appendList(dst, n.Events, func(dst []byte, e *Event) []byte {
-		return appendKey(codec.AppendBytes(binary.AppendUvarint(dst, uint64(e.Class)), e.Name), &e.Key)
-	})
-}
-
-func decodeChangeBatch(body []byte, minChange int, change func(*reader) Change) (n ChangeBatch, err error) {
-	r := reader{Reader: codec.Read(body)}
-	n.All, n.By = ClientSet(r.Byte()), r.Uint64()
-	r.Check(n.All <= AllClients)
-	n.Changes = list(&r, minChange, func() Change { return change(&r) })
 	n.Events = list(&r, minEventOnWire, func() Event {
 		return Event{Class: Events(r.Uint()), Name: string(r.Bytes()), Key: r.key()}
 	})
@@ -136,7 +113,7 @@ func decodeChangeBatch(body []byte, minChange int, change func(*reader) Change) 
 // It is repeated as a heartbeat.
 //
 //	request  flags 1 (1: of changes), events
-//	answer   number 8; and a byte 1 if the node is strict, which version 3 peers are never sent
+//	answer   number 8; and a byte 1 if the node is strict
 type Subscription struct {
 	Changes bool
 	Events  Events // of these classes

@@ -17,7 +17,7 @@ import (
 //	counts   live keys, those that expire, their times to live in ms together
 //
 // If any of the keys is a hash with fields that expire, the answer ends with the number of such
-// hashes for each of its counts. No node of version 3 is a member then.
+// hashes for each of its counts.
 const (
 	flagHashes       = 1
 	flagOthers       = 2

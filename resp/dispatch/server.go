@@ -21,7 +21,7 @@ import (
 const (
 	// RedisVersion is the one whose commands this server has.
 	RedisVersion = "7.4.7"
-	// previousRedisVersion is the one whose commands nodes of peer version 3 have.
+	// previousRedisVersion is for clients that refuse the newer fields of some replies.
 	previousRedisVersion = "7.0.15"
 )
 

@@ -29,95 +29,58 @@ const (
 // of a million keys that happens in one of 8,000 such cases. To exclude it, rows would have to
 // be ordered by hash, as the fields of a collection are, and not by key.
 
-// cursorFormat is how many low bits of a cursor hold the hash; the 14 bits of the slot are above them.
-type cursorFormat uint
+// hashBits is how many low bits of a cursor hold the hash; the 14 bits of the slot are above them.
+// So a cursor has at most the 14 digits that Lua prints of a number.
+const hashBits = 32
 
-const (
-	// shortCursor has 46 bits, so it has at most the 14 digits that Lua prints of a number. The
-	// start of a slot is the slot's number.
-	shortCursor cursorFormat = 32
-	// longCursor has 53 bits. It is the format of peer version 3, and is handed out until all
-	// members understand short cursors. The start of a slot has the hash 0.
-	longCursor cursorFormat = 39
-)
-
-// hash returns the hash of a position in a slot. No cursor with that hash is the start of a
-// slot, in either format.
-func (f cursorFormat) hash(after []byte) uint64 {
-	hash := xxhash.Sum64(after) & (1<<f - 1)
-	if f == shortCursor && hash < ring.Slots {
+// hashPosition returns the hash of a position in a slot. It is never the number of a slot, which is
+// the cursor of that slot's start.
+func hashPosition(after []byte) uint64 {
+	hash := xxhash.Sum64(after) & (1<<hashBits - 1)
+	if hash < ring.Slots {
 		return hash + ring.Slots
 	}
-	return max(hash, 1)
+	return hash
 }
 
-// encode returns the cursor of a position. It is never 0.
-func (f cursorFormat) encode(at keyspace.Position) uint64 {
-	switch {
-	case len(at.After) > 0 || at.Slot == 0:
-		return uint64(at.Slot)<<f | f.hash(at.After)
-	case f == shortCursor:
-		return uint64(at.Slot)
+// encodeCursor returns the cursor of a position. It is never 0.
+func encodeCursor(at keyspace.Position) uint64 {
+	if len(at.After) > 0 || at.Slot == 0 {
+		return uint64(at.Slot)<<hashBits | hashPosition(at.After)
 	}
-	return uint64(at.Slot) << f
+	return uint64(at.Slot)
 }
 
-// decode takes a cursor apart. The hash is 0 at the start of a slot; ok is false for a number
-// that is not a cursor of this format.
-func (f cursorFormat) decode(cursor uint64) (slot uint16, hash uint64, ok bool) {
-	if f == shortCursor && cursor < ring.Slots {
+// decodeCursor takes a cursor apart. The hash is 0 at the start of a slot; ok is false for a number
+// that is not a cursor.
+func decodeCursor(cursor uint64) (slot uint16, hash uint64, ok bool) {
+	if cursor < ring.Slots {
 		return uint16(cursor), 0, true
 	}
-	slot, hash = uint16(cursor>>f), cursor&(1<<f-1)
-	ok = cursor>>f < ring.Slots && (f == longCursor || hash >= ring.Slots)
-	if hash == f.hash(nil) {
+	slot, hash = uint16(cursor>>hashBits), cursor&(1<<hashBits-1)
+	ok = cursor>>hashBits < ring.Slots && hash >= ring.Slots
+	if hash == hashPosition(nil) {
 		hash = 0
 	}
 	return slot, hash, ok
 }
 
-// CursorSlot returns the slot that a SCAN has reached, to show its progress. It may be wrong for a
-// long cursor inside one of the first 128 slots, which looks like a short one.
+// CursorSlot returns the slot that a SCAN has reached, to show its progress.
 func CursorSlot(cursor uint64) uint16 {
-	slot, _, ok := shortCursor.decode(cursor)
-	if !ok {
-		slot, _, _ = longCursor.decode(cursor)
-	}
+	slot, _, _ := decodeCursor(cursor)
 	return slot
 }
 
-// cursorFormats returns the formats that a client's cursor may have. New cursors get the first one.
-func cursorFormats(c *dispatch.Caller) []cursorFormat {
-	if c.Keys.Env.ShortCursors() {
-		return []cursorFormat{shortCursor, longCursor}
-	}
-	return []cursorFormat{longCursor}
-}
-
-// seek returns the position of a cursor; ok is false for a cursor that no node gave out. A long
-// cursor inside one of the first 128 slots looks like a short one: then the format whose
-// position exists is the right one.
+// seek returns the position of a cursor; ok is false for a cursor that no node gave out.
 func (saved *cursors) seek(c *dispatch.Caller, cursor uint64) (at keyspace.Position, ok bool, err error) {
 	if at, ok := saved.lookup(cursor); ok {
 		return at, true, nil
 	}
-	for _, f := range cursorFormats(c) {
-		slot, hash, valid := f.decode(cursor)
-		if !valid {
-			continue
-		}
-		if !ok {
-			at, ok = keyspace.Position{Slot: slot}, true
-		}
-		if hash == 0 {
-			break
-		}
-		after, err := c.Server.Backend.Seek(c.Context, c.Session.R, c.Session.DB, slot, func(after []byte) bool { return f.hash(after) == hash })
-		if after != nil || err != nil {
-			return keyspace.Position{Slot: slot, After: after}, true, err
-		}
+	slot, hash, ok := decodeCursor(cursor)
+	if at.Slot = slot; ok && hash != 0 {
+		at.After, err = c.Server.Backend.Seek(c.Context, c.Session.R, c.Session.DB, slot, func(after []byte) bool { return hashPosition(after) == hash })
 	}
-	return at, ok, nil
+	return at, ok, err
 }
 
 // cursors is an LRU cache of the positions at which SCANs stopped inside a slot.
@@ -150,8 +113,8 @@ func (saved *cursors) lookup(cursor uint64) (at keyspace.Position, ok bool) {
 }
 
 // save remembers a position, and returns its cursor.
-func (saved *cursors) save(at keyspace.Position, f cursorFormat) uint64 {
-	cursor := f.encode(at)
+func (saved *cursors) save(at keyspace.Position) uint64 {
+	cursor := encodeCursor(at)
 	if len(at.After) == 0 {
 		return cursor
 	}

@@ -11,7 +11,7 @@ func TestCursorsAreBounded(t *testing.T) {
 	c := newCursors()
 	var first, last uint64
 	for i := range 3 * cursorsMax {
-		last = c.save(keyspace.Position{Slot: 7, After: fmt.Appendf(nil, "key%d", i)}, shortCursor)
+		last = c.save(keyspace.Position{Slot: 7, After: fmt.Appendf(nil, "key%d", i)})
 		if i == 0 {
 			first = last
 		}
@@ -26,12 +26,12 @@ func TestCursorsAreBounded(t *testing.T) {
 		t.Errorf("the first is %+v", at)
 	}
 	for range 4 {
-		c.save(keyspace.Position{Slot: 1, After: make([]byte, cursorBytesMax/2)}, shortCursor)
+		c.save(keyspace.Position{Slot: 1, After: make([]byte, cursorBytesMax/2)})
 	}
 	if c.bytes > cursorBytesMax {
 		t.Errorf("%d bytes are kept", c.bytes)
 	}
-	if c.save(keyspace.Position{}, shortCursor) == 0 || c.save(keyspace.Position{}, longCursor) == 0 {
+	if c.save(keyspace.Position{}) == 0 {
 		t.Error("a cursor must not say that all is done")
 	}
 }

@@ -48,7 +48,7 @@ func (saved *cursors) scan(c *dispatch.Caller, args [][]byte) any {
 			return err
 		}
 		if !done {
-			next = saved.save(at, cursorFormats(c)[0])
+			next = saved.save(at)
 		}
 	}
 	return []any{strconv.FormatUint(next, 10), keys}

@@ -200,7 +200,7 @@ type vote struct {
 //	voter   [promised ballot][accepted ballot][author 8B LE][event]   the event as a history, or nothing
 //
 // The first byte distinguishes it from a state, whose format is 1. A vote with first nodes has
-// another format, which nodes of peer version 3 ignore, and more fields before the voter:
+// another format, and more fields before the voter:
 //
 //	[format 4] … [cluster 8B LE][u names][s name]…[u weight][s zone][s wants][voter]
 const (

@@ -62,14 +62,7 @@ func (l *link) call(kind uint8, body []byte, stamp hlc.Timestamp, now, deadline 
 }
 
 // maxBody is the largest body that fits into a frame.
-func (l *link) maxBody() int { return l.maxFrame() - maxOverhead + prefixLen }
-
-func (l *link) maxFrame() int {
-	if l.version < VersionLargeFrames {
-		return min(l.opt.MaxFrame, OldMaxFrame)
-	}
-	return l.opt.MaxFrame
-}
+func (l *link) maxBody() int { return l.opt.MaxFrame - maxOverhead + prefixLen }
 
 // receiveReply handles a frame that came to the dialling end.
 func (l *link) receiveReply(f frame, at int64) error {

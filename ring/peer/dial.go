@@ -117,7 +117,7 @@ func (p *Peers) connect(ctx context.Context, r *remote, class Class) (bool, erro
 	defer p.unregister(l)
 	var helpers sync.WaitGroup
 	defer helpers.Wait()
-	if l.isPlain() && v >= VersionUpgrade {
+	if l.isPlain() {
 		uctx, cancel := context.WithCancel(ctx)
 		defer cancel()
 		helpers.Go(func() { p.keepUpgrading(uctx, l, r.addr) })

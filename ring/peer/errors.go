@@ -14,7 +14,7 @@ var (
 	// bytes, requests in flight), so the request was not run.
 	ErrOverloaded = errors.New("peer is overloaded")
 	// ErrTooLarge: the body does not fit into a frame ([Options].MaxFrame).
-	ErrTooLarge = errors.New("the message is larger than the limit between nodes of 516 MiB (128 MiB with a node of the previous release)")
+	ErrTooLarge = errors.New("the message is larger than the limit between nodes of 516 MiB")
 	// ErrLate: the deadline passed before the request was queued. This process may have been
 	// paused.
 	ErrLate = errors.New("the time for the request was over before it was sent")

@@ -24,18 +24,18 @@ const (
 	KindPull                           // pull a large collection from the sender
 	KindProxy                          // a request to relay to a node that the sender cannot reach
 	KindFencing                        // which start of the sender this is (package fencing)
-	KindWait                           // the sender's blocked clients (package waitq)
+	_                                  // retired
 	KindWake                           // wake blocked clients
 	KindCommitRecord                   // store or delete a transaction's commit record
 	KindTxn                            // lock slots, and prepare, commit or abort a transaction
 	KindClock                          // the receiver's clock, and its readings of other clocks
 	KindScriptStore                    // scripts and functions that all nodes keep
 	KindSubscribe                      // subscribe to the change feed (package changefeed)
-	KindChanges                        // a report of the change feed
+	_                                  // retired
 	KindFailure                        // why the sender is about to stop, as text
-	KindReport                         // KindChanges with digests
+	KindReport                         // a report of the change feed
 	KindChunk                          // the next chunk of a large reply to a forwarded read
-	KindWaitSeen                       // KindWait, with the states in which readers have seen their streams
+	KindWait                           // the sender's blocked clients (package waitq)
 	KindHeartbeat                      // how ready the sender is for clients (package readiness)
 	KindUsers                          // Paxos on the cluster's users (package paxos)
 	KindSnapshot                       // a step of a cluster-wide snapshot (package snapshot)

@@ -304,18 +304,6 @@ func TestProtocolErrorInReply(t *testing.T) {
 	})
 }
 
-// A node of protocol version 3 closes the connection on a frame beyond its own limit, so none
-// is sent to it.
-func TestFrameLimitFollowsTheVersion(t *testing.T) {
-	t.Parallel()
-	opt := Options{}.withDefaults()
-	for v, want := range map[Version]int{VersionLargeFrames - 1: 128 << 20, VersionLargeFrames: 516 << 20} {
-		if got := (&link{opt: &opt, version: v}).maxFrame(); got != want {
-			t.Errorf("version %d: frames of %d bytes, want %d", v, got, want)
-		}
-	}
-}
-
 // Replies that are larger than the queue's limit are not dropped because of other replies, nor are
 // small replies because of them.
 func TestLargeAndSmallRepliesShareAQueue(t *testing.T) {

@@ -266,7 +266,7 @@ func (l *link) read(conn net.Conn) error {
 // the frame that begins there, or 0 if that is not known yet.
 func (l *link) handleFrames(b []byte, at int64) (rest []byte, size int, err error) {
 	for {
-		if size, err = frameSize(b, l.maxFrame()); err != nil || size == 0 || size > len(b) {
+		if size, err = frameSize(b, l.opt.MaxFrame); err != nil || size == 0 || size > len(b) {
 			return b, size, err
 		}
 		l.moreInput.Store(len(b) > size)

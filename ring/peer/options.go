@@ -43,9 +43,6 @@ func (c Class) String() string {
 // is less than "GET " read as a length, so that stray HTTP is refused at once.
 const MaxFrame = 516 << 20
 
-// OldMaxFrame is the most that a connection of a version before VersionLargeFrames carries.
-const OldMaxFrame = 128 << 20
-
 // Limits that are not configurable.
 const (
 	readBuffer       = 128 << 10              // bytes; larger frames are read into a buffer of their own

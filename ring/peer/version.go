@@ -18,11 +18,11 @@ import (
 // with [Peers.Speaks] before a request, and with [Request.Speaks] before a reply.
 type Version uint8
 
-// The versions that this program speaks: its own and those of the last three releases, which allows a
+// The versions that this program speaks: its own and those of the last two releases, which allows a
 // rolling upgrade. A node without a version in this range is refused in the handshake.
 const (
 	Newest Version = 6
-	Oldest Version = 3
+	Oldest Version = 4
 )
 
 // Range is the versions that a node speaks, both ends included.

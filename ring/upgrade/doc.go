@@ -2,5 +2,6 @@
 // one cluster. A feature that older members cannot read or enforce is refused until all members
 // speak its protocol version, and after its first use no older node may join.
 //
-// It must never raise the format of the data directory while a rollback is still possible.
+// It must never raise the format of the data directory beyond that of a member with which this
+// node shares a protocol version, so that a rollback stays possible.
 package upgrade

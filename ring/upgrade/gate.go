@@ -86,6 +86,15 @@ func (g *Gate) RequiredVersion() uint8 { return uint8(g.required.Load()) }
 // formats maps each protocol version to the format of the data directory that its features need.
 var formats = map[peer.Version]int{4: storage.FormatLongRows, 5: storage.FormatCoveredMarks, 6: storage.FormatOutlines}
 
+// RaiseToOldestFormat gives the data directory at least the format of [peer.Oldest]. That version's
+// features have no gates, so a node must do this before it serves, whatever it knows of the members.
+func RaiseToOldestFormat(store *storage.Store) error {
+	if store.IsReadOnly() {
+		return nil
+	}
+	return store.RaiseFormat(formats[peer.Oldest])
+}
+
 // allowedFormat returns the newest format that all members can open; 0 if that is none of formats.
 func (g *Gate) allowedFormat() (allowed int) {
 	for version, format := range formats {

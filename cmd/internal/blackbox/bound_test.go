@@ -204,21 +204,3 @@ func TestDjangoCache(t *testing.T) {
 	c.waitReady()
 	fill("back", c.nodes...)
 }
-
-// checkMaxData checks that max-data is refused until the last node is upgraded, and that a policy
-// alone never is.
-func (u *upgrade) checkMaxData() {
-	u.t.Helper()
-	for _, s := range u.nodes {
-		if s.program != binary || !u.speaksOnly3() {
-			continue
-		}
-		s.do("CONFIG", "SET", "maxmemory-policy", "allkeys-lru")
-		if _, err := s.try("CONFIG", "SET", "evict-databases", "1"); err == nil {
-			u.t.Errorf("%s takes evict-databases beside nodes of an earlier release", s.name)
-		}
-		if _, err := s.try("CONFIG", "SET", "max-data", "1mb"); err == nil || !strings.Contains(err.Error(), "upgrade the others first") {
-			u.t.Errorf("%s: max-data beside nodes of an earlier release: %v", s.name, err)
-		}
-	}
-}

@@ -122,51 +122,6 @@ func TestForkKeepsUsers(t *testing.T) {
 	staging.wantClusterUsers("alice default tester")
 }
 
-// Nodes of protocol version 3 would not enforce users. So there are none while such a node is a
-// member, and no such node joins once there are.
-func TestUsersAndProtocol3(t *testing.T) {
-	t.Parallel()
-	older := binaryOf(t, protocol3)
-	c := startCluster(t, 3)
-	c.wantClusterUsers("default")
-	old := c.n(3)
-	replace := func(program string, lose func(*server)) {
-		old.terminate()
-		lose(old)
-		old.program = program
-		old.start()
-	}
-	replace(older, c.wipe)
-	c.waitReady()
-	eventually(t, "the change is refused", func() error {
-		if _, err := c.n(1).try("ACL", "SETUSER", "alice"); err == nil {
-			t.Fatal("a user was made")
-		} else if !strings.Contains(err.Error(), "would not enforce them, are members (n3)") {
-			return err
-		}
-		return nil
-	})
-	if got := c.n(1).do("ACL", "DELUSER", "nobody"); got != int64(0) {
-		t.Errorf("DELUSER of an unknown user answers %v", got)
-	}
-
-	replace(binary, func(*server) {})
-	c.wantClusterUsers("default")
-	old.changeUsers("SETUSER", "alice")
-	for _, s := range c.nodes {
-		eventually(t, s.name+" bars older nodes", func() error {
-			if !strings.Contains(s.log(), "older releases can no longer join") {
-				return fmt.Errorf("the log of %s does not say so", s.name)
-			}
-			return nil
-		})
-	}
-	replace(older, c.wipe)
-	if code := old.wait(); code != 1 || !strings.Contains(old.log(), "cannot join the cluster") {
-		t.Errorf("the older release ends with %d", code)
-	}
-}
-
 // TestRequirePassOutlivesResetPass: the node's own password is not the cluster's to remove, and the
 // log says so.
 func TestRequirePassOutlivesResetPass(t *testing.T) {

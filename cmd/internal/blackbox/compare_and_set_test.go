@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"strconv"
-	"strings"
 	"sync"
 	"testing"
 
@@ -44,8 +43,7 @@ func TestCompareAndSetLosesNoUpdate(t *testing.T) {
 	}
 }
 
-// checkRedis8Strings checks that every node refuses the string commands of Redis 8 until the last
-// node is upgraded, and runs them afterwards.
+// checkRedis8Strings checks that every node runs the string commands of Redis 8.
 func (u *upgrade) checkRedis8Strings() {
 	u.t.Helper()
 	for _, s := range u.nodes {
@@ -55,11 +53,7 @@ func (u *upgrade) checkRedis8Strings() {
 			{"MSETEX", 1, key, "v"}, {"DELEX", key, "IFEQ", "w"}, {"DELIFEQ", key, "v"},
 		} {
 			run := func() error { _, err := s.try(args...); return err }
-			if !u.speaksOnly3() {
-				eventually(u.t, fmt.Sprint(s.name, " runs ", args), run)
-			} else if err := run(); err == nil || !strings.HasPrefix(err.Error(), "ERR ") {
-				u.t.Errorf("%s: %v beside nodes of an earlier release: %v", s.name, args, err)
-			}
+			eventually(u.t, fmt.Sprint(s.name, " runs ", args), run)
 		}
 	}
 }

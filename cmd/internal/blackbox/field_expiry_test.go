@@ -3,7 +3,6 @@ package blackbox
 import (
 	"fmt"
 	"maps"
-	"strings"
 	"testing"
 	"time"
 
@@ -50,8 +49,7 @@ func (s *server) awaitHash(key string, want map[string]string) {
 	})
 }
 
-// checkFieldExpiry checks that every node refuses the commands of field expiry until the last node
-// is upgraded, and runs them afterwards.
+// checkFieldExpiry checks that every node runs the commands of field expiry.
 func (u *upgrade) checkFieldExpiry() {
 	u.t.Helper()
 	for _, s := range u.nodes {
@@ -63,15 +61,7 @@ func (u *upgrade) checkFieldExpiry() {
 			{"HPERSIST", key, "FIELDS", 1, "f"}, {"HGETDEL", key, "FIELDS", 1, "f"},
 		} {
 			run := func() error { _, err := s.try(args...); return err }
-			refusal := "upgrade the others first"
-			if s.program != binary {
-				refusal = "unknown command"
-			}
-			if !u.speaksOnly3() {
-				eventually(u.t, fmt.Sprint(s.name, " runs ", args), run)
-			} else if err := run(); err == nil || !strings.Contains(err.Error(), refusal) {
-				u.t.Errorf("%s: %v beside nodes of an earlier release: %v", s.name, args, err)
-			}
+			eventually(u.t, fmt.Sprint(s.name, " runs ", args), run)
 		}
 	}
 }

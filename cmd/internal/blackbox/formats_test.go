@@ -253,8 +253,8 @@ func (s *server) hasFormat(format int) func() error {
 	}
 }
 
-// TestFormatFollowsTheOldestMember: beside 0.9.0, a directory of format 3 gets that release's format,
-// which its features need, and which it can open again.
+// TestFormatFollowsTheOldestMember: a directory of format 3 gets the format of 0.9.0 at once, and keeps it
+// beside that release, which can open it again.
 func TestFormatFollowsTheOldestMember(t *testing.T) {
 	t.Parallel()
 	oldest, previous := binaryOf(t, protocol3), binaryOf(t, protocol4)
@@ -267,16 +267,46 @@ func TestFormatFollowsTheOldestMember(t *testing.T) {
 		s.terminate()
 		s.program = program
 		s.start()
-		c.waitReady()
+		if n1.program != binary || n2.program != oldest {
+			c.waitReady()
+		}
 		eventually(t, fmt.Sprint("n1 has format ", format), n1.hasFormat(format))
 	}
-	run(n1, binary, 3)
+	run(n1, previous, 3)
+	run(n1, binary, 4) // too early: it shares no version with n2
+	run(n1, previous, 4)
 	run(n2, previous, 4)
+	run(n1, binary, 4)
 	eventually(t, "a long member is taken", func() error { _, err := n1.try("SADD", "set", longMember); return err })
 	run(n1, previous, 4)
 	n1.want(1, "SISMEMBER", "set", longMember)
 	run(n1, binary, 4)
 	run(n2, binary, newestFormat)
+}
+
+// TestOfflineUpgrade: a stopped cluster of a release that shares no protocol version with this one starts
+// again with all its data.
+func TestOfflineUpgrade(t *testing.T) {
+	t.Parallel()
+	oldest, c := binaryOf(t, protocol3), newCluster(t, 3, "--max-key", "1MiB")
+	for _, s := range c.nodes {
+		s.program = oldest
+	}
+	c.found()
+	c.n(1).store(hasLists)
+	for _, s := range c.nodes {
+		s.terminate()
+	}
+	for _, s := range c.nodes {
+		s.program = binary
+		s.start()
+	}
+	c.waitReady()
+	for _, s := range c.nodes {
+		eventually(t, "the format is raised", s.hasFormat(newestFormat))
+		s.wantStored(hasLists)
+	}
+	wantAnnounced("after the upgrade", "7.0", c.nodes...)
 }
 
 // TestEarlierReleasesRefuseTheFormat: releases with older formats report that they cannot read this

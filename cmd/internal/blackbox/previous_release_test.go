@@ -22,17 +22,16 @@ const previousFile = "cmd/internal/blackbox/testdata/previous"
 const (
 	// protocol4 is release 0.9.0, the last without sites.
 	protocol4 = "c320fe1d271e04d3c356fc5296a5ae817a83569c"
-	// protocol3 is the oldest release that this program works with. It has no users, no TLS for
-	// clients and no backups.
+	// protocol3 is the last release without users and backups. This program opens its data directories,
+	// but shares no protocol version with it.
 	protocol3 = "cdbb27bd1204aa90894540d24f63981c2cf4f05a"
-	// beforeLists is the last release without lists, sorted sets and streams. This program opens its data
-	// directories, but shares no protocol version with it.
+	// beforeLists is the last release without lists, sorted sets and streams.
 	beforeLists = "b89b0c0ab42c0c5b576a86d8c29d1e8a36d1035c"
 )
 
 // withEachOlderRelease runs a test with the program of each release that this one works with.
 func withEachOlderRelease(t *testing.T, test func(t *testing.T, program string)) {
-	for name, commit := range map[string]string{"previous": previousCommit(t), "protocol4": protocol4, "protocol3": protocol3} {
+	for name, commit := range map[string]string{"previous": previousCommit(t), "protocol4": protocol4} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, binaryOf(t, commit))

@@ -29,19 +29,12 @@ func (u *upgrade) checkCrossSlot() {
 // longMember is longer than a key may be.
 var longMember = strings.Repeat("m", 100_000)
 
-// longMembers checks that every node refuses long members until the last node is upgraded, and
-// that all nodes return them afterwards.
+// longMembers checks that every node takes long members, and that all nodes return them.
 func (u *upgrade) longMembers() {
 	u.t.Helper()
 	for _, s := range u.nodes {
 		key := fmt.Sprint("long:", u.step, s.name)
 		add := func() error { _, err := s.try("SADD", key, longMember); return err }
-		if u.speaksOnly3() {
-			if err := add(); err == nil || !strings.Contains(err.Error(), "--max-key") {
-				u.t.Errorf("%s: a long member beside nodes of an earlier release: %v", s.name, err)
-			}
-			continue
-		}
 		eventually(u.t, s.name+" takes a long member", add)
 		for _, other := range u.nodes {
 			if got := other.do("SISMEMBER", key, longMember); got != int64(1) {

@@ -77,11 +77,6 @@ func (u *upgrade) rollBack(s *server, previous string) {
 	u.restart(s, s.terminate, func() { s.program = previous })
 }
 
-// speaksOnly3 reports whether some node still runs the release protocol3.
-func (u *upgrade) speaksOnly3() bool {
-	return u.began == 3 && slices.ContainsFunc(u.nodes, func(s *server) bool { return s.program != binary })
-}
-
 // lose kills a node, deletes its data, and starts it again with the same release.
 func (u *upgrade) lose(s *server) {
 	u.t.Helper()
@@ -126,7 +121,6 @@ func (u *upgrade) checkInterop() {
 		u.lists()
 		u.longMembers()
 		u.checkRedis8Strings()
-		u.checkMaxData()
 		u.checkAnnouncedVersion()
 		u.checkFieldExpiry()
 		u.checkCrossSlot()

@@ -238,27 +238,3 @@ func TestACLFileAcrossReleases(t *testing.T) {
 	c.n(3).awaitLogin("ann", "2", "OK")
 	c.n(3).awaitLogin("ann", "1", "WRONGPASS")
 }
-
-// TestSeedWaitsForTheUpgrade: the users of a file hold on their own node while a node of
-// protocol version 3 is a member, and on all once that is upgraded.
-func TestSeedWaitsForTheUpgrade(t *testing.T) {
-	t.Parallel()
-	older, c := binaryOf(t, protocol3), newCluster(t, 2)
-	c.n(1).program, c.n(2).program = older, older
-	c.found()
-	c.n(1).terminate()
-	c.n(1).program, c.n(1).args = binary, append(c.n(1).args, "--acl-user", "ann on >a +@all")
-	c.n(1).start()
-	c.n(1).awaitLogged("the users of the file hold only on this node")
-	c.n(1).awaitLogin("ann", "a", "OK")
-	c.n(2).terminate()
-	c.n(2).program = binary
-	c.n(2).start()
-	c.n(1).awaitLogged("the cluster's users are seeded")
-	eventually(t, "n2 knows ann", func() error {
-		if got := fmt.Sprint(c.n(2).try("ACL", "USERS")); !strings.Contains(got, "[ann default]") {
-			return fmt.Errorf("it answers %s", got)
-		}
-		return nil
-	})
-}

@@ -139,13 +139,13 @@ func versionsSeen(ops []op) string {
 // a rollback.
 func TestOldNodeCannotJoin(t *testing.T) {
 	t.Parallel()
-	oldNodeCannotJoin(t, binaryOf(t, protocol3), "4", "SADD", "set", longMember)
+	oldNodeCannotJoin(t, binaryOf(t, protocol5), "6", "INCR", "count")
 }
 
 // A node that speaks no protocol version in common with the cluster is told to upgrade one release at a time.
 func TestTooOldNodeIsRefused(t *testing.T) {
 	t.Parallel()
-	program, c := binaryOf(t, beforeLists), newCluster(t, 3, "--n", "2")
+	program, c := binaryOf(t, protocol3), newCluster(t, 3, "--n", "2")
 	old := c.n(3)
 	old.program, c.nodes = program, c.nodes[:2]
 	c.found()
@@ -165,8 +165,10 @@ func oldNodeCannotJoin(t *testing.T, program, version string, command ...any) {
 	c.n(1).change("leave", "n3")
 	old.wait()
 	c.wipe(old)
-	eventually(t, "the command is taken", func() error { _, err := c.n(2).try(command...); return err })
 	eventually(t, "both members say what a new one needs", func() error {
+		if _, err := c.n(2).try(command...); err != nil {
+			return err
+		}
 		members, err := c.n(1).members()
 		for _, name := range []string{"n1", "n2"} {
 			if oldest, _, _ := strings.Cut(members[name]["protocol"], "-"); err == nil && oldest != version {

@@ -166,6 +166,9 @@ func (n *Node) openLayers() (err error) {
 		return err
 	}
 	n.settings.InheritFromMembers()
+	if err = upgrade.RaiseToOldestFormat(n.store); err != nil { // after the settings, which go by the old format
+		return err
+	}
 	n.feed = n.newFeed()
 	n.coordinator = coordinator.New(coordinator.Options{
 		Self: n.cfg.Name, R: n.cfg.R, W: n.cfg.W, Timeout: n.cfg.Timeout, Now: n.deps.Now, Panics: n.panics,

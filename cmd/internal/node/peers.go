@@ -99,10 +99,10 @@ func (n *Node) greet(who peer.Identity, v peer.Version, ask mesh.AskFunc) error 
 	if err := n.settings.ExchangeRedisVersion(v, ask); err != nil {
 		return err
 	}
-	if err := n.settings.Register.Pull(v, ask); err != nil {
+	if err := n.settings.Register.Pull(ask); err != nil {
 		return err
 	}
-	return n.users.Register.Pull(v, ask) // last: a new node serves clients once it knows the users
+	return n.users.Register.Pull(ask) // last: a new node serves clients once it knows the users
 }
 
 // newMux returns the table of what serves each kind of request. Handlers run on the connection's
@@ -124,8 +124,8 @@ func (n *Node) newMux() *peer.Mux {
 	m.Handle(func(req *peer.Request) {
 		c.Participant.ServeTxn(req.From.Name, req.Body, n.replica.IsStale(req.Sent), req)
 	}, peer.KindTxn)
-	m.Handle(func(req *peer.Request) { c.Queues.ServeWait(req.From.Name, req.Kind, req.Body, req) }, peer.KindWait, peer.KindWaitSeen, peer.KindWake)
-	m.Handle(func(req *peer.Request) { n.feed.Serve(req) }, peer.KindSubscribe, peer.KindReport, peer.KindChanges)
+	m.Handle(func(req *peer.Request) { c.Queues.ServeWait(req.From.Name, req.Kind, req.Body, req) }, peer.KindWait, peer.KindWake)
+	m.Handle(func(req *peer.Request) { n.feed.Serve(req) }, peer.KindSubscribe, peer.KindReport)
 	m.Handle(func(req *peer.Request) { n.workers.Exchange.ServeCompare(req) }, peer.KindCompare)
 	m.Handle(n.servePull(m), peer.KindPull)
 	m.Handle(func(req *peer.Request) { req.Reply(n.resp.ReceiveBroadcast(req.Body)) }, peer.KindBroadcast)

@@ -12,10 +12,10 @@ func TestEachKindHasOneHandler(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	kinds := len(regexp.MustCompile(`(?m)^\tKind[A-Z]`).FindAll(source, -1)) // numbered from 1
+	kinds := regexp.MustCompile(`(?m)^\t(Kind[A-Z]|_)`).FindAllString(string(source), -1) // numbered from 1
 	m := new(Node).newMux()
 	for kind := range 256 {
-		if got, want := m.Handles(uint8(kind)), 1 <= kind && kind <= kinds; got != want {
+		if got, want := m.Handles(uint8(kind)), 1 <= kind && kind <= len(kinds) && kinds[kind-1] != "\t_"; got != want {
 			t.Errorf("kind %d has a handler: %v, want %v", kind, got, want)
 		}
 	}

@@ -151,9 +151,6 @@ func mixed(ops []*Op) bool {
 func (c *checker) checkErrors(ops []*Op) {
 	kinds := kindsOf(ops)
 	for _, o := range ops {
-		if o.expiresField() && strings.HasSuffix(o.Err, "upgrade the others first") {
-			continue
-		}
 		if o.wrongType() && len(kinds) == 1 || strings.HasPrefix(o.Err, unexpected) || strings.HasPrefix(o.Err, "BADCONTEXT") ||
 			strings.HasPrefix(o.Err, "ERR") && !slices.ContainsFunc(explained, func(s string) bool { return strings.Contains(o.Err, s) }) {
 			c.report("an error that nothing explains", o)

@@ -160,35 +160,6 @@ func TestOneInvalidationWithoutAnOwner(t *testing.T) {
 	})
 }
 
-// A node of peer version 3 reports changes without digests, so its clients get an invalidation
-// for each replica. So do the clients of the other nodes.
-func TestInvalidationsWithOlderNode(t *testing.T) {
-	names := []string{"n1", "n2", "n3"}
-	inCluster(t, names, func(c *Cluster, _ func(string, ...string) (any, error)) {
-		for _, step := range []string{"stop n3", "speak n3 3 3", "start n3"} {
-			if err := c.Fault(step); err != nil {
-				t.Fatal(err)
-			}
-		}
-		if err := c.AwaitSettled(); err != nil {
-			t.Fatal(err)
-		}
-		var all []*tracker
-		for _, at := range names {
-			all = append(all, newTracker(t, c, at, "CLIENT TRACKING ON BCAST"))
-		}
-		for i, writer := range all {
-			writer.do("SET k v")
-			time.Sleep(quiet)
-			for j, k := range all {
-				if told := k.takeInvalidations(); len(told) == 0 || len(told) < len(names) && i != j {
-					t.Errorf("a client of %s is told %q of a write at %s", names[j], told, names[i])
-				}
-			}
-		}
-	})
-}
-
 // changeAll has a client of one node make all changes, in each of the modes, while clients of another node track the keys.
 func changeAll(t *testing.T, c *Cluster, writes, reads string, modes ...string) {
 	const on = "CLIENT TRACKING ON "

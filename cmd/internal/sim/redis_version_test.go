@@ -46,9 +46,9 @@ func TestAnnouncedVersionIsStable(t *testing.T) {
 	for _, u := range []struct {
 		name, from, version, steps string
 	}{
-		{"the last old node is wiped", "3", "7.0", "stop n1, start n1, stop n2, start n2, stop n3, wipe n3, start n3, start n4"},
-		{"no directory is kept", "3", "7.0", "stop n1, wipe n1, start n1, stop n2, wipe n2, start n2, stop n3, wipe n3, start n3"},
-		{"offline", "3", "7.0", "crash n1, crash n2, crash n3, start n3, start n2, start n1, crash n1, wipe n1, start n1"},
+		{"the last old node is wiped", "3", "7.0", "stop n1, stop n2, stop n3, start n1, start n2, wipe n3, start n3, start n4"},
+		{"no directory is kept", "3", "7.0", "stop n1, stop n2, stop n3, start n2, start n3, wipe n1, start n1, stop n2, wipe n2, start n2, stop n3, wipe n3, start n3"},
+		{"after crashes", "3", "7.0", "crash n1, crash n2, crash n3, start n3, start n2, start n1, crash n1, wipe n1, start n1"},
 		{"from 0.9.0", "4", "7.4", "stop n1, start n1, stop n2, wipe n2, start n2, start n4, stop n3, start n3"},
 	} {
 		t.Run(u.name, func(t *testing.T) {
@@ -88,10 +88,12 @@ func TestAnnouncedVersionIsStable(t *testing.T) {
 // A node that comes from an older release does not take a cluster of Redis 7.4 back to 7.0.
 func TestOneOldNodeDoesNotLowerTheAnnouncedVersion(t *testing.T) {
 	inCluster(t, threeNodes, func(c *Cluster, _ func(string, ...string) (any, error)) {
-		for _, steps := range [][]string{{"stop n3", "wipe n3", "speak n3 3 3", "start n3"}, {"stop n3", "speak n3 3 5", "start n3"}} {
-			c.mustFault(t, steps...)
-			time.Sleep(5 * time.Second)
-		}
+		c.mustFault(t, "stop n3", "wipe n3", "speak n3 4 4", "start n3") // at this version it inherits nothing
+		time.Sleep(5 * time.Second)
+		c.mustFault(t, "stop n3")
+		setFormat3(t, c.Node("n3"))
+		c.mustFault(t, "speak n3 4 5", "start n3")
+		time.Sleep(5 * time.Second)
 		defer watchAnnounced(t, c, "7.4")()
 		time.Sleep(2 * time.Second)
 	})

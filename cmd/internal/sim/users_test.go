@@ -148,18 +148,3 @@ func TestUsersChangeBesideAFrozenNode(t *testing.T) {
 		}
 	})
 }
-
-// An older node, which would let anybody in, cannot join from the moment that there are users.
-func TestUsersBarOlderNodesAtOnce(t *testing.T) {
-	inCluster(t, []string{"n1", "n2"}, func(c *Cluster, ask func(string, ...string) (any, error)) {
-		if _, err := ask("n2", "ACL", "SETUSER", "alice"); err != nil {
-			t.Fatal(err)
-		}
-		c.opts.Older = 3
-		c.mustFault(t, "start old")
-		time.Sleep(10 * time.Second)
-		if err := c.Ended("old"); err == nil || !strings.Contains(err.Error(), "cannot join") {
-			t.Errorf("the older node ends with %v", err)
-		}
-	})
-}

@@ -77,8 +77,6 @@ func decodeError(err error) error {
 		return ErrExpired
 	case peer.CodeClosed:
 		return peer.ErrUnreachable
-	case peer.CodeUnknownKind:
-		return errOldRelease
 	}
 	return errors.New(remote.Text)
 }

@@ -30,10 +30,7 @@ const (
 	renewInterval = Lease / 6
 )
 
-var (
-	errOldRelease = errors.New("it runs the previous release")
-	errPauseOver  = errors.New("its pause ended before all members had paused: a node or the network is slow")
-)
+var errPauseOver = errors.New("its pause ended before all members had paused: a node or the network is slow")
 
 // Snapshot is the organiser's handle on a snapshot. It must be released.
 type Snapshot struct {
@@ -126,8 +123,6 @@ func (s *Snapshot) prepareMembers(ctx context.Context, absent absences) (failure
 			switch giveUp := absent.noteAnswer(name, err); {
 			case err == nil:
 				s.Members = append(s.Members, name)
-			case errors.Is(err, errOldRelease):
-				s.Missing = append(s.Missing, Absence{name, err.Error()})
 			case giveUp:
 				s.Missing = append(s.Missing, Absence{name, "it does not answer"})
 			case failure == nil:
@@ -196,13 +191,10 @@ func (s *Snapshot) Release() { s.notifyMembers(s.Ring.Names(), stepRelease) }
 
 // callMember sends m to a member, which may be this node. It never blocks, and done must not.
 func (s *Service) callMember(name string, m message, done func(error)) {
-	switch peers := s.router.Peers(); {
-	case name == s.router.Self():
+	if name == s.router.Self() {
 		s.handleRequest(request{m, done})
-	case peers.Up(name) && !peers.Speaks(name, peer.VersionSnapshot):
-		done(errOldRelease)
-	default:
-		deadline := time.Now().Add(callTimeout)
-		peers.Call(name, peer.Foreground, peer.KindSnapshot, m.encode(), deadline, func(r peer.Reply) { done(decodeError(r.Err)) })
+		return
 	}
+	deadline := time.Now().Add(callTimeout)
+	s.router.Peers().Call(name, peer.Foreground, peer.KindSnapshot, m.encode(), deadline, func(r peer.Reply) { done(decodeError(r.Err)) })
 }

@@ -5,7 +5,6 @@ import (
 	"strings"
 	"testing"
 
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/rdb"
 )
 
@@ -84,26 +83,5 @@ func TestRestoreOfExpiringFields(t *testing.T) {
 	restore(5, 6)
 	if got := k.text("HLEN", "k"); got != ":0\r\n" {
 		t.Errorf("a hash whose fields have all expired has the length %q", got)
-	}
-}
-
-func TestNewerPayloadsNeedAllMembers(t *testing.T) {
-	t.Parallel()
-	word := []byte("a")
-	producers := []rdb.Producer{{Name: word, IDs: []rdb.IdempotentID{{Name: word}}}}
-	for _, v := range []rdb.Value{
-		{Kind: rdb.Hash, Pairs: [][]byte{word, word}, Expiries: []int64{9000}},
-		{Kind: rdb.Stream, Stream: &rdb.StreamData{Idempotence: &rdb.Idempotence{Seconds: 1, MaxIDs: 1, Producers: producers}}},
-	} {
-		k, gate := newKey(t, 100, 1000), &testGate{speaks: peer.Oldest}
-		k.Gate = gate
-		restore := []string{"RESTORE", "k", "0", string(rdb.Append(nil, v))}
-		if got := k.text(restore...); !strings.HasSuffix(got, "upgrade the others first\r\n") || k.cell != nil {
-			t.Errorf("during the upgrade: %q", got)
-		}
-		gate.speaks = peer.Newest
-		if got := k.text(restore...); got != "+OK\r\n" || gate.required <= peer.Oldest {
-			t.Errorf("after the upgrade: %q, and version %d is required", got, gate.required)
-		}
 	}
 }

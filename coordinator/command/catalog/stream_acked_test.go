@@ -3,8 +3,6 @@ package catalog
 import (
 	"strings"
 	"testing"
-
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // An entry from the other side of a network partition is unread, although its ID is below the
@@ -33,19 +31,4 @@ func TestAckedKeepsLateEntries(t *testing.T) {
 	do(here, "XTRIM k MAXLEN 0 ACKED", ":0")
 	do(here, "XACKDEL k g ACKED IDS 1 1", ":1")
 	do(here, "XLEN k", ":0")
-}
-
-func TestNewStreamCommandsNeedAllMembers(t *testing.T) {
-	t.Parallel()
-	for _, line := range []string{
-		"XDELEX k IDS 1 1", "XACKDEL k g IDS 1 1", "XTRIM k MAXLEN 1 KEEPREF", "XADD k ACKED * f v",
-		"XREAD STREAMS k +", "XREADGROUP GROUP g c CLAIM 0 STREAMS k >",
-		"XADD k IDMP p i * f v", "XADD k IDMPAUTO p * f v", "XCFGSET k IDMP-MAXSIZE 1", "XIDMPRECORD k p i 1",
-	} {
-		k := newKey(t, 100, 1000)
-		k.Gate = &testGate{speaks: peer.Oldest}
-		if got := k.text(strings.Fields(line)...); !strings.HasSuffix(got, "upgrade the others first\r\n") {
-			t.Errorf("%s during the upgrade: %q", line, got)
-		}
-	}
 }

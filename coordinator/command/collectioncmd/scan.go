@@ -4,30 +4,25 @@ import (
 	"strconv"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
 // This file has HSCAN, SSCAN and ZSCAN. Inside a node, a cursor is the first 53 bits of a
 // field's hash ([version.View.Scan]). Clients get a short cursor, the first 32 of these bits,
-// because Lua prints only 14 digits of a number. Nodes of peer version 3 hand out all 53 bits,
-// a long cursor, and understand nothing else.
-//
-// A number below 2^32 is read as a short cursor, any other as a long one. So a scan that spans
-// the end of an upgrade continues where it was, unless it is within the first two-millionth of
-// its collection at that moment.
+// because Lua prints only 14 digits of a number. Only a page that cannot end at such a cursor gives
+// out all 53 bits. A number below 2^32 is read as a short cursor, any other as a long one.
 
 // clientCursor returns the form in which a client gets a cursor.
-func clientCursor(env *command.Env, cursor uint64) uint64 {
-	if cursor%version.CursorStep == 0 && env.ShortCursors() {
+func clientCursor(cursor uint64) uint64 {
+	if cursor%version.CursorStep == 0 {
 		return cursor / version.CursorStep
 	}
 	return cursor
 }
 
 // scanCursor is the inverse of clientCursor.
-func scanCursor(env *command.Env, sent uint64) uint64 {
-	if sent <= version.LastCursor/version.CursorStep && env.ShortCursors() {
+func scanCursor(sent uint64) uint64 {
+	if sent <= version.LastCursor/version.CursorStep {
 		return sent * version.CursorStep
 	}
 	return sent
@@ -40,12 +35,9 @@ func parseScan(c *command.Call) error {
 	if err != nil {
 		return err
 	}
-	c.Cursor = scanCursor(c.Env, sent)
+	c.Cursor = scanCursor(sent)
 	if o, err := parseScanOptions(c); err == nil {
 		c.Window = min(o.count, command.MaxParts) + version.ScanAhead
-		if o.noValues {
-			return c.Env.CheckUpgraded(peer.VersionNewerCommands, "NOVALUES")
-		}
 	}
 	return nil
 }
@@ -80,7 +72,7 @@ func scanCollection(tx *command.Tx, c *command.Call) command.Reply {
 		if isSmall {
 			inOrder(v, found)
 		} else {
-			next = clientCursor(c.Env, v.Scan(c.Cursor, o.count, found))
+			next = clientCursor(v.Scan(c.Cursor, o.count, found))
 		}
 	}
 	return command.Array(command.Bulk(strconv.AppendUint(nil, next, 10)), command.Array(list...))

@@ -5,7 +5,6 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/version/zset"
 )
@@ -313,7 +312,7 @@ func parseRank(c *command.Call) error {
 	case !command.Is(c.Args[3], "WITHSCORE"):
 		return command.ErrSyntax
 	}
-	return c.Env.CheckUpgraded(peer.VersionNewerCommands, "WITHSCORE")
+	return nil
 }
 
 // zRank returns the handler of ZRANK or ZREVRANK.

@@ -3,7 +3,6 @@ package fieldcmd
 import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -15,7 +14,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Let fields expire in some seconds", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: expireGrammar.names, Gate: peer.VersionFieldExpiry, Handler: hExpire,
+		Class: command.RMW, Kind: version.Hash, NeedsNames: expireGrammar.names, Handler: hExpire,
 		Event: command.EventNamed(""),
 	},
 	{
@@ -25,7 +24,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Let fields expire in some ms", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: expireGrammar.names, Gate: peer.VersionFieldExpiry, Handler: hExpire,
+		Class: command.RMW, Kind: version.Hash, NeedsNames: expireGrammar.names, Handler: hExpire,
 		Event: command.EventNamed(""),
 	},
 	{
@@ -35,7 +34,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Let fields expire at a Unix second", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: expireGrammar.names, Gate: peer.VersionFieldExpiry, Handler: hExpire,
+		Class: command.RMW, Kind: version.Hash, NeedsNames: expireGrammar.names, Handler: hExpire,
 		Event: command.EventNamed(""),
 	},
 	{
@@ -45,7 +44,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Let fields expire at a Unix ms", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: expireGrammar.names, Gate: peer.VersionFieldExpiry, Handler: hExpire,
+		Class: command.RMW, Kind: version.Hash, NeedsNames: expireGrammar.names, Handler: hExpire,
 		Event: command.EventNamed(""),
 	},
 	{
@@ -56,7 +55,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RO access")},
 			Summary: "Seconds until fields expire", Cost: spec.PerItem,
 		},
-		Kind: version.Hash, NeedsNames: listedNames, Gate: peer.VersionFieldExpiry, Handler: hTTL(1000, false),
+		Kind: version.Hash, NeedsNames: listedNames, Handler: hTTL(1000, false),
 	},
 	{
 		Spec: spec.Spec{
@@ -66,7 +65,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RO access")},
 			Summary: "Milliseconds until fields expire", Cost: spec.PerItem,
 		},
-		Kind: version.Hash, NeedsNames: listedNames, Gate: peer.VersionFieldExpiry, Handler: hTTL(1, false),
+		Kind: version.Hash, NeedsNames: listedNames, Handler: hTTL(1, false),
 	},
 	{
 		Spec: spec.Spec{
@@ -75,7 +74,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RO access")},
 			Summary: "Unix second at which fields expire", Cost: spec.PerItem,
 		},
-		Kind: version.Hash, NeedsNames: listedNames, Gate: peer.VersionFieldExpiry, Handler: hTTL(1000, true),
+		Kind: version.Hash, NeedsNames: listedNames, Handler: hTTL(1000, true),
 	},
 	{
 		Spec: spec.Spec{
@@ -84,7 +83,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RO access")},
 			Summary: "Unix ms at which fields expire", Cost: spec.PerItem,
 		},
-		Kind: version.Hash, NeedsNames: listedNames, Gate: peer.VersionFieldExpiry, Handler: hTTL(1, true),
+		Kind: version.Hash, NeedsNames: listedNames, Handler: hTTL(1, true),
 	},
 	{
 		Spec: spec.Spec{
@@ -93,7 +92,7 @@ var expireCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Cancel the expiry of fields", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: listedNames, Gate: peer.VersionFieldExpiry, Handler: hPersist,
+		Class: command.RMW, Kind: version.Hash, NeedsNames: listedNames, Handler: hPersist,
 	},
 }
 

@@ -5,7 +5,6 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -20,7 +19,7 @@ var valueCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW access update")},
 			Summary: "Read fields, and change their expiry", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: getGrammar.names, Gate: peer.VersionFieldExpiry, Handler: hGetEx,
+		Class: command.RMW, Kind: version.Hash, NeedsNames: getGrammar.names, Handler: hGetEx,
 		Event: command.EventNamed(""),
 	},
 	{
@@ -31,7 +30,7 @@ var valueCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update")},
 			Summary: "Write fields with an expiry", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: setGrammar.names, Gate: peer.VersionFieldExpiry, Handler: hSetEx,
+		Class: command.RMW, Kind: version.Hash, NeedsNames: setGrammar.names, Handler: hSetEx,
 		Event:         command.EventNamed("hset"),
 		AlwaysCreates: true,
 	},
@@ -42,7 +41,7 @@ var valueCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW access delete")},
 			Summary: "Read fields, and remove them", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Hash, NeedsNames: listedNames, Gate: peer.VersionFieldExpiry, Handler: hGetDel,
+		Class: command.RMW, Kind: version.Hash, NeedsNames: listedNames, Handler: hGetDel,
 		Event: command.EventNamed("hdel"),
 	},
 }

@@ -9,7 +9,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command/datatype"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -91,10 +90,6 @@ func putRestored(tx *command.Tx, v *rdb.Value, expiry int64) {
 	t := datatype.OfRDB(v.Kind)
 	e := command.Replacement(t.Kind, expiry)
 	t.Restore(&e, v)
-	if err := tx.CheckLimits(&e, 0); err != nil {
-		tx.Fail(err)
-		return
-	}
 	tx.Edit(e)
 }
 
@@ -139,18 +134,6 @@ func parseRestore(c *command.Call) error {
 			return command.ErrSyntax
 		}
 	}
-	return checkFieldExpiries(c)
-}
-
-// checkFieldExpiries refuses a payload with field expiries while an older member may lead its key.
-func checkFieldExpiries(c *command.Call) error {
-	refusal := c.Env.CheckUpgraded(peer.VersionFieldExpiry, "a hash with fields that expire")
-	if refusal == nil || !rdb.MayExpireFields(c.Args[3]) {
-		return nil
-	}
-	if v, _ := parsePayload(c.Env, c.Args[3]); v.HasFieldExpiries() {
-		return refusal
-	}
 	return nil
 }
 
@@ -192,16 +175,6 @@ func parsePayload(env *command.Env, payload []byte) (rdb.Value, error) {
 	return v, nil
 }
 
-// checkIdempotence refuses a stream with idempotent IDs until all members are upgraded. If it has
-// only settings, they are dropped meanwhile: without XADD IDMP they have no effect.
-func checkIdempotence(env *command.Env, s *rdb.StreamData) error {
-	err := env.RequireUpgraded(peer.VersionNewerCommands, "a stream with the IDs of XADD IDMP")
-	if err != nil && len(s.Idempotence.Producers) == 0 {
-		s.Idempotence, err = nil, nil
-	}
-	return err
-}
-
 // restore writes the value of a payload. An existing key is reported before any error in
 // the payload.
 func restore(tx *command.Tx, c *command.Call) command.Reply {
@@ -215,9 +188,6 @@ func restore(tx *command.Tx, c *command.Call) command.Reply {
 	}
 	if t := datatype.OfRDB(v.Kind); err == nil && t.Gate != 0 {
 		err = c.Env.RequireUpgraded(t.Gate, "a "+t.Title)
-	}
-	if err == nil && v.Stream != nil && v.Stream.Idempotence != nil {
-		err = checkIdempotence(c.Env, v.Stream)
 	}
 	switch {
 	case err != nil:

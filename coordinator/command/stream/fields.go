@@ -147,8 +147,7 @@ type Consumer struct {
 	Active int64 // the last attempt that made an entry pending; Unknown: none has
 }
 
-// Value encodes the consumer. Nodes of peer version 3 read and write only the first time, which
-// then stands for both.
+// Value encodes the consumer. A single time stands for both.
 func (c Consumer) Value() []byte {
 	b := binary.AppendUvarint(nil, uint64(c.Seen))
 	if c.Active != c.Seen {

@@ -7,7 +7,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -23,7 +22,7 @@ var idempotenceCommands = []command.Command{
 			Summary: "Set how long and how many idempotent IDs are remembered", Cost: spec.PerItem,
 		},
 		Class: command.RMW, Kind: version.Stream, Event: command.EventNamed(""),
-		Needs: xCfgSetProjection, Parse: parseIdempotenceCommand, Handler: xCfgSet,
+		Needs: xCfgSetProjection, Handler: xCfgSet,
 	},
 	{
 		Spec: spec.Spec{
@@ -33,7 +32,7 @@ var idempotenceCommands = []command.Command{
 			Summary: "Give an entry an idempotent ID, as append-only logs do", Cost: spec.Constant,
 		},
 		Class: command.RMW, Kind: version.Stream, Event: command.EventNamed(""),
-		Needs: xIdmpRecordProjection, Parse: parseIdempotenceCommand, Handler: xIdmpRecord,
+		Needs: xIdmpRecordProjection, Handler: xIdmpRecord,
 	},
 }
 
@@ -51,10 +50,6 @@ const (
 	errNoMessage      = command.Fault("ERR No such message in stream")
 	errOtherEntry     = command.Fault("ERR IID already exists for this producer with a different stream ID")
 )
-
-func parseIdempotenceCommand(c *command.Call) error {
-	return c.Env.RequireUpgraded(peer.VersionNewerCommands, c.Title())
-}
 
 // message names a message of an idempotent producer. The zero value is any other message.
 type message struct {

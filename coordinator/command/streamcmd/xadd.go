@@ -6,7 +6,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
@@ -117,14 +116,8 @@ func parseXAddArgs(args [][]byte) (a xAddArgs, err error) {
 }
 
 func parseXAdd(c *command.Call) error {
-	a, err := parseXAddArgs(c.Args)
-	if err != nil {
-		return err
-	}
-	if a.message.producer != nil {
-		return c.Env.RequireUpgraded(peer.VersionNewerCommands, "IDMP or IDMPAUTO")
-	}
-	return a.checkUpgraded(c)
+	_, err := parseXAddArgs(c.Args)
+	return err
 }
 
 // next returns the id of the new entry.

@@ -6,7 +6,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -20,7 +19,7 @@ var deleteCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW delete")},
 			Summary: "Delete entries, with regard to consumer groups", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Stream, Needs: xDelExProjection, Gate: peer.VersionNewerCommands,
+		Class: command.RMW, Kind: version.Stream, Needs: xDelExProjection,
 		Handler: xDelEx, Event: command.EventNamed(""),
 	},
 	{
@@ -30,7 +29,7 @@ var deleteCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW update delete")},
 			Summary: "Acknowledge entries and delete them", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Stream, Needs: xDelExProjection, Gate: peer.VersionNewerCommands,
+		Class: command.RMW, Kind: version.Stream, Needs: xDelExProjection,
 		Handler: xDelEx, Event: command.EventNamed(""),
 	},
 }

@@ -167,9 +167,6 @@ func xGroupSet(tx *command.Tx, c *command.Call) command.Reply {
 	if !tx.Exists() {
 		e.Changes = append(e.Changes, stateChange(now))
 	}
-	if err := tx.CheckLimits(&e, 0); err != nil {
-		return tx.Fail(err)
-	}
 	tx.Edit(e)
 	return command.OK()
 }
@@ -235,9 +232,6 @@ func xGroupCreateConsumer(tx *command.Tx, c *command.Call) command.Reply {
 		return command.Int(0)
 	}
 	e := version.Edit{Kind: version.Stream, Changes: s.recordAttempt(nil, c.Args[3], c.Args[4], c.Now, false)}
-	if err := tx.CheckLimits(&e, 0); err != nil {
-		return tx.Fail(err)
-	}
 	tx.Edit(e)
 	return command.Int(1)
 }

@@ -8,7 +8,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
@@ -63,16 +62,8 @@ const (
 )
 
 func parseXRead(c *command.Call) error {
-	r, err := command.ParseXReadArgs(c.Args)
-	switch {
-	case err != nil:
-		return err
-	case r.Claims:
-		return c.Env.CheckUpgraded(peer.VersionNewerCommands, "XREADGROUP CLAIM")
-	case r.Group == nil && slices.ContainsFunc(r.IDs, func(id []byte) bool { return string(id) == "+" }):
-		return c.Env.CheckUpgraded(peer.VersionNewerCommands, "XREAD with the ID +")
-	}
-	return nil
+	_, err := command.ParseXReadArgs(c.Args)
+	return err
 }
 
 func (r *reader) noGroup(key []byte) command.Fault {

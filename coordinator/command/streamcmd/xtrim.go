@@ -4,7 +4,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/version/vclock"
 )
@@ -210,14 +209,6 @@ func (t *trimArgs) oldestEntries(s streamView, refs *references, most int) (ids 
 	return ids, kept
 }
 
-// checkUpgraded refuses the options that older members do not know.
-func (t *trimArgs) checkUpgraded(c *command.Call) error {
-	if t.policy == refsUnnamed {
-		return nil
-	}
-	return c.Env.CheckUpgraded(peer.VersionNewerCommands, "KEEPREF, DELREF or ACKED")
-}
-
 // runRetention is how long, in ms, writes from an earlier run of a node may still be in flight.
 const runRetention = 3_600_000
 
@@ -259,11 +250,8 @@ func trimsAll(args [][]byte) bool {
 }
 
 func parseXTrim(c *command.Call) error {
-	t, err := parseXTrimArgs(c.Args)
-	if err != nil {
-		return err
-	}
-	return t.checkUpgraded(c)
+	_, err := parseXTrimArgs(c.Args)
+	return err
 }
 
 func xTrimProjection(c *command.Call) version.Projection {

@@ -5,7 +5,6 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 var bitOpCommands = []command.Command{
@@ -123,7 +122,7 @@ func parseBitOp(c *command.Call) error {
 	case op != bitOne && sources < 2:
 		return command.Fault("ERR BITOP " + bitwiseNames[op] + " must be called with at least two source keys.")
 	}
-	return c.Env.CheckUpgraded(peer.VersionNewerCommands, "BITOP "+bitwiseNames[i])
+	return nil
 }
 
 // bitOp writes the result of a bitwise operation on some values. Shorter values count as

@@ -8,7 +8,6 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -24,7 +23,6 @@ var compareCommands = []command.Command{
 			Summary: "Delete a key, depending on its value or digest", Cost: spec.ValueSize,
 		},
 		Class: command.RMW, Parse: parseDelEX, Handler: delEX, Event: command.EventNamed("del"),
-		Gate: peer.VersionNewerCommands,
 	},
 	{
 		Spec: spec.Spec{
@@ -33,7 +31,7 @@ var compareCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RM delete")},
 			Summary: "Delete a string if it has a given value", Cost: spec.ValueSize,
 		},
-		Class: command.RMW, Gate: peer.VersionNewerCommands, Handler: delIfEqual, Event: command.EventNamed("del"),
+		Class: command.RMW, Handler: delIfEqual, Event: command.EventNamed("del"),
 	},
 	{
 		Spec: spec.Spec{
@@ -42,7 +40,7 @@ var compareCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RO access")},
 			Summary: "Hash a string with XXH3", Cost: spec.ValueSize,
 		},
-		Gate: peer.VersionNewerCommands, Handler: digest,
+		Handler: digest,
 	},
 }
 

@@ -5,7 +5,6 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
-	"github.com/dynaring/dynaring/ring/peer"
 )
 
 var msetExCommands = []command.Command{
@@ -21,7 +20,6 @@ var msetExCommands = []command.Command{
 		},
 		Class: command.RMW, NeedsBytes: setBytes, Parse: parseMSetEX, MultiHandler: msetEX,
 		Event: msetExEvent,
-		Gate:  peer.VersionNewerCommands,
 	},
 }
 

@@ -5,7 +5,6 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
-	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -189,9 +188,6 @@ func parseSet(c *command.Call) error {
 	}
 	if c.Options&^setExpiry != 0 {
 		c.Class = command.RMW
-	}
-	if c.Options&setCompare != 0 {
-		return c.Env.CheckUpgraded(peer.VersionNewerCommands, "SET with IFEQ, IFNE, IFDEQ or IFDNE")
 	}
 	return nil
 }

@@ -28,7 +28,6 @@ const (
 type Peers interface {
 	peer.Caller
 	Up(name string) bool
-	Speaks(name string, v peer.Version) bool
 }
 
 // Options configure a Tracker. All are required.
@@ -160,7 +159,7 @@ func (t *Tracker) sendBatches(batches []batch) {
 		switch {
 		case b.owner == t.opts.Self:
 			_ = t.addAll(b.body) // it was just encoded
-		case t.opts.Peers.Up(b.owner) && t.opts.Peers.Speaks(b.owner, peer.VersionTouch):
+		case t.opts.Peers.Up(b.owner):
 			sent++
 			t.opts.Peers.Call(b.owner, peer.Foreground, peer.KindTouch, b.body, deadline, func(peer.Reply) { answers <- struct{}{} })
 		}

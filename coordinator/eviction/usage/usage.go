@@ -81,9 +81,7 @@ func (r *refusalLog) observe(now time.Time, s *maxdata.Settings, usage func() ma
 // gatherUsage returns the usage of this node, and of the members that answer.
 func (p *Poller) gatherUsage(ctx context.Context) []maxdata.Usage {
 	m := p.Mesh
-	names := slices.DeleteFunc(m.Others(m.View().Ring), func(name string) bool {
-		return !m.Peers.Up(name) || !m.Peers.Speaks(name, peer.VersionBound)
-	})
+	names := slices.DeleteFunc(m.Others(m.View().Ring), func(name string) bool { return !m.Peers.Up(name) })
 	answers := m.Ask(ctx, names, peer.KindUsage, nil, pollTimeout)
 	nodes := []maxdata.Usage{p.pollSelf()}
 	for _, name := range names {

@@ -3,7 +3,7 @@
 // files that were applied to it, which only package userfile reads.
 //
 // An empty register means that the users have never been changed. Until they are, a node goes by
-// its initial table, and nodes of the previous release may join.
+// its initial table.
 //
 // A node must never serve the cluster's data under users that it has not learnt from the cluster
 // (invariant: revocations last).

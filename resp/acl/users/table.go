@@ -6,7 +6,6 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
-	"strings"
 	"sync"
 	"sync/atomic"
 
@@ -65,9 +64,9 @@ func (s *snapshot) decode(data []byte) (value, error) {
 func Open(o Options) (t *Table, err error) {
 	t = &Table{opt: o, learnt: make(chan struct{}), changes: make(chan struct{}, 1), initial: value{users: acl.Initial()}}
 	t.Register, err = register.Open(register.Options{
-		Name: "users", Kind: peer.KindUsers, Since: peer.VersionUsers, Joining: o.Joining,
+		Name: "users", Kind: peer.KindUsers, Joining: o.Joining,
 		OnChange: t.refresh, Replacement: t.encodeInitial,
-		Store: o.Store, Mesh: o.Mesh, Gate: o.Gate, Logger: o.Logger,
+		Store: o.Store, Mesh: o.Mesh, Logger: o.Logger,
 	})
 	if err != nil {
 		return nil, fmt.Errorf("the users in the data directory: %w", err)
@@ -206,13 +205,6 @@ func (t *Table) change(ctx context.Context, change func(value) (value, error)) e
 		}
 		return next.encode(), nil
 	})
-	if older := (*register.OlderMembersError)(nil); errors.As(err, &older) {
-		// Nobody can change the users now, so this node's table is the latest.
-		latest := t.now.Load().value
-		if next, err := change(latest); err != nil || next.users == latest.users {
-			return err
-		}
-	}
 	if err != nil {
 		return t.explain(err)
 	}
@@ -238,17 +230,8 @@ func (t *Table) Seed(ctx context.Context) error {
 	return t.explain(err)
 }
 
-// ErrOldMembers is wrapped by the error of a change while nodes of the previous release are members.
-var ErrOldMembers = errors.New("upgrade the others first")
-
-// oldMembersError is both a [command.Fault] and [ErrOldMembers].
-type oldMembersError struct{ command.Fault }
-
-func (e oldMembersError) Unwrap() []error { return []error{e.Fault, ErrOldMembers} }
-
 // explain turns an error of the register into a reply.
 func (t *Table) explain(err error) error {
-	var older *register.OlderMembersError
 	var noQuorum *register.NoQuorumError
 	var inDoubt *register.InDoubtError
 	switch {
@@ -256,10 +239,6 @@ func (t *Table) explain(err error) error {
 		return command.Fault(fmt.Sprintf("UNCERTAIN the change to the users may yet take effect: %v. Repeat it to be sure", err))
 	case errors.As(err, &noQuorum), errors.Is(err, register.ErrContended):
 		return command.Fault(fmt.Sprintf("NOQUORUM the users were not changed: %v", err))
-	case errors.As(err, &older):
-		return oldMembersError{command.Fault(fmt.Sprintf(
-			"ERR users cannot be changed while nodes of the previous release, which would not enforce them, are members (%s): %v",
-			strings.Join(older.Names, ", "), ErrOldMembers))}
 	case errors.Is(err, register.ErrNotMember) && t.opt.Mesh.View().Ring == nil:
 		return command.Fault(fmt.Sprintf("LOADING users belong to the cluster, and this node has none yet: %v", t.opt.Mesh.LoadingError()))
 	case errors.Is(err, register.ErrNotMember):

@@ -41,13 +41,6 @@ var (
 	errDataLost  = errors.New("no member has an undamaged copy")
 )
 
-// OlderMembersError means that some members do not know the register.
-type OlderMembersError struct{ Names []string }
-
-func (e *OlderMembersError) Error() string {
-	return "members of the previous release: " + strings.Join(e.Names, ", ")
-}
-
 // NoQuorumError means that too few members have answered.
 type NoQuorumError struct {
 	Silent  []string // the members that have not
@@ -143,9 +136,6 @@ func pause(ctx context.Context, d time.Duration) bool {
 // runRound runs both phases once, on the acceptor's chosen value. If it returns nil, the next
 // version is chosen, but that may be another proposer's.
 func (r *Register) runRound(ctx context.Context, p *paxos.Proposer, a *paxos.Acceptor, change func([]byte) ([]byte, error)) error {
-	if names := r.opt.Gate.OlderMembers(r.opt.Since); len(names) > 0 {
-		return &OlderMembersError{names}
-	}
 	c := r.viewCluster()
 	if !slices.Contains(c.Members, r.actor) {
 		return ErrNotMember
@@ -157,15 +147,13 @@ func (r *Register) runRound(ctx context.Context, p *paxos.Proposer, a *paxos.Acc
 	if err := r.runPhase(ctx, round, c); err != nil {
 		return err
 	}
-	err := round.Propose(func(data []byte) (_ []byte, err error) {
+	err := round.Propose(func(data []byte) ([]byte, error) {
 		if round.IsDataLost() {
 			if data = r.opt.Replacement(); data == nil {
 				return nil, errDataLost
 			}
 		}
-		data, err = change(data)
-		r.barOlderNodes(data)
-		return data, err
+		return change(data)
 	})
 	if err == nil {
 		err = r.runPhase(ctx, round, c)
@@ -217,10 +205,10 @@ func (r *Register) announce(ctx context.Context) {
 	}
 }
 
-// needsRound reports whether the acceptor needs a round, and the cluster can run one.
+// needsRound reports whether the acceptor needs a round.
 func (r *Register) needsRound() bool {
 	a := r.snapshot()
-	return r.opt.Gate.Upgraded(r.opt.Since) && a.NeedsRound(viewMembership(r.opt.Mesh.View()))
+	return a.NeedsRound(viewMembership(r.opt.Mesh.View()))
 }
 
 // runNeededRounds runs the rounds that no client asks for, until ctx ends: see
@@ -283,7 +271,7 @@ func (r *Register) viewCluster() cluster {
 	c := cluster{Membership: viewMembership(v), reachableActors: map[uint64]bool{}}
 	for _, member := range v.Ring.Everyone() {
 		c.names = append(c.names, member.Name)
-		if member.Name == m.Self || m.Peers.Up(member.Name) && m.Peers.Speaks(member.Name, r.opt.Since) {
+		if member.Name == m.Self || m.Peers.Up(member.Name) {
 			c.reachable, c.reachableActors[member.Actor] = append(c.reachable, member.Name), true
 		}
 	}

@@ -77,13 +77,7 @@ func (r *Register) exchange(ask mesh.AskFunc, q paxos.Request, chosen paxos.Valu
 
 // Pull compares values with a peer that this node has just connected to. It fails only if the
 // connection does.
-func (r *Register) Pull(v peer.Version, ask mesh.AskFunc) error {
-	if v < r.opt.Since { // the register has no data that matter while such a node is a member
-		if r.update(func(*paxos.Acceptor) { r.endSurvey() }) {
-			r.saveLearnt()
-		}
-		return nil
-	}
+func (r *Register) Pull(ask mesh.AskFunc) error {
 	a := r.snapshot()
 	_, err := r.exchange(ask, a.NewRequest(paxos.Learn), a.Chosen)
 	if peer.CodeOf(err) != 0 { // the peer has refused
@@ -94,10 +88,10 @@ func (r *Register) Pull(v peer.Version, ask mesh.AskFunc) error {
 
 // pullFrom compares values with a connected member.
 func (r *Register) pullFrom(name string) {
-	if !r.opt.Mesh.Peers.Speaks(name, r.opt.Since) {
+	if !r.opt.Mesh.Peers.Up(name) {
 		return
 	}
-	if err := r.Pull(r.opt.Since, r.opt.Mesh.Asker(name, peer.Foreground, requestTimeout)); err != nil {
+	if err := r.Pull(r.opt.Mesh.Asker(name, peer.Foreground, requestTimeout)); err != nil {
 		r.opt.Logger.Debug("cannot compare a replicated register", "register", r.opt.Name, "with", name, "err", err)
 	}
 }

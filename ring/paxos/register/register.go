@@ -11,18 +11,13 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/paxos"
-	"github.com/dynaring/dynaring/ring/peer"
-	"github.com/dynaring/dynaring/ring/upgrade"
 	"github.com/dynaring/dynaring/storage"
 )
 
 // Options configure a [Register].
 type Options struct {
-	Name  string       // in the keys of its rows
-	Kind  uint8        // of its requests
-	Since peer.Version // that brought Kind. Once the register has data, older nodes cannot join.
-	// OlderMayJoin reports whether older nodes can do without some data after all; nil: never.
-	OlderMayJoin func(data []byte) bool
+	Name string // in the keys of its rows
+	Kind uint8  // of its requests
 	// Joining: the data directory is new or a stale copy, so what it holds says nothing about
 	// the cluster.
 	Joining bool
@@ -33,7 +28,6 @@ type Options struct {
 
 	Store  *storage.Store
 	Mesh   *mesh.Mesh
-	Gate   *upgrade.Gate
 	Logger *slog.Logger
 }
 
@@ -73,7 +67,6 @@ func Open(o Options) (*Register, error) {
 		r.stored = r.acceptor
 	}
 	r.acceptor.Uninformed = r.acceptor.Uninformed || o.Joining
-	r.barOlderNodes(r.acceptor.Chosen.Data)
 	return r, r.save()
 }
 
@@ -115,7 +108,6 @@ func (r *Register) update(change func(*paxos.Acceptor)) (learnt bool) {
 	r.mu.Unlock()
 	learnt = before.Chosen.Stamp() != after.Chosen.Stamp() || before.Uninformed != after.Uninformed || surveyEnded
 	if learnt {
-		r.barOlderNodes(after.Chosen.Data)
 		r.opt.OnChange()
 	}
 	if learnt || before.Accepted != after.Accepted {
@@ -135,19 +127,9 @@ func (r *Register) checkSurvey() {
 	a := &r.acceptor
 	r.survey.Add(a.Answer(r.actor, a.NewRequest(paxos.Learn)))
 	if v := r.opt.Mesh.View(); r.survey.IsComplete(viewMembership(v), a.Chosen.Voters) {
-		r.endSurvey()
+		r.survey, a.Uninformed = nil, false
 	} else if a.Uninformed && isInformedBySite(v, r.actor, r.survey, r.informed) {
 		a.Uninformed = false
-	}
-}
-
-// endSurvey records that the node has the latest value. mu is held.
-func (r *Register) endSurvey() { r.survey, r.acceptor.Uninformed = nil, false }
-
-// barOlderNodes keeps nodes that do not know the register from joining, once it has data.
-func (r *Register) barOlderNodes(data []byte) {
-	if len(data) > 0 && (r.opt.OlderMayJoin == nil || !r.opt.OlderMayJoin(data)) {
-		r.opt.Gate.Require(r.opt.Since)
 	}
 }
 

@@ -14,17 +14,20 @@ import (
 )
 
 // The cluster announces the version of Redis in its register (invariant: stable announced version).
-// Nodes of protocol version 3 have no register, so it cannot be written until the last of them is
-// gone. Until it is written, each node announces the version that it has inherited:
+// Until that is written, each node announces the version that it has inherited:
 //
 //	""   it has no evidence, and announces 7.4
-//	7.0  its directory had format 3, or it has seen a member of protocol version 3
+//	7.0  its directory had format 3, or it last knew a member at protocol version 3
 //	7.4  it founded the cluster, or has a directory of 0.9.0, and all members spoke version 4 then
 //
 // Nodes exchange that when they connect, before either serves clients, and keep the higher one. So
 // a new node learns 7.0 in time, and an old directory that is restored into a cluster of 7.4 learns
 // better before it has a quorum. A node that has inherited 7.0 proposes it to the register.
 const redis70, redis74 = "7.0", "7.4"
+
+// firstWithRedis74 is the first protocol version whose nodes announced Redis 7.4. Older nodes cannot
+// connect, but after an offline upgrade the stored list of members still names them.
+const firstWithRedis74 peer.Version = 4
 
 // inheritedKey names the row of the inherited version. Older releases ignore the row.
 const inheritedKey = "inherited-redis-version"
@@ -91,7 +94,7 @@ func (t *Table) inherit(version string) string {
 func (t *Table) InheritFromMembers() {
 	switch {
 	case t.inherit("") != "":
-	case !t.opt.Gate.Upgraded(peer.VersionNewerCommands):
+	case !t.opt.Gate.Upgraded(firstWithRedis74):
 		t.inherit(redis70)
 	case t.opt.Store.Format() == storage.FormatLongRows, t.Register.IsFounder():
 		t.inherit(redis74)

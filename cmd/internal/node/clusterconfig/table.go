@@ -68,10 +68,9 @@ type Table struct {
 func Open(o Options) (t *Table, err error) {
 	t = &Table{opt: o}
 	t.Register, err = register.Open(register.Options{
-		Name: "bound", Kind: peer.KindBoundSettings, Since: peer.VersionBound, Joining: o.Joining,
+		Name: "bound", Kind: peer.KindBoundSettings, Joining: o.Joining,
 		OnChange: t.refresh, Replacement: func() []byte { return encode(maxdata.Parameters{}) },
-		OlderMayJoin: isUnbounded, // a policy alone, which applications set, must not prevent a rollback
-		Store:        o.Store, Mesh: o.Mesh, Gate: o.Gate, Logger: o.Logger,
+		Store: o.Store, Mesh: o.Mesh, Logger: o.Logger,
 	})
 	if err == nil {
 		err = t.loadInherited()
@@ -110,12 +109,6 @@ func merge(layers ...maxdata.Parameters) maxdata.Parameters {
 func hasBound(p maxdata.Parameters) bool {
 	value, set := p[maxdata.MaxDataName]
 	return set && value != "0"
-}
-
-// isUnbounded reports whether the register's data have no max-data.
-func isUnbounded(data []byte) bool {
-	p, err := decode(data)
-	return err == nil && !hasBound(p)
 }
 
 // SetFile adds parameters of this node's file and flags, and puts the settings in force.
@@ -276,16 +269,12 @@ func (t *Table) changeRegister(ctx context.Context, change func(maxdata.Paramete
 
 // explain turns an error of the register into a reply.
 func explain(err error) error {
-	var older *register.OlderMembersError
 	var inDoubt *register.InDoubtError
 	switch {
 	case err == nil:
 		return nil
 	case errors.As(err, &inDoubt):
 		return command.Fault(fmt.Sprintf("UNCERTAIN the change to the cluster's settings may yet take effect: %v. Repeat it to be sure", err))
-	case errors.As(err, &older):
-		return command.Fault(fmt.Sprintf("ERR max-data and evict-databases are refused until all nodes of the cluster run this release: "+
-			"upgrade the others first (%s)", strings.Join(older.Names, ", ")))
 	case errors.Is(err, register.ErrNotMember):
 		return command.Fault(fmt.Sprintf("ERR max-data, evict-databases and announce-redis-version belong to the cluster, and %v", err))
 	}

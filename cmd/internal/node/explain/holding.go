@@ -13,7 +13,7 @@ import (
 const previewBytes = 128
 
 // holding is a node's reply about its copies of a key, or of one field. The field names are part
-// of the peer protocol. Nodes of peer version 3 send only the first three.
+// of the peer protocol.
 type holding struct {
 	Own   []byte // encodes the node's own cell, without values
 	Held  []byte // encodes that cell merged with the node's hints, without values

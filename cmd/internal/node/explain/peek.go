@@ -95,10 +95,8 @@ func (e *Explainer) chooseSource(c comparison, q admin.Peek, request *pageReques
 		return q.Node, nil
 	}
 	if alive {
-		for _, n := range c.sources(wanted.Dot, e.mesh.Self) {
-			if n.name == e.mesh.Self || e.mesh.Peers.Speaks(n.name, peer.VersionPeek) {
-				return n.name, nil
-			}
+		if sources := c.sources(wanted.Dot, e.mesh.Self); len(sources) > 0 {
+			return sources[0].name, nil
 		}
 	}
 	return "", nil
@@ -108,14 +106,11 @@ func (e *Explainer) chooseSource(c comparison, q admin.Peek, request *pageReques
 func (e *Explainer) fetchPage(ctx context.Context, node string, q pageRequest) any {
 	var p page
 	var err error
-	switch {
-	case node == e.mesh.Self:
+	if node == e.mesh.Self {
 		p, err = e.localPage(q)
-	case e.mesh.Peers.Speaks(node, peer.VersionPeek):
+	} else {
 		question, _ := json.Marshal(q) // numbers and bytes always encode
 		err = json.Unmarshal(e.mesh.Ask(ctx, []string{node}, peer.KindPeek, question, peekTimeout)[node], &p)
-	default:
-		return nil
 	}
 	if err != nil {
 		return nil

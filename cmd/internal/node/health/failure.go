@@ -4,7 +4,6 @@ import (
 	"context"
 	"log/slog"
 	"maps"
-	"slices"
 	"sync"
 
 	"github.com/dynaring/dynaring/ring/mesh"
@@ -47,8 +46,7 @@ func (f *FailureReports) All() map[string]string {
 // ReportFailure tells the other members why this node is about to stop. It is best effort: a member
 // that misses the report only sees the node go down.
 func ReportFailure(m *mesh.Mesh, why error) {
-	to := slices.DeleteFunc(m.Others(m.View().Ring), func(name string) bool { return !m.Peers.Speaks(name, peer.VersionFailure) })
-	m.Ask(context.Background(), to, peer.KindFailure, []byte(why.Error()), mesh.AskTimeout)
+	m.Ask(context.Background(), m.Others(m.View().Ring), peer.KindFailure, []byte(why.Error()), mesh.AskTimeout)
 }
 
 // Serve records the report that another member sent with ReportFailure.

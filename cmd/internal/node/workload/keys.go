@@ -42,7 +42,7 @@ func (s *Surveyor) HotKeys(ctx context.Context, user *acl.User, count int) (any,
 			keys = append(keys, append(describeKey(k.KeyLabel), "reads", reads, "writes", writes))
 		}
 	}
-	return proto.Map{"keys", keys, "unanswered", unanswered, "outdated", s.outdatedAmong(unanswered)}, nil
+	return proto.Map{"keys", keys, "unanswered", unanswered, "outdated", noneOutdated}, nil
 }
 
 // sumHotKeys adds up the members' rates, by the keys' IDs. A command counts only at its client's node.
@@ -127,5 +127,5 @@ func (s *Surveyor) BigKeys(ctx context.Context, user *acl.User, count int) (any,
 			keys = append(keys, append(describeKey(k.KeyLabel), "type", k.Kind.String(), "bytes", k.Bytes, "elements", k.Elements))
 		}
 	}
-	return proto.Map{"keys", keys, "scanning", scanning, "unanswered", unanswered, "outdated", s.outdatedAmong(unanswered)}, nil
+	return proto.Map{"keys", keys, "scanning", scanning, "unanswered", unanswered, "outdated", noneOutdated}, nil
 }

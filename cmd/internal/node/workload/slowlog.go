@@ -64,5 +64,5 @@ func (s *Surveyor) SlowLog(ctx context.Context, user *acl.User, count int) (any,
 			})
 		}
 	}
-	return proto.Map{"commands", commands, "unanswered", unanswered, "outdated", s.outdatedAmong(unanswered)}, nil
+	return proto.Map{"commands", commands, "unanswered", unanswered, "outdated", noneOutdated}, nil
 }

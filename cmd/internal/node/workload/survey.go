@@ -77,16 +77,14 @@ type answer[T any] struct {
 }
 
 // survey asks all members at once. It returns their answers in the order of their names, and the
-// names of the others. Members that are known to be down, or too old, are not waited for.
+// names of the others. Members that are known to be down are not waited for.
 func survey[T any](ctx context.Context, s *Surveyor, t topic) (answers []answer[T], unanswered []string, err error) {
 	m := s.opts.Mesh
 	v := m.View()
 	if v.Ring == nil {
 		return nil, nil, m.LoadingError()
 	}
-	others := slices.DeleteFunc(m.Others(v.Ring), func(name string) bool {
-		return !m.Up(v, name) || !m.Peers.Speaks(name, peer.VersionWorkload)
-	})
+	others := slices.DeleteFunc(m.Others(v.Ring), func(name string) bool { return !m.Up(v, name) })
 	own := make(chan []byte, 1)
 	go func() { own <- s.answerTopic(ctx, t) }()
 	encoded := m.Ask(ctx, others, peer.KindWorkload, []byte(t), mesh.AskTimeout)
@@ -102,11 +100,6 @@ func survey[T any](ctx context.Context, s *Surveyor, t topic) (answers []answer[
 	return answers, unanswered, nil
 }
 
-// outdatedAmong returns those of the members that are up, but too old to be asked.
-func (s *Surveyor) outdatedAmong(names []string) []string {
-	m := s.opts.Mesh
-	v := m.View()
-	return slices.DeleteFunc(slices.Clone(names), func(name string) bool {
-		return !m.Up(v, name) || peer.Version(v.Members[name].Newest) >= peer.VersionWorkload
-	})
-}
+// noneOutdated fills the field of a reply that names the members which are too old to be asked. All
+// that can connect are new enough, but clients may read the field.
+var noneOutdated []string

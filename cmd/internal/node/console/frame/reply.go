@@ -3,7 +3,6 @@ package frame
 import (
 	"bufio"
 	"bytes"
-	"slices"
 	"strings"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
@@ -13,19 +12,13 @@ import (
 // ReplyError is the error reply of a command.
 type ReplyError = decode.ReplyError
 
-// DescribeUnanswered says which nodes a reply of DCLUSTER HOTKEYS, BIGKEYS or SLOWLOG leaves out, and
-// why; "" if it covers all.
+// DescribeUnanswered says which nodes a reply of DCLUSTER HOTKEYS, BIGKEYS or SLOWLOG leaves out; ""
+// if it covers all.
 func DescribeUnanswered(reply report.Record) string {
-	outdated := reply.Texts("outdated")
-	silent := slices.DeleteFunc(reply.Texts("unanswered"), func(name string) bool { return slices.Contains(outdated, name) })
-	var sentences []string
-	if len(silent) > 0 {
-		sentences = append(sentences, "No answer from "+strings.Join(silent, ", ")+".")
+	if silent := reply.Texts("unanswered"); len(silent) > 0 {
+		return "No answer from " + strings.Join(silent, ", ") + "."
 	}
-	if len(outdated) > 0 {
-		sentences = append(sentences, "The previous release, which does not report this, runs on "+strings.Join(outdated, ", ")+".")
-	}
-	return strings.Join(sentences, " ")
+	return ""
 }
 
 // maxReplyDepth is far more than the replies of DCLUSTER nest.

@@ -56,16 +56,16 @@ func TestKeyPageShowsTheUnitOfALength(t *testing.T) {
 
 func TestRankingsSayWhyANodeIsLeftOut(t *testing.T) {
 	t.Parallel()
-	reply := proto.Map{"unanswered", []string{"n2", "n3"}, "outdated", []string{"n2"}}
+	reply := proto.Map{"unanswered", []string{"n2", "n3"}}
 	for _, path := range []string{"/hot", "/largest"} {
-		wantOnPage(t, path, reply, "No answer from n3. The previous release, which does not report this, runs on n2.")
+		wantOnPage(t, path, reply, "No answer from n2, n3.")
 	}
 }
 
 func TestSearchShowsItsProgress(t *testing.T) {
 	t.Parallel()
-	// Slot 4096, at its start and inside it, in the short format and in the long one.
-	for _, cursor := range []string{"4096", "17592186144416", "2251799813685248", "2251799813785248"} {
+	// Slot 4096, at its start and inside it.
+	for _, cursor := range []string{"4096", "17592186144416"} {
 		wantOnPage(t, "/keys", []any{cursor, []string{}}, "25% searched")
 	}
 }

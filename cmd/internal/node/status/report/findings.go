@@ -189,7 +189,7 @@ func (s Status) addCondition(m Member, out *Findings) {
 		out.wait("%s goes by the users that it last knew, until it reaches half of the members", name)
 	}
 	if m.UsersLag > 0 {
-		out.wait("%s has yet to learn the latest changes to the users: it lacks %d. A node of the previous release never does, and must be upgraded",
+		out.wait("%s has yet to learn the latest changes to the users: it lacks %d",
 			name, m.UsersLag)
 	}
 	if isNewlySilent(m) {
