@@ -11,12 +11,12 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // Merger merges ring histories into this node's. *gossip.Gossip implements it.
@@ -74,7 +74,7 @@ const (
 
 // Run ends the membership when it is time to, and returns when ctx ends.
 func (d *Decommission) Run(ctx context.Context) error {
-	for wasLeaving := false; pace.Sleep(ctx, decommissionPoll) == nil; {
+	for wasLeaving := false; wakeup.Sleep(ctx, decommissionPoll) == nil; {
 		v := d.members.View()
 		m, ok := v.Ring.Member(d.Self)
 		if ok {

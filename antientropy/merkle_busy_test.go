@@ -9,11 +9,11 @@ import (
 	"testing/synctest"
 	"time"
 
-	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // busySlotKey returns one of many keys that share a slot.
@@ -32,7 +32,7 @@ func (o *testCluster) keepWriting() (stop func()) {
 		m, random := newMinter(101), rand.New(rand.NewPCG(1, 2))
 		var cells [keys]*version.Cell
 		var inFlight []wire.KeyedCell
-		for pace.Sleep(ctx, every) == nil {
+		for wakeup.Sleep(ctx, every) == nil {
 			i := random.IntN(keys)
 			cells[i] = m.write(o.t, cells[i], version.Write{Value: []byte("v")})
 			written := wire.KeyedCell{Key: busySlotKey(i), Cell: cells[i]}

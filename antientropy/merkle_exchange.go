@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -125,12 +126,7 @@ func (e *Exchange) Run(ctx context.Context) error {
 	return nil
 }
 
-func (e *Exchange) wakeUp() {
-	select {
-	case e.wake <- struct{}{}:
-	default:
-	}
-}
+func (e *Exchange) wakeUp() { wakeup.Signal(e.wake) }
 
 // sharedSlots returns, by peer, the slots that self and that peer both own.
 func sharedSlots(r *ring.Ring, self string) map[string][]uint16 {
@@ -228,9 +224,9 @@ func (e *Exchange) runRound(ctx context.Context, r round) {
 	})
 	c.repaired = func() { _ = job.Record(r.peer, nil) }
 	if e.opts.WAN { // else it sends a large value again, and the copies make each other late
-		c.awaitWrites = func(ctx context.Context) error { return pace.Sleep(ctx, wire.OpLifetime) }
+		c.awaitWrites = func(ctx context.Context) error { return wakeup.Sleep(ctx, wire.OpLifetime) }
 	} else if e.store.Changed(0, storage.Slots-1) > max(0, r.start-replicationDelay) {
-		c.awaitWrites = func(ctx context.Context) error { return pace.Sleep(ctx, replicationDelay) }
+		c.awaitWrites = func(ctx context.Context) error { return wakeup.Sleep(ctx, replicationDelay) }
 	}
 	err := c.run(ctx, r.slots)
 	if refusal := full.Load(); err == nil && refusal != nil {

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // Large collections are never pushed. The replica that lacks part of one pulls it, page by
@@ -135,7 +136,7 @@ func (e *Exchange) waitForInFlightWrite(ctx context.Context, from *remoteTree, k
 		if time.Now().UnixMilli()-written.Millis() > inFlightWait.Milliseconds() || time.Since(time.Unix(0, e.lastFutileWait.Load())) < inFlightBackoff {
 			return false, nil
 		}
-		if err := pace.Sleep(ctx, inFlightPoll); err != nil {
+		if err := wakeup.Sleep(ctx, inFlightPoll); err != nil {
 			return false, err
 		}
 	}

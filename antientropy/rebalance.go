@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // Membership is what rebalancing needs from gossip. *gossip.Gossip implements it.
@@ -163,14 +164,14 @@ func (rb *Rebalancer) awaitRingBarrier(ctx context.Context, job stall.Job) error
 		return err
 	}
 	if rb.opts.AwaitOldWrites == nil {
-		return pace.Sleep(ctx, rb.opts.MaxRequestTime)
+		return wakeup.Sleep(ctx, rb.opts.MaxRequestTime)
 	}
 	defer job.BeginWait("writes that began under an older ring")()
 	if err := rb.opts.AwaitOldWrites(ctx); err != nil {
 		return err
 	}
 	if !all { // some member has not confirmed that its writes have ended
-		return pace.Sleep(ctx, rb.opts.MaxRequestTime)
+		return wakeup.Sleep(ctx, rb.opts.MaxRequestTime)
 	}
 	return nil
 }

@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/merkle"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // The speed of the scrubber.
@@ -77,7 +78,7 @@ func (s *Scrubber) Run(ctx context.Context) error {
 		}
 		s.scrubSlot(ctx, slot)
 		pause := time.Duration(cells) * time.Second / scrubCells
-		if pace.Sleep(ctx, min(max(pause, scrubFastest), scrubSlowest)) != nil {
+		if wakeup.Sleep(ctx, min(max(pause, scrubFastest), scrubSlowest)) != nil {
 			return nil
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // StraysOptions configure Strays.
@@ -141,7 +142,7 @@ func (s *Strays) Run(ctx context.Context) error {
 			failures = 0
 		}
 		s.job.EndPass(err)
-		if pace.Sleep(ctx, wait) != nil {
+		if wakeup.Sleep(ctx, wait) != nil {
 			return nil
 		}
 	}

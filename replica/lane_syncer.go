@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // Bounds on a lane's commits that wait for the disk. Commits are pipelined: the lane starts its
@@ -73,10 +74,7 @@ func (q *commitQueue) waitForCapacity() {
 // complete records that f is on disk, or has failed.
 func (q *commitQueue) complete(f pendingCommit) {
 	q.bytes.Add(-f.bytes)
-	select {
-	case q.completed <- struct{}{}:
-	default:
-	}
+	wakeup.Signal(q.completed)
 }
 
 // awaitsSync reports whether w's caller is answered only after a sync. That includes work that

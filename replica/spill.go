@@ -7,6 +7,7 @@ import (
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // A group spills the Pasts of a collection that is written while this replica lacks earlier writes
@@ -19,9 +20,7 @@ const unspillAfter = 2 * time.Second
 // unspillQuietHeads runs until ctx ends.
 func (r *Replica) unspillQuietHeads(ctx context.Context) {
 	for {
-		select {
-		case <-time.After(unspillAfter):
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, unspillAfter) != nil {
 			return
 		}
 		for _, row := range r.spilled.TakeQuiet() {

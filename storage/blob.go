@@ -6,6 +6,8 @@ import (
 	"time"
 
 	"github.com/cockroachdb/pebble/v2"
+
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // This file is value separation (WiscKey, FAST 2016). A flush writes large values to blob files,
@@ -80,10 +82,8 @@ func (s *Store) awaitBlobRewrites(ctx context.Context) error {
 		if m.Compact.NumInProgress > 0 {
 			idle = 0
 		}
-		select {
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, rewritePoll) != nil {
 			return ctx.Err()
-		case <-time.After(rewritePoll):
 		}
 	}
 	return nil

@@ -1,6 +1,10 @@
 package storage
 
-import "sync/atomic"
+import (
+	"sync/atomic"
+
+	"github.com/dynaring/dynaring/storage/wakeup"
+)
 
 // This file is the directory's disk budget. With a limit on the live data, the directory is to
 // stay within twice that limit plus a fixed part. The fixed part is the reserve, the logs (up to
@@ -30,10 +34,7 @@ func (b *budget) addFlush(bytes int64) {
 		return
 	}
 	b.tables.Add(bytes)
-	select {
-	case b.flushed <- struct{}{}:
-	default:
-	}
+	wakeup.Signal(b.flushed)
 }
 
 // exceeds reports whether the tables exceed the limit by so many quarters of it, and so many

@@ -61,6 +61,7 @@
 //	rdb                      Redis's formats for values and files
 //	atomicfile               replaces a file in one step
 //	histogram, bytesize      latencies and sizes, for reports
+//	wakeup                   pauses and signals of background loops
 //	storagetest, testenv     for tests
 //
 // # What it must never do

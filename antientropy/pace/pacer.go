@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // Limiter is what background work asks before each piece of work, so that it yields to client
@@ -138,7 +140,7 @@ func (p *Pacer) Wait(ctx context.Context, bytes int) error {
 		if delay == 0 {
 			break
 		}
-		if err := Sleep(ctx, delay); err != nil {
+		if err := wakeup.Sleep(ctx, delay); err != nil {
 			return err
 		}
 	}
@@ -211,15 +213,3 @@ func (b *budget) spend(now time.Duration, bytes int) time.Duration {
 type Unlimited struct{}
 
 func (Unlimited) Wait(ctx context.Context, _ int) error { return ctx.Err() }
-
-// Sleep waits for d, or until ctx ends.
-func Sleep(ctx context.Context, d time.Duration) error {
-	timer := time.NewTimer(d)
-	defer timer.Stop()
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-timer.C:
-		return nil
-	}
-}

@@ -9,6 +9,8 @@ import (
 	"time"
 
 	"pgregory.net/rapid"
+
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // Over any interval, the token bucket grants what the rate allows, give or take one request and
@@ -54,7 +56,7 @@ func TestPacerFollowsReads(t *testing.T) {
 		p := New(Options{
 			MaxRate: ceilingRate,
 			P99:     func() time.Duration { return time.Duration(p99.Load()) },
-			Probe:   func(ctx context.Context) { _ = Sleep(ctx, time.Duration(probe.Load())) },
+			Probe:   func(ctx context.Context) { _ = wakeup.Sleep(ctx, time.Duration(probe.Load())) },
 		})
 		ctx, cancel := context.WithCancel(t.Context())
 		done := make(chan error, 1)

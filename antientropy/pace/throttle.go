@@ -4,6 +4,8 @@ import (
 	"context"
 	"sync"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -44,7 +46,7 @@ func NewThrottle(next Limiter, waits func() (total time.Duration, writes int64))
 
 // Run adapts the rate until ctx ends.
 func (t *Throttle) Run(ctx context.Context) error {
-	for Sleep(ctx, throttleEvery) == nil {
+	for wakeup.Sleep(ctx, throttleEvery) == nil {
 		t.adaptRate(t.waits())
 	}
 	return nil
@@ -88,7 +90,7 @@ func (t *Throttle) observeWait(wait time.Duration, work float64) (slow bool) {
 // Wait implements [Limiter].
 func (t *Throttle) Wait(ctx context.Context, bytes int) error {
 	for delay := t.spend(bytes); delay > 0; delay = t.spend(bytes) {
-		if err := Sleep(ctx, delay); err != nil {
+		if err := wakeup.Sleep(ctx, delay); err != nil {
 			return err
 		}
 	}

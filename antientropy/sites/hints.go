@@ -9,7 +9,6 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy"
-	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
@@ -17,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // This file is hinted handoff between sites. A hint is for a site, not for one of its nodes. Hints only
@@ -57,7 +57,7 @@ func (s *Sites) runHandoff(ctx context.Context) error {
 	var passes sync.WaitGroup
 	defer passes.Wait()
 	var busy sync.Map
-	for pace.Sleep(ctx, handoffPoll) == nil {
+	for wakeup.Sleep(ctx, handoffPoll) == nil {
 		for _, account := range s.opts.Replica.HintAccounts().Sites() {
 			site, _ := account.Site()
 			if to := linkedSite(s.ring(), site); account.IsEmpty() || to != nil && !s.reaches(to) {
@@ -73,7 +73,7 @@ func (s *Sites) runHandoff(ctx context.Context) error {
 				s.refusing.Store(site, peer.CodeOf(err) == peer.CodeFailed) // it has answered that it cannot store hints
 				if err != nil {
 					s.opts.Logger.Debug("cannot hand off all hints for a site, will try again", "site", site, "err", err)
-					_ = pace.Sleep(ctx, retryEvery) // the loop notices the end of ctx
+					_ = wakeup.Sleep(ctx, retryEvery) // the loop notices the end of ctx
 				}
 			})
 		}

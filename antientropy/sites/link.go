@@ -9,7 +9,6 @@ import (
 	"sync/atomic"
 	"time"
 
-	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
@@ -17,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -103,12 +103,12 @@ func (l *link) Ship(s quorum.Shipment) {
 		l.overflowed.Store(true)
 	}
 	l.mu.Unlock()
-	switch signal(l.queued); {
+	switch wakeup.Signal(l.queued); {
 	case s.Receipt == nil:
 	case full:
 		s.Receipt <- quorum.Receipt{}
 	default:
-		signal(l.urgent)
+		wakeup.Signal(l.urgent)
 	}
 }
 
@@ -130,7 +130,7 @@ func (l *link) run(ctx context.Context) error {
 		l.sendQueue()
 	}
 	for until := time.Now().Add(shipTimeout); l.holdsCells() && time.Now().Before(until); {
-		_ = pace.Sleep(hinting, linger) // it ends only below
+		_ = wakeup.Sleep(hinting, linger) // it ends only below
 	}
 	stop()
 	hints.Wait()
@@ -209,7 +209,7 @@ func (l *link) answered(m *message, site *ring.Ring, reply peer.Reply) {
 	l.mu.Lock()
 	l.failed = append(l.failed, m)
 	l.mu.Unlock()
-	signal(l.lost)
+	wakeup.Signal(l.lost)
 }
 
 func (l *link) release(m *message) {
@@ -315,11 +315,4 @@ func bytesOf(cells ...wire.KeyedCell) (n int) {
 		n += cellOverhead + len(cells[i].Key.Key) + len(cells[i].Cell.Bytes())
 	}
 	return n
-}
-
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
 }

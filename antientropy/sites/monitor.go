@@ -11,11 +11,11 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/antientropy"
-	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -224,7 +224,7 @@ func (s *Sites) runMonitor(ctx context.Context) error {
 			s.closeGaps(r, survey)
 			s.suspendOrResume(r, survey, silence)
 		}
-		if pace.Sleep(ctx, surveyEvery) != nil {
+		if wakeup.Sleep(ctx, surveyEvery) != nil {
 			return nil
 		}
 	}

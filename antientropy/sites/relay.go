@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -72,7 +73,7 @@ func (s *Sites) ServeShip(req *peer.Request) {
 		q.arrivals, q.bytes = append(q.arrivals, a), q.bytes+len(a.body)
 	}
 	q.mu.Unlock()
-	if signal(q.ready); !taken {
+	if wakeup.Signal(q.ready); !taken {
 		req.Fail(peer.CodeOverloaded, "this node takes no more writes of other sites now")
 	}
 }

@@ -8,11 +8,11 @@ import (
 
 	"golang.org/x/sync/errgroup"
 
-	"github.com/dynaring/dynaring/antientropy/pace"
 	"github.com/dynaring/dynaring/antientropy/stall"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // pullers is how many ranges of slots are pulled at once, each with one page in flight.
@@ -74,7 +74,7 @@ func (s *Sites) drain(ctx context.Context) error {
 	earlier := records.IDs()
 	s.opts.Coordinator.Recover()
 	for slices.ContainsFunc(records.IDs(), func(id wire.TxnID) bool { return slices.Contains(earlier, id) }) {
-		if err := pace.Sleep(ctx, route.PollInterval); err != nil {
+		if err := wakeup.Sleep(ctx, route.PollInterval); err != nil {
 			return err
 		}
 	}

@@ -11,7 +11,7 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/antientropy/pace"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -92,7 +92,7 @@ func (t *Tracker) isObsolete(f *failure) bool {
 // Run logs stalls until ctx ends.
 func (t *Tracker) Run(ctx context.Context) error {
 	logged := map[string]time.Time{}
-	for pace.Sleep(ctx, checkEvery) == nil {
+	for wakeup.Sleep(ctx, checkEvery) == nil {
 		stalls := t.Stalls()
 		for _, s := range stalls {
 			if time.Since(logged[s.Job]) >= remindEvery {

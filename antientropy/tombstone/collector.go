@@ -22,6 +22,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // Options configure a Collector.
@@ -128,7 +129,7 @@ func (c *Collector) Run(ctx context.Context) error {
 			err := c.runRound(ctx, v)
 			c.updateStatus(c.job.Record(roundItem, err))
 		}
-		if pace.Sleep(ctx, collectPoll) != nil {
+		if wakeup.Sleep(ctx, collectPoll) != nil {
 			return nil
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/replica/expiring"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -88,19 +89,12 @@ func (r *Remover) Run(ctx context.Context) error {
 		switch {
 		case err != nil:
 			r.o.Logger.Debug("the removal of expired fields is put off", "err", err)
-			sleep(ctx, retryPause)
+			_ = wakeup.Sleep(ctx, retryPause)
 		case !more:
-			sleep(ctx, tick)
+			_ = wakeup.Sleep(ctx, tick)
 		}
 	}
 	return nil
-}
-
-func sleep(ctx context.Context, d time.Duration) {
-	select {
-	case <-time.After(d):
-	case <-ctx.Done():
-	}
 }
 
 // runRound makes one write to each hash with expired fields. more says that some may have others
@@ -180,7 +174,7 @@ func (r *Remover) runBatch(ctx context.Context) (more bool, err error) {
 		more = more || n == int64(limit)
 	}
 	if more || len(batch) == maxKeys {
-		sleep(ctx, restAfter(time.Since(began), len(batch)))
+		_ = wakeup.Sleep(ctx, restAfter(time.Since(began), len(batch)))
 		err = r.o.Pace(ctx, len(batch)*keyBytes+fields*fieldBytes)
 	}
 	return more, err

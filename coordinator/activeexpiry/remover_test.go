@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/version/vclock"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // cluster stands for all that a Remover talks to. Its commands change nothing.
@@ -90,7 +91,7 @@ func (c *cluster) pace(ctx context.Context, _ int) error {
 	c.mu.Lock()
 	delay := c.paced
 	c.mu.Unlock()
-	sleep(ctx, delay)
+	_ = wakeup.Sleep(ctx, delay)
 	return ctx.Err()
 }
 

@@ -6,6 +6,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/backup/destination"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -70,7 +71,7 @@ func (s *Scheduler) setProblem(problem string) (turned bool) {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if turned = (problem == "") != (s.mu.problem == ""); turned {
-		signal(s.changed)
+		wakeup.Signal(s.changed)
 	}
 	s.mu.problem = problem
 	return turned

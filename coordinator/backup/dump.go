@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/backup/destination"
 	"github.com/dynaring/dynaring/coordinator/backup/export"
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // Keys in the Store.
@@ -83,7 +84,7 @@ func (d *Dump) NoteSave() {
 	if left == nil || d.stale.Swap(&left) != nil {
 		return
 	}
-	signal(d.changed)
+	wakeup.Signal(d.changed)
 	d.remember(staleKey, staleRecord(left))
 }
 
@@ -191,7 +192,7 @@ func (d *Dump) recheckStale() {
 	now, err := os.Stat(d.opts.Settings.RedisDump)
 	if errors.Is(err, fs.ErrNotExist) || err == nil && now.ModTime().After((*left).ModTime()) {
 		d.stale.CompareAndSwap(left, nil)
-		signal(d.changed)
+		wakeup.Signal(d.changed)
 	}
 }
 
@@ -211,7 +212,7 @@ func (d *Dump) save(ctx context.Context) error {
 		d.failure.Store(new(reasonOf(err)))
 		d.opts.Logger.Error("cannot write the file of --save-to", "err", err)
 	}
-	signal(d.changed)
+	wakeup.Signal(d.changed)
 	now, at := d.opts.Now(), d.writtenAt()
 	d.mu.Lock()
 	defer d.mu.Unlock()

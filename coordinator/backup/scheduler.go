@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/backup/policy"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -118,8 +119,8 @@ func (s *Scheduler) Configure(settings Settings) error {
 	if old := s.target.Swap(t); old == nil || old.destination == nil || old.scheduleText != t.scheduleText {
 		s.beginSchedule()
 	}
-	signal(s.recheck)
-	signal(s.changed)
+	wakeup.Signal(s.recheck)
+	wakeup.Signal(s.changed)
 	return nil
 }
 
@@ -226,7 +227,7 @@ func (s *Scheduler) AcceptBackup(ctx context.Context) {
 	s.mu.Lock()
 	s.setHistory(s.mu.History.WithAcceptance())
 	s.mu.Unlock()
-	signal(s.changed)
+	wakeup.Signal(s.changed)
 	s.exchangeReports(ctx)
 }
 
@@ -252,7 +253,7 @@ func (s *Scheduler) beginBackup() bool {
 		j.site, j.oldestSite = r.Site(), r.Sites()[0] == r
 	}
 	s.begun <- j
-	signal(s.changed)
+	wakeup.Signal(s.changed)
 	return true
 }
 
@@ -304,7 +305,7 @@ func (s *Scheduler) abandonBackup(began time.Time) {
 	if s.mu.Running.Equal(began) {
 		s.mu.stalled = true
 		s.recordFailure(s.opts.Mesh.Self, began, errStalled)
-		signal(s.changed)
+		wakeup.Signal(s.changed)
 	}
 }
 
@@ -318,9 +319,9 @@ func (s *Scheduler) endBackup(b policy.Backup, err error) {
 		s.setHistory(s.mu.History.WithBackup(b))
 	} else {
 		s.recordFailure(b.Node, b.Began, err)
-		signal(s.recheck)
+		wakeup.Signal(s.recheck)
 	}
-	signal(s.changed)
+	wakeup.Signal(s.changed)
 }
 
 // recordFailure adds a member's failed attempt to the history. The mutex is held.
@@ -370,11 +371,3 @@ func (s *Scheduler) saveRecord() bool {
 func (s *Scheduler) now() time.Time { return s.opts.Now().Round(0).UTC() }
 
 func (s *Scheduler) clusterID() uint64 { return s.opts.Mesh.View().History.Cluster() }
-
-// signal wakes the receiver of a channel with room for one value.
-func signal(c chan<- struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}

@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -149,12 +150,7 @@ func (w *Queues) schedule(mayWait bool, job func()) {
 	}
 }
 
-func (w *Queues) wake() {
-	select {
-	case w.due <- struct{}{}:
-	default:
-	}
-}
+func (w *Queues) wake() { wakeup.Signal(w.due) }
 
 // slotChanged records that a row of a slot was stored. It runs on a lane.
 func (w *Queues) slotChanged(slot uint16) {

@@ -18,6 +18,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -97,12 +98,7 @@ type outcome struct {
 func New(o Options) *Evictor { return &Evictor{opts: o, wake: make(chan struct{}, 1)} }
 
 // Wake makes the evictor compare the bytes with the bound at once. It never blocks.
-func (e *Evictor) Wake() {
-	select {
-	case e.wake <- struct{}{}:
-	default:
-	}
-}
+func (e *Evictor) Wake() { wakeup.Signal(e.wake) }
 
 // Err returns why the node stays over the bound: [ErrNoCandidates], [ErrCatchingUp], or the error of
 // a delete. It is nil while eviction makes progress, or is not needed.

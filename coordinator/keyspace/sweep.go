@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -132,9 +133,7 @@ func (s *sweeper) eachPage(at Position, read func(at Position) (sweepPage, error
 			return err
 		}
 		tries++
-		select {
-		case <-time.After(pause):
-		case <-s.ctx.Done():
+		if wakeup.Sleep(s.ctx, pause) != nil {
 			return err
 		}
 	}

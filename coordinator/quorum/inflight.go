@@ -6,6 +6,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // This file lets a change of owners wait for the writes in flight. A write keeps the ring that
@@ -58,9 +60,7 @@ const drainPoll = 5 * time.Millisecond
 func (s *InFlight) Drain(ctx context.Context) error {
 	for _, g := range s.advance() {
 		for g.open.Load() > 0 {
-			select {
-			case <-time.After(drainPoll):
-			case <-ctx.Done():
+			if wakeup.Sleep(ctx, drainPoll) != nil {
 				return ctx.Err()
 			}
 		}

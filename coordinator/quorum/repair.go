@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // Bounds of the read repair queue. What does not fit is dropped: another read, or anti-entropy,
@@ -82,10 +83,7 @@ func (q *repairQueue) add(node string, key wire.Key, cell *version.Cell, read ti
 	q.bytes += size
 	q.mu.Unlock()
 	q.stats.RepairsQueued.Add(1)
-	select {
-	case q.ready <- struct{}{}:
-	default:
-	}
+	wakeup.Signal(q.ready)
 }
 
 func sameKey(a, b wire.Key) bool {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // Driver is the part that the state machines of a batch of reads, writes or forwarded commands
@@ -99,12 +100,7 @@ func (d *Driver) Release() {
 }
 
 // Wake wakes the caller, or makes its next Sleep return at once. It never blocks.
-func (d *Driver) Wake() {
-	select {
-	case d.wake <- struct{}{}:
-	default:
-	}
-}
+func (d *Driver) Wake() { wakeup.Signal(d.wake) }
 
 // maxTimerLag is how late a timer may fire. If it fires later, this process was paused, and
 // answers that have arrived meanwhile may still be unread.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -93,10 +94,7 @@ func (h *degradedSet) add(node string, now time.Time, confirmed bool) (isNew boo
 		}
 		nodes[node], isNew = d, !known
 	})
-	select {
-	case h.added <- struct{}{}:
-	default:
-	}
+	wakeup.Signal(h.added)
 	return isNew
 }
 

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // inbox is the subscriber's side of reports: it feeds them to the deduper, delivers the
@@ -46,10 +47,7 @@ func (in *inbox) receive(from string, n *wire.ChangeBatch, answer func()) {
 		return
 	}
 	if in.dedupe.isEmpty() {
-		select {
-		case in.wake <- struct{}{}:
-		default:
-		}
+		wakeup.Signal(in.wake)
 	}
 	in.dedupe.add(time.Now(), from, n.Changes, in.owners, answer)
 	in.announce()

@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // MaxRows bounds the damaged rows that are tracked, and those that one scrub of a slot reports.
@@ -83,10 +84,7 @@ func (t *Tracker) Note(err error) {
 	}
 	t.found.Add(1)
 	t.log.Error("a row is damaged", "err", damaged)
-	select {
-	case due <- struct{}{}:
-	default:
-	}
+	wakeup.Signal(due)
 }
 
 // SkipInScan notes err, which a scan has met at row, and returns what its [storage.Visit] should. A

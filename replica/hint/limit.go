@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // This file enforces the bound on hints, and counts the stored hints at the start.
@@ -136,10 +137,7 @@ func (a *Accounts) MarkFull(owner string) (*Owner, error) {
 
 func (a *Accounts) setFull(o *Owner, full bool) {
 	if o.full.Swap(full) != full {
-		select {
-		case a.due <- struct{}{}:
-		default:
-		}
+		wakeup.Signal(a.due)
 	}
 }
 

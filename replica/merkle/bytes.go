@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // A slot's summary has the bytes of its keys and values. A key expires without a write, so it stays
@@ -79,14 +80,6 @@ type dataBytes struct {
 	histogram atomic.Pointer[expiryHistogram] // nil unless it is complete
 }
 
-// signal leaves a token in a channel of capacity 1. If one is there already, it takes no lock.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}
-
 // LiveBytes returns the [DataBytes] of this replica's own cells at the Unix time now, in ms. Unless
 // exact is true, that includes expired keys: see [Tree.TrackExpiredBytes].
 func (t *Tree) LiveBytes(now int64) (bytes int64, exact bool) {
@@ -108,7 +101,7 @@ func (t *Tree) StoredBytes() int64 { return t.data.stored.Load() }
 // the slots in which keys may expire.
 func (t *Tree) TrackExpiredBytes(on bool) {
 	if t.data.tracking.Swap(on) != on {
-		signal(t.data.toggled)
+		wakeup.Signal(t.data.toggled)
 	}
 }
 

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/rowkey"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // The leaves are kept in the store so that a start need not read every cell. If each slot's
@@ -76,7 +77,7 @@ type journal struct {
 // grow counts what a lane has journalled, and requests a checkpoint if it is too much.
 func (j *journal) grow(n int) {
 	if j.bytes.Add(int64(n)) >= journalLimit {
-		signal(j.due)
+		wakeup.Signal(j.due)
 	}
 }
 

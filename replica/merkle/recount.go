@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -111,9 +112,7 @@ func (k *Maintainer) runRecounts(ctx context.Context) {
 				pause = checkpointRetry
 			}
 		}
-		select {
-		case <-time.After(pause):
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, pause) != nil {
 			return
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/resp/stats"
 	"github.com/dynaring/dynaring/resp/tlsconn"
 	"github.com/dynaring/dynaring/ring/peer/socket"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -229,7 +230,7 @@ func (o *Outbox) writeQueue() {
 			o.dropQueue()
 		}
 		o.mu.Unlock()
-		o.signal()
+		wakeup.Signal(o.wrote)
 	}
 }
 
@@ -251,23 +252,16 @@ func (o *Outbox) nextWrite() (pieces net.Buffers, size int) {
 	}
 	if o.mu.writing = size > 0; !o.mu.writing {
 		o.mu.queue = nil
-		o.signal()
+		wakeup.Signal(o.wrote)
 	}
 	return pieces, size
-}
-
-func (o *Outbox) signal() {
-	select {
-	case o.wrote <- struct{}{}:
-	default:
-	}
 }
 
 // dropQueue empties the queue, and closes it for good. The lock is held.
 func (o *Outbox) dropQueue() {
 	o.addWaiting(-o.mu.waiting)
 	o.mu.queue, o.mu.behind, o.mu.broken = nil, nil, true
-	o.signal()
+	wakeup.Signal(o.wrote)
 }
 
 // Abandon drops what is queued, and everything that comes later. Any goroutine may call it.

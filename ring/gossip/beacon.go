@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/memberlist"
+
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // This file detects blocked UDP. Memberlist hides that by probing over TCP, but events then wait for a push/pull, and
@@ -46,7 +48,7 @@ func (b *beacons) expect(name string) {
 // sendBeacons sends beacons until ctx ends. All members do so at one rate, so one comes back for each.
 func (g *Gossip) sendBeacons(ctx context.Context, list *memberlist.Memberlist, b *beacons) {
 	self := g.opts.Self.Name
-	for turn := 0; g.opts.Connected != nil && sleep(ctx, beaconEvery) == nil; turn++ {
+	for turn := 0; g.opts.Connected != nil && wakeup.Sleep(ctx, beaconEvery) == nil; turn++ {
 		members := g.View().Ring.Everyone()
 		if len(members) < 2 {
 			continue

@@ -10,6 +10,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // Why a push/pull is not merged.
@@ -157,10 +158,7 @@ func (d *delegate) receive(b []byte) {
 		err = fmt.Errorf("%w: %016x", ring.ErrForeignCluster, cluster)
 	default:
 		err = d.inbox.putEvents(h)
-		select {
-		case d.offers <- struct{}{}:
-		default:
-		}
+		wakeup.Signal(d.offers)
 	}
 	if err != nil {
 		d.log.Debug("ignoring a gossip message", "err", err)

@@ -16,6 +16,7 @@ import (
 
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/paxos"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // Bounds of founding a cluster.
@@ -143,7 +144,7 @@ func (f *founder) propose(ctx, node context.Context) error {
 		if m := (*memberError)(nil); errors.As(err, &m) {
 			return f.awaitJoin(ctx, m)
 		}
-		if err != errContested || sleep(ctx, jitter(votePause)) != nil {
+		if err != errContested || wakeup.Sleep(ctx, jitter(votePause)) != nil {
 			return err
 		}
 	}

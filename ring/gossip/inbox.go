@@ -7,6 +7,7 @@ import (
 	"github.com/hashicorp/memberlist"
 
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // maxNodes bounds the nodes that are remembered, members or not.
@@ -32,12 +33,7 @@ type inbox struct {
 
 func newInbox() *inbox { return &inbox{signal: make(chan struct{}, 1), nodes: map[string]nodeUpdate{}} }
 
-func (b *inbox) notify() {
-	select {
-	case b.signal <- struct{}{}:
-	default:
-	}
-}
+func (b *inbox) notify() { wakeup.Signal(b.signal) }
 
 // putNode records whether a node is alive. n belongs to memberlist, and is valid only during
 // the call.

@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"github.com/dynaring/dynaring/ring/gossip/transport"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // How often other nodes are dialled.
@@ -156,7 +157,7 @@ func (j *joiner) reconnect(ctx context.Context) error {
 		if err := j.checkForeign(ctx, v, addrs[:told], time.Since(started) < announcePeriod); err != nil {
 			return err
 		}
-		if sleep(ctx, reconnectEvery) != nil {
+		if wakeup.Sleep(ctx, reconnectEvery) != nil {
 			return nil
 		}
 	}
@@ -275,17 +276,6 @@ func (j *joiner) warnIfNotAlone(v *View) {
 // clusterAge returns how long ago the cluster was founded.
 func (j *joiner) clusterAge(v *View) time.Duration {
 	return time.Duration(j.g.opts.Clock.Now().Millis()-v.History.Events()[0].Time.Millis()) * time.Millisecond
-}
-
-func sleep(ctx context.Context, d time.Duration) error {
-	t := time.NewTimer(d)
-	defer t.Stop()
-	select {
-	case <-t.C:
-		return nil
-	case <-ctx.Done():
-		return ctx.Err()
-	}
 }
 
 // jitter returns d plus or minus a quarter.

@@ -10,6 +10,8 @@ import (
 	"net"
 	"sync"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // dialling is a remote whose connections are being kept open.
@@ -198,7 +200,7 @@ func (n *outbound) tryNow() {
 	n.mu.Lock()
 	defer n.mu.Unlock()
 	if n.link.Load() == nil {
-		signal(n.poke)
+		wakeup.Signal(n.poke)
 	}
 }
 

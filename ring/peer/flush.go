@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/ring/peer/socket"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // This file writes a connection's frames.
@@ -53,7 +54,7 @@ const maxInlineBody = 64 << 10
 // sender writes it, and saves the flusher's wake-up.
 func (l *link) startFlush(alone bool, body int) {
 	if !alone || body > maxInlineBody || !l.flushInline() {
-		signal(l.wake)
+		wakeup.Signal(l.wake)
 	}
 }
 
@@ -195,6 +196,6 @@ func (l *link) recordWritten(n int) {
 	}
 	l.mu.Unlock()
 	if resume {
-		signal(l.resume)
+		wakeup.Signal(l.resume)
 	}
 }

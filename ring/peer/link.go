@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/ring/peer/socket"
 	"github.com/dynaring/dynaring/storage/version/hlc"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // link is one open connection, dialled or accepted. It has two goroutines: the reader, on which
@@ -133,8 +134,8 @@ func (l *link) fail(err error) {
 	if secure := l.upgrade.conn.Load(); secure != nil {
 		socketOf(secure).Close()
 	}
-	signal(l.wake)
-	signal(l.resume)
+	wakeup.Signal(l.wake)
+	wakeup.Signal(l.resume)
 	for _, c := range inFlight {
 		if c.pos >= handed {
 			c.done(Reply{Err: ErrUnreachable})
@@ -153,7 +154,7 @@ func (l *link) drain() {
 	l.mu.draining, l.mu.bye = true, bye
 	l.mu.flushing = true
 	l.mu.Unlock()
-	signal(l.wake)
+	wakeup.Signal(l.wake)
 }
 
 // enqueue appends a frame; the mutex is held. The caller unlocks it, and then
@@ -357,17 +358,9 @@ func (l *link) send(f frame) (end uint64) {
 	end = l.mu.queued
 	l.mu.Unlock()
 	if wake {
-		signal(l.wake)
+		wakeup.Signal(l.wake)
 	}
 	return end
 }
 
 func (l *link) stamp() hlc.Timestamp { return l.opt.Clock.Now() }
-
-// signal wakes the current or next waiter on a channel of capacity 1.
-func signal(c chan struct{}) {
-	select {
-	case c <- struct{}{}:
-	default:
-	}
-}

@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/ring/preauth"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // Peers is this node's end of its connections to all other nodes. All methods
@@ -102,7 +103,7 @@ func (p *Peers) SetPeers(addrs map[string]string) {
 		p.table.Store(&table)
 	}
 	p.mu.Unlock()
-	signal(p.changed)
+	wakeup.Signal(p.changed)
 }
 
 // Call sends a request to a peer, and never blocks. body is copied. Calls of one class reach
@@ -298,7 +299,7 @@ func (p *Peers) register(l *link) bool {
 	}
 	p.mu.links[l] = struct{}{}
 	p.mu.Unlock()
-	signal(p.wakeSweeper)
+	wakeup.Signal(p.wakeSweeper)
 	if older != nil {
 		// A node has one connection of each class, so the older one is dead, even if this end
 		// has not noticed.
@@ -328,6 +329,6 @@ func (p *Peers) links(dst []*link) []*link {
 // startSweeping makes the sweeper check the deadlines of calls.
 func (p *Peers) startSweeping() {
 	if !p.sweeping.Load() && p.sweeping.CompareAndSwap(false, true) {
-		signal(p.wakeSweeper)
+		wakeup.Signal(p.wakeSweeper)
 	}
 }

@@ -12,6 +12,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // This file upgrades a plain link to TLS once both nodes have certificates. Closing the link and
@@ -55,7 +57,7 @@ func (l *link) enforceTLS(t TLS) {
 		return
 	}
 	if t.Config != nil {
-		signal(l.upgrade.due)
+		wakeup.Signal(l.upgrade.due)
 	}
 	if !t.Required() {
 		l.upgrade.overdue = 0
@@ -134,8 +136,8 @@ func (l *link) moveTo(conn net.Conn) error {
 	if !ok {
 		return errNotUpgrade
 	}
-	signal(l.wake)
-	signal(l.resume)
+	wakeup.Signal(l.wake)
+	wakeup.Signal(l.resume)
 	return nil
 }
 

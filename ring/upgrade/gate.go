@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // Gate is the version gate of one node.
@@ -69,10 +70,7 @@ func (g *Gate) OlderMembers(version peer.Version) (names []string) {
 func (g *Gate) Require(version peer.Version) {
 	for was := g.required.Load(); was < uint32(version); was = g.required.Load() {
 		if g.required.CompareAndSwap(was, uint32(version)) {
-			select {
-			case g.raised <- struct{}{}:
-			default:
-			}
+			wakeup.Signal(g.raised)
 		}
 	}
 }

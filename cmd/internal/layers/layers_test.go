@@ -152,7 +152,7 @@ var lines = [][]string{
 		"storage/bytesize", "storage/cleanstop", "storage/codec", "storage/histogram", "storage/inventory",
 		"storage/listpos", "storage/version/hlc", "storage/version/sorted", "storage/writeback",
 	},
-	{"storage/testenv"},
+	{"storage/testenv", "storage/wakeup"},
 }
 
 // folders are the top-level folders with code, the highest first.

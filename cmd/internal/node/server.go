@@ -21,6 +21,7 @@ import (
 	"github.com/dynaring/dynaring/resp/admin"
 	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // newServer makes the RESP server, including the administrative commands.
@@ -90,12 +91,7 @@ func (n *Node) process() admin.Process {
 }
 
 // requestShutdown makes Run stop the node cleanly, as the end of its context does.
-func (n *Node) requestShutdown() {
-	select {
-	case n.shutdown <- struct{}{}:
-	default: // already requested
-	}
-}
+func (n *Node) requestShutdown() { wakeup.Signal(n.shutdown) }
 
 // accessTableShare is the part of --cache that access tracking takes in addition, while max-data is set.
 const accessTableShare = 16

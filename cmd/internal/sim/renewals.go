@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // This file has clients that renew a login at some nodes while they end it at another, and checks that the
@@ -97,7 +98,7 @@ func (ls *logins) run(ctx context.Context, seed uint64, length time.Duration) {
 		ls.all = append(ls.all, l)
 		clients.Go(func() {
 			switch {
-			case !sleep(ctx, memnet.Between(rng, 0, length-2*pause)):
+			case wakeup.Sleep(ctx, memnet.Between(rng, 0, length-2*pause)) != nil:
 			case i%3 == 0:
 				ls.extend(ctx, rng, l, pause)
 			default:
@@ -114,7 +115,7 @@ func (ls *logins) end(ctx context.Context, rng *rand.Rand, l *login, pause time.
 	}
 	var renewals sync.WaitGroup
 	defer renewals.Wait()
-	for i, racing := 0, rng.IntN(renewalsPerLogin); i < renewalsPerLogin && sleep(ctx, pause); i++ {
+	for i, racing := 0, rng.IntN(renewalsPerLogin); i < renewalsPerLogin && wakeup.Sleep(ctx, pause) == nil; i++ {
 		node, renewal := ls.anyNode(rng), l.renewals[rng.IntN(len(l.renewals))]
 		if renewals.Go(func() { ls.send(node, l, renewal) }); i == racing {
 			ls.change(ls.anyNode(rng), l, l.endings[rng.IntN(len(l.endings))])
@@ -124,7 +125,7 @@ func (ls *logins) end(ctx context.Context, rng *rand.Rand, l *login, pause time.
 
 // extend creates a login, and extends it a moment before it expires.
 func (ls *logins) extend(ctx context.Context, rng *rand.Rand, l *login, pause time.Duration) {
-	if l.life = pause + memnet.Between(rng, 0, 50*time.Millisecond); ls.create(ls.anyNode(rng), l) && sleep(ctx, pause) {
+	if l.life = pause + memnet.Between(rng, 0, 50*time.Millisecond); ls.create(ls.anyNode(rng), l) && wakeup.Sleep(ctx, pause) == nil {
 		ls.change(ls.anyNode(rng), l, l.extension)
 	}
 }
@@ -150,16 +151,6 @@ func (ls *logins) send(node string, l *login, command string) (reply string) {
 	client := NewClient(ls.host, ls.cluster.Node(node).Addr(), requestTimeout)
 	defer client.Close()
 	return FormatReply(client.Do(strings.Fields(l.expand(command))...))
-}
-
-// sleep reports whether some time has passed before ctx has ended.
-func sleep(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
 }
 
 // checkLogins returns the changes to logins that a settled cluster does not show.

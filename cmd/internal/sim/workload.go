@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/ring/gossip/memnet"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // Workload is a set of clients that write and read at random. Each has its own host, and may
@@ -110,10 +111,8 @@ func (k *worker) run(ctx context.Context) {
 	k.until, _ = ctx.Deadline()
 	k.move()
 	for {
-		select {
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, memnet.Between(k.rng, k.MinThink, k.MaxThink)) != nil {
 			return
-		case <-time.After(memnet.Between(k.rng, k.MinThink, k.MaxThink)):
 		}
 		if k.chance(chanceMove) {
 			k.move()

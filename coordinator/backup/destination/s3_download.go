@@ -10,6 +10,8 @@ import (
 	"time"
 
 	"github.com/minio/minio-go/v7"
+
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -86,9 +88,7 @@ func (d *download) Read(p []byte) (int, error) {
 // resume replaces the body that has failed with cause.
 func (d *download) resume(cause error) error {
 	for d.resumes < maxResumes && !isFinal(cause) {
-		select {
-		case <-time.After(d.delay * time.Duration(1<<d.resumes>>1)):
-		case <-d.ctx.Done():
+		if wakeup.Sleep(d.ctx, d.delay*time.Duration(1<<d.resumes>>1)) != nil {
 			return d.ctx.Err()
 		}
 		d.resumes++

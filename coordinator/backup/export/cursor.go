@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/codec"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -68,9 +69,7 @@ func (m *member) askPeer(ctx context.Context, body []byte) ([]byte, error) {
 		if err == nil || code != 0 && code != peer.CodeOverloaded || try == readTries || time.Until(deadline) < readPause {
 			return reply, err
 		}
-		select {
-		case <-time.After(readPause):
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, readPause) != nil {
 			return nil, ctx.Err()
 		}
 	}

@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -65,9 +66,7 @@ func (s *Service) Take(ctx context.Context) (*Snapshot, error) {
 		if time.Since(began) >= TakeTimeout {
 			return nil, fmt.Errorf("the members could not pause together within %v: %w", TakeTimeout, err)
 		}
-		select {
-		case <-time.After(backoff + rand.N(backoff/2)):
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, backoff+rand.N(backoff/2)) != nil {
 			return nil, ctx.Err()
 		}
 	}

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -74,10 +75,7 @@ func (t *Tracker) Record(touches []Touch) {
 	t.queue = append(t.queue, touches[:min(len(touches), maxQueued-len(t.queue))]...)
 	t.mu.Unlock()
 	if wasEmpty && len(touches) > 0 {
-		select {
-		case t.queued <- struct{}{}:
-		default:
-		}
+		wakeup.Signal(t.queued)
 	}
 }
 

@@ -4,6 +4,8 @@ import (
 	"sync"
 	"sync/atomic"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // Usage is what a node reports to the others.
@@ -90,12 +92,7 @@ func (m *Monitor) SetSettings(settings *Settings) {
 // PollWanted returns a channel that gets a token when the next Poll should begin at once.
 func (m *Monitor) PollWanted() <-chan struct{} { return m.pollWanted }
 
-func (m *Monitor) wantPoll() {
-	select {
-	case m.pollWanted <- struct{}{}:
-	default:
-	}
-}
+func (m *Monitor) wantPoll() { wakeup.Signal(m.pollWanted) }
 
 // Poll publishes the usage that gather returns as [State.Nodes]. It must not be called
 // concurrently with itself.

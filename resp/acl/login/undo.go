@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/resp/acl"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // What a client sets for the whole node outlasts its connection. So what was set under a
@@ -79,9 +80,7 @@ func (a *Authenticator) Confirm(ctx context.Context, l Login, permit func(*acl.U
 		} else if t.State == Unjoined {
 			return ErrProvisional
 		}
-		select {
-		case <-time.After(confirmationPause):
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, confirmationPause) != nil {
 			return ErrProvisional
 		}
 	}

@@ -7,6 +7,7 @@ import (
 
 	"github.com/dynaring/dynaring/resp/acl"
 	"github.com/dynaring/dynaring/resp/acl/login"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // retryEvery is how often a node tries again what the cluster or its disk has refused.
@@ -64,12 +65,7 @@ func (l *Loader) warnOfFailure(err error) {
 }
 
 // wake makes Run look again. It does not block.
-func (l *Loader) wake() {
-	select {
-	case l.woken <- struct{}{}:
-	default:
-	}
-}
+func (l *Loader) wake() { wakeup.Signal(l.woken) }
 
 // reconcile does what the file and the cluster's users call for now.
 func (l *Loader) reconcile(ctx context.Context, p *progress) error {

@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/ring/upgrade"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // Options configure a [Table].
@@ -141,10 +142,7 @@ func (t *Table) refresh() {
 		t.opt.OnChange()
 	}
 	if after.version != before.version || after.state != before.state {
-		select {
-		case t.changes <- struct{}{}:
-		default:
-		}
+		wakeup.Signal(t.changes)
 	}
 }
 

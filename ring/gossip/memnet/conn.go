@@ -7,6 +7,8 @@ import (
 	"os"
 	"syscall"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // window is how much a connection holds in one direction before its writer
@@ -50,12 +52,7 @@ type segment struct {
 // poke wakes a waiter, or keeps the next one from sleeping.
 type poke chan struct{}
 
-func (p poke) set() {
-	select {
-	case p <- struct{}{}:
-	default:
-	}
-}
+func (p poke) set() { wakeup.Signal(p) }
 
 // wait returns when poked, or at the given time unless that is zero.
 func (p poke) wait(at time.Time) {

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/paxos"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -114,22 +115,12 @@ func (r *Register) propose(ctx context.Context, began time.Time, change func([]b
 		switch {
 		case errors.Is(err, errPreempted):
 			err = nil
-			if !pause(ctx, rand.N(min(maxBackoff, time.Millisecond+time.Since(roundBegan)*time.Duration(rounds)))) {
+			if wakeup.Sleep(ctx, rand.N(min(maxBackoff, time.Millisecond+time.Since(roundBegan)*time.Duration(rounds)))) != nil {
 				err = ErrContended
 			}
-		case errors.As(err, &noQuorum) && time.Since(began) < quorumTimeout && pause(ctx, roundDelay):
+		case errors.As(err, &noQuorum) && time.Since(began) < quorumTimeout && wakeup.Sleep(ctx, roundDelay) == nil:
 			err = nil
 		}
-	}
-}
-
-// pause waits for d. It returns false if ctx ends before.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return ctx.Err() == nil
-	case <-ctx.Done():
-		return false
 	}
 }
 
@@ -230,7 +221,7 @@ func (r *Register) runNeededRounds(ctx context.Context) {
 			lossLogged = true
 			r.opt.Logger.Error("no member has an undamaged copy of a replicated register", "register", r.opt.Name)
 		} else if errors.Is(err, errDataLost) {
-			pause(ctx, quorumTimeout)
+			_ = wakeup.Sleep(ctx, quorumTimeout)
 		}
 	}
 }
@@ -242,7 +233,7 @@ func (r *Register) runRoundAfterDelay(ctx context.Context, p *paxos.Proposer) er
 	if before.Promised != (paxos.Ballot{}) {
 		delay += outcomeDelay
 	}
-	if !pause(ctx, delay) || !r.lockProposer(ctx) {
+	if wakeup.Sleep(ctx, delay) != nil || !r.lockProposer(ctx) {
 		return nil
 	}
 	defer func() { <-r.proposing }()

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/paxos"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // Options configure a [Register].
@@ -111,10 +112,7 @@ func (r *Register) update(change func(*paxos.Acceptor)) (learnt bool) {
 		r.opt.OnChange()
 	}
 	if learnt || before.Accepted != after.Accepted {
-		select {
-		case r.voted <- struct{}{}:
-		default:
-		}
+		wakeup.Signal(r.voted)
 	}
 	return learnt
 }

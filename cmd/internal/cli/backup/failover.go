@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -55,9 +56,7 @@ func (s *saver) saveWithFailover(ctx context.Context, first connect.Target) erro
 			return cmp.Or(refusal, err)
 		}
 		s.meter.Printf("%v. Starting over at %s.", err, queue[0])
-		select {
-		case <-time.After(retryDelay):
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, retryDelay) != nil {
 			return ctx.Err()
 		}
 	}

@@ -12,8 +12,8 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
-
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // This file makes `cluster leave` wait until the node has left, and its ports are free.
@@ -61,9 +61,7 @@ func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name str
 			}
 		}
 		last, leaver = s, m
-		select {
-		case <-time.After(settledEvery):
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, settledEvery) != nil {
 			return ctx.Err()
 		}
 	}
@@ -124,9 +122,7 @@ func awaitStop(ctx context.Context, m report.Member) (stays bool) {
 			if addr == m.HTTPAddr && reportsLeft(ctx, addr) {
 				return true
 			}
-			select {
-			case <-time.After(stopEvery):
-			case <-ctx.Done():
+			if wakeup.Sleep(ctx, stopEvery) != nil {
 				return false
 			}
 		}

@@ -11,6 +11,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // unreachableAfter is how many connections in a row must fail before the cluster counts as
@@ -76,9 +77,7 @@ func (p preflight) run(ctx context.Context, ask func() (report.Status, error)) e
 			return fmt.Errorf("a rolling restart could cost the quorum now: %s. `dynaring cluster status` says what to do. "+
 				"To go ahead all the same with the Helm chart, set skipPreflight=true", strings.Join(risks, "; "))
 		}
-		select {
-		case <-time.After(settledEvery):
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, settledEvery) != nil {
 			return ctx.Err()
 		}
 	}

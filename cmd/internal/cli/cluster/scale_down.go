@@ -14,6 +14,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -200,9 +201,7 @@ func (d *scaleDown) run(ctx context.Context, until time.Time) error {
 			said = state
 			fmt.Fprintln(d.out, state)
 		}
-		select {
-		case <-time.After(settledEvery):
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, settledEvery) != nil {
 			return ctx.Err()
 		}
 	}

@@ -12,6 +12,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // settledEvery is how often a cluster is asked whether it has settled.
@@ -61,9 +62,7 @@ func awaitSettled(ctx context.Context, client *redis.Client, ask settledCheck, u
 		if err == nil && len(reasons) == 0 || err != nil && !starting(err) || !time.Now().Before(until) {
 			return reasons, err
 		}
-		select {
-		case <-time.After(settledEvery):
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, settledEvery) != nil {
 			return nil, ctx.Err()
 		}
 	}

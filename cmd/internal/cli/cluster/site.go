@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/coordinator/eviction/maxdata"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // siteCommand returns `dynaring cluster site`.
@@ -160,9 +161,7 @@ func (a commands) awaitSiteChange(ctx context.Context, t connect.Target, c siteC
 		if last = s; !time.Now().Before(until) {
 			return fmt.Errorf("the change is not complete yet, and goes on: see dynaring cluster status%s", t.Args())
 		}
-		select {
-		case <-time.After(settledEvery):
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, settledEvery) != nil {
 			return ctx.Err()
 		}
 	}

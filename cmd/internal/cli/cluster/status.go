@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli"
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 func fetchStatus(ctx context.Context, client *redis.Client) (report.Status, error) {
@@ -135,9 +136,7 @@ func watchStatus(ctx context.Context, t connect.Target, p statusPrinter) error {
 		case time.Since(trouble) >= startTime:
 			return cmp.Or(t.Explain(err), exitCodeOf(found.Severity()))
 		}
-		select {
-		case <-time.After(statusEvery):
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, statusEvery) != nil {
 			return ctx.Err()
 		}
 	}

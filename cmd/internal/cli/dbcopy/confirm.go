@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/keys"
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // confirmWhileFollowing looks for what no method hears of, whenever the target has caught up and
@@ -31,7 +32,7 @@ func confirmWhileFollowing(ctx context.Context, j *job.Job) error {
 			j.Status.Notef("%s", objection)
 		}
 		if told = objection; objection != "" {
-			_ = job.Sleep(ctx, recheckPause) // the next wait returns the error
+			_ = wakeup.Sleep(ctx, recheckPause) // the next wait returns the error
 		}
 	}
 }

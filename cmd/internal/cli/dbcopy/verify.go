@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/verify"
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -50,7 +51,7 @@ const differHeadline = "Source and target DIFFER."
 
 // compareOnce compares all keys, and names those that differ.
 func compareOnce(ctx context.Context, j *job.Job) (found *verify.Result, err error) {
-	c := verify.New(j, func(ctx context.Context) error { return job.Sleep(ctx, recheckPause) })
+	c := verify.New(j, func(ctx context.Context) error { return wakeup.Sleep(ctx, recheckPause) })
 	if err = c.CompareAll(ctx); err == nil {
 		found, err = c.Recheck(ctx)
 	}
@@ -94,7 +95,7 @@ func compareWhileFollowing(ctx context.Context, j *job.Job, latest *atomic.Point
 			return nil
 		}
 		j.Status.SetUnverified(progress.Count(found.Count(), "difference"))
-		if err := job.Sleep(ctx, recheckPause); err != nil {
+		if err := wakeup.Sleep(ctx, recheckPause); err != nil {
 			return err
 		}
 	}

@@ -11,6 +11,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -67,9 +68,7 @@ func (k *link) retry(ctx context.Context, db int, attempt func() error) error {
 			k.at = (k.at + 1) % len(k.addrs)
 			k.moveTo(k.addrs[k.at])
 		}
-		select {
-		case <-time.After(min(minBackoff<<min(tries-1, 10), maxBackoff)):
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, min(minBackoff<<min(tries-1, 10), maxBackoff)) != nil {
 			return context.Cause(ctx)
 		}
 	}

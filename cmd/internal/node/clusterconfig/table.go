@@ -21,6 +21,7 @@ import (
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/ring/upgrade"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // checkEvery is how often a refused proposal is repeated, and the file is compared with the cluster.
@@ -365,9 +366,7 @@ func (t *Table) Run(ctx context.Context) error {
 					"change them by CONFIG SET, or correct the file", "settings", now)
 			}
 		}
-		select {
-		case <-time.After(checkEvery):
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, checkEvery) != nil {
 			return nil
 		}
 	}

@@ -5,6 +5,8 @@ import (
 	"log/slog"
 	"sync"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -27,9 +29,7 @@ type PauseMonitor struct {
 // Run watches for pauses, and logs them, until ctx ends.
 func (m *PauseMonitor) Run(ctx context.Context, log *slog.Logger) error {
 	for m.tick(time.Now()); ; {
-		select {
-		case <-time.After(pauseTick):
-		case <-ctx.Done():
+		if wakeup.Sleep(ctx, pauseTick) != nil {
 			return nil
 		}
 		if d := m.tick(time.Now()); d > 0 {

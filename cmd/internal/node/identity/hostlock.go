@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // A duplicate process must also be detected when no other member can tell, because there is
@@ -60,7 +61,7 @@ func (l *HostLock) Hold(ctx context.Context, cluster uint64, name, addr string) 
 		if l.held == nil && !errors.Is(err, syscall.EADDRINUSE) {
 			return
 		}
-		if l.held == nil && !pause(ctx, lockPoll) { // the previous holder is about to stop
+		if l.held == nil && wakeup.Sleep(ctx, lockPoll) != nil { // the previous holder is about to stop
 			return
 		}
 	}

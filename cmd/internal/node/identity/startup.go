@@ -16,6 +16,7 @@ import (
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -292,17 +293,7 @@ func (c *check) waitForOtherProcess(addr string) error {
 }
 
 // pause waits for d, or until ctx ends.
-func (c *check) pause(d time.Duration) { pause(c.ctx, d) }
-
-// pause waits for d. It returns false if ctx ends before.
-func pause(ctx context.Context, d time.Duration) bool {
-	select {
-	case <-time.After(d):
-		return true
-	case <-ctx.Done():
-		return false
-	}
-}
+func (c *check) pause(d time.Duration) { _ = wakeup.Sleep(c.ctx, d) }
 
 // end stops answering clients, who queue in the listeners from now on.
 func (c *check) end() {

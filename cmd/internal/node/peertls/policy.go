@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -91,10 +92,7 @@ func (p *Policy) Reload(ctx context.Context, files certs.Files, transition bool)
 		}
 	}
 	p.now.Store(next)
-	select {
-	case p.changed <- struct{}{}:
-	default:
-	}
+	wakeup.Signal(p.changed)
 	p.log.Info("the settings of TLS between nodes have changed", "tls", next.certs != nil, "peer-tls-transition", transition)
 	return nil
 }

@@ -13,6 +13,7 @@ import (
 	"github.com/dynaring/dynaring/resp/sentinel"
 	"github.com/dynaring/dynaring/ring/mesh"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -161,10 +162,7 @@ func (m *Monitor) Serve(req *peer.Request) {
 		m.update(func(t *tracker) {
 			t.own.hidden = t.own.hidden || listed
 			if h.level < t.peers[req.From.Name].level {
-				select {
-				case m.changed <- struct{}{}:
-				default:
-				}
+				wakeup.Signal(m.changed)
 			}
 			t.hear(req.From.Name, h)
 			own = t.own

@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
 	"github.com/dynaring/dynaring/resp/decode"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -99,10 +100,7 @@ func (s *subscription) listen(changed *set) {
 		case len(m) == 3 && m[0] == "message":
 			addInvalidated(changed, m[2])
 		case len(m) == 2 && m[0] == "pong":
-			select {
-			case s.pongs <- struct{}{}:
-			default:
-			}
+			wakeup.Signal(s.pongs)
 		}
 	}
 }

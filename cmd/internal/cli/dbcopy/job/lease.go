@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -105,7 +106,7 @@ func (l *Lease) Previous() (Holder, bool) { return l.found, l.found.Run != "" }
 // Acquire takes the lease, unless its holder renews it within leaseDuration.
 func (l *Lease) Acquire(ctx context.Context) error {
 	if _, held := l.Previous(); held && !l.found.Released {
-		if err := Sleep(ctx, leaseDuration); err != nil {
+		if err := wakeup.Sleep(ctx, leaseDuration); err != nil {
 			return err
 		}
 	}
@@ -150,7 +151,7 @@ func (l *Lease) CheckErasable() error {
 func (l *Lease) Keep(ctx context.Context) error {
 	client := l.target.Open(l.DB)
 	defer client.Close()
-	for Sleep(ctx, renewalInterval) == nil {
+	for wakeup.Sleep(ctx, renewalInterval) == nil {
 		if err := l.compareAndSet(ctx, client, false, l.isOursOrFree); errors.Is(err, ErrOtherRun) {
 			return errors.New("another dynaring copy --follow has taken over this target")
 		}
@@ -187,14 +188,4 @@ func (l *Lease) compareAndSet(ctx context.Context, client redis.UniversalClient,
 		_, err = tx.TxPipelined(ctx, func(p redis.Pipeliner) error { return p.Set(ctx, LeaseKey, value, BookkeepingTTL).Err() })
 		return err
 	}, LeaseKey)
-}
-
-// Sleep waits for d, or until ctx ends.
-func Sleep(ctx context.Context, d time.Duration) error {
-	select {
-	case <-ctx.Done():
-		return ctx.Err()
-	case <-time.After(d):
-		return nil
-	}
 }

@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
 	"github.com/dynaring/dynaring/cmd/internal/cli/progress"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -270,7 +271,7 @@ func (s *Status) await(ctx context.Context, since time.Time, holds func(State, t
 		if state := s.State(); holds(state, time.Now()) && !state.SyncedAt.Before(since) {
 			return nil
 		}
-		if err := Sleep(ctx, statusInterval); err != nil {
+		if err := wakeup.Sleep(ctx, statusInterval); err != nil {
 			return err
 		}
 	}
@@ -279,7 +280,7 @@ func (s *Status) await(ctx context.Context, since time.Time, holds func(State, t
 // Show keeps the lag up to date, and says when the two become equal or cease to be, until the run
 // is stopping.
 func (s *Status) Show(ctx context.Context) {
-	for wasEqual := false; Sleep(ctx, statusInterval) == nil && !s.IsStopping(); {
+	for wasEqual := false; wakeup.Sleep(ctx, statusInterval) == nil && !s.IsStopping(); {
 		now, state := time.Now(), s.State()
 		if !state.InPass && !state.SyncedAt.IsZero() {
 			s.meter.SetStatus(state.Describe(now))

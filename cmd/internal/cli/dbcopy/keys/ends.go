@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -43,7 +44,7 @@ func (e *Ends) Run(ctx context.Context, work func(source, target *Reader) error)
 			told = err.Error()
 			e.job.Status.Notef("interrupted (%v): trying again", err)
 		}
-		if err := job.Sleep(ctx, retryPause); err != nil {
+		if err := wakeup.Sleep(ctx, retryPause); err != nil {
 			return err
 		}
 	}

@@ -13,6 +13,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // expiryMargin allows for the clocks of the target's nodes, and for the age of a PTTL reply.
@@ -62,7 +63,7 @@ func (a *applier) commit(ctx context.Context, writes []write, lookUp []key, next
 			a.job.Status.Notef("the target has failed, trying again: %v", describeFailure(err))
 		}
 		uncertain = true
-		if err := job.Sleep(ctx, retryInterval); err != nil {
+		if err := wakeup.Sleep(ctx, retryInterval); err != nil {
 			return result, err
 		}
 	}

@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -37,7 +38,7 @@ func Copy(ctx context.Context, j *job.Job) error {
 			return err
 		}
 		c.noteRestart(err)
-		if err := job.Sleep(ctx, sessionPause); err != nil {
+		if err := wakeup.Sleep(ctx, sessionPause); err != nil {
 			return err
 		}
 	}

@@ -7,7 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
-	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // retryInterval is the pause before a server that has failed is asked again.
@@ -43,7 +43,7 @@ func retry(ctx context.Context, try func() error) error {
 		if err := try(); !endpoint.IsTransient(err) {
 			return err
 		}
-		if err := job.Sleep(ctx, retryInterval); err != nil {
+		if err := wakeup.Sleep(ctx, retryInterval); err != nil {
 			return err
 		}
 	}

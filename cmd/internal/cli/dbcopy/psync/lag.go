@@ -9,6 +9,7 @@ import (
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -43,7 +44,7 @@ func (t *lagTracker) watch(ctx context.Context, m *master) error {
 		case errors.Is(err, errSlotsMoved), endpoint.IsForbidden(err):
 			return err
 		}
-		if err := job.Sleep(ctx, sampleInterval); err != nil {
+		if err := wakeup.Sleep(ctx, sampleInterval); err != nil {
 			return err
 		}
 	}

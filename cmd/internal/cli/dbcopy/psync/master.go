@@ -17,6 +17,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // ackInterval is the time between two ACKs. The first one starts the stream after a diskless
@@ -183,7 +184,7 @@ func (m *master) receiveFromLink(ctx context.Context) error {
 	defer acks.Wait()
 	defer stop()
 	acks.Go(func() {
-		for l.send("REPLCONF", "ACK", strconv.FormatInt(m.offsetToAck(), 10)) == nil && job.Sleep(ctx, ackInterval) == nil {
+		for l.send("REPLCONF", "ACK", strconv.FormatInt(m.offsetToAck(), 10)) == nil && wakeup.Sleep(ctx, ackInterval) == nil {
 		}
 	})
 	if _, err := l.replies.In.WriteTo(countingWriter{m.spool, func(n int64) { m.received.Add(n) }}); err != nil {

@@ -6,6 +6,8 @@ import (
 	"os"
 	"sync"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 // segmentSize is the size at which the spool begins another file. A file is freed once it is read.
@@ -42,10 +44,7 @@ func (s *spool) Write(p []byte) (int, error) {
 	last.size += int64(len(p))
 	s.unread += int64(len(p))
 	s.mu.Unlock()
-	select {
-	case s.written <- struct{}{}:
-	default:
-	}
+	wakeup.Signal(s.written)
 	return len(p), nil
 }
 

@@ -10,8 +10,8 @@ import (
 	"github.com/cespare/xxhash/v2"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/changes"
-	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/keys"
+	"github.com/dynaring/dynaring/storage/wakeup"
 )
 
 const (
@@ -105,7 +105,7 @@ func (f *follower) runRound(ctx context.Context) error {
 		return err
 	}
 	f.job.Status.Synced(began)
-	return job.Sleep(ctx, roundInterval-time.Since(began))
+	return wakeup.Sleep(ctx, roundInterval-time.Since(began))
 }
 
 // copyChanges queues the keys that have changed, and returns how many it has queued. The loader
