@@ -66,6 +66,8 @@ func TestBaseSavesTheRead(t *testing.T) {
 			{write: del(k)},
 			{write: put(k, long), lost: true},
 			{write: put(k, "after a lost write"), read: true},
+			{write: put(k, "short enough for a base"), lost: true},
+			{write: put(k, "the leaves differ"), read: true},
 			{write: put(k, long)},
 		} {
 			ops, err := coordinator.update(step.write)
