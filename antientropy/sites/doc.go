@@ -27,7 +27,7 @@
 //
 // These change what a command stores or answers:
 //
-//   - replica/operation.go replicates an increment with its whole cell, because it may overtake the SET
+//   - replica/group_operation.go replicates an increment with its whole cell, because it may overtake the SET
 //     that it builds on. It also gives clocks room for the owners of every site.
 //   - LTRIM never writes the remaining elements anew, and XADD chooses its run differently, where
 //     command.Call.HasOtherWriters. Each site has its own sides for entry ids (route.Router.Side).
