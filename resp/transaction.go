@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/resp/dispatch"
+	"github.com/dynaring/dynaring/resp/output"
 	"github.com/dynaring/dynaring/resp/script"
 	"github.com/dynaring/dynaring/ring"
 )
@@ -23,8 +24,7 @@ import (
 const errNotRun = command.Fault("ERR an earlier part of the transaction failed: this command was not run")
 
 // runMulti runs the commands of a MULTI, and appends the reply to EXEC. They are one
-// transaction, unless a command on the whole keyspace divides them: that one cannot hold locks
-// on all slots.
+// transaction, unless a command divides them.
 func (b *batch) runMulti(commands []dispatch.Invocation, watched []txn.Watched) any {
 	part := commands[:firstDivider(commands)]
 	steps, err := b.commit(part, watched)
@@ -51,12 +51,17 @@ func (b *batch) runMulti(commands []dispatch.Invocation, watched []txn.Watched) 
 	}
 }
 
-// dividesMulti reports whether a command reads or writes keys, but not as calls that a transaction can
-// lock in advance: DBSIZE, SCAN, FLUSHALL, MIGRATE.
+// dividesMulti reports whether a command writes what no transaction of bounded size could hold or undo:
+// all keys, another server's keys, or function libraries.
 func dividesMulti(c dispatch.Invocation) bool {
 	r := c.Command
-	return c.Denied == nil && r.OnKeys == nil && !r.IsScript &&
-		(len(r.KeyRanges) > 0 || r.InCategory("@keyspace") || r.HasFlag("write"))
+	return c.Denied == nil && r.OnKeys == nil && !r.IsScript && r.HasFlag("write")
+}
+
+// readsKeyspace reports whether a command reads all keys, as DBSIZE and SCAN do. Its
+// handler sees the writes of the transaction that it runs in.
+func readsKeyspace(r *dispatch.Command) bool {
+	return len(r.KeyRanges) == 0 && r.HasFlag("readonly") && r.InCategory("@keyspace")
 }
 
 // firstDivider returns the index of the first command that divides a MULTI, or else len(commands).
@@ -115,10 +120,11 @@ func slotsOf(commands []dispatch.Invocation) (slots []uint16) {
 }
 
 // needsEarlierReplies reports whether a command is no batch of calls, but chooses its calls from the
-// replies to earlier ones: a script, or a multi-key command that no single leader can run.
+// replies to earlier ones: a script, a read of the keyspace, or a multi-key command that no single leader can run.
 func needsEarlierReplies(c dispatch.Invocation) bool {
 	on := c.Command.OnKeys
-	return c.Command.IsScript || on != nil && on.IsMultiKey() && (!on.InOneSlot(c.Args) || command.ReadsTwice(c.Args))
+	return c.Command.IsScript || readsKeyspace(c.Command) ||
+		on != nil && on.IsMultiKey() && (!on.InOneSlot(c.Args) || command.ReadsTwice(c.Args))
 }
 
 // execute runs commands in t, and returns a step for each. It batches as many calls as it can, and runs
@@ -154,6 +160,9 @@ func (b *batch) execute(t *txn.Txn, commands []dispatch.Invocation, execLast fun
 			}
 			if err := abortOf(reply); err != nil {
 				return nil, err
+			}
+			if _, ok := reply.(*output.Spool); ok { // a retry would leave its file open
+				reply = new(proto.Encoded(b.encode(reply)))
 			}
 			st.db = b.ss.DB
 			steps = append(steps, st.withValue(reply))

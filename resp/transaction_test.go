@@ -27,7 +27,7 @@ func TestEveryWatchedKeyCounts(t *testing.T) {
 	}
 }
 
-// If DBSIZE divides a MULTI and a later part fails, EXEC still tells what the earlier part has done,
+// If a command divides a MULTI and a later part fails, EXEC still tells what the earlier part has done,
 // however much of the reply has been sent by then.
 func TestDividedMultiReportsEachPart(t *testing.T) {
 	for _, value := range []string{"small", strings.Repeat("x", 2*flushThreshold)} {
@@ -39,17 +39,46 @@ func TestDividedMultiReportsEachPart(t *testing.T) {
 			return "n1"
 		}
 		var multi [][][]byte
-		for _, line := range []string{"MULTI", "SET a " + value, "GET a", "DBSIZE", "SET lost 1", "SET c 1", "DBSIZE", "SET d 1", "EXEC"} {
+		for _, line := range []string{"MULTI", "SET a " + value, "GET a", "SWAPDB 0 0", "SET lost 1", "SET c 1", "FLUSHDB", "SET d 1", "EXEC"} {
 			multi = append(multi, words(line))
 		}
 		_, got, _ := strings.Cut(string(n.do(n.client(), multi...)), "*7\r\n")
 		noQuorum := "-NOQUORUM no node that could run the command can be reached: nothing was started, try again\r\n"
 		notRun := "-" + string(errNotRun) + "\r\n"
-		if want := fmt.Sprintf("+OK\r\n$%d\r\n%s\r\n:1\r\n", len(value), value) + noQuorum + noQuorum + notRun + notRun; got != want {
+		if want := fmt.Sprintf("+OK\r\n$%d\r\n%s\r\n+OK\r\n", len(value), value) + noQuorum + noQuorum + notRun + notRun; got != want {
 			t.Errorf("EXEC answers ...%q", got[max(0, len(got)-400):])
 		}
 		if got := n.do(n.client(), words("EXISTS a c d")); string(got) != ":1\r\n" {
 			t.Errorf("EXISTS: %q", got)
+		}
+	}
+}
+
+// A command that only reads sees the MULTI's earlier writes, and does not commit them (invariant: atomic commit).
+func TestKeyspaceReadsDoNotDivideMulti(t *testing.T) {
+	t.Parallel()
+	for read, want := range map[string]string{
+		"DBSIZE":           ":1\r\n",
+		"KEYS *":           "*1\r\n$1\r\na\r\n",
+		"SCAN 0 COUNT 100": "*2\r\n$1\r\n0\r\n*1\r\n$1\r\na\r\n",
+		"RANDOMKEY":        "$1\r\na\r\n",
+		"SPUBLISH a b":     ":0\r\n",
+	} {
+		n := newFake(t, 1, Options{}).nodes[0]
+		n.owner = func(slot uint16, _ command.Class) string {
+			if slot == ring.Slot([]byte("lost")) {
+				return ""
+			}
+			return "n1"
+		}
+		exec := func(last string) string {
+			return string(n.do(n.client(), words("MULTI"), words("SET a 1"), words(read), words(last), words("EXEC"), words("EXISTS a")))
+		}
+		if got := exec("SET lost 1"); !strings.Contains(got, "QUEUED\r\n-NOQUORUM") || !strings.HasSuffix(got, ":0\r\n") {
+			t.Errorf("%s, before a write that fails: %q", read, got)
+		}
+		if got := exec("SET b 1"); !strings.HasSuffix(got, "*3\r\n+OK\r\n"+want+"+OK\r\n:1\r\n") {
+			t.Errorf("%s: %q", read, got)
 		}
 	}
 }

@@ -15,7 +15,7 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// Read-your-writes for keyspace commands in a script. KEYS, SCAN, DBSIZE and FLUSHDB read what
+// Read-your-writes for keyspace commands in a script or MULTI. KEYS, SCAN, DBSIZE and FLUSHDB read what
 // is stored, and a transaction stores nothing before its commit. So they also look up each key
 // that the transaction has written.
 
