@@ -4,6 +4,7 @@ import (
 	"context"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -46,6 +47,7 @@ type multiKey struct {
 	ctx     context.Context
 	cmd     *command.Command
 	options askOptions // of the single-key commands
+	reread  bool       // the first copies were not enough, so keys were read at several moments
 }
 
 func (m *multiKey) run() (reply command.Reply, err error) {
@@ -53,10 +55,37 @@ func (m *multiKey) run() (reply command.Reply, err error) {
 	if writes && m.cmd.InOneSlot(m.Args) && !command.ReadsTwice(m.Args) {
 		return m.runInOneSlot()
 	}
+	if !writes && p.txn == nil && m.cmd.Compose == command.OnCopies && len(m.cmd.KeyPositions(m.Args)) > 1 && m.cmd.InOneSlot(m.Args) {
+		return m.readSnapshot()
+	}
 	if writesOneKey := m.cmd.Compose == command.PopFirst; !writes || writesOneKey || p.txn != nil {
 		return m.compose()
 	}
-	err = p.Transact(m.ctx, txn.Options{AllowSplit: true}, func(*txn.Txn) (err error) {
+	return m.composeLocked()
+}
+
+// readSnapshot runs a read such as SINTER so that it sees its slot at one moment. Small keys are copied as one
+// unit of reads, as for MGET. If that is not enough, the leader runs the command in one step of its lane. Keys
+// that are so large that this would stall other slots are read under the slot's lock.
+func (m *multiKey) readSnapshot() (command.Reply, error) {
+	small := *m
+	small.options.smallCells = true
+	reply, err := small.compose()
+	if err == command.ErrLargeCopy && !m.options.smallCells {
+		return m.composeLocked()
+	}
+	if err != nil || !small.reread {
+		return reply, err
+	}
+	if reply, err = m.runInOneSlot(); route.IsUnavailable(err) {
+		return m.composeLocked() // which goes on at the next leader
+	}
+	return reply, err
+}
+
+// composeLocked is compose in a transaction of its own.
+func (m *multiKey) composeLocked() (reply command.Reply, err error) {
+	err = m.p.Transact(m.ctx, txn.Options{AllowSplit: true}, func(*txn.Txn) (err error) {
 		reply, err = m.compose()
 		return err
 	})
@@ -120,6 +149,7 @@ func (m *multiKey) runOnCopies(plan *command.CrossSlot) (reply command.Reply, do
 	}
 	reply, err = plan.Run(copies)
 	for wanted := plan.Wanted(); err == nil && len(wanted) > 0; wanted = plan.Wanted() {
+		m.reread = true
 		if copies, err = m.readCopies(m.askAnyType, wanted); err == nil {
 			reply, err = plan.RunAgain(copies)
 		}

@@ -114,12 +114,13 @@ type Command struct {
 	// ReadsStrictly marks a read-modify-write that reads its key from a strict quorum: from a
 	// majority of the owners, whatever R is, and never from fallbacks.
 	ReadsStrictly bool
+	// ReadsSlotTogether marks a read whose adjacent calls on one slot see it at one moment.
+	ReadsSlotTogether bool
 
 	// Internal marks a command that only nodes send. Its spec has only a name and an arity, and its
 	// key is the first argument. Only internal commands set the rest of this group.
 	Internal           bool
 	ReturnsCell        bool // it replies with a copy of the cell, or fails with [ErrLargeCopy]
-	ReadsSlotTogether  bool // adjacent calls on one slot read it at one moment
 	ReadsMonotonically bool // no later read may see less of the key
 	ChecksWatch        bool // its failure aborts the transaction
 	StoresCommitted    bool // it stores a write of a transaction that has committed

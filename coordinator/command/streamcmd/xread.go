@@ -24,8 +24,7 @@ var readCommands = []command.Command{
 			Summary: "Read entries after given IDs, or wait for some", Cost: spec.PerItem,
 		},
 		Kind: version.Stream, Needs: xReadProjection, Parse: parseXRead, BlockPolicy: command.BlockOnStreams,
-		MultiHandler: xRead,
-		Compose:      command.ReadStreams,
+		MultiHandler: xRead, Compose: command.ReadStreams, ReadsSlotTogether: true,
 	},
 	{
 		Spec: spec.Spec{
