@@ -56,7 +56,7 @@ func TestBackupToS3(t *testing.T) {
 	n1.storeBulk(100) // more than one part
 	const example = "https://s3.example.com"
 	manual := strings.NewReplacer("ID=…", "ID=KEYID", "KEY=…", "KEY=s3cret", example, endpoint, "BUCKET", "bucket", "127.0.0.1:7001", n1.addr()).
-		Replace(documented(t, "docs/operate/s3.md", "AWS_ENDPOINT_URL="+example))
+		Replace(documented(t, "docs/operate/backup.md", "AWS_ENDPOINT_URL="+example))
 	wantSummary(t, runPasted(t, dir, manual), "Saved and verified s3://bucket/PREFIX/dynaring-", ".rdb.gz", "100 keys")
 
 	backUp := func(id, secret, args string) outcome {

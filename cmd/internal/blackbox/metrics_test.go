@@ -71,7 +71,7 @@ func wantSameNames(t *testing.T, what string, documented, shown []string) {
 // and INFO fields of the manual, and a metric is a counter exactly if its name says so.
 func TestMetricsAreAsDocumented(t *testing.T) {
 	t.Parallel()
-	ofMetrics, _, _ := strings.Cut(manualPage(t, replicationMetricsPage)+manualPage(t, metricsPage), sitesSection) // see wantSiteMetrics
+	ofMetrics, _, _ := strings.Cut(manualPage(t, metricsPage), sitesSection) // see wantSiteMetrics
 	ofInfo, _, _ := strings.Cut(manualPage(t, infoPage), sitesSection)
 	n1 := startCluster(t, 2).n(1)
 	got := n1.metrics()

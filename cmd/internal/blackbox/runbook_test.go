@@ -15,34 +15,30 @@ const (
 	metricsPage  = "docs/reference/metrics.md"
 	statusPage   = "docs/reference/status.md"
 	errorsPage   = "docs/guide/consistency.md"
-
-	replicationMetricsPage = "docs/reference/replication-metrics.md"
-	infoPage               = "docs/reference/info.md"
+	infoPage     = "docs/reference/info.md"
 )
-
-var metricsPages = []string{metricsPage, replicationMetricsPage}
 
 var errorCode = regexp.MustCompile(`(?:[fF]ault|Sprintf)\("([A-Z]{4,}) |return "([A-Z]{4,}) "|text := "([A-Z]{4,}) "`)
 
 // operatorTexts lists the kinds of text that a node can show to an operator: where the source
-// defines them, and the pages of which one must explain each.
+// defines them, and the page that must explain each.
 var operatorTexts = []struct {
 	what    string
 	dir     string // searched with its subfolders
 	pattern *regexp.Regexp
 	least   int // fewer matches mean that the pattern is out of date
-	pages   []string
+	page    string
 	entry   func(match string) string
 }{
-	{"a line of cluster status", "cmd/internal/node/status/report", regexp.MustCompile(`\b(?:do|wait)\("([^"]*[a-z][^"]*)"|\bWhat: +"([^"]+)"`), 18, []string{messagesPage}, fixedPart},
-	{"a metric", "cmd/internal/node/metrics", regexp.MustCompile(`\b(?:gauge|counter|desc)\("(\w+)"|NewDesc\("dynaring_(\w+)"`), 35, metricsPages, metricName},
-	{"an INFO field", "cmd/internal/node/metrics", regexp.MustCompile(`\b(?:now|total)\("(\w+)"|\bname: "(\w+)"`), 24, []string{infoPage}, metricName},
-	{"a metric", "cmd/internal/node/metrics", regexp.MustCompile(`\btotal\("(\w+)"`), 13, metricsPages,
+	{"a line of cluster status", "cmd/internal/node/status/report", regexp.MustCompile(`\b(?:do|wait)\("([^"]*[a-z][^"]*)"|\bWhat: +"([^"]+)"`), 18, messagesPage, fixedPart},
+	{"a metric", "cmd/internal/node/metrics", regexp.MustCompile(`\b(?:gauge|counter|desc)\("(\w+)"|NewDesc\("dynaring_(\w+)"`), 35, metricsPage, metricName},
+	{"an INFO field", "cmd/internal/node/metrics", regexp.MustCompile(`\b(?:now|total)\("(\w+)"|\bname: "(\w+)"`), 24, infoPage, metricName},
+	{"a metric", "cmd/internal/node/metrics", regexp.MustCompile(`\btotal\("(\w+)"`), 13, metricsPage,
 		func(name string) string { return metricName(name + "_total") }},
-	{"an INFO field", "cmd/internal/node/metrics", regexp.MustCompile(`\bfield\("(?:dynaring_)?([a-z_]*[a-z])"`), 25, []string{infoPage}, metricName},
-	{"an error code", "resp", errorCode, 6, []string{errorsPage}, func(code string) string { return "`" + code }},
-	{"an error code", "coordinator", errorCode, 7, []string{errorsPage}, func(code string) string { return "`" + code }},
-	{"a status of /ready", "cmd/internal/node/health", regexp.MustCompile(`(?i:condition)\w+ += "([a-z-]+)"`), 8, []string{statusPage},
+	{"an INFO field", "cmd/internal/node/metrics", regexp.MustCompile(`\bfield\("(?:dynaring_)?([a-z_]*[a-z])"`), 25, infoPage, metricName},
+	{"an error code", "resp", errorCode, 6, errorsPage, func(code string) string { return "`" + code }},
+	{"an error code", "coordinator", errorCode, 7, errorsPage, func(code string) string { return "`" + code }},
+	{"a status of /ready", "cmd/internal/node/health", regexp.MustCompile(`(?i:condition)\w+ += "([a-z-]+)"`), 8, statusPage,
 		func(word string) string { return "`" + word + "`" }},
 }
 
@@ -91,13 +87,10 @@ func TestRunbookIsComplete(t *testing.T) {
 		if len(entries) < kind.least {
 			t.Errorf("%s: only %d were found in %s", kind.what, len(entries), kind.dir)
 		}
-		var text string
-		for _, page := range kind.pages {
-			text += manualPage(t, page)
-		}
+		text := manualPage(t, kind.page)
 		for entry := range entries {
 			if !strings.Contains(text, entry) {
-				t.Errorf("%s does not explain %s: %s", strings.Join(kind.pages, " or "), kind.what, entry)
+				t.Errorf("%s does not explain %s: %s", kind.page, kind.what, entry)
 			}
 		}
 	}
