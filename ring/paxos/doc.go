@@ -13,5 +13,5 @@
 //	codec.go     messages and stored rows
 //
 // The package must never read a clock, a disk or a socket. Its caller stores an acceptor before
-// it sends the acceptor's reply. docs/design/users.md has the reasons, and the cases that remain.
+// it sends the acceptor's reply. docs/design/users.md has the reasons.
 package paxos

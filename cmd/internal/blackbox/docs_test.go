@@ -123,12 +123,12 @@ func (b block) run(t *testing.T, c *cluster) string {
 }
 
 var (
-	token     = regexp.MustCompile(`[A-Za-z0-9_-]{20,}`)
+	token     = regexp.MustCompile(`[A-Za-z0-9_-]{20,}|\d{13}`)
 	cutToken  = regexp.MustCompile(`[A-Za-z0-9_-]*…`)
 	numbering = regexp.MustCompile(`^ *(\d+\) +)*`)
 )
 
-// normalised removes what differs from run to run: contexts, which the documents abbreviate
+// normalised removes what differs from run to run: contexts and times, which the documents abbreviate
 // with …, and the order and numbering of siblings.
 func normalised(text string) string {
 	var lines []string

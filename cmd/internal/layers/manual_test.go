@@ -81,11 +81,13 @@ func resolves(t *testing.T, file, anchor string) bool {
 	})
 }
 
-// Every relative link resolves, and the README links to every other page.
+const index = "docs/README.md"
+
+// Every relative link resolves, and the index links to every other page.
 func TestManualLinksResolve(t *testing.T) {
 	t.Parallel()
 	pages := repositoryFiles(t, isPage)
-	inReadme := map[string]bool{"README.md": true}
+	indexed := map[string]bool{index: true}
 	for _, page := range pages {
 		for _, m := range linkTarget.FindAllStringSubmatch(codeSpan.ReplaceAllString(prose(t, page), ""), -1) {
 			if strings.Contains(m[1], "://") {
@@ -99,14 +101,14 @@ func TestManualLinksResolve(t *testing.T) {
 			if !resolves(t, file, anchor) {
 				t.Errorf("%s: broken link to %s", page, m[1])
 			}
-			if page == "README.md" {
-				inReadme[file] = true
+			if page == index {
+				indexed[file] = true
 			}
 		}
 	}
 	for _, page := range pages {
-		if !inReadme[page] {
-			t.Errorf("README.md does not link to %s", page)
+		if !indexed[page] {
+			t.Errorf("%s does not link to %s", index, page)
 		}
 	}
 }
@@ -119,6 +121,41 @@ func TestManualPathsExist(t *testing.T) {
 			folder, _, _ := strings.Cut(m[1], "/")
 			if slices.Contains(topLevel, folder) && pathInCode.MatchString(m[1]) && !fileExists(m[1]) {
 				t.Errorf("%s names %s, which does not exist", page, m[1])
+			}
+		}
+	}
+}
+
+var (
+	testFunc     = regexp.MustCompile(`(?m)^func (Test\w+)\(t \*testing\.T\)`)
+	namedTest    = regexp.MustCompile("`(Test\\w+)(?:/([^`]+))?`")
+	tableOfTests = regexp.MustCompile(`\| Tests \|\n.*\n((?:\|.*\n)+)`)
+)
+
+// Each guarantee, fault and mechanism in the manual's tables names a test, and that test or scenario exists.
+func TestManualNamesItsTests(t *testing.T) {
+	t.Parallel()
+	folders := map[string][]string{}
+	for _, file := range repositoryFiles(t, func(name string) bool { return strings.HasSuffix(name, "_test.go") }) {
+		for _, m := range testFunc.FindAllStringSubmatch(readFile(t, file), -1) {
+			folders[m[1]] = append(folders[m[1]], path.Dir(file))
+		}
+	}
+	for _, page := range []string{"docs/guide/consistency.md", "docs/operate/durability.md", "docs/design/dynamo.md"} {
+		table := tableOfTests.FindStringSubmatch(readFile(t, page))
+		if table == nil {
+			t.Fatalf("%s has no table with a column of tests", page)
+		}
+		for row := range strings.Lines(table[1]) {
+			named := namedTest.FindAllStringSubmatch(row, -1)
+			if isHeading := strings.HasPrefix(row, "| **"); named == nil && !isHeading {
+				t.Errorf("%s: this row names no test: %s", page, row)
+			}
+			for _, m := range named {
+				hasScenario := func(folder string) bool { return m[2] == "" || fileExists(folder+"/testdata/*/"+m[2]) }
+				if !slices.ContainsFunc(folders[m[1]], hasScenario) {
+					t.Errorf("%s names %s, which does not exist", page, m[0])
+				}
 			}
 		}
 	}
@@ -144,7 +181,7 @@ func TestCitedPagesExist(t *testing.T) {
 func TestManualFileNamesAreLowerCase(t *testing.T) {
 	t.Parallel()
 	for _, name := range repositoryFiles(t, func(name string) bool { return strings.HasPrefix(name, "docs/") }) {
-		if name != strings.ToLower(name) {
+		if name != strings.ToLower(name) && name != index {
 			t.Errorf("%s is not in lower case", name)
 		}
 	}

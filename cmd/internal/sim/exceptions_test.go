@@ -8,27 +8,27 @@ import (
 	"testing"
 )
 
-// exceptions are the sentences of the manual that allow the simulation to leave out a check or a workload
+// exceptions are the sentences in the table of guarantees that allow the simulation to leave out a check or a workload
 // under some fault. The comment at such a place names its exception in parentheses.
-var exceptions = map[string]struct{ page, sentence string }{
-	"commands that read first": {"guide/consistency.md", "also need an owner of the key"},
-	"early event":              {"guide/notifications.md", "An `evicted` event can precede the sync of its delete, which a crash may then undo."},
-	"isolation":                {"guide/transactions.md", "Two clients can both pass `WATCH`, or pop the same element"},
-	"last write":               {"guide/consistency.md", "**The last acknowledged `SET` wins** while the key's owners can reach each other"},
-	"lost disk":                {"operate/durability.md", "With W = 1, one lost disk can lose a write."},
-	"lost majority":            {"operate/users.md", "A change needs a majority of the members."},
-	"lost site":                {"design/invariants.md", "A site that is lost takes with it the writes that had not left"},
-	"mixed cluster":            {"operate/upgrade.md", "of a new release hold once all members run it."},
-	"mutual exclusion":         {"guide/consistency.md", "Without failures, `INCR` returns unique numbers."},
-	"no majority of clocks":    {"operate/status-messages.md", "Without a majority, keys expire earlier on some nodes."},
-	"older joiner":             {"operate/upgrade.md", "whose nodes can no longer join."},
-	"outdated copy":            {"design/users.md", "that too few members recognize votes as the original."},
-	"requests in flight":       {"operate/failures.md", "Requests in flight on a failing node, also those forwarded to it, are [uncertain]"},
-	"sloppy quorum":            {"guide/consistency.md", "Each side sees only its own writes, because fallbacks are outside the overlap of R and W."},
-	"suspension":               {"guide/sites.md", "a value that another site wrote meanwhile can appear"},
-	"unconfirmed clock":        {"operate/failures.md", "A node that has started goes by its own clock until a majority of the members agrees on the time."},
-	"unconfirmed pop":          {"design/invariants.md", "A pop that no second site confirms is answered all the same"},
-	"unsynced writes":          {"operate/durability.md", "Unsynced writes are lost on that node by `kill -9` as well as by a power failure."},
+var exceptions = map[string]string{
+	"commands that read first": "also need an owner of the key",
+	"early event":              "An `evicted` event can precede the sync of its delete, which a crash may then undo.",
+	"isolation":                "Two clients can both take a lock, pass `WATCH`, pop the same job",
+	"last write":               "Of two `SET`s, `GET` returns the one with the later timestamp.",
+	"lost disk":                "With W = 1, one lost disk can lose a write",
+	"lost majority":            "needs a majority of the members.",
+	"lost site":                "The writes that had not left it are lost",
+	"mixed cluster":            "holds once all members run it.",
+	"mutual exclusion":         "or get the same number from `INCR`.",
+	"no majority of clocks":    "Without a majority, keys expire earlier on some nodes.",
+	"older joiner":             "nodes of an older release can no longer join.",
+	"outdated copy":            "If it starts without reaching a majority, it counts as the original",
+	"requests in flight":       "Requests in flight at that node, also those forwarded to it, are [uncertain]",
+	"sloppy quorum":            "Each side sees only its own writes.",
+	"suspension":               "a value that another site wrote meanwhile can appear",
+	"unconfirmed clock":        "goes by its own clock until a majority agrees on the time",
+	"unconfirmed pop":          "a pop that no second site confirms is answered all the same",
+	"unsynced writes":          "With `interval`, the last second of writes is lost",
 }
 
 // An exception that leaves the manual has to leave the simulation too.
@@ -39,14 +39,15 @@ func TestManualAllowsExceptions(t *testing.T) {
 	used, mention := map[string]bool{}, regexp.MustCompile(`exception: ([a-z ]+)\)`)
 	for _, file := range files {
 		for _, found := range mention.FindAllStringSubmatch(readUnwrapped(t, file), -1) {
-			if used[found[1]] = true; exceptions[found[1]].page == "" {
+			if used[found[1]] = true; exceptions[found[1]] == "" {
 				t.Errorf("%s names the unknown exception %q", file, found[1])
 			}
 		}
 	}
-	for name, e := range exceptions {
-		if !strings.Contains(readUnwrapped(t, "../../../docs/"+e.page), e.sentence) {
-			t.Errorf("%s: docs/%s does not say %q", name, e.page, e.sentence)
+	page := readUnwrapped(t, "../../../docs/guide/consistency.md")
+	for name, sentence := range exceptions {
+		if !strings.Contains(page, sentence) {
+			t.Errorf("%s: the table of guarantees does not say %q", name, sentence)
 		}
 		if !used[name] {
 			t.Errorf("no comment names the exception %q", name)
