@@ -25,9 +25,9 @@ var exceptions = map[string]string{
 	"outdated copy":            "If it starts without reaching a majority, it counts as the original",
 	"requests in flight":       "Requests in flight at that node, also those forwarded to it, are [uncertain]",
 	"sloppy quorum":            "Each side sees only its own writes.",
-	"suspension":               "a value that another site wrote meanwhile can appear",
+	"suspension":               "the other's value survives even if it is older",
 	"unconfirmed clock":        "goes by its own clock until a majority agrees on the time",
-	"unconfirmed pop":          "a pop that no second site confirms is answered all the same",
+	"unconfirmed pop":          "a pop is answered even if no second site confirms it",
 	"unsynced writes":          "With `interval`, the last second of writes is lost",
 }
 
