@@ -54,35 +54,6 @@ func TestDividedMultiReportsEachPart(t *testing.T) {
 	}
 }
 
-// A command that only reads sees the MULTI's earlier writes, and does not commit them (invariant: atomic commit).
-func TestKeyspaceReadsDoNotDivideMulti(t *testing.T) {
-	t.Parallel()
-	for read, want := range map[string]string{
-		"DBSIZE":           ":1\r\n",
-		"KEYS *":           "*1\r\n$1\r\na\r\n",
-		"SCAN 0 COUNT 100": "*2\r\n$1\r\n0\r\n*1\r\n$1\r\na\r\n",
-		"RANDOMKEY":        "$1\r\na\r\n",
-		"SPUBLISH a b":     ":0\r\n",
-	} {
-		n := newFake(t, 1, Options{}).nodes[0]
-		n.owner = func(slot uint16, _ command.Class) string {
-			if slot == ring.Slot([]byte("lost")) {
-				return ""
-			}
-			return "n1"
-		}
-		exec := func(last string) string {
-			return string(n.do(n.client(), words("MULTI"), words("SET a 1"), words(read), words(last), words("EXEC"), words("EXISTS a")))
-		}
-		if got := exec("SET lost 1"); !strings.Contains(got, "QUEUED\r\n-NOQUORUM") || !strings.HasSuffix(got, ":0\r\n") {
-			t.Errorf("%s, before a write that fails: %q", read, got)
-		}
-		if got := exec("SET b 1"); !strings.HasSuffix(got, "*3\r\n+OK\r\n"+want+"+OK\r\n:1\r\n") {
-			t.Errorf("%s: %q", read, got)
-		}
-	}
-}
-
 // A script's calls are answered in the script's protocol, whichever the client speaks.
 func TestScriptChoosesItsProtocol(t *testing.T) {
 	const script = `local a = type(redis.call('get', 'k')) redis.setresp(3) return a .. ' ' .. type(redis.call('get', 'k'))`

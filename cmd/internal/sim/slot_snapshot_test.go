@@ -25,29 +25,54 @@ func TestSetAlgebraSeesWholeTransactions(t *testing.T) {
 					_, err := ask("n1", fill...)
 					succeed(t, err)
 				}
-				for _, a := range c.Names() {
-					for _, b := range c.Names() {
-						c.Net.SetDelay(a, b, 100*time.Microsecond, time.Millisecond)
-					}
-				}
-				var mover sync.WaitGroup
-				var done atomic.Bool
-				mover.Go(func() {
-					for i := 0; !done.Load(); i++ {
-						if got := FormatReply(ask("n1", "SMOVE", keys[i%2], keys[1-i%2], "mover")); got != "(integer) 1" {
-							t.Errorf("SMOVE: %s", got)
-							return
-						}
-						time.Sleep(100 * time.Microsecond)
-					}
-				})
+				defer keepWriting(t, c, func(client *Client, i int) (got, want string) {
+					return FormatReply(client.Do("SMOVE", keys[i%2], keys[1-i%2], "mover")), "(integer) 1"
+				})()
 				keepAsking(t, c, [][]string{
 					{FormatReply([]any{}, nil), "SINTER", "{t}a", "{t}b"},
 					{"(integer) 0", "SINTERCARD", "2", "{t}a", "{t}b"},
 				}, 100*time.Millisecond)
-				done.Store(true)
-				mover.Wait()
 			})
 		})
+	}
+}
+
+// A command that only reads sees a MULTI's earlier writes, and does not commit them (invariant: atomic commit).
+func TestKeyspaceReadsDoNotDivideMulti(t *testing.T) {
+	inClusterWith(t, Options{Seed: 1}, []string{"n1", "n2", "n3"}, func(c *Cluster, _ func(string, ...string) (any, error)) {
+		for read, reply := range map[string]string{
+			"DBSIZE": "(integer) 1", "KEYS *": "[a]", "SCAN 0 COUNT 100": "[0 [a]]", "RANDOMKEY": "a", "SPUBLISH a b": "(integer) 0",
+		} {
+			stop := keepWriting(t, c, func(client *Client, _ int) (got, want string) {
+				return FormatReply(client.Transaction([]string{"SET", "a", "1"}, strings.Fields(read), []string{"DEL", "a"})), "[OK " + reply + " (integer) 1]"
+			})
+			keepAsking(t, c, [][]string{{"(integer) 0", "EXISTS", "a"}}, 50*time.Millisecond)
+			stop()
+		}
+	})
+}
+
+// keepWriting repeats a write at n1 until stop is called, on a network whose delays let reads come between its steps.
+func keepWriting(t *testing.T, c *Cluster, write func(client *Client, i int) (got, want string)) (stop func()) {
+	for _, a := range c.Names() {
+		for _, b := range c.Names() {
+			c.Net.SetDelay(a, b, 100*time.Microsecond, time.Millisecond)
+		}
+	}
+	var writer sync.WaitGroup
+	var done atomic.Bool
+	writer.Go(func() {
+		client := NewClient(c.Net.Host("client", "127.0.2.30"), c.Node("n1").Addr(), changeLimit)
+		defer client.Close()
+		for i := 0; !done.Load(); i++ {
+			if got, want := write(client, i); got != want {
+				t.Errorf("the write answers %s, want %s", got, want)
+				return
+			}
+		}
+	})
+	return func() {
+		done.Store(true)
+		writer.Wait()
 	}
 }
