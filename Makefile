@@ -125,17 +125,11 @@ fuzz: ## Random sessions for SESSIONTIME (5m), against three nodes and redis-ser
 benchtool: ## Build bin/bench, which runs single benchmarks: see bin/bench -help
 	go -C $(BENCH) build -o $(CURDIR)/bin/bench .
 
-# A module of its own, so that bench builds without etcd.
-ETCD := go -C $(BENCH)/etcdload build -o $(CURDIR)/bin
-
 servers: ## Install Kvrocks and Redis 8.8 in bin, if micromamba is there; otherwise bench takes those in PATH, or leaves them out
 	@[ -x bin/kvrocks -a -x bin/redis-server ] || { command -v micromamba >/dev/null && \
 	  micromamba create -y -q -p $(CURDIR)/bin/conda --override-channels -c conda-forge kvrocks=2.14 redis-server=8.8 >&2 && \
 	  ln -sf conda/bin/kvrocks conda/bin/redis-server bin/; } || \
 	  echo "micromamba is missing or has failed: bench needs Kvrocks, and Redis 7.2 or later, in PATH" >&2
-
-peers: servers ## Those and etcd, for bench to compare with; bench leaves out what cannot be had
-	@$(ETCD)/etcdload . && $(ETCD)/etcd go.etcd.io/etcd/server/v3 || echo "etcd cannot be built: bench will leave it out" >&2
 
 COMPARE = bin/bench -markdown $(addprefix -beside ,$(BESIDE))
 

@@ -1,8 +1,8 @@
-// Command bench measures dynaring, and compares it with Kvrocks, Redis and etcd on one machine.
+// Command bench measures dynaring, and compares it with Kvrocks and Redis on one machine.
 // It must see dynaring only through its ports, and import none of its packages but netlab.
 //
 // It is a module of its own, so that the server does not depend on its libraries. Build it with
-// `make peers build benchtool` and run it from the root of the repository:
+// `make servers build benchtool` and run it from the root of the repository:
 //
 //	bin/bench -markdown                                 # the headline table
 //	bin/bench -only dynaring -beside OLD -loads SET/16  # a change, against the program without it
@@ -18,10 +18,8 @@
 //	eviction    a bounded cache: its size, its rate and its hit rate
 //	sites       two sites, and the link between them
 //	pgo         the profile for the compiler
-//	system      starts dynaring, Kvrocks, Redis and etcd
+//	system      starts dynaring, Kvrocks and Redis
 //	load        generates requests, and times them
 //	measure     options, medians and tables
 //	process     starts programs, and reads their processor time, memory and I/O
-//
-// etcdload, a further module, is optional and loads etcd.
 package main

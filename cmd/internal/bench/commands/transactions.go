@@ -19,6 +19,9 @@ const transactionsKeys = 20
 // transactionsWarmUp is how many rounds are not counted, while slots get their leaders.
 const transactionsWarmUp = 12
 
+// transactionsTurn is shorter than flushes and compactions, so that they affect all requests alike.
+const transactionsTurn = 200 * time.Millisecond
+
 // transactions begin with their baseline.
 var transactions = []load.Request{
 	load.NewRequest("one INCR", "INCR n:#", transactionsKeys),
@@ -53,10 +56,10 @@ func Transactions(ctx context.Context, o measure.Options) error {
 // timeTransactions has one client interleave the requests, round-robin over the nodes.
 func timeTransactions(ctx context.Context, c *system.Cluster) ([]load.Times, error) {
 	took := make([]load.Times, len(transactions))
-	for round := range transactionsWarmUp + max(int(c.AllTurns()/pairTurn), 1) {
+	for round := range transactionsWarmUp + max(int(c.AllTurns()/transactionsTurn), 1) {
 		node := load.Servers{Addrs: []string{c.Addr(round % len(c.Nodes))}, Clients: 1}
 		for i, r := range transactions {
-			result, err := node.Measure(ctx, r.Singly(), pairTurn)
+			result, err := node.Measure(ctx, r.Singly(), transactionsTurn)
 			if err == nil && result.Failed > 0 {
 				err = errors.New(result.Error)
 			}

@@ -92,12 +92,6 @@ func Latency(ctx context.Context, o measure.Options) error {
 	return c.print(ctx, o)
 }
 
-// Tail compares the slowest replies under full load. It needs turns that are long enough to
-// include flushes and garbage collections.
-func Tail(ctx context.Context, o measure.Options) error {
-	return comparison{systems: usualSystems(o), loads: basicLoads, figures: []figure{p999, p99, longest, rate}}.print(ctx, o)
-}
-
 // Frozen compares latencies with and without a frozen node. The node is frozen as a turn begins,
 // so the turn includes the time until the others notice.
 func Frozen(ctx context.Context, o measure.Options) error {
@@ -115,14 +109,4 @@ func Scripts(ctx context.Context, o measure.Options) error {
 	twoKeys := load.NewScript("EVALSHA of two keys",
 		"redis.call('INCR', KEYS[1]) return redis.call('INCR', KEYS[2])", "2 count:# count:#", load.Incr)
 	return comparison{systems: usualSystems(o), loads: load.Both(oneKey, twoKeys), figures: []figure{rate, cpu}}.print(ctx, o)
-}
-
-// Others compares dynaring with a Redis that promises nothing, and with etcd.
-func Others(ctx context.Context, o measure.Options) error {
-	o.Spread = true // as etcd's clients are
-	return comparison{
-		systems: append(dynaring(o, ""), system.SingleRedis(), system.Etcd()),
-		loads:   load.Both(load.Set, load.Get, load.Incr),
-		figures: []figure{rate, cpu, p99},
-	}.print(ctx, o)
 }

@@ -126,7 +126,7 @@ func startSystems(ctx context.Context, o measure.Options, specs []system.Spec) (
 		}
 		s, err := spec.Start(ctx, o)
 		if errors.Is(err, system.ErrMissing) {
-			fmt.Fprintf(os.Stderr, "%s is left out: %v; put it in PATH, or run `make -k deps peers` (Kvrocks and a recent Redis need micromamba)\n", spec.Name, err)
+			fmt.Fprintf(os.Stderr, "%s is left out: %v; put it in PATH, or run `make -k deps servers` (Kvrocks and a recent Redis need micromamba)\n", spec.Name, err)
 			continue
 		}
 		if err != nil {

@@ -1,4 +1,4 @@
-// Package system starts what is measured: clusters of dynaring, and Kvrocks, Redis and etcd. A
+// Package system starts what is measured: clusters of dynaring, Kvrocks and Redis. A
 // Cluster has nodes that a measurement starts and stops; a System hides which server it is, so
 // that a comparison treats all alike.
 //

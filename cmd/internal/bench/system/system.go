@@ -121,7 +121,7 @@ func localAddr(port int) string { return "127.0.0.1:" + strconv.Itoa(port) }
 
 func dataDir(o measure.Options, i int) string { return filepath.Join(o.Dir, strconv.Itoa(o.Port+i)) }
 
-// findProgram looks beside dynaring's binary, where `make peers` puts programs, and then in PATH.
+// findProgram looks beside dynaring's binary, where `make servers` puts programs, and then in PATH.
 func findProgram(o measure.Options, name string) (string, error) {
 	beside, _ := filepath.Abs(filepath.Join(filepath.Dir(o.Binary), name))
 	for _, place := range []string{beside, name} {
@@ -133,7 +133,7 @@ func findProgram(o measure.Options, name string) (string, error) {
 }
 
 // release finds the version in what programs print about themselves.
-var release = regexp.MustCompile(`(?:^dynaring |^kvrocks (?:version )?|v=|Version: )(\S+)`)
+var release = regexp.MustCompile(`(?:^dynaring |^kvrocks (?:version )?|v=)(\S+)`)
 
 func versionOf(program, arg string) string {
 	out, _ := exec.Command(program, arg).Output()
