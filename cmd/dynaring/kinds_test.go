@@ -72,6 +72,9 @@ func TestEveryKind(t *testing.T) {
 					target.want(source.do(expand(s.read, key, 0, 0)...), expand(s.read, key, 0, 0)...)
 				}
 			}
+			if length := datatype.Of(kind).Length; !strings.Contains(target.do("INFO", "commandstats"), "cmdstat_"+length) {
+				t.Errorf("the target has run no %s: the large key was not rebuilt by commands", length)
+			}
 			target.do(expand(s.add, "small", 99, 0)...)
 			if run(t.Context(), []string{"copy", source.addr, target.addr, "--verify-only"}, io.Discard, io.Discard) == 0 {
 				t.Error("copy --verify-only misses an added element")
