@@ -86,7 +86,7 @@ func (p Projection) AffectedBy(writes *Cell) bool {
 func (p Projection) Fields() []Field {
 	kinds := []Kind{p.Kind}
 	if p.Kind == String {
-		kinds = []Kind{Hash, Set, SortedSet} // the fields of other kinds have no client-given names
+		kinds = namedKinds
 	}
 	out := make([]Field, 0, len(p.Names)*len(kinds))
 	for _, k := range kinds {
