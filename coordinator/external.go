@@ -6,25 +6,25 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
-	"github.com/dynaring/dynaring/coordinator/txn"
-	"github.com/dynaring/dynaring/ring"
 )
 
 // Open runs reads whose replies are aggregates, and returns each reply as a chunked one.
 // Commands that run in bounded memory ([command.External]), such as SORT, read their keys in
 // this way. The caller has to close the replies, even if Open fails. No calls may be planned.
-//
-// Keys of one slot are opened under the slot's lock, so that no transaction comes between their snapshots.
+// Keys of one slot are opened at one moment.
 func (p *Pipeline) Open(ctx context.Context, reads []command.Request) (replies []command.Chunked, err error) {
-	inOtherSlot := func(r command.Request) bool { return ring.Slot(r.Args[1]) != ring.Slot(reads[0].Args[1]) }
-	if len(reads) < 2 || slices.ContainsFunc(reads, inOtherSlot) {
+	keys := make([][]byte, len(reads))
+	for i, r := range reads {
+		keys[i] = r.Args[1]
+	}
+	if !shareOneSlot(keys) {
 		return p.openReplies(ctx, reads)
 	}
-	lock := command.Request{DB: reads[0].DB, Args: [][]byte{[]byte("type"), reads[0].Args[1]}}
-	err = p.Transact(ctx, txn.Options{}, func(*txn.Txn) (err error) {
-		if _, err = p.Ask(ctx, lock); err == nil { // nothing after the lock causes a retry
-			replies, err = p.openReplies(ctx, reads)
+	err = p.readValidated(ctx, reads[0].DB, keys, func() (err error) {
+		for _, outdated := range replies {
+			outdated.Close()
 		}
+		replies, err = p.openReplies(ctx, reads)
 		return err
 	})
 	return replies, err

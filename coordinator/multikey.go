@@ -4,7 +4,6 @@ import (
 	"context"
 
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/wire"
@@ -55,37 +54,15 @@ func (m *multiKey) run() (reply command.Reply, err error) {
 	if writes && m.cmd.InOneSlot(m.Args) && !command.ReadsTwice(m.Args) {
 		return m.runInOneSlot()
 	}
-	if !writes && p.txn == nil && m.cmd.Compose == command.OnCopies && len(m.cmd.KeyPositions(m.Args)) > 1 && m.cmd.InOneSlot(m.Args) {
-		return m.readSnapshot()
+	if !writes && p.txn == nil && m.cmd.Compose == command.OnCopies && !m.cmd.ReadsUndeclaredKeys(m.Args) {
+		if keys := m.keys(); shareOneSlot(keys) {
+			return m.readSnapshot(keys)
+		}
 	}
 	if writesOneKey := m.cmd.Compose == command.PopFirst; !writes || writesOneKey || p.txn != nil {
 		return m.compose()
 	}
-	return m.composeLocked()
-}
-
-// readSnapshot runs a read such as SINTER so that it sees its slot at one moment. Small keys are copied as one
-// unit of reads, as for MGET. If that is not enough, the leader runs the command in one step of its lane. Keys
-// that are so large that this would stall other slots are read under the slot's lock.
-func (m *multiKey) readSnapshot() (command.Reply, error) {
-	small := *m
-	small.options.smallCells = true
-	reply, err := small.compose()
-	if err == command.ErrLargeCopy && !m.options.smallCells {
-		return m.composeLocked()
-	}
-	if err != nil || !small.reread {
-		return reply, err
-	}
-	if reply, err = m.runInOneSlot(); route.IsUnavailable(err) {
-		return m.composeLocked() // which goes on at the next leader
-	}
-	return reply, err
-}
-
-// composeLocked is compose in a transaction of its own.
-func (m *multiKey) composeLocked() (reply command.Reply, err error) {
-	err = m.p.Transact(m.ctx, txn.Options{AllowSplit: true}, func(*txn.Txn) (err error) {
+	err = p.Transact(m.ctx, txn.Options{AllowSplit: true}, func(*txn.Txn) (err error) {
 		reply, err = m.compose()
 		return err
 	})
@@ -293,6 +270,13 @@ func (m *multiKey) readStreams() (reply command.Reply, err error) {
 		return command.NullArray(), nil
 	}
 	return command.Keyed(found...), nil
+}
+
+func (m *multiKey) keys() (keys [][]byte) {
+	for _, at := range m.cmd.KeyPositions(m.Args) {
+		keys = append(keys, m.Args[at])
+	}
+	return keys
 }
 
 // request returns a command in the same database.

@@ -31,10 +31,7 @@ func sameUnit(a, b *command.Call) bool {
 
 // placeUnit adds the spots of a unit's calls. They get the first wave that suits all of their keys.
 func (p *Pipeline) placeUnit(calls []command.Call, where placement) {
-	at, writes := spot{inUnit: len(calls) > 1}, calls[0].Class != command.Reading
-	if p.txn != nil && !writes { // a read under the slot's lock: only the leader is sure to have the last commit
-		at.inUnit = true
-	}
+	at, writes := spot{inUnit: len(calls) > 1 || p.readsAtLeader}, calls[0].Class != command.Reading
 	var err error
 	switch {
 	case at.inUnit && writes && where != here: // it is forwarded as a transaction

@@ -25,13 +25,30 @@ func TestSetAlgebraSeesWholeTransactions(t *testing.T) {
 					_, err := ask("n1", fill...)
 					succeed(t, err)
 				}
-				defer keepWriting(t, c, func(client *Client, i int) (got, want string) {
+				stop := keepWriting(t, c, func(client *Client, i int) (got, want string) {
 					return FormatReply(client.Do("SMOVE", keys[i%2], keys[1-i%2], "mover")), "(integer) 1"
-				})()
+				})
 				keepAsking(t, c, [][]string{
-					{FormatReply([]any{}, nil), "SINTER", "{t}a", "{t}b"},
+					{"[]", "SINTER", "{t}a", "{t}b"},
 					{"(integer) 0", "SINTERCARD", "2", "{t}a", "{t}b"},
 				}, 100*time.Millisecond)
+				stop()
+
+				// Like any read, these need no write quorum.
+				succeed(t, c.AwaitSettled())
+				owners := ownersOf(t, ask, "{t}")
+				for _, name := range c.Names() {
+					if name != owners[1] {
+						succeed(t, c.Crash(name, false, 100))
+					}
+				}
+				time.Sleep(2 * detection)
+				client := NewClient(c.Net.Host("client", "127.0.2.30"), c.Node(owners[1]).Addr(), changeLimit)
+				defer client.Close()
+				replies, err := client.Pipeline(strings.Fields("DQUORUM R 1"), strings.Fields("SINTER {t}a {t}b"), strings.Fields("SINTERCARD 2 {t}a {t}b"), strings.Fields("SET {t}c 1"))
+				if got := FormatReply(replies, err); !strings.HasPrefix(got, "[OK [] (integer) 0 -NOQUORUM") {
+					t.Errorf("the last node answers %s", got)
+				}
 			})
 		})
 	}
