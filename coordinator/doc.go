@@ -33,7 +33,7 @@
 //
 //	pipeline.go    one client's batch of commands, run in waves (waves.go)
 //	units.go       keeping MSET, DEL and MGET on one slot atomic in such a batch
-//	snapshot_read.go  the same for reads such as SINTER
+//	snapshot.go    the same for reads such as SINTER
 //	retry.go       running commands again that were refused before they started
 //	second_site.go pops and scripts that wait for a second site
 //	deferral.go    bounding the memory of a batch, also for external.go
