@@ -13,7 +13,7 @@ func TestFlagsChooseOneMeasurement(t *testing.T) {
 	for args, want := range map[string]string{
 		"":                               "headline: 5 turns of 400ms, size 0",
 		"-fill 9 -rounds 2 -seconds 0.5": "fill: 2 turns of 500ms, size 9",
-		"-tail -frozen":                  "-tail and -frozen are two measurements",
+		"-half -frozen":                  "-half and -frozen are two measurements",
 		"-fill 0":                        "use a positive number",
 		"-clients 0":                     "must be positive",
 		"-uncached 16 -hashes -disk":     "uncached: 3 turns of 600ms, size 16",
