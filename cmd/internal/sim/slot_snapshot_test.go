@@ -54,6 +54,33 @@ func TestSetAlgebraSeesWholeTransactions(t *testing.T) {
 	}
 }
 
+// A script adds an entry to each of two streams of one slot, while reads of the first repair it ahead of the second.
+func TestXReadSeesWholeTransactions(t *testing.T) {
+	const add = "redis.call('XADD', KEYS[1], '*', 'f', 'first') redis.call('XADD', KEYS[2], '*', 'f', 'second') return 1"
+	inClusterWith(t, Options{Seed: 1}, []string{"n1", "n2", "n3", "n4"}, func(c *Cluster, _ func(string, ...string) (any, error)) {
+		defer keepWriting(t, c, func(client *Client, _ int) (got, want string) {
+			return FormatReply(client.Do("EVAL", add, "2", "{t}a", "{t}b")), "(integer) 1"
+		})()
+		host := c.Net.Host("readers", "127.0.2.32")
+		var readers sync.WaitGroup
+		for _, at := range c.Names() {
+			readers.Go(func() {
+				client := NewClient(host, c.Node(at).Addr(), changeLimit)
+				defer client.Close()
+				for range 200 {
+					reply, err := client.Do("XREAD", "STREAMS", "{t}a", "{t}b", "0", "0")
+					if got := FormatReply(reply, err); err != nil || strings.Count(got, "first") != strings.Count(got, "second") {
+						t.Errorf("XREAD at %s: %.200s", at, got)
+						return
+					}
+				}
+			})
+		}
+		keepAsking(t, c, [][]string{{"[]", "XRANGE", "{t}a", "1", "1"}}, 100*time.Millisecond)
+		readers.Wait()
+	})
+}
+
 // A command that only reads sees a MULTI's earlier writes, and does not commit them (invariant: atomic commit).
 func TestKeyspaceReadsDoNotDivideMulti(t *testing.T) {
 	inClusterWith(t, Options{Seed: 1}, []string{"n1", "n2", "n3"}, func(c *Cluster, _ func(string, ...string) (any, error)) {
