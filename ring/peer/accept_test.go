@@ -32,11 +32,9 @@ func TestAcceptGoesOnAfterAnError(t *testing.T) {
 		if o := <-start(t, a, "b", "x", 500); o.err != nil {
 			t.Error(o.err)
 		}
-		if mean, late := a.KindLatency("b", 7); mean <= 0 || late < mean {
-			t.Errorf("kind 7: %v, %v", mean, late)
-		}
-		if mean, _ := a.KindLatency("b", 8); mean != 0 {
-			t.Errorf("kind 8: %v", mean)
+		times := &(*a.table.Load())["b"].latency
+		if asked, other := times.of(7), times.of(8); asked.mean <= 0 || other.mean != 0 {
+			t.Errorf("the latency of kind 7 is %+v, and that of kind 8 %+v", asked, other)
 		}
 	})
 }

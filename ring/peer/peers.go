@@ -173,34 +173,6 @@ func (p *Peers) Left(name string) bool {
 	return lane.mu.left
 }
 
-// Latency returns the moving average of a peer's reply times on both classes, timeouts
-// included; 0 before the first one.
-func (p *Peers) Latency(name string) time.Duration {
-	if r := (*p.table.Load())[name]; r != nil {
-		return time.Duration(r.latency.overall().mean)
-	}
-	return 0
-}
-
-// LateAfter returns about the 95th percentile of a peer's reply times (the mean plus two
-// deviations); 0 while unknown.
-func (p *Peers) LateAfter(name string) time.Duration {
-	if r := (*p.table.Load())[name]; r != nil {
-		return r.latency.overall().late()
-	}
-	return 0
-}
-
-// KindLatency returns Latency and LateAfter of the requests of one kind alone. Kinds that
-// are equal modulo 16 are counted together.
-func (p *Peers) KindLatency(name string, kind uint8) (mean, late time.Duration) {
-	if r := (*p.table.Load())[name]; r != nil {
-		a := r.latency.of(kind)
-		return time.Duration(a.mean), a.late()
-	}
-	return 0, 0
-}
-
 // Run accepts and dials until ctx ends. Then it refuses further requests, gives those being
 // served a second to be answered, fails the calls in flight with ErrLost, closes the listener
 // and every connection, and returns nil when all its goroutines have ended. It returns an error

@@ -45,8 +45,8 @@ func TestCallAndReply(t *testing.T) {
 		if s := dialledStats(t, a, "b", Foreground); s.FramesOut < 100 || s.Writes > s.FramesOut/2 || s.FramesIn < 100 {
 			t.Errorf("frames were not coalesced: %+v", s)
 		}
-		if a.LateAfter("b") < a.Latency("b") || a.Latency("b") == 0 {
-			t.Errorf("latency %v, late after %v", a.Latency("b"), a.LateAfter("b"))
+		if s := dialledStats(t, a, "b", Foreground); s.LateAfter < s.Latency || s.Latency == 0 {
+			t.Errorf("latency %v, late after %v", s.Latency, s.LateAfter)
 		}
 	})
 }
@@ -73,7 +73,7 @@ func TestUnknownPeerIsUnreachableAtOnce(t *testing.T) {
 		}
 		p.SetPeers(map[string]string{"b": "nowhere"})
 	}
-	if p.Up("b") || p.Latency("b") != 0 || p.LateAfter("c") != 0 {
+	if s := dialledStats(t, p, "b", Foreground); p.Up("b") || s.Latency != 0 || s.LateAfter != 0 {
 		t.Error("something is known of a peer that was never seen")
 	}
 }
@@ -244,8 +244,8 @@ func TestTimeout(t *testing.T) {
 		if o := <-start(t, a, "b", "over already", 0); o.err != ErrLate || !NotSent(o.err) || time.Now() != o.at {
 			t.Errorf("%+v", o)
 		}
-		if a.Latency("b") < 500*time.Millisecond {
-			t.Errorf("the timeout does not count: latency %v", a.Latency("b"))
+		if s := dialledStats(t, a, "b", Foreground); s.Latency < 500*time.Millisecond {
+			t.Errorf("the timeout does not count: latency %v", s.Latency)
 		}
 		forever := make(chan Reply, 1)
 		began = time.Now()

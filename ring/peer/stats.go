@@ -52,7 +52,9 @@ type Stats struct {
 	// Known: dialled, and for how long it has been a peer at that address.
 	Known time.Duration
 
-	Latency   time.Duration
+	// Latency: dialled, and the moving average of the reply times on both classes, timeouts included.
+	Latency time.Duration
+	// LateAfter: dialled, and about their 95th percentile. Both are 0 before the first reply.
 	LateAfter time.Duration
 }
 
