@@ -71,14 +71,20 @@ func report(events io.Reader, out io.Writer) error {
 	}
 }
 
-// recapLines is how many lines of a long failure are repeated at its end.
-const recapLines = 10
+// recapLines is how many lines from each end of a long failure are repeated.
+const recapLines = 15
 
-// printFailure prints a failed test's output. The cause comes first, and may be followed by pages of
-// nodes' logs, so it is repeated for readers who are shown only the end.
+// printFailure prints a failed test's output. Pages of nodes' logs may follow the cause, so it is repeated
+// for readers who are shown only the end. It comes first in most tests, but last in a datadriven one.
 func printFailure(out io.Writer, output string) {
 	fmt.Fprint(out, output)
-	if lines := strings.SplitAfter(output, "\n"); len(lines) > 2*recapLines {
-		fmt.Fprint(out, "The output of this test began with:\n", strings.Join(lines[:recapLines], ""))
+	lines := strings.SplitAfter(output, "\n")
+	if len(lines) <= 2*recapLines {
+		return
 	}
+	lines = slices.DeleteFunc(lines, func(line string) bool { return strings.Contains(line, " level=") })
+	if len(lines) > 2*recapLines {
+		lines = slices.Replace(lines, recapLines, len(lines)-recapLines, "…\n")
+	}
+	fmt.Fprint(out, "The output of this test, in short:\n", strings.Join(lines, ""))
 }

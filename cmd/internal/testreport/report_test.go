@@ -53,10 +53,13 @@ FAILED: b TestFails (did not finish)
 
 func TestLongFailureEndsWithItsCause(t *testing.T) {
 	t.Parallel()
-	var out strings.Builder
-	output := "got 1, want 2\n" + strings.Repeat("a line of a log\n", 100)
-	printFailure(&out, output)
-	if recap, ok := strings.CutPrefix(out.String(), output); !ok || !strings.Contains(recap, "got 1, want 2") {
-		t.Errorf("it prints %q", out.String())
+	const cause = "got 1, want 2\n"
+	steps, log := strings.Repeat("a step\n", 100), strings.Repeat("time=0 level=INFO msg=started\n", 100)
+	for _, output := range []string{cause + steps, cause + log, steps + cause + log} {
+		var out strings.Builder
+		printFailure(&out, output)
+		if recap, ok := strings.CutPrefix(out.String(), output); !ok || !strings.Contains(recap, cause) || len(recap) > len(steps) {
+			t.Errorf("it prints %q", out.String())
+		}
 	}
 }
