@@ -20,7 +20,8 @@ func shareOneSlot(keys [][]byte) bool {
 }
 
 // readSnapshot copies small keys as one unit of reads, as MGET does. If that is not enough, the leader runs the
-// command in one step of its lane, unless the keys are so large that this would stall other slots.
+// command in one step of its lane, unless the keys are so large that this would stall other slots. The first
+// run goes to its end even if its reply is of no use, because any of its reads can find a key to be that large.
 func (m *multiKey) readSnapshot(keys [][]byte) (command.Reply, error) {
 	defer m.p.waiveWriteQuorum()()
 	small := *m
