@@ -1,6 +1,7 @@
 package stringcmd
 
 import (
+	"cmp"
 	"errors"
 
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -93,7 +94,7 @@ func parseSketches(s *command.MultiKey) (all []*hyperloglog.Sketch, err error) {
 	for i := range s.Keys() {
 		sketch, err := parseSketch(s.Key(i).Get())
 		if err != nil {
-			return nil, err
+			return nil, cmp.Or(s.Err(), err) // an earlier key's wrong type comes first
 		}
 		all = append(all, sketch)
 	}
