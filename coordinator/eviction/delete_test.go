@@ -1,6 +1,8 @@
 package eviction
 
 import (
+	"cmp"
+	"slices"
 	"testing"
 
 	"pgregory.net/rapid"
@@ -27,7 +29,12 @@ func (l *leader) Now() int64          { return deleteNow }
 func (l *leader) Cell() *version.Cell { return l.cell }
 
 func (l *leader) Change(c replica.Change) (err error) {
-	l.cell, _, _, err = l.cell.Put(mintAt(9, c.Time), version.Write{Tombstone: true, Context: c.Context})
+	if c.Kind == replica.Merge {
+		l.cell = version.Merge(l.cell, c.Cell)
+		return nil
+	}
+	at := cmp.Or(c.Time, hlc.TimestampAt(deleteNow))
+	l.cell, _, _, err = l.cell.Put(mintAt(9, at), version.Write{Tombstone: true, Context: c.Context})
 	return err
 }
 
@@ -52,12 +59,13 @@ func (l *leader) evict(t *rapid.T, seen *version.Cell) (counted int) {
 	return counted
 }
 
-// A SET or PERSIST races with the eviction of a string, which all three owners have chosen.
+// A SET races with the eviction of a string, which all three owners have chosen.
 func TestUnseenWriteSurvivesEviction(t *testing.T) {
 	t.Parallel()
 	rapid.Check(t, func(t *rapid.T) {
 		written := hlc.TimestampAt(rapid.Int64Range(1, deleteNow-1).Draw(t, "written"))
-		seen, _, _, err := (*version.Cell)(nil).Put(mintAt(1, written), version.Write{Value: []byte("old"), Expiry: deleteExpiry})
+		expiry := rapid.SampledFrom([]int64{0, deleteExpiry}).Draw(t, "expiry")
+		seen, _, _, err := (*version.Cell)(nil).Put(mintAt(1, written), version.Write{Value: []byte("old"), Expiry: expiry})
 		if err != nil {
 			t.Fatal(err)
 		}
@@ -74,6 +82,9 @@ func TestUnseenWriteSurvivesEviction(t *testing.T) {
 			}
 			if i < owners {
 				counted += l.evict(t, seen)
+			}
+			if slices.ContainsFunc(version.Merge(l.cell, seen).Versions, func(v version.Version) bool { return string(v.Value) == "old" }) {
+				t.Fatal("a replica that has missed the eviction brings the value back")
 			}
 		}
 		if counted != min(arrival, 1) {
