@@ -139,6 +139,14 @@ func TestPersistInAHintPreventsEviction(t *testing.T) {
 			return sum
 		}
 		before := evicted()
+		fallback, err := readDisk(r.c.Node(r.others[0]).Disk)
+		r.must(err)
+		for _, owner := range r.owners[1:] {
+			if len(fallback.Hints[owner]) == 0 { // or hinted handoff would race with the evictor
+				r.must(r.c.Fault("heal " + r.others[0] + " " + owner))
+			}
+		}
+		time.Sleep(30 * time.Second)
 		r.must(r.c.Fault("heal"))
 		time.Sleep(30 * time.Second)
 		if n := evicted() - before; n > 0 {

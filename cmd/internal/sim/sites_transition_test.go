@@ -2,10 +2,12 @@ package sim
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"time"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
+	"github.com/dynaring/dynaring/ring"
 )
 
 // A home that moves waits for a write that the old home has accepted, and not stored yet.
@@ -18,6 +20,20 @@ func TestSitesMoveAwaitsARunningWrite(t *testing.T) {
 		go func() { written <- s.do("eu1", "SET n 7") }() // it reads first, as it may replace a counter
 		time.Sleep(wanDelay)
 		s.want("us1", "DCLUSTER SITE HOME us DATABASES 0", "All sites refuse")
+		time.Sleep(3 * time.Second) // the later steps of a move outlast any write, and would hide a first step that does not wait
+		disk, err := readDisk(s.Node("eu1").Disk)
+		if err != nil {
+			t.Fatal(err)
+		}
+		r, err := ring.Replay(disk.History)
+		if err != nil {
+			t.Fatal(err)
+		}
+		for _, move := range r.Transitions() {
+			if step, awaited := move.Next(); step != ring.Closed || !slices.Contains(awaited, "eu1") {
+				t.Errorf("while eu1 runs the write, the move awaits the step %v of %v", step, awaited)
+			}
+		}
 		s.await("us1", "DEL nothing", "(integer) 0")
 		if seen, reply := s.do("us1", "GET n"), <-written; reply != "OK" || seen != "7" {
 			t.Errorf("the old home has answered %s, and the new one has opened with %s", reply, seen)
