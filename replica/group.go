@@ -2,6 +2,7 @@ package replica
 
 import (
 	"bytes"
+	"cmp"
 	"time"
 
 	"github.com/dynaring/dynaring/replica/budget"
@@ -58,6 +59,8 @@ type group struct {
 	// never changes the cache.
 	isTxn    bool
 	snapshot *storage.Snapshot // what a transaction reads while it runs off its lane; nil: the store
+	// outdated has, by the rows of their heads, the pins of the long lists that have changed in the store.
+	outdated map[string]*storage.Snapshot
 }
 
 // cost is the memory that a group's operations have taken, as package budget estimates it.
@@ -95,6 +98,7 @@ func (g *group) reset() {
 	g.pending = g.pending[:0]
 	clear(g.index)
 	clear(g.floors)
+	clear(g.outdated)
 	g.retired, g.orphans = g.retired[:0], g.orphans[:0]
 	g.arena.Reset()
 	g.cost = cost{}
@@ -128,7 +132,7 @@ func (g *group) loadRow(key cache.Key, slot uint16, need extent) (*pending, erro
 	switch {
 	case !g.isTxn:
 		row, ok = g.r.cache.BeginWrite(key)
-	case g.snapshot == nil:
+	case g.snapshotOf(key.Row) == nil:
 		row, ok = g.r.cache.PeekContent(key)
 	}
 	if !ok || need == outlineOnly && g.r.isLong(row.Cell) { // a new expiry would copy the cached value
@@ -160,11 +164,20 @@ func (g *group) readRow(key cache.Key, need extent) (cache.Content, error) {
 	if c := g.splitOf(key.Row); c != nil {
 		return cache.Content{Cell: c.SplitField(key.Row)}, nil
 	}
-	if g.snapshot != nil {
-		cell, err := collection.ReadCell(g.snapshot, key.Row)
+	if snapshot := g.snapshotOf(key.Row); snapshot != nil {
+		cell, err := collection.ReadCell(snapshot, key.Row)
 		return cache.Content{Cell: cell}, err
 	}
 	return g.r.readRow(key, need)
+}
+
+// snapshotOf returns the snapshot from which a row has to be read; nil: the store.
+func (g *group) snapshotOf(row []byte) *storage.Snapshot {
+	if len(g.outdated) == 0 {
+		return g.snapshot
+	}
+	head, _ := rowkey.CellOfField(row)
+	return cmp.Or(g.outdated[string(head)], g.snapshot)
 }
 
 // splitOf returns the changes that have split the collection of a field's row in this group, or nil.
@@ -263,8 +276,8 @@ type groupRows struct {
 
 // Walk visits the rows without the group's changes, which the Loader applies itself.
 func (s *groupRows) Walk(from, to []byte, back bool, fn storage.Visit) error {
-	if s.g.snapshot != nil {
-		return collection.StoredRows{From: s.g.snapshot}.Walk(from, to, back, fn)
+	if snapshot := s.g.snapshotOf(from); snapshot != nil {
+		return collection.StoredRows{From: snapshot}.Walk(from, to, back, fn)
 	}
 	return collection.StoredRows{From: s.g.r.store}.Walk(from, to, back, fn)
 }

@@ -9,6 +9,7 @@ import (
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -74,7 +75,7 @@ func (l *lane) newWorkspace() workspace {
 	if last := len(l.locks.spare) - 1; last >= 0 {
 		t.group, l.locks.spare = l.locks.spare[last], l.locks.spare[:last]
 	} else {
-		t.group = &group{r: l.r, index: map[uint64]int32{}, isTxn: true}
+		t.group = &group{r: l.r, index: map[uint64]int32{}, outdated: map[string]*storage.Snapshot{}, isTxn: true}
 	}
 	return t
 }
@@ -109,6 +110,9 @@ func (t *workspace) loadKeys(w *work) (bulk bool, err error) {
 			continue
 		}
 		p, err := t.loadKey(k, u.Key.Slot)
+		if err == nil && k.pin == nil && !w.update.Txn.scratch && p.stored.IsLarge() && p.stored.Kind() == version.List {
+			err = t.pinKey(k, p.stored)
+		}
 		if err = cmp.Or(err, g.chargeStep(w.update)); err != nil {
 			return false, err
 		}
@@ -122,9 +126,12 @@ func (t *workspace) loadKeys(w *work) (bulk bool, err error) {
 }
 
 // loadKey returns the pending entry of a key. Reads are repeatable: a transaction keeps the
-// cell that it saw first, even if another replica's write has been merged since. That is
-// impossible for a head whose stored field rows have changed. In that case the transaction's
-// own writes are replayed onto the collection as it is now.
+// cell that it saw first, even if another replica's write has been merged since. For a long list
+// it then reads the pinned rows, or it would pop or trim other elements than it has read.
+//
+// Other large collections cannot be kept: their indexes exist only for the current state, and a
+// later step's quorum read may repair the fields that it names. The transaction's own writes are
+// replayed onto such a collection as it is now.
 func (t *workspace) loadKey(k *txnKey, slot uint16) (*pending, error) {
 	g := t.group
 	_, p := g.findPending(k.row)
@@ -143,6 +150,10 @@ func (t *workspace) loadKey(k *txnKey, slot uint16) (*pending, error) {
 		now, err := g.r.getCurrent(k.row)
 		if err != nil || now.IsLarge() && now.RowSet == p.stored.RowSet && now.Digest() == p.stored.Digest() {
 			return p, err
+		}
+		if k.pin != nil {
+			g.outdated[string(k.row.Row)] = k.pin.snapshot
+			return p, nil
 		}
 		g.forgetKey(k.row.Row)
 	}
@@ -251,14 +262,21 @@ func (t *workspace) readsExcerpt(k *txnKey, u *Update) (ok bool, err error) {
 		return false, nil
 	}
 	if k.pin == nil {
-		snapshot, err := g.r.store.Snapshot()
-		if err != nil {
+		if err := t.pinKey(k, outline); err != nil {
 			return false, err
 		}
-		k.pin = &pinnedString{outline.Digest(), snapshot}
-		t.pins = append(t.pins, k.pin)
 	}
 	return k.pin.digest == outline.Digest(), nil
+}
+
+// pinKey keeps the rows of a key readable as they are now. It runs on the lane, so stored is their state.
+func (t *workspace) pinKey(k *txnKey, stored *version.Cell) error {
+	snapshot, err := t.group.r.store.Snapshot()
+	if err == nil {
+		k.pin = &pinnedKey{stored.Digest(), snapshot}
+		t.pins = append(t.pins, k.pin)
+	}
+	return err
 }
 
 // restorePinned resets a freshly loaded key to the state in which the transaction pinned it.

@@ -104,6 +104,49 @@ func TestTxnReadsOwnListWrites(t *testing.T) {
 	})
 }
 
+// A transaction keeps seeing a long list as it first found it, while another replica pushes, removes and
+// deletes. So it removes the very elements that it has read.
+func TestTxnPinsLongList(t *testing.T) {
+	t.Parallel()
+	rapid.Check(t, func(t *rapid.T) {
+		g := startRig(t, storage.Options{}, Options{})
+		defer g.close()
+		k, txn, other, all := keyOf(1), g.NewTxn(), newForeign(7, 0), &version.Push{}
+		var want []string
+		for i := range rapid.SampledFrom([]int{200, 4000}).Draw(t, "length") {
+			want = append(want, fmt.Sprintf("%080d", i))
+			all.Values = append(all.Values, []byte(want[i]))
+		}
+		if _, err := g.update(Update{Key: k, Operation: &listWork{push: all}}); err != nil {
+			t.Fatal(err)
+		}
+		other.cell = g.get(k)
+		for range 6 {
+			at := rapid.IntRange(0, len(want)-1).Draw(t, "at")
+			w := &listWork{ranks: []version.Ranks{{From: at, To: at}}}
+			needs := rapid.SampledFrom([]version.Projection{{Ranks: w.ranks}, {}}).Draw(t, "projection")
+			if g.step(txn, Update{Key: k, Projection: needs, Operation: w}); !slices.Equal(w.found, want[at:at+1]) {
+				t.Fatalf("at rank %d is %v, want %s", at, w.found, want[at])
+			}
+			want = slices.Delete(want, at, at+1)
+
+			e := version.Edit{Kind: version.List, Push: &version.Push{Values: [][]byte{[]byte("new")}}}
+			if v, ok := other.cell.View(g.now()); ok {
+				place, _ := v.At(rapid.IntRange(0, v.Len()-1).Draw(t, "removed"))
+				e.Changes = []version.FieldChange{{Name: place}}
+			}
+			next, delta, _, err := other.cell.Edit(other.mint(), e)
+			if rapid.IntRange(0, 5).Draw(t, "write") == 5 {
+				next, delta, _, err = other.cell.Put(other.mint(), version.Write{Tombstone: true})
+			}
+			if other.cell = next; err != nil || g.apply(wire.KeyedCell{Key: k, Cell: delta}) != nil {
+				t.Fatal("the concurrent write has failed", err)
+			}
+		}
+		g.commit(txn, k)
+	})
+}
+
 // A transaction reads its own writes to a sorted set, also if another replica's write is merged between its steps.
 func TestTxnReadsOwnSortedSetWrites(t *testing.T) {
 	testenv.Medium(t)
