@@ -59,7 +59,7 @@ type group struct {
 	// never changes the cache.
 	isTxn    bool
 	snapshot *storage.Snapshot // what a transaction reads while it runs off its lane; nil: the store
-	// outdated has, by the rows of their heads, the pins of the long lists that have changed in the store.
+	// outdated has, by the rows of their heads, the pins of the large collections that have changed in the store.
 	outdated map[string]*storage.Snapshot
 }
 

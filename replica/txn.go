@@ -50,7 +50,7 @@ type txnLane struct {
 type workspace struct {
 	group    *group
 	keys     map[string]*txnKey // by row
-	pins     []*pinnedKey       // the long strings and lists among keys
+	pins     []*pinnedKey       // those of keys
 	panicked error              // not nil: a step has panicked
 }
 
@@ -61,13 +61,13 @@ type txnKey struct {
 	now       int64           // firstRead in Unix ms: the key's frozen clock, so it cannot expire between two commands
 	deltas    []*Update       // the writes of earlier steps, if the stored cell is a head (see loadKey)
 	step      []*version.Cell // the writes of the current step
-	pin       *pinnedKey      // not nil: a long list, or a long string of which only excerpts were read at first
+	pin       *pinnedKey      // not nil: a large collection (see needsPin), or a long string of which only excerpts were read at first
 }
 
 // For repeatable reads, a transaction keeps each key that it reads in its group. For a long
 // string that would cost the string's length. So as long as the transaction reads only
 // excerpts, it pins the string instead: it holds a snapshot of the store, from which it can
-// still load the value if another replica's write replaces it. It pins a long list likewise.
+// still load the value if another replica's write replaces it. It pins some large collections likewise.
 
 // pinnedKey is a key as a transaction first saw it.
 type pinnedKey struct {

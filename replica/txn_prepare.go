@@ -110,7 +110,7 @@ func (t *workspace) loadKeys(w *work) (bulk bool, err error) {
 			continue
 		}
 		p, err := t.loadKey(k, u.Key.Slot)
-		if err == nil && k.pin == nil && !w.update.Txn.scratch && p.stored.IsLarge() && p.stored.Kind() == version.List {
+		if err == nil && k.pin == nil && !w.update.Txn.scratch && needsPin(p.stored, u) {
 			err = t.pinKey(k, p.stored)
 		}
 		if err = cmp.Or(err, g.chargeStep(w.update)); err != nil {
@@ -126,12 +126,9 @@ func (t *workspace) loadKeys(w *work) (bulk bool, err error) {
 }
 
 // loadKey returns the pending entry of a key. Reads are repeatable: a transaction keeps the
-// cell that it saw first, even if another replica's write has been merged since. For a long list
-// it then reads the pinned rows, or it would pop or trim other elements than it has read.
-//
-// Other large collections cannot be kept: their indexes exist only for the current state, and a
-// later step's quorum read may repair the fields that it names. The transaction's own writes are
-// replayed onto such a collection as it is now.
+// cell that it saw first, even if another replica's write has been merged since. A head whose
+// stored field rows have changed can be kept only if it is pinned. Otherwise the transaction's
+// own writes are replayed onto the collection as it is now.
 func (t *workspace) loadKey(k *txnKey, slot uint16) (*pending, error) {
 	g := t.group
 	_, p := g.findPending(k.row)
@@ -267,6 +264,15 @@ func (t *workspace) readsExcerpt(k *txnKey, u *Update) (ok bool, err error) {
 		}
 	}
 	return k.pin.digest == outline.Digest(), nil
+}
+
+// needsPin reports whether a transaction has to keep seeing a large collection as u finds it. Otherwise it would
+// pop or trim other elements of a list than it has read, or replace fields that its copy lacks.
+//
+// Pinning all collections would make cheap commands walk them, because the indexes have only the current
+// state. It would also hide the fields that a later step's quorum read repairs.
+func needsPin(stored *version.Cell, u *Update) bool {
+	return stored.IsLarge() && (stored.Kind() == version.List || u.Projection.IsWhole())
 }
 
 // pinKey keeps the rows of a key readable as they are now. It runs on the lane, so stored is their state.

@@ -147,6 +147,27 @@ func TestTxnPinsLongList(t *testing.T) {
 	})
 }
 
+// A transaction that reads a whole collection and then deletes it removes only what it has read.
+func TestTxnPinsWhatItReadsWhole(t *testing.T) {
+	t.Parallel()
+	const n = 2500
+	g := startRig(t, storage.Options{}, Options{})
+	defer g.close()
+	k, txn, other := keyOf(1), g.NewTxn(), newForeign(7, 0)
+	if _, err := g.update(addMembers(k, n)); err != nil {
+		t.Fatal(err)
+	}
+	g.step(txn, Update{Key: k, Operation: &asked{}})
+	_, delta, _, err := g.get(k).Edit(other.mint(), *changeOf(setScore(k, n, 1)).Edit)
+	if err != nil || g.apply(wire.KeyedCell{Key: k, Cell: delta}) != nil {
+		t.Fatal("the concurrent write has failed", err)
+	}
+	g.step(txn, del(k))
+	if v, _ := g.commit(txn, k).View(g.now()); v.Len() != 1 {
+		t.Errorf("%d members are left, want the one that was added meanwhile", v.Len())
+	}
+}
+
 // A transaction reads its own writes to a sorted set, also if another replica's write is merged between its steps.
 func TestTxnReadsOwnSortedSetWrites(t *testing.T) {
 	testenv.Medium(t)
@@ -164,7 +185,8 @@ func TestTxnReadsOwnSortedSetWrites(t *testing.T) {
 		}
 		other := newForeign(7, 0)
 		other.cell = g.get(k)
-		for round := range 5 {
+		unread := rapid.IntRange(0, 3).Draw(t, "rounds before the first whole read, which pins the set")
+		for round := range unread + 5 {
 			var ops []Update
 			for range rapid.IntRange(1, 40).Draw(t, "changes") {
 				ops = append(ops, setScore(k, some.Draw(t, "member"), some.Draw(t, "score")-n/4))
@@ -175,6 +197,9 @@ func TestTxnReadsOwnSortedSetWrites(t *testing.T) {
 				if other.cell = next; err != nil || g.apply(wire.KeyedCell{Key: k, Cell: delta}) != nil {
 					t.Fatal("the concurrent write has failed", err)
 				}
+			}
+			if round < unread {
+				continue
 			}
 			at, score := n-1-some.Draw(t, "at"), zset.Bound{Score: float64(some.Draw(t, "from"))}
 			p := version.Projection{
