@@ -50,4 +50,10 @@ async function withNodeRedis(port, RESP) {
   await r.close();
 }
 
-await Promise.all(process.argv.slice(2).flatMap((port) => [withIoredis(port), withNodeRedis(port, 2), withNodeRedis(port, 3)]));
+// One after the other: createClient blocks the event loop, and on a busy machine several of them outlast
+// the connect timeout of the first.
+for (const port of process.argv.slice(2)) {
+  await withIoredis(port);
+  await withNodeRedis(port, 2);
+  await withNodeRedis(port, 3);
+}
