@@ -37,8 +37,12 @@ const (
 	// and with renewals and runs in its cells.
 	FormatOutlines = 6
 
+	// FormatCancelledLeaves is the first format whose membership log may cancel a leave. An older
+	// program would ignore that event, and compute another ring.
+	FormatCancelledLeaves = 7
+
 	// Format is the newest format, which new directories have.
-	Format = 6
+	Format = 7
 
 	adviceOlder = "replace one node after the other: move its directory away, start it with an empty one, under its name and with --join, " +
 		"and wait until DCLUSTER SETTLED says 1; or start the version of dynaring that wrote it"

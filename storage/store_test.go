@@ -270,7 +270,7 @@ func TestForeignDirectories(t *testing.T) {
 	}{
 		{"somebody's files", "thesis.tex", "", ErrForeign, "thesis.tex"},
 		{"another program's", formatFile, "something else", ErrForeign, "something else"},
-		{"a newer format", formatFile, formatLine(Format + 1), ErrFormat, "format 7"},
+		{"a newer format", formatFile, formatLine(Format + 1), ErrFormat, fmt.Sprint("format ", Format+1)},
 		{"an older format", formatFile, formatPrefix + "1\n", ErrFormat, "with --join"},
 	} {
 		t.Run(c.name, func(t *testing.T) {

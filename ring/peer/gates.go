@@ -22,3 +22,6 @@ const (
 	VersionReplicaPort    Version = 6 // Sentinels that list replicas at their replica ports
 	VersionRenewals       Version = 6 // renewals and runs in cells
 )
+
+// What version 7 introduced.
+const ()

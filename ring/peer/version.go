@@ -18,10 +18,10 @@ import (
 // with [Peers.Speaks] before a request, and with [Request.Speaks] before a reply.
 type Version uint8
 
-// The versions that this program speaks: its own and those of the last two releases, which allows a
+// The versions that this program speaks: its own and those of the releases since 0.9.0, which allows a
 // rolling upgrade. A node without a version in this range is refused in the handshake.
 const (
-	Newest Version = 6
+	Newest Version = 7
 	Oldest Version = 4
 )
 

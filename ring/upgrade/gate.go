@@ -82,7 +82,9 @@ func (g *Gate) Raised() <-chan struct{} { return g.raised }
 func (g *Gate) RequiredVersion() uint8 { return uint8(g.required.Load()) }
 
 // formats maps each protocol version to the format of the data directory that its features need.
-var formats = map[peer.Version]int{4: storage.FormatLongRows, 5: storage.FormatCoveredMarks, 6: storage.FormatOutlines}
+var formats = map[peer.Version]int{
+	4: storage.FormatLongRows, 5: storage.FormatCoveredMarks, 6: storage.FormatOutlines, 7: storage.FormatCancelledLeaves,
+}
 
 // RaiseToOldestFormat gives the data directory at least the format of [peer.Oldest]. That version's
 // features have no gates, so a node must do this before it serves, whatever it knows of the members.

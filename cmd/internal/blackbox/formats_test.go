@@ -31,7 +31,7 @@ var olderFormats = []struct {
 const protocol5 = "3ac5f87528b25ae15242ab35d152dd1fa261cb42"
 
 // newestFormat is the format that this program writes.
-const newestFormat = 6
+const newestFormat = 7
 
 // features is what a release can store. Each includes those before it.
 type features int

@@ -55,7 +55,7 @@ func TestVersionGate(t *testing.T) {
 		}
 
 		apply("stop n2", "speak n2 4 5", "start n2")
-		increment("4-6")
+		increment("4-7")
 
 		apply("stop n2", "speak n2 4 6", "start n2")
 		increment("6")
