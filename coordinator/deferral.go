@@ -122,7 +122,7 @@ func (p *Pipeline) writeSlots(ctx context.Context, ops []quorum.Write, most, hel
 		ops = ops[n:]
 	}
 	for i := range ops {
-		if ops[i].Err = budget.ErrExceeded; p.request.Lock != nil {
+		if ops[i].Err = p.Env.RequestMemory.Check(budget.PerCarriedByte * held); p.request.Lock != nil {
 			p.request.Lock.Fail(ops[i].Err)
 		}
 	}
@@ -137,7 +137,11 @@ func (p *Pipeline) answerRead(c *command.Call, op *quorum.Read) {
 	case !op.Cell.IsOverLimit():
 		c.ReadChunked(op.Cell, p.Proto)
 	case op.Projection.Limit == 0:
-		c.Err = command.ErrRequestMemory
+		need := int(p.Env.RequestMemory) + 1 // the load has stopped there
+		if op.Projection.IsWhole() {
+			need = max(need, budget.PerSelectedByte*op.Cell.Size())
+		}
+		c.Err = command.RefusalReply(budget.Refusal{Need: need, Limit: p.Env.RequestMemory})
 	case c.ReturnsCell:
 		c.Err = command.ErrLargeCopy
 	default: // the local replica has merged the quorum's writes, so its snapshot is no older

@@ -11,6 +11,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/coordinator/waitq"
+	"github.com/dynaring/dynaring/replica/budget"
 )
 
 // This file is the pops of blocked clients on keys that another node leads. If such a pop were simply
@@ -60,7 +61,7 @@ func (s *Pops) run(ctx context.Context, p *Pipeline, cmd *command.Command, a *co
 	if leader, _ := p.Cluster.Route(a.Key.Slot, command.RMW); leader != "" {
 		own := &pop{cmd: cmd, req: a.Request, ticket: t, err: errPopAlone} // it stays so if another client's popAll panics
 		s.batcher.Do(popKey{a.Key, p.Proto, p.Quorum, p.By}, own, 1, func(all []*pop) { popAll(ctx, p, all) })
-		if own.err != errPopAlone && own.err != txn.ErrTooLarge && own.err != command.ErrRequestMemory {
+		if own.err != errPopAlone && own.err != txn.ErrTooLarge && !budget.IsRefusal(own.err) {
 			return own.reply, own.err
 		}
 	}

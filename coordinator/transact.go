@@ -82,8 +82,8 @@ func (e *executor) RunAsLeader(ctx context.Context, calls []*command.Call) {
 	}
 	p.writeSlots(ctx, writes, MaxCalls, 0)
 	for i, c := range calls {
-		if c.Err = writes[i].Err; c.Err == budget.ErrExceeded {
-			c.Reply, c.Err = command.Reply{}, command.ErrRequestMemory
+		if c.Err = writes[i].Err; budget.IsRefusal(c.Err) {
+			c.Reply, c.Err = command.Reply{}, command.RefusalReply(c.Err)
 		}
 		p.countLookup(c)
 	}

@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"errors"
+
 	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/storage/version"
@@ -13,8 +15,8 @@ import (
 func (g *group) loadWithinBudget(u *Update, head *version.Cell) (*version.Cell, error) {
 	u.Projection.MaxHeld = g.r.RequestMemory.MaxHeld()
 	cell, err := g.loadLarge(u.row, u.Key.Slot, head, func(l *collection.Loader) (*version.Cell, error) { return l.Load(u.Projection) })
-	if err == budget.ErrExceeded && u.InTxn {
-		g.cost.results += int(g.r.RequestMemory) + 1 // so that the whole transaction is refused
+	if refusal, ok := errors.AsType[budget.Refusal](err); ok && u.InTxn {
+		g.cost.results += refusal.Need // so that the whole transaction is refused
 	}
 	return cell, err
 }
@@ -33,8 +35,8 @@ func (g *group) countResult(u *Update) {
 // is too large. A transaction is refused as a whole, once the operation has returned.
 func (g *group) countWrite(p *pending, u *Update, next *version.Cell) error {
 	size := len(u.Delta.Bytes())
-	if !u.InTxn && !u.Frees && !g.r.RequestMemory.Allows(budget.PerStoredByte*size) {
-		return budget.ErrExceeded
+	if err := g.r.RequestMemory.Check(budget.PerStoredByte * size); err != nil && !u.InTxn && !u.Frees {
+		return err
 	}
 	if p.dirty && !next.IsCollection() { // only the last version of a string is stored
 		size = max(0, size-len(p.cell.Bytes()))
@@ -48,8 +50,6 @@ func (g *group) countWrite(p *pending, u *Update, next *version.Cell) error {
 // the commit is left to the coordinator, which may yet split the transaction.
 func (g *group) chargeStep(b *UpdateBatch) error {
 	total := b.Txn.loadedCost.Add(int64(g.cost.loaded)) + b.resultsCost.Add(int64(g.cost.results))
-	if g.cost = (cost{}); !g.r.RequestMemory.Allows(int(total)) {
-		return budget.ErrExceeded
-	}
-	return nil
+	g.cost = cost{}
+	return g.r.RequestMemory.Check(int(total))
 }

@@ -6,7 +6,6 @@ import (
 	"slices"
 	"time"
 
-	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage"
 )
@@ -124,8 +123,9 @@ func (l *lane) runUpdates(w *work) error {
 			l.counts.refused.Add(1)
 		}
 		if u.InTxn {
-			if g.countResult(u); !l.r.RequestMemory.Allows(g.cost.total()) {
-				return budget.ErrExceeded
+			g.countResult(u)
+			if err := l.r.RequestMemory.Check(g.cost.total()); err != nil {
+				return err
 			}
 		}
 		left -= max(g.tx.cell.Footprint(), u.Next.Footprint()) - u.Bytes

@@ -145,7 +145,7 @@ func (b *batch) admit(req *proto.Request) *dispatch.Command {
 		if b.ss.multi != nil {
 			b.ss.multi.broken = true
 		}
-		b.steps = append(b.steps, step{err: command.Fault(req.Refused)})
+		b.steps = append(b.steps, step{args: req.Args, err: command.Fault(req.Refused)})
 		return nil
 	}
 	row, err := b.s.Table.Lookup(req.Args)
@@ -238,7 +238,8 @@ func (b *batch) runNow(r *dispatch.Command, args [][]byte, run dispatch.Handler)
 	b.mayStream = true
 	b.appendReply(result)
 	b.mayStream = false
-	b.steps = append(b.steps, step{row: r, args: args, failed: b.endReply(start)})
+	b.steps = append(b.steps, step{row: r, args: args})
+	b.endReply(&b.steps[len(b.steps)-1], start)
 	b.recordStats(b.lap())
 	b.Reset()
 }
@@ -280,7 +281,7 @@ func (b *batch) answerAll() {
 		if replies += b.offset() - start; start < b.sent || b.steps[i].kind == stepDeferred { // these do their work while they are answered
 			took += b.lap()
 		}
-		b.steps[i].failed = b.endReply(start)
+		b.endReply(&b.steps[i], start)
 	}
 	b.ss.adaptBatchLimit(len(b.steps), replies)
 	b.recordStats(took)
@@ -301,16 +302,17 @@ func (b *batch) runBounded() {
 
 // endReply is called after a command's reply, which begins at the offset start and may be
 // empty. It counts an error, applies CLIENT REPLY, and sends the buffer if that is full.
-func (b *batch) endReply(start int) (failed bool) {
+func (b *batch) endReply(st *step, start int) {
 	if start -= b.sent; start < 0 { // a part of the reply has been sent: it is no error
 		start = len(b.buf)
 	}
 	if start < len(b.buf) && b.buf[start] == '-' {
-		failed = true
+		st.failed = true
 		b.failed++
 		if !b.ss.inProcess {
 			b.s.Errors.Add(b.buf[start:])
 		}
+		b.noteRefusal(st, b.buf[start:])
 	}
 	if b.ss.ReplyMode != session.ReplyOn {
 		b.dropMutedReply(start)
@@ -318,7 +320,6 @@ func (b *batch) endReply(start int) (failed bool) {
 	if b.out != nil && len(b.buf) >= flushThreshold {
 		b.sendReplies()
 	}
-	return failed
 }
 
 // answer appends a command's reply.

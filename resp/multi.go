@@ -60,9 +60,8 @@ func (ss *connState) endMulti() {
 func (b *batch) queueInMulti(r *dispatch.Command, args [][]byte, refused error) error {
 	t := b.ss.multi
 	if refused == nil {
-		if t.cost += callsCost(r, args); !b.Keys.Env.RequestMemory.Allows(t.cost + budget.PerCarriedByte*t.size) {
-			refused = command.ErrRequestMemory
-		}
+		t.cost += callsCost(r, args)
+		refused = command.CheckMemory(b.Keys.Env.RequestMemory, t.cost+budget.PerCarriedByte*t.size)
 	}
 	if refused == nil {
 		most := max(minTransaction, min(maxTransaction, b.s.Settings().TotalOutputLimit/2))

@@ -41,6 +41,8 @@ type Server struct {
 	admission   *admission
 	tlsFailures *tlsconn.FailureLog
 
+	refusalLogged atomic.Int64 // when a refusal was last logged, in Unix ns
+
 	batches sync.Pool // not global, because a synctest bubble must share nothing with other tests
 }
 

@@ -152,11 +152,11 @@ func (b *batch) execute(t *txn.Txn, commands []dispatch.Invocation, execLast fun
 			if steps, err = b.executePlanned(steps, t.Exec); err != nil {
 				return nil, err
 			}
-			var reply any = command.ErrRequestMemory
-			if b.Keys.Env.RequestMemory.Allows(replies.cost(steps)) {
+			var reply any
+			if refusal := command.CheckMemory(b.Keys.Env.RequestMemory, replies.cost(steps)); refusal == nil {
 				reply = b.call(c.Command, c.Args)
-			} else if t.IsAtomic() {
-				reply = t.Abort(command.ErrRequestMemory)
+			} else if reply = refusal; t.IsAtomic() {
+				reply = t.Abort(refusal)
 			}
 			if err := abortOf(reply); err != nil {
 				return nil, err
@@ -304,8 +304,8 @@ func callsCost(r *dispatch.Command, args [][]byte) int {
 func (b *batch) writeAtomically(r *dispatch.Command, args [][]byte) any {
 	p := b.Pipeline()
 	defer p.Reset()
-	if !p.Env.RequestMemory.Allows(callsCost(r, args)) {
-		return command.ErrRequestMemory
+	if err := command.CheckMemory(p.Env.RequestMemory, callsCost(r, args)); err != nil {
+		return err
 	}
 	_, err := p.Add(r.OnKeys, command.Request{DB: b.ss.DB, Args: args}, b.Now)
 	if err == nil {

@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"fmt"
 	"log/slog"
+	"strings"
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command/proto"
@@ -57,8 +58,16 @@ type Env struct {
 	Take func(waitq.Key, waitq.Turn, waitq.Want, int) waitq.Share
 }
 
-// ErrRequestMemory is the reply for [budget.ErrExceeded].
-const ErrRequestMemory = Fault("ERR " + budget.Refusal)
+// RefusalReply returns the error reply for an error that [budget.IsRefusal].
+func RefusalReply(err error) Fault { return Fault("ERR " + strings.TrimPrefix(err.Error(), "ERR ")) }
+
+// CheckMemory is [budget.Limit.Check] with an error that is a reply.
+func CheckMemory(limit budget.Limit, cost int) error {
+	if err := limit.Check(cost); err != nil {
+		return RefusalReply(err)
+	}
+	return nil
+}
 
 // CheckKey returns the error of a key that is too long.
 func (env *Env) CheckKey(k []byte) error {
@@ -76,10 +85,8 @@ func (env *Env) CheckLength(n int64) error {
 		return ErrTooLong
 	case n > limit:
 		return Fault(fmt.Sprintf("ERR value of %d bytes would be longer than the limit of %d bytes (--max-value)", n, limit))
-	case !env.RequestMemory.Allows(budget.PerStoredByte * int(n)):
-		return ErrRequestMemory
 	}
-	return nil
+	return CheckMemory(env.RequestMemory, budget.PerStoredByte*int(n))
 }
 
 // CollectionLimit returns how many bytes a collection may have as a whole.

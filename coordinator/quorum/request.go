@@ -156,7 +156,7 @@ func (l *Lock) IsScratch() bool { return l != nil && l.Scratch }
 // Fail records err as the reason to abort the transaction. It ignores nil, and a command's own
 // error, such as WRONGTYPE, which is an ordinary reply.
 func (l *Lock) Fail(err error) {
-	if none := (*route.NoQuorumError)(nil); err != nil && (route.NotStarted(err) || errors.As(err, &none) || errors.Is(err, panics.ErrContained) || err == budget.ErrExceeded) {
+	if none := (*route.NoQuorumError)(nil); err != nil && (route.NotStarted(err) || errors.As(err, &none) || errors.Is(err, panics.ErrContained) || budget.IsRefusal(err)) {
 		l.failed.CompareAndSwap(nil, &err)
 	}
 }

@@ -25,6 +25,7 @@ func Fault(err error, name func(vclock.Actor) string) (text string, known bool) 
 	var uncertain *UncertainError
 	var noQuorum *NoQuorumError
 	var readOnly *ring.ReadOnlyError
+	var refusal budget.Refusal
 	switch {
 	case errors.As(err, &f):
 		return string(f), true
@@ -44,7 +45,9 @@ func Fault(err error, name func(vclock.Actor) string) (text string, known bool) 
 		return string(command.ErrNotInteger), true
 	case errors.Is(err, version.ErrOverflow):
 		return string(command.ErrOverflow), true
-	case errors.Is(err, version.ErrTooManySiblings), errors.Is(err, budget.ErrExceeded):
+	case errors.As(err, &refusal):
+		return string(command.RefusalReply(refusal)), true
+	case errors.Is(err, version.ErrTooManySiblings):
 		return "ERR " + err.Error(), true
 	case errors.Is(err, storage.ErrDiskFull), errors.Is(err, storage.ErrBatchTooLarge):
 		return "ERR nothing was stored: " + err.Error(), true

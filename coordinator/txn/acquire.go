@@ -148,10 +148,7 @@ func (t *twoPhase) countReceived(answered []forward.Command, writes []wire.Keyed
 	for i := range writes {
 		size += len(writes[i].Cell.Bytes())
 	}
-	if !t.m.replica.RequestMemory.Allows(budget.PerCarriedByte * int(t.received.Add(int64(size)))) {
-		return command.ErrRequestMemory
-	}
-	return nil
+	return command.CheckMemory(t.m.replica.RequestMemory, budget.PerCarriedByte*int(t.received.Add(int64(size))))
 }
 
 func (t *twoPhase) Abort() {

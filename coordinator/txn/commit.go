@@ -27,8 +27,8 @@ func (t *twoPhase) Commit(ctx context.Context, independent bool) error {
 	if t.failed != nil {
 		return t.failed
 	}
-	if !t.m.replica.RequestMemory.Allows(budget.PerStoredByte * (t.size + t.copied)) {
-		return command.ErrRequestMemory
+	if err := command.CheckMemory(t.m.replica.RequestMemory, budget.PerStoredByte*(t.size+t.copied)); err != nil {
+		return err
 	}
 	record := wire.CommitRecord{ID: t.lease.id, Frees: !t.grows, Cells: t.allWrites()}
 	if len(record.Cells) == 0 && !t.isWrite {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/budget"
 )
 
 // This file is the fallback for a transaction that is too large for two-phase commit: a one-phase
@@ -60,7 +61,7 @@ func (t *Txn) commitInPieces(calls []*command.Call) {
 		t.commitSlots(now)
 		refused := map[uint16]error{}
 		for _, c := range now {
-			if err := c.Failed(); err != nil && (c.ChecksWatch || route.IsUnavailable(err) || err == command.ErrRequestMemory) {
+			if err := c.Failed(); err != nil && (c.ChecksWatch || route.IsUnavailable(err) || budget.IsRefusal(err)) {
 				refused[c.Key.Slot] = errEarlierPiece
 			}
 		}

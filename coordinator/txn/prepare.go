@@ -65,8 +65,8 @@ func (p *Participant) failedResponse(node string, err error) Response {
 	switch {
 	case errors.Is(err, panics.ErrContained):
 		return Response{State: StateRefused, Reason: route.PanicReply(err)}
-	case err == budget.ErrExceeded:
-		return Response{State: StateRefused, Reason: string(command.ErrRequestMemory)}
+	case budget.IsRefusal(err):
+		return Response{State: StateRefused, Reason: string(command.RefusalReply(err))}
 	case !behind && !errors.Is(err, route.ErrNotOwner):
 		return Response{State: StateFailed, Reason: failureReason(err)}
 	case node == "" || p.peers.Speaks(node, peer.VersionElsewhere):

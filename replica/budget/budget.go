@@ -1,7 +1,5 @@
 package budget
 
-import "errors"
-
 // Costs, in bytes of memory.
 const (
 	// PerHeldByte is for a value that a transaction loads, and for each version that it makes.
@@ -22,17 +20,19 @@ const (
 	PerCall = 6 << 10
 )
 
-// Refusal is the text of ErrExceeded.
-const Refusal = "the request needs more memory than --request-memory allows: nothing was stored"
-
-// ErrExceeded refuses a request that costs more than the Limit.
-var ErrExceeded = errors.New(Refusal)
-
 // Limit is how many bytes of memory a request may cost. The zero Limit allows everything.
 type Limit int64
 
 // Allows reports whether a cost is within the limit.
 func (l Limit) Allows(cost int) bool { return l == 0 || Limit(cost) <= l }
+
+// Check returns a [Refusal] if a cost exceeds the limit.
+func (l Limit) Check(cost int) error {
+	if l.Allows(cost) {
+		return nil
+	}
+	return Refusal{Need: cost, Limit: l}
+}
 
 // MaxHeld returns how many bytes of a collection's elements a command may load; 0: any number.
 func (l Limit) MaxHeld() int { return int(l) / PerSelectedByte }

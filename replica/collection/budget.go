@@ -69,13 +69,13 @@ func (b *loadBudget) meter(walk overlay.Walker) overlay.Walker {
 // heldBytes counts the fields that a load keeps, against [version.Projection.MaxHeld].
 type heldBytes struct {
 	limit, sum int
-	err        error // budget.ErrExceeded, once a field has not fitted
+	err        error // a budget.Refusal, once a field has not fitted
 }
 
 // add counts a field of the given size, and reports whether the load may go on.
 func (h *heldBytes) add(bytes int) bool {
 	if h.limit > 0 && h.sum > h.limit {
-		h.err = budget.ErrExceeded
+		h.err = budget.Refusal{Need: budget.PerSelectedByte * h.sum, Limit: budget.Limit(budget.PerSelectedByte * h.limit)}
 	}
 	h.sum += bytes + version.FieldOverhead
 	return h.err == nil

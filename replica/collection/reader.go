@@ -111,7 +111,7 @@ func (r *Reader) MayWalkFar(head *version.Cell, p *version.Projection) bool {
 func (r *Reader) LoadWithinLimit(k wire.Key, head *version.Cell, p version.Projection) (*version.Cell, error) {
 	if p.Limit == 0 {
 		cell, err := r.Load(k, head, p)
-		if errors.Is(err, budget.ErrExceeded) {
+		if budget.IsRefusal(err) {
 			return head.OverLimit(), nil
 		}
 		return cell, err

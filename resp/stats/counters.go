@@ -13,6 +13,7 @@ type Snapshot struct {
 	BytesIn, BytesOut     int64
 	Reads, Writes         int64 // of sockets
 	CutOff                int64 // clients that were disconnected for a limit on their output
+	MemoryRefusals        int64 // commands that have needed more than --request-memory
 	Unread                int64 // bytes in the clients' output queues now
 
 	Denied [DenialReasons]int64 // failed logins, and commands without permission
@@ -36,6 +37,7 @@ type Counters struct {
 	BytesIn, BytesOut     atomic.Int64
 	Reads, Writes         atomic.Int64
 	CutOff                atomic.Int64
+	MemoryRefusals        atomic.Int64
 	Unread                atomic.Int64
 
 	rates rates
@@ -45,7 +47,7 @@ type Counters struct {
 func (c *Counters) Reset() {
 	for _, n := range []*atomic.Int64{
 		&c.Connections, &c.Rejected, &c.Commands, &c.Errors, &c.Hits, &c.Misses, &c.BytesIn, &c.BytesOut, &c.Reads, &c.Writes,
-		&c.CutOff, &c.Evicted,
+		&c.CutOff, &c.MemoryRefusals, &c.Evicted,
 	} {
 		n.Store(0)
 	}
@@ -80,6 +82,7 @@ func (c *Counters) Snapshot(now int64) Snapshot {
 		Commands: c.Commands.Load(), Errors: c.Errors.Load(),
 		Hits: c.Hits.Load(), Misses: c.Misses.Load(), Evicted: c.Evicted.Load(),
 		BytesIn: c.BytesIn.Load(), BytesOut: c.BytesOut.Load(), Reads: c.Reads.Load(), Writes: c.Writes.Load(), Unread: c.Unread.Load(),
-		CutOff: c.CutOff.Load(), CommandsPerSecond: commands, InPerSecond: in, OutPerSecond: out,
+		CutOff: c.CutOff.Load(), MemoryRefusals: c.MemoryRefusals.Load(),
+		CommandsPerSecond: commands, InPerSecond: in, OutPerSecond: out,
 	}
 }

@@ -12,7 +12,7 @@ import (
 // Request is one whole command as a client sent it. The receiver may keep its
 // memory: later reads do not overwrite it.
 type Request struct {
-	Args [][]byte // never empty, unless Refused
+	Args [][]byte // never empty, unless Refused: then it has at most the name
 	// Refused is the error, without its leading '-', that answers a command which was
 	// too large, so that its bytes were thrown away. It is "" for all others.
 	Refused string
@@ -59,6 +59,7 @@ type Framer struct {
 	bulk    int          // length of the argument being read; -1 while its header is read
 	skip    int          // bytes of an argument being thrown away, or spooled
 	refused string       // why the command is being thrown away
+	name    [][]byte     // the Args of a refused command
 	long    *longCommand // nil: it is not being spooled
 	shape   shape        // zero until the command is longer than readBufferMax
 
@@ -182,7 +183,7 @@ func (f *Framer) endArgument() {
 	case f.long != nil:
 		f.endCommand(f.unspool())
 	default:
-		f.endCommand(framedCommand{first: f.first, n: len(f.spans) - f.first, refused: f.refused})
+		f.endCommand(framedCommand{first: f.first, n: len(f.spans) - f.first, args: f.name, refused: f.refused})
 	}
 }
 
@@ -191,7 +192,7 @@ func (f *Framer) endCommand(c framedCommand) {
 	if c.n > 0 || len(c.args) > 0 || c.refused != "" {
 		f.done = append(f.done, c)
 	}
-	f.start, f.first, f.refused, f.shape = f.pos, len(f.spans), "", shape{}
+	f.start, f.first, f.refused, f.name, f.shape = f.pos, len(f.spans), "", nil, shape{}
 }
 
 // line returns the bytes from pos to the next end byte, and moves past that and the
@@ -294,7 +295,8 @@ func (f *Framer) beginArgument(n int) {
 		case size > MaxCommand+headerAllowance:
 			f.refused = fmt.Sprintf("ERR command is larger than the limit of %d bytes", MaxCommand)
 		case size > readBufferMax && !f.RequestMemory.Allows(f.cost(size, n)):
-			f.refused = "ERR " + budget.Refusal
+			f.refused = "ERR " + f.RequestMemory.Check(f.cost(size, n)).Error()
+			f.name = f.shape.name
 		case size > maxBuffered && f.NewSpool != nil:
 			f.spoolArgument(n)
 		}
@@ -324,9 +326,13 @@ func (f *Framer) cost(size, n int) int {
 
 // shape is what the beginning of a command says about all of it.
 type shape struct {
+	name     [][]byte // a copy of the first argument, if that may be a command's name
 	args     int
 	elements int // that it may add to a key, about
 }
+
+// maxName is more bytes than the name of any command has.
+const maxName = 32
 
 // argsPerElement has the commands that add many elements to one key.
 var argsPerElement = map[string]int{
@@ -337,6 +343,11 @@ var argsPerElement = map[string]int{
 // readShape returns the shape of the command being read, which is not being spooled yet.
 func (f *Framer) readShape() shape {
 	s := shape{args: len(f.spans) - f.first + f.left}
+	if len(f.spans) > f.first {
+		if at := f.spans[f.first]; at.len <= maxName {
+			s.name = [][]byte{bytes.Clone(f.buf[f.r+int(at.off):][:at.len])}
+		}
+	}
 	for name, n := range argsPerElement {
 		if len(f.spans) > f.first && f.hasWord(0, name) {
 			s.elements = s.args / n

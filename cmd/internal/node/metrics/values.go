@@ -55,6 +55,7 @@ func (m *Collector) values(s *status.Record) []value {
 		total("transactions", work.TxnCommits, "Committed scripts, cross-slot transactions, and blocking pops at other slot leaders."),
 		total("transaction_runs", work.TxnAttempts, "Attempts of these transactions, retries included."),
 		total("panics", m.Panics.Count(), "Panics in clients' commands that were contained. Each is a bug: the log has its stack."),
+		total("memory_refusals", uint64(m.RESPStats().MemoryRefusals), "Commands of this node's clients that were refused for needing more than --request-memory."),
 		now("users", float64(users.Len()), "Users in force on this node."),
 		now("users_version", float64(s.UsersVersion), "Changes to the cluster's users that this node knows."),
 		now("backup_age_seconds", backups.Age().Seconds(), "Age of the last backup that the cluster made of itself; -1: there is none."),
