@@ -156,13 +156,14 @@ func (w *countWorld) mint(i int) Mint {
 func (w *countWorld) edit(i int, e Edit, read *countRead) {
 	r, m := w.replicas[i], w.mint(i)
 	seen := map[effectID]bool{}
-	if _, alive := r.cell.View(w.now); read == nil || !alive { // a new generation replaces everything
+	// A write to an absent hash replaces everything, unless the hash keeps removals: then it is a write like any other.
+	e.Kind = Hash
+	if _, alive := r.cell.View(w.now); read == nil || !alive && !r.cell.keepsInvisible(&e, w.now) {
 		seen = r.history.seen()
 	}
 	if read != nil {
 		maps.Copy(seen, read.history.seen())
 	}
-	e.Kind = Hash
 	next, delta, dot, err := r.cell.Edit(m, e)
 	if err != nil {
 		w.fail("%v", err)
@@ -378,5 +379,24 @@ func TestCountersAcrossGenerations(t *testing.T) {
 		all := w.everything()
 		w.check(all)
 		w.checkMerges(all.cell)
+	})
+}
+
+// A write whose context has not seen a removal leaves that removal standing, also in an empty hash. So the
+// removed increments stay gone when a concurrent value wins.
+func TestRemovalOutlastsAWriteThatHasNotSeenIt(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		w := &countWorld{T: t, now: 1_000, lives: 1}
+		w.begin()
+		n, hundred, read := []byte("n"), []byte("100"), w.reads[0]
+		w.edit(0, Edit{Changes: []FieldChange{{Name: n, Add: true, By: 6}}}, nil)
+		w.edit(0, Edit{Changes: []FieldChange{{Name: n}}, Replace: true}, nil)
+		w.edit(0, Edit{Changes: []FieldChange{{Name: n, Value: hundred, Context: &read.field}}}, &read)
+		w.edit(2, Edit{Changes: []FieldChange{{Name: n, Value: hundred}}}, nil)
+		all := w.everything()
+		if got, _ := all.history.number(w.life); got != 100 {
+			w.fail("the model has %d", got)
+		}
+		w.check(all)
 	})
 }
