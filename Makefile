@@ -55,6 +55,9 @@ test = go run ./cmd/internal/testreport $(1) -vet=off -count=1 -timeout $(TIMEOU
 TIMEOUT := 1h
 test race: TIMEOUT := 10m
 UNITS = $$(go list ./... | grep -v -e /sim$$ -e /blackbox$$)
+# A plain go test ./... must pass too. Compiling everything again without GOFLAGS would double CI's time, so these
+# tests are built with the flags, and run without the variables. Only the seed stays fixed.
+PLAIN := -exec 'env -u GOFLAGS -u RAPID_STEPS -u RAPID_CHECKS'
 
 # A test names its own level: see docs/design/testing.md.
 test-medium test-console: export DYNARING_TEST_LEVEL ?= medium
@@ -67,7 +70,7 @@ test: ## For every commit: the unit tests outside cmd, some simulations, and rea
 
 # Real processes often wait, and simulations run in virtual time: so these get the processor time that is left.
 test-medium: ## Also the other unit tests and simulations, faults, upgrades, packages and the console
-	$(ROOMY) $(call test,$(UNITS))
+	$(ROOMY) $(call test,$(PLAIN) $(UNITS))
 	$(ROOMY) nice -n 19 $(call test,$(SIM)) & status=0; \
 	  $(call test,$(BLACKBOX)) || status=1; \
 	  for module in $(MODULES); do $(call test,-C $$module ./...) || status=1; done; \
@@ -102,7 +105,7 @@ laws: ## Check every property test with new cases, CHECKS (1000) of each
 	RAPID_SEED=0 RAPID_CHECKS=$(or $(CHECKS),1000) go test -vet=off -count=1 -timeout 1h \
 	  $$(git grep -l pgregory.net/rapid '*_test.go' | xargs -n1 dirname | sort -u | sed 's:^:./:')
 
-soak: ## Simulate with new seeds until stopped (SEED, JOBS, RACE=1, EXACT=1): failing ones are printed
+soak: ## Simulate and check the property tests with new seeds until stopped (SEED, JOBS, RACE=1, EXACT=1): failing ones are printed
 	testdata/soak.sh
 
 replay: ## Run one seed of the simulation as the same execution every time (SEED, ORDER, ORDERS, TIMES=2, LOG)

@@ -4,6 +4,7 @@
 # cmd/internal/replay, in some orders of its goroutines, and is printed with the
 # command that repeats it: exactly, where one of those has failed. Logs are kept.
 # With EXACT=1 all seeds run there, ten times slower, and whatever fails repeats.
+# Beside that, one more job runs the packages that have property tests, with new seeds.
 #   SEED=1 JOBS=2 RACE=1 SECONDS_MAX=600 testdata/soak.sh
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -67,6 +68,27 @@ worker() {
   done
 }
 
+# The seed 0 has rapid draw one, which a failure prints.
+property_worker() {
+  local round package out run
+  export RAPID_SEED=0 RAPID_NOFAILFILE=true DYNARING_TEST_LEVEL=medium
+  trap 'kill "$run" 2>/dev/null; exit' TERM
+  for ((round = 1; ; round++)); do
+    for package in $(git grep -l pgregory.net/rapid '*_test.go' | xargs -n1 dirname | sort -u | sort -R); do
+      out=$logs/seed-${package//\//-}-$round.log
+      go test -c -vet=off -o "$logs/property.test" "./$package"
+      (cd "$package" && exec "$logs/property.test") >"$out" 2>&1 &
+      run=$!
+      if wait "$run"; then
+        rm -f "$out"
+      else
+        echo "$package FAILED ($out)"
+        grep -m 1 'To reproduce' "$out" || true
+      fi
+    done
+  done
+}
+
 pids=()
 finish() {
   trap - INT TERM EXIT
@@ -82,4 +104,6 @@ for ((i = 0; i < jobs; i++)); do
   worker $((first + i)) &
   pids+=($!)
 done
+property_worker &
+pids+=($!)
 if [ -n "${SECONDS_MAX:-}" ]; then sleep "$SECONDS_MAX"; else wait; fi

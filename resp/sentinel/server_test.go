@@ -115,7 +115,7 @@ func (c client) receive() (text string) {
 // lines, "ready" sets the ready nodes, and "wait" lets time pass. Each shows what the client gets.
 func TestTranscripts(t *testing.T) {
 	t.Parallel()
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+	datadriven.Walk(t, "testdata/golden", func(t *testing.T, path string) {
 		synctest.Test(t, func(t *testing.T) {
 			f := newFixture(t)
 			c := f.connect()

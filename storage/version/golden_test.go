@@ -28,7 +28,7 @@ import (
 //	hgetall node=Sx
 //	clock now=T
 func TestGolden(t *testing.T) {
-	datadriven.Walk(t, "testdata", func(t *testing.T, path string) {
+	datadriven.Walk(t, "testdata/golden", func(t *testing.T, path string) {
 		cells, contexts, names := map[string]*Cell{}, map[string]Context{}, map[vclock.Actor]string{}
 		clockMax, clock := 0, int64(0)
 		actor := func(node string) vclock.Actor {

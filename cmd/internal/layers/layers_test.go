@@ -202,8 +202,9 @@ func (p pkg) name() string { return strings.TrimPrefix(p.ImportPath, module+"/")
 
 // The go command is asked once, for all tests.
 var (
-	goMod  = sync.OnceValues(exec.Command("go", "env", "GOMOD").Output)
-	goList = sync.OnceValues(exec.Command("go", "list", "-e", "-json=Dir,ImportPath,GoFiles,TestGoFiles,XTestGoFiles,Imports,TestImports,XTestImports", module+"/...").Output)
+	goMod = sync.OnceValues(exec.Command("go", "env", "GOMOD").Output)
+	// With a profile, go list would also show a copy of each package that is built for cmd/dynaring.
+	goList = sync.OnceValues(exec.Command("go", "list", "-pgo=off", "-e", "-json=Dir,ImportPath,GoFiles,TestGoFiles,XTestGoFiles,Imports,TestImports,XTestImports", module+"/...").Output)
 )
 
 // list returns every package of the module.

@@ -69,7 +69,7 @@ func TestMutants(t *testing.T) {
 		t.Skip("left to make mutants")
 	}
 	root, all := mutations(t)
-	t.Setenv("RAPID_NOFAILFILE", "true") // such a file would fail the golden tests of later mutations
+	t.Setenv("RAPID_NOFAILFILE", "true") // later mutations would try such a file first
 	tree := t.TempDir()
 	if out, err := run(root, "sh", "-c", `git ls-files -co --exclude-standard | while read -r f; do [ ! -e "$f" ] || echo "$f"; done | xargs -d "\n" cp --parents -t "$0"`, tree); err != nil {
 		t.Fatalf("copying the tree: %v\n%s", err, out)
