@@ -34,6 +34,8 @@ const (
 	typeArray         = 28 // of Redis
 	typeTemplatePack  = 30 // of Redis 8.10, in files only: a hash whose field names are in a template
 	typeTemplateTable = 32
+	typePathHash      = 23  // of Valkey 9.2
+	typeCronJob       = 64  // of KeyDB
 	markModuleData    = 243 // of Redis, before the type
 )
 
@@ -105,6 +107,10 @@ func (r *reader) newer(t byte) (Value, error) {
 		return r.expiringHash(r.valkeyFields), nil
 	case redis && t == typeArray:
 		return Value{}, errArray
+	case r.version >= valkey92 && t == typePathHash:
+		return Value{}, errPathHash
+	case r.version == keydb && t == typeCronJob:
+		return Value{}, errCronJob
 	case redis && t == markModuleData:
 		return Value{}, ErrKeyMetadata
 	}

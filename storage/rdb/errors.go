@@ -19,13 +19,18 @@ func (e Unsupported) Error() string { return "the payload holds " + string(e) }
 // ErrReleased is the error for pending entries that belong to no consumer.
 const ErrReleased Unsupported = "a stream with entries that XNACK has released, which is not possible here: XCLAIM or XACK them first"
 
+// ErrMemberExpiries is the error for a collection of KeyDB whose members expire one by one.
+const ErrMemberExpiries Unsupported = "a key whose members expire by KeyDB's EXPIREMEMBER, which is not possible here: run PERSIST KEY MEMBER on them first"
+
 func unsupported(what string) Unsupported {
 	return Unsupported(what + ", which cannot be restored here")
 }
 
-// What only Redis can hold.
+// What only other servers can hold.
 var (
-	errArray = unsupported("an array")
+	errArray    = unsupported("an array")
+	errPathHash = unsupported("a path hash of Valkey")
+	errCronJob  = unsupported("a cron job of KeyDB")
 	// ErrKeyMetadata is the error for a key to which a module has attached data.
 	ErrKeyMetadata = unsupported("a key with data of a Redis module")
 )

@@ -48,14 +48,22 @@ var layouts = [...]layout{
 	typeArray:        {List, redis88, skipArrayHeader, skipArrayElement, errArray},
 }
 
-// valkeyHash is the layout of typeHashExpiring in Valkey's files.
-var valkeyHash = layout{Hash, valkey, counted, skipValkeyField, nil}
+// The layouts of types that Redis lacks, or whose codes mean something else there.
+var (
+	valkeyHash = layout{Hash, valkey, counted, skipValkeyField, nil}
+	pathHash   = layout{Hash, valkey92, counted, skipPath, errPathHash}
+	cronJob    = layout{String, keydb, nil, skipCronJob, errCronJob}
+)
 
 // layoutOf returns the layout of a type in a file of the given version, or nil if it is unknown.
 func layoutOf(code byte, version int) *layout {
 	switch {
 	case version >= valkey && code == typeHashExpiring:
 		return &valkeyHash
+	case version >= valkey92 && code == typePathHash:
+		return &pathHash
+	case version == keydb && code == typeCronJob:
+		return &cronJob
 	case version >= valkey && code > typeHashExpiring, int(code) >= len(layouts), layouts[code].item == nil:
 		return nil
 	}
@@ -77,6 +85,19 @@ func skipTextScored(s *Scanner) {
 	if n := s.Byte(); n < scoreNaN {
 		s.skip(uint64(n))
 	}
+}
+
+// skipPath consumes a path of a path hash, with its fields.
+func skipPath(s *Scanner) {
+	s.SkipString()
+	s.Repeat(func() { skipPair(s) })
+}
+
+func skipCronJob(s *Scanner) {
+	s.SkipString()         // the script
+	s.skip(2 * timeSize)   // the start and the interval
+	s.Repeat(s.SkipString) // the keys
+	s.Repeat(s.SkipString) // the arguments
 }
 
 func skipArrayHeader(s *Scanner) uint64 {

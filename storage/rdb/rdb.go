@@ -17,6 +17,9 @@ const (
 	redis86 = 13 // Redis 8.6
 	redis88 = 14 // Redis 8.8; Valkey refuses the versions from 12 to 79
 	valkey  = 80 // the first version specific to Valkey
+
+	valkey92 = 81 // Valkey 9.2, which is the first to know path hashes
+	keydb    = 9  // KeyDB, which shares it with Redis 5 and 6
 )
 
 const footerSize = 2 + 8

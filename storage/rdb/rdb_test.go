@@ -284,6 +284,9 @@ func TestVersions(t *testing.T) {
 		{14, "\x1c", "the payload holds an array" + not},
 		{80, "\x1a", "the payload holds a value of the unknown type 26" + not},
 		{13, "\xf3", "the payload holds a key with data of a Redis module" + not},
+		{81, "\x17", "the payload holds a path hash of Valkey" + not},
+		{9, "\x40", "the payload holds a cron job of KeyDB" + not},
+		{9, "\x00\x01v\xfa\x0bmvcc-tstamp\xc0\x01", `string "v"`}, // KeyDB adds a field
 		{80, "\x17", "the payload holds a value of the unknown type 23" + not},
 	} {
 		v, err := Parse(sealAs(c.version, c.body), limit)

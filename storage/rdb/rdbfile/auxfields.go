@@ -24,6 +24,9 @@ type auxState struct {
 	users    []byte    // for a record of their own
 	siblings []Sibling // of the next key
 	annex    rdb.Annex // of the next key
+
+	expiringMembers int  // of the last key, so far
+	membersDue      bool // a record has yet to say that there are any
 }
 
 // readAux consumes an AUX field.
@@ -42,6 +45,9 @@ func (r *Reader) readAux() {
 		r.aux.annex.FieldExpiries = append(r.aux.annex.FieldExpiries, r.binaryAux(name, value, 0)...)
 	case auxIdempotence:
 		r.aux.annex.Idempotence = append(r.aux.annex.Idempotence, r.binaryAux(name, value, 0)...)
+	case auxMemberExpiry:
+		r.aux.expiringMembers++
+		r.aux.membersDue = r.aux.expiringMembers == 1 && r.lastKey != nil
 	case auxUsers:
 		r.aux.users = r.binaryAux(name, value, 0)
 	case auxPromise:
@@ -84,6 +90,16 @@ func (r *Reader) takeUsers() bool {
 		return false
 	}
 	r.record, r.aux.users = Record{Type: UsersRecord, Data: r.aux.users}, nil
+	return true
+}
+
+// takeMemberExpiries makes the record for a key whose members expire, and reports whether one is due.
+func (r *Reader) takeMemberExpiries() bool {
+	if !r.aux.membersDue {
+		return false
+	}
+	why := &skipError{"it has come without the expiries that KeyDB's EXPIREMEMBER gave its members", rdb.ErrMemberExpiries}
+	r.record, r.aux.membersDue = Record{Type: MemberExpiriesRecord, Key: Key{DB: r.db, Name: r.lastKey}, Unsupported: why}, false
 	return true
 }
 

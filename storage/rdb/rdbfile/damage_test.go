@@ -44,6 +44,9 @@ func TestRecordsOfOtherServers(t *testing.T) {
 		"an early function": {"REDIS0010", "\xf6\x01f\x03LUA\x01\x01d\x01c", `"f": it has the format`},
 		"Redis's field TTL": {"REDIS0012", "\x18\x01k" + time2030 + "\x01\x01\x01f\x01v", `[["f" "v"]@1893456000000]`},
 		"Valkey's":          {"VALKEY080", "\x16\x01k\x01\x01f\x01v" + time2030, `[["f" "v"]@1893456000000]`},
+		"Valkey 9.2's":      {"VALKEY081", "\x16\x01k\x01\x01f\x01v" + time2030 + "\xf3\x03job\x00", `[["f" "v"]@1893456000000]`},
+		"a path hash":       {"VALKEY081", "\x17\x01k\x02\x01p\x02\x01e\x01v\x01f\x01v\x02pq\x01\x01f\x01v", `"k": it is a path hash of Valkey`},
+		"a cron job":        {"REDIS0009", "\x40\x01k\x01s" + time2030 + time2030 + "\x01\x01k\x02\x01a\x01b", `"k": it is a cron job of KeyDB`},
 		"an early one":      {"REDIS0012", "\x16\x01k\x02\x00\x01e\x01v\x07\x01f\x01v", `[["e" "v"] ["f" "v"]@7]`},
 		"an array":          {"REDIS0014", "\x1c\x01k\x02\x01\x05\x00\x03\x01a\x09\x01" + time2030, `"k": it is an array`},
 		"a template":        {"REDIS0015", template + "\x20\x01k\x07\x011\x012", `[["a" "1"] ["b" "2"]]`},
@@ -57,6 +60,17 @@ func TestRecordsOfOtherServers(t *testing.T) {
 				t.Errorf("%s, pieces of %d: %q, %v", name, pieceSize, got, err)
 			}
 		}
+	}
+}
+
+// KeyDB puts the expiries of members behind their key. The key is named once, also if it is the last.
+func TestMemberExpiriesAreNamed(t *testing.T) {
+	t.Parallel()
+	const stamp, expiry = "\xfa\x0bmvcc-tstamp\x011", "\xfa\x13keydb-subexpire-key\x01m\xfa\x14keydb-subexpire-when\x011"
+	file := handmade("REDIS0009", stamp+"\x02\x01s\x01\x01m"+expiry+expiry, stamp+afterwards, stamp+"\x02\x01t\x01\x01m"+expiry)
+	got, err := describeAll(NewReader(bytes.NewReader(file), Options{}))
+	if err != nil || len(got) != 5 || !strings.HasPrefix(got[1], `"s": it has come without`) || !strings.HasPrefix(got[4], `"t": it has come without`) {
+		t.Errorf("%q, %v", got, err)
 	}
 }
 
@@ -99,7 +113,11 @@ func TestErrorsNameTheCause(t *testing.T) {
 		"UTF-16":                       "\xff\xfeR\x00E\x00",
 		`begins with "port 6379`:       "port 6379\n",
 		"RDB version 16":               string(handmade("REDIS0016")),
-		"RDB version 81":               string(handmade("VALKEY081")),
+		"RDB version 82":               string(handmade("VALKEY082")),
+		"commands between its keys":    string(handmade("VALKEY081", "\xf2*1\r\n")),
+		"rdbcompression lz4":           "VCS\x01\x01\x00\x01\x04\x22\x4d\x18",
+		"rdbcompression zstd":          "VCS\x01\x02\x00\x01\x28\xb5\x2f\xfd",
+		"by Valkey in an unknown way":  "VCS\x01\x09\x00\x01",
 		"only the module can skip":     string(handmade("REDIS0008", "\x06\x01k"+moduleID)),
 		"contradicts its own":          string(handmade("REDIS0006", "\x02\x01k\x02\x01a\x01a")),
 		"checksum is 0000000000000000": good[:len(good)-8] + strings.Repeat("\x00", 8),

@@ -9,7 +9,8 @@ import (
 const (
 	versionChecksum = 5  // the first with a checksum
 	versionRedis    = 15 // the newest that is read: Redis 8.10
-	versionValkey   = 80 // Valkey 9.0 and 9.1
+	versionValkey   = 80 // the first of Valkey's own: 9.0 and 9.1
+	versionValkey92 = 81 // the newest of Valkey that is read
 
 	magicSize = 9 // the server's name and the version
 )
@@ -31,6 +32,7 @@ func CheckVersion(version int) error {
 // Opcodes. Any other byte in their place is the type of a value.
 const (
 	opHashTemplate  = 242 // of Redis
+	opCommand       = 242 // of Valkey: a write that happened while the snapshot was sent to a replica
 	opKeyMetadata   = 243 // of Redis: what modules have attached to the next key
 	opSlotImport    = 243 // of Valkey: a slot migration in progress
 	opSlotInfo      = 244
@@ -55,6 +57,9 @@ const (
 	auxCreated       = "ctime"        // Unix seconds
 	auxPreamble      = "aof-preamble" // 1: commands follow the checksum
 )
+
+// auxMemberExpiry is an AUX field of KeyDB. It follows a key, once for each of its members that expires.
+const auxMemberExpiry = "keydb-subexpire-when"
 
 // AUX fields of dynaring. Redis logs their names at its debug level. redis-check-rdb prints their
 // values up to the first zero byte, so those with users' data begin with one (binaryMark).

@@ -36,6 +36,9 @@ const (
 	FunctionRecord            // a function library
 	UsersRecord               // the users of a dynaring cluster
 	ModuleRecord              // what a module has saved outside any key; always Unsupported
+	// MemberExpiriesRecord follows a key of KeyDB whose members expire, and has its Key. The key's own
+	// record lacks those expiries. It is always Unsupported.
+	MemberExpiriesRecord
 )
 
 // Record is one thing in a file. It is valid, with its slices, until the next call of Next.
@@ -130,7 +133,7 @@ func (r *Reader) Next() (*Record, error) {
 	r.values.Skip()
 	r.record = Record{}
 	for found := false; !found && r.err == nil && r.s.Err() == nil; {
-		found = r.takeUsers() || r.readOpcode()
+		found = r.takeUsers() || r.takeMemberExpiries() || r.readOpcode()
 	}
 	if r.err = cmp.Or(r.failure(), r.err); r.err != nil {
 		return nil, r.err
@@ -141,10 +144,12 @@ func (r *Reader) Next() (*Record, error) {
 
 // readOpcode consumes an opcode with its operands, and reports whether the record is complete.
 func (r *Reader) readOpcode() bool {
-	s, rec, isValkey := r.s, &r.record, r.summary.Header.Version == versionValkey
+	s, rec, isValkey := r.s, &r.record, r.summary.Header.Version >= versionValkey
 	switch op := s.Byte(); {
-	case op < opHashTemplate, op == opHashTemplate && isValkey:
+	case op < opHashTemplate:
 		return r.readKey(op)
+	case op == opCommand && isValkey:
+		s.Fail(errors.New("it has commands between its keys, as Valkey sends them to a replica: use a file that SAVE or BGSAVE has written"))
 	case op == opExpiry:
 		rec.Expiry = max(1, int64(binary.LittleEndian.Uint64(s.Take(8))))
 	case op == opExpirySeconds:
@@ -206,7 +211,7 @@ func (r *Reader) readKey(typeCode byte) bool {
 	if len(r.aux.annex.FieldExpiries) > 0 {
 		r.summary.AnnexedHashes++
 	}
-	r.aux.annex = rdb.Annex{}
+	r.aux.annex, r.aux.expiringMembers = rdb.Annex{}, 0
 	rec.DB, rec.Name, rec.Siblings, r.aux.siblings = r.db, r.lastKey, r.aux.siblings, nil
 	rec.Kind, rec.Payload = value.Kind, value.Payload
 	if rec.Unsupported != nil {

@@ -60,6 +60,10 @@ var otherFormats = []struct {
 	{0, "\xfd7zXZ", "compressed with xz: decompress it with xz -d"},
 	{0, "BZh", "compressed with bzip2: decompress it with bzip2 -d"},
 	{0, "\x04\x22\x4d\x18", "compressed with lz4: decompress it with lz4 -d"},
+	// Valkey's envelope has 7 bytes, of which the fifth names the codec. One frame of that codec follows.
+	{0, "VCS\x01\x01", "compressed by Valkey's rdbcompression lz4: decompress it with tail -c +8 FILE | lz4 -d"},
+	{0, "VCS\x01\x02", "compressed by Valkey's rdbcompression zstd: decompress it with tail -c +8 FILE | zstd -d"},
+	{0, "VCS", "compressed by Valkey in an unknown way: set rdbcompression to yes there, and save it again"},
 	{0, gzipMagic, "gzipped twice: decompress it with gzip -d"},
 	{0, "\xff\xfe", "UTF-16 text, as PowerShell's > makes of any output: " + convertedAdvice},
 	{0, "\xfe\xff", "UTF-16 text: " + convertedAdvice},
@@ -71,15 +75,12 @@ var otherFormats = []struct {
 
 // checkHead names what a file is, unless it begins like an intact RDB file.
 func checkHead(head []byte) error {
-	hasPrefix := func(offset int, s string) bool {
-		return offset <= len(head) && bytes.HasPrefix(head[offset:], []byte(s))
-	}
 	switch {
 	case len(head) == 0:
 		return fmt.Errorf("%w: it is empty", ErrNotRDB)
-	case hasPrefix(0, "REDIS0"), hasPrefix(0, "VALKEY0"):
+	case hasAt(head, 0, "REDIS0"), hasAt(head, 0, "VALKEY0"):
 		// An AUX opcode follows the version, and the length of "redis-bits" is a line feed.
-		if hasPrefix(magicSize, "\xef\xbf\xbd") || hasPrefix(magicSize, "\xc3\xba") {
+		if hasAt(head, magicSize, "\xef\xbf\xbd") || hasAt(head, magicSize, "\xc3\xba") {
 			return damaged("it was converted to UTF-8 as if it were text: %s", convertedAdvice)
 		}
 		if bytes.Contains(head, []byte("\xfa\r\n"+auxBits)) {
@@ -91,12 +92,21 @@ func checkHead(head []byte) error {
 	case BeginsWithCommand(head):
 		return ErrAppendOnly
 	}
+	return nameOtherFormat(head)
+}
+
+// nameOtherFormat returns the error for a file that does not begin like an RDB file.
+func nameOtherFormat(head []byte) error {
 	for _, f := range otherFormats {
-		if hasPrefix(f.offset, f.magic) {
+		if hasAt(head, f.offset, f.magic) {
 			return fmt.Errorf("%w: it is %s", ErrNotRDB, f.what)
 		}
 	}
 	return fmt.Errorf("%w: it begins with %.16q, not with REDIS or VALKEY and a version", ErrNotRDB, head)
+}
+
+func hasAt(head []byte, offset int, s string) bool {
+	return offset <= len(head) && bytes.HasPrefix(head[offset:], []byte(s))
 }
 
 // BeginsWithCommand reports whether b begins like the commands of an append-only file.
@@ -111,10 +121,10 @@ func parseMagic(magic []byte) (int, error) {
 	version, err := strconv.ParseUint(string(digits), 10, 16)
 	switch {
 	case err != nil, version == 0, isRedis == isValkey:
-		return 0, fmt.Errorf("%w: it begins with %q, not with REDIS or VALKEY and a version", ErrNotRDB, magic)
-	case isRedis && version > versionRedis, isValkey && version != versionValkey:
-		return 0, fmt.Errorf("%w: it has RDB version %d, and dynaring reads up to %d (Redis 8.10) and %d (Valkey 9.1): "+
-			"load it into that server, and use dynaring copy", ErrVersion, version, versionRedis, versionValkey)
+		return 0, nameOtherFormat(magic)
+	case isRedis && version > versionRedis, isValkey && (version < versionValkey || version > versionValkey92):
+		return 0, fmt.Errorf("%w: it has RDB version %d, and dynaring reads up to %d (Redis 8.10) and %d (Valkey 9.2): "+
+			"load it into that server, and use dynaring copy", ErrVersion, version, versionRedis, versionValkey92)
 	}
 	return int(version), nil
 }

@@ -34,6 +34,8 @@ func (l *Loader) LoadRecord(ctx context.Context, r *rdbfile.Record, pieces iter.
 	switch {
 	case r.Type == rdbfile.KeyRecord:
 		return l.loadKey(ctx, r, pieces)
+	case r.Type == rdbfile.MemberExpiriesRecord && (l.opts.Selects == nil || l.opts.Selects(r.DB, r.Name)):
+		l.tally.countFailure(Failure{DB: r.DB, Key: bytes.Clone(r.Name), Err: r.Unsupported})
 	case r.Type == rdbfile.FunctionRecord && l.opts.SkipFunctions:
 	case r.Type == rdbfile.FunctionRecord && r.Unsupported != nil:
 		l.tally.countFailure(Failure{Library: true, Key: r.Name, Err: r.Unsupported})
