@@ -35,12 +35,16 @@ func copyByMethod(ctx context.Context, j *job.Job, method string) error {
 	return copyByScan(ctx, j)
 }
 
+// hasPSYNC reports whether a server's replication stream has all its changes. That of an active
+// replica lacks what has expired, what a full resync has merged, and perhaps its masters' writes.
 func hasPSYNC(e endpoint.Endpoint) bool {
-	return e.Product != endpoint.Dynaring && e.Product != endpoint.Kvrocks
+	return e.Product != endpoint.Dynaring && e.Product != endpoint.Kvrocks && !e.Active
 }
 
 func copyByPSYNC(ctx context.Context, j *job.Job) error {
 	switch {
+	case j.From.Active:
+		return psync.UnavailableError{Reason: "the replication stream of an active replica lacks some of its changes"}
 	case !hasPSYNC(j.From):
 		return psync.UnavailableError{Reason: fmt.Sprintf("%s does not have the replication stream of Redis", j.From.Product)}
 	case j.To.Cluster && j.Follow:

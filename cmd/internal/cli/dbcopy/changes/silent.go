@@ -19,13 +19,15 @@ var (
 	groupCommands = []string{"xreadgroup", "xack", "xackdel", "xdelex", "xnack", "xclaim", "xautoclaim"}
 	// streamCommands change any stream. Client tracking misses them all, and keyspace events some.
 	streamCommands = []string{"xgroup", "xsetid", "xcfgset"}
+	// keyDBCommands change a key of KeyDB without a keyspace event.
+	keyDBCommands = []string{"expiremember", "expirememberat", "pexpirememberat", "keydb.hrename", "keydb.cron", "keydb.nhset"}
 )
 
 // calls is how often a server has run the silent commands.
 type calls struct {
-	database, group, stream int64
-	configSet               int64 // before Redis 7 it is not told from CONFIG GET, and stays 0
-	info                    int64 // grows with each of our looks, unless the counts were reset
+	database, group, stream, keyDB int64
+	configSet                      int64 // before Redis 7 it is not told from CONFIG GET, and stays 0
+	info                           int64 // grows with each of our looks, unless the counts were reset
 }
 
 func readCalls(ctx context.Context, client *redis.Client) (calls, error) {
@@ -50,6 +52,8 @@ func countCalls(stats endpoint.Info) (c calls) {
 			c.group += n
 		case slices.Contains(streamCommands, container):
 			c.stream += n
+		case slices.Contains(keyDBCommands, name):
+			c.keyDB += n
 		case name == "config|set":
 			c.configSet = n
 		case name == "info":
@@ -66,6 +70,8 @@ func (c calls) wholesaleChange(before calls) string {
 		return "the source has run CONFIG RESETSTAT, which could hide a FLUSHALL"
 	case c.database != before.database:
 		return "the source has run a command on whole databases, such as FLUSHALL, FLUSHDB, SWAPDB or DEBUG"
+	case c.keyDB != before.keyDB:
+		return "the source has run a command of KeyDB that announces no key, such as EXPIREMEMBER or KEYDB.HRENAME"
 	}
 	return ""
 }

@@ -25,6 +25,7 @@ type Product string
 const (
 	Redis    Product = "Redis"
 	Valkey   Product = "Valkey"
+	KeyDB    Product = "KeyDB"
 	Kvrocks  Product = "Kvrocks"
 	Dynaring Product = "dynaring"
 )
@@ -36,6 +37,7 @@ type Endpoint struct {
 	Version string
 	Cluster bool // clients have to route by hash slot: Redis Cluster, or a --cluster-addr
 	Replica bool
+	Active  bool // it is an active replica of KeyDB, which takes writes, and gets those of its masters
 	Evicts  bool // it deletes keys when it reaches maxmemory, or max-data
 
 	SaysCluster bool  // INFO has cluster_enabled:1, as dynaring's has without being a Cluster
@@ -58,6 +60,9 @@ func Inspect(ctx context.Context, t connect.Target) (Endpoint, error) {
 		return Endpoint{}, err
 	}
 	e, err := describe(t, ParseInfo(text))
+	if e.Product == KeyDB && !e.Active { // without a master, an active replica has the role of one
+		e.Active = client.ConfigGet(ctx, "active-replica").Val()["active-replica"] == "yes"
+	}
 	switch {
 	case err != nil:
 		return e, err
@@ -92,12 +97,12 @@ func describe(t connect.Target, info Info) (Endpoint, error) {
 		return Endpoint{}, connect.ReplyError("this is a Sentinel: name the master that SENTINEL MASTERS shows")
 	case info["redis_version"] == "":
 		return Endpoint{}, connect.ReplyError("its INFO has no redis_version, so copy does not know this kind of server")
-	case role != "" && role != "master" && role != "slave":
+	case role != "" && role != "master" && role != "slave" && role != roleActive:
 		return Endpoint{}, connect.ReplyError(fmt.Sprintf("its role is %.40q, and copy knows only masters and their replicas", role))
 	}
 	e := Endpoint{
 		Target: t, Product: Redis, Version: info["redis_version"],
-		Cluster: mode == "cluster", Replica: info["role"] == "slave",
+		Cluster: mode == "cluster", Replica: info["role"] == "slave", Active: info["role"] == roleActive,
 		IDs:         distinct([]string{info["run_id"], info["master_replid"], info["dynaring_cluster"]}),
 		FormerID:    info["master_replid2"],
 		SaysCluster: info["cluster_enabled"] == "1", Used: info.UsedDatabases(),
@@ -105,6 +110,9 @@ func describe(t connect.Target, info Info) (Endpoint, error) {
 	limit := "maxmemory"
 	if version, ok := info["valkey_version"]; ok {
 		e.Product, e.Version = Valkey, version
+	}
+	if _, ok := info["mvcc_depth"]; ok {
+		e.Product = KeyDB
 	}
 	if version, ok := info["kvrocks_version"]; ok {
 		e.Product, e.Version = Kvrocks, version
@@ -165,11 +173,17 @@ func (e Endpoint) Shares(ids []string) bool {
 // Info is the reply of INFO, by the names of its fields.
 type Info map[string]string
 
-// ParseInfo parses the reply of INFO.
+// ParseInfo parses the reply of INFO. KeyDB repeats slave_repl_offset for each of its masters, so
+// the later ones get the prefix of their master's other fields.
 func ParseInfo(text string) Info {
-	info := make(Info)
+	info, masters := make(Info), 0
 	for line := range strings.Lines(text) {
-		if name, value, ok := strings.Cut(strings.TrimSpace(line), ":"); ok {
+		name, value, ok := strings.Cut(strings.TrimSpace(line), ":")
+		if name == offsetField(0) {
+			name = offsetField(masters)
+			masters++
+		}
+		if ok {
 			info[name] = value
 		}
 	}

@@ -46,8 +46,23 @@ func TestMasterOnTheReplicasMachine(t *testing.T) {
 		{"/run/redis.sock", "localhost", "localhost:6379"},
 	} {
 		s := Server{connect.Target{}.At(c.replica), Info{"master_host": c.masterHost, "master_port": "6379"}}
-		if got := s.master().Addr(); got != c.want {
+		if got := s.master(0).Addr(); got != c.want {
 			t.Errorf("%+v: got %s", c, got)
+		}
+	}
+}
+
+func TestActiveReplicaWithSeveralMasters(t *testing.T) {
+	t.Parallel()
+	s := Server{Info: ParseInfo("redis_version:6.3.4\nrole:active-replica\nmvcc_depth:0\n" +
+		"master_host:a\nmaster_port:1\nslave_repl_offset:10\nmaster_1_host:b\nmaster_1_port:2\nslave_repl_offset:20\n")}
+	if e, err := describe(connect.Target{}, s.Info); err != nil || e.Kind() != "KeyDB 6.3.4" || !e.Active || e.Replica {
+		t.Errorf("it is %+v, %v", e, err)
+	}
+	for offsets, want := range map[[2]string]bool{{"10", "20"}: true, {"11", "20"}: false, {"10", "21"}: false} {
+		chain := Chain{s, {Info: Info{"master_repl_offset": offsets[0]}}, {Info: Info{"master_repl_offset": offsets[1]}}}
+		if s.Info.countMasters() != 2 || s.hasReached(chain) != want {
+			t.Errorf("with masters at %v, it has reached them: %v", offsets, !want)
 		}
 	}
 }

@@ -44,18 +44,19 @@ type Server struct {
 // IsReplica reports whether the server has a master.
 func (s Server) IsReplica() bool { return s.Info["role"] == "slave" }
 
-// master returns the master of a replica. A loopback address means the replica's machine.
-func (s Server) master() connect.Target {
-	host := s.Info["master_host"]
+// master returns a master of a replica; only an active one has several. A loopback address means the replica's machine.
+func (s Server) master(i int) connect.Target {
+	host := s.Info[masterField(i, "host")]
 	if own, _, err := net.SplitHostPort(s.Addr()); err == nil && isLoopback(host) && !isLoopback(own) {
 		host = own
 	}
-	return s.At(net.JoinHostPort(host, s.Info["master_port"]))
+	return s.At(net.JoinHostPort(host, s.Info[masterField(i, "port")]))
 }
 
 func isLoopback(host string) bool { return host == "localhost" || net.ParseIP(host).IsLoopback() }
 
-// Chain is a server, followed by its master, that one's master, and so on.
+// Chain is a server, followed by its master, that one's master, and so on. An active replica is
+// followed by each of its masters instead.
 type Chain []Server
 
 // Offset returns how many bytes the last master has written to its replication stream. All
@@ -85,27 +86,37 @@ func (u *Upstream) Close() {
 
 // Trace returns the chain that begins at a server, or a [StaleError] if one of its links is broken.
 func (u *Upstream) Trace(ctx context.Context, s Server) (Chain, error) {
+	if s.isActive() {
+		return u.traceActive(ctx, s)
+	}
 	chain := Chain{s}
 	for s.IsReplica() {
-		master := s.master()
-		switch {
-		case s.Info["master_link_status"] != "up":
-			return nil, stalef("the replica %s has no link to its master %s", s.Target, master)
-		case len(chain) > maxChain:
-			return nil, stalef("there are more than %d servers above the replica %s", maxChain, chain[0].Target)
-		}
-		text, err := u.ask(ctx, len(chain)-1, master)
+		master, err := u.askMaster(ctx, chain, s, 0)
 		if err != nil {
-			return nil, stalef("the master of the replica %s cannot be asked what it has (%v)", s.Target, master.Explain(err))
+			return nil, err
 		}
-		info := ParseInfo(text)
-		if info["master_replid"] != s.Info["master_replid"] {
-			return nil, stalef("the replica %s has another history than the server at its master's address, %s", s.Target, master)
+		if master.Info["master_replid"] != s.Info["master_replid"] {
+			return nil, stalef("the replica %s has another history than the server at its master's address, %s", s.Target, master.Target)
 		}
-		s = Server{master, info}
-		chain = append(chain, s)
+		s, chain = master, append(chain, master)
 	}
 	return chain, nil
+}
+
+// askMaster returns the i-th master of a replica, which is to be the next server of a chain.
+func (u *Upstream) askMaster(ctx context.Context, chain Chain, replica Server, i int) (Server, error) {
+	master := replica.master(i)
+	switch {
+	case replica.Info[masterField(i, "link_status")] != "up":
+		return Server{}, stalef("the replica %s has no link to its master %s", replica.Target, master)
+	case len(chain) > maxChain:
+		return Server{}, stalef("there are more than %d servers above the replica %s", maxChain, chain[0].Target)
+	}
+	text, err := u.ask(ctx, len(chain)-1, master)
+	if err != nil {
+		return Server{}, stalef("the master of the replica %s cannot be asked what it has (%v)", replica.Target, master.Explain(err))
+	}
+	return Server{master, ParseInfo(text)}, nil
 }
 
 func (u *Upstream) ask(ctx context.Context, place int, master connect.Target) (string, error) {
@@ -133,16 +144,16 @@ func (u *Upstream) AwaitMaster(ctx context.Context, server connect.Target, clien
 			return err
 		}
 		s := Server{server, ParseInfo(text)}
-		if !s.IsReplica() {
+		if !s.IsReplica() && !s.isActive() {
 			return nil
 		}
-		if first == nil || s.Info["master_link_status"] != "up" || s.Info["master_replid"] != first[0].Info["master_replid"] {
+		if first == nil || !s.hasLinksOf(first[0]) {
 			if first, err = u.Trace(ctx, s); err != nil {
 				return err
 			}
 			continue // a full resync may have begun since the server has answered
 		}
-		if s.Info.Int("slave_repl_offset") >= first.Offset() {
+		if s.hasReached(first) {
 			return nil
 		}
 		if time.Now().After(deadline) {
@@ -151,9 +162,32 @@ func (u *Upstream) AwaitMaster(ctx context.Context, server connect.Target, clien
 	}
 }
 
+// hasLinksOf reports whether a replica's links are up, and are those that it had earlier.
+func (s Server) hasLinksOf(earlier Server) bool {
+	for i := range s.Info.countMasters() {
+		if s.Info[masterField(i, "link_status")] != "up" {
+			return false
+		}
+	}
+	return s.Info.countMasters() == earlier.Info.countMasters() && s.Info["master_replid"] == earlier.Info["master_replid"]
+}
+
+// hasReached reports whether a replica has all that the masters of its chain had.
+func (s Server) hasReached(chain Chain) bool {
+	if !s.isActive() {
+		return s.Info.Int(offsetField(0)) >= chain.Offset()
+	}
+	for i, master := range chain[1:] { // each counts its own stream
+		if s.Info.Int(offsetField(i)) < master.Info.Int("master_repl_offset") {
+			return false
+		}
+	}
+	return true
+}
+
 // AwaitMaster is [Upstream.AwaitMaster] for one use. The shards of a cluster are masters.
 func (e Endpoint) AwaitMaster(ctx context.Context) error {
-	if !e.Replica || e.Cluster {
+	if !e.Replica && !e.Active || e.Cluster {
 		return nil
 	}
 	var u Upstream

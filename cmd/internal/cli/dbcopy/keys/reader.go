@@ -188,7 +188,7 @@ func (r *Reader) Partition(ctx context.Context, p Page) (present, missing []stri
 func (r *Reader) isRedis7() bool {
 	var major int
 	_, _ = fmt.Sscanf(r.Endpoint.Version, "%d", &major) // an odd version counts as old
-	return r.Endpoint.Product != endpoint.Redis || major >= 7
+	return r.Endpoint.Product != endpoint.Redis && r.Endpoint.Product != endpoint.KeyDB || major >= 7
 }
 
 // IsGone reports whether a key was deleted or replaced between two commands that read it.

@@ -100,6 +100,8 @@ func (r *Reader) readBatch(ctx context.Context, p Page, sizes []int64) ([]State,
 	read := r.dump
 	if r.Endpoint.Product == endpoint.Kvrocks {
 		read = r.readWithoutDump
+	} else if r.Endpoint.Product == endpoint.KeyDB {
+		read = r.dumpKeyDB
 	}
 	if err := r.conn.Select(ctx, p.DB); err != nil {
 		return nil, err
@@ -165,7 +167,11 @@ func (r *Reader) ReadPieces(ctx context.Context, db int, name string) iter.Seq2[
 	if err := r.conn.Select(ctx, db); err != nil {
 		return func(yield func(rdb.Value, error) bool) { yield(rdb.Value{}, err) }
 	}
-	return loader.ReadPieces(ctx, r.conn.Keys, []byte(name))
+	pieces := loader.ReadPieces(ctx, r.conn.Keys, []byte(name))
+	if r.Endpoint.Product == endpoint.KeyDB {
+		return r.refuseExpiringPieces(ctx, name, pieces)
+	}
+	return pieces
 }
 
 // ReadStreamState reads the counters and the consumer groups of a stream.

@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/job"
 	"github.com/dynaring/dynaring/cmd/internal/cli/loader"
+	"github.com/dynaring/dynaring/storage/rdb"
 )
 
 const (
@@ -236,6 +237,8 @@ func (f *follower) applyBatch(ctx context.Context, b batch) error {
 		case w.recopied && w.inexact:
 			f.byLoader[w.keys[0]] = true
 		case w.recopied, w.isMessage():
+		case w.expiresMember():
+			f.job.Status.Fail(w.db, w.arg(1), rdb.ErrMemberExpiries)
 		case w.inexact && len(w.keys) == 0:
 			f.job.Status.Fail(w.db, []byte(w.name), errors.New("this command names no key, and the target cannot repeat it"))
 		default:

@@ -27,8 +27,8 @@ const (
 	// markLength is the length of the random mark that ends a diskless transfer.
 	markLength = 40
 	// valkeyVersion is the release whose snapshots are read. To a replica that names none, Valkey
-	// sends an older form, and hangs up at the first hash with fields that expire.
-	valkeyVersion = "9.1.0"
+	// sends an older form, and hangs up at the first key that does not fit it.
+	valkeyVersion = "9.2.0"
 )
 
 // link is one replication connection to a master.

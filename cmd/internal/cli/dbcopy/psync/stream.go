@@ -47,6 +47,8 @@ func (s *stream) readTransaction() ([]command, error) {
 				return nil, malformed(string(args[len(args)-1]), s.Offset)
 			}
 		case "ping", "replconf":
+		case "rreplay": // of an active replica that has passed for a master
+			return nil, malformed(string(args[0]), s.Offset)
 		default:
 			commands = append(commands, command{s.at.DB, name, args})
 		}

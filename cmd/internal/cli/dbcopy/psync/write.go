@@ -159,6 +159,10 @@ func (w *write) describeRestore() {
 // renewsFields reports whether a write may keep fields alive that the source has not yet expired.
 func (w *write) renewsFields() bool { return w.name == "hpexpireat" || w.name == "hpersist" }
 
+// expiresMember reports whether a write is one of KeyDB's that the target has refused. A DUMP of the
+// key would lack the expiry.
+func (w *write) expiresMember() bool { return w.inexact && strings.Contains(w.name, "expiremember") }
+
 // missedField reports whether the target's reply shows that a field was not as in the source, where
 // the write succeeded: it has expired while the stream lagged.
 func (w *write) missedField(reply any) bool {
