@@ -25,10 +25,8 @@ var olderFormats = []struct {
 	{"format3-lists", protocol3, hasLists, "7.0"},
 	{"format4", protocol4, hasFieldExpiry, "7.4"},
 	{"format5", protocol5, hasFieldExpiry, "7.4"},
+	{"format6", protocol6, hasRenewals, "7.4"},
 }
-
-// protocol5 is the commit of release 0.10.0.
-const protocol5 = "3ac5f87528b25ae15242ab35d152dd1fa261cb42"
 
 // newestFormat is the format that this program writes.
 const newestFormat = 7
@@ -41,6 +39,7 @@ const (
 	hasHashes               // and sets and databases
 	hasLists                // and sorted sets, streams and functions
 	hasFieldExpiry          // and members that are stored under truncated keys
+	hasRenewals             // and rules, runs, and long strings whose values have rows of their own
 )
 
 var remake = flag.Bool("remake", false, "write testdata/directories anew, with the programs of the older formats")
@@ -87,6 +86,40 @@ func (s *server) store(has features) {
 		s.do("HPEXPIREAT", "small hash", in2100, "FIELDS", 1, "f")
 		s.do("HPEXPIREAT", "large hash", in2100, "FIELDS", 1, key(0))
 	}
+	if has >= hasRenewals {
+		s.storeRenewals()
+	}
+}
+
+// storedString is long enough for a row of its own.
+var storedString = strings.Repeat("long", 8<<10)
+
+func (s *server) storeRenewals() {
+	s.t.Helper()
+	s.do("INCR", "renewed count")
+	s.do("SET", "renewed string", storedString)
+	s.do("HINCRBY", "runs", "n", 5)
+	s.do("HINCRBY", "runs", "removed", 5)
+	s.do("HDEL", "runs", "removed")
+	s.do("ZADD", "best", "GT", 3, "a")
+	s.do("SETBIT", "bits", 7, 1)
+	for _, name := range []string{"renewed count", "renewed string", "runs"} {
+		s.do("PEXPIREAT", name, in2100)
+	}
+}
+
+// wantRenewals checks that the node has what storeRenewals wrote, and returns how many keys that is.
+func (s *server) wantRenewals() (keys int) {
+	s.t.Helper()
+	s.want(1, "GET", "renewed count")
+	s.want(storedString, "GET", "renewed string")
+	s.want("[5 <nil>]", "HMGET", "runs", "n", "removed")
+	s.want(3, "ZSCORE", "best", "a")
+	s.want(1, "GETBIT", "bits", 7)
+	for _, name := range []string{"renewed count", "renewed string", "runs"} {
+		s.want(in2100, "PEXPIRETIME", name)
+	}
+	return 5
 }
 
 // storedLong is a member that a node of format 3 accepts with a higher --max-key, and stores
@@ -164,6 +197,9 @@ func (s *server) wantStored(has features) {
 	if has >= hasFieldExpiry {
 		want([]int{in2100, -1}, "HPEXPIRETIME", "small hash", "FIELDS", 2, "f", "n")
 		want([]int{in2100, -1}, "HPEXPIRETIME", "large hash", "FIELDS", 2, key(0), key(1))
+	}
+	if has >= hasRenewals {
+		keys += s.wantRenewals()
 	}
 	if has >= hasLists {
 		keys += s.wantLists()
@@ -313,7 +349,7 @@ func TestOfflineUpgrade(t *testing.T) {
 // program's data directory, and leave it unchanged.
 func TestEarlierReleasesRefuseTheFormat(t *testing.T) {
 	t.Parallel()
-	for _, commit := range []string{protocol5, protocol4, protocol3, beforeLists} {
+	for _, commit := range []string{protocol6, protocol5, protocol4, protocol3, beforeLists} {
 		t.Run(commit[:8], func(t *testing.T) {
 			t.Parallel()
 			earlier, s := binaryOf(t, commit), newServer(t, "n1", freePorts(t, 1))
@@ -334,10 +370,10 @@ func TestEarlierReleasesRefuseTheFormat(t *testing.T) {
 	}
 }
 
-// TestAbsentMemberMayBeOlder: a node that has never met a member stores nothing that 0.10.0 cannot read.
+// TestAbsentMemberMayBeOlder: a node that has never met a member stores nothing that 0.9.0 cannot read.
 func TestAbsentMemberMayBeOlder(t *testing.T) {
 	t.Parallel()
-	previous, c := binaryOf(t, protocol5), newCluster(t, 4)
+	previous, c := binaryOf(t, protocol4), newCluster(t, 4)
 	old, late := c.n(3), c.n(4)
 	old.program, c.nodes = previous, c.nodes[:3]
 	c.found()

@@ -18,8 +18,12 @@ import (
 // previousFile names the commit of the previous release.
 const previousFile = "cmd/internal/blackbox/testdata/previous"
 
-// Releases before the previous one.
+// The commits of earlier releases.
 const (
+	// protocol6 is release 0.11.0.
+	protocol6 = "33fa4a8b772e6501047fa4a4b0603178948ab8d7"
+	// protocol5 is release 0.10.0, the last without renewals.
+	protocol5 = "3ac5f87528b25ae15242ab35d152dd1fa261cb42"
 	// protocol4 is release 0.9.0, the last without sites.
 	protocol4 = "c320fe1d271e04d3c356fc5296a5ae817a83569c"
 	// protocol3 is the last release without users and backups. This program opens its data directories,
@@ -31,7 +35,7 @@ const (
 
 // withEachOlderRelease runs a test with the program of each release that this one works with.
 func withEachOlderRelease(t *testing.T, test func(t *testing.T, program string)) {
-	for name, commit := range map[string]string{"previous": previousCommit(t), "protocol4": protocol4} {
+	for name, commit := range map[string]string{"previous": previousCommit(t), "protocol5": protocol5, "protocol4": protocol4} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
 			test(t, binaryOf(t, commit))
@@ -43,8 +47,8 @@ func withEachOlderRelease(t *testing.T, test func(t *testing.T, program string))
 var releaseBuilds sync.Map
 
 // binaryOf returns the path of the dynaring of an earlier commit. The test is skipped where there is
-// no history. CI has the time to compile two releases, so a test that needs an older
-// one is left to make test-long.
+// no history. CI has the time to compile two releases, the newest and the oldest that this one works
+// with, so a test that needs another is left to make test-long.
 func binaryOf(t *testing.T, commit string) string {
 	t.Helper()
 	testenv.Medium(t)

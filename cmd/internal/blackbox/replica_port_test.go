@@ -63,7 +63,7 @@ func TestRoleDependsOnThePort(t *testing.T) {
 // TestReplicasDuringAnUpgrade: the Sentinels of both releases list nodes that call themselves replicas.
 func TestReplicasDuringAnUpgrade(t *testing.T) {
 	t.Parallel()
-	previous := binaryOf(t, previousCommit(t))
+	previous := binaryOf(t, protocol4) // it has no replica ports
 	c := newSentinelCluster(t)
 	current := c.n(1).program
 	for _, s := range c.nodes {

@@ -25,7 +25,7 @@ func TestUpgradeOfSites(t *testing.T) {
 	settle()
 	east.runTool(0, "cluster site home 3 west --yes")
 	east.do("ACL", "SETUSER", "app")
-	east.store(hasFieldExpiry)
+	east.store(hasRenewals)
 
 	writes := 0
 	write := func(s *server) {
@@ -54,7 +54,7 @@ func TestUpgradeOfSites(t *testing.T) {
 			}
 		}
 		if i%2 == 1 { // the site is upgraded
-			s.wantStored(hasFieldExpiry)
+			s.wantStored(hasRenewals)
 		}
 	}
 	for _, s := range nodes {

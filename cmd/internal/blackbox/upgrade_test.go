@@ -368,6 +368,10 @@ func testUpgrade(t *testing.T, previous string) {
 		for _, s := range u.nodes {
 			eventually(t, s.name+" has raised its format", s.hasFormat(newestFormat))
 		}
+		if u.began == 6 { // everyday commands require no newer version, so 0.11.0 can return with an empty directory
+			s := u.n(2)
+			u.restart(s, s.terminate, func() { u.wipe(s); s.program = previous })
+		}
 	})
 	// The reverse order, in a cluster whose fallbacks keep hints. Midway the cluster stays
 	// mixed, and a node of each release loses its disk.

@@ -139,7 +139,7 @@ func versionsSeen(ops []op) string {
 // a rollback.
 func TestOldNodeCannotJoin(t *testing.T) {
 	t.Parallel()
-	oldNodeCannotJoin(t, binaryOf(t, protocol5), "6", "INCR", "count")
+	oldNodeCannotJoin(t, binaryOf(t, protocol4), "6", "INCR", "count")
 }
 
 // A node that speaks no protocol version in common with the cluster is told to upgrade one release at a time.
