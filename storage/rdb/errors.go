@@ -20,7 +20,7 @@ func (e Unsupported) Error() string { return "the payload holds " + string(e) }
 const ErrReleased Unsupported = "a stream with entries that XNACK has released, which is not possible here: XCLAIM or XACK them first"
 
 // ErrMemberExpiries is the error for a collection of KeyDB whose members expire one by one.
-const ErrMemberExpiries Unsupported = "a key whose members expire by KeyDB's EXPIREMEMBER, which is not possible here: run PERSIST KEY MEMBER on them first"
+var ErrMemberExpiries = errors.New("its members expire by KeyDB's EXPIREMEMBER, which cannot be copied: run PERSIST KEY MEMBER on them first")
 
 func unsupported(what string) Unsupported {
 	return Unsupported(what + ", which cannot be restored here")

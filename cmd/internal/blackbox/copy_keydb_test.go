@@ -93,8 +93,10 @@ type activePair struct {
 	linkDown         atomic.Bool
 }
 
-// expiringMember is the one member that has an expiry, in any key.
-const expiringMember = "fleeting"
+const (
+	expiringMember = "fleeting" // the one member that has an expiry, in any key
+	cronJob        = "cron-job" // the one key that passes for a cron job
+)
 
 func startActivePair(t *testing.T) *activePair {
 	p := &activePair{redisServer: startRedisServer(t)}
@@ -124,6 +126,10 @@ func startKeyDBProxy(t *testing.T, server string, fields func() string) string {
 		case name == "pttl" && len(c.Args) == 3:
 			ttl := map[bool]int{false: -1, true: 60_000}[string(c.Args[2]) == expiringMember]
 			return redcon.AppendAny(nil, []string{"EVAL", "return " + strconv.Itoa(ttl), "0"})
+		case name == "type" && string(c.Args[1]) == cronJob:
+			return redcon.AppendAny(nil, []string{"EVAL", "return redis.status_reply('unknown')", "0"})
+		case name == "memory" && string(c.Args[2]) == cronJob:
+			t.Error("MEMORY USAGE of a cron job crashes KeyDB")
 		case name == "pexpiretime", name == "function", name == "psync":
 			return redcon.AppendAny(nil, []string{"no-such-command"})
 		}
@@ -186,13 +192,13 @@ func TestCopyFromActiveReplica(t *testing.T) {
 	wantSame(t, from.addr, to.addr)
 }
 
-// TestCopyNamesExpiringMembers: no member that expires in KeyDB becomes permanent in silence.
-func TestCopyNamesExpiringMembers(t *testing.T) {
+// TestCopyNamesWhatOnlyKeyDBHas: no member that expires becomes permanent in silence, and a cron job is left alone.
+func TestCopyNamesWhatOnlyKeyDBHas(t *testing.T) {
 	t.Parallel()
 	from, to := startActivePair(t), startRedisServer(t)
-	from.do("SADD lasting m", "SADD tags m "+expiringMember, "HSET profile "+expiringMember+" v",
+	from.do("SADD lasting m", "SET "+cronJob+" v", "SADD tags m "+expiringMember, "HSET profile "+expiringMember+" v",
 		"ZADD huge 1 "+expiringMember+" 2 "+strings.Repeat("m", 9<<20)) // it is read in pieces
-	wantFailure(t, "copy", dynaring(t, "copy", from.addr, to.addr), "EXPIREMEMBER", "tags", "profile", "huge")
+	wantFailure(t, "copy", dynaring(t, "copy", from.addr, to.addr), "EXPIREMEMBER", "tags", "profile", "huge", cronJob)
 	if got := to.rdb(0).Keys(t.Context(), "*").Val(); fmt.Sprint(got) != "[lasting]" {
 		t.Errorf("the target has %q", got)
 	}

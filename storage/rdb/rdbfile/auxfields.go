@@ -25,8 +25,8 @@ type auxState struct {
 	siblings []Sibling // of the next key
 	annex    rdb.Annex // of the next key
 
-	expiringMembers int  // of the last key, so far
-	membersDue      bool // a record has yet to say that there are any
+	membersDue bool // members of the last key expire, and a record has yet to say so
+	keyRefused bool // a record has said what is wrong with the last key
 }
 
 // readAux consumes an AUX field.
@@ -46,8 +46,7 @@ func (r *Reader) readAux() {
 	case auxIdempotence:
 		r.aux.annex.Idempotence = append(r.aux.annex.Idempotence, r.binaryAux(name, value, 0)...)
 	case auxMemberExpiry:
-		r.aux.expiringMembers++
-		r.aux.membersDue = r.aux.expiringMembers == 1 && r.lastKey != nil
+		r.aux.membersDue, r.aux.keyRefused = !r.aux.keyRefused && r.lastKey != nil, true
 	case auxUsers:
 		r.aux.users = r.binaryAux(name, value, 0)
 	case auxPromise:

@@ -211,7 +211,7 @@ func (r *Reader) readKey(typeCode byte) bool {
 	if len(r.aux.annex.FieldExpiries) > 0 {
 		r.summary.AnnexedHashes++
 	}
-	r.aux.annex, r.aux.expiringMembers = rdb.Annex{}, 0
+	r.aux.annex = rdb.Annex{}
 	rec.DB, rec.Name, rec.Siblings, r.aux.siblings = r.db, r.lastKey, r.aux.siblings, nil
 	rec.Kind, rec.Payload = value.Kind, value.Payload
 	if rec.Unsupported != nil {
@@ -219,6 +219,7 @@ func (r *Reader) readKey(typeCode byte) bool {
 	} else {
 		rec.Unsupported = skipValue(value.Refusal)
 	}
+	r.aux.keyRefused = rec.Unsupported != nil
 	if value.Empty {
 		*rec = Record{}
 	}

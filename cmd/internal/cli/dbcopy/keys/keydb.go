@@ -9,15 +9,33 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
+	"github.com/dynaring/dynaring/cmd/internal/cli/dbcopy/endpoint"
 	"github.com/dynaring/dynaring/storage/rdb"
 )
+
+// findKeyDBTypes returns the keys whose types only KeyDB has: cron jobs and nested hashes. MEMORY USAGE
+// of either crashes KeyDB 6.3.4, and so does DUMP of the latter.
+func (r *Reader) findKeyDBTypes(ctx context.Context, names []string) (map[string]bool, error) {
+	if r.Endpoint.Product != endpoint.KeyDB {
+		return nil, nil
+	}
+	pipe, found := r.conn.Keys.Pipeline(), map[string]bool{}
+	for _, name := range names {
+		pipe.Type(ctx, name)
+	}
+	replies, err := execute(ctx, pipe)
+	for i, reply := range replies {
+		found[names[i]] = reply.(*redis.StatusCmd).Val() == "unknown"
+	}
+	return found, err
+}
 
 // KeyDB can expire single members of a set, sorted set or hash. Neither DUMP nor any command on the
 // whole key shows that, so each member is asked for its time to live. A copy without those expiries
 // would keep the members for ever.
 
 // errMemberExpiries counts as the server's refusal of one key.
-var errMemberExpiries = connect.ReplyError("it is " + string(rdb.ErrMemberExpiries))
+var errMemberExpiries = connect.ReplyError(rdb.ErrMemberExpiries.Error())
 
 // member is a member or field of the key that has a state.
 type member struct {

@@ -76,14 +76,25 @@ func (r *Reader) measure(ctx context.Context, p Page) ([]int64, error) {
 	if err := r.conn.Select(ctx, p.DB); err != nil {
 		return nil, err
 	}
-	pipe := r.conn.Keys.Pipeline()
-	for _, name := range p.Names {
-		pipe.MemoryUsage(ctx, name)
+	foreign, err := r.findKeyDBTypes(ctx, p.Names)
+	if err != nil {
+		return nil, err
 	}
-	replies, err := execute(ctx, pipe)
+	pipe, replies := r.conn.Keys.Pipeline(), make([]*redis.IntCmd, len(p.Names))
+	for i, name := range p.Names {
+		if !foreign[name] {
+			replies[i] = pipe.MemoryUsage(ctx, name)
+		}
+	}
+	_, err = execute(ctx, pipe)
 	for i, reply := range replies {
-		if sizes[i] = reply.(*redis.IntCmd).Val(); isFailure(reply.Err()) {
+		switch {
+		case reply == nil:
+			sizes[i] = maxDumpBytes + 1 // it is not dumped, and ReadPieces refuses its type
+		case isFailure(reply.Err()):
 			sizes[i] = unknownSize
+		default:
+			sizes[i] = reply.Val()
 		}
 	}
 	return sizes, err

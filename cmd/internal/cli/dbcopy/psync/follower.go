@@ -238,7 +238,7 @@ func (f *follower) applyBatch(ctx context.Context, b batch) error {
 			f.byLoader[w.keys[0]] = true
 		case w.recopied, w.isMessage():
 		case w.expiresMember():
-			f.job.Status.Fail(w.db, w.arg(1), rdb.ErrMemberExpiries)
+			f.job.Status.Fail(w.db, []byte(w.keys[0].name), rdb.ErrMemberExpiries)
 		case w.inexact && len(w.keys) == 0:
 			f.job.Status.Fail(w.db, []byte(w.name), errors.New("this command names no key, and the target cannot repeat it"))
 		default:

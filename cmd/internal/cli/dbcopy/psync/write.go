@@ -161,7 +161,9 @@ func (w *write) renewsFields() bool { return w.name == "hpexpireat" || w.name ==
 
 // expiresMember reports whether a write is one of KeyDB's that the target has refused. A DUMP of the
 // key would lack the expiry.
-func (w *write) expiresMember() bool { return w.inexact && strings.Contains(w.name, "expiremember") }
+func (w *write) expiresMember() bool {
+	return w.inexact && len(w.keys) > 0 && strings.Contains(w.name, "expiremember")
+}
 
 // missedField reports whether the target's reply shows that a field was not as in the source, where
 // the write succeeded: it has expired while the stream lagged.
