@@ -63,6 +63,9 @@ func (p *Pipeline) Resume(ctx context.Context) {
 	}()
 	p.Calls = again
 	p.Run(ctx)
+	if len(again) > 0 && again[0].Err == quorum.ErrDeferred && again[0].StepHandler != nil { // only its own size defers the first call
+		again[0].Reply, again[0].Err = p.runInSteps(ctx, &again[0])
+	}
 }
 
 // limitWaves defers the waves after the given one if that has deferred a call, or if the replies exceed the

@@ -37,10 +37,12 @@
 //	retry.go       running commands again that were refused before they started
 //	second_site.go pops and scripts that wait for a second site
 //	deferral.go    bounding the memory of a batch, also for external.go
+//	steps.go       removing a long range in several writes
 //	execute.go     running the commands that other nodes forward
 //	ask.go         running commands for other commands
 //	transact.go    the way into package txn
 //	multikey.go    RENAME, SMOVE and the like, composed of single-key commands
+//	pagedcopy.go   RENAME, COPY and MOVE of a key that no request has the memory for
 //	waiter.go      a blocked client; wait_turn.go keeps its place in the order, wait_probe.go avoids
 //	               work for idle ones, and pop.go keeps an element from being lost with its leader
 //

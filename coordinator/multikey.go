@@ -1,12 +1,15 @@
 package coordinator
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/coordinator/waitq"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file runs multi-key commands, such as RENAME and SUNIONSTORE.
@@ -29,7 +32,11 @@ const (
 // MultiKey runs a multi-key command. No calls may be planned.
 func (p *Pipeline) MultiKey(ctx context.Context, cmd *command.Command, req command.Request) (command.Reply, error) {
 	m := multiKey{p: p, ctx: ctx, cmd: cmd, Request: req}
-	return m.run()
+	reply, err := m.run()
+	if failure := cmp.Or(err, error(reply.Fault())); cmd.CopiesKey && p.txn == nil && budget.IsRefusal(failure) && p.Env.Upgraded(peer.VersionSteps) {
+		return m.copyInPages(failure)
+	}
+	return reply, err
 }
 
 // MultiKeyIfSmall is MultiKey for a command that only reads, outside of a transaction. It fails with

@@ -66,7 +66,7 @@ func (r *rig) env(n *node, table *command.Table) *command.Env {
 	return &command.Env{
 		Databases: 16, Commands: table, Now: time.Now, Log: slog.New(slog.DiscardHandler), LocalCell: n.replica.GetWithHints,
 		MaxKey: 1 << 10, MaxValue: func() int { return 1 << 20 }, Owners: func() int { return 3 }, Take: n.Take, Side: n.Side,
-		Gate:      rigGate{r},
+		Gate: rigGate{r}, RequestMemory: r.requestMemory, StepBytes: r.stepBytes,
 		ActorName: func(vclock.Actor) string { return "" },
 		Seen:      func(_ wire.Key, c *version.Cell) version.Context { return c.Context() },
 	}

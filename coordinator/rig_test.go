@@ -15,6 +15,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/peer"
@@ -36,6 +37,9 @@ type rig struct {
 	hintLimit  int64              // of all nodes
 	durability storage.Durability // likewise
 	noCache    bool               // likewise: every read is one of the store
+
+	requestMemory budget.Limit // of all nodes
+	stepBytes     int          // likewise
 
 	realReads bool // replicas answer all reads themselves, and not by node.answers
 
@@ -116,6 +120,11 @@ func bubbleLimited(t *testing.T, n int, opts Options, hintLimit int64, test func
 	synctest.Test(t, func(t *testing.T) { withRig(t, n, opts, &rig{hintLimit: hintLimit}, test) })
 }
 
+// bubbleWithMemory is bubble with a bound on the memory of a request.
+func bubbleWithMemory(t *testing.T, n int, limit budget.Limit, test func(r *rig)) {
+	synctest.Test(t, func(t *testing.T) { withRig(t, n, Options{}, &rig{requestMemory: limit}, test) })
+}
+
 // bubbleOne is bubble where only the coordinator's replica syncs a write before it answers.
 func bubbleOne(t *testing.T, n int, test func(r *rig)) {
 	synctest.Test(t, func(t *testing.T) { withRig(t, n, Options{}, &rig{durability: storage.One}, test) })
@@ -154,7 +163,7 @@ func (r *rig) start(ctx context.Context, name string, opts Options, table *ring.
 	if r.ahead != nil {
 		clock = hlc.NewClock(func() time.Time { return time.Now().Add(r.ahead[name]) })
 	}
-	n.replica = replica.New(replica.Options{Store: store, Clock: clock, Lanes: 2, CacheBytes: cache, HintLimit: r.hintLimit})
+	n.replica = replica.New(replica.Options{Store: store, Clock: clock, Lanes: 2, CacheBytes: cache, HintLimit: r.hintLimit, RequestMemory: r.requestMemory})
 	opts.Self = name
 	n.opts = opts
 	n.Coordinator = New(opts, n.replica, link{r, name}, n)

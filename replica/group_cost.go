@@ -13,8 +13,13 @@ import (
 
 // loadWithinBudget loads an operation's projection into a head, unless that takes too much memory.
 func (g *group) loadWithinBudget(u *Update, head *version.Cell) (*version.Cell, error) {
-	u.Projection.MaxHeld = g.r.RequestMemory.MaxHeld()
+	if !u.Projection.Defers {
+		u.Projection.MaxHeld = g.r.RequestMemory.MaxHeld()
+	}
 	cell, err := g.loadLarge(u.row, u.Key.Slot, head, func(l *collection.Loader) (*version.Cell, error) { return l.Load(u.Projection) })
+	if u.Projection.Defers && budget.IsRefusal(err) {
+		return nil, ErrDeferred
+	}
 	if refusal, ok := errors.AsType[budget.Refusal](err); ok && u.InTxn {
 		g.cost.results += refusal.Need // so that the whole transaction is refused
 	}

@@ -122,6 +122,7 @@ func (l *lane) runUpdates(w *work) error {
 		if g.runUpdate(u); g.diskFull != nil && u.Err == g.diskFull {
 			l.counts.refused.Add(1)
 		}
+		deferring = u.Err == ErrDeferred
 		if u.InTxn {
 			g.countResult(u)
 			if err := l.r.RequestMemory.Check(g.cost.total()); err != nil {

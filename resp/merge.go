@@ -184,8 +184,7 @@ func (b *batch) runInPieces(r *dispatch.Command, args [][]byte) any {
 	return dispatch.NoReply{}
 }
 
-// trimInPieces runs an XTRIM in pieces, so that no write is large, however many entries are
-// removed.
+// trimInPieces runs an XTRIM in steps beside members that do not speak [peer.VersionSteps].
 func (b *batch) trimInPieces(args [][]byte) any {
 	some, trimmed := append([][]byte{[]byte(command.TrimSome)}, args[1:]...), int64(0)
 	for {
@@ -194,7 +193,7 @@ func (b *batch) trimInPieces(args [][]byte) any {
 			return err
 		}
 		n := replies[0].Int()
-		if trimmed += n; n < command.MaxTrim {
+		if trimmed += n; n < command.MaxStep {
 			return trimmed
 		}
 	}

@@ -48,8 +48,10 @@ type Command struct {
 	MultiHandler func(s *MultiKey, c *Call) (Reply, error)
 	// Compose says how a multi-key command is composed of single-key commands across slots.
 	Compose Composition
-	// InPieces reports whether the command has to run as a series of [TrimSome], because with these
-	// arguments it may remove any number of entries. It is optional.
+	// StepHandler runs a part of a range removal that is too large for one write. It is optional.
+	StepHandler StepHandler
+	// InPieces reports whether the command may remove any number of entries with these arguments. Until
+	// all members speak [peer.VersionSteps], it then runs as a series of [TrimSome]. It is optional.
 	InPieces func(args [][]byte) bool
 	// ChunkHandler streams the reply from a snapshot if too much would have to be loaded for
 	// Handler. It is optional.
@@ -76,7 +78,7 @@ type Command struct {
 	OneElementArity int
 	// Replaces names the key that a multi-key command overwrites. Only its head is loaded.
 	Replaces Target
-	// CopiesKey marks a command that copies all of a key, which may take long.
+	// CopiesKey marks a command that copies all of a key, which may take long, or is a step of such a copy.
 	CopiesKey bool
 	// CrossesDBs is set if the one key argument stands for two keys: one in the client's database,
 	// and one in Call.TargetDB.

@@ -149,7 +149,7 @@ const (
 
 // changeArgs returns the first arguments of a [Change], which replaces a key by a value of a
 // kind. The content follows them: a string, a collection's elements, or the causal context of a
-// deletion. event is the keyspace event to publish.
+// deletion, without which it deletes all. event is the keyspace event to publish.
 func changeArgs(key []byte, kind version.Kind, flags byte, event string, expiry int64) [][]byte {
 	how := append([]byte{byte(kind), flags}, event...)
 	return [][]byte{[]byte(Change), key, how, strconv.AppendInt(nil, expiry, 10)}
@@ -196,6 +196,8 @@ func parseChange(c *Call) (err error) {
 	switch k, n := version.Kind(c.Args[2][0]), len(c.Args)-4; {
 	case k == noKind && n > 0:
 		return c.parseContextAt(4)
+	case k == noKind:
+		return nil
 	case k > version.LastKind, k == version.String && n != 1, k != version.String && k != version.List && n%argsPerField(c) != 0:
 		return ErrSyntax
 	}
@@ -207,6 +209,9 @@ func change(tx *Tx, c *Call) Reply {
 	kind, content := version.Kind(c.Args[2][0]), c.Args[4:]
 	e := Replacement(kind, c.Expiry)
 	switch {
+	case kind == noKind && c.Context == nil:
+		tx.Delete()
+		return OK()
 	case kind == noKind:
 		return tx.deleteSeen(c.Context, content[1:])
 	case c.Args[2][1]&changeIfMissing != 0 && tx.Exists():

@@ -30,6 +30,7 @@ type Env struct {
 	MaxKey        int         // bytes
 	MaxValue      func() int  // bytes
 	MaxCollection int         // bytes of a whole collection; 0: MaxBulk
+	StepBytes     int         // that one step of a removal or copy loads; 0: DefaultStepBytes
 	Databases     int         // the number of databases
 	Owners        func() int  // the replication factor N
 	Cluster       bool        // the cluster view: clients see a Redis Cluster, with only database 0

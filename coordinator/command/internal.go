@@ -26,15 +26,22 @@ const (
 	Select  = "dynaring.select"
 	Change  = "dynaring.change"
 
+	// Steps of a [PagedCopy].
+	Page = "dynaring.page"
+	Fill = "dynaring.fill"
+
 	// Steps of FLUSHDB and FLUSHALL.
 	Drop = "dynaring.drop"
 	Wipe = "dynaring.wipe"
 
-	// Steps of blocking commands, and of a long XTRIM.
+	// Steps of blocking commands.
 	GiveBack    = "dynaring.giveback"
 	LastID      = "dynaring.lastid"
 	LongestIdle = "dynaring.longestidle"
-	TrimSome    = "dynaring.trimsome"
+
+	// Steps of a range removal (step.go), and of an XTRIM beside older members.
+	Step     = "dynaring.step"
+	TrimSome = "dynaring.trimsome"
 
 	// The step of package activeexpiry.
 	RemoveExpired = "dynaring.hexpired"
@@ -54,7 +61,7 @@ var internalCommands = []Command{
 	},
 	{
 		Spec: spec.Spec{Name: Outline, Arity: 2}, Internal: true,
-		Needs: outlineProjection, NeedsBytes: NoBytes, ReadsSlotTogether: true, Handler: outlineOf,
+		Needs: headFirst, NeedsBytes: NoBytes, ReadsSlotTogether: true, Handler: outlineOf,
 	},
 	{
 		Spec: spec.Spec{Name: Probe, Arity: -4}, Internal: true,
@@ -67,6 +74,10 @@ var internalCommands = []Command{
 	{
 		Spec: spec.Spec{Name: Change, Arity: -4}, Internal: true,
 		Class: RMW, MayGrow: true, Parse: parseChange, Handler: change, Event: eventOfChange,
+	},
+	{
+		Spec: spec.Spec{Name: Step, Arity: -4}, Internal: true,
+		Class: RMW, Needs: headFirst, NeedsBytes: NoBytes, Handler: step, publishesNothing: true,
 	},
 	{
 		Spec: spec.Spec{Name: Drop, Arity: -3}, Internal: true,
@@ -293,7 +304,3 @@ func FieldContextScope(k wire.Key, kind version.Kind, name []byte) []byte {
 func MemberToken(k wire.Key, member []byte) string {
 	return (version.Context{}).Token(FieldContextScope(k, version.Set, member))
 }
-
-// MaxTrim is the most entries that one [TrimSome] removes: a single write that removed a million
-// would take too long.
-const MaxTrim = 10_000

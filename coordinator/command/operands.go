@@ -22,7 +22,11 @@ type loader interface {
 	Load(part version.Projection) error
 }
 
-func (tx *Tx) loadProjection(part version.Projection) {
+// headFirst is [Command.Needs] for a handler that decides by the head what to [Tx.Load].
+func headFirst(*Call) version.Projection { return version.Projection{Head: true, Lazy: true} }
+
+// Load replaces what is loaded of the key by another projection. If that fails, so does the command.
+func (tx *Tx) Load(part version.Projection) {
 	if l, ok := tx.access.(loader); ok && tx.err == nil { // without a loader the cell is complete
 		tx.err = l.Load(part)
 		tx.cell, tx.resolved = tx.access.Cell(), false
@@ -78,7 +82,7 @@ func (s *MultiKey) loadOperands(n, driver int, sizes []int) {
 			loaded[tx], probed = true, append(probed, tx)
 		default:
 			loaded[tx] = true
-			tx.loadProjection(version.Projection{})
+			tx.Load(version.Projection{})
 		}
 	}
 	if len(probed) == 0 || len(s.fetches) > 0 || s.Err() != nil {
@@ -90,7 +94,7 @@ func (s *MultiKey) loadOperands(n, driver int, sizes []int) {
 	}
 	for _, tx := range probed {
 		if k, ok := tx.Kind(); ok && len(names) > 0 {
-			tx.loadProjection(version.Projection{Kind: k, Names: names})
+			tx.Load(version.Projection{Kind: k, Names: names})
 		}
 	}
 }
@@ -101,5 +105,5 @@ func operandProjection(c *Call) version.Projection {
 	if len(c.multi.keys) == 1 {
 		return version.Projection{}
 	}
-	return version.Projection{Head: true, Lazy: true}
+	return headFirst(c)
 }

@@ -78,8 +78,6 @@ func (l *deferredWrite) Load(part version.Projection) error {
 	return nil
 }
 
-func outlineProjection(*Call) version.Projection { return version.Projection{Head: true, Lazy: true} }
-
 func outlineOf(tx *Tx, c *Call) Reply {
 	if !tx.Exists() || !tx.cell.IsLarge() && !tx.cell.IsExcerpt() && tx.cell.Size() <= maxOutlineBytes {
 		return cellOf(tx, c)

@@ -20,9 +20,9 @@ type SlotTxn struct {
 // sees EXEC answer null.
 const ErrChanged = Fault("ERR a watched key has changed: nothing was done to the keys of this hash slot")
 
-// watchState is what WATCH remembers of a key: a digest of its writes, and whether it exists,
+// WatchState is what WATCH remembers of a key: a digest of its writes, and whether it exists,
 // so that expiry counts as a change.
-func (tx *Tx) watchState() []byte {
+func (tx *Tx) WatchState() []byte {
 	b := binary.BigEndian.AppendUint64(nil, tx.cell.Fingerprint())
 	if tx.Exists() {
 		return append(b, 1)
@@ -30,13 +30,13 @@ func (tx *Tx) watchState() []byte {
 	return append(b, 0)
 }
 
-// watch handles [Watch]: it answers the key's watchState.
-func watch(tx *Tx, _ *Call) Reply { return Bulk(tx.watchState()) }
+// watch handles [Watch]: it answers the key's WatchState.
+func watch(tx *Tx, _ *Call) Reply { return Bulk(tx.WatchState()) }
 
 // unchanged handles [Unchanged]: it aborts the single-slot transaction unless the key's
-// watchState equals the argument.
+// WatchState equals the argument.
 func unchanged(tx *Tx, c *Call) Reply {
-	if bytes.Equal(tx.watchState(), c.Args[2]) {
+	if bytes.Equal(tx.WatchState(), c.Args[2]) {
 		return OK()
 	}
 	if c.SlotTxn != nil {

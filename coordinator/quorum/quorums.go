@@ -145,7 +145,9 @@ type Write struct {
 	// InTxn marks the writes of a transaction. Those on one slot are next to each other in the
 	// batch, and are applied atomically.
 	InTxn bool
-	Bytes int // approximate size of what it carries
+	// FillsCopy marks a step of the copy for which other writes to the slot are refused.
+	FillsCopy bool
+	Bytes     int // approximate size of what it carries
 
 	// Err is nil if W nodes have stored the write, or there was nothing to store. Otherwise it
 	// is Update.Err (refused, nothing stored), the local replica's refusal, or one of package

@@ -264,7 +264,7 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 	}
 	q, u := d.q, &w.Update
 	if d.lock == nil {
-		if err := q.locks.WriteRefusal(u.Key.Slot); err != nil {
+		if err := q.locks.WriteRefusal(u.Key.Slot); err != nil && !w.FillsCopy {
 			return err
 		}
 		if err := v.Ring.CheckWrite(u.Key.DB); err != nil && w.Mode.stores() && w.Mode != Committed { // under a lock, the commit checks

@@ -22,6 +22,17 @@ const maxCopyWait = time.Minute
 // MaxCopyPolls is how often a write that gets ErrCopying is retried, every [route.PollInterval].
 const MaxCopyPolls = int(maxCopyWait / route.PollInterval)
 
+// LockForCopy locks slots for a copy that takes many writes beside the transaction. Until the transaction
+// ends, the leaders refuse all other writes to these slots with ErrCopying.
+func (t *Txn) LockForCopy(slots []uint16) error {
+	t.opts.Slots, t.opts.exact = slots, true
+	t.twoPhase = t.cluster.Begin(t.opts)
+	if err := t.twoPhase.Prepare(t.ctx, &Batch{announcesCopy: true}); err != nil {
+		return t.Abort(err)
+	}
+	return nil
+}
+
 // copiesKey reports whether a call reads all of its key, to make another key of it.
 func copiesKey(c *command.Call) bool {
 	return c.CopiesKey && c.Projection().IsWhole()

@@ -115,16 +115,18 @@ func (s *lease) renewPeriodically() {
 }
 
 // renew renews the leases at all leaders, and waits for their answers.
-func (s *lease) renew() {
+func (s *lease) renew() { s.renewWith(s.refusal()) }
+
+// renewWith is renew with another refusal, which then holds until the locks are released.
+func (s *lease) renewWith(refusal command.Fault) {
 	s.mu.Lock()
 	nodes := slices.Collect(maps.Keys(s.expires))
 	s.mu.Unlock()
-	refusal := string(s.refusal())
 	var wg sync.WaitGroup
 	for _, node := range nodes {
 		wg.Go(func() {
 			now := time.Now()
-			switch r, err := s.m.Call(node, &Message{ID: s.id, Kind: MsgRenew, Refusal: refusal}); {
+			switch r, err := s.m.Call(node, &Message{ID: s.id, Kind: MsgRenew, Refusal: string(refusal)}); {
 			case err != nil:
 			case r.State == locktable.Granted:
 				s.extend(node, now)

@@ -59,6 +59,8 @@ type Batch struct {
 	// isWrite: some command is a write, even if it changes nothing. A blocking one that finds nothing is not.
 	isWrite bool
 	pops    bool // some command is a pop that waits for a second site
+
+	announcesCopy bool // see [Txn.LockForCopy]
 }
 
 // keyUse is what a call does to its key.
@@ -210,6 +212,9 @@ func (t *twoPhase) prepare(ctx context.Context, b *Batch) error {
 		return err
 	}
 	err := t.lockSlots(ctx)
+	if err == nil && b.announcesCopy {
+		t.lease.renewWith(ErrCopying)
+	}
 	if err == nil {
 		err = forEach(t.leadersWhere(func(l *leader) bool { return l.prepared < len(l.exec.Commands) }), t.prepareRest)
 	}

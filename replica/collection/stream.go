@@ -20,6 +20,8 @@ type dryRun struct {
 	read []version.Field
 	err  error
 
+	countsLookups bool // see [version.Projection.Defers]
+
 	result *version.QueryResult // what was counted in secondary indexes; nil: nothing
 	last   *secondary.Snapshot  // the index that was used last
 	lastID string
@@ -29,7 +31,7 @@ var _ version.IndexSource = (*dryRun)(nil)
 
 // loadByDryRun returns the head with all fields that p's dry run reads.
 func (l *Loader) loadByDryRun(p *version.Projection) (*version.Cell, error) {
-	d := &dryRun{Loader: l, rows: budgetOf(p).meter(l.walk)}
+	d := &dryRun{Loader: l, rows: budgetOf(p).meter(l.walk), countsLookups: p.Defers}
 	if v, ok := l.Head.View(l.Now); ok {
 		p.DryRun(v.WithSource(d))
 	}
@@ -54,6 +56,9 @@ func (d *dryRun) LoadField(f *version.Field) *version.Field {
 		return nil
 	}
 	f, d.err = fieldOf(d.Rows.Field(d.Row, d.Head.RowSet, f))
+	if f != nil && d.countsLookups && !d.held.add(len(f.Name)) {
+		d.err = d.held.err
+	}
 	return d.recordField(f)
 }
 

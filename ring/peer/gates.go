@@ -24,4 +24,6 @@ const (
 )
 
 // What version 7 introduced.
-const ()
+const (
+	VersionSteps Version = 7 // range removals in steps, and copies in pages
+)

@@ -30,6 +30,9 @@ type Edit struct {
 	Upgraded bool
 	// ExpiryIsFinal says that no other replica has extended an expiry, so what has expired can go.
 	ExpiryIsFinal bool
+	// IgnoresExpiry has the edit run as if nothing had expired yet, so that it can fill a collection which
+	// its expiry hides, and then show it.
+	IgnoresExpiry bool
 }
 
 // ChangesOnlyExpiry reports whether the edit sets or removes no value.
@@ -124,6 +127,9 @@ func (c *Cell) EditTime(e *Edit, t hlc.Timestamp) hlc.Timestamp {
 // the Unix time now, in ms. A nil e stands for a write that replaces what its context seen
 // covers; a nil seen covers everything. The fields that e changes are already loaded.
 func (c *Cell) NeedsAll(now int64, e *Edit, seen *Context) bool {
+	if e != nil && e.IgnoresExpiry {
+		now = 0
+	}
 	return c.IsLarge() && (c.VisibleCountUnknown(now) || c.needsFieldNames() && c.replacedBy(now, e) ||
 		seen != nil && !c.isCoveredBy(seen.Past.Without(seen.Missing)))
 }

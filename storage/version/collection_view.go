@@ -1,6 +1,7 @@
 package version
 
 import (
+	"bytes"
 	"cmp"
 	"iter"
 	"slices"
@@ -218,6 +219,33 @@ func (v View) Scan(cursor uint64, count int, fn func(name, value []byte)) (next 
 		n++
 	}
 	return 0
+}
+
+// Page returns the visible fields from a position on, which is empty at first, as the changes that set them
+// in another key. It ends once it has passed so many bytes of memory. next is the position of the next page;
+// nil: there is none.
+func (v View) Page(from []byte, size int) (fields []FieldChange, next []byte) {
+	visit := func(f *Field) bool {
+		if value, ok := f.value(v.visibility()); ok {
+			fields = append(fields, FieldChange{Name: f.Name[1:], Value: value, Expiry: v.ExpiryOf(f)})
+		}
+		if size -= f.size() + FieldOverhead; size <= 0 {
+			next = append(f.AppendPosition(nil), 0)
+		}
+		return next == nil
+	}
+	if len(from) == 0 {
+		from = []byte{byte(v.Kind)}
+	}
+	if v.source != nil {
+		v.source.Walk(from, []byte{byte(v.Kind) + 1}, false, visit)
+		return fields, next
+	}
+	at, _ := slices.BinarySearchFunc(v.fields, from, func(f Field, from []byte) int { return bytes.Compare(f.AppendPosition(nil), from) })
+	for at < len(v.fields) && visit(&v.fields[at]) {
+		at++
+	}
+	return fields, next
 }
 
 // hasExpired reports whether the key is a collection that has expired.

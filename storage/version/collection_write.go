@@ -14,6 +14,9 @@ func (c *Cell) Edit(m Mint, e Edit) (next, delta *Cell, dot vclock.Dot, err erro
 	if e.OnlyExpired || e.Sweep != nil {
 		return c.freeFields(m, &e)
 	}
+	if e.IgnoresExpiry {
+		m.Now = 0
+	}
 	was, alive := c.View(m.Now)
 	if alive = alive && was.Kind == e.Kind && !e.Replace; !alive {
 		was = View{}

@@ -51,6 +51,9 @@ type Projection struct {
 	// MaxHeld is like Limit, but counts only what is selected, and allows one field of any size. It is for
 	// commands that cannot read from a snapshot instead, and are refused.
 	MaxHeld int
+	// Defers says that a command beyond MaxHeld is not refused, but runs again in smaller steps. The
+	// fields that a dry run looks up then count too.
+	Defers bool
 }
 
 // Find is a search for elements of a list.

@@ -330,7 +330,7 @@ func TestTrimsLongStream(t *testing.T) {
 		t.Fatal(err)
 	}
 	defer conn.Close()
-	const added = 2*command.MaxTrim + 1010
+	const added = 2*command.MaxStep + 1010
 	go func() {
 		_, _ = fmt.Fprint(conn, strings.Repeat("XADD s * f v\r\n", added)+"XTRIM s MAXLEN 1000\r\nXLEN s\r\nXTRIM s MINID +\r\nXLEN s\r\n")
 	}()

@@ -2,8 +2,11 @@ package collectioncmd
 
 import (
 	"bytes"
+	"cmp"
 	"iter"
 	"math"
+	"slices"
+	"strconv"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
@@ -123,7 +126,7 @@ var listCommands = []command.Command{
 			Summary: "Delete elements that equal a value", Cost: spec.ValueSize,
 			CostNote: "the list is read only up to the last match that is needed",
 		},
-		Class: command.RMW, Kind: version.List, NeedsMatches: findRemoved, Parse: parseLRem, Handler: lRem,
+		Class: command.RMW, Kind: version.List, NeedsMatches: findRemoved, Parse: parseLRem, Handler: lRem, StepHandler: lRemStep,
 	},
 	{
 		Spec: spec.Spec{
@@ -134,7 +137,7 @@ var listCommands = []command.Command{
 			CostNote: "here the elements removed or those kept, whichever are fewer",
 		},
 		Class: command.RMW, Kind: version.List, NeedsRanks: trimmedRanks, Parse: parseLTrim,
-		Handler: lTrim,
+		Handler: lTrim, StepHandler: lTrimStep,
 	},
 	{
 		Spec: spec.Spec{
@@ -355,15 +358,66 @@ func lTrim(tx *command.Tx, c *command.Call) command.Reply {
 		tx.Edit(e)
 		return command.OK()
 	}
+	removeRanks(tx, trimmedRanks(c))
+	return command.OK()
+}
+
+// lTrimStep removes elements from the left end, and once that is trimmed, from the right one.
+func lTrimStep(tx *command.Tx, c *command.Call, most int) (_ command.Reply, rest [][]byte) {
+	n := tx.Collection(version.List).Len()
+	first, end := coveredRange(c, int64(n))
+	if first == end {
+		return lTrim(tx, c), nil
+	}
+	from, to, _ := parseIndexes(c.Args)
+	ranks := []version.Ranks{{From: 0, To: min(first, most) - 1}}
+	if first > 0 {
+		most = min(first, most)
+		from, to = closeGap(from, false, most), closeGap(to, false, most)
+	} else {
+		most = min(n-end, most)
+		ranks[0] = version.Ranks{From: n - most, To: n - 1}
+		from, to = closeGap(from, true, most), closeGap(to, true, most)
+	}
+	tx.Load(version.Projection{Ranks: ranks})
+	if removeRanks(tx, ranks); most < first+n-end {
+		rest = withNumbers(c.Args, from, to)
+	}
+	return command.OK(), rest
+}
+
+// closeGap returns the index that an element has once n elements before or behind it are removed. A
+// negative index counts from the end, and stays so, because other clients may push between two steps.
+func closeGap(index int64, behind bool, n int) int64 {
+	switch {
+	case index < 0 && behind:
+		return index + int64(n)
+	case index >= 0 && !behind:
+		return index - int64(n)
+	}
+	return index
+}
+
+// withNumbers returns a command with other numbers after its key.
+func withNumbers(args [][]byte, numbers ...int64) [][]byte {
+	args = slices.Clone(args)
+	for i, n := range numbers {
+		args[2+i] = strconv.AppendInt(nil, n, 10)
+	}
+	return args
+}
+
+// removeRanks removes the elements of a list at some ranks.
+func removeRanks(tx *command.Tx, ranks []version.Ranks) {
+	v := tx.Collection(version.List)
 	var places [][]byte
-	for _, s := range version.Intervals(trimmedRanks(c), v.Len()) {
+	for _, s := range version.Intervals(ranks, v.Len()) {
 		for i := s.At; i < s.At+s.N; i++ {
 			place, _ := v.At(i)
 			places = append(places, place)
 		}
 	}
 	removePlaces(tx, places)
-	return command.OK()
 }
 
 // removePlaces removes elements of a list.
@@ -425,6 +479,21 @@ func lRem(tx *command.Tx, c *command.Call) command.Reply {
 	}
 	removePlaces(tx, places)
 	return command.Int(int64(len(places)))
+}
+
+func lRemStep(tx *command.Tx, c *command.Call, most int) (_ command.Reply, rest [][]byte) {
+	some := *c
+	if some.Amount = max(min(cmp.Or(c.Amount, math.MaxInt64), int64(most)), -int64(most)); c.Amount != 0 {
+		rest = withNumbers(c.Args, c.Amount-some.Amount)
+	} else {
+		rest = c.Args
+	}
+	tx.Load(some.Projection())
+	removed := lRem(tx, &some)
+	if removed.Int() < int64(most) || some.Amount == c.Amount {
+		rest = nil
+	}
+	return removed, rest
 }
 
 // posOptions are the options of LPOS.

@@ -101,7 +101,7 @@ var zRangeCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW delete")},
 			Summary: "Delete members between two ranks", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.SortedSet, Needs: zRangeProjection, Parse: parseZRange, Handler: zRemRange,
+		Class: command.RMW, Kind: version.SortedSet, Needs: zRangeProjection, Parse: parseZRange, Handler: zRemRange, StepHandler: zRemRangeStep,
 	},
 	{
 		Spec: spec.Spec{
@@ -110,7 +110,7 @@ var zRangeCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW delete")},
 			Summary: "Delete members between two scores", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.SortedSet, Needs: zRangeProjection, Parse: parseZRange, Handler: zRemRange,
+		Class: command.RMW, Kind: version.SortedSet, Needs: zRangeProjection, Parse: parseZRange, Handler: zRemRange, StepHandler: zRemRangeStep,
 	},
 	{
 		Spec: spec.Spec{
@@ -119,7 +119,7 @@ var zRangeCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW delete")},
 			Summary: "Delete members between two names", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.SortedSet, Needs: zRangeProjection, Parse: parseZRange, Handler: zRemRange,
+		Class: command.RMW, Kind: version.SortedSet, Needs: zRangeProjection, Parse: parseZRange, Handler: zRemRange, StepHandler: zRemRangeStep,
 	},
 	{
 		Spec: spec.Spec{
@@ -263,7 +263,12 @@ func (r *zRangeArgs) setRanks(first, last []byte) error {
 
 // zRangeProjection loads the members in the command's range.
 func zRangeProjection(c *command.Call) version.Projection {
-	switch r, _ := parseZRangeArgs(c); { // validated by Parse
+	r, _ := parseZRangeArgs(c) // validated by Parse
+	return r.projection()
+}
+
+func (r *zRangeArgs) projection() version.Projection {
+	switch {
 	case r.isEmpty:
 		return version.Projection{Head: true}
 	case r.by == byRank:
@@ -327,6 +332,23 @@ func zCount(tx *command.Tx, c *command.Call) command.Reply {
 func zRemRange(tx *command.Tx, c *command.Call) command.Reply {
 	r, _ := parseZRangeArgs(c) // validated by Parse
 	return command.Int(int64(removeMembers(tx, r.membersIn(tx.Collection(version.SortedSet).Members()))))
+}
+
+// zRemRangeStep removes the first members of the range.
+func zRemRangeStep(tx *command.Tx, c *command.Call, most int) (_ command.Reply, rest [][]byte) {
+	r, _ := parseZRangeArgs(c) // validated by Parse
+	if r.by != byRank {
+		r.among.Limit, rest = most, c.Args
+	} else if all := version.Intervals(r.ranks[:], tx.Collection(version.SortedSet).Len()); len(all) > 0 && all[0].N > most {
+		rest = withNumbers(c.Args, closeGap(int64(r.ranks[0].From), true, most), closeGap(int64(r.ranks[0].To), false, most))
+		r.ranks[0] = version.Ranks{From: all[0].At, To: all[0].At + most - 1}
+	}
+	tx.Load(r.projection())
+	removed := removeMembers(tx, r.membersIn(tx.Collection(version.SortedSet).Members()))
+	if removed < most {
+		rest = nil
+	}
+	return command.Int(int64(removed)), rest
 }
 
 func removeMembers(tx *command.Tx, members []zset.Member) (removed int) {

@@ -33,6 +33,10 @@ type Type struct {
 	// Restore and Copy fill the edit that replaces a key.
 	Restore func(e *version.Edit, from *rdb.Value)
 	Copy    func(e *version.Edit, from version.View)
+	// ExportPage and ImportPage convert the fields of a copy that takes several writes, if they cannot
+	// stay as they are. The one runs at the source, and the other at what the destination has so far.
+	ExportPage func(fields []version.FieldChange, from version.View) []version.FieldChange
+	ImportPage func(fields []version.FieldChange, to version.View)
 
 	// Rebuild returns the commands that add a value, or a piece of it, to a key. Unless the type is
 	// a sequence, that is one command, which answers the number of new elements. It sets no expiries.
@@ -76,6 +80,7 @@ var All = []*Type{
 		Kind: version.Stream, RDB: rdb.Stream, Title: "stream", Events: "t",
 		Encoding:    func(version.View) string { return "stream" },
 		DumpElement: streamcmd.DumpEntry, dumpMetadata: streamcmd.DumpMetadata, Restore: streamcmd.Restore, Copy: streamcmd.Copy,
+		ExportPage: streamcmd.ExportPage, ImportPage: streamcmd.ImportPage,
 		Rebuild: rebuildStream, Length: "xlen",
 	},
 }

@@ -9,6 +9,6 @@ import (
 // Commands returns the rows of this package.
 func Commands() []command.Command {
 	return slices.Concat(
-		keyCommands, expireCommands, objectCommands, dumpCommands, siblingCommands,
+		keyCommands, expireCommands, objectCommands, dumpCommands, siblingCommands, pageCommands,
 	)
 }

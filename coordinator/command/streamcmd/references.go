@@ -23,12 +23,16 @@ const (
 
 const refPolicySyntax = "condition=[KEEPREF | DELREF | ACKED]"
 
+var refPolicyNames = [...]string{keepRefs: "KEEPREF", deleteRefs: "DELREF", onlyAcked: "ACKED"}
+
+func (p refPolicy) String() string { return refPolicyNames[p] }
+
 // parse reports whether an argument names the policy. Only the first such argument does.
 func (p *refPolicy) parse(arg []byte) bool {
 	if *p != refsUnnamed {
 		return false
 	}
-	*p = refPolicy(1 + command.OneOf(arg, "KEEPREF", "DELREF", "ACKED"))
+	*p = refPolicy(1 + command.OneOf(arg, refPolicyNames[1:]...))
 	return *p != refsUnnamed
 }
 

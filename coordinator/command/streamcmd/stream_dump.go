@@ -1,6 +1,9 @@
 package streamcmd
 
 import (
+	"math"
+	"slices"
+
 	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/storage/rdb"
 	"github.com/dynaring/dynaring/storage/version"
@@ -87,19 +90,35 @@ func Restore(edit *version.Edit, v *rdb.Value) {
 
 // Copy gives an edit the changes that fill an empty stream with a copy of v.
 func Copy(edit *version.Edit, v version.View) {
+	all, _ := v.Page(nil, math.MaxInt)
+	edit.Changes = ExportPage(all, v)
+}
+
+// ExportPage converts fields of v for a copy, whose writes have other dots. The entries of the copy are one run.
+func ExportPage(fields []version.FieldChange, v version.View) []version.FieldChange {
 	s := streamView{v}
-	known := s.ContiguousDots()
-	edit.Changes = append(edit.Changes, version.FieldChange{Name: stream.RunKey(stream.ID{}), Value: []byte{}})
-	for name := range s.All() {
-		value := s.Lookup(name)
-		c := version.FieldChange{Name: name, Value: value.Value()}
-		switch {
-		case stream.IsRun(name):
-			continue
-		case stream.IsGroup(name):
-			g := stream.DecodeGroup(value).Copied(known, s.runs)
-			c.Value = g.Value()
+	fields = slices.DeleteFunc(fields, func(f version.FieldChange) bool { return stream.IsRun(f.Name) })
+	for i := range fields {
+		if f := &fields[i]; stream.IsGroup(f.Name) {
+			g := stream.DecodeGroup(s.Lookup(f.Name)).Copied(s.ContiguousDots(), s.runs)
+			f.Value = g.Value()
 		}
-		edit.Changes = append(edit.Changes, c)
+	}
+	if len(fields) > 0 && stream.IsEntry(fields[0].Name) { // the run needs the actor of the last entry
+		fields = append(fields, version.FieldChange{Name: stream.RunKey(stream.ID{}), Value: []byte{}})
+	}
+	return fields
+}
+
+// ImportPage has the groups of a copy know the writes that have stored its earlier pages. All entries come before them.
+func ImportPage(fields []version.FieldChange, to version.View) {
+	for i := range fields {
+		if f := &fields[i]; stream.IsGroup(f.Name) {
+			g := stream.DecodeGroup(version.Visible{{Value: f.Value}})
+			for m := range g.Marks {
+				g.Marks[m].Known = to.ContiguousDots()
+			}
+			f.Value = g.Value()
+		}
 	}
 }

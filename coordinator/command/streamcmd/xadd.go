@@ -23,7 +23,7 @@ var entryCommands = []command.Command{
 			Summary: "Add an entry, and maybe trim old ones", Cost: spec.PerItem,
 			CostNote: ackedCostNote,
 		},
-		Class: command.RMW, Kind: version.Stream, Needs: xAddProjection, Parse: parseXAdd, Handler: xAdd,
+		Class: command.RMW, Kind: version.Stream, Needs: xAddProjection, Parse: parseXAdd, Handler: xAdd, StepHandler: xAddStep,
 	},
 	{
 		Spec: spec.Spec{
@@ -148,6 +148,10 @@ func sideOf(c *command.Call) int {
 
 func xAddProjection(c *command.Call) version.Projection {
 	a, _ := parseXAddArgs(c.Args) // validated by Parse
+	return a.projection(c)
+}
+
+func (a *xAddArgs) projection(c *command.Call) version.Projection {
 	return dryRun(func(s streamView) {
 		now, last := s.state()
 		if a.byLen || a.byID || c.HasOtherWriters() {
@@ -169,6 +173,22 @@ func xAddProjection(c *command.Call) version.Projection {
 // xAdd answers the id of the new entry, or of the one that an idempotent producer has added before.
 func xAdd(tx *command.Tx, c *command.Call) command.Reply {
 	a, _ := parseXAddArgs(c.Args)
+	return a.add(tx, c)
+}
+
+// xAddStep adds the entry, and leaves the trimming to an XTRIM.
+func xAddStep(tx *command.Tx, c *command.Call, _ int) (id command.Reply, rest [][]byte) {
+	a, _ := parseXAddArgs(c.Args)
+	trim := a.trimArgs
+	a.trimArgs = trimArgs{}
+	tx.Load(a.projection(c))
+	if id = a.add(tx, c); !id.IsNull() && (trim.byLen || trim.byID) {
+		rest = trim.xTrimArgs(c.Key.Key)
+	}
+	return id, rest
+}
+
+func (a *xAddArgs) add(tx *command.Tx, c *command.Call) command.Reply {
 	s := streamOf(tx)
 	if tx.Err() != nil || a.noCreate && !tx.Exists() {
 		return command.Reply{}

@@ -38,7 +38,7 @@ var groupCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(2, "RW delete")},
 			Summary: "Drop a group with its pending entries", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Stream, Needs: destroyProjection, Handler: xGroupDestroy,
+		Class: command.RMW, Kind: version.Stream, Needs: destroyProjection, Handler: xGroupDestroy, StepHandler: xGroupDestroyStep,
 	},
 	{
 		Spec: spec.Spec{
@@ -56,7 +56,7 @@ var groupCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(2, "RW delete")},
 			Summary: "Drop a consumer with its pending entries", Cost: spec.PerItem,
 		},
-		Class: command.RMW, Kind: version.Stream, Needs: delConsumerProjection, Handler: xGroupDelConsumer,
+		Class: command.RMW, Kind: version.Stream, Needs: delConsumerProjection, Handler: xGroupDelConsumer, StepHandler: xGroupDelConsumerStep,
 	},
 	{
 		Spec: spec.Spec{
@@ -210,6 +210,36 @@ func xGroupDestroy(tx *command.Tx, c *command.Call) command.Reply {
 	return command.Int(1)
 }
 
+// xGroupDestroyStep removes pending entries. The last step destroys the group.
+func xGroupDestroyStep(tx *command.Tx, c *command.Call, most int) (_ command.Reply, rest [][]byte) {
+	if removeFullStep(tx, c, most) {
+		return command.Int(0), c.Args
+	}
+	tx.Load(destroyProjection(c))
+	return xGroupDestroy(tx, c), nil
+}
+
+// xGroupDelConsumerStep removes pending entries. The last step deletes the consumer.
+func xGroupDelConsumerStep(tx *command.Tx, c *command.Call, most int) (_ command.Reply, rest [][]byte) {
+	if removeFullStep(tx, c, most) {
+		return command.Int(int64(most)), c.Args
+	}
+	tx.Load(delConsumerProjection(c))
+	return xGroupDelConsumer(tx, c), nil
+}
+
+// removeFullStep removes n pending entries if there are so many, and reports whether it has done so.
+func removeFullStep(tx *command.Tx, c *command.Call, n int) bool {
+	tx.Load(dryRun(func(s streamView) { s.removePending(c, n) }))
+	changes := streamOf(tx).removePending(c, n)
+	if len(changes) < n {
+		return false
+	}
+	tx.Edit(version.Edit{Kind: version.Stream, Changes: changes})
+	tx.NoEvent = true
+	return true
+}
+
 // findConsumer returns the consumer that an XGROUP subcommand names; nil if there is none. It
 // fails the command if the stream or the group is missing.
 func findConsumer(tx *command.Tx, c *command.Call) (s streamView, known version.Visible) {
@@ -239,17 +269,24 @@ func xGroupCreateConsumer(tx *command.Tx, c *command.Call) command.Reply {
 func delConsumerProjection(c *command.Call) version.Projection {
 	return dryRun(func(s streamView) {
 		if s.group(c.Args[3]) != nil && s.Lookup(stream.ConsumerKey(c.Args[3], c.Args[4])) != nil {
-			s.removePending(c.Args[3], c.Args[4])
+			s.removePending(c, 0)
 		}
 	})
 }
 
-// removePending returns the changes that remove the pending entries of a consumer.
-func (s streamView) removePending(group, consumer []byte) (changes []version.FieldChange) {
-	s.eachPendingOf(group, consumer, interval{to: stream.Last}, func(id stream.ID, _ stream.Pending) bool {
+// removePending returns the changes that remove the pending entries of the consumer that a call names,
+// or else of its whole group. It stops after most entries; 0: never.
+func (s streamView) removePending(c *command.Call, most int) (changes []version.FieldChange) {
+	group, all := c.Args[3], interval{to: stream.Last}
+	remove := func(id stream.ID, _ stream.Pending) bool {
 		changes = append(changes, version.FieldChange{Name: stream.PendingKey(group, id)})
-		return true
-	})
+		return len(changes) != most
+	}
+	if len(c.Args) > 4 {
+		s.eachPendingOf(group, c.Args[4], all, remove)
+	} else {
+		s.eachPending(group, all, remove)
+	}
 	return changes
 }
 
@@ -259,7 +296,7 @@ func xGroupDelConsumer(tx *command.Tx, c *command.Call) command.Reply {
 	if tx.Err() != nil || known == nil {
 		return command.Int(0)
 	}
-	changes := s.removePending(c.Args[3], c.Args[4])
+	changes := s.removePending(c, 0)
 	tx.Edit(version.Edit{Kind: version.Stream, Changes: append(changes, version.FieldChange{Name: stream.ConsumerKey(c.Args[3], c.Args[4])})})
 	return command.Int(int64(len(changes)))
 }

@@ -2,7 +2,9 @@ package streamcmd
 
 import (
 	"bytes"
+	"cmp"
 	"fmt"
+	"math"
 	"slices"
 
 	"github.com/dynaring/dynaring/coordinator/command"
@@ -87,6 +89,7 @@ func xReadProjection(c *command.Call) version.Projection {
 // readStream returns the entries to deliver from one stream, and the changes to its group. If
 // list is nil, the stream is left out of the reply.
 func (r *reader) readStream(s streamView, id []byte, c *command.Call) (list []command.Reply, changes []version.FieldChange, err error) {
+	r.beginPart(c.Env)
 	switch {
 	case r.Group != nil && string(id) == ">":
 		list, changes = r.claimAndReadNew(s, c.Now)
@@ -121,12 +124,34 @@ func (r *reader) readStream(s streamView, id []byte, c *command.Call) (list []co
 	if !ok {
 		return nil, nil, nil
 	}
-	count := r.Count
-	if count == 0 {
-		count = -1
-	}
-	return s.rangeReplies(interval{from, stream.Last}, false, count), nil, nil
+	s.eachEntry(from, stream.Last, false, func(e entry) bool {
+		list = append(list, e.reply())
+		return r.take(e)
+	})
+	return list, nil, nil
 }
+
+// maxDelivered is the COUNT of a group's read that has none. More would be too long a write.
+const maxDelivered = 100_000
+
+// beginPart sets how much the read of one stream returns. Of a backlog that does not fit into the memory
+// of a request it returns a part, because a client of these commands asks again.
+func (r *reader) beginPart(env *command.Env) {
+	r.entriesLeft, r.bytesLeft = cmp.Or(r.Count, math.MaxInt64), cmp.Or(env.RequestMemory.MaxHeld(), math.MaxInt)/max(len(r.Keys), 1)
+	if r.Group != nil { // it also writes each entry's delivery
+		r.entriesLeft, r.bytesLeft = cmp.Or(r.Count, maxDelivered), r.bytesLeft/2
+	}
+}
+
+// take counts an entry of the reply, and reports whether another may follow.
+func (r *reader) take(e entry) bool {
+	const rowOverhead = 96 // more than the entry's row has besides its value
+	r.entriesLeft--
+	r.bytesLeft -= len(e.Value()) + rowOverhead + version.FieldOverhead
+	return r.hasRoom()
+}
+
+func (r *reader) hasRoom() bool { return r.entriesLeft > 0 && r.bytesLeft > 0 }
 
 func changesPending(c version.FieldChange) bool { return stream.IsPending(c.Name) }
 
@@ -213,8 +238,8 @@ func (r *reader) readNew(s streamView, now int64) (list []command.Reply, changes
 			changes = append(changes, version.FieldChange{Name: key, Value: p.Value()})
 		}
 		given = append(given, e.Visible[0].Dot)
-		reached, full = e.id, int64(len(list)) == r.Count
-		return true
+		reached, full = e.id, !r.take(e)
+		return !full || e.id != top
 	})
 	if list == nil {
 		return nil, nil
@@ -239,14 +264,15 @@ func (r *reader) readPending(s streamView, from stream.ID, now int64) (list []co
 	}
 	list = []command.Reply{}
 	s.eachPendingOf(r.Group, r.Consumer, interval{from, stream.Last}, func(id stream.ID, p stream.Pending) bool {
-		if e := s.entryByID(id); e.Visible == nil { // the entry was deleted
+		e := s.entryByID(id)
+		if e.Visible == nil { // the entry was deleted
 			list = append(list, command.Array(command.Bulk(id.Text()), command.NullArray()))
 		} else {
 			p.Time, p.Count = now, p.Count+1
 			changes = append(changes, version.FieldChange{Name: stream.PendingKey(r.Group, id), Value: p.Value()})
 			list = append(list, e.reply())
 		}
-		return int64(len(list)) != r.Count
+		return r.take(e)
 	})
 	return list, changes
 }
@@ -258,7 +284,7 @@ func mayReadProjection(c *command.Call) version.Projection {
 // mayRead handles [command.MayRead], whose arguments are a key, a group and an ID. It fails if
 // XREADGROUP would.
 func mayRead(tx *command.Tx, c *command.Call) command.Reply {
-	r, s, id := reader{command.XReadArgs{Group: c.Args[2]}}, streamOf(tx), c.Args[3]
+	r, s, id := reader{XReadArgs: command.XReadArgs{Group: c.Args[2]}}, streamOf(tx), c.Args[3]
 	switch _, err := ParseID(id); {
 	case tx.Err() != nil:
 	case s.group(r.Group) == nil:
@@ -274,11 +300,16 @@ func mayRead(tx *command.Tx, c *command.Call) command.Reply {
 }
 
 // reader runs XREAD or XREADGROUP on one stream at a time.
-type reader struct{ command.XReadArgs }
+type reader struct {
+	command.XReadArgs
+	// What the reply may still have of the current stream.
+	entriesLeft int64
+	bytesLeft   int
+}
 
 func newReader(c *command.Call) reader {
 	args, _ := command.ParseXReadArgs(c.Args) // validated by Parse
-	return reader{args}
+	return reader{XReadArgs: args}
 }
 
 // newConsumerEvent is for XREADGROUP, which causes a keyspace event only if it names a new consumer.

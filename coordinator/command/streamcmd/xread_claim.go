@@ -33,17 +33,15 @@ func (r *reader) claimAndReadNew(s streamView, now int64) (list []command.Reply,
 		list = append(list, r.deliveryReply(e, max(0, now-p.Time), p.Count))
 		p = stream.Pending{Consumer: r.Consumer, Time: now, Count: p.Count + 1}
 		changes = append(changes, version.FieldChange{Name: stream.PendingKey(r.Group, e.id), Value: p.Value()})
-		return int64(len(list)) != r.Count
+		return r.take(e)
 	})
 	if list == nil {
 		return r.readNew(s, now)
 	}
-	if int64(len(list)) == r.Count {
+	if !r.hasRoom() {
 		return list, changes
 	}
-	rest := *r
-	rest.Count = max(0, r.Count-int64(len(list)))
-	fresh, later := rest.readNew(s, now)
+	fresh, later := r.readNew(s, now)
 	return append(list, fresh...), overrideChanges(changes, later)
 }
 

@@ -38,7 +38,7 @@ func peekStream(tx *command.Tx, c *command.Call) command.Reply {
 
 // drained reports whether the read that a probe stands for would find nothing, and create no consumer.
 func drained(s streamView, c *command.Call) (last []byte, ok bool) {
-	r := reader{command.XReadArgs{Count: 1, NoAck: true, IsRetry: true}}
+	r := reader{XReadArgs: command.XReadArgs{Count: 1, NoAck: true, IsRetry: true}}
 	if len(c.Args) > 4 {
 		if r.Group = c.Args[3]; s.group(r.Group) == nil || s.Lookup(stream.ConsumerKey(r.Group, c.Args[4])) == nil {
 			return nil, false

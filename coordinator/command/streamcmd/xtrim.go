@@ -1,6 +1,10 @@
 package streamcmd
 
 import (
+	"bytes"
+	"fmt"
+	"strconv"
+
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/spec"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
@@ -23,7 +27,7 @@ var trimCommands = []command.Command{
 			Differs:  "~ removes whole hundreds, as there are no nodes for stream-node-max-entries to size",
 		},
 		Class: command.RMW, Kind: version.Stream, Needs: xTrimProjection, Parse: parseXTrim, Handler: xTrim,
-		InPieces: trimsAll,
+		StepHandler: xTrimStep, InPieces: trimsAll,
 	},
 	{
 		Spec: spec.Spec{Name: command.TrimSome, Arity: -4}, Internal: true,
@@ -43,8 +47,11 @@ const (
 
 const ackedCostNote = "with ACKED, also with the pending entries skipped"
 
-// trimChunk is the granularity of approximate trimming (~), as in Redis.
-const trimChunk = 100
+// Approximate trimming (~) has the granularity and the default LIMIT that it has in Redis.
+const (
+	trimChunk        = 100
+	approximateLimit = 100 * trimChunk
+)
 
 // trimArgs are the parsed trimming options of XADD or XTRIM.
 type trimArgs struct {
@@ -53,7 +60,7 @@ type trimArgs struct {
 	minID       stream.ID // MINID
 	approximate bool      // ~
 	limit       int64     // the most entries to remove; 0: no limit
-	stepwise    bool      // remove at most [command.MaxTrim] entries; the caller repeats
+	step        int       // the most entries that one of several steps removes; 0: there is only one
 	policy      refPolicy
 }
 
@@ -124,7 +131,7 @@ func (t *trimArgs) check(limited bool) error {
 	case limited && !t.approximate && (t.byLen || t.byID):
 		return errLimitExact
 	case !limited && t.approximate:
-		t.limit = command.MaxTrim
+		t.limit = approximateLimit
 	}
 	return nil
 }
@@ -155,11 +162,11 @@ func (t *trimArgs) victims(s streamView, id stream.ID, number uint64) (names [][
 	if t.approximate && t.limit > 0 && int64(most) > t.limit {
 		most, all = int(t.limit-t.limit%trimChunk), false
 	}
-	if t.stepwise && most > command.MaxTrim {
-		most, all = command.MaxTrim, false
-	}
 	if t.inChunks() && !all && t.byLen {
 		most -= most % trimChunk
+	}
+	if t.step > 0 && most > t.step {
+		most, all = t.step, false
 	}
 	if most == 0 { // the common case, which reads no entry
 		return nil, false
@@ -172,7 +179,7 @@ func (t *trimArgs) victims(s streamView, id stream.ID, number uint64) (names [][
 	case t.policy == onlyAcked:
 		newest = len(ids) < most && (t.byLen || all) && !refs.needsEntry(entry{id: id}, nil)
 	default:
-		if newest = all || len(ids) == total; t.inChunks() && !newest {
+		if newest = all || len(ids) == total; t.inChunks() && !newest && len(ids) != t.step {
 			ids = ids[:len(ids)-len(ids)%trimChunk]
 		}
 	}
@@ -239,7 +246,9 @@ func parseXTrimArgs(args [][]byte) (t trimArgs, err error) {
 	if err == nil && !t.byLen && !t.byID {
 		err = errNoTrim
 	}
-	t.stepwise = string(args[0]) == command.TrimSome
+	if string(args[0]) == command.TrimSome {
+		t.step = command.MaxStep
+	}
 	return t, err
 }
 
@@ -256,6 +265,10 @@ func parseXTrim(c *command.Call) error {
 
 func xTrimProjection(c *command.Call) version.Projection {
 	t, _ := parseXTrimArgs(c.Args) // validated by Parse
+	return t.projection()
+}
+
+func (t *trimArgs) projection() version.Projection {
 	return dryRun(func(s streamView) {
 		s.state()
 		t.victims(s, stream.ID{}, 0)
@@ -265,22 +278,50 @@ func xTrimProjection(c *command.Call) version.Projection {
 // xTrim answers how many entries it has removed.
 func xTrim(tx *command.Tx, c *command.Call) command.Reply {
 	t, _ := parseXTrimArgs(c.Args)
+	return command.Int(t.trim(tx))
+}
+
+func xTrimStep(tx *command.Tx, c *command.Call, most int) (_ command.Reply, rest [][]byte) {
+	t, _ := parseXTrimArgs(c.Args)
+	t.step = most
+	tx.Load(t.projection())
+	gone := t.trim(tx)
+	if gone == int64(most) && gone != t.limit {
+		t.limit = max(t.limit-gone, 0)
+		rest = t.xTrimArgs(c.Key.Key)
+	}
+	return command.Int(gone), rest
+}
+
+// xTrimArgs returns the XTRIM that has these options.
+func (t *trimArgs) xTrimArgs(key []byte) [][]byte {
+	strategy, threshold := "MINID", t.minID.String()
+	if t.byLen {
+		strategy, threshold = "MAXLEN", strconv.FormatInt(t.maxLen, 10)
+	}
+	if t.approximate {
+		threshold = fmt.Sprintf("~ %s LIMIT %d", threshold, t.limit)
+	}
+	return append([][]byte{[]byte("xtrim"), key}, bytes.Fields(fmt.Append(nil, strategy, " ", threshold, " ", t.policy))...)
+}
+
+// trim returns how many entries it has removed.
+func (t *trimArgs) trim(tx *command.Tx) (gone int64) {
 	s := streamOf(tx)
 	now, _ := s.state()
 	names, newest := t.victims(s, stream.ID{}, 0)
-	gone := 0
 	for _, name := range names {
 		if stream.IsEntry(name) {
 			gone++
 		}
 	}
 	if gone == 0 {
-		return command.Int(0)
+		return 0
 	}
 	e := version.Edit{Kind: version.Stream, Changes: command.Removals(names)}
 	if newest {
 		e.Changes = append(e.Changes, stateChange(now))
 	}
 	tx.Edit(e)
-	return command.Int(int64(gone))
+	return gone
 }

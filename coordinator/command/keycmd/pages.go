@@ -1,0 +1,96 @@
+package keycmd
+
+import (
+	"bytes"
+	"strconv"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/command/datatype"
+	"github.com/dynaring/dynaring/coordinator/command/spec"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file has the steps of a [command.PagedCopy].
+
+var pageCommands = []command.Command{
+	{
+		Spec: spec.Spec{Name: command.Page, Arity: 3}, Internal: true,
+		Needs: pageProjection, NeedsBytes: command.NoBytes, Handler: page,
+	},
+	{
+		Spec: spec.Spec{Name: command.Fill, Arity: -8}, Internal: true,
+		Class: command.RMW, MayGrow: true, CopiesKey: true, Needs: fillProjection, NeedsBytes: command.NoBytes,
+		Parse: parseFill, Handler: fill, Event: fillEvent,
+	},
+}
+
+// pagesPerStep makes a page smaller than the step of a removal: its bytes travel to two nodes, and are stored.
+const pagesPerStep = 8
+
+func pageProjection(c *command.Call) version.Projection {
+	return version.Projection{DryRun: func(v version.View) { readPage(v, c) }}
+}
+
+// page handles [command.Page], whose arguments are a key and a position. It answers the key's state and
+// the next position, and then a name, a value and an expiry for each field.
+func page(tx *command.Tx, c *command.Call) command.Reply {
+	next, fields := readPage(tx.View(), c)
+	list := append(make([]command.Reply, 0, 2+3*len(fields)), command.Bulk(tx.WatchState()), command.Bulk(next))
+	for _, f := range fields {
+		list = append(list, command.Bulk(f.Name), command.Bulk(f.Value), command.Bulk(strconv.AppendInt(nil, f.Expiry, 10)))
+	}
+	return command.Array(list...)
+}
+
+func readPage(v version.View, c *command.Call) (next []byte, fields []version.FieldChange) {
+	fields, next = v.Page(c.Args[2], c.Env.BytesPerStep()/pagesPerStep)
+	if export := datatype.Of(v.Kind).ExportPage; export != nil {
+		fields = export(fields, v)
+	}
+	return next, fields
+}
+
+func parseFill(c *command.Call) error {
+	_, err := command.ParseFillArgs(c.Args)
+	return err
+}
+
+func fillProjection(c *command.Call) version.Projection {
+	a, _ := command.ParseFillArgs(c.Args) // validated by Parse
+	p := version.Projection{Kind: a.Kind, Head: len(a.Fields) == 0}
+	for _, f := range a.Fields {
+		p.Names = append(p.Names, f.Name)
+	}
+	return p
+}
+
+// fill handles [command.Fill]. It answers how many fields the copy has.
+func fill(tx *command.Tx, c *command.Call) command.Reply {
+	a, _ := command.ParseFillArgs(c.Args)
+	e := version.Edit{Kind: a.Kind, Changes: a.Fields, Expires: true, Expiry: a.Expiry, IgnoresExpiry: true}
+	copied, exists := tx.Cell().View(0)
+	if exists && copied.Expiry() == a.Hidden && !tx.Exists() {
+		if int64(copied.Len()) < a.Length { // a page is lost with its disks
+			return tx.Fail(command.ErrChanged)
+		}
+	} else if e.Replace, copied = true, (version.View{}); a.Length > 0 || !bytes.Equal(tx.WatchState(), a.State) {
+		return tx.Fail(command.ErrChanged)
+	}
+	if adopt := datatype.Of(a.Kind).ImportPage; adopt != nil {
+		adopt(e.Changes, copied)
+	}
+	length := copied.Len()
+	for _, f := range e.Changes {
+		if _, known := copied.Get(f.Name); !known {
+			length++
+		}
+	}
+	tx.Edit(e)
+	tx.NoEvent = a.Expiry == a.Hidden
+	return command.Int(int64(length))
+}
+
+func fillEvent(c *command.Call, _ int) string {
+	a, _ := command.ParseFillArgs(c.Args)
+	return a.Event
+}

@@ -1,0 +1,193 @@
+package coordinator
+
+import (
+	"fmt"
+	"strings"
+	"sync/atomic"
+	"testing"
+	"time"
+
+	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage/testenv"
+)
+
+const (
+	copyMemory   = 256 << 10
+	copyElements = 1500
+)
+
+// dump returns all that clients can see of a key, in pieces that fit into a request.
+func (r *reader) dump(db int, key, kind string) string {
+	do := r.client()
+	ask := func(format string, args ...any) string {
+		reply := do(r.owner, fmt.Sprint(db, ": ")+strings.ReplaceAll(fmt.Sprintf(format, args...), "KEY", key))
+		if strings.HasPrefix(reply, "ERR") {
+			r.t.Fatalf("%s: %s", format, reply)
+		}
+		return reply + "\n"
+	}
+	text := ask("TYPE KEY") + ask("PEXPIRETIME KEY")
+	for at := 0; at < 2*copyElements; at += 50 {
+		var names, members string
+		for i := at; i < at+50; i++ {
+			names, members = fmt.Sprint(names, " ", i), fmt.Sprintf("%s m%04d", members, i)
+		}
+		switch kind {
+		case "list":
+			text += ask("LRANGE KEY %d %d", at, at+49)
+		case "zset":
+			text += ask("ZRANGE KEY %d %d WITHSCORES", at, at+49)
+		case "set":
+			text += ask("SCARD KEY") + ask("SMISMEMBER KEY %s", members)
+		case "hash":
+			text += ask("HLEN KEY") + ask("HMGET KEY %s", names) + ask("HPEXPIRETIME KEY FIELDS 50 %s", names)
+		case "stream":
+			text += ask("XRANGE KEY %d %d", at, at+49) + ask("XINFO GROUPS KEY") + ask("XPENDING KEY g")
+		}
+	}
+	return text
+}
+
+// A key that no request has the memory for is renamed, copied and moved whole, at every node.
+func TestPagedCopy(t *testing.T) {
+	testenv.Medium(t)
+	t.Parallel()
+	for kind, c := range map[string]struct {
+		more            []string
+		command, reply  string
+		db              int
+		to              string
+		sourceAfterward string
+	}{
+		"list":   {[]string{"PEXPIRE {t}K 900000", "SET {t}to old EX 5"}, "RENAME {t}K {t}to", "+OK", 0, "{t}to", ":0"},
+		"zset":   {[]string{"ZINCRBY {t}K 7 m0005", "ZADD to 1 old", "EXPIRE to 5"}, "COPY {t}K to REPLACE", ":1", 0, "to", ":1"},
+		"set":    {nil, "MOVE {t}K 3", ":1", 3, "{t}K", ":0"},
+		"hash":   {[]string{"HEXPIRE {t}K 900 FIELDS 2 7 1400", "HINCRBY {t}K 2000 4", "HDEL {t}K 9"}, "RENAMENX {t}K to", ":1", 0, "to", ":0"},
+		"stream": {[]string{"XGROUP CREATE {t}K g 1000", "XREADGROUP GROUP g ann COUNT 20 STREAMS {t}K >"}, "RENAME {t}K to", "+OK", 0, "to", ":0"},
+	} {
+		for _, at := range []string{"n1", "n4"} {
+			bubbleWithMemory(t, 4, copyMemory, func(rig *rig) {
+				r, do := rig.reader(), rig.client()
+				r.answers(r.owner, backlog(kind, copyElements)...)
+				for _, line := range c.more {
+					do(r.owner, line)
+				}
+				want := r.dump(0, "{t}K", kind)
+				rig.count(peer.KindApply)
+				if got := do(rig.nodes[at], c.command); got != c.reply {
+					t.Fatalf("%s: %s", c.command, got)
+				}
+				if writes := rig.count(peer.KindApply); writes < 20 {
+					t.Errorf("%s took only %d writes", c.command, writes)
+				}
+				time.Sleep(30 * time.Second) // beyond the old expiry, and the margin of a generation
+				if got := r.dump(c.db, c.to, kind); got != want {
+					t.Errorf("%s: the copy differs:\n%.300s\nwant\n%.300s", c.command, got, want)
+				}
+				if got := do(r.owner, "EXISTS {t}K"); got != c.sourceAfterward {
+					t.Errorf("%s: EXISTS of the source is %s", c.command, got)
+				}
+				if kind == "stream" {
+					if got := do(r.owner, "XREADGROUP GROUP g ann COUNT 1 STREAMS to >"); !strings.Contains(got, " 1021-0 ") {
+						t.Errorf("the group goes on at %.100s", got)
+					}
+				}
+				rig.atRest()
+			})
+		}
+	}
+}
+
+// A command that would change nothing needs no copy, however large the key is.
+func TestPagedCopyOfNothing(t *testing.T) {
+	t.Parallel()
+	bubbleWithMemory(t, 3, copyMemory, func(rig *rig) {
+		r, do := rig.reader(), rig.client()
+		r.answers(r.owner, append(backlog("list", copyElements), "SET to old")...)
+		for line, want := range map[string]string{"RENAMENX {t}K to": ":0", "COPY {t}K to": ":0", "RENAME {t}K {t}K": "+OK"} {
+			if got := do(r.owner, line); got != want || do(r.owner, "GET to") != "$3 old" || do(r.owner, "LLEN {t}K") != ":3000" {
+				t.Errorf("%s: %s", line, got)
+			}
+		}
+	})
+}
+
+// While a list is renamed in pages, readers see all of the copy or none, and no push to it is lost.
+func TestPagedCopyBesideClients(t *testing.T) {
+	t.Parallel()
+	for _, to := range []string{"{t}to", "to"} {
+		bubbleWithMemory(t, 3, copyMemory, func(rig *rig) {
+			r, do := rig.reader(), rig.client()
+			r.answers(r.owner, backlog("list", copyElements)...)
+			rig.setFate(func(string, string, uint8) fate { return fate{delay: 40 * time.Millisecond} })
+			var renamed atomic.Bool
+			var pushed, looked atomic.Int32
+			time.AfterFunc(time.Second, func() {
+				defer renamed.Store(true)
+				if got := do(rig.nodes["n2"], "RENAME {t}K "+to); got != "+OK" {
+					t.Error(got)
+				}
+			})
+			rig.everywhere(func(n *node) {
+				for !renamed.Load() {
+					if n.name == "n1" {
+						var length int
+						if _, _ = fmt.Sscanf(do(n, "LLEN "+to), ":%d", &length); length > 0 && length < 2*copyElements {
+							t.Errorf("a reader sees %d elements", length)
+						}
+						looked.Add(1)
+					} else if got := do(n, "RPUSH {t}K job"); got[0] == ':' {
+						pushed.Add(1)
+					} else {
+						t.Error(got)
+					}
+				}
+			})
+			var left, moved int32
+			_, _ = fmt.Sscanf(do(r.owner, "LLEN {t}K")+do(r.owner, "LLEN "+to), ":%d:%d", &left, &moved)
+			if left+moved != 2*copyElements+pushed.Load() || moved <= 2*copyElements || looked.Load() < 50 {
+				t.Errorf("%d pushes, %d reads: %d elements have moved, and %d are left", pushed.Load(), looked.Load(), moved, left)
+			}
+		})
+	}
+}
+
+// Wherever a paged RENAME is cut off, the list is whole under one of its names, no part of it shows under
+// the other, and the next try succeeds.
+func TestPagedCopyIsCutOff(t *testing.T) {
+	testenv.Medium(t)
+	t.Parallel()
+	failed := 0
+	for messages := int32(3); messages < 500; messages += 1 + messages/2 {
+		bubbleWithMemory(t, 3, copyMemory, func(rig *rig) {
+			r, do := rig.reader(), rig.client()
+			r.answers(r.owner, append(backlog("list", copyElements/2), "RPUSH to old")...)
+			var sent atomic.Int32
+			rig.setFate(func(from, to string, _ uint8) fate {
+				return fate{loseRequest: sent.Add(1) > messages && (from == "n2" || to == "n2"), twice: true}
+			})
+			reply := do(rig.nodes["n2"], "RENAME {t}K to")
+			rig.calm()
+			time.Sleep(10 * time.Second)
+			rig.converge("{t}K", "to")
+			switch lengths := do(r.owner, "LLEN {t}K") + do(r.owner, "LLEN to"); {
+			case lengths == ":0:1500" && (reply == "+OK" || strings.HasPrefix(reply, "UNCERTAIN")):
+				return
+			case lengths == ":1500:1" && reply != "+OK":
+			case lengths == ":1500:0" && strings.HasPrefix(reply, "UNCERTAIN"):
+				failed++
+				if got := do(r.owner, "RPUSH to new"); got != ":1" {
+					t.Errorf("after %d messages, a push finds the length %s", messages, got)
+				}
+			default:
+				t.Fatalf("after %d messages the lengths are %s, and the reply was %s", messages, lengths, reply)
+			}
+			if got := do(r.owner, "RENAME {t}K to") + do(r.owner, "LLEN to"); got != "+OK:1500" {
+				t.Errorf("after %d messages, the next try: %s", messages, got)
+			}
+		})
+	}
+	if failed == 0 {
+		t.Error("no copy was cut off midway")
+	}
+}
