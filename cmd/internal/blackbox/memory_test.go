@@ -4,6 +4,7 @@ import (
 	"bufio"
 	"fmt"
 	"net"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -99,6 +100,7 @@ func TestCostlyTransactionsAreRefused(t *testing.T) {
 }
 
 // A command that cannot stream its elements is refused once they exceed the limit, and changes nothing.
+// Those that drain a backlog are not.
 func TestCostlyCommandsAreRefused(t *testing.T) {
 	testenv.Medium(t)
 	t.Parallel()
@@ -125,7 +127,8 @@ func TestCostlyCommandsAreRefused(t *testing.T) {
 	defer client.Close()
 	for _, command := range [][]any{
 		{"DUMP", "list"}, {"LPOP", "list", elements - 1}, {"HSCAN", "hash", 0, "COUNT", elements},
-		{"ZUNION", 2, "zset", "none"}, {"ZPOPMIN", "zset", elements * members}, {"ZREMRANGEBYSCORE", "zset", 1, "inf"}, {"XREAD", "STREAMS", "stream", 0},
+		{"ZUNION", 2, "zset", "none"}, {"ZPOPMIN", "zset", elements * members},
+		{"EVAL", "return redis.call('ZREMRANGEBYSCORE', KEYS[1], 1, 'inf')", 1, "zset"},
 	} {
 		if err := client.Do(t.Context(), command...).Err(); err == nil || !strings.Contains(err.Error(), "--request-memory") {
 			t.Errorf("%v: %v", command, err)
@@ -139,5 +142,52 @@ func TestCostlyCommandsAreRefused(t *testing.T) {
 	if some, err := client.LPopCount(t.Context(), "list", elements/4).Result(); len(some) != elements/4 {
 		t.Errorf("LPOP returns %d elements: %v", len(some), err)
 	}
+	if part, err := client.XRead(t.Context(), &redis.XReadArgs{Streams: []string{"stream", "0"}, Block: -1}).Result(); err != nil || len(part[0].Messages) < elements/4 {
+		t.Errorf("XREAD returns no part of the stream: %v", err)
+	}
+	if removed, err := client.ZRemRangeByScore(t.Context(), "zset", "1", "inf").Result(); removed != (elements-1)*members {
+		t.Errorf("ZREMRANGEBYSCORE removes %d members: %v", removed, err)
+	}
 	s.wantBounded(mostFiles, plannedMiB)
+}
+
+// A node restores the backup of a node of its size, although no request has the memory for its keys.
+func TestRestoreOfKeysBeyondRequestMemory(t *testing.T) {
+	testenv.Medium(t)
+	t.Parallel()
+	const elements, size, entries, atOnce = 500, 60_000, 70_000, 1000
+	flags := []string{"--cache", "64MiB", "--request-memory", "64MiB", "--timeout", "4s", "--durability", "interval"}
+	from, to := startCluster(t, 1, flags...).n(1), startCluster(t, 1, flags...).n(1)
+	for i := range elements {
+		from.do("RPUSH", "list", fmt.Sprintf("%0*d", size, i))
+	}
+	from.do("PEXPIREAT", "list", in2100)
+	consumer := strings.Repeat("c", 200)
+	from.do("XGROUP", "CREATE", "stream", "g", 0, "MKSTREAM")
+	for range entries / atOnce {
+		pipe := from.rdb().Pipeline()
+		for range atOnce {
+			pipe.Do(t.Context(), "XADD", "stream", "MAXLEN", "~", 2*atOnce, "*", "f", "v") // so that most pending entries are gone
+		}
+		pipe.Do(t.Context(), "XREADGROUP", "GROUP", "g", consumer, "STREAMS", "stream", ">")
+		if _, err := pipe.Exec(t.Context()); err != nil {
+			t.Fatal(err)
+		}
+	}
+	from.do("XADD", "stream", "*", "f", "unread")
+	file := filepath.Join(t.TempDir(), "all.rdb")
+	for _, args := range [][]string{{"backup", file, "-a", from.addr()}, {"restore", file, "-a", to.addr()}} {
+		if got := dynaring(t, args...); got.code != 0 {
+			t.Fatal(got)
+		}
+	}
+	for _, command := range [][]any{
+		{"DBSIZE"}, {"LLEN", "list"}, {"PEXPIRETIME", "list"}, {"LINDEX", "list", elements / 2}, {"XLEN", "stream"},
+		{"XPENDING", "stream", "g"}, {"XINFO", "GROUPS", "stream"}, {"XREADGROUP", "GROUP", "g", "c", "STREAMS", "stream", ">"},
+	} {
+		to.want(from.do(command...), command...)
+	}
+	if log := to.log(); !strings.Contains(log, "--request-memory") {
+		t.Errorf("the keys have fitted into a request:\n%s", log)
+	}
 }

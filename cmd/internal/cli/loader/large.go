@@ -2,6 +2,7 @@ package loader
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"errors"
@@ -14,6 +15,7 @@ import (
 	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/coordinator/command/datatype"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/rdb"
 )
@@ -223,9 +225,57 @@ func (b *builder) createStream(ctx context.Context) error {
 	err := b.create(ctx, empty)
 	if empty.Stream.Idempotence != nil && isUnknownVersion(err) {
 		empty.Stream.Idempotence = nil
-		return b.create(ctx, empty)
+		err = b.create(ctx, empty)
+	}
+	if budget.IsRefusal(err) {
+		return b.createAndClaim(ctx, empty)
 	}
 	return err
+}
+
+// createAndClaim creates an empty stream that has too many pending entries for one RESTORE. XCLAIM makes
+// only an entry pending that exists, so it adds a placeholder for each, and trims these away again.
+func (b *builder) createAndClaim(ctx context.Context, empty rdb.Value) error {
+	var claims []claim
+	for i, g := range empty.Stream.Groups {
+		for _, p := range g.Pending {
+			claims = append(claims, claim{p, &empty.Stream.Groups[i]})
+		}
+		empty.Stream.Groups[i].Pending = nil
+	}
+	slices.SortStableFunc(claims, func(a, b claim) int { return cmp.Or(cmp.Compare(a.ID.Ms, b.ID.Ms), cmp.Compare(a.ID.Seq, b.ID.Seq)) })
+	err := b.create(ctx, empty)
+	b.exists = false // until the end: an interrupted stream starts over
+	for at := 0; err == nil && at < len(claims); at += pageSize {
+		b.link.allowBytes(maxBatchBytes)
+		err = firstError(b.link.conn.Pipelined(ctx, func(pipe redis.Pipeliner) error {
+			for i := at; i < min(at+pageSize, len(claims)); i++ {
+				c, id := &claims[i], formatID(claims[i].ID)
+				if i == 0 || c.ID != claims[i-1].ID {
+					pipe.Do(ctx, "xadd", b.name, "maxlen", 1, id, "", "")
+				}
+				pipe.Do(ctx, "xclaim", b.name, c.group.Name, c.group.Consumers[c.Consumer].Name, 0, id, "time", c.Delivered, "retrycount", c.Times, "force", "justid")
+			}
+			pipe.Expire(ctx, b.name, temporaryTTL)
+			return nil
+		}))
+		b.link.noteProgress()
+	}
+	if err == nil {
+		err = firstError(b.link.conn.Pipelined(ctx, func(pipe redis.Pipeliner) error {
+			pipe.Do(ctx, "xtrim", b.name, "maxlen", 0)
+			pipe.Do(ctx, "xsetid", b.name, "0-0", "entriesadded", empty.Stream.Added)
+			return nil
+		}))
+	}
+	b.exists = err == nil
+	return err
+}
+
+// claim is a pending entry of a group.
+type claim struct {
+	rdb.Pending
+	group *rdb.Group
 }
 
 func (b *builder) extend(ctx context.Context, v rdb.Value) error {
@@ -277,7 +327,8 @@ func (b *builder) setStreamPositions(ctx context.Context) error {
 	}))
 }
 
-// rename gives the temporary key its expiry and its name, in one transaction.
+// rename gives the temporary key its expiry and its name. That is one transaction, so that the temporary
+// key always expires, unless the server has too little memory for that.
 func (b *builder) rename(ctx context.Context, key *Key, replace bool) error {
 	const bytesPerElement = 64 // a server's work, in terms of transfer
 	b.link.allowBytes(b.spool.bytes + bytesPerElement*b.length)
@@ -285,17 +336,23 @@ func (b *builder) rename(ctx context.Context, key *Key, replace bool) error {
 	if replace {
 		command = "rename"
 	}
+	expire := []any{"persist", b.name}
+	if key.Expiry != 0 {
+		expire = []any{"pexpireat", b.name, key.Expiry}
+	}
 	var renamed *redis.Cmd
 	err := firstError(b.link.conn.TxPipelined(ctx, func(tx redis.Pipeliner) error {
-		if key.Expiry == 0 {
-			tx.Do(ctx, "persist", b.name)
-		} else {
-			tx.Do(ctx, "pexpireat", b.name, key.Expiry)
-		}
+		tx.Do(ctx, expire...)
 		renamed = tx.Do(ctx, command, b.name, key.Name)
 		tx.Do(ctx, "del", b.name)
 		return nil
 	}))
+	if budget.IsRefusal(err) { // a RENAME by itself copies in pages
+		if err = b.link.conn.Do(ctx, expire...).Err(); err == nil {
+			renamed = b.link.conn.Do(ctx, command, b.name, key.Name)
+			err = renamed.Err()
+		}
+	}
 	switch missing, now := redis.HasErrorPrefix(err, "no such key"), b.now().UnixMilli(); {
 	case missing && (key.Expiry != 0 && key.Expiry <= now || b.spool.hasExpired(now)):
 		if replace {
