@@ -134,6 +134,31 @@ func TestBacklogIsDrained(t *testing.T) {
 	}
 }
 
+// DEL has to cancel each counter of a collection. If they are too many for one request, it takes several, also
+// where another node has made the increments.
+func TestDelOfManyCounters(t *testing.T) {
+	t.Parallel()
+	for _, increment := range []string{"HINCRBY {t}K %d 5", "ZINCRBY {t}K 5 %d"} {
+		for _, newLeader := range []bool{false, true} {
+			bubbleWithMemory(t, 3, 160<<10, func(rig *rig) {
+				r, n := rig.reader(), rig.follower("{t}")
+				var lines []string
+				for i := range 400 {
+					lines = append(lines, fmt.Sprintf(increment, i))
+				}
+				r.answers(n, lines...)
+				rig.calm()
+				rig.setDown(r.owner.name, newLeader)
+				rig.count(peer.KindApply)
+				got := r.answers(n, "DEL {t}K", "EXISTS {t}K", lines[7])
+				if got[0] != ":1\r\n" || got[1] != ":0\r\n" || !strings.HasSuffix(got[2], "5\r\n") || rig.count(peer.KindApply) < 10 {
+					t.Errorf("%s, with a new leader %t: %q, or too few writes", increment, newLeader, got)
+				}
+			})
+		}
+	}
+}
+
 // Reads without COUNT return such a backlog in parts, each entry once and in order.
 func TestBacklogIsRead(t *testing.T) {
 	t.Parallel()

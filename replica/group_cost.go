@@ -26,6 +26,12 @@ func (g *group) loadWithinBudget(u *Update, head *version.Cell) (*version.Cell, 
 	return cell, err
 }
 
+// fitsWhole reports whether a request has the memory for all fields of a head.
+func (g *group) fitsWhole(head *version.Cell) bool {
+	v, _ := head.View(0)
+	return g.r.RequestMemory.Allows(budget.PerSelectedByte * (head.Size() + v.Len()*version.FieldOverhead))
+}
+
 // countResult counts what the operation that has just run leaves behind.
 func (g *group) countResult(u *Update) {
 	if g.tx.cell.IsLarge() { // its fields are loaded for each operation

@@ -61,6 +61,9 @@ func (tx *CellTx) Change(c Change) error {
 		c.Edit.ExpiryIsFinal = u.ExpiryIsFinal
 	}
 	if tx.cell.NeedsAll(g.now, c.Edit, c.Context) {
+		if u.Projection.Defers && !g.fitsWhole(tx.cell) {
+			return ErrDeferred
+		}
 		whole, err := g.loadWhole(u.row, u.Key.Slot, tx.cell)
 		if err != nil {
 			return err

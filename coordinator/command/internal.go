@@ -39,8 +39,9 @@ const (
 	LastID      = "dynaring.lastid"
 	LongestIdle = "dynaring.longestidle"
 
-	// Steps of a range removal (step.go), and of an XTRIM beside older members.
+	// Steps of a range removal or a DEL (step.go), and of an XTRIM beside older members.
 	Step     = "dynaring.step"
+	Drain    = "dynaring.drain"
 	TrimSome = "dynaring.trimsome"
 
 	// The step of package activeexpiry.

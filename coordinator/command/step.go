@@ -35,7 +35,7 @@ func (env *Env) BytesPerStep() int {
 
 // mayGoInSteps reports whether the client's node runs the call in steps if it is deferred.
 func (c *Call) mayGoInSteps() bool {
-	return c.StepHandler != nil && c.MayDefer && c.Env.Upgraded(peer.VersionSteps)
+	return c.StepHandler != nil && c.MayDefer && c.SlotTxn == nil && c.Env.Upgraded(peer.VersionSteps)
 }
 
 // StepRequest returns the request for the next step of a command on the call's key.

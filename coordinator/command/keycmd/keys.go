@@ -19,7 +19,7 @@ var keyCommands = []command.Command{
 			Summary: "Delete keys", Cost: spec.Constant,
 			CostNote: "but a collection with counters costs its size",
 		},
-		Class: command.RMW, NeedsBytes: command.NoBytes, Handler: del, Merge: command.MergeSum,
+		Class: command.RMW, NeedsBytes: command.NoBytes, Handler: del, StepHandler: delStep, Merge: command.MergeSum,
 		Touch: command.TouchDeletes,
 	},
 	{
@@ -31,8 +31,8 @@ var keyCommands = []command.Command{
 			Summary: "Same as DEL", Cost: spec.Constant,
 			CostNote: "but a collection with counters costs its size",
 		},
-		Class: command.RMW, NeedsBytes: command.NoBytes, Handler: del, Merge: command.MergeSum, Event: command.EventNamed("del"),
-		Touch: command.TouchDeletes,
+		Class: command.RMW, NeedsBytes: command.NoBytes, Handler: del, StepHandler: delStep, Merge: command.MergeSum,
+		Event: command.EventNamed("del"), Touch: command.TouchDeletes,
 	},
 	{
 		Spec: spec.Spec{

@@ -10,7 +10,8 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// This file has the steps of a [command.PagedCopy].
+// This file has the commands that go through a collection page by page: the steps of a [command.PagedCopy],
+// and of a DEL that has too many counters to cancel.
 
 var pageCommands = []command.Command{
 	{
@@ -22,10 +23,14 @@ var pageCommands = []command.Command{
 		Class: command.RMW, MayGrow: true, CopiesKey: true, Needs: fillProjection, NeedsBytes: command.NoBytes,
 		Parse: parseFill, Handler: fill, Event: fillEvent,
 	},
+	{
+		Spec: spec.Spec{Name: command.Drain, Arity: 3}, Internal: true,
+		Class: command.RMW, Handler: del, StepHandler: drainStep, Event: command.EventNamed(""),
+	},
 }
 
-// pagesPerStep makes a page smaller than the step of a removal: its bytes travel to two nodes, and are stored.
-const pagesPerStep = 8
+// pageBytes is less than the step of a removal has: a page travels to two nodes, and is stored.
+func pageBytes(c *command.Call) int { return c.Env.BytesPerStep() / 8 }
 
 func pageProjection(c *command.Call) version.Projection {
 	return version.Projection{DryRun: func(v version.View) { readPage(v, c) }}
@@ -43,7 +48,7 @@ func page(tx *command.Tx, c *command.Call) command.Reply {
 }
 
 func readPage(v version.View, c *command.Call) (next []byte, fields []version.FieldChange) {
-	fields, next = v.Page(c.Args[2], c.Env.BytesPerStep()/pagesPerStep)
+	fields, next = v.Page(c.Args[2], pageBytes(c))
 	if export := datatype.Of(v.Kind).ExportPage; export != nil {
 		fields = export(fields, v)
 	}
@@ -93,4 +98,30 @@ func fill(tx *command.Tx, c *command.Call) command.Reply {
 func fillEvent(c *command.Call, _ int) string {
 	a, _ := command.ParseFillArgs(c.Args)
 	return a.Event
+}
+
+// delStep leaves the work to [command.Drain].
+func delStep(tx *command.Tx, c *command.Call, _ int) (existed command.Reply, rest [][]byte) {
+	return command.Bool(tx.Exists()), [][]byte{[]byte(command.Drain), c.Key.Key, nil}
+}
+
+// drainStep removes the fields of one page. The arguments are a key and a position. The removal of a counter
+// can leave a row, so each step has to go on behind the last.
+func drainStep(tx *command.Tx, c *command.Call, _ int) (_ command.Reply, rest [][]byte) {
+	if !tx.Cell().IsLarge() || !tx.Cell().HasCounterFields() {
+		tx.DeleteIfAny()
+		return command.Int(0), nil
+	}
+	tx.Load(pageProjection(c))
+	fields, next := tx.View().Page(c.Args[2], pageBytes(c))
+	for i := range fields {
+		fields[i] = version.FieldChange{Name: fields[i].Name}
+	}
+	if len(fields) > 0 {
+		tx.Edit(version.Edit{Kind: tx.View().Kind, Changes: fields})
+	}
+	if next != nil {
+		rest = [][]byte{c.Args[0], c.Args[1], next}
+	}
+	return command.Int(0), rest
 }
