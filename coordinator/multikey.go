@@ -33,8 +33,8 @@ const (
 func (p *Pipeline) MultiKey(ctx context.Context, cmd *command.Command, req command.Request) (command.Reply, error) {
 	m := multiKey{p: p, ctx: ctx, cmd: cmd, Request: req}
 	reply, err := m.run()
-	if failure := cmp.Or(err, error(reply.Fault())); cmd.CopiesKey && p.txn == nil && budget.IsRefusal(failure) && p.Env.Upgraded(peer.VersionSteps) {
-		return m.copyInPages(failure)
+	if cmd.CopiesKey && p.txn == nil && budget.IsRefusal(cmp.Or(err, error(reply.Fault()))) && p.Env.Upgraded(peer.VersionSteps) {
+		return m.copyInPages()
 	}
 	return reply, err
 }

@@ -1,6 +1,8 @@
 package coordinator
 
 import (
+	"errors"
+
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/coordinator/txn"
@@ -17,6 +19,8 @@ const (
 	errCopyBegun   = command.Fault("UNCERTAIN the copy of a very large key has failed, and the destination's old value may be gone: ")
 )
 
+var errNoPages = errors.New("the source is a string")
+
 // pagedCopy is one command's tries to copy a key.
 type pagedCopy struct {
 	*multiKey
@@ -26,14 +30,17 @@ type pagedCopy struct {
 }
 
 // copyInPages runs a command with CopiesKey that has been refused for its memory.
-func (m *multiKey) copyInPages(refusal error) (_ command.Reply, err error) {
+func (m *multiKey) copyInPages() (_ command.Reply, err error) {
 	c := pagedCopy{multiKey: m, steps: m.p.sibling()}
 	err = command.ErrChanged
 	for tries := 0; err == command.ErrChanged && tries < maxCopyTries; tries++ {
-		err = m.p.Transact(m.ctx, txn.Options{}, func(t *txn.Txn) error { return c.try(t, refusal) })
+		err = m.p.Transact(m.ctx, txn.Options{}, c.try)
 	}
-	if err == command.ErrChanged {
+	switch err {
+	case command.ErrChanged:
 		err = errCopyChanged
+	case errNoPages: // a string may have replaced the collection since
+		c.reply, err = m.run()
 	}
 	if c.replaced && !txn.MayHaveCommitted(err) {
 		err = errCopyBegun + command.Fault(m.p.fault(err))
@@ -41,7 +48,7 @@ func (m *multiKey) copyInPages(refusal error) (_ command.Reply, err error) {
 	return c.reply, err
 }
 
-func (c *pagedCopy) try(t *txn.Txn, refusal error) error {
+func (c *pagedCopy) try(t *txn.Txn) error {
 	plan, err := c.p.Env.PlanCrossSlot(c.cmd, c.Request, c.p.Env.Now().UnixMilli())
 	if err != nil {
 		return err
@@ -63,7 +70,7 @@ func (c *pagedCopy) try(t *txn.Txn, refusal error) error {
 		return err
 	}
 	if !pages.HasPages() {
-		return refusal
+		return errNoPages
 	}
 	for !pages.Done {
 		if err := c.copyPage(pages); err != nil {

@@ -152,6 +152,34 @@ func TestPagedCopyBesideClients(t *testing.T) {
 	}
 }
 
+// Locks do not keep out a SET at another owner, nor the writes of another site. Whenever such a write comes, a
+// RENAME in pages does not delete it unseen.
+func TestPagedCopyOfWhatChanges(t *testing.T) {
+	t.Parallel()
+	copied := 0
+	for after := time.Duration(0); after < 2*time.Second; after += 130 * time.Millisecond {
+		bubbleWithMemory(t, 3, copyMemory, func(rig *rig) {
+			r, do := rig.reader(), rig.client()
+			r.answers(r.owner, backlog("list", copyElements/3)...)
+			rig.setFate(func(string, string, uint8) fate { return fate{delay: 10 * time.Millisecond} })
+			time.AfterFunc(after, func() { do(rig.follower("{t}"), "SET {t}K new") })
+			if got := do(r.owner, "RENAME {t}K to"); got != "+OK" {
+				t.Fatal(got)
+			}
+			time.Sleep(3 * time.Second)
+			switch source, destination := do(r.owner, "GET {t}K"), do(r.owner, "TYPE to"); {
+			case source == "$-1" && destination == "+string":
+				copied++
+			case source != "$3 new" || do(r.owner, "LLEN to") != ":1000":
+				t.Errorf("with a SET after %v, the source is %s, and the destination a %s", after, source, destination)
+			}
+		})
+	}
+	if copied < 3 {
+		t.Errorf("only %d SETs have come during the copy", copied)
+	}
+}
+
 // Wherever a paged RENAME is cut off, the list is whole under one of its names, no part of it shows under
 // the other, and the next try succeeds.
 func TestPagedCopyIsCutOff(t *testing.T) {
