@@ -1,6 +1,7 @@
 package antientropy
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -37,51 +38,64 @@ type shipment struct {
 	readAt time.Time
 }
 
-// deliverAndDrop sends a shipment to all its receivers. It drops the cells here only if all
-// receivers have acknowledged, and ringUnchanged() is true after that.
-func (d *delivery) deliverAndDrop(ctx context.Context, p shipment, ringUnchanged func() bool) error {
+// deliverAndDrop sends a shipment to all its receivers. It drops a cell here only if all receivers have
+// acknowledged it, and ringUnchanged() is true after that. It returns the cells that were delivered: if a
+// disk is full, those are some, and the error says so.
+func (d *delivery) deliverAndDrop(ctx context.Context, p shipment, ringUnchanged func() bool) ([]wire.KeyedCell, error) {
+	refused, full := make([][]wire.KeyedCell, len(p.to)), make([]error, len(p.to))
 	g, gctx := errgroup.WithContext(ctx)
-	for _, node := range p.to {
-		g.Go(func() error { return d.sendTo(gctx, node, &p) })
+	for i, node := range p.to {
+		g.Go(func() (err error) {
+			if refused[i], err = d.sendTo(gctx, node, &p); len(refused[i]) > 0 {
+				full[i], err = err, nil
+			}
+			return err
+		})
 	}
 	if err := g.Wait(); err != nil {
-		return err
+		return nil, err
+	}
+	delivered := without(p.cells, slices.Concat(refused...))
+	if len(delivered) == 0 {
+		return nil, cmp.Or(full...)
 	}
 	if !ringUnchanged() {
-		return errRingChanged
+		return nil, errRingChanged
 	}
-	return dropCells(ctx, d.store, p.owner, p.cells) // cells that changed meanwhile stay
+	if err := dropCells(ctx, d.store, p.owner, delivered); err != nil { // cells that changed meanwhile stay
+		return nil, err
+	}
+	return delivered, cmp.Or(full...)
 }
 
 // errRingChanged: the ring changed while cells were in flight.
 var errRingChanged = errors.New("the ring has changed meanwhile, or an owner does not confirm it")
 
 // sendTo has one node merge the shipment's cells. A receiver already has most strays, so sendTo
-// first asks which ones it lacks.
-func (d *delivery) sendTo(ctx context.Context, node string, p *shipment) error {
-	if node == d.self {
-		return applyCells(ctx, d.store, p.cells, p.readAt)
-	}
-	cells, probe := p.cells, d.syncReceivers
-	if p.owner == "" {
-		var err error
-		if cells, err = d.missingAt(ctx, node, p.cells); err != nil {
-			return err
+// first asks which ones it lacks. If it returns cells, a full disk has refused them, and has synced all others.
+func (d *delivery) sendTo(ctx context.Context, node string, p *shipment) (refused []wire.KeyedCell, err error) {
+	cells, to := p.cells, receiver{by: d, name: node}
+	if node != d.self {
+		if p.owner == "" {
+			if cells, err = d.missingAt(ctx, node, p.cells); err != nil {
+				return nil, err
+			}
 		}
-		// The cells that the receiver already had may not be on its disk yet.
-		probe = probe || len(cells) < len(p.cells)
+		if err := awaitConfirmed(d.store, cells); err != nil {
+			return nil, err
+		}
 	}
-	if err := awaitConfirmed(d.store, cells); err != nil {
-		return err
+	refused, full := to.store(ctx, cells, p.readAt)
+	if full != nil && (!isDiskFull(full) || len(refused) == 0) {
+		return nil, full
 	}
-	if err := d.pushCells(ctx, node, cells, p.readAt); err != nil {
-		return err
+	// The cells that the receiver already had may not be on its disk yet. This node's own precede their drop in its log.
+	if mayHaveHad := len(cells) < len(p.cells) || to.diskFull() != nil; node != d.self && (d.syncReceivers || mayHaveHad) {
+		if _, err := callNode(ctx, d.peers, node, peer.KindProbe, wire.ProbeSynced); err != nil {
+			return nil, err
+		}
 	}
-	if !probe {
-		return nil
-	}
-	_, err := callNode(ctx, d.peers, node, peer.KindProbe, nil)
-	return err
+	return refused, full
 }
 
 // maxInspect bounds the cells in one KindInspect request. The receiver checks them between two
@@ -89,35 +103,42 @@ func (d *delivery) sendTo(ctx context.Context, node string, p *shipment) error {
 const maxInspect = 128
 
 // missingAt returns the cells that a node lacks, or holds with another digest.
-func (d *delivery) missingAt(ctx context.Context, node string, cells []wire.KeyedCell) (out []wire.KeyedCell, err error) {
-	for some := range slices.Chunk(cells, maxInspect) {
-		if out, err = d.appendMissing(ctx, node, some, out); err != nil {
-			return nil, err
-		}
-	}
-	return out, nil
-}
-
-// appendMissing is missingAt for at most maxInspect cells. It appends to out.
-func (d *delivery) appendMissing(ctx context.Context, node string, cells, out []wire.KeyedCell) ([]wire.KeyedCell, error) {
-	asks := make([]wire.Query, len(cells))
-	for i := range cells {
-		asks[i] = wire.Query{Key: cells[i].Key, Digest: cells[i].Cell.Digest()}
-	}
-	body, err := callNode(ctx, d.peers, node, peer.KindInspect, wire.AppendQueries(nil, asks))
-	if err != nil {
-		return nil, err
-	}
-	held, err := wire.DecodeInspected(body, len(asks))
-	if err != nil {
-		return nil, fmt.Errorf("%s: %w", node, err)
-	}
+func (d *delivery) missingAt(ctx context.Context, node string, cells []wire.KeyedCell) (out []wire.KeyedCell, _ error) {
+	held, err := d.inspect(ctx, node, cells)
 	for i := range held {
-		if held[i].Digest != asks[i].Digest {
+		if held[i].Digest != cells[i].Cell.Digest() {
 			out = append(out, cells[i])
 		}
 	}
-	return out, nil
+	return out, err
+}
+
+// inspect returns what a node holds of the key of each cell.
+func (d *delivery) inspect(ctx context.Context, node string, cells []wire.KeyedCell) (all []wire.Inspected, _ error) {
+	for some := range slices.Chunk(cells, maxInspect) {
+		asks := make([]wire.Query, len(some))
+		for i := range some {
+			asks[i] = wire.Query{Key: some[i].Key, Digest: some[i].Cell.Digest()}
+		}
+		if node == d.self {
+			b := &replica.InspectBatch{Queries: asks}
+			if err := awaitReplica(ctx, func(done func(error)) { b.Done = done; d.store.Inspect(b) }); err != nil {
+				return nil, err
+			}
+			all = append(all, b.Found...)
+			continue
+		}
+		body, err := callNode(ctx, d.peers, node, peer.KindInspect, wire.AppendQueries(nil, asks))
+		if err != nil {
+			return nil, err
+		}
+		held, err := wire.DecodeInspected(body, len(asks))
+		if err != nil {
+			return nil, fmt.Errorf("%s: %w", node, err)
+		}
+		all = append(all, held...)
+	}
+	return all, nil
 }
 
 // errUnconfirmed: some cells may be a part of a transaction that no other node has yet.

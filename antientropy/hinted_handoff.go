@@ -227,7 +227,7 @@ func hintReceivers(r *ring.Ring, owner string, slot uint16) []string {
 }
 
 // handOffHints delivers the owner's hints page by page. It skips hints whose receivers are
-// down. Any other failure ends the pass.
+// down or full. Any other failure ends the pass.
 func (h *Handoff) handOffHints(ctx context.Context, owner string) error {
 	var after []byte
 	var waits error
@@ -244,7 +244,7 @@ func (h *Handoff) handOffHints(ctx context.Context, owner string) error {
 			}
 			p.readAt = read
 			switch err := h.deliverShipment(ctx, p, v); {
-			case stall.IsWait(err):
+			case stall.IsWait(err) || isDiskFull(err):
 				waits = err
 			case err != nil:
 				return err
@@ -283,17 +283,15 @@ func (h *Handoff) deliverShipment(ctx context.Context, p shipment, v *gossip.Vie
 	if err := stall.RequireUp(p.to, h.reachable); err != nil {
 		return err
 	}
-	err := h.delivery.deliverAndDrop(ctx, p, func() bool { return h.views.View().History == v.History })
-	if err = h.job(p.owner).RecordSlots(SlotsOf(p.cells), err); err != nil {
-		return err
-	}
+	cells, err := h.delivery.deliverAndDrop(ctx, p, func() bool { return h.views.View().History == v.History })
+	err = h.job(p.owner).RecordSlots(SlotsOf(p.cells), err)
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	r := h.recipient(p.owner)
-	r.delivered.Cells += uint64(len(p.cells))
-	r.delivered.Bytes += uint64(pageBytes(p.cells))
-	r.rate.add(float64(len(p.cells)), time.Now())
-	return nil
+	r.delivered.Cells += uint64(len(cells))
+	r.delivered.Bytes += uint64(pageBytes(cells))
+	r.rate.add(float64(len(cells)), time.Now())
+	return err
 }
 
 // claimCompare reports whether an owner must now compare all its slots: hints for it were

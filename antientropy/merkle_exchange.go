@@ -201,7 +201,7 @@ func (e *Exchange) runRound(ctx context.Context, r round) {
 			_ = job.RecordSlots(slots, nil)
 		}
 	}
-	c := e.newComparison(r.peer, outcome{
+	c := e.newComparison(r.peer, false, outcome{
 		synced: compared(e.schedule.markSynced),
 		unsure: compared(e.schedule.markUnsure),
 		failed: func(slot uint16, err error) error {
@@ -260,19 +260,17 @@ func (e *Exchange) recordOutcome(r round, slots []uint16, as func(round, []uint1
 	as(r, slots)
 }
 
-// newComparison returns a comparison with a peer, which repairs both sides.
-func (e *Exchange) newComparison(name string, out outcome) *comparison {
+// newComparison returns a comparison with a peer, which repairs both sides. onlyHere is that of its [repairer].
+func (e *Exchange) newComparison(name string, onlyHere bool, out outcome) *comparison {
 	remote := &remoteTree{name: name, peers: e.peers, limiter: e.opts.Pace, bytes: &e.counts.bytes}
 	by, workers := delivery{self: e.opts.Self, store: e.store, peers: e.peers, wan: e.opts.WAN}, compareWorkers
 	if e.opts.WAN {
 		workers = wanWorkers
 	}
 	r := repairer{local: e.store, peer: remote, began: e.store.Uptime(), beginRead: e.beginRead,
-		here: receiver{stored: &e.counts.received}, there: receiver{stored: &e.counts.sent},
-		pull: func(ctx context.Context, k wire.Key) error { return e.pullCollection(ctx, remote, k) },
-		push: func(ctx context.Context, cells []wire.KeyedCell, read time.Time) error {
-			return by.pushCells(ctx, name, cells, read)
-		}}
+		here: receiver{by: &by, name: e.opts.Self, stored: &e.counts.received}, there: receiver{by: &by, name: name, stored: &e.counts.sent},
+		pull: func(ctx context.Context, k wire.Key) error { return e.pullCollection(ctx, remote, k) }, onlyHere: onlyHere,
+	}
 	return &comparison{
 		local: localTree{e.store}, remote: remote, repair: r.repairCells, outcome: out, workers: workers,
 		differed: func(uint16) { e.counts.differed.Add(1) },
@@ -281,10 +279,10 @@ func (e *Exchange) newComparison(name string, out outcome) *comparison {
 
 // Compare brings this node and a peer in sync in some slots, which must be sorted. The
 // [Rebalancer] uses it for slots of which this node is a pending owner: the schedule does not
-// cover those.
+// cover those. A peer whose disk is full may stay behind: it may be waiting for this node to take its slots.
 func (e *Exchange) Compare(ctx context.Context, peer string, slots []uint16) error {
 	nothing := func([]uint16) {}
-	c := e.newComparison(peer, outcome{nothing, nothing, func(_ uint16, err error) error { return err }})
+	c := e.newComparison(peer, true, outcome{nothing, nothing, func(_ uint16, err error) error { return err }})
 	return c.run(ctx, slots)
 }
 

@@ -30,11 +30,12 @@ type exchangeCounts struct {
 type repairer struct {
 	local *replica.Replica
 	peer  *remoteTree
-	push  func(ctx context.Context, cells []wire.KeyedCell, read time.Time) error
 	pull  func(context.Context, wire.Key) error // pulls a large collection from the peer
 	began time.Duration                         // the uptime at which the comparison began
 
 	here, there receiver
+	// onlyHere: the comparison succeeds once this node has the peer's cells, even if the peer's disk is full.
+	onlyHere bool
 
 	beginRead func(...wire.Key) (read func() time.Time, end func()) // [Exchange.beginRead]
 }
@@ -77,7 +78,7 @@ func (r *repairer) repairCells(ctx context.Context, keys []wire.Key) (deferred [
 
 // readLocal reads the local cells (only the heads of large collections), and builds the
 // requests for the peer. It skips unreadable cells: the DamageRepairer replaces them. On a full
-// disk it also skips absent cells, whose repair could free no space.
+// disk it also skips absent cells, whose repair could free no space here. The peer offers those that have expired.
 func (r *repairer) readLocal(keys []wire.Key) (asks []wire.Query, cells []*version.Cell) {
 	for _, k := range keys {
 		c, err := r.local.Head(k)
@@ -97,28 +98,33 @@ func (r *repairer) readLocal(keys []wire.Key) (asks []wire.Query, cells []*versi
 // and left to the next comparison, because their tombstones may have been collected since.
 func (r *repairer) applyPlan(ctx context.Context, plan *repairPlan, read func() time.Time) error {
 	err := r.applyHere(ctx, plan, read)
-	if err != nil && !isDiskFull(err) || len(plan.toRemote) == 0 {
+	if err != nil && !isDiskFull(err) || len(plan.toRemote) == 0 || r.onlyHere && r.there.diskFull() != nil {
 		return err
 	}
 	if err := awaitConfirmed(r.local, plan.toRemote); err != nil {
 		return err
 	}
-	sent, errThere := r.there.store(plan.toRemote, func(cells []wire.KeyedCell) error { return r.push(ctx, cells, read()) })
-	return cmp.Or(r.peer.chargeBytes(ctx, pageBytes(sent)), errThere, err)
+	refused, errThere := r.there.store(ctx, plan.toRemote, read())
+	if r.onlyHere && isDiskFull(errThere) {
+		errThere = nil
+	}
+	return cmp.Or(r.peer.chargeBytes(ctx, pageBytes(plan.toRemote)-pageBytes(refused)), errThere, err)
 }
 
-// applyHere is this node's part of applyPlan.
+// applyHere is this node's part of applyPlan. It goes on if the disk is full, as a pull may free space.
 func (r *repairer) applyHere(ctx context.Context, plan *repairPlan, read func() time.Time) error {
-	if _, err := r.here.store(plan.toLocal, func(cells []wire.KeyedCell) error { return applyCells(ctx, r.local, cells, read()) }); err != nil {
-		return err
-	}
+	_, failed := r.here.store(ctx, plan.toLocal, read())
 	for _, k := range plan.pull {
-		if err := r.pull(ctx, k); err != nil {
-			return err
+		if failed != nil && !isDiskFull(failed) {
+			break
 		}
-		r.here.stored.Add(1)
+		if err := r.pull(ctx, k); err != nil {
+			failed = err
+		} else {
+			r.here.stored.Add(1)
+		}
 	}
-	return nil
+	return failed
 }
 
 // repairPlan lists the transfers that bring two replicas in sync.

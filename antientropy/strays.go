@@ -192,7 +192,7 @@ func (s *Strays) returnAll(ctx context.Context) error {
 			break
 		}
 	}
-	return cmp.Or(s.flushPage(ctx, v, &p), waits)
+	return cmp.Or(s.flushPage(ctx, v, &p), p.diskFull, waits)
 }
 
 // ownersAgreeOnRing reports whether all owners have the same ring history as v. It is called
@@ -212,6 +212,7 @@ func (s *Strays) ownersAgreeOnRing(ctx context.Context, v *gossip.View, owners [
 type strayPage struct {
 	shipments    map[string]*shipment
 	cells, bytes int
+	diskFull     error // an owner has refused cells of this page or an earlier one, which holds up no others
 }
 
 func newStrayPage() strayPage { return strayPage{shipments: map[string]*shipment{}} }
@@ -254,20 +255,24 @@ func (s *Strays) scanRange(ctx context.Context, v *gossip.View, slots ring.Range
 func (s *Strays) flushPage(ctx context.Context, v *gossip.View, p *strayPage) error {
 	var g errgroup.Group // no shared context: one failed shipment does not cancel the others
 	g.SetLimit(straysInFlight)
+	var full sync.Once
 	for _, part := range p.shipments {
 		g.Go(func() error {
 			same := func() bool { return s.views.View().History == v.History && s.ownersAgreeOnRing(ctx, v, part.to) }
-			if err := s.job.RecordSlots(SlotsOf(part.cells), s.delivery.deliverAndDrop(ctx, *part, same)); err != nil {
-				return err
+			cells, err := s.delivery.deliverAndDrop(ctx, *part, same)
+			s.countReturned(len(cells), pageBytes(cells))
+			if err = s.job.RecordSlots(SlotsOf(part.cells), err); isDiskFull(err) {
+				full.Do(func() { p.diskFull = err })
+				return nil
 			}
-			s.countReturned(len(part.cells), pageBytes(part.cells))
-			return nil
+			return err
 		})
 	}
 	if err := g.Wait(); err != nil {
 		return err
 	}
 	bytes := p.bytes
-	*p = newStrayPage()
+	clear(p.shipments)
+	p.cells, p.bytes = 0, 0
 	return s.opts.Pace.Wait(ctx, bytes)
 }

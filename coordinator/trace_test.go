@@ -223,7 +223,8 @@ func describeRequest(kind uint8, body []byte) (string, func(answer []byte) strin
 	case peer.KindTxn:
 		return describeMessage(mustDecode(txn.DecodeMessage(body)))
 	case peer.KindApply:
-		return "Apply " + describeCells(mustDecode(wire.DecodeApply(body))), ok
+		cells, _, err := wire.DecodeApplyFor(body)
+		return "Apply " + describeCells(mustDecode(cells, err)), ok
 	case peer.KindCommitRecord:
 		if cells := mustDecode(wire.DecodeCommitRecord(body)).Cells; len(cells) > 0 {
 			return "StoreRecord " + describeCells(cells), ok

@@ -8,6 +8,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/replica/budget"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file connects a Pipeline to the transaction engine, package txn.
@@ -79,6 +80,7 @@ func (e *executor) RunAsLeader(ctx context.Context, calls []*command.Call) {
 		p.setWrite(op, c)
 		op.Update.MayDefer, op.Update.InTxn = !sameSlot && !c.StoresCommitted, !c.StoresCommitted
 		op.InTxn, op.Update.Frees = true, !grows // a full disk refuses all calls, or none
+		op.Drains = op.Drains || p.txn.Drains() || c.StoresCommitted && p.Env.Upgraded(peer.VersionDrains)
 	}
 	p.writeSlots(ctx, writes, MaxCalls, 0)
 	for i, c := range calls {

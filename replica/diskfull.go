@@ -1,18 +1,45 @@
 package replica
 
-import "github.com/dynaring/dynaring/storage/version"
+import (
+	"slices"
 
-// This file is admission control for a full disk: the replica accepts only writes that free
-// space. A local command may run if it stores no more than there was (Update.Frees). A peer's
-// batch is accepted if it adds no value to what is stored. So deletes reach every owner, and a
-// batch that moves a value from one key to another is refused as a whole.
+	"github.com/dynaring/dynaring/storage"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file is admission control for a full disk: it finds each write's [storage.Purpose] (invariant: no dead end).
+// A local command may run if it stores no more than there was (Update.Frees). A peer's batch is accepted if it adds
+// no value to what is stored. So deletes reach every owner, and a batch that moves a value from one key to
+// another is refused as a whole. Values are added only for a purpose that frees space in the end.
+
+// minFreedBytes is the size of the smallest expired value that is worth freeing before it is collected.
+const minFreedBytes = 256
+
+// HasExpiredValue reports whether a cell is a string with such a value, dead at a Unix time in ms.
+func HasExpiredValue(c *version.Cell, deadBy int64) bool {
+	return c != nil && !c.HasFields() && c.DataBytes() >= minFreedBytes && len(c.Siblings(deadBy)) == 0
+}
+
+// admitBytes returns the reason for which a full disk refuses to add n bytes to the group, or nil.
+func (g *group) admitBytes(p storage.Purpose, n int) error {
+	if p == storage.Growth || g.r.store.Admit(p, g.admitted+n) != nil {
+		return g.diskFull
+	}
+	g.admitted += n
+	return nil
+}
 
 // admitUpdate returns the reason to refuse an update, or nil.
 func (g *group) admitUpdate(u *Update) error {
-	if u.Frees {
+	switch {
+	case u.Frees || g.diskFull == nil:
 		return nil
+	case !u.Drains:
+		return g.diskFull
+	case g.isTxn:
+		return g.admitBytes(storage.Drain, u.Bytes)
 	}
-	return g.diskFull
+	return nil // admitBatch has admitted all of its transaction
 }
 
 // admitBatch returns the reason to refuse all of w, or nil.
@@ -21,32 +48,105 @@ func (g *group) admitBatch(w *work) error {
 		return nil
 	}
 	if w.update != nil {
-		for n := range w.ops {
-			if w.update.Ops[w.at(n)].Frees {
-				return nil
-			}
-		}
-		return g.diskFull
+		return g.admitUpdates(w)
 	}
 	b, ok := w.task.(*ApplyBatch)
 	if !ok {
 		return nil
 	}
 	for n := range w.ops {
-		kc, key := &b.Cells[w.at(n)], b.keys[w.at(n)]
-		p, err := g.load(key, kc.Key.Slot)
-		if err != nil {
+		if err := g.admitCell(b, w.at(n)); err != nil {
 			return err
-		}
-		here := p.cell
-		if here.IsLarge() {
-			if here, err = g.loadForMerge(key, kc.Key.Slot, here, kc.Cell); err != nil {
-				return err
-			}
-		}
-		if here.GrowsWith(kc.Cell) && version.Merge(here, kc.Cell) != here {
-			return g.diskFull
 		}
 	}
 	return nil
+}
+
+func (g *group) admitUpdates(w *work) error {
+	frees, drained := false, 0
+	for n := range w.ops {
+		u := &w.update.Ops[w.at(n)]
+		if frees = frees || u.Frees; u.Drains && !u.Frees {
+			drained += opBytes + u.Bytes
+		}
+	}
+	switch {
+	case drained > 0:
+		return g.admitBytes(storage.Drain, drained)
+	case !frees:
+		return g.diskFull
+	}
+	return nil
+}
+
+// admitCell returns the reason to refuse the n-th cell of a batch, or nil.
+func (g *group) admitCell(b *ApplyBatch, n int) error {
+	kc, key := &b.Cells[n], b.keys[n]
+	p, err := g.load(key, kc.Key.Slot)
+	if err != nil {
+		return err
+	}
+	here := p.cell
+	if here.IsLarge() {
+		if here, err = g.loadForMerge(key, kc.Key.Slot, here, kc.Cell); err != nil {
+			return err
+		}
+	}
+	if !here.GrowsWith(kc.Cell) {
+		return nil
+	}
+	switch merged := version.Merge(here, kc.Cell); {
+	case merged == here, !merged.IsLarge() && !here.GrowsWith(merged): // its values are replaced here
+		return nil
+	case here.IsCollection() && merged.DataBytes() < here.DataBytes(): // it removes more than it adds
+		return nil
+	case b.owner != nil: // a hint is no step towards free space
+		return g.diskFull
+	case g.withoutExpiredValue(merged) != merged:
+		return nil
+	case merged.End() <= g.now:
+		return g.admitBytes(max(b.Purpose, storage.Expired), kc.Cell.Size())
+	}
+	return g.admitBytes(b.Purpose, kc.Cell.Size())
+}
+
+// withoutExpiredValue returns what a full disk stores of a cell: of an expired string only the marker. Its owners
+// then agree on that, and collect it.
+func (g *group) withoutExpiredValue(c *version.Cell) *version.Cell {
+	if g.diskFull == nil || !HasExpiredValue(c, g.now-ClockMargin.Milliseconds()) || !g.r.MayFreeValues() {
+		return c
+	}
+	return version.Merge(c, c.FreeValues())
+}
+
+// admitStep returns the reason to refuse a step of a pull, which changes a head to next, or nil. A pull may
+// add as much as it has removed.
+func (t *pull) admitStep(g *group, head, next *version.Cell) error {
+	switch {
+	case g.diskFull == nil || next.DataBytes() <= max(head.DataBytes(), t.bytesBefore):
+		return nil
+	case t.theirs.End() > g.now:
+		return g.diskFull
+	}
+	return g.admitBytes(storage.Expired, max(t.theirs.Size()-head.Size(), 0)) // a part of it could not be collected
+}
+
+// onlyDrops reports whether w removes rows, and writes no others.
+func (w work) onlyDrops() bool {
+	switch b := w.task.(type) {
+	case *CollectBatch, *DropBatch:
+		return true
+	case *CommitRecordBatch:
+		return len(b.Cells) == 0
+	}
+	return false
+}
+
+// processDropsFirst is process. But if the disk refuses even deletes, drops must not share their group.
+func (l *lane) processDropsFirst(works []work) {
+	if l.r.store.Admit(storage.Delete, 0) != nil && slices.ContainsFunc(works, work.onlyDrops) {
+		l.process(slices.DeleteFunc(append(l.spareSlice(), works...), func(w work) bool { return !w.onlyDrops() }), true)
+		works = slices.DeleteFunc(works, work.onlyDrops)
+	}
+	l.process(works, false)
 }

@@ -59,3 +59,54 @@ func TestDeletesOnFullDisk(t *testing.T) {
 		g.close()
 	})
 }
+
+// Each purpose stops before it has taken the space of the later ones. So tombstones are still collected when they have
+// used up the space for deletes.
+func TestPurposesOnFullDisk(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		const eighth = 8 << 20
+		fs := &faultyFS{FS: vfs.NewMem()}
+		fs.free.Store(1 << 30)
+		g := startRig(t, storage.Options{FS: fs, MinFreeBytes: 8 * eighth}, Options{})
+		defer g.close()
+		n := 0
+		stores := func(p storage.Purpose, w version.Write) (wire.KeyedCell, bool) {
+			n++
+			theirs := newForeign(7, 0)
+			cell, _, _, err := theirs.cell.Put(theirs.mint(), w)
+			if err != nil {
+				t.Fatal(err)
+			}
+			kc, done := wire.KeyedCell{Key: keyOf(n), Cell: cell}, make(chan error, 1)
+			g.Apply(&ApplyBatch{Cells: []wire.KeyedCell{kc}, Purpose: p, Done: func(err error) { done <- err }})
+			return kc, <-done == nil
+		}
+		dead, _ := stores(storage.Growth, version.Write{Tombstone: true})
+		live, expired := version.Write{Value: []byte("v")}, version.Write{Value: []byte("v"), Expiry: g.Now() - 1}
+		for _, c := range []struct {
+			free uint64
+			want [4]bool // growth, drain, expired, delete
+		}{
+			{7 * eighth, [4]bool{false, true, true, true}},
+			{5.5 * eighth, [4]bool{false, false, true, true}},
+			{4.5 * eighth, [4]bool{false, false, false, true}},
+			{3.5 * eighth, [4]bool{}},
+		} {
+			fs.free.Store(c.free)
+			time.Sleep(ClockMargin)
+			var got [4]bool
+			_, got[0] = stores(storage.Growth, live)
+			_, got[1] = stores(storage.Drain, live)
+			_, got[2] = stores(storage.Growth, expired)
+			_, got[3] = stores(storage.Growth, version.Write{Tombstone: true})
+			if got != c.want {
+				t.Errorf("with %d MiB free it stores %v, want %v", c.free>>20, got, c.want)
+			}
+		}
+		done := make(chan error, 1)
+		b := &CollectBatch{Queries: []wire.Query{{Key: dead.Key, Digest: dead.Cell.Digest()}}, Done: func(err error) { done <- err }}
+		if g.Collect(b); <-done != nil || !b.Collected[0] {
+			t.Error("a tombstone is not collected")
+		}
+	})
+}

@@ -47,6 +47,8 @@ type group struct {
 	loaderRows      groupRows
 	bookmarks       collection.Bookmarks
 	diskFull        error // not nil: only writes that free space are accepted
+	admitted        int   // bytes of values that were accepted all the same
+	onlyDrops       bool  // see processDropsFirst
 	arena           collection.Arena
 	keysPerSlot     *perSlot  // see evictMultiKeySlots
 	multiKey        bool      // it has begun to write several keys of a slot: see seqlock
@@ -81,7 +83,7 @@ type perSlot [storage.Slots]uint8
 func (g *group) begin() {
 	g.actorConfirmed, g.marksAreCovered = g.r.actorConfirmed.Load(), g.r.marksAreCovered() // before the actor that they are about
 	g.actor, g.now, g.uptime, g.diskFull = g.r.store.Actor(), g.r.now(), g.r.Uptime(), g.r.diskFull()
-	g.missesCache = g.r.reads.AreRecent(g.uptime)
+	g.missesCache, g.admitted = g.r.reads.AreRecent(g.uptime), 0
 }
 
 // maxReusedRows is the most rows of an ordinary group: a write to a large collection has

@@ -47,7 +47,9 @@ func (g *group) store(sync bool) (storage.Commit, error) {
 	for _, rows := range g.retired { // last, after what the group has written to these rows
 		b.DeleteRange(rows[0], rows[1])
 	}
-	if g.diskFull != nil {
+	if g.onlyDrops {
+		b.MarkOnlyDrops()
+	} else if g.diskFull != nil {
 		b.MarkFreesSpace()
 	}
 	g.evictMultiKeySlots()

@@ -40,7 +40,7 @@ func (g *group) merge(o *hint.Owner, key cache.Key, kc *wire.KeyedCell) (merged 
 	}
 	merged = version.Merge(mine, cell)
 	if o == nil {
-		merged = merged.State()
+		merged = g.withoutExpiredValue(merged).State()
 	}
 	switch {
 	case merged == mine:

@@ -18,7 +18,7 @@ func (l *lane) run() {
 	var others peer.Yielder
 	for l.queue.wait() {
 		others.Yield()
-		l.process(l.queue.popGroup(l.spareSlice(), l.r.Knobs.GroupOps))
+		l.processDropsFirst(l.queue.popGroup(l.spareSlice(), l.r.Knobs.GroupOps))
 		l.runDeferred()
 	}
 	l.locks.bulkSteps.Wait()
@@ -47,16 +47,17 @@ func (l *lane) runDeferred() {
 			l.prepareStep(&steps[i])
 		}
 		if len(unblocked) > 0 {
-			l.process(append(l.spareSlice(), unblocked...))
+			l.process(append(l.spareSlice(), unblocked...), false)
 		}
 	}
 }
 
 // process runs works as one group, and commits it.
-func (l *lane) process(works []work) {
+func (l *lane) process(works []work, onlyDrops bool) {
 	g := &l.group
 	defer g.reset()
 	g.begin()
+	g.onlyDrops = onlyDrops
 	for i := range works {
 		if w := &works[i]; w.visit != nil {
 			w.visit(l, nil)

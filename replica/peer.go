@@ -40,8 +40,8 @@ func errorCode(err error) peer.Code {
 	return peer.CodeFailed
 }
 
-func (r forPeers) ApplyForPeer(cells []wire.KeyedCell, owner string, ignoreHintLimit bool, sent hlc.Timestamp, reply serve.Reply) {
-	b := &ApplyBatch{Cells: cells, For: owner, IgnoreHintLimit: ignoreHintLimit, sent: sent}
+func (r forPeers) ApplyForPeer(cells []wire.KeyedCell, owner string, ignoreHintLimit bool, purpose storage.Purpose, sent hlc.Timestamp, reply serve.Reply) {
+	b := &ApplyBatch{Cells: cells, For: owner, IgnoreHintLimit: ignoreHintLimit, Purpose: purpose, sent: sent}
 	b.Done = func(err error) {
 		reply.Send(wire.AppendApplied(nil, time.Duration(b.syncTime.Load()), b.Shadowed), err)
 	}

@@ -38,8 +38,9 @@ type pull struct {
 	done chan error
 
 	// The slot's lane writes these:
-	step  int  // how many fields a run merges
-	ended bool // nothing is left to merge
+	step        int  // how many fields a run merges
+	ended       bool // nothing is left to merge
+	bytesBefore int  // of the local collection's data
 }
 
 // PullCollection merges a peer's large collection into this replica's. fetchPage requests the
@@ -170,6 +171,9 @@ func (t *pull) run(g *group, _ int) error {
 		return err
 	}
 	if next := head.MergeSpan(t.theirs, s, mine, theirs); next != head {
+		if err = t.admitStep(g, head, next); err != nil {
+			return err
+		}
 		if err = g.writeMerged(t.row, t.key.Slot, head.With(mine), nil, next); err != nil {
 			return err
 		}
@@ -210,6 +214,6 @@ func (t *pull) begin(g *group) error {
 		head, fields = head.Split(g.r.rowSets.Next(p.stored))
 		err = g.writeCollection(t.row, t.key.Slot, nil, head.With(fields))
 	}
-	t.rowSet = head.RowSet
+	t.rowSet, t.bytesBefore = head.RowSet, head.DataBytes()
 	return err
 }

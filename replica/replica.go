@@ -43,6 +43,7 @@ type Replica struct {
 	panics      *panics.Guard
 	initErr     error // why New could not load the store
 
+	mayFreeValues  func() bool   // Options.MayFreeValues
 	isOnlyCopy     func() bool   // Options.IsOnlyCopy
 	actorConfirmed atomic.Bool   // see group.confirmActor
 	confirming     chan struct{} // a lock: holds a token while a lane confirms the actor
@@ -133,6 +134,12 @@ func (r *Replica) PinKeys(keys []pin.Key) (unpin func()) {
 
 // Damage returns the tracker of the damaged rows.
 func (r *Replica) Damage() *damage.Tracker { return r.damage }
+
+// Now returns the Unix time in ms by which cells expire.
+func (r *Replica) Now() int64 { return r.now() }
+
+// MayFreeValues is [Options.MayFreeValues].
+func (r *Replica) MayFreeValues() bool { return r.mayFreeValues != nil && r.mayFreeValues() }
 
 // diskFull returns the store's error if its disk is full, or nil.
 func (r *Replica) diskFull() error {

@@ -59,6 +59,9 @@ type Options struct {
 	// been written to since this one was stopped. It is called once, before the first write.
 	// nil: it is certain.
 	IsOnlyCopy func() bool
+	// MayFreeValues reports whether all members can store freed values, and a majority has confirmed
+	// this node's time; nil: never. It must not block.
+	MayFreeValues func() bool
 	// Pace is called before each read for other nodes' background work, with the number of
 	// bytes read before, and may wait. nil: such reads never wait.
 	Pace   func(ctx context.Context, bytes int) error
@@ -79,19 +82,20 @@ func New(o Options) *Replica {
 	}
 	o.Logger = cmp.Or(o.Logger, slog.New(slog.DiscardHandler))
 	r := &Replica{
-		Reader:      Reader{store: o.Store, cache: cache.New(cmp.Or(o.CacheBytes, cache.DefaultBytes)), damage: damage.NewTracker(o.Logger)},
-		Knobs:       cmp.Or(o.Knobs, knobs.Default()),
-		durability:  o.Store.Durability(),
-		clock:       o.Clock,
-		now:         o.Clock.WallMillis,
-		clockMax:    resolveLimit(o.ClockMax, DefaultClockMax),
-		maxSiblings: resolveLimit(o.MaxSiblings, DefaultMaxSiblings),
-		log:         o.Logger,
-		panics:      o.Panics,
-		puller:      puller{running: make(chan struct{}, 1)},
-		isOnlyCopy:  o.IsOnlyCopy,
-		confirming:  make(chan struct{}, 1),
-		pausing:     make(chan struct{}, 1),
+		Reader:        Reader{store: o.Store, cache: cache.New(cmp.Or(o.CacheBytes, cache.DefaultBytes)), damage: damage.NewTracker(o.Logger)},
+		Knobs:         cmp.Or(o.Knobs, knobs.Default()),
+		durability:    o.Store.Durability(),
+		clock:         o.Clock,
+		now:           o.Clock.WallMillis,
+		clockMax:      resolveLimit(o.ClockMax, DefaultClockMax),
+		maxSiblings:   resolveLimit(o.MaxSiblings, DefaultMaxSiblings),
+		log:           o.Logger,
+		panics:        o.Panics,
+		puller:        puller{running: make(chan struct{}, 1)},
+		isOnlyCopy:    o.IsOnlyCopy,
+		mayFreeValues: o.MayFreeValues,
+		confirming:    make(chan struct{}, 1),
+		pausing:       make(chan struct{}, 1),
 
 		RequestMemory: o.RequestMemory,
 	}

@@ -82,8 +82,8 @@ func (b *CommitRecordBatch) run(g *group, _ int) error {
 		if err == nil && g.isStale(b.sent) {
 			err = ErrStale
 		}
-		if err == nil && !b.Frees {
-			err = g.diskFull
+		if err == nil && g.diskFull != nil && b.isNew && !b.Frees && slices.ContainsFunc(b.Cells, wire.KeyedCell.HasValues) {
+			err = g.diskFull // recovery, which does not know Frees, must be able to complete a transaction
 		}
 		if err != nil {
 			b.updateIndex(g.r, false)

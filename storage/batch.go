@@ -20,7 +20,7 @@ type Batch struct {
 	p            *pebble.Batch
 	floors       []slotFloor
 	tooLarge     bool // beyond MaxBatchBytes: further changes are ignored
-	frees        bool
+	purpose      Purpose
 	truncateKeys bool // the keys of long rows are truncated: see long_keys.go
 
 	garbage []garbageDelta
@@ -118,7 +118,10 @@ func (b *Batch) Size() int { return b.p.Len() }
 
 // MarkFreesSpace declares that the batch needs no more space in the end: it deletes, or replaces what is
 // there. So it may use the reserve (see space.go).
-func (b *Batch) MarkFreesSpace() { b.frees = true }
+func (b *Batch) MarkFreesSpace() { b.purpose = Delete }
+
+// MarkOnlyDrops is MarkFreesSpace for a batch of the purpose [Drop].
+func (b *Batch) MarkOnlyDrops() { b.purpose = Drop }
 
 // fits reports whether n more bytes may be added.
 func (b *Batch) fits(n int) bool {
@@ -212,7 +215,7 @@ func (s *Store) admit(b *Batch) error {
 	case s.fault.err() != nil:
 		return s.fault.err()
 	}
-	if err := s.space.admit(b.frees); err != nil {
+	if err := s.space.admit(b.purpose); err != nil {
 		return err
 	}
 	if !s.refs.acquire() {

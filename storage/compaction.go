@@ -1,9 +1,11 @@
 package storage
 
 import (
+	"bytes"
 	"context"
 	"errors"
 	"math"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -19,6 +21,10 @@ import (
 // multiple of their size.
 const pieceTables = 4
 
+// minRest is the least pause before a full disk is compacted for a little garbage. Its count is an estimate, and
+// misses what a snapshot has kept through the last pass.
+const minRest = 30 * time.Second
+
 // compactionPoll is how often a manual compaction checks whether another one has failed.
 const compactionPoll = spaceRetry / 10
 
@@ -32,14 +38,16 @@ func (s *Store) runCompactions(ctx context.Context) {
 	}
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
-	for piece, failed := 0, false; ; {
+	var from []byte    // the row at which a full disk's next pass begins
+	var rest time.Time // until then, only much garbage is worth a pass
+	for failed := false; ; {
 		select {
 		case <-ctx.Done():
 			return
 		case <-tick.C:
 		case <-s.budget.flushed:
 		}
-		if s.space.err(false) == nil {
+		if s.space.err(Growth, 0) == nil {
 			s.measureTables()
 			err := s.compactTombstones(ctx)
 			if err == nil && v != nil {
@@ -50,11 +58,13 @@ func (s *Store) runCompactions(ctx context.Context) {
 			}
 			continue
 		}
-		if s.garbage.Load() <= s.space.minGarbage() || !s.space.mayCompact(0) {
+		began, garbage := time.Now(), s.garbage.Load()
+		if garbage <= s.space.minGarbage() && (garbage <= 0 || began.Before(rest)) || !s.space.mayCompact(0) {
 			continue
 		}
 		var err error
-		piece, err = s.compactAll(ctx, piece)
+		from, err = s.compactAll(ctx, from)
+		rest = time.Now().Add(max(minRest, busyRest*time.Since(began)))
 		if ctx.Err() != nil || errors.Is(err, ErrClosed) || errors.Is(err, ErrFailed) {
 			return
 		}
@@ -97,32 +107,51 @@ func (s *Store) measureTables() {
 	s.budget.compacted.Store(min(s.budget.compacted.Load(), tables))
 }
 
-// compactAll compacts one piece after the other, from the given one on, until twice the needed
-// space is free or all pieces are done. It returns the piece with which to go on.
-func (s *Store) compactAll(ctx context.Context, piece int) (next int, err error) {
-	pieces := min(1+int(s.Metrics().DiskBytes/uint64(pieceTables*s.space.table)), Slots)
-	share := s.garbage.Load() / int64(pieces)
-	for range pieces {
-		piece %= pieces
-		from, to := uint32(piece*Slots/pieces), uint32((piece+1)*Slots/pieces)
-		piece++ // the next one may succeed where this one fails
-		for _, kind := range []byte{rowkey.KindCell, rowkey.KindField, rowkey.KindHint} {
-			if kind == rowkey.KindHint { // these sort by owner
-				if from > 0 {
-					continue
-				}
-				to = math.MaxUint16
-			}
-			if err := s.compactRange(ctx, []byte{kind, byte(from >> 8), byte(from)}, []byte{kind, byte(to >> 8), byte(to)}); err != nil {
-				return piece, err
-			}
+// compactAll compacts one piece after the other, from the one with the given row on, until twice the needed
+// space is free or all pieces are done. It returns the row with which to go on.
+func (s *Store) compactAll(ctx context.Context, from []byte) (next []byte, err error) {
+	bounds, err := s.pieceBounds()
+	if err != nil {
+		return from, err
+	}
+	pieces, left := len(bounds)-1, s.garbage.Load()
+	first, _ := slices.BinarySearchFunc(bounds, from, bytes.Compare)
+	for n := range pieces {
+		piece := (first + n) % pieces
+		next = bounds[piece+1] // the next one may succeed where this one fails
+		if err := s.compactRange(ctx, bounds[piece], next); err != nil {
+			return next, err
 		}
+		share := left / int64(pieces-n)
+		left -= share
 		s.garbage.Add(-share)
 		if s.space.check(); s.space.hasPlenty() {
 			break
 		}
 	}
-	return piece, nil
+	return next, nil
+}
+
+// pieceBounds divides all rows into pieces of about pieceTables tables. It goes by the tables, because one slot,
+// as that of a long queue, may fill the disk.
+func (s *Store) pieceBounds() ([][]byte, error) {
+	if err := s.begin(); err != nil {
+		return nil, err
+	}
+	defer s.refs.release()
+	levels, err := s.db.SSTables()
+	var starts [][]byte
+	for _, tables := range levels {
+		for i := range tables {
+			starts = append(starts, tables[i].Smallest.UserKey)
+		}
+	}
+	slices.SortFunc(starts, bytes.Compare)
+	bounds := [][]byte{{0}}
+	for i := pieceTables; i < len(starts); i += pieceTables {
+		bounds = append(bounds, bytes.Clone(starts[i]))
+	}
+	return slices.CompactFunc(append(bounds, []byte{0xff}), bytes.Equal), err
 }
 
 func (s *Store) compactRange(ctx context.Context, from, to []byte) error {

@@ -44,6 +44,9 @@ type DiskFullError struct {
 	Need uint64 // bytes that have to stay available (Options.MinFreeBytes)
 	// Spent: the reserve is used up too, so even batches that free space are refused.
 	Spent bool
+
+	room    uint64 // bytes that are free, with the reserve and what compactions will return
+	waiting bool   // a write waits for space
 }
 
 // Error says how much space is missing, and what to do.

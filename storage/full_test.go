@@ -270,14 +270,14 @@ func TestCompactionsGiveWay(t *testing.T) {
 		put(t, s, fmt.Sprint("k", i%keys), string(value), false)
 	}
 	free(1 << 20)
-	if _, err := s.compactAll(t.Context(), 0); !isFull(err) {
+	if _, err := s.compactAll(t.Context(), nil); !isFull(err) {
 		t.Fatalf("a compaction without room answers %v", err)
 	}
 	if err := s.Sync(); err != nil {
 		t.Fatal(err)
 	}
 	free(70 << 20)
-	if _, err := s.compactAll(t.Context(), 0); err != nil {
+	if _, err := s.compactAll(t.Context(), nil); err != nil {
 		t.Fatal(err)
 	}
 	if tables := tableBytes(s.db.Metrics()); tables < keys*size || tables > keys*size*11/10 {
@@ -314,7 +314,7 @@ func TestCompactionsBackOffWithoutSpace(t *testing.T) {
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 10*spaceRetry)
 		defer cancel()
-		if _, err := s.compactAll(ctx, 0); !isFull(err) {
+		if _, err := s.compactAll(ctx, nil); !isFull(err) {
 			t.Errorf("a manual compaction behind the retries answers %v", err)
 		}
 	})

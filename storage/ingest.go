@@ -29,7 +29,7 @@ const tableName = "temporary.%06d.dbtmp"
 
 // NewTable begins a table. Errors: DiskFullError, ErrFailed, ErrClosed.
 func (s *Store) NewTable() (*Table, error) {
-	if err := s.space.err(false); err != nil {
+	if err := s.space.err(Growth, 0); err != nil {
 		return nil, err
 	}
 	if err := s.begin(); err != nil {
@@ -96,7 +96,7 @@ func (s *Store) Ingest(tables []*Table) error {
 }
 
 func (s *Store) ingest(tables []*Table) error {
-	if err := errors.Join(s.fault.err(), s.space.err(false)); err != nil {
+	if err := errors.Join(s.fault.err(), s.space.err(Growth, 0)); err != nil {
 		return err
 	}
 	// The log goes first: the tables' rows may depend on what was applied before.

@@ -247,7 +247,7 @@ func openReadOnly(o Options, lock *pebble.Lock, full error) (_ *Store, err error
 // beginWrite is begin for a write that is not a batch.
 func (s *Store) beginWrite() error {
 	if s.readOnly {
-		return s.space.err(true)
+		return s.space.err(Drop, 0)
 	}
 	return s.begin()
 }

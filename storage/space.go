@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"log/slog"
+	"math"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -20,10 +21,11 @@ import (
 //     because the tables are small on a small disk (tableSizes).
 //   - Other programs could take that free space. So its last part, the reserve, is held in files
 //     (reserve.go). The reserve has two halves, and neither user may take the other's.
-//   - One half is for batches that free space ([Batch.MarkFreesSpace]), because a delete is a write, too.
+//   - One half is for batches that free space, because a delete is a write, too (purpose.go).
 //   - The other half is for compactions, which write new tables before they remove the old ones.
 //     They return all that they take, so it does not count as used (compactionBytes). A compaction
-//     that needs more fails, and Pebble removes what it has written.
+//     that needs more fails, and Pebble removes what it has written. Only the collection of
+//     tombstones may take a part of this half, or they could fill the other half for good.
 //
 // The log, memtable flushes and the node's named values use whatever space there is.
 type space struct {
@@ -109,21 +111,23 @@ func (w *space) checkDisk() {
 		return
 	}
 	full := &DiskFullError{Dir: w.dir, Free: beside, Need: max(need-min(held, need), minReserve)}
-	full.Spent = waiting || known && free < w.reserveBytes()/2
+	if full.waiting, full.room = waiting, free; !known {
+		full.room = math.MaxInt64
+	}
+	full.Spent = !w.admits(full, Delete, 0)
 	w.full.Store(full)
 	if old == nil || full.Spent && !old.Spent {
 		w.logger.Error("writes are refused", "error", full)
 	}
 }
 
-// err returns the reason for which batches are refused, or nil. If frees is set, it answers for
-// batches that free space.
-func (w *space) err(frees bool) error {
-	if full := w.full.Load(); full == nil || frees && !full.Spent {
+// err returns the reason for which n bytes are refused for a purpose, or nil.
+func (w *space) err(p Purpose, n int) error {
+	if full := w.full.Load(); full == nil || w.admits(full, p, n) {
 		return nil
 	}
 	w.checkDisk() // the last check may be a second old, and space may have been freed
-	if full := w.full.Load(); full != nil && (full.Spent || !frees) {
+	if full := w.full.Load(); full != nil && !w.admits(full, p, n) {
 		return full
 	}
 	return nil
@@ -131,20 +135,20 @@ func (w *space) err(frees bool) error {
 
 // admit is err for a batch that is about to be applied. Deletes that outrun the compactions
 // wait a moment for them.
-func (w *space) admit(frees bool) error {
-	err := w.err(frees)
+func (w *space) admit(p Purpose) error {
+	err := w.err(p, 0)
 	for range deleteWait / deleteRetry {
-		if err == nil || !frees || w.waiters.Load() > 0 {
+		if err == nil || p < Delete || w.waiters.Load() > 0 {
 			break
 		}
 		time.Sleep(deleteRetry)
-		err = w.err(frees)
+		err = w.err(p, 0)
 	}
 	return err
 }
 
-// minGarbage is the least garbage for which all rows are compacted: less would not let writes
-// resume.
+// minGarbage is the least garbage for which all rows are compacted at once: less is unlikely to let
+// writes resume.
 func (w *space) minGarbage() int64 { return int64(w.working.Load() / 2) }
 
 // hasPlenty reports whether twice the needed space is free.

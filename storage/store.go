@@ -229,7 +229,7 @@ func (s *Store) WriteError() error {
 	if err := s.fault.err(); err != nil {
 		return err
 	}
-	return s.space.err(false)
+	return s.space.err(Growth, 0)
 }
 
 // verifyFiles fails the store if its directory is gone.
@@ -272,7 +272,7 @@ func (s *Store) Metrics() Metrics {
 	return Metrics{
 		DiskBytes:      diskBytes(p),
 		FreeBytes:      s.space.free.Load(),
-		DiskFull:       s.space.err(false) != nil,
+		DiskFull:       s.space.err(Growth, 0) != nil,
 		RowsRead:       s.reads.rows.Load(),
 		BytesRead:      s.reads.bytes.Load(),
 		CacheBytes:     p.BlockCache.Size,

@@ -13,7 +13,7 @@ type TempFile struct {
 // is really full.
 func (f *TempFile) Write(p []byte) (int, error) {
 	f.space.consume(len(p))
-	if err := f.space.err(false); err != nil {
+	if err := f.space.err(Growth, 0); err != nil {
 		return 0, err
 	}
 	return f.file.Write(p)

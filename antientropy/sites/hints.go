@@ -32,7 +32,13 @@ const (
 	minWindow   = 32
 	maxWindow   = 16 * pageCells
 	quickWindow = time.Second
+	// maxRefusal is how long a site may refuse hints before they are left to the exchange. They take space, and keep
+	// their keys from being collected (invariant: no dead end).
+	maxRefusal = 30 * time.Second
 )
+
+// isRefusal reports whether a site has answered that it cannot store hints, as when its disks are full.
+func isRefusal(err error) bool { return peer.CodeOf(err) == peer.CodeFailed }
 
 // runHints stores the cells of failed messages as hints, until ctx ends.
 func (l *link) runHints(ctx context.Context) {
@@ -70,7 +76,11 @@ func (s *Sites) runHandoff(ctx context.Context) error {
 				defer busy.Delete(site)
 				err := s.handOff(ctx, site)
 				s.handoffJob(site).EndPass(err)
-				s.refusing.Store(site, peer.CodeOf(err) == peer.CodeFailed) // it has answered that it cannot store hints
+				if isRefusal(err) {
+					s.refusing.LoadOrStore(site, time.Now())
+				} else {
+					s.refusing.Delete(site)
+				}
 				if err != nil {
 					s.opts.Logger.Debug("cannot hand off all hints for a site, will try again", "site", site, "err", err)
 					_ = wakeup.Sleep(ctx, retryEvery) // the loop notices the end of ctx
@@ -171,6 +181,10 @@ func (s *Sites) deliverHints(site string, to *ring.Ring, pages []wire.Page, read
 			})
 			go func() {
 				err := s.handoffJob(site).RecordSlots(antientropy.SlotsOf(m.cells), <-answer)
+				if since, ok := s.refusing.Load(site); ok && isRefusal(err) && time.Since(since.(time.Time)) > maxRefusal {
+					results <- errors.Join(err, drop(m.cells))
+					return
+				}
 				if err != nil { // a large value may never be in time, and the exchange has it pulled
 					m.cells = slices.DeleteFunc(m.cells, func(kc wire.KeyedCell) bool { return bytesOf(kc) < s.opts.Replica.Knobs.FrameBytes })
 				}

@@ -201,8 +201,8 @@ func (s *Sites) hintBacklog(site string) Backlog {
 			if hintless, ok := s.hintless.Load(site); ok {
 				since = route.Later(since, hintless.(time.Time))
 			}
-			refusing, _ := s.refusing.Load(site)
-			return Backlog{Lag: time.Since(since), Hints: hints.Cells, HintBytes: hints.Bytes, Refusing: refusing == true}
+			_, refusing := s.refusing.Load(site)
+			return Backlog{Lag: time.Since(since), Hints: hints.Cells, HintBytes: hints.Bytes, Refusing: refusing}
 		}
 	}
 	s.hintless.Store(site, time.Now())

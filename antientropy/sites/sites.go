@@ -52,7 +52,7 @@ type Sites struct {
 	exchange *antientropy.Exchange
 	change   stall.Job // this node's steps of all transitions
 	hintless sync.Map  // by site: the time.Time at which there were last no hints for it
-	refusing sync.Map  // by site: true if it has refused hints in the last pass
+	refusing sync.Map  // by site: since when it has refused hints in every pass
 }
 
 // New connects the coordinator's writes to the other sites. Nothing is sent before Run.

@@ -33,11 +33,8 @@ type Options struct {
 	// Budget returns the store's disk budget; nil: it has none.
 	Budget func() storage.Budget
 	Stalls *stall.Tracker // nil: none
-	// Write runs updates at this node, and replicates them.
+	// Write runs updates at this node, and replicates them; nil: no expired value is freed before it is collected.
 	Write func(context.Context, []replica.Update) error
-	// MayFreeValues reports whether all members can store freed values, and a majority has confirmed
-	// this node's time; nil: never.
-	MayFreeValues func() bool
 }
 
 // Peers reaches the other nodes. *peer.Peers implements it.
@@ -180,7 +177,7 @@ func (c *Collector) runRound(ctx context.Context, v *gossip.View) error {
 		c.sweeps = sweeps{keys: map[pin.Key]bool{}}
 	}
 	down := c.unreachable(v)
-	if down == nil && v.Ring.Scope().Suspension == nil || c.opts.MayFreeValues == nil {
+	if down == nil && v.Ring.Scope().Suspension == nil || c.opts.Write == nil {
 		c.expired = nil
 	} else if err := c.freeExpiredValues(ctx, v.Ring); err != nil {
 		return err

@@ -14,14 +14,6 @@ import (
 // with ordinary writes, so that only a marker stays and is sent to that member. If the member has extended
 // an expiry, it has the value too ([version.Cell.FreeValues]).
 
-// minFreedBytes is the size of the smallest value that is worth a write.
-const minFreedBytes = 256
-
-// hasExpiredValue reports whether a cell is a string with such a value, dead at a Unix time in ms.
-func hasExpiredValue(c *version.Cell, deadBy int64) bool {
-	return c != nil && !c.HasFields() && c.DataBytes() >= minFreedBytes && len(c.Siblings(deadBy)) == 0
-}
-
 // freeExpiredValues does so in the slots whose first reachable owner this node is.
 func (c *Collector) freeExpiredValues(ctx context.Context, r *ring.Ring) error {
 	if c.expired == nil {
@@ -36,7 +28,7 @@ func (c *Collector) freeExpiredValues(ctx context.Context, r *ring.Ring) error {
 			first := slices.IndexFunc(owners, isUp)
 			return first >= 0 && owners[first] == c.opts.Self
 		},
-		wants: func(_ wire.Key, cell *version.Cell, deadBy int64) bool { return hasExpiredValue(cell, deadBy) },
+		wants: func(_ wire.Key, cell *version.Cell, deadBy int64) bool { return replica.HasExpiredValue(cell, deadBy) },
 	}
 	for {
 		found, err := c.expired.find(ctx, search)
@@ -47,7 +39,7 @@ func (c *Collector) freeExpiredValues(ctx context.Context, r *ring.Ring) error {
 		for i := range found {
 			updates[i] = replica.Update{Key: found[i].Key, Operation: freeValues{}, Frees: true, Projection: version.Projection{Head: true, Bytes: version.NoBytes}}
 		}
-		if !c.opts.MayFreeValues() || c.opts.Write(ctx, updates) != nil { // as without a quorum: the absent members are reported
+		if !c.store.MayFreeValues() || c.opts.Write(ctx, updates) != nil { // as without a quorum: the absent members are reported
 			c.expired.retryLater(found, c.store.Uptime())
 			return nil
 		}
@@ -59,7 +51,7 @@ type freeValues struct{}
 
 // Run does nothing if the key has been written meanwhile.
 func (freeValues) Run(tx *replica.CellTx) error {
-	if !hasExpiredValue(tx.Cell(), tx.Now()-replica.ClockMargin.Milliseconds()) {
+	if !replica.HasExpiredValue(tx.Cell(), tx.Now()-replica.ClockMargin.Milliseconds()) {
 		return nil
 	}
 	if delta := tx.Cell().FreeValues(); delta != nil {

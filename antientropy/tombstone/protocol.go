@@ -141,7 +141,7 @@ func (c *Collector) runBarrier(ctx context.Context, v *gossip.View) error {
 	if err != nil {
 		return err
 	}
-	return c.askAll(ctx, v, peer.KindProbe, nil, c.store.Sync, func(string, []byte) error { return nil })
+	return c.askAll(ctx, v, peer.KindProbe, wire.ProbeSynced, c.store.Sync, func(string, []byte) error { return nil })
 }
 
 // dropOnOwners has every owner, this node included, drop the cells whose verdict is certain. If

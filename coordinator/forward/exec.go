@@ -99,6 +99,8 @@ const (
 
 	// flagTwoSites is a bit of W, above every quorum ([ring.MaxN]).
 	flagTwoSites = 32
+	// flagDrains is such a bit of R; since peer.VersionDrains.
+	flagDrains = 32
 
 	// classWithLeaf stands for command.RMW, with a Merkle leaf; since peer.VersionLeaves.
 	classWithLeaf = command.RMW + 1
@@ -135,8 +137,11 @@ func AppendExec(dst []byte, x *Exec, index []int32, left time.Duration) []byte {
 	}
 	dst = append(dst, format)
 	dst = binary.AppendUvarint(dst, uint64(max(0, x.Proto)))
-	dst = binary.AppendUvarint(dst, uint64(max(0, x.R)))
-	w := max(0, x.W)
+	r, w := max(0, x.R), max(0, x.W)
+	if x.Drains {
+		r |= flagDrains
+	}
+	dst = binary.AppendUvarint(dst, uint64(r))
 	if x.TwoSites {
 		w |= flagTwoSites
 	}
@@ -215,6 +220,7 @@ func DecodeExec(b []byte, x *Exec, args *[][]byte) (left time.Duration, err erro
 	}
 	x.Proto, x.R, x.W = readSmall(&d), readSmall(&d), readSmall(&d)
 	x.W, x.TwoSites = x.W&^flagTwoSites, x.W&flagTwoSites != 0
+	x.R, x.Drains = x.R&^flagDrains, x.R&flagDrains != 0
 	micros := d.Uint()
 	n := readCount(&d, MaxCommands, 3)
 	x.Commands = slices.Grow(x.Commands[:0], n)

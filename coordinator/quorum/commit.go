@@ -10,6 +10,7 @@ import (
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage"
 )
 
 // Prepared is what a cross-slot transaction has written at one slot leader.
@@ -51,7 +52,7 @@ func (q *Quorums) replicate(ctx context.Context, asked route.Quorum, prepared []
 	defer d.Leave()
 	defer q.writesInFlight.Begin().End()
 	idle := make(chan struct{})
-	d.origin, d.idle, d.stage, d.appliedAt = "", idle, durable, began
+	d.origin, d.idle, d.stage, d.appliedAt, d.drains = "", idle, durable, began, asked.Drains
 	d.Limits = q.router.Bounds(ctx, route.Limits{}, d.appliedAt)
 
 	v, staged, extra := q.router.View(), false, time.Duration(0)
@@ -190,7 +191,7 @@ func (d *writeDriver) sendCoalesced(legs []*writeLeg) {
 			d.sendLegs(some)
 		default:
 			d.holdFor(some)
-			body := wire.AppendApply(nil, d.cellsOf(some))
+			body := d.appendApply(nil, d.cellsOf(some))
 			d.q.peers.Call(some[0].node, peer.Foreground, peer.KindApply, body, some[0].deadline, func(r peer.Reply) { answerAll(some, r) })
 		}
 	}
@@ -237,6 +238,9 @@ func answerAll(legs []*writeLeg, r peer.Reply) {
 // any number of other copies, and the driver is held for each.
 func (d *writeDriver) applyLocally(legs []*writeLeg) {
 	b := &replica.ApplyBatch{Cells: d.cellsOf(legs)}
+	if d.drains {
+		b.Purpose = storage.Drain
+	}
 	if l := legs[0]; l.kind() == peer.KindHint {
 		b.For, b.IgnoreHintLimit = l.owner, l.force
 	}

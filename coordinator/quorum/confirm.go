@@ -100,7 +100,7 @@ func (d *writeDriver) stall(t *unconfirmed.Txn, groups []*writeGroup) {
 	s := stalledTxn{txn: t}
 	for _, g := range groups {
 		for _, f := range g.frames {
-			cells, _ := wire.DecodeApply(g.body[f.from:f.bases]) // this node has encoded them
+			cells, _, _ := wire.DecodeApplyFor(g.body[f.from:f.bases]) // this node has encoded them
 			s.cells = append(s.cells, cells...)
 		}
 	}

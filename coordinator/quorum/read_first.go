@@ -7,6 +7,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version"
 )
 
@@ -118,7 +119,7 @@ func (q *Quorums) catchUp(ctx context.Context, cells []wire.KeyedCell, read, dea
 		return errNotCaughtUp // their tombstones may have been collected since (invariant: no resurrection)
 	}
 	done, seen := make(chan error, 1), make(chan int, len(cells))
-	b := &replica.ApplyBatch{Cells: cells, Read: read, Done: func(err error) { done <- err }}
+	b := &replica.ApplyBatch{Cells: cells, Read: read, Purpose: storage.CatchUp, Done: func(err error) { done <- err }}
 	if visible {
 		b.Applied = func(cells int) { seen <- cells }
 	}

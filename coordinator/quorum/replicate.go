@@ -161,12 +161,21 @@ func (d *writeDriver) encodeGroup(g *writeGroup) bool {
 // only for owners that know them.
 type frame struct{ from, bases, to int }
 
+// appendApply appends a KindApply request to dst.
+func (d *writeDriver) appendApply(dst []byte, cells []wire.KeyedCell) []byte {
+	from := len(dst)
+	if dst = wire.AppendApply(dst, cells); d.drains {
+		wire.MarkDrains(dst[from:])
+	}
+	return dst
+}
+
 // appendFrames encodes cells into a group's frames.
 func (d *writeDriver) appendFrames(g *writeGroup, cells []wire.KeyedCell) {
 	for len(cells) > 0 {
 		n := cellsInFrame(cells, peer.MaxFrame-frameMargin)
 		f := frame{from: len(g.body)}
-		g.body = wire.AppendApply(g.body, cells[:n])
+		g.body = d.appendApply(g.body, cells[:n])
 		if f.bases = len(g.body); f.bases-f.from <= 2*route.SoftFrameBytes { // else there may be no room for them
 			g.body = wire.AppendBases(g.body, cells[:n])
 		}

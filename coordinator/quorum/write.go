@@ -159,6 +159,7 @@ type writeDriver struct {
 	legs     []*writeLeg
 	stage    stage
 	refusal  error           // of the whole batch
+	drains   bool            // see [route.Quorum.Drains]
 	diskFull string          // the error text of a node whose disk is full
 	shadowed []wire.Shadowed // as the acknowledgements have reported them
 	open     int             // groups without an outcome
@@ -249,7 +250,7 @@ func (d *writeDriver) Reset() {
 	d.keys.reset(0)
 	d.places, d.ops, d.states, d.groups = d.places[:0], d.ops[:0], d.states[:0], d.groups[:0]
 	d.batch.Ops, d.cells, d.deltas, d.legs, d.claims = d.batch.Ops[:0], d.cells[:0], d.deltas[:0], d.legs[:0], d.claims[:0]
-	d.ships, d.otherSite = false, nil
+	d.ships, d.otherSite, d.drains = false, nil, false
 	d.shadowed, d.lock, d.led, d.batch.Unconfirmed = nil, nil, d.led[:0], nil
 	d.inTxn, d.firstHedge, d.stage, d.refusal, d.diskFull, d.open, d.overdue = false, 0, queued, nil, "", 0, false
 }
@@ -415,6 +416,7 @@ func (d *writeDriver) fillBatch(writes []Write) bool {
 		d.batch.Ops = append(d.batch.Ops, w.Update)
 		op := &d.batch.Ops[len(d.batch.Ops)-1]
 		op.Owner, op.ExpiryIsFinal = d.groups[d.keys.keys[pl.key].group].owner, d.states[pl.key].expiryIsFinal
+		op.Drains, d.drains = w.Drains, d.drains || w.Drains
 		if !w.TwoSites {
 			continue
 		}

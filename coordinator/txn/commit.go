@@ -30,7 +30,7 @@ func (t *twoPhase) Commit(ctx context.Context, independent bool) error {
 	if err := command.CheckMemory(t.m.replica.RequestMemory, budget.PerStoredByte*(t.size+t.copied)); err != nil {
 		return err
 	}
-	record := wire.CommitRecord{ID: t.lease.id, Frees: !t.grows, Cells: t.allWrites()}
+	record := wire.CommitRecord{ID: t.lease.id, Frees: !t.grows || t.opts.Drains, Cells: t.allWrites()}
 	if len(record.Cells) == 0 && !t.isWrite {
 		t.used = nil // no read waits for another site
 	}

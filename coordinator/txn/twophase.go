@@ -197,6 +197,7 @@ func (t *twoPhase) Prepare(ctx context.Context, b *Batch) error {
 func (t *twoPhase) prepare(ctx context.Context, b *Batch) error {
 	t.received.Store(0)
 	t.grows, t.isWrite, t.pops = t.grows || b.grows, t.isWrite || b.isWrite, t.pops || b.pops
+	t.opts.Drains = t.opts.Drains || b.Drains
 	for _, u := range b.uses {
 		if _, used := t.blind[quorum.KeyIDOf(u.key)]; !used {
 			t.blind[quorum.KeyIDOf(u.key)] = u.blind

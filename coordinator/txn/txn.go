@@ -27,11 +27,12 @@ type Txn struct {
 
 // runState is what one run of the body has done so far.
 type runState struct {
-	begun       bool        // it has executed calls, and with them the check of the watched keys
-	oneSlot     bool        // its only calls are those of Finish, and they are on one slot
-	independent bool        // see DeclareWritesIndependent
-	isWrite     bool        // see DeclareWrite
-	popped      bool        // its replies have a job, so they are delivered even if no second site confirms it
+	begun       bool // it has executed calls, and with them the check of the watched keys
+	oneSlot     bool // its only calls are those of Finish, and they are on one slot
+	independent bool // see DeclareWritesIndependent
+	isWrite     bool // see DeclareWrite
+	popped      bool // its replies have a job, so they are delivered even if no second site confirms it
+	drain       drainState
 	aborted     *AbortError // nil: it may still commit
 }
 
@@ -231,6 +232,7 @@ func (t *Txn) withWatches(calls []command.Call) ([]*command.Call, error) {
 	}
 	t.begun = true
 	all := appendPointers(appendPointers(make([]*command.Call, 0, len(checks)+len(calls)), checks), calls)
+	t.noteCalls(all)
 	if t.popsInTwoSites(all) && !t.cluster.ReachesOtherSite() {
 		return nil, t.Abort(route.ErrNoOtherSite)
 	}
@@ -258,7 +260,7 @@ func (t *Txn) checkWatches(calls []*command.Call) error {
 // call for each key, and its last call stands for all of them.
 func (t *Txn) execOf(calls []*command.Call) forward.Exec {
 	x := t.opts.Executor.NewExec()
-	x.Commands = make([]forward.Command, 0, len(calls))
+	x.Drains, x.Commands = t.Drains(), make([]forward.Command, 0, len(calls))
 	for _, c := range calls {
 		if c.More == 0 {
 			x.Commands = append(x.Commands, forward.Command{Slot: c.Key.Slot, DB: c.DB, Class: command.RMW, Args: c.Args, InTxn: true, Key: c.Key})

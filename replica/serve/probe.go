@@ -1,8 +1,11 @@
 package serve
 
 import (
+	"bytes"
 	"context"
 	"sync"
+
+	"github.com/dynaring/dynaring/replica/wire"
 )
 
 // probeQueue holds the KindProbe requests that wait for the disk. One worker syncs for all of them,
@@ -15,21 +18,18 @@ type probeQueue struct {
 
 // serveProbe answers once the disk has synced everything that was acknowledged before, in every
 // durability mode. Other nodes drop cells because this node has them, so it must not lose them.
-func (s *Server) serveProbe(reply Reply) {
+// A full disk syncs too, so it fails only the probes that also ask whether it can store.
+func (s *Server) serveProbe(body []byte, reply Reply) {
+	if err := s.o.Store.WriteError(); err != nil && !bytes.Equal(body, wire.ProbeSynced) {
+		reply.Fail(err)
+		return
+	}
 	switch queued, first := s.probes.add(reply); {
 	case !queued:
 		reply.Fail(ErrOverloaded)
-	case first && !s.point.trySubmit(func(context.Context) { s.answerProbes(s.syncDisk) }):
+	case first && !s.point.trySubmit(func(context.Context) { s.answerProbes(s.o.Store.Probe) }):
 		s.answerProbes(func() error { return ErrOverloaded })
 	}
-}
-
-// syncDisk returns nil once the disk has synced, unless the disk is full.
-func (s *Server) syncDisk() error {
-	if err := s.o.Store.WriteError(); err != nil {
-		return err
-	}
-	return s.o.Store.Probe()
 }
 
 // answerProbes answers the waiting probes with the result of sync, until none is left.

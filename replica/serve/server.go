@@ -30,7 +30,7 @@ type Replica interface {
 	// PrefetchQueries reads what the queries of a request need from the store, if that is faster at once.
 	PrefetchQueries(wire.ReadRequest)
 	// ApplyForPeer merges cells. If owner is not empty, they are hints for that owner.
-	ApplyForPeer(cells []wire.KeyedCell, owner string, ignoreHintLimit bool, sent hlc.Timestamp, reply Reply)
+	ApplyForPeer(cells []wire.KeyedCell, owner string, ignoreHintLimit bool, purpose storage.Purpose, sent hlc.Timestamp, reply Reply)
 	WriteCommitRecordForPeer(record wire.CommitRecord, sent hlc.Timestamp, reply Reply)
 	InspectForPeer(queries []wire.Query, reply Reply)
 	CollectForPeer(queries []wire.Query, reply Reply)
@@ -158,7 +158,7 @@ func (s *Server) Serve(kind uint8, body []byte, sent hlc.Timestamp, to Responder
 	case peer.KindInspect, peer.KindCollect:
 		s.serveTombstones(kind, body, reply)
 	case peer.KindProbe:
-		s.serveProbe(reply)
+		s.serveProbe(body, reply)
 	case peer.KindRead:
 		s.serveRead(body, reply)
 	case peer.KindScan:

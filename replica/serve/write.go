@@ -6,6 +6,7 @@ import (
 	"github.com/dynaring/dynaring/replica/pin"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
@@ -45,12 +46,12 @@ func (s *Server) decodeWrite(kind uint8, body []byte, sent hlc.Timestamp, reply 
 	case peer.KindHint:
 		owner, ignoreHintLimit, cells, malformed := wire.DecodeHint(body)
 		if err = malformed; err == nil {
-			s.o.Replica.ApplyForPeer(cells, owner, ignoreHintLimit, sent, reply)
+			s.o.Replica.ApplyForPeer(cells, owner, ignoreHintLimit, storage.Growth, sent, reply)
 		}
 	default:
-		var cells []wire.KeyedCell
-		if cells, err = wire.DecodeApply(body); err == nil {
-			s.o.Replica.ApplyForPeer(cells, "", false, sent, reply)
+		cells, purpose, malformed := wire.DecodeApplyFor(body)
+		if err = malformed; err == nil {
+			s.o.Replica.ApplyForPeer(cells, "", false, purpose, sent, reply)
 		}
 	}
 	if err != nil {

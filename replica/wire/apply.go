@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/codec"
+	"github.com/dynaring/dynaring/storage/version"
 	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
@@ -15,17 +17,30 @@ import (
 // mode requires. It says how long the request waited for a sync, so that a slow disk is not
 // mistaken for overload, and lists the shadowed writes. It is empty if there is nothing to say.
 //
-//	request  flags 1 (none yet), n, n × (key, cell), and perhaps n × [Base]
+//	request  flags 1 (2: the cells drain, since peer.VersionDrains), n, n × (key, cell), and perhaps n × [Base]
 //	answer   µs, n, n × (key, time)
 const (
 	minAppliedBytes = minKeyBytes + 1
 	appliedHeader   = 1 // bytes before n
+	flagDrains      = 2
 )
 
 // AppendApply appends a KindApply request to dst.
 func AppendApply(dst []byte, cells []KeyedCell) []byte {
 	return appendCells(append(dst, 0), cells)
 }
+
+// MarkDrains gives the cells of a KindApply request the purpose [storage.Drain].
+func MarkDrains(request []byte) { request[0] = flagDrains }
+
+// HasValues reports whether the cell can need more space at a replica, whatever that holds.
+func (kc KeyedCell) HasValues() bool {
+	return kc.Cell.IsLarge() || new(version.Cell).GrowsWith(kc.Cell)
+}
+
+// ProbeSynced is the KindProbe request that asks only whether the node has synced. The empty one also asks whether
+// it can store. Releases up to 0.11.0 ignore the request, and answer both.
+var ProbeSynced = []byte{1}
 
 func appendCells(dst []byte, cells []KeyedCell) []byte {
 	return appendList(dst, cells, func(dst []byte, c *KeyedCell) []byte {
@@ -86,14 +101,26 @@ func SyncTime(answer []byte) time.Duration {
 	return time.Duration(us) * time.Microsecond
 }
 
-// DecodeApply reads a KindApply request. The cells do not alias body.
-func DecodeApply(body []byte) ([]KeyedCell, error) {
+// DecodeApply reads a KindApply request without flags. The cells do not alias body.
+func DecodeApply(body []byte) ([]KeyedCell, error) { return decodeApply(body, 0) }
+
+// DecodeApplyFor is DecodeApply for a request that may name a purpose.
+func DecodeApplyFor(body []byte) ([]KeyedCell, storage.Purpose, error) {
+	flags, purpose := byte(0), storage.Growth
+	if len(body) > 0 && body[0] == flagDrains {
+		flags, purpose = flagDrains, storage.Drain
+	}
+	cells, err := decodeApply(body, flags)
+	return cells, purpose, err
+}
+
+func decodeApply(body []byte, flags byte) ([]KeyedCell, error) {
 	shared := len(body) <= maxSharedFrame
 	if shared {
 		body = bytes.Clone(body)
 	}
 	r := reader{Reader: codec.Read(body)}
-	r.Check(r.Byte() == 0)
+	r.Check(r.Byte() == flags)
 	cells := r.cells(shared)
 	if len(r.Rest) > 0 && !r.Bad {
 		if !shared {

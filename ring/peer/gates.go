@@ -25,5 +25,6 @@ const (
 
 // What version 7 introduced.
 const (
-	VersionSteps Version = 7 // range removals in steps, and copies in pages
+	VersionSteps  Version = 7 // range removals in steps, and copies in pages
+	VersionDrains Version = 7 // transactions that drain a full disk, in KindExec, KindTxn and KindApply
 )

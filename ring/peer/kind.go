@@ -15,7 +15,7 @@ const (
 	KindList                           // keys and digests of a slot's leaves
 	KindInspect                        // what a replica holds of keys, before tombstone collection
 	KindCollect                        // collect tombstones that every owner holds
-	KindProbe                          // whether the disk answers
+	KindProbe                          // whether the disk has synced, and can store
 	KindCompare                        // compare everything with the other owners now
 	KindBroadcast                      // a published message, or a query about subscribers
 	KindGreet                          // the answering node's history, unless it has the given digest

@@ -1,6 +1,7 @@
 package blackbox
 
 import (
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"os"
@@ -120,6 +121,52 @@ func TestFullDisk(t *testing.T) {
 	}
 	c.settle()
 	c.audit(l.h.sorted())
+}
+
+// TestFullClusterGrows: the disks of all three nodes are full. Three more nodes take half of their data, and all nodes
+// take writes again (invariant: no dead end).
+func TestFullClusterGrows(t *testing.T) {
+	t.Parallel()
+	c := newLab(t, 6, "--min-free-disk", "112MiB", "--first-nodes", "n1,n2,n3")
+	old := &cluster{t: t, nodes: c.nodes[:3]}
+	for _, s := range old.nodes {
+		s.mountSmallDisk()
+		s.start()
+	}
+	old.waitReady()
+	var acked []string
+	value, sent := make([]byte, 200_000), 0
+	for _, s := range old.nodes {
+		eventually(t, s.name+" is full", func() error {
+			for range 20 {
+				sent++
+				rand.Read(value)
+				if _, err := s.try("SET", fmt.Sprint("k", sent), value); err == nil {
+					acked = append(acked, fmt.Sprint("k", sent))
+				} else if strings.Contains(err.Error(), "disk full") {
+					return nil
+				}
+			}
+			return errors.New("it takes writes")
+		})
+	}
+	for _, s := range c.nodes[3:] {
+		s.start()
+	}
+	c.waitReady()
+	for _, s := range c.nodes {
+		eventually(t, s.name+" is ready", func() error {
+			a, err := s.probe("/ready")
+			if err == nil && a.Status != "ok" {
+				err = errors.New(a.Reason)
+			}
+			return err
+		})
+		s.waitForOK("SET", s.name, "v")
+	}
+	for _, key := range acked {
+		c.n(4).waitFor(int64(len(value)), "STRLEN", key)
+	}
 }
 
 // TestDeletesWithoutRoom: another program's file fills the disk to the last byte. Keys can

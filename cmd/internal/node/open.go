@@ -156,6 +156,9 @@ func (n *Node) openLayers() (err error) {
 		Pace:   func(ctx context.Context, bytes int) error { return n.workers.Pacer.Wait(ctx, bytes) },
 		Logger: n.log.With("part", "replica"), Knobs: n.deps.Knobs,
 		IsOnlyCopy: soleInstance, Panics: n.panics,
+		MayFreeValues: func() bool {
+			return n.phase.Serving.Load() && n.clusterTime.IsConfirmed() && n.resp.Env().MayStore(peer.VersionRenewals)
+		},
 	})
 	n.gate = upgrade.NewGate(&n.mesh, n.deps.Speaks)
 	if err = errors.Join(n.openUsers(), n.openBound()); err != nil {
@@ -179,7 +182,6 @@ func (n *Node) openLayers() (err error) {
 	n.workers = background.New(background.Options{
 		Config: n.cfg, Replica: n.replica, Coordinator: n.coordinator, Mesh: &n.mesh, Clock: n.clock, Logger: n.log,
 		Store: n.store, Clients: func() int { return int(n.resp.Stats().Clients) },
-		MayFreeValues: func() bool { return n.clusterTime.IsConfirmed() && n.resp.Env().MayStore(peer.VersionRenewals) },
 	})
 	n.sites = sites.New(sites.Options{
 		Name: n.cfg.Site, SuspendAfter: n.cfg.SuspendAfter, ClockMax: n.cfg.ClockMax, Steady: n.cfg.BackgroundP99 == 0,

@@ -58,6 +58,9 @@ type Options struct {
 	Tables bool
 	// Knobs are those of all nodes; zero: the defaults.
 	Knobs knobs.Knobs
+	// DiskSize, unless it is nil, returns the size of a new node's disk; 0: it is never full. All nodes then
+	// compact after deletes, as real ones do.
+	DiskSize func(name string) int64
 	// Lying disks acknowledge syncs of a log without doing them.
 	Lying bool
 	// Older, if not 0, makes every second node start as an earlier release, which speaks the
@@ -140,6 +143,9 @@ func (n *Node) now() time.Time { return time.Now().Add(time.Duration(n.skew.Load
 // add makes a node with an empty disk, and does not start it.
 func (c *Cluster) add(name string) *Node {
 	n := &Node{Name: name, Disk: memdisk.New(name, c.opts.Seed), ip: nodeIP(c.made)}
+	if c.opts.DiskSize != nil {
+		n.Disk.SetSize(c.opts.DiskSize(name))
+	}
 	if c.opts.Lying {
 		n.Disk.Lie()
 	}
@@ -185,6 +191,9 @@ func (c *Cluster) Start(name string) error {
 // tinyCache is the row cache of two nodes in three. It holds about ten rows, so most reads miss it.
 const tinyCache = 2 << 10
 
+// reclaimAfter is [node.Deps.Reclaim] on disks that have a size.
+const reclaimAfter = 10 * time.Second
+
 // run runs a node on its host and disk, and restarts it if it asks for that.
 func (c *Cluster) run(n *Node) error {
 	log := slog.New(slog.NewTextHandler(c.Log, &slog.HandlerOptions{Level: slog.LevelDebug})).With("node", fmt.Sprintf("%s#%d", n.Name, n.starts))
@@ -201,6 +210,9 @@ func (c *Cluster) run(n *Node) error {
 	}
 	if (c.opts.Seed+uint64(slices.Index(c.order, n.Name)))%3 != 0 {
 		deps.RowCacheBytes = tinyCache
+	}
+	if c.opts.DiskSize != nil {
+		deps.Reclaim = reclaimAfter
 	}
 	made, err := node.New(context.Background(), cfg, deps, log)
 	if err != nil {

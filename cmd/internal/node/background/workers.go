@@ -30,8 +30,6 @@ type Options struct {
 	Clock       *hlc.Clock
 	Clients     func() int // how many clients are connected
 	Logger      *slog.Logger
-
-	MayFreeValues func() bool // see [tombstone.Options]
 }
 
 // Workers are a node's anti-entropy and rebalancing workers, which make the owners of a slot
@@ -80,7 +78,7 @@ func New(o Options) *Workers {
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Collector = tombstone.NewCollector(tombstone.Options{
 		Self: self, Clock: o.Clock, Pace: b.Pacer, Stalls: b.Stalls, Budget: o.Store.Budget,
-		Write: o.Coordinator.FreeSpace, MayFreeValues: o.MayFreeValues,
+		Write: o.Coordinator.FreeSpace,
 	}, o.Replica, &o.Mesh.Peers, o.Mesh.Gossip)
 	b.Decommission = antientropy.NewDecommission(antientropy.DecommissionOptions{
 		Self: self, Clock: o.Clock, Logger: o.Logger.With("part", "members"), Clients: o.Clients,

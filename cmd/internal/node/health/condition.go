@@ -56,7 +56,7 @@ const (
 // OK is the Condition.Status of a node that can serve every key.
 const OK = conditionOK
 
-// DiskFull is the Condition.Status of a node that stores only deletes.
+// DiskFull is the Condition.Status of a node that stores only what frees space.
 const DiskFull = conditionFull
 
 // Left is the Condition.Status of a node that has left the cluster, and waits to be stopped.

@@ -36,10 +36,13 @@ type Disk struct {
 	mu struct {
 		sync.Mutex
 		mem       *vfs.MemFS
+		fs        *diskFS // of the last start
 		rng       *rand.Rand
 		low, high time.Duration // a sync of a log takes this long
 		full      bool
 		free      uint64 // see SetFree
+		size      int64  // see SetSize
+		overrun   int64  // see Overrun
 		broken    error  // the error of all writes and syncs
 		lies      bool   // syncs of logs do nothing
 		backup    *vfs.MemFS
@@ -63,7 +66,13 @@ func New(name string, seed uint64) *Disk {
 func (d *Disk) FS() vfs.FS {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	return &diskFS{FS: d.mu.mem, disk: d, mem: d.mu.mem}
+	f := &diskFS{FS: d.mu.mem, disk: d, mem: d.mu.mem}
+	names, _ := f.List(DataDir) // none before the first start
+	for _, name := range names {
+		f.used.Add(f.sizeOf(f.PathJoin(DataDir, name)))
+	}
+	d.mu.fs = f
+	return f
 }
 
 // Crash discards unsynced data, except that each block survives with the given probability, in
@@ -207,6 +216,7 @@ type diskFS struct {
 
 	logs     atomic.Int32 // how many logs were filled and replaced by the next one
 	logBytes atomic.Int64 // in the newest log
+	used     atomic.Int64 // bytes in all files
 }
 
 // change runs op, which needs free space if grows is set.
@@ -240,7 +250,10 @@ func (f *diskFS) open(name string, grows bool, open func() (vfs.File, error)) (f
 func isLog(name string) bool { return strings.HasSuffix(name, ".log") }
 
 func (f *diskFS) Create(name string, c vfs.DiskWriteCategory) (vfs.File, error) {
-	return f.open(name, !isLog(name), func() (vfs.File, error) { return f.FS.Create(name, c) })
+	return f.open(name, !isLog(name), func() (vfs.File, error) {
+		f.grow(-f.sizeOf(name))
+		return f.FS.Create(name, c)
+	})
 }
 
 func (f *diskFS) OpenReadWrite(name string, c vfs.DiskWriteCategory, opts ...vfs.OpenOption) (vfs.File, error) {
@@ -260,20 +273,35 @@ func (f *diskFS) OpenDir(name string) (vfs.File, error) {
 }
 
 func (f *diskFS) Link(oldname, newname string) error {
-	return f.change(true, func() error { return f.FS.Link(oldname, newname) })
+	return f.change(true, func() error {
+		err := f.FS.Link(oldname, newname)
+		if err == nil {
+			f.grow(f.sizeOf(newname)) // the file counts twice, until one of its names is removed
+		}
+		return err
+	})
 }
 
 func (f *diskFS) Rename(oldname, newname string) error {
-	return f.change(false, func() error { return f.FS.Rename(oldname, newname) })
+	return f.change(false, func() error {
+		f.grow(-f.sizeOf(newname))
+		return f.FS.Rename(oldname, newname)
+	})
 }
 
 func (f *diskFS) Remove(name string) error {
-	return f.change(false, func() error { return f.FS.Remove(name) })
+	return f.change(false, func() error {
+		f.grow(-f.sizeOf(name))
+		return f.FS.Remove(name)
+	})
 }
 
 func (f *diskFS) GetDiskUsage(string) (vfs.DiskUsage, error) {
 	f.disk.mu.Lock()
 	u := vfs.DiskUsage{AvailBytes: cmp.Or(f.disk.mu.free, roomy), TotalBytes: 2 * roomy, UsedBytes: roomy}
+	if size, used := f.disk.mu.size, f.used.Load(); size > 0 {
+		u = vfs.DiskUsage{AvailBytes: uint64(max(size-used, 0)), TotalBytes: uint64(size), UsedBytes: uint64(used)}
+	}
 	f.disk.mu.Unlock()
 	if full, _ := f.disk.state(f.mem); full {
 		u.AvailBytes = 0
@@ -307,6 +335,7 @@ func (f *diskFile) grows() bool { return !f.log || f.fs.early() }
 
 func (f *diskFile) Write(p []byte) (n int, err error) {
 	err = f.fs.change(f.grows(), func() (err error) {
+		defer f.countGrowth(sizeIn(f.Stat()))
 		n, err = f.File.Write(p)
 		if f.log {
 			f.fs.logBytes.Add(int64(n))
@@ -319,6 +348,7 @@ func (f *diskFile) Write(p []byte) (n int, err error) {
 
 func (f *diskFile) WriteAt(p []byte, off int64) (n int, err error) {
 	err = f.fs.change(f.grows(), func() (err error) {
+		defer f.countGrowth(sizeIn(f.Stat()))
 		n, err = f.File.WriteAt(p, off)
 		return err
 	})

@@ -1,0 +1,45 @@
+package storage
+
+// Purpose is what a write is for. It decides how much of a full disk's last space the write may take. Each purpose
+// leaves some to all later ones, so work that frees space never waits for work that does not (invariant: no dead end).
+type Purpose uint8
+
+const (
+	// Growth adds data. A full disk refuses it.
+	Growth Purpose = iota
+	// CatchUp adds what other replicas have, and a command has to see at this one.
+	CatchUp
+	// Drain is a transaction that removes an element and adds a little, as the worker of a queue does.
+	Drain
+	// Expired adds a key that has expired, which is collected only when all its owners have it.
+	Expired
+	// Delete replaces data by tombstones.
+	Delete
+	// Drop removes rows, and leaves no tombstones.
+	Drop
+)
+
+// floor returns how many bytes a write for any purpose but Growth has to leave free. What may stay for good leaves
+// half of the working space, so that compactions go on.
+func (w *space) floor(p Purpose) uint64 {
+	eighth := w.reserveBytes() / reserveParts
+	switch p {
+	case CatchUp:
+		return w.minFree + w.working.Load()/2
+	case Drain:
+		return w.minFree + w.working.Load()/2 - 2*eighth
+	case Expired:
+		return 5 * eighth
+	case Delete:
+		return 4 * eighth
+	}
+	return 3 * eighth
+}
+
+// admits reports whether a disk that is full takes n bytes for a purpose.
+func (w *space) admits(full *DiskFullError, p Purpose, n int) bool {
+	return p != Growth && !full.waiting && full.room >= w.floor(p)+uint64(n)
+}
+
+// Admit returns the [DiskFullError] that refuses n bytes for a purpose now, or nil.
+func (s *Store) Admit(p Purpose, n int) error { return s.space.err(p, n) }
