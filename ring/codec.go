@@ -22,8 +22,11 @@ import (
 //	ready    [s name][since 8B LE][ranges]
 //	leave    [s name][by 8B LE][u min members][u down][actor 8B LE]…
 //	remove   the same
+//	stay     the same
 //	replace  [s name][by 8B LE][s to]
+//	         and [bytes 8B LE] unless that is 0; before 0.12.0, this is part of Extra
 //	set      [s name][by 8B LE][u weight][s zone]
+//	         with Rewind: the kind setRewinding
 //	handover [s name][moves]                         see below
 //	ranges   [u ranges][u gap, u length-1]…
 //
@@ -51,9 +54,12 @@ func appendEvents(dst []byte, events []Event) []byte {
 func appendEvent(dst []byte, e *Event) []byte {
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(e.ID))
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(e.Time))
-	if e.Kind == Join && e.Site != "" {
+	switch {
+	case e.Kind == Join && e.Site != "":
 		dst = append(dst, byte(joinSite))
-	} else {
+	case e.Kind == Set && e.Rewind:
+		dst = append(dst, byte(setRewinding))
+	default:
 		dst = append(dst, byte(e.Kind))
 	}
 	body := append(appendBody(nil, e), e.Extra...)
@@ -79,11 +85,13 @@ func appendBody(dst []byte, e *Event) []byte {
 		dst = codec.AppendBytes(dst, e.Name)
 		dst = binary.LittleEndian.AppendUint64(dst, uint64(e.Since))
 		dst = appendRanges(dst, e.Slots)
-	case Leave, Remove, Replace, Set:
+	case Leave, Remove, Replace, Set, Stay:
 		dst = binary.LittleEndian.AppendUint64(codec.AppendBytes(dst, e.Name), e.By)
 		switch e.Kind {
 		case Replace:
-			dst = codec.AppendBytes(dst, e.To)
+			if dst = codec.AppendBytes(dst, e.To); e.Bytes > 0 {
+				dst = binary.LittleEndian.AppendUint64(dst, e.Bytes)
+			}
 		case Set:
 			dst = codec.AppendBytes(binary.AppendUvarint(dst, uint64(e.Weight)), e.Zone)
 		default:
@@ -214,12 +222,15 @@ func (d *decoder) event() (e Event) {
 		e.Name = body.string(MaxName)
 		e.Since = EventID(body.Uint64())
 		e.Slots = body.ranges()
-	case Leave, Remove, Replace, Set:
+	case Leave, Remove, Replace, Set, Stay, setRewinding:
 		e.Name, e.By = body.string(MaxName), body.Uint64()
 		switch e.Kind {
 		case Replace:
-			e.To = body.string(MaxName)
-		case Set:
+			if e.To = body.string(MaxName); len(body.Rest) >= 8 && binary.LittleEndian.Uint64(body.Rest) > 0 {
+				e.Bytes = body.Uint64()
+			}
+		case Set, setRewinding:
+			e.Kind, e.Rewind = Set, e.Kind == setRewinding
 			e.Weight, e.Zone = body.uvarint(MaxWeight), body.string(MaxZone)
 		default:
 			e.MinMembers = body.uvarint(maxMembers)

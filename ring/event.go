@@ -29,11 +29,15 @@ const (
 	Replace  Kind = 6 // To takes over the slots of Name, which leaves; To == Name cancels that
 	Set      Kind = 7 // Name has Weight and Zone from now on
 	Handover Kind = 8 // slots get a further group of owners, which replaces others: see Moves
+
+	// The numbers between are those of the events about sites.
+	Stay         Kind = 18 // the leave of Name is cancelled: see rewind.go
+	setRewinding Kind = 19 // how a Set with Rewind is encoded
 )
 
 // String prints the kind's name.
 func (k Kind) String() string {
-	names := [...]string{Found: "found", Join: "join", Ready: "ready", Leave: "leave", Remove: "remove", Replace: "replace", Set: "set", Handover: "handover",
+	names := [...]string{Found: "found", Join: "join", Ready: "ready", Leave: "leave", Remove: "remove", Replace: "replace", Set: "set", Handover: "handover", Stay: "stay",
 		NameSite: "name-site", AddSite: "add-site", RemoveSite: "remove-site", SetHome: "home", Suspend: "suspend", Resume: "resume", Progress: "progress", Complete: "complete"}
 	if int(k) < len(names) && names[k] != "" {
 		return names[k]
@@ -139,9 +143,11 @@ type Event struct {
 	Weight int    // Join, Set: its share, 1 to MaxWeight
 	Zone   string // Join, Set: its failure zone; "" is a zone like any other
 	To     string // Replace: the node that takes over its slots
-	By     uint64 // Leave, Remove, Replace, Set: the actor of the member that issued it
+	By     uint64 // Leave, Remove, Replace, Set, Stay: the actor of the member that issued it
+	Bytes  uint64 // Replace: the room that To needs on its disk to join; 0: any
+	Rewind bool   // Set: the moves that have not been handed over are taken back first
 
-	// Leave, Remove: a Leave is ignored, or cancelled later, if fewer than MinMembers members
+	// Leave, Remove, Stay: a Leave is ignored, or cancelled later, if fewer than MinMembers members
 	// would stay. The members in Down get none of the slots that are reassigned.
 	MinMembers int
 	Down       []uint64 // actors
@@ -182,7 +188,7 @@ func (e *Event) Validate() error {
 	switch {
 	case e.ID == 0:
 		return fmt.Errorf("%w: no id", ErrBadEvent)
-	case e.Kind == 0 || e.Kind == joinSite:
+	case e.Kind == 0 || e.Kind == joinSite || e.Kind == setRewinding:
 		return fmt.Errorf("%w: no kind", ErrBadEvent)
 	case len(e.Name) > MaxName:
 		return fmt.Errorf("%w: the name is longer than %d bytes", ErrBadEvent, MaxName)
@@ -209,7 +215,7 @@ func (e *Event) Validate() error {
 		}
 	case Ready:
 		return validateRanges(e.Slots)
-	case Leave, Remove, Replace, Set:
+	case Leave, Remove, Replace, Set, Stay:
 		if e.MinMembers < 0 || e.MinMembers > maxMembers || len(e.Down) > maxMembers {
 			return fmt.Errorf("%w: %v of %q with %d members to stay and %d away, must be at most %d", ErrBadEvent, e.Kind, e.Name, e.MinMembers, len(e.Down), maxMembers)
 		}

@@ -44,7 +44,7 @@ func drawEvents(t *rapid.T) []Event {
 		e := Event{
 			ID:   EventID(rapid.Uint64Range(1, 40).Draw(t, "id")),
 			Time: hlc.Timestamp(rapid.Uint64Range(1, 20).Draw(t, "time")),
-			Kind: Kind(rapid.SampledFrom([]byte{1, 2, 2, 2, 2, 3, 3, 3, 4, 5, 6, 7, 8, 8, 200}).Draw(t, "kind")),
+			Kind: Kind(rapid.SampledFrom([]byte{1, 2, 2, 2, 2, 3, 3, 3, 4, 5, 6, 7, 8, 8, 18, 200}).Draw(t, "kind")),
 		}
 		if rapid.IntRange(0, 9).Draw(t, "later") == 0 {
 			e.Extra = rapid.SliceOfN(rapid.Byte(), 1, 8).Draw(t, "extra")
@@ -66,9 +66,9 @@ func drawEvents(t *rapid.T) []Event {
 		case Ready:
 			e.Name, e.Since = names.Draw(t, "name"), EventID(rapid.Uint64Range(1, 40).Draw(t, "since"))
 			e.Slots = drawSlots(t)
-		case Leave, Remove, Replace, Set:
+		case Leave, Remove, Replace, Set, Stay:
 			e.Name, e.By = names.Draw(t, "name"), rapid.Uint64Range(1, 12).Draw(t, "by")
-			if e.Kind == Leave || e.Kind == Remove {
+			if e.Kind == Leave || e.Kind == Remove || e.Kind == Stay {
 				e.MinMembers = rapid.IntRange(0, 3).Draw(t, "least")
 				if away := rapid.SliceOfN(rapid.Uint64Range(1, 12), 0, 2).Draw(t, "away"); len(away) > 0 {
 					e.Down = away
@@ -76,8 +76,12 @@ func drawEvents(t *rapid.T) []Event {
 			}
 			if e.Kind == Replace {
 				e.To = names.Draw(t, "to")
+				if e.Extra != nil || rapid.Bool().Draw(t, "needs room") { // a later field comes after this one
+					e.Bytes = rapid.Uint64Min(1).Draw(t, "bytes")
+				}
 			}
 			if e.Kind == Set {
+				e.Rewind = rapid.Bool().Draw(t, "rewind")
 				e.Weight, e.Zone = rapid.IntRange(1, 3).Draw(t, "weight"), rapid.SampledFrom([]string{"", "a", "b"}).Draw(t, "zone")
 			}
 		case Handover:

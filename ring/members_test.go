@@ -46,7 +46,7 @@ func (c *growingCluster) drawChange(t *rapid.T, fresh *int) Event {
 	if rapid.Bool().Draw(t, "away") {
 		e.Down = []uint64{members.Draw(t, "who").Actor}
 	}
-	switch rapid.IntRange(0, 6).Draw(t, "kind") {
+	switch rapid.IntRange(0, 7).Draw(t, "kind") {
 	case 0, 1:
 		*fresh++
 		return Event{Kind: Join, Name: fmt.Sprint("n", *fresh), Actor: uint64(*fresh) + 1000, Weight: 1}
@@ -63,6 +63,12 @@ func (c *growingCluster) drawChange(t *rapid.T, fresh *int) Event {
 	case 6:
 		e.Down = nil
 		e.Kind, e.Weight, e.Zone = Set, rapid.IntRange(1, 3).Draw(t, "weight"), rapid.SampledFrom([]string{"", "a"}).Draw(t, "zone")
+		e.Rewind = rapid.Bool().Draw(t, "rewind")
+	case 7:
+		e.Kind = Stay
+		if i := slices.IndexFunc(c.ring.Members(), func(m Member) bool { return m.Leaving }); i >= 0 {
+			e.Name = c.ring.Members()[i].Name
+		}
 	}
 	return e
 }

@@ -59,6 +59,8 @@ type state struct {
 	staged bool
 	// leavers are the members that were asked to leave, in that order.
 	leavers []leaver
+	// rewound: some event has rewound the layout, so all members know the rules of rewind.go.
+	rewound bool
 }
 
 func newState(c Config) *state {
@@ -106,7 +108,7 @@ func (s *state) apply(e *Event) {
 		s.staged = true
 		s.handover(e)
 		return
-	case Leave, Remove, Replace, Set:
+	case Leave, Remove, Replace, Set, Stay:
 	default:
 		return
 	}
@@ -124,6 +126,8 @@ func (s *state) apply(e *Event) {
 		s.replace(m, e)
 	case Set:
 		s.set(m, e)
+	case Stay:
+		s.stay(m, e)
 	}
 }
 
@@ -205,7 +209,7 @@ func (s *state) replace(old int16, e *Event) {
 	}
 	maps.DeleteFunc(s.successors, func(_, of string) bool { return of == e.Name }) // the last one counts
 	if e.To != e.Name {
-		s.successors[e.To] = e.Name
+		s.successors[e.To], s.members[old].SuccessorBytes = e.Name, e.Bytes
 	}
 }
 
@@ -225,7 +229,12 @@ func (s *state) set(m int16, e *Event) {
 	if !s.layout.has(m) {
 		return
 	}
-	s.members[m].Weight, s.members[m].Zone = e.Weight, e.Zone
+	if e.Rewind {
+		s.rewind()
+	}
+	member := &s.members[m]
+	member.former = append(slices.Clip(member.former), share{member.Weight, member.Zone})
+	member.Weight, member.Zone = e.Weight, e.Zone
 	s.layout.set(m, e.Weight, s.zone(e.Zone))
 	s.retarget(e.ID)
 }
@@ -241,6 +250,7 @@ func (s *state) retarget(event EventID) {
 		from := p * s.config.N
 		if to := from + len(owners); !slices.Equal(a.target, owners) {
 			a.setTarget(targets[from:to:to], event, s.staged)
+			s.abandonHandovers(a)
 		}
 	}
 }
@@ -286,7 +296,10 @@ func (s *state) handover(e *Event) {
 			g.waits, g.replaces = nil, nil // as in arc.stopWaitingFor
 		}
 		if len(g.owners) > 0 {
-			s.forEachArc(move.Slots, func(a *arc) { a.addGroup(g) })
+			s.forEachArc(move.Slots, func(a *arc) {
+				a.addGroup(g)
+				s.abandonHandovers(a)
+			})
 		}
 	}
 }

@@ -107,12 +107,31 @@ type Member struct {
 	Joined    EventID // its last Join
 	Successor string  // the node that takes over its slots as soon as that node joins; "": none
 	Tokens    int     // ring partitions of which it is the first owner
+	// SuccessorBytes is the room that the Successor needs on its disk.
+	SuccessorBytes uint64
 	// Leaving: other members take over its slots, then it is removed. Replaced: it is leaving,
 	// and does not have to be alive for that.
 	Leaving, Replaced bool
 
 	seed                   EventID // decides its tokens: the id of its first Join, or the replaced member's seed
 	lacksShare, markedDown bool    // see Ring.BackEvent
+	former                 []share // before each Set event
+}
+
+// share is a member's weight and zone.
+type share struct {
+	weight int
+	zone   string
+}
+
+// HadWeight reports whether the member has a weight, or had it until an operator changed it.
+func (m Member) HadWeight(weight int) bool {
+	return m.Weight == weight || slices.ContainsFunc(m.former, func(s share) bool { return s.weight == weight })
+}
+
+// HadZone is like [Member.HadWeight].
+func (m Member) HadZone(zone string) bool {
+	return m.Zone == zone || slices.ContainsFunc(m.former, func(s share) bool { return s.zone == zone })
 }
 
 // Removal records the end of an actor's membership.
