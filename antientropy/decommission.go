@@ -23,6 +23,8 @@ import (
 type Merger interface {
 	Membership
 	Merge(history []byte) (changed bool, err error)
+	// CommitToLeave rules out that this node's leave is cancelled, unless its history is no longer h.
+	CommitToLeave(h *ring.History) error
 }
 
 // DecommissionOptions configure a Decommission.
@@ -82,6 +84,9 @@ func (d *Decommission) Run(ctx context.Context) error {
 		}
 		if m.Leaving && !wasLeaving {
 			d.Logger.Info("decommission: this node is leaving, and hands its data over to the others")
+		}
+		if ok && !m.Leaving && wasLeaving {
+			d.Logger.Info("decommission: the leave is cancelled, and this node stays")
 		}
 		wasLeaving = m.Leaving
 		if drained, obstacle := d.checkDrained(v); !drained {
@@ -188,6 +193,9 @@ func (d *Decommission) announceRemoval(ctx context.Context, v *gossip.View, acto
 		if knows, err := hasSameHistory(ctx, d.peers, v, m.Name); !knows {
 			return cmp.Or(err, fmt.Errorf("%s knows another history of the ring", m.Name))
 		}
+	}
+	if err := d.members.CommitToLeave(v.History); err != nil {
+		return err
 	}
 	id := ring.EventID(rand.Uint64())
 	h, err := v.History.With(ring.Event{ID: max(id, 1), Time: d.Clock.Now(), Kind: ring.Remove, Name: d.Self, By: actor})

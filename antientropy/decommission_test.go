@@ -2,6 +2,7 @@ package antientropy
 
 import (
 	"context"
+	"errors"
 	"log/slog"
 	"slices"
 	"sync"
@@ -15,7 +16,10 @@ import (
 )
 
 // merger is a Merger for tests.
-type merger struct{ *testCluster }
+type merger struct {
+	*testCluster
+	mayLeave *error // the result of CommitToLeave
+}
 
 func (m merger) Merge(history []byte) (bool, error) {
 	h, err := ring.DecodeHistory(history)
@@ -24,6 +28,8 @@ func (m merger) Merge(history []byte) (bool, error) {
 	}
 	return true, m.Add(h.Events()[h.Len()-1])
 }
+
+func (m merger) CommitToLeave(*ring.History) error { return *m.mayLeave }
 
 // setAlive makes all nodes consider exactly these members alive.
 func (o *testCluster) setAlive(alive ...string) {
@@ -53,11 +59,11 @@ func TestDecommissionNeedsALiveMember(t *testing.T) {
 		o.handOver(t)
 		n4 := o.node("n4")
 		strays := NewStrays(StraysOptions{Self: "n4"}, n4.Replica, n4.peers, o)
-		backups := new(snapshots)
+		backups, mayLeave := new(snapshots), error(nil)
 		d := NewDecommission(DecommissionOptions{
 			Self: "n4", Clock: n4.clock, Logger: slog.New(slog.DiscardHandler), Clients: func() int { return 1 },
 			Snapshots: backups,
-		}, n4.Replica, strays, n4.peers, merger{o})
+		}, n4.Replica, strays, n4.peers, merger{o, &mayLeave})
 		member := func(after time.Duration) bool {
 			ctx, cancel := context.WithTimeout(t.Context(), after)
 			defer cancel()
@@ -87,7 +93,11 @@ func TestDecommissionNeedsALiveMember(t *testing.T) {
 		if !member(time.Minute) {
 			t.Error("n4 has left, and a backup was still reading from it")
 		}
-		backups.held = false
+		backups.held, mayLeave = false, errors.New("the leave has just been cancelled")
+		if !member(time.Minute) {
+			t.Error("n4 has left, and had not ruled out that it stays")
+		}
+		mayLeave = nil
 		if member(time.Minute) {
 			t.Error("n4 does not leave")
 		}

@@ -147,6 +147,9 @@ func (rb *Rebalancer) pullFrom(ctx context.Context, job stall.Job, s source) err
 		if p.err != nil {
 			return p.err
 		}
+		if !s.wan && rb.members.View().Ring.Lookup(s.slots.Lo).Role(rb.opts.Self) != ring.Pending {
+			return errors.New("they no longer move to this node") // the change was taken back, maybe to spare this disk
+		}
 		if !p.done {
 			next = rb.prefetchPage(ctx, s, p)
 		}

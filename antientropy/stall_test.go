@@ -56,7 +56,7 @@ func TestStalledLeave(t *testing.T) {
 		defer background(strays.Run)()
 		defer background(NewDecommission(DecommissionOptions{
 			Self: "n4", Clock: n4.clock, Logger: slog.New(slog.DiscardHandler), Snapshots: new(snapshots), Stalls: n4.stalls,
-		}, n4.Replica, strays, announcing, merger{o}).Run)()
+		}, n4.Replica, strays, announcing, merger{o, new(error)}).Run)()
 
 		n4.awaitStall(stall.Leave, "keys of other nodes (1)", idle)
 		n4.awaitStall(stall.Handoff, "broken", idle)

@@ -162,6 +162,11 @@ func (h *History) Len() int {
 	return len(h.events)
 }
 
+// IsNearlyFull reports whether h is beyond three quarters of either of its bounds.
+func (h *History) IsNearlyFull() bool {
+	return h.Len() > MaxEvents/4*3 || len(h.Encoded()) > MaxHistoryBytes/4*3
+}
+
 // Events returns the events in order, not to be changed.
 func (h *History) Events() []Event {
 	if h == nil {

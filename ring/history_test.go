@@ -279,3 +279,18 @@ func FuzzDecodeHistory(f *testing.F) {
 		}
 	})
 }
+
+func TestNearlyFull(t *testing.T) {
+	for _, c := range []struct {
+		events, size int
+		want         bool
+	}{{0, 0, false}, {100, maxExtra, false}, {200, maxExtra, true}, {MaxEvents - 1000, 0, true}} {
+		events := make([]Event, c.events)
+		for i := range events {
+			events[i] = Event{ID: EventID(i + 1), Kind: 200, Extra: make([]byte, c.size)}
+		}
+		if got := mustHistory(t, events...).IsNearlyFull(); got != c.want {
+			t.Errorf("%d events of %d bytes: %v", c.events, c.size, got)
+		}
+	}
+}

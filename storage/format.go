@@ -37,8 +37,8 @@ const (
 	// and with renewals and runs in its cells.
 	FormatOutlines = 6
 
-	// FormatCancelledLeaves is the first format whose membership log may cancel a leave. An older
-	// program would ignore that event, and compute another ring.
+	// FormatCancelledLeaves is the first format whose membership log may cancel a leave, or rewind
+	// a change of weight. An older program would ignore these events, and compute another ring.
 	FormatCancelledLeaves = 7
 
 	// Format is the newest format, which new directories have.

@@ -260,6 +260,12 @@ func (s *Store) DiskSpace() (free, size uint64) {
 	return 0, 0
 }
 
+// KeepsFree returns the free bytes, as DiskSpace counts them, below which the store refuses writes.
+func (s *Store) KeepsFree() uint64 {
+	need := s.space.minFree + s.space.working.Load()
+	return need - min(need, s.space.reserve.held.Load())
+}
+
 // Metrics returns the store's numbers; it takes some microseconds. After Close
 // it returns the zero Metrics.
 func (s *Store) Metrics() Metrics {

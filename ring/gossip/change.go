@@ -10,14 +10,16 @@ import (
 
 // Change is a change of membership that an operator requests.
 type Change struct {
-	Kind   ring.Kind // Leave, Remove, Replace or Set
+	Kind   ring.Kind // Leave, Remove, Replace, Set or Stay
 	Name   string    // the member that it is about
 	To     string    // Replace: its successor; the same as Name: cancel the replacement
 	Weight int       // Set; 0: as it is
 	Zone   *string   // Set; nil: as it is
 	W      int       // how many owners acknowledge a write
-	// Force makes the change even if fewer than N members are left, or acknowledged writes
-	// may be lost.
+	Bytes  uint64    // Replace: as in the event
+	Rewind bool      // Set: as in the event
+	// Force makes the change even if fewer than N members are left, acknowledged writes may be
+	// lost, or a disk would be full.
 	Force bool
 }
 
@@ -32,7 +34,12 @@ func refuse(format string, args ...any) error { return &RefusedError{fmt.Sprintf
 // members then move the data. It fails with a *RefusedError if the change would do harm or
 // makes no sense, and with the errors of [Gossip.Add].
 func (g *Gossip) Change(c Change) error {
-	return g.change(c, func(loop *stateLoop, e ring.Event) error { return loop.add(e) })
+	return g.change(c, func(loop *stateLoop, e ring.Event) error {
+		if e.Kind == ring.Stay {
+			return loop.stay(e)
+		}
+		return loop.add(e)
+	})
 }
 
 // PlanChange is a dry run: it returns the event that [Gossip.Change] would add, or the same
@@ -51,6 +58,11 @@ func (g *Gossip) change(c Change, do func(*stateLoop, ring.Event) error) error {
 		if err := loop.checkChange(&c, &e); err != nil {
 			return err
 		}
+		if e.Kind == ring.Leave && len(loop.ring.Confirming(e.Name)) > 0 {
+			// No handover may go on waiting for it: it may leave because its disk is too full to confirm.
+			m, _ := loop.ring.Member(e.Name)
+			e.Down = append(e.Down, m.Actor)
+		}
 		return do(loop, e)
 	})
 }
@@ -65,6 +77,9 @@ func (loop *stateLoop) checkChange(c *Change, e *ring.Event) error {
 	}
 	if !ok {
 		return refuse("%s is no member of this cluster: these are %s", c.Name, strings.Join(names, ", "))
+	}
+	if c.Kind == ring.Stay {
+		return loop.checkStay(c, e, v, m)
 	}
 	if m.Leaving && c.Kind == ring.Leave { // a repeated Leave skips the members that are down by now
 		loop.addPreconditions(c, e, v)
@@ -89,7 +104,7 @@ func (loop *stateLoop) checkChange(c *Change, e *ring.Event) error {
 	case ring.Replace:
 		return loop.checkReplace(c, e, m)
 	case ring.Set:
-		e.Weight, e.Zone = m.Weight, m.Zone
+		e.Weight, e.Zone, e.Rewind = m.Weight, m.Zone, c.Rewind
 		if c.Weight != 0 {
 			e.Weight = c.Weight
 		}
@@ -182,6 +197,8 @@ func (loop *stateLoop) checkReplace(c *Change, e *ring.Event, m ring.Member) err
 		return refuse("nobody is to take the place of %s. If its disk is lost, it takes that again by itself: start it with an empty --data-dir and --join", c.Name)
 	case member:
 		return refuse("%s is a member already: name a node that is new, and start it then; or have %s leave", c.To, c.Name)
+	default:
+		e.Bytes = c.Bytes
 	}
 	return nil
 }

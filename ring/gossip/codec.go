@@ -67,6 +67,7 @@ const (
 	historyKey = "gossip/history"
 	membersKey = "gossip/members"
 	voterKey   = "gossip/voter"
+	leftKey    = "gossip/left" // the Join event of the membership whose end this node has begun to announce
 )
 
 // The members' encoding: [format 1][u members]([u length][meta])…, by name.

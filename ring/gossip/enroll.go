@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/storage/bytesize"
 )
 
 // Reader reads what a Store keeps.
@@ -143,9 +144,41 @@ func (o *Options) checkSettings(c ring.Config) error {
 func (o *Options) warnIgnoredFlags(r *ring.Ring, name string, log *slog.Logger) {
 	m, _ := r.Member(name)
 	if o.Explicit.Weight && o.Weight != m.Weight || o.Explicit.Zone && o.Zone != m.Zone {
-		log.Warn("--weight and --zone count when a node joins: this one keeps those that it has, until dynaring cluster set changes them",
-			"weight", m.Weight, "zone", m.Zone)
+		log.Warn("--weight and --zone count only when a node joins as a further member: this one keeps those that it has, "+
+			"or has taken over from the node that it replaces, until dynaring cluster set changes them", "weight", m.Weight, "zone", m.Zone)
 	}
+}
+
+// IgnoredFlags returns this node's explicit weight and zone, unless they are in force, or were until an
+// operator changed them. Then they are zero. They are not applied by themselves, because the change
+// may fill other members' disks.
+func (g *Gossip) IgnoredFlags() (weight int, zone string) {
+	o := &g.opts
+	m, isMember := g.View().Ring.Member(o.Self.Name)
+	if !isMember || m.Leaving {
+		return 0, ""
+	}
+	if o.Explicit.Weight && !m.HadWeight(o.Weight) {
+		weight = o.Weight
+	}
+	if o.Explicit.Zone && !m.HadZone(o.Zone) {
+		zone = o.Zone
+	}
+	return weight, zone
+}
+
+// checkRoom returns an error if this node is to replace a member whose data would fill its disk.
+func (o *Options) checkRoom(site *ring.Ring) error {
+	for _, m := range site.Members() {
+		if m.Successor != o.Self.Name || m.SuccessorBytes == 0 || o.Room == nil {
+			continue
+		}
+		if room, known := o.Room(); known && room < int64(m.SuccessorBytes) {
+			return fmt.Errorf("it is to replace %s, which holds about %s, and its disk has room for %s. Give it a larger disk or, to go on all the same: dynaring cluster replace %[1]s %[4]s --force",
+				m.Name, bytesize.Format(int64(m.SuccessorBytes)), bytesize.Format(max(room, 0)), o.Self.Name)
+		}
+	}
+	return nil
 }
 
 // loadVoter reads this node's Paxos state.
@@ -230,6 +263,9 @@ func (loop *stateLoop) joinOffered() error {
 	if r, err = loop.siteToJoin(r); err != nil {
 		return err
 	}
+	if err := loop.g.opts.checkRoom(r); err != nil {
+		return err
+	}
 	loop.g.opts.Clock.Observe(loop.offer.Latest())
 	was, wasMember := r.Member(loop.g.self.Name)
 	isFirst := was.Actor == loop.g.self.Actor // the founding event has made it a member
@@ -257,6 +293,7 @@ func (loop *stateLoop) joinOffered() error {
 	} else {
 		loop.g.log.Info("joined the cluster", "cluster", fmt.Sprintf("%016x", c.Cluster), "members", len(r.Everyone()))
 	}
+	loop.g.opts.warnIgnoredFlags(r, loop.g.self.Name, loop.g.log)
 	if wasMember && !isFirst {
 		loop.g.log.Warn("this node was a member before, and its data directory no longer has its data: its keys have one copy less until it has " +
 			"fetched them from the other nodes. If you did not expect that, check --data-dir and whether its disk is mounted")

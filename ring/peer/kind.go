@@ -50,6 +50,8 @@ const (
 	KindShip                           // cells that another site has written, to be stored at W (package sites)
 	KindSites                          // what the receiver has yet to send to each site (package sites)
 	KindShipChecked                    // KindShip, with a check of the dependencies of its cells (package sites)
+	KindStay                           // cancel the receiver's leave (package membership)
+	KindSizes                          // the sizes of the receiver's slots (package membership)
 )
 
 // Codes of failed requests. Packages above number theirs from CodeOthers.
