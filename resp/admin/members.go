@@ -1,6 +1,7 @@
 package admin
 
 import (
+	"bytes"
 	"context"
 	"fmt"
 	"strings"
@@ -19,7 +20,7 @@ import (
 type Operator interface {
 	// Change changes the membership.
 	Change(context.Context, gossip.Change) error
-	// Plan is a dry run of one change, or of one or more of the kind [ring.Join].
+	// Plan is a dry run of one change, or of several joins, or of several leaves.
 	Plan(context.Context, []gossip.Change) (any, error)
 	// ChangeSites begins or plans a change of sites, and says what will happen.
 	ChangeSites(sites.Change) (any, error)
@@ -90,27 +91,23 @@ var changes = map[string]ring.Kind{"join": ring.Join, "leave": ring.Leave, "remo
 func readChange(args [][]byte) (gossip.Change, error) {
 	c := gossip.Change{Kind: changes[strings.ToLower(string(args[0]))], Name: string(args[1])}
 	rest := args[2:]
-	switch c.Kind {
-	case ring.Leave, ring.Remove:
-		if c.Force = len(rest) == 1 && command.Is(rest[0], "FORCE"); c.Force != (len(rest) > 0) {
-			return c, command.ErrSyntax
-		}
-		return c, nil
-	case ring.Replace:
-		if len(rest) != 1 {
-			return c, command.ErrSyntax
-		}
-		c.To = string(rest[0])
-		return c, nil
-	case ring.Join, ring.Set:
-	default:
+	switch {
+	case c.Kind == 0, c.Kind == ring.Replace && len(rest) == 0:
 		return c, command.ErrSyntax
+	case c.Kind == ring.Replace:
+		c.To, rest = string(rest[0]), rest[1:]
+	case c.Kind == ring.Leave && len(rest) == 1 && command.Is(rest[0], "CANCEL"):
+		c.Kind = ring.Stay
+		return c, nil
 	}
-	if len(rest)%2 != 0 {
-		return c, command.ErrSyntax
-	}
-	for ; len(rest) > 0; rest = rest[2:] {
+	for len(rest) > 0 {
+		if c.Kind != ring.Join && !c.Force && command.Is(rest[0], "FORCE") {
+			c.Force, rest = true, rest[1:]
+			continue
+		}
 		switch {
+		case len(rest) < 2 || c.Kind != ring.Join && c.Kind != ring.Set:
+			return c, command.ErrSyntax
 		case command.Is(rest[0], "WEIGHT"):
 			n, err := command.ParseInt32(rest[1])
 			if err != nil {
@@ -126,6 +123,7 @@ func readChange(args [][]byte) (gossip.Change, error) {
 		default:
 			return c, command.ErrSyntax
 		}
+		rest = rest[2:]
 	}
 	return c, nil
 }
@@ -143,7 +141,7 @@ func (a *Admin) dclusterChange(c *dispatch.Caller, args [][]byte) any {
 // dclusterPlan shows what a change of the members would do.
 func (a *Admin) dclusterPlan(c *dispatch.Caller, args [][]byte) any {
 	var planned []gossip.Change
-	for _, words := range splitJoins(args[2:]) {
+	for _, words := range splitChanges(args[2:]) {
 		change, err := readChange(words)
 		if err != nil {
 			return err
@@ -153,12 +151,12 @@ func (a *Admin) dclusterPlan(c *dispatch.Caller, args [][]byte) any {
 	return replyOrError(a.opts.Node.Plan(c.Context, planned))
 }
 
-// splitJoins splits "JOIN a ZONE z JOIN b" before each JOIN. All keywords are at even positions, so
-// a node or a zone may be called "join". Any other kind of change stays whole.
-func splitJoins(args [][]byte) (each [][][]byte) {
+// splitChanges splits "JOIN a ZONE z JOIN b" before each JOIN, and "LEAVE a LEAVE b" before each LEAVE. These
+// keywords are at even positions, so a node or a zone may be called "join". Any other kind of change stays whole.
+func splitChanges(args [][]byte) (each [][][]byte) {
 	start := 0
-	for i := 2; i+1 < len(args) && command.Is(args[0], "JOIN"); i += 2 {
-		if command.Is(args[i], "JOIN") {
+	for i := 2; i+1 < len(args) && command.OneOf(args[0], "JOIN", "LEAVE") >= 0; i += 2 {
+		if bytes.EqualFold(args[i], args[0]) {
 			each, start = append(each, args[start:i]), i
 		}
 	}

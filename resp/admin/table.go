@@ -405,7 +405,7 @@ func (a *Admin) Commands() []dispatch.Command {
 			Spec: spec.Spec{
 				Name: "dcluster|plan", Group: "cluster", Since: spec.Own, Arity: -4,
 				Flags: "loading stale", ACL: "admin dangerous",
-				Syntax:  "change=(JOIN | LEAVE | REMOVE | REPLACE | SET) name [new] [WEIGHT weight:int] [ZONE zone] [JOIN more=(name [WEIGHT weight:int] [ZONE zone])]...",
+				Syntax:  "change=(JOIN | LEAVE | REMOVE | REPLACE | SET) name [new] [WEIGHT weight:int] [ZONE zone] [JOIN more=(name [WEIGHT weight:int] [ZONE zone])]... [LEAVE other]... [mode=(FORCE | CANCEL)]",
 				Summary: "Preview what a membership change would move", Cost: spec.Local,
 			},
 			Run: a.dclusterPlan,
@@ -421,8 +421,8 @@ func (a *Admin) Commands() []dispatch.Command {
 		{
 			Spec: spec.Spec{
 				Name: "dcluster|leave", Group: "cluster", Since: spec.Own, Arity: -3, Flags: "admin noscript",
-				Syntax:  "name [FORCE]",
-				Summary: "Hand a node's data over and stop it (FORCE: even below N members)", Cost: spec.AllNodes,
+				Syntax:  "name [mode=(FORCE | CANCEL)]",
+				Summary: "Hand a node's data over and stop it (FORCE: even below N members, or if disks fill), or cancel that", Cost: spec.AllNodes,
 			},
 			Run: a.dclusterChange,
 		},
@@ -430,14 +430,14 @@ func (a *Admin) Commands() []dispatch.Command {
 			Spec: spec.Spec{
 				Name: "dcluster|remove", Group: "cluster", Since: spec.Own, Arity: -3, Flags: "admin noscript",
 				Syntax:  "name [FORCE]",
-				Summary: "Give up a dead node (FORCE: even if writes may be lost)", Cost: spec.AllNodes,
+				Summary: "Give up a dead node (FORCE: even if writes may be lost, or disks fill)", Cost: spec.AllNodes,
 			},
 			Run: a.dclusterChange,
 		},
 		{
 			Spec: spec.Spec{
-				Name: "dcluster|replace", Group: "cluster", Since: spec.Own, Arity: 4, Flags: "admin noscript",
-				Syntax:  "old new",
+				Name: "dcluster|replace", Group: "cluster", Since: spec.Own, Arity: -4, Flags: "admin noscript",
+				Syntax:  "old new [FORCE]",
 				Summary: "Let a new node take an old one's place (the same name twice cancels)", Cost: spec.AllNodes,
 			},
 			Run: a.dclusterChange,
@@ -445,8 +445,8 @@ func (a *Admin) Commands() []dispatch.Command {
 		{
 			Spec: spec.Spec{
 				Name: "dcluster|set", Group: "cluster", Since: spec.Own, Arity: -5, Flags: "admin noscript",
-				Syntax:  "name [WEIGHT weight:int] [ZONE zone]",
-				Summary: "Change a member's weight or zone", Cost: spec.AllNodes,
+				Syntax:  "name [WEIGHT weight:int] [ZONE zone] [FORCE]",
+				Summary: "Change a member's weight or zone (FORCE: even if disks fill)", Cost: spec.AllNodes,
 			},
 			Run: a.dclusterChange,
 		},

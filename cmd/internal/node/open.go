@@ -273,7 +273,8 @@ func (n *Node) openOperations() {
 	}
 	n.membership = membership.New(membership.Options{
 		Mesh: &n.mesh, Coordinator: n.coordinator, Actor: n.store.Actor().ID, Join: n.cfg.Join, W: n.cfg.W,
-		Timeout: n.cfg.Timeout, Statuses: n.status.Gather,
+		Timeout: n.cfg.Timeout, Statuses: n.status.Gather, Gate: n.gate,
+		Disk: membership.Disk{KeepsFree: n.store.KeepsFree, SlotBytes: n.replica.SlotBytes},
 	})
 }
 
@@ -332,6 +333,10 @@ func (n *Node) newGossip() (*gossip.Gossip, error) {
 		MaxPreauth: config.PreauthFiles(n.deps.OpenFiles),
 		Left:       n.mesh.Peers.Left, Connected: n.mesh.Peers.Up, CheckCompatible: n.gate.CheckCompatible, RequiredVersion: n.gate.RequiredVersion, RequiredVersionRaised: n.gate.Raised(),
 		Timeout: n.cfg.Timeout, Bind: n.cfg.GossipAddr, Store: n.store, Clock: n.clock, Logger: n.log.With("part", "gossip"),
+	}
+	o.Room = func() (int64, bool) {
+		free, size := n.store.DiskSpace()
+		return int64(free) - int64(n.store.KeepsFree()), size > 0
 	}
 	if n.cfg.Explicit["tokens"] {
 		o.Explicit.Tokens = n.cfg.Tokens

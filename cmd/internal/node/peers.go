@@ -136,6 +136,8 @@ func (n *Node) newMux() *peer.Mux {
 	// Members.
 	m.Handle(n.membership.ServeHistory, peer.KindHistory)
 	m.Handle(n.membership.ServeGreet, peer.KindGreet)
+	m.Handle(m.Go(n.membership.ServeStay), peer.KindStay)
+	m.Handle(n.membership.ServeSizes, peer.KindSizes)
 	m.Handle(n.fence.Serve, peer.KindFencing)
 	m.Handle(n.clockSync.Serve, peer.KindClock)
 	m.Handle(n.readiness.Serve, peer.KindHeartbeat)

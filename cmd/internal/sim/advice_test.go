@@ -7,6 +7,7 @@ import (
 	"net"
 	"regexp"
 	"runtime"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -181,5 +182,138 @@ func TestAdviceOnSites(t *testing.T) {
 		s.followAdvice("eu1", "site us is the home of databases 0,2")
 		s.followAdvice("eu1", "site us does not answer")
 		s.want("eu1", "SET k v", "OK")
+	})
+}
+
+// setFree makes the disks of some nodes report so many free bytes; 0: plenty.
+func (s *siteRun) setFree(bytes uint64, nodes ...string) {
+	for _, node := range nodes {
+		s.Node(node).Disk.SetFree(bytes)
+	}
+	time.Sleep(2 * time.Second)
+}
+
+// fillToTheBrim makes the disks of some nodes report just the free space that writes need.
+func (s *siteRun) fillToTheBrim(nodes ...string) {
+	reply, err := s.client("eu1").Do("DCLUSTER", "PLAN", "JOIN", "nobody")
+	succeed(s.t, err)
+	plan, err := report.ParseRecord(reply)
+	succeed(s.t, err)
+	for _, m := range plan.Records("members") {
+		if own, _ := s.status("eu1").Member(m.Text("name")); slices.Contains(nodes, own.Name) {
+			s.setFree(uint64(own.DiskFree-m.Number("disk-limit")+m.Number("disk-now")), own.Name)
+		}
+	}
+}
+
+// wantRefusal runs a command at eu1, which must fail and print a text.
+func (s *siteRun) wantRefusal(words, text string) {
+	s.t.Helper()
+	out, err := s.commandLine("dynaring cluster " + words + " -a " + s.Node("eu1").Addr())
+	if err == nil || !strings.Contains(out+err.Error(), text) {
+		s.t.Fatalf("%s: %v, want %q\n%s", words, err, text, out)
+	}
+}
+
+// A change that would fill a disk needs --force. If it is made all the same, it can be taken back.
+func TestAdviceOnChangesThatFillDisks(t *testing.T) {
+	const minFree = 8 << 20
+	withAdvice(t, 4, func(c *config.Config) { c.MinFreeDisk = minFree }, func(s *siteRun) {
+		at := " -a " + s.Node("eu1").Addr()
+		s.each("eu1", 300, "SET k# "+strings.Repeat("v", 1000))
+		s.fillToTheBrim("eu2", "eu3")
+		s.wantRefusal("leave eu4", "WARNING: the disk would be full at eu2, eu3")
+		s.wantRefusal("leave eu4 --yes", "the disk would be full at eu2, eu3")
+		s.wantRefusal("set eu2 --weight 2 --yes", "the disk would be full at eu2:")
+
+		s.setFree(minFree*3/4, "eu2", "eu3")
+		s.carryOut("dynaring cluster leave eu4 --force --wait 0" + at)
+		s.followAdvice("eu1", "eu4 is leaving, but the disk is full at eu2, eu3")
+		s.awaitNoTransfer()
+		s.setFree(0, "eu2", "eu3")
+		s.awaitNoFindings("eu1")
+
+		s.setFree(minFree*3/4, "eu2")
+		s.carryOut("dynaring cluster set eu2 --weight 3 --force" + at)
+		s.awaitFinding("eu1", "there is no room at eu2")
+		s.carryOut("dynaring cluster set eu2 --weight 1" + at)
+		s.awaitNoTransfer()
+		s.setFree(0, "eu2")
+		s.awaitNoFindings("eu1")
+
+		s.fillToTheBrim("eu2")
+		s.kill(false, "eu4")
+		s.wantRefusal("remove eu4 --yes", "the disk would be full at eu2:")
+		s.carryOut("dynaring cluster remove eu4 --force" + at)
+		s.setFree(0, "eu2")
+		s.await("eu1", "DBSIZE", "(integer) 300")
+	})
+}
+
+func (s *siteRun) awaitNoTransfer() {
+	s.t.Helper()
+	s.awaitStatus("eu1", "the end of all transfers", func(status report.Status) bool {
+		return !slices.ContainsFunc(status.Members, func(m report.Member) bool { return m.Incoming > 0 || m.Leaving })
+	})
+}
+
+// A successor joins only if its disk has room, and its --zone and --weight are not ignored in silence.
+func TestAdviceOnSuccessors(t *testing.T) {
+	configure := func(c *config.Config) {
+		if c.Zone, c.MinFreeDisk = "a", 8<<20; c.Name == "eu5" {
+			c.Zone, c.Weight, c.Explicit = "b", 2, map[string]bool{"zone": true, "weight": true}
+		}
+	}
+	withAdvice(t, 4, configure, func(s *siteRun) {
+		s.want("eu1", "DCLUSTER REPLACE eu4 eu5", "OK")
+		for _, node := range s.Names() { // it may ask any of them
+			s.awaitFinding(node, "eu5 is to take the place of eu4")
+		}
+		s.add("eu5").Disk.SetFree(8 << 20)
+		succeed(t, s.Start("eu5"))
+		s.awaitFinding("eu1", "eu5 cannot join the cluster yet")
+		s.want("eu1", "DCLUSTER REPLACE eu4 eu5 FORCE", "OK")
+		s.awaitFinding("eu1", "eu5 runs with")
+		s.setFree(0, "eu5")
+		s.followAdvice("eu1", "eu5 runs with --weight 2 --zone b, but has weight 1")
+		if m, _ := s.status("eu1").Member("eu5"); m.Weight != 2 || m.Zone != "b" {
+			t.Errorf("eu5 has weight %d and zone %q", m.Weight, m.Zone)
+		}
+		s.carryOut("dynaring cluster set eu5 --weight 3 -a " + s.Node("eu1").Addr()) // what an operator overrides is no finding
+	})
+}
+
+// A node of 0.11.0 would ignore the event, and compute another ring.
+func TestCancelNeedsAllUpgraded(t *testing.T) {
+	withAdvice(t, 4, nil, func(s *siteRun) {
+		for _, fault := range []string{"stop eu2", "wipe eu2", "speak eu2 4 6", "start eu2"} {
+			succeed(t, s.Fault(fault))
+		}
+		s.awaitNoFindings("eu1")
+		s.want("eu1", "DCLUSTER LEAVE eu4", "OK")
+		s.wantRefusal("leave eu4 --cancel --yes", "only when all members run 0.12.0")
+	})
+}
+
+// The Helm chart's hook lets no node leave unless the others have room for all, and does not undo a cancellation.
+func TestScaleDownAndFullDisks(t *testing.T) {
+	withAdvice(t, 2, func(c *config.Config) { c.MinFreeDisk = 8 << 20 }, func(s *siteRun) {
+		for _, pod := range []string{"eu-0", "eu-1", "eu-2"} {
+			succeed(t, s.Start(pod))
+		}
+		s.awaitNoFindings("eu1")
+		s.each("eu1", 300, "SET k# v")
+		s.fillToTheBrim("eu2")
+		s.wantRefusal("scale-down eu --replicas 1 --yes", "without eu-1, eu-2 the disk would be full at eu2")
+		s.setFree(0, "eu2")
+		s.awaitNoFindings("eu1")
+
+		go func() {
+			time.Sleep(500 * time.Millisecond) // the leave has begun, and takes two seconds
+			if err := s.Change("eu1", "leave", "eu-2", "cancel"); err != nil {
+				t.Error(err)
+			}
+		}()
+		s.wantRefusal("scale-down eu --replicas 2 --yes", "eu-2 stays: its leave was cancelled")
 	})
 }

@@ -55,7 +55,7 @@ const (
 // changes adds membership changes in the first site to a plan. Unless the run is calm, often one
 // node dies for good and is removed.
 func changes(seed uint64, length time.Duration, nodes []string, faults []Step, calm bool) []Step {
-	rng := rand.New(rand.NewPCG(seed, 1000))
+	rng, undo := rand.New(rand.NewPCG(seed, 1000)), rand.New(rand.NewPCG(seed, 1001))
 	site := siteOf(nodes[0])
 	nodes = inSiteOnly(site, nodes)
 	rng.Shuffle(len(nodes), func(i, j int) { nodes[i], nodes[j] = nodes[j], nodes[i] })
@@ -82,8 +82,14 @@ func changes(seed uint64, length time.Duration, nodes []string, faults []Step, c
 		switch kind {
 		case 0:
 			ask(at, changeTries, "leave %s", name)
+			if undo.IntN(2) == 0 { // at any step of the leave, or too late
+				ask(at+memnet.Between(undo, 0, 3*changeTries*changeEvery), changeTries, "leave %s cancel", name)
+			}
 		case 1:
 			ask(at, changeTries, "set %s weight %d", name, 2+rng.IntN(2))
+			if undo.IntN(2) == 0 {
+				ask(at+memnet.Between(undo, 0, 2*changeTries*changeEvery), changeTries, "set %s weight 1", name)
+			}
 		case 2:
 			ask(at, changeTries, "replace %s %sr%d", name, site, i)
 			step(at+memnet.Between(rng, 0, length/4), "start %sr%d", site, i)
@@ -124,6 +130,9 @@ func (c *Cluster) changes(founders int) map[string]int {
 	}
 	for _, change := range c.changed {
 		kind, _, _ := strings.Cut(strings.Replace(change, "site ", "site-", 1), " ")
+		if strings.HasSuffix(change, " cancel") {
+			kind = "cancel"
+		}
 		kinds[kind]++
 	}
 	return kinds

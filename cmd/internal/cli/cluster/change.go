@@ -5,11 +5,15 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"github.com/peterbourgon/ff/v3"
 	"github.com/peterbourgon/ff/v3/ffcli"
+
+	"github.com/dynaring/dynaring/cmd/internal/cli"
 )
 
 // This file has the commands that change a cluster's members.
@@ -23,18 +27,24 @@ func (a commands) membersCommands() []*ffcli.Command {
 	var weight countFlag
 	var zone string
 	forced := func(fs *flag.FlagSet) {
-		fs.BoolVar(&force, "force", false, "although fewer members stay than there are copies, or writes may be lost")
+		fs.BoolVar(&force, "force", false, "although fewer members stay than there are copies, writes may be lost,\nor a disk would be full")
 	}
-	cancelled := func(fs *flag.FlagSet) {
+	leave := func(fs *flag.FlagSet) {
+		forced(fs)
+		fs.BoolVar(&cancel, "cancel", false, "take it back, before its data are handed over: the node stays")
+	}
+	replace := func(fs *flag.FlagSet) {
+		fs.BoolVar(&force, "force", false, "NEW joins although its disk would be full")
 		fs.BoolVar(&cancel, "cancel", false, "take it back, before NEW has joined: OLD stays")
 	}
 	set := func(fs *flag.FlagSet) {
+		fs.BoolVar(&force, "force", false, "although a disk would be full")
 		fs.Var(&weight, "weight", "`NUMBER` its share of the slots, beside the others'")
 		fs.StringVar(&zone, "zone", "", "`NAME` its failure domain: copies are kept in different zones")
 	}
 	return []*ffcli.Command{
 		a.changeCommand(change{
-			name: "leave", args: []string{"NAME"}, flags: forced, gone: true,
+			name: "leave", args: []string{"NAME"}, flags: leave, gone: true, cancel: &cancel,
 			help: "Have the others take over what a node owns; it stops then.",
 		}),
 		a.changeCommand(change{
@@ -42,7 +52,7 @@ func (a commands) membersCommands() []*ffcli.Command {
 			help: "Give up a node that is dead, with what it holds.",
 		}),
 		a.changeCommand(change{
-			name: "replace", args: []string{"OLD", "NEW"}, flags: cancelled, cancel: &cancel,
+			name: "replace", args: []string{"OLD", "NEW"}, flags: replace, cancel: &cancel,
 			help: "Have a new node take over the slots of another, as soon as it joins.",
 		}),
 		a.changeCommand(change{
@@ -69,6 +79,7 @@ func (a commands) changeCommand(c change) *ffcli.Command {
 	fs := command.FlagSet
 	fs.BoolVar(&yes, "yes", false, "do it")
 	c.flags(fs)
+	command.Options = readsEnvironmentItself
 	if c.gone {
 		fs.DurationVar(&wait, "wait", 24*time.Hour, "`DURATION` how long to wait until it has stopped; it goes on without")
 	}
@@ -92,7 +103,7 @@ func (a commands) changeCommand(c change) *ffcli.Command {
 		if err := client.Do(ctx, append([]any{"DCLUSTER"}, words...)...).Err(); err != nil {
 			return t.Explain(err)
 		}
-		if c.gone && wait > 0 {
+		if c.gone && wait > 0 && !c.cancelled() {
 			client.Close() // a node that leaves waits for its clients
 			return a.awaitDeparture(ctx, t, names[0], time.Now().Add(wait))
 		}
@@ -106,13 +117,17 @@ func (c change) usage() string { return "dynaring cluster " + c.name + " " + str
 
 // words returns the change as arguments of DCLUSTER, and the names of the nodes in it.
 func (c change) words(fs *flag.FlagSet, args []string) (words []any, names []string, err error) {
+	if err := readEnvironment(fs); err != nil {
+		return nil, nil, err
+	}
 	if names, err = parseInterspersed(fs, args); err != nil {
 		return nil, nil, err
 	}
-	if c.cancelled() && len(names) == 1 {
-		names = append(names, names[0]) // replacing a node by itself cancels the replacement
+	replacesItself := c.cancelled() && c.name == "replace" // which cancels the replacement
+	if replacesItself && len(names) == 1 {
+		names = append(names, names[0])
 	}
-	if c.cancelled() && (len(names) != 2 || names[0] != names[1]) {
+	if replacesItself && (len(names) != 2 || names[0] != names[1]) {
 		old := "OLD"
 		if len(names) > 0 {
 			old = names[0]
@@ -127,10 +142,31 @@ func (c change) words(fs *flag.FlagSet, args []string) (words []any, names []str
 		words = append(words, n)
 	}
 	options := optionWords(fs)
-	if c.options != "" && len(options) == 0 {
+	if c.cancelled() && !replacesItself {
+		options = []any{"CANCEL"}
+	}
+	if c.options != "" && (len(options) == 0 || slices.Equal(options, []any{"FORCE"})) {
 		return nil, nil, fmt.Errorf("say what to change: %s%s", c.usage(), c.options)
 	}
 	return append(words, options...), names, nil
+}
+
+// readsEnvironmentItself are the options of a command that calls readEnvironment. They change nothing, but
+// cli.RejectUnknownVariables skips a command without options.
+var readsEnvironmentItself = []ff.Option{ff.WithIgnoreUndefined(false)}
+
+// readEnvironment sets the flags that were not given from their variables, but for --weight and --zone. In
+// a node's container, those variables are that node's own settings, and must not become another member's.
+func readEnvironment(fs *flag.FlagSet) error {
+	skip := map[string]bool{"weight": true, "zone": true}
+	fs.Visit(func(f *flag.Flag) { skip[f.Name] = true })
+	rest := flag.NewFlagSet(fs.Name(), flag.ContinueOnError)
+	fs.VisitAll(func(f *flag.Flag) {
+		if !skip[f.Name] {
+			rest.Func(f.Name, "", func(value string) error { return fs.Set(f.Name, value) })
+		}
+	})
+	return ff.Parse(rest, nil, ff.WithEnvVarPrefix(cli.EnvPrefix))
 }
 
 func (c change) cancelled() bool { return c.cancel != nil && *c.cancel }
@@ -138,10 +174,12 @@ func (c change) cancelled() bool { return c.cancel != nil && *c.cancel }
 // next returns what the operator should expect, or do, after the change.
 func (c change) next(names []string) string {
 	switch {
+	case c.cancelled() && c.name == "leave":
+		return names[0] + " stays, and takes back what it has handed over, see dynaring cluster status"
 	case c.cancelled():
 		return names[0] + " stays, and nobody is to take its place any more"
 	case c.name == "replace":
-		return fmt.Sprintf("now start %s with --join, and it takes the place of %s", names[1], names[0])
+		return fmt.Sprintf("now start %s with --join, and it takes the place of %s, with that node's weight and zone", names[1], names[0])
 	}
 	return "data moves in the background, see dynaring cluster status"
 }

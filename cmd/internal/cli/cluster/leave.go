@@ -37,6 +37,7 @@ func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name str
 		if err != nil {
 			return fmt.Errorf("%s goes on leaving, but %s does not answer: ask another node with dynaring cluster status: %w", name, t, err)
 		}
+		s.Connection = t.Args()
 		m, isMember := s.Member(name)
 		if !isMember {
 			if awaitStop(ctx, leaver) {
@@ -46,15 +47,15 @@ func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name str
 			}
 			return nil
 		}
-		if !m.Leaving { // overruled by a concurrent change, after a network partition healed
-			return fmt.Errorf("%s stays: by way of other members, another one has left or was removed meanwhile, and too few would be left without both: let another node join first, or say --force", name)
+		if !m.Leaving {
+			return errStays(name)
 		}
 		if report.IsDown(m) && !saidDown {
 			saidDown = true
 			fmt.Fprintf(a.Stdout, "%s is down: the others take over what it owned, but it is a member until it is started again and leaves by itself. If it is gone for good: %s\n",
 				name, report.ChangeCommand(t.Args(), "remove "+name))
 		}
-		for _, f := range s.StallFindings() {
+		for _, f := range slices.Concat(s.LackOfRoom(), s.StallFindings()) {
 			if !saidStalls[f.Problem()] {
 				saidStalls[f.Problem()] = true
 				fmt.Fprintln(a.Stdout, f.Text)
@@ -66,6 +67,13 @@ func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name str
 		}
 	}
 	return fmt.Errorf("%s is still leaving: see dynaring cluster status", name)
+}
+
+// errStays is the error if a member no longer leaves. A concurrent change may overrule a leave after a
+// network partition has healed.
+func errStays(name string) error {
+	return fmt.Errorf("%s stays: its leave was cancelled; or, by way of other members, another one has left or was removed meanwhile, "+
+		"and too few would be left without both. dynaring cluster history says which", name)
 }
 
 // refetchStatus fetches the status again. It opens a new connection each time, because a leaving node

@@ -21,9 +21,10 @@ import (
 func (a commands) planCommand() *ffcli.Command {
 	var weights, zones []string
 	var force bool
-	c, node := nodeCommand("plan", "join NAME..., leave|remove|set NAME, or replace OLD NEW [-a HOST:PORT]",
+	c, node := nodeCommand("plan", "join|leave NAME..., remove|set NAME, or replace OLD NEW [-a HOST:PORT]",
 		"Show what a change of the members would move, and change nothing.")
 	fs := c.FlagSet
+	c.Options = readsEnvironmentItself
 	c.LongHelp = `With several nodes to join, give --weight and --zone once for all, or once for each:
   dynaring cluster plan join n4 --zone a n5 --zone b`
 	fs.Func("weight", "`NUMBER` with join and set: its share of the slots, beside the others'", func(s string) error {
@@ -36,6 +37,9 @@ func (a commands) planCommand() *ffcli.Command {
 	})
 	fs.BoolVar(&force, "force", false, "with leave and remove: although fewer members stay than there are copies")
 	c.Exec = func(ctx context.Context, args []string) error {
+		if err := readEnvironment(fs); err != nil {
+			return err
+		}
 		names, err := parseInterspersed(fs, args)
 		if err != nil {
 			return err
@@ -54,7 +58,7 @@ func (a commands) planCommand() *ffcli.Command {
 		client := t.Client(adminTimeout)
 		defer client.Close()
 		if err := a.plan(ctx, client, words); redis.HasErrorPrefix(err, "syntax error") {
-			return fmt.Errorf("%w. The usage is: %s. Several joins need a node of 0.10.0 or later", t.Explain(err), c.ShortUsage)
+			return fmt.Errorf("%w. The usage is: %s. Several joins need a node of 0.10.0 or later, and several leaves one of 0.12.0", t.Explain(err), c.ShortUsage)
 		} else if err != nil {
 			return t.Explain(err)
 		}
@@ -71,8 +75,10 @@ func planWords(args, weights, zones []string) (words []any, _ error) {
 		return nil, errors.New("say what to plan, as in: dynaring cluster plan leave n2")
 	}
 	changes := [][]string{args[1:]}
-	isKeyword := func(word string) bool { return strings.EqualFold(word, "WEIGHT") || strings.EqualFold(word, "ZONE") }
-	if strings.EqualFold(args[0], "join") && !slices.ContainsFunc(args[2:], isKeyword) {
+	isKeyword := func(word string) bool {
+		return slices.Contains([]string{"WEIGHT", "ZONE", "FORCE", "CANCEL"}, strings.ToUpper(word))
+	}
+	if (strings.EqualFold(args[0], "join") || strings.EqualFold(args[0], "leave")) && !slices.ContainsFunc(args[2:], isKeyword) {
 		changes = slices.Collect(slices.Chunk(args[1:], 1))
 	}
 	for i, change := range changes {
@@ -129,18 +135,25 @@ func parseInterspersed(fs *flag.FlagSet, args []string) (words []string, err err
 
 // plan prints what a change would do. words are the change as arguments of DCLUSTER.
 func (a commands) plan(ctx context.Context, client *redis.Client, words []any) error {
-	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
-	defer cancel()
-	reply, err := client.Do(ctx, append([]any{"DCLUSTER", "PLAN"}, words...)...).Result()
-	if err != nil {
-		return err
-	}
-	plan, err := report.ParseRecord(reply)
+	plan, err := fetchPlan(ctx, client, words)
 	if err != nil {
 		return err
 	}
 	return printPlan(a.Stdout, plan)
 }
+
+func fetchPlan(ctx context.Context, client *redis.Client, words []any) (report.Record, error) {
+	ctx, cancel := context.WithTimeout(ctx, adminTimeout)
+	defer cancel()
+	reply, err := client.Do(ctx, append([]any{"DCLUSTER", "PLAN"}, words...)...).Result()
+	if err != nil {
+		return nil, err
+	}
+	return report.ParseRecord(reply)
+}
+
+// fullDisks returns the members whose disks a plan would fill, as text; "" if there are none.
+func fullDisks(plan report.Record) string { return strings.Join(plan.Texts("full"), ", ") }
 
 // printPlan prints the resulting ownership, the transfers, and their estimated size and
 // duration.
@@ -158,7 +171,11 @@ func printPlan(w io.Writer, plan report.Record) error {
 		}
 		for _, row := range rows {
 			for i, p := range row {
-				if p.Key == "bytes" {
+				switch {
+				case p.Key != "bytes" && !strings.HasPrefix(p.Key, "disk-"):
+				case row.Text(p.Key) == report.Unknown:
+					row[i].Value = ""
+				default:
 					row[i].Value = bytesize.Format(row.Number(p.Key))
 				}
 			}
@@ -190,6 +207,9 @@ func printPlan(w io.Writer, plan report.Record) error {
 	fmt.Fprintf(w, "The fullest node would own %s times the mean of its weight (now %s).\n", plan.Text("balance-then"), plan.Text("balance-now"))
 	if now, then := plan.Text("zones-now"), plan.Text("zones-then"); now != "1" || then != "1" {
 		fmt.Fprintf(w, "Every key would be in %s or more (now %s).\n", report.Plural(int(plan.Number("zones-then")), "zone"), now)
+	}
+	if full := fullDisks(plan); full != "" {
+		fmt.Fprintf(w, "WARNING: the disk would be full at %s. Make room first, or the change needs --force.\n", full)
 	}
 	return nil
 }

@@ -27,6 +27,7 @@ reached by all others, cannot serve, or has yet to catch up.`
 	c.FlagSet.DurationVar(&p.wait, "wait", 0, "`DURATION` how long to wait for it; 0s: ask once")
 	c.FlagSet.BoolVar(&p.skipUnreachable, "skip-unreachable", false,
 		"succeed if no node answers, or none can serve every key:\nthe restart may be the repair")
+	c.FlagSet.IntVar(&p.replicas, "replicas", 0, "`NUMBER` of the nodes after the change: if that adds some, full disks\nare no obstacle")
 	c.Exec = withTarget(node, func(ctx context.Context, t connect.Target) error {
 		p.explain = t.Explain
 		return p.run(ctx, func() (report.Status, error) {
@@ -42,6 +43,7 @@ reached by all others, cannot serve, or has yet to catch up.`
 type preflight struct {
 	wait            time.Duration
 	skipUnreachable bool
+	replicas        int
 	explain         func(error) error
 	out             io.Writer
 }
@@ -69,6 +71,9 @@ func (p preflight) run(ctx context.Context, ask func() (report.Status, error)) e
 			return nil
 		case len(risks) == 0:
 			fmt.Fprintln(p.out, "all members are up: a rolling restart can begin")
+			return nil
+		case p.replicas > len(s.Members) && len(s.WithRoom().RestartRisks()) == 0:
+			fmt.Fprintf(p.out, "WARNING: going on, as the new nodes are the repair. Writes can fail if another node restarts meanwhile: %s\n", strings.Join(risks, "; "))
 			return nil
 		case late && p.skipUnreachable && !s.MayServe():
 			fmt.Fprintf(p.out, "skipped, as no member can serve every key: %s\n", strings.Join(risks, "; "))

@@ -70,3 +70,18 @@ func TestPreflightWarnsOfASmallCluster(t *testing.T) {
 		t.Errorf("got %q, %v", &out, err)
 	}
 }
+
+// An upgrade that adds nodes is the way out of a full disk.
+func TestPreflightLetsFullClusterGrow(t *testing.T) {
+	t.Parallel()
+	for _, c := range []struct {
+		status   string
+		replicas int
+		passes   bool
+	}{{"n2 condition disk-full", 4, true}, {"n2 condition disk-full", 3, false}, {"n2 condition disk-full\nn3 down", 4, false}} {
+		err := preflight{replicas: c.replicas, out: io.Discard}.run(t.Context(), func() (report.Status, error) { return madeUpStatus(t, 3, c.status), nil })
+		if (err == nil) != c.passes {
+			t.Errorf("%q, %d replicas: %v", c.status, c.replicas, err)
+		}
+	}
+}

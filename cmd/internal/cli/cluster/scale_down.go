@@ -6,11 +6,13 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
 	"github.com/peterbourgon/ff/v3/ffcli"
+	"github.com/redis/go-redis/v9"
 
 	"github.com/dynaring/dynaring/cmd/internal/cli/connect"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
@@ -173,14 +175,21 @@ type scaleDown struct {
 	confirmed bool
 	out       io.Writer
 	last      report.Status // of the last round: whom to ask once target has left
+	leaving   []string      // after the last round
 }
 
 // run repeats rounds until no surplus member is left, and prints each change of state. An error
 // ends only the wait: a member that was told to leave goes on.
 func (d *scaleDown) run(ctx context.Context, until time.Time) error {
-	said, unobstructed := "", time.Now()
+	said, noted, unobstructed := "", map[string]bool{}, time.Now()
 	for {
 		leaving, err := d.runRound(ctx)
+		for _, note := range d.notes() {
+			if !noted[note] {
+				noted[note] = true
+				fmt.Fprintln(d.out, note)
+			}
+		}
 		_, mayPass := errors.AsType[obstacle](err)
 		state := "leaving: " + strings.Join(leaving, ", ")
 		switch {
@@ -226,6 +235,12 @@ func (d *scaleDown) runRound(ctx context.Context) ([]string, error) {
 	if err != nil {
 		return nil, err
 	}
+	if i := slices.IndexFunc(untold, func(name string) bool { return slices.Contains(d.leaving, name) && isStaying(ctx, client, name) }); i >= 0 {
+		return nil, errStays(untold[i])
+	}
+	if err := d.checkRoom(ctx, client, untold); err != nil {
+		return nil, err
+	}
 	if len(all) > 0 && !d.confirmed {
 		fmt.Fprintf(d.out, "These would leave: %s\n", strings.Join(all, ", "))
 		return nil, errNotConfirmed
@@ -235,7 +250,58 @@ func (d *scaleDown) runRound(ctx context.Context) ([]string, error) {
 			return nil, d.explainError(err)
 		}
 	}
+	d.leaving = all
 	return all, nil
+}
+
+// isStaying reports whether the last word on a member's leave is its cancellation. A node that has just
+// been reached may simply not know of the leave yet.
+func isStaying(ctx context.Context, client *redis.Client, name string) (stays bool) {
+	reply, _ := client.Do(ctx, "DCLUSTER", "HISTORY").Result()
+	events, _ := report.ParseRecords(reply)
+	for _, e := range events {
+		if kind := e.Text("kind"); e.Text("name") == name && (kind == "leave" || kind == "stay") {
+			stays = kind == "stay"
+		}
+	}
+	return stays
+}
+
+// checkRoom fails if the data of all these members together would fill a disk, so that none leaves in vain.
+func (d *scaleDown) checkRoom(ctx context.Context, client *redis.Client, leavers []string) error {
+	var words []any
+	for _, name := range leavers {
+		words = append(words, "LEAVE", name)
+	}
+	if len(words) == 0 {
+		return nil
+	}
+	plan, err := fetchPlan(ctx, client, words)
+	if redis.HasErrorPrefix(err, "syntax error") {
+		return nil // a node before 0.12.0, which forecasts no disks
+	} else if err != nil {
+		return d.explainError(err)
+	}
+	if full := fullDisks(plan); full != "" {
+		return fmt.Errorf("without %s the disk would be full at %s: keep more replicas, enlarge the volumes or delete keys. "+
+			"To go on all the same, have each leave with --force, and repeat this", strings.Join(leavers, ", "), full)
+	}
+	return nil
+}
+
+// notes returns what the operator has to know of the leaves: that they wait for full disks, or that a
+// pod which is to stay still leaves, as after a scale-down that was given up.
+func (d *scaleDown) notes() (notes []string) {
+	for _, f := range d.last.LackOfRoom() {
+		notes = append(notes, f.Text)
+	}
+	for _, m := range d.last.Members {
+		if _, ours := d.set.podOrdinal(m.Name); ours && m.Leaving && !d.set.deletes(m.Name) {
+			notes = append(notes, fmt.Sprintf("WARNING: the pod %s stays, but its node is leaving. To keep it: %s",
+				m.Name, report.ChangeCommand("", "leave "+m.Name+" --cancel")))
+		}
+	}
+	return notes
 }
 
 // explainError rewords the error of a request, and marks it as an obstacle unless it is a refusal.

@@ -13,12 +13,16 @@ import (
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/peer"
+	"github.com/dynaring/dynaring/ring/upgrade"
 )
 
 // Options configure a [Manager].
 type Options struct {
 	Mesh        *mesh.Mesh
 	Coordinator *coordinator.Coordinator
+	Gate        *upgrade.Gate
+	Disk        Disk
 	Actor       uint64        // of this node's data directory
 	Join        []string      // the addresses of --join
 	W           int           // the write quorum
@@ -63,7 +67,23 @@ func (m *Manager) Change(ctx context.Context, change gossip.Change) error {
 	if m.opt.Mesh.View().Ring == nil {
 		return ring.ErrLoading
 	}
-	change.W = m.opt.W
+	change = m.completeChange(change)
+	if change.Kind == ring.Stay {
+		return Refusal(m.cancelLeave(ctx, change))
+	}
+	if !change.Force && change.To != change.Name {
+		f, err := m.forecast(ctx, []gossip.Change{change})
+		if err != nil {
+			return err
+		}
+		if err := f.checkDisks(); err != nil {
+			return err
+		}
+		change.Bytes = uint64(f.disks[change.To].then) // only the successor knows its disk
+	}
+	if change.Rewind {
+		m.opt.Gate.Require(peer.VersionRewind)
+	}
 	err := m.opt.Mesh.Gossip.Change(change)
 	if err == nil && change.Kind == ring.Leave {
 		err = m.checkLeave(ctx, change.Name)
@@ -72,6 +92,14 @@ func (m *Manager) Change(ctx context.Context, change gossip.Change) error {
 		err = m.checkCancel(ctx, change.Name)
 	}
 	return Refusal(err)
+}
+
+// completeChange adds what the operator does not say. A Set during a transfer may be meant to take the
+// last one back, so it rewinds.
+func (m *Manager) completeChange(change gossip.Change) gossip.Change {
+	change.W = m.opt.W
+	change.Rewind = change.Kind == ring.Set && m.opt.Mesh.View().Ring.Changing() && m.opt.Gate.Upgraded(peer.VersionRewind)
+	return change
 }
 
 // checkLeave fails with a *gossip.RefusedError if a leave was overruled by a concurrent change

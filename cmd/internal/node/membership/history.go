@@ -16,6 +16,7 @@ import (
 const (
 	codeHistory peer.Code = peer.CodeUnknownKind + 1 + iota
 	codeRemoved
+	codeRefused // its text is that of a gossip.RefusedError
 )
 
 // PullHistory merges the membership history of a peer that this node has just connected to. Owners

@@ -1,11 +1,13 @@
 package membership
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"math/rand/v2"
 	"slices"
 	"strconv"
+	"sync"
 
 	"github.com/dynaring/dynaring/cmd/internal/node/status"
 	"github.com/dynaring/dynaring/coordinator/command/proto"
@@ -17,44 +19,82 @@ import (
 // maxPlannedJoins bounds the joins of one plan, each of which computes a ring.
 const maxPlannedJoins = 100
 
-// Plan estimates what one membership change, or several joins, would move once the current
-// transfers are done.
+// Plan estimates what one membership change, several joins or several leaves would move once the
+// current transfers are done, and what the disks would hold then.
 func (m *Manager) Plan(ctx context.Context, changes []gossip.Change) (any, error) {
+	f, err := m.forecast(ctx, changes)
+	if err != nil {
+		return nil, err
+	}
+	if change := m.completeChange(changes[0]); change.Kind == ring.Stay || change.Rewind {
+		f.now = f.present // the current transfers will not be done
+	}
+	return f.describe(changes[0].Kind), nil
+}
+
+// forecast is what a change would lead to.
+type forecast struct {
+	present   *ring.Ring
+	now, then *ring.Ring // once all transfers are done, without and with the change
+	statuses  map[string]status.Record
+	usage
+	full []string // the members whose disks the change would fill, sorted
+}
+
+// forecast fails for the same reasons as the changes themselves, but for full disks.
+func (m *Manager) forecast(ctx context.Context, changes []gossip.Change) (*forecast, error) {
 	v := m.opt.Mesh.View()
 	if v.Ring == nil {
 		return nil, ring.ErrLoading
 	}
 	events, err := m.plannedEvents(v.Ring, changes)
 	if err != nil {
-		return nil, err
-	}
-	now, err := ring.Forecast(v.History, v.Ring.Site())
-	if err != nil {
-		return nil, err
-	}
-	then, err := ring.Forecast(v.History, v.Ring.Site(), events...)
-	if err != nil {
-		return nil, dispatch.Refusal{Err: err}
-	}
-	return estimate(now, then, v.Ring, m.opt.Statuses(ctx, v.Ring), changes[0].Kind), nil
-}
-
-// plannedEvents returns the events that a change would add to the history. It fails for the same
-// reasons as the change itself.
-func (m *Manager) plannedEvents(r *ring.Ring, changes []gossip.Change) ([]ring.Event, error) {
-	change := changes[0]
-	if change.Kind == ring.Join {
-		return plannedJoins(r, changes)
-	}
-	change.W = m.opt.W
-	e, err := m.opt.Mesh.Gossip.PlanChange(change)
-	if err != nil {
 		return nil, Refusal(err)
 	}
-	if change.Kind == ring.Replace && change.To != change.Name {
-		return []ring.Event{e, joinEvent(r, gossip.Change{Name: change.To})}, nil // it inherits the slots when it joins
+	f := &forecast{present: v.Ring}
+	if f.now, err = ring.Forecast(v.History, v.Ring.Site()); err != nil {
+		return nil, dispatch.Refusal{Err: err}
 	}
-	return []ring.Event{e}, nil
+	if f.then, err = ring.Forecast(v.History, v.Ring.Site(), events...); err != nil {
+		return nil, dispatch.Refusal{Err: err}
+	}
+	var asked sync.WaitGroup
+	asked.Go(func() { f.statuses = m.opt.Statuses(ctx, v.Ring) })
+	sizes := m.gatherSizes(ctx, v.Ring)
+	asked.Wait()
+	f.usage = measureUsage(v.Ring, f.statuses, sizes, m.opt.Disk.KeepsFree())
+	f.forecastDisks()
+	return f, nil
+}
+
+// plannedEvents returns the events that changes would add to the history.
+func (m *Manager) plannedEvents(r *ring.Ring, changes []gossip.Change) (events []ring.Event, _ error) {
+	if changes[0].Kind == ring.Join {
+		return plannedJoins(r, changes)
+	}
+	for _, change := range changes {
+		if slices.ContainsFunc(events, func(e ring.Event) bool { return e.Name == change.Name }) {
+			return nil, dispatch.Refusal{Err: fmt.Errorf("%s is named twice", change.Name)}
+		}
+		change.Force = changes[len(changes)-1].Force // the last word counts for all
+		e, err := m.plannedEvent(change)
+		if err != nil {
+			return nil, err
+		}
+		if events = append(events, e); change.Kind == ring.Replace && change.To != change.Name {
+			events = append(events, joinEvent(r, gossip.Change{Name: change.To})) // it inherits the slots when it joins
+		}
+	}
+	return events, nil
+}
+
+// plannedEvent returns the event that a change would add to the history.
+func (m *Manager) plannedEvent(change gossip.Change) (ring.Event, error) {
+	e, err := m.opt.Mesh.Gossip.PlanChange(m.completeChange(change))
+	if err == nil && change.Kind == ring.Stay {
+		err = m.checkMayStay(change.Name)
+	}
+	return e, err
 }
 
 // plannedJoins returns the events of nodes that join in this order.
@@ -83,22 +123,23 @@ func joinEvent(r *ring.Ring, join gossip.Change) ring.Event {
 	return e
 }
 
-// estimate describes the transfers between the rings now and then. It takes slot sizes and
-// transfer rates from found, the members' statuses.
-func estimate(now, then, present *ring.Ring, found map[string]status.Record, change ring.Kind) proto.Map {
-	slotSize := slotSizes(present, found)
+// describe returns the reply of DCLUSTER PLAN.
+func (f *forecast) describe(change ring.Kind) proto.Map {
+	now, then, found := f.now, f.then, f.statuses
 	away := map[string]bool{}
-	for _, name := range present.Names() {
+	for _, name := range f.present.Names() {
 		_, answered := found[name]
 		away[name] = !answered
 	}
 	moves, members := []any{}, []any{}
-	total, incoming := int64(0), map[string]int64{}
-	for _, s := range ring.Transfers(now, then, away) {
-		bytes := int64(slotSize(s.From) * float64(s.Slots))
+	transfers, incoming, slots, total := ring.Transfers(now, then, away), f.gainedBytes(now, then), map[string]int{}, int64(0)
+	for _, s := range transfers {
+		slots[s.To] += s.Slots
+	}
+	for _, s := range transfers {
+		bytes := int64(float64(incoming[s.To]) * float64(s.Slots) / float64(slots[s.To]))
 		moves = append(moves, proto.Map{"from", s.From, "to", s.To, "slots", s.Slots, "bytes", bytes})
 		total += bytes
-		incoming[s.To] += bytes
 	}
 	pace := 0.0 // of the slowest member
 	for _, s := range found {
@@ -119,7 +160,14 @@ func estimate(now, then, present *ring.Ring, found map[string]status.Record, cha
 		if !stays {
 			m, _ = now.Member(name)
 		}
-		members = append(members, proto.Map{"name", name, "zone", m.Zone, "weight", m.Weight, "slots-now", before[name], "slots-then", after[name]})
+		d := f.disks[name]
+		if _, answered := found[name]; !answered {
+			d.stored = -1
+		}
+		members = append(members, proto.Map{
+			"name", name, "zone", m.Zone, "weight", m.Weight, "slots-now", before[name], "slots-then", after[name],
+			"disk-now", d.stored, "disk-then", d.then, "disk-limit", cmp.Or(d.capacity, -1),
+		})
 	}
 	balance := func(r *ring.Ring) string { return strconv.FormatFloat(r.Balance(), 'f', 2, 64) }
 	approximate := ""
@@ -130,25 +178,6 @@ func estimate(now, then, present *ring.Ring, found map[string]status.Record, cha
 		"bytes", total, "ms", millis,
 		"estimate", approximate,
 		"balance-now", balance(now), "zones-now", now.MinZones(), "balance-then", balance(then), "zones-then", then.MinZones(),
-		"moves", moves, "members", members,
-	}
-}
-
-// slotSizes returns a function that gives the mean size of a slot on a member's disk. For a
-// member that did not answer, and for "", it gives the mean of the other members.
-func slotSizes(r *ring.Ring, found map[string]status.Record) func(name string) float64 {
-	owned, each := r.Owned(), map[string]float64{}
-	sum := 0.0
-	for name, s := range found {
-		if owned[name] > 0 {
-			each[name] = float64(s.Stored) / float64(owned[name])
-			sum += each[name]
-		}
-	}
-	return func(name string) float64 {
-		if w, ok := each[name]; ok {
-			return w
-		}
-		return sum / float64(max(len(each), 1))
+		"moves", moves, "members", members, "full", append([]string{}, f.full...),
 	}
 }

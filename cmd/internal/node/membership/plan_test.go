@@ -65,7 +65,7 @@ func TestEstimate(t *testing.T) {
 	each := status.Record{Stored: 1 << 30}
 	each.Rate = 64 << 20
 	found := map[string]status.Record{"n1": each, "n2": each, "n3": each}
-	expect(t, "a join", lines(estimate(now, then, v.Ring, found, ring.Join)), `
+	expect(t, "a join", lines(forecastOf(now, now, then, found, nil).describe(ring.Join)), `
 bytes: 1073741824
 ms: 16000
 estimate: 
@@ -74,7 +74,8 @@ zones-now: 1
 balance-then: 1.33
 zones-then: 2
 moves: [[from n1 to n4 slots 8192 bytes 536870912] [from n2 to n4 slots 4096 bytes 268435456] [from n3 to n4 slots 4096 bytes 268435456]]
-members: [[name n1 zone  weight 1 slots-now 16384 slots-then 8192] [name n2 zone  weight 1 slots-now 16384 slots-then 12288] [name n3 zone  weight 1 slots-now 16384 slots-then 12288] [name n4 zone b weight 1 slots-now 0 slots-then 16384]]
+members: [[name n1 zone  weight 1 slots-now 16384 slots-then 8192 disk-now 1073741824 disk-then 536870912 disk-limit -1] [name n2 zone  weight 1 slots-now 16384 slots-then 12288 disk-now 1073741824 disk-then 805306368 disk-limit -1] [name n3 zone  weight 1 slots-now 16384 slots-then 12288 disk-now 1073741824 disk-then 805306368 disk-limit -1] [name n4 zone b weight 1 slots-now 0 slots-then 16384 disk-now -1 disk-then 1073741824 disk-limit -1]]
+full: []
 `)
 }
 

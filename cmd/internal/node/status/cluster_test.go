@@ -127,6 +127,8 @@ databases: 0
 replica-addr: 
 tls-replica-addr: 
 sole-slots: 0
+ignored-weight: 0
+ignored-zone: 
 `)
 	silent := lines(c.describe(v, &members[1], has, found))
 	expect(t, "n2, which does not", silent[strings.Index(silent, "hints:"):], `
@@ -173,6 +175,8 @@ databases: 0
 replica-addr: 
 tls-replica-addr: 
 sole-slots: 0
+ignored-weight: 0
+ignored-zone: 
 `)
 	expect(t, "versions", divergence(found)+"\n", "1: 99.97%, 2: 0.025%, 4: 0.005%\n")
 }

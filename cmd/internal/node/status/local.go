@@ -12,6 +12,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/certs"
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
 	"github.com/dynaring/dynaring/cmd/internal/node/peertls"
+	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/backup"
 	"github.com/dynaring/dynaring/coordinator/eviction/usage"
@@ -64,6 +65,7 @@ func (r *Reporter) Local() Record {
 		s.Stored = r.Store.Metrics().DiskBytes
 	}
 	s.DiskFree, s.DiskSize = r.Store.DiskSpace()
+	r.ToDo.Set(report.HistoryLong, v.History.IsNearlyFull())
 	s.Tasks, s.AddrMode, s.Databases = r.tasks(&s), r.AddrMode, r.Databases
 	s.Reads = ReadsByVersions(r.Coordinator.Stats())
 	maps.Copy(s.Incompatible, r.Mesh.OtherClusters())
@@ -85,6 +87,7 @@ func (r *Reporter) Local() Record {
 		s.AsksPassword = new(!admitted)
 	}
 	s.Unheard, s.SendsBeacons, s.Newcomers = r.Mesh.Gossip.Unheard(), true, r.Mesh.Gossip.Newcomers()
+	s.IgnoredWeight, s.IgnoredZone = r.Mesh.Gossip.IgnoredFlags()
 	file := r.UserFile()
 	s.UsersFile, s.UsersFileDue = string(file), file == userfile.Due
 	for _, m := range v.Ring.Members() {

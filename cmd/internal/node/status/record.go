@@ -84,6 +84,10 @@ type Record struct {
 	AddrMode  string `json:",omitempty"`
 	Databases int    `json:",omitempty"`
 
+	// IgnoredWeight and IgnoredZone are the node's --weight and --zone, if they have never been in force.
+	IgnoredWeight int    `json:",omitempty"`
+	IgnoredZone   string `json:",omitempty"`
+
 	// Tasks are what the node leaves for the operator to do, a word for each.
 	Tasks []string `json:",omitempty"`
 

@@ -9,10 +9,12 @@ that reaches none of them, as when the upgrade turns TLS on, must not let it pas
 {{- $ready := dig "status" "readyReplicas" 0 $live | int }}
 {{- if or (eq $ready 0) (ge $ready (dig "spec" "replicas" 0 $live | int)) }}
 {{- $args = append $args "--skip-unreachable" }}
-{{- end -}}
+{{- end }}
+{{- /* A variable, because images before 0.12 would refuse the flag. */}}
+{{- $env := list (dict "name" "DYNARING_REPLICAS" "value" (toString (int .Values.replicas))) -}}
 # Refuses an upgrade while a member is down. The StatefulSet controller would restart the highest pod
 # all the same, and consults no disruption budget.
 #
 # A rollback is not checked: it is the way back from a pod that does not start, and takes no values.
-{{ include "dynaring.hook" (dict "root" . "name" "preflight" "events" "pre-upgrade" "weight" -1 "retries" 0 "args" $args) }}
+{{ include "dynaring.hook" (dict "root" . "name" "preflight" "events" "pre-upgrade" "weight" -1 "retries" 0 "args" $args "env" $env) }}
 {{- end }}

@@ -90,6 +90,8 @@ func (n narrator) describeEvent(e report.Record) (_ change, ok bool) {
 		return n.describeJoin(name, detail), true
 	case "leave":
 		return change{What: "asked to leave", Tone: "warn", Detail: "It hands its slots to the other members."}, true
+	case "stay":
+		return change{What: "leave cancelled", Detail: "It takes back the slots that it has handed over."}, true
 	case "remove":
 		return n.describeRemoval(name, e.Text("issuer")), true
 	case "replace":

@@ -24,6 +24,8 @@ func TestChangesOfMembers(t *testing.T) {
 		{"join", "n3", "actor=d weight=1", "", "joined: In place of n2"},
 		{"remove", "n2", "", "n2", "replaced: n3"},
 		{"leave", "n3", "", "n1", "asked to leave"},
+		{"stay", "n3", "", "n3", "leave cancelled"},
+		{"leave", "n3", "", "n1", "asked to leave"},
 		{"remove", "n3", "", "n3", "left"},
 		{"join", "n3", "actor=e weight=1", "", "joined: weight 1"},
 		{"replace", "n3", "by=n4", "n1", "to be replaced: n4"},

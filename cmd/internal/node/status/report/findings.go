@@ -35,6 +35,7 @@ func (s Status) Findings() Findings {
 	}
 	down, missed := s.down()
 	s.addAbsent(missed, &out)
+	out = append(out, s.LackOfRoom()...) // before the full disks, which it explains
 	for _, m := range s.Members {
 		s.addCondition(m, &out)
 	}
@@ -50,6 +51,7 @@ func (s Status) Findings() Findings {
 	s.addNewcomers(&out)
 	s.addBlockedUDP(&out)
 	s.addTasks(&out)
+	s.addIgnoredFlags(&out)
 	s.addMissingZones(&out)
 	s.addDifferingSetting("addr-mode", func(m Member) string { return m.AddrMode }, &out)
 	s.addDifferingSetting("databases", func(m Member) string { return strconv.Itoa(m.Databases) }, &out)

@@ -21,6 +21,17 @@ func (s Status) CanSpareMember() bool {
 	return s.N > 1 && len(s.Members) > max(s.R, s.W)
 }
 
+// WithRoom returns the status as it would be if no disk were full.
+func (s Status) WithRoom() Status {
+	s.Members = slices.Clone(s.Members)
+	for i, m := range s.Members {
+		if m.Condition == "disk-full" {
+			s.Members[i].Condition = "ok"
+		}
+	}
+	return s
+}
+
 // RestartRisks lists why stopping one more member could cost some keys their quorum. A join or a
 // leave is no risk: the present owners keep their copies until the handover.
 func (s Status) RestartRisks() (risks []string) {

@@ -111,6 +111,10 @@ type Member struct {
 	TLSReplicaAddr string `reply:"tls-replica-addr"`
 
 	SoleSlots int `reply:"sole-slots"` // if it did not answer: the slots in which it may have the only copy of a write
+
+	// Its --weight and --zone, if they have never been in force.
+	IgnoredWeight int    `reply:"ignored-weight"`
+	IgnoredZone   string `reply:"ignored-zone"`
 }
 
 // HeldHints are the hints that a member keeps for one owner.

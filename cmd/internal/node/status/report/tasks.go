@@ -18,6 +18,7 @@ const (
 	SecondSecret    Task = "cluster-secret-also"
 	TLSTransition   Task = "peer-tls-transition"
 	DiskLow         Task = "disk-low"
+	HistoryLong     Task = "history-long"
 	QuorumOfOne     Task = "quorum-of-one"
 	NoReplicaPort   Task = "no-replica-port"
 )
@@ -46,6 +47,8 @@ func (s Status) addTasks(out *Findings) {
 			out.do("--peer-tls-transition has been on for a day at %s: peers without TLS are accepted. Finish the change, and remove it", at)
 		case DiskLow:
 			out.do("under a fifth of the disk is free at %s: enlarge it, or add a node, before writes are refused", at)
+		case HistoryLong:
+			out.do("the history of members is over three quarters full at %s: at its limit, no node can join, leave or be removed. Move the data to a new cluster before then", at)
 		case NoReplicaPort:
 			out.do("a replica port could not be opened at %s: the log says why. Free the port or set --replica-addr, and restart", at)
 		case QuorumOfOne:
@@ -73,7 +76,7 @@ func (s Status) quorumOfOneIsLeftOver() bool {
 // addMissingZones adds the members without a zone, if others have one. With no more members than
 // copies, zones have no effect.
 func (s Status) addMissingZones(out *Findings) {
-	without := s.membersWhere(func(m Member) bool { return m.Zone == "" && !m.Leaving })
+	without := s.membersWhere(func(m Member) bool { return m.Zone == "" && m.IgnoredZone == "" && !m.Leaving })
 	zoned := slices.ContainsFunc(s.Members, func(m Member) bool { return m.Zone != "" })
 	if len(without) > 0 && zoned && len(s.Members) > s.N {
 		out.do("other members have a zone, but not %s: copies of a key may share a failure domain. Give each its zone: %s",

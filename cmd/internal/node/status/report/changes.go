@@ -1,0 +1,50 @@
+package report
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/dynaring/dynaring/ring/peer"
+)
+
+// LackOfRoom returns the changes of members that wait for full disks, with the way back.
+func (s Status) LackOfRoom() (out Findings) {
+	isFull := func(m Member) bool { return m.Condition == "disk-full" && !m.Leaving }
+	receivers := strings.Join(s.membersWhere(func(m Member) bool { return isFull(m) && m.Incoming > 0 }), ", ")
+	for _, m := range s.Members {
+		full := receivers
+		if m.Slots == 0 && m.Strays+m.Hints > 0 { // it keeps these until their owners have stored them
+			full = strings.Join(s.membersWhere(isFull), ", ")
+		}
+		switch {
+		case !m.Leaving || IsDown(m) || full == "":
+		case s.Protocol < int(peer.VersionRewind):
+			out.do("%s is leaving, but the disk is full at %s: let another node join, or free space", m.Name, full)
+		default:
+			out.do("%s is leaving, but the disk is full at %s: let another node join, or free space; or cancel the leave: %s",
+				m.Name, full, s.command("leave "+m.Name+" --cancel"))
+		}
+	}
+	if len(out) == 0 && receivers != "" {
+		out.do("there is no room at %s for the slots that are to move there: free space, or let another node join; "+
+			"or take the change back, by setting the former weight or having the new node leave", receivers)
+	}
+	return out
+}
+
+// addIgnoredFlags adds the members whose --weight or --zone has no effect.
+func (s Status) addIgnoredFlags(out *Findings) {
+	for _, m := range s.Members {
+		var flags, has []string
+		if m.IgnoredWeight > 0 {
+			flags, has = append(flags, fmt.Sprint("--weight ", m.IgnoredWeight)), append(has, fmt.Sprint("weight ", m.Weight))
+		}
+		if m.IgnoredZone != "" {
+			flags, has = append(flags, "--zone "+m.IgnoredZone), append(has, fmt.Sprintf("zone %q", m.Zone))
+		}
+		if given := strings.Join(flags, " "); given != "" {
+			out.do("%s runs with %s, but has %s: a node keeps what it had before, or what the node had that it replaces. "+
+				"Correct its settings and restart it, or apply them: %s", m.Name, given, strings.Join(has, " and "), s.planCommand("set "+m.Name+" "+given))
+		}
+	}
+}
