@@ -212,7 +212,8 @@ type writeGroup struct {
 
 	cells []wire.KeyedCell // of a commit; those of a Write are in its keys' states
 
-	// body is the frames to send, each a peer.KindApply request.
+	// body is the frames to send, each a peer.KindApply request. A large one is never reused, because
+	// the connections may share it ([peer.Peers.Call]).
 	body   []byte
 	frames []frame
 

@@ -154,7 +154,7 @@ func (s *silenceTimer) limit() int64 {
 func (l *link) checkSilence(now, tick int64, inFlight, timedOut bool) (again bool) {
 	asked := l.firstAsked.Load()
 	l.mu.Lock()
-	written := l.mu.queued - uint64(len(l.mu.out)+l.mu.writing)
+	written := l.mu.queued - uint64(l.unwritten())
 	l.mu.Unlock()
 	s := &l.silence
 	if heard := l.lastHeard.Load(); heard > asked {

@@ -3,6 +3,7 @@ package peer
 import (
 	"net"
 	"runtime"
+	"slices"
 	"sync"
 	"time"
 
@@ -43,6 +44,7 @@ type output struct {
 	conn   net.Conn       // the link's first connection, or the one that it was upgraded to
 	socket *socket.Writer // of conn
 	buf    []byte         // the frames being written, with checksums; nil: none
+	body   []byte         // the shared body that follows buf; nil: none
 	sent   int            // how many bytes of buf are written
 }
 
@@ -75,7 +77,7 @@ func (l *link) flushInline() bool {
 	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.mu.flushing = o.buf != nil || len(l.mu.out) > 0 || l.mu.draining
+	l.mu.flushing = l.unwritten() > 0 || l.mu.draining
 	return !l.mu.flushing
 }
 
@@ -113,37 +115,43 @@ func (l *link) flushQueue(others *Yielder) error {
 }
 
 // takeQueued moves the queued frames, if there are any, to the output, which is locked and empty.
-func (l *link) takeQueued() (err error) {
-	l.output.buf, err = l.swapBuffers()
-	addChecksums(l.output.buf)
+func (l *link) takeQueued() error {
+	s, err := l.swapBuffers()
+	addChecksums(s.frames, s.sharedBody...)
+	l.output.buf, l.output.body = s.frames, s.sharedBody
 	return err
 }
 
-// swapBuffers returns the queued frames, and leaves an empty buffer in their place. If nothing
-// is queued it returns nil, and the flusher must be woken again.
-func (l *link) swapBuffers() ([]byte, error) {
+// swapBuffers returns the first sealed segment, or else all queued frames, and leaves an empty buffer in
+// their place. If nothing is queued it returns no frames, and the flusher must be woken again.
+func (l *link) swapBuffers() (s segment, _ error) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if l.mu.err != nil {
-		return nil, l.mu.err
+		return s, l.mu.err
 	}
-	if len(l.mu.out) == 0 && l.mu.draining && l.mu.serving == 0 && !l.mu.goodbye {
+	if l.mu.queued == l.mu.handed && l.mu.draining && l.mu.serving == 0 && !l.mu.goodbye {
 		if !l.accepted {
-			return nil, errStopped
+			return s, errStopped
 		}
 		l.mu.goodbye = true
 		l.enqueue(frame{typ: frameGoodbye, clock: l.mu.bye})
 	}
-	if len(l.mu.out) == 0 {
+	switch {
+	case len(l.mu.sealed) > 0:
+		s = l.mu.sealed[0]
+		l.mu.sealed = slices.Delete(l.mu.sealed, 0, 1)
+	case len(l.mu.out) > 0:
+		s.frames = l.mu.out
+		l.mu.out, l.mu.spare = l.mu.spare[:0], nil
+	default:
 		l.mu.flushing = false
-		return nil, nil
+		return s, nil
 	}
-	buf := l.mu.out
-	l.mu.out, l.mu.spare = l.mu.spare[:0], nil
-	l.mu.writing = len(buf)
-	l.mu.handed = l.mu.queued
+	l.mu.writing = s.size()
+	l.mu.handed += uint64(s.size())
 	l.mu.writes++
-	return buf, nil
+	return s, nil
 }
 
 // writeTaken writes the rest of the output, which is locked.
@@ -178,19 +186,19 @@ func (l *link) recordWritten(n int) {
 	o := &l.output
 	buf, whole := o.buf, o.sent+n == len(o.buf)
 	if o.sent += n; whole {
-		o.buf, o.sent = nil, 0
+		o.buf, o.body, o.sent = o.body, nil, 0
 	}
 	l.mu.Lock()
 	l.mu.writing -= n
 	switch {
 	case !whole:
-	case cap(buf) > writeChunk:
+	case cap(buf) > writeChunk: // a shared body is larger than a page, and so is not recycled
 		(&Page{Bytes: buf}).Recycle()
 	case l.mu.err == nil:
 		l.mu.spare = buf
 	}
 	resume := false
-	if l.backpressure.Load() && len(l.mu.out)+l.mu.writing <= l.opt.MaxQueued/8 {
+	if l.backpressure.Load() && l.unwritten() <= l.opt.MaxQueued/8 {
 		l.backpressure.Store(false)
 		resume = l.mu.waiting
 	}

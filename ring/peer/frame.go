@@ -60,20 +60,41 @@ type frame struct {
 // appendFrame appends a frame without its checksum, which addChecksums fills in outside of the
 // connection's lock. The caller has checked that the body is not too large.
 func appendFrame(dst []byte, f frame) []byte {
+	return append(appendHeader(slices.Grow(dst, maxOverhead+len(f.body)), f), f.body...)
+}
+
+// appendHeader is appendFrame without the body.
+func appendHeader(dst []byte, f frame) []byte {
 	at := len(dst)
-	dst = slices.Grow(dst, maxOverhead+len(f.body))
 	dst = append(dst, 0, 0, 0, 0, 0, 0, 0, 0, f.typ, f.kind)
 	dst = binary.LittleEndian.AppendUint64(dst, uint64(f.clock))
 	dst = binary.AppendUvarint(dst, f.id)
-	dst = append(dst, f.body...)
-	binary.LittleEndian.PutUint32(dst[at:], uint32(len(dst)-at-prefixLen))
+	binary.LittleEndian.PutUint32(dst[at:], uint32(len(dst)-at-prefixLen+len(f.body)))
 	return dst
 }
 
-// addChecksums fills in the checksums of a run of whole frames.
-func addChecksums(frames []byte) {
+// sharesBody reports whether a frame is written from its caller's memory. Replication sends one body to
+// several nodes, and a copy for each of them would multiply the memory that a large write takes.
+func (f *frame) sharesBody() bool {
+	return len(f.body) > pageSize && f.typ == frameRequest && (f.kind == KindApply || f.kind == KindCommitRecord)
+}
+
+// segment is a run of frames. If the last one shares its body, frames ends with that frame's header.
+type segment struct{ frames, sharedBody []byte }
+
+func (s segment) size() int { return len(s.frames) + len(s.sharedBody) }
+
+// addChecksums fills in the checksums of a [segment]'s frames.
+func addChecksums(frames []byte, sharedBody ...byte) {
 	for len(frames) > 0 {
 		end := prefixLen + int(binary.LittleEndian.Uint32(frames))
+		if end > len(frames) {
+			sum := xxhash.New()
+			_, _ = sum.Write(frames[prefixLen:]) // never fails
+			_, _ = sum.Write(sharedBody)
+			binary.LittleEndian.PutUint32(frames[4:], uint32(sum.Sum64()))
+			return
+		}
 		binary.LittleEndian.PutUint32(frames[4:], checksum(frames[prefixLen:end]))
 		frames = frames[end:]
 	}

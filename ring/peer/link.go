@@ -61,6 +61,7 @@ type link struct {
 
 	mu struct {
 		sync.Mutex
+		sealed   []segment    // to be written before out; each ends with a shared body
 		out      []byte       // frames to be written, without checksums
 		spare    []byte       // the buffer that out is swapped with
 		writing  int          // bytes in the output that are not written yet
@@ -125,7 +126,7 @@ func (l *link) fail(err error) {
 	l.mu.err = err
 	handed := l.mu.handed
 	inFlight := l.mu.calls.removeAll()
-	l.mu.out, l.mu.spare = nil, nil
+	l.mu.sealed, l.mu.out, l.mu.spare = nil, nil, nil
 	l.mu.Unlock()
 
 	l.suspect.Store(true)
@@ -160,23 +161,32 @@ func (l *link) drain() {
 // enqueue appends a frame; the mutex is held. The caller unlocks it, and then
 // wakes the flusher, or calls startFlush, if enqueue says so.
 func (l *link) enqueue(f frame) (wake bool) {
-	before := len(l.mu.out)
-	if size := before + maxOverhead + len(f.body); size > max(writeChunk, cap(l.mu.out)) && size <= pageSize {
+	before, size := len(l.mu.out), 0
+	if most := before + maxOverhead + len(f.body); most > max(writeChunk, cap(l.mu.out)) && most <= pageSize {
 		l.mu.out = append(NewPage().Bytes, l.mu.out...)
 	}
-	l.mu.out = appendFrame(l.mu.out, f)
-	l.mu.queued += uint64(len(l.mu.out) - before)
+	if f.sharesBody() {
+		s := segment{appendHeader(l.mu.out, f), f.body}
+		l.mu.sealed, l.mu.out, size = append(l.mu.sealed, s), nil, s.size()-before
+	} else {
+		l.mu.out = appendFrame(l.mu.out, f)
+		size = len(l.mu.out) - before
+	}
+	l.mu.queued += uint64(size)
 	if l.isLarge(len(f.body)) {
-		l.mu.large = append(l.mu.large, largeFrame{l.mu.queued, len(l.mu.out) - before})
+		l.mu.large = append(l.mu.large, largeFrame{l.mu.queued, size})
 	}
 	l.mu.framesOut++
-	if l.accepted && len(l.mu.out)+l.mu.writing > l.opt.MaxQueued/4 {
+	if l.accepted && l.unwritten() > l.opt.MaxQueued/4 {
 		l.backpressure.Store(true)
 	}
 	wake = !l.mu.flushing
 	l.mu.flushing = true
 	return wake
 }
+
+// unwritten returns how many queued bytes are not written yet; the mutex is held.
+func (l *link) unwritten() int { return int(l.mu.queued-l.mu.handed) + l.mu.writing }
 
 // largeFrame is a queued frame whose body would fill much of the queue by itself.
 type largeFrame struct {
@@ -192,7 +202,7 @@ func (l *link) isLarge(body int) bool { return body > l.opt.MaxQueued/4 }
 // other out, and one large frame is always allowed. Replies get the larger budget: a dropped reply
 // leaves its request in doubt, and backpressure already limits how many there are.
 func (l *link) queueFull(n int) bool {
-	queued, large := len(l.mu.out)+l.mu.writing, l.largeBytesQueued()
+	queued, large := l.unwritten(), l.largeBytesQueued()
 	switch {
 	case !l.isLarge(n):
 		return queued-large+maxOverhead+n > l.opt.MaxQueued
@@ -206,7 +216,7 @@ func (l *link) queueFull(n int) bool {
 
 // largeBytesQueued returns how many bytes of large frames are not written yet; the mutex is held.
 func (l *link) largeBytesQueued() (n int) {
-	written := l.mu.queued - uint64(len(l.mu.out)+l.mu.writing)
+	written := l.mu.queued - uint64(l.unwritten())
 	for len(l.mu.large) > 0 && l.mu.large[0].end <= written {
 		l.mu.large = l.mu.large[1:]
 	}

@@ -106,9 +106,12 @@ func (p *Peers) SetPeers(addrs map[string]string) {
 	wakeup.Signal(p.changed)
 }
 
-// Call sends a request to a peer, and never blocks. body is copied. Calls of one class reach
-// the peer in the order they were made. A zero deadline means one minute. Calling this node
-// itself is a programming error and panics.
+// Call sends a request to a peer, and never blocks. Calls of one class reach the peer in the
+// order they were made. A zero deadline means one minute. Calling this node itself is a
+// programming error and panics.
+//
+// body is copied, unless it is a KindApply or KindCommitRecord that is larger than a [Page]. The
+// caller must never change such a body, not even after done: a call may time out while it is queued.
 //
 // done receives the result exactly once, and must not block. It runs on the goroutine that
 // reads the peer's replies, or on the one that checks deadlines. If the request is certainly

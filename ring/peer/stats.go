@@ -156,7 +156,7 @@ func (l *link) describe(s *Stats) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	s.InFlight = l.mu.calls.n + l.mu.serving
-	s.QueuedBytes = len(l.mu.out) + l.mu.writing
+	s.QueuedBytes = l.unwritten()
 	s.FramesOut, s.BytesOut, s.Writes = l.mu.framesOut, l.mu.queued, l.mu.writes
 	s.Timeouts, s.Overloads = l.mu.timeouts, l.mu.overloads
 }
