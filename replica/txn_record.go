@@ -54,7 +54,7 @@ type CommitRecordBatch struct {
 	Done func(error)
 
 	sent  hlc.Timestamp // when a peer sent it; 0: it comes from this node
-	row   []byte
+	size  int           // of the row
 	isNew bool
 }
 
@@ -65,8 +65,8 @@ func (r *Replica) CommitRecords() *CommitRecords { return &r.records }
 func (s *CommitRecords) Write(b *CommitRecordBatch) {
 	w := work{task: b, ops: 1, bytes: opBytes}
 	if len(b.Cells) > 0 {
-		b.row = wire.AppendApply(nil, b.Cells)
-		w.bytes += len(b.row)
+		b.size = wire.ApplySize(b.Cells)
+		w.bytes += b.size
 	}
 	s.r.pushToLane(s.r.LaneOf(b.slot(0)), w)
 }
@@ -95,10 +95,10 @@ func (b *CommitRecordBatch) run(g *group, _ int) error {
 }
 
 func (b *CommitRecordBatch) write(to *storage.Batch) {
-	if row := rowkey.CommitRecord(b.ID[:]); len(b.Cells) > 0 {
-		to.Set(row, b.row)
+	if len(b.Cells) > 0 {
+		to.SetCommitRecord(b.ID[:], b.size, func(dst []byte) []byte { return wire.AppendApply(dst, b.Cells) })
 	} else {
-		to.Delete(row)
+		to.Delete(rowkey.CommitRecord(b.ID[:]))
 	}
 }
 
@@ -120,11 +120,11 @@ func (s *CommitRecords) add(b *CommitRecordBatch, now time.Duration) error {
 		old.touched = max(old.touched, now)
 		return nil
 	}
-	if s.bytes+len(b.row) > maxCommitRecordBytes {
+	if s.bytes+b.size > maxCommitRecordBytes {
 		return serve.ErrOverloaded
 	}
 	b.isNew = true
-	s.insert(b.CommitRecord, len(b.row), now+wire.StoreTime(b.Cells))
+	s.insert(b.CommitRecord, b.size, now+wire.StoreTime(b.Cells))
 	return nil
 }
 

@@ -3,6 +3,7 @@ package storage
 import (
 	"encoding/binary"
 	"fmt"
+	"slices"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -70,6 +71,18 @@ func (b *Batch) SetCell(row, value []byte, m HighWater) {
 	_ = op.Finish() // likewise
 }
 
+// SetCommitRecord is Set for a commit record of n bytes, which encode appends to the batch's own memory.
+func (b *Batch) SetCommitRecord(id []byte, n int, encode func(dst []byte) []byte) {
+	row := rowkey.CommitRecord(id)
+	if !b.fits(len(row) + n + checksumBytes) {
+		return
+	}
+	op := b.p.SetDeferred(len(row), n+checksumBytes)
+	copy(op.Key, row)
+	encodeValue(op.Value, row, encode(op.Value[:0:n]), nil)
+	_ = op.Finish() // fails on indexed batches only
+}
+
 // Delete removes row.
 func (b *Batch) Delete(row []byte) {
 	if b.truncateKeys && isLong(row) {
@@ -123,10 +136,14 @@ func (b *Batch) MarkFreesSpace() { b.purpose = Delete }
 // MarkOnlyDrops is MarkFreesSpace for a batch of the purpose [Drop].
 func (b *Batch) MarkOnlyDrops() { b.purpose = Drop }
 
-// fits reports whether n more bytes may be added.
+// fits reports whether n more bytes may be added. It makes room for a very long row, because Pebble
+// would round its buffer up to a power of two, and keep that until it is flushed.
 func (b *Batch) fits(n int) bool {
+	const exactFrom, otherRows = 4 << 20, 64 << 10
 	if b.p.Len()+n > MaxBatchBytes {
 		b.tooLarge = true
+	} else if n >= exactFrom && n >= b.p.Len() {
+		_ = b.p.SetRepr(slices.Grow(b.p.Repr(), n+otherRows)) // it fails only on a malformed batch
 	}
 	return !b.tooLarge
 }

@@ -31,11 +31,6 @@ func holdsOutline(row, value []byte) bool { return rowkey.IsCell(row) && version
 
 // SetValue stores the value of the string whose outline the batch puts into row. It needs [FormatOutlines].
 func (b *Batch) SetValue(row, value []byte) {
-	// Pebble rounds its buffer up to a power of two, and keeps a large one until it is flushed.
-	const exactFrom, otherRows = 4 << 20, 64 << 10
-	if len(value) >= max(exactFrom, b.p.Len()) {
-		_ = b.p.SetRepr(slices.Grow(b.p.Repr(), len(row)+len(value)+otherRows)) // it fails only on a malformed batch
-	}
 	b.Set(valueRow(row), value)
 }
 

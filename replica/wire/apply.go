@@ -4,6 +4,8 @@ import (
 	"bytes"
 	"encoding/binary"
 	"fmt"
+	"math/bits"
+	"slices"
 	"time"
 
 	"github.com/dynaring/dynaring/ring/peer"
@@ -42,8 +44,21 @@ func (kc KeyedCell) HasValues() bool {
 // it can store. Releases up to 0.11.0 ignore the request, and answer both.
 var ProbeSynced = []byte{1}
 
+// ApplySize returns how many bytes AppendApply appends.
+func ApplySize(cells []KeyedCell) int { return appliedHeader + cellsSize(cells) }
+
+func cellsSize(cells []KeyedCell) int {
+	uvarint := func(n int) int { return (bits.Len(uint(n)|1) + 6) / 7 }
+	size := uvarint(len(cells))
+	for i := range cells {
+		k, cell := &cells[i].Key, len(cells[i].Cell.Bytes())
+		size += 2 + uvarint(len(k.Key)) + len(k.Key) + 1 + min(1, int(k.DB)) + uvarint(cell) + cell
+	}
+	return size
+}
+
 func appendCells(dst []byte, cells []KeyedCell) []byte {
-	return appendList(dst, cells, func(dst []byte, c *KeyedCell) []byte {
+	return appendList(slices.Grow(dst, cellsSize(cells)), cells, func(dst []byte, c *KeyedCell) []byte {
 		return codec.AppendBytes(appendKey(dst, &c.Key), c.Cell.Bytes())
 	})
 }
@@ -218,11 +233,9 @@ func DecodeCommitRecord(body []byte) (r CommitRecord, err error) {
 	if len(body) < len(r.ID) {
 		return r, fmt.Errorf("commit record: %w", ErrMalformed)
 	}
-	body = bytes.Clone(body[copy(r.ID[:], body):])
-	if len(body) > 0 && body[0] == flagFrees {
-		r.Frees, body[0] = true, 0
-	}
-	r.Cells, err = DecodeApply(body)
+	body = body[copy(r.ID[:], body):]
+	r.Frees = len(body) > 0 && body[0] == flagFrees
+	r.Cells, err = decodeApply(body, flagIf(r.Frees, flagFrees))
 	return r, err
 }
 

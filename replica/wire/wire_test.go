@@ -89,6 +89,9 @@ func TestApplyRoundTrip(t *testing.T) {
 			}
 			cells[0].Cell = big
 		}
+		if got, want := ApplySize(cells), len(AppendApply(nil, cells)); got != want {
+			t.Fatalf("a size of %d, want %d", got, want)
+		}
 		if got := scribbled(t, AppendApply(nil, cells), DecodeApply); !sameCells(got, cells) {
 			t.Fatalf("got %v, want %v", got, cells)
 		}
