@@ -46,14 +46,18 @@ func (g *group) countResult(u *Update) {
 // is too large. A transaction is refused as a whole, once the operation has returned.
 func (g *group) countWrite(p *pending, u *Update, next *version.Cell) error {
 	size := len(u.Delta.Bytes())
-	if err := g.r.RequestMemory.Check(budget.PerStoredByte * size); err != nil && !u.InTxn && !u.Frees {
-		return err
+	perField := budget.PerElement
+	if next.IsLarge() {
+		perField = budget.PerChangedElement
+	}
+	if need := max(budget.PerStoredByte*size, perField*u.Delta.NumFields()); !u.InTxn && !u.Frees && !g.r.RequestMemory.Allows(need) {
+		return g.r.RequestMemory.Check(need)
 	}
 	if p.dirty && !next.IsCollection() { // only the last version of a string is stored
 		size = max(0, size-len(p.cell.Bytes()))
 	}
 	g.cost.results += heldCost(next)
-	g.cost.stored += budget.PerStoredByte * size
+	g.cost.stored += (budget.PerStoredByte - 2*budget.PerHeldByte) * size // the version and its source count as held
 	return nil
 }
 

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"slices"
 
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/recent"
@@ -100,6 +101,7 @@ func (g *group) writeCollection(key cache.Key, slot uint16, was, next *version.C
 		}
 		g.addChanges(p, c)
 		g.splits++
+		g.cost.loaded += budget.PerElement * next.NumFields()
 		next = c.SplitHead()
 	}
 	if next.IsLarge() {
@@ -200,6 +202,9 @@ func (g *group) setElement(c *collection.Changes, key cache.Key, was *version.Ce
 func (g *group) setField(c *collection.Changes, p *pending, next *version.Cell) {
 	if p.stored == storedElement && !p.dirty {
 		c.RemovedElements++
+	}
+	if !p.dirty {
+		g.cost.loaded += budget.PerChangedElement
 	}
 	g.setPending(p, next)
 	c.SetField(p.key.Row, next, p.stored != nil)

@@ -113,14 +113,15 @@ func updates(works []work) iter.Seq[*Update] {
 	return func(yield func(*Update) bool) {
 		for i := range works {
 			w := &works[i]
-			var all []Update
-			if b, ok := w.task.(*commitBatch); ok {
-				all = b.writes
-			} else if w.update != nil {
-				all = w.update.Ops
-			}
-			for n := 0; n < w.ops && all != nil; n++ {
-				if u := &all[w.at(n)]; u.Err == nil && !yield(u) {
+			commit, _ := w.task.(*commitBatch)
+			for n := 0; n < w.ops && (commit != nil || w.update != nil); n++ {
+				var u *Update
+				if commit != nil {
+					u = commit.writes[w.at(n)].update()
+				} else {
+					u = &w.update.Ops[w.at(n)]
+				}
+				if u.Err == nil && !yield(u) {
 					return
 				}
 			}

@@ -39,9 +39,22 @@ type txnLane struct {
 	holdsLocks atomic.Bool   // the transaction holds slot locks on the lane
 	pinned     []pin.Key     // of its operations, while it holds the locks
 	pinnedAt   time.Duration // when the first was pinned
-	prepared   []*Update
+	prepared   []*preparedWrite
 	reported   int // how many of prepared Writes has returned
 	workspace
+}
+
+// preparedWrite is what a transaction keeps of an [Update] until its commit: a quarter of the size.
+type preparedWrite struct {
+	key    wire.Key
+	row    cache.Key
+	delta  *version.Cell
+	by     uint64
+	events []wire.Event
+}
+
+func (w *preparedWrite) update() *Update {
+	return &Update{Key: w.key, row: w.row, Delta: w.delta, By: w.by, Events: w.events}
 }
 
 // workspace is a transaction's uncommitted state on one lane. It has a private group, which
@@ -57,11 +70,11 @@ type workspace struct {
 // txnKey is a key that a transaction has read or written.
 type txnKey struct {
 	row       cache.Key
-	firstRead hlc.Timestamp   // when the transaction first saw the key
-	now       int64           // firstRead in Unix ms: the key's frozen clock, so it cannot expire between two commands
-	deltas    []*Update       // the writes of earlier steps, if the stored cell is a head (see loadKey)
-	step      []*version.Cell // the writes of the current step
-	pin       *pinnedKey      // not nil: a large collection (see needsPin), or a long string of which only excerpts were read at first
+	firstRead hlc.Timestamp    // when the transaction first saw the key
+	now       int64            // firstRead in Unix ms: the key's frozen clock, so it cannot expire between two commands
+	deltas    []*preparedWrite // the writes of earlier steps, if the stored cell is a head (see loadKey)
+	step      []*version.Cell  // the writes of the current step
+	pin       *pinnedKey       // not nil: a large collection (see needsPin), or a long string of which only excerpts were read at first
 }
 
 // For repeatable reads, a transaction keeps each key that it reads in its group. For a long
@@ -94,7 +107,7 @@ func (t *Txn) Writes() (cells []wire.KeyedCell) {
 		some := &t.lanes[i]
 		for cells = slices.Grow(cells, len(some.prepared)-some.reported); some.reported < len(some.prepared); some.reported++ {
 			u := some.prepared[some.reported]
-			cells = append(cells, wire.KeyedCell{Key: u.Key, Cell: u.Delta})
+			cells = append(cells, wire.KeyedCell{Key: u.key, Cell: u.delta})
 		}
 	}
 	return cells

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -14,13 +13,10 @@ func (t *Txn) Commit(applied func(), durable func(error)) {
 	b := &commitBatch{txn: t, applied: applied, durable: durable}
 	w := work{task: b}
 	for i := range t.lanes {
-		b.writes = slices.Grow(b.writes, len(t.lanes[i].prepared))
-		for _, u := range t.lanes[i].prepared {
-			b.writes = append(b.writes, *u)
-		}
+		b.writes = append(b.writes, t.lanes[i].prepared...)
 	}
 	for i := range b.writes {
-		w.bytes += opBytes + len(b.writes[i].Delta.Bytes())
+		w.bytes += opBytes + len(b.writes[i].delta.Bytes())
 	}
 	if w.ops = len(b.writes); w.ops == 0 {
 		applied()
@@ -29,9 +25,9 @@ func (t *Txn) Commit(applied func(), durable func(error)) {
 	}
 	b.left.Store(int32(w.ops))
 	var bulk []wire.KeyedCell
-	for i := range b.writes {
-		if u := &b.writes[i]; t.r.needsStaging(u.Delta) {
-			bulk = append(bulk, wire.KeyedCell{Key: u.Key, Cell: u.Delta})
+	for _, write := range b.writes {
+		if t.r.needsStaging(write.delta) {
+			bulk = append(bulk, wire.KeyedCell{Key: write.key, Cell: write.delta})
 		}
 	}
 	if bulk == nil {
@@ -53,18 +49,22 @@ func (t *Txn) Commit(applied func(), durable func(error)) {
 // commitBatch is the [task] that stores a transaction's prepared writes.
 type commitBatch struct {
 	txn     *Txn
-	writes  []Update
+	writes  []*preparedWrite
 	staged  []*staged
 	left    atomic.Int32 // writes that are not visible yet
 	applied func()
 	durable func(error)
 }
 
-func (b *commitBatch) slot(n int) uint16 { return b.writes[n].Key.Slot }
+func (b *commitBatch) slot(n int) uint16 { return b.writes[n].key.Slot }
 
 func (b *commitBatch) run(g *group, n int) error {
-	g.clientID, g.staged = b.writes[n].By, b.staged
-	return g.mergeOwnWrite(&b.writes[n], b.writes[n].Delta)
+	write := b.writes[n]
+	if at := g.r.LaneOf(write.key.Slot); b.txn.lanes[at].group != nil { // no step follows, and the commit needs the memory
+		g.r.lanes[at].releaseWorkspace(&b.txn.lanes[at].workspace)
+	}
+	g.clientID, g.staged = write.by, b.staged
+	return g.mergeOwnWrite(write.update(), write.delta)
 }
 
 func (b *commitBatch) end(err error) { b.durable(err) }

@@ -100,7 +100,7 @@ func (t *workspace) loadKeys(w *work) (bulk bool, err error) {
 		if k == nil {
 			k = &txnKey{row: cache.Key{Row: bytes.Clone(u.row.Row), Hash: u.row.Hash}, firstRead: g.r.clock.Now(), now: g.now}
 			t.keys[string(k.row.Row)] = k
-			g.cost.loaded += budget.PerEntry + budget.PerCarriedByte*len(k.row.Row)
+			g.cost.loaded += budget.PerKey + budget.PerCarriedByte*len(k.row.Row)
 		}
 		u.row = k.row // the group outlives the batch's memory
 		if ok, err := t.readsExcerpt(k, u); err != nil {
@@ -154,8 +154,8 @@ func (t *workspace) loadKey(k *txnKey, slot uint16) (*pending, error) {
 		}
 		g.forgetKey(k.row.Row)
 	}
-	for _, delta := range k.deltas {
-		if err := g.mergeOwnWrite(delta, delta.Delta); err != nil {
+	for _, write := range k.deltas {
+		if err := g.mergeOwnWrite(write.update(), write.delta); err != nil {
 			g.forgetKey(k.row.Row)
 			return nil, err
 		}
@@ -174,6 +174,9 @@ func (g *group) forgetKey(cell []byte) {
 	for i := range g.pending {
 		if row := g.pending[i].key.Row; bytes.Equal(row, cell) || bytes.Compare(row, from) >= 0 && bytes.Compare(row, to) < 0 {
 			g.cost.loaded -= heldCost(g.pending[i].stored)
+			if g.pending[i].dirty && !bytes.Equal(row, cell) { // see setField
+				g.cost.loaded -= budget.PerChangedElement
+			}
 			g.pending[i] = pending{}
 		}
 	}
@@ -218,7 +221,7 @@ func (t *txnLane) recordWrites(w *work) {
 		key := u.Key
 		key.Key = bytes.Clone(key.Key)
 		for _, delta := range mergeSmall(k.step) {
-			write := &Update{Key: key, Delta: delta, By: u.By, Events: events, row: k.row}
+			write := &preparedWrite{key: key, row: k.row, delta: delta, by: u.By, events: events}
 			if !w.update.Txn.scratch {
 				t.prepared = append(t.prepared, write)
 			}

@@ -32,7 +32,6 @@ const (
 type multiQueue struct {
 	commands   []dispatch.Invocation
 	size       int  // bytes
-	cost       int  // bytes of memory that EXEC takes for the calls
 	broken     bool // a command was refused, so EXEC will fail
 	subscribes bool // a command changes the client's subscriptions
 }
@@ -60,8 +59,8 @@ func (ss *connState) endMulti() {
 func (b *batch) queueInMulti(r *dispatch.Command, args [][]byte, refused error) error {
 	t := b.ss.multi
 	if refused == nil {
-		t.cost += callsCost(r, args)
-		refused = command.CheckMemory(b.Keys.Env.RequestMemory, t.cost+budget.PerCarriedByte*t.size)
+		queued := budget.PerQueued*len(t.commands) + budget.PerCarriedByte*t.size
+		refused = command.CheckMemory(b.Keys.Env.RequestMemory, queued+callsCost(r, args))
 	}
 	if refused == nil {
 		most := max(minTransaction, min(maxTransaction, b.s.Settings().TotalOutputLimit/2))

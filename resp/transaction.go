@@ -82,8 +82,8 @@ func failedSteps(commands []dispatch.Invocation, err error) []step {
 
 // commit runs commands as one transaction, and returns them as steps that are still to be answered.
 func (b *batch) commit(commands []dispatch.Invocation, watched []txn.Watched) (steps []step, err error) {
-	o := txn.Options{Watch: watched, AllowSplit: true}
-	if slices.ContainsFunc(commands, needsEarlierReplies) { // else the only Exec names all slots
+	o := txn.Options{Watch: watched, AllowSplit: true, Held: budget.PerQueued * len(commands)}
+	if len(commands) > maxPlannedCalls || slices.ContainsFunc(commands, needsEarlierReplies) { // else the only Exec names all slots
 		o.Slots = slotsOf(commands)
 	}
 	if slices.ContainsFunc(commands, func(c dispatch.Invocation) bool { return c.Command.IsScript }) {
@@ -127,13 +127,27 @@ func needsEarlierReplies(c dispatch.Invocation) bool {
 		on != nil && on.IsMultiKey() && (!on.InOneSlot(c.Args) || command.ReadsTwice(c.Args))
 }
 
+// maxPlannedCalls is how many calls a transaction runs at once, unless one command has more. So many
+// writes are too much for one-phase commit in any case.
+const maxPlannedCalls = 1 << 14
+
 // execute runs commands in t, and returns a step for each. It batches as many calls as it can, and runs
 // the last batch by execLast. A command that is not on keys is deferred: it runs when it is answered.
 func (b *batch) execute(t *txn.Txn, commands []dispatch.Invocation, execLast func([]command.Call) error) (steps []step, err error) {
 	steps = make([]step, 0, len(commands))
-	b.steps, b.Keys.Calls = slices.Grow(b.steps, len(commands)), slices.Grow(b.Keys.Calls, len(commands))
 	var replies replyTally
-	for _, c := range commands {
+	for i, c := range commands {
+		if len(b.Keys.Calls) >= maxPlannedCalls && t.IsAtomic() { // in the fallback each batch would commit by itself
+			if steps, err = b.executePlanned(steps, t.Exec); err != nil {
+				return nil, err
+			}
+			if err := command.CheckMemory(b.Keys.Env.RequestMemory, replies.cost(steps)); err != nil {
+				return nil, t.Abort(err)
+			}
+		}
+		if n := min(len(commands)-i, maxPlannedCalls); i%maxPlannedCalls == 0 {
+			b.steps, b.Keys.Calls = slices.Grow(b.steps, n), slices.Grow(b.Keys.Calls, n)
+		}
 		st := step{row: c.Command, args: c.Args}
 		switch {
 		case c.Denied != nil:
@@ -291,13 +305,13 @@ func needsTransaction(r *dispatch.Command, args [][]byte) bool {
 	return !(small && r.OnKeys.InOneSlot(args)) && len(args)/r.KeyStep <= maxAtomicKeys
 }
 
-// callsCost estimates the memory that the calls of a command take in a transaction.
+// callsCost estimates the memory that the calls of a command take in a transaction, while they run.
 func callsCost(r *dispatch.Command, args [][]byte) int {
 	keys := 0
 	for range r.Keys(args) {
 		keys++
 	}
-	return budget.PerCall * max(keys, 1)
+	return budget.PerCall * keys
 }
 
 // writeAtomically runs a cross-slot write as a transaction.

@@ -87,7 +87,7 @@ func (env *Env) CheckLength(n int64) error {
 	case n > limit:
 		return Fault(fmt.Sprintf("ERR value of %d bytes would be longer than the limit of %d bytes (--max-value)", n, limit))
 	}
-	return CheckMemory(env.RequestMemory, budget.PerStoredByte*int(n))
+	return CheckMemory(env.RequestMemory, budget.PerValueByte*int(n))
 }
 
 // CollectionLimit returns how many bytes a collection may have as a whole.

@@ -27,7 +27,7 @@ func (t *twoPhase) Commit(ctx context.Context, independent bool) error {
 	if t.failed != nil {
 		return t.failed
 	}
-	if err := command.CheckMemory(t.m.replica.RequestMemory, budget.PerStoredByte*(t.size+t.copied)); err != nil {
+	if err := t.checkMemory(budget.PerStoredByte*t.size + budget.PerCopiedByte*t.copied); err != nil {
 		return err
 	}
 	record := wire.CommitRecord{ID: t.lease.id, Frees: !t.grows || t.opts.Drains, Cells: t.allWrites()}

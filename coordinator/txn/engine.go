@@ -82,6 +82,8 @@ type Options struct {
 	// that are waiting at the same time, much like a group commit, to save messages
 	// (resp/script/share.go, coordinator/pop.go, merge.go). The metrics count each of them.
 	Merged int
+	// Held is the memory that the caller takes for the transaction, as package budget counts it.
+	Held int
 
 	exact    bool      // no reply is predicted (speculate.go)
 	tryLock  bool      // it fails with errLocked instead of waiting for a lock

@@ -7,9 +7,11 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/replica"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
@@ -121,6 +123,7 @@ type twoPhase struct {
 
 	received atomic.Int64 // bytes of the replies and writes that the current batch has got from all leaders
 
+	writes int                   // that are prepared
 	size   int                   // bytes of prepared writes, without those in copied
 	copies bool                  // a command has copied a key
 	copied int                   // bytes of large collections that were written since
@@ -180,7 +183,8 @@ func (t *twoPhase) Written(slot uint16) []wire.Key {
 }
 
 // allWrites returns the prepared writes of all leaders.
-func (t *twoPhase) allWrites() (cells []wire.KeyedCell) {
+func (t *twoPhase) allWrites() []wire.KeyedCell {
+	cells := slices.Grow([]wire.KeyedCell(nil), t.writes)
 	for _, l := range t.leaders {
 		cells = append(cells, l.writes...)
 	}
@@ -230,16 +234,25 @@ func (t *twoPhase) prepare(ctx context.Context, b *Batch) error {
 			t.countWrite(l.writes[l.counted].Cell)
 		}
 		l.index, l.exec, l.prepared = l.index[:0], forward.Exec{Commands: l.exec.Commands[:0]}, 0
+		if cap(l.index) > forward.SoftCommands { // the commit needs the memory
+			l.index, l.exec.Commands = nil, nil
+		}
 	}
 	if err == nil && (t.size > t.m.maxBytes || t.size+t.copied > maxCopiedBytes) {
 		return ErrTooLarge
 	}
-	return err
+	return cmp.Or(err, t.checkMemory(0))
+}
+
+// checkMemory refuses a transaction that takes too much memory for its keys, and commitCost more.
+func (t *twoPhase) checkMemory(commitCost int) error {
+	return command.CheckMemory(t.m.replica.RequestMemory, t.opts.Held+budget.PerKey*t.writes+commitCost)
 }
 
 // countWrite adds a write to the transaction's size. The copy of a large collection has a limit of its
 // own: a client can split its writes, but not a RENAME.
 func (t *twoPhase) countWrite(write *version.Cell) {
+	t.writes++
 	if n := len(write.Bytes()); t.copies && write.IsCollection() && n >= replica.BulkBytes {
 		t.copied += n
 	} else {
@@ -257,20 +270,21 @@ func (t *twoPhase) distributeBatch(b *Batch) error {
 		}
 	}
 	t.opts.Slots = nil
-	size := 0
 	for i := range b.Commands {
-		cmd := b.Commands[i]
-		l, err := t.addSlot(cmd.Slot)
+		l, err := t.addSlot(b.Commands[i].Slot)
 		if err != nil {
 			return err
 		}
+		l.index = append(l.index, i)
+	}
+	size := 0
+	for i := range b.Commands {
+		cmd := b.Commands[i]
+		l := t.leaderOf[cmd.Slot]
 		size += forward.EncodedSize(&cmd)
 		cmd.StandIn = router.NeedsStandIn(&v, cmd.Slot, cmp.Or(l.node, self))
 		l.exec.Proto, l.exec.Quorum, l.exec.By = b.Proto, b.Quorum, b.By
-		if share := 1 + len(b.Commands)/2; cap(l.index) == 0 {
-			l.index, l.exec.Commands = make([]int, 0, share), make([]forward.Command, 0, share)
-		}
-		l.index, l.exec.Commands = append(l.index, i), append(l.exec.Commands, cmd)
+		l.exec.Commands = append(slices.Grow(l.exec.Commands, len(l.index)-len(l.exec.Commands)), cmd)
 	}
 	if t.size+size > 2*t.m.maxBytes && !(t.copies && size <= maxCopiedBytes) { // most arguments would be written
 		return ErrTooLarge

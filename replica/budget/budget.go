@@ -7,17 +7,29 @@ const (
 	// PerCarriedByte is for arguments and replies, which are copied on their way between nodes.
 	PerCarriedByte = 4
 	// PerSelectedByte is for the elements that a command loads, and its reply or its removal of them.
-	PerSelectedByte = 8
-	// PerStoredByte is for what one commit writes. The messages to the replicas, the write-ahead log and
-	// each stage of the store's flush have a copy.
-	PerStoredByte = 20
+	PerSelectedByte = 6
+	// PerStoredByte is for what one commit writes. The request, the cell, the message to the replicas, the
+	// store's batch and its log have a copy each, and Pebble's flush of a long row makes four more.
+	PerStoredByte = 10
+	// PerValueByte is for one string or element. It is more than PerStoredByte, so that whatever a node
+	// has accepted can be renamed, copied and restored there, under a longer key or clock.
+	PerValueByte = PerStoredByte + 1
+	// PerCopiedByte is for a large collection that a transaction copies. Its commit record can be so
+	// large that the cost of recovering it counts too.
+	PerCopiedByte = 14
 
 	// PerArgument is for each argument of a command.
 	PerArgument = 128
-	// PerEntry is for each element that a command adds, and for each key that a transaction has used.
-	PerEntry = 1 << 10
-	// PerCall is for each command or key that a transaction runs at once.
-	PerCall = 6 << 10
+	// PerQueued is for each command after a MULTI.
+	PerQueued = 512
+	// PerElement is for each element of a collection that a command makes.
+	PerElement = 640
+	// PerChangedElement is for each element that a command writes to a large collection. Its row has a cell of its own.
+	PerChangedElement = 1152
+	// PerKey is for each key that a transaction has used.
+	PerKey = 1 << 10
+	// PerCall is for each key of one command, such as MSET, in a transaction. It includes PerKey.
+	PerCall = 3 << 10
 )
 
 // Limit is how many bytes of memory a request may cost. The zero Limit allows everything.

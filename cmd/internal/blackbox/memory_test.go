@@ -2,6 +2,7 @@ package blackbox
 
 import (
 	"bufio"
+	"crypto/rand"
 	"fmt"
 	"net"
 	"path/filepath"
@@ -11,6 +12,7 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -97,6 +99,66 @@ func TestCostlyTransactionsAreRefused(t *testing.T) {
 			}
 		}
 	}
+}
+
+// Whatever SET accepts can be read, moved, copied, restored and removed within the same limit.
+func TestLargestValueIsNoDeadEnd(t *testing.T) {
+	testenv.Medium(t)
+	t.Parallel()
+	const limit = 64 << 20
+	const size = limit/budget.PerValueByte - 3*budget.PerArgument
+	cluster := startCluster(t, 2, "--cache", "64MiB", "--request-memory", fmt.Sprint(limit), "--timeout", "4s")
+	s, value := cluster.n(1), make([]byte, size+1<<10)
+	rand.Read(value)
+	client := redis.NewClient(&redis.Options{Addr: s.addr(), ReadTimeout: -1})
+	defer client.Close()
+	if err := client.Set(t.Context(), "{a}0", value, 0).Err(); !budget.IsRefusal(err) {
+		t.Fatalf("a longer value: %v", err)
+	}
+	s.want("OK", "SET", "{a}0", value[:size])
+	s.want("OK", "RENAME", "{a}0", "{a}1")
+	s.want(int64(1), "COPY", "{a}1", "{b}2")
+	cluster.n(2).want("OK", "RENAME", "{b}2", "{c}3")
+	s.want("OK", "RESTORE", "{a}4", 0, s.do("DUMP", "{c}3"))
+	if s.do("GETDEL", "{a}4") != string(value[:size]) {
+		t.Error("the value has changed")
+	}
+	s.want(int64(2), "DEL", "{a}1", "{c}3")
+}
+
+// A long MULTI runs in batches, so the smallest limit has room for it. It is one transaction all the same.
+func TestLongTransactionFitsTheSmallestLimit(t *testing.T) {
+	testenv.Medium(t)
+	t.Parallel()
+	const commands, keys = 40_000, 1000
+	s := startCluster(t, 1, "--cache", "64MiB", "--request-memory", "64MiB", "--timeout", "4s").n(1)
+	client := redis.NewClient(&redis.Options{Addr: s.addr(), ReadTimeout: -1})
+	defer client.Close()
+	tx := client.TxPipeline()
+	for i := range commands {
+		tx.Incr(t.Context(), fmt.Sprint(i%keys))
+	}
+	replies, err := tx.Exec(t.Context())
+	if err != nil {
+		t.Fatal(err)
+	}
+	for i, reply := range replies {
+		if got := reply.(*redis.IntCmd).Val(); got != int64(1+i/keys) {
+			t.Fatalf("command %d answers %d", i, got)
+		}
+	}
+
+	for i := range commands / 2 {
+		tx.Incr(t.Context(), fmt.Sprint(i%keys))
+	}
+	for i := range 100 {
+		tx.SetRange(t.Context(), fmt.Sprint("large", i), 1<<20, "x")
+		tx.Get(t.Context(), fmt.Sprint("large", i))
+	}
+	if _, err := tx.Exec(t.Context()); !budget.IsRefusal(err) {
+		t.Fatalf("a costly last batch: %v", err)
+	}
+	s.want(fmt.Sprint(commands/keys), "GET", "0")
 }
 
 // A command that cannot stream its elements is refused once they exceed the limit, and changes nothing.

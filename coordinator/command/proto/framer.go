@@ -318,16 +318,21 @@ func (f *Framer) cost(size, n int) int {
 	if f.shape.args == 0 {
 		f.shape = f.readShape()
 	}
-	if f.shape.elements > 0 {
-		return budget.PerStoredByte*size + budget.PerEntry*f.shape.elements
+	value := budget.PerValueByte * n
+	if f.shape.restores { // a payload is a little longer than its value
+		value = budget.PerStoredByte * n
 	}
-	return max(budget.PerStoredByte*n, budget.PerCarriedByte*size) + budget.PerArgument*f.shape.args
+	if f.shape.elements > 0 {
+		return max(value, budget.PerStoredByte*size) + budget.PerElement*f.shape.elements
+	}
+	return max(value, budget.PerCarriedByte*size) + budget.PerArgument*f.shape.args
 }
 
 // shape is what the beginning of a command says about all of it.
 type shape struct {
 	name     [][]byte // a copy of the first argument, if that may be a command's name
 	args     int
+	restores bool
 	elements int // that it may add to a key, about
 }
 
@@ -347,6 +352,7 @@ func (f *Framer) readShape() shape {
 		if at := f.spans[f.first]; at.len <= maxName {
 			s.name = [][]byte{bytes.Clone(f.buf[f.r+int(at.off):][:at.len])}
 		}
+		s.restores = f.hasWord(0, "RESTORE") || f.hasWord(0, "RESTORE-ASKING")
 	}
 	for name, n := range argsPerElement {
 		if len(f.spans) > f.first && f.hasWord(0, name) {

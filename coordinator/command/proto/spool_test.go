@@ -43,10 +43,10 @@ func TestLongCommandsAreSpooled(t *testing.T) {
 		"longer push":    {args: []string{"lpush", "k", half, half, "x", "y"}, refused: "ERR one command cannot add"},
 		"equal members":  {args: []string{"SADD", "k", half, half, half}},
 		"late excess":    {args: []string{"MSET", "a", value, "b", value + "x"}, refused: "ERR argument of"},
-		"enough memory":  {args: []string{"MSET", "a", half, "b", half}, memory: 64 << 20},
-		"costly value":   {args: []string{"SET", "k", value}, memory: 64 << 20, refused: "ERR the request needs"},
-		"costly fields":  {args: []string{"hset", "k", "a", half, "b", half}, memory: 64 << 20, refused: "ERR the request needs"},
-		"many members":   {args: slices.Repeat([]string{"SADD"}, 100_000), memory: 64 << 20, refused: "ERR the request needs"},
+		"enough memory":  {args: []string{"MSET", "a", half, "b", half}, memory: 32 << 20},
+		"costly value":   {args: []string{"SET", "k", value}, memory: 32 << 20, refused: "ERR the request needs"},
+		"costly fields":  {args: []string{"hset", "k", "a", half, "b", half}, memory: 32 << 20, refused: "ERR the request needs"},
+		"many members":   {args: slices.Repeat([]string{"SADD"}, 100_000), memory: 32 << 20, refused: "ERR the request needs"},
 		"disk fails":     {args: []string{"SET", "k", value}, err: io.ErrUnexpectedEOF, refused: errSpoolLost},
 	} {
 		const ping = "*1\r\n$4\r\nPING\r\n"

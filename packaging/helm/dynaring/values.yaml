@@ -32,7 +32,7 @@ site:
 
 # The caches of a node (--cache). Unless `resources` names the memory, a pod requests, and is
 # limited to, three times this plus 256 MiB. A limit far below 1.25 times this plus 208 MiB is refused.
-# A node refuses a request that its pod has no memory for (--request-memory): by default, a value of 28 MiB.
+# A node refuses a request that its pod has no memory for (--request-memory): by default, a value of 51 MiB.
 cacheMiB: 256
 resources:
   requests:

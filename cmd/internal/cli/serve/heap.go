@@ -26,7 +26,7 @@ const (
 
 	// Near the heap's limit, garbage is collected earlier. If liveShare times the live heap is more,
 	// that is the limit instead, as with very many clients: collecting all the time would free
-	// nothing. GOMEMLIMIT overrides it.
+	// nothing. But garbage never takes the heap beyond the memory that there is. GOMEMLIMIT overrides it.
 	liveShare = 1.5
 	// The runtime counts its overhead against the limit, and in a small heap that alone can use up
 	// the share. So the limit always leaves room for this much garbage.
@@ -67,19 +67,20 @@ func (h heapSize) gcPercent() int {
 }
 
 // memoryLimit returns the value for GOMEMLIMIT.
-func (h heapSize) memoryLimit(limit int64) int64 {
-	return max(limit, int64(liveShare*float64(h.live)), h.live+h.overhead+minHeadroom)
+func (h heapSize) memoryLimit(limit, ceiling int64) int64 {
+	return max(limit, min(int64(liveShare*float64(h.live)), ceiling), h.live+h.overhead+minHeadroom)
 }
 
 // limitHeap paces the garbage collector, and keeps the heap within limit bytes, until ctx ends.
-func limitHeap(ctx context.Context, limit int64) {
+// Beyond ceiling bytes, the system would kill the process.
+func limitHeap(ctx context.Context, limit, ceiling int64) {
 	setPercent, setLimit := runtimeSetter("GOGC", debug.SetGCPercent), runtimeSetter("GOMEMLIMIT", debug.SetMemoryLimit)
 	defer setLimit(math.MaxInt64)
 	tick := time.NewTicker(heapCheckEvery)
 	defer tick.Stop()
 	for heap := readHeapSize(); ; {
 		setPercent(heap.gcPercent())
-		setLimit(heap.memoryLimit(limit))
+		setLimit(heap.memoryLimit(limit, ceiling))
 		select {
 		case <-tick.C:
 		case <-ctx.Done():

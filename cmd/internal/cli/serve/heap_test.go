@@ -33,9 +33,11 @@ func TestLimitLeavesRoomForGarbage(t *testing.T) {
 	}{
 		{"within the limit", heapSize{live: 64 * mib, overhead: 20 * mib}, 128 * mib, 128 * mib},
 		{"very many clients", heapSize{live: 200 * mib, overhead: 40 * mib}, 128 * mib, 300 * mib},
+		{"a large request", heapSize{live: 400 * mib, overhead: 40 * mib}, 128 * mib, 512 * mib},
+		{"beyond the memory", heapSize{live: 500 * mib, overhead: 40 * mib}, 128 * mib, 548 * mib},
 		{"a small cache and many peers", heapSize{live: 16 * mib, overhead: 12 * mib}, 24 * mib, 36 * mib},
 	} {
-		if got := test.heap.memoryLimit(test.limit); got != test.want {
+		if got := test.heap.memoryLimit(test.limit, 512*mib); got != test.want {
 			t.Errorf("%s: GOMEMLIMIT=%d MiB, want %d", test.name, got/mib, test.want/mib)
 		}
 	}

@@ -134,7 +134,10 @@ func (a server) runNode(ctx context.Context, s settings.Settings, level *slog.Le
 	}
 	var helpers sync.WaitGroup
 	running, end := context.WithCancel(ctx)
-	helpers.Go(func() { limitHeap(running, config.HeapFor(s.Node.CacheBytes)) })
+	cache := s.Node.CacheBytes
+	helpers.Go(func() {
+		limitHeap(running, config.HeapFor(cache), settings.HeapCeiling(settings.AvailableMemory(), cache))
+	})
 	reload.node = n
 	helpers.Go(func() { reload.run(running, hangup) })
 	err = n.Run(ctx)

@@ -51,6 +51,14 @@ func defaultRequestMemory(memory, cache int64) int64 {
 	return config.MinRequestMemory + max(0, memory-config.MemoryFor(cache))>>20<<20
 }
 
+// HeapCeiling returns how much of a node's memory the Go heap may take, with all requests and garbage.
+func HeapCeiling(memory, cache int64) int64 {
+	if memory == 0 {
+		return math.MaxInt64
+	}
+	return config.HeapFor(cache) + defaultRequestMemory(memory, cache)
+}
+
 // DefaultCache returns a node's cache size if the given number of nodes share the memory.
 func DefaultCache(memory int64, nodes int) int64 {
 	if memory == 0 {
