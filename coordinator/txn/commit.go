@@ -31,6 +31,9 @@ func (t *twoPhase) Commit(ctx context.Context, independent bool) error {
 		return err
 	}
 	record := wire.CommitRecord{ID: t.lease.id, Frees: !t.grows || t.opts.Drains, Cells: t.allWrites()}
+	if err := t.checkRecoverable(record.Cells); err != nil {
+		return err
+	}
 	if len(record.Cells) == 0 && !t.isWrite {
 		t.used = nil // no read waits for another site
 	}
@@ -51,6 +54,23 @@ func (t *twoPhase) Commit(ctx context.Context, independent bool) error {
 		return route.ErrOneSite
 	}
 	return nil
+}
+
+// checkRecoverable refuses a MULTI or MSET whose commit record a node may lack the memory to recover:
+// storeCommitted runs all writes of a slot at once.
+func (t *twoPhase) checkRecoverable(cells []wire.KeyedCell) error {
+	const perWrite = budget.PerCall + budget.PerKey
+	limit := t.m.replica.RequestMemory
+	if !t.opts.AllowSplit || limit.Allows(perWrite*len(cells)) {
+		return nil
+	}
+	inSlot, most := map[uint16]int{}, 0
+	for i := range cells {
+		slot := cells[i].Key.Slot
+		inSlot[slot]++
+		most = max(most, inSlot[slot])
+	}
+	return command.CheckMemory(limit, perWrite*most)
 }
 
 func (t *twoPhase) commitWrites(ctx context.Context, record *wire.CommitRecord, independent bool) error {

@@ -1,6 +1,7 @@
 package txn
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"slices"
@@ -146,8 +147,26 @@ func (p *Participant) isCommitted(id wire.TxnID, prepared []wire.KeyedCell) bool
 
 // storeCommitted stores a committed transaction's cells as ordinary writes, each on w owners or
 // their fallbacks (0: the node's configured W), and reports whether all succeeded. It is
-// idempotent.
+// idempotent. Each write takes the memory of a call, so it stores some slots at a time.
 func (p *Participant) storeCommitted(ctx context.Context, cells []wire.KeyedCell, w int) bool {
+	if len(cells) > maxMessageCommands {
+		cells = slices.Clone(cells)
+		slices.SortStableFunc(cells, func(a, b wire.KeyedCell) int { return cmp.Compare(a.Key.Slot, b.Key.Slot) })
+	}
+	for len(cells) > 0 {
+		n := min(len(cells), maxMessageCommands)
+		for n < len(cells) && cells[n].Key.Slot == cells[n-1].Key.Slot { // a slot's writes become visible together
+			n++
+		}
+		if !p.storeSlots(ctx, cells[:n], w) {
+			return false
+		}
+		cells = cells[n:]
+	}
+	return true
+}
+
+func (p *Participant) storeSlots(ctx context.Context, cells []wire.KeyedCell, w int) bool {
 	parts := make([]command.Request, len(cells))
 	for i := range cells {
 		parts[i] = command.StoreCellRequest(&cells[i])

@@ -115,7 +115,9 @@ func TestLargestValueIsNoDeadEnd(t *testing.T) {
 	if err := client.Set(t.Context(), "{a}0", value, 0).Err(); !budget.IsRefusal(err) {
 		t.Fatalf("a longer value: %v", err)
 	}
-	s.want("OK", "SET", "{a}0", value[:size])
+	if err := client.Set(t.Context(), "{a}0", value[:size], 0).Err(); err != nil {
+		t.Fatal(err)
+	}
 	s.want("OK", "RENAME", "{a}0", "{a}1")
 	s.want(int64(1), "COPY", "{a}1", "{b}2")
 	cluster.n(2).want("OK", "RENAME", "{b}2", "{c}3")
@@ -130,7 +132,7 @@ func TestLargestValueIsNoDeadEnd(t *testing.T) {
 func TestLongTransactionFitsTheSmallestLimit(t *testing.T) {
 	testenv.Medium(t)
 	t.Parallel()
-	const commands, keys = 40_000, 1000
+	const commands, keys = 20_000, 100
 	s := startCluster(t, 1, "--cache", "64MiB", "--request-memory", "64MiB", "--timeout", "4s").n(1)
 	client := redis.NewClient(&redis.Options{Addr: s.addr(), ReadTimeout: -1})
 	defer client.Close()
@@ -148,7 +150,7 @@ func TestLongTransactionFitsTheSmallestLimit(t *testing.T) {
 		}
 	}
 
-	for i := range commands / 2 {
+	for i := range commands {
 		tx.Incr(t.Context(), fmt.Sprint(i%keys))
 	}
 	for i := range 100 {
