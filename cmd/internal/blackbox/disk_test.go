@@ -155,10 +155,10 @@ func TestFullClusterGrows(t *testing.T) {
 	}
 	c.waitReady()
 	for _, s := range c.nodes {
-		eventually(t, s.name+" is ready", func() error {
-			a, err := s.probe("/ready")
-			if err == nil && a.Status != "ok" {
-				err = errors.New(a.Reason)
+		eventually(t, s.name+" has space", func() error {
+			members, err := s.members()
+			if own := members[s.name]; err == nil && own["condition"] != "ok" {
+				err = fmt.Errorf("it says %v", own)
 			}
 			return err
 		})

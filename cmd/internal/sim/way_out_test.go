@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node/health"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/replica/knobs"
+	"github.com/dynaring/dynaring/storage/testenv"
 )
 
 // This file checks that there is a way out of every full disk (invariant: no dead end).
@@ -116,7 +117,11 @@ type fullRun struct {
 // TestWayOut fills disks, applies a remedy while clients go on writing, and requires that all nodes take writes again. A
 // seed's last digit chooses the remedy.
 func TestWayOut(t *testing.T) {
-	for _, seed := range chosenSeeds([]uint64{360, 161, 182, 213, 324, 35, 356, 37, 58, 199}) {
+	seeds := []uint64{360, 161, 182, 213, 324, 35, 356, 37, 58}
+	if testenv.IsLong() {
+		seeds = append(seeds, 199, 280, 14, 15, 215)
+	}
+	for _, seed := range chosenSeeds(seeds) {
 		r := &fullRun{remedy: remedies[seed%uint64(len(remedies))], rng: rand.New(rand.NewPCG(seed, 0)), acked: map[string]int{}}
 		nodes, o := r.draw(seed)
 		t.Run(fmt.Sprintf("seed=%d,%s", seed, r.name), func(t *testing.T) {
@@ -489,5 +494,41 @@ func TestFullOwnerTakesHintsOfDeadKeys(t *testing.T) {
 		}
 		free()
 		succeed(t, s.AwaitSettled())
+	})
+}
+
+// A backlog grows beyond what one request may hold in memory. It can still be read, moved and removed.
+func TestWayOutOfBacklog(t *testing.T) {
+	const values, bytes = 120, 100_000
+	value := strings.Repeat("v", bytes)
+	inSite(t, 3, func(c *config.Config) { c.RequestMemory = config.MinRequestMemory }, func(s *siteRun) {
+		grow := func(command string) {
+			for n := range values {
+				s.want(fmt.Sprint("eu", 1+n%3), strings.ReplaceAll(command, "#", fmt.Sprint(n+1))+value, "")
+			}
+		}
+		grow("ZADD due # #")
+		s.want("eu1", "ZREMRANGEBYSCORE due -inf (61", "(integer) 60")
+		s.want("eu2", "ZREMRANGEBYRANK due 0 -2", "(integer) 59")
+
+		grow("RPUSH list ")
+		s.want("eu1", "RENAME list moved", "OK")
+		s.want("eu2", "LLEN moved", fmt.Sprint("(integer) ", values))
+		s.want("eu3", "LTRIM moved -1 -1", "OK")
+		s.want("eu1", "LLEN moved", "(integer) 1")
+
+		s.want("eu1", "XGROUP CREATE stream g 0 MKSTREAM", "OK")
+		grow("XADD stream #-1 f ")
+		for _, read := range []string{"XREAD STREAMS stream LAST", "XREADGROUP GROUP g c STREAMS stream >"} {
+			for got := 0; got < values; {
+				reply, err := s.client("eu2").Do(strings.Fields(strings.Replace(read, "LAST", fmt.Sprint(got, "-1"), 1))...)
+				streams, _ := reply.([]any)
+				if len(streams) == 0 {
+					t.Fatalf("%s after %d entries: %v, %v", read, got, reply, err)
+				}
+				got += len(streams[0].([]any)[1].([]any))
+			}
+		}
+		s.want("eu3", "DEL stream moved due", "(integer) 3")
 	})
 }
