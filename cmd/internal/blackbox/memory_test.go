@@ -12,7 +12,6 @@ import (
 
 	"github.com/redis/go-redis/v9"
 
-	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/storage/testenv"
 )
 
@@ -101,18 +100,22 @@ func TestCostlyTransactionsAreRefused(t *testing.T) {
 	}
 }
 
+func isMemoryRefusal(err error) bool {
+	return err != nil && strings.HasPrefix(err.Error(), "ERR the request needs more memory than --request-memory allows")
+}
+
 // Whatever SET accepts can be read, moved, copied, restored and removed within the same limit.
 func TestLargestValueIsNoDeadEnd(t *testing.T) {
 	testenv.Medium(t)
 	t.Parallel()
 	const limit = 64 << 20
-	const size = limit/budget.PerValueByte - 3*budget.PerArgument
+	const size = limit/11 - 3*128 // as the page of limits counts a value, and each argument
 	cluster := startCluster(t, 2, "--cache", "64MiB", "--request-memory", fmt.Sprint(limit), "--timeout", "4s")
 	s, value := cluster.n(1), make([]byte, size+1<<10)
 	rand.Read(value)
 	client := redis.NewClient(&redis.Options{Addr: s.addr(), ReadTimeout: -1})
 	defer client.Close()
-	if err := client.Set(t.Context(), "{a}0", value, 0).Err(); !budget.IsRefusal(err) {
+	if err := client.Set(t.Context(), "{a}0", value, 0).Err(); !isMemoryRefusal(err) {
 		t.Fatalf("a longer value: %v", err)
 	}
 	if err := client.Set(t.Context(), "{a}0", value[:size], 0).Err(); err != nil {
@@ -157,7 +160,7 @@ func TestLongTransactionFitsTheSmallestLimit(t *testing.T) {
 		tx.SetRange(t.Context(), fmt.Sprint("large", i), 1<<20, "x")
 		tx.Get(t.Context(), fmt.Sprint("large", i))
 	}
-	if _, err := tx.Exec(t.Context()); !budget.IsRefusal(err) {
+	if _, err := tx.Exec(t.Context()); !isMemoryRefusal(err) {
 		t.Fatalf("a costly last batch: %v", err)
 	}
 	s.want(fmt.Sprint(commands/keys), "GET", "0")
