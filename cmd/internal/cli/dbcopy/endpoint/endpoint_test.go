@@ -10,8 +10,8 @@ import (
 func TestUnknownServersAreRefused(t *testing.T) {
 	t.Parallel()
 	for info, want := range map[string]string{
-		"version:1.0": "no redis_version",
-		"redis_version:6.3.4\nrole:active-replica": "only masters and their replicas",
+		"version:1.0":                              "no redis_version",
+		"redis_version:6.3.4\nrole:arbiter":        "only masters and their replicas",
 		"redis_version:7.0.0\nredis_mode:sentinel": "Sentinel",
 	} {
 		if _, err := describe(connect.Target{}, ParseInfo(info)); err == nil || !strings.Contains(err.Error(), want) {
