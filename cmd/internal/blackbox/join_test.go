@@ -82,7 +82,7 @@ func TestJoinLosesNothing(t *testing.T) {
 	}
 	c.waitReady()
 	members, err := c.n(1).members()
-	if row := `(?m)^n4 +1 +0 +` + members["n4"]["slots"] + `$`; err != nil || plan.code != 0 || !regexp.MustCompile(row).MatchString(plan.stdout) {
+	if row := `(?m)^n4 +1 +0 +` + members["n4"]["slots"] + ` `; err != nil || plan.code != 0 || !regexp.MustCompile(row).MatchString(plan.stdout) {
 		t.Errorf("n4 owns %s slots now (%v). What was planned: %v", members["n4"]["slots"], err, plan)
 	}
 	for _, s := range c.nodes {
