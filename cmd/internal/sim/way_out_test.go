@@ -415,14 +415,22 @@ func (r *fullRun) drain() {
 	}
 }
 
-// addNodes gives each site with a small disk five more nodes, with small disks too.
+// addNodes gives each site with a small disk five more nodes, with small disks too. Of a dozen large keys, a node may
+// own most even then, so it adds five more if a disk stays full.
 func (r *fullRun) addNodes() {
-	for _, site := range r.sites {
-		if len(inSiteOnly(site, r.small)) == 0 {
-			continue
+	r.addFiveNodes("x")
+	for began := time.Now(); r.filler.perKey > 10 && len(r.fullNodes()) > 0; time.Sleep(2 * time.Second) {
+		if time.Since(began) > time.Minute {
+			r.addFiveNodes("y")
+			return
 		}
-		for i := range 5 {
-			name := fmt.Sprint(site, "x", i)
+	}
+}
+
+func (r *fullRun) addFiveNodes(letter string) {
+	for _, site := range r.sites {
+		for i := 0; i < 5 && len(inSiteOnly(site, r.small)) > 0; i++ {
+			name := fmt.Sprint(site, letter, i)
 			r.small = append(r.small, name)
 			succeed(r.t, r.Start(name))
 		}
