@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"regexp"
 	"slices"
+	"strconv"
 	"strings"
 	"testing"
 	"time"
@@ -212,4 +213,18 @@ func TestRetryReplicatesUncertainEntry(t *testing.T) {
 			}
 		})
 	}
+}
+
+// A short stream is never much longer than its approximate MAXLEN.
+func TestShortStreamStaysShort(t *testing.T) {
+	t.Parallel()
+	bubble(t, 1, Options{}, func(r *rig) {
+		do, n := r.client(), r.nodes["n1"]
+		for added := 1; added <= 250; added++ {
+			do(n, "XADD events MAXLEN ~ 20 * f v")
+			if length, _ := strconv.Atoi(do(n, "XLEN events")[1:]); length < min(added, 20) || length >= 40 {
+				t.Fatalf("%d of %d entries are left", length, added)
+			}
+		}
+	})
 }

@@ -24,7 +24,7 @@ var trimCommands = []command.Command{
 			Keys:    spec.Keys{spec.Key(1, "RW delete")},
 			Summary: "Drop the oldest entries", Cost: spec.PerItem,
 			CostNote: ackedCostNote,
-			Differs:  "~ removes whole hundreds, as there are no nodes for stream-node-max-entries to size",
+			Differs:  "~ removes whole hundreds, or twenties for a MAXLEN below 100, as there are no nodes for stream-node-max-entries to size",
 		},
 		Class: command.RMW, Kind: version.Stream, Needs: xTrimProjection, Parse: parseXTrim, Handler: xTrim,
 		StepHandler: xTrimStep, InPieces: trimsAll,
@@ -51,6 +51,9 @@ const ackedCostNote = "with ACKED, also with the pending entries skipped"
 const (
 	trimChunk        = 100
 	approximateLimit = 100 * trimChunk
+	// shortTrimChunk is for a MAXLEN below trimChunk. Redis also ends a chunk at 4 KiB, so its clients do not expect
+	// a short stream to be a hundred entries too long.
+	shortTrimChunk = trimChunk / 5
 )
 
 // trimArgs are the parsed trimming options of XADD or XTRIM.
@@ -140,6 +143,13 @@ func (t *trimArgs) check(limited bool) error {
 // with DELREF and ACKED, which look at each entry anyway.
 func (t *trimArgs) inChunks() bool { return t.approximate && !t.policy.readsGroups() }
 
+func (t *trimArgs) chunk() int {
+	if t.byLen && t.maxLen < trimChunk {
+		return shortTrimChunk
+	}
+	return trimChunk
+}
+
 // victims returns the names of the fields to remove, and whether the newest entry is removed. For
 // XADD that is the new entry: id is its ID, and number its ordinal among all entries ever added.
 // For XTRIM both are zero.
@@ -163,7 +173,7 @@ func (t *trimArgs) victims(s streamView, id stream.ID, number uint64) (names [][
 		most, all = int(t.limit-t.limit%trimChunk), false
 	}
 	if t.inChunks() && !all && t.byLen {
-		most -= most % trimChunk
+		most -= most % t.chunk()
 	}
 	if t.step > 0 && most > t.step {
 		most, all = t.step, false
@@ -180,7 +190,7 @@ func (t *trimArgs) victims(s streamView, id stream.ID, number uint64) (names [][
 		newest = len(ids) < most && (t.byLen || all) && !refs.needsEntry(entry{id: id}, nil)
 	default:
 		if newest = all || len(ids) == total; t.inChunks() && !newest && len(ids) != t.step {
-			ids = ids[:len(ids)-len(ids)%trimChunk]
+			ids = ids[:len(ids)-len(ids)%t.chunk()]
 		}
 	}
 	for _, id := range ids {
@@ -189,7 +199,7 @@ func (t *trimArgs) victims(s streamView, id stream.ID, number uint64) (names [][
 	if t.policy == deleteRefs {
 		names = append(names, refs.pendingFields(ids...)...)
 	}
-	if len(ids) >= trimChunk || len(ids) > 0 && number%trimChunk == 0 {
+	if len(ids) >= t.chunk() || len(ids) > 0 && number%trimChunk == 0 {
 		names = append(names, s.oldRuns(kept)...)
 	}
 	return names, newest
