@@ -136,3 +136,22 @@ func TestCountWhereReplicasDiffer(t *testing.T) {
 		}
 	})
 }
+
+// A scan returns a small collection whole, whatever its COUNT, as Redis does.
+func TestSmallCollectionIsScannedWhole(t *testing.T) {
+	t.Parallel()
+	bubble(t, 3, Options{}, func(r *rig) {
+		do, n := r.client(), r.nodes["n1"]
+		const size = 65
+		for i := range size {
+			do(n, fmt.Sprint("SADD s m", i))
+			do(n, fmt.Sprint("HSET h m", i, " v"))
+			do(n, fmt.Sprint("ZADD z 1 m", i))
+		}
+		for _, scan := range []string{"SSCAN s", "HSCAN h", "ZSCAN z"} {
+			if reply := do(n, scan+" 0 COUNT 5"); !strings.HasPrefix(reply, "*2 $1 0 ") || strings.Count(reply, " m") != size {
+				t.Errorf("%s: %s", scan, reply)
+			}
+		}
+	})
+}

@@ -206,6 +206,10 @@ func (l *Loader) namedFields(wanted []version.Field, budget *loadBudget) (found 
 // visiblePage returns the page that p selects. It grows the page until p.MinVisible of its fields are
 // visible, or the page holds all fields.
 func (l *Loader) visiblePage(p version.Projection) ([]version.Field, error) {
+	const shortField = 256 // bytes, with its clock
+	if v, _ := l.Head.View(l.Now); v.Len() <= p.AllUpTo && l.Head.Size() <= p.AllUpTo*shortField {
+		p.Count = max(p.Count, p.AllUpTo)
+	}
 	for ; ; p.Count *= 4 {
 		l.held.sum = 0
 		found, err := l.selectedPage(&p)

@@ -28,6 +28,7 @@ type Projection struct {
 	From       uint64
 	Count      int
 	MinVisible int // and more, until this many of them are visible
+	AllUpTo    int // or all, if the collection has no more short fields than this
 
 	// Ranks selects elements of a list, or members of a sorted set, by index. With Complement,
 	// it selects all other elements of the list if those are fewer.

@@ -50,10 +50,10 @@ func listpackOr(large string, v version.View) string {
 }
 
 // isPacked reports whether Redis would use a compact encoding, which its SCAN returns in one
-// step.
-func isPacked(v version.View) bool {
-	if v.Kind == version.Set {
-		return SetEncoding(v) == "intset"
+// step. Redis 7.0 has none for a set of strings.
+func isPacked(v version.View, redis70 bool) bool {
+	if v.Kind == version.Set && SetEncoding(v) == "intset" {
+		return true
 	}
-	return listpackOr("", v) != ""
+	return !(v.Kind == version.Set && redis70) && listpackOr("", v) != ""
 }

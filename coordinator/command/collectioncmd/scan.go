@@ -35,7 +35,9 @@ func parseScan(c *command.Call) error {
 	if err != nil {
 		return err
 	}
-	c.Cursor = scanCursor(sent)
+	if c.Cursor = scanCursor(sent); sent == 0 {
+		c.AllUpTo = EncodingWindow
+	}
 	if o, err := parseScanOptions(c); err == nil {
 		c.Window = min(o.count, command.MaxParts) + version.ScanAhead
 	}
@@ -57,7 +59,7 @@ func scanCollection(tx *command.Tx, c *command.Call) command.Reply {
 		if err != nil {
 			return tx.Fail(err)
 		}
-		isSmall := v.Len() <= maxIntset && v.Loaded().Len() == v.Len() && isPacked(v)
+		isSmall := v.Len() <= maxIntset && v.Loaded().Len() == v.Len() && isPacked(v, c.Env.AnnouncesRedis70())
 		found := func(name, value []byte) {
 			if o.pattern != nil && !command.Glob(o.pattern, name) {
 				return
