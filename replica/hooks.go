@@ -9,35 +9,37 @@ import (
 )
 
 // hooks are the callbacks that are told of stored writes. Blocked clients use the cheap hook
-// per slot; the change feed uses the hook with keys and digests.
+// per key; the change feed uses the hook with digests and events.
 type hooks struct {
-	onSlot    atomic.Pointer[slotHook]
+	onKey     atomic.Pointer[keyHook]
 	onChanges atomic.Pointer[changeHook]
 }
 
-// slotHook is called with the slot of each stored row.
-type slotHook = func(slot uint16)
+// keyHook is called with each stored key.
+type keyHook = func(wire.Key)
 
-// OnSlotChange sets a hook that is called with the slot of each stored row, own cell or hint, from any
-// source, as soon as readers see the row. fn must not block. A nil fn removes the hook, which
-// then costs nothing.
-func (r *Replica) OnSlotChange(fn func(slot uint16)) {
+// OnKeyChange sets a hook that is called with each stored key, own cell or hint, from any source, as
+// soon as readers see it. fn must not block, and must not keep its argument. A nil fn removes the hook,
+// which then costs nothing.
+func (r *Replica) OnKeyChange(fn func(wire.Key)) {
 	if fn == nil {
-		r.hooks.onSlot.Store(nil)
+		r.hooks.onKey.Store(nil)
 		return
 	}
-	r.hooks.onSlot.Store(&fn)
+	r.hooks.onKey.Store(&fn)
 }
 
-// notifySlots calls the slot hook for the rows that the group has stored.
-func (g *group) notifySlots() {
-	fn := g.r.hooks.onSlot.Load()
+// notifyKeys calls the key hook for the keys that the group has stored.
+func (g *group) notifyKeys() {
+	fn := g.r.hooks.onKey.Load()
 	if fn == nil {
 		return
 	}
 	for i := range g.pending {
-		if p := &g.pending[i]; p.dirty {
-			(*fn)(p.slot)
+		if p := &g.pending[i]; p.isKey() {
+			if key, ok := keyOfRow(p.key.Row); ok {
+				(*fn)(key)
+			}
 		}
 	}
 }

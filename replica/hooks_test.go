@@ -11,17 +11,17 @@ import (
 	"github.com/dynaring/dynaring/storage/version"
 )
 
-// The slot hook is called for every stored row, from any source, once readers see the row.
-func TestSlotHook(t *testing.T) {
+// The key hook is called for every stored key, from any source, once readers see it.
+func TestKeyHook(t *testing.T) {
 	t.Parallel()
 	g := startRig(t, storage.Options{}, Options{Lanes: 2, Knobs: tablesFrom(1)})
 	defer g.close()
 	var mu sync.Mutex
 	var heard []uint16
-	watch := func(slot uint16) {
+	watch := func(key wire.Key) {
 		mu.Lock()
 		defer mu.Unlock()
-		heard = append(heard, slot)
+		heard = append(heard, key.Slot)
 	}
 	hears := func(what string, slots ...uint16) {
 		t.Helper()
@@ -39,7 +39,7 @@ func TestSlotHook(t *testing.T) {
 		t.Fatal(err)
 	}
 	hears("nobody watches")
-	g.OnSlotChange(watch)
+	g.OnKeyChange(watch)
 	ups, err := g.update(put(a, "v"), put(b, "v"))
 	if err != nil {
 		t.Fatal(err)
@@ -55,7 +55,7 @@ func TestSlotHook(t *testing.T) {
 		}
 		hears("a cell from elsewhere, for "+owner, 3)
 	}
-	g.OnSlotChange(nil)
+	g.OnKeyChange(nil)
 	if _, err := g.update(put(a, "w")); err != nil {
 		t.Fatal(err)
 	}

@@ -374,8 +374,12 @@ const maxNotifiedChanges = 256
 
 // notifyIngested calls both hooks for rows that were ingested as tables.
 func (h *hooks) notifyIngested(all []*ingestJob) {
-	if fn := h.onSlot.Load(); fn != nil {
-		eachRow(all, func(in *incomingRow) { (*fn)(in.slot) })
+	if fn := h.onKey.Load(); fn != nil {
+		eachRow(all, func(in *incomingRow) {
+			if key, ok := keyOfRow(in.key.Row); ok {
+				(*fn)(key)
+			}
+		})
 	}
 	fn := h.onChanges.Load()
 	if fn == nil {

@@ -159,7 +159,7 @@ func (l *lane) commit(works []work) {
 		}
 	}
 	g.publish(true)
-	g.notifySlots()
+	g.notifyKeys()
 	if failed == nil {
 		f.announced = g.reportChanges(works)
 	}

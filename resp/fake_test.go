@@ -166,7 +166,7 @@ func (n *fakeNode) Write(_ context.Context, _ quorum.Request, ops []quorum.Write
 		if op.Err = n.faulty("write", op.Update.Key.Key); op.Err == nil {
 			op.Err = n.update(&op.Update)
 		}
-		n.changed(op.Update.Key.Slot)
+		n.changed(op.Update.Key)
 	}
 }
 

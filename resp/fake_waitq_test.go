@@ -6,6 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator"
 	"github.com/dynaring/dynaring/coordinator/waitq"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 )
 
@@ -58,10 +59,10 @@ func (l *fakeWaitQueues) Take(k waitq.Key, t waitq.Turn, want waitq.Want, n int)
 	return l.leaderSide.Take(k, t, want, n)
 }
 
-func (l *fakeWaitQueues) changed(slot uint16) {
+func (l *fakeWaitQueues) changed(k wire.Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	l.look(l.leaderSide.SlotChanged(slot))
+	l.look(l.leaderSide.KeysChanged(waitq.Key{Slot: k.Slot, DB: k.DB, Name: string(k.Key)}))
 }
 
 func (l *fakeWaitQueues) do(change func()) {

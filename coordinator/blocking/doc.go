@@ -20,6 +20,6 @@
 //  5. The woken client repeats step 2. Once it has an element, times out or disconnects, endWait in
 //     resp/blocking.go takes it out of the queues ([Queues.Leave]).
 //
-// Wakeups travel against this direction through two callbacks, replica.Replica.OnSlotChange and
+// Wakeups travel against this direction through two callbacks, replica.Replica.OnKeyChange and
 // waitq.Client.Wake. Both only record what has happened and wake a goroutine; neither runs a command.
 package blocking

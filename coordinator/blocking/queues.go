@@ -4,6 +4,7 @@ import (
 	"context"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"time"
 
@@ -50,8 +51,8 @@ type Queues struct {
 
 	mu struct {
 		sync.Mutex
-		jobs  []func()            // for Run
-		slots map[uint16]struct{} // that were written to
+		jobs    []func()               // for Run
+		changed map[waitq.Key]struct{} // that were written to
 	}
 
 	// Only Run uses the fields from here on.
@@ -85,7 +86,7 @@ func (s routingState) leads(node string, slot uint16) bool {
 func New(opts Options, router *route.Router, r *replica.Replica) *Queues {
 	w := &Queues{opts: opts, router: router, peers: router.Peers(), replica: r}
 	w.nodeID, w.due = rand.Uint64(), make(chan struct{}, 1)
-	w.mu.slots, w.failed = map[uint16]struct{}{}, map[string]uint64{}
+	w.mu.changed, w.failed = map[waitq.Key]struct{}{}, map[string]uint64{}
 	w.clients.Clock, w.clients.Route = w.replica.Timestamp, w.leaderOf
 	return w
 }
@@ -152,27 +153,25 @@ func (w *Queues) schedule(mayWait bool, job func()) {
 
 func (w *Queues) wake() { wakeup.Signal(w.due) }
 
-// slotChanged records that a row of a slot was stored. It runs on a lane.
-func (w *Queues) slotChanged(slot uint16) {
-	if !w.leader.HasWaitersIn(slot) {
+// keyChanged records that a key was stored. It runs on a lane.
+func (w *Queues) keyChanged(k wire.Key) {
+	if !w.leader.HasWaitersFor(k.Slot, k.DB, k.Key) {
 		return
 	}
 	w.mu.Lock()
-	w.mu.slots[slot] = struct{}{}
+	w.mu.changed[waitq.Key{Slot: k.Slot, DB: k.DB, Name: string(k.Key)}] = struct{}{}
 	w.mu.Unlock()
 	w.wake()
 }
 
-// takeWork returns and clears the queued jobs and the changed slots.
-func (w *Queues) takeWork() (jobs []func(), slots []uint16) {
+// takeWork returns and clears the queued jobs and the changed keys.
+func (w *Queues) takeWork() (jobs []func(), changed []waitq.Key) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	for s := range w.mu.slots {
-		slots = append(slots, s)
-	}
-	clear(w.mu.slots)
+	changed = slices.Collect(maps.Keys(w.mu.changed))
+	clear(w.mu.changed)
 	jobs, w.mu.jobs = w.mu.jobs, nil
-	return jobs, slots
+	return jobs, changed
 }
 
 // Run exchanges updates and wakes clients until ctx ends. It is idle while no client waits.
@@ -180,7 +179,7 @@ func (w *Queues) Run(ctx context.Context) {
 	timer := time.NewTimer(tick)
 	timer.Stop()
 	defer timer.Stop()
-	defer w.replica.OnSlotChange(nil)
+	defer w.replica.OnKeyChange(nil)
 	for ticking := false; ; {
 		select {
 		case <-w.due:
@@ -190,18 +189,16 @@ func (w *Queues) Run(ctx context.Context) {
 		case <-ctx.Done():
 			return
 		}
-		jobs, slots := w.takeWork()
+		jobs, changed := w.takeWork()
 		for _, job := range jobs {
 			job()
 		}
-		for _, s := range slots {
-			w.checkKeys(w.leader.SlotChanged(s))
-		}
+		w.checkKeys(w.leader.KeysChanged(changed...))
 		w.sendUpdates(w.clients.TakeUpdates(false), w.left...)
 		w.left = nil
 		leads := w.HasWaiters()
 		if !leads {
-			w.replica.OnSlotChange(nil)
+			w.replica.OnKeyChange(nil)
 		}
 		if !ticking && (leads || w.clients.Waiting() > 0) {
 			timer.Reset(tick)
@@ -293,7 +290,7 @@ func (w *Queues) checkKeys(keys []waitq.Key) {
 	if len(keys) == 0 {
 		return
 	}
-	w.replica.OnSlotChange(w.slotChanged) // before the keys are read, so that no change is missed
+	w.replica.OnKeyChange(w.keyChanged) // before the keys are read, so that no change is missed
 	wakeups := map[string][]waitq.Wakeup{}
 	for _, k := range keys {
 		if w.isFailingOver(k.Slot) {

@@ -7,7 +7,7 @@
 //
 //	client's node                        slot leader
 //	ClientSide.Join   ── Message ──────▶ LeaderSide.ApplyMessage
-//	                                     a push: LeaderSide.SlotChanged, LeaderSide.Wakeups
+//	                                     a push: LeaderSide.KeysChanged, LeaderSide.Wakeups
 //	Client.Wake       ◀── Wakeup ───────
 //	the client's command, as any ──────▶ LeaderSide.Take, on the key's lane
 //

@@ -177,24 +177,31 @@ func (l *LeaderSide) HasWaiters() bool {
 	return len(l.slots) > 0
 }
 
-// HasWaitersIn reports whether any client waits for a key in a slot. It takes no lock.
-func (l *LeaderSide) HasWaitersIn(slot uint16) bool {
-	return l.bits[slot/64].Load()&(1<<(slot%64)) != 0
-}
-
-// SlotChanged records that a slot was written to, and returns its keys that have queues.
-func (l *LeaderSide) SlotChanged(slot uint16) (toCheck []Key) {
+// HasWaitersFor reports whether any client waits for a key. It takes no lock unless one waits in the key's slot.
+func (l *LeaderSide) HasWaitersFor(slot uint16, db uint8, name []byte) bool {
+	if l.bits[slot/64].Load()&(1<<(slot%64)) == 0 {
+		return false
+	}
 	l.mu.Lock()
 	defer l.mu.Unlock()
-	for k, q := range l.slots[slot] {
-		q.changes++
-		q.state, toCheck = State{}, append(toCheck, k)
+	return l.slots[slot][Key{Slot: slot, DB: db, Name: string(name)}] != nil
+}
+
+// KeysChanged records that keys were written to, and returns those that have queues.
+func (l *LeaderSide) KeysChanged(keys ...Key) (toCheck []Key) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	for _, k := range keys {
+		if q := l.slots[k.Slot][k]; q != nil {
+			q.changes++
+			q.state, toCheck = State{}, append(toCheck, k)
+		}
 	}
 	return toCheck
 }
 
 // ExpiredKeys returns the keys with queues that have expired by now, in Unix ms. Nothing is
-// stored when a key expires, so SlotChanged does not report it.
+// stored when a key expires, so KeysChanged is not called for it.
 func (l *LeaderSide) ExpiredKeys(now int64) (toCheck []Key) {
 	l.mu.Lock()
 	defer l.mu.Unlock()

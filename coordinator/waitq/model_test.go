@@ -109,7 +109,7 @@ func (m *model) notice(n *modelNode) {
 	for i, changed := range n.changed {
 		if changed {
 			n.changed[i] = false
-			m.look(n, n.leaderSide.SlotChanged(uint16(i)))
+			m.look(n, n.leaderSide.KeysChanged(listKey(i)))
 		}
 	}
 }
