@@ -44,7 +44,7 @@
 //	multikey.go    RENAME, SMOVE and the like, composed of single-key commands
 //	pagedcopy.go   RENAME, COPY and MOVE of a key that no request has the memory for
 //	waiter.go      a blocked client; wait_turn.go keeps its place in the order, wait_probe.go avoids
-//	               work for idle ones, and pop.go keeps an element from being lost with its leader
+//	               work for idle ones
 //
 // The tests here run whole clusters of coordinators in virtual time (rig_test.go).
 //

@@ -6,9 +6,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/txn"
-	"github.com/dynaring/dynaring/coordinator/waitq"
 	"github.com/dynaring/dynaring/replica/budget"
-	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
@@ -23,11 +21,7 @@ import (
 // created a key that the command had found missing.
 const maxCreateRaces = 100
 
-const (
-	errCreated      = command.Fault("ERR another client created the key at the same time, again and again: nothing was done")
-	errLargeElement = command.Fault("ERR the element is larger than --whole-limit, and the lists are in different hash slots: nothing was done")
-	errPartlyDone   = command.Fault("UNCERTAIN only a part of the command is known to be done: its keys are in several hash slots, and too few nodes answered")
-)
+const errCreated = command.Fault("ERR another client created the key at the same time, again and again: nothing was done")
 
 // MultiKey runs a multi-key command. No calls may be planned.
 func (p *Pipeline) MultiKey(ctx context.Context, cmd *command.Command, req command.Request) (command.Reply, error) {
@@ -61,15 +55,24 @@ func (m *multiKey) run() (reply command.Reply, err error) {
 	if writes && m.cmd.InOneSlot(m.Args) && !command.ReadsTwice(m.Args) {
 		return m.runInOneSlot()
 	}
-	if !writes && p.txn == nil && m.cmd.Compose == command.OnCopies && !m.cmd.ReadsUndeclaredKeys(m.Args) {
+	if !writes && p.txn == nil && m.cmd.Compose == nil && !m.cmd.ReadsUndeclaredKeys(m.Args) {
 		if keys := m.keys(); shareOneSlot(keys) {
 			return m.readSnapshot(keys)
 		}
 	}
-	if writesOneKey := m.cmd.Compose == command.PopFirst; !writes || writesOneKey || p.txn != nil {
+	if !writes || m.cmd.ComposesOneWrite || p.txn != nil {
 		return m.compose()
 	}
-	err = p.Transact(m.ctx, txn.Options{AllowSplit: true}, func(*txn.Txn) (err error) {
+	return m.transact(txn.Options{AllowSplit: true})
+}
+
+// RunUndivided implements [command.Steps].
+func (m *multiKey) RunUndivided() (command.Reply, error) {
+	return m.transact(txn.Options{Indivisible: true})
+}
+
+func (m *multiKey) transact(o txn.Options) (reply command.Reply, err error) {
+	err = m.p.Transact(m.ctx, o, func(*txn.Txn) (err error) {
 		reply, err = m.compose()
 		return err
 	})
@@ -94,27 +97,28 @@ func (m *multiKey) compose() (reply command.Reply, err error) {
 	if t := m.p.txn; t != nil && !m.cmd.OnlyReads(m.Args) && !m.cmd.Blocks() {
 		t.DeclareWrite()
 	}
-	env := m.p.Env
+	if m.cmd.Compose == nil {
+		return m.RunOnCopies()
+	}
+	if _, err := m.plan(); err != nil {
+		return reply, err
+	}
+	return m.cmd.Compose(&command.Composer{Command: m.cmd, Request: m.Request, Steps: m})
+}
+
+// plan checks the arguments.
+func (m *multiKey) plan() (*command.CrossSlot, error) {
+	return m.p.Env.PlanCrossSlot(m.cmd, m.Request, m.p.Env.Now().UnixMilli())
+}
+
+// RunOnCopies implements [command.Steps].
+func (m *multiKey) RunOnCopies() (reply command.Reply, err error) {
 	for range maxCreateRaces {
-		plan, err := env.PlanCrossSlot(m.cmd, m.Request, env.Now().UnixMilli()) // it checks the arguments
+		plan, err := m.plan()
 		if err != nil {
 			return reply, err
 		}
-		switch m.cmd.Compose {
-		case command.ReadStreams:
-			return m.readStreams()
-		case command.MoveMember:
-			return m.moveMember()
-		case command.MoveElement:
-			return m.moveElement()
-		case command.PopFirst:
-			return m.popFirst(plan.Keys())
-		case command.ReadOnlyVariant:
-			if m.cmd.OnlyReads(m.Args) { // it needs one key
-				return m.askOne(m.request(m.cmd.Name+"_ro", m.Args[1:]...))
-			}
-		}
-		if reply, done, err := m.runOnCopies(plan); done || err != nil {
+		if reply, done, err := m.tryOnCopies(plan); done || err != nil {
 			return reply, err
 		}
 		if t := m.p.txn; t != nil {
@@ -124,17 +128,17 @@ func (m *multiKey) compose() (reply command.Reply, err error) {
 	return reply, errCreated
 }
 
-// runOnCopies reads the keys, runs the command on the copies, and writes its changes. done is false
+// tryOnCopies reads the keys, runs the command on the copies, and writes its changes. done is false
 // if a key has appeared that the command had found missing: then nothing was written.
-func (m *multiKey) runOnCopies(plan *command.CrossSlot) (reply command.Reply, done bool, err error) {
-	copies, err := m.readCopies(m.ask, plan.Reads())
+func (m *multiKey) tryOnCopies(plan *command.CrossSlot) (reply command.Reply, done bool, err error) {
+	copies, err := m.readCopies(m.Ask, plan.Reads())
 	if err != nil {
 		return reply, false, err
 	}
 	reply, err = plan.Run(copies)
 	for wanted := plan.Wanted(); err == nil && len(wanted) > 0; wanted = plan.Wanted() {
 		m.reread = true
-		if copies, err = m.readCopies(m.askAnyType, wanted); err == nil {
+		if copies, err = m.readCopies(m.AskAnyType, wanted); err == nil {
 			reply, err = plan.RunAgain(copies)
 		}
 	}
@@ -146,12 +150,12 @@ func (m *multiKey) runOnCopies(plan *command.CrossSlot) (reply command.Reply, do
 	if m.p.txn == nil {
 		n = 1 // the destination first: the source must not be deleted unless that has succeeded
 	}
-	first, err := m.writeAll(writes[:n]...)
+	first, err := m.WriteAll(writes[:n]...)
 	if err != nil || first[0].IsNull() {
 		return reply, false, err
 	}
-	if _, err = m.ask(writes[n:]...); err != nil {
-		err = errPartlyDone
+	if _, err = m.Ask(writes[n:]...); err != nil {
+		err = command.ErrPartlyDone
 	}
 	return reply, true, err
 }
@@ -165,120 +169,6 @@ func (m *multiKey) readCopies(ask func(...command.Request) ([]command.Reply, err
 	return copies, err
 }
 
-// moveMember is SMOVE.
-func (m *multiKey) moveMember() (reply command.Reply, err error) {
-	src, dst, member := m.Args[1], m.Args[2], m.Args[3]
-	found, err := m.askAnyType(m.request("scard", src), m.request("sismember", src, member), m.request("scard", dst))
-	if moves, err := mayMove(found, err); !moves || found[1].Int() == 0 {
-		return command.Bool(false), err
-	}
-	if m.p.txn == nil {
-		return m.moveMemberUnlocked(src, dst, member)
-	}
-	_, err = m.writeAll(m.request("srem", src, member), m.request("sadd", dst, member))
-	return command.Bool(true), err
-}
-
-// moveMemberUnlocked is SMOVE in the fallback. It adds first, so that the member is never lost. Of
-// clients that move it to different sets, the one whose SREM succeeds wins; the others undo their add.
-func (m *multiKey) moveMemberUnlocked(src, dst, member []byte) (reply command.Reply, err error) {
-	// The add is a sibling of its own even if dst has the member, so that an undo removes no other add.
-	empty := command.MemberToken(wire.Key{DB: m.DB, Key: dst}, member)
-	added, err := m.ask(m.request("sismember", dst, member), m.request("dput", dst, []byte{}, []byte("CONTEXT"), []byte(empty), []byte("FIELD"), member))
-	if err != nil {
-		return reply, err
-	}
-	switch reply, err = m.askOne(m.request("srem", src, member)); {
-	case err != nil:
-	case reply.Int() == 0:
-		_, err = m.ask(m.request("ddel", dst, []byte("CONTEXT"), added[1].Bytes(), []byte("FIELD"), member))
-	case added[0].Int() == 1:
-		_, err = m.ask(m.request("sadd", dst, member)) // resolves the two siblings
-	}
-	if err != nil {
-		err = errPartlyDone
-	}
-	return reply, err
-}
-
-// mayMove reports whether there is an element to move. found begins with the size of the source and
-// ends with that of the destination; null stands for a wrong type.
-func mayMove(found []command.Reply, err error) (bool, error) {
-	switch {
-	case err != nil:
-		return false, err
-	case !found[0].IsNull() && found[0].Int() == 0:
-		return false, nil // whatever type the destination has
-	case found[0].IsNull() || found[len(found)-1].IsNull():
-		return false, command.ErrWrongType
-	}
-	return true, nil
-}
-
-// moveElement is LMOVE and its relatives. It has no fallback: to pop first may lose the element, and
-// to push first lets others pop it although the move fails.
-func (m *multiKey) moveElement() (value command.Reply, err error) {
-	src, dst, last := m.Args[1], m.Args[2], m.Args[len(m.Args)-1]
-	from, to := command.EndsOf(m.Args)
-	pop, push, index := "rpop", "rpush", "-1"
-	if command.Is(from, "LEFT") {
-		pop, index = "lpop", "0"
-	}
-	if command.Is(to, "LEFT") {
-		push = "lpush"
-	}
-	found, err := m.askAnyType(m.request("llen", src), m.request("lindex", src, []byte(index)), m.request("llen", dst))
-	if moves, err := mayMove(found, err); !moves {
-		return value, err
-	}
-	if m.p.txn == nil {
-		return value, errLargeElement
-	}
-	if turn, _ := waitq.ParseTurn(last); !m.cmd.Blocks() || turn == (waitq.Turn{}) {
-		_, err = m.writeAll(m.request(pop, src), m.request(push, dst, found[1].Bytes()))
-		return found[1], err
-	}
-	// The first elements may be reserved for clients that are ahead in the wait queue.
-	if value, err = m.askOne(m.request("b"+pop, src, last)); len(value.List()) == 0 {
-		return value, err // nothing, or held back
-	}
-	value = value.List()[0].List()[1]
-	_, err = m.writeAll(m.request(push, dst, value.Bytes()))
-	return value, err
-}
-
-// popFirst is LMPOP and ZMPOP: it tries one key after the other, until one has elements.
-func (m *multiKey) popFirst(keys int) (command.Reply, error) {
-	for _, key := range m.Args[2 : 2+keys] {
-		reply, err := m.askOne(m.request(m.cmd.Name, append([][]byte{[]byte("1"), key}, m.Args[2+keys:]...)...))
-		if err != nil || len(reply.List()) > 0 {
-			return reply, err
-		}
-	}
-	return command.NullArray(), nil
-}
-
-// readStreams is XREAD and XREADGROUP, each stream by itself.
-func (m *multiKey) readStreams() (reply command.Reply, err error) {
-	if m.p.txn != nil { // the transaction goes on after an error, and would commit the other streams' deliveries
-		if _, err := m.ask(command.XReadGroupChecks(m.Request)...); err != nil {
-			return reply, err
-		}
-	}
-	replies, err := m.ask(command.SplitXRead(m.Request)...)
-	if err != nil {
-		return reply, err
-	}
-	var found []command.Reply
-	for i := range replies {
-		found = append(found, replies[i].StreamsOf()...)
-	}
-	if len(found) == 0 {
-		return command.NullArray(), nil
-	}
-	return command.Keyed(found...), nil
-}
-
 func (m *multiKey) keys() (keys [][]byte) {
 	for _, at := range m.cmd.KeyPositions(m.Args) {
 		keys = append(keys, m.Args[at])
@@ -286,33 +176,24 @@ func (m *multiKey) keys() (keys [][]byte) {
 	return keys
 }
 
-// request returns a command in the same database.
-func (m *multiKey) request(name string, args ...[]byte) command.Request {
-	return command.Request{DB: m.DB, Args: append([][]byte{[]byte(name)}, args...)}
-}
+// IsAtomic implements [command.Steps].
+func (m *multiKey) IsAtomic() bool { return m.p.txn != nil }
 
-func (m *multiKey) ask(commands ...command.Request) ([]command.Reply, error) {
+// Ask implements [command.Steps].
+func (m *multiKey) Ask(commands ...command.Request) ([]command.Reply, error) {
 	return m.p.ask(m.ctx, m.options, commands)
 }
 
-func (m *multiKey) askAnyType(commands ...command.Request) ([]command.Reply, error) {
+// AskAnyType implements [command.Steps].
+func (m *multiKey) AskAnyType(commands ...command.Request) ([]command.Reply, error) {
 	o := m.options
 	o.anyType = true
 	return m.p.ask(m.ctx, o, commands)
 }
 
-func (m *multiKey) askOne(req command.Request) (command.Reply, error) {
-	replies, err := m.ask(req)
-	if err != nil {
-		return command.Reply{}, err
-	}
-	return replies[0], nil
-}
-
-// writeAll runs the writes of the command. If one fails it aborts the transaction, which would
-// otherwise commit half of the command.
-func (m *multiKey) writeAll(writes ...command.Request) ([]command.Reply, error) {
-	replies, err := m.ask(writes...)
+// WriteAll implements [command.Steps].
+func (m *multiKey) WriteAll(writes ...command.Request) ([]command.Reply, error) {
+	replies, err := m.Ask(writes...)
 	if t := m.p.txn; err != nil && t != nil {
 		err = t.Abort(err)
 	}

@@ -281,13 +281,13 @@ func TestMultiKeyErrorsAreTrue(t *testing.T) {
 	}
 }
 
-// What is too large for a transaction is moved without one, but an element of a list stays: it
-// might be lost, or taken twice.
+// What is too large for a transaction is moved without one. An element of a list might then
+// be lost, or taken twice, so it moves in one transaction all the same.
 func TestMultiKeyBeyondTheLimit(t *testing.T) {
 	bubble(t, 3, Options{MaxTxnBytes: 500}, func(r *rig) {
 		do, long := r.client(), strings.Repeat("x", 1000)
 		for _, step := range [][2]string{
-			{"RPUSH a " + long + " y", ":2"}, {"LMOVE a b LEFT LEFT", string(errLargeElement)}, {"EXISTS b", ":0"},
+			{"RPUSH a " + long + " y", ":2"}, {"LMOVE a b LEFT LEFT", "$1000 " + long}, {"LMOVE b a LEFT LEFT", "$1000 " + long}, {"EXISTS b", ":0"},
 			{"RENAME a c", "+OK"}, {"LINDEX c 0", "$1000 " + long},
 			{"SADD s " + long, ":1"}, {"SMOVE s b " + long, ":1"}, {"SCARD b", ":1"}, {"EXISTS s", ":0"}, {"LLEN c", ":2"},
 		} {

@@ -77,7 +77,7 @@ func (c *pagedCopy) try(t *txn.Txn) error {
 			return err
 		}
 	}
-	_, err = c.writeAll(pages.Commit()...)
+	_, err = c.WriteAll(pages.Commit()...)
 	return err
 }
 

@@ -2,9 +2,7 @@ package coordinator
 
 import (
 	"context"
-	"errors"
 	"slices"
-	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/quorum"
@@ -17,16 +15,11 @@ import (
 // retryRefused reroutes the calls of a wave that were not started, and waits for those that were
 // refused because a large key in their slot is being copied.
 func (p *Pipeline) retryRefused(ctx context.Context, wave int32, where placement) {
-	for polls := 0; ; polls++ {
-		for n := 0; n < route.MaxReroutes && p.reroute(wave, where); n++ {
-			p.runWave(ctx, wave)
-		}
-		if polls >= txn.MaxCopyPolls || !p.resetRefusedByCopy(wave) {
-			return
-		}
-		time.Sleep(route.PollInterval)
-		p.runWave(ctx, wave)
-	}
+	txn.RetryRefused(
+		func() bool { return p.reroute(wave, where) },
+		func() bool { return p.resetRefusedByCopy(wave) },
+		func() { p.runWave(ctx, wave) },
+	)
 }
 
 // mayRetry reports whether the i-th call is in a wave, and is retried here. Package txn retries commits.
@@ -54,14 +47,9 @@ func (p *Pipeline) reroute(wave int32, where placement) (any bool) {
 			continue
 		}
 		c, at := &p.Calls[i], &p.spots[i]
-		group, err := p.groupOf(c, classes[c.Key.Slot], where)
-		if behind, ok := errors.AsType[*route.BehindError](c.Err); ok {
-			group, err = p.wave.groupOfNode(behind.Node), nil
-		}
-		if err == nil {
-			c.Err, at.group, at.done, any = nil, group, false, true
-		} else if errors.Is(c.Err, route.ErrNotOwner) { // else the refusal says more than the router's error
-			c.Err = err
+		node, err := p.nodeOf(c, classes[c.Key.Slot], where)
+		if node, c.Err = txn.NextNode(c.Err, node, err); c.Err == nil {
+			at.group, at.done, any = p.groupAt(node, c, classes[c.Key.Slot]), false, true
 		}
 	}
 	return any

@@ -55,6 +55,10 @@ func (e *executor) NewExec() forward.Exec {
 	return forward.Exec{Proto: e.Proto, Quorum: e.Quorum, By: e.By}
 }
 
+func (e *executor) CountLookups(found, missed int64) {
+	e.Found, e.Missed = e.Found+found, e.Missed+missed
+}
+
 func (e *executor) RunSingle(ctx context.Context, calls []command.Call) {
 	p := (*Pipeline)(e)
 	planned := p.Calls

@@ -210,7 +210,7 @@ func TestSetDuringATransaction(t *testing.T) {
 					t.Errorf("a transaction reads %q, and then %q", read, again)
 				}
 				try(last)
-				if err := tx.Commit(context.Background(), false); err != nil {
+				if err := tx.Commit(context.Background(), txn.Effects{}); err != nil {
 					t.Fatal(err)
 				}
 				set.Wait()

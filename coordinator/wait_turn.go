@@ -6,7 +6,9 @@ import (
 	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/coordinator/waitq"
+	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
@@ -117,5 +119,24 @@ func (w *Waiter) attempt(ctx context.Context, p *Pipeline, i int) (command.Reply
 	if w.wait.Moves() { // the element is safe in the destination list, even if its reply is lost
 		return decoded(p.MultiKey(ctx, w.cmd, a.Request))
 	}
-	return decoded(w.queues.Pops().run(ctx, p, w.cmd, &a, w.turn.Ticket))
+	reply, err := w.popOne(ctx, p, a.Request)
+	if budget.IsRefusal(err) { // one phase takes less memory
+		reply, err = p.MultiKey(ctx, w.cmd, a.Request)
+	}
+	return decoded(reply, err)
+}
+
+// popOne runs an attempt on one key. If that were simply forwarded, the leader could die as the only node that knows
+// what it has removed.
+func (w *Waiter) popOne(ctx context.Context, p *Pipeline, req command.Request) (reply command.Reply, err error) {
+	defer p.Reset()
+	if _, err := p.Add(w.cmd, req, p.Env.Now().UnixMilli()); err != nil {
+		return reply, err
+	}
+	o := txn.Options{HideFailover: true, Ticket: w.turn.Ticket}
+	if err := p.Transact(ctx, o, func(t *txn.Txn) error { return t.Finish(p.Calls) }); err != nil {
+		return reply, err
+	}
+	c := command.Outcome(p.Calls)
+	return c.Reply, c.Err
 }

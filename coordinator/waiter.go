@@ -22,8 +22,6 @@ type WaitQueues interface {
 	// Leave removes a client from all queues. It may still be woken for a moment. The channel
 	// is closed once no element is reserved for the client any more.
 	Leave(c *waitq.Client, idle bool) (told <-chan struct{})
-	// Pops returns the pops of this node's waiting clients.
-	Pops() *Pops
 	// Probes returns what the probes of this node's clients share.
 	Probes() *Probes
 }

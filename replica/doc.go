@@ -38,6 +38,7 @@
 //	hooks.go              tells blocked clients and the change feed of stored writes
 //	submit.go             turns batches into work; staging.go writes huge collections off the lane
 //	txn*.go               the participant's side of two-phase commit: lock, prepare, record, commit
+//	workspace.go          runs a script's commands over this replica; minter.go gives them the leader's dots
 //	ingest.go, pull*.go   receive a range of slots, and one large collection
 //	tombstone.go          collects tombstones, and drops delivered hints and strays
 //	repair.go             scrubs slots and repairs damaged rows

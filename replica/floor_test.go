@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"errors"
 	"fmt"
 	"testing"
@@ -104,6 +105,7 @@ type history struct {
 	o       Options
 	others  [2]map[int]*foreign // by key
 	minted  map[string]bool     // key and dot
+	minter  Minter
 	sank    bool
 	crashed bool
 }
@@ -143,6 +145,10 @@ func (h *history) step() {
 // write sometimes also gives the result to the other nodes, before it is certain that the
 // disk has it. So dots that a crash makes this node forget still exist there.
 func (h *history) write(k int, u Update) {
+	if changeOf(u).Context == nil && rapid.IntRange(0, 2).Draw(h.t, "in a workspace") == 0 {
+		h.writeInWorkspace(k, u)
+		return
+	}
 	spread := rapid.IntRange(0, 2).Draw(h.t, "spread")
 	b, wait := waited([]Update{u})
 	applied := b.Applied
@@ -157,11 +163,29 @@ func (h *history) write(k int, u Update) {
 	if err := wait(); err != nil {
 		h.t.Fatal(err)
 	}
-	if b.Ops[0].Err != nil {
-		return
+	if b.Ops[0].Err == nil {
+		h.noteDot(k, u, b.Ops[0].Dot)
 	}
-	// Dots of puts and of increments are counted separately.
-	name := fmt.Sprint(k, changeOf(u).Kind, b.Ops[0].Dot)
+}
+
+// writeInWorkspace mints a write with a Minter that may be old, and has this node install it if it can.
+func (h *history) writeInWorkspace(k int, u Update) {
+	if h.minter == (Minter{}) || rapid.Bool().Draw(h.t, "new minter") {
+		h.minter = h.g.Minter()
+	}
+	w, ops := h.g.NewWorkspace(context.Background()), []Update{u}
+	defer w.Close()
+	ops[0].Owner = true
+	if err := w.Run(h.minter, ops); err != nil {
+		h.t.Fatal(err)
+	}
+	if ops[0].Err == nil && h.g.install(w.Keys[0]) == nil {
+		h.noteDot(k, u, ops[0].Dot)
+	}
+}
+
+func (h *history) noteDot(k int, u Update, dot vclock.Dot) {
+	name := fmt.Sprint(k, changeOf(u).Kind, dot) // dots of puts and of increments are counted separately
 	if h.minted[name] {
 		h.t.Fatalf("%s was minted twice", name)
 	}

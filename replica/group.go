@@ -57,9 +57,10 @@ type group struct {
 	tx              CellTx    // of the current operation
 	cost            cost
 
-	// isTxn marks a transaction's private group (txn_prepare.go). Such a group is never stored, and
-	// never changes the cache.
+	// isTxn marks the private group of a transaction (txn_prepare.go) or a [Workspace]. Such a group is never
+	// stored, and never changes the cache.
 	isTxn    bool
+	minter   *Minter           // of a Workspace's current key
 	snapshot *storage.Snapshot // what a transaction reads while it runs off its lane; nil: the store
 	// outdated has, by the rows of their heads, the pins of the large collections that have changed in the store.
 	outdated map[string]*storage.Snapshot

@@ -61,7 +61,7 @@ func (g *group) countWrite(p *pending, u *Update, next *version.Cell) error {
 	return nil
 }
 
-// chargeStep moves the cost of a workspace to its transaction, whose lanes share one limit. The cost of
+// chargeStep moves the cost of a private group to its transaction, whose lanes share one limit. The cost of
 // the commit is left to the coordinator, which may yet split the transaction.
 func (g *group) chargeStep(b *UpdateBatch) error {
 	total := b.Txn.loadedCost.Add(int64(g.cost.loaded)) + b.resultsCost.Add(int64(g.cost.results))

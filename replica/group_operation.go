@@ -52,6 +52,9 @@ func (tx *CellTx) Change(c Change) error {
 	if c.Kind == Merge {
 		return g.mergeOwnWrite(u, c.Cell)
 	}
+	if c.Kind == Install {
+		return g.install(u, *c.Minter, c.Cell)
+	}
 	if tx.mayBeStale {
 		if err := tx.loadCell(); err != nil {
 			return err
@@ -174,6 +177,9 @@ func (g *group) mint(p *pending, cell *version.Cell, u *Update, change Change) (
 		ClockMax:    r.clockMax * (1 + otherSites),
 		MaxSiblings: r.maxSiblings,
 		Rule:        change.Rule,
+	}
+	if g.minter != nil {
+		m.HighWater, m.Floor = g.minter.mark(cell), g.minter.Floor
 	}
 	switch change.Kind {
 	case Put:

@@ -42,18 +42,22 @@ func (g *group) confirmActor() error {
 // raiseMark has a row's mark cover the dots of this actor in a delta, and reports whether that changes it.
 // Not every delta has a new dot, and a row without a mark must not get one below the floor.
 func (g *group) raiseMark(p *pending, delta *version.Cell) bool {
-	var covered uint64
-	switch m := p.highWater; {
-	case m.Counter == 0:
-		covered = g.floor(p.slot)
-	case m.Incarnation == g.actor.Inc:
-		covered = m.Counter
-	}
-	high := delta.Highest(g.actor)
+	covered, high := g.coveredByMark(p), delta.Highest(g.actor)
 	if high > covered {
 		p.highWater = storage.HighWater{Incarnation: g.actor.Inc, Counter: high}
 	}
 	return high > covered
+}
+
+// coveredByMark returns the highest counter that this actor may have minted for a row, as far as its mark tells.
+func (g *group) coveredByMark(p *pending) uint64 {
+	switch m := p.highWater; {
+	case m.Counter == 0:
+		return g.floor(p.slot)
+	case m.Incarnation == g.actor.Inc:
+		return m.Counter
+	}
+	return 0
 }
 
 // coverMark raises the slot's floor if a row's new cell no longer shows its mark, as after a writer has

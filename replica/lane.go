@@ -1,9 +1,12 @@
 package replica
 
 import (
+	"errors"
 	"sync/atomic"
+	"time"
 
 	"github.com/dynaring/dynaring/replica/merkle"
+	"github.com/dynaring/dynaring/replica/wire"
 )
 
 // lane is the single writer of every n-th slot, where n is the number of lanes. See doc.go.
@@ -12,9 +15,12 @@ type lane struct {
 	queue   queue
 	commits commitQueue // to the syncer
 	free    chan []work // slices that the syncer gives back
-	group   group       // only the run goroutine uses it
-	locks   slotLocks   // likewise
 	counts  laneCounts
+
+	// turn is a mutex that can be waited for with a timeout. The run goroutine holds it while it works.
+	turn  chan struct{}
+	group group
+	locks slotLocks
 
 	syncingSince atomic.Int64 // Unix ns at which the commit began that the syncer waits for; 0: none
 }
@@ -24,7 +30,7 @@ type laneCounts struct {
 }
 
 func newLane(r *Replica, w *merkle.Writer) *lane {
-	l := &lane{r: r, free: make(chan []work, softMaxCommits)}
+	l := &lane{r: r, free: make(chan []work, softMaxCommits), turn: make(chan struct{}, 1)}
 	l.queue.init()
 	l.commits.init()
 	l.group = group{r: r, index: make(map[uint64]int32), floors: make(map[uint16]uint64), tree: w}
@@ -114,4 +120,23 @@ func (r *Replica) inLane(slot uint16, fn func(*lane) error) error {
 		done <- err
 	}})
 	return <-done
+}
+
+var errLaneIsStuck = errors.New("the replica has not finished its current writes in time")
+
+// inTurn runs fn on the caller's goroutine, between two groups of the lane. It fails if the lane is stuck, as on its disk.
+func (l *lane) inTurn(fn func() error) error {
+	select {
+	case l.turn <- struct{}{}:
+	default:
+		timer := time.NewTimer(wire.BusyDisk)
+		defer timer.Stop()
+		select {
+		case l.turn <- struct{}{}:
+		case <-timer.C:
+			return errLaneIsStuck
+		}
+	}
+	defer func() { <-l.turn }()
+	return fn()
 }

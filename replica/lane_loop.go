@@ -18,9 +18,12 @@ func (l *lane) run() {
 	var others peer.Yielder
 	for l.queue.wait() {
 		others.Yield()
+		l.turn <- struct{}{}
 		l.processDropsFirst(l.queue.popGroup(l.spareSlice(), l.r.Knobs.GroupOps))
 		l.runDeferred()
+		<-l.turn
 	}
+	l.turn <- struct{}{} // for good: the store is about to close
 	l.locks.bulkSteps.Wait()
 	l.unpinAll()
 	l.refuse(l.locks.blocked, ErrClosed)

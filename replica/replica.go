@@ -3,6 +3,7 @@ package replica
 import (
 	"errors"
 	"log/slog"
+	"sync"
 	"sync/atomic"
 	"time"
 
@@ -28,6 +29,8 @@ import (
 // Replica is this node's replica. Its methods may be used concurrently.
 type Replica struct {
 	Reader
+
+	workspaces sync.Pool
 
 	// These never change.
 	Knobs         knobs.Knobs

@@ -29,17 +29,25 @@ func (r *Replica) Update(b *UpdateBatch) {
 		u := &b.Ops[i]
 		u.row = r.rowKey(&b.rows, nil, &u.Key)
 		w.bytes += opBytes + len(u.row.Row) + u.Bytes
-		if large := r.prefetch(u.row, extentOf(&u.Projection)); !large || len(u.Projection.Names)+len(u.Projection.Ranks) == 0 {
-			continue
-		}
-		if head, _ := r.cache.PeekContent(u.row); len(u.Projection.Names) > 0 {
-			fields = r.appendColdFields(fields, u.row, head.Cell, u.Projection.Fields())
-		} else if head.Cell.IsLarge() {
-			r.collections.WarmRanks(u.Key, head.Cell, u.Projection)
-		}
+		fields = r.prefetchFor(u, fields)
 	}
 	r.prefetchRows(fields)
 	r.enqueue(w)
+}
+
+// prefetchFor brings the cell of an update into the cache, and appends the fields that it needs from the store.
+func (r *Replica) prefetchFor(u *Update, fields []cache.Key) []cache.Key {
+	if large := r.prefetch(u.row, extentOf(&u.Projection)); !large || len(u.Projection.Names)+len(u.Projection.Ranks) == 0 {
+		return fields
+	}
+	head, _ := r.cache.PeekContent(u.row)
+	if len(u.Projection.Names) > 0 {
+		return r.appendColdFields(fields, u.row, head.Cell, u.Projection.Fields())
+	}
+	if head.Cell.IsLarge() {
+		r.collections.WarmRanks(u.Key, head.Cell, u.Projection)
+	}
+	return fields
 }
 
 // Apply queues b. It blocks only while the queue is full. It refuses b on the caller's

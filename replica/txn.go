@@ -30,8 +30,7 @@ type Txn struct {
 	rejection atomic.Pointer[error] // see RejectWaiters
 	lanes     []txnLane             // indexed by lane; only that lane writes its entry
 
-	scratch    bool         // see NewScratch
-	loadedCost atomic.Int64 // of all workspaces
+	loadedCost atomic.Int64 // of its groups on all lanes
 }
 
 // txnLane is a transaction's state on one lane.
@@ -41,7 +40,7 @@ type txnLane struct {
 	pinnedAt   time.Duration // when the first was pinned
 	prepared   []*preparedWrite
 	reported   int // how many of prepared Writes has returned
-	workspace
+	txnGroup
 }
 
 // preparedWrite is what a transaction keeps of an [Update] until its commit: a quarter of the size.
@@ -57,10 +56,10 @@ func (w *preparedWrite) update() *Update {
 	return &Update{Key: w.key, row: w.row, Delta: w.delta, By: w.by, Events: w.events}
 }
 
-// workspace is a transaction's uncommitted state on one lane. It has a private group, which
+// txnGroup is a transaction's uncommitted state on one lane. It has a private group, which
 // lasts from the transaction's first step to its end. So a step reads the earlier steps'
 // writes, at a cost that does not depend on their number.
-type workspace struct {
+type txnGroup struct {
 	group    *group
 	keys     map[string]*txnKey // by row
 	pins     []*pinnedKey       // those of keys
@@ -90,15 +89,6 @@ type pinnedKey struct {
 
 // NewTxn returns a transaction that holds no lock yet. It may have only one batch in flight.
 func (r *Replica) NewTxn() *Txn { return &Txn{r: r, lanes: make([]txnLane, len(r.lanes))} }
-
-// NewScratch returns a transaction that takes no lock and waits for none. It only shows what
-// its operations would do on this replica. Its dots may be minted again, so its writes must
-// never be stored or sent.
-func (r *Replica) NewScratch() *Txn {
-	t := r.NewTxn()
-	t.scratch = true
-	return t
-}
 
 // Writes returns the writes that were prepared since the last call. No batch of t may be in
 // flight.

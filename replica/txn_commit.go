@@ -61,7 +61,7 @@ func (b *commitBatch) slot(n int) uint16 { return b.writes[n].key.Slot }
 func (b *commitBatch) run(g *group, n int) error {
 	write := b.writes[n]
 	if at := g.r.LaneOf(write.key.Slot); b.txn.lanes[at].group != nil { // no step follows, and the commit needs the memory
-		g.r.lanes[at].releaseWorkspace(&b.txn.lanes[at].workspace)
+		g.r.lanes[at].releaseTxnGroup(&b.txn.lanes[at].txnGroup)
 	}
 	g.clientID, g.staged = write.by, b.staged
 	return g.mergeOwnWrite(write.update(), write.delta)

@@ -9,7 +9,7 @@ import (
 
 // slotLocks is a lane's table of slot locks, and the work that waits for them. It only keeps
 // this node's other updates out of a locked slot: replicated writes are still merged, and which
-// transaction gets a lock is decided by the coordinator. Only the lane's goroutine uses it.
+// transaction gets a lock is decided by the coordinator. The lane's turn guards it.
 type slotLocks struct {
 	holders   map[uint16]*Txn
 	blocked   []work // updates that wait for a lock
@@ -29,20 +29,17 @@ func (s *slotLocks) deferWork(w *work) bool {
 	case b == nil || b.Txn == nil && len(s.holders) == 0:
 		return false
 	case b.Txn != nil:
-		if s.holders == nil {
-			s.holders = map[uint16]*Txn{}
-		}
 		state := &b.Txn.lanes[b.Txn.r.laneOf(w, w.at(0))]
 		pinned := len(state.pinned)
 		if pinned == 0 {
 			state.pinnedAt = b.Txn.r.Uptime()
 		}
-		for n := 0; n < w.ops && !b.Txn.scratch; n++ {
+		for n := range w.ops {
 			k := &b.Ops[w.at(n)].Key
-			s.holders[k.Slot], state.pinned = b.Txn, append(state.pinned, pin.KeyOf(k.DB, k.Key))
+			s.lockSlot(k.Slot, b.Txn, state)
+			state.pinned = append(state.pinned, pin.KeyOf(k.DB, k.Key))
 		}
 		b.Txn.r.pins.Pin(state.pinned[pinned:], state.pinnedAt) // prepared writes may outlive OpLifetime (invariant: no resurrection)
-		state.holdsLocks.Store(true)
 		s.steps = append(s.steps, *w)
 	case b.Shared && s.blocker(w) != nil:
 		w.refused(ErrNotShared)
@@ -55,6 +52,36 @@ func (s *slotLocks) deferWork(w *work) bool {
 		return false
 	}
 	return true
+}
+
+func (s *slotLocks) lockSlot(slot uint16, t *Txn, state *txnLane) {
+	if s.holders == nil {
+		s.holders = map[uint16]*Txn{}
+	}
+	s.holders[slot] = t
+	state.holdsLocks.Store(true)
+}
+
+// LockSlots locks slots before any batch of t names them. It fails if a lane is stuck.
+func (t *Txn) LockSlots(slots []uint16) error {
+	for at, l := range t.r.lanes {
+		isHere := func(slot uint16) bool { return t.r.LaneOf(slot) == at }
+		if !slices.ContainsFunc(slots, isHere) {
+			continue
+		}
+		err := l.inTurn(func() error {
+			for _, slot := range slots {
+				if isHere(slot) {
+					l.locks.lockSlot(slot, t, &t.lanes[at])
+				}
+			}
+			return nil
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // blocker returns a transaction that locks a slot of w, or nil. It prefers one that rejects
@@ -70,11 +97,11 @@ func (s *slotLocks) blocker(w *work) (by *Txn) {
 	return by
 }
 
-// releaseLocks releases t's locks on this lane, and discards t's workspace.
+// releaseLocks releases t's locks on this lane, and discards its private group.
 func (l *lane) releaseLocks(t *Txn) {
 	s := &l.locks
 	state := &t.lanes[slices.Index(l.r.lanes, l)]
-	l.releaseWorkspace(&state.workspace)
+	l.releaseTxnGroup(&state.txnGroup)
 	t.r.pins.Unpin(state.pinned, state.pinnedAt, t.r.Uptime())
 	state.pinned = nil
 	state.holdsLocks.Store(false)

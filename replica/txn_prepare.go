@@ -9,7 +9,6 @@ import (
 	"github.com/dynaring/dynaring/replica/cache"
 	"github.com/dynaring/dynaring/replica/collection"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/storage"
 	"github.com/dynaring/dynaring/storage/rowkey"
 	"github.com/dynaring/dynaring/storage/version"
 )
@@ -21,11 +20,11 @@ const (
 	BulkBytes = 256 << 10
 )
 
-// prepareStep runs the operations of w in their transaction's workspace. It stores nothing.
+// prepareStep runs the operations of w in their transaction's private group. It stores nothing.
 func (l *lane) prepareStep(w *work) {
 	t := &w.update.Txn.lanes[slices.Index(l.r.lanes, l)]
 	if t.group == nil {
-		t.workspace = l.newWorkspace()
+		t.txnGroup = l.newTxnGroup()
 	}
 	l.counts.updates.Add(uint64(w.ops))
 	g := t.group
@@ -54,7 +53,7 @@ func (l *lane) prepareStep(w *work) {
 }
 
 // catchPanic calls f. After a panic the group may be half changed, so all further steps fail.
-func (t *workspace) catchPanic(f func() error) (err error) {
+func (t *txnGroup) catchPanic(f func() error) (err error) {
 	if t.panicked == nil {
 		t.panicked = t.group.r.panics.Catch(func() { err = f() })
 	}
@@ -70,28 +69,28 @@ func (w *work) endStep(err error) {
 	w.finished(nil)
 }
 
-func (l *lane) newWorkspace() workspace {
-	t := workspace{keys: map[string]*txnKey{}}
+func (l *lane) newTxnGroup() txnGroup {
+	t := txnGroup{keys: map[string]*txnKey{}}
 	if last := len(l.locks.spare) - 1; last >= 0 {
 		t.group, l.locks.spare = l.locks.spare[last], l.locks.spare[:last]
 	} else {
-		t.group = &group{r: l.r, index: map[uint64]int32{}, outdated: map[string]*storage.Snapshot{}, isTxn: true}
+		t.group = l.r.newPrivateGroup()
 	}
 	return t
 }
 
-func (l *lane) releaseWorkspace(t *workspace) {
+func (l *lane) releaseTxnGroup(t *txnGroup) {
 	t.unpin()
 	if t.group != nil && t.panicked == nil && len(l.locks.spare) < maxSpareGroups {
 		t.group.reset()
 		l.locks.spare = append(l.locks.spare, t.group)
 	}
-	*t = workspace{}
+	*t = txnGroup{}
 }
 
-// loadKeys loads the keys of w into the workspace. It reports whether w handles so much data
+// loadKeys loads the keys of w into the private group. It reports whether w handles so much data
 // that it should run off the lane.
-func (t *workspace) loadKeys(w *work) (bulk bool, err error) {
+func (t *txnGroup) loadKeys(w *work) (bulk bool, err error) {
 	g := t.group
 	var excerpts []*Update
 	for n := range w.ops {
@@ -110,13 +109,13 @@ func (t *workspace) loadKeys(w *work) (bulk bool, err error) {
 			continue
 		}
 		p, err := t.loadKey(k, u.Key.Slot)
-		if err == nil && k.pin == nil && !w.update.Txn.scratch && needsPin(p.stored, u) {
+		if err == nil && k.pin == nil && needsPin(p.stored, u) {
 			err = t.pinKey(k, p.stored)
 		}
 		if err = cmp.Or(err, g.chargeStep(w.update)); err != nil {
 			return false, err
 		}
-		bulk = bulk || u.Bytes >= BulkBytes || (u.Projection.IsWhole() || u.Projection.Lazy) && p.cell.IsLarge() && p.cell.Size() >= BulkBytes
+		bulk = bulk || u.isBulk(p.cell)
 	}
 	for i := 0; bulk && err == nil && i < len(excerpts); i++ { // off the lane, the cached outlines may change
 		_, err = t.loadKey(t.keys[string(excerpts[i].row.Row)], excerpts[i].Key.Slot)
@@ -125,11 +124,16 @@ func (t *workspace) loadKeys(w *work) (bulk bool, err error) {
 	return bulk, err
 }
 
+// isBulk reports whether an operation on a cell handles too much data for a lane.
+func (u *Update) isBulk(c *version.Cell) bool {
+	return u.Bytes >= BulkBytes || (u.Projection.IsWhole() || u.Projection.Lazy) && c.IsLarge() && c.Size() >= BulkBytes
+}
+
 // loadKey returns the pending entry of a key. Reads are repeatable: a transaction keeps the
 // cell that it saw first, even if another replica's write has been merged since. A head whose
 // stored field rows have changed can be kept only if it is pinned. Otherwise the transaction's
 // own writes are replayed onto the collection as it is now.
-func (t *workspace) loadKey(k *txnKey, slot uint16) (*pending, error) {
+func (t *txnGroup) loadKey(k *txnKey, slot uint16) (*pending, error) {
 	g := t.group
 	_, p := g.findPending(k.row)
 	if p != nil && p.cell.IsExcerpt() { // an earlier step has changed the expiry of a pinned string
@@ -222,9 +226,7 @@ func (t *txnLane) recordWrites(w *work) {
 		key.Key = bytes.Clone(key.Key)
 		for _, delta := range mergeSmall(k.step) {
 			write := &preparedWrite{key: key, row: k.row, delta: delta, by: u.By, events: events}
-			if !w.update.Txn.scratch {
-				t.prepared = append(t.prepared, write)
-			}
+			t.prepared = append(t.prepared, write)
 			if p.stored.IsLarge() {
 				k.deltas = append(k.deltas, write)
 			}
@@ -239,7 +241,7 @@ func (t *txnLane) recordWrites(w *work) {
 func mergeSmall(deltas []*version.Cell) []*version.Cell {
 	merged := deltas[:0]
 	for len(deltas) > 0 {
-		n := slices.IndexFunc(deltas, func(c *version.Cell) bool { return c.IsCollection() && len(c.Bytes()) >= BulkBytes })
+		n := slices.IndexFunc(deltas, isBulkCollection)
 		if n < 0 {
 			n = len(deltas)
 		}
@@ -249,10 +251,12 @@ func mergeSmall(deltas []*version.Cell) []*version.Cell {
 	return merged
 }
 
+func isBulkCollection(c *version.Cell) bool { return c.IsCollection() && len(c.Bytes()) >= BulkBytes }
+
 // readsExcerpt reports whether an operation can run without loading its key, because the cache
 // has the outline of the very string that the transaction must see. That holds until the lane
 // does other work.
-func (t *workspace) readsExcerpt(k *txnKey, u *Update) (ok bool, err error) {
+func (t *txnGroup) readsExcerpt(k *txnKey, u *Update) (ok bool, err error) {
 	g := t.group
 	if u.Projection.Bytes == nil {
 		return false, nil
@@ -279,7 +283,7 @@ func needsPin(stored *version.Cell, u *Update) bool {
 }
 
 // pinKey keeps the rows of a key readable as they are now. It runs on the lane, so stored is their state.
-func (t *workspace) pinKey(k *txnKey, stored *version.Cell) error {
+func (t *txnGroup) pinKey(k *txnKey, stored *version.Cell) error {
 	snapshot, err := t.group.r.store.Snapshot()
 	if err == nil {
 		k.pin = &pinnedKey{stored.Digest(), snapshot}
@@ -289,7 +293,7 @@ func (t *workspace) pinKey(k *txnKey, stored *version.Cell) error {
 }
 
 // restorePinned resets a freshly loaded key to the state in which the transaction pinned it.
-func (t *workspace) restorePinned(k *txnKey, p *pending) error {
+func (t *txnGroup) restorePinned(k *txnKey, p *pending) error {
 	if k.pin == nil || k.pin.digest == p.cell.Digest() {
 		return nil
 	}
@@ -303,11 +307,9 @@ func (t *workspace) restorePinned(k *txnKey, p *pending) error {
 }
 
 // unpin closes the snapshots. The store cannot close while they are open.
-func (t *workspace) unpin() {
+func (t *txnGroup) unpin() {
 	for _, p := range t.pins {
-		if err := p.snapshot.Close(); err != nil {
-			t.group.r.log.Warn("closing the snapshot of a transaction", "err", err)
-		}
+		closeSnapshot(t.group.r, p.snapshot)
 	}
 	t.pins = nil
 }

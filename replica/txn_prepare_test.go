@@ -215,18 +215,3 @@ func TestTxnReadsOwnSortedSetWrites(t *testing.T) {
 		g.commit(txn, k)
 	})
 }
-
-// A scratch transaction blocks nobody, and leaves nothing behind.
-func TestScratch(t *testing.T) {
-	t.Parallel()
-	g := startRig(t, storage.Options{}, Options{})
-	defer g.close()
-	scratch := g.NewScratch()
-	g.step(scratch, put(keyOf(1), "guess"), put(keyOf(2), "guess"))
-	if _, err := g.update(put(keyOf(1), "real")); err != nil {
-		t.Fatal(err)
-	}
-	if err := scratch.Close(false); err != nil || g.value(keyOf(1)) != "real" || g.get(keyOf(2)) != nil {
-		t.Errorf("after the scratch txn (%v) the keys are %v and %v", err, g.get(keyOf(1)), g.get(keyOf(2)))
-	}
-}

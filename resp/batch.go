@@ -42,6 +42,7 @@ type batch struct {
 
 	failed int64 // replies that are errors
 
+	callReply   []byte                   // to a script's last call
 	afterCommit [][][]byte               // commands that scripts have deferred until their commit
 	scriptCalls []dispatch.MonitoredCall // that monitors see after the command that has run the scripts
 

@@ -255,9 +255,9 @@ func (n *fakeNode) Forward(ctx context.Context, node string, x *forward.Exec) {
 
 func (n *fakeNode) MayBeBulk(wire.Key) bool { return false }
 
-// Merger returns one that merges nothing, as fakeTwoPhase cannot abort.
 func (n *fakeNode) ReachesOtherSite() bool { return false }
 
+// Merger returns one that merges nothing, as fakeTwoPhase cannot abort.
 func (n *fakeNode) Merger() *txn.Merger { return txn.NewMerger() }
 
 func (n *fakeNode) Begin(txn.Options) txn.TwoPhase {
@@ -284,12 +284,22 @@ func (t fakeTwoPhase) Prepare(ctx context.Context, x *txn.Batch) error {
 	return nil
 }
 
-func (fakeTwoPhase) Commit(context.Context, bool) error   { return nil }
-func (fakeTwoPhase) Verify(context.Context) (bool, error) { return false, nil }
-func (fakeTwoPhase) Written(uint16) []wire.Key            { return nil }
-func (fakeTwoPhase) Slots() []uint16                      { return nil }
-func (fakeTwoPhase) StopSpeculating() error               { return nil }
-func (fakeTwoPhase) Abort()                               {}
+func (fakeTwoPhase) Commit(context.Context, txn.Effects) error { return nil }
+func (fakeTwoPhase) Written(uint16) []wire.Key                 { return nil }
+func (fakeTwoPhase) Slots() []uint16                           { return nil }
+func (fakeTwoPhase) SideOf(uint16) int                         { return 0 }
+func (fakeTwoPhase) Abort()                                    {}
+
+func (fakeTwoPhase) Lock(context.Context, []uint16, bool) ([]uint16, error) { return nil, nil }
+
+// MinterOf has all calls run at their leaders: the fake has no replica for a workspace.
+func (fakeTwoPhase) MinterOf(context.Context, uint16) (replica.Minter, error) {
+	return replica.Minter{}, nil
+}
+
+func (n *fakeNode) MayDropExpired(wire.Key) bool                    { return false }
+func (n *fakeNode) NewWorkspace(context.Context) *replica.Workspace { return nil }
+func (n *fakeNode) CatchUp(context.Context, []wire.Key)             {}
 
 func (n *fakeNode) Local(key wire.Key) (*version.Cell, error) {
 	n.mu.Lock()

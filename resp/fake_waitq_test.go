@@ -51,8 +51,6 @@ func (l *fakeWaitQueues) Leave(c *waitq.Client, _ bool) <-chan struct{} {
 	return told
 }
 
-func (l *fakeWaitQueues) Pops() *coordinator.Pops { return coordinator.NewPops() }
-
 func (l *fakeWaitQueues) Side(uint16) int { return 0 }
 
 func (l *fakeWaitQueues) Take(k waitq.Key, t waitq.Turn, want waitq.Want, n int) waitq.Share {

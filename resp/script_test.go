@@ -8,6 +8,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp/stats"
 )
 
@@ -55,14 +56,14 @@ func TestOnlySlowScriptsRunAlone(t *testing.T) {
 		shares bool
 	}{
 		{"return redis.call('GET', 'k')", true},
-		{"for i = 1, 200 do redis.call('GET', 'k') end", false},
+		{"local began = os.clock() while os.clock() < began + 0.6 do end", false},
 	} {
 		n := newFake(t, 1, Options{Logger: slog.New(slog.NewTextHandler(new(stallsOnce), nil))}).nodes[0]
 		text := "redis.log(redis.LOG_WARNING, 'x') " + c.text
 		sha := bulks(n.do(n.client(), [][]byte{[]byte("SCRIPT"), []byte("LOAD"), []byte(text)}))[0]
 		eval := [][]byte{[]byte("EVAL"), []byte(text), []byte("0")}
 		replies := n.do(n.client(), eval, eval)
-		if got := n.server.scripts.MayShare(sha); got != c.shares {
+		if got := n.server.scripts.MayMerge(sha); got != c.shares {
 			t.Errorf("%s has answered %q, and may share: %v", c.text, replies, got)
 		}
 	}
@@ -72,7 +73,7 @@ func TestOnlySlowScriptsRunAlone(t *testing.T) {
 type stallsOnce struct{ once sync.Once }
 
 func (s *stallsOnce) Write(line []byte) (int, error) {
-	s.once.Do(func() { time.Sleep(50 * time.Millisecond) })
+	s.once.Do(func() { time.Sleep(txn.MergePatience + 50*time.Millisecond) })
 	return len(line), nil
 }
 

@@ -1,8 +1,14 @@
 package resp
 
 import (
+	"cmp"
+	"context"
+
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/txn"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/script"
+	"github.com/dynaring/dynaring/resp/session"
 )
 
 // gatherScript keeps a command that runs a script until a command of another kind comes or the batch
@@ -14,7 +20,7 @@ func (b *batch) gatherScript(r *dispatch.Command, args [][]byte) {
 		b.steps = append(b.steps, step{row: r, args: args, err: err})
 		return
 	}
-	if !b.s.scripts.MayShare(j.Name()) {
+	if !b.s.scripts.MayMerge(j.Name()) {
 		b.runAlone(j)
 		return
 	}
@@ -33,13 +39,32 @@ func (b *batch) runJobs() {
 	if b.jobs = nil; b.closeIfKilled() {
 		return
 	}
-	for _, j := range b.s.scripts.RunBatch(&b.Caller, jobs, b.runAlone) {
+	if len(jobs) == 1 || !b.s.scripts.RunBatch(&b.Caller, jobs) {
+		for _, j := range jobs {
+			b.runAlone(j)
+		}
+		return
+	}
+	for _, j := range jobs {
 		b.steps = append(b.steps, step{row: j.Command, args: j.Args, kind: stepStarted, value: func() any { return j.Finish(&b.Caller) }})
 	}
 	b.flush()
 }
 
-// runAlone runs and answers a script in a transaction of its own.
+// runAlone runs and answers a script apart from the others of its pipeline.
 func (b *batch) runAlone(j *script.Job) {
 	b.runNow(j.Command, j.Args, func(c *dispatch.Caller, _ [][]byte) any { return b.s.scripts.Run(c, j) })
+}
+
+// RunShipped is the node's [txn.ScriptHost].
+func (s *Server) RunShipped(g *txn.Guest, q route.Quorum, scripts []txn.Shipment) error {
+	ss := &connState{Session: session.New(&session.Client{}, &s.outboxes, s.Log), inProcess: true}
+	ss.Quorum = q
+	var err error
+	panicked := s.opts.Panics.Catch(func() {
+		b := s.getBatch(context.Background(), ss)
+		err = s.scripts.RunShipped(&b.Caller, g, scripts)
+		s.putBatch(b)
+	})
+	return cmp.Or(panicked, err)
 }

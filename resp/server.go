@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/catalog"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/resp/acl/aclcmd"
 	"github.com/dynaring/dynaring/resp/acl/login"
@@ -165,7 +166,7 @@ func (s *Server) putBatch(b *batch) {
 	b.Context, b.ss, b.Session, b.out, b.Command = nil, nil, nil, nil, nil
 	b.failed, b.sent, b.growth, b.Keys.Found, b.Keys.Missed = 0, 0, 0, 0, 0
 	b.buf, b.ScriptSawSecret, b.answered = b.buf[:0], false, stats.KindCounts{}
-	if cap(b.buf) > maxKeptBuffer {
+	if b.callReply = route.KeepSmall(b.callReply); cap(b.buf) > maxKeptBuffer {
 		b.buf = nil
 	}
 	if cap(b.steps) > maxKeptSteps {

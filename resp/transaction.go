@@ -87,7 +87,7 @@ func (b *batch) commit(commands []dispatch.Invocation, watched []txn.Watched) (s
 		o.Slots = slotsOf(commands)
 	}
 	if slices.ContainsFunc(commands, func(c dispatch.Invocation) bool { return c.Command.IsScript }) {
-		o.Busy = script.BusyPolicy(&b.Caller, false)
+		o.Busy, o.Workspace = script.BusyPolicy(&b.Caller, false), true
 	}
 	db, protocol := b.ss.DB, b.Proto
 	defer func() { b.Proto = protocol }() // a queued HELLO changes it again when it is answered
@@ -253,22 +253,45 @@ func (b *batch) answerCommitted(steps []step) {
 }
 
 // Execute implements [dispatch.Batch]. A script needs each reply at once, so it defers no command.
-func (b *batch) Execute(commands []dispatch.Invocation, replies [][]byte) error {
-	t := b.Keys.Txn()
-	steps, err := b.execute(t, commands, t.Exec)
-	b.recordTouches(steps, true)
-	for i := 0; i < len(steps) && err == nil; i++ {
-		reply := steps[i].value
-		if st := &steps[i]; st.err != nil {
-			reply = st.err
-		} else if st.kind == stepDeferred {
-			reply = b.call(st.row, st.args)
-		}
-		if err = abortOf(reply); err == nil {
-			replies[i] = b.encode(reply)
-		}
+func (b *batch) Execute(row *dispatch.Command, args [][]byte) ([]byte, error) {
+	b.Now = b.s.Now().UnixMilli() // the script may have run for long
+	if row.OnKeys != nil && !needsEarlierReplies(dispatch.Invocation{Command: row, Args: args}) {
+		return b.executeCalls(row, args)
 	}
-	return err
+	var reply any
+	if row.Name == "select" {
+		reply = selectDB(b, args)
+	} else {
+		reply = b.call(row, args)
+	}
+	if err := abortOf(reply); err != nil {
+		return nil, err
+	}
+	b.recordTouches([]step{{row: row, args: args, db: b.ss.DB}}, true)
+	return b.encode(reply), nil
+}
+
+// executeCalls is Execute for a command that is one batch of calls, as nearly all are.
+func (b *batch) executeCalls(row *dispatch.Command, args [][]byte) ([]byte, error) {
+	defer b.Reset()
+	b.plan(row, args)
+	st := &b.steps[0]
+	var reply command.Reply
+	if st.db = b.ss.DB; st.err == nil {
+		if err := b.Keys.Txn().Exec(b.Pipeline().Calls); err != nil {
+			return nil, err
+		}
+		reply, st.err = b.replyOf(row.OnKeys, b.Keys.Calls)
+	}
+	b.recordTouches(b.steps, true)
+	switch {
+	case st.err != nil:
+		return b.encode(st.err), nil
+	case reply.IsEncoded():
+		return reply.Bytes(), nil
+	}
+	b.callReply = reply.Append(route.KeepSmall(b.callReply), b.Proto)
+	return b.callReply, nil
 }
 
 // AfterCommit implements [dispatch.Batch].

@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"math"
 	"math/rand/v2"
+	"sync/atomic"
 
 	"github.com/cockroachdb/pebble/v2"
 
@@ -171,12 +172,14 @@ func (s *Store) Copied() bool { return s.copied }
 // what Batch.SetFloor has raised it to, 0 if never.
 func (s *Store) Floor(slot uint16) uint64 { return s.floors[slot%Slots].Load() }
 
+// HighestFloor returns the highest floor of any slot.
+func (s *Store) HighestFloor() uint64 { return s.highestFloor.Load() }
+
 // raiseFloor raises a floor in memory.
 func (s *Store) raiseFloor(f slotFloor) {
-	floor := &s.floors[f.slot%Slots]
-	for old := floor.Load(); old < f.counter; old = floor.Load() {
-		if floor.CompareAndSwap(old, f.counter) {
-			return
+	for _, floor := range [...]*atomic.Uint64{&s.highestFloor, &s.floors[f.slot%Slots]} {
+		for old := floor.Load(); old < f.counter && !floor.CompareAndSwap(old, f.counter); {
+			old = floor.Load()
 		}
 	}
 }

@@ -56,17 +56,18 @@ type Store struct {
 
 	tableOptions sstable.WriterOptions
 
-	tombstones pebbleTombstones
-	reads      readCounts
-	budget     budget
-	counts     garbageCounts        // for the vacuum
-	garbage    atomic.Int64         // bytes of rows that were replaced or deleted since a full disk was last compacted
-	written    atomic.Int64         // bytes of all batches
-	unsynced   atomic.Bool          // something was applied without a sync since the last one
-	stalls     atomic.Uint64        // times that writes had to wait for flushes or compactions
-	batches    sync.Pool            // of *Batch
-	tables     atomic.Uint64        // made since Open
-	floors     [Slots]atomic.Uint64 // as stored, or about to be
+	tombstones   pebbleTombstones
+	reads        readCounts
+	budget       budget
+	counts       garbageCounts        // for the vacuum
+	garbage      atomic.Int64         // bytes of rows that were replaced or deleted since a full disk was last compacted
+	written      atomic.Int64         // bytes of all batches
+	unsynced     atomic.Bool          // something was applied without a sync since the last one
+	stalls       atomic.Uint64        // times that writes had to wait for flushes or compactions
+	batches      sync.Pool            // of *Batch
+	tables       atomic.Uint64        // made since Open
+	floors       [Slots]atomic.Uint64 // as stored, or about to be
+	highestFloor atomic.Uint64
 }
 
 // newStore returns a store that is not open yet.

@@ -46,8 +46,10 @@ type Command struct {
 	// MultiHandler replaces Handler for a multi-key command, which needs its keys together, as
 	// RENAME does. If it fails, it must not have written anything.
 	MultiHandler func(s *MultiKey, c *Call) (Reply, error)
-	// Compose says how a multi-key command is composed of single-key commands across slots.
-	Compose Composition
+	// Compose runs a multi-key command across slots, as single-key commands. Without it, MultiHandler runs on copies
+	// of the keys. With ComposesOneWrite, these commands need no transaction.
+	Compose          func(x *Composer) (Reply, error)
+	ComposesOneWrite bool
 	// StepHandler runs a part of a range removal that is too large for one write. It is optional.
 	StepHandler StepHandler
 	// InPieces reports whether the command may remove any number of entries with these arguments. Until
@@ -206,17 +208,4 @@ const (
 	TouchNever                 // it only asks about them
 	TouchDeletes               // it ends their history
 	TouchRestores              // it begins the history of its key anew
-)
-
-// Composition is how a multi-key command runs across slots. Most run on copies of their keys. The
-// others need only a little of a collection that may be huge.
-type Composition uint8
-
-const (
-	OnCopies        Composition = iota
-	ReadStreams                 // reads each stream by itself
-	MoveMember                  // moves one member between two sets
-	MoveElement                 // moves one element between two lists
-	PopFirst                    // pops from the first key that is not empty, and writes no other
-	ReadOnlyVariant             // runs as its variant with the suffix _ro if it stores nothing; else on copies
 )

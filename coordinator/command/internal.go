@@ -51,6 +51,8 @@ const (
 	MayRead   = "dynaring.mayread"
 	Watch     = "dynaring.watch"
 	Unchanged = "dynaring.unchanged"
+	Fetch     = "dynaring.fetch"
+	Validate  = "dynaring.validate"
 	StoreCell = "dynaring.part"
 	Restamp   = "dynaring.renew"
 )
@@ -108,6 +110,14 @@ var internalCommands = []Command{
 	{
 		Spec: spec.Spec{Name: Unchanged, Arity: 3}, Internal: true,
 		Class: RMW, NeedsBytes: NoBytes, ChecksWatch: true, Handler: unchanged,
+	},
+	{
+		Spec: spec.Spec{Name: Fetch, Arity: 2}, Internal: true,
+		NeedsBytes: NoBytes, Handler: fetch,
+	},
+	{
+		Spec: spec.Spec{Name: Validate, Arity: -3}, Internal: true,
+		Class: RMW, NeedsBytes: NoBytes, Handler: validate, publishesNothing: true,
 	},
 	{
 		Spec: spec.Spec{Name: StoreCell, Arity: 3}, Internal: true,

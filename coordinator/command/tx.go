@@ -208,7 +208,7 @@ func (tx *Tx) Apply(c replica.Change) {
 	tx.edit, tx.wrote, tx.deleted = c.Edit, err == nil, c.Kind == replica.Delete
 	if err != nil {
 		tx.err = err
-	} else if tx.txn != nil && c.Kind != replica.Incr && c.Kind != replica.Merge && c.Kind != replica.Renew {
+	} else if tx.txn != nil && (c.Kind == replica.Put || c.Kind == replica.Delete || c.Kind == replica.Edit) {
 		tx.txn.time = tx.access.Written().Written()
 	}
 }

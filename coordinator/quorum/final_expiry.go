@@ -20,14 +20,19 @@ import (
 // has yet to wait for its lane.
 const expiresSoon = 50 * time.Millisecond
 
+// MayDropExpired reports whether a write to a key would ask the other members.
+func (q *Quorums) MayDropExpired(key wire.Key) bool {
+	return q.replica.HeadExpiresWithin(key, expiresSoon)
+}
+
 // confirmExpiries marks the keys with expired data of which the local replica has every write that the others have.
 func (d *writeDriver) confirmExpiries(ctx context.Context, v *route.View, writes []Write) {
 	var queries []wire.Query
 	var states []int32 // of the queries
 	for _, pl := range d.places {
 		w, key := &writes[pl.write], d.keys.keys[pl.key].key
-		if !w.Mode.ReadsFirst() || d.ships || d.lock.IsScratch() ||
-			w.Mode != RemoveExpired && !d.q.replica.HeadExpiresWithin(key, expiresSoon) || slices.Contains(states, pl.key) {
+		if !w.Mode.ReadsFirst() || d.ships ||
+			w.Mode != RemoveExpired && !d.q.MayDropExpired(key) || slices.Contains(states, pl.key) {
 			continue
 		}
 		p := v.Ring.Lookup(key.Slot)

@@ -30,8 +30,6 @@ type Request struct {
 // A Lock serves one request at a time.
 type Lock struct {
 	*replica.Txn
-	// Scratch: the Txn only predicts replies, so no key is read at a quorum for it.
-	Scratch bool
 	// LeaderSince is when this node acquired the leadership of the last locked slot, Unix ms.
 	LeaderSince int64
 
@@ -69,9 +67,6 @@ func (l *Lock) Err() error {
 	}
 	return nil
 }
-
-// ClearErr forgets the failure: a scratch transaction goes on after a failed prediction.
-func (l *Lock) ClearErr() { l.failed.Store(nil) }
 
 func (l *Lock) noteRead(key wire.Key, r int) {
 	if l.read == nil {
@@ -149,9 +144,6 @@ type KeyID struct {
 
 // KeyIDOf returns the KeyID of k.
 func KeyIDOf(k wire.Key) KeyID { return KeyID{k.DB, string(k.Key)} }
-
-// IsScratch reports whether l is not nil and only predicts replies.
-func (l *Lock) IsScratch() bool { return l != nil && l.Scratch }
 
 // Fail records err as the reason to abort the transaction. It ignores nil, and a command's own
 // error, such as WRONGTYPE, which is an ordinary reply.

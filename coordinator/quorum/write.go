@@ -70,9 +70,7 @@ func (q *Quorums) Write(ctx context.Context, req Request, writes []Write) {
 				ran++
 			}
 		}
-		if !d.lock.IsScratch() {
-			q.Counters.Writes.Add(ran)
-		}
+		q.Counters.Writes.Add(ran)
 	} else {
 		d.claims.releaseAll()
 	}
@@ -306,7 +304,7 @@ func (d *writeDriver) addWrite(v *route.View, w *Write, i int) error {
 	} else {
 		state.fields = nil
 	}
-	if !d.lock.IsScratch() && (w.Mode.ReadsFirst() || owner && q.mustReadFirst(w)) {
+	if w.Mode.ReadsFirst() || owner && q.mustReadFirst(w) {
 		d.states[at].r = max(d.states[at].r, q.router.ReadQuorum(w.R, p.Width))
 	}
 	if w.Mode == Strict {

@@ -207,15 +207,18 @@ func (rt *Router) Owns(slot uint16) bool {
 // Side returns this node's position among the nodes that may add entries to a slot's streams: 0
 // for the usual leader. Nodes on different sides of a network partition use it to make
 // different entry ids, and so do the sites.
-func (rt *Router) Side(slot uint16) int {
+func (rt *Router) Side(slot uint16) int { return rt.SideOf(rt.opts.Self, slot) }
+
+// SideOf is the Side of any member.
+func (rt *Router) SideOf(node string, slot uint16) int {
 	v := rt.View()
 	if v.Ring == nil {
 		return 0
 	}
 	p := v.Ring.Lookup(slot)
-	at := slices.Index(p.Owners, rt.opts.Self)
+	at := slices.Index(p.Owners, node)
 	if at < 0 {
-		at = len(p.Owners) + max(0, slices.Index(p.HintHolders(), rt.opts.Self))
+		at = len(p.Owners) + max(0, slices.Index(p.HintHolders(), node))
 	}
 	const sidesOfSite = stream.Sides / ring.MaxSites
 	return v.Ring.SiteNumber()*sidesOfSite + at%sidesOfSite

@@ -34,6 +34,23 @@ const (
 // errLocked says that another transaction holds a lock, or is ahead in its queue.
 var errLocked = errors.New("the slot is locked")
 
+func (t *twoPhase) Lock(ctx context.Context, slots []uint16, onlyFree bool) (locked []uint16, err error) {
+	if t.opts.Slots = slots; !onlyFree {
+		return nil, t.Prepare(ctx, &Batch{})
+	}
+	if t.failed = t.distributeBatch(&Batch{}); t.failed == nil {
+		t.failed = forEach(t.leaders, func(l *leader) error { return t.sendPrepare(l, msgLockFree) })
+	}
+	for _, l := range t.leaders {
+		for _, slot := range l.notFree {
+			delete(t.leaderOf, slot)
+		}
+		locked, l.slots = append(locked, l.notFree...), slices.DeleteFunc(l.slots, func(slot uint16) bool { return t.leaderOf[slot] == nil })
+		l.locked = len(l.slots)
+	}
+	return locked, t.failed
+}
+
 // lockSlots locks all slots of the transaction that are not locked yet.
 func (t *twoPhase) lockSlots(ctx context.Context) error {
 	if slices.ContainsFunc(t.leaders, func(l *leader) bool { return l.asked }) {
@@ -74,7 +91,7 @@ func (t *twoPhase) waitForLock(ctx context.Context, l *leader) error {
 		switch err := t.sendPrepare(l, kind); {
 		case err != errLocked:
 			return err
-		case time.Since(t.began) >= maxLockWait || ctx.Err() != nil:
+		case time.Since(t.began) >= t.opts.patience() || ctx.Err() != nil:
 			return route.ErrBusy
 		}
 	}
@@ -112,6 +129,7 @@ func (t *twoPhase) prepareRest(l *leader) error {
 func (t *twoPhase) sendPrepare(l *leader, kind MessageKind) error {
 	now := time.Now()
 	msg := &Message{ID: t.lease.id, Kind: kind, Mark: l.messages + 1, Slots: l.slots[l.locked:], Exec: l.exec, Timeout: t.m.router.Timeout()}
+	msg.forWorkspace = t.opts.Workspace
 	rest := l.exec.Commands[l.prepared:]
 	msg.Exec.Commands = rest[:forward.InOneFrame(rest[:min(len(rest), maxMessageCommands)])]
 	l.asked = true
@@ -132,7 +150,8 @@ func (t *twoPhase) sendPrepare(l *leader, kind MessageKind) error {
 		l.refused = r.State == stateElsewhere
 		return ErrRetry
 	}
-	l.writes = append(l.writes, r.Writes...)
+	l.writes, l.minter, l.notFree = append(l.writes, r.Writes...), r.minter, r.notFree
+	l.shipped = shippedOutcome{l.shipped.effects | r.shipped.effects, append(l.shipped.blind, r.shipped.blind...)}
 	l.messages++
 	l.locked, l.prepared = len(l.slots), l.prepared+len(msg.Exec.Commands)
 	t.lease.extend(l.node, now)

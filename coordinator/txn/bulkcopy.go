@@ -1,11 +1,7 @@
 package txn
 
 import (
-	"slices"
-	"time"
-
 	"github.com/dynaring/dynaring/coordinator/command"
-	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 )
@@ -16,17 +12,11 @@ import (
 // owners stage its rows. That may keep the slots locked for longer than a write may wait at a leader.
 // So the leader refuses other writes to these slots with ErrCopying, and their origins retry them.
 
-// maxCopyWait is how long a write waits for a bulk copy in its slot.
-const maxCopyWait = time.Minute
-
-// MaxCopyPolls is how often a write that gets ErrCopying is retried, every [route.PollInterval].
-const MaxCopyPolls = int(maxCopyWait / route.PollInterval)
-
 // LockForCopy locks slots for a copy that takes many writes beside the transaction. Until the transaction
 // ends, the leaders refuse all other writes to these slots with ErrCopying.
 func (t *Txn) LockForCopy(slots []uint16) error {
-	t.opts.Slots, t.opts.exact = slots, true
-	t.twoPhase = t.cluster.Begin(t.opts)
+	t.opts.Slots = slots
+	t.begin()
 	if err := t.twoPhase.Prepare(t.ctx, &Batch{announcesCopy: true}); err != nil {
 		return t.Abort(err)
 	}
@@ -38,10 +28,8 @@ func copiesKey(c *command.Call) bool {
 	return c.CopiesKey && c.Projection().IsWhole()
 }
 
-// copiesBulk reports whether one of the calls may copy a very large collection.
-func (t *Txn) copiesBulk(calls []*command.Call) bool {
-	return slices.ContainsFunc(calls, func(c *command.Call) bool { return copiesKey(c) && t.cluster.MayBeBulk(c.Key) })
-}
+// copiesBulk reports whether a call may copy a very large collection.
+func (t *Txn) copiesBulk(c *command.Call) bool { return copiesKey(c) && t.cluster.MayBeBulk(c.Key) }
 
 // MayBeBulk implements [Cluster]. A key that this node does not own may always be.
 func (m *Manager) MayBeBulk(key wire.Key) bool {

@@ -23,18 +23,19 @@ import (
 // commitMargin is how long all lock leases must still last when a commit begins.
 const commitMargin = LockLease / 4
 
-func (t *twoPhase) Commit(ctx context.Context, independent bool) error {
+func (t *twoPhase) Commit(ctx context.Context, e Effects) error {
 	if t.failed != nil {
 		return t.failed
 	}
+	t.effects, t.opts.Drains = e, t.opts.Drains || e.has(drains)
 	if err := t.checkMemory(budget.PerStoredByte*t.size + budget.PerCopiedByte*t.copied); err != nil {
 		return err
 	}
-	record := wire.CommitRecord{ID: t.lease.id, Frees: !t.grows || t.opts.Drains, Cells: t.allWrites()}
+	record := wire.CommitRecord{ID: t.lease.id, Frees: !e.has(grows) || t.opts.Drains, Cells: t.allWrites()}
 	if err := t.checkRecoverable(record.Cells); err != nil {
 		return err
 	}
-	if len(record.Cells) == 0 && !t.isWrite {
+	if len(record.Cells) == 0 && !e.has(isWrite) {
 		t.used = nil // no read waits for another site
 	}
 	dependencies, known, err := t.readDependencies(ctx)
@@ -45,12 +46,12 @@ func (t *twoPhase) Commit(ctx context.Context, independent bool) error {
 		t.Abort() // it has only read
 		err = t.m.quorums.AwaitDependencies(ctx, dependencies)
 	} else {
-		err = t.commitWrites(ctx, &record, independent)
+		err = t.commitWrites(ctx, &record)
 	}
 	if err != nil {
 		return err
 	}
-	if t.m.Commits.Add(uint64(1 + t.opts.Merged)); !known {
+	if t.m.Commits.Add(uint64(1 + e.merged)); !known {
 		return route.ErrOneSite
 	}
 	return nil
@@ -73,9 +74,9 @@ func (t *twoPhase) checkRecoverable(cells []wire.KeyedCell) error {
 	return command.CheckMemory(limit, perWrite*most)
 }
 
-func (t *twoPhase) commitWrites(ctx context.Context, record *wire.CommitRecord, independent bool) error {
+func (t *twoPhase) commitWrites(ctx context.Context, record *wire.CommitRecord) error {
 	defer panics.Escalate() // from here on a panic cannot be undone by an abort
-	replicated, err := t.storeWrites(ctx, record, independent)
+	replicated, err := t.storeWrites(ctx, record)
 	if err != nil {
 		return err
 	}
@@ -88,7 +89,7 @@ func (t *twoPhase) commitWrites(ctx context.Context, record *wire.CommitRecord, 
 // storeWrites checks the locks, replicates the commit record, and stores the writes at their quorums.
 // A barrier waits for all of that (takeover.go). So whoever leads one of the slots next either sees the
 // writes, or has come early enough for the check of the locks to fail.
-func (t *twoPhase) storeWrites(ctx context.Context, record *wire.CommitRecord, independent bool) (*quorum.Replicated, error) {
+func (t *twoPhase) storeWrites(ctx context.Context, record *wire.CommitRecord) (*quorum.Replicated, error) {
 	defer t.m.commits.Begin().End()
 	if !t.holdsLocks() {
 		return nil, ErrRetry
@@ -109,7 +110,7 @@ func (t *twoPhase) storeWrites(ctx context.Context, record *wire.CommitRecord, i
 	}
 	timeout := t.commitTimeout(record.Cells)
 	var copies *recordCopies
-	if t.needsRecord(record.Cells, independent) {
+	if t.needsRecord(record.Cells) {
 		holders := t.m.placeOwnCopy(others, need, len(t.opts.Watch) > 0)
 		if copies = t.m.replicateRecord(record, holders, need, time.Now().Add(timeout)); !copies.reachedQuorum() {
 			return nil, ErrUncertain // the nodes that hold the record recover the transaction
@@ -151,11 +152,11 @@ func (t *twoPhase) remoteLeaders() []string {
 
 // needsRecord reports whether the commit needs a commit record to be atomic. Several writes do,
 // even in one slot: any owner may be the only one that has them, and may pass one of them on before
-// it loses its disk. Only small writes that are independent do not. A transaction with WATCH always
+// it loses its disk. Only small writes that are not linked do not. A transaction with WATCH always
 // needs a record: if its writes have reached a single owner, a takeover finds them only through the
 // record.
-func (t *twoPhase) needsRecord(cells []wire.KeyedCell, independent bool) bool {
-	return len(cells) > 1 && !independent || len(t.opts.Watch) > 0 || t.size+t.copied > route.SoftFrameBytes
+func (t *twoPhase) needsRecord(cells []wire.KeyedCell) bool {
+	return len(cells) > 1 && t.effects.has(linked) || len(t.opts.Watch) > 0 || t.size+t.copied > route.SoftFrameBytes
 }
 
 // commitTimeout returns how long a node may take to store the writes. That may be longer than cells
@@ -206,6 +207,6 @@ var errLockLost = errors.New("the leader no longer holds the transaction's locks
 func (t *twoPhase) restampWrites(ctx context.Context, cells []wire.KeyedCell, shadowed []wire.Shadowed) bool {
 	requests := t.m.quorums.RestampRequests(cells, func(k wire.Key) bool { return t.blind[quorum.KeyIDOf(k)] }, shadowed)
 	// A pop does not wait for the other site, whose loss must not cost the job.
-	asked := route.Quorum{W: t.opts.W, TwoSites: t.opts.TwoSites && !t.pops}
+	asked := route.Quorum{W: t.opts.W, TwoSites: t.opts.TwoSites && !t.effects.has(pops)}
 	return len(requests) == 0 || t.m.runInternal(ctx, requests, forward.Command{Class: command.RMW, InTxn: true}, asked)
 }

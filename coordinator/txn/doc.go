@@ -1,22 +1,23 @@
 // Package txn is the transaction engine. MULTI, multi-key commands, blocking pops, scripts and MIGRATE
-// all enter it through [Run], which chooses between one-phase commit, two-phase commit and the
-// slot-by-slot fallback. A pipeline's MSETs and DELs of one slot enter together, through [CommitUnits].
+// all enter it through [Run]. A pipeline's MSETs and DELs of one slot enter together, through [CommitUnits].
 // docs/design/transactions.md describes the protocols, and each failure. The files in
 // coordinator/testdata/traces show their messages, one by one.
 //
 // The coordinator is the node that the client is connected to ([Manager]):
 //
-//	engine.go      Run: the choice of a protocol, and retries
-//	txn.go         what a transaction's body may do; WATCH
+//	engine.go      Run: attempts and retries
+//	txn.go         what a transaction's body may do; WATCH; effects.go sums its calls up
+//	protocol.go    the choice of a protocol
 //	onephase.go    one-phase commit: one slot, no lock
 //	twophase.go    two-phase commit, first phase: the leaders prepare the commands
+//	workspace.go   the first phase of a script: its calls run here, and the leaders validate them
+//	ship.go        that of a script whose slot is not here: its leader runs it
 //	acquire.go     takes the slot locks, in lock order; lease.go renews their leases
-//	reroute.go     chooses another owner when a leader cannot prepare
+//	reroute.go     chooses another owner when a leader cannot prepare; retry.go, when it cannot run a command
 //	commit.go      second phase: commit record, commit at the leaders, replication
-//	merge.go       one two-phase commit for the transactions that wait for the same slot
+//	merge.go       group commit: one two-phase commit for the transactions that wait at this node
 //	units.go       MSET and DEL of one slot, which survive the death of their leader
 //	fallback.go    a one-phase commit for each slot, for what is too large
-//	speculate.go   predicts the replies of long scripts, so that their calls travel in batches
 //	bulkcopy.go    RENAME and COPY of very large collections
 //
 // A participant is a node that leads one of the slots, or holds the commit record ([Participant]):

@@ -1,7 +1,6 @@
 package txn
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"time"
@@ -9,7 +8,10 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/coordinator/waitq"
+	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // Errors of [Run]. Nothing has taken effect after any of them, except after those of [MayHaveCommitted].
@@ -37,6 +39,14 @@ type Cluster interface {
 	Forward(ctx context.Context, node string, x *forward.Exec)
 	// MayBeBulk reports whether a key may be a very large collection. It asks no other node.
 	MayBeBulk(key wire.Key) bool
+	// MayDropExpired reports whether the leader of a key may be able to drop much that has expired in it.
+	MayDropExpired(key wire.Key) bool
+	// Owns reports whether this node has a replica of a slot.
+	Owns(slot uint16) bool
+	// NewWorkspace returns a workspace over that replica.
+	NewWorkspace(ctx context.Context) *replica.Workspace
+	// CatchUp brings that replica up to date on some keys, as far as it can.
+	CatchUp(ctx context.Context, keys []wire.Key)
 	// ReachesOtherSite reports whether a second site may confirm a write now.
 	ReachesOtherSite() bool
 	// Begin begins a two-phase commit.
@@ -63,6 +73,8 @@ type Executor interface {
 	RunAsLeader(ctx context.Context, calls []*command.Call)
 	// RunSingle runs each call by itself, on the single-key path.
 	RunSingle(ctx context.Context, calls []command.Call)
+	// CountLookups counts the keyspace hits and misses of calls that have run without it.
+	CountLookups(found, missed int64)
 }
 
 // Options are what is known of a transaction before it runs.
@@ -76,18 +88,51 @@ type Options struct {
 	// AllowSplit lets a transaction that is too large for two-phase commit commit slot by slot.
 	// Without it, Run fails with ErrTooLarge.
 	AllowSplit bool
+	// Indivisible lets a transaction that can never be split write as much as a commit record can hold.
+	Indivisible bool
 	// Busy says when other writers stop waiting for the transaction's locks.
 	Busy BusyPolicy
-	// Merged is how many further scripts, pops or MULTIs share the transaction. A node merges those
-	// that are waiting at the same time, much like a group commit, to save messages
-	// (resp/script/share.go, coordinator/pop.go, merge.go). The metrics count each of them.
+	// Merged is how many further scripts the body runs, with [Txn.Next] between them. The metrics count each.
 	Merged int
 	// Held is the memory that the caller takes for the transaction, as package budget counts it.
 	Held int
 
-	exact    bool      // no reply is predicted (speculate.go)
+	// HideFailover has the client's node settle the outcome even if the slot's leader dies, as for the pop of a
+	// blocked client. Merged pops run in the order of their Tickets.
+	HideFailover bool
+	Ticket       waitq.Ticket
+
+	// Workspace runs the calls over this node's replica, where it can (workspace.go). It suits a body that chooses
+	// each call from the replies to earlier ones.
+	Workspace bool
+	// Ship are scripts that their leaders run before the body, if they can (ship.go).
+	Ship []*Shipment
+	// Fetch are keys of other nodes that the workspace should have.
+	Fetch []wire.Key
+	// SendsCalls says that calls will probably run at their leaders all the same. Scripts on other slots should
+	// not wait for these round trips.
+	SendsCalls bool
+	// MayMerge lets the body run on another client's goroutine, in one commit with other bodies (merge.go). If it
+	// fails there, it runs again by itself. ArgBytes is the size of its arguments.
+	MayMerge bool
+	ArgBytes int
+	// Guest is set if the body runs scripts that another node has shipped.
+	Guest *Guest
+
+	isGroup  bool      // the body runs the members of a merged commit
 	tryLock  bool      // it fails with errLocked instead of waiting for a lock
 	refusals *refusals // of the earlier attempts (reroute.go)
+}
+
+func (o *Options) isMerged() bool { return o.isGroup || o.Merged > 0 }
+
+// patience returns how long a transaction waits for its locks. One of several merged ones may be the only one that
+// has to wait.
+func (o *Options) patience() time.Duration {
+	if o.isMerged() {
+		return MergePatience
+	}
+	return maxLockWait
 }
 
 // Watched is a key, and its state when a client began to watch it: the reply to [command.Watch].
@@ -103,31 +148,39 @@ type BusyPolicy struct {
 	Reply command.Fault
 }
 
-// Run runs body as a transaction, and commits it unless body or one of its calls aborts it. It
-// chooses the protocol:
-//
-//   - One-phase commit, if body's only calls are those of [Txn.Finish], on one slot, and small. With WATCH
-//     they must also write no more than one value. For an MSET or DEL, this node must be the leader (units.go).
-//   - Two-phase commit otherwise. Transactions that wait for the same slot may share one (merge.go).
-//   - The fallback, a one-phase commit for each slot, where two-phase commit has failed with
-//     ErrTooLarge and the options allow it.
-//
-// body may run several times, so it must have no effects but through the [Txn].
+// Run runs body as a transaction, and commits it unless body or one of its calls aborts it. protocol.go chooses
+// how. body may run several times, so it must have no effects but through the [Txn].
 //
 // The engine's other entry is [CommitUnits], for the MSETs and DELs of a pipeline.
 func Run(ctx context.Context, cluster Cluster, o Options, body func(*Txn) error) error {
 	t := &Txn{ctx: ctx, cluster: cluster, opts: o}
-	t.opts.refusals = &t.refusals
+	t.opts.refusals, t.opts.Workspace = &t.refusals, o.Workspace && o.Env.Upgraded(peer.VersionWorkspace)
 	defer t.forgetWanted()
+	if o.MayMerge {
+		if err := t.mergeBody(body); err != errRunAlone {
+			return err
+		}
+	}
+	return t.run(body)
+}
+
+// run makes attempts until one decides the transaction.
+func (t *Txn) run(body func(*Txn) error) error {
 	for began := time.Now(); ; {
+		reruns := t.failures.reruns
 		switch err := t.attempt(body); {
+		case t.opts.Guest != nil && (err != ErrRetry || t.opts.Guest.dirty):
+			return err
 		case t.needsFallback(err):
 			t.split = true
-		case err == errDiverged:
-			t.opts.exact, began = true, time.Now()
+		case err == errNotShipped || err == errShippedSlot:
+			t.failures.shipAttempts = maxShipAttempts
 		case err != ErrRetry:
 			return err
-		case time.Since(began) >= maxLockWait || ctx.Err() != nil:
+		case t.failures.reruns > reruns: // these are few, and the attempt may have been long
+			t.cluster.CatchUp(t.ctx, t.failures.stale)
+			t.failures.stale, began = nil, time.Now()
+		case time.Since(began) >= t.opts.patience() || t.ctx.Err() != nil:
 			return route.ErrBusy
 		default:
 			time.Sleep(time.Millisecond)
@@ -149,34 +202,52 @@ func (t *Txn) attempt(body func(*Txn) error) error {
 			t.opts.Slots = t.twoPhase.Slots() // the next attempt waits for all of them, in lock order
 			t.twoPhase.Abort()
 		}
+		t.closeWorkspace()
 		t.twoPhase = nil
 	}()
 	if err := t.prepare(body); err != nil || t.twoPhase == nil {
 		return err
 	}
-	err := t.twoPhase.Commit(t.ctx, t.independent)
-	if decided = MayHaveCommitted(err); err == route.ErrOneSite && t.popped {
+	t.effects.merged = t.opts.Merged
+	err := t.twoPhase.Commit(t.ctx, t.effects)
+	if decided = MayHaveCommitted(err); decided {
+		t.reportLookups()
+	}
+	if err == route.ErrOneSite && t.popped {
 		return nil
 	}
 	return err
 }
 
-// prepare runs body, and replays it for as long as it has seen replies that were mispredicted.
+// prepare runs body, and has the leaders prepare all that it has done. Even its failure counts only if what it has
+// read is valid.
 func (t *Txn) prepare(body func(*Txn) error) error {
-	for {
-		t.runState = runState{}
-		err := body(t)
-		if err == nil && !t.begun {
-			err = t.Exec(nil) // the watched keys are checked all the same
-		}
-		if t.aborted != nil {
-			err = t.aborted.Cause
-		}
-		if t.twoPhase == nil || err != nil && err != errMispredicted {
-			return err
-		}
-		if replay, failed := t.twoPhase.Verify(t.ctx); !replay {
-			return cmp.Or(failed, err)
-		}
+	t.runState = runState{}
+	_, err := t.ship(t.opts.Ship)
+	if err == nil {
+		err = t.fetchKeys(t.opts.Fetch)
+	}
+	if err == nil {
+		err = body(t)
+	}
+	if err == nil && !t.begun {
+		err = t.Exec(nil) // the watched keys are checked all the same
+	}
+	if t.aborted != nil {
+		err, t.aborted = t.aborted.Cause, nil
+	}
+	if _, isReply := err.(command.Fault); err != nil && !isReply {
+		return err
+	}
+	if t.validate(err == nil) != nil && (err == nil || t.aborted.Cause == ErrRetry) {
+		return t.aborted.Cause
+	}
+	return err
+}
+
+func (t *Txn) reportLookups() {
+	t.opts.Executor.CountLookups(t.lookups.found, t.lookups.missed)
+	for _, key := range t.lookups.missedKeys {
+		t.opts.Env.Missed(key)
 	}
 }

@@ -22,6 +22,8 @@ type lease struct {
 	m    *Manager
 	id   wire.TxnID
 	busy BusyPolicy
+	// readsHere: the transaction has a workspace.
+	readsHere bool
 
 	mu        sync.Mutex
 	began     time.Time            // for the BusyPolicy; moved forward by the time of long copies
@@ -33,7 +35,7 @@ type lease struct {
 
 // newLease returns a lease with a new transaction id.
 func (t *twoPhase) newLease() *lease {
-	s := &lease{m: t.m, busy: t.opts.Busy, began: time.Now(), expires: map[string]time.Time{}}
+	s := &lease{m: t.m, busy: t.opts.Busy, readsHere: t.opts.Workspace, began: time.Now(), expires: map[string]time.Time{}}
 	binary.LittleEndian.PutUint64(s.id[:], rand.Uint64())
 	binary.LittleEndian.PutUint64(s.id[8:], rand.Uint64())
 	return s
@@ -105,8 +107,11 @@ func (s *lease) endCopy() {
 	s.copyBegan = time.Time{}
 }
 
+// renewPeriodically lets the leases run out while this node's disk hangs: a workspace may be stuck on it.
 func (s *lease) renewPeriodically() {
-	s.renew()
+	if !s.readsHere || !s.m.forwarder.DiskHangs() {
+		s.renew()
+	}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	if !s.stopped {

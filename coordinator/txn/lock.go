@@ -73,15 +73,21 @@ type lockHolder struct {
 }
 
 // grantLocks acquires the locks that a message asks for, and waits for them for at most
-// lockWait. If the result is Granted, the caller must call endPrepare.
-func (p *Participant) grantLocks(node string, m *Message) (*lockHolder, locktable.State) {
+// lockWait. If the result is Granted, the caller must call endPrepare. For msgLockFree it moves the slots
+// that are not free from the message to the response.
+func (p *Participant) grantLocks(node string, m *Message, a *Response) (*lockHolder, locktable.State) {
 	t, woken := &p.locks, make(chan struct{}, 1)
 	t.mu.Lock()
 	if t.isReleased(m.ID) || (t.draining || p.opts.Serving != nil && !p.opts.Serving()) && t.holders[m.ID] == nil {
 		t.mu.Unlock()
 		return nil, locktable.Lost
 	}
-	state := t.table.Acquire(m.ID, m.Slots, m.Kind > MsgTryLock, time.Now().Add(LockLease), func() { woken <- struct{}{} })
+	if m.Kind == msgLockFree {
+		isFree := func(slot uint16) bool { return t.table.IsFree(slot, m.ID) }
+		a.notFree = slices.DeleteFunc(slices.Clone(m.Slots), isFree)
+		m.Slots = slices.DeleteFunc(slices.Clone(m.Slots), func(slot uint16) bool { return !isFree(slot) })
+	}
+	state := t.table.Acquire(m.ID, m.Slots, m.Kind == MsgContinue, time.Now().Add(LockLease), func() { woken <- struct{}{} })
 	if state == locktable.Waiting && m.Kind == MsgTryLock {
 		t.table.Release(m.ID)
 		t.mu.Unlock()

@@ -1,35 +1,40 @@
 package txn
 
 import (
-	"context"
 	"errors"
 	"slices"
 	"sync/atomic"
+	"time"
 
 	"github.com/dynaring/dynaring/coordinator/batcher"
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage"
 )
 
-// This file is group commit for transactions whose calls are all known in advance, such as MULTI.
+// This file is group commit: transactions that wait at this node become one two-phase commit, in which they run one
+// after the other. That saves messages and syncs, and spares a hot slot the hand-over of its lock.
 //
-// A slot lock is held for two round trips and a sync. So transactions that all write one key, such as a
-// counter, would commit one by one. Instead, those of this node that wait for the same slot become one
-// two-phase commit, which has their calls one transaction after the other.
+// Transactions that want the same slot meet in that slot's queue, and then wait for their locks. Scripts whose slots
+// are not contended meet in a queue for all slots. These take only the locks that are free, and leave out the scripts
+// that would have to wait.
 //
-// A merged commit never decides that a transaction fails. If any of a transaction's calls fails, as the
-// check of a watched key may, the other transactions may be the cause. The commit then restarts without
-// that transaction, which runs by itself afterwards.
+// A merged commit never decides that a transaction fails, as the others may be the cause. It restarts without that
+// transaction, which runs by itself afterwards.
 
 const (
-	// A call has the size 1, and 1 more for every mergeUnitBytes of its arguments.
+	// A call or a script has the size 1, and 1 more for every mergeUnitBytes of its arguments.
 	mergeUnitBytes = 1 << 10
 	maxMemberSize  = 64 // a larger transaction has little to gain, and runs by itself
 	maxMergedSize  = 512
-	// mergePatience is how long transactions wait for the merged commit before theirs, and then for
-	// locks that only the others may need.
-	mergePatience = lockWait
+	// MergePatience is how long merged transactions wait for the commit before theirs, how long they wait for
+	// their locks, and for how long further ones may begin.
+	MergePatience = lockWait
+	// anySlotPatience is how long scripts in the queue for all slots wait for the commit before theirs.
+	anySlotPatience = 20 * time.Millisecond
+	// maxTryLocks is how often a script with several slots tries that queue.
+	maxTryLocks = 3
 )
 
 // errRunAlone says that a transaction was not part of a merged commit. Nothing of it has taken effect.
@@ -37,106 +42,161 @@ var errRunAlone = errors.New("the transaction has to run by itself")
 
 // Merger merges the two-phase commits of a node's clients. It may be used concurrently.
 type Merger struct {
-	batcher batcher.Batcher[mergeKey, *member]
-	wanted  [storage.Slots]atomic.Int32 // how many small transactions under way use each slot
+	bySlot, anySlot batcher.Batcher[mergeKey, *member]
+	wanted          [storage.Slots]atomic.Int32 // how many transactions under way may contend for each slot
 }
 
 // NewMerger returns a Merger with no transaction under way.
 func NewMerger() *Merger {
-	return &Merger{batcher: batcher.Batcher[mergeKey, *member]{MaxSize: maxMergedSize, MaxWait: mergePatience}}
+	return &Merger{
+		bySlot:  batcher.Batcher[mergeKey, *member]{MaxSize: maxMergedSize, MaxWait: MergePatience},
+		anySlot: batcher.Batcher[mergeKey, *member]{MaxSize: maxMergedSize, MaxWait: anySlotPatience},
+	}
+}
+
+// mostWanted returns the one of slots that most transactions want, and their number.
+func (m *Merger) mostWanted(slots []uint16) (slot uint16, most int32) {
+	for i, s := range slots {
+		if n := m.wanted[s].Load(); i == 0 || n > most {
+			slot, most = s, n
+		}
+	}
+	return slot, most
 }
 
 // mergeKey is what transactions must have in common to be merged.
 type mergeKey struct {
 	slot     uint16          // the most contended of their slots
 	canceled <-chan struct{} // of their contexts: the commit runs under one of them
-	proto    int
+	cluster  bool            // as in command.Env
 	quorum   route.Quorum
 	by       uint64
-	// A read must not become uncertain with a write, nor a delete be refused for a full disk.
-	writes, grows bool
+	scripts  bool
+	// Of calls, which travel in one frame. A read must not become uncertain with a write, nor a delete be refused
+	// for a full disk.
+	proto   int
+	effects effect
 }
 
-// member is a transaction in a merged commit.
+// member is a transaction in a merged commit. It has either calls or a body.
 type member struct {
+	t     *Txn
+	slots []uint16
 	calls []*command.Call // behind the checks of the watched keys
-	watch []Watched
-	err   error // errRunAlone, or one of [MayHaveCommitted]
+	body  func(*Txn) error
+	// err is errRunAlone, errLocked, or the outcome. After errLocked, the first of slots is one that was locked.
+	err error
 }
 
-// commitMerged commits the only calls of t together with other transactions that want one of its slots,
-// or returns errRunAlone. Either way, the slots count as wanted until [Run] returns.
-func (t *Txn) commitMerged(calls []*command.Call) error {
-	if t.wanted != nil || t.split || len(calls) > maxMemberSize || slices.ContainsFunc(calls, copiesKey) {
-		return errRunAlone
-	}
-	if t.popsInTwoSites(calls) { // it may succeed without a second site, and the other transactions may not
-		return errRunAlone
-	}
-	x, size := t.opts.Executor.NewExec(), 0
-	key := mergeKey{canceled: t.ctx.Done(), proto: x.Proto, quorum: x.Quorum, by: x.By}
-	slots := make([]uint16, len(calls))
-	for i, c := range calls {
-		slots[i], size = c.Key.Slot, size+1+c.Size()/mergeUnitBytes
-		key.writes, key.grows = key.writes || c.Class != command.Reading && !c.ChecksWatch, key.grows || c.Grows()
-	}
-	if size > maxMemberSize {
-		return errRunAlone
-	}
-	slices.Sort(slots)
-	t.wanted = slices.Compact(slots)
-	m, most := t.cluster.Merger(), int32(0)
-	for _, slot := range t.wanted {
-		if n := m.wanted[slot].Add(1); n > most {
-			key.slot, most = slot, n
-		}
-	}
-	if most < 2 {
-		return errRunAlone
-	}
-	own := &member{calls: calls, watch: t.opts.Watch, err: errRunAlone}
-	m.batcher.Do(key, own, size, t.commitMembers)
-	return own.err
+func (t *Txn) mergeKey() mergeKey {
+	x := t.opts.Executor.NewExec()
+	return mergeKey{canceled: t.ctx.Done(), cluster: t.opts.Env.Cluster, quorum: x.Quorum, by: x.By, proto: x.Proto}
 }
 
-// forgetWanted undoes the counting of commitMerged.
+// want counts the transaction as a contender for slots, until [Run] returns.
+func (t *Txn) want(slots ...uint16) {
+	t.wanted = slots
+	for _, slot := range slots {
+		t.cluster.Merger().wanted[slot].Add(1)
+	}
+}
+
 func (t *Txn) forgetWanted() {
 	for _, slot := range t.wanted {
 		t.cluster.Merger().wanted[slot].Add(-1)
 	}
 }
 
-// commitMembers runs members as one transaction of t's client, and gives each its outcome.
-func (t *Txn) commitMembers(members []*member) {
-	patient, cancel := context.WithTimeout(t.ctx, mergePatience)
-	defer cancel()
-	members = slices.Clone(members)
-	setOutcome := func(err error) {
-		for _, m := range members {
-			m.err = err
+func distinct(slots []uint16) []uint16 {
+	slices.Sort(slots)
+	return slices.Compact(slots)
+}
+
+// mergeCalls commits the only calls of t together with other transactions that want one of its slots, or returns
+// errRunAlone. A transaction whose slots no other one wants never waits for a merge.
+func (t *Txn) mergeCalls(calls []*command.Call) error {
+	if t.wanted != nil || len(calls) > maxMemberSize || slices.ContainsFunc(calls, copiesKey) {
+		return errRunAlone
+	}
+	key, size, slots := t.mergeKey(), 0, make([]uint16, len(calls))
+	key.effects = t.effects.flags & (grows | isWrite | pops)
+	for i, c := range calls {
+		if slots[i], size = c.Key.Slot, size+1+c.Size()/mergeUnitBytes; c.Blocks() {
+			key.effects |= removes // a blocking pop is no write before it has found something
 		}
 	}
-	err := Run(t.ctx, t.cluster, Options{Session: t.opts.Session, exact: true}, func(all *Txn) error {
-		if setOutcome(errRunAlone); patient.Err() != nil {
-			return errRunAlone
+	if size > maxMemberSize {
+		return errRunAlone
+	}
+	m, most := t.cluster.Merger(), int32(0)
+	t.want(distinct(slots)...)
+	if key.slot, most = m.mostWanted(t.wanted); most < 2 {
+		return errRunAlone
+	}
+	own := &member{t: t, calls: calls, err: errRunAlone}
+	m.bySlot.Do(key, own, size, func(all []*member) { t.commitMembers(all, (*Txn).prepareMembers) })
+	return own.err
+}
+
+// mergeBody commits scripts together with others, or returns errRunAlone.
+func (t *Txn) mergeBody(body func(*Txn) error) error {
+	own, key, m := &member{t: t, slots: distinct(slices.Clone(t.opts.Slots)), body: body}, t.mergeKey(), t.cluster.Merger()
+	key.scripts, key.proto = true, 0
+	size := 1 + t.opts.Merged + t.opts.ArgBytes/mergeUnitBytes
+	if len(own.slots) == 0 || size > maxMergedSize/2 {
+		return errRunAlone
+	}
+	for tries := 0; ; tries++ {
+		slot, most := m.mostWanted(own.slots)
+		own.err = errRunAlone
+		if most > 0 || tries == maxTryLocks || tries > 0 && len(own.slots) == 1 || t.opts.SendsCalls || !t.opts.Workspace {
+			key.slot = slot
+			t.want(slot)
+			m.bySlot.Do(key, own, size, func(all []*member) { t.commitScripts(all, false) })
+			return own.err
 		}
-		var calls []*command.Call
-		all.begun, all.opts.Watch, all.opts.Merged = true, nil, len(members)-1
+		if m.anySlot.Do(key, own, size, func(all []*member) { t.commitScripts(all, true) }); own.err != errLocked {
+			return own.err
+		}
+	}
+}
+
+// commitScripts is commitMembers for scripts. With onlyFree, those that would have to wait for a lock get errLocked.
+func (t *Txn) commitScripts(members []*member, onlyFree bool) {
+	if own := members[0]; len(members) == 1 {
+		t.opts.tryLock = onlyFree
+		own.err, t.opts.tryLock = t.run(own.body), false
+		return
+	}
+	t.commitMembers(members, func(all *Txn, members []*member) ([]*member, error) { return all.runMembers(members, onlyFree) })
+}
+
+// commitMembers runs members as one transaction of t's client, and gives each its outcome. prepare makes one attempt,
+// and returns the members that are still a part of it.
+func (t *Txn) commitMembers(members []*member, prepare func(*Txn, []*member) ([]*member, error)) {
+	// Pops go in the order of their wait queue, so that none holds back another.
+	members = slices.Clone(members)
+	slices.SortStableFunc(members, func(a, b *member) int { return a.t.opts.Ticket.Compare(b.t.opts.Ticket) })
+	setOutcome := func(err error) {
 		for _, m := range members {
-			calls, all.opts.Watch = append(calls, m.calls...), append(all.opts.Watch, m.watch...)
+			m.err = m.outcome(err)
 		}
-		if err := all.prepareCalls(patient, calls); err != nil {
-			return err
-		}
-		n := len(members)
-		switch members = slices.DeleteFunc(members, (*member).hasFailed); {
-		case len(members) == 0:
+	}
+	o := Options{Session: t.opts.Session, Workspace: t.opts.Workspace && members[0].body != nil, isGroup: true}
+	err := Run(t.ctx, t.cluster, o, func(all *Txn) (err error) {
+		setOutcome(errRunAlone)
+		all.begun, all.opts.Watch, all.opts.Slots = true, nil, nil
+		all.countMembers(members)
+		members, err = prepare(all, members)
+		all.opts.Session, all.popped = o.Session, false
+		if all.countMembers(members); len(members) == 0 {
+			all.aborted = nil
 			return errRunAlone
-		case len(members) < n:
-			return ErrRetry
 		}
-		setOutcome(ErrUncertain) // if the commit panics, they must not run again
-		return nil
+		if err == nil {
+			setOutcome(ErrUncertain) // if the commit panics, they must not run again
+		}
+		return err
 	})
 	if !MayHaveCommitted(err) {
 		err = errRunAlone
@@ -144,6 +204,105 @@ func (t *Txn) commitMembers(members []*member) {
 	setOutcome(err)
 }
 
+func (t *Txn) countMembers(members []*member) {
+	t.opts.Merged = max(0, len(members)-1)
+	for _, m := range members {
+		t.opts.Merged += m.t.opts.Merged
+	}
+}
+
+// outcome returns a member's share of the outcome of the merged commit. A pop succeeds without a second site.
+func (m *member) outcome(err error) error {
+	if e := m.t.effects; err == route.ErrOneSite && e.has(pops) && (!e.has(isWrite) || slices.ContainsFunc(m.calls, (*command.Call).HasPopped)) {
+		return nil
+	}
+	return err
+}
+
+// prepareMembers prepares the calls of all members in one batch.
+func (t *Txn) prepareMembers(members []*member) ([]*member, error) {
+	var calls []*command.Call
+	for _, m := range members {
+		calls, t.opts.Watch = append(calls, m.calls...), append(t.opts.Watch, m.t.opts.Watch...)
+		t.Next()
+		t.noteCalls(m.calls)
+		t.noteAtLeader()
+	}
+	if err := t.prepareAtLeaders(calls); err != nil {
+		return members, err
+	}
+	n := len(members)
+	if members = slices.DeleteFunc(members, (*member).hasFailed); len(members) < n {
+		return members, ErrRetry
+	}
+	return members, nil
+}
+
 func (m *member) hasFailed() bool {
 	return slices.ContainsFunc(m.calls, func(c *command.Call) bool { return c.More == 0 && c.Failed() != nil })
+}
+
+// runMembers locks the members' slots, and runs their bodies.
+func (t *Txn) runMembers(members []*member, onlyFree bool) ([]*member, error) {
+	members, err := t.lockMembers(members, onlyFree)
+	if err != nil || len(members) == 0 {
+		return members, err
+	}
+	var scripts []*Shipment
+	var keys []wire.Key
+	for _, m := range members {
+		scripts, keys = append(scripts, m.t.opts.Ship...), append(keys, m.t.opts.Fetch...)
+	}
+	if culprit, err := t.ship(scripts); culprit != nil {
+		t.failures.shipAttempts-- // the others have not failed
+		return t.eject(members, slices.IndexFunc(members, func(m *member) bool { return slices.Contains(m.t.opts.Ship, culprit) }))
+	} else if err != nil {
+		return members, err
+	}
+	if err := t.fetchKeys(keys); err != nil {
+		return members, err
+	}
+	began := time.Now()
+	for i, m := range members {
+		if t.shipped == nil && i > 0 && time.Since(began) > MergePatience {
+			return members[:i], nil
+		}
+		t.Next()
+		t.opts.Session, t.usedSlots = m.t.opts.Session, &m.slots
+		err := m.body(t)
+		t.usedSlots, m.slots = nil, distinct(m.slots) // the next attempt locks those that it has not declared too
+		switch {
+		case t.aborted != nil && t.aborted.Cause != errShippedSlot:
+			return members, t.aborted
+		case err != nil || t.aborted != nil:
+			return t.eject(members, i)
+		}
+	}
+	return members, nil
+}
+
+// lockMembers locks the slots of members, and returns those members that have all their locks.
+func (t *Txn) lockMembers(members []*member, onlyFree bool) ([]*member, error) {
+	var slots []uint16
+	for _, m := range members {
+		slots = append(slots, m.slots...)
+	}
+	t.begin()
+	locked, err := t.twoPhase.Lock(t.ctx, slots, onlyFree)
+	if err != nil {
+		return members, t.Abort(err)
+	}
+	return slices.DeleteFunc(members, func(m *member) bool {
+		at := slices.IndexFunc(m.slots, func(slot uint16) bool { return slices.Contains(locked, slot) })
+		if at >= 0 {
+			m.err, m.slots[0], m.slots[at] = errLocked, m.slots[at], m.slots[0]
+		}
+		return at >= 0
+	}), nil
+}
+
+// eject restarts a merged commit without its i-th member.
+func (t *Txn) eject(members []*member, i int) ([]*member, error) {
+	t.aborted = nil
+	return slices.Delete(members, i, i+1), ErrRetry
 }

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"time"
 
+	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
+	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/storage/codec"
@@ -26,6 +28,8 @@ type Message struct {
 	args    [][]byte
 	Refusal string // MsgRenew: the error for others who want the locks; "": they wait
 	Subject string // msgIsRunning: the node in question
+	// forWorkspace has the leader keep its own writes out of Slots at once, and answer with its Minter.
+	forWorkspace bool
 }
 
 // MessageKind says what a Message asks for.
@@ -45,8 +49,12 @@ const (
 	msgLead                          // grant the sender the leadership of the slots
 	msgIsRunning                     // answer Waiting if there is a connection to the subject
 	msgBarrier                       // finish the commits in flight, and apply all received writes
+	msgLockFree                      // lock those of the slots that are free, and name the others
 	messageKinds
 )
+
+// flagWorkspace is forWorkspace in the byte of the kind; since peer.VersionWorkspace, as is msgLockFree.
+const flagWorkspace = 0x80
 
 // StateFailed says that the commands could not be prepared, or the writes not be stored.
 const StateFailed = locktable.Lost + 1
@@ -65,12 +73,27 @@ const stateHasLed = stateNeverLed + 1
 // has to lead them: it is not an owner in its own ring, or lacks a large key.
 const stateElsewhere = stateHasLed + 1
 
+// stateForWorkspace is on the wire only. It begins the Granted response to a message with forWorkspace.
+const stateForWorkspace = stateElsewhere + 1
+
 // Response is a participant's answer to a Message.
 type Response struct {
 	State  locktable.State
 	Reason string           // of StateFailed and StateRefused
 	Writes []wire.KeyedCell // what the message's commands have written
 	rivals []string         // of a granted msgLead: the nodes that may lead the slots
+
+	// These answer a message with forWorkspace.
+	forWorkspace bool
+	minter       replica.Minter
+	notFree      []uint16 // of msgLockFree
+	shipped      shippedOutcome
+}
+
+// shippedOutcome is what the commit has to know of shipped scripts.
+type shippedOutcome struct {
+	effects effect
+	blind   []wire.Key // that they have written without reading them
 }
 
 // The encoding of peer.KindTxn:
@@ -79,16 +102,17 @@ type Response struct {
 //	          MsgRenew: the refusal; msgIsRunning: the subject; else: a frame of commands, if any
 //	response  state 1, then
 //	          Granted: the replies as bytes, and the writes as in KindApply;
+//	          stateForWorkspace: the minter, n, n × slot 2, effects 1, n, n × (db 1, key as bytes), and as Granted;
 //	          stateHasLed, stateNeverLed: each rival as bytes; else: the reason
 var errBadMessage = errors.New("malformed transaction message")
 
 // append appends the encoded message to dst.
 func (m *Message) append(dst []byte) []byte {
-	dst = binary.AppendUvarint(append(append(dst, m.ID[:]...), byte(m.Kind)), m.Mark)
-	dst = binary.AppendUvarint(dst, uint64(len(m.Slots)))
-	for _, slot := range m.Slots {
-		dst = binary.LittleEndian.AppendUint16(dst, slot)
+	kind := byte(m.Kind)
+	if m.forWorkspace {
+		kind |= flagWorkspace
 	}
+	dst = appendSlots(binary.AppendUvarint(append(append(dst, m.ID[:]...), kind), m.Mark), m.Slots)
 	switch m.Kind {
 	case MsgRenew:
 		return append(dst, m.Refusal...)
@@ -105,21 +129,31 @@ func (m *Message) append(dst []byte) []byte {
 	return dst
 }
 
+func appendSlots(dst []byte, slots []uint16) []byte {
+	dst = binary.AppendUvarint(dst, uint64(len(slots)))
+	for _, slot := range slots {
+		dst = binary.LittleEndian.AppendUint16(dst, slot)
+	}
+	return dst
+}
+
+func readSlots(d *codec.Reader) []uint16 {
+	slots := make([]uint16, d.Count(2))
+	for i := range slots {
+		slots[i] = d.Uint16()
+		d.Check(slots[i] < ring.Slots)
+	}
+	return slots
+}
+
 // DecodeMessage decodes a request of kind peer.KindTxn.
 func DecodeMessage(b []byte) (*Message, error) {
 	m := &Message{}
-	if len(b) < len(m.ID)+1 || b[len(m.ID)] >= byte(messageKinds) || b[len(m.ID)] == byte(msgRetired) {
-		return nil, errBadMessage
-	}
 	d := codec.Read(append([]byte(nil), b...))
 	copy(m.ID[:], d.Take(len(m.ID)))
-	m.Kind, m.Mark = MessageKind(d.Byte()), d.Uint()
-	m.Slots = make([]uint16, d.Count(2))
-	for i := range m.Slots {
-		m.Slots[i] = d.Uint16()
-		d.Check(m.Slots[i] < ring.Slots)
-	}
-	if d.Bad {
+	kind := d.Byte()
+	m.Kind, m.forWorkspace, m.Mark, m.Slots = MessageKind(kind&^flagWorkspace), kind&flagWorkspace != 0, d.Uint(), readSlots(&d)
+	if d.Bad || m.Kind >= messageKinds || m.Kind == msgRetired {
 		return nil, errBadMessage
 	}
 	switch m.Kind {
@@ -137,7 +171,13 @@ func DecodeMessage(b []byte) (*Message, error) {
 }
 
 func (a *Response) append(dst []byte, x *forward.Exec) []byte {
-	if dst = append(dst, byte(a.State)); a.State != locktable.Granted {
+	if a.forWorkspace && a.State == locktable.Granted {
+		dst = appendSlots(command.AppendMinter(append(dst, byte(stateForWorkspace)), a.minter), a.notFree)
+		dst = binary.AppendUvarint(append(dst, byte(a.shipped.effects)), uint64(len(a.shipped.blind)))
+		for _, key := range a.shipped.blind {
+			dst = codec.AppendBytes(append(dst, key.DB), key.Key)
+		}
+	} else if dst = append(dst, byte(a.State)); a.State != locktable.Granted {
 		for _, node := range a.rivals {
 			dst = append(binary.AppendUvarint(dst, uint64(len(node))), node...)
 		}
@@ -156,6 +196,11 @@ func DecodeResponse(b []byte, x *forward.Exec) (a Response, err error) {
 	d := codec.Read(b)
 	switch a.State = locktable.State(d.Byte()); a.State {
 	case locktable.Granted:
+	case stateForWorkspace:
+		a.State, a.minter, a.notFree, a.shipped.effects = locktable.Granted, command.ReadMinter(&d), readSlots(&d), effect(d.Byte())
+		for range d.Count(2) {
+			a.shipped.blind = append(a.shipped.blind, wire.Key{DB: d.Byte(), Key: d.Bytes()})
+		}
 	case stateHasLed, stateNeverLed:
 		for len(d.Rest) > 0 && !d.Bad {
 			a.rivals = append(a.rivals, string(d.Bytes()))

@@ -2,10 +2,8 @@ package txn
 
 import (
 	"cmp"
-	"errors"
 	"iter"
 	"slices"
-	"time"
 
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
@@ -23,9 +21,8 @@ const maxSlotCalls = forward.MaxCommands - forward.SoftCommands
 
 // slotCommit is the one-phase commit of a transaction's calls on one slot.
 type slotCommit struct {
-	calls    []*command.Call
-	leader   string // "" is this node
-	reroutes int
+	calls  []*command.Call
+	leader string // "" is this node
 }
 
 // commitSlots commits the calls on each slot by themselves, all slots concurrently, and fills in each
@@ -40,21 +37,19 @@ func (t *Txn) commitSlots(calls []*command.Call) {
 		}
 		setError(c.calls, err)
 	}
-	for polls := 0; len(commits) > 0; {
-		t.sendCommits(commits)
-		retries, wait := commits[:0], false
-		for _, c := range commits {
-			copying := polls < MaxCopyPolls && c.isRefusedByCopy()
-			if copying || t.reroute(&c) {
+	t.sendCommits(commits)
+	var again []slotCommit
+	pick := func(isRetried func(*slotCommit) bool) bool {
+		again = again[:0]
+		for i := range commits {
+			if c := &commits[i]; isRetried(c) {
 				setError(c.calls, nil)
-				retries, wait = append(retries, c), wait || copying
+				again = append(again, *c)
 			}
 		}
-		if commits = retries; wait {
-			polls++
-			time.Sleep(route.PollInterval)
-		}
+		return len(again) > 0
 	}
+	RetryRefused(func() bool { return pick(t.reroute) }, func() bool { return pick((*slotCommit).isRefusedByCopy) }, func() { t.sendCommits(again) })
 }
 
 // sendCommits has each leader run its commits.
@@ -86,18 +81,12 @@ func (t *Txn) runAt(leader string, calls []*command.Call) {
 
 // reroute finds another node for a commit that was certainly not started, and reports whether it has.
 func (t *Txn) reroute(c *slotCommit) bool {
-	if c.reroutes == route.MaxReroutes || !c.allFailed(route.NotStarted) {
+	if !c.allFailed(route.NotStarted) {
 		return false
 	}
-	c.reroutes++
-	refusal := c.calls[len(c.calls)-1].Err
-	if behind, ok := errors.AsType[*route.BehindError](refusal); ok {
-		c.leader = behind.Node
-		return true
-	}
-	var err error
-	if c.leader, err = t.cluster.Route(c.calls[0].Key.Slot, command.RMW); err != nil && errors.Is(refusal, route.ErrNotOwner) {
-		setError(c.calls, err) // any other refusal says more than the router's error
+	routed, err := t.cluster.Route(c.calls[0].Key.Slot, command.RMW)
+	if c.leader, err = NextNode(c.calls[len(c.calls)-1].Err, routed, err); err != nil {
+		setError(c.calls, err)
 	}
 	return err == nil
 }

@@ -4,6 +4,7 @@ import (
 	"context"
 	"log/slog"
 	"sync"
+	"sync/atomic"
 
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/quorum"
@@ -33,6 +34,8 @@ type Participant struct {
 	forwarder *forward.Forwarder
 	peers     route.Peers
 	replica   *replica.Replica
+
+	host atomic.Pointer[ScriptHost]
 
 	locks   lockState
 	leading leaderState
@@ -151,10 +154,10 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 		p.awaitCommits(m.Mark)
 		return a
 	}
-	if refusal := p.locks.refusalFor(m); refusal != "" {
+	if refusal := p.locks.refusalFor(m); refusal != "" && m.Kind != msgLockFree {
 		return Response{State: StateRefused, Reason: refusal}
 	}
-	l, state := p.grantLocks(node, m)
+	l, state := p.grantLocks(node, m, &a)
 	if state != locktable.Granted {
 		return Response{State: state}
 	}
@@ -166,8 +169,12 @@ func (p *Participant) handleMessage(node string, m *Message) (a Response) {
 	if !p.leadLockedSlots(l, m.Slots) {
 		return Response{State: locktable.Lost}
 	}
-	if len(m.Exec.Commands) == 0 {
-		return a
+	mayMint := m.forWorkspace && l.LockSlots(m.Slots) == nil
+	if len(m.Exec.Commands) > 0 {
+		a = p.prepareCommands(l, node, m)
 	}
-	return p.prepareCommands(l, node, m)
+	if a.forWorkspace = m.forWorkspace; mayMint {
+		a.minter = p.replica.Minter()
+	}
+	return a
 }

@@ -32,20 +32,35 @@ func (p *Participant) prepareCommands(l *lockHolder, node string, m *Message) Re
 		return l.lastResponse
 	}
 	req := quorum.Request{Origin: node, Limits: forward.LocalLimits(time.Now(), m.Timeout), Lock: &l.Lock}
-	p.forwarder.RunLocal(context.Background(), req, &m.Exec)
-	for i := range m.Exec.Commands {
-		l.Fail(m.Exec.Commands[i].Err)
+	var guest *Guest
+	var err error
+	if args := m.Exec.Commands[0].Args; len(args) > 0 && string(args[0]) == shippedName {
+		guest, err = p.runShipped(req, &m.Exec, l.lastPrepared == nil)
+	} else {
+		err = p.runUnderLock(context.Background(), req, &m.Exec)
 	}
 	l.lastPrepared, l.lastResponse = m, Response{Writes: l.Writes()}
+	if guest != nil {
+		l.lastResponse.shipped = guest.outcome(l.lastResponse.Writes)
+	}
 	p.locks.mu.Lock()
 	l.writes = append(l.writes, l.lastResponse.Writes...)
 	p.locks.mu.Unlock()
-	if err := l.Err(); err != nil {
-		l.lastResponse = p.failedResponse(node, err)
-	} else if !p.awaitConfirmed(l.lastResponse.Writes, m.Exec.W) {
+	if failed := l.Err(); failed != nil {
+		l.lastResponse = p.failedResponse(node, failed)
+	} else if err == ErrRetry || !p.awaitConfirmed(l.lastResponse.Writes, m.Exec.W) {
 		l.lastResponse = Response{State: locktable.Lost}
 	}
 	return l.lastResponse
+}
+
+// runUnderLock prepares commands. It fails if their transaction has to abort.
+func (p *Participant) runUnderLock(ctx context.Context, req quorum.Request, x *forward.Exec) error {
+	p.forwarder.RunLocal(ctx, req, x)
+	for i := range x.Commands {
+		req.Lock.Fail(x.Commands[i].Err)
+	}
+	return req.Lock.Err()
 }
 
 // awaitConfirmed waits for the one-phase commits that prepared writes may build on, and reports

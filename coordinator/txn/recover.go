@@ -177,12 +177,11 @@ func (p *Participant) storeSlots(ctx context.Context, cells []wire.KeyedCell, w 
 // runInternal routes and runs idempotent internal commands, and reports whether all answered OK. like is
 // the template for everything but their arguments. If a node is lost or the ring changes, it routes them again.
 func (p *Participant) runInternal(ctx context.Context, commands []command.Request, like forward.Command, asked route.Quorum) bool {
-	for range 1 + route.MaxReroutes {
-		if ok, reroute := p.tryInternal(ctx, commands, like, asked); !reroute {
-			return ok
-		}
-	}
-	return false
+	var ok, reroute bool
+	try := func() { ok, reroute = p.tryInternal(ctx, commands, like, asked) }
+	try()
+	RetryRefused(func() bool { return reroute }, func() bool { return false }, try)
+	return ok
 }
 
 // tryInternal is one attempt of runInternal.

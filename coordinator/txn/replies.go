@@ -1,8 +1,6 @@
 package txn
 
 import (
-	"bytes"
-
 	"github.com/dynaring/dynaring/coordinator/command"
 )
 
@@ -37,6 +35,3 @@ func LimitReplies(calls []*command.Call) {
 		size += n
 	}
 }
-
-// isOverLimit reports whether an encoded reply is an error of LimitReplies.
-func isOverLimit(reply []byte) bool { return bytes.HasPrefix(reply, []byte("-"+largeReplyPrefix)) }

@@ -15,7 +15,7 @@ import (
 // transaction has used, even if it has changed none: it may repeat one that was uncertain.
 
 // DeclareWrite says that the next calls belong to a write command, even if they only read.
-func (t *Txn) DeclareWrite() { t.isWrite = true }
+func (t *Txn) DeclareWrite() { t.effects.flags |= isWrite }
 
 // popsInTwoSites reports whether one of the calls is a pop that has to wait for a second site.
 func (t *Txn) popsInTwoSites(calls []*command.Call) bool {

@@ -10,11 +10,13 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/forward"
 	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/replica/budget"
 	"github.com/dynaring/dynaring/replica/panics"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/hlc"
 )
 
 // This file is the coordinator's side of two-phase commit, up to the decision. The coordinator is the
@@ -29,6 +31,8 @@ const (
 	MaxBytesLimit = 64 << 20
 	// maxCopiedBytes is the bound for a transaction that copies large collections.
 	maxCopiedBytes = 120 << 20
+	// maxRecordBytes is the bound for what cannot be split, such as a script. As a rule its memory ends it before.
+	maxRecordBytes = 480 << 20
 )
 
 // TwoPhase is one attempt of a two-phase commit. Only [Run] uses it.
@@ -36,14 +40,14 @@ type TwoPhase interface {
 	// Prepare locks the slots of a batch, has their leaders prepare its commands, and fills in the
 	// replies. The commands see all earlier batches. After an error the attempt cannot commit.
 	Prepare(ctx context.Context, b *Batch) error
-	// Verify ends a run of the transaction's body. If the run has seen a mispredicted reply, its outcome
-	// is void, and the body has to be replayed in the same attempt.
-	Verify(ctx context.Context) (replay bool, err error)
-	// StopSpeculating fails unless the run has seen only replies that leaders have confirmed.
-	StopSpeculating() error
+	// Lock locks slots before any batch. With onlyFree it waits for none, and returns those that others have locked.
+	Lock(ctx context.Context, slots []uint16, onlyFree bool) (locked []uint16, err error)
+	// MinterOf returns the Minter of a slot's leader; zero: the slot's calls have to run at that leader.
+	MinterOf(ctx context.Context, slot uint16) (replica.Minter, error)
+	// SideOf returns the [command.Env.Side] of that leader.
+	SideOf(slot uint16) int
 	// Commit commits all prepared writes. Unless [MayHaveCommitted] says so, nothing has taken effect.
-	// If the writes are independent, each may take effect by itself.
-	Commit(ctx context.Context, independent bool) error
+	Commit(ctx context.Context, e Effects) error
 	// Abort drops the prepared writes and releases the locks. It may be called at any time.
 	Abort()
 	// Slots returns the slots that the attempt has asked for.
@@ -56,11 +60,9 @@ type TwoPhase interface {
 // Batch is the commands of one [Txn.Exec].
 type Batch struct {
 	forward.Exec
-	uses  []keyUse // of each call
-	grows bool     // some command needs more space than it frees
-	// isWrite: some command is a write, even if it changes nothing. A blocking one that finds nothing is not.
-	isWrite bool
-	pops    bool // some command is a pop that waits for a second site
+	uses    []keyUse      // of each call
+	effects effect        // of shipped scripts, once they have run
+	began   hlc.Timestamp // set by Prepare
 
 	announcesCopy bool // see [Txn.LockForCopy]
 }
@@ -104,13 +106,10 @@ func (m *Manager) Begin(o Options) TwoPhase {
 		leaderOf: make(map[uint16]*leader, len(o.Slots)), blind: map[quorum.KeyID]bool{},
 	}
 	t.lease = t.newLease()
-	if o.exact {
-		return t
-	}
-	return &speculation{twoPhase: t}
+	return t
 }
 
-// twoPhase is a TwoPhase that predicts nothing.
+// twoPhase is the TwoPhase of this node's own transactions.
 type twoPhase struct {
 	m        *Manager
 	opts     Options
@@ -127,13 +126,13 @@ type twoPhase struct {
 	size   int                   // bytes of prepared writes, without those in copied
 	copies bool                  // a command has copied a key
 	copied int                   // bytes of large collections that were written since
-	grows  bool                  // as in Batch
 	blind  map[quorum.KeyID]bool // of each key: its first use was a blind write
 
+	effects Effects // from the commit on
+
 	// For a second site (second_site.go).
-	isWrite, pops bool // as in Batch
-	used          []wire.Key
-	dependencies  []quorum.Dependency
+	used         []wire.Key
+	dependencies []quorum.Dependency
 }
 
 // leader is a participant of the transaction: a node that leads some of its slots.
@@ -144,6 +143,9 @@ type leader struct {
 	asked    bool   // it may hold locks
 	refused  bool   // it has answered stateElsewhere
 	messages uint64 // how many messages it has granted
+	minter   replica.Minter
+	notFree  []uint16       // the slots that it has left out of msgLockFree
+	shipped  shippedOutcome // of the current batch
 
 	writes  []wire.KeyedCell      // prepared
 	counted int                   // how many of writes are in the transaction's size
@@ -156,8 +158,7 @@ type leader struct {
 	prepared int   // how many of the commands have replies
 }
 
-func (t *twoPhase) Verify(context.Context) (replay bool, err error) { return false, nil }
-func (t *twoPhase) StopSpeculating() error                          { return nil }
+func (l *leader) name(router *route.Router) string { return cmp.Or(l.node, router.Self()) }
 
 func (t *twoPhase) Slots() []uint16 {
 	all := slices.Clone(t.opts.Slots)
@@ -200,8 +201,7 @@ func (t *twoPhase) Prepare(ctx context.Context, b *Batch) error {
 
 func (t *twoPhase) prepare(ctx context.Context, b *Batch) error {
 	t.received.Store(0)
-	t.grows, t.isWrite, t.pops = t.grows || b.grows, t.isWrite || b.isWrite, t.pops || b.pops
-	t.opts.Drains = t.opts.Drains || b.Drains
+	b.began = t.m.replica.Timestamp()
 	for _, u := range b.uses {
 		if _, used := t.blind[quorum.KeyIDOf(u.key)]; !used {
 			t.blind[quorum.KeyIDOf(u.key)] = u.blind
@@ -230,6 +230,10 @@ func (t *twoPhase) prepare(ctx context.Context, b *Batch) error {
 		for n, i := range l.index {
 			b.Commands[i].Reply, b.Commands[i].Err = l.exec.Commands[n].Reply, l.exec.Commands[n].Err
 		}
+		for _, key := range l.shipped.blind {
+			t.blind[quorum.KeyIDOf(key)] = true
+		}
+		b.effects, l.shipped = b.effects|l.shipped.effects, shippedOutcome{}
 		for ; l.counted < len(l.writes); l.counted++ {
 			t.countWrite(l.writes[l.counted].Cell)
 		}
@@ -238,10 +242,18 @@ func (t *twoPhase) prepare(ctx context.Context, b *Batch) error {
 			l.index, l.exec.Commands = nil, nil
 		}
 	}
-	if err == nil && (t.size > t.m.maxBytes || t.size+t.copied > maxCopiedBytes) {
+	if err == nil && (t.size > t.maxBytes() || t.copied > maxCopiedBytes || t.size+t.copied > max(t.maxBytes(), maxCopiedBytes)) {
 		return ErrTooLarge
 	}
 	return cmp.Or(err, t.checkMemory(0))
+}
+
+// maxBytes returns how much the transaction may write, besides its copies of large collections.
+func (t *twoPhase) maxBytes() int {
+	if t.opts.Indivisible && !t.opts.isMerged() {
+		return maxRecordBytes
+	}
+	return t.m.maxBytes
 }
 
 // checkMemory refuses a transaction that takes too much memory for its keys, and commitCost more.
@@ -263,7 +275,7 @@ func (t *twoPhase) countWrite(write *version.Cell) {
 // distributeBatch gives each leader its share of a batch.
 func (t *twoPhase) distributeBatch(b *Batch) error {
 	router := t.m.router
-	v, self := router.View(), router.Self()
+	v := router.View()
 	for _, slot := range t.opts.Slots {
 		if _, err := t.addSlot(slot); err != nil {
 			return err
@@ -282,14 +294,14 @@ func (t *twoPhase) distributeBatch(b *Batch) error {
 		cmd := b.Commands[i]
 		l := t.leaderOf[cmd.Slot]
 		size += forward.EncodedSize(&cmd)
-		cmd.StandIn = router.NeedsStandIn(&v, cmd.Slot, cmp.Or(l.node, self))
+		cmd.StandIn = router.NeedsStandIn(&v, cmd.Slot, l.name(router))
 		l.exec.Proto, l.exec.Quorum, l.exec.By = b.Proto, b.Quorum, b.By
 		l.exec.Commands = append(slices.Grow(l.exec.Commands, len(l.index)-len(l.exec.Commands)), cmd)
 	}
-	if t.size+size > 2*t.m.maxBytes && !(t.copies && size <= maxCopiedBytes) { // most arguments would be written
+	if t.size+size > 2*t.maxBytes() && !(t.copies && size <= maxCopiedBytes) { // most arguments would be written
 		return ErrTooLarge
 	}
-	slices.SortFunc(t.leaders, func(a, b *leader) int { return cmp.Compare(cmp.Or(a.node, self), cmp.Or(b.node, self)) })
+	slices.SortFunc(t.leaders, func(a, b *leader) int { return cmp.Compare(a.name(router), b.name(router)) })
 	return nil
 }
 

@@ -10,7 +10,6 @@ import (
 	"github.com/dynaring/dynaring/coordinator/quorum"
 	"github.com/dynaring/dynaring/coordinator/route"
 	"github.com/dynaring/dynaring/replica/wire"
-	"github.com/dynaring/dynaring/storage/version"
 )
 
 // Txn is a running transaction. Only the goroutine of [Run] uses it, and only until body returns.
@@ -21,19 +20,26 @@ type Txn struct {
 	twoPhase TwoPhase // of this attempt; nil: none was begun
 	split    bool     // this attempt is the fallback
 	refusals refusals
+	failures failures
 	wanted   []uint16 // the slots that the Merger counts for it; nil: it has not tried to merge
 	runState
 }
 
 // runState is what one run of the body has done so far.
 type runState struct {
-	begun       bool // it has executed calls, and with them the check of the watched keys
-	oneSlot     bool // its only calls are those of Finish, and they are on one slot
-	independent bool // see DeclareWritesIndependent
-	isWrite     bool // see DeclareWrite
-	popped      bool // its replies have a job, so they are delivered even if no second site confirms it
-	drain       drainState
-	aborted     *AbortError // nil: it may still commit
+	begun   bool // it has executed calls, and with them the check of the watched keys
+	oneSlot bool // its only calls are those of Finish, and they are on one slot
+	popped  bool // its replies have a job, so they are delivered even if no second site confirms it
+	effects Effects
+	share   share
+	aborted *AbortError // nil: it may still commit
+
+	workspace *workspace            // nil: no call has run here
+	atLeader  map[quorum.KeyID]bool // the keys that must stay out of the workspace
+	fetched   map[quorum.KeyID]fetched
+	lookups   lookups
+	shipped   map[uint16]bool // the slots of shipped scripts
+	usedSlots *[]uint16       // gets the slots of all calls; may be nil
 }
 
 // AbortError says that the transaction cannot commit any more. The body should return as soon as it
@@ -68,26 +74,24 @@ func (t *Txn) Finish(calls []command.Call) error {
 	if err != nil {
 		return err
 	}
-	t.oneSlot = first && !slices.ContainsFunc(all, func(c *command.Call) bool { return c.Key.Slot != all[0].Key.Slot })
-	switch fits := len(all) <= maxSlotCalls; {
-	case !t.oneSlot:
-	case len(all) == 1 && all[0].Class == command.Blind:
-		// One SET is atomic by itself. Any owner may run it, so it does not fail with the slot's leader.
+	s := shape{tooLarge: t.split}
+	if first {
+		s = t.shapeOf(all, calls)
+	}
+	t.oneSlot = s.oneSlot
+	switch chooseProtocol(s) {
+	case plainWrite:
 		t.opts.Executor.RunSingle(t.ctx, calls)
 		return nil
-	case !slices.ContainsFunc(all, func(c *command.Call) bool { return !c.Local }): // reads of this node's replica
-		t.opts.Executor.RunSingle(t.ctx, calls)
-		return nil
-	case fits && !t.split && isUnit(all) && !writesMuch(calls):
-		t.commitUnits(all)
-		return nil
-	case fits && (t.split || t.suitsOnePhase(all, calls)):
+	case inOnePhase:
 		t.commitSlots(all)
 		return t.checkWatches(all)
-	case t.split:
+	case slotBySlot:
+		return t.execSplit(all)
+	case refused:
 		return t.Abort(errTooManyCalls)
 	}
-	if first && t.twoPhase == nil {
+	if first {
 		return t.execAll(all)
 	}
 	return t.exec(all)
@@ -95,7 +99,7 @@ func (t *Txn) Finish(calls []command.Call) error {
 
 // execAll executes a transaction's only calls. They may share a commit with other transactions (merge.go).
 func (t *Txn) execAll(calls []*command.Call) error {
-	switch err := t.commitMerged(calls); err {
+	switch err := t.mergeCalls(calls); err {
 	case nil:
 		return nil
 	case errRunAlone:
@@ -105,70 +109,46 @@ func (t *Txn) execAll(calls []*command.Call) error {
 	}
 }
 
-// suitsOnePhase reports whether a transaction on one slot can do without locks and a commit record. all
-// are its calls behind the checks of the watched keys.
-func (t *Txn) suitsOnePhase(all []*command.Call, calls []command.Call) bool {
-	return !t.copiesBulk(all) && !writesMuch(calls) && (len(t.opts.Watch) == 0 || writesOneValue(calls))
-}
-
-// writesMuch reports whether several calls together write more than a short message holds. They take
-// so long to reach a second node that repair in their slot could not wait for that (package unconfirmed).
-func writesMuch(calls []command.Call) bool {
-	const overhead = 64 // about what a write takes in a message besides its arguments
-	size, writes := 0, 0
-	for i := range calls {
-		if c := &calls[i]; c.Class != command.Reading {
-			size, writes = size+overhead+c.Size(), writes+1
-		}
-	}
-	return writes > 1 && size > route.SoftFrameBytes
-}
-
-// writesOneValue reports whether calls write at most one string, or one element of a collection.
-//
-// Only then may a transaction with WATCH commit in one phase. If its leader crashes before it has
-// replicated the writes, they surface after the restart, and each value loses to any newer write. One
-// value is then visible or not. Of two values, such as the halves of a transfer, one might be.
-func writesOneValue(calls []command.Call) bool {
-	var first *command.Call
-	for i := range calls {
-		switch c := &calls[i]; {
-		case c.Class == command.Reading:
-		case !c.WritesOneValue(c.Args):
-			return false
-		case first == nil:
-			first = c
-		case first.Kind != version.String || c.Kind != version.String || quorum.KeyIDOf(c.Key) != quorum.KeyIDOf(first.Key):
-			return false
-		}
-	}
-	return true
-}
-
-func (t *Txn) exec(calls []*command.Call) error {
+func (t *Txn) exec(calls []*command.Call) (err error) {
 	if t.split {
 		return t.execSplit(calls)
 	}
-	if err := t.prepareCalls(t.ctx, calls); err != nil {
+	t.begin()
+	rest := calls
+	if t.usesWorkspace() {
+		if rest, err = t.runLocally(calls); err != nil {
+			return err
+		}
+	}
+	if err := t.prepareAtLeaders(rest); err != nil {
 		return err
 	}
+	t.popped = t.popped || t.opts.TwoSites && slices.ContainsFunc(calls, (*command.Call).HasPopped)
 	return t.checkWatches(calls)
 }
 
-// prepareCalls makes calls a part of the two-phase commit, which it begins if need be.
-func (t *Txn) prepareCalls(ctx context.Context, calls []*command.Call) error {
-	if t.twoPhase == nil {
+// begin begins the two-phase commit of this attempt, unless it has.
+func (t *Txn) begin() {
+	switch {
+	case t.twoPhase != nil:
+	case t.opts.Guest != nil:
+		t.twoPhase = t.opts.Guest
+	default:
 		t.twoPhase = t.cluster.Begin(t.opts)
 	}
-	if len(calls) == 0 {
+}
+
+// prepareAtLeaders has the leaders prepare calls, as a part of the two-phase commit.
+func (t *Txn) prepareAtLeaders(calls []*command.Call) error {
+	if t.begin(); len(calls) == 0 {
 		return nil
 	}
+	t.noteAtLeader()
 	batch := t.batchOf(calls)
-	if err := t.twoPhase.Prepare(ctx, batch); err != nil {
+	if err := t.twoPhase.Prepare(t.ctx, batch); err != nil {
 		return t.Abort(err)
 	}
 	setReplies(calls, batch.Commands)
-	t.popped = t.popped || t.opts.TwoSites && slices.ContainsFunc(calls, (*command.Call).HasPopped)
 	return nil
 }
 
@@ -184,29 +164,24 @@ func (t *Txn) Abort(cause error) error {
 // calls of each Exec have taken effect when it returns.
 func (t *Txn) IsAtomic() bool { return !t.split }
 
-// DeclareWritesIndependent says that each write may take effect by itself, as those of merged scripts
-// that write one key each. The commit then needs no commit record.
-func (t *Txn) DeclareWritesIndependent() { t.independent = true }
+// HasSentCalls reports whether a call since the last Next has run at its leader, and not in the workspace.
+func (t *Txn) HasSentCalls() bool { return t.share.atLeader }
 
-// StopSpeculating has to succeed before the body acts outside of the cluster on what it has read.
-func (t *Txn) StopSpeculating() error {
-	if t.opts.exact = true; t.twoPhase == nil {
-		return nil
-	}
-	if err := t.twoPhase.StopSpeculating(); err != nil {
-		return t.Abort(err)
-	}
-	return nil
-}
+// IsMerged reports whether the commit is that of several transactions. The body must then be short, and has no
+// effect if it fails.
+func (t *Txn) IsMerged() bool { return t.opts.isMerged() }
 
 // Written returns the keys of some databases in the slots from first to last that the transaction
-// has written and not yet committed, sorted. It stops speculation.
+// has written and not yet committed, sorted.
 func (t *Txn) Written(dbs wire.DBs, first, last uint16) (keys []wire.Key, err error) {
-	if err := t.StopSpeculating(); err != nil || t.twoPhase == nil {
-		return nil, err
+	if t.shipped != nil { // the scripts that come later would show too
+		return nil, t.Abort(errShippedSlot)
 	}
-	for slot := first; slot <= last; slot++ {
+	for slot := first; slot <= last && t.twoPhase != nil; slot++ {
 		keys = append(keys, t.twoPhase.Written(slot)...)
+		if t.workspace != nil {
+			keys = append(keys, t.workspace.WrittenIn(slot)...)
+		}
 	}
 	keys = slices.DeleteFunc(keys, func(k wire.Key) bool { return !dbs.Has(k.DB) })
 	slices.SortFunc(keys, wire.CompareKeys)
@@ -232,6 +207,14 @@ func (t *Txn) withWatches(calls []command.Call) ([]*command.Call, error) {
 	}
 	t.begun = true
 	all := appendPointers(appendPointers(make([]*command.Call, 0, len(checks)+len(calls)), checks), calls)
+	for _, c := range all {
+		if t.shipped[c.Key.Slot] {
+			return nil, t.Abort(errShippedSlot)
+		}
+		if used := t.usedSlots; used != nil && (*used)[len(*used)-1] != c.Key.Slot {
+			*used = append(*used, c.Key.Slot)
+		}
+	}
 	t.noteCalls(all)
 	if t.popsInTwoSites(all) && !t.cluster.ReachesOtherSite() {
 		return nil, t.Abort(route.ErrNoOtherSite)
@@ -263,18 +246,22 @@ func (t *Txn) execOf(calls []*command.Call) forward.Exec {
 	x.Drains, x.Commands = t.Drains(), make([]forward.Command, 0, len(calls))
 	for _, c := range calls {
 		if c.More == 0 {
-			x.Commands = append(x.Commands, forward.Command{Slot: c.Key.Slot, DB: c.DB, Class: command.RMW, Args: c.Args, InTxn: true, Key: c.Key})
+			x.Commands = append(x.Commands, leaderCommand(c.Key, c.Args))
+			x.Commands[len(x.Commands)-1].DB = c.DB // a command that crosses databases has its last key in the other
 		}
 	}
 	return x
 }
 
+// leaderCommand returns a command of a transaction, for the leader of a key's slot.
+func leaderCommand(key wire.Key, args [][]byte) forward.Command {
+	return forward.Command{Slot: key.Slot, DB: key.DB, Class: command.RMW, Args: args, InTxn: true, Key: key}
+}
+
 // batchOf returns calls in the form in which two-phase commit prepares them.
 func (t *Txn) batchOf(calls []*command.Call) *Batch {
-	b := &Batch{Exec: t.execOf(calls), uses: make([]keyUse, len(calls)), isWrite: t.isWrite, pops: t.popsInTwoSites(calls)}
+	b := &Batch{Exec: t.execOf(calls), uses: make([]keyUse, len(calls))}
 	for i, c := range calls {
-		b.grows = b.grows || c.Grows()
-		b.isWrite = b.isWrite || c.Class != command.Reading && !c.ChecksWatch && !c.Blocks()
 		b.uses[i] = keyUse{key: c.Key, blind: c.Class == command.Blind && c.Seen() == nil, copies: copiesKey(c)}
 	}
 	return b

@@ -31,7 +31,8 @@ func (t *Txn) commitUnits(calls []*command.Call) {
 	var onePhase []*command.Call
 	byLeader := map[string][][]*command.Call{}
 	for unit := range slotsOfCalls(calls) {
-		if leader, err := t.cluster.Route(unit[0].Key.Slot, command.RMW); err != nil || leader == "" {
+		leader, err := t.cluster.Route(unit[0].Key.Slot, command.RMW)
+		if chooseProtocol(shape{oneSlot: true, hidesFailover: err == nil && leader != ""}) == inOnePhase {
 			onePhase = append(onePhase, unit...)
 		} else {
 			byLeader[leader] = append(byLeader[leader], unit)
@@ -57,8 +58,9 @@ func (t *Txn) commitUnits(calls []*command.Call) {
 // locked slot would hold up other clients of the others. Several units therefore try-lock, and split on a conflict.
 func (t *Txn) commitInTwoPhases(units [][]*command.Call) (refused []*command.Call) {
 	calls, several := slices.Concat(units...), len(units) > 1
-	err := Run(t.ctx, t.cluster, Options{Session: t.opts.Session, exact: true, tryLock: several}, func(own *Txn) error {
-		if own.begun = true; several {
+	err := Run(t.ctx, t.cluster, Options{Session: t.opts.Session, tryLock: several}, func(own *Txn) error {
+		own.begun = true
+		if own.noteCalls(calls); several {
 			return own.exec(calls)
 		}
 		return own.execAll(calls)

@@ -4,6 +4,8 @@ import (
 	"crypto/sha256"
 	"crypto/subtle"
 	"slices"
+
+	"github.com/cespare/xxhash/v2"
 )
 
 // DefaultName is the name of the user that always exists, and that a new connection has.
@@ -91,6 +93,9 @@ func (u *User) Unrestricted() bool { return u.unrestricted }
 func (u *User) Equal(other *User) bool {
 	return u == other || u != nil && other != nil && u.encoded == other.encoded
 }
+
+// Digest returns a hash of what Equal compares.
+func (u *User) Digest() uint64 { return xxhash.Sum64String(u.encoded) }
 
 // nobody stands in for an unknown user, so that a login takes as long as for a known one.
 var nobody = &User{passwords: make([]passwordHash, 1)}

@@ -35,6 +35,8 @@ type fakeNode struct {
 
 func (n *fakeNode) time() time.Time { return time.UnixMilli(n.now.Load()) }
 
+func (n *fakeNode) Owns(uint16) bool { return true }
+
 func (n *fakeNode) SiteRing() *ring.Ring { return nil }
 
 func (n *fakeNode) Upgraded(peer.Version) bool { return true }

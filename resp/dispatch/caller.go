@@ -46,9 +46,9 @@ type Caller struct {
 
 // Batch is the connection's batch of commands, as far as scripts need it.
 type Batch interface {
-	// Execute runs commands in the current transaction, and puts their encoded replies into replies,
-	// which is as long as commands. After an error the attempt of the transaction must end.
-	Execute(commands []Invocation, replies [][]byte) error
+	// Execute runs a command in the current transaction, and returns its encoded reply, which is valid until the
+	// next call. After an error the attempt of the transaction must end.
+	Execute(row *Command, args [][]byte) ([]byte, error)
 	// Reset drops what an attempt of a transaction has left planned.
 	Reset()
 	// AfterCommit runs commands whose effects cannot be rolled back, such as PUBLISH, once the

@@ -1,8 +1,12 @@
 package dispatch
 
 import (
+	"bytes"
+	"encoding/binary"
 	"slices"
 	"time"
+
+	"github.com/dynaring/dynaring/storage/codec"
 )
 
 // ScriptCalls is what one run of a script has called, for the statistics and MONITOR. A script may
@@ -70,6 +74,41 @@ func (s *ScriptCalls) AddError(r *Command, reply []byte) {
 	}
 	s.lastError = string(reply[:slices.IndexFunc(reply, func(c byte) bool { return c == ' ' || c == '\r' })])
 	s.Errors[s.lastError]++
+}
+
+// Append appends the encoding of what is counted, for the node that has shipped the script:
+//
+//	µs, n, n × (command as bytes, calls, failed), n, n × (code as bytes, errors), the last error's code as bytes
+func (s *ScriptCalls) Append(dst []byte) []byte {
+	dst = binary.AppendUvarint(binary.AppendUvarint(dst, uint64(s.Took.Microseconds())), uint64(len(s.Counts)))
+	for _, c := range s.Counts {
+		dst = binary.AppendUvarint(binary.AppendUvarint(codec.AppendBytes(dst, c.Command.Name), uint64(c.Calls)), uint64(c.Failed))
+	}
+	dst = binary.AppendUvarint(dst, uint64(len(s.Errors)))
+	for code, n := range s.Errors {
+		dst = binary.AppendUvarint(codec.AppendBytes(dst, code), uint64(n))
+	}
+	return codec.AppendBytes(dst, s.lastError)
+}
+
+// Read adds what Append has encoded.
+func (s *ScriptCalls) Read(r *codec.Reader, t *Table) {
+	s.Took = time.Duration(r.Uint()) * time.Microsecond
+	for range r.Count(3) {
+		row := t.FindInternal(bytes.Split(r.Bytes(), []byte("|")))
+		if c := (CallCount{row, int64(r.Uint()), int64(r.Uint())}); row != nil && c.Calls > 0 {
+			s.Counts = append(s.Counts, c)
+		}
+	}
+	if n := r.Count(2); n > 0 {
+		s.Errors = make(map[string]int64, n)
+		for range n {
+			code := string(r.Bytes())
+			s.Errors[code] = int64(r.Uint())
+		}
+	}
+	s.lastError = string(r.Bytes())
+	r.Check(s.lastError == "" || s.Errors != nil)
 }
 
 // EndScript hands the calls of a script that has ended to the caller's batch. If the script has failed,

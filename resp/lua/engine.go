@@ -22,8 +22,10 @@ const (
 type Caller interface {
 	// Do runs a command, and returns its reply, encoded in RESP2 or RESP3. Errors are replies
 	// too, including the refusal of a command that scripts may not use. Do may keep the
-	// arguments. To abort the script, Do cancels the script's context.
+	// arguments, and reuse the reply's memory in its next call.
 	Do(proto int, args [][]byte) []byte
+	// Poll is called after each command, and every few microseconds of Lua code. Its error aborts the script.
+	Poll() error
 	// Allows reports whether the client's user may run a command, and whether the command
 	// exists.
 	Allows(args [][]byte) (allowed, known bool)

@@ -22,6 +22,7 @@ func (echo) Do(_ int, args [][]byte) []byte {
 
 func (echo) Allows([][]byte) (allowed, known bool) { return true, true }
 func (echo) Log(int, string)                       {}
+func (echo) Poll() error                           { return nil }
 
 // eval returns what a script answers.
 func eval(t testing.TB, ctx context.Context, e *Engine, text string) (string, error) {

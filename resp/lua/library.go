@@ -14,6 +14,7 @@ type Library struct {
 	Name, Text string
 	Functions  []*Function // in the order in which they are registered
 	code       *vm.Proto
+	sha        string
 }
 
 // Function is one of a library's functions.
@@ -22,6 +23,9 @@ type Function struct {
 	Flags
 	library *Library
 }
+
+// LibrarySHA returns the SHA1 of the text of the function's library.
+func (f *Function) LibrarySHA() string { return f.library.sha }
 
 // maxLoading is how long a library's text may run.
 const maxLoading = 500 * time.Millisecond
@@ -35,7 +39,7 @@ func (e *Engine) Load(ctx context.Context, text string, c Caller) (*Library, err
 	if err != nil {
 		return nil, err
 	}
-	l := &Library{Name: name, Text: text}
+	l := &Library{Name: name, Text: text, sha: sha(text)}
 	if l.code, err = e.compile(ctx, body, librarySource, "ERR Error compiling function: "); err != nil {
 		return nil, err
 	}

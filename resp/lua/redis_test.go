@@ -236,6 +236,8 @@ func (b *backing) Do(proto int, args [][]byte) []byte {
 	return reply
 }
 
+func (b *backing) Poll() error { return nil }
+
 func (b *backing) Allows(args [][]byte) (allowed, known bool) {
 	return true, !bytes.HasPrefix(b.Do(2, args), []byte("-ERR Unknown"))
 }

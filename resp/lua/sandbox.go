@@ -63,7 +63,7 @@ func (e *Engine) inSandbox(ctx context.Context, c Caller, f func(*sandbox, *vm.T
 	if version := e.version(); !ok || s.version != version {
 		s = &sandbox{machine: vm.New(e.memory), version: version}
 	}
-	s.run = run{Caller: c, proto: 2}
+	s.run, s.machine.Host = run{Caller: c, proto: 2}, c
 	err := s.machine.Run(ctx, func(th *vm.Thread) {
 		if s.libraries == nil {
 			s.open(th)
@@ -74,7 +74,7 @@ func (e *Engine) inSandbox(ctx context.Context, c Caller, f func(*sandbox, *vm.T
 	})
 	switch err {
 	case nil:
-		s.run = run{}
+		s.run, s.machine.Host = run{}, nil
 		s.libraries.Reset()
 		e.sandboxes.Put(s)
 	case vm.ErrMemory:

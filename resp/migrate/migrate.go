@@ -142,7 +142,7 @@ func migrate(c *dispatch.Caller, dial Dialer, args [][]byte) any {
 		return errMigrateScripts
 	}
 	if m.inScript {
-		if err := c.Keys.Txn().StopSpeculating(); err != nil {
+		if err := c.Keys.Txn().Validate(); err != nil {
 			return err
 		}
 	}

@@ -3,7 +3,9 @@
 //
 // A script is one transaction. Its commands see its own writes, and all writes commit together when
 // it ends. After a conflict the script runs again, so an effect that cannot be rolled back, such as
-// PUBLISH, never leaves the node before the commit. Short scripts may share a transaction (share.go).
+// PUBLISH, never leaves the node before the commit.
+// The calls run over this node's replica, or the script runs at its slot's leader (ship.go). Short scripts share a
+// commit (transact.go).
 //
 // Package scriptstore holds the scripts and function libraries of the cluster, and package scriptsync
 // stores and replicates them. The hooks elsewhere are resp/scripts.go, which gathers the scripts of a

@@ -5,7 +5,6 @@ import (
 	"cmp"
 	"context"
 	"log/slog"
-	"slices"
 	"strings"
 	"time"
 
@@ -25,8 +24,6 @@ import (
 // when it ends. After a conflict the script runs again, so an effect that cannot be rolled
 // back, such as PUBLISH, is deferred until the commit.
 
-const errScriptSize = command.Fault("ERR the script writes more than --whole-limit allows: nothing was done")
-
 // abortedReply answers a call of a script that is being aborted. The script never sees it.
 var abortedReply = proto.AppendError(nil, "ERR ")
 
@@ -41,14 +38,15 @@ type program struct {
 // Job is a client's command that runs a program, with its outcome.
 type Job struct {
 	program
-	user       *acl.User // of the job's client, which in a shared transaction is not the Caller's
 	Command    *dispatch.Command
 	Args       [][]byte
 	keys, rest [][]byte // parts of Args
 	slots      []uint16 // of keys
 	readOnly   bool
 	protocol   int
-	seemsSlow  bool // it was slow once, in a shared transaction
+	running    *running      // nil unless it is its client's only job
+	shipment   *txn.Shipment // nil: it runs on this node
+	wasSlow    bool          // in a merged transaction
 
 	reply       proto.Encoded
 	afterCommit [][][]byte           // commands that are deferred until the commit
@@ -56,21 +54,23 @@ type Job struct {
 	Err         error
 }
 
-// scriptRun is one attempt at a job: the lua.Caller of its commands.
+// scriptRun is one attempt at some jobs of a client: the lua.Caller of their commands.
 type scriptRun struct {
+	s           *Runner
+	c           *dispatch.Caller // nil while a library is loaded, which calls no commands
+	t           *txn.Txn
+	mergedUntil time.Time // when the jobs have to be over, as others wait for them; zero: they run by themselves
+	isGuest     bool      // another node has shipped them
+	jobState
+}
+
+// jobState is the state of the job that runs.
+type jobState struct {
 	*Job
-	s          *Runner
-	c          *dispatch.Caller // nil while a library is loaded, which calls no commands
-	ctx        context.Context
-	cancel     context.CancelCauseFunc // of ctx
-	running    *running
-	calling    [1]dispatch.Invocation // the current call
-	answer     [1][]byte              // its reply
-	failed     error                  // why the attempt was aborted
-	took       time.Duration          // its own running time: see maxSharedTime
-	hasRead    bool                   // it has called a command whose reply a client may cache
-	hasWritten bool                   // it has called a write command
-	lastSlot   uint16                 // on the cluster view: the slot of the last key that it has declared or used, plus 1
+	failed     error  // why the attempt was aborted
+	hasRead    bool   // it has called a command whose reply a client may cache
+	hasWritten bool   // it has called a write command
+	lastSlot   uint16 // on the cluster view: the slot of the last key that it has declared or used, plus 1
 }
 
 // runCommand handles EVAL, FCALL and their variants.
@@ -101,21 +101,65 @@ func (s *Runner) Prepare(c *dispatch.Caller, r *dispatch.Command, args [][]byte)
 		return nil, err
 	}
 	j.Command, j.Args, j.protocol, j.readOnly = r, args, c.Proto, readOnly || j.Has("no-writes")
-	j.user = c.Session.User
-	for _, k := range j.keys {
-		j.slots = append(j.slots, ring.Slot(k))
+	j.slots = make([]uint16, len(j.keys))
+	for i, k := range j.keys {
+		j.slots[i] = ring.Slot(k)
 	}
 	return j, nil
 }
 
-func (j *Job) run(ctx context.Context, e *lua.Engine, c lua.Caller) ([]byte, error) {
-	j.afterCommit, j.called = nil, dispatch.ScriptCalls{Script: j.Args}
-	began := time.Now()
-	defer func() { j.called.Took = time.Since(began) }()
-	if j.function != nil {
-		return e.Call(ctx, j.function, j.keys, j.rest, j.protocol, c)
+// runOrCollect gives a job its outcome in this attempt.
+func (r *scriptRun) runOrCollect(j *Job) error {
+	switch {
+	case j.shipment == nil:
+	case j.shipment.Outcome != nil:
+		return cmp.Or(j.running.check(time.Now()), j.collect(r.s.server.Table))
+	case j.shipment.Refused:
+		r.s.unshipped.add(j.name)
 	}
-	return e.Run(ctx, j.script, j.keys, j.rest, j.protocol, c)
+	err := r.run(j)
+	if r.t.HasSentCalls() {
+		r.s.sendingCalls.add(j.name)
+	}
+	return err
+}
+
+// run runs a job to its end. An error of the script is its reply.
+func (r *scriptRun) run(j *Job) (err error) {
+	c, db, began := r.c, r.c.Session.DB, time.Now()
+	r.jobState, j.afterCommit, j.called = jobState{Job: j}, nil, dispatch.ScriptCalls{Script: j.Args}
+	j.running.setWrote(false)
+	defer func() {
+		if c.Proto = j.protocol; c.Session.DB != db {
+			c.Session.SelectDB(db)
+		}
+	}()
+	if j.function != nil {
+		j.reply, err = r.s.engine.Call(c.Context, j.function, j.keys, j.rest, j.protocol, r)
+	} else {
+		j.reply, err = r.s.engine.Run(c.Context, j.script, j.keys, j.rest, j.protocol, r)
+	}
+	// On a busy machine any script is held up now and then, so it has to be slow by itself too.
+	if j.called.Took = time.Since(began); j.wasSlow && r.mergedUntil.IsZero() && j.called.Took > txn.MergePatience/2 {
+		r.s.unmerged.add(j.name)
+	}
+	return cmp.Or(r.failed, scriptFault(err), j.running.check(began)) // it may have been killed while it waited
+}
+
+// Poll implements [lua.Caller].
+func (r *scriptRun) Poll() error {
+	if r.failed != nil || r.t == nil {
+		return r.failed
+	}
+	now := time.Now()
+	switch r.failed = r.running.check(now); {
+	case r.failed != nil:
+	case r.mergedUntil.IsZero():
+		r.failed = r.t.ValidateIfDue(now)
+	case now.After(r.mergedUntil):
+		r.failed, r.wasSlow = errUnfit, true
+	}
+	return r.failed
 }
 
 // Finish returns the reply of a job that has run, after it has handed the commands that the script
@@ -143,75 +187,24 @@ func (p *program) checkFlags(view topology.View, readOnly bool) error {
 	return nil
 }
 
-// Run runs a job in a transaction of its own, or in that of the caller's MULTI, and returns the
-// reply.
-func (s *Runner) Run(c *dispatch.Caller, j *Job) any {
-	c.PublishCommand() // CLIENT LIST shows who runs a script that takes long
-	ctx, now, stop := s.register(c.Context, &j.program, j.Args)
-	defer stop()
-	db := c.Session.DB
-	err := c.Pipeline().Transact(c.Context, txn.Options{Slots: j.slots, Busy: BusyPolicy(c, j.function != nil)}, func(*txn.Txn) (err error) {
-		c.Batch.Reset()
-		if err := declareWrites(c, j); err != nil {
-			return err
-		}
-		now.wrote.Store(false)
-		run := &scriptRun{Job: j, s: s, c: c, running: now}
-		run.ctx, run.cancel = context.WithCancelCause(ctx)
-		defer run.cancel(nil)
-		began := time.Now()
-		j.reply, err = j.run(run.ctx, s.engine, run)
-		if run.took += time.Since(began); j.seemsSlow && run.took > maxSharedTime {
-			run.recordSlow()
-		}
-		c.Session.SelectDB(db)
-		c.Proto = j.protocol
-		return cmp.Or(run.failed, scriptFault(err))
-	})
-	c.Batch.Reset()
-	if err == txn.ErrTooLarge {
-		return errScriptSize
-	}
-	if err != nil {
-		return err
-	}
-	j.Err = nil
-	return j.Finish(c)
-}
-
-// declareWrites has a second site confirm the keys of jobs, unless they only read.
-func declareWrites(c *dispatch.Caller, jobs ...*Job) error {
-	if !c.Session.TwoSites || !slices.ContainsFunc(jobs, func(j *Job) bool { return !j.readOnly }) {
-		return nil
-	}
-	var keys [][]byte
-	for _, j := range jobs {
-		keys = append(keys, j.keys...)
-	}
-	return c.Pipeline().DeclareWrites(c.Context, c.Session.DB, keys)
-}
-
-// BusyPolicy returns when other writers stop waiting for the locks of a long script or function.
-func BusyPolicy(c *dispatch.Caller, function bool) (busy txn.BusyPolicy) {
-	if busy.After = c.Server.Settings().BusyThreshold; busy.After > 0 { // 0 turns it off, as in Redis
-		if busy.Reply = errBusyScript; function {
-			busy.Reply = errBusyFunction
-		}
-	}
-	return busy
-}
-
 // Do is redis.call.
 func (r *scriptRun) Do(protocol int, args [][]byte) []byte {
 	c := r.c
+	if r.isGuest && !r.mayCallAsGuest(args) {
+		return r.abort(errUnfit)
+	}
 	c.Proto = protocol
 	c.ScriptSawSecret = c.ScriptSawSecret || stats.HasSecret(args)
 	row, reply := r.resolveCall(args)
 	if reply != nil {
 		return reply
 	}
-	if row.Writes && row.HasFlag("write") {
-		r.running.wrote.Store(true)
+	if !r.mergedUntil.IsZero() && !r.mayCallMerged(row) {
+		r.s.unmerged.add(r.name)
+		return r.abort(errUnfit)
+	}
+	if r.hasWritten {
+		r.running.setWrote(true)
 	}
 	if c.Session.Tracking && row.Cacheable {
 		c.TrackReads(row, args)
@@ -220,20 +213,23 @@ func (r *scriptRun) Do(protocol int, args [][]byte) []byte {
 			c.TrackKeys(r.keys)
 		}
 	}
-	asked := time.Now()
-	r.calling[0] = dispatch.Invocation{Command: row, Args: args}
-	err := c.Batch.Execute(r.calling[:], r.answer[:])
-	r.took += callTime - time.Since(asked)
+	reply, err := c.Batch.Execute(row, args)
 	if err != nil {
-		r.failed = err
-		r.cancel(err)
-		return abortedReply
+		return r.abort(err)
 	}
-	if bytes.HasPrefix(r.answer[0], []byte("-")) {
-		r.called.AddError(row, r.answer[0])
+	if bytes.HasPrefix(reply, []byte("-")) {
+		r.called.AddError(row, reply)
 	}
-	return r.answer[0]
+	return reply
 }
+
+// abort ends the script at its next Poll, which follows each call.
+func (r *scriptRun) abort(err error) []byte {
+	r.failed = err
+	return abortedReply
+}
+
+func isPublish(row *dispatch.Command) bool { return row.Name == "publish" || row.Name == "spublish" }
 
 // resolveCall returns the command that a script calls. If the call does not run now, because it
 // is refused or deferred, resolveCall returns its reply instead.
@@ -254,7 +250,7 @@ func (r *scriptRun) resolveCall(args [][]byte) (*dispatch.Command, []byte) {
 		return nil, reply
 	}
 	r.called.Add(r.c, row, args)
-	if row.Name == "publish" || row.Name == "spublish" {
+	if isPublish(row) {
 		r.afterCommit = append(r.afterCommit, args)
 		kind := output.Channel
 		if row.Name == "spublish" {
@@ -276,7 +272,7 @@ func (r *scriptRun) lookupCommand(args [][]byte) (*dispatch.Command, error) {
 	case row.HasFlag("noscript") || row.Run == nil && row.Start == nil && row.OnKeys == nil || row.WhileSubscribed && row.Name != "ping":
 		return nil, command.Fault("ERR This Redis command is not allowed from script")
 	}
-	switch denied := r.c.AuthorizeCall(r.user, row, args); {
+	switch denied := r.c.AuthorizeCall(r.c.Session.User, row, args); {
 	case denied != nil:
 		return nil, denied
 	case err != nil:
@@ -339,10 +335,10 @@ func (r *scriptRun) Allows(args [][]byte) (allowed, known bool) {
 		return false, false
 	}
 	missing := max(row.Arity, -row.Arity, len(args)) - len(args)
-	return r.user.Check(row.Permission, append(args, make([][]byte, missing)...)).Reason == acl.Allowed, true
+	return r.c.Session.User.Check(row.Permission, append(args, make([][]byte, missing)...)).Reason == acl.Allowed, true
 }
 
 // Log is redis.log.
 func (r *scriptRun) Log(level int, text string) {
-	r.s.server.Log.Log(r.ctx, [...]slog.Level{slog.LevelDebug, slog.LevelDebug, slog.LevelInfo, slog.LevelWarn}[level], "a script says: "+text)
+	r.s.server.Log.Log(context.Background(), [...]slog.Level{slog.LevelDebug, slog.LevelDebug, slog.LevelInfo, slog.LevelWarn}[level], "a script says: "+text)
 }

@@ -5,7 +5,6 @@ import (
 	"sync"
 	"time"
 
-	"github.com/dynaring/dynaring/coordinator/batcher"
 	"github.com/dynaring/dynaring/resp/broadcast"
 	"github.com/dynaring/dynaring/resp/dispatch"
 	"github.com/dynaring/dynaring/resp/lua"
@@ -19,10 +18,9 @@ import (
 // EVALSHA works on every node.
 type Runner struct {
 	engine       *lua.Engine
-	sharedEngine *lua.Engine // for scripts that share a transaction: less memory each
-	batcher      batcher.Batcher[batchKey, *clientJobs]
-	excluded     recentScripts // could not share a transaction, and so run alone
-	conflicted   recentScripts // have conflicted, and so wait for those with a common key
+	unmerged     recentScripts // were unfit for a merged transaction
+	unshipped    recentScripts // could not run at their leaders
+	sendingCalls recentScripts // have had calls run there
 	server       *dispatch.Server
 	loaded       functions
 
@@ -36,11 +34,7 @@ type Runner struct {
 
 // New returns the runner of a server. A script may hold so many bytes of memory.
 func New(server *dispatch.Server, memory int) *Runner {
-	s := &Runner{
-		engine: lua.New(memory, server.AnnouncedVersion), sharedEngine: lua.New(memory/maxShared, server.AnnouncedVersion),
-		batcher: batcher.Batcher[batchKey, *clientJobs]{MaxSize: maxShared, MaxWait: sharedTimeout},
-		server:  server, Timeout: maxScript, running: map[*running]bool{},
-	}
+	s := &Runner{engine: lua.New(memory, server.AnnouncedVersion), server: server, Timeout: maxScript, running: map[*running]bool{}}
 	server.CountScripts = s.count
 	return s
 }

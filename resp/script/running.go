@@ -1,7 +1,6 @@
 package script
 
 import (
-	"context"
 	"encoding/binary"
 	"fmt"
 	"sync/atomic"
@@ -34,31 +33,49 @@ const (
 // errTimeout answers a script that has run for longer than maxScript.
 var errTimeout = command.Fault(fmt.Sprintf("ERR the script has run for more than %v, and was ended: nothing that it did is kept", maxScript))
 
-// running is a script or function in execution.
+// running is a script or function in execution. A script among others of its pipeline has none: it is over long before
+// it could be busy. So the methods accept nil.
 type running struct {
 	*program
-	args  [][]byte // the client's command
-	began time.Time
-	wrote atomic.Bool
-	end   context.CancelCauseFunc
+	args            [][]byte // the client's command
+	began, deadline time.Time
+	wrote, killed   atomic.Bool
 }
 
-// register records that a program runs. The caller has to call the returned function when the
-// program ends.
-func (s *Runner) register(ctx context.Context, p *program, args [][]byte) (context.Context, *running, func()) {
-	ctx, cancel := context.WithCancelCause(ctx)
-	ctx, stop := context.WithTimeoutCause(ctx, s.Timeout, errTimeout)
-	r := &running{program: p, args: args, began: time.Now(), end: cancel}
+// register records that a program runs, until unregister.
+func (s *Runner) register(p *program, args [][]byte) *running {
+	now := time.Now()
+	r := &running{program: p, args: args, began: now, deadline: now.Add(s.Timeout)}
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	s.running[r] = true
-	return ctx, r, func() {
-		stop()
-		cancel(nil)
-		s.mu.Lock()
-		defer s.mu.Unlock()
-		delete(s.running, r)
+	return r
+}
+
+func (s *Runner) unregister(r *running) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	delete(s.running, r)
+}
+
+func (r *running) setWrote(wrote bool) {
+	if r != nil {
+		r.wrote.Store(wrote)
 	}
+}
+
+// check returns why the program has to end, or nil.
+func (r *running) check(now time.Time) error {
+	switch {
+	case r == nil:
+	case r.killed.Load() && r.function != nil:
+		return errKilledFunction
+	case r.killed.Load():
+		return errKilled
+	case now.After(r.deadline):
+		return errTimeout
+	}
+	return nil
 }
 
 // killOutcome is a node's answer to SCRIPT KILL or FUNCTION KILL. The highest answer of all
@@ -88,11 +105,8 @@ func (s *Runner) kill(functions bool, wanted time.Duration, busy time.Duration) 
 			what = max(what, otherKindBusy)
 		case r.wrote.Load():
 			what = max(what, unkillable)
-		case functions:
-			r.end(errKilledFunction)
-			what = killed
 		default:
-			r.end(errKilled)
+			r.killed.Store(true)
 			what = killed
 		}
 	}

@@ -29,4 +29,6 @@ const (
 	VersionDrains Version = 7 // transactions that drain a full disk, in KindExec, KindTxn and KindApply
 	VersionRewind Version = 7 // the event Stay, a Set that rewinds, and KindStay
 	VersionSizes  Version = 7 // KindSizes
+
+	VersionWorkspace Version = 7 // minters, validation and shipped scripts in KindTxn
 )

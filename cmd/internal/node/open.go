@@ -285,6 +285,7 @@ func (n *Node) openServer() (err error) {
 	}
 	n.status.Logins = n.resp.Logins
 	n.coordinator.SetExecutor(coordinator.NewRunner(n.coordinator, n.resp.Env()).Execute)
+	n.coordinator.SetScriptHost(n.resp.RunShipped)
 	n.expiry = n.newActiveExpiry()
 	n.evictor = n.newEvictor()
 	if n.ports.HTTP != nil {

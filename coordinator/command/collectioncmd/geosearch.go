@@ -58,7 +58,7 @@ var geoSearchCommands = []command.Command{
 		},
 		Class: command.RMW, Kind: version.SortedSet, Needs: geoSearchProjection, Replaces: command.LastKey,
 		MultiHandler: geoStore, Event: command.EventNamed("georadiusstore"),
-		Compose: command.ReadOnlyVariant,
+		Compose: searchOrStore,
 	},
 	{
 		Spec: spec.Spec{
@@ -86,7 +86,7 @@ var geoSearchCommands = []command.Command{
 		},
 		Class: command.RMW, Kind: version.SortedSet, Needs: geoSearchProjection, Replaces: command.LastKey,
 		MultiHandler: geoStore, Event: command.EventNamed("georadiusstore"),
-		Compose: command.ReadOnlyVariant,
+		Compose: searchOrStore,
 	},
 	{
 		Spec: spec.Spec{
@@ -445,4 +445,12 @@ func geoStore(of *command.MultiKey, c *command.Call) (command.Reply, error) {
 		}
 	}
 	return storeMembers(of.Key(dst), members)
+}
+
+// searchOrStore is GEORADIUS and GEORADIUSBYMEMBER across slots. Without STORE they need only one key.
+func searchOrStore(x *command.Composer) (command.Reply, error) {
+	if x.Command.OnlyReads(x.Args) {
+		return x.AskOne(x.Step(x.Command.Name+"_ro", x.Args[1:]...))
+	}
+	return x.RunOnCopies()
 }

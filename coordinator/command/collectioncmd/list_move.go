@@ -21,7 +21,7 @@ var listMoveCommands = []command.Command{
 		},
 		Class: command.RMW, Pops: true, Kind: version.List, NeedsRanks: lMoveRanks, Parse: parseLMove, MultiHandler: lMove,
 		Event: lMoveEvent, EventsReversed: true,
-		Compose: command.MoveElement,
+		Compose: moveElement,
 	},
 	{
 		Spec: spec.Spec{
@@ -33,7 +33,7 @@ var listMoveCommands = []command.Command{
 		},
 		Class: command.RMW, Pops: true, Kind: version.List, NeedsRanks: lMoveRanks, MultiHandler: lMove, Event: lMoveEvent,
 		EventsReversed: true,
-		Compose:        command.MoveElement,
+		Compose:        moveElement,
 	},
 	{
 		Spec: spec.Spec{
@@ -44,7 +44,7 @@ var listMoveCommands = []command.Command{
 		},
 		Class: command.RMW, Pops: true, Kind: version.List, NeedsRanks: lMPopRanks, Parse: parseLMPop, MultiHandler: lMPop,
 		Event:   popEvent("LEFT", "lpop", "rpop"),
-		Compose: command.PopFirst,
+		Compose: popFirst, ComposesOneWrite: true,
 	},
 }
 
@@ -93,6 +93,52 @@ func lMove(s *command.MultiKey, c *command.Call) (command.Reply, error) {
 	return command.Bulk(value), nil
 }
 
+// mayMove reports whether there is an element to move. found begins with the size of the source and
+// ends with that of the destination; null stands for a wrong type.
+func mayMove(found []command.Reply, err error) (bool, error) {
+	switch {
+	case err != nil:
+		return false, err
+	case !found[0].IsNull() && found[0].Int() == 0:
+		return false, nil // whatever type the destination has
+	case found[0].IsNull() || found[len(found)-1].IsNull():
+		return false, command.ErrWrongType
+	}
+	return true, nil
+}
+
+// moveElement is LMOVE and its relatives across slots. It is never split: to pop first may lose the element, and
+// to push first lets others pop it although the move fails.
+func moveElement(x *command.Composer) (value command.Reply, err error) {
+	src, dst, last := x.Args[1], x.Args[2], x.Args[len(x.Args)-1]
+	from, to := command.EndsOf(x.Args)
+	pop, push, index := "rpop", "rpush", "-1"
+	if command.Is(from, "LEFT") {
+		pop, index = "lpop", "0"
+	}
+	if command.Is(to, "LEFT") {
+		push = "lpush"
+	}
+	found, err := x.AskAnyType(x.Step("llen", src), x.Step("lindex", src, []byte(index)), x.Step("llen", dst))
+	if moves, err := mayMove(found, err); !moves {
+		return value, err
+	}
+	if !x.IsAtomic() {
+		return x.RunUndivided()
+	}
+	if turn, _ := waitq.ParseTurn(last); !x.Command.Blocks() || turn == (waitq.Turn{}) {
+		_, err = x.WriteAll(x.Step(pop, src), x.Step(push, dst, found[1].Bytes()))
+		return found[1], err
+	}
+	// The first elements may be reserved for clients that are ahead in the wait queue.
+	if value, err = x.AskOne(x.Step("b"+pop, src, last)); len(value.List()) == 0 {
+		return value, err // nothing, or held back
+	}
+	value = value.List()[0].List()[1]
+	_, err = x.WriteAll(x.Step(push, dst, value.Bytes()))
+	return value, err
+}
+
 func parseLMPop(c *command.Call) error { return parseMPop(c, "LEFT", "RIGHT") }
 
 // parseMPop parses LMPOP or ZMPOP. first and last are the keywords for the two ends.
@@ -132,6 +178,18 @@ func lMPop(s *command.MultiKey, c *command.Call) (command.Reply, error) {
 		if tx := s.Key(n); tx.Exists() {
 			list := popElements(tx, popsFrom(c, "LEFT"), c.Amount)
 			return command.Array(command.Bulk(c.Args[2+n]), command.Array(list...)), nil
+		}
+	}
+	return command.NullArray(), nil
+}
+
+// popFirst is LMPOP and ZMPOP across slots: it tries one key after the other, until one has elements.
+func popFirst(x *command.Composer) (command.Reply, error) {
+	keys := len(x.Command.KeyPositions(x.Args))
+	for _, key := range x.Args[2 : 2+keys] {
+		reply, err := x.AskOne(x.Step(x.Command.Name, append([][]byte{[]byte("1"), key}, x.Args[2+keys:]...)...))
+		if err != nil || len(reply.List()) > 0 {
+			return reply, err
 		}
 	}
 	return command.NullArray(), nil

@@ -51,7 +51,7 @@ var blockingPopCommands = []command.Command{
 		},
 		Class: command.RMW, Kind: version.List, NeedsRanks: blockedRanks, BlockPolicy: blockForMove,
 		Parse: command.WithTicket(parseLMove), MultiHandler: lMove, Event: lMoveEvent, EventsReversed: true,
-		Compose: command.MoveElement,
+		Compose: moveElement,
 	},
 	{
 		Spec: spec.Spec{
@@ -63,7 +63,7 @@ var blockingPopCommands = []command.Command{
 		},
 		Class: command.RMW, Kind: version.List, NeedsRanks: blockedRanks, BlockPolicy: blockForMove,
 		Parse: command.WithTicket(nil), MultiHandler: lMove, Event: lMoveEvent, EventsReversed: true,
-		Compose: command.MoveElement,
+		Compose: moveElement,
 	},
 	{
 		Spec: spec.Spec{

@@ -37,7 +37,7 @@ var zPopCommands = []command.Command{
 		},
 		Class: command.RMW, Pops: true, Kind: version.SortedSet, NeedsRanks: zMPopRanks, Parse: parseZMPop, MultiHandler: zMPop,
 		Event:   popEvent("MIN", "zpopmin", "zpopmax"),
-		Compose: command.PopFirst,
+		Compose: popFirst, ComposesOneWrite: true,
 	},
 }
 

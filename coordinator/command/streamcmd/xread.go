@@ -26,7 +26,7 @@ var readCommands = []command.Command{
 			Summary: "Read entries after given IDs, or wait for some", Cost: spec.PerItem,
 		},
 		Kind: version.Stream, Needs: xReadProjection, Parse: parseXRead, BlockPolicy: command.BlockOnStreams,
-		MultiHandler: xRead, Compose: command.ReadStreams, ReadsSlotTogether: true,
+		MultiHandler: xRead, Compose: readStreams, ReadsSlotTogether: true,
 	},
 	{
 		Spec: spec.Spec{
@@ -39,7 +39,7 @@ var readCommands = []command.Command{
 		},
 		Class: command.RMW, Kind: version.Stream, Needs: xReadProjection, Parse: parseXRead, BlockPolicy: command.BlockOnStreams,
 		MultiHandler: xRead, Event: newConsumerEvent,
-		Compose: command.ReadStreams,
+		Compose: readStreams,
 	},
 	{
 		Spec: spec.Spec{Name: command.LastID, Arity: 2}, Internal: true,
@@ -324,4 +324,25 @@ func newConsumerEvent(c *command.Call, key int) string {
 func lastID(tx *command.Tx, _ *command.Call) command.Reply {
 	now, _ := streamOf(tx).state()
 	return command.Bulk(now.Last.Text())
+}
+
+// readStreams is XREAD and XREADGROUP across slots, each stream by itself.
+func readStreams(x *command.Composer) (reply command.Reply, err error) {
+	if x.IsAtomic() { // the transaction goes on after an error, and would commit the other streams' deliveries
+		if _, err := x.Ask(command.XReadGroupChecks(x.Request)...); err != nil {
+			return reply, err
+		}
+	}
+	replies, err := x.Ask(command.SplitXRead(x.Request)...)
+	if err != nil {
+		return reply, err
+	}
+	var found []command.Reply
+	for i := range replies {
+		found = append(found, replies[i].StreamsOf()...)
+	}
+	if len(found) == 0 {
+		return command.NullArray(), nil
+	}
+	return command.Keyed(found...), nil
 }

@@ -99,6 +99,12 @@ func (t *Table) Holder(slot uint16) (id ID, ok bool) {
 	return id, false
 }
 
+// IsFree reports whether a transaction would get the lock on a slot at once.
+func (t *Table) IsFree(slot uint16, id ID) bool {
+	q := t.queues[slot]
+	return len(q) == 0 || q[0].id == id
+}
+
 // Expired returns the holders and waiters whose leases have expired. It does not release them.
 func (t *Table) Expired(now time.Time) (ids []ID) {
 	for id, e := range t.entries {

@@ -14,6 +14,8 @@ type Machine struct {
 	Globals *Table
 	// StringMeta is the metatable of all strings.
 	StringMeta *Table
+	// Host is asked whenever the context is; it may be nil. Its error ends the script too.
+	Host interface{ Poll() error }
 
 	main    *Thread
 	nesting int // native calls into Lua that are in progress, in all threads
@@ -100,11 +102,16 @@ func (th *Thread) Work(steps int) {
 // Scan is Work for reading so many bytes.
 func (th *Thread) Scan(bytes int) { th.Work(bytes / bytesPerStep) }
 
-// Poll ends the script if its context has ended.
+// Poll ends the script if its context has ended, or its host wants that.
 func (th *Thread) Poll() {
 	m := th.m
 	if m.steps = pollEvery; m.ctx.Err() != nil {
 		m.halt(context.Cause(m.ctx))
+	}
+	if m.Host != nil {
+		if err := m.Host.Poll(); err != nil {
+			m.halt(err)
+		}
 	}
 }
 

@@ -1,0 +1,110 @@
+package txn
+
+import (
+	"slices"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/quorum"
+	"github.com/dynaring/dynaring/coordinator/route"
+	"github.com/dynaring/dynaring/storage/version"
+)
+
+// This file chooses how a transaction commits. testdata/protocols has the whole table.
+
+// protocol is a way to commit.
+type protocol uint8
+
+const (
+	plainWrite  protocol = iota // as outside a transaction, at any owner
+	inOnePhase                  // in one step of the slot leader's lane (onephase.go)
+	inTwoPhases                 // under slot locks (twophase.go)
+	slotBySlot                  // one phase for each slot, and not atomically (fallback.go)
+	refused                     // none would be atomic
+)
+
+// shape is what the choice of a protocol depends on.
+type shape struct {
+	oneSlot bool // all calls are known in advance, and are on one slot; else only tooLarge counts
+	// tooLarge: two-phase commit has failed with ErrTooLarge.
+	tooLarge bool
+	// plain: it is one blind write, which is atomic by itself, or it only reads this node's replica.
+	plain bool
+	// tooManyCalls: they do not fit into one frame.
+	tooManyCalls bool
+	// bulky: it takes so long to reach a second node that repair in its slot could not wait for that (package
+	// unconfirmed), or it copies a very large collection (bulkcopy.go).
+	bulky bool
+	// watchesSeveral: it has a WATCH, and may write several values. If its leader crashed before it had replicated
+	// them, they would surface after the restart, and each would lose to any newer write. Of two values, such as
+	// the halves of a transfer, one might then be visible.
+	watchesSeveral bool
+	// hidesFailover: the client's node is not the leader, and must know the outcome even if the leader dies. A
+	// cell has no undo, so it has to have the writes before any disk does.
+	hidesFailover bool
+}
+
+func chooseProtocol(s shape) protocol {
+	switch {
+	case !s.oneSlot && s.tooLarge:
+		return slotBySlot
+	case !s.oneSlot:
+		return inTwoPhases
+	case s.plain:
+		return plainWrite
+	case s.tooLarge && s.tooManyCalls:
+		return refused
+	case s.tooLarge:
+		return inOnePhase
+	case s.tooManyCalls, s.bulky, s.watchesSeveral, s.hidesFailover:
+		return inTwoPhases
+	}
+	return inOnePhase
+}
+
+// shapeOf returns the shape of a transaction's only calls. all are these calls behind the checks of the watched keys.
+func (t *Txn) shapeOf(all []*command.Call, calls []command.Call) shape {
+	if slices.ContainsFunc(all, func(c *command.Call) bool { return c.Key.Slot != all[0].Key.Slot }) {
+		return shape{tooLarge: t.split}
+	}
+	return shape{
+		oneSlot: true, tooLarge: t.split, tooManyCalls: len(all) > maxSlotCalls,
+		plain:          len(all) == 1 && all[0].Class == command.Blind || !slices.ContainsFunc(all, func(c *command.Call) bool { return !c.Local }),
+		bulky:          writesMuch(calls) || slices.ContainsFunc(all, t.copiesBulk),
+		watchesSeveral: len(t.opts.Watch) > 0 && !writesOneValue(calls),
+		hidesFailover:  (t.opts.HideFailover || isUnit(all)) && len(all) > 0 && t.isLedElsewhere(all[0].Key.Slot),
+	}
+}
+
+func (t *Txn) isLedElsewhere(slot uint16) bool {
+	leader, err := t.cluster.Route(slot, command.RMW)
+	return err == nil && leader != ""
+}
+
+// writesMuch reports whether several calls together write more than a short message holds.
+func writesMuch(calls []command.Call) bool {
+	const overhead = 64 // about what a write takes in a message besides its arguments
+	size, writes := 0, 0
+	for i := range calls {
+		if c := &calls[i]; c.Class != command.Reading {
+			size, writes = size+overhead+c.Size(), writes+1
+		}
+	}
+	return writes > 1 && size > route.SoftFrameBytes
+}
+
+// writesOneValue reports whether calls write at most one string, or one element of a collection.
+func writesOneValue(calls []command.Call) bool {
+	var first *command.Call
+	for i := range calls {
+		switch c := &calls[i]; {
+		case c.Class == command.Reading:
+		case !c.WritesOneValue(c.Args):
+			return false
+		case first == nil:
+			first = c
+		case first.Kind != version.String || c.Kind != version.String || quorum.KeyIDOf(c.Key) != quorum.KeyIDOf(first.Key):
+			return false
+		}
+	}
+	return true
+}

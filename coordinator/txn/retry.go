@@ -1,0 +1,41 @@
+package txn
+
+import (
+	"errors"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/route"
+)
+
+// This file is the policy for commands that were refused before anything was stored: single ones, one-phase commits
+// and a commit's internal commands.
+
+// maxCopyWait is how long a write waits for a bulk copy in its slot.
+const maxCopyWait = time.Minute
+
+// RetryRefused calls run again for as long as a retry is worthwhile. reroute prepares the commands that were not started
+// for other nodes, and resetCopying those that got [ErrCopying] for the same ones. Each reports whether there are any.
+func RetryRefused(reroute, resetCopying func() bool, run func()) {
+	for waited := time.Duration(0); ; waited += route.PollInterval {
+		for n := 0; n < route.MaxReroutes && reroute(); n++ {
+			run()
+		}
+		if waited >= maxCopyWait || !resetCopying() {
+			return
+		}
+		time.Sleep(route.PollInterval)
+		run()
+	}
+}
+
+// NextNode returns the node for a command that another has not started because of refusal. routed and routeErr are
+// what the router says now. If there is none, the error is the command's.
+func NextNode(refusal error, routed string, routeErr error) (node string, err error) {
+	if behind, ok := errors.AsType[*route.BehindError](refusal); ok {
+		return behind.Node, nil
+	}
+	if routeErr != nil && !errors.Is(refusal, route.ErrNotOwner) { // any other refusal says more than the router's error
+		return "", refusal
+	}
+	return routed, routeErr
+}

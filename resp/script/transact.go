@@ -1,0 +1,160 @@
+package script
+
+import (
+	"errors"
+	"slices"
+	"sync"
+	"time"
+
+	"github.com/dynaring/dynaring/coordinator/command"
+	"github.com/dynaring/dynaring/coordinator/txn"
+	"github.com/dynaring/dynaring/resp/dispatch"
+)
+
+// This file makes transactions of scripts. The scripts that follow each other in a pipeline are one transaction, and
+// the engine merges that with those of other clients (coordinator/txn/merge.go). Each script runs to its end before
+// the next begins, with its own client's session. A script that is unfit for company ends the merged transaction,
+// and runs again by itself.
+
+const (
+	// MaxBatch is how many jobs RunBatch takes.
+	MaxBatch = 64
+	// maxBatchReplies is how many bytes their replies may have together.
+	maxBatchReplies = 4 << 20
+	// rememberFor is how long a script is expected to behave as it has.
+	rememberFor = 5 * time.Second
+)
+
+const errScriptSize = command.Fault("ERR the script writes more than a commit record can hold: nothing was done")
+
+var errUnfit = errors.New("the script has to run by itself")
+
+// MayMerge reports whether a script or function may share a transaction with others.
+func (s *Runner) MayMerge(name string) bool { return !s.unmerged.has(name) }
+
+// Name returns the SHA1 of the job's script, or the name of its function.
+func (j *Job) Name() string { return j.name }
+
+// Run runs a job, and returns the reply. In a MULTI the job is a part of that transaction.
+func (s *Runner) Run(c *dispatch.Caller, j *Job) any {
+	j.running = s.register(&j.program, j.Args)
+	defer s.unregister(j.running)
+	if j.Err = s.transact(c, []*Job{j}); j.Err == txn.ErrTooLarge {
+		return errScriptSize
+	}
+	return j.Finish(c)
+}
+
+// RunBatch runs jobs that follow each other in a client's pipeline as one transaction. If it returns true, the caller
+// answers each with Finish. Otherwise nothing has taken effect, and the caller has to Run each.
+func (s *Runner) RunBatch(c *dispatch.Caller, jobs []*Job) bool {
+	err := s.transact(c, jobs)
+	for _, j := range jobs {
+		j.Err = err
+	}
+	return txn.MayHaveCommitted(err)
+}
+
+func (s *Runner) transact(c *dispatch.Caller, jobs []*Job) error {
+	c.PublishCommand() // CLIENT LIST shows who waits, and who runs a script that takes long
+	o := txn.Options{Workspace: true, Indivisible: true, Merged: len(jobs) - 1, MayMerge: s.MayMerge(jobs[0].name)}
+	o.Slots = make([]uint16, 0, len(jobs[0].slots)*len(jobs))
+	for _, j := range jobs {
+		o.Slots = append(o.Slots, j.slots...)
+		for _, arg := range j.Args[2:] {
+			o.ArgBytes += len(arg)
+		}
+	}
+	if len(jobs) == 1 {
+		o.Busy = BusyPolicy(c, jobs[0].function != nil)
+	}
+	if c.Keys.Txn() == nil {
+		o.Ship, o.Fetch = s.placeJobs(c, jobs)
+		o.SendsCalls = o.Ship == nil && s.sendingCalls.has(jobs[0].name)
+	}
+	defer c.Batch.Reset()
+	return c.Pipeline().Transact(c.Context, o, func(t *txn.Txn) error {
+		c.Batch.Reset()
+		return s.runJobs(c, t, jobs)
+	})
+}
+
+// runJobs is one attempt at a client's jobs.
+func (s *Runner) runJobs(c *dispatch.Caller, t *txn.Txn, jobs []*Job) error {
+	if err := declareWrites(c, jobs); err != nil {
+		return err
+	}
+	run, replies := &scriptRun{s: s, c: c, t: t}, 0
+	if t.IsMerged() {
+		run.mergedUntil = time.Now().Add(txn.MergePatience)
+	}
+	for i, j := range jobs {
+		if i > 0 {
+			t.Next()
+		}
+		if err := run.runOrCollect(j); err != nil {
+			return err
+		}
+		if replies += len(j.reply); replies > maxBatchReplies && len(jobs) > 1 {
+			return errUnfit
+		}
+	}
+	return nil
+}
+
+// declareWrites has a second site confirm the keys of jobs, unless they only read.
+func declareWrites(c *dispatch.Caller, jobs []*Job) error {
+	if !c.Session.TwoSites || !slices.ContainsFunc(jobs, func(j *Job) bool { return !j.readOnly }) {
+		return nil
+	}
+	var keys [][]byte
+	for _, j := range jobs {
+		keys = append(keys, j.keys...)
+	}
+	return c.Pipeline().DeclareWrites(c.Context, c.Session.DB, keys)
+}
+
+// BusyPolicy returns when other writers stop waiting for the locks of a long script or function.
+func BusyPolicy(c *dispatch.Caller, function bool) (busy txn.BusyPolicy) {
+	if busy.After = c.Server.Settings().BusyThreshold; busy.After > 0 { // 0 turns it off, as in Redis
+		if busy.Reply = errBusyScript; function {
+			busy.Reply = errBusyFunction
+		}
+	}
+	return busy
+}
+
+// mayCallMerged reports whether a script may call a command while it is merged with others. They must not run again
+// for what it does outside of the transaction. And only a pop may succeed without a second site.
+func (r *scriptRun) mayCallMerged(row *dispatch.Command) bool {
+	if row.OnKeys == nil {
+		return !row.Writes
+	}
+	return !row.OnKeys.Pops || !r.c.Session.TwoSites
+}
+
+// recentScripts is a set of scripts that forgets them.
+type recentScripts struct {
+	mu    sync.Mutex
+	names map[string]bool // SHA1s and names of functions
+	until time.Time       // when all are forgotten
+}
+
+// add remembers a script for up to rememberFor.
+func (s *recentScripts) add(name string) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.names == nil {
+		s.names, s.until = map[string]bool{}, time.Now().Add(rememberFor)
+	}
+	s.names[name] = true
+}
+
+func (s *recentScripts) has(name string) bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	if s.names != nil && time.Now().After(s.until) {
+		s.names = nil
+	}
+	return s.names[name]
+}
