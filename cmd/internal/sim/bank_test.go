@@ -83,7 +83,9 @@ func (b *bank) client(n int, until time.Time, rng *rand.Rand) {
 func (b *bank) do(client *Client, name string, rng *rand.Rand) {
 	from := rng.IntN(accounts)
 	to, by := (from+1+rng.IntN(accounts-1))%accounts, 1+rng.IntN(100)
-	switch rng.IntN(6) {
+	switch rng.IntN(9) {
+	case 6, 7, 8:
+		b.runScripts(client, name, rng)
 	case 0: // all accounts at one moment
 		var all []string
 		for i := range accounts {
@@ -124,6 +126,57 @@ func (b *bank) do(client *Client, name string, rng *rand.Rand) {
 		b.mu.Lock()
 		defer b.mu.Unlock()
 		b.outcomes[name] = did
+	}
+}
+
+// transferIn moves money, and notes the transfer in both accounts' sets, whose names it does not declare. It also takes the
+// next number of a ledger by reading and writing it, which only isolation keeps right. All keys begin with ARGV[5].
+const transferIn = `local from, to, by, name, tag = unpack(ARGV)
+redis.call('INCRBY', KEYS[1], -by) redis.call('SADD', tag..'s'..from, name)
+redis.call('INCRBY', KEYS[2], by) redis.call('SADD', tag..'s'..to, name)
+local n = (redis.call('GET', tag..'entries') or 0) + 1
+redis.call('SET', tag..'entries', n) redis.call('XADD', tag..'ledger', '*', 'name', name)
+return n`
+
+const auditAll = `local sum = 0 for _, key in ipairs(KEYS) do sum = sum + (redis.call('GET', key) or 0) end return sum`
+
+// tags are those of the bank's branches. The scripts of a branch with a hash tag run at its leader if need be.
+var tags = []string{"", "{x}", "{y}"}
+
+// runScripts sends a pipeline of transfers, and audits a branch.
+func (b *bank) runScripts(client *Client, name string, rng *rand.Rand) {
+	var scripts [][]string
+	var names []string
+	for i := range 1 + rng.IntN(3) {
+		tag, from := tags[rng.IntN(len(tags))], rng.IntN(accounts)
+		to := (from + 1 + rng.IntN(accounts-1)) % accounts
+		names = append(names, fmt.Sprint(name, ".", i))
+		scripts = append(scripts, []string{"EVAL", transferIn, "2", fmt.Sprint(tag, "a", from), fmt.Sprint(tag, "a", to),
+			fmt.Sprint(from), fmt.Sprint(to), fmt.Sprint(1 + rng.IntN(100)), names[i], tag})
+	}
+	replies, err := client.Pipeline(scripts...)
+	b.mu.Lock()
+	for i, name := range names {
+		if b.outcomes[name] = outcome(nil, err); err == nil {
+			said, _ := replies[i].(error)
+			b.outcomes[name] = outcome(replies[i], said)
+		}
+		if b.calm && b.outcomes[name] != Acked {
+			b.t.Errorf("a script was not carried out: %v, %v", replies, err)
+		}
+	}
+	b.mu.Unlock()
+
+	tag := tags[rng.IntN(len(tags))]
+	var keys []string
+	for i := range accounts {
+		keys = append(keys, fmt.Sprint(tag, "a", i))
+	}
+	if reply, err := client.Do(append([]string{"EVAL", auditAll, fmt.Sprint(accounts)}, keys...)...); b.calm && reply != int64(0) {
+		b.t.Errorf("a script finds the sum %v in %q", FormatReply(reply, err), tag)
+	}
+	if reply, err := client.Do(append([]string{"MGET"}, keys...)...); b.calm && tag != "" && (err != nil || sum(reply) != 0) {
+		b.t.Errorf("MGET finds %v in %q", FormatReply(reply, err), tag)
 	}
 }
 
@@ -168,12 +221,20 @@ func (b *bank) check(client *Client) {
 		}
 		return all
 	}
-	for i := range accounts {
-		n, _ := strconv.Atoi(fmt.Sprint(ask(fmt.Sprint("GET a", i))))
-		total += n
-		for _, name := range words(ask(fmt.Sprint("SMEMBERS s", i))) {
-			found[name]++
+	for _, tag := range tags {
+		for i := range accounts {
+			n, _ := strconv.Atoi(fmt.Sprint(ask(fmt.Sprint("GET ", tag, "a", i))))
+			total += n
+			for _, name := range words(ask(fmt.Sprint("SMEMBERS ", tag, "s", i))) {
+				found[name]++
+			}
 		}
+		last, entries := fmt.Sprint(ask("GET "+tag+"entries")), fmt.Sprint(ask("XLEN "+tag+"ledger"))
+		if b.serializable && last != entries {
+			b.t.Errorf("the ledger of %q has %s entries, and its last number is %s", tag, entries, last)
+		}
+	}
+	for i := range accounts {
 		lists = append(lists, words(ask(fmt.Sprint("LRANGE l", i, " 0 -1")))...)
 		sets = append(sets, words(ask(fmt.Sprint("SMEMBERS m", i)))...)
 	}
@@ -199,7 +260,7 @@ func (b *bank) check(client *Client) {
 	b.t.Logf("transfers: %v; counted %d, unsure %d", count, b.counted, b.uncertain)
 }
 
-// Cross-slot transactions are atomic, whatever happens to the nodes. While no node fails they
+// Cross-slot transactions and scripts are atomic, whatever happens to the nodes. While no node fails they
 // are also serializable, including during clean restarts.
 func TestBank(t *testing.T) {
 	seeds := []uint64{0, 1, 2, 3}

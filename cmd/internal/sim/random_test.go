@@ -75,6 +75,22 @@ func TestRandomSites(t *testing.T) {
 	runSeeds(t, DrawWithSites, chosenSeeds(seeds))
 }
 
+// TestRandomScripts is TestRandom and TestRandomSites, in turns, with most commands in scripts.
+func TestRandomScripts(t *testing.T) {
+	seeds := []uint64{2, 17, 31, 24, 59, 23, 47, 53, 37, 11}
+	if !testenv.IsLong() || raceEnabled {
+		seeds = seeds[:4]
+	}
+	runSeeds(t, func(seed uint64) Run {
+		r := Draw(seed)
+		if seed%4 == 3 {
+			r = DrawWithSites(seed)
+		}
+		r.Load.Scripted = true
+		return r
+	}, chosenSeeds(seeds))
+}
+
 // chosenSeeds returns the seeds that the flags ask for, or else some fixed ones.
 func chosenSeeds(fixed []uint64) (seeds []uint64) {
 	if *simSeed == 0 {

@@ -115,7 +115,7 @@ func awaitFieldExpiries(h *History) {
 
 // writable checks the invariant of write availability. members are those in the end.
 func (r Run) writable(res Result, members []string) []string {
-	if r.Load.Transactional { // no write is blind (exception: commands that read first)
+	if r.Load.Transactional || r.Load.Scripted { // their writes are not blind (exception: commands that read first)
 		return nil
 	}
 	c := checker{Rules: r.rules()}

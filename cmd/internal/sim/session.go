@@ -23,6 +23,8 @@ type Session struct {
 	R, W int
 	// Transactional makes the operations of one Do a MULTI.
 	Transactional bool
+	// Scripted has a script call each operation.
+	Scripted bool
 	// TwoSites asks for DQUORUM SITES 2.
 	TwoSites bool
 
@@ -69,7 +71,9 @@ func (s *Session) Do(ops ...*Op) (lost bool) {
 		if o.W == 0 {
 			o.W = s.W
 		}
-		commands[i] = o.command(s)
+		if commands[i] = o.command(s); s.Scripted {
+			commands[i] = append([]string{"EVAL", "return redis.pcall(unpack(ARGV))", "1", o.Key}, commands[i]...)
+		}
 	}
 	pipeline := s.client.Pipeline
 	if s.Transactional {

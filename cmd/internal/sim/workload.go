@@ -40,6 +40,8 @@ type Workload struct {
 	Hub string
 	// Transactional: a batch of commands is a MULTI on the keys of one slot.
 	Transactional bool
+	// Scripted: two of three clients send each command through a script.
+	Scripted bool
 	// TwoSites is how many of the clients ask for DQUORUM SITES 2.
 	TwoSites int
 }
@@ -81,7 +83,7 @@ func (w Workload) Run(ctx context.Context, c *Cluster, h *History) {
 			contexts: known,
 			elements: make(map[string][]string),
 		}
-		k.session.Transactional, k.session.TwoSites = w.Transactional, i < w.TwoSites
+		k.session.Transactional, k.session.Scripted, k.session.TwoSites = w.Transactional, w.Scripted && i%3 < 2, i < w.TwoSites
 		clients.Go(func() { k.run(ctx) })
 	}
 	clients.Wait()
