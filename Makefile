@@ -140,6 +140,7 @@ headline: servers build benchtool ## Commands and job queues beside Redis and Kv
 	$(COMPARE)
 	$(COMPARE) -half
 	$(COMPARE) -jobs 2000
+	$(COMPARE) -limiters
 	$(COMPARE) -unsynced
 
 pgo: build benchtool ## Renew cmd/dynaring/default.pgo, the profile by which the compiler optimizes: two minutes

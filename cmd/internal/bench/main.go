@@ -53,6 +53,7 @@ func parseFlags(flags *flag.FlagSet, args []string) (m measurement, o measure.Op
 	flags.IntVar(&o.Rounds, "rounds", 0, "rounds; figures are medians over them (default: the measurement's own)")
 	seconds := flags.Float64("seconds", 0, "length of one turn (default: the measurement's own)")
 	flags.IntVar(&o.Clients, "clients", defaultClients, "connections of the load")
+	flags.IntVar(&o.Members, "nodes", 0, "a comparison gives dynaring so many nodes, from 3 to 9 (default 3)")
 	flags.BoolVar(&o.Spread, "spread", false, "a comparison spreads the connections over dynaring's nodes, instead of using one")
 	flags.BoolVar(&o.Unsynced, "unsynced", false, "no system syncs a write before it answers; by default each puts it on two disks")
 	flags.IntVar(&o.Data.Times, "times", defaultData.Times, "with -uncached: the data are so many times the cache")
@@ -73,6 +74,8 @@ func parseFlags(flags *flag.FlagSet, args []string) (m measurement, o measure.Op
 		return m, o, fmt.Errorf("%q is not a flag: see -help", flags.Arg(0))
 	case o.Rounds < 0 || *seconds < 0 || o.Clients < 1:
 		return m, o, errors.New("-rounds, -seconds and -clients must be positive")
+	case o.Members != 0 && (o.Members < 3 || o.Members > 9):
+		return m, o, errors.New("-nodes must be from 3 to 9")
 	case o.Data.Times < 1 || o.Data.ValueSize < 1 || o.Data.ValueSize > load.MaxValueSize:
 		return m, o, fmt.Errorf("-times and -value must be positive, and -value at most %d", load.MaxValueSize)
 	}

@@ -1,12 +1,12 @@
 // Prints how many seconds BullMQ takes for so many empty jobs, with 25 producers and a worker that runs 25 at a time.
-// Usage: node throughput.mjs HOST:PORT JOBS
+// Usage: node throughput.mjs HOST:PORT JOBS [QUEUE]
 import assert from "node:assert/strict";
 import { Queue, Worker } from "bullmq";
 
 const [host, port] = process.argv[2].split(":");
 const count = Number(process.argv[3]);
 const concurrency = 25;
-const name = "{mail}";
+const name = process.argv[4] ?? "{mail}";
 const connection = { host, port: Number(port) };
 
 /** @type {Set<number>} */

@@ -14,13 +14,16 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/bench/system"
 )
 
-// application is a program that adds jobs to a queue while it works them off. It takes an address and the
-// number of jobs, checks that each job has run, and prints how many seconds that took.
-type application struct{ name, library, interpreter, program string }
+// application is a program that adds jobs to a queue while it works them off. It takes an address, the
+// number of jobs and the queue's name, checks that each job has run, and prints how many seconds that took.
+type application struct{ name, library, interpreter, program, queue string }
+
+const bullMQ = "require.resolve('./testdata/clients/js/node_modules/bullmq')"
 
 var applications = []application{
-	{"BullMQ", "require.resolve('./testdata/clients/js/node_modules/bullmq')", "node", "testdata/clients/js/throughput.mjs"},
-	{"Sidekiq", "require 'sidekiq'", "ruby", "testdata/clients/ruby/throughput.rb"},
+	{"BullMQ, with a hash tag", bullMQ, "node", "testdata/clients/js/throughput.mjs", "{mail}"},
+	{"BullMQ, without", bullMQ, "node", "testdata/clients/js/throughput.mjs", "mail"},
+	{"Sidekiq", "require 'sidekiq'", "ruby", "testdata/clients/ruby/throughput.rb", "default"},
 }
 
 // Jobs compares how fast job queues run o.Size jobs. Their libraries never wait for a replica, so Redis
@@ -64,7 +67,7 @@ type jobLoader struct {
 }
 
 func (l jobLoader) Measure(ctx context.Context, _ load.Load, _ time.Duration) (load.Result, error) {
-	program := exec.CommandContext(ctx, l.interpreter, l.program, l.addr, strconv.Itoa(l.jobs))
+	program := exec.CommandContext(ctx, l.interpreter, l.program, l.addr, strconv.Itoa(l.jobs), l.queue)
 	program.Stderr = os.Stderr
 	process.DieWithParent(program)
 	out, err := program.Output()

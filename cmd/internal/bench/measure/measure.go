@@ -17,6 +17,7 @@ type Options struct {
 	Rounds   int           // figures are medians over them
 	Turn     time.Duration // how long one system gets one load in a round
 	Clients  int           // connections
+	Members  int           // of dynaring in a comparison; 0: as many as there are replicas
 	Spread   bool          // a comparison connects to all of dynaring's nodes, not to one
 	Unsynced bool          // no system syncs a write before it answers
 	Size     int           // keys, elements or MiB, as the measurement's flag says

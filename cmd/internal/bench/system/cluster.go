@@ -56,7 +56,7 @@ func Dynaring(name, binary string, config *tls.Config, args ...string) Spec {
 		if !o.Spread {
 			servers.Addrs = servers.Addrs[:1]
 		}
-		err := c.startNodes(Replicas)
+		err := c.startNodes(cmp.Or(o.Members, Replicas))
 		s.Nodes, s.HTTPAddrs, s.Loader, s.ready = c.Nodes, c.HTTPAddrs(), servers, c.founded
 		s.Version = "dynaring " + versionOf(binary, "version")
 		return err
@@ -93,7 +93,7 @@ func (c *Cluster) Addrs() []string { return c.addrsAt(0) }
 func (c *Cluster) HTTPAddrs() []string { return c.addrsAt(httpPort) }
 
 func (c *Cluster) addrsAt(distance int) (addrs []string) {
-	for i := range Replicas {
+	for i := range cmp.Or(c.Members, Replicas) {
 		addrs = append(addrs, c.Addr(i+distance))
 	}
 	return addrs
