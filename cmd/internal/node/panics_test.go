@@ -95,7 +95,7 @@ func TestPanicsAreContained(t *testing.T) {
 		"several slots":         {multi: true, commands: [][]any{{"SET", "{a}1", "half"}, {"SET", "{b}1", "half"}, {"DGET", "{a}bug"}}},
 		"a script":              {commands: [][]any{{"EVAL", script + `return redis.call('DGET', '{a}bug')`, 0}}},
 		"a script that catches": {commands: [][]any{{"EVAL", script + `pcall(redis.pcall, 'DGET', '{b}bug') return 1`, 0}}},
-		"after a script's read": {commands: [][]any{{"EVAL", script + `redis.pcall('GET', '{b}late bug') return 1`, 0}}},
+		"after a script's read": {commands: [][]any{{"EVAL", script + `redis.call('DGET', '{b}late bug', 'R', 2) redis.pcall('GET', '{b}late bug') return 1`, 0}}}, // R keeps the key at its leader
 		"a script in a MULTI":   {multi: true, commands: [][]any{{"SET", "{a}2", "half"}, {"EVAL", script + `redis.pcall('DGET', '{a}bug')`, 0}}},
 		"a blocking pop":        {commands: [][]any{{"BLPOP", "{a}none", "{b}list bug", 5}}},
 	} {
