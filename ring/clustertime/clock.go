@@ -57,10 +57,11 @@ func New(own func() time.Time) *Clock {
 }
 
 // readOwn reads the own and the monotonic clock at one moment. It tries again if the process was
-// descheduled in between, because cluster time would keep that error.
+// descheduled in between, because cluster time would keep that error. It strips Go's monotonic reading,
+// by which times are compared and subtracted: a correction would shift that too.
 func (c *Clock) readOwn() *correction {
 	for {
-		k := &correction{since: c.Monotonic(), own: c.own()}
+		k := &correction{since: c.Monotonic(), own: c.own().Round(0)}
 		if c.Monotonic()-k.since < time.Millisecond {
 			return k
 		}

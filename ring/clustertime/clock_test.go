@@ -202,3 +202,12 @@ func TestOldSampleMovesNothing(t *testing.T) {
 		}
 	})
 }
+
+// Go subtracts times by their monotonic readings, which a step of the own clock does not move, but the
+// correction of that step would. This test needs real time: virtual time has no such readings.
+func TestNowHasNoMonotonicReading(t *testing.T) {
+	t.Parallel()
+	if now := New(time.Now).Now(); now != now.Round(0) {
+		t.Errorf("cluster time is %v", now)
+	}
+}
