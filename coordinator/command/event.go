@@ -66,6 +66,11 @@ func (env *Env) wantedEvents() wire.Events {
 	return env.Events()
 }
 
+// AnnouncesNew reports whether the call is a blind write that publishes "new" unless its key exists.
+func (c *Call) AnnouncesNew() bool {
+	return c.Class == Blind && !c.publishesNothing && c.Env.wantedEvents()&eventNew != 0
+}
+
 // eventName returns the event for the command's change to its n-th key.
 func (c *Call) eventName(n int) string {
 	if c.Event != nil {

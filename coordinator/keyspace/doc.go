@@ -3,7 +3,7 @@
 //	scan.go    [Scanner.ScanPage], for SCAN and KEYS
 //	count.go   [Scanner.Count], for DBSIZE and INFO
 //	sweep.go   [Scanner.Sweep], for FLUSHDB and FLUSHALL
-//	expiry.go  notifications of keys that expire
+//	expiry.go  notifications of keys that expire; expiry_index.go has their times
 //
 // Any node can run them. Each slot is read from R of its owners, so that no acknowledged write is
 // missed, but slots are read one after another: the result is not a snapshot. Each operation takes

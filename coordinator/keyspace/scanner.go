@@ -1,6 +1,7 @@
 package keyspace
 
 import (
+	"cmp"
 	"log/slog"
 	"time"
 
@@ -14,7 +15,13 @@ type Options struct {
 	Now    func() time.Time // cluster time, which expiries are compared with; required
 	Feed   quorum.Feed      // is told of keys that expire; required if WatchExpiry is called
 	Logger *slog.Logger     // required
+	// TimeIsConfirmed reports whether a majority's clocks have reached Now; nil: they have.
+	TimeIsConfirmed func() bool
+	// ExpiryIndexBytes bounds the index of expiries; 0: defaultExpiryIndexBytes.
+	ExpiryIndexBytes int64
 }
+
+const defaultExpiryIndexBytes = 16 << 20
 
 // Scanner runs the operations that cover many slots, and notices keys that expire. Its methods
 // may be called from any goroutine.
@@ -30,5 +37,8 @@ type Scanner struct {
 
 // New returns the Scanner of the node that has the replica r.
 func New(opts Options, router *route.Router, quorums *quorum.Quorums, r *replica.Replica) *Scanner {
-	return &Scanner{opts: opts, log: opts.Logger, router: router, quorums: quorums, peers: router.Peers(), replica: r}
+	return &Scanner{
+		opts: opts, log: opts.Logger, router: router, quorums: quorums, peers: router.Peers(), replica: r,
+		expiries: expiryIndex{limit: cmp.Or(opts.ExpiryIndexBytes, defaultExpiryIndexBytes)},
+	}
 }

@@ -14,6 +14,7 @@ import (
 // Feed is the change feed: *changefeed.Feed, which describes the methods.
 type Feed interface {
 	Report(*wire.ChangeBatch) (heard <-chan struct{})
+	Events() wire.Events
 	WeakRead(slot uint16)
 	SloppyRead()
 }

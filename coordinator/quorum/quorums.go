@@ -132,6 +132,8 @@ type Write struct {
 	// SetsNumber: the write sets a number. Its key is read first in any mode, as it may be a counter
 	// at other replicas.
 	SetsNumber bool
+	// AnnouncesNew: the write publishes the event "new" unless its key exists, so that is read first too.
+	AnnouncesNew bool
 	// Seen is the causal context that the client has sent, if any. If the local replica lacks a
 	// part of it, the key is read first too: the replica may lack more that the write has to
 	// remove.

@@ -53,11 +53,12 @@ func (d *writeDriver) readFirst(ctx context.Context, v *route.View) {
 // mustReadFirst reports whether a blind write has to read its key first after all. A write that
 // replaces a counter must have seen all its increments, also those that have not reached this
 // node. Otherwise they would be added to the new value, or come back after a deletion. A write
-// of a number may replace a counter that this node does not know of. If the read finds no
+// of a number may replace a counter that this node does not know of. And the event "new" must
+// not name a key that only this replica lacks (invariant: true events). If the read finds no
 // quorum, the write goes ahead anyway.
 func (q *Quorums) mustReadFirst(w *Write) bool {
 	key := w.Update.Key
-	if w.SetsNumber || q.replica.HasIncrements(key) {
+	if w.SetsNumber || w.AnnouncesNew || q.replica.HasIncrements(key) {
 		return true
 	}
 	if w.Seen == nil {

@@ -23,7 +23,8 @@
 // Announcing the first report would be wrong: a client that rereads at once, perhaps on another
 // connection, may reach only owners that lack the write. The origin's report names the writing
 // client, for NOLOOP (author.go). An expiry is announced when all owners have reported it, because
-// each goes by its own clock.
+// each goes by its own clock. Its keyspace event comes from the slot leader alone, and the subscriber drops
+// the duplicates of rival leaders (expiry_events.go).
 //
 // # Why no client keeps a stale value
 //

@@ -30,6 +30,8 @@ type node struct {
 
 func (n *node) Up(string) bool { return true }
 
+func (n *node) Speaks(name string, _ peer.Version) bool { return name != "old" }
+
 func (n *node) Call(to string, _ peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply)) {
 	n.net.mu.Lock()
 	lost, other := n.net.lost[to] || n.net.lost[n.name], n.net.nodes[to]
@@ -59,7 +61,7 @@ func start(names ...string) (*network, func()) {
 	for _, name := range names {
 		n := &node{net: net, name: name}
 		n.Feed = New(Options{
-			Self: name, Peers: n, Owners: func(uint16) []string { return names[:min(3, len(names))] },
+			Self: name, Peers: n, Now: time.Now, Owners: func(uint16) []string { return names[:min(3, len(names))] },
 			Others: func() []string {
 				return slices.DeleteFunc(slices.Clone(names), func(o string) bool { return o == name })
 			},

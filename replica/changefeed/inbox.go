@@ -2,6 +2,7 @@ package changefeed
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -13,10 +14,11 @@ import (
 // inbox is the subscriber's side of reports: it feeds them to the deduper, delivers the
 // announcements, and answers the reports.
 type inbox struct {
-	deliver func(*wire.ChangeBatch)
-	owners  func(slot uint16) []string
-	strict  atomic.Bool   // all members are strict; else every report is announced
-	wake    chan struct{} // capacity 1; a token means that the deduper may have a deadline
+	deliver  func(*wire.ChangeBatch)
+	owners   func(slot uint16) []string
+	strict   atomic.Bool   // all members are strict; else every report is announced
+	wake     chan struct{} // capacity 1; a token means that the deduper may have a deadline
+	expiries expiryFilter
 
 	// mu is held while deliver runs: a duplicate must not be answered before its change is
 	// announced.
@@ -25,13 +27,17 @@ type inbox struct {
 	stopped bool
 }
 
-func newInbox(hear func(*wire.ChangeBatch), owners func(slot uint16) []string, up func(name string) bool) *inbox {
-	return &inbox{deliver: hear, owners: owners, wake: make(chan struct{}, 1), dedupe: deduper{up: up}}
+func newInbox(hear func(*wire.ChangeBatch), owners func(slot uint16) []string, now func() time.Time, up func(name string) bool) *inbox {
+	return &inbox{
+		deliver: hear, owners: owners, wake: make(chan struct{}, 1), dedupe: deduper{up: up},
+		expiries: expiryFilter{now: now, marks: map[uint16]expiryMark{}},
+	}
 }
 
-// receive processes a node's report, and does not retain n. It calls answer once, when the
-// writes that the node has coordinated are announced, and at the latest after maxDelay.
+// receive processes a node's report, and does not retain n, but may change its events. It calls answer once,
+// when the writes that the node has coordinated are announced, and at the latest after maxDelay.
 func (in *inbox) receive(from string, n *wire.ChangeBatch, answer func()) {
+	n.Events = slices.DeleteFunc(n.Events, func(e wire.Event) bool { return !in.expiries.admits(from, &e) })
 	if n.All != 0 || len(n.Events) > 0 {
 		in.deliver(&wire.ChangeBatch{All: n.All, By: n.By, Events: n.Events})
 	}

@@ -28,12 +28,14 @@ const (
 type Peers interface {
 	Call(to string, class peer.Class, kind uint8, body []byte, deadline time.Time, done func(peer.Reply))
 	Up(name string) bool
+	Speaks(name string, v peer.Version) bool
 }
 
 // Options of a Feed. All are required.
 type Options struct {
 	Self  string // this node's name
 	Peers Peers
+	Now   func() time.Time // cluster time
 	// Owners returns the owners of a slot, not to be changed; nil while they change, or some are lost.
 	Owners func(slot uint16) []string
 	// Others returns the names of all other members.
@@ -78,7 +80,7 @@ var noAck = wire.SubscriptionAck{Strict: true}
 // New returns a Feed. Its subscriptions are renewed only while Run runs.
 func New(o Options) *Feed {
 	f := &Feed{opts: o, acks: map[string]memberAck{}, subscribing: make(chan struct{}, 1)}
-	f.inbox = newInbox(o.Deliver, o.Owners, func(name string) bool { return name == o.Self || o.Peers.Up(name) })
+	f.inbox = newInbox(o.Deliver, o.Owners, o.Now, func(name string) bool { return name == o.Self || o.Peers.Up(name) })
 	f.reads.start = time.Now()
 	f.subscribers.Store(new([]*subscriber))
 	f.subscription.Store(new(wire.Subscription))

@@ -143,9 +143,16 @@ func (t *Tree) OtherDBs(slot uint16) iter.Seq[uint8] {
 	}
 }
 
-// MayExpire reports whether some of a slot's keys, in any database, may end without a write.
-func (t *Tree) MayExpire(slot uint16) bool {
-	return t.keys[slot].stored.mayExpire() || slices.ContainsFunc(t.otherKeysOf(slot), func(k *slotKeys) bool { return k.stored.mayExpire() })
+// NextExpiry returns a lower bound for the Unix ms at which the next of a slot's keys, in any database,
+// ends without a write. It is version.Forever only if no key has an expiry.
+func (t *Tree) NextExpiry(slot uint16) int64 {
+	next := int64(version.Forever)
+	for k := range t.allKeys(slot) {
+		if k.stored.mayExpire() {
+			next = min(next, k.next.Load(), version.Forever-1)
+		}
+	}
+	return next
 }
 
 // NoKeys reports whether a slot certainly has no live key of a database at now, so that a scan

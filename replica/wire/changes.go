@@ -61,6 +61,7 @@ type Event struct {
 	Class Events
 	Name  string
 	Key   Key
+	At    int64 // of "expired": the key's expiry in Unix ms, from peer.VersionExpiryTimes on; else 0
 }
 
 // Events is a bit set of event classes and channels, as in notify-keyspace-events.
@@ -68,10 +69,13 @@ type Events uint32
 
 // KindReport carries a ChangeBatch.
 //
-//	request  all 1, by 8, n, n × change, n, n × (class, bytes name, key)
+//	request  all 1, by 8, n, n × change, n, n × event
 //	answer   nothing
 //	change   key, by 8, from 8, to 8, source 1, flags 1 (1: weak read)
+//	event    class, bytes name, key; and its time, if hasTime is set in class
 const (
+	hasTime = 1 << 32
+
 	minReportOnWire = minKeyBytes + 3*8 + 2
 	minEventOnWire  = 1 + 1 + minKeyBytes
 )
@@ -87,7 +91,14 @@ func AppendReport(dst []byte, n *ChangeBatch) []byte {
 		return append(dst, byte(c.Source), flagIf(c.WeakRead, 1))
 	})
 	return appendList(dst, n.Events, func(dst []byte, e *Event) []byte {
-		return appendKey(codec.AppendBytes(binary.AppendUvarint(dst, uint64(e.Class)), e.Name), &e.Key)
+		class := uint64(e.Class)
+		if e.At != 0 {
+			class |= hasTime
+		}
+		if dst = appendKey(codec.AppendBytes(binary.AppendUvarint(dst, class), e.Name), &e.Key); e.At != 0 {
+			dst = binary.AppendUvarint(dst, uint64(e.At))
+		}
+		return dst
 	})
 }
 
@@ -104,7 +115,12 @@ func DecodeReport(body []byte) (n ChangeBatch, err error) {
 		return c
 	})
 	n.Events = list(&r, minEventOnWire, func() Event {
-		return Event{Class: Events(r.Uint()), Name: string(r.Bytes()), Key: r.key()}
+		class := r.Uint()
+		e := Event{Class: Events(class), Name: string(r.Bytes()), Key: r.key()}
+		if class&hasTime != 0 {
+			e.At = int64(r.Uint())
+		}
+		return e
 	})
 	return n, r.end("change batch")
 }

@@ -52,7 +52,7 @@ func messages(t testing.TB) []message {
 		{"hashes", AppendHashes(nil, []SlotRange{{3, 3}}, true), func(b []byte) error { _, _, err := DecodeHashes(b); return err }},
 		{"hashed", AppendHashed(nil, []uint64{1, 2}), func(b []byte) error { _, err := DecodeHashed(b, 2); return err }},
 		{"list", AppendList(nil, 7, 1<<15, []byte("r"), 3), func(b []byte) error { _, _, _, _, err := DecodeList(b); return err }},
-		{"report", AppendReport(nil, &ChangeBatch{All: AllClients, Events: []Event{{1 << 9, "set", key}}, Changes: []Change{{Key: key, By: 3, From: 4, To: 5, Source: Origin, WeakRead: true}}}), func(b []byte) error { _, err := DecodeReport(b); return err }},
+		{"report", AppendReport(nil, &ChangeBatch{All: AllClients, Events: []Event{{1 << 9, "set", key, 0}, {1 << 6, "expired", key, 7}}, Changes: []Change{{Key: key, By: 3, From: 4, To: 5, Source: Origin, WeakRead: true}}}), func(b []byte) error { _, err := DecodeReport(b); return err }},
 		{"follow", AppendSubscription(nil, Subscription{Changes: true, Events: 300}), func(b []byte) error { _, err := DecodeSubscription(b); return err }},
 		{"followed", AppendSubscriptionAck(nil, SubscriptionAck{Number: 5}), func(b []byte) error { _, err := DecodeSubscriptionAck(b); return err }},
 		{"listing", AppendListing(nil, Listing{[]Listed{{key, 9}}, []byte("n")}), func(b []byte) error { _, err := DecodeListing(b); return err }},

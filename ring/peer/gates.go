@@ -30,5 +30,7 @@ const (
 	VersionRewind Version = 7 // the event Stay, a Set that rewinds, and KindStay
 	VersionSizes  Version = 7 // KindSizes
 
+	VersionExpiryTimes Version = 7 // the times of "expired" events in KindReport
+
 	VersionWorkspace Version = 7 // minters, validation and shipped scripts in KindTxn
 )

@@ -11,8 +11,10 @@ import (
 // bytes for a key, and as much garbage.
 
 const (
-	// Garbage may take 1/garbageShare of Config.CacheBytes, on top of the caches.
+	// Garbage may take 1/garbageShare of Config.CacheBytes, on top of the caches. While clients subscribe to
+	// changes, the index of expiries takes up to 1/expiryShare of them out of that room.
 	garbageShare = 4
+	expiryShare  = 16
 	// fixedMemory is what a node takes besides its caches and memtables. fixedHeap of it is on Go's heap.
 	fixedMemory = 144 << 20
 	fixedHeap   = 32 << 20
@@ -25,6 +27,9 @@ const (
 
 // MemTableBytes returns the size of a memtable for a given cache size.
 func MemTableBytes(cache int64) int64 { return min(maxMemTable, cache/cachePerTable) }
+
+// ExpiryIndexBytes returns the limit of the index of expiries for a given cache size. It is a part of MemoryFor.
+func ExpiryIndexBytes(cache int64) int64 { return cache / expiryShare }
 
 // MinRequestMemory is the least Config.RequestMemory. It is a part of fixedMemory.
 const MinRequestMemory = 64 << 20

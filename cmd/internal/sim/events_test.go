@@ -1,0 +1,156 @@
+package sim
+
+import (
+	"fmt"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/gomodule/redigo/redis"
+
+	"github.com/dynaring/dynaring/ring/gossip/memnet"
+)
+
+// eventsRig is a settled cluster of three nodes, for tests of keyspace events.
+type eventsRig struct {
+	*Cluster
+	t    *testing.T
+	host *memnet.Host // of all clients
+}
+
+func withEventsRig(t *testing.T, test func(r eventsRig)) {
+	inCluster(t, threeNodes, func(c *Cluster, _ func(string, ...string) (any, error)) {
+		succeed(t, c.AwaitSettled())
+		test(eventsRig{c, t, c.Net.Host("client", "127.0.2.30")})
+	})
+}
+
+func (r eventsRig) dial(at string) *Client {
+	return NewClient(r.host, r.Node(at).Addr(), time.Minute)
+}
+
+// do sends a command to a node, and fails the test on an error.
+func (r eventsRig) do(at, format string, args ...any) string {
+	r.t.Helper()
+	client, line := r.dial(at), fmt.Sprintf(format, args...)
+	defer client.Close()
+	reply, err := client.Do(strings.Split(line, " ")...)
+	if err != nil {
+		r.t.Fatalf("%.100s at %s: %v", line, at, err)
+	}
+	return FormatReply(reply, nil)
+}
+
+// subscribe subscribes to an event at a node. heard waits for a while, hangs up, and returns the events' keys, sorted.
+func (r eventsRig) subscribe(at, event string) (heard func(wait time.Duration) []string) {
+	client := r.dial(at)
+	_, err := client.Do("SUBSCRIBE", "__keyevent@0__:"+event)
+	succeed(r.t, err)
+	return func(wait time.Duration) (keys []string) {
+		defer client.Close()
+		for time.Sleep(wait); ; {
+			message, err := redis.Strings(redis.ReceiveWithTimeout(client.conn, 10*time.Millisecond))
+			if err != nil {
+				return slices.Sorted(slices.Values(keys))
+			}
+			keys = append(keys, message[2])
+		}
+	}
+}
+
+func (r eventsRig) enableEvents(classes string) {
+	for _, name := range threeNodes {
+		r.do(name, "CONFIG SET notify-keyspace-events %s", classes)
+	}
+}
+
+// A node that returns announces no expiry for the keys that were renewed or deleted while it was away.
+func TestReturningNodeAnnouncesNoFalseExpiry(t *testing.T) {
+	for _, away := range [][2]string{{"freeze n3", "thaw n3"}, {"cut n3|n1 n2", "heal"}} {
+		t.Run(away[0], func(t *testing.T) {
+			withEventsRig(t, func(r eventsRig) {
+				const keys = 300
+				r.enableEvents("Ex")
+				heard, first := r.subscribe("n1", "expired"), time.Now().Add(20*time.Second)
+				for i := range keys {
+					r.do("n1", []string{"SET k%d %s", "HSET k%d a %[2]s b %[2]s"}[i%2], i, strings.Repeat("v", 5000))
+					r.do("n1", "PEXPIREAT k%d %d", i, first.UnixMilli()+int64(5*i))
+				}
+				r.do("n1", "SET abandoned v PXAT %d", first.Add(10*time.Second).UnixMilli())
+				r.mustFault(t, away[0])
+				time.Sleep(2 * time.Second)
+				for i := range keys {
+					r.do("n1", []string{"EXPIRE k%d 3600", "PERSIST k%d", "DEL k%d"}[i%3], i)
+				}
+				time.Sleep(time.Until(first) - 100*time.Millisecond)
+				r.mustFault(t, away[1])
+				if got := heard(12 * time.Second); !slices.Equal(got, []string{"abandoned"}) {
+					t.Errorf("%d keys are announced as expired: %.100s", len(got), fmt.Sprint(got))
+				}
+			})
+		})
+	}
+}
+
+// A node whose clock is ahead when it returns announces no expiry before the majority's time.
+func TestReturningNodeWaitsForClusterTime(t *testing.T) {
+	withEventsRig(t, func(r eventsRig) {
+		for i := range 100 {
+			r.do("n1", "SET k%d v PX %d", i, 3600_000+100*i)
+		}
+		r.enableEvents("Ex")
+		r.mustFault(t, "stop n3", "skew n3 1h", "cut n3|n1 n2", "start n3")
+		time.Sleep(time.Second)
+		r.do("n3", "CONFIG SET notify-keyspace-events Ex")
+		heard := r.subscribe("n3", "expired")
+		time.Sleep(3 * time.Second)
+		r.mustFault(t, "heal")
+		if got := heard(10 * time.Second); len(got) > 0 {
+			t.Errorf("%d keys are announced an hour early", len(got))
+		}
+	})
+}
+
+// No expiry is announced twice by two nodes that both take themselves for the slot's leader.
+func TestNoExpiryIsAnnouncedTwice(t *testing.T) {
+	for _, faults := range [][2]string{{"freeze n3", "thaw n3"}, {"cut n3|n2", "heal"}} {
+		t.Run(faults[0], func(t *testing.T) {
+			withEventsRig(t, func(r eventsRig) {
+				const keys = 300
+				r.enableEvents("Ex")
+				heard, first := r.subscribe("n1", "expired"), time.Now().Add(10*time.Second)
+				for i := range keys {
+					r.do("n1", "SET k%d v PXAT %d", i, first.UnixMilli()+int64(20*i))
+				}
+				time.Sleep(time.Until(first))
+				r.mustFault(t, faults[0])
+				time.Sleep(2500 * time.Millisecond)
+				r.mustFault(t, faults[1])
+				got := heard(10 * time.Second)
+				if all, distinct := len(got), len(slices.Compact(got)); all != distinct || distinct < keys*3/4 {
+					t.Errorf("%d events name %d of %d keys", all, distinct, keys)
+				}
+			})
+		})
+	}
+}
+
+// A SET at a node that has missed a key does not announce the key as new.
+func TestReturningNodeAnnouncesNoOldKeyAsNew(t *testing.T) {
+	withEventsRig(t, func(r eventsRig) {
+		r.enableEvents("En")
+		r.mustFault(t, "cut n3|n1")
+		time.Sleep(2 * time.Second)
+		heard := r.subscribe("n2", "new")
+		var want []string
+		for i := range 10 {
+			r.do("n1", "SET k%d v", i)
+			r.do("n3", "SET k%d w", i)
+			want = append(want, fmt.Sprint("k", i))
+		}
+		if got := heard(time.Second); !slices.Equal(got, want) {
+			t.Errorf("these are announced as new: %v", got)
+		}
+	})
+}
