@@ -263,8 +263,11 @@ func (c *config) changed() []Parameter {
 // RedisVersionName is the parameter that says which version of Redis the cluster announces.
 const RedisVersionName = "announce-redis-version"
 
+// EventsName is the parameter that says which keyspace events are published.
+const EventsName = "notify-keyspace-events"
+
 // ClusterParameterNames are the parameters that have one value for the whole cluster.
-var ClusterParameterNames = append([]string{RedisVersionName}, maxdata.ParameterNames...)
+var ClusterParameterNames = append([]string{RedisVersionName, EventsName}, maxdata.ParameterNames...)
 
 // ClusterParameters keeps the parameters that have one value for the whole cluster:
 // [ClusterParameterNames]. It is given only values that have been checked.
@@ -289,6 +292,16 @@ func isOfCluster(name string) bool {
 func (c *config) useCluster(cluster ClusterParameters) {
 	cluster.SetFile(selectClusterParameters(c.changed()))
 	c.cluster = cluster
+	c.refresh()
+}
+
+// refresh derives the server's settings again.
+func (c *config) refresh() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if now, err := c.newSettings(); err == nil { // all values have been checked
+		c.now.Store(now)
+	}
 }
 
 func selectClusterParameters(list []Parameter) maxdata.Parameters {

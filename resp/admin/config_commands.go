@@ -161,7 +161,7 @@ func (c *config) shown(to *dispatch.Caller, p *parameter) string {
 		return "everysec"
 	case p.name == "cluster-enabled" && !to.SeesCluster():
 		return no
-	case p.name == "notify-keyspace-events":
+	case p.name == EventsName:
 		return shownEvents(c.named(p.name))
 	}
 	return c.named(p.name)
@@ -225,6 +225,9 @@ func (a *Admin) configResetStat(c *dispatch.Caller, _ [][]byte) any {
 	c.Server.ResetStats()
 	return proto.OK
 }
+
+// ClusterParametersChanged puts the current values of Options.Cluster in force.
+func (a *Admin) ClusterParametersChanged() { a.config.refresh() }
 
 // Settings returns the server's settings, which CONFIG SET replaces, for resp.Options.
 func (a *Admin) Settings() *atomic.Pointer[dispatch.Settings] { return &a.config.now }

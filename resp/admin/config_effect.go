@@ -18,7 +18,7 @@ import (
 // effective are the parameters that CONFIG SET can set and that the server acts on.
 var effective = append([]string{
 	"acl-pubsub-default", "acllog-max-len", "busy-reply-threshold", "client-output-buffer-limit", "latency-monitor-threshold", "latency-tracking",
-	"latency-tracking-info-percentiles", "loglevel", "maxclients", "maxmemory-clients", "notify-keyspace-events", "protected-mode",
+	"latency-tracking-info-percentiles", "loglevel", "maxclients", "maxmemory-clients", "protected-mode",
 	"proto-max-bulk-len", "requirepass", "slowlog-log-slower-than", "slowlog-max-len", "timeout", "tls-cluster", "tracking-table-max-keys",
 }, ClusterParameterNames...)
 

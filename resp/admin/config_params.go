@@ -108,7 +108,7 @@ func parameters() []*parameter {
 		number64("min-replicas-max-lag", 10, 0, math.MaxInt32).or("min-slaves-max-lag"),
 		number64("min-replicas-to-write", 0, 0, math.MaxInt32).or("min-slaves-to-write"),
 		yesNo("no-appendfsync-on-rewrite", "no"),
-		anyText("notify-keyspace-events", "").checked(checkEvents),
+		anyText(EventsName, "").checked(checkEvents),
 		choice("oom-score-adj", "no", "no, yes, relative, absolute"),
 		anyText("oom-score-adj-values", "0 200 800").checked(checkOOMValues),
 		fixed("pidfile", ""),

@@ -58,7 +58,7 @@ func (c *config) newSettings() (*dispatch.Settings, error) {
 		IdleTimeout:   time.Duration(number("timeout")) * time.Second,
 		BusyThreshold: atMost(number("busy-reply-threshold"), time.Millisecond),
 		SlowerThan:    atMost(number("slowlog-log-slower-than"), time.Microsecond), SlowLogLength: number("slowlog-max-len"),
-		DenialLogLength: number("acllog-max-len"), Events: command.EventsOf(value("notify-keyspace-events")), TrackedKeys: number("tracking-table-max-keys"),
+		DenialLogLength: number("acllog-max-len"), Events: command.EventsOf(value(EventsName)), TrackedKeys: number("tracking-table-max-keys"),
 		LatencyThreshold: atMost(number("latency-monitor-threshold"), time.Millisecond),
 		Histograms:       value("latency-tracking") == yes,
 		TotalOutputLimit: clientMemory(value("maxmemory-clients"), value("maxmemory")),

@@ -235,6 +235,12 @@ func (n *Node) openBound() error {
 			n.store.SetDataLimit(s.MaxData)
 			n.bound.SetSettings(s)
 		},
+		OnRefresh: func() {
+			if n.resp != nil { // else the server reads the parameters when it is made
+				n.admin.ClusterParametersChanged()
+				n.feed.Subscribe(n.resp.Wants())
+			}
+		},
 	})
 	return err
 }

@@ -154,3 +154,41 @@ func TestReturningNodeAnnouncesNoOldKeyAsNew(t *testing.T) {
 		}
 	})
 }
+
+// CONFIG SET notify-keyspace-events holds at all nodes when it answers, also for those who have subscribed
+// before, and at a node that was away. It needs no majority, with or without a bound on the data.
+func TestEventSettingReachesAllNodes(t *testing.T) {
+	withEventsRig(t, func(r eventsRig) {
+		want := func(classes string, nodes ...string) {
+			t.Helper()
+			for _, name := range nodes {
+				if got := r.do(name, "CONFIG GET notify-keyspace-events"); got != "[notify-keyspace-events "+classes+"]" {
+					t.Errorf("%s has %s, not %q", name, got, classes)
+				}
+			}
+		}
+		r.mustFault(t, "stop n3")
+		heard := r.subscribe("n2", "set")
+		r.do("n1", "CONFIG SET notify-keyspace-events E$")
+		r.do("n1", "SET k v")
+		if got := heard(time.Second); len(got) != 1 {
+			t.Errorf("the subscriber at another node has heard %q", got)
+		}
+		r.mustFault(t, "start n3")
+		succeed(t, r.AwaitReady())
+		r.do("n2", "CONFIG SET max-data 1gb")
+		want("$E", threeNodes...)
+
+		r.mustFault(t, "cut n3|n1 n2")
+		time.Sleep(2 * time.Second)
+		r.do("n3", "CONFIG SET notify-keyspace-events Ex")
+		want("xE", "n3")
+		r.do("n1", "CONFIG SET max-data 2gb")
+		r.mustFault(t, "heal")
+		time.Sleep(10 * time.Second)
+		want("xE", threeNodes...)
+
+		r.do("n2", "CONFIG SET notify-keyspace-events %s", "")
+		want("", threeNodes...)
+	})
+}

@@ -8,5 +8,7 @@
 // CONFIG SET that the cluster could not take. It keeps proposing the latter, and its file's
 // evict-databases. The change that sets max-data makes that node's values the cluster's.
 //
+// A node may always have its own notify-keyspace-events in the same way. That of its file stays its own.
+//
 // An upgrade must never make the cluster announce a newer version of Redis than it did before.
 package clusterconfig

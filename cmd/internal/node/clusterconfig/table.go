@@ -1,6 +1,7 @@
 package clusterconfig
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"errors"
@@ -33,6 +34,9 @@ type Options struct {
 	// OnChange is called with the settings in force, at first and whenever they change. It must not
 	// call the table.
 	OnChange func(*maxdata.Settings)
+	// OnRefresh is called, with no lock held, when the result of Parameters may have changed. The node
+	// that has made a change waits for it.
+	OnRefresh func()
 	// LoginsAreConfirmed reports whether no login is provisional any more. If so, it has reverted
 	// what the denied ones have set.
 	LoginsAreConfirmed func() bool
@@ -57,7 +61,7 @@ type Table struct {
 	file     maxdata.Parameters // of this node's file and flags
 	cluster  maxdata.Parameters // of the register; all of them once max-data has been set
 	revision uint64             // of the register
-	own      maxdata.Parameters // that the cluster has yet to take; none while there is a bound
+	own      maxdata.Parameters // that the cluster has yet to take; none for eviction while there is a bound
 	inForce  *maxdata.Settings
 	unseeded bool // the cluster has refused the file's max-data
 
@@ -129,7 +133,7 @@ func (t *Table) Parameters() maxdata.Parameters {
 	if t.needsSeed() && !t.unseeded {
 		all = merge(all, t.file)
 	}
-	all[admin.RedisVersionName] = t.redisVersion
+	all[admin.RedisVersionName], all[admin.EventsName] = t.redisVersion, merge(t.file, t.cluster, t.own)[admin.EventsName]
 	return all
 }
 
@@ -141,6 +145,7 @@ func (t *Table) needsSeed() bool {
 
 // refresh puts the register's value in force.
 func (t *Table) refresh() {
+	defer t.opt.OnRefresh()
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	v := t.Register.Copy()
@@ -171,7 +176,7 @@ func (t *Table) refresh() {
 }
 
 // dropOverruled forgets this node's own values of the parameters that the register's next value
-// changes, and all of them if that has a bound. mu is held.
+// changes, and all for eviction if that has a bound. mu is held.
 func (t *Table) dropOverruled(next maxdata.Parameters) {
 	maps.DeleteFunc(t.own, func(name, value string) bool {
 		overruled := overrules(t.cluster, next, name)
@@ -184,7 +189,19 @@ func (t *Table) dropOverruled(next maxdata.Parameters) {
 
 // overrules reports whether a change of the register comes after a node's own value of a parameter.
 func overrules(before, after maxdata.Parameters, name string) bool {
-	return hasBound(after) || after[name] != before[name]
+	return isFixedByBound(after, name) || after[name] != before[name]
+}
+
+// isFixedByBound reports whether a parameter decides what is evicted, so that no node may have its own value.
+func isFixedByBound(cluster maxdata.Parameters, name string) bool {
+	return hasBound(cluster) && name != admin.EventsName
+}
+
+// withoutEvents returns the parameters of a file that become the cluster's with its first max-data.
+func withoutEvents(file maxdata.Parameters) maxdata.Parameters {
+	file = maps.Clone(file)
+	delete(file, admin.EventsName)
+	return file
 }
 
 // Set changes settings for the whole cluster. If that is not possible, it tries to change them for
@@ -193,11 +210,14 @@ func (t *Table) Set(ctx context.Context, changes maxdata.Parameters) error {
 	if err := t.checkRedisVersionSettable(changes); err != nil {
 		return err
 	}
+	if t.hasEvents(changes) {
+		return nil
+	}
 	file, _, own := t.layers()
 	err := t.changeRegister(ctx, func(cluster maxdata.Parameters) (maxdata.Parameters, error) {
 		t.forgetOwn(changes) // now, so that no proposal of an older value can follow this change
 		if hasBound(changes) && !hasBound(cluster) {
-			return merge(maxdata.Defaults().Parameters(), file, cluster, own, changes), nil
+			return merge(maxdata.Defaults().Parameters(), withoutEvents(file), cluster, own, changes), nil
 		}
 		return merge(cluster, changes), nil
 	})
@@ -207,8 +227,17 @@ func (t *Table) Set(ctx context.Context, changes maxdata.Parameters) error {
 	if _, ok := t.SetLocally(changes); !ok {
 		return explain(err)
 	}
-	t.opt.Logger.Info("CONFIG SET has changed a setting for eviction on this node alone, until the cluster takes it", "because", err)
+	t.opt.Logger.Info("CONFIG SET has changed a setting of the cluster on this node alone, until the cluster takes it", "because", err)
 	return nil
+}
+
+// hasEvents reports whether changes only repeat the events that are set. Applications do that on every
+// connection, which must not cost a round of consensus.
+func (t *Table) hasEvents(changes maxdata.Parameters) bool {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	events, set := merge(t.cluster, t.own)[admin.EventsName]
+	return set && maps.Equal(changes, maxdata.Parameters{admin.EventsName: events})
 }
 
 // SetLocally changes settings for this node until the cluster takes them, and returns how to revert
@@ -218,8 +247,10 @@ func (t *Table) SetLocally(changes maxdata.Parameters) (revert func(), ok bool) 
 	defer t.refresh()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	isOurs := func(name string) bool { return !maxdata.IsKnownToRedis(name) || name == admin.RedisVersionName }
-	if hasBound(t.cluster) || slices.ContainsFunc(slices.Collect(maps.Keys(changes)), isOurs) {
+	needsCluster := func(name string) bool {
+		return !maxdata.IsKnownToRedis(name) || name == admin.RedisVersionName || isFixedByBound(t.cluster, name)
+	}
+	if slices.ContainsFunc(slices.Collect(maps.Keys(changes)), needsCluster) {
 		return nil, false
 	}
 	previous, cluster := t.own, t.cluster
@@ -298,7 +329,7 @@ func (t *Table) seed(ctx context.Context) error {
 		if _, set := cluster[maxdata.MaxDataName]; set {
 			return nil, errSeeded
 		}
-		return merge(maxdata.Defaults().Parameters(), cluster, file, own, selectRedisVersion(cluster)), nil
+		return merge(maxdata.Defaults().Parameters(), cluster, withoutEvents(file), own, selectRedisVersion(cluster)), nil
 	})
 	if errors.Is(err, errSeeded) {
 		return nil
@@ -358,7 +389,7 @@ func (t *Table) Run(ctx context.Context) error {
 			t.opt.Logger.Debug("the cluster has not taken the version of Redis to announce", "err", err)
 		}
 		if err := t.propose(ctx); err != nil {
-			t.opt.Logger.Debug("the cluster has not taken this node's settings for eviction", "err", err)
+			t.opt.Logger.Debug("the cluster has not taken this node's settings", "err", err)
 		}
 		if now := t.describeDifferences(); now != differences {
 			if differences = now; now != "" {
@@ -378,8 +409,8 @@ func (t *Table) describeDifferences() string {
 	defer t.mu.Unlock()
 	var all []string
 	for _, name := range admin.ClusterParameterNames {
-		if mine, theirs := t.file[name], t.cluster[name]; mine != "" && theirs != "" && mine != theirs {
-			all = append(all, fmt.Sprintf("%s is %s, not %s", name, theirs, mine))
+		if theirs, set := t.cluster[name]; set && t.file[name] != "" && t.file[name] != theirs {
+			all = append(all, fmt.Sprintf("%s is %s, not %s", name, cmp.Or(theirs, `""`), t.file[name]))
 		}
 	}
 	return strings.Join(all, "; ")
