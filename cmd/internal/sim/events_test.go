@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -190,5 +191,65 @@ func TestEventSettingReachesAllNodes(t *testing.T) {
 
 		r.do("n2", "CONFIG SET notify-keyspace-events %s", "")
 		want("", threeNodes...)
+	})
+}
+
+// A crashed leader returns with writes that only it has stored. Its entries count in entries-added, and leave
+// no lag behind. Its delivery makes an entry pending again that was acknowledged meanwhile, which the table of
+// guarantees admits: it can be claimed and acknowledged as usual.
+func TestStreamAfterLeaderReturns(t *testing.T) {
+	withEventsRig(t, func(r eventsRig) {
+		const streams = 9 // so that n3 leads some
+		for i := range streams {
+			r.do("n3", "XGROUP CREATE s%d g 0 MKSTREAM", i)
+			r.do("n3", "XADD s%d 1-1 f v", i)
+		}
+		time.Sleep(time.Second)
+		r.mustFault(t, "cut n3|n1 n2")
+		var clients sync.WaitGroup
+		for i := range streams {
+			for n, line := range []string{"XREADGROUP GROUP g lost STREAMS s%d >", "XADD s%d 2-1 f v"} {
+				clients.Go(func() {
+					client := r.dial("n3")
+					defer client.Close()
+					time.Sleep(time.Duration(n) * 20 * time.Millisecond)
+					// At R = 1 it is as if the cut had come between the command's read and its replication.
+					_, _ = client.Pipeline([]string{"DQUORUM", "R", "1"}, strings.Fields(fmt.Sprintf(line, i)))
+				})
+			}
+		}
+		clients.Wait()
+		r.mustFault(t, "crash n3", "heal")
+		time.Sleep(5 * time.Second)
+		for i := range streams {
+			r.do("n1", "XADD s%d 3-1 f v", i)
+			r.do("n1", "XREADGROUP GROUP g worker STREAMS s%d >", i)
+			r.do("n1", "XACK s%d g 1-1 2-1 3-1", i)
+		}
+		r.mustFault(t, "start n3")
+		succeed(t, r.AwaitReady())
+		succeed(t, r.AwaitSettled())
+
+		late, pendingAgain := 0, 0
+		for i := range streams {
+			length := r.do("n1", "XLEN s%d", i)
+			if length == "(integer) 3" {
+				late++
+			}
+			if info := r.do("n2", "XINFO STREAM s%d", i); !strings.Contains(info, "entries-added "+length) {
+				t.Errorf("s%d: %s", i, info)
+			}
+			if claimed := r.do("n1", "XAUTOCLAIM s%d g worker 0 0", i); strings.Contains(claimed, "1-1") {
+				pendingAgain++
+			}
+			r.do("n1", "XREADGROUP GROUP g worker STREAMS s%d >", i)
+			r.do("n1", "XACK s%d g 1-1 2-1", i)
+			if info := r.do("n2", "XINFO GROUPS s%d", i); !strings.Contains(info, "pending (integer) 0") || !strings.Contains(info, "lag (integer) 0") {
+				t.Errorf("s%d: %s", i, info)
+			}
+		}
+		if late == 0 || pendingAgain == 0 {
+			t.Errorf("%d entries have come late, and %d are pending again: the test shows nothing", late, pendingAgain)
+		}
 	})
 }

@@ -6,6 +6,7 @@ import (
 	"github.com/dynaring/dynaring/coordinator/command"
 	"github.com/dynaring/dynaring/coordinator/command/stream"
 	"github.com/dynaring/dynaring/storage/version"
+	"github.com/dynaring/dynaring/storage/version/vclock"
 )
 
 // This file has the view through which handlers read a stream. Entries, groups and consumers
@@ -81,6 +82,7 @@ func (s streamView) state() (now stream.State, last entry) {
 	if last.Visible != nil && last.id.Compare(now.Last) > 0 {
 		now.Last, now.Added = last.id, last.decoded().Number
 	}
+	now.Added = max(now.Added, uint64(s.NumEntries())) // concurrent writers give their entries the same numbers
 	return now, last
 }
 
@@ -123,6 +125,22 @@ func (s streamView) runs(yield func(stream.Run) bool) {
 		}
 		return true
 	})
+}
+
+// hasSeveralWriters reports whether the recent runs are of several actors, which may have added entries
+// concurrently.
+func (s streamView) hasSeveralWriters() bool {
+	var newest vclock.Actor
+	seen := 0
+	for r := range s.runs {
+		if seen++; seen == 1 {
+			newest = r.By.Actor
+		}
+		if r.By.Actor != newest || seen == maxRecentRuns {
+			return r.By.Actor != newest
+		}
+	}
+	return false
 }
 
 // PairsReply answers the names and values in an encoded entry.

@@ -247,6 +247,9 @@ func (r *reader) readNew(s streamView, now int64) (list []command.Reply, changes
 	if !late {
 		reached = top
 	}
+	if reached == x.Last && g.Read != int64(x.Added) && s.hasSeveralWriters() {
+		g.Read = int64(x.Added) // the counts of concurrent writers differ, but a group that has read everything has no lag
+	}
 	mark := s.groupMark(reached, last)
 	for _, by := range given {
 		if !mark.Known.Contains(by) { // an earlier write of its actor is missing here
