@@ -34,8 +34,10 @@ const (
 )
 
 // link sends one copy of each write to each other site: to the slot's first owner there that can be
-// reached, which relays it. No client waits for anything else on the foreground connection to another
-// site, and repairs and hints use the bulk connection, so new writes overtake a backlog.
+// reached, which relays it. A hedged shipment goes to the next owner.
+//
+// No client waits for anything else on the foreground connection to another site, and repairs and hints use
+// the bulk connection, so new writes overtake a backlog.
 type link struct {
 	mesh           *mesh.Mesh
 	replica        *replica.Replica
@@ -260,12 +262,12 @@ type packer struct {
 	site     *ring.Ring
 	up       func(node string) bool
 	messages []*message
-	open     map[string]*message // by receiver
-	receiver map[*ring.Preference]string
+	open     map[string]*message           // by receiver
+	relays   map[*ring.Preference][]string // the owners that are up
 }
 
 func newPacker(site *ring.Ring, up func(node string) bool) *packer {
-	return &packer{site: site, up: up, open: map[string]*message{}, receiver: map[*ring.Preference]string{}}
+	return &packer{site: site, up: up, open: map[string]*message{}, relays: map[*ring.Preference][]string{}}
 }
 
 // add adds a shipment, and returns the message that has its last cell. Cells for one node stay together.
@@ -276,26 +278,29 @@ func (p *packer) add(s quorum.Shipment) (m *message) {
 		}
 	}
 	if len(s.Cells) == 0 { // it has only dependencies
-		return p.messageFor(0, s.Made)
+		return p.messageFor(0, s)
 	}
 	for _, kc := range s.Cells {
 		if m == nil || !s.Together {
-			m = p.messageFor(kc.Key.Slot, s.Made)
+			m = p.messageFor(kc.Key.Slot, s)
 		}
 		m.cells, m.bytes, m.made = append(m.cells, kc), m.bytes+bytesOf(kc), route.Earlier(m.made, s.Made)
 	}
 	return m
 }
 
-func (p *packer) messageFor(slot uint16, made time.Time) *message {
-	owners := p.site.Lookup(slot)
-	to, known := p.receiver[owners]
+func (p *packer) messageFor(slot uint16, s quorum.Shipment) *message {
+	owners, to := p.site.Lookup(slot), ""
+	relays, known := p.relays[owners]
 	if !known {
-		to = firstUp(owners.Owners, p.up)
-		p.receiver[owners] = to
+		relays = slices.DeleteFunc(slices.Clone(owners.Owners), func(node string) bool { return !p.up(node) })
+		p.relays[owners] = relays
+	}
+	if len(relays) > 0 {
+		to = relays[s.SkipRelays%len(relays)]
 	}
 	if p.open[to] == nil {
-		p.open[to] = &message{site: p.site.Site(), to: to, made: made}
+		p.open[to] = &message{site: p.site.Site(), to: to, made: s.Made}
 		p.messages = append(p.messages, p.open[to])
 	}
 	return p.open[to]

@@ -20,6 +20,8 @@ type Prepared struct {
 	// Commit has the leader store its own copy, and calls done once that is durable or has failed. It
 	// does not wait for the leader. done never blocks.
 	Commit func(done func(error))
+
+	optional bool // the quorum need not include the leader, which holds no locks: see Relay
 }
 
 // Replicated is the outcome of Replicate.
@@ -118,6 +120,9 @@ func (d *writeDriver) addPrepared(v *route.View, w int, p *Prepared) {
 		if i == 0 || kc.Key.Slot != d.cells[i-1].Key.Slot {
 			pref := v.Ring.Lookup(kc.Key.Slot)
 			g = d.groupFor(v, pref, d.q.router.WriteQuorum(w, pref.Width), leader, slices.Contains(pref.Owners, leader))
+			if !p.optional { // the next lock holder reads the leader's replica
+				d.groups[g].tally.required = bit(0)
+			}
 		}
 		d.groups[g].cells = append(d.groups[g].cells, kc)
 	}
@@ -132,9 +137,7 @@ func (d *writeDriver) startCommit(extra time.Duration) []*writeLeg {
 		group := &d.groups[g]
 		d.appendFrames(group, group.cells)
 		size += len(group.body)
-		// Every quorum must include the leader, because the next lock holder reads the leader's
-		// replica. So a hint cannot replace the leader's copy.
-		group.tally.required, group.legs[0].covered = bit(0), true
+		group.legs[0].covered = true   // a hint cannot replace the leader's copy
 		if group.legs[0].owner == "" { // the ring has changed: the leader is not an owner, and covers for none
 			group.tally.voters &^= bit(0)
 		}

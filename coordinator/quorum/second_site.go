@@ -25,6 +25,8 @@ const (
 	// way from other coordinators.
 	checkPoll     = 10 * time.Millisecond
 	checkPatience = 50 * time.Millisecond
+	// A shipment is hedged after one part in hedgeShare of the timeout. That leaves time for a repair.
+	hedgeShare = 3
 )
 
 // Dependency is the state of a key that a write has used. Its cell is stripped.
@@ -44,12 +46,13 @@ type Receipt struct {
 
 // siteWait is a shipment that a client waits for.
 type siteWait struct {
-	receipt      chan Receipt
+	shipment     Shipment     // the latest
+	receipt      chan Receipt // of that shipment; nil: nothing was shipped
 	dependencies []Dependency // that are not confirmed yet
 }
 
 func newSiteWait(dependencies []Dependency) *siteWait {
-	return &siteWait{receipt: make(chan Receipt, 1), dependencies: dependencies}
+	return &siteWait{dependencies: dependencies}
 }
 
 // attach returns s as the shipment that is waited for. Dependencies that its own cells include need no
@@ -60,7 +63,9 @@ func (w *siteWait) attach(s Shipment) Shipment {
 		last[KeyIDOf(kc.Key)] = kc.Cell
 	}
 	w.dependencies = slices.DeleteFunc(w.dependencies, func(d Dependency) bool { return last[KeyIDOf(d.Key)].Includes(d.Cell) })
-	s.Together, s.Receipt, s.Dependencies = true, w.receipt, w.states()
+	w.receipt = make(chan Receipt, 1)
+	s.Together, s.Receipt, s.Dependencies, s.SkipRelays = true, w.receipt, w.states(), w.shipment.SkipRelays
+	w.shipment = s
 	return s
 }
 
@@ -93,11 +98,7 @@ func (q *Quorums) awaitSite(ctx context.Context, w *siteWait, until time.Time) (
 	ctx, cancel := context.WithDeadline(ctx, until)
 	defer cancel()
 	for repairs := 0; ; repairs++ {
-		var r Receipt
-		select {
-		case r = <-w.receipt:
-		case <-ctx.Done():
-		}
+		r := q.awaitReceipt(ctx, w)
 		if r.Site == nil {
 			return repairs > 0, lacking
 		}
@@ -112,6 +113,46 @@ func (q *Quorums) awaitSite(ctx context.Context, w *siteWait, until time.Time) (
 		repair.Cells = q.readLacking(ctx, lacks)
 		q.link.Ship(w.attach(repair))
 	}
+}
+
+// awaitReceipt waits for the answer to the latest shipment. If its relay fails or is late, the next relay gets the
+// shipment too: cells merge, so both may store it. The failure detector alone would leave too little of the timeout.
+func (q *Quorums) awaitReceipt(ctx context.Context, w *siteWait) (r Receipt) {
+	if w.receipt == nil { // there was no other site
+		return r
+	}
+	first, second, hedge, size := w.receipt, make(chan Receipt, 1), w.shipment, 0
+	for _, kc := range hedge.Cells {
+		size += len(kc.Cell.Bytes())
+	}
+	var late <-chan time.Time
+	if route.TransferTime(size) == 0 { // a second copy of a large shipment would only slow the first
+		late = time.After(time.Until(hedge.Made.Add(q.router.Timeout() / hedgeShare)))
+	}
+	select {
+	case r = <-first:
+		if first = nil; r.Site != nil {
+			return r
+		}
+	case <-late:
+	case <-ctx.Done():
+		return r
+	}
+	hedge.Receipt, hedge.SkipRelays = second, hedge.SkipRelays+1
+	q.link.Ship(hedge)
+	for r.Site == nil && (first != nil || second != nil) {
+		select {
+		case r = <-first:
+			first = nil
+		case r = <-second:
+			if second = nil; r.Site != nil {
+				w.shipment = hedge // a repair goes to the relay that answers
+			}
+		case <-ctx.Done():
+			return r
+		}
+	}
+	return r
 }
 
 // readLacking reads recent writes, or whole cells, from their holders. A collection that has to be pulled in
@@ -220,7 +261,8 @@ func (c *dependencyCheck) recordAnswer(held *version.Cell) {
 	c.observed = c.observed.Without(c.observed.Without(held.Observed()))
 }
 
-// pollOwners begins the checks anew, and asks all owners until all checks are met.
+// pollOwners begins the checks anew, and asks all owners until all checks are met. Once W owners have answered for each,
+// the others get checkPatience: they may have failed.
 func (q *Quorums) pollOwners(ctx context.Context, site *ring.Ring, checks []dependencyCheck) {
 	var nodes []string
 	keys, owned := map[string][]wire.Key{}, map[string][]*dependencyCheck{}
@@ -238,6 +280,7 @@ func (q *Quorums) pollOwners(ctx context.Context, site *ring.Ring, checks []depe
 	defer asks.Wait()
 	ctx, cancel := context.WithCancel(ctx)
 	defer cancel()
+	giveUp := sync.OnceFunc(func() { time.AfterFunc(checkPatience, cancel) })
 	Gather(ctx, Round[[]*version.Cell]{
 		Nodes: nodes, Up: q.peers.Up,
 		Ask: func(i int, done func([]*version.Cell, error)) {
@@ -246,6 +289,9 @@ func (q *Quorums) pollOwners(ctx context.Context, site *ring.Ring, checks []depe
 		Answer: func(i int, states []*version.Cell, _ error) bool {
 			for n, state := range states {
 				owned[nodes[i]][n].recordAnswer(state)
+			}
+			if !slices.ContainsFunc(checks, func(c dependencyCheck) bool { return c.answers < c.need }) {
+				giveUp()
 			}
 			return !slices.ContainsFunc(checks, func(c dependencyCheck) bool { return !c.isMet() })
 		},

@@ -30,6 +30,8 @@ type Shipment struct {
 	Together bool
 	// OnlyTo names the only site that gets the cells; "": all do.
 	OnlyTo string
+	// SkipRelays is how many of the owners that are up are passed over in the choice of the relay.
+	SkipRelays int
 	// Receipt, unless it is nil, has room for the one answer. The other site then checks that it has the
 	// Dependencies, which are stripped cells (second_site.go).
 	Receipt      chan<- Receipt
@@ -126,6 +128,7 @@ func (q *Quorums) Relay(ctx context.Context, cells []wire.KeyedCell, accepted ti
 		all[at].Cells = append(all[at].Cells, kc)
 	}
 	for i, p := range all {
+		all[i].optional = p.Leader != "" && !q.replica.AnyStaged(p.Cells) // staged cells need their pins until they are stored
 		all[i].Commit = func(done func(error)) { q.applyAt(p.Leader, p.Cells, accepted, done) }
 	}
 	return q.replicate(ctx, route.Quorum{}, all, nil, accepted, false).OK

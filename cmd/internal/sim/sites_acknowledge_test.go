@@ -207,3 +207,63 @@ func TestSitesPopsShareNoCommit(t *testing.T) {
 		}
 	})
 }
+
+// No write under SITES 2 fails because one node of the other site does, also not before that is detected. In a site
+// of five, a transaction's relay does not own all of its slots.
+func TestSitesRelayFails(t *testing.T) {
+	steps := []string{"INCR @", "HINCRBY big@ n 1", "MULTI;INCR @;MSET ... @:# v;EXEC", "EVAL return(redis.call('incr',KEYS[1])) 1 @"}
+	for _, c := range []struct {
+		nodes  int
+		faults string
+	}{
+		{3, "crash us1"}, {3, "crash us1 silent"}, {3, "stop us1"}, {3, "freeze us1"}, {3, "disk us1 slow 2s"},
+		{3, "cut us1|eu1 eu2 eu3"}, {3, "cut us1|us2 us3"}, {5, "crash us1"}, {5, "freeze us1"},
+	} {
+		t.Run(fmt.Sprint(c.faults, " of ", c.nodes), func(t *testing.T) {
+			inSite(t, 3, nil, func(s *siteRun) {
+				s.addSite("us", c.nodes)
+				const clients = 24
+				s.runSteps("eu", clients, func(c *Client, i int) string { return runStep(c, "HSET big@ ... f# #", i, 60) })
+				time.Sleep(2 * time.Second)
+				var fault sync.WaitGroup
+				defer fault.Wait()
+				until := time.Now().Add(1500 * time.Millisecond)
+				counts := s.runSteps("eu", clients, func(client *Client, i int) string {
+					runStep(client, "DQUORUM SITES 2", 0, 0)
+					for n := 0; time.Now().Before(until); n++ {
+						if i == 0 && n == 2 {
+							fault.Go(func() { s.mustFault(s.t, c.faults) })
+						}
+						if reply := runStep(client, steps[i%len(steps)], i, 8); errorReply.MatchString(reply) {
+							s.t.Errorf("%s in round %d: %s", steps[i%len(steps)], n, reply)
+						}
+						time.Sleep(time.Duration(i) * time.Millisecond)
+					}
+					return runStep(client, "GET @;HGET big@ n", i, 0)
+				})
+				s.cut("eu")
+				for i, want := range counts { // a write that two relays have stored counts once
+					if got := runStep(s.client("us2"), "GET @;HGET big@ n", i, 0); got != want {
+						s.t.Errorf("%s: the second site reads %s, want %s", steps[i%len(steps)], got, want)
+					}
+				}
+			})
+		})
+	}
+}
+
+// A relay freezes with an earlier write that a write under SITES 2 depends on. The next relay, which is idle and so has
+// not noticed that, gets both in time.
+func TestSitesRelayTakesADependencyAlong(t *testing.T) {
+	inTwoSites(t, nil, func(s *siteRun) {
+		runStep(s.client("eu1"), "HSET big ... f# #", 0, 60)
+		for _, node := range slices.Repeat(s.nodesOf("us"), 4) { // one of the three is the relay
+			time.Sleep(3 * time.Second)
+			s.mustFault(s.t, "freeze "+node)
+			if reply := runStep(s.client("eu1"), "DQUORUM SITES 1;HINCRBY big a 1;DQUORUM SITES 2;HINCRBY big b 1", 0, 0); errorReply.MatchString(reply) {
+				s.t.Errorf("while %s is frozen: %s", node, reply)
+			}
+			s.mustFault(s.t, "thaw "+node)
+		}
+	})
+}
