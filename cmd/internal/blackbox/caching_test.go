@@ -20,8 +20,9 @@ import (
 func TestClientsThatCache(t *testing.T) {
 	t.Parallel()
 	const (
-		keys   = 8
-		caught = time.Second // how long a stale value may be returned after a failure
+		keys      = 8
+		caught    = time.Second            // how long a stale value may be returned after a failure
+		delivered = 100 * time.Millisecond // how long a client may take to read an invalidation
 	)
 	c := startCluster(t, 3)
 	ctx := context.Background()
@@ -77,10 +78,11 @@ func TestClientsThatCache(t *testing.T) {
 					}
 					if n < least {
 						stale.Add(1)
-						if tooSlow(time.Duration(asked.UnixNano()-failed.Load()), caught) {
+						if time.Duration(asked.UnixNano()-failed.Load()) > caught {
 							// The message is on its way before the write is acknowledged, but the client may not have read it yet.
-							time.Sleep(100 * time.Millisecond)
-							if n, err = client.DoCache(ctx, client.B().Get().Key(key).Cache(), time.Minute).AsInt64(); err == nil && n < least {
+							time.Sleep(delivered)
+							n, err = client.DoCache(ctx, client.B().Get().Key(key).Cache(), time.Minute).AsInt64()
+							if err == nil && n < least && tooSlow(t, time.Since(asked), delivered) {
 								t.Errorf("a client of n%d shows %s = %d after %d was acknowledged", i+1, key, n, least)
 							}
 						}

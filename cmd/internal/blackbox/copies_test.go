@@ -173,7 +173,7 @@ func (s *server) wantWaits(other *server) {
 		return nil
 	})
 	begun := time.Now()
-	if _, err := s.try("SET", "k", "changed"); err == nil || !strings.HasPrefix(err.Error(), "LOADING ") || tooSlow(time.Since(begun), 2*time.Second) {
+	if _, err := s.try("SET", "k", "changed"); err == nil || !strings.HasPrefix(err.Error(), "LOADING ") || tooSlow(s.t, time.Since(begun), 2*time.Second) {
 		s.t.Errorf("after %v a client is told: %v", time.Since(begun), err)
 	}
 	s.wantReady("loading", "")

@@ -8,7 +8,8 @@
 //   - startCluster runs them on loopback, on ports of their own, beside many other tests. Such a
 //     test polls for the expected state with eventually, and makes no assertions about timing.
 //   - startLab runs each in its own network namespace, beside few other tests. It is for network
-//     faults, and for assertions about latency, which go through tooSlow.
+//     faults, and for assertions about latency, which go through tooSlow. A check that reaches no
+//     verdict calls skipCheck.
 //
 // A test that starts nodes is left to make test-medium, unless it begins with testenv.Short.
 //

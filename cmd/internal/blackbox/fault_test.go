@@ -1,7 +1,6 @@
 package blackbox
 
 import (
-	"slices"
 	"syscall"
 	"testing"
 	"time"
@@ -23,32 +22,49 @@ const (
 	long  = 7 * time.Second // a fault that outlasts every message
 )
 
-// checkLatency fails the test if the 99.9th percentile of a period's requests to the given nodes is
-// tooSlow for requestTimeout. It returns these requests, except those that a stall of the machine delayed.
+// checkLatency fails the test if the 99.9th percentile of a period's requests to the given nodes is tooSlow for
+// requestTimeout, not counting those that a stall of the machine delayed. It returns all of these requests.
 func (l *load) checkLatency(p period, nodes []string) []op {
 	l.t.Helper()
 	all := p.of(l.h.sorted(), nodes)
 	ops := l.stalls.undisturbed(all)
 	p999 := percentile(ops, 999)
 	l.t.Logf("%s: %d of %d requests to %v: p50 %v, p99 %v, p99.9 %v, longest %v; %s", p.name, len(ops), len(all), nodes,
-		percentile(ops, 500), percentile(ops, 990), p999, percentile(ops, 1000), tally(ops))
-	if len(ops) < len(all)/2 {
-		l.t.Logf("%s: NOT JUDGED: the machine or its disk stood still in most requests: it is too busy to tell", p.name)
-		return nil
-	}
-	if tooSlow(p999, requestTimeout+slack) {
+		percentile(ops, 500), percentile(ops, 990), p999, percentile(ops, 1000), tally(all))
+	if len(ops) <= len(all)/2 {
+		skipCheck(l.t, machineStalled)
+	} else if tooSlow(l.t, p999, requestTimeout+slack) {
 		l.t.Errorf("%s: the 99.9th percentile is %v, over the bound of %v", p.name, p999, requestTimeout)
 	}
-	return ops
+	return all
 }
 
-// wantNone fails the test if any of the requests matches the predicate.
+// wantNone fails the test if any of the requests matches the predicate, and is unexcused.
 func (l *load) wantNone(p period, what string, ops []op, such func(op) bool) {
 	l.t.Helper()
-	ops = slices.DeleteFunc(slices.Clone(ops), func(o op) bool { return !such(o) })
-	if len(ops) > 0 {
+	if ops = l.unexcused(ops, such); len(ops) > 0 {
 		l.t.Errorf("%s: %s in %d requests, the first of them %v", p.name, what, len(ops), ops[:min(3, len(ops))])
 	}
+}
+
+// unexcused returns the requests that have gone wrong, except those for which the machine froze the nodes. The
+// table of guarantees allows errors then, so the check is reported as skipped. So is a check of no requests.
+func (l *load) unexcused(ops []op, wrong func(op) bool) (left []op) {
+	l.t.Helper()
+	if len(ops) == 0 {
+		skipCheck(l.t, "a check for errors: no request was made in its period")
+	}
+	for _, o := range ops {
+		switch {
+		case !wrong(o):
+		case l.stalls.froze(o.start, o.end):
+			l.t.Logf("the machine froze: %v", o)
+			skipCheck(l.t, machineFroze)
+		default:
+			left = append(left, o)
+		}
+	}
+	return left
 }
 
 // failed reports whether a request returned an error.

@@ -45,7 +45,7 @@ func TestDeletedBetweenTwoHalves(t *testing.T) {
 	c.lab.Between([]*netlab.Host{first.on, by[4].on}, []*netlab.Host{by[1].on, by[2].on}, netlab.Condition{Cut: true})
 	l := newLoad(t, c, loadLongest, nil) // only records stalls of the machine
 	last := map[string][2]string{}       // by key: the command that only reads, and its answer
-	var wrong []op
+	var all []op
 	for round, begun := 0, l.h.since(); l.h.since() < begun+3*calm; round++ { // at first no node has detected the cut
 		for i, commands := range commandSequences {
 			key, start := fmt.Sprintf("{k}:%d:%d", round, i), l.h.since()
@@ -53,20 +53,22 @@ func TestDeletedBetweenTwoHalves(t *testing.T) {
 			for _, command := range commands {
 				err = errors.Join(err, hub.wrongAnswer(command, key))
 			}
+			o := op{key: key, start: start, end: l.h.since()}
 			if err == nil {
 				last[key] = commands[len(commands)-1]
 			} else {
-				wrong = append(wrong, op{start: start, end: l.h.since(), err: err.Error()})
+				o.err = err.Error()
 			}
+			all = append(all, o)
 		}
 	}
 	l.end()
-	for _, o := range l.stalls.undisturbed(wrong) {
+	for _, o := range l.unexcused(all, op.failed) {
 		t.Error(o.err)
 	}
 	c.lab.Heal()
 	c.settle()
-	t.Logf("%d keys, and %d with a wrong answer", len(last), len(wrong))
+	t.Logf("%d keys, and %d with a wrong answer", len(last), len(all)-len(last))
 	for key, command := range last {
 		if err := c.n(1).wrongAnswer(command, key); err != nil {
 			t.Errorf("after the cut: %v", err)

@@ -197,7 +197,7 @@ func (c *changes) checkHistory() {
 	c.load.end()
 	c.settle()
 	ops := c.load.h.sorted()
-	c.load.wantNone(period{name: "all the time"}, "clients were told an error", c.load.stalls.undisturbed(ops), func(o op) bool {
+	c.load.wantNone(period{name: "all the time"}, "clients were told an error", ops, func(o op) bool {
 		return o.failed() && !c.excused(o)
 	})
 	c.audit(withRetries(ops, c.killed, c.detected))

@@ -2,7 +2,6 @@ package blackbox
 
 import (
 	"os"
-	"slices"
 	"testing"
 	"time"
 
@@ -59,8 +58,7 @@ func TestSlowNetwork(t *testing.T) {
 	c.lab.Heal()
 	l.end()
 	ops := l.checkLatency(p, c.others())
-	failed := slices.DeleteFunc(slices.Clone(ops), func(o op) bool { return !o.failed() })
-	if len(failed) > len(ops)/50 {
+	if failed := l.unexcused(ops, op.failed); len(failed) > len(ops)/50 {
 		t.Errorf("%d of %d requests failed, the first of them %v", len(failed), len(ops), failed[0])
 	}
 	c.settle()

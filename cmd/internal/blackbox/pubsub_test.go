@@ -162,7 +162,7 @@ func TestPublishSubscribe(t *testing.T) {
 	longest := publish(t, c.nodes[:2], messages, 4*messages, 4)
 	<-killed
 	c.n(3).wait()
-	if tooSlow(longest, time.Second) {
+	if tooSlow(t, longest, time.Second) {
 		t.Errorf("the death of a node held a PUBLISH up for %v", longest)
 	}
 	for _, s := range subs[:4] {
@@ -182,7 +182,7 @@ func TestPublishWithAFrozenNode(t *testing.T) {
 	defer c.n(3).thaw()
 	began := time.Now()
 	longest := publish(t, c.nodes[:1], 0, 1000, 1)
-	if took := time.Since(began); tooSlow(longest, 500*time.Millisecond) || tooSlow(took, 10*time.Second) {
+	if took := time.Since(began); tooSlow(t, longest, 500*time.Millisecond) || tooSlow(t, took, 10*time.Second) {
 		t.Errorf("1000 messages took %v, the slowest %v", took, longest)
 	}
 	eventually(t, sub.name, func() error { return sub.has(1000, "n1") })
@@ -233,7 +233,7 @@ func TestSlowSubscriber(t *testing.T) {
 		began := time.Now()
 		n := c.n(1).do("PUBLISH", "news", payload).(int64)
 		both = both || n == 2
-		if took := time.Since(began); tooSlow(took, 2*time.Second) {
+		if took := time.Since(began); tooSlow(t, took, 2*time.Second) {
 			t.Errorf("message %d took %v", i, took)
 		}
 		if i == 30 && !both {

@@ -137,9 +137,30 @@ func (m *scheduler) crowded() bool {
 }
 
 // tooSlow reports whether a latency is over its bound, and must fail the test. On a shared machine
-// real time says little, so only make test-long judges it. The simulation checks the same bounds in
-// virtual time, for every change.
-func tooSlow(took, bound time.Duration) bool { return took > bound && testenv.IsLong() }
+// real time says little, so only make test-long fails, and other runs report the bound as skipped. The
+// simulation checks the same bounds in virtual time, for every change.
+func tooSlow(t *testing.T, took, bound time.Duration) bool {
+	if took > bound && !testenv.IsLong() {
+		skipCheck(t, "a bound on latency: it was exceeded, which fails only make test-long")
+		return false
+	}
+	return took > bound
+}
+
+type skippedCheck struct {
+	t      *testing.T
+	reason string
+}
+
+// skipped has each skippedCheck that has been reported.
+var skipped sync.Map
+
+// skipCheck reports a check without a verdict as a skipped subtest, once for each test and reason. The test goes on.
+func skipCheck(t *testing.T, reason string) {
+	if _, again := skipped.LoadOrStore(skippedCheck{t, reason}, true); !again {
+		t.Run("not judged", func(t *testing.T) { t.Skip(reason) })
+	}
+}
 
 func (m *scheduler) leave(name string) {
 	m.mu.Lock()

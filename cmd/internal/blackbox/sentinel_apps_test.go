@@ -223,8 +223,8 @@ func (a *sentinelApp) wantPausesWithin(p period, limit time.Duration) (longest t
 	for _, kind := range a.progress() {
 		last := p.start
 		for _, line := range a.printed(kind, p.start) {
-			pause, stalled := line.at-last, a.load.stalls.stalledDuring(period{start: last, end: line.at})
-			if tooSlow(pause-stalled, limit) {
+			pause, stalled := line.at-last, a.load.stalls.stalledDuring(period{start: last, end: line.at}, aftermath)
+			if tooSlow(a.load.t, pause-stalled, limit) {
 				a.load.t.Errorf("%s, from %v on: %s: nothing is %s for %v (the machine stalled for %v), over the bound of %v:\n%s",
 					p.name, p.start, a.name, kind, pause, stalled, limit, a.complaints())
 			}
@@ -237,11 +237,15 @@ func (a *sentinelApp) wantPausesWithin(p period, limit time.Duration) (longest t
 	return longest
 }
 
-// wantNoErrors fails the test if the program saw an error that no stall of the machine explains.
+// wantNoErrors fails the test if the program saw an error that no freeze of the machine excuses.
 func (a *sentinelApp) wantNoErrors(p period) {
 	a.load.t.Helper()
 	for _, line := range a.printed("failed", p.start) {
-		if line.at < p.end && a.load.stalls.stalledDuring(period{start: line.at - clientTimeout, end: line.at}) == 0 {
+		switch {
+		case line.at >= p.end:
+		case a.load.stalls.froze(line.at-clientTimeout, line.at):
+			skipCheck(a.load.t, machineFroze)
+		default:
 			a.load.t.Errorf("%s, from %v on: %s: %v", p.name, p.start, a.name, line)
 		}
 	}

@@ -21,6 +21,16 @@ const (
 	longSync = 150 * time.Millisecond
 	// aftermath is how long a stall still has an effect after its end.
 	aftermath = 300 * time.Millisecond
+	// frozenAfter is the least silence for which nodes take each other for frozen. Shorter stalls excuse no error.
+	frozenAfter = 300 * time.Millisecond
+	// thawedAfter is how long nodes may take to trust each other again.
+	thawedAfter = time.Second
+)
+
+// These are reasons for skipCheck.
+const (
+	machineStalled = "a bound on latency: the machine stalled during most requests"
+	machineFroze   = "a check for errors: requests failed, but only while the machine froze all nodes"
 )
 
 // stallWatch records stalls of the machine and of its disk.
@@ -66,7 +76,7 @@ func (w *stallWatch) record(begun, now, limit time.Duration) {
 	}
 	w.mu.Lock()
 	defer w.mu.Unlock()
-	w.found = append(w.found, period{start: begun, end: now + aftermath})
+	w.found = append(w.found, period{start: begun, end: now})
 }
 
 // undisturbed returns the requests that overlap no stall.
@@ -74,17 +84,22 @@ func (w *stallWatch) undisturbed(ops []op) []op {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	return slices.DeleteFunc(slices.Clone(ops), func(o op) bool {
-		return slices.ContainsFunc(w.found, func(p period) bool { return o.start < p.end && p.start < o.end })
+		return slices.ContainsFunc(w.found, func(p period) bool { return o.start < p.end+aftermath && p.start < o.end })
 	})
 }
 
-// stalledDuring returns how much of a period is covered by stalls.
-func (w *stallWatch) stalledDuring(p period) (stalled time.Duration) {
+// froze reports whether the stalls during a request, and just before it, add up to a freeze of the nodes.
+func (w *stallWatch) froze(start, end time.Duration) bool {
+	return w.stalledDuring(period{start: start - thawedAfter, end: end}, 0) >= frozenAfter
+}
+
+// stalledDuring returns how much of a period is covered by stalls, each of which is extended by some time.
+func (w *stallWatch) stalledDuring(p period, extended time.Duration) (stalled time.Duration) {
 	w.mu.Lock()
 	defer w.mu.Unlock()
 	slices.SortFunc(w.found, func(a, b period) int { return cmp.Compare(a.start, b.start) })
 	for _, stall := range w.found {
-		if start, end := max(stall.start, p.start), min(stall.end, p.end); start < end {
+		if start, end := max(stall.start, p.start), min(stall.end+extended, p.end); start < end {
 			stalled += end - start
 			p.start = end // stalls may overlap
 		}
@@ -95,8 +110,29 @@ func (w *stallWatch) stalledDuring(p period) (stalled time.Duration) {
 func TestStalledDuring(t *testing.T) {
 	t.Parallel()
 	w := stallWatch{found: []period{{start: 8, end: 20}, {start: 3, end: 5}, {start: 0, end: 4}, {start: 30, end: 40}}}
-	if got := w.stalledDuring(period{start: 2, end: 10}); got != 5 {
+	if got := w.stalledDuring(period{start: 2, end: 10}, 0); got != 5 {
 		t.Errorf("%d, want 5: from 2 to 5, and from 8 to 10", got)
+	}
+}
+
+// A busy machine, which stalls briefly around every request, excuses no error. A freeze does.
+func TestOnlyAFreezeExcusesErrors(t *testing.T) {
+	t.Parallel()
+	l := &load{t: t, h: newHistory()}
+	for at := time.Duration(0); at < 5*time.Second; at += aftermath {
+		l.stalls.record(at, at+longStall, longStall)
+		l.h.add(op{node: "n1", start: at, end: at + time.Millisecond, err: "NOQUORUM"})
+	}
+	skipped.Store(skippedCheck{t, machineStalled}, true) // it is intended here, and so not reported
+	ops := l.checkLatency(period{end: time.Minute}, []string{"n1"})
+	if got := l.unexcused(ops, op.failed); len(got) != l.h.count() {
+		t.Errorf("%d of %d errors count", len(got), l.h.count())
+	}
+	l.stalls.record(time.Minute, time.Minute+frozenAfter, longStall)
+	for after, want := range map[time.Duration]bool{-time.Second: false, frozenAfter: true, frozenAfter + thawedAfter: false} {
+		if at := time.Minute + after; l.stalls.froze(at, at) != want {
+			t.Errorf("%v after a freeze began, an error is excused: %v", after, !want)
+		}
 	}
 }
 

@@ -98,7 +98,7 @@ func (u *upgrade) restart(s *server, stop, away func()) {
 	u.waitReady()
 	u.load.during(s.name+" is back", calm/2)
 	p.end = u.load.h.since()
-	ops := u.load.stalls.undisturbed(p.of(u.load.h.sorted(), u.others(s)))
+	ops := p.of(u.load.h.sorted(), u.others(s))
 	u.load.wantNone(p, "clients of other nodes were told an error", ops, func(o op) bool {
 		return o.failed() && (o.outcome != uncertain || o.start > gone+noticed)
 	})
