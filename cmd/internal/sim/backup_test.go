@@ -211,6 +211,7 @@ func TestBackups(t *testing.T) {
 	}
 	run("slow links", Options{Seed: 1, SyncHigh: time.Millisecond}, false, length, slowLinks)
 	run("rebalancing", Options{Seed: 2, Tables: true}, false, length, changes)
+	run("a dead node", Options{Seed: 3, SyncHigh: time.Millisecond}, true, length, []Step{{At: length / 3, Fault: "crash n3"}})
 	first, runs := uint64(1), 1
 	if *simSeed != 0 {
 		first, runs = *simSeed, *simRuns

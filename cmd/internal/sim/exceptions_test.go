@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"io/fs"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -51,6 +52,28 @@ func TestManualAllowsExceptions(t *testing.T) {
 		}
 		if !used[name] {
 			t.Errorf("no comment names the exception %q", name)
+		}
+	}
+}
+
+// The tests that the table of guarantees names exist, and CI runs its scenarios.
+func TestGuaranteesNameTheirTests(t *testing.T) {
+	t.Parallel()
+	var tests strings.Builder
+	succeed(t, filepath.WalkDir("../../..", func(path string, _ fs.DirEntry, _ error) error {
+		if strings.HasSuffix(path, "_test.go") {
+			text, _ := os.ReadFile(path) // a test that cannot be read is reported as missing
+			tests.Write(text)
+		}
+		return nil
+	}))
+	page := readUnwrapped(t, "../../../docs/guide/consistency.md")
+	for _, named := range regexp.MustCompile("`(Test\\w+)/?(\\w*)`").FindAllStringSubmatch(page, -1) {
+		if !strings.Contains(tests.String(), "func "+named[1]+"(") {
+			t.Errorf("there is no %s", named[0])
+		}
+		if named[1] == "TestScenario" && strings.Contains(readUnwrapped(t, "testdata/scenario/"+named[2]), "# level: long") {
+			t.Errorf("CI does not run %s", named[0])
 		}
 	}
 }

@@ -3,6 +3,7 @@ package sim
 import (
 	"fmt"
 	"math/rand/v2"
+	"strings"
 	"sync"
 	"testing"
 	"time"
@@ -67,6 +68,38 @@ func TestLostDiskTearsNoTransaction(t *testing.T) {
 		}
 		if whole == 0 {
 			t.Error("no transaction has taken effect: the test shows nothing")
+		}
+	})
+}
+
+// A second fault does tear a transaction that only its leader has stored. The leader restarts, passes one key on by read
+// repair, and loses its disk before anti-entropy has copied the other key.
+func TestSecondFaultTearsATransaction(t *testing.T) {
+	inCluster(t, threeNodes, func(c *Cluster, ask func(string, ...string) (any, error)) {
+		succeed(t, c.AwaitSettled())
+		tag := "{0}"
+		for i := 1; ; i++ { // until n1 leads the slot, and so mints the dot of a SET NX
+			if _, _ = ask("n2", "SET", tag, "x", "NX"); strings.Contains(FormatReply(ask("n2", "DGET", tag, "WITHCLOCKS")), "[n1 ") || i > 100 {
+				break
+			}
+			tag = fmt.Sprintf("{%d}", i)
+		}
+		c.mustFault(t, "cut n1|n2 n3")
+		if reply := FormatReply(ask("n1", "MSET", tag+"a", "x", tag+"b", "x")); !strings.HasPrefix(reply, "-UNCERTAIN") {
+			t.Fatalf("MSET at a leader that is cut off: %s", reply)
+		}
+		const delay = 50 * time.Millisecond // so that round trips decide the race, and not the scheduler
+		c.mustFault(t, "crash n1", fmt.Sprint("slow n1 n2 ", delay, " ", delay), "heal n1 n2", "start n1")
+		for began := time.Now(); FormatReply(ask("n1", "GET", tag+"a")) != "x"; time.Sleep(time.Millisecond) {
+			if time.Since(began) > time.Minute {
+				t.Fatal("the leader does not show its write")
+			}
+		}
+		time.Sleep(delay + delay/5)
+		c.mustFault(t, "crash n1", "wipe n1", "heal", "start n1")
+		succeed(t, c.AwaitSettled())
+		if both := FormatReply(ask("n2", "MGET", tag+"a", tag+"b")); both != "[x (nil)]" {
+			t.Errorf("the keys are %s: if a second fault tears no transaction, the table of guarantees can say so", both)
 		}
 	})
 }

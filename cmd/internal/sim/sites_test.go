@@ -227,6 +227,23 @@ func (s *siteRun) wantUncertainToRunOnce(node string) {
 	s.want(node, "GET once", fmt.Sprint(3*clients))
 }
 
+// Without a home, each site grants the same lock. So does a site that has taken the home by force.
+func TestSitesGrantALockTwice(t *testing.T) {
+	inTwoSites(t, nil, func(s *siteRun) {
+		s.cut("us")
+		s.want("eu1", "SET free eu NX", "OK")
+		s.want("us1", "SET free us NX", "OK")
+		s.Net.Heal()
+		s.await("eu1", "GET free", "us")
+		succeed(t, s.AwaitSettled())
+		s.setHome("us")
+		s.cut("us")
+		s.want("us1", "SET homed us NX", "OK")
+		s.await("eu1", "DCLUSTER SITE HOME eu DATABASES 0 FORCE", "Site eu takes the home")
+		s.await("eu1", "SET homed eu NX", "OK")
+	})
+}
+
 // While a site is away, the others collect the tombstones of new keys, and keep those of old keys.
 func TestSitesSuspension(t *testing.T) {
 	inTwoSites(t, nil, func(s *siteRun) {
