@@ -112,8 +112,8 @@ replay: ## Run one seed of the simulation as the same execution every time (SEED
 	@test -n "$(SEED)" || { echo "make replay SEED=n: which seed?"; exit 2; }
 	go run ./cmd/internal/replay -seed $(SEED) -order $(or $(ORDER),0) -orders $(or $(ORDERS),1) -times $(or $(TIMES),2) -log "$(LOG)"
 
-mutants: ## Break the code in known ways, one after the other, and see that a test fails each time
-	go test -count=1 -timeout 2h -v -run '^TestMutants$$' ./cmd/internal/sim -sim.mutants $(or $(MUTANTS),all)
+mutants: ## Break the code in known ways, one after the other, and see that a test fails each time (MUTANTS: a part of their names, or rotation)
+	$(ROOMY) go test -vet=off -count=1 -timeout 2h -v -run '^TestMutants$$' ./cmd/internal/sim -sim.mutants $(or $(MUTANTS),all)
 
 fuzz: ## Random sessions for SESSIONTIME (5m), against three nodes and redis-server; PROGRAMS (100000) random Lua programs; then every fuzz target for FUZZTIME (10s)
 	go test -vet=off -count=1 -timeout 0 -run '^Test(SessionsLikeRedis|NoSessionEndsANode)$$' ./cmd/internal/node -like.for $(SESSIONTIME)
