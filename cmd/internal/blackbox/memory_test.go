@@ -218,10 +218,10 @@ func TestCostlyCommandsAreRefused(t *testing.T) {
 	s.wantBounded(mostFiles, plannedMiB)
 }
 
-// A node restores the backup of a node of its size, although no request has the memory for its keys.
+// A node restores the backup of a node of its size, although no request has the memory for its keys. The restore
+// keeps a core busy, and would outlast its time limit beside the other tests.
 func TestRestoreOfKeysBeyondRequestMemory(t *testing.T) {
 	testenv.Medium(t)
-	t.Parallel()
 	const elements, size, entries, atOnce = 500, 60_000, 70_000, 1000
 	flags := []string{"--cache", "64MiB", "--request-memory", "64MiB", "--timeout", "4s", "--durability", "interval"}
 	from, to := startCluster(t, 1, flags...).n(1), startCluster(t, 1, flags...).n(1)
