@@ -17,9 +17,9 @@ type latency struct {
 	least int64
 }
 
-// latencyKinds is how many kinds are tracked separately. Kinds that are equal modulo
-// latencyKinds share an average.
-const latencyKinds = 16
+// latencyKinds is more than there are kinds. If two kinds shared an average, the answers to health checks would pass
+// for the progress of reads or writes.
+const latencyKinds = 64
 
 // average is an exponentially weighted mean and mean deviation, in ns; zero
 // until the first sample.
