@@ -1,6 +1,7 @@
 package gossip
 
 import (
+	"cmp"
 	"context"
 	"slices"
 	"sync"
@@ -59,10 +60,9 @@ func (g *Gossip) sendBeacons(ctx context.Context, list *memberlist.Memberlist, b
 			continue
 		}
 		b.expect(name)
-		var to memberlist.Address
-		if g.onLoop(func(loop *stateLoop) error { to = loop.addrs[name]; return nil }) == nil && to.Addr != "" {
-			_ = list.SendToAddress(to, append([]byte{beaconFormat}, self...)) // the receiver reports the loss
-		}
+		v := g.View() // the state loop may be waiting for the disk
+		to := memberlist.Address{Name: name, Addr: cmp.Or(v.Resolved[name], v.Members[name].GossipAddr)}
+		_ = list.SendToAddress(to, append([]byte{beaconFormat}, self...)) // the receiver reports the loss
 	}
 }
 
