@@ -1,6 +1,7 @@
 package netlab
 
 import (
+	"encoding/binary"
 	"math/rand/v2"
 	"time"
 )
@@ -13,6 +14,24 @@ type Condition struct {
 	Jitter time.Duration // the largest random addition to Delay; packets keep their order
 	Loss   float64       // the share of packets that are lost, 0 to 1
 	Rate   int           // bytes a second; 0: no limit
+	// Drops selects packets that are dropped silently, as by a firewall; nil: none.
+	Drops func(Packet) bool
+}
+
+// Packet is what a firewall sees of an IPv4 packet without options.
+type Packet struct {
+	UDP    bool
+	ToPort int
+	Size   int // bytes
+}
+
+func describe(p []byte) Packet {
+	const protocolAt, udp, portAt = 9, 17, headerSize + 2
+	out := Packet{UDP: p[protocolAt] == udp, Size: len(p)}
+	if len(p) >= portAt+2 {
+		out.ToPort = int(binary.BigEndian.Uint16(p[portAt:]))
+	}
+	return out
 }
 
 // wire is one direction of a link. Times count from the start of the lab.

@@ -93,8 +93,9 @@ func (f *fabric) read(from int) error {
 		if !ok {
 			continue
 		}
-		now := f.since()
-		at, ok := wires[to].send(f.condition(from, to), now, n, rng)
+		now, c := f.since(), f.condition(from, to)
+		c.Cut = c.Cut || c.Drops != nil && c.Drops(describe(buf[:n]))
+		at, ok := wires[to].send(c, now, n, rng)
 		switch {
 		case !ok:
 		case at <= now:

@@ -155,7 +155,7 @@ func (c *Conn) tryRead(p []byte) (n int, until time.Time, err error) {
 	if stalled, opens := c.net.stalledLocked(c.remote.name, c.local.name, now); stalled {
 		return 0, earlier(until, opens), nil
 	}
-	for n < len(p) && len(c.in.segments) > 0 {
+	for n < len(p) && len(c.in.segments) > 0 && !c.blockedLocked() {
 		s := &c.in.segments[0]
 		if now.Before(s.at) {
 			until = earlier(until, s.at)
@@ -234,7 +234,7 @@ func (c *Conn) delayLocked() time.Duration {
 
 // sendLocked appends to the outgoing stream; nil data is its end.
 func (c *Conn) sendLocked(data []byte, now time.Time) {
-	at := now.Add(c.delayLocked())
+	at := now.Add(c.delayLocked() + c.retransmissionsLocked())
 	if at.Before(c.out.last) {
 		at = c.out.last
 	}

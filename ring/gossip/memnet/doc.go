@@ -3,6 +3,7 @@
 // and cut.
 //
 //	network.go    hosts, links and their faults
+//	defect.go     links that fail in part
 //	hold.go       streams whose delivery is held back
 //	conn.go       a stream
 //	listen.go     listening and dialling

@@ -199,7 +199,7 @@ func (h *Host) checkPath(ip string, there bool) (ready bool, delay time.Duration
 		from, dest = dest, from
 	}
 	stalled, until := n.stalledLocked(from, dest, time.Now())
-	if stalled || to.dead && to.silent {
+	if stalled || to.dead && to.silent || n.linkLocked(h.name, to.name).defect.Dials {
 		return false, 0, n.mu.changed, until, nil
 	}
 	l := n.linkLocked(from, dest)

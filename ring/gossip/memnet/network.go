@@ -47,7 +47,8 @@ type link struct {
 	min, max time.Duration
 	loss     float64 // of packets; streams lose nothing but time
 	double   float64 // of packets
-	conns    uint64  // connections opened over it: the next one's random stream
+	defect   Defect
+	conns    uint64 // connections opened over it: the next one's random stream
 	rng      *rand.Rand
 }
 

@@ -79,7 +79,7 @@ func (t *Transport) WriteTo(b []byte, addr string) (time.Time, error) {
 	l := n.linkLocked(t.host.name, to.name)
 	copies := 1
 	switch draw := l.rng.Float64(); {
-	case draw < l.loss:
+	case draw < max(l.loss, l.defect.Loss), l.defect.Packets, l.defect.Large && len(b) > mtu:
 		return now, nil
 	case draw < l.loss+l.double:
 		copies = 2
