@@ -19,6 +19,7 @@
 //	peer         the transport of requests between nodes
 //	gossip       spreads the history, and detects failed members (SWIM)
 //	mesh         the other members: who is up, and requests to all of them
+//	outlier      ejects a member that fails in part
 //	preauth      bounds the connections that have not authenticated yet
 //	fencing      keeps two processes from using one identity
 //	clustertime  the time that most members agree on; clocksync samples their clocks

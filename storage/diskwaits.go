@@ -40,19 +40,20 @@ func (w *diskWaits) add(waited bool) {
 func (s *Store) ReadsWait() bool { return s.guard.waits.share.Load() > allWait/8 }
 
 // observe returns f, which counts its reads in w if it is a table or a blob file.
-func (w *diskWaits) observe(name string, f vfs.File) vfs.File {
+func (w *diskWaits) observe(name string, f vfs.File, pending *stopwatch) vfs.File {
 	if !holdsRows(name) {
 		return f
 	}
-	observed := &observedFile{File: f, waits: w}
+	observed := &observedFile{File: f, waits: w, pending: pending}
 	observed.timed.Store(f.Fd() == vfs.InvalidFd)
 	return observed
 }
 
 type observedFile struct {
 	vfs.File
-	waits *diskWaits
-	timed atomic.Bool // its file system does not tell whether a read would wait
+	waits   *diskWaits
+	pending *stopwatch
+	timed   atomic.Bool // its file system does not tell whether a read would wait
 }
 
 func (f *observedFile) ReadAt(p []byte, offset int64) (int, error) {
@@ -64,12 +65,14 @@ func (f *observedFile) ReadAt(p []byte, offset int64) (int, error) {
 			}
 			// The disk can begin, while the other goroutines ask for their blocks. A goroutine that waits in
 			// a system call holds its processor for a while.
+			defer f.pending.begin().end()
 			_ = f.Prefetch(offset, int64(len(p)))
 			runtime.Gosched()
 			return f.File.ReadAt(p, offset)
 		}
 		f.timed.Store(true)
 	}
+	defer f.pending.begin().end()
 	began := time.Now()
 	n, err := f.File.ReadAt(p, offset)
 	f.waits.add(time.Since(began) > slowRead)

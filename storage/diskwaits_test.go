@@ -23,7 +23,7 @@ func TestObservedFileReadsAsItsFile(t *testing.T) {
 	if err != nil {
 		t.Fatal(err)
 	}
-	f := new(diskWaits).observe(name, file)
+	f := new(diskWaits).observe(name, file, new(stopwatch))
 	defer f.Close()
 	p := make([]byte, 100)
 	if n, err := f.ReadAt(p, 4093); err != nil || !bytes.Equal(p[:n], content[4093:4193]) {
@@ -44,7 +44,7 @@ func TestReadsWait(t *testing.T) {
 			t.Fatal(err)
 		}
 		s := &Store{guard: &guardFS{}}
-		f := s.guard.waits.observe("1.sst", file)
+		f := s.guard.waits.observe("1.sst", file, new(stopwatch))
 		defer f.Close()
 		for _, step := range []struct {
 			reads int

@@ -39,12 +39,13 @@ import (
 // files cannot be linked, Pebble is told to copy them.
 type guardFS struct {
 	vfs.FS
-	dir   string
-	fault *fault
-	space *space
-	files *inventory.Inventory
-	syncs syncMeter
-	waits diskWaits
+	dir     string
+	fault   *fault
+	space   *space
+	files   *inventory.Inventory
+	syncs   syncMeter
+	waits   diskWaits
+	pending pendingIO
 
 	rewriting    string       // the input of the blob rewrite in progress
 	flushedBytes atomic.Int64 // written by the flush in progress; Pebble reports only its tables
@@ -120,6 +121,9 @@ func (g *guardFS) guardOp(what, path string, short fullPolicy, op func() error) 
 // retryUntilAvailable repeats op, which failed with err for lack of space or file descriptors,
 // until it gets past that, or the store closes or fails.
 func (g *guardFS) retryUntilAvailable(err error, op func() error) error {
+	if isOutOfFiles(err) {
+		defer g.pending[opening].begin().end()
+	}
 	full := false
 	for isExhausted(err) && !g.noWait.Load() && g.fault.err() == nil {
 		pause := filesRetry
@@ -214,6 +218,9 @@ func (g *guardFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 		}
 	}
 	f, err := g.FS.Open(name, opts...)
+	if isOutOfFiles(err) {
+		defer g.pending[opening].begin().end()
+	}
 	for tries := 1; isOutOfFiles(err) && tries < readTries; tries++ {
 		time.Sleep(filesRetry)
 		f, err = g.FS.Open(name, opts...)
@@ -221,7 +228,7 @@ func (g *guardFS) Open(name string, opts ...vfs.OpenOption) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	return g.waits.observe(name, f), nil
+	return g.waits.observe(name, f, &g.pending[reading]), nil
 }
 
 func (g *guardFS) wrapFile(f vfs.File, name string, short fullPolicy) *guardFile {
@@ -336,11 +343,14 @@ type guardFile struct {
 	g       *guardFS
 	name    string
 	policy  fullPolicy // of its writes
-	meter   bool       // measure its syncs
+	meter   bool       // it is a log: measure its writes and syncs
 	flushed bool       // a flush writes it
 }
 
 func (f *guardFile) Write(p []byte) (int, error) {
+	if f.meter {
+		defer f.g.pending[writing].begin().end()
+	}
 	written := 0
 	_, err := f.g.guardOp("write", f.name, f.policy, func() error {
 		if f.policy == abortWhenFull && !f.g.space.mayCompact(len(p)) {
@@ -390,8 +400,7 @@ func (f *guardFile) sync(op func() error) error {
 		short = abortWhenFull
 	}
 	if f.meter {
-		f.g.syncs.began.Store(begin.UnixNano())
-		defer f.g.syncs.began.CompareAndSwap(begin.UnixNano(), 0) // unless the next log's sync has begun
+		defer f.g.pending[syncing].begin().end()
 	}
 	_, err := f.g.guardOp("sync", f.name, short, op)
 	if f.meter && err == nil {
@@ -416,7 +425,6 @@ func (f *guardFile) Close() error {
 type syncMeter struct {
 	durations histogram.Histogram
 	last      atomic.Int64 // nanoseconds
-	began     atomic.Int64 // Unix nanoseconds, of the sync in progress; 0: none
 }
 
 func (m *syncMeter) add(d time.Duration) {

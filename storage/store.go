@@ -59,11 +59,12 @@ type Store struct {
 	tombstones   pebbleTombstones
 	reads        readCounts
 	budget       budget
-	counts       garbageCounts        // for the vacuum
-	garbage      atomic.Int64         // bytes of rows that were replaced or deleted since a full disk was last compacted
-	written      atomic.Int64         // bytes of all batches
-	unsynced     atomic.Bool          // something was applied without a sync since the last one
-	stalls       atomic.Uint64        // times that writes had to wait for flushes or compactions
+	counts       garbageCounts // for the vacuum
+	garbage      atomic.Int64  // bytes of rows that were replaced or deleted since a full disk was last compacted
+	written      atomic.Int64  // bytes of all batches
+	unsynced     atomic.Bool   // something was applied without a sync since the last one
+	stalls       atomic.Uint64 // times that writes had to wait for flushes or compactions
+	lastMetrics  atomic.Pointer[pebble.Metrics]
 	batches      sync.Pool            // of *Batch
 	tables       atomic.Uint64        // made since Open
 	floors       [Slots]atomic.Uint64 // as stored, or about to be
@@ -243,17 +244,8 @@ func (s *Store) verifyFiles() {
 	}
 }
 
-// SyncPending returns for how long the log has been waiting for the disk to sync it; 0 if it is not.
-// Unlike Metrics, it does not ask Pebble, which may be waiting too.
-func (s *Store) SyncPending() time.Duration {
-	if began := s.guard.syncs.began.Load(); began != 0 {
-		return time.Since(time.Unix(0, began))
-	}
-	return 0
-}
-
 // DiskSpace returns the free bytes and the size of the file system, as df does: the reserve counts
-// as used. Both are 0 if they are not known. Like SyncPending, it does not ask Pebble.
+// as used. Both are 0 if they are not known. Like Stall, it does not ask Pebble.
 func (s *Store) DiskSpace() (free, size uint64) {
 	if usage := s.space.usage.Load(); usage != nil {
 		return usage.AvailBytes, usage.TotalBytes
@@ -274,7 +266,11 @@ func (s *Store) Metrics() Metrics {
 		return Metrics{}
 	}
 	defer s.refs.release()
-	p := s.db.Metrics()
+	p := s.lastMetrics.Load()
+	if stall, _ := s.Stall(); p == nil || stall < metricsPatience { // else Pebble may wait for the disk with its mutex held
+		p = s.db.Metrics()
+		s.lastMetrics.Store(p)
+	}
 	syncs := s.SyncDurations()
 	return Metrics{
 		DiskBytes:      diskBytes(p),

@@ -88,6 +88,10 @@ func (fw *Forwarder) ServeExec(node string, body []byte, sent hlc.Timestamp, fro
 		from.Fail(peer.CodeMalformed, err.Error())
 		return
 	}
+	if fw.router.IsCutOff(node, j.exec.Quorum) {
+		from.Fail(peer.CodeOverloaded, "this node reaches no other member")
+		return
+	}
 	if age >= left {
 		// The client may have retried elsewhere by now. Only a quorum read shows that: the
 		// origin's digests are from before.

@@ -44,6 +44,8 @@ type Leadership interface {
 	// ms. ok is false if the wait has timed out.
 	AcquireLeadership(slots []uint16) (since int64, ok bool)
 	ReleaseLeadership(slots []uint16)
+	// Term changes when this node disowns the updates that it has under way: another node may then lead their slots.
+	Term() uint64
 	// LeaderChanged reports whether another node may have led a slot so recently that a message
 	// from that time can still arrive. since is as AcquireLeadership returns it.
 	LeaderChanged(since int64) bool
@@ -109,6 +111,7 @@ func (d *writeDriver) acquireLeadership(writes []Write) bool {
 	if len(d.led) == 0 {
 		return true
 	}
+	d.term = d.q.leadership.Term()
 	since, ok := d.q.leadership.AcquireLeadership(d.led)
 	if !ok {
 		d.led = d.led[:0]

@@ -137,6 +137,7 @@ type writeDriver struct {
 	lock       *Lock  // of the cross-slot transaction that the writes belong to; nil: none
 	claims     claims
 	led        []uint16 // slots whose leadership is held until the writes are over
+	term       uint64   // in which it was acquired
 	keys       keyset
 	places     []place    // of the writes that are not refused yet
 	ops        []place    // of the batch's operations
@@ -494,6 +495,8 @@ func (d *writeDriver) outcome(n int) error {
 		return d.refusal
 	case op.Err != nil:
 		return op.Err
+	case len(d.led) > 0 && d.term != d.q.leadership.Term(): // the next leader may have given out the same number or job
+		return &route.UncertainError{W: group.tally.need}
 	case op.Delta == nil || group.result == quorumMet:
 		return nil
 	}

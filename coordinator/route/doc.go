@@ -22,7 +22,8 @@
 // for being late.
 //
 // A node whose disk is full, fails or hangs is degraded until it answers a probe. It runs no
-// commands. It is still sent the cells that it owns, but a fallback gets a hint at once.
+// commands. It is still sent the cells that it owns, but a fallback gets a hint at once. A node that package
+// outlier has ejected counts as degraded too, but keeps its place in quorums.
 //
 // # Who tries again
 //

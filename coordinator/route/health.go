@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"github.com/dynaring/dynaring/ring/outlier"
 	"github.com/dynaring/dynaring/ring/peer"
 	"github.com/dynaring/dynaring/storage/wakeup"
 )
@@ -245,8 +246,28 @@ func (rt *Router) probeDue(now time.Time) (next time.Time) {
 	return next
 }
 
-// IsDegraded reports whether a node is degraded; "" is this node. It never blocks.
-func (rt *Router) IsDegraded(node string) bool { return rt.degraded.contains(node) }
+// IsDegraded reports whether a node is degraded or ejected; "" is this node. It never blocks.
+func (rt *Router) IsDegraded(node string) bool {
+	return rt.degraded.contains(node) || rt.IsEjected(node)
+}
+
+// IsEjected reports whether a node fails in part, and takes no slot; "" is this node.
+func (rt *Router) IsEjected(node string) bool {
+	return rt.opts.Outliers.State(node) != outlier.InService
+}
+
+// HasResigned reports whether an ejected node is known to lead no slot.
+func (rt *Router) HasResigned(node string) bool {
+	return rt.opts.Outliers.State(node) == outlier.Resigned
+}
+
+// Ejection returns this node's own ejection, which is zero while it is in service.
+func (rt *Router) Ejection() outlier.Ejection { return rt.opts.Outliers.Own() }
+
+// EjectedError returns the error of a command that this node does not begin because it is ejected.
+func (rt *Router) EjectedError() error {
+	return &NoQuorumError{Op: "ejected", Why: rt.Ejection().Reason}
+}
 
 // DegradedPeers returns how many other nodes are degraded.
 func (rt *Router) DegradedPeers() int { return rt.degraded.count() }

@@ -15,7 +15,7 @@ type Health uint8
 // The levels of Health.
 const (
 	Unreachable Health = iota
-	Degraded           // it can be reached, but has lately failed to store
+	Degraded           // it can be reached, but has lately failed to store, or is ejected
 	Suspected          // it can be reached, but gossip believes it to be dead
 	Healthy
 )

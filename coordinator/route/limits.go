@@ -127,6 +127,20 @@ func (rt *Router) AwaitReachable(ctx context.Context, p *ring.Preference, hintHo
 	}
 }
 
+// IsCutOff reports whether this node reaches no other member, although a request from origin has arrived that needs one.
+// It then hands the request back, because its origin may well have a quorum.
+func (rt *Router) IsCutOff(origin string, q Quorum) bool {
+	if origin == "" || rt.peers.Up(origin) {
+		return false
+	}
+	r := rt.Ring()
+	if r == nil {
+		return false
+	}
+	n := r.Config().N
+	return min(rt.ReadQuorum(q.R, n), rt.WriteQuorum(q.W, n)) > 1 && rt.CountReachable(2, r.Names()) < 2
+}
+
 // CountReachable counts the reachable nodes in lists, including this node, up to most.
 func (rt *Router) CountReachable(most int, lists ...[]string) (n int) {
 	for _, nodes := range lists {

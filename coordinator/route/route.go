@@ -65,7 +65,10 @@ func (rt *Router) chooseNode(v *View, p *ring.Preference, class command.Class, t
 	if !ok {
 		return "", false, &NoQuorumError{Op: "route", Need: 1}
 	}
-	return rt.PeerName(node), standIn, nil
+	if node = rt.PeerName(node); node == "" && class == command.RMW && rt.IsEjected("") {
+		return "", false, rt.EjectedError()
+	}
+	return node, standIn, nil
 }
 
 // MayStandIn reports whether this node, which is not a current owner, may run a write as a

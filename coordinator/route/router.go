@@ -8,6 +8,7 @@ import (
 
 	"github.com/dynaring/dynaring/replica"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/outlier"
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
@@ -62,7 +63,8 @@ type Options struct {
 	Timeout time.Duration // one request's time limit; 0: DefaultTimeout
 	// PausedSince reports whether this process was paused between a moment and now; nil: never.
 	PausedSince func(time.Time) bool
-	Logger      *slog.Logger // nil: discard
+	Outliers    *outlier.Detector // nil: no node is ever ejected
+	Logger      *slog.Logger      // nil: discard
 }
 
 // Counters count a Router's events since New.
@@ -106,6 +108,9 @@ func New(opts Options, r *replica.Replica, peers Peers, views Views) *Router {
 	}
 	if opts.Logger == nil {
 		opts.Logger = slog.New(slog.DiscardHandler)
+	}
+	if opts.Outliers == nil {
+		opts.Outliers = new(outlier.Detector)
 	}
 	rt := &Router{opts: opts, log: opts.Logger, replica: r, peers: peers, views: views}
 	rt.degraded.init()

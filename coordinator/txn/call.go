@@ -37,9 +37,11 @@ func (p *Participant) Call(node string, m *Message) (a Response, err error) {
 // sendMessage sends an encoded message to another node, and calls done once. A participant may take
 // seconds to answer, but one that the failure detector suspects is not waited for. That is safe at any
 // step: before the check of its locks a transaction restarts, and afterwards other owners store its writes.
-func (p *Participant) sendMessage(node string, body []byte, deadline time.Time, done func(peer.Reply)) {
+// The same holds for a leader that has resigned. But that node still coordinates commits, and holds their records.
+func (p *Participant) sendMessage(node string, m *Message, body []byte, deadline time.Time, done func(peer.Reply)) {
+	toLeader := m.Kind != msgBarrier && m.Kind != msgRecover && m.Kind != msgFindRecord && m.Kind != msgIsRunning
 	stop := afterCondition(
-		func() bool { return route.IsSuspected(p.peers, node) },
+		func() bool { return route.IsSuspected(p.peers, node) || toLeader && p.router.HasResigned(node) },
 		func() { done(peer.Reply{Err: peer.ErrTimeout}) },
 	)
 	p.peers.Call(node, peer.Foreground, peer.KindTxn, body, deadline, func(r peer.Reply) {
@@ -72,7 +74,7 @@ func afterCondition(holds func() bool, f func()) (stop func() bool) {
 
 // callAsync sends a message without commands to another node. done must not block.
 func (p *Participant) callAsync(node string, m *Message, done func(Response, error)) {
-	p.sendMessage(node, m.append(nil), time.Now().Add(lockWait+m.Timeout), func(r peer.Reply) {
+	p.sendMessage(node, m, m.append(nil), time.Now().Add(lockWait+m.Timeout), func(r peer.Reply) {
 		if r.Err != nil {
 			done(Response{}, r.Err)
 		} else {
@@ -95,7 +97,7 @@ func (p *Participant) callWithCommands(node string, m *Message) (Response, error
 	p.forwarder.Annotate(node, &m.Exec, all)
 	m.Timeout += route.TransferTime(size)
 	replies := make(chan peer.Reply, 1)
-	p.sendMessage(node, m.append(make([]byte, 0, 64+2*len(m.Slots)+size)), time.Now().Add(maxLockWait), func(r peer.Reply) {
+	p.sendMessage(node, m, m.append(make([]byte, 0, 64+2*len(m.Slots)+size)), time.Now().Add(maxLockWait), func(r peer.Reply) {
 		r.Body = bytes.Clone(r.Body) // decoded on the caller's goroutine, so the connection can go on reading
 		replies <- r
 	})

@@ -77,11 +77,11 @@ func (p *Participant) recordHolders(answered []string, need int) []string {
 // But a record that only its coordinator has is invisible while the coordinator is down, and commits
 // when the coordinator is back, after other transactions have read the old values. With WATCH that
 // would corrupt the keys. So for a watched transaction this node comes after another one: last, or
-// last of the quorum if the durability mode relies on this node's sync.
+// last of the quorum if the durability mode relies on this node's sync. So does an ejected node, whose disk may hang.
 func (p *Participant) placeOwnCopy(others []string, need int, watched bool) []string {
 	at := 0
 	switch {
-	case !watched || need < 2:
+	case need < 2 || !watched && !p.router.IsEjected(""):
 	case p.replica.OnlyCoordinatorSyncs():
 		at = need - 1
 	default:

@@ -11,13 +11,15 @@ import (
 	"github.com/dynaring/dynaring/coordinator/txn/locktable"
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
+	"github.com/dynaring/dynaring/ring/peer"
 )
 
 // This file is slot leadership: one node at a time runs a slot's read-modify-writes. Package route
 // sends them to the first healthy owner, but for a moment after each change two nodes may disagree
 // on which one that is. So a node first requests leadership from its rivals, the other nodes that
 // may be leading the slot (package leadership). It skips a rival that it cannot reach, but only
-// after a takeover (takeover.go). It never skips a rival that is merely busy.
+// after a takeover (takeover.go). So it does with an ejected rival that has resigned. It never skips a rival that is
+// merely busy.
 
 const (
 	// leadershipTimeout bounds how long a write waits for rivals, which may be busy or hold locks.
@@ -36,9 +38,10 @@ type leaderState struct {
 	takeover atomic.Pointer[takeover]  // must be complete before any slot is acquired; nil: none
 	met      sync.Map                  // the nodes that this process has been connected to
 
-	lastChange atomic.Int64 // when it last acquired a slot that a rival may have led, Unix ms
-	lastCommit atomic.Int64 // when it last committed as a participant, Unix ms
-	epoch      atomic.Int64 // see Participant.lockEpoch
+	lastChange atomic.Int64  // when it last acquired a slot that a rival may have led, Unix ms
+	lastCommit atomic.Int64  // when it last committed as a participant, Unix ms
+	epoch      atomic.Int64  // see Participant.lockEpoch
+	term       atomic.Uint64 // see Participant.Term
 
 	mu           sync.Mutex
 	earlierRings []earlierRing
@@ -51,7 +54,7 @@ type leaderState struct {
 type absence struct {
 	node   string
 	until  time.Time // it is not asked before then
-	down   bool      // its connection is down; else a request has timed out
+	down   bool      // its connection is down, or it has resigned; else a request has timed out
 	cutOff bool      // a takeover has gone ahead although the node's process may be running
 }
 
@@ -68,6 +71,23 @@ func (p *Participant) AcquireLeadership(slots []uint16) (since int64, ok bool) {
 
 // ReleaseLeadership implements [quorum.Leadership].
 func (p *Participant) ReleaseLeadership(slots []uint16) { p.leading.Exit(slots) }
+
+// Term implements [quorum.Leadership].
+func (p *Participant) Term() uint64 { return p.leading.term.Load() }
+
+// Resign gives up all slots of this node, which is ejected, and reports whether no update of theirs is under way.
+// With force it disowns those that are: a write then answers that it is uncertain, and a transaction starts again.
+func (p *Participant) Resign(force bool) bool {
+	if p.leading.ResignAll(time.Now().UnixMilli()); force {
+		p.leading.term.Add(1)
+	}
+	return force || p.leading.IsIdle()
+}
+
+// mayLead reports whether a rival has to be asked for its slots.
+func (p *Participant) mayLead(node string) bool {
+	return p.peers.Up(node) && !p.router.HasResigned(node)
+}
 
 // LeaderChanged implements [quorum.Leadership].
 func (p *Participant) LeaderChanged(since int64) bool {
@@ -116,11 +136,11 @@ func (p *Participant) leadSlots(slots []uint16, forRivals, forTakeovers time.Dur
 	var waited time.Duration // for takeovers
 	for now := began; ; now = time.Now() {
 		r := p.router.Ring() // anew each time: callers with different rings would void each other's claims
-		l.resignIfChanged(p.peers, r)
+		l.resignIfChanged(p.mayLead, r)
 		if since, ok = l.Enter(slots); ok {
 			return since, true
 		}
-		if now.Sub(began)-waited >= forRivals {
+		if now.Sub(began)-waited >= forRivals || p.router.IsEjected("") {
 			return 0, false
 		}
 		claim := l.BeginClaim(self, slots, now.UnixMilli())
@@ -133,7 +153,7 @@ func (p *Participant) leadSlots(slots []uint16, forRivals, forTakeovers time.Dur
 			}
 			waited += time.Since(now)
 		}
-		granted = granted && !slices.ContainsFunc(down, p.peers.Up) // a rival that is back has to be asked
+		granted = granted && !slices.ContainsFunc(down, p.mayLead) && !p.router.IsEjected("") // a rival that is back has to be asked
 		if now = time.Now(); l.FinishClaim(claim, granted, now.UnixMilli()) {
 			return now.UnixMilli(), true
 		}
@@ -149,10 +169,13 @@ func (p *Participant) requestLeadership(self leadership.Candidate, r *ring.Ring,
 	ask := slices.DeleteFunc(slices.Clone(rivals), func(node string) bool { return node == self.Node || l.isPaused(node) })
 	granted, neverLed := true, true
 	p.callAll(ask, func(node string) (Response, error) {
+		if p.router.HasResigned(node) {
+			return Response{}, peer.ErrUnreachable
+		}
 		return p.Call(node, &Message{Kind: msgLead, Slots: slots, Mark: uint64(self.Since)})
 	}, func(node string, a Response, err error) bool {
 		switch {
-		case !p.peers.Up(node): // also if it has answered: PeerConnected is then still to come
+		case !p.mayLead(node): // also if it has answered: PeerConnected is then still to come
 			l.markAbsent(node, true)
 			down, granted = append(down, node), granted && (err != nil || a.grantsLeadership())
 		case err == nil:
@@ -193,6 +216,10 @@ func (p *Participant) grantLeadership(node string, m *Message, from route.Answer
 		}
 		from.Reply(a.append(nil, &m.Exec))
 	}
+	if p.router.HasResigned(node) { // until this node hears that it is back, it would take the slots again without asking
+		time.AfterFunc(route.PollInterval, func() { respond(locktable.Waiting) })
+		return
+	}
 	cancel := l.Request(leadership.Candidate{Node: node, Since: int64(m.Mark)}, m.Slots, time.Now().UnixMilli(), func() {
 		hasLed := l.HasLed(m.Slots)
 		switch {
@@ -216,8 +243,8 @@ func (p *Participant) grantLeadership(node string, m *Message, from route.Answer
 }
 
 // resignIfChanged gives up all slots if the ring has changed, or if an absent rival is back.
-func (l *leaderState) resignIfChanged(peers route.Peers, r *ring.Ring) {
-	isBack := func(a absence) bool { return !time.Now().Before(a.until) && peers.Up(a.node) }
+func (l *leaderState) resignIfChanged(mayLead func(node string) bool, r *ring.Ring) {
+	isBack := func(a absence) bool { return !time.Now().Before(a.until) && mayLead(a.node) }
 	if l.ring.Load() == r && !slices.ContainsFunc(l.absences(), isBack) {
 		return
 	}

@@ -56,12 +56,12 @@ func (s *lease) extend(node string, sent time.Time) {
 }
 
 // lasts reports whether the leases of all leaders last for some time yet. Those of a leader that is
-// down do not: its slots pass to another node.
+// down or ejected do not: its slots pass to another node.
 func (s *lease) lasts(leaders []*leader, margin time.Duration) bool {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	for _, l := range leaders {
-		if time.Until(s.expires[l.node]) < margin || l.node != "" && !s.m.peers.Up(l.node) {
+		if time.Until(s.expires[l.node]) < margin || l.node != "" && !s.m.peers.Up(l.node) || s.m.router.IsEjected(l.node) {
 			return false
 		}
 	}

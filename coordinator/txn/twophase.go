@@ -119,6 +119,7 @@ type twoPhase struct {
 	leaders  []*leader // in lock order: by name
 	leaderOf map[uint16]*leader
 	failed   error // of a Prepare
+	admitted bool  // by awaitService
 
 	received atomic.Int64 // bytes of the replies and writes that the current batch has got from all leaders
 
@@ -200,6 +201,9 @@ func (t *twoPhase) Prepare(ctx context.Context, b *Batch) error {
 }
 
 func (t *twoPhase) prepare(ctx context.Context, b *Batch) error {
+	if err := t.awaitService(ctx); err != nil {
+		return err
+	}
 	t.received.Store(0)
 	b.began = t.m.replica.Timestamp()
 	for _, u := range b.uses {

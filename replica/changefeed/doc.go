@@ -53,6 +53,7 @@
 //     subscriber then fully invalidates its clients, and forgets all votes.
 //   - A member does not answer, has restarted, or is new: likewise. Until it answers again, it may
 //     accept writes that are not reported, so clients are invalidated again when it is back.
+//   - The subscriber is ejected. It gets its reports, but the writes are acknowledged without its answer.
 //   - The subscriber dies. Its clients lose their connections, and with them their caches.
 //
 // So after a write is acknowledged, a client keeps a stale value only while a member and the client's

@@ -62,6 +62,7 @@ func start(names ...string) (*network, func()) {
 		n := &node{net: net, name: name}
 		n.Feed = New(Options{
 			Self: name, Peers: n, Now: time.Now, Owners: func(uint16) []string { return names[:min(3, len(names))] },
+			IsEjected: func(string) bool { return false },
 			Others: func() []string {
 				return slices.DeleteFunc(slices.Clone(names), func(o string) bool { return o == name })
 			},

@@ -40,12 +40,16 @@ func (f *Feed) Report(n *wire.ChangeBatch) (announced <-chan struct{}) {
 			w.expectAck()
 			f.inbox.receive(f.opts.Self, &some, w.ack)
 		case relies:
-			w.expectAck()
+			ack := func() {}
+			if !f.opts.IsEjected(to.name) {
+				w.expectAck()
+				ack = w.ack
+			}
 			f.send(to.name, &some, replyTimeout, func(r peer.Reply) {
 				if r.Err != nil { // the changes may be lost: the subscriber learns that from the new epoch
 					f.dropChanges(to)
 				}
-				w.ack()
+				ack()
 			})
 		default: // nobody waits for events, so they may be late
 			f.send(to.name, &some, lease, func(peer.Reply) {})

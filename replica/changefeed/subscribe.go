@@ -36,6 +36,8 @@ type Options struct {
 	Self  string // this node's name
 	Peers Peers
 	Now   func() time.Time // cluster time
+	// IsEjected reports whether another node fails in part. No write waits for its answer to a report.
+	IsEjected func(name string) bool
 	// Owners returns the owners of a slot, not to be changed; nil while they change, or some are lost.
 	Owners func(slot uint16) []string
 	// Others returns the names of all other members.

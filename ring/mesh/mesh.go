@@ -10,6 +10,7 @@ import (
 
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/gossip"
+	"github.com/dynaring/dynaring/ring/outlier"
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
@@ -18,6 +19,8 @@ type Mesh struct {
 	Self   string         // this node's name
 	Gossip *gossip.Gossip // set before the node runs
 	Peers  Peers
+
+	Outliers outlier.Detector
 }
 
 // AskFunc sends a request to one peer and waits for the reply.
@@ -95,7 +98,7 @@ func (m *Mesh) Ask(ctx context.Context, names []string, kind uint8, question []b
 const broadcastTimeout = 100 * time.Millisecond
 
 // Broadcast sends a message to the site's other members, at most once. The result waits for the
-// replies of the members that are up, and returns them.
+// replies of the members that are up and in service, and returns them.
 func (m *Mesh) Broadcast(message []byte) (answers func() [][]byte) {
 	v := m.View()
 	if v.Ring == nil {
@@ -109,7 +112,7 @@ func (m *Mesh) Broadcast(message []byte) (answers func() [][]byte) {
 		if name == m.Self {
 			continue
 		}
-		up := v.Alive[name] && m.Peers.Up(name)
+		up := m.Up(v, name) && m.Outliers.State(name) == outlier.InService
 		if up {
 			waiting++
 		}

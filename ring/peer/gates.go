@@ -33,4 +33,5 @@ const (
 	VersionExpiryTimes Version = 7 // the times of "expired" events in KindReport
 
 	VersionWorkspace Version = 7 // minters, validation and shipped scripts in KindTxn
+	VersionEjection  Version = 7 // KindHealth
 )

@@ -52,6 +52,7 @@ const (
 	KindShipChecked                    // KindShip, with a check of the dependencies of its cells (package sites)
 	KindStay                           // cancel the receiver's leave (package membership)
 	KindSizes                          // the sizes of the receiver's slots (package membership)
+	KindHealth                         // a health check (package outlier)
 )
 
 // Codes of failed requests. Packages above number theirs from CodeOthers.

@@ -40,6 +40,8 @@ type Deps struct {
 	// Notify sends a state to the process's supervisor, as sd_notify(3) does; nil: there is no
 	// supervisor.
 	Notify func(state string)
+	// CPUTime returns the processor time that the node has used; nil: it shares its process, and cannot tell.
+	CPUTime func() time.Duration
 	// OpenFiles is how many files the process may have open; 0: no limit.
 	OpenFiles int
 	// Speaks is the range of peer protocol versions that the node supports; zero: that of this

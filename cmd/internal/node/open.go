@@ -175,7 +175,7 @@ func (n *Node) openLayers() (err error) {
 	n.feed = n.newFeed()
 	n.coordinator = coordinator.New(coordinator.Options{
 		Self: n.cfg.Name, R: n.cfg.R, W: n.cfg.W, Timeout: n.cfg.Timeout, Now: n.deps.Now, Panics: n.panics,
-		PausedSince: n.pauses.PausedSince,
+		PausedSince: n.pauses.PausedSince, Outliers: &n.mesh.Outliers,
 		MaxTxnBytes: int(n.cfg.WholeLimit), Serving: n.phase.Serving.Load, Logger: n.log.With("part", "coordinator"),
 		Feed: n.feed, TimeIsConfirmed: n.clusterTime.IsConfirmed, ExpiryIndexBytes: config.ExpiryIndexBytes(n.cfg.CacheBytes),
 	}, n.replica, &n.mesh.Peers, views{n.mesh.Gossip})
@@ -381,9 +381,10 @@ func (v views) View() route.View {
 func (n *Node) newFeed() *changefeed.Feed {
 	return changefeed.New(changefeed.Options{
 		Self: n.cfg.Name, Peers: &n.mesh.Peers, Now: n.deps.Now, Owners: n.stableOwners, SetHook: n.watchChanges,
-		Others:  func() []string { return n.mesh.Others(n.mesh.Gossip.View().Ring) },
-		Deliver: func(changes *wire.ChangeBatch) { n.resp.HandleChanges(changes) },
-		Wants:   func() wire.Subscription { return n.resp.Wants() },
+		Others:    func() []string { return n.mesh.Others(n.mesh.Gossip.View().Ring) },
+		IsEjected: func(name string) bool { return n.coordinator.IsEjected(name) },
+		Deliver:   func(changes *wire.ChangeBatch) { n.resp.HandleChanges(changes) },
+		Wants:     func() wire.Subscription { return n.resp.Wants() },
 	})
 }
 

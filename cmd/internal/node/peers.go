@@ -14,6 +14,7 @@ import (
 	"github.com/dynaring/dynaring/replica/wire"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/mesh"
+	"github.com/dynaring/dynaring/ring/outlier"
 	"github.com/dynaring/dynaring/ring/peer"
 )
 
@@ -50,6 +51,7 @@ func (n *Node) runPeers(ctx context.Context) error {
 	n.noteTransitions()
 	g.Go(func() error { return m.Run(ctx, p.Run) })
 	g.Go(func() error { return n.mesh.TrackAddresses(ctx, p) })
+	g.Go(func() error { return n.mesh.Outliers.Run(ctx, n.outlierOptions()) })
 	g.Go(func() error { return n.clockSync.Run(ctx) })
 	g.Go(func() error { return n.scripts.Run(ctx) })
 	g.Go(func() error { return n.users.Register.Run(ctx) })
@@ -57,6 +59,20 @@ func (n *Node) runPeers(ctx context.Context) error {
 	g.Go(func() error { return n.settings.Run(ctx) })
 	g.Go(func() error { return n.usage.Run(ctx) })
 	return g.Wait()
+}
+
+func (n *Node) outlierOptions() outlier.Options {
+	return outlier.Options{
+		Peers: &n.mesh.Peers, SlowestIO: n.store.TakeSlowest, CPUTime: n.deps.CPUTime, Resign: n.coordinator.Resign, Logger: n.log.With("part", "health"),
+		Writes: func() uint64 { return n.replica.Stats().Writes },
+		Site: func() (others []string, copies int) {
+			r := n.mesh.View().Ring
+			if !n.gate.Upgraded(peer.VersionEjection) { // an older member would go on taking this node for a leader
+				return nil, 0
+			}
+			return n.mesh.Others(r), r.Config().N
+		},
+	}
 }
 
 // dialWithSiteDelay connects to a peer, and adds --site-delay if that is in another site.
@@ -140,6 +156,7 @@ func (n *Node) newMux() *peer.Mux {
 	m.Handle(n.membership.ServeSizes, peer.KindSizes)
 	m.Handle(n.fence.Serve, peer.KindFencing)
 	m.Handle(n.clockSync.Serve, peer.KindClock)
+	m.Handle(n.mesh.Outliers.Serve, peer.KindHealth)
 	m.Handle(n.readiness.Serve, peer.KindHeartbeat)
 	m.Handle(func(req *peer.Request) { n.failures.Serve(req, n.log) }, peer.KindFailure)
 
@@ -158,14 +175,17 @@ func (n *Node) newMux() *peer.Mux {
 
 	// Operators' questions.
 	explain := m.Queue(1, 64, overloaded("too many DEXPLAIN and DPEEK requests are queued"), n.explainer.Serve)
+	status := m.Go(func(req *peer.Request, _ []byte) { // it may wait for the disk
+		s := n.status.Local()
+		req.Reply(s.Encode())
+	})
 	m.Handle(explain, peer.KindPeek)
 	m.Handle(func(req *peer.Request) {
 		if len(req.Body) > 0 { // about one key
 			explain(req)
 			return
 		}
-		s := n.status.Local()
-		req.Reply(s.Encode())
+		status(req)
 	}, peer.KindStatus)
 	m.Handle(m.Queue(16, 64, overloaded("too many requests for statistics are queued"), n.workload.Serve), peer.KindWorkload)
 	return m

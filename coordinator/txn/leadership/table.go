@@ -152,6 +152,16 @@ func (t *Table) HasLed(slots []uint16) bool {
 	return slices.ContainsFunc(slots, func(slot uint16) bool { return t.slots[slot].Load()&wasLeader != 0 })
 }
 
+// IsIdle reports whether no slot has an update under way.
+func (t *Table) IsIdle() bool {
+	for slot := range t.slots {
+		if t.slots[slot].Load()&(isLeader-1) > 0 {
+			return false
+		}
+	}
+	return true
+}
+
 // ResignAll gives up all slots, because another node may have claimed them without reaching
 // this one.
 func (t *Table) ResignAll(now int64) {

@@ -72,8 +72,8 @@ func (a commands) awaitDeparture(ctx context.Context, t connect.Target, name str
 // errStays is the error if a member no longer leaves. A concurrent change may overrule a leave after a
 // network partition has healed.
 func errStays(name string) error {
-	return fmt.Errorf("%s stays: its leave was cancelled; or, by way of other members, another one has left or was removed meanwhile, "+
-		"and too few would be left without both. dynaring cluster history says which", name)
+	return fmt.Errorf("%s stays: its leave was cancelled, or was overruled because another member has left or was removed meanwhile. "+
+		"dynaring cluster history says which", name)
 }
 
 // refetchStatus fetches the status again. It opens a new connection each time, because a leaving node

@@ -19,6 +19,7 @@ import (
 	"github.com/dynaring/dynaring/cmd/internal/node"
 	"github.com/dynaring/dynaring/cmd/internal/node/config"
 	"github.com/dynaring/dynaring/cmd/internal/node/identity"
+	"github.com/dynaring/dynaring/cmd/internal/node/metrics"
 	"github.com/dynaring/dynaring/ring/gossip"
 	"github.com/dynaring/dynaring/storage"
 )
@@ -125,7 +126,7 @@ func explainSandbox(dir string, err error) error {
 
 // runNode runs a node until it ends.
 func (a server) runNode(ctx context.Context, s settings.Settings, level *slog.LevelVar, reload *reloader, hangup <-chan os.Signal) error {
-	n, err := node.New(ctx, s.Node, node.Deps{OpenFiles: openFiles(), Process: s.Process(level), Notify: reload.notify}, reload.log)
+	n, err := node.New(ctx, s.Node, node.Deps{OpenFiles: openFiles(), CPUTime: metrics.CPUTime, Process: s.Process(level), Notify: reload.notify}, reload.log)
 	if errors.Is(err, context.Canceled) {
 		return nil // told to stop before it had opened its data directory
 	}

@@ -45,6 +45,8 @@ const (
 	conditionStopping     = "stopping"
 	conditionFailed       = "failed"
 	conditionFull         = "disk-full"
+	conditionStalled      = "stalled"
+	conditionEjected      = "ejected"
 	conditionIncompatible = "apart"
 	conditionSecret       = "secret"
 	conditionNoQuorum     = "noquorum"
@@ -61,6 +63,16 @@ const DiskFull = conditionFull
 
 // Left is the Condition.Status of a node that has left the cluster, and waits to be stopped.
 const Left = "left"
+
+// Ejected is the Condition.Status of a node that fails in part (package outlier).
+const Ejected = conditionEjected
+
+// Stalled is the Condition.Status of a node whose disk has not answered for diskHangs. Unlike an ejection, that does not
+// depend on the other members.
+const Stalled = conditionStalled
+
+// diskHangs is longer than a busy disk takes, which is a second or two.
+const diskHangs = 5 * time.Second
 
 // Phase records whether a node has begun to serve clients, and whether it is stopping.
 type Phase struct{ Serving, Stopping atomic.Bool }
@@ -95,6 +107,8 @@ func (h *Checker) Condition() Condition {
 	otherSecret := slices.DeleteFunc(h.Mesh.WithOtherSecret(), isRemote)
 	_, users := h.Users()
 	err := h.Store.WriteError()
+	stall, cause := h.Store.Stall()
+	ejection := h.Mesh.Outliers.Own().Reason
 	short, shortage := h.Coordinator.Shortage(), (*route.ShortageError)(nil)
 	switch {
 	case errors.Is(err, storage.ErrFailed):
@@ -113,6 +127,10 @@ func (h *Checker) Condition() Condition {
 		return not(conditionLoading, "the node has yet to learn the cluster's users from the other members")
 	case err != nil:
 		return not(conditionFull, err.Error())
+	case stall >= diskHangs:
+		return not(conditionStalled, fmt.Sprintf("%s has waited for its storage for %v, because %s", c.Node, stall.Round(time.Second), cause))
+	case ejection != "":
+		return not(conditionEjected, fmt.Sprintf("%s is ejected, and the others lead its slots, because %s", c.Node, ejection))
 	case errors.As(short, &shortage) && shortage.Transient:
 		return not(conditionTakingOver, short.Error())
 	case short != nil:
@@ -129,9 +147,9 @@ func (c Condition) Healthy() bool { return c.Status != conditionFailed }
 // Rebalancing reports whether the node only waits, for a moment, for slots to change their owners.
 func (c Condition) Rebalancing() bool { return c.Status == conditionTakingOver }
 
-// ServesInPart reports whether the node runs, but lacks disk space or a quorum for some slots.
+// ServesInPart reports whether the node runs, but is ejected, or lacks disk space or a quorum for some slots.
 func (c Condition) ServesInPart() bool {
-	return c.Status == conditionFull || c.Status == conditionNoQuorum
+	return c.Status == conditionFull || c.Status == conditionNoQuorum || c.Status == conditionEjected
 }
 
 // CatchingUp returns the condition of a node that can serve, but on which a rolling restart must

@@ -2,7 +2,10 @@
 
 package metrics
 
-import "syscall"
+import (
+	"syscall"
+	"time"
+)
 
 // contextSwitches returns how often the threads of this process were switched.
 func contextSwitches() uint64 {
@@ -11,4 +14,13 @@ func contextSwitches() uint64 {
 		return 0
 	}
 	return uint64(u.Nvcsw + u.Nivcsw)
+}
+
+// CPUTime returns how much processor time this process has used.
+func CPUTime() time.Duration {
+	var u syscall.Rusage
+	if syscall.Getrusage(syscall.RUSAGE_SELF, &u) != nil {
+		return 0
+	}
+	return time.Duration(u.Utime.Nano() + u.Stime.Nano())
 }

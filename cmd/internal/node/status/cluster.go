@@ -146,6 +146,7 @@ func (r *Reporter) describe(v *gossip.View, m *ring.Member, has share, found map
 	out.Hints, out.HintBytes, out.OldestHint = s.HintTotals()
 	if s.Condition == "" {
 		out.SoleSlots = v.Ring.SlotsOnlyOn(m.Name, r.W)
+		out.OneWay = r.Mesh.Outliers.IsOneWay(m.Name)
 	}
 	out.Silent, out.Failure = whyAbsent(m.Name, found)
 	for _, other := range slices.Sorted(maps.Keys(found)) {

@@ -129,6 +129,7 @@ tls-replica-addr:
 sole-slots: 0
 ignored-weight: 0
 ignored-zone: 
+one-way: 
 `)
 	silent := lines(c.describe(v, &members[1], has, found))
 	expect(t, "n2, which does not", silent[strings.Index(silent, "hints:"):], `
@@ -177,6 +178,7 @@ tls-replica-addr:
 sole-slots: 0
 ignored-weight: 0
 ignored-zone: 
+one-way: 
 `)
 	expect(t, "versions", divergence(found)+"\n", "1: 99.97%, 2: 0.025%, 4: 0.005%\n")
 }

@@ -2,7 +2,6 @@ package status
 
 import (
 	"context"
-	"fmt"
 	"maps"
 	"strings"
 	"time"
@@ -61,7 +60,10 @@ func (r *Reporter) Local() Record {
 		Damage: r.Replica.Damage().Stats(),
 	}
 	s.Scrub, s.BackgroundShare, s.Rate = b.Scrubber.Status(), b.Pacer.Granted(), b.Pacer.Rate()
-	if cells, _ := r.Replica.MayHold(0, ring.Slots-1); cells {
+	c := r.Health.Condition()
+	if c.Status == health.Ejected || c.Status == health.Stalled { // a look at its rows may never end
+		s.Stored = r.Store.Metrics().DiskBytes
+	} else if cells, _ := r.Replica.MayHold(0, ring.Slots-1); cells {
 		s.Stored = r.Store.Metrics().DiskBytes
 	}
 	s.DiskFree, s.DiskSize = r.Store.DiskSpace()
@@ -74,9 +76,9 @@ func (r *Reporter) Local() Record {
 		s.PlainPeers = secure.Plain
 	}
 	s.Certificate = strings.Trim(secure.Warning+"; "+r.ClientCerts.Warning(), "; ")
-	s.Clock, s.Disk = r.Clock.Warning(), diskWarning(r.Mesh.Self, r.Store.SyncPending())
-	c := r.Health.Condition()
-	s.Condition, s.Reason = c.Status, c.Reason
+	if s.Clock, s.Condition, s.Reason = r.Clock.Warning(), c.Status, c.Reason; c.Status == health.Stalled {
+		s.Disk = c.Reason
+	}
 	if v.Ring == nil {
 		return s
 	}
@@ -110,17 +112,6 @@ func (r *Reporter) Local() Record {
 	s.Bound = r.Bound.Problem(s.Tombstones.HeldUp)
 	s.Handoff, s.ReturnedStrays, s.Stalls = b.Handoff.Status(), b.Strays.Status(), b.Stalls.Stalls()
 	return s
-}
-
-// diskHangs is how long a sync has to take before status reports it. A busy disk takes a second or two.
-const diskHangs = 5 * time.Second
-
-// diskWarning returns a warning if a sync has been pending for too long, else "".
-func diskWarning(name string, pending time.Duration) string {
-	if pending < diskHangs {
-		return ""
-	}
-	return fmt.Sprintf("the disk of %s has not answered for %v, so it stores no writes: see the kernel's log on its machine", name, pending.Round(time.Second))
 }
 
 // ReadsByVersions returns how many of the keys read had at most one version, two, three …

@@ -7,6 +7,7 @@ import (
 	"slices"
 	"time"
 
+	"github.com/dynaring/dynaring/cmd/internal/node/health"
 	"github.com/dynaring/dynaring/cmd/internal/node/status/report"
 	"github.com/dynaring/dynaring/ring"
 	"github.com/dynaring/dynaring/ring/mesh"
@@ -99,6 +100,9 @@ func disagreements(name string, s *Record, other string, o Record) (out []string
 func (s *Record) unsettledReasons() []string {
 	var out []string
 	say := func(format string, args ...any) { out = append(out, s.Node+" "+fmt.Sprintf(format, args...)) }
+	if s.Condition == health.Ejected || s.Condition == health.Stalled {
+		out = append(out, s.Reason)
+	}
 	for _, h := range s.Hints {
 		if h.Cells > 0 {
 			say("keeps %s for %s (%d bytes)", report.Plural(int(h.Cells), "cell"), h.Owner, h.Bytes)

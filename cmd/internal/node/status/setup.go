@@ -29,7 +29,10 @@ func newcomersOf(everyone map[string]Record) (all []report.Newcomer) {
 // blockedUDP returns the members that get no UDP packets from some others.
 func blockedUDP(everyone map[string]Record) (all []report.BlockedUDP) {
 	for _, name := range slices.Sorted(maps.Keys(everyone)) {
-		from := slices.DeleteFunc(slices.Clone(everyone[name].Unheard), func(sender string) bool { return !everyone[sender].SendsBeacons })
+		from := slices.DeleteFunc(slices.Clone(everyone[name].Unheard), func(sender string) bool {
+			up, sameSite := everyone[sender].Peers[name]
+			return !everyone[sender].SendsBeacons || sameSite && !up // it sends none to a member that it cannot reach
+		})
 		if len(from) > 0 {
 			all = append(all, report.BlockedUDP{To: name, From: from})
 		}

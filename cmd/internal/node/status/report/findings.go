@@ -86,6 +86,8 @@ func (s Status) addAbsent(missed []string, out *Findings) {
 		case !slices.Contains(missed, name):
 		case m.Failure != "":
 			out.do("%s has failed: %s", name, m.Failure)
+		case m.OneWay:
+			out.do("%s runs and reaches %s, but %s cannot reach it: see its firewall and its routes for the peer port", name, s.Self, s.Self)
 		case m.Silent:
 			silent = append(silent, name)
 		default:
@@ -175,6 +177,8 @@ func (s Status) addCondition(m Member, out *Findings) {
 		if m.Condition == "stopping" || s.ownSite().State != siteLoading { // or the site is the finding
 			out.wait("%s takes no commands: %s", name, m.Reason)
 		}
+	case "stalled", "ejected":
+		out.do("%s", m.Reason)
 	default:
 		out.do("%s cannot serve every key: %s", name, m.Reason)
 	}

@@ -68,6 +68,8 @@ var conditionStates = map[string]string{
 	"stopping":           "stopping",
 	"failed":             "disk failed",
 	"disk-full":          "disk full",
+	"stalled":            "disk hangs",
+	"ejected":            "ejected",
 	"noquorum":           "no quorum",
 	"taking-over":        "no quorum",
 	incompatible:         "incompatible",

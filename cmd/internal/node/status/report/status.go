@@ -115,6 +115,8 @@ type Member struct {
 	// Its --weight and --zone, if they have never been in force.
 	IgnoredWeight int    `reply:"ignored-weight"`
 	IgnoredZone   string `reply:"ignored-zone"`
+
+	OneWay bool `reply:"one-way"` // it reaches the node that was asked, which cannot reach it
 }
 
 // HeldHints are the hints that a member keeps for one owner.

@@ -1,0 +1,182 @@
+package outlier
+
+import (
+	"fmt"
+	"strings"
+	"testing"
+
+	"pgregory.net/rapid"
+)
+
+// site is judges that exchange their messages at once.
+type site struct {
+	names  []string
+	judges []*judge
+	copies int
+	late   func(from, to int) bool // the health check is answered in a later round
+	cut    func(from, to int) bool // it cannot be sent
+	own    func(node int) selfCheck
+}
+
+func newSite(nodes, copies int) *site {
+	s := &site{copies: copies}
+	for i := range nodes {
+		s.names, s.judges = append(s.names, fmt.Sprint("n", i)), append(s.judges, nil)
+	}
+	for i := range nodes {
+		s.restart(i, uint64(i+1))
+	}
+	s.heal()
+	s.run(1)
+	return s
+}
+
+func (s *site) restart(node int, start uint64) {
+	s.judges[node] = &judge{start: start, members: map[string]*member{}}
+	s.judges[node].setMembers(s.names)
+	delete(s.judges[node].members, s.names[node])
+}
+
+func (s *site) heal() {
+	never := func(int, int) bool { return false }
+	s.late, s.cut, s.own = never, never, func(int) selfCheck { return selfCheck{} }
+}
+
+// run runs rounds, and returns the nodes that are ejected afterwards.
+func (s *site) run(rounds int) string {
+	deliver := func(from, to int) *member {
+		sent, _ := decodeMessage(new(s.judges[from].messageFor(s.judges[from].members[s.names[to]])).encode(true))
+		m := s.judges[to].members[s.names[from]]
+		s.judges[to].hear(m, sent)
+		return m
+	}
+	for range rounds {
+		for from, j := range s.judges {
+			for to, name := range s.names {
+				if m := j.members[name]; m != nil {
+					if m.up = !s.cut(from, to); m.up {
+						deliver(from, to).asked = true
+						deliver(to, from)
+						m.answered, m.inTime, m.quick = true, !s.late(from, to), !s.late(from, to)
+					}
+				}
+			}
+		}
+		for i, j := range s.judges {
+			j.endRound(s.own(i), s.copies)
+		}
+	}
+	var ejected []string
+	for i, j := range s.judges {
+		if j.state != InService {
+			ejected = append(ejected, s.names[i])
+		}
+	}
+	return strings.Join(ejected, " ")
+}
+
+func ofFirst(from, to int) bool { return from == 0 || to == 0 }
+
+func troubled(nodes int) func(int) selfCheck {
+	return func(node int) (own selfCheck) {
+		if node < nodes {
+			own.diskTrouble = "slow disk"
+		}
+		return own
+	}
+}
+
+func TestVerdicts(t *testing.T) {
+	for _, c := range []struct {
+		name, ejected, reason string
+		nodes, copies         int
+		fault                 func(*site)
+	}{
+		{"late", "n0", "late or lost", 3, 3, func(s *site) { s.late = ofFirst }},
+		{"cannot connect out", "n0", "cannot connect", 3, 3, func(s *site) { s.cut = func(from, _ int) bool { return from == 0 } }},
+		{"cannot be connected to", "n0", "cannot reach it", 5, 3, func(s *site) { s.cut = func(_, to int) bool { return to == 0 } }},
+		{"starved", "n0", "too little CPU", 3, 3, func(s *site) { s.own = func(node int) selfCheck { return selfCheck{starved: node == 0} } }},
+		{"one slow disk", "n0", "slow disk", 3, 3, func(s *site) { s.own = troubled(1) }},
+		{"two slow disks of five", "n0 n1", "slow disk", 5, 3, func(s *site) { s.own = troubled(2) }},
+		{"two slow disks of three", "", "", 3, 3, func(s *site) { s.own = troubled(2) }},
+		{"the only owner", "", "", 3, 1, func(s *site) { s.own = troubled(1) }},
+		{"one of two", "", "", 2, 3, func(s *site) { s.own, s.late = troubled(1), ofFirst }},
+		{"all are late", "", "", 5, 3, func(s *site) { s.late = func(int, int) bool { return true } }},
+		{"one late link", "", "", 3, 3, func(s *site) { s.late = func(from, to int) bool { return from+to == 1 } }},
+		{"saturated", "", "", 3, 3, func(s *site) {
+			s.late, s.own = ofFirst, func(node int) selfCheck { return selfCheck{saturated: node == 0} }
+		}},
+	} {
+		s := newSite(c.nodes, c.copies)
+		c.fault(s)
+		if early := s.run(ejectAt - 1); early != "" {
+			t.Errorf("%s: %s is ejected for a hiccup", c.name, early)
+		}
+		if got, reason := s.run(2), s.judges[0].reason(); got != c.ejected || !strings.Contains(reason, c.reason) {
+			t.Errorf("%s: %q is ejected, because %q", c.name, got, reason)
+		}
+		s.heal()
+		if during, after := s.run(probation-1), s.run(2); during != c.ejected || after != "" {
+			t.Errorf("%s: %q is ejected in the probation, and %q afterwards", c.name, during, after)
+		}
+	}
+}
+
+// An ejected node returns when another one dies, but not because it is cut off itself.
+func TestEjectedNodeIsNeeded(t *testing.T) {
+	s := newSite(3, 3)
+	s.own, s.cut = troubled(1), ofFirst
+	s.run(1)
+	s.heal()
+	s.own = troubled(1)
+	s.run(ejectAt)
+	if s.cut = ofFirst; s.run(3*silentAfter) != "n0" {
+		t.Error("it has returned while it was cut off")
+	}
+	if s.cut = func(from, to int) bool { return from == 1 || to == 1 }; s.run(silentAfter) != "" {
+		t.Error("it stays out although n1 is dead")
+	}
+}
+
+func TestRestartEndsTheProbation(t *testing.T) {
+	s := newSite(3, 3)
+	s.cut = ofFirst
+	s.run(window)
+	s.heal()
+	if s.restart(0, 100); s.run(1)+s.run(1) != "" {
+		t.Error("the new process is ejected")
+	}
+}
+
+// Once a fault is steady, most nodes and an owner of each slot are in service.
+func TestEnoughStayInService(t *testing.T) {
+	rapid.Check(t, func(t *rapid.T) {
+		nodes, copies := rapid.IntRange(1, 7).Draw(t, "nodes"), rapid.IntRange(1, 5).Draw(t, "copies")
+		kinds := rapid.SliceOfN(rapid.IntRange(0, 6), nodes, nodes).Draw(t, "faults")
+		s := newSite(nodes, copies)
+		s.late = func(from, to int) bool { return kinds[from] == 1 || kinds[to] == 1 }
+		s.cut = func(from, to int) bool { return kinds[from] == 2 || kinds[to] == 3 }
+		s.own = func(node int) selfCheck { return troubled(nodes * (kinds[node] / 6))(node) }
+		if ejected := strings.Fields(s.run(2 * probation)); len(ejected) > 0 && (2*len(ejected) >= nodes || len(ejected) >= copies) {
+			t.Fatalf("%v are ejected", ejected)
+		}
+	})
+}
+
+func TestOldMessageIsIgnored(t *testing.T) {
+	j, m := &judge{}, &member{}
+	j.hear(m, message{start: 1, sequence: 2})
+	if j.hear(m, message{start: 1, sequence: 1, state: Resigned}); m.said.state != InService {
+		t.Error("a node counts as resigned that has returned since")
+	}
+}
+
+func FuzzMessage(f *testing.F) {
+	f.Add(new(message{start: 1, sequence: 300, state: Resigned, accused: 2}).encode(false))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		m, _ := decodeMessage(b)
+		if again, ok := decodeMessage(m.encode(false)); !ok || again != m {
+			t.Errorf("%+v is read as %+v", m, again)
+		}
+	})
+}
