@@ -28,9 +28,14 @@ type trace struct {
 	exited chan struct{}
 }
 
-// inject injects a fault into a node's syncs until the trace ends. It skips the test, and says
-// why, where ptrace is not allowed.
+// inject injects a fault into a node's syncs until the trace ends.
 func (s *server) inject(what string) *trace {
+	s.t.Helper()
+	return s.trace("-e", "trace="+syncCalls, "-e", "inject="+syncCalls+":"+what)
+}
+
+// trace attaches strace to a node. It skips the test, and says why, where ptrace is not allowed.
+func (s *server) trace(args ...string) *trace {
 	s.t.Helper()
 	path := needClient(s.t, "strace", "-V")
 	r := &trace{s: s, out: filepath.Join(s.dir, "strace"), exited: make(chan struct{})}
@@ -39,8 +44,7 @@ func (s *server) inject(what string) *trace {
 		s.t.Fatal(err)
 	}
 	defer out.Close()
-	r.cmd = exec.Command(path, "-f", "-qq", "-o", os.DevNull, "-p", fmt.Sprint(s.cmd.Process.Pid),
-		"-e", "trace="+syncCalls, "-e", "inject="+syncCalls+":"+what)
+	r.cmd = exec.Command(path, append([]string{"-f", "-qq", "-o", os.DevNull, "-p", fmt.Sprint(s.cmd.Process.Pid)}, args...)...)
 	r.cmd.Stderr = out
 	if err := r.cmd.Start(); err != nil {
 		s.t.Fatal(err)
