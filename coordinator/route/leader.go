@@ -16,7 +16,7 @@ type Health uint8
 const (
 	Unreachable Health = iota
 	Degraded           // it can be reached, but has lately failed to store, or is ejected
-	Suspected          // it can be reached, but gossip believes it to be dead
+	Suspected          // it can be reached, but gossip believes it to be dead, or it is just back from an outage
 	Healthy
 )
 
@@ -34,7 +34,7 @@ func (rt *Router) HealthIn(v *View, node string, tried []string) Health {
 		return Unreachable
 	case rt.IsDegraded(at):
 		return Degraded
-	case at != "" && !v.IsAlive(at):
+	case at != "" && (!v.IsAlive(at) || rt.opts.Outliers.IsDoubted(at)):
 		return Suspected
 	}
 	return Healthy

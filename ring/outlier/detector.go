@@ -6,6 +6,7 @@ import (
 	"log/slog"
 	"maps"
 	"math/rand/v2"
+	"slices"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -62,7 +63,8 @@ type Detector struct {
 // verdicts is immutable.
 type verdicts struct {
 	ejected map[string]State // "" is this node
-	own     Ejection         // has a Reason also if this node is needed all the same
+	doubted []string
+	own     Ejection // has a Reason also if this node is needed all the same
 }
 
 // Ejection describes why this node is ejected.
@@ -86,6 +88,12 @@ func (d *Detector) Own() Ejection {
 		return v.own
 	}
 	return Ejection{}
+}
+
+// IsDoubted reports whether a member that has returned from an outage has yet to pass a health check. It takes no lock.
+func (d *Detector) IsDoubted(name string) bool {
+	v := d.verdicts.Load()
+	return v != nil && slices.Contains(v.doubted, name)
 }
 
 // IsOneWay reports whether a member has just reached this node, which cannot reach it.
@@ -224,7 +232,11 @@ func (d *Detector) update(change func(*judge)) {
 		if m.said.state != InService {
 			eject(name, m.said.state)
 		}
+		if m.doubted {
+			now.doubted = append(now.doubted, name)
+		}
 	}
+	slices.Sort(now.doubted)
 	now.own.Reason, now.own.OnlyDisk = j.reason(), j.slowness() == ""
 	if j.state != InService {
 		eject("", j.state)
@@ -232,7 +244,7 @@ func (d *Detector) update(change func(*judge)) {
 			now.own.Since, now.own.Reason = old.own.Since, cmp.Or(now.own.Reason, old.own.Reason) // it returns at the end of a round
 		}
 	}
-	if old == nil || old.own != now.own || !maps.Equal(old.ejected, now.ejected) {
-		d.verdicts.Store(&verdicts{now.ejected, now.own})
+	if old == nil || old.own != now.own || !maps.Equal(old.ejected, now.ejected) || !slices.Equal(old.doubted, now.doubted) {
+		d.verdicts.Store(new(now))
 	}
 }

@@ -49,6 +49,8 @@ type member struct {
 	late   symptom
 	grace  int // rounds in which it may yet be unreachable
 	unseen int // rounds in which others were heard since it was
+	// doubted: it has been unreachable for long, and has not passed a round since. It may not know yet that it is accused.
+	doubted bool
 	// In this round:
 	up       bool // its connection has worked at the start
 	asked    bool // it has sent a health check
@@ -94,7 +96,7 @@ func (j *judge) setMembers(names []string) {
 // hear records a member's message. A new process is innocent of its predecessor's delays.
 func (j *judge) hear(m *member, said message) {
 	if said.start != m.said.start {
-		m.said, m.late, m.grace = said, symptom{}, connectGrace
+		m.said, m.late, m.grace, m.doubted = said, symptom{}, connectGrace, false
 	} else if said.sequence > m.said.sequence {
 		m.said = said
 	}
@@ -139,6 +141,7 @@ func (j *judge) endRound(own selfCheck, copies int) {
 	for _, m := range j.members {
 		// If most answers are slow, the cause is this node, or all of them.
 		m.late.record(m.said.start != 0 && m.grace == 0 && !m.inTime && quick > 0 && 2*quick >= others-1)
+		m.doubted = m.late.present && (!m.up || m.doubted && !m.inTime)
 		if m.grace = max(0, m.grace-1); m.answered {
 			m.grace = 0
 		}

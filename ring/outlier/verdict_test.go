@@ -138,6 +138,23 @@ func TestEjectedNodeIsNeeded(t *testing.T) {
 	}
 }
 
+// A node that reconnects is not relied on before it has passed a round: it may lose large packets.
+func TestReturningNodeIsDoubted(t *testing.T) {
+	s := newSite(3, 3)
+	seen := s.judges[1].members["n0"]
+	s.cut = ofFirst
+	s.run(window)
+	s.heal()
+	s.late = ofFirst
+	if s.run(window); !seen.doubted {
+		t.Error("it is trusted for its connection alone")
+	}
+	s.heal()
+	if s.run(1); seen.doubted {
+		t.Error("it is doubted although it has answered")
+	}
+}
+
 func TestRestartEndsTheProbation(t *testing.T) {
 	s := newSite(3, 3)
 	s.cut = ofFirst
