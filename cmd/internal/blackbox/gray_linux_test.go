@@ -28,6 +28,7 @@ type grayFault struct {
 
 const (
 	grayKeys = 2000
+	oneLink  = "has lost one peer"
 	// hang and aSecond are strace's words for how long a system call takes.
 	hang, aSecond = "delay_enter=60000000", "delay_enter=1000000"
 	// firstEphemeral is the lowest port from which Linux connects.
@@ -37,7 +38,7 @@ const (
 var grayFaults = []grayFault{
 	{"cannot connect out", "cannot connect to the other", onLinks(dropping(toServer), dropping(toClient))},
 	{"cannot be connected to", "cannot reach it", onLinks(dropping(toClient), dropping(toServer))},
-	{"has lost one peer", "", func(c *labCluster) func() {
+	{oneLink, "", func(c *labCluster) func() {
 		c.lab.Between(c.hosts(3), c.hosts(1), netlab.Condition{Cut: true})
 		return c.lab.Heal
 	}},
@@ -90,19 +91,24 @@ func onLinks(out, in netlab.Condition) func(*labCluster) func() {
 
 // delayWrites delays the writes to the logs, and not those to sockets.
 func delayWrites(by string) func(*labCluster) func() {
-	return func(c *labCluster) func() {
-		args := []string{"-e", "trace=write", "-e", "inject=write:" + by}
-		for number := range 500 { // the present log is among them, and those that follow it
-			args = append(args, "-P", filepath.Join(c.n(3).dataDir(), fmt.Sprintf("%06d.log", number)))
-		}
-		return c.n(3).trace(args...).end
-	}
+	return onFiles([]string{"log"}, "-e", "trace=write", "-e", "inject=write:"+by)
 }
 
-// delayReads has the page cache miss, and delays the reads that follow.
+// delayReads has the page cache miss, and delays the reads that follow. Go's runtime reads files too, and must not wait.
 func delayReads(by string) func(*labCluster) func() {
+	return onFiles([]string{"sst", "blob"}, "-e", "trace=pread64,preadv2", "-e", "inject=preadv2:error=EAGAIN", "-e", "inject=pread64:"+by)
+}
+
+// onFiles traces the calls on some kinds of Pebble's files: the present ones, and those that follow them.
+func onFiles(kinds []string, args ...string) func(*labCluster) func() {
 	return func(c *labCluster) func() {
-		return c.n(3).trace("-e", "trace=pread64,preadv2", "-e", "inject=preadv2:error=EAGAIN", "-e", "inject=pread64:"+by).end
+		all := slices.Clone(args)
+		for _, kind := range kinds {
+			for number := range 500 {
+				all = append(all, "-P", filepath.Join(c.n(3).dataDir(), fmt.Sprintf("%06d.%s", number, kind)))
+			}
+		}
+		return c.n(3).trace(all...).end
 	}
 }
 
@@ -120,7 +126,11 @@ func TestGrayFailure(t *testing.T) {
 			for i, f := range grayFaults {
 				t.Run(f.name, func(t *testing.T) {
 					r, state := runGrayFault(t, nodes, f)
-					if err := r.Check(dead); err != nil {
+					bar := dead
+					if f.name == oneLink { // nobody is ejected, and the slots change hands: the manual promises a third
+						bar.Rate *= 2.0 / 3
+					}
+					if err := r.Check(bar); err != nil {
 						t.Error(err)
 					}
 					rows[i] = cmp.Or(rows[i], fmt.Sprintf("| %s | `%s` |", f.name, state)) +
