@@ -246,7 +246,9 @@ func (t *Txn) prepare(body func(*Txn) error) error {
 }
 
 func (t *Txn) reportLookups() {
-	t.opts.Executor.CountLookups(t.lookups.found, t.lookups.missed)
+	if t.lookups.found+t.lookups.missed > 0 { // the units of a pipeline have none, and share their Executor
+		t.opts.Executor.CountLookups(t.lookups.found, t.lookups.missed)
+	}
 	for _, key := range t.lookups.missedKeys {
 		t.opts.Env.Missed(key)
 	}
