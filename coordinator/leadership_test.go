@@ -67,3 +67,30 @@ func TestBusyLeaderIsNotSkipped(t *testing.T) {
 		})
 	}
 }
+
+// A frozen rival is waited for once, and not again for each slot. It is still told of each.
+func TestFrozenRivalDelaysOneSlot(t *testing.T) {
+	t.Parallel()
+	bubble(t, 3, Options{}, func(r *rig) {
+		const keys = 50
+		do, told := r.client(), 0
+		r.setFate(func(_, to string, kind uint8) fate {
+			if r.suspect = "n3"; to == "n3" && kind == peer.KindTxn {
+				told++
+			}
+			return fate{loseRequest: to == "n3"}
+		})
+		do(r.nodes["n1"], "SET noticed 1")
+		do(r.nodes["n1"], "INCR first")
+		began := time.Now()
+		for i := range keys {
+			if got := do(r.nodes["n1"], fmt.Sprint("INCR n", i)); got != ":1" {
+				t.Fatal(got)
+			}
+		}
+		r.setFate(nil)
+		if took := time.Since(began); took >= keys*route.PollInterval || told < keys {
+			t.Errorf("%d increments took %v, and the rival was told of %d", keys, took, told)
+		}
+	})
+}

@@ -53,6 +53,7 @@ type rig struct {
 	cuts map[[2]string]bool // from one node's view: another
 	// presence is why one node cannot call another.
 	presence map[[2]string]peer.Presence
+	suspect  string // is not up, but can still be called
 	fate     func(from, to string, kind uint8) fate
 	calls    map[uint8]int // by kind
 	busy     bool          // nodes that are late are busy: what they are asked may take its time

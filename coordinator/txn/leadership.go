@@ -169,10 +169,15 @@ func (p *Participant) requestLeadership(self leadership.Candidate, r *ring.Ring,
 	ask := slices.DeleteFunc(slices.Clone(rivals), func(node string) bool { return node == self.Node || l.isPaused(node) })
 	granted, neverLed := true, true
 	p.callAll(ask, func(node string) (Response, error) {
-		if p.router.HasResigned(node) {
-			return Response{}, peer.ErrUnreachable
+		request := &Message{Kind: msgLead, Slots: slots, Mark: uint64(self.Since)}
+		switch {
+		case p.router.HasResigned(node):
+		case l.isDown(node) && !p.peers.Up(node): // a frozen rival gives the slots up when it wakes, but is not waited for again
+			p.callAsync(node, request, func(Response, error) {})
+		default:
+			return p.Call(node, request)
 		}
-		return p.Call(node, &Message{Kind: msgLead, Slots: slots, Mark: uint64(self.Since)})
+		return Response{}, peer.ErrUnreachable
 	}, func(node string, a Response, err error) bool {
 		switch {
 		case !p.mayLead(node): // also if it has answered: PeerConnected is then still to come
@@ -308,6 +313,11 @@ func (l *leaderState) absences() []absence {
 		return *all
 	}
 	return nil
+}
+
+// isDown reports whether a node has been recorded as down.
+func (l *leaderState) isDown(node string) bool {
+	return slices.ContainsFunc(l.absences(), func(a absence) bool { return a.node == node && a.down })
 }
 
 // isPaused reports whether a node has timed out so recently that it is not asked.
