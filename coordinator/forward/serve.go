@@ -154,9 +154,10 @@ func (fw *Forwarder) delayReason() peer.Delay {
 	return peer.Busy
 }
 
-// DiskHangs reports whether this node's disk is slower than its load explains.
+// DiskHangs reports whether this node's disk is slower than its load explains. Nobody should then wait for work that
+// has begun here: it may be stuck in a read or a write.
 func (fw *Forwarder) DiskHangs() bool {
-	return fw.replica.DiskHangs(2 * fw.router.WriteWindow("").QueueDelay())
+	return fw.router.Ejection().OnlyDisk || fw.replica.DiskHangs(2*fw.router.WriteWindow("").QueueDelay())
 }
 
 // nextJob recycles a worker's previous job, and waits for its next one; nil: the queue is

@@ -24,6 +24,7 @@ type lease struct {
 	busy BusyPolicy
 	// readsHere: the transaction has a workspace.
 	readsHere bool
+	created   time.Time
 
 	mu        sync.Mutex
 	began     time.Time            // for the BusyPolicy; moved forward by the time of long copies
@@ -35,7 +36,8 @@ type lease struct {
 
 // newLease returns a lease with a new transaction id.
 func (t *twoPhase) newLease() *lease {
-	s := &lease{m: t.m, busy: t.opts.Busy, readsHere: t.opts.Workspace, began: time.Now(), expires: map[string]time.Time{}}
+	s := &lease{m: t.m, busy: t.opts.Busy, readsHere: t.opts.Workspace, created: time.Now(), expires: map[string]time.Time{}}
+	s.began = s.created
 	binary.LittleEndian.PutUint64(s.id[:], rand.Uint64())
 	binary.LittleEndian.PutUint64(s.id[8:], rand.Uint64())
 	return s
@@ -107,9 +109,15 @@ func (s *lease) endCopy() {
 	s.copyBegan = time.Time{}
 }
 
-// renewPeriodically lets the leases run out while this node's disk hangs: a workspace may be stuck on it.
+// mayBeStuck reports whether the transaction may wait for this node's disk for good: in a workspace, or in a prepare
+// that it has begun as a leader before the node was ejected.
+func (s *lease) mayBeStuck() bool {
+	return s.readsHere && s.m.forwarder.DiskHangs() || s.m.router.Ejection().Since.After(s.created)
+}
+
+// renewPeriodically lets the leases of a stuck transaction run out, so that it keeps no other node's slots locked.
 func (s *lease) renewPeriodically() {
-	if !s.readsHere || !s.m.forwarder.DiskHangs() {
+	if !s.mayBeStuck() {
 		s.renew()
 	}
 	s.mu.Lock()
