@@ -1,6 +1,7 @@
 package storage
 
 import (
+	"os"
 	"sync/atomic"
 	"time"
 )
@@ -52,8 +53,17 @@ func (s *stopwatch) end() {
 // node. Both are zero if it is not, or waits for space. Unlike Metrics, it does not ask Pebble, which may be waiting too.
 func (s *Store) Stall() (longest time.Duration, cause string) { return s.longestWait(false) }
 
-// TakeSlowest is Stall, but also counts the operations that have ended since its last call.
-func (s *Store) TakeSlowest() (longest time.Duration, cause string) { return s.longestWait(true) }
+// TakeSlowest is Stall, but also counts the operations that have ended since its last call. A process without a free
+// file descriptor counts as stalled already, since the store will stall when it begins its next log.
+func (s *Store) TakeSlowest() (longest time.Duration, cause string) {
+	longest, cause = s.longestWait(true)
+	if f, err := os.Open(os.DevNull); err == nil {
+		_ = f.Close() // nothing was written
+	} else if isOutOfFiles(err) {
+		return max(longest, time.Second), stallCauses[opening]
+	}
+	return longest, cause
+}
 
 func (s *Store) longestWait(withEnded bool) (longest time.Duration, cause string) {
 	for op := range s.guard.pending {
