@@ -55,7 +55,6 @@ type Detector struct {
 	mu struct {
 		sync.Mutex
 		judge
-		round   int
 		waiting map[string]bool // the members that have a health check to answer
 	}
 }
@@ -152,11 +151,10 @@ func (d *Detector) beginRound(peers Peers, others []string, round time.Duration,
 	var checks []check
 	d.update(func(j *judge) {
 		j.setMembers(others)
-		d.mu.round++
 		for _, name := range others {
 			m := j.members[name]
 			if m.up = peers.Up(name); m.up && !d.mu.waiting[name] {
-				checks = append(checks, check{name, d.mu.round, time.Now().Add(round / 4), m.repeats(idle)})
+				checks = append(checks, check{name: name, began: time.Now(), round: round, repeats: m.repeats(idle)})
 				d.mu.waiting[name] = true
 			}
 		}
@@ -169,32 +167,34 @@ func (d *Detector) beginRound(peers Peers, others []string, round time.Duration,
 // check is a health check of a member.
 type check struct {
 	name    string
-	round   int
-	quickBy time.Time
-	repeats int // how many more follow it, as long as the answers are quick
+	began   time.Time
+	round   time.Duration
+	sent    int // how many came before it in this round
+	repeats int // how many there are after the first, as long as the answers are quick
 }
 
 func (d *Detector) send(peers Peers, c check) {
 	var body []byte
 	d.update(func(j *judge) {
 		if m := j.members[c.name]; m != nil {
-			body = new(j.messageFor(m)).encode(m.late.present && c.repeats == 0)
+			body = new(j.messageFor(m)).encode(m.late.present && c.sent == 1) // the first has told the member that it is accused
 		}
 	})
 	peers.Call(c.name, peer.Foreground, peer.KindHealth, body, time.Now().Add(checkTimeout), func(r peer.Reply) {
 		said, _ := decodeMessage(r.Body) // empty from a node that does not know this one as a member, or takes no part
-		quick := r.Err == nil && !time.Now().After(c.quickBy)
-		again := quick && c.repeats > 0
+		took := time.Since(c.began)
+		quick := r.Err == nil && took <= c.round/4
+		again := quick && c.sent < c.repeats
 		d.update(func(j *judge) {
 			if !again {
 				delete(d.mu.waiting, c.name)
 			}
 			if m := j.members[c.name]; r.Err == nil && m != nil {
 				j.hear(m, said)
-				m.answered, m.inTime, m.quick = true, c.round == d.mu.round && !again, quick
+				m.answered, m.inTime, m.quick = true, took <= m.timeLimit(c.round) && !again, quick
 			}
 		})
-		if c.repeats--; again {
+		if c.sent++; again {
 			d.send(peers, c)
 		}
 	})

@@ -5,6 +5,7 @@ import (
 	"math/bits"
 	"slices"
 	"strings"
+	"time"
 )
 
 // State is whether a node is ejected.
@@ -64,11 +65,20 @@ type member struct {
 func (m *member) repeats(idle bool) int {
 	switch {
 	case m.late.lately() > 0 || m.late.present:
-		return 9
+		return 19
 	case idle:
 		return 0
 	}
 	return 3
+}
+
+// timeLimit returns how long a member may take to answer in a round. No round is shorter than that, and TCP takes longer
+// to repeat a lost packet on a quiet connection. On a busy one it is often faster, so a suspect has less time.
+func (m *member) timeLimit(round time.Duration) time.Duration {
+	if m.late.lately() > 0 && !m.late.present {
+		return round / 2
+	}
+	return round * 3 / 4
 }
 
 // judge decides whether this node is ejected, and which members it accuses.

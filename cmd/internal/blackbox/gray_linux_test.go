@@ -63,7 +63,7 @@ var grayFaults = []grayFault{
 	{"gets a twentieth of a core", "too little CPU", func(c *labCluster) func() {
 		return gray.Flap(c.n(3).freeze, c.n(3).thaw, 95*time.Millisecond, 5*time.Millisecond)
 	}},
-	{"has no file descriptors left", "", func(c *labCluster) func() {
+	{"has no file descriptors left", "no file descriptors", func(c *labCluster) func() {
 		var limit unix.Rlimit
 		pid := c.n(3).cmd.Process.Pid
 		must(c.t, unix.Prlimit(pid, unix.RLIMIT_NOFILE, nil, &limit))
@@ -119,10 +119,7 @@ func TestGrayFailure(t *testing.T) {
 	rows := make([]string, len(grayFaults))
 	for _, nodes := range []int{3, 5} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
-			dead, _ := runGrayFault(t, nodes, grayFault{begin: func(c *labCluster) func() {
-				c.n(3).kill()
-				return c.n(3).start
-			}})
+			dead := runWithDeadNode(t, nodes)
 			for i, f := range grayFaults {
 				t.Run(f.name, func(t *testing.T) {
 					r, state := runGrayFault(t, nodes, f)
@@ -141,6 +138,19 @@ func TestGrayFailure(t *testing.T) {
 	}
 	fmt.Println("| One node | Its condition | Errors, of 3 nodes | Rate | Given twice | Errors, of 5 | Rate | Given twice |\n|---|---|---|---|---|---|---|---|")
 	fmt.Println(strings.Join(slices.DeleteFunc(rows, func(row string) bool { return row == "" }), "\n"))
+}
+
+// runWithDeadNode returns the median of three runs, since every fault is judged by it.
+func runWithDeadNode(t *testing.T, nodes int) gray.Result {
+	runs := make([]gray.Result, 3)
+	for i := range runs {
+		runs[i], _ = runGrayFault(t, nodes, grayFault{begin: func(c *labCluster) func() {
+			c.n(3).kill()
+			return c.n(3).start
+		}})
+	}
+	slices.SortFunc(runs, func(a, b gray.Result) int { return cmp.Compare(a.Rate, b.Rate) })
+	return runs[1]
 }
 
 // runGrayFault returns what the clients have got, and the condition that n3 has reported.
