@@ -14,11 +14,11 @@ const (
 	messagesPage = "docs/operate/status-messages.md"
 	metricsPage  = "docs/reference/metrics.md"
 	statusPage   = "docs/reference/status.md"
-	errorsPage   = "docs/guide/consistency.md"
+	errorsPage   = "docs/reference/errors.md"
 	infoPage     = "docs/reference/info.md"
 )
 
-var errorCode = regexp.MustCompile(`(?:[fF]ault|Sprintf)\("([A-Z]{4,}) |return "([A-Z]{4,}) "|text := "([A-Z]{4,}) "`)
+var errorCode = regexp.MustCompile(`(?:[fF]ault|Sprintf)\("([A-Z]{4,}|OOM) |return "([A-Z]{4,}) "|text := "([A-Z]{4,}) "`)
 
 // operatorTexts lists the kinds of text that a node can show to an operator: where the source
 // defines them, and the page that must explain each.

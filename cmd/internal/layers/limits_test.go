@@ -130,11 +130,28 @@ func TestLimitsAreDocumented(t *testing.T) {
 				t.Errorf("the table says %s, and the constant is %d", m[0], code)
 			}
 		}
-		for _, m := range errorText.FindAllStringSubmatch(columns[len(columns)-1], -1) {
-			for part := range strings.SplitSeq(m[1], "…") {
-				if !strings.Contains(s.text.String(), strings.TrimSpace(part)) {
-					t.Errorf("the table quotes %s, and no error has %q", m[0], part)
-				}
+		s.checkQuotedErrors(t, columns[len(columns)-1])
+	}
+}
+
+// The page of errors quotes only errors that the code has. TestRunbookIsComplete checks that it lacks no code.
+func TestQuotedErrorsExist(t *testing.T) {
+	t.Parallel()
+	s := readSource(t, "../../..")
+	for row := range strings.Lines(readFile(t, "docs/reference/errors.md")) {
+		if quoted, _, isRow := strings.Cut(row, " | "); isRow {
+			s.checkQuotedErrors(t, quoted)
+		}
+	}
+}
+
+// checkQuotedErrors reports each error in a cell of a table that no string of the source contains.
+func (s *source) checkQuotedErrors(t *testing.T, cell string) {
+	t.Helper()
+	for _, m := range errorText.FindAllStringSubmatch(cell, -1) {
+		for part := range strings.SplitSeq(m[1], "…") {
+			if !strings.Contains(s.text.String(), strings.TrimSpace(part)) {
+				t.Errorf("the table quotes %s, and no error has %q", m[0], part)
 			}
 		}
 	}
