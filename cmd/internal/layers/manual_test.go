@@ -142,13 +142,16 @@ func TestManualNamesItsTests(t *testing.T) {
 		}
 	}
 	for _, page := range []string{"docs/guide/consistency.md", "docs/operate/durability.md", "docs/design/dynamo.md"} {
-		table := tableOfTests.FindStringSubmatch(readFile(t, page))
-		if table == nil {
+		var rows string
+		for _, table := range tableOfTests.FindAllStringSubmatch(readFile(t, page), -1) {
+			rows += table[1]
+		}
+		if rows == "" {
 			t.Fatalf("%s has no table with a column of tests", page)
 		}
-		for row := range strings.Lines(table[1]) {
+		for row := range strings.Lines(rows) {
 			named := namedTest.FindAllStringSubmatch(row, -1)
-			if isHeading := strings.HasPrefix(row, "| **"); named == nil && !isHeading {
+			if named == nil {
 				t.Errorf("%s: this row names no test: %s", page, row)
 			}
 			for _, m := range named {

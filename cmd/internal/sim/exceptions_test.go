@@ -13,7 +13,7 @@ import (
 // under some fault. The comment at such a place names its exception in parentheses.
 var exceptions = map[string]string{
 	"commands that read first": "also need an owner of the key",
-	"early event":              "An `evicted` event can precede the sync of its delete, which a crash may then undo.",
+	"early event":              "although the crash then undoes that eviction or write",
 	"isolation":                "Two clients can both take a lock, pass `WATCH`, pop the same job",
 	"last write":               "Of two `SET`s, `GET` returns the one with the later timestamp.",
 	"lost disk":                "With W = 1, one lost disk can lose a write",
@@ -23,10 +23,10 @@ var exceptions = map[string]string{
 	"mutual exclusion":         "or get the same number from `INCR`.",
 	"no majority of clocks":    "Without a majority, keys expire earlier on some nodes.",
 	"older joiner":             "nodes of an older release can no longer join.",
-	"outdated copy":            "If it starts without reaching a majority, it counts as the original",
+	"outdated copy":            "reaches no majority, nobody notices that the copy is outdated",
 	"requests in flight":       "Requests in flight at that node, also those forwarded to it, are [uncertain]",
 	"sloppy quorum":            "Each side sees only its own writes.",
-	"suspension":               "the other's value survives even if it is older",
+	"suspension":               "the other site's value survives even if it is older",
 	"unconfirmed clock":        "goes by its own clock until a majority agrees on the time",
 	"unconfirmed pop":          "a pop is answered even if no second site confirms it",
 	"unsynced writes":          "With `interval`, the last second of writes is lost",
