@@ -330,7 +330,6 @@ func serverCommands(o Options) []dispatch.Command {
 				Name: "dbsize", Group: "server", Since: "1.0.0", Arity: 1, Flags: "readonly fast", ACL: "keyspace",
 				Tips:    "request_policy:all_shards response_policy:agg_sum",
 				Summary: "Count the live keys of the database", Cost: spec.AllNodes,
-				CostNote: "in a database other than 0, every key is read",
 			},
 			Run: dbSize,
 		},

@@ -157,7 +157,7 @@ const differencesIntro = `# Differences from Redis
 them with those of a redis-server, in RESP2 and RESP3. Two differences hold throughout:
 
 - The fields of a hash and the members of a set come in another order.
-- A reply that Redis 7.0 had stays as it was there, but gains the fields of newer releases.
+- Where Redis has changed a reply since 7.0, dynaring answers as 7.0 does, but adds the fields that newer releases have added.
 
 [Consistency](../guide/consistency.md) describes what differs when nodes fail or writes are concurrent. This page is
 generated from the command table and the tests: do not edit it.

@@ -95,7 +95,7 @@ var keyCommands = []command.Command{
 			Tips:    "request_policy:multi_shard response_policy:agg_sum",
 			Syntax:  "key...",
 			Keys:    spec.Keys{spec.KeyRange(1, -1, 1, "RO")},
-			Summary: "Same as EXISTS: no access time is kept", Cost: spec.Constant,
+			Summary: "Count the keys that exist, and mark them as used", Cost: spec.Constant,
 		},
 		NeedsBytes: command.NoBytes, Handler: exists, Merge: command.MergeSum,
 		Touch: command.TouchAlways,

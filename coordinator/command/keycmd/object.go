@@ -18,7 +18,7 @@ var objectCommands = []command.Command{
 			Syntax:  "key",
 			Keys:    spec.Keys{spec.Key(2, "RO")},
 			Summary: "Name the encoding that Redis would use", Cost: spec.Constant,
-			Differs: "that of a value which Redis 7.0 has just stored",
+			Differs: "names the encoding that Redis 7.0 would choose for a new key with this value",
 		},
 		NeedsBytes: command.NoBytes, Parse: parseEncoding, Handler: ifExists(objectEncoding),
 		Touch: command.TouchNever,

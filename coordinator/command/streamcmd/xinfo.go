@@ -37,7 +37,7 @@ var infoCommands = []command.Command{
 			Syntax:  "key groupname",
 			Keys:    spec.Keys{spec.Key(2, "RO access")},
 			Summary: "Describe each consumer of a group", Cost: spec.PerItem,
-			Differs: "idle may miss the last 0.1 s of empty reads; with BLOCK 1 s, or a minute if many clients wait",
+			Differs: "after reads that return nothing, idle can be too high: by 0.1 s, by 1 s with BLOCK, and by a minute if many clients wait",
 		},
 		Kind: version.Stream, Needs: infoProjection(infoConsumers), Handler: xInfo(infoConsumers),
 	},

@@ -15,7 +15,7 @@ var bitFieldCommands = []command.Command{
 				"INCRBY (encoding offset:int increment:int))))...]",
 			Keys:    spec.Keys{spec.VariableKey(1, "RW access update", bitFieldAccess)},
 			Summary: "Read and change integers packed in a string", Cost: spec.ValueSize,
-			CostNote: "with GET alone, only with the bytes read",
+			CostNote: "but a call that has only GET costs the bytes that it reads",
 		},
 		Class: command.RMW, NeedsBytes: bitFieldBytes, Parse: parseBitField, Handler: bitField,
 		Event: command.EventNamed("setbit"), Padding: bitFieldPadding,
